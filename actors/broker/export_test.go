@@ -10,6 +10,12 @@ import (
 // StopFollowing lets the metadata change without anything following it.
 func (b *Broker) StopFollowing() { b.follow.stop() }
 
+// HoldMoves leaves what this node leads where it is, until resume.
+func (b *Broker) HoldMoves() (resume func()) {
+	b.shepherd.stop()
+	return func() { b.shepherd.start(b) }
+}
+
 // Metadata is the node's replica of the partition that holds the metadata.
 func (b *Broker) Metadata() partition.Ref { return *b.metadata.Load() }
 

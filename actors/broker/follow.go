@@ -311,7 +311,7 @@ func (b *Broker) topic(image *controller.Image, t *controller.Topic, was *runnin
 
 // belongs says whether this node has a replica of p, or is about to.
 func (b *Broker) belongs(p *controller.Partition) bool {
-	return slices.Contains(p.Replicas, b.env.Settings.Node) || slices.Contains(p.Target, b.env.Settings.Node)
+	return slices.Contains(p.Nodes(), b.env.Settings.Node)
 }
 
 func (b *Broker) startPartition(image *controller.Image, t *controller.Topic, index int32, config partition.Config, logs func() map[string]bool) (partition.Ref, error) {

@@ -40,6 +40,10 @@ type way struct {
 	telling bool
 }
 
+func (w way) same(other way) bool {
+	return w.epoch == other.epoch && w.at == other.at && slices.Equal(w.nodes, other.nodes)
+}
+
 // Times of the shepherd.
 const (
 	shepherdEvery = 2 * time.Second
@@ -150,20 +154,44 @@ func (s *shepherd) send(at place, ref partition.Ref, p *controller.Partition) (s
 			return false
 		}
 	}
+	w := way{epoch: ref.LeaderEpoch(), at: p.TargetAt, nodes: nodes}
+	if !s.begin(at, w) {
+		return p.Target != nil && s.toTell(at)
+	}
+	// No lock is held: a partition that has stopped answers at once.
+	ref.Target(raftIDs(nodes), func(err error) {
+		if err != nil {
+			s.done(at, w, err)
+			return
+		}
+		// Logs are deleted on this word: it must not be that of a leader who was replaced.
+		ref.Confirm(func(_ record.Offset, err error) { s.done(at, w, err) })
+	})
+	return false
+}
+
+// begin notes that a partition goes the way w; false: it does already.
+func (s *shepherd) begin(at place, w way) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	w := way{epoch: ref.LeaderEpoch(), at: p.TargetAt, nodes: nodes}
-	if was, begun := s.ways[at]; begun && was.epoch == w.epoch && was.at == w.at && slices.Equal(was.nodes, w.nodes) {
-		if !was.settled || was.telling || p.Target == nil {
-			return false
-		}
-		was.telling = true
-		s.ways[at] = was
-		return true
+	if was, begun := s.ways[at]; begun && was.same(w) {
+		return false
 	}
 	s.ways[at] = w
-	ref.Target(raftIDs(nodes), func(err error) { s.done(at, w, err) })
-	return false
+	return true
+}
+
+// toTell says that the way of a partition has ended, unless that is being told.
+func (s *shepherd) toTell(at place) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	w := s.ways[at]
+	if !w.settled || w.telling {
+		return false
+	}
+	w.telling = true
+	s.ways[at] = w
+	return true
 }
 
 // done takes note of what became of a way.
@@ -171,7 +199,7 @@ func (s *shepherd) done(at place, w way, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	is, ok := s.ways[at]
-	if !ok || is.epoch != w.epoch || is.at != w.at || !slices.Equal(is.nodes, w.nodes) {
+	if !ok || !is.same(w) {
 		return
 	}
 	if err == nil {

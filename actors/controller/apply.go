@@ -234,12 +234,13 @@ func (e *edit) replicas(c *replicasMoved) {
 	}
 	e.changePartition(c.ID, c.Index, func(p *Partition) {
 		p.Replicas, p.ISR, p.Leader = c.Replicas, c.Replicas, c.Replicas[0]
-		p.Target, p.TargetAt = nil, 0
+		p.Target, p.TargetAt, p.Detour = nil, 0, nil
 	})
 }
 
 func (e *edit) target(c *targetSet) {
 	e.changePartition(c.ID, c.Index, func(p *Partition) {
+		p.Detour = union(p.Detour, p.Target)
 		p.Target, p.TargetAt = c.Replicas, cmp.Or(c.At, e.at)
 		p.Moved = true
 	})

@@ -109,6 +109,9 @@ type Partition struct {
 	// an earlier one to the same replicas.
 	Target   []int32
 	TargetAt record.Offset
+	// Detour are the nodes of ways that were given up for this one. The partition may
+	// have got there, and may even be there alone: they keep it until this way ends.
+	Detour []int32
 	// Moved: it was sent to other replicas than it had once. Who has nothing of it
 	// then comes late, and cannot be one of those with whom it began.
 	Moved bool
@@ -117,6 +120,10 @@ type Partition struct {
 	// what it once had.
 	Created record.Offset
 }
+
+// Nodes are all that have a replica of p, or may have: Replicas, and behind them
+// those of its way. The slice must not be changed.
+func (p *Partition) Nodes() []int32 { return union(union(p.Replicas, p.Target), p.Detour) }
 
 // Topic finds a topic by its name.
 func (i *Image) Topic(name string) (*Topic, bool) {

@@ -144,7 +144,7 @@ func (i *Image) Load() map[int32]Load {
 	for _, t := range i.sorted {
 		for n := range t.Partitions {
 			p := &t.Partitions[n]
-			for _, node := range union(p.Replicas, p.Target) {
+			for _, node := range p.Nodes() {
 				add(node, func(l *Load) { l.Replicas++ })
 				if p.Target != nil && !contains(p.Target, node) {
 					add(node, func(l *Load) { l.Leaving++ })

@@ -139,7 +139,7 @@ func (i *Image) holds(node int32) bool {
 	}
 	for _, t := range i.sorted {
 		for n := range t.Partitions {
-			if p := &t.Partitions[n]; contains(p.Replicas, node) || contains(p.Target, node) {
+			if contains(t.Partitions[n].Nodes(), node) {
 				return true
 			}
 		}

@@ -25,8 +25,10 @@ func (i *Image) changes() []change {
 	for _, t := range i.sorted {
 		list = append(list, change{Topic: t.made()})
 		for _, p := range t.Partitions {
-			if p.Target != nil {
-				list = append(list, change{Target: &targetSet{t.ID, p.Index, p.Target, p.TargetAt}})
+			for _, way := range [][]int32{p.Detour, p.Target} { // the second is taken in the place of the first
+				if way != nil {
+					list = append(list, change{Target: &targetSet{t.ID, p.Index, way, p.TargetAt}})
+				}
 			}
 		}
 	}

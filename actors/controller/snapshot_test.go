@@ -16,6 +16,9 @@ func TestASnapshotKnowsWhichPartitionsHaveMoved(t *testing.T) {
 		{Replicas: &replicasMoved{id, 1, []int32{2}}},
 		{Target: &targetSet{ID: id, Index: 1, Replicas: []int32{1, 2, 3}}},
 		{Replicas: &replicasMoved{id, 1, []int32{1, 2, 3}}},
+		{Target: &targetSet{ID: id, Index: 2, Replicas: []int32{4}}},
+		{Target: &targetSet{ID: id, Index: 2, Replicas: []int32{5}}},
+		{Target: &targetSet{ID: id, Index: 2, Replicas: []int32{1}}},
 	} {
 		e.apply(c)
 	}
@@ -24,7 +27,7 @@ func TestASnapshotKnowsWhichPartitionsHaveMoved(t *testing.T) {
 		again.apply(c)
 	}
 	want, got := e.image.topics["orders"].Partitions, again.image.topics["orders"].Partitions
-	if !want[1].Moved || want[0].Moved || !reflect.DeepEqual(got, want) {
+	if !want[1].Moved || want[0].Moved || len(want[2].Nodes()) != 5 || !reflect.DeepEqual(got, want) {
 		t.Errorf("of\n%+v\na snapshot makes\n%+v", want, got)
 	}
 }

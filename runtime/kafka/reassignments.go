@@ -96,16 +96,13 @@ func (s *Server) listReassignments(r *request) {
 
 func reassignment(p *controller.Partition) kmsg.ListPartitionReassignmentsResponseTopicPartition {
 	to := kmsg.NewListPartitionReassignmentsResponseTopicPartition()
-	to.Partition, to.Replicas = p.Index, slices.Clone(p.Replicas)
-	for _, n := range p.Target {
-		if !slices.Contains(p.Replicas, n) {
-			to.AddingReplicas = append(to.AddingReplicas, n)
-			to.Replicas = append(to.Replicas, n)
-		}
-	}
-	for _, n := range p.Replicas {
-		if !slices.Contains(p.Target, n) {
+	to.Partition, to.Replicas = p.Index, p.Nodes()
+	for _, n := range to.Replicas {
+		switch {
+		case !slices.Contains(p.Target, n):
 			to.RemovingReplicas = append(to.RemovingReplicas, n)
+		case !slices.Contains(p.Replicas, n):
+			to.AddingReplicas = append(to.AddingReplicas, n)
 		}
 	}
 	return to

@@ -67,12 +67,7 @@ type state struct {
 // in Kafka.
 func (s *Server) stateOf(image *controller.Image, t *controller.Topic, p *controller.Partition) state {
 	node, epoch, inSync, ok := s.broker.Leadership(partition.ID{Topic: t.Name, Index: p.Index})
-	is := state{leader: node, epoch: max(epoch, -1), replicas: p.Replicas, inSync: inSync}
-	for _, n := range p.Target {
-		if !slices.Contains(is.replicas, n) {
-			is.replicas = append(slices.Clip(is.replicas), n)
-		}
-	}
+	is := state{leader: node, epoch: max(epoch, -1), replicas: p.Nodes(), inSync: inSync}
 	for _, n := range is.replicas {
 		if !s.broker.Reachable(image, n) {
 			is.offline = append(is.offline, n)
