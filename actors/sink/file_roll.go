@@ -132,7 +132,9 @@ func (f *fileRoll) write(ctx context.Context, batch *Batch) error {
 func (f *fileRoll) append(s *record.Slab, i int) error {
 	out := f.file.tail()
 	staged, err := f.serializer.Append(*out, s, i)
-	*out = staged
+	if *out = staged; err == nil {
+		return nil
+	}
 	if errors.Is(err, errSchemaChanged) {
 		f.end()
 		f.stage()

@@ -52,6 +52,10 @@ func (s *files) write(ctx context.Context) error {
 	return nil
 }
 
+// writeOutBytes, a power of two, are the pieces in which a file goes to the disk before
+// anybody syncs it: the disk would stand still between two syncs otherwise.
+const writeOutBytes = 1 << 20
+
 func (f *file) flush() error {
 	if len(f.out) == 0 {
 		return nil
@@ -60,6 +64,9 @@ func (f *file) flush() error {
 	f.set.mu.Lock()
 	f.size += int64(n)
 	f.set.mu.Unlock()
+	if from, to := f.before&^(writeOutBytes-1), f.size&^(writeOutBytes-1); to > from {
+		beginWriteOut(f.os, from, to-from)
+	}
 	return err // names the file
 }
 

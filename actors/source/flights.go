@@ -29,7 +29,7 @@ type flights struct {
 
 // flightBytesMax is how many bytes of a source may be on their way before it
 // reads on: what can be read again need not wait in memory.
-const flightBytesMax = 16 << 20
+const flightBytesMax = 12 << 20
 
 type flight struct {
 	at     Checkpoint
