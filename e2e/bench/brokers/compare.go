@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -32,12 +33,13 @@ type figure struct {
 }
 
 func (c comparison) run(dir string) error {
-	all := map[string][]figure{}
+	all, failed := map[string][]figure{}, 0
 	for i := range c.runs {
 		for _, tool := range c.tools {
 			f, err := c.once(tool, filepath.Join(dir, fmt.Sprintf("%s-%d", tool, i)))
 			if err != nil {
 				fmt.Fprintf(os.Stderr, "run %d of %s: %v\n", i+1, tool, err)
+				failed++
 				continue
 			}
 			all[tool] = append(all[tool], f)
@@ -46,6 +48,9 @@ func (c comparison) run(dir string) error {
 		}
 	}
 	c.print(all)
+	if failed > 0 {
+		return fmt.Errorf("%d runs failed; what the servers said is in %s", failed, dir)
+	}
 	return nil
 }
 
@@ -103,6 +108,7 @@ func (c comparison) once(tool, dir string) (f figure, err error) {
 		return f, err
 	}
 	defer os.RemoveAll(dir)
+	syscall.Sync() // no tool pays for what the one before has left to the disk
 	ctx, cancel := context.WithTimeout(context.Background(), runMax)
 	defer cancel()
 	s, err := c.start(ctx, tool, dir)
@@ -116,7 +122,9 @@ func (c comparison) once(tool, dir string) (f figure, err error) {
 	if strings.HasPrefix(tool, "jetstream") {
 		create, produce, consume = l.jetCreate, l.jetProduce, l.jetConsume
 	}
-	if err := create(ctx); err != nil {
+	forming, formed := context.WithTimeout(ctx, formMax)
+	defer formed()
+	if err := create(forming); err != nil {
 		return f, fmt.Errorf("create a topic: %w", err)
 	}
 	before := s.cpu()
@@ -144,15 +152,6 @@ func (c comparison) once(tool, dir string) (f figure, err error) {
 	}
 	f.anon = s.anon()
 	return f, nil
-}
-
-func freeAddr() (string, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		return "", err
-	}
-	defer l.Close()
-	return l.Addr().String(), nil
 }
 
 func reachable(ctx context.Context, addr string) error {

@@ -8,7 +8,6 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -24,6 +23,7 @@ type load struct {
 	size       int // bytes of a value
 	batch      int // bytes of a batch at most; 0: the client's default
 	records    int
+	producers  int
 	partitions int
 	rate       int           // records a second, for latency
 	span       time.Duration // of a latency run
@@ -31,7 +31,8 @@ type load struct {
 
 const (
 	runMax    = 3 * time.Minute
-	bufferMax = 64 << 20 // bytes of records on their way
+	formMax   = 30 * time.Second // until the nodes of a tool have found each other
+	bufferMax = 64 << 20         // bytes of records on their way
 )
 
 // payloads are values that do not compress.
@@ -71,40 +72,46 @@ func (l load) create(ctx context.Context) error {
 
 // produce writes all records and waits for every acknowledgement.
 func (l load) produce(ctx context.Context) (time.Duration, error) {
+	buffer := bufferMax / l.producers
 	options := []kgo.Opt{
 		kgo.SeedBrokers(l.addrs...), kgo.DefaultProduceTopic(l.topic), kgo.ProducerBatchCompression(kgo.NoCompression()),
-		kgo.MaxBufferedRecords(max(bufferMax/l.size, 1000)), kgo.MaxBufferedBytes(bufferMax), kgo.RecordPartitioner(kgo.StickyPartitioner()),
+		kgo.MaxBufferedRecords(max(buffer/l.size, 1000)), kgo.MaxBufferedBytes(buffer), kgo.RecordPartitioner(kgo.StickyPartitioner()),
 	}
 	if l.batch > 0 {
 		options = append(options, kgo.ProducerBatchMaxBytes(int32(l.batch)))
 	}
-	cl, err := kgo.NewClient(options...)
-	if err != nil {
-		return 0, err
-	}
-	defer cl.Close()
-	if err := cl.Ping(ctx); err != nil {
-		return 0, err
+	var clients []*kgo.Client
+	for range l.producers {
+		cl, err := kgo.NewClient(options...)
+		if err != nil {
+			return 0, err
+		}
+		defer cl.Close()
+		if err := cl.Ping(ctx); err != nil {
+			return 0, err
+		}
+		clients = append(clients, cl)
 	}
 	values := l.payloads()
-	var failed atomic.Pointer[error]
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
 	done := func(_ *kgo.Record, err error) {
 		if err != nil {
-			failed.CompareAndSwap(nil, &err)
+			fail(err)
 		}
 	}
+	var writing sync.WaitGroup
 	began := time.Now()
-	for i := range l.records {
-		cl.Produce(ctx, &kgo.Record{Value: values[i%len(values)]}, done)
+	for first, cl := range clients {
+		writing.Go(func() {
+			for i := first; i < l.records; i += len(clients) {
+				cl.Produce(ctx, &kgo.Record{Value: values[i%len(values)]}, done)
+			}
+			done(nil, cl.Flush(ctx))
+		})
 	}
-	if err := cl.Flush(ctx); err != nil {
-		return 0, err
-	}
-	took := time.Since(began)
-	if err := failed.Load(); err != nil {
-		return 0, *err
-	}
-	return took, nil
+	writing.Wait()
+	return time.Since(began), context.Cause(ctx)
 }
 
 // consume reads all records from the start.

@@ -54,23 +54,26 @@ func run(args []string) error {
 		f.IntVar(&c.runs, "n", 7, "runs of each")
 		f.IntVar(&c.nodes, "nodes", 1, "nodes of a tool, each of which has every record (sluice, jetstream)")
 		f.IntVar(&c.batch, "batch", 0, "bytes of a batch at most; 0 is the client's default")
+		f.IntVar(&c.producers, "producers", 1, "Kafka clients that share the records; each has five batches of a partition on their way at most")
 		f.StringVar(&c.sluice, "sluice", "sluice", "the binary")
 		if err := f.Parse(args[1:]); err != nil {
 			return err
 		}
 		c.tools, c.sync, c.records = f.Args(), *sync, *mb*1_000_000/c.size
-		if len(c.tools) == 0 {
+		if len(c.tools) == 0 || c.producers < 1 {
 			return errUsage
 		}
-		if *dir == "" {
-			made, err := os.MkdirTemp("", "brokers-")
-			if err != nil {
-				return err
-			}
-			defer os.RemoveAll(made)
-			*dir = made
+		if *dir != "" {
+			return c.run(*dir)
 		}
-		return c.run(*dir)
+		made, err := os.MkdirTemp("", "brokers-")
+		if err != nil {
+			return err
+		}
+		if err := c.run(made); err != nil {
+			return err
+		}
+		return os.RemoveAll(made)
 	}
 	return errUsage
 }

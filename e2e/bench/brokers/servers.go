@@ -2,12 +2,15 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"math/rand/v2"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -20,14 +23,11 @@ type servers struct {
 // start starts the processes of a tool, each in a directory of its own below
 // dir, and waits until clients can connect to all.
 func (c comparison) start(ctx context.Context, tool, dir string) (*servers, error) {
-	clients, err := freeAddrs(c.nodes)
+	addrs, err := freeAddrs(2 * c.nodes)
 	if err != nil {
 		return nil, err
 	}
-	routes, err := freeAddrs(c.nodes)
-	if err != nil {
-		return nil, err
-	}
+	clients, routes := addrs[:c.nodes], addrs[c.nodes:]
 	s := &servers{addrs: clients}
 	for i := range c.nodes {
 		own := filepath.Join(dir, fmt.Sprint("n", i+1))
@@ -115,16 +115,19 @@ func routesTo(routes []string, i int) string {
 	return strings.Join(urls, ",")
 }
 
-func freeAddrs(n int) ([]string, error) {
-	var addrs []string
-	for len(addrs) < n {
-		addr, err := freeAddr()
+// freeAddrs are n addresses at which nobody listens. Their ports lie below those
+// that the system gives to whoever asks for any, as the servers do.
+func freeAddrs(n int) (addrs []string, err error) {
+	for port := 20_000 + rand.IntN(10_000); len(addrs) < n; port++ {
+		l, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
+		if errors.Is(err, syscall.EADDRINUSE) {
+			continue
+		}
 		if err != nil {
 			return nil, err
 		}
-		if !slices.Contains(addrs, addr) {
-			addrs = append(addrs, addr)
-		}
+		addrs = append(addrs, l.Addr().String())
+		l.Close()
 	}
 	return addrs, nil
 }
