@@ -19,7 +19,7 @@ func BenchmarkABatchThroughAFileChannel(b *testing.B)   { through(b, file) }
 
 func through(b *testing.B, kind func(*channeltest.Node, string, int) *channel.Spec) {
 	n := channeltest.Open(b, b.TempDir())
-	defer n.Close()
+	b.Cleanup(n.Close) // it takes seconds, which are not the batch's
 	c := n.Spawn(kind(n, "c1", 1_000_000))
 	line := bytes.Repeat([]byte("x"), 207)
 	putter, taker := ask.NewAsker(n.System), c.Taker("k1")
@@ -65,7 +65,7 @@ func through(b *testing.B, kind func(*channeltest.Node, string, int) *channel.Sp
 func BenchmarkABatchThroughABusyFileChannel(b *testing.B) {
 	const flight = 16
 	n := channeltest.Open(b, b.TempDir())
-	defer n.Close()
+	b.Cleanup(n.Close) // it takes seconds, which are not the batch's
 	c := n.Spawn(file(n, "c1", 1_000_000))
 	line := bytes.Repeat([]byte("x"), 207)
 	putter, committer, taker := ask.NewAsker(n.System), ask.NewAsker(n.System), c.Taker("k1")
