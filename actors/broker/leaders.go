@@ -46,6 +46,7 @@ type leading struct {
 
 // heard is what was heard from another node.
 type heard struct {
+	met          bool // it was up once, since this node runs
 	run, version uint64
 	up           bool
 	// doubted are the nodes that had said of this one that it is in sync, when it was
@@ -265,7 +266,7 @@ func (b *Broker) peer(node int32, up bool) {
 		h = &heard{}
 		l.nodes[node] = h
 	}
-	h.up = up
+	h.up, h.met = up, true
 	again := h.doubted
 	if h.doubted = nil; !up {
 		h.doubted = l.doubt(node)
@@ -349,31 +350,6 @@ func (b *Broker) ControllerNode() int32 {
 		return -1
 	}
 	return node
-}
-
-// Reachable says whether clients can be sent to a node.
-func (b *Broker) Reachable(image *controller.Image, node int32) bool {
-	if node == b.env.Settings.Node {
-		return true
-	}
-	at, ok := image.Broker(node)
-	return ok && at.State != controller.Gone && b.leaders.reachable(node)
-}
-
-// CutOff says whether this node hears of so few others that it is rather itself
-// that cannot be reached.
-func (b *Broker) CutOff(image *controller.Image) bool {
-	up, heard := 0, 0
-	for _, at := range image.Brokers {
-		if !at.Up() {
-			continue
-		}
-		up++
-		if b.Reachable(image, at.Node) {
-			heard++
-		}
-	}
-	return 2*heard <= up && up > 1
 }
 
 // Nearest is the replica in a rack that a reader in it is better served by than by

@@ -23,9 +23,9 @@ func (s *Server) describeCluster(r *request) {
 		r.answer(resp)
 		return
 	}
-	cut := s.broker.CutOff(image) // see brokers
+	named := s.broker.Named(image)
 	for _, b := range image.Brokers {
-		up := s.broker.Reachable(image, b.Node) || cut && b.Up()
+		up := named(b)
 		if b.Host == "" || !up && (r.version < 2 || !req.IncludeFencedBrokers) {
 			continue
 		}

@@ -144,13 +144,11 @@ func (s *Server) controllerNode() int32 {
 	return s.broker.Node()
 }
 
-// brokers are those that clients may connect to: this one, and the others that
-// can be reached. A node that is cut off names them all the same: clients that knew
-// of no other would ask it for ever.
+// brokers are those that clients may connect to.
 func (s *Server) brokers(image *controller.Image) (list []controller.Broker) {
-	cut := s.broker.CutOff(image)
+	named := s.broker.Named(image)
 	for _, b := range image.Brokers {
-		if b.Host != "" && (s.broker.Reachable(image, b.Node) || cut && b.Up()) {
+		if b.Host != "" && named(b) {
 			list = append(list, b)
 		}
 	}
