@@ -8,6 +8,7 @@ import (
 	"os"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
@@ -49,17 +50,22 @@ func (s *Store) replay() error {
 // copiesAtOnce share the memory that one group takes.
 const copiesAtOnce = 4
 
-// copyTails copies several at a time: most of it is waiting for the disk.
+// copyTails copies several at a time: most of it is waiting for the disk. None is
+// begun after one has failed: the disk may be full.
 func (s *Store) copyTails(tails []*tail) error {
 	errs := make([]error, len(tails))
 	slots := make(chan struct{}, copiesAtOnce)
 	var wg sync.WaitGroup
+	var failed atomic.Bool
 	for i, t := range tails {
-		slots <- struct{}{}
+		if slots <- struct{}{}; failed.Load() {
+			break
+		}
 		wg.Go(func() {
 			defer func() { <-slots }()
 			if err := s.copyTail(t); err != nil {
 				errs[i] = fmt.Errorf("log %s: %w", t.log.name, err)
+				failed.Store(true)
 			}
 		})
 	}
