@@ -200,7 +200,7 @@ func TestARunMeasuresAndChecksATool(t *testing.T) {
 	in, _ := input(t)
 	config := write(t, "from @IN@ to @OUT@")
 	do := func(script string) (result, error) {
-		r := run{workload: workloads["a"], input: in, dir: filepath.Join(t.TempDir(), "run"), wait: 2 * time.Second}
+		r := run{workload: workloads["a"], input: in, dir: filepath.Join(t.TempDir(), "run"), wait: 2 * time.Second, quiet: time.Minute}
 		if err := r.prepare(config, []string{"sh", "-c", script}); err != nil {
 			t.Fatal(err)
 		}

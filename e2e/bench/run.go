@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/sluicehq/sluice/e2e/check"
@@ -58,6 +60,7 @@ func runTool(args []string) error {
 	anyForm := f.Bool("any-form", false, "the tool writes records in a form of its own: compare ids, not bytes")
 	anyOrder := f.Bool("any-order", false, "the tool is known not to keep the order: only what is missing or twice counts")
 	wait := f.Duration("wait", 5*time.Minute, "for the output to be complete")
+	quiet := f.Duration("quiet", 2*time.Second, "without a write, after which the output is final: longer than the tool ever sleeps")
 	_ = f.Parse(args)
 	w, ok := workloads[*letter]
 	if !ok || *config == "" || *input == "" || *dir == "" || f.NArg() == 0 {
@@ -69,7 +72,7 @@ func runTool(args []string) error {
 	if *anyOrder && w.form != "equal" {
 		w.split = 0
 	}
-	r := run{workload: w, input: *input, dir: *dir, wait: *wait, httpForm: *form, httpPath: *path}
+	r := run{workload: w, input: *input, dir: *dir, wait: *wait, quiet: *quiet, httpForm: *form, httpPath: *path}
 	res := result{Tool: *name, Workload: *letter}
 	if err := r.prepare(*config, f.Args()); err != nil {
 		return err
@@ -93,7 +96,7 @@ type run struct {
 	input, dir, out    string
 	httpForm, httpPath string
 	port               int
-	wait               time.Duration
+	wait, quiet        time.Duration
 	command            []string
 }
 
@@ -140,6 +143,7 @@ func (r *run) do(res *result) error {
 	if err != nil {
 		return err
 	}
+	syscall.Sync() // no tool pays for what the one before has left to the disk
 	res.Bytes, res.Load[0] = info.Size(), loadAverage()
 	t, err := startTool(r.command, r.dir, filepath.Join(r.dir, "log"))
 	if err != nil {
@@ -167,23 +171,13 @@ func (r *run) do(res *result) error {
 	if err != nil {
 		return err
 	}
-	res.Lines, res.Seconds, res.CPU = countLines(text), last.Sub(begun).Seconds(), used.CPU.Seconds()
+	res.Lines, res.Seconds, res.CPU = bytes.Count(text, []byte("\n")), last.Sub(begun).Seconds(), used.CPU.Seconds()
 	res.PeakRSS, res.PeakAnon, res.Load[1] = used.PeakRSS, used.PeakAnon, loadAverage()
 	res.OK, res.Verdict = v.ok() && complete == nil, v.String()
 	if complete != nil {
 		res.Verdict = complete.Error() + ": " + res.Verdict
 	}
 	return nil
-}
-
-func countLines(text []byte) int {
-	n := 0
-	for _, c := range text {
-		if c == '\n' {
-			n++
-		}
-	}
-	return n
 }
 
 func (r *run) load(text []byte) error {
@@ -209,13 +203,8 @@ func (r *run) awaitListener(t *tool) error {
 	return fmt.Errorf("nothing listens on port %d; the tool's output is in %s", r.port, filepath.Join(r.dir, "log"))
 }
 
-// quiet is how long nothing may be written until the output counts as final
-// where its size is not known before.
-const quiet = 7 * time.Second
-
 // awaitOutput waits until the output is complete and answers when it was last
-// written to. Where output equals input the size tells, else silence does: longer
-// than Flume's runner sleeps on an empty channel.
+// written to. Where output equals input the size tells, else silence does.
 func (r *run) awaitOutput(t *tool, want int64) (time.Time, error) {
 	size, since := int64(-1), time.Now()
 	for begun := time.Now(); time.Since(begun) < r.wait; time.Sleep(5 * time.Millisecond) {
@@ -226,7 +215,7 @@ func (r *run) awaitOutput(t *tool, want int64) (time.Time, error) {
 		if now != size {
 			size, since = now, time.Now()
 		}
-		if r.form == "equal" && size >= want || size > 0 && time.Since(since) > quiet {
+		if r.form == "equal" && size >= want || size > 0 && time.Since(since) > r.quiet {
 			return last, nil
 		}
 		if t.hasEnded() {

@@ -40,6 +40,7 @@ set_command() {
       command=("$SLUICE" agent -n a1 -f @CONF@ --no-reload-conf --data @DIR@/store) ;;
     flume | flume-multiport)
       conf=$here/peers/flume/$2${1#flume}.conf
+      flags=(-quiet 7s) # its runner sleeps up to 5 s on an empty channel
       command=(java -Xmx"${FLUME_HEAP:-1g}" -cp "$PEERS/flume/lib/*" org.apache.flume.node.Application -n a1 -f @CONF@ --no-reload-conf) ;;
     rsyslog)
       conf=$here/peers/rsyslog/$2.conf

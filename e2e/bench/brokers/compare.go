@@ -32,26 +32,39 @@ type figure struct {
 	p50, p99 time.Duration
 }
 
+// run prints the medians of the rounds in which every tool came to its end.
 func (c comparison) run(dir string) error {
 	all, failed := map[string][]figure{}, 0
 	for i := range c.runs {
-		for _, tool := range c.tools {
-			f, err := c.once(tool, filepath.Join(dir, fmt.Sprintf("%s-%d", tool, i)))
-			if err != nil {
-				fmt.Fprintf(os.Stderr, "run %d of %s: %v\n", i+1, tool, err)
-				failed++
-				continue
-			}
+		round, err := c.round(dir, i)
+		if err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			failed++
+		}
+		for tool, f := range round {
 			all[tool] = append(all[tool], f)
-			fmt.Fprintf(os.Stderr, "run %d  %-12s %7.1f MB/s  %5.2f CPU s/GB  %6.1f MiB  p50 %v  p99 %v  load %s\n",
-				i+1, tool, f.mbs, f.cpu, f.anon, f.p50, f.p99, loadAverage())
 		}
 	}
 	c.print(all)
 	if failed > 0 {
-		return fmt.Errorf("%d runs failed; what the servers said is in %s", failed, dir)
+		return fmt.Errorf("%d rounds failed; what the servers said is in %s", failed, dir)
 	}
 	return nil
+}
+
+// round runs each tool once.
+func (c comparison) round(dir string, i int) (map[string]figure, error) {
+	round := map[string]figure{}
+	for _, tool := range c.tools {
+		f, err := c.once(tool, filepath.Join(dir, fmt.Sprintf("%s-%d", tool, i)))
+		if err != nil {
+			return nil, fmt.Errorf("run %d of %s: %w", i+1, tool, err)
+		}
+		round[tool] = f
+		fmt.Fprintf(os.Stderr, "run %d  %-12s %7.1f MB/s  %5.2f CPU s/GB  %6.1f MiB  p50 %v  p99 %v  load %s\n",
+			i+1, tool, f.mbs, f.cpu, f.anon, f.p50, f.p99, loadAverage())
+	}
+	return round, nil
 }
 
 func (c comparison) print(all map[string][]figure) {
@@ -59,7 +72,8 @@ func (c comparison) print(all map[string][]figure) {
 	if c.sync {
 		policy = "fsync"
 	}
-	fmt.Printf("%s, %d B, %d partitions, %d records, %d nodes, acknowledged after %s, medians of %d\n\n", c.work, c.size, c.partitions, c.records, c.nodes, policy, c.runs)
+	fmt.Printf("%s, %d B, %d partitions, %d records, %d nodes, %d Kafka producers, acknowledged after %s, medians of %d\n\n",
+		c.work, c.size, c.partitions, c.records, c.nodes, c.producers, policy, c.runs)
 	fmt.Println("| tool | n | MB/s | [min-max] | first tool / this, per run | CPU s/GB | anon MiB | p50 ms | p99 ms |")
 	fmt.Println("|---|---|---|---|---|---|---|---|---|")
 	first := all[c.tools[0]]
@@ -70,7 +84,7 @@ func (c comparison) print(all map[string][]figure) {
 		}
 		mbs := column(fs, func(f figure) float64 { return f.mbs })
 		var ratios []float64
-		for i := range min(len(first), len(fs)) {
+		for i := range fs {
 			if c.work == "latency" {
 				ratios = append(ratios, float64(first[i].p50)/float64(fs[i].p50))
 			} else {

@@ -60,7 +60,7 @@ func run(args []string) error {
 			return err
 		}
 		c.tools, c.sync, c.records = f.Args(), *sync, *mb*1_000_000/c.size
-		if len(c.tools) == 0 || c.producers < 1 {
+		if len(c.tools) == 0 || c.producers < 1 || c.producers > 1 && c.work == "latency" {
 			return errUsage
 		}
 		if *dir != "" {
