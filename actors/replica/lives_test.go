@@ -356,6 +356,13 @@ func TestAnOldCopyOfAFounderUndoesNothing(t *testing.T) {
 	}
 }
 
+// An old copy has gone on alone into the very term in which another member leads.
+func TestNobodyFollowsTwoLeadersOfOneTerm(t *testing.T) {
+	if x := copyUnnoticed(t, 8596, replica.NoBug); x.fault != "" {
+		t.Error(x.fault)
+	}
+}
+
 // Who has left a group forgets it, once it is told. The one that is left needs nobody
 // then, also if its machine stops at that moment.
 func TestTheLastMemberGoesOnWhenTheOthersHaveForgottenTheGroup(t *testing.T) {

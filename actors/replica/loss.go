@@ -132,7 +132,7 @@ func (m *Member) agrees(msg *raftpb.Message) bool {
 	case m.ownLog && soleVoter(conf, m.conf.ID):
 	case msg.GetType() == raftpb.MsgSnap || m.begins(msg):
 		return true
-	case !m.greeting.unclean && isVoter(conf, m.conf.ID) && len(conf.GetVoters()) > 1 && m.conf.bug != copyBelieved:
+	case m.vouches():
 		m.foreign = reign{msg.GetFrom(), msg.GetTerm()}
 		m.conf.Logger.Error("a leader is not listened to: it lacks what this group has committed", "log", m.conf.Log.Name(), "leader", msg.GetFrom(), "term", msg.GetTerm())
 		return false
@@ -140,6 +140,30 @@ func (m *Member) agrees(msg *raftpb.Message) bool {
 	m.lead = msg.GetFrom()
 	m.failed = fmt.Errorf("%s: entry %d: %w", m.conf.Log.Name(), msg.GetIndex(), ErrElsewhere)
 	return false
+}
+
+// vouches says that the member is a clean voter among several.
+func (m *Member) vouches() bool {
+	_, conf, _ := m.state.InitialState()
+	return !m.greeting.unclean && isVoter(conf, m.conf.ID) && len(conf.GetVoters()) > 1 && m.conf.bug != copyBelieved
+}
+
+// usurps says that msg is of a second leader in the term of the one whom this member
+// follows. One of the two has elected itself with an old copy. Their entries have the
+// same terms and indexes, so that raft would take those of one for those of the other.
+func (m *Member) usurps(msg *raftpb.Message) bool {
+	kind, claim := msg.GetType(), reign{msg.GetFrom(), msg.GetTerm()}
+	leads := kind == raftpb.MsgApp || kind == raftpb.MsgHeartbeat || kind == raftpb.MsgSnap
+	follows := m.lead != raft.None && m.foreign != (reign{m.lead, m.term})
+	if !leads || !follows || claim.term != m.term || claim.leader == m.lead || !m.vouches() {
+		return false
+	}
+	if m.rival != claim {
+		m.rival = claim
+		m.conf.Logger.Error("a second leader of one term is not listened to: one of the two runs on an old copy of its data directory",
+			"log", m.conf.Log.Name(), "term", m.term, "first", m.lead, "second", claim.leader)
+	}
+	return true
 }
 
 // reign is a leader in its term.

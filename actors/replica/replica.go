@@ -128,6 +128,7 @@ type Member struct {
 
 	greeting greeting
 	foreign  reign // it is not listened to, see agrees
+	rival    reign // it was told of, see usurps
 	still    stillness
 	stuck    map[uint64]int // how long a member has been waiting for a snapshot
 	// silent are the members that have not answered since their node was gone: what
@@ -383,7 +384,7 @@ func (m *Member) step(msg *raftpb.Message) {
 		m.introduce(msg)
 		return
 	}
-	if m.foreign == (reign{msg.GetFrom(), msg.GetTerm()}) || !m.fits(msg) || !m.agrees(msg) {
+	if m.foreign == (reign{msg.GetFrom(), msg.GetTerm()}) || m.usurps(msg) || !m.fits(msg) || !m.agrees(msg) {
 		return
 	}
 	m.stir(msg)
