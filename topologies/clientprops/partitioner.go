@@ -42,21 +42,28 @@ func (p partitioner) ForTopic(topic string) kgo.TopicPartitioner {
 	others := p.others.ForTopic(topic)
 	if sticky, ok := others.(kgo.TopicPartitionerOnNewBatch); ok {
 		return struct {
-			topicPartitioner
+			*topicPartitioner
 			kgo.TopicPartitionerOnNewBatch
-		}{topicPartitioner{others}, sticky}
+		}{&topicPartitioner{TopicPartitioner: others}, sticky}
 	}
-	return topicPartitioner{others}
+	return &topicPartitioner{TopicPartitioner: others}
 }
 
-type topicPartitioner struct{ kgo.TopicPartitioner }
-
-func (p topicPartitioner) RequiresConsistency(r *kgo.Record) bool {
-	return r.Partition != AnyPartition || p.TopicPartitioner.RequiresConsistency(r)
+// topicPartitioner is asked about one record at a time: first RequiresConsistency, then
+// Partition, and that again if the record would begin a batch. By then the client has
+// written the first choice into the record, so that it seems to name a partition.
+type topicPartitioner struct {
+	kgo.TopicPartitioner
+	named bool // the record came with its partition
 }
 
-func (p topicPartitioner) Partition(r *kgo.Record, n int) int {
-	if r.Partition != AnyPartition {
+func (p *topicPartitioner) RequiresConsistency(r *kgo.Record) bool {
+	p.named = r.Partition != AnyPartition
+	return p.named || p.TopicPartitioner.RequiresConsistency(r)
+}
+
+func (p *topicPartitioner) Partition(r *kgo.Record, n int) int {
+	if p.named {
 		return int(r.Partition) // out of range: the client refuses it
 	}
 	return p.TopicPartitioner.Partition(r, n)

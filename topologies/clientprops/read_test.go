@@ -198,7 +198,7 @@ func TestSettingsSayWhereRecordsWithoutAPartitionGo(t *testing.T) {
 			t.Fatal(err)
 		}
 		p := settings.Partitioner().ForTopic("t")
-		if got := p.Partition(&kgo.Record{Key: []byte(c.key), Partition: 3}, 4); got != 3 {
+		if got := choice(p, &kgo.Record{Key: []byte(c.key), Partition: 3}); got != 3 {
 			t.Errorf("%q: a record for partition 3 goes to %d", c.text, got)
 		}
 		if got := manner(p, c.key); got != c.want {
@@ -207,13 +207,19 @@ func TestSettingsSayWhereRecordsWithoutAPartitionGo(t *testing.T) {
 	}
 }
 
+// choice is the one of 4 partitions that p has for r, asked as a client asks.
+func choice(p kgo.TopicPartitioner, r *kgo.Record) int {
+	p.RequiresConsistency(r)
+	return p.Partition(r, 4)
+}
+
 // manner is how p spreads records with this key over 4 partitions.
 func manner(p kgo.TopicPartitioner, key string) string {
 	r := &kgo.Record{Partition: clientprops.AnyPartition}
 	if key != "" {
 		r.Key = []byte(key)
 	}
-	first, second := p.Partition(r, 4), p.Partition(r, 4)
+	first, second := choice(p, r), choice(p, r)
 	batches, sticky := p.(kgo.TopicPartitionerOnNewBatch)
 	if first != second && !sticky {
 		return "in turn"
@@ -221,7 +227,7 @@ func manner(p kgo.TopicPartitioner, key string) string {
 	if sticky {
 		batches.OnNewBatch()
 	}
-	if p.Partition(r, 4) != first {
+	if choice(p, r) != first {
 		return "by batch"
 	}
 	return "by key"
