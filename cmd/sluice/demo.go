@@ -53,7 +53,7 @@ each partition, and k kills a whole node by kill -9.`,
 	l.Float64Var(&f.seconds, "seconds", 0, "end by itself after so many seconds (0: by q or Ctrl-C)")
 	l.Float64Var(&f.killEvery, "kill-every", 0, "kill a part every so many seconds (0: only by k)")
 	l.IntVar(&f.rate, "rate", 1000, "lines a second that the load writes")
-	l.BoolVar(&f.keep, "keep", false, "keep the directory")
+	l.BoolVar(&f.keep, "keep", false, "keep the directory, also when the verdict is good")
 	l.StringVar(&f.http, "http", "127.0.0.1:0", "where the API and the metrics listen; empty: nowhere")
 	l.StringVar(&f.kafka, "kafka", "127.0.0.1:0", "where Kafka's clients connect; port 0 takes a free one")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -103,9 +103,12 @@ func runDemo(cmd *cobra.Command, f *demoFlags, form string) (err error) {
 	if err != nil {
 		return err
 	}
-	if !f.keep {
-		defer os.RemoveAll(dir)
-	}
+	var v verdict
+	defer func() {
+		if !f.keep && v.Dir == "" {
+			os.RemoveAll(dir)
+		}
+	}()
 	// With JSON the verdict is the data, and what is seen on the way a remark.
 	show := cmd.OutOrStdout()
 	if form == "json" {
@@ -121,7 +124,7 @@ func runDemo(cmd *cobra.Command, f *demoFlags, form string) (err error) {
 		return err
 	}
 	runErr := d.run(cmd.Context())
-	v, err := d.finish()
+	v, err = d.finish()
 	out.line("")
 	if err := errors.Join(runErr, err); err != nil {
 		return err

@@ -90,7 +90,7 @@ waiting:
 	v.Balanced = l.Unaccounted == 0 && l.Held == 0 && l.Received == int64(written) && l.Delivered == int64(written) &&
 		topic.Stored == int64(written) && topic.Lag == 0
 	v.Good = v.Lost == 0 && v.Duplicates == 0 && v.Foreign == 0 && v.Balanced && v.Kills == v.Back
-	if d.f.keep {
+	if d.f.keep || !v.Good { // its logs say why
 		v.Dir = d.dir
 	}
 	return v, nil
