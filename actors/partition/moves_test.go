@@ -130,7 +130,7 @@ func TestTheFirstReplicaDoesNotLeadWhenItComesBackWithNothing(t *testing.T) {
 	c.wires.mu.Lock()
 	delete(c.wires.cut, first.id)
 	c.wires.mu.Unlock()
-	c.until("it has all again", func() bool { return r.HighWatermark() == 3 && !r.Status().Unclean })
+	c.until("it has all again", func() bool { return r.HighWatermark() == 3 && !r.Status().Unclean && r.Serves() })
 	if got, want := values(t, r), []string{"0 a", "1 b", "2 c"}; !slices.Equal(got, want) {
 		t.Errorf("it has %q, want %q", got, want)
 	}

@@ -471,6 +471,7 @@ func TestSpooldirReadsAndWritesFlumesFileOfProgress(t *testing.T) {
 	next.start(true)
 	next.wants("three")
 	next.names("a.COMPLETED")
+	next.run.Stop() // it goes right after the rename
 	if _, err := os.Stat(sp.path(".flumespool/.flumespool-main.meta")); err == nil {
 		t.Error("the file of progress outlives its file")
 	}
