@@ -19,12 +19,15 @@ const handOverLook = 20 * time.Millisecond
 // agents. Where all nodes stop together nobody is left to say it.
 const drainMax = 3 * time.Second
 
+// takeOverMax is how long a node that leads nothing more stays for its successors.
+const takeOverMax = time.Second
+
 // HandOver has other nodes lead what this one leads, and returns when they do, or
 // ctx ends; left is what this node leads then. It gets nothing new from then on, also
 // where it leads nothing now.
 func (b *Broker) HandOver(ctx context.Context) (left int, err error) {
 	err = b.depart(ctx)
-	if left = b.leadsWithOthers(); left == 0 || err != nil {
+	if left = b.leadsWithOthers(); err != nil {
 		return left, err
 	}
 	look := time.NewTicker(handOverLook)
@@ -40,7 +43,37 @@ func (b *Broker) HandOver(ctx context.Context) (left int, err error) {
 			return left, ctx.Err()
 		}
 	}
+	// Who was elected leads when a majority has its first entry, which may take this node.
+	for end := time.After(takeOverMax); b.successorAwaited(); {
+		select {
+		case <-look.C:
+		case <-end:
+			return 0, nil
+		case <-ctx.Done():
+			return 0, nil
+		}
+	}
 	return 0, nil
+}
+
+// successorAwaited says whether there is a partition of this node of which nobody has said
+// that they lead it, though another node could.
+func (b *Broker) successorAwaited() (awaited bool) {
+	image := b.image()
+	b.replicas(func(r partition.Ref) {
+		if _, _, inSync, _ := b.Leadership(r.ID()); inSync == nil {
+			voters, _ := r.Members()
+			awaited = awaited || slices.ContainsFunc(voters, func(n uint64) bool { return b.stays(image, int32(n)) })
+		}
+	})
+	return awaited
+}
+
+// stays says whether node is another one, which can be reached and does not leave too:
+// where all stop together nobody waits for anybody.
+func (b *Broker) stays(image *controller.Image, node int32) bool {
+	at, known := image.Broker(node)
+	return known && at.Live() && node != b.Node() && b.leaders.reachable(node)
 }
 
 // depart has the metadata say that the node is draining, until it registers again. Where
@@ -89,13 +122,11 @@ func (b *Broker) Release(ctx context.Context, runs func(agent string) bool) erro
 }
 
 // heir is a node that could lead a partition in the place of this one; 0: none.
-// One that leaves too is none: where all stop together nobody waits for anybody.
 func (b *Broker) heir(r partition.Ref) uint64 {
 	voters, _ := r.Members()
 	image := b.image()
 	for _, n := range r.InSync() {
-		at, known := image.Broker(int32(n))
-		if known && at.Live() && int32(n) != b.Node() && slices.Contains(voters, n) && b.leaders.reachable(int32(n)) {
+		if slices.Contains(voters, n) && b.stays(image, int32(n)) {
 			return n
 		}
 	}
