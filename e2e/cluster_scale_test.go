@@ -1,12 +1,14 @@
 package e2e
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Partitions are added while records are written, and a group reads all of them.
@@ -51,15 +53,15 @@ func TestReplicasAreTakenAwayAndAddedUnderLoad(t *testing.T) {
 }
 
 // Partitions move from node to node while records are written, and a node that
-// moves them away or takes them is killed.
+// moves them away or takes them is killed. Two in three moves are overtaken by the next.
 func TestPartitionsMoveUnderLoadAlsoWhenANodeIsKilled(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterSettings{nodes: 4})
 	rnd := choices(t, 2120)
 	tr := c.begin(rnd, "orders", 4, 3)
 	a := c.admin()
-	for round := range times(2, 3, 100) {
-		var moves kadm.AlterPartitionAssignmentsReq
+	var moves kadm.AlterPartitionAssignmentsReq
+	for round := range times(2, 4, 100) {
 		for p := range tr.partitions {
 			without := 1 + rnd.IntN(4)
 			var on []int32
@@ -82,15 +84,33 @@ func TestPartitionsMoveUnderLoadAlsoWhenANodeIsKilled(t *testing.T) {
 			tr.heals()
 			m.start()
 		}
-		until(t, "every move is done", func() bool {
-			left, err := a.ListPartitionReassignments(t.Context(), nil)
-			return err == nil && len(left.Sorted()) == 0
-		})
-		c.awaitInSync("orders", 4, 3)
+		if round%3 == 1 {
+			c.awaitMoved("orders", moves["orders"])
+		}
 		tr.heals()
 	}
+	c.awaitMoved("orders", moves["orders"])
 	tr.judge()
 	c.stopAll()
+}
+
+// awaitMoved waits until every node says that the partitions of a topic are on these
+// nodes and in sync there. One alone may not have heard of the move yet.
+func (c *cluster) awaitMoved(topic string, to map[int32][]int32) {
+	c.t.Helper()
+	for node := 1; node < len(c.nodes); node++ {
+		until(c.t, fmt.Sprintf("node %d has the partitions of %s on %v", node, topic, to), func() bool {
+			req := kmsg.NewPtrMetadataRequest()
+			req.Topics = []kmsg.MetadataRequestTopic{{Topic: &topic}}
+			answer, err := req.RequestWith(c.t.Context(), c.client().Broker(node))
+			if err != nil || len(answer.Topics[0].Partitions) != len(to) {
+				return false
+			}
+			return !slices.ContainsFunc(answer.Topics[0].Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
+				return !slices.Equal(p.Replicas, to[p.Partition]) || len(p.ISR) != len(p.Replicas)
+			})
+		})
+	}
 }
 
 // A fourth node joins, takes its share, and one of the first is drained and
