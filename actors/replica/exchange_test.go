@@ -89,6 +89,31 @@ func TestMessagesOfManyGroupsShareAFrame(t *testing.T) {
 	})
 }
 
+// One that only tells of a commit would be refused otherwise.
+func TestAnAppendWithoutEntriesDoesNotOvertakeThoseWithSome(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net := &wires{most: 1}
+		x, y := replica.NewExchange(1, net, quiet), replica.NewExchange(2, &wires{}, quiet)
+		defer x.Close()
+		defer y.Close()
+		var entries []int
+		y.Join(replica.Group{}, func(m *raftpb.Message) { entries = append(entries, len(m.GetEntries())) })
+		for _, sizes := range [][]int{{1 << 20}, {1 << 20, 1}, nil} {
+			x.Send(replica.Group{}, []*raftpb.Message{message(raftpb.MsgApp, 1, 2, sizes...)})
+		}
+		for range 3 {
+			synctest.Wait()
+			for _, f := range net.take() {
+				y.Receive(1, f.data)
+			}
+			x.Room(2)
+		}
+		if want := []int{1, 2, 0}; !slices.Equal(entries, want) {
+			t.Errorf("appends came with %v entries, want %v", entries, want)
+		}
+	})
+}
+
 // What raft gets is what raft sent.
 func TestMessagesComeAsTheyWere(t *testing.T) {
 	full := message(raftpb.MsgAppResp, 1, 2)

@@ -25,7 +25,7 @@ type Lane uint8
 // The lanes between two nodes.
 const (
 	Control Lane = iota // votes, heartbeats, answers, hellos
-	Bulk                // entries and snapshots
+	Bulk                // appends and snapshots
 )
 
 func (l Lane) String() string {

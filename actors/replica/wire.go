@@ -46,8 +46,10 @@ func crosses(kind raftpb.MessageType) (ok, term bool) {
 	return false, false
 }
 
+// laneOf is the lane that m takes. An append without entries stays behind those with some:
+// a follower that got it first would refuse it, and be sent all of them once more.
 func laneOf(m *raftpb.Message) Lane {
-	if m.GetType() == raftpb.MsgSnap || m.GetType() == raftpb.MsgApp && len(m.GetEntries()) > 0 {
+	if m.GetType() == raftpb.MsgSnap || m.GetType() == raftpb.MsgApp {
 		return Bulk
 	}
 	return Control
