@@ -148,7 +148,10 @@ func (x *Exchange) Rest(g Group, resting bool) {
 // returns.
 func (x *Exchange) Send(g Group, msgs []*raftpb.Message) {
 	var p *peer
-	for _, m := range msgs {
+	for i, m := range msgs {
+		if superseded(m, msgs[i+1:]) {
+			continue
+		}
 		if p == nil || p.id != m.GetTo() {
 			if p = x.peer(m.GetTo()); p == nil {
 				return
@@ -160,6 +163,21 @@ func (x *Exchange) Send(g Group, msgs []*raftpb.Message) {
 			x.figures.dropped.Add(1)
 		}
 	}
+}
+
+// superseded says whether the next message to the same member tells all that m does. Raft
+// answers each append and tells of each commit, however many of them a turn has brought.
+func superseded(m *raftpb.Message, behind []*raftpb.Message) bool {
+	notice := m.GetType() == raftpb.MsgApp && len(m.GetEntries()) == 0
+	if !notice && m.GetType() != raftpb.MsgAppResp || m.GetReject() {
+		return false
+	}
+	for _, next := range behind {
+		if next.GetTo() == m.GetTo() {
+			return next.GetType() == m.GetType() && next.GetTerm() == m.GetTerm() && !next.GetReject() && next.GetIndex() >= m.GetIndex()
+		}
+	}
+	return false
 }
 
 // Receive takes a frame from another node, which belongs to the exchange from

@@ -114,6 +114,36 @@ func TestAnAppendWithoutEntriesDoesNotOvertakeThoseWithSome(t *testing.T) {
 	})
 }
 
+func TestWhatTheNextMessageTellsTooIsNotSent(t *testing.T) {
+	answer := func(term, index uint64, reject bool) *raftpb.Message {
+		m := message(raftpb.MsgAppResp, 1, 2)
+		m.Term, m.Index, m.Reject = &term, &index, &reject
+		return m
+	}
+	notice, entries := message(raftpb.MsgApp, 1, 2), message(raftpb.MsgApp, 1, 2, 10)
+	for name, c := range map[string]struct {
+		first, next *raftpb.Message
+		sent        int64
+	}{
+		"an answer for more":          {answer(7, 5, false), answer(7, 6, false), 1},
+		"an answer for less":          {answer(7, 5, false), answer(7, 4, false), 2},
+		"an answer of another term":   {answer(7, 5, false), answer(8, 6, false), 2},
+		"a refusal first":             {answer(7, 5, true), answer(7, 6, false), 2},
+		"a refusal next":              {answer(7, 5, false), answer(7, 6, true), 2},
+		"entries behind a commit":     {notice, entries, 1},
+		"a commit behind entries":     {entries, notice, 2},
+		"a commit for another member": {notice, message(raftpb.MsgApp, 1, 3), 2},
+		"a heartbeat behind a commit": {notice, message(raftpb.MsgHeartbeat, 1, 2), 2},
+	} {
+		x := replica.NewExchange(1, &wires{}, quiet)
+		x.Send(replica.Group{}, []*raftpb.Message{c.first, c.next})
+		x.Close()
+		if sent := x.Figures().Messages; sent != c.sent {
+			t.Errorf("%s: %d messages were sent, want %d", name, sent, c.sent)
+		}
+	}
+}
+
 // What raft gets is what raft sent.
 func TestMessagesComeAsTheyWere(t *testing.T) {
 	full := message(raftpb.MsgAppResp, 1, 2)
