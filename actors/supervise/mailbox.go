@@ -96,9 +96,19 @@ func (b *mailbox) UserMessageCount() int {
 
 // receive hands over all that waits.
 func (b *mailbox) receive() {
+	growStack(0)
 	for b.some() {
 		runtime.Gosched()
 	}
+}
+
+// growStack has the stack of a new goroutine grow to 16 KiB while there is nothing on it to
+// be moved. It would get there in steps, deep inside of the actor, each time that one wakes.
+//
+//go:noinline
+func growStack(at int) byte {
+	var frame [8 << 10]byte
+	return frame[at]
 }
 
 // some hands over messages, until there are none or others should have the
