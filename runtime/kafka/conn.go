@@ -24,6 +24,8 @@ type conn struct {
 	in     *bufio.Reader
 	client client // of the requests to come
 	step   int    // the largest frame so far: that much is believed at once
+	// large is closed when the memory of the last large frame is free; nil: there was none.
+	large <-chan struct{}
 
 	gone chan struct{} // closed when the connection is given up
 
@@ -163,6 +165,9 @@ func (c *conn) next() (*request, error) {
 	if left > c.in.Buffered() {
 		c.deadline(s.limits.allowance(left))
 	}
+	if a.pooled && left > largeFrame {
+		c.awaitLarge()
+	}
 	r := &request{conn: c, api: a, key: h.key, version: version, correlation: h.correlation}
 	body, err := readBody(c.in, left, c.step, a.pooled || a.copies, func(n int64) error { return c.charge(r, n) })
 	if err == nil {
@@ -182,6 +187,25 @@ func (c *conn) next() (*request, error) {
 	c.memory += r.charged
 	c.mu.Unlock()
 	return r, nil
+}
+
+const (
+	largeFrame = 2 << 20 // bytes
+	largeWait  = 2 * time.Millisecond
+)
+
+// awaitLarge gives the last large frame a moment to be done with, so that the next is read
+// into the same memory: two of them push each other out of the processor's cache. Where no
+// sync is waited for only its last batch is still being written; where one is, the disk has
+// work for longer than this takes.
+func (c *conn) awaitLarge() {
+	if c.large == nil {
+		return
+	}
+	select {
+	case <-c.large:
+	case <-time.After(largeWait):
+	}
 }
 
 // changing says whether something is being changed that a request of the kind a
@@ -216,6 +240,10 @@ func (c *conn) decode(r *request, asked int16, frame []byte) error {
 	case r.version != asked: // ApiVersions of a version to come: its body is not known
 	case r.api.pooled:
 		r.frame, r.buffer = body, frame
+		if len(frame) > largeFrame {
+			r.freed = make(chan struct{})
+			c.large = r.freed
+		}
 		return nil
 	default:
 		if err = lookAt(body, r.api.schema, r.key, r.version, r.version >= r.api.flexibleFrom); err == nil {

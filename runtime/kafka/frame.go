@@ -77,9 +77,11 @@ func readBody(in io.Reader, n, step int, pooled bool, charge func(int64) error) 
 			put(buf)
 			return nil, err
 		}
-		bigger := append(get(size), buf...)
-		put(buf)
-		buf = bigger
+		if buf == nil || size > cap(buf) {
+			bigger := append(get(size), buf...)
+			put(buf)
+			buf = bigger
+		}
 		got, err := io.ReadFull(in, buf[len(buf):size])
 		buf = buf[:len(buf)+got]
 		if err != nil {

@@ -34,7 +34,8 @@ type request struct {
 	// frame is the body's bytes, for an api that walks them itself. They are the
 	// handler's until it calls freeFrame.
 	frame  []byte
-	buffer []byte // of GetBuffer, holds frame
+	buffer []byte        // of GetBuffer, holds frame
+	freed  chan struct{} // of a large frame: closed when buffer is given back
 
 	came    time.Time // when it was read
 	charged int64     // bytes of memory, given back when the request is answered
@@ -101,6 +102,10 @@ func (r *request) refuse(err error) {
 func (r *request) freeFrame() {
 	record.PutBuffer(r.buffer)
 	r.frame, r.buffer = nil, nil
+	if r.freed != nil {
+		close(r.freed)
+		r.freed = nil
+	}
 }
 
 // begin appends the header of an answer, with room for its length.
