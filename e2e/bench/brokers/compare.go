@@ -56,7 +56,7 @@ func (c comparison) run(dir string) error {
 func (c comparison) round(dir string, i int) (map[string]figure, error) {
 	round := map[string]figure{}
 	for _, tool := range c.tools {
-		f, err := c.once(tool, filepath.Join(dir, fmt.Sprintf("%s-%d", tool, i)))
+		f, err := c.once(tool, filepath.Join(dir, fmt.Sprintf("%s-%d", strings.ReplaceAll(tool, "/", "_"), i)))
 		if err != nil {
 			return nil, fmt.Errorf("run %d of %s: %w", i+1, tool, err)
 		}

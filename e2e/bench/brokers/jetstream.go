@@ -14,9 +14,13 @@ import (
 // The same loads on JetStream, through its own client: file storage, published
 // asynchronously. Alone it has one stream whatever the number of partitions; of
 // several nodes it gets a stream for each partition, and every message stands for
-// a batch.
+// a batch: as many are on their way as Kafka's producers may have.
 
-const pendingMax = 4000
+const (
+	pendingMax = 4000
+	// kafkaWindow is how many batches of a partition an idempotent producer has on their way at most.
+	kafkaWindow = 5
+)
 
 func (l load) streams() []string {
 	if l.replicas == 1 {
@@ -65,9 +69,12 @@ func (l load) stream(ctx context.Context, do func(context.Context, jetstream.Jet
 	defer nc.Close()
 	pending := pendingMax
 	if l.replicas > 1 {
-		pending = max(bufferMax/l.size, 16)
+		pending = kafkaWindow * l.partitions * l.producers
 	}
-	js, err := jetstream.New(nc, jetstream.WithPublishAsyncMaxPending(pending))
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	refused := func(_ jetstream.JetStream, _ *nats.Msg, err error) { fail(err) }
+	js, err := jetstream.New(nc, jetstream.WithPublishAsyncMaxPending(pending), jetstream.WithPublishAsyncErrHandler(refused))
 	if err != nil {
 		return 0, err
 	}
@@ -94,9 +101,8 @@ func (l load) jetProduce(ctx context.Context) (time.Duration, error) {
 		select {
 		case <-js.PublishAsyncComplete():
 		case <-ctx.Done():
-			return 0, ctx.Err()
 		}
-		return time.Since(began), nil
+		return time.Since(began), context.Cause(ctx)
 	})
 }
 

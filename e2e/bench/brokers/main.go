@@ -54,7 +54,7 @@ func run(args []string) error {
 		f.IntVar(&c.runs, "n", 7, "runs of each")
 		f.IntVar(&c.nodes, "nodes", 1, "nodes of a tool, each of which has every record (sluice, jetstream)")
 		f.IntVar(&c.batch, "batch", 0, "bytes of a batch at most; 0 is the client's default")
-		f.IntVar(&c.producers, "producers", 1, "Kafka clients that share the records; each has five batches of a partition on their way at most")
+		f.IntVar(&c.producers, "producers", 1, "Kafka clients that share the records; each has five batches of a partition on their way at most, and a cluster of JetStream gets as many")
 		f.StringVar(&c.sluice, "sluice", "sluice", "the binary")
 		if err := f.Parse(args[1:]); err != nil {
 			return err

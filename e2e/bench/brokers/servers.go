@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,7 +70,7 @@ func (s *servers) begin(c comparison, tool, dir string, i int, routes []string) 
 
 // command is the one that runs node i of a tool.
 func (c comparison) command(tool, dir, addr string, i int, routes []string) (*exec.Cmd, error) {
-	if tool == "sluice" {
+	if name, binary, _ := strings.Cut(tool, "="); name == "sluice" {
 		flush := "os"
 		if c.sync {
 			flush = "always"
@@ -78,7 +79,7 @@ func (c comparison) command(tool, dir, addr string, i int, routes []string) (*ex
 		if c.nodes > 1 {
 			args = append(args, "--node", nodeName(i), "--cluster", routes[i], "--routes", routesTo(routes, i), "--bootstrap", strings.Join(nodeNames(c.nodes), ","))
 		}
-		return exec.Command(c.sluice, args...), nil
+		return exec.Command(cmp.Or(binary, c.sluice), args...), nil
 	}
 	self, err := os.Executable()
 	if err != nil {
