@@ -108,8 +108,12 @@ func (c *core) retarget(voters, learners []uint64, done func(error)) {
 		done(fmt.Errorf("replicas of %s: %w: this node has no way to others", c.id, ErrInvalid))
 		return
 	}
+	w := &wish{voters: voters, learners: without(learners, voters), done: done}
+	if before := c.wish; before != nil { // what it has proposed comes about all the same
+		w.proposed, w.since = before.proposed, before.since
+	}
 	c.dropWish(ErrSuperseded)
-	c.wish = &wish{voters: voters, learners: without(learners, voters), done: done}
+	c.wish = w
 	c.carry()
 }
 
