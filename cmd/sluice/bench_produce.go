@@ -250,7 +250,12 @@ func benchConsume(cmd *cobra.Command, broker *brokerFlags, topic string) (rateRo
 		return rateRow{}, err
 	}
 	c.Group = "" // whatever a group has read, this begins at the start
-	left, err := reading{topics: []string{topic}, partition: -1}.look(cmd.Context(), c)
+	asking, err := dial(cmd.Context(), c.Servers, c.Options...)
+	if err != nil {
+		return rateRow{}, err
+	}
+	defer asking.Close()
+	left, err := reading{topics: []string{topic}, partition: -1}.look(cmd.Context(), asking, c)
 	if err != nil {
 		return rateRow{}, err
 	}
@@ -263,13 +268,20 @@ func benchConsume(cmd *cobra.Command, broker *brokerFlags, topic string) (rateRo
 	defer progress.end()
 	began := time.Now()
 	var records, bytes int64
+	took := time.Nanosecond // until the last record
 	for len(left) > 0 {
-		fs := cl.PollFetches(cmd.Context())
+		lull, cancel := context.WithTimeout(cmd.Context(), lullMax)
+		fs := cl.PollFetches(lull)
+		cancel()
 		if err := fetchError(fs); err != nil {
 			return rateRow{}, err
 		}
 		if err := cmd.Context().Err(); err != nil {
 			return rateRow{}, err
+		}
+		if fs.Empty() {
+			left.passEmpty(cmd.Context(), asking)
+			continue
 		}
 		fs.EachRecord(func(r *kgo.Record) {
 			bytes += int64(len(r.Value))
@@ -277,6 +289,7 @@ func benchConsume(cmd *cobra.Command, broker *brokerFlags, topic string) (rateRo
 		})
 		records += int64(fs.NumRecords())
 		progress.add(int64(fs.NumRecords()))
+		took = time.Since(began)
 	}
-	return rate(records, bytes, time.Since(began)), nil
+	return rate(records, bytes, took), nil
 }

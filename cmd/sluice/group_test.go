@@ -26,8 +26,14 @@ type grouped struct {
 
 func startGrouped(t *testing.T) *grouped {
 	t.Helper()
+	return groupedIn(t, filepath.Join(t.TempDir(), "data")).withOrders()
+}
+
+// groupedIn runs a node in dir until the test ends.
+func groupedIn(t *testing.T, dir string) *grouped {
+	t.Helper()
 	n, err := node.Start(node.Options{
-		Config: config.Node{Name: "n1", Dir: filepath.Join(t.TempDir(), "data"), Flush: "always", Kafka: config.Kafka{Listen: "127.0.0.1:0"}},
+		Config: config.Node{Name: "n1", Dir: dir, Flush: "always", Kafka: config.Kafka{Listen: "127.0.0.1:0"}},
 		Log:    slog.New(slog.DiscardHandler), Fatal: func(err error) { t.Errorf("fatal: %v", err) },
 	})
 	if err != nil {
@@ -39,7 +45,12 @@ func startGrouped(t *testing.T) *grouped {
 		}
 	})
 	t.Setenv("SLUICE_BOOTSTRAP_SERVER", n.KafkaAddr())
-	g := &grouped{t, n.KafkaAddr()}
+	return &grouped{t, n.KafkaAddr()}
+}
+
+func (g *grouped) withOrders() *grouped {
+	t := g.t
+	t.Helper()
 	producer := g.client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	if _, err := kadm.NewClient(producer).CreateTopic(g.soon(), 2, 1, nil, "orders"); err != nil {
 		t.Fatal(err)

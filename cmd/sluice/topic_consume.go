@@ -159,13 +159,16 @@ func (r reading) run(cmd *cobra.Command) (n int64, err error) {
 		return 0, err
 	}
 	var left unread
+	var asking *kgo.Client // what the consumer's client fetches waits behind its long polls
 	if r.exit {
-		if left, err = r.look(cmd.Context(), c); err != nil || len(left) == 0 {
+		if asking, err = dial(cmd.Context(), c.Servers, c.Options...); err != nil {
 			return 0, err
 		}
-		if c.Group != "" {
-			r.idle = othersAsked
+		defer asking.Close()
+		if left, err = r.look(cmd.Context(), asking, c); err != nil || len(left) == 0 {
+			return 0, err
 		}
+		r.idle = lullMax
 	}
 	cl, err := dial(cmd.Context(), c.Servers, options...)
 	if err != nil {
@@ -204,7 +207,10 @@ func (r reading) run(cmd *cobra.Command) (n int64, err error) {
 			return n, err
 		}
 		if r.exit && over && cmd.Context().Err() == nil {
-			left.leaveToOthers(cmd.Context(), cl, c.Group)
+			if c.Group != "" {
+				left.leaveToOthers(cmd.Context(), cl, c.Group)
+			}
+			left.passEmpty(cmd.Context(), asking)
 			over = false
 		}
 		if over || r.exit && len(left) == 0 {

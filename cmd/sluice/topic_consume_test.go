@@ -6,9 +6,12 @@ import (
 	"io"
 	"net"
 	"os"
+	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -26,6 +29,28 @@ func TestAConsumerOutlivesARestartOfItsCoordinator(t *testing.T) {
 			t.Errorf("%v does not end the consumer", err)
 		}
 	}
+}
+
+// A repair lets each partition go on behind all offsets that it may have given out.
+func TestAConsumerEndsWhereTheLastOffsetsHaveNoRecords(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "data")
+	t.Run("before the damage", func(t *testing.T) { groupedIn(t, dir).withOrders() })
+	if err := os.Remove(filepath.Join(dir, "witness")); err != nil {
+		t.Fatal(err)
+	}
+	if code := run([]string{"repair", dir, "--accept-loss"}, io.Discard, io.Discard); code != 0 {
+		t.Fatalf("repair: exit %d", code)
+	}
+	g := groupedIn(t, dir)
+	if ends, err := kadm.NewClient(g.client()).ListEndOffsets(g.soon(), "orders"); err != nil || ends["orders"][0].Offset <= 10 {
+		t.Fatalf("the partitions end at %v (%v): this shows nothing", ends, err)
+	}
+	for _, how := range []string{"", " --group billing"} {
+		if got := g.sees("topic consume orders --exit --format %o," + how); strings.Count(got, ",") != 20 {
+			t.Errorf("consume%s printed %s, want 20 records", how, got)
+		}
+	}
+	g.sees("bench consume --topic orders")
 }
 
 // Else the next run would begin at the new end, and pass over what came meanwhile.

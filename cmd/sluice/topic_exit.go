@@ -9,22 +9,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
-// unread are the ends of the partitions that a run with --exit has yet to read, by
-// topic.
-type unread map[string]map[int32]int64
+// unread is what a run with --exit has yet to read, by topic and partition.
+type unread map[string]map[int32]*stretch
+
+// stretch are the offsets from next on and below end.
+type stretch struct{ next, end int64 }
 
 // look finds what there is to read before the group is joined. Where that is nothing
 // it need not be: where it begins is committed from outside.
-func (r reading) look(ctx context.Context, c *clientprops.Client) (unread, error) {
-	cl, err := dial(ctx, c.Servers, c.Options...)
-	if err != nil {
-		return nil, err
-	}
-	defer cl.Close()
+func (r reading) look(ctx context.Context, cl *kgo.Client, c *clientprops.Client) (unread, error) {
 	left, err := r.unread(ctx, cl, c)
 	if err != nil || len(left) > 0 || c.Group == "" || !c.AutoCommit {
 		return left, err
@@ -81,18 +79,23 @@ func (r reading) unread(ctx context.Context, cl *kgo.Client, c *clientprops.Clie
 	for _, row := range append(resumed, begun...) {
 		if end := ends[row.Topic][row.Partition].Offset; row.After < end {
 			if left[row.Topic] == nil {
-				left[row.Topic] = map[int32]int64{}
+				left[row.Topic] = map[int32]*stretch{}
 			}
-			left[row.Topic][row.Partition] = end
+			left[row.Topic][row.Partition] = &stretch{row.After, end}
 		}
 	}
 	return left, nil
 }
 
 // read takes off what ends with r.
-func (u unread) read(r *kgo.Record) {
-	if end, wanted := u[r.Topic][r.Partition]; wanted && r.Offset+1 >= end {
-		u.drop(r.Topic, r.Partition)
+func (u unread) read(r *kgo.Record) { u.reach(r.Topic, r.Partition, r.Offset+1) }
+
+// reach takes off what is below next.
+func (u unread) reach(topic string, partition int32, next int64) {
+	if s := u[topic][partition]; s != nil {
+		if s.next = next; next >= s.end {
+			u.drop(topic, partition)
+		}
 	}
 }
 
@@ -103,9 +106,42 @@ func (u unread) drop(topic string, partition int32) {
 	}
 }
 
-// othersAsked is after how long without records a member asks what the others of its
-// group see to.
-const othersAsked = time.Second
+// lullMax is after how long without records it is asked whether any are to come.
+const lullMax = time.Second
+
+// passEmpty takes off offsets that have no records, after compaction or a loss: the client
+// passes over them and does not tell. What cannot be asked now can be later.
+func (u unread) passEmpty(ctx context.Context, cl *kgo.Client) {
+	ctx, cancel := context.WithTimeout(ctx, reachMax)
+	defer cancel()
+	for topic, partitions := range u {
+		known, _ := kadm.NewClient(cl).ListTopicsWithInternal(ctx, topic)
+		for partition, s := range partitions {
+			u.reach(topic, partition, firstRecord(ctx, cl, known[topic], partition, s.next))
+		}
+	}
+}
+
+// firstRecord is up to where one fetch finds no record, from an offset on.
+func firstRecord(ctx context.Context, cl *kgo.Client, t kadm.TopicDetail, partition int32, from int64) int64 {
+	p := kmsg.NewFetchRequestTopicPartition()
+	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, from, 64<<10
+	req := kmsg.NewPtrFetchRequest()
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.Topic, TopicID: t.ID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	answer, err := req.RequestWith(ctx, cl.Broker(int(t.Partitions[partition].Leader)))
+	if err != nil || len(answer.Topics) != 1 || len(answer.Topics[0].Partitions) != 1 {
+		return from
+	}
+	how := kgo.ProcessFetchPartitionOpts{Offset: from, KeepControlRecords: true}
+	got, next := kgo.ProcessFetchPartition(how, &answer.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
+	switch {
+	case got.Err != nil:
+		return from
+	case len(got.Records) > 0:
+		return got.Records[0].Offset
+	}
+	return next
+}
 
 // leaveToOthers takes off what other members of the group hold, or have read. Where
 // the group cannot be asked now, it can be later.
@@ -118,8 +154,8 @@ func (u unread) leaveToOthers(ctx context.Context, cl *kgo.Client, group string)
 		// While partitions are dealt out, those who had them may not get them again.
 		dealt := g.State == "Stable" && g.has(self)
 		for _, p := range g.Lag {
-			end, wanted := u[p.Topic][p.Partition]
-			if wanted && (p.Committed >= end || dealt && p.Member != "" && p.Member != self) {
+			s, wanted := u[p.Topic][p.Partition]
+			if wanted && (p.Committed >= s.end || dealt && p.Member != "" && p.Member != self) {
 				u.drop(p.Topic, p.Partition)
 			}
 		}
