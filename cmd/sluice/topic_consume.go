@@ -210,7 +210,9 @@ func (r reading) run(cmd *cobra.Command) (n int64, err error) {
 			if c.Group != "" {
 				left.leaveToOthers(cmd.Context(), cl, c.Group)
 			}
-			left.passEmpty(cmd.Context(), asking)
+			if _, generation := cl.GroupMetadata(); c.Group == "" || generation > 0 { // a member notes where it begins
+				left.passEmpty(cmd.Context(), asking)
+			}
 			over = false
 		}
 		if over || r.exit && len(left) == 0 {

@@ -114,10 +114,13 @@ const lullMax = time.Second
 func (u unread) passEmpty(ctx context.Context, cl *kgo.Client) {
 	ctx, cancel := context.WithTimeout(ctx, reachMax)
 	defer cancel()
+	ac := kadm.NewClient(cl)
 	for topic, partitions := range u {
-		known, _ := kadm.NewClient(cl).ListTopicsWithInternal(ctx, topic)
+		known, _ := ac.ListTopicsWithInternal(ctx, topic)
+		starts, _ := ac.ListStartOffsets(ctx, topic) // retention may have been quicker
 		for partition, s := range partitions {
-			u.reach(topic, partition, firstRecord(ctx, cl, known[topic], partition, s.next))
+			from := max(s.next, starts[topic][partition].Offset)
+			u.reach(topic, partition, firstRecord(ctx, cl, known[topic], partition, from))
 		}
 	}
 }
