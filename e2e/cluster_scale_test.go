@@ -107,7 +107,7 @@ func (c *cluster) awaitMoved(topic string, to map[int32][]int32) {
 				return false
 			}
 			return !slices.ContainsFunc(answer.Topics[0].Partitions, func(p kmsg.MetadataResponseTopicPartition) bool {
-				return !slices.Equal(p.Replicas, to[p.Partition]) || len(p.ISR) != len(p.Replicas)
+				return p.ErrorCode != 0 || !slices.Equal(p.Replicas, to[p.Partition]) || len(p.ISR) != len(p.Replicas)
 			})
 		})
 	}

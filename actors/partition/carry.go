@@ -22,7 +22,7 @@ const (
 	syncTicks = 160
 	// nearBy is how many entries a learner may be behind when it becomes a voter.
 	nearBy = 64
-	// changeTicks is after how long a change that was proposed counts as lost.
+	// changeTicks is after how long a change that was proposed and is not in the log counts as lost.
 	changeTicks = 40
 	// handoverTicks is how long a leader tries to hand over.
 	handoverTicks = 20
@@ -132,7 +132,7 @@ func (c *core) carry() {
 	}
 	s := c.member.Status()
 	voters, learners := s.Conf.GetVoters(), s.Conf.GetLearners()
-	if len(s.Conf.GetVotersOutgoing()) > 0 || w.proposed && c.ticks-w.since < changeTicks {
+	if len(s.Conf.GetVotersOutgoing()) > 0 || s.Changing || w.proposed && c.ticks-w.since < changeTicks {
 		return // it leaves the joint state by itself
 	}
 	w.proposed = false

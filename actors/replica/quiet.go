@@ -97,6 +97,7 @@ func (m *Member) tickStill() {
 		m.tickMissed()
 		return
 	}
+	m.urge()
 	s.ticks++
 	if s.ticks%electionTicks == 0 {
 		m.unstick()

@@ -44,6 +44,7 @@ type Status struct {
 	Conf                     *raftpb.ConfState // of an unclean member: the latest that it was told of
 	Term, Lead, Commit, Last uint64
 	Leading, Quiet, Unclean  bool
+	Changing                 bool       // it leads, and a change of members in its log is not applied yet
 	Transferring             uint64     // leadership is on its way to
 	Progress                 []Progress // by ID
 }
@@ -60,6 +61,7 @@ func (m *Member) Status() Status {
 	basic := m.node.BasicStatus()
 	s.Commit, s.Transferring = basic.HardState.GetCommit(), basic.LeadTransferee
 	if s.Leading {
+		s.Changing = m.changeAt > m.applied
 		m.node.WithProgress(func(id uint64, kind raft.ProgressType, p tracker.Progress) {
 			s.Progress = append(s.Progress, Progress{ID: id, Match: p.Match, Active: p.RecentActive && !m.silent[id], Silent: m.silent[id], Learner: kind == raft.ProgressTypeLearner})
 		})
@@ -83,6 +85,20 @@ func (m *Member) Transfer(to uint64) {
 		m.wake()
 		m.node.TransferLeader(to)
 	}
+}
+
+// urge tells who is to take over once more. Raft tells it once and takes no proposal for
+// ten ticks, though that is in vain where it does not know yet that it has become a voter.
+func (m *Member) urge() {
+	to := m.node.BasicStatus().LeadTransferee
+	if to == raft.None {
+		return
+	}
+	m.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+		if id == to && p.Match == m.newest {
+			m.say(&raftpb.Message{Type: raftpb.MsgTimeoutNow.Enum(), To: &id, Term: &m.term})
+		}
+	})
 }
 
 // ReadIndex asks from where on a read sees everything: a turn gives the answer,

@@ -114,6 +114,11 @@ func (m *Member) take(rd raft.Ready) error {
 	if n := len(rd.Entries); n > 0 {
 		m.newest = rd.Entries[n-1].GetIndex()
 	}
+	for _, e := range rd.Entries {
+		if e.GetType() != raftpb.EntryNormal {
+			m.changeAt = e.GetIndex()
+		}
+	}
 	if len(rd.Entries) > 0 && m.begun == 0 && m.Leading() {
 		m.begun = rd.Entries[0].GetIndex()
 	}
@@ -139,7 +144,7 @@ func (m *Member) take(rd raft.Ready) error {
 
 // led takes note of another leader, or of none.
 func (m *Member) led() {
-	m.begun, m.uncommitted = 0, 0
+	m.begun, m.uncommitted, m.changeAt = 0, 0, 0
 	clear(m.stuck)
 	if m.lead != raft.None {
 		m.still.campaign = 0
