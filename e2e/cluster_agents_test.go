@@ -116,9 +116,10 @@ func (r *roaming) await() verdict {
 			r.c.t.Logf("%v", v)
 		}
 	}()
-	until(r.c.t, "every line is delivered", func() bool {
+	untilStill(r.c.t, "every line is delivered", func() (done, moved bool) {
+		before := len(v.lost)
 		v = judge(r.c.t, r.feed.next, r.out)
-		return len(v.lost) == 0
+		return len(v.lost) == 0, len(v.lost) < before
 	})
 	return v
 }
