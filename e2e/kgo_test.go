@@ -96,9 +96,12 @@ func runSuite(t *testing.T, addr, pattern string, records int, limit time.Durati
 	return v
 }
 
-// lastOf are the last lines of the output of a suite.
+// suiteChatter are lines that say nothing of why a test has failed.
+var suiteChatter = regexp.MustCompile(`^=== |(?i:deleting (group|topic))`)
+
+// lastOf are the last lines of the output of a suite, but for its chatter.
 func (v suiteVerdict) lastOf(n int) string {
-	lines := strings.Split(strings.TrimSpace(v.output), "\n")
+	lines := slices.DeleteFunc(strings.Split(strings.TrimSpace(v.output), "\n"), suiteChatter.MatchString)
 	return strings.Join(lines[max(0, len(lines)-n):], "\n")
 }
 
