@@ -22,6 +22,9 @@ const (
 // in a rebalance. Nobody hears its heartbeats.
 const newMemberTimeout = 5 * 60 * 1000
 
+// lenientFor is how long (ms) members take at most to find a coordinator that is new.
+const lenientFor = 60 * 1000
+
 // classic is a group in which a member, the leader, assigns.
 type classic struct {
 	s *State
@@ -51,6 +54,9 @@ type classic struct {
 	// shrunk says that a member is gone whom the log still has; unfinished, of a
 	// group as the log tells it, that such a member was taken out of it.
 	shrunk, unfinished bool
+	// lenientUntil is, of a group that was read from the log, until when (ms) a stranger may
+	// be a member that had joined and was not noted yet.
+	lenientUntil int64
 }
 
 // member is a member of a classic group.

@@ -236,6 +236,7 @@ func (s *State) Loaded(now int64) {
 			for _, m := range g.classic.members {
 				g.classic.listen(m)
 			}
+			g.classic.lenientUntil = now + lenientFor
 			if g.classic.since < 0 {
 				g.classic.since = now
 			}
