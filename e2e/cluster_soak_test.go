@@ -19,7 +19,8 @@ import (
 )
 
 // upkeep is what a node holds on to. Files of its store do not count: they grow with
-// what is in them.
+// what is in them. Nor do their pages that Badger has mapped, which the system takes back
+// when it likes: memory is what Go's runtime has and has not given back.
 type upkeep struct{ goroutines, files, memory float64 }
 
 func (u upkeep) String() string {
@@ -32,16 +33,16 @@ func (m *member) upkeep(within time.Duration) upkeep {
 	t.Helper()
 	least := upkeep{1e12, 1e12, 1e12}
 	for until := time.Now().Add(within); time.Now().Before(until); time.Sleep(500 * time.Millisecond) {
+		is := map[string]float64{}
 		for _, line := range m.metrics("") {
 			name, text, _ := strings.Cut(line, " ")
-			value, _ := strconv.ParseFloat(text, 64)
-			switch name {
-			case "go_goroutines":
-				least.goroutines = min(least.goroutines, value)
-			case "process_resident_memory_bytes":
-				least.memory = min(least.memory, value)
-			}
+			is[name], _ = strconv.ParseFloat(text, 64)
 		}
+		memory := is["go_memstats_sys_bytes"] - is["go_memstats_heap_released_bytes"]
+		if memory <= 0 || is["go_goroutines"] == 0 {
+			t.Fatalf("the metrics of %s do not tell its memory and goroutines", m.name())
+		}
+		least.goroutines, least.memory = min(least.goroutines, is["go_goroutines"]), min(least.memory, memory)
 		least.files = min(least.files, float64(m.openFiles()))
 	}
 	return least
