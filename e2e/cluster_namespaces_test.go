@@ -27,6 +27,9 @@ func whyNoMachines() string {
 	if _, err := exec.LookPath("ip"); err != nil {
 		return "no ip (of iproute2) to make network namespaces with"
 	}
+	if _, err := exec.LookPath("nsenter"); err != nil {
+		return "no nsenter (of util-linux) to enter network namespaces with"
+	}
 	return ""
 }
 
@@ -58,7 +61,9 @@ func (c *cluster) spread() *machines {
 		m.must("-n", space, "link", "set", "lo", "up")
 		node.kafka, node.http, node.listen = addr+":9092", addr+":8080", addr+":7422"
 		node.args = append(node.args, "--insecure-public")
-		node.wrap = []string{"ip", "netns", "exec", space}
+		// Not ip netns exec: that copies all mounts, and keeps alive the disks whose plugs
+		// other tests pull.
+		node.wrap = []string{"nsenter", "--net=/var/run/netns/" + space}
 	}
 	return m
 }
