@@ -166,6 +166,11 @@ func (a *Actor) stop(ctx actor.Context) {
 	if a.later != nil {
 		a.later.Stop()
 	}
+	if _, again := ctx.Message().(*actor.Restarting); again {
+		for _, t := range a.takers { // the next life does not know that they wait
+			ctx.Send(t.who, Ready{})
+		}
+	}
 	a.refuse(ctx, a.parked, ErrStale)
 	for id := range a.out {
 		a.takeBack(id)

@@ -44,6 +44,7 @@ func Run(t *testing.T, s Subject) {
 		{"gives every record to one of its sinks", sharesBetweenSinks, all},
 		{"offers what was rolled back to anybody", offersRolledBack, all},
 		{"wakes a sink that waits", wakesSink, all},
+		{"wakes a sink that waited when it failed", wakesSinkAfterFailure, all},
 		{"goes on after it failed", goesOnAfterFailure, all},
 		{"loses no room to those who asked while it was down", losesNoRoomWhileDown, bounded},
 	} {
@@ -385,6 +386,23 @@ func wakesSink(t *testing.T, n *Node, s Subject) {
 	put(t, n, 0, 1, c)
 	if at := <-woken; at.Sub(start) > time.Millisecond*500 {
 		t.Errorf("woken %v after the put", at.Sub(start))
+	}
+	k.TakeAll(1, 1)
+}
+
+func wakesSinkAfterFailure(t *testing.T, n *Node, s Subject) {
+	c := n.Spawn(s.Spec(n, "c1", 100))
+	k := n.Sink("k1", c)
+	defer k.Close()
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
+	defer cancel()
+	woken := make(chan error, 1)
+	go func() { woken <- k.Taker.Await(ctx) }()
+	<-time.After(time.Second)
+	n.Kill("channel/c1")
+	put(t, n, 0, 1, c)
+	if err := <-woken; err != nil {
+		t.Errorf("the sink is not woken: %v", err)
 	}
 	k.TakeAll(1, 1)
 }
