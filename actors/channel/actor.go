@@ -166,7 +166,7 @@ func (a *Actor) stop(ctx actor.Context) {
 	if a.later != nil {
 		a.later.Stop()
 	}
-	if _, again := ctx.Message().(*actor.Restarting); again {
+	if _, restarts := ctx.Message().(*actor.Restarting); restarts {
 		for _, t := range a.takers { // the next life does not know that they wait
 			ctx.Send(t.who, Ready{})
 		}

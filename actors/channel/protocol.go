@@ -64,6 +64,7 @@ type Mark struct {
 type Await struct{ Holder string }
 
 // Ready says that there may be something to take: others may be faster.
+// A channel that restarts sends it, too: there may be nothing to take then.
 type Ready struct{}
 
 // Take asks for at most Max records for the sink Holder, at once.

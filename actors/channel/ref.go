@@ -135,7 +135,7 @@ func (t *Taker) Await(ctx context.Context) error {
 		case errors.Is(err, ask.ErrGone):
 			return err
 		}
-		// The channel restarted and forgot us, or is still down: ask again.
+		// Nothing has come, or the channel is down: ask again.
 	}
 }
 

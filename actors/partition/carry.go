@@ -133,7 +133,7 @@ func (c *core) carry() {
 	s := c.member.Status()
 	voters, learners := s.Conf.GetVoters(), s.Conf.GetLearners()
 	if len(s.Conf.GetVotersOutgoing()) > 0 || s.Changing || w.proposed && c.ticks-w.since < changeTicks {
-		return // it leaves the joint state by itself
+		return // a change is on its way; the joint state ends by itself
 	}
 	w.proposed = false
 	var change raftpb.ConfChangeV2

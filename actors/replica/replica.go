@@ -116,7 +116,7 @@ type Member struct {
 	ledIn      uint64        // the last term in which it led, in this run
 	begunTerm  uint64        // the first entry of this term is on disk, or will be before it is answered for
 	changing   int           // changes of members that are on their way to the disk
-	changeAt   uint64        // of the last change of members that came into the log under this leader
+	changeAt   uint64        // index of the last change of members that came into the log under this leader
 	confIndex  uint64        // of the change by which the members are what they are
 	// uncommitted are the bytes that were proposed in this term and have not come
 	// out. Raft's own count would drop a part of a proposal.
