@@ -74,14 +74,13 @@ func TestEveryNodeKnowsWhoLeadsAndReachesHim(t *testing.T) {
 		id := partition.ID{Topic: "orders", Index: i}
 		node, epoch, _ := c.Nodes[1].Leader(id)
 		leaders[node] = true
-		for n, is := range c.Nodes {
+		for _, is := range c.Nodes {
 			eventually(t, "all agree on the leader", func() bool {
 				at, e, ok := is.Leader(id)
 				node, epoch, _ = c.Nodes[1].Leader(id)
 				return ok && at == node && e == epoch
 			})
 			appendTo(t, is, id, "x")
-			_ = n
 		}
 		for _, is := range c.Nodes {
 			ref, err := is.Partition(id)
@@ -134,6 +133,19 @@ func TestANodeThatHandsOverGetsNothingNewAlsoWhereItLeadsNothing(t *testing.T) {
 	}
 	if is, _ := leaving.Controller().Image().Broker(leaving.Node()); is.State != controller.Draining {
 		t.Errorf("the node is %v, want draining", is.State)
+	}
+}
+
+func TestAControllerThatIsCutOffDoesNotSayThatATopicExists(t *testing.T) {
+	c := brokertest.StartCluster(t, "", "", "")
+	makeTopic(t, c, "orders", 1)
+	control := c.Nodes[1].ControllerNode()
+	c.Net.Isolate(control)
+	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+	defer cancel()
+	results, err := c.Nodes[control].Controller().CreateTopics(ctx, []controller.NewTopic{{Name: "orders", Partitions: 1, Factor: 3}}, false)
+	if err == nil {
+		t.Errorf("it answers %q, though the others may have deleted the topic", results[0].Err)
 	}
 }
 

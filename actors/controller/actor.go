@@ -103,6 +103,8 @@ func (a *Actor) Receive(ctx actor.Context) {
 		a.tailed(m)
 	case committed:
 		a.committed(m)
+	case vouched:
+		a.vouched(m)
 	case membered:
 		a.membered(m)
 	case CreateTopics:

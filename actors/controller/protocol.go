@@ -370,6 +370,13 @@ type committed struct {
 	err       error
 }
 
+// vouched says whether a majority had this node lead after a group was decided.
+type vouched struct {
+	term  *term
+	group *group
+	err   error
+}
+
 // confirmed says that a majority had this node lead at a time.
 type confirmed struct{ at time.Time }
 

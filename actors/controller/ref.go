@@ -206,6 +206,11 @@ func again(request any) any {
 	return request // twice is as good as once
 }
 
+// CatchUp returns when Image has every change that was made before the call, on whichever node.
+func (r Ref) CatchUp(ctx context.Context) error {
+	return r.one(ctx, MoveReplicas{}) // any request that changes nothing does that
+}
+
 // CreateTopics makes topics, each on its own: the results are in the order of
 // the request, and err says that nothing was made.
 func (r Ref) CreateTopics(ctx context.Context, topics []NewTopic, validateOnly bool) ([]Result, error) {

@@ -150,7 +150,7 @@ func (a *Actor) hear(request any) {
 func (a *Actor) commit(g *group) {
 	staged, _ := a.term.machine.take()
 	if len(staged) == 0 {
-		a.conclude(g)
+		a.vouch(g)
 		return
 	}
 	batch, err := encode(staged, time.Now().UnixMilli())
@@ -161,6 +161,24 @@ func (a *Actor) commit(g *group) {
 	}
 	a.term.flight = g
 	a.append(batch, g)
+}
+
+// vouch has a majority confirm answers for which nothing is written: "it is so already"
+// must not be said by a leader that was replaced and does not know it.
+func (a *Actor) vouch(g *group) {
+	if len(g.asked) == 0 {
+		return
+	}
+	t, tell := a.term, a.tell
+	a.env.Metadata.Confirm(func(err error) { tell(vouched{t, g, err}) })
+}
+
+func (a *Actor) vouched(m vouched) {
+	if a.look(); m.err != nil || m.term != a.term {
+		a.fail(m.group, ErrNotController)
+		return
+	}
+	a.conclude(m.group)
 }
 
 // committed goes on when a batch is in the log, or is not.
