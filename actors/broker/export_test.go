@@ -1,6 +1,8 @@
 package broker
 
 import (
+	"context"
+	"sync"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
@@ -14,6 +16,15 @@ func (b *Broker) StopFollowing() { b.follow.stop() }
 func (b *Broker) HoldMoves() (resume func()) {
 	b.shepherd.stop()
 	return func() { b.shepherd.start(b) }
+}
+
+// LookAtMoves does once what HoldMoves has stopped.
+func (b *Broker) LookAtMoves(ctx context.Context) { b.shepherd.look(ctx) }
+
+// HoldMetadata keeps the node from reading what is new in the metadata, until resume.
+func (b *Broker) HoldMetadata() (resume func()) {
+	b.gate.Lock()
+	return sync.OnceFunc(b.gate.Unlock)
 }
 
 // Metadata is the node's replica of the partition that holds the metadata.

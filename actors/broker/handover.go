@@ -32,28 +32,30 @@ func (b *Broker) HandOver(ctx context.Context) (left int, err error) {
 	}
 	look := time.NewTicker(handOverLook)
 	defer look.Stop()
-	for handed := false; left > 0; left = b.leadsWithOthers() {
-		b.shepherd.nudge()
-		if left == 1 && !handed { // the metadata goes last: it decides about the others
-			handed = b.handOverMetadata()
+	var led, handed time.Time // when it last led anything, and last handed the metadata over
+	for led = time.Now(); ; left = b.leadsWithOthers() {
+		// Who was elected leads when a majority has its first entry, which may take this
+		// node. It may also be elected again itself.
+		if left == 0 && (time.Since(led) > takeOverMax || !b.successorAwaited()) {
+			return 0, nil
+		}
+		if left > 0 {
+			led = time.Now()
+			b.shepherd.nudge()
+		}
+		// The metadata goes last: it decides about the others.
+		if left == 1 && time.Since(handed) > transferPause && b.handOverMetadata() {
+			handed = time.Now()
 		}
 		select {
 		case <-look.C:
 		case <-ctx.Done():
+			if left == 0 {
+				return 0, nil
+			}
 			return left, ctx.Err()
 		}
 	}
-	// Who was elected leads when a majority has its first entry, which may take this node.
-	for end := time.After(takeOverMax); b.successorAwaited(); {
-		select {
-		case <-look.C:
-		case <-end:
-			return 0, nil
-		case <-ctx.Done():
-			return 0, nil
-		}
-	}
-	return 0, nil
 }
 
 // successorAwaited says whether there is a partition of this node of which nobody has said

@@ -12,20 +12,21 @@ import (
 // send has the first partition of a topic go to nodes; to none: back to where it was.
 func send(t *testing.T, c *brokertest.Cluster, topic string, nodes ...int32) {
 	t.Helper()
-	results, err := c.Nodes[1].Controller().MoveReplicas(within(t), []controller.Placement{{Topic: topic, Replicas: nodes}})
+	results, err := c.Nodes[max(1, c.Nodes[1].ControllerNode())].Controller().MoveReplicas(within(t), []controller.Placement{{Topic: topic, Replicas: nodes}})
 	if err != nil || results[0].Err != nil {
 		t.Fatal(err, results)
 	}
 }
 
-// arrives waits until the first partition of a topic is on one node, and on no other.
-func arrives(t *testing.T, c *brokertest.Cluster, topic string, node int32) {
+// arrives waits until the first partition of a topic is on these nodes, and on no other.
+func arrives(t *testing.T, c *brokertest.Cluster, topic string, nodes ...int32) {
 	t.Helper()
 	for n, is := range c.Nodes {
 		eventually(t, "the move is settled", func() bool {
 			known, _ := is.Controller().Image().Topic(topic)
 			_, err := is.Partition(partition.ID{Topic: topic})
-			return slices.Equal(known.Partitions[0].Nodes(), []int32{node}) && (err == nil) == (n == node)
+			return slices.Equal(known.Partitions[0].Nodes(), nodes) &&
+				known.Partitions[0].Target == nil && (err == nil) == slices.Contains(nodes, n)
 		})
 	}
 }
@@ -62,5 +63,45 @@ func TestAMoveThatIsGivenUpHalfWayLosesNothing(t *testing.T) {
 				t.Errorf("the partition has %q, want all three records", got)
 			}
 		})
+	}
+}
+
+// moving says whether a node believes that the first partition of a topic is on its way.
+func moving(n *brokertest.Node, topic string) bool {
+	known, _ := n.Controller().Image().Topic(topic)
+	return known.Partitions[0].Target != nil
+}
+
+func TestANewLeaderThatIsBehindDoesNotResumeACancelledMove(t *testing.T) {
+	c := brokertest.StartCluster(t, "", "", "")
+	id := partition.ID{Topic: "orders"}
+	makeTopic(t, c, id.Topic, 1)
+	first := c.Nodes[c.Nodes[1].ControllerNode()]
+	behind := c.Nodes[first.Node()%3+1]
+	for _, nodes := range [][]int32{{first.Node()}, {first.Node(), behind.Node()}} {
+		send(t, c, id.Topic, nodes...)
+		arrives(t, c, id.Topic, nodes...)
+	}
+	resume := first.HoldMoves()
+	defer behind.HoldMoves()()
+	send(t, c, id.Topic, behind.Node())
+	eventually(t, "the move is heard of", func() bool { return moving(behind, id.Topic) })
+	defer behind.HoldMetadata()()
+	send(t, c, id.Topic)
+	resume()
+	eventually(t, "the move is taken back", func() bool { return !moving(first, id.Topic) })
+
+	old, _ := first.Partition(id)
+	ref, _ := behind.Partition(id)
+	eventually(t, "the node that is behind leads", func() bool {
+		old.Transfer(uint64(behind.Node()), func(error) {})
+		return ref.Leading()
+	})
+	behind.LookAtMoves(t.Context())
+	for range 2 { // the second is behind whatever was proposed with the first
+		appendTo(t, behind, id, "x")
+	}
+	if voters, _ := ref.Members(); len(voters) != 2 {
+		t.Errorf("the partition is on nodes %v, want it on two", voters)
 	}
 }

@@ -26,6 +26,9 @@ type shepherd struct {
 	mu    sync.Mutex
 	ways  map[place]way
 	since map[place]time.Time // from when on another node should lead
+	// briefed are leaderships since whose beginning the node has caught up with the metadata.
+	briefed  map[place]briefing
+	briefing atomic.Bool
 
 	scaling atomic.Bool
 	scaler  scaler
@@ -42,6 +45,12 @@ type way struct {
 
 func (w way) same(other way) bool {
 	return w.epoch == other.epoch && w.at == other.at && slices.Equal(w.nodes, other.nodes)
+}
+
+// briefing says from which image on a leader knows all that those before it did.
+type briefing struct {
+	epoch    int32
+	metadata record.Offset
 }
 
 // Times of the shepherd.
@@ -62,7 +71,7 @@ func (s *shepherd) start(b *Broker) {
 	s.b, s.end, s.ended = b, end, make(chan struct{})
 	s.scaler = scaler{b, map[controller.TopicID]grown{}, map[place]still{}, map[controller.TopicID]bool{}}
 	s.mu.Lock()
-	s.ways, s.since = map[place]way{}, map[place]time.Time{}
+	s.ways, s.since, s.briefed = map[place]way{}, map[place]time.Time{}, map[place]briefing{}
 	s.mu.Unlock()
 	go s.run(ctx)
 }
@@ -105,6 +114,7 @@ func (s *shepherd) run(ctx context.Context) {
 func (s *shepherd) look(ctx context.Context) {
 	image := s.b.image()
 	var settled []controller.Settled
+	unbriefed := map[place]int32{}
 	transfers := 0
 	for _, t := range *s.b.topics.Load() {
 		now, ok := image.TopicByID(t.topic.ID)
@@ -121,7 +131,12 @@ func (s *shepherd) look(ctx context.Context) {
 				continue
 			}
 			p := &now.Partitions[n]
-			if done := s.send(at, ref, p); done {
+			switch epoch := ref.LeaderEpoch(); {
+			case p.Target == nil && there(ref, p.Replicas):
+				s.arrived(at)
+			case !s.knows(image, at, epoch):
+				unbriefed[at] = epoch
+			case s.send(at, ref, epoch, p):
 				settled = append(settled, controller.Settled{Topic: now.ID, Index: int32(n), Replicas: p.Target, At: p.TargetAt})
 			}
 			if transfers < transfersMax && s.prefer(image, at, ref, p) {
@@ -132,6 +147,44 @@ func (s *shepherd) look(ctx context.Context) {
 	if len(settled) > 0 {
 		s.asks.Go(func() { s.tell(ctx, settled) })
 	}
+	if len(unbriefed) > 0 && s.briefing.CompareAndSwap(false, true) {
+		s.asks.Go(func() { s.brief(ctx, unbriefed) })
+	}
+}
+
+// knows says whether image is new enough for who leads with epoch to change the replicas.
+// An older one may show a way that the leader before has ended or taken back, and lead to
+// nodes that are deleting their logs.
+func (s *shepherd) knows(image *controller.Image, at place, epoch int32) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	b, ok := s.briefed[at]
+	return ok && b.epoch == epoch && image.Epoch >= b.metadata
+}
+
+// brief catches up with the metadata for leaderships with these epochs.
+func (s *shepherd) brief(ctx context.Context, epochs map[place]int32) {
+	ctx, cancel := context.WithTimeout(ctx, peerMax)
+	defer cancel()
+	err := s.b.Controller().CatchUp(ctx)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.briefing.Store(false); err != nil {
+		s.b.env.Log.Debug("partitions wait for the metadata before they move", "partitions", len(epochs), "err", err)
+		return // the next look tries again
+	}
+	for at, epoch := range epochs {
+		s.briefed[at] = briefing{epoch, s.b.image().Epoch}
+	}
+	s.nudge()
+}
+
+// arrived forgets the way of a partition that is where it belongs.
+func (s *shepherd) arrived(at place) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.ways, at)
+	delete(s.briefed, at)
 }
 
 func (s *shepherd) forget(at place) {
@@ -139,22 +192,17 @@ func (s *shepherd) forget(at place) {
 	defer s.mu.Unlock()
 	delete(s.ways, at)
 	delete(s.since, at)
+	delete(s.briefed, at)
 }
 
 // send has a partition go to where the metadata has it. It answers true when it is
 // there and the metadata has to be told.
-func (s *shepherd) send(at place, ref partition.Ref, p *controller.Partition) (settled bool) {
+func (s *shepherd) send(at place, ref partition.Ref, epoch int32, p *controller.Partition) (settled bool) {
 	nodes := p.Target
 	if nodes == nil {
 		nodes = p.Replicas
-		if there(ref, nodes) {
-			s.mu.Lock()
-			delete(s.ways, at)
-			s.mu.Unlock()
-			return false
-		}
 	}
-	w := way{epoch: ref.LeaderEpoch(), at: p.TargetAt, nodes: nodes}
+	w := way{epoch: epoch, at: p.TargetAt, nodes: nodes}
 	if !s.begin(at, w) {
 		return p.Target != nil && s.toTell(at)
 	}
