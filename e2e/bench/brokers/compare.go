@@ -125,16 +125,23 @@ func (c comparison) once(tool, dir string) (f figure, err error) {
 	syscall.Sync() // no tool pays for what the one before has left to the disk
 	ctx, cancel := context.WithTimeout(context.Background(), runMax)
 	defer cancel()
+	l := c.load
+	l.topic, l.replicas = "bench", c.nodes
+	gb := float64(l.records) * float64(l.size) / 1e9
+	if tool == "disk" {
+		before := cpuOf(os.Getpid())
+		took, err := l.onDisk(ctx, dir)
+		return figure{mbs: gb * 1000 / took.Seconds(), cpu: (cpuOf(os.Getpid()) - before) / gb}, err
+	}
 	s, err := c.start(ctx, tool, dir)
 	if err != nil {
 		return f, err
 	}
 	defer s.stop()
-	l := c.load
-	l.topic, l.addrs, l.replicas = "bench", s.addrs, c.nodes
-	create, produce, consume := l.create, l.produce, l.consume
+	l.addrs = s.addrs
+	create, produce, consume, count := l.create, l.produce, l.consume, l.count
 	if strings.HasPrefix(tool, "jetstream") {
-		create, produce, consume = l.jetCreate, l.jetProduce, l.jetConsume
+		create, produce, consume, count = l.jetCreate, l.jetProduce, l.jetConsume, l.jetCount
 	}
 	forming, formed := context.WithTimeout(ctx, formMax)
 	defer formed()
@@ -160,12 +167,18 @@ func (c comparison) once(tool, dir string) (f figure, err error) {
 	if err != nil {
 		return f, fmt.Errorf("%s: %w", c.work, err)
 	}
-	gb := float64(l.records) * float64(l.size) / 1e9
 	if took > 0 {
 		f.mbs, f.cpu = gb*1000/took.Seconds(), (s.cpu()-before)/gb
 	}
 	f.anon = s.anon()
-	return f, nil
+	if c.work != "produce" { // the others have read what they wrote
+		return f, nil
+	}
+	held, err := count(ctx)
+	if err == nil && held != l.records {
+		err = fmt.Errorf("%d records were acknowledged, and %d are there", l.records, held)
+	}
+	return f, err
 }
 
 func reachable(ctx context.Context, addr string) error {

@@ -106,6 +106,20 @@ func (l load) jetProduce(ctx context.Context) (time.Duration, error) {
 	})
 }
 
+func (l load) jetCount(ctx context.Context) (n int, err error) {
+	_, err = l.stream(ctx, func(ctx context.Context, js jetstream.JetStream) (time.Duration, error) {
+		for _, name := range l.streams() {
+			s, err := js.Stream(ctx, name)
+			if err != nil {
+				return 0, err
+			}
+			n += int(s.CachedInfo().State.Msgs)
+		}
+		return 0, nil
+	})
+	return n, err
+}
+
 func (l load) jetConsume(ctx context.Context) (time.Duration, error) {
 	return l.stream(ctx, func(ctx context.Context, js jetstream.JetStream) (time.Duration, error) {
 		began := time.Now()

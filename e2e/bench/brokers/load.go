@@ -114,6 +114,18 @@ func (l load) produce(ctx context.Context) (time.Duration, error) {
 	return time.Since(began), context.Cause(ctx)
 }
 
+// count is how many records the topic has.
+func (l load) count(ctx context.Context) (n int, err error) {
+	cl, err := kgo.NewClient(kgo.SeedBrokers(l.addrs...))
+	if err != nil {
+		return 0, err
+	}
+	defer cl.Close()
+	ends, err := kadm.NewClient(cl).ListEndOffsets(ctx, l.topic)
+	ends.Each(func(end kadm.ListedOffset) { n += int(end.Offset) })
+	return n, errors.Join(err, ends.Error())
+}
+
 // consume reads all records from the start.
 func (l load) consume(ctx context.Context) (time.Duration, error) {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(l.addrs...), kgo.ConsumeTopics(l.topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))

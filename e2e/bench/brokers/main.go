@@ -13,6 +13,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 )
 
@@ -62,6 +63,9 @@ func run(args []string) error {
 		c.tools, c.sync, c.records = f.Args(), *sync, *mb*1_000_000/c.size
 		if len(c.tools) == 0 || c.producers < 1 || c.producers > 1 && c.work == "latency" {
 			return errUsage
+		}
+		if slices.Contains(c.tools, "disk") && c.work != "produce" {
+			return errors.New("the tool disk only writes: leave it out, or say -work produce")
 		}
 		if *dir != "" {
 			return c.run(*dir)
