@@ -104,8 +104,8 @@ type kept struct {
 }
 
 const (
-	keptMin   = 16       // 64 KiB
-	keptMax   = 64 << 20 // bytes
+	keptMin   = 16        // 64 KiB
+	keptMax   = 128 << 20 // bytes: the frames that one connection may have on their way, in buffers of up to twice their size
 	keptSpare = 10 * time.Second
 )
 

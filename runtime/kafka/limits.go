@@ -59,7 +59,7 @@ func (l Limits) withDefaults() Limits {
 	def(&l.CreationRate, 20)
 	def(&l.InFlight, 100)
 	def64(&l.Unread, 5<<20)
-	def64(&l.ConnectionMemory, 32<<20)
+	def64(&l.ConnectionMemory, 64<<20) // a producer's five requests, with a megabyte for each of a dozen partitions
 	def64(&l.Memory, 512<<20)
 	def(&l.FetchMax, 16<<20)
 	def(&l.Sessions, 1_000)
