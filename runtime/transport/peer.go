@@ -83,7 +83,8 @@ const (
 	windowMax = 8 << 20  // bytes on their way to one peer on one lane
 	windowMin = 1 << 20  // with many peers
 	windowAll = 32 << 20 // bytes on their way to one node on one lane
-	ackEvery  = windowMin / 4
+	// acksPerWindow is how often the reader of a window says how far it is.
+	acksPerWindow = 4
 )
 
 // window bounds what is on its way on one lane to a peer, so that with all its

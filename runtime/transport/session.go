@@ -312,7 +312,7 @@ func (t *Transport) accept(lane Lane, r trailer, payload []byte) {
 	}
 	read := max(in.read.Load(), r.position)
 	in.read.Store(read)
-	if read-in.acked >= ackEvery || r.kind == probe {
+	if read-in.acked >= t.window()/acksPerWindow || r.kind == probe {
 		in.acked = read
 		t.acknowledge(p)
 	}
