@@ -41,7 +41,7 @@ func (a *Actor) Receive(ctx actor.Context) {
 		a.tend()
 		a.drive()
 	case *actor.Restarting:
-		a.timer.Stop()
+		a.interrupt()
 	case *actor.Stopping:
 		a.stop()
 	}
@@ -66,6 +66,15 @@ func (a *Actor) start() {
 	}
 	a.watch.wake()
 	a.abandon(&a.taken, ErrInterrupted)
+}
+
+// interrupt answers those who wait for something that the next life knows nothing of.
+func (a *Actor) interrupt() {
+	a.timer.Stop()
+	if a.core != nil {
+		a.core.dropAsked()
+		a.core.handedOver(ErrInterrupted)
+	}
 }
 
 func (a *Actor) openMember(c *core, applied uint64) (*replica.Member, error) {

@@ -380,10 +380,15 @@ func (c *core) depose() {
 		}
 	}
 	c.repeats = c.repeats[:0]
+	c.dropAsked()
+	c.handedOver(nil)
+}
+
+// dropAsked sends those to the next leader who have asked this one for anything but an append.
+func (c *core) dropAsked() {
 	c.dropTrims(ErrNotLeader)
 	c.dropReads(ErrNotLeader)
 	c.dropWish(ErrNotLeader)
-	c.handedOver(nil)
 }
 
 // apply takes note of committed entries. changed says that members did; cut is

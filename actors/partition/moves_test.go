@@ -262,3 +262,28 @@ func TestALeaderThatIsCutOffConfirmsNothing(t *testing.T) {
 		t.Errorf("the new leader knows %d", fresh.HighWatermark())
 	}
 }
+
+func TestThoseWhoWaitForALeaderAreAnsweredWhenItRestarts(t *testing.T) {
+	c := newCluster(t, 3)
+	c.start(orders, c.nodes)
+	c.produce(orders, batch("a"))
+	lead, r := c.leader(orders)
+	c.wires.mu.Lock()
+	c.wires.cut[lead.id] = true
+	c.wires.mu.Unlock()
+	answers, taken := make(chan error, 3), make(chan error, 1)
+	r.Confirm(func(_ record.Offset, err error) { answers <- err })
+	r.DeleteRecords(1, func(_ record.Offset, err error) { answers <- err })
+	r.Target([]uint64{lead.id}, func(err error) { answers <- err })
+	r.Transfer(lead.id, func(err error) { taken <- err }) // answered at once, behind the others
+	<-taken
+	if err := lead.tree.Kill(r.PID().Id, "a test"); err != nil {
+		t.Fatal(err)
+	}
+	c.until("all three are answered", func() bool { return len(answers) == 3 })
+	for range 3 {
+		if err := <-answers; !errors.Is(err, partition.ErrNotLeader) {
+			t.Errorf("the answer is %v, want ErrNotLeader", err)
+		}
+	}
+}

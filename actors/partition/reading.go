@@ -70,24 +70,24 @@ func (c *core) read(list []replica.Read) {
 	if len(c.reads) == 0 {
 		return
 	}
-	n := 0
-	for _, r := range c.reads {
+	all := c.reads
+	c.reads = all[:0] // after a panic nobody is answered twice
+	for _, r := range all {
 		if r.index > 0 && r.index <= c.applied {
 			r.done(c.view.hw, nil)
 			continue
 		}
-		c.reads[n] = r
-		n++
+		c.reads = append(c.reads, r)
 	}
-	clear(c.reads[n:])
-	c.reads = c.reads[:n]
+	clear(all[len(c.reads):])
 }
 
 func (c *core) dropReads(why error) {
-	for _, r := range c.reads {
+	all := c.reads
+	c.reads = nil
+	for _, r := range all {
 		r.done(-1, fmt.Errorf("confirm %s: %w", c.id, why))
 	}
-	c.reads = nil
 }
 
 func (c *core) expireReads() {

@@ -148,20 +148,19 @@ func (c *core) trimTo(to record.Offset, then func(*core, error)) {
 
 // answerTrims tells those who wanted the log to begin where it does now.
 func (c *core) answerTrims(err error) {
-	n := 0
-	for _, t := range c.trims {
+	all := c.trims
+	c.trims = all[:0] // after a panic nobody is answered twice
+	for _, t := range all {
 		switch {
 		case err != nil:
 			t.done(-1, err)
 		case t.to <= c.view.start:
 			t.done(c.view.start, nil)
 		default:
-			c.trims[n] = t
-			n++
+			c.trims = append(c.trims, t)
 		}
 	}
-	clear(c.trims[n:])
-	c.trims = c.trims[:n]
+	clear(all[len(c.trims):])
 }
 
 // dropTrims answers those of whose wish nobody knows what becomes of it.
