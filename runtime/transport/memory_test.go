@@ -278,3 +278,24 @@ func TestANewSessionIsNotHeldUpByWhatWasReadInTheLast(t *testing.T) {
 		}
 	})
 }
+
+// Among many nodes the window is so narrow that a large frame fits behind nothing else.
+func TestALargeFrameDoesNotWaitForAnAckThatIsNotDue(t *testing.T) {
+	bubble(t, func(t *testing.T, net *transport.MemoryNet) {
+		w := memoryWorld{net}
+		a, _ := pair(t, w)
+		for n := range int32(31) {
+			join(t, w, n+3)
+		}
+		time.Sleep(time.Second)
+		synctest.Wait()
+		a.Send(2, replica.Bulk, make([]byte, 100))
+		if a.Send(2, replica.Bulk, make([]byte, 1<<20)) {
+			t.Fatal("the large frame fits at once: the window is wider than this test needs")
+		}
+		synctest.Wait()
+		if !a.Send(2, replica.Bulk, make([]byte, 1<<20)) {
+			t.Error("no room for the large frame, though the small one has arrived")
+		}
+	})
+}

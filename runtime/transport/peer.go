@@ -63,11 +63,12 @@ const lanesOpen = 1<<lanes - 1
 // outgoing is what is on its way to a peer on one lane. The positions count
 // bytes from the session's beginning.
 type outgoing struct {
-	mu   sync.Mutex // frames are numbered in the order in which they are sent
-	sent uint64
-	read atomic.Uint64 // they say so
-	full bool          // bulk was not taken: there was no room
-	next uint32        // id of what is sent in parts
+	mu     sync.Mutex // frames are numbered in the order in which they are sent
+	sent   uint64
+	read   atomic.Uint64 // they say so
+	probed uint64        // where the last probe stood
+	full   bool          // bulk was not taken: there was no room
+	next   uint32        // id of what is sent in parts
 }
 
 // incoming is what has come from a peer on one lane. It belongs to who holds
@@ -137,6 +138,10 @@ func (t *Transport) post(p *peer, lane Lane, payload []byte, pooled *[]byte) err
 		} else {
 			tally.dropped.Add(1)
 		}
+		// For so little no ack may be due: the peer's window is wider where it knows fewer nodes.
+		if flight < windowMax/acksPerWindow && o.probed != o.sent {
+			t.probeLocked(p, lane)
+		}
 		return errFull
 	}
 	tally.framesOut.Add(1)
@@ -184,6 +189,13 @@ func (t *Transport) probe(p *peer, lane Lane) {
 	o := &p.out[lane]
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	t.probeLocked(p, lane)
+}
+
+// probeLocked is probe for who holds the lock of the lane.
+func (t *Transport) probeLocked(p *peer, lane Lane) {
+	o := &p.out[lane]
+	o.probed = o.sent
 	if l := p.line.Load(); l != nil && lane == Bulk {
 		l.put(nil, t.stamp(p, nil, probe, o.sent))
 		return
