@@ -36,7 +36,7 @@ func (b *Broker) HandOver(ctx context.Context) (left int, err error) {
 	for led = time.Now(); ; left = b.leadsWithOthers() {
 		// Who was elected leads when a majority has its first entry, which may take this
 		// node. It may also be elected again itself.
-		if left == 0 && (time.Since(led) > takeOverMax || !b.successorAwaited()) {
+		if left == 0 && (time.Since(led) > takeOverMax || !b.successorAwaited()) && b.leadsWithOthers() == 0 {
 			return 0, nil
 		}
 		if left > 0 {
