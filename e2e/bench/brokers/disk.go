@@ -13,8 +13,8 @@ import (
 
 // The tool "disk" is what is left of a durable produce without a client, a network,
 // an index or a protocol: each replica of a partition appends the batches that wait
-// to a file and syncs it, and a batch is done when most replicas have. It says what
-// the disk allows a broker that keeps a file for each partition.
+// to a file and syncs it, and a batch is done when most replicas have. The disk allows
+// a broker that keeps a file for each partition at least as much.
 
 // batchDefault is the bytes of franz-go's batches at most.
 const batchDefault = 1_000_000
@@ -22,7 +22,8 @@ const batchDefault = 1_000_000
 // onDisk writes the load into files below dir, with the window of its producers.
 func (l load) onDisk(ctx context.Context, dir string) (time.Duration, error) {
 	perBatch := max(cmp.Or(l.batch, batchDefault)/l.size, 1)
-	batches, window := (l.records+perBatch-1)/perBatch, kafkaWindow*l.producers
+	batches := (l.records + perBatch - 1) / perBatch
+	window := max(min(kafkaWindow*l.producers, bufferMax/(l.partitions*perBatch*l.size)), 1)
 	var payload []byte
 	for i, values := 0, l.payloads(); i < window*perBatch; i++ {
 		payload = append(payload, values[i%len(values)]...)
