@@ -350,8 +350,8 @@ func TestSpooldirMakesOneEmptyRecordOfAnEmptyFile(t *testing.T) {
 // Flume stops for good at each of these.
 func TestSpooldirMovesAsideWhatBreaksTheRulesAndGoesOn(t *testing.T) {
 	for name, c := range map[string]struct {
-		settings []string
-		prepare  func(sp *spool) // before the last batch of a settles
+		others  []string        // files that prepare leaves
+		prepare func(sp *spool) // before the last batch of a settles
 	}{
 		"changed": {nil, func(sp *spool) {
 			f, err := os.OpenFile(sp.path("a"), os.O_APPEND|os.O_WRONLY, 0)
@@ -361,11 +361,11 @@ func TestSpooldirMovesAsideWhatBreaksTheRulesAndGoesOn(t *testing.T) {
 			sp.do(f.Close())
 		}},
 		"touched":         {nil, func(sp *spool) { sp.do(os.Chtimes(sp.path("a"), fixedTime, fixedTime)) }},
-		"name used again": {nil, func(sp *spool) { sp.drop("a.COMPLETED", "an older a") }},
+		"name used again": {[]string{"a.COMPLETED"}, func(sp *spool) { sp.drop("a.COMPLETED", "an older a") }},
 	} {
 		for _, compat := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%s, compat %v", name, compat), func(t *testing.T) {
-				sp := newSpool(t, c.settings...)
+				sp := newSpool(t)
 				sp.env.Compat = compat
 				sp.drop("a", "one\n")
 				sp.start(false)
@@ -380,9 +380,7 @@ func TestSpooldirMovesAsideWhatBreaksTheRulesAndGoesOn(t *testing.T) {
 				}
 				sp.drop("b", "two\n")
 				sp.wants("one", "two")
-				if _, err := os.Stat(sp.path(".flumespool/aside/a")); err != nil {
-					t.Error(err)
-				}
+				sp.names(slices.Concat([]string{".flumespool/aside/a"}, c.others, []string{"b"})...)
 				if n := sp.env.Counters.GenericProcessingFail.Load(); n != 1 {
 					t.Errorf("%d errors counted, want 1", n)
 				}
