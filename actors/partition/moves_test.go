@@ -243,8 +243,9 @@ func TestLeadershipIsHandedToWhoeverIsNamed(t *testing.T) {
 	c.produce(orders, batch("b"))
 }
 
-// A leader that is cut off confirms nothing: others may have acknowledged more.
-func TestALeaderThatIsCutOffConfirmsNothing(t *testing.T) {
+// leaderCutOff is three replicas with one record, whose leader has just lost the others.
+func leaderCutOff(t *testing.T) (*cluster, *member, partition.Ref) {
+	t.Helper()
 	c := newCluster(t, 3)
 	c.start(orders, c.nodes)
 	c.produce(orders, batch("a"))
@@ -252,6 +253,12 @@ func TestALeaderThatIsCutOffConfirmsNothing(t *testing.T) {
 	c.wires.mu.Lock()
 	c.wires.cut[lead.id] = true
 	c.wires.mu.Unlock()
+	return c, lead, r
+}
+
+// A leader that is cut off confirms nothing: others may have acknowledged more.
+func TestALeaderThatIsCutOffConfirmsNothing(t *testing.T) {
+	c, _, r := leaderCutOff(t)
 	done := make(chan error, 1)
 	r.Confirm(func(_ record.Offset, err error) { done <- err })
 	c.produce(orders, batch("b"))
@@ -264,13 +271,7 @@ func TestALeaderThatIsCutOffConfirmsNothing(t *testing.T) {
 }
 
 func TestThoseWhoWaitForALeaderAreAnsweredWhenItRestarts(t *testing.T) {
-	c := newCluster(t, 3)
-	c.start(orders, c.nodes)
-	c.produce(orders, batch("a"))
-	lead, r := c.leader(orders)
-	c.wires.mu.Lock()
-	c.wires.cut[lead.id] = true
-	c.wires.mu.Unlock()
+	c, lead, r := leaderCutOff(t)
 	answers, taken := make(chan error, 3), make(chan error, 1)
 	r.Confirm(func(_ record.Offset, err error) { answers <- err })
 	r.DeleteRecords(1, func(_ record.Offset, err error) { answers <- err })
