@@ -100,7 +100,7 @@ func (c childSettings) write() error {
 				n := (c.first+i)*writers + g
 				credits <- struct{}{}
 				names := targets(n, c.lazy)
-				w := &persistence.Write{}
+				w := &persistence.Write{Direct: i/100%2 == 0}
 				for _, name := range names {
 					w.Appends = append(w.Appends, persistence.Append{Log: logs[name], Count: 1 + n%3, Payload: batch(n, sizeOf(n))})
 					w.Sets = append(w.Sets, persistence.KV{Key: checkpoint(name, g), Value: binary.BigEndian.AppendUint64(nil, uint64(n))})

@@ -46,6 +46,7 @@ func history(t testing.TB, clean bool) (dir string, acks []ack) {
 		b := openLog(t, s, "b", persistence.LogOptions{})
 		for range puts {
 			w := appendOf(a, n, sizeOf(n), 2)
+			w.Direct = true // large ones are padded
 			if n%3 == 0 {
 				w.Appends = append(w.Appends, persistence.Append{Log: b, Count: 1, Payload: batch(n, sizeOf(n))})
 			}

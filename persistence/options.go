@@ -61,6 +61,7 @@ const (
 	lazyBytes       = 1 << 20 // of changes per transaction under a lazy policy
 	lazySyncBytes   = 64 << 20
 	groupBytes      = 16 << 20 // written before one sync
+	groupWrites     = 4        // direct ones before one sync
 	thresholdNormal = 16 << 10
 )
 

@@ -114,7 +114,7 @@ func (s *Store) readTail(l *Log) (*tail, error) {
 		}
 		t.behind = t.behind || st.Size() > from.Offset
 		to, why, err := segment.ScanFile(l.segs.Folder(), from, func(f *segment.Frame) error {
-			if f.Kind == segment.State || f.Kind == segment.Footer {
+			if f.Kind == segment.State || f.Kind == segment.Footer || f.Kind == segment.Padding {
 				return nil
 			}
 			next, last := end, newest

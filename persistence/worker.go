@@ -1,6 +1,7 @@
 package persistence
 
 import (
+	"slices"
 	"time"
 
 	"github.com/sluicehq/sluice/persistence/segment"
@@ -27,8 +28,8 @@ func (s *Store) schedule(l *Log) {
 	s.workReady.Signal()
 }
 
-// worker takes one log after the other: what waits in it is written with one
-// write and synced with one sync.
+// worker takes one log after the other: what waits in it is written together
+// and synced with one sync.
 func (s *Store) worker() {
 	defer s.wg.Done()
 	var g group
@@ -69,6 +70,7 @@ func (s *Store) worker() {
 type group struct {
 	log    *Log
 	parts  []*part
+	bytes  int // of their payloads
 	frames []segment.Frame
 	shares []segment.Share
 	metas  []byte
@@ -83,39 +85,36 @@ type group struct {
 
 // take collects what waits in l; s.mu is held.
 func (g *group) take(l *Log) {
-	g.log, g.parts, g.acked, g.bundle = l, g.parts[:0], 0, nil
+	g.log, g.parts, g.bytes, g.acked, g.bundle = l, g.parts[:0], 0, 0, nil
 	g.flush, l.flushDue = l.flushDue, false
 	g.flushed, l.flushed = l.flushed, nil
 	g.strict, g.lazy = l.strict > 0, l.flush.lazy()
-	bytes := 0
-	p := l.todo
-	for ; p != nil && bytes < groupBytes; p = p.next {
+	g.gather()
+}
+
+// gather adds the parts that no worker has taken, until the group is full; s.mu is held.
+func (g *group) gather() {
+	p := g.log.todo
+	for ; p != nil && g.bytes < groupBytes; p = p.next {
 		if p.synced {
 			continue
 		}
 		g.parts = append(g.parts, p)
 		for i := range p.w.Appends {
-			bytes += len(p.w.Appends[i].Payload)
+			g.bytes += len(p.w.Appends[i].Payload)
 		}
 	}
 	for p != nil && p.synced {
 		p = p.next
 	}
-	l.todo = p
+	g.log.todo = p
 }
 
 // store writes and syncs; no lock is held.
 func (g *group) store(s *Store) error {
 	l := g.log
-	g.build()
-	if len(g.frames) > 0 {
-		if err := l.segs.Append(g.frames); err != nil {
-			return err
-		}
-	}
-	at := 0
-	for _, p := range g.parts {
-		at = g.place(p, at)
+	if err := g.write(s); err != nil {
+		return err
 	}
 	if g.lazy {
 		g.acknowledge(s)
@@ -135,10 +134,46 @@ func (g *group) store(s *Store) error {
 	return nil
 }
 
-// build makes the frames of the group.
-func (g *group) build() {
+// write appends the frames of the group. A direct write waits for the disk: what has come
+// meanwhile is written, too, and shares the sync instead of waiting for it and for its own.
+func (g *group) write(s *Store) error {
+	written := 0
+	for n := 1; written < len(g.parts); n++ {
+		parts := g.parts[written:]
+		written = len(g.parts)
+		g.build(parts)
+		direct, put := g.direct(parts), g.log.segs.Append
+		if direct {
+			put = g.log.segs.AppendDirect
+		}
+		if err := put(g.frames); err != nil {
+			return err
+		}
+		at := 0
+		for _, p := range parts {
+			at = g.place(p, at)
+		}
+		if direct && n < groupWrites {
+			s.mu.Lock()
+			if !g.log.flush.lazy() { // the policy may have changed
+				g.gather()
+			}
+			s.mu.Unlock()
+		}
+	}
+	return nil
+}
+
+// direct says whether parts are to pass the page cache by.
+func (g *group) direct(parts []*part) bool {
+	return !g.lazy && !slices.ContainsFunc(parts, func(p *part) bool { return !p.w.Direct }) && g.log.segs.PrefersDirect()
+}
+
+// build makes the frames of parts.
+func (g *group) build(parts []*part) {
+	clear(g.frames)
 	g.frames, g.shares, g.metas = g.frames[:0], g.shares[:0], g.metas[:0]
-	for _, p := range g.parts {
+	for _, p := range parts {
 		w := p.w
 		if w.err != nil {
 			continue

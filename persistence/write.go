@@ -32,6 +32,9 @@ type Write struct {
 	Admitted bool
 	// Strict: the write is on disk before it is acknowledged, under every policy.
 	Strict bool
+	// Direct: its batches may pass the page cache by, if they are synced before they are
+	// acknowledged and nobody has read their log lately. The first reader waits for the disk then.
+	Direct bool
 
 	parts []part // one per log whose order the write keeps
 	wait  int    // parts that are not yet the first of their log, or not synced

@@ -445,7 +445,7 @@ func (m *Member) Stored(w *Write) {
 func (m *Member) reuse(w *Write) {
 	clear(w.Appends)
 	clear(w.Sets)
-	w.Appends, w.Sets, w.Deletes, w.Trims, w.Strict = w.Appends[:0], w.Sets[:0], nil, nil, false
+	w.Appends, w.Sets, w.Deletes, w.Trims, w.Strict, w.Direct = w.Appends[:0], w.Sets[:0], nil, nil, false, false
 	clear(w.own)
 	w.entries, w.own, w.responses, w.members, w.done = nil, w.own[:0], nil, false, false
 	m.free = append(m.free, w)

@@ -40,6 +40,7 @@ func (m *Member) write(msg *raftpb.Message) error {
 		}
 		w.entries = entries[:n:n]
 		w.Strict = m.beginsTerm(w.entries)
+		w.Direct = !m.alone // of several copies most are never read
 		if err := m.state.Append(&w.Write, w.entries, m.records); err != nil {
 			return err
 		}

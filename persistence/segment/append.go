@@ -35,7 +35,7 @@ func (l *Log) Append(frames []Frame) error {
 			bytes += int64(frames[n].Size())
 			n++
 		}
-		if err := l.write(frames[:n]); err != nil {
+		if err := l.write(frames[:n], false); err != nil {
 			return err
 		}
 		frames = frames[n:]
@@ -43,8 +43,9 @@ func (l *Log) Append(frames []Frame) error {
 	return nil
 }
 
-// write puts frames at the end of the open segment.
-func (l *Log) write(frames []Frame) error {
+// write puts frames at the end of the open segment. direct: they fill whole blocks, and
+// may pass the page cache by.
+func (l *Log) write(frames []Frame, direct bool) error {
 	heads := 0
 	for i := range frames {
 		heads += frames[i].headBytes()
@@ -82,7 +83,7 @@ func (l *Log) write(frames []Frame) error {
 		f.End = end
 	}
 	l.vec = vec
-	err := l.writev(vec)
+	err := l.writev(vec, direct)
 	clear(vec) // payloads belong to others again
 	if err != nil {
 		return err
@@ -98,9 +99,14 @@ func (l *Log) write(frames []Frame) error {
 	return nil
 }
 
-func (l *Log) writev(vec [][]byte) error {
+func (l *Log) writev(vec [][]byte, direct bool) error {
 	if err := l.before(OpWrite, l.end.Segment); err != nil {
 		return fmt.Errorf("write %s: %w", l.path(l.end.Segment), err)
+	}
+	if direct {
+		if done, err := l.writeDirect(vec); done {
+			return err
+		}
 	}
 	f, err := l.files.acquire(l, l.end.Segment)
 	if err != nil {
@@ -172,7 +178,7 @@ func (l *Log) roll() error {
 	l.fresh, l.made, l.index = false, true, l.index[:0]
 	l.end.Segment, l.end.Offset = id, 0
 	meta, write := l.opt.State()
-	return l.write([]Frame{{Kind: State, Meta: meta, Write: write}})
+	return l.write([]Frame{{Kind: State, Meta: meta, Write: write}}, false)
 }
 
 // makeDir creates the folder and makes its name durable in the one above.
@@ -211,7 +217,7 @@ func (l *Log) seal() error {
 	}
 	body = binary.BigEndian.AppendUint32(body, uint32(headerSize+len(body)+8))
 	body = binary.BigEndian.AppendUint32(body, magic)
-	return l.write([]Frame{{Kind: Footer, Payload: body}})
+	return l.write([]Frame{{Kind: Footer, Payload: body}}, false)
 }
 
 func (l *Log) lastOf(id uint32) record.Offset {

@@ -4,6 +4,8 @@ import (
 	"container/list"
 	"os"
 	"sync"
+	"sync/atomic"
+	"time"
 )
 
 // Faults is asked before everything that changes the disk; an error makes the
@@ -33,14 +35,20 @@ func Before(f Faults, op, path string) error {
 // Files keeps the files of all logs open, as many as were used lately, so
 // that ten thousand logs do not need ten thousand descriptors.
 type Files struct {
-	max int
+	max  int
+	made time.Time
+	// cachedOnly: the system has refused a direct write.
+	cachedOnly atomic.Bool
 
 	mu   sync.Mutex
 	open map[fileKey]*file
 	lru  *list.List // of *file, the least lately used in front
 }
 
-type fileKey struct{ gid, segment uint32 }
+type fileKey struct {
+	gid, segment uint32
+	direct       bool // opened for writes that pass the page cache by
+}
 
 type file struct {
 	*os.File
@@ -52,19 +60,26 @@ type file struct {
 
 // NewFiles keeps at most max files open, more only while more are in use.
 func NewFiles(max int) *Files {
-	return &Files{max: max, open: map[fileKey]*file{}, lru: list.New()}
+	return &Files{max: max, made: time.Now(), open: map[fileKey]*file{}, lru: list.New()}
 }
 
 // acquire opens the file or finds it open; the caller gives it back.
 func (s *Files) acquire(l *Log, segment uint32) (*file, error) {
-	key := fileKey{l.gid, segment}
+	return s.acquireAs(l, fileKey{l.gid, segment, false})
+}
+
+func (s *Files) acquireAs(l *Log, key fileKey) (*file, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if f := s.open[key]; f != nil {
 		f.refs++
 		return f, nil
 	}
-	h, err := os.OpenFile(l.path(segment), os.O_RDWR, 0)
+	flags := os.O_RDWR
+	if key.direct {
+		flags |= openDirect
+	}
+	h, err := os.OpenFile(l.path(key.segment), flags, 0)
 	if err != nil {
 		return nil, err
 	}
@@ -102,11 +117,13 @@ func (s *Files) close(f *file) {
 
 // drop forgets a file that is about to be unlinked. Who reads it goes on: the
 // bytes stay until the last descriptor is closed.
-func (s *Files) drop(key fileKey) {
+func (s *Files) drop(gid, segment uint32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if f := s.open[key]; f != nil {
-		s.dropFile(f)
+	for _, direct := range []bool{false, true} {
+		if f := s.open[fileKey{gid, segment, direct}]; f != nil {
+			s.dropFile(f)
+		}
 	}
 }
 

@@ -27,6 +27,8 @@ const (
 	Footer Kind = 4
 	// Anew says that the log begins anew behind the raft entry that it names.
 	Anew Kind = 5
+	// Padding says nothing: it makes the frames behind it end with a block of the disk.
+	Padding Kind = 6
 )
 
 // Frame is one frame of a segment. Payload and Meta are handed over for the

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -37,6 +38,8 @@ type Log struct {
 	index []mark   // of the segment at the end, for its footer
 	head  []byte   // headers of the frames being written
 	vec   [][]byte // what is being written
+
+	cachedUntil atomic.Int64 // ns since files were made: so long readers are expected
 
 	mu   sync.Mutex
 	segs []Info // ascending
@@ -176,7 +179,7 @@ func (l *Log) Unlink(to record.Offset, keep uint32) (gone int, err error) {
 		if err := Before(l.opt.Faults, OpUnlink, l.path(id)); err != nil {
 			return gone, err
 		}
-		l.files.drop(fileKey{l.gid, id})
+		l.files.drop(l.gid, id)
 		if err := os.Remove(l.path(id)); err != nil {
 			return gone, err
 		}
@@ -191,7 +194,7 @@ func (l *Log) Remove() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, s := range l.segs {
-		l.files.drop(fileKey{l.gid, s.ID})
+		l.files.drop(l.gid, s.ID)
 	}
 	l.segs = nil
 	return os.RemoveAll(l.dir)

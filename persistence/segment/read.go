@@ -12,8 +12,8 @@ import (
 )
 
 // gapMax is how many bytes between two payloads are read along rather than
-// skipped with a call of their own: the headers of frames.
-const gapMax = 1 << 10
+// skipped with a call of their own: the headers of frames, and padding.
+const gapMax = 1<<10 + paddingMax
 
 // gather is what one call of the system fills.
 type gather struct {
@@ -27,6 +27,7 @@ var gathers = sync.Pool{New: func() any { return new(gather) }}
 // behind each other with one read. With an error comes the number of the place
 // that could not be read; buf holds those before it.
 func (l *Log) ReadAll(places []Place, buf []byte) (out []byte, bad int, err error) {
+	l.noteRead()
 	size := 0
 	for _, p := range places {
 		size += int(p.Bytes)

@@ -91,6 +91,7 @@ func ScanFile(dir string, from Position, fn func(*Frame) error) (end Position, w
 
 // Read appends the payload at p to buf: one pread, and its checksum.
 func (l *Log) Read(p Place, buf []byte) ([]byte, error) {
+	l.noteRead()
 	f, err := l.files.acquire(l, p.Segment)
 	if err != nil {
 		return buf, err

@@ -11,7 +11,7 @@ import (
 func Fdatasync(f *os.File) error {
 	defer runtime.KeepAlive(f)
 	for {
-		switch errno := fdatasync(f.Fd()); errno {
+		switch _, errno := blocking(syscall.SYS_FDATASYNC, f.Fd(), 0, 0, 0); errno {
 		case 0:
 			return nil
 		case syscall.EINTR:
@@ -21,7 +21,7 @@ func Fdatasync(f *os.File) error {
 	}
 }
 
-// fdatasync tells Go's scheduler beforehand that the call blocks. A goroutine in an ordinary
+// blocking tells Go's scheduler beforehand that a call blocks. A goroutine in an ordinary
 // system call keeps its processor until a monitor has seen it there twice, and that looks only
 // every 10 ms once it has found nothing for a while. Syncs are shorter, so as many of them as
 // there are cores can keep the connections from reading the next batches. On two cores that
@@ -31,11 +31,11 @@ func Fdatasync(f *os.File) error {
 //
 //go:nosplit
 //go:norace
-func fdatasync(fd uintptr) syscall.Errno {
+func blocking(call, a, b, c, d uintptr) (uintptr, syscall.Errno) {
 	entersyscallblock()
-	_, _, errno := syscall.RawSyscall6(syscall.SYS_FDATASYNC, fd, 0, 0, 0, 0, 0)
+	result, _, errno := syscall.RawSyscall6(call, a, b, c, d, 0, 0)
 	exitsyscall()
-	return errno
+	return result, errno
 }
 
 // Go keeps these two as they are for programs that link to them: go.dev/issue/67401.

@@ -1,0 +1,92 @@
+package segment
+
+import (
+	"errors"
+	"fmt"
+	"syscall"
+	"time"
+)
+
+// Frames that are synced at once and that nobody is about to read gain nothing from the
+// page cache. To fill it takes a fifth of the processor time of a produce, and pushes out
+// what consumers want. They go straight to the disk (O_DIRECT), which takes whole blocks
+// only: a frame of padding before them makes them end with one.
+
+const (
+	blockBytes = 4 << 10
+	// directMin is the least that is padded, by 6 % on average; 256 KiB are by less than 1 %.
+	directMin = 32 << 10
+	// stageBytes is what goes to the disk with one call.
+	stageBytes = 1 << 20
+	paddingMax = headerSize + blockBytes - 1
+	// readerReturns is for how long after a read more of them are expected.
+	readerReturns = 10 * time.Minute
+)
+
+var zeros [blockBytes]byte
+
+// PrefersDirect says that nobody has read the log lately, and that the system has not
+// refused a direct write.
+func (l *Log) PrefersDirect() bool {
+	return !l.files.cachedOnly.Load() && time.Since(l.files.made) >= time.Duration(l.cachedUntil.Load())
+}
+
+func (l *Log) noteRead() { l.cachedUntil.Store(int64(time.Since(l.files.made) + readerReturns)) }
+
+// AppendDirect is Append past the page cache, and waits for the disk; the frames still need
+// their Sync. Few bytes, and those at either end of a segment, go the ordinary way.
+func (l *Log) AppendDirect(frames []Frame) error {
+	bytes := int64(0)
+	for i := range frames {
+		bytes += int64(frames[i].Size())
+	}
+	end := l.end.Offset + bytes
+	if bytes < directMin || l.fresh || end+paddingMax > l.opt.Bytes {
+		return l.Append(frames)
+	}
+	padding := Frame{Kind: Padding, Payload: zeros[:-(end+headerSize)&(blockBytes-1)]}
+	padded := append(append(make([]Frame, 0, 1+len(frames)), padding), frames...)
+	// Behind frames that were not padded this write only brings the next to the start of a block.
+	err := l.write(padded, l.end.Offset%blockBytes == 0)
+	copy(frames, padded[1:])
+	return err
+}
+
+// writeDirect writes whole blocks at the end of the open segment, which is that of a block.
+// Where the system cannot, it reports false, and nobody tries again.
+func (l *Log) writeDirect(vec [][]byte) (done bool, err error) {
+	err = l.stageAndWrite(vec)
+	if errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
+		l.files.cachedOnly.Store(true)
+		return false, nil
+	}
+	return true, err
+}
+
+func (l *Log) stageAndWrite(vec [][]byte) error {
+	stage, err := takeStage()
+	if err != nil {
+		return err
+	}
+	defer returnStage(stage)
+	f, err := l.files.acquireAs(l, fileKey{l.gid, l.end.Segment, true})
+	if err != nil {
+		return err
+	}
+	defer l.files.release(f)
+	at, filled := l.end.Offset, 0
+	for i, b := range vec {
+		for len(b) > 0 {
+			n := copy(stage[filled:], b)
+			b, filled = b[n:], filled+n
+			if last := len(b) == 0 && i == len(vec)-1; !last && filled < len(stage) {
+				continue
+			}
+			if err := writeBlocks(f.File, stage[:filled], at); err != nil {
+				return fmt.Errorf("write %s at %d: %w", f.Name(), at, err)
+			}
+			at, filled = at+int64(filled), 0
+		}
+	}
+	return nil
+}

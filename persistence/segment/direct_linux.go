@@ -1,0 +1,89 @@
+package segment
+
+import (
+	"bytes"
+	"errors"
+	"math/bits"
+	"os"
+	"runtime"
+	"slices"
+	"sync"
+	"syscall"
+	"unsafe"
+)
+
+const (
+	openDirect = syscall.O_DIRECT
+	hugePage   = 2 << 20
+)
+
+// stages are the memory that the disk takes direct writes from: as many as were needed at one
+// time, so one for each sync worker at most. They lie in huge pages, where a write is one
+// piece. From scattered pages a virtual disk took a third less, and less than from the page cache.
+var stages struct {
+	sync.Mutex
+	free [][]byte
+}
+
+// takeStage returns stageBytes that begin with a block, or [errors.ErrUnsupported].
+func takeStage() ([]byte, error) {
+	stages.Lock()
+	defer stages.Unlock()
+	if len(stages.free) == 0 {
+		page, err := mapHugePage()
+		if err != nil {
+			return nil, errors.Join(errors.ErrUnsupported, err)
+		}
+		stages.free = slices.AppendSeq(stages.free, slices.Chunk(page, stageBytes))
+	}
+	last := len(stages.free) - 1
+	stage := stages.free[last]
+	stages.free = stages.free[:last]
+	return stage, nil
+}
+
+func returnStage(stage []byte) {
+	stages.Lock()
+	defer stages.Unlock()
+	stages.free = append(stages.free, stage)
+}
+
+// mapHugePage returns memory that the kernel makes a huge page of, if it has one. It is never unmapped.
+func mapHugePage() ([]byte, error) {
+	setting, err := os.ReadFile("/sys/kernel/mm/transparent_hugepage/enabled")
+	if err != nil {
+		return nil, err
+	}
+	if bytes.Contains(setting, []byte("[never]")) {
+		return nil, errors.New("transparent huge pages are switched off")
+	}
+	// Twice the size holds one that is aligned; the rest is never touched.
+	room, err := syscall.Mmap(-1, 0, 2*hugePage, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE)
+	if err != nil {
+		return nil, err
+	}
+	page := room[-uintptr(unsafe.Pointer(&room[0]))%hugePage:][:hugePage]
+	return page, syscall.Madvise(page, syscall.MADV_HUGEPAGE)
+}
+
+// writeBlocks writes a part of a stage, which is not of Go's heap and so does not move.
+// Other goroutines have the processor meanwhile.
+func writeBlocks(f *os.File, b []byte, at int64) error {
+	if bits.UintSize < 64 {
+		return errors.ErrUnsupported // the offset would take two registers
+	}
+	defer runtime.KeepAlive(f)
+	for len(b) > 0 {
+		n, errno := blocking(syscall.SYS_PWRITE64, f.Fd(), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), uintptr(at))
+		switch {
+		case errno == syscall.EINTR:
+		case errno != 0:
+			return errno
+		case n == 0:
+			return syscall.EIO
+		default:
+			b, at = b[n:], at+int64(n)
+		}
+	}
+	return nil
+}
