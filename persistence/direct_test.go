@@ -1,6 +1,8 @@
 package persistence_test
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -8,7 +10,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
-func directSize(int) int { return 50_000 }
+func directSize(int) int { return 70_000 }
 
 func directOf(l *persistence.Log, n int, done func(error)) *persistence.Write {
 	w := appendOf(l, n, directSize(n), 1)
@@ -21,20 +23,21 @@ func TestWhatComesDuringADirectWriteSharesItsSync(t *testing.T) {
 	s := open(t, t.TempDir(), withFaults(g))
 	defer closeStore(t, s)
 	l := openLog(t, s, "a", persistence.LogOptions{})
+	submit(t, s, directOf(l, 0, nil)) // the next begins with a block
 	g.forget()
 	release := g.block(segment.OpWrite)
 	var c collect
-	s.Submit(directOf(l, 0, c.done(0)))
-	<-g.held
 	s.Submit(directOf(l, 1, c.done(1)))
+	<-g.held
 	s.Submit(directOf(l, 2, c.done(2)))
+	s.Submit(directOf(l, 3, c.done(3)))
 	release()
 	c.wg.Wait()
 	want := []string{segment.OpWrite, segment.OpWrite, segment.OpSync, persistence.OpCommit}
 	if got := g.only(segment.OpWrite, segment.OpSync, persistence.OpCommit); !slices.Equal(got, want) || !slices.IsSorted(c.got) {
 		t.Errorf("steps %v, want %v; acknowledged in the order %v", got, want, c.got)
 	}
-	expect(t, l, seeds(3), directSize)
+	expect(t, l, seeds(4), directSize)
 }
 
 // Rule 9, with padding between the frames.
@@ -55,7 +58,20 @@ func TestDirectWritesThatNoTransactionKnowsAreReplayed(t *testing.T) {
 	release()
 	closeStore(t, s)
 
-	s = open(t, crashed)
-	defer closeStore(t, s)
-	expect(t, openLog(t, s, "a", persistence.LogOptions{}), seeds(3), directSize)
+	const written = 18 << 12 // bytes of a batch with its header and padding
+	for _, c := range []struct {
+		name       string
+		torn, left int
+	}{{"whole", 0, 3}, {"torn behind padding", directSize(2) + 80, 2}, {"torn in padding", written - 100, 2}} {
+		t.Run(c.name, func(t *testing.T) {
+			dir := t.TempDir()
+			copyTree(t, crashed, dir)
+			if err := os.Truncate(segment.Path(segment.Dir(filepath.Join(dir, "segments"), 1), 1), int64(3*written-c.torn)); err != nil {
+				t.Fatal(err)
+			}
+			s := open(t, dir)
+			defer closeStore(t, s)
+			expect(t, openLog(t, s, "a", persistence.LogOptions{}), seeds(c.left), directSize)
+		})
+	}
 }

@@ -283,6 +283,7 @@ func (s *Store) attach(gid uint32, r registration) (*Log, error) {
 	segs, err := segment.Open(s.files, s.segmentDir(), gid, segment.Options{
 		Bytes:  s.opt.SegmentBytes,
 		Faults: s.opt.Faults,
+		Log:    s.opt.Log,
 		State:  l.stateFrame,
 	})
 	l.segs = segs

@@ -134,7 +134,7 @@ func (g *group) store(s *Store) error {
 	return nil
 }
 
-// write appends the frames of the group. A direct write waits for the disk: what has come
+// write appends the frames of the group. A direct write may wait for the disk: what has come
 // meanwhile is written, too, and shares the sync instead of waiting for it and for its own.
 func (g *group) write(s *Store) error {
 	written := 0

@@ -108,6 +108,7 @@ func (l *Log) writev(vec [][]byte, direct bool) error {
 			return err
 		}
 	}
+	l.direct = 0
 	f, err := l.files.acquire(l, l.end.Segment)
 	if err != nil {
 		return err
@@ -244,12 +245,14 @@ type Unsynced struct {
 	files []uint32
 	names bool // of new files
 	last  uint32
+	// direct is the file that is open for direct writes: any descriptor syncs all of it.
+	direct uint32
 }
 
 // Unsynced takes what is to be synced. Its Sync may run beside further appends;
 // whoever takes again before it has come back syncs only what came since.
 func (l *Log) Unsynced() Unsynced {
-	u := Unsynced{l, l.dirty, l.made, l.end.Segment}
+	u := Unsynced{l, l.dirty, l.made, l.end.Segment, l.direct}
 	l.dirty, l.made = nil, false
 	return u
 }
@@ -257,7 +260,7 @@ func (l *Log) Unsynced() Unsynced {
 // Sync makes it durable.
 func (u Unsynced) Sync() error {
 	for _, id := range u.files {
-		if err := u.log.syncFile(id); err != nil {
+		if err := u.log.syncFile(id, id == u.direct); err != nil {
 			return fmt.Errorf("sync %s: %w", u.log.path(id), err)
 		}
 	}
@@ -273,11 +276,11 @@ func (u Unsynced) Sync() error {
 // Dirty says whether anything waits for Sync.
 func (l *Log) Dirty() bool { return len(l.dirty) > 0 }
 
-func (l *Log) syncFile(id uint32) error {
+func (l *Log) syncFile(id uint32, direct bool) error {
 	if err := l.before(OpSync, id); err != nil {
 		return err
 	}
-	f, err := l.files.acquire(l, id)
+	f, err := l.files.acquireAs(l, fileKey{l.gid, id, direct})
 	if err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ import (
 
 const (
 	blockBytes = 4 << 10
-	// directMin is the least that is padded, by 6 % on average; 256 KiB are by less than 1 %.
+	// directMin is from which size on writes are padded: by 7 % there, by less than 1 % at 256 KiB.
 	directMin = 32 << 10
 	// stageBytes is what goes to the disk with one call.
 	stageBytes = 1 << 20
@@ -34,14 +34,15 @@ func (l *Log) PrefersDirect() bool {
 func (l *Log) noteRead() { l.cachedUntil.Store(int64(time.Since(l.files.made) + readerReturns)) }
 
 // AppendDirect is Append past the page cache, and waits for the disk; the frames still need
-// their Sync. Few bytes, and those at either end of a segment, go the ordinary way.
+// their Sync. Small writes, and those at either end of a segment, go the ordinary way.
 func (l *Log) AppendDirect(frames []Frame) error {
 	bytes := int64(0)
 	for i := range frames {
 		bytes += int64(frames[i].Size())
 	}
 	end := l.end.Offset + bytes
-	if bytes < directMin || l.fresh || end+paddingMax > l.opt.Bytes {
+	l.usual = (l.usual + bytes) / 2 // a small write among large ones keeps to the blocks
+	if l.usual < directMin || l.fresh || end+paddingMax > l.opt.Bytes {
 		return l.Append(frames)
 	}
 	padding := Frame{Kind: Padding, Payload: zeros[:-(end+headerSize)&(blockBytes-1)]}
@@ -57,9 +58,12 @@ func (l *Log) AppendDirect(frames []Frame) error {
 func (l *Log) writeDirect(vec [][]byte) (done bool, err error) {
 	err = l.stageAndWrite(vec)
 	if errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
-		l.files.cachedOnly.Store(true)
+		if !l.files.cachedOnly.Swap(true) && l.opt.Log != nil {
+			l.opt.Log.Info("all batches go through the page cache, which takes more of the processor: direct writes cannot be had", "err", err)
+		}
 		return false, nil
 	}
+	l.direct = l.end.Segment
 	return true, err
 }
 

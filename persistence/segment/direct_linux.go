@@ -3,6 +3,7 @@ package segment
 import (
 	"bytes"
 	"errors"
+	"fmt"
 	"math/bits"
 	"os"
 	"runtime"
@@ -27,12 +28,16 @@ var stages struct {
 
 // takeStage returns stageBytes that begin with a block, or [errors.ErrUnsupported].
 func takeStage() ([]byte, error) {
+	// A larger page could be cached and written past at once; a shorter word holds no offset.
+	if os.Getpagesize() != blockBytes || bits.UintSize < 64 {
+		return nil, fmt.Errorf("%w: pages of %d bytes, words of %d bits", errors.ErrUnsupported, os.Getpagesize(), bits.UintSize)
+	}
 	stages.Lock()
 	defer stages.Unlock()
 	if len(stages.free) == 0 {
 		page, err := mapHugePage()
 		if err != nil {
-			return nil, errors.Join(errors.ErrUnsupported, err)
+			return nil, fmt.Errorf("%w: %w", errors.ErrUnsupported, err)
 		}
 		stages.free = slices.AppendSeq(stages.free, slices.Chunk(page, stageBytes))
 	}
@@ -69,9 +74,6 @@ func mapHugePage() ([]byte, error) {
 // writeBlocks writes a part of a stage, which is not of Go's heap and so does not move.
 // Other goroutines have the processor meanwhile.
 func writeBlocks(f *os.File, b []byte, at int64) error {
-	if bits.UintSize < 64 {
-		return errors.ErrUnsupported // the offset would take two registers
-	}
 	defer runtime.KeepAlive(f)
 	for len(b) > 0 {
 		n, errno := blocking(syscall.SYS_PWRITE64, f.Fd(), uintptr(unsafe.Pointer(&b[0])), uintptr(len(b)), uintptr(at))

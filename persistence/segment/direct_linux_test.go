@@ -2,6 +2,7 @@ package segment_test
 
 import (
 	"bytes"
+	"math/bits"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -49,13 +50,14 @@ func aligned(t *testing.T) (*segment.Log, string) {
 	for range 3 {
 		appendDirect(t, l, 50_000)
 	}
-	var fs unix.Statfs_t
-	if err := unix.Statfs(dir, &fs); err != nil {
-		t.Fatal(err)
-	}
+	var file unix.Statx_t
+	err := unix.Statx(unix.AT_FDCWD, l.Path(1), 0, unix.STATX_DIOALIGN, &file)
 	huge, _ := os.ReadFile("/sys/kernel/mm/transparent_hugepage/enabled")
-	if fs.Type != unix.EXT4_SUPER_MAGIC && fs.Type != unix.XFS_SUPER_MAGIC || len(huge) == 0 || bytes.Contains(huge, []byte("[never]")) {
-		t.Skip("direct writes are certain only on ext4 or XFS, with transparent huge pages")
+	switch {
+	case err != nil || file.Dio_offset_align == 0:
+		t.Skip("the file system does not say that it takes direct writes")
+	case len(huge) == 0 || bytes.Contains(huge, []byte("[never]")) || os.Getpagesize() != 4<<10 || bits.UintSize < 64:
+		t.Skip("direct writes need 64 bits, pages of 4 KiB and transparent huge pages")
 	}
 	return l, dir
 }
@@ -98,7 +100,9 @@ func TestDirectWritesOfAnySizeAreReadAndScannedBetweenOthers(t *testing.T) {
 func TestADirectWriteLeavesNothingInThePageCache(t *testing.T) {
 	l, _ := aligned(t)
 	before := cachedPages(t, l.Path(1))
-	appendDirect(t, l, 3_000_000)
+	for _, size := range []int{3_000_000, 100, 50_000} {
+		appendDirect(t, l, size)
+	}
 	if after := cachedPages(t, l.Path(1)); after > before {
 		t.Errorf("%d pages are cached, and were %d", after, before)
 	}

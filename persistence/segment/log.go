@@ -2,6 +2,7 @@ package segment
 
 import (
 	"fmt"
+	"log/slog"
 	"math"
 	"os"
 	"path/filepath"
@@ -18,6 +19,7 @@ import (
 type Options struct {
 	Bytes  int64 // a segment is sealed before it grows larger
 	Faults Faults
+	Log    *slog.Logger // nil: nothing is said
 	// State writes down what the state frame of a new segment must hold, and
 	// the number of the newest write.
 	State func() (meta []byte, write uint64)
@@ -39,6 +41,8 @@ type Log struct {
 	head  []byte   // headers of the frames being written
 	vec   [][]byte // what is being written
 
+	usual       int64        // bytes of the last calls of AppendDirect, a moving average
+	direct      uint32       // the segment of the last write, if that passed the page cache by
 	cachedUntil atomic.Int64 // ns since files were made: so long readers are expected
 
 	mu   sync.Mutex
