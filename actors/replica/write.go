@@ -3,7 +3,9 @@ package replica
 import (
 	"errors"
 
+	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/sluicehq/sluice/persistence"
 )
@@ -40,7 +42,7 @@ func (m *Member) write(msg *raftpb.Message) error {
 		}
 		w.entries = entries[:n:n]
 		w.Strict = m.beginsTerm(w.entries)
-		w.Direct = !m.alone // of several copies most are never read
+		w.Direct = !m.alone && !m.owes() // of several copies most are never read
 		if err := m.state.Append(&w.Write, w.entries, m.records); err != nil {
 			return err
 		}
@@ -54,6 +56,16 @@ func (m *Member) write(msg *raftpb.Message) error {
 			return nil
 		}
 	}
+}
+
+// owes says that the member leads, and will have to read what it writes now for one that is away or behind.
+func (m *Member) owes() (owes bool) {
+	if m.Leading() {
+		m.node.WithProgress(func(_ uint64, _ raft.ProgressType, p tracker.Progress) {
+			owes = owes || p.State != tracker.StateReplicate || p.MsgAppFlowPaused
+		})
+	}
+	return owes
 }
 
 // beginsTerm says whether the first entry of a term is among these. It is answered
