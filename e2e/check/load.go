@@ -73,6 +73,17 @@ func StartLoad(ctx context.Context, w Workload, every time.Duration) (*Load, err
 	return l, nil
 }
 
+// ballast makes one record in 200 large, with bytes that do not compress: a broker
+// may store such in another way than small ones.
+func ballast(rnd *rand.Rand) []kgo.RecordHeader {
+	if rnd.IntN(200) != 0 {
+		return nil
+	}
+	noise := make([]byte, 20_000+rnd.IntN(80_000))
+	rand.NewChaCha8([32]byte{byte(rnd.Uint32()), byte(rnd.Uint32())}).Read(noise)
+	return []kgo.RecordHeader{{Key: "ballast", Value: noise}}
+}
+
 // write sends until it is told to stop, and then waits for every answer.
 func (l *Load) write(ctx context.Context, client *kgo.Client, n uint32, writer *Writer, every time.Duration) {
 	rnd := rand.New(rand.NewPCG(l.w.Seed, uint64(n)))
@@ -100,7 +111,7 @@ func (l *Load) write(ctx context.Context, client *kgo.Client, n uint32, writer *
 		writer.Txns = append(writer.Txns, Txn{First: uint64(seq), Records: 1, Outcome: Unknown})
 		mu.Unlock()
 		value := Stamp{Writer: n, Txn: seq, Seq: uint64(seq)}.Append(nil)
-		client.Produce(ctx, &kgo.Record{Partition: to, Value: value}, func(r *kgo.Record, err error) {
+		client.Produce(ctx, &kgo.Record{Partition: to, Value: value, Headers: ballast(rnd)}, func(r *kgo.Record, err error) {
 			<-room
 			if err != nil {
 				l.failed(n, seq, err)
