@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 )
 
 // served is what other people's clients are run against: a node, or as many as
@@ -17,8 +18,32 @@ type served struct {
 	addr  string // of each, with commas
 	dir   string // for files of the test
 	nodes int
-	node  *kafkaNode // the only one
+	brokers
 }
+
+// brokers are a node that stands alone, or a cluster.
+type brokers interface {
+	createTopic(name string, partitions int32) // with a replica on each node
+	killLoop(times int, pause func() time.Duration) *killer
+	stop()
+}
+
+// clusterBrokers are the nodes of a cluster, which are killed in turn.
+type clusterBrokers struct{ *cluster }
+
+func (c clusterBrokers) createTopic(name string, partitions int32) {
+	c.create(name, partitions, int16(len(c.others())))
+}
+
+func (c clusterBrokers) killLoop(times int, pause func() time.Duration) *killer {
+	all := c.others()
+	return startKiller(c.t, times, pause, func(n int) {
+		all[n%len(all)].kill()
+		all[n%len(all)].start()
+	})
+}
+
+func (c clusterBrokers) stop() { c.stopAll() }
 
 func serveClients(t *testing.T) served {
 	t.Helper()
@@ -28,7 +53,7 @@ func serveClients(t *testing.T) served {
 	}
 	if n > 1 {
 		c := newCluster(t, clusterSettings{nodes: n, args: []string{"--auto-create-topics"}})
-		return served{addr: strings.Join(c.seeds(), ","), dir: workDir(t), nodes: n}
+		return served{addr: strings.Join(c.seeds(), ","), dir: workDir(t), nodes: n, brokers: clusterBrokers{c}}
 	}
 	k := newKafkaNode(t, "--auto-create-topics")
 	t.Cleanup(func() {
@@ -36,7 +61,7 @@ func serveClients(t *testing.T) served {
 			t.Log(k.messages())
 		}
 	})
-	return served{addr: k.addr, dir: k.dir, nodes: 1, node: k}
+	return served{addr: k.addr, dir: k.dir, nodes: 1, brokers: k}
 }
 
 // client is a Kafka client that was run against a node: by the tests in this

@@ -107,20 +107,27 @@ func (k *kafkaNode) createTopic(name string, partitions int32) {
 	}
 }
 
-// killer kills the node again and again, and starts it on the same data.
+// killer kills a node again and again, and starts it on the same data.
 type killer struct {
-	node  *kafkaNode
 	stop  func()
 	done  chan struct{}
 	kills int
 }
 
-// killLoop kills the node times times, each time after it has run for a while. It
-// does not outlive the test.
+// killLoop kills the node times times, each time after it has run for a while.
 func (k *kafkaNode) killLoop(times int, pause func() time.Duration) *killer {
+	return startKiller(k.t, times, pause, func(int) {
+		k.kill()
+		k.start()
+	})
+}
+
+// startKiller calls restart times times, with the number of the calls before, each after
+// a pause. It does not outlive the test.
+func startKiller(t testing.TB, times int, pause func() time.Duration, restart func(n int)) *killer {
 	stopped, stop := context.WithCancel(context.Background())
-	l := &killer{node: k, stop: stop, done: make(chan struct{})}
-	k.t.Cleanup(func() { l.end() })
+	l := &killer{stop: stop, done: make(chan struct{})}
+	t.Cleanup(func() { l.end() })
 	go func() {
 		defer close(l.done)
 		for l.kills < times {
@@ -129,9 +136,8 @@ func (k *kafkaNode) killLoop(times int, pause func() time.Duration) *killer {
 			case <-stopped.Done():
 				return
 			}
-			k.kill()
+			restart(l.kills)
 			l.kills++
-			k.start()
 		}
 	}()
 	return l

@@ -82,21 +82,12 @@ func (j *java) read(c *kgo.Client, what string, each func(*kgo.Record), done fun
 	})
 }
 
-// onlyOneNode is for tests that kill the only node, or have two clusters.
-func (j *java) onlyOneNode() *kafkaNode {
-	if j.node == nil {
-		j.t.Skip("skipped: it runs against one node")
-	}
-	return j.node
-}
-
 // An application of Kafka Streams in two instances counts each word once, whatever
 // is killed.
 func TestJavaStreamsCountEachWordOnce(t *testing.T) {
 	j := newJava(t)
-	node := j.onlyOneNode()
 	for _, topic := range []string{"lines", "counts"} {
-		node.createTopic(topic, 3)
+		j.createTopic(topic, 3)
 	}
 	run := func(n int) *exec.Cmd {
 		return j.app("apps", filepath.Join("java", "Words.java"), j.addr, filepath.Join(j.dir, fmt.Sprint("state", n)))
@@ -105,7 +96,7 @@ func TestJavaStreamsCountEachWordOnce(t *testing.T) {
 	run(2)
 	// A node that starts anew gives each member its whole session again, 6 s here: with
 	// less between two kills, what a dead instance held would never be free.
-	killer := node.killLoop(times(3, 3, 20), func() time.Duration { return 10 * time.Second })
+	killer := j.killLoop(times(3, 3, 20), func() time.Duration { return 10 * time.Second })
 	client := j.client(j.addr, kgo.DefaultProduceTopic("lines"), kgo.ConsumeTopics("counts"))
 	counts, want := map[string]int{}, times(20_000, 20_000, 200_000)
 	defer func() {
@@ -186,8 +177,7 @@ func appendLines(t *testing.T, path string, from, to int) {
 // the node is killed, and from there into another file.
 func TestJavaConnectMovesEachLine(t *testing.T) {
 	j := newJava(t)
-	node := j.onlyOneNode()
-	node.createTopic("lines", 3)
+	j.createTopic("lines", 3)
 	workers := []string{freeAddr(t), freeAddr(t)}
 	for i, addr := range workers {
 		p := map[string]string{
@@ -196,7 +186,7 @@ func TestJavaConnectMovesEachLine(t *testing.T) {
 			"offset.flush.interval.ms": "500", "exactly.once.source.support": "enabled", "scheduled.rebalance.max.delay.ms": "1000",
 		}
 		for _, kept := range []string{"offset", "config", "status"} {
-			p[kept+".storage.topic"], p[kept+".storage.replication.factor"] = "connect-"+kept, "1"
+			p[kept+".storage.topic"], p[kept+".storage.replication.factor"] = "connect-"+kept, fmt.Sprint(j.nodes)
 		}
 		j.app("apps", "org.apache.kafka.connect.cli.ConnectDistributed", j.properties(fmt.Sprintf("worker%d.properties", i), p))
 	}
@@ -211,7 +201,7 @@ func TestJavaConnectMovesEachLine(t *testing.T) {
 		j.read(reader, fmt.Sprint(n, " lines are in the topic"), func(r *kgo.Record) { seen[string(r.Value)]++ }, func() bool { return len(seen) >= n })
 	}
 	read(want / 3)
-	killer := node.killLoop(times(3, 3, 20), func() time.Duration { return 2 * time.Second })
+	killer := j.killLoop(times(3, 3, 20), func() time.Duration { return 2 * time.Second })
 	appendLines(t, in, want/3, want*2/3)
 	read(want * 2 / 3)
 	<-killer.done
@@ -229,11 +219,11 @@ func TestJavaConnectMovesEachLine(t *testing.T) {
 	})
 }
 
-// MirrorMaker copies topics, and how far groups are in them, from one node to
+// MirrorMaker copies topics, and how far groups are in them, from one cluster to
 // another.
 func TestJavaMirrorMakerCopiesTopicsAndGroups(t *testing.T) {
 	j := newJava(t)
-	from, to := j.onlyOneNode(), newKafkaNode(t)
+	from, to := j.served, serveClients(t)
 	from.createTopic("lines", 3)
 	want := 1000
 	group := j.client(from.addr, kgo.DefaultProduceTopic("lines"), kgo.ConsumeTopics("lines"), kgo.ConsumerGroup("billing"))
@@ -249,11 +239,11 @@ func TestJavaMirrorMakerCopiesTopicsAndGroups(t *testing.T) {
 		"clusters": "east, west", "east.bootstrap.servers": from.addr, "west.bootstrap.servers": to.addr,
 		"east->west.enabled": "true", "east->west.topics": "lines", "east->west.groups": "billing", "west->east.enabled": "false",
 		"sync.group.offsets.enabled": "true", "sync.group.offsets.interval.seconds": "1", "emit.checkpoints.interval.seconds": "1",
-		"sync.topic.acls.enabled": "false", "replication.factor": "1", "plugin.discovery": "service_load",
+		"sync.topic.acls.enabled": "false", "replication.factor": fmt.Sprint(j.nodes), "plugin.discovery": "service_load",
 		"west.exactly.once.source.support": "enabled", "dedicated.mode.enable.internal.rest": "true",
 	}
 	for _, kept := range []string{"checkpoints.topic", "heartbeats.topic", "offset-syncs.topic", "offset.storage", "status.storage", "config.storage"} {
-		p[kept+".replication.factor"] = "1"
+		p[kept+".replication.factor"] = fmt.Sprint(j.nodes)
 	}
 	j.app("apps", "org.apache.kafka.connect.mirror.MirrorMaker", j.properties("mirror.properties", p))
 	until(t, "the topic is there", func() bool {
@@ -283,7 +273,9 @@ func TestJavaFlumesAgentsSendAndReceive(t *testing.T) {
 
 func passThrough(t *testing.T, way string) {
 	j := newJava(t)
-	j.onlyOneNode()
+	if j.nodes > 1 {
+		t.Skip("skipped: no broker takes part")
+	}
 	const want = 3000
 	appendLines(t, filepath.Join(j.dir, "in", "lines"), 0, want)
 	if err := os.Mkdir(filepath.Join(j.dir, "out"), 0o700); err != nil {

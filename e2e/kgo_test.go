@@ -116,29 +116,29 @@ const oldProduce = "TestIssueProduceBrokerTooOldFailsRecords"
 // shareFetch is the API without which a broker has no share groups.
 const shareFetch = 78
 
-// serves says whether the node says that it serves an API.
-func (k *kafkaNode) serves(key int16) bool {
-	k.t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(k.addr))
+// serves says whether a node says that it serves an API.
+func (s served) serves(t *testing.T, key int16) bool {
+	t.Helper()
+	client, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(s.addr, ",")...))
 	if err != nil {
-		k.t.Fatal(err)
+		t.Fatal(err)
 	}
 	defer client.Close()
-	resp, err := kmsg.NewPtrApiVersionsRequest().RequestWith(k.t.Context(), client)
+	resp, err := kmsg.NewPtrApiVersionsRequest().RequestWith(t.Context(), client)
 	if err != nil {
-		k.t.Fatalf("which APIs are served: %v", err)
+		t.Fatalf("which APIs are served: %v", err)
 	}
 	return slices.ContainsFunc(resp.ApiKeys, func(a kmsg.ApiVersionsResponseApiKey) bool { return a.ApiKey == key })
 }
 
-// All tests that franz-go has of its client, with a node in the place of Kafka.
+// All tests that franz-go has of its client, with sluice in the place of Kafka.
 // They are nobody's we know, and none is left out.
 func TestFranzGosOwnTestsPass(t *testing.T) {
-	k := newKafkaNode(t, "--auto-create-topics")
+	k := serveClients(t)
 	from := time.Now()
-	v := runSuite(t, k.addr, "", times(10_000, 30_000, 500_000), time.Duration(times(10, 10, 60))*time.Minute)
+	v := runSuite(t, k.addr, "", times(10_000, 30_000, 500_000), time.Duration(times(10, 10, 60))*time.Minute, fmt.Sprint("KGO_TEST_RF=", k.nodes))
 	t.Logf("%d passed, %d failed, %d skipped in %v", len(v.passed), len(v.failed), len(v.skipped), time.Since(from).Round(time.Second))
-	shares := k.serves(shareFetch)
+	shares := k.serves(t, shareFetch)
 	for _, name := range v.skipped {
 		switch {
 		case slices.Contains(withoutAuthentication, name):
@@ -152,7 +152,7 @@ func TestFranzGosOwnTestsPass(t *testing.T) {
 		}
 	}
 	if len(v.failed) > 0 || v.err != nil {
-		t.Errorf("failed: %s (%v)\n%s\n%s", strings.Join(v.failed, " "), v.err, v.lastOf(80), k.messages())
+		t.Errorf("failed: %s (%v)\n%s", strings.Join(v.failed, " "), v.err, v.lastOf(80))
 	}
 	if len(v.passed) < 100 {
 		t.Errorf("only %d tests ran", len(v.passed))
