@@ -10,12 +10,14 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/clock"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/inbox"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // Env is what a coordinator is started with.
@@ -69,8 +71,36 @@ func (r Ref) Index() int32 { return r.c.Log.ID().Index }
 
 // Handle has the coordinator deal with a request. Its Done is called once, in
 // any case, and possibly before Handle returns.
+//
+// A coordinator that is cut off does not know it at once. What it writes fails; before it
+// tells of a group, most replicas of its log have confirmed that it leads.
 func (r Ref) Handle(q Request) {
-	if !r.c.put(&q) {
+	if !readsAGroup(q.Body) {
+		r.c.take(&q)
+		return
+	}
+	r.c.Log.Confirm(func(_ record.Offset, err error) {
+		if err != nil {
+			q.Done(refuse(q.Body, kerr.NotCoordinator.Code))
+			return
+		}
+		r.c.take(&q)
+	})
+}
+
+// readsAGroup says whether body asks how a group stands. ListGroups does not: it asks what one
+// node holds, and clients ask all of them.
+func readsAGroup(body kmsg.Request) bool {
+	switch body.(type) {
+	case *kmsg.OffsetFetchRequest, *kmsg.DescribeGroupsRequest, *kmsg.ConsumerGroupDescribeRequest,
+		*kmsg.ShareGroupDescribeRequest, *kmsg.DescribeShareGroupOffsetsRequest, *kmsg.ReadShareGroupStateRequest:
+		return true
+	}
+	return false
+}
+
+func (c *coordinator) take(q *Request) {
+	if !c.put(q) {
 		q.Done(refuse(q.Body, kerr.NotCoordinator.Code))
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/actors/inbox"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // Topic is the internal topic that coordinators keep their logs in.
@@ -124,21 +125,32 @@ func (r Ref) Index() int32 { return r.c.Log.ID().Index }
 
 // Handle has the coordinator deal with a request.
 func (r Ref) Handle(q Request) {
-	if m, ok := q.Body.(*kmsg.AddPartitionsToTxnRequest); ok {
+	refuse := func(code int16) { q.Done(Refusal(q.Body, code)) }
+	switch m := q.Body.(type) {
+	case *kmsg.AddPartitionsToTxnRequest:
 		r.addPartitions(q, m)
-		return
-	}
-	if !r.c.put(&q) {
-		q.Done(Refusal(q.Body, kerr.NotCoordinator.Code))
+	case *kmsg.ListTransactionsRequest: // it asks what one node holds, and clients ask all of them
+		if !r.c.put(&q) {
+			refuse(kerr.NotCoordinator.Code)
+		}
+	default:
+		r.c.putConfirmed(&q, refuse)
 	}
 }
 
 // Add has the coordinator add partitions to a transaction, or verify that they
 // are part of it.
-func (r Ref) Add(a Add) {
-	if !r.c.put(&a) {
-		a.refuse(kerr.NotCoordinator.Code)
-	}
+func (r Ref) Add(a Add) { r.c.putConfirmed(&a, a.refuse) }
+
+// putConfirmed is put, once most replicas of the log have confirmed that this node leads it.
+// A coordinator that is cut off does not know it at once, and answers much without a write: it
+// would fence a producer that has a later epoch, or vouch for a transaction that has ended.
+func (c *coordinator) putConfirmed(x any, refuse func(code int16)) {
+	c.Log.Confirm(func(_ record.Offset, err error) {
+		if err != nil || !c.put(x) {
+			refuse(kerr.NotCoordinator.Code)
+		}
+	})
 }
 
 // refuse answers a with one code for all its partitions.

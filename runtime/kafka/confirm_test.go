@@ -46,6 +46,56 @@ func TestALeaderThatIsCutOffSaysNothingOfTheEnd(t *testing.T) {
 	}
 }
 
+// The same holds for a coordinator: another may have taken later offsets, members
+// and transactions.
+func TestACoordinatorThatIsCutOffSaysNothingOfItsGroups(t *testing.T) {
+	c := startNodes(t, "", "", "")
+	at := c.coordinator(groupCoordinator, "billing")
+	offsets, members := c.at(at), c.at(at)
+	fetch := &kmsg.OffsetFetchRequest{Group: "billing"}
+	describe := &kmsg.DescribeGroupsRequest{Groups: []string{"billing"}}
+	c.eventually("the coordinator answers", func() bool { return on[*kmsg.OffsetFetchResponse](offsets, 7, fetch).ErrorCode == 0 })
+
+	c.Net.Isolate(at)
+	offsets.write(7, fetch)
+	members.write(5, describe)
+	if code := read[*kmsg.OffsetFetchResponse](offsets, 7, fetch).ErrorCode; code != kerr.NotCoordinator.Code {
+		t.Errorf("OffsetFetch: got %v, want NOT_COORDINATOR", kerr.ErrorForCode(code))
+	}
+	if code := read[*kmsg.DescribeGroupsResponse](members, 5, describe).Groups[0].ErrorCode; code != kerr.NotCoordinator.Code {
+		t.Errorf("DescribeGroups: got %v, want NOT_COORDINATOR", kerr.ErrorForCode(code))
+	}
+}
+
+func TestACoordinatorThatIsCutOffSaysNothingOfItsTransactions(t *testing.T) {
+	c := startNodes(t, "", "", "")
+	c.topic("orders", 1, 3)
+	at := c.coordinator(txnCoordinator, "tx")
+	describes, adds, ends := c.at(at), c.at(at), c.at(at)
+	describe := &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{"tx"}}
+	// Of a producer that another coordinator has given its id. To be told that it is unknown would be its end.
+	add := &kmsg.AddPartitionsToTxnRequest{TransactionalID: "tx", ProducerID: 7,
+		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: "orders", Partitions: []int32{0}}}}
+	end := &kmsg.EndTxnRequest{TransactionalID: "tx", ProducerID: 7}
+	c.eventually("the coordinator answers", func() bool {
+		return on[*kmsg.AddPartitionsToTxnResponse](adds, 3, add).Topics[0].Partitions[0].ErrorCode == kerr.InvalidProducerIDMapping.Code
+	})
+
+	c.Net.Isolate(at)
+	describes.write(0, describe)
+	adds.write(3, add)
+	ends.write(3, end)
+	for api, code := range map[string]int16{
+		"DescribeTransactions": read[*kmsg.DescribeTransactionsResponse](describes, 0, describe).TransactionStates[0].ErrorCode,
+		"AddPartitionsToTxn":   read[*kmsg.AddPartitionsToTxnResponse](adds, 3, add).Topics[0].Partitions[0].ErrorCode,
+		"EndTxn":               read[*kmsg.EndTxnResponse](ends, 3, end).ErrorCode,
+	} {
+		if code != kerr.NotCoordinator.Code {
+			t.Errorf("%s: got %v, want NOT_COORDINATOR", api, kerr.ErrorForCode(code))
+		}
+	}
+}
+
 // find-hanging asks a node about all that it holds, also where it only follows.
 func TestEveryReplicaSaysWhatItKnowsOfProducers(t *testing.T) {
 	c := startNodes(t, "", "", "")
