@@ -10,7 +10,7 @@ import (
 )
 
 // Transactions over several partitions of three nodes stay whole while the nodes
-// are killed in turn, those that coordinate and those that lead; and none hangs.
+// are killed or paused in turn, those that coordinate and those that lead; and none hangs.
 func TestTransactionsOfThreeNodesAreWholeWhileNodesAreKilled(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterSettings{})
@@ -18,9 +18,15 @@ func TestTransactionsOfThreeNodesAreWholeWhileNodesAreKilled(t *testing.T) {
 	c.create("payments", 5, 3)
 	kills := disturb(100, func(int) {
 		m := c.nodes[1+rnd.IntN(3)]
-		m.kill()
-		time.Sleep(time.Duration(rnd.IntN(1000)) * time.Millisecond)
-		m.start()
+		if rnd.IntN(4) == 0 { // it wakes up, and believes that it still coordinates
+			m.pause()
+			time.Sleep(time.Duration(1500+rnd.IntN(1500)) * time.Millisecond)
+			m.resume()
+		} else {
+			m.kill()
+			time.Sleep(time.Duration(rnd.IntN(1000)) * time.Millisecond)
+			m.start()
+		}
 		c.awaitInSync("payments", 5, 3)
 	})
 	w := check.Workload{
@@ -29,7 +35,7 @@ func TestTransactionsOfThreeNodesAreWholeWhileNodesAreKilled(t *testing.T) {
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), time.Duration(times(3, 5, 50))*time.Minute)
 	defer cancel()
-	transact(t, ctx, w, kills.calm, func() string { return fmt.Sprintf("%d kills", kills.count) }, func() string { return "" })
+	transact(t, ctx, w, kills.calm, func() string { return fmt.Sprintf("%d kills and pauses", kills.count) }, func() string { return "" })
 	if kills.count == 0 {
 		t.Error("no node was killed")
 	}

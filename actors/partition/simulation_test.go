@@ -152,7 +152,7 @@ func (w *world) clean() bool {
 }
 
 func TestReplicasKeepTheirPromisesInEveryWorld(t *testing.T) {
-	first, count, trace := sim.Seeds(t, 5, 60, 1500)
+	first, count, trace := sim.Seeds(t, 5, 60, 10_000)
 	total := truth{}
 	for seed := first; seed < first+count; seed++ {
 		w := simulate(t, seed, sound, trace)

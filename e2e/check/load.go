@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -37,22 +38,25 @@ type Load struct {
 // pulse is when a partition acknowledged.
 type pulse struct {
 	last time.Time
+	sent time.Time     // when the newest of those records was sent
 	gap  time.Duration // the longest since the last mark
 	at   time.Time     // when it ended
+	end  int64         // the offset behind the last record that it has acknowledged
 }
 
 // inFlightMax is how many records of a writer are on their way at most.
 const inFlightMax = 32
 
-// StartLoad starts the writers of w, each with a record every so often, and two
-// readers that watch for what goes back.
+// StartLoad starts the writers of w, each with a record every so often, and
+// clients that watch for what goes back.
 func StartLoad(ctx context.Context, w Workload, every time.Duration) (*Load, error) {
 	ctx, cancel := context.WithCancel(ctx)
-	l := &Load{w: w, cancel: cancel, stop: make(chan struct{}), acks: map[int32]*pulse{}, live: make([][]Violation, 2)}
+	l := &Load{w: w, cancel: cancel, stop: make(chan struct{}), acks: map[int32]*pulse{}, live: make([][]Violation, 3)}
 	l.partitions.Store(w.Partitions)
 	for i, level := range []kgo.IsolationLevel{kgo.ReadUncommitted(), kgo.ReadCommitted()} {
 		l.reading.Go(func() { l.live[i] = follow(ctx, w, level) })
 	}
+	l.reading.Go(func() { l.live[2] = l.watchEnds(ctx) })
 	for i := range w.Writers {
 		client, err := kgo.NewClient(append([]kgo.Opt{
 			kgo.SeedBrokers(w.Seeds...), kgo.ClientID(fmt.Sprintf("load-%d", i)), kgo.DefaultProduceTopic(w.Topic),
@@ -111,6 +115,7 @@ func (l *Load) write(ctx context.Context, client *kgo.Client, n uint32, writer *
 		writer.Txns = append(writer.Txns, Txn{First: uint64(seq), Records: 1, Outcome: Unknown})
 		mu.Unlock()
 		value := Stamp{Writer: n, Txn: seq, Seq: uint64(seq)}.Append(nil)
+		sent := time.Now()
 		client.Produce(ctx, &kgo.Record{Partition: to, Value: value, Headers: ballast(rnd)}, func(r *kgo.Record, err error) {
 			<-room
 			if err != nil {
@@ -120,13 +125,13 @@ func (l *Load) write(ctx context.Context, client *kgo.Client, n uint32, writer *
 			mu.Lock()
 			writer.Sent[seq].Offset, writer.Txns[seq].Outcome = r.Offset, Committed
 			mu.Unlock()
-			l.note(to)
+			l.note(to, r.Offset, sent)
 		})
 	}
 }
 
 // note counts an acknowledgement of a partition.
-func (l *Load) note(partition int32) {
+func (l *Load) note(partition int32, offset int64, sent time.Time) {
 	now := time.Now()
 	l.acked.Add(1)
 	l.mu.Lock()
@@ -139,7 +144,46 @@ func (l *Load) note(partition int32) {
 	if gap := now.Sub(p.last); gap > p.gap {
 		p.gap, p.at = gap, now
 	}
-	p.last = now
+	p.last, p.end = now, max(p.end, offset+1)
+	if sent.After(p.sent) {
+		p.sent = sent
+	}
+}
+
+const askEvery = 200 * time.Millisecond
+
+// watchEnds asks where the partitions end, until ctx does. No answer may lie before
+// what was acknowledged when the question was put (C6).
+func (l *Load) watchEnds(ctx context.Context) []Violation {
+	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(l.w.Seeds...), kgo.ClientID("check-ends")}, l.w.Options...)...)
+	if err != nil {
+		return []Violation{{"C6", fmt.Sprintf("nobody asks for the ends: %v", err)}}
+	}
+	defer client.Close()
+	for {
+		select {
+		case <-time.After(askEvery):
+		case <-ctx.Done():
+			return nil
+		}
+		acked := l.ends()
+		told, _ := kadm.NewClient(client).ListEndOffsets(ctx, l.w.Topic) // to refuse is allowed
+		for partition, end := range acked {
+			if o, ok := told.Lookup(l.w.Topic, partition); ok && o.Err == nil && o.Offset < end {
+				return []Violation{{"C6", fmt.Sprintf("partition %d is said to end at %d, after %d was acknowledged", partition, o.Offset, end-1)}}
+			}
+		}
+	}
+}
+
+func (l *Load) ends() map[int32]int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	ends := map[int32]int64{}
+	for n, p := range l.acks {
+		ends[n] = p.end
+	}
+	return ends
 }
 
 // errsMax is how many errors of records are kept.
@@ -194,12 +238,13 @@ func (l *Load) Gap() (longest time.Duration, partition int32) {
 	return longest, partition
 }
 
-// Silent are the partitions that have acknowledged nothing since then.
+// Silent are the partitions that have acknowledged nothing that was sent since then. What was
+// on its way may be answered by a leader that is gone by now.
 func (l *Load) Silent(since time.Time) (silent []int32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for n := range l.partitions.Load() {
-		if p := l.acks[n]; p == nil || p.last.Before(since) {
+		if p := l.acks[n]; p == nil || p.sent.Before(since) {
 			silent = append(silent, n)
 		}
 	}
