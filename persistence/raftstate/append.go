@@ -202,7 +202,7 @@ func (s *State) truncate(index uint64, base record.Offset) {
 	} else {
 		s.recent = slices.Clone(s.recent[:index-first]) // raft may hold what lay behind
 	}
-	s.last, s.end = index-1, base
+	s.last, s.end, s.bookmarks = index-1, base, nil
 	if s.cursor.Index >= index {
 		s.cursor = persistence.Entry{}
 	}
@@ -211,7 +211,7 @@ func (s *State) truncate(index uint64, base record.Offset) {
 // begin forgets everything: the log begins anew behind mark.
 func (s *State) begin(mark persistence.Mark) {
 	s.mark, s.last, s.end = mark, mark.Index, mark.Next
-	s.others, s.recent, s.cursor = nil, nil, persistence.Entry{}
+	s.others, s.recent, s.bookmarks, s.cursor = nil, nil, nil, persistence.Entry{}
 	clear(s.data)
 }
 

@@ -53,7 +53,8 @@ type State struct {
 	gone, landed uint64
 
 	// cursor is where an entry was read last: the next one is often wanted next.
-	cursor persistence.Entry
+	cursor    persistence.Entry
+	bookmarks []bookmark // the oldest first
 }
 
 // Log is what the memory of a group needs of its log: a *persistence.Log opened
@@ -236,11 +237,18 @@ func (s *State) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	case hi > s.last+1 || lo >= hi:
 		return nil, raft.ErrUnavailable
 	}
-	var out []*raftpb.Entry
 	if first := s.recentFirst(); lo >= first {
-		out = s.recent[lo-first : hi-first : hi-first]
-		return limit(out, maxSize), nil
+		return limit(s.recent[lo-first:hi-first:hi-first], maxSize), nil
 	}
+	out, err := s.readEntries(lo, hi, maxSize)
+	if err == nil {
+		s.moveBookmark(out)
+	}
+	return out, err
+}
+
+// readEntries is Entries for those of which the first is not in memory.
+func (s *State) readEntries(lo, hi, maxSize uint64) (out []*raftpb.Entry, err error) {
 	size := uint64(0)
 	for index := lo; index < hi; {
 		e, err := s.entry(index)
@@ -345,6 +353,9 @@ func (s *State) find(index uint64) (persistence.Entry, error) {
 	if s.cursor.Index > 0 && s.cursor.Index < index && s.cursor.Last >= lo {
 		lo = s.cursor.Last + record.Offset(index-s.cursor.Index)
 	}
+	if i := s.bookmarkOf(index); i >= 0 {
+		lo = max(lo, s.bookmarks[i].base)
+	}
 	for at := lo; lo < hi; at = lo + (hi-lo)/2 {
 		e, ok, err := s.log.Find(at)
 		switch {
@@ -423,6 +434,7 @@ func (s *State) Compact(w *persistence.Write, to record.Offset) error {
 	}
 	if mark.Index > s.mark.Index {
 		s.mark = mark
+		s.bookmarks = nil
 		if s.cursor.Index <= mark.Index {
 			// What has no records behind it may be forgotten here: how far it is
 			// from the offsets behind mark, its index does not say any more.

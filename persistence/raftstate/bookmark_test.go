@@ -1,0 +1,50 @@
+package raftstate_test
+
+import (
+	"testing"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/raftstate"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// searched counts how often a batch is looked for.
+type searched struct {
+	*persistence.Log
+	finds int
+}
+
+func (s *searched) Find(from record.Offset) (persistence.Entry, bool, error) {
+	s.finds++
+	return s.Log.Find(from)
+}
+
+func TestMembersThatCatchUpDoNotHaveTheLogSearchedForEachMessage(t *testing.T) {
+	p := newPair(t, t.TempDir())
+	entries := []*raftpb.Entry{p.entry(1, 0, 0)}
+	for range 1000 {
+		entries = append(entries, p.entry(1, 3, 10))
+	}
+	p.append(entries...)
+	log := &searched{Log: p.store.RaftLogs()[0]}
+	state, err := raftstate.Open(log, 1, []uint64{1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	next := []uint64{100, 100, 600}
+	for round := range 5 {
+		for member, from := range next {
+			log.finds = 0
+			got, err := state.Entries(from, p.index+1, 4<<10)
+			if err != nil || got[0].GetIndex() != from {
+				t.Fatalf("entries from %d: %v, %v", from, got, err)
+			}
+			if round > 0 && log.finds > 2 {
+				t.Errorf("message %d to member %d looked for %d batches, want its first and the one behind its last", round, member, log.finds)
+			}
+			next[member] += uint64(len(got))
+		}
+	}
+}
