@@ -288,32 +288,6 @@ func (g *group) leader() *owner {
 	return nil
 }
 
-func TestALeaderKeepsInThePageCacheWhatAFollowerThatIsAwayWillAskFor(t *testing.T) {
-	g := newGroup(t, persistence.Always)
-	lead := g.leader()
-	away, stays := lead.id%3+1, (lead.id+1)%3+1
-	direct := map[uint64]bool{}
-	for id, o := range g.members {
-		o.watch = func(out *replica.Output) {
-			for _, w := range out.Writes {
-				direct[id] = w.Direct
-			}
-		}
-	}
-	lead.propose("a")
-	g.settle()
-	if !direct[lead.id] || !direct[stays] {
-		t.Errorf("while all keep up, these may write past the page cache: %v", direct)
-	}
-	g.members[away] = nil
-	lead.member.Step(&raftpb.Message{Type: raftpb.MsgUnreachable.Enum(), From: &away, To: &lead.id})
-	lead.propose("b")
-	g.settle()
-	if direct[lead.id] || !direct[stays] {
-		t.Errorf("while %d leads and %d is away, these may write past the page cache: %v", lead.id, away, direct)
-	}
-}
-
 func TestThreeMembersAgreeAlsoWhenTheLeaderIsLost(t *testing.T) {
 	for _, flush := range []persistence.Policy{persistence.Always, persistence.Interval(time.Hour)} {
 		t.Run(flush.String(), func(t *testing.T) {

@@ -3,9 +3,7 @@ package replica
 import (
 	"errors"
 
-	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
-	"go.etcd.io/raft/v3/tracker"
 
 	"github.com/sluicehq/sluice/persistence"
 )
@@ -56,16 +54,6 @@ func (m *Member) write(msg *raftpb.Message) error {
 			return nil
 		}
 	}
-}
-
-// owes says that the member leads, and will have to read what it writes now for one that is away or behind.
-func (m *Member) owes() (owes bool) {
-	if m.Leading() {
-		m.node.WithProgress(func(_ uint64, _ raft.ProgressType, p tracker.Progress) {
-			owes = owes || p.State != tracker.StateReplicate || p.MsgAppFlowPaused
-		})
-	}
-	return owes
 }
 
 // beginsTerm says whether the first entry of a term is among these. It is answered

@@ -1,0 +1,42 @@
+package replica
+
+import (
+	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
+	"go.etcd.io/raft/v3/tracker"
+)
+
+// catchUpEntries is from how many entries on their way a member that catches up gets no more.
+// Raft bounds only bytes and messages. These hold tens of thousands of small batches, which keep
+// the leader from its producers, and the store of the member from its other logs, for seconds.
+const catchUpEntries = 1024
+
+// Entries implements raft.Storage. Raft takes it for a full window when there are none for
+// a message, and asks again with the member's next answer.
+func (s storage) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
+	if forMessage := maxSize == messageBytes; forMessage && lo <= s.m.applied && s.m.sated(lo) {
+		return nil, nil
+	}
+	return s.State.Entries(lo, hi, maxSize)
+}
+
+// sated says that all whose next entry is index have enough on their way.
+func (m *Member) sated(index uint64) bool {
+	sated := true
+	m.node.WithProgress(func(_ uint64, _ raft.ProgressType, p tracker.Progress) {
+		if p.Next == index && (p.State != tracker.StateReplicate || p.Next-p.Match <= catchUpEntries) {
+			sated = false
+		}
+	})
+	return sated
+}
+
+// owes says that the member leads, and will have to read what it writes now for one that is away or behind.
+func (m *Member) owes() (owes bool) {
+	if m.Leading() {
+		m.node.WithProgress(func(_ uint64, _ raft.ProgressType, p tracker.Progress) {
+			owes = owes || p.State != tracker.StateReplicate || p.MsgAppFlowPaused
+		})
+	}
+	return owes
+}
