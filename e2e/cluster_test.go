@@ -2,7 +2,9 @@ package e2e
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -197,6 +199,29 @@ func (m *member) signal(s syscall.Signal) {
 	m.c.t.Helper()
 	if err := m.is().cmd.Process.Signal(s); err != nil {
 		m.c.t.Fatalf("%s: %v", m.name(), err)
+	}
+}
+
+// do runs a command that asks this node, and returns what it printed. It must succeed.
+func (m *member) do(args ...string) string {
+	m.c.t.Helper()
+	cmd := command(nil, args...)
+	cmd.Env = append(os.Environ(), "SLUICE_SERVER=http://"+m.http, "SLUICE_BOOTSTRAP_SERVER="+m.kafka)
+	var errs strings.Builder
+	cmd.Stderr = &errs
+	out, err := cmd.Output()
+	if err != nil {
+		m.c.t.Fatalf("%s, asking %s: %v: %s%s", strings.Join(args, " "), m.name(), err, out, &errs)
+	}
+	return string(out)
+}
+
+// ask is do with the answer as JSON.
+func (m *member) ask(answer any, args ...string) {
+	m.c.t.Helper()
+	out := m.do(append(args, "-o", "json")...)
+	if err := json.Unmarshal([]byte(out), answer); err != nil {
+		m.c.t.Fatalf("%s, asking %s: %v: %s", strings.Join(args, " "), m.name(), err, out)
 	}
 }
 
