@@ -22,13 +22,17 @@ type billing struct {
 	wrong  []string
 }
 
+func newBilling(c *cluster) *billing {
+	return &billing{c: c, owners: map[int32]string{}, seen: map[[2]int64]bool{}}
+}
+
 // joins starts a member, which leaves when leave is called.
-func (g *billing) joins(name string) (leave func()) {
+func (g *billing) joins(name string, more ...kgo.Opt) (leave func()) {
 	t := g.c.t
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
 	releases := func(_ context.Context, _ *kgo.Client, lost map[string][]int32) { g.releases(name, lost["orders"]) }
-	client, err := kgo.NewClient(append(patient(), kgo.SeedBrokers(g.c.seeds()...), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"),
+	client, err := kgo.NewClient(append(append(patient(), more...), kgo.SeedBrokers(g.c.seeds()...), kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.AutoCommitInterval(200*time.Millisecond), kgo.SessionTimeout(30*time.Second),
 		kgo.OnPartitionsAssigned(func(_ context.Context, _ *kgo.Client, got map[string][]int32) { g.takes(name, got["orders"]) }),
 		kgo.OnPartitionsRevoked(releases), kgo.OnPartitionsLost(releases))...)
@@ -96,6 +100,49 @@ func (g *billing) watch(ctx context.Context) {
 	}
 }
 
+// read is how many different records the group has read.
+func (g *billing) read() int64 {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return int64(len(g.seen))
+}
+
+// awaitAll waits until the group has read all of a trial that is over.
+func (g *billing) awaitAll(tr *trial) {
+	t := g.c.t
+	t.Helper()
+	want := int64(0)
+	until(t, "every partition says where it ends", func() bool {
+		ends, err := g.c.admin().ListEndOffsets(t.Context(), tr.topic)
+		want = 0
+		ends.Each(func(o kadm.ListedOffset) { want += o.Offset })
+		return err == nil && ends.Error() == nil && len(ends[tr.topic]) == int(tr.partitions)
+	})
+	until(t, "the group has read every offset", func() bool { return g.read() >= want })
+}
+
+// judge says what went wrong, when all members have left.
+func (g *billing) judge() {
+	t := g.c.t
+	t.Helper()
+	t.Logf("partitions were given away %d times", g.moves)
+	for _, wrong := range g.wrong {
+		t.Errorf("C8 %s", wrong)
+	}
+}
+
+// coordinator is the node that coordinates a group.
+func (c *cluster) coordinator(group string) *member {
+	c.t.Helper()
+	var node int32
+	until(c.t, "the group has a coordinator", func() bool {
+		found := c.admin().FindGroupCoordinators(c.t.Context(), group)
+		node = found[group].NodeID
+		return found.Error() == nil && node > 0
+	})
+	return c.nodes[node]
+}
+
 // A group reads while its members come and go, and the node that coordinates it is
 // killed again and again: it reads everything, no partition has two owners at once,
 // and no committed offset goes back.
@@ -104,7 +151,7 @@ func TestAGroupReadsEverythingWhileItsCoordinatorIsKilled(t *testing.T) {
 	c := newCluster(t, clusterSettings{})
 	rnd := choices(t, 2140)
 	tr := c.begin(rnd, "orders", 6, 3)
-	g := &billing{c: c, owners: map[int32]string{}, seen: map[[2]int64]bool{}}
+	g := newBilling(c)
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var watching sync.WaitGroup
@@ -113,15 +160,8 @@ func TestAGroupReadsEverythingWhileItsCoordinatorIsKilled(t *testing.T) {
 	for i := range 3 {
 		members = append(members, g.joins(fmt.Sprint("member ", i)))
 	}
-	a := c.admin()
 	for i := range times(2, 3, 30) {
-		var coordinator int32
-		until(t, "the group has a coordinator", func() bool {
-			found := a.FindGroupCoordinators(t.Context(), "billing")
-			coordinator = found["billing"].NodeID
-			return found.Error() == nil && coordinator > 0
-		})
-		m := c.nodes[coordinator]
+		m := c.coordinator("billing")
 		m.kill()
 		members = append(members, g.joins(fmt.Sprint("member ", 3+i)))
 		tr.flows(500)
@@ -131,25 +171,12 @@ func TestAGroupReadsEverythingWhileItsCoordinatorIsKilled(t *testing.T) {
 		c.awaitInSync("orders", 6, 3)
 	}
 	tr.judge()
-	ends, err := a.ListEndOffsets(t.Context(), "orders")
-	if err != nil {
-		t.Fatal(err)
-	}
-	want := int64(0)
-	ends.Each(func(o kadm.ListedOffset) { want += o.Offset })
-	until(t, "the group has read every offset", func() bool {
-		g.mu.Lock()
-		defer g.mu.Unlock()
-		return int64(len(g.seen)) >= want
-	})
+	g.awaitAll(tr)
 	for _, leave := range members {
 		leave()
 	}
 	stop()
 	watching.Wait()
-	t.Logf("partitions were given away %d times", g.moves)
-	for _, wrong := range g.wrong {
-		t.Errorf("C8 %s", wrong)
-	}
+	g.judge()
 	c.stopAll()
 }

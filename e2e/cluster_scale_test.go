@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -16,7 +17,12 @@ func TestPartitionsAreAddedUnderLoad(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, clusterSettings{})
 	tr := c.begin(choices(t, 2100), "orders", 3, 3)
+	g := newBilling(c)
+	soon := kgo.HeartbeatInterval(200 * time.Millisecond) // a member hears of a rebalance
+	members := []func(){g.joins("member 0", soon), g.joins("member 1", soon)}
+	until(t, "the group reads", func() bool { return g.read() > 0 })
 	for range times(1, 1, 4) {
+		tr.load.Mark()
 		more := tr.partitions + 6
 		began := time.Now()
 		if out, errs, code := call(t, "scale", "topic", "orders", "--partitions", strconv.Itoa(int(more)), "--bootstrap-server", c.nodes[1].kafka); code != 0 {
@@ -26,8 +32,14 @@ func TestPartitionsAreAddedUnderLoad(t *testing.T) {
 		tr.partitions = more
 		tr.heals()
 		t.Logf("6 partitions more: each of them acknowledges %d ms after the command", time.Since(began).Milliseconds())
+		tr.gap("partitions are added", moveGap)
 	}
 	tr.judge()
+	g.awaitAll(tr)
+	for _, leave := range members {
+		leave()
+	}
+	g.judge()
 	c.stopAll()
 }
 
@@ -90,6 +102,8 @@ func TestPartitionsMoveUnderLoadAlsoWhenANodeIsKilled(t *testing.T) {
 		tr.heals()
 	}
 	c.awaitMoved("orders", moves["orders"])
+	tr.heals()
+	tr.gap("moves and kills", moveGap+killGap)
 	tr.judge()
 	c.stopAll()
 }
@@ -140,6 +154,7 @@ func TestANodeJoinsAndAnotherIsRemoved(t *testing.T) {
 		return true
 	})
 	tr.heals()
+	tr.gap("n4 joins and n1 is removed", moveGap)
 	tr.judge()
 	for _, m := range c.nodes[2:] {
 		m.stop()
