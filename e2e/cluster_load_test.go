@@ -38,6 +38,12 @@ const trialEvery = 3 * time.Millisecond
 func (c *cluster) begin(rnd *rand.Rand, topic string, partitions int32, replicas int) *trial {
 	c.t.Helper()
 	c.create(topic, partitions, int16(replicas))
+	return c.writeTo(rnd, topic, partitions, replicas)
+}
+
+// writeTo is begin with a topic that is there.
+func (c *cluster) writeTo(rnd *rand.Rand, topic string, partitions int32, replicas int) *trial {
+	c.t.Helper()
 	w := check.Workload{
 		Seeds: c.seeds(), Topic: topic, Partitions: partitions, Writers: 3, Timeout: stillMax, Seed: rnd.Uint64(), Options: patient(),
 	}

@@ -78,6 +78,14 @@ func times(sample, ci, full int) int {
 	return sample
 }
 
+// onlyAtFullCounts skips a test for which CI has no time.
+func onlyAtFullCounts(t *testing.T) {
+	t.Helper()
+	if os.Getenv("SLUICE_FULL") != "1" {
+		t.Skip("skipped: it takes long, and SLUICE_FULL is not 1; see .ci/full")
+	}
+}
+
 // choices returns the choices of part n of the test.
 func choices(t *testing.T, n int) *rand.Rand {
 	t.Helper()
