@@ -37,6 +37,28 @@ func TestWhatThreeNodesAcknowledgedIsThereWhenTheLeaderIsKilled(t *testing.T) {
 	c.stopAll()
 }
 
+// The same where the nodes meet at a NATS server outside: no route between them
+// breaks to tell that one is gone.
+func TestNothingIsLostWhenLeadersAreKilledOverAnExternalNATSServer(t *testing.T) {
+	onlyAtFullCounts(t)
+	t.Parallel()
+	c := newCluster(t, clusterSettings{natsURL: "nats://" + natsServer(t)})
+	rnd := choices(t, 2005)
+	tr := c.begin(rnd, "orders", 3, 3)
+	for range 5 {
+		tr.load.Mark()
+		leader := c.leader("orders", rnd.Int32N(3))
+		leader.kill()
+		tr.flows(300)
+		tr.heals()
+		tr.gap("kill -9 of "+leader.name(), killGap)
+		leader.start()
+		c.awaitInSync("orders", 3, 3)
+	}
+	tr.judge()
+	c.stopAll()
+}
+
 // Nodes are killed one after the other, each again as soon as the one before is
 // back: at any time two of three are there.
 func TestNothingIsLostWhileNodesAreKilledInTurn(t *testing.T) {
