@@ -33,7 +33,7 @@ that others can reach is refused unless --insecure-public is given.`,
 	withCompat(cmd, &compat)
 	withProperties(cmd, &properties)
 	flags := withNodeFlags(cmd, map[string]string{"http": "127.0.0.1:8484", "kafka": "127.0.0.1:9092"}, "node", "data", "http",
-		"kafka", "kafka-advertise", "cluster", "cluster-advertise", "cluster-lines", "routes", "bootstrap", "nats-url", "nats-credentials", "cluster-key", "cluster-cert", "cluster-cert-key", "cluster-ca",
+		"kafka", "kafka-advertise", "cluster", "cluster-advertise", "cluster-lines", "cluster-lost-after", "routes", "bootstrap", "nats-url", "nats-credentials", "cluster-key", "cluster-cert", "cluster-cert-key", "cluster-ca",
 		"broker-id", "rack", "auto-create-topics", "num-partitions", "default-replication-factor", "replication-factor-clamp",
 		"group-initial-rebalance-delay", "offsets-topic-num-partitions", "transaction-state-log-num-partitions", "broker-configs", "flush", "drain",
 		"store-value-threshold", "store-min-free", "allow-exec", "allow-chaos", "insecure-public", "log-level")

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Cluster is how a node meets the other nodes. The zero value is a node alone.
@@ -29,6 +30,9 @@ type Cluster struct {
 	// CertFile, CertKeyFile and CAFile are for TLS between nodes, both sides with
 	// a certificate; all of them or none.
 	CertFile, CertKeyFile, CAFile string
+	// LostAfter is how long a node may be away before its replicas are made anew on
+	// others. That of the node which leads the metadata counts.
+	LostAfter time.Duration
 }
 
 // On says that the node is one of several.
@@ -157,6 +161,15 @@ func clusterLines(n *Node, v string) error {
 		return fmt.Errorf("%q is neither a port nor off", v)
 	}
 	n.Cluster.Lines = v
+	return nil
+}
+
+func lostAfter(n *Node, v string) error {
+	d, err := time.ParseDuration(v)
+	if err != nil || d <= 0 {
+		return fmt.Errorf("%q is not a length of time above 0, such as 10m", v)
+	}
+	n.Cluster.LostAfter = d
 	return nil
 }
 

@@ -103,6 +103,7 @@ func (n *Node) brokerSettings() broker.Settings {
 		Settings:          controller.Settings{NumPartitions: int32(max(k.NumPartitions, 1)), Factor: n.opt.Config.Factor(), Clamp: k.Clamp},
 		OffsetsPartitions: int32(max(k.OffsetsPartitions, 1)), TransactionsPartitions: int32(max(k.TransactionsPartitions, 1)),
 	}
+	s.LostAfter = n.opt.Config.Cluster.LostAfter
 	s.Groups = group.Defaults().With(k.Configs)
 	s.Groups.InitialRebalanceDelay = k.RebalanceDelay
 	node := strconv.Itoa(int(s.Node))
