@@ -54,7 +54,8 @@ type world struct {
 	misled   bool  // who leads may know less than was committed: reads may miss something
 	watch    int64 // after which time a node is known to be gone
 	trace    func(format string, args ...any)
-	spoil    func(*raftpb.Message) (lost bool) // may change what is sent; nil: nothing is spoilt
+	spoil    func(*raftpb.Message) (lost bool)        // may change what is sent; nil: nothing is spoilt
+	turned   func(h *host, committed []*raftpb.Entry) // hears of every turn; may be nil
 
 	// What was seen.
 	digest  uint64
@@ -401,6 +402,9 @@ func (h *host) turn() {
 		h.read(r)
 	}
 	h.apply(out.Committed)
+	if h.w.turned != nil {
+		h.w.turned(h, out.Committed)
+	}
 	if n := len(out.Committed); n > 0 {
 		h.member.Applied(out.Committed[n-1].GetIndex())
 	}
