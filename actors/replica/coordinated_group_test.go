@@ -19,8 +19,7 @@ import (
 // Whoever coordinates, a partition has one sink in a generation, a commit that was
 // answered stays, a fenced sink commits nothing, and no event is skipped.
 func TestReplicatedGroupsKeepTheirCursorsInEveryWorld(t *testing.T) {
-	all := inEveryWorld(t, drained)
-	t.Logf("%d commits acknowledged, %d older offsets told by deposed coordinators", all.acknowledged, all.stale)
+	t.Logf("%d commits acknowledged", inEveryWorld(t, drained).acknowledged)
 }
 
 const (
@@ -45,10 +44,9 @@ type logChannel struct {
 type cursor struct {
 	delivered  int64 // all below it was
 	generation int32 // the latest in which it was assigned
-	// The newest commit of which somebody was told, and in which term.
+	// The newest commit of which somebody was told.
 	commit int
 	offset int64
-	term   uint64
 }
 
 func drained(t testing.TB, seed uint64, p plant, trace func(string, ...any)) *coordinated {
@@ -187,14 +185,18 @@ func (g *groupLogic) commit(member string, generation, p int32, offset int64) {
 func (g *groupLogic) told(p int32, commit int, offset int64) {
 	if k := &g.c.cursors[p]; commit > k.commit {
 		g.c.trace("commit %d: partition %d is at %d", commit, p, offset)
-		k.commit, k.offset, k.term = commit, offset, g.seat.term
+		k.commit, k.offset = commit, offset
 	}
 }
 
-// fetch tells where the partitions are. Unlike the real actor a seat has nobody confirm that
-// it leads, so a deposed one may miss what its successor has committed: events come twice then.
+// fetch tells where the partitions are.
 func (g *groupLogic) fetch(answer func([]int64)) {
 	known := g.c.cursors
+	g.seat.confirm(func() { g.read(known, answer) })
+}
+
+// read must not tell less than was known when the question came.
+func (g *groupLogic) read(known [channelPartitions]cursor, answer func([]int64)) {
 	topic := kmsg.OffsetFetchRequestTopic{Topic: channelName}
 	for p := range int32(channelPartitions) {
 		topic.Partitions = append(topic.Partitions, p)
@@ -203,10 +205,7 @@ func (g *groupLogic) fetch(answer func([]int64)) {
 		var offsets []int64
 		for _, p := range r.(*kmsg.OffsetFetchResponse).Topics[0].Partitions {
 			commit, _ := strconv.Atoi(*p.Metadata)
-			switch k, offset := known[p.Partition], max(0, p.Offset); {
-			case commit < k.commit && g.seat.term < k.term:
-				g.c.seen.stale++
-			case commit < k.commit, commit == k.commit && offset != k.offset:
+			if k, offset := known[p.Partition], max(0, p.Offset); commit < k.commit || commit == k.commit && offset != k.offset {
 				g.c.violate("partition %d is at %d by commit %d, and was at %d by commit %d", p.Partition, offset, commit, k.offset, k.commit)
 			}
 			g.told(p.Partition, commit, p.Offset)

@@ -3,6 +3,7 @@ package replica_test
 import (
 	"runtime/debug"
 	"slices"
+	"strconv"
 	"testing"
 	"time"
 
@@ -28,13 +29,15 @@ type coordinated struct {
 	seats []*seat
 	terms map[uint64]bool // that have had a seat
 	seen  tally
+
+	questions   int               // to raft, whether one leads
+	unconfirmed map[string]func() // what waits for their answers
 }
 
 // tally is how often something happened in a world.
 type tally struct {
 	coordinators int
 	deposed      int // requests that came to one who had a successor
-	stale        int // offsets that such a one told, and newer ones were committed
 	acknowledged int // commits of offsets, or ends of transactions
 }
 
@@ -47,6 +50,7 @@ const (
 	readsEarly            // a new leader reads only what it knows to be committed
 	fencesNobody          // whoever commits an offset is taken for the member that may
 	markersTimeless       // markers do not say which coordinator sent them
+	asksNobody            // a coordinator takes it for granted that it still leads
 )
 
 // logic is a coordinator as its seat sees it. Its times are in ms.
@@ -60,7 +64,7 @@ type logic interface {
 // newCoordinated has flush policy always: with the other a reported loss may take
 // what a coordinator has promised.
 func newCoordinated(t testing.TB, seed uint64, p plant, trace func(string, ...any)) *coordinated {
-	x := &coordinated{history: newHistory(t, 2*seed, replica.NoBug), plant: p, terms: map[uint64]bool{}}
+	x := &coordinated{history: newHistory(t, 2*seed, replica.NoBug), plant: p, terms: map[uint64]bool{}, unconfirmed: map[string]func(){}}
 	x.turned = x.follow
 	if trace != nil {
 		x.trace = func(format string, args ...any) {
@@ -91,8 +95,14 @@ func (x *coordinated) millis() int64 { return x.now / ms }
 func (x *coordinated) within(d int64, do func()) { x.at(x.now+ms+x.pick(d), do) }
 
 // follow tells the coordinators of a node what a turn has brought.
-func (x *coordinated) follow(h *host, committed []*raftpb.Entry) {
-	for _, e := range committed {
+func (x *coordinated) follow(h *host, out *replica.Output) {
+	for _, r := range out.Reads {
+		if then := x.unconfirmed[string(r.Context)]; then != nil {
+			delete(x.unconfirmed, string(r.Context))
+			then()
+		}
+	}
+	for _, e := range out.Committed {
 		if b := record.Batch(e.GetData()); e.GetType() == raftpb.EntryNormal && len(b) > 0 && b.BaseOffset() == x.end {
 			x.log, x.end = append(x.log, slices.Clone(b)), b.LastOffset()+1
 		}
@@ -234,6 +244,24 @@ func (s *seat) propose() {
 	})
 }
 
+// confirm does something once most members have confirmed that the seat leads, as
+// the actors have their partition do.
+func (s *seat) confirm(do func()) {
+	switch x := s.x; {
+	case x.plant == asksNobody:
+		do()
+	case s.leads():
+		x.questions++
+		question := strconv.Itoa(x.questions)
+		x.unconfirmed[question] = func() {
+			if s.leads() {
+				s.later(0, do)
+			}
+		}
+		s.h.do(func() { s.h.member.ReadIndex([]byte(question)) })
+	}
+}
+
 // reach brings a request to any of those who take themselves for the coordinator.
 func (x *coordinated) reach(request func(logic)) {
 	x.seats = slices.DeleteFunc(x.seats, (*seat).over)
@@ -313,7 +341,6 @@ func inEveryWorld(t *testing.T, live coordination) (all tally) {
 		}
 		all.coordinators += x.seen.coordinators
 		all.deposed += x.seen.deposed
-		all.stale += x.seen.stale
 		all.acknowledged += x.seen.acknowledged
 	}
 	d := time.Since(began)
@@ -336,7 +363,9 @@ func TestTheSimulationFindsBugsPlantedInCoordinators(t *testing.T) {
 		"a fenced member may commit":              {drained, fencesNobody, 1},
 		"transactions go on before the commit":    {transacted, answersEarly, 1},
 		"transactions are read before the commit": {transacted, readsEarly, 1},
-		"a deposed coordinator's marker counts":   {transacted, markersTimeless, 46},
+		"a deposed coordinator's marker counts":   {transacted, markersTimeless, 30},
+		"a deposed coordinator vouches":           {transacted, asksNobody, 675},
+		"a deposed coordinator tells offsets":     {drained, asksNobody, 1439},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for seed := p.from; seed < p.from+uint64(*simBugs); seed++ {

@@ -220,7 +220,7 @@ func (w *txnProducer) ask(request func(c *txnLogic, now int64, answer func(verdi
 	insist(w.l.coordinated, w.carry, func(answer func(verdict)) {
 		w.l.reach(func(l logic) {
 			c := l.(*txnLogic)
-			c.step(func(now int64) { request(c, now, answer) })
+			c.seat.confirm(func() { c.step(func(now int64) { request(c, now, answer) }) })
 		})
 	}, func(v verdict) {
 		switch v.code {

@@ -54,8 +54,8 @@ type world struct {
 	misled   bool  // who leads may know less than was committed: reads may miss something
 	watch    int64 // after which time a node is known to be gone
 	trace    func(format string, args ...any)
-	spoil    func(*raftpb.Message) (lost bool)        // may change what is sent; nil: nothing is spoilt
-	turned   func(h *host, committed []*raftpb.Entry) // hears of every turn; may be nil
+	spoil    func(*raftpb.Message) (lost bool) // may change what is sent; nil: nothing is spoilt
+	turned   func(*host, *replica.Output)      // hears of every turn; may be nil
 
 	// What was seen.
 	digest  uint64
@@ -403,7 +403,7 @@ func (h *host) turn() {
 	}
 	h.apply(out.Committed)
 	if h.w.turned != nil {
-		h.w.turned(h, out.Committed)
+		h.w.turned(h, out)
 	}
 	if n := len(out.Committed); n > 0 {
 		h.member.Applied(out.Committed[n-1].GetIndex())
