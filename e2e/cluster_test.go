@@ -260,6 +260,7 @@ func (c *cluster) seeds() (addrs []string) {
 func patient() []kgo.Opt {
 	return []kgo.Opt{
 		kgo.MetadataMinAge(100 * time.Millisecond), kgo.MetadataMaxAge(300 * time.Millisecond), kgo.ConnIdleTimeout(time.Minute),
+		kgo.AlwaysRetryEOF(), // else a kill during the first request of a connection is taken for missing SASL
 		kgo.DialTimeout(time.Second), kgo.ProduceRequestTimeout(2 * time.Second), kgo.RequestTimeoutOverhead(2 * time.Second), kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }),
 	}
 }
