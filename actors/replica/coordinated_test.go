@@ -45,12 +45,13 @@ type tally struct {
 type plant uint8
 
 const (
-	sound           plant = iota
-	answersEarly          // what is handed to the log is taken for committed
-	readsEarly            // a new leader reads only what it knows to be committed
-	fencesNobody          // whoever commits an offset is taken for the member that may
-	markersTimeless       // markers do not say which coordinator sent them
-	asksNobody            // a coordinator takes it for granted that it still leads
+	sound             plant = iota
+	answersEarly            // what is handed to the log is taken for committed
+	readsEarly              // a new leader reads only what it knows to be committed
+	fencesNobody            // whoever commits an offset is taken for the member that may
+	markersTimeless         // markers do not say which coordinator sent them
+	asksNobody              // a coordinator takes it for granted that it still leads
+	markersInAnyOrder       // a marker counts that comes behind a later one of its sender
 )
 
 // logic is a coordinator as its seat sees it. Its times are in ms.
@@ -363,9 +364,10 @@ func TestTheSimulationFindsBugsPlantedInCoordinators(t *testing.T) {
 		"a fenced member may commit":              {drained, fencesNobody, 1},
 		"transactions go on before the commit":    {transacted, answersEarly, 1},
 		"transactions are read before the commit": {transacted, readsEarly, 1},
-		"a deposed coordinator's marker counts":   {transacted, markersTimeless, 30},
+		"a deposed coordinator's marker counts":   {transacted, markersTimeless, 54},
 		"a deposed coordinator vouches":           {transacted, asksNobody, 675},
 		"a deposed coordinator tells offsets":     {drained, asksNobody, 1439},
+		"a marker that was overtaken counts":      {transacted, markersInAnyOrder, 1368},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for seed := p.from; seed < p.from+uint64(*simBugs); seed++ {

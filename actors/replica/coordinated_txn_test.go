@@ -32,8 +32,18 @@ type ledger struct {
 	epochs     map[identity]*transaction // given out: at the end of which, or nil
 	markers    map[identity]bool         // whether they commit
 	count      int                       // of transactions
+	sent       int                       // markers
+	arrived    map[route]int             // the number of the latest
 	healed     bool
 	busy       int // producers that have not committed since
+}
+
+// route is where a marker that comes behind a later one is dropped, as by broker.Order.
+type route struct {
+	node      uint64
+	life      int
+	partition int32
+	producer  int64
 }
 
 type identity struct {
@@ -56,7 +66,7 @@ type transaction struct {
 }
 
 func transacted(t testing.TB, seed uint64, p plant, trace func(string, ...any)) *coordinated {
-	l := &ledger{coordinated: newCoordinated(t, seed, p, trace), epochs: map[identity]*transaction{}, markers: map[identity]bool{}}
+	l := &ledger{coordinated: newCoordinated(t, seed, p, trace), epochs: map[identity]*transaction{}, markers: map[identity]bool{}, arrived: map[route]int{}}
 	l.open = func(s *seat) logic { return &txnLogic{txn.NewCoordinator(txn.DefaultConfig), l, s} }
 	for i := range l.partitions {
 		l.partitions[i] = ledgerPartition{state: partitionlog.New(), open: map[int64][]*transaction{}}
@@ -173,7 +183,14 @@ func (c *txnLogic) mark(m txn.Marker) {
 	if l.plant == markersTimeless {
 		marker.CoordinatorEpoch = 0
 	}
+	l.sent++
+	way, number := route{c.seat.h.id, c.seat.life, m.Partition.Index, m.Producer}, l.sent
 	carry(func() {
+		if number < l.arrived[way] && l.plant != markersInAnyOrder {
+			l.at(l.now+patience, func() { marked(false) })
+			return
+		}
+		l.arrived[way] = number
 		p := &l.partitions[m.Partition.Index]
 		fresh, err := p.append(partitionlog.AppendMarker(nil, m.Producer, m.Epoch, marker, l.millis()), origin, l.millis())
 		l.trace("marker %+v of term %d: %v", m, c.seat.term, err)
