@@ -56,6 +56,8 @@ func TestALazyLogOfSeveralIsUncleanAfterTheMachineStopped(t *testing.T) {
 	r := openRaft(t, s, persistence.Interval(time.Hour))
 	r.members(1, 2, 3)
 	r.lead()
+	// What comes before the committer is done with the hard state is synced like that, and cannot be lost.
+	submit(t, s, &persistence.Write{Sets: []persistence.KV{{Key: []byte{0x20, 1}, Value: []byte{1}}}})
 	size := sizeOfFile(t, filepath.Join(dir, segmentOf(1)))
 	r.put(small, small)
 	crashed := powerCut(t, dir, map[string]int64{segmentOf(1): size})
