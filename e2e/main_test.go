@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// binary is the sluice under test.
+// binary is the sluice under test: built from this tree, or named by SLUICE_BINARY.
 var binary string
 
 // seed is what every choice of this run follows from.
@@ -29,10 +29,12 @@ func run(m *testing.M) int {
 		return 1
 	}
 	defer os.RemoveAll(dir)
-	binary = filepath.Join(dir, "sluice")
-	if err := buildTo(binary); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		return 1
+	if binary = os.Getenv("SLUICE_BINARY"); binary == "" {
+		binary = filepath.Join(dir, "sluice")
+		if err := buildTo(binary); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			return 1
+		}
 	}
 	fmt.Println("faults available:", strings.Join(available(), ", "))
 	fmt.Printf("replay: SLUICE_SEED=%d go test ./e2e\n", seed)
@@ -42,12 +44,13 @@ func run(m *testing.M) int {
 // buildTo builds the binary, with the race detector when SLUICE_RACE is set: a
 // race it finds is in its messages, and in its exit code.
 func buildTo(path string, flags ...string) error {
-	cgo := "CGO_ENABLED=0"
+	// Otherwise cgo stays as the tests have it: another value would compile every dependency twice.
+	env := os.Environ()
 	if os.Getenv("SLUICE_RACE") != "" {
-		cgo, flags = "CGO_ENABLED=1", append(flags, "-race")
+		env, flags = append(env, "CGO_ENABLED=1"), append(flags, "-race")
 	}
 	build := exec.Command("go", append(append([]string{"build"}, flags...), "-o", path, "../cmd/sluice")...)
-	build.Env = append(os.Environ(), cgo)
+	build.Env = env
 	if out, err := build.CombinedOutput(); err != nil {
 		return fmt.Errorf("build the binary: %w\n%s", err, out)
 	}
@@ -76,6 +79,14 @@ func times(sample, ci, full int) int {
 		return ci
 	}
 	return sample
+}
+
+// long skips a test that takes too long for the README's test command. CI runs it.
+func long(t *testing.T) {
+	t.Helper()
+	if os.Getenv("SLUICE_LONG") != "1" && os.Getenv("SLUICE_FULL") != "1" {
+		t.Skip("skipped: it takes long, and SLUICE_LONG is not 1; see .ci/run")
+	}
 }
 
 // onlyAtFullCounts skips a test for which CI has no time.
