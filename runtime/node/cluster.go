@@ -70,6 +70,9 @@ func (n *Node) Cluster() (admin.ClusterStatus, error) {
 	loads := image.Load()
 	for _, peer := range image.Brokers {
 		l := loads[peer.Node]
+		if peer.Node == b.Node() {
+			peer.Name = n.opt.Config.Name // a standalone node registers none
+		}
 		var pinned []admin.PinnedAgent
 		for _, a := range image.Pinned(peer.Node) {
 			is := admin.PinnedAgent{Agent: a.Agent}
@@ -174,6 +177,9 @@ func (n *Node) Drain(ctx context.Context, d admin.DrainNode) error {
 	b, err := n.clustered()
 	if err != nil {
 		return err
+	}
+	if d.Node == n.opt.Config.Name {
+		d.Node = strconv.Itoa(int(b.Node())) // a standalone node registers no name
 	}
 	of, err := peer(b.Controller().Image(), d.Node)
 	if err != nil {

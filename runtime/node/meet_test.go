@@ -17,8 +17,8 @@ func TestAStoreOfAnotherClusterIsRefusedBeforeItServes(t *testing.T) {
 		was  string
 		fill func(dir string)
 	}{
-		{"alone", func(dir string) {
-			stop(t, withKafka(t, dir, func(c *config.Node) { c.Name = "n2" }))
+		{"a cluster of one", func(dir string) {
+			stop(t, member(t, "n2", dir))
 		}},
 		{"a member", func(dir string) {
 			first := member(t, "n3", t.TempDir())

@@ -96,7 +96,7 @@ func Open(o Options) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
-	store, err := persistence.Open(o.Config.Dir, persistence.Options{
+	store, err := openOwned(o.Config, persistence.Options{
 		Flush: flush, Threshold: int(o.Config.ValueThreshold), MinFree: o.Config.MinFree, Log: o.Log, Fatal: o.Fatal,
 	})
 	if err != nil {
@@ -158,6 +158,7 @@ func (n *Node) Serve(ctx context.Context) error {
 		}
 	}
 	n.waiting.Store(nil)
+	n.recordOwner()
 	return nil
 }
 

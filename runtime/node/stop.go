@@ -23,6 +23,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	}
 	n.mu.Unlock()
 	n.stopAgents(ctx, agents)
+	n.recordOwner()
 	b := n.Broker()
 	closed := n.closeKafka(context.WithoutCancel(ctx))
 	if b != nil {

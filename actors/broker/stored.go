@@ -1,0 +1,47 @@
+package broker
+
+import (
+	"fmt"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// StoredMetadata reads the cluster metadata in a store whose broker is not running.
+// The image may include entries that were never committed, and is empty if there is no
+// metadata log. clustered reports whether the store has ever been part of a cluster.
+func StoredMetadata(store *persistence.Store) (image *controller.Image, clustered bool, err error) {
+	if _, clustered, err = store.Get(foundersKey); err == nil {
+		image, err = controller.Replay(func(yield func(record.Batch, error) bool) {
+			for _, log := range store.RaftLogs() {
+				if log.Name() == partition.LogName(metadataTopicID, 0) {
+					eachBatch(log, yield)
+				}
+			}
+		})
+	}
+	if err != nil {
+		return nil, false, fmt.Errorf("read the stored cluster metadata: %w", err)
+	}
+	return image, clustered, nil
+}
+
+// eachBatch yields the batches of log in order, or the error that ends the reading.
+func eachBatch(log *persistence.Log, yield func(record.Batch, error) bool) {
+	for at := log.Start(); ; {
+		e, found, err := log.Find(at)
+		if err == nil && !found {
+			return
+		}
+		var b []byte
+		if err == nil {
+			b, err = log.Read(e, nil)
+		}
+		if !yield(b, err) || err != nil {
+			return
+		}
+		at = e.Last + 1
+	}
+}

@@ -1,0 +1,161 @@
+package node
+
+import (
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/config"
+)
+
+// owner is the node that a data directory belongs to. The raft logs in a directory hold
+// one node's votes and acknowledgements, so running them as another node loses data.
+type owner struct {
+	Name string `json:"name"` // "" if unknown
+	ID   int32  `json:"id"`   // broker id; 0 if unknown
+	// Peers are the other members of the node's cluster.
+	Peers []string `json:"peers,omitempty"`
+	// Standalone means that the node last ran without cluster settings.
+	Standalone bool `json:"standalone,omitempty"`
+	// solo means that no other node ever joined. It is not stored: a join would outdate it.
+	solo bool
+}
+
+// wrongDirectory is a start with settings that do not fit the data directory.
+type wrongDirectory struct{ dir, why string }
+
+func (e *wrongDirectory) Error() string { return "data directory " + e.dir + " " + e.why }
+
+// Is makes it a configuration error, which a restart does not fix.
+func (e *wrongDirectory) Is(target error) bool { return target == admin.ErrBadConfig }
+
+// check returns why a node with the settings c must not run on the directory, or nil.
+func (o owner) check(c config.Node) error {
+	refuse := func(format string, args ...any) error { return &wrongDirectory{c.Dir, fmt.Sprintf(format, args...)} }
+	const otherwise = "or point --data at this node's own directory (an empty one for a new node)"
+	renamed := o.Name != "" && o.Name != c.Name
+	renumbered := o.ID != 0 && o.ID != c.BrokerID()
+	bootstrap := c.Cluster.Founders()
+	switch {
+	case !runsBroker(c) && len(o.Peers) == 0:
+		return nil // agents keep their state by their own names
+	case renamed && !renumbered && o.Standalone && !c.Cluster.On():
+		return refuse("belongs to node %s, not %s: start it with %s, %s; to rename the node, delete the file %s",
+			o.Name, c.Name, o.flags(), otherwise, filepath.Join(c.Dir, ownerFile))
+	case renamed:
+		return refuse("belongs to node %s, not %s: start it with %s, %s", o.Name, c.Name, o.flags(), otherwise)
+	case renumbered:
+		return refuse("belongs to broker id %d, and node %s has broker id %d: start it with %s, %s", o.ID, c.Name, c.BrokerID(), o.flags(), otherwise)
+	case len(o.Peers) > 0 && !c.Cluster.On():
+		return refuse("belongs to a cluster with %s and cannot run standalone: start it with its --cluster and --routes (or --nats-url), "+
+			"or point --data at another directory; if the other nodes are lost for good, see sluice cluster recover", strings.Join(o.Peers, ", "))
+	case slices.Equal(bootstrap, []int32{c.BrokerID()}):
+	case o.Standalone && c.Cluster.On(), o.solo && len(bootstrap) > 0:
+		return refuse("holds a single-node cluster, which cannot merge with another: to grow it, start this node with --bootstrap %s "+
+			"and new nodes without --bootstrap; to join or create another cluster, point --data at an empty directory", c.Name)
+	}
+	return nil
+}
+
+// flags are the command-line flags that start a node as the owner.
+func (o owner) flags() string {
+	if o.Name == "" {
+		return fmt.Sprintf("its former --node or with --broker-id %d", o.ID)
+	}
+	if (config.Node{Name: o.Name}).BrokerID() != o.ID {
+		return fmt.Sprintf("--node %s --broker-id %d", o.Name, o.ID)
+	}
+	return "--node " + o.Name
+}
+
+// in returns o with the membership that image gives it.
+func (o owner) in(image *controller.Image) owner {
+	o.Peers = nil
+	for _, b := range image.Brokers {
+		if b.Node != o.ID && b.State != controller.Gone {
+			o.Peers = append(o.Peers, nameOf(b))
+		}
+	}
+	for _, id := range image.Founders {
+		if _, registered := image.Broker(id); !registered && id != o.ID {
+			o.Peers = append(o.Peers, "node "+strconv.Itoa(int(id)))
+		}
+	}
+	o.solo = len(image.Brokers) == 1 && len(o.Peers) == 0
+	return o
+}
+
+// ownerIn finds the owner of a store in its own metadata, for a directory without an
+// owner file. The result is zero if the metadata does not tell.
+func ownerIn(image *controller.Image, storeID string, clustered bool, c config.Node) (o owner) {
+	if !clustered && len(image.Brokers) == 1 && image.Brokers[0].Store == "" {
+		return owner{ID: image.Brokers[0].Node, Standalone: true} // a standalone node registers neither name nor store
+	}
+	for _, b := range image.Brokers {
+		// Earlier versions let one store register as several nodes: any of them will do.
+		if b.Store == storeID && o.ID != c.BrokerID() {
+			o = owner{Name: b.Name, ID: b.Node}
+		}
+	}
+	return o
+}
+
+// openOwned opens the store in c.Dir unless the directory belongs to another node. A
+// refusal by the owner file leaves the directory untouched; without that file the store
+// is opened, read and closed again.
+func openOwned(c config.Node, o persistence.Options) (*persistence.Store, error) {
+	var is owner
+	fresh := !persistence.Exists(c.Dir)
+	if !fresh {
+		var err error
+		if is, err = readOwner(c.Dir); err != nil {
+			o.Log.Warn("ignoring the owner file; the cluster metadata is checked instead", "err", err)
+		}
+		if err := is.check(c); err != nil {
+			return nil, err
+		}
+	}
+	store, err := persistence.Open(c.Dir, o)
+	if err != nil {
+		return nil, err
+	}
+	if image, clustered, err := broker.StoredMetadata(store); err != nil {
+		o.Log.Warn("cannot check the data directory's owner against the metadata", "err", err) // peers may repair the log
+	} else {
+		if is.ID == 0 {
+			is = ownerIn(image, store.ID(), clustered, c)
+		}
+		if is.ID != 0 {
+			is = is.in(image)
+		}
+	}
+	if err := is.check(c); err != nil {
+		if closeErr := store.Close(); closeErr != nil {
+			o.Log.Warn("closing the store failed", "err", closeErr)
+		}
+		return nil, err
+	}
+	// A used directory of unknown owner is claimed only once the node serves.
+	if runsBroker(c) && (fresh || is.ID != 0) {
+		is.Name, is.ID, is.Standalone = c.Name, c.BrokerID(), !c.Cluster.On()
+		is.save(c.Dir, o.Log)
+	}
+	return store, nil
+}
+
+// runsBroker reports whether a node with the settings c serves topics.
+func runsBroker(c config.Node) bool { return c.Kafka.Listen != "" || c.Kafka.Always || c.Cluster.On() }
+
+// recordOwner brings the owner file up to date with the metadata of a serving node.
+func (n *Node) recordOwner() {
+	if b := n.Broker(); b != nil && n.waiting.Load() == nil {
+		c := n.opt.Config
+		owner{Name: c.Name, ID: b.Node(), Standalone: !c.Cluster.On()}.in(b.Controller().Image()).save(c.Dir, n.opt.Log)
+	}
+}
