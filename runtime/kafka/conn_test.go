@@ -355,29 +355,6 @@ func TestConnectionsAboveTheLimitAreRefused(t *testing.T) {
 	}
 }
 
-func TestOneAddressMayNotOpenConnectionsWithoutEnd(t *testing.T) {
-	r := rates{perSecond: 20, buckets: map[string]*bucket{}}
-	now := time.Unix(0, 0)
-	allowed := 0
-	for range 200 {
-		if r.allow("192.0.2.1", now) {
-			allowed++
-		}
-	}
-	if allowed != 100 || !r.allow("192.0.2.2", now) {
-		t.Fatalf("%d at once, want 100, and others unharmed", allowed)
-	}
-	now = now.Add(time.Second)
-	for range 200 {
-		if r.allow("192.0.2.1", now) {
-			allowed++
-		}
-	}
-	if allowed != 120 {
-		t.Fatalf("%d after a second, want 120", allowed)
-	}
-}
-
 func TestSlowFramesEndTheConnection(t *testing.T) {
 	_, addr := start(t, Options{Limits: Limits{Frame: 50 * time.Millisecond}})
 	p := dial(t, addr)

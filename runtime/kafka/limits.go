@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"math"
 	"sync"
 	"time"
 )
@@ -27,17 +28,6 @@ type Limits struct {
 	Sessions int
 }
 
-// Connecting bounds the connections of clients. Of one address that is not
-// loopback there may be PerIP, and it may open CreationRate a second and
-// creationBurst times as many at once.
-type Connecting struct {
-	Connections  int // max.connections
-	PerIP        int // max.connections.per.ip
-	CreationRate int // max.connection.creation.rate
-}
-
-const creationBurst = 5
-
 const (
 	bytesPerSecondMin = 64 << 10 // slower than that is a client that holds memory on purpose
 	stepMin           = 64 << 10 // of a frame is read before more memory is taken
@@ -55,8 +45,8 @@ func (l Limits) withDefaults() Limits {
 		}
 	}
 	def(&l.Connections, 10_000)
-	def(&l.PerIP, 2_000)
-	def(&l.CreationRate, 20)
+	def(&l.PerIP, 8_000)
+	def(&l.CreationRate, math.MaxInt32)
 	def(&l.InFlight, 100)
 	def64(&l.Unread, 5<<20)
 	def64(&l.ConnectionMemory, 64<<20) // a producer's five requests, with a megabyte for each of a dozen partitions
@@ -169,52 +159,5 @@ func (b *budget) give(n int64) {
 		b.waiting = b.waiting[1:]
 		b.free -= c.bytes
 		close(c.granted)
-	}
-}
-
-// rates says who opens connections too fast: a bucket an address, which is filled
-// perSecond.
-type rates struct {
-	perSecond float64
-	buckets   map[string]*bucket
-}
-
-func (r *rates) burst() float64 { return creationBurst * r.perSecond }
-
-type bucket struct {
-	level float64
-	at    time.Time
-}
-
-const bucketsMax = 10_000 // addresses that are remembered
-
-func (r *rates) allow(ip string, now time.Time) bool {
-	b := r.buckets[ip]
-	if b == nil {
-		if len(r.buckets) >= bucketsMax {
-			r.forget(now)
-		}
-		b = &bucket{level: r.burst(), at: now}
-		r.buckets[ip] = b
-	}
-	b.level = min(r.burst(), b.level+r.perSecond*now.Sub(b.at).Seconds())
-	b.at = now
-	if b.level < 1 {
-		return false
-	}
-	b.level--
-	return true
-}
-
-// forget drops the addresses whose bucket is full again, or all: a flood from
-// more addresses than are remembered is the business of Connections.
-func (r *rates) forget(now time.Time) {
-	for ip, b := range r.buckets {
-		if b.level+r.perSecond*now.Sub(b.at).Seconds() >= r.burst() {
-			delete(r.buckets, ip)
-		}
-	}
-	if len(r.buckets) >= bucketsMax {
-		clear(r.buckets)
 	}
 }

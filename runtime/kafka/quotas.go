@@ -38,6 +38,8 @@ type Quotas struct {
 	known map[quotaKey]*account
 	// account is by those who share it, known by each client; nil: it has no quota.
 	account map[quotaKey]*account
+
+	admission admission
 }
 
 // quotaKey is a quota with the client it is looked up for, or with those who share

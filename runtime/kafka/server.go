@@ -7,7 +7,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"net/netip"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -57,11 +56,10 @@ type Server struct {
 
 	mu        sync.Mutex
 	bounds    Connecting
-	opening   rates
+	pace      pacer     // of this listener
 	complain  time.Time // when it may be said again that a connection was refused
 	listeners []net.Listener
 	conns     map[*conn]struct{}
-	perHost   map[string]int
 	stopped   bool
 	idle      sync.Cond // a connection has ended
 
@@ -80,8 +78,7 @@ func New(o Options) *Server {
 	s := &Server{
 		o: o, log: o.Log, limits: l, apis: newAPIs(served()), memory: newBudget(l.Memory), quotas: o.Quotas,
 		broker: o.Broker, producer: producer.New(producer.Env{Partition: o.Broker.Partition, Add: o.Broker.AddToTxn}), sessions: newSessions(l.Sessions),
-		stopping: make(chan struct{}), conns: map[*conn]struct{}{}, perHost: map[string]int{},
-		opening: rates{buckets: map[string]*bucket{}},
+		stopping: make(chan struct{}), conns: map[*conn]struct{}{},
 	}
 	s.idle.L = &s.mu
 	s.autoCreate.Store(o.AutoCreateTopics)
@@ -96,7 +93,17 @@ func (s *Server) SetAutoCreate(on bool) { s.autoCreate.Store(on) }
 func (s *Server) SetConnecting(to Connecting) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.bounds, s.opening.perSecond = to, float64(to.CreationRate)
+	s.bounds = to
+	if !s.o.Inside {
+		s.quotas.admission.set(to, s.log)
+	}
+}
+
+// acceptDelay is how long a connection that arrives now waits for the creation rates.
+func (s *Server) acceptDelay(now time.Time) time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return max(s.pace.delay(now, s.bounds.ListenerCreationRate), s.quotas.admission.delay(now))
 }
 
 // Listen serves on addr, whose port may be 0, and returns what it took.
@@ -133,6 +140,12 @@ func (s *Server) accept(l net.Listener) {
 		switch {
 		case err == nil:
 			wait = 0
+			if delay := s.acceptDelay(time.Now()); delay > 0 {
+				select {
+				case <-time.After(delay): // later connections wait in the listen backlog
+				case <-s.stopping:
+				}
+			}
 			s.admit(socket, hostOf(socket))
 		case errors.Is(err, net.ErrClosed):
 			return
@@ -193,24 +206,24 @@ func (s *Server) mayComplain(now time.Time) bool {
 
 func (s *Server) register(c *conn) (why string) {
 	host := c.client.host
-	ip, err := netip.ParseAddr(host)
-	local := err == nil && ip.Unmap().IsLoopback()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {
 	case s.stopped:
 		return "the server stops"
-	case len(s.conns) >= s.bounds.Connections:
-		return "max.connections"
-	case !local && s.perHost[host] >= s.bounds.PerIP:
-		return "max.connections.per.ip"
-	case !local && !s.opening.allow(host, time.Now()):
-		return "max.connection.creation.rate"
+	case s.o.Inside:
+	case s.bounds.ListenerConnections > 0 && len(s.conns) >= s.bounds.ListenerConnections:
+		return "max.connections of the listener"
+	case usesReservedDescriptor(c.socket):
+		return descriptorLimit
 	case s.tooFast(host):
 		return connectionRate
+	default:
+		if limit := s.quotas.admission.enter(host); limit != "" {
+			return limit
+		}
 	}
 	s.conns[c] = struct{}{}
-	s.perHost[host]++
 	return ""
 }
 
@@ -231,9 +244,8 @@ func (s *Server) count(c *conn, reason error) {
 func (s *Server) forget(c *conn) {
 	s.mu.Lock()
 	delete(s.conns, c)
-	host := c.client.host
-	if s.perHost[host]--; s.perHost[host] <= 0 {
-		delete(s.perHost, host)
+	if !s.o.Inside {
+		s.quotas.admission.leave(c.client.host)
 	}
 	s.idle.Broadcast()
 	s.mu.Unlock()

@@ -191,7 +191,10 @@ func (n *Node) watchConfigs(s *serving) (unwatch func()) {
 		on := value("auto.create.topics.enable") == "true"
 		connecting := kafka.Connecting{
 			Connections: number("max.connections"), PerIP: number("max.connections.per.ip"), CreationRate: number("max.connection.creation.rate"),
+			PerIPOverrides: value("max.connections.per.ip.overrides"),
 		}
+		_, set := i.BrokerConfig(s.broker.Node(), "max.connections.per.ip")
+		connecting.LimitLoopback = set || given["max.connections.per.ip"] != ""
 		for _, server := range s.servers() {
 			server.SetAutoCreate(on)
 			server.SetConnecting(connecting)
