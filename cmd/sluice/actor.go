@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -71,7 +72,7 @@ func writeTree(w io.Writer, tree admin.ActorNode) error {
 
 func firstLine(s string) string {
 	line, _, _ := strings.Cut(s, "\n")
-	return line
+	return terminal.Escape(line)
 }
 
 // findActor is the path of the one actor that name means.
@@ -169,7 +170,7 @@ func writeActor(w io.Writer, n admin.ActorNode) error {
 	if n.Failure == "" {
 		return nil
 	}
-	_, err := fmt.Fprintf(w, "\nlast failure, %s ago:\n%s\n", ago(n.FailedAt), n.Failure)
+	_, err := fmt.Fprintf(w, "\nlast failure, %s ago:\n%s\n", ago(n.FailedAt), terminal.EscapeLines(n.Failure))
 	return err
 }
 

@@ -57,7 +57,7 @@ file that cannot run is refused with its reason, and the one before runs on.`,
 	l.BoolVarP(&f.dryRun, "dryrun", "d", false, "print what would run, and all that is wrong with it, and do not run it")
 	l.BoolVar(&f.readyJSON, "ready-json", false, "print one JSON line on stdout when everything runs")
 	withCompat(cmd, &f.compat)
-	f.node = withNodeFlags(cmd, map[string]string{"allow-exec": "true"}, "data", "http",
+	f.node = withNodeFlags(cmd, map[string]string{"allow-exec": "true"}, "data", "http", "http-hosts",
 		"kafka", "kafka-advertise", "auto-create-topics", "flush", "drain",
 		"store-value-threshold", "store-min-free", "allow-chaos", "insecure-public", "log-level")
 	withJavaFlags(cmd)

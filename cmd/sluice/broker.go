@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -173,7 +174,7 @@ func (o *outcome) failed(err error) { o.errs = append(o.errs, err) }
 
 func (o *outcome) did(value any, format string, args ...any) {
 	if o.done = append(o.done, value); *o.form != "json" {
-		fmt.Fprintf(o.out, format+"\n", args...)
+		fmt.Fprintln(o.out, terminal.Escape(fmt.Sprintf(format, args...)))
 	}
 }
 
@@ -193,6 +194,7 @@ func refusal(what string, err error, more string) error {
 	if err == nil {
 		return nil
 	}
+	what = terminal.Escape(what)
 	var ke *kerr.Error
 	if !errors.As(err, &ke) {
 		return fmt.Errorf("%s: %w", what, err)
@@ -204,7 +206,7 @@ func refusal(what string, err error, more string) error {
 	if more == "" {
 		more = ke.Description
 	}
-	return fmt.Errorf("%s: %s: %s", what, ke.Message, strings.TrimSuffix(strings.TrimPrefix(more, ke.Message+": "), "."))
+	return fmt.Errorf("%s: %s: %s", what, ke.Message, terminal.Escape(strings.TrimSuffix(strings.TrimPrefix(more, ke.Message+": "), ".")))
 }
 
 // together is all the errors as one, each on its line.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -76,7 +77,7 @@ func complain(w io.Writer, err error) {
 	var bad *admin.ConfigError
 	if errors.As(err, &bad) && len(bad.Faults) > 0 {
 		if bad.Why != "" {
-			fmt.Fprintf(w, "error: %s\n\n", bad.Why)
+			fmt.Fprintf(w, "error: %s\n\n", terminal.EscapeLines(bad.Why))
 		}
 		topologies.RenderFaults(w, bad.Faults, fileText)
 		return
@@ -85,7 +86,7 @@ func complain(w io.Writer, err error) {
 		fmt.Fprintln(w, "interrupted")
 		return
 	}
-	fmt.Fprintf(w, "error: %v\n", err)
+	fmt.Fprintf(w, "error: %s\n", terminal.EscapeLines(err.Error()))
 }
 
 // fileText is the text of a file for a snippet; nil when it cannot be read.

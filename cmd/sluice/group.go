@@ -27,7 +27,7 @@ func newGroup() *cobra.Command {
 func newGroupList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List groups",
+		Short: "List groups with their lag",
 		Example: `  sluice group list
   sluice group list --state Empty -o json`,
 		Args: cobra.NoArgs,
@@ -36,15 +36,16 @@ func newGroupList() *cobra.Command {
 	states := cmd.Flags().StringArray("state", nil, "only groups in this state (Stable, Empty, …)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return broker.asked(cmd, func(ctx context.Context, c *kadm.Client) error {
-			found, failed := listGroups(ctx, c, *states...)
+			listed, failed := listGroups(ctx, c, *states...)
+			found := withLag(ctx, c, cmd.ErrOrStderr(), listed)
 			if *form == "json" {
 				return errors.Join(writeJSON(cmd.OutOrStdout(), found), failed)
 			}
 			var rows [][]string
 			for _, g := range found {
-				rows = append(rows, []string{g.Group, orDash(g.State), g.Type, fmt.Sprint(g.Coordinator)})
+				rows = append(rows, []string{g.Group, orDash(g.State), g.Type, fmt.Sprint(g.Coordinator), known(g.Lag)})
 			}
-			return errors.Join(table(cmd.OutOrStdout(), "NAME STATE TYPE COORDINATOR", rows), failed)
+			return errors.Join(table(cmd.OutOrStdout(), "NAME STATE TYPE COORDINATOR LAG", rows), failed)
 		})
 	}
 	return cmd

@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 )
 
 // groupRow is a group as describe shows it.
@@ -378,8 +380,8 @@ func newGroupDescribe() *cobra.Command {
 }
 
 func writeGroup(w io.Writer, g groupRow) error {
-	fmt.Fprintf(w, "%s group %s, %s, protocol %s, coordinator %d, %s, lag %d\n", g.Type, g.Name, g.State, orDash(g.Protocol), g.Coordinator,
-		plural(len(g.Members), "member"), g.Total)
+	fmt.Fprintf(w, "%s group %s, %s, protocol %s, coordinator %d, %s, lag %d\n", g.Type, terminal.Escape(g.Name), g.State,
+		terminal.Escape(orDash(g.Protocol)), g.Coordinator, plural(len(g.Members), "member"), g.Total)
 	var rows [][]string
 	for _, p := range g.Lag {
 		row := []string{p.Topic, fmt.Sprint(p.Partition), known(p.Committed), known(p.End), known(p.Lag)}

@@ -140,7 +140,7 @@ func TestGroupsOfEveryTypeAreDescribed(t *testing.T) {
 	g.sees("kafka-configs --group shared --alter --add-config share.auto.offset.reset=earliest")
 	g.member(kgo.ShareGroup("shared"))
 
-	g.sees("group list", "new Stable consumer 1\n", "old Stable classic 1\n", "shared Stable share 1\n")
+	g.sees("group list", "new Stable consumer 1 20\n", "old Stable classic 1 20\n", "shared Stable share 1 20\n")
 	g.sees("group describe old", "classic group old, Stable, ", ", 1 member, lag 20\n", "orders 1 - 10 10 ")
 	out := g.sees("group describe new", "consumer group new, Stable, ", ", 1 member, lag 20\n", "orders 0 - 10 10 ", "orders 1 - 10 10 ")
 	if strings.Contains(out, "10 10 - ") {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -59,7 +60,7 @@ func newKafkaConfigs() *cobra.Command {
 				err = k.alter(ctx, of.names[0], added, removed)
 			}
 			if err == nil {
-				fmt.Fprintf(k.out, "Completed updating %s.\n", of)
+				fmt.Fprintf(k.out, "Completed updating %s.\n", terminal.Escape(of.String()))
 			}
 			return err
 		})
@@ -192,7 +193,7 @@ func (k configs) describeOne(ctx context.Context, name string, all bool) error {
 		if name == "" {
 			fmt.Fprintf(k.out, "Default configs for %s in the cluster are:\n", k.kind)
 		} else {
-			fmt.Fprintf(k.out, "%s configs for %s %s are:\n", which, strings.TrimSuffix(k.kind, "s"), name)
+			fmt.Fprintf(k.out, "%s configs for %s %s are:\n", which, strings.TrimSuffix(k.kind, "s"), terminal.Escape(name))
 		}
 		for _, c := range r.Configs {
 			if !all && c.Source != k.own(name) {
@@ -202,7 +203,8 @@ func (k configs) describeOne(ctx context.Context, name string, all bool) error {
 			for _, s := range c.ConfigSynonyms {
 				synonyms = append(synonyms, fmt.Sprintf("%s:%s=%s", sourceName(s.Source), s.Name, deref(s.Value)))
 			}
-			fmt.Fprintf(k.out, "  %s=%s sensitive=%s synonyms={%s}\n", c.Name, deref(c.Value), strconv.FormatBool(c.IsSensitive), strings.Join(synonyms, ", "))
+			fmt.Fprintf(k.out, "  %s=%s sensitive=%s synonyms={%s}\n", c.Name, terminal.Escape(deref(c.Value)), strconv.FormatBool(c.IsSensitive),
+				terminal.Escape(strings.Join(synonyms, ", ")))
 		}
 	}
 	return nil

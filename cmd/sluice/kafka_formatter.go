@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -147,6 +148,6 @@ func commitAsText(w *bufio.Writer, r *kgo.Record) error {
 		text = fmt.Sprintf("OffsetAndMetadata(offset=%d, leaderEpoch=%s, metadata=%s, commitTimestamp=%d, expireTimestamp=%s)",
 			value.Offset, epoch, value.Metadata, value.CommitTimestamp, expires)
 	}
-	_, err = fmt.Fprintf(w, "[%s,%s,%d]::%s\n", key.Group, key.Topic, key.Partition, text)
+	_, err = fmt.Fprintf(w, "[%s,%s,%d]::%s\n", terminal.Escape(key.Group), terminal.Escape(key.Topic), key.Partition, terminal.Escape(text))
 	return err
 }

@@ -11,6 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 )
 
 func newKafkaConsumerGroups() *cobra.Command {
@@ -84,7 +86,7 @@ func newKafkaConsumerGroups() *cobra.Command {
 				if err != nil {
 					return refusal("delete groups", err, "")
 				}
-				fmt.Fprintf(out, "Deletion of requested consumer groups ('%s') was successful.\n", strings.Join(*names, "', '"))
+				fmt.Fprintf(out, "Deletion of requested consumer groups ('%s') was successful.\n", terminal.Escape(strings.Join(*names, "', '")))
 				return nil
 			case "delete-offsets":
 				lines := "table"
@@ -145,7 +147,7 @@ func kafkaListGroups(ctx context.Context, cmd *cobra.Command, c *kadm.Client, st
 		return errors.Join(table(cmd.OutOrStdout(), head, rows), failed)
 	}
 	for _, r := range rows {
-		fmt.Fprintln(cmd.OutOrStdout(), r[0])
+		fmt.Fprintln(cmd.OutOrStdout(), terminal.Escape(r[0]))
 	}
 	return failed
 }
@@ -190,7 +192,7 @@ func kafkaDescribeGroups(ctx context.Context, cmd *cobra.Command, c *kadm.Client
 			}
 		default:
 			if len(g.Members) == 0 {
-				fmt.Fprintf(cmd.ErrOrStderr(), "Consumer group '%s' has no active members.\n", g.Name)
+				fmt.Fprintf(cmd.ErrOrStderr(), "Consumer group '%s' has no active members.\n", terminal.Escape(g.Name))
 			}
 			rows = [][]string{{"GROUP", "TOPIC", "PARTITION", "CURRENT-OFFSET", "LOG-END-OFFSET", "LAG", "CONSUMER-ID", "HOST", "CLIENT-ID"}}
 			for _, p := range g.Lag {

@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 )
 
 // quotaTypes are the entities that have quotas and no configs, by their names in
@@ -68,7 +70,7 @@ func describeQuotas(ctx context.Context, c *kadm.Client, w io.Writer, of *entiti
 		for _, v := range q.Values {
 			values = append(values, v.Key+"="+javaDouble(v.Value))
 		}
-		fmt.Fprintf(w, "Quota configs for %s are %s\n", quotaOwner(q.Entity), strings.Join(values, ", "))
+		fmt.Fprintf(w, "Quota configs for %s are %s\n", terminal.Escape(quotaOwner(q.Entity)), strings.Join(values, ", "))
 	}
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 // from the lines above its own, and nothing else of ours. A new package gets a
 // place here; choosing it is choosing what the package may know.
 var layers = [][]string{
+	{"cmd/sluice/internal/terminal"},
 	{"persistence/record", "topologies/kinds", "topologies/configs"},
 	{"persistence/segment", "topologies"},
 	{"persistence", "topologies/flume"},

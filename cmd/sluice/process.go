@@ -69,7 +69,7 @@ func startProcess(ctx context.Context, o processOptions) (*process, error) {
 		dir = filepath.Join(o.config.Dir, "deployed")
 	}
 	p.deploys = admin.NewDeployments(telling{n, o.deployed}, o.load, dir, o.log)
-	p.server = admin.New(admin.Options{Node: n, Deployments: p.deploys, Log: o.log, Insecure: o.config.InsecurePublic, Hosts: []string{o.config.Name}})
+	p.server = admin.New(admin.Options{Node: n, Deployments: p.deploys, Log: o.log, Insecure: o.config.InsecurePublic, Hosts: httpHosts(o.config)})
 	steps := []func() error{
 		func() error { return portTaken(p.serve(ctx), "--kafka") },
 		p.listen,

@@ -22,7 +22,10 @@ changes; on this node alone, also in a cluster: sluice deploy gives a file to al
 they run its agents by their placement. What came over the API comes back after a restart.
 
 Everything listens on this machine only, unless an address says otherwise; an address
-that others can reach is refused unless --insecure-public is given.`,
+that others can reach is refused unless --insecure-public is given.
+
+Under systemd, settings are read from sluice.yaml in the unit's ConfigurationDirectory
+if that file exists and --settings is not given.`,
 		Example: `  sluice serve --data /var/lib/sluice flume.conf
   sluice serve --node n1 --data ./data --http 127.0.0.1:0 --kafka 127.0.0.1:0 --ready-json`,
 	}
@@ -32,7 +35,7 @@ that others can reach is refused unless --insecure-public is given.`,
 	cmd.Flags().BoolVar(&lenient, "lenient", false, "drop faulty components and run the rest, as Flume does")
 	withCompat(cmd, &compat)
 	withProperties(cmd, &properties)
-	flags := withNodeFlags(cmd, map[string]string{"http": "127.0.0.1:8484", "kafka": "127.0.0.1:9092"}, "node", "data", "http",
+	flags := withNodeFlags(cmd, map[string]string{"http": "127.0.0.1:8484", "kafka": "127.0.0.1:9092"}, "node", "data", "http", "http-hosts",
 		"kafka", "kafka-advertise", "cluster", "cluster-advertise", "cluster-lines", "cluster-lost-after", "routes", "bootstrap", "nats-url", "nats-credentials", "cluster-key", "cluster-cert", "cluster-cert-key", "cluster-ca",
 		"broker-id", "rack", "auto-create-topics", "num-partitions", "default-replication-factor", "replication-factor-clamp",
 		"group-initial-rebalance-delay", "offsets-topic-num-partitions", "transaction-state-log-num-partitions", "broker-configs", "flush", "drain",
@@ -41,6 +44,12 @@ that others can reach is refused unless --insecure-public is given.`,
 		d, err := parseProperties(properties)
 		if err != nil {
 			return err
+		}
+		if !cmd.Flags().Changed("settings") {
+			flags.file = serviceSettings()
+		}
+		if flags.file != "" {
+			fmt.Fprintf(cmd.ErrOrStderr(), "settings: %s\n", flags.file)
 		}
 		cfg, err := flags.read()
 		if err != nil {

@@ -16,7 +16,7 @@ func withServer(cmd *cobra.Command) func() (*admin.Client, error) {
 		standard = s
 	}
 	server := cmd.Flags().String("server", standard,
-		"the node: http://HOST:PORT, or the path of its socket or data directory (SLUICE_SERVER)")
+		"the node: HOST:PORT, http://HOST:PORT, or the path of its socket or data directory (SLUICE_SERVER)")
 	return func() (*admin.Client, error) {
 		c, err := admin.NewClient(*server)
 		if err != nil {

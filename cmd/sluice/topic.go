@@ -11,6 +11,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 )
 
 func newTopic() *cobra.Command {
@@ -285,10 +287,10 @@ func addConfigs(ctx context.Context, c *kadm.Client, to []topicRow, all bool) er
 func writeTopic(w io.Writer, t topicRow) error {
 	fmt.Fprintf(w, "topic %s, id %s, %d partitions, %d replicas\n", t.Name, t.ID, len(t.Partitions), t.Replicas)
 	for _, k := range sortedKeys(t.Configs) {
-		fmt.Fprintf(w, "  %s=%s\n", k, t.Configs[k])
+		fmt.Fprintf(w, "  %s=%s\n", k, terminal.Escape(t.Configs[k]))
 	}
 	for _, line := range t.Scaling {
-		fmt.Fprintf(w, "  %s\n", line)
+		fmt.Fprintf(w, "  %s\n", terminal.Escape(line))
 	}
 	var rows [][]string
 	for _, p := range t.Partitions {

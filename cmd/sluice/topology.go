@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -152,16 +153,17 @@ func notDeployed(ctx context.Context, c *admin.Client, name string) error {
 }
 
 func writeDescription(w io.Writer, d description) error {
-	fmt.Fprintf(w, "topology %s, for %s, from %s\n", d.Name, ago(d.Since), orDash(strings.Join(d.Files, ", ")))
+	fmt.Fprintf(w, "topology %s, for %s, from %s\n", d.Name, ago(d.Since), terminal.Escape(orDash(strings.Join(d.Files, ", "))))
+	reloadError := strings.ReplaceAll(terminal.EscapeLines(d.ReloadError), "\n", "\n  ")
 	switch {
 	case d.Down:
-		fmt.Fprintf(w, "it does not run on %s:\n  %s\n", d.asked, strings.ReplaceAll(d.ReloadError, "\n", "\n  "))
+		fmt.Fprintf(w, "it does not run on %s:\n  %s\n", d.asked, reloadError)
 	case d.ReloadError != "":
 		fmt.Fprintf(w, "a newer form was refused %s ago, the one before runs on:\n  %s\n",
-			ago(d.ReloadFailed), strings.ReplaceAll(d.ReloadError, "\n", "\n  "))
+			ago(d.ReloadFailed), reloadError)
 	}
 	for _, a := range d.AgentStatus {
-		fmt.Fprintf(w, "\nagent %s %s on %s\n", a.Name, a.State, d.asked)
+		fmt.Fprintf(w, "\nagent %s %s on %s\n", terminal.Escape(a.Name), a.State, d.asked)
 		if err := writeComponents(w, a); err != nil {
 			return err
 		}

@@ -20,6 +20,10 @@ type build struct {
 	Platform string `json:"platform"`
 }
 
+func (b build) String() string {
+	return fmt.Sprintf("sluice %s %s %s %s", b.Version, orDash(b.Revision), b.Go, b.Platform)
+}
+
 func thisBuild() build {
 	b := build{Version: version, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	info, ok := debug.ReadBuildInfo()
@@ -51,7 +55,7 @@ func newVersion() *cobra.Command {
 		if *form == "json" {
 			return writeJSON(cmd.OutOrStdout(), b)
 		}
-		_, err := fmt.Fprintf(cmd.OutOrStdout(), "sluice %s %s %s %s\n", b.Version, orDash(b.Revision), b.Go, b.Platform)
+		_, err := fmt.Fprintln(cmd.OutOrStdout(), b)
 		return err
 	}
 	return cmd

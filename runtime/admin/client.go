@@ -12,6 +12,7 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -29,10 +30,17 @@ type Client struct {
 	http   *http.Client
 }
 
-// NewClient asks the node at server: an http URL, the path of a node's socket
+// NewClient asks the node at server: HOST:PORT, an http URL, the path of a node's socket
 // or data directory, or either with unix: before it.
 func NewClient(server string) (*Client, error) {
 	c := &Client{server: server, base: strings.TrimSuffix(server, "/"), http: &http.Client{Timeout: time.Minute}}
+	if isHostPort(server) {
+		c.base = "http://" + c.base
+		if strings.HasPrefix(server, ":") {
+			c.base = "http://127.0.0.1" + server
+		}
+		return c, nil
+	}
 	if strings.HasPrefix(server, "http://") || strings.HasPrefix(server, "https://") {
 		if u, err := url.Parse(server); err != nil || u.Host == "" {
 			return nil, fmt.Errorf("--server %s: want http://HOST:PORT, or the path of a node's socket or data directory", server)
@@ -56,6 +64,19 @@ func NewClient(server string) (*Client, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", short)
 	}}
 	return c, nil
+}
+
+// isHostPort reports whether server is a TCP address. An existing file of that name wins.
+func isHostPort(server string) bool {
+	host, port, err := net.SplitHostPort(strings.TrimSuffix(server, "/"))
+	if err != nil || host == "unix" || strings.Contains(host, "/") {
+		return false
+	}
+	if _, err := strconv.ParseUint(port, 10, 16); err != nil {
+		return false
+	}
+	_, err = os.Stat(server)
+	return err != nil
 }
 
 // Status is the node at this moment.

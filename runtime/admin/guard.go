@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"slices"
 	"strings"
 )
 
@@ -47,8 +48,8 @@ func withLocal(ctx context.Context, _ net.Conn) context.Context {
 // can make.
 func (s *Server) guard(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !isLocal(r) && !s.hostAllowed(r.Host) {
-			refuse(w, http.StatusForbidden, fmt.Errorf("host %q is not one this node answers to", r.Host))
+		if !isLocal(r) && !s.hostAllowed(r.Host) && !s.probeAllowed(r) {
+			refuse(w, http.StatusForbidden, fmt.Errorf("host %q is not one this node answers to; add it with --http-hosts", r.Host))
 			return
 		}
 		if origin := r.Header.Get("Origin"); origin != "" && !sameHost(origin, r.Host) {
@@ -81,7 +82,7 @@ func (s *Server) hostAllowed(hostport string) bool {
 	if h, _, err := net.SplitHostPort(hostport); err == nil {
 		host = h
 	}
-	host = strings.ToLower(strings.Trim(host, "[]"))
+	host = strings.ToLower(strings.TrimSuffix(strings.Trim(host, "[]"), "."))
 	if ip, err := netip.ParseAddr(host); err == nil {
 		return ip.Unmap().IsLoopback() || s.o.Insecure
 	}
@@ -94,6 +95,15 @@ func (s *Server) hostAllowed(hostport string) bool {
 		}
 	}
 	return false
+}
+
+// probeAllowed lets monitoring read a public node under its fully qualified name,
+// whose domain the machine often does not know. Anyone can register such a name,
+// so the rest of the API needs an exact match.
+func (s *Server) probeAllowed(r *http.Request) bool {
+	short, _, _ := strings.Cut(r.Host, ".")
+	return s.o.Insecure && r.Method == http.MethodGet && slices.Contains([]string{"/metrics", "/healthz", "/readyz"}, r.URL.Path) &&
+		slices.ContainsFunc(s.o.Hosts, func(h string) bool { return strings.EqualFold(h, short) })
 }
 
 func sameHost(origin, host string) bool {

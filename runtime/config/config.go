@@ -33,6 +33,7 @@ type Node struct {
 	AllowChaos     bool
 	InsecurePublic bool
 	LogLevel       string
+	HTTPHosts      []string // further host names under which the admin API answers
 }
 
 // Kafka is how a node serves topics.
@@ -70,6 +71,7 @@ var settings = []setting{
 	{"data", "", "directory of the node's store", text(func(n *Node) *string { return &n.Dir })},
 	{"http", "", "HOST:PORT of the admin API (port 0: any free one); empty: only the socket in the data directory",
 		text(func(n *Node) *string { return &n.HTTP })},
+	{"http-hosts", "", "further host names under which the admin API answers, beside those of the node and its machine: a.example.com,b.example.com", httpHosts},
 	{"kafka", "", "HOST:PORT for Kafka's protocol (port 0: any free one), or several: inside=HOST:PORT,outside=HOST:PORT; empty: no such port",
 		text(func(n *Node) *string { return &n.Kafka.Listen })},
 	{"kafka-advertise", "", "HOST:PORT that Kafka clients are told to connect to, by listener where there are several; empty: where the node listens", advertise},
