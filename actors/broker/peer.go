@@ -161,9 +161,13 @@ func (b *Broker) appendFor(m Append, done func(Appended)) {
 		return
 	}
 	appendSurely(ref, partition.Append{
-		Batch: m.Batch, Origin: m.Origin, LeaderEpoch: m.Epoch, MarkerCoordinatorEpoch: m.CoordinatorEpoch, Done: answer,
+		Batch: m.Batch, Origin: m.Origin, All: m.CoordinatorEpoch == epochAcksAll, LeaderEpoch: m.Epoch, MarkerCoordinatorEpoch: m.CoordinatorEpoch, Done: answer,
 	})
 }
+
+// epochAcksAll in Append.CoordinatorEpoch, which only markers use, stands for
+// acks=all. Older nodes refuse a longer message, and ignore any negative epoch.
+const epochAcksAll = -2
 
 // appendSurely appends a batch. A marker that is refused because there is a newer
 // one, or one like it, is refused when that one is committed: it is on its way
@@ -234,6 +238,9 @@ func (b *Broker) appendAt(node, epoch int32, id partition.ID, a partition.Append
 		a.LeaderEpoch = epoch
 		appendSurely(ref, a)
 		return
+	}
+	if a.All && a.MarkerCoordinatorEpoch < 0 {
+		a.MarkerCoordinatorEpoch = epochAcksAll
 	}
 	again := time.Duration(0)
 	if a.Origin == partition.Coordinator {

@@ -41,6 +41,7 @@ type core struct {
 	datas     [][]byte // of one turn's proposals
 
 	settled  []outcome // of open appends, to be answered
+	held     []heldAppend
 	trims    []trim
 	reads    []reading
 	readID   uint64
@@ -137,7 +138,7 @@ func (c *core) takeOver() {
 		switch {
 		case p == nil: // it was being answered when the earlier life ended
 		case p.end <= c.view.hw && c.epochAt(p.base) == p.epoch:
-			c.answer(p, p.base)
+			c.acknowledge(p, p.base)
 		case alone || p.end <= c.view.hw:
 			c.refuse(p, ErrInterrupted)
 		default:
@@ -149,7 +150,7 @@ func (c *core) takeOver() {
 		switch {
 		case p == nil:
 		case p.base < c.view.hw:
-			c.answer(p, p.base)
+			c.acknowledge(p, p.base)
 		default:
 			c.refuse(p, ErrInterrupted)
 		}
@@ -215,7 +216,7 @@ func (c *core) propose(p *pending) {
 		p.base = dup
 		c.repeats = append(c.repeats, p)
 	case dup != none:
-		c.answer(p, dup)
+		c.acknowledge(p, dup)
 	default:
 		record.SetBaseOffset(b, c.next)
 		record.SetLeaderEpoch(b, c.view.epoch)
@@ -386,6 +387,7 @@ func (c *core) depose() {
 
 // dropAsked sends those to the next leader who have asked this one for anything but an append.
 func (c *core) dropAsked() {
+	c.dropHeld()
 	c.dropTrims(ErrNotLeader)
 	c.dropReads(ErrNotLeader)
 	c.dropWish(ErrNotLeader)
@@ -422,7 +424,7 @@ func (c *core) answerCommitted() {
 		p := c.pending[n]
 		c.pending[n] = nil
 		n++
-		c.answer(p, p.base)
+		c.acknowledge(p, p.base)
 	}
 	if n > 0 {
 		rest := copy(c.pending, c.pending[n:])
@@ -438,9 +440,10 @@ func (c *core) answerCommitted() {
 		last := len(c.repeats) - 1
 		c.repeats[i], c.repeats[last] = c.repeats[last], nil
 		c.repeats = c.repeats[:last]
-		c.answer(p, p.base)
+		c.acknowledge(p, p.base)
 	}
 	c.answerSettled()
+	c.answerHeld()
 }
 
 // records is what an entry holds: a batch has records, all else none.
@@ -467,7 +470,7 @@ func (c *core) tick(now int64) {
 
 // wantsTime says whether ticks are needed.
 func (c *core) wantsTime() bool {
-	return !c.member.Alone() && !c.member.Quiet() || c.wish != nil || len(c.open)+len(c.reads) > 0
+	return !c.member.Alone() && !c.member.Quiet() || c.wish != nil || len(c.open)+len(c.reads)+len(c.held) > 0
 }
 
 // close ends the replica: whoever waits is answered. No write is on its way.
@@ -481,7 +484,7 @@ func (c *core) close() {
 		switch {
 		case p == nil:
 		case p.end <= end:
-			c.answer(p, p.base)
+			c.acknowledge(p, p.base)
 		default:
 			c.refuse(p, ErrInterrupted)
 		}
@@ -492,7 +495,7 @@ func (c *core) close() {
 		switch {
 		case p == nil:
 		case p.base < end:
-			c.answer(p, p.base)
+			c.acknowledge(p, p.base)
 		default:
 			c.refuse(p, ErrInterrupted)
 		}

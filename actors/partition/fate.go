@@ -49,7 +49,7 @@ func (c *core) answerSettled() {
 		if o.err != nil {
 			c.refuse(o.p, o.err)
 		} else {
-			c.answer(o.p, o.p.base)
+			c.acknowledge(o.p, o.p.base)
 		}
 	}
 	c.settled = c.settled[:0]

@@ -111,7 +111,7 @@ func (s *Status) inSync(voter uint64) bool {
 // short says whether fewer replicas are in sync than the topic wants. What is
 // known may be a few ticks old; nobody is refused for that.
 func (c *core) short() bool {
-	want := c.config.Load().MinInSync
+	want := c.minISR()
 	few := func() bool {
 		s, n := c.status.Load(), 0
 		for _, v := range s.Voters {

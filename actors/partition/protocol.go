@@ -82,7 +82,7 @@ type Append struct {
 	Batch  []byte
 	Origin Origin
 	// All: its sender wants it to be taken only while min.insync.replicas are in
-	// sync, Kafka's acks=all.
+	// sync, and acknowledged when that many have it: Kafka's acks=all.
 	All bool
 	// LeaderEpoch is what the client believes; -1: it does not say.
 	LeaderEpoch int32

@@ -16,6 +16,8 @@ import (
 //	nodes N FOUNDERS        so many nodes run, the first ones are founders
 //	lead ID                 ID leads from now on
 //	append ID VALUE [PRODUCER EPOCH SEQUENCE]
+//	appendAll ...           the same with acks=all
+//	minISR N                min.insync.replicas on every node
 //	deleteRecords ID OFFSET
 //	target ID LIST          ID is told to make these the replicas
 //	cut ID / heal           nobody hears ID; everybody is heard and runs
@@ -99,12 +101,18 @@ func (s *scenario) do(f []string) []string {
 	switch f[0] {
 	case "lead":
 		return s.lead(n)
-	case "append":
+	case "minISR":
+		config := Defaults()
+		config.MinInSync = int(number(1))
+		for _, n := range w.nodes {
+			n.shared.config.Store(&config)
+		}
+	case "append", "appendAll":
 		b := simBatch(f[2])
 		if len(f) > 3 {
 			stampProducer(b, number(3), int16(number(4)), int32(number(5)), false)
 		}
-		s.append(n, f[2], b)
+		s.append(n, f[2], b, f[0] == "appendAll")
 	case "deleteRecords":
 		n.do(func() {
 			n.core.deleteRecords(record.Offset(number(2)), func(low record.Offset, err error) {
@@ -178,8 +186,8 @@ func (s *scenario) lead(n *simNode) []string {
 	return nil
 }
 
-func (s *scenario) append(n *simNode, value string, b record.Batch) {
-	p := &pending{Append: Append{Batch: b, LeaderEpoch: -1, MarkerCoordinatorEpoch: -1, Done: func(a Appended) {
+func (s *scenario) append(n *simNode, value string, b record.Batch, all bool) {
+	p := &pending{Append: Append{Batch: b, All: all, LeaderEpoch: -1, MarkerCoordinatorEpoch: -1, Done: func(a Appended) {
 		s.say("%s at %d: %s", value, a.Base, short(a.Err))
 	}}}
 	n.do(func() { n.core.accept([]*pending{p}) })

@@ -1,6 +1,7 @@
 package sink
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
@@ -37,6 +38,10 @@ type feed struct {
 	flying bool
 	answer partition.Appended
 	done   func(partition.Appended)
+
+	batch      []byte // the one in flight with acks=all; the packer owns it
+	failed     []byte // a copy of the last batch if it failed with acks=all; see confirm
+	failedUpto int64  // position of its last record
 }
 
 // plan says how many partitions of a topic count for which positions of the
@@ -155,6 +160,9 @@ func (k *kafkaHere) feed(ctx context.Context, t *fedTopic, index int32) (*feed, 
 		if f.last, err = ref.Fed(ctx, k.feeder); err != nil {
 			return nil, fmt.Errorf("produce to %s: %w", f.id, err)
 		}
+		if err := k.confirm(f); err != nil {
+			return nil, fmt.Errorf("produce to %s: %w", f.id, err)
+		}
 	}
 	f.known, f.listed = true, true
 	k.sent = append(k.sent, f)
@@ -167,6 +175,10 @@ func (f *feed) settle() error {
 		return nil
 	}
 	f.flying = false
+	if f.answer.Err != nil {
+		f.failed, f.failedUpto = bytes.Clone(f.batch), f.upto
+	}
+	f.batch = nil
 	f.packer.Reset()
 	if err := f.answer.Err; err != nil {
 		f.known = false

@@ -300,7 +300,34 @@ func (k *kafkaHere) send(f *feed) error {
 		return err
 	}
 	f.flying = true
+	if k.exact() && k.acksAll() {
+		f.batch = b
+	}
 	k.wait.Add(1)
-	f.ref.Append(partition.Append{Batch: b, Origin: partition.Sink, LeaderEpoch: -1, MarkerCoordinatorEpoch: -1, Done: f.done})
+	f.ref.Append(k.appendOf(b, f.done))
+	return nil
+}
+
+func (k *kafkaHere) acksAll() bool {
+	acks := strings.TrimSpace(k.route.acks)
+	return acks == "-1" || strings.EqualFold(acks, "all")
+}
+
+func (k *kafkaHere) appendOf(batch []byte, done func(partition.Appended)) partition.Append {
+	return partition.Append{Batch: batch, Origin: partition.Sink, All: k.acksAll(), LeaderEpoch: -1, MarkerCoordinatorEpoch: -1, Done: done}
+}
+
+// confirm repeats an acks=all batch that failed but was committed, perhaps on fewer
+// than min.insync.replicas. The partition drops the duplicate and answers once it has
+// enough copies; only then may its events be skipped.
+func (k *kafkaHere) confirm(f *feed) error {
+	if f.failed != nil && f.last >= f.failedUpto {
+		answer := make(chan error, 1)
+		f.ref.Append(k.appendOf(f.failed, func(a partition.Appended) { answer <- a.Err }))
+		if err := <-answer; err != nil {
+			return err
+		}
+	}
+	f.failed = nil
 	return nil
 }

@@ -130,8 +130,9 @@ func (t *topics) make(ctx context.Context, name string) error {
 	if !t.n.autoCreate.Load() {
 		return fmt.Errorf("it does not exist, and this node makes none by itself: sluice topic create %s, or start it with --auto-create-topics", name)
 	}
+	partitions := t.n.Broker().Controller().Image().Shared("num.partitions", t.n.opt.Config.Kafka.NumPartitions)
 	results, err := t.n.Broker().Controller().CreateTopics(ctx, []controller.NewTopic{
-		{Name: name, Partitions: int32(t.n.opt.Config.Kafka.NumPartitions), Factor: -1},
+		{Name: name, Partitions: int32(partitions), Factor: -1},
 	}, false)
 	if err != nil {
 		return err
