@@ -127,6 +127,7 @@ func (r *roaming) await() verdict {
 // An agent whose channel is in the cluster goes on elsewhere when its node is
 // lost, with all that the channel held.
 func TestAnAgentMovesWhenItsNodeIsKilledAndLosesNothing(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newCluster(t, clusterSettings{})
 	r := c.roam(2150)
@@ -179,6 +180,7 @@ func TestAnAgentMovesAtOnceWhenItsNodeIsStopped(t *testing.T) {
 // What a file channel holds is on one node. The node is not removed before that is
 // delivered.
 func TestANodeIsRemovedOnceItsAgentsHaveDeliveredWhatTheyHold(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newCluster(t, clusterSettings{})
 	r := c.deployRoaming(2153, "{type: file}")
@@ -213,6 +215,7 @@ func TestANodeIsRemovedOnceItsAgentsHaveDeliveredWhatTheyHold(t *testing.T) {
 // A node that is cut off stops such an agent before another one begins, and does
 // not begin again when it is back.
 func TestTwoNodesNeverRunTheSameAgentAtOnce(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newCluster(t, clusterSettings{proxied: true})
 	r := c.roam(2151)

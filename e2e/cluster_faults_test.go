@@ -62,6 +62,7 @@ func TestNothingIsLostWhenLeadersAreKilledOverAnExternalNATSServer(t *testing.T)
 // Nodes are killed one after the other, each again as soon as the one before is
 // back: at any time two of three are there.
 func TestNothingIsLostWhileNodesAreKilledInTurn(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newCluster(t, clusterSettings{})
 	rnd := choices(t, 2010)
@@ -109,6 +110,7 @@ func TestALeaderThatWasStoppedForAWhileAcknowledgesNothingOfItsOwn(t *testing.T)
 // The network is cut in every way in which it breaks: on one side there is a
 // majority, or nothing is acknowledged until it heals.
 func TestNothingIsLostWhenTheNetworkIsCut(t *testing.T) {
+	long(t)
 	for i, way := range []struct {
 		name    string
 		break_  func(l *links, victim int)
@@ -164,6 +166,7 @@ func TestNothingIsLostWhenTheNetworkIsCut(t *testing.T) {
 // Who asks a node whether it is ready, such as a load balancer, learns that the
 // others go on without it.
 func TestANodeIsNotReadyWhileItIsFenced(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newCluster(t, clusterSettings{proxied: true})
 	n := c.nodes[3].is()
@@ -185,6 +188,7 @@ func TestANodeIsNotReadyWhileItIsFenced(t *testing.T) {
 // Each node in turn is told to stop, and started again: who reads or writes meets
 // no error, and hardly a pause.
 func TestARollingRestartIsSilentForNobody(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newCluster(t, clusterSettings{})
 	tr := c.begin(choices(t, 2040), "orders", 6, 3)
@@ -205,6 +209,7 @@ func TestARollingRestartIsSilentForNobody(t *testing.T) {
 // A node comes back with nothing: it is filled from the others, and never says
 // what an empty log would say.
 func TestANodeThatLostItsDirectoryIsFilledAgain(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newCluster(t, clusterSettings{})
 	rnd := choices(t, 2050)
@@ -235,6 +240,7 @@ func TestANodeThatLostItsDirectoryIsFilledAgain(t *testing.T) {
 // A node comes back with a copy of its directory from before: it has forgotten
 // what it acknowledged since, and nothing counts that it says of it.
 func TestANodeOnAnOldCopyOfItsDirectoryIsBroughtUp(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newCluster(t, clusterSettings{})
 	rnd := choices(t, 2055)

@@ -147,6 +147,7 @@ func (c *cluster) coordinator(group string) *member {
 // killed again and again: it reads everything, no partition has two owners at once,
 // and no committed offset goes back.
 func TestAGroupReadsEverythingWhileItsCoordinatorIsKilled(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newCluster(t, clusterSettings{})
 	rnd := choices(t, 2140)

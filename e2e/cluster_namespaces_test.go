@@ -100,6 +100,7 @@ func (m *machines) heal(nodes int) {
 // Packets vanish between nodes that go on to serve clients: who is cut off
 // acknowledges nothing, the others go on, and all are one again afterwards.
 func TestNothingIsLostWhenPacketsVanish(t *testing.T) {
+	long(t)
 	for i, way := range []struct {
 		name string
 		cut  func(m *machines, victim, a, b int)

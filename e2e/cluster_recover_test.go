@@ -15,6 +15,7 @@ import (
 // operator has said so, and has all that it had; one of the lost directories that
 // turns up after all is refused, and new ones are filled.
 func TestTheLastOfThreeNodesGoesOnWhenAnOperatorSaysSo(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newCluster(t, clusterSettings{})
 	c.create("orders", 1, 3)

@@ -14,6 +14,7 @@ import (
 
 // Partitions are added while records are written, and a group reads all of them.
 func TestPartitionsAreAddedUnderLoad(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newCluster(t, clusterSettings{})
 	tr := c.begin(choices(t, 2100), "orders", 3, 3)

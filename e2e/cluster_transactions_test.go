@@ -12,6 +12,7 @@ import (
 // Transactions over several partitions of three nodes stay whole while the nodes
 // are killed or paused in turn, those that coordinate and those that lead; and none hangs.
 func TestTransactionsOfThreeNodesAreWholeWhileNodesAreKilled(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newCluster(t, clusterSettings{})
 	rnd := choices(t, 2200)

@@ -410,6 +410,7 @@ func filesBelow(t *testing.T, dir string) (files []string) {
 // Whatever happens to a file of the store while nothing runs: what the channel
 // held is delivered, or named as in doubt.
 func TestDamageAtRestIsHarmlessOrNamed(t *testing.T) {
+	long(t)
 	part := 0
 	for _, clean := range []bool{true, false} {
 		for _, batch := range []int{10, 1000} { // batches within Badger, and in segments

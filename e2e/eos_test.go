@@ -60,6 +60,7 @@ var eosFaults = []eosFault{
 // Of each transaction everything is visible or nothing, whatever is done to the
 // node and to the requests meanwhile; and nothing hangs.
 func TestTransactionsAreWholeUnderFaults(t *testing.T) {
+	long(t)
 	total := times(1_000, 2_000, 100_000)
 	for i, f := range eosFaults {
 		t.Run(f.name, func(t *testing.T) {

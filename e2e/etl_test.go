@@ -22,6 +22,7 @@ import (
 // reads again, and the suite says that it saw an offset twice. One such round is
 // allowed, and another must then be clean; transactions are allowed none.
 func TestChainsOfGroupsLoseAndRepeatNothingWhileTheNodeIsKilled(t *testing.T) {
+	long(t)
 	for i, c := range []struct{ name, pattern string }{
 		{"groups", "^TestGroupETL$"},
 		{"transactions", "^TestTxnEtl$"},

@@ -122,6 +122,7 @@ func TestKcatsMessagesMayBeLargeButNotTooLarge(t *testing.T) {
 }
 
 func TestKcatsGroupsShareAndResume(t *testing.T) {
+	long(t)
 	k := newKcat(t)
 	k.run(thousand(), "-P", "-t", "shared", "-p", "0")
 	member := func(group, strategy string, count int) string {

@@ -34,7 +34,6 @@ func kgoSuite(t *testing.T) string {
 	suite.once.Do(func() {
 		suite.path = filepath.Join(filepath.Dir(binary), "kgo.test")
 		build := exec.Command("go", "test", "-c", "-o", suite.path, suitePackage)
-		build.Env = append(os.Environ(), "CGO_ENABLED=0")
 		if out, err := build.CombinedOutput(); err != nil {
 			suite.err = fmt.Errorf("build %s: %w\n%s", suitePackage, err, out)
 			return
@@ -134,6 +133,7 @@ func (s served) serves(t *testing.T, key int16) bool {
 // All tests that franz-go has of its client, with sluice in the place of Kafka.
 // They are nobody's we know, and none is left out.
 func TestFranzGosOwnTestsPass(t *testing.T) {
+	long(t)
 	k := serveClients(t)
 	from := time.Now()
 	v := runSuite(t, k.addr, "", times(10_000, 30_000, 500_000), time.Duration(times(10, 10, 60))*time.Minute, fmt.Sprint("KGO_TEST_RF=", k.nodes))

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // binary is the sluice under test: built from this tree, or named by SLUICE_BINARY.
@@ -84,9 +86,7 @@ func times(sample, ci, full int) int {
 // long skips a test that takes too long for the README's test command. CI runs it.
 func long(t *testing.T) {
 	t.Helper()
-	if os.Getenv("SLUICE_LONG") != "1" && os.Getenv("SLUICE_FULL") != "1" {
-		t.Skip("skipped: it takes long, and SLUICE_LONG is not 1; see .ci/run")
-	}
+	tier.Long(t)
 }
 
 // onlyAtFullCounts skips a test for which CI has no time.

@@ -61,6 +61,7 @@ var armed = sync.OnceValues(func() (string, error) {
 })
 
 func TestOnlyThePartThatPanicsRestartsAndTheLedgerBalances(t *testing.T) {
+	long(t)
 	bin, err := armed()
 	if err != nil {
 		t.Fatal(err)

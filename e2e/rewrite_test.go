@@ -74,6 +74,7 @@ func (l *life) isSettled() bool {
 // it is read from its begin, whether it is shorter than what was read before
 // or has grown beyond that, and whether the agent sees it happen or is dead.
 func TestALogThatBeginsAnewIsReadFromItsBegin(t *testing.T) {
+	long(t)
 	for i, rewrite := range rewrites {
 		for j, channel := range []string{"file", "memory"} {
 			t.Run(rewrite.name+"/"+channel, func(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -20,7 +21,7 @@ func count(sample, all int) int {
 	switch {
 	case full():
 		return all
-	case testing.Short():
+	case tier.Sample():
 		return (sample + 1) / 2
 	}
 	return sample

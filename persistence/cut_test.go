@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -160,6 +161,7 @@ func (k *stopper) Before(string, string) error {
 // A log whose end is replaced, or all of it, is killed before every step of
 // that. Badger takes three keys a transaction here, so that there are many.
 func TestALogIsTheOldOrTheNewOneWhereverItsCutIsKilled(t *testing.T) {
+	tier.Long(t)
 	old := []string{"1/1@0 none", "2/1@0 batch", "3/1@1 batch", "4/1@2 batch", "5/1@3 batch", "6/2@4 none", "7/2@4 batch", "8/2@5 batch", "9/2@6 batch"}
 	for _, c := range []struct {
 		name string

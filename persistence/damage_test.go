@@ -15,6 +15,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -336,9 +337,9 @@ func TestDamageIsNeverSilent(t *testing.T) {
 		for _, kind := range names {
 			odds := 4 // one in so many is tried
 			switch {
-			case full(), !testing.Short() && (kind == ".mem" || kind == ".seg"):
+			case full(), !tier.Sample() && (kind == ".mem" || kind == ".seg"):
 				odds = 1
-			case testing.Short():
+			case tier.Sample():
 				odds = 12
 			}
 			for _, harm := range harms {

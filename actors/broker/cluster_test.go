@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/producer"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/transport"
 )
@@ -166,6 +167,7 @@ func TestAQuestionToAnotherNodeMayGetLost(t *testing.T) {
 // A node on a new disk has forgotten what it agreed to, and would elect one who
 // never heard of it.
 func TestANodeOnANewDiskUndoesNothing(t *testing.T) {
+	tier.Long(t)
 	c := brokertest.StartCluster(t, "", "", "")
 	c.Stop(3)
 	made, err := c.Nodes[1].Controller().CreateTopics(within(t), []controller.NewTopic{{Name: "orders", Partitions: 1, Factor: 3}}, false)
@@ -240,6 +242,7 @@ func TestAPartitionMovesToANodeThatJoins(t *testing.T) {
 // The node that began a cluster comes back with another disk, and the same settings: it
 // must not begin a second one.
 func TestTheFounderOfAClusterThatHasGrownJoinsItWithAnotherDisk(t *testing.T) {
+	tier.Long(t)
 	c := brokertest.StartCluster(t, "")
 	c.Add(2, "")
 	c.Add(3, "")
@@ -263,6 +266,7 @@ func TestTheFounderOfAClusterThatHasGrownJoinsItWithAnotherDisk(t *testing.T) {
 // The node that began a cluster comes back with its directory as it was when it was
 // alone: by that it has all there is.
 func TestTheFounderOfAClusterThatHasGrownUndoesNothingWithAnOldCopy(t *testing.T) {
+	tier.Long(t)
 	for _, alone := range []bool{false, true} {
 		t.Run(fmt.Sprint("alone at first: ", alone), func(t *testing.T) {
 			const parts = 8
@@ -338,6 +342,7 @@ func founded(t *testing.T) (*brokertest.Cluster, partition.ID) {
 // Of two nodes the second one only follows the metadata: nobody can tell the founder
 // what they have become since its copy.
 func TestTheFounderOfTwoNodesUndoesNothingWithAnOldCopy(t *testing.T) {
+	tier.Long(t)
 	for _, both := range []bool{false, true} {
 		t.Run(fmt.Sprint("both have a replica: ", both), func(t *testing.T) {
 			c, id := founded(t)
@@ -411,6 +416,7 @@ func TestTheFounderOfTwoNodesDoesNotGoOnWithACopyFromWhenItWasAlone(t *testing.T
 
 // The others can lead as soon as most of them are there: nothing is to be given up.
 func TestANodeOnAnOldCopySaysWhoHasToBeStarted(t *testing.T) {
+	tier.Long(t)
 	c := brokertest.StartCluster(t, "", "", "")
 	c.Stop(1)
 	old := c.Copy(1)
@@ -529,6 +535,7 @@ func TestNodesThatJoinedStartWithoutTheFirst(t *testing.T) {
 
 // A node that starts before the others may not know the last topics yet.
 func TestANodeThatStartsAloneKeepsTheLogsOfTopicsItHasYetToHearOf(t *testing.T) {
+	tier.Long(t)
 	c := brokertest.StartCluster(t, "", "", "")
 	here := func(name string) {
 		made, err := c.Nodes[2].Controller().CreateTopics(within(t), []controller.NewTopic{

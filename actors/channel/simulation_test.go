@@ -9,6 +9,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/sim"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/channelstate"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -252,8 +253,8 @@ func TestNothingIsLostOrRepeatedInAnyWorld(t *testing.T) {
 }
 
 func TestTheSameSeedIsTheSameWorld(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it tests the test, and runs without -short")
+	if tier.Sample() {
+		t.Skip("it tests the test, and runs with SLUICE_LONG=1, without -short")
 	}
 	synctest.Test(t, func(t *testing.T) {
 		system := newSystem()
@@ -262,8 +263,8 @@ func TestTheSameSeedIsTheSameWorld(t *testing.T) {
 }
 
 func TestTheSimulationFindsEveryPlantedFault(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it tests the test, and runs without -short")
+	if tier.Sample() {
+		t.Skip("it tests the test, and runs with SLUICE_LONG=1, without -short")
 	}
 	for p, name := range map[plant]string{
 		losesBatches: "the disk loses a batch", marksEarly: "checkpoints are kept before their batches are",

@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition/partitiontest"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -239,6 +240,7 @@ func TestALongLogIsCutAndReadsTheSame(t *testing.T) {
 
 // A crash may cut off the writing of a snapshot at any batch.
 func TestASnapshotThatACrashCutOffCountsForNothing(t *testing.T) {
+	tier.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		log := newMemory()
 		n := start(t, log)

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/sim"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // simulate lets members of two groups, one of each protocol, come, sleep and go
@@ -92,15 +93,15 @@ func TestGroupsKeepTheirPromisesInEveryWorld(t *testing.T) {
 }
 
 func TestTheSameSeedIsTheSameWorld(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it tests the test, and runs without -short")
+	if tier.Sample() {
+		t.Skip("it tests the test, and runs with SLUICE_LONG=1, without -short")
 	}
 	sim.SameAgain(t, func(seed uint64) *sim.World { return simulate(seed, sound, nil).World })
 }
 
 func TestTheSimulationFindsEveryPlantedFault(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it tests the test, and runs without -short")
+	if tier.Sample() {
+		t.Skip("it tests the test, and runs with SLUICE_LONG=1, without -short")
 	}
 	for p, name := range map[plant]string{
 		answersEarly: "a commit is answered before the log has it", fencesNobody: "members that are none any more commit",

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
@@ -149,7 +150,7 @@ func TestNothingAcknowledgedIsLostWhenTheProcessIsKilledAtAnyStep(t *testing.T) 
 	switch {
 	case os.Getenv("SLUICE_FULL") == "1":
 		rounds = 25
-	case testing.Short():
+	case tier.Sample():
 		rounds = 1
 	}
 	for _, flush := range []string{"always", "interval:1s"} {

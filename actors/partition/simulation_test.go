@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/sim"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // simulate runs a world for a while and answers with what went wrong, if
@@ -185,8 +186,8 @@ func TestReplicasKeepTheirPromisesWhereTheyDidNotOnce(t *testing.T) {
 }
 
 func TestTheSameSeedIsTheSameWorld(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it tests the test, and runs without -short")
+	if tier.Sample() {
+		t.Skip("it tests the test, and runs with SLUICE_LONG=1, without -short")
 	}
 	for seed := range uint64(4) {
 		a, b := simulate(t, seed, sound, nil), simulate(t, seed, sound, nil)
@@ -197,8 +198,8 @@ func TestTheSameSeedIsTheSameWorld(t *testing.T) {
 }
 
 func TestTheWorldFindsEveryPlantedFault(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it tests the test, and runs without -short")
+	if tier.Sample() {
+		t.Skip("it tests the test, and runs with SLUICE_LONG=1, without -short")
 	}
 	for p, name := range map[plant]string{
 		forgetsRepeats: "a new leader forgets the sequences of producers", reusesOffsets: "an offset is given twice",

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/actors/sim"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -351,8 +352,8 @@ func inEveryWorld(t *testing.T, live coordination) (all tally) {
 }
 
 func TestTheSimulationFindsBugsPlantedInCoordinators(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the simulation is tested where there is time: without -short")
+	if tier.Sample() {
+		t.Skip("the simulation is tested where there is time: with SLUICE_LONG=1, without -short")
 	}
 	for name, p := range map[string]struct {
 		live  coordination

@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // cost is what the members of a group say to each other in a second.
@@ -50,8 +51,8 @@ func costOf(t *testing.T, batches int64) (c cost) {
 // The tables of README.md are what the simulation says: an idle partition is silent,
 // however many there are.
 func TestWhatReplicationCostsIsAsTheReadmeSays(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it counts, and runs without -short")
+	if tier.Sample() {
+		t.Skip("it counts, and runs with SLUICE_LONG=1, without -short")
 	}
 	rates := []int64{0, 1, 10, 100}
 	var costs []cost

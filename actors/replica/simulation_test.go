@@ -12,11 +12,12 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
 var (
-	simSeeds = flag.Int("sim.seeds", 0, "worlds to simulate; 0: 300, 10,000 if SLUICE_FULL=1, and 60 with -short")
+	simSeeds = flag.Int("sim.seeds", 0, "worlds to simulate; 0: 20, 300 if SLUICE_LONG=1, 10,000 if SLUICE_FULL=1")
 	simBugs  = flag.Int("sim.bugs", 8000, "worlds in which a planted bug must be noticed")
 	simFirst = flag.Uint64("sim.first", 0, "the first of them; 0: 1, or any if SLUICE_FULL=1")
 	simSeed  = flag.Uint64("sim.seed", 0, "the one world to simulate, with its trace")
@@ -29,7 +30,7 @@ func worlds() uint64 {
 		return uint64(*simSeeds)
 	case os.Getenv("SLUICE_FULL") == "1":
 		return 10_000
-	case testing.Short():
+	case tier.Sample():
 		return 20
 	}
 	return 300
@@ -328,8 +329,8 @@ func TestTheSameSeedGivesTheSameWorld(t *testing.T) {
 
 // What the simulation does not find when it is there, it does not guard against.
 func TestTheSimulationFindsPlantedBugs(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the simulation is tested where there is time: without -short")
+	if tier.Sample() {
+		t.Skip("the simulation is tested where there is time: with SLUICE_LONG=1, without -short")
 	}
 	for name, p := range map[string]struct {
 		bug  replica.Bug

@@ -11,6 +11,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -71,6 +72,7 @@ func (o *owner) step(r *rand.Rand) {
 
 // The only member of a group does without raft's machine, and nobody could tell.
 func TestTheOnlyMemberDoesWhatRaftWould(t *testing.T) {
+	tier.Long(t)
 	for _, flush := range []persistence.Policy{persistence.Always, persistence.Interval(time.Hour)} {
 		for seed := range uint64(6) {
 			t.Run(fmt.Sprintf("%v/%d", flush, seed), func(t *testing.T) {
@@ -109,6 +111,7 @@ func change(kind raftpb.ConfChangeType, nodes ...uint64) *raftpb.ConfChangeV2 {
 
 // The group grows while batches are on their way, and shrinks again.
 func TestAGroupOfOneGrowsAtAnyMomentAndLosesNothing(t *testing.T) {
+	tier.Long(t)
 	for point := range 12 {
 		for _, flush := range []persistence.Policy{persistence.Always, persistence.Interval(time.Hour)} {
 			t.Run(fmt.Sprintf("%d/%v", point, flush), func(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// Seeds are the worlds that a test simulates: few with -short, full if
-// SLUICE_FULL=1, else usual. SLUICE_SEED names one, whose trace the test then shows.
+// Seeds are the worlds that a test simulates: full if SLUICE_FULL=1, usual if
+// SLUICE_LONG=1 without -short, else few. SLUICE_SEED names one, whose trace the test then shows.
 func Seeds(t *testing.T, few, usual, full uint64) (first, count uint64, trace func(string, ...any)) {
 	if seed, err := strconv.ParseUint(os.Getenv("SLUICE_SEED"), 10, 64); err == nil {
 		return seed, 1, t.Logf
@@ -15,7 +15,7 @@ func Seeds(t *testing.T, few, usual, full uint64) (first, count uint64, trace fu
 	switch {
 	case os.Getenv("SLUICE_FULL") == "1":
 		return 1, full, nil
-	case testing.Short():
+	case testing.Short(), os.Getenv("SLUICE_LONG") != "1":
 		return 1, few, nil
 	}
 	return 1, usual, nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -29,7 +30,7 @@ func TestWhatIsDecidedIsFinishedWhileTheCoordinatorStartsAnew(t *testing.T) {
 		}
 	})
 	ids, each := 6, 60
-	if testing.Short() {
+	if tier.Sample() {
 		each = 10
 	}
 	for i := range ids {

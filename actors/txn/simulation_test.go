@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/sim"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -136,15 +137,15 @@ func TestTransactionsAreWholeInEveryWorld(t *testing.T) {
 }
 
 func TestTheSameSeedIsTheSameWorld(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it tests the test, and runs without -short")
+	if tier.Sample() {
+		t.Skip("it tests the test, and runs with SLUICE_LONG=1, without -short")
 	}
 	sim.SameAgain(t, func(seed uint64) *sim.World { return simulate(seed, sound, nil).World })
 }
 
 func TestTheSimulationFindsEveryPlantedFault(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it tests the test, and runs without -short")
+	if tier.Sample() {
+		t.Skip("it tests the test, and runs with SLUICE_LONG=1, without -short")
 	}
 	for p, name := range map[plant]string{
 		decidesEarly: "the end is answered before the log has it", forgetsMarkers: "markers are forgotten with the coordinator",

@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // numbers is a producer of numbered records for each of many keys, and a group
@@ -142,8 +144,8 @@ func (n *numbers) rounds(more int) func() bool {
 // Keys go to other partitions when there are more or fewer. A group that is behind
 // reads the records of each in order even so, and all of them.
 func TestAnOrderedTopicKeepsItsOrderWithOtherPartitions(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it waits for producers to settle")
+	if tier.Sample() {
+		t.Skip("it waits for producers to settle, and runs with SLUICE_LONG=1, without -short")
 	}
 	n := &numbers{t: t, w: startWhole(t), from: map[int32]int{}}
 	n.w.topic("orders", 2, "scale", "ordered", "scale.settle.ms", "2000")
@@ -173,8 +175,8 @@ func TestAnOrderedTopicKeepsItsOrderWithOtherPartitions(t *testing.T) {
 
 // What a group that keeps up notices of more partitions is a pause for some keys.
 func TestAGroupThatKeepsUpWaitsForProducersToSettle(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it waits for producers to settle")
+	if tier.Sample() {
+		t.Skip("it waits for producers to settle, and runs with SLUICE_LONG=1, without -short")
 	}
 	n := &numbers{t: t, w: startWhole(t), from: map[int32]int{}}
 	n.w.topic("orders", 2, "scale", "ordered", "scale.settle.ms", "2000")

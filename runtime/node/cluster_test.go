@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/node"
@@ -42,6 +43,7 @@ func TestTopicsHaveAsManyReplicasByDefaultWhoeverLeads(t *testing.T) {
 
 // Those that are left cannot take it in: it was the only one to decide that.
 func TestANodeThatLostItsDirectorySaysWhatToDoWhereNobodyCanTakeItIn(t *testing.T) {
+	tier.Long(t)
 	one := member(t, "n1", t.TempDir())
 	two := member(t, "n2", t.TempDir(), "nats://"+one.ClusterAddr())
 	defer stop(t, two)

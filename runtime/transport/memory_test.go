@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/transport"
 )
 
@@ -193,7 +194,7 @@ func TestAQuestionThatDoesNotFitIsRefusedAtOnce(t *testing.T) {
 // However sessions end and begin, in the end both sides agree.
 func TestSessionsAgreeAfterAnything(t *testing.T) {
 	seeds := uint64(20)
-	if testing.Short() {
+	if tier.Sample() {
 		seeds = 5
 	}
 	for seed := range seeds {

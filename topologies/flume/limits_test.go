@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
 )
@@ -33,6 +34,7 @@ func TestAConfigurationHasBounds(t *testing.T) {
 // The files are such that every pair of names would be compared by a reader that
 // is not careful; the test would then not end.
 func TestManyMistakesAreJudgedInReasonableTime(t *testing.T) {
+	tier.Long(t)
 	const n = 10_000
 	repeat := func(format string) string {
 		var b strings.Builder

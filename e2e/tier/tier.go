@@ -1,0 +1,23 @@
+// Package tier tells the tests of every package how much time they have.
+//
+// Plain `go test ./...` runs samples, within five minutes on two cores. SLUICE_LONG=1 adds
+// the long tests, as in .ci/run, and SLUICE_FULL=1 runs full counts, as in .ci/full.
+package tier
+
+import (
+	"os"
+	"testing"
+)
+
+// Sample reports whether tests should run at their smallest counts. -short always asks for that.
+func Sample() bool { return testing.Short() || !longWanted() }
+
+// Long skips a test that takes too long for plain `go test ./...`.
+func Long(t testing.TB) {
+	t.Helper()
+	if !longWanted() {
+		t.Skip("skipped: a long test; SLUICE_LONG=1 runs it")
+	}
+}
+
+func longWanted() bool { return os.Getenv("SLUICE_LONG") == "1" || os.Getenv("SLUICE_FULL") == "1" }
