@@ -2,6 +2,7 @@ package persistence
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -49,7 +50,10 @@ func (s *Store) setAside() error {
 	if err := os.Mkdir(to, 0o700); err != nil {
 		return err
 	}
-	return copyBadger(s.badgerDir(), to, true)
+	if err := copyBadger(s.badgerDir(), to, true); err != nil {
+		return errors.Join(err, os.RemoveAll(to)) // the next start would take half a copy for a whole one
+	}
+	return nil
 }
 
 func (s *Store) asideDir() string { return filepath.Join(s.dir, "aside") }

@@ -24,11 +24,11 @@ type BadgerFigures struct {
 // Figures are read from the volume; a file that goes away meanwhile counts for
 // nothing.
 func (s *Store) Figures() (Figures, error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(s.dir, &st); err != nil {
-		return Figures{}, &os.PathError{Op: "statfs", Path: s.dir, Err: err}
+	_, free, err := statfs(s.dir)
+	if err != nil {
+		return Figures{}, err
 	}
-	f := Figures{Free: int64(st.Bavail) * int64(st.Bsize)}
+	f := Figures{Free: free}
 	files, err := os.ReadDir(s.badgerDir())
 	if err != nil {
 		return f, err

@@ -43,7 +43,7 @@ func (s *Store) open() (err error) {
 			return err
 		}
 	}
-	if err := s.space.init(s.dir, s.opt.MinFree); err != nil {
+	if err := s.space.init(s); err != nil {
 		return err
 	}
 	if err := s.prepareBadger(old, w); err != nil {
@@ -80,6 +80,8 @@ func (s *Store) open() (err error) {
 	}
 	s.live.Store(true)
 	s.tender.start()
+	_ = s.Writable()               // logs a full disk, or writes the ballast
+	_ = os.RemoveAll(s.spillDir()) // a leftover does no harm
 	return s.keepAside()
 }
 
@@ -137,16 +139,19 @@ func (s *Store) prepareBadger(old bool, w testimony) error {
 		return err
 	}
 	if !old {
-		return nil
+		return s.space.ensure(criticalBudget)
 	}
 	if w.clean {
+		if err := s.space.ensure(openBytes); err != nil {
+			return err
+		}
 		doubts, err := s.checkSums()
 		if err == nil && len(doubts) > 0 {
 			err = &ErrDamaged{Dir: s.dir, Doubts: append(doubts, s.doubtLogs()...)}
 		}
 		return err
 	}
-	if err := s.setAside(); err != nil {
+	if err := s.setAsideIfRoom(); err != nil {
 		return err
 	}
 	if w.sequence > 0 {
@@ -154,7 +159,13 @@ func (s *Store) prepareBadger(old bool, w testimony) error {
 			return s.broken(err)
 		}
 	}
-	if err := s.tryBadger(s.badgerDir()); err != nil {
+	// The child is tried even without room: it first deletes what an interrupted
+	// flush or compaction left. If it fails then, that is no sign of damage.
+	err := s.tryBadger(s.badgerDir())
+	if full := s.space.ensure(s.flushBytes()); full != nil {
+		return full
+	}
+	if err != nil {
 		return s.broken(err)
 	}
 	return nil

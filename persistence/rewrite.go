@@ -57,7 +57,7 @@ var (
 // given to Keep or Drop, in order, and then Finish or Cancel is called. To is
 // the end of a batch; there is at least one acknowledged batch behind it.
 func (l *Log) Rewrite(to record.Offset) (*Rewrite, error) {
-	if err := l.s.Writable(); err != nil {
+	if err := l.s.AdmitAs(PriorityMaintenance, 0); err != nil {
 		return nil, fmt.Errorf("rewrite %s: %w", l.name, err)
 	}
 	if to <= l.Start() || to >= l.Next() {
@@ -102,7 +102,7 @@ func (r *Rewrite) Drop(e Entry) {
 // Keep writes payload as the batch of e from now on. MaxTime and what raft
 // knows are taken from e. Payload is the caller's again when Keep returns.
 func (r *Rewrite) Keep(e Entry, payload []byte) error {
-	if err := r.l.s.Admit(len(payload)); err != nil { // or there would be no room to give it up
+	if err := r.l.s.AdmitAs(PriorityMaintenance, len(payload)); err != nil { // or there would be no room to give it up
 		return fmt.Errorf("rewrite %s: %w", r.l.name, err)
 	}
 	r.Drop(e)

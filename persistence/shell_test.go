@@ -133,9 +133,9 @@ func TestADeletedLogStaysDeleted(t *testing.T) {
 // Rule 26.
 func TestWritesAreRefusedBeforeTheVolumeIsFull(t *testing.T) {
 	s := open(t, t.TempDir(), func(o *persistence.Options) { o.MinFree = 1 << 60 })
-	l, err := s.OpenLog("a", persistence.LogOptions{})
-	if !errors.Is(err, persistence.ErrNoSpace) {
-		t.Fatalf("open a log: %v %v", l, err)
+	l := openLog(t, s, "a", persistence.LogOptions{}) // state uses the reserve
+	if err := try(s, appendOf(l, 0, small, 1)); !errors.Is(err, persistence.ErrNoSpace) {
+		t.Fatalf("append: %v", err)
 	}
 	if err := s.Writable(); !errors.Is(err, persistence.ErrNoSpace) || !strings.Contains(err.Error(), "MiB") {
 		t.Fatalf("writable: %v", err)

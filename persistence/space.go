@@ -3,24 +3,48 @@ package persistence
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // ErrNoSpace answers writes while the volume is nearly full. A volume that is
 // really full would end the process: Badger maps sparse files.
-var ErrNoSpace = errors.New("not enough space is left on the volume")
+var ErrNoSpace = errors.New("not enough disk space")
 
-// space is the gate before the volume is full.
+// Priority says how much of the reserve, the last Options.MinFree bytes of the
+// volume, a write may use.
+type Priority uint8
+
+const (
+	// PriorityRecords is for new records. They never use the reserve.
+	PriorityRecords Priority = iota
+	// PriorityMaintenance is for bulk writes that lead to free space, such as
+	// compaction. They may use half of the reserve.
+	PriorityMaintenance
+	// PriorityProgress is for what keeps clients going: committed offsets and
+	// transaction state. It leaves what Badger needs for its next flush.
+	PriorityProgress
+	// PriorityCritical is for what it takes to free space: metadata, raft state,
+	// trims and deletions. Writes without records have it.
+	PriorityCritical
+)
+
+// space admits writes by priority, so that the volume never fills up.
+// Store.mu guards it.
 type space struct {
-	dir     string
-	stat    func(dir string) (size, free int64, err error)
-	min     int64 // free bytes below which appends are refused
+	dir  string
+	log  *slog.Logger
+	stat func(dir string) (size, free int64, err error)
+	// badgerNeeds is the free space that Badger's pending background work takes.
+	badgerNeeds func() int64
+	ballast     ballast
+
+	min     int64 // the reserve: free bytes below which records are refused
 	checked time.Time
 	free    int64 // as it was then
+	needs   int64 // badgerNeeds then; measured only inside the reserve
 	handed  int64 // bytes taken since
-	shut    bool  // appends are refused until much more than min is free
+	shut    bool  // records are refused until much more than min is free
 }
 
 const (
@@ -29,62 +53,60 @@ const (
 	spaceMargin = 16 << 20  // least that is free above min when a shut gate opens
 	minFree     = 500 << 20 // Flume's minimumRequiredSpace
 	minFreeLeft = 192 << 20 // what memtables, their flush and a compaction need
+
+	criticalFloor  = 512 << 10 // nothing is written below this
+	criticalBudget = 2 << 20   // kept from PriorityProgress for PriorityCritical
 )
 
-func (g *space) init(dir string, min int64) error {
-	g.dir, g.min, g.stat = dir, min, statfs
-	size, _, err := g.stat(dir)
+func (g *space) init(s *Store) error {
+	*g = space{dir: s.dir, log: s.opt.Log, min: s.opt.MinFree, stat: statfs, badgerNeeds: s.badgerNeeds}
+	size, _, err := g.stat(g.dir)
 	if err != nil {
 		return err
 	}
-	if min == 0 {
+	if g.min == 0 {
 		g.min = minFreeOf(size)
 	}
+	g.ballast = findBallast(g.dir)
 	return nil
 }
 
 // minFreeOf is what stays free on a volume of size bytes.
 func minFreeOf(size int64) int64 { return min(minFree, max(size/20, minFreeLeft)) }
 
-// check refuses w when the volume has little left. Writes that only set and
-// delete, or append nothing but raft entries without records, go on to half of that: they are small, and give space back.
+// check admits w. Records that were not admitted before have PriorityRecords;
+// everything else is small or frees space, and has PriorityCritical.
 func (g *space) check(w *Write) error {
-	size, appends := int64(0), false
+	size, p := int64(0), PriorityCritical
 	for i := range w.Appends {
 		if a := &w.Appends[i]; !w.Admitted && (a.Count > 0 || a.Index == 0) {
 			size += int64(len(a.Payload))
-			appends = true
+			p = PriorityRecords
 		}
 	}
-	if g.handed+size > spaceBytes || time.Since(g.checked) > spaceEvery {
-		if err := g.read(); err != nil {
-			return err
-		}
+	for _, kv := range w.Sets {
+		size += int64(len(kv.Value))
 	}
-	if appends {
-		if err := g.admit(size); err != nil {
-			return err
-		}
-	}
-	if g.free < g.min/2 {
-		return g.refusal(g.min / 2)
-	}
-	g.handed += size
-	return nil
+	return g.take(p, size)
 }
 
-// take counts size bytes that will be appended, or refuses them.
-func (g *space) take(size int64) error {
+// take counts size bytes that will be written, or refuses them.
+func (g *space) take(p Priority, size int64) error {
 	if g.handed+size > spaceBytes || time.Since(g.checked) > spaceEvery {
 		if err := g.read(); err != nil {
 			return err
 		}
 	}
-	if err := g.admit(size); err != nil {
-		return err
+	var err error
+	if p == PriorityRecords {
+		err = g.admit(size)
+	} else {
+		err = g.useReserve(p, size)
 	}
-	g.handed += size
-	return nil
+	if err == nil {
+		g.handed += size
+	}
+	return err
 }
 
 // look answers as check would for an append.
@@ -95,25 +117,68 @@ func (g *space) look() error {
 	return g.admit(0)
 }
 
-// admit refuses an append of size bytes that leaves too little. What Badger
-// gives back and takes again all the time must not open a gate that is shut:
-// who was refused, and asks why, is told.
+// resumeAt is the free space at which a shut gate opens. The ballast is part of
+// the reserve.
+func (g *space) resumeAt() int64 { return g.min + max(g.min/8, spaceMargin) - g.ballast.size }
+
+// admit refuses records of size bytes that would reach into the reserve. The
+// margin keeps Badger's own churn from opening and shutting the gate.
 func (g *space) admit(size int64) error {
-	opens := g.min + max(g.min/8, spaceMargin)
+	was := g.shut
 	switch left := g.free - g.handed - size; {
-	case left < g.min:
+	case left < g.min-g.ballast.size:
 		g.shut = true
-	case left >= opens:
+	case left >= g.resumeAt():
 		g.shut = false
 	}
+	switch {
+	case g.shut && !was:
+		g.log.Warn("disk is full: new records are refused; delete or trim a topic, lower its retention, or free space on the volume",
+			"dir", g.dir, "free", g.free, "resume_at", g.resumeAt())
+	case was && !g.shut:
+		g.log.Info("disk has space again: records are accepted", "dir", g.dir, "free", g.free)
+	}
 	if g.shut {
-		return g.refusal(opens)
+		return fmt.Errorf("%w: %s", ErrNoSpace, g.status())
+	}
+	g.keepBallast()
+	return nil
+}
+
+// useReserve refuses size bytes that would leave less than the floor of p.
+func (g *space) useReserve(p Priority, size int64) error {
+	progress := min(g.needs+criticalBudget, g.min/2)
+	floor := progress
+	switch p {
+	case PriorityMaintenance:
+		floor = g.min / 2
+	case PriorityCritical:
+		floor = min(criticalFloor, progress)
+	}
+	if p != PriorityMaintenance && g.free-g.handed-size < progress {
+		if err := g.releaseBallast(); err != nil {
+			return err
+		}
+	}
+	if g.free-g.handed-size < floor {
+		return g.exhausted(floor + size)
 	}
 	return nil
 }
 
-func (g *space) refusal(min int64) error {
-	return fmt.Errorf("%w: %s has %d MiB free, writes need %d MiB", ErrNoSpace, g.dir, g.free>>20, min>>20)
+func (g *space) exhausted(need int64) error {
+	return fmt.Errorf("%w: %s has %s free and this needs %s; free space on that volume or enlarge it", ErrNoSpace, g.dir, formatBytes(g.free), formatBytes(need))
+}
+
+// ensure checks that need bytes are free, and gives up the ballast if it must.
+func (g *space) ensure(need int64) error {
+	if err := g.read(); err != nil || g.free >= need {
+		return err
+	}
+	if err := g.releaseBallast(); err != nil || g.free >= need {
+		return err
+	}
+	return g.exhausted(need)
 }
 
 func (g *space) read() error {
@@ -121,14 +186,58 @@ func (g *space) read() error {
 	if err != nil {
 		return err
 	}
-	g.free, g.handed, g.checked = free, 0, time.Now()
+	g.free, g.needs, g.handed, g.checked = free, 0, 0, time.Now()
+	if free < g.min {
+		g.needs = g.badgerNeeds()
+	}
 	return nil
 }
 
-func statfs(dir string) (size, free int64, err error) {
-	var st unix.Statfs_t
-	if err := unix.Statfs(dir, &st); err != nil {
-		return 0, 0, fmt.Errorf("free space of %s: %w", dir, err)
+func (g *space) status() DiskStatus {
+	return DiskStatus{Dir: g.dir, Full: g.shut, Free: g.free, ResumeAt: g.resumeAt()}
+}
+
+// DiskStatus is the state of the volume that a store is on.
+type DiskStatus struct {
+	Dir      string
+	Full     bool  // new records are refused
+	Free     int64 // bytes
+	ResumeAt int64 // free bytes from which a full store accepts records again
+}
+
+// String describes a full disk and says what to do about it.
+func (d DiskStatus) String() string {
+	return fmt.Sprintf("%s has %s free and needs %s to accept records; delete or trim a topic, lower its retention, or free space on that volume",
+		d.Dir, formatBytes(d.Free), formatBytes(d.ResumeAt))
+}
+
+func formatBytes(n int64) string {
+	if n < 1<<20 {
+		return fmt.Sprintf("%d KiB", n>>10)
 	}
-	return int64(st.Blocks) * int64(st.Bsize), int64(st.Bavail) * int64(st.Bsize), nil
+	return fmt.Sprintf("%d MiB", n>>20)
+}
+
+// Disk measures the volume now.
+func (s *Store) Disk() (DiskStatus, error) {
+	err := s.Writable()
+	if errors.Is(err, ErrNoSpace) {
+		err = nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.space.status(), err
+}
+
+// AdmitAs is Admit for a write of priority p.
+func (s *Store) AdmitAs(p Priority, size int) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.closed:
+		return ErrClosed
+	case s.failed != nil:
+		return s.failed
+	}
+	return s.space.take(p, int64(size))
 }

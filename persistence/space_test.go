@@ -2,7 +2,9 @@ package persistence
 
 import (
 	"errors"
+	"log/slog"
 	"testing"
+	"time"
 )
 
 const mib = 1 << 20
@@ -11,7 +13,12 @@ const mib = 1 << 20
 // sets.
 func gateOf(min int64) (g *space, free *int64) {
 	free = new(int64)
-	return &space{min: min, stat: func(string) (int64, int64, error) { return 1 << 40, *free, nil }}, free
+	return &space{
+		min: min, log: slog.New(slog.DiscardHandler),
+		stat:        func(string) (int64, int64, error) { return 1 << 40, *free, nil },
+		badgerNeeds: func() int64 { return 8 * mib },
+		ballast:     ballast{failedAt: time.Now()}, // none is written
+	}, free
 }
 
 // put asks for an append of size bytes after the volume was looked at anew.
@@ -90,11 +97,30 @@ func TestAShutGateLetsThroughWhatAppendsNothing(t *testing.T) {
 	if err := g.check(&Write{Deletes: [][]byte{{1}}}); err != nil {
 		t.Errorf("a delete is answered %v", err)
 	}
-	*free = 49 * mib
-	if err := g.read(); err != nil {
-		t.Fatal(err)
-	}
-	if err := g.check(&Write{Deletes: [][]byte{{1}}}); !errors.Is(err, ErrNoSpace) {
-		t.Errorf("with half of the least free, a delete is answered %v", err)
+}
+
+func TestEachPriorityStopsAtItsOwnFloor(t *testing.T) {
+	g, free := gateOf(100 * mib)
+	for _, c := range []struct {
+		free   int64
+		lowest Priority // that is still admitted
+	}{
+		{200 * mib, PriorityRecords},
+		{99 * mib, PriorityMaintenance},
+		{49 * mib, PriorityProgress},
+		{11 * mib, PriorityProgress},
+		{9 * mib, PriorityCritical},
+		{1 * mib, PriorityCritical},
+		{100 << 10, PriorityCritical + 1},
+	} {
+		*free = c.free
+		if err := g.read(); err != nil {
+			t.Fatal(err)
+		}
+		for p := PriorityRecords; p <= PriorityCritical; p++ {
+			if err := g.take(p, 100); errors.Is(err, ErrNoSpace) != (p < c.lowest) {
+				t.Errorf("%d KiB free, priority %d: got %v", c.free>>10, p, err)
+			}
+		}
 	}
 }

@@ -121,7 +121,7 @@ func openBadger(dir string, s *Store) (*badger.DB, error) {
 		WithChecksumVerificationMode(options.OnTableAndBlockRead).
 		WithVerifyValueChecksum(true).
 		WithLogger(badgerLog{s})
-	db, err := badger.Open(o)
+	db, err := badger.Open(deferCompaction(o))
 	if err != nil {
 		return nil, err
 	}
@@ -144,17 +144,7 @@ func (s *Store) Writable() error {
 // Admit takes room for size bytes of payloads that will be submitted as
 // Admitted, or says why there is none. Whoever cannot take back what it submits
 // asks first.
-func (s *Store) Admit(size int) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	switch {
-	case s.closed:
-		return ErrClosed
-	case s.failed != nil:
-		return s.failed
-	}
-	return s.space.take(int64(size))
-}
+func (s *Store) Admit(size int) error { return s.AdmitAs(PriorityRecords, size) }
 
 // fail stops the store for good; s.mu is held. What the disk has refused once
 // is not tried again.
@@ -203,7 +193,10 @@ func (s *Store) shut(failed error) error {
 		s.doubted.Store(true)
 		s.opt.Log.Error("damaged while the store was open; the next start says what is in doubt", "err", err)
 	}
-	err := s.db.Close()
+	err := s.roomToClose() // without room the write-ahead log stays, as after a kill
+	if err == nil {
+		err = s.db.Close()
+	}
 	clean := err == nil && failed == nil && !s.doubted.Load()
 	if clean {
 		err = s.writeSums()
