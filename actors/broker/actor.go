@@ -58,6 +58,8 @@ func (p *Peer) Receive(ctx actor.Context) {
 		}()
 	case LeaderNews:
 		p.b.leaders.hear(m)
+	case DiskReport:
+		p.b.disks.hear(m)
 	case WantNews:
 		p.b.leaders.tellAll(m.Node)
 	case ForgetShare:

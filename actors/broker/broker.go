@@ -104,6 +104,7 @@ type Broker struct {
 	leaders   leaders
 	shepherd  shepherd
 	registrar registrar
+	disks     diskMonitor
 	news      broadcast // of whatever AwaitTopics waits for
 
 	starting sync.Mutex         // held while the parts are started, and stopped
@@ -151,6 +152,7 @@ func Start(ctx context.Context, env Env) (*Broker, error) {
 	b.topics.Store(&map[string]*running{})
 	b.follow.wake, b.shepherd.wake, b.leaders.wake, b.registrar.wake = newBell(), newBell(), newBell(), newBell()
 	b.leaders.prepare(b)
+	b.disks.prepare(b)
 	b.groups.prepare(b, groupTopic, env.Settings.OffsetsPartitions, offsetsConfigs, b.startGroups)
 	b.txns.prepare(b, txn.Topic, env.Settings.TransactionsPartitions, transactionsConfigs, b.startTxns)
 	system := env.Tree.System()
@@ -205,6 +207,7 @@ func (b *Broker) startParts(ctx context.Context) error {
 	b.leaders.start()
 	b.shepherd.start(b)
 	b.follow.start(b)
+	b.disks.start()
 	return nil
 }
 
@@ -228,6 +231,7 @@ func (b *Broker) startMetadata(ctx context.Context, founders []int32) error {
 		Store: b.env.Store, Tree: b.env.Tree, Log: b.env.Log, Node: uint64(b.env.Settings.Node),
 		ID: metadataID, TopicID: metadataTopicID, Config: config,
 		Founders: raftIDs(founders), Exchange: b.env.Exchange, Leads: b.leaders.leads, Unclean: lost || stale,
+		Priority: persistence.PriorityCritical,
 	})
 	if err != nil {
 		return err
@@ -362,6 +366,7 @@ func (b *Broker) rebuild(life context.Context) {
 
 // stopFollowing ends the goroutines of the broker. What runs runs on.
 func (b *Broker) stopFollowing() {
+	b.disks.stop()
 	b.follow.stop()
 	b.shepherd.stop()
 	b.registrar.stop()

@@ -124,15 +124,18 @@ func (b *Broker) Release(ctx context.Context, runs func(agent string) bool) erro
 }
 
 // heir is a node that could lead a partition in the place of this one; 0: none.
-func (b *Broker) heir(r partition.Ref) uint64 {
+// One with a full disk is the last choice.
+func (b *Broker) heir(r partition.Ref) (heir uint64) {
 	voters, _ := r.Members()
 	image := b.image()
 	for _, n := range r.InSync() {
 		if slices.Contains(voters, n) && b.stays(image, int32(n)) {
-			return n
+			if heir = n; !b.disks.isFull(int32(n)) {
+				break
+			}
 		}
 	}
-	return 0
+	return heir
 }
 
 // handOverMetadata has another node lead the metadata, if this one does.

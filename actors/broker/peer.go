@@ -458,6 +458,9 @@ func (b *Broker) Elect(ctx context.Context, id partition.ID, to int32) error {
 
 func (b *Broker) electFor(m Elect, done func(Elected)) {
 	ref, err := b.here(m.ID, m.Epoch)
+	if err == nil && m.To != b.Node() && b.disks.isFull(m.To) {
+		err = fmt.Errorf("node %d cannot lead %s: %w", m.To, m.ID, errDiskFull)
+	}
 	if err != nil {
 		done(Elected{failureOf(err)})
 		return

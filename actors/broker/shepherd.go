@@ -296,7 +296,7 @@ func (s *shepherd) tell(ctx context.Context, settled []controller.Settled) {
 // prefer hands the leadership of a partition to the node that should have it.
 func (s *shepherd) prefer(image *controller.Image, at place, ref partition.Ref, p *controller.Partition) bool {
 	self := s.b.env.Settings.Node
-	want := image.Preferred(p)
+	want := s.b.wantedLeader(image, ref, p)
 	able := want != self && want > 0 && slices.Contains(ref.InSync(), uint64(want)) && s.b.leaders.reachable(want)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -310,7 +310,7 @@ func (s *shepherd) prefer(image *controller.Image, at place, ref partition.Ref, 
 		s.since[at] = since
 	}
 	me, _ := image.Broker(self)
-	if leaves := !me.Live(); waits && since.After(time.Now()) || !leaves && time.Since(since) < preferAfter {
+	if leaves := !me.Live() || s.b.disks.isFull(self); waits && since.After(time.Now()) || !leaves && time.Since(since) < preferAfter {
 		return false
 	}
 	s.since[at] = time.Now().Add(transferPause) // not again at once where it does not work

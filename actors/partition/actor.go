@@ -9,7 +9,6 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicehq/sluice/actors/replica"
-	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -26,6 +25,7 @@ type Actor struct {
 	tending bool // a goroutine looks what is to be given back
 	// compacting: a pass is under way.
 	compacting bool
+	lastAck    lastAck
 }
 
 // Receive is the table of contents of the actor.
@@ -118,6 +118,7 @@ func (a *Actor) write(w *persistence.Write, then func(*core, error)) {
 // send implements host.
 func (a *Actor) send(list []*raftpb.Message) {
 	if len(list) > 0 {
+		a.addHints(list)
 		a.Exchange.Send(a.group(), list)
 	}
 }
@@ -178,55 +179,6 @@ func (a *Actor) turn() {
 	a.Unclean = a.Unclean && a.core.unclean // else the next life would be, too
 	a.refilled = a.refilled && a.core.unclean
 	a.rest()
-}
-
-// takes says whether there is room for what m brings. A follower whose volume is
-// full goes on voting and hearing its leader; raft repeats the entries.
-func (a *Actor) takes(m *raftpb.Message) bool {
-	if len(m.GetEntries()) == 0 {
-		return true
-	}
-	bytes := 0
-	for _, e := range m.GetEntries() {
-		bytes += len(e.GetData())
-	}
-	return a.admit(bytes) == nil
-}
-
-// accept proposes the batches that may be appended. A leader without room hands
-// over to one that may have some.
-func (a *Actor) accept(list []*pending) {
-	if len(list) == 0 {
-		return
-	}
-	bytes := 0
-	for _, p := range list {
-		bytes += len(p.Batch)
-	}
-	err := a.admit(bytes)
-	if err == nil {
-		a.core.accept(list)
-		return
-	}
-	if errors.Is(err, persistence.ErrNoSpace) {
-		err = fmt.Errorf("%w: %w", ErrNoSpace, err)
-		a.core.yield()
-	}
-	for i, p := range list {
-		list[i] = nil
-		a.refuse(p, err)
-	}
-}
-
-// admit asks for room for so many bytes. A partition that was full starts anew
-// when there is room again: what raft wanted to write then was not written.
-func (a *Actor) admit(bytes int) error {
-	err := a.Store.Admit(bytes)
-	if err == nil && a.full != nil {
-		err = a.full
-		a.system.Root.Send(a.pid.Load(), supervise.Restart{})
-	}
-	return err
 }
 
 func (a *Actor) drive() {

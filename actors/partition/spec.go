@@ -38,6 +38,10 @@ type Env struct {
 	// Leads is told of each change of the leader or its epoch; 0: none is known.
 	// It must not block.
 	Leads func(r Ref, leader uint64, epoch int32)
+	// Disks tells which other nodes are full; nil: none is known to be.
+	Disks Disks
+	// Priority says how much of the disk reserve the partition's records may use.
+	Priority persistence.Priority
 
 	ID      ID
 	TopicID [16]byte

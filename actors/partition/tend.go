@@ -16,7 +16,7 @@ func (a *Actor) tend() {
 	a.timer.Reset(a.TendEvery)
 	now := a.clock.Wall()
 	if a.full != nil {
-		a.admit(0)
+		_ = a.admit(a.Priority, 0) // restarts the replica if there is room
 		return
 	}
 	a.core.now = now.UnixMilli()

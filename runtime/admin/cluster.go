@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"net/http"
 	"time"
+
+	"github.com/sluicehq/sluice/persistence"
 )
 
 // Clustered is what the API shows and changes of all nodes together. Every node
@@ -62,6 +64,20 @@ type ClusterNode struct {
 	Agents   int  `json:"agents"`            // instances of agents
 	// Pinned are those of them that hold events on its disk: they leave it last.
 	Pinned []PinnedAgent `json:"pinned,omitempty"`
+	// DiskFull is set while the node refuses records for lack of disk space.
+	DiskFull *FullDisk `json:"diskFull,omitempty"`
+}
+
+// FullDisk is the volume of a node that refuses records.
+type FullDisk struct {
+	Dir         string `json:"dir"`
+	FreeBytes   int64  `json:"freeBytes"`
+	ResumeBytes int64  `json:"resumeBytes"` // free bytes from which records are accepted again
+}
+
+// String says how much is free and what to do.
+func (d FullDisk) String() string {
+	return persistence.DiskStatus{Dir: d.Dir, Full: true, Free: d.FreeBytes, ResumeAt: d.ResumeBytes}.String()
 }
 
 // PinnedAgent is an agent that holds events on the disk of its node.
@@ -121,6 +137,11 @@ func (s ClusterStatus) Problems() (list []string) {
 		list = append(list, s.Headless)
 	case s.Controller < 0:
 		list = append(list, "no node leads the metadata: there is no majority, or this node does not reach it")
+	}
+	for _, n := range s.Nodes {
+		if n.DiskFull != nil {
+			list = append(list, fmt.Sprintf("the disk of node %s is full: %s", n.Name, n.DiskFull))
+		}
 	}
 	some := func(one, many string, names []string) {
 		const most = 5

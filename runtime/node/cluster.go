@@ -84,9 +84,18 @@ func (n *Node) Cluster() (admin.ClusterStatus, error) {
 		s.Nodes = append(s.Nodes, admin.ClusterNode{
 			Number: peer.Node, Name: nameOf(peer), Kafka: net.JoinHostPort(peer.Host, strconv.Itoa(int(peer.Port))), Rack: peer.Rack,
 			State: peer.State.String(), Reached: b.Reachable(image, peer.Node), Leaving: peer.Remove, Leaders: leads[peer.Node], Replicas: l.Replicas, Agents: l.Agents, Pinned: pinned,
+			DiskFull: fullDisk(b, peer.Node),
 		})
 	}
 	return s, nil
+}
+
+func fullDisk(b *broker.Broker, node int32) *admin.FullDisk {
+	d, full := b.FullDisk(node)
+	if !full {
+		return nil
+	}
+	return &admin.FullDisk{Dir: d.Dir, FreeBytes: d.Free, ResumeBytes: d.ResumeAt}
 }
 
 func nameOf(b controller.Broker) string {

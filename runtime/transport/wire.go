@@ -74,6 +74,7 @@ var wire = []codec{
 	packed[broker.ForgetShare](214),
 	packed[broker.Quorum](215),
 	packed[broker.QuorumIs](216),
+	plain[broker.DiskReport](230),
 }
 
 // codec makes bytes of the messages of one type, and messages of bytes.

@@ -1,6 +1,7 @@
 package brokertest
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"os"
@@ -28,6 +29,8 @@ type Cluster struct {
 	// machine has stopped if Boot is not what it was; empty: the boot of this machine.
 	Flush persistence.Policy
 	Boot  string
+	// MinFree is the disk reserve of stores that are opened from now on; 0: 1 MiB.
+	MinFree int64
 
 	t        testing.TB
 	founders []int32
@@ -96,7 +99,7 @@ func (c *Cluster) Start(n int32) {
 	var err error
 	is.store, err = persistence.Open(is.dir, persistence.Options{
 		Flush: c.Flush, BootID: c.Boot,
-		Log: c.log, MinFree: 1 << 20, Fatal: func(err error) { c.t.Errorf("the store of node %d stopped: %v", n, err) },
+		Log: c.log, MinFree: cmp.Or(c.MinFree, 1<<20), Fatal: func(err error) { c.t.Errorf("the store of node %d stopped: %v", n, err) },
 	})
 	if err != nil {
 		c.t.Fatal(err)

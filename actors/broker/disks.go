@@ -1,0 +1,192 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/actors/txn"
+	"github.com/sluicehq/sluice/persistence"
+)
+
+// DiskReport says that the disk of a node is full, or has space again. It is
+// repeated while the disk is full. It does not go through the metadata, which a
+// full node may be unable to write.
+// From broker. Not answered.
+type DiskReport struct {
+	Node int32
+	Disk persistence.DiskStatus
+}
+
+const (
+	diskPollEvery = 250 * time.Millisecond
+	// diskReportTTL is how long a report counts, in case the last one is lost.
+	diskReportTTL = 5 * time.Second
+)
+
+// errDiskFull refuses to make a node with a full disk the leader.
+var errDiskFull = errors.New("its disk is full")
+
+// diskMonitor watches this node's disk, and knows which other nodes are full.
+type diskMonitor struct {
+	b      *Broker
+	cancel context.CancelFunc
+	done   sync.WaitGroup
+
+	selfFull atomic.Bool
+	peers    atomic.Pointer[[]uint64] // the keys of reports, for the produce path
+
+	mu      sync.Mutex
+	reports map[int32]receivedReport // of full nodes only
+}
+
+type receivedReport struct {
+	disk persistence.DiskStatus
+	at   time.Time
+}
+
+func (d *diskMonitor) prepare(b *Broker) {
+	d.b, d.reports = b, map[int32]receivedReport{}
+	d.peers.Store(new([]uint64))
+}
+
+func (d *diskMonitor) start() {
+	ctx, cancel := context.WithCancel(context.Background())
+	d.cancel = cancel
+	d.done.Go(func() { d.run(ctx) })
+}
+
+func (d *diskMonitor) stop() {
+	if d.cancel != nil {
+		d.cancel()
+		d.done.Wait()
+	}
+}
+
+func (d *diskMonitor) run(ctx context.Context) {
+	poll := time.NewTicker(diskPollEvery)
+	defer poll.Stop()
+	var transferred time.Time
+	for {
+		d.expire()
+		if d.poll() {
+			d.b.shepherd.nudge() // it transfers the partitions
+			if time.Since(transferred) > transferPause && d.transferController() {
+				transferred = time.Now()
+			}
+		}
+		select {
+		case <-poll.C:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// poll measures the disk and tells the other nodes.
+func (d *diskMonitor) poll() (full bool) {
+	disk, err := d.b.env.Store.Disk()
+	if err != nil {
+		return false // health reports it
+	}
+	if was := d.selfFull.Swap(disk.Full); was || disk.Full {
+		for _, node := range d.b.leaders.peers() {
+			d.b.tell(node, DiskReport{d.b.Node(), disk})
+		}
+	}
+	return disk.Full
+}
+
+// transferController hands the metadata to a node with space, if there is one.
+func (d *diskMonitor) transferController() bool {
+	r := d.b.metadata.Load()
+	return r != nil && r.Leading() && !d.isFull(int32(d.b.heir(*r))) && d.b.handOverMetadata()
+}
+
+func (d *diskMonitor) hear(m DiskReport) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if m.Disk.Full {
+		d.reports[m.Node] = receivedReport{m.Disk, time.Now()}
+	} else {
+		delete(d.reports, m.Node)
+	}
+	d.publish()
+}
+
+func (d *diskMonitor) expire() {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if len(d.reports) > 0 {
+		maps.DeleteFunc(d.reports, func(_ int32, r receivedReport) bool { return time.Since(r.at) > diskReportTTL })
+		d.publish()
+	}
+}
+
+// publish is called with d.mu held.
+func (d *diskMonitor) publish() {
+	nodes := raftIDs(slices.Collect(maps.Keys(d.reports)))
+	d.peers.Store(&nodes)
+}
+
+// Full implements partition.Disks.
+func (d *diskMonitor) Full() []uint64 { return *d.peers.Load() }
+
+// Reachable implements partition.Disks.
+func (d *diskMonitor) Reachable(node uint64) bool { return d.b.leaders.reachable(int32(node)) }
+
+// isFull says whether node, which may be this one, refuses records.
+func (d *diskMonitor) isFull(node int32) bool {
+	if node == d.b.Node() {
+		return d.selfFull.Load()
+	}
+	return slices.Contains(d.Full(), uint64(node))
+}
+
+// FullDisk is the disk of a node of the cluster, if it is known to be full.
+func (b *Broker) FullDisk(node int32) (disk persistence.DiskStatus, full bool) {
+	if node == b.Node() {
+		disk, err := b.env.Store.Disk()
+		return disk, err == nil && disk.Full
+	}
+	b.disks.mu.Lock()
+	defer b.disks.mu.Unlock()
+	r, full := b.disks.reports[node]
+	return r.disk, full
+}
+
+// wantedLeader is who should lead a partition that this node leads: the preferred
+// replica, unless a full disk is involved. Then it is the first in-sync replica
+// with space. Without one the leader stays, so that reads and trims go on.
+func (b *Broker) wantedLeader(image *controller.Image, ref partition.Ref, p *controller.Partition) int32 {
+	preferred := image.Preferred(p)
+	if !b.disks.isFull(preferred) && !b.disks.isFull(b.Node()) {
+		return preferred
+	}
+	me, _ := image.Broker(b.Node())
+	inSync, fallback := ref.InSync(), b.Node()
+	for _, node := range p.Replicas {
+		eligible := node == b.Node() && me.Live() || b.stays(image, node) && slices.Contains(inSync, uint64(node))
+		switch {
+		case eligible && !b.disks.isFull(node):
+			return node
+		case eligible && !me.Live() && fallback == b.Node():
+			fallback = node
+		}
+	}
+	return fallback
+}
+
+// priorityOf says how much of the disk reserve the records of a topic may use.
+func priorityOf(topic string) persistence.Priority {
+	if topic == groupTopic || topic == txn.Topic {
+		return persistence.PriorityProgress
+	}
+	return persistence.PriorityRecords
+}
