@@ -217,7 +217,7 @@ func (t *txn) write(w *Write) {
 		}
 		e := a.entry()
 		inline := a.Payload
-		if w.segs {
+		if w.segs && (a.Count > 0 || len(inline) > recordlessInline) {
 			inline = nil
 		}
 		t.entry(a.Log.gid, e, inline)
@@ -237,6 +237,9 @@ func (t *txn) write(w *Write) {
 	}
 	for _, k := range w.Deletes {
 		t.delete(k)
+	}
+	for _, sw := range w.swaps {
+		t.swap(sw)
 	}
 }
 

@@ -1,5 +1,13 @@
 package persistence
 
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+)
+
 // DropSequenceForTest takes the key of the n-th transaction before the last
 // away, as a Badger that lost it would.
 func (s *Store) DropSequenceForTest(n uint64) error {
@@ -23,4 +31,44 @@ func (s *Store) Waiting(l *Log) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return l.first != nil
+}
+
+// ReclaimForTest gives back now what the tender would once all its delays are over.
+func (s *Store) ReclaimForTest() error {
+	for range 4 {
+		if err := s.flushLazy(); err != nil {
+			return err
+		}
+		s.tender.one.Lock()
+		for _, l := range s.sortedLogs() {
+			l.release.rolled, l.release.pinned = time.Time{}, time.Time{}
+		}
+		s.tender.one.Unlock()
+		if err := s.tender.tend(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// CopyForTest copies a running store as kill -9 would leave it; holes stay holes.
+func CopyForTest(from, to string) error {
+	witness, err := os.ReadFile(filepath.Join(from, "witness")) // first: it must not be ahead
+	if err != nil {
+		return err
+	}
+	err = filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
+		if err != nil {
+			return err
+		}
+		target := filepath.Join(to, strings.TrimPrefix(path, from))
+		if d.IsDir() {
+			return os.MkdirAll(target, 0o700)
+		}
+		return copyFile(path, target)
+	})
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(to, "witness"), witness, 0o600)
 }

@@ -70,12 +70,12 @@ func (l *Log) ReadEntries(from, to record.Offset, max int) (entries []Entry, dat
 func (l *Log) readBatches(from, to record.Offset, max int, buf []byte, entries *[]Entry) ([]byte, error) {
 	before := len(buf)
 	for {
-		g, cut := l.gen.Load(), l.cuts.number.Load()
+		g, cut, inlined := l.gen.Load(), l.cuts.number.Load(), l.release.inlined.Load()
 		out, err := l.readOnce(from, to, max, buf, entries)
-		if err == nil || g == l.gen.Load() && !l.cutSince(cut) || errors.Is(err, ErrCut) {
+		if err == nil || g == l.gen.Load() && !l.cutSince(cut) && inlined == l.release.inlined.Load() || errors.Is(err, ErrCut) {
 			return out, l.lasting(err)
 		}
-		buf = out[:before] // a rewriting or a cut was finished meanwhile
+		buf = out[:before] // a rewriting, a cut or a move into Badger was finished meanwhile
 		if entries != nil {
 			*entries = (*entries)[:0]
 		}

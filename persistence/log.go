@@ -52,9 +52,10 @@ type Log struct {
 	// leaving: it is lazy no more, but its state is still ordered with its appends.
 	leaving bool
 
-	stored record.Offset // the start that Badger has, or is about to; the committer's own
-	swept  record.Offset // entries below are deleted; the tender's own
-	owed   atomic.Bool   // the tender wants to be told when Badger knows more of the start
+	stored  record.Offset // the start that Badger has, or is about to; the committer's own
+	swept   record.Offset // entries below are deleted; the tender's own
+	owed    atomic.Bool   // the tender wants to be told when Badger knows more of the start
+	release releaseState
 
 	lazyMu                  sync.Mutex
 	unsynced                []Entry  // acknowledged, not yet in Badger

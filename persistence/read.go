@@ -188,19 +188,19 @@ func (l *Log) walkIn(g *generation, from, end record.Offset, fn func(e Entry, va
 // be read is an *ErrDamaged that names it.
 func (l *Log) Read(e Entry, buf []byte) ([]byte, error) {
 	for {
-		g, cut := l.gen.Load(), l.cuts.number.Load()
+		g, cut, inlined := l.gen.Load(), l.cuts.number.Load(), l.release.inlined.Load()
 		out, err := l.read(e, buf)
 		if err == nil {
 			return out, nil
 		}
-		again := l.cutSince(cut) || g != l.gen.Load() || e.at.Segment != 0 && g.holds(e.Last)
+		again := l.cutSince(cut) || g != l.gen.Load() || inlined != l.release.inlined.Load() || e.at.Segment != 0 && (g.holds(e.Last) || l.release.inlined.Load() > 0)
 		if l.lostTo(e) {
 			return out, fmt.Errorf("read %s at %d: %w", l.name, e.Base, ErrCut)
 		}
 		if !again {
 			return out, l.lasting(err)
 		}
-		e.at = segment.Place{} // of a generation that does not count any more
+		e.at = segment.Place{} // of a generation that does not count any more, or moved into Badger
 	}
 }
 

@@ -82,6 +82,7 @@ func (l *Log) openGeneration(g *generation, last uint32) (err error) {
 		State:  l.stateFrame,
 	})
 	if err == nil {
+		g.segs.SetLimits(segment.Limits{Bytes: l.segs.Limits().Bytes})
 		g.segs.Continue(segment.Position{Segment: max(last, generationSegments)}, true)
 	}
 	return err

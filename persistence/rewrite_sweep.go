@@ -95,6 +95,12 @@ func (t *tender) sweepGenerations(l *Log, start record.Offset) error {
 	if err := t.deleteKeys(prefix, prefix, func(k []byte) bool { return offsetOf(k) < start }); err != nil {
 		return err
 	}
+	if start >= g.to && g.segs.Last() != 0 { // Unlink always keeps the newest segment
+		if err := segment.Before(t.s.opt.Faults, segment.OpUnlink, g.segs.Folder()); err != nil {
+			return err
+		}
+		return g.segs.Remove()
+	}
 	_, err := g.segs.Unlink(start, segment.All)
 	return err
 }

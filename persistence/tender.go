@@ -1,7 +1,10 @@
 package persistence
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
+	"maps"
 	"os"
 	"slices"
 	"sync"
@@ -28,6 +31,7 @@ type tender struct {
 
 const (
 	tendEvery = 250 * time.Millisecond
+	tendRetry = 2 * time.Second
 	tendKeys  = 1000
 )
 
@@ -37,7 +41,15 @@ func (t *tender) init(s *Store) {
 	t.trimmed = map[*Log]bool{}
 }
 
-func (t *tender) start() { go t.run() }
+// start also takes up what the last run had not reclaimed when it stopped.
+func (t *tender) start() {
+	for _, l := range t.s.sortedLogs() {
+		if l.Start() > 0 {
+			t.s.reclaim(l)
+		}
+	}
+	go t.run()
+}
 
 func (t *tender) stop() {
 	t.once.Do(func() {
@@ -78,11 +90,14 @@ func (t *tender) nudge() {
 
 func (t *tender) run() {
 	defer close(t.done)
+	var retry <-chan time.Time
+	failing := false
 	for {
 		select {
 		case <-t.quit:
 			return
 		case <-t.wake:
+		case <-retry:
 		}
 		// Many trims become one.
 		select {
@@ -90,40 +105,95 @@ func (t *tender) run() {
 			return
 		case <-time.After(tendEvery):
 		}
-		if err := t.tend(); err != nil && !errors.Is(err, ErrClosed) {
-			t.s.opt.Log.Error("space could not be given back", "err", err)
+		err := t.tend()
+		if err != nil && !failing && !errors.Is(err, ErrClosed) {
+			t.s.opt.Log.Error("cannot reclaim disk space; retrying", "err", err)
+		}
+		if failing, retry = err != nil, nil; t.pending() {
+			retry = time.After(tendRetry)
 		}
 	}
 }
 
-func (t *tender) tend() error {
+// pending reports whether the last pass left work for a later one.
+func (t *tender) pending() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.trimmed)+len(t.gone) > 0
+}
+
+// tend makes one pass. What fails, or is not due yet, stays queued and does not
+// hold up other logs.
+func (t *tender) tend() (err error) {
 	t.one.Lock()
 	defer t.one.Unlock()
 	t.mu.Lock()
 	trimmed, gone := t.trimmed, t.gone
 	t.trimmed, t.gone = map[*Log]bool{}, nil
 	t.mu.Unlock()
-	for l := range trimmed {
-		if err := t.sweep(l); err != nil {
-			return err
-		}
-	}
 	for _, gid := range gone {
-		if err := t.erase(gid); err != nil {
-			return err
+		if failed := t.erase(gid); failed != nil {
+			err = cmp.Or(err, failed)
+			t.mu.Lock()
+			t.gone = append(t.gone, gid)
+			t.mu.Unlock()
 		}
 	}
-	return nil
+	rolls, failed := t.sweepAll(slices.Collect(maps.Keys(trimmed)))
+	err = cmp.Or(err, failed, t.roll(rolls))
+	again, failed := t.sweepAll(rolls)
+	for _, l := range again {
+		t.requeue(l)
+	}
+	return cmp.Or(err, failed)
+}
+
+// sweepAll sweeps logs, and returns those whose active segment should be rolled.
+func (t *tender) sweepAll(logs []*Log) (rolls []*Log, err error) {
+	for _, l := range logs {
+		if t.stopping() {
+			return nil, ErrClosed
+		}
+		if l.isDeleted() {
+			continue
+		}
+		next, failed := t.sweep(l)
+		if failed != nil {
+			err = cmp.Or(err, fmt.Errorf("log %s: %w", l.name, failed))
+		}
+		switch {
+		case next == rollNow:
+			rolls = append(rolls, l)
+		case next == lookAgain || failed != nil:
+			t.requeue(l)
+		}
+	}
+	return rolls, err
+}
+
+func (t *tender) requeue(l *Log) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.trimmed[l] = true
+}
+
+func (t *tender) stopping() bool {
+	select {
+	case <-t.quit:
+		return true
+	default:
+		return false
+	}
 }
 
 // sweep deletes the entries below the start of l, and then the segments that
 // hold nothing else. Only what Badger knows of the start counts: a lazy log may have
 // acknowledged a later one, and a killed process would find a gap before its frames.
-func (t *tender) sweep(l *Log) error {
+func (t *tender) sweep(l *Log) (nextStep, error) {
 	l.owed.Store(true)
 	v, ok, err := t.s.get(logKey(l.gid, 'f'))
 	if err != nil {
-		return err
+		return lookAgain, err
 	}
 	start := record.Offset(0)
 	if ok {
@@ -132,22 +202,22 @@ func (t *tender) sweep(l *Log) error {
 	if start >= l.Start() {
 		l.owed.Store(false)
 	}
+	start = min(start, l.Start()) // readers must know, too, or they would take a miss for damage
 	to := max(start, l.Rewritten())
-	err = t.deleteKeys(logKey(l.gid, 'o'), entryKey(l.gid, l.swept), func(k []byte) bool { return offsetOf(k) < to })
-	if err != nil {
-		return err
+	if to > l.swept {
+		err = t.deleteKeys(logKey(l.gid, 'o'), entryKey(l.gid, l.swept), func(k []byte) bool { return offsetOf(k) < to })
 	}
-	l.swept = to
-	p, err := t.s.position(l)
-	if err != nil {
-		return err
+	switch {
+	case err == nil:
+		l.swept = to
+	case !errors.Is(err, ErrNoSpace):
+		return lookAgain, err
 	}
-	n, err := l.segs.Unlink(to, p.Segment)
-	if n > 0 && err == nil {
-		err = segment.SyncDir(t.s.opt.Faults, l.segs.Folder())
-	}
-	if err != nil {
-		return err
+	// Without room for tombstones the segments go first: the start is durable, and
+	// nothing reads an entry below it.
+	next, failed := t.releaseSegments(l, to)
+	if err = cmp.Or(err, failed); err != nil {
+		return next, err
 	}
 	if isRaft(l.gid, l.state) {
 		m, err := l.Mark()
@@ -156,22 +226,22 @@ func (t *tender) sweep(l *Log) error {
 			err = t.deleteKeys(prefix, prefix, func(k []byte) bool { return uint64(offsetOf(k)) <= m.Index })
 		}
 		if err != nil {
-			return err
+			return next, err
 		}
 	}
-	return t.sweepGenerations(l, start)
+	return next, t.sweepGenerations(l, start)
 }
 
-// erase deletes the keys of a log that is no more, and its segments. The
-// registration stays: a gid is never used again.
+// erase deletes the segments of a log that is no more, which takes no free space,
+// and then its keys. The registration stays: a gid is never used again.
 func (t *tender) erase(gid uint32) error {
-	prefix := logKey(gid, 0)[:5]
-	if err := t.deleteKeys(prefix, prefix, func([]byte) bool { return true }); err != nil {
-		return err
-	}
 	err := os.RemoveAll(segment.Dir(t.s.segmentDir(), gid))
 	t.s.files.Forget(gid) // or their space stays taken
-	return err
+	if err != nil {
+		return err
+	}
+	prefix := logKey(gid, 0)[:5]
+	return t.deleteKeys(prefix, prefix, func([]byte) bool { return true })
 }
 
 // deleteKeys deletes from from on the keys with the prefix, in small
@@ -199,10 +269,8 @@ func (t *tender) deleteKeys(prefix, from []byte, wanted func(k []byte) bool) err
 		if err := t.s.Do(&w); err != nil {
 			return err
 		}
-		select {
-		case <-t.quit:
+		if t.stopping() {
 			return ErrClosed
-		default:
 		}
 	}
 }

@@ -141,6 +141,11 @@ func (g *group) write(s *Store) error {
 	for n := 1; written < len(g.parts); n++ {
 		parts := g.parts[written:]
 		written = len(g.parts)
+		if slices.ContainsFunc(parts, func(p *part) bool { return p.w.roll && p.w.err == nil }) {
+			if err := g.log.segs.Seal(); err != nil {
+				return err
+			}
+		}
 		g.build(parts)
 		direct, put := g.direct(parts), g.log.segs.Append
 		if direct {

@@ -44,7 +44,9 @@ type Write struct {
 	hard  bool   // it sets a hard state: that is on disk before it is answered for
 	// cutting: it holds the readers of its log back.
 	cutting bool
-	behind  *Log   // the write waits for those of this log
+	behind  *Log // the write waits for those of this log
+	roll    bool // the active segment of behind is sealed first
+	swaps   []swap
 	id      uint64 // its place in the order of all writes
 }
 
@@ -218,6 +220,9 @@ func (s *Store) check(w *Write) error {
 		}
 		w.hard = w.hard || kv.Key[0] == spaceLog && len(kv.Key) == 6 && kv.Key[5] == KeyHardState
 		w.size += len(kv.Key) + len(kv.Value) + changeBytes
+	}
+	for _, sw := range w.swaps {
+		w.size += sw.size()
 	}
 	for _, k := range w.Deletes {
 		if len(k) == 0 || len(k) > 32<<10 {

@@ -36,7 +36,6 @@ type Actor struct {
 	out           map[uint64]held // the leases that are out
 	outBytes      int
 	goneRecords   int               // delivered, not settled
-	written       record.Offset     // the cursor that is on disk
 	untrue        bool              // see advance
 	memory        int               // bytes of bodies kept in memory
 	marks         fifo.List[markAt] // of batches not settled, in their order
@@ -86,7 +85,7 @@ func (a *Actor) Receive(ctx actor.Context) {
 	case *Commit:
 		a.commit(ctx, m)
 	case *round: // from the store
-		a.onDisk(m)
+		a.spare(m)
 	case again:
 		a.release(ctx, commit{})
 	case Keep:
@@ -121,7 +120,8 @@ func (a *Actor) start() {
 		if err != nil {
 			panic(err)
 		}
-		a.queue, a.written = q, q.First()
+		a.queue = q
+		a.trimSettled()
 	}
 	if !a.known {
 		a.known = true

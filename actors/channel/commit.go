@@ -133,8 +133,8 @@ func (a *Actor) advance(ctx actor.Context, c commit) {
 	r.add(c)
 	r.queue = a.queue.AppendCursor(r.queue[:0])
 	r.write.Sets = append(r.write.Sets, persistence.KV{Key: a.cursorKey, Value: r.queue})
-	if a.written > a.journal.Start() {
-		r.write.Trims = append(r.write.Trims, persistence.Trim{Log: a.Log, To: a.written})
+	if r.cursor > a.journal.Start() { // atomic with the cursor, so a drained channel keeps nothing
+		r.write.Trims = append(r.write.Trims, persistence.Trim{Log: a.Log, To: r.cursor})
 	}
 	addState(&r.write, c.state)
 	r.write.Done = r.done
@@ -377,12 +377,12 @@ func addStates(w *persistence.Write, commits []*commit) {
 // settledForGood is the answer that most get; made once.
 var settledForGood any = Committed{}
 
-// onDisk takes note of what is on the disk now.
-func (a *Actor) onDisk(r *round) {
-	if r.err == nil {
-		a.written = max(a.written, r.cursor)
+// trimSettled trims the log to the stored cursor, which older versions left ahead
+// of it. If the store refuses, the next commit does it.
+func (a *Actor) trimSettled() {
+	if to := a.queue.First(); to > a.journal.Start() {
+		_ = a.disk.Try(&persistence.Write{Trims: []persistence.Trim{{Log: a.Log, To: to}}, Done: func(error) {}})
 	}
-	a.spare(r)
 }
 
 // keep stores a sink's state on its own.

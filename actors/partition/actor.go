@@ -58,6 +58,7 @@ func (a *Actor) start() {
 		panic(fmt.Errorf("open %s: %w", a.ID, err))
 	}
 	a.log.Store(log)
+	a.limitSegments()
 	a.core, err = openCore(&a.shared, begin{
 		host: a, log: log, several: a.Exchange != nil, now: a.clock.Wall().UnixMilli(), founders: a.Founders, unclean: a.Unclean, member: a.openMember,
 	})

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/sluicehq/sluice/persistence/record"
 	"golang.org/x/sys/unix"
@@ -25,13 +26,13 @@ const (
 // says in each where it lies. They are safe after the next Sync, not before.
 func (l *Log) Append(frames []Frame) error {
 	for len(frames) > 0 {
-		if l.fresh || l.end.Offset+int64(frames[0].Size()) > l.opt.Bytes {
+		if l.rollDue() || l.end.Offset+int64(frames[0].Size()) > l.maxBytes() {
 			if err := l.roll(); err != nil {
 				return err
 			}
 		}
-		n, bytes := 1, int64(frames[0].Size())
-		for n < len(frames) && l.end.Offset+bytes+int64(frames[n].Size()) <= l.opt.Bytes {
+		n, bytes, limit := 1, int64(frames[0].Size()), l.maxBytes()
+		for n < len(frames) && l.end.Offset+bytes+int64(frames[n].Size()) <= limit {
 			bytes += int64(frames[n].Size())
 			n++
 		}
@@ -90,8 +91,9 @@ func (l *Log) write(frames []Frame, direct bool) error {
 	}
 	l.end = end
 	l.touched(end.Segment)
-	if last >= 0 {
-		l.SetLast(end.Segment, last)
+	l.wrote(end, last)
+	if last >= 0 && l.active.firstBatch.IsZero() {
+		l.active.noteBatch(time.Now())
 	}
 	if cap(l.head) > 1<<20 {
 		l.head = nil
@@ -179,7 +181,9 @@ func (l *Log) roll() error {
 	l.fresh, l.made, l.index = false, true, l.index[:0]
 	l.end.Segment, l.end.Offset = id, 0
 	meta, write := l.opt.State()
-	return l.write([]Frame{{Kind: State, Meta: meta, Write: write}}, false)
+	state := []Frame{{Kind: State, Meta: meta, Write: write}}
+	l.active = activeSegment{stateBytes: int64(state[0].Size())}
+	return l.write(state, false)
 }
 
 // makeDir creates the folder and makes its name durable in the one above.
@@ -224,10 +228,8 @@ func (l *Log) seal() error {
 func (l *Log) lastOf(id uint32) record.Offset {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, s := range l.segs {
-		if s.ID == id {
-			return s.Last
-		}
+	if info := l.find(id); info != nil {
+		return info.Last
 	}
 	return -1
 }

@@ -42,7 +42,7 @@ func (l *Log) AppendDirect(frames []Frame) error {
 	}
 	end := l.end.Offset + bytes
 	l.usual = (l.usual + bytes) / 2 // a small write among large ones keeps to the blocks
-	if l.usual < directMin || l.fresh || end+paddingMax > l.opt.Bytes {
+	if l.usual < directMin || l.rollDue() || end+paddingMax > l.maxBytes() {
 		return l.Append(frames)
 	}
 	padding := Frame{Kind: Padding, Payload: zeros[:-(end+headerSize)&(blockBytes-1)]}

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"math"
@@ -41,12 +42,16 @@ type Log struct {
 	head  []byte   // headers of the frames being written
 	vec   [][]byte // what is being written
 
+	limits atomic.Pointer[Limits]
+	active activeSegment
+
 	usual       int64        // bytes of the last calls of AppendDirect, a moving average
 	direct      uint32       // the segment of the last write, if that passed the page cache by
 	cachedUntil atomic.Int64 // ns since files were made: so long readers are expected
 
-	mu   sync.Mutex
-	segs []Info // ascending
+	mu    sync.Mutex
+	segs  []Info // ascending
+	bytes int64  // of all segs
 }
 
 // Info is what is known of one segment.
@@ -56,9 +61,12 @@ type Info struct {
 	// Safe says that its state frame is on disk, so that segments before it
 	// are not needed any more to go on.
 	Safe bool
+	// Bytes is the size of the file, StateBytes that of its state frame. Of the
+	// segments found at open, StateBytes is known for the newest only.
+	Bytes, StateBytes int64
 }
 
-// Open finds the segments of log gid below root. Nothing is read.
+// Open finds the segments of log gid below root.
 func Open(files *Files, root string, gid uint32, opt Options) (*Log, error) {
 	return OpenFolder(files, Dir(root, gid), gid, opt)
 }
@@ -74,6 +82,7 @@ func OpenFolder(files *Files, dir string, gid uint32, opt Options) (*Log, error)
 	for _, id := range ids {
 		l.segs = append(l.segs, Info{ID: id, Last: -1})
 	}
+	l.measureFiles()
 	return l, nil
 }
 
@@ -153,10 +162,27 @@ func (l *Log) Continue(end Position, fresh bool) {
 func (l *Log) SetLast(id uint32, last record.Offset) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for i := range l.segs {
-		if l.segs[i].ID == id {
-			l.segs[i].Last = max(l.segs[i].Last, last)
-		}
+	if info := l.find(id); info != nil {
+		info.Last = max(info.Last, last)
+	}
+}
+
+// find returns segment id, or nil; l.mu is held.
+func (l *Log) find(id uint32) *Info {
+	i, ok := slices.BinarySearchFunc(l.segs, id, func(s Info, id uint32) int { return cmp.Compare(s.ID, id) })
+	if !ok {
+		return nil
+	}
+	return &l.segs[i]
+}
+
+// wrote notes that the active segment reaches to end, and holds offsets up to last.
+func (l *Log) wrote(end Position, last record.Offset) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if info := l.find(end.Segment); info != nil {
+		l.bytes += end.Offset - info.Bytes
+		info.Last, info.Bytes, info.StateBytes = max(info.Last, last), end.Offset, l.active.stateBytes
 	}
 }
 
@@ -176,30 +202,53 @@ func (l *Log) SetSafe(to uint32) {
 // below to, their numbers below keep, and a later segment is safe. The newest one
 // stays. A replay begins in the segment keep.
 func (l *Log) Unlink(to record.Offset, keep uint32) (gone int, err error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for len(l.segs) > 1 && l.segs[0].Last < to && l.segs[0].ID < keep && l.segs[1].Safe {
-		id := l.segs[0].ID
+	for {
+		id, ok := l.oldestBelow(to, keep)
+		if !ok {
+			return gone, nil
+		}
 		if err := Before(l.opt.Faults, OpUnlink, l.path(id)); err != nil {
 			return gone, err
 		}
-		l.files.drop(l.gid, id)
-		if err := os.Remove(l.path(id)); err != nil {
+		// Not under l.mu: unlinking a large file is slow, and appends need the lock.
+		if err := os.Remove(l.path(id)); err != nil && !os.IsNotExist(err) {
 			return gone, err
 		}
-		l.segs = slices.Delete(l.segs, 0, 1)
+		l.forget(id)
 		gone++
 	}
-	return gone, nil
+}
+
+// oldestBelow returns the oldest segment if Unlink may delete it.
+func (l *Log) oldestBelow(to record.Offset, keep uint32) (id uint32, ok bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.segs) > 1 && l.segs[0].Last < to && l.segs[0].ID < keep && l.segs[1].Safe {
+		return l.segs[0].ID, true
+	}
+	return 0, false
+}
+
+// forget drops the oldest segment, id, after it was unlinked. Any earlier, a reader
+// could reopen it, and the cached descriptor would keep its space allocated.
+func (l *Log) forget(id uint32) {
+	l.files.drop(l.gid, id)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.segs) > 0 && l.segs[0].ID == id {
+		l.bytes -= l.segs[0].Bytes
+		l.segs = l.segs[1:]
+	}
 }
 
 // Remove deletes the whole folder.
 func (l *Log) Remove() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	err := os.RemoveAll(l.dir)
 	for _, s := range l.segs {
 		l.files.drop(l.gid, s.ID)
 	}
-	l.segs = nil
-	return os.RemoveAll(l.dir)
+	l.segs, l.bytes = nil, 0
+	return err
 }

@@ -88,7 +88,7 @@ var (
 	topicHW      = desc("sluice_topic_partition_high_watermark_offset", "The first offset that consumers cannot read yet.", onPartition...)
 	topicStart   = desc("sluice_topic_partition_log_start_offset", "The first offset that is kept.", onPartition...)
 	topicStable  = desc("sluice_topic_partition_last_stable_offset", "The first offset that an open transaction may yet decide about.", onPartition...)
-	topicSize    = desc("sluice_topic_partition_size_bytes", "What the batches of a partition take.", onPartition...)
+	topicSize    = desc("sluice_topic_partition_size_bytes", "Bytes of a partition on this node's disk: its segment files, and its batches in Badger.", onPartition...)
 	topicLeader  = desc("sluice_topic_partition_leader", "The broker that leads the partition; -1 without one.", onPartition...)
 	topicEpoch   = desc("sluice_topic_partition_leader_epoch", "Grows with each election of the partition's leader.", onPartition...)
 	topicServes  = desc("sluice_topic_partition_serves", "1 if the replica on this node can be read; 0 while a leader is missing or brings it up to date.", onPartition...)

@@ -47,7 +47,7 @@ func (s *Server) sizes(to []kmsg.DescribeLogDirsResponseDirTopic, t *controller.
 			continue
 		}
 		p := kmsg.NewDescribeLogDirsResponseDirTopicPartition()
-		p.Partition, p.Size = int32(n), ref.Size()
+		p.Partition, p.Size = int32(n), ref.DiskBytes()
 		topic.Partitions = append(topic.Partitions, p)
 	}
 	if len(topic.Partitions) == 0 {

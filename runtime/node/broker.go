@@ -317,7 +317,7 @@ func partitionStatus(b *broker.Broker, t *controller.Topic, p *controller.Partit
 	}
 	s.Here, s.Serves = true, ref.Serves()
 	s.LogStart, s.LastStable = int64(ref.LogStart()), int64(ref.LastStable())
-	s.HighWatermark, s.LogEnd, s.Size = int64(ref.HighWatermark()), int64(ref.LogEnd()), ref.Size()
+	s.HighWatermark, s.LogEnd, s.Size = int64(ref.HighWatermark()), int64(ref.LogEnd()), ref.DiskBytes()
 	if !ok {
 		return s, 1
 	}

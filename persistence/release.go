@@ -1,0 +1,187 @@
+package persistence
+
+import (
+	"cmp"
+	"errors"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/persistence/segment"
+)
+
+// A segment is released when no live entry points into it. Segments are written in
+// offset order, so the first live entry with a place decides for all of them. The
+// active segment is rolled as soon as its beginning is dead, which makes it
+// releasable like any other: its successor starts with the log's state frame.
+
+const (
+	// An active segment is rolled for its dead bytes at most every rollEvery,
+	// unless it has grown to rollBytes.
+	rollEvery = 5 * time.Second
+	rollBytes = 32 << 20
+	// deadMin is the least dead prefix that is acted on while the rest is live. It
+	// is more than the header and padding before a segment's first payload.
+	deadMin = 16 << 10
+)
+
+// nextStep is what a log needs after a sweep.
+type nextStep int
+
+const (
+	nothingMore nextStep = iota
+	lookAgain
+	rollNow
+)
+
+// releaseState belongs to the tender; others read only its atomics.
+type releaseState struct {
+	// pin is the first live entry that lies in a segment. It holds until the log
+	// start passes it or the log is truncated.
+	pin     Entry
+	pinCuts uint64
+	pinned  time.Time
+	rolled  time.Time
+
+	dead    atomic.Int64  // bytes before pin in its segment
+	inlined atomic.Uint64 // counts moves of payloads into Badger; readers retry on a change
+}
+
+// SetSegmentLimits sets when the log's active segment is rolled. The limits are not
+// stored, and Options.SegmentBytes remains the upper bound.
+func (l *Log) SetSegmentLimits(limits segment.Limits) { l.segs.SetLimits(limits) }
+
+// DiskBytes is what the log takes on disk, given the size of its live batches: its
+// segment files, dead records in them included, and the live batches in Badger.
+func (l *Log) DiskBytes(live int64) int64 {
+	files := l.segs.Bytes()
+	if g := l.gen.Load(); g != nil {
+		files += g.segs.Bytes()
+	}
+	// Whatever is live and does not fit into the files lies in Badger.
+	return max(files, live+min(l.release.dead.Load(), files))
+}
+
+// releaseSegments unlinks the segments of l that hold nothing from to on.
+func (t *tender) releaseSegments(l *Log, to record.Offset) (nextStep, error) {
+	segs := l.segs.Segments()
+	if len(segs) == 0 || len(segs) == 1 && segs[0].Empty() {
+		return nothingMore, nil
+	}
+	// The position is read first: every frame before it is then among the entries.
+	p, err := t.s.position(l)
+	if err != nil {
+		return lookAgain, err
+	}
+	pin, err := l.findPin(to)
+	if errors.Is(err, errGap) {
+		return lookAgain, nil
+	}
+	if err != nil {
+		return lookAgain, err
+	}
+	keep := min(p.Segment, cmp.Or(pin.Segment, segment.All))
+	if segs[0].ID < keep {
+		if err := t.unlinkBelow(l, keep); err != nil {
+			return lookAgain, err
+		}
+	}
+	active := segs[len(segs)-1]
+	holder := active
+	for _, info := range segs {
+		if info.ID == pin.Segment {
+			holder = info
+		}
+	}
+	dead := max(pin.Offset-holder.StateBytes, 0)
+	if dead < deadMin {
+		dead = 0
+	}
+	l.release.dead.Store(dead)
+	switch {
+	case p.Segment < active.ID:
+		return lookAgain, nil // a roll is not committed yet
+	case pin.Segment == 0 && !active.Empty(), pin.Segment == active.ID && dead > 0:
+		if active.Bytes < rollBytes && time.Since(l.release.rolled) < rollEvery {
+			return lookAgain, nil
+		}
+		return rollNow, nil
+	case dead > 0:
+		return t.evacuate(l, holder, dead)
+	}
+	return nothingMore, nil
+}
+
+// unlinkBelow unlinks the segments before keep, to which no live batch points.
+func (t *tender) unlinkBelow(l *Log, keep uint32) error {
+	if err := t.inlineRecordless(l, keep); err != nil {
+		return err
+	}
+	n, err := l.segs.Unlink(math.MaxInt64, keep)
+	if n > 0 && err == nil {
+		err = segment.SyncDir(t.s.opt.Faults, l.segs.Folder())
+	}
+	return err
+}
+
+// errGap says that entries are missing: the log was truncated meanwhile, or is
+// damaged, and then a repair needs its segments.
+var errGap = errors.New("entries are missing")
+
+// findPin returns the place of the first batch from to on that lies in a segment;
+// the zero Place if there is none.
+func (l *Log) findPin(to record.Offset) (segment.Place, error) {
+	r, cuts := &l.release, l.cuts.number.Load()
+	if r.pin.at.Segment != 0 && r.pin.Last >= to && r.pinCuts == cuts {
+		return r.pin.at, nil
+	}
+	r.pin, r.pinCuts, r.pinned = Entry{}, cuts, time.Now()
+	voids, err := l.voids()
+	if err != nil {
+		return segment.Place{}, err
+	}
+	end := l.Next()
+	if memory := l.memoryFrom(0, 1); len(memory) > 0 {
+		end = min(end, memory[0].Base)
+	}
+	want := to
+	err = l.s.scan(logKey(l.gid, 'o'), entryKey(l.gid, to), func(k, v []byte) error {
+		e, _, err := decodeEntry(k, v)
+		switch {
+		case err != nil:
+			return err
+		case voids.past(want) < e.Base:
+			return errGap
+		case e.at.Segment != 0 && !rewrittenSegment(e.at.Segment):
+			r.pin = e
+			return errStop
+		}
+		want = e.Last + 1
+		return nil
+	})
+	switch {
+	case errors.Is(err, errStop):
+		return r.pin.at, nil
+	case err == nil && voids.past(want) < end:
+		err = errGap
+	}
+	return segment.Place{}, err
+}
+
+// roll starts a new segment in each of logs, all at once. The write goes through the
+// log's own order and leaves a frame, which moves the position to the new segment.
+func (t *tender) roll(logs []*Log) (err error) {
+	done := make(chan error, len(logs))
+	for _, l := range logs {
+		l.release.rolled = time.Now()
+		// The empty trim has the write refused if the log is deleted.
+		t.s.Submit(&Write{Trims: []Trim{{Log: l}}, behind: l, roll: true, Done: func(err error) { done <- err }})
+	}
+	for range logs {
+		if failed := <-done; !errors.Is(failed, ErrDeleted) {
+			err = cmp.Or(err, failed)
+		}
+	}
+	return err
+}
