@@ -377,6 +377,13 @@ A config of a topic has a value that it cannot have.
 The message says what it may be. Times are in ms and sizes in bytes, without
 units: retention.ms: 86400000.`,
 
+	"SL0164": `
+A config of a topic has no effect here.
+
+It tunes something that Kafka has and sluice lacks, such as index files or remote
+storage. The value is stored and shown, so that tools which copy configs work.
+The line can be removed.`,
+
 	"SL0301": `
 A value is not a number where one is wanted.
 

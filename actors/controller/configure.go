@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"maps"
 	"math"
 	"slices"
@@ -116,8 +117,10 @@ func applyOp(r Resource, next map[string]string, op ConfigOp) error {
 	switch {
 	case !known:
 		return refuse(kerr.InvalidConfig, "%s", table.Check(op.Name, ""))
+	case c.Refused && op.Op != Delete:
+		return refuse(kerr.InvalidConfig, "%s", c.Check(""))
 	case c.ReadOnly:
-		return refuse(kerr.InvalidRequest, "config %s cannot be changed while the node runs", op.Name)
+		return refuse(kerr.InvalidRequest, "config %s cannot be changed while the node runs; %s", op.Name, insteadOf(c))
 	case op.Op < Set || op.Op > Remove:
 		return refuse(kerr.InvalidRequest, "config %s: there is no operation %d", op.Name, op.Op)
 	case op.Op == Delete:
@@ -149,6 +152,17 @@ func applyOp(r Resource, next map[string]string, op ConfigOp) error {
 	}
 	next[op.Name] = strings.Join(members, ",")
 	return nil
+}
+
+// insteadOf is the next step for whoever tried to change a read-only config.
+func insteadOf(c *configs.Config) string {
+	switch {
+	case c.Passive:
+		return "it has no effect here: " + c.Why
+	case c.Only != "":
+		return "it is always " + c.Only + ": " + c.Why
+	}
+	return "restart the node with " + cmp.Or(c.Flag, "--broker-configs")
 }
 
 // quotaTypes are the properties of clients that a quota may name.

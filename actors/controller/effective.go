@@ -53,6 +53,9 @@ func (i *Image) Values(r Resource, c *configs.Config, node int32, settings map[s
 	case GroupResource:
 		v, ok := i.Configs(r)[c.Name]
 		add(c.Name, v, FromGroup, ok)
+		for _, s := range c.Synonyms {
+			i.brokerValues(s.Name, node, settings, func(text string, from Source) { add(s.Name, text, from, true) })
+		}
 	}
 	add(c.Name, c.Default, FromTable, true)
 	return list

@@ -1,8 +1,12 @@
 package group
 
 import (
+	"cmp"
+	"math"
 	"strconv"
 	"time"
+
+	"github.com/sluicehq/sluice/topologies/configs"
 )
 
 // Config are a coordinator's settings, by Kafka's names. The zero value of a
@@ -20,10 +24,12 @@ type Config struct {
 	ConsumerSessionTimeout    time.Duration // group.consumer.session.timeout.ms
 	ConsumerHeartbeatInterval time.Duration // group.consumer.heartbeat.interval.ms
 	ConsumerMaxSize           int           // group.consumer.max.size
+	ConsumerAssignors         string        // group.consumer.assignors; empty: all
 
 	ShareSessionTimeout       time.Duration // group.share.session.timeout.ms
 	ShareHeartbeatInterval    time.Duration // group.share.heartbeat.interval.ms
 	ShareMaxSize              int           // group.share.max.size
+	ShareMaxSessions          int           // group.share.max.share.sessions; 0: 2,000
 	ShareRecordLock           time.Duration // group.share.record.lock.duration.ms
 	ShareDeliveryCountLimit   int           // group.share.delivery.count.limit
 	SharePartitionRecordLocks int           // group.share.partition.max.record.locks
@@ -50,6 +56,7 @@ func (c Config) With(values map[string]string) Config {
 		"group.min.session.timeout.ms":         {time.Millisecond, &c.MinSessionTimeout},
 		"group.max.session.timeout.ms":         {time.Millisecond, &c.MaxSessionTimeout},
 		"offsets.retention.minutes":            {time.Minute, &c.OffsetsRetention},
+		"offsets.retention.check.interval.ms":  {time.Millisecond, &c.RetentionCheck},
 		"group.consumer.session.timeout.ms":    {time.Millisecond, &c.ConsumerSessionTimeout},
 		"group.consumer.heartbeat.interval.ms": {time.Millisecond, &c.ConsumerHeartbeatInterval},
 		"group.share.session.timeout.ms":       {time.Millisecond, &c.ShareSessionTimeout},
@@ -57,10 +64,14 @@ func (c Config) With(values map[string]string) Config {
 		"group.share.record.lock.duration.ms":  {time.Millisecond, &c.ShareRecordLock},
 	} {
 		if n, err := strconv.ParseInt(values[name], 10, 64); err == nil {
-			*unit.set = time.Duration(n) * unit.of
+			*unit.set = time.Duration(min(n, math.MaxInt64/2/int64(unit.of))) * unit.of
 		}
 	}
 	for name, set := range map[string]*int{
+		"group.max.size":                         &c.MaxSize,
+		"group.consumer.max.size":                &c.ConsumerMaxSize,
+		"group.share.max.size":                   &c.ShareMaxSize,
+		"group.share.max.share.sessions":         &c.ShareMaxSessions,
 		"offset.metadata.max.bytes":              &c.OffsetMetadataMaxBytes,
 		"group.share.delivery.count.limit":       &c.ShareDeliveryCountLimit,
 		"group.share.partition.max.record.locks": &c.SharePartitionRecordLocks,
@@ -69,7 +80,16 @@ func (c Config) With(values map[string]string) Config {
 			*set = n
 		}
 	}
+	c.ConsumerAssignors = cmp.Or(values["group.consumer.assignors"], c.ConsumerAssignors)
 	return c
+}
+
+// assignors are those that consumer groups may use, the default first.
+func (c *Config) assignors() []string {
+	if c.ConsumerAssignors == "" {
+		return assignorNames
+	}
+	return configs.Members(c.ConsumerAssignors)
 }
 
 // groupMillis is a group's own setting of a time in ms, or what holds for all.

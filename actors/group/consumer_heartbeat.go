@@ -46,7 +46,7 @@ func (s *State) consumerHeartbeat(r *Request, b *kmsg.ConsumerGroupHeartbeatRequ
 }
 
 // sound says what is wrong with a heartbeat whoever sends it.
-func (h beat) sound() *refusal {
+func (h beat) sound(allowed []string) *refusal {
 	b := h.b
 	assignor := value(b.ServerAssignor)
 	switch {
@@ -62,8 +62,8 @@ func (h beat) sound() *refusal {
 		return refused(kerr.InvalidRequest, "MemberId can't be empty.")
 	case b.MemberEpoch == leavingAWhile && b.InstanceID == nil:
 		return refused(kerr.InvalidRequest, "InstanceId can't be null.")
-	case b.ServerAssignor != nil && assignors[assignor] == nil:
-		return refused(kerr.UnsupportedAssignor, "ServerAssignor %s is not supported. Supported assignors: %s.", assignor, strings.Join(assignorNames, ", "))
+	case b.ServerAssignor != nil && !slices.Contains(allowed, assignor):
+		return refused(kerr.UnsupportedAssignor, "ServerAssignor %s is not supported. Supported assignors: %s.", assignor, strings.Join(allowed, ", "))
 	case b.MemberEpoch != joining:
 		return nil
 	case b.RebalanceTimeoutMillis == -1:
@@ -77,7 +77,7 @@ func (h beat) sound() *refusal {
 }
 
 func (s *State) beat(h beat, resp *kmsg.ConsumerGroupHeartbeatResponse) *refusal {
-	if why := h.sound(); why != nil {
+	if why := h.sound(s.config.assignors()); why != nil {
 		return why
 	}
 	if expr := value(h.b.SubscribedTopicRegex); expr != "" {

@@ -66,8 +66,9 @@ func (c *consumer) assignor() string {
 			votes[m.Assignor]++
 		}
 	}
-	best := assignorNames[0]
-	for _, name := range assignorNames {
+	allowed := c.s.config.assignors()
+	best := allowed[0]
+	for _, name := range allowed {
 		if votes[name] > votes[best] {
 			best = name
 		}

@@ -61,6 +61,7 @@ func newKafkaConfigs() *cobra.Command {
 			}
 			if err == nil {
 				fmt.Fprintf(k.out, "Completed updating %s.\n", terminal.Escape(of.String()))
+				remarkNoEffect(cmd.ErrOrStderr(), k.kind, added)
 			}
 			return err
 		})

@@ -56,7 +56,7 @@ func newKafkaTopics() *cobra.Command {
 		out := cmd.OutOrStdout()
 		return broker.requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
 			if action == "create" {
-				return kafkaCreate(ctx, cl, out, newTopicRequest(*topic, *partitions, *replicas, placed), *config, *notExists)
+				return kafkaCreate(ctx, cl, out, cmd.ErrOrStderr(), newTopicRequest(*topic, *partitions, *replicas, placed), *config, *notExists)
 			}
 			c := kadm.NewClient(cl)
 			found, err := matching(ctx, c, *topic, *id, *noInternal)
@@ -126,7 +126,7 @@ func newTopicRequest(topic string, partitions int32, replicas int16, placed [][]
 	return q
 }
 
-func kafkaCreate(ctx context.Context, cl *kgo.Client, w io.Writer, topic kmsg.CreateTopicsRequestTopic, config []string, fine bool) error {
+func kafkaCreate(ctx context.Context, cl *kgo.Client, w, remarks io.Writer, topic kmsg.CreateTopicsRequestTopic, config []string, fine bool) error {
 	configs, err := pairs("config", config)
 	if err != nil {
 		return err
@@ -152,6 +152,7 @@ func kafkaCreate(ctx context.Context, cl *kgo.Client, w io.Writer, topic kmsg.Cr
 		}
 	}
 	fmt.Fprintf(w, "Created topic %s.\n", topic.Topic)
+	remarkNoEffect(remarks, "topics", configs)
 	return nil
 }
 

@@ -64,6 +64,7 @@ func newTopicCreate() *cobra.Command {
 					"%s %s: %s, %s", a.Topic, done, plural(int(a.NumPartitions), "partition"), plural(int(a.ReplicationFactor), "replica"))
 				remarkReplicas(cmd, a.Topic, int(a.ReplicationFactor))
 			}
+			remarkNoEffect(cmd.ErrOrStderr(), "topics", configs)
 			return o.end()
 		})
 	}

@@ -46,6 +46,8 @@ func newTopicAlter() *cobra.Command {
 				}
 				o.did(map[string]any{"topic": a.Name}, "%s %s", a.Name, done)
 			}
+			values, _ := pairs("config", *set) // parsed above
+			remarkNoEffect(cmd.ErrOrStderr(), "topics", values)
 			return o.end()
 		})
 	}

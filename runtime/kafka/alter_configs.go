@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -47,6 +48,7 @@ type alteration struct {
 func (s *Server) alter(list []alteration, validateOnly bool) []error {
 	ctx, cancel := context.WithTimeout(context.Background(), changeMax)
 	defer cancel()
+	failed := make([]error, len(list))
 	resources := make([]controller.Alteration, len(list))
 	for i, a := range list {
 		kind, ok := resourceKinds[a.kind]
@@ -54,11 +56,18 @@ func (s *Server) alter(list []alteration, validateOnly bool) []error {
 			kind = controller.ResourceKind(fmt.Sprintf("type %d", a.kind))
 		}
 		resources[i] = controller.Alteration{Resource: controller.Resource{Kind: kind, Name: a.name}, Full: a.full, Ops: a.ops}
+		if failed[i] = s.checkGroupBounds(resources[i]); failed[i] != nil {
+			resources[i].Full, resources[i].Ops = false, nil
+		}
 	}
 	results, err := s.broker.Controller().AlterConfigs(ctx, resources, validateOnly)
-	failed := make([]error, len(list))
-	for i := range list {
-		failed[i] = resultOf(results, err, i)
+	for i, a := range resources {
+		failed[i] = cmp.Or(failed[i], resultOf(results, err, i))
+		for _, op := range a.Ops {
+			if failed[i] == nil && !validateOnly && op.Op != controller.Delete {
+				s.logNoEffect(a.Resource, op.Name)
+			}
+		}
 	}
 	if !validateOnly && s.broker.AwaitTopics(ctx) != nil {
 		for i := range failed {

@@ -48,6 +48,11 @@ func (s *Server) newTopics(r *request) {
 		}
 		if failed == nil {
 			made = append(made, t.Topic)
+			for name := range topics[i].Configs {
+				if !req.ValidateOnly {
+					s.logNoEffect(controller.Resource{Kind: controller.TopicResource, Name: t.Topic}, name)
+				}
+			}
 			s.describeNew(&t, results[i].Topic, req.ValidateOnly)
 		}
 		resp.Topics = append(resp.Topics, t)
@@ -112,6 +117,9 @@ func (s *Server) describeNew(to *kmsg.CreateTopicsResponseTopic, t *controller.T
 			v, source = text, controller.FromTopic
 		} else if values := image.Values(controller.Resource{Kind: controller.TopicResource}, c, s.broker.Node(), s.broker.Settings().Configs); len(values) > 0 {
 			v, source = values[0].Text, values[0].Source
+		}
+		if c.Hidden && source == controller.FromTable {
+			continue
 		}
 		config := kmsg.NewCreateTopicsResponseTopicConfig()
 		config.Name, config.Value, config.ReadOnly, config.Source, config.IsSensitive = c.Name, shown(c, v), c.ReadOnly, int8(source), c.Sensitive

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/controller"
@@ -37,6 +38,10 @@ func (s *Server) deleteTopics(r *request) {
 	}
 	refused, sizes := make([]error, len(refs)), make([]int, len(refs))
 	for i, ref := range refs {
+		if s.broker.Settings().Configs["delete.topic.enable"] == "false" {
+			refused[i], refs[i] = deletionDisabled(r.version), controller.TopicRef{}
+			continue
+		}
 		if t, ok := s.topicOf(ref); ok {
 			sizes[i] = len(t.Partitions)
 			if refused[i] = r.mutates(sizes[i], 5); refused[i] != nil {
@@ -65,6 +70,16 @@ func (s *Server) deleteTopics(r *request) {
 	}
 	_ = s.broker.AwaitTopics(ctx) // their partitions have ended
 	r.answer(resp)
+}
+
+// deletionDisabled is the refusal for delete.topic.enable=false. Versions before 3 do
+// not know its error code.
+func deletionDisabled(version int16) error {
+	code := kerr.TopicDeletionDisabled
+	if version < 3 {
+		code = kerr.InvalidRequest
+	}
+	return &controller.Refusal{Code: code, Why: "topic deletion is disabled: the node runs with delete.topic.enable=false"}
 }
 
 func (s *Server) topicOf(ref controller.TopicRef) (*controller.Topic, bool) {

@@ -3,7 +3,9 @@ package kafka
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -63,16 +65,22 @@ func (s *Server) describable(image *controller.Image, q *kmsg.DescribeConfigsReq
 
 func (s *Server) configsOf(image *controller.Image, q *kmsg.DescribeConfigsRequestResource, req *kmsg.DescribeConfigsRequest) []kmsg.DescribeConfigsResponseResourceConfig {
 	kind := resourceKinds[q.ResourceType]
-	table := controller.TableOf(kind)
+	table, settings := controller.TableOf(kind), s.settings(image)
+	if kind == controller.BrokerResource {
+		table = s.withListenerConfigs(table, image, settings)
+	}
 	list := []kmsg.DescribeConfigsResponseResourceConfig{}
 	for n := range table {
 		c := &table[n]
 		if !asked(q.ConfigNames, c.Name) {
 			continue
 		}
-		values := image.Values(controller.Resource{Kind: kind, Name: q.ResourceName}, c, s.broker.Node(), s.settings(image))
+		values := image.Values(controller.Resource{Kind: kind, Name: q.ResourceName}, c, s.broker.Node(), settings)
 		if len(values) == 0 {
 			continue // nothing is set for all brokers
+		}
+		if c.Hidden && values[0].Source == controller.FromTable {
+			continue
 		}
 		list = append(list, describedConfig(c, values, req))
 	}
@@ -80,6 +88,21 @@ func (s *Server) configsOf(image *controller.Image, q *kmsg.DescribeConfigsReque
 		list = append(list, describedConfig(&generations, []controller.Value{{Name: generations.Name, Text: t.Seals(), Source: controller.FromTable}}, req))
 	}
 	return list
+}
+
+// withListenerConfigs is table and those listener.name.* configs that are set.
+func (s *Server) withListenerConfigs(table configs.Table, image *controller.Image, settings map[string]string) configs.Table {
+	set := maps.Clone(settings)
+	for _, broker := range []string{"", strconv.Itoa(int(s.broker.Node()))} {
+		maps.Copy(set, image.Configs(controller.Resource{Kind: controller.BrokerResource, Name: broker}))
+	}
+	all := slices.Clip(table)
+	for _, name := range slices.Sorted(maps.Keys(set)) {
+		if c, ok := table.Find(name); ok && strings.HasPrefix(name, "listener.name.") {
+			all = append(all, *c)
+		}
+	}
+	return all
 }
 
 // generations is shown of topics that were scaled in order, and cannot be set.
@@ -135,7 +158,7 @@ func defaultOf(c *configs.Config, v controller.Value) (name, text string) {
 // shown is a value as clients see it: none where there is none, and never a
 // secret. Topics have no config without a value: an empty flush says something.
 func shown(c *configs.Config, text string) *string {
-	if c.Sensitive || text == "" && c.Type != configs.List && c.Form == nil {
+	if c.Sensitive || c.Refused || text == "" && c.Type != configs.List && c.Form == nil {
 		return nil
 	}
 	return &text
@@ -144,5 +167,5 @@ func shown(c *configs.Config, text string) *string {
 var configTypes = map[configs.Type]kmsg.ConfigType{
 	configs.Boolean: kmsg.ConfigTypeBoolean, configs.String: kmsg.ConfigTypeString, configs.Int: kmsg.ConfigTypeInt,
 	configs.Short: kmsg.ConfigTypeShort, configs.Long: kmsg.ConfigTypeLong, configs.Double: kmsg.ConfigTypeDouble,
-	configs.List: kmsg.ConfigTypeList,
+	configs.List: kmsg.ConfigTypeList, configs.Class: kmsg.ConfigTypeClass, configs.Password: kmsg.ConfigTypePassword,
 }

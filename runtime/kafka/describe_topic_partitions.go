@@ -32,7 +32,7 @@ func (s *Server) describeTopicPartitions(r *request) {
 			from = max(c.Partition, 0)
 		}
 	}
-	left := min(max(int(req.ResponsePartitionLimit), 1), describedMax)
+	left := min(max(int(req.ResponsePartitionLimit), 1), staticInt(s.broker, "max.request.partition.size.limit", describedMax))
 	for _, name := range names {
 		topic := kmsg.NewDescribeTopicPartitionsResponseTopic()
 		topic.Topic = &name
@@ -73,5 +73,5 @@ func (s *Server) describeTopicPartitions(r *request) {
 	r.answer(resp)
 }
 
-// describedMax is Kafka's max.request.partition.size.limit.
+// describedMax is the default of max.request.partition.size.limit.
 const describedMax = 2_000

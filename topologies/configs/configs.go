@@ -23,6 +23,9 @@ const (
 	Long    Type = "long"
 	Double  Type = "double"
 	List    Type = "list" // texts with commas between them
+
+	Class    Type = "class"    // a Java class
+	Password Type = "password" // never shown
 )
 
 // Config is one line of a table.
@@ -53,8 +56,14 @@ type Config struct {
 	Only, Why string
 	// Form is what a value must look like, and what to say where it does not.
 	Form *Form
-	// Passive configs are kept and shown, and change nothing here. Doc says why.
+	// Passive configs are kept and shown, and change nothing here. Doc and Why say why.
 	Passive bool
+	// Refused configs cannot be set at all, for the reason in Why.
+	Refused bool
+	// Hidden configs are described only where they are set.
+	Hidden bool
+	// Flag is the flag of sluice serve that sets the config in place of --broker-configs.
+	Flag string
 }
 
 // Form is what a value that is no member of a list looks like.
@@ -93,7 +102,7 @@ type Table []Config
 func (t Table) Find(name string) (*Config, bool) {
 	at, ok := slices.BinarySearchFunc(t, name, func(c Config, n string) int { return strings.Compare(c.Name, n) })
 	if !ok {
-		return nil, false
+		return t.forListener(name)
 	}
 	return &t[at], true
 }
@@ -213,11 +222,17 @@ func (c *Config) Check(value string) error {
 }
 
 func (c *Config) check(value, shown string) error {
+	if c.Refused {
+		return fmt.Errorf("%s is not supported: %s", c.Name, c.Why)
+	}
 	if c.Only != "" {
-		if c.Plain(value) != c.Only {
+		if !strings.EqualFold(strings.Join(slices.Sorted(slices.Values(Members(value))), ","), c.Only) {
 			return fmt.Errorf("%s cannot be %q here: %s", c.Name, shown, c.Why)
 		}
 		return nil
+	}
+	if c.Form != nil && !c.Form.Fits(value) {
+		return fmt.Errorf("%s is %s, not %q", c.Name, c.Form.Want, shown)
 	}
 	switch c.Type {
 	case Boolean:
@@ -228,15 +243,16 @@ func (c *Config) check(value, shown string) error {
 		return c.checkWhole(value, shown)
 	case Double:
 		n, err := strconv.ParseFloat(strings.TrimSpace(value), 64)
-		if err != nil || math.IsNaN(n) || n < c.Min || n > c.Max {
+		if c.Min == 0 && c.Max == 0 {
+			if err != nil {
+				return fmt.Errorf("%s is a number, not %q", c.Name, shown)
+			}
+		} else if err != nil || math.IsNaN(n) || n < c.Min || n > c.Max {
 			return fmt.Errorf("%s is a number from %v to %v, not %q", c.Name, c.Min, c.Max, shown)
 		}
 	case List:
 		return c.checkList(value, shown)
 	case String:
-		if c.Form != nil && !c.Form.Fits(value) {
-			return fmt.Errorf("%s is %s, not %q", c.Name, c.Form.Want, shown)
-		}
 		if len(c.Values) > 0 && !slices.Contains(c.Values, value) {
 			return fmt.Errorf("%s is one of %s, not %q", c.Name, strings.Join(c.Values, ", "), shown)
 		}
@@ -293,7 +309,7 @@ func Members(value string) []string {
 func (t Table) perhaps(name string) string {
 	best, least := "", len(name)/3+1
 	for i := range t {
-		if d := distance(name, t[i].Name); d < least {
+		if d := distance(name, t[i].Name); d < least && !t[i].Hidden {
 			best, least = t[i].Name, d
 		}
 	}

@@ -17,23 +17,56 @@ func shareStart(value string) bool {
 }
 
 // Group is the table of the configs of consumer and share groups.
-var Group = Table{
+var Group = join(groupHonoured, groupNoEffect, groupRefused)
+
+var groupHonoured = Table{
 	{Name: "consumer.heartbeat.interval.ms", Type: Int, Default: "5000", Min: 1, Max: math.MaxInt32,
-		Doc: "How often the members of a consumer group report."},
+		Doc: "How often the members of a consumer group report.", Synonyms: from("group.consumer.heartbeat.interval.ms")},
 	{Name: "consumer.session.timeout.ms", Type: Int, Default: "45000", Min: 1, Max: math.MaxInt32,
-		Doc: "After what silence a member of a consumer group is taken for gone."},
+		Doc: "After what silence a member of a consumer group is taken for gone.", Synonyms: from("group.consumer.session.timeout.ms")},
 	{Name: "share.auto.offset.reset", Type: String, Default: "latest", Form: &Form{shareStart, "earliest, latest or by_duration:PnDTnHnMn.nS"},
 		Doc: "Where a share group begins: earliest, latest or by_duration: and an ISO duration."},
-	{Name: "share.delivery.count.limit", Type: Int, Default: "5", Min: 2, Max: 10,
-		Doc: "How often a record is handed out before it is given up."},
+	{Name: "share.delivery.count.limit", Type: Int, Default: "5", Min: 2, Max: 25,
+		Doc: "How often a record is handed out before it is given up.", Synonyms: from("group.share.delivery.count.limit")},
 	{Name: "share.heartbeat.interval.ms", Type: Int, Default: "5000", Min: 1, Max: math.MaxInt32,
-		Doc: "How often the members of a share group report."},
+		Doc: "How often the members of a share group report.", Synonyms: from("group.share.heartbeat.interval.ms")},
 	{Name: "share.isolation.level", Type: String, Default: "read_uncommitted", Values: []string{"read_committed", "read_uncommitted"},
 		Doc: "Whether a share group sees records of open and aborted transactions."},
 	{Name: "share.partition.max.record.locks", Type: Int, Default: "2000", Min: 100, Max: 10000,
-		Doc: "How many records of a partition may be in the hands of members."},
+		Doc: "How many records of a partition may be in the hands of members.", Synonyms: from("group.share.partition.max.record.locks")},
 	{Name: "share.record.lock.duration.ms", Type: Int, Default: "30000", Min: 1000, Max: 3600000,
-		Doc: "How long a record stays with the member that took it."},
+		Doc: "How long a record stays with the member that took it.", Synonyms: from("group.share.record.lock.duration.ms")},
+	{Name: "share.renew.acknowledge.enable", Type: Boolean, Default: "true", Only: "true", Why: "members can always renew their locks",
+		Doc: "Members can always renew their locks."},
 	{Name: "share.session.timeout.ms", Type: Int, Default: "45000", Min: 1, Max: math.MaxInt32,
-		Doc: "After what silence a member of a share group is taken for gone."},
+		Doc: "After what silence a member of a share group is taken for gone.", Synonyms: from("group.share.session.timeout.ms")},
 }
+
+var groupNoEffect = join(
+	noEffect(noAssignmentInterval, Table{
+		{Name: "consumer.assignment.interval.ms", Type: Int, Default: "1000", Max: math.MaxInt32},
+		{Name: "consumer.assignor.offload.enable", Type: Boolean, Default: "true", Hidden: true},
+		{Name: "share.assignment.interval.ms", Type: Int, Default: "1000", Max: math.MaxInt32},
+		{Name: "share.assignor.offload.enable", Type: Boolean, Default: "true", Hidden: true},
+	}),
+	noEffect(noStreamsGroups, Table{
+		{Name: "streams.acceptable.recovery.lag", Type: Long, Default: "10000", Max: math.MaxInt64, Hidden: true},
+		{Name: "streams.assignment.interval.ms", Type: Int, Default: "1000", Max: math.MaxInt32},
+		{Name: "streams.assignor.name", Type: String},
+		{Name: "streams.assignor.offload.enable", Type: Boolean, Default: "true", Hidden: true},
+		{Name: "streams.heartbeat.interval.ms", Type: Int, Default: "5000", Min: 1, Max: math.MaxInt32},
+		{Name: "streams.initial.rebalance.delay.ms", Type: Int, Default: "3000", Max: math.MaxInt32},
+		{Name: "streams.num.standby.replicas", Type: Int, Default: "0", Max: math.MaxInt32},
+		{Name: "streams.num.warmup.replicas", Type: Int, Default: "2", Max: math.MaxInt32, Hidden: true},
+		{Name: "streams.rack.aware.assignment.tags", Type: List, Empty: true},
+		{Name: "streams.session.timeout.ms", Type: Int, Default: "45000", Min: 1, Max: math.MaxInt32},
+		{Name: "streams.task.offset.interval.ms", Type: Int, Default: "60000", Min: 1, Max: math.MaxInt32, Hidden: true},
+	}),
+	noEffect(noDeadLetterQueue, Table{
+		{Name: "errors.deadletterqueue.copy.record.enable", Type: Boolean, Default: "false"},
+	}),
+)
+
+var groupRefused = refused("share groups have no dead-letter queue: a record past its delivery limit is skipped", Table{
+	{Name: "errors.deadletterqueue.topic.name", Type: String},
+})

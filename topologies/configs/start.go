@@ -19,7 +19,7 @@ func AtStart(text string) (map[string]string, error) {
 		}
 		c, known := Broker.Find(name)
 		if known && c.ReadOnly && !c.AtStart {
-			return nil, fmt.Errorf("%s follows from the node's other settings, or never changes", name)
+			return nil, fmt.Errorf("%s follows from the node's other settings: use %s", name, c.Flag)
 		}
 		if err := Broker.Check(name, value); err != nil {
 			return nil, err

@@ -61,7 +61,9 @@ func topicSchema() object {
 	properties := object{}
 	for i := range configs.Topic {
 		c := &configs.Topic[i]
-		properties[c.Name] = configSchema(c)
+		if !c.Refused {
+			properties[c.Name] = configSchema(c)
+		}
 	}
 	return object{
 		"type": []string{"object", "null"}, "additionalProperties": false,

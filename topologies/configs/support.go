@@ -1,0 +1,118 @@
+package configs
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// Every config of Kafka is honoured, accepted with no effect (Passive), or refused.
+
+// Reasons that several tables share.
+const (
+	noAssignmentInterval = "assignments are computed at once, by the coordinator itself"
+	noDeadLetterQueue    = "share groups have no dead-letter queue"
+	noIndexFiles         = "there are no index files; the store indexes every batch"
+	noPreallocation      = "the store decides how its files are allocated"
+	noRemoteStorage      = "there is no remote storage"
+	noStreamsGroups      = "the streams group protocol is not served; Kafka Streams works with group.protocol=classic"
+	noThrottle           = "there are no replication quotas; a replica catches up as fast as it can"
+)
+
+// join merges tables into one that is sorted by name.
+func join(tables ...Table) Table {
+	all := slices.Concat(tables...)
+	slices.SortFunc(all, func(a, b Config) int { return strings.Compare(a.Name, b.Name) })
+	return all
+}
+
+// noEffect marks configs that are validated, stored and described, and change nothing.
+func noEffect(why string, t Table) Table {
+	for i := range t {
+		t[i].Passive, t[i].Why, t[i].Doc = true, why, "No effect here: "+why+"."
+	}
+	return t
+}
+
+// refused marks configs that cannot be set to any value.
+func refused(why string, t Table) Table {
+	for i := range t {
+		t[i].Refused, t[i].Why, t[i].Doc = true, why, "Not supported: "+why+"."
+		t[i].Sensitive = t[i].Type == Password
+	}
+	return t
+}
+
+// Remark is what to tell a user who sets name: that it has no effect, and why. It is
+// empty for any other config.
+func (t Table) Remark(name string) string {
+	if c, ok := t.Find(name); ok && c.Passive {
+		return fmt.Sprintf("%s has no effect here: %s", name, c.Why)
+	}
+	return ""
+}
+
+// forListener finds listener.name.LISTENER.CONFIG, Kafka's way to set a broker config
+// for one listener. SASL configs have the mechanism before CONFIG.
+func (t Table) forListener(name string) (*Config, bool) {
+	rest, prefixed := strings.CutPrefix(name, "listener.name.")
+	listener, base, _ := strings.Cut(rest, ".")
+	if !prefixed || listener == "" || strings.HasPrefix(base, "listener.name.") {
+		return nil, false
+	}
+	if at := strings.Index(base, ".sasl."); at > 0 {
+		base = base[at+1:]
+	}
+	c, ok := t.Find(base)
+	if !ok {
+		return nil, false
+	}
+	own := *c
+	own.Name, own.Default, own.Hidden = name, "", true
+	switch {
+	case listener != strings.ToLower(listener) && !c.Refused:
+		own = refused("write the listener's name in lower case", Table{own})[0]
+	case base == "max.connections", base == "max.connection.creation.rate":
+		own.Min, own.Doc = 1, base+" for this listener alone."
+	case !c.Refused && !c.Passive:
+		own = refused("it cannot be set for one listener; set "+base, Table{own})[0]
+	}
+	return &own, true
+}
+
+// CheckGroupBounds says why a group config is outside the bounds that a broker has for
+// it, such as group.consumer.min.session.timeout.ms, or nil. given are the broker's
+// configs. A value that is no number is left to Check.
+func CheckGroupBounds(name, value string, given map[string]string) error {
+	kind, rest, _ := strings.Cut(name, ".")
+	n, err := strconv.ParseInt(strings.TrimSpace(value), 10, 64)
+	if c, known := Group.Find(name); err != nil || !known || c.Passive {
+		return nil
+	}
+	for _, side := range []string{"min", "max"} {
+		bound := "group." + kind + "." + side + "." + rest
+		text, ok := given[bound]
+		if !ok {
+			text = Broker.Default(bound)
+		}
+		if limit, err := strconv.ParseInt(text, 10, 64); err == nil && (side == "min" && n < limit || side == "max" && n > limit) {
+			return fmt.Errorf("%s cannot be %d: %s is %d", name, n, bound, limit)
+		}
+	}
+	return nil
+}
+
+var plaintextOnly = &Form{
+	Fits: func(value string) bool {
+		return !slices.ContainsFunc(Members(value), func(m string) bool { return !strings.HasSuffix(strings.ToUpper(m), ":PLAINTEXT") })
+	},
+	Want: "a list of NAME:PLAINTEXT (the Kafka listeners have neither TLS nor SASL)",
+}
+
+var bothProtocols = &Form{
+	Fits: func(value string) bool {
+		return slices.Contains(Members(value), "classic") && slices.Contains(Members(value), "consumer")
+	},
+	Want: "a list with classic and consumer (neither can be switched off)",
+}
