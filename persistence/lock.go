@@ -76,6 +76,9 @@ func formatLine(v int) string {
 
 // checkFormat reads the version; a new store gets it.
 func (s *Store) checkFormat(exists bool) error {
+	if err := s.checkRestoreFinished(); err != nil {
+		return err
+	}
 	path := filepath.Join(s.dir, "format")
 	b, err := os.ReadFile(path)
 	switch {

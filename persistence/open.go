@@ -22,6 +22,9 @@ func (s *Store) open() (err error) {
 			s.abandon()
 		}
 	}()
+	if err := s.removeSnapshotLinks(); err != nil { // left by a crash during a backup
+		return err
+	}
 	old := Exists(s.dir)
 	if err := s.checkFormat(old); err != nil {
 		if !s.repair.accepts(err) {

@@ -37,6 +37,7 @@ type Store struct {
 	seqs       sequences   // the committer's own
 	witness    *witness
 	repair     *repair // in Repair only
+	restoring  bool    // in Restore.Finish only
 	doubts     []Doubt // of this start
 
 	mu       sync.Mutex
@@ -64,7 +65,8 @@ type Store struct {
 	committerDone chan struct{}
 	committing    bool
 
-	tender tender
+	tender   tender
+	snapshot snapshotSlot
 	// cutKeys is how many entries one transaction takes from the end of a log.
 	cutKeys int
 }
@@ -157,6 +159,7 @@ func (s *Store) fail(err error) {
 
 // Close writes what waits and stops.
 func (s *Store) Close() error {
+	s.snapshot.close()
 	s.tender.stop()
 	s.mu.Lock()
 	if s.closed {

@@ -1,0 +1,297 @@
+package persistence
+
+import (
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	badger "github.com/dgraph-io/badger/v4"
+	"golang.org/x/sys/unix"
+
+	"github.com/sluicehq/sluice/persistence/segment"
+)
+
+// restoreMarker is the first file that a restore creates and the last that it removes. A
+// directory that has it does not open. The restore holds a flock on it.
+const restoreMarker = "restore-incomplete"
+
+// restoreReserve is what a restore leaves free on the volume. Badger maps sparse files, so
+// a full volume would crash the process.
+const restoreReserve = 64 << 20
+
+// storeFiles are the names that a store creates in its directory while it is restored.
+var storeFiles = []string{"badger", "segments", "aside", "format", "format.new", "id", "id.new", "witness", "sums", "sums.new", namesFile, "lock"}
+
+// RestoreOptions are the settings of a restore.
+type RestoreOptions struct {
+	Options
+	// Extra are the files and folders beside the store's own that File may create.
+	Extra []string
+	// KeepOffsets continues every log where the snapshot ends, although those offsets may
+	// have been assigned since. It is refused for a snapshot of a cluster member.
+	KeepOffsets bool
+}
+
+// Restore builds a store from the contents of a Snapshot. Call Set and File with all of
+// them, then Finish; or Abort after any error. Until Finish returns, Open refuses the
+// directory, also after a crash.
+type Restore struct {
+	s       *Store
+	info    SnapshotInfo
+	opt     RestoreOptions
+	marker  *os.File
+	created bool            // the directory was not there
+	folders map[string]bool // to fsync
+}
+
+// BeginRestore starts a restore into dir, which must be missing, empty, or hold only what
+// an interrupted restore left.
+func BeginRestore(dir string, info SnapshotInfo, o RestoreOptions) (*Restore, error) {
+	dir, err := filepath.Abs(dir)
+	if err != nil {
+		return nil, err
+	}
+	switch id, err := hex.DecodeString(info.ID); {
+	case info.Format != formatVersion:
+		return nil, fmt.Errorf("the backup holds store format %d, and this program reads %d: restore it with the version that wrote it", info.Format, formatVersion)
+	case err != nil || len(id) != 16:
+		return nil, fmt.Errorf("the backup has an invalid store id %.40q", info.ID)
+	case o.KeepOffsets && info.Clustered:
+		return nil, errors.New("offsets cannot be kept for a member of a cluster: its replicas may have gone further")
+	}
+	// Nothing else has written here, so there is no crash or reboot to recover from.
+	o.SkipChild, o.BootID, o.MinFree = true, "restore", 1
+	r := &Restore{s: newStore(dir, o.Options), info: info, opt: o, folders: map[string]bool{}}
+	if err := r.claim(); err != nil {
+		return nil, err
+	}
+	if err := r.prepare(); err != nil {
+		return nil, errors.Join(err, r.Abort())
+	}
+	return r, nil
+}
+
+// claim creates and locks the marker. It changes nothing in a directory that holds data.
+func (r *Restore) claim() error {
+	dir := r.s.dir
+	path := filepath.Join(dir, restoreMarker)
+	_, err := os.Lstat(path)
+	resumed := err == nil
+	if _, err := os.Lstat(dir); errors.Is(err, fs.ErrNotExist) {
+		if err := os.MkdirAll(dir, 0o700); err != nil {
+			return err
+		}
+		r.created = true
+	}
+	if err := r.checkEmpty(resumed); err != nil {
+		return err
+	}
+	flags := os.O_RDWR
+	if !resumed {
+		flags |= os.O_CREATE | os.O_EXCL
+	}
+	if r.marker, err = os.OpenFile(path, flags, 0o600); err != nil {
+		return err
+	}
+	if err := unix.Flock(int(r.marker.Fd()), unix.LOCK_EX|unix.LOCK_NB); err != nil {
+		return errors.Join(fmt.Errorf("another restore is writing to %s: %w", dir, err), r.marker.Close())
+	}
+	// Since the first look another restore may have finished, or a node started.
+	if _, err = os.Lstat(path); err == nil {
+		var held *os.File
+		if held, err = lock(dir); err == nil {
+			err = errors.Join(r.checkEmpty(resumed), held.Close())
+		}
+	}
+	if err != nil {
+		if !resumed {
+			_ = os.Remove(path) // the directory is not ours
+		}
+		_ = r.marker.Close()
+	}
+	return err
+}
+
+func (r *Restore) checkEmpty(resumed bool) error {
+	entries, err := os.ReadDir(r.s.dir)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		name := e.Name()
+		leftover := resumed && (slices.Contains(storeFiles, name) || slices.Contains(r.opt.Extra, name))
+		if !leftover && name != restoreMarker && name != "lock" && name != "lost+found" {
+			return fmt.Errorf("%s is not empty (it holds %q), and a restore never overwrites data: name a new or empty directory", r.s.dir, name)
+		}
+	}
+	return nil
+}
+
+func (r *Restore) prepare() (err error) {
+	s := r.s
+	if _, err := r.marker.WriteString("sluice restore has not finished here. Run it again.\n"); err != nil {
+		return err
+	}
+	if err := errors.Join(r.marker.Sync(), segment.SyncDir(nil, s.dir), segment.SyncDir(nil, filepath.Dir(s.dir))); err != nil {
+		return err
+	}
+	if err := r.clear(); err != nil {
+		return err
+	}
+	if err := r.checkSpace(r.info.Bytes); err != nil {
+		return err
+	}
+	if err := errors.Join(os.Mkdir(s.badgerDir(), 0o700), os.Mkdir(s.segmentDir(), 0o700)); err != nil {
+		return err
+	}
+	s.db, err = openBadger(s.badgerDir(), s)
+	return err
+}
+
+// clear removes everything that a restore writes, except the marker.
+func (r *Restore) clear() error {
+	for _, name := range slices.Concat(storeFiles, r.opt.Extra) {
+		if err := os.RemoveAll(filepath.Join(r.s.dir, name)); err != nil {
+			return err
+		}
+	}
+	return segment.SyncDir(nil, r.s.dir)
+}
+
+func (r *Restore) checkSpace(need int64) error {
+	_, free, err := statfs(r.s.dir)
+	if err == nil && free-restoreReserve < need {
+		err = fmt.Errorf("%w: %s has %d MiB free, and the restore needs %d MiB", ErrNoSpace, r.s.dir, free>>20, (need+restoreReserve)>>20)
+	}
+	return err
+}
+
+// Set stores keys of the snapshot.
+func (r *Restore) Set(page []KV) error {
+	if err := r.checkSpace(0); err != nil {
+		return err
+	}
+	batch := r.s.db.NewWriteBatch()
+	defer batch.Cancel()
+	for _, kv := range page {
+		if isSinkFileKey(kv.Key) {
+			// The file has grown since the snapshot. A sink that knew its committed
+			// length of then would truncate it, and destroy delivered events.
+			continue
+		}
+		if err := batch.Set(kv.Key, kv.Value); err != nil {
+			return err
+		}
+	}
+	return batch.Flush()
+}
+
+// isSinkFileKey reports whether key is the record of a file that a sink is writing.
+func isSinkFileKey(key []byte) bool {
+	if len(key) == 0 || key[0] != spaceSink {
+		return false
+	}
+	m := metaReader{b: key[1:]}
+	_, _ = m.bytes(), m.bytes() // agent and sink
+	return !m.bad && strings.HasPrefix(string(m.b), "file/")
+}
+
+// File creates a segment, or a file that RestoreOptions.Extra allows. name is a
+// slash-separated path within the directory.
+func (r *Restore) File(name string, content io.Reader) error {
+	top, _, _ := strings.Cut(name, "/")
+	if _, err := filepath.Localize(name); err != nil || top != "segments" && !slices.Contains(r.opt.Extra, top) {
+		return fmt.Errorf("the backup holds a file %.200q, which does not belong in a data directory", name)
+	}
+	path := filepath.Join(r.s.dir, filepath.FromSlash(name))
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	for dir := filepath.Dir(path); dir != r.s.dir; dir = filepath.Dir(dir) {
+		r.folders[dir] = true
+	}
+	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	if _, err = io.Copy(f, content); err == nil {
+		err = f.Sync()
+	}
+	return errors.Join(err, f.Close())
+}
+
+// Finish opens the store, checks that every log is complete, starts its new incarnation
+// and makes the directory usable. It returns by how much the offsets jump, at least.
+func (r *Restore) Finish() (offsetGap int64, err error) {
+	next := newIncarnation(r.info, r.opt.KeepOffsets)
+	if err := r.seal(next); err != nil {
+		return 0, err
+	}
+	s := newStore(r.s.dir, r.s.opt)
+	s.restoring = true
+	if err := s.open(); err != nil {
+		return 0, err
+	}
+	if err := errors.Join(next.start(s), s.Close()); err != nil {
+		return 0, err
+	}
+	if err := os.Remove(r.marker.Name()); err != nil {
+		return 0, err
+	}
+	return next.offsetGap, errors.Join(segment.SyncDir(nil, s.dir), r.marker.Close())
+}
+
+// seal closes Badger and writes the store's small files. The witness records an unclean
+// stop, so that opening the store examines every entry.
+func (r *Restore) seal(next incarnation) error {
+	s := r.s
+	if err := r.checkSpace(0); err != nil {
+		return err
+	}
+	err := s.db.Update(func(txn *badger.Txn) error { return txn.Set(sequenceKey(nil, next.sequence), nil) })
+	err = errors.Join(err, s.db.Close())
+	if s.db = nil; err != nil {
+		return err
+	}
+	for dir := range r.folders {
+		if err := segment.SyncDir(nil, dir); err != nil {
+			return err
+		}
+	}
+	w := testimony{sequence: next.sequence, high: r.info.High + next.offsetGap, nextGID: r.info.NextGID, boot: s.boot}
+	return errors.Join(
+		s.writeFile("format", []byte(formatLine(formatVersion))),
+		s.writeFile("id", []byte(idLine(r.info.ID))),
+		os.WriteFile(filepath.Join(s.dir, "witness"), w.encode(), 0o600), // Open rewrites and syncs it
+	)
+}
+
+// Abort removes what the restore has written.
+func (r *Restore) Abort() error {
+	if r.s.db != nil {
+		_ = r.s.db.Close() // its files are about to be removed
+		r.s.db = nil
+	}
+	defer func() { _ = r.marker.Close() }()
+	if err := r.clear(); err != nil {
+		return err
+	}
+	if err := os.RemoveAll(r.marker.Name()); err != nil || !r.created {
+		return err
+	}
+	return os.Remove(r.s.dir)
+}
+
+// checkRestoreFinished refuses a directory that a restore has not finished.
+func (s *Store) checkRestoreFinished() error {
+	if _, err := os.Lstat(filepath.Join(s.dir, restoreMarker)); err == nil && !s.restoring {
+		return errors.New("a restore into this directory is running or was interrupted: let it finish, or run sluice restore again")
+	}
+	return nil
+}

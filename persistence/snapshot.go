@@ -1,0 +1,266 @@
+package persistence
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	badger "github.com/dgraph-io/badger/v4"
+)
+
+// ErrSnapshotOpen is returned by Snapshot while another snapshot is open.
+var ErrSnapshotOpen = errors.New("another backup of this node is running")
+
+// SnapshotInfo describes a snapshot. BeginRestore needs it back.
+type SnapshotInfo struct {
+	Format   int       `json:"format"` // of the store
+	ID       string    `json:"id"`     // of the store
+	Taken    time.Time `json:"taken"`
+	Sequence uint64    `json:"sequence"` // no transaction in the snapshot is newer
+	High     int64     `json:"high"`     // no offset in the snapshot is higher
+	NextGID  uint32    `json:"nextGid"`
+	// Clustered reports whether any log has replicas on other nodes.
+	Clustered bool  `json:"clustered"`
+	Logs      int   `json:"logs"`
+	Bytes     int64 `json:"bytes"` // exact for segments, estimated for Badger
+}
+
+// Snapshot is a consistent, read-only view of a running store: one Badger read
+// transaction, and hard links to the segments that it refers to. Call Keys, then
+// Segments, then Close, from one goroutine.
+type Snapshot struct {
+	Info SnapshotInfo
+
+	s        *Store
+	logs     map[uint32]*snapshotLog
+	segments []snapshotSegment // not yet copied
+	checked  time.Time         // when checkSpace last looked at the volume
+
+	mu     sync.Mutex // held while Badger is in use, so that the store can close safely
+	txn    *badger.Txn
+	closed bool
+}
+
+// snapshotSlot holds the one snapshot that a store may have open.
+type snapshotSlot struct {
+	mu   sync.Mutex
+	open *Snapshot
+	shut bool // the store is closing
+}
+
+// take claims the slot for p.
+func (x *snapshotSlot) take(p *Snapshot) error {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	switch {
+	case x.shut:
+		return ErrClosed
+	case x.open != nil:
+		return ErrSnapshotOpen
+	}
+	x.open = p
+	return nil
+}
+
+// close ends the open snapshot, if there is one, and refuses new ones.
+func (x *snapshotSlot) close() {
+	x.mu.Lock()
+	p := x.open
+	x.shut = true
+	x.mu.Unlock()
+	if p != nil {
+		p.Close()
+	}
+}
+
+// Snapshot captures everything that was acknowledged before the call, under every flush
+// policy. Writes, retention and compaction go on while it is read. Closing the store ends
+// the snapshot with ErrClosed.
+func (s *Store) Snapshot() (*Snapshot, error) {
+	p := &Snapshot{s: s, logs: map[uint32]*snapshotLog{}}
+	if err := s.snapshot.take(p); err != nil {
+		return nil, err
+	}
+	if err := p.use(p.capture); err != nil {
+		p.Close()
+		return nil, fmt.Errorf("snapshot %s: %w", s.dir, err)
+	}
+	return p, nil
+}
+
+// use runs fn unless the snapshot is closed, and keeps it open meanwhile.
+func (p *Snapshot) use(fn func() error) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed {
+		return ErrClosed
+	}
+	return fn()
+}
+
+func (p *Snapshot) capture() error {
+	s := p.s
+	// No segment may be unlinked between the read transaction and the hard links.
+	s.tender.one.Lock()
+	defer s.tender.one.Unlock()
+	logs, err := p.begin()
+	if err != nil {
+		return err
+	}
+	if err := errors.Join(s.removeSnapshotLinks(), os.Mkdir(s.snapshotDir(), 0o700)); err != nil {
+		return err
+	}
+	for _, l := range logs {
+		several, err := l.several()
+		if err == nil {
+			err = p.pin(l)
+		}
+		if err != nil {
+			return fmt.Errorf("log %s: %w", l.name, err)
+		}
+		p.Info.Clustered = p.Info.Clustered || several
+	}
+	for _, t := range s.db.Tables() {
+		p.Info.Bytes += int64(t.OnDiskSize)
+	}
+	return nil
+}
+
+// begin opens the read transaction at a moment when Badger has every acknowledged write,
+// and returns the logs of that moment. Flushing lazy logs is not enough: one could
+// acknowledge a record after its flush, and the snapshot hold a commit that depends on that
+// record. So they acknowledge only after the commit until the transaction is open.
+func (p *Snapshot) begin() ([]*Log, error) {
+	s := p.s
+	s.openMu.Lock()
+	defer s.openMu.Unlock()
+	s.mu.Lock()
+	if s.failed != nil {
+		defer s.mu.Unlock()
+		return nil, s.failed
+	}
+	lazies := slices.Clone(s.lazies)
+	flushed := make(chan error, len(lazies))
+	for _, l := range lazies {
+		l.strict++
+		l.flushDue, l.flushed = true, append(l.flushed, flushed)
+		s.schedule(l)
+	}
+	s.mu.Unlock()
+	var err error
+	for range lazies {
+		if e := <-flushed; e != nil {
+			err = e
+		}
+	}
+	p.txn = s.db.NewTransaction(false)
+	logs := s.sortedLogs()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, l := range lazies {
+		l.strict--
+	}
+	p.Info = SnapshotInfo{
+		Format: formatVersion, ID: s.id, Taken: time.Now().UTC(), High: s.high.Load(), NextGID: s.nextGID, Logs: len(logs),
+		Sequence: s.sequence.Load() + 1, // the committer counts a transaction after it is visible
+	}
+	return logs, err
+}
+
+// get reads one key of the snapshot; nil means that it is not there.
+func (p *Snapshot) get(key []byte) ([]byte, error) {
+	item, err := p.txn.Get(key)
+	if errors.Is(err, badger.ErrKeyNotFound) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	return item.ValueCopy(nil)
+}
+
+// snapshotPageBytes is how much Keys reads at a time. An iterator keeps Badger's tables on
+// disk, so none is open while the caller writes.
+const snapshotPageBytes = 1 << 20
+
+// Keys calls fn with every key and value, in key order and about 1 MiB at a time. It
+// returns *ErrDamaged if the store is damaged.
+func (p *Snapshot) Keys(fn func([]KV) error) error {
+	for from := []byte{0}; from != nil; {
+		var page []KV
+		err := p.use(func() (err error) {
+			page, from, err = p.page(from)
+			return err
+		})
+		if err == nil {
+			err = p.checkSpace()
+		}
+		if err == nil && len(page) > 0 {
+			err = fn(page)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return p.use(func() error {
+		p.txn.Discard() // Badger may drop old versions again
+		// An iterator skips a damaged block without an error.
+		if err := verifyTables(p.s.db); err != nil {
+			return &ErrDamaged{Dir: p.s.dir, Doubts: []Doubt{{What: err.Error()}}}
+		}
+		return nil
+	})
+}
+
+// page reads the keys that begin at from. next is nil after the last page.
+func (p *Snapshot) page(from []byte) (page []KV, next []byte, err error) {
+	it := p.txn.NewIterator(badger.IteratorOptions{})
+	defer it.Close()
+	size := 0
+	for it.Seek(from); it.Valid(); it.Next() {
+		kv := KV{Key: it.Item().KeyCopy(nil)}
+		if size >= snapshotPageBytes {
+			return page, kv.Key, nil
+		}
+		if kv.Value, err = it.Item().ValueCopy(nil); err != nil {
+			return nil, nil, err
+		}
+		size += len(kv.Key) + len(kv.Value) + changeBytes
+		if bytes.HasPrefix(kv.Key, prefixSequence) {
+			continue // a restored store numbers its own transactions
+		}
+		if err := p.checkEntry(kv); err != nil {
+			return nil, nil, err
+		}
+		page = append(page, kv)
+	}
+	return page, nil, nil
+}
+
+// Close releases the snapshot. It may be called more than once.
+func (p *Snapshot) Close() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed {
+		return
+	}
+	p.closed = true
+	if p.txn != nil {
+		p.txn.Discard()
+	}
+	if err := p.s.removeSnapshotLinks(); err != nil {
+		p.s.opt.Log.Warn("cannot remove the hard links of a backup", "err", err)
+	}
+	p.s.snapshot.mu.Lock()
+	defer p.s.snapshot.mu.Unlock()
+	p.s.snapshot.open = nil
+}
+
+func (s *Store) snapshotDir() string { return filepath.Join(s.dir, "backup-links") }
+
+func (s *Store) removeSnapshotLinks() error { return os.RemoveAll(s.snapshotDir()) }
