@@ -47,6 +47,8 @@ type greeting struct {
 	all     bool // hello is to be said to everyone
 
 	// Of an unclean member.
+	restored bool // its log is from a backup
+	objected bool // learnerObjects has logged why
 	heard    map[uint64]hello
 	welcomed bool
 	minTerm  uint64        // of leaders that may be listened to
@@ -114,6 +116,11 @@ func (m *Member) greet() error {
 	if g.unclean = marked || m.conf.Unclean; g.unclean {
 		g.heard = map[uint64]hello{}
 	}
+	accepted, _, err := m.conf.Log.Get(m.acceptedKey())
+	if err != nil {
+		return err
+	}
+	g.restored = slices.Equal(accepted, []byte{acceptedByRestore})
 	if g.unclean && !marked {
 		m.mark(m.uncleanKey())
 	}
@@ -269,7 +276,7 @@ func (m *Member) receive(from uint64, h hello) {
 			Context: binary.BigEndian.AppendUint64(nil, h.session),
 		})
 	default:
-		m.stepDown()
+		m.stepDownPast(h.term) // a restored member is terms ahead, and would depose the next leader too
 		m.stand()
 	}
 }
@@ -298,8 +305,11 @@ func (m *Member) leads() {
 
 // stepDown ends the leadership, or a campaign for it, as a message of a later term
 // would.
-func (m *Member) stepDown() {
-	m.node.Step(&raftpb.Message{Type: raftpb.MsgAppResp.Enum(), From: &m.conf.ID, To: &m.conf.ID, Term: new(m.term + 1), Reject: new(true)})
+func (m *Member) stepDown() { m.stepDownPast(m.term) }
+
+// stepDownPast is stepDown into a term that is also later than term.
+func (m *Member) stepDownPast(term uint64) {
+	m.node.Step(&raftpb.Message{Type: raftpb.MsgAppResp.Enum(), From: &m.conf.ID, To: &m.conf.ID, Term: new(max(m.term, term) + 1), Reject: new(true)})
 }
 
 // stand has a leader that has stepped down be elected again, without waiting for

@@ -58,7 +58,7 @@ func (m *Member) weigh() {
 			g.unused, g.told = max(g.unused, h.unused), max(g.told, h.term)
 		}
 		unsure := g.doubt && !m.conf.AcceptLoss || g.best == m.conf.ID && m.alone && len(m.givenUp) == 0 // others may have joined since
-		if unsure && (m.conf.Only == nil || !m.conf.Only()) {
+		if unsure && (m.conf.Only == nil || !m.conf.Only()) || g.doubt && m.learnerObjects(voters[g.best]) {
 			g.best = raft.None
 		}
 	}
