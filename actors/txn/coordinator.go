@@ -29,6 +29,9 @@ import (
 type Config struct {
 	MaxTimeout time.Duration // transaction.max.timeout.ms: the longest a producer may ask for
 	Expiration time.Duration // transactional.id.expiration.ms: when an unused id is forgotten
+	// MinProducerID is set after a restore. Lower ids are replaced at their next
+	// InitProducerId: partitions and clients may know later epochs of them.
+	MinProducerID int64
 }
 
 // DefaultConfig is Kafka's.

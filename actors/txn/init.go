@@ -101,7 +101,19 @@ func (t *transaction) mayInit(m *kmsg.InitProducerIDRequest) bool {
 func (c *Coordinator) bump(now int64, q *Request, m *kmsg.InitProducerIDRequest, t *transaction) {
 	next := t.value
 	known := m.ProducerEpoch != noEpoch
+	renewed := t.producer
+	if !known && t.producer < c.config.MinProducerID {
+		id, ok := c.newID(q)
+		if !ok {
+			return
+		}
+		if id >= c.config.MinProducerID { // else this node alone was restored, and nothing is lost
+			renewed = id
+		}
+	}
 	switch {
+	case renewed != t.producer:
+		next.previous, next.producer, next.epoch, next.last = noProducer, renewed, 0, noEpoch
 	case known && m.ProducerID == t.producer && m.ProducerEpoch == t.last,
 		known && m.ProducerID == t.previous && m.ProducerEpoch == t.last:
 		// The bump was made. Nobody else had a turn since: that would have set last to -1.
