@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"maps"
 	"net"
@@ -30,6 +31,8 @@ type Options struct {
 	Insecure bool
 	// Hosts are further names under which the node may be asked.
 	Hosts []string
+	// Backup writes a backup of Node. Without it none is served.
+	Backup func(context.Context, io.Writer) error
 }
 
 // Server answers the admin API.
@@ -90,6 +93,7 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc("POST /api/v1/cluster/move", s.clusterMove)
 	mux.HandleFunc("POST /api/v1/cluster/balance", s.clusterBalance)
 	mux.HandleFunc("POST /api/v1/scale/replicas", s.scaleReplicas)
+	mux.HandleFunc("GET "+backupPath, s.backup)
 	mux.HandleFunc("GET /debug/pprof/", loopbackOnly(pprof.Index))
 	mux.HandleFunc("GET /debug/pprof/profile", loopbackOnly(pprof.Profile))
 	mux.HandleFunc("GET /debug/pprof/symbol", loopbackOnly(pprof.Symbol))

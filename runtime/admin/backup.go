@@ -1,0 +1,82 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+)
+
+const backupPath = "/api/v1/backup"
+
+// backupStall is how long a client may take to read one record of a backup, 1 MiB or so.
+// A stalled backup would keep deleted segments on disk.
+const backupStall = time.Minute
+
+// backup streams a backup. It is served only on the Unix socket, which only the node's
+// user can open: any local user can reach the TCP port.
+func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
+	switch {
+	case !isLocal(r):
+		refuse(w, http.StatusForbidden, errors.New("backups are served only on the node's Unix socket: run sluice backup DIR FILE on its machine, as its user"))
+		return
+	case s.o.Backup == nil:
+		refuse(w, http.StatusNotFound, fmt.Errorf("backups: %w", ErrNotFound))
+		return
+	}
+	control := http.NewResponseController(w)
+	_ = control.SetReadDeadline(time.Time{}) // the server's read timeout would cancel the request
+	w.Header().Set("Content-Type", "application/octet-stream")
+	w.Header().Set("Connection", "close")
+	began := time.Now()
+	if err := s.o.Backup(r.Context(), stallWriter{w, control}); err != nil {
+		s.o.Log.Warn("backup failed", "err", err)
+		return
+	}
+	s.o.Log.Info("backup sent", "took", time.Since(began).Round(time.Millisecond))
+}
+
+// stallWriter gives each write backupStall to complete.
+type stallWriter struct {
+	w       io.Writer
+	control *http.ResponseController
+}
+
+func (s stallWriter) Write(b []byte) (int, error) {
+	if err := s.control.SetWriteDeadline(time.Now().Add(backupStall)); err != nil {
+		return 0, err
+	}
+	return s.w.Write(b)
+}
+
+// Backup returns the stream of a backup, which the caller closes. The client must have been
+// made with the path of the node's socket or data directory.
+func (c *Client) Backup(ctx context.Context) (io.ReadCloser, error) {
+	r, err := http.NewRequestWithContext(ctx, http.MethodGet, c.base+backupPath, nil)
+	if err != nil {
+		return nil, err
+	}
+	unlimited := *c.http
+	unlimited.Timeout = 0
+	res, err := unlimited.Do(r)
+	switch {
+	case err != nil && ctx.Err() != nil:
+		return nil, ctx.Err()
+	case err != nil:
+		return nil, fmt.Errorf("%w at %s (%w)", ErrUnreachable, c.server, cause(err))
+	case res.StatusCode == http.StatusOK:
+		return res.Body, nil
+	}
+	defer func() { _ = res.Body.Close() }()
+	if res.StatusCode == http.StatusNotFound {
+		return nil, fmt.Errorf("the node at %s cannot be backed up while it runs: upgrade it, or stop it first", c.server)
+	}
+	var p Problem
+	if err := json.NewDecoder(io.LimitReader(res.Body, bodyMax)).Decode(&p); err != nil || p.Error == "" {
+		return nil, fmt.Errorf("%s answers %s", c.server, res.Status)
+	}
+	return nil, p.err()
+}

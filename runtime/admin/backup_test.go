@@ -1,0 +1,43 @@
+package admin_test
+
+import (
+	"context"
+	"errors"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/sluicehq/sluice/runtime/admin"
+)
+
+func TestABackupIsServedOnTheSocketAndNotOverTCP(t *testing.T) {
+	const data = "all the node's data"
+	s := admin.New(admin.Options{Node: healthy(), Log: quiet, Backup: func(_ context.Context, w io.Writer) error {
+		_, err := io.WriteString(w, data)
+		return err
+	}})
+	dir := t.TempDir()
+	addr, err := s.ListenTCP("127.0.0.1:0")
+	if err := errors.Join(err, s.ListenUnix(dir)); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = s.Close(context.Background()) }()
+	fetch := func(server string) (string, error) {
+		c, err := admin.NewClient(server)
+		if err != nil {
+			return "", err
+		}
+		r, err := c.Backup(t.Context())
+		if err != nil {
+			return "", err
+		}
+		b, err := io.ReadAll(r)
+		return string(b), errors.Join(err, r.Close())
+	}
+	if got, err := fetch(dir); got != data {
+		t.Errorf("on the socket: got %q, %v", got, err)
+	}
+	if got, err := fetch("http://" + addr.String()); err == nil || !strings.Contains(err.Error(), "Unix socket") {
+		t.Errorf("over TCP: got %q, %v; want a refusal", got, err)
+	}
+}
