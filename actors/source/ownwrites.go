@@ -23,6 +23,8 @@ type ownWrites struct {
 	// damaged: there are hashes, but not readable ones. Then nothing is taken
 	// for somebody else's: what we know ourselves is never behind.
 	damaged bool
+	// restored: sluice restore has replaced the hashes. The file is ahead of the store.
+	restored bool
 }
 
 func openOwnWrites(dir, name string) *ownWrites {
@@ -34,7 +36,7 @@ func openOwnWrites(dir, name string) *ownWrites {
 	if lines := strings.Fields(string(text)); len(lines) > 1 && sealed(lines[:len(lines)-1]) == string(text) {
 		w.hashes, w.known = lines[:len(lines)-1], true
 	}
-	w.damaged = !w.known
+	w.damaged, w.restored = !w.known, string(text) == "restored\n"
 	return w
 }
 
