@@ -124,6 +124,7 @@ func (g *space) resumeAt() int64 { return g.min + max(g.min/8, spaceMargin) - g.
 // admit refuses records of size bytes that would reach into the reserve. The
 // margin keeps Badger's own churn from opening and shutting the gate.
 func (g *space) admit(size int64) error {
+	g.keepBallast()
 	was := g.shut
 	switch left := g.free - g.handed - size; {
 	case left < g.min-g.ballast.size:
@@ -141,7 +142,6 @@ func (g *space) admit(size int64) error {
 	if g.shut {
 		return fmt.Errorf("%w: %s", ErrNoSpace, g.status())
 	}
-	g.keepBallast()
 	return nil
 }
 

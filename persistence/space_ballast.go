@@ -33,11 +33,12 @@ func findBallast(dir string) ballast {
 	return ballast{size: st.Size()}
 }
 
-// keepBallast writes the ballast once the volume runs low. A reserve that was
-// configured too small to hold one gets none.
+// keepBallast writes the ballast once the volume runs low, unless half of the
+// reserve is gone. A reserve that was configured too small to hold one gets none.
 func (g *space) keepBallast() {
 	b := &g.ballast
-	if b.size >= ballastBytes || g.free >= ballastBelow || g.min < 4*ballastBytes || time.Since(b.failedAt) < ballastRetry {
+	low := g.free < ballastBelow && g.free-g.handed > g.min/2+ballastBytes
+	if b.size >= ballastBytes || !low || g.min < 4*ballastBytes || time.Since(b.failedAt) < ballastRetry {
 		return
 	}
 	if err := writeBallast(filepath.Join(g.dir, ballastName)); err != nil {
