@@ -346,6 +346,7 @@ func (b *Broker) configs(image *controller.Image, t *controller.Topic) map[strin
 			values[c.Name] = v
 		}
 	}
+	values["flush"] = flushOf(values, b.env.Store.FlushPolicy())
 	return values
 }
 

@@ -310,7 +310,7 @@ func (s *shepherd) prefer(image *controller.Image, at place, ref partition.Ref, 
 		s.since[at] = since
 	}
 	me, _ := image.Broker(self)
-	if leaves := !me.Live() || s.b.disks.isFull(self); waits && since.After(time.Now()) || !leaves && time.Since(since) < preferAfter {
+	if leaves := !me.Live() || s.b.disks.isFull(self); waits && since.After(time.Now()) || !leaves && time.Since(since) < s.b.rebalanceDelay() {
 		return false
 	}
 	s.since[at] = time.Now().Add(transferPause) // not again at once where it does not work

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,7 +18,6 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/kafka"
-	"github.com/sluicehq/sluice/topologies/configs"
 )
 
 const (
@@ -50,6 +48,7 @@ func (n *Node) servesTopics() bool {
 // startBroker starts what serves topics, and Kafka's port where there is to be
 // one. A node of a cluster waits for the cluster as long as that takes.
 func (n *Node) startBroker(ctx context.Context) error {
+	n.logNoEffect()
 	b, err := n.startAlone(ctx)
 	if err != nil {
 		return err
@@ -118,8 +117,9 @@ func (n *Node) brokerSettings() broker.Settings {
 	if s.Factor > 0 {
 		s.Configs["default.replication.factor"] = strconv.Itoa(int(s.Factor))
 	}
-	if k.Listen != "" {
-		s.Configs["listeners"] = "PLAINTEXT://" + k.Listen
+	listeners, _ := k.Listeners() // listen reports the error
+	for _, l := range listeners {
+		s.Configs["listeners"] = strings.TrimPrefix(s.Configs["listeners"]+","+listenerName(l.Name)+"://"+l.Listen, ",")
 	}
 	maps.Copy(s.Configs, k.Configs)
 	return s
@@ -169,38 +169,10 @@ func (n *Node) listen(ctx context.Context, s *serving) (*serving, error) {
 func (n *Node) serverOptions(b *broker.Broker, o kafka.Options) kafka.Options {
 	o.Broker, o.Log, o.AutoCreateTopics = b, n.opt.Log, n.opt.Config.Kafka.AutoCreateTopics
 	o.Quotas = n.quotas
+	if !o.Inside {
+		o.Limits = withStaticLimits(o.Limits, n.opt.Config.Kafka.Configs)
+	}
 	return o
-}
-
-// watchConfigs has the servers follow those configs that are theirs and may change
-// while they run.
-func (n *Node) watchConfigs(s *serving) (unwatch func()) {
-	given := n.brokerSettings().Configs
-	return s.broker.Controller().Watch(func(i *controller.Image) {
-		value := func(name string) string {
-			if v, set := i.BrokerConfig(s.broker.Node(), name); set {
-				return v
-			}
-			known, _ := configs.Broker.Find(name)
-			return cmp.Or(given[name], known.Default)
-		}
-		number := func(name string) int {
-			n, _ := strconv.Atoi(value(name)) // it was checked when it was set
-			return n
-		}
-		on := value("auto.create.topics.enable") == "true"
-		connecting := kafka.Connecting{
-			Connections: number("max.connections"), PerIP: number("max.connections.per.ip"), CreationRate: number("max.connection.creation.rate"),
-			PerIPOverrides: value("max.connections.per.ip.overrides"),
-		}
-		_, set := i.BrokerConfig(s.broker.Node(), "max.connections.per.ip")
-		connecting.LimitLoopback = set || given["max.connections.per.ip"] != ""
-		for _, server := range s.servers() {
-			server.SetAutoCreate(on)
-			server.SetConnecting(connecting)
-		}
-		n.autoCreate.Store(on)
-	})
 }
 
 // servers are all of them.

@@ -1,0 +1,101 @@
+package node
+
+import (
+	"cmp"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/runtime/kafka"
+	"github.com/sluicehq/sluice/topologies/configs"
+)
+
+// brokerConfigs are the broker configs of one node at one time.
+type brokerConfigs struct {
+	image *controller.Image
+	node  int32
+	given map[string]string // at start
+}
+
+// lookup is the value that was set for name, at run time or at start.
+func (c brokerConfigs) lookup(name string) (value string, set bool) {
+	if value, set = c.image.BrokerConfig(c.node, name); !set {
+		value, set = c.given[name]
+	}
+	return value, set
+}
+
+func (c brokerConfigs) text(name string) string {
+	if value, set := c.lookup(name); set {
+		return value
+	}
+	return configs.Broker.Default(name)
+}
+
+func (c brokerConfigs) number(name string) int {
+	n, _ := strconv.Atoi(c.text(name)) // validated when it was set
+	return n
+}
+
+// connecting are the connection limits for a listener.
+func (c brokerConfigs) connecting(listener string) kafka.Connecting {
+	own := "listener.name." + strings.ToLower(listenerName(listener)) + "."
+	_, perIPSet := c.lookup("max.connections.per.ip")
+	return kafka.Connecting{
+		Connections: c.number("max.connections"), CreationRate: c.number("max.connection.creation.rate"),
+		PerIP: c.number("max.connections.per.ip"), LimitLoopback: perIPSet, PerIPOverrides: c.text("max.connections.per.ip.overrides"),
+		ListenerConnections: c.number(own + "max.connections"), ListenerCreationRate: c.number(own + "max.connection.creation.rate"),
+	}
+}
+
+// listenerName is what Kafka's configs call a listener.
+func listenerName(name string) string { return cmp.Or(name, "PLAINTEXT") }
+
+// watchConfigs has the servers follow those configs that are theirs and may change
+// while they run.
+func (n *Node) watchConfigs(s *serving) (unwatch func()) {
+	given := n.brokerSettings().Configs
+	listeners, _ := n.opt.Config.Kafka.Listeners() // they are open: one for each of s.kafka
+	return s.broker.Controller().Watch(func(i *controller.Image) {
+		c := brokerConfigs{i, s.broker.Node(), given}
+		on := c.text("auto.create.topics.enable") == "true"
+		for _, server := range s.servers() {
+			server.SetAutoCreate(on)
+		}
+		for at, server := range s.kafka {
+			server.SetConnecting(c.connecting(listeners[at].Name))
+		}
+		n.autoCreate.Store(on)
+	})
+}
+
+// withStaticLimits is l with the limits among the configs given at start.
+func withStaticLimits(l kafka.Limits, given map[string]string) kafka.Limits {
+	if ms, err := strconv.ParseInt(given["connections.max.idle.ms"], 10, 64); err == nil {
+		const forever = math.MaxInt64 / 2 / int64(time.Millisecond)
+		if ms < 0 || ms > forever {
+			ms = forever
+		}
+		l.Idle = time.Duration(max(ms, 1)) * time.Millisecond
+	}
+	if bytes, err := strconv.Atoi(given["fetch.max.bytes"]); err == nil {
+		l.FetchMax = bytes
+	}
+	if slots, err := strconv.Atoi(given["max.incremental.fetch.session.cache.slots"]); err == nil {
+		l.Sessions = cmp.Or(slots, -1) // 0 would be the default
+	}
+	return l
+}
+
+// logNoEffect warns of each config given at start that has no effect.
+func (n *Node) logNoEffect() {
+	for _, name := range slices.Sorted(maps.Keys(n.opt.Config.Kafka.Configs)) {
+		if remark := configs.Broker.Remark(name); remark != "" {
+			n.opt.Log.Warn(remark, "setting", "broker-configs")
+		}
+	}
+}
