@@ -123,16 +123,6 @@ func (c *coordinators[R]) here() (list []R) {
 	return list
 }
 
-// factorMax is how many replicas the logs of coordinators have where there are
-// as many nodes.
-const factorMax = 3
-
-// factor waits for as many nodes as the cluster began with.
-func (c *coordinators[R]) factor() int16 {
-	nodes := max(len(c.b.image().Live()), len(c.b.founders()))
-	return int16(min(max(nodes, 1), factorMax))
-}
-
 // makeMax is how long the making of a topic may take.
 const makeMax = 30 * time.Second
 
@@ -149,9 +139,7 @@ func (c *coordinators[R]) make() {
 		defer c.making.Store(false)
 		ctx, cancel := context.WithTimeout(context.Background(), makeMax)
 		defer cancel()
-		topic := c.topic
-		topic.Factor = c.factor()
-		results, err := control.CreateTopics(ctx, []controller.NewTopic{topic}, false)
+		results, err := control.CreateTopics(ctx, []controller.NewTopic{c.topic}, false)
 		if err == nil && results[0].Err != nil {
 			err = results[0].Err
 		}

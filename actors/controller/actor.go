@@ -73,6 +73,7 @@ type Actor struct {
 	tail
 	term    *term // nil while another node leads
 	waiting []asked
+	probing int // requests that wait for a probe
 
 	peers   map[int32]peerFact
 	beat    heartbeat
@@ -107,6 +108,8 @@ func (a *Actor) Receive(ctx actor.Context) {
 		a.vouched(m)
 	case membered:
 		a.membered(m)
+	case probed:
+		a.probed(m)
 	case CreateTopics:
 		a.ask(m, ctx.Sender())
 	case DeleteTopics:
@@ -205,16 +208,18 @@ func (a *Actor) look() {
 }
 
 // ask takes a request of which this node decides; others it sends on.
-func (a *Actor) ask(request any, sender *actor.PID) {
-	q := asked{request, sender}
+func (a *Actor) ask(request any, sender *actor.PID) { a.admit(asked{request: request, sender: sender}) }
+
+func (a *Actor) admit(q asked) {
 	if a.term == nil {
 		a.look() // it may lead by now
 	}
 	switch {
 	case a.term == nil:
 		a.refuse(q, ErrNotController)
-	case len(a.waiting) >= waitingMax:
+	case len(a.waiting)+a.probing >= waitingMax:
 		a.refuse(q, errBusy)
+	case a.probe(q):
 	default:
 		a.waiting = append(a.waiting, q)
 		a.next()
@@ -225,6 +230,8 @@ func (a *Actor) ask(request any, sender *actor.PID) {
 type asked struct {
 	request any
 	sender  *actor.PID
+	probed  bool
+	silent  []int32 // nodes that did not answer the probe
 }
 
 // waitingMax is how many requests may wait.

@@ -83,7 +83,7 @@ func (m *machine) nodeFor(a *Agent, key, is Assignment, running bool, in Input) 
 	case running && known && b.State == Fenced && !in.expired(is.Node):
 		return is.Node // it may still run there
 	}
-	return m.bestNode(key)
+	return m.bestNode(key, in)
 }
 
 // keeps says whether an agent stays on a node that others leave: what it holds
@@ -92,7 +92,7 @@ func (m *machine) nodeFor(a *Agent, key, is Assignment, running bool, in Input) 
 func (a *Agent) keeps(b Broker) bool { return a.Pinned && b.State != Gone && !b.Abandon }
 
 // bestNode is the live node with the fewest instances of the agent, then of any.
-func (m *machine) bestNode(key Assignment) int32 {
+func (m *machine) bestNode(key Assignment, in Input) int32 {
 	same, all := map[int32]int{}, map[int32]int{}
 	for _, a := range m.now().assigned {
 		all[a.Node]++
@@ -105,7 +105,7 @@ func (m *machine) bestNode(key Assignment) int32 {
 	var id TopicID
 	h.Sum(id[:0])
 	best := int32(0)
-	for _, node := range m.now().Live() {
+	for _, node := range in.responsive(m.now().Live(), 1) {
 		if best == 0 || cmp.Or(
 			cmp.Compare(same[node], same[best]), cmp.Compare(all[node], all[best]),
 			cmp.Compare(weight(id, key.Instance, best), weight(id, key.Instance, node)),

@@ -359,10 +359,6 @@ func TestANodeThatSaysNothingIsFenced(t *testing.T) {
 		if got := c.state(1, 2); got != controller.Fenced {
 			t.Errorf("after 15 s of silence it is %s", got)
 		}
-		results, err := c.nodes[1].CreateTopics(t.Context(), []controller.NewTopic{{Name: "wide", Partitions: 1, Factor: 3}}, false)
-		if err != nil || !errors.Is(results[0].Err, kerr.InvalidReplicationFactor) {
-			t.Errorf("three replicas on two nodes: %v, %v", results, err)
-		}
 	})
 }
 

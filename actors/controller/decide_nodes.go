@@ -181,15 +181,15 @@ func (m *machine) settle(s Settled) (*Topic, error) {
 	return m.now().topics[t.Name], nil
 }
 
-func (m *machine) scaleReplicas(q ScaleReplicas) []Result {
+func (m *machine) scaleReplicas(q ScaleReplicas, in Input) []Result {
 	results := make([]Result, len(q.Topics))
 	for n, c := range q.Topics {
-		results[n].Topic, results[n].Err = m.scale(c)
+		results[n].Topic, results[n].Err = m.scale(c, in)
 	}
 	return results
 }
 
-func (m *machine) scale(c ReplicaCount) (*Topic, error) {
+func (m *machine) scale(c ReplicaCount, in Input) (*Topic, error) {
 	t, err := m.topic(c.Name)
 	if err != nil {
 		return nil, err
@@ -198,7 +198,7 @@ func (m *machine) scale(c ReplicaCount) (*Topic, error) {
 	if c.Factor < 1 || int(c.Factor) > len(live) {
 		return nil, refuse(kerr.InvalidReplicationFactor, "%d replicas need as many nodes, and %d are alive", c.Factor, len(live))
 	}
-	s := newSpread(m.now())
+	s := newSpread(m.now()).only(in.responsive(live, int(c.Factor)))
 	for n := range t.Partitions {
 		p := &t.Partitions[n]
 		if next := s.resize(t, p, int(c.Factor)); !slices.Equal(next, wantedReplicas(p)) {

@@ -45,6 +45,8 @@ type Input struct {
 	// Up says whether a node answers now, and Expired whether it has certainly
 	// stopped what it ran: its lease is over. Without them no node is up.
 	Up, Expired func(node int32) bool
+
+	silent []int32 // nodes that did not answer the probe for this request
 }
 
 func (in Input) up(node int32) bool { return in.Up != nil && in.Up(node) }
@@ -128,7 +130,7 @@ func (m *machine) decideNodes(request any, in Input) []Result {
 	case ReplicasSettled:
 		return m.replicasSettled(q)
 	case ScaleReplicas:
-		return m.scaleReplicas(q)
+		return m.scaleReplicas(q, in)
 	case Balance:
 		return m.balance(q)
 	case PartitionSealed:

@@ -231,12 +231,12 @@ func (s *spread) filled(t *Topic, index int32, replicas []int32, factor int) []i
 func (s *spread) leastWanted(sh *share, replicas []int32) int {
 	worst := -1
 	rank := func(n int) (down, together bool, load int) {
-		b, ok := s.image.Broker(replicas[n])
+		b, _ := s.image.Broker(replicas[n])
 		for k, node := range replicas {
 			other, _ := s.image.Broker(node)
 			together = together || k != n && b.Rack != "" && other.Rack == b.Rack
 		}
-		return !ok || !b.Live(), together, sh.load[replicas[n]]
+		return !s.usable(replicas[n]), together, sh.load[replicas[n]]
 	}
 	for n := range replicas {
 		down, together, load := rank(n)

@@ -122,6 +122,7 @@ func (a *Actor) next() {
 	in := a.input()
 	for _, q := range g.asked {
 		a.hear(q.request)
+		in.silent = q.silent
 		g.results = append(g.results, a.term.machine.decide(q.request, in))
 	}
 	a.commit(g)

@@ -99,7 +99,7 @@ func (m *machine) createTopic(t NewTopic, again bool, room *int, in Input) (*Top
 		made.ID = in.NewID()
 	}
 	var err error
-	if made.Replicas, err = m.replicasOf(t, made.ID); err != nil {
+	if made.Replicas, err = m.replicasOf(t, made.ID, in); err != nil {
 		return nil, err
 	}
 	if len(made.Replicas) > *room {
@@ -128,7 +128,7 @@ func (m *machine) checkNew(name string) error {
 }
 
 // replicasOf decides on the replicas of each partition of a new topic.
-func (m *machine) replicasOf(t NewTopic, id TopicID) ([][]int32, error) {
+func (m *machine) replicasOf(t NewTopic, id TopicID, in Input) ([][]int32, error) {
 	if len(t.Replicas) > 0 {
 		switch {
 		case t.Factor != -1:
@@ -148,23 +148,23 @@ func (m *machine) replicasOf(t NewTopic, id TopicID) ([][]int32, error) {
 	if count == -1 {
 		count = m.now().Shared("num.partitions", int64(m.settings.NumPartitions))
 	}
-	brokers := int64(len(m.now().Live()))
+	nodes := newCandidates(m.now(), in)
 	switch {
 	case factor == -1 && internal[t.Name]:
-		factor = max(1, min(internalFactor, brokers))
+		factor = int64(nodes.clamp(internalFactor))
 	case factor == -1:
 		factor = m.now().Shared("default.replication.factor", int64(cmp.Or(m.settings.Factor, m.now().UsualFactor())))
 	}
 	if count > partitionsMax {
 		return nil, refuse(kerr.InvalidPartitions, "%d partitions; a topic has at most %d", count, partitionsMax)
 	}
-	if m.settings.Clamp && brokers > 0 {
-		factor = min(factor, brokers)
+	if m.settings.Clamp {
+		factor = int64(nodes.clamp(int(factor)))
 	}
-	if factor > brokers {
-		return nil, refuse(kerr.InvalidReplicationFactor, "a replication factor of %d needs as many brokers, and there are %d", factor, brokers)
+	if err := nodes.check(int(factor)); err != nil {
+		return nil, err
 	}
-	return newSpread(m.now()).place(id, 0, int(count), int(factor)), nil
+	return nodes.place(m.now(), id, 0, int(count), int(factor)), nil
 }
 
 // replicasGiven checks the replicas that a request names.
@@ -310,15 +310,16 @@ func (m *machine) grow(q MorePartitions, again bool, room *int, in Input) (*Topi
 	factor := int(t.ReplicationFactor())
 	replicas := q.Replicas
 	if len(replicas) == 0 {
-		if live := len(m.now().Live()); factor > live {
-			return nil, refuse(kerr.InvalidReplicationFactor, "a replication factor of %d needs as many brokers, and there are %d", factor, live)
+		nodes := newCandidates(m.now(), in)
+		if err := nodes.check(factor); err != nil {
+			return nil, err
 		}
-		replicas = newSpread(m.now()).place(t.ID, has, more, factor)
+		replicas = nodes.place(m.now(), t.ID, has, more, factor)
 	}
 	if len(replicas) != more {
 		return nil, refuse(kerr.InvalidReplicaAssignment, "%d partitions are added, and replicas are given for %d", more, len(replicas))
 	}
-	for _, r := range replicas {
+	for _, r := range q.Replicas {
 		if err := m.checkReplicas(r, factor); err != nil {
 			return nil, err
 		}

@@ -1,0 +1,104 @@
+package controller
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// candidates are the nodes that may hold the replicas of a new partition, in tiers. A
+// tier is used only when the better ones have too few nodes for the replication factor.
+type candidates [tiers][]spot
+
+const (
+	tierLive     = iota
+	tierDraining // answers, but should get nothing new
+	tierSilent   // did not answer the probe, and is not fenced yet
+	tierDown     // fenced, or a bootstrap voter that has never started
+	tiers
+)
+
+func newCandidates(image *Image, in Input) (c candidates) {
+	for _, b := range image.Brokers {
+		tier := tierLive
+		switch silent := contains(in.silent, b.Node); {
+		case b.State == Gone || b.Remove:
+			continue
+		case b.State == Fenced && (silent || !in.up(b.Node)):
+			tier = tierDown
+		case silent:
+			tier = tierSilent
+		case !b.Live():
+			tier = tierDraining
+		}
+		c[tier] = append(c[tier], spot{b.Node, b.Rack})
+	}
+	for _, node := range image.Founders {
+		if _, registered := image.Broker(node); !registered {
+			c[tierDown] = append(c[tierDown], spot{node: node})
+		}
+	}
+	return c
+}
+
+func (c candidates) all() int { return c.running() + len(c[tierDown]) }
+
+func (c candidates) running() int {
+	return len(c[tierLive]) + len(c[tierDraining]) + len(c[tierSilent])
+}
+
+// clamp lowers factor to what can be placed now.
+func (c candidates) clamp(factor int) int {
+	if factor = min(factor, c.all()); c.running() <= factor/2 {
+		factor = c.running()
+	}
+	return max(factor, 1)
+}
+
+// check refuses a factor with which new partitions could not elect a leader.
+func (c candidates) check(factor int) error {
+	if factor > c.all() {
+		return refuse(kerr.InvalidReplicationFactor, "a replication factor of %d needs as many brokers, and there are %d", factor, c.all())
+	}
+	if c.running() > factor/2 {
+		return nil
+	}
+	var down []string
+	for _, s := range c[tierDown] {
+		down = append(down, fmt.Sprint(s.node))
+	}
+	return refuse(kerr.InvalidReplicationFactor, "a replication factor of %d needs %d running brokers to elect a leader, and there are %d (down: %s)",
+		factor, factor/2+1, c.running(), listed(down))
+}
+
+// place chooses the replicas of count new partitions from index from on. The preferred
+// leader of each is in the best tier.
+func (c candidates) place(image *Image, id TopicID, from, count, factor int) (replicas [][]int32) {
+	s := newSpread(image)
+	for _, s.nodes = range c {
+		if len(s.nodes) > 0 && replicas == nil {
+			replicas = s.place(id, from, count, min(factor, len(s.nodes)))
+			continue
+		}
+		for n, has := range replicas {
+			if len(has) < factor {
+				s.count(s.share(id), has, -1)
+				replicas[n] = s.filled(&Topic{ID: id}, int32(from+n), slices.Clone(has), factor)
+				s.count(s.share(id), replicas[n], 1)
+			}
+		}
+	}
+	return replicas
+}
+
+// only restricts the spread to nodes; it treats the others as down.
+func (s *spread) only(nodes []int32) *spread {
+	s.nodes = slices.DeleteFunc(s.nodes, func(at spot) bool { return !contains(nodes, at.node) })
+	return s
+}
+
+// usable reports whether node may get replicas.
+func (s *spread) usable(node int32) bool {
+	return slices.ContainsFunc(s.nodes, func(at spot) bool { return at.node == node })
+}
