@@ -124,6 +124,9 @@ func (n *Node) waitsFor() string {
 	if n.meeting == nil {
 		return *why
 	}
+	if err := cmp.Or(n.meeting.transport.Unreachable(), n.foreignCluster(1)); err != nil {
+		return err.Error()
+	}
 	if obstacle := n.headless(); obstacle != "" {
 		return obstacle
 	}
@@ -170,6 +173,9 @@ func (n *Node) fencedOff() string {
 	b, err := n.clustered()
 	if err != nil || n.meeting == nil {
 		return ""
+	}
+	if err := n.meeting.transport.Unreachable(); err != nil {
+		return err.Error()
 	}
 	here, _ := b.Controller().Image().Broker(b.Node())
 	switch {

@@ -153,7 +153,7 @@ func (n *Node) awaits(format string, args ...any) {
 // waits for as many others as are needed, until ctx ends; Status says for whom.
 func (n *Node) Serve(ctx context.Context) error {
 	if n.servesTopics() {
-		if err := n.startBroker(ctx); err != nil {
+		if err := n.startInOwnCluster(ctx); err != nil {
 			return err
 		}
 	}

@@ -115,3 +115,27 @@ func TestStandaloneDirectoryCanBeRenamedAndGrown(t *testing.T) {
 	defer stop(t, one)
 	stop(t, member(t, "n2", t.TempDir(), "nats://"+one.ClusterAddr()))
 }
+
+func TestDirectoryOfAnotherClusterEndsTheStart(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	other := member(t, "n1", t.TempDir())
+	stop(t, member(t, "n3", dir, "nats://"+other.ClusterAddr()))
+	stop(t, other)
+
+	one := member(t, "n1", t.TempDir())
+	defer stop(t, one)
+	route := "nats://" + one.ClusterAddr()
+	defer stop(t, member(t, "n2", t.TempDir(), route))
+	n, err := node.Open(node.Options{Config: config.Node{Name: "n3", Dir: dir, Flush: "always", Cluster: config.Cluster{Listen: "127.0.0.1:0", Routes: []string{route}}}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stop(t, n)
+	if err := n.Serve(soon(t)); !errors.Is(err, admin.ErrBadConfig) || !strings.Contains(err.Error(), one.ClusterID()) {
+		t.Errorf("error %v, want a configuration error that names cluster %s", err, one.ClusterID())
+	}
+	if s, err := one.Cluster(); err != nil || len(s.Nodes) != 2 {
+		t.Errorf("the cluster has nodes %+v, %v; want n1 and n2", s.Nodes, err)
+	}
+}

@@ -188,15 +188,15 @@ func MutualTLS(certificate, key, authority string) (*tls.Config, error) {
 	}, nil
 }
 
-// redacted leaves passwords out of a list of URLs.
+// redacted leaves passwords and tokens out of a list of URLs.
 func redacted(list string) string {
 	urls := strings.Split(list, ",")
 	for i, text := range urls {
-		if u, err := url.Parse(strings.TrimSpace(text)); err == nil {
-			urls[i] = u.Redacted()
-		} else {
-			urls[i] = "?"
+		scheme, rest, found := strings.Cut(strings.TrimSpace(text), "://")
+		if !found {
+			scheme, rest = "nats", scheme
 		}
+		urls[i] = scheme + "://" + rest[strings.LastIndexByte(rest, '@')+1:]
 	}
 	return strings.Join(urls, ",")
 }

@@ -132,6 +132,7 @@ func (t *Transport) hello(r trailer, b []byte) {
 		return
 	}
 	if own := *t.clusterID.Load(); own != "" && g.cluster != "" && own != g.cluster {
+		t.foreigners.heard(r.from, g)
 		t.refuse(OtherCluster, r.from, "name", g.name, "its cluster", g.cluster, "this cluster", own)
 		return
 	}

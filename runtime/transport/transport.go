@@ -93,6 +93,8 @@ type Transport struct {
 	room      atomic.Pointer[func(to uint64)]
 	figures   figures
 
+	foreigners foreigners
+
 	peers atomic.Pointer[map[int32]*peer] // changed under mu, never in place
 
 	mu       sync.Mutex
@@ -309,6 +311,9 @@ func (t *Transport) Close(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, leaveMax)
 	defer cancel()
 	err := t.drain(ctx)
+	if t.Unreachable() != nil {
+		err = nil // nobody could have been told
+	}
 	t.end()
 	return err
 }

@@ -1,0 +1,54 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/runtime/transport"
+)
+
+// foreignAfter is how long a starting node hears only another cluster before it gives up.
+const foreignAfter = 3 * time.Second
+
+// foreignCluster returns an error if at least least nodes of one other cluster have been
+// heard for foreignAfter, and no node of this one is there. The transport exchanges nothing
+// with them, so no harm is done meanwhile.
+func (n *Node) foreignCluster(least int) error {
+	t := n.meeting.transport
+	if slices.ContainsFunc(t.Peers(), func(p transport.Peer) bool { return p.Up }) {
+		return nil
+	}
+	names, largest := map[string][]string{}, ""
+	for _, f := range t.Foreign() {
+		if time.Since(f.Since) < foreignAfter {
+			continue
+		}
+		if names[f.Cluster] = append(names[f.Cluster], f.Name); len(names[f.Cluster]) > len(names[largest]) {
+			largest = f.Cluster
+		}
+	}
+	if len(names[largest]) < least {
+		return nil
+	}
+	return &wrongDirectory{n.opt.Config.Dir, fmt.Sprintf("belongs to another cluster than %q (cluster %q): point --data at this node's directory "+
+		"of that cluster or at an empty one, or correct --routes or --nats-url", strings.Join(names[largest], ", "), largest)}
+}
+
+// startInOwnCluster is startBroker, which it ends when the routes lead to two or more
+// nodes of another cluster: a single one may be the mistake itself. An external NATS
+// server can carry several clusters, so there the node only reports them.
+func (n *Node) startInOwnCluster(ctx context.Context) error {
+	if n.meeting == nil || n.opt.Config.Cluster.URL != "" {
+		return n.startBroker(ctx)
+	}
+	ctx, cancel := while(ctx, func() bool { return n.foreignCluster(2) == nil })
+	defer cancel()
+	err := n.startBroker(ctx)
+	if foreign := n.foreignCluster(1); err != nil && foreign != nil {
+		return foreign
+	}
+	return err
+}

@@ -1,0 +1,55 @@
+package transport
+
+import (
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+// foreignMax bounds how many nodes of other clusters are remembered.
+const foreignMax = 64
+
+// Foreign is a node that this one hears and refuses, because it is of another cluster.
+type Foreign struct {
+	Name, Cluster string
+	Since         time.Time // heard without a break from then on
+	last          time.Time
+}
+
+type foreigners struct {
+	mu    sync.Mutex
+	nodes map[int32]Foreign
+}
+
+func (f *foreigners) heard(node int32, g greeting) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.expire()
+	is, known := f.nodes[node]
+	if !known && len(f.nodes) >= foreignMax {
+		return
+	}
+	if !known || is.Cluster != g.cluster {
+		is = Foreign{Name: g.name, Cluster: g.cluster, Since: time.Now()}
+	}
+	is.last = time.Now()
+	if f.nodes == nil {
+		f.nodes = map[int32]Foreign{}
+	}
+	f.nodes[node] = is
+}
+
+func (f *foreigners) expire() {
+	maps.DeleteFunc(f.nodes, func(_ int32, is Foreign) bool { return time.Since(is.last) > 2*silence })
+}
+
+// Foreign lists the nodes of other clusters that are heard now, by name.
+func (t *Transport) Foreign() []Foreign {
+	f := &t.foreigners
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.expire()
+	return slices.SortedFunc(maps.Values(f.nodes), func(a, b Foreign) int { return strings.Compare(a.Name, b.Name) })
+}
