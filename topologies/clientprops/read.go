@@ -30,8 +30,11 @@ type Client struct {
 	Remarks []string
 
 	values    map[string]string
-	encrypted bool // by TLS
-	inFlight  int  // requests of a producer to a broker; 0: not set
+	numbers   map[string]int64 // numeric settings, after clamping
+	places    map[string]topologies.Pos
+	current   string // the setting being applied
+	encrypted bool   // by TLS
+	inFlight  int    // requests of a producer to a broker; 0: not set
 }
 
 // LookAgain is how soon a client asks again who leads a partition. franz-go's own
@@ -43,16 +46,26 @@ func (c *Client) Value(name string) string { return c.values[name] }
 
 // Span is a setting in ms; ok is false when it was not given.
 func (c *Client) Span(name string) (d time.Duration, ok bool) {
-	ms, err := strconv.Atoi(strings.TrimSpace(c.values[name]))
-	return time.Duration(ms) * time.Millisecond, err == nil
+	ms, ok := c.numbers[name]
+	if !ok {
+		var err error
+		ms, err = strconv.ParseInt(c.values[name], 10, 64)
+		ok = err == nil
+	}
+	return time.Duration(ms) * time.Millisecond, ok
 }
 
 // bytes is a setting in bytes, or standard when it was not given.
 func (c *Client) bytes(name string, standard int) int {
-	if n, err := strconv.Atoi(strings.TrimSpace(c.values[name])); err == nil {
-		return n
+	if n, ok := c.numbers[name]; ok {
+		return int(n)
 	}
 	return standard
+}
+
+// remark notes what became of a setting.
+func (c *Client) remark(name, what string) {
+	c.Remarks = append(c.Remarks, place(c.places[name])+name+" "+what)
 }
 
 // property is one name that Kafka's clients know.
@@ -87,6 +100,7 @@ type mistake struct {
 
 func read(side Side, settings []Setting) (*Client, []mistake) {
 	c := &Client{AutoCommit: true, MaxPoll: 500, values: map[string]string{}, Options: []kgo.Opt{kgo.MetadataMinAge(LookAgain)}}
+	c.numbers, c.places = map[string]int64{}, map[string]topologies.Pos{}
 	last := map[string]Setting{}
 	var order []string
 	for _, s := range settings {
@@ -94,7 +108,7 @@ func read(side Side, settings []Setting) (*Client, []mistake) {
 			order = append(order, s.Name)
 		}
 		last[s.Name] = s
-		c.values[s.Name] = s.Value
+		c.values[s.Name], c.places[s.Name] = strings.TrimSpace(s.Value), s.Pos
 	}
 	var wrong []mistake
 	for _, name := range order {
@@ -108,6 +122,13 @@ func read(side Side, settings []Setting) (*Client, []mistake) {
 	for _, w := range c.finish(side) {
 		w.Pos = last[w.Name].Pos
 		wrong = append(wrong, w)
+	}
+	if len(wrong) > 0 {
+		return c, wrong
+	}
+	// Whatever is accepted here has to make a client.
+	if err := kgo.ValidateOpts(c.Options...); err != nil {
+		wrong = []mistake{{Setting{Name: "*"}, err.Error()}}
 	}
 	return c, wrong
 }
@@ -138,15 +159,23 @@ func (c *Client) take(side Side, s Setting) error {
 		}
 		return nil
 	}
+	c.current = s.Name
 	return p.apply(c, strings.TrimSpace(s.Value))
 }
 
 // finish checks settings against each other.
 func (c *Client) finish(side Side) (wrong []mistake) {
+	wrong = c.secure()
+	c.backoff()
+	c.fitFrames()
 	if side == Consumer {
-		return c.groupProtocol()
+		c.fitHeartbeat()
+		return append(wrong, c.groupProtocol()...)
 	}
-	acks, idempotent := c.values["acks"], strings.ToLower(c.values["enable.idempotence"])
+	acks, idempotent := c.values["acks"], ""
+	if on, err := boolean(c.values["enable.idempotence"]); err == nil {
+		idempotent = strconv.FormatBool(on)
+	}
 	weak := acks == "0" || acks == "1"
 	switch {
 	case weak && idempotent == "true":
@@ -157,7 +186,7 @@ func (c *Client) finish(side Side) (wrong []mistake) {
 		wrong = append(wrong, mistake{Setting{Name: "enable.idempotence"}, "false with transactional.id: want true"})
 	case weak || idempotent == "false":
 		c.Options = append(c.Options, kgo.DisableIdempotentWrite(), kgo.MaxProduceRequestsInflightPerBroker(max(c.inFlight, 1)))
-	case c.inFlight > 5:
+	case c.inFlight > inFlightIdempotent:
 		wrong = append(wrong, mistake{Setting{Name: "max.in.flight.requests.per.connection"},
 			fmt.Sprintf("%d: an idempotent producer allows at most 5", c.inFlight)})
 	}

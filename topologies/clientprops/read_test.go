@@ -47,11 +47,11 @@ func TestBlocksAndPlainPropertiesMeanTheSame(t *testing.T) {
 // A setting that cannot be is told with its place, and all of them at once.
 func TestWrongValuesAreToldWithTheirPlaces(t *testing.T) {
 	_, err := clientprops.Read(clientprops.Producer, parse(t, clientprops.Producer,
-		"acks = two\nlinger.ms = soon\nbootstrap.servers = localhost\nsasl.mechanism = PLAIN\n"))
+		"acks = two\nlinger.ms = soon\nbootstrap.servers = localhost\n"))
 	if err == nil {
 		t.Fatal("accepted")
 	}
-	for _, want := range []string{"client.properties:1:", `"two": want all, -1, 0 or 1`, "client.properties:2:", `"soon"`, "client.properties:3:", "host:port", "SASL"} {
+	for _, want := range []string{"client.properties:1:", `"two": want all, -1, 0 or 1`, "client.properties:2:", `"soon"`, "client.properties:3:", "host:port"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("no %q in %v", want, err)
 		}
@@ -252,8 +252,7 @@ func TestEverySettingIsTakenByTheClient(t *testing.T) {
 			if !ok {
 				v = "10000"
 			}
-			switch name {
-			case "interceptor.classes", "ssl.truststore.location", "ssl.keystore.location", "sasl.mechanism", "sasl.jaas.config", "sasl.kerberos.service.name":
+			if name == "interceptor.classes" {
 				continue // refused with a reason
 			}
 			settings = append(settings, clientprops.Setting{Name: name, Value: v})

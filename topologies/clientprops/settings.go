@@ -2,23 +2,62 @@ package clientprops
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/sluicehq/sluice/topologies"
 )
 
+// flumeDefaults are the defaults of Flume 1.11's client, kafka-clients 2.7.2, where
+// franz-go's differ.
+var flumeDefaults = map[Side][]string{
+	Producer: {"compression.type=none", "enable.idempotence=false", "delivery.timeout.ms=120000", "max.block.ms=60000"},
+	Consumer: {"fetch.max.wait.ms=500", "max.poll.interval.ms=300000"},
+	"":       {"request.timeout.ms=30000", "connections.max.idle.ms=540000", "retry.backoff.ms=100", "reconnect.backoff.max.ms=1000"},
+}
+
+// classicGroupDefaults are those that group.protocol = consumer leaves to the broker.
+// Flume offers only range; the second assignor is the one that earlier versions of
+// sluice offer, so that a group can be shared with either.
+var classicGroupDefaults = []string{"session.timeout.ms=10000", "partition.assignment.strategy=range,cooperative-sticky"}
+
+func defaults(side Side, s topologies.Settings, prefix string) (settings []Setting) {
+	given := func(name string) string {
+		v, _ := s.Value(prefix + name)
+		return strings.TrimSpace(v.Text)
+	}
+	lines := slices.Concat(flumeDefaults[""], flumeDefaults[side])
+	if side == Consumer && given("group.protocol") != "consumer" {
+		lines = append(lines, classicGroupDefaults...)
+	}
+	if given("transactional.id") != "" {
+		lines = append(lines, "enable.idempotence=true")
+	}
+	for _, line := range lines {
+		name, value, _ := strings.Cut(line, "=")
+		settings = append(settings, Setting{Name: name, Value: value})
+	}
+	return settings
+}
+
 // Of makes a client of the settings below prefix ("kafka.producer.") of a component,
-// after those of standard, which are the component's own defaults. What is wrong
-// stands in the Failures of s, each with its place.
+// after the defaults of Flume's client and those of standard, which are the component's
+// own. What is wrong stands in the Failures of s, each with its place.
 func Of(side Side, s topologies.Settings, prefix string, standard ...Setting) (*Client, error) {
-	settings := slices.Clone(standard)
+	settings := append(defaults(side, s, prefix), standard...)
+	var overridden []string
 	for _, name := range s.Keys(prefix) {
 		v, _ := s.Value(prefix + name)
+		if name == "bootstrap.servers" && s.Written("kafka."+name) != "" {
+			overridden = append(overridden, place(v.Pos)+name+" is ignored, as Flume does: kafka.bootstrap.servers names the brokers")
+			continue
+		}
 		settings = append(settings, Setting{Name: name, Value: v.Text, Pos: v.Pos})
 	}
 	c, wrong := read(side, settings)
+	c.Remarks = append(c.Remarks, overridden...)
 	for _, w := range wrong {
 		name := prefix + w.Name
-		if own := "kafka." + w.Name; !s.Has(name) && s.Has(own) {
+		if own := s.Written("kafka." + w.Name); own != "" {
 			name = own // kafka.bootstrap.servers
 		}
 		s.Fail(name, w.why)

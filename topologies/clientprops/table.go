@@ -1,13 +1,10 @@
 package clientprops
 
 import (
-	"crypto/tls"
-	"errors"
 	"fmt"
-	"net"
+	"math"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -22,42 +19,27 @@ const (
 // properties are the names that Kafka's clients know.
 var properties = map[string]property{
 	// Both.
-	"bootstrap.servers": {apply: func(c *Client, s string) error {
-		for _, server := range list(s) {
-			if _, port, err := net.SplitHostPort(server); err != nil || port == "" {
-				return fmt.Errorf("%q: want host:port, host:port", server)
-			}
-			c.Servers = append(c.Servers, server)
-		}
-		c.Options = append(c.Options, kgo.SeedBrokers(c.Servers...))
-		return nil
-	}},
-	"client.id":                              text(kgo.ClientID),
+	"bootstrap.servers":                      {apply: bootstrapServers},
+	"client.id":                              {apply: clientID},
 	"client.rack":                            text(kgo.Rack),
-	"metadata.max.age.ms":                    span(kgo.MetadataMaxAge),
-	"request.timeout.ms":                     span(kgo.RequestTimeoutOverhead),
-	"connections.max.idle.ms":                span(kgo.ConnIdleTimeout),
-	"socket.connection.setup.timeout.ms":     span(kgo.DialTimeout),
-	"security.protocol":                      {apply: protocol},
-	"retry.backoff.ms":                       {inert: ours},
-	"retry.backoff.max.ms":                   {inert: ours},
-	"reconnect.backoff.ms":                   {inert: ours},
-	"reconnect.backoff.max.ms":               {inert: ours},
+	"metadata.max.age.ms":                    millis(naturalLong, bounds{LookAgain.Milliseconds(), 3_600_000}, kgo.MetadataMaxAge),
+	"request.timeout.ms":                     millis(naturalInt, bounds{100, 900_000}, kgo.RequestTimeoutOverhead),
+	"connections.max.idle.ms":                {apply: idleTimeout},
+	"socket.connection.setup.timeout.ms":     millis(anyLong, bounds{100, math.MaxInt32}, kgo.DialTimeout),
+	"retry.backoff.ms":                       numeric(naturalLong, bounds{10, 3_600_000}, nil),
+	"retry.backoff.max.ms":                   numeric(naturalLong, bounds{10, 3_600_000}, nil),
+	"reconnect.backoff.max.ms":               numeric(naturalLong, bounds{10, 3_600_000}, nil),
+	"reconnect.backoff.ms":                   {inert: "retry.backoff.ms applies to connections too"},
 	"send.buffer.bytes":                      {inert: "the operating system chooses", quiet: true},
 	"receive.buffer.bytes":                   {inert: "the operating system chooses", quiet: true},
 	"client.dns.lookup":                      {inert: ours, quiet: true},
-	"interceptor.classes":                    {apply: refuse("Java classes cannot be loaded; use an interceptor of the agent")},
+	"interceptor.classes":                    {apply: noInterceptors},
 	"metric.reporters":                       {inert: "metrics are at /metrics"},
 	"metrics.num.samples":                    {inert: "metrics are at /metrics", quiet: true},
 	"metrics.sample.window.ms":               {inert: "metrics are at /metrics", quiet: true},
 	"metrics.recording.level":                {inert: "metrics are at /metrics", quiet: true},
 	"enable.metrics.push":                    {inert: "metrics are at /metrics", quiet: true},
 	"auto.include.jmx.reporter":              {inert: "there is no JMX", quiet: true},
-	"ssl.truststore.location":                {apply: refuse("TLS to Kafka comes with the security work; use PLAINTEXT")},
-	"ssl.keystore.location":                  {apply: refuse("TLS to Kafka comes with the security work; use PLAINTEXT")},
-	"sasl.mechanism":                         {apply: refuse("SASL comes with the security work; use PLAINTEXT")},
-	"sasl.jaas.config":                       {apply: refuse("SASL comes with the security work; use PLAINTEXT")},
-	"sasl.kerberos.service.name":             {apply: refuse("Kerberos is not supported")},
 	"socket.connection.setup.timeout.max.ms": {inert: ours, quiet: true},
 
 	// Producers.
@@ -84,26 +66,20 @@ var properties = map[string]property{
 	"compression.gzip.level": {side: Producer, inert: ours},
 	"compression.lz4.level":  {side: Producer, inert: ours},
 	"compression.zstd.level": {side: Producer, inert: ours},
-	"linger.ms":              sided(Producer, span(kgo.ProducerLinger)),
-	"batch.size": {side: Producer, apply: func(c *Client, s string) error {
-		n, err := number(s, 0, 1<<30)
+	"linger.ms":              sided(Producer, millis(naturalLong, bounds{0, 60_000}, kgo.ProducerLinger)),
+	"batch.size": sided(Producer, numeric(naturalInt, bounds{0, payloadMax}, func(c *Client, n int64) {
 		// Kafka's producer and a Writer take larger records; a client of franz-go
 		// refuses them. So for one it can only raise the bound.
-		if _, bounded := c.values["max.request.size"]; err == nil && n > batchMax && !bounded {
+		if _, bounded := c.values["max.request.size"]; n > batchMax && !bounded {
 			c.Options = append(c.Options, kgo.ProducerBatchMaxBytes(int32(n)))
 		}
-		return err
-	}},
-	"max.request.size": {side: Producer, apply: func(c *Client, s string) error {
-		n, err := number(s, 1024, 1<<30)
-		if err == nil {
-			c.Options = append(c.Options, kgo.BrokerMaxWriteBytes(int32(n)), kgo.ProducerBatchMaxBytes(int32(n)-requestHead))
-		}
-		return err
-	}},
+	})),
+	"max.request.size": sided(Producer, numeric(naturalInt, bounds{1024, payloadMax}, func(c *Client, n int64) {
+		c.Options = append(c.Options, kgo.BrokerMaxWriteBytes(int32(n)), kgo.ProducerBatchMaxBytes(int32(n)-requestHead))
+	})),
 	"buffer.memory": {side: Producer, inert: "what is written at once is bounded otherwise", quiet: true},
 	"enable.idempotence": {side: Producer, apply: func(_ *Client, s string) error {
-		_, err := strconv.ParseBool(s)
+		_, err := boolean(s)
 		return err
 	}},
 	"transactional.id": {side: Producer, apply: func(c *Client, s string) error {
@@ -112,28 +88,23 @@ var properties = map[string]property{
 		}
 		return nil
 	}},
-	"transaction.timeout.ms": sided(Producer, span(kgo.TransactionTimeout)),
-	"retries": {side: Producer, apply: func(c *Client, s string) error {
-		n, err := number(s, 0, 1<<31-1)
-		if err == nil {
-			c.Options = append(c.Options, kgo.RecordRetries(int(n)))
-		}
-		return err
-	}},
-	"delivery.timeout.ms": sided(Producer, span(kgo.RecordDeliveryTimeout)),
-	"max.in.flight.requests.per.connection": {side: Producer, apply: func(c *Client, s string) error {
-		n, err := number(s, 1, 1000)
+	"transaction.timeout.ms": sided(Producer, millis(anyInt, positiveInt, kgo.TransactionTimeout)),
+	"retries": sided(Producer, numeric(naturalInt, naturalInt, func(c *Client, n int64) {
+		c.Options = append(c.Options, kgo.RecordRetries(int(n)))
+	})),
+	"delivery.timeout.ms": {side: Producer, apply: deliveryTimeout},
+	"max.in.flight.requests.per.connection": sided(Producer, numeric(positiveInt, bounds{1, 1000}, func(c *Client, n int64) {
 		c.inFlight = int(n)
-		return err
-	}},
-	"max.block.ms":                             {side: Producer, inert: ours},
-	"key.serializer":                           {side: Producer, inert: "records are bytes", quiet: true},
-	"value.serializer":                         {side: Producer, inert: "records are bytes", quiet: true},
+	})),
+	"max.block.ms":                             sided(Producer, numeric(naturalLong, bounds{100, math.MaxInt32}, nil)),
+	"key.serializer":                           {side: Producer, apply: bytesOnly},
+	"value.serializer":                         {side: Producer, apply: bytesOnly},
+	"internal.auto.downgrade.txn.commit":       {side: Producer, inert: ours},
 	"metadata.max.idle.ms":                     {side: Producer, inert: ours, quiet: true},
 	"partitioner.adaptive.partitioning.enable": {side: Producer, inert: ours, quiet: true},
 	"partitioner.availability.timeout.ms":      {side: Producer, inert: ours, quiet: true},
 	"partitioner.ignore.keys": {side: Producer, apply: func(c *Client, s string) error {
-		ignore, err := strconv.ParseBool(s)
+		ignore, err := boolean(s)
 		if err == nil && ignore && c.Spread == ByKey { // partitioner.class wins
 			c.spread(Sticky)
 		}
@@ -157,7 +128,12 @@ var properties = map[string]property{
 		c.Group = s
 		return nil
 	}},
-	"group.instance.id":     sided(Consumer, text(kgo.InstanceID)),
+	"group.instance.id": {side: Consumer, apply: func(c *Client, s string) error {
+		if s != "" {
+			c.Options = append(c.Options, kgo.InstanceID(s))
+		}
+		return nil
+	}},
 	"group.protocol":        {side: Consumer, apply: oneOf("classic", "consumer")},
 	"group.remote.assignor": {side: Consumer, apply: oneOf("uniform", "range")},
 	"auto.offset.reset": {side: Consumer, apply: func(c *Client, s string) error {
@@ -174,22 +150,22 @@ var properties = map[string]property{
 		return nil
 	}},
 	"enable.auto.commit": {side: Consumer, apply: func(c *Client, s string) (err error) {
-		c.AutoCommit, err = strconv.ParseBool(s)
+		c.AutoCommit, err = boolean(s)
 		return err
 	}},
 	"auto.commit.interval.ms": {side: Consumer, inert: ours, quiet: true},
-	"session.timeout.ms":      sided(Consumer, span(kgo.SessionTimeout)),
-	"heartbeat.interval.ms":   sided(Consumer, span(kgo.HeartbeatInterval)),
-	"max.poll.interval.ms":    sided(Consumer, span(kgo.RebalanceTimeout)),
+	"session.timeout.ms":      sided(Consumer, millis(anyInt, bounds{100, math.MaxInt32}, kgo.SessionTimeout)),
+	"heartbeat.interval.ms":   sided(Consumer, millis(anyInt, bounds{10, math.MaxInt32}, kgo.HeartbeatInterval)),
+	"max.poll.interval.ms":    sided(Consumer, millis(positiveInt, bounds{100, math.MaxInt32}, kgo.RebalanceTimeout)),
 	"max.poll.records": {side: Consumer, apply: func(c *Client, s string) error {
 		n, err := number(s, 1, 1<<31-1)
 		c.MaxPoll = int(n)
 		return err
 	}},
-	"fetch.min.bytes":           sided(Consumer, count32(kgo.FetchMinBytes)),
-	"fetch.max.bytes":           sided(Consumer, count32(kgo.FetchMaxBytes)),
-	"max.partition.fetch.bytes": sided(Consumer, count32(kgo.FetchMaxPartitionBytes)),
-	"fetch.max.wait.ms":         sided(Consumer, span(kgo.FetchMaxWait)),
+	"fetch.min.bytes":           sided(Consumer, byteCount(kgo.FetchMinBytes)),
+	"fetch.max.bytes":           sided(Consumer, byteCount(kgo.FetchMaxBytes)),
+	"max.partition.fetch.bytes": sided(Consumer, byteCount(kgo.FetchMaxPartitionBytes)),
+	"fetch.max.wait.ms":         sided(Consumer, millis(naturalInt, bounds{10, math.MaxInt32}, kgo.FetchMaxWait)),
 	"isolation.level": {side: Consumer, apply: func(c *Client, s string) error {
 		switch s {
 		case "read_committed":
@@ -201,14 +177,16 @@ var properties = map[string]property{
 		}
 		return nil
 	}},
-	"partition.assignment.strategy": {side: Consumer, apply: strategy},
-	"key.deserializer":              {side: Consumer, inert: "records are bytes", quiet: true},
-	"value.deserializer":            {side: Consumer, inert: "records are bytes", quiet: true},
-	"check.crcs":                    {side: Consumer, inert: "checksums are always checked", quiet: true},
-	"exclude.internal.topics":       {side: Consumer, inert: ours, quiet: true},
-	"default.api.timeout.ms":        {side: Consumer, inert: ours, quiet: true},
+	"partition.assignment.strategy":                     {side: Consumer, apply: strategy},
+	"key.deserializer":                                  {side: Consumer, apply: bytesOnly},
+	"value.deserializer":                                {side: Consumer, apply: bytesOnly},
+	"internal.leave.group.on.close":                     {side: Consumer, inert: ours},
+	"internal.throw.on.fetch.stable.offset.unsupported": {side: Consumer, inert: ours},
+	"check.crcs":                                        {side: Consumer, inert: "checksums are always checked", quiet: true},
+	"exclude.internal.topics":                           {side: Consumer, inert: ours, quiet: true},
+	"default.api.timeout.ms":                            {side: Consumer, inert: ours, quiet: true},
 	"allow.auto.create.topics": {side: Consumer, apply: func(c *Client, s string) error {
-		allow, err := strconv.ParseBool(s)
+		allow, err := boolean(s)
 		if err == nil && allow {
 			c.Options = append(c.Options, kgo.AllowAutoTopicCreation())
 		}
@@ -223,34 +201,26 @@ func text[O kgo.Opt](option func(string) O) property {
 	}}
 }
 
-// span is a setting in milliseconds.
-func span[O kgo.Opt](option func(time.Duration) O) property {
-	return property{apply: func(c *Client, s string) error {
-		n, err := number(s, 0, 1<<40)
-		if err == nil {
-			c.Options = append(c.Options, option(time.Duration(n)*time.Millisecond))
-		}
-		return err
-	}}
-}
-
-func count32[O kgo.Opt](option func(int32) O) property {
-	return property{apply: func(c *Client, s string) error {
-		n, err := number(s, 0, 1<<31-1)
-		if err == nil {
-			c.Options = append(c.Options, option(int32(n)))
-		}
-		return err
-	}}
-}
-
 func sided(side Side, p property) property {
 	p.side = side
 	return p
 }
 
-func refuse(why string) func(*Client, string) error {
-	return func(*Client, string) error { return errors.New(why) }
+func noInterceptors(_ *Client, s string) error {
+	if classes := list(s); len(classes) > 0 {
+		return fmt.Errorf("%q: Java classes cannot be loaded; use an interceptor of the agent", classes[0])
+	}
+	return nil
+}
+
+// bytesOnly remarks on a serializer or deserializer that would change the bytes.
+func bytesOnly(c *Client, s string) error {
+	switch strings.TrimSuffix(strings.TrimSuffix(short(s), "Serializer"), "Deserializer") {
+	case "String", "ByteArray", "Bytes", "ByteBuffer", "":
+	default:
+		c.remark(c.current, "is taken and changes nothing: Java classes cannot be loaded, and records pass as bytes")
+	}
+	return nil
 }
 
 func oneOf(words ...string) func(*Client, string) error {
@@ -262,18 +232,6 @@ func oneOf(words ...string) func(*Client, string) error {
 		}
 		return fmt.Errorf("%q: want %s", s, strings.Join(words, " or "))
 	}
-}
-
-func protocol(c *Client, s string) error {
-	switch strings.ToUpper(s) {
-	case "PLAINTEXT", "":
-		return nil
-	case "SSL":
-		c.encrypted = true
-		c.Options = append(c.Options, kgo.DialTLSConfig(&tls.Config{MinVersion: tls.VersionTLS12}))
-		return nil
-	}
-	return fmt.Errorf("%q: want PLAINTEXT, or SSL with the system's certificates; SASL comes with the security work", s)
 }
 
 // Codec is the codec that compression.type names.

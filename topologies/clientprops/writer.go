@@ -7,6 +7,7 @@ import (
 	"math"
 	"math/bits"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -35,6 +36,8 @@ type Writer struct {
 	small         int           // what batch is for a topic that refused one
 	record        int           // bytes: a larger one is refused
 	limit         time.Duration // for an acknowledgement; 0: none
+	block         time.Duration // for the first answer of the cluster; 0: none
+	reached       atomic.Bool   // the cluster has answered
 
 	mu       sync.Mutex
 	narrowed map[string]int      // by topic that refused a batch: what batch is there
@@ -47,14 +50,20 @@ func (c *Client) Writer() (*Writer, error) {
 	w := &Writer{transactional: c.TransactionalID != "", narrowed: map[string]int{}, clients: map[int]*kgo.Client{}}
 	w.small = max(batchLeast, c.bytes("batch.size", batchSmall))
 	w.batch = max(batchMax, w.small)
-	w.record = max(batchLeast, c.bytes("max.request.size", max(recordStandard, w.batch)+requestHead)-requestHead)
+	w.record = max(batchLeast, c.bytes("max.request.size", max(recordStandard, w.batch)))
 	w.batch, w.small = min(w.batch, w.record), min(w.small, w.record)
 	w.limit, _ = c.Span("delivery.timeout.ms")
+	w.block, _ = c.Span("max.block.ms")
 	// franz-go counts from the time that a record carries, which may be long ago.
 	w.options = append(append(w.options, c.Options...), kgo.RecordDeliveryTimeout(0))
+	if c.values["acks"] == "0" {
+		w.options = append(w.options, produceByName())
+	}
 	if w.transactional {
 		w.batch = math.MaxInt32
 	} else {
+		// As in Java, max.request.size bounds a record, not the framing around it.
+		w.options = append(w.options, kgo.BrokerMaxWriteBytes(int32(c.bytes("max.request.size", max(w.record, frameDefault))+2*requestHead)))
 		// Also what may have arrived is given up in time, as by Kafka's producer.
 		w.options = append(w.options, kgo.AllowIdempotentProduceCancellation())
 	}
@@ -91,8 +100,11 @@ func (w *Writer) Close() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.closed = true
+	w.Client.Close() // it may have been retired
 	for _, client := range w.clients {
-		client.Close()
+		if client != w.Client {
+			client.Close()
+		}
 	}
 }
 
@@ -107,6 +119,9 @@ func (w *Writer) Write(ctx context.Context, records []*kgo.Record) map[*kgo.Reco
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
 	d := &delivery{Writer: w, ctx: ctx, stop: stop, failed: map[*kgo.Record]error{}}
+	if err := w.awaitCluster(ctx); err != nil {
+		stop(err)
+	}
 	d.write(records)
 	return d.failed
 }
@@ -132,9 +147,10 @@ func Refusal(err error) string {
 // delivery is one Write.
 type delivery struct {
 	*Writer
-	ctx    context.Context
-	stop   context.CancelCauseFunc
-	failed map[*kgo.Record]error
+	ctx     context.Context
+	stop    context.CancelCauseFunc
+	failed  map[*kgo.Record]error
+	renewed bool // a client was replaced for it; that happens once
 }
 
 // write writes records, those of a topic in order: those that may go by one client go
@@ -148,7 +164,7 @@ func (d *delivery) write(records []*kgo.Record) {
 			break
 		}
 		if !d.produce(client, now) {
-			d.retry(d.refused(now, bound))
+			d.retry(d.refused(d.recoverTopics(client, now), bound))
 		}
 		records = later
 	}
