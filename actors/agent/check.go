@@ -32,6 +32,7 @@ func Check(t *topologies.Topology, known []topologies.Fault) []topologies.Fault 
 			settings := s.Settings.Afresh()
 			c.note(s.Pos, settings, sink.Check(settings, c.agent.Compat))
 		}
+		c.checkKafka()
 		for i := range c.agent.Groups {
 			g := &c.agent.Groups[i]
 			if g.Processor != nil && len(g.Sinks) > 0 {

@@ -88,6 +88,13 @@ func partOf(name, kind string, p supervise.Part) Part {
 	return part
 }
 
+// troubled marks a running part that cannot do its work, if there is a reason.
+func (p *Part) troubled(reason string, since time.Time) {
+	if reason != "" && p.State == Running {
+		p.State, p.Reason, p.Failure, p.Since = Backoff, reason, reason, since
+	}
+}
+
 func sourceStatus(p sourcePart, tree supervise.Part) (SourceStatus, source.Tally) {
 	t, c := p.ref.Tally(), p.ref.Counters()
 	st := SourceStatus{Part: partOf(p.ref.Name(), p.kind, tree), Channels: p.to, Dropped: p.ref.Dropped(), Counts: SourceCounts{
@@ -98,6 +105,7 @@ func sourceStatus(p sourcePart, tree supervise.Part) (SourceStatus, source.Tally
 		ChannelWriteFail: c.ChannelWriteFail.Load(), GenericProcessingFail: c.GenericProcessingFail.Load(),
 		Malformed: c.Malformed.Load(), Truncated: c.Truncated.Load(), Lost: c.Lost.Load(),
 	}}
+	st.troubled(p.ref.Trouble())
 	// What a source put is delivered as far as it is concerned.
 	st.Ledger = Ledger{Received: t.Received, Copied: t.Copied, Dropped: t.Dropped, Held: t.Held, Delivered: t.Put}
 	st.Ledger.Settle()

@@ -43,8 +43,7 @@ func readKafka(s topologies.Settings) (*kafkaRoute, *clientprops.Client, error) 
 	}
 	c, err := clientprops.Of(clientprops.Producer, s, "kafka.producer.",
 		clientprops.Setting{Name: "bootstrap.servers", Value: route.servers},
-		clientprops.Setting{Name: "acks", Value: route.acks},
-		clientprops.Setting{Name: "delivery.timeout.ms", Value: "120000"}) // Kafka's default; franz-go has none
+		clientprops.Setting{Name: "acks", Value: route.acks})
 	if err == nil && c.TransactionalID != "" {
 		s.Fail("kafka.producer.transactional.id", "the sink commits by itself; leave it out")
 		err = s.Err()

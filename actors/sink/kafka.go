@@ -1,6 +1,7 @@
 package sink
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
@@ -22,10 +24,11 @@ import (
 // counts when every record of it is acknowledged or refused for good; otherwise
 // all of it comes again.
 type kafka struct {
-	route  *kafkaRoute
-	writer *clientprops.Writer
-	env    Env
-	loops  loopWarning
+	route   *kafkaRoute
+	writer  *clientprops.Writer
+	monitor *kafkaclient.Monitor
+	env     Env
+	loops   loopWarning
 }
 
 func newKafka(s topologies.Settings, env Env) (Sink, error) {
@@ -37,17 +40,27 @@ func newKafka(s topologies.Settings, env Env) (Sink, error) {
 	for _, r := range c.Remarks {
 		env.Log.Warn("kafka setting", "remark", r)
 	}
-	if env.Topics != nil && env.Topics.Here(route.servers) {
+	if env.Topics != nil && env.Topics.Here(strings.Join(c.Servers, ",")) {
 		return newKafkaHere(route, s.String("kafka.producer.compression.type"), env)
 	}
-	c.Options = append(c.Options, kgo.RecordPartitioner(c.Partitioner()), kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(4))
+	c.Options = append(c.Options, kgo.RecordPartitioner(c.Partitioner()), kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(kafkaclient.UnknownTopicRetries))
 	writer, err := c.Writer()
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", s.Name(), err)
 	}
+	monitor, err := kafkaclient.Watch(c.Options, env.Log)
+	if err != nil {
+		writer.Close()
+		return nil, fmt.Errorf("%s: %w", s.Name(), err)
+	}
 	env.Counters.ConnectionCreated.Add(1)
-	return &kafka{route: route, writer: writer, env: env}, nil
+	return &kafka{route: route, writer: writer, monitor: monitor, env: env}, nil
 }
+
+func (k *kafka) problem() *kafkaclient.Problem { return k.monitor.Problem() }
+
+// Abandon lets go of the connections of a sink whose run has failed.
+func (k *kafka) Abandon() { _ = k.Close() }
 
 // Deliver writes batch and waits until each record is acknowledged, or known to
 // be one that the cluster never takes.
@@ -73,7 +86,9 @@ func (k *kafka) Deliver(ctx context.Context, batch *Batch) error {
 	if err != nil {
 		return err
 	}
+	written := k.monitor.Writing()
 	failed := k.writer.Write(ctx, records)
+	written()
 	for r, err := range failed {
 		if clientprops.Refusal(err) == "" {
 			return fmt.Errorf("produce to %s: %w", r.Topic, err)
@@ -92,6 +107,7 @@ func (k *kafka) Deliver(ctx context.Context, batch *Batch) error {
 
 // Close ends the writer; nothing is on its way between two calls of Deliver.
 func (k *kafka) Close() error {
+	k.monitor.Close()
 	k.writer.Close()
 	k.env.Counters.ConnectionClosed.Add(1)
 	return nil
@@ -157,6 +173,8 @@ func newKafkaRoute(s topologies.Settings) (*kafkaRoute, error) {
 			s.Fail("kafka.topic", err.Error())
 		}
 		r.escapes = e
+	} else if err := controller.CheckName(r.topic); err != nil {
+		s.Fail(cmp.Or(s.Written("kafka.topic"), "kafka.topic"), err.Error())
 	}
 	return r, s.Err()
 }
@@ -180,12 +198,12 @@ type kafkaEvent struct {
 	topic     []byte
 	key       []byte // nil: none
 	partition int32  // or anyPartition
-	time      int64  // ms
+	time      int64  // ms: of timestampHeader, else when it is sent
 }
 
 // event says where record i goes.
 func (k *kafkaRoute) event(s *record.Slab, i int, e *kafkaEvent) error {
-	*e = kafkaEvent{topic: k.plainTopic, partition: k.partition, time: s.Time()}
+	*e = kafkaEvent{topic: k.plainTopic, partition: k.partition, time: time.Now().UnixMilli()}
 	if named, ok := s.Header(i, k.topicHeader); ok && k.override && len(named) > 0 {
 		e.topic = named
 	} else if k.escapes != nil {

@@ -382,13 +382,16 @@ func TestAnEventBecomesARecordOfTheNodeAsInFlume(t *testing.T) {
 	}
 	where := int(producer.ForKey([]byte("abc"), 4))
 	flume := string([]byte{4, 6, 'k', 'e', 'y', 6, 'a', 'b', 'c', 10, 't', 'o', 'p', 'i', 'c', 8, 'f', 'o', 'u', 'r', 0, 8, 'b', 'o', 'd', 'y'})
-	want := []stored{{3, "k", "body", 77, 1}, {3, "k", "body", 77, 1}, {where, "abc", flume, 1000, 0}}
+	want := []stored{{3, "k", "body", 77, 1}, {3, "k", "body", 77, 1}, {where, "abc", flume, 0, 0}}
 	got := b.read("four")
 	slices.SortFunc(got, func(a, b stored) int { return strings.Compare(b.key, a.key) })
 	slices.SortFunc(want, func(a, b stored) int { return strings.Compare(b.key, a.key) })
 	for i := range got {
 		if got[i].key == "abc" && len(got[i].value) == len(flume) { // the order of a map
 			got[i].value = flume
+		}
+		if got[i].key == "abc" && time.Since(time.UnixMilli(got[i].at)) < time.Hour { // no header: the time when it was sent
+			got[i].at = 0
 		}
 	}
 	if !slices.Equal(got, want) {
@@ -404,7 +407,7 @@ func TestWhatATopicOfTheNodeNeverTakesIsADeadLetter(t *testing.T) {
 	b.grow("small", 1, small)
 	b.grow("dated", 1, dated)
 	for topic, want := range map[string]string{"compacted": "key", "small": "size", "dated": "timestamp", "missing": "topic"} {
-		letters, err := b.send(nil, map[string]string{"kafka.topic": topic}, sink.Env{Sole: true})
+		letters, err := b.send(map[string]string{"ts": "1000"}, map[string]string{"kafka.topic": topic, "timestampHeader": "ts"}, sink.Env{Sole: true})
 		if err != nil || !slices.Equal(letters, []string{want}) {
 			t.Errorf("%s: dead letters %v, %v; want %s", topic, letters, err, want)
 		}
@@ -506,7 +509,7 @@ func TestKeysCountInATopicOfTheNodeWhereThePartitionerLooksAtThem(t *testing.T) 
 		{"partitioner.ignore.keys", "true", []int{8, 0, 0, 0}},
 	} {
 		for _, sole := range []bool{true, false} {
-			if got := b.spread(t, sole, 8, c.property, c.value, fmt.Sprint("t", i, sole))[0]; !slices.Equal(got, c.want) {
+			if got := b.spread(t, sole, 8, c.property, c.value, fmt.Sprintf("t%d-%t", i, sole))[0]; !slices.Equal(got, c.want) {
 				t.Errorf("%s = %s, alone at its channel %t: %v events in the partitions, want %v", c.property, c.value, sole, got, c.want)
 			}
 		}

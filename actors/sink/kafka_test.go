@@ -161,7 +161,7 @@ func TestAnEventBecomesARecordAsInFlume(t *testing.T) {
 		t.Fatalf("%+v", r)
 	}
 	rs, _ = send(t, map[string]string{"h": "v"}, map[string]string{"kafka.topic": "four", "defaultPartitionId": "2", "useFlumeEventFormat": "true"}, "four")
-	if r = one(t, rs); r.Partition != 2 || string(r.Value) != string([]byte{2, 2, 'h', 2, 'v', 0, 8, 'b', 'o', 'd', 'y'}) || r.Timestamp.UnixMilli() != 1000 {
+	if r = one(t, rs); r.Partition != 2 || string(r.Value) != string([]byte{2, 2, 'h', 2, 'v', 0, 8, 'b', 'o', 'd', 'y'}) || time.Since(r.Timestamp) > time.Hour {
 		t.Fatalf("%+v", r)
 	}
 }
@@ -242,8 +242,8 @@ func TestAnEventWhoseTimeCannotBeReadIsSentAsIfItHadNone(t *testing.T) {
 		if len(letters) > 0 {
 			t.Fatalf("ts=%q: dead letters %q", text, letters)
 		}
-		if at := one(t, rs).Timestamp.UnixMilli(); at != 1000 {
-			t.Errorf("ts=%q: the record is of %d, want 1000, when the event came", text, at)
+		if at := one(t, rs).Timestamp; time.Since(at) > time.Hour {
+			t.Errorf("ts=%q: the record is of %v, want the time when it was sent", text, at)
 		}
 	}
 }
@@ -286,6 +286,7 @@ func TestAKafkaSinkThatCannotBeIsToldWhy(t *testing.T) {
 	for _, s := range []map[string]string{
 		{},
 		{"kafka.bootstrap.servers": "localhost"},
+		{"kafka.bootstrap.servers": "localhost:1", "kafka.topic": "no topic"},
 		{"kafka.bootstrap.servers": "localhost:1", "kafka.producer.acks": "2"},
 		{"kafka.bootstrap.servers": "localhost:1", "kafka.producer.transactional.id": "t"},
 	} {

@@ -66,6 +66,7 @@ const (
 
 func (d *drain) open(m *Member) *outlet {
 	m.trouble.Store(nil) // of an earlier run
+	m.watched.Store(nil)
 	o := &outlet{Member: m, d: d, taker: m.Channel.Taker(m.Name), commits: make(chan uncommitted, 1), last: make(chan struct{})}
 	close(o.last)
 	o.flying, o.ground = context.WithCancel(o.taker.Alive())
@@ -95,6 +96,9 @@ func (o *outlet) make() error {
 	})
 	if err != nil {
 		return err
+	}
+	if w, ok := o.sink.(watched); ok {
+		o.watched.Store(&w)
 	}
 	_, durable := o.sink.(Durable)
 	o.exact = durable && !o.Channel.Placed()

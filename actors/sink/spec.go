@@ -12,6 +12,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/channel"
+	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/topologies"
@@ -52,6 +53,7 @@ type Member struct {
 	Counters Counters
 
 	trouble atomic.Pointer[Trouble]
+	watched atomic.Pointer[watched] // the current sink, if it watches its destination
 }
 
 // Trouble is why a sink does not deliver.
@@ -62,7 +64,19 @@ type Trouble struct {
 
 // Trouble is nil while the sink works: also of one member of a group whose
 // others go on.
-func (m *Member) Trouble() *Trouble { return m.trouble.Load() }
+func (m *Member) Trouble() *Trouble {
+	if w := m.watched.Load(); w != nil {
+		if p := (*w).problem(); p != nil {
+			return &Trouble{p.Reason, p.Since}
+		}
+	}
+	return m.trouble.Load()
+}
+
+// watched is a sink that knows of trouble before, or during, a delivery.
+type watched interface {
+	problem() *kafkaclient.Problem
+}
 
 func (m *Member) troubled(err error, now time.Time) {
 	t := &Trouble{err.Error(), now}

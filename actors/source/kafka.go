@@ -2,16 +2,17 @@ package source
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"regexp"
+	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
+	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
@@ -26,10 +27,9 @@ import (
 // offset is still what this source committed last, and at the group's offset
 // when somebody else has moved it since.
 type kafka struct {
-	opt     kafkaOptions
-	options []kgo.Opt
-	env     Env
-	offsets groupOffsets
+	opt      kafkaOptions
+	env      Env
+	consumer *kafkaclient.Consumer
 }
 
 type kafkaOptions struct {
@@ -37,31 +37,22 @@ type kafkaOptions struct {
 	flumeFormat bool
 	setTopic    bool
 	topicHeader string
-	headers     map[string]string // by Kafka header: event header
+	headers     map[string][]string // by Kafka header: event headers
 }
 
 func newKafka(s topologies.Settings, env Env) (Source, error) {
 	k := &kafka{env: env}
-	k.offsets.init(env)
 	k.opt = kafkaOptions{batchSize: s.Int("batchSize"), flumeFormat: s.Bool("useFlumeEventFormat"), setTopic: s.Bool("setTopicHeader"),
-		topicHeader: s.String("topicHeader"), headers: map[string]string{}}
+		topicHeader: s.String("topicHeader"), headers: map[string][]string{}}
 	for _, name := range s.Keys("header.") {
-		k.opt.headers[s.String("header."+name)] = name
+		from := s.String("header." + name)
+		k.opt.headers[from] = append(k.opt.headers[from], name)
 	}
 	servers := s.String("kafka.bootstrap.servers")
-	topics, pattern := splitCommas(s.String("kafka.topics")), s.String("kafka.topics.regex")
-	switch {
-	case servers == "":
+	if servers == "" {
 		s.Fail("kafka.bootstrap.servers", "want the brokers, host:port with commas")
-	case pattern != "":
-		if _, err := regexp.Compile(pattern); err != nil {
-			s.Fail("kafka.topics.regex", err.Error())
-		}
-		topics = []string{"^(?:" + pattern + ")$"}
-		k.options = append(k.options, kgo.ConsumeRegex())
-	case len(topics) == 0:
-		s.Fail("kafka.topics", "want the topics, with commas, or kafka.topics.regex")
 	}
+	topics, match := kafkaSubscription(s)
 	if err := s.Err(); err != nil {
 		return nil, err
 	}
@@ -76,10 +67,39 @@ func newKafka(s topologies.Settings, env Env) (Source, error) {
 	for _, r := range c.Remarks {
 		env.Log.Warn("kafka setting", "remark", r)
 	}
-	k.options = append(append(c.Options, k.options...), kgo.ConsumerGroup(c.Group), kgo.ConsumeTopics(topics...), kgo.DisableAutoCommit(),
-		kgo.BlockRebalanceOnPoll(),
-		kgo.AdjustFetchOffsetsFn(k.offsets.resume), kgo.OnPartitionsRevoked(k.offsets.revoked), kgo.OnPartitionsLost(k.offsets.lost))
+	config := kafkaclient.ConfigOf(c, env.Log)
+	config.Topics, config.Match = topics, match
+	config.Checkpoints, config.CommitLog = kafkaPositions(env.Checkpoints), filepath.Join(env.Dir, "committed.json")
+	config.OnError = func() { env.Counters.EventReadFail.Add(1) }
+	if err := config.Validate(); err != nil {
+		return nil, fmt.Errorf("%s: %w", s.Name(), err)
+	}
+	k.consumer = kafkaclient.NewConsumer(config)
 	return k, nil
+}
+
+// kafkaSubscription is the topics to read, by name or by a pattern in Java's syntax.
+func kafkaSubscription(s topologies.Settings) (topics []string, match func(string) bool) {
+	if pattern := s.String("kafka.topics.regex"); pattern != "" {
+		matcher, err := interceptor.CompileJava(pattern)
+		if err != nil {
+			s.Fail("kafka.topics.regex", err.Error())
+		}
+		return nil, func(topic string) bool {
+			matches, _ := matcher.Full([]byte(topic)) // a timeout is no match
+			return matches
+		}
+	}
+	topics = splitCommas(s.String("kafka.topics"))
+	if len(topics) == 0 {
+		s.Fail("kafka.topics", "want the topics, with commas, or kafka.topics.regex")
+	}
+	for _, topic := range topics {
+		if err := controller.CheckName(topic); err != nil {
+			s.Fail(s.Written("kafka.topics"), err.Error())
+		}
+	}
+	return topics, nil
 }
 
 func splitCommas(s string) (out []string) {
@@ -93,70 +113,45 @@ func splitCommas(s string) (out []string) {
 
 // Run reads until ctx ends. What was settled is committed before it returns.
 func (k *kafka) Run(ctx context.Context, out Out) error {
-	k.offsets.ended = ctx.Done()
-	client, err := kgo.NewClient(k.options...)
-	if err != nil {
-		return err
-	}
-	var committing sync.WaitGroup
-	stop := make(chan struct{})
-	committing.Go(func() { k.offsets.commits(client, stop) })
 	k.env.Counters.OpenConnections.Add(1)
-	defer func() {
-		k.env.Counters.OpenConnections.Add(-1)
-		close(stop)
-		committing.Wait()
-		client.CloseAllowingRebalance()
-	}()
-	for {
-		fetches := client.PollRecords(ctx, k.opt.batchSize)
-		if ctx.Err() != nil {
-			return nil
+	defer k.env.Counters.OpenConnections.Add(-1)
+	return k.consumer.Run(ctx, k.opt.batchSize, func(b kafkaclient.Batch) error { return k.emit(ctx, b, out) })
+}
+
+// emit hands over records of one partition, or a jump of its position.
+func (k *kafka) emit(ctx context.Context, b kafkaclient.Batch, out Out) error {
+	if len(b.Records) == 0 {
+		at := kafkaCheckpoint(b.Partition, b.Next)
+		at.Anew = true
+		return out.Emit(ctx, record.NewSlab(0), at)
+	}
+	for rest := b.Records; len(rest) > 0; {
+		n := beforeCheckpoint(k.env.Checkpoints[b.Partition.String()], rest)
+		slab := record.NewSlab(sizeOf(rest[:n]))
+		slab.SetTime(time.Now().UnixMilli())
+		for _, r := range rest[:n] {
+			k.add(slab, r)
 		}
-		for _, e := range fetches.Errors() {
-			if !errors.Is(e.Err, context.Canceled) {
-				k.env.Counters.EventReadFail.Add(1)
-				return fmt.Errorf("read %s-%d: %w", e.Topic, e.Partition, e.Err)
-			}
+		next := b.Next
+		if n < len(rest) {
+			next.Offset, next.Epoch = rest[n-1].Offset+1, rest[n-1].LeaderEpoch
 		}
-		err := k.emit(ctx, fetches, out)
-		client.AllowRebalance()
-		if err != nil {
-			if ctx.Err() != nil {
-				return nil
-			}
+		if err := out.Emit(ctx, slab, kafkaCheckpoint(b.Partition, next)); err != nil {
 			return err
 		}
+		rest = rest[n:]
 	}
-}
-
-// emit hands over a batch per partition.
-func (k *kafka) emit(ctx context.Context, fetches kgo.Fetches, out Out) (err error) {
-	fetches.EachPartition(func(p kgo.FetchTopicPartition) {
-		for rest := p.Records; len(rest) > 0 && err == nil; {
-			n := k.offsets.cut(p.Topic, p.Partition, rest)
-			err = k.emitOne(ctx, rest[:n], out)
-			rest = rest[n:]
-		}
-	})
-	return err
-}
-
-// emitOne hands over records of one partition as a batch.
-func (k *kafka) emitOne(ctx context.Context, records []*kgo.Record, out Out) error {
-	last := records[len(records)-1]
-	slab := record.NewSlab(sizeOf(records))
-	slab.SetTime(time.Now().UnixMilli())
-	for _, r := range records {
-		k.add(slab, r)
-	}
-	k.offsets.emitting(last.Topic, last.Partition, last.Offset+1)
-	name := stream(last.Topic, last.Partition)
-	return out.Emit(ctx, slab, Checkpoint{Stream: name, Pos: uint64(last.Offset + 1), Anew: k.offsets.anew(name)})
+	return nil
 }
 
 // Settled notes an offset for the next commit to the group.
-func (k *kafka) Settled(at Checkpoint) { k.offsets.settle(at) }
+func (k *kafka) Settled(at Checkpoint) {
+	if partition, ok := kafkaclient.ParsePartition(at.Stream); ok {
+		k.consumer.Settle(partition, kafkaPosition(at))
+	}
+}
+
+func (k *kafka) problem() *kafkaclient.Problem { return k.consumer.Problem() }
 
 func sizeOf(records []*kgo.Record) (n int) {
 	for _, r := range records {
@@ -195,7 +190,7 @@ func (k *kafka) add(slab *record.Slab, r *kgo.Record) {
 		slab.SetHeader(i, "key", r.Key)
 	}
 	for _, h := range r.Headers {
-		if name, ok := k.opt.headers[h.Key]; ok {
+		for _, name := range k.opt.headers[h.Key] {
 			slab.SetHeader(i, name, h.Value)
 		}
 	}

@@ -48,6 +48,7 @@ type Spec struct {
 	last    chan struct{} // closed when the latest run has ended
 	opened  chan struct{} // closed when the first run listens, or needs not, or has ended
 	opening sync.Once
+	watched atomic.Pointer[watched] // the running source, if it reports its own trouble
 }
 
 // Spawner is what Spawn needs of its caller.
@@ -170,6 +171,7 @@ func (s *Spec) once(ctx context.Context, end context.CancelCauseFunc, self *acto
 		return err, nil
 	}
 	s.Tree.System().Root.Send(self, made{src})
+	defer s.watch(src)()
 	defer s.openWhenBound(ctx, src)()
 	e := &emitter{
 		Spec: s, self: self, stored: have, keys: map[string][][]byte{},

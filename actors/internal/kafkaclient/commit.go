@@ -1,0 +1,211 @@
+package kafkaclient
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	commitTimeout = 10 * time.Second
+	commitBackoff = time.Second
+)
+
+// committer remembers what this member has committed, to tell its own offsets in the
+// group from those of another member or a tool.
+type committer struct {
+	file string // "": nothing is kept over a restart
+	wake chan struct{}
+	turn chan struct{} // full during a commit
+
+	mu      sync.Mutex
+	commits map[string]commitment // by partition, as in file
+}
+
+// commitment is what the group may hold of a partition if nobody else has committed.
+type commitment struct {
+	Before int64 `json:"before"` // known to be in the group; -1: nothing
+	Now    int64 `json:"now"`    // perhaps in the group
+}
+
+func (m *committer) init(file string, log *slog.Logger) {
+	m.file, m.wake, m.turn = file, make(chan struct{}, 1), make(chan struct{}, 1)
+	if file != "" {
+		text, err := os.ReadFile(file)
+		if err == nil {
+			err = json.Unmarshal(text, &m.commits)
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			log.Warn("cannot read the last commits; resuming at the group's offsets", "file", file, "err", err)
+		}
+	}
+	if m.commits == nil {
+		m.commits = map[string]commitment{}
+	}
+}
+
+func (m *committer) wakeUp() {
+	select {
+	case m.wake <- struct{}{}:
+	default:
+	}
+}
+
+// get returns the commitment of a partition. m.mu is held.
+func (m *committer) get(partition Partition) commitment {
+	if c, known := m.commits[partition.String()]; known {
+		return c
+	}
+	return commitment{none, none}
+}
+
+// observe notes the group's offset, and reports whether it is as this member left it.
+func (m *committer) observe(partition Partition, offset int64) (ours bool) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	c := m.get(partition)
+	m.commits[partition.String()] = commitment{offset, offset}
+	return offset == c.Before || offset == c.Now
+}
+
+// intend notes an offset that is about to be committed.
+func (m *committer) intend(partition Partition, offset int64) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.commits[partition.String()] = commitment{m.get(partition).Before, offset}
+}
+
+// save replaces the file. Its loss in a power cut only causes duplicates, so it is not synced.
+func (m *committer) save() error {
+	if m.file == "" {
+		return nil
+	}
+	m.mu.Lock()
+	text, err := json.Marshal(m.commits)
+	m.mu.Unlock()
+	if err == nil {
+		err = os.MkdirAll(filepath.Dir(m.file), 0o700)
+	}
+	if err == nil {
+		err = os.WriteFile(m.file+".new", text, 0o600)
+	}
+	if err == nil {
+		err = os.Rename(m.file+".new", m.file)
+	}
+	return err
+}
+
+// commitLoop commits what is settled as soon as it is, and retries until ctx ends.
+func (c *Consumer) commitLoop(ctx context.Context, client *kgo.Client) {
+	var retry <-chan time.Time
+	for wake := c.commits.wake; ; {
+		select {
+		case <-wake:
+		case <-retry:
+		case <-ctx.Done():
+			return
+		}
+		err := c.commit(ctx, client)
+		if err == nil || ctx.Err() != nil {
+			wake, retry = c.commits.wake, nil
+			continue
+		}
+		if retry == nil {
+			c.cfg.Log.Warn("cannot commit offsets; retrying", "group", c.cfg.Group, "err", err)
+		}
+		wake, retry = nil, time.After(commitBackoff)
+	}
+}
+
+func (c *Consumer) commitOrWarn(ctx context.Context, client *kgo.Client) {
+	if err := c.commit(ctx, client); err != nil {
+		c.cfg.Log.Warn("cannot commit offsets; records may be delivered again", "group", c.cfg.Group, "err", err)
+	}
+}
+
+// commit commits the settled positions of owned partitions.
+func (c *Consumer) commit(ctx context.Context, client *kgo.Client) error {
+	ctx, cancel := context.WithTimeout(ctx, commitTimeout)
+	defer cancel()
+	select {
+	case c.commits.turn <- struct{}{}:
+		defer func() { <-c.commits.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	offsets := c.uncommitted()
+	if len(offsets) == 0 {
+		return nil
+	}
+	// Saved first, so that after a crash this commit does not pass for somebody else's.
+	// That only costs duplicates, as withholding the commit would.
+	saved := c.commits.save()
+	var err error
+	client.CommitOffsetsSync(ctx, offsets, func(_ *kgo.Client, _ *kmsg.OffsetCommitRequest, response *kmsg.OffsetCommitResponse, failed error) {
+		if err = failed; err == nil {
+			err = c.committed(offsets, response)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	if saved == nil && len(c.commits.wake) == 0 {
+		// Now a tool that moves the group back to the offset before is noticed, too.
+		saved = c.commits.save()
+	}
+	if c.cfg.OnCommitted != nil {
+		c.cfg.OnCommitted(ctx, client)
+	}
+	return saved
+}
+
+func (c *Consumer) uncommitted() map[string]map[int32]kgo.EpochOffset {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	offsets := map[string]map[int32]kgo.EpochOffset{}
+	for partition, p := range c.partitions {
+		if !p.owned || !p.dirty {
+			continue
+		}
+		if offsets[partition.Topic] == nil {
+			offsets[partition.Topic] = map[int32]kgo.EpochOffset{}
+		}
+		offsets[partition.Topic][partition.Index] = kgo.EpochOffset{Epoch: p.settled.Epoch, Offset: p.settled.Offset}
+		c.commits.intend(partition, p.settled.Offset)
+	}
+	return offsets
+}
+
+// committed notes what the group has accepted, and returns the first refusal.
+func (c *Consumer) committed(offsets map[string]map[int32]kgo.EpochOffset, response *kmsg.OffsetCommitResponse) (first error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, t := range response.Topics {
+		for _, answer := range t.Partitions {
+			partition := Partition{t.Topic, answer.Partition}
+			sent, asked := offsets[t.Topic][answer.Partition]
+			if err := kerr.ErrorForCode(answer.ErrorCode); err != nil && first == nil {
+				first = fmt.Errorf("commit %s: %w", partition, err)
+			}
+			if answer.ErrorCode != 0 || !asked {
+				continue
+			}
+			c.commits.observe(partition, sent.Offset)
+			if p := c.progress(partition); p.settled.Offset == sent.Offset {
+				p.dirty = false
+			}
+		}
+	}
+	return first
+}

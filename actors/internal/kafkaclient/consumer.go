@@ -1,0 +1,252 @@
+package kafkaclient
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/topologies/clientprops"
+)
+
+// Config describes a Consumer.
+type Config struct {
+	// Options are the client's own; the Consumer adds those for the group and its topics.
+	Options []kgo.Opt
+	Group   string
+	Topics  []string
+	// Match, if set, selects the topics instead. One goroutine calls it.
+	Match      func(topic string) bool
+	AutoCreate bool   // allow.auto.create.topics
+	Reset      string // auto.offset.reset
+	Log        *slog.Logger
+
+	// Checkpoints are positions stored with the records, ahead of the group's offsets.
+	// They hold unless somebody else has moved the group's offset since.
+	Checkpoints map[Partition]Position
+	// CommitLog is the file that tells this member's commits from others' after a
+	// restart. It may be empty.
+	CommitLog string
+
+	// Optional callbacks.
+	OnError           func() // a fetch or the group session failed
+	OnAssigned        func(context.Context, *kgo.Client, map[string][]int32)
+	OnRevoked, OnLost func(map[string][]int32)
+	OnCommitted       func(context.Context, *kgo.Client)
+}
+
+// ConfigOf is the part of a Config that a consumer's settings determine.
+func ConfigOf(c *clientprops.Client, log *slog.Logger) Config {
+	refused := slices.Contains([]string{"false", "f", "0"}, strings.ToLower(c.Value("allow.auto.create.topics")))
+	return Config{Options: c.Options, Group: cmp.Or(c.Group, "flume"), AutoCreate: !refused, Reset: c.Value("auto.offset.reset"), Log: log}
+}
+
+// Validate reports why no client can be made of the configuration.
+func (c Config) Validate() error {
+	return kgo.ValidateOpts(append(slices.Clone(c.Options), kgo.ConsumerGroup(c.Group), kgo.ConsumeTopics(c.Topics...))...)
+}
+
+// Consumer reads topics as a member of a group and commits what its caller settles.
+// It delivers at least once, and rides out every failure of the cluster.
+type Consumer struct {
+	cfg     Config
+	monitor *Monitor        // set by Run
+	running chan struct{}   // closed when monitor is set
+	ended   <-chan struct{} // of Run's context
+	commits committer
+	health  health
+
+	mu           sync.Mutex
+	subscription subscription
+	partitions   map[Partition]*progress
+	jumps        []Batch            // to be announced before any more records
+	interrupt    context.CancelFunc // ends the poll in progress
+	settled      chan struct{}      // closed and replaced when nothing is pending any more
+}
+
+// leaveTimeout bounds the last commit of a client, and its leaving the group.
+const leaveTimeout = 3 * time.Second
+
+// NewConsumer prepares a Consumer, which can be run once. It does not connect.
+func NewConsumer(cfg Config) *Consumer {
+	c := &Consumer{cfg: cfg, partitions: map[Partition]*progress{}, interrupt: func() {}, settled: make(chan struct{}), running: make(chan struct{})}
+	c.subscription.known = make(chan struct{})
+	c.health.log = cfg.Log
+	c.commits.init(cfg.CommitLog, cfg.Log)
+	for p, at := range cfg.Checkpoints {
+		c.partitions[p] = &progress{next: at, settled: Position{Offset: none}}
+	}
+	return c
+}
+
+// Run passes batches of at most limit records to handle, until ctx ends (it then returns
+// nil) or handle fails. handle may block; that does not hold up the group. What was
+// settled is committed before Run returns.
+func (c *Consumer) Run(ctx context.Context, limit int, handle func(Batch) error) error {
+	monitor, err := newMonitor(c.cfg.Options, c.cfg.Log)
+	if err != nil {
+		return err
+	}
+	c.ended = ctx.Done()
+	c.monitor = monitor
+	close(c.running)
+	monitor.start(c.probe)
+	defer monitor.Close()
+	select {
+	case <-c.subscription.known:
+	case <-ctx.Done():
+	}
+	for err == nil && ctx.Err() == nil {
+		err = c.runClient(ctx, limit, handle)
+	}
+	if ctx.Err() != nil {
+		return nil
+	}
+	return err
+}
+
+// runClient consumes with one client until the subscription needs another: franz-go
+// never adopts the new ID of a recreated topic.
+func (c *Consumer) runClient(ctx context.Context, limit int, handle func(Batch) error) error {
+	alive, abort := context.WithCancel(context.Background())
+	defer abort()
+	options := append(slices.Clone(c.cfg.Options), kgo.WithContext(alive), kgo.ConsumerGroup(c.cfg.Group),
+		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
+		kgo.ConsumeStartOffset(kgo.NewOffset().AtStart()), kgo.ConsumeResetOffset(kgo.NoResetOffset()), // see resume and reset
+		kgo.AdjustFetchOffsetsFn(c.resume), kgo.OnPartitionsAssigned(c.assigned), kgo.OnPartitionsRevoked(c.revoked), kgo.OnPartitionsLost(c.lost))
+	if c.cfg.AutoCreate && c.cfg.Match == nil {
+		options = append(options, kgo.AllowAutoTopicCreation())
+	}
+	client, err := kgo.NewClient(options...)
+	if err != nil {
+		return err
+	}
+	c.subscribe(client)
+	committing, stopCommitting := context.WithCancel(alive)
+	var wait sync.WaitGroup
+	wait.Go(func() { c.commitLoop(committing, client) })
+	err = c.poll(ctx, client, limit, handle)
+
+	c.unsubscribe()
+	c.awaitSettled(ctx)
+	deadline := time.AfterFunc(leaveTimeout, abort)
+	defer deadline.Stop()
+	c.commitOrWarn(alive, client)
+	stopCommitting()
+	wait.Wait()
+	_ = client.LeaveGroupContext(alive) // otherwise the session times out
+	abort()
+	client.CloseAllowingRebalance()
+	return err
+}
+
+func (c *Consumer) poll(ctx context.Context, client *kgo.Client, limit int, handle func(Batch) error) error {
+	for {
+		polling, interrupt := context.WithCancel(ctx)
+		c.mu.Lock()
+		c.interrupt = interrupt
+		stale := c.subscription.stale
+		if len(c.jumps) > 0 {
+			interrupt()
+		}
+		c.mu.Unlock()
+		if stale || ctx.Err() != nil {
+			interrupt()
+			return nil
+		}
+		fetches := client.PollRecords(polling, limit)
+		interrupt()
+		// Positions move while no rebalance can run. From then on the batches count as
+		// handed out, and a later assignment resumes behind them.
+		c.handleErrors(ctx, client, fetches)
+		batches := c.collect(fetches)
+		client.AllowRebalance()
+		for _, b := range batches {
+			if ctx.Err() != nil {
+				return nil
+			}
+			if err := handle(b); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// collect turns fetches into batches, after the jumps that precede them.
+func (c *Consumer) collect(fetches kgo.Fetches) []Batch {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	var batches []Batch
+	fetches.EachPartition(func(f kgo.FetchTopicPartition) {
+		if len(f.Records) == 0 {
+			return
+		}
+		partition, first, last := Partition{f.Topic, f.Partition}, f.Records[0], f.Records[len(f.Records)-1]
+		p := c.progress(partition)
+		if first.Offset < p.next.Offset {
+			c.jump(partition, Position{p.next.TopicID, first.Offset, none})
+		}
+		p.advance(Position{p.next.TopicID, last.Offset + 1, last.LeaderEpoch})
+		p.consumed, p.since = true, last.Timestamp.Add(time.Millisecond)
+		if f.Err == nil {
+			c.health.clear(partition)
+		}
+		batches = append(batches, Batch{partition, f.Records, p.next, f.HighWatermark})
+	})
+	batches, c.jumps = append(c.jumps, batches...), nil
+	return batches
+}
+
+// progress returns the state of a partition. c.mu is held.
+func (c *Consumer) progress(partition Partition) *progress {
+	p := c.partitions[partition]
+	if p == nil {
+		p = &progress{next: Position{Offset: none, Epoch: none}, settled: Position{Offset: none}}
+		c.partitions[partition] = p
+	}
+	return p
+}
+
+// jump moves a partition and has that announced. The new position is committed when
+// the announcement is settled, after the caller has dropped its checkpoints. c.mu is held.
+func (c *Consumer) jump(partition Partition, to Position) {
+	p := c.progress(partition)
+	p.jump(to)
+	p.advance(to)
+	c.jumps = append(c.jumps, Batch{Partition: partition, Next: to})
+	c.interrupt()
+}
+
+// Settle says that a batch and all before it in its partition need not be read again.
+// Positions other than a batch's Next are ignored. It does not block.
+func (c *Consumer) Settle(partition Partition, at Position) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p := c.partitions[partition]
+	if p == nil || !p.settle(at) {
+		return
+	}
+	c.commits.wakeUp()
+	if len(p.pending) == 0 {
+		close(c.settled)
+		c.settled = make(chan struct{})
+	}
+}
+
+// Problem is nil while the Consumer can read.
+func (c *Consumer) Problem() *Problem {
+	select {
+	case <-c.running:
+	case <-time.After(firstProbeWait):
+		return &Problem{"connecting to Kafka", time.Now()}
+	}
+	if p := c.monitor.Problem(); p != nil {
+		return p
+	}
+	return c.health.problem()
+}

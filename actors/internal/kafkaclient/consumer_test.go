@@ -1,0 +1,233 @@
+package kafkaclient_test
+
+import (
+	"context"
+	"log/slog"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
+)
+
+func TestAnOutageSkipsAndRepeatsNothing(t *testing.T) {
+	for _, outage := range []time.Duration{4 * time.Second, 3 * time.Minute} {
+		scenario(t, func(t *testing.T, c *cluster) {
+			c.produce("t", 0, "before")
+			m := c.join(c.config())
+			for _, value := range []string{"a", "b"} { // with nothing consumed, and with something
+				c.Close()
+				time.Sleep(outage)
+				wantProblem(t, m.Problem(), "connection refused")
+				c.start()
+				c.produce("t", 0, value)
+				m.wants(value)
+				wantProblem(t, m.Problem(), "")
+			}
+			c.wantCommitted(3)
+		})
+	}
+}
+
+func TestLatestMeansTheEndAtTheFirstStart(t *testing.T) {
+	scenario(t, func(t *testing.T, c *cluster) {
+		c.produce("t", 0, "before")
+		c.join(c.config()).stop()
+		c.produce("t", 0, "while-stopped")
+		c.join(c.config()).wants("while-stopped")
+	})
+}
+
+func TestATruncatedPartitionIsReadAgain(t *testing.T) {
+	for _, reset := range []string{"earliest", "latest"} {
+		scenario(t, func(t *testing.T, c *cluster) {
+			m := c.join(c.config("auto.offset.reset=" + reset))
+			c.produce("t", 0, "a b c d")
+			m.wants("a b c d")
+			c.loseLog()
+			c.produce("t", 0, "e f")
+			m.wants("e f")
+			c.wantCommitted(2)
+		})
+	}
+}
+
+func TestAnOffsetBelowTheLogStartFollowsAutoOffsetReset(t *testing.T) {
+	for reset, want := range map[string]string{"earliest": "c d", "latest": "", "none": ""} {
+		scenario(t, func(t *testing.T, c *cluster) {
+			c.produce("t", 0, "a b c d")
+			c.admin(func(admin *kadm.Client) error {
+				offsets := kadm.Offsets{}
+				offsets.AddOffset("t", 0, 1, -1)
+				return admin.CommitAllOffsets(t.Context(), "g", offsets)
+			})
+			c.must(c.DeleteRecords("t", 0, 2))
+			m := c.join(c.config("auto.offset.reset=" + reset))
+			m.wants(want)
+			if reset == "none" {
+				wantProblem(t, m.Problem(), "offset 1 is out of range")
+				return
+			}
+			c.produce("t", 0, "e")
+			m.wants("e")
+		})
+	}
+}
+
+func TestARecreatedTopicIsReadFromItsStart(t *testing.T) {
+	for _, protocol := range []string{"classic", "consumer"} {
+		scenario(t, func(t *testing.T, c *cluster) {
+			m := c.join(c.config("group.protocol=" + protocol))
+			c.produce("t", 0, "a b")
+			m.wants("a b")
+			c.must(c.DeleteTopic("t"))
+			c.must(c.CreateTopic("t", 2, nil))
+			c.produce("t", 0, "c d e")
+			c.produce("t", 1, "f")
+			m.wants("c d e f")
+			c.wantCommitted(3)
+
+			c.must(c.DeleteTopic("t"))
+			time.Sleep(time.Minute)
+			wantProblem(t, m.Problem(), "topic t: it does not exist")
+			c.must(c.CreateTopic("t", 1, nil))
+			c.produce("t", 0, "g")
+			m.wants("g")
+			wantProblem(t, m.Problem(), "")
+		})
+	}
+}
+
+func TestACheckpointOfADeletedTopicDoesNotHold(t *testing.T) {
+	scenario(t, func(t *testing.T, c *cluster) {
+		config := c.config()
+		config.CommitLog = filepath.Join(t.TempDir(), "committed.json")
+		m := c.join(config)
+		c.produce("t", 0, "a b")
+		m.wants("a b")
+		m.stop()
+		c.must(c.DeleteTopic("t"))
+		c.must(c.CreateTopic("t", 1, nil))
+		c.produce("t", 0, "c d e")
+		config.Checkpoints = m.positions
+		c.join(config).wants("c d e")
+	})
+}
+
+func TestNewPartitionsAndTopicsAreReadFromTheirStart(t *testing.T) {
+	scenario(t, func(t *testing.T, c *cluster) {
+		config := c.config("metadata.max.age.ms=5000")
+		// A broker answers at once for a deleted topic in a fetch session; fake time would stand still.
+		config.Options = append(config.Options, kgo.DisableFetchSessions())
+		config.Topics, config.Match = nil, func(topic string) bool { return strings.HasPrefix(topic, "t") }
+		m := c.join(config)
+		c.admin(func(admin *kadm.Client) error {
+			_, err := admin.UpdatePartitions(t.Context(), 2, "t")
+			return err
+		})
+		c.produce("t", 1, "a")
+		for _, topic := range []string{"t2", "other"} {
+			c.must(c.CreateTopic(topic, 1, nil))
+			c.produce(topic, 0, "in-"+topic)
+		}
+		m.wants("a in-t2")
+		c.must(c.DeleteTopic("t2"))
+		c.produce("t", 0, "b")
+		m.wants("b")
+		wantProblem(t, m.Problem(), "")
+	})
+}
+
+func TestAGroupIsSharedWithFlumeAndWithEarlierVersions(t *testing.T) {
+	for _, balancer := range []kgo.GroupBalancer{kgo.RangeBalancer(), kgo.CooperativeStickyBalancer()} {
+		scenario(t, func(t *testing.T, c *cluster) {
+			other := c.client(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.Balancers(balancer), kgo.DisableAutoCommit())
+			time.Sleep(time.Second)
+			m := c.join(c.config())
+			time.Sleep(quiet)
+			if group := c.GroupInfo("g"); len(group.Members) != 2 || group.State != "Stable" {
+				t.Errorf("with %s the group is %+v", balancer.ProtocolName(), group)
+			}
+			c.produce("t", 0, "a")
+			other.Close()
+			m.wants("a")
+		})
+	}
+}
+
+func TestAFailedCommitIsRetried(t *testing.T) {
+	scenario(t, func(t *testing.T, c *cluster) {
+		m := c.join(c.config())
+		c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.OffsetCommit}, Err: kerr.UnknownServerError, Count: 3})
+		c.produce("t", 0, "a")
+		m.wants("a")
+		c.wantCommitted(1)
+	})
+}
+
+func TestAConsumerThatCannotReadSaysWhy(t *testing.T) {
+	for setting, want := range map[string]string{
+		"auto.offset.reset=none":        "the group has no offset",
+		"session.timeout.ms=2000000000": "Change session.timeout.ms",
+	} {
+		scenario(t, func(t *testing.T, c *cluster) {
+			m := c.join(c.config(setting))
+			time.Sleep(quiet)
+			wantProblem(t, m.Problem(), want)
+		})
+	}
+	scenario(t, func(t *testing.T, c *cluster) {
+		m := c.join(c.config())
+		denied := c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Err: kerr.TopicAuthorizationFailed, Count: -1})
+		time.Sleep(time.Minute)
+		wantProblem(t, m.Problem(), "TOPIC_AUTHORIZATION_FAILED")
+		denied.Remove()
+		time.Sleep(time.Minute)
+		wantProblem(t, m.Problem(), "")
+	})
+}
+
+func TestABlockedHandlerDoesNotHoldUpTheGroup(t *testing.T) {
+	scenario(t, func(t *testing.T, c *cluster) {
+		c.produce("t", 0, "a")
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		go func() {
+			_ = kafkaclient.NewConsumer(c.config("auto.offset.reset=earliest")).Run(ctx, 1, func(kafkaclient.Batch) error {
+				<-ctx.Done()
+				return ctx.Err()
+			})
+		}()
+		time.Sleep(time.Second)
+		c.join(c.config())
+		time.Sleep(quiet)
+		if group := c.GroupInfo("g"); len(group.Members) != 2 || group.State != "Stable" {
+			t.Errorf("the group is %+v", group)
+		}
+	})
+}
+
+func TestAMonitorReportsOutagesAndStalledWrites(t *testing.T) {
+	scenario(t, func(t *testing.T, c *cluster) {
+		c.Close()
+		m, err := kafkaclient.Watch([]kgo.Opt{kgo.SeedBrokers("localhost:9092"), kgo.Dialer(c.dial)}, slog.New(slog.DiscardHandler))
+		c.must(err)
+		defer m.Close()
+		wantProblem(t, m.Problem(), "Kafka at localhost:9092")
+		c.start()
+		time.Sleep(quiet)
+		wantProblem(t, m.Problem(), "")
+		done := m.Writing()
+		time.Sleep(time.Minute)
+		wantProblem(t, m.Problem(), "has not acknowledged a write for 1m0s")
+		done()
+		wantProblem(t, m.Problem(), "")
+	})
+}

@@ -1,0 +1,163 @@
+package kafkaclient
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// settleTimeout is how long a rebalance waits for batches that were handed out. What is
+// not settled by then, the next owner of the partition reads again.
+const settleTimeout = 5 * time.Second
+
+var errNoOffset = errors.New("the group has no offset and auto.offset.reset is none; commit an offset or change the setting")
+
+func (c *Consumer) assigned(ctx context.Context, client *kgo.Client, partitions map[string][]int32) {
+	c.health.clear(wholeGroup)
+	if c.cfg.OnAssigned != nil {
+		c.cfg.OnAssigned(ctx, client, partitions)
+	}
+}
+
+// resume chooses where newly assigned partitions start, given the group's offsets.
+func (c *Consumer) resume(ctx context.Context, offsets map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
+	if len(offsets) == 0 {
+		return offsets, nil
+	}
+	cluster, err := c.monitor.describe(ctx, slices.Collect(maps.Keys(offsets)))
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
+	if err != nil {
+		return nil, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for topic, partitions := range offsets {
+		for index, fetched := range partitions {
+			group := Position{cluster.topics[topic].id, max(fetched.EpochOffset().Offset, none), fetched.EpochOffset().Epoch}
+			if start, ok := c.resumePartition(Partition{topic, index}, group); ok {
+				partitions[index] = start
+			} else {
+				delete(partitions, index)
+			}
+		}
+	}
+	c.commits.wakeUp()
+	return offsets, nil
+}
+
+// resumePartition is resume for one partition; false leaves it unread. c.mu is held.
+func (c *Consumer) resumePartition(partition Partition, group Position) (kgo.Offset, bool) {
+	p := c.progress(partition)
+	known, live := p.next.Offset != none, p.live
+	recreated := differ(p.next.TopicID, group.TopicID)
+	ours := c.commits.observe(partition, group.Offset)
+	p.owned, p.live = true, true
+	if !p.consumed {
+		p.since = time.Now()
+	}
+	c.health.clear(partition)
+	switch {
+	case recreated && (ours || group.Offset == none) && c.cfg.Reset != "none":
+		// Whatever the new topic holds was written after what this member has read.
+		c.cfg.Log.Warn("reading a recreated topic from its start", "partition", partition.String())
+		p.consumed = false
+		c.jump(partition, Position{group.TopicID, 0, none})
+	case known && !recreated && (ours && (live || p.next.Offset >= group.Offset) || live && group.Offset == none):
+		p.next.TopicID = group.TopicID
+		p.dirty = p.settled.Offset != none && p.settled.Offset != group.Offset
+	case group.Offset != none && known && (!ours || recreated):
+		c.cfg.Log.Info("the group's offset was moved by another member or a tool; resuming there",
+			"partition", partition.String(), "offset", group.Offset, "was", p.next.Offset)
+		p.consumed, p.since = false, time.Now()
+		c.jump(partition, group)
+	case group.Offset != none:
+		p.jump(group)
+	default:
+		return c.firstOffset(partition, group.TopicID, known)
+	}
+	return p.next.start(), true
+}
+
+// firstOffset applies auto.offset.reset to a partition without a committed offset. c.mu is held.
+func (c *Consumer) firstOffset(partition Partition, topicID [16]byte, known bool) (kgo.Offset, bool) {
+	p := c.progress(partition)
+	origin, existed := c.subscription.origin[partition]
+	switch existed = existed && !differ(origin.TopicID, topicID); {
+	case c.cfg.Reset == "none":
+		c.health.failForGood(partition, errNoOffset)
+		return kgo.Offset{}, false
+	case existed && origin.Offset != none:
+		// The jump is committed, so that a restart does not look for the end again.
+		c.jump(partition, Position{topicID, origin.Offset, none})
+		return p.next.start(), true
+	case known:
+		c.jump(partition, Position{topicID, 0, none})
+	default:
+		p.jump(Position{topicID, none, none})
+	}
+	if existed {
+		return kgo.NewOffset().AtEnd(), true
+	}
+	return kgo.NewOffset().AtStart(), true
+}
+
+// revoked commits what is settled before partitions go to another member.
+func (c *Consumer) revoked(ctx context.Context, client *kgo.Client, partitions map[string][]int32) {
+	if len(partitions) > 0 && ctx.Err() == nil {
+		c.awaitSettled(ctx)
+		c.commitOrWarn(ctx, client)
+	}
+	c.disown(partitions)
+	if c.cfg.OnRevoked != nil {
+		c.cfg.OnRevoked(partitions)
+	}
+}
+
+// lost runs when the session has failed. franz-go rejoins under the same member ID.
+func (c *Consumer) lost(_ context.Context, _ *kgo.Client, partitions map[string][]int32) {
+	c.disown(partitions)
+	if c.cfg.OnLost != nil {
+		c.cfg.OnLost(partitions)
+	}
+}
+
+func (c *Consumer) disown(partitions map[string][]int32) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for topic, indexes := range partitions {
+		for _, index := range indexes {
+			c.progress(Partition{topic, index}).owned = false
+			c.health.clear(Partition{topic, index})
+		}
+	}
+}
+
+// awaitSettled waits up to settleTimeout until nothing of an owned partition is pending.
+func (c *Consumer) awaitSettled(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, settleTimeout)
+	defer cancel()
+	for {
+		c.mu.Lock()
+		pending, settled := false, c.settled
+		for _, p := range c.partitions {
+			pending = pending || p.owned && len(p.pending) > 0
+		}
+		c.mu.Unlock()
+		if !pending {
+			return
+		}
+		select {
+		case <-settled:
+		case <-ctx.Done():
+			return
+		case <-c.ended:
+			return
+		}
+	}
+}

@@ -1,0 +1,94 @@
+package kafkaclient
+
+import (
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+)
+
+// wholeGroup is the key of a failure of the group session.
+var wholeGroup = Partition{Index: -2}
+
+// failureExpiry is when a fetch error that has not recurred is forgotten: an idle
+// partition gives no sign that it works again.
+const failureExpiry = 15 * time.Second
+
+// health holds the current failures of a Consumer, and logs each once.
+type health struct {
+	log      *slog.Logger
+	mu       sync.Mutex
+	failures map[Partition]failure
+}
+
+type failure struct {
+	*Problem
+	expires time.Time // zero: it lasts until cleared
+}
+
+// fail notes an error that franz-go retries.
+func (h *health) fail(partition Partition, err error) {
+	if partition == wholeGroup {
+		h.note(partition, err.Error(), time.Time{})
+		return
+	}
+	h.note(partition, readFailure(partition, err), time.Now().Add(failureExpiry))
+}
+
+// failForGood notes an error after which the partition is not fetched any more.
+func (h *health) failForGood(partition Partition, err error) {
+	h.note(partition, readFailure(partition, err), time.Time{})
+}
+
+func readFailure(partition Partition, err error) string {
+	switch {
+	case partition.Topic == "":
+		return fmt.Sprintf("cannot fetch: %v", err)
+	case partition.Index < 0:
+		return fmt.Sprintf("cannot read topic %s: %v", partition.Topic, err)
+	}
+	return fmt.Sprintf("cannot read %s: %v", partition, err)
+}
+
+func (h *health) note(partition Partition, reason string, expires time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.expire()
+	before := h.failures[partition].Problem
+	if before == nil {
+		h.log.Warn("Kafka consumer failed", "err", reason)
+	}
+	if h.failures == nil {
+		h.failures = map[Partition]failure{}
+	}
+	h.failures[partition] = failure{worsen(before, reason), expires}
+}
+
+func (h *health) clear(partition Partition) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delete(h.failures, partition)
+}
+
+// expire forgets old failures. h.mu is held.
+func (h *health) expire() {
+	now := time.Now()
+	for partition, f := range h.failures {
+		if !f.expires.IsZero() && now.After(f.expires) {
+			delete(h.failures, partition)
+		}
+	}
+}
+
+// problem is the oldest failure.
+func (h *health) problem() (oldest *Problem) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.expire()
+	for _, f := range h.failures {
+		if oldest == nil || f.Since.Before(oldest.Since) {
+			oldest = f.Problem
+		}
+	}
+	return oldest
+}

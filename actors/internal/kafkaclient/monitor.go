@@ -1,0 +1,272 @@
+package kafkaclient
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	probeEvery        = 2 * time.Second
+	probeEveryFailing = 500 * time.Millisecond
+	probeTimeout      = 5 * time.Second
+	// firstProbeWait is how long after its start a Monitor lets a status request wait,
+	// so that a healthy component is not reported as connecting.
+	firstProbeWait = 500 * time.Millisecond
+	// stallAfter is how long a write may go unacknowledged before it counts as a problem.
+	stallAfter = 15 * time.Second
+)
+
+// UnknownTopicRetries is how often a producer asks for a topic that does not exist:
+// long enough for a broker to create it, after which the failure is reported.
+const UnknownTopicRetries = 8
+
+// Problem is why a component cannot do its work, and since when.
+type Problem struct {
+	Reason string
+	Since  time.Time
+}
+
+// worsen returns a problem with the given reason that dates from before, if there was one.
+func worsen(before *Problem, reason string) *Problem {
+	if before != nil {
+		return &Problem{reason, before.Since}
+	}
+	return &Problem{reason, time.Now()}
+}
+
+// Monitor probes a cluster over a connection of its own. It is safe for concurrent use.
+type Monitor struct {
+	client  *kgo.Client
+	servers string
+	log     *slog.Logger
+	started time.Time
+	probed  chan struct{} // closed after the first probe
+	stop    context.CancelFunc
+	done    chan struct{}
+
+	mu      sync.Mutex
+	problem *Problem
+	writes  map[*time.Time]bool // when the writes in progress began
+}
+
+// Watch starts a Monitor for a producer with these client options.
+func Watch(options []kgo.Opt, log *slog.Logger) (*Monitor, error) {
+	m, err := newMonitor(options, log)
+	if err != nil {
+		return nil, err
+	}
+	m.start(func(ctx context.Context) error {
+		cluster, err := m.describe(ctx, []string{})
+		if err != nil {
+			return err
+		}
+		return m.reachAny(ctx, cluster.brokers)
+	})
+	return m, nil
+}
+
+func newMonitor(options []kgo.Opt, log *slog.Logger) (*Monitor, error) {
+	client, err := kgo.NewClient(append(slices.Clone(options), kgo.RetryTimeoutFn(func(key int16) time.Duration {
+		if key == kmsg.Metadata.Int16() {
+			return time.Second // so that the cause is reported, not the probe's timeout
+		}
+		return probeTimeout
+	}))...)
+	if err != nil {
+		return nil, err
+	}
+	seeds, _ := client.OptValue(kgo.SeedBrokers).([]string)
+	m := &Monitor{
+		client: client, servers: strings.Join(seeds, ","), log: log, started: time.Now(),
+		probed: make(chan struct{}), done: make(chan struct{}), writes: map[*time.Time]bool{},
+	}
+	m.problem = &Problem{"connecting to Kafka at " + m.servers, m.started}
+	return m, nil
+}
+
+// start runs probe at intervals until Close.
+func (m *Monitor) start(probe func(context.Context) error) {
+	ctx, stop := context.WithCancel(context.Background())
+	m.stop = stop
+	go func() {
+		defer close(m.done)
+		probed := sync.OnceFunc(func() { close(m.probed) })
+		defer probed()
+		failures := 1 // one lost probe is forgiven, except the first
+		for {
+			err := probe(ctx)
+			if ctx.Err() != nil {
+				return
+			}
+			pause := probeEvery
+			if failures++; err == nil {
+				failures = 0
+			} else {
+				pause = probeEveryFailing
+			}
+			m.note(err, failures)
+			probed()
+			select {
+			case <-time.After(pause):
+			case <-ctx.Done():
+				return
+			}
+		}
+	}()
+}
+
+// note records the result of a probe, and logs the start and the end of an outage.
+func (m *Monitor) note(err error, failures int) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	switch {
+	case err == nil:
+		if m.problem != nil && m.hasProbed() {
+			m.log.Info("Kafka is available again", "servers", m.servers, "after", time.Since(m.problem.Since).Round(time.Second))
+		}
+		m.problem = nil
+	case failures > 1:
+		if failures == 2 {
+			m.log.Warn("Kafka is unavailable; retrying", "err", err)
+		}
+		m.problem = worsen(m.problem, err.Error())
+	}
+}
+
+func (m *Monitor) hasProbed() bool {
+	select {
+	case <-m.probed:
+		return true
+	default:
+		return false
+	}
+}
+
+// Close stops the Monitor.
+func (m *Monitor) Close() {
+	m.stop()
+	m.client.Close()
+	<-m.done
+}
+
+// Writing notes that a write is in progress until done is called.
+func (m *Monitor) Writing() (done func()) {
+	began := time.Now()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.writes[&began] = true
+	return func() {
+		m.mu.Lock()
+		defer m.mu.Unlock()
+		delete(m.writes, &began)
+	}
+}
+
+// Problem is nil while the cluster answers and acknowledges writes.
+func (m *Monitor) Problem() *Problem {
+	if !m.hasProbed() {
+		select {
+		case <-m.probed:
+		case <-time.After(time.Until(m.started.Add(firstProbeWait))):
+		}
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.problem != nil {
+		return m.problem
+	}
+	for began := range m.writes {
+		if waited := time.Since(*began); waited > stallAfter {
+			return &Problem{fmt.Sprintf("Kafka at %s has not acknowledged a write for %v; check the topic's leaders and in-sync replicas",
+				m.servers, waited.Round(time.Second)), *began}
+		}
+	}
+	return nil
+}
+
+// topicInfo is what a metadata response says of a topic.
+type topicInfo struct {
+	id       [16]byte // zero before Kafka 2.8
+	leaders  []int32  // one per partition; -1: none
+	internal bool
+}
+
+// clusterInfo is a metadata response.
+type clusterInfo struct {
+	brokers []int32
+	topics  map[string]topicInfo
+	errs    map[string]error // why a topic is not in topics
+}
+
+// describe asks for the metadata of topics; nil means all. It creates none.
+func (m *Monitor) describe(ctx context.Context, topics []string) (clusterInfo, error) {
+	request := kmsg.NewPtrMetadataRequest()
+	if topics != nil {
+		request.Topics = make([]kmsg.MetadataRequestTopic, len(topics))
+		for i := range topics {
+			request.Topics[i].Topic = &topics[i]
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	response, err := request.RequestWith(ctx, m.client)
+	if err != nil {
+		return clusterInfo{}, fmt.Errorf("cannot reach Kafka at %s: %w", m.servers, explainTimeout(err))
+	}
+	cluster := clusterInfo{topics: map[string]topicInfo{}, errs: map[string]error{}}
+	for _, b := range response.Brokers {
+		cluster.brokers = append(cluster.brokers, b.NodeID)
+	}
+	for _, t := range response.Topics {
+		if t.Topic == nil {
+			continue
+		}
+		if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
+			cluster.errs[*t.Topic] = err
+			continue
+		}
+		info := topicInfo{id: t.TopicID, internal: t.IsInternal}
+		for _, p := range t.Partitions {
+			info.leaders = append(info.leaders, p.Leader)
+		}
+		cluster.topics[*t.Topic] = info
+	}
+	return cluster, nil
+}
+
+// reachAny checks that one of brokers answers at the address it advertises.
+func (m *Monitor) reachAny(ctx context.Context, brokers []int32) error {
+	err := errors.New("no partition has a leader")
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(brokers))) {
+		if id < 0 {
+			continue
+		}
+		request := kmsg.NewPtrMetadataRequest()
+		request.Topics = []kmsg.MetadataRequestTopic{}
+		limited, cancel := context.WithTimeout(ctx, probeTimeout)
+		_, err = m.client.Broker(int(id)).Request(limited, request)
+		cancel()
+		if err == nil {
+			return nil
+		}
+		err = fmt.Errorf("broker %d does not answer at its advertised address: %w", id, explainTimeout(err))
+	}
+	return fmt.Errorf("cannot use Kafka at %s: %w", m.servers, err)
+}
+
+func explainTimeout(err error) error {
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("no answer within %v", probeTimeout)
+	}
+	return err
+}

@@ -1,0 +1,89 @@
+package kafkaclient
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// Partition names a partition.
+type Partition struct {
+	Topic string
+	Index int32
+}
+
+// String is "orders/3". A topic's name has no slash.
+func (p Partition) String() string { return p.Topic + "/" + strconv.Itoa(int(p.Index)) }
+
+// ParsePartition is the inverse of String.
+func ParsePartition(s string) (Partition, bool) {
+	topic, text, ok := strings.Cut(s, "/")
+	n, err := strconv.ParseInt(text, 10, 32)
+	return Partition{topic, int32(n)}, ok && err == nil
+}
+
+// Position is a place between two records. The offset alone is ambiguous once a topic
+// was recreated or a partition truncated.
+type Position struct {
+	TopicID [16]byte // zero: unknown
+	Offset  int64    // of the next record; none if unknown
+	Epoch   int32    // leader epoch of the record before; none if unknown
+}
+
+// none stands for an unknown offset or epoch.
+const none = -1
+
+// start is the position for franz-go, which checks the epoch for truncation.
+func (p Position) start() kgo.Offset {
+	return kgo.NewOffset().At(p.Offset).WithEpoch(p.Epoch)
+}
+
+// differ reports whether two topic IDs are known to be of different topics.
+func differ(a, b [16]byte) bool { return a != b && a != [16]byte{} && b != [16]byte{} }
+
+// Batch is consecutive records of one partition.
+type Batch struct {
+	Partition Partition
+	// Records is empty if the position has jumped: what was stored about the
+	// partition's earlier positions no longer holds.
+	Records       []*kgo.Record
+	Next          Position // after the records; pass it to Settle
+	HighWatermark int64
+}
+
+// progress is how far a Consumer is in one partition. It outlives assignments and clients.
+type progress struct {
+	next    Position   // after what was handed out, or will be without another fetch
+	pending []Position // handed out and not settled, oldest first
+	settled Position
+	dirty   bool // settled has to be committed
+	owned   bool // assigned to this member
+	live    bool // next comes from this run, not from a checkpoint
+	// consumed is set once a record was read; since is just after that record's
+	// timestamp, and before that the time of the assignment.
+	consumed bool
+	since    time.Time
+}
+
+// advance notes that everything before to is handed out.
+func (p *progress) advance(to Position) {
+	p.next, p.pending = to, append(p.pending, to)
+}
+
+// jump moves to an unrelated position. What is settled from before must not be committed any more.
+func (p *progress) jump(to Position) {
+	p.next, p.pending, p.settled, p.dirty = to, nil, Position{Offset: none}, false
+}
+
+// settle reports whether at was pending, and makes it the position to commit.
+func (p *progress) settle(at Position) bool {
+	i := slices.Index(p.pending, at)
+	if i < 0 {
+		return false
+	}
+	p.pending, p.settled, p.dirty = p.pending[i+1:], at, true
+	return true
+}

@@ -1,0 +1,30 @@
+package source
+
+import (
+	"time"
+
+	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
+)
+
+// watched is a source whose Run goes on, retrying, while it cannot read.
+type watched interface {
+	problem() *kafkaclient.Problem
+}
+
+// watch has Trouble ask src until the returned function is called.
+func (s *Spec) watch(src Source) (end func()) {
+	if w, ok := src.(watched); ok {
+		s.watched.Store(&w)
+	}
+	return func() { s.watched.Store(nil) }
+}
+
+// Trouble is why a source that runs cannot read, and since when; "" if it can.
+func (r Ref) Trouble() (reason string, since time.Time) {
+	if w := r.spec.watched.Load(); w != nil {
+		if p := (*w).problem(); p != nil {
+			return p.Reason, p.Since
+		}
+	}
+	return "", time.Time{}
+}
