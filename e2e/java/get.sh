@@ -12,6 +12,6 @@ here=$(cd "$(dirname "$0")" && pwd)
 [ $# = 1 ] || { echo "usage: get.sh DIR" >&2; exit 2; }
 mkdir -p "$1"
 to=$(cd "$1" && pwd)
-for set in tools apps flume old; do
+for set in tools apps flume flume-kafka old; do
   mvn -q -B -f "$here/pom.xml" -P "$set" dependency:copy-dependencies -DincludeScope=runtime -DoutputDirectory="$to/$set"
 done

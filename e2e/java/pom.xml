@@ -73,6 +73,27 @@
         </dependency>
       </dependencies>
     </profile>
+    <!-- Flume's Kafka source, sink and channel, with the client that Flume ships. -->
+    <profile>
+      <id>flume-kafka</id>
+      <dependencies>
+        <dependency>
+          <groupId>org.apache.flume.flume-ng-sources</groupId>
+          <artifactId>flume-kafka-source</artifactId>
+          <version>1.11.0</version>
+        </dependency>
+        <dependency>
+          <groupId>org.apache.flume.flume-ng-sinks</groupId>
+          <artifactId>flume-ng-kafka-sink</artifactId>
+          <version>1.11.0</version>
+        </dependency>
+        <dependency>
+          <groupId>org.apache.flume.flume-ng-channels</groupId>
+          <artifactId>flume-kafka-channel</artifactId>
+          <version>1.11.0</version>
+        </dependency>
+      </dependencies>
+    </profile>
     <profile>
       <id>old</id>
       <dependencies>
