@@ -28,5 +28,10 @@ func (b badgerLog) Warningf(format string, args ...any) {
 	b.s.opt.Log.Warn("badger", "says", text)
 }
 
-func (b badgerLog) Infof(string, ...any)  {}
+func (b badgerLog) Infof(format string, _ ...any) {
+	if strings.HasPrefix(format, flattenStep) {
+		b.s.tender.purger.beforeStep()
+	}
+}
+
 func (b badgerLog) Debugf(string, ...any) {}

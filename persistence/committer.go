@@ -187,6 +187,9 @@ func (t *txn) run(items []item) error {
 	if err := t.commit(); err != nil {
 		return fmt.Errorf("commit: %w", err)
 	}
+	for i := range items {
+		t.s.tender.purger.committed(items[i].size())
+	}
 	if cap(t.arena) > 2*txnBytes {
 		t.arena = nil
 	}

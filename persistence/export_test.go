@@ -72,3 +72,32 @@ func CopyForTest(from, to string) error {
 	}
 	return os.WriteFile(filepath.Join(to, "witness"), witness, 0o600)
 }
+
+// PurgeForTest purges Badger now.
+func (s *Store) PurgeForTest() error { return s.tender.purger.purge() }
+
+// GarbageForTest is the bytes that wait for a purge.
+func (s *Store) GarbageForTest() int64 {
+	garbage, _ := s.tender.purger.pending()
+	return garbage
+}
+
+// ForgetGarbageForTest makes the store one of a version that did not count garbage.
+func (s *Store) ForgetGarbageForTest() error { return s.Do(&Write{Deletes: [][]byte{keyGarbage}}) }
+
+// HoldSnapshotForTest opens a read transaction, as a slow reader would.
+func (s *Store) HoldSnapshotForTest() (release func()) { return s.db.NewTransaction(false).Discard }
+
+// CrowdForTest has Badger count as full until it is measured again.
+func (s *Store) CrowdForTest() { s.tender.purger.crowded.Store(true) }
+
+// FlattenWhileClosingForTest flushes, and compacts when the store has begun to close.
+func (s *Store) FlattenWhileClosingForTest() error {
+	if err := s.tender.purger.flush(); err != nil {
+		return err
+	}
+	s.tender.stop()
+	return s.tender.purger.flatten()
+}
+
+var PurgeDueForTest = purgeDue

@@ -19,6 +19,8 @@ const (
 var (
 	prefixSequence = []byte{spaceStore, 's'}
 	prefixLogs     = []byte{spaceStore, 'g'}
+	keyGarbage     = []byte{spaceStore, 'd'}
+	keyFiller      = []byte{spaceStore, 'z'}
 )
 
 func sequenceKey(b []byte, seq uint64) []byte {

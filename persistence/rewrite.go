@@ -108,7 +108,7 @@ func (r *Rewrite) Keep(e Entry, payload []byte) error {
 	r.Drop(e)
 	e.Base, e.Bytes, e.at = r.base, len(payload), segment.Place{}
 	inline := payload
-	if len(payload) > r.l.s.opt.Threshold {
+	if len(payload) > r.l.s.opt.Threshold || r.l.s.tender.purger.crowded.Load() {
 		if err := r.frame(&e, payload); err != nil {
 			return err
 		}

@@ -24,6 +24,8 @@ type tender struct {
 	once sync.Once
 	one  sync.Mutex // tends at a time
 
+	purger purger
+
 	mu      sync.Mutex
 	trimmed map[*Log]bool
 	gone    []uint32 // deleted logs
@@ -39,6 +41,7 @@ func (t *tender) init(s *Store) {
 	t.s = s
 	t.wake, t.quit, t.done = make(chan struct{}, 1), make(chan struct{}), make(chan struct{})
 	t.trimmed = map[*Log]bool{}
+	t.purger.init(s, t.quit)
 }
 
 // start also takes up what the last run had not reclaimed when it stopped.
@@ -48,6 +51,7 @@ func (t *tender) start() {
 			t.s.reclaim(l)
 		}
 	}
+	t.purger.start(t.pending())
 	go t.run()
 }
 
@@ -55,6 +59,7 @@ func (t *tender) stop() {
 	t.once.Do(func() {
 		close(t.quit)
 		<-t.done
+		<-t.purger.done
 	})
 }
 
@@ -250,10 +255,12 @@ func (t *tender) deleteKeys(prefix, from []byte, wanted func(k []byte) bool) err
 	for {
 		var w Write
 		var keys []byte // those of w, one behind the other
-		err := t.s.scan(prefix, from, func(k, _ []byte) error {
+		garbage := 0
+		err := t.s.scan(prefix, from, func(k, v []byte) error {
 			if !wanted(k) || len(w.Deletes) == tendKeys {
 				return errStop
 			}
+			garbage += 2*len(k) + len(v) + keyOverhead
 			at := len(keys)
 			keys = append(keys, k...)
 			w.Deletes = append(w.Deletes, keys[at:len(keys):len(keys)])
@@ -266,7 +273,7 @@ func (t *tender) deleteKeys(prefix, from []byte, wanted func(k []byte) bool) err
 			return nil
 		}
 		from = w.Deletes[len(w.Deletes)-1]
-		if err := t.s.Do(&w); err != nil {
+		if err := t.purger.commit(&w, int64(garbage)); err != nil {
 			return err
 		}
 		if t.stopping() {

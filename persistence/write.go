@@ -198,6 +198,7 @@ func (s *Store) check(w *Write) error {
 			same = 0
 		}
 		w.segs = w.segs || len(a.Payload) > s.opt.Threshold || a.Log.flush.lazy() || s.busy(a.Log, same) || a.overtaken()
+		w.segs = w.segs || a.Count > 0 && s.tender.purger.crowded.Load()
 		same += len(a.Payload)
 		w.size += entryBytes
 		inline += len(a.Payload)

@@ -1,0 +1,204 @@
+package persistence
+
+import (
+	"encoding/binary"
+	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Deleting a key from Badger writes a tombstone; the value stays in the write-ahead
+// log or a table until a compaction meets both, and only further writes cause one.
+// The purger counts deleted bytes and forces the flush and the compaction, so that
+// small batches leave an idle node too. A purge may rewrite all of Badger, so its
+// schedule weighs the garbage against the size of the tables.
+
+const (
+	// purgeTick is how often a purge is considered while there is garbage.
+	purgeTick = 5 * time.Second
+	// A purge of little garbage waits until deletions have paused for purgeQuiet,
+	// but no longer than purgePatience.
+	purgeQuiet    = 20 * time.Second
+	purgePatience = 4 * time.Minute
+	// purgeEvery is the least time between purges of little garbage. While that is
+	// under a tenth of the tables, they are also rewritten no faster than purgeRate.
+	purgeEvery = 5 * time.Minute
+	purgeRate  = 1 << 20 // bytes per second
+	// purgeBytes of garbage, if also a quarter of the tables, are much.
+	purgeBytes = 16 << 20
+	// purgeRest times its duration passes after a purge before the next.
+	purgeRest = 4
+
+	// keyOverhead is about what a key and its tombstone take besides key and value.
+	keyOverhead = 48
+
+	// Badger holds small batches up to a twentieth of the volume, or minInlineBytes.
+	// A compaction needs as much free space as it has live data, and only a Badger
+	// that fits into the reserve can be purged on a full disk.
+	inlineShare    = 20
+	minInlineBytes = 64 << 20
+	measureBytes   = 4 << 20 // committed between two looks at Badger's size
+)
+
+// purger removes deleted data from Badger's files.
+type purger struct {
+	s    *Store
+	quit <-chan struct{}
+	wake chan struct{}
+	done chan struct{}
+
+	// crowded sends small batches to segments: Badger has reached its share.
+	crowded    atomic.Bool
+	unmeasured int // the committer's own
+
+	mu             sync.Mutex
+	garbage        int64     // deleted since the last purge; Badger may have dropped some itself
+	oldest, newest time.Time // of those deletions
+
+	one sync.Mutex // purges at a time
+	// proceed is asked before each compaction of a purge; see flatten.
+	proceed func() bool
+}
+
+func (p *purger) init(s *Store, quit <-chan struct{}) {
+	p.s, p.quit = s, quit
+	p.wake, p.done = make(chan struct{}, 1), make(chan struct{})
+}
+
+// start takes up the count of the last run. Without one, the store is from a
+// version that never purged, and may hold garbage if it has ever deleted.
+func (p *purger) start(hasDeleted bool) {
+	p.measure()
+	v, _, err := p.s.get(keyGarbage)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case err == nil && len(v) == 8:
+		p.add(int64(binary.BigEndian.Uint64(v)))
+	case hasDeleted:
+		p.add(p.tableBytes()/10 + 1)
+	}
+	go p.run()
+}
+
+// add changes the count of garbage; p.mu is held.
+func (p *purger) add(bytes int64) {
+	if p.newest = time.Now(); p.garbage == 0 {
+		p.oldest = p.newest
+	}
+	p.garbage = max(p.garbage+bytes, 0)
+	select {
+	case p.wake <- struct{}{}:
+	default:
+	}
+}
+
+// commit writes w, which changes the garbage by bytes, together with the new count.
+func (p *purger) commit(w *Write, bytes int64) error {
+	done := make(chan error, 1)
+	w.Done = func(err error) { done <- err }
+	p.mu.Lock() // counts reach the disk in the order in which they were made
+	if p.s.live.Load() {
+		count := binary.BigEndian.AppendUint64(nil, uint64(max(p.garbage+bytes, 0)))
+		w.Sets = append(w.Sets, KV{keyGarbage, count})
+	}
+	err := p.s.Try(w)
+	if err == nil {
+		p.add(bytes)
+	}
+	p.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	return <-done
+}
+
+// pending returns the garbage, and whether it has waited long enough for more.
+func (p *purger) pending() (garbage int64, settled bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.garbage, time.Since(p.newest) >= purgeQuiet || time.Since(p.oldest) >= purgePatience
+}
+
+func (p *purger) run() {
+	defer close(p.done)
+	last, failing := time.Now().Add(-purgeEvery), false
+	for {
+		if garbage, _ := p.pending(); garbage == 0 {
+			select {
+			case <-p.quit:
+				return
+			case <-p.wake:
+				continue
+			}
+		}
+		if !p.sleep(purgeTick) {
+			return
+		}
+		garbage, settled := p.pending()
+		full := errors.Is(p.s.Writable(), ErrNoSpace)
+		if !purgeDue(garbage, p.tableBytes(), full, settled, time.Since(last)) {
+			continue
+		}
+		began := time.Now()
+		err := p.purge()
+		if errors.Is(err, ErrClosed) || p.s.doubted.Load() && err != nil {
+			return
+		}
+		if err != nil && !failing {
+			p.s.opt.Log.Warn("cannot purge deleted records from Badger; retrying", "err", err)
+		}
+		if failing = err != nil; !errors.Is(err, ErrNoSpace) {
+			last = time.Now()
+		}
+		if !p.sleep(min(purgeRest*time.Since(began), purgeEvery)) {
+			return
+		}
+	}
+}
+
+// purgeDue decides by the bytes of garbage and of tables, and the time since the
+// last purge.
+func purgeDue(garbage, tables int64, diskFull, settled bool, rested time.Duration) bool {
+	switch {
+	case garbage >= max(purgeBytes, tables/4), diskFull && garbage >= max(1<<20, tables/100):
+		return true
+	case garbage == 0 || !settled || rested < purgeEvery:
+		return false
+	}
+	return garbage > tables/10 || rested >= time.Duration(tables/purgeRate)*time.Second
+}
+
+// sleep returns false if the store is closing.
+func (p *purger) sleep(d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-p.quit:
+		return false
+	case <-timer.C:
+		return true
+	}
+}
+
+func (p *purger) tableBytes() (bytes int64) {
+	for _, level := range p.s.db.Levels() {
+		bytes += level.Size
+	}
+	return bytes
+}
+
+// committed is told by the committer how many bytes it has written.
+func (p *purger) committed(bytes int) {
+	if p.unmeasured += bytes; p.unmeasured >= measureBytes {
+		p.unmeasured = 0
+		p.measure()
+	}
+}
+
+func (p *purger) measure() {
+	if volume, _, err := statfs(p.s.dir); err == nil {
+		p.crowded.Store(p.tableBytes() > max(volume/inlineShare, minInlineBytes))
+	}
+}
