@@ -26,7 +26,7 @@ const restoreMarker = "restore-incomplete"
 const restoreReserve = 64 << 20
 
 // storeFiles are the names that a store creates in its directory while it is restored.
-var storeFiles = []string{"badger", "segments", "aside", "format", "format.new", "id", "id.new", "witness", "sums", "sums.new", namesFile, "lock"}
+var storeFiles = []string{"badger", "segments", "aside", "format", "format.new", "id", "id.new", "witness", "sums", "sums.new", namesFile, ballastName, "lock"}
 
 // RestoreOptions are the settings of a restore.
 type RestoreOptions struct {
@@ -164,8 +164,14 @@ func (r *Restore) clear() error {
 	return segment.SyncDir(nil, r.s.dir)
 }
 
+// FreeBytes returns the free space of the volume that holds path.
+func FreeBytes(path string) (int64, error) {
+	_, free, err := statfs(path)
+	return free, err
+}
+
 func (r *Restore) checkSpace(need int64) error {
-	_, free, err := statfs(r.s.dir)
+	free, err := FreeBytes(r.s.dir)
 	if err == nil && free-restoreReserve < need {
 		err = fmt.Errorf("%w: %s has %d MiB free, and the restore needs %d MiB", ErrNoSpace, r.s.dir, free>>20, (need+restoreReserve)>>20)
 	}

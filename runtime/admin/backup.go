@@ -31,16 +31,19 @@ func (s *Server) backup(w http.ResponseWriter, r *http.Request) {
 	_ = control.SetReadDeadline(time.Time{}) // the server's read timeout would cancel the request
 	w.Header().Set("Content-Type", "application/octet-stream")
 	w.Header().Set("Connection", "close")
+	// A stalled client must not hold up a node that stops.
+	defer context.AfterFunc(s.closing, func() { _ = control.SetWriteDeadline(time.Now()) })()
 	began := time.Now()
-	if err := s.o.Backup(r.Context(), stallWriter{w, control}); err != nil {
+	if err := s.o.Backup(r.Context(), stallWriter{s.closing, w, control}); err != nil {
 		s.o.Log.Warn("backup failed", "err", err)
 		return
 	}
 	s.o.Log.Info("backup sent", "took", time.Since(began).Round(time.Millisecond))
 }
 
-// stallWriter gives each write backupStall to complete.
+// stallWriter gives each write backupStall to complete, and refuses it once closing is done.
 type stallWriter struct {
+	closing context.Context
 	w       io.Writer
 	control *http.ResponseController
 }
@@ -48,6 +51,9 @@ type stallWriter struct {
 func (s stallWriter) Write(b []byte) (int, error) {
 	if err := s.control.SetWriteDeadline(time.Now().Add(backupStall)); err != nil {
 		return 0, err
+	}
+	if s.closing.Err() != nil { // checked after the deadline is set, which may have undone the server's
+		return 0, ErrDraining
 	}
 	return s.w.Write(b)
 }

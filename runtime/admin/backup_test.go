@@ -6,6 +6,7 @@ import (
 	"io"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluicehq/sluice/runtime/admin"
 )
@@ -39,5 +40,32 @@ func TestABackupIsServedOnTheSocketAndNotOverTCP(t *testing.T) {
 	}
 	if got, err := fetch("http://" + addr.String()); err == nil || !strings.Contains(err.Error(), "Unix socket") {
 		t.Errorf("over TCP: got %q, %v; want a refusal", got, err)
+	}
+}
+
+func TestAStalledBackupDoesNotHoldUpClose(t *testing.T) {
+	s := admin.New(admin.Options{Node: healthy(), Log: quiet, Backup: func(_ context.Context, w io.Writer) (err error) {
+		for chunk := make([]byte, 1<<20); err == nil; {
+			_, err = w.Write(chunk)
+		}
+		return err
+	}})
+	dir := t.TempDir()
+	if err := s.ListenUnix(dir); err != nil {
+		t.Fatal(err)
+	}
+	c, err := admin.NewClient(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	unread, err := c.Backup(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = unread.Close() }()
+	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	defer cancel()
+	if err := s.Close(ctx); err != nil {
+		t.Errorf("Close: %v", err)
 	}
 }

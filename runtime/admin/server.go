@@ -41,6 +41,9 @@ type Server struct {
 	handler http.Handler
 	servers []*http.Server
 	socket  string
+	// closing ends when Close is called, and with it a backup that is being sent.
+	closing    context.Context
+	beginClose context.CancelFunc
 
 	mu    sync.Mutex
 	addrs map[string]string // what listens where, for Status
@@ -49,6 +52,7 @@ type Server struct {
 // New makes a server that does not listen yet.
 func New(o Options) *Server {
 	s := &Server{o: o, addrs: map[string]string{}}
+	s.closing, s.beginClose = context.WithCancel(context.Background())
 	s.handler = s.guard(s.routes())
 	return s
 }
@@ -192,6 +196,7 @@ func (s *Server) serve(l net.Listener, mark func(context.Context, net.Conn) cont
 
 // Close ends all listeners; requests on their way end until ctx does.
 func (s *Server) Close(ctx context.Context) error {
+	s.beginClose()
 	var errs []error
 	for _, h := range s.servers {
 		if err := h.Shutdown(ctx); err != nil {
