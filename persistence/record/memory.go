@@ -101,6 +101,8 @@ type kept struct {
 	spare [classMax + 1]int      // the fewest in free since swept
 	bytes int
 	swept time.Time
+	// forgone is what LimitIdleBuffers has taken off keptMax.
+	forgone int
 }
 
 const (
@@ -110,6 +112,14 @@ const (
 )
 
 var large kept
+
+// LimitIdleBuffers keeps at most so many bytes of unused buffers for GetBuffer in
+// this process; never more than 128 MiB, the default.
+func LimitIdleBuffers(bytes int64) {
+	large.mu.Lock()
+	defer large.mu.Unlock()
+	large.forgone = int(max(0, keptMax-bytes))
+}
 
 func (k *kept) get(class int) []byte {
 	k.mu.Lock()
@@ -141,7 +151,7 @@ func (k *kept) put(class int, b []byte, now time.Time) bool {
 		k.sweep()
 		k.swept = now
 	}
-	if k.bytes+cap(b) > keptMax {
+	if k.bytes+cap(b) > keptMax-k.forgone {
 		return false
 	}
 	k.free[class] = append(k.free[class], b[:0])

@@ -1,0 +1,192 @@
+// Package membudget accounts for memory before it is allocated. It is shared by
+// sluice's own packages and is not meant for embedders.
+package membudget
+
+import (
+	"slices"
+	"sync"
+	"time"
+)
+
+// Pool is a number of bytes that leases share.
+//
+// A claim that fits is granted at once, even if larger ones wait. Large claims
+// only fit into three quarters of the pool, which leaves room for small ones.
+// Of the claims that do not fit, one at a time, oldest first, is granted as an
+// overdraft and is never made to wait again. So a claim of any size is served
+// eventually, holders that wait for more cannot deadlock, and the pool is
+// exceeded by at most one lease plus what was added with Resize.
+type Pool struct {
+	mu        sync.Mutex
+	limit     int64
+	used      int64  // without the overdraft
+	overdraft *Lease // nil: available
+	waiting   []*claim
+	waits     int64
+}
+
+type claim struct {
+	lease   *Lease
+	bytes   int64
+	since   time.Time
+	granted chan struct{}
+}
+
+// A claim is large above 1/largeShare of the pool.
+const largeShare = 32
+
+// starvedAfter is how long a claim must have waited for a pool to be starved.
+const starvedAfter = 500 * time.Millisecond
+
+// NewPool returns a pool of limit bytes.
+func NewPool(limit int64) *Pool { return &Pool{limit: limit} }
+
+// SetLimit changes the size of the pool. Leases keep what they have.
+func (p *Pool) SetLimit(limit int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.limit = limit
+	p.grant()
+}
+
+// Stats is the state of a pool.
+type Stats struct {
+	Limit, Used int64 // bytes
+	Waiting     int   // claims that wait now
+	Waits       int64 // claims that have had to wait
+}
+
+// Stats returns the current state.
+func (p *Pool) Stats() Stats {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	s := Stats{Limit: p.limit, Used: p.used, Waiting: len(p.waiting), Waits: p.waits}
+	if p.overdraft != nil {
+		s.Used += p.overdraft.bytes
+	}
+	return s
+}
+
+// Lease returns an empty lease. It must not be copied once it holds bytes.
+func (p *Pool) Lease() Lease { return Lease{pool: p} }
+
+func (p *Pool) fits(n int64) bool {
+	if n > p.limit/largeShare {
+		return p.fitsLarge(n)
+	}
+	return p.used+n <= p.limit
+}
+
+func (p *Pool) fitsLarge(n int64) bool { return p.used+n <= p.limit-p.limit/4 }
+
+// take adds n bytes to l if they fit or the overdraft is available.
+func (p *Pool) take(l *Lease, n int64) bool {
+	switch {
+	case p.overdraft == l:
+	case p.fits(n):
+		p.used += n
+	case p.overdraft == nil:
+		p.overdraft = l
+		p.used -= l.bytes
+	default:
+		return false
+	}
+	l.bytes += n
+	return true
+}
+
+// grant serves the waiting claims that can be served.
+func (p *Pool) grant() {
+	if l := p.overdraft; l != nil && (l.bytes == 0 || p.fits(l.bytes)) {
+		p.overdraft = nil
+		p.used += l.bytes
+	}
+	p.waiting = slices.DeleteFunc(p.waiting, func(c *claim) bool {
+		ok := p.take(c.lease, c.bytes)
+		if ok {
+			close(c.granted)
+		}
+		return ok
+	})
+}
+
+// Lease is the bytes that one owner holds of a pool. Its methods may be called
+// from any goroutine. The zero Lease belongs to no pool; it can only be released
+// and asked whether it starves others.
+type Lease struct {
+	pool  *Pool
+	bytes int64
+}
+
+// Try adds n bytes if the pool has plenty of room. It is for memory that the
+// owner can do without, or that it takes on the way to a larger claim.
+func (l *Lease) Try(n int64) bool {
+	p := l.pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.fitsLarge(n) && p.take(l, n)
+}
+
+// Wait adds n bytes, waiting for them if need be. It returns false, with
+// nothing added, if cancel is closed first.
+func (l *Lease) Wait(n int64, cancel <-chan struct{}) bool {
+	p := l.pool
+	p.mu.Lock()
+	if n == 0 || p.take(l, n) {
+		p.mu.Unlock()
+		return true
+	}
+	c := &claim{l, n, time.Now(), make(chan struct{})}
+	p.waiting = append(p.waiting, c)
+	p.waits++
+	p.mu.Unlock()
+
+	select {
+	case <-c.granted:
+		return true
+	case <-cancel:
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	i := slices.Index(p.waiting, c)
+	if i < 0 {
+		return true // granted in the meantime
+	}
+	p.waiting = slices.Delete(p.waiting, i, i+1)
+	return false
+}
+
+// Resize makes the lease n bytes without waiting. It corrects an estimate, or
+// accounts for memory that is already allocated.
+func (l *Lease) Resize(n int64) {
+	p := l.pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.overdraft != l {
+		p.used += n - l.bytes
+	}
+	shrunk := n < l.bytes
+	l.bytes = n
+	if shrunk {
+		p.grant()
+	}
+}
+
+// Release gives everything back. The lease can be used again.
+func (l *Lease) Release() {
+	if l.pool != nil {
+		l.Resize(0)
+	}
+}
+
+// Starves reports whether the lease holds bytes of a pool in which a claim has
+// been waiting for half a second or more.
+func (l *Lease) Starves() bool {
+	p := l.pool
+	if p == nil {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return l.bytes > 0 && len(p.waiting) > 0 && time.Since(p.waiting[0].since) >= starvedAfter
+}
