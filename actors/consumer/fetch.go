@@ -152,10 +152,18 @@ func (f *Fetch) try() {
 	}
 }
 
+// measuring and measuredMax bound the memory of all measure calls of a process.
+var measuring = make(chan struct{}, 4)
+
+const measuredMax = 4 << 20
+
 // measure says whether the partitions hold MinBytes. One that holds more than
 // could be read counts as its MaxBytes: whole batches seldom fill them.
 func (f *Fetch) measure() bool {
+	measuring <- struct{}{}
+	defer func() { <-measuring }()
 	g := Fetch{wants: f.wants, o: f.o}
+	g.Limit(min(max(f.o.MinBytes, bufferMax), measuredMax))
 	defer g.Free()
 	n := 0
 	for i, r := range g.Read() {

@@ -149,6 +149,15 @@ func lastOffset(batches []byte) record.Offset {
 	return last
 }
 
+// Held is the memory that Read has taken, in bytes.
+func (f *Fetch) Held() int {
+	n := cap(f.buffer)
+	for _, b := range f.full {
+		n += cap(b)
+	}
+	return n
+}
+
 // Free gives the records back. Nobody may use them afterwards.
 func (f *Fetch) Free() {
 	f.unwatch()

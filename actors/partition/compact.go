@@ -81,6 +81,9 @@ func (a *Actor) prepared(pass *partitionlog.Pass, err error) {
 		}
 		return
 	}
+	if u := pass.Unreadable; u.Batches > 0 {
+		a.Log.Warn("compaction skips broken batches and keeps them whole", "partition", a.ID.String(), "batches", u.Batches, "err", u.First)
+	}
 	if len(pass.Gone) == 0 {
 		a.finishPass(pass)
 		return

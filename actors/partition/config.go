@@ -30,6 +30,10 @@ type Config struct {
 	Flush persistence.Policy
 	// Retired: the partition takes nothing from producers any more.
 	Retired bool
+	// Compression is compression.type, with its levels.
+	Compression Compression
+	// MaxDecompressedRecord is max.decompressed.message.bytes; 0: no limit.
+	MaxDecompressedRecord int
 }
 
 // Unlimited switches a bound off.
@@ -67,6 +71,10 @@ func (c *Config) set(name, text string) (err error) {
 	switch name {
 	case "max.message.bytes":
 		c.MaxMessageBytes, err = strconv.Atoi(text)
+	case "max.decompressed.message.bytes":
+		c.MaxDecompressedRecord, err = strconv.Atoi(text)
+	case "compression.type", "compression.gzip.level", "compression.lz4.level", "compression.zstd.level":
+		err = c.Compression.set(name, text)
 	case "min.insync.replicas":
 		c.MinInSync, err = strconv.Atoi(text)
 	case "message.timestamp.type":

@@ -1,10 +1,8 @@
 package partition
 
 import (
-	"errors"
 	"fmt"
 	"math"
-	"sync"
 	"time"
 
 	"github.com/sluicehq/sluice/persistence/partitionlog"
@@ -53,8 +51,9 @@ func (p *part) judge(a *Append) error {
 	if late != nil {
 		return late
 	}
+	c.compressForSink(a)
 	if c.LogAppendTime {
-		record.SetLogAppendTime(b, now.UnixMilli())
+		record.SetLogAppendTime(a.Batch, now.UnixMilli())
 	}
 	return nil
 }
@@ -77,41 +76,22 @@ func (c *Config) checkTimes(b record.Batch, now time.Time) error {
 	return nil
 }
 
-// opening is held by who looks into a batch that is larger than
-// record.DefaultLimits allow: many clients at once must not fill the memory with
-// a few bytes each.
-var opening sync.Mutex
-
 // checkRecords looks at every record: compaction needs keys, and no record may
 // be too old or too new. It names all that are to blame.
 func (c *Config) checkRecords(b record.Batch, now time.Time) error {
-	payload, pooled, err := b.Payload(record.DefaultLimits)
-	if errors.Is(err, record.ErrTooLarge) {
-		opening.Lock()
-		defer opening.Unlock()
-		payload, pooled, err = b.Payload(record.TopicLimits)
-	}
-	if err != nil {
-		return fmt.Errorf("%w: %w", ErrInvalidRecord, err)
-	}
-	if pooled {
-		defer record.PutBuffer(payload)
-	}
 	oldest, newest := c.times(now)
 	bad := BadRecords{Err: ErrInvalidRecord}
-	it := record.Iterate(payload, b.Count())
-	for it.Next() {
-		at := b.BaseTimestamp() + it.TimestampDelta()
-		switch {
-		case c.Compact && it.Key() == nil:
-			bad.blame(it.OffsetDelta(), "has no key, and the topic is compacted")
+	_, err := b.Scan(func(r record.Scanned) {
+		switch at := r.Timestamp; {
+		case c.Compact && !r.HasKey:
+			bad.blame(r.OffsetDelta, "has no key, and the topic is compacted")
 		case at != noTime && (at < oldest || at > newest):
 			bad.Err = ErrInvalidTimestamp
-			bad.blame(it.OffsetDelta(), "has a time that is too far from now")
+			bad.blame(r.OffsetDelta, "has a time that is too far from now")
 		}
-	}
-	if err := it.Err(); err != nil {
-		return fmt.Errorf("%w: %w", ErrInvalidRecord, err)
+	})
+	if err != nil {
+		return fmt.Errorf("%w: %v", ErrInvalidRecord, err) // not ErrCorrupt: producers would retry
 	}
 	if len(bad.Records) > 0 {
 		return &bad

@@ -172,6 +172,8 @@ func (r Ref) find(look func(*persistence.Log, *partitionlog.Index, record.Offset
 		return -1, -1, -1, fmt.Errorf("look into %s: %w", r.p.ID, err)
 	case !ok:
 		return -1, -1, -1, nil
+	case f.Unreadable != nil:
+		r.p.Log.Warn("time lookup cannot read a batch and answers with its first offset", "partition", r.p.ID.String(), "err", f.Unreadable)
 	}
 	return f.Offset, f.Time, f.Epoch, nil
 }

@@ -237,10 +237,18 @@ func (a *Actor) read(f *fetch, from []*part) {
 	go func() {
 		out := read{fetch: f}
 		any := false
+		batch := 0
+		for _, j := range jobs {
+			batch = max(batch, j.part.ref.FirstBatchBound(j.from))
+		}
+		if !f.reserve(2 * max(bytes, batch)) { // read, then encoded
+			bytes = 0
+		}
 		for _, j := range jobs {
 			one := found{part: j.part}
 			if bytes > 0 && records > 0 {
 				one = readSome(j.part, j.from, j.to, bytes, records, any, committed)
+				one.dropUnreadable(s.Logger)
 			}
 			any = any || one.to > one.from
 			bytes -= len(one.batches)
@@ -252,6 +260,8 @@ func (a *Actor) read(f *fetch, from []*part) {
 		s.put(out)
 	}()
 }
+
+func (f *fetch) reserve(bytes int) bool { return f.request.Reserve == nil || f.request.Reserve(bytes) }
 
 // wanted is how many records a fetch wants.
 func (f *fetch) wanted() int {
@@ -356,6 +366,9 @@ func (a *Actor) readDone(m read) {
 			}
 		}
 		a.wake(p)
+	}
+	if len(f.got) == 0 {
+		f.reserve(0)
 	}
 	switch {
 	case f.done:

@@ -12,6 +12,10 @@ import (
 type Request struct {
 	Body kmsg.Request
 	Done func(kmsg.Response)
+	// Reserve, if not nil, is called before records are read and may wait for
+	// their memory; false means that nobody wants them any more. It is called with
+	// 0, and must not block, when the read has brought nothing.
+	Reserve func(bytes int) bool
 }
 
 // Arrived says that there is something in the inbox. It carries nothing itself:

@@ -2,7 +2,6 @@ package partitionlog
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -29,6 +28,8 @@ type Cleaner struct {
 	aborted []Aborted // by their first offsets
 	txns    txnWalk
 	keep    []bool
+	// unreadable are the batches that Clean has kept because it cannot read them.
+	unreadable Unreadable
 	// Gone are the offsets of the markers of aborted transactions that were
 	// removed: the State has to forget them (DropAborted).
 	Gone []record.Offset
@@ -68,23 +69,15 @@ func (c *Cleaner) Learn(b record.Batch) (bool, error) {
 	if c.newest.used > 0 && !c.newest.takes(b.Count()) {
 		return false, nil
 	}
-	records, pooled, err := b.Payload(record.TopicLimits)
-	if errors.Is(err, record.ErrTooLarge) {
-		return true, nil // it stays whole, and supersedes nothing
-	}
-	if err != nil {
-		return false, fmt.Errorf("compact the batch at %d: %w", b.BaseOffset(), err)
-	}
-	if pooled {
-		defer record.PutBuffer(records)
-	}
-	it := record.Iterate(records, b.Count())
-	for it.Next() {
-		if key := it.Key(); key != nil {
-			c.newest.put(key, b.BaseOffset()+record.Offset(it.OffsetDelta()))
+	err := withRecords(b, func(records []byte) error {
+		for it := record.Iterate(records, b.Count()); it.Next(); {
+			if key := it.Key(); key != nil {
+				c.newest.put(key, b.BaseOffset()+record.Offset(it.OffsetDelta()))
+			}
 		}
-	}
-	if err := it.Err(); err != nil {
+		return nil
+	})
+	if err != nil && !isUnreadable(err) { // else it stays whole, and supersedes nothing
 		return false, fmt.Errorf("compact the batch at %d: %w", b.BaseOffset(), err)
 	}
 	return true, nil
@@ -172,17 +165,19 @@ func (c *Cleaner) dated(b record.Batch, buf []byte) []byte {
 }
 
 // filter keeps of b the records that nothing has superseded.
-func (c *Cleaner) filter(b record.Batch, hold bool, buf []byte) ([]byte, error) {
-	records, pooled, err := b.Payload(record.TopicLimits)
-	if errors.Is(err, record.ErrTooLarge) {
+func (c *Cleaner) filter(b record.Batch, hold bool, buf []byte) (out []byte, err error) {
+	err = withRecords(b, func(records []byte) (err error) {
+		out, err = c.filterRecords(b, records, hold, buf)
+		return err
+	})
+	if isUnreadable(err) {
+		c.unreadable.note(b, err)
 		return b, nil
 	}
-	if err != nil {
-		return nil, fmt.Errorf("compact the batch at %d: %w", b.BaseOffset(), err)
-	}
-	if pooled {
-		defer record.PutBuffer(records)
-	}
+	return out, err
+}
+
+func (c *Cleaner) filterRecords(b record.Batch, records []byte, hold bool, buf []byte) ([]byte, error) {
 	horizon, hasHorizon := b.DeleteHorizon()
 	kept, tombstones := 0, false
 	c.keep = c.keep[:0]

@@ -146,6 +146,8 @@ type Pass struct {
 	// Gone are the markers that the State has to forget, and store that it has,
 	// together with Finish.
 	Gone []record.Offset
+	// Unreadable are the batches that were kept without being compacted.
+	Unreadable Unreadable
 
 	rewrite *persistence.Rewrite
 }
@@ -180,7 +182,7 @@ func (c Compaction) Prepare(ctx context.Context, l *persistence.Log, r Range, pr
 	if err := p.clean(ctx, cleaner, l); err != nil {
 		return nil, errors.Join(err, w.Cancel())
 	}
-	p.Gone = cleaner.Gone
+	p.Gone, p.Unreadable = cleaner.Gone, cleaner.unreadable
 	return p, nil
 }
 

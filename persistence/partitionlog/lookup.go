@@ -15,7 +15,13 @@ type Found struct {
 	Offset record.Offset
 	Time   int64 // ms since the epoch
 	Epoch  int32 // of the leader that appended it
+	// Unreadable is set where the batch could not be looked into. Offset is then
+	// its first one: who begins there misses nothing.
+	Unreadable error
 }
+
+// lookups bounds the batches that the time lookups of a process hold at once.
+var lookups = make(chan struct{}, 4)
 
 // OffsetAt finds the first record below end whose time is at or behind ts; ok
 // is false when there is none. It reads from the disk.
@@ -80,6 +86,8 @@ func (x *Index) MaxTime(l Reader, end record.Offset) (f Found, ok bool, err erro
 // firstAt looks inside the batch of e for the first record in [start, end) at
 // or behind ts.
 func firstAt(l Reader, e persistence.Entry, ts int64, start, end record.Offset) (f Found, ok bool, err error) {
+	lookups <- struct{}{}
+	defer func() { <-lookups }()
 	buf, err := l.Read(e, nil)
 	if errors.Is(err, persistence.ErrTrimmed) {
 		return f, false, nil
@@ -93,31 +101,17 @@ func firstAt(l Reader, e persistence.Entry, ts int64, start, end record.Offset) 
 		return f, false, fmt.Errorf("look up a time in the batch at %d: %w", e.Base, err)
 	}
 	f.Epoch = b.LeaderEpoch()
-	records, pooled, err := b.Payload(record.DefaultLimits)
-	if errors.Is(err, record.ErrTooLarge) {
-		// Too much to look into: who begins at the batch misses nothing.
-		f.Offset, f.Time = max(b.BaseOffset(), start), b.MaxTimestamp()
-		return f, f.Offset < end, nil
-	}
-	if err != nil {
-		return f, false, fmt.Errorf("look up a time in the batch at %d: %w", e.Base, err)
-	}
-	if pooled {
-		defer record.PutBuffer(records)
-	}
-	it := record.Iterate(records, b.Count())
-	for it.Next() {
-		f.Offset = b.BaseOffset() + record.Offset(it.OffsetDelta())
-		f.Time = b.BaseTimestamp() + it.TimestampDelta()
+	_, err = b.Scan(func(r record.Scanned) {
 		if b.LogAppendTime() {
-			f.Time = b.MaxTimestamp()
+			r.Timestamp = b.MaxTimestamp()
 		}
-		if f.Time >= ts && f.Offset >= start {
-			return f, f.Offset < end, nil
+		if at := b.BaseOffset() + record.Offset(r.OffsetDelta); !ok && r.Timestamp >= ts && at >= start {
+			f.Offset, f.Time, ok = at, r.Timestamp, true
 		}
+	})
+	if err != nil {
+		f.Unreadable = fmt.Errorf("batch at offset %d: %w", e.Base, err)
+		f.Offset, f.Time, ok = max(b.BaseOffset(), start), b.MaxTimestamp(), true
 	}
-	if err := it.Err(); err != nil {
-		return f, false, fmt.Errorf("look up a time in the batch at %d: %w", e.Base, err)
-	}
-	return f, false, nil
+	return f, ok && f.Offset < end, nil
 }
