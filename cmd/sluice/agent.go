@@ -59,7 +59,7 @@ file that cannot run is refused with its reason, and the one before runs on.`,
 	withCompat(cmd, &f.compat)
 	f.node = withNodeFlags(cmd, map[string]string{"allow-exec": "true"}, "data", "http", "http-hosts",
 		"kafka", "kafka-advertise", "auto-create-topics", "flush", "drain",
-		"store-value-threshold", "store-min-free", "allow-chaos", "insecure-public", "log-level")
+		"store-value-threshold", "store-min-free", "memory-limit", "memory-budget", "validate-batches", "allow-chaos", "insecure-public", "log-level")
 	withJavaFlags(cmd)
 	return cmd
 }

@@ -52,6 +52,7 @@ type process struct {
 // startProcess starts the node and its listeners; nothing is deployed yet. The
 // API of a node of a cluster answers while it still waits for others.
 func startProcess(ctx context.Context, o processOptions) (*process, error) {
+	o.config.Memory = limitMemory(o.config.Memory)
 	p := &process{o: o, started: time.Now()}
 	if err := checkBinds(o.config); err != nil {
 		return nil, &exitError{exitConfig, err}

@@ -157,6 +157,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 }
 
 func (m meter) traffic(node string, t Traffic) {
+	m.memory(node, t.Memory)
 	for _, r := range t.Requests {
 		m.to <- prometheus.MustNewConstHistogram(kafkaTimes, r.Count, r.Seconds, r.Within, node, r.API)
 	}

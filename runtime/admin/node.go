@@ -115,6 +115,7 @@ type Traffic struct {
 	Peers    []PeerTraffic  `json:"peers,omitempty"`
 	// Refused counts frames and connections of other nodes, by reason.
 	Refused map[string]uint64 `json:"refused,omitempty"`
+	Memory  *MemoryUse        `json:"memory,omitempty"`
 }
 
 // RequestTimes are how long Kafka's requests of one kind took.

@@ -33,6 +33,7 @@ type Node struct {
 	AllowChaos     bool
 	InsecurePublic bool
 	LogLevel       string
+	Memory         Memory
 	HTTPHosts      []string // further host names under which the admin API answers
 }
 
@@ -55,6 +56,8 @@ type Kafka struct {
 	// OffsetsPartitions and TransactionsPartitions are what the topics of the
 	// coordinators are made with.
 	OffsetsPartitions, TransactionsPartitions int64
+	// SkipValidation stores produced batches without reading their records.
+	SkipValidation bool
 	// Configs are configs of brokers, by Kafka's names.
 	Configs map[string]string
 }
@@ -104,6 +107,9 @@ var settings = []setting{
 		number(func(n *Node) *int64 { return &n.ValueThreshold })},
 	{"store-min-free", "0", "bytes that must be left on the volume, or writes are refused; 0: 500 MiB, less on a small volume",
 		number(func(n *Node) *int64 { return &n.MinFree })},
+	{"memory-limit", "0", "memory that the process may use, such as 2GiB; 0: the cgroup's limit, else the machine's memory", memoryLimit},
+	{"memory-budget", "0", "memory for clients' requests, responses and decompression; 0: a quarter of memory-limit, at most 512MiB", memoryBudget},
+	{"validate-batches", "true", "read the records of each produced batch and refuse a broken one, as Kafka does", validateBatches},
 	{"drain", "30s", "how long a stopping node waits for its sinks", duration(func(n *Node) *time.Duration { return &n.Drain })},
 	{"allow-exec", "false", "let configurations run commands (exec sources)", truth(func(n *Node) *bool { return &n.AllowExec })},
 	{"allow-chaos", "false", "let the commands actor kill and actor restart disturb the node", truth(func(n *Node) *bool { return &n.AllowChaos })},

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/persistence/membudget"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -26,8 +27,11 @@ type conn struct {
 	step   int    // the largest frame so far: that much is believed at once
 	// large is closed when the memory of the last large frame is free; nil: there was none.
 	large <-chan struct{}
+	body  frameReader
 
 	gone chan struct{} // closed when the connection is given up
+	// unsent is what the writer holds beside the answers' own memory.
+	unsent membudget.Lease
 
 	mu      sync.Mutex
 	room    sync.Cond  // a request was answered, or the connection is given up
@@ -47,6 +51,8 @@ func newConn(s *Server, socket net.Conn, host string) *conn {
 		client: client{host: host, principal: "User:ANONYMOUS"},
 	}
 	c.room.L = &c.mu
+	c.unsent = s.memory.fetch.Lease()
+	limitUnsent(socket)
 	return c
 }
 
@@ -73,10 +79,17 @@ func (c *conn) requests() error {
 			return errDrained
 		case err != nil:
 			return err
+		case !c.reserveResponse(r):
+			r.silence()
 		case r.api.waits:
 			go c.handle(r)
 		default:
 			c.handle(r)
+			if r.key == joinGroupKey || r.key == syncGroupKey {
+				// It is the group's state now. Members that wait for each other must
+				// not hold the memory that the missing ones need.
+				r.held.Release()
+			}
 		}
 	}
 }
@@ -124,7 +137,7 @@ func (c *conn) awaitRoom() error {
 	l := &c.server.limits
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for !c.closed && !c.drain && (len(c.queue) >= l.InFlight || c.unread >= l.Unread) {
+	for !c.closed && !c.drain && (len(c.queue) >= l.InFlight || c.unread >= l.Unread || c.unread > connAllowance && c.server.memory.responsesShort()) {
 		c.room.Wait()
 	}
 	switch {
@@ -162,14 +175,17 @@ func (c *conn) next() (*request, error) {
 	if left > a.maxBytes {
 		return nil, badFrame("%s of %d bytes, at most %d are taken", a.name, left, a.maxBytes)
 	}
-	if left > c.in.Buffered() {
-		c.deadline(s.limits.allowance(left))
-	}
 	if a.pooled && left > largeFrame {
 		c.awaitLarge()
 	}
 	r := &request{conn: c, api: a, key: h.key, version: version, correlation: h.correlation}
-	body, err := readBody(c.in, left, c.step, a.pooled || a.copies, func(n int64) error { return c.charge(r, n) })
+	s.memory.attach(r)
+	c.body = frameReader{newTransfer(s.limits.allowance(left)), r, int64(left)}
+	if left > c.in.Buffered() {
+		c.body.arm()
+	}
+	body, err := readBody(&c.body, left, c.step, a.pooled || a.copies, c.body.charge)
+	c.body.request = nil
 	if err == nil {
 		c.step = max(c.step, min(left, stepBelieved))
 		err = c.decode(r, h.version, body)
@@ -246,7 +262,11 @@ func (c *conn) decode(r *request, asked int16, frame []byte) error {
 		}
 		return nil
 	default:
-		if err = lookAt(body, r.api.schema, r.key, r.version, r.version >= r.api.flexibleFrom); err == nil {
+		var size int64
+		if size, err = decodedSize(body, r.api.schema, r.key, r.version, r.version >= r.api.flexibleFrom); err == nil {
+			_, err = c.charge(r, size, size)
+		}
+		if err == nil {
 			r.body = kmsg.RequestForKey(r.key)
 			r.body.SetVersion(r.version)
 			err = r.body.ReadFrom(body)
@@ -275,34 +295,33 @@ func (c *conn) header(r *request, asked int16, frame []byte) (body []byte, err e
 	return skipTags(body)
 }
 
-// charge takes n bytes of memory for r before they are used.
-func (c *conn) charge(r *request, n int64) error {
+// charge takes n bytes of memory for r before they are used, or, if it has to
+// wait, all of the rest that r will need. It returns what it took.
+func (c *conn) charge(r *request, n, rest int64) (int64, error) {
 	s := c.server
 	c.mu.Lock()
 	for !c.closed && !c.drain && len(c.queue) > 0 && c.memory+r.charged+n > s.limits.ConnectionMemory {
 		c.room.Wait()
 	}
-	closed := c.closed
+	closed, allowed := c.closed, c.memory+r.charged+n <= connAllowance
 	c.mu.Unlock()
-	if closed {
-		return net.ErrClosed
-	}
-	if !s.memory.tryTake(n) {
-		if !s.memory.take(n, c.gone, s.limits.Frame) {
-			return fmt.Errorf("no memory for %d more bytes of requests", n)
-		}
-		c.deadline(s.limits.allowance(int(n))) // the wait was not the client's fault
+	switch {
+	case closed:
+		return 0, net.ErrClosed
+	case allowed, n < rest && r.held.Try(n):
+	case r.held.Wait(rest, c.gone):
+		n = rest
+	default:
+		return 0, net.ErrClosed
 	}
 	r.charged += n
-	return nil
+	return n, nil
 }
 
-// discharge gives back what r was charged.
+// discharge gives back the memory of r and of its answer.
 func (c *conn) discharge(r *request) {
-	if r.charged > 0 {
-		c.server.memory.put(r.charged)
-		r.charged = 0
-	}
+	r.held.Release()
+	r.reserved.Release()
 }
 
 func (c *conn) draining() bool {

@@ -203,8 +203,8 @@ func TestWhatIsNoRequestEndsTheConnection(t *testing.T) {
 			}
 		})
 	}
-	if !s.memory.take(s.limits.Memory, nil, time.Minute) {
-		t.Errorf("%d bytes are still charged", s.limits.Memory-s.memory.left())
+	if !allReleased(s) {
+		t.Errorf("%d bytes are still charged", s.limits.Memory-s.memory.free())
 	}
 }
 
@@ -314,8 +314,8 @@ func TestAHandlerThatPanicsCostsItsConnectionOnly(t *testing.T) {
 		if got, _ := other.answer(); got != 2 {
 			t.Fatalf("got the answer to %d", got)
 		}
-		if n := s.Figures().Panics; n != 1 || !s.memory.take(s.limits.Memory, nil, time.Minute) {
-			t.Errorf("%d panics are counted, %d bytes are still charged", n, s.limits.Memory-s.memory.left())
+		if n := s.Figures().Panics; n != 1 || !allReleased(s) {
+			t.Errorf("%d panics are counted, %d bytes are still charged", n, s.limits.Memory-s.memory.free())
 		}
 	}
 }
@@ -383,25 +383,3 @@ func (zeros) Read(b []byte) (int, error) { clear(b); return len(b), nil }
 type eof struct{}
 
 func (eof) Read([]byte) (int, error) { return 0, io.EOF }
-
-func TestMemoryIsGivenInOrderAndTakenBackByWhoGivesUp(t *testing.T) {
-	b := newBudget(10)
-	if !b.take(8, nil, 0) || b.tryTake(3) {
-		t.Fatal("8 of 10 taken, 3 more must not be there")
-	}
-	if b.take(5, nil, time.Millisecond) {
-		t.Fatal("5 of 2 were given")
-	}
-	quit := make(chan struct{})
-	close(quit)
-	if b.take(5, quit, time.Hour) {
-		t.Fatal("given to one who went away")
-	}
-	if !b.tryTake(2) {
-		t.Fatal("who gave up stands in the way")
-	}
-	b.put(10)
-	if !b.tryTake(10) {
-		t.Fatal("what was given back is gone")
-	}
-}

@@ -42,7 +42,8 @@ func (s *Server) fetch(r *request) {
 	for _, p := range f.context.parts {
 		f.wants = append(f.wants, f.want(p))
 	}
-	wait := time.Duration(max(req.MaxWaitMillis, 0)) * time.Millisecond
+	r.body = nil // not kept while the fetch is parked or its answer is unread
+	wait := r.pollWait(req.MaxWaitMillis)
 	o := consumer.Options{
 		MinBytes: int(max(req.MinBytes, 0)), MaxBytes: min(int(max(req.MaxBytes, 0)), s.fetchMax(r)),
 		Wait: min(wait, fetchWaitMax), Committed: f.committed,
@@ -130,6 +131,9 @@ func (f *fetch) ready(poll *consumer.Fetch) {
 // write reads the records and adds the answer.
 func (f *fetch) write(out *output) {
 	r := f.request
+	if f.code == 0 && !f.reserve() {
+		return
+	}
 	at, size := out.beginFrame()
 	out.small = binary.BigEndian.AppendUint32(out.small, uint32(r.correlation))
 	flexible := r.version >= 12
@@ -167,19 +171,12 @@ func (f *fetch) leave() {
 	}
 }
 
-// fetchScarce is what is read at once where little memory is left.
-const fetchScarce = 256 << 10
-
 func (f *fetch) read() []consumer.Result {
-	memory := f.server.memory
-	if memory.left() < int64(f.server.limits.FetchMax) {
-		f.poll.Limit(fetchScarce)
-	}
 	results := f.poll.Read()
 	for i := range results {
 		f.charged += int64(len(results[i].Records))
 	}
-	memory.force(f.charged)
+	f.request.reserved.Resize(int64(f.poll.Held()))
 	return results
 }
 
@@ -214,14 +211,14 @@ func (f *fetch) topics(out *output, results []consumer.Result, flexible bool) {
 			}
 			out.small = appendArray(out.small, f.context.run(i), flexible)
 		}
-		f.partition(out, p, &results[i], flexible)
+		f.partition(out, p, &results[i], f.wants[i].Ref, flexible)
 	}
 	if last != nil {
 		out.small = appendNoTags(out.small, flexible)
 	}
 }
 
-func (f *fetch) partition(out *output, p *fetchPart, res *consumer.Result, flexible bool) {
+func (f *fetch) partition(out *output, p *fetchPart, res *consumer.Result, log partition.Ref, flexible bool) {
 	version, records := f.request.version, res.Records
 	code := codeOf(res.Err)
 	b := binary.BigEndian.AppendUint32(out.small, uint32(p.index))
@@ -245,7 +242,7 @@ func (f *fetch) partition(out *output, p *fetchPart, res *consumer.Result, flexi
 		b = binary.BigEndian.AppendUint32(b, uint32(p.preferred))
 	}
 	out.small = appendArray(b, len(records), flexible)
-	out.take(records)
+	out.takeRecords(records, log)
 	if flexible {
 		out.small = f.partitionTags(out.small, p, res, code)
 	}
@@ -273,8 +270,6 @@ func (f *fetch) free() {
 	if f.poll != nil {
 		f.poll.Free()
 	}
-	if f.charged > 0 {
-		f.server.memory.put(f.charged)
-	}
+	f.poll, f.wants = nil, nil
 	f.leave()
 }

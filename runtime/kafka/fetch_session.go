@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"math"
 	"math/rand/v2"
 	"slices"
 	"sync"
@@ -10,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/consumer"
+	"github.com/sluicehq/sluice/persistence/membudget"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -21,10 +23,11 @@ import (
 //	id 0, epoch 0    begin one, here are all partitions; with an id, in its place
 //	id, epoch n > 0  the n-th change of session id
 type sessions struct {
-	mu    sync.Mutex
-	max   int
-	byID  map[int32]*session
-	clock func() time.Time
+	mu     sync.Mutex
+	max    int
+	byID   map[int32]*session
+	clock  func() time.Time
+	memory *membudget.Pool
 }
 
 // session is what one client fetches.
@@ -36,11 +39,13 @@ type session struct {
 	topicIDs bool
 	// parts are in the order in which they are served: those that had records
 	// go to the end.
-	parts  []*fetchPart
-	index  map[partKey]*fetchPart
-	topics map[topicKey]*fetchTopic
-	busy   bool // a request of the session is on its way
-	spare  []*fetchPart
+	parts   []*fetchPart
+	index   map[partKey]*fetchPart
+	topics  map[topicKey]*fetchTopic
+	busy    bool // a request of the session is on its way
+	spare   []*fetchPart
+	lease   membudget.Lease
+	charged int64 // bytes of lease
 }
 
 // fetchTopic is a topic as a client names it: by name or, from version 13 on,
@@ -89,7 +94,7 @@ const (
 )
 
 func newSessions(most int) *sessions {
-	return &sessions{max: most, byID: map[int32]*session{}, clock: time.Now}
+	return &sessions{max: most, byID: map[int32]*session{}, clock: time.Now, memory: membudget.NewPool(math.MaxInt64)}
 }
 
 // fetchContext is what one request is about.
@@ -128,14 +133,14 @@ func (s *sessions) context(req *kmsg.FetchRequest, version int16) (*fetchContext
 		return nil, kerr.FetchSessionTopicIDError.Code
 	}
 	n.change(req)
-	if len(n.parts) > sessionPartsMax {
-		delete(s.byID, n.id)
+	n.used = s.clock()
+	if len(n.parts) > sessionPartsMax || len(req.Topics)+len(req.ForgottenTopics) > 0 && !s.charge(n) {
+		s.remove(n.id)
 		return nil, kerr.FetchSessionIDNotFound.Code
 	}
-	n.used = s.clock()
 	c := &fetchContext{all: s, session: n, parts: n.parts}
 	if len(n.parts) == 0 {
-		delete(s.byID, n.id)
+		s.remove(n.id)
 		c.session, c.full = nil, true
 		return c, 0
 	}
@@ -185,7 +190,8 @@ func (s *sessions) begin(n *session) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := s.clock()
-	if len(s.byID) >= s.max && !s.evict(now) {
+	n.lease = s.memory.Lease()
+	if len(s.byID) >= s.max && !s.evict(now) || !s.charge(n) {
 		return false
 	}
 	for n.id == noSession || s.byID[n.id] != nil {
@@ -195,6 +201,33 @@ func (s *sessions) begin(n *session) bool {
 	n.advance()
 	s.byID[n.id] = n
 	return true
+}
+
+// charge accounts for the present size of n, and ends idle sessions to make room.
+// Where there is none the client fetches without a session.
+func (s *sessions) charge(n *session) bool {
+	size := int64(len(n.parts)+len(n.topics)) * structBytes
+	for key := range n.topics {
+		size += int64(len(key.name))
+	}
+	if size == n.charged {
+		return true
+	}
+	n.charged = size
+	n.lease.Release()
+	for !n.lease.Try(size) {
+		if !s.evict(s.clock()) {
+			return false
+		}
+	}
+	return true
+}
+
+func (s *sessions) remove(id int32) {
+	if n := s.byID[id]; n != nil {
+		n.lease.Release()
+		delete(s.byID, id)
+	}
 }
 
 // evict ends the session that nobody has used for the longest time, if that is
@@ -209,7 +242,7 @@ func (s *sessions) evict(now time.Time) bool {
 	if oldest == nil || now.Sub(oldest.used) < sessionIdle {
 		return false
 	}
-	delete(s.byID, oldest.id)
+	s.remove(oldest.id)
 	return true
 }
 
@@ -218,7 +251,7 @@ func (s *sessions) end(id int32) {
 		return
 	}
 	s.mu.Lock()
-	delete(s.byID, id)
+	s.remove(id)
 	s.mu.Unlock()
 }
 

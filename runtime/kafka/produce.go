@@ -18,8 +18,8 @@ import (
 // Produce (0), versions 3 to 13: one batch for each of many partitions.
 //
 //   - The request is walked by hand: the batches stay where they are in the
-//     frame, and the partitions store those bytes. No record is decoded and
-//     nothing decompressed; header, lengths, counts and the CRC must be right.
+//     frame, and the partitions store those bytes, unless the topic has a
+//     compression.type. Header, CRC and records must be right (validate.go).
 //     Nothing is appended of a request that is malformed as a whole.
 //   - A partition that another node leads is refused; from version 10 on the
 //     answer says which one that is and how it is reached.
@@ -42,10 +42,13 @@ func (s *Server) produce(r *request) {
 		return
 	}
 	p.left.Store(int32(len(p.writes)) + 1)
+	if p.bookkeeping() > connAllowance {
+		r.held.Resize(r.charged + p.bookkeeping())
+	}
 	if p.txnID == nil {
 		p.oneByOne()
-	} else if p.checkAll(); len(p.writes) > 0 {
-		s.producer.Append(p.writes, p.transaction())
+	} else {
+		p.together()
 	}
 	p.settle() // for the one that this goroutine was counted as
 }
@@ -57,7 +60,7 @@ func (p *produce) oneByOne() {
 	s := p.request.conn.server
 	for i := range p.writes {
 		w := &p.writes[i]
-		if err := checkBatch(w.Batch, p.request.version); err != nil {
+		if err := p.prepare(w, func() {}); err != nil {
 			w.Done(refused(err))
 			continue
 		}
@@ -72,19 +75,26 @@ func (p *produce) oneByOne() {
 // yieldMin is from what size of a batch on that pays.
 const yieldMin = 64 << 10
 
-// checkAll answers the batches that may not be written, and leaves the others.
-func (p *produce) checkAll() {
-	good := p.writes[:0]
+// together hands the batches of a transaction over at once, so that the
+// coordinator is asked once about all their partitions.
+func (p *produce) together() {
+	t, good := p.transaction(), p.writes[:0]
+	flush := func() {
+		p.request.conn.server.producer.Append(good, t)
+		good = good[len(good):]
+	}
 	for _, w := range p.writes {
-		if err := checkBatch(w.Batch, p.request.version); err != nil {
+		if err := p.prepare(&w, flush); err != nil {
 			w.Done(refused(err))
 		} else {
 			good = append(good, w)
 		}
 	}
-	clear(p.writes[len(good):])
-	p.writes = good
+	flush()
 }
+
+// bookkeeping is the memory of the request beside its frame.
+func (p *produce) bookkeeping() int64 { return int64(len(p.topics)+len(p.parts)) * structBytes }
 
 func refused(err error) partition.Appended {
 	return partition.Appended{Base: -1, LogAppendTime: -1, LogStart: -1, Err: err}
@@ -222,7 +232,7 @@ func checkBatch(b record.Batch, version int16) error {
 		}
 	}
 	if err := b.Validate(); err != nil {
-		return err
+		return headerFault(b, err)
 	}
 	switch n := b.Count(); {
 	case b.Codec() == record.Zstd && version < producedZstd:
@@ -264,6 +274,9 @@ func (p *produce) settle() {
 	}
 	r := p.request
 	r.freeFrame()
+	if r.charged > connAllowance {
+		r.held.Resize(p.bookkeeping())
+	}
 	p.txnID = nil
 	if p.acks != 0 {
 		r.answerLate(p)

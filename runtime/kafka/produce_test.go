@@ -70,10 +70,10 @@ func TestABatchThatIsWrongIsRefusedForItsPartitionOnly(t *testing.T) {
 		{"a length of 2^31-1", changed(func(b []byte) { put32(b[8:], 1<<31-1) }), kerr.CorruptMessage},
 		{"two batches", append(batchOf("a"), batchOf("b")...), kerr.InvalidRecord},
 		{"no record", changed(func(b []byte) { put32(b[57:], 0); put32(b[23:], 0xffffffff) }), kerr.InvalidRecord},
-		{"a count below zero", changed(func(b []byte) { put32(b[57:], 0x80000000) }), kerr.CorruptMessage},
-		{"a count of 2^31-1", changed(func(b []byte) { put32(b[57:], 1<<31-1); put32(b[23:], 1<<31-2) }), kerr.CorruptMessage},
+		{"a count below zero", changed(func(b []byte) { put32(b[57:], 0x80000000) }), kerr.InvalidRecord},
+		{"a count of 2^31-1", changed(func(b []byte) { put32(b[57:], 1<<31-1); put32(b[23:], 1<<31-2) }), kerr.InvalidRecord},
 		{"gaps between its offsets", changed(func(b []byte) { put32(b[23:], 5) }), kerr.InvalidRecord},
-		{"an unknown codec", changed(func(b []byte) { put16(b[21:], 7) }), kerr.CorruptMessage},
+		{"an unknown codec", changed(func(b []byte) { put16(b[21:], 7) }), kerr.InvalidRecord},
 		{"a control batch", changed(func(b []byte) { put16(b[21:], 1<<5) }), kerr.InvalidRecord},
 		{"larger than the topic takes", batchOf(string(make([]byte, 3000))), kerr.MessageTooLarge},
 		{"transactional, of nobody", changed(func(b []byte) { put16(b[21:], 1<<4) }), kerr.TransactionalIDAuthorizationFailed},
@@ -218,9 +218,9 @@ func TestCountsOfAProduceTakeNoMemory(t *testing.T) {
 	}
 }
 
-// A batch may be small and its records large; nobody here unpacks them.
+// A batch may be small and its records large; without validation nobody unpacks them.
 func TestABombIsStoredAsItIs(t *testing.T) {
-	w := startWhole(t)
+	w := startWhole(t, func(o *Options) { o.SkipValidation = true })
 	id := w.topic("orders", 1)
 	var packed bytes.Buffer
 	z := gzip.NewWriter(&packed)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/persistence/membudget"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -39,6 +40,8 @@ type request struct {
 
 	came    time.Time // when it was read
 	charged int64     // bytes of memory, given back when the request is answered
+	// held is the part of charged that comes from a pool; reserved is for the answer.
+	held, reserved membudget.Lease
 
 	owes   bool         // the client is to wait if it has changed too much of the cluster
 	began  time.Time    // its handler; zero where nobody counts its time
@@ -60,15 +63,18 @@ type reply interface {
 }
 
 // answer sends resp, which is handed over.
-func (r *request) answer(resp kmsg.Response) {
+func (r *request) answer(resp kmsg.Response) { r.conn.answered(r, r.encode(resp, 0), nil) }
+
+// encode returns the frame of resp in a buffer of GetBuffer; size is a hint.
+func (r *request) encode(resp kmsg.Response, size int) []byte {
 	resp.SetVersion(r.version)
 	if told, ok := resp.(kmsg.SetThrottleResponse); ok {
 		told.SetThrottle(r.throttle(used(resp)))
 	}
-	b := r.begin(record.GetBuffer(0))
+	b := r.begin(record.GetBuffer(size))
 	b = resp.AppendTo(b)
 	binary.BigEndian.PutUint32(b, uint32(len(b)-lengthSize))
-	r.conn.answered(r, b, nil)
+	return b
 }
 
 // answerLate sends what rep writes when its turn comes.

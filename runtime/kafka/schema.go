@@ -165,6 +165,18 @@ func parseRange(text string) (low, high int16, err error) {
 // lookAt says whether body holds what fields say, and nothing that would make
 // its decoder work for more than it is.
 func lookAt(body []byte, fields []field, key, version int16, flexible bool) error {
+	_, err := decodedSize(body, fields, key, version, flexible)
+	return err
+}
+
+// What an element of a request takes while it is decoded, served and answered.
+const (
+	structBytes = 256
+	scalarBytes = 64
+)
+
+// decodedSize is lookAt that also estimates the memory of the decoded request.
+func decodedSize(body []byte, fields []field, key, version int16, flexible bool) (int64, error) {
 	w := walker{b: body, flexible: flexible}
 	w.fields(fields, version)
 	if key == fetchKey {
@@ -172,7 +184,7 @@ func lookAt(body []byte, fields []field, key, version int16, flexible bool) erro
 	} else {
 		w.tags()
 	}
-	return w.err
+	return w.decoded, w.err
 }
 
 func (w *walker) fields(fields []field, version int16) {
@@ -193,10 +205,12 @@ func (w *walker) field(f *field, version int16) {
 		w.bytes()
 	case '[':
 		for n := w.array(1); n > 0 && w.err == nil; n-- {
+			w.decoded += scalarBytes
 			w.field(&f.of[0], version)
 		}
 	case '{':
 		for n := w.array(1); n > 0 && w.err == nil; n-- {
+			w.decoded += structBytes
 			w.fields(f.of, version)
 			w.tags()
 		}

@@ -32,6 +32,11 @@ type Options struct {
 	Inside bool
 	// Quotas are what the servers of a node have together; nil: this one alone.
 	Quotas *Quotas
+	// Memory is the budget that the servers of a node share; nil: Limits.Memory
+	// for this one alone.
+	Memory *Memory
+	// SkipValidation stores produced batches without reading their records.
+	SkipValidation bool
 }
 
 // Server serves Kafka's protocol to clients.
@@ -40,7 +45,7 @@ type Server struct {
 	log    *slog.Logger
 	limits Limits
 	apis   apis
-	memory *budget
+	memory *Memory
 	quotas *Quotas
 
 	broker   *broker.Broker
@@ -75,12 +80,16 @@ func New(o Options) *Server {
 		o.Quotas = NewQuotas()
 	}
 	l := o.Limits.withDefaults()
+	if o.Memory == nil {
+		o.Memory = newMemory(l.Memory)
+	}
 	s := &Server{
-		o: o, log: o.Log, limits: l, apis: newAPIs(served()), memory: newBudget(l.Memory), quotas: o.Quotas,
+		o: o, log: o.Log, limits: l, apis: newAPIs(served()), memory: o.Memory, quotas: o.Quotas,
 		broker: o.Broker, producer: producer.New(producer.Env{Partition: o.Broker.Partition, Add: o.Broker.AddToTxn}), sessions: newSessions(l.Sessions),
 		stopping: make(chan struct{}), conns: map[*conn]struct{}{},
 	}
 	s.idle.L = &s.mu
+	s.sessions.memory = s.memory.sessions
 	s.autoCreate.Store(o.AutoCreateTopics)
 	s.SetConnecting(l.Connecting)
 	return s
@@ -216,6 +225,8 @@ func (s *Server) register(c *conn) (why string) {
 		return "max.connections of the listener"
 	case usesReservedDescriptor(c.socket):
 		return descriptorLimit
+	case s.memory.connectionsFull():
+		return connectionBudget
 	case s.tooFast(host):
 		return connectionRate
 	default:
@@ -224,6 +235,7 @@ func (s *Server) register(c *conn) (why string) {
 		}
 	}
 	s.conns[c] = struct{}{}
+	s.memory.connections.Add(1)
 	return ""
 }
 
@@ -231,6 +243,11 @@ func (s *Server) register(c *conn) (why string) {
 func (s *Server) count(c *conn, reason error) {
 	switch host := c.client.host; {
 	case plain(reason):
+	case errors.Is(reason, errStalled):
+		s.dropped.Add(1)
+		if s.memory.evicted.note() {
+			s.log.Warn("closed a stalled connection to free memory for other clients", "host", host)
+		}
 	case errors.Is(reason, errFrame):
 		s.bad.Add(1)
 		s.log.Info("a client sent what is no request and was cut off", "host", host, "why", reason)
@@ -244,6 +261,7 @@ func (s *Server) count(c *conn, reason error) {
 func (s *Server) forget(c *conn) {
 	s.mu.Lock()
 	delete(s.conns, c)
+	s.memory.connections.Add(-1)
 	if !s.o.Inside {
 		s.quotas.admission.leave(c.client.host)
 	}
@@ -267,7 +285,7 @@ func (s *Server) Figures() Figures {
 	s.mu.Lock()
 	n := len(s.conns)
 	s.mu.Unlock()
-	return Figures{n, s.accepted.Load(), s.refused.Load(), s.bad.Load(), s.dropped.Load(), s.panics.Load(), s.memory.left()}
+	return Figures{n, s.accepted.Load(), s.refused.Load(), s.bad.Load(), s.dropped.Load(), s.panics.Load(), s.memory.free()}
 }
 
 // Close ends the listeners and lets every connection answer what it has begun,

@@ -26,9 +26,12 @@ func (s *Server) shareFetch(r *request) { s.toShare(r) }
 
 // toShare hands a request to the share partitions of this node.
 func (s *Server) toShare(r *request) {
-	gone := s.broker.Share().Handle(share.Request{Body: r.body, Done: func(resp kmsg.Response) {
+	if req, ok := r.body.(*kmsg.ShareFetchRequest); ok {
+		req.MaxWaitMillis = int32(r.pollWait(req.MaxWaitMillis).Milliseconds())
+	}
+	gone := s.broker.Share().Handle(share.Request{Body: r.body, Reserve: r.reserveShare, Done: func(resp kmsg.Response) {
 		s.nameLeaders(resp)
-		r.answer(resp)
+		s.answerShare(r, resp)
 	}})
 	if !r.whenGone(gone) {
 		gone()

@@ -9,6 +9,7 @@ type walker struct {
 	b        []byte
 	flexible bool
 	err      error
+	decoded  int64 // see decodedSize
 }
 
 func (w *walker) fail(format string, args ...any) {
@@ -113,5 +114,7 @@ func (w *walker) tags() {
 		w.fail("%v", err)
 		return
 	}
+	count, _ := binary.Uvarint(w.b) // unknown ones are decoded into a map
+	w.decoded += int64(count) * structBytes
 	w.b = rest
 }

@@ -55,7 +55,7 @@ func startWhole(t testing.TB, change ...func(*Options)) *whole {
 			t.Errorf("close: %v", err)
 		}
 		// What was begun for a client that has gone is finished even so.
-		whole := s.memory.take(s.limits.Memory, nil, 10*time.Second)
+		whole := allReleased(s)
 		if f := s.Figures(); !whole || f.Panics != 0 {
 			t.Errorf("at the end: %+v", f)
 		}

@@ -2,11 +2,13 @@ package kafka
 
 import (
 	"encoding/binary"
+	"errors"
 	"net"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -30,6 +32,11 @@ func (c *conn) answered(r *request, encoded []byte, late reply) {
 		return
 	}
 	c.unread += int64(len(encoded))
+	if encoded != nil && c.unread > connAllowance {
+		r.reserved.Resize(int64(cap(encoded)))
+	} else if encoded != nil {
+		r.reserved.Release()
+	}
 	start := !c.writing && len(c.queue) > 0 && c.queue[0].answered
 	if start {
 		c.writing = true
@@ -63,7 +70,7 @@ func (c *conn) write() {
 				r.late.write(out)
 			}
 		}
-		err := c.send(out)
+		err := c.send(out, turn[0])
 		out.reset()
 		now := time.Now()
 		for _, r := range turn {
@@ -150,13 +157,30 @@ func (c *conn) release(r *request) {
 	c.discharge(r)
 }
 
-func (c *conn) send(out *output) error {
+// send writes out. If that holds records, r is the one request that it answers.
+func (c *conn) send(out *output, r *request) error {
 	size := out.size()
 	if size == 0 {
 		return nil
 	}
-	_ = c.socket.SetWriteDeadline(time.Now().Add(c.server.limits.allowance(size)))
-	return out.writeTo(c.socket)
+	if len(out.small) > connAllowance {
+		c.unsent.Resize(int64(cap(out.small)))
+		defer c.unsent.Release()
+	}
+	t := newTransfer(c.server.limits.allowance(size))
+	out.gather()
+	if err := c.push(&out.vector, &t, out.spillable); !errors.Is(err, errBlocked) {
+		return err
+	}
+	chunks := out.spill()
+	*out = output{}
+	r.late.free()
+	r.late = nil
+	c.discharge(r)
+	c.server.memory.spills.Add(1)
+	c.unsent.Resize(int64(max(0, retained(chunks)-connAllowance)))
+	defer c.unsent.Release()
+	return c.sendSpilled(chunks, &t)
 }
 
 // output gathers what goes out in one write: small pieces that are appended,
@@ -165,13 +189,16 @@ type output struct {
 	small  []byte
 	pieces []piece
 	bytes  [][]byte
-	vector net.Buffers
+	vector net.Buffers // what is left to write of bytes
+	// spillable: some pieces can be read from a log again.
+	spillable bool
 }
 
 // piece is small[from:to], or large.
 type piece struct {
 	from, to int
 	large    []byte
+	log      partition.Ref // where large can be read again, if anywhere
 }
 
 var outputs = sync.Pool{New: func() any { return new(output) }}
@@ -224,11 +251,8 @@ func (o *output) endFrame(at, size int) {
 	binary.BigEndian.PutUint32(o.small[at:], uint32(o.size()-size-lengthSize))
 }
 
-func (o *output) writeTo(socket net.Conn) error {
-	if len(o.pieces) == 0 {
-		_, err := socket.Write(o.small)
-		return err
-	}
+// gather makes vector, with an element for each piece.
+func (o *output) gather() {
 	o.cut()
 	o.bytes = o.bytes[:0]
 	for _, p := range o.pieces {
@@ -238,13 +262,12 @@ func (o *output) writeTo(socket net.Conn) error {
 		o.bytes = append(o.bytes, p.large)
 	}
 	o.vector = o.bytes
-	_, err := o.vector.WriteTo(socket)
-	return err
 }
 
 func (o *output) reset() {
 	clear(o.pieces)
 	clear(o.bytes)
+	o.spillable = false
 	o.small, o.pieces, o.bytes, o.vector = o.small[:0], o.pieces[:0], o.bytes[:0], nil
 	if cap(o.small) > outputKept {
 		o.small = nil

@@ -169,6 +169,7 @@ func (n *Node) listen(ctx context.Context, s *serving) (*serving, error) {
 func (n *Node) serverOptions(b *broker.Broker, o kafka.Options) kafka.Options {
 	o.Broker, o.Log, o.AutoCreateTopics = b, n.opt.Log, n.opt.Config.Kafka.AutoCreateTopics
 	o.Quotas = n.quotas
+	o.Memory, o.SkipValidation = n.memory, n.opt.Config.Kafka.SkipValidation
 	if !o.Inside {
 		o.Limits = withStaticLimits(o.Limits, n.opt.Config.Kafka.Configs)
 	}

@@ -54,6 +54,7 @@ type Node struct {
 	unled   atomic.Bool            // those who could take the node in know of nobody who leads
 	topics  *topics
 	quotas  *kafka.Quotas
+	memory  *kafka.Memory
 	// led: there was a moment at which all partitions that should led.
 	led atomic.Bool
 	// autoCreate says whether topics come into being when they are asked for.
@@ -118,6 +119,7 @@ func Open(o Options) (*Node, error) {
 	}
 	n.tree = supervise.NewTree(system, o.Log)
 	n.topics, n.quotas = &topics{n: n}, kafka.NewQuotas()
+	n.memory = kafka.NewMemory(o.Config.Memory.WithDefaults().Budget)
 	if n.servesTopics() {
 		n.awaits("the node is starting")
 	}

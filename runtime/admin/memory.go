@@ -1,0 +1,45 @@
+package admin
+
+// MemoryUse is the state of a node's memory budget.
+type MemoryUse struct {
+	Pools map[string]MemoryPool `json:"pools"`
+	// Spills counts responses whose records were dropped, to be read again.
+	Spills int64 `json:"spills"`
+	// Evictions counts connections closed for stalling while others waited.
+	Evictions int64 `json:"evictions"`
+	// InvalidBatches counts produced batches that validation refused.
+	InvalidBatches int64 `json:"invalid_batches"`
+}
+
+// MemoryPool is one part of the budget.
+type MemoryPool struct {
+	Limit   int64 `json:"limit_bytes"`
+	Used    int64 `json:"used_bytes"`
+	Waiting int   `json:"waiting"`
+	Waits   int64 `json:"waits"`
+}
+
+var (
+	memoryLimit     = desc("sluice_memory_budget_bytes", "Size of a pool of the memory budget.", "node", "pool")
+	memoryUsed      = desc("sluice_memory_used_bytes", "Bytes in use of the pool.", "node", "pool")
+	memoryWaiting   = desc("sluice_memory_waiting", "Requests that wait for the pool now.", "node", "pool")
+	memoryWaits     = desc("sluice_memory_waits_total", "Requests that have had to wait for the pool.", "node", "pool")
+	memorySpills    = desc("sluice_memory_spills_total", "Responses to slow consumers whose records were dropped from memory, to be read again.", "node")
+	memoryEvictions = desc("sluice_memory_evictions_total", "Connections closed for stalling while others waited for their memory.", "node")
+	invalidBatches  = desc("sluice_kafka_invalid_batches_total", "Produced batches that validation refused.", "node")
+)
+
+func (m meter) memory(node string, use *MemoryUse) {
+	if use == nil {
+		return
+	}
+	for name, p := range use.Pools {
+		m.gauge(memoryLimit, float64(p.Limit), node, name)
+		m.gauge(memoryUsed, float64(p.Used), node, name)
+		m.gauge(memoryWaiting, float64(p.Waiting), node, name)
+		m.counter(memoryWaits, p.Waits, node, name)
+	}
+	m.counter(memorySpills, use.Spills, node)
+	m.counter(memoryEvictions, use.Evictions, node)
+	m.counter(invalidBatches, use.InvalidBatches, node)
+}

@@ -1,0 +1,124 @@
+package kafka
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/sluicehq/sluice/persistence/membudget"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// Memory is the budget for what clients make a node allocate. The servers of a
+// node share one.
+//
+// It is split into pools, so that one kind of client cannot starve another and
+// so that waits cannot form a cycle: a request takes from produce or requests,
+// then from recompressed, responses or fetch, then from decompression.
+type Memory struct {
+	limit int64
+
+	produce      *membudget.Pool // frames of Produce requests
+	requests     *membudget.Pool // other frames, and their decoded form
+	recompressed *membudget.Pool // batches rewritten for compression.type
+	responses    *membudget.Pool // encoded responses without records
+	fetch        *membudget.Pool // Fetch and ShareFetch responses
+	sessions     *membudget.Pool // fetch sessions; never waited for
+
+	connections atomic.Int64
+	spills      atomic.Int64
+	evicted     events
+	invalid     events
+}
+
+const (
+	// connAllowance is what a connection may hold of requests, and again of
+	// responses, outside the pools. It keeps heartbeats and commits flowing when
+	// the pools are exhausted.
+	connAllowance = 16 << 10
+	// budgetPerConnection limits the number of connections, whose buffers, stacks
+	// and allowances are in no pool.
+	budgetPerConnection = 32 << 10
+
+	connectionBudget = "memory budget: raise --memory-budget"
+)
+
+// NewMemory splits a budget of so many bytes. An eighth of it becomes the limit
+// of the process's decompression pool.
+func NewMemory(bytes int64) *Memory {
+	record.DecompressionPool().SetLimit(bytes / 8)
+	return newMemory(bytes)
+}
+
+func newMemory(bytes int64) *Memory {
+	pool := func(thirtySeconds int64) *membudget.Pool { return membudget.NewPool(bytes / 32 * thirtySeconds) }
+	return &Memory{
+		limit: bytes, produce: pool(10), requests: pool(3), recompressed: pool(2), responses: pool(3), fetch: pool(8), sessions: pool(2),
+	}
+}
+
+// MemoryStats is the state of a Memory.
+type MemoryStats struct {
+	Pools map[string]membudget.Stats
+	// Spills counts responses whose records were dropped, to be read again.
+	Spills int64
+	// Evictions counts connections closed for stalling while others waited.
+	Evictions int64
+	// InvalidBatches counts batches that validation refused.
+	InvalidBatches int64
+}
+
+// Stats returns the current state.
+func (m *Memory) Stats() MemoryStats {
+	return MemoryStats{
+		Pools: map[string]membudget.Stats{
+			"produce": m.produce.Stats(), "requests": m.requests.Stats(), "recompressed": m.recompressed.Stats(),
+			"responses": m.responses.Stats(), "fetch": m.fetch.Stats(), "sessions": m.sessions.Stats(),
+			"decompression": record.DecompressionPool().Stats(),
+		},
+		Spills: m.spills.Load(), Evictions: m.evicted.count.Load(), InvalidBatches: m.invalid.count.Load(),
+	}
+}
+
+const (
+	joinGroupKey  = 11
+	syncGroupKey  = 14
+	shareFetchKey = 78
+)
+
+// attach gives r the leases for its frame and for its response.
+func (m *Memory) attach(r *request) {
+	r.held, r.reserved = m.requests.Lease(), m.responses.Lease()
+	switch r.key {
+	case produceKey:
+		r.held = m.produce.Lease()
+	case fetchKey, shareFetchKey:
+		r.reserved = m.fetch.Lease()
+	}
+}
+
+// free is what no request or response holds.
+func (m *Memory) free() int64 {
+	free := m.limit
+	for _, p := range []*membudget.Pool{m.produce, m.requests, m.recompressed, m.responses, m.fetch} {
+		free -= p.Stats().Used
+	}
+	return free
+}
+
+// connectionsFull reports whether the budget allows no further connection.
+func (m *Memory) connectionsFull() bool { return m.connections.Load() >= m.limit/budgetPerConnection }
+
+// events counts something that may happen too often to log each time.
+type events struct {
+	count  atomic.Int64
+	logged atomic.Int64 // Unix seconds
+}
+
+const eventsLoggedEvery = 10 // seconds
+
+// note counts one and reports whether to log it.
+func (e *events) note() bool {
+	e.count.Add(1)
+	now, last := time.Now().Unix(), e.logged.Load()
+	return now-last >= eventsLoggedEvery && e.logged.CompareAndSwap(last, now)
+}

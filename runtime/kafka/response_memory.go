@@ -1,0 +1,155 @@
+package kafka
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// What building and encoding a response takes, roughly.
+const (
+	partitionResponseBytes = 256
+	configsResponseBytes   = 32 << 10
+	// unknownResponseBytes stands for a listing whose size only its maker knows.
+	unknownResponseBytes = 1 << 20
+	// smallResponse is built without a reservation.
+	smallResponse = 64 << 10
+)
+
+// reserveResponse waits until a request with a large response is first in its
+// connection's queue and has memory for it. It returns false if the connection
+// ends first. Other responses are in proportion to their requests, which are
+// charged already.
+func (c *conn) reserveResponse(r *request) bool {
+	dropRepeats(r.body)
+	n := c.server.expectedResponse(r.body)
+	if n <= smallResponse {
+		return true
+	}
+	c.mu.Lock()
+	for !c.closed && c.queue[0] != r {
+		c.room.Wait()
+	}
+	closed := c.closed
+	c.mu.Unlock()
+	return !closed && r.reserved.Wait(int64(n), c.gone)
+}
+
+// responsesShort reports whether clients with unread responses must read them
+// before they are served further.
+func (m *Memory) responsesShort() bool {
+	pool := m.responses.Stats()
+	return pool.Used >= pool.Limit
+}
+
+func (s *Server) expectedResponse(body kmsg.Request) int {
+	switch b := body.(type) {
+	case *kmsg.MetadataRequest:
+		return s.partitionsDescribed(b) * partitionResponseBytes
+	case *kmsg.DescribeConfigsRequest:
+		return len(b.Resources) * configsResponseBytes
+	case *kmsg.OffsetFetchRequest:
+		all := func(g kmsg.OffsetFetchRequestGroup) bool { return g.Topics == nil }
+		if b.Version < 8 && b.Topics == nil || slices.ContainsFunc(b.Groups, all) {
+			return unknownResponseBytes
+		}
+	case *kmsg.DescribeGroupsRequest, *kmsg.ListGroupsRequest, *kmsg.ConsumerGroupDescribeRequest,
+		*kmsg.ShareGroupDescribeRequest, *kmsg.DescribeShareGroupOffsetsRequest,
+		*kmsg.DescribeTransactionsRequest, *kmsg.ListTransactionsRequest, *kmsg.DescribeProducersRequest,
+		*kmsg.DescribeLogDirsRequest, *kmsg.DescribeTopicPartitionsRequest, *kmsg.ListPartitionReassignmentsRequest,
+		*kmsg.ListConfigResourcesRequest, *kmsg.DescribeClientQuotasRequest:
+		return unknownResponseBytes
+	}
+	return 0
+}
+
+func (s *Server) partitionsDescribed(req *kmsg.MetadataRequest) (n int) {
+	if s.broker == nil {
+		return 0
+	}
+	image := s.image()
+	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
+		for _, t := range image.Topics() {
+			n += 1 + len(t.Partitions)
+		}
+	}
+	for _, asked := range req.Topics {
+		t, ok := image.TopicByID(asked.TopicID)
+		if asked.Topic != nil {
+			t, ok = image.Topic(*asked.Topic)
+		}
+		if ok {
+			n += 1 + len(t.Partitions)
+		}
+	}
+	return n
+}
+
+// dropRepeats keeps a small request from multiplying a large response by naming
+// the same topic, group or partition again and again.
+func dropRepeats(body kmsg.Request) {
+	switch b := body.(type) {
+	case *kmsg.MetadataRequest:
+		b.Topics = distinct(b.Topics, func(t kmsg.MetadataRequestTopic) topicKey {
+			if t.Topic != nil {
+				return topicKey{name: *t.Topic}
+			}
+			return topicKey{id: t.TopicID}
+		})
+	case *kmsg.DescribeConfigsRequest:
+		b.Resources = distinct(b.Resources, func(r kmsg.DescribeConfigsRequestResource) [3]string {
+			return [3]string{r.ResourceType.String(), r.ResourceName, strings.Join(r.ConfigNames, ",")}
+		})
+	case *kmsg.DescribeGroupsRequest:
+		b.Groups = distinct(b.Groups, itself)
+	case *kmsg.ConsumerGroupDescribeRequest:
+		b.Groups = distinct(b.Groups, itself)
+	case *kmsg.ShareGroupDescribeRequest:
+		b.GroupIDs = distinct(b.GroupIDs, itself)
+	case *kmsg.DescribeTransactionsRequest:
+		b.TransactionalIDs = distinct(b.TransactionalIDs, itself)
+	case *kmsg.DescribeShareGroupOffsetsRequest:
+		b.Groups = distinct(b.Groups, func(g kmsg.DescribeShareGroupOffsetsRequestGroup) string { return g.GroupID })
+	case *kmsg.DescribeProducersRequest:
+		b.Topics = distinct(b.Topics, func(t kmsg.DescribeProducersRequestTopic) string { return t.Topic })
+		for i := range b.Topics {
+			b.Topics[i].Partitions = distinct(b.Topics[i].Partitions, itself)
+		}
+	case *kmsg.OffsetFetchRequest:
+		dropRepeatedOffsets(b)
+	}
+}
+
+func dropRepeatedOffsets(b *kmsg.OffsetFetchRequest) {
+	b.Topics = distinct(b.Topics, func(t kmsg.OffsetFetchRequestTopic) string { return t.Topic })
+	for i := range b.Topics {
+		b.Topics[i].Partitions = distinct(b.Topics[i].Partitions, itself)
+	}
+	b.Groups = distinct(b.Groups, func(g kmsg.OffsetFetchRequestGroup) string { return g.Group })
+	for i := range b.Groups {
+		g := &b.Groups[i]
+		g.Topics = distinct(g.Topics, func(t kmsg.OffsetFetchRequestGroupTopic) topicKey { return topicKey{t.Topic, t.TopicID} })
+		for j := range g.Topics {
+			g.Topics[j].Partitions = distinct(g.Topics[j].Partitions, itself)
+		}
+	}
+}
+
+// repeatsKept is how often an entry may occur and be answered each time.
+const repeatsKept = 4
+
+// distinct drops the entries whose key has occurred repeatsKept times before.
+func distinct[T any, K comparable](list []T, key func(T) K) []T {
+	if len(list) <= repeatsKept {
+		return list
+	}
+	seen := make(map[K]int, len(list))
+	return slices.DeleteFunc(list, func(e T) bool {
+		k := key(e)
+		seen[k]++
+		return seen[k] > repeatsKept
+	})
+}
+
+func itself[T any](v T) T { return v }
