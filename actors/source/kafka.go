@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
+	"github.com/sluicehq/sluice/topologies/fetchguard"
 )
 
 // kafka reads topics as a member of a consumer group, through franz-go, also those
@@ -71,6 +72,7 @@ func newKafka(s topologies.Settings, env Env) (Source, error) {
 	config.Topics, config.Match = topics, match
 	config.Checkpoints, config.CommitLog = kafkaPositions(env.Checkpoints), filepath.Join(env.Dir, "committed.json")
 	config.OnError = func() { env.Counters.EventReadFail.Add(1) }
+	config.OnSkipped = func(fetchguard.Skipped) { env.Counters.Malformed.Add(1) }
 	if err := config.Validate(); err != nil {
 		return nil, fmt.Errorf("%s: %w", s.Name(), err)
 	}

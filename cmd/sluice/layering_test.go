@@ -18,10 +18,11 @@ import (
 // place here; choosing it is choosing what the package may know.
 var layers = [][]string{
 	{"cmd/sluice/internal/terminal"},
+	{"persistence/membudget", "runtime/internal/memlimit"},
 	{"persistence/record", "topologies/kinds", "topologies/configs"},
 	{"persistence/segment", "topologies"},
 	{"persistence", "topologies/flume"},
-	{"persistence/partitionlog", "persistence/channelstate", "persistence/offsets", "topologies/load", "topologies/clientprops", "topologies/tlsprops"},
+	{"persistence/partitionlog", "persistence/channelstate", "persistence/offsets", "topologies/load", "topologies/clientprops", "topologies/fetchguard", "topologies/tlsprops"},
 	{"persistence/raftstate", "topologies/examples"},
 	{"actors/ask", "actors/calls", "actors/clock", "actors/fifo", "actors/inbox", "actors/sim", "actors/supervise"},
 	{"actors/replica", "actors/avrorpc", "actors/thriftrpc"},

@@ -150,6 +150,9 @@ func (r reading) run(cmd *cobra.Command) (n int64, err error) {
 	if err != nil {
 		return 0, err
 	}
+	if err := skipBrokenBatches(cmd, c); err != nil {
+		return 0, err
+	}
 	if r.group != "" {
 		c.Group = r.group
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/topologies/clientprops"
+	"github.com/sluicehq/sluice/topologies/fetchguard"
 )
 
 // Config describes a Consumer.
@@ -34,7 +35,8 @@ type Config struct {
 	CommitLog string
 
 	// Optional callbacks.
-	OnError           func() // a fetch or the group session failed
+	OnError           func()                   // a fetch or the group session failed
+	OnSkipped         func(fetchguard.Skipped) // a broken batch was left out, and logged
 	OnAssigned        func(context.Context, *kgo.Client, map[string][]int32)
 	OnRevoked, OnLost func(map[string][]int32)
 	OnCommitted       func(context.Context, *kgo.Client)
@@ -88,6 +90,11 @@ func NewConsumer(cfg Config) *Consumer {
 // nil) or handle fails. handle may block; that does not hold up the group. What was
 // settled is committed before Run returns.
 func (c *Consumer) Run(ctx context.Context, limit int, handle func(Batch) error) error {
+	options, err := fetchguard.New(c.skipped).Options(c.cfg.Options)
+	if err != nil {
+		return err
+	}
+	c.cfg.Options = options
 	monitor, err := newMonitor(c.cfg.Options, c.cfg.Log)
 	if err != nil {
 		return err
@@ -108,6 +115,13 @@ func (c *Consumer) Run(ctx context.Context, limit int, handle func(Batch) error)
 		return nil
 	}
 	return err
+}
+
+func (c *Consumer) skipped(s fetchguard.Skipped) {
+	s.Log(c.cfg.Log)
+	if c.cfg.OnSkipped != nil {
+		c.cfg.OnSkipped(s)
+	}
 }
 
 // runClient consumes with one client until the subscription needs another: franz-go
