@@ -23,7 +23,7 @@ var layers = [][]string{
 	{"persistence/segment", "topologies"},
 	{"persistence", "topologies/flume"},
 	{"persistence/partitionlog", "persistence/channelstate", "persistence/offsets", "topologies/load", "topologies/clientprops", "topologies/fetchguard", "topologies/tlsprops"},
-	{"persistence/raftstate", "topologies/examples"},
+	{"internal/backup", "persistence/raftstate", "topologies/examples"},
 	{"actors/ask", "actors/calls", "actors/clock", "actors/fifo", "actors/inbox", "actors/sim", "actors/supervise"},
 	{"actors/replica", "actors/avrorpc", "actors/thriftrpc"},
 	{"actors/partition"},

@@ -1,0 +1,252 @@
+// Package backup copies a node's data directory into one checksummed stream, and restores a
+// directory from it. docs/backup.md describes the commands and the format.
+package backup
+
+import (
+	"bufio"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"strings"
+
+	"github.com/sluicehq/sluice/persistence"
+)
+
+const (
+	magicPrefix = "sluice backup "
+	magic       = magicPrefix + "1\n"
+
+	recordHead = 5       // kind and length
+	recordMax  = 4 << 20 // of a payload: a page of keys and one more value fit
+	chunkBytes = 1 << 20 // of file content in one record
+)
+
+// The kinds of records.
+const (
+	kindHeader = 'H'
+	kindKeys   = 'K'
+	kindFile   = 'F'
+	kindData   = 'D'
+	kindEnd    = 'E'
+	kindFailed = 'X' // the writer gave up
+)
+
+var (
+	// ErrDamaged means that a backup is truncated, or is not what was written.
+	ErrDamaged = errors.New("the backup is damaged")
+	// ErrNodeDisk marks a backup that failed because of the node's disk.
+	ErrNodeDisk = errors.New("the node's disk is damaged or full")
+)
+
+// Header is the first record of a backup.
+type Header struct {
+	Node    string                   `json:"node,omitempty"`    // unknown for a stopped node
+	Version string                   `json:"version,omitempty"` // of the program that wrote it
+	Store   persistence.SnapshotInfo `json:"store"`
+}
+
+// failure is the payload of a kindFailed record.
+type failure struct {
+	Message string `json:"error"`
+	Disk    bool   `json:"disk,omitempty"`
+}
+
+func (f *failure) Error() string        { return "the backup failed on the node: " + f.Message }
+func (f *failure) Is(target error) bool { return f.Disk && target == ErrNodeDisk }
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// writer writes records. Each checksum continues the one before, so that a missing or
+// misplaced record is found as well.
+type writer struct {
+	w   io.Writer
+	crc uint32
+	buf []byte
+}
+
+func newWriter(w io.Writer) (*writer, error) {
+	_, err := io.WriteString(w, magic)
+	return &writer{w: w}, err
+}
+
+func (w *writer) record(kind byte, payload []byte) error {
+	b := binary.BigEndian.AppendUint32(append(w.buf[:0], kind), uint32(len(payload)))
+	b = append(b, payload...)
+	w.crc = crc32.Update(w.crc, castagnoli, b)
+	w.buf = binary.BigEndian.AppendUint32(b, w.crc)
+	_, err := w.w.Write(w.buf)
+	return err
+}
+
+func (w *writer) json(kind byte, v any) error {
+	payload, err := json.Marshal(v)
+	if err != nil {
+		return err
+	}
+	return w.record(kind, payload)
+}
+
+func appendKeys(b []byte, page []persistence.KV) []byte {
+	for _, kv := range page {
+		b = append(binary.AppendUvarint(b, uint64(len(kv.Key))), kv.Key...)
+		b = append(binary.AppendUvarint(b, uint64(len(kv.Value))), kv.Value...)
+	}
+	return b
+}
+
+// parseKeys is the inverse of appendKeys. The result points into b.
+func parseKeys(b []byte) (page []persistence.KV, ok bool) {
+	for len(b) > 0 {
+		var fields [2][]byte
+		for i := range fields {
+			size, n := binary.Uvarint(b)
+			if n <= 0 || size > uint64(len(b)-n) {
+				return nil, false
+			}
+			fields[i], b = b[n:n+int(size)], b[n+int(size):]
+		}
+		page = append(page, persistence.KV{Key: fields[0], Value: fields[1]})
+	}
+	return page, true
+}
+
+// reader reads and verifies records. kind and payload are those of the current one.
+type reader struct {
+	r       *bufio.Reader
+	crc     uint32
+	offset  int64 // of the next record
+	buf     []byte
+	kind    byte
+	payload []byte
+}
+
+// newReader reads a backup up to and including its header.
+func newReader(from io.Reader) (*reader, Header, error) {
+	var h Header
+	r := &reader{r: bufio.NewReader(from)}
+	start := make([]byte, len(magic))
+	n, err := io.ReadFull(r.r, start)
+	r.offset = int64(n)
+	switch text := string(start[:n]); {
+	case err != nil && strings.HasPrefix(magic, text):
+		return nil, h, r.readError(err)
+	case !strings.HasPrefix(text, magicPrefix):
+		return nil, h, fmt.Errorf("%w, or this is no file written by sluice backup: it begins with %q", ErrDamaged, text)
+	case text != magic:
+		return nil, h, fmt.Errorf("%w, or a newer version of sluice wrote it: it begins with %q", ErrDamaged, text)
+	}
+	if err := r.next(); err != nil {
+		return nil, h, err
+	}
+	if r.kind != kindHeader || json.Unmarshal(r.payload, &h) != nil {
+		return nil, h, r.damaged("invalid header")
+	}
+	return r, h, nil
+}
+
+// next reads the next record. A kindFailed record is returned as an error.
+func (r *reader) next() error {
+	var head [recordHead]byte
+	if n, err := io.ReadFull(r.r, head[:]); err != nil {
+		r.offset += int64(n)
+		return r.readError(err)
+	}
+	size := int(binary.BigEndian.Uint32(head[1:]))
+	if size < 0 || size > recordMax {
+		return r.damaged("invalid record length")
+	}
+	if cap(r.buf) < size+4 {
+		r.buf = make([]byte, size+4)
+	}
+	body := r.buf[:size+4]
+	if n, err := io.ReadFull(r.r, body); err != nil {
+		r.offset += int64(recordHead + n)
+		return r.readError(err)
+	}
+	r.crc = crc32.Update(crc32.Update(r.crc, castagnoli, head[:]), castagnoli, body[:size])
+	if r.crc != binary.BigEndian.Uint32(body[size:]) {
+		return r.damaged("checksum mismatch in the record")
+	}
+	r.kind, r.payload = head[0], body[:size]
+	r.offset += int64(recordHead + len(body))
+	if r.kind == kindFailed {
+		f := new(failure)
+		if json.Unmarshal(r.payload, f) != nil {
+			return r.damaged("invalid failure record")
+		}
+		return f
+	}
+	return nil
+}
+
+func (r *reader) damaged(what string) error {
+	return fmt.Errorf("%w: %s at byte %d", ErrDamaged, what, r.offset)
+}
+
+func (r *reader) readError(err error) error {
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+		return fmt.Errorf("%w: it ends early, after %d bytes; it was interrupted or truncated", ErrDamaged, r.offset)
+	}
+	return err
+}
+
+// target receives the contents of a backup.
+type target interface {
+	Set(page []persistence.KV) error
+	File(name string, content io.Reader) error
+}
+
+// copyTo passes everything after the header to t. It returns nil only for a complete backup.
+func (r *reader) copyTo(t target) error {
+	err := r.next()
+	for err == nil {
+		switch r.kind {
+		case kindKeys:
+			page, ok := parseKeys(r.payload)
+			if !ok {
+				return r.damaged("invalid keys")
+			}
+			if err = t.Set(page); err == nil {
+				err = r.next()
+			}
+		case kindFile:
+			name := string(r.payload)
+			r.payload = nil
+			err = t.File(name, &fileReader{r: r})
+		case kindEnd:
+			if _, err := r.r.ReadByte(); err == nil {
+				return r.damaged("data after the end")
+			} else if !errors.Is(err, io.EOF) {
+				return err
+			}
+			return nil
+		default:
+			return r.damaged(fmt.Sprintf("unexpected record %q", r.kind))
+		}
+	}
+	return err
+}
+
+// fileReader reads the data records of one file, and leaves r at the record after them.
+type fileReader struct {
+	r    *reader
+	done bool
+}
+
+func (f *fileReader) Read(b []byte) (int, error) {
+	for !f.done && len(f.r.payload) == 0 {
+		if err := f.r.next(); err != nil {
+			return 0, err
+		}
+		f.done = f.r.kind != kindData
+	}
+	if f.done {
+		return 0, io.EOF
+	}
+	n := copy(b, f.r.payload)
+	f.r.payload = f.r.payload[n:]
+	return n, nil
+}

@@ -1,0 +1,157 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/user"
+	"path/filepath"
+	"strconv"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/segment"
+)
+
+// OpenStopped returns the backup of a data directory whose node is not running. It opens
+// the store as a start would, and holds its lock until the stream is closed.
+func OpenStopped(dir string, h Header, o persistence.Options) (io.ReadCloser, error) {
+	if _, err := os.ReadDir(dir); err != nil {
+		return nil, err
+	}
+	if !persistence.Exists(dir) {
+		return nil, fmt.Errorf("%s is not a data directory: name the node's --data, which it prints as \"store:\" when it starts", dir)
+	}
+	if err := checkOwner(dir); err != nil {
+		return nil, err
+	}
+	store, err := persistence.Open(dir, o)
+	if err != nil {
+		return nil, err
+	}
+	r, w := io.Pipe()
+	s := stopped{r, make(chan error, 1)}
+	go func() {
+		_ = Write(w, store, dir, h) // the stream says what failed
+		s.closed <- errors.Join(w.Close(), store.Close())
+	}()
+	return s, nil
+}
+
+type stopped struct {
+	*io.PipeReader
+	closed chan error
+}
+
+func (s stopped) Close() error { return errors.Join(s.PipeReader.Close(), <-s.closed) }
+
+// checkOwner refuses to work in another user's directory, as root could: the node would be
+// unable to open the files made there.
+func checkOwner(dir string) error {
+	info, err := os.Stat(dir)
+	if err != nil {
+		return nil // whoever needs the directory reports that
+	}
+	st, ok := info.Sys().(*syscall.Stat_t)
+	if !ok || os.Geteuid() != 0 || st.Uid == 0 {
+		return nil
+	}
+	name := "'#" + strconv.Itoa(int(st.Uid)) + "'"
+	if u, err := user.LookupId(strconv.Itoa(int(st.Uid))); err == nil {
+		name = u.Username
+	}
+	return fmt.Errorf("%s belongs to user %s, who could not open files that root creates in it: run the command with sudo -u %[2]s", dir, name)
+}
+
+// Copy copies a backup to w, and verifies it on the way. It returns when ctx ends, even if
+// a write to w is blocked.
+func Copy(ctx context.Context, w io.Writer, from io.Reader, progress Progress) (Summary, error) {
+	type result struct {
+		s   Summary
+		err error
+	}
+	done := make(chan result, 1)
+	go func() {
+		s, err := Verify(ctx, io.TeeReader(from, w), progress)
+		done <- result{s, err}
+	}()
+	select {
+	case r := <-done:
+		return r.s, r.err
+	case <-ctx.Done():
+		return Summary{}, ctx.Err()
+	}
+}
+
+// nodeReserve is what a backup leaves free on the volume of its own node, which would
+// crash on a full one.
+const nodeReserve = 256 << 20
+
+// sharedVolume writes a file on the node's own volume.
+type sharedVolume struct{ f *os.File }
+
+func (v sharedVolume) Write(b []byte) (int, error) {
+	free, err := persistence.FreeBytes(v.f.Name())
+	if err != nil {
+		return 0, err
+	}
+	if free < nodeReserve {
+		return 0, fmt.Errorf("%w: the backup would fill the node's own volume; write it to another one", persistence.ErrNoSpace)
+	}
+	return v.f.Write(b)
+}
+
+func sameVolume(a, b string) bool {
+	var x, y unix.Stat_t
+	return unix.Stat(a, &x) == nil && unix.Stat(b, &y) == nil && x.Dev == y.Dev
+}
+
+// CheckTarget reports why Save would refuse path.
+func CheckTarget(path string) error {
+	switch info, err := os.Lstat(path); {
+	case errors.Is(err, fs.ErrNotExist):
+		_, err := os.Stat(filepath.Dir(path))
+		return err
+	case err != nil:
+		return err
+	case info.IsDir():
+		return fmt.Errorf("%s is a directory, and a backup is one file: name it, as in %s", path, filepath.Join(path, "node.backup"))
+	}
+	return fmt.Errorf("%s exists, and a backup never overwrites a file: name a new one", path)
+}
+
+// Save copies a backup of dir into a new file that only its owner can read. The file gets
+// its name once it is complete, verified and synced.
+func Save(ctx context.Context, path, dir string, from io.Reader, progress Progress) (Summary, error) {
+	f, err := os.CreateTemp(filepath.Dir(path), filepath.Base(path)+".partial-")
+	if err != nil {
+		return Summary{}, err
+	}
+	defer func() { _ = os.Remove(f.Name()) }() // gone already after a rename
+	w := io.Writer(f)
+	if sameVolume(f.Name(), dir) {
+		w = sharedVolume{f}
+	}
+	s, err := Verify(ctx, io.TeeReader(from, w), progress)
+	if err == nil {
+		err = f.Sync()
+	}
+	if err := errors.Join(err, f.Close()); err != nil {
+		return Summary{}, err
+	}
+	// Unlike a rename, a link never replaces a file; but not every file system has links.
+	if os.Link(f.Name(), path) != nil {
+		if err := CheckTarget(path); err != nil {
+			return Summary{}, err
+		}
+		if err := os.Rename(f.Name(), path); err != nil {
+			return Summary{}, err
+		}
+	}
+	return s, segment.SyncDir(nil, filepath.Dir(path))
+}

@@ -1,0 +1,136 @@
+package backup
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+	"time"
+
+	"github.com/sluicehq/sluice/persistence"
+)
+
+// nodeFiles are the files and folders of a data directory that lie beside the store.
+var nodeFiles = []string{"node", "deployed", "dead-letters", "agents"}
+
+// Write writes a backup of the open store in dir to w. h.Store is filled in. A failure is
+// also recorded in the stream, so that the reader can tell the user why.
+func Write(w io.Writer, store *persistence.Store, dir string, h Header) error {
+	out, err := newWriter(w)
+	if err != nil {
+		return err
+	}
+	c := &copier{out: out, buf: make([]byte, chunkBytes)}
+	if err := c.node(store, dir, h); err != nil {
+		_ = out.json(kindFailed, failureOf(err)) // w may be what failed
+		return err
+	}
+	return out.record(kindEnd, nil)
+}
+
+func failureOf(err error) failure {
+	if errors.Is(err, persistence.ErrClosed) {
+		return failure{Message: "the node is stopping"}
+	}
+	var damaged *persistence.ErrDamaged
+	if errors.As(err, &damaged) {
+		return failure{Message: err.Error() + "; stop the node and run sluice check", Disk: true}
+	}
+	disk := errors.Is(err, persistence.ErrNoSpace) || errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EIO)
+	return failure{Message: err.Error(), Disk: disk}
+}
+
+// busyWait is how long a backup waits for another. One whose client has just gone away
+// notices that only at its next write.
+const busyWait = 5 * time.Second
+
+func takeSnapshot(store *persistence.Store) (*persistence.Snapshot, error) {
+	for deadline := time.Now().Add(busyWait); ; time.Sleep(50 * time.Millisecond) {
+		snapshot, err := store.Snapshot()
+		if !errors.Is(err, persistence.ErrSnapshotOpen) || time.Now().After(deadline) {
+			return snapshot, err
+		}
+	}
+}
+
+// copier turns the contents of a data directory into records.
+type copier struct {
+	out *writer
+	buf []byte
+}
+
+func (c *copier) node(store *persistence.Store, dir string, h Header) error {
+	snapshot, err := takeSnapshot(store)
+	if err != nil {
+		return err
+	}
+	defer snapshot.Close()
+	h.Store = snapshot.Info
+	if err := c.out.json(kindHeader, h); err != nil {
+		return err
+	}
+	// Dead letters are synced before their events count as done, so files that are read
+	// after the snapshot lack nothing that it relies on.
+	for _, name := range nodeFiles {
+		if err := c.tree(dir, name); err != nil {
+			return err
+		}
+	}
+	var keys []byte
+	err = snapshot.Keys(func(page []persistence.KV) error {
+		keys = appendKeys(keys[:0], page)
+		return c.out.record(kindKeys, keys)
+	})
+	if err != nil {
+		return err
+	}
+	return snapshot.Segments(c.file)
+}
+
+// tree copies the regular files at or below dir/top. Only top may be a symbolic link.
+func (c *copier) tree(dir, top string) error {
+	return fs.WalkDir(os.DirFS(dir), top, func(name string, d fs.DirEntry, err error) error {
+		if err == nil && d.Type().IsRegular() {
+			err = c.diskFile(dir, name)
+		}
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil // never made, or a temporary file that was renamed meanwhile
+		}
+		return err
+	})
+}
+
+func (c *copier) diskFile(dir, name string) error {
+	f, err := os.Open(filepath.Join(dir, filepath.FromSlash(name)))
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }() // read only
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	return c.file(name, io.LimitReader(f, info.Size())) // it may grow as fast as it is read
+}
+
+func (c *copier) file(name string, content io.Reader) error {
+	if err := c.out.record(kindFile, []byte(name)); err != nil {
+		return err
+	}
+	for {
+		n, err := io.ReadFull(content, c.buf)
+		if n > 0 {
+			if err := c.out.record(kindData, c.buf[:n]); err != nil {
+				return err
+			}
+		}
+		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+	}
+}

@@ -1,0 +1,50 @@
+package persistence
+
+import (
+	"errors"
+	"io"
+	"log/slog"
+	"testing"
+)
+
+func TestSnapshotGivesWayOnlyIfItKeepsAFullVolumeFull(t *testing.T) {
+	s, err := Open(t.TempDir(), Options{Log: slog.New(slog.DiscardHandler), MinFree: 100 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = s.Close() }()
+	l, err := s.OpenLog("big", LogOptions{})
+	if err == nil {
+		err = s.Do(&Write{Appends: []Append{{Log: l, Count: 1, Payload: make([]byte, snapshotPinnedMax)}}})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	s.mu.Lock()
+	s.space.stat = func(string) (size, free int64, err error) { return 1 << 30, 90 << 20, nil }
+	s.mu.Unlock()
+
+	copyAfter := func(meanwhile func() error) error {
+		p, err := s.Snapshot()
+		if err != nil {
+			return err
+		}
+		defer p.Close()
+		return errors.Join(meanwhile(), p.Segments(func(_ string, r io.Reader) error {
+			_, err := io.Copy(io.Discard, r)
+			return err
+		}))
+	}
+	if err := copyAfter(func() error { return nil }); err != nil {
+		t.Errorf("a snapshot of a full volume: %v", err)
+	}
+	err = copyAfter(func() error {
+		if err := errors.Join(s.DeleteLog("big"), s.tender.tend()); err != nil {
+			t.Fatal(err)
+		}
+		return nil
+	})
+	if !errors.Is(err, ErrNoSpace) {
+		t.Errorf("a snapshot that pins a deleted log: got %v, want ErrNoSpace", err)
+	}
+}
