@@ -30,6 +30,7 @@ var layers = [][]string{
 	{"actors/controller", "actors/partition/partitiontest"},
 	{"actors/group", "actors/txn"},
 	{"actors/producer", "actors/consumer", "actors/share"},
+	{"actors/internal/kafkaclient"},
 	{"actors/channel"},
 	{"actors/source/interceptor", "actors/channel/channeltest"},
 	{"actors/source", "actors/sink"},
