@@ -31,6 +31,7 @@ repair) are named too.`,
 			return err
 		}
 		if len(r.Doubts) > 0 {
+			fmt.Fprintln(cmd.ErrOrStderr(), copyHint)
 			fmt.Fprintf(cmd.ErrOrStderr(), "to go on from what is left: sluice repair %s --accept-loss\n", args[0])
 			return &exitError{exitDisk, nil}
 		}

@@ -62,7 +62,7 @@ func startProcess(ctx context.Context, o processOptions) (*process, error) {
 	}
 	n, err := node.Open(node.Options{Config: o.config, Version: version, Log: o.log})
 	if err != nil {
-		return nil, portTaken(err, "--cluster")
+		return nil, withCopyHint(portTaken(err, "--cluster"))
 	}
 	p.node = n
 	dir := ""
@@ -70,7 +70,7 @@ func startProcess(ctx context.Context, o processOptions) (*process, error) {
 		dir = filepath.Join(o.config.Dir, "deployed")
 	}
 	p.deploys = admin.NewDeployments(telling{n, o.deployed}, o.load, dir, o.log)
-	p.server = admin.New(admin.Options{Node: n, Deployments: p.deploys, Log: o.log, Insecure: o.config.InsecurePublic, Hosts: httpHosts(o.config)})
+	p.server = admin.New(admin.Options{Node: n, Deployments: p.deploys, Log: o.log, Insecure: o.config.InsecurePublic, Hosts: httpHosts(o.config), Backup: n.Backup})
 	steps := []func() error{
 		func() error { return portTaken(p.serve(ctx), "--kafka") },
 		p.listen,

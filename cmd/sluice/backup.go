@@ -1,0 +1,148 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"github.com/sluicehq/sluice/internal/backup"
+	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/runtime/admin"
+)
+
+func newBackup() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "backup DIR FILE",
+		Short: "Copy a node, running or stopped, into one checksummed file",
+		Long: `Backup writes everything that the node with the data directory DIR has acknowledged into the new
+file FILE, or to standard output if FILE is "-": topics, configs, group offsets, transactions, deployed
+topologies, file channels and dead letters. A running node keeps serving meanwhile.
+
+Run it on the node's machine, as the node's user. In a cluster, run it on every node at about the same
+time. sluice restore brings a backup back.`,
+		Example: `  sluice backup /var/lib/sluice /backups/n1.backup
+  sluice backup /var/lib/sluice - | zstd > /backups/n1.backup.zst`,
+		Args: cobra.ExactArgs(2),
+	}
+	form := withOutput(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		dir, file, report := args[0], args[1], cmd.OutOrStdout()
+		if file == "-" {
+			if isTerminal(report) {
+				return &usageError{errors.New("a backup is binary data: redirect standard output, or name a file")}
+			}
+			report = cmd.ErrOrStderr()
+		}
+		s, err := runBackup(cmd, dir, file)
+		if err != nil {
+			return backupError("back up "+dir, err)
+		}
+		if *form == "json" {
+			return writeJSON(report, backupJSON{s, dir, file})
+		}
+		_, err = fmt.Fprintf(report, "backed up %s to %s: %s\n", dir, file, describeBackup(s))
+		return err
+	}
+	return cmd
+}
+
+func runBackup(cmd *cobra.Command, dir, file string) (s backup.Summary, err error) {
+	if strings.Contains(dir, "://") {
+		return s, &usageError{errors.New("name the node's data directory: backups are not served over TCP, which every local user can reach")}
+	}
+	if file != "-" {
+		if err := backup.CheckTarget(file); err != nil {
+			return s, err
+		}
+	}
+	ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGTERM)
+	defer stop()
+	signal.Ignore(syscall.SIGPIPE) // a stopped node's store must be closed cleanly
+	from, err := openBackup(ctx, dir, cmd.ErrOrStderr())
+	if err != nil {
+		return s, err
+	}
+	defer func() { err = errors.Join(err, from.Close()) }()
+	progress := newByteProgress(cmd.ErrOrStderr(), "backing up")
+	defer progress.end()
+	if file == "-" {
+		s, err = backup.Copy(ctx, cmd.OutOrStdout(), from, progress.update)
+	} else {
+		s, err = backup.Save(ctx, file, dir, from, progress.update)
+	}
+	switch {
+	case err != nil && ctx.Err() != nil && cmd.Context().Err() == nil:
+		err = &exitError{exitTerminated, err}
+	case errors.Is(err, backup.ErrDamaged): // the stream broke off
+		err = &exitError{exitUnreachable, errors.New("the backup is incomplete: the node stopped, or gave up on a target that stalled for a minute; see its log")}
+	}
+	return s, err
+}
+
+// openBackup asks the node that runs in dir for a backup, or reads dir if none does.
+func openBackup(ctx context.Context, dir string, stderr io.Writer) (io.ReadCloser, error) {
+	client, err := admin.NewClient("unix:" + filepath.Join(dir, admin.SocketName))
+	if err != nil {
+		return nil, err
+	}
+	from, unreachable := client.Backup(ctx)
+	if !errors.Is(unreachable, admin.ErrUnreachable) {
+		return from, unreachable
+	}
+	from, err = backup.OpenStopped(dir, backup.Header{Version: version}, persistence.Options{Log: newLogger(stderr, "warn")})
+	if errors.Is(err, persistence.ErrInUse) {
+		return nil, fmt.Errorf("%w, but %w; if the node is starting or stopping, try again", err, unreachable)
+	}
+	return from, err
+}
+
+// backupJSON is the result of backup and restore for scripts.
+type backupJSON struct {
+	backup.Summary
+	Dir  string `json:"dir,omitempty"`
+	File string `json:"file"`
+}
+
+func describeBackup(s backup.Summary) string {
+	text := fmt.Sprintf("%s, %s, as of %s", plural(s.Logs, "log"), binarySize(s.Bytes), s.Taken.Local().Format(time.RFC3339))
+	if s.Node != "" {
+		text = fmt.Sprintf("node %q, %s", s.Node, text)
+	}
+	return text
+}
+
+// backupError says what failed, and gives damage the exit code of a bad disk.
+func backupError(doing string, err error) error {
+	err = fmt.Errorf("%s: %w", doing, err)
+	if errors.Is(err, backup.ErrDamaged) || errors.Is(err, backup.ErrNodeDisk) {
+		return &exitError{exitDisk, err}
+	}
+	return err
+}
+
+// copyHint is for a store that is found damaged, which a plain copy of a running node is.
+const copyHint = "if this directory was copied while its node was running, the copy is inconsistent: use sluice backup and sluice restore instead"
+
+// withCopyHint adds the next steps to the error of a store that is too damaged to open.
+func withCopyHint(err error) error {
+	var damaged *persistence.ErrDamaged
+	if !errors.As(err, &damaged) {
+		return err
+	}
+	return fmt.Errorf("%w\n%s; otherwise see sluice check %s", err, copyHint, damaged.Dir)
+}
+
+func isTerminal(stream any) bool {
+	f, ok := stream.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
+}

@@ -1,0 +1,27 @@
+package node
+
+import (
+	"context"
+	"io"
+	"time"
+
+	"github.com/sluicehq/sluice/internal/backup"
+)
+
+// markersWait is how long a backup in a cluster waits for transaction markers. A commit is
+// acknowledged before its markers are written, and the coordinator that would write them
+// again may be restored from a later backup, in which it has moved on.
+const markersWait = time.Second
+
+// Backup writes everything that the node has acknowledged to w, in the format that
+// sluice restore reads. The node serves meanwhile. One backup runs at a time.
+func (n *Node) Backup(ctx context.Context, w io.Writer) error {
+	if b := n.withOthers(); b != nil && b.HasTxns() {
+		select {
+		case <-time.After(markersWait):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return backup.Write(w, n.store, n.opt.Config.Dir, backup.Header{Node: n.opt.Config.Name, Version: n.opt.Version})
+}
