@@ -60,6 +60,8 @@ type Node struct {
 	// autoCreate says whether topics come into being when they are asked for.
 	autoCreate atomic.Bool
 
+	afterRestore afterRestore
+
 	changing sync.Mutex // one deployment at a time
 	mu       sync.Mutex // what is below
 	agents   map[string]*agent.Agent
@@ -160,6 +162,7 @@ func (n *Node) Serve(ctx context.Context) error {
 		}
 	}
 	n.waiting.Store(nil)
+	n.afterRestore.start(n)
 	n.recordOwner()
 	return nil
 }

@@ -22,6 +22,7 @@ func (n *Node) Stop(ctx context.Context) error {
 		agents = append(agents, a)
 	}
 	n.mu.Unlock()
+	n.afterRestore.stop()
 	n.stopAgents(ctx, agents)
 	n.recordOwner()
 	b := n.Broker()
