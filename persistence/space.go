@@ -87,6 +87,11 @@ func (g *space) check(w *Write) error {
 	for _, kv := range w.Sets {
 		size += int64(len(kv.Value))
 	}
+	// A sweep may write more tombstones than fit. It stops while Badger can still
+	// flush, unlinks its segments, and continues in the space that this frees.
+	if len(w.Deletes) >= tendKeys && len(w.Appends)+len(w.Trims) == 0 {
+		p, size = PriorityProgress, size+int64(len(w.Deletes))*changeBytes
+	}
 	return g.take(p, size)
 }
 

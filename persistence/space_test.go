@@ -124,3 +124,14 @@ func TestEachPriorityStopsAtItsOwnFloor(t *testing.T) {
 		}
 	}
 }
+
+func TestBulkTombstonesLeaveRoomForBadgersFlush(t *testing.T) {
+	g, free := gateOf(100 * mib)
+	*free = 5 * mib
+	if err := g.check(&Write{Deletes: make([][]byte, tendKeys)}); !errors.Is(err, ErrNoSpace) {
+		t.Errorf("a sweep: got %v, want %v", err, ErrNoSpace)
+	}
+	if err := g.check(&Write{Deletes: make([][]byte, 1)}); err != nil {
+		t.Errorf("one delete: %v", err)
+	}
+}
