@@ -2,6 +2,7 @@ package broker_test
 
 import (
 	"errors"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -126,7 +127,31 @@ func TestAFullNodeGivesUpLeadershipIsTrimmedAndRejoins(t *testing.T) {
 		return ok && disk.Free > 0
 	})
 
-	makeTopic(t, c, "new", 3) // a third of it would prefer node 3
+	eventually(t, "the controller is another node, and knows too", func() bool {
+		control := c.Nodes[1].ControllerNode()
+		if control != 1 && control != 2 {
+			return false
+		}
+		_, ok := c.Nodes[control].FullDisk(3)
+		return ok
+	})
+	results, err := c.Nodes[1].Controller().CreateTopics(within(t), []controller.NewTopic{{Name: "pairs", Partitions: 3, Factor: 2}}, false)
+	if err != nil || results[0].Err != nil {
+		t.Fatal(err, results)
+	}
+	pairs, _ := c.Nodes[1].Controller().Image().Topic("pairs")
+	for _, p := range pairs.Partitions {
+		if slices.Contains(p.Replicas, 3) {
+			t.Errorf("a new partition was placed on the full node: %v", p.Replicas)
+		}
+	}
+	if moves, err := c.Nodes[1].Controller().Balance(within(t), true); err != nil || slices.ContainsFunc(moves, func(r controller.Result) bool {
+		return r.Topic.Name == "pairs" && slices.Contains(r.Topic.Partitions[0].Target, 3)
+	}) {
+		t.Errorf("balance moves replicas to the full node, or fails: %v", err)
+	}
+
+	makeTopic(t, c, "new", 3)
 	eventually(t, "the full node leads nothing", func() bool {
 		for i := range int32(3) {
 			if node, _, ok := c.Nodes[1].Leader(partition.ID{Topic: "new", Index: i}); !ok || node == 3 {

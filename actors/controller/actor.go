@@ -56,6 +56,8 @@ type Env struct {
 	Store       string
 	Incarnation uint64
 	Sequence    func() uint64
+	// DiskFull says whether a node refuses records; nil: none does. It must not block.
+	DiskFull func(node int32) bool
 	// Before is the controller whose place this one takes: those who watch that
 	// one see the images of this one.
 	Before Ref

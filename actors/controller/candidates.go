@@ -14,6 +14,7 @@ type candidates [tiers][]spot
 const (
 	tierLive     = iota
 	tierDraining // answers, but should get nothing new
+	tierFull     // answers, but refuses records
 	tierSilent   // did not answer the probe, and is not fenced yet
 	tierDown     // fenced, or a bootstrap voter that has never started
 	tiers
@@ -29,6 +30,8 @@ func newCandidates(image *Image, in Input) (c candidates) {
 			tier = tierDown
 		case silent:
 			tier = tierSilent
+		case in.isFull(b.Node):
+			tier = tierFull
 		case !b.Live():
 			tier = tierDraining
 		}
@@ -45,7 +48,7 @@ func newCandidates(image *Image, in Input) (c candidates) {
 func (c candidates) all() int { return c.running() + len(c[tierDown]) }
 
 func (c candidates) running() int {
-	return len(c[tierLive]) + len(c[tierDraining]) + len(c[tierSilent])
+	return len(c[tierLive]) + len(c[tierDraining]) + len(c[tierFull]) + len(c[tierSilent])
 }
 
 // clamp lowers factor to what can be placed now.

@@ -198,7 +198,7 @@ func (m *machine) scale(c ReplicaCount, in Input) (*Topic, error) {
 	if c.Factor < 1 || int(c.Factor) > len(live) {
 		return nil, refuse(kerr.InvalidReplicationFactor, "%d replicas need as many nodes, and %d are alive", c.Factor, len(live))
 	}
-	s := newSpread(m.now()).only(in.responsive(live, int(c.Factor)))
+	s := newSpread(m.now()).only(in.withSpace(in.responsive(live, int(c.Factor)), int(c.Factor)))
 	for n := range t.Partitions {
 		p := &t.Partitions[n]
 		if next := s.resize(t, p, int(c.Factor)); !slices.Equal(next, wantedReplicas(p)) {
@@ -234,9 +234,9 @@ func sameSet(a, b []int32) bool {
 	return true
 }
 
-func (m *machine) balance(q Balance) []Result {
+func (m *machine) balance(q Balance, in Input) []Result {
 	var results []Result
-	for _, move := range newSpread(m.now()).balance() {
+	for _, move := range newSpread(m.now()).only(in.withSpace(m.now().Live(), 1)).balance() {
 		if !q.ValidateOnly {
 			m.send(move.topic, move.index, move.replicas)
 		}

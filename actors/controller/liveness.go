@@ -21,7 +21,7 @@ func (a *Actor) peer(m Peer) {
 
 // input is what decisions take from outside now.
 func (a *Actor) input() Input {
-	in := Input{NewID: newID, Now: time.Now().UnixMilli()}
+	in := Input{NewID: newID, Now: time.Now().UnixMilli(), full: a.env.DiskFull}
 	if t := a.term; t != nil {
 		now := time.Now()
 		in.Up = func(node int32) bool { return node == a.env.Node || t.watch.answers(node, a.peers[node], now) }

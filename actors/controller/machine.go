@@ -46,7 +46,8 @@ type Input struct {
 	// stopped what it ran: its lease is over. Without them no node is up.
 	Up, Expired func(node int32) bool
 
-	silent []int32 // nodes that did not answer the probe for this request
+	full   func(node int32) bool // Env.DiskFull
+	silent []int32               // nodes that did not answer the probe for this request
 }
 
 func (in Input) up(node int32) bool { return in.Up != nil && in.Up(node) }
@@ -132,7 +133,7 @@ func (m *machine) decideNodes(request any, in Input) []Result {
 	case ScaleReplicas:
 		return m.scaleReplicas(q, in)
 	case Balance:
-		return m.balance(q)
+		return m.balance(q, in)
 	case PartitionSealed:
 		return m.partitionSealed(q)
 	case PartitionsRead:

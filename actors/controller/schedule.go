@@ -19,7 +19,7 @@ func newSchedule() *schedule { return &schedule{map[int32]time.Time{}} }
 func (s *schedule) step(m *machine, now time.Time, in Input, voters []int32) {
 	s.note(m.now(), now)
 	lost := func(node int32) bool { return s.leaves(m.now(), node, now, m.settings.lostAfter()) }
-	s.replicas(m, lost)
+	s.replicas(m, lost, in)
 	s.internal(m)
 	s.removals(m, voters)
 	if len(m.now().deployed) > 0 || len(m.now().assigned) > 0 {
@@ -57,7 +57,7 @@ type endangered struct {
 
 // replicas sends partitions away from nodes that are lost or leave, those with
 // the fewest replicas left first, and a bounded number at a time.
-func (s *schedule) replicas(m *machine, lost func(int32) bool) {
+func (s *schedule) replicas(m *machine, lost func(int32) bool, in Input) {
 	if !slices.ContainsFunc(m.now().Brokers, func(b Broker) bool { return lost(b.Node) }) {
 		return
 	}
@@ -81,7 +81,7 @@ func (s *schedule) replicas(m *machine, lost func(int32) bool) {
 		}
 	}
 	slices.SortStableFunc(list, func(a, b endangered) int { return cmp.Compare(a.live, b.live) })
-	spread := newSpread(m.now())
+	spread := newSpread(m.now()).only(in.withSpace(m.now().Live(), 1))
 	for _, e := range list {
 		p := &m.now().byID[e.topic.ID].Partitions[e.index]
 		if p.Target == nil && moving >= m.settings.movesMax() {
