@@ -83,7 +83,7 @@ func (a *Actor) admit(priority persistence.Priority, bytes int) error {
 
 // fullPeers are the other nodes that refuse records.
 func (a *Actor) fullPeers() []uint64 {
-	if a.Disks == nil {
+	if a.Disks == nil || a.core == nil {
 		return nil
 	}
 	return a.Disks.Full()

@@ -74,7 +74,7 @@ func (c *core) note() {
 			if p.Active {
 				at.heardAt = c.now
 			}
-			if p.Active && p.Match >= c.before {
+			if (p.Active || s.Quiet && !p.Silent) && p.Match >= c.before {
 				at.synced, at.syncedAt = c.ticks, c.now
 			}
 			c.contacts[p.ID] = at

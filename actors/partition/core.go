@@ -462,7 +462,8 @@ func (c *core) tick(now int64) {
 	c.expireOpen()
 	c.expireReads()
 	c.expireHandover()
-	if c.ticks%noteTicks == 0 || c.wish != nil {
+	// A group that has fallen quiet gets no later tick to refresh its ISR.
+	if c.ticks%noteTicks == 0 || c.wish != nil || c.member.Quiet() {
 		c.note()
 		c.carry()
 	}

@@ -46,10 +46,16 @@ func hintOf(m *raftpb.Message) (h fullHint) {
 	return fullHint{needed: b[1] == 1, start: record.Offset(binary.BigEndian.Uint64(b[2:]))}
 }
 
+// paused says that sending records to a follower is a waste: it has no room, and
+// the quorum does not depend on it.
+func (a *Actor) paused(node uint64) bool {
+	return a.Priority == persistence.PriorityRecords && slices.Contains(a.fullPeers(), node) && !a.quorumIsFull()
+}
+
 // addHints adds the hint to the appends that go to full followers.
 func (a *Actor) addHints(list []*raftpb.Message) {
 	full := a.fullPeers()
-	if len(full) == 0 || a.core == nil {
+	if len(full) == 0 {
 		return
 	}
 	for _, m := range list {

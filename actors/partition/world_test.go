@@ -57,7 +57,8 @@ type world struct {
 	trace  func(format string, args ...any)
 	watch  int64 // after which time a node is known to be gone
 	digest uint64
-	table  bool // the topic is compacted
+	table  bool   // the topic is compacted
+	paused uint64 // the node that is sent no backlog
 	moving
 
 	truth truth
@@ -206,6 +207,7 @@ func (n *simNode) open() {
 				return replica.Open(replica.Config{
 					ID: n.id, Founders: n.founders, Log: n.disk, Applied: applied, Records: records,
 					Snapshot: c.snapshot, Unclean: n.unclean, Seed: w.rand.Uint64() | 1, Logger: quietLog,
+					Paused: func(id uint64) bool { return id == w.paused },
 				})
 			},
 		})

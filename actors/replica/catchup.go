@@ -23,12 +23,17 @@ func (s storage) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 // sated says that all whose next entry is index have enough on their way.
 func (m *Member) sated(index uint64) bool {
 	sated := true
-	m.node.WithProgress(func(_ uint64, _ raft.ProgressType, p tracker.Progress) {
-		if p.Next == index && (p.State != tracker.StateReplicate || p.Next-p.Match <= catchUpEntries) {
+	m.node.WithProgress(func(id uint64, _ raft.ProgressType, p tracker.Progress) {
+		if p.Next == index && (p.State != tracker.StateReplicate || p.Next-p.Match <= catchUpEntries) && !m.paused(id, index) {
 			sated = false
 		}
 	})
 	return sated
+}
+
+// paused says that member id would only drop the entry at index.
+func (m *Member) paused(id, index uint64) bool {
+	return m.conf.Paused != nil && m.conf.Paused(id) && !m.state.Recordless(index)
 }
 
 // owes says that the member leads, and will have to read what it writes now for one that is away or behind.

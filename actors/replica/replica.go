@@ -67,6 +67,9 @@ type Config struct {
 	// Only says whether nobody else has a replica, whatever the log says; nil: others
 	// may. It is asked whenever that matters, and does not block.
 	Only func() bool
+	// Paused says that another member refuses records for now, so a leader does not
+	// send it its backlog; nil: none does. It must not block.
+	Paused func(id uint64) bool
 	// First: the member stands as soon as it hears another one of a group that has
 	// never had a leader; else the first election takes as long as one in which a
 	// leader is missed. It is for one member of each group.
