@@ -57,6 +57,7 @@ type taker struct {
 type markAt struct {
 	batch channelstate.Range
 	mark  Mark
+	sum   int64 // see addMark
 }
 
 // Receive is the table of contents of the actor.
@@ -210,7 +211,9 @@ func (a *Actor) store(m arrival) {
 	c := channelstate.Chunk{
 		Base: m.base, Count: n, Slab: m.batch, Last: m.base + record.Offset(n) - 1, Time: m.batch.Time(),
 	}
-	if size := m.batch.BodyBytes(); a.Log != nil && a.memory+size > a.Window {
+	size := m.batch.BodyBytes()
+	c.Large = size >= largeBatch
+	if a.Log != nil && a.memory+size > a.Window {
 		c.Slab = nil // read again when its turn comes
 		m.batch.Release()
 	} else {
@@ -227,7 +230,7 @@ func (a *Actor) store(m arrival) {
 		a.count.Put += int64(n)
 	}
 	if m.mark.Settled != nil {
-		a.marks.Add(markAt{channelstate.Range{From: c.Base, To: c.Last + 1}, m.mark})
+		a.addMark(channelstate.Range{From: c.Base, To: c.Last + 1}, m.mark)
 	}
 }
 

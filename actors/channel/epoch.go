@@ -86,5 +86,5 @@ func (a *Actor) offers() bool {
 	case a.Log != nil, a.queue.RolledBack(), a.queue.Inside():
 		return true
 	}
-	return len(a.out) < outLeasesMax && a.outBytes < outBytesMax
+	return len(a.out) < outLeasesMax && a.outBytes < outBytesMax && a.takeMax(1) > 0
 }

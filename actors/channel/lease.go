@@ -24,7 +24,7 @@ func (a *Actor) take(ctx actor.Context, m *Take) {
 		return
 	}
 	a.turnEpoch()
-	l := a.queue.Take(m.Max, m.Holder)
+	l := a.queue.Take(a.takeMax(m.Max), m.Holder)
 	if l == nil {
 		ctx.Respond(m.answer(nil, a.life))
 		return

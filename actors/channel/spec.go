@@ -136,7 +136,7 @@ func restore(s *Spec) (*channelstate.Queue, error) {
 	next := s.journal.Next()
 	var batches []channelstate.Stored
 	err = s.journal.Entries(first, func(e persistence.Entry) bool {
-		batches = append(batches, channelstate.Stored{Base: e.Base, Last: e.Last, Time: e.MaxTime})
+		batches = append(batches, channelstate.Stored{Base: e.Base, Last: e.Last, Time: e.MaxTime, Large: e.Bytes >= largeBatch})
 		next = max(next, e.Last+1)
 		return true
 	})

@@ -89,13 +89,14 @@ type file struct {
 // fileRecord is what is committed about a file under its key. Paths are below
 // Dir.
 type fileRecord struct {
-	Dir      string `json:"dir"`
-	Path     string `json:"path"`
-	Final    string `json:"final"`
-	Device   uint64 `json:"dev"`
-	Inode    uint64 `json:"ino"`
-	Length   int64  `json:"len"`
-	Renaming bool   `json:"renaming,omitempty"`
+	Dir      string   `json:"dir"`
+	Path     string   `json:"path"`
+	Final    string   `json:"final"`
+	Device   uint64   `json:"dev"`
+	Inode    uint64   `json:"ino"`
+	Length   int64    `json:"len"`
+	Renaming bool     `json:"renaming,omitempty"`
+	Head     fileHead `json:"head,omitzero"`
 }
 
 const fileKeyPrefix = "file/"
@@ -104,7 +105,7 @@ const fileKeyPrefix = "file/"
 // that. One commit holds what was pending and the last batch, which can have a
 // file for each of its records.
 const (
-	commitFiles = 1000
+	commitFiles = 800
 	batchFiles  = 1000
 	goneFiles   = 500 // whose records go
 )

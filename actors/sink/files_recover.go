@@ -94,12 +94,12 @@ func findFile(root *os.Root, rec fileRecord) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		device, inode, err := identity(f)
+		same, err := rec.describes(f)
 		_ = f.Close()
 		if err != nil {
 			return "", err
 		}
-		if device == rec.Device && inode == rec.Inode {
+		if same {
 			return name, nil
 		}
 	}

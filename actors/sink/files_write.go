@@ -62,6 +62,9 @@ func (f *file) flush() error {
 	}
 	n, err := f.os.Write(f.out)
 	f.set.mu.Lock()
+	if f.size == 0 {
+		f.rec.Head = headOf(f.out)
+	}
 	f.size += int64(n)
 	f.set.mu.Unlock()
 	if from, to := f.before&^(writeOutBytes-1), f.size&^(writeOutBytes-1); to > from {
@@ -185,7 +188,7 @@ func (s *files) create(f *file) error {
 			return err
 		}
 		_ = lockFile(o) // not every file system can
-		f.rec = fileRecord{Dir: s.dir, Path: name, Final: final, Device: device, Inode: inode}
+		f.rec = fileRecord{Dir: s.dir, Path: name, Final: final, Device: device, Inode: inode, Head: headOf(f.out)}
 		s.mu.Lock()
 		f.os, f.key = o, fileKeyPrefix+strconv.FormatUint(s.next, 10)
 		s.next++

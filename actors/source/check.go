@@ -17,10 +17,17 @@ func Check(s topologies.Settings, channels []string, compat bool) []error {
 		errs = append(errs, err)
 	}
 	kind := s.Kind()
-	if kind == nil || makers[kind.Name] == nil || kind.Name == "taildir" { // that would read its position file
+	if kind == nil || makers[kind.Name] == nil {
 		return errs
 	}
-	if _, err := New(s, Env{Log: quiet, Compat: compat, AllowExec: true, Counters: new(Counters)}); err != nil {
+	env := Env{Log: quiet, Compat: compat, AllowExec: true, Counters: new(Counters)}
+	var err error
+	if kind.Name == "taildir" { // New would read its position file
+		_, err = readTaildir(s, env)
+	} else {
+		_, err = New(s, env)
+	}
+	if err != nil {
 		errs = append(errs, err)
 	}
 	return errs

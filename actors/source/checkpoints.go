@@ -88,23 +88,28 @@ func loadCheckpoints(store *persistence.Store, agent, source string, channels []
 	if len(added) == 0 {
 		return s, nil
 	}
-	var sets []persistence.KV
-	for _, c := range added {
-		if attached > 0 {
-			for stream, at := range s.furthest(channels) {
+	w := &splitWrite{write: store.Do}
+	if attached > 0 {
+		for stream, at := range s.furthest(channels) {
+			for _, c := range added {
 				s[c][stream] = at
-				sets = append(sets, persistence.KV{Key: persistence.CheckpointKey(agent, source, c, keyLag+stream), Value: at.encode()})
+				w.set(persistence.CheckpointKey(agent, source, c, keyLag+stream), at.encode())
+				w.boundary()
 			}
 		}
-		sets = append(sets, persistence.KV{Key: persistence.CheckpointKey(agent, source, c, keyAttached), Value: []byte{1}})
 	}
-	return s, store.Do(&persistence.Write{Sets: sets})
+	// Last, so that a crash before this repeats the copy.
+	for _, c := range added {
+		w.set(persistence.CheckpointKey(agent, source, c, keyAttached), []byte{1})
+	}
+	return s, w.flush()
 }
 
 // level takes every channel back to the one that is furthest behind, on the disk
 // too: for a selector that may send what is read again to another channel than
 // before, which must not skip it.
 func (s stored) level(store *persistence.Store, agent, source string) error {
+	w := &splitWrite{write: store.Do}
 	for stream, far := range s.furthest(slices.Collect(maps.Keys(s))) {
 		low, same := far, true
 		for _, streams := range s {
@@ -120,15 +125,15 @@ func (s stored) level(store *persistence.Store, agent, source string) error {
 		if same {
 			continue
 		}
-		w := new(persistence.Write)
 		for c, streams := range s {
 			streams[stream] = low
-			w.Sets = append(w.Sets, persistence.KV{Key: persistence.CheckpointKey(agent, source, c, keyPut+stream), Value: low.encode()})
-			w.Deletes = append(w.Deletes, persistence.CheckpointKey(agent, source, c, keyLag+stream))
+			w.set(persistence.CheckpointKey(agent, source, c, keyPut+stream), low.encode())
+			w.delete(persistence.CheckpointKey(agent, source, c, keyLag+stream))
 		}
-		if err := store.Do(w); err != nil {
-			return fmt.Errorf("write the checkpoints of source %s: %w", source, err)
-		}
+		w.boundary()
+	}
+	if err := w.flush(); err != nil {
+		return fmt.Errorf("write the checkpoints of source %s: %w", source, err)
 	}
 	return nil
 }

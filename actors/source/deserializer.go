@@ -81,7 +81,7 @@ func newDeserializing(settings topologies.Settings) (*deserializing, error) {
 		if !own.Has("maxLineLength") && settings.Has("bufferMaxLineLength") {
 			d.lineMax = settings.Int("bufferMaxLineLength")
 		}
-		if d.lineMax < 1 {
+		if d.lineMax = min(d.lineMax, lineMax); d.lineMax < 1 {
 			own.Fail("maxLineLength", "a line has at least one character")
 		}
 		if d.output, err = charsetNamed(own.String("outputCharset")); err != nil {

@@ -26,6 +26,7 @@ type emitter struct {
 	stored  stored
 	rules   []string // what the interceptors are called where they drop something
 	window  chan struct{}
+	writing byteWindow              // of the batches in window
 	stopped context.CancelCauseFunc // ends the run
 	putters chan *putter            // free ones
 	settled func(seq uint64)        // is settle, bound once
@@ -143,6 +144,10 @@ func (e *emitter) forget(stream string) {
 // until they are taken or ctx ends.
 func (e *emitter) putForEver(ctx context.Context, shares []share, at Checkpoint) error {
 	if err := e.flights.awaitRoom(ctx); err != nil {
+		e.refuse(shares)
+		return err
+	}
+	if err := e.writing.await(ctx); err != nil {
 		e.refuse(shares)
 		return err
 	}

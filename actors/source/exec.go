@@ -206,7 +206,7 @@ func (s *execSource) readLines(ctx, storing context.Context, r *os.File, out Out
 		}
 		n, err := r.Read(buf)
 		for rest := buf[:n]; len(rest) > 0; {
-			if rest = c.feed(rest, s.batchSize); c.count() >= s.batchSize {
+			if rest = c.feed(rest, s.batchSize); c.full(s.batchSize) {
 				push()
 			}
 		}

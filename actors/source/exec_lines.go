@@ -29,12 +29,18 @@ func newLineCollector(s *execSource) *lineCollector {
 
 func (c *lineCollector) count() int { return len(c.ends) }
 
-// feed takes bytes until there are max lines, and answers the rest.
+// execBatchBytes ends a batch before it has batchSize lines.
+const execBatchBytes = 4 << 20
+
+// full says that there are max lines, or enough bytes, for a batch.
+func (c *lineCollector) full(max int) bool { return len(c.ends) >= max || c.last >= execBatchBytes }
+
+// feed takes bytes until a batch is full, and answers the rest.
 func (c *lineCollector) feed(b []byte, max int) []byte {
 	if c.unit > 1 {
 		return c.feedWide(b, max)
 	}
-	for len(b) > 0 && len(c.ends) < max {
+	for len(b) > 0 && !c.full(max) {
 		if c.skip {
 			c.skip = false
 			if b[0] == '\n' {
@@ -57,7 +63,7 @@ func (c *lineCollector) feed(b []byte, max int) []byte {
 
 // feedWide does so for character sets whose units are two or four bytes.
 func (c *lineCollector) feedWide(b []byte, max int) []byte {
-	for len(b) > 0 && len(c.ends) < max {
+	for len(b) > 0 && !c.full(max) {
 		n := min(c.unit-len(c.torn), len(b))
 		c.torn = append(c.torn, b[:n]...)
 		b = b[n:]
@@ -135,7 +141,7 @@ func (c *lineCollector) drop(n int) {
 	for i := range c.ends {
 		c.ends[i] -= gone
 	}
-	if cap(c.text) > lineMax/16 && len(c.text) < blockMax { // one huge line does not stay
+	if cap(c.text) > lineMax/16 && len(c.text) < blockMax && gone < lineMax { // one huge line does not stay
 		c.text = append(make([]byte, 0, blockMax), c.text...)
 	}
 }

@@ -177,7 +177,7 @@ func (h *httpSource) count(err error) {
 
 // read claims the request's body for batch.
 func (h *httpSource) read(w http.ResponseWriter, r *http.Request, batch *charged) error {
-	limit := h.handler.limit()
+	limit := min(h.handler.limit(), httpMemoryMax-httpFirstBuffer) // more would be told to retry for ever
 	if r.ContentLength > limit {
 		return refused(http.StatusRequestEntityTooLarge, "a request may have %d bytes", limit)
 	}

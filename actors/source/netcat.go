@@ -35,7 +35,7 @@ type netcat struct {
 func newNetcat(s topologies.Settings, env Env) (Source, error) {
 	n := &netcat{
 		tcpServer: newTCPServer(s.String("bind"), s.Int("port"), nil, env),
-		lineMax:   s.Int("max-line-length"),
+		lineMax:   min(s.Int("max-line-length"), lineMax),
 		ack:       s.Bool("ack-every-event"),
 	}
 	var err error
@@ -124,6 +124,7 @@ func (c *netcatConn) takeLines(ctx context.Context) bool {
 		c.store(ctx)
 		if tooLong {
 			c.counters.Malformed.Add(1)
+			c.log.Warn("line is longer than max-line-length; closing the connection", "peer", c.conn.RemoteAddr().String(), "limit", c.lineMax)
 			c.answer = fmt.Appendf(c.answer, "FAILED: line exceeds the maximum length (%d chars, including newline)\n", c.lineMax)
 		}
 		ok = c.flush() && !tooLong && ctx.Err() == nil

@@ -118,6 +118,9 @@ func (e *emitter) cut(p *plan) [][]share {
 		capacity := e.Channels[s.channel].Capacity()
 		n = max(n, (s.batch.Len()+capacity-1)/capacity)
 	}
+	if e.oversized(p) {
+		return e.cutBySize(p)
+	}
 	if n == 1 {
 		p.pieces = append(p.pieces, p.required)
 		return p.pieces

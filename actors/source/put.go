@@ -40,6 +40,8 @@ func (e *emitter) put(ctx context.Context, shares []share, at Checkpoint) error 
 		p.shares = append(p.shares, one)
 	}
 	l := newLanding(e, shares)
+	l.bytes = bytes
+	e.writing.add(bytes)
 	if tracked {
 		l.tracked, l.seq = true, e.flights.add(at, e.lagging(shares, at), memory+1, bytes)
 		for i := range p.shares {
@@ -57,6 +59,7 @@ func (e *emitter) put(ctx context.Context, shares []share, at Checkpoint) error 
 		if tracked {
 			e.flights.abort(l.seq)
 		}
+		e.writing.add(-bytes)
 		l.free()
 	}
 	return err
@@ -107,6 +110,7 @@ type landing struct {
 	e       *emitter
 	records int // copies, in all shares
 	shares  int
+	bytes   int
 	tracked bool
 	seq     uint64
 	done    func(error) // is land, bound once
@@ -133,6 +137,7 @@ func (l *landing) land(err error) {
 	now := *l
 	l.free()
 	e := now.e
+	e.writing.add(-now.bytes)
 	<-e.window
 	if err != nil {
 		if now.tracked {

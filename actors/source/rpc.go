@@ -14,7 +14,7 @@ import (
 const (
 	// rpcMessageMax bounds one call, rpcMemoryMax all larger than rpcSmall that are
 	// being read.
-	rpcMessageMax = 64 << 20
+	rpcMessageMax = lineMax + 1<<20 // the longest line of another agent fits, with headers
 	rpcMemoryMax  = 256 << 20
 	rpcSmall      = 256 << 10
 )

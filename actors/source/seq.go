@@ -12,6 +12,9 @@ import (
 // seqStream is the one stream of a seq source: its position is the next number.
 const seqStream = "seq"
 
+// generatedBatchMax bounds the records that seq and stress make at once.
+const generatedBatchMax = 1 << 20
+
 // seq counts: the body of each record is the next number, from 0. It goes on
 // where it stopped; in Flume it begins at 0 again with every start.
 type seq struct {
@@ -23,7 +26,7 @@ type seq struct {
 
 func newSeq(settings topologies.Settings, env Env) (Source, error) {
 	s := &seq{
-		batch: max(1, settings.Int("batchSize")),
+		batch: min(max(1, settings.Int("batchSize")), generatedBatchMax),
 		end:   uint64(settings.Int64("totalEvents")),
 	}
 	if err := settings.Err(); err != nil {

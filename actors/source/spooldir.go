@@ -34,33 +34,38 @@ type spooldir struct {
 	recursive  bool
 	order      string
 	pollDelay  time.Duration
+	quiet      time.Duration // see awaitWriters
 	batchSize  int
 	fileHeader string // "" for none
 	baseHeader string
 	read       *deserializing
 
-	stored map[string][]Checkpoint
-	begun  map[string]bool // the streams that were stored when the source was made
-	ended  map[string]int  // those of them that came to an end, and how often
-	meta   flumeMeta       // what Flume has written since
-	wrote  *ownWrites
-	root   *os.Root
-	list   spoolList
+	stored    map[string][]Checkpoint
+	begun     map[string]bool   // the streams that were stored when the source was made
+	byContent map[string]string // the same, by withoutInode
+	ended     map[string]int    // those of them that came to an end, and how often
+	meta      flumeMeta         // what Flume has written since
+	wrote     *ownWrites
+	root      *os.Root
+	list      spoolList
+	watch     *writerWatch
 
 	metaWritten flumeMeta       // the keeper's
 	changed     map[string]bool // directories to be synced; the keeper's
 
-	mu      sync.Mutex
-	files   map[string]*spoolFile // by stream: read, and not yet done with
-	done    []*spoolFile          // settled, to be marked
-	at      flumeMeta             // settled progress
-	emitted int                   // batches
-	settled int
-	stopped bool
-	kick    chan struct{}
-	marked  map[string]bool // streams that the keeper was done with lately
-	odd     map[string]bool // what has been said once
-	fatal   chan error      // with Flume's defects: the source ends
+	mu          sync.Mutex
+	files       map[string]*spoolFile   // by stream: read, and not yet done with
+	named       map[string][]*spoolFile // the same, by name
+	unconfirmed map[string]*receipt     // by name; see unconfirmedDir
+	done        []*spoolFile            // settled, to be marked
+	at          flumeMeta               // settled progress
+	emitted     int                     // batches
+	settled     int
+	stopped     bool
+	kick        chan struct{}
+	marked      map[string]bool // streams that the keeper was done with lately
+	odd         map[string]bool // what has been said once
+	fatal       chan error      // with Flume's defects: the source ends
 }
 
 // spoolFile is a file in the directory. Its stream names exactly this content:
@@ -73,35 +78,45 @@ type spoolFile struct {
 	stream string
 	last   Checkpoint // emitted
 	aside  error      // why it cannot be done with
+
+	receipt *receipt // of what was delivered of it earlier; nil: nothing
+	sum     uint32   // see contentSum; known once it is read
+	unknown bool     // whether it has a writer, when it is done
+	movedTo string   // its name while it is being marked; "" is rel
 }
 
 // spoolData is what a checkpoint remembers besides the position.
 type spoolData struct {
-	Flume int64 `json:"flume,omitempty"` // where Flume would go on, unless it is the position
-	Done  bool  `json:"done,omitempty"`  // everything was read
-	Aside bool  `json:"aside,omitempty"` // it could not be read, or not be moved
+	Flume int64  `json:"flume,omitempty"` // where Flume would go on, unless it is the position
+	Done  bool   `json:"done,omitempty"`  // everything was read
+	Aside bool   `json:"aside,omitempty"` // it could not be read, or not be moved
+	Sum   uint32 `json:"sum,omitempty"`   // see contentSum
 }
 
 func newSpooldir(settings topologies.Settings, env Env) (Source, error) {
 	s := &spooldir{
-		log:       env.Log,
-		counters:  env.Counters,
-		compat:    env.Compat,
-		dir:       settings.String("spoolDir"),
-		suffix:    settings.String("fileSuffix"),
-		recursive: settings.Bool("recursiveDirectorySearch"),
-		order:     strings.ToLower(settings.String("consumeOrder")),
-		pollDelay: settings.Duration("pollDelay"),
-		batchSize: max(1, settings.Int("batchSize")),
-		stored:    map[string][]Checkpoint{},
-		begun:     map[string]bool{},
-		ended:     map[string]int{},
-		marked:    map[string]bool{},
-		changed:   map[string]bool{},
-		odd:       map[string]bool{},
-		files:     map[string]*spoolFile{},
-		kick:      make(chan struct{}, 1),
-		fatal:     make(chan error, 1),
+		log:         env.Log,
+		counters:    env.Counters,
+		compat:      env.Compat,
+		dir:         settings.String("spoolDir"),
+		suffix:      settings.String("fileSuffix"),
+		recursive:   settings.Bool("recursiveDirectorySearch"),
+		order:       strings.ToLower(settings.String("consumeOrder")),
+		pollDelay:   settings.Duration("pollDelay"),
+		quiet:       settings.Duration("quietPeriod"),
+		named:       map[string][]*spoolFile{},
+		unconfirmed: map[string]*receipt{},
+		batchSize:   max(1, settings.Int("batchSize")),
+		stored:      map[string][]Checkpoint{},
+		begun:       map[string]bool{},
+		byContent:   map[string]string{},
+		ended:       map[string]int{},
+		marked:      map[string]bool{},
+		changed:     map[string]bool{},
+		odd:         map[string]bool{},
+		files:       map[string]*spoolFile{},
+		kick:        make(chan struct{}, 1),
+		fatal:       make(chan error, 1),
 	}
 	if s.dir == "" {
 		settings.Fail("spoolDir", "a directory has to be named")
@@ -137,6 +152,7 @@ func newSpooldir(settings topologies.Settings, env Env) (Source, error) {
 	for stream, at := range env.Checkpoints {
 		if len(at) > 0 {
 			s.stored[stream], s.begun[stream] = at, true
+			s.byContent[withoutInode(stream)] = stream
 		}
 	}
 	s.wrote = openOwnWrites(env.Dir, "spooldir-meta.sha256")
@@ -167,6 +183,8 @@ func (s *spooldir) Run(ctx context.Context, out Out) error {
 	if err := s.prepare(); err != nil {
 		return err
 	}
+	s.watch = newWriterWatch(s.wanted)
+	defer s.watch.close()
 	stop, done := make(chan struct{}), make(chan struct{})
 	keeping, cancel := context.WithCancel(ctx)
 	go func() { defer contain(ctx); defer close(done); s.keep(keeping, out, stop) }()
@@ -198,6 +216,9 @@ func (s *spooldir) prepare() (err error) {
 			return fmt.Errorf("files cannot be made and deleted in spoolDir: %w", err)
 		}
 	}
+	if err := s.loadUnconfirmed(); err != nil {
+		return fmt.Errorf("trackerDir: %w", err)
+	}
 	meta, foreign := loadFlumeMeta(s.metaPath(), s.wrote, s.log)
 	if foreign {
 		s.meta = meta
@@ -223,6 +244,8 @@ func (s *spooldir) readFiles(ctx context.Context, out Out) error {
 		select {
 		case err := <-s.fatal:
 			return err
+		case <-ctx.Done():
+			return nil
 		default:
 		}
 		f, err := s.nextFile()
@@ -240,7 +263,7 @@ func (s *spooldir) readFiles(ctx context.Context, out Out) error {
 				return err
 			case <-ctx.Done():
 				return nil
-			case <-time.After(max(s.pollDelay, time.Millisecond)):
+			case <-time.After(max(s.pollDelay, time.Millisecond, s.list.rest)):
 			}
 			continue
 		}
@@ -274,10 +297,16 @@ func (s *spooldir) forgetMissing(ctx context.Context, out Out) error {
 	return nil
 }
 
+// oddMax bounds how much is remembered of what was said.
+const oddMax = 100_000
+
 // once logs what need not be said twice.
 func (s *spooldir) once(key, text string, args ...any) {
 	s.mu.Lock()
 	said := s.odd[key]
+	if !said && len(s.odd) >= oddMax {
+		clear(s.odd)
+	}
 	s.odd[key] = true
 	s.mu.Unlock()
 	if !said {

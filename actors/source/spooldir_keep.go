@@ -1,6 +1,7 @@
 package source
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -118,7 +119,7 @@ func (s *spooldir) markDone() (gone []*spoolFile) {
 			s.at = flumeMeta{}
 		}
 		if ended {
-			delete(s.files, f.stream)
+			s.letGo(f)
 			s.noteMarked(f.stream)
 			if s.begun[f.stream] {
 				s.ended[f.stream]++
@@ -204,26 +205,48 @@ func (s *spooldir) complete(f *spoolFile) error {
 	if !f.is(info) {
 		return errChanged
 	}
+	file, err := s.open(f)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = file.Close() }()
+	w := s.writersOf(f, file)
+	f.unknown = w == writersUnknown && s.quiet > 0
 	switch {
+	case s.usesMarkers(), w == writersOpen, s.delete && f.unknown && time.Since(f.mtime) < deleteAfter, !s.delete && s.isCompleted(f.rel):
+		// It stays where it is, and a later listing finds what is added.
+		return s.writeReceipt(f, f.rel, file)
 	case s.delete:
-		s.changes(filepath.Join(s.dir, f.rel))
-		return s.root.Remove(f.rel)
-	case s.track:
-		path := s.trackerPath(f.rel)
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+		// Hidden first: once it has no name, what a writer adds cannot be kept.
+		if err := s.rename(f, file, filepath.Join(filepath.Dir(f.rel), fmt.Sprintf(".sluice-deleting-%d", f.id.inode))); err != nil {
 			return err
 		}
-		marker, err := os.OpenFile(path, os.O_CREATE|os.O_WRONLY, 0o644)
-		if err != nil {
-			return err
-		}
-		return errors.Join(marker.Close(), syncDir(filepath.Dir(path)))
+		return s.root.Remove(f.movedTo)
 	}
 	if _, err := s.root.Lstat(f.rel + s.suffix); err == nil {
 		return fmt.Errorf("%s exists: the name was used before", f.rel+s.suffix)
 	}
+	if err := s.rename(f, file, f.rel+s.suffix); err != nil || !f.unknown {
+		return err
+	}
+	return s.writeReceipt(f, f.movedTo, file)
+}
+
+// rename gives f, which is open as file, another name, and sees that no writer came
+// in between.
+func (s *spooldir) rename(f *spoolFile, file *os.File, to string) error {
 	s.changes(filepath.Join(s.dir, f.rel))
-	return s.root.Rename(f.rel, f.rel+s.suffix)
+	if err := s.root.Rename(f.rel, to); err != nil {
+		return err
+	}
+	f.movedTo = to
+	s.dropReceipt(f.rel)
+	open := probeLease(file) == writersOpen
+	info, err := s.root.Lstat(to)
+	if err == nil && (open || !f.is(info)) {
+		return errChanged
+	}
+	return err
 }
 
 // moveAside moves a file that breaks the rules of the directory out of the way:
@@ -232,7 +255,7 @@ func (s *spooldir) moveAside(f *spoolFile, why error) bool {
 	s.counters.GenericProcessingFail.Add(1)
 	aside := filepath.Join(s.trackerDir, "aside")
 	err := os.MkdirAll(aside, 0o755)
-	from, to := filepath.Join(s.dir, f.rel), freeName(filepath.Join(aside, strings.ReplaceAll(f.rel, "/", "_")))
+	from, to := filepath.Join(s.dir, cmp.Or(f.movedTo, f.rel)), freeName(filepath.Join(aside, strings.ReplaceAll(f.rel, "/", "_")))
 	if err == nil {
 		for _, path := range []string{from, to, aside, s.trackerDir} {
 			s.changes(path)

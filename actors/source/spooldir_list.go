@@ -17,19 +17,27 @@ type spoolList struct {
 	queue   []*spoolFile
 	streams map[string]bool // of all files that were there
 	until   time.Time       // when it is too old: a younger or older file may have come
+	read    bool            // a file of it was read; until then a new one would begin with the same
+	rest    time.Duration   // before the next listing, when there is nothing to read
+
+	// What is remembered from one listing to the next, by stream.
+	marked, markedBefore map[string]bool      // their markers say that they are done
+	quiet, quietBefore   map[string]time.Time // since when they are seen unchanged
+	receipts             map[string]bool      // names that have one in unconfirmedDir
 }
 
 // listFor is how long a listing serves, at least.
 const listFor = 500 * time.Millisecond
 
-// nextFile is the next file to be read, or nil.
+// nextFile is the next file to be read, or nil at the end of a listing.
 func (s *spooldir) nextFile() (*spoolFile, error) {
-	if len(s.list.queue) == 0 || time.Now().After(s.list.until) {
+	if time.Now().After(s.list.until) && (s.list.read || len(s.list.queue) == 0) {
 		if err := s.relist(); err != nil {
 			return nil, err
 		}
 	}
 	if len(s.list.queue) == 0 {
+		s.list.until = time.Time{}
 		return nil, nil
 	}
 	f := s.list.queue[0]
@@ -39,14 +47,20 @@ func (s *spooldir) nextFile() (*spoolFile, error) {
 
 func (s *spooldir) relist() error {
 	begun := time.Now()
-	s.list = spoolList{streams: map[string]bool{}}
+	s.list = spoolList{
+		streams: map[string]bool{}, receipts: map[string]bool{},
+		marked: map[string]bool{}, markedBefore: s.list.marked,
+		quiet: map[string]time.Time{}, quietBefore: s.list.quiet,
+	}
 	if err := s.inPlace(); err != nil {
 		return err
 	}
 	if err := s.listDir("."); err != nil {
 		return fmt.Errorf("list %s: %w", s.dir, err)
 	}
+	s.dropStaleReceipts()
 	// A large directory is not listed all the time.
+	s.list.rest = restAfter(time.Since(begun))
 	s.list.until = time.Now().Add(max(listFor, 10*time.Since(begun)))
 	q := s.list.queue
 	switch s.order {
@@ -81,6 +95,7 @@ func (s *spooldir) inPlace() error {
 }
 
 func (s *spooldir) listDir(dir string) error {
+	s.watch.add(filepath.Join(s.dir, dir))
 	d, err := s.root.Open(dir)
 	if err != nil {
 		return err
@@ -101,7 +116,7 @@ func (s *spooldir) listDir(dir string) error {
 			}
 			continue
 		}
-		if s.wanted(e.Name()) {
+		if s.wanted(e.Name()) || s.unconfirmedReceipt(rel) != nil {
 			s.consider(rel)
 		}
 	}
@@ -110,9 +125,11 @@ func (s *spooldir) listDir(dir string) error {
 
 // wanted says whether a file's name makes it a candidate.
 func (s *spooldir) wanted(name string) bool {
-	return !strings.HasSuffix(name, s.suffix) && !strings.HasPrefix(name, ".") &&
+	return !s.isCompleted(name) && !strings.HasPrefix(name, ".") &&
 		!s.isCanary(name) && s.full(s.include, name) && !s.full(s.ignore, name)
 }
+
+func (s *spooldir) isCompleted(name string) bool { return strings.HasSuffix(name, s.suffix) }
 
 // isCanary knows the test files of a source on the same directory, and of one
 // that was killed at its start.
@@ -146,18 +163,23 @@ func (s *spooldir) consider(rel string) {
 	}
 	f := &spoolFile{rel: rel, id: id, size: info.Size(), mtime: info.ModTime()}
 	f.stream = fmt.Sprintf("%s:%d:%d:%d", rel, id.inode, f.size, f.mtime.UnixNano())
+	f.stream = s.renumbered(f)
 	// Somebody may give a file its old name back, to have it read again.
 	s.mu.Lock()
 	if n := s.ended[f.stream]; n > 0 {
 		f.stream = fmt.Sprintf("%s:%d", f.stream, n)
 	}
 	s.mu.Unlock()
-	if s.track && s.tracked(rel) {
+	if s.busy(f) { // first: the keeper writes a receipt before it lets go of the file
+		s.list.streams[f.stream] = true
+		return
+	}
+	if s.delivered(f) {
 		return
 	}
 	s.list.streams[f.stream] = true
-	if s.busy(f) {
-		return
+	if since, ok := s.list.quietBefore[f.stream]; ok {
+		s.list.quiet[f.stream] = since
 	}
 	s.list.queue = append(s.list.queue, f)
 }
@@ -167,18 +189,26 @@ func (s *spooldir) consider(rel string) {
 func (s *spooldir) busy(f *spoolFile) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, other := range s.files {
-		if other.rel == f.rel && (other.id == f.id || other.aside == nil) {
+	for _, other := range s.named[f.rel] {
+		if other.id == f.id || other.aside == nil {
 			return true
 		}
 	}
 	return false
 }
 
-// tracked says whether the tracker directory says that the file is done.
-func (s *spooldir) tracked(rel string) bool {
-	_, err := os.Lstat(s.trackerPath(rel))
-	return err == nil
+// hold notes that f is on its way. s.mu is held.
+func (s *spooldir) hold(f *spoolFile) {
+	s.files[f.stream] = f
+	s.named[f.rel] = append(s.named[f.rel], f)
+}
+
+// letGo takes hold back. s.mu is held.
+func (s *spooldir) letGo(f *spoolFile) {
+	delete(s.files, f.stream)
+	if s.named[f.rel] = slices.DeleteFunc(s.named[f.rel], func(o *spoolFile) bool { return o == f }); len(s.named[f.rel]) == 0 {
+		delete(s.named, f.rel)
+	}
 }
 
 func (s *spooldir) trackerPath(rel string) string {

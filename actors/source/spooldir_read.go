@@ -18,10 +18,9 @@ import (
 // ends nothing but the file.
 func (s *spooldir) readFile(ctx context.Context, out Out, f *spoolFile) error {
 	s.mu.Lock()
-	s.files[f.stream] = f
+	s.hold(f)
 	s.mu.Unlock()
 	stored := s.stored[f.stream]
-	delete(s.stored, f.stream)
 	if len(stored) > 0 {
 		f.last = stored[0]
 		var d spoolData
@@ -31,11 +30,20 @@ func (s *spooldir) readFile(ctx context.Context, out Out, f *spoolFile) error {
 			if d.Aside {
 				f.aside = errors.New("it was so already when the source last ran")
 			}
+			delete(s.stored, f.stream)
 			s.finished(f)
 			return nil
 		}
 	}
 	err := s.readRecords(ctx, out, f, stored)
+	if errors.Is(err, errNotReady) {
+		s.mu.Lock()
+		s.letGo(f)
+		s.mu.Unlock()
+		return nil
+	}
+	delete(s.stored, f.stream)
+	s.list.read = true
 	if err == nil || ctx.Err() != nil {
 		return err
 	}
@@ -70,7 +78,7 @@ func (s *spooldir) wasMarked(f *spoolFile) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.marked[f.stream] {
-		delete(s.files, f.stream)
+		s.letGo(f)
 	}
 	return s.marked[f.stream]
 }
@@ -78,19 +86,39 @@ func (s *spooldir) wasMarked(f *spoolFile) bool {
 // drop forgets a file that is not there.
 func (s *spooldir) drop(ctx context.Context, out Out, f *spoolFile) error {
 	s.mu.Lock()
-	delete(s.files, f.stream)
+	s.letGo(f)
 	s.mu.Unlock()
 	return s.emit(ctx, out, record.NewSlab(0), Checkpoint{Stream: f.stream, Gone: true})
 }
 
 func (s *spooldir) readRecords(ctx context.Context, out Out, f *spoolFile, stored []Checkpoint) error {
 	file, err := s.open(f)
+	if errors.Is(err, errChanged) {
+		return errNotReady // since the listing; the next one has it as it is now
+	}
 	if err != nil {
 		return err
 	}
 	defer file.Close()
+	if err := s.awaitWriters(f, file); err != nil {
+		return err
+	}
+	next, ahead := resume(stored)
+	if f.receipt != nil {
+		delivered, err := f.receipt.resumeAt(file)
+		if err != nil {
+			return err
+		}
+		if !f.receipt.covers(f) {
+			s.log.Warn("file has changed since it was done; reading what is new", "file", f.rel, "from", delivered, "size", f.size)
+		}
+		next = max(next, delivered)
+	}
 	if f.size == 0 {
 		return s.emitEmpty(ctx, out, f)
+	}
+	if f.sum, err = contentSum(file, f.size); err != nil {
+		return err
 	}
 	d, err := s.read.make(s.read, spooledFile{r: file, size: f.size, compat: s.compat, truncated: func(pos int64) {
 		s.counters.Truncated.Add(1)
@@ -99,7 +127,6 @@ func (s *spooldir) readRecords(ctx context.Context, out Out, f *spoolFile, store
 	if err != nil {
 		return err
 	}
-	next, ahead := resume(stored)
 	if err := d.seek(next); err != nil {
 		return err
 	}
@@ -143,7 +170,7 @@ func (s *spooldir) seekFlume(d deserializer, f *spoolFile, next uint64) error {
 // emitBatch sends a batch on its way, with the headers of its file.
 func (s *spooldir) emitBatch(ctx context.Context, out Out, f *spoolFile, d deserializer, batch *record.Slab) error {
 	pos, flume := d.place()
-	data := spoolData{Done: d.atEnd()}
+	data := spoolData{Done: d.atEnd(), Sum: f.sum}
 	if flume != int64(pos) {
 		data.Flume = flume
 	}
@@ -163,7 +190,9 @@ func (s *spooldir) emitBatch(ctx context.Context, out Out, f *spoolFile, d deser
 func (s *spooldir) emitEmpty(ctx context.Context, out Out, f *spoolFile) error {
 	batch := record.NewSlab(headroom)
 	batch.SetTime(time.Now().UnixMilli())
-	batch.Mark(0, 0)
+	if f.receipt == nil {
+		batch.Mark(0, 0)
+	}
 	s.dress(batch, f)
 	data, _ := json.Marshal(spoolData{Done: true})
 	return s.emit(ctx, out, batch, Checkpoint{Stream: f.stream, Pos: 1, Data: data})

@@ -24,7 +24,7 @@ func (e *emitter) Store(ctx context.Context, batch *record.Slab) error {
 	}
 	defer p.free()
 	for _, s := range p.required {
-		if e.Whole && s.batch.Len() > e.Channels[s.channel].Capacity() {
+		if e.Whole && (s.batch.Len() > e.Channels[s.channel].Capacity() || e.tooLarge(s)) {
 			p.release()
 			e.ledger.undo(records)
 			e.Counters.ChannelWriteFail.Add(1)

@@ -3,6 +3,7 @@ package source
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"math"
 	"time"
 
@@ -20,7 +21,7 @@ type stress struct {
 func newStress(settings topologies.Settings, _ Env) (Source, error) {
 	s := &stress{
 		size:  settings.Int("size"),
-		batch: max(1, settings.Int("batchSize")),
+		batch: min(max(1, settings.Int("batchSize")), generatedBatchMax),
 		rate:  settings.Int("maxEventsPerSecond"),
 	}
 	// What Emit has taken reaches the channels, so every event counts as
@@ -28,6 +29,9 @@ func newStress(settings topologies.Settings, _ Env) (Source, error) {
 	s.total = min(endless(settings.Int64("maxTotalEvents")), endless(settings.Int64("maxSuccessfulEvents")))
 	if s.size < 0 {
 		settings.Fail("size", "a body cannot be shorter than 0 bytes")
+	}
+	if s.size > storedBytesMax {
+		settings.Fail("size", fmt.Sprintf("a body has at most %d bytes", storedBytesMax))
 	}
 	return s, settings.Err()
 }

@@ -40,7 +40,7 @@ type customFormat struct{ regex, search, replace, date string }
 
 func newSyslogOptions(s topologies.Settings, env Env, multiport bool) syslogOptions {
 	o := syslogOptions{
-		multiport: multiport, compat: env.Compat, eventSize: s.Int("eventSize"), keep: readKeep(s.String("keepFields")),
+		multiport: multiport, compat: env.Compat, eventSize: min(s.Int("eventSize"), lineMax), keep: readKeep(s.String("keepFields")),
 		ipHeader: s.String("clientIPHeader"), nameHeader: s.String("clientHostnameHeader"), zone: time.Local,
 		format: customFormat{s.String("format.regex"), s.String("format.search"), s.String("format.replace"), s.String("format.dateFormat")},
 	}

@@ -41,10 +41,14 @@ type taildir struct {
 	backoffMax     time.Duration
 	cachedMatching bool
 
-	stored  map[string]storedStream // by name, until their file is found
-	lives   map[uint64]int          // by inode: the first generation that no stream of an earlier run has
-	listed  map[uint64][]position   // the position file's entries by inode
-	foreign bool                    // and they win
+	positionFile string
+	writeEvery   time.Duration
+
+	stored  storedIndex           // until their file is found
+	ended   []endedStream         // of truncated files, until they can be forgotten
+	lives   map[uint64]int        // by inode: the first generation that no stream of an earlier run has
+	listed  map[uint64][]position // the position file's entries by inode
+	foreign bool                  // and they win
 	book    *positionBook
 
 	opened   int // files
@@ -52,6 +56,8 @@ type taildir struct {
 	files    map[fileID]*tailFile
 	order    []*tailFile // oldest change first
 	byPath   map[string]*tailFile
+	inodes   inodeIndex // as of the last listing
+	schedule tailSchedule
 	watch    *tailWatch
 	relist   bool      // a name came or went
 	started  time.Time // when everything had been listed for the first time
@@ -71,6 +77,16 @@ type emission struct {
 }
 
 func newTaildir(settings topologies.Settings, env Env) (Source, error) {
+	t, err := readTaildir(settings, env)
+	if err != nil {
+		return nil, err
+	}
+	t.load(env)
+	return t, nil
+}
+
+// readTaildir checks the settings. It touches no file.
+func readTaildir(settings topologies.Settings, env Env) (*taildir, error) {
 	t := &taildir{
 		log:            env.Log,
 		counters:       env.Counters,
@@ -83,7 +99,9 @@ func newTaildir(settings topologies.Settings, env Env) (Source, error) {
 		backoffStep:    settings.Duration("backoffSleepIncrement"),
 		backoffMax:     settings.Duration("maxBackoffSleep"),
 		cachedMatching: settings.Bool("cachePatternMatching"),
-		stored:         map[string]storedStream{},
+		stored:         newStoredIndex(),
+		inodes:         inodeIndex{},
+		writeEvery:     settings.Duration("writePosInterval"),
 		lives:          map[uint64]int{},
 		openMax:        openLimit(),
 		files:          map[fileID]*tailFile{},
@@ -98,7 +116,8 @@ func newTaildir(settings topologies.Settings, env Env) (Source, error) {
 	}
 	names := slices.DeleteFunc(settings.List("filegroups"), func(name string) bool { return settings.String("filegroups."+name) == "" })
 	if len(names) == 0 {
-		return nil, fmt.Errorf("%s: filegroups names no group that has files: set filegroups.<name>", settings.Name())
+		settings.Fail("filegroups", "it names no group that has files: set filegroups.<name>")
+		return nil, settings.Err()
 	}
 	for _, name := range names {
 		g, err := newTailGroup(settings, name, env)
@@ -111,27 +130,28 @@ func newTaildir(settings topologies.Settings, env Env) (Source, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: positionFile: %w", settings.Name(), err)
 	}
-	interval := settings.Duration("writePosInterval")
-	if err := settings.Err(); err != nil {
-		return nil, err
-	}
+	t.positionFile = path
+	return t, settings.Err()
+}
+
+// load takes up the checkpoints and the position file.
+func (t *taildir) load(env Env) {
 	for stream, at := range env.Checkpoints {
 		if id, generation, ok := parseStream(stream); ok && len(at) > 0 {
-			t.stored[stream] = newStoredStream(at)
+			t.stored.add(newStoredStream(stream, at))
 			t.lives[id.inode] = max(t.lives[id.inode], generation+1)
 		}
 	}
 	wrote := openOwnWrites(env.Dir, "taildir-position.sha256")
-	entries, foreign := loadPositions(path, wrote, t.log)
+	entries, foreign := loadPositions(t.positionFile, wrote, t.log)
 	// Without the hashes nobody can tell who wrote the file; what is stored is
 	// exact, and the file may lag behind it.
-	t.foreign = foreign && (wrote.known || len(t.stored) == 0)
+	t.foreign = foreign && (wrote.known || len(t.stored.byName) == 0)
 	t.listed = map[uint64][]position{}
 	for _, p := range entries {
 		t.listed[p.Inode] = append(t.listed[p.Inode], p)
 	}
-	t.book = newPositionBook(path, interval, wrote, t.log)
-	return t, nil
+	t.book = newPositionBook(t.positionFile, t.writeEvery, wrote, t.log)
 }
 
 func (t *taildir) Settled(at Checkpoint) { t.book.settle(at) }
@@ -179,9 +199,13 @@ func (t *taildir) follow(ctx context.Context) error {
 	if err := t.look(ctx, true); err != nil {
 		return err
 	}
+	t.book.open()
 	for ctx.Err() == nil {
 		read := false
-		for _, f := range slices.Clone(t.order) {
+		for _, f := range t.schedule.round() {
+			if ctx.Err() != nil {
+				return nil
+			}
 			if !f.dirty {
 				continue
 			}
@@ -194,14 +218,17 @@ func (t *taildir) follow(ctx context.Context) error {
 		if err := t.retire(ctx); err != nil {
 			return err
 		}
+		if err := t.forgetEnded(ctx); err != nil {
+			return err
+		}
 		if read {
 			t.polls = 0
-			if t.relist || time.Since(t.lastLook) > lookInterval {
+			if t.lookDue(t.relist) {
 				if err := t.look(ctx, false); err != nil {
 					return err
 				}
 			}
-			if slices.ContainsFunc(t.order, func(f *tailFile) bool { return f.dirty }) {
+			if len(t.schedule.due) > 0 {
 				continue
 			}
 		}
@@ -236,7 +263,9 @@ func (t *taildir) send(ctx context.Context, batch *record.Slab, at Checkpoint) e
 		case <-t.again.C:
 			// What came since is opened: it may be deleted or renamed before the
 			// channel takes anything again.
-			_ = t.list()
+			if t.lookDue(true) {
+				_ = t.list()
+			}
 		}
 	}
 }
@@ -245,12 +274,18 @@ func (t *taildir) send(ctx context.Context, batch *record.Slab, at Checkpoint) e
 // many records there were. With flush a last line without newline counts.
 func (t *taildir) turn(ctx context.Context, f *tailFile, flush bool) (read int, err error) {
 	f.dirty = false
+	defer func() {
+		t.schedule.rested(f)
+		if f.f != nil {
+			t.schedule.retireBy(f.quietSince().Add(t.idle))
+		}
+	}()
 	if ok, err := t.ready(ctx, f); !ok || err != nil {
 		return 0, err
 	}
 	for n := int64(0); ; n++ {
 		if n >= t.turnMax {
-			f.dirty = true
+			t.schedule.wake(f)
 			return read, nil
 		}
 		from := f.pos
@@ -265,7 +300,8 @@ func (t *taildir) turn(ctx context.Context, f *tailFile, flush bool) (read int, 
 		}
 		if f.outgrown() {
 			batch.Release()
-			f.dirty = true // the next look begins it anew
+			f.distrust() // the next look begins it anew
+			t.schedule.wake(f)
 			return read, nil
 		}
 		if cut {
@@ -280,11 +316,10 @@ func (t *taildir) turn(ctx context.Context, f *tailFile, flush bool) (read int, 
 		if err := t.send(ctx, batch, f.checkpoint()); err != nil {
 			return read, err
 		}
-		if now.Sub(t.lastLook) > lookInterval {
+		if t.lookDue(false) {
 			if err := t.look(ctx, false); err != nil {
 				return read, err
 			}
-			f.dirty = false
 		}
 	}
 }
@@ -306,7 +341,7 @@ func (t *taildir) dress(batch *record.Slab, f *tailFile, from int64) {
 }
 
 func (f *tailFile) checkpoint() Checkpoint {
-	return Checkpoint{Stream: f.stream, Pos: uint64(f.pos), Data: f.data}
+	return Checkpoint{Stream: f.stream, Pos: uint64(f.pos), Data: f.checkpointData()}
 }
 
 func (t *taildir) failed(f *tailFile, doing string, err error) {
@@ -320,13 +355,22 @@ func (t *taildir) failed(f *tailFile, doing string, err error) {
 // retire closes files that have been idle, after emitting what is left of
 // them, and follows those no more that do not match.
 func (t *taildir) retire(ctx context.Context) error {
-	now := time.Now()
+	now, s := time.Now(), &t.schedule
+	if s.nextRetire.IsZero() || now.Before(s.nextRetire) {
+		return nil
+	}
+	s.nextRetire = time.Time{}
+	clear(t.inodes)
 	for _, f := range slices.Clone(t.order) {
+		if f.dirty || f.f == nil && f.listed && f.pos >= f.size {
+			continue // a turn schedules the next look at it
+		}
 		quiet := f.quietSince()
-		if f.dirty || now.Sub(quiet) < t.idle {
+		if now.Sub(quiet) < t.idle {
+			s.retireBy(quiet.Add(t.idle))
 			continue
 		}
-		if f.f != nil {
+		if f.f != nil || f.pos < f.size {
 			if _, err := t.turn(ctx, f, true); err != nil {
 				return err
 			}
@@ -341,8 +385,16 @@ func (t *taildir) retire(ctx context.Context) error {
 		}
 		f.close()
 	}
+	t.order = slices.DeleteFunc(t.order, t.hasLeft)
+	s.prune()
+	// Files become idle one after the other; they are retired in groups.
+	if soonest := time.Now().Add(time.Duration(len(t.order)) * 10 * time.Microsecond); !s.nextRetire.IsZero() && s.nextRetire.Before(soonest) {
+		s.nextRetire = soonest
+	}
 	return nil
 }
+
+func (t *taildir) hasLeft(f *tailFile) bool { return t.files[f.id] != f }
 
 func (t *taildir) closeAll() {
 	for _, f := range t.files {

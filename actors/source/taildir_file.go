@@ -52,6 +52,8 @@ type tailData struct {
 	Len  int    `json:"len"` // of the fingerprint
 	Sum  string `json:"sum"`
 	Born int64  `json:"born,omitempty"` // see birth
+	// Tail covers the bytes before the position. Older checkpoints have none.
+	Tail checksum `json:"tail,omitzero"`
 }
 
 // tailFile is one file that is followed.
@@ -66,7 +68,9 @@ type tailFile struct {
 	generation int    // counts the lives of an inode: truncated, used again
 	print      fingerprint
 	born       int64  // see birth
-	data       []byte // of checkpoints; never changed in place
+	data       []byte // of checkpoints, without the tail
+	window     readWindow
+	before     checksum // of what precedes the last batch
 
 	pos     int64 // everything before is emitted
 	scanned int64 // there is no newline in [pos, scanned)
@@ -81,6 +85,9 @@ type tailFile struct {
 	unlisted time.Time
 	dirty    bool // something may have to be read
 	failing  bool // the last open or read failed, and that was said
+
+	rank                         int  // place in the order of reading
+	due, inDrained, inUnfinished bool // which lists of tailSchedule have it
 }
 
 // streamName is the name of what is read: an inode's life.
@@ -117,6 +124,17 @@ func parseStream(name string) (id fileID, generation int, ok bool) {
 // has changed.
 func (f *tailFile) remember() {
 	f.data, _ = json.Marshal(tailData{Path: f.path, Len: f.print.n, Sum: strconv.FormatUint(f.print.sum, 16), Born: f.born})
+}
+
+// checkpointData is data with the tail added. It is made for every batch, so it
+// avoids reflection.
+func (f *tailFile) checkpointData() []byte {
+	c := f.window.current
+	b := append(make([]byte, 0, len(f.data)+64), f.data[:len(f.data)-1]...)
+	b = strconv.AppendInt(append(b, `,"tail":{"from":`...), c.From, 10)
+	b = strconv.AppendInt(append(b, `,"len":`...), c.Len, 10)
+	b = strconv.AppendUint(append(b, `,"crc":`...), uint64(c.CRC), 10)
+	return append(b, "}}"...)
 }
 
 // parseTailData reads the data of a stored checkpoint.
@@ -204,6 +222,10 @@ func (f *tailFile) look(now time.Time) (rewritten bool, err error) {
 			return true, nil
 		}
 	}
+	if same, err := f.window.current.matches(f.f); !same {
+		f.mtime = time.Time{} // after an error the next look compares again
+		return err == nil, err
+	}
 	return false, f.growPrint()
 }
 
@@ -214,6 +236,9 @@ func (f *tailFile) outgrown() bool {
 	info, err := f.f.Stat()
 	if err != nil || info.Size() == f.size && info.ModTime().Equal(f.mtime) || info.Size() < f.pos {
 		return false
+	}
+	if same, err := f.before.matches(f.f); err == nil && !same {
+		return true
 	}
 	have, err := printOf(f.f, f.print.n)
 	return err == nil && have != f.print || errors.Is(err, io.EOF)
@@ -279,6 +304,8 @@ func (f *tailFile) next(batchSize int, flush bool) (batch *record.Slab, cut bool
 		if used := f.markLines(batch, batchSize, whole); used > 0 {
 			// Only what is used is claimed, so the rest of the buffer is free.
 			batch.Advance(used - n)
+			f.before = f.window.current
+			f.window.advance(batch.Buffer())
 			f.pos += int64(used)
 			f.scanned = f.pos
 			f.average = (f.average + used/batch.Len()) / 2

@@ -54,6 +54,8 @@ type listing struct {
 	read  time.Time
 	names []listed
 	dirs  []string
+
+	visited bool // by the listing under way; the others are gone
 }
 
 // listed is a directory's entry that matches by name.
@@ -76,13 +78,15 @@ func newTailGroup(settings topologies.Settings, name string, env Env) (*tailGrou
 	property := "filegroups." + name
 	pattern := settings.String(property)
 	if !filepath.IsAbs(pattern) {
-		return nil, fmt.Errorf("%s: %s: %q is no absolute path", settings.Name(), property, pattern)
+		settings.Fail(property, fmt.Sprintf("%q is no absolute path", pattern))
+		return nil, settings.Err()
 	}
 	// Only the last element is a pattern; a slash inside it is none.
 	cut := strings.LastIndexByte(pattern, '/')
 	match, err := interceptor.CompileJava(pattern[cut+1:])
 	if err != nil {
-		return nil, fmt.Errorf("%s: %s: the file name's pattern: %w", settings.Name(), property, err)
+		settings.Fail(property, "the file name's pattern: "+err.Error())
+		return nil, settings.Err()
 	}
 	g := &tailGroup{
 		name:      name,
@@ -103,7 +107,13 @@ func newTailGroup(settings topologies.Settings, name string, env Env) (*tailGrou
 // list appends the files that match now. With cached, a directory whose time
 // has not changed is not read again.
 func (g *tailGroup) list(all []found, cached bool) ([]found, error) {
-	return g.listDir(all, g.dir, cached)
+	all, err := g.listDir(all, g.dir, cached)
+	maps.DeleteFunc(g.listings, func(_ string, l *listing) bool {
+		gone := !l.visited
+		l.visited = false
+		return gone
+	})
+	return all, err
 }
 
 func (g *tailGroup) listDir(all []found, dir string, cached bool) ([]found, error) {
@@ -111,6 +121,7 @@ func (g *tailGroup) listDir(all []found, dir string, cached bool) ([]found, erro
 	if err != nil {
 		return all, err
 	}
+	l.visited = true
 	for _, e := range l.names {
 		info, err := os.Stat(e.path)
 		if err != nil || !info.Mode().IsRegular() {
@@ -150,9 +161,6 @@ func (g *tailGroup) unread(dir string, err error) {
 func (g *tailGroup) read(dir string, cached bool) (*listing, error) {
 	info, err := os.Stat(dir)
 	if err != nil {
-		maps.DeleteFunc(g.listings, func(below string, _ *listing) bool {
-			return below == dir || strings.HasPrefix(below, dir+"/")
-		})
 		return nil, err
 	}
 	if l := g.listings[dir]; cached && l != nil && l.mtime.Equal(info.ModTime()) && l.read.Sub(l.mtime) > time.Second {
@@ -192,31 +200,4 @@ func (g *tailGroup) directories() []string {
 		all = append(all, dir)
 	}
 	return all
-}
-
-// findInode looks for a file in dir whatever its name is: one that was renamed
-// away from the pattern may still hold unread lines. path is "" when the file is not
-// there, or err says why that cannot be told.
-func findInode(dir string, id fileID) (path string, err error) {
-	entries, err := os.ReadDir(dir)
-	if err != nil {
-		return "", err
-	}
-	for _, e := range entries {
-		if !e.Type().IsRegular() {
-			continue
-		}
-		info, statErr := e.Info()
-		if errors.Is(statErr, fs.ErrNotExist) {
-			continue
-		}
-		if statErr != nil {
-			err = statErr // it may be the file
-			continue
-		}
-		if have, ok := idOf(info); ok && have == id {
-			return filepath.Join(dir, e.Name()), nil
-		}
-	}
-	return "", err
 }

@@ -26,9 +26,7 @@ func (t *taildir) ready(ctx context.Context, f *tailFile) (bool, error) {
 		return false, nil
 	}
 	if rewritten {
-		if err := t.begin(ctx, f); err != nil {
-			return false, err
-		}
+		t.begin(f)
 		if _, err := f.look(time.Now()); err != nil {
 			t.failed(f, "read", err)
 			return false, nil
@@ -36,10 +34,15 @@ func (t *taildir) ready(ctx context.Context, f *tailFile) (bool, error) {
 	}
 	if f.stream == "" && f.print.n > 0 {
 		if err := t.identify(ctx, f); err != nil {
-			return false, err
+			if ctx.Err() != nil {
+				return false, err
+			}
+			t.failed(f, "read", err)
+			return false, nil
 		}
 	}
 	if f.stream == "" {
+		t.book.forget(f.emptyName()) // the position it was expected to have
 		t.book.set(f.emptyName(), position{Inode: f.id.inode, Path: f.path}, f.listed)
 	}
 	return f.stream != "", nil
@@ -47,17 +50,36 @@ func (t *taildir) ready(ctx context.Context, f *tailFile) (bool, error) {
 
 // begin starts f from 0 in a new stream: it was truncated, or its inode holds
 // another file now.
-func (t *taildir) begin(ctx context.Context, f *tailFile) error {
+func (t *taildir) begin(f *tailFile) {
 	t.log.Info("file was cut or written anew; reading begins at its start", "file", f.path, "read", f.pos, "size", f.size)
 	old := f.stream
-	f.stream, f.pos, f.scanned, f.bounds = "", 0, 0, nil
+	f.stream, f.pos, f.scanned, f.bounds, f.window = "", 0, 0, nil, readWindow{}
 	f.print, f.data, f.mtime = fingerprint{}, nil, time.Time{}
 	f.generation++
-	if old == "" {
-		return nil
+	t.book.forget(f.emptyName())
+	if old != "" {
+		t.ended = append(t.ended, endedStream{old, t.book.forget(old)})
 	}
-	t.book.forget(old)
-	return t.forgetStream(ctx, old)
+}
+
+// endedStream is the stream of a file that was truncated, and the version of the
+// position file that no longer has its position.
+type endedStream struct {
+	name    string
+	version uint64
+}
+
+// forgetEnded drops the checkpoints of truncated files once the position file has
+// caught up. Without a checkpoint that file counts, so after a crash its old position
+// would skip the new lines.
+func (t *taildir) forgetEnded(ctx context.Context) error {
+	for len(t.ended) > 0 && t.book.reached(t.ended[0].version) {
+		if err := t.forgetStream(ctx, t.ended[0].name); err != nil {
+			return err
+		}
+		t.ended = t.ended[1:]
+	}
+	return nil
 }
 
 func (t *taildir) forgetStream(ctx context.Context, stream string) error {
@@ -68,23 +90,13 @@ func (t *taildir) forgetStream(ctx context.Context, stream string) error {
 // end is closed for it.
 func (t *taildir) open(f *tailFile) error {
 	if f.f == nil && t.opened >= t.openMax {
-		t.closeOne()
+		t.schedule.closeOne()
 	}
 	err := f.open()
-	if (errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)) && t.closeOne() {
+	if (errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)) && t.schedule.closeOne() {
 		err = f.open()
 	}
 	return err
-}
-
-func (t *taildir) closeOne() bool {
-	for _, f := range t.order {
-		if f.f != nil && f.listed && !f.dirty && f.pos == f.size {
-			f.close()
-			return true
-		}
-	}
-	return false
 }
 
 // openLimit is how many files a source keeps open: half of what the process

@@ -104,11 +104,16 @@ type positionBook struct {
 	wrote    *ownWrites
 	log      *slog.Logger
 
+	writing sync.Mutex // taken before mu
+	text    []byte     // as last written
+	failing bool
+
 	mu      sync.Mutex
 	files   map[string]*bookEntry // by stream
-	text    []byte                // as last written
-	failing bool
-	emitted int // batches
+	opened  bool                  // every file has its entry; before, writing would drop positions
+	version uint64                // counts the entries forgotten
+	written uint64                // the version that was last written, or could not be
+	emitted int                   // batches
 	settled int
 	stopped bool
 	changed chan struct{}
@@ -144,10 +149,28 @@ func (b *positionBook) set(stream string, p position, listed bool) {
 	b.notify()
 }
 
-func (b *positionBook) forget(stream string) {
+// forget drops an entry and returns the first version without it.
+func (b *positionBook) forget(stream string) (version uint64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(b.files, stream)
+	b.version++
+	b.notify()
+	return b.version
+}
+
+// reached says whether writing has come as far as version.
+func (b *positionBook) reached(version uint64) bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.written >= version
+}
+
+// open allows the file to be written.
+func (b *positionBook) open() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.opened = true
 	b.notify()
 }
 
@@ -202,8 +225,11 @@ func (b *positionBook) run(stop <-chan struct{}) {
 			return
 		case <-b.changed:
 		}
-		b.write()
-		pause := time.NewTimer(b.interval)
+		begun := time.Now()
+		if !b.write() {
+			continue
+		}
+		pause := time.NewTimer(max(b.interval, restAfter(time.Since(begun))))
 		select {
 		case <-stop:
 		case <-pause.C:
@@ -212,18 +238,32 @@ func (b *positionBook) run(stop <-chan struct{}) {
 	}
 }
 
-// write writes the file if it would change.
-func (b *positionBook) write() {
+// write writes the file if it would change. It is false until the book is opened.
+func (b *positionBook) write() bool {
+	b.writing.Lock()
+	defer b.writing.Unlock()
 	b.mu.Lock()
-	defer b.mu.Unlock()
-	var all []position
+	if !b.opened {
+		b.mu.Unlock()
+		return false
+	}
+	version := b.version
+	all := make([]position, 0, len(b.files))
 	for _, e := range b.files {
 		if e.listed {
 			all = append(all, e.position)
 		}
 	}
+	b.mu.Unlock()
 	slices.SortFunc(all, func(x, y position) int { return strings.Compare(x.Path, y.Path) })
-	text := appendPositions(nil, all)
+	b.replace(appendPositions(nil, all))
+	b.mu.Lock()
+	b.written = version
+	b.mu.Unlock()
+	return true
+}
+
+func (b *positionBook) replace(text []byte) {
 	if bytes.Equal(text, b.text) {
 		return
 	}

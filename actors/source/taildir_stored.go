@@ -3,7 +3,6 @@ package source
 import (
 	"context"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -19,26 +18,56 @@ const awayMax = 1000
 
 // storedStream is what is stored of a file that is not followed.
 type storedStream struct {
-	at    []Checkpoint // lowest first
-	path  string       // "" where it cannot be read
-	print fingerprint
-	born  int64     // see birth; 0 also where an older version stored it
-	left  time.Time // when the file went away; zero: in an earlier run
+	name       string
+	id         fileID // when the stream began
+	generation int
+	at         []Checkpoint // lowest first
+	tails      []checksum   // of those that have one
+	path       string       // "" where it cannot be read
+	print      fingerprint
+	born       int64     // see birth; 0 also where an older version stored it
+	left       time.Time // when the file went away; zero: in an earlier run
 }
 
-func newStoredStream(at []Checkpoint) storedStream {
-	d, print, err := parseTailData(at[0].Data)
-	if err != nil {
-		return storedStream{at: at}
+func newStoredStream(name string, at []Checkpoint) *storedStream {
+	s := &storedStream{name: name, at: at}
+	s.id, s.generation, _ = parseStream(name)
+	for i, c := range at {
+		d, print, err := parseTailData(c.Data)
+		if err != nil {
+			continue
+		}
+		if i == 0 {
+			s.path, s.print, s.born = d.Path, print, d.Born
+		}
+		if d.Tail.Len > 0 {
+			s.tails = append(s.tails, d.Tail)
+		}
 	}
-	return storedStream{at: at, path: d.Path, print: print, born: d.Born}
+	return s
+}
+
+// heldBy reports whether the open file has the content that the stream was read from.
+func (s *storedStream) heldBy(f *tailFile) (bool, error) {
+	if s.path == "" || s.at[len(s.at)-1].Pos > uint64(f.size) {
+		return false, nil
+	}
+	if have, err := printOf(f.f, s.print.n); err != nil || have != s.print {
+		return false, ignoreEOF(err)
+	}
+	for _, tail := range s.tails {
+		if same, err := tail.matches(f.f); !same {
+			return false, err
+		}
+	}
+	return true, nil
 }
 
 // deleted says whether a file that does not match any more is gone for good, as far
 // as can be told.
-func (f *tailFile) deleted() bool {
+func (f *tailFile) deleted(inodes inodeIndex) bool {
 	if f.f == nil {
-		return deleted(filepath.Dir(f.path), f.id)
+		return inodes.deleted(filepath.Dir(f.path), f.id)
 	}
 	info, err := f.f.Stat()
 	if err != nil {
@@ -48,35 +77,27 @@ func (f *tailFile) deleted() bool {
 	return ok && st.Nlink == 0
 }
 
-// deleted says whether dir is there without the file. Where dir cannot be read, or
-// another file system is mounted now, or none, nobody knows.
-func deleted(dir string, id fileID) bool {
-	info, err := os.Stat(dir)
-	if err != nil {
-		return false
-	}
-	if at, ok := idOf(info); !ok || at.dev != id.dev {
-		return false
-	}
-	path, err := findInode(dir, id)
-	return err == nil && path == ""
-}
-
 // known says whether anything is remembered of f.
 func (t *taildir) known(f *tailFile) bool {
 	_, ok := t.entryOf(f)
-	return ok || t.remembered(f.id.inode)
+	return ok || t.remembered(f.id.inode) || len(t.renumbered(f)) > 0
 }
 
 // remembered says whether anything is stored of the inode, be it of an earlier
 // file.
-func (t *taildir) remembered(inode uint64) bool {
-	for stream := range t.stored {
-		if id, _, _ := parseStream(stream); id.inode == inode {
-			return true
+func (t *taildir) remembered(inode uint64) bool { return len(t.stored.byInode[inode]) > 0 }
+
+// expectedPos is where reading will probably go on in a file that was not opened yet.
+func (t *taildir) expectedPos(f *tailFile) int64 {
+	if entry, ok := t.entryOf(f); ok {
+		return entry.Pos
+	}
+	for _, s := range t.stored.byInode[f.id.inode] {
+		if s.path == f.path {
+			return int64(s.at[0].Pos)
 		}
 	}
-	return false
+	return f.pos
 }
 
 // entryOf is the position file's entry of f: inode and path have to agree.
@@ -104,59 +125,113 @@ func (t *taildir) dropEntries() {
 
 // identify finds out what is remembered of f, and gives it its stream.
 func (t *taildir) identify(ctx context.Context, f *tailFile) error {
-	skipped := f.pos > 0
-	stream, at := t.storedOf(f)
-	entry, inFile := t.entryOf(f)
-	delete(t.listed, f.id.inode)
-	switch {
-	case !inFile:
-	case t.foreign && (stream == "" || entry.Pos != int64(at[0].Pos)),
-		!t.foreign && stream == "" && !t.remembered(f.id.inode):
-		// Flume starts again at 0 where its position lies behind the end.
-		if entry.Pos > f.size {
-			entry.Pos = 0
-		}
-		f.pos, stream = entry.Pos, ""
+	s, pos, err := t.startOf(f)
+	if err != nil {
+		return err
 	}
-	if stream != "" {
-		delete(t.stored, stream)
-		f.stream = stream
-		_, f.generation, _ = parseStream(stream)
-		next, ahead := resume(at)
-		f.pos, f.bounds = int64(next), ahead
+	tail, err := checksumBefore(f.f, pos)
+	if err != nil {
+		return err
+	}
+	delete(t.listed, f.id.inode)
+	f.pos, f.scanned, f.window = pos, pos, newReadWindow(tail)
+	if s != nil {
+		t.stored.remove(s)
+		f.stream, f.generation = s.name, s.generation
+		_, f.bounds = resume(s.at)
 	} else {
 		f.stream = t.freshStream(f)
 	}
-	f.scanned = f.pos
 	f.remember()
-	t.book.forget(f.emptyName())
 	t.book.set(f.stream, position{Inode: f.id.inode, Pos: f.pos, Path: f.path}, f.listed)
+	t.book.forget(f.emptyName())
 	t.log.Debug("file is followed", "file", f.path, "stream", f.stream, "at", f.pos)
-	if skipped && stream == "" {
+	if s == nil && pos > 0 { // only a checkpoint tells later whether the file was rewritten
 		return t.send(ctx, record.NewSlab(0), f.checkpoint())
 	}
 	return nil
 }
 
-// storedOf finds the stored checkpoints of the file: its inode, its birth, and the
-// same beginning. Device numbers may change with a boot; then the path has to agree, as
-// always with Flume's defects.
-func (t *taildir) storedOf(f *tailFile) (stream string, at []Checkpoint) {
-	best := -1
-	for name, s := range t.stored {
-		id, generation, _ := parseStream(name)
-		if s.path == "" || id.inode != f.id.inode || generation <= best || s.born != 0 && s.born != f.born {
+// startOf is where reading begins in f, and the stored stream that goes on there, if
+// any does.
+func (t *taildir) startOf(f *tailFile) (s *storedStream, pos int64, err error) {
+	candidates := t.storedOf(f)
+	if s, err = newestHeld(candidates, f); err != nil {
+		return nil, 0, err
+	}
+	if entry, ok := t.entryOf(f); ok && t.overrides(entry, candidates) {
+		// Flume starts again at 0 where its position lies behind the end.
+		if entry.Pos > f.size {
+			entry.Pos = 0
+		}
+		return nil, entry.Pos, nil
+	}
+	if s != nil {
+		return s, int64(s.at[0].Pos), nil
+	}
+	if len(candidates) > 0 {
+		t.log.Warn("file was truncated or rewritten while it was not followed; reading it from the start",
+			"file", f.path, "read", candidates[0].at[0].Pos, "size", f.size)
+		return nil, 0, nil
+	}
+	// A stream is named after its inode, so a new one takes the position over.
+	if s, err = newestHeld(t.renumbered(f), f); s != nil {
+		return nil, int64(s.at[0].Pos), nil
+	}
+	return nil, f.pos, err
+}
+
+// overrides says whether an entry of the position file counts before what is stored.
+// One that repeats a stored position adds nothing, and knows less of the content.
+func (t *taildir) overrides(entry position, stored []*storedStream) bool {
+	if !t.foreign {
+		return !t.remembered(entry.Inode)
+	}
+	return !slices.ContainsFunc(stored, func(s *storedStream) bool { return int64(s.at[0].Pos) == entry.Pos })
+}
+
+// newestHeld is the latest generation among streams whose content f has.
+func newestHeld(streams []*storedStream, f *tailFile) (best *storedStream, err error) {
+	for _, s := range streams {
+		if best != nil && s.generation <= best.generation {
 			continue
 		}
-		if (id.dev != f.id.dev || t.compat && f.listed) && s.path != f.path {
-			continue
+		held, err := s.heldBy(f)
+		if err != nil {
+			return nil, err
 		}
-		have, err := printOf(f.f, s.print.n)
-		if err == nil && have == s.print && s.at[0].Pos <= uint64(f.size) {
-			best, stream, at = generation, name, s.at
+		if held {
+			best = s
 		}
 	}
-	return stream, at
+	return best, nil
+}
+
+// storedOf lists the stored streams that may be of the file: of its inode and birth.
+// Device numbers may change with a boot; then the birth or the directory has to agree.
+// With Flume's defects the path has to.
+func (t *taildir) storedOf(f *tailFile) (streams []*storedStream) {
+	for _, s := range t.stored.byInode[f.id.inode] {
+		switch {
+		case s.born != 0 && s.born != f.born:
+		case t.compat && f.listed && s.path != f.path:
+		case s.id.dev != f.id.dev && s.born == 0 && filepath.Dir(s.path) != filepath.Dir(f.path):
+		default:
+			streams = append(streams, s)
+		}
+	}
+	return streams
+}
+
+// renumbered lists the streams of f's path on another device: a volume that was
+// copied, or a file system without stable inode numbers.
+func (t *taildir) renumbered(f *tailFile) (streams []*storedStream) {
+	for _, s := range t.stored.byPath[f.path] {
+		if s.id.dev != f.id.dev && len(s.tails) > 0 {
+			streams = append(streams, s)
+		}
+	}
+	return streams
 }
 
 // freshStream is a name that no stored stream and no earlier life of the inode
@@ -168,7 +243,7 @@ func (t *taildir) freshStream(f *tailFile) string {
 	}
 	for {
 		name := f.streamName()
-		if _, taken := t.stored[name]; !taken {
+		if t.stored.byName[name] == nil {
 			return name
 		}
 		f.generation++
@@ -180,7 +255,10 @@ func (t *taildir) freshStream(f *tailFile) string {
 // its inode.
 func (t *taildir) leave(ctx context.Context, f *tailFile) error {
 	delete(t.files, f.id)
-	t.order = slices.DeleteFunc(t.order, func(o *tailFile) bool { return o == f })
+	f.dirty = false
+	if f.pos < f.size {
+		t.log.Warn("file was removed before it was read to its end", "file", f.path, "read", f.pos, "size", f.size)
+	}
 	if t.byPath[f.path] == f {
 		delete(t.byPath, f.path)
 	}
@@ -189,7 +267,7 @@ func (t *taildir) leave(ctx context.Context, f *tailFile) error {
 		return nil
 	}
 	t.book.forget(f.stream)
-	if f.born == 0 || f.deleted() {
+	if f.born == 0 || f.deleted(t.inodes) {
 		f.close() // a deleted file takes up the disk while it is open, and the channel may be full
 		return t.forgetStream(ctx, f.stream)
 	}
@@ -197,9 +275,9 @@ func (t *taildir) leave(ctx context.Context, f *tailFile) error {
 	for _, pos := range f.bounds {
 		at = append(at, Checkpoint{Stream: f.stream, Pos: pos})
 	}
-	s := newStoredStream(at)
+	s := newStoredStream(f.stream, at)
 	s.left = time.Now()
-	t.stored[f.stream] = s
+	t.stored.add(s)
 	return nil
 }
 
@@ -209,60 +287,83 @@ func (t *taildir) leave(ctx context.Context, f *tailFile) error {
 // the others all but awayMax.
 func (t *taildir) dropOrphans(ctx context.Context) error {
 	late := time.Since(t.started) >= t.idle
-	var gone, away []string
-	for stream, s := range t.stored {
-		id, _, _ := parseStream(stream)
-		if s.left.IsZero() && t.files[id] == nil {
-			t.adopt(id, s.path)
+	var gone, away []*storedStream
+	for _, s := range t.stored.byName {
+		f := t.files[s.id]
+		if f == nil && s.left.IsZero() {
+			f = t.adopt(s)
 		}
-		switch f := t.files[id]; {
+		there := t.byPath[s.path]
+		switch {
 		case !late, f != nil && f.stream == "": // it is settled when the file is identified
-		case f != nil, s.born == 0, s.left.IsZero() && deleted(filepath.Dir(s.path), id):
-			gone = append(gone, stream)
+		case there != nil && there.stream == "" && there.dirty: // likewise; see renumbered
+		case f != nil, s.born == 0, s.left.IsZero() && t.inodes.deleted(filepath.Dir(s.path), s.id):
+			gone = append(gone, s)
 		default:
 			if s.left.IsZero() {
 				s.left = t.started
-				t.stored[stream] = s
 			}
-			away = append(away, stream)
+			away = append(away, s)
 		}
 	}
 	if n := len(away) - awayMax; n > 0 {
-		slices.SortFunc(away, func(x, y string) int { return t.stored[x].left.Compare(t.stored[y].left) })
+		slices.SortFunc(away, func(x, y *storedStream) int { return x.left.Compare(y.left) })
 		gone = append(gone, away[:n]...)
 	}
-	for _, stream := range gone {
-		t.log.Info("file is gone; its position is forgotten", "file", t.stored[stream].path)
-		delete(t.stored, stream)
-		if err := t.forgetStream(ctx, stream); err != nil {
+	for _, s := range gone {
+		t.log.Info("file is gone; its position is forgotten", "file", s.path)
+		t.stored.remove(s)
+		if err := t.forgetStream(ctx, s.name); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// adopt follows a file that was renamed away from the pattern, to its end.
-func (t *taildir) adopt(id fileID, path string) {
-	var group *tailGroup
-	for _, g := range t.groups {
-		if filepath.Dir(path) == g.dir || g.recursive && strings.HasPrefix(path, g.dir+"/") {
-			group = g
-			break
-		}
+// adopt looks for the file of a stream in its directory and returns it, or nil. One
+// that was renamed away from the pattern is followed to its end.
+func (t *taildir) adopt(s *storedStream) *tailFile {
+	dir := filepath.Dir(s.path)
+	if f := t.byPath[s.path]; f != nil && f.id.inode == s.id.inode {
+		return f
 	}
-	if group == nil {
-		return
+	i := slices.IndexFunc(t.groups, func(g *tailGroup) bool {
+		return dir == g.dir || g.recursive && strings.HasPrefix(s.path, g.dir+"/")
+	})
+	if i < 0 {
+		return nil
 	}
-	now, _ := findInode(filepath.Dir(path), id) // after an error the next look tries again
-	if now == "" {
-		return
+	m, ok := t.inodes.find(dir, s.id.inode) // after an error the next look tries again
+	if !ok {
+		return nil
 	}
-	info, err := os.Stat(now)
-	if err != nil {
-		return
+	if f := t.files[m.id]; f != nil {
+		return f
 	}
-	t.log.Info("file was renamed away from its pattern; it is read to its end", "from", path, "to", now)
-	f := t.discover(found{path: now, id: id, size: info.Size(), group: group}, false)
-	f.listed, f.unlisted = false, time.Now()
-	t.order = append([]*tailFile{f}, t.order...)
+	if !s.isAt(m) {
+		return nil // the inode is another file's, such as the compressed log
+	}
+	t.log.Info("file was renamed away from its pattern; it is read to its end", "from", s.path, "to", m.path)
+	m.group = t.groups[i]
+	f := t.discover(m, false)
+	f.listed, f.unlisted, f.rank = false, time.Now(), -1
+	t.book.forget(f.emptyName())
+	t.order = append(t.order, f)
+	t.schedule.draining = true
+	return f
+}
+
+// isAt tells by birth, or else by content, whether m is the file of the stream. One
+// that cannot be opened may be.
+func (s *storedStream) isAt(m found) bool {
+	f := &tailFile{id: m.id, path: m.path, size: m.size, opened: new(int)}
+	if f.open() != nil {
+		return m.id == s.id
+	}
+	defer f.close()
+	if s.born != 0 {
+		return s.born == f.born
+	}
+	held, _ := s.heldBy(f)
+	return held
 }

@@ -72,15 +72,20 @@ func (w *tailWatch) close() {
 // wait sleeps until something may have changed.
 func (t *taildir) wait(ctx context.Context) error {
 	t.polls++
-	pause := min(time.Duration(t.polls)*t.backoffStep, t.backoffMax)
-	now := time.Now()
-	for _, f := range t.order {
-		if f.f != nil || !f.listed {
-			pause = min(pause, f.quietSince().Add(t.idle).Sub(now))
-		}
-		if !f.listed && f.f != nil { // no event tells of it
-			pause = min(pause, lookInterval)
-		}
+	pause := t.backoffMax
+	if t.backoffStep == 0 || time.Duration(t.polls) <= pause/t.backoffStep {
+		pause = time.Duration(t.polls) * t.backoffStep
+	}
+	s := &t.schedule
+	if s.draining || len(t.ended) > 0 {
+		pause = min(pause, lookInterval)
+	}
+	if s.listWanted {
+		pause = 0
+	}
+	pause = max(pause, time.Until(s.nextList))
+	if !s.nextRetire.IsZero() {
+		pause = min(pause, time.Until(s.nextRetire))
 	}
 	timer := time.NewTimer(max(pause, 2*time.Millisecond))
 	defer timer.Stop()
@@ -88,6 +93,9 @@ func (t *taildir) wait(ctx context.Context) error {
 	case <-ctx.Done():
 		return nil
 	case <-timer.C:
+		if !t.lookDue(true) {
+			return nil
+		}
 		return t.look(ctx, false)
 	case err := <-t.watch.errors():
 		t.log.Debug("events were lost; the directories are looked at", "err", err)
@@ -108,9 +116,10 @@ func (t *taildir) wait(ctx context.Context) error {
 		}
 		break
 	}
-	if t.relist || time.Since(t.lastLook) > lookInterval {
+	if t.lookDue(t.relist) {
 		return t.look(ctx, t.relist)
 	}
+	s.listWanted = t.relist
 	return nil
 }
 
@@ -120,7 +129,10 @@ func (t *taildir) heard(e fsnotify.Event) {
 		t.relist = true
 		t.watch.dropped(e.Name)
 	}
+	if e.Has(fsnotify.Create) && !t.lookDue(true) {
+		t.created(e.Name)
+	}
 	if f := t.byPath[e.Name]; f != nil && e.Has(fsnotify.Write) {
-		f.dirty = true
+		t.schedule.wake(f)
 	}
 }

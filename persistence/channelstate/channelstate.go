@@ -24,6 +24,8 @@ type Chunk struct {
 	First int
 	Last  record.Offset
 	Time  int64 // ms since the epoch when the source read it
+	// Large ends a lease with this run, so that a sink holds one large batch at a time.
+	Large bool
 }
 
 func (c Chunk) end() record.Offset { return c.Base + record.Offset(c.Count) }
@@ -208,8 +210,12 @@ func (q *Queue) takeReady(max int) *Lease {
 		}
 		n += c.Count
 		l.Chunks = append(l.Chunks, *c)
+		large := c.Large
 		*c = Chunk{}
 		q.readyAt++
+		if large {
+			break
+		}
 	}
 	q.compact()
 	q.inside = !l.Whole()

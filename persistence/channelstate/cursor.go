@@ -66,6 +66,7 @@ func ParseCursor(b []byte) (first record.Offset, settled []Range, err error) {
 type Stored struct {
 	Base, Last record.Offset
 	Time       int64
+	Large      bool // see Chunk
 }
 
 // Restore builds the queue of a channel whose log holds batches up to next and
@@ -74,7 +75,7 @@ func Restore(first, next record.Offset, settled []Range, batches []Stored) *Queu
 	q := New(first)
 	for _, b := range batches {
 		for _, r := range unsettled(Range{max(b.Base, first), b.Last + 1}, settled) {
-			q.Store(Chunk{Base: r.From, Count: int(r.To - r.From), First: int(r.From - b.Base), Last: b.Last, Time: b.Time})
+			q.Store(Chunk{Base: r.From, Count: int(r.To - r.From), First: int(r.From - b.Base), Last: b.Last, Time: b.Time, Large: b.Large})
 		}
 	}
 	if q.next < next { // the end of the log is settled, or was trimmed

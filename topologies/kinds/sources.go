@@ -81,6 +81,7 @@ var sources = []*Kind{
 			Property{Name: "batchSize", Type: Int, Unit: "events", Default: "100", Min: 1, Max: maxInt, Meaning: "The most events that go to the channel at once."},
 			Property{Name: "consumeOrder", Type: Enum, Values: []string{"oldest", "youngest", "random"}, Default: "oldest", Meaning: "Which file comes next."},
 			Property{Name: "pollDelay", Type: Duration, Unit: "ms", Default: "500", Min: 1, Max: maxLong, Meaning: "How often the directory is looked at."},
+			Property{Name: "quietPeriod", Type: Duration, Unit: "ms", Default: "30000", Min: 0, Max: maxLong, Meaning: "How long a file has to be unchanged before it is read, where sluice cannot tell whether it still has a writer; 0 trusts that files arrive complete.", Support: Noted, Note: "sluice only"},
 			Property{Name: "recursiveDirectorySearch", Type: Bool, Default: "false", Meaning: "Whether files in directories below are read too."},
 			Property{Name: "maxBackoff", Type: Duration, Unit: "ms", Default: "4000", Min: 0, Max: maxLong, Meaning: "Flume's longest wait for a full channel before the next try.", Support: Ignored, Note: "The source goes on as soon as the channel has room."},
 			Property{Name: "inputCharset", Type: Charset, Default: "UTF-8", Meaning: "The character set of the files."},

@@ -1,0 +1,118 @@
+package source
+
+import (
+	"context"
+	"slices"
+	"sync"
+
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// storedBytesMax is the most that goes to a channel on disk at once, and so the largest
+// body there. With headers it stays below the 256 MiB that the store takes.
+const storedBytesMax = 192 << 20
+
+// tooLarge says that the store would never take s.
+func (e *emitter) tooLarge(s share) bool {
+	return e.Channels[s.channel].Placed() && s.batch.EncodedSize() > storedBytesMax+1<<20
+}
+
+func (e *emitter) oversized(p *plan) bool { return slices.ContainsFunc(p.required, e.tooLarge) }
+
+// cutBySize is cut for a plan with a share that is too large for the store.
+func (e *emitter) cutBySize(p *plan) [][]share {
+	for _, s := range p.required {
+		for i, batch := range e.piecesOf(s) {
+			if i == len(p.pieces) {
+				p.pieces = append(p.pieces, nil)
+			}
+			p.pieces[i] = append(p.pieces[i], share{s.channel, batch})
+		}
+		s.batch.Release()
+	}
+	return p.pieces
+}
+
+// piecesOf cuts a share into batches that its channel takes.
+func (e *emitter) piecesOf(s share) (pieces []*record.Slab) {
+	c := e.Channels[s.channel]
+	from, bytes := 0, 0
+	end := func(to int) {
+		if from < to {
+			pieces = append(pieces, s.batch.Subset(indices(from, to)))
+		}
+		from, bytes = to, 0
+	}
+	for i := range s.batch.Len() {
+		size := 0
+		if c.Placed() {
+			size = record.View{Slab: s.batch, First: i, Count: 1}.EncodedSize()
+		}
+		if bytes+size > lineMax || i-from >= c.Capacity() {
+			end(i)
+		}
+		bytes += size
+		if c.Placed() && len(s.batch.Body(i)) > storedBytesMax {
+			pieces = append(pieces, e.splitRecord(s.batch, i)...)
+			from, bytes = i+1, 0
+		}
+	}
+	end(s.batch.Len())
+	return pieces
+}
+
+// splitRecord makes several records of record i, each with its headers.
+func (e *emitter) splitRecord(batch *record.Slab, i int) (parts []*record.Slab) {
+	for body := range slices.Chunk(batch.Body(i), lineMax) {
+		part := record.NewSlab(len(body) + headroom)
+		part.SetTime(batch.Time())
+		part.Append(body)
+		for key, value := range batch.Headers(i) {
+			part.SetHeader(0, key, value)
+		}
+		parts = append(parts, part)
+	}
+	e.ledger.route(0, 0, len(parts)-1)
+	e.Counters.Truncated.Add(1)
+	e.Log.Warn("event is too large for a channel on disk and becomes several", "bytes", len(batch.Body(i)), "limit", storedBytesMax, "events", len(parts))
+	return parts
+}
+
+// writingBytesMax is how many bytes of a source may wait for the disk before it reads on.
+const writingBytesMax = 32 << 20
+
+// byteWindow counts the bytes that wait for the disk. One goroutine at a time awaits it.
+type byteWindow struct {
+	mu    sync.Mutex
+	bytes int
+	room  chan struct{} // closed when bytes changes; nil while nobody waits
+}
+
+func (w *byteWindow) add(n int) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.bytes += n
+	if w.room != nil {
+		close(w.room)
+		w.room = nil
+	}
+}
+
+// await returns when less than writingBytesMax waits, or ctx ends.
+func (w *byteWindow) await(ctx context.Context) error {
+	for {
+		w.mu.Lock()
+		if w.bytes < writingBytesMax {
+			w.mu.Unlock()
+			return nil
+		}
+		room := make(chan struct{})
+		w.room = room
+		w.mu.Unlock()
+		select {
+		case <-room:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}

@@ -1,0 +1,162 @@
+package source_test
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"runtime"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/channel"
+	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/sourcetest"
+	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// allocations counts those of the whole process during do: a measure of work that
+// does not depend on the machine's load.
+func allocations(do func()) float64 {
+	var before, after runtime.MemStats
+	runtime.ReadMemStats(&before)
+	do()
+	runtime.ReadMemStats(&after)
+	return float64(after.Mallocs - before.Mallocs)
+}
+
+func TestTaildirsWorkGrowsNoFasterThanItsFiles(t *testing.T) {
+	work := func(files int) map[string]float64 {
+		tl := newTail(t, `.*\.log`, "maxBackoffSleep", "5000", "backoffSleepIncrement", "1000")
+		each := func(do func(name string)) {
+			for i := range files {
+				do(fmt.Sprintf("f%d.log", i))
+			}
+		}
+		done := map[string]float64{}
+		measure := func(what string, wait func()) {
+			done[what] = allocations(func() { tl.start(); wait() })
+			tl.run.Stop()
+			tl.env.Checkpoints = tl.out.Checkpoints(len(tl.out.Batches()))
+		}
+		lines := func() { tl.out.WaitRecords(t, files) }
+		each(func(name string) { tl.write(name, "one\n") })
+		measure("first start", lines)
+		each(func(name string) { tl.write(name, "two\n") })
+		measure("restart", lines)
+		each(func(name string) {
+			tl.write(name, "three\n")
+			tl.do(os.Rename(tl.path(name), tl.path(name+".1")))
+		})
+		measure("rotation", lines)
+		each(func(name string) { tl.do(os.Remove(tl.path(name + ".1"))) })
+		each(func(name string) { tl.do(os.Symlink("nowhere", tl.path(name+".gz"))) })
+		tl.settings["idleTimeout"] = "0"
+		measure("deletion", func() { tl.waitForgotten(files) })
+		return done
+	}
+	few, many := work(60), work(600)
+	for what := range few {
+		if ratio := many[what] / few[what]; ratio > 25 {
+			t.Errorf("%s: ten times the files cost %.0f times the allocations", what, ratio)
+		}
+	}
+}
+
+func TestTaildirStaysWithinItsDescriptorsWhenNoFileEndsWithANewline(t *testing.T) {
+	var limit syscall.Rlimit
+	tl := newTail(t, ".*log", "idleTimeout", "300", "maxBatchCount", "1", "batchSize", "1")
+	tl.do(syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit))
+	defer func() { tl.do(syscall.Setrlimit(syscall.RLIMIT_NOFILE, &limit)) }()
+	low := limit
+	low.Cur = 100
+	tl.do(syscall.Setrlimit(syscall.RLIMIT_NOFILE, &low))
+	for i := range 200 {
+		tl.write(fmt.Sprintf("f%d.log", i), "one\ntwo\nunfinished")
+	}
+	tl.start()
+	tl.out.WaitRecords(t, 600)
+	if n := tl.env.Counters.EventReadFail.Load(); n != 0 {
+		t.Errorf("%d files could not be read at first", n)
+	}
+}
+
+// manyStreams have checkpoints of several mebibytes together.
+const manyStreams = 1500
+
+func longStream(i int) string { return fmt.Sprintf("%s/%d", strings.Repeat("p", 2000), i) }
+
+func emitManyStreams(ctx context.Context, out source.Out) error {
+	for i := range manyStreams {
+		batch := record.NewSlab(0)
+		batch.Append([]byte(sourcetest.Line(i)))
+		if err := out.Emit(ctx, batch, source.Checkpoint{Stream: longStream(i), Pos: 1}); err != nil {
+			return nil
+		}
+	}
+	return untilEnd(ctx)
+}
+
+func TestAChannelIsAttachedToASourceOfVeryManyStreams(t *testing.T) {
+	known := make(chan int, 1)
+	onStageRunning(t, func(ctx context.Context, env source.Env, _ source.Out) error {
+		known <- len(env.Checkpoints)
+		return untilEnd(ctx)
+	}, func(t *testing.T, s *stage) {
+		sets := []persistence.KV{{Key: persistence.CheckpointKey("a1", "r1", "c1", "attached"), Value: []byte{1}}}
+		for i := range manyStreams {
+			sets = append(sets, persistence.KV{Key: persistence.CheckpointKey("a1", "r1", "c1", "p/"+longStream(i)), Value: []byte{7}})
+			if len(sets) == 100 || i == manyStreams-1 {
+				if err := s.Store.Do(&persistence.Write{Sets: sets}); err != nil {
+					t.Fatal(err)
+				}
+				sets = nil
+			}
+		}
+		r := s.start([]channel.Ref{s.channel("c1", 10), s.channel("c2", 10)})
+		defer s.end(r)
+		select {
+		case n := <-known:
+			if last := s.stored("c2", "l/"+longStream(manyStreams-1)); n != manyStreams || last != 7 {
+				t.Errorf("%d streams are known, and the new channel is at %d in the last; want %d and 7", n, last, manyStreams)
+			}
+		case <-time.After(time.Minute):
+			t.Errorf("the source does not start: %s", s.part(r.PID().Id).Reason)
+		}
+	})
+}
+
+// A memory channel writes the checkpoints of what a sink commits together with the
+// sink's state.
+func TestASinkCommitsTheBatchesOfVeryManyStreams(t *testing.T) {
+	onStageRunning(t, func(ctx context.Context, _ source.Env, out source.Out) error {
+		return emitManyStreams(ctx, out)
+	}, func(t *testing.T, s *stage) {
+		c := s.channel("c1", manyStreams)
+		r := s.start([]channel.Ref{c})
+		defer s.end(r)
+		s.Until("a full channel", func() bool { return s.Inspect(c).Held == manyStreams })
+		k := s.Sink("k1", c)
+		defer k.Close()
+		for taken := 0; taken < manyStreams; {
+			l, bodies := k.Take(manyStreams)
+			if err := k.Commit([]persistence.KV{{Key: persistence.SinkKey("a1", "k1", "length"), Value: []byte{1}}}, l); err != nil {
+				t.Fatalf("commit %d events after %d: %v", len(bodies), taken, err)
+			}
+			taken += len(bodies)
+		}
+		if got := s.stored("c1", "p/"+longStream(manyStreams-1)); got != 1 {
+			t.Errorf("the last stream is stored at %d, want 1", got)
+		}
+	})
+}
+
+// onStageRunning is onStage with the source's Run given.
+func onStageRunning(t *testing.T, run func(context.Context, source.Env, source.Out) error, fn func(t *testing.T, s *stage)) {
+	onStage(t, func(t *testing.T, s *stage) {
+		s.play.run = run
+		fn(t, s)
+	})
+}
