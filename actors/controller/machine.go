@@ -25,6 +25,9 @@ type Settings struct {
 	// asked to move. 0 is the default.
 	LostAfter time.Duration
 	MovesMax  int
+	// MinProducerID is the lowest producer id to hand out. After a restore, clients and
+	// partitions know ids that the metadata has forgotten.
+	MinProducerID int64
 }
 
 // lostAfter and movesMax are the defaults.
@@ -160,7 +163,7 @@ func (m *machine) trial(try func()) {
 const producerBlock = 1000
 
 func (m *machine) allocateProducers() []Result {
-	first := m.now().producers
+	first := max(m.now().producers, m.settings.MinProducerID)
 	m.stage(change{Producers: &producersGiven{first + producerBlock}})
 	return []Result{{First: first, Count: producerBlock}}
 }
