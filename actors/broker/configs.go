@@ -1,13 +1,33 @@
 package broker
 
 import (
+	"maps"
 	"math"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/txn"
 	"github.com/sluicehq/sluice/persistence"
 )
+
+// timingConfigs are the broker configs that partitions go by and that no topic can override.
+var timingConfigs = []string{"producer.id.expiration.ms", "replica.lag.time.max.ms", "log.retention.check.interval.ms", "log.cleaner.backoff.ms"}
+
+// addNodeConfigs completes the configs of a topic with what depends on this node.
+func (b *Broker) addNodeConfigs(image *controller.Image, values map[string]string) {
+	values["flush"] = flushOf(values, b.env.Store.FlushPolicy())
+	for _, name := range timingConfigs {
+		value, set := image.BrokerConfig(b.Node(), name)
+		if !set {
+			value, set = b.env.Settings.Configs[name]
+		}
+		if set {
+			values[name] = value
+		}
+	}
+}
 
 // flushOf is the flush policy of a topic with these configs: its own or else the
 // node's, tightened by flush.messages and flush.ms. Empty is the node's.
@@ -47,4 +67,27 @@ func (b *Broker) rebalanceDelay() time.Duration {
 		return time.Duration(min(seconds, int64(never/time.Second))) * time.Second
 	}
 	return preferAfter
+}
+
+// internalPrefixes begin the names of the broker configs for each internal topic.
+var internalPrefixes = map[string]string{groupTopic: "offsets.topic.", txn.Topic: "transaction.state.log."}
+
+// asConfigured is an internal topic with the segment size and the replication factor
+// that the node was started with. The factor is capped at the node count.
+func (b *Broker) asConfigured(t controller.NewTopic) controller.NewTopic {
+	given, prefix := b.env.Settings.Configs, internalPrefixes[t.Name]
+	if bytes, ok := given[prefix+"segment.bytes"]; ok {
+		t.Configs = maps.Clone(t.Configs)
+		t.Configs["segment.bytes"] = &bytes
+	}
+	if factor, err := strconv.Atoi(given[prefix+"replication.factor"]); err == nil {
+		nodes := 0
+		for _, node := range b.image().Brokers {
+			if node.State != controller.Gone && !node.Remove {
+				nodes++
+			}
+		}
+		t.Factor = int16(min(factor, max(nodes, 1)))
+	}
+	return t
 }

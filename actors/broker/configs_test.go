@@ -28,3 +28,15 @@ func TestKafkasFlushConfigsOnlyTightenThePolicy(t *testing.T) {
 		}
 	}
 }
+
+func TestLeadershipReturnsToThePreferredReplicaAsConfigured(t *testing.T) {
+	delay := func(given map[string]string) time.Duration {
+		return (&Broker{env: Env{Settings: Settings{Configs: given}}}).rebalanceDelay()
+	}
+	if got := delay(map[string]string{"leader.imbalance.check.interval.seconds": "300"}); got != 5*time.Minute {
+		t.Errorf("with an interval of 300 s: after %v", got)
+	}
+	if got := delay(map[string]string{"auto.leader.rebalance.enable": "false", "leader.imbalance.check.interval.seconds": "1"}); got < 100*365*24*time.Hour {
+		t.Errorf("switched off: after %v", got)
+	}
+}

@@ -139,7 +139,7 @@ func (c *coordinators[R]) make() {
 		defer c.making.Store(false)
 		ctx, cancel := context.WithTimeout(context.Background(), makeMax)
 		defer cancel()
-		results, err := control.CreateTopics(ctx, []controller.NewTopic{c.topic}, false)
+		results, err := control.CreateTopics(ctx, []controller.NewTopic{c.b.asConfigured(c.topic)}, false)
 		if err == nil && results[0].Err != nil {
 			err = results[0].Err
 		}

@@ -34,6 +34,8 @@ type Config struct {
 	Compression Compression
 	// MaxDecompressedRecord is max.decompressed.message.bytes; 0: no limit.
 	MaxDecompressedRecord int
+	// Timing comes from the configs of the broker.
+	Timing Timing
 }
 
 // Unlimited switches a bound off.
@@ -119,6 +121,8 @@ func (c *Config) set(name, text string) (err error) {
 		if text != "" {
 			c.Flush, err = persistence.ParsePolicy(text)
 		}
+	default:
+		err = c.Timing.set(name, text)
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -17,7 +18,7 @@ import (
 //	lead ID                 ID leads from now on
 //	append ID VALUE [PRODUCER EPOCH SEQUENCE]
 //	appendAll ...           the same with acks=all
-//	minISR N                min.insync.replicas on every node
+//	minISR N [SECONDS]      min.insync.replicas and replica.lag.time.max.ms on every node
 //	deleteRecords ID OFFSET
 //	target ID LIST          ID is told to make these the replicas
 //	cut ID / heal           nobody hears ID; everybody is heard and runs
@@ -104,6 +105,9 @@ func (s *scenario) do(f []string) []string {
 	case "minISR":
 		config := Defaults()
 		config.MinInSync = int(number(1))
+		if len(f) > 2 {
+			config.Timing.ReplicaLag = time.Duration(number(2)) * time.Second
+		}
 		for _, n := range w.nodes {
 			n.shared.config.Store(&config)
 		}

@@ -13,7 +13,7 @@ import (
 // forgotten, what retention does not want is given back, and what was superseded
 // is left out.
 func (a *Actor) tend() {
-	a.timer.Reset(a.TendEvery)
+	a.timer.Reset(a.tendEvery())
 	now := a.clock.Wall()
 	if a.full != nil {
 		_ = a.admit(a.Priority, 0) // restarts the replica if there is room
@@ -38,7 +38,7 @@ func (a *Actor) expire() {
 		a.core.pardon()
 		return
 	}
-	a.core.expire(a.ProducerExpiry)
+	a.core.expire(a.producerExpiry())
 }
 
 // retain finds out in a goroutine where the log should begin: that may read. It

@@ -44,7 +44,7 @@ func (a *Actor) session(q *Request, id sessionID, epoch int32, now int64) (*sess
 	s := a.sessions[id]
 	switch {
 	case epoch == opening:
-		if s == nil && len(a.sessions) >= sessionsMax && !a.evict(now) {
+		if s == nil && len(a.sessions) >= cmp.Or(a.Config.ShareMaxSessions, sessionsMax) && !a.evict(now) {
 			return nil, kerr.ShareSessionLimitReached.Code
 		}
 		if s != nil {

@@ -172,6 +172,9 @@ func (c *conn) next() (*request, error) {
 	if err != nil {
 		return nil, err
 	}
+	if left+prefixSize > s.socket.requestMax {
+		return nil, badFrame("%s of %d bytes, socket.request.max.bytes is %d", a.name, left+prefixSize, s.socket.requestMax)
+	}
 	if left > a.maxBytes {
 		return nil, badFrame("%s of %d bytes, at most %d are taken", a.name, left, a.maxBytes)
 	}

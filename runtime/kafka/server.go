@@ -44,6 +44,7 @@ type Server struct {
 	o      Options
 	log    *slog.Logger
 	limits Limits
+	socket socketConfigs
 	apis   apis
 	memory *Memory
 	quotas *Quotas
@@ -89,6 +90,7 @@ func New(o Options) *Server {
 		stopping: make(chan struct{}), conns: map[*conn]struct{}{},
 	}
 	s.idle.L = &s.mu
+	s.socket = socketConfigsOf(o.Broker)
 	s.sessions.memory = s.memory.sessions
 	s.autoCreate.Store(o.AutoCreateTopics)
 	s.SetConnecting(l.Connecting)
@@ -195,6 +197,7 @@ func (s *Server) admit(socket net.Conn, host string) bool {
 		return false
 	}
 	s.accepted.Add(1)
+	s.socket.setBuffers(socket)
 	go c.read()
 	return true
 }

@@ -201,6 +201,10 @@ func TestConnectionsGoByTheirConfigs(t *testing.T) {
 	if !startConfigured(t, "connections.max.idle.ms=500").closesAfter(nil) {
 		t.Error("an idle connection stays open")
 	}
+	apiVersions := append([]byte{0, 0, 0x10, 0x0a, 0, 18, 0, 0, 0, 0, 0, 1, 0x10, 0}, make([]byte, 4096)...) // with a long client id
+	if c := startConfigured(t, "socket.request.max.bytes=4000"); !c.closesAfter(apiVersions) {
+		t.Error("a request above socket.request.max.bytes is served")
+	}
 	for _, name := range []string{"max.connections.per.ip", "listener.name.plaintext.max.connections"} {
 		c := startConfigured(t, "")
 		c.mustSet(ofBroker, "1", name, "1")

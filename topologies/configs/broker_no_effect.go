@@ -165,10 +165,8 @@ var brokerNoEffect = join(
 		{Name: "log.cleaner.io.buffer.size", Type: Int, Default: "524288", Max: math.MaxInt32},
 		{Name: "log.cleaner.io.max.bytes.per.second", Type: Double, Default: "1.7976931348623157E308"},
 	}),
-	noEffect("each partition checks retention, compaction and producer expiry every ten seconds", Table{
-		{Name: "log.cleaner.backoff.ms", Type: Long, Default: "15000", Max: math.MaxInt64},
+	noEffect("each partition does this with its retention check; see log.retention.check.interval.ms", Table{
 		{Name: "log.initial.task.delay.ms", Type: Long, Default: "30000", Max: math.MaxInt64, ReadOnly: true, AtStart: true, Hidden: true},
-		{Name: "log.retention.check.interval.ms", Type: Long, Default: "300000", Min: 1, Max: math.MaxInt64, ReadOnly: true, AtStart: true},
 		{Name: "producer.id.expiration.check.interval.ms", Type: Int, Default: "600000", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true, Hidden: true},
 	}),
 	noEffect("there are no checkpoint files and no flush scheduler; see --flush", Table{
