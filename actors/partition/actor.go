@@ -50,7 +50,7 @@ func (a *Actor) Receive(ctx actor.Context) {
 // start takes the partition up from its log. What an earlier life has handed to
 // the store is waited for, and answered by what the log says.
 func (a *Actor) start() {
-	a.timer = time.AfterFunc(a.TendEvery, func() { a.system.Root.Send(a.pid.Load(), tend{}) })
+	a.timer = time.AfterFunc(a.tendEvery(), func() { a.system.Root.Send(a.pid.Load(), tend{}) })
 	a.inbox.settle()
 	a.abandonPass()
 	log, err := a.openLog()

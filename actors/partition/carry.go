@@ -79,7 +79,7 @@ func (c *core) note() {
 			}
 			c.contacts[p.ID] = at
 			n.Peers = append(n.Peers, Peer{
-				Node: p.ID, Learner: p.Learner, Active: p.Active, Match: p.Match, InSync: at.syncedAt >= 0 && c.ticks-at.synced <= syncTicks,
+				Node: p.ID, Learner: p.Learner, Active: p.Active, Match: p.Match, InSync: at.syncedAt >= 0 && c.ticks-at.synced <= c.config.Load().Timing.lagTicks(),
 				HeardAt: at.heardAt, SyncedAt: at.syncedAt,
 			})
 		}
