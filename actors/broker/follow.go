@@ -163,9 +163,14 @@ func (f *follower) await(ctx context.Context, epoch record.Offset) error {
 // whichever node, and this node is as the metadata of now has it; or when ctx
 // ends.
 func (b *Broker) AwaitTopics(ctx context.Context, names ...string) error {
+	return b.awaitTopics(ctx, names, nil)
+}
+
+// awaitTopics is AwaitTopics without the partitions that skip, if not nil, names.
+func (b *Broker) awaitTopics(ctx context.Context, names []string, skip func(*controller.Image, *controller.Partition) bool) error {
 	for {
 		next := b.news.next()
-		waits := b.waitsFor(names)
+		waits := b.waitsFor(names, skip)
 		if waits == "" {
 			return b.follow.await(ctx, b.image().Epoch)
 		}
@@ -178,7 +183,7 @@ func (b *Broker) AwaitTopics(ctx context.Context, names ...string) error {
 }
 
 // waitsFor is what is missing of topics, "" when nothing is.
-func (b *Broker) waitsFor(names []string) string {
+func (b *Broker) waitsFor(names []string, skip func(*controller.Image, *controller.Partition) bool) string {
 	image := b.image()
 	for _, name := range names {
 		t, ok := image.Topic(name)
@@ -187,7 +192,7 @@ func (b *Broker) waitsFor(names []string) string {
 		}
 		for n := range t.Partitions {
 			id := partition.ID{Topic: name, Index: int32(n)}
-			if _, _, ok := b.Leader(id); !ok {
+			if _, _, ok := b.Leader(id); !ok && (skip == nil || !skip(image, &t.Partitions[n])) {
 				return "partition " + id.String()
 			}
 		}

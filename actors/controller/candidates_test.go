@@ -131,5 +131,9 @@ func TestPartitionsThatCouldElectNoLeaderAreRefused(t *testing.T) {
 				t.Errorf("%d replicas: %+v, %v; want INVALID_REPLICATION_FACTOR with %q", factor, results, err, want)
 			}
 		}
+		assigned := controller.NewTopic{Name: "orders", Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: {1}, 1: {2}}}
+		if results, err := c.nodes[1].CreateTopics(t.Context(), []controller.NewTopic{assigned}, false); err != nil || !errors.Is(results[0].Err, kerr.InvalidReplicaAssignment) {
+			t.Errorf("a partition assigned to the fenced node: %+v, %v; want INVALID_REPLICA_ASSIGNMENT", results, err)
+		}
 	})
 }

@@ -136,7 +136,11 @@ func (m *machine) replicasOf(t NewTopic, id TopicID, in Input) ([][]int32, error
 		case t.Partitions != -1:
 			return nil, refuse(kerr.InvalidRequest, "replicas and a number of partitions other than -1")
 		}
-		return m.replicasGiven(t.Replicas)
+		given, err := m.replicasGiven(t.Replicas)
+		if err != nil {
+			return nil, err
+		}
+		return given, newCandidates(m.now(), in).checkAssigned(given)
 	}
 	count, factor := int64(t.Partitions), int64(t.Factor)
 	switch {
@@ -323,6 +327,9 @@ func (m *machine) grow(q MorePartitions, again bool, room *int, in Input) (*Topi
 		if err := m.checkReplicas(r, factor); err != nil {
 			return nil, err
 		}
+	}
+	if err := newCandidates(m.now(), in).checkAssigned(q.Replicas); err != nil {
+		return nil, err
 	}
 	if t.KeepsOrder() {
 		if err := scalable(t, q.Count); err != nil {

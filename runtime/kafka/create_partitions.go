@@ -51,7 +51,7 @@ func (s *Server) createPartitions(r *request) {
 		resp.Topics = append(resp.Topics, t)
 	}
 	if !req.ValidateOnly {
-		_ = s.broker.AwaitTopics(ctx, grown...)
+		_ = s.broker.AwaitLeaders(ctx, grown...)
 	}
 	r.answer(resp)
 }

@@ -58,7 +58,7 @@ func (s *Server) newTopics(r *request) {
 		resp.Topics = append(resp.Topics, t)
 	}
 	if !req.ValidateOnly {
-		_ = s.broker.AwaitTopics(ctx, made...) // they are made, also when their leaders are slow
+		_ = s.broker.AwaitLeaders(ctx, made...) // they are made, also when their leaders are slow
 	}
 	r.answer(resp)
 }

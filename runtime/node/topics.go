@@ -172,7 +172,7 @@ func (n *Node) makeTopics(ctx context.Context, old, t *topologies.Topology) erro
 		defer cancel()
 		ctx = bounded
 	}
-	return n.Broker().AwaitTopics(ctx, names...)
+	return n.Broker().AwaitLeaders(ctx, names...)
 }
 
 // done is the first error of results.

@@ -1,0 +1,20 @@
+package controller
+
+import "github.com/twmb/franz-go/pkg/kerr"
+
+// checkAssigned refuses replicas chosen by a client that could not elect a leader.
+func (c candidates) checkAssigned(partitions [][]int32) error {
+	for _, replicas := range partitions {
+		var down []int32
+		for _, s := range c[tierDown] {
+			if contains(replicas, s.node) {
+				down = append(down, s.node)
+			}
+		}
+		if len(down) > 0 && 2*len(down) >= len(replicas) {
+			return refuse(kerr.InvalidReplicaAssignment, "a partition on brokers %v needs a majority of them to elect a leader (down: %v)", replicas, down)
+		}
+	}
+	return nil
+}
+
