@@ -93,7 +93,7 @@ With --rate records go out evenly, each on its own (linger 0): that is the way t
 		if made && !*keep {
 			defer func() {
 				_ = broker.asked(cmd, func(ctx context.Context, c *kadm.Client) error {
-					_, err := c.DeleteTopics(ctx, b.topic)
+					_, err := c.DeleteTopics(viaAnyBroker(ctx), b.topic)
 					return err
 				})
 			}()
@@ -120,7 +120,7 @@ type benchProduce struct {
 
 func (b *benchProduce) create(cmd *cobra.Command, broker *brokerFlags) (made bool, err error) {
 	err = broker.asked(cmd, func(ctx context.Context, c *kadm.Client) error {
-		answers, err := c.CreateTopics(ctx, b.partitions, -1, nil, b.topic)
+		answers, err := c.CreateTopics(viaAnyBroker(ctx), b.partitions, -1, nil, b.topic)
 		if err != nil {
 			return refusal("create topic "+b.topic, err, "")
 		}

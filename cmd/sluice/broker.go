@@ -76,6 +76,9 @@ func (f *brokerFlags) read(cmd *cobra.Command, side clientprops.Side) (*clientpr
 		settings = append(settings, clientprops.Setting{Name: name, Value: value})
 	}
 	c, err := clientprops.Read(side, settings)
+	if err == nil {
+		c.Options, err = withFailover(c.Options)
+	}
 	if err != nil {
 		return nil, &exitError{exitConfig, err}
 	}
@@ -104,7 +107,7 @@ func dial(ctx context.Context, servers []string, options ...kgo.Opt) (*kgo.Clien
 func reach(ctx context.Context, servers []string, cl *kgo.Client) error {
 	limited, cancel := context.WithTimeout(ctx, reachMax)
 	defer cancel()
-	err := cl.Ping(limited)
+	err := pingSeeds(limited, servers, cl)
 	switch {
 	case err == nil:
 		return nil

@@ -63,6 +63,10 @@ type listedGroup struct {
 // classic groups answers with them each time. What one broker does not tell hides
 // nothing of the others.
 func listGroups(ctx context.Context, c *kadm.Client, states ...string) ([]listedGroup, error) {
+	return fromAllBrokers(ctx, func(ctx context.Context) ([]listedGroup, error) { return listGroupsOnce(ctx, c, states) })
+}
+
+func listGroupsOnce(ctx context.Context, c *kadm.Client, states []string) ([]listedGroup, error) {
 	found := map[string]listedGroup{}
 	var failed error
 	for _, kind := range []string{"classic", "consumer", "share", "streams"} {
@@ -243,7 +247,7 @@ func move(ctx context.Context, c *kadm.Client, group string, rows []seekRow, to 
 	for _, r := range rows {
 		topics = append(topics, r.Topic)
 	}
-	ends, err := c.ListEndOffsets(ctx, topics...)
+	ends, err := listOffsets(ctx, c.ListEndOffsets, topics)
 	if err != nil {
 		return refusal("list offsets", err, "")
 	}

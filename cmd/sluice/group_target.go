@@ -95,7 +95,7 @@ func (t target) offset() kgo.Offset {
 // ends.
 func (t target) place(ctx context.Context, c *kadm.Client, rows []seekRow, ends kadm.ListedOffsets) error {
 	topics := slices.Collect(maps.Keys(ends))
-	starts, err := c.ListStartOffsets(ctx, topics...)
+	starts, err := listOffsets(ctx, c.ListStartOffsets, topics)
 	if err != nil {
 		return refusal("list offsets", err, "")
 	}

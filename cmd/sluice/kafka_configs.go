@@ -146,7 +146,7 @@ func (k configs) everyone(ctx context.Context) (names []string, err error) {
 		}
 		return append(names, ""), refusal("list brokers", err, "")
 	}
-	found, err := c.ListGroups(ctx)
+	found, err := fromAllBrokers(ctx, func(ctx context.Context) (kadm.ListedGroups, error) { return c.ListGroups(ctx) })
 	if err != nil {
 		return nil, refusal("list groups", err, "")
 	}

@@ -82,7 +82,7 @@ func newKafkaTopics() *cobra.Command {
 				if action == "alter" {
 					err = kafkaGrow(ctx, cl, t, *partitions, placed)
 				} else {
-					_, err = c.DeleteTopic(ctx, t.Name)
+					_, err = c.DeleteTopic(viaAnyBroker(ctx), t.Name)
 					err = refusal("delete topic "+t.Name, err, "")
 				}
 				if err != nil {
@@ -138,7 +138,7 @@ func kafkaCreate(ctx context.Context, cl *kgo.Client, w, remarks io.Writer, topi
 	}
 	q := kmsg.NewPtrCreateTopicsRequest()
 	q.Topics = append(q.Topics, topic)
-	answer, err := q.RequestWith(ctx, cl)
+	answer, err := q.RequestWith(viaAnyBroker(ctx), cl)
 	if err != nil {
 		return refusal("create topic "+topic.Topic, err, "")
 	}
@@ -174,7 +174,7 @@ func kafkaGrow(ctx context.Context, cl *kgo.Client, t topicRow, partitions int32
 	}
 	q := kmsg.NewPtrCreatePartitionsRequest()
 	q.Topics = append(q.Topics, topic)
-	answer, err := q.RequestWith(ctx, cl)
+	answer, err := q.RequestWith(viaAnyBroker(ctx), cl)
 	if err != nil {
 		return refusal("alter topic "+t.Name, err, "")
 	}

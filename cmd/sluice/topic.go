@@ -50,7 +50,7 @@ func newTopicCreate() *cobra.Command {
 			if *dry {
 				create, done = c.ValidateCreateTopics, "would be created"
 			}
-			answers, err := create(ctx, *partitions, *replicas, configs, args...)
+			answers, err := create(viaAnyBroker(ctx), *partitions, *replicas, configs, args...)
 			if err != nil {
 				return refusal("create topics", err, "")
 			}
@@ -86,7 +86,7 @@ func newTopicDelete() *cobra.Command {
 			return &usageError{fmt.Errorf("topic delete removes the records of %s for good; say so with --yes", strings.Join(args, ", "))}
 		}
 		return broker.asked(cmd, func(ctx context.Context, c *kadm.Client) error {
-			answers, err := c.DeleteTopics(ctx, args...)
+			answers, err := c.DeleteTopics(viaAnyBroker(ctx), args...)
 			if err != nil {
 				return refusal("delete topics", err, "")
 			}

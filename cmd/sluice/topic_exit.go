@@ -45,7 +45,7 @@ func (r reading) unread(ctx context.Context, cl *kgo.Client, c *clientprops.Clie
 	if c.Value("isolation.level") == "read_committed" {
 		list = ac.ListCommittedOffsets
 	}
-	ends, err := list(ctx, r.topics...)
+	ends, err := listOffsets(ctx, list, r.topics)
 	if err == nil {
 		err = ends.Error()
 	}

@@ -27,7 +27,7 @@ func addScaling(ctx context.Context, c *kadm.Client, to []topicRow) error {
 		if at < 0 {
 			continue
 		}
-		groups, err := c.ListGroups(ctx)
+		groups, err := fromAllBrokers(ctx, func(ctx context.Context) (kadm.ListedGroups, error) { return c.ListGroups(ctx) })
 		if err != nil {
 			return refusal("list groups", err, "")
 		}
