@@ -21,7 +21,8 @@ func newClusterMove() *cobra.Command {
 		Short: "Put the replicas of partitions on other nodes, while they are in use",
 		Long: `Move puts the replicas of partitions on the nodes named, the one that shall lead first. A new
 replica is filled before it counts, and an old one goes when the new ones are in sync: clients notice
-nothing. --cancel takes back what is on the way.`,
+nothing. --to names all replicas: fewer nodes than a partition has now lower its replica count, with a
+warning. --cancel takes back what is on the way.`,
 		Example: `  sluice cluster move orders/3 --to n1,n2,n4
   sluice cluster move orders/3 --cancel`,
 		Args: cobra.MinimumNArgs(1),
@@ -58,9 +59,14 @@ nothing. --cancel takes back what is on the way.`,
 			}
 			moves = append(moves, admin.Move{Topic: topic, Partition: index, To: nodes})
 		}
+		before, err := currentReplicas(cmd.Context(), c)
+		if err != nil {
+			return err
+		}
 		if err := c.Move(cmd.Context(), moves); err != nil {
 			return err
 		}
+		before.warnMoves(cmd.ErrOrStderr(), moves)
 		what := "move " + strings.Join(args, " ")
 		if *cancel {
 			what = "take back " + strings.Join(args, " ")

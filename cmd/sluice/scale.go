@@ -68,7 +68,7 @@ count, those too many go. That asks the node at --server; more partitions go thr
 			if *dry {
 				update, done = c.ValidateUpdatePartitions, "would have"
 			}
-			answers, err := update(ctx, *partitions, args[0])
+			answers, err := update(viaAnyBroker(ctx), *partitions, args[0])
 			if err != nil {
 				return refusal("scale topic "+args[0], err, "")
 			}
@@ -90,10 +90,17 @@ count, those too many go. That asks the node at --server; more partitions go thr
 // scaleReplicas asks for so many replicas of each partition and waits until they
 // are there.
 func scaleReplicas(cmd *cobra.Command, c *admin.Client, form *string, topic string, replicas int, wait time.Duration) error {
+	before, err := currentReplicas(cmd.Context(), c)
+	if err != nil {
+		return err
+	}
 	if err := c.ScaleReplicas(cmd.Context(), admin.ScaleReplicas{Topic: topic, Replicas: replicas}); err != nil {
 		return err
 	}
-	err := awaitMoves(cmd, c, wait, "scale topic "+topic, func(s admin.ClusterStatus) (left int, done bool) {
+	if !before.warnScale(cmd.ErrOrStderr(), topic, replicas) {
+		remarkReplicas(cmd, topic, replicas)
+	}
+	err = awaitMoves(cmd, c, wait, "scale topic "+topic, func(s admin.ClusterStatus) (left int, done bool) {
 		for _, m := range s.Moves {
 			if m.Topic == topic {
 				left++
@@ -106,7 +113,6 @@ func scaleReplicas(cmd *cobra.Command, c *admin.Client, form *string, topic stri
 	}
 	o := outcomes(cmd, form)
 	o.did(map[string]any{"topic": topic, "replicas": replicas}, "%s has %s of each partition", topic, plural(replicas, "replica"))
-	remarkReplicas(cmd, topic, replicas)
 	return o.end()
 }
 
