@@ -75,6 +75,9 @@ func loadPositions(path string, wrote *ownWrites, log *slog.Logger) (all []posit
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil, false
+	case wrote.restored:
+		log.Info("position file is ignored after a restore; reading resumes where the backup was taken", "file", path)
+		return nil, false
 	case err != nil:
 		log.Warn("position file cannot be read; reading goes on from what sluice stored itself", "err", err)
 		return nil, false
