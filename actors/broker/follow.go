@@ -351,7 +351,7 @@ func (b *Broker) configs(image *controller.Image, t *controller.Topic) map[strin
 			values[c.Name] = v
 		}
 	}
-	values["flush"] = flushOf(values, b.env.Store.FlushPolicy())
+	b.addNodeConfigs(image, values)
 	return values
 }
 

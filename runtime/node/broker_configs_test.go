@@ -241,3 +241,37 @@ func TestGroupsGoByTheBrokersConfigs(t *testing.T) {
 		}
 	}
 }
+
+func TestAnIdleProducerIsForgottenAsConfigured(t *testing.T) {
+	c := startConfigured(t, "log.retention.check.interval.ms=100 offsets.topic.segment.bytes=2000000 offsets.topic.replication.factor=3")
+	producer := client(t, c.Node, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	if err := producer.ProduceSync(soon(t), &kgo.Record{Topic: "t"}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	producers := func() int {
+		described, err := c.admin.DescribeProducers(soon(t), kadm.TopicsSet{"t": {0: {}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		return len(described.SortedProducers())
+	}
+	if producers() != 1 {
+		t.Fatal("the producer is not known")
+	}
+	c.mustSet(ofBroker, "", "producer.id.expiration.ms", "1")
+	for ctx := soon(t); producers() > 0; time.Sleep(20 * time.Millisecond) {
+		if ctx.Err() != nil {
+			t.Fatal("the producer is still known")
+		}
+	}
+	if got := c.partitionConfig().Timing.CheckEvery; got != 100*time.Millisecond {
+		t.Errorf("partitions are checked every %v", got)
+	}
+
+	if _, err := c.admin.FetchOffsets(soon(t), "g"); err != nil { // with three replicas on one node it would fail
+		t.Fatal(err)
+	}
+	if value, _ := c.described(ofTopic, "__consumer_offsets", "segment.bytes"); value != "2000000" {
+		t.Errorf("__consumer_offsets has segment.bytes=%s", value)
+	}
+}
