@@ -41,7 +41,7 @@ func (s *Store) ReclaimForTest() error {
 		}
 		s.tender.one.Lock()
 		for _, l := range s.sortedLogs() {
-			l.release.rolled, l.release.pinned = time.Time{}, time.Time{}
+			l.release.rolled, l.release.pinned, l.release.punched = time.Time{}, time.Time{}, time.Time{}
 		}
 		s.tender.one.Unlock()
 		if err := s.tender.tend(); err != nil {

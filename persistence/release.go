@@ -14,7 +14,8 @@ import (
 // A segment is released when no live entry points into it. Segments are written in
 // offset order, so the first live entry with a place decides for all of them. The
 // active segment is rolled as soon as its beginning is dead, which makes it
-// releasable like any other: its successor starts with the log's state frame.
+// releasable like any other: its successor starts with the log's state frame. Until
+// the oldest segment can be unlinked, its dead beginning is punched out.
 
 const (
 	// An active segment is rolled for its dead bytes at most every rollEvery,
@@ -43,6 +44,8 @@ type releaseState struct {
 	pinCuts uint64
 	pinned  time.Time
 	rolled  time.Time
+	hole    segment.Place // the pin up to which a hole was punched last
+	punched time.Time
 
 	dead    atomic.Int64  // bytes before pin in its segment
 	inlined atomic.Uint64 // counts moves of payloads into Badger; readers retry on a change
@@ -98,7 +101,9 @@ func (t *tender) releaseSegments(l *Log, to record.Offset) (nextStep, error) {
 	if dead < deadMin {
 		dead = 0
 	}
-	l.release.dead.Store(dead)
+	if pin != l.release.hole || dead == 0 {
+		l.release.dead.Store(dead)
+	}
 	switch {
 	case p.Segment < active.ID:
 		return lookAgain, nil // a roll is not committed yet
@@ -108,14 +113,16 @@ func (t *tender) releaseSegments(l *Log, to record.Offset) (nextStep, error) {
 		}
 		return rollNow, nil
 	case dead > 0:
-		return t.evacuate(l, holder, dead)
+		afterPunch, err := t.punch(l, pin)
+		afterMove, failed := t.evacuate(l, holder, dead)
+		return max(afterPunch, afterMove), cmp.Or(err, failed)
 	}
 	return nothingMore, nil
 }
 
 // unlinkBelow unlinks the segments before keep, to which no live batch points.
 func (t *tender) unlinkBelow(l *Log, keep uint32) error {
-	if err := t.inlineRecordless(l, keep); err != nil {
+	if err := t.inlineRecordless(l, segment.Place{Segment: keep}); err != nil {
 		return err
 	}
 	n, err := l.segs.Unlink(math.MaxInt64, keep)
@@ -123,6 +130,32 @@ func (t *tender) unlinkBelow(l *Log, keep uint32) error {
 		err = segment.SyncDir(t.s.opt.Faults, l.segs.Folder())
 	}
 	return err
+}
+
+// punch frees the dead beginning of the sealed segment that pin lies in.
+func (t *tender) punch(l *Log, pin segment.Place) (nextStep, error) {
+	r := &l.release
+	if pin == r.hole {
+		return nothingMore, nil
+	}
+	if time.Since(r.punched) < rollEvery {
+		return lookAgain, nil
+	}
+	if err := t.inlineRecordless(l, pin); err != nil {
+		return lookAgain, err
+	}
+	r.punched = time.Now()
+	switch err := l.segs.Punch(pin); {
+	case errors.Is(err, segment.ErrLinked):
+		return lookAgain, nil
+	case errors.Is(err, errors.ErrUnsupported):
+		return nothingMore, nil
+	case err != nil:
+		return lookAgain, err
+	}
+	r.hole = pin
+	r.dead.Store(0)
+	return nothingMore, nil
 }
 
 // errGap says that entries are missing: the log was truncated meanwhile, or is

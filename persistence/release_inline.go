@@ -51,9 +51,9 @@ func (t *txn) swap(sw swap) {
 	}
 }
 
-// inlineRecordless moves the live raft entries without records out of the segments
-// before keep.
-func (t *tender) inlineRecordless(l *Log, keep uint32) error {
+// inlineRecordless moves into Badger the live raft entries without records that lie
+// before a place.
+func (t *tender) inlineRecordless(l *Log, before segment.Place) error {
 	mark, err := l.Mark()
 	if err != nil {
 		return err
@@ -62,7 +62,8 @@ func (t *tender) inlineRecordless(l *Log, keep uint32) error {
 	var list []Entry
 	err = t.s.scan(logKey(l.gid, 'n'), appendRecordlessKey(nil, l.gid, mark.Index+1), func(k, v []byte) error {
 		e, _, err := decodeEntry(k, v)
-		if err == nil && e.at.Segment >= oldest && e.at.Segment < keep {
+		early := e.at.Segment < before.Segment || e.at.Segment == before.Segment && e.at.Offset < before.Offset
+		if err == nil && e.at.Segment >= oldest && early {
 			list = append(list, e)
 		}
 		return err

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"io/fs"
+	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
@@ -124,16 +125,24 @@ func TestLiveBatchesInBadgerKeepNoSegment(t *testing.T) {
 	}
 }
 
-func TestDeadBytesAreReportedUntilTheirSegmentIsReleased(t *testing.T) {
+func TestDeadBytesAreReportedUntilTheyAreReleased(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir)
 	defer closeStore(t, s)
 	l := openLog(t, s, "a", persistence.LogOptions{})
 	appendFramed(t, s, l, 0, 20)
+	// A hard link, as a backup makes it, must keep its content.
+	link := filepath.Join(t.TempDir(), "link")
+	if err := os.Link(segment.Path(segment.Dir(filepath.Join(dir, "segments"), 1), 1), link); err != nil {
+		t.Fatal(err)
+	}
 	trimTo(t, s, l, 10)
 	reclaimAll(t, s)
 	if got := l.DiskBytes(10 * framedSize); got < 20*framedSize {
 		t.Errorf("the log reports %d bytes while its segment holds %d", got, 20*framedSize)
+	}
+	if b, err := os.ReadFile(link); err != nil || !bytes.Contains(b, batch(5, framedSize)[8:]) {
+		t.Errorf("the link has lost a trimmed batch: %v", err)
 	}
 	// The trim has rolled the segment, so that later batches do not keep it.
 	appendFramed(t, s, l, 20, 30)

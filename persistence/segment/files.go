@@ -22,6 +22,7 @@ const (
 	OpCreate = "segment.create"
 	OpDir    = "dir.sync"
 	OpUnlink = "segment.unlink"
+	OpPunch  = "segment.punch"
 )
 
 // Before asks f, which may be nil.

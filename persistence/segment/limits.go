@@ -110,12 +110,12 @@ const emptySlack = headerSize + 32
 // Empty reports whether the segment holds no batch, only its state frame.
 func (i Info) Empty() bool { return i.Bytes-i.StateBytes <= emptySlack }
 
-// Bytes is the size of all segment files, without an active one that is empty.
+// Bytes is the size of all segment files, less a punched hole and an empty active segment.
 func (l *Log) Bytes() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if n := len(l.segs); n > 0 && l.segs[n-1].Empty() {
-		return l.bytes - l.segs[n-1].Bytes
+		return l.bytes - l.hole - l.segs[n-1].Bytes
 	}
-	return l.bytes
+	return l.bytes - l.hole
 }

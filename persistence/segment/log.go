@@ -52,6 +52,7 @@ type Log struct {
 	mu    sync.Mutex
 	segs  []Info // ascending
 	bytes int64  // of all segs
+	hole  int64  // bytes punched out of the oldest
 }
 
 // Info is what is known of one segment.
@@ -237,7 +238,7 @@ func (l *Log) forget(id uint32) {
 	defer l.mu.Unlock()
 	if len(l.segs) > 0 && l.segs[0].ID == id {
 		l.bytes -= l.segs[0].Bytes
-		l.segs = l.segs[1:]
+		l.segs, l.hole = l.segs[1:], 0
 	}
 }
 
@@ -249,6 +250,6 @@ func (l *Log) Remove() error {
 	for _, s := range l.segs {
 		l.files.drop(l.gid, s.ID)
 	}
-	l.segs, l.bytes = nil, 0
+	l.segs, l.bytes, l.hole = nil, 0, 0
 	return err
 }

@@ -42,7 +42,9 @@ func Salvage(dir string, id uint32, fn func(*Frame) error) (holes []Hole, err er
 			from += int64(i) + 1
 		}
 		hole.Bytes = at.Offset - end.Offset
-		holes = append(holes, hole)
+		if !punched(raw, hole) {
+			holes = append(holes, hole)
+		}
 	}
 	return holes, nil
 }

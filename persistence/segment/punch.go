@@ -1,0 +1,88 @@
+package segment
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+	"syscall"
+)
+
+// ErrLinked says that a segment has another hard link, such as a running backup's,
+// whose content must not change.
+var ErrLinked = errors.New("the segment has another hard link")
+
+// headMax is more than the header, shares and meta of any frame.
+const headMax = 2 << 20
+
+// Punch frees the blocks of the oldest segment between its state frame and the frame
+// whose payload is at live. The file keeps its size and every place stays valid. It
+// returns errors.ErrUnsupported where the file system cannot punch holes, and does
+// nothing to a segment that Unlink would have to keep for its state frame.
+func (l *Log) Punch(live Place) error {
+	l.mu.Lock()
+	sealed := len(l.segs) > 1 && l.segs[0].ID == live.Segment && l.segs[1].Safe
+	l.mu.Unlock()
+	if !sealed {
+		return nil
+	}
+	f, err := l.files.acquire(l, live.Segment)
+	if err != nil {
+		return err
+	}
+	defer l.files.release(f)
+	info, err := f.Stat()
+	if err != nil {
+		return err
+	}
+	if st, ok := info.Sys().(*syscall.Stat_t); ok && st.Nlink > 1 {
+		return ErrLinked
+	}
+	from := firstFrameBytes(f.Name())
+	to, err := frameStart(f.File, live)
+	if err != nil || from == 0 || to <= from {
+		return err
+	}
+	if err := l.before(OpPunch, live.Segment); err != nil {
+		return err
+	}
+	if err := punchHole(f.File, from, to-from); err != nil {
+		return fmt.Errorf("punch a hole into %s: %w", f.Name(), err)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.hole = to - from
+	return nil
+}
+
+// frameStart searches backwards from a payload for the header of its frame.
+func frameStart(f *os.File, p Place) (int64, error) {
+	for window := int64(blockBytes); ; window = headMax {
+		from := max(p.Offset-window, 0)
+		b := make([]byte, p.Offset-from)
+		if _, err := f.ReadAt(b, from); err != nil {
+			return 0, err
+		}
+		for at := len(b) - headerSize; at >= 0; at-- {
+			if binary.BigEndian.Uint32(b[at:]) != magic {
+				continue
+			}
+			z, why := measure(b[at:])
+			if why == nil && z.payload == int(p.Bytes) && z.total-z.payload == len(b)-at && binary.BigEndian.Uint32(b[at+16:]) == p.CRC {
+				return from + int64(at), nil
+			}
+		}
+		if window == headMax {
+			return 0, fmt.Errorf("%s: %w: no header for the payload at %d", f.Name(), ErrFrame, p.Offset)
+		}
+	}
+}
+
+// punched reports whether h, in the segment raw, is what Punch leaves: zeros from the
+// end of the state frame to a whole frame.
+func punched(raw []byte, h Hole) bool {
+	end := h.Offset + h.Bytes
+	return h.Offset >= headerSize && end < int64(len(raw)) && int64(binary.BigEndian.Uint32(raw[4:])) == h.Offset &&
+		len(bytes.TrimLeft(raw[h.Offset:end], "\x00")) == 0
+}
