@@ -364,9 +364,13 @@ func (r *remoteReader) add(slab *record.Slab, x *kgo.Record) {
 
 // commits commits what is settled to the group, as soon as it is.
 func (r *remoteReader) commits(stop chan struct{}) {
+	idle := r.own.clearLater()
 	for {
 		select {
 		case <-r.settled:
+			idle = r.own.clearLater()
+		case <-idle:
+			idle = nil
 		case <-stop:
 			return
 		}
@@ -375,6 +379,7 @@ func (r *remoteReader) commits(stop chan struct{}) {
 			r.log.Warn("offsets not committed: tried again with the next events", "topic", r.topic, "err", err)
 		} else if err := r.own.clear(ctx, r.client, time.Now()); err != nil {
 			r.log.Warn("what is settled was not deleted: tried again later", "topic", r.topic, "err", err)
+			idle = r.own.clearLater()
 		}
 		cancel()
 	}

@@ -101,6 +101,15 @@ func (o *ownTopic) make(ctx context.Context, client *kgo.Client, topic string) e
 // clearEvery is how often the topic is told what is settled.
 const clearEvery = 10 * time.Second
 
+// clearLater fires when clear is sure to act again. Without it, what was settled
+// last would stay in an idle channel. It never fires for a foreign topic.
+func (o *ownTopic) clearLater() <-chan time.Time {
+	if o == nil {
+		return nil
+	}
+	return time.After(clearEvery + time.Second)
+}
+
 // clear deletes what the sinks have settled, from time to time.
 func (o *ownTopic) clear(ctx context.Context, client *kgo.Client, now time.Time) error {
 	if o == nil || now.Sub(o.cleared) < clearEvery {
