@@ -123,7 +123,7 @@ func (p *purger) pending() (garbage int64, settled bool) {
 
 func (p *purger) run() {
 	defer close(p.done)
-	last, failing := time.Now().Add(-purgeEvery), false
+	last, failing := time.Now().Add(-2*purgeEvery), false
 	for {
 		if garbage, _ := p.pending(); garbage == 0 {
 			select {
@@ -150,7 +150,9 @@ func (p *purger) run() {
 			p.s.opt.Log.Warn("cannot purge deleted records from Badger; retrying", "err", err)
 		}
 		if failing = err != nil; !errors.Is(err, ErrNoSpace) {
-			last = time.Now()
+			// After a long rest a second purge may follow soon, for what the first just missed.
+			rested := min(max(time.Since(last)-purgeEvery, 0), purgeEvery)
+			last = time.Now().Add(-rested)
 		}
 		if !p.sleep(min(purgeRest*time.Since(began), purgeEvery)) {
 			return
