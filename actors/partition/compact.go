@@ -44,8 +44,17 @@ func (a *Actor) compact(now time.Time) {
 // it yet. Whoever gets a pass holds the right to compact until it ends.
 func (p *part) preparePass(c partitionlog.Compaction, stable record.Offset, now int64) (pass *partitionlog.Pass, err error) {
 	log, index := p.log.Load(), p.index.Load()
+	backlog := p.backlog.Load()
+	if backlog == nil {
+		stored, err := partitionlog.LoadBacklog(log)
+		if err != nil {
+			return nil, err
+		}
+		backlog = &stored
+		p.backlog.Store(backlog)
+	}
 	plan := func() (partitionlog.Range, bool, error) {
-		return c.Plan(log, index, log.Rewritten(), stable, log.Next(), now)
+		return c.PlanWith(*backlog, log, index, log.Rewritten(), stable, log.Next(), now)
 	}
 	if _, ok, err := plan(); err != nil || !ok {
 		return nil, err
@@ -109,6 +118,7 @@ func (a *Actor) finishPass(pass *partitionlog.Pass) {
 	p, ref := a.part, Ref{a.part}
 	p.background.Go(func() {
 		err := pass.Finish()
+		p.backlog.Store(nil)
 		if err == nil {
 			err = p.index.Load().Recount(p.log.Load(), pass.From, pass.To)
 		}

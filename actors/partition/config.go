@@ -26,6 +26,7 @@ type Config struct {
 	MinCleanableRatio               float64
 	SegmentBytes                    int64
 	SegmentAge                      time.Duration
+	SegmentJitter                   time.Duration
 	// Flush is the policy of the log; zero: that of the store.
 	Flush persistence.Policy
 	// Retired: the partition takes nothing from producers any more.
@@ -115,6 +116,8 @@ func (c *Config) set(name, text string) (err error) {
 		c.MinCleanableRatio, err = strconv.ParseFloat(text, 64)
 	case "segment.bytes":
 		c.SegmentBytes, err = strconv.ParseInt(text, 10, 64)
+	case "segment.jitter.ms":
+		c.SegmentJitter, err = milliseconds(text)
 	case "segment.ms":
 		c.SegmentAge, err = milliseconds(text)
 	case "flush":

@@ -245,7 +245,9 @@ func (r Ref) DeleteRecords(to record.Offset, done func(low record.Offset, err er
 // Configure changes what the partition goes by: when it returns, the next batch
 // is judged by c.
 func (r Ref) Configure(c Config) {
-	if before := r.p.config.Swap(&c); before.Flush == c.Flush {
+	before := r.p.config.Swap(&c)
+	r.p.limitSegments()
+	if before.Flush == c.Flush {
 		return
 	}
 	r.call(call{

@@ -6,7 +6,7 @@ import "github.com/sluicehq/sluice/persistence/segment"
 func (p *part) limitSegments() {
 	for log := p.log.Load(); log != nil; {
 		c := p.config.Load()
-		log.SetSegmentLimits(segment.Limits{Bytes: c.SegmentBytes, Age: c.SegmentAge})
+		log.SetSegmentLimits(segment.Limits{Bytes: c.SegmentBytes, Age: c.SegmentAge, Jitter: c.SegmentJitter})
 		if p.config.Load() == c { // else a newer Configure may have been overwritten
 			return
 		}

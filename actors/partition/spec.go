@@ -75,7 +75,8 @@ type part struct {
 	inbox  inbox
 
 	log     atomic.Pointer[persistence.Log]
-	damaged atomic.Bool // that was found while running, and is being seen to
+	backlog atomic.Pointer[partitionlog.Backlog] // of compaction; nil: to be read from the log
+	damaged atomic.Bool                          // that was found while running, and is being seen to
 
 	// background is the work on the log outside of the actor; life ends with the
 	// partition.

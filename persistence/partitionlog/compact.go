@@ -31,7 +31,12 @@ const mapBytesNormal = 16 << 20
 
 // Range is what a pass works on: all batches of [From, To) are rewritten, those
 // of [Dirty, To) for the first time.
-type Range struct{ From, Dirty, To record.Offset }
+type Range struct {
+	From, Dirty, To record.Offset
+	// LearnTo, if above To: the keys up to there supersede earlier ones too, though
+	// their batches stay as they are.
+	LearnTo record.Offset
+}
 
 // Plan says whether a pass is worth it, and of what. dirty is where the last
 // pass ended (Log.Rewritten); stable is the last stable offset; end is that of
@@ -150,6 +155,8 @@ type Pass struct {
 	Unreadable Unreadable
 
 	rewrite *persistence.Rewrite
+	log     *persistence.Log
+	backlog Backlog
 }
 
 // Prepare rewrites the batches of r. It takes its time, and runs outside of the
@@ -174,11 +181,15 @@ func (c Compaction) Prepare(ctx context.Context, l *persistence.Log, r Range, pr
 	if err := learn(ctx, cleaner, l, &r); err != nil {
 		return nil, err
 	}
+	learned, err := learnBeyond(ctx, cleaner, l, r)
+	if err != nil {
+		return nil, err
+	}
 	w, err := l.Rewrite(r.To)
 	if err != nil {
 		return nil, err
 	}
-	p := &Pass{Range: r, rewrite: w}
+	p := &Pass{Range: r, rewrite: w, log: l, backlog: noBacklog(learned)}
 	if err := p.clean(ctx, cleaner, l); err != nil {
 		return nil, errors.Join(err, w.Cancel())
 	}
@@ -218,6 +229,7 @@ func (p *Pass) clean(ctx context.Context, c *Cleaner, l *persistence.Log) error 
 			buf = out
 		}
 		p.After += int64(len(out))
+		p.backlog.note(out, c.now)
 		e.MaxTime = record.Batch(out).MaxTimestamp()
 		return true, p.rewrite.Keep(e, out)
 	})
@@ -267,7 +279,9 @@ const entriesMax = 1000
 
 // Finish makes the pass what readers see, in one transaction together with
 // sets. It waits for the disk.
-func (p *Pass) Finish(sets ...persistence.KV) error { return p.rewrite.Finish(sets...) }
+func (p *Pass) Finish(sets ...persistence.KV) error {
+	return p.rewrite.Finish(append([]persistence.KV{p.backlog.set(p.log)}, sets...)...)
+}
 
 // Cancel gives the pass up.
 func (p *Pass) Cancel() error { return p.rewrite.Cancel() }

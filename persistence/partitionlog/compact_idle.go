@@ -1,0 +1,81 @@
+package partitionlog
+
+import (
+	"context"
+	"encoding/binary"
+	"math"
+
+	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// Plan finds work only when records are appended. An idle log needs passes too: its
+// tombstones expire, and max.compaction.lag.ms holds for what its last batch supersedes.
+
+// keyBacklog is the family of the key that holds a log's Backlog.
+const keyBacklog = 'd'
+
+// Backlog is what the last pass has left to a later one.
+type Backlog struct {
+	// Horizon is when the next tombstone or marker may go, in ms since the epoch.
+	Horizon int64
+	// Learned is the offset below which all keys have superseded earlier ones.
+	Learned record.Offset
+}
+
+// LoadBacklog reads what Pass.Finish has stored. For a log that an earlier version
+// has compacted that is the zero Backlog, which makes one pass due.
+func LoadBacklog(l *persistence.Log) (Backlog, error) {
+	v, _, err := l.Get(l.StateKey(keyBacklog))
+	if err != nil || len(v) != 16 {
+		return Backlog{}, err
+	}
+	return Backlog{int64(binary.BigEndian.Uint64(v)), record.Offset(binary.BigEndian.Uint64(v[8:]))}, nil
+}
+
+func (b Backlog) set(l *persistence.Log) persistence.KV {
+	v := binary.BigEndian.AppendUint64(nil, uint64(b.Horizon))
+	return persistence.KV{Key: l.StateKey(keyBacklog), Value: binary.BigEndian.AppendUint64(v, uint64(b.Learned))}
+}
+
+func noBacklog(learned record.Offset) Backlog { return Backlog{math.MaxInt64, learned} }
+
+// note takes a batch that a pass keeps into account.
+func (b *Backlog) note(kept record.Batch, now int64) {
+	if horizon, ok := kept.DeleteHorizon(); ok && horizon >= now && kept.Count() > 0 {
+		b.Horizon = min(b.Horizon, horizon)
+	}
+}
+
+// PlanWith is Plan, and also finds the passes that are due without new records.
+func (c Compaction) PlanWith(b Backlog, l Reader, x *Index, dirty, stable, end record.Offset, now int64) (Range, bool, error) {
+	r, ok, err := c.Plan(l, x, dirty, stable, end, now)
+	if err != nil || r.To <= r.From {
+		return r, false, err
+	}
+	ok = ok || dirty > r.From && b.Horizon < now
+	if c.MaxLag < 0 || stable < end {
+		return r, ok, nil
+	}
+	err = l.Entries(r.To, func(e persistence.Entry) bool {
+		if e.Last+1 == end && e.MaxTime >= 0 && now-e.MaxTime > max(c.MaxLag, c.MinLag).Milliseconds() {
+			r.LearnTo, ok = end, ok || b.Learned < end
+		}
+		return false
+	})
+	return r, ok, err
+}
+
+// learnBeyond takes up the keys of [r.To, r.LearnTo), and returns up to where all
+// keys are known.
+func learnBeyond(ctx context.Context, c *Cleaner, l *persistence.Log, r Range) (learned record.Offset, err error) {
+	learned = r.To
+	err = eachBatch(ctx, l, r.To, r.LearnTo, func(e persistence.Entry, b record.Batch) (bool, error) {
+		taken, err := c.Learn(b)
+		if taken {
+			learned = e.Last + 1
+		}
+		return taken, err
+	})
+	return learned, err
+}
