@@ -77,7 +77,6 @@ var brokerHonoured = Table{
 	{Name: "log.roll.jitter.ms", Type: Long, Max: math.MaxInt64, Doc: "segment.jitter.ms of topics that do not say."},
 	{Name: "log.roll.ms", Type: Long, Min: 1, Max: math.MaxInt64, Doc: "segment.ms of topics that do not say."},
 	{Name: "log.segment.bytes", Type: Int, Default: "1073741824", Min: 14, Max: math.MaxInt32, Doc: "segment.bytes of topics that do not say."},
-	{Name: "log.segment.delete.delay.ms", Type: Long, Default: "60000", Max: math.MaxInt64, Doc: "file.delete.delay.ms of topics that do not say."},
 	{Name: "max.connection.creation.rate", Type: Int, Default: "2147483647", Max: math.MaxInt32, Doc: "How many connections a second the node accepts. The rest wait."},
 	{Name: "max.connections", Type: Int, Default: "10000", Max: math.MaxInt32, Doc: "How many connections the node has at most, on all listeners together."},
 	{Name: "max.connections.per.ip", Type: Int, Default: "8000", Max: math.MaxInt32, Doc: "How many of them may come from one address. The default does not apply to loopback."},

@@ -85,6 +85,9 @@ var brokerNoEffect = join(
 		{Name: "log.index.interval.bytes", Type: Int, Default: "4096", Max: math.MaxInt32},
 		{Name: "log.index.size.max.bytes", Type: Int, Default: "10485760", Min: 4, Max: math.MaxInt32},
 	}),
+	noEffect(noDeleteDelay, Table{
+		{Name: "log.segment.delete.delay.ms", Type: Long, Default: "60000", Max: math.MaxInt64},
+	}),
 	noEffect(noPreallocation, Table{
 		{Name: "log.preallocate", Type: Boolean, Default: "false"},
 	}),

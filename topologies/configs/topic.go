@@ -29,8 +29,6 @@ var topicHonoured = Table{
 		Doc: "The level at which the broker recompresses for compression.type=zstd.", Synonyms: from("compression.zstd.level")},
 	{Name: "delete.retention.ms", Type: Long, Default: "86400000", Max: math.MaxInt64,
 		Doc: "How long a compacted topic keeps the mark of a deleted key.", Synonyms: from("log.cleaner.delete.retention.ms")},
-	{Name: "file.delete.delay.ms", Type: Long, Default: "60000", Max: math.MaxInt64,
-		Doc: "How long a released segment file stays on disk.", Synonyms: from("log.segment.delete.delay.ms")},
 	{Name: "flush", Type: String, Form: &Form{flushPolicy, "always, os or interval:D such as interval:10ms"},
 		Doc: "When a batch is acknowledged: always (it is on disk), interval:D or os (sooner; a power cut may take the newest). Empty: as the node has it. Kafka has no such config."},
 	{Name: "flush.messages", Type: Long, Default: longMax, Min: 1, Max: math.MaxInt64,
@@ -67,7 +65,7 @@ var topicHonoured = Table{
 	{Name: "scale.settle.ms", Type: Long, Default: "420000", Max: math.MaxInt64,
 		Doc: "With scale=ordered, for how long a producer may send by the number of partitions before: its metadata.max.age.ms and how long a record may wait in it. Groups read new partitions after that. Kafka has no such config."},
 	{Name: "segment.bytes", Type: Int, Default: "1073741824", Min: 14, Max: math.MaxInt32,
-		Doc: "The size at which a segment is rolled.", Synonyms: from("log.segment.bytes")},
+		Doc: "The size at which a segment is rolled; files are rolled at 128 MiB at the latest.", Synonyms: from("log.segment.bytes")},
 	{Name: "segment.jitter.ms", Type: Long, Default: "0", Max: math.MaxInt64,
 		Doc:      "The most that is randomly taken off segment.ms, so that partitions do not roll at once.",
 		Synonyms: []Synonym{{Name: "log.roll.jitter.ms"}, {"log.roll.jitter.hours", 3_600_000}}},
@@ -82,6 +80,9 @@ var topicNoEffect = join(
 	noEffect(noIndexFiles, Table{
 		{Name: "index.interval.bytes", Type: Int, Default: "4096", Max: math.MaxInt32, Synonyms: from("log.index.interval.bytes")},
 		{Name: "segment.index.bytes", Type: Int, Default: "10485760", Min: 4, Max: math.MaxInt32, Synonyms: from("log.index.size.max.bytes")},
+	}),
+	noEffect(noDeleteDelay, Table{
+		{Name: "file.delete.delay.ms", Type: Long, Default: "60000", Max: math.MaxInt64, Synonyms: from("log.segment.delete.delay.ms")},
 	}),
 	noEffect(noPreallocation, Table{
 		{Name: "preallocate", Type: Boolean, Default: "false", Synonyms: from("log.preallocate")},
