@@ -111,6 +111,7 @@ type Broker struct {
 	done     context.CancelFunc // nothing is started any more
 	// decidedAlone: when the metadata was started nobody else had a say in it.
 	decidedAlone bool
+	restored     persistence.Restored // the last restore of the store, if any
 
 	// Of messages to other nodes and from them.
 	unwatch func()
@@ -148,7 +149,11 @@ const startMax = time.Minute
 // have a cluster, see AwaitCluster. The partitions start behind its back, many at
 // a time; see AwaitAll.
 func Start(ctx context.Context, env Env) (*Broker, error) {
-	b := &Broker{env: env, run: rand.Uint64()}
+	restored, err := env.Store.Restored()
+	if err != nil {
+		return nil, fmt.Errorf("start the broker: %w", err)
+	}
+	b := &Broker{env: env, run: rand.Uint64(), restored: restored}
 	b.topics.Store(&map[string]*running{})
 	b.follow.wake, b.shepherd.wake, b.leaders.wake, b.registrar.wake = newBell(), newBell(), newBell(), newBell()
 	b.leaders.prepare(b)
@@ -246,6 +251,7 @@ func (b *Broker) startMetadata(ctx context.Context, founders []int32) error {
 	}
 	settings := b.env.Settings.Settings
 	settings.Founders = founders // those who join later are told of them
+	settings.MinProducerID = int64(b.restored.Incarnation)
 	control, err := controller.Spawn(b.under, controller.Env{
 		Tree: b.env.Tree, Log: b.env.Log, Metadata: metadataLog{metadata, b.env.Settings.Node, &b.gate}, Node: b.env.Settings.Node, Settings: settings,
 		Store: b.env.StoreID, Incarnation: b.env.Incarnation, Sequence: b.env.Sequence, Before: b.Controller(),

@@ -91,8 +91,11 @@ func (f *follower) run(ctx context.Context) {
 			continue
 		}
 		current := f.b.current(image)
-		err := f.b.become(ctx, image, first && current)
-		first = first && !current
+		err := f.b.adoptRestored(image)
+		if err == nil {
+			err = f.b.become(ctx, image, first && current)
+			first = first && !current
+		}
 		if err != nil {
 			f.b.env.Log.Error("partitions do not follow the metadata", "err", err, "again", retryAfter)
 			again.Reset(retryAfter)
@@ -114,7 +117,7 @@ func (b *Broker) holdBack(image *controller.Image, since time.Time) time.Duratio
 	if b.current(image) {
 		return 0
 	}
-	if me, known := image.Broker(b.env.Settings.Node); !known || me.Store != b.env.StoreID {
+	if me, known := image.Broker(b.env.Settings.Node); !known || me.Store != b.env.StoreID || b.restored.Adopting {
 		return aloneAfter // whose image is it?
 	}
 	return max(0, aloneAfter-time.Since(since))

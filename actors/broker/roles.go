@@ -64,6 +64,7 @@ func (b *Broker) startTxns(_ int32, log partition.Ref) (txn.Ref, error) {
 		Tree: b.env.Tree, Logger: b.env.Log, Log: log,
 		Config: txn.Config{
 			MaxTimeout: b.millis("transaction.max.timeout.ms"), Expiration: b.millis("transactional.id.expiration.ms"),
+			MinProducerID: int64(b.restored.Incarnation),
 		},
 		Append: b.AppendTo, Gone: b.gone, ProducerIDs: b.Controller().AllocateProducerIDs,
 	})

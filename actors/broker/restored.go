@@ -1,0 +1,29 @@
+package broker
+
+import (
+	"fmt"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/partition"
+)
+
+// adoptRestored prepares the logs of a node that was restored into a cluster, once, before
+// any partition starts. image must be current. Only the follower's goroutine calls it.
+func (b *Broker) adoptRestored(image *controller.Image) error {
+	if !b.restored.Adopting {
+		return nil
+	}
+	var names []string
+	for _, t := range image.Topics() {
+		for n := range t.Partitions {
+			if b.belongs(&t.Partitions[n]) {
+				names = append(names, partition.LogName(t.ID, int32(n)))
+			}
+		}
+	}
+	if err := b.env.Store.AdoptLogs(names); err != nil {
+		return fmt.Errorf("prepare the replicas of a restored node: %w", err)
+	}
+	b.restored.Adopting = false
+	return nil
+}
