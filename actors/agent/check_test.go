@@ -76,6 +76,28 @@ a.sinks.k2.channel = c
 	wantFaults(t, conf, "1 error", "1 warning", "17 error", "18 error", "3 error", "3 error")
 }
 
+func TestCheckCoversKafkaChannelsAndWarnsOfClampedSettings(t *testing.T) {
+	const conf = `a.channels = c1 c2 c3
+a.sinks = k1 k2 k3
+a.channels.c1.type = kafka
+a.channels.c1.brokerList = h:9092
+a.channels.c1.kafka.producer.security.protocol = SASL_SSL
+a.channels.c2.type = kafka
+a.channels.c2.brokerList = h:9092
+a.channels.c2.topic = no/topic
+a.channels.c3.type = kafka
+a.channels.c3.brokerList = h:9092
+a.channels.c3.kafka.consumer.fetch.max.wait.ms = 0
+a.sinks.k1.type = null
+a.sinks.k1.channel = c1
+a.sinks.k2.type = null
+a.sinks.k2.channel = c2
+a.sinks.k3.type = null
+a.sinks.k3.channel = c3
+`
+	wantFaults(t, conf, "11 warning", "5 error", "8 error")
+}
+
 // wantFaults compares what Check says of conf with want: lines and severities, sorted.
 func wantFaults(t *testing.T, conf string, want ...string) {
 	t.Helper()

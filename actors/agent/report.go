@@ -126,6 +126,7 @@ func channelStatus(p channelPart, tree supervise.Part) (ChannelStatus, channel.S
 		PutAttempt: s.PutAttempt, PutSuccess: s.Put, PutError: s.PutError,
 		TakeAttempt: s.TakeAttempt, TakeSuccess: s.Delivered + s.Dead, TakeError: s.TakeErr,
 	}
+	st.troubled(p.ref.Trouble())
 	if s.Oldest > 0 {
 		st.OldestMs = max(1, time.Now().UnixMilli()-s.Oldest)
 	}

@@ -54,6 +54,15 @@ func (b *backlog) note(partition int32, s span) {
 	b.parts[partition] = span{s.next, max(s.next, s.end, before.end)}
 }
 
+// rewind is for a partition that was truncated or recreated, and is read again from next.
+func (b *backlog) rewind(partition int32, next int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if s, mine := b.parts[partition]; mine && next < s.next {
+		b.parts[partition] = span{next, next}
+	}
+}
+
 // gain takes up partitions that the group gives to this node. Those that it gives
 // first are all that are the node's.
 func (b *backlog) gain(partitions []int32) {

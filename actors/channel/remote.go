@@ -1,17 +1,18 @@
 package channel
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
 	"slices"
 	"strconv"
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/actors/ask"
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
@@ -31,7 +32,9 @@ type Remote struct {
 	partition int32
 	header    string // that names a partition
 	producing *clientprops.Client
-	consuming []kgo.Opt
+	consuming kafkaclient.Config
+	health    remoteHealth
+	partial   partialPut
 	own       *ownTopic // of a log channel; nil: the topic is somebody else's
 
 	want   sync.Once
@@ -41,6 +44,7 @@ type Remote struct {
 	making   sync.Mutex    // held while its own topic is made
 	mu       sync.Mutex
 	end      context.CancelFunc // of the run
+	stopped  bool
 	producer *clientprops.Writer
 }
 
@@ -49,7 +53,7 @@ func (k *Remote) begin() context.Context {
 	ctx, end := context.WithCancel(context.Background())
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.end = end
+	k.end, k.stopped = end, false
 	return ctx
 }
 
@@ -57,6 +61,7 @@ func (k *Remote) begin() context.Context {
 func (k *Remote) stop() {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	k.stopped = true
 	k.end()
 }
 
@@ -73,6 +78,9 @@ func NewRemote(s topologies.Settings, inside clientprops.Inside, log *slog.Logge
 	servers := s.String("kafka.bootstrap.servers")
 	if servers == "" {
 		s.Fail("kafka.bootstrap.servers", "want the brokers, host:port with commas")
+	}
+	if err := controller.CheckName(k.topic); err != nil {
+		s.Fail(cmp.Or(s.Written("kafka.topic"), "kafka.topic"), err.Error())
 	}
 	if s.Has("defaultPartitionId") {
 		k.partition = int32(s.Int("defaultPartitionId"))
@@ -103,42 +111,14 @@ func NewRemote(s topologies.Settings, inside clientprops.Inside, log *slog.Logge
 	for _, r := range append(p.Remarks, c.Remarks...) {
 		log.Warn("kafka setting", "remark", r)
 	}
-	p.Options = append(p.Options, kgo.RecordPartitioner(p.Partitioner()), kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(4))
+	p.Options = append(p.Options, kgo.RecordPartitioner(p.Partitioner()), kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(kafkaclient.UnknownTopicRetries))
 	k.producing = p
-	k.consuming = append(c.Options, kgo.ConsumerGroup(c.Group), kgo.ConsumeTopics(k.topic), kgo.AllowAutoTopicCreation(),
-		kgo.AutoCommitMarks(), kgo.AutoCommitInterval(time.Second), kgo.OnPartitionsRevoked(k.revoked))
+	k.consuming = kafkaclient.ConfigOf(c, log)
+	k.consuming.Topics = []string{k.topic}
+	if err := k.consuming.Validate(); err != nil {
+		return nil, fmt.Errorf("%s: %w", s.Name(), err)
+	}
 	return k, nil
-}
-
-// putMax is how long the topic may take to acknowledge a batch.
-const putMax = 30 * time.Second
-
-// put returns when the topic has every record of s. After an error it may have
-// some.
-func (k *Remote) put(ctx context.Context, s *record.Slab) error {
-	writer, err := k.writer()
-	if err != nil {
-		return err
-	}
-	records := make([]*kgo.Record, s.Len())
-	for i := range records {
-		if records[i], err = k.record(s, i); err != nil {
-			return err
-		}
-	}
-	ctx, cancel := context.WithTimeout(ctx, putMax)
-	defer cancel()
-	if err := k.make(ctx, writer.Client); err != nil {
-		return err
-	}
-	failed := writer.Write(ctx, records)
-	for _, r := range records {
-		if err := failed[r]; err != nil {
-			return fmt.Errorf("produce to topic %s: %w", k.topic, err)
-		}
-		k.note(r.Partition, span{unknown, r.Offset + 1})
-	}
-	return nil
 }
 
 func (k *Remote) writer() (*clientprops.Writer, error) {
@@ -158,7 +138,7 @@ func (k *Remote) writer() (*clientprops.Writer, error) {
 func (k *Remote) make(ctx context.Context, client *kgo.Client) error {
 	k.making.Lock()
 	defer k.making.Unlock()
-	if k.own == nil || k.own.made {
+	if k.own == nil || k.own.made.Load() {
 		return nil
 	}
 	if err := k.own.make(ctx, client, k.topic); err != nil {
@@ -177,7 +157,7 @@ func (k *Remote) note(partition int32, s span) {
 
 // record is event i as Flume's channel writes it.
 func (k *Remote) record(s *record.Slab, i int) (*kgo.Record, error) {
-	r := &kgo.Record{Topic: k.topic, Partition: k.partition, Timestamp: time.UnixMilli(s.Time())}
+	r := &kgo.Record{Topic: k.topic, Partition: k.partition} // the client stamps it, as Java's does
 	if key, ok := s.Header(i, "key"); ok {
 		r.Key = append([]byte{}, key...)
 	}
@@ -211,28 +191,9 @@ func (k *Remote) run(ctx context.Context, to Ref) {
 	case <-ctx.Done():
 		return
 	}
-	client, err := kgo.NewClient(k.consuming...)
-	if err != nil { // of the options alone
-		k.log.Error("the topic of the channel cannot be read", "channel", to.Name(), "err", err)
-		return
-	}
-	r := &remoteReader{Remote: k, client: client, to: to, asker: ask.NewAsker(to.system), settled: make(chan struct{}, 1)}
-	defer r.asker.Close()
-	stop := make(chan struct{})
-	var committing sync.WaitGroup
-	committing.Go(func() { r.commits(stop) })
-	r.read(ctx)
-	close(stop)
-	committing.Wait()
-	left, cancel := context.WithTimeout(context.Background(), leaveMax)
-	defer cancel()
-	_ = client.CommitMarkedOffsets(left)
-	_ = client.LeaveGroupContext(left)
-	client.Close()
+	k.read(ctx, to)
+	<-ctx.Done() // sources may still put
 }
-
-// leaveMax is how long a channel that ends may take to leave its group.
-const leaveMax = 3 * time.Second
 
 func (k *Remote) closeProducer() {
 	k.mu.Lock()
@@ -241,146 +202,14 @@ func (k *Remote) closeProducer() {
 		k.producer.Close()
 		k.producer = nil
 	}
+	if monitor := k.health.producer.Swap(nil); monitor != nil {
+		monitor.Close()
+	}
+	k.partial.replace(nil)
 }
 
 // AwaitEnd returns when a channel that was stopped has let go of its topic.
 func (k *Remote) AwaitEnd() {
 	k.running <- struct{}{}
 	<-k.running
-}
-
-// revoked commits what is settled of partitions that somebody else gets.
-func (k *Remote) revoked(ctx context.Context, client *kgo.Client, partitions map[string][]int32) {
-	if k.own != nil {
-		k.own.left.lose(partitions[k.topic])
-	}
-	if err := client.CommitMarkedOffsets(ctx); err != nil {
-		k.log.Warn("offsets not committed: events come again", "topic", k.topic, "err", err)
-	}
-}
-
-// remoteReader is one run of a channel over its topic.
-type remoteReader struct {
-	*Remote
-	client  *kgo.Client
-	to      Ref
-	asker   *ask.Asker
-	settled chan struct{}
-	bad     bool // it was told of a value that is no Flume event
-}
-
-const (
-	remotePoll  = 1000            // records at once
-	remotePause = 1 * time.Second // after an error
-)
-
-func (r *remoteReader) read(ctx context.Context) {
-	for ctx.Err() == nil {
-		if err := r.make(ctx, r.client); err != nil {
-			r.log.Warn("the topic of a channel was not made", "topic", r.topic, "err", err, "retry", remotePause)
-			r.pause(ctx)
-			continue
-		}
-		fetches := r.client.PollRecords(ctx, remotePoll)
-		if ctx.Err() != nil {
-			return
-		}
-		failed := false
-		for _, e := range fetches.Errors() {
-			failed = true
-			r.log.Warn("the topic of a channel was not read", "topic", e.Topic, "partition", e.Partition, "err", e.Err, "retry", remotePause)
-		}
-		fetches.EachPartition(func(p kgo.FetchTopicPartition) {
-			r.note(p.Partition, span{unknown, p.HighWatermark})
-			for rest := p.Records; len(rest) > 0 && ctx.Err() == nil; {
-				n := min(len(rest), max(1, r.to.Capacity()/4))
-				r.arrive(ctx, rest[:n])
-				rest = rest[n:]
-			}
-		})
-		if failed {
-			r.pause(ctx)
-		}
-	}
-}
-
-// pause is for after an error.
-func (r *remoteReader) pause(ctx context.Context) {
-	select {
-	case <-time.After(remotePause):
-	case <-ctx.Done():
-	}
-}
-
-// arrive puts records of one partition where the sinks take them.
-func (r *remoteReader) arrive(ctx context.Context, records []*kgo.Record) {
-	size := 0
-	for _, x := range records {
-		size += len(x.Value) + len(x.Key)
-	}
-	slab := record.NewSlab(size)
-	slab.SetTime(time.Now().UnixMilli())
-	for _, x := range records {
-		r.add(slab, x)
-	}
-	bytes := room(slab)
-	if err := r.to.reserve(ctx, r.asker, new(Reserve), slab.Len(), bytes, 0); err != nil {
-		slab.Release() // the channel has ended; it comes again
-		return
-	}
-	last := records[len(records)-1]
-	next := map[string]map[int32]kgo.EpochOffset{last.Topic: {last.Partition: {Epoch: last.LeaderEpoch, Offset: last.Offset + 1}}}
-	mark := Mark{Settled: func(uint64) {
-		r.client.MarkCommitOffsets(next)
-		select {
-		case r.settled <- struct{}{}:
-		default:
-		}
-	}}
-	r.to.spec.inbox.put(arrival{batch: slab, bytes: bytes, mark: mark, foreign: true, partition: last.Partition, next: last.Offset + 1})
-	r.to.system.Root.Send(r.to.pid, Stored{})
-}
-
-// add makes an event of x as Flume's channel reads it. What is no Flume event
-// is kept as it is: nothing is lost.
-func (r *remoteReader) add(slab *record.Slab, x *kgo.Record) {
-	i, err := slab.Len(), error(nil)
-	if r.flume {
-		i, err = slab.AddFlumeEvent(x.Value)
-	}
-	if !r.flume || err != nil {
-		i = slab.Len()
-		slab.Append(x.Value)
-	}
-	if err != nil && !r.bad {
-		r.bad = true
-		r.log.Warn("no Flume event: its value becomes the body; should parseAsFlumeEvent be false?",
-			"topic", x.Topic, "partition", x.Partition, "offset", x.Offset, "err", err)
-	}
-	if x.Key != nil {
-		slab.SetHeader(i, "key", x.Key)
-	}
-}
-
-// commits commits what is settled to the group, as soon as it is.
-func (r *remoteReader) commits(stop chan struct{}) {
-	idle := r.own.clearLater()
-	for {
-		select {
-		case <-r.settled:
-			idle = r.own.clearLater()
-		case <-idle:
-			idle = nil
-		case <-stop:
-			return
-		}
-		ctx, cancel := context.WithTimeout(context.Background(), leaveMax)
-		if err := r.client.CommitMarkedOffsets(ctx); err != nil {
-			r.log.Warn("offsets not committed: tried again with the next events", "topic", r.topic, "err", err)
-		} else if err := r.own.clear(ctx, r.client, time.Now()); err != nil {
-			r.log.Warn("what is settled was not deleted: tried again later", "topic", r.topic, "err", err)
-			idle = r.own.clearLater()
-		}
-		cancel()
-	}
 }

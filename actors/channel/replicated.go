@@ -8,12 +8,14 @@ import (
 	"hash/fnv"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
@@ -36,11 +38,10 @@ func NewLog(agent, name, servers string, s topologies.Settings, inside clientpro
 	seeds := kgo.SeedBrokers(strings.Split(servers, ",")...)
 	way := inside.Option(logDial)
 	k.producing = &clientprops.Client{Options: []kgo.Opt{seeds, way, kgo.RecordPartitioner(kgo.StickyPartitioner()), kgo.UnknownTopicRetries(4)}}
-	k.consuming = []kgo.Opt{
-		seeds, way, kgo.ConsumerGroup(k.topic), kgo.ConsumeTopics(k.topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
-		kgo.AutoCommitMarks(), kgo.AutoCommitInterval(time.Second), kgo.OnPartitionsRevoked(k.revoked),
-		kgo.OnPartitionsAssigned(k.assigned), kgo.OnPartitionsLost(k.lost),
-		kgo.SessionTimeout(logSession), kgo.HeartbeatInterval(logSession / 5),
+	k.consuming = kafkaclient.Config{
+		Options: []kgo.Opt{seeds, way, kgo.MetadataMinAge(clientprops.LookAgain), kgo.SessionTimeout(logSession), kgo.HeartbeatInterval(logSession / 5)},
+		Group:   k.topic, Topics: []string{k.topic}, Reset: "earliest", Log: log,
+		OnAssigned: k.assigned, OnRevoked: k.revoked, OnLost: k.lost,
 	}
 	return k, nil
 }
@@ -77,8 +78,7 @@ const topicMax = 249 // letters of a topic's name
 type ownTopic struct {
 	partitions int32
 	replicas   int16 // -1: the cluster's default
-	made       bool
-	cleared    time.Time // when what is settled was deleted last
+	made       atomic.Bool
 	left       backlog
 }
 
@@ -94,33 +94,20 @@ func (o *ownTopic) make(ctx context.Context, client *kgo.Client, topic string) e
 	if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 		return fmt.Errorf("create topic %s: %w", topic, err)
 	}
-	o.made = true
+	o.made.Store(true)
 	return nil
 }
 
 // clearEvery is how often the topic is told what is settled.
 const clearEvery = 10 * time.Second
 
-// clearLater fires when clear is sure to act again. Without it, what was settled
-// last would stay in an idle channel. It never fires for a foreign topic.
-func (o *ownTopic) clearLater() <-chan time.Time {
-	if o == nil {
-		return nil
-	}
-	return time.After(clearEvery + time.Second)
-}
-
-// clear deletes what the sinks have settled, from time to time.
-func (o *ownTopic) clear(ctx context.Context, client *kgo.Client, now time.Time) error {
-	if o == nil || now.Sub(o.cleared) < clearEvery {
-		return nil
-	}
-	o.cleared = now
+// deleteRecords deletes what lies before offsets.
+func deleteRecords(ctx context.Context, client *kgo.Client, offsets map[kafkaclient.Partition]int64) error {
+	ctx, cancel := context.WithTimeout(ctx, clearEvery)
+	defer cancel()
 	settled := kadm.Offsets{}
-	for topic, partitions := range client.CommittedOffsets() {
-		for partition, at := range partitions {
-			settled.AddOffset(topic, partition, at.Offset, at.Epoch)
-		}
+	for partition, offset := range offsets {
+		settled.AddOffset(partition.Topic, partition.Index, offset, -1)
 	}
 	if len(settled) == 0 {
 		return nil
@@ -141,13 +128,18 @@ func (k *Remote) assigned(ctx context.Context, client *kgo.Client, partitions ma
 	all := k.unsettled(ctx, client)
 	for _, p := range mine {
 		if s, known := all[p]; known {
+			// What this node has read and not settled is in its memory, and is not read again.
+			s.next = max(s.next, k.health.consumer.Load().Next(kafkaclient.Partition{Topic: k.topic, Index: p}))
 			k.own.left.note(p, s)
 		}
 	}
 }
 
+// revoked leaves partitions to other nodes.
+func (k *Remote) revoked(partitions map[string][]int32) { k.own.left.lose(partitions[k.topic]) }
+
 // lost is for a node that its group has forgotten.
-func (k *Remote) lost(context.Context, *kgo.Client, map[string][]int32) { k.own.left.doubt() }
+func (k *Remote) lost(map[string][]int32) { k.own.left.doubt() }
 
 // unsettledMax is how long it may take to see what is left in a topic.
 const unsettledMax = 5 * time.Second

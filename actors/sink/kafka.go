@@ -69,6 +69,7 @@ func (k *kafka) Deliver(ctx context.Context, batch *Batch) error {
 		slab *record.Slab
 		i    int
 	}
+	k.route.sendTime = time.Now().UnixMilli()
 	records, events := make([]*kgo.Record, 0, batch.Len()), make([]event, 0, batch.Len())
 	err := batch.Each(func(s *record.Slab, i int) error {
 		r, err := k.route.record(s, i)
@@ -143,6 +144,7 @@ type kafkaRoute struct {
 	partition       int32 // anyPartition: none is set
 	spread          clientprops.Spread
 	timestampHeader string
+	sendTime        int64       // ms: when the delivery in progress began
 	untimed         bool        // the log has heard that it held no time
 	headers         [][2]string // event header, Kafka header
 	flumeFormat     bool
@@ -203,7 +205,7 @@ type kafkaEvent struct {
 
 // event says where record i goes.
 func (k *kafkaRoute) event(s *record.Slab, i int, e *kafkaEvent) error {
-	*e = kafkaEvent{topic: k.plainTopic, partition: k.partition, time: time.Now().UnixMilli()}
+	*e = kafkaEvent{topic: k.plainTopic, partition: k.partition, time: k.sendTime}
 	if named, ok := s.Header(i, k.topicHeader); ok && k.override && len(named) > 0 {
 		e.topic = named
 	} else if k.escapes != nil {

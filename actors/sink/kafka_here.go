@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/producer"
@@ -84,6 +85,7 @@ func (k *kafkaHere) Most(batch int) int {
 // it is, also when ctx ends: the next delivery may be cut otherwise.
 func (k *kafkaHere) Deliver(ctx context.Context, batch *Batch) error {
 	k.delivery++
+	k.route.sendTime = time.Now().UnixMilli()
 	err := k.begin(ctx, batch)
 	for n := range batch.Views {
 		if err != nil {

@@ -59,6 +59,9 @@ func Spawn(ctx Spawner, spec *Spec) (Ref, error) {
 	if spec.opened == nil {
 		spec.opened = make(chan struct{})
 	}
+	for _, c := range spec.Channels {
+		c.ExpectPuts()
+	}
 	props := spec.Tree.Props("source", supervise.Default, func() actor.Actor { return &Actor{Spec: spec} })
 	pid, err := ctx.SpawnNamed(props, "source/"+spec.Name)
 	if err != nil {

@@ -121,7 +121,7 @@ func (c *Consumer) commitLoop(ctx context.Context, client *kgo.Client) {
 			wake, retry = c.commits.wake, nil
 			continue
 		}
-		if retry == nil {
+		if retry == nil && !errors.Is(err, kerr.UnknownTopicID) {
 			c.cfg.Log.Warn("cannot commit offsets; retrying", "group", c.cfg.Group, "err", err)
 		}
 		wake, retry = nil, time.After(commitBackoff)
@@ -129,7 +129,8 @@ func (c *Consumer) commitLoop(ctx context.Context, client *kgo.Client) {
 }
 
 func (c *Consumer) commitOrWarn(ctx context.Context, client *kgo.Client) {
-	if err := c.commit(ctx, client); err != nil {
+	// The offsets of a deleted topic are no loss.
+	if err := c.commit(ctx, client); err != nil && !errors.Is(err, kerr.UnknownTopicID) {
 		c.cfg.Log.Warn("cannot commit offsets; records may be delivered again", "group", c.cfg.Group, "err", err)
 	}
 }
@@ -164,10 +165,20 @@ func (c *Consumer) commit(ctx context.Context, client *kgo.Client) error {
 		// Now a tool that moves the group back to the offset before is noticed, too.
 		saved = c.commits.save()
 	}
-	if c.cfg.OnCommitted != nil {
-		c.cfg.OnCommitted(ctx, client)
-	}
 	return saved
+}
+
+// Committed returns, for owned partitions, an offset before which the group needs no record.
+func (c *Consumer) Committed() map[Partition]int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	offsets := map[Partition]int64{}
+	for partition, p := range c.partitions {
+		if p.owned && p.committed > 0 {
+			offsets[partition] = p.committed
+		}
+	}
+	return offsets
 }
 
 func (c *Consumer) uncommitted() map[string]map[int32]kgo.EpochOffset {
@@ -202,8 +213,8 @@ func (c *Consumer) committed(offsets map[string]map[int32]kgo.EpochOffset, respo
 				continue
 			}
 			c.commits.observe(partition, sent.Offset)
-			if p := c.progress(partition); p.settled.Offset == sent.Offset {
-				p.dirty = false
+			if p := c.progress(partition); p.settled.Offset >= sent.Offset { // else it has jumped back since
+				p.committed, p.dirty = sent.Offset, p.settled.Offset > sent.Offset
 			}
 		}
 	}

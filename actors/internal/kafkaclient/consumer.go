@@ -39,7 +39,6 @@ type Config struct {
 	OnSkipped         func(fetchguard.Skipped) // a broken batch was left out, and logged
 	OnAssigned        func(context.Context, *kgo.Client, map[string][]int32)
 	OnRevoked, OnLost func(map[string][]int32)
-	OnCommitted       func(context.Context, *kgo.Client)
 }
 
 // ConfigOf is the part of a Config that a consumer's settings determine.
@@ -250,6 +249,13 @@ func (c *Consumer) Settle(partition Partition, at Position) {
 		close(c.settled)
 		c.settled = make(chan struct{})
 	}
+}
+
+// Next is the offset after what was handed out of a partition; -1 if that is unknown.
+func (c *Consumer) Next(partition Partition) int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.progress(partition).next.Offset
 }
 
 // Problem is nil while the Consumer can read.

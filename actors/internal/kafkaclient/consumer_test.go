@@ -105,6 +105,23 @@ func TestARecreatedTopicIsReadFromItsStart(t *testing.T) {
 	}
 }
 
+// The member rejoins while the topic is missing, so its ID cannot be looked up then.
+func TestAClusterThatLostEverythingIsReadFromItsStart(t *testing.T) {
+	scenario(t, func(t *testing.T, c *cluster) {
+		m := c.join(c.config())
+		c.produce("t", 0, "a b")
+		m.wants("a b")
+		c.Close()
+		time.Sleep(quiet)
+		c.dir = t.TempDir()
+		c.start()
+		time.Sleep(3 * time.Second)
+		c.must(c.CreateTopic("t", 1, nil))
+		c.produce("t", 0, "c d e")
+		m.wants("c d e")
+	})
+}
+
 func TestACheckpointOfADeletedTopicDoesNotHold(t *testing.T) {
 	scenario(t, func(t *testing.T, c *cluster) {
 		config := c.config()
@@ -191,6 +208,16 @@ func TestAConsumerThatCannotReadSaysWhy(t *testing.T) {
 		denied.Remove()
 		time.Sleep(time.Minute)
 		wantProblem(t, m.Problem(), "")
+	})
+}
+
+func TestAGroupWithoutACoordinatorIsAProblemFromTheStart(t *testing.T) {
+	scenario(t, func(t *testing.T, c *cluster) {
+		c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.FindCoordinator}, Err: kerr.CoordinatorNotAvailable, Count: -1})
+		m := c.join(c.config())
+		wantProblem(t, m.Problem(), "localhost:9092")
+		time.Sleep(quiet)
+		wantProblem(t, m.Problem(), "group g has no coordinator")
 	})
 }
 

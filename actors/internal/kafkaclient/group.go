@@ -1,6 +1,7 @@
 package kafkaclient
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -55,6 +56,7 @@ func (c *Consumer) resume(ctx context.Context, offsets map[string]map[int32]kgo.
 func (c *Consumer) resumePartition(partition Partition, group Position) (kgo.Offset, bool) {
 	p := c.progress(partition)
 	known, live := p.next.Offset != none, p.live
+	group.TopicID = cmp.Or(group.TopicID, p.next.TopicID) // the topic may be missing just now
 	recreated := differ(p.next.TopicID, group.TopicID)
 	ours := c.commits.observe(partition, group.Offset)
 	p.owned, p.live = true, true
@@ -78,6 +80,7 @@ func (c *Consumer) resumePartition(partition Partition, group Position) (kgo.Off
 		c.jump(partition, group)
 	case group.Offset != none:
 		p.jump(group)
+		p.committed = group.Offset
 	default:
 		return c.firstOffset(partition, group.TopicID, known)
 	}

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -137,7 +138,7 @@ func (m *Monitor) note(err error, failures int) {
 		m.problem = nil
 	case failures > 1:
 		if failures == 2 {
-			m.log.Warn("Kafka is unavailable; retrying", "err", err)
+			m.log.Warn("cannot use Kafka; retrying", "err", err)
 		}
 		m.problem = worsen(m.problem, err.Error())
 	}
@@ -210,7 +211,12 @@ type clusterInfo struct {
 
 // describe asks for the metadata of topics; nil means all. It creates none.
 func (m *Monitor) describe(ctx context.Context, topics []string) (clusterInfo, error) {
+	return m.metadata(ctx, topics, false)
+}
+
+func (m *Monitor) metadata(ctx context.Context, topics []string, autoCreate bool) (clusterInfo, error) {
 	request := kmsg.NewPtrMetadataRequest()
+	request.AllowAutoTopicCreation = autoCreate
 	if topics != nil {
 		request.Topics = make([]kmsg.MetadataRequestTopic, len(topics))
 		for i := range topics {
@@ -262,6 +268,16 @@ func (m *Monitor) reachAny(ctx context.Context, brokers []int32) error {
 		err = fmt.Errorf("broker %d does not answer at its advertised address: %w", id, explainTimeout(err))
 	}
 	return fmt.Errorf("cannot use Kafka at %s: %w", m.servers, err)
+}
+
+// findCoordinator checks that a group has a coordinator.
+func (m *Monitor) findCoordinator(ctx context.Context, group string) error {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	if err := kadm.NewClient(m.client).FindGroupCoordinators(ctx, group).Error(); err != nil {
+		return fmt.Errorf("group %s has no coordinator at %s: %w", group, m.servers, explainTimeout(err))
+	}
+	return nil
 }
 
 func explainTimeout(err error) error {

@@ -56,12 +56,13 @@ type Batch struct {
 
 // progress is how far a Consumer is in one partition. It outlives assignments and clients.
 type progress struct {
-	next    Position   // after what was handed out, or will be without another fetch
-	pending []Position // handed out and not settled, oldest first
-	settled Position
-	dirty   bool // settled has to be committed
-	owned   bool // assigned to this member
-	live    bool // next comes from this run, not from a checkpoint
+	next      Position   // after what was handed out, or will be without another fetch
+	pending   []Position // handed out and not settled, oldest first
+	settled   Position
+	committed int64 // the group is at least here, and all before is settled; 0: unknown
+	dirty     bool  // settled has to be committed
+	owned     bool  // assigned to this member
+	live      bool  // next comes from this run, not from a checkpoint
 	// consumed is set once a record was read; since is just after that record's
 	// timestamp, and before that the time of the assignment.
 	consumed bool
@@ -76,6 +77,7 @@ func (p *progress) advance(to Position) {
 // jump moves to an unrelated position. What is settled from before must not be committed any more.
 func (p *progress) jump(to Position) {
 	p.next, p.pending, p.settled, p.dirty = to, nil, Position{Offset: none}, false
+	p.committed = 0
 }
 
 // settle reports whether at was pending, and makes it the position to commit.

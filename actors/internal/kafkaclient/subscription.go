@@ -65,22 +65,43 @@ func (c *Consumer) probe(ctx context.Context) error {
 			return err
 		}
 	}
+	if first && c.cfg.AutoCreate && c.cfg.Match == nil {
+		cluster = c.createMissing(ctx, cluster)
+	}
 	c.follow(cluster.topics)
 	if first {
 		close(c.subscription.known)
 	}
+	missing := c.checkMissing(cluster)
 	if len(cluster.topics) == 0 {
-		if err := c.checkMissing(cluster); err != nil {
-			return err
+		if missing != nil {
+			return missing
 		}
-		return c.monitor.reachAny(ctx, cluster.brokers)
+		return c.monitor.reachAny(ctx, cluster.brokers) // nothing matches the pattern yet
 	}
-	_ = c.checkMissing(cluster) // the other topics can be read
 	var leaders []int32
 	for _, t := range cluster.topics {
 		leaders = append(leaders, t.leaders...)
 	}
-	return c.monitor.reachAny(ctx, leaders)
+	if err := c.monitor.reachAny(ctx, leaders); err != nil {
+		return err
+	}
+	return c.monitor.findCoordinator(ctx, c.cfg.Group)
+}
+
+// createMissing gives the broker a moment to create missing topics, so that a first
+// start does not begin with a warning.
+func (c *Consumer) createMissing(ctx context.Context, cluster clusterInfo) clusterInfo {
+	for try := 0; try < 4 && len(cluster.errs) > 0; try++ {
+		select {
+		case <-time.After(time.Duration(try) * 100 * time.Millisecond):
+		case <-ctx.Done():
+		}
+		if now, err := c.monitor.metadata(ctx, c.cfg.Topics, true); err == nil {
+			cluster = now
+		}
+	}
+	return cluster
 }
 
 // describeTopics returns the metadata of the subscribed topics.
@@ -102,8 +123,8 @@ func (c *Consumer) describeTopics(ctx context.Context) (clusterInfo, error) {
 	return cluster, err
 }
 
-// checkMissing logs named topics that have become unavailable, and returns the first.
-// One that is about to be created automatically gets one probe's grace.
+// checkMissing logs named topics that have become unavailable while others can be read,
+// and returns why the first cannot.
 func (c *Consumer) checkMissing(cluster clusterInfo) (first error) {
 	s := &c.subscription
 	var missing []string
@@ -115,7 +136,7 @@ func (c *Consumer) checkMissing(cluster clusterInfo) (first error) {
 		if errors.Is(err, kerr.UnknownTopicOrPartition) {
 			err = errors.New("it does not exist; waiting until it is created")
 		}
-		if !slices.Contains(s.missing, name) && !c.cfg.AutoCreate {
+		if !slices.Contains(s.missing, name) && len(cluster.topics) > 0 { // else the monitor says it
 			c.cfg.Log.Warn("cannot read a topic", "topic", name, "err", err)
 		}
 		if missing = append(missing, name); first == nil {

@@ -1,0 +1,77 @@
+package channel
+
+import (
+	"math"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
+)
+
+const (
+	// putFailureShown is how long a failed put counts as trouble. It has to expire:
+	// a load balancer sends no more events to an agent that is not ready.
+	putFailureShown = 15 * time.Second
+	forever         = time.Duration(math.MaxInt64)
+)
+
+// remoteHealth knows whether the topic of a Kafka or log channel can be used.
+type remoteHealth struct {
+	consumer atomic.Pointer[kafkaclient.Consumer] // nil without a sink
+	producer atomic.Pointer[kafkaclient.Monitor]  // nil without a source
+	failure  atomic.Pointer[remoteFailure]
+}
+
+type remoteFailure struct {
+	kafkaclient.Problem
+	shown time.Duration
+}
+
+func (h *remoteHealth) fail(err error, shown time.Duration) {
+	h.failure.Store(&remoteFailure{kafkaclient.Problem{Reason: err.Error(), Since: time.Now()}, shown})
+}
+
+func (h *remoteHealth) recover() { h.failure.Store(nil) }
+
+func (h *remoteHealth) problem() (p *kafkaclient.Problem) {
+	if consumer := h.consumer.Load(); consumer != nil {
+		p = consumer.Problem()
+	}
+	if producer := h.producer.Load(); p == nil && producer != nil {
+		p = producer.Problem()
+	}
+	if f := h.failure.Load(); p == nil && f != nil && time.Since(f.Since) < f.shown {
+		p = &f.Problem
+	}
+	return p
+}
+
+// Trouble is why a Kafka or log channel cannot use its topic, and since when; "" if it can.
+func (r Ref) Trouble() (reason string, since time.Time) {
+	if r.spec.Remote != nil {
+		if p := r.spec.Remote.health.problem(); p != nil {
+			return p.Reason, p.Since
+		}
+	}
+	return "", time.Time{}
+}
+
+// ExpectPuts tells the channel that it has a source. A Kafka channel then checks that it
+// could write; one that only has sinks need not have a producer's settings.
+func (r Ref) ExpectPuts() {
+	k := r.spec.Remote
+	if k == nil || k.own != nil {
+		return
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	if k.stopped || k.health.producer.Load() != nil {
+		return
+	}
+	monitor, err := kafkaclient.Watch(k.producing.Options, k.log.With("client", "producer"))
+	if err != nil {
+		k.health.fail(err, forever)
+		return
+	}
+	k.health.producer.Store(monitor)
+}

@@ -1,0 +1,150 @@
+package channel
+
+import (
+	"context"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/actors/ask"
+	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// remoteReader is one run of a channel over its topic.
+type remoteReader struct {
+	*Remote
+	consumer *kafkaclient.Consumer
+	to       Ref
+	asker    *ask.Asker
+	bad      bool // it was told of a value that is no Flume event
+}
+
+const (
+	remotePoll  = 1000            // records at once
+	remotePause = 1 * time.Second // after an error
+)
+
+// read moves records from the topic into the channel until ctx ends.
+func (k *Remote) read(ctx context.Context, to Ref) {
+	if !k.awaitOwnTopic(ctx) {
+		return
+	}
+	r := &remoteReader{Remote: k, to: to, asker: ask.NewAsker(to.system)}
+	defer r.asker.Close()
+	r.consumer = kafkaclient.NewConsumer(k.consuming)
+	if k.own != nil {
+		var deleting sync.WaitGroup
+		deleting.Go(func() { r.deleteSettled(ctx) })
+		defer deleting.Wait()
+	}
+	k.health.consumer.Store(r.consumer)
+	defer k.health.consumer.Store(nil)
+	limit := min(remotePoll, max(1, to.Capacity()/4))
+	if err := r.consumer.Run(ctx, limit, func(b kafkaclient.Batch) error { return r.arrive(ctx, b) }); err != nil {
+		k.log.Error("cannot read the topic of the channel", "channel", to.Name(), "err", err)
+		k.health.fail(err, forever)
+	}
+}
+
+// awaitOwnTopic creates the topic of a log channel, and retries until ctx ends.
+func (k *Remote) awaitOwnTopic(ctx context.Context) bool {
+	for k.own != nil && ctx.Err() == nil {
+		writer, err := k.writer()
+		if err == nil {
+			err = k.make(ctx, writer.Client)
+		}
+		if err == nil {
+			k.health.recover()
+			break
+		}
+		k.log.Warn("the topic of a channel was not made", "topic", k.topic, "err", err, "retry", remotePause)
+		k.health.fail(err, forever)
+		sleep(ctx, remotePause)
+	}
+	return ctx.Err() == nil
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}
+
+// deleteSettled trims the topic of a log channel at intervals, until ctx ends.
+func (r *remoteReader) deleteSettled(ctx context.Context) {
+	var deleted map[kafkaclient.Partition]int64
+	for sleep(ctx, clearEvery); ctx.Err() == nil; sleep(ctx, clearEvery) {
+		settled := r.consumer.Committed()
+		if maps.Equal(settled, deleted) {
+			continue
+		}
+		writer, err := r.writer()
+		if err == nil {
+			err = deleteRecords(ctx, writer.Client, settled)
+		}
+		if err == nil {
+			deleted = settled
+		} else if ctx.Err() == nil {
+			r.log.Warn("what is settled was not deleted: tried again later", "topic", r.topic, "err", err)
+		}
+	}
+}
+
+// arrive puts records of one partition where the sinks take them.
+func (r *remoteReader) arrive(ctx context.Context, b kafkaclient.Batch) error {
+	if len(b.Records) == 0 { // the channel keeps no positions that a jump could outdate
+		if r.own != nil {
+			r.own.left.rewind(b.Partition.Index, b.Next.Offset)
+		}
+		r.consumer.Settle(b.Partition, b.Next)
+		return nil
+	}
+	r.note(b.Partition.Index, span{unknown, b.HighWatermark})
+	size := 0
+	for _, x := range b.Records {
+		size += len(x.Value) + len(x.Key)
+	}
+	slab := record.NewSlab(size)
+	slab.SetTime(time.Now().UnixMilli())
+	for _, x := range b.Records {
+		r.add(slab, x)
+	}
+	bytes := room(slab)
+	// Giving up on one batch and going on with the next would commit past it.
+	for r.to.reserve(ctx, r.asker, new(Reserve), slab.Len(), bytes, 0) != nil {
+		if sleep(ctx, remotePause); ctx.Err() != nil {
+			slab.Release()
+			return ctx.Err()
+		}
+	}
+	partition, next := b.Partition, b.Next // the mark must not keep the records alive
+	mark := Mark{Settled: func(uint64) { r.consumer.Settle(partition, next) }}
+	r.to.spec.inbox.put(arrival{batch: slab, bytes: bytes, mark: mark, foreign: true, partition: partition.Index, next: next.Offset})
+	r.to.system.Root.Send(r.to.pid, Stored{})
+	return nil
+}
+
+// add makes an event of x as Flume's channel reads it. What is no Flume event
+// is kept as it is: nothing is lost.
+func (r *remoteReader) add(slab *record.Slab, x *kgo.Record) {
+	i, err := slab.Len(), error(nil)
+	if r.flume {
+		i, err = slab.AddFlumeEvent(x.Value)
+	}
+	if !r.flume || err != nil {
+		i = slab.Len()
+		slab.Append(x.Value)
+	}
+	if err != nil && !r.bad {
+		r.bad = true
+		r.log.Warn("no Flume event: its value becomes the body; should parseAsFlumeEvent be false?",
+			"topic", x.Topic, "partition", x.Partition, "offset", x.Offset, "err", err)
+	}
+	if x.Key != nil {
+		slab.SetHeader(i, "key", x.Key)
+	}
+}
