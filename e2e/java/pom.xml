@@ -73,10 +73,15 @@
         </dependency>
       </dependencies>
     </profile>
-    <!-- Flume's Kafka source, sink and channel, with the client that Flume ships. -->
+    <!-- Flume with its Kafka source, sink and channel, and the client that it ships. -->
     <profile>
       <id>flume-kafka</id>
       <dependencies>
+        <dependency>
+          <groupId>org.apache.flume</groupId>
+          <artifactId>flume-ng-node</artifactId>
+          <version>1.11.0</version>
+        </dependency>
         <dependency>
           <groupId>org.apache.flume.flume-ng-sources</groupId>
           <artifactId>flume-kafka-source</artifactId>
