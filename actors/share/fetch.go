@@ -62,6 +62,10 @@ func (a *Actor) shareFetch(q *Request, b *kmsg.ShareFetchRequest) {
 	} else {
 		f.session, code = a.session(q, id, b.ShareSessionEpoch, a.now())
 	}
+	if code == 0 && !f.closes && !a.hasRoom(f.session, b) {
+		a.close(id)
+		code = kerr.ShareSessionLimitReached.Code
+	}
 	if code != 0 {
 		resp.ErrorCode = code
 		a.reply(q, resp)

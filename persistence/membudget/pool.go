@@ -3,6 +3,7 @@
 package membudget
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 	"time"
@@ -12,8 +13,8 @@ import (
 //
 // A claim that fits is granted at once, even if larger ones wait. Large claims
 // only fit into three quarters of the pool, which leaves room for small ones.
-// Of the claims that do not fit, one at a time, oldest first, is granted as an
-// overdraft and is never made to wait again. So a claim of any size is served
+// Of the claims that do not fit, one at a time, by turns the oldest and the
+// smallest, is granted as an overdraft and is never made to wait again. So a claim of any size is served
 // eventually, holders that wait for more cannot deadlock, and the pool is
 // exceeded by at most one lease plus what was added with Resize.
 type Pool struct {
@@ -23,6 +24,7 @@ type Pool struct {
 	overdraft *Lease // nil: available
 	waiting   []*claim
 	waits     int64
+	smallest  bool // the smallest claim gets the next overdraft
 }
 
 type claim struct {
@@ -101,8 +103,22 @@ func (p *Pool) grant() {
 		p.overdraft = nil
 		p.used += l.bytes
 	}
+	p.grantIf(func(c *claim) bool { return p.fits(c.bytes) })
+	if p.overdraft != nil || len(p.waiting) == 0 {
+		return
+	}
+	next := p.waiting[0]
+	if p.smallest {
+		next = slices.MinFunc(p.waiting, func(a, b *claim) int { return cmp.Compare(a.bytes, b.bytes) })
+	}
+	p.smallest = !p.smallest
+	p.grantIf(func(c *claim) bool { return c == next })
+	p.grantIf(func(c *claim) bool { return p.fits(c.bytes) }) // next has moved what it held out of used
+}
+
+func (p *Pool) grantIf(chosen func(*claim) bool) {
 	p.waiting = slices.DeleteFunc(p.waiting, func(c *claim) bool {
-		ok := p.take(c.lease, c.bytes)
+		ok := chosen(c) && p.take(c.lease, c.bytes)
 		if ok {
 			close(c.granted)
 		}

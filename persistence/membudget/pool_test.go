@@ -72,3 +72,26 @@ func TestHoldersThatWaitForMoreDoNotDeadlock(t *testing.T) {
 		}
 	})
 }
+
+func TestASmallClaimDoesNotWaitBehindAllLargeOnes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := membudget.NewPool(1000)
+		hold := func(n int64) {
+			l := p.Lease()
+			l.Wait(n, nil)
+			time.Sleep(time.Second)
+			l.Release()
+		}
+		var all sync.WaitGroup
+		for range 100 {
+			all.Go(func() { hold(5000) })
+		}
+		synctest.Wait()
+		began := time.Now()
+		hold(900)
+		if took := time.Since(began); took > 3*time.Second {
+			t.Errorf("served after %v", took)
+		}
+		all.Wait()
+	})
+}

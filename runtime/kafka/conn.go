@@ -52,7 +52,7 @@ func newConn(s *Server, socket net.Conn, host string) *conn {
 	}
 	c.room.L = &c.mu
 	c.unsent = s.memory.fetch.Lease()
-	limitUnsent(socket)
+	limitUnsent(socket, s.memory.limit)
 	return c
 }
 

@@ -52,7 +52,7 @@ func NewMemory(bytes int64) *Memory {
 func newMemory(bytes int64) *Memory {
 	pool := func(thirtySeconds int64) *membudget.Pool { return membudget.NewPool(bytes / 32 * thirtySeconds) }
 	return &Memory{
-		limit: bytes, produce: pool(10), requests: pool(3), recompressed: pool(2), responses: pool(3), fetch: pool(8), sessions: pool(2),
+		limit: bytes, produce: pool(10), requests: pool(5), recompressed: pool(2), responses: pool(3), fetch: pool(6), sessions: pool(2),
 	}
 }
 

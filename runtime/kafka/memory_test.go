@@ -121,23 +121,31 @@ func TestAResponseIsSpilledAtAnyPosition(t *testing.T) {
 	}
 }
 
-func TestASpilledResponseEndsItsConnectionWhenItsRecordsAreGone(t *testing.T) {
+func TestASpilledResponseNeedsItsRecordsInTheLog(t *testing.T) {
 	w := startWhole(t, func(o *Options) { o.Limits.Memory = 1 << 20 })
-	c := piped(t, w.Server)
-	c.write(12, backlog(w))
-	if !within(func() bool { return w.memory.spills.Load() == 1 }) {
-		t.Fatal("not spilled")
-	}
+	id := w.topic("orders", 1)
+	mustProduce(w, "orders", id, 0, "first", strings.Repeat("x", 200_000))
+	req := fetchRequest("orders", id, 0, 1)
+	early, late := piped(t, w.Server), piped(t, w.Server)
+	early.write(12, req)
+	late.write(12, req)
 	ref, err := w.broker.Partition(partition.ID{Topic: "orders"})
-	if err != nil {
-		t.Fatal(err)
+	if err != nil || !within(func() bool { return w.memory.spills.Load() == 2 }) {
+		t.Fatalf("not spilled: %v", err)
 	}
-	deleted := make(chan error, 1)
-	ref.DeleteRecords(9, func(_ record.Offset, err error) { deleted <- err })
-	if err := <-deleted; err != nil {
-		t.Fatal(err)
+	trim := func(to record.Offset) {
+		done := make(chan error, 1)
+		ref.DeleteRecords(to, func(_ record.Offset, err error) { done <- err })
+		if err := <-done; err != nil {
+			t.Fatal(err)
+		}
 	}
-	c.wantClosed()
+	trim(1) // inside the batch
+	if got := read[*kmsg.FetchResponse](early, 12, req).Topics[0].Partitions[0].RecordBatches; record.Batch(got).Validate() != nil {
+		t.Errorf("got %d bytes that are not the batch", len(got))
+	}
+	trim(2)
+	late.wantClosed()
 }
 
 // bubbled is a server without a broker, for a synctest bubble.

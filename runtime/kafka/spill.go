@@ -111,8 +111,9 @@ func (o *output) spill() []chunk {
 // firstChunk describes the leading batches of data that one read of the log
 // yields: a share group's response may leave batches out.
 func firstChunk(log partition.Ref, data []byte) chunk {
-	k := chunk{log: log, from: record.Batch(data).BaseOffset()}
-	for k.to = k.from; k.size < len(data); {
+	// The log may start inside the first batch, so that is found by its last offset.
+	k := chunk{log: log, from: record.Batch(data).LastOffset()}
+	for k.size < len(data) {
 		b := record.Batch(data[k.size:])
 		if k.size > 0 && (k.size+b.Size() > chunkBytes || b.BaseOffset() != k.to) {
 			break

@@ -92,6 +92,9 @@ func (f *frameReader) charge(n int64) error {
 		return nil
 	}
 	began := time.Now()
+	if r.key != produceKey && r.charged == 0 {
+		r.conn.awaitOwnRequests()
+	}
 	taken, err := r.conn.charge(r, n, f.left)
 	f.left -= taken
 	if waited := time.Since(began); waited > time.Millisecond {
@@ -99,6 +102,19 @@ func (f *frameReader) charge(n int64) error {
 		f.arm()
 	}
 	return err
+}
+
+// awaitOwnRequests stops a client from pipelining while the requests pool is half
+// full and its earlier requests hold some of it.
+func (c *conn) awaitOwnRequests() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for !c.closed && !c.drain && len(c.queue) > 1 && c.memory > connAllowance {
+		if pool := c.server.memory.requests.Stats(); pool.Used < pool.Limit/2 {
+			return
+		}
+		c.room.Wait()
+	}
 }
 
 // starvesOthers reports whether unsent responses or their requests hold memory
@@ -114,19 +130,24 @@ func (c *conn) starvesOthers() bool {
 	return c.unsent.Starves()
 }
 
-// unsentMax bounds what the kernel queues for a socket beyond what is in flight.
-// Without it every stalled consumer pins a send buffer of up to 4 MiB, which a
-// cgroup counts as the node's memory.
-const unsentMax = 128 << 10
+// What the kernel may queue for a socket beyond what is in flight.
+const (
+	unsentMin   = 16 << 10
+	unsentMax   = 128 << 10
+	unsentShare = 4096 // of the budget
+)
 
-func limitUnsent(socket net.Conn) {
+// limitUnsent keeps a stalled consumer from pinning a send buffer of up to 4 MiB,
+// which a cgroup counts as the node's memory.
+func limitUnsent(socket net.Conn, budget int64) {
+	unsent := int(min(max(budget/unsentShare, unsentMin), unsentMax))
 	tcp, ok := socket.(*net.TCPConn)
 	if !ok {
 		return
 	}
 	if raw, err := tcp.SyscallConn(); err == nil {
 		_ = raw.Control(func(fd uintptr) { // best effort: not every kernel has the option
-			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, unsentMax)
+			_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, unsent)
 		})
 	}
 }
