@@ -249,6 +249,9 @@ func benchConsume(cmd *cobra.Command, broker *brokerFlags, topic string) (rateRo
 	if err != nil {
 		return rateRow{}, err
 	}
+	if err := skipBrokenBatches(cmd, c); err != nil {
+		return rateRow{}, err
+	}
 	c.Group = "" // whatever a group has read, this begins at the start
 	asking, err := dial(cmd.Context(), c.Servers, c.Options...)
 	if err != nil {
