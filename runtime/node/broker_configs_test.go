@@ -275,3 +275,20 @@ func TestAnIdleProducerIsForgottenAsConfigured(t *testing.T) {
 		t.Errorf("__consumer_offsets has segment.bytes=%s", value)
 	}
 }
+
+func TestShareSessionsAreBoundedAsConfigured(t *testing.T) {
+	c := startConfigured(t, "group.share.max.share.sessions=1")
+	node := client(t, c.Node).SeedBrokers()[0]
+	for _, open := range []struct {
+		member string
+		want   error
+	}{{"a", nil}, {"b", kerr.ShareSessionLimitReached}} {
+		resp, err := (&kmsg.ShareFetchRequest{GroupID: kmsg.StringPtr("g"), MemberID: &open.member}).RequestWith(soon(t), node)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if err := kerr.ErrorForCode(resp.ErrorCode); !errors.Is(err, open.want) {
+			t.Errorf("the session of %s: %v, want %v", open.member, err, open.want)
+		}
+	}
+}
