@@ -1,6 +1,9 @@
 package kafka
 
 import (
+	"cmp"
+	"maps"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/actors/controller"
@@ -15,16 +18,28 @@ func (s *Server) logNoEffect(r controller.Resource, name string) {
 	}
 }
 
-// checkGroupBounds holds the new configs of a group to the bounds that this node was
-// started with.
+// checkGroupBounds holds the new configs of a group to those that this node was started
+// with, which the controller does not know.
 func (s *Server) checkGroupBounds(a controller.Alteration) error {
+	if a.Kind != controller.GroupResource {
+		return nil
+	}
+	given, next := s.broker.Settings().Configs, map[string]string{}
+	if !a.Full {
+		maps.Copy(next, s.image().Configs(a.Resource))
+	}
+	var err error
 	for _, op := range a.Ops {
-		if a.Kind != controller.GroupResource || op.Op != controller.Set || op.Value == nil {
-			continue
+		switch {
+		case op.Op == controller.Delete:
+			delete(next, op.Name)
+		case op.Op == controller.Set && op.Value != nil:
+			next[op.Name] = *op.Value
+			err = cmp.Or(err, configs.CheckGroupBounds(op.Name, *op.Value, given))
 		}
-		if err := configs.CheckGroupBounds(op.Name, *op.Value, s.broker.Settings().Configs); err != nil {
-			return &controller.Refusal{Code: kerr.InvalidConfig, Why: err.Error()}
-		}
+	}
+	if err = cmp.Or(err, configs.CheckGroupTiming(next, given)); err != nil {
+		return &controller.Refusal{Code: kerr.InvalidConfig, Why: err.Error()}
 	}
 	return nil
 }

@@ -219,7 +219,7 @@ func TestGroupsGoByTheBrokersConfigs(t *testing.T) {
 	if value, _ := c.described(ofGroup, "g", "consumer.session.timeout.ms"); value != "20000" {
 		t.Errorf("a group's session timeout is described as %q, want the broker's", value)
 	}
-	for name, value := range map[string]string{"consumer.session.timeout.ms": "9000", "share.delivery.count.limit": "11"} {
+	for name, value := range map[string]string{"consumer.session.timeout.ms": "9000", "share.delivery.count.limit": "11", "consumer.heartbeat.interval.ms": "30000"} {
 		if err := c.set(ofGroup, "g", name, value); !errors.Is(err, kerr.InvalidConfig) {
 			t.Errorf("%s=%s, outside the broker's bounds: %v", name, value, err)
 		}

@@ -216,7 +216,7 @@ var brokerNoEffect = join(
 		{Name: "metrics.sample.window.ms", Type: Long, Default: "30000", Min: 1, Max: math.MaxInt64, ReadOnly: true, AtStart: true},
 		{Name: "telemetry.max.bytes", Type: Int, Default: "1048576", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true},
 	}),
-	noEffect("requests are not queued for handler threads; the node bounds their memory itself", Table{
+	noEffect("requests are not queued for handler threads; --memory-budget bounds their memory", Table{
 		{Name: "queued.max.request.bytes", Type: Long, Default: "-1", ReadOnly: true, AtStart: true},
 		{Name: "queued.max.requests", Type: Int, Default: "500", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true},
 	}),

@@ -154,6 +154,9 @@ func (t Table) fit(values map[string]string) error {
 		}
 		_, lowGiven := values[pair.low]
 		_, highGiven := values[pair.high]
+		if lowGiven != highGiven && strings.HasSuffix(pair.low, ".heartbeat.interval.ms") {
+			continue // the other comes from the broker: see CheckGroupTiming
+		}
 		if a, b := number(values, low), number(values, high); (lowGiven || highGiven) && a > b {
 			return fmt.Errorf("%s %s is above %s %s", pair.low, text(values, low), pair.high, text(values, high))
 		}

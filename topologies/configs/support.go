@@ -1,6 +1,7 @@
 package configs
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -102,6 +103,23 @@ func CheckGroupBounds(name, value string, given map[string]string) error {
 		}
 	}
 	return nil
+}
+
+// CheckGroupTiming says why a group's heartbeat interval and session timeout do not fit
+// together, or nil. Where own, the group's configs, has only one of them, the other is
+// the broker's, from given.
+func CheckGroupTiming(own, given map[string]string) error {
+	values := map[string]string{}
+	for _, kind := range []string{"consumer", "share"} {
+		heartbeat, session := kind+".heartbeat.interval.ms", kind+".session.timeout.ms"
+		if own[heartbeat] == "" && own[session] == "" {
+			continue
+		}
+		for _, name := range []string{heartbeat, session} {
+			values[name] = cmp.Or(own[name], given["group."+name], Group.Default(name))
+		}
+	}
+	return Group.CheckAll(values)
 }
 
 var plaintextOnly = &Form{
