@@ -54,10 +54,10 @@ func (c *cluster) must(err error) {
 	}
 }
 
-func (c *cluster) start() {
+func (c *cluster) start(options ...kfake.Opt) {
 	var err error
-	c.Cluster, err = kfake.NewCluster(kfake.Ports(9092), kfake.ListenFn(c.network.Listen), kfake.DataDir(c.dir),
-		kfake.BrokerConfigs(map[string]string{"group.initial.rebalance.delay.ms": "0"}))
+	c.Cluster, err = kfake.NewCluster(append(options, kfake.Ports(9092), kfake.ListenFn(c.network.Listen), kfake.DataDir(c.dir),
+		kfake.BrokerConfigs(map[string]string{"group.initial.rebalance.delay.ms": "0"}))...)
 	c.must(err)
 }
 

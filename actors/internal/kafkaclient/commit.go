@@ -31,12 +31,14 @@ type committer struct {
 
 	mu      sync.Mutex
 	commits map[string]commitment // by partition, as in file
+	cluster string                // the ID of the cluster in use
 }
 
 // commitment is what the group may hold of a partition if nobody else has committed.
 type commitment struct {
-	Before int64 `json:"before"` // known to be in the group; -1: nothing
-	Now    int64 `json:"now"`    // perhaps in the group
+	Before  int64  `json:"before"` // known to be in the group; -1: nothing
+	Now     int64  `json:"now"`    // perhaps in the group
+	Cluster string `json:"cluster,omitempty"`
 }
 
 func (m *committer) init(file string, log *slog.Logger) {
@@ -67,7 +69,22 @@ func (m *committer) get(partition Partition) commitment {
 	if c, known := m.commits[partition.String()]; known {
 		return c
 	}
-	return commitment{none, none}
+	return commitment{Before: none, Now: none}
+}
+
+// enter notes which cluster the group is in.
+func (m *committer) enter(cluster string) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.cluster = cluster
+}
+
+// elsewhere reports whether the last commit of a partition went to another cluster.
+func (m *committer) elsewhere(partition Partition) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	last := m.get(partition).Cluster
+	return last != "" && last != m.cluster
 }
 
 // observe notes the group's offset, and reports whether it is as this member left it.
@@ -75,7 +92,7 @@ func (m *committer) observe(partition Partition, offset int64) (ours bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	c := m.get(partition)
-	m.commits[partition.String()] = commitment{offset, offset}
+	m.commits[partition.String()] = commitment{offset, offset, m.cluster}
 	return offset == c.Before || offset == c.Now
 }
 
@@ -83,7 +100,7 @@ func (m *committer) observe(partition Partition, offset int64) (ours bool) {
 func (m *committer) intend(partition Partition, offset int64) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.commits[partition.String()] = commitment{m.get(partition).Before, offset}
+	m.commits[partition.String()] = commitment{m.get(partition).Before, offset, m.cluster}
 }
 
 // save replaces the file. Its loss in a power cut only causes duplicates, so it is not synced.

@@ -138,6 +138,26 @@ func TestACheckpointOfADeletedTopicDoesNotHold(t *testing.T) {
 	})
 }
 
+func TestATopicOfTheSameNameInAnotherClusterFollowsAutoOffsetReset(t *testing.T) {
+	scenario(t, func(t *testing.T, c *cluster) {
+		config := c.config()
+		config.CommitLog = filepath.Join(t.TempDir(), "committed.json")
+		m := c.join(config)
+		c.produce("t", 0, "a b")
+		m.wants("a b")
+		m.stop()
+		c.Close()
+		c.dir = t.TempDir()
+		c.start(kfake.ClusterID("another"))
+		c.must(c.CreateTopic("t", 1, nil))
+		c.produce("t", 0, "mirrored mirrored mirrored")
+		config.Checkpoints = m.positions
+		m = c.join(config)
+		c.produce("t", 0, "c")
+		m.wants("c")
+	})
+}
+
 func TestNewPartitionsAndTopicsAreReadFromTheirStart(t *testing.T) {
 	scenario(t, func(t *testing.T, c *cluster) {
 		config := c.config("metadata.max.age.ms=5000")

@@ -38,6 +38,7 @@ func (c *Consumer) resume(ctx context.Context, offsets map[string]map[int32]kgo.
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.commits.enter(cluster.id)
 	for topic, partitions := range offsets {
 		for index, fetched := range partitions {
 			group := Position{cluster.topics[topic].id, max(fetched.EpochOffset().Offset, none), fetched.EpochOffset().Epoch}
@@ -58,6 +59,7 @@ func (c *Consumer) resumePartition(partition Partition, group Position) (kgo.Off
 	known, live := p.next.Offset != none, p.live
 	group.TopicID = cmp.Or(group.TopicID, p.next.TopicID) // the topic may be missing just now
 	recreated := differ(p.next.TopicID, group.TopicID)
+	migrated := !live && c.commits.elsewhere(partition) // the configuration names another cluster now
 	ours := c.commits.observe(partition, group.Offset)
 	p.owned, p.live = true, true
 	if !p.consumed {
@@ -65,7 +67,7 @@ func (c *Consumer) resumePartition(partition Partition, group Position) (kgo.Off
 	}
 	c.health.clear(partition)
 	switch {
-	case recreated && (ours || group.Offset == none) && c.cfg.Reset != "none":
+	case recreated && !migrated && (ours || group.Offset == none) && c.cfg.Reset != "none":
 		// Whatever the new topic holds was written after what this member has read.
 		c.cfg.Log.Warn("reading a recreated topic from its start", "partition", partition.String())
 		p.consumed = false
@@ -97,7 +99,7 @@ func (c *Consumer) firstOffset(partition Partition, topicID [16]byte, known bool
 		return kgo.Offset{}, false
 	case existed && origin.Offset != none:
 		// The jump is committed, so that a restart does not look for the end again.
-		c.jump(partition, Position{topicID, origin.Offset, none})
+		c.jump(partition, Position{topicID, origin.Offset, origin.Epoch})
 		return p.next.start(), true
 	case known:
 		c.jump(partition, Position{topicID, 0, none})

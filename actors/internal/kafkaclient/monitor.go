@@ -204,6 +204,7 @@ type topicInfo struct {
 
 // clusterInfo is a metadata response.
 type clusterInfo struct {
+	id      string
 	brokers []int32
 	topics  map[string]topicInfo
 	errs    map[string]error // why a topic is not in topics
@@ -230,6 +231,9 @@ func (m *Monitor) metadata(ctx context.Context, topics []string, autoCreate bool
 		return clusterInfo{}, fmt.Errorf("cannot reach Kafka at %s: %w", m.servers, explainTimeout(err))
 	}
 	cluster := clusterInfo{topics: map[string]topicInfo{}, errs: map[string]error{}}
+	if response.ClusterID != nil {
+		cluster.id = *response.ClusterID
+	}
 	for _, b := range response.Brokers {
 		cluster.brokers = append(cluster.brokers, b.NodeID)
 	}

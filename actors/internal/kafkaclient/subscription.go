@@ -160,7 +160,7 @@ func (c *Consumer) findOrigin(ctx context.Context, topics map[string]topicInfo) 
 		for i := range int32(len(t.leaders)) {
 			at := Position{t.id, none, none}
 			if end, ok := ends.Lookup(name, i); ok && end.Err == nil {
-				at.Offset, listed = end.Offset, listed+1
+				at.Offset, at.Epoch, listed = end.Offset, end.LeaderEpoch, listed+1
 			}
 			origin[Partition{name, i}] = at
 		}
