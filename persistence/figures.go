@@ -12,6 +12,7 @@ import (
 type Figures struct {
 	Free   int64 // what the volume has left
 	Badger BadgerFigures
+	Total  int64 // the size of the volume
 }
 
 // BadgerFigures are the files of Badger. Those of memtables and value logs are
@@ -24,11 +25,11 @@ type BadgerFigures struct {
 // Figures are read from the volume; a file that goes away meanwhile counts for
 // nothing.
 func (s *Store) Figures() (Figures, error) {
-	_, free, err := statfs(s.dir)
+	total, free, err := statfs(s.dir)
 	if err != nil {
 		return Figures{}, err
 	}
-	f := Figures{Free: free}
+	f := Figures{Free: free, Total: total}
 	files, err := os.ReadDir(s.badgerDir())
 	if err != nil {
 		return f, err

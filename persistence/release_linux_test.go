@@ -47,6 +47,11 @@ func TestTheDeadBeginningOfALiveSegmentIsPunchedOut(t *testing.T) {
 		t.Errorf("the entry without records reads %q, %v", got, err)
 	}
 	closeStore(t, s)
+	s = open(t, dir)
+	if got := openRaft(t, s, persistence.Always).l.DiskBytes(2 * framedSize); got > 3*framedSize {
+		t.Errorf("after a restart the log reports %d bytes", got)
+	}
+	closeStore(t, s)
 
 	// Without Badger, the frames behind the hole are still found.
 	badger := filepath.Join(dir, "badger")

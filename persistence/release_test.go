@@ -2,6 +2,7 @@ package persistence_test
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"io/fs"
 	"os"
@@ -359,6 +360,48 @@ func TestAKillAtAnyStepOfAReleaseLosesNothingAndTheNextStartFinishesIt(t *testin
 			l := openLog(t, s, "a", persistence.LogOptions{})
 			appendFramed(t, s, l, 20, 21)
 			expect(t, l, []int{19, 20}, framed)
+		})
+	}
+}
+
+func TestReleasingBesideWritersAndReadersLosesNothing(t *testing.T) {
+	size := func(n int) int { return []int{100, framedSize, 3 * framedSize, 100, framedSize}[n%5] }
+	for _, flush := range []persistence.Policy{persistence.Always, persistence.Interval(time.Millisecond)} {
+		t.Run(flush.String(), func(t *testing.T) {
+			rnd, dir := random(t), t.TempDir()
+			s := open(t, dir)
+			l := openLog(t, s, "a", persistence.LogOptions{Flush: flush})
+			var done atomic.Bool
+			var beside sync.WaitGroup
+			beside.Go(func() {
+				for !done.Load() {
+					if err := s.ReclaimForTest(); err != nil {
+						t.Errorf("reclaim: %v", err)
+						return
+					}
+					if _, err := l.ReadBatches(l.Start(), l.Next(), 1<<20, nil); err != nil && !errors.Is(err, persistence.ErrTrimmed) {
+						t.Errorf("read: %v", err)
+						return
+					}
+				}
+			})
+			batches := count(100, 2000)
+			for n := range batches {
+				submit(t, s, appendOf(l, n, size(n), 1))
+				if rnd.IntN(8) == 0 {
+					trimTo(t, s, l, record.Offset(max(n+1-rnd.IntN(6), 0)))
+				}
+				if _, err := l.ReadBatches(l.Start(), l.Next(), 1<<20, nil); err != nil {
+					t.Errorf("read after batch %d: %v", n, err)
+				}
+			}
+			done.Store(true)
+			beside.Wait()
+			start := l.Start()
+			closeStore(t, s)
+			s = open(t, dir)
+			defer closeStore(t, s)
+			expect(t, openLog(t, s, "a", persistence.LogOptions{Flush: flush}), seeds(batches)[start:], size)
 		})
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math/rand/v2"
 	"os"
+	"syscall"
 	"time"
 )
 
@@ -80,6 +81,9 @@ func (l *Log) measureFiles() {
 		info.Bytes = st.Size()
 		l.bytes += info.Bytes
 		if i < len(l.segs)-1 {
+			if sys, ok := st.Sys().(*syscall.Stat_t); ok && i == 0 {
+				l.hole = max(info.Bytes-sys.Blocks*512, 0)
+			}
 			continue
 		}
 		info.StateBytes = min(firstFrameBytes(l.path(info.ID)), info.Bytes)

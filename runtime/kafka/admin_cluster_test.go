@@ -22,6 +22,9 @@ func TestDescribeLogDirsNamesTheDirectoryAlways(t *testing.T) {
 		if v >= 4 && resp.Dirs[0].UsableBytes <= 0 {
 			t.Errorf("v%d: %d bytes are left", v, resp.Dirs[0].UsableBytes)
 		}
+		if d := resp.Dirs[0]; v >= 4 && d.TotalBytes < d.UsableBytes {
+			t.Errorf("v%d: a volume of %d bytes has %d left", v, d.TotalBytes, d.UsableBytes)
+		}
 		all := map[string]int64{}
 		for _, topic := range resp.Dirs[0].Topics {
 			for _, p := range topic.Partitions {

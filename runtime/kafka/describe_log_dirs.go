@@ -14,8 +14,8 @@ func (s *Server) describeLogDirs(r *request) {
 	req := r.body.(*kmsg.DescribeLogDirsRequest)
 	dir := kmsg.NewDescribeLogDirsResponseDir()
 	dir.Dir = s.dir()
-	if free := s.broker.FreeBytes(); free > 0 {
-		dir.UsableBytes = free
+	if total := s.broker.VolumeBytes(); total > 0 {
+		dir.TotalBytes, dir.UsableBytes = total, s.broker.FreeBytes()
 	}
 	image := s.image()
 	if req.Topics == nil {
