@@ -35,14 +35,14 @@ type space struct {
 	dir  string
 	log  *slog.Logger
 	stat func(dir string) (size, free int64, err error)
-	// badgerNeeds is the free space that Badger's pending background work takes.
-	badgerNeeds func() int64
-	ballast     ballast
+	// pending is the free space that work in progress will take.
+	pending func() int64
+	ballast ballast
 
 	min     int64 // the reserve: free bytes below which records are refused
 	checked time.Time
 	free    int64 // as it was then
-	needs   int64 // badgerNeeds then; measured only inside the reserve
+	needs   int64 // pending then; measured only inside the reserve
 	handed  int64 // bytes taken since
 	shut    bool  // records are refused until much more than min is free
 }
@@ -54,12 +54,13 @@ const (
 	minFree     = 500 << 20 // Flume's minimumRequiredSpace
 	minFreeLeft = 192 << 20 // what memtables, their flush and a compaction need
 
+	pendingEvery   = 1 << 20   // bytes of the reserve between two estimates of pending work
 	criticalFloor  = 512 << 10 // nothing is written below this
 	criticalBudget = 2 << 20   // kept from PriorityProgress for PriorityCritical
 )
 
 func (g *space) init(s *Store) error {
-	*g = space{dir: s.dir, log: s.opt.Log, min: s.opt.MinFree, stat: statfs, badgerNeeds: s.badgerNeeds}
+	*g = space{dir: s.dir, log: s.opt.Log, min: s.opt.MinFree, stat: statfs, pending: s.pendingBytes}
 	size, _, err := g.stat(g.dir)
 	if err != nil {
 		return err
@@ -97,9 +98,19 @@ func (g *space) check(w *Write) error {
 
 // take counts size bytes that will be written, or refuses them.
 func (g *space) take(p Priority, size int64) error {
-	if g.handed+size > spaceBytes || time.Since(g.checked) > spaceEvery {
+	// Close to the floors the estimate has to err on the safe side: a write to Badger
+	// takes its size twice, in the log and in the flush, and an early reading
+	// would forget what was admitted and is not submitted yet.
+	careful := g.free < g.min && p >= PriorityProgress
+	if !careful && g.handed+size > spaceBytes || time.Since(g.checked) > spaceEvery {
 		if err := g.read(); err != nil {
 			return err
+		}
+	}
+	if g.free < g.min && p >= PriorityProgress {
+		size = 2*size + entryBytes
+		if (g.handed+size)/pendingEvery != g.handed/pendingEvery { // a compaction may have come due
+			g.needs = g.pending()
 		}
 	}
 	var err error
@@ -193,7 +204,7 @@ func (g *space) read() error {
 	}
 	g.free, g.needs, g.handed, g.checked = free, 0, 0, time.Now()
 	if free < g.min {
-		g.needs = g.badgerNeeds()
+		g.needs = g.pending()
 	}
 	return nil
 }

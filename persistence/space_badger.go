@@ -2,6 +2,7 @@ package persistence
 
 import (
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 
@@ -15,10 +16,10 @@ const (
 	// openBytes is what opening or closing Badger takes besides a flush.
 	openBytes = 256 << 10
 	// compactionBytes is ample for a compaction of level 0.
-	compactionBytes = 96 << 20
-	// deferredLevelZero is the number of level 0 tables that starts a compaction
-	// in a Badger that was opened without room for one.
-	deferredLevelZero = 14
+	compactionBytes = 160 << 20
+	// deferredFlushes is by how many flushes a compaction is put off in a Badger that
+	// is opened without room for one: up to three memtables are recovered.
+	deferredFlushes = 5
 )
 
 // memtableLogs are the write-ahead logs in dir, and the bytes that they occupy.
@@ -42,16 +43,35 @@ func (s *Store) flushBytes() int64 {
 	return bytes + openBytes
 }
 
-// badgerNeeds is the space for the next flush, and for the compaction that it
-// would start. A memtable of tiny entries is full when its log is at about a third.
+// pendingBytes is the space that work in progress will take: appends that are not
+// written yet, and Badger's next steps. Once the store is live, s.mu is held.
+func (s *Store) pendingBytes() int64 {
+	need := s.badgerNeeds()
+	for _, l := range s.logs {
+		need += l.flight.Load()
+	}
+	return need
+}
+
+// badgerNeeds is the space for the next flushes, and for a compaction that they
+// would start or that is due.
 func (s *Store) badgerNeeds() int64 {
-	need := s.flushBytes()
-	if !s.live.Load() || need < memtableBytes/4 {
+	names, bytes := memtableLogs(s.badgerDir())
+	need, flushes := bytes+openBytes, len(names)
+	if !s.live.Load() {
 		return need
 	}
+	if bytes < memtableBytes/4 { // tiny entries fill a memtable when its log is at about a third
+		flushes--
+	}
+	return need + s.compactionAfter(flushes)
+}
+
+// compactionAfter is the size of the level 0 compaction that is due after so many flushes.
+func (s *Store) compactionAfter(flushes int) (need int64) {
 	levels := s.db.Levels()
-	if levels[0].NumTables+1 < s.db.Opts().NumLevelZeroTables {
-		return need
+	if levels[0].NumTables+flushes < s.db.Opts().NumLevelZeroTables {
+		return 0
 	}
 	for _, l := range levels {
 		if l.Level == 0 || l.IsBaseLevel {
@@ -68,7 +88,22 @@ func deferCompaction(o badger.Options) badger.Options {
 	if _, free, err := statfs(o.Dir); err != nil || free >= compactionBytes {
 		return o
 	}
-	return o.WithNumLevelZeroTables(deferredLevelZero).WithNumLevelZeroTablesStall(2 * deferredLevelZero)
+	more := max(levelZeroTables(o)+deferredFlushes-o.NumLevelZeroTables, 0)
+	return o.WithNumLevelZeroTables(o.NumLevelZeroTables + more).WithNumLevelZeroTablesStall(o.NumLevelZeroTablesStall + more)
+}
+
+// levelZeroTables is 0 where the manifest cannot be read; opening Badger reports that.
+func levelZeroTables(o badger.Options) int {
+	f, err := os.Open(filepath.Join(o.Dir, badger.ManifestFilename))
+	if err != nil {
+		return 0
+	}
+	defer func() { _ = f.Close() }()
+	m, _, err := badger.ReplayManifestFile(f, o.ExternalMagicVersion, o)
+	if err != nil || len(m.Levels) == 0 {
+		return 0
+	}
+	return len(m.Levels[0].Tables)
 }
 
 // setAsideIfRoom is setAside for a start, which has to work on a full volume:
@@ -112,13 +147,15 @@ func (s *Store) spillMemtables() error {
 	return nil
 }
 
-// roomToClose says why Badger cannot flush its memtables now.
+// roomToClose says why Badger cannot be closed now. Its compactors still run after
+// the last flush.
 func (s *Store) roomToClose() error {
-	need := s.flushBytes()
+	names, bytes := memtableLogs(s.badgerDir())
+	need := bytes + openBytes + s.compactionAfter(len(names))
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err := s.space.ensure(need); errors.Is(err, ErrNoSpace) {
-		return err
+		return fmt.Errorf("stopped without a flush; nothing is lost, and the next start recovers: %w", err)
 	}
 	return nil
 }

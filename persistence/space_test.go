@@ -15,9 +15,9 @@ func gateOf(min int64) (g *space, free *int64) {
 	free = new(int64)
 	return &space{
 		min: min, log: slog.New(slog.DiscardHandler),
-		stat:        func(string) (int64, int64, error) { return 1 << 40, *free, nil },
-		badgerNeeds: func() int64 { return 8 * mib },
-		ballast:     ballast{failedAt: time.Now()}, // none is written
+		stat:    func(string) (int64, int64, error) { return 1 << 40, *free, nil },
+		pending: func() int64 { return 8 * mib },
+		ballast: ballast{failedAt: time.Now()}, // none is written
 	}, free
 }
 

@@ -105,7 +105,7 @@ var settings = []setting{
 	{"flush", "always", "when a write counts: always (synced), interval:D, os", flush},
 	{"store-value-threshold", "16384", "bytes above which a batch's bytes lie in value segments",
 		number(func(n *Node) *int64 { return &n.ValueThreshold })},
-	{"store-min-free", "0", "bytes that must be left on the volume, or writes are refused; 0: 500 MiB, less on a small volume",
+	{"store-min-free", "0", "bytes of the volume that records leave free for metadata, offsets and deletions; 0: 500 MiB, less on a small volume",
 		number(func(n *Node) *int64 { return &n.MinFree })},
 	{"memory-limit", "0", "memory that the process may use, such as 2GiB; 0: the cgroup's limit, else the machine's memory", memoryLimit},
 	{"memory-budget", "0", "memory for clients' requests, responses and decompression; 0: a quarter of memory-limit, at most 512MiB", memoryBudget},
