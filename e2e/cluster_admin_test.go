@@ -1,12 +1,16 @@
 package e2e
 
 import (
+	"context"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 // controllerAndOther returns the node that leads the metadata, and another one.
@@ -17,6 +21,21 @@ func (c *cluster) controllerAndOther() (controller, other *member) {
 		return info.Controller > 0
 	})
 	return c.nodes[info.Controller], c.others(c.nodes[info.Controller])[0]
+}
+
+// readAsShareGroup writes to topic until a new share group has read from it.
+func (c *cluster) readAsShareGroup(topic string) {
+	client, err := kgo.NewClient(append(patient(), kgo.SeedBrokers(c.seeds()...), kgo.RequestTimeoutOverhead(time.Second), kgo.ShareGroup("shared"), kgo.ConsumeTopics(topic))...)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	defer client.Close()
+	until(c.t, "a share group reads "+topic, func() bool {
+		ctx, cancel := context.WithTimeout(c.t.Context(), 200*time.Millisecond)
+		defer cancel()
+		client.Produce(c.t.Context(), &kgo.Record{Topic: topic}, nil)
+		return client.PollFetches(ctx).NumRecords() > 0
+	})
 }
 
 func TestAdministrationGoesOnRightAfterTheControllerFails(t *testing.T) {
@@ -63,6 +82,7 @@ func TestAdministrationGoesOnRightAfterTheControllerFails(t *testing.T) {
 				})
 			}
 			all.Wait()
+			c.readAsShareGroup("r3")
 			until(t, "every new partition has a leader", func() bool {
 				var info struct{ Leaderless []string }
 				other.ask(&info, "cluster", "info")

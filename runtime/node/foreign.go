@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/runtime/transport"
 )
 
@@ -41,7 +42,13 @@ func (n *Node) foreignCluster(least int) error {
 // nodes of another cluster: a single one may be the mistake itself. An external NATS
 // server can carry several clusters, so there the node only reports them.
 func (n *Node) startInOwnCluster(ctx context.Context) error {
-	if n.meeting == nil || n.opt.Config.Cluster.URL != "" {
+	if n.meeting == nil {
+		return n.startBroker(ctx)
+	}
+	if n.opt.Config.Cluster.URL != "" {
+		if n.awaitNATS(ctx); ctx.Err() != nil {
+			return ctx.Err()
+		}
 		return n.startBroker(ctx)
 	}
 	ctx, cancel := while(ctx, func() bool { return n.foreignCluster(2) == nil })
@@ -51,4 +58,16 @@ func (n *Node) startInOwnCluster(ctx context.Context) error {
 		return foreign
 	}
 	return err
+}
+
+// awaitNATS holds a node that is in no cluster yet until the external server answers or
+// ctx ends. A sole bootstrap voter that lost its directory would otherwise find nobody, and
+// create a second cluster.
+func (n *Node) awaitNATS(ctx context.Context) {
+	if id, err := broker.ClusterOf(n.store); id != "" || err != nil {
+		return
+	}
+	away, cancel := while(ctx, func() bool { return n.meeting.transport.Unreachable() != nil })
+	defer cancel()
+	<-away.Done()
 }
