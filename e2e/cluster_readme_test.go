@@ -98,14 +98,14 @@ func TestWhatTheREADMESaysOfThreeNodesWorksUnderLoad(t *testing.T) {
 	tr.partitions = 12
 	tr.heals()
 
-	n1.asInTheREADME("cluster move orders/3 --to n1,n3")
-	until(t, "orders-3 is on n1 and n3, and n1 leads", func() bool {
+	n1.asInTheREADME("cluster move orders/3 --to n3,n1,n2")
+	until(t, "orders-3 is on all three nodes, and n3 leads", func() bool {
 		d, err := c.topic(c.admin(), "orders")
-		return err == nil && slices.Equal(d.Partitions[3].Replicas, []int32{1, 3}) && d.Partitions[3].Leader == 1
+		return err == nil && slices.Equal(d.Partitions[3].Replicas, []int32{3, 1, 2}) && d.Partitions[3].Leader == 3
 	})
 	n1.asInTheREADME("cluster balance --dry-run", "PARTITION")
 
-	// Something to balance, and three replicas of each again.
+	// Something to balance.
 	n1.do("cluster", "move", "orders/0", "orders/1", "orders/2", "orders/3", "orders/4", "orders/5", "--to", "n1,n2,n3")
 	until(t, "n1 leads half of all", func() bool { return c.leads("orders")[1] >= 6 })
 	for range 2 { // the first one has moved nothing
