@@ -31,7 +31,7 @@ topologies, file channels and dead letters. A running node keeps serving meanwhi
 Run it on the node's machine, as the node's user. In a cluster, run it on every node at about the same
 time. sluice restore brings a backup back.`,
 		Example: `  sluice backup /var/lib/sluice /backups/n1.backup
-  sluice backup /var/lib/sluice - | zstd > /backups/n1.backup.zst`,
+  sluice backup ~/.flume/sluice/a1 /backups/a1.backup -o json`,
 		Args: cobra.ExactArgs(2),
 	}
 	form := withOutput(cmd)
