@@ -165,7 +165,7 @@ var errGap = errors.New("entries are missing")
 // findPin returns the place of the first batch from to on that lies in a segment;
 // the zero Place if there is none.
 func (l *Log) findPin(to record.Offset) (segment.Place, error) {
-	r, cuts := &l.release, l.cuts.number.Load()
+	r, cuts := &l.release, l.number.Load()
 	if r.pin.at.Segment != 0 && r.pin.Last >= to && r.pinCuts == cuts {
 		return r.pin.at, nil
 	}
