@@ -123,34 +123,6 @@ func (v *validator) listener(c *Component) {
 		Hint = "set " + property + " to 127.0.0.1, or let a firewall decide who may send"
 }
 
-// ports refuses two sources of an agent on one port.
-func (v *validator) ports(a *Agent) {
-	type taken struct {
-		host string
-		by   *Component
-	}
-	seen := map[string][]taken{}
-	for i := range a.Sources {
-		c := &a.Sources[i]
-		if c.Kind == nil {
-			continue
-		}
-		network, host, port, ok := address(c)
-		if !ok || port == "" || port == "0" {
-			continue
-		}
-		for _, other := range seen[network+port] {
-			if other.host == host || everywhere(other.host) || everywhere(host) {
-				f := v.add("SL0338", Error, c.place("port"), len(port), "source %q wants %s port %s, which source %q has", c.Name, network, port, other.by.Name)
-				f.Related = []Related{{Pos: other.by.place("port"), Text: "taken here"}}
-				f.Flume = "try again every three seconds for ever"
-				break
-			}
-		}
-		seen[network+port] = append(seen[network+port], taken{host, c})
-	}
-}
-
 func everywhere(host string) bool {
 	ip := net.ParseIP(host)
 	return host == "" || ip != nil && ip.IsUnspecified()

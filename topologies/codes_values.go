@@ -164,6 +164,13 @@ Flume puts such a path on Hadoop's fs.defaultFS, which is HDFS in most places;
 sluice has no HDFS yet. Write file:///flume/events to say that a local directory is
 meant, which may be a mount of HDFS through its NFS gateway.`,
 
+	"SL0341": `
+A component needs something that this machine does not have.
+
+A directory or a command is missing where sluice validate runs. If it is missing
+where the agent runs, too, the agent starts, is not ready, and tries the component
+again until it is there. sluice health says why.`,
+
 	"SL0150": `
 A topology in YAML is not built as it should be.
 

@@ -100,6 +100,7 @@ func (v *validator) component(category kinds.Category, c *Component) {
 		v.unknown(who, c.Kind, u, values)
 	}
 	v.values(who, c, c.Kind, values)
+	v.places(category, c)
 }
 
 func (v *validator) unknown(who string, kind *kinds.Kind, u Unknown, values map[string]Value) {

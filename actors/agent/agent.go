@@ -177,7 +177,7 @@ func (g *Agent) Apply(ctx context.Context, next *topologies.Agent) error {
 // openMax is how long whoever starts an agent waits for its sources to listen.
 const openMax = 10 * time.Second
 
-// awaitOpen returns when sources can be reached. One that takes longer shows
+// awaitOpen returns when sources can be reached and sinks have started. One that takes longer shows
 // where its state does; that is no reason to undo the rest.
 func (g *Agent) awaitOpen(ctx context.Context, sources []source.Ref) {
 	bounded, cancel := context.WithTimeout(ctx, openMax)
@@ -185,6 +185,14 @@ func (g *Agent) awaitOpen(ctx context.Context, sources []source.Ref) {
 	for _, s := range sources {
 		if s.AwaitOpen(bounded) != nil {
 			g.env.Log.Warn("source is not open yet", "source", s.Name())
+		}
+	}
+	g.mu.Lock()
+	sinks := maps.Clone(g.sinks)
+	g.mu.Unlock()
+	for _, p := range sinks {
+		if p.ref.AwaitOpen(bounded) != nil {
+			g.env.Log.Warn("sink is not open yet", "sink", p.ref.Name())
 		}
 	}
 }

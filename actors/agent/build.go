@@ -3,6 +3,7 @@ package agent
 import (
 	"errors"
 	"fmt"
+	"math"
 	"path/filepath"
 	"slices"
 	"time"
@@ -56,6 +57,7 @@ func (g *Agent) memoryChannel(c *topologies.Component, spec *channel.Spec) error
 	if s.Has("byteCapacity") {
 		bytes = s.Int64("byteCapacity")
 	}
+	bytes = min(bytes, math.MaxInt64/100) // no overflow below
 	spec.ByteCapacity = int(bytes * int64(100-s.Int("byteCapacityBufferPercentage")) / 100)
 	return nil
 }
@@ -78,6 +80,10 @@ func (g *Agent) spillableChannel(c *topologies.Component, spec *channel.Spec) er
 	memory, overflow := s.Int("memoryCapacity"), s.Int("overflowCapacity")
 	spec.Capacity = memory + overflow
 	spec.KeepAlive = s.Duration("overflowTimeout")
+	if spec.Capacity == 0 {
+		s.Fail("overflowCapacity", "with memoryCapacity 0 too, the channel could hold nothing")
+		return s.Err()
+	}
 	if overflow == 0 {
 		spec.ByteCapacity = heap * 8 / 10
 		return nil // memory alone
@@ -95,6 +101,9 @@ func (g *Agent) kafkaChannel(c *topologies.Component, spec *channel.Spec) (err e
 
 // logChannel holds its events in a topic of the own cluster.
 func (g *Agent) logChannel(c *topologies.Component, spec *channel.Spec) (err error) {
+	if c.Settings.Int("replicas") == 0 {
+		c.Settings.Fail("replicas", "at least one node has to keep the events; -1 is the cluster's default")
+	}
 	if g.env.Cluster == "" {
 		return errors.New("it keeps its events in topics, and this node serves none: run it under sluice serve")
 	}
@@ -107,6 +116,9 @@ func (g *Agent) logChannel(c *topologies.Component, spec *channel.Spec) (err err
 func (g *Agent) logName(channel string) string { return "channel/" + g.name + "/" + channel }
 
 func (g *Agent) openLog(spec *channel.Spec, flush persistence.Policy) error {
+	if g.env.Store == nil {
+		return nil // see checkChannels
+	}
 	log, err := g.env.Store.OpenLog(g.logName(spec.Name), persistence.LogOptions{
 		Flush: flush, State: channel.StateKeys(g.name, spec.Name),
 	})
@@ -207,6 +219,9 @@ func (g *Agent) sinkSpecs(next *topologies.Agent, fate map[string]topologies.Act
 			continue
 		}
 		p.spec.Name = group.Name
+		if slices.ContainsFunc(next.Sinks, func(c topologies.Component) bool { return c.Name == group.Name }) && !slices.Contains(group.Sinks, group.Name) {
+			p.spec.Name += ".group" // sinks and groups have names of their own, and actors do not
+		}
 		p.spec.Processor = "default"
 		if group.Processor != nil {
 			p.spec.Processor = group.Processor.Name

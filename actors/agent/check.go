@@ -3,8 +3,10 @@ package agent
 import (
 	"errors"
 	"io/fs"
+	"log/slog"
 	"strings"
 
+	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/topologies"
@@ -32,6 +34,7 @@ func Check(t *topologies.Topology, known []topologies.Fault) []topologies.Fault 
 			settings := s.Settings.Afresh()
 			c.note(s.Pos, settings, sink.Check(settings, c.agent.Compat))
 		}
+		c.checkChannels()
 		c.checkKafka()
 		for i := range c.agent.Groups {
 			g := &c.agent.Groups[i]
@@ -42,6 +45,17 @@ func Check(t *topologies.Topology, known []topologies.Fault) []topologies.Fault 
 		}
 	}
 	return c.faults
+}
+
+// checkChannels makes the agent's channels as its start does, but without a store.
+func (c *checker) checkChannels() {
+	dry := &Agent{name: c.agent.Name, env: Env{Log: slog.New(slog.DiscardHandler), Cluster: "127.0.0.1:9092"}}
+	for _, ch := range c.agent.Channels {
+		if ch.Kind != nil && channelMakers[ch.Kind.Name] != nil && !isKafka(&ch) {
+			ch.Settings = ch.Settings.Afresh()
+			c.note(ch.Pos, ch.Settings, channelMakers[ch.Kind.Name](dry, &ch, &channel.Spec{Name: ch.Name}))
+		}
+	}
 }
 
 type checker struct {

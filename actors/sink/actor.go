@@ -38,7 +38,6 @@ func (a *Actor) start(ctx actor.Context) {
 		return
 	}
 	a.retry = nil
-	a.Tree.Note(ctx.Self(), supervise.Running, "", 0)
 	a.run = a.begin(ctx.Self())
 }
 
@@ -53,6 +52,7 @@ func (a *Actor) ended(ctx actor.Context, m ended) {
 		return // of a run before this one
 	}
 	a.run = nil
+	defer a.tried()
 	switch {
 	case a.halted:
 		if m.err != nil {

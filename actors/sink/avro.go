@@ -31,7 +31,7 @@ func readAvroSettings(s topologies.Settings, env Env) (*avroDialer, error) {
 
 func newAvro(s topologies.Settings, env Env) (Sink, error) {
 	d, err := readAvroSettings(s, env)
-	return &rpcSink{rpcSettings: d.rpcSettings, env: env, dial: d.dial}, err
+	return newRPCSink(d.rpcSettings, env, d.dial), err
 }
 
 // dial connects. With compression and TLS there are two orders, by the version of the

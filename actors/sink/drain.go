@@ -56,6 +56,10 @@ func (d *drain) run(ctx context.Context) (err error) {
 	for i, o := range d.members {
 		d.ready(i, o) // so that what is wrong shows before the first record
 	}
+	if !d.waiting { // after a run that failed
+		d.Tree.Note(d.self, supervise.Running, "", 0)
+	}
+	d.tried()
 	for ctx.Err() == nil {
 		i, ok, retryAt := d.proc.next(time.Now())
 		if !ok {

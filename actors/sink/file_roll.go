@@ -25,6 +25,7 @@ import (
 // anything to write or not. With lazyOpen, or a serializer whose files have a
 // head, it is begun by its first record.
 type fileRoll struct {
+	probe // of the directory
 	env   Env
 	dir   string
 	names *rollNames
@@ -57,6 +58,7 @@ func newFileRoll(s topologies.Settings, env Env) (Sink, error) {
 	if err = f.present(); err != nil {
 		return nil, err
 	}
+	f.check = f.present
 	f.lazy = f.lazy || len(f.serializer.Begin(nil)) > 0
 	if f.files, err = openFiles(env, f.dir, filesOptions{}); err != nil {
 		return nil, err
@@ -105,6 +107,9 @@ func (f *fileRoll) Deliver(ctx context.Context, batch *Batch) error {
 }
 
 func (f *fileRoll) write(ctx context.Context, batch *Batch) error {
+	if f.file != nil && f.file.deleted() {
+		f.end()
+	}
 	if f.file == nil {
 		if err := f.begin(); err != nil {
 			return err
@@ -308,6 +313,11 @@ func newRollNames(s topologies.Settings) *rollNames {
 	}
 	if !filepath.IsLocal(n.prefix + "x") {
 		parts.Fail("prefix", "it leads out of sink.directory")
+	}
+	checkNamePart(parts, "prefix")
+	checkNamePart(parts, "extension")
+	if hasLongName(n.prefix + numberMax + n.extension) {
+		s.Fail("sink.pathManager", "prefix and extension leave no room for the rest of a file name")
 	}
 	return n
 }

@@ -5,6 +5,8 @@ import (
 	"hash/crc32"
 	"io"
 	"os"
+	"path"
+	"syscall"
 )
 
 // headMax is how much of a file's beginning identifies it.
@@ -40,4 +42,20 @@ func (r fileRecord) describes(f *os.File) (bool, error) {
 	}
 	// What was never committed may be anything after a power cut.
 	return err == nil && (headOf(first) == r.Head || r.Length == 0 && inode == r.Inode), err
+}
+
+// deleted reports, and logs, that somebody has removed the open file. What is written to
+// it from then on would be lost.
+func (f *file) deleted() bool {
+	var st syscall.Stat_t
+	if f.os == nil || syscall.Fstat(int(f.os.Fd()), &st) != nil || st.Nlink > 0 {
+		return false
+	}
+	name := path.Join(f.rec.Dir, f.rec.Path)
+	var there syscall.Stat_t
+	if syscall.Lstat(name, &there) == nil && there.Ino == st.Ino {
+		return false // some file systems count no links
+	}
+	f.set.env.Log.Warn("file was deleted while it was being written; beginning a new one", "file", name)
+	return true
 }

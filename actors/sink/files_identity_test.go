@@ -6,6 +6,10 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 func TestAFileIsRecognizedUnderAnotherDeviceNumber(t *testing.T) {
@@ -45,5 +49,29 @@ func TestAFileIsRecognizedUnderAnotherDeviceNumber(t *testing.T) {
 				t.Errorf("the file holds %q, want %q", got, c.want)
 			}
 		})
+	}
+}
+
+func TestASinkBeginsANewFileWhenItsFileIsDeleted(t *testing.T) {
+	for kind, settings := range map[string]func(dir string) map[string]string{
+		"file_roll": func(dir string) map[string]string { return map[string]string{"sink.directory": dir} },
+		"hdfs": func(dir string) map[string]string {
+			return map[string]string{"hdfs.path": "file://" + dir, "hdfs.fileType": "DataStream"}
+		},
+	} {
+		w, dir := &world{}, t.TempDir()
+		s, err := sink.New(topologies.SettingsOf(kinds.Sink, kind, settings(dir)), w.env(true))
+		if err != nil {
+			t.Fatal(err)
+		}
+		deliver(t, s, "before")
+		if err := os.Remove(filepath.Join(dir, names(t, dir)[0])); err != nil {
+			t.Fatal(err)
+		}
+		deliver(t, s, "after")
+		s.(sink.Abandoner).Abandon()
+		if got := lineFiles(t, dir); !slices.Equal(got, []string{"after"}) {
+			t.Errorf("%s: the directory holds %q, want what came after the deletion", kind, got)
+		}
 	}
 }

@@ -23,6 +23,7 @@ import (
 // Deliver and the timers of the buckets meet under mu.
 type hdfs struct {
 	hdfsSettings
+	probe // of the directory
 	env   Env
 	files *files
 
@@ -78,6 +79,7 @@ func newHDFS(s topologies.Settings, env Env) (Sink, error) {
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	h.stop = stop
+	h.check = func() error { return creatable(h.dir) }
 	if !env.Compat {
 		h.orphans.Go(func() { defer h.env.contain(); h.adoptOrphans(ctx) })
 	}
@@ -148,7 +150,7 @@ func (h *hdfs) append(s *record.Slab, i int, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	if b.file != nil && b.full(&h.hdfsSettings) {
+	if b.file != nil && (b.full(&h.hdfsSettings) || !b.touched && b.file.deleted()) {
 		h.finish(b)
 	}
 	if err = h.appendTo(b, s, i); errors.Is(err, errSchemaChanged) {

@@ -77,6 +77,12 @@ func readHDFSSettings(s topologies.Settings, env Env) (hdfsSettings, error) {
 		s.Fail("hdfs.path", err.Error())
 	}
 	h.dir, h.below = splitPattern(place)
+	if strings.ContainsRune(place, 0) || hasLongName(h.dir) {
+		s.Fail("hdfs.path", "no directory can have this name: it is too long, or contains a NUL character")
+	}
+	for _, property := range []string{"hdfs.filePrefix", "hdfs.fileSuffix", "hdfs.inUsePrefix", "hdfs.inUseSuffix"} {
+		checkNamePart(s, property)
+	}
 	location, err := timeZone(s.String("hdfs.timeZone"))
 	if err != nil {
 		s.Fail("hdfs.timeZone", err.Error())

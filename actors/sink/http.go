@@ -56,6 +56,14 @@ func readHTTPSettings(s topologies.Settings, env Env) (httpSettings, error) {
 		s.Fail("endpoint", "it must be a URL such as http://host:8080/path")
 		return h, s.Err()
 	}
+	if port, err := strconv.Atoi(u.Port()); u.Hostname() == "" || u.Port() != "" && (err != nil || port < 1 || port > 65535) {
+		s.Fail("endpoint", "it needs a host, and a port from 1 to 65535 if it has one")
+	}
+	for _, header := range []string{"contentTypeHeader", "acceptHeader"} {
+		if strings.ContainsFunc(s.String(header), func(r rune) bool { return r < ' ' && r != '\t' || r == 0x7f }) {
+			s.Fail(header, "an HTTP header cannot contain control characters")
+		}
+	}
 	if u.Scheme == "https" {
 		if h.tls, err = tlsprops.HTTPS(s); err != nil {
 			return h, err

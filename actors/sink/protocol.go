@@ -26,6 +26,16 @@ func (r Ref) PID() *actor.PID { return r.pid }
 // Members are the sinks of the group; a sink without a group is its only one.
 func (r Ref) Members() []*Member { return r.spec.Members }
 
+// AwaitOpen returns when the sinks have started, or their state tells why not.
+func (r Ref) AwaitOpen(ctx context.Context) error {
+	select {
+	case <-r.spec.opened:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
 // Halt stops taking and returns when everything delivered is committed and the
 // sinks are closed.
 func (r Ref) Halt(ctx context.Context) error {

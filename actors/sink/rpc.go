@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"net"
 	"strconv"
+	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/tlsprops"
@@ -30,7 +32,32 @@ type rpcSink struct {
 	dial  func(ctx context.Context) (peer, error)
 	peer  peer // nil: not connected
 	since time.Time
+	early *earlyDial
+	probe probe
 }
+
+func newRPCSink(settings rpcSettings, env Env, dial func(context.Context) (peer, error)) *rpcSink {
+	r := &rpcSink{rpcSettings: settings, env: env, dial: dial, early: newEarlyDial(dial)}
+	r.probe.pending = "connecting to " + r.address
+	r.probe.check = func() error {
+		if err := r.early.try(); err != nil {
+			return fmt.Errorf("connect to %s: %w", r.address, err)
+		}
+		return nil
+	}
+	return r
+}
+
+// problem is for watched: until its first delivery the sink has to reach its peer.
+func (r *rpcSink) problem() *kafkaclient.Problem {
+	if r.early.over() {
+		return nil
+	}
+	return r.probe.problem()
+}
+
+// Abandon lets go of the connection.
+func (r *rpcSink) Abandon() { _ = r.Close() }
 
 // peer is a connection to such a source.
 type peer interface {
@@ -51,7 +78,7 @@ type rpcSettings struct {
 
 func readRPCSettings(s topologies.Settings, env Env) (r rpcSettings, err error) {
 	r = rpcSettings{
-		address: net.JoinHostPort(s.String("hostname"), strconv.Itoa(s.Int("port"))),
+		address: net.JoinHostPort(strings.Trim(s.String("hostname"), " \t[]"), strconv.Itoa(s.Int("port"))),
 		connect: rpcTimeout(s.Duration("connect-timeout")), request: rpcTimeout(s.Duration("request-timeout")), reset: s.Duration("reset-connection-interval"),
 	}
 	if r.tls, err = tlsprops.Client(s, s.String("hostname"), env.Log); err != nil {
@@ -77,7 +104,10 @@ func (r *rpcSink) Deliver(ctx context.Context, batch *Batch) error {
 	}
 	if r.peer == nil {
 		var err error
-		if r.peer, err = r.dial(ctx); err != nil {
+		if r.peer = r.early.take(); r.peer == nil {
+			r.peer, err = r.dial(ctx)
+		}
+		if err != nil {
 			r.peer = nil
 			r.env.Counters.ConnectionFailed.Add(1)
 			return fmt.Errorf("connect to %s: %w", r.address, err)
@@ -127,6 +157,9 @@ func (r *rpcSink) leave() {
 }
 
 func (r *rpcSink) Close() error {
+	if unused := r.early.take(); unused != nil {
+		_ = unused.Close() // nothing was sent
+	}
 	r.leave()
 	return nil
 }

@@ -3,6 +3,7 @@ package sink
 import (
 	"errors"
 	"fmt"
+	"net/url"
 
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -60,6 +61,10 @@ func newSerializer(typ string, settings topologies.Settings) (Serializer, error)
 		blocks, err := newAvroBlocks(settings)
 		if err != nil {
 			return nil, err
+		}
+		if u, err := url.Parse(settings.String("schemaURL")); err == nil && u.Scheme != "" && u.Scheme != "file" {
+			settings.Fail("schemaURL", "only files are read; copy the schema to a file and name it with file:")
+			return nil, settings.Err()
 		}
 		made = newAvroBodies(blocks, settings.String("schemaURL"))
 	default:

@@ -36,10 +36,12 @@ type Spec struct {
 	Topics Topics
 
 	// ---
-	halted bool
-	broken sync.Once     // see unsynced
-	last   chan struct{} // closed when the latest run has ended
-	aside  aside
+	halted  bool
+	broken  sync.Once     // see unsynced
+	last    chan struct{} // closed when the latest run has ended
+	aside   aside
+	opened  chan struct{} // closed when the first run has tried to make its sinks
+	opening sync.Once
 }
 
 // Member is one sink.
@@ -91,6 +93,9 @@ func Known(kind string) bool { return makers[kind] != nil }
 
 // Spawn starts the sink or group under the caller.
 func Spawn(ctx channel.Spawner, spec *Spec) (Ref, error) {
+	if spec.opened == nil {
+		spec.opened = make(chan struct{})
+	}
 	props := spec.Tree.Props("sink", supervise.Default, func() actor.Actor { return &Actor{Spec: spec} })
 	pid, err := ctx.SpawnNamed(props, "sink/"+spec.Name)
 	if err != nil {
@@ -98,6 +103,8 @@ func Spawn(ctx channel.Spawner, spec *Spec) (Ref, error) {
 	}
 	return Ref{ctx.ActorSystem(), pid, spec}, nil
 }
+
+func (s *Spec) tried() { s.opening.Do(func() { close(s.opened) }) }
 
 // AwaitRun returns when the latest run is over, for whoever changes the Spec of
 // a sink whose actor has stopped.

@@ -21,13 +21,13 @@ func readThriftSettings(s topologies.Settings, env Env) (r rpcSettings, compact 
 
 func newThrift(s topologies.Settings, env Env) (Sink, error) {
 	r, compact, err := readThriftSettings(s, env)
-	return &rpcSink{rpcSettings: r, env: env, dial: func(ctx context.Context) (peer, error) {
+	return newRPCSink(r, env, func(ctx context.Context) (peer, error) {
 		conn, err := dialTCP(ctx, r.address, r.connect, func(ctx context.Context, conn net.Conn) (net.Conn, error) { return secured(ctx, conn, r.tls) })
 		if err != nil {
 			return nil, err
 		}
 		return thriftPeer{thriftrpc.NewClient(conn, compact)}, nil
-	}}, err
+	}), err
 }
 
 type thriftPeer struct{ *thriftrpc.Client }

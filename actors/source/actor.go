@@ -38,6 +38,8 @@ func (a *Actor) Receive(ctx actor.Context) {
 		a.start(ctx)
 	case made:
 		a.source = m.source
+	case opened:
+		a.isUp(ctx, m)
 	case settled:
 		a.settle()
 	case flush:
@@ -61,8 +63,19 @@ func (a *Actor) start(ctx actor.Context) {
 		return
 	}
 	a.source, a.retry = nil, nil
-	a.Tree.Note(ctx.Self(), supervise.Running, "", 0)
 	a.run = a.begin(ctx.Self())
+}
+
+// isUp ends the backoff of a source that failed before: a try that fails again must not
+// show as running in between.
+func (a *Actor) isUp(ctx actor.Context, m opened) {
+	if a.run == nil || m.source != a.source {
+		return
+	}
+	if a.failed > 0 {
+		a.Tree.Note(ctx.Self(), stateRunning, "", 0)
+	}
+	a.open()
 }
 
 // Times between two runs of a source that failed, as Flume's supervisor has it
@@ -77,17 +90,31 @@ func (a *Actor) ended(ctx actor.Context, m ended) {
 		return // of a run before this one
 	}
 	a.run = nil
+	defer a.open() // once the state tells how it ended
 	switch {
 	case a.halted:
 		a.answerHalts(ctx)
 	case m.poison != nil:
 		panic(&supervise.Failure{Reason: m.poison.reason, Stack: m.poison.stack})
+	case m.err == nil && a.lastProblem() != "":
+		a.Log.Error("source has failed and does not run again", "err", a.lastProblem())
+		a.Tree.Note(ctx.Self(), supervise.Failed, a.lastProblem(), 0)
 	case m.err == nil:
 		a.Log.Info("source has no more to read")
 		a.Tree.Note(ctx.Self(), stateDone, "", 0)
 	default:
 		a.rerun(ctx, m)
 	}
+}
+
+// lastProblem is what the source of a run that has ended still had to report.
+func (a *Actor) lastProblem() string {
+	if w, ok := a.source.(watched); ok {
+		if p := w.problem(); p != nil {
+			return p.Reason
+		}
+	}
+	return ""
 }
 
 func (a *Actor) rerun(ctx actor.Context, m ended) {
@@ -149,4 +176,5 @@ func (a *Actor) stop() {
 		a.tick.Stop()
 	}
 	a.flights.leave()
+	a.open()
 }

@@ -8,7 +8,6 @@ import (
 	"net"
 	"net/netip"
 	"os"
-	"strconv"
 	"sync"
 	"time"
 
@@ -42,7 +41,7 @@ type datagrams struct {
 }
 
 func newDatagrams(host string, port int, env Env) datagrams {
-	return datagrams{endpoint: newEndpoint(), env: env, address: net.JoinHostPort(host, strconv.Itoa(port))}
+	return datagrams{endpoint: newEndpoint(), env: env, address: listenAddress(host, port)}
 }
 
 func (u *datagrams) Run(ctx context.Context, out Out) error {

@@ -20,9 +20,15 @@ import (
 // execGrace is how long a command may take to end after SIGTERM.
 const execGrace = 2 * time.Second
 
+// execProbation is how long a command has to run before the source counts as working:
+// a shell starts even if its command is missing.
+const execProbation = 100 * time.Millisecond
+
 // execSource runs a command and makes a record of each line that it prints.
 // While the channel is full the command waits at its pipe.
 type execSource struct {
+	problems
+	startup
 	log      *slog.Logger
 	counters *Counters
 
@@ -38,6 +44,7 @@ type execSource struct {
 
 func newExec(settings topologies.Settings, env Env) (Source, error) {
 	s := &execSource{
+		startup:      newStartup(),
 		log:          env.Log,
 		counters:     env.Counters,
 		restart:      settings.Bool("restart"),
@@ -79,6 +86,8 @@ func (s *execSource) Run(ctx context.Context, out Out) error {
 		case !s.restart:
 			return nil
 		case err != nil:
+			s.report("command", fmt.Errorf("run %q: %w", s.argv[0], err))
+			s.up()
 			s.log.Error("command cannot be run; it is tried again", "command", s.argv, "err", err, "after", s.throttle)
 		}
 		sleep(ctx, s.throttle)
@@ -115,6 +124,12 @@ func (s *execSource) runOnce(ctx context.Context, out Out) error {
 		return err
 	}
 	s.log.Info("command runs", "command", s.argv, "pid", cmd.Process.Pid)
+	settled := make(chan struct{})
+	probation := time.AfterFunc(execProbation, func() {
+		defer close(settled)
+		s.report("command", nil)
+		s.up()
+	})
 	errorsRead := make(chan struct{})
 	go func() { defer contain(ctx); defer close(errorsRead); s.readErrors(stderr) }()
 
@@ -135,6 +150,15 @@ func (s *execSource) runOnce(ctx context.Context, out Out) error {
 	stderr.Close()
 	<-errorsRead
 	s.log.Info("command has ended", "command", s.argv, "state", cmd.ProcessState.String(), "err", err)
+	if !probation.Stop() {
+		<-settled
+	}
+	if err != nil {
+		err = fmt.Errorf("command %q has failed: %w", s.argv[0], err)
+	}
+	if s.report("command", err); s.restart {
+		s.up()
+	}
 	return nil
 }
 

@@ -14,12 +14,13 @@ type lineCollector struct {
 	unit int
 	big  bool
 
-	text []byte
-	ends []int // of the lines in text
-	last int   // where the line that is not complete begins
-	torn []byte
-	skip bool // the next character is dropped if it is \n
-	born bool // something was read
+	text  []byte
+	ends  []int // of the lines in text
+	last  int   // where the line that is not complete begins
+	split bool  // that line is the rest of one that was too long
+	torn  []byte
+	skip  bool // the next character is dropped if it is \n
+	born  bool // something was read
 }
 
 func newLineCollector(s *execSource) *lineCollector {
@@ -90,20 +91,23 @@ func (c *lineCollector) feedWide(b []byte, max int) []byte {
 // add appends to the line that is not complete. One that is longer than
 // lineMax becomes several.
 func (c *lineCollector) add(b []byte) {
-	for len(c.text)-c.last+len(b) > lineMax {
-		n := lineMax - (len(c.text) - c.last)
+	for len(c.text)-c.last+len(b) > lineLimit(c.split) {
+		n := lineLimit(c.split) - (len(c.text) - c.last)
 		c.text = append(c.text, b[:n]...)
 		b = b[n:]
+		if !c.split {
+			c.s.counters.Truncated.Add(1)
+			c.s.log.Warn("a line is too long for one record and becomes several", "bytes", lineMax)
+		}
 		c.line()
-		c.s.counters.Truncated.Add(1)
-		c.s.log.Warn("a line is too long for one record and becomes several", "bytes", lineMax)
+		c.split = true
 	}
 	c.text = append(c.text, b...)
 }
 
 func (c *lineCollector) line() {
 	c.ends = append(c.ends, len(c.text))
-	c.last = len(c.text)
+	c.last, c.split = len(c.text), false
 }
 
 // end makes a line of what is left.
@@ -141,7 +145,7 @@ func (c *lineCollector) drop(n int) {
 	for i := range c.ends {
 		c.ends[i] -= gone
 	}
-	if cap(c.text) > lineMax/16 && len(c.text) < blockMax && gone < lineMax { // one huge line does not stay
+	if cap(c.text) > lineMax/16 && len(c.text) < blockMax { // one huge line does not stay
 		c.text = append(make([]byte, 0, blockMax), c.text...)
 	}
 }

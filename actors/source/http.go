@@ -9,7 +9,6 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -65,7 +64,7 @@ func newHTTP(s topologies.Settings, env Env) (Source, error) {
 	}
 	h := &httpSource{
 		endpoint: newEndpoint(), env: env, tls: config, idle: s.Duration("ServerConnector.idleTimeout"),
-		address: net.JoinHostPort(s.String("bind"), strconv.Itoa(s.Int("port"))),
+		address: listenAddress(s.String("bind"), s.Int("port")),
 	}
 	h.memory.max = httpMemoryMax
 	if kind.Name == "blob" {

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -45,6 +46,11 @@ func (e *endpoint) Addr(ctx context.Context) (net.Addr, error) {
 	}
 }
 
+// listenAddress takes an IPv6 address with or without brackets, as Java does.
+func listenAddress(host string, port int) string {
+	return net.JoinHostPort(strings.Trim(host, " \t[]"), strconv.Itoa(port))
+}
+
 // tcpServer accepts connections.
 type tcpServer struct {
 	endpoint
@@ -57,7 +63,7 @@ type tcpServer struct {
 }
 
 func newTCPServer(host string, port int, config *tls.Config, env Env) *tcpServer {
-	return &tcpServer{endpoint: newEndpoint(), address: net.JoinHostPort(host, strconv.Itoa(port)),
+	return &tcpServer{endpoint: newEndpoint(), address: listenAddress(host, port),
 		tls: config, log: env.Log, counters: env.Counters}
 }
 

@@ -16,6 +16,7 @@ import (
 type multiportSyslogTCP struct {
 	endpoint // the first port that could be had
 	syslogOptions
+	problems
 	ports      []syslogPort
 	portHeader string
 }
@@ -92,6 +93,7 @@ func (m *multiportSyslogTCP) listen(ctx context.Context) error {
 		var err error
 		if p.listener, err = p.listen(ctx); err != nil {
 			errs = append(errs, err)
+			m.report(p.number, err)
 		} else if first == nil {
 			first = p.addr
 		}
@@ -112,7 +114,9 @@ func (m *multiportSyslogTCP) serve(ctx context.Context, p *syslogPort, out Out) 
 		if !sleep(ctx, pause) {
 			return nil
 		}
-		p.listener, _ = p.listen(ctx)
+		var err error
+		p.listener, err = p.listen(ctx)
+		m.report(p.number, err)
 	}
 	return p.accept(ctx, p.listener, func(ctx context.Context, conn net.Conn) {
 		c := newSyslogConn(&m.syslogOptions, p.counters, out)

@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"os"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/channel"
@@ -27,6 +30,23 @@ func TestExecEndsABatchByItsBytes(t *testing.T) {
 	}
 	if fmt.Sprint(sizes) != "[2 2 1]" {
 		t.Errorf("batches of %v lines of 3 MiB, want 2, 2 and 1", sizes)
+	}
+}
+
+func TestTheRestOfAnEndlessLineComesInSmallPieces(t *testing.T) {
+	tl := newTail(t, "a")
+	tl.write("a", "")
+	tl.do(os.Truncate(tl.path("a"), source.LineMax+2<<20+5))
+	tl.write("a", "\n"+strings.Repeat("x", 2<<20)+"\n")
+	tl.start().out.WaitRecords(t, 5)
+	for kind, out := range map[string]*sourcetest.Out{"taildir": tl.out, "exec": command(t, "command", "cat "+tl.path("a"))} {
+		var sizes []int
+		for _, body := range out.Bodies() {
+			sizes = append(sizes, len(body))
+		}
+		if want := []int{source.LineMax, 1 << 20, 1 << 20, 5, 2 << 20}; !slices.Equal(sizes, want) {
+			t.Errorf("%s: events of %v bytes, want %v", kind, sizes, want)
+		}
 	}
 }
 

@@ -63,6 +63,8 @@ var errHalted = errors.New("halted")
 type (
 	// made brings the source that a run has made.
 	made struct{ source Source }
+	// opened says that the source has got past its start.
+	opened struct{ source Source }
 	// settled says that batches have come to their end.
 	settled struct{}
 	// poisoned says that an interceptor panicked.

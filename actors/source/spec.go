@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"net"
 	"runtime/debug"
 	"slices"
 	"sync"
@@ -140,7 +139,6 @@ func (s *Spec) once(ctx context.Context, end context.CancelCauseFunc, self *acto
 			end(errPoisoned)
 		}
 	}()
-	defer s.open()
 	// What an earlier run has read may still be on its way through a memory
 	// channel. Reading goes on where the stored checkpoints are, so they must
 	// have come that far.
@@ -175,7 +173,7 @@ func (s *Spec) once(ctx context.Context, end context.CancelCauseFunc, self *acto
 	}
 	s.Tree.System().Root.Send(self, made{src})
 	defer s.watch(src)()
-	defer s.openWhenBound(ctx, src)()
+	defer s.openWhenUp(ctx, src, self)()
 	e := &emitter{
 		Spec: s, self: self, stored: have, keys: map[string][][]byte{},
 		window: make(chan struct{}, windowMax), stopped: end, chain: chain, selector: selector,
@@ -195,20 +193,12 @@ func (s *Spec) once(ctx context.Context, end context.CancelCauseFunc, self *acto
 
 func (s *Spec) open() { s.opening.Do(func() { close(s.opened) }) }
 
-// openWhenBound notes that src can be reached, at once if it does not listen.
-// The answer ends the wait.
-func (s *Spec) openWhenBound(ctx context.Context, src Source) (end func()) {
-	listens, ok := src.(interface {
-		Addr(context.Context) (net.Addr, error)
-	})
-	if !ok {
-		s.open()
-		return func() {}
-	}
+// openWhenUp tells the actor when src has started. The answer ends the wait.
+func (s *Spec) openWhenUp(ctx context.Context, src Source, self *actor.PID) (end func()) {
 	ctx, end = context.WithCancel(ctx)
 	go func() {
-		if _, err := listens.Addr(ctx); err == nil {
-			s.open()
+		if awaitUp(ctx, src) {
+			s.Tree.System().Root.Send(self, opened{src})
 		}
 	}()
 	return end

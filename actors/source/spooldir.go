@@ -20,6 +20,8 @@ import (
 // goroutine reads; the keeper marks files as done once their last batch is
 // settled, and keeps Flume's file of progress up to date.
 type spooldir struct {
+	problems
+	startup
 	log      *slog.Logger
 	counters *Counters
 	compat   bool
@@ -95,6 +97,7 @@ type spoolData struct {
 
 func newSpooldir(settings topologies.Settings, env Env) (Source, error) {
 	s := &spooldir{
+		startup:     newStartup(),
 		log:         env.Log,
 		counters:    env.Counters,
 		compat:      env.Compat,
@@ -127,6 +130,9 @@ func newSpooldir(settings topologies.Settings, env Env) (Source, error) {
 	}
 	if s.suffix == "" {
 		settings.Fail("fileSuffix", "a file that is done needs another name")
+	}
+	if strings.ContainsAny(s.suffix, "/\x00") || len(s.suffix) > 250 {
+		settings.Fail("fileSuffix", "it has to be a short end of a file name, without a slash")
 	}
 	s.trackerDir = settings.String("trackerDir")
 	if !filepath.IsAbs(s.trackerDir) {
@@ -253,6 +259,7 @@ func (s *spooldir) readFiles(ctx context.Context, out Out) error {
 			return err
 		}
 		if first {
+			s.up()
 			if err := s.forgetMissing(ctx, out); err != nil {
 				return err
 			}

@@ -26,6 +26,8 @@ const (
 // the emitting, so that it keeps an eye on the directories while the channel
 // is full.
 type taildir struct {
+	problems
+	startup
 	log      *slog.Logger
 	counters *Counters
 	compat   bool
@@ -88,6 +90,7 @@ func newTaildir(settings topologies.Settings, env Env) (Source, error) {
 // readTaildir checks the settings. It touches no file.
 func readTaildir(settings topologies.Settings, env Env) (*taildir, error) {
 	t := &taildir{
+		startup:        newStartup(),
 		log:            env.Log,
 		counters:       env.Counters,
 		compat:         env.Compat,
@@ -124,6 +127,7 @@ func readTaildir(settings topologies.Settings, env Env) (*taildir, error) {
 		if err != nil {
 			return nil, err
 		}
+		g.problems = &t.problems
 		t.groups = append(t.groups, g)
 	}
 	path, err := expandHome(settings.String("positionFile"))
@@ -196,7 +200,11 @@ func (t *taildir) emitAll(ctx context.Context, out Out) {
 
 // follow reads whatever there is, and waits for more, until ctx ends.
 func (t *taildir) follow(ctx context.Context) error {
-	if err := t.look(ctx, true); err != nil {
+	if err := t.list(); err != nil {
+		return err
+	}
+	t.up()
+	if err := t.dropOrphans(ctx); err != nil {
 		return err
 	}
 	t.book.open()
@@ -294,7 +302,7 @@ func (t *taildir) turn(ctx context.Context, f *tailFile, flush bool) (read int, 
 			t.failed(f, "read", err)
 			return read, nil
 		}
-		f.failing = false
+		t.recovered(f)
 		if batch == nil {
 			return read, nil
 		}
@@ -348,7 +356,15 @@ func (t *taildir) failed(f *tailFile, doing string, err error) {
 	t.counters.EventReadFail.Add(1)
 	if !f.failing {
 		f.failing = true
+		t.report(f.emptyName(), err)
 		t.log.Error("file cannot be read now; it is tried again", "file", f.path, "doing", doing, "err", err)
+	}
+}
+
+func (t *taildir) recovered(f *tailFile) {
+	if f.failing {
+		f.failing = false
+		t.report(f.emptyName(), nil)
 	}
 }
 

@@ -26,7 +26,18 @@ const (
 	headroom = 8 << 10
 	// lineMax is the longest line; what is longer becomes several records.
 	lineMax = 64 << 20
+	// restMax is the size of the further records of such a line. It is split in any
+	// case, and small pieces keep an endless one cheap.
+	restMax = 1 << 20
 )
+
+// lineLimit is the longest next record, given whether the one before was cut.
+func lineLimit(split bool) int {
+	if split {
+		return restMax
+	}
+	return lineMax
+}
 
 // fingerprint is the hash of the first n bytes of a file. It grows with the
 // file until n is printMax.
@@ -75,6 +86,7 @@ type tailFile struct {
 	pos     int64 // everything before is emitted
 	scanned int64 // there is no newline in [pos, scanned)
 	size    int64 // as last seen
+	split   bool  // pos is inside a line that was too long
 	bounds  bounds
 	average int   // bytes a line
 	starts  []int // where the lines of the last batch begin, from its first
@@ -269,7 +281,7 @@ func ignoreEOF(err error) error {
 // next reads the next batch of at most batchSize lines, straight into a slab
 // with its lines marked; nil when there is no whole line. With flush a last
 // line without newline counts too. cut says that a line was longer than
-// lineMax.
+// lineMax, at its first piece.
 func (f *tailFile) next(batchSize int, flush bool) (batch *record.Slab, cut bool, err error) {
 	need := int64(0) // bytes up to the end of the first line, where it is known
 	for {
@@ -284,8 +296,8 @@ func (f *tailFile) next(batchSize int, flush bool) (batch *record.Slab, cut bool
 			}
 			switch {
 			case need > 0:
-			case f.scanned-f.pos >= lineMax:
-				need, cut = lineMax, true
+			case f.scanned-f.pos >= int64(lineLimit(f.split)):
+				need, cut = int64(lineLimit(f.split)), true
 			case end < f.size || flush: // up to a bound, or to the end
 				need = left
 			default:
@@ -309,6 +321,7 @@ func (f *tailFile) next(batchSize int, flush bool) (batch *record.Slab, cut bool
 			f.pos += int64(used)
 			f.scanned = f.pos
 			f.average = (f.average + used/batch.Len()) / 2
+			cut, f.split = cut && !f.split, cut
 			return batch, cut, nil
 		}
 		batch.Release()
@@ -352,7 +365,7 @@ func (f *tailFile) markLines(batch *record.Slab, batchSize int, whole bool) (use
 func (f *tailFile) findNewline(end int64) (int64, error) {
 	buf := record.GetBuffer(64 << 10)
 	defer record.PutBuffer(buf)
-	end = min(end, f.pos+lineMax)
+	end = min(end, f.pos+int64(lineLimit(f.split)))
 	for f.scanned < end {
 		n, err := f.f.ReadAt(buf[:min(int64(cap(buf)), end-f.scanned)], f.scanned)
 		if n == 0 {

@@ -114,6 +114,7 @@ func (t *taildir) remounted(here map[string]fileID) {
 	}
 	for _, f := range moved {
 		f.close()
+		t.recovered(f)
 		t.book.forget(f.emptyName())
 		delete(t.files, f.id)
 		f.id, f.mtime = here[f.path], time.Time{}
@@ -150,7 +151,7 @@ func (t *taildir) find(cached, starting bool) ([]found, error) {
 		all, err = g.list(all, cached)
 		switch {
 		case err == nil:
-			delete(g.refused, g.dir)
+			g.readable(g.dir)
 		case starting:
 			return nil, fmt.Errorf("file group %s: %w", g.name, missingDir(g.dir, err))
 		default:
@@ -215,6 +216,7 @@ func (t *taildir) renamed(f *tailFile, m found) {
 func (t *taildir) unlist(f *tailFile, now time.Time) {
 	if f.listed {
 		f.listed, f.unlisted = false, now
+		t.recovered(f)
 		t.watch.dropped(f.path)
 		t.book.set(cmp.Or(f.stream, f.emptyName()), position{Inode: f.id.inode, Path: f.path}, false)
 	}

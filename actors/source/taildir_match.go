@@ -44,6 +44,7 @@ type tailGroup struct {
 	refused  map[string]bool     // directories that cannot be read
 	log      *slog.Logger
 	counters *Counters
+	problems *problems
 }
 
 type header struct{ key, value string }
@@ -97,6 +98,7 @@ func newTailGroup(settings topologies.Settings, name string, env Env) (*tailGrou
 		refused:   map[string]bool{},
 		log:       env.Log,
 		counters:  env.Counters,
+		problems:  new(problems),
 	}
 	for _, key := range settings.Keys("headers." + name + ".") {
 		g.headers = append(g.headers, header{key, settings.String("headers." + name + "." + key)})
@@ -113,6 +115,11 @@ func (g *tailGroup) list(all []found, cached bool) ([]found, error) {
 		l.visited = false
 		return gone
 	})
+	for dir := range g.refused {
+		if _, err := os.Lstat(dir); dir != g.dir && errors.Is(err, fs.ErrNotExist) {
+			g.readable(dir) // it was removed
+		}
+	}
 	return all, err
 }
 
@@ -137,7 +144,7 @@ func (g *tailGroup) listDir(all []found, dir string, cached bool) ([]found, erro
 		if all, err = g.listDir(all, sub, cached); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			g.unread(sub, err) // the others are read all the same
 		} else {
-			delete(g.refused, sub) // it can be read, or has vanished
+			g.readable(sub) // it can be read, or has vanished
 		}
 	}
 	return all, nil
@@ -153,7 +160,15 @@ func (g *tailGroup) unread(dir string, err error) {
 		return
 	}
 	g.refused[dir] = true
+	g.problems.report(g.name+" "+dir, fmt.Errorf("file group %s: %w", g.name, missingDir(dir, err)))
 	g.log.Error("a directory cannot be read; its files wait", "directory", dir, "group", g.name, "err", err)
+}
+
+func (g *tailGroup) readable(dir string) {
+	if g.refused[dir] {
+		delete(g.refused, dir)
+		g.problems.report(g.name+" "+dir, nil)
+	}
 }
 
 // read lists a directory, or answers the listing it has: a directory's time

@@ -42,6 +42,7 @@ func (t *taildir) ready(ctx context.Context, f *tailFile) (bool, error) {
 		}
 	}
 	if f.stream == "" {
+		t.recovered(f)
 		t.book.forget(f.emptyName()) // the position it was expected to have
 		t.book.set(f.emptyName(), position{Inode: f.id.inode, Path: f.path}, f.listed)
 	}
@@ -55,7 +56,7 @@ func (t *taildir) begin(f *tailFile) {
 	old := f.stream
 	f.stream, f.pos, f.scanned, f.bounds, f.window = "", 0, 0, nil, readWindow{}
 	f.print, f.data, f.mtime = fingerprint{}, nil, time.Time{}
-	f.generation++
+	f.generation, f.split = f.generation+1, false
 	t.book.forget(f.emptyName())
 	if old != "" {
 		t.ended = append(t.ended, endedStream{old, t.book.forget(old)})

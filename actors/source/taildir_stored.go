@@ -256,6 +256,7 @@ func (t *taildir) freshStream(f *tailFile) string {
 func (t *taildir) leave(ctx context.Context, f *tailFile) error {
 	delete(t.files, f.id)
 	f.dirty = false
+	t.recovered(f)
 	if f.pos < f.size {
 		t.log.Warn("file was removed before it was read to its end", "file", f.path, "read", f.pos, "size", f.size)
 	}

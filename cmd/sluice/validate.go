@@ -96,6 +96,8 @@ func validate(w io.Writer, form string, base admin.Definition, f *validateFlags,
 		t, faults := loader(f.commands)(d)
 		v.Faults = append(v.Faults, faults...)
 		if t != nil {
+			v.Faults = append(v.Faults, machineNotes(t)...)
+			topologies.SortFaults(v.Faults)
 			for _, a := range t.Agents {
 				if !topologies.Failed(faults, a.Name) {
 					v.Agents = append(v.Agents, a.Name)
