@@ -95,6 +95,9 @@ func (t *transaction) mayInit(m *kmsg.InitProducerIDRequest) bool {
 		m.ProducerID == t.previous && exhausted(m.ProducerEpoch)
 }
 
+// restoreJump is the least distance between producer ids from before and after a restore.
+const restoreJump = 1_000_000
+
 // bump gives out the next epoch, or a new id after the last one. A producer that
 // names its epoch goes on after an error (KIP-360); when that epoch is the one
 // before ours, it asks again because it never had our answer.
@@ -107,7 +110,9 @@ func (c *Coordinator) bump(now int64, q *Request, m *kmsg.InitProducerIDRequest,
 		if !ok {
 			return
 		}
-		if id >= c.config.MinProducerID { // else this node alone was restored, and nothing is lost
+		// The controller's floor is that of its own restore, which may be lower than ours.
+		// Without a jump this node alone was restored, and no epoch is in doubt.
+		if id-t.producer >= restoreJump {
 			renewed = id
 		}
 	}
