@@ -103,7 +103,9 @@ func newTopicTrim() *cobra.Command {
 			if len(offsets) == 0 {
 				return fmt.Errorf("trim %s: it has no partition %d", args[0], *partition)
 			}
-			answers, err := c.DeleteRecords(ctx, offsets)
+			answers, err := fromAllBrokers(ctx, func(ctx context.Context) (kadm.DeleteRecordsResponses, error) {
+				return c.DeleteRecords(ctx, offsets)
+			})
 			if err != nil {
 				return refusal("trim "+args[0], err, "")
 			}

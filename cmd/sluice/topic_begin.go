@@ -69,7 +69,7 @@ func (r reading) begins(ctx context.Context, ac *kadm.Client, c *clientprops.Cli
 	if err != nil {
 		return nil, err
 	}
-	listed, err := list(ctx, topics...)
+	listed, err := listOffsets(ctx, list, topics)
 	if err != nil {
 		return nil, err
 	}

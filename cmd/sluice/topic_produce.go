@@ -159,7 +159,7 @@ func produceLines(cmd *cobra.Command, broker *brokerFlags, topic string, partiti
 			return 0, fmt.Errorf("begin transaction %s: %w", c.TransactionalID, err)
 		}
 	}
-	n, err := sendLines(cmd.Context(), w, in, prompt, func(line []byte, number int) (*kgo.Record, error) {
+	n, err := sendLines(cmd.Context(), stallReporter{w, cmd.ErrOrStderr()}, in, prompt, func(line []byte, number int) (*kgo.Record, error) {
 		r, err := f.record(line, number)
 		if err != nil {
 			return nil, err
@@ -182,7 +182,7 @@ func produceLines(cmd *cobra.Command, broker *brokerFlags, topic string, partiti
 
 // sendLines produces a record for each line until in ends, one is refused, or the
 // process is told to stop. What has been read by then has reachMax to arrive.
-func sendLines(ctx context.Context, w *clientprops.Writer, in io.Reader, prompt func(), record func(line []byte, number int) (*kgo.Record, error)) (int64, error) {
+func sendLines(ctx context.Context, w recordWriter, in io.Reader, prompt func(), record func(line []byte, number int) (*kgo.Record, error)) (int64, error) {
 	told, stop := signal.NotifyContext(ctx, syscall.SIGTERM)
 	defer stop()
 	reading, refuse := context.WithCancelCause(told)

@@ -126,7 +126,7 @@ func (w *Writer) Write(ctx context.Context, records []*kgo.Record) map[*kgo.Reco
 	return d.failed
 }
 
-var errUnacknowledged = errors.New("not acknowledged in time (delivery.timeout.ms)")
+var errUnacknowledged = errors.New("not acknowledged in time (delivery.timeout.ms): a broker may be down or out of disk space, or the partition short of in-sync replicas")
 
 // Refusal is what a cluster has against a record that it will never take, in a
 // word; "" where err is not the fault of the record.
