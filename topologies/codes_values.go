@@ -64,7 +64,8 @@ A component would refuse a property when it starts.
 The message is what the component says itself: a codec or a time zone that nobody
 knows, a pattern that means nothing, a certificate that is missing. It would try
 again for ever and get nowhere, so the configuration is refused instead, and what
-ran before goes on. As a warning this tells of a file that is not there yet.`,
+ran before goes on. As a warning this tells of a file that is not there yet.
+It also warns of a setting of a Kafka client that is clamped or ignored.`,
 
 	"SL0320": `
 A property has no effect in sluice.
