@@ -51,7 +51,7 @@ func pingSeeds(ctx context.Context, servers []string, cl *kgo.Client) error {
 
 const relistEvery = 250 * time.Millisecond
 
-// fromAllBrokers repeats a listing that several brokers must answer, for failoverMax after
+// fromAllBrokers repeats an idempotent request to several brokers, for failoverMax after
 // the first partial answer: a dead broker stays in the metadata for a moment, and franz-go
 // would only ask the same one again.
 func fromAllBrokers[T any](ctx context.Context, list func(context.Context) (T, error)) (T, error) {
