@@ -8,7 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicehq/sluice/internal/backup"
+	"github.com/sluicehq/sluice/runtime/backup"
 )
 
 func newRestore() *cobra.Command {

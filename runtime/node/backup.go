@@ -5,7 +5,7 @@ import (
 	"io"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/backup"
+	"github.com/sluicehq/sluice/runtime/backup"
 )
 
 // markersWait is how long a backup in a cluster waits for transaction markers. A commit is
