@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
@@ -50,6 +51,10 @@ func TestTheLastBatchSupersedesOnceTheMaximumLagIsOver(t *testing.T) {
 }
 
 func TestSegmentSettingsOfATopicRollItsSegments(t *testing.T) {
+	synctest.Test(t, segmentSettingsRollSegments)
+}
+
+func segmentSettingsRollSegments(t *testing.T) {
 	n := newNode(t, t.TempDir())
 	config := func(settings map[string]string) partition.Config {
 		c, err := partition.ParseConfig(settings)

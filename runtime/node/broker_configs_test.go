@@ -259,11 +259,7 @@ func TestAnIdleProducerIsForgottenAsConfigured(t *testing.T) {
 		t.Fatal("the producer is not known")
 	}
 	c.mustSet(ofBroker, "", "producer.id.expiration.ms", "1")
-	for ctx := soon(t); producers() > 0; time.Sleep(20 * time.Millisecond) {
-		if ctx.Err() != nil {
-			t.Fatal("the producer is still known")
-		}
-	}
+	until(t, "the producer is forgotten", func() bool { return producers() == 0 })
 	if got := c.partitionConfig().Timing.CheckEvery; got != 100*time.Millisecond {
 		t.Errorf("partitions are checked every %v", got)
 	}

@@ -147,8 +147,9 @@ func TestAWriterGoesOnWithARecreatedTopic(t *testing.T) {
 			if failed := w.Write(t.Context(), records(1, 1)); len(failed) > 0 {
 				t.Fatalf("%s: %v", settings, failed)
 			}
+			poll := time.Tick(time.Millisecond)
 			for deadline := time.Now().Add(time.Minute); b.fake.PartitionInfo("t", 0).HighWatermark < 2 && time.Now().Before(deadline); {
-				time.Sleep(time.Millisecond) // acks = 0 does not wait
+				<-poll // acks = 0 does not wait
 			}
 			b.wants(0, 1)
 			if err := errors.Join(b.fake.DeleteTopic("t"), b.fake.CreateTopic("t", 1, nil)); err != nil {

@@ -37,7 +37,8 @@ var jvmSecuritySettings = []string{
 	"sasl.login.refresh.window.factor", "sasl.login.refresh.window.jitter",
 }
 
-func init() {
+// withSecurity adds the security settings to a table of properties.
+func withSecurity(properties map[string]property) map[string]property {
 	for _, name := range securitySettings {
 		properties[name] = property{apply: func(*Client, string) error { return nil }}
 	}
@@ -47,6 +48,7 @@ func init() {
 	for _, name := range []string{"ssl.protocol", "ssl.keystore.type", "ssl.truststore.type"} {
 		properties[name] = property{inert: "it is detected", quiet: true}
 	}
+	return properties
 }
 
 func invalid(name, why string) []mistake { return []mistake{{Setting{Name: name}, why}} }

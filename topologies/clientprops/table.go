@@ -17,7 +17,7 @@ const (
 )
 
 // properties are the names that Kafka's clients know.
-var properties = map[string]property{
+var properties = withSecurity(map[string]property{
 	// Both.
 	"bootstrap.servers":                      {apply: bootstrapServers},
 	"client.id":                              {apply: clientID},
@@ -192,7 +192,7 @@ var properties = map[string]property{
 		}
 		return err
 	}},
-}
+})
 
 func text[O kgo.Opt](option func(string) O) property {
 	return property{apply: func(c *Client, s string) error {

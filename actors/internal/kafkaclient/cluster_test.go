@@ -47,6 +47,9 @@ func scenario(t *testing.T, test func(*testing.T, *cluster)) {
 	})
 }
 
+// advance lets d pass on the clock of the scenario's bubble.
+func advance(d time.Duration) { time.Sleep(d) }
+
 func (c *cluster) must(err error) {
 	c.t.Helper()
 	if err != nil {

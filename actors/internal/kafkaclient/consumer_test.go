@@ -24,7 +24,7 @@ func TestAnOutageSkipsAndRepeatsNothing(t *testing.T) {
 			m := c.join(c.config())
 			for _, value := range []string{"a", "b"} { // with nothing consumed, and with something
 				c.Close()
-				time.Sleep(outage)
+				advance(outage)
 				wantProblem(t, m.Problem(), "connection refused")
 				c.start()
 				c.produce("t", 0, value)
@@ -95,7 +95,7 @@ func TestARecreatedTopicIsReadFromItsStart(t *testing.T) {
 			c.wantCommitted(3)
 
 			c.must(c.DeleteTopic("t"))
-			time.Sleep(time.Minute)
+			advance(time.Minute)
 			wantProblem(t, m.Problem(), "topic t: it does not exist")
 			c.must(c.CreateTopic("t", 1, nil))
 			c.produce("t", 0, "g")
@@ -112,10 +112,10 @@ func TestAClusterThatLostEverythingIsReadFromItsStart(t *testing.T) {
 		c.produce("t", 0, "a b")
 		m.wants("a b")
 		c.Close()
-		time.Sleep(quiet)
+		advance(quiet)
 		c.dir = t.TempDir()
 		c.start()
-		time.Sleep(3 * time.Second)
+		advance(3 * time.Second)
 		c.must(c.CreateTopic("t", 1, nil))
 		c.produce("t", 0, "c d e")
 		m.wants("c d e")
@@ -186,9 +186,9 @@ func TestAGroupIsSharedWithFlumeAndWithEarlierVersions(t *testing.T) {
 	for _, balancer := range []kgo.GroupBalancer{kgo.RangeBalancer(), kgo.CooperativeStickyBalancer()} {
 		scenario(t, func(t *testing.T, c *cluster) {
 			other := c.client(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.Balancers(balancer), kgo.DisableAutoCommit())
-			time.Sleep(time.Second)
+			advance(time.Second)
 			m := c.join(c.config())
-			time.Sleep(quiet)
+			advance(quiet)
 			if group := c.GroupInfo("g"); len(group.Members) != 2 || group.State != "Stable" {
 				t.Errorf("with %s the group is %+v", balancer.ProtocolName(), group)
 			}
@@ -216,17 +216,17 @@ func TestAConsumerThatCannotReadSaysWhy(t *testing.T) {
 	} {
 		scenario(t, func(t *testing.T, c *cluster) {
 			m := c.join(c.config(setting))
-			time.Sleep(quiet)
+			advance(quiet)
 			wantProblem(t, m.Problem(), want)
 		})
 	}
 	scenario(t, func(t *testing.T, c *cluster) {
 		m := c.join(c.config())
 		denied := c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.Fetch}, Err: kerr.TopicAuthorizationFailed, Count: -1})
-		time.Sleep(time.Minute)
+		advance(time.Minute)
 		wantProblem(t, m.Problem(), "TOPIC_AUTHORIZATION_FAILED")
 		denied.Remove()
-		time.Sleep(time.Minute)
+		advance(time.Minute)
 		wantProblem(t, m.Problem(), "")
 	})
 }
@@ -236,7 +236,7 @@ func TestAGroupWithoutACoordinatorIsAProblemFromTheStart(t *testing.T) {
 		c.Fault(kfake.Fault{Keys: []kmsg.Key{kmsg.FindCoordinator}, Err: kerr.CoordinatorNotAvailable, Count: -1})
 		m := c.join(c.config())
 		wantProblem(t, m.Problem(), "localhost:9092")
-		time.Sleep(quiet)
+		advance(quiet)
 		wantProblem(t, m.Problem(), "group g has no coordinator")
 	})
 }
@@ -252,9 +252,9 @@ func TestABlockedHandlerDoesNotHoldUpTheGroup(t *testing.T) {
 				return ctx.Err()
 			})
 		}()
-		time.Sleep(time.Second)
+		advance(time.Second)
 		c.join(c.config())
-		time.Sleep(quiet)
+		advance(quiet)
 		if group := c.GroupInfo("g"); len(group.Members) != 2 || group.State != "Stable" {
 			t.Errorf("the group is %+v", group)
 		}
@@ -269,10 +269,10 @@ func TestAMonitorReportsOutagesAndStalledWrites(t *testing.T) {
 		defer m.Close()
 		wantProblem(t, m.Problem(), "Kafka at localhost:9092")
 		c.start()
-		time.Sleep(quiet)
+		advance(quiet)
 		wantProblem(t, m.Problem(), "")
 		done := m.Writing()
-		time.Sleep(time.Minute)
+		advance(time.Minute)
 		wantProblem(t, m.Problem(), "has not acknowledged a write for 1m0s")
 		done()
 		wantProblem(t, m.Problem(), "")
