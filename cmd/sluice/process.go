@@ -217,8 +217,9 @@ func (p *process) ready() {
 		writeJSONLine(p.o.stdout, line)
 	}
 	var parts []string
-	for _, a := range p.node.Status().Agents {
-		a.Channels = slices.DeleteFunc(a.Channels, func(c agent.ChannelStatus) bool { return c.State == agent.Stopped })
+	status := p.node.Status()
+	for _, a := range status.Agents {
+		a.Channels = slices.DeleteFunc(slices.Clone(a.Channels), func(c agent.ChannelStatus) bool { return c.State == agent.Stopped })
 		parts = append(parts, fmt.Sprintf("%s (%d sources, %d channels, %d sinks)", a.Name, len(a.Sources), len(a.Channels), len(a.Sinks)))
 	}
 	what := "nothing is deployed yet"
@@ -226,6 +227,11 @@ func (p *process) ready() {
 		what = "agent " + strings.Join(parts, ", ")
 	}
 	p.remark("ready in %d ms: %s", time.Since(p.started).Milliseconds(), what)
+	for _, r := range status.Reasons() {
+		if r.Blocks && strings.HasPrefix(r.Part, "agent/") {
+			p.remark("but not working yet: %s: %s", r.Part, firstLine(r.Reason))
+		}
+	}
 	if a := addrs["kafka"]; a != "" {
 		p.remark("Kafka clients connect to %s", a)
 	}
