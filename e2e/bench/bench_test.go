@@ -208,7 +208,8 @@ func TestARunMeasuresAndChecksATool(t *testing.T) {
 		err := r.do(&res)
 		return res, err
 	}
-	res, err := do("cat @IN@ > @OUT@/out; i=0; while [ $i -lt 20000 ]; do i=$((i+1)); done; sleep 60")
+	// A file's time is a clock tick coarse: written at once, it may be older than the run.
+	res, err := do("sleep 0.05; cat @IN@ > @OUT@/out; i=0; while [ $i -lt 20000 ]; do i=$((i+1)); done; sleep 60")
 	if err != nil || !res.OK || res.Lines != inputLines || res.Seconds <= 0 || res.PeakRSS == 0 {
 		t.Errorf("a tool that copies: got %+v, %v", res, err)
 	}
