@@ -159,6 +159,7 @@ const leaseMax = 15 * time.Second
 // A node that is stopped in order says that its agents have stopped: nobody waits
 // for the end of its lease.
 func TestAnAgentMovesAtOnceWhenItsNodeIsStopped(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newCluster(t, clusterSettings{})
 	r := c.roam(2152)

@@ -88,6 +88,7 @@ func TestNothingIsLostWhileNodesAreKilledInTurn(t *testing.T) {
 // A node that was stopped in its tracks wakes up and still believes that it leads.
 // Nothing that it says then may count.
 func TestALeaderThatWasStoppedForAWhileAcknowledgesNothingOfItsOwn(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newCluster(t, clusterSettings{})
 	rnd := choices(t, 2020)
@@ -278,6 +279,7 @@ func TestANodeOnAnOldCopyOfItsDirectoryIsBroughtUp(t *testing.T) {
 
 // All nodes are killed at the same moment and come back together.
 func TestNothingIsLostWhenAllNodesAreKilledAtOnce(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newCluster(t, clusterSettings{})
 	rnd := choices(t, 2060)

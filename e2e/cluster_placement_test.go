@@ -86,6 +86,7 @@ func (c *cluster) deployIdle(placements map[string]string) {
 // Every node says the same of where agents run, and there they run and nowhere else.
 // More instances of a sink and more partitions are more actors.
 func TestAgentsRunWhereTheyArePlacedAndScalingAddsActors(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newCluster(t, clusterSettings{})
 	c.create("orders", 1, 3)

@@ -46,6 +46,7 @@ func TestPartitionsAreAddedUnderLoad(t *testing.T) {
 
 // A topic loses and gains replicas while records are written.
 func TestReplicasAreTakenAwayAndAddedUnderLoad(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newCluster(t, clusterSettings{})
 	tr := c.begin(choices(t, 2110), "orders", 3, 3)
@@ -68,6 +69,7 @@ func TestReplicasAreTakenAwayAndAddedUnderLoad(t *testing.T) {
 // Partitions move from node to node while records are written, and a node that
 // moves them away or takes them is killed. Two in three moves are overtaken by the next.
 func TestPartitionsMoveUnderLoadAlsoWhenANodeIsKilled(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newCluster(t, clusterSettings{nodes: 4})
 	rnd := choices(t, 2120)
@@ -131,6 +133,7 @@ func (c *cluster) awaitMoved(topic string, to map[int32][]int32) {
 // A fourth node joins, takes its share, and one of the first is drained and
 // leaves for good.
 func TestANodeJoinsAndAnotherIsRemoved(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := newCluster(t, clusterSettings{})
 	tr := c.begin(choices(t, 2130), "orders", 6, 3)

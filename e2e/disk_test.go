@@ -94,6 +94,7 @@ func (l *life) flip(path string) {
 // What the channel holds is damaged under the running agent: each event comes,
 // or is named, then or at the next start.
 func TestDamageWhileTheAgentRunsIsHarmlessOrNamed(t *testing.T) {
+	long(t)
 	for i := range times(2, 6, 40) {
 		t.Run(fmt.Sprintf("life%d", i), func(t *testing.T) {
 			t.Parallel()

@@ -117,6 +117,7 @@ func here(t *testing.T, dir, text string) (moved, port string) {
 // What users copy runs, also with Flume's defects: it becomes ready, delivers
 // what there is, and stops. The examples leave no kind out.
 func TestEveryExampleRuns(t *testing.T) {
+	long(t)
 	files, err := filepath.Glob(examples + "/*.*")
 	if err != nil {
 		t.Fatal(err)

@@ -69,6 +69,7 @@ func thousand() string {
 }
 
 func TestKcatProducesAndConsumesWithEveryCompression(t *testing.T) {
+	long(t)
 	k := newKcat(t)
 	k.run("", "-L")
 	for _, codec := range []string{"none", "gzip", "snappy", "lz4", "zstd"} {

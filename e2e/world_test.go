@@ -73,6 +73,7 @@ func block(t *testing.T, dir string) (undo func()) {
 }
 
 func TestWhatASinkCannotWriteWaitsUntilItCan(t *testing.T) {
+	long(t)
 	for i, channel := range []string{"file", "memory"} {
 		t.Run(channel, func(t *testing.T) {
 			t.Parallel()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -106,6 +107,7 @@ func TestEventsLostWithAMemoryChannelAreInTheLedger(t *testing.T) {
 
 // seq goes on where the sinks are, but with Flume's defects, where it begins at 0.
 func TestNoNumberIsLostWithAMemoryChannel(t *testing.T) {
+	tier.Long(t)
 	for _, compat := range []bool{false, true} {
 		t.Run(fmt.Sprintf("compat %t", compat), func(t *testing.T) {
 			dir := t.TempDir()
@@ -142,6 +144,7 @@ func TestNoNumberIsLostWithAMemoryChannel(t *testing.T) {
 
 // A group without offsets begins at the end unless it is told otherwise.
 func TestWhatAKafkaSourceHasReadComesAgainWhereItsGroupBeginsAtTheStart(t *testing.T) {
+	tier.Long(t)
 	for reset, want := range map[string]string{"earliest": "read again", "latest": "lost"} {
 		dir := t.TempDir()
 		n := channeltest.Open(t, filepath.Join(dir, "data"))

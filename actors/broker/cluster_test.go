@@ -381,6 +381,7 @@ func TestTheFounderOfTwoNodesUndoesNothingWithAnOldCopy(t *testing.T) {
 // From when it was alone, its copy has nothing of what the other one follows. Both stop
 // rather than go on with it, and the newest directory has all of it go on.
 func TestTheFounderOfTwoNodesDoesNotGoOnWithACopyFromWhenItWasAlone(t *testing.T) {
+	tier.Long(t)
 	c, id := founded(t)
 	c.Stop(1)
 	old := c.Copy(1)
@@ -582,6 +583,7 @@ func TestANodeThatStartsAloneKeepsTheLogsOfTopicsItHasYetToHearOf(t *testing.T) 
 
 // The epochs of what only this node has begin anew with an empty directory.
 func TestAPartitionOfANodeOnANewDiskIsReachedThroughTheOthers(t *testing.T) {
+	tier.Long(t)
 	c := brokertest.StartCluster(t, "", "", "")
 	made, err := c.Nodes[1].Controller().CreateTopics(within(t), []controller.NewTopic{
 		{Name: "orders", Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: {3}}},
@@ -610,6 +612,7 @@ func TestAPartitionOfANodeOnANewDiskIsReachedThroughTheOthers(t *testing.T) {
 
 // Who hears that a node is no part of the cluster any more stops it.
 func TestTheMetadataGoOnWithoutTheLeaderThatWasRemoved(t *testing.T) {
+	tier.Long(t)
 	for _, nodes := range []int32{2, 4} {
 		t.Run(fmt.Sprint("of ", nodes), func(t *testing.T) {
 			c := brokertest.StartCluster(t, make([]string, nodes-1)...)

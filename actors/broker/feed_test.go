@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/broker/brokertest"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/transport"
@@ -64,6 +65,7 @@ func (f *feeder) feed(n *brokertest.Node, end int64) {
 // What a sink sends to a partition of another node is there once, in order, also
 // when messages are lost, come twice or late, and when leaders change.
 func TestWhatASinkFeedsToAnotherNodeIsThereOnce(t *testing.T) {
+	tier.Long(t)
 	c := brokertest.StartCluster(t, "", "", "")
 	makeTopic(t, c, "orders", 1)
 	id := partition.ID{Topic: "orders"}

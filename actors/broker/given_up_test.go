@@ -10,6 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/broker/brokertest"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -17,6 +18,7 @@ import (
 // left must reach those that join it, before and behind them, or it would be lost as well
 // once the node is no replica any more.
 func TestWhatIsLeftOfALogMovesToANodeThatJoins(t *testing.T) {
+	tier.Long(t)
 	for what, stop := range map[string]func(*testing.T, *brokertest.Cluster){
 		"repaired": func(t *testing.T, c *brokertest.Cluster) {
 			c.Stop(1)

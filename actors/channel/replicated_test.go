@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -26,6 +27,7 @@ func (c *cluster) logSpec(agent string, settings map[string]string) *channel.Spe
 
 // What one node has put and not settled, another one delivers, headers and all.
 func TestAnotherNodeGoesOnWithALogChannel(t *testing.T) {
+	tier.Long(t)
 	c := newCluster(t)
 	one := channeltest.Open(t, t.TempDir())
 	first := c.logSpec("a1", map[string]string{"replicas": "1"})
@@ -128,6 +130,7 @@ func equalLedger(t *testing.T, when string, got channel.Snapshot, put, carried, 
 
 // A log channel counts as a file channel does, also on the next node.
 func TestALogChannelHoldsWhatNoSinkHasCommitted(t *testing.T) {
+	tier.Long(t)
 	c := newCluster(t)
 	one := channeltest.Open(t, t.TempDir())
 	first := c.logSpec("a1", map[string]string{"replicas": "1"})

@@ -20,6 +20,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -167,6 +168,7 @@ func TestAnEventBecomesARecordAsInFlume(t *testing.T) {
 }
 
 func TestTheTopicIsChosenAsInFlume(t *testing.T) {
+	tier.Long(t)
 	for name, c := range map[string]struct {
 		headers, settings map[string]string
 		want              string

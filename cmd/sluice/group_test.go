@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/node"
 )
@@ -169,6 +170,7 @@ func TestGroupsOfEveryTypeAreDescribed(t *testing.T) {
 }
 
 func TestKafkasToolTellsWhoOfAGroupIsUpgraded(t *testing.T) {
+	tier.Long(t)
 	g := startGrouped(t)
 	newer := context.WithValue(t.Context(), "opt_in_kafka_next_gen_balancer_beta", true) //nolint // how the client wants it
 	start := kgo.ConsumeResetOffset(kgo.NewOffset().AtStart())

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/raftstate"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -238,6 +239,7 @@ func (g *group) draw(t *rapid.T, index uint64, base record.Offset) (entries []*r
 // A log that is appended to, cut, trimmed, closed and killed in any order is
 // what a slice would be.
 func TestALogIsWhatASliceWouldBe(t *testing.T) {
+	tier.Long(t)
 	root := t.TempDir()
 	rapid.Check(t, func(rt *rapid.T) {
 		g := &group{

@@ -21,6 +21,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/broker/brokertest"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/transport"
 )
 
@@ -214,6 +215,7 @@ func (c *nodes) coordinator(kind int8, id string) (node int32) {
 }
 
 func TestAGroupSurvivesTheLossOfItsCoordinator(t *testing.T) {
+	tier.Long(t)
 	for _, newer := range []bool{false, true} {
 		t.Run(fmt.Sprintf("newer protocol %v", newer), func(t *testing.T) {
 			c := startNodes(t, "", "", "")
@@ -527,6 +529,7 @@ func TestAShareGroupSurvivesTheLossOfALeader(t *testing.T) {
 // Records that are read, changed and written on in transactions are there once,
 // while messages between nodes are repeated and late, and a node is lost.
 func TestWhatIsReadAndWrittenInTransactionsIsThereOnce(t *testing.T) {
+	tier.Long(t)
 	late := 0.02 // what is overtaken on its way to an actor is lost
 	if os.Getenv("SLUICE_FULL") == "1" {
 		late = 0.2

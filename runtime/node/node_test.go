@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
@@ -199,6 +200,7 @@ func TestLinesArriveOnceOverEveryChannelAndARestart(t *testing.T) {
 
 // One poisoned part restarts alone while its neighbours go on.
 func TestKilledPartsComeBackAndNothingIsLost(t *testing.T) {
+	tier.Long(t)
 	for _, kind := range []string{"memory", "file"} {
 		t.Run(kind, func(t *testing.T) {
 			dir := place(t)

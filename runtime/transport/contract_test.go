@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/transport"
 )
 
@@ -186,6 +187,7 @@ func TestFramesComeInOrderAndWhole(t *testing.T) {
 }
 
 func TestThoseWhoWatchAreToldOfAnEndElsewhere(t *testing.T) {
+	tier.Long(t)
 	everywhere(t, func(t *testing.T, w world) {
 		a, b := pair(t, w)
 		b.spawn(t, "stops", func(actor.Context) {})

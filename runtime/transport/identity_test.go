@@ -4,11 +4,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/transport"
 )
 
 // Somebody starts a second node and forgets to give it a number of its own.
 func TestANumberBelongsToTheNodeThatHasIt(t *testing.T) {
+	tier.Long(t)
 	everywhere(t, func(t *testing.T, w world) {
 		with := func(store string, taken chan error) func(*transport.Options) {
 			return func(o *transport.Options) { o.Store, o.Taken = store, func(err error) { taken <- err } }

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/transport"
 )
 
@@ -113,6 +114,7 @@ func TestALineNeedsTheSecretOfTheCluster(t *testing.T) {
 // A line whose path has gone dark is given up while the nodes hear each other by
 // NATS; what is sent meanwhile is bounded.
 func TestALineThatBringsNothingOverIsGivenUp(t *testing.T) {
+	tier.Long(t)
 	w := &embeddedWorld{}
 	a, b := pair(t, w)
 	until(t, "there is a line", func() bool { return lined(a) })

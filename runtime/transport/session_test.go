@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/transport"
 )
 
@@ -47,6 +48,7 @@ func TestEachNodeHearsOfEachThroughOne(t *testing.T) {
 }
 
 func TestAQuestionToANodeThatDiesIsAnswered(t *testing.T) {
+	tier.Long(t)
 	everywhere(t, func(t *testing.T, w world) {
 		a, b := pair(t, w)
 		asked := make(chan struct{})
