@@ -172,6 +172,9 @@ func (b *Broker) wantedLeader(image *controller.Image, ref partition.Ref, p *con
 	me, _ := image.Broker(b.Node())
 	inSync, fallback := ref.InSync(), b.Node()
 	for _, node := range p.Replicas {
+		if slices.Contains(p.Target, b.Node()) && !slices.Contains(p.Target, node) {
+			continue // a replica that is leaving would hand leadership straight back
+		}
 		eligible := node == b.Node() && me.Live() || b.stays(image, node) && slices.Contains(inSync, uint64(node))
 		switch {
 		case eligible && !b.disks.isFull(node):

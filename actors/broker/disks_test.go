@@ -204,3 +204,48 @@ func TestAFullFollowerThatIsNeededForAQuorumTakesTheUncommittedTail(t *testing.T
 	trim(t, c, id, 1)
 	awaitRefusal(t, c.Nodes[leader], id)
 }
+
+// withFullNode returns a cluster whose node 3 is full, and a partition with one
+// record on the given nodes.
+func withFullNode(t *testing.T, replicas ...int32) (*brokertest.Cluster, partition.ID) {
+	t.Helper()
+	c := brokertest.StartCluster(t, "", "", "")
+	id := partition.ID{Topic: "orders"}
+	makeTopic(t, c, id.Topic, 1)
+	send(t, c, id.Topic, replicas...)
+	arrives(t, c, id.Topic, replicas...)
+	appendTo(t, c.Nodes[1], id, "before")
+	restartWithReserve(t, c, hugeReserve, 3)
+	eventually(t, "the full disk is known", func() bool {
+		_, ok := c.Nodes[1].FullDisk(3)
+		control := c.Nodes[1].ControllerNode()
+		return ok && (control == 1 || control == 2)
+	})
+	return c, id
+}
+
+func TestAMoveToAFullNodeWaitsForSpace(t *testing.T) {
+	t.Parallel()
+	c, id := withFullNode(t, 1)
+	send(t, c, id.Topic, 3)
+	awaitReplica(t, c.Nodes[1], id, "the full node follows", func(r partition.Ref) bool {
+		peers := r.Status().Peers
+		return len(peers) == 1 && peers[0].Match > 0
+	})
+	for range 3 {
+		appendTo(t, c.Nodes[1], id, "meanwhile")
+	}
+	restartWithReserve(t, c, 0, 3)
+	arrives(t, c, id.Topic, 3)
+	awaitHighWatermark(t, c.Nodes[3], id, 4)
+}
+
+func TestAFullLeaderDoesNotHandOverToAReplicaThatLeaves(t *testing.T) {
+	t.Parallel()
+	c, id := withFullNode(t, 1, 3)
+	send(t, c, id.Topic, 3)
+	arrives(t, c, id.Topic, 3)
+	awaitReplica(t, c.Nodes[3], id, "it leads after a few elections", func(r partition.Ref) bool {
+		return r.Leading() && r.LeaderEpoch() < 20
+	})
+}

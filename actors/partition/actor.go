@@ -61,6 +61,7 @@ func (a *Actor) start() {
 	a.limitSegments()
 	a.core, err = openCore(&a.shared, begin{
 		host: a, log: log, several: a.Exchange != nil, now: a.clock.Wall().UnixMilli(), founders: a.Founders, unclean: a.Unclean, member: a.openMember,
+		needsSpace: a.moveNeedsSpace,
 	})
 	if err != nil {
 		panic(fmt.Errorf("open %s: %w", a.ID, err))

@@ -93,22 +93,30 @@ func (a *Actor) fullPeers() []uint64 {
 // is full. It then takes no records, which bounds what that follower has to
 // store from its reserve.
 func (a *Actor) quorumIsFull() bool {
-	full := a.fullPeers()
-	if len(full) == 0 || !a.core.leads {
+	if len(a.fullPeers()) == 0 || !a.core.leads {
 		return false
 	}
-	lacksRoom := func(voters []uint64) bool {
-		usable, anyFull := 0, false
-		for _, v := range voters {
-			switch {
-			case slices.Contains(full, v):
-				anyFull = true
-			case v == a.Node || a.Disks.Reachable(v):
-				usable++
-			}
-		}
-		return anyFull && usable <= len(voters)/2
-	}
 	s := a.status.Load()
-	return lacksRoom(s.Voters) || lacksRoom(s.Outgoing)
+	return a.lacksRoom(s.Voters) || a.lacksRoom(s.Outgoing)
+}
+
+// lacksRoom says that voters have no majority without a peer whose disk is full.
+func (a *Actor) lacksRoom(voters []uint64) bool {
+	full := a.fullPeers()
+	usable, anyFull := 0, false
+	for _, v := range voters {
+		switch {
+		case slices.Contains(full, v):
+			anyFull = true
+		case v == a.Node || a.Disks.Reachable(v):
+			usable++
+		}
+	}
+	return anyFull && usable <= len(voters)/2
+}
+
+// moveNeedsSpace says that the partition takes records now and would refuse them
+// with these voters. The move then waits, so that producers carry on.
+func (a *Actor) moveNeedsSpace(voters []uint64) bool {
+	return a.Priority == persistence.PriorityRecords && len(a.fullPeers()) > 0 && a.lacksRoom(voters) && !a.quorumIsFull()
 }

@@ -155,6 +155,9 @@ func (c *core) carry() {
 			return // it has to catch up first
 		}
 	}
+	if c.needsSpace != nil && c.needsSpace(w.voters) {
+		return
+	}
 	next := w.voters
 	if !slices.Contains(next, c.node) {
 		next = append(slices.Clone(next), c.node) // until another leads

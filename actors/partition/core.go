@@ -52,6 +52,8 @@ type core struct {
 	before   uint64             // what was committed when the status was made last
 	// contactsIn is the epoch that contacts are of; -1: none.
 	contactsIn int32
+
+	needsSpace func(voters []uint64) bool // see begin
 }
 
 // host is what a core is driven by.
@@ -85,11 +87,13 @@ type begin struct {
 	unclean  bool // see Env
 	// member opens the member: the entries up to applied are known.
 	member func(c *core, applied uint64) (*replica.Member, error)
+	// needsSpace says that a change to these voters has to wait for disk space; nil: never.
+	needsSpace func(voters []uint64) bool
 }
 
 // openCore takes a replica up from its log.
 func openCore(s *shared, b begin) (*core, error) {
-	c := &core{shared: s, host: b.host, log: b.log, several: b.several, now: b.now, contacts: map[uint64]contact{}, contactsIn: -1, keepEvery: b.keepBatches}
+	c := &core{shared: s, host: b.host, log: b.log, several: b.several, now: b.now, contacts: map[uint64]contact{}, contactsIn: -1, keepEvery: b.keepBatches, needsSpace: b.needsSpace}
 	if c.keepEvery == 0 {
 		c.keepEvery = keepBatches
 	}
