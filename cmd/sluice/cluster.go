@@ -207,12 +207,19 @@ and follow. Agents that are not tied to its disk go to other nodes. --off takes 
 			o.did(map[string]any{"node": args[0], "draining": false}, "node %s takes part again", args[0])
 			return o.end()
 		}
+		sole, err := currentSoleReplicas(cmd.Context(), c, args[0])
+		if err != nil {
+			return err
+		}
 		err = awaitMoves(cmd, c, *wait, "drain "+args[0], func(s admin.ClusterStatus) (int, bool) {
 			n, _ := s.Named(args[0])
-			return n.Leaders, n.State == "draining" && n.Leaders == 0
+			return n.Leaders, n.State == "draining" && n.Leaders <= len(sole)
 		})
 		if err != nil || *wait == 0 {
 			return err
+		}
+		if len(sole) > 0 {
+			return soleReplicasError(args[0], sole)
 		}
 		o.did(map[string]any{"node": args[0], "draining": true}, "node %s leads nothing any more and gets nothing new", args[0])
 		return o.end()

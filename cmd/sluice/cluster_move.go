@@ -67,6 +67,7 @@ warning. --cancel takes back what is on the way.`,
 			return err
 		}
 		before.warnMoves(cmd.ErrOrStderr(), moves)
+		warnFullTargets(cmd.ErrOrStderr(), s, *to)
 		what := "move " + strings.Join(args, " ")
 		if *cancel {
 			what = "take back " + strings.Join(args, " ")
