@@ -260,8 +260,11 @@ func text(field func(*Node) *string) func(*Node, string) error {
 func number(field func(*Node) *int64) func(*Node, string) error {
 	return func(n *Node, v string) error {
 		i, err := strconv.ParseInt(v, 10, 64)
+		if err != nil {
+			i, err = memorySize(v, 0)
+		}
 		if err != nil || i < 0 {
-			return fmt.Errorf("%q is not a number of bytes", v)
+			return fmt.Errorf("%q is not a number of bytes, such as 65536 or 2GiB", v)
 		}
 		*field(n) = i
 		return nil

@@ -37,3 +37,10 @@ func TestBatchesAreValidatedUnlessTurnedOff(t *testing.T) {
 		}
 	}
 }
+
+func TestTheDiskReserveTakesUnitsLikeTheMemoryLimit(t *testing.T) {
+	n, _, err := config.Read(config.Input{Flags: map[string]string{"store-min-free": "2GiB"}})
+	if err != nil || n.MinFree != 2<<30 {
+		t.Errorf("got %d, %v; want 2 GiB", n.MinFree, err)
+	}
+}
