@@ -74,7 +74,7 @@ func (n *node) ActorTree() admin.ActorNode {
 func (n *node) Traffic(context.Context) admin.Traffic {
 	return admin.Traffic{
 		Requests: []admin.RequestTimes{{API: "Produce", Count: 3, Seconds: 0.25, Within: map[float64]uint64{0.01: 2, 1: 3}}},
-		Lags:     []admin.GroupLag{{Group: "billing", Topic: "orders", Partition: 2, Records: 7, Seconds: 1.5}, {Group: "caf\xe9", Topic: "orders"}},
+		Lags:     []admin.GroupLag{{Group: "billing", Topic: "orders", Partition: 2, Records: 7, Seconds: 1.5}, {Group: "caf\xe9", Topic: "orders"}, {Group: "\x1b[2J", Topic: "orders"}},
 		Peers: []admin.PeerTraffic{{
 			Node: "n2", Up: true, RoundTripSeconds: 0.001, Lanes: []admin.LaneTraffic{{Lane: "bulk", Sent: 10, Received: 20, Dropped: 1, InFlight: 5}},
 		}},
@@ -620,6 +620,7 @@ func TestMetricsHaveTheirNamesAndValues(t *testing.T) {
 		`sluice_group_lag_records{group="billing",node="n1",partition="2",topic="orders"} 7`,
 		`sluice_group_lag_seconds{group="billing",node="n1",partition="2",topic="orders"} 1.5`,
 		`sluice_group_lag_records{group="\"caf\\xe9\"",node="n1",partition="0",topic="orders"} 0`,
+		`sluice_group_lag_records{group="\"\\x1b[2J\"",node="n1",partition="0",topic="orders"} 0`,
 		`sluice_peer_up{node="n1",peer="n2"} 1`,
 		`sluice_nats_route_rtt_seconds{node="n1",peer="n2"} 0.001`,
 		`sluice_peer_dropped_total{lane="bulk",node="n1",peer="n2"} 1`,

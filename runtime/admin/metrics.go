@@ -6,7 +6,9 @@ import (
 	"net/http"
 	"runtime"
 	"strconv"
+	"strings"
 	"time"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -162,7 +164,7 @@ func (m meter) traffic(node string, t Traffic) {
 		m.to <- prometheus.MustNewConstHistogram(kafkaTimes, r.Count, r.Seconds, r.Within, node, r.API)
 	}
 	for _, l := range t.Lags {
-		if !utf8.ValidString(l.Group) { // clients choose it
+		if !utf8.ValidString(l.Group) || strings.ContainsFunc(l.Group, unicode.IsControl) { // clients choose it
 			l.Group = strconv.Quote(l.Group)
 		}
 		on := []string{node, l.Group, l.Topic, strconv.Itoa(int(l.Partition))}
