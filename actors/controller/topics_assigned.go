@@ -17,4 +17,3 @@ func (c candidates) checkAssigned(partitions [][]int32) error {
 	}
 	return nil
 }
-
