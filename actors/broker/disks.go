@@ -15,15 +15,6 @@ import (
 	"github.com/sluicehq/sluice/persistence"
 )
 
-// DiskReport says that the disk of a node is full, or has space again. It is
-// repeated while the disk is full. It does not go through the metadata, which a
-// full node may be unable to write.
-// From broker. Not answered.
-type DiskReport struct {
-	Node int32
-	Disk persistence.DiskStatus
-}
-
 const (
 	diskPollEvery = 250 * time.Millisecond
 	// diskReportTTL is how long a report counts, in case the last one is lost.

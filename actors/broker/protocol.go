@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/persistence"
 )
 
 // Spawn asks for a part to be started under the broker.
@@ -165,6 +166,15 @@ type Lead struct {
 // WantNews asks a node for all of its LeaderNews: some were missed.
 // From broker. Not answered.
 type WantNews struct{ Node int32 }
+
+// DiskReport says that the disk of a node is full, or has space again. It is
+// repeated while the disk is full. It does not go through the metadata, which a
+// full node may be unable to write.
+// From broker. Not answered.
+type DiskReport struct {
+	Node int32
+	Disk persistence.DiskStatus
+}
 
 // ForgetShare says that what is kept of a share group was changed by an operator.
 // From broker. Not answered.
