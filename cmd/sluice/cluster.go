@@ -39,7 +39,7 @@ func newClusterInfo() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		s, err := c.Cluster(cmd.Context())
+		s, err := clusterStatus(cmd.Context(), c)
 		if err != nil {
 			return err
 		}
@@ -119,14 +119,14 @@ has a leader and every replica is in sync; 1 when not, with each reason on a lin
 		}
 		ctx, cancel := context.WithTimeout(cmd.Context(), *wait)
 		defer cancel()
-		s, err := c.Cluster(cmd.Context())
+		s, err := clusterStatus(cmd.Context(), c)
 		if *wait > 0 {
 			// What it was last is the answer, also when the time is over.
 			werr := c.AwaitCluster(ctx, func(now admin.ClusterStatus) bool {
 				s, err = now, nil
 				return len(now.Problems()) == 0
 			})
-			if s.ID == "" {
+			if s.ID == "" && exitCode(err) != exitUnreachable {
 				err = werr
 			}
 		}
@@ -253,7 +253,7 @@ spread evenly. A node joins by itself when it is started with --routes to the ot
 		if err != nil {
 			return err
 		}
-		s, err := c.Cluster(cmd.Context())
+		s, err := clusterStatus(cmd.Context(), c)
 		if err != nil {
 			return err
 		}

@@ -39,7 +39,7 @@ warning. --cancel takes back what is on the way.`,
 		if err != nil {
 			return err
 		}
-		s, err := c.Cluster(cmd.Context())
+		s, err := clusterStatus(cmd.Context(), c)
 		if err != nil {
 			return err
 		}

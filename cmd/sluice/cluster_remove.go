@@ -37,7 +37,7 @@ disk of the node, and are delivered if it is ever started again with that agent.
 		if err != nil {
 			return err
 		}
-		before, err := c.Cluster(cmd.Context())
+		before, err := clusterStatus(cmd.Context(), c)
 		if err != nil {
 			return err
 		}
