@@ -153,6 +153,7 @@ func runAgent(cmd *cobra.Command, f *agentFlags) error {
 	if !f.node.given("node") {
 		cfg.Name = f.name
 	}
+	cfg.Kafka.Always = needsOwnBroker(t)
 	fmt.Fprintf(cmd.ErrOrStderr(), "store: %s (%s)\n", cfg.Dir, why)
 	if f.dryRun {
 		return dryRun(cmd.OutOrStdout(), t, validated{File: strings.Join(paths, " "), Agents: []string{f.name}, Faults: faults, def: def})

@@ -63,8 +63,6 @@ func needsOf(c topologies.Component) (needs []requirement) {
 				needs = append(needs, requirement{"filegroups." + group, isDirectory(pattern[:strings.LastIndexByte(pattern, '/')+1])})
 			}
 		}
-	case "log":
-		return []requirement{{"type", errors.New("under sluice agent it needs --kafka, since it keeps its events in a topic")}}
 	}
 	return needs
 }

@@ -1,0 +1,29 @@
+package main
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/sluicehq/sluice/runtime/kafka"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// needsOwnBroker reports whether t uses topics of the node that runs it.
+func needsOwnBroker(t *topologies.Topology) bool {
+	for _, a := range t.Agents {
+		if slices.ContainsFunc(slices.Concat(a.Sources, a.Channels, a.Sinks), usesOwnBroker) {
+			return true
+		}
+	}
+	return len(t.Topics) > 0
+}
+
+func usesOwnBroker(c topologies.Component) bool {
+	if c.Kind == nil {
+		return false
+	}
+	if c.Kind.Name == "kafka" {
+		return strings.Contains(c.Settings.Afresh().String("kafka.bootstrap.servers"), kafka.InsideAddr)
+	}
+	return c.Kind.Name == "log"
+}
