@@ -54,9 +54,6 @@ type classic struct {
 	// shrunk says that a member is gone whom the log still has; unfinished, of a
 	// group as the log tells it, that such a member was taken out of it.
 	shrunk, unfinished bool
-	// lenientUntil is, of a group that was read from the log, until when (ms) a stranger may
-	// be a member that had joined and was not noted yet.
-	lenientUntil int64
 }
 
 // member is a member of a classic group.

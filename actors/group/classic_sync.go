@@ -32,7 +32,7 @@ func (c *classic) syncRequest(r *Request, b *kmsg.SyncGroupRequest) {
 	m, code := c.find(b.MemberID, b.InstanceID)
 	switch {
 	case b.Generation > c.generation && (code == 0 || code == kerr.UnknownMemberID.Code),
-		b.Generation > 0 && code == kerr.UnknownMemberID.Code && c.s.now < c.lenientUntil:
+		b.Generation > 0 && code == kerr.UnknownMemberID.Code && c.s.now < c.s.lenientUntil:
 		// The generation, and perhaps the member with it, went down with the
 		// coordinator before it was noted. The member is to join again: that is no
 		// fault of its own, as the other codes would say.

@@ -45,6 +45,7 @@ func (c *coordinator) readOnce(life int, epoch int32) (loaded, error) {
 	world := c.World()
 	state := NewState(c.Config, world, freshID)
 	_, state.ahead = c.clock.Read()
+	state.firstEpoch = epoch == 0
 	began := time.Now()
 	next, end := c.Log.LogStart(), c.Log.LogEnd()
 	for next < end {

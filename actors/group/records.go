@@ -230,13 +230,15 @@ func deref(p *string) string { return value(p) }
 // to be heard of.
 func (s *State) Loaded(now int64) {
 	s.now = now
+	if !s.firstEpoch {
+		s.lenientUntil = now + lenientFor
+	}
 	for _, g := range s.groups {
 		switch {
 		case g.classic != nil:
 			for _, m := range g.classic.members {
 				g.classic.listen(m)
 			}
-			g.classic.lenientUntil = now + lenientFor
 			if g.classic.since < 0 {
 				g.classic.since = now
 			}

@@ -38,6 +38,11 @@ type State struct {
 	// mean something after a restart and on other nodes.
 	ahead int64
 	out   Output
+
+	// lenientUntil is until when (ms) an unknown member may have joined at the previous
+	// coordinator without reaching the log; its whole group may be missing there.
+	lenientUntil int64
+	firstEpoch   bool // there was no previous coordinator
 }
 
 // wall is the wall time.
