@@ -77,6 +77,9 @@ func (c *core) note() {
 			if (p.Active || s.Quiet && !p.Silent) && p.Match >= c.before {
 				at.synced, at.syncedAt = c.ticks, c.now
 			}
+			if at.promotion.pending(s, p) {
+				n.joining = append(n.joining, p.ID)
+			}
 			c.contacts[p.ID] = at
 			n.Peers = append(n.Peers, Peer{
 				Node: p.ID, Learner: p.Learner, Active: p.Active, Match: p.Match, InSync: at.syncedAt >= 0 && c.ticks-at.synced <= c.config.Load().Timing.lagTicks(),

@@ -25,6 +25,8 @@ type Status struct {
 	Unclean bool
 	// Peers are the other members, as the leader sees them; none elsewhere.
 	Peers []Peer
+
+	joining []uint64 // see promotion
 }
 
 // Peer is another member of the group.
@@ -43,6 +45,7 @@ type Peer struct {
 type contact struct {
 	synced            int // the tick at which it had all there was
 	heardAt, syncedAt int64
+	promotion         promotion
 }
 
 // Joint says whether a change of voters is under way.
@@ -91,12 +94,14 @@ func (r Ref) Members() (voters, learners []uint64) {
 }
 
 // InSync are the voters that have what is committed, or had it not long ago;
-// only the leader knows, elsewhere it is the leader alone.
-func (r Ref) InSync() []uint64 {
-	s := r.p.status.Load()
+// only the leader knows, elsewhere it is the leader alone. A new voter is left
+// out until it has stored the completed change of members.
+func (r Ref) InSync() []uint64 { return r.p.status.Load().isr() }
+
+func (s *Status) isr() []uint64 {
 	var in []uint64
 	for _, v := range s.Voters {
-		if s.inSync(v) {
+		if s.inSync(v) && !slices.Contains(s.joining, v) {
 			in = append(in, v)
 		}
 	}
