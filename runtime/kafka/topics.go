@@ -77,17 +77,23 @@ func (s *Server) stateOf(image *controller.Image, t *controller.Topic, p *contro
 		is.code = kerr.LeaderNotAvailable.Code
 	}
 	if is.inSync == nil { // the leader has yet to say
-		for _, n := range p.Replicas {
-			if !slices.Contains(is.offline, n) {
-				is.inSync = append(is.inSync, n)
-			}
-		}
+		is.inSync = presumedISR(node, p.Replicas)
 	}
 	// In the order of the replicas, as tools show them.
 	at := func(n int32) int { return slices.Index(is.replicas, n) }
 	is.inSync = slices.DeleteFunc(slices.Clone(is.inSync), func(n int32) bool { return at(n) < 0 || slices.Contains(is.offline, n) })
 	slices.SortFunc(is.inSync, func(a, b int32) int { return at(a) - at(b) })
 	return is
+}
+
+// presumedISR stands in for an ISR that no leader has announced. A known leader vouches
+// only for itself: it may have just been re-elected to refill an empty replica, and a full
+// ISR tells operators that a node may go. Without a leader the error code says enough.
+func presumedISR(leader int32, replicas []int32) []int32 {
+	if leader >= 0 {
+		return []int32{leader}
+	}
+	return replicas
 }
 
 // partition finds a partition by its topic, for a client that may be wrong
