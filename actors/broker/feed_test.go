@@ -64,6 +64,8 @@ func (f *feeder) feed(n *brokertest.Node, end int64) {
 
 // What a sink sends to a partition of another node is there once, in order, also
 // when messages are lost, come twice or late, and when leaders change.
+// Its duration varies: the transport also discards overtaken messages, and each
+// lost append or answer costs a timeout of 5 s.
 func TestWhatASinkFeedsToAnotherNodeIsThereOnce(t *testing.T) {
 	tier.Long(t)
 	c := brokertest.StartCluster(t, "", "", "")

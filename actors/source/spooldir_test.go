@@ -431,7 +431,7 @@ func TestSpooldirEndsWhenItsDirectoryIsReplaced(t *testing.T) {
 	sp.drop("b", "two\n")
 	sp.start(true)
 	sp.wants("two")
-	sp.do(os.RemoveAll(sp.dir))
+	sp.do(os.Rename(sp.dir, sp.dir+".gone")) // RemoveAll would race with the source, which still marks b as done
 	if err := sp.run.Wait(); err == nil || !strings.Contains(err.Error(), "does not exist") {
 		t.Errorf("without the directory: got %v", err)
 	}
