@@ -20,6 +20,7 @@ type confirmation struct {
 	mu      sync.Mutex
 	waiting int
 	refused map[partition.Ref]error
+	led     map[partition.Ref]bool // at the time of asking
 	then    func()
 }
 
@@ -32,6 +33,12 @@ func (c *confirmation) ask(s *Server, topic string, index int32) {
 	}
 	c.mu.Lock()
 	c.waiting++
+	if ref.Leading() {
+		if c.led == nil {
+			c.led = map[partition.Ref]bool{}
+		}
+		c.led[ref] = true
+	}
 	c.mu.Unlock()
 	ref.Confirm(func(_ record.Offset, err error) { c.told(ref, err) })
 }

@@ -29,7 +29,8 @@ func (s *Server) producers(req *kmsg.DescribeProducersRequest, c *confirmation) 
 			p := kmsg.NewDescribeProducersResponseTopicPartition()
 			p.Partition = index
 			ref, err := s.partition(topic, index)
-			if err == nil && (ref.Leading() || !ref.Serves()) {
+			// A leader that lost its quorum meanwhile must not answer as a follower.
+			if err == nil && (c.led[ref] || ref.Leading() || !ref.Serves()) {
 				err = c.check(ref, -1)
 			}
 			if err == nil {
