@@ -132,6 +132,7 @@ func (b *bridge) mustBeOnce(n *node) {
 
 // What neither Flume nor Kafka Connect has.
 func TestEveryLineIsOnceInATopicOverAFileChannelThatIsKilled(t *testing.T) {
+	long(t)
 	for i := range times(1, 4, 40) {
 		t.Run(fmt.Sprintf("life%d", i), func(t *testing.T) {
 			t.Parallel()

@@ -96,6 +96,7 @@ func TestKcatFindsOffsetsByNumberTailAndTime(t *testing.T) {
 }
 
 func TestKcatProducesOnceAndInTransactions(t *testing.T) {
+	long(t)
 	k := newKcat(t)
 	k.run(thousand(), "-P", "-t", "idem", "-p", "0", "-X", "enable.idempotence=true")
 	k.want("idempotent", k.run("", "-C", "-t", "idem", "-p", "0", "-o", "beginning", "-e", "-q"), thousand())

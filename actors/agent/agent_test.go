@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
@@ -101,6 +102,7 @@ func appendTo(t *testing.T, file, text string) {
 // A reload that repairs the sink alone: the channel is the same actor, and all
 // that it held arrives.
 func TestAChannelKeepsWhatItHoldsOverAReloadOfItsSink(t *testing.T) {
+	tier.Long(t)
 	dir := t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "out"), 0o755); err != nil {
 		t.Fatal(err)
@@ -141,6 +143,7 @@ func TestAChannelKeepsWhatItHoldsOverAReloadOfItsSink(t *testing.T) {
 // A reload that changes a source which can read again: what it has read is still in
 // a memory channel, and does not come twice.
 func TestAReloadOfASourceRepeatsNothingThatAMemoryChannelHolds(t *testing.T) {
+	tier.Long(t)
 	dir := t.TempDir()
 	text := func(name, s string) { appendTo(t, filepath.Join(dir, name), s) }
 	text("blocked", "")
@@ -186,6 +189,7 @@ a1.sources.r2.channels = c1
 // A line is in the sink's file before that has committed it, and a reload or a stop may
 // come right then.
 func TestNoLineComesTwiceThroughTwoMemoryChannelsWhereNothingWasKilled(t *testing.T) {
+	tier.Long(t)
 	dir := t.TempDir()
 	out := filepath.Join(dir, "out")
 	if err := os.Mkdir(out, 0o755); err != nil {
@@ -247,6 +251,7 @@ func TestStopDrainsMemoryChannels(t *testing.T) {
 
 // A reload may take long: it waits for what a memory channel that goes still holds.
 func TestAnAgentSaysHowItIsWhileItChanges(t *testing.T) {
+	tier.Long(t)
 	dir := t.TempDir()
 	if err := os.WriteFile(filepath.Join(dir, "blocked"), nil, 0o600); err != nil {
 		t.Fatal(err)

@@ -40,6 +40,7 @@ func filled(t *testing.T, n *channeltest.Node, a *topologies.Agent) (*agent.Agen
 }
 
 func TestEventsOfAFileChannelThatIsRenamedStayInTheLedgerUntilItIsBack(t *testing.T) {
+	tier.Long(t)
 	dir := t.TempDir()
 	out := filepath.Join(dir, "out")
 	if err := os.Mkdir(out, 0o755); err != nil {
@@ -81,6 +82,7 @@ func TestEventsOfAFileChannelThatIsRenamedStayInTheLedgerUntilItIsBack(t *testin
 }
 
 func TestEventsLostWithAMemoryChannelAreInTheLedger(t *testing.T) {
+	tier.Long(t)
 	dir := t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "out"), 0o755); err != nil {
 		t.Fatal(err)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
 	"github.com/sluicehq/sluice/actors/thriftrpc"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies/flume"
 )
@@ -28,6 +29,7 @@ func free(t *testing.T) int {
 // Who is told that an agent runs may connect to its sources at once; one that
 // cannot listen holds nobody up.
 func TestWhenAnAgentHasStartedItsSourcesListen(t *testing.T) {
+	tier.Long(t)
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -66,6 +68,7 @@ func TestWhenAnAgentHasStartedItsSourcesListen(t *testing.T) {
 
 // Its client sends a refused call again, with all of its events.
 func TestAThriftCallThatIsRefusedIsNotStoredInPart(t *testing.T) {
+	tier.Long(t)
 	n := channeltest.Open(t, t.TempDir())
 	defer n.Close()
 	port := free(t)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // reasonOf is why the part called name is not working, or "".
@@ -85,6 +86,7 @@ func TestACommandThatFailsIsNotReady(t *testing.T) {
 }
 
 func TestReadinessFollowsADirectoryThatGoesAndComesBack(t *testing.T) {
+	tier.Long(t)
 	w := newWalk(t)
 	for _, c := range []struct{ part, conf string }{
 		{"r", "sources.r.type=taildir sources.r.filegroups=g sources.r.filegroups.g=THERE/a sources.r.positionFile=DIR/p sources.r.maxBackoffSleep=10"},

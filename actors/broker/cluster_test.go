@@ -506,6 +506,7 @@ func recordsOf(r partition.Ref) (all []string, err error) {
 // Nodes that came later decide about the metadata like the first one: when all
 // have stopped, two of them are enough, and ask nobody whether they belong to it.
 func TestNodesThatJoinedStartWithoutTheFirst(t *testing.T) {
+	tier.Long(t)
 	c := brokertest.StartCluster(t, "")
 	c.Add(2, "")
 	c.Add(3, "")

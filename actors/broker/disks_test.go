@@ -10,6 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/broker/brokertest"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -112,6 +113,7 @@ func TestAFullClusterCommitsOffsetsTrimsAndDeletes(t *testing.T) {
 }
 
 func TestAFullNodeGivesUpLeadershipIsTrimmedAndRejoins(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	c := brokertest.StartCluster(t, "", "", "")
 	makeTopic(t, c, "orders", 1)

@@ -19,6 +19,7 @@ import (
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -229,6 +230,7 @@ func (k *taking) one(settle bool) (body string, headers map[string]string) {
 }
 
 func TestWhatFlumeWroteIsTakenOnceItIsCommitted(t *testing.T) {
+	tier.Long(t)
 	c := newCluster(t)
 	p := c.client(kgo.DefaultProduceTopic("flume-channel"))
 	for i := range 10 {
@@ -295,6 +297,7 @@ func TestWhatFlumeWroteIsTakenOnceItIsCommitted(t *testing.T) {
 }
 
 func TestAKafkaChannelTakesEventsThatAreOlderThanItsDeliveryTimeout(t *testing.T) {
+	tier.Long(t)
 	c := newCluster(t)
 	n := channeltest.Open(t, t.TempDir())
 	defer n.Close()
@@ -320,6 +323,7 @@ func TestAKafkaChannelThatCannotBeIsToldWhy(t *testing.T) {
 
 // A channel without a server stops at once.
 func TestAKafkaChannelWithoutAClusterEndsInOrder(t *testing.T) {
+	tier.Long(t)
 	c := &cluster{t: t, servers: "127.0.0.1:1"}
 	n := channeltest.Open(t, t.TempDir())
 	defer n.Close()

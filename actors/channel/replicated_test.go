@@ -72,6 +72,7 @@ func TestAnotherNodeGoesOnWithALogChannel(t *testing.T) {
 }
 
 func TestALogChannelMakesATopicThatKeepsEverything(t *testing.T) {
+	tier.Long(t)
 	c := newCluster(t)
 	n := channeltest.Open(t, t.TempDir())
 	defer n.Close()
@@ -106,6 +107,7 @@ func TestALogChannelMakesATopicThatKeepsEverything(t *testing.T) {
 }
 
 func TestALogChannelWithoutAClusterRefusesAPut(t *testing.T) {
+	tier.Long(t)
 	c := &cluster{t: t, servers: "127.0.0.1:1"}
 	n := channeltest.Open(t, t.TempDir())
 	defer n.Close()
@@ -172,6 +174,7 @@ func TestALogChannelHoldsWhatNoSinkHasCommitted(t *testing.T) {
 // What one instance of an agent puts and another one delivers, only the other one
 // holds: it is carried from here to there.
 func TestInstancesHoldWhatIsInTheirPartitions(t *testing.T) {
+	tier.Long(t)
 	c := newCluster(t)
 	n := channeltest.Open(t, t.TempDir())
 	defer n.Close()

@@ -25,6 +25,7 @@ import (
 	"github.com/pierrec/lz4/v4"
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/twmb/avro/ocf"
 )
@@ -348,6 +349,7 @@ func (f *hdfsFormat) target(t *testing.T) sinktest.Target {
 }
 
 func TestHDFSHoldsEveryRecordOnceWhateverHappens(t *testing.T) {
+	tier.Long(t)
 	for _, f := range hdfsFormats {
 		switch f.name {
 		case "text", "gzipped avro", "sequence", "sequence with zlib":

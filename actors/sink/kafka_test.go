@@ -239,6 +239,7 @@ func TestEventsThatAClusterNeverTakesAreDeadLetters(t *testing.T) {
 }
 
 func TestAnEventWhoseTimeCannotBeReadIsSentAsIfItHadNone(t *testing.T) {
+	tier.Long(t)
 	for _, text := range []string{"x", "", "-1"} {
 		rs, letters := send(t, map[string]string{"ts": text}, map[string]string{"kafka.topic": "t", "timestampHeader": "ts"}, "t")
 		if len(letters) > 0 {

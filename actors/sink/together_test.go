@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
 	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -144,6 +145,7 @@ func chance(t *testing.T) *rand.Rand {
 // last checkpoint. So at every moment the files of all its sinks together must
 // hold exactly what lies before that: whatever fails, and whoever is slow.
 func TestSinksOfOneMemoryChannelKeepTogetherWhatTheSourceForgets(t *testing.T) {
+	tier.Long(t)
 	for _, names := range [][]string{{"k1"}, {"k1", "k2"}, {"k1", "k2", "k3"}} {
 		t.Run(fmt.Sprint(len(names), " sinks"), func(t *testing.T) {
 			rnd := chance(t)
@@ -246,6 +248,7 @@ func TestASinkThatIsDownHoldsUpNoOther(t *testing.T) {
 // A sink that hangs keeps what it took. The others stop some time, and none of
 // what they have done counts before it has.
 func TestBehindASinkThatHangsTheOthersStopInTheEnd(t *testing.T) {
+	tier.Long(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		hangs := make(chan bool)
 		first := true

@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // command is an exec source that has run to its end.
@@ -129,6 +130,7 @@ func TestExecLosesNothingToAFullChannel(t *testing.T) {
 }
 
 func TestExecCountsWhatItLosesWhenItIsStopped(t *testing.T) {
+	tier.Long(t)
 	out := new(sourcetest.Out)
 	out.SetFull(true)
 	env := sourcetest.Env(t)
@@ -169,6 +171,7 @@ func TestExecKeepsTheInputOfItsCommandOpen(t *testing.T) {
 // The shell does not pass its signal on; its children end all the same. The
 // second ignores SIGTERM.
 func TestExecEndsAllThatItsCommandHasStarted(t *testing.T) {
+	tier.Long(t)
 	for _, c := range []string{
 		"sleep 1000 & echo $!; wait",
 		"trap '' TERM; sleep 1000 & echo $!; while :; do wait; done",

@@ -20,6 +20,7 @@ import (
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
 	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -233,6 +234,7 @@ func TestAGroupThatWasMovedHoldsAgainstTheCheckpoint(t *testing.T) {
 
 // The channel has had these records, and gets them again all the same.
 func TestWhatAGroupIsMovedBackToReachesTheChannelAgain(t *testing.T) {
+	tier.Long(t)
 	c := newCluster(t, 1)
 	c.fill(0, 0, 20)
 	n := channeltest.Open(t, filepath.Join(t.TempDir(), "data"))

@@ -8,9 +8,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/e2e/check"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 func TestClientsMayTryTopicsOfTheirOwnWithTheDemo(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	addr, err := check.FreeAddr()
 	if err != nil {

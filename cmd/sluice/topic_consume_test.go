@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // A member joins again by itself when its coordinator is back.
@@ -33,6 +35,7 @@ func TestAConsumerOutlivesARestartOfItsCoordinator(t *testing.T) {
 
 // A repair lets each partition go on behind all offsets that it may have given out.
 func TestAConsumerEndsWhereTheLastOffsetsHaveNoRecords(t *testing.T) {
+	tier.Long(t)
 	dir := filepath.Join(t.TempDir(), "data")
 	t.Run("before the damage", func(t *testing.T) { groupedIn(t, dir).withOrders() })
 	if err := os.Remove(filepath.Join(dir, "witness")); err != nil {

@@ -170,6 +170,7 @@ func (c *nodes) at(n int32) *asker {
 
 // Acknowledged records are there once each, whichever node is lost meanwhile.
 func TestProducersAndConsumersGoOnWhenALeadersNodeIsGone(t *testing.T) {
+	tier.Long(t)
 	c := startNodes(t, "", "", "")
 	c.topic("orders", 4, 3)
 	producer := c.kgo(kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.ProducerLinger(0))
@@ -338,6 +339,7 @@ func TestReadersAreServedByTheReplicaInTheirRack(t *testing.T) {
 }
 
 func TestAPartitionMovesUnderItsClients(t *testing.T) {
+	tier.Long(t)
 	c := startNodes(t, "", "", "")
 	c.topic("orders", 1, 3)
 	producer := c.kgo(kgo.DefaultProduceTopic("orders"))

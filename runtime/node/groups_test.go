@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/node"
@@ -191,6 +192,7 @@ func TestASinkWithoutItsDirectorySaysSoBeforeTheFirstRecord(t *testing.T) {
 }
 
 func TestADeadMemberOfAGroupShowsItsReasonWhileTheOthersGoOn(t *testing.T) {
+	tier.Long(t)
 	for _, processor := range []string{"failover", "load_balance"} {
 		t.Run(processor, func(t *testing.T) {
 			dir := place(t)

@@ -8,12 +8,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/config"
 )
 
 // Everything that speaks of topics finds those of its own node, also where no
 // port leads there.
 func TestAgentsReachTheTopicsOfANodeWithoutAPort(t *testing.T) {
+	tier.Long(t)
 	dir := place(t)
 	appendLines(t, filepath.Join(dir, "in", "app.log"), 0, 3000)
 	n := withKafka(t, filepath.Join(dir, "data"), func(c *config.Node) { c.Kafka.Listen, c.Kafka.Always = "", true })

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/node"
@@ -117,6 +118,7 @@ func TestStandaloneDirectoryCanBeRenamedAndGrown(t *testing.T) {
 }
 
 func TestDirectoryOfAnotherClusterEndsTheStart(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	dir := t.TempDir()
 	other := member(t, "n1", t.TempDir())

@@ -28,6 +28,7 @@ func crosses(t *testing.T, a, b *node, frame []byte) {
 }
 
 func TestRecordsPassNATSByAsLongAsALineHolds(t *testing.T) {
+	tier.Long(t)
 	for name, secured := range map[string]*tls.Config{"plain": nil, "with TLS": newAuthority(t)} {
 		t.Run(name, func(t *testing.T) {
 			w := &embeddedWorld{}
