@@ -147,12 +147,12 @@ var testedClients = []client{
 }
 
 const (
-	readme       = "../README.md"
+	readme       = "../docs/kafka-clients.md"
 	clientsBegin = "<!-- clients: from e2e/clients_test.go; UPDATE_README=1 go test ./e2e -run Readme -->\n"
 	clientsEnd   = "<!-- end of clients -->\n"
 )
 
-// The README's table of clients is made of the list above.
+// The manual's table of clients is made of the list above.
 func TestTheReadmesTableIsOfTheClientsTested(t *testing.T) {
 	text, err := os.ReadFile(readme)
 	if err != nil {
@@ -161,7 +161,7 @@ func TestTheReadmesTableIsOfTheClientsTested(t *testing.T) {
 	before, rest, ok := strings.Cut(string(text), clientsBegin)
 	old, after, closed := strings.Cut(rest, clientsEnd)
 	if !ok || !closed {
-		t.Fatal("the README has no place for the table")
+		t.Fatal("docs/kafka-clients.md has no place for the table")
 	}
 	var want strings.Builder
 	want.WriteString("| client | version | what is run |\n|---|---|---|\n")
@@ -172,7 +172,7 @@ func TestTheReadmesTableIsOfTheClientsTested(t *testing.T) {
 		return
 	}
 	if os.Getenv("UPDATE_README") == "" {
-		t.Fatalf("the README's table is not that of the tests; UPDATE_README=1 writes it:\n%s", want.String())
+		t.Fatalf("the table in docs/kafka-clients.md is not that of the tests; UPDATE_README=1 writes it:\n%s", want.String())
 	}
 	if err := os.WriteFile(readme, []byte(before+clientsBegin+want.String()+clientsEnd+after), 0o644); err != nil {
 		t.Fatal(err)
@@ -234,6 +234,6 @@ func runsKcatOf(t *testing.T, version string) {
 		t.Fatalf("what version is this? %s", out)
 	}
 	if got := m[1] + " with " + m[2]; got != version {
-		t.Logf("this machine has kcat %s; the README names %s", got, version)
+		t.Logf("this machine has kcat %s; docs/kafka-clients.md names %s", got, version)
 	}
 }

@@ -90,7 +90,7 @@ func TestAClusterComesBackFromBackupsOfDifferentMoments(t *testing.T) {
 	txn = c.newClient(kgo.TransactionalID("t"))
 	inTransaction(t, txn, kgo.TryCommit, func() {
 		if r := produceTo(t, txn, "single", 3, "again"); r.ProducerID < 1<<40 {
-			t.Errorf("the transactional id keeps producer %d, whose epochs are in doubt", r.ProducerID)
+			t.Errorf("the transactional id keeps producer %d, whose latest epochs may have been lost", r.ProducerID)
 		}
 	})
 	c.readCommitted("single", 3, "again")

@@ -111,7 +111,7 @@ func (c *Coordinator) bump(now int64, q *Request, m *kmsg.InitProducerIDRequest,
 			return
 		}
 		// The controller's floor is that of its own restore, which may be lower than ours.
-		// Without a jump this node alone was restored, and no epoch is in doubt.
+		// Without a jump this node alone was restored, and no producer epoch can have been lost.
 		if id-t.producer >= restoreJump {
 			renewed = id
 		}

@@ -119,7 +119,7 @@ func TestASlowBrokerGetsThroughInTheEnd(t *testing.T) {
 			return err
 		}
 		if err := handshake("7"); err != nil {
-			t.Fatalf("the only broker was given up: %v", err)
+			t.Fatalf("the client stopped using the only broker: %v", err)
 		}
 		if handshake("3") == nil {
 			t.Fatal("a silent broker was waited for though another one answers")

@@ -35,7 +35,7 @@ var brokerHonoured = Table{
 	{Name: "group.max.size", Type: Int, Default: "2147483647", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true, Doc: "The most members of a classic group."},
 	{Name: "group.min.session.timeout.ms", Type: Int, Default: "6000", ReadOnly: true, AtStart: true, Doc: "The shortest session timeout that a member may ask for."},
 	{Name: "group.share.assignors", Type: List, Default: "simple", ReadOnly: true, AtStart: true, Only: "simple", Why: "share groups have one assignor", Doc: "Share groups have one assignor."},
-	{Name: "group.share.delivery.count.limit", Type: Int, Default: "5", ReadOnly: true, AtStart: true, Min: 2, Max: 10, Doc: "How often a share group hands out a record before it is given up, unless the group says."},
+	{Name: "group.share.delivery.count.limit", Type: Int, Default: "5", ReadOnly: true, AtStart: true, Min: 2, Max: 10, Doc: "The maximum number of delivery attempts for a record in a share group, unless the group says."},
 	{Name: "group.share.heartbeat.interval.ms", Type: Int, Default: "5000", ReadOnly: true, AtStart: true, Min: 1, Max: math.MaxInt32, Doc: "How often the members of a share group report, unless the group says."},
 	{Name: "group.share.max.delivery.count.limit", Type: Int, Default: "10", Min: 5, Max: 25, ReadOnly: true, AtStart: true, Doc: "The highest share.delivery.count.limit that a group may be given."},
 	{Name: "group.share.max.heartbeat.interval.ms", Type: Int, Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true, Doc: "The highest share.heartbeat.interval.ms that a group may be given."},

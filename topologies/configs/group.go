@@ -27,7 +27,7 @@ var groupHonoured = Table{
 	{Name: "share.auto.offset.reset", Type: String, Default: "latest", Form: &Form{shareStart, "earliest, latest or by_duration:PnDTnHnMn.nS"},
 		Doc: "Where a share group begins: earliest, latest or by_duration: and an ISO duration."},
 	{Name: "share.delivery.count.limit", Type: Int, Default: "5", Min: 2, Max: 25,
-		Doc: "How often a record is handed out before it is given up.", Synonyms: from("group.share.delivery.count.limit")},
+		Doc: "The maximum number of delivery attempts for a record.", Synonyms: from("group.share.delivery.count.limit")},
 	{Name: "share.heartbeat.interval.ms", Type: Int, Default: "5000", Min: 1, Max: math.MaxInt32,
 		Doc: "How often the members of a share group report.", Synonyms: from("group.share.heartbeat.interval.ms")},
 	{Name: "share.isolation.level", Type: String, Default: "read_uncommitted", Values: []string{"read_committed", "read_uncommitted"},
