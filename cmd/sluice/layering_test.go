@@ -24,6 +24,7 @@ var layers = [][]string{
 	{"persistence", "topologies/flume", "topologies/tlsprops"},
 	{"persistence/partitionlog", "persistence/channelstate", "persistence/offsets", "topologies/load", "topologies/clientprops", "topologies/fetchguard"},
 	{"persistence/raftstate", "topologies/examples"},
+	{"actors/backoff"},
 	{"actors/ask", "actors/calls", "actors/clock", "actors/fifo", "actors/inbox", "actors/sim", "actors/supervise"},
 	{"actors/replica", "actors/avrorpc", "actors/thriftrpc"},
 	{"actors/partition"},
