@@ -4,15 +4,16 @@ import (
 	"errors"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/internal/puterr"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/channelstate"
 )
 
 var (
 	// ErrFull says that the channel had no room within the time it was given.
-	ErrFull = errors.New("channel full")
+	ErrFull = puterr.ErrFull
 	// ErrTooLarge says that a batch would not even fit the empty channel.
-	ErrTooLarge = errors.New("batch larger than the channel's capacity")
+	ErrTooLarge = puterr.ErrTooLarge
 	// ErrStale says that a lease belongs to an earlier life of the channel: its
 	// records are offered again.
 	ErrStale = errors.New("lease of an earlier life of the channel")

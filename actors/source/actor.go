@@ -110,7 +110,7 @@ func (a *Actor) ended(ctx actor.Context, m ended) {
 // lastProblem is what the source of a run that has ended still had to report.
 func (a *Actor) lastProblem() string {
 	if w, ok := a.source.(watched); ok {
-		if p := w.problem(); p != nil {
+		if p := w.Problem(); p != nil {
 			return p.Reason
 		}
 	}

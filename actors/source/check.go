@@ -20,14 +20,8 @@ func Check(s topologies.Settings, channels []string, compat bool) []error {
 	if kind == nil || makers[kind.Name] == nil {
 		return errs
 	}
-	env := Env{Log: quiet, Compat: compat, AllowExec: true, Counters: new(Counters)}
-	var err error
-	if kind.Name == "taildir" { // New would read its position file
-		_, err = readTaildir(s, env)
-	} else {
-		_, err = New(s, env)
-	}
-	if err != nil {
+	env := Env{Log: quiet, Compat: compat, AllowExec: true, Counters: new(Counters), ValidateOnly: true}
+	if _, err := New(s, env); err != nil {
 		errs = append(errs, err)
 	}
 	return errs

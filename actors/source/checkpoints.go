@@ -24,9 +24,9 @@ const (
 
 var errCheckpoint = errors.New("malformed checkpoint")
 
-// encode is the value stored for at: its position as an unsigned varint, then
+// encodeCheckpoint is the value stored for at: its position as an unsigned varint, then
 // the data.
-func (at Checkpoint) encode() []byte {
+func encodeCheckpoint(at Checkpoint) []byte {
 	b := make([]byte, 0, binary.MaxVarintLen64+len(at.Data))
 	return append(binary.AppendUvarint(b, at.Pos), at.Data...)
 }
@@ -93,7 +93,7 @@ func loadCheckpoints(store *persistence.Store, agent, source string, channels []
 		for stream, at := range s.furthest(channels) {
 			for _, c := range added {
 				s[c][stream] = at
-				w.set(persistence.CheckpointKey(agent, source, c, keyLag+stream), at.encode())
+				w.set(persistence.CheckpointKey(agent, source, c, keyLag+stream), encodeCheckpoint(at))
 				w.boundary()
 			}
 		}
@@ -127,7 +127,7 @@ func (s stored) level(store *persistence.Store, agent, source string) error {
 		}
 		for c, streams := range s {
 			streams[stream] = low
-			w.set(persistence.CheckpointKey(agent, source, c, keyPut+stream), low.encode())
+			w.set(persistence.CheckpointKey(agent, source, c, keyPut+stream), encodeCheckpoint(low))
 			w.delete(persistence.CheckpointKey(agent, source, c, keyLag+stream))
 		}
 		w.boundary()

@@ -4,7 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime/debug"
+
+	"github.com/sluicehq/sluice/actors/source/api"
 )
 
 // crash is a panic in a goroutine that a source started itself.
@@ -15,27 +16,9 @@ type crash struct {
 
 func (c *crash) Error() string { return fmt.Sprintf("panic: %v", c.reason) }
 
-// crashKey is where a run's context holds what a crash is told to.
-type crashKey struct{}
-
 // withCrashes lets the goroutines of a run that ctx belongs to end it.
 func withCrashes(ctx context.Context, end context.CancelCauseFunc) context.Context {
-	return context.WithValue(ctx, crashKey{}, end)
-}
-
-// contain is deferred by every goroutine that a source starts itself: a panic
-// there ends the run that ctx belongs to as one in Run would, and not the
-// process. The supervisor sees its stack.
-func contain(ctx context.Context) {
-	r := recover()
-	if r == nil {
-		return
-	}
-	end, ok := ctx.Value(crashKey{}).(context.CancelCauseFunc)
-	if !ok {
-		panic(r) // nobody would hear of it
-	}
-	end(&crash{r, debug.Stack()})
+	return api.WithPanicHandler(ctx, func(reason any, stack []byte) { end(&crash{reason, stack}) })
 }
 
 // crashOf is the panic that ended ctx, as the run reports it.

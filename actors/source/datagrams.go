@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -59,7 +60,7 @@ func (u *datagrams) Run(ctx context.Context, out Out) error {
 	waiting := make(chan *record.Slab, udpWaiting)
 	var storing sync.WaitGroup
 	storing.Go(func() {
-		defer contain(ctx)
+		defer api.Recover(ctx)
 		for slab := range waiting {
 			handOver(ctx, out, slab, u.env.Compat, u.env.Counters)
 		}

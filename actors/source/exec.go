@@ -14,6 +14,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -27,8 +28,8 @@ const execProbation = 100 * time.Millisecond
 // execSource runs a command and makes a record of each line that it prints.
 // While the channel is full the command waits at its pipe.
 type execSource struct {
-	problems
-	startup
+	api.Problems
+	api.Readiness
 	log      *slog.Logger
 	counters *Counters
 
@@ -44,7 +45,6 @@ type execSource struct {
 
 func newExec(settings topologies.Settings, env Env) (Source, error) {
 	s := &execSource{
-		startup:      newStartup(),
 		log:          env.Log,
 		counters:     env.Counters,
 		restart:      settings.Bool("restart"),
@@ -86,8 +86,8 @@ func (s *execSource) Run(ctx context.Context, out Out) error {
 		case !s.restart:
 			return nil
 		case err != nil:
-			s.report("command", fmt.Errorf("run %q: %w", s.argv[0], err))
-			s.up()
+			s.Report("command", fmt.Errorf("run %q: %w", s.argv[0], err))
+			s.SetReady()
 			s.log.Error("command cannot be run; it is tried again", "command", s.argv, "err", err, "after", s.throttle)
 		}
 		sleep(ctx, s.throttle)
@@ -127,17 +127,17 @@ func (s *execSource) runOnce(ctx context.Context, out Out) error {
 	settled := make(chan struct{})
 	probation := time.AfterFunc(execProbation, func() {
 		defer close(settled)
-		s.report("command", nil)
-		s.up()
+		s.Report("command", nil)
+		s.SetReady()
 	})
 	errorsRead := make(chan struct{})
-	go func() { defer contain(ctx); defer close(errorsRead); s.readErrors(stderr) }()
+	go func() { defer api.Recover(ctx); defer close(errorsRead); s.readErrors(stderr) }()
 
 	// What is on its way when the source is stopped may still be stored.
 	storing, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	p := &execProcess{pid: cmd.Process.Pid, ended: make(chan struct{}), stopped: make(chan struct{})}
 	go func() {
-		defer contain(ctx)
+		defer api.Recover(ctx)
 		p.stopWith(ctx, func() { stdout.SetReadDeadline(time.Unix(0, 0)); cancel() })
 	}()
 
@@ -156,8 +156,8 @@ func (s *execSource) runOnce(ctx context.Context, out Out) error {
 	if err != nil {
 		err = fmt.Errorf("command %q has failed: %w", s.argv[0], err)
 	}
-	if s.report("command", err); s.restart {
-		s.up()
+	if s.Report("command", err); s.restart {
+		s.SetReady()
 	}
 	return nil
 }

@@ -4,13 +4,14 @@ import (
 	"errors"
 	"os"
 
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/topologies"
 )
 
 // Contain is what a source defers in its goroutines, WithCrashes what its
 // actor prepares for that.
 var (
-	Contain     = contain
+	Contain     = api.Recover
 	WithCrashes = withCrashes
 )
 

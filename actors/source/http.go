@@ -16,7 +16,7 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 
-	"github.com/sluicehq/sluice/actors/channel"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -110,7 +110,7 @@ func (h *httpSource) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer h.gate.RUnlock()
-	defer contain(h.running) // the server would only log it
+	defer api.Recover(h.running) // the server would only log it
 	switch r.Method {
 	case http.MethodPost, http.MethodGet, http.MethodHead:
 	case http.MethodTrace, http.MethodOptions:
@@ -156,7 +156,7 @@ func (h *httpSource) take(w http.ResponseWriter, r *http.Request) error {
 	}
 	batch.SetTime(time.Now().UnixMilli())
 	err = h.out.Store(h.running, batch.Slab)
-	if errors.Is(err, channel.ErrTooLarge) { // it would never be taken
+	if errors.Is(err, api.ErrBatchTooLarge) { // it would never be taken
 		return &httpError{http.StatusRequestEntityTooLarge, err}
 	}
 	return err

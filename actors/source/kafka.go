@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -153,7 +154,7 @@ func (k *kafka) Settled(at Checkpoint) {
 	}
 }
 
-func (k *kafka) problem() *kafkaclient.Problem { return k.consumer.Problem() }
+func (k *kafka) Problem() *api.Problem { return (*api.Problem)(k.consumer.Problem()) }
 
 func sizeOf(records []*kgo.Record) (n int) {
 	for _, r := range records {

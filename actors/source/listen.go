@@ -12,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/sluicehq/sluice/actors/source/api"
 )
 
 const (
@@ -44,6 +46,12 @@ func (e *endpoint) Addr(ctx context.Context) (net.Addr, error) {
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+}
+
+// WaitReady returns once the source listens.
+func (e *endpoint) WaitReady(ctx context.Context) error {
+	_, err := e.Addr(ctx)
+	return err
 }
 
 // listenAddress takes an IPv6 address with or without brackets, as Java does.
@@ -117,7 +125,7 @@ func (s *tcpServer) accept(ctx context.Context, ln net.Listener, handle func(con
 		pause = 0
 		s.open.Add(1)
 		s.counters.OpenConnections.Add(1)
-		handlers.Go(func() { defer contain(ctx); s.run(ctx, conn, handle) })
+		handlers.Go(func() { defer api.Recover(ctx); s.run(ctx, conn, handle) })
 	}
 }
 

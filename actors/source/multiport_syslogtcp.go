@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/tlsprops"
 )
@@ -16,7 +17,7 @@ import (
 type multiportSyslogTCP struct {
 	endpoint // the first port that could be had
 	syslogOptions
-	problems
+	api.Problems
 	ports      []syslogPort
 	portHeader string
 }
@@ -71,7 +72,7 @@ func (m *multiportSyslogTCP) Run(ctx context.Context, out Out) error {
 	var all sync.WaitGroup
 	for i := range m.ports {
 		all.Go(func() {
-			defer contain(ctx)
+			defer api.Recover(ctx)
 			if err := m.serve(ctx, &m.ports[i], out); err != nil {
 				stop(err)
 			}
@@ -93,7 +94,7 @@ func (m *multiportSyslogTCP) listen(ctx context.Context) error {
 		var err error
 		if p.listener, err = p.listen(ctx); err != nil {
 			errs = append(errs, err)
-			m.report(p.number, err)
+			m.Report(p.number, err)
 		} else if first == nil {
 			first = p.addr
 		}
@@ -116,7 +117,7 @@ func (m *multiportSyslogTCP) serve(ctx context.Context, p *syslogPort, out Out) 
 		}
 		var err error
 		p.listener, err = p.listen(ctx)
-		m.report(p.number, err)
+		m.Report(p.number, err)
 	}
 	return p.accept(ctx, p.listener, func(ctx context.Context, conn net.Conn) {
 		c := newSyslogConn(&m.syslogOptions, p.counters, out)

@@ -19,7 +19,7 @@ func (e *emitter) put(ctx context.Context, shares []share, at Checkpoint) error 
 	memory, bytes := 0, 0
 	var value []byte
 	if tracked {
-		value = at.encode()
+		value = encodeCheckpoint(at)
 	}
 	for _, s := range shares {
 		c := e.Channels[s.channel]

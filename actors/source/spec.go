@@ -259,7 +259,7 @@ func (s *Spec) writeLags(lags map[string]flight) {
 			if f.at.Gone {
 				w.Deletes = append(w.Deletes, lagKey, persistence.CheckpointKey(s.Agent, s.Name, c, keyPut+stream))
 			} else {
-				w.Sets = append(w.Sets, persistence.KV{Key: lagKey, Value: f.at.encode()})
+				w.Sets = append(w.Sets, persistence.KV{Key: lagKey, Value: encodeCheckpoint(f.at)})
 			}
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -20,8 +21,8 @@ import (
 // goroutine reads; the keeper marks files as done once their last batch is
 // settled, and keeps Flume's file of progress up to date.
 type spooldir struct {
-	problems
-	startup
+	api.Problems
+	api.Readiness
 	log      *slog.Logger
 	counters *Counters
 	compat   bool
@@ -97,7 +98,6 @@ type spoolData struct {
 
 func newSpooldir(settings topologies.Settings, env Env) (Source, error) {
 	s := &spooldir{
-		startup:     newStartup(),
 		log:         env.Log,
 		counters:    env.Counters,
 		compat:      env.Compat,
@@ -193,7 +193,7 @@ func (s *spooldir) Run(ctx context.Context, out Out) error {
 	defer s.watch.close()
 	stop, done := make(chan struct{}), make(chan struct{})
 	keeping, cancel := context.WithCancel(ctx)
-	go func() { defer contain(ctx); defer close(done); s.keep(keeping, out, stop) }()
+	go func() { defer api.Recover(ctx); defer close(done); s.keep(keeping, out, stop) }()
 	err := s.readFiles(ctx, out)
 	cancel()
 	close(stop)
@@ -259,7 +259,7 @@ func (s *spooldir) readFiles(ctx context.Context, out Out) error {
 			return err
 		}
 		if first {
-			s.up()
+			s.SetReady()
 			if err := s.forgetMissing(ctx, out); err != nil {
 				return err
 			}

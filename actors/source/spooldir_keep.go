@@ -178,7 +178,7 @@ func (s *spooldir) mark(f *spoolFile) bool {
 	}
 	switch {
 	case err == nil:
-		s.report("marking", nil)
+		s.Report("marking", nil)
 		s.log.Info("file is done", "file", f.rel)
 		return true
 	case errors.Is(err, fs.ErrNotExist):
@@ -271,7 +271,7 @@ func (s *spooldir) moveAside(f *spoolFile, why error) bool {
 		s.mu.Lock()
 		f.aside = why
 		s.mu.Unlock()
-		s.report("marking", fmt.Errorf("%s can neither be marked as done nor moved aside: %w", f.rel, errors.Join(why, err)))
+		s.Report("marking", fmt.Errorf("%s can neither be marked as done nor moved aside: %w", f.rel, errors.Join(why, err)))
 		s.log.Error("file breaks the rules of the directory; it stays where it is and is not read", "file", f.rel, "why", why, "err", err)
 		return false
 	}

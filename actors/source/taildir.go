@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -26,8 +27,8 @@ const (
 // the emitting, so that it keeps an eye on the directories while the channel
 // is full.
 type taildir struct {
-	problems
-	startup
+	api.Problems
+	api.Readiness
 	log      *slog.Logger
 	counters *Counters
 	compat   bool
@@ -83,14 +84,15 @@ func newTaildir(settings topologies.Settings, env Env) (Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	t.load(env)
+	if !env.ValidateOnly {
+		t.load(env)
+	}
 	return t, nil
 }
 
 // readTaildir checks the settings. It touches no file.
 func readTaildir(settings topologies.Settings, env Env) (*taildir, error) {
 	t := &taildir{
-		startup:        newStartup(),
 		log:            env.Log,
 		counters:       env.Counters,
 		compat:         env.Compat,
@@ -127,7 +129,7 @@ func readTaildir(settings topologies.Settings, env Env) (*taildir, error) {
 		if err != nil {
 			return nil, err
 		}
-		g.problems = &t.problems
+		g.problems = &t.Problems
 		t.groups = append(t.groups, g)
 	}
 	path, err := expandHome(settings.String("positionFile"))
@@ -166,7 +168,7 @@ func (t *taildir) Run(ctx context.Context, out Out) error {
 	defer t.closeAll()
 	stop, done := make(chan struct{}), make(chan struct{}, 2)
 	beside := func(do func()) {
-		defer contain(ctx)
+		defer api.Recover(ctx)
 		defer func() { done <- struct{}{} }()
 		do()
 	}
@@ -203,7 +205,7 @@ func (t *taildir) follow(ctx context.Context) error {
 	if err := t.list(); err != nil {
 		return err
 	}
-	t.up()
+	t.SetReady()
 	if err := t.dropOrphans(ctx); err != nil {
 		return err
 	}
@@ -356,7 +358,7 @@ func (t *taildir) failed(f *tailFile, doing string, err error) {
 	t.counters.EventReadFail.Add(1)
 	if !f.failing {
 		f.failing = true
-		t.report(f.emptyName(), err)
+		t.Report(f.emptyName(), err)
 		t.log.Error("file cannot be read now; it is tried again", "file", f.path, "doing", doing, "err", err)
 	}
 }
@@ -364,7 +366,7 @@ func (t *taildir) failed(f *tailFile, doing string, err error) {
 func (t *taildir) recovered(f *tailFile) {
 	if f.failing {
 		f.failing = false
-		t.report(f.emptyName(), nil)
+		t.Report(f.emptyName(), nil)
 	}
 }
 

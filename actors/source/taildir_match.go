@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -44,7 +45,7 @@ type tailGroup struct {
 	refused  map[string]bool     // directories that cannot be read
 	log      *slog.Logger
 	counters *Counters
-	problems *problems
+	problems *api.Problems
 }
 
 type header struct{ key, value string }
@@ -98,7 +99,7 @@ func newTailGroup(settings topologies.Settings, name string, env Env) (*tailGrou
 		refused:   map[string]bool{},
 		log:       env.Log,
 		counters:  env.Counters,
-		problems:  new(problems),
+		problems:  new(api.Problems),
 	}
 	for _, key := range settings.Keys("headers." + name + ".") {
 		g.headers = append(g.headers, header{key, settings.String("headers." + name + "." + key)})
@@ -160,14 +161,14 @@ func (g *tailGroup) unread(dir string, err error) {
 		return
 	}
 	g.refused[dir] = true
-	g.problems.report(g.name+" "+dir, fmt.Errorf("file group %s: %w", g.name, missingDir(dir, err)))
+	g.problems.Report(g.name+" "+dir, fmt.Errorf("file group %s: %w", g.name, missingDir(dir, err)))
 	g.log.Error("a directory cannot be read; its files wait", "directory", dir, "group", g.name, "err", err)
 }
 
 func (g *tailGroup) readable(dir string) {
 	if g.refused[dir] {
 		delete(g.refused, dir)
-		g.problems.report(g.name+" "+dir, nil)
+		g.problems.Report(g.name+" "+dir, nil)
 	}
 }
 

@@ -3,13 +3,11 @@ package source
 import (
 	"time"
 
-	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
+	"github.com/sluicehq/sluice/actors/source/api"
 )
 
 // watched is a source whose Run goes on, retrying, while it cannot read.
-type watched interface {
-	problem() *kafkaclient.Problem
-}
+type watched = api.ProblemReporter
 
 // watch has Trouble ask src until the returned function is called.
 func (s *Spec) watch(src Source) (end func()) {
@@ -22,7 +20,7 @@ func (s *Spec) watch(src Source) (end func()) {
 // Trouble is why a source that runs cannot read, and since when; "" if it can.
 func (r Ref) Trouble() (reason string, since time.Time) {
 	if w := r.spec.watched.Load(); w != nil {
-		if p := (*w).problem(); p != nil {
+		if p := (*w).Problem(); p != nil {
 			return p.Reason, p.Since
 		}
 	}

@@ -18,6 +18,7 @@ import (
 // place here; choosing it is choosing what the package may know.
 var layers = [][]string{
 	{"cmd/sluice/internal/terminal"},
+	{"actors/internal/puterr"},
 	{"persistence/membudget", "runtime/internal/memlimit"},
 	{"persistence/record", "topologies/kinds", "topologies/configs"},
 	{"persistence/segment", "topologies"},
@@ -33,6 +34,7 @@ var layers = [][]string{
 	{"actors/producer", "actors/consumer", "actors/share"},
 	{"actors/internal/kafkaclient"},
 	{"actors/channel"},
+	{"actors/source/api"},
 	{"actors/source/interceptor", "actors/channel/channeltest"},
 	{"actors/source", "actors/sink"},
 	{"actors/agent", "actors/broker", "actors/source/sourcetest", "actors/sink/sinktest", "actors"},
