@@ -20,6 +20,7 @@ import (
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
 	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -29,8 +30,8 @@ import (
 
 // played is a sink whose Deliver is the test's.
 type played struct {
-	env     sink.Env
-	deliver func(env sink.Env, bodies []string) error
+	env     api.Env
+	deliver func(env api.Env, bodies []string) error
 	closed  func()
 }
 
@@ -63,7 +64,7 @@ type tape struct {
 	closed  int
 }
 
-func (f *tape) open(env sink.Env) *reel {
+func (f *tape) open(env api.Env) *reel {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	length, _ := strconv.Atoi(string(env.State["length"]))
@@ -129,14 +130,14 @@ func (l *length) Committed() {}
 type stage struct {
 	*channeltest.Node
 	t     *testing.T
-	make  func(env sink.Env) (sink.Sink, error)
+	make  func(env api.Env) (sink.Sink, error)
 	fatal atomic.Int64
 }
 
 func onStage(t *testing.T, fn func(t *testing.T, s *stage)) {
 	dir := t.TempDir()
 	s := &stage{t: t}
-	defer sink.Replace("null", func(_ topologies.Settings, env sink.Env) (sink.Sink, error) { return s.make(env) })()
+	defer sink.Replace("null", func(_ topologies.Settings, env api.Env) (sink.Sink, error) { return s.make(env) })()
 	synctest.Test(t, func(t *testing.T) {
 		s.t, s.Node = t, channeltest.Open(t, dir)
 		defer func() {
@@ -222,8 +223,8 @@ func TestADeliveryThatFailsIsTriedLaterAndLater(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		var tries []time.Time
 		var got []string
-		s.make = func(env sink.Env) (sink.Sink, error) {
-			return &played{env: env, deliver: func(_ sink.Env, bodies []string) error {
+		s.make = func(env api.Env) (sink.Sink, error) {
+			return &played{env: env, deliver: func(_ api.Env, bodies []string) error {
 				if tries = append(tries, time.Now()); len(tries) <= 7 {
 					return errors.New("the server is down")
 				}
@@ -268,7 +269,7 @@ func TestASinkThatPanicsStartsAnewAlone(t *testing.T) {
 		t.Run(where, func(t *testing.T) {
 			onStage(t, func(t *testing.T, s *stage) {
 				f := &tape{}
-				s.make = func(env sink.Env) (sink.Sink, error) {
+				s.make = func(env api.Env) (sink.Sink, error) {
 					r := f.open(env)
 					if f.made > 1 {
 						f.sync = nil
@@ -279,11 +280,11 @@ func TestASinkThatPanicsStartsAnewAlone(t *testing.T) {
 						f.sync = func() error { panic("broken") }
 					case "beside":
 						go func() {
-							defer sink.Contain(&env)
+							defer env.Recover()
 							panic("broken")
 						}()
 					case "deliver":
-						return &played{deliver: func(sink.Env, []string) error { panic("broken") }}, nil
+						return &played{deliver: func(api.Env, []string) error { panic("broken") }}, nil
 					}
 					return r, nil
 				}
@@ -314,7 +315,7 @@ func TestASinkThatPanicsStartsAnewAlone(t *testing.T) {
 func TestAFailedSyncEndsTheNode(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		f := &tape{sync: func() error { return errors.New("input/output error") }}
-		s.make = func(env sink.Env) (sink.Sink, error) { return f.open(env), nil }
+		s.make = func(env api.Env) (sink.Sink, error) { return f.open(env), nil }
 		c := s.channel("file")
 		s.fill(c, 0, 50)
 		r := s.start(c, "default", nil, "k1")
@@ -340,7 +341,7 @@ func TestEveryRecordArrivesOnceThoughItsChannelFails(t *testing.T) {
 		t.Run(kind, func(t *testing.T) {
 			onStage(t, func(t *testing.T, s *stage) {
 				f := &tape{}
-				s.make = func(env sink.Env) (sink.Sink, error) { return f.open(env), nil }
+				s.make = func(env api.Env) (sink.Sink, error) { return f.open(env), nil }
 				c := s.channel(kind)
 				s.start(c, "default", nil, "k1")
 				for round := range 8 {
@@ -374,7 +375,7 @@ func TestNothingIsLostThoughTheDiskStandsStill(t *testing.T) {
 		goOn := make(chan func(), 1)
 		f := &tape{}
 		f.sync = func() error { f.sync = nil; goOn <- s.Stall(); return nil }
-		s.make = func(env sink.Env) (sink.Sink, error) { return f.open(env), nil }
+		s.make = func(env api.Env) (sink.Sink, error) { return f.open(env), nil }
 		c := s.channel("file")
 		s.fill(c, 0, 10)
 		s.start(c, "default", nil, "k1")
@@ -394,7 +395,7 @@ func TestDeliveringGoesOnWhileACommitWaitsForTheDisk(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		syncs := make(chan bool)
 		f := &tape{sync: func() error { <-syncs; return nil }}
-		s.make = func(env sink.Env) (sink.Sink, error) { return f.open(env), nil }
+		s.make = func(env api.Env) (sink.Sink, error) { return f.open(env), nil }
 		c := s.channel("file")
 		s.start(c, "default", nil, "k1")
 		s.fill(c, 0, 10)
@@ -442,7 +443,7 @@ func TestASinkThatIsFullGetsNothingBeforeThatIsHandedOver(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		f := &tape{sync: func() error { <-time.After(time.Second); return nil }}
 		b := &bounded{}
-		s.make = func(env sink.Env) (sink.Sink, error) { b.reel = f.open(env); return b, nil }
+		s.make = func(env api.Env) (sink.Sink, error) { b.reel = f.open(env); return b, nil }
 		c := s.channel("file")
 		k := s.start(c, "default", nil, "k1")
 		s.fill(c, 0, 500)
@@ -459,7 +460,7 @@ func TestASinkThatIsFullGetsNothingBeforeThatIsHandedOver(t *testing.T) {
 func TestAHaltCommitsWhatIsDelivered(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		f := &tape{}
-		s.make = func(env sink.Env) (sink.Sink, error) { return f.open(env), nil }
+		s.make = func(env api.Env) (sink.Sink, error) { return f.open(env), nil }
 		c := s.channel("file")
 		r := s.start(c, "default", nil, "k1")
 		s.fill(c, 0, 25)
@@ -481,7 +482,7 @@ func TestAHaltCommitsWhatIsDelivered(t *testing.T) {
 func TestDeadLettersAreOnDiskBeforeTheirRecordsAreDone(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		failures := 1
-		s.make = func(env sink.Env) (sink.Sink, error) {
+		s.make = func(env api.Env) (sink.Sink, error) {
 			return &tombstones{env: env, fails: &failures}, nil
 		}
 		c := s.channel("file")
@@ -509,7 +510,7 @@ func TestTheLogHearsOfDeadLettersAtMostOnceAMinute(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		var log bytes.Buffer
 		s.Log = slog.New(slog.NewTextHandler(&log, nil))
-		s.make = func(env sink.Env) (sink.Sink, error) { return &tombstones{env: env, fails: new(int)}, nil }
+		s.make = func(env api.Env) (sink.Sink, error) { return &tombstones{env: env, fails: new(int)}, nil }
 		c := s.channel("file")
 		r := s.start(c, "default", nil, "k1")
 		for i := range 90 { // one of 10 is refused, each second
@@ -530,7 +531,7 @@ func TestTheLogHearsOfDeadLettersAtMostOnceAMinute(t *testing.T) {
 
 // tombstones refuses every tenth record for good, and fails now and then.
 type tombstones struct {
-	env   sink.Env
+	env   api.Env
 	fails *int
 }
 
@@ -557,8 +558,8 @@ func TestAFailoverGroupUsesTheBestSinkThatWorks(t *testing.T) {
 		var mu sync.Mutex
 		got := map[string]int{}
 		down := map[string]bool{"k2": true}
-		s.make = func(env sink.Env) (sink.Sink, error) {
-			return &played{env: env, deliver: func(env sink.Env, bodies []string) error {
+		s.make = func(env api.Env) (sink.Sink, error) {
+			return &played{env: env, deliver: func(env api.Env, bodies []string) error {
 				mu.Lock()
 				defer mu.Unlock()
 				if down[env.Name] {
@@ -603,8 +604,8 @@ func TestALoadBalancingGroupSharesItsBatches(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		var mu sync.Mutex
 		got := map[string]int{}
-		s.make = func(env sink.Env) (sink.Sink, error) {
-			return &played{env: env, deliver: func(env sink.Env, bodies []string) error {
+		s.make = func(env api.Env) (sink.Sink, error) {
+			return &played{env: env, deliver: func(env api.Env, bodies []string) error {
 				mu.Lock()
 				defer mu.Unlock()
 				if env.Name == "k2" && got["k1"] > 150 {
@@ -632,8 +633,8 @@ func TestALoadBalancingGroupOverSeveralChannelsDrainsThemAll(t *testing.T) {
 	for _, backOff := range []string{"false", "true"} {
 		onStage(t, func(t *testing.T, s *stage) {
 			var down atomic.Bool
-			s.make = func(env sink.Env) (sink.Sink, error) {
-				return &played{env: env, deliver: func(env sink.Env, _ []string) error {
+			s.make = func(env api.Env) (sink.Sink, error) {
+				return &played{env: env, deliver: func(env api.Env, _ []string) error {
 					if env.Name == "k1" && down.Load() {
 						return errors.New("down")
 					}
@@ -671,8 +672,8 @@ func (greedy) Most(batch int) int { return batch + 30 }
 func TestASinkMayGetMoreThanItsBatchSize(t *testing.T) {
 	onStage(t, func(t *testing.T, s *stage) {
 		sizes := make(chan int, 100)
-		s.make = func(env sink.Env) (sink.Sink, error) {
-			return greedy{&played{env: env, deliver: func(_ sink.Env, bodies []string) error {
+		s.make = func(env api.Env) (sink.Sink, error) {
+			return greedy{&played{env: env, deliver: func(_ api.Env, bodies []string) error {
 				sizes <- len(bodies)
 				return nil
 			}}}, nil

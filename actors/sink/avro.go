@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/avrorpc"
 	"github.com/sluicehq/sluice/actors/calls"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -19,7 +20,7 @@ type avroDialer struct {
 	outer bool // TLS goes around the compression, as in Flume up to 1.9
 }
 
-func readAvroSettings(s topologies.Settings, env Env) (*avroDialer, error) {
+func readAvroSettings(s topologies.Settings, env api.Env) (*avroDialer, error) {
 	d := &avroDialer{level: -1}
 	if avrorpc.Deflates(s.String("compression-type")) {
 		d.level = s.Int("compression-level")
@@ -29,7 +30,7 @@ func readAvroSettings(s topologies.Settings, env Env) (*avroDialer, error) {
 	return d, err
 }
 
-func newAvro(s topologies.Settings, env Env) (Sink, error) {
+func newAvro(s topologies.Settings, env api.Env) (Sink, error) {
 	d, err := readAvroSettings(s, env)
 	return newRPCSink(d.rpcSettings, env, d.dial), err
 }

@@ -20,17 +20,3 @@ func newCrash(r any) *crash {
 	}
 	return &crash{r, debug.Stack()}
 }
-
-// contain is deferred by every goroutine that a sink starts itself: a panic
-// there ends the run as one in Deliver would, and not the process. The
-// supervisor sees its stack.
-func (e *Env) contain() {
-	r := recover()
-	if r == nil {
-		return
-	}
-	if e.crashed == nil {
-		panic(r) // nobody would hear of it
-	}
-	e.crashed(newCrash(r))
-}

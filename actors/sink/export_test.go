@@ -3,19 +3,19 @@ package sink
 import (
 	"net/http"
 
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/topologies"
 )
 
 // Make makes a sink of a kind, for tests from outside.
-func Make(kind string, s topologies.Settings, env Env) (Sink, error) { return makers[kind](s, env) }
-
-// Contain is what a sink defers in its goroutines.
-var Contain = (*Env).contain
+func Make(kind string, s topologies.Settings, env Env) (Sink, error) {
+	return makers[kind](s, env.API(), env.Topics)
+}
 
 // Replace lets tests be a sink of kind. It returns what undoes that.
-func Replace(kind string, make func(topologies.Settings, Env) (Sink, error)) (undo func()) {
+func Replace(kind string, make api.Factory) (undo func()) {
 	before := makers[kind]
-	makers[kind] = make
+	makers[kind] = plain(make)
 	return func() { makers[kind] = before }
 }
 

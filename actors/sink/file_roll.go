@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -26,7 +27,7 @@ import (
 // head, it is begun by its first record.
 type fileRoll struct {
 	probe // of the directory
-	env   Env
+	env   api.Env
 	dir   string
 	names *rollNames
 	lazy  bool
@@ -47,9 +48,9 @@ type hopelessRecord struct {
 	err  error
 }
 
-func newFileRoll(s topologies.Settings, env Env) (Sink, error) {
+func newFileRoll(s topologies.Settings, env api.Env) (Sink, error) {
 	f, interval, err := readFileRoll(s, env)
-	if err != nil {
+	if err != nil || env.ValidateOnly {
 		return nil, err
 	}
 	if f.dir, err = filepath.Abs(s.String("sink.directory")); err != nil {
@@ -70,7 +71,7 @@ func newFileRoll(s topologies.Settings, env Env) (Sink, error) {
 }
 
 // readFileRoll is the sink as its settings have it, before it touches a file.
-func readFileRoll(s topologies.Settings, env Env) (*fileRoll, time.Duration, error) {
+func readFileRoll(s topologies.Settings, env api.Env) (*fileRoll, time.Duration, error) {
 	f := &fileRoll{env: env, lazy: s.Bool("lazyOpen"), over: make(chan struct{})}
 	if s.String("sink.directory") == "" {
 		s.Fail("sink.directory", "it is missing")
@@ -198,7 +199,7 @@ func (f *fileRoll) end() {
 
 // roller begins the first file and ends each after its time.
 func (f *fileRoll) roller(ctx context.Context, interval time.Duration) {
-	defer f.env.contain()
+	defer f.env.Recover()
 	defer close(f.over)
 	f.first(ctx)
 	if interval <= 0 {

@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/sluicehq/sluice/actors/sink/api"
 )
 
 // files are the files of one sink, which grow only by commits: after a crash
@@ -32,7 +34,7 @@ import (
 // sink, one at a time. Pending's own methods may run beside them.
 type files struct {
 	filesOptions
-	env  Env
+	env  api.Env
 	dir  string // absolute; the root of all new files
 	stop context.CancelFunc
 	wake chan struct{} // something is ready to be closed
@@ -127,7 +129,7 @@ func (r fileRecord) encode() []byte {
 
 // openFiles opens the files of a sink below dir, an absolute path that need
 // not exist yet, and recovers what an earlier run left.
-func openFiles(env Env, dir string, o filesOptions) (*files, error) {
+func openFiles(env api.Env, dir string, o filesOptions) (*files, error) {
 	if !path.IsAbs(dir) {
 		return nil, fmt.Errorf("directory %s is not absolute", dir)
 	}

@@ -20,7 +20,7 @@ type lineSink struct {
 
 // NewLines makes a lineSink for tests from outside.
 func NewLines(env Env, dir, suffix string, most int) (Sink, error) {
-	fs, err := openFiles(env, dir, filesOptions{})
+	fs, err := openFiles(env.API(), dir, filesOptions{})
 	if err != nil {
 		return nil, err
 	}

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -24,7 +25,7 @@ import (
 type hdfs struct {
 	hdfsSettings
 	probe // of the directory
-	env   Env
+	env   api.Env
 	files *files
 
 	mu       sync.Mutex
@@ -59,9 +60,9 @@ type bucket struct {
 	place   *list.Element
 }
 
-func newHDFS(s topologies.Settings, env Env) (Sink, error) {
+func newHDFS(s topologies.Settings, env api.Env) (Sink, error) {
 	settings, err := readHDFSSettings(s, env)
-	if err != nil {
+	if err != nil || env.ValidateOnly {
 		return nil, err
 	}
 	h := &hdfs{hdfsSettings: settings, env: env, buckets: map[string]*bucket{}, started: time.Now()}
@@ -81,7 +82,7 @@ func newHDFS(s topologies.Settings, env Env) (Sink, error) {
 	h.stop = stop
 	h.check = func() error { return creatable(h.dir) }
 	if !env.Compat {
-		h.orphans.Go(func() { defer h.env.contain(); h.adoptOrphans(ctx) })
+		h.orphans.Go(func() { defer h.env.Recover(); h.adoptOrphans(ctx) })
 	}
 	h.announce(s)
 	return h, nil
@@ -367,7 +368,7 @@ func (h *hdfs) startTimers(b *bucket) {
 func (h *hdfs) after(b *bucket, d time.Duration) *time.Timer {
 	f := b.file
 	return time.AfterFunc(d, func() {
-		defer h.env.contain()
+		defer h.env.Recover()
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		if b.file == f && !h.closed {

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -46,7 +47,7 @@ const (
 	prefixLeast = 16
 )
 
-func readHDFSSettings(s topologies.Settings, env Env) (hdfsSettings, error) {
+func readHDFSSettings(s topologies.Settings, env api.Env) (hdfsSettings, error) {
 	h := hdfsSettings{
 		filePrefix:   s.String("hdfs.filePrefix"),
 		suffix:       s.String("hdfs.fileSuffix"),

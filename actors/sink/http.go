@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/tlsprops"
@@ -23,7 +24,7 @@ import (
 // becomes of the event: see onStatus.
 type httpSink struct {
 	httpSettings
-	env    Env
+	env    api.Env
 	client *http.Client
 	pause  time.Duration // before the next request, where an event counts and the server is to rest
 }
@@ -45,7 +46,7 @@ const (
 // answerMax is how much of an answer is read so that its connection can be used again.
 const answerMax = 64 << 10
 
-func readHTTPSettings(s topologies.Settings, env Env) (httpSettings, error) {
+func readHTTPSettings(s topologies.Settings, env api.Env) (httpSettings, error) {
 	h := httpSettings{
 		endpoint: s.String("endpoint"), contentType: s.String("contentTypeHeader"), accept: s.String("acceptHeader"),
 		connect: s.Duration("connectTimeout"), request: s.Duration("requestTimeout"),
@@ -109,7 +110,7 @@ func (r statuses) is(status int) bool {
 	return r.otherwise
 }
 
-func newHTTP(s topologies.Settings, env Env) (Sink, error) {
+func newHTTP(s topologies.Settings, env api.Env) (Sink, error) {
 	settings, err := readHTTPSettings(s, env)
 	return &httpSink{httpSettings: settings, env: env, client: &http.Client{
 		Transport: &http.Transport{

@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
@@ -27,21 +28,21 @@ type kafka struct {
 	route   *kafkaRoute
 	writer  *clientprops.Writer
 	monitor *kafkaclient.Monitor
-	env     Env
+	env     api.Env
 	loops   loopWarning
 }
 
-func newKafka(s topologies.Settings, env Env) (Sink, error) {
+func newKafka(s topologies.Settings, env api.Env, topics Topics) (Sink, error) {
 	route, c, err := readKafka(s)
-	if err != nil {
+	if err != nil || env.ValidateOnly {
 		return nil, err
 	}
 	route.log, route.spread = env.Log, c.Spread
 	for _, r := range c.Remarks {
 		env.Log.Warn("kafka setting", "remark", r)
 	}
-	if env.Topics != nil && env.Topics.Here(strings.Join(c.Servers, ",")) {
-		return newKafkaHere(route, s.String("kafka.producer.compression.type"), env)
+	if topics != nil && topics.Here(strings.Join(c.Servers, ",")) {
+		return newKafkaHere(route, s.String("kafka.producer.compression.type"), env, topics)
 	}
 	c.Options = append(c.Options, kgo.RecordPartitioner(c.Partitioner()), kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(kafkaclient.UnknownTopicRetries))
 	writer, err := c.Writer()
@@ -57,7 +58,7 @@ func newKafka(s topologies.Settings, env Env) (Sink, error) {
 	return &kafka{route: route, writer: writer, monitor: monitor, env: env}, nil
 }
 
-func (k *kafka) problem() *kafkaclient.Problem { return k.monitor.Problem() }
+func (k *kafka) Problem() *api.Problem { return (*api.Problem)(k.monitor.Problem()) }
 
 // Abandon lets go of the connections of a sink whose run has failed.
 func (k *kafka) Abandon() { _ = k.Close() }
@@ -118,7 +119,7 @@ func (k *kafka) Close() error {
 // header that this sink obeys, and events go round in circles.
 type loopWarning bool
 
-func (given *loopWarning) warn(route *kafkaRoute, env Env, s *record.Slab, i int, topic string) {
+func (given *loopWarning) warn(route *kafkaRoute, env api.Env, s *record.Slab, i int, topic string) {
 	if bool(*given) || !route.override || topic == route.topic {
 		return
 	}
@@ -285,4 +286,20 @@ func (k *kafkaRoute) record(s *record.Slab, i int) (*kgo.Record, error) {
 		}
 	}
 	return r, nil
+}
+
+// readKafka is where the events of a Kafka sink go, and its client's settings.
+func readKafka(s topologies.Settings) (*kafkaRoute, *clientprops.Client, error) {
+	route, err := newKafkaRoute(s)
+	if err != nil {
+		return nil, nil, err
+	}
+	c, err := clientprops.Of(clientprops.Producer, s, "kafka.producer.",
+		clientprops.Setting{Name: "bootstrap.servers", Value: route.servers},
+		clientprops.Setting{Name: "acks", Value: route.acks})
+	if err == nil && c.TransactionalID != "" {
+		s.Fail("kafka.producer.transactional.id", "the sink commits by itself; leave it out")
+		err = s.Err()
+	}
+	return route, c, err
 }

@@ -78,7 +78,7 @@ func (k *kafkaHere) topic(ctx context.Context, name []byte) (*fedTopic, error) {
 	if t == nil {
 		t = &fedTopic{name: string(name), begun: -1}
 	}
-	now, err := k.env.Topics.Topic(ctx, t.name)
+	now, err := k.cluster.Topic(ctx, t.name)
 	if errors.Is(err, ErrNoTopic) {
 		return nil, &undeliverable{"topic", err.Error()}
 	}
@@ -149,7 +149,7 @@ func (k *kafkaHere) feed(ctx context.Context, t *fedTopic, index int32) (*feed, 
 	if f.listed {
 		return f, nil
 	}
-	ref, err := k.env.Topics.Target(f.id)
+	ref, err := k.cluster.Target(f.id)
 	if err != nil {
 		return nil, fmt.Errorf("produce to %s: %w", f.id, err)
 	}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/producer"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies/clientprops"
@@ -30,10 +31,11 @@ import (
 // (see plan). And what is there of the sink stands for the same way of finding
 // the partition: with other settings it becomes another feeder.
 type kafkaHere struct {
-	route *kafkaRoute
-	env   Env
-	codec record.Codec
-	loops loopWarning
+	route   *kafkaRoute
+	env     api.Env
+	cluster Topics
+	codec   record.Codec
+	loops   loopWarning
 
 	feeder   int64 // its id; nobody: at least once
 	begun    bool
@@ -49,7 +51,7 @@ type kafkaHere struct {
 // nobody is the producer id of a batch that is not told from a repeat.
 const nobody = -1
 
-func newKafkaHere(route *kafkaRoute, compression string, env Env) (Sink, error) {
+func newKafkaHere(route *kafkaRoute, compression string, env api.Env, topics Topics) (Sink, error) {
 	codec, err := record.ParseCodec(strings.ToLower(strings.TrimSpace(compression)))
 	if compression != "" && err != nil {
 		return nil, fmt.Errorf("kafka.producer.compression.type: %w", err)
@@ -58,7 +60,7 @@ func newKafkaHere(route *kafkaRoute, compression string, env Env) (Sink, error) 
 		env.State = State{}
 	}
 	env.Counters.ConnectionCreated.Add(1)
-	return &kafkaHere{route: route, env: env, codec: codec, feeder: nobody, topics: map[string]*fedTopic{}}, nil
+	return &kafkaHere{route: route, env: env, cluster: topics, codec: codec, feeder: nobody, topics: map[string]*fedTopic{}}, nil
 }
 
 // Close has nothing to end: nothing is on its way between two calls of Deliver.
@@ -137,7 +139,7 @@ func (k *kafkaHere) begin(ctx context.Context, batch *Batch) error {
 		}
 	}
 	if route := k.route.String(); was.Channel != batch.Channel || was.Route != route {
-		number, err := k.env.Topics.Feeder(ctx)
+		number, err := k.cluster.Feeder(ctx)
 		if err != nil {
 			return fmt.Errorf("a number for feeder %s: %w", k.env.Name, err)
 		}

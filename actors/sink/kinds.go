@@ -3,26 +3,39 @@ package sink
 import (
 	"fmt"
 
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/topologies"
 )
 
 // makers lists every sink by the name of its kind in topologies/kinds.
-var makers = map[string]func(topologies.Settings, Env) (Sink, error){
-	"avro":      newAvro,
-	"file_roll": newFileRoll,
-	"hdfs":      newHDFS,
-	"http":      newHTTP,
+var makers = map[string]maker{
+	"avro":      plain(newAvro),
+	"file_roll": plain(newFileRoll),
+	"hdfs":      plain(newHDFS),
+	"http":      plain(newHTTP),
 	"kafka":     newKafka,
-	"logger":    newLogger,
-	"null":      newNull,
-	"thrift":    newThrift,
+	"logger":    plain(newLogger),
+	"null":      plain(newNull),
+	"thrift":    plain(newThrift),
+}
+
+// maker is an api.Factory that also gets the node's topics, which may be nil.
+type maker func(topologies.Settings, api.Env, Topics) (Sink, error)
+
+// plain is the maker of a kind that has no use for the node's topics.
+func plain(factory api.Factory) maker {
+	return func(s topologies.Settings, env api.Env, _ Topics) (Sink, error) { return factory(s, env) }
 }
 
 // New makes the sink whose kind the settings are of.
 func New(settings topologies.Settings, env Env) (Sink, error) {
+	return build(settings, env.API(), env.Topics)
+}
+
+func build(settings topologies.Settings, env api.Env, topics Topics) (Sink, error) {
 	kind := settings.Kind()
 	if kind == nil || makers[kind.Name] == nil {
 		return nil, fmt.Errorf("%s: no sink of this kind", settings.Name())
 	}
-	return makers[kind.Name](settings, env)
+	return makers[kind.Name](settings, env, topics)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -19,7 +20,7 @@ type logger struct {
 	line     []byte
 }
 
-func newLogger(s topologies.Settings, env Env) (Sink, error) {
+func newLogger(s topologies.Settings, env api.Env) (Sink, error) {
 	l := &logger{log: env.Log, bytesMax: s.Int("maxBytesToLog")}
 	if l.bytesMax < 0 {
 		s.Fail("maxBytesToLog", "it must not be negative")

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -29,7 +30,7 @@ func (m *messages) Handle(_ context.Context, r slog.Record) error {
 func logged(t *testing.T, kind string, compat bool, texts map[string]string, bodies ...string) []string {
 	t.Helper()
 	m := &messages{}
-	k, err := makers[kind](topologies.SettingsOf(kinds.Sink, kind, texts), Env{Log: slog.New(m), Compat: compat, Counters: &Counters{}})
+	k, err := makers[kind](topologies.SettingsOf(kinds.Sink, kind, texts), api.Env{Log: slog.New(m), Compat: compat, Counters: &Counters{}}, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -95,7 +96,7 @@ func TestNullSaysWhenItPassesAMultipleOfLogEveryNEvents(t *testing.T) {
 
 func TestSettingsThatMakeNoSenseAreRefused(t *testing.T) {
 	for kind, texts := range map[string]map[string]string{"logger": {"maxBytesToLog": "-1"}, "null": {"logEveryNEvents": "0"}} {
-		_, err := makers[kind](topologies.SettingsOf(kinds.Sink, kind, texts), Env{Log: slog.New(&messages{})})
+		_, err := makers[kind](topologies.SettingsOf(kinds.Sink, kind, texts), api.Env{Log: slog.New(&messages{})}, nil)
 		if err == nil {
 			t.Errorf("%s with %v: accepted, want an error", kind, texts)
 		}

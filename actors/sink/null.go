@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -14,7 +15,7 @@ type null struct {
 	taken    int64
 }
 
-func newNull(s topologies.Settings, env Env) (Sink, error) {
+func newNull(s topologies.Settings, env api.Env) (Sink, error) {
 	n := &null{log: env.Log, logEvery: s.Int64("logEveryNEvents")}
 	if n.logEvery < 1 {
 		s.Fail("logEveryNEvents", "it must be at least 1")

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/channel"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -84,16 +85,17 @@ func (o *outlet) make() error {
 	if err != nil {
 		return err
 	}
-	o.sink, err = New(o.Settings, Env{
+	o.sink, err = build(o.Settings, api.Env{
 		Log: o.d.Log.With("sink", o.Name), Agent: o.d.Agent, Name: o.Name, Compat: o.d.Compat, State: state, Replays: o.Replays,
-		Counters: &o.Counters, Topics: o.d.Topics, Sole: o.Sole, crashed: func(c *crash) { o.d.end(c) },
+		Counters: &o.Counters, Sole: o.Sole,
+		OnPanic: func(value any, stack []byte) { o.d.end(&crash{value, stack}) },
 		Keep: func(ctx context.Context, s State) error {
 			return o.Channel.Keep(ctx, o.d.keys(o.Name, s))
 		},
 		DeadLetter: func(batch *record.Slab, i int, code, reason string) {
 			o.letters, o.why = append(o.letters, newDeadLetter(o.Name, batch, i, code, reason)), reason
 		},
-	})
+	}, o.d.Topics)
 	if err != nil {
 		return err
 	}

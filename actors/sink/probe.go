@@ -8,7 +8,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
+	"github.com/sluicehq/sluice/actors/sink/api"
 )
 
 const (
@@ -28,10 +28,10 @@ type probe struct {
 	mu      sync.Mutex
 	running bool
 	checked time.Time
-	last    *kafkaclient.Problem
+	last    *api.Problem
 }
 
-func (p *probe) problem() *kafkaclient.Problem {
+func (p *probe) Problem() *api.Problem {
 	if done := p.start(); done != nil {
 		select {
 		case <-done:
@@ -51,7 +51,7 @@ func (p *probe) start() <-chan struct{} {
 		return nil
 	}
 	if p.running = true; p.checked.IsZero() && p.pending != "" {
-		p.last = &kafkaclient.Problem{Reason: p.pending, Since: time.Now()}
+		p.last = &api.Problem{Reason: p.pending, Since: time.Now()}
 	}
 	done := make(chan struct{})
 	go func() {
@@ -69,9 +69,9 @@ func (p *probe) finish(err error) {
 	case err == nil:
 		p.last = nil
 	case p.last == nil:
-		p.last = &kafkaclient.Problem{Reason: err.Error(), Since: p.checked}
+		p.last = &api.Problem{Reason: err.Error(), Since: p.checked}
 	default:
-		p.last = &kafkaclient.Problem{Reason: err.Error(), Since: p.last.Since}
+		p.last = &api.Problem{Reason: err.Error(), Since: p.last.Since}
 	}
 }
 

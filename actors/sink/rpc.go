@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/tlsprops"
@@ -28,7 +28,7 @@ const rpcCallMax = 16 << 20
 // answered with OK; else the connection is given up and it comes again.
 type rpcSink struct {
 	rpcSettings
-	env   Env
+	env   api.Env
 	dial  func(ctx context.Context) (peer, error)
 	peer  peer // nil: not connected
 	since time.Time
@@ -36,7 +36,7 @@ type rpcSink struct {
 	probe probe
 }
 
-func newRPCSink(settings rpcSettings, env Env, dial func(context.Context) (peer, error)) *rpcSink {
+func newRPCSink(settings rpcSettings, env api.Env, dial func(context.Context) (peer, error)) *rpcSink {
 	r := &rpcSink{rpcSettings: settings, env: env, dial: dial, early: newEarlyDial(dial)}
 	r.probe.pending = "connecting to " + r.address
 	r.probe.check = func() error {
@@ -48,12 +48,12 @@ func newRPCSink(settings rpcSettings, env Env, dial func(context.Context) (peer,
 	return r
 }
 
-// problem is for watched: until its first delivery the sink has to reach its peer.
-func (r *rpcSink) problem() *kafkaclient.Problem {
+// Problem is for ProblemReporter: until its first delivery the sink has to reach its peer.
+func (r *rpcSink) Problem() *api.Problem {
 	if r.early.over() {
 		return nil
 	}
-	return r.probe.problem()
+	return r.probe.Problem()
 }
 
 // Abandon lets go of the connection.
@@ -76,7 +76,7 @@ type rpcSettings struct {
 	reset            time.Duration // 0: never
 }
 
-func readRPCSettings(s topologies.Settings, env Env) (r rpcSettings, err error) {
+func readRPCSettings(s topologies.Settings, env api.Env) (r rpcSettings, err error) {
 	r = rpcSettings{
 		address: net.JoinHostPort(strings.Trim(s.String("hostname"), " \t[]"), strconv.Itoa(s.Int("port"))),
 		connect: rpcTimeout(s.Duration("connect-timeout")), request: rpcTimeout(s.Duration("request-timeout")), reset: s.Duration("reset-connection-interval"),

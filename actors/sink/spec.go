@@ -12,7 +12,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/channel"
-	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/topologies"
@@ -68,7 +68,7 @@ type Trouble struct {
 // others go on.
 func (m *Member) Trouble() *Trouble {
 	if w := m.watched.Load(); w != nil {
-		if p := (*w).problem(); p != nil {
+		if p := (*w).Problem(); p != nil {
 			return &Trouble{p.Reason, p.Since}
 		}
 	}
@@ -76,9 +76,7 @@ func (m *Member) Trouble() *Trouble {
 }
 
 // watched is a sink that knows of trouble before, or during, a delivery.
-type watched interface {
-	problem() *kafkaclient.Problem
-}
+type watched = api.ProblemReporter
 
 func (m *Member) troubled(err error, now time.Time) {
 	t := &Trouble{err.Error(), now}

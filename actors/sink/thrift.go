@@ -6,12 +6,13 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/thriftrpc"
 	"github.com/sluicehq/sluice/topologies"
 )
 
 // readThriftSettings also says whether the compact protocol is spoken.
-func readThriftSettings(s topologies.Settings, env Env) (r rpcSettings, compact bool, err error) {
+func readThriftSettings(s topologies.Settings, env api.Env) (r rpcSettings, compact bool, err error) {
 	if s.Bool("kerberos") {
 		s.Fail("kerberos", "sluice speaks no Kerberos; use ssl = true")
 	}
@@ -19,7 +20,7 @@ func readThriftSettings(s topologies.Settings, env Env) (r rpcSettings, compact 
 	return r, !strings.EqualFold(s.String("protocol"), "binary"), err
 }
 
-func newThrift(s topologies.Settings, env Env) (Sink, error) {
+func newThrift(s topologies.Settings, env api.Env) (Sink, error) {
 	r, compact, err := readThriftSettings(s, env)
 	return newRPCSink(r, env, func(ctx context.Context) (peer, error) {
 		conn, err := dialTCP(ctx, r.address, r.connect, func(ctx context.Context, conn net.Conn) (net.Conn, error) { return secured(ctx, conn, r.tls) })

@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
 	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 )
@@ -58,7 +59,7 @@ func (s *stage) ensemble(rnd *rand.Rand, names []string, mood func(name string) 
 	for _, name := range names {
 		e.tapes[name] = &tape{}
 	}
-	s.make = func(env sink.Env) (sink.Sink, error) {
+	s.make = func(env api.Env) (sink.Sink, error) {
 		return &moody{e.tapes[env.Name].open(env), &mu, rnd, mood(env.Name)}, nil
 	}
 	return e
@@ -256,7 +257,7 @@ func TestBehindASinkThatHangsTheOthersStopInTheEnd(t *testing.T) {
 			return func(*rand.Rand) (time.Duration, error) { return 0, nil }
 		})
 		inner := s.make
-		s.make = func(env sink.Env) (sink.Sink, error) {
+		s.make = func(env api.Env) (sink.Sink, error) {
 			made, err := inner(env)
 			if env.Name == "k2" {
 				return &stuck{made, func() {

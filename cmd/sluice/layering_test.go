@@ -34,7 +34,7 @@ var layers = [][]string{
 	{"actors/producer", "actors/consumer", "actors/share"},
 	{"actors/internal/kafkaclient"},
 	{"actors/channel"},
-	{"actors/source/api"},
+	{"actors/source/api", "actors/sink/api"},
 	{"actors/source/interceptor", "actors/channel/channeltest"},
 	{"actors/source", "actors/sink"},
 	{"actors/agent", "actors/broker", "actors/source/sourcetest", "actors/sink/sinktest", "actors"},

@@ -1,5 +1,10 @@
-// Package sink is the actor that takes records out, and every kind of sink.
-package sink
+// Package api is what a kind of sink implements and receives. Built-in kinds and
+// those of a program that embeds sluice use the same contract.
+//
+// A kind is a [Factory] that returns a [Sink]. It may also implement [Sized],
+// [Abandoner], [Durable], [Bounded] and [ProblemReporter], and defers
+// [Env.Recover] in its goroutines.
+package api
 
 import (
 	"context"
@@ -7,7 +12,13 @@ import (
 	"sync/atomic"
 
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/topologies"
 )
+
+// Factory checks the settings of a sink and returns it, ready to deliver. It is
+// called at the start of every run, again with backoff after it has failed, and
+// to validate a configuration (see Env.ValidateOnly).
+type Factory = func(topologies.Settings, Env) (Sink, error)
 
 // Sink writes records outside. It knows nothing of actors and may block. Its
 // methods are called by one goroutine at a time, except Pending.Sync.
@@ -95,13 +106,15 @@ type Env struct {
 	// DeadLetter takes a record that can never be delivered, with the reason;
 	// the sink then counts it as done.
 	DeadLetter func(batch *record.Slab, i int, code, reason string)
-	// Topics are those of the node; nil: it serves none.
-	Topics Topics
 	// Sole says that the channel is durable and that no other sink takes from it:
 	// records come in the channel's order, also after a failure or a crash.
 	Sole bool
-
-	crashed func(*crash) // see contain
+	// ValidateOnly is true when only the settings are checked. The Factory must
+	// open and start nothing, and the Sink that it returns is ignored. Only Log,
+	// Compat and Counters are set.
+	ValidateOnly bool
+	// OnPanic receives what [Env.Recover] catches. The node sets it, or a test.
+	OnPanic func(value any, stack []byte)
 }
 
 // Batch is what a sink delivers at once: runs of records, at most the sink's
