@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
@@ -36,7 +37,7 @@ func newActorTree() *cobra.Command {
   sluice actor tree --server /var/lib/sluice -o json`,
 		Args: cobra.NoArgs,
 	}
-	form, client := withOutput(cmd), withServer(cmd)
+	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		c, err := client()
 		if err != nil {
@@ -47,7 +48,7 @@ func newActorTree() *cobra.Command {
 			return err
 		}
 		if *form == "json" {
-			return writeJSON(cmd.OutOrStdout(), tree)
+			return cli.WriteJSON(cmd.OutOrStdout(), tree)
 		}
 		return writeTree(cmd.OutOrStdout(), tree)
 	}
@@ -65,14 +66,9 @@ func writeTree(w io.Writer, tree admin.ActorNode) error {
 			why += fmt.Sprintf(" (again in %s)", max(time.Until(n.RetryAt), 0).Round(100*time.Millisecond))
 		}
 		rows = append(rows, []string{strings.Repeat("  ", depth) + n.Name, n.Kind, string(n.State),
-			ago(n.Since), fmt.Sprint(n.Restarts), fmt.Sprint(n.Mailbox), orDash(n.Path), firstLine(why)})
+			cli.Ago(n.Since), fmt.Sprint(n.Restarts), fmt.Sprint(n.Mailbox), cli.OrDash(n.Path), cli.FirstLine(why)})
 	})
-	return table(w, "ACTOR KIND STATE SINCE RESTARTS MAILBOX PATH REASON", rows)
-}
-
-func firstLine(s string) string {
-	line, _, _ := strings.Cut(s, "\n")
-	return terminal.Escape(line)
+	return cli.Table(w, "ACTOR KIND STATE SINCE RESTARTS MAILBOX PATH REASON", rows)
 }
 
 // findActor is the path of the one actor that name means.
@@ -104,9 +100,9 @@ func actorPath(tree admin.ActorNode, name string) (string, error) {
 	case 1:
 		return meant[0], nil
 	case 0:
-		return "", fmt.Errorf("actor %s: %w; there are: %s", name, admin.ErrNotFound, orDash(strings.Join(all, ", ")))
+		return "", fmt.Errorf("actor %s: %w; there are: %s", name, admin.ErrNotFound, cli.OrDash(strings.Join(all, ", ")))
 	}
-	return "", &usageError{fmt.Errorf("actor %s may be any of %s", name, strings.Join(meant, ", "))}
+	return "", &cli.UsageError{Err: fmt.Errorf("actor %s may be any of %s", name, strings.Join(meant, ", "))}
 }
 
 func isCalled(path, name string) bool {
@@ -128,7 +124,7 @@ func newActorInspect() *cobra.Command {
   sluice actor inspect agent/a1 -o json`,
 		Args: cobra.ExactArgs(1),
 	}
-	form, client := withOutput(cmd), withServer(cmd)
+	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := client()
 		if err != nil {
@@ -143,7 +139,7 @@ func newActorInspect() *cobra.Command {
 			return err
 		}
 		if *form == "json" {
-			return writeJSON(cmd.OutOrStdout(), n)
+			return cli.WriteJSON(cmd.OutOrStdout(), n)
 		}
 		return writeActor(cmd.OutOrStdout(), n)
 	}
@@ -153,8 +149,8 @@ func newActorInspect() *cobra.Command {
 func writeActor(w io.Writer, n admin.ActorNode) error {
 	rows := [][]string{
 		{"path", n.Path}, {"kind", n.Kind},
-		{"state", fmt.Sprintf("%s for %s", n.State, ago(n.Since))},
-		{"reason", orDash(n.Reason)},
+		{"state", fmt.Sprintf("%s for %s", n.State, cli.Ago(n.Since))},
+		{"reason", cli.OrDash(n.Reason)},
 		{"restarts", fmt.Sprint(n.Restarts)},
 		{"mailbox", fmt.Sprint(n.Mailbox)},
 	}
@@ -164,13 +160,13 @@ func writeActor(w io.Writer, n admin.ActorNode) error {
 	for _, c := range n.Children {
 		rows = append(rows, []string{"child", fmt.Sprintf("%s %s", c.Path, c.State)})
 	}
-	if err := table(w, "FIELD VALUE", rows); err != nil {
+	if err := cli.Table(w, "FIELD VALUE", rows); err != nil {
 		return err
 	}
 	if n.Failure == "" {
 		return nil
 	}
-	_, err := fmt.Fprintf(w, "\nlast failure, %s ago:\n%s\n", ago(n.FailedAt), terminal.EscapeLines(n.Failure))
+	_, err := fmt.Fprintf(w, "\nlast failure, %s ago:\n%s\n", cli.Ago(n.FailedAt), terminal.EscapeLines(n.Failure))
 	return err
 }
 
@@ -182,7 +178,7 @@ func newDisturb(verb, short string, do func(*admin.Client, context.Context, stri
   sluice actor %s agent/a1/channel/c1 --server /var/lib/sluice`, verb, verb),
 		Args: cobra.ExactArgs(1),
 	}
-	form, client := withOutput(cmd), withServer(cmd)
+	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := client()
 		if err != nil {
@@ -196,7 +192,7 @@ func newDisturb(verb, short string, do func(*admin.Client, context.Context, stri
 			return err
 		}
 		if *form == "json" {
-			return writeJSON(cmd.OutOrStdout(), map[string]string{verb: path})
+			return cli.WriteJSON(cmd.OutOrStdout(), map[string]string{verb: path})
 		}
 		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s %s: done; `sluice actor tree` shows it come back\n", verb, path)
 		return err

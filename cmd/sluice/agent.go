@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/topologies"
@@ -50,13 +51,13 @@ file that cannot run is refused with its reason, and the one before runs on.`,
 	l.StringArrayVarP(&f.files, "conf-file", "f", nil, "configuration file; of several, later ones override earlier ones")
 	l.StringArrayVarP(&f.uris, "conf-uri", "u", nil, "configuration as file:/path; when given, -f is not read")
 	l.StringVarP(&f.confDir, "conf", "c", "", "Flume's configuration directory; relative files and Hadoop's core-site.xml are looked for here too")
-	withProperties(cmd, &f.properties)
+	cli.WithProperties(cmd, &f.properties)
 	l.BoolVar(&f.noReload, "no-reload-conf", false, "do not look for changes of the configuration")
 	l.IntVarP(&f.interval, "poll-interval", "i", 30, "seconds between looks at the configuration (changes are noticed at once where the system tells)")
 	l.BoolVar(&f.lenient, "lenient", false, "drop faulty components and run the rest, as Flume does")
 	l.BoolVarP(&f.dryRun, "dryrun", "d", false, "print what would run, and all that is wrong with it, and do not run it")
 	l.BoolVar(&f.readyJSON, "ready-json", false, "print one JSON line on stdout when everything runs")
-	withCompat(cmd, &f.compat)
+	cli.WithCompat(cmd, &f.compat)
 	f.node = withNodeFlags(cmd, map[string]string{"allow-exec": "true"}, "data", "http", "http-hosts",
 		"kafka", "kafka-advertise", "auto-create-topics", "flush", "drain",
 		"store-value-threshold", "store-min-free", "memory-limit", "memory-budget", "validate-batches", "allow-chaos", "insecure-public", "log-level")
@@ -95,7 +96,7 @@ func flumeArgs(args []string) error {
 		}
 		name, _, _ := strings.Cut(a, "=")
 		if what, ok := unsupported[name]; ok {
-			return &usageError{fmt.Errorf("%s: %s is not something sluice does; write the configuration to a file and name it with -f", name, what)}
+			return &cli.UsageError{Err: fmt.Errorf("%s: %s is not something sluice does; write the configuration to a file and name it with -f", name, what)}
 		}
 	}
 	return nil
@@ -103,18 +104,18 @@ func flumeArgs(args []string) error {
 
 func runAgent(cmd *cobra.Command, f *agentFlags) error {
 	if f.name == "" {
-		return &usageError{fmt.Errorf("no agent named; want -n NAME\n%s", hint(cmd))}
+		return &cli.UsageError{Err: fmt.Errorf("no agent named; want -n NAME\n%s", cli.Hint(cmd))}
 	}
 	paths, err := f.paths()
 	if err != nil {
 		return err
 	}
-	properties, err := parseProperties(f.properties)
+	properties, err := cli.ParseProperties(f.properties)
 	if err != nil {
 		return err
 	}
 	if f.interval < 1 {
-		return &usageError{fmt.Errorf("-i %d: want at least 1 second", f.interval)}
+		return &cli.UsageError{Err: fmt.Errorf("-i %d: want at least 1 second", f.interval)}
 	}
 	warnJava(cmd, f.confDir)
 	if f.confDir != "" { // an hdfs sink looks there for Hadoop's core-site.xml
@@ -124,7 +125,7 @@ func runAgent(cmd *cobra.Command, f *agentFlags) error {
 	}
 	def, err := admin.ReadDefinition(admin.Definition{Agent: f.name, Lenient: f.lenient, Compat: f.compat, Properties: properties}, paths...)
 	if err != nil {
-		return &exitError{exitConfig, err}
+		return &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
 	cfg, err := f.node.read()
 	if err != nil {
@@ -144,7 +145,7 @@ func runAgent(cmd *cobra.Command, f *agentFlags) error {
 			return fmt.Errorf("no --data, and no home directory: %w", err)
 		}
 		if cfg.Dir, why, err = config.AgentDir(&t.Agents[0], home); err != nil {
-			return &exitError{exitConfig, err}
+			return &cli.ExitError{Code: cli.ExitConfig, Err: err}
 		}
 	}
 	if cfg.Dir, err = filepath.Abs(cfg.Dir); err != nil {
@@ -161,7 +162,7 @@ func runAgent(cmd *cobra.Command, f *agentFlags) error {
 	outliveReaders()
 	tellFaults(cmd.ErrOrStderr(), faults, def)
 	o := processOptions{config: cfg, load: runs(cfg.AllowExec), readyJSON: f.readyJSON, monitoring: properties,
-		stdout: cmd.OutOrStdout(), stderr: cmd.ErrOrStderr(), log: newLogger(cmd.ErrOrStderr(), cfg.LogLevel)}
+		stdout: cmd.OutOrStdout(), stderr: cmd.ErrOrStderr(), log: cli.NewLogger(cmd.ErrOrStderr(), cfg.LogLevel)}
 	if !f.noReload {
 		o.reload = time.Duration(f.interval) * time.Second
 	}
@@ -193,8 +194,8 @@ func dryRun(w io.Writer, t *topologies.Topology, v validated) error {
 	if err := writeValidated(w, "table", []validated{v}); err != nil {
 		return err
 	}
-	if errors, _, _ := countFaults(v.Faults); errors > 0 {
-		return &exitError{exitConfig, nil}
+	if errors, _, _ := cli.CountFaults(v.Faults); errors > 0 {
+		return &cli.ExitError{Code: cli.ExitConfig, Err: nil}
 	}
 	return nil
 }
@@ -205,7 +206,7 @@ func (f *agentFlags) paths() ([]string, error) {
 	for _, u := range f.uris {
 		path, ok := strings.CutPrefix(u, "file:")
 		if !ok {
-			return nil, &usageError{fmt.Errorf("-u %s: only file: URIs are read; fetch it to a file and name it with -f", u)}
+			return nil, &cli.UsageError{Err: fmt.Errorf("-u %s: only file: URIs are read; fetch it to a file and name it with -f", u)}
 		}
 		paths = append(paths, "/"+strings.TrimLeft(path, "/"))
 	}
@@ -213,11 +214,11 @@ func (f *agentFlags) paths() ([]string, error) {
 		return paths, nil
 	}
 	if len(f.files) == 0 {
-		return nil, &usageError{fmt.Errorf("no configuration named; want -f FILE")}
+		return nil, &cli.UsageError{Err: fmt.Errorf("no configuration named; want -f FILE")}
 	}
 	for _, p := range f.files {
 		if _, err := os.Stat(p); os.IsNotExist(err) && f.confDir != "" && !filepath.IsAbs(p) {
-			if inDir := filepath.Join(f.confDir, p); fileText(inDir) != nil {
+			if inDir := filepath.Join(f.confDir, p); cli.FileText(inDir) != nil {
 				p = inDir
 			}
 		}

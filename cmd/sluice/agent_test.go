@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 )
 
 func TestAgentTakesFlumesWaysOfNamingFiles(t *testing.T) {
@@ -44,8 +46,8 @@ func TestAgentRefusesWhatWouldRunSomethingElse(t *testing.T) {
 		"agent -n a1 -f x surplus":           "unknown command",
 	} {
 		var out, errs bytes.Buffer
-		if code := run(strings.Fields(args), &out, &errs); code != exitUsage || !strings.Contains(errs.String(), want) {
-			t.Errorf("sluice %s: exit %d, %s; want %d and %q", args, code, &errs, exitUsage, want)
+		if code := run(strings.Fields(args), &out, &errs); code != cli.ExitUsage || !strings.Contains(errs.String(), want) {
+			t.Errorf("sluice %s: exit %d, %s; want %d and %q", args, code, &errs, cli.ExitUsage, want)
 		}
 	}
 }
@@ -95,7 +97,7 @@ a1.sinks.k1.channel = `
 		says []string
 	}{
 		"c1": {0, []string{"r1", "c1", "k1", "0 errors, 0 warnings, 1 note; would run: a1", store}},
-		"c2": {exitConfig, []string{"SL0112"}},
+		"c2": {cli.ExitConfig, []string{"SL0112"}},
 	} {
 		writeFile(t, conf, text+channel)
 		var out bytes.Buffer
@@ -133,13 +135,13 @@ a1.sinks.k1.channel = c1
 `)
 	var out bytes.Buffer
 	code := run([]string{"agent", "-n", "a1", "-c", conf, "-f", "flume.conf", "--data", filepath.Join(dir, "store"), "-d"}, &out, &out)
-	if code != exitConfig || !strings.Contains(out.String(), "hdfs://nn:8020") {
-		t.Errorf("exit %d, want %d and that the path is on hdfs://nn:8020:\n%s", code, exitConfig, &out)
+	if code != cli.ExitConfig || !strings.Contains(out.String(), "hdfs://nn:8020") {
+		t.Errorf("exit %d, want %d and that the path is on hdfs://nn:8020:\n%s", code, cli.ExitConfig, &out)
 	}
 }
 
 func TestASystemPropertyMayHoldAnything(t *testing.T) {
-	got, err := parseProperties([]string{"a=b=c", "alone", "empty="})
+	got, err := cli.ParseProperties([]string{"a=b=c", "alone", "empty="})
 	if err != nil || got["a"] != "b=c" || len(got) != 3 {
 		t.Errorf("got %q, %v; want a to be b=c, and alone and empty to be there", got, err)
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
@@ -98,7 +99,7 @@ func (c *avroClient) connect(props, host string, port int) error {
 		addresses = []string{net.JoinHostPort(host, strconv.Itoa(port))}
 	}
 	if len(addresses) == 0 {
-		return &usageError{errors.New("no agent is named: want -H HOST -p PORT, or -P FILE with hosts")}
+		return &cli.UsageError{Err: errors.New("no agent is named: want -H HOST -p PORT, or -P FILE with hosts")}
 	}
 	for _, address := range addresses {
 		texts := map[string]string{}
@@ -220,7 +221,7 @@ func (c *avroClient) send(ctx context.Context, name string, in io.Reader) error 
 		case ctx.Err() == nil:
 			err = <-read
 		}
-		fmt.Fprintf(c.notes, "%s: %s stored\n", name, plural(sent, "event"))
+		fmt.Fprintf(c.notes, "%s: %s stored\n", name, cli.Plural(sent, "event"))
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"os/signal"
 	"path/filepath"
 	"strings"
@@ -13,8 +12,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/backup"
@@ -34,12 +33,12 @@ time. sluice restore brings a backup back.`,
   sluice backup ~/.flume/sluice/a1 /backups/a1.backup -o json`,
 		Args: cobra.ExactArgs(2),
 	}
-	form := withOutput(cmd)
+	form := cli.WithOutput(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		dir, file, report := args[0], args[1], cmd.OutOrStdout()
 		if file == "-" {
-			if isTerminal(report) {
-				return &usageError{errors.New("a backup is binary data: redirect standard output, or name a file")}
+			if cli.IsTerminal(report) {
+				return &cli.UsageError{Err: errors.New("a backup is binary data: redirect standard output, or name a file")}
 			}
 			report = cmd.ErrOrStderr()
 		}
@@ -48,7 +47,7 @@ time. sluice restore brings a backup back.`,
 			return backupError("back up "+dir, err)
 		}
 		if *form == "json" {
-			return writeJSON(report, backupJSON{s, dir, file})
+			return cli.WriteJSON(report, backupJSON{s, dir, file})
 		}
 		_, err = fmt.Fprintf(report, "backed up %s to %s: %s\n", dir, file, describeBackup(s))
 		return err
@@ -58,7 +57,7 @@ time. sluice restore brings a backup back.`,
 
 func runBackup(cmd *cobra.Command, dir, file string) (s backup.Summary, err error) {
 	if strings.Contains(dir, "://") {
-		return s, &usageError{errors.New("name the node's data directory: backups are not served over TCP, which every local user can reach")}
+		return s, &cli.UsageError{Err: errors.New("name the node's data directory: backups are not served over TCP, which every local user can reach")}
 	}
 	if file != "-" {
 		if err := backup.CheckTarget(file); err != nil {
@@ -73,18 +72,18 @@ func runBackup(cmd *cobra.Command, dir, file string) (s backup.Summary, err erro
 		return s, err
 	}
 	defer func() { err = errors.Join(err, from.Close()) }()
-	progress := newByteProgress(cmd.ErrOrStderr(), "backing up")
-	defer progress.end()
+	progress := cli.NewByteProgress(cmd.ErrOrStderr(), "backing up")
+	defer progress.End()
 	if file == "-" {
-		s, err = backup.Copy(ctx, cmd.OutOrStdout(), from, progress.update)
+		s, err = backup.Copy(ctx, cmd.OutOrStdout(), from, progress.Update)
 	} else {
-		s, err = backup.Save(ctx, file, dir, from, progress.update)
+		s, err = backup.Save(ctx, file, dir, from, progress.Update)
 	}
 	switch {
 	case err != nil && ctx.Err() != nil && cmd.Context().Err() == nil:
-		err = &exitError{exitTerminated, err}
+		err = &cli.ExitError{Code: cli.ExitTerminated, Err: err}
 	case errors.Is(err, backup.ErrDamaged): // the stream broke off
-		err = &exitError{exitUnreachable, errors.New("the backup is incomplete: the node stopped, or gave up on a target that stalled for a minute; see its log")}
+		err = &cli.ExitError{Code: cli.ExitUnreachable, Err: errors.New("the backup is incomplete: the node stopped, or gave up on a target that stalled for a minute; see its log")}
 	}
 	return s, err
 }
@@ -99,7 +98,7 @@ func openBackup(ctx context.Context, dir string, stderr io.Writer) (io.ReadClose
 	if !errors.Is(unreachable, admin.ErrUnreachable) {
 		return from, unreachable
 	}
-	from, err = backup.OpenStopped(dir, backup.Header{Version: version}, persistence.Options{Log: newLogger(stderr, "warn")})
+	from, err = backup.OpenStopped(dir, backup.Header{Version: version}, persistence.Options{Log: cli.NewLogger(stderr, "warn")})
 	if errors.Is(err, persistence.ErrInUse) {
 		return nil, fmt.Errorf("%w, but %w; if the node is starting or stopping, try again", err, unreachable)
 	}
@@ -114,7 +113,7 @@ type backupJSON struct {
 }
 
 func describeBackup(s backup.Summary) string {
-	text := fmt.Sprintf("%s, %s, as of %s", plural(s.Logs, "log"), binarySize(s.Bytes), s.Taken.Local().Format(time.RFC3339))
+	text := fmt.Sprintf("%s, %s, as of %s", cli.Plural(s.Logs, "log"), cli.BinarySize(s.Bytes), s.Taken.Local().Format(time.RFC3339))
 	if s.Node != "" {
 		text = fmt.Sprintf("node %q, %s", s.Node, text)
 	}
@@ -125,7 +124,7 @@ func describeBackup(s backup.Summary) string {
 func backupError(doing string, err error) error {
 	err = fmt.Errorf("%s: %w", doing, err)
 	if errors.Is(err, backup.ErrDamaged) || errors.Is(err, backup.ErrNodeDisk) {
-		return &exitError{exitDisk, err}
+		return &cli.ExitError{Code: cli.ExitDisk, Err: err}
 	}
 	return err
 }
@@ -140,9 +139,4 @@ func withCopyHint(err error) error {
 		return err
 	}
 	return fmt.Errorf("%w\n%s; otherwise see sluice check %s", err, copyHint, damaged.Dir)
-}
-
-func isTerminal(stream any) bool {
-	f, ok := stream.(*os.File)
-	return ok && term.IsTerminal(int(f.Fd()))
 }

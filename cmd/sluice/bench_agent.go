@@ -16,6 +16,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/e2e/check"
 	"github.com/sluicehq/sluice/e2e/gen"
 )
@@ -48,7 +49,7 @@ of the complete output. CPU and memory are the agent's alone. Medians of the run
   sluice bench agent --workload a,b --lines 5200000 --runs 5 -o json`,
 		Args: cobra.NoArgs,
 	}
-	form := withOutput(cmd)
+	form := cli.WithOutput(cmd)
 	l := cmd.Flags()
 	l.StringSliceVar(&f.workloads, "workload", []string{"a", "b", "c", "d", "e"}, "which to run")
 	l.IntVar(&f.lines, "lines", gen.Full, "lines of input")
@@ -58,11 +59,11 @@ of the complete output. CPU and memory are the agent's alone. Medians of the run
 	l.BoolVar(&f.keep, "keep", false, "keep the directory")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if f.lines < 1 || f.lines > 100_000_000 || f.runs < 1 {
-			return &usageError{errors.New("want --lines from 1 to 100000000 and at least one run")}
+			return &cli.UsageError{Err: errors.New("want --lines from 1 to 100000000 and at least one run")}
 		}
 		for _, w := range f.workloads {
 			if _, ok := workloads[w]; !ok {
-				return &usageError{fmt.Errorf("--workload %s: want some of a, b, c, d, e", w)}
+				return &cli.UsageError{Err: fmt.Errorf("--workload %s: want some of a, b, c, d, e", w)}
 			}
 		}
 		return benchAgent(cmd, f, *form)
@@ -166,14 +167,14 @@ func benchAgent(cmd *cobra.Command, f *benchFlags, form string) error {
 		results = append(results, medians(runs))
 	}
 	if form == "json" {
-		return writeJSON(cmd.OutOrStdout(), results)
+		return cli.WriteJSON(cmd.OutOrStdout(), results)
 	}
 	var rows [][]string
 	for _, m := range results {
 		rows = append(rows, []string{m.Workload, fmt.Sprint(m.Runs), fmt.Sprint(m.Lines), fmt.Sprintf("%.2f", m.Seconds), fmt.Sprintf("%.0f", m.PerSec/1000),
 			fmt.Sprintf("%.0f", m.MBPerSec), fmt.Sprintf("%.2f", m.CPUPerGB), fmt.Sprintf("%.0f", m.PeakMB), fmt.Sprint(m.Twice)})
 	}
-	return table(cmd.OutOrStdout(), "WORKLOAD RUNS LINES SECONDS KLINES/S MB/S CPU-S/GB PEAK-MB DUPLICATES", rows)
+	return cli.Table(cmd.OutOrStdout(), "WORKLOAD RUNS LINES SECONDS KLINES/S MB/S CPU-S/GB PEAK-MB DUPLICATES", rows)
 }
 
 // writeInput makes the input unless it is there already.

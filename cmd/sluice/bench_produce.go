@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -66,7 +67,7 @@ With --rate records go out evenly, each on its own (linger 0): that is the way t
   sluice bench produce --rate 10000 --records 60000 --partitions 1 -o json`,
 		Args: cobra.NoArgs,
 	}
-	broker, form := withBroker(cmd).withConfig(cmd, "config", "property"), withOutput(cmd)
+	broker, form := withBroker(cmd).withConfig(cmd, "config", "property"), cli.WithOutput(cmd)
 	l := cmd.Flags()
 	b := &benchProduce{}
 	l.StringVarP(&b.topic, "topic", "t", "sluice-bench", "the topic")
@@ -79,7 +80,7 @@ With --rate records go out evenly, each on its own (linger 0): that is the way t
 	compression := l.String("compression", "none", "none, gzip, snappy, lz4 or zstd")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if b.records < 1 || b.size < 8 || b.size > 8<<20 || b.partitions < 1 {
-			return &usageError{errors.New("want --records and --partitions above 0 and --size from 8 to 8388608")}
+			return &cli.UsageError{Err: errors.New("want --records and --partitions above 0 and --size from 8 to 8388608")}
 		}
 		broker.extra = append([]string{"acks=" + *acks, "compression.type=" + *compression}, broker.extra...)
 		c, err := broker.read(cmd, clientprops.Producer)
@@ -103,9 +104,9 @@ With --rate records go out evenly, each on its own (linger 0): that is the way t
 			return err
 		}
 		if *form == "json" {
-			return writeJSON(cmd.OutOrStdout(), r)
+			return cli.WriteJSON(cmd.OutOrStdout(), r)
 		}
-		return table(cmd.OutOrStdout(), rateHead, [][]string{r.row()})
+		return cli.Table(cmd.OutOrStdout(), rateHead, [][]string{r.row()})
 	}
 	return cmd
 }
@@ -147,8 +148,8 @@ func (b *benchProduce) run(cmd *cobra.Command, c *clientprops.Client) (rateRow, 
 	ctx, cancel := context.WithCancelCause(cmd.Context())
 	defer cancel(nil)
 	values := randomValues(b.size)
-	progress := newProgress(cmd.ErrOrStderr(), b.records)
-	defer progress.end()
+	progress := cli.NewProgress(cmd.ErrOrStderr(), b.records)
+	defer progress.End()
 	var mu sync.Mutex
 	var took []time.Duration
 	every := max(b.records/100_000, 1) // as many times as memory is for
@@ -169,7 +170,7 @@ func (b *benchProduce) run(cmd *cobra.Command, c *clientprops.Client) (rateRow, 
 				cancel(refusal("produce to "+r.Topic, err, ""))
 				return
 			}
-			progress.add(1)
+			progress.Add(1)
 			if i%every == 0 {
 				mu.Lock()
 				took = append(took, time.Since(sent))
@@ -215,7 +216,7 @@ func newBenchConsume() *cobra.Command {
   sluice bench consume --topic orders -o json`,
 		Args: cobra.NoArgs,
 	}
-	broker, form := withBroker(cmd).withConfig(cmd, "config", "property"), withOutput(cmd)
+	broker, form := withBroker(cmd).withConfig(cmd, "config", "property"), cli.WithOutput(cmd)
 	topic := cmd.Flags().StringP("topic", "t", "sluice-bench", "the topic")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		r, err := benchConsume(cmd, broker, *topic)
@@ -223,9 +224,9 @@ func newBenchConsume() *cobra.Command {
 			return err
 		}
 		if *form == "json" {
-			return writeJSON(cmd.OutOrStdout(), r)
+			return cli.WriteJSON(cmd.OutOrStdout(), r)
 		}
-		return table(cmd.OutOrStdout(), rateHead, [][]string{r.row()})
+		return cli.Table(cmd.OutOrStdout(), rateHead, [][]string{r.row()})
 	}
 	return cmd
 }
@@ -267,8 +268,8 @@ func benchConsume(cmd *cobra.Command, broker *brokerFlags, topic string) (rateRo
 		return rateRow{}, err
 	}
 	defer cl.Close()
-	progress := newProgress(cmd.ErrOrStderr(), total)
-	defer progress.end()
+	progress := cli.NewProgress(cmd.ErrOrStderr(), total)
+	defer progress.End()
 	began := time.Now()
 	var records, bytes int64
 	took := time.Nanosecond // until the last record
@@ -291,7 +292,7 @@ func benchConsume(cmd *cobra.Command, broker *brokerFlags, topic string) (rateRo
 			left.read(r)
 		})
 		records += int64(fs.NumRecords())
-		progress.add(int64(fs.NumRecords()))
+		progress.Add(int64(fs.NumRecords()))
 		took = time.Since(began)
 	}
 	return rate(records, bytes, took), nil

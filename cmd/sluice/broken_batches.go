@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 	"github.com/sluicehq/sluice/topologies/fetchguard"
 )
@@ -14,7 +15,7 @@ import (
 func skipBrokenBatches(cmd *cobra.Command, c *clientprops.Client) (err error) {
 	guard := fetchguard.New(func(s fetchguard.Skipped) { _, _ = fmt.Fprintln(cmd.ErrOrStderr(), "warning:", s) })
 	if c.Options, err = guard.Options(c.Options); err != nil {
-		return &exitError{exitConfig, err}
+		return &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
 	return nil
 }

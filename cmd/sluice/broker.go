@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
@@ -57,7 +57,7 @@ func (f *brokerFlags) read(cmd *cobra.Command, side clientprops.Side) (*clientpr
 	if f.file != "" {
 		read, err := clientprops.ReadFile(f.file, side)
 		if err != nil {
-			return nil, &exitError{exitConfig, err}
+			return nil, &cli.ExitError{Code: cli.ExitConfig, Err: err}
 		}
 		settings = read
 	}
@@ -71,7 +71,7 @@ func (f *brokerFlags) read(cmd *cobra.Command, side clientprops.Side) (*clientpr
 	for _, x := range f.extra {
 		name, value, ok := strings.Cut(x, "=")
 		if !ok {
-			return nil, &usageError{fmt.Errorf("%q: want name=value", x)}
+			return nil, &cli.UsageError{Err: fmt.Errorf("%q: want name=value", x)}
 		}
 		settings = append(settings, clientprops.Setting{Name: name, Value: value})
 	}
@@ -80,7 +80,7 @@ func (f *brokerFlags) read(cmd *cobra.Command, side clientprops.Side) (*clientpr
 		c.Options, err = withFailover(c.Options)
 	}
 	if err != nil {
-		return nil, &exitError{exitConfig, err}
+		return nil, &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
 	if !f.asking {
 		for _, r := range c.Remarks {
@@ -94,7 +94,7 @@ func (f *brokerFlags) read(cmd *cobra.Command, side clientprops.Side) (*clientpr
 func dial(ctx context.Context, servers []string, options ...kgo.Opt) (*kgo.Client, error) {
 	cl, err := kgo.NewClient(options...)
 	if err != nil {
-		return nil, &exitError{exitConfig, err}
+		return nil, &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
 	if err := reach(ctx, servers, cl); err != nil {
 		cl.Close()
@@ -114,7 +114,7 @@ func reach(ctx context.Context, servers []string, cl *kgo.Client) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	}
-	return &exitError{exitUnreachable, fmt.Errorf("no Kafka broker answers at %s (%w); start one: sluice serve",
+	return &cli.ExitError{Code: cli.ExitUnreachable, Err: fmt.Errorf("no Kafka broker answers at %s (%w); start one: sluice serve",
 		strings.Join(servers, ","), lastOf(err))}
 }
 
@@ -160,37 +160,6 @@ func (f *brokerFlags) requested(cmd *cobra.Command, ask func(ctx context.Context
 	return ask(ctx, cl)
 }
 
-// outcome tells what came of one thing of several: with -o json as a value, else
-// as a line.
-type outcome struct {
-	form *string
-	out  io.Writer
-	done []any
-	errs []error
-}
-
-func outcomes(cmd *cobra.Command, form *string) *outcome {
-	return &outcome{form: form, out: cmd.OutOrStdout(), done: []any{}}
-}
-
-func (o *outcome) failed(err error) { o.errs = append(o.errs, err) }
-
-func (o *outcome) did(value any, format string, args ...any) {
-	if o.done = append(o.done, value); *o.form != "json" {
-		fmt.Fprintln(o.out, terminal.Escape(fmt.Sprintf(format, args...)))
-	}
-}
-
-// end is the command's error, after the values.
-func (o *outcome) end() error {
-	if *o.form == "json" {
-		if err := writeJSON(o.out, o.done); err != nil {
-			return err
-		}
-	}
-	return together(o.errs)
-}
-
 // refusal is a broker's answer in one sentence: what was asked, the code, what
 // it means, and what else the broker said.
 func refusal(what string, err error, more string) error {
@@ -212,14 +181,6 @@ func refusal(what string, err error, more string) error {
 	return fmt.Errorf("%s: %s: %s", what, ke.Message, terminal.Escape(strings.TrimSuffix(strings.TrimPrefix(more, ke.Message+": "), ".")))
 }
 
-// together is all the errors as one, each on its line.
-func together(errs []error) error {
-	if len(errs) == 1 {
-		return errs[0]
-	}
-	return errors.Join(errs...)
-}
-
 // pairs reads k=v pairs. A value may be in brackets: [a,b].
 func pairs(flag string, given []string) (map[string]*string, error) {
 	m := map[string]*string{}
@@ -227,7 +188,7 @@ func pairs(flag string, given []string) (map[string]*string, error) {
 		k, v, ok := strings.Cut(g, "=")
 		k, v = strings.TrimSpace(k), strings.TrimSpace(v)
 		if !ok || k == "" {
-			return nil, &usageError{fmt.Errorf("--%s %s: want name=value", flag, g)}
+			return nil, &cli.UsageError{Err: fmt.Errorf("--%s %s: want name=value", flag, g)}
 		}
 		v = strings.TrimSuffix(strings.TrimPrefix(v, "["), "]")
 		m[k] = &v

@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -43,7 +44,7 @@ wrong with them, and how many partitions, sinks and nodes carry --rate records a
   sluice capacity --rate 50000 --size 1024 --replicas 3 orders.yaml -o json`,
 		Args: cobra.ExactArgs(1),
 	}
-	form, def := withOutput(cmd), withDefinition(cmd)
+	form, def := cli.WithOutput(cmd), cli.WithDefinition(cmd)
 	l := cmd.Flags()
 	l.Float64Var(&f.seconds, "seconds", 1.5, "how long each stage is measured")
 	l.Float64Var(&f.rate, "rate", 0, "records a second to plan for; 0: what FILE limits itself to, else 100000")
@@ -55,20 +56,20 @@ wrong with them, and how many partitions, sinks and nodes carry --rate records a
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		switch {
 		case !(f.seconds > 0 && f.seconds <= 600):
-			return &usageError{fmt.Errorf("--seconds %v: want more than 0, at most 600", f.seconds)}
+			return &cli.UsageError{Err: fmt.Errorf("--seconds %v: want more than 0, at most 600", f.seconds)}
 		case !(f.rate >= 0 && f.rate <= 1e12):
-			return &usageError{fmt.Errorf("--rate %v: want records a second, from 0 on", f.rate)}
+			return &cli.UsageError{Err: fmt.Errorf("--rate %v: want records a second, from 0 on", f.rate)}
 		case f.size != 0 && (f.size < 8 || f.size > capacitySizeMax):
-			return &usageError{fmt.Errorf("--size %d: want 8 to %d bytes", f.size, capacitySizeMax)}
+			return &cli.UsageError{Err: fmt.Errorf("--size %d: want 8 to %d bytes", f.size, capacitySizeMax)}
 		case f.replicas < 0 || f.replicas > 1000:
-			return &usageError{fmt.Errorf("--replicas %d: want 1 to 1000", f.replicas)}
+			return &cli.UsageError{Err: fmt.Errorf("--replicas %d: want 1 to 1000", f.replicas)}
 		}
-		d, err := def.read(args...)
+		d, err := def.Read(args...)
 		if err != nil {
 			return err
 		}
 		t, faults := loader(false)(d)
-		if t == nil || len(t.Agents)+len(t.Topics) == 0 || !(def.lenient || def.compat) && topologies.Failed(faults, d.Agent) {
+		if t == nil || len(t.Agents)+len(t.Topics) == 0 || !(def.Lenient || def.Compat) && topologies.Failed(faults, d.Agent) {
 			return &admin.ConfigError{Faults: faults}
 		}
 		return runCapacity(cmd, f, *form, t, args[0])
@@ -157,10 +158,10 @@ func runCapacity(cmd *cobra.Command, f *capacityFlags, form string, t *topologie
 	}
 	report.conclude(ways, k, done)
 	if len(report.Stages) > 0 && !report.anything() {
-		err = &exitError{exitFailed, errors.New("nothing could be measured; the reasons are above")}
+		err = &cli.ExitError{Code: cli.ExitFailed, Err: errors.New("nothing could be measured; the reasons are above")}
 	}
 	if form == "json" {
-		return errors.Join(writeJSON(cmd.OutOrStdout(), report), err)
+		return errors.Join(cli.WriteJSON(cmd.OutOrStdout(), report), err)
 	}
 	return errors.Join(report.write(cmd.OutOrStdout()), err)
 }
@@ -168,8 +169,8 @@ func runCapacity(cmd *cobra.Command, f *capacityFlags, form string, t *topologie
 // measureAll runs one job after the other. One that cannot be measured says why;
 // only an interruption ends them all.
 func measureAll(ctx context.Context, w io.Writer, jobs []capacityJob) ([]capacityPart, error) {
-	progress := newProgress(w, int64(len(jobs)))
-	defer progress.end()
+	progress := cli.NewProgress(w, int64(len(jobs)))
+	defer progress.End()
 	var done []capacityPart
 	for _, j := range jobs {
 		if err := ctx.Err(); err != nil {
@@ -188,7 +189,7 @@ func measureAll(ctx context.Context, w io.Writer, jobs []capacityJob) ([]capacit
 			}
 		}
 		done = append(done, p)
-		progress.add(1)
+		progress.Add(1)
 	}
 	return done, nil
 }

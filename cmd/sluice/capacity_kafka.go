@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/node"
 )
@@ -47,7 +48,7 @@ func (k *kafkaCapacity) jobs() []capacityJob {
 			return measure(ctx)
 		}}
 	}
-	all := plural(k.partitions, "partition")
+	all := cli.Plural(k.partitions, "partition")
 	return []capacityJob{
 		job("partition", "one", "actor", func(ctx context.Context) (flow, error) { return k.append(ctx, oneTopic, 1) }),
 		job("broker", all, "actors", func(ctx context.Context) (flow, error) { return k.append(ctx, brokTopic, k.partitions) }),

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"io"
 	"strconv"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 )
 
 // figure is a rate for people: three digits say more than a machine can repeat.
@@ -24,7 +26,7 @@ func figure(v float64) string {
 }
 
 func (r *capacityReport) write(w io.Writer) error {
-	fmt.Fprintf(w, "%s: records of %d bytes (%s), %s, %v s a stage\n\n", r.File, r.Asked.Size, r.Asked.SizeFrom, plural(r.Cores, "core"), r.Seconds)
+	fmt.Fprintf(w, "%s: records of %d bytes (%s), %s, %v s a stage\n\n", r.File, r.Asked.Size, r.Asked.SizeFrom, cli.Plural(r.Cores, "core"), r.Seconds)
 	var rows [][]string
 	for _, s := range r.Stages {
 		row := []string{s.Path, s.Stage, s.Name, s.Kind}
@@ -34,7 +36,7 @@ func (r *capacityReport) write(w io.Writer) error {
 		}
 		rows = append(rows, append(row, figure(s.PerSecond), strconv.FormatFloat(s.MBs, 'f', 1, 64), strconv.FormatFloat(s.CPU, 'f', 2, 64)))
 	}
-	if err := table(w, "PATH STAGE NAME KIND RECORDS/S MB/S CPU-US/RECORD", rows); err != nil {
+	if err := cli.Table(w, "PATH STAGE NAME KIND RECORDS/S MB/S CPU-US/RECORD", rows); err != nil {
 		return err
 	}
 	for _, p := range r.Paths {
@@ -110,7 +112,7 @@ func (r *capacityReport) writeNeeds(w io.Writer) error {
 	for _, n := range r.Needs {
 		rows = append(rows, []string{n.Path, n.What, figure(n.One), orUnknown(n.Calm), orUnknown(n.Busy)})
 	}
-	if err := table(w, "PATH NEEDS ONE-DOES AT-70% AT-90%", rows); err != nil {
+	if err := cli.Table(w, "PATH NEEDS ONE-DOES AT-70% AT-90%", rows); err != nil {
 		return err
 	}
 	if a.Replicas > 1 {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -21,9 +22,9 @@ repair) are named too.`,
   sluice check ~/.flume/sluice/a1 -o json`,
 		Args: cobra.ExactArgs(1),
 	}
-	form := withOutput(cmd)
+	form := cli.WithOutput(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		r, err := persistence.Check(args[0], persistence.Options{Log: newLogger(cmd.ErrOrStderr(), "warn")})
+		r, err := persistence.Check(args[0], persistence.Options{Log: cli.NewLogger(cmd.ErrOrStderr(), "warn")})
 		if err != nil {
 			return err
 		}
@@ -33,7 +34,7 @@ repair) are named too.`,
 		if len(r.Doubts) > 0 {
 			fmt.Fprintln(cmd.ErrOrStderr(), copyHint)
 			fmt.Fprintf(cmd.ErrOrStderr(), "to go on from what is left: sluice repair %s --accept-loss\n", args[0])
-			return &exitError{exitDisk, nil}
+			return &cli.ExitError{Code: cli.ExitDisk, Err: nil}
 		}
 		return nil
 	}
@@ -77,13 +78,13 @@ func writeReport(w io.Writer, form, dir string, r persistence.Report) error {
 		for _, d := range r.Remarks {
 			out.Remarks = append(out.Remarks, doubtJSON{d.Log, int64(d.First), int64(d.Next), d.What})
 		}
-		return writeJSON(w, out)
+		return cli.WriteJSON(w, out)
 	}
 	var rows [][]string
 	for _, l := range r.Logs {
 		rows = append(rows, []string{l.Name, fmt.Sprint(l.Start), fmt.Sprint(l.Next), fmt.Sprint(int64(l.Next - l.Start)), fmt.Sprint(l.Batches), fmt.Sprint(l.Bytes)})
 	}
-	if err := table(w, "LOG START NEXT RECORDS BATCHES BYTES", rows); err != nil {
+	if err := cli.Table(w, "LOG START NEXT RECORDS BATCHES BYTES", rows); err != nil {
 		return err
 	}
 	for _, d := range r.Remarks {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -33,7 +34,7 @@ func newClusterInfo() *cobra.Command {
   sluice cluster info --server /var/lib/sluice -o json`,
 		Args: cobra.NoArgs,
 	}
-	form, client := withOutput(cmd), withServer(cmd)
+	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		c, err := client()
 		if err != nil {
@@ -44,7 +45,7 @@ func newClusterInfo() *cobra.Command {
 			return err
 		}
 		if *form == "json" {
-			return writeJSON(cmd.OutOrStdout(), s)
+			return cli.WriteJSON(cmd.OutOrStdout(), s)
 		}
 		return writeCluster(cmd.OutOrStdout(), s)
 	}
@@ -65,19 +66,19 @@ func writeCluster(w io.Writer, s admin.ClusterStatus) error {
 		if n.Number == s.Controller {
 			controller = n.Name
 		}
-		rows = append(rows, []string{n.Name, fmt.Sprint(n.Number), state, orDash(n.Kafka), orDash(n.Rack), fmt.Sprint(n.Leaders), fmt.Sprint(n.Replicas), fmt.Sprint(n.Agents)})
+		rows = append(rows, []string{n.Name, fmt.Sprint(n.Number), state, cli.OrDash(n.Kafka), cli.OrDash(n.Rack), fmt.Sprint(n.Leaders), fmt.Sprint(n.Replicas), fmt.Sprint(n.Agents)})
 	}
-	fmt.Fprintf(w, "cluster %s   controller %s   %s, %s   asked %s\n\n", s.ID, controller, plural(s.Topics, "topic"), plural(s.Partitions, "partition"), s.Asked)
-	if err := table(w, "NODE NUMBER STATE KAFKA RACK LEADERS REPLICAS AGENTS", rows); err != nil {
+	fmt.Fprintf(w, "cluster %s   controller %s   %s, %s   asked %s\n\n", s.ID, controller, cli.Plural(s.Topics, "topic"), cli.Plural(s.Partitions, "partition"), s.Asked)
+	if err := cli.Table(w, "NODE NUMBER STATE KAFKA RACK LEADERS REPLICAS AGENTS", rows); err != nil {
 		return err
 	}
 	if len(s.Moves) > 0 {
-		fmt.Fprintf(w, "\n%s on the way:\n", plural(len(s.Moves), "partition"))
+		fmt.Fprintf(w, "\n%s on the way:\n", cli.Plural(len(s.Moves), "partition"))
 		rows = nil
 		for _, m := range s.Moves {
 			rows = append(rows, []string{m.String(), nodeList(m.From), nodeList(m.To)})
 		}
-		if err := table(w, "PARTITION FROM TO", rows); err != nil {
+		if err := cli.Table(w, "PARTITION FROM TO", rows); err != nil {
 			return err
 		}
 	}
@@ -97,7 +98,7 @@ func nodeList(nodes []int32) string {
 	for _, n := range nodes {
 		words = append(words, fmt.Sprint(n))
 	}
-	return orDash(strings.Join(words, ","))
+	return cli.OrDash(strings.Join(words, ","))
 }
 
 func newClusterHealth() *cobra.Command {
@@ -110,7 +111,7 @@ has a leader and every replica is in sync; 1 when not, with each reason on a lin
   sluice cluster health --wait 60s`,
 		Args: cobra.NoArgs,
 	}
-	form, client := withOutput(cmd), withServer(cmd)
+	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
 	wait := cmd.Flags().Duration("wait", 0, "how long to wait for the cluster to be whole")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		c, err := client()
@@ -126,7 +127,7 @@ has a leader and every replica is in sync; 1 when not, with each reason on a lin
 				s, err = now, nil
 				return len(now.Problems()) == 0
 			})
-			if s.ID == "" && exitCode(err) != exitUnreachable {
+			if s.ID == "" && cli.ExitCode(err) != cli.ExitUnreachable {
 				err = werr
 			}
 		}
@@ -138,16 +139,16 @@ has a leader and every replica is in sync; 1 when not, with each reason on a lin
 			if problems == nil {
 				problems = []string{}
 			}
-			err = writeJSON(cmd.OutOrStdout(), map[string]any{"healthy": len(problems) == 0, "problems": problems, "nodes": len(s.Nodes)})
+			err = cli.WriteJSON(cmd.OutOrStdout(), map[string]any{"healthy": len(problems) == 0, "problems": problems, "nodes": len(s.Nodes)})
 		} else if len(problems) == 0 {
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "healthy: %s, %s, every replica in sync\n", plural(len(s.Nodes), "node"), plural(s.Partitions, "partition"))
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "healthy: %s, %s, every replica in sync\n", cli.Plural(len(s.Nodes), "node"), cli.Plural(s.Partitions, "partition"))
 		} else {
 			for _, p := range problems {
 				fmt.Fprintln(cmd.OutOrStdout(), p)
 			}
 		}
 		if err == nil && len(problems) > 0 {
-			return &exitError{exitFailed, nil}
+			return &cli.ExitError{Code: cli.ExitFailed, Err: nil}
 		}
 		return err
 	}
@@ -168,15 +169,15 @@ func awaitMoves(cmd *cobra.Command, c *admin.Client, wait time.Duration, what st
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), wait)
 	defer cancel()
-	p := newPace(cmd.ErrOrStderr(), what)
-	defer p.end()
+	p := cli.NewPace(cmd.ErrOrStderr(), what)
+	defer p.End()
 	err := c.AwaitCluster(ctx, func(s admin.ClusterStatus) bool {
 		n, done := left(s)
-		p.is(n)
+		p.Is(n)
 		return done
 	})
 	if err != nil && ctx.Err() != nil && cmd.Context().Err() == nil {
-		return fmt.Errorf("%s: %s left after %s; it goes on by itself, and sluice cluster info shows how far", what, plural(p.left, "partition"), wait)
+		return fmt.Errorf("%s: %s left after %s; it goes on by itself, and sluice cluster info shows how far", what, cli.Plural(p.Left, "partition"), wait)
 	}
 	return err
 }
@@ -191,7 +192,7 @@ and follow. Agents that are not tied to its disk go to other nodes. --off takes 
   sluice cluster drain n2 --off`,
 		Args: cobra.ExactArgs(1),
 	}
-	form, client := withOutput(cmd), withServer(cmd)
+	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
 	wait := withWait(cmd)
 	off := cmd.Flags().Bool("off", false, "the node takes part again")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -202,10 +203,10 @@ and follow. Agents that are not tied to its disk go to other nodes. --off takes 
 		if err := c.Drain(cmd.Context(), admin.DrainNode{Node: args[0], Off: *off}); err != nil {
 			return err
 		}
-		o := outcomes(cmd, form)
+		o := cli.Outcomes(cmd, *form)
 		if *off {
-			o.did(map[string]any{"node": args[0], "draining": false}, "node %s takes part again", args[0])
-			return o.end()
+			o.Did(map[string]any{"node": args[0], "draining": false}, "node %s takes part again", args[0])
+			return o.End()
 		}
 		sole, err := currentSoleReplicas(cmd.Context(), c, args[0])
 		if err != nil {
@@ -221,8 +222,8 @@ and follow. Agents that are not tied to its disk go to other nodes. --off takes 
 		if len(sole) > 0 {
 			return soleReplicasError(args[0], sole)
 		}
-		o.did(map[string]any{"node": args[0], "draining": true}, "node %s leads nothing any more and gets nothing new", args[0])
-		return o.end()
+		o.Did(map[string]any{"node": args[0], "draining": true}, "node %s leads nothing any more and gets nothing new", args[0])
+		return o.End()
 	}
 	return cmd
 }
@@ -232,7 +233,7 @@ func nodeNames(s admin.ClusterStatus) string {
 	for _, n := range s.Nodes {
 		names = append(names, n.Name)
 	}
-	return orDash(strings.Join(names, ", "))
+	return cli.OrDash(strings.Join(names, ", "))
 }
 
 func newClusterAdd() *cobra.Command {
@@ -246,7 +247,7 @@ spread evenly. A node joins by itself when it is started with --routes to the ot
   sluice cluster add n4 --wait 1h --server http://10.0.0.1:8484`,
 		Args: cobra.ExactArgs(1),
 	}
-	form, client := withOutput(cmd), withServer(cmd)
+	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
 	wait := withWait(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := client()
@@ -262,7 +263,7 @@ spread evenly. A node joins by itself when it is started with --routes to the ot
 				"  sluice serve --node %s --data DIR --cluster HOST:PORT --routes nats://HOST:PORT\n", args[0], args[0])
 		}
 		if *wait == 0 {
-			return &usageError{fmt.Errorf("--wait 0: add waits for the node to join")}
+			return &cli.UsageError{Err: fmt.Errorf("--wait 0: add waits for the node to join")}
 		}
 		ctx, cancel := context.WithTimeout(cmd.Context(), *wait)
 		defer cancel()
@@ -275,7 +276,7 @@ spread evenly. A node joins by itself when it is started with --routes to the ot
 			}
 			return err
 		}
-		return balance(cmd, c, form, *wait, false, fmt.Sprintf("node %s has joined", args[0]))
+		return balance(cmd, c, *form, *wait, false, fmt.Sprintf("node %s has joined", args[0]))
 	}
 	return cmd
 }
@@ -288,7 +289,7 @@ func newClusterBalance() *cobra.Command {
   sluice cluster balance --wait 1h`,
 		Args: cobra.NoArgs,
 	}
-	form, client := withOutput(cmd), withServer(cmd)
+	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
 	wait := withWait(cmd)
 	dry := cmd.Flags().Bool("dry-run", false, "only say what would move")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -296,31 +297,31 @@ func newClusterBalance() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return balance(cmd, c, form, *wait, *dry, "balanced")
+		return balance(cmd, c, *form, *wait, *dry, "balanced")
 	}
 	return cmd
 }
 
-func balance(cmd *cobra.Command, c *admin.Client, form *string, wait time.Duration, dry bool, done string) error {
+func balance(cmd *cobra.Command, c *admin.Client, form string, wait time.Duration, dry bool, done string) error {
 	moves, err := c.Balance(cmd.Context(), dry)
 	if err != nil {
 		return err
 	}
 	if dry {
-		if *form == "json" {
-			return writeJSON(cmd.OutOrStdout(), moves)
+		if form == "json" {
+			return cli.WriteJSON(cmd.OutOrStdout(), moves)
 		}
 		rows := [][]string{}
 		for _, m := range moves {
 			rows = append(rows, []string{m.String(), nodeList(m.From), nodeList(m.To)})
 		}
-		return table(cmd.OutOrStdout(), "PARTITION FROM TO", rows)
+		return cli.Table(cmd.OutOrStdout(), "PARTITION FROM TO", rows)
 	}
 	err = awaitMoves(cmd, c, wait, "balance", func(s admin.ClusterStatus) (int, bool) { return len(s.Moves), len(s.Moves) == 0 })
 	if err != nil || wait == 0 {
 		return err
 	}
-	o := outcomes(cmd, form)
-	o.did(map[string]any{"moved": len(moves)}, "%s: %s moved", done, plural(len(moves), "partition"))
-	return o.end()
+	o := cli.Outcomes(cmd, form)
+	o.Did(map[string]any{"moved": len(moves)}, "%s: %s moved", done, cli.Plural(len(moves), "partition"))
+	return o.End()
 }

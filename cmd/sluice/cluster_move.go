@@ -2,16 +2,13 @@ package main
 
 import (
 	"fmt"
-	"io"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/term"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -27,13 +24,13 @@ warning. --cancel takes back what is on the way.`,
   sluice cluster move orders/3 --cancel`,
 		Args: cobra.MinimumNArgs(1),
 	}
-	form, client := withOutput(cmd), withServer(cmd)
+	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
 	wait := withWait(cmd)
 	to := cmd.Flags().StringSlice("to", nil, "the nodes, by name or number; the first shall lead")
 	cancel := cmd.Flags().Bool("cancel", false, "take back moves that are under way")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if (len(*to) == 0) == !*cancel {
-			return &usageError{fmt.Errorf("want either --to with the nodes, or --cancel")}
+			return &cli.UsageError{Err: fmt.Errorf("want either --to with the nodes, or --cancel")}
 		}
 		c, err := client()
 		if err != nil {
@@ -83,15 +80,15 @@ warning. --cancel takes back what is on the way.`,
 		if err != nil || *wait == 0 {
 			return err
 		}
-		o := outcomes(cmd, form)
+		o := cli.Outcomes(cmd, *form)
 		for _, m := range moves {
 			if *cancel {
-				o.did(m, "%s stays where it was", m)
+				o.Did(m, "%s stays where it was", m)
 			} else {
-				o.did(m, "%s is on %s", m, strings.Join(*to, ", "))
+				o.Did(m, "%s is on %s", m, strings.Join(*to, ", "))
 			}
 		}
-		return o.end()
+		return o.End()
 	}
 	return cmd
 }
@@ -101,65 +98,7 @@ func partitionArg(arg string) (topic string, index int32, err error) {
 	topic, number, ok := strings.Cut(arg, "/")
 	i, numberErr := strconv.ParseInt(number, 10, 32)
 	if !ok || topic == "" || numberErr != nil || i < 0 {
-		return "", 0, &usageError{fmt.Errorf("%q: want TOPIC/PARTITION, as orders/3", arg)}
+		return "", 0, &cli.UsageError{Err: fmt.Errorf("%q: want TOPIC/PARTITION, as orders/3", arg)}
 	}
 	return topic, int32(i), nil
-}
-
-// pace shows how much is left to do, and when it will be done: drawn anew on a
-// terminal, elsewhere a line each time that something is done.
-type pace struct {
-	w     io.Writer
-	what  string
-	unit  string // of what is left
-	live  bool
-	began time.Time
-	first int // left at the beginning; -1: not known yet
-	left  int
-	told  time.Time
-	drawn bool
-}
-
-func newPace(w io.Writer, what string) *pace {
-	f, ok := w.(*os.File)
-	return &pace{w: w, what: what, unit: "partition", live: ok && term.IsTerminal(int(f.Fd())), began: time.Now(), first: -1}
-}
-
-// toldEvery is how often a line is written at most where it stays.
-const toldEvery = 2 * time.Second
-
-func (p *pace) is(left int) {
-	now := time.Now()
-	if p.first < 0 {
-		p.first, p.left = left, left+1
-	}
-	p.first = max(p.first, left)
-	if left == 0 || !p.live && (left == p.left || now.Sub(p.told) < toldEvery) {
-		p.left = left
-		return
-	}
-	p.left, p.told = left, now
-	text := fmt.Sprintf("%s: %d of %s left%s", p.what, left, plural(p.first, p.unit), p.eta(now))
-	if p.live {
-		fmt.Fprintf(p.w, "\r\x1b[K%s", text)
-		p.drawn = true
-	} else {
-		fmt.Fprintln(p.w, text)
-	}
-}
-
-// eta is when it will be done at the pace so far: ", 40s to go".
-func (p *pace) eta(now time.Time) string {
-	done := p.first - p.left
-	if done == 0 {
-		return ""
-	}
-	each := now.Sub(p.began) / time.Duration(done)
-	return fmt.Sprintf(", %s to go", (each * time.Duration(p.left)).Round(time.Second))
-}
-
-func (p *pace) end() {
-	if p.drawn {
-		fmt.Fprint(p.w, "\r\x1b[K")
-	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/config"
 )
@@ -34,7 +35,7 @@ Without --accept-loss it says what would go on, and changes nothing.`,
   sluice cluster recover /var/lib/sluice --lost n2,n3 --accept-loss`,
 		Args: cobra.ExactArgs(1),
 	}
-	form := withOutput(cmd)
+	form := cli.WithOutput(cmd)
 	lost := cmd.Flags().StringSlice("lost", nil, "nodes whose directories will never come back")
 	accept := cmd.Flags().Bool("accept-loss", false, "what only they had may be gone")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
@@ -45,7 +46,7 @@ Without --accept-loss it says what would go on, and changes nothing.`,
 		if _, err := os.Stat(filepath.Join(args[0], "id")); err != nil {
 			return fmt.Errorf("%s is not the data directory of a node: %w", args[0], err)
 		}
-		store, err := persistence.Open(args[0], persistence.Options{Log: newLogger(cmd.ErrOrStderr(), "warn")})
+		store, err := persistence.Open(args[0], persistence.Options{Log: cli.NewLogger(cmd.ErrOrStderr(), "warn")})
 		if err != nil {
 			return err
 		}
@@ -67,7 +68,7 @@ Without --accept-loss it says what would go on, and changes nothing.`,
 			fmt.Fprintln(cmd.ErrOrStderr(), "nothing to recover: the others have a majority; remove the lost nodes with sluice cluster remove NODE")
 		case !*accept:
 			fmt.Fprintln(cmd.ErrOrStderr(), "nothing was changed; --accept-loss goes on without what only the lost nodes had")
-			return &exitError{exitDisk, nil}
+			return &cli.ExitError{Code: cli.ExitDisk, Err: nil}
 		default:
 			fmt.Fprintln(cmd.ErrOrStderr(), "now the same on the other nodes that are left, if there are any; then start them all. Never start a lost node with its old directory")
 		}
@@ -81,12 +82,12 @@ func numbersOf(names []string) (numbers []int32, err error) {
 	for _, name := range names {
 		n, ok := config.NumberOf(name)
 		if !ok {
-			return nil, &usageError{fmt.Errorf("--lost: %q: a node's name ends with its number, as in n2", name)}
+			return nil, &cli.UsageError{Err: fmt.Errorf("--lost: %q: a node's name ends with its number, as in n2", name)}
 		}
 		numbers = append(numbers, n)
 	}
 	if len(numbers) == 0 {
-		return nil, &usageError{errors.New("--lost: which nodes will never come back? For example --lost n2,n3")}
+		return nil, &cli.UsageError{Err: errors.New("--lost: which nodes will never come back? For example --lost n2,n3")}
 	}
 	return numbers, nil
 }
@@ -107,7 +108,7 @@ func writeBereft(w io.Writer, form string, b broker.Bereft, accepted bool) error
 		for _, g := range b.Groups {
 			out.Groups = append(out.Groups, group(g))
 		}
-		return writeJSON(w, out)
+		return cli.WriteJSON(w, out)
 	}
 	type way struct{ voters, left string }
 	ways := map[way]int{} // how many partitions go on so
@@ -119,9 +120,9 @@ func writeBereft(w io.Writer, form string, b broker.Bereft, accepted bool) error
 		rows = append(rows, []string{fmt.Sprint(n), x.voters, x.left})
 	}
 	slices.SortFunc(rows, func(a, b []string) int { return slices.Compare(a[1:], b[1:]) })
-	if err := table(w, "PARTITIONS REPLICAS LEFT", rows); err != nil {
+	if err := cli.Table(w, "PARTITIONS REPLICAS LEFT", rows); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "\nwithout the lost nodes %s could elect no leader, the metadata of the cluster included: %v; others: %d\n", plural(len(b.Groups), "partition"), b.Metadata, b.Others)
+	_, err := fmt.Fprintf(w, "\nwithout the lost nodes %s could elect no leader, the metadata of the cluster included: %v; others: %d\n", cli.Plural(len(b.Groups), "partition"), b.Metadata, b.Others)
 	return err
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -28,7 +29,7 @@ disk of the node, and are delivered if it is ever started again with that agent.
   sluice cluster remove n1 --wait 2h`,
 		Args: cobra.ExactArgs(1),
 	}
-	form, client := withOutput(cmd), withServer(cmd)
+	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
 	wait := withWait(cmd)
 	off := cmd.Flags().Bool("off", false, "the node stays after all")
 	abandon := cmd.Flags().Bool("abandon", false, "leave behind what agents hold on the disk of the node")
@@ -54,21 +55,21 @@ disk of the node, and are delivered if it is ever started again with that agent.
 		if err != nil {
 			return err
 		}
-		o := outcomes(cmd, form)
+		o := cli.Outcomes(cmd, *form)
 		if *off {
-			o.did(map[string]any{"node": node.Name, "removed": false}, "node %s stays", node.Name)
-			return o.end()
+			o.Did(map[string]any{"node": node.Name, "removed": false}, "node %s stays", node.Name)
+			return o.End()
 		}
 		if err := awaitRemoval(cmd, c, *wait, node); err != nil || *wait == 0 {
 			return err
 		}
 		if *abandon && len(node.Pinned) > 0 {
-			o.did(map[string]any{"node": node.Name, "removed": true, "abandoned": node.Pinned},
+			o.Did(map[string]any{"node": node.Name, "removed": true, "abandoned": node.Pinned},
 				"node %s is no part of the cluster any more; stop it. On its disk is still what these had not delivered: %s", node.Name, pinnedList(node.Pinned))
-			return o.end()
+			return o.End()
 		}
-		o.did(map[string]any{"node": node.Name, "removed": true}, "node %s is no part of the cluster any more; stop it", node.Name)
-		return o.end()
+		o.Did(map[string]any{"node": node.Name, "removed": true}, "node %s is no part of the cluster any more; stop it", node.Name)
+		return o.End()
 	}
 	return cmd
 }
@@ -98,13 +99,13 @@ func askPinned(ctx context.Context, c *admin.Client, node admin.ClusterNode) (ad
 // it, then the agents that hold events on its disk.
 func awaitRemoval(cmd *cobra.Command, c *admin.Client, wait time.Duration, node admin.ClusterNode) error {
 	what := "remove " + node.Name
-	events := newPace(cmd.ErrOrStderr(), what+": agents deliver what they hold there")
-	events.unit = "event"
-	defer events.end()
+	events := cli.NewPace(cmd.ErrOrStderr(), what+": agents deliver what they hold there")
+	events.Unit = "event"
+	defer events.End()
 	err := awaitMoves(cmd, c, wait, what, func(s admin.ClusterStatus) (int, bool) {
 		n, there := s.Named(node.Name)
 		if node = n; n.Replicas == 0 {
-			events.is(heldBy(n.Pinned))
+			events.Is(heldBy(n.Pinned))
 		}
 		return n.Replicas, !there || n.State == "gone"
 	})

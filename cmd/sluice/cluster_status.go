@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -17,7 +18,7 @@ func clusterStatus(ctx context.Context, c *admin.Client) (admin.ClusterStatus, e
 	defer cancel()
 	s, err := c.Cluster(limited)
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
-		err = &exitError{exitUnreachable, fmt.Errorf("the node has not answered within %s; ask another with --server", clusterStatusTimeout)}
+		err = &cli.ExitError{Code: cli.ExitUnreachable, Err: fmt.Errorf("the node has not answered within %s; ask another with --server", clusterStatusTimeout)}
 	}
 	return s, err
 }

@@ -4,6 +4,7 @@ import (
 	"net"
 	"testing"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
@@ -21,7 +22,7 @@ func TestAFrozenNodeIsReportedAsUnreachable(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = clusterStatus(t.Context(), c)
-	if want := "the node has not answered within 15s; ask another with --server"; exitCode(err) != exitUnreachable || err.Error() != want {
+	if want := "the node has not answered within 15s; ask another with --server"; cli.ExitCode(err) != cli.ExitUnreachable || err.Error() != want {
 		t.Errorf("got %v, want %q", err, want)
 	}
 }

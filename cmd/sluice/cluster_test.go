@@ -3,40 +3,17 @@ package main
 import (
 	"strings"
 	"testing"
-	"time"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
-
-func TestThePaceOfMovesSaysWhatIsLeftAndForHowLong(t *testing.T) {
-	var out strings.Builder
-	p := newPace(&out, "drain n2")
-	p.began = p.began.Add(-10 * time.Second)
-	p.is(12)
-	if got := out.String(); got != "drain n2: 12 of 12 partitions left\n" {
-		t.Errorf("at first: got %q", got)
-	}
-	p.told = p.told.Add(-toldEvery)
-	p.is(2)
-	if got, want := out.String(), "2 of 12 partitions left, 2s to go\n"; !strings.HasSuffix(got, want) {
-		t.Errorf("10 done in 10 s: got %q, want %q at the end", got, want)
-	}
-	before := out.String()
-	p.told = p.told.Add(-toldEvery)
-	p.is(2) // nothing has changed
-	p.is(0)
-	p.end()
-	if out.String() != before {
-		t.Errorf("got %q, want no further line", out.String())
-	}
-}
 
 func TestAPartitionIsNamedByTopicAndNumber(t *testing.T) {
 	if topic, index, err := partitionArg("orders.eu/12"); err != nil || topic != "orders.eu" || index != 12 {
 		t.Errorf("orders.eu/12: got %s %d %v", topic, index, err)
 	}
 	for _, bad := range []string{"orders", "orders/", "/1", "orders/-1", "orders/x", "orders/1/2"} {
-		if _, _, err := partitionArg(bad); err == nil || exitCode(err) != exitUsage {
+		if _, _, err := partitionArg(bad); err == nil || cli.ExitCode(err) != cli.ExitUsage {
 			t.Errorf("%q: got %v, want a usage error", bad, err)
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 )
 
 func newCompletion() *cobra.Command {
@@ -26,7 +28,7 @@ func newCompletion() *cobra.Command {
 			case "powershell":
 				return root.GenPowerShellCompletionWithDesc(w)
 			}
-			return &usageError{fmt.Errorf("no completion for %s", args[0])}
+			return &cli.UsageError{Err: fmt.Errorf("no completion for %s", args[0])}
 		},
 	}
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/load"
@@ -22,33 +23,33 @@ ones override earlier ones.`,
 		Args: cobra.MinimumNArgs(1),
 	}
 	var properties []string
-	withProperties(cmd, &properties)
+	cli.WithProperties(cmd, &properties)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		sys, err := parseProperties(properties)
+		sys, err := cli.ParseProperties(properties)
 		if err != nil {
 			return err
 		}
 		for _, path := range args {
 			if load.IsYAML(path) {
-				return &usageError{fmt.Errorf("%s is YAML already", path)}
+				return &cli.UsageError{Err: fmt.Errorf("%s is YAML already", path)}
 			}
 		}
 		d, err := admin.ReadDefinition(admin.Definition{Lenient: true, Properties: sys}, args...)
 		if err != nil {
-			return &exitError{exitConfig, err}
+			return &cli.ExitError{Code: cli.ExitConfig, Err: err}
 		}
 		text, faults, err := load.Convert(flumeFiles(d), load.Options{Options: flumeOptions(d, false)})
 		if len(faults) > 0 {
 			topologies.RenderFaults(cmd.ErrOrStderr(), faults, d.Source)
 		}
 		if err != nil {
-			return &exitError{exitConfig, err}
+			return &cli.ExitError{Code: cli.ExitConfig, Err: err}
 		}
 		if _, err := cmd.OutOrStdout().Write(text); err != nil {
 			return err
 		}
 		if topologies.Failed(faults, "") {
-			return &exitError{exitConfig, nil}
+			return &cli.ExitError{Code: cli.ExitConfig, Err: nil}
 		}
 		return nil
 	}
@@ -59,14 +60,14 @@ ones override earlier ones.`,
 func readTopology(cmd *cobra.Command, sys map[string]string, paths ...string) (*topologies.Topology, error) {
 	d, err := admin.ReadDefinition(admin.Definition{Lenient: true, Properties: sys}, paths...)
 	if err != nil {
-		return nil, &exitError{exitConfig, err}
+		return nil, &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
 	t, faults := loader(false)(d)
 	if t == nil || len(t.Agents) == 0 {
 		return nil, &admin.ConfigError{Faults: faults, Why: fmt.Sprintf("%s: no agent is left to show", d.Name)}
 	}
-	if n, _, _ := countFaults(faults); n > 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "note: %s; see: sluice validate\n", plural(n, "error"))
+	if n, _, _ := cli.CountFaults(faults); n > 0 {
+		fmt.Fprintf(cmd.ErrOrStderr(), "note: %s; see: sluice validate\n", cli.Plural(n, "error"))
 	}
 	return t, nil
 }

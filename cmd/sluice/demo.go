@@ -15,6 +15,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/topologies/examples"
@@ -47,7 +48,7 @@ each partition, and k kills a whole node by kill -9.`,
   sluice demo --nodes 3 --seconds 30 --kill-every 8`,
 		Args: cobra.NoArgs,
 	}
-	form := withOutput(cmd)
+	form := cli.WithOutput(cmd)
 	l := cmd.Flags()
 	l.IntVar(&f.nodes, "nodes", 1, "nodes to run, 1 to 9; with more than one each is a process, and k kills a node")
 	l.Float64Var(&f.seconds, "seconds", 0, "end by itself after so many seconds (0: by q or Ctrl-C)")
@@ -59,13 +60,13 @@ each partition, and k kills a whole node by kill -9.`,
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		switch {
 		case f.nodes < 1 || f.nodes > 9:
-			return &usageError{fmt.Errorf("--nodes %d: want 1 to 9", f.nodes)}
+			return &cli.UsageError{Err: fmt.Errorf("--nodes %d: want 1 to 9", f.nodes)}
 		case f.nodes > 1 && cmd.Flags().Changed("kafka"):
-			return &usageError{errors.New("--kafka is for a demo with one node; several take free ports, and say which")}
+			return &cli.UsageError{Err: errors.New("--kafka is for a demo with one node; several take free ports, and say which")}
 		case f.rate < 1 || f.rate > 1_000_000:
-			return &usageError{fmt.Errorf("--rate %d: want 1 to 1000000 lines a second", f.rate)}
+			return &cli.UsageError{Err: fmt.Errorf("--rate %d: want 1 to 1000000 lines a second", f.rate)}
 		case f.seconds < 0 || f.killEvery < 0:
-			return &usageError{errors.New("--seconds and --kill-every are lengths of time, from 0 on")}
+			return &cli.UsageError{Err: errors.New("--seconds and --kill-every are lengths of time, from 0 on")}
 		}
 		return runDemo(cmd, f, *form)
 	}
@@ -131,13 +132,13 @@ func runDemo(cmd *cobra.Command, f *demoFlags, form string) (err error) {
 	}
 	restore()
 	if form == "json" {
-		err = writeJSON(cmd.OutOrStdout(), v)
+		err = cli.WriteJSON(cmd.OutOrStdout(), v)
 	} else {
 		_, err = fmt.Fprintln(cmd.OutOrStdout(), v)
 		err = unlessUnread(err)
 	}
 	if err == nil && !v.Good {
-		return &exitError{exitFailed, nil}
+		return &cli.ExitError{Code: cli.ExitFailed, Err: nil}
 	}
 	return err
 }
@@ -170,7 +171,7 @@ func (d *demo) start(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	d.process, err = startProcess(cmd.Context(), processOptions{config: cfg, load: runs(cfg.AllowExec), stdout: io.Discard, stderr: io.Discard, log: newLogger(log, "info")})
+	d.process, err = startProcess(cmd.Context(), processOptions{config: cfg, load: runs(cfg.AllowExec), stdout: io.Discard, stderr: io.Discard, log: cli.NewLogger(log, "info")})
 	if err != nil {
 		return err
 	}

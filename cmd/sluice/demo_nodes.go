@@ -17,6 +17,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/e2e/check"
 )
 
@@ -178,7 +179,7 @@ func (c *demoCluster) kill(admin *kadm.Client, back func()) (killed string, ok b
 		}()
 		c.watch(admin, n, at, back)
 	})
-	return fmt.Sprintf("node %s by kill -9; it led %s of %s", n.name, plural(led, "partition"), demoTopic), true
+	return fmt.Sprintf("node %s by kill -9; it led %s of %s", n.name, cli.Plural(led, "partition"), demoTopic), true
 }
 
 // watch sees a killed node through until it serves again.

@@ -1,6 +1,10 @@
 package main
 
-import "github.com/spf13/cobra"
+import (
+	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+)
 
 func newDeploy() *cobra.Command {
 	cmd := &cobra.Command{
@@ -13,13 +17,13 @@ before runs on.`,
   sluice deploy --as shop -n a1 --server /var/lib/sluice flume.conf`,
 		Args: cobra.MinimumNArgs(1),
 	}
-	form, client, def := withOutput(cmd), withServer(cmd), withDefinition(cmd)
+	form, client, def := cli.WithOutput(cmd), cli.WithServer(cmd), cli.WithDefinition(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := client()
 		if err != nil {
 			return err
 		}
-		d, err := def.read(args...)
+		d, err := def.Read(args...)
 		if err != nil {
 			return err
 		}

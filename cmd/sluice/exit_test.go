@@ -11,6 +11,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
@@ -52,9 +53,9 @@ func TestExitCodesAreThoseThatScriptsRelyOn(t *testing.T) {
 		{fmt.Errorf("x: %w", syscall.ENOSPC), 74},
 		{fmt.Errorf("x: %w", persistence.ErrNoSpace), 74},
 		{fmt.Errorf("x: %w", &persistence.ErrDamaged{}), 74},
-		{&exitError{exitInterrupted, nil}, 130},
+		{&cli.ExitError{Code: cli.ExitInterrupted, Err: nil}, 130},
 	} {
-		if got := exitCode(c.err); got != c.want {
+		if got := cli.ExitCode(c.err); got != c.want {
 			t.Errorf("%v: exit %d, want %d", c.err, got, c.want)
 		}
 	}

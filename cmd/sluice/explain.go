@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -24,9 +25,9 @@ func newExplain() *cobra.Command {
   sluice explain SL0104`,
 		Args: cobra.ExactArgs(1),
 	}
-	form := withOutput(cmd)
+	form := cli.WithOutput(cmd)
 	var properties []string
-	withProperties(cmd, &properties)
+	cli.WithProperties(cmd, &properties)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if looksLikeCode.MatchString(args[0]) {
 			return explainCode(cmd.OutOrStdout(), *form, args[0])
@@ -36,13 +37,13 @@ func newExplain() *cobra.Command {
 				return explainKinds(cmd.OutOrStdout(), *form, ks)
 			}
 		}
-		sys, err := parseProperties(properties)
+		sys, err := cli.ParseProperties(properties)
 		if err != nil {
 			return err
 		}
 		d, err := admin.ReadDefinition(admin.Definition{Lenient: true, Properties: sys}, args[0])
 		if err != nil {
-			return &exitError{exitConfig, err}
+			return &cli.ExitError{Code: cli.ExitConfig, Err: err}
 		}
 		return explainFile(cmd.OutOrStdout(), *form, d)
 	}
@@ -57,7 +58,7 @@ func explainCode(w io.Writer, form, code string) error {
 		return fmt.Errorf("no code %s; there are: %s", code, strings.Join(topologies.Codes(), " "))
 	}
 	if form == "json" {
-		return writeJSON(w, map[string]string{"code": strings.ToUpper(code), "text": text})
+		return cli.WriteJSON(w, map[string]string{"code": strings.ToUpper(code), "text": text})
 	}
 	_, err := fmt.Fprintf(w, "%s: %s\n", strings.ToUpper(code), text)
 	return err
@@ -102,7 +103,7 @@ func explainFile(w io.Writer, form string, d admin.Definition) error {
 		e.Counts[p.Verdict]++
 	}
 	if form == "json" {
-		return writeJSON(w, e)
+		return cli.WriteJSON(w, e)
 	}
 	if t != nil && len(t.Agents) > 0 {
 		if err := topologies.Draw(w, t, "ascii"); err != nil {
@@ -117,7 +118,7 @@ func explainFile(w io.Writer, form string, d admin.Definition) error {
 		}
 	}
 	if len(rows) > 0 {
-		if err := table(w, "PLACE PROPERTY VERDICT NOTE", rows); err != nil {
+		if err := cli.Table(w, "PLACE PROPERTY VERDICT NOTE", rows); err != nil {
 			return err
 		}
 		fmt.Fprintln(w)

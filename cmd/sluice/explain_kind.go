@@ -5,6 +5,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
@@ -58,7 +59,7 @@ func explainKinds(w io.Writer, form string, ks []*kinds.Kind) error {
 		explained[i] = explainKind(k)
 	}
 	if form == "json" {
-		return writeJSON(w, explained)
+		return cli.WriteJSON(w, explained)
 	}
 	for i, k := range explained {
 		if i > 0 {
@@ -75,7 +76,7 @@ func explainKinds(w io.Writer, form string, ks []*kinds.Kind) error {
 		for _, p := range k.Properties {
 			rows = append(rows, p.row())
 		}
-		if err := table(w, "PROPERTY TYPE DEFAULT VERDICT MEANING", rows); err != nil {
+		if err := cli.Table(w, "PROPERTY TYPE DEFAULT VERDICT MEANING", rows); err != nil {
 			return err
 		}
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"github.com/spf13/cobra"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -14,11 +15,11 @@ func newGraph() *cobra.Command {
   sluice graph flume.conf -o svg > flume.svg`,
 		Args: cobra.MinimumNArgs(1),
 	}
-	form := withOutput(cmd, append(topologies.Forms(), "json")...)
+	form := cli.WithOutput(cmd, append(topologies.Forms(), "json")...)
 	var properties []string
-	withProperties(cmd, &properties)
+	cli.WithProperties(cmd, &properties)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		sys, err := parseProperties(properties)
+		sys, err := cli.ParseProperties(properties)
 		if err != nil {
 			return err
 		}
@@ -27,7 +28,7 @@ func newGraph() *cobra.Command {
 			return err
 		}
 		if *form == "json" {
-			return writeJSON(cmd.OutOrStdout(), edgesOf(t))
+			return cli.WriteJSON(cmd.OutOrStdout(), edgesOf(t))
 		}
 		return topologies.Draw(cmd.OutOrStdout(), t, *form)
 	}

@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 )
 
 func newGroup() *cobra.Command {
@@ -32,20 +34,20 @@ func newGroupList() *cobra.Command {
   sluice group list --state Empty -o json`,
 		Args: cobra.NoArgs,
 	}
-	broker, form := withBroker(cmd), withOutput(cmd)
+	broker, form := withBroker(cmd), cli.WithOutput(cmd)
 	states := cmd.Flags().StringArray("state", nil, "only groups in this state (Stable, Empty, …)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return broker.asked(cmd, func(ctx context.Context, c *kadm.Client) error {
 			listed, failed := listGroups(ctx, c, *states...)
 			found := withLag(ctx, c, cmd.ErrOrStderr(), listed)
 			if *form == "json" {
-				return errors.Join(writeJSON(cmd.OutOrStdout(), found), failed)
+				return errors.Join(cli.WriteJSON(cmd.OutOrStdout(), found), failed)
 			}
 			var rows [][]string
 			for _, g := range found {
-				rows = append(rows, []string{g.Group, orDash(g.State), g.Type, fmt.Sprint(g.Coordinator), known(g.Lag)})
+				rows = append(rows, []string{g.Group, cli.OrDash(g.State), g.Type, fmt.Sprint(g.Coordinator), known(g.Lag)})
 			}
-			return errors.Join(table(cmd.OutOrStdout(), "NAME STATE TYPE COORDINATOR LAG", rows), failed)
+			return errors.Join(cli.Table(cmd.OutOrStdout(), "NAME STATE TYPE COORDINATOR LAG", rows), failed)
 		})
 	}
 	return cmd
@@ -95,36 +97,36 @@ func newGroupDelete() *cobra.Command {
   sluice group delete billing --topic orders --yes`,
 		Args: cobra.MinimumNArgs(1),
 	}
-	broker, form := withBroker(cmd), withOutput(cmd)
+	broker, form := withBroker(cmd), cli.WithOutput(cmd)
 	topic := cmd.Flags().String("topic", "", "only what is committed for this topic")
 	yes := cmd.Flags().Bool("yes", false, "do it; without it nothing is deleted")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if !*yes {
-			return &usageError{fmt.Errorf("group delete forgets what %s committed; say so with --yes", strings.Join(args, ", "))}
+			return &cli.UsageError{Err: fmt.Errorf("group delete forgets what %s committed; say so with --yes", strings.Join(args, ", "))}
 		}
 		return broker.asked(cmd, func(ctx context.Context, c *kadm.Client) error {
 			if *topic != "" {
-				return deleteOffsets(ctx, c, outcomes(cmd, form), *topic, args)
+				return deleteOffsets(ctx, c, cli.Outcomes(cmd, *form), *topic, args)
 			}
 			answers, err := c.DeleteGroups(ctx, args...)
 			if err != nil {
 				return refusal("delete groups", err, "")
 			}
-			o := outcomes(cmd, form)
+			o := cli.Outcomes(cmd, *form)
 			for _, a := range answers.Sorted() {
 				if a.Err != nil {
-					o.failed(refusal("delete group "+a.Group, a.Err, ""))
+					o.Failed(refusal("delete group "+a.Group, a.Err, ""))
 					continue
 				}
-				o.did(map[string]any{"group": a.Group}, "%s deleted", a.Group)
+				o.Did(map[string]any{"group": a.Group}, "%s deleted", a.Group)
 			}
-			return o.end()
+			return o.End()
 		})
 	}
 	return cmd
 }
 
-func deleteOffsets(ctx context.Context, c *kadm.Client, o *outcome, topic string, groups []string) error {
+func deleteOffsets(ctx context.Context, c *kadm.Client, o *cli.Outcome, topic string, groups []string) error {
 	found, err := topics(ctx, c, topic)
 	if err != nil {
 		return err
@@ -139,12 +141,12 @@ func deleteOffsets(ctx context.Context, c *kadm.Client, o *outcome, topic string
 			err = answers.Error()
 		}
 		if err != nil {
-			o.failed(refusal("delete offsets of group "+g, err, ""))
+			o.Failed(refusal("delete offsets of group "+g, err, ""))
 			continue
 		}
-		o.did(map[string]any{"group": g, "topic": topic}, "%s: offsets of %s deleted", g, topic)
+		o.Did(map[string]any{"group": g, "topic": topic}, "%s: offsets of %s deleted", g, topic)
 	}
-	return o.end()
+	return o.End()
 }
 
 func newGroupSeek() *cobra.Command {
@@ -158,7 +160,7 @@ back from the end), +N or ~N (forth or back from what is committed), or @TIME
   sluice group seek billing --topic orders --to start`,
 		Args: cobra.ExactArgs(1),
 	}
-	broker, form := withBroker(cmd), withOutput(cmd)
+	broker, form := withBroker(cmd), cli.WithOutput(cmd)
 	to := cmd.Flags().String("to", "", "where to: start, end, N, -N, +N, ~N or @TIME")
 	only := cmd.Flags().StringArray("topic", nil, "this topic, or TOPIC:0,1 for some of its partitions; without it, all that the group has committed")
 	dry := cmd.Flags().Bool("dry-run", false, "only show what would be committed")
@@ -173,13 +175,13 @@ back from the end), +N or ~N (forth or back from what is committed), or @TIME
 				return err
 			}
 			if *form == "json" {
-				return writeJSON(cmd.OutOrStdout(), rows)
+				return cli.WriteJSON(cmd.OutOrStdout(), rows)
 			}
 			var lines [][]string
 			for _, r := range rows {
 				lines = append(lines, []string{r.Topic, fmt.Sprint(r.Partition), known(r.Before), fmt.Sprint(r.After)})
 			}
-			return table(cmd.OutOrStdout(), "TOPIC PARTITION BEFORE AFTER", lines)
+			return cli.Table(cmd.OutOrStdout(), "TOPIC PARTITION BEFORE AFTER", lines)
 		})
 	}
 	return cmd
@@ -234,7 +236,7 @@ func unused(ctx context.Context, c *kadm.Client, group string) (kadm.OffsetRespo
 			return nil, fmt.Errorf("seek group %s: it is a share group, and those commit no offsets", group)
 		}
 		if len(g.Members) > 0 {
-			return nil, fmt.Errorf("seek group %s: it has %s; stop the consumers first", group, plural(len(g.Members), "member"))
+			return nil, fmt.Errorf("seek group %s: it has %s; stop the consumers first", group, cli.Plural(len(g.Members), "member"))
 		}
 	}
 	committed, err := c.FetchOffsets(ctx, group)

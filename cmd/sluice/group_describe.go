@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 )
 
@@ -235,7 +236,7 @@ func groups(ctx context.Context, c *kadm.Client, warn io.Writer, names []string,
 			rows[i].measure(starts, ends)
 		}
 	}
-	return rows, together(errs)
+	return rows, cli.Together(errs)
 }
 
 // withLeaderless adds the partitions to a list of ends that are not in it for want of
@@ -358,12 +359,12 @@ func newGroupDescribe() *cobra.Command {
   sluice group describe billing -o json`,
 		Args: cobra.MinimumNArgs(1),
 	}
-	broker, form := withBroker(cmd), withOutput(cmd)
+	broker, form := withBroker(cmd), cli.WithOutput(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return broker.asked(cmd, func(ctx context.Context, c *kadm.Client) error {
 			found, failed := groups(ctx, c, cmd.ErrOrStderr(), args, true)
 			if *form == "json" {
-				return errors.Join(writeJSON(cmd.OutOrStdout(), found), failed)
+				return errors.Join(cli.WriteJSON(cmd.OutOrStdout(), found), failed)
 			}
 			for i, g := range found {
 				if i > 0 {
@@ -381,19 +382,19 @@ func newGroupDescribe() *cobra.Command {
 
 func writeGroup(w io.Writer, g groupRow) error {
 	fmt.Fprintf(w, "%s group %s, %s, protocol %s, coordinator %d, %s, lag %d\n", g.Type, terminal.Escape(g.Name), g.State,
-		terminal.Escape(orDash(g.Protocol)), g.Coordinator, plural(len(g.Members), "member"), g.Total)
+		terminal.Escape(cli.OrDash(g.Protocol)), g.Coordinator, cli.Plural(len(g.Members), "member"), g.Total)
 	var rows [][]string
 	for _, p := range g.Lag {
 		row := []string{p.Topic, fmt.Sprint(p.Partition), known(p.Committed), known(p.End), known(p.Lag)}
 		if g.Type != "share" {
-			row = append(row, orDash(p.Member), orDash(p.Host))
+			row = append(row, cli.OrDash(p.Member), cli.OrDash(p.Host))
 		}
-		rows = append(rows, append(row, orDash(p.Error)))
+		rows = append(rows, append(row, cli.OrDash(p.Error)))
 	}
 	if g.Type == "share" {
-		return table(w, "TOPIC PARTITION START END LAG ERROR", rows)
+		return cli.Table(w, "TOPIC PARTITION START END LAG ERROR", rows)
 	}
-	return table(w, "TOPIC PARTITION COMMITTED END LAG MEMBER HOST ERROR", rows)
+	return cli.Table(w, "TOPIC PARTITION COMMITTED END LAG MEMBER HOST ERROR", rows)
 }
 
 // known is a number, or a dash for one that is not known.

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 )
 
 // listLagTimeout bounds the extra requests of `group list`: a partition without a
@@ -31,7 +33,7 @@ func withLag(ctx context.Context, c *kadm.Client, warn io.Writer, listed []liste
 	}
 	described, err := groups(ctx, c, warn, names, true)
 	if err != nil {
-		_, _ = fmt.Fprintf(warn, "remark: the lag of some groups is unknown (%s); see sluice group describe NAME\n", firstLine(err.Error()))
+		_, _ = fmt.Fprintf(warn, "remark: the lag of some groups is unknown (%s); see sluice group describe NAME\n", cli.FirstLine(err.Error()))
 	}
 	lags := map[string]int64{}
 	for _, g := range described {

@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 )
 
 // target is where a group's offsets are to go, or where a consumer begins.
@@ -70,7 +72,7 @@ func parseTarget(s string) (target, error) {
 			return target{toOffset, n}, nil
 		}
 	}
-	return target{}, &usageError{fmt.Errorf("--to %q: want start, end, N, -N, +N, ~N or @TIME", s)}
+	return target{}, &cli.UsageError{Err: fmt.Errorf("--to %q: want start, end, N, -N, +N, ~N or @TIME", s)}
 }
 
 // offset is where a consumer begins with it.

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/node"
@@ -163,7 +164,7 @@ func TestGroupsOfEveryTypeAreDescribed(t *testing.T) {
 	}
 
 	for group, want := range map[string]string{"old": "it has 1 member", "new": "it has 1 member", "shared": "it is a share group"} {
-		if _, errs := g.types(exitFailed, "group seek "+group+" --topic orders --to start"); !strings.Contains(errs, want) {
+		if _, errs := g.types(cli.ExitFailed, "group seek "+group+" --topic orders --to start"); !strings.Contains(errs, want) {
 			t.Errorf("seek %s: %s, want %q", group, errs, want)
 		}
 	}
@@ -192,7 +193,7 @@ func TestAGroupThatCannotBeDescribedHidesNoOther(t *testing.T) {
 		"kafka-consumer-groups --describe --group a --group b --group c",
 		"kafka-consumer-groups --describe --group a --group b --group c --state",
 	} {
-		out, errs := g.types(exitFailed, line)
+		out, errs := g.types(cli.ExitFailed, line)
 		if !strings.Contains(out, "a") || !strings.Contains(out, "c") || !strings.Contains(errs, "group b: GROUP_ID_NOT_FOUND") {
 			t.Errorf("sluice %s: got\n%s%swant a and c, and why not b", line, out, errs)
 		}
@@ -217,7 +218,7 @@ func TestKafkasToolListsStatesAndTypes(t *testing.T) {
 		}
 	}
 	for _, flags := range []string{"--list --state none", "--list --type none", "--list none", "--describe --group idle --state Empty"} {
-		g.types(exitUsage, "kafka-consumer-groups "+flags)
+		g.types(cli.ExitUsage, "kafka-consumer-groups "+flags)
 	}
 }
 
@@ -253,11 +254,11 @@ func TestOffsetsOfGroupsGoThroughAFile(t *testing.T) {
 		"b,orders,0,1\n":           "group a: the file says nothing of it",
 	} {
 		writeFile(t, path, plan)
-		if _, errs := g.types(exitFailed, reset+"--group a --execute --from-file "+path); !strings.Contains(errs, want) {
+		if _, errs := g.types(cli.ExitFailed, reset+"--group a --execute --from-file "+path); !strings.Contains(errs, want) {
 			t.Errorf("a file with\n%sgot %s, want %q", plan, errs, want)
 		}
 	}
-	g.types(exitUsage, reset+"--group a --topic orders --to-earliest --execute --dry-run")
+	g.types(cli.ExitUsage, reset+"--group a --topic orders --to-earliest --execute --dry-run")
 }
 
 func TestWhereNothingIsCommittedAGroupIsResetToTheEndAndNotShifted(t *testing.T) {
@@ -265,7 +266,7 @@ func TestWhereNothingIsCommittedAGroupIsResetToTheEndAndNotShifted(t *testing.T)
 	const reset = "kafka-consumer-groups --reset-offsets --group new --topic orders --dry-run "
 	g.sees(reset+"--to-current", "new orders 0 10\n", "new orders 1 10\n")
 	for _, line := range []string{reset + "--shift-by 2", "group seek new --topic orders --dry-run --to +2"} {
-		if _, errs := g.types(exitFailed, line); !strings.Contains(errs, "nothing is committed for orders-0") {
+		if _, errs := g.types(cli.ExitFailed, line); !strings.Contains(errs, "nothing is committed for orders-0") {
 			t.Errorf("sluice %s: got %s, want that nothing is committed", line, errs)
 		}
 	}

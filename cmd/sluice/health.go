@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 )
 
 func newHealth() *cobra.Command {
@@ -18,7 +20,7 @@ no node answers. Each reason is a line. Container health checks and scripts use 
   sluice health --server /var/lib/sluice --timeout 3s`,
 		Args: cobra.NoArgs,
 	}
-	form, client := withOutput(cmd), withServer(cmd)
+	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
 	timeout := cmd.Flags().Duration("timeout", 5*time.Second, "how long the node may take to answer")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		c, err := client()
@@ -30,13 +32,13 @@ no node answers. Each reason is a line. Container health checks and scripts use 
 		r, err := c.Ready(ctx)
 		switch {
 		case err != nil && ctx.Err() != nil && cmd.Context().Err() == nil:
-			return &exitError{exitUnreachable, fmt.Errorf("the node has not answered within %s", *timeout)}
+			return &cli.ExitError{Code: cli.ExitUnreachable, Err: fmt.Errorf("the node has not answered within %s", *timeout)}
 		case err != nil:
 			return err
 		}
 		out := cmd.OutOrStdout()
 		if *form == "json" {
-			err = writeJSON(out, r)
+			err = cli.WriteJSON(out, r)
 		} else {
 			if r.Ready {
 				fmt.Fprintln(out, "ready")
@@ -46,11 +48,11 @@ no node answers. Each reason is a line. Container health checks and scripts use 
 				if why.Blocks {
 					word = "not ready"
 				}
-				fmt.Fprintf(out, "%s: %s: %s\n", word, why.Part, firstLine(why.Reason))
+				fmt.Fprintf(out, "%s: %s: %s\n", word, why.Part, cli.FirstLine(why.Reason))
 			}
 		}
 		if err == nil && !r.Ready {
-			return &exitError{exitFailed, nil}
+			return &cli.ExitError{Code: cli.ExitFailed, Err: nil}
 		}
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -19,7 +20,7 @@ with who deployed them and when. It is the cluster that keeps them, so any node 
   sluice topology history shop -o json`,
 		Args: cobra.ExactArgs(1),
 	}
-	form, client := withOutput(cmd), withServer(cmd)
+	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := client()
 		if err != nil {
@@ -30,7 +31,7 @@ with who deployed them and when. It is the cluster that keeps them, so any node 
 			return err
 		}
 		if *form == "json" {
-			return writeJSON(cmd.OutOrStdout(), versions)
+			return cli.WriteJSON(cmd.OutOrStdout(), versions)
 		}
 		var rows [][]string
 		for _, v := range versions {
@@ -41,9 +42,9 @@ with who deployed them and when. It is the cluster that keeps them, so any node 
 			if v.Back > 0 {
 				what = "back to " + strconv.Itoa(v.Back)
 			}
-			rows = append(rows, []string{strconv.Itoa(v.Version), what, ago(v.At), orDash(v.By), orDash(strings.Join(v.Agents, ","))})
+			rows = append(rows, []string{strconv.Itoa(v.Version), what, cli.Ago(v.At), cli.OrDash(v.By), cli.OrDash(strings.Join(v.Agents, ","))})
 		}
-		return table(cmd.OutOrStdout(), "VERSION WHAT SINCE NODE AGENTS", rows)
+		return cli.Table(cmd.OutOrStdout(), "VERSION WHAT SINCE NODE AGENTS", rows)
 	}
 	return cmd
 }
@@ -58,7 +59,7 @@ is the one before. What the topology's channels hold stays where it is.`,
   sluice topology rollback shop --to 3`,
 		Args: cobra.ExactArgs(1),
 	}
-	form, client := withOutput(cmd), withServer(cmd)
+	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
 	to := cmd.Flags().Int("to", 0, "the version to go back to; 0 is the one before")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := client()
@@ -69,9 +70,9 @@ is the one before. What the topology's channels hold stays where it is.`,
 		if err != nil {
 			return err
 		}
-		o := outcomes(cmd, form)
-		o.did(map[string]any{"name": args[0], "version": v.Version}, "%s is at version %d", args[0], v.Version)
-		return o.end()
+		o := cli.Outcomes(cmd, *form)
+		o.Did(map[string]any{"name": args[0], "version": v.Version}, "%s is at version %d", args[0], v.Version)
+		return o.End()
 	}
 	return cmd
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/config"
 )
 
@@ -47,7 +48,7 @@ func TestServeReadsTheSettingsFileThatTheSystemdUnitNames(t *testing.T) {
 	var out strings.Builder
 	// The invalid --log-level ends the command even if the file is not read.
 	code := run([]string{"serve", "--data", t.TempDir(), "--log-level", "none"}, &out, &out)
-	if code != exitConfig || !strings.Contains(out.String(), "flush ("+path+")") {
-		t.Errorf("exit %d, %q; want %d and the file's invalid setting", code, &out, exitConfig)
+	if code != cli.ExitConfig || !strings.Contains(out.String(), "flush ("+path+")") {
+		t.Errorf("exit %d, %q; want %d and the file's invalid setting", code, &out, cli.ExitConfig)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
@@ -44,7 +45,7 @@ func newKafkaConfigs() *cobra.Command {
 		}
 		removed := splitConfigs(*remove)
 		if action == "alter" && len(added)+len(removed) == 0 {
-			return &usageError{fmt.Errorf("kafka-configs --alter: want --add-config, --add-config-file or --delete-config")}
+			return &cli.UsageError{Err: fmt.Errorf("kafka-configs --alter: want --add-config, --add-config-file or --delete-config")}
 		}
 		return broker.requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
 			k := configs{cl: cl, kind: of.types[0], out: cmd.OutOrStdout()}
@@ -75,11 +76,11 @@ func configsToAdd(list, file string) (map[string]*string, error) {
 		return pairs("add-config", splitConfigs(list))
 	}
 	if list != "" {
-		return nil, &usageError{fmt.Errorf("kafka-configs: --add-config and --add-config-file exclude each other")}
+		return nil, &cli.UsageError{Err: fmt.Errorf("kafka-configs: --add-config and --add-config-file exclude each other")}
 	}
 	settings, err := clientprops.ReadFile(file, "")
 	if err != nil {
-		return nil, &exitError{exitConfig, err}
+		return nil, &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
 	m := map[string]*string{}
 	for _, s := range settings {

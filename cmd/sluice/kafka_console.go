@@ -13,6 +13,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/term"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 )
 
 func newKafkaConsoleProducer() *cobra.Command {
@@ -36,10 +38,10 @@ func newKafkaConsoleProducer() *cobra.Command {
 	f.Bool("sync", false, "taken and not needed")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *topic == "" {
-			return &usageError{errors.New("kafka-console-producer: want --topic")}
+			return &cli.UsageError{Err: errors.New("kafka-console-producer: want --topic")}
 		}
 		if *class != defaultReader && *class != "kafka.tools.ConsoleProducer$LineMessageReader" {
-			return &usageError{fmt.Errorf("--line-reader %s: Java classes cannot be loaded; want %s", *class, defaultReader)}
+			return &cli.UsageError{Err: fmt.Errorf("--line-reader %s: Java classes cannot be loaded; want %s", *class, defaultReader)}
 		}
 		given, err := withFile(*file, *properties)
 		if err != nil {
@@ -75,13 +77,13 @@ func readerFormat(properties []string) (lineFormat, error) {
 	for _, p := range properties {
 		k, v, ok := strings.Cut(p, "=")
 		if !ok {
-			return f, &usageError{fmt.Errorf("--property %s: want name=value", p)}
+			return f, &cli.UsageError{Err: fmt.Errorf("--property %s: want name=value", p)}
 		}
 		switch k {
 		case "parse.key", "key.separator", "parse.headers", "headers.delimiter", "headers.separator", "headers.key.separator", "null.marker", "ignore.error":
 			values[k] = v
 		default:
-			return f, &usageError{fmt.Errorf("--property %s: kafka-console-producer has no such property", p)}
+			return f, &cli.UsageError{Err: fmt.Errorf("--property %s: kafka-console-producer has no such property", p)}
 		}
 	}
 	if values["parse.key"] == "true" {
@@ -122,7 +124,7 @@ func newKafkaConsoleConsumer() *cobra.Command {
 	f.Bool("enable-systest-events", false, "taken and not needed")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if (*topic == "") == (*include == "") {
-			return &usageError{errors.New("kafka-console-consumer: want exactly one of --topic, --include")}
+			return &cli.UsageError{Err: errors.New("kafka-console-consumer: want exactly one of --topic, --include")}
 		}
 		print, err := formatterOf(*class, *file, *properties)
 		if err != nil {
@@ -134,7 +136,7 @@ func newKafkaConsoleConsumer() *cobra.Command {
 		}
 		if cmd.Flags().Changed("offset") {
 			if *partition < 0 {
-				return &usageError{errors.New("kafka-console-consumer: --offset needs --partition")}
+				return &cli.UsageError{Err: errors.New("kafka-console-consumer: --offset needs --partition")}
 			}
 			start = *offset
 		}
@@ -147,7 +149,7 @@ func newKafkaConsoleConsumer() *cobra.Command {
 			asked: *beginning || cmd.Flags().Changed("offset"), most: *most, idle: time.Duration(*idle) * time.Millisecond, print: print}
 		if *include != "" {
 			if _, err := regexp.Compile(*include); err != nil {
-				return &usageError{fmt.Errorf("--include %s: %w", *include, err)}
+				return &cli.UsageError{Err: fmt.Errorf("--include %s: %w", *include, err)}
 			}
 			r.topics, r.pattern = []string{*include}, true
 		}
@@ -166,7 +168,7 @@ func formatter(properties []string) (printFunc, error) {
 	for _, p := range properties {
 		k, value, ok := strings.Cut(p, "=")
 		if !ok {
-			return nil, &usageError{fmt.Errorf("--property %s: want name=value", p)}
+			return nil, &cli.UsageError{Err: fmt.Errorf("--property %s: want name=value", p)}
 		}
 		v[k] = value
 	}

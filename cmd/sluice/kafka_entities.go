@@ -6,6 +6,8 @@ import (
 	"strings"
 
 	"github.com/spf13/pflag"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 )
 
 // entities are what kafka-configs is about. The first name belongs to the first
@@ -48,14 +50,14 @@ func (e *entities) check(action string) error {
 	switch list := strings.Join(slices.Sorted(slices.Values(e.types)), " and "); list {
 	case "topics", "groups":
 		if slices.Contains(e.names, "") {
-			return &usageError{fmt.Errorf("--entity-default: %s have none; brokers, clients, users and ips do", list)}
+			return &cli.UsageError{Err: fmt.Errorf("--entity-default: %s have none; brokers, clients, users and ips do", list)}
 		}
 	case "brokers", "clients", "users", "ips", "clients and users":
 	default:
-		return &usageError{fmt.Errorf("--entity-type %q: want topics, brokers, groups, clients, users or ips, or users and clients", list)}
+		return &cli.UsageError{Err: fmt.Errorf("--entity-type %q: want topics, brokers, groups, clients, users or ips, or users and clients", list)}
 	}
 	if len(e.names) > len(e.types) || action == "alter" && len(e.names) < len(e.types) {
-		return &usageError{fmt.Errorf("kafka-configs --%s: want one --entity-name or --entity-default for each --entity-type", action)}
+		return &cli.UsageError{Err: fmt.Errorf("kafka-configs --%s: want one --entity-name or --entity-default for each --entity-type", action)}
 	}
 	return nil
 }

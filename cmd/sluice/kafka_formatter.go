@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
@@ -38,7 +39,7 @@ func printing(print printFunc) func([]string) (printFunc, error) {
 func formatterOf(class, file string, properties []string) (printFunc, error) {
 	format, known := formatters[class]
 	if !known {
-		return nil, &usageError{fmt.Errorf("--formatter %s: Java classes cannot be loaded; want %s", class, strings.Join(slices.Sorted(maps.Keys(formatters)), ", "))}
+		return nil, &cli.UsageError{Err: fmt.Errorf("--formatter %s: Java classes cannot be loaded; want %s", class, strings.Join(slices.Sorted(maps.Keys(formatters)), ", "))}
 	}
 	properties, err := withFile(file, properties)
 	if err != nil {
@@ -54,7 +55,7 @@ func withFile(file string, given []string) ([]string, error) {
 	}
 	settings, err := clientprops.ReadFile(file, "")
 	if err != nil {
-		return nil, &exitError{exitConfig, err}
+		return nil, &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
 	var all []string
 	for _, s := range settings {
@@ -127,7 +128,7 @@ func commitAsJSON(w *bufio.Writer, r *kgo.Record) error {
 			d.TopicID = topicID(kadm.TopicID(value.TopicID))
 		}
 	}
-	return writeJSONLine(w, j)
+	return cli.WriteJSONLine(w, j)
 }
 
 // commitAsText prints a committed offset as Kafka did before version 4.

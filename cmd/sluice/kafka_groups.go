@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 )
 
@@ -54,10 +55,10 @@ func newKafkaConsumerGroups() *cobra.Command {
 			return err
 		}
 		if action != "list" && len(*names) == 0 && !*every {
-			return &usageError{fmt.Errorf("kafka-consumer-groups --%s: want --group or --all-groups", action)}
+			return &cli.UsageError{Err: fmt.Errorf("kafka-consumer-groups --%s: want --group or --all-groups", action)}
 		}
 		if action == "describe" && states.text != "" {
-			return &usageError{fmt.Errorf("kafka-consumer-groups --describe: --state takes no value (%s)", states.text)}
+			return &cli.UsageError{Err: fmt.Errorf("kafka-consumer-groups --describe: --state takes no value (%s)", states.text)}
 		}
 		out := cmd.OutOrStdout()
 		return broker.asked(cmd, func(ctx context.Context, c *kadm.Client) error {
@@ -89,9 +90,8 @@ func newKafkaConsumerGroups() *cobra.Command {
 				fmt.Fprintf(out, "Deletion of requested consumer groups ('%s') was successful.\n", terminal.Escape(strings.Join(*names, "', '")))
 				return nil
 			case "delete-offsets":
-				lines := "table"
 				for _, t := range *only {
-					if err := deleteOffsets(ctx, c, outcomes(cmd, &lines), t, *names); err != nil {
+					if err := deleteOffsets(ctx, c, cli.Outcomes(cmd, "table"), t, *names); err != nil {
 						return err
 					}
 				}
@@ -144,7 +144,7 @@ func kafkaListGroups(ctx context.Context, cmd *cobra.Command, c *kadm.Client, st
 		rows = append(rows, row)
 	}
 	if withType || withState {
-		return errors.Join(table(cmd.OutOrStdout(), head, rows), failed)
+		return errors.Join(cli.Table(cmd.OutOrStdout(), head, rows), failed)
 	}
 	for _, r := range rows {
 		fmt.Fprintln(cmd.OutOrStdout(), terminal.Escape(r[0]))
@@ -160,7 +160,7 @@ func oneOf(flag, list string, known ...string) (found []string, err error) {
 	for _, word := range strings.Split(list, ",") {
 		i := slices.IndexFunc(known, func(k string) bool { return strings.EqualFold(k, strings.TrimSpace(word)) })
 		if i < 0 {
-			return nil, &usageError{fmt.Errorf("--%s %s: want some of %s", flag, list, strings.Join(known, ","))}
+			return nil, &cli.UsageError{Err: fmt.Errorf("--%s %s: want some of %s", flag, list, strings.Join(known, ","))}
 		}
 		found = append(found, known[i])
 	}
@@ -176,7 +176,7 @@ func kafkaDescribeGroups(ctx context.Context, cmd *cobra.Command, c *kadm.Client
 	if members || state {
 		var why map[string]error
 		found, why = describeGroups(ctx, c, names, false)
-		failed = together(refusals(why))
+		failed = cli.Together(refusals(why))
 	} else {
 		found, failed = groups(ctx, c, cmd.ErrOrStderr(), names, false)
 	}
@@ -188,7 +188,7 @@ func kafkaDescribeGroups(ctx context.Context, cmd *cobra.Command, c *kadm.Client
 		case state:
 			rows = [][]string{
 				{"GROUP", "COORDINATOR (ID)", "ASSIGNMENT-STRATEGY", "STATE", "#MEMBERS"},
-				{g.Name, fmt.Sprintf("%s  (%d)", g.address, g.Coordinator), orDash(g.Protocol), g.State, fmt.Sprint(len(g.Members))},
+				{g.Name, fmt.Sprintf("%s  (%d)", g.address, g.Coordinator), cli.OrDash(g.Protocol), g.State, fmt.Sprint(len(g.Members))},
 			}
 		default:
 			if len(g.Members) == 0 {
@@ -197,11 +197,11 @@ func kafkaDescribeGroups(ctx context.Context, cmd *cobra.Command, c *kadm.Client
 			rows = [][]string{{"GROUP", "TOPIC", "PARTITION", "CURRENT-OFFSET", "LOG-END-OFFSET", "LAG", "CONSUMER-ID", "HOST", "CLIENT-ID"}}
 			for _, p := range g.Lag {
 				rows = append(rows, []string{g.Name, p.Topic, fmt.Sprint(p.Partition), known(p.Committed), known(p.End), known(p.Lag),
-					orDash(p.Member), orDash(p.Host), orDash(p.Client)})
+					cli.OrDash(p.Member), cli.OrDash(p.Host), cli.OrDash(p.Client)})
 			}
 		}
 		// Kafka's tool has an empty line before each group.
-		if err := table(cmd.OutOrStdout(), "", rows); err != nil {
+		if err := cli.Table(cmd.OutOrStdout(), "", rows); err != nil {
 			return err
 		}
 	}
@@ -237,7 +237,7 @@ func kafkaMembers(g groupRow, verbose bool) [][]string {
 			epoch, targetEpoch, target = fmt.Sprint(m.newer.epoch), fmt.Sprint(g.epoch), assignment(m.newer.target)
 		}
 		rows = append(rows, row(g.Name, m.ID, m.Instance, m.Host, m.Client, fmt.Sprint(m.Parts),
-			epoch, orDash(assignment(m.current)), targetEpoch, orDash(target), fmt.Sprint(upgraded(m))))
+			epoch, cli.OrDash(assignment(m.current)), targetEpoch, cli.OrDash(target), fmt.Sprint(upgraded(m))))
 	}
 	return rows
 }
@@ -250,7 +250,7 @@ func kafkaReset(ctx context.Context, cmd *cobra.Command, c *kadm.Client, names, 
 		return err
 	}
 	if execute && f.Changed("dry-run") {
-		return &usageError{errors.New("kafka-consumer-groups --reset-offsets: want one of --dry-run and --execute")}
+		return &cli.UsageError{Err: errors.New("kafka-consumer-groups --reset-offsets: want one of --dry-run and --execute")}
 	}
 	var plan map[string][]seekRow
 	if to.kind == asPlanned {
@@ -259,7 +259,7 @@ func kafkaReset(ctx context.Context, cmd *cobra.Command, c *kadm.Client, names, 
 			return err
 		}
 	} else if !f.Changed("all-topics") && len(only) == 0 {
-		return &usageError{fmt.Errorf("kafka-consumer-groups --reset-offsets: want --topic or --all-topics")}
+		return &cli.UsageError{Err: fmt.Errorf("kafka-consumer-groups --reset-offsets: want --topic or --all-topics")}
 	}
 	var lines [][]string
 	var errs []error
@@ -290,9 +290,9 @@ func kafkaReset(ctx context.Context, cmd *cobra.Command, c *kadm.Client, names, 
 		err = writeResetPlan(cmd.OutOrStdout(), lines, len(names) == 1 && !f.Changed("all-groups"))
 	default:
 		fmt.Fprintln(cmd.OutOrStdout())
-		err = table(cmd.OutOrStdout(), "GROUP TOPIC PARTITION NEW-OFFSET", lines)
+		err = cli.Table(cmd.OutOrStdout(), "GROUP TOPIC PARTITION NEW-OFFSET", lines)
 	}
-	return errors.Join(err, together(errs))
+	return errors.Join(err, cli.Together(errs))
 }
 
 // resetTarget is where the flags of --reset-offsets say.
@@ -328,12 +328,12 @@ func resetTarget(cmd *cobra.Command) (target, error) {
 			return target{atTime, t.UnixMilli()}, nil
 		}
 	}
-	return target{}, &usageError{fmt.Errorf("--to-datetime %s: want YYYY-MM-DDTHH:mm:SS.sss", s)}
+	return target{}, &cli.UsageError{Err: fmt.Errorf("--to-datetime %s: want YYYY-MM-DDTHH:mm:SS.sss", s)}
 }
 
 // isoDuration reads PnDTnHnMnS, as java.time.Duration does.
 func isoDuration(s string) (time.Duration, error) {
-	bad := &usageError{fmt.Errorf("--by-duration %s: want PnDTnHnMnS, such as PT1H30M", s)}
+	bad := &cli.UsageError{Err: fmt.Errorf("--by-duration %s: want PnDTnHnMnS, such as PT1H30M", s)}
 	rest, ok := strings.CutPrefix(strings.ToUpper(s), "P")
 	if !ok || rest == "" {
 		return 0, bad

@@ -9,6 +9,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 )
 
 // kafkaNames are Kafka's own spellings that sluice understands, as commands and
@@ -70,7 +72,7 @@ func oneAction(cmd *cobra.Command, names ...string) (string, error) {
 		}
 	}
 	if len(given) != 1 {
-		return "", &usageError{fmt.Errorf("%s: want exactly one of --%s", cmd.Name(), strings.Join(names, ", --"))}
+		return "", &cli.UsageError{Err: fmt.Errorf("%s: want exactly one of --%s", cmd.Name(), strings.Join(names, ", --"))}
 	}
 	return given[0], nil
 }

@@ -14,6 +14,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 )
 
 func newKafkaGetOffsets() *cobra.Command {
@@ -55,13 +57,13 @@ func pickPartitions(topic, partitions, both string) (picked func(topic string, p
 		return func(_ string, p int32) bool { return partitions == "" || wanted[fmt.Sprint(p)] }, nil
 	}
 	if topic != "" || partitions != "" {
-		return nil, &usageError{fmt.Errorf("--topic-partitions excludes --topic and --partitions")}
+		return nil, &cli.UsageError{Err: fmt.Errorf("--topic-partitions excludes --topic and --partitions")}
 	}
 	var spans []span
 	for one := range strings.SplitSeq(both, ",") {
 		s, err := parseSpan(one)
 		if err != nil {
-			return nil, &usageError{fmt.Errorf("--topic-partitions %s: %w", one, err)}
+			return nil, &cli.UsageError{Err: fmt.Errorf("--topic-partitions %s: %w", one, err)}
 		}
 		spans = append(spans, s)
 	}
@@ -124,7 +126,7 @@ func writeOffsets(ctx context.Context, w, warn io.Writer, c *kadm.Client, found 
 	default:
 		ms, bad := strconv.ParseInt(at, 10, 64)
 		if bad != nil || ms < 0 {
-			return &usageError{fmt.Errorf("--time %s: want latest, earliest, max-timestamp, earliest-local, latest-tiered or ms since the epoch", at)}
+			return &cli.UsageError{Err: fmt.Errorf("--time %s: want latest, earliest, max-timestamp, earliest-local, latest-tiered or ms since the epoch", at)}
 		}
 		listed, err = c.ListOffsetsAfterMilli(ctx, ms, names...)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 )
 
@@ -29,7 +30,7 @@ func alterQuotas(ctx context.Context, c *kadm.Client, of *entities, add map[stri
 	for name, text := range add {
 		value, err := strconv.ParseFloat(*text, 64)
 		if err != nil {
-			return &usageError{fmt.Errorf("--add-config %s=%s: want a number; %s have quotas only", name, *text, of.types[0])}
+			return &cli.UsageError{Err: fmt.Errorf("--add-config %s=%s: want a number; %s have quotas only", name, *text, of.types[0])}
 		}
 		entry.Ops = append(entry.Ops, kadm.AlterClientQuotaOp{Key: name, Value: value})
 	}

@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 )
 
 func newKafkaTopics() *cobra.Command {
@@ -47,7 +49,7 @@ func newKafkaTopics() *cobra.Command {
 			return err
 		}
 		if *topic == "" && (action == "create" || action == "alter" || action == "delete") {
-			return &usageError{fmt.Errorf("kafka-topics --%s: want --topic", action)}
+			return &cli.UsageError{Err: fmt.Errorf("kafka-topics --%s: want --topic", action)}
 		}
 		placed, err := parseAssignment(*assignment)
 		if err != nil {
@@ -106,7 +108,7 @@ func parseAssignment(text string) (placed [][]int32, err error) {
 		for id := range strings.SplitSeq(one, ":") {
 			n, err := strconv.ParseInt(strings.TrimSpace(id), 10, 32)
 			if err != nil {
-				return nil, &usageError{fmt.Errorf("--replica-assignment %s: want the ids of brokers, 1:2,2:3", text)}
+				return nil, &cli.UsageError{Err: fmt.Errorf("--replica-assignment %s: want the ids of brokers, 1:2,2:3", text)}
 			}
 			brokers = append(brokers, int32(n))
 		}
@@ -163,7 +165,7 @@ func kafkaGrow(ctx context.Context, cl *kgo.Client, t topicRow, partitions int32
 		partitions = int32(len(placed))
 	}
 	if partitions < 1 {
-		return &usageError{errors.New("kafka-topics --alter: want --partitions")}
+		return &cli.UsageError{Err: errors.New("kafka-topics --alter: want --partitions")}
 	}
 	topic := kmsg.NewCreatePartitionsRequestTopic()
 	topic.Topic, topic.Count = t.Name, partitions
@@ -194,7 +196,7 @@ func matching(ctx context.Context, c *kadm.Client, expression, id string, noInte
 	}
 	name, err := regexp.Compile("^(?:" + strings.ReplaceAll(expression, ",", "|") + ")$")
 	if err != nil {
-		return nil, &usageError{fmt.Errorf("--topic %s: %w", expression, err)}
+		return nil, &cli.UsageError{Err: fmt.Errorf("--topic %s: %w", expression, err)}
 	}
 	return slices.DeleteFunc(all, func(t topicRow) bool {
 		return noInternal && t.Internal || expression != "" && !name.MatchString(t.Name) || id != "" && t.ID != id

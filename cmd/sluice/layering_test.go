@@ -42,6 +42,7 @@ var layers = [][]string{
 	{"runtime/kafka", "runtime/fault", "actors/broker/brokertest"},
 	{"runtime/admin"},
 	{"runtime/node"},
+	{"cmd/sluice/internal/cli"},
 	{"cmd/sluice"},
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/topologies"
@@ -59,7 +60,7 @@ func (f *nodeFlags) read() (config.Node, error) {
 	})
 	n, _, err := config.Read(in)
 	if err != nil {
-		return n, &exitError{exitConfig, err}
+		return n, &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
 	return n, nil
 }
@@ -130,7 +131,7 @@ func tellFaults(w io.Writer, faults []topologies.Fault, d admin.Definition) {
 	if len(wrong) > 0 {
 		topologies.RenderFaults(w, wrong, d.Source)
 	}
-	if _, _, notes := countFaults(faults); notes > 0 {
-		fmt.Fprintf(w, "%s on what works otherwise than in Flume: sluice validate %s\n", plural(notes, "note"), strings.Join(d.Paths, " "))
+	if _, _, notes := cli.CountFaults(faults); notes > 0 {
+		fmt.Fprintf(w, "%s on what works otherwise than in Flume: sluice validate %s\n", cli.Plural(notes, "note"), strings.Join(d.Paths, " "))
 	}
 }

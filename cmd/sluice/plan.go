@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -18,13 +19,13 @@ func newPlan() *cobra.Command {
   sluice plan -n a1 --server http://10.0.0.5:8484 base.conf local.conf`,
 		Args: cobra.MinimumNArgs(1),
 	}
-	form, client, def := withOutput(cmd), withServer(cmd), withDefinition(cmd)
+	form, client, def := cli.WithOutput(cmd), cli.WithServer(cmd), cli.WithDefinition(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := client()
 		if err != nil {
 			return err
 		}
-		d, err := def.read(args...)
+		d, err := def.Read(args...)
 		if err != nil {
 			return err
 		}
@@ -40,7 +41,7 @@ func newPlan() *cobra.Command {
 // showOutcome writes the plan as data and what there is to say as remarks.
 func showOutcome(cmd *cobra.Command, form string, d admin.Definition, o admin.Outcome) error {
 	if form == "json" {
-		return writeJSON(cmd.OutOrStdout(), o)
+		return cli.WriteJSON(cmd.OutOrStdout(), o)
 	}
 	if len(o.Faults) > 0 {
 		topologies.RenderFaults(cmd.ErrOrStderr(), o.Faults, d.Source)
@@ -55,7 +56,7 @@ func writePlan(w io.Writer, name string, p topologies.Plan) error {
 	for _, c := range p.Changes {
 		rows = append(rows, []string{marks[c.Action] + " " + string(c.Action), c.Part(), c.Why})
 	}
-	if err := table(w, "ACTION PART WHY", rows); err != nil {
+	if err := cli.Table(w, "ACTION PART WHY", rows); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintf(w, "%s: %s\n", name, p)

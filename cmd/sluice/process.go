@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/node"
@@ -55,7 +56,7 @@ func startProcess(ctx context.Context, o processOptions) (*process, error) {
 	o.config.Memory = limitMemory(o.config.Memory)
 	p := &process{o: o, started: time.Now()}
 	if err := checkBinds(o.config); err != nil {
-		return nil, &exitError{exitConfig, err}
+		return nil, &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
 	if err := os.MkdirAll(o.config.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("--data: %w", err)
@@ -177,7 +178,7 @@ func (p *process) listen() error {
 	}
 	addr := net.JoinHostPort(host, port)
 	if err := admin.CheckBind("flume.monitoring", addr, true); err != nil {
-		return &exitError{exitConfig, err}
+		return &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
 	if admin.CheckBind("flume.monitoring", addr, false) != nil {
 		p.remark("flume.monitoring on %s can be read from other machines, without a password", addr)
@@ -196,7 +197,7 @@ func portTaken(err error, flag string) error {
 	if !errors.Is(err, syscall.EADDRINUSE) {
 		return err
 	}
-	return &exitError{exitFailed, fmt.Errorf("%w; name another with %s, or 0 for any free one", err, flag)}
+	return &cli.ExitError{Code: cli.ExitFailed, Err: fmt.Errorf("%w; name another with %s, or 0 for any free one", err, flag)}
 }
 
 func (p *process) remark(format string, args ...any) {
@@ -214,7 +215,7 @@ func (p *process) ready() {
 		if id := p.node.ClusterID(); id != "" {
 			line["clusterId"] = id
 		}
-		writeJSONLine(p.o.stdout, line)
+		cli.WriteJSONLine(p.o.stdout, line)
 	}
 	var parts []string
 	status := p.node.Status()
@@ -229,7 +230,7 @@ func (p *process) ready() {
 	p.remark("ready in %d ms: %s", time.Since(p.started).Milliseconds(), what)
 	for _, r := range status.Reasons() {
 		if r.Blocks && strings.HasPrefix(r.Part, "agent/") {
-			p.remark("but not working yet: %s: %s", r.Part, firstLine(r.Reason))
+			p.remark("but not working yet: %s: %s", r.Part, cli.FirstLine(r.Reason))
 		}
 	}
 	if a := addrs["kafka"]; a != "" {
@@ -308,12 +309,12 @@ func (p *process) drain(signals <-chan os.Signal, why os.Signal, told time.Time)
 		case err := <-drained:
 			p.stopped(told, ctx.Err())
 			if now != nil || why == os.Interrupt {
-				return errors.Join(&exitError{exitInterrupted, nil}, err)
+				return errors.Join(&cli.ExitError{Code: cli.ExitInterrupted, Err: nil}, err)
 			}
 			return err
 		case <-now:
 			p.stopped(told, ctx.Err())
-			return &exitError{exitInterrupted, nil}
+			return &cli.ExitError{Code: cli.ExitInterrupted, Err: nil}
 		case <-tell.C:
 			p.remark("draining: %s; again to stop now", heldWords(p.node.Status()))
 		case s := <-signals:
@@ -350,7 +351,7 @@ func heldWords(st admin.Status) string {
 	if n == 0 {
 		return "no events held"
 	}
-	return fmt.Sprintf("%s held in %s", plural(int(n), "event"), strings.Join(where, ", "))
+	return fmt.Sprintf("%s held in %s", cli.Plural(int(n), "event"), strings.Join(where, ", "))
 }
 
 // stop ends the node, and then what shows it: until the end the API says that

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -19,10 +20,10 @@ node must be stopped.`,
   sluice repair /var/lib/sluice --accept-loss`,
 		Args: cobra.ExactArgs(1),
 	}
-	form := withOutput(cmd)
+	form := cli.WithOutput(cmd)
 	accept := cmd.Flags().Bool("accept-loss", false, "what is in doubt may be gone")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		o := persistence.Options{Log: newLogger(cmd.ErrOrStderr(), "warn")}
+		o := persistence.Options{Log: cli.NewLogger(cmd.ErrOrStderr(), "warn")}
 		r, err := persistence.Repair(args[0], *accept, o)
 		if err != nil && len(r.Doubts) == 0 {
 			return err
@@ -33,13 +34,13 @@ node must be stopped.`,
 		switch {
 		case err != nil && !*accept:
 			fmt.Fprintln(cmd.ErrOrStderr(), "nothing was changed; --accept-loss goes on without what is in doubt")
-			return &exitError{exitDisk, nil}
+			return &cli.ExitError{Code: cli.ExitDisk, Err: nil}
 		case err != nil:
 			return err
 		case len(r.Doubts) == 0:
 			fmt.Fprintln(cmd.ErrOrStderr(), "nothing to repair")
 		default:
-			fmt.Fprintf(cmd.ErrOrStderr(), "repaired; what was replaced is in %s\n", orDash(r.Kept))
+			fmt.Fprintf(cmd.ErrOrStderr(), "repaired; what was replaced is in %s\n", cli.OrDash(r.Kept))
 		}
 		return nil
 	}

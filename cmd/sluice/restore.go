@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/backup"
 )
 
@@ -28,14 +29,14 @@ is restored into a running cluster catches up with the others.`,
   sluice restore /backups/n1.backup --dry-run`,
 		Args: cobra.RangeArgs(1, 2),
 	}
-	form := withOutput(cmd)
+	form := cli.WithOutput(cmd)
 	dryRun := cmd.Flags().Bool("dry-run", false, "only verify the backup's checksums; DIR is not needed")
 	keep := cmd.Flags().Bool("keep-offsets", false, "leave no gap in the offsets: for a standalone node that took no writes after the backup")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		result := backupJSON{File: args[0]}
 		if !*dryRun {
 			if len(args) < 2 || args[1] == "" {
-				return &usageError{fmt.Errorf("name the directory to restore into, or verify the backup with --dry-run\n%s", hint(cmd))}
+				return &cli.UsageError{Err: fmt.Errorf("name the directory to restore into, or verify the backup with --dry-run\n%s", cli.Hint(cmd))}
 			}
 			result.Dir = args[1]
 		}
@@ -44,7 +45,7 @@ is restored into a running cluster catches up with the others.`,
 			return backupError("restore "+result.File, err)
 		}
 		if *form == "json" {
-			return writeJSON(cmd.OutOrStdout(), result)
+			return cli.WriteJSON(cmd.OutOrStdout(), result)
 		}
 		return writeRestored(cmd.OutOrStdout(), cmd.ErrOrStderr(), result)
 	}
@@ -61,17 +62,17 @@ func runRestore(cmd *cobra.Command, file, dir string, keepOffsets bool) (backup.
 		}
 		defer func() { _ = f.Close() }() // read only
 		from = f
-	} else if isTerminal(from) {
-		return backup.Summary{}, &usageError{errors.New("a backup is binary data: redirect standard input, or name a file")}
+	} else if cli.IsTerminal(from) {
+		return backup.Summary{}, &cli.UsageError{Err: errors.New("a backup is binary data: redirect standard input, or name a file")}
 	}
 	if dir == "" {
-		progress := newByteProgress(stderr, "verifying")
-		defer progress.end()
-		return backup.Verify(cmd.Context(), from, progress.update)
+		progress := cli.NewByteProgress(stderr, "verifying")
+		defer progress.End()
+		return backup.Verify(cmd.Context(), from, progress.Update)
 	}
-	progress := newByteProgress(stderr, "restoring")
-	defer progress.end()
-	return backup.Restore(cmd.Context(), from, dir, backup.RestoreOptions{KeepOffsets: keepOffsets, Progress: progress.update, Log: newLogger(stderr, "warn")})
+	progress := cli.NewByteProgress(stderr, "restoring")
+	defer progress.End()
+	return backup.Restore(cmd.Context(), from, dir, backup.RestoreOptions{KeepOffsets: keepOffsets, Progress: progress.Update, Log: cli.NewLogger(stderr, "warn")})
 }
 
 func writeRestored(stdout, stderr io.Writer, r backupJSON) error {

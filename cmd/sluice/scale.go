@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -39,25 +40,25 @@ count, those too many go. That asks the node at --server; more partitions go thr
   sluice scale topic orders --replicas 3`,
 		Args: cobra.ExactArgs(1),
 	}
-	broker, form := withBroker(cmd), withOutput(cmd)
-	client, wait := withServer(cmd), withWait(cmd)
+	broker, form := withBroker(cmd), cli.WithOutput(cmd)
+	client, wait := cli.WithServer(cmd), withWait(cmd)
 	replicas := cmd.Flags().Int("replicas", 0, "how many replicas each partition is to have")
 	partitions := cmd.Flags().Int("partitions", 0, "how many there are to be")
 	dry := cmd.Flags().Bool("dry-run", false, "only say whether it would be taken")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		switch set := cmd.Flags().Changed; {
 		case set("partitions") == set("replicas"):
-			return &usageError{errors.New("want either --partitions or --replicas")}
+			return &cli.UsageError{Err: errors.New("want either --partitions or --replicas")}
 		case set("replicas") && (*replicas <= 0 || *dry):
-			return &usageError{errors.New("--replicas: want how many there are to be, and it knows no --dry-run")}
+			return &cli.UsageError{Err: errors.New("--replicas: want how many there are to be, and it knows no --dry-run")}
 		case set("replicas"):
 			c, err := client()
 			if err != nil {
 				return err
 			}
-			return scaleReplicas(cmd, c, form, args[0], *replicas, *wait)
+			return scaleReplicas(cmd, c, *form, args[0], *replicas, *wait)
 		case *partitions <= 0:
-			return &usageError{errors.New("--partitions: want how many there are to be")}
+			return &cli.UsageError{Err: errors.New("--partitions: want how many there are to be")}
 		}
 		return broker.asked(cmd, func(ctx context.Context, c *kadm.Client) error {
 			before, err := topics(ctx, c, args[0])
@@ -78,10 +79,10 @@ count, those too many go. That asks the node at --server; more partitions go thr
 			if *partitions < len(before[0].Partitions) {
 				done = "is to have"
 			}
-			o := outcomes(cmd, form)
-			o.did(map[string]any{"topic": args[0], "partitions": *partitions, "before": len(before[0].Partitions)},
-				"%s %s %s (before: %d)", args[0], done, plural(*partitions, "partition"), len(before[0].Partitions))
-			return o.end()
+			o := cli.Outcomes(cmd, *form)
+			o.Did(map[string]any{"topic": args[0], "partitions": *partitions, "before": len(before[0].Partitions)},
+				"%s %s %s (before: %d)", args[0], done, cli.Plural(*partitions, "partition"), len(before[0].Partitions))
+			return o.End()
 		})
 	}
 	return cmd
@@ -89,7 +90,7 @@ count, those too many go. That asks the node at --server; more partitions go thr
 
 // scaleReplicas asks for so many replicas of each partition and waits until they
 // are there.
-func scaleReplicas(cmd *cobra.Command, c *admin.Client, form *string, topic string, replicas int, wait time.Duration) error {
+func scaleReplicas(cmd *cobra.Command, c *admin.Client, form string, topic string, replicas int, wait time.Duration) error {
 	before, err := currentReplicas(cmd.Context(), c)
 	if err != nil {
 		return err
@@ -111,9 +112,9 @@ func scaleReplicas(cmd *cobra.Command, c *admin.Client, form *string, topic stri
 	if err != nil || wait == 0 {
 		return err
 	}
-	o := outcomes(cmd, form)
-	o.did(map[string]any{"topic": topic, "replicas": replicas}, "%s has %s of each partition", topic, plural(replicas, "replica"))
-	return o.end()
+	o := cli.Outcomes(cmd, form)
+	o.Did(map[string]any{"topic": topic, "replicas": replicas}, "%s has %s of each partition", topic, cli.Plural(replicas, "replica"))
+	return o.End()
 }
 
 // remarkReplicas says what users of Kafka do not expect of two replicas: most of

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -22,15 +23,15 @@ or stop an actor for each. Files of further instances begin with their number.
   sluice scale sink a1/k1 --instances 0`,
 		Args: cobra.ExactArgs(1),
 	}
-	form, client := withOutput(cmd), withServer(cmd)
+	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
 	instances := cmd.Flags().Int("instances", -1, "how many there are to be; 0 is what the definition says")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		agent, sink, ok := strings.Cut(args[0], "/")
 		if !ok || agent == "" || sink == "" {
-			return &usageError{fmt.Errorf("%q: want AGENT/SINK", args[0])}
+			return &cli.UsageError{Err: fmt.Errorf("%q: want AGENT/SINK", args[0])}
 		}
 		if *instances < 0 {
-			return &usageError{fmt.Errorf("--instances: want how many there are to be")}
+			return &cli.UsageError{Err: fmt.Errorf("--instances: want how many there are to be")}
 		}
 		c, err := client()
 		if err != nil {
@@ -39,13 +40,13 @@ or stop an actor for each. Files of further instances begin with their number.
 		if err := c.ScaleSink(cmd.Context(), admin.Sinks{Agent: agent, Sink: sink, Instances: *instances}); err != nil {
 			return err
 		}
-		o := outcomes(cmd, form)
+		o := cli.Outcomes(cmd, *form)
 		many := "as many instances as its definition says"
 		if *instances > 0 {
-			many = plural(*instances, "instance")
+			many = cli.Plural(*instances, "instance")
 		}
-		o.did(map[string]any{"agent": agent, "sink": sink, "instances": *instances}, "%s has %s", args[0], many)
-		return o.end()
+		o.Did(map[string]any{"agent": agent, "sink": sink, "instances": *instances}, "%s has %s", args[0], many)
+		return o.End()
 	}
 	return cmd
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -33,15 +34,15 @@ if that file exists and --settings is not given.`,
 	var properties []string
 	cmd.Flags().BoolVar(&readyJSON, "ready-json", false, "print one JSON line on stdout when everything runs")
 	cmd.Flags().BoolVar(&lenient, "lenient", false, "drop faulty components and run the rest, as Flume does")
-	withCompat(cmd, &compat)
-	withProperties(cmd, &properties)
+	cli.WithCompat(cmd, &compat)
+	cli.WithProperties(cmd, &properties)
 	flags := withNodeFlags(cmd, map[string]string{"http": "127.0.0.1:8484", "kafka": "127.0.0.1:9092"}, "node", "data", "http", "http-hosts",
 		"kafka", "kafka-advertise", "cluster", "cluster-advertise", "cluster-lines", "cluster-lost-after", "routes", "bootstrap", "nats-url", "nats-credentials", "cluster-key", "cluster-cert", "cluster-cert-key", "cluster-ca",
 		"broker-id", "rack", "auto-create-topics", "num-partitions", "default-replication-factor", "replication-factor-clamp",
 		"group-initial-rebalance-delay", "offsets-topic-num-partitions", "transaction-state-log-num-partitions", "broker-configs", "flush", "drain",
 		"store-value-threshold", "store-min-free", "memory-limit", "memory-budget", "validate-batches", "allow-exec", "allow-chaos", "insecure-public", "log-level")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		d, err := parseProperties(properties)
+		d, err := cli.ParseProperties(properties)
 		if err != nil {
 			return err
 		}
@@ -70,14 +71,14 @@ if that file exists and --settings is not given.`,
 		for _, path := range args {
 			def, err := admin.ReadDefinition(admin.Definition{Lenient: lenient, Compat: compat, Properties: d}, path)
 			if err != nil {
-				return &exitError{exitConfig, err}
+				return &cli.ExitError{Code: cli.ExitConfig, Err: err}
 			}
 			defs = append(defs, def)
 		}
 		outliveReaders()
 		fmt.Fprintf(cmd.ErrOrStderr(), "store: %s\n", cfg.Dir)
 		return runProcess(cmd.Context(), processOptions{config: cfg, load: runs(cfg.AllowExec), readyJSON: readyJSON, monitoring: d, keep: true,
-			reload: 30 * time.Second, stdout: cmd.OutOrStdout(), stderr: cmd.ErrOrStderr(), log: newLogger(cmd.ErrOrStderr(), cfg.LogLevel)}, defs...)
+			reload: 30 * time.Second, stdout: cmd.OutOrStdout(), stderr: cmd.ErrOrStderr(), log: cli.NewLogger(cmd.ErrOrStderr(), cfg.LogLevel)}, defs...)
 	}
 	return cmd
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -46,15 +47,15 @@ func TestCheckTellsAWholeStoreFromADamagedOneAndRepairNeedsConsent(t *testing.T)
 	}
 	before := listing(t, dir)
 	out.Reset()
-	if code := run([]string{"check", dir, "-o", "json"}, &out, &errs); code != exitDisk {
-		t.Fatalf("a damaged store: exit %d, want %d; %s", code, exitDisk, &errs)
+	if code := run([]string{"check", dir, "-o", "json"}, &out, &errs); code != cli.ExitDisk {
+		t.Fatalf("a damaged store: exit %d, want %d; %s", code, cli.ExitDisk, &errs)
 	}
 	var r reportJSON
 	if err := json.Unmarshal(out.Bytes(), &r); err != nil || len(r.Doubts) == 0 {
 		t.Errorf("got %s, %v; want what is in doubt", &out, err)
 	}
-	if code := run([]string{"repair", dir}, &out, &errs); code != exitDisk {
-		t.Errorf("repair without consent: exit %d, want %d", code, exitDisk)
+	if code := run([]string{"repair", dir}, &out, &errs); code != cli.ExitDisk {
+		t.Errorf("repair without consent: exit %d, want %d", code, cli.ExitDisk)
 	}
 	if after := listing(t, dir); after != before {
 		t.Errorf("without consent the store was changed:\n%s\n%s", before, after)
@@ -89,7 +90,7 @@ func listing(t *testing.T, dir string) string {
 
 func TestCheckOfNothingIsAnError(t *testing.T) {
 	var out, errs bytes.Buffer
-	if code := run([]string{"check", filepath.Join(t.TempDir(), "none")}, &out, &errs); code != exitFailed || !strings.Contains(errs.String(), "none") {
+	if code := run([]string{"check", filepath.Join(t.TempDir(), "none")}, &out, &errs); code != cli.ExitFailed || !strings.Contains(errs.String(), "none") {
 		t.Errorf("exit %d, %s; want 1 and the name", code, &errs)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 )
 
@@ -35,7 +36,7 @@ func newTopicCreate() *cobra.Command {
   sluice topic create clicks --config cleanup.policy=compact --config max.message.bytes=2097152`,
 		Args: cobra.MinimumNArgs(1),
 	}
-	broker, form := withBroker(cmd), withOutput(cmd)
+	broker, form := withBroker(cmd), cli.WithOutput(cmd)
 	partitions := cmd.Flags().Int32P("partitions", "p", -1, "partitions; -1 is the broker's num.partitions")
 	replicas := cmd.Flags().Int16P("replicas", "r", -1, "replicas of each; -1 is the broker's default")
 	config := cmd.Flags().StringArrayP("config", "c", nil, "a topic config by Kafka's name, name=value")
@@ -54,18 +55,18 @@ func newTopicCreate() *cobra.Command {
 			if err != nil {
 				return refusal("create topics", err, "")
 			}
-			o := outcomes(cmd, form)
+			o := cli.Outcomes(cmd, *form)
 			for _, a := range answers.Sorted() {
 				if a.Err != nil {
-					o.failed(refusal("create topic "+a.Topic, a.Err, a.ErrMessage))
+					o.Failed(refusal("create topic "+a.Topic, a.Err, a.ErrMessage))
 					continue
 				}
-				o.did(map[string]any{"topic": a.Topic, "id": topicID(a.ID), "partitions": a.NumPartitions, "replicas": a.ReplicationFactor},
-					"%s %s: %s, %s", a.Topic, done, plural(int(a.NumPartitions), "partition"), plural(int(a.ReplicationFactor), "replica"))
+				o.Did(map[string]any{"topic": a.Topic, "id": topicID(a.ID), "partitions": a.NumPartitions, "replicas": a.ReplicationFactor},
+					"%s %s: %s, %s", a.Topic, done, cli.Plural(int(a.NumPartitions), "partition"), cli.Plural(int(a.ReplicationFactor), "replica"))
 				remarkReplicas(cmd, a.Topic, int(a.ReplicationFactor))
 			}
 			remarkNoEffect(cmd.ErrOrStderr(), "topics", configs)
-			return o.end()
+			return o.End()
 		})
 	}
 	return cmd
@@ -79,26 +80,26 @@ func newTopicDelete() *cobra.Command {
   sluice topic delete a b c --yes --bootstrap-server 127.0.0.1:9092`,
 		Args: cobra.MinimumNArgs(1),
 	}
-	broker, form := withBroker(cmd), withOutput(cmd)
+	broker, form := withBroker(cmd), cli.WithOutput(cmd)
 	yes := cmd.Flags().Bool("yes", false, "do it; without it nothing is deleted")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if !*yes {
-			return &usageError{fmt.Errorf("topic delete removes the records of %s for good; say so with --yes", strings.Join(args, ", "))}
+			return &cli.UsageError{Err: fmt.Errorf("topic delete removes the records of %s for good; say so with --yes", strings.Join(args, ", "))}
 		}
 		return broker.asked(cmd, func(ctx context.Context, c *kadm.Client) error {
 			answers, err := c.DeleteTopics(viaAnyBroker(ctx), args...)
 			if err != nil {
 				return refusal("delete topics", err, "")
 			}
-			o := outcomes(cmd, form)
+			o := cli.Outcomes(cmd, *form)
 			for _, a := range answers.Sorted() {
 				if a.Err != nil {
-					o.failed(refusal("delete topic "+a.Topic, a.Err, a.ErrMessage))
+					o.Failed(refusal("delete topic "+a.Topic, a.Err, a.ErrMessage))
 					continue
 				}
-				o.did(map[string]any{"topic": a.Topic}, "%s deleted", a.Topic)
+				o.Did(map[string]any{"topic": a.Topic}, "%s deleted", a.Topic)
 			}
-			return o.end()
+			return o.End()
 		})
 	}
 	return cmd
@@ -158,7 +159,7 @@ func topics(ctx context.Context, c *kadm.Client, names ...string) ([]topicRow, e
 		}
 	}
 	if len(errs) > 0 {
-		return nil, together(errs)
+		return nil, cli.Together(errs)
 	}
 	var starts, ends kadm.ListedOffsets
 	if len(known) > 0 {
@@ -199,7 +200,7 @@ func newTopicList() *cobra.Command {
   sluice topic list --internal -o json`,
 		Args: cobra.NoArgs,
 	}
-	broker, form := withBroker(cmd), withOutput(cmd)
+	broker, form := withBroker(cmd), cli.WithOutput(cmd)
 	internal := cmd.Flags().Bool("internal", false, "internal topics too")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return broker.asked(cmd, func(ctx context.Context, c *kadm.Client) error {
@@ -209,13 +210,13 @@ func newTopicList() *cobra.Command {
 			}
 			all = slices.DeleteFunc(all, func(t topicRow) bool { return t.Internal && !*internal })
 			if *form == "json" {
-				return writeJSON(cmd.OutOrStdout(), all)
+				return cli.WriteJSON(cmd.OutOrStdout(), all)
 			}
 			var rows [][]string
 			for _, t := range all {
 				rows = append(rows, []string{t.Name, fmt.Sprint(len(t.Partitions)), fmt.Sprint(t.Replicas), fmt.Sprint(t.records())})
 			}
-			return table(cmd.OutOrStdout(), "NAME PARTITIONS REPLICAS OFFSETS", rows)
+			return cli.Table(cmd.OutOrStdout(), "NAME PARTITIONS REPLICAS OFFSETS", rows)
 		})
 	}
 	return cmd
@@ -229,7 +230,7 @@ func newTopicDescribe() *cobra.Command {
   sluice topic describe orders --all-configs -o json`,
 		Args: cobra.MinimumNArgs(1),
 	}
-	broker, form := withBroker(cmd), withOutput(cmd)
+	broker, form := withBroker(cmd), cli.WithOutput(cmd)
 	everything := cmd.Flags().Bool("all-configs", false, "defaults too")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return broker.asked(cmd, func(ctx context.Context, c *kadm.Client) error {
@@ -244,7 +245,7 @@ func newTopicDescribe() *cobra.Command {
 				return err
 			}
 			if *form == "json" {
-				return writeJSON(cmd.OutOrStdout(), found)
+				return cli.WriteJSON(cmd.OutOrStdout(), found)
 			}
 			for i, t := range found {
 				if i > 0 {
@@ -296,9 +297,9 @@ func writeTopic(w io.Writer, t topicRow) error {
 	var rows [][]string
 	for _, p := range t.Partitions {
 		rows = append(rows, []string{fmt.Sprint(p.Partition), fmt.Sprint(p.Leader), fmt.Sprint(p.Epoch), numbers(p.Replicas), numbers(p.InSync),
-			fmt.Sprint(p.Start), fmt.Sprint(p.End), orDash(p.Error)})
+			fmt.Sprint(p.Start), fmt.Sprint(p.End), cli.OrDash(p.Error)})
 	}
-	return table(w, "PARTITION LEADER EPOCH REPLICAS IN-SYNC START END ERROR", rows)
+	return cli.Table(w, "PARTITION LEADER EPOCH REPLICAS IN-SYNC START END ERROR", rows)
 }
 
 func sortedKeys(m map[string]string) []string {

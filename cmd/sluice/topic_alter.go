@@ -7,6 +7,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 )
 
 func newTopicAlter() *cobra.Command {
@@ -17,7 +19,7 @@ func newTopicAlter() *cobra.Command {
   sluice topic alter orders --unset retention.ms --unset cleanup.policy`,
 		Args: cobra.MinimumNArgs(1),
 	}
-	broker, form := withBroker(cmd), withOutput(cmd)
+	broker, form := withBroker(cmd), cli.WithOutput(cmd)
 	set := cmd.Flags().StringArrayP("config", "c", nil, "set a config, name=value")
 	unset := cmd.Flags().StringArray("unset", nil, "back to the default")
 	dry := cmd.Flags().Bool("dry-run", false, "only say whether it would be taken")
@@ -27,7 +29,7 @@ func newTopicAlter() *cobra.Command {
 			return err
 		}
 		if len(changes) == 0 {
-			return &usageError{fmt.Errorf("nothing to change; give --config name=value or --unset name")}
+			return &cli.UsageError{Err: fmt.Errorf("nothing to change; give --config name=value or --unset name")}
 		}
 		return broker.asked(cmd, func(ctx context.Context, c *kadm.Client) error {
 			alter, done := c.AlterTopicConfigs, "altered"
@@ -38,17 +40,17 @@ func newTopicAlter() *cobra.Command {
 			if err != nil {
 				return refusal("alter topics", err, "")
 			}
-			o := outcomes(cmd, form)
+			o := cli.Outcomes(cmd, *form)
 			for _, a := range answers {
 				if a.Err != nil {
-					o.failed(refusal("alter topic "+a.Name, a.Err, a.ErrMessage))
+					o.Failed(refusal("alter topic "+a.Name, a.Err, a.ErrMessage))
 					continue
 				}
-				o.did(map[string]any{"topic": a.Name}, "%s %s", a.Name, done)
+				o.Did(map[string]any{"topic": a.Name}, "%s %s", a.Name, done)
 			}
 			values, _ := pairs("config", *set) // parsed above
 			remarkNoEffect(cmd.ErrOrStderr(), "topics", values)
-			return o.end()
+			return o.End()
 		})
 	}
 	return cmd
@@ -77,7 +79,7 @@ func newTopicTrim() *cobra.Command {
   sluice topic trim orders --partition 2 --before 1042 --yes`,
 		Args: cobra.ExactArgs(1),
 	}
-	broker, form := withBroker(cmd), withOutput(cmd)
+	broker, form := withBroker(cmd), cli.WithOutput(cmd)
 	partition := cmd.Flags().Int32("partition", -1, "only this partition; -1 is all")
 	before := cmd.Flags().String("before", "", "the first offset to keep, or end")
 	yes := cmd.Flags().Bool("yes", false, "do it; without it nothing is deleted")
@@ -87,7 +89,7 @@ func newTopicTrim() *cobra.Command {
 			return err
 		}
 		if !*yes {
-			return &usageError{fmt.Errorf("topic trim removes records for good; say so with --yes")}
+			return &cli.UsageError{Err: fmt.Errorf("topic trim removes records for good; say so with --yes")}
 		}
 		return broker.asked(cmd, func(ctx context.Context, c *kadm.Client) error {
 			found, err := topics(ctx, c, args[0])
@@ -109,16 +111,16 @@ func newTopicTrim() *cobra.Command {
 			if err != nil {
 				return refusal("trim "+args[0], err, "")
 			}
-			o := outcomes(cmd, form)
+			o := cli.Outcomes(cmd, *form)
 			for _, a := range answers.Sorted() {
 				if a.Err != nil {
-					o.failed(refusal(fmt.Sprintf("trim %s-%d", a.Topic, a.Partition), a.Err, ""))
+					o.Failed(refusal(fmt.Sprintf("trim %s-%d", a.Topic, a.Partition), a.Err, ""))
 					continue
 				}
-				o.did(map[string]any{"topic": a.Topic, "partition": a.Partition, "start": a.LowWatermark},
+				o.Did(map[string]any{"topic": a.Topic, "partition": a.Partition, "start": a.LowWatermark},
 					"%s-%d starts at %d", a.Topic, a.Partition, a.LowWatermark)
 			}
-			return o.end()
+			return o.End()
 		})
 	}
 	return cmd
@@ -130,7 +132,7 @@ func trimOffset(s string) (int64, error) {
 	}
 	var at int64
 	if n, err := fmt.Sscan(s, &at); n != 1 || err != nil || at < 0 {
-		return 0, &usageError{fmt.Errorf("--before %q: want an offset, or end", s)}
+		return 0, &cli.UsageError{Err: fmt.Errorf("--before %q: want an offset, or end", s)}
 	}
 	return at, nil
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -39,7 +40,7 @@ each partition, or @TIME (RFC 3339, or milliseconds since the epoch).
 	most := cmd.Flags().Int64P("num", "n", 0, "end after this many records; 0 is without end")
 	exit := cmd.Flags().BoolP("exit", "e", false, "end when everything that was there at the start has been read, or is left to other members of the group")
 	format := cmd.Flags().StringP("format", "f", "", `what to print of a record; the default is '%v\n'`)
-	form := withOutput(cmd, "text", "json")
+	form := cli.WithOutput(cmd, "text", "json")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		print, err := printer(*form, *format)
 		if err != nil {
@@ -62,14 +63,14 @@ type printFunc = func(w *bufio.Writer, r *kgo.Record) error
 
 func printer(form, format string) (printFunc, error) {
 	if form == "json" {
-		return func(w *bufio.Writer, r *kgo.Record) error { return writeJSONLine(w, recordJSON(r)) }, nil
+		return func(w *bufio.Writer, r *kgo.Record) error { return cli.WriteJSONLine(w, recordJSON(r)) }, nil
 	}
 	if format == "" {
 		format = `%v\n`
 	}
 	f, err := kgo.NewRecordFormatter(kcatFormat.Replace(format))
 	if err != nil {
-		return nil, &usageError{fmt.Errorf("--format %q: %w", format, err)}
+		return nil, &cli.UsageError{Err: fmt.Errorf("--format %q: %w", format, err)}
 	}
 	var line []byte
 	return func(w *bufio.Writer, r *kgo.Record) error {
@@ -119,7 +120,7 @@ func parseOffset(s string) (target, error) {
 	}
 	at, err := parseTarget(s)
 	if err != nil || at.kind == fromCommitted {
-		return at, &usageError{fmt.Errorf("--offset %s: want start, end, N, -N or @TIME", s)}
+		return at, &cli.UsageError{Err: fmt.Errorf("--offset %s: want start, end, N, -N or @TIME", s)}
 	}
 	return at, nil
 }
@@ -235,7 +236,7 @@ func (r reading) options(cmd *cobra.Command, c *clientprops.Client) ([]kgo.Opt, 
 	}
 	switch {
 	case r.partition >= 0 && c.Group != "":
-		return nil, &usageError{errors.New("--partition and a group exclude each other: a group deals out its partitions itself")}
+		return nil, &cli.UsageError{Err: errors.New("--partition and a group exclude each other: a group deals out its partitions itself")}
 	case r.partition >= 0:
 		parts := map[string]map[int32]kgo.Offset{}
 		for _, t := range r.topics {

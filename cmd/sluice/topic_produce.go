@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -91,7 +92,7 @@ func newTopicProduce() *cobra.Command {
 	partition := cmd.Flags().Int32("partition", -1, "the partition of every record; -1 is by key")
 	compression := cmd.Flags().String("compression", "none", "none, gzip, snappy, lz4 or zstd")
 	acks := cmd.Flags().String("acks", "all", "all, 1 or 0")
-	form := withOutput(cmd, "text", "json")
+	form := cli.WithOutput(cmd, "text", "json")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		// What the flags say stands before the file, so that -X and files win.
 		if cmd.Flags().Changed("compression") || broker.file == "" {
@@ -111,10 +112,10 @@ func newTopicProduce() *cobra.Command {
 			r.Headers = append(r.Headers, each...)
 		}, nil)
 		if *form == "json" {
-			return errors.Join(err, writeJSON(cmd.OutOrStdout(), map[string]int64{"acknowledged": n}))
+			return errors.Join(err, cli.WriteJSON(cmd.OutOrStdout(), map[string]int64{"acknowledged": n}))
 		}
 		if n > 0 || err == nil {
-			fmt.Fprintf(cmd.ErrOrStderr(), "%s acknowledged\n", plural(int(n), "record"))
+			fmt.Fprintf(cmd.ErrOrStderr(), "%s acknowledged\n", cli.Plural(int(n), "record"))
 		}
 		return err
 	}
@@ -125,7 +126,7 @@ func headersOf(given []string) (out []kgo.RecordHeader, err error) {
 	for _, h := range given {
 		k, v, ok := strings.Cut(h, "=")
 		if !ok {
-			return nil, &usageError{fmt.Errorf("--header %s: want name=value", h)}
+			return nil, &cli.UsageError{Err: fmt.Errorf("--header %s: want name=value", h)}
 		}
 		out = append(out, kgo.RecordHeader{Key: k, Value: []byte(v)})
 	}
@@ -147,7 +148,7 @@ func produceLines(cmd *cobra.Command, broker *brokerFlags, topic string, partiti
 	}
 	w, err := c.Writer()
 	if err != nil {
-		return 0, &exitError{exitConfig, err}
+		return 0, &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
 	defer w.Close()
 	cl := w.Client
@@ -220,7 +221,7 @@ func sendLines(ctx context.Context, w recordWriter, in io.Reader, prompt func(),
 	case ctx.Err() != nil:
 		err = ctx.Err()
 	case errors.Is(err, context.Canceled): // by a SIGTERM, before in ended
-		err = &exitError{exitTerminated, nil}
+		err = &cli.ExitError{Code: cli.ExitTerminated, Err: nil}
 	}
 	return acknowledged, err
 }

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 )
 
 func TestAProducerThatIsToldToStopSendsWhatItHasRead(t *testing.T) {
@@ -21,9 +23,9 @@ func TestAProducerThatIsToldToStopSendsWhatItHasRead(t *testing.T) {
 		code        int
 		visible     bool
 	}{
-		{"Ctrl-C", "", func(interrupt context.CancelFunc) error { interrupt(); return nil }, exitInterrupted, true},
-		{"SIGTERM", "", terminate, exitTerminated, true},
-		{"SIGTERM in a transaction", " --command-property transactional.id=t1", terminate, exitTerminated, false},
+		{"Ctrl-C", "", func(interrupt context.CancelFunc) error { interrupt(); return nil }, cli.ExitInterrupted, true},
+		{"SIGTERM", "", terminate, cli.ExitTerminated, true},
+		{"SIGTERM in a transaction", " --command-property transactional.id=t1", terminate, cli.ExitTerminated, false},
 	} {
 		ctx, interrupt := context.WithCancel(t.Context())
 		in, typed := io.Pipe()
@@ -42,7 +44,7 @@ func TestAProducerThatIsToldToStopSendsWhatItHasRead(t *testing.T) {
 		}
 		select {
 		case err := <-ended:
-			if exitCode(err) != c.code {
+			if cli.ExitCode(err) != c.code {
 				t.Errorf("%s: %v, want exit code %d", c.line, err, c.code)
 			}
 		case <-time.After(30 * time.Second):

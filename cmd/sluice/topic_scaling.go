@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 )
 
 // addScaling says of topics that were scaled in order what waits, and for what.
@@ -70,10 +72,10 @@ func scaling(topic string, generations []generation, groups kadm.FetchOffsetsRes
 		}
 		switch {
 		case next < g.partitions:
-			lines = append(lines, fmt.Sprintf("%s become %d: %d of the last ones are still to be read by all groups, or written to", plural(g.partitions, "partition"), next, open))
+			lines = append(lines, fmt.Sprintf("%s become %d: %d of the last ones are still to be read by all groups, or written to", cli.Plural(g.partitions, "partition"), next, open))
 			continue
 		case open > 0:
-			lines = append(lines, fmt.Sprintf("%s became %d: groups get the new ones when no producer sends by the old number any more (scale.settle.ms)", plural(g.partitions, "partition"), next))
+			lines = append(lines, fmt.Sprintf("%s became %d: groups get the new ones when no producer sends by the old number any more (scale.settle.ms)", cli.Plural(g.partitions, "partition"), next))
 			continue
 		}
 		for _, group := range slices.Sorted(maps.Keys(groups)) {

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
@@ -33,7 +34,7 @@ func newTopologyList() *cobra.Command {
   sluice topology list --server /var/lib/sluice -o json`,
 		Args: cobra.NoArgs,
 	}
-	form, client := withOutput(cmd), withServer(cmd)
+	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		c, err := client()
 		if err != nil {
@@ -44,13 +45,13 @@ func newTopologyList() *cobra.Command {
 			return err
 		}
 		if *form == "json" {
-			return writeJSON(cmd.OutOrStdout(), st.Deployed)
+			return cli.WriteJSON(cmd.OutOrStdout(), st.Deployed)
 		}
 		var rows [][]string
 		for _, d := range st.Deployed {
-			rows = append(rows, []string{d.Name, strings.Join(d.Agents, ","), orDash(nodesOf(d, st.Node)), ago(d.Since), strings.Join(d.Files, ","), orDash(d.ReloadError)})
+			rows = append(rows, []string{d.Name, strings.Join(d.Agents, ","), cli.OrDash(nodesOf(d, st.Node)), cli.Ago(d.Since), strings.Join(d.Files, ","), cli.OrDash(d.ReloadError)})
 		}
-		return table(cmd.OutOrStdout(), "NAME AGENTS NODES SINCE FILES REFUSED", rows)
+		return cli.Table(cmd.OutOrStdout(), "NAME AGENTS NODES SINCE FILES REFUSED", rows)
 	}
 	return cmd
 }
@@ -70,7 +71,7 @@ func nodesOf(d admin.Deployed, asked string) string {
 		if d.Version == 0 {
 			nodes = []string{asked}
 		}
-		words = append(words, a+":"+orDash(strings.Join(nodes, ",")))
+		words = append(words, a+":"+cli.OrDash(strings.Join(nodes, ",")))
 	}
 	return strings.Join(words, " ")
 }
@@ -91,7 +92,7 @@ func newTopologyDescribe() *cobra.Command {
   sluice topology describe flume --server /var/lib/sluice -o json`,
 		Args: cobra.MaximumNArgs(1),
 	}
-	form, client := withOutput(cmd), withServer(cmd)
+	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := client()
 		if err != nil {
@@ -106,7 +107,7 @@ func newTopologyDescribe() *cobra.Command {
 			return notDeployed(cmd.Context(), c, args[0])
 		}
 		if *form == "json" {
-			return writeJSON(cmd.OutOrStdout(), found)
+			return cli.WriteJSON(cmd.OutOrStdout(), found)
 		}
 		for i, d := range found {
 			if i > 0 {
@@ -149,18 +150,18 @@ func notDeployed(ctx context.Context, c *admin.Client, name string) error {
 	for _, d := range all {
 		names = append(names, d.Name)
 	}
-	return fmt.Errorf("topology %q: %w; deployed: %s", name, admin.ErrNotFound, orDash(strings.Join(names, ", ")))
+	return fmt.Errorf("topology %q: %w; deployed: %s", name, admin.ErrNotFound, cli.OrDash(strings.Join(names, ", ")))
 }
 
 func writeDescription(w io.Writer, d description) error {
-	fmt.Fprintf(w, "topology %s, for %s, from %s\n", d.Name, ago(d.Since), terminal.Escape(orDash(strings.Join(d.Files, ", "))))
+	fmt.Fprintf(w, "topology %s, for %s, from %s\n", d.Name, cli.Ago(d.Since), terminal.Escape(cli.OrDash(strings.Join(d.Files, ", "))))
 	reloadError := strings.ReplaceAll(terminal.EscapeLines(d.ReloadError), "\n", "\n  ")
 	switch {
 	case d.Down:
 		fmt.Fprintf(w, "it does not run on %s:\n  %s\n", d.asked, reloadError)
 	case d.ReloadError != "":
 		fmt.Fprintf(w, "a newer form was refused %s ago, the one before runs on:\n  %s\n",
-			ago(d.ReloadFailed), reloadError)
+			cli.Ago(d.ReloadFailed), reloadError)
 	}
 	for _, a := range d.AgentStatus {
 		fmt.Fprintf(w, "\nagent %s %s on %s\n", terminal.Escape(a.Name), a.State, d.asked)
@@ -207,7 +208,7 @@ func writeComponents(w io.Writer, a agent.Status) error {
 	for _, k := range a.Sinks {
 		row("sink", k.Part, fmt.Sprintf("%s -> delivered %d", k.Channel, k.Counts.EventDrainSuccess))
 	}
-	return table(w, "PART NAME KIND STATE RESTARTS EVENTS REASON", rows)
+	return cli.Table(w, "PART NAME KIND STATE RESTARTS EVENTS REASON", rows)
 }
 
 func writeLedger(w io.Writer, a agent.Status) error {
@@ -226,5 +227,5 @@ func writeLedger(w io.Writer, a agent.Status) error {
 		row("sink/"+k.Name, k.Ledger)
 	}
 	row("agent", a.Ledger)
-	return table(w, "LEDGER RECEIVED COPIED CARRIED DELIVERED HELD DROPPED DEAD UNACCOUNTED", rows)
+	return cli.Table(w, "LEDGER RECEIVED COPIED CARRIED DELIVERED HELD DROPPED DEAD UNACCOUNTED", rows)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -19,7 +20,7 @@ can, then the channels close. What a durable channel still holds stays on disk.`
   sluice undeploy shop --server /var/lib/sluice -o json`,
 		Args: cobra.ExactArgs(1),
 	}
-	form, client := withOutput(cmd), withServer(cmd)
+	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := client()
 		if err != nil {
@@ -33,7 +34,7 @@ can, then the channels close. What a durable channel still holds stays on disk.`
 			return err
 		}
 		if *form == "json" {
-			return writeJSON(cmd.OutOrStdout(), map[string]string{"undeployed": args[0]})
+			return cli.WriteJSON(cmd.OutOrStdout(), map[string]string{"undeployed": args[0]})
 		}
 		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s is stopped and forgotten\n", args[0])
 		return err

@@ -7,6 +7,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
@@ -35,14 +36,14 @@ records.`,
 		Example: `  sluice validate flume.conf
   sluice validate --as-flume flume.conf`,
 	}
-	form := withOutput(cmd, "table", "json", "github")
+	form := cli.WithOutput(cmd, "table", "json", "github")
 	l := cmd.Flags()
 	l.StringVarP(&f.agent, "name", "n", "", "only this agent")
 	l.BoolVar(&f.strict, "strict", false, "warnings count as errors")
 	l.BoolVar(&f.commands, "allow-exec", false, "run the commands of external config filters")
 	l.StringVar(&f.asFlume, "as-flume", "", "print what Flume would make of this `FILE`")
-	withCompat(cmd, &f.compat)
-	withProperties(cmd, &f.properties)
+	cli.WithCompat(cmd, &f.compat)
+	cli.WithProperties(cmd, &f.properties)
 	cmd.Args = func(_ *cobra.Command, args []string) error {
 		if (f.asFlume == "") == (len(args) == 0) {
 			return fmt.Errorf("want files, or --as-flume with one")
@@ -50,7 +51,7 @@ records.`,
 		return nil
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		properties, err := parseProperties(f.properties)
+		properties, err := cli.ParseProperties(f.properties)
 		if err != nil {
 			return err
 		}
@@ -66,11 +67,11 @@ records.`,
 func asFlume(w io.Writer, form string, base admin.Definition, f *validateFlags) error {
 	d, err := admin.ReadDefinition(base, f.asFlume)
 	if err != nil {
-		return &exitError{exitConfig, err}
+		return &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
 	lines := flume.AsFlume(flumeFiles(d), flumeOptions(d, f.commands))
 	if form == "json" {
-		return writeJSON(w, lines)
+		return cli.WriteJSON(w, lines)
 	}
 	_, err = fmt.Fprintln(w, strings.Join(lines, "\n"))
 	return err
@@ -90,7 +91,7 @@ func validate(w io.Writer, form string, base admin.Definition, f *validateFlags,
 	for _, path := range paths {
 		d, err := admin.ReadDefinition(base, path)
 		if err != nil {
-			return &exitError{exitConfig, err}
+			return &cli.ExitError{Code: cli.ExitConfig, Err: err}
 		}
 		v := validated{File: path, Agents: []string{}, Faults: []topologies.Fault{}, def: d}
 		t, faults := loader(f.commands)(d)
@@ -104,7 +105,7 @@ func validate(w io.Writer, form string, base admin.Definition, f *validateFlags,
 				}
 			}
 		}
-		errors, warnings, _ := countFaults(faults)
+		errors, warnings, _ := cli.CountFaults(faults)
 		nothing := len(v.Agents) == 0 && (t == nil || len(t.Topics) == 0)
 		bad = bad || errors > 0 || nothing || f.strict && warnings > 0
 		results = append(results, v)
@@ -113,7 +114,7 @@ func validate(w io.Writer, form string, base admin.Definition, f *validateFlags,
 		return err
 	}
 	if bad {
-		return &exitError{exitConfig, nil}
+		return &cli.ExitError{Code: cli.ExitConfig, Err: nil}
 	}
 	return nil
 }
@@ -121,7 +122,7 @@ func validate(w io.Writer, form string, base admin.Definition, f *validateFlags,
 func writeValidated(w io.Writer, form string, results []validated) error {
 	switch form {
 	case "json":
-		return writeJSON(w, results)
+		return cli.WriteJSON(w, results)
 	case "github":
 		for _, v := range results {
 			for _, f := range v.Faults {
@@ -137,32 +138,11 @@ func writeValidated(w io.Writer, form string, results []validated) error {
 			}
 			fmt.Fprintln(w)
 		}
-		errors, warnings, notes := countFaults(v.Faults)
-		fmt.Fprintf(w, "%s: %s, %s, %s; would run: %s\n", v.File, plural(errors, "error"), plural(warnings, "warning"),
-			plural(notes, "note"), orDash(strings.Join(v.Agents, ", ")))
+		errors, warnings, notes := cli.CountFaults(v.Faults)
+		fmt.Fprintf(w, "%s: %s, %s, %s; would run: %s\n", v.File, cli.Plural(errors, "error"), cli.Plural(warnings, "warning"),
+			cli.Plural(notes, "note"), cli.OrDash(strings.Join(v.Agents, ", ")))
 	}
 	return nil
-}
-
-func countFaults(faults []topologies.Fault) (errors, warnings, notes int) {
-	for _, f := range faults {
-		switch f.Severity {
-		case topologies.Error:
-			errors++
-		case topologies.Warning:
-			warnings++
-		default:
-			notes++
-		}
-	}
-	return errors, warnings, notes
-}
-
-func plural(n int, word string) string {
-	if n == 1 {
-		return "1 " + word
-	}
-	return fmt.Sprintf("%d %ss", n, word)
 }
 
 // githubLine is a fault as a GitHub workflow shows it beside the line.

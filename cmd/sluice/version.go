@@ -6,6 +6,8 @@ import (
 	"runtime/debug"
 
 	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 )
 
 // version is what the next release will be called; -ldflags may say otherwise.
@@ -21,7 +23,7 @@ type build struct {
 }
 
 func (b build) String() string {
-	return fmt.Sprintf("sluice %s %s %s %s", b.Version, orDash(b.Revision), b.Go, b.Platform)
+	return fmt.Sprintf("sluice %s %s %s %s", b.Version, cli.OrDash(b.Revision), b.Go, b.Platform)
 }
 
 func thisBuild() build {
@@ -49,11 +51,11 @@ func newVersion() *cobra.Command {
   sluice version -o json`,
 		Args: cobra.NoArgs,
 	}
-	form := withOutput(cmd)
+	form := cli.WithOutput(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		b := thisBuild()
 		if *form == "json" {
-			return writeJSON(cmd.OutOrStdout(), b)
+			return cli.WriteJSON(cmd.OutOrStdout(), b)
 		}
 		_, err := fmt.Fprintln(cmd.OutOrStdout(), b)
 		return err

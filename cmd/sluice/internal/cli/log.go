@@ -1,12 +1,12 @@
-package main
+package cli
 
 import (
 	"io"
 	"log/slog"
 )
 
-// newLogger writes remarks of level and above to w.
-func newLogger(w io.Writer, level string) *slog.Logger {
+// NewLogger writes remarks of level and above to w.
+func NewLogger(w io.Writer, level string) *slog.Logger {
 	var l slog.Level
 	if err := l.UnmarshalText([]byte(level)); err != nil {
 		l = slog.LevelInfo

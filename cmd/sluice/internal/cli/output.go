@@ -1,20 +1,23 @@
-package main
+package cli
 
 import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"os"
 	"strings"
 	"text/tabwriter"
 	"time"
 
 	"github.com/spf13/cobra"
+	"golang.org/x/term"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/topologies"
 )
 
-// withOutput gives cmd the flag -o and returns where its value will stand.
-func withOutput(cmd *cobra.Command, forms ...string) *string {
+// WithOutput gives cmd the flag -o and returns where its value will stand.
+func WithOutput(cmd *cobra.Command, forms ...string) *string {
 	if len(forms) == 0 {
 		forms = []string{"table", "json"}
 	}
@@ -25,7 +28,7 @@ func withOutput(cmd *cobra.Command, forms ...string) *string {
 				return nil
 			}
 		}
-		return &usageError{fmt.Errorf("-o %s: want one of %s", *form, strings.Join(forms, ", "))}
+		return &UsageError{fmt.Errorf("-o %s: want one of %s", *form, strings.Join(forms, ", "))}
 	})
 	return form
 }
@@ -43,7 +46,7 @@ func checkFirst(cmd *cobra.Command, check func() error) {
 	}
 }
 
-func writeJSON(w io.Writer, v any) error {
+func WriteJSON(w io.Writer, v any) error {
 	var document strings.Builder
 	e := json.NewEncoder(&document)
 	e.SetIndent("", "  ")
@@ -55,11 +58,11 @@ func writeJSON(w io.Writer, v any) error {
 	return err
 }
 
-// writeJSONLine writes v as one line, for scripts that read line by line.
-func writeJSONLine(w io.Writer, v any) error { return json.NewEncoder(w).Encode(v) }
+// WriteJSONLine writes v as one line, for scripts that read line by line.
+func WriteJSONLine(w io.Writer, v any) error { return json.NewEncoder(w).Encode(v) }
 
-// table writes rows under a head, in columns. Nothing is cut; cells are escaped.
-func table(w io.Writer, head string, rows [][]string) error {
+// Table writes rows under a head, in columns. Nothing is cut; cells are escaped.
+func Table(w io.Writer, head string, rows [][]string) error {
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(t, strings.ReplaceAll(head, " ", "\t"))
 	for _, r := range rows {
@@ -72,8 +75,8 @@ func table(w io.Writer, head string, rows [][]string) error {
 	return t.Flush()
 }
 
-// ago is how long t is past, for people: "3m12s".
-func ago(t time.Time) string {
+// Ago is how long t is past, for people: "3m12s".
+func Ago(t time.Time) string {
 	if t.IsZero() {
 		return "-"
 	}
@@ -86,9 +89,40 @@ func ago(t time.Time) string {
 	return max(d, 0).String()
 }
 
-func orDash(s string) string {
+func OrDash(s string) string {
 	if s == "" {
 		return "-"
 	}
 	return s
+}
+
+func FirstLine(s string) string {
+	line, _, _ := strings.Cut(s, "\n")
+	return terminal.Escape(line)
+}
+
+func IsTerminal(stream any) bool {
+	f, ok := stream.(*os.File)
+	return ok && term.IsTerminal(int(f.Fd()))
+}
+
+func CountFaults(faults []topologies.Fault) (errors, warnings, notes int) {
+	for _, f := range faults {
+		switch f.Severity {
+		case topologies.Error:
+			errors++
+		case topologies.Warning:
+			warnings++
+		default:
+			notes++
+		}
+	}
+	return errors, warnings, notes
+}
+
+func Plural(n int, word string) string {
+	if n == 1 {
+		return "1 " + word
+	}
+	return fmt.Sprintf("%d %ss", n, word)
 }

@@ -1,4 +1,4 @@
-package main
+package cli
 
 import (
 	"fmt"
@@ -10,10 +10,10 @@ import (
 	"golang.org/x/term"
 )
 
-// progress shows how far long work is, on a terminal: one line that is drawn
+// Progress shows how far long work is, on a terminal: one line that is drawn
 // anew each second, with the rate and the time that is left. Elsewhere it is
 // silent.
-type progress struct {
+type Progress struct {
 	w     io.Writer
 	total int64
 	done  atomic.Int64
@@ -21,8 +21,8 @@ type progress struct {
 	ended chan struct{}
 }
 
-func newProgress(w io.Writer, total int64) *progress {
-	p := &progress{w: w, total: total, stop: make(chan struct{}), ended: make(chan struct{})}
+func NewProgress(w io.Writer, total int64) *Progress {
+	p := &Progress{w: w, total: total, stop: make(chan struct{}), ended: make(chan struct{})}
 	f, ok := w.(*os.File)
 	if !ok || !term.IsTerminal(int(f.Fd())) {
 		close(p.ended)
@@ -32,9 +32,9 @@ func newProgress(w io.Writer, total int64) *progress {
 	return p
 }
 
-func (p *progress) add(n int64) { p.done.Add(n) }
+func (p *Progress) Add(n int64) { p.done.Add(n) }
 
-func (p *progress) draw() {
+func (p *Progress) draw() {
 	defer close(p.ended)
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -56,7 +56,7 @@ func (p *progress) draw() {
 	}
 }
 
-func (p *progress) end() {
+func (p *Progress) End() {
 	close(p.stop)
 	<-p.ended
 }
