@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/backoff"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -23,7 +24,7 @@ const (
 // read makes the state that the log tells. It tries until the log can be read or
 // the leadership of epoch is over; a coordinator without its past is none.
 func (c *coordinator) read(life int, epoch int32) loaded {
-	for wait := loadRetry; ; wait = min(2*wait, 30*time.Second) {
+	for attempt := 0; ; attempt++ {
 		m, err := c.readOnce(life, epoch)
 		if err == nil {
 			return m
@@ -31,6 +32,7 @@ func (c *coordinator) read(life int, epoch int32) loaded {
 		if c.inbox.Closed() || !c.leads(epoch) {
 			return loaded{}
 		}
+		wait := backoff.Policy{Min: loadRetry, Max: 30 * time.Second}.Delay(attempt)
 		c.Logger.Warn("group coordinator cannot read its log", "partition", c.Log.ID(), "err", err, "retry", wait)
 		time.Sleep(wait)
 	}

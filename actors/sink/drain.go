@@ -11,6 +11,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/channel"
+	"github.com/sluicehq/sluice/actors/internal/runloop"
 	"github.com/sluicehq/sluice/actors/supervise"
 )
 
@@ -70,7 +71,7 @@ func (d *drain) run(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	if cause := context.Cause(ctx); !errors.Is(cause, errHalted) {
+	if cause := context.Cause(ctx); !errors.Is(cause, runloop.ErrHalted) {
 		return cause
 	}
 	return d.finish()

@@ -2,8 +2,6 @@ package sink
 
 import (
 	"context"
-	"errors"
-	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -49,20 +47,3 @@ type Halt struct{}
 
 // Halted says that the run has ended.
 type Halted struct{}
-
-// errHalted ends a run on purpose.
-var errHalted = errors.New("halted")
-
-// Messages of the sink to itself, from its goroutines.
-type (
-	// ended says that a run is over, and why.
-	ended struct {
-		run    *run
-		err    error
-		reason any // of a panic
-		stack  []byte
-		ranFor time.Duration
-	}
-	// again starts the next run.
-	again struct{}
-)

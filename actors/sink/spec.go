@@ -12,6 +12,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/channel"
+	"github.com/sluicehq/sluice/actors/internal/runloop"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/persistence"
@@ -36,9 +37,8 @@ type Spec struct {
 	Topics Topics
 
 	// ---
-	halted  bool
-	broken  sync.Once     // see unsynced
-	last    chan struct{} // closed when the latest run has ended
+	runs    runloop.History
+	broken  sync.Once // see unsynced
 	aside   aside
 	opened  chan struct{} // closed when the first run has tried to make its sinks
 	opening sync.Once
@@ -94,7 +94,9 @@ func Spawn(ctx channel.Spawner, spec *Spec) (Ref, error) {
 	if spec.opened == nil {
 		spec.opened = make(chan struct{})
 	}
-	props := spec.Tree.Props("sink", supervise.Default, func() actor.Actor { return &Actor{Spec: spec} })
+	props := spec.Tree.Props("sink", supervise.Default, func() actor.Actor {
+		return &Actor{Spec: spec, loop: runloop.Loop{History: &spec.runs, Run: spec.run, Backoff: rerun, Tree: spec.Tree}}
+	})
 	pid, err := ctx.SpawnNamed(props, "sink/"+spec.Name)
 	if err != nil {
 		return Ref{}, fmt.Errorf("spawn sink %s: %w", spec.Name, err)
@@ -106,50 +108,24 @@ func (s *Spec) tried() { s.opening.Do(func() { close(s.opened) }) }
 
 // AwaitRun returns when the latest run is over, for whoever changes the Spec of
 // a sink whose actor has stopped.
-func (s *Spec) AwaitRun() {
-	if s.last != nil {
-		<-s.last
-	}
-}
+func (s *Spec) AwaitRun() { s.runs.Await() }
 
 // run is one run of a sink.
-type run struct{ end context.CancelCauseFunc }
-
-// begin starts a run, once the one before is over.
-func (s *Spec) begin(self *actor.PID) *run {
-	ctx, end := context.WithCancelCause(context.Background())
-	r := &run{end: end}
-	before, done := s.last, make(chan struct{})
-	s.last = done
-	go func() {
-		if before != nil {
-			<-before
-		}
-		m := ended{run: r}
-		start := time.Now()
-		m.err, m.reason, m.stack = s.guarded(ctx, end, self)
-		m.ranFor = time.Since(start)
-		close(done)
-		s.Tree.System().Root.Send(self, m)
-	}()
-	return r
-}
-
-func (s *Spec) guarded(ctx context.Context, end context.CancelCauseFunc, self *actor.PID) (err error, reason any, stack []byte) {
+func (s *Spec) run(ctx context.Context, end context.CancelCauseFunc, self *actor.PID) (err error) {
 	d := &drain{Spec: s, self: self, end: end}
 	defer func() {
 		if r := recover(); r != nil {
 			c := newCrash(r)
-			reason, stack = c.reason, c.stack
+			err = &supervise.Failure{Reason: c.reason, Stack: c.stack}
 			end(fmt.Errorf("panic: %v", r))
 			d.drop()
 		}
 	}()
 	err = d.run(ctx)
 	if c := (*crash)(nil); errors.As(err, &c) {
-		return err, c.reason, c.stack
+		return &supervise.Failure{Reason: c.reason, Stack: c.stack}
 	}
-	return err, nil, nil
+	return err
 }
 
 // state reads what the sink called name has kept.

@@ -5,6 +5,8 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/sluicehq/sluice/actors/backoff"
+	"github.com/sluicehq/sluice/actors/internal/runloop"
 	"github.com/sluicehq/sluice/actors/supervise"
 )
 
@@ -18,13 +20,10 @@ const (
 // Actor runs one source and puts what it reads into its channels.
 type Actor struct {
 	*Spec
-	source  Source // of the run; nil until it is made
-	run     *run   // nil between runs
-	retry   *time.Timer
-	tick    *time.Timer
-	failed  int // runs in a row that failed
-	halting []*actor.PID
-	landed  []flight // of settle, used again
+	source Source // of the run; nil until it is made
+	loop   runloop.Loop
+	tick   *time.Timer
+	landed []flight // of settle, used again
 }
 
 // Receive is the table of contents of the actor.
@@ -34,7 +33,7 @@ func (a *Actor) Receive(ctx actor.Context) {
 		a.flights.begin(a.writeLags)
 		a.start(ctx)
 		a.arm(ctx)
-	case again:
+	case runloop.Due:
 		a.start(ctx)
 	case made:
 		a.source = m.source
@@ -47,10 +46,10 @@ func (a *Actor) Receive(ctx actor.Context) {
 		a.arm(ctx)
 	case poisoned:
 		panic(&supervise.Failure{Reason: m.reason, Stack: m.stack})
-	case ended:
+	case runloop.Ended:
 		a.ended(ctx, m)
 	case Halt:
-		a.halt(ctx)
+		a.loop.Halt(ctx, Halted{})
 	case *actor.Stopping, *actor.Restarting:
 		a.stop()
 	}
@@ -59,20 +58,18 @@ func (a *Actor) Receive(ctx actor.Context) {
 // start begins a run in a goroutine of its own: it may block for as long as it
 // likes, and the actor stays able to stop it.
 func (a *Actor) start(ctx actor.Context) {
-	if a.halted || a.run != nil { // a timer of the life before may still ask for a run
-		return
+	if a.loop.Start(ctx) {
+		a.source = nil
 	}
-	a.source, a.retry = nil, nil
-	a.run = a.begin(ctx.Self())
 }
 
 // isUp ends the backoff of a source that failed before: a try that fails again must not
 // show as running in between.
 func (a *Actor) isUp(ctx actor.Context, m opened) {
-	if a.run == nil || m.source != a.source {
+	if !a.loop.Running() || m.source != a.source {
 		return
 	}
-	if a.failed > 0 {
+	if a.loop.Retrying() {
 		a.Tree.Note(ctx.Self(), stateRunning, "", 0)
 	}
 	a.open()
@@ -80,30 +77,23 @@ func (a *Actor) isUp(ctx actor.Context, m opened) {
 
 // Times between two runs of a source that failed, as Flume's supervisor has it
 // for the first, later and later for the next.
-const (
-	rerunMin = time.Second
-	rerunMax = time.Minute
-)
+var rerun = backoff.Policy{Min: time.Second, Max: time.Minute}
 
-func (a *Actor) ended(ctx actor.Context, m ended) {
-	if a.run == nil || !a.run.is(m.run) {
-		return // of a run before this one
+func (a *Actor) ended(ctx actor.Context, m runloop.Ended) {
+	if !a.loop.Current(m) {
+		return
 	}
-	a.run = nil
 	defer a.open() // once the state tells how it ended
-	switch {
-	case a.halted:
-		a.answerHalts(ctx)
-	case m.poison != nil:
-		panic(&supervise.Failure{Reason: m.poison.reason, Stack: m.poison.stack})
-	case m.err == nil && a.lastProblem() != "":
-		a.Log.Error("source has failed and does not run again", "err", a.lastProblem())
+	switch halted := a.loop.Finish(ctx, m); {
+	case halted:
+	case m.Err == nil && a.lastProblem() != "":
+		a.Log.Error("source failed and will not be retried; fix the cause, then restart it", "err", a.lastProblem())
 		a.Tree.Note(ctx.Self(), supervise.Failed, a.lastProblem(), 0)
-	case m.err == nil:
-		a.Log.Info("source has no more to read")
+	case m.Err == nil:
+		a.Log.Info("source finished: end of input")
 		a.Tree.Note(ctx.Self(), stateDone, "", 0)
 	default:
-		a.rerun(ctx, m)
+		a.loop.Retry(ctx, m, a.Log, "source failed")
 	}
 }
 
@@ -115,18 +105,6 @@ func (a *Actor) lastProblem() string {
 		}
 	}
 	return ""
-}
-
-func (a *Actor) rerun(ctx actor.Context, m ended) {
-	if m.ranFor > rerunMax {
-		a.failed = 0
-	}
-	wait := min(rerunMin<<min(a.failed, 10), rerunMax)
-	a.failed++
-	a.Log.Warn("source failed", "err", m.err, "retry", wait)
-	a.Tree.Note(ctx.Self(), stateBackoff, m.err.Error(), wait)
-	system, self := ctx.ActorSystem(), ctx.Self()
-	a.retry = time.AfterFunc(wait, func() { system.Root.Send(self, again{}) })
 }
 
 // settle tells the source what has come to its end.
@@ -148,30 +126,8 @@ func (a *Actor) arm(ctx actor.Context) {
 	a.tick = time.AfterFunc(flushEvery, func() { system.Root.Send(self, flush{}) })
 }
 
-func (a *Actor) halt(ctx actor.Context) {
-	a.halted = true
-	a.halting = append(a.halting, ctx.Sender())
-	if a.run == nil {
-		a.answerHalts(ctx)
-		return
-	}
-	a.run.end(errHalted)
-}
-
-func (a *Actor) answerHalts(ctx actor.Context) {
-	for _, who := range a.halting {
-		ctx.Send(who, Halted{})
-	}
-	a.halting = nil
-}
-
 func (a *Actor) stop() {
-	if a.run != nil {
-		a.run.end(errHalted)
-	}
-	if a.retry != nil {
-		a.retry.Stop()
-	}
+	a.loop.Stop()
 	if a.tick != nil {
 		a.tick.Stop()
 	}

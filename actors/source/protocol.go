@@ -2,8 +2,6 @@ package source
 
 import (
 	"context"
-	"errors"
-	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -56,9 +54,6 @@ type Halt struct{}
 // Halted says that the run has ended and that nothing is on its way any more.
 type Halted struct{}
 
-// errHalted ends a run on purpose.
-var errHalted = errors.New("halted")
-
 // Messages of the source to itself, from its goroutines.
 type (
 	// made brings the source that a run has made.
@@ -72,15 +67,6 @@ type (
 		reason any
 		stack  []byte
 	}
-	// ended says that a run is over; the source has no more to read when err is nil.
-	ended struct {
-		run    *run
-		err    error
-		poison *poisoned
-		ranFor time.Duration
-	}
-	// again starts the next run.
-	again struct{}
 	// flush writes checkpoints of batches of which a channel got nothing.
 	flush struct{}
 )

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"runtime/debug"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -14,6 +13,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/channel"
+	"github.com/sluicehq/sluice/actors/internal/runloop"
 	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/persistence"
@@ -43,8 +43,7 @@ type Spec struct {
 	flights flights
 	earlier []*flights // see Follow
 	dropped sync.Map   // rule → *atomic.Int64
-	halted  bool
-	last    chan struct{} // closed when the latest run has ended
+	runs    runloop.History
 	opened  chan struct{} // closed when the first run listens, or needs not, or has ended
 	opening sync.Once
 	watched atomic.Pointer[watched] // the running source, if it reports its own trouble
@@ -61,7 +60,9 @@ func Spawn(ctx Spawner, spec *Spec) (Ref, error) {
 	for _, c := range spec.Channels {
 		c.ExpectPuts()
 	}
-	props := spec.Tree.Props("source", supervise.Default, func() actor.Actor { return &Actor{Spec: spec} })
+	props := spec.Tree.Props("source", supervise.Default, func() actor.Actor {
+		return &Actor{Spec: spec, loop: runloop.Loop{History: &spec.runs, Run: spec.run, Backoff: rerun, Tree: spec.Tree}}
+	})
 	pid, err := ctx.SpawnNamed(props, "source/"+spec.Name)
 	if err != nil {
 		return Ref{}, fmt.Errorf("spawn source %s: %w", spec.Name, err)
@@ -74,11 +75,7 @@ func Known(kind string) bool { return makers[kind] != nil }
 
 // AwaitRun returns when the latest run is over, for whoever changes the Spec of
 // a source whose actor has stopped.
-func (s *Spec) AwaitRun() {
-	if s.last != nil {
-		<-s.last
-	}
-}
+func (s *Spec) AwaitRun() { s.runs.Await() }
 
 // Follow has a source that comes in the place of before begin only when all that
 // one has read is settled, as after a failure: else what memory channels hold would be
@@ -97,71 +94,45 @@ func (s *Spec) Follow(before *Spec) {
 	}
 }
 
-// run is one run of a source.
-type run struct {
-	end  context.CancelCauseFunc
-	done chan struct{}
-}
-
-func (r *run) is(other *run) bool { return r == other }
-
-// begin starts a run, once the one before is over and all it read is settled.
-func (s *Spec) begin(self *actor.PID) *run {
-	ctx, end := context.WithCancelCause(context.Background())
+// run is one run of a source. It begins once all that the one before read is settled.
+func (s *Spec) run(ctx context.Context, end context.CancelCauseFunc, self *actor.PID) error {
 	ctx = withCrashes(ctx, end)
-	r := &run{end: end, done: make(chan struct{})}
-	before := s.last
-	s.last = r.done
-	go func() {
-		start := time.Now()
-		if before != nil {
-			<-before
-		}
-		err, poison := s.once(ctx, end, self)
-		if cause := context.Cause(ctx); cause != nil && err == nil && !errors.Is(cause, errHalted) {
-			err = cause
-		}
-		if poison == nil {
-			poison = crashOf(ctx)
-		}
-		close(r.done)
-		s.Tree.System().Root.Send(self, ended{run: r, err: err, poison: poison, ranFor: time.Since(start)})
-	}()
-	return r
+	err := s.once(ctx, end, self)
+	if poison := crashOf(ctx); poison != nil {
+		return &supervise.Failure{Reason: poison.reason, Stack: poison.stack}
+	}
+	if cause := context.Cause(ctx); err == nil && !errors.Is(cause, runloop.ErrHalted) {
+		return cause
+	}
+	return err
 }
 
 // once makes the source and lets it read to its end. When it returns nothing
 // of it is on its way to a disk any more.
-func (s *Spec) once(ctx context.Context, end context.CancelCauseFunc, self *actor.PID) (err error, poison *poisoned) {
-	defer func() {
-		if r := recover(); r != nil {
-			poison = &poisoned{r, debug.Stack()}
-			end(errPoisoned)
-		}
-	}()
+func (s *Spec) once(ctx context.Context, end context.CancelCauseFunc, self *actor.PID) error {
 	// What an earlier run has read may still be on its way through a memory
 	// channel. Reading goes on where the stored checkpoints are, so they must
 	// have come that far.
 	if err := s.awaitFlights(ctx, self); err != nil {
-		return nil, nil
+		return nil
 	}
 	s.flights.flush()
 	names, required := s.channelNames()
 	have, err := loadCheckpoints(s.Store, s.Agent, s.Name, required)
 	if err != nil {
-		return err, nil
+		return err
 	}
 	chain, err := interceptor.Chain(s.Settings, interceptor.Env{Compat: s.Compat, Log: s.Log})
 	if err != nil {
-		return err, nil
+		return err
 	}
 	selector, err := newSelector(s.Settings, names, s.Compat)
 	if err != nil {
-		return err, nil
+		return err
 	}
 	if _, spreads := selector.(*loadBalancing); spreads {
 		if err := have.level(s.Store, s.Agent, s.Name); err != nil {
-			return err, nil
+			return err
 		}
 	}
 	src, err := New(s.Settings, Env{
@@ -169,7 +140,7 @@ func (s *Spec) once(ctx context.Context, end context.CancelCauseFunc, self *acto
 		Checkpoints: have.perStream(), Counters: &s.Counters,
 	})
 	if err != nil {
-		return err, nil
+		return err
 	}
 	s.Tree.System().Root.Send(self, made{src})
 	defer s.watch(src)()
@@ -188,7 +159,7 @@ func (s *Spec) once(ctx context.Context, end context.CancelCauseFunc, self *acto
 	for range windowMax { // every put has been answered
 		e.window <- struct{}{}
 	}
-	return err, nil
+	return err
 }
 
 func (s *Spec) open() { s.opening.Do(func() { close(s.opened) }) }
@@ -211,7 +182,7 @@ func (s *Spec) awaitFlights(ctx context.Context, self *actor.PID) error {
 		return nil
 	}
 	s.open() // who reads again does not listen
-	s.Tree.Note(self, stateBackoff, "waits until what was read before is settled", 0)
+	s.Tree.Note(self, stateBackoff, "waiting for sinks to commit the events read before the restart", 0)
 	err := s.awaitSettled(ctx)
 	s.Tree.Note(self, stateRunning, "", 0)
 	return err
@@ -244,7 +215,7 @@ func (s *Spec) writeLags(lags map[string]flight) {
 	submit := func() {
 		w.Done = func(err error) {
 			if err != nil {
-				s.Log.Warn("checkpoints not written", "err", err)
+				s.Log.Warn("cannot write source checkpoints", "err", err)
 			}
 		}
 		s.Store.Submit(w)

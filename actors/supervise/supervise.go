@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/sluicehq/sluice/actors/backoff"
 )
 
 // Policy says when a failed actor runs again.
@@ -29,10 +31,7 @@ var Default = Policy{Min: 100 * time.Millisecond, Max: 30 * time.Second, GiveUp:
 // with up to a fifth more so that parts which failed together do not come back
 // together.
 func (p Policy) Wait(n int) time.Duration {
-	d := p.Max
-	if shift := n - 1; shift < 30 && p.Min<<shift < p.Max {
-		d = p.Min << shift
-	}
+	d := backoff.Policy{Min: p.Min, Max: p.Max}.Delay(n - 1)
 	return d + rand.N(d/5+1)
 }
 

@@ -23,6 +23,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/actors/backoff"
 )
 
 // Config is what an operator may set.
@@ -277,7 +279,7 @@ func (c *Coordinator) Written(now int64, id string, code int16) {
 	t.pending = nil
 	if code != 0 {
 		t.tries++
-		t.notTill = now + backoff(t.tries)
+		t.notTill = now + retryDelay(t.tries)
 	} else {
 		t.value, t.tries, t.notTill = p.next, 0, 0
 		t.marks = nil
@@ -304,7 +306,9 @@ func (c *Coordinator) proceed(now int64, t *transaction) {
 	c.schedule(t)
 }
 
-func backoff(tries int) int64 { return int64(min(retryMax, retryMin<<min(tries-1, 10))) }
+func retryDelay(tries int) int64 {
+	return backoff.Policy{Min: retryMin * time.Millisecond, Max: retryMax * time.Millisecond}.Delay(tries - 1).Milliseconds()
+}
 
 // Next is when Tick wants to be called, or never.
 func (c *Coordinator) Next() (at int64, ok bool) {

@@ -172,7 +172,7 @@ func (c *Coordinator) Marked(now int64, m Marker, done bool) {
 		k := &t.marks[i]
 		k.sent = false
 		k.tries++
-		k.at = now + backoff(k.tries)
+		k.at = now + retryDelay(k.tries)
 	}
 	if len(t.marks) == 0 {
 		c.mark(now, t)

@@ -32,7 +32,7 @@ var layers = [][]string{
 	{"actors/controller", "actors/partition/partitiontest"},
 	{"actors/group", "actors/txn"},
 	{"actors/producer", "actors/consumer", "actors/share"},
-	{"actors/internal/kafkaclient"},
+	{"actors/internal/kafkaclient", "actors/internal/runloop"},
 	{"actors/channel"},
 	{"actors/source/api", "actors/sink/api"},
 	{"actors/source/interceptor", "actors/channel/channeltest"},
