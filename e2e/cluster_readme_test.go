@@ -40,20 +40,10 @@ func (c *cluster) holds(topic string) []int {
 	return counts
 }
 
-// asInTheREADME runs a command that must stand in the section "Three nodes", and
-// wants these words in what it prints.
-func (m *member) asInTheREADME(line string, words ...string) {
+// prints runs a command, and wants these words in its output.
+func (m *member) prints(line string, words ...string) {
 	t := m.c.t
 	t.Helper()
-	text, err := os.ReadFile("../README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, section, _ := strings.Cut(string(text), "\n## Three nodes\n")
-	section, _, _ = strings.Cut(section, "\n## ")
-	if !strings.Contains(section, "./sluice "+line+"\n") && !strings.Contains(section, "`"+line+"`") {
-		t.Errorf("the README does not say %q", line)
-	}
 	out := m.do(strings.Fields(line)...)
 	t.Logf("sluice %s\n%s", line, out)
 	for _, want := range words {
@@ -63,9 +53,9 @@ func (m *member) asInTheREADME(line string, words ...string) {
 	}
 }
 
-// The README's commands, in its order, while records are written to nodes that know
-// each other by a secret.
-func TestWhatTheREADMESaysOfThreeNodesWorksUnderLoad(t *testing.T) {
+// The manual's cluster commands, while records are written to nodes that share a secret.
+// TestDocsRun runs them as they are printed, without load.
+func TestTheManualsClusterCommandsWorkUnderLoad(t *testing.T) {
 	onlyAtFullCounts(t)
 	t.Parallel()
 	key := filepath.Join(t.TempDir(), "key")
@@ -78,49 +68,49 @@ func TestWhatTheREADMESaysOfThreeNodesWorksUnderLoad(t *testing.T) {
 		m.begin() // to wait for them is up to the first command
 	}
 	n1 := c.nodes[1]
-	n1.asInTheREADME("cluster health --wait 60s", "healthy: 3 nodes")
-	n1.asInTheREADME("topic create orders --partitions 6 --replicas 3")
-	n1.asInTheREADME("cluster info", c.seeds()...)
+	n1.prints("cluster health --wait 60s", "healthy: 3 nodes")
+	n1.prints("topic create orders --partitions 6 --replicas 3")
+	n1.prints("cluster info", c.seeds()...)
 	c.awaitInSync("orders", 6, 3)
 	tr := c.writeTo(choices(t, 2160), "orders", 6, 3)
 
-	n1.asInTheREADME("cluster drain n2")
+	n1.prints("cluster drain n2")
 	if is := n1.standings()[2]; is.State != "draining" || is.Leaders != 0 || is.Replicas < 6 {
 		t.Errorf("n2 after the drain: %+v, want it draining, with its replicas and no leader", is)
 	}
 	until(t, "clients are told that n2 leads nothing", func() bool { return c.leads("orders")[2] == 0 })
 
-	n1.asInTheREADME("cluster drain n2 --off")
-	n1.asInTheREADME("scale topic orders --partitions 12", "12 partitions")
+	n1.prints("cluster drain n2 --off")
+	n1.prints("scale topic orders --partitions 12", "12 partitions")
 	until(t, "n2 leads again", func() bool { return n1.standings()[2].State == "alive" && c.leads("orders")[2] > 0 })
 	c.awaitInSync("orders", 12, 3)
 	tr.load.Grow(12)
 	tr.partitions = 12
 	tr.heals()
 
-	n1.asInTheREADME("cluster move orders/3 --to n3,n1,n2")
+	n1.prints("cluster move orders/3 --to n3,n1,n2")
 	until(t, "orders-3 is on all three nodes, and n3 leads", func() bool {
 		d, err := c.topic(c.admin(), "orders")
 		return err == nil && slices.Equal(d.Partitions[3].Replicas, []int32{3, 1, 2}) && d.Partitions[3].Leader == 3
 	})
-	n1.asInTheREADME("cluster balance --dry-run", "PARTITION")
+	n1.prints("cluster balance --dry-run", "PARTITION")
 
 	// Something to balance.
 	n1.do("cluster", "move", "orders/0", "orders/1", "orders/2", "orders/3", "orders/4", "orders/5", "--to", "n1,n2,n3")
 	until(t, "n1 leads half of all", func() bool { return c.leads("orders")[1] >= 6 })
 	for range 2 { // the first one has moved nothing
-		n1.asInTheREADME("cluster balance --dry-run", "orders-")
+		n1.prints("cluster balance --dry-run", "orders-")
 	}
 	n1.do("cluster", "balance")
 	until(t, "three nodes lead 4 partitions each", func() bool { return slices.Equal(c.leads("orders")[1:], []int{4, 4, 4}) })
 
 	c.add().begin()
-	n1.asInTheREADME("cluster add n4", "n4 has joined")
+	n1.prints("cluster add n4", "n4 has joined")
 	until(t, "four nodes have 9 replicas each", func() bool { return slices.Equal(c.holds("orders")[1:], []int{9, 9, 9, 9}) })
 	until(t, "four nodes lead 3 partitions each", func() bool { return slices.Equal(c.leads("orders")[1:], []int{3, 3, 3, 3}) })
-	c.nodes[4].asInTheREADME("cluster health --wait 60s", "healthy: 4 nodes")
+	c.nodes[4].prints("cluster health --wait 60s", "healthy: 4 nodes")
 	tr.heals()
-	tr.gap("the README's commands", moveGap)
+	tr.gap("the manual's commands", moveGap)
 	tr.judge()
 	c.stopAll()
 }

@@ -19,7 +19,10 @@ var binary string
 // seed is what every choice of this run follows from.
 var seed = rand.Uint64N(1 << 32)
 
-func TestMain(m *testing.M) { os.Exit(run(m)) }
+func TestMain(m *testing.M) {
+	becomeSandboxShell()
+	os.Exit(run(m))
+}
 
 func run(m *testing.M) int {
 	if s, err := strconv.ParseUint(os.Getenv("SLUICE_SEED"), 10, 64); err == nil {

@@ -305,30 +305,6 @@ func checkExample(t *testing.T, where, line string) {
 	}
 }
 
-// What the README tells people to type must be something that the commands take.
-func TestTheReadmesCommandsAreTaken(t *testing.T) {
-	text, err := os.ReadFile("../../README.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	fenced, checked := false, 0
-	for line := range strings.Lines(string(text)) {
-		line = strings.TrimSpace(line)
-		if strings.HasPrefix(line, "```") {
-			fenced = !fenced
-			continue
-		}
-		line = strings.Replace(strings.TrimPrefix(line, "./"), "go run ./cmd/sluice", "sluice", 1)
-		if fenced && strings.HasPrefix(line, "sluice ") {
-			checkExample(t, "README.md", line)
-			checked++
-		}
-	}
-	if checked < 5 {
-		t.Errorf("only %d commands were found", checked)
-	}
-}
-
 func TestACommandThatPrintsDataTakesTheFormOfIt(t *testing.T) {
 	without := map[string]bool{"agent": true, "avro-client": true, "serve": true, "completion": true, "schema": true, "convert": true, "install-links": true, "generate": true}
 	for _, c := range newRoot().Commands() {
