@@ -1,16 +1,14 @@
 package main
 
 import (
-	"context"
 	"fmt"
-	"io"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cluster"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/datadir"
 )
 
 func newCluster() *cobra.Command {
@@ -40,65 +38,16 @@ func newClusterInfo() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		s, err := clusterStatus(cmd.Context(), c)
+		s, err := cluster.Status(cmd.Context(), c)
 		if err != nil {
 			return err
 		}
 		if *form == "json" {
 			return cli.WriteJSON(cmd.OutOrStdout(), s)
 		}
-		return writeCluster(cmd.OutOrStdout(), s)
+		return cluster.Write(cmd.OutOrStdout(), s)
 	}
 	return cmd
-}
-
-func writeCluster(w io.Writer, s admin.ClusterStatus) error {
-	controller := "nobody"
-	rows := [][]string{}
-	for _, n := range s.Nodes {
-		state := n.State
-		switch {
-		case n.Leaving:
-			state += ", leaving"
-		case !n.Reached && n.State == "alive":
-			state = "not reached"
-		}
-		if n.Number == s.Controller {
-			controller = n.Name
-		}
-		rows = append(rows, []string{n.Name, fmt.Sprint(n.Number), state, cli.OrDash(n.Kafka), cli.OrDash(n.Rack), fmt.Sprint(n.Leaders), fmt.Sprint(n.Replicas), fmt.Sprint(n.Agents)})
-	}
-	fmt.Fprintf(w, "cluster %s   controller %s   %s, %s   asked %s\n\n", s.ID, controller, cli.Plural(s.Topics, "topic"), cli.Plural(s.Partitions, "partition"), s.Asked)
-	if err := cli.Table(w, "NODE NUMBER STATE KAFKA RACK LEADERS REPLICAS AGENTS", rows); err != nil {
-		return err
-	}
-	if len(s.Moves) > 0 {
-		fmt.Fprintf(w, "\n%s on the way:\n", cli.Plural(len(s.Moves), "partition"))
-		rows = nil
-		for _, m := range s.Moves {
-			rows = append(rows, []string{m.String(), nodeList(m.From), nodeList(m.To)})
-		}
-		if err := cli.Table(w, "PARTITION FROM TO", rows); err != nil {
-			return err
-		}
-	}
-	for _, n := range s.Nodes {
-		if n.Leaving && len(n.Pinned) > 0 {
-			fmt.Fprintf(w, "\n%s leaves when these have delivered what they hold there: %s\n", n.Name, pinnedList(n.Pinned))
-		}
-	}
-	for _, p := range s.Problems() {
-		fmt.Fprintf(w, "\n%s\n", p)
-	}
-	return nil
-}
-
-func nodeList(nodes []int32) string {
-	var words []string
-	for _, n := range nodes {
-		words = append(words, fmt.Sprint(n))
-	}
-	return cli.OrDash(strings.Join(words, ","))
 }
 
 func newClusterHealth() *cobra.Command {
@@ -118,39 +67,7 @@ has a leader and every replica is in sync; 1 when not, with each reason on a lin
 		if err != nil {
 			return err
 		}
-		ctx, cancel := context.WithTimeout(cmd.Context(), *wait)
-		defer cancel()
-		s, err := clusterStatus(cmd.Context(), c)
-		if *wait > 0 {
-			// What it was last is the answer, also when the time is over.
-			werr := c.AwaitCluster(ctx, func(now admin.ClusterStatus) bool {
-				s, err = now, nil
-				return len(now.Problems()) == 0
-			})
-			if s.ID == "" && cli.ExitCode(err) != cli.ExitUnreachable {
-				err = werr
-			}
-		}
-		if err != nil {
-			return err
-		}
-		problems := s.Problems()
-		if *form == "json" {
-			if problems == nil {
-				problems = []string{}
-			}
-			err = cli.WriteJSON(cmd.OutOrStdout(), map[string]any{"healthy": len(problems) == 0, "problems": problems, "nodes": len(s.Nodes)})
-		} else if len(problems) == 0 {
-			_, err = fmt.Fprintf(cmd.OutOrStdout(), "healthy: %s, %s, every replica in sync\n", cli.Plural(len(s.Nodes), "node"), cli.Plural(s.Partitions, "partition"))
-		} else {
-			for _, p := range problems {
-				fmt.Fprintln(cmd.OutOrStdout(), p)
-			}
-		}
-		if err == nil && len(problems) > 0 {
-			return &cli.ExitError{Code: cli.ExitFailed, Err: nil}
-		}
-		return err
+		return cluster.Health(cmd, c, *form, *wait)
 	}
 	return cmd
 }
@@ -158,28 +75,6 @@ has a leader and every replica is in sync; 1 when not, with each reason on a lin
 // withWait gives cmd the flag --wait.
 func withWait(cmd *cobra.Command) *time.Duration {
 	return cmd.Flags().Duration("wait", 10*time.Minute, "how long to wait until it is done; 0: do not wait, it goes on by itself")
-}
-
-// awaitMoves waits until left says that nothing is left, and shows how far it is.
-// What is not done when the time is over goes on by itself.
-func awaitMoves(cmd *cobra.Command, c *admin.Client, wait time.Duration, what string, left func(admin.ClusterStatus) (left int, done bool)) error {
-	if wait == 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "%s: on the way; sluice cluster info shows how far\n", what)
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(cmd.Context(), wait)
-	defer cancel()
-	p := cli.NewPace(cmd.ErrOrStderr(), what)
-	defer p.End()
-	err := c.AwaitCluster(ctx, func(s admin.ClusterStatus) bool {
-		n, done := left(s)
-		p.Is(n)
-		return done
-	})
-	if err != nil && ctx.Err() != nil && cmd.Context().Err() == nil {
-		return fmt.Errorf("%s: %s left after %s; it goes on by itself, and sluice cluster info shows how far", what, cli.Plural(p.Left, "partition"), wait)
-	}
-	return err
 }
 
 func newClusterDrain() *cobra.Command {
@@ -200,40 +95,9 @@ and follow. Agents that are not tied to its disk go to other nodes. --off takes 
 		if err != nil {
 			return err
 		}
-		if err := c.Drain(cmd.Context(), admin.DrainNode{Node: args[0], Off: *off}); err != nil {
-			return err
-		}
-		o := cli.Outcomes(cmd, *form)
-		if *off {
-			o.Did(map[string]any{"node": args[0], "draining": false}, "node %s takes part again", args[0])
-			return o.End()
-		}
-		sole, err := currentSoleReplicas(cmd.Context(), c, args[0])
-		if err != nil {
-			return err
-		}
-		err = awaitMoves(cmd, c, *wait, "drain "+args[0], func(s admin.ClusterStatus) (int, bool) {
-			n, _ := s.Named(args[0])
-			return n.Leaders, n.State == "draining" && n.Leaders <= len(sole)
-		})
-		if err != nil || *wait == 0 {
-			return err
-		}
-		if len(sole) > 0 {
-			return soleReplicasError(args[0], sole)
-		}
-		o.Did(map[string]any{"node": args[0], "draining": true}, "node %s leads nothing any more and gets nothing new", args[0])
-		return o.End()
+		return cluster.Drain(cmd, c, *form, args[0], *wait, *off)
 	}
 	return cmd
-}
-
-func nodeNames(s admin.ClusterStatus) string {
-	var names []string
-	for _, n := range s.Nodes {
-		names = append(names, n.Name)
-	}
-	return cli.OrDash(strings.Join(names, ", "))
 }
 
 func newClusterAdd() *cobra.Command {
@@ -254,29 +118,7 @@ spread evenly. A node joins by itself when it is started with --routes to the ot
 		if err != nil {
 			return err
 		}
-		s, err := clusterStatus(cmd.Context(), c)
-		if err != nil {
-			return err
-		}
-		if _, there := s.Named(args[0]); !there {
-			fmt.Fprintf(cmd.ErrOrStderr(), "node %s has not joined yet; on its machine, with the --routes and the key of the others:\n"+
-				"  sluice serve --node %s --data DIR --cluster HOST:PORT --routes nats://HOST:PORT\n", args[0], args[0])
-		}
-		if *wait == 0 {
-			return &cli.UsageError{Err: fmt.Errorf("--wait 0: add waits for the node to join")}
-		}
-		ctx, cancel := context.WithTimeout(cmd.Context(), *wait)
-		defer cancel()
-		if err := c.AwaitCluster(ctx, func(s admin.ClusterStatus) bool {
-			n, there := s.Named(args[0])
-			return there && n.State == "alive"
-		}); err != nil {
-			if ctx.Err() != nil && cmd.Context().Err() == nil {
-				err = fmt.Errorf("node %s has not joined within %s", args[0], *wait)
-			}
-			return err
-		}
-		return balance(cmd, c, *form, *wait, false, fmt.Sprintf("node %s has joined", args[0]))
+		return cluster.Add(cmd, c, *form, args[0], *wait)
 	}
 	return cmd
 }
@@ -297,31 +139,93 @@ func newClusterBalance() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		return balance(cmd, c, *form, *wait, *dry, "balanced")
+		return cluster.Balance(cmd, c, *form, *wait, *dry, "balanced")
 	}
 	return cmd
 }
 
-func balance(cmd *cobra.Command, c *admin.Client, form string, wait time.Duration, dry bool, done string) error {
-	moves, err := c.Balance(cmd.Context(), dry)
-	if err != nil {
-		return err
+func newClusterMove() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "move TOPIC/PARTITION... --to NODE,NODE...",
+		Short: "Put the replicas of partitions on other nodes, while they are in use",
+		Long: `Move puts the replicas of partitions on the nodes named, the one that shall lead first. A new
+replica is filled before it counts, and an old one goes when the new ones are in sync: clients notice
+nothing. --to names all replicas: fewer nodes than a partition has now lower its replica count, with a
+warning. --cancel takes back what is on the way.`,
+		Example: `  sluice cluster move orders/3 --to n1,n2,n4
+  sluice cluster move orders/3 --cancel`,
+		Args: cobra.MinimumNArgs(1),
 	}
-	if dry {
-		if form == "json" {
-			return cli.WriteJSON(cmd.OutOrStdout(), moves)
+	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
+	wait := withWait(cmd)
+	to := cmd.Flags().StringSlice("to", nil, "the nodes, by name or number; the first shall lead")
+	cancel := cmd.Flags().Bool("cancel", false, "take back moves that are under way")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if (len(*to) == 0) == !*cancel {
+			return &cli.UsageError{Err: fmt.Errorf("want either --to with the nodes, or --cancel")}
 		}
-		rows := [][]string{}
-		for _, m := range moves {
-			rows = append(rows, []string{m.String(), nodeList(m.From), nodeList(m.To)})
+		c, err := client()
+		if err != nil {
+			return err
 		}
-		return cli.Table(cmd.OutOrStdout(), "PARTITION FROM TO", rows)
+		return cluster.Move(cmd, c, *form, args, *wait, *to, *cancel)
 	}
-	err = awaitMoves(cmd, c, wait, "balance", func(s admin.ClusterStatus) (int, bool) { return len(s.Moves), len(s.Moves) == 0 })
-	if err != nil || wait == 0 {
-		return err
+	return cmd
+}
+
+func newClusterRecover() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "recover DIR --lost NODE,NODE --accept-loss",
+		Short: "Go on when the directories of most nodes are gone for good",
+		Long: `Recover is for a cluster that can elect no leaders any more: the directories of half of its nodes or
+more are gone, and will not come back. While one of them may, start that node instead: nothing is lost
+then.
+
+Stop the nodes that are left, run this on the directory of each, with the same --lost, and start them
+again. What most nodes had agreed on goes on with the copies that are left, of several with the one
+that ends last. Records that only the lost nodes had are gone, and so are topics that only they had:
+delete these. No offset is given out twice. Then bring new nodes in under the old names, with empty
+directories, or remove the lost ones: sluice cluster remove NODE.
+
+Without --accept-loss it says what would go on, and changes nothing.`,
+		Example: `  sluice cluster recover /var/lib/sluice --lost n2,n3
+  sluice cluster recover /var/lib/sluice --lost n2,n3 --accept-loss`,
+		Args: cobra.ExactArgs(1),
 	}
-	o := cli.Outcomes(cmd, form)
-	o.Did(map[string]any{"moved": len(moves)}, "%s: %s moved", done, cli.Plural(len(moves), "partition"))
-	return o.End()
+	form := cli.WithOutput(cmd)
+	lost := cmd.Flags().StringSlice("lost", nil, "nodes whose directories will never come back")
+	accept := cmd.Flags().Bool("accept-loss", false, "what only they had may be gone")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		return datadir.RecoverCluster(cmd, *form, args[0], *lost, *accept)
+	}
+	return cmd
+}
+
+func newClusterRemove() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "remove NODE",
+		Short: "Move everything off a node, and then forget it",
+		Long: `Remove moves the replicas and agents of a node to the others, and then forgets the node: it can be
+stopped for good. A node that is dead is removed in the same way: its replicas are made anew from the
+others. --off takes the removal back while it goes on.
+
+What an agent has in a file channel is on this node alone. So the agent takes nothing new, delivers
+what it holds, and only then goes elsewhere. --abandon does not wait for that: the events stay on the
+disk of the node, and are delivered if it is ever started again with that agent.`,
+		Example: `  sluice cluster remove n1
+  sluice cluster remove n1 --wait 2h`,
+		Args: cobra.ExactArgs(1),
+	}
+	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
+	wait := withWait(cmd)
+	off := cmd.Flags().Bool("off", false, "the node stays after all")
+	abandon := cmd.Flags().Bool("abandon", false, "leave behind what agents hold on the disk of the node")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		c, err := client()
+		if err != nil {
+			return err
+		}
+		return cluster.Remove(cmd, c, *form, args[0], *wait, *off, *abandon)
+	}
+	return cmd
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/inspect"
 )
 
 func newDeploy() *cobra.Command {
@@ -31,7 +32,7 @@ before runs on.`,
 		if err != nil {
 			return err
 		}
-		return showOutcome(cmd, *form, d, outcome)
+		return inspect.ShowOutcome(cmd, *form, d, outcome)
 	}
 	return cmd
 }

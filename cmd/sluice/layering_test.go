@@ -43,6 +43,9 @@ var layers = [][]string{
 	{"runtime/admin"},
 	{"runtime/node"},
 	{"cmd/sluice/internal/cli"},
+	{"cmd/sluice/internal/kafkaclient", "cmd/sluice/internal/datadir", "cmd/sluice/internal/inspect"},
+	{"cmd/sluice/internal/kafkatools", "cmd/sluice/internal/avroclient", "cmd/sluice/internal/bench", "cmd/sluice/internal/cluster"},
+	{"cmd/sluice/internal/capacity"},
 	{"cmd/sluice"},
 }
 
@@ -76,7 +79,7 @@ func TestImportsGoDownTheLayers(t *testing.T) {
 		for _, path := range words[1:] {
 			imported, ours := strings.CutPrefix(path, module+"/")
 			switch to, ok := level[imported]; {
-			case !ours || pkg == "cmd/sluice" && (imported == "e2e/check" || imported == "e2e/gen"):
+			case !ours || strings.HasPrefix(pkg, "cmd/sluice") && (imported == "e2e/check" || imported == "e2e/gen"):
 			case outside && strings.HasPrefix(imported, "e2e/"):
 			case outside:
 				t.Errorf("%s imports %s, but what stands outside imports nothing of ours", pkg, imported)

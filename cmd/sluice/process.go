@@ -16,6 +16,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/datadir"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/node"
@@ -63,7 +64,7 @@ func startProcess(ctx context.Context, o processOptions) (*process, error) {
 	}
 	n, err := node.Open(node.Options{Config: o.config, Version: version, Log: o.log})
 	if err != nil {
-		return nil, withCopyHint(portTaken(err, "--cluster"))
+		return nil, datadir.WithCopyHint(portTaken(err, "--cluster"))
 	}
 	p.node = n
 	dir := ""

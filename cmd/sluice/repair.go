@@ -1,12 +1,10 @@
 package main
 
 import (
-	"fmt"
-
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/datadir"
 )
 
 func newRepair() *cobra.Command {
@@ -23,26 +21,7 @@ node must be stopped.`,
 	form := cli.WithOutput(cmd)
 	accept := cmd.Flags().Bool("accept-loss", false, "what is in doubt may be gone")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		o := persistence.Options{Log: cli.NewLogger(cmd.ErrOrStderr(), "warn")}
-		r, err := persistence.Repair(args[0], *accept, o)
-		if err != nil && len(r.Doubts) == 0 {
-			return err
-		}
-		if err := writeReport(cmd.OutOrStdout(), *form, args[0], r); err != nil {
-			return err
-		}
-		switch {
-		case err != nil && !*accept:
-			fmt.Fprintln(cmd.ErrOrStderr(), "nothing was changed; --accept-loss goes on without what is in doubt")
-			return &cli.ExitError{Code: cli.ExitDisk, Err: nil}
-		case err != nil:
-			return err
-		case len(r.Doubts) == 0:
-			fmt.Fprintln(cmd.ErrOrStderr(), "nothing to repair")
-		default:
-			fmt.Fprintf(cmd.ErrOrStderr(), "repaired; what was replaced is in %s\n", cli.OrDash(r.Kept))
-		}
-		return nil
+		return datadir.Repair(cmd, *form, args[0], *accept)
 	}
 	return cmd
 }

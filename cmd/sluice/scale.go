@@ -1,16 +1,13 @@
 package main
 
 import (
-	"context"
 	"errors"
-	"fmt"
-	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cluster"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
 )
 
 func newScale() *cobra.Command {
@@ -40,7 +37,7 @@ count, those too many go. That asks the node at --server; more partitions go thr
   sluice scale topic orders --replicas 3`,
 		Args: cobra.ExactArgs(1),
 	}
-	broker, form := withBroker(cmd), cli.WithOutput(cmd)
+	broker, form := kafkaclient.WithBroker(cmd), cli.WithOutput(cmd)
 	client, wait := cli.WithServer(cmd), withWait(cmd)
 	replicas := cmd.Flags().Int("replicas", 0, "how many replicas each partition is to have")
 	partitions := cmd.Flags().Int("partitions", 0, "how many there are to be")
@@ -56,71 +53,11 @@ count, those too many go. That asks the node at --server; more partitions go thr
 			if err != nil {
 				return err
 			}
-			return scaleReplicas(cmd, c, *form, args[0], *replicas, *wait)
+			return cluster.ScaleReplicas(cmd, c, *form, args[0], *replicas, *wait)
 		case *partitions <= 0:
 			return &cli.UsageError{Err: errors.New("--partitions: want how many there are to be")}
 		}
-		return broker.asked(cmd, func(ctx context.Context, c *kadm.Client) error {
-			before, err := topics(ctx, c, args[0])
-			if err != nil {
-				return err
-			}
-			update, done := c.UpdatePartitions, "has"
-			if *dry {
-				update, done = c.ValidateUpdatePartitions, "would have"
-			}
-			answers, err := update(viaAnyBroker(ctx), *partitions, args[0])
-			if err != nil {
-				return refusal("scale topic "+args[0], err, "")
-			}
-			if a, err := answers.On(args[0], func(a *kadm.CreatePartitionsResponse) error { return a.Err }); err != nil {
-				return refusal("scale topic "+args[0], err, a.ErrMessage)
-			}
-			if *partitions < len(before[0].Partitions) {
-				done = "is to have"
-			}
-			o := cli.Outcomes(cmd, *form)
-			o.Did(map[string]any{"topic": args[0], "partitions": *partitions, "before": len(before[0].Partitions)},
-				"%s %s %s (before: %d)", args[0], done, cli.Plural(*partitions, "partition"), len(before[0].Partitions))
-			return o.End()
-		})
+		return kafkaclient.ScalePartitions(cmd, broker, *form, args[0], *partitions, *dry)
 	}
 	return cmd
-}
-
-// scaleReplicas asks for so many replicas of each partition and waits until they
-// are there.
-func scaleReplicas(cmd *cobra.Command, c *admin.Client, form string, topic string, replicas int, wait time.Duration) error {
-	before, err := currentReplicas(cmd.Context(), c)
-	if err != nil {
-		return err
-	}
-	if err := c.ScaleReplicas(cmd.Context(), admin.ScaleReplicas{Topic: topic, Replicas: replicas}); err != nil {
-		return err
-	}
-	if !before.warnScale(cmd.ErrOrStderr(), topic, replicas) {
-		remarkReplicas(cmd, topic, replicas)
-	}
-	err = awaitMoves(cmd, c, wait, "scale topic "+topic, func(s admin.ClusterStatus) (left int, done bool) {
-		for _, m := range s.Moves {
-			if m.Topic == topic {
-				left++
-			}
-		}
-		return left, left == 0
-	})
-	if err != nil || wait == 0 {
-		return err
-	}
-	o := cli.Outcomes(cmd, form)
-	o.Did(map[string]any{"topic": topic, "replicas": replicas}, "%s has %s of each partition", topic, cli.Plural(replicas, "replica"))
-	return o.End()
-}
-
-// remarkReplicas says what users of Kafka do not expect of two replicas: most of
-// them is both.
-func remarkReplicas(cmd *cobra.Command, topic string, replicas int) {
-	if replicas == 2 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "remark: %s takes and gives records only while both replicas are there; with 3 one may be away\n", topic)
-	}
 }

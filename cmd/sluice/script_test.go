@@ -19,6 +19,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkatools"
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
@@ -313,7 +314,7 @@ func TestACommandThatPrintsDataTakesTheFormOfIt(t *testing.T) {
 			leaves = []*cobra.Command{c}
 		}
 		for _, leaf := range leaves {
-			if !without[c.Name()] && !slices.Contains(kafkaNames, c.Name()) && !leaf.Hidden && leaf.Flags().ShorthandLookup("o") == nil {
+			if !without[c.Name()] && !slices.Contains(kafkatools.Names, c.Name()) && !leaf.Hidden && leaf.Flags().ShorthandLookup("o") == nil {
 				t.Errorf("%s has no -o", leaf.CommandPath())
 			}
 		}

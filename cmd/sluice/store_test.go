@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/datadir"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -50,7 +51,7 @@ func TestCheckTellsAWholeStoreFromADamagedOneAndRepairNeedsConsent(t *testing.T)
 	if code := run([]string{"check", dir, "-o", "json"}, &out, &errs); code != cli.ExitDisk {
 		t.Fatalf("a damaged store: exit %d, want %d; %s", code, cli.ExitDisk, &errs)
 	}
-	var r reportJSON
+	var r datadir.ReportJSON
 	if err := json.Unmarshal(out.Bytes(), &r); err != nil || len(r.Doubts) == 0 {
 		t.Errorf("got %s, %v; want what is in doubt", &out, err)
 	}

@@ -1,17 +1,10 @@
 package main
 
 import (
-	"context"
-	"fmt"
-	"io"
-	"slices"
-	"strings"
-
 	"github.com/spf13/cobra"
 
-	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/inspect"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -40,48 +33,9 @@ func newTopologyList() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		st, err := c.Status(cmd.Context())
-		if err != nil {
-			return err
-		}
-		if *form == "json" {
-			return cli.WriteJSON(cmd.OutOrStdout(), st.Deployed)
-		}
-		var rows [][]string
-		for _, d := range st.Deployed {
-			rows = append(rows, []string{d.Name, strings.Join(d.Agents, ","), cli.OrDash(nodesOf(d, st.Node)), cli.Ago(d.Since), strings.Join(d.Files, ","), cli.OrDash(d.ReloadError)})
-		}
-		return cli.Table(cmd.OutOrStdout(), "NAME AGENTS NODES SINCE FILES REFUSED", rows)
+		return inspect.PrintTopologyList(cmd, c, *form)
 	}
 	return cmd
-}
-
-// nodesOf says where the agents of a topology run: "web:n3 log:n1,n2(fenced)".
-// What the cluster does not keep runs on the node that was asked.
-func nodesOf(d admin.Deployed, asked string) string {
-	var words []string
-	for _, a := range d.Agents {
-		var nodes []string
-		for _, h := range d.Nodes[a] {
-			if h.State != "alive" {
-				h.Name += "(" + h.State + ")"
-			}
-			nodes = append(nodes, h.Name)
-		}
-		if d.Version == 0 {
-			nodes = []string{asked}
-		}
-		words = append(words, a+":"+cli.OrDash(strings.Join(nodes, ",")))
-	}
-	return strings.Join(words, " ")
-}
-
-// description is a topology with the state of its agents.
-type description struct {
-	admin.Deployed
-	asked       string         // the node that tells this
-	AgentStatus []agent.Status `json:"agentStatus"`
-	Ledger      agent.Ledger   `json:"ledger"`
 }
 
 func newTopologyDescribe() *cobra.Command {
@@ -98,134 +52,56 @@ func newTopologyDescribe() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		st, err := c.Status(cmd.Context())
-		if err != nil {
-			return err
-		}
-		found := describe(st, args)
-		if len(args) == 1 && len(found) == 0 {
-			return notDeployed(cmd.Context(), c, args[0])
-		}
-		if *form == "json" {
-			return cli.WriteJSON(cmd.OutOrStdout(), found)
-		}
-		for i, d := range found {
-			if i > 0 {
-				fmt.Fprintln(cmd.OutOrStdout())
-			}
-			if err := writeDescription(cmd.OutOrStdout(), d); err != nil {
-				return err
-			}
-		}
-		return nil
+		return inspect.PrintTopologies(cmd, c, *form, args)
 	}
 	return cmd
 }
 
-func describe(st admin.Status, names []string) []description {
-	found := []description{}
-	for _, d := range st.Deployed {
-		if len(names) > 0 && !slices.Contains(names, d.Name) {
-			continue
-		}
-		out := description{Deployed: d, asked: st.Node}
-		for _, a := range st.Agents {
-			if slices.Contains(d.Agents, a.Name) {
-				out.AgentStatus = append(out.AgentStatus, a)
-				out.Ledger.Add(a.Ledger)
-			}
-		}
-		found = append(found, out)
+func newTopologyHistory() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "history NAME",
+		Short: "List the last versions of a topology",
+		Long: `Lists the last ten versions of a topology that were deployed, the oldest first,
+with who deployed them and when. It is the cluster that keeps them, so any node answers.`,
+		Example: `  sluice topology history shop
+  sluice topology history shop -o json`,
+		Args: cobra.ExactArgs(1),
 	}
-	return found
-}
-
-// notDeployed is the error about a name under which nothing runs.
-func notDeployed(ctx context.Context, c *admin.Client, name string) error {
-	all, err := c.Topologies(ctx)
-	if err != nil {
-		return err
-	}
-	var names []string
-	for _, d := range all {
-		names = append(names, d.Name)
-	}
-	return fmt.Errorf("topology %q: %w; deployed: %s", name, admin.ErrNotFound, cli.OrDash(strings.Join(names, ", ")))
-}
-
-func writeDescription(w io.Writer, d description) error {
-	fmt.Fprintf(w, "topology %s, for %s, from %s\n", d.Name, cli.Ago(d.Since), terminal.Escape(cli.OrDash(strings.Join(d.Files, ", "))))
-	reloadError := strings.ReplaceAll(terminal.EscapeLines(d.ReloadError), "\n", "\n  ")
-	switch {
-	case d.Down:
-		fmt.Fprintf(w, "it does not run on %s:\n  %s\n", d.asked, reloadError)
-	case d.ReloadError != "":
-		fmt.Fprintf(w, "a newer form was refused %s ago, the one before runs on:\n  %s\n",
-			cli.Ago(d.ReloadFailed), reloadError)
-	}
-	for _, a := range d.AgentStatus {
-		fmt.Fprintf(w, "\nagent %s %s on %s\n", terminal.Escape(a.Name), a.State, d.asked)
-		if err := writeComponents(w, a); err != nil {
+	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		c, err := client()
+		if err != nil {
 			return err
 		}
-		fmt.Fprintln(w)
-		if err := writeLedger(w, a); err != nil {
+		return inspect.PrintHistory(cmd, c, *form, args[0])
+	}
+	return cmd
+}
+
+func newTopologyRollback() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "rollback NAME",
+		Short: "Deploy an earlier version of a topology anew",
+		Long: `Deploys an earlier version of a topology anew, as its newest one. Without --to it
+is the one before. What the topology's channels hold stays where it is.`,
+		Example: `  sluice topology rollback shop
+  sluice topology rollback shop --to 3`,
+		Args: cobra.ExactArgs(1),
+	}
+	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
+	to := cmd.Flags().Int("to", 0, "the version to go back to; 0 is the one before")
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		c, err := client()
+		if err != nil {
 			return err
 		}
-	}
-	for _, a := range d.Agents {
-		for _, h := range d.Nodes[a] {
-			switch {
-			case h.Waits != 0:
-				fmt.Fprintf(w, "\nagent %s begins on %s (%s) when node %d has stopped it\n", a, h.Name, h.State, h.Waits)
-			case h.Name != d.asked:
-				fmt.Fprintf(w, "\nagent %s is on %s (%s): ask that node for its parts, with --server\n", a, h.Name, h.State)
-			}
+		v, err := c.Rollback(cmd.Context(), admin.Back{Name: args[0], Version: *to})
+		if err != nil {
+			return err
 		}
+		o := cli.Outcomes(cmd, *form)
+		o.Did(map[string]any{"name": args[0], "version": v.Version}, "%s is at version %d", args[0], v.Version)
+		return o.End()
 	}
-	return nil
-}
-
-func writeComponents(w io.Writer, a agent.Status) error {
-	var rows [][]string
-	row := func(category string, p agent.Part, detail string) {
-		why := p.Reason
-		if why == "" && p.Restarts > 0 {
-			why = "last failure: " + p.Failure
-		}
-		rows = append(rows, []string{category, p.Name, p.Kind, string(p.State), fmt.Sprint(p.Restarts), detail, why})
-	}
-	for _, s := range a.Sources {
-		row("source", s.Part, fmt.Sprintf("received %d -> %s", s.Counts.EventReceived, strings.Join(s.Channels, ",")))
-	}
-	for _, c := range a.Channels {
-		bound := "without bound"
-		if c.Capacity > 0 {
-			bound = fmt.Sprintf("of %d", c.Capacity)
-		}
-		row("channel", c.Part, fmt.Sprintf("%d %s, oldest %d ms", c.Size, bound, c.OldestMs))
-	}
-	for _, k := range a.Sinks {
-		row("sink", k.Part, fmt.Sprintf("%s -> delivered %d", k.Channel, k.Counts.EventDrainSuccess))
-	}
-	return cli.Table(w, "PART NAME KIND STATE RESTARTS EVENTS REASON", rows)
-}
-
-func writeLedger(w io.Writer, a agent.Status) error {
-	var rows [][]string
-	row := func(name string, l agent.Ledger) {
-		rows = append(rows, []string{name, fmt.Sprint(l.Received), fmt.Sprint(l.Copied), fmt.Sprint(l.Carried), fmt.Sprint(l.Delivered),
-			fmt.Sprint(l.Held), fmt.Sprint(l.Dropped), fmt.Sprint(l.DeadLettered), fmt.Sprint(l.Unaccounted)})
-	}
-	for _, s := range a.Sources {
-		row("source/"+s.Name, s.Ledger)
-	}
-	for _, c := range a.Channels {
-		row("channel/"+c.Name, c.Ledger)
-	}
-	for _, k := range a.Sinks {
-		row("sink/"+k.Name, k.Ledger)
-	}
-	row("agent", a.Ledger)
-	return cli.Table(w, "LEDGER RECEIVED COPIED CARRIED DELIVERED HELD DROPPED DEAD UNACCOUNTED", rows)
+	return cmd
 }

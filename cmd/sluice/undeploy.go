@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/inspect"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -28,7 +29,7 @@ can, then the channels close. What a durable channel still holds stays on disk.`
 		}
 		err = c.Undeploy(cmd.Context(), args[0])
 		if errors.Is(err, admin.ErrNotFound) {
-			return notDeployed(cmd.Context(), c, args[0])
+			return inspect.NotDeployed(cmd.Context(), c, args[0])
 		}
 		if err != nil {
 			return err

@@ -1,0 +1,210 @@
+// Package cluster does the work of the cluster commands through a node's HTTP API.
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/runtime/admin"
+)
+
+func Write(w io.Writer, s admin.ClusterStatus) error {
+	controller := "nobody"
+	rows := [][]string{}
+	for _, n := range s.Nodes {
+		state := n.State
+		switch {
+		case n.Leaving:
+			state += ", leaving"
+		case !n.Reached && n.State == "alive":
+			state = "not reached"
+		}
+		if n.Number == s.Controller {
+			controller = n.Name
+		}
+		rows = append(rows, []string{n.Name, fmt.Sprint(n.Number), state, cli.OrDash(n.Kafka), cli.OrDash(n.Rack), fmt.Sprint(n.Leaders), fmt.Sprint(n.Replicas), fmt.Sprint(n.Agents)})
+	}
+	_, _ = fmt.Fprintf(w, "cluster %s   controller %s   %s, %s   asked %s\n\n", s.ID, controller, cli.Plural(s.Topics, "topic"), cli.Plural(s.Partitions, "partition"), s.Asked)
+	if err := cli.Table(w, "NODE NUMBER STATE KAFKA RACK LEADERS REPLICAS AGENTS", rows); err != nil {
+		return err
+	}
+	if len(s.Moves) > 0 {
+		_, _ = fmt.Fprintf(w, "\n%s on the way:\n", cli.Plural(len(s.Moves), "partition"))
+		rows = nil
+		for _, m := range s.Moves {
+			rows = append(rows, []string{m.String(), nodeList(m.From), nodeList(m.To)})
+		}
+		if err := cli.Table(w, "PARTITION FROM TO", rows); err != nil {
+			return err
+		}
+	}
+	for _, n := range s.Nodes {
+		if n.Leaving && len(n.Pinned) > 0 {
+			_, _ = fmt.Fprintf(w, "\n%s leaves when these have delivered what they hold there: %s\n", n.Name, pinnedList(n.Pinned))
+		}
+	}
+	for _, p := range s.Problems() {
+		_, _ = fmt.Fprintf(w, "\n%s\n", p)
+	}
+	return nil
+}
+
+func nodeList(nodes []int32) string {
+	var words []string
+	for _, n := range nodes {
+		words = append(words, fmt.Sprint(n))
+	}
+	return cli.OrDash(strings.Join(words, ","))
+}
+
+// Health prints the cluster's problems, after waiting up to wait for them to clear.
+func Health(cmd *cobra.Command, c *admin.Client, form string, wait time.Duration) error {
+	ctx, cancel := context.WithTimeout(cmd.Context(), wait)
+	defer cancel()
+	s, err := Status(cmd.Context(), c)
+	if wait > 0 {
+		// What it was last is the answer, also when the time is over.
+		werr := c.AwaitCluster(ctx, func(now admin.ClusterStatus) bool {
+			s, err = now, nil
+			return len(now.Problems()) == 0
+		})
+		if s.ID == "" && cli.ExitCode(err) != cli.ExitUnreachable {
+			err = werr
+		}
+	}
+	if err != nil {
+		return err
+	}
+	problems := s.Problems()
+	if form == "json" {
+		if problems == nil {
+			problems = []string{}
+		}
+		err = cli.WriteJSON(cmd.OutOrStdout(), map[string]any{"healthy": len(problems) == 0, "problems": problems, "nodes": len(s.Nodes)})
+	} else if len(problems) == 0 {
+		_, err = fmt.Fprintf(cmd.OutOrStdout(), "healthy: %s, %s, every replica in sync\n", cli.Plural(len(s.Nodes), "node"), cli.Plural(s.Partitions, "partition"))
+	} else {
+		for _, p := range problems {
+			_, _ = fmt.Fprintln(cmd.OutOrStdout(), p)
+		}
+	}
+	if err == nil && len(problems) > 0 {
+		return &cli.ExitError{Code: cli.ExitFailed, Err: nil}
+	}
+	return err
+}
+
+// awaitMoves waits until left says that nothing is left, and shows how far it is.
+// What is not done when the time is over goes on by itself.
+func awaitMoves(cmd *cobra.Command, c *admin.Client, wait time.Duration, what string, left func(admin.ClusterStatus) (left int, done bool)) error {
+	if wait == 0 {
+		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "%s: on the way; sluice cluster info shows how far\n", what)
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(cmd.Context(), wait)
+	defer cancel()
+	p := cli.NewPace(cmd.ErrOrStderr(), what)
+	defer p.End()
+	err := c.AwaitCluster(ctx, func(s admin.ClusterStatus) bool {
+		n, done := left(s)
+		p.Is(n)
+		return done
+	})
+	if err != nil && ctx.Err() != nil && cmd.Context().Err() == nil {
+		return fmt.Errorf("%s: %s left after %s; it goes on by itself, and sluice cluster info shows how far", what, cli.Plural(p.Left, "partition"), wait)
+	}
+	return err
+}
+
+// Drain moves leadership off node, or ends the drain if off.
+func Drain(cmd *cobra.Command, c *admin.Client, form, node string, wait time.Duration, off bool) error {
+	if err := c.Drain(cmd.Context(), admin.DrainNode{Node: node, Off: off}); err != nil {
+		return err
+	}
+	o := cli.Outcomes(cmd, form)
+	if off {
+		o.Did(map[string]any{"node": node, "draining": false}, "node %s takes part again", node)
+		return o.End()
+	}
+	sole, err := currentSoleReplicas(cmd.Context(), c, node)
+	if err != nil {
+		return err
+	}
+	err = awaitMoves(cmd, c, wait, "drain "+node, func(s admin.ClusterStatus) (int, bool) {
+		n, _ := s.Named(node)
+		return n.Leaders, n.State == "draining" && n.Leaders <= len(sole)
+	})
+	if err != nil || wait == 0 {
+		return err
+	}
+	if len(sole) > 0 {
+		return soleReplicasError(node, sole)
+	}
+	o.Did(map[string]any{"node": node, "draining": true}, "node %s leads nothing any more and gets nothing new", node)
+	return o.End()
+}
+
+func nodeNames(s admin.ClusterStatus) string {
+	var names []string
+	for _, n := range s.Nodes {
+		names = append(names, n.Name)
+	}
+	return cli.OrDash(strings.Join(names, ", "))
+}
+
+// Add waits for node to join and then balances the cluster.
+func Add(cmd *cobra.Command, c *admin.Client, form, node string, wait time.Duration) error {
+	s, err := Status(cmd.Context(), c)
+	if err != nil {
+		return err
+	}
+	if _, there := s.Named(node); !there {
+		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "node %s has not joined yet; on its machine, with the --routes and the key of the others:\n"+
+			"  sluice serve --node %s --data DIR --cluster HOST:PORT --routes nats://HOST:PORT\n", node, node)
+	}
+	if wait == 0 {
+		return &cli.UsageError{Err: fmt.Errorf("--wait 0: add waits for the node to join")}
+	}
+	ctx, cancel := context.WithTimeout(cmd.Context(), wait)
+	defer cancel()
+	if err := c.AwaitCluster(ctx, func(s admin.ClusterStatus) bool {
+		n, there := s.Named(node)
+		return there && n.State == "alive"
+	}); err != nil {
+		if ctx.Err() != nil && cmd.Context().Err() == nil {
+			err = fmt.Errorf("node %s has not joined within %s", node, wait)
+		}
+		return err
+	}
+	return Balance(cmd, c, form, wait, false, fmt.Sprintf("node %s has joined", node))
+}
+
+func Balance(cmd *cobra.Command, c *admin.Client, form string, wait time.Duration, dry bool, done string) error {
+	moves, err := c.Balance(cmd.Context(), dry)
+	if err != nil {
+		return err
+	}
+	if dry {
+		if form == "json" {
+			return cli.WriteJSON(cmd.OutOrStdout(), moves)
+		}
+		rows := [][]string{}
+		for _, m := range moves {
+			rows = append(rows, []string{m.String(), nodeList(m.From), nodeList(m.To)})
+		}
+		return cli.Table(cmd.OutOrStdout(), "PARTITION FROM TO", rows)
+	}
+	err = awaitMoves(cmd, c, wait, "balance", func(s admin.ClusterStatus) (int, bool) { return len(s.Moves), len(s.Moves) == 0 })
+	if err != nil || wait == 0 {
+		return err
+	}
+	o := cli.Outcomes(cmd, form)
+	o.Did(map[string]any{"moved": len(moves)}, "%s: %s moved", done, cli.Plural(len(moves), "partition"))
+	return o.End()
+}

@@ -1,0 +1,111 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/runtime/admin"
+)
+
+// Remove moves replicas and agents off a node and removes it, or cancels that if off.
+func Remove(cmd *cobra.Command, c *admin.Client, form, name string, wait time.Duration, off, abandon bool) error {
+	before, err := Status(cmd.Context(), c)
+	if err != nil {
+		return err
+	}
+	node, ok := before.Named(name)
+	if !ok {
+		return fmt.Errorf("node %s: %w; there are: %s", name, admin.ErrNotFound, nodeNames(before))
+	}
+	if abandon && node.State != "fenced" {
+		node, err = askPinned(cmd.Context(), c, node)
+	}
+	if err == nil && !(abandon && node.State == "gone") {
+		err = c.Drain(cmd.Context(), admin.DrainNode{Node: name, Remove: !off, Abandon: abandon, Off: off})
+	}
+	if err != nil {
+		return err
+	}
+	o := cli.Outcomes(cmd, form)
+	if off {
+		o.Did(map[string]any{"node": node.Name, "removed": false}, "node %s stays", node.Name)
+		return o.End()
+	}
+	if err := awaitRemoval(cmd, c, wait, node); err != nil || wait == 0 {
+		return err
+	}
+	if abandon && len(node.Pinned) > 0 {
+		o.Did(map[string]any{"node": node.Name, "removed": true, "abandoned": node.Pinned},
+			"node %s is no part of the cluster any more; stop it. On its disk is still what these had not delivered: %s", node.Name, pinnedList(node.Pinned))
+		return o.End()
+	}
+	o.Did(map[string]any{"node": node.Name, "removed": true}, "node %s is no part of the cluster any more; stop it", node.Name)
+	return o.End()
+}
+
+// heldMax is how long a node may take to say what its agents hold.
+const heldMax = 5 * time.Second
+
+// askPinned begins to remove a node, and returns it as it is when it has told what
+// its agents have yet to deliver.
+func askPinned(ctx context.Context, c *admin.Client, node admin.ClusterNode) (admin.ClusterNode, error) {
+	if err := c.Drain(ctx, admin.DrainNode{Node: node.Name, Remove: true}); err != nil {
+		return node, err
+	}
+	soon, cancel := context.WithTimeout(ctx, heldMax)
+	defer cancel()
+	err := c.AwaitCluster(soon, func(s admin.ClusterStatus) bool {
+		node, _ = s.Named(node.Name)
+		return !slices.ContainsFunc(node.Pinned, func(a admin.PinnedAgent) bool { return a.Held == 0 })
+	})
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = nil
+	}
+	return node, err
+}
+
+// awaitRemoval waits until nothing is on a node any more: first partitions leave
+// it, then the agents that hold events on its disk.
+func awaitRemoval(cmd *cobra.Command, c *admin.Client, wait time.Duration, node admin.ClusterNode) error {
+	what := "remove " + node.Name
+	events := cli.NewPace(cmd.ErrOrStderr(), what+": agents deliver what they hold there")
+	events.Unit = "event"
+	defer events.End()
+	err := awaitMoves(cmd, c, wait, what, func(s admin.ClusterStatus) (int, bool) {
+		n, there := s.Named(node.Name)
+		if node = n; n.Replicas == 0 {
+			events.Is(heldBy(n.Pinned))
+		}
+		return n.Replicas, !there || n.State == "gone"
+	})
+	if err != nil && cmd.Context().Err() == nil && node.Replicas == 0 && len(node.Pinned) > 0 {
+		return fmt.Errorf("%s: after %s these have yet to deliver what they hold there: %s; it goes on by itself, and --abandon leaves that behind",
+			what, wait, pinnedList(node.Pinned))
+	}
+	if err != nil && cmd.Context().Err() == nil && node.Replicas+node.Agents == 0 {
+		return fmt.Errorf("%s: after %s the others still need its vote on the metadata, as too few of them answer; it goes on by itself when more of them do", what, wait)
+	}
+	return err
+}
+
+func heldBy(agents []admin.PinnedAgent) (events int) {
+	for _, a := range agents {
+		events += int(a.Held)
+	}
+	return events
+}
+
+func pinnedList(agents []admin.PinnedAgent) string {
+	var words []string
+	for _, a := range agents {
+		words = append(words, a.String())
+	}
+	return strings.Join(words, ", ")
+}

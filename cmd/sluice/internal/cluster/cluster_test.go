@@ -1,0 +1,53 @@
+package cluster
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/runtime/admin"
+)
+
+func TestAPartitionIsNamedByTopicAndNumber(t *testing.T) {
+	if topic, index, err := partitionArg("orders.eu/12"); err != nil || topic != "orders.eu" || index != 12 {
+		t.Errorf("orders.eu/12: got %s %d %v", topic, index, err)
+	}
+	for _, bad := range []string{"orders", "orders/", "/1", "orders/-1", "orders/x", "orders/1/2"} {
+		if _, _, err := partitionArg(bad); err == nil || cli.ExitCode(err) != cli.ExitUsage {
+			t.Errorf("%q: got %v, want a usage error", bad, err)
+		}
+	}
+}
+
+func TestProblemsOfAClusterAreToldWorstFirst(t *testing.T) {
+	s := admin.ClusterStatus{
+		Asked: "n1", Controller: -1, Leaderless: []string{"a-0", "a-1", "a-2", "a-3", "a-4", "a-5"}, Behind: []string{"b-0"},
+		Nodes: []admin.ClusterNode{{Number: 1, Name: "n1", State: "alive", Reached: true}, {Number: 2, Name: "n2", State: "alive"}, {Number: 3, Name: "n3", State: "fenced"}, {Number: 4, Name: "n4", State: "gone"}},
+	}
+	want := []string{
+		"no node leads the metadata",
+		"6 partitions without a leader: a-0 a-1 a-2 a-3 a-4 and 1 more",
+		"node n2 is not reached from n1",
+		"node n3 has not been heard of",
+		"a partition with replicas that are not in sync: b-0",
+	}
+	got := s.Problems()
+	if len(got) != len(want) {
+		t.Fatalf("got %d problems %q, want %d", len(got), got, len(want))
+	}
+	for i := range want {
+		if !strings.HasPrefix(got[i], want[i]) {
+			t.Errorf("problem %d: got %q, want %q", i, got[i], want[i])
+		}
+	}
+	if s.Headless = "it is known why"; s.Problems()[0] != s.Headless {
+		t.Errorf("got %q first, want why nobody leads the metadata", s.Problems()[0])
+	}
+	var out strings.Builder
+	if err := Write(&out, s); err != nil || !strings.Contains(out.String(), "n2    2       not reached") {
+		t.Errorf("info: %v\n%s", err, out.String())
+	}
+	if whole := (admin.ClusterStatus{Controller: 1, Nodes: s.Nodes[:1]}); len(whole.Problems()) != 0 {
+		t.Errorf("a whole cluster has problems: %q", whole.Problems())
+	}
+}

@@ -1,0 +1,40 @@
+package cluster
+
+import (
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/runtime/admin"
+)
+
+// ScaleReplicas asks for so many replicas of each partition and waits until they
+// are there.
+func ScaleReplicas(cmd *cobra.Command, c *admin.Client, form string, topic string, replicas int, wait time.Duration) error {
+	before, err := currentReplicas(cmd.Context(), c)
+	if err != nil {
+		return err
+	}
+	if err := c.ScaleReplicas(cmd.Context(), admin.ScaleReplicas{Topic: topic, Replicas: replicas}); err != nil {
+		return err
+	}
+	if !before.warnScale(cmd.ErrOrStderr(), topic, replicas) {
+		kafkaclient.RemarkReplicas(cmd, topic, replicas)
+	}
+	err = awaitMoves(cmd, c, wait, "scale topic "+topic, func(s admin.ClusterStatus) (left int, done bool) {
+		for _, m := range s.Moves {
+			if m.Topic == topic {
+				left++
+			}
+		}
+		return left, left == 0
+	})
+	if err != nil || wait == 0 {
+		return err
+	}
+	o := cli.Outcomes(cmd, form)
+	o.Did(map[string]any{"topic": topic, "replicas": replicas}, "%s has %s of each partition", topic, cli.Plural(replicas, "replica"))
+	return o.End()
+}

@@ -1,0 +1,87 @@
+// Package datadir checks, repairs, backs up, restores and recovers a node's data directory.
+package datadir
+
+import (
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/persistence"
+)
+
+// Check verifies the store in dir and prints what it holds.
+func Check(cmd *cobra.Command, form, dir string) error {
+	r, err := persistence.Check(dir, persistence.Options{Log: cli.NewLogger(cmd.ErrOrStderr(), "warn")})
+	if err != nil {
+		return err
+	}
+	if err := writeReport(cmd.OutOrStdout(), form, dir, r); err != nil {
+		return err
+	}
+	if len(r.Doubts) > 0 {
+		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), copyHint)
+		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "to go on from what is left: sluice repair %s --accept-loss\n", dir)
+		return &cli.ExitError{Code: cli.ExitDisk, Err: nil}
+	}
+	return nil
+}
+
+// ReportJSON is a persistence.Report for scripts.
+type ReportJSON struct {
+	Dir      string      `json:"dir"`
+	Sequence uint64      `json:"sequence"`
+	Logs     []logJSON   `json:"logs"`
+	Doubts   []doubtJSON `json:"doubts"`
+	Remarks  []doubtJSON `json:"remarks"` // ranges without records that are no damage
+	Kept     string      `json:"kept,omitempty"`
+}
+
+type logJSON struct {
+	Name    string `json:"name"`
+	Start   int64  `json:"start"`
+	Next    int64  `json:"next"`
+	Batches int    `json:"batches"`
+	Bytes   int64  `json:"bytes"`
+}
+
+type doubtJSON struct {
+	Log   string `json:"log,omitempty"`
+	First int64  `json:"first"`
+	Next  int64  `json:"next"`
+	What  string `json:"what"`
+}
+
+func writeReport(w io.Writer, form, dir string, r persistence.Report) error {
+	if form == "json" {
+		out := ReportJSON{Dir: dir, Sequence: r.Sequence, Logs: []logJSON{}, Doubts: []doubtJSON{}, Remarks: []doubtJSON{}, Kept: r.Kept}
+		for _, l := range r.Logs {
+			out.Logs = append(out.Logs, logJSON{l.Name, int64(l.Start), int64(l.Next), l.Batches, l.Bytes})
+		}
+		for _, d := range r.Doubts {
+			out.Doubts = append(out.Doubts, doubtJSON{d.Log, int64(d.First), int64(d.Next), d.What})
+		}
+		for _, d := range r.Remarks {
+			out.Remarks = append(out.Remarks, doubtJSON{d.Log, int64(d.First), int64(d.Next), d.What})
+		}
+		return cli.WriteJSON(w, out)
+	}
+	var rows [][]string
+	for _, l := range r.Logs {
+		rows = append(rows, []string{l.Name, fmt.Sprint(l.Start), fmt.Sprint(l.Next), fmt.Sprint(int64(l.Next - l.Start)), fmt.Sprint(l.Batches), fmt.Sprint(l.Bytes)})
+	}
+	if err := cli.Table(w, "LOG START NEXT RECORDS BATCHES BYTES", rows); err != nil {
+		return err
+	}
+	for _, d := range r.Remarks {
+		_, _ = fmt.Fprintf(w, "no records: %s\n", d)
+	}
+	for _, d := range r.Doubts {
+		_, _ = fmt.Fprintf(w, "in doubt: %s\n", d)
+	}
+	if len(r.Doubts) == 0 {
+		_, _ = fmt.Fprintf(w, "%s: whole, up to transaction %d\n", dir, r.Sequence)
+	}
+	return nil
+}

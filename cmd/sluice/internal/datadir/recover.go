@@ -1,0 +1,105 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/runtime/config"
+)
+
+// RecoverCluster lets the stopped node in dir continue without the lost nodes, if accept.
+func RecoverCluster(cmd *cobra.Command, form, dir string, lost []string, accept bool) (err error) {
+	nodes, err := numbersOf(lost)
+	if err != nil {
+		return err
+	}
+	if _, err := os.Stat(filepath.Join(dir, "id")); err != nil {
+		return fmt.Errorf("%s is not the data directory of a node: %w", dir, err)
+	}
+	store, err := persistence.Open(dir, persistence.Options{Log: cli.NewLogger(cmd.ErrOrStderr(), "warn")})
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, store.Close()) }()
+	found, err := broker.Examine(store, nodes)
+	if err != nil {
+		return fmt.Errorf("recover %s: %w", dir, err)
+	}
+	if accept && len(found.Groups) > 0 {
+		if err := broker.GiveUp(store, nodes); err != nil {
+			return fmt.Errorf("recover %s: %w", dir, err)
+		}
+	}
+	if err := writeBereft(cmd.OutOrStdout(), form, found, accept); err != nil {
+		return err
+	}
+	switch {
+	case len(found.Groups) == 0:
+		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "nothing to recover: the others have a majority; remove the lost nodes with sluice cluster remove NODE")
+	case !accept:
+		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "nothing was changed; --accept-loss goes on without what only the lost nodes had")
+		return &cli.ExitError{Code: cli.ExitDisk, Err: nil}
+	default:
+		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "now the same on the other nodes that are left, if there are any; then start them all. Never start a lost node with its old directory")
+	}
+	return nil
+}
+
+// numbersOf reads names of nodes, or their numbers.
+func numbersOf(names []string) (numbers []int32, err error) {
+	for _, name := range names {
+		n, ok := config.NumberOf(name)
+		if !ok {
+			return nil, &cli.UsageError{Err: fmt.Errorf("--lost: %q: a node's name ends with its number, as in n2", name)}
+		}
+		numbers = append(numbers, n)
+	}
+	if len(numbers) == 0 {
+		return nil, &cli.UsageError{Err: errors.New("--lost: which nodes will never come back? For example --lost n2,n3")}
+	}
+	return numbers, nil
+}
+
+func writeBereft(w io.Writer, form string, b broker.Bereft, accepted bool) error {
+	if form == "json" {
+		type group struct {
+			Log    string   `json:"log"`
+			Voters []uint64 `json:"voters"`
+			Left   []uint64 `json:"left"`
+		}
+		out := struct {
+			Groups   []group `json:"groups"`
+			Others   int     `json:"others"`
+			Metadata bool    `json:"metadata"`
+			Accepted bool    `json:"accepted"`
+		}{[]group{}, b.Others, b.Metadata, accepted}
+		for _, g := range b.Groups {
+			out.Groups = append(out.Groups, group(g))
+		}
+		return cli.WriteJSON(w, out)
+	}
+	type way struct{ voters, left string }
+	ways := map[way]int{} // how many partitions go on so
+	for _, g := range b.Groups {
+		ways[way{fmt.Sprint(slices.Sorted(slices.Values(g.Voters))), fmt.Sprint(g.Left)}]++
+	}
+	rows := [][]string{}
+	for x, n := range ways {
+		rows = append(rows, []string{fmt.Sprint(n), x.voters, x.left})
+	}
+	slices.SortFunc(rows, func(a, b []string) int { return slices.Compare(a[1:], b[1:]) })
+	if err := cli.Table(w, "PARTITIONS REPLICAS LEFT", rows); err != nil {
+		return err
+	}
+	_, err := fmt.Fprintf(w, "\nwithout the lost nodes %s could elect no leader, the metadata of the cluster included: %v; others: %d\n", cli.Plural(len(b.Groups), "partition"), b.Metadata, b.Others)
+	return err
+}

@@ -1,0 +1,34 @@
+package datadir
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/persistence"
+)
+
+// Repair reports the damage in dir and, if accept, rebuilds the store from what is left.
+func Repair(cmd *cobra.Command, form, dir string, accept bool) error {
+	o := persistence.Options{Log: cli.NewLogger(cmd.ErrOrStderr(), "warn")}
+	r, err := persistence.Repair(dir, accept, o)
+	if err != nil && len(r.Doubts) == 0 {
+		return err
+	}
+	if err := writeReport(cmd.OutOrStdout(), form, dir, r); err != nil {
+		return err
+	}
+	switch {
+	case err != nil && !accept:
+		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "nothing was changed; --accept-loss goes on without what is in doubt")
+		return &cli.ExitError{Code: cli.ExitDisk, Err: nil}
+	case err != nil:
+		return err
+	case len(r.Doubts) == 0:
+		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "nothing to repair")
+	default:
+		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "repaired; what was replaced is in %s\n", cli.OrDash(r.Kept))
+	}
+	return nil
+}

@@ -1,0 +1,68 @@
+package datadir
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/runtime/backup"
+)
+
+// Restore restores file into dir, or only verifies it if dir is empty.
+func Restore(cmd *cobra.Command, form, file, dir string, keep bool) error {
+	result := backupJSON{File: file, Dir: dir}
+	var err error
+	if result.Summary, err = runRestore(cmd, result.File, result.Dir, keep); err != nil {
+		return backupError("restore "+result.File, err)
+	}
+	if form == "json" {
+		return cli.WriteJSON(cmd.OutOrStdout(), result)
+	}
+	return writeRestored(cmd.OutOrStdout(), cmd.ErrOrStderr(), result)
+}
+
+// runRestore restores file into dir, or only verifies it if dir is empty.
+func runRestore(cmd *cobra.Command, file, dir string, keepOffsets bool) (backup.Summary, error) {
+	from, stderr := cmd.InOrStdin(), cmd.ErrOrStderr()
+	if file != "-" {
+		f, err := os.Open(file)
+		if err != nil {
+			return backup.Summary{}, err
+		}
+		defer func() { _ = f.Close() }() // read only
+		from = f
+	} else if cli.IsTerminal(from) {
+		return backup.Summary{}, &cli.UsageError{Err: errors.New("a backup is binary data: redirect standard input, or name a file")}
+	}
+	if dir == "" {
+		progress := cli.NewByteProgress(stderr, "verifying")
+		defer progress.End()
+		return backup.Verify(cmd.Context(), from, progress.Update)
+	}
+	progress := cli.NewByteProgress(stderr, "restoring")
+	defer progress.End()
+	return backup.Restore(cmd.Context(), from, dir, backup.RestoreOptions{KeepOffsets: keepOffsets, Progress: progress.Update, Log: cli.NewLogger(stderr, "warn")})
+}
+
+func writeRestored(stdout, stderr io.Writer, r backupJSON) error {
+	if r.Dir == "" {
+		_, err := fmt.Fprintf(stdout, "%s is intact: %s\n", r.File, describeBackup(r.Summary))
+		return err
+	}
+	if _, err := fmt.Fprintf(stdout, "restored %s to %s: %s\n", r.File, r.Dir, describeBackup(r.Summary)); err != nil {
+		return err
+	}
+	next := "start the node with its old settings and --data " + r.Dir
+	switch {
+	case r.Clustered:
+		next += "; it catches up with a running cluster, or waits until all nodes of a restored one are started"
+	case r.OffsetGap > 0:
+		next += fmt.Sprintf("; new records follow a gap of %d offsets, so that none is used twice (see --keep-offsets)", r.OffsetGap)
+	}
+	_, err := fmt.Fprintln(stderr, next)
+	return err
+}

@@ -1,0 +1,98 @@
+package inspect
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/runtime/admin"
+)
+
+func WriteTree(w io.Writer, tree admin.ActorNode) error {
+	var rows [][]string
+	tree.Walk(func(n admin.ActorNode, depth int) {
+		why := n.Reason
+		if why == "" && n.Failure != "" {
+			why = "last failure: " + n.Failure
+		}
+		if !n.RetryAt.IsZero() {
+			why += fmt.Sprintf(" (again in %s)", max(time.Until(n.RetryAt), 0).Round(100*time.Millisecond))
+		}
+		rows = append(rows, []string{strings.Repeat("  ", depth) + n.Name, n.Kind, string(n.State),
+			cli.Ago(n.Since), fmt.Sprint(n.Restarts), fmt.Sprint(n.Mailbox), cli.OrDash(n.Path), cli.FirstLine(why)})
+	})
+	return cli.Table(w, "ACTOR KIND STATE SINCE RESTARTS MAILBOX PATH REASON", rows)
+}
+
+// FindActor is the path of the one actor that name means.
+func FindActor(ctx context.Context, c *admin.Client, name string) (string, error) {
+	tree, err := c.ActorTree(ctx)
+	if err != nil {
+		return "", err
+	}
+	return actorPath(tree, name)
+}
+
+// actorPath is the path in tree that is name or ends with it: agent/a1/sink/k1
+// is also a1/sink/k1, a1/k1, sink/k1 and k1, where no other is.
+func actorPath(tree admin.ActorNode, name string) (string, error) {
+	if _, ok := tree.Find(name); ok && name != "" {
+		return name, nil
+	}
+	var meant, all []string
+	tree.Walk(func(n admin.ActorNode, _ int) {
+		if n.Path == "" {
+			return // the node itself
+		}
+		all = append(all, n.Path)
+		if isCalled(n.Path, name) {
+			meant = append(meant, n.Path)
+		}
+	})
+	switch len(meant) {
+	case 1:
+		return meant[0], nil
+	case 0:
+		return "", fmt.Errorf("actor %s: %w; there are: %s", name, admin.ErrNotFound, cli.OrDash(strings.Join(all, ", ")))
+	}
+	return "", &cli.UsageError{Err: fmt.Errorf("actor %s may be any of %s", name, strings.Join(meant, ", "))}
+}
+
+func isCalled(path, name string) bool {
+	if name == "" {
+		return false
+	}
+	if strings.HasSuffix(path, "/"+name) {
+		return true
+	}
+	parts := strings.Split(path, "/") // agent, its name, sink, its name
+	return len(parts) == 4 && name == parts[1]+"/"+parts[3]
+}
+
+func WriteActor(w io.Writer, n admin.ActorNode) error {
+	rows := [][]string{
+		{"path", n.Path}, {"kind", n.Kind},
+		{"state", fmt.Sprintf("%s for %s", n.State, cli.Ago(n.Since))},
+		{"reason", cli.OrDash(n.Reason)},
+		{"restarts", fmt.Sprint(n.Restarts)},
+		{"mailbox", fmt.Sprint(n.Mailbox)},
+	}
+	if !n.RetryAt.IsZero() {
+		rows = append(rows, []string{"again at", n.RetryAt.Format(time.RFC3339)})
+	}
+	for _, c := range n.Children {
+		rows = append(rows, []string{"child", fmt.Sprintf("%s %s", c.Path, c.State)})
+	}
+	if err := cli.Table(w, "FIELD VALUE", rows); err != nil {
+		return err
+	}
+	if n.Failure == "" {
+		return nil
+	}
+	_, err := fmt.Fprintf(w, "\nlast failure, %s ago:\n%s\n", cli.Ago(n.FailedAt), terminal.EscapeLines(n.Failure))
+	return err
+}

@@ -1,0 +1,217 @@
+// Package inspect prints what a node runs: topologies, deployment plans and actors.
+package inspect
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/runtime/admin"
+)
+
+// PrintTopologyList prints one row for each deployed topology.
+func PrintTopologyList(cmd *cobra.Command, c *admin.Client, form string) error {
+	st, err := c.Status(cmd.Context())
+	if err != nil {
+		return err
+	}
+	if form == "json" {
+		return cli.WriteJSON(cmd.OutOrStdout(), st.Deployed)
+	}
+	var rows [][]string
+	for _, d := range st.Deployed {
+		rows = append(rows, []string{d.Name, strings.Join(d.Agents, ","), cli.OrDash(nodesOf(d, st.Node)), cli.Ago(d.Since), strings.Join(d.Files, ","), cli.OrDash(d.ReloadError)})
+	}
+	return cli.Table(cmd.OutOrStdout(), "NAME AGENTS NODES SINCE FILES REFUSED", rows)
+}
+
+// nodesOf says where the agents of a topology run: "web:n3 log:n1,n2(fenced)".
+// What the cluster does not keep runs on the node that was asked.
+func nodesOf(d admin.Deployed, asked string) string {
+	var words []string
+	for _, a := range d.Agents {
+		var nodes []string
+		for _, h := range d.Nodes[a] {
+			if h.State != "alive" {
+				h.Name += "(" + h.State + ")"
+			}
+			nodes = append(nodes, h.Name)
+		}
+		if d.Version == 0 {
+			nodes = []string{asked}
+		}
+		words = append(words, a+":"+cli.OrDash(strings.Join(nodes, ",")))
+	}
+	return strings.Join(words, " ")
+}
+
+// description is a topology with the state of its agents.
+type description struct {
+	admin.Deployed
+	asked       string         // the node that tells this
+	AgentStatus []agent.Status `json:"agentStatus"`
+	Ledger      agent.Ledger   `json:"ledger"`
+}
+
+// PrintTopologies prints the components and the ledger of the named topologies, or of all.
+func PrintTopologies(cmd *cobra.Command, c *admin.Client, form string, names []string) error {
+	st, err := c.Status(cmd.Context())
+	if err != nil {
+		return err
+	}
+	found := describe(st, names)
+	if len(names) == 1 && len(found) == 0 {
+		return NotDeployed(cmd.Context(), c, names[0])
+	}
+	if form == "json" {
+		return cli.WriteJSON(cmd.OutOrStdout(), found)
+	}
+	for i, d := range found {
+		if i > 0 {
+			_, _ = fmt.Fprintln(cmd.OutOrStdout())
+		}
+		if err := writeDescription(cmd.OutOrStdout(), d); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func describe(st admin.Status, names []string) []description {
+	found := []description{}
+	for _, d := range st.Deployed {
+		if len(names) > 0 && !slices.Contains(names, d.Name) {
+			continue
+		}
+		out := description{Deployed: d, asked: st.Node}
+		for _, a := range st.Agents {
+			if slices.Contains(d.Agents, a.Name) {
+				out.AgentStatus = append(out.AgentStatus, a)
+				out.Ledger.Add(a.Ledger)
+			}
+		}
+		found = append(found, out)
+	}
+	return found
+}
+
+// NotDeployed is the error about a name under which nothing runs.
+func NotDeployed(ctx context.Context, c *admin.Client, name string) error {
+	all, err := c.Topologies(ctx)
+	if err != nil {
+		return err
+	}
+	var names []string
+	for _, d := range all {
+		names = append(names, d.Name)
+	}
+	return fmt.Errorf("topology %q: %w; deployed: %s", name, admin.ErrNotFound, cli.OrDash(strings.Join(names, ", ")))
+}
+
+func writeDescription(w io.Writer, d description) error {
+	_, _ = fmt.Fprintf(w, "topology %s, for %s, from %s\n", d.Name, cli.Ago(d.Since), terminal.Escape(cli.OrDash(strings.Join(d.Files, ", "))))
+	reloadError := strings.ReplaceAll(terminal.EscapeLines(d.ReloadError), "\n", "\n  ")
+	switch {
+	case d.Down:
+		_, _ = fmt.Fprintf(w, "it does not run on %s:\n  %s\n", d.asked, reloadError)
+	case d.ReloadError != "":
+		_, _ = fmt.Fprintf(w, "a newer form was refused %s ago, the one before runs on:\n  %s\n",
+			cli.Ago(d.ReloadFailed), reloadError)
+	}
+	for _, a := range d.AgentStatus {
+		_, _ = fmt.Fprintf(w, "\nagent %s %s on %s\n", terminal.Escape(a.Name), a.State, d.asked)
+		if err := writeComponents(w, a); err != nil {
+			return err
+		}
+		_, _ = fmt.Fprintln(w)
+		if err := writeLedger(w, a); err != nil {
+			return err
+		}
+	}
+	for _, a := range d.Agents {
+		for _, h := range d.Nodes[a] {
+			switch {
+			case h.Waits != 0:
+				_, _ = fmt.Fprintf(w, "\nagent %s begins on %s (%s) when node %d has stopped it\n", a, h.Name, h.State, h.Waits)
+			case h.Name != d.asked:
+				_, _ = fmt.Fprintf(w, "\nagent %s is on %s (%s): ask that node for its parts, with --server\n", a, h.Name, h.State)
+			}
+		}
+	}
+	return nil
+}
+
+func writeComponents(w io.Writer, a agent.Status) error {
+	var rows [][]string
+	row := func(category string, p agent.Part, detail string) {
+		why := p.Reason
+		if why == "" && p.Restarts > 0 {
+			why = "last failure: " + p.Failure
+		}
+		rows = append(rows, []string{category, p.Name, p.Kind, string(p.State), fmt.Sprint(p.Restarts), detail, why})
+	}
+	for _, s := range a.Sources {
+		row("source", s.Part, fmt.Sprintf("received %d -> %s", s.Counts.EventReceived, strings.Join(s.Channels, ",")))
+	}
+	for _, c := range a.Channels {
+		bound := "without bound"
+		if c.Capacity > 0 {
+			bound = fmt.Sprintf("of %d", c.Capacity)
+		}
+		row("channel", c.Part, fmt.Sprintf("%d %s, oldest %d ms", c.Size, bound, c.OldestMs))
+	}
+	for _, k := range a.Sinks {
+		row("sink", k.Part, fmt.Sprintf("%s -> delivered %d", k.Channel, k.Counts.EventDrainSuccess))
+	}
+	return cli.Table(w, "PART NAME KIND STATE RESTARTS EVENTS REASON", rows)
+}
+
+func writeLedger(w io.Writer, a agent.Status) error {
+	var rows [][]string
+	row := func(name string, l agent.Ledger) {
+		rows = append(rows, []string{name, fmt.Sprint(l.Received), fmt.Sprint(l.Copied), fmt.Sprint(l.Carried), fmt.Sprint(l.Delivered),
+			fmt.Sprint(l.Held), fmt.Sprint(l.Dropped), fmt.Sprint(l.DeadLettered), fmt.Sprint(l.Unaccounted)})
+	}
+	for _, s := range a.Sources {
+		row("source/"+s.Name, s.Ledger)
+	}
+	for _, c := range a.Channels {
+		row("channel/"+c.Name, c.Ledger)
+	}
+	for _, k := range a.Sinks {
+		row("sink/"+k.Name, k.Ledger)
+	}
+	row("agent", a.Ledger)
+	return cli.Table(w, "LEDGER RECEIVED COPIED CARRIED DELIVERED HELD DROPPED DEAD UNACCOUNTED", rows)
+}
+
+// PrintHistory prints the stored versions of a topology.
+func PrintHistory(cmd *cobra.Command, c *admin.Client, form, name string) error {
+	versions, err := c.History(cmd.Context(), name)
+	if err != nil {
+		return err
+	}
+	if form == "json" {
+		return cli.WriteJSON(cmd.OutOrStdout(), versions)
+	}
+	var rows [][]string
+	for _, v := range versions {
+		what := "deployed"
+		if v.Gone {
+			what = "undeployed"
+		}
+		if v.Back > 0 {
+			what = "back to " + strconv.Itoa(v.Back)
+		}
+		rows = append(rows, []string{strconv.Itoa(v.Version), what, cli.Ago(v.At), cli.OrDash(v.By), cli.OrDash(strings.Join(v.Agents, ","))})
+	}
+	return cli.Table(cmd.OutOrStdout(), "VERSION WHAT SINCE NODE AGENTS", rows)
+}

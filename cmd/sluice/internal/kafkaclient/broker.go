@@ -1,0 +1,199 @@
+// Package kafkaclient does the work of the topic and group commands, as an ordinary
+// Kafka client.
+package kafkaclient
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/topologies/clientprops"
+)
+
+const (
+	defaultBroker = "127.0.0.1:9092"
+	reachMax      = 5 * time.Second  // until somebody must have answered
+	adminMax      = 30 * time.Second // for one question
+)
+
+// BrokerFlags are the flags of a command that speaks Kafka's protocol.
+type BrokerFlags struct {
+	servers string
+	File    string   // of client properties
+	Extra   []string // -X name=value
+	asking  bool     // for administration: settings of other clients are no news
+}
+
+// WithBroker gives cmd the flag --bootstrap-server.
+func WithBroker(cmd *cobra.Command) *BrokerFlags {
+	standard := defaultBroker
+	if s := os.Getenv("SLUICE_BOOTSTRAP_SERVER"); s != "" {
+		standard = s
+	}
+	f := &BrokerFlags{}
+	cmd.Flags().StringVar(&f.servers, "bootstrap-server", standard, "the brokers: HOST:PORT,… (SLUICE_BOOTSTRAP_SERVER)")
+	return f
+}
+
+// WithConfig adds a file of Kafka client properties, under the name given, and
+// single ones under the other.
+func (f *BrokerFlags) WithConfig(cmd *cobra.Command, file, single string) *BrokerFlags {
+	cmd.Flags().StringVar(&f.File, file, "", "file of Kafka client properties, plain or in blocks producer.properties { … }")
+	cmd.Flags().StringArrayVar(&f.Extra, single, nil, "a Kafka client property, name=value")
+	return f
+}
+
+// Read collects the properties; later ones win: the file, then the flags.
+func (f *BrokerFlags) Read(cmd *cobra.Command, side clientprops.Side) (*clientprops.Client, error) {
+	var settings []clientprops.Setting
+	if f.File != "" {
+		read, err := clientprops.ReadFile(f.File, side)
+		if err != nil {
+			return nil, &cli.ExitError{Code: cli.ExitConfig, Err: err}
+		}
+		settings = read
+	}
+	known := false
+	for _, s := range settings {
+		known = known || s.Name == "bootstrap.servers"
+	}
+	if !known || cmd.Flags().Changed("bootstrap-server") {
+		settings = append(settings, clientprops.Setting{Name: "bootstrap.servers", Value: f.servers})
+	}
+	for _, x := range f.Extra {
+		name, value, ok := strings.Cut(x, "=")
+		if !ok {
+			return nil, &cli.UsageError{Err: fmt.Errorf("%q: want name=value", x)}
+		}
+		settings = append(settings, clientprops.Setting{Name: name, Value: value})
+	}
+	c, err := clientprops.Read(side, settings)
+	if err == nil {
+		c.Options, err = withFailover(c.Options)
+	}
+	if err != nil {
+		return nil, &cli.ExitError{Code: cli.ExitConfig, Err: err}
+	}
+	if !f.asking {
+		for _, r := range c.Remarks {
+			fmt.Fprintln(cmd.ErrOrStderr(), "remark:", r)
+		}
+	}
+	return c, nil
+}
+
+// Dial makes a client and waits until a broker answers.
+func Dial(ctx context.Context, servers []string, options ...kgo.Opt) (*kgo.Client, error) {
+	cl, err := kgo.NewClient(options...)
+	if err != nil {
+		return nil, &cli.ExitError{Code: cli.ExitConfig, Err: err}
+	}
+	if err := reach(ctx, servers, cl); err != nil {
+		cl.Close()
+		return nil, err
+	}
+	return cl, nil
+}
+
+// reach waits until a broker answers cl.
+func reach(ctx context.Context, servers []string, cl *kgo.Client) error {
+	limited, cancel := context.WithTimeout(ctx, reachMax)
+	defer cancel()
+	err := pingSeeds(limited, servers, cl)
+	switch {
+	case err == nil:
+		return nil
+	case ctx.Err() != nil:
+		return ctx.Err()
+	}
+	return &cli.ExitError{Code: cli.ExitUnreachable, Err: fmt.Errorf("no Kafka broker answers at %s (%w); start one: sluice serve",
+		strings.Join(servers, ","), lastOf(err))}
+}
+
+// lastOf is the innermost reason, which is what a person needs.
+func lastOf(err error) error {
+	if errors.Is(err, context.DeadlineExceeded) {
+		return errors.New("no answer within " + reachMax.String())
+	}
+	for {
+		inner := errors.Unwrap(err)
+		if inner == nil {
+			return err
+		}
+		err = inner
+	}
+}
+
+// raw connects for administration.
+func (f *BrokerFlags) raw(cmd *cobra.Command) (*kgo.Client, error) {
+	quiet := *f
+	quiet.asking = true
+	c, err := quiet.Read(cmd, clientprops.Consumer)
+	if err != nil {
+		return nil, err
+	}
+	return Dial(cmd.Context(), c.Servers, c.Options...)
+}
+
+// Asked runs one administrative question with its time limit.
+func (f *BrokerFlags) Asked(cmd *cobra.Command, ask func(ctx context.Context, c *kadm.Client) error) error {
+	return f.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error { return ask(ctx, kadm.NewClient(cl)) })
+}
+
+// Requested is asked for what franz-go has no administrative call for.
+func (f *BrokerFlags) Requested(cmd *cobra.Command, ask func(ctx context.Context, cl *kgo.Client) error) error {
+	cl, err := f.raw(cmd)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	ctx, cancel := context.WithTimeout(cmd.Context(), adminMax)
+	defer cancel()
+	return ask(ctx, cl)
+}
+
+// Refusal is a broker's answer in one sentence: what was asked, the code, what
+// it means, and what else the broker said.
+func Refusal(what string, err error, more string) error {
+	if err == nil {
+		return nil
+	}
+	what = terminal.Escape(what)
+	var ke *kerr.Error
+	if !errors.As(err, &ke) {
+		return fmt.Errorf("%s: %w", what, err)
+	}
+	var said *kadm.ErrAndMessage
+	if errors.As(err, &said) && more == "" {
+		more = said.ErrMessage
+	}
+	if more == "" {
+		more = ke.Description
+	}
+	return fmt.Errorf("%s: %s: %s", what, ke.Message, terminal.Escape(strings.TrimSuffix(strings.TrimPrefix(more, ke.Message+": "), ".")))
+}
+
+// Pairs reads k=v pairs. A value may be in brackets: [a,b].
+func Pairs(flag string, given []string) (map[string]*string, error) {
+	m := map[string]*string{}
+	for _, g := range given {
+		k, v, ok := strings.Cut(g, "=")
+		k, v = strings.TrimSpace(k), strings.TrimSpace(v)
+		if !ok || k == "" {
+			return nil, &cli.UsageError{Err: fmt.Errorf("--%s %s: want name=value", flag, g)}
+		}
+		v = strings.TrimSuffix(strings.TrimPrefix(v, "["), "]")
+		m[k] = &v
+	}
+	return m, nil
+}

@@ -1,0 +1,243 @@
+package kafkaclient
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+)
+
+// PrintGroupList prints one row for each group in one of states, or in any state.
+func PrintGroupList(cmd *cobra.Command, broker *BrokerFlags, form string, states []string) error {
+	return broker.Asked(cmd, func(ctx context.Context, c *kadm.Client) error {
+		listed, failed := ListGroups(ctx, c, states...)
+		found := withLag(ctx, c, cmd.ErrOrStderr(), listed)
+		if form == "json" {
+			return errors.Join(cli.WriteJSON(cmd.OutOrStdout(), found), failed)
+		}
+		var rows [][]string
+		for _, g := range found {
+			rows = append(rows, []string{g.Group, cli.OrDash(g.State), g.Type, fmt.Sprint(g.Coordinator), Known(g.Lag)})
+		}
+		return errors.Join(cli.Table(cmd.OutOrStdout(), "NAME STATE TYPE COORDINATOR LAG", rows), failed)
+	})
+}
+
+// ListedGroup is a group in a list, with its type: classic, consumer, share or
+// streams.
+type ListedGroup struct {
+	kadm.ListedGroup
+	Type string
+}
+
+// ListGroups lists groups of all types in these states, or in any. It asks for one
+// type after the other, as the answers do not tell it; a broker that has only
+// classic groups answers with them each time. What one broker does not tell hides
+// nothing of the others.
+func ListGroups(ctx context.Context, c *kadm.Client, states ...string) ([]ListedGroup, error) {
+	return FromAllBrokers(ctx, func(ctx context.Context) ([]ListedGroup, error) { return listGroupsOnce(ctx, c, states) })
+}
+
+func listGroupsOnce(ctx context.Context, c *kadm.Client, states []string) ([]ListedGroup, error) {
+	found := map[string]ListedGroup{}
+	var failed error
+	for _, kind := range []string{"classic", "consumer", "share", "streams"} {
+		listed, err := c.ListGroupsByType(ctx, []string{kind}, states...)
+		if err != nil {
+			failed = Refusal("list groups", err, "")
+		}
+		for name, g := range listed {
+			if _, ok := found[name]; !ok {
+				found[name] = ListedGroup{g, kind}
+			}
+		}
+	}
+	all := []ListedGroup{}
+	for _, name := range slices.Sorted(maps.Keys(found)) {
+		all = append(all, found[name])
+	}
+	return all, failed
+}
+
+// DeleteGroups deletes the named groups, or only their offsets for topic if it is set.
+func DeleteGroups(cmd *cobra.Command, broker *BrokerFlags, form string, names []string, topic string) error {
+	return broker.Asked(cmd, func(ctx context.Context, c *kadm.Client) error {
+		if topic != "" {
+			return DeleteOffsets(ctx, c, cli.Outcomes(cmd, form), topic, names)
+		}
+		answers, err := c.DeleteGroups(ctx, names...)
+		if err != nil {
+			return Refusal("delete groups", err, "")
+		}
+		o := cli.Outcomes(cmd, form)
+		for _, a := range answers.Sorted() {
+			if a.Err != nil {
+				o.Failed(Refusal("delete group "+a.Group, a.Err, ""))
+				continue
+			}
+			o.Did(map[string]any{"group": a.Group}, "%s deleted", a.Group)
+		}
+		return o.End()
+	})
+}
+
+func DeleteOffsets(ctx context.Context, c *kadm.Client, o *cli.Outcome, topic string, groups []string) error {
+	found, err := Topics(ctx, c, topic)
+	if err != nil {
+		return err
+	}
+	set := kadm.TopicsSet{}
+	for _, p := range found[0].Partitions {
+		set.Add(topic, p.Partition)
+	}
+	for _, g := range groups {
+		answers, err := c.DeleteOffsets(ctx, g, set)
+		if err == nil {
+			err = answers.Error()
+		}
+		if err != nil {
+			o.Failed(Refusal("delete offsets of group "+g, err, ""))
+			continue
+		}
+		o.Did(map[string]any{"group": g, "topic": topic}, "%s: offsets of %s deleted", g, topic)
+	}
+	return o.End()
+}
+
+// SeekGroup resets the committed offsets of group and prints them before and after.
+func SeekGroup(cmd *cobra.Command, broker *BrokerFlags, form, group, to string, only []string, dry bool) error {
+	target, err := parseTarget(to)
+	if err != nil {
+		return err
+	}
+	return broker.Asked(cmd, func(ctx context.Context, c *kadm.Client) error {
+		rows, err := Seek(ctx, c, group, only, target, dry)
+		if err != nil {
+			return err
+		}
+		if form == "json" {
+			return cli.WriteJSON(cmd.OutOrStdout(), rows)
+		}
+		var lines [][]string
+		for _, r := range rows {
+			lines = append(lines, []string{r.Topic, fmt.Sprint(r.Partition), Known(r.Before), fmt.Sprint(r.After)})
+		}
+		return cli.Table(cmd.OutOrStdout(), "TOPIC PARTITION BEFORE AFTER", lines)
+	})
+}
+
+// SeekRow is one partition's move.
+type SeekRow struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Before    int64  `json:"before"` // -1: nothing was committed
+	After     int64  `json:"after"`
+}
+
+// Seek moves a group's offsets, within what the partitions hold.
+func Seek(ctx context.Context, c *kadm.Client, group string, only []string, to Target, dry bool) ([]SeekRow, error) {
+	committed, err := unused(ctx, c, group)
+	if err != nil {
+		return nil, err
+	}
+	rows, err := wanted(ctx, c, committed, only)
+	if err != nil {
+		return nil, err
+	}
+	if len(rows) == 0 {
+		return nil, fmt.Errorf("seek group %s: it has committed nothing; name a --topic", group)
+	}
+	return rows, move(ctx, c, group, rows, to, dry)
+}
+
+// SeekPlanned moves a group's offsets to where the rows say, within what the
+// partitions hold.
+func SeekPlanned(ctx context.Context, c *kadm.Client, group string, rows []SeekRow, dry bool) error {
+	committed, err := unused(ctx, c, group)
+	if err != nil {
+		return err
+	}
+	for i := range rows {
+		rows[i].Before = before(committed, rows[i].Topic, rows[i].Partition)
+	}
+	return move(ctx, c, group, rows, Target{Kind: AsPlanned}, dry)
+}
+
+// unused answers what a group has committed, and refuses one with members: they
+// would commit their own offsets over ours.
+func unused(ctx context.Context, c *kadm.Client, group string) (kadm.OffsetResponses, error) {
+	described, failed := DescribeGroups(ctx, c, []string{group}, true)
+	if err := failed[group]; err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+		return nil, Refusal("describe group "+group, err, "")
+	}
+	for _, g := range described {
+		if g.Type == "share" {
+			return nil, fmt.Errorf("seek group %s: it is a share group, and those commit no offsets", group)
+		}
+		if len(g.Members) > 0 {
+			return nil, fmt.Errorf("seek group %s: it has %s; stop the consumers first", group, cli.Plural(len(g.Members), "member"))
+		}
+	}
+	committed, err := c.FetchOffsets(ctx, group)
+	return committed, Refusal("fetch offsets of group "+group, err, "")
+}
+
+// move sets where the rows go, and commits that unless it is dry.
+func move(ctx context.Context, c *kadm.Client, group string, rows []SeekRow, to Target, dry bool) error {
+	var topics []string
+	for _, r := range rows {
+		topics = append(topics, r.Topic)
+	}
+	ends, err := listOffsets(ctx, c.ListEndOffsets, topics)
+	if err != nil {
+		return Refusal("list offsets", err, "")
+	}
+	if err := to.place(ctx, c, rows, ends); err != nil || dry {
+		return err
+	}
+	offsets := kadm.Offsets{}
+	for _, r := range rows {
+		offsets.AddOffset(r.Topic, r.Partition, r.After, -1)
+	}
+	return Refusal("seek group "+group, c.CommitAllOffsets(ctx, group, offsets), "")
+}
+
+// wanted lists the partitions that are to move.
+func wanted(ctx context.Context, c *kadm.Client, committed kadm.OffsetResponses, only []string) (rows []SeekRow, err error) {
+	if len(only) == 0 {
+		for _, o := range committed.Sorted() {
+			rows = append(rows, SeekRow{o.Topic, o.Partition, o.At, 0})
+		}
+		return rows, nil
+	}
+	for _, one := range only {
+		name, list, some := strings.Cut(one, ":")
+		found, err := Topics(ctx, c, name)
+		if err != nil {
+			return nil, err
+		}
+		picked := strings.Split(list, ",")
+		for _, p := range found[0].Partitions {
+			if !some || slices.Contains(picked, fmt.Sprint(p.Partition)) {
+				rows = append(rows, SeekRow{name, p.Partition, before(committed, name, p.Partition), 0})
+			}
+		}
+	}
+	return rows, nil
+}
+
+// before is what was committed for a partition, or -1.
+func before(committed kadm.OffsetResponses, topic string, p int32) int64 {
+	if o, ok := committed.Lookup(topic, p); ok && o.Err == nil {
+		return o.At
+	}
+	return -1
+}

@@ -1,0 +1,112 @@
+package kafkaclient
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+)
+
+// AlterTopics sets and unsets configs of the named topics.
+func AlterTopics(cmd *cobra.Command, broker *BrokerFlags, form string, names, set, unset []string, dry bool) error {
+	changes, err := alterations(set, unset)
+	if err != nil {
+		return err
+	}
+	if len(changes) == 0 {
+		return &cli.UsageError{Err: fmt.Errorf("nothing to change; give --config name=value or --unset name")}
+	}
+	return broker.Asked(cmd, func(ctx context.Context, c *kadm.Client) error {
+		alter, done := c.AlterTopicConfigs, "altered"
+		if dry {
+			alter, done = c.ValidateAlterTopicConfigs, "would be altered"
+		}
+		answers, err := alter(ctx, changes, names...)
+		if err != nil {
+			return Refusal("alter topics", err, "")
+		}
+		o := cli.Outcomes(cmd, form)
+		for _, a := range answers {
+			if a.Err != nil {
+				o.Failed(Refusal("alter topic "+a.Name, a.Err, a.ErrMessage))
+				continue
+			}
+			o.Did(map[string]any{"topic": a.Name}, "%s %s", a.Name, done)
+		}
+		values, _ := Pairs("config", set) // parsed above
+		RemarkNoEffect(cmd.ErrOrStderr(), "topics", values)
+		return o.End()
+	})
+}
+
+func alterations(set, unset []string) ([]kadm.AlterConfig, error) {
+	values, err := Pairs("config", set)
+	if err != nil {
+		return nil, err
+	}
+	var changes []kadm.AlterConfig
+	for name, value := range values {
+		changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: value})
+	}
+	for _, name := range unset {
+		changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: strings.TrimSpace(name)})
+	}
+	return changes, nil
+}
+
+// TrimTopic deletes the records below an offset, in one partition or (-1) in all.
+func TrimTopic(cmd *cobra.Command, broker *BrokerFlags, form, topic string, partition int32, before string, yes bool) error {
+	at, err := trimOffset(before)
+	if err != nil {
+		return err
+	}
+	if !yes {
+		return &cli.UsageError{Err: fmt.Errorf("topic trim removes records for good; say so with --yes")}
+	}
+	return broker.Asked(cmd, func(ctx context.Context, c *kadm.Client) error {
+		found, err := Topics(ctx, c, topic)
+		if err != nil {
+			return err
+		}
+		offsets := kadm.Offsets{}
+		for _, p := range found[0].Partitions {
+			if partition < 0 || p.Partition == partition {
+				offsets.AddOffset(topic, p.Partition, at, -1)
+			}
+		}
+		if len(offsets) == 0 {
+			return fmt.Errorf("trim %s: it has no partition %d", topic, partition)
+		}
+		answers, err := FromAllBrokers(ctx, func(ctx context.Context) (kadm.DeleteRecordsResponses, error) {
+			return c.DeleteRecords(ctx, offsets)
+		})
+		if err != nil {
+			return Refusal("trim "+topic, err, "")
+		}
+		o := cli.Outcomes(cmd, form)
+		for _, a := range answers.Sorted() {
+			if a.Err != nil {
+				o.Failed(Refusal(fmt.Sprintf("trim %s-%d", a.Topic, a.Partition), a.Err, ""))
+				continue
+			}
+			o.Did(map[string]any{"topic": a.Topic, "partition": a.Partition, "start": a.LowWatermark},
+				"%s-%d starts at %d", a.Topic, a.Partition, a.LowWatermark)
+		}
+		return o.End()
+	})
+}
+
+func trimOffset(s string) (int64, error) {
+	if s == "end" {
+		return -1, nil
+	}
+	var at int64
+	if n, err := fmt.Sscan(s, &at); n != 1 || err != nil || at < 0 {
+		return 0, &cli.UsageError{Err: fmt.Errorf("--before %q: want an offset, or end", s)}
+	}
+	return at, nil
+}

@@ -1,0 +1,103 @@
+package kafkaclient
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+)
+
+// addScaling says of topics that were scaled in order what waits, and for what.
+func addScaling(ctx context.Context, c *kadm.Client, to []TopicRow) error {
+	var names []string
+	for _, t := range to {
+		names = append(names, t.Name)
+	}
+	all, err := c.DescribeTopicConfigs(ctx, names...)
+	if err != nil {
+		return Refusal("describe configs", err, "")
+	}
+	for i := range to {
+		r, _ := all.On(to[i].Name, nil) // that it is there has been seen
+		at := slices.IndexFunc(r.Configs, func(one kadm.Config) bool { return one.Key == "scale.generations" })
+		if at < 0 {
+			continue
+		}
+		groups, err := FromAllBrokers(ctx, func(ctx context.Context) (kadm.ListedGroups, error) { return c.ListGroups(ctx) })
+		if err != nil {
+			return Refusal("list groups", err, "")
+		}
+		offsets := c.FetchManyOffsets(ctx, groups.Groups()...)
+		to[i].Scaling = scaling(to[i].Name, generationsOf(r.Configs[at].MaybeValue()), offsets)
+	}
+	return nil
+}
+
+// generation is a number of partitions that a topic had, with its seals.
+type generation struct {
+	partitions int
+	seals      []int64
+}
+
+// generationsOf reads "2=100,-1 6".
+func generationsOf(text string) (list []generation) {
+	for one := range strings.FieldsSeq(text) {
+		count, seals, sealed := strings.Cut(one, "=")
+		g := generation{}
+		g.partitions, _ = strconv.Atoi(count)
+		for seal := range strings.SplitSeq(seals, ",") {
+			if n, err := strconv.ParseInt(seal, 10, 64); sealed && err == nil {
+				g.seals = append(g.seals, n)
+			}
+		}
+		list = append(list, g)
+	}
+	return list
+}
+
+func scaling(topic string, generations []generation, groups kadm.FetchOffsetsResponses) (lines []string) {
+	for n := range len(generations) - 1 {
+		g, next := generations[n], generations[n+1].partitions
+		open := 0
+		for _, seal := range g.seals {
+			if seal == -1 {
+				open++
+			}
+		}
+		switch {
+		case next < g.partitions:
+			lines = append(lines, fmt.Sprintf("%s become %d: %d of the last ones are still to be read by all groups, or written to", cli.Plural(g.partitions, "partition"), next, open))
+			continue
+		case open > 0:
+			lines = append(lines, fmt.Sprintf("%s became %d: groups get the new ones when no producer sends by the old number any more (scale.settle.ms)", cli.Plural(g.partitions, "partition"), next))
+			continue
+		}
+		for _, group := range slices.Sorted(maps.Keys(groups)) {
+			if !begins(groups[group].Fetched[topic], g.partitions) {
+				continue
+			}
+			for p, seal := range g.seals {
+				if o, ok := groups[group].Fetched.Lookup(topic, int32(p)); ok && o.At < seal {
+					lines = append(lines, fmt.Sprintf("group %s gets partitions %d to %d when it has read partition %d up to %d; it is at %d", group, g.partitions, next-1, p, seal, o.At))
+				}
+			}
+		}
+	}
+	return lines
+}
+
+// begins says whether a group has yet to begin a partition from number from on.
+func begins(at map[int32]kadm.OffsetResponse, from int) bool {
+	for p, o := range at {
+		if int(p) >= from && o.At == 0 {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,33 @@
+package kafkaclient
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+func TestWhatATopicSaysOfItsScaling(t *testing.T) {
+	offsets := func(at ...int64) kadm.FetchOffsetsResponse {
+		of := map[int32]kadm.OffsetResponse{}
+		for p, o := range at {
+			of[int32(p)] = kadm.OffsetResponse{Offset: kadm.Offset{Topic: "orders", Partition: int32(p), At: o}}
+		}
+		return kadm.FetchOffsetsResponse{Fetched: kadm.OffsetResponses{"orders": of}}
+	}
+	groups := kadm.FetchOffsetsResponses{"behind": offsets(10, 19, 0, 0), "there": offsets(10, 20, 0, 0), "new": offsets(5, 5, 5, 5)}
+	for _, c := range []struct {
+		generations string
+		want        []string
+	}{
+		{"", nil},
+		{"2=10,-1 4", []string{"2 partitions became 4: groups get the new ones when no producer sends by the old number any more (scale.settle.ms)"}},
+		{"2=10,20 4", []string{"group behind gets partitions 2 to 3 when it has read partition 1 up to 20; it is at 19"}},
+		{"2=0,0 4", nil},
+		{"4=0,0,-1,7 2", []string{"4 partitions become 2: 1 of the last ones are still to be read by all groups, or written to"}},
+	} {
+		if got := scaling("orders", generationsOf(c.generations), groups); !slices.Equal(got, c.want) {
+			t.Errorf("%s:\n%q, want\n%q", c.generations, got, c.want)
+		}
+	}
+}

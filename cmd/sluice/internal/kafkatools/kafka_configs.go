@@ -1,0 +1,257 @@
+package kafkatools
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/topologies/clientprops"
+)
+
+func newKafkaConfigs() *cobra.Command {
+	cmd, broker := kafkaCommand("kafka-configs", "Configs of topics, brokers and groups, and quotas, as kafka-configs.sh has them", `  sluice kafka-configs --bootstrap-server localhost:9092 --entity-type topics --entity-name orders --describe
+  sluice kafka-configs --entity-type topics --entity-name orders --alter --add-config retention.ms=3600000,cleanup.policy=[compact,delete]`)
+	f := cmd.Flags()
+	f.Bool("describe", false, "show")
+	f.Bool("alter", false, "change")
+	of := &entities{}
+	of.flags(f)
+	all := f.Bool("all", false, "with --describe: also what is not set for the entity itself")
+	add := f.String("add-config", "", "k1=v1,k2=[v1,v2]")
+	file := f.String("add-config-file", "", "a file of properties to add")
+	remove := f.String("delete-config", "", "k1,k2")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		action, err := oneAction(cmd, "describe", "alter")
+		if err != nil {
+			return err
+		}
+		if err := of.check(action); err != nil {
+			return err
+		}
+		added, err := configsToAdd(*add, *file)
+		if err != nil {
+			return err
+		}
+		removed := splitConfigs(*remove)
+		if action == "alter" && len(added)+len(removed) == 0 {
+			return &cli.UsageError{Err: fmt.Errorf("kafka-configs --alter: want --add-config, --add-config-file or --delete-config")}
+		}
+		return broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
+			k := configs{cl: cl, kind: of.types[0], out: cmd.OutOrStdout()}
+			_, quotas := quotaTypes[k.kind]
+			switch {
+			case action == "describe" && quotas:
+				return describeQuotas(ctx, kadm.NewClient(cl), k.out, of)
+			case action == "describe":
+				return k.describe(ctx, of.names, *all)
+			case quotas:
+				err = alterQuotas(ctx, kadm.NewClient(cl), of, added, removed)
+			default:
+				err = k.alter(ctx, of.names[0], added, removed)
+			}
+			if err == nil {
+				fmt.Fprintf(k.out, "Completed updating %s.\n", terminal.Escape(of.String()))
+				kafkaclient.RemarkNoEffect(cmd.ErrOrStderr(), k.kind, added)
+			}
+			return err
+		})
+	}
+	return cmd
+}
+
+// configsToAdd reads --add-config, or the file in its place.
+func configsToAdd(list, file string) (map[string]*string, error) {
+	if file == "" {
+		return kafkaclient.Pairs("add-config", splitConfigs(list))
+	}
+	if list != "" {
+		return nil, &cli.UsageError{Err: fmt.Errorf("kafka-configs: --add-config and --add-config-file exclude each other")}
+	}
+	settings, err := clientprops.ReadFile(file, "")
+	if err != nil {
+		return nil, &cli.ExitError{Code: cli.ExitConfig, Err: err}
+	}
+	m := map[string]*string{}
+	for _, s := range settings {
+		m[s.Name] = &s.Value
+	}
+	return m, nil
+}
+
+// splitConfigs splits at the commas outside of brackets.
+func splitConfigs(s string) (out []string) {
+	depth, from := 0, 0
+	for i := 0; i <= len(s); i++ {
+		switch {
+		case i == len(s) || s[i] == ',' && depth == 0:
+			if one := strings.TrimSpace(s[from:i]); one != "" {
+				out = append(out, one)
+			}
+			from = i + 1
+		case s[i] == '[':
+			depth++
+		case s[i] == ']':
+			depth--
+		}
+	}
+	return out
+}
+
+// configs asks about one kind of entity.
+type configs struct {
+	cl   *kgo.Client
+	kind string
+	out  io.Writer
+}
+
+func (k configs) resource() kmsg.ConfigResourceType {
+	return map[string]kmsg.ConfigResourceType{"topics": kmsg.ConfigResourceTypeTopic, "brokers": kmsg.ConfigResourceTypeBroker,
+		"groups": kmsg.ConfigResourceTypeGroupConfig}[k.kind]
+}
+
+// own is the source of configs that were set for the entity itself.
+func (k configs) own(name string) kmsg.ConfigSource {
+	switch {
+	case k.kind == "topics":
+		return kmsg.ConfigSourceDynamicTopicConfig
+	case k.kind == "groups":
+		return kmsg.ConfigSourceGroupConfig
+	case name == "":
+		return kmsg.ConfigSourceDynamicDefaultBrokerConfig
+	}
+	return kmsg.ConfigSourceDynamicBrokerConfig
+}
+
+// everyone is all entities of the kind.
+func (k configs) everyone(ctx context.Context) (names []string, err error) {
+	c := kadm.NewClient(k.cl)
+	switch k.kind {
+	case "topics":
+		found, err := c.ListTopicsWithInternal(ctx)
+		return found.Names(), kafkaclient.Refusal("list topics", err, "")
+	case "brokers":
+		found, err := c.ListBrokers(ctx)
+		for _, id := range found.NodeIDs() {
+			names = append(names, strconv.Itoa(int(id)))
+		}
+		return append(names, ""), kafkaclient.Refusal("list brokers", err, "")
+	}
+	found, err := kafkaclient.FromAllBrokers(ctx, func(ctx context.Context) (kadm.ListedGroups, error) { return c.ListGroups(ctx) })
+	if err != nil {
+		return nil, kafkaclient.Refusal("list groups", err, "")
+	}
+	names = found.Groups()
+	// A group may have configs before it has members.
+	with, err := c.ListConfigResources(ctx, kmsg.ConfigResourceTypeGroupConfig)
+	for _, r := range with.Resources {
+		names = append(names, r.Name)
+	}
+	slices.Sort(names)
+	return slices.Compact(names), kafkaclient.Refusal("list groups with configs", err, "")
+}
+
+func (k configs) describe(ctx context.Context, names []string, all bool) (err error) {
+	if len(names) == 0 {
+		if names, err = k.everyone(ctx); err != nil {
+			return err
+		}
+	}
+	for _, name := range names {
+		if err := k.describeOne(ctx, name, all); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (k configs) describeOne(ctx context.Context, name string, all bool) error {
+	q := kmsg.NewPtrDescribeConfigsRequest()
+	one := kmsg.NewDescribeConfigsRequestResource()
+	one.ResourceType, one.ResourceName = k.resource(), name
+	q.Resources, q.IncludeSynonyms = append(q.Resources, one), true
+	answer, err := q.RequestWith(ctx, k.cl)
+	if err != nil {
+		return kafkaclient.Refusal("describe configs", err, "")
+	}
+	for _, r := range answer.Resources {
+		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
+			return kafkaclient.Refusal("describe configs of "+name, err, deref(r.ErrorMessage))
+		}
+		which := "Dynamic"
+		if all {
+			which = "All"
+		}
+		if name == "" {
+			fmt.Fprintf(k.out, "Default configs for %s in the cluster are:\n", k.kind)
+		} else {
+			fmt.Fprintf(k.out, "%s configs for %s %s are:\n", which, strings.TrimSuffix(k.kind, "s"), terminal.Escape(name))
+		}
+		for _, c := range r.Configs {
+			if !all && c.Source != k.own(name) {
+				continue
+			}
+			var synonyms []string
+			for _, s := range c.ConfigSynonyms {
+				synonyms = append(synonyms, fmt.Sprintf("%s:%s=%s", sourceName(s.Source), s.Name, deref(s.Value)))
+			}
+			fmt.Fprintf(k.out, "  %s=%s sensitive=%s synonyms={%s}\n", c.Name, terminal.Escape(deref(c.Value)), strconv.FormatBool(c.IsSensitive),
+				terminal.Escape(strings.Join(synonyms, ", ")))
+		}
+	}
+	return nil
+}
+
+// sourceName is a source as kafka-configs.sh prints it.
+func sourceName(s kmsg.ConfigSource) string {
+	if s == kmsg.ConfigSourceGroupConfig {
+		return "DYNAMIC_GROUP_CONFIG"
+	}
+	return s.String()
+}
+
+func (k configs) alter(ctx context.Context, name string, add map[string]*string, remove []string) error {
+	q := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	one := kmsg.NewIncrementalAlterConfigsRequestResource()
+	one.ResourceType, one.ResourceName = k.resource(), name
+	change := func(op kmsg.IncrementalAlterConfigOp, name string, value *string) {
+		c := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
+		c.Op, c.Name, c.Value = op, name, value
+		one.Configs = append(one.Configs, c)
+	}
+	for name, value := range add {
+		change(kmsg.IncrementalAlterConfigOpSet, name, value)
+	}
+	for _, name := range remove {
+		change(kmsg.IncrementalAlterConfigOpDelete, name, nil)
+	}
+	q.Resources = append(q.Resources, one)
+	answer, err := q.RequestWith(ctx, k.cl)
+	if err != nil {
+		return kafkaclient.Refusal("alter configs", err, "")
+	}
+	for _, r := range answer.Resources {
+		if err := kerr.ErrorForCode(r.ErrorCode); err != nil {
+			return kafkaclient.Refusal("alter configs of "+name, err, deref(r.ErrorMessage))
+		}
+	}
+	return nil
+}
+
+func deref(s *string) string {
+	if s == nil {
+		return ""
+	}
+	return *s
+}

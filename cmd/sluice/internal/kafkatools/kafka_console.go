@@ -1,0 +1,218 @@
+package kafkatools
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/term"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+)
+
+func newKafkaConsoleProducer() *cobra.Command {
+	cmd, broker := kafkaCommand("kafka-console-producer", "Write lines as records, as kafka-console-producer.sh does", `  sluice kafka-console-producer --bootstrap-server localhost:9092 --topic orders
+  sluice kafka-console-producer --topic orders --property parse.key=true --property key.separator=:`)
+	f := cmd.Flags()
+	topic := f.String("topic", "", "the topic")
+	properties := f.StringArray("property", nil, "of the line reader: parse.key, key.separator, parse.headers, headers.delimiter, headers.separator, headers.key.separator, null.marker, ignore.error")
+	f.StringArrayVar(&broker.Extra, "command-property", nil, "a producer property, name=value")
+	class := f.String("line-reader", defaultReader, "the class that reads lines; there is no other")
+	file := f.String("reader-config", "", "a file of properties of the line reader")
+	codec := f.String("compression-codec", "none", "none, gzip, snappy, lz4 or zstd")
+	f.Lookup("compression-codec").NoOptDefVal = "gzip"
+	acks := f.String("request-required-acks", "all", "all, -1, 0 or 1")
+	batch := f.Int("batch-size", 16384, "bytes of a batch")
+	linger := f.Int("timeout", 1000, "ms that a record may wait for others")
+	for _, inert := range []string{"message-send-max-retries", "max-block-ms", "max-memory-bytes", "max-partition-memory-bytes",
+		"metadata-expiry-ms", "request-timeout-ms", "retry-backoff-ms", "socket-buffer-size"} {
+		f.String(inert, "", "taken and not needed")
+	}
+	f.Bool("sync", false, "taken and not needed")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if *topic == "" {
+			return &cli.UsageError{Err: errors.New("kafka-console-producer: want --topic")}
+		}
+		if *class != defaultReader && *class != "kafka.tools.ConsoleProducer$LineMessageReader" {
+			return &cli.UsageError{Err: fmt.Errorf("--line-reader %s: Java classes cannot be loaded; want %s", *class, defaultReader)}
+		}
+		given, err := withFile(*file, *properties)
+		if err != nil {
+			return err
+		}
+		format, err := readerFormat(given)
+		if err != nil {
+			return err
+		}
+		set := func(flag, property, value string) {
+			if cmd.Flags().Changed(flag) || broker.File == "" {
+				broker.Extra = append([]string{property + "=" + value}, broker.Extra...)
+			}
+		}
+		set("compression-codec", "compression.type", *codec)
+		set("request-required-acks", "acks", *acks)
+		set("batch-size", "batch.size", strconv.Itoa(*batch))
+		set("timeout", "linger.ms", strconv.Itoa(*linger))
+		var prompt func()
+		if in, ok := cmd.InOrStdin().(*os.File); ok && term.IsTerminal(int(in.Fd())) {
+			prompt = func() { fmt.Fprint(cmd.OutOrStdout(), ">") }
+		}
+		_, err = kafkaclient.ProduceLines(cmd, broker, *topic, -1, cmd.InOrStdin(), format, nil, prompt)
+		return err
+	}
+	return cmd
+}
+
+// readerFormat reads the properties of Kafka's LineMessageReader.
+func readerFormat(properties []string) (kafkaclient.LineFormat, error) {
+	f := kafkaclient.LineFormat{}
+	values := map[string]string{"key.separator": "\t", "headers.delimiter": "\t", "headers.separator": ",", "headers.key.separator": ":"}
+	for _, p := range properties {
+		k, v, ok := strings.Cut(p, "=")
+		if !ok {
+			return f, &cli.UsageError{Err: fmt.Errorf("--property %s: want name=value", p)}
+		}
+		switch k {
+		case "parse.key", "key.separator", "parse.headers", "headers.delimiter", "headers.separator", "headers.key.separator", "null.marker", "ignore.error":
+			values[k] = v
+		default:
+			return f, &cli.UsageError{Err: fmt.Errorf("--property %s: kafka-console-producer has no such property", p)}
+		}
+	}
+	if values["parse.key"] == "true" {
+		f.KeySeparator = unescape(values["key.separator"])
+	}
+	if values["parse.headers"] == "true" {
+		f.HeadersDelimiter = unescape(values["headers.delimiter"])
+	}
+	f.HeadersSeparator, f.HeaderSeparator = values["headers.separator"], values["headers.key.separator"]
+	f.NullMarker, f.IgnoreError = values["null.marker"], values["ignore.error"] == "true"
+	return f, nil
+}
+
+// unescape lets people write \t in a shell.
+func unescape(s string) string { return strings.NewReplacer(`\t`, "\t", `\n`, "\n").Replace(s) }
+
+func newKafkaConsoleConsumer() *cobra.Command {
+	cmd, broker := kafkaCommand("kafka-console-consumer", "Print records, as kafka-console-consumer.sh does", `  sluice kafka-console-consumer --bootstrap-server localhost:9092 --topic orders --from-beginning
+  sluice kafka-console-consumer --topic orders --group billing --max-messages 10 --property print.key=true`)
+	f := cmd.Flags()
+	topic := f.String("topic", "", "the topic")
+	include := f.String("include", "", "a regular expression for topics")
+	group := f.String("group", "", "the group to be a member of")
+	beginning := f.Bool("from-beginning", false, "begin with the first record when the group has committed nothing")
+	partition := f.Int32("partition", -1, "only this partition")
+	offset := f.String("offset", "latest", "where to begin in the partition: earliest, latest or a number")
+	most := f.Int64("max-messages", 0, "end after so many")
+	idle := f.Int("timeout-ms", 0, "end when nothing has come for so long")
+	isolation := f.String("isolation-level", "read_uncommitted", "read_uncommitted or read_committed")
+	properties := f.StringArray("property", nil, "of the formatter: print.key, print.value, print.timestamp, print.offset, print.partition, print.headers, key.separator, line.separator, null.literal …")
+	f.StringArrayVar(&broker.Extra, "command-property", nil, "a consumer property, name=value")
+	class := f.String("formatter", defaultFormatter, "the class that prints records: that, or one for __consumer_offsets")
+	file := f.String("formatter-config", "", "a file of properties of the formatter")
+	for _, inert := range []string{"key-deserializer", "value-deserializer"} {
+		f.String(inert, "", "taken and not needed: records are bytes")
+	}
+	f.Bool("skip-message-on-error", false, "taken and not needed")
+	f.Bool("enable-systest-events", false, "taken and not needed")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		if (*topic == "") == (*include == "") {
+			return &cli.UsageError{Err: errors.New("kafka-console-consumer: want exactly one of --topic, --include")}
+		}
+		print, err := formatterOf(*class, *file, *properties)
+		if err != nil {
+			return err
+		}
+		start := "latest"
+		if *beginning {
+			start = "earliest"
+		}
+		if cmd.Flags().Changed("offset") {
+			if *partition < 0 {
+				return &cli.UsageError{Err: errors.New("kafka-console-consumer: --offset needs --partition")}
+			}
+			start = *offset
+		}
+		at, err := kafkaclient.ParseOffset(start)
+		if err != nil {
+			return err
+		}
+		broker.Extra = append([]string{"isolation.level=" + *isolation}, broker.Extra...)
+		r := kafkaclient.Reading{Broker: broker, Topics: []string{*topic}, Group: *group, Partition: *partition, At: at,
+			Asked: *beginning || cmd.Flags().Changed("offset"), Most: *most, Idle: time.Duration(*idle) * time.Millisecond, Print: print}
+		if *include != "" {
+			if _, err := regexp.Compile(*include); err != nil {
+				return &cli.UsageError{Err: fmt.Errorf("--include %s: %w", *include, err)}
+			}
+			r.Topics, r.Pattern = []string{*include}, true
+		}
+		n, err := r.Run(cmd)
+		if err == nil || errors.Is(err, cmd.Context().Err()) {
+			fmt.Fprintf(cmd.ErrOrStderr(), "Processed a total of %d messages\n", n)
+		}
+		return err
+	}
+	return cmd
+}
+
+// formatter reads the properties of Kafka's DefaultMessageFormatter.
+func formatter(properties []string) (kafkaclient.PrintFunc, error) {
+	v := map[string]string{"print.value": "true", "key.separator": "\t", "line.separator": "\n", "headers.separator": ",", "null.literal": "null"}
+	for _, p := range properties {
+		k, value, ok := strings.Cut(p, "=")
+		if !ok {
+			return nil, &cli.UsageError{Err: fmt.Errorf("--property %s: want name=value", p)}
+		}
+		v[k] = value
+	}
+	on := func(name string) bool { return v[name] == "true" }
+	separator, end, null := unescape(v["key.separator"]), unescape(v["line.separator"]), v["null.literal"]
+	text := func(b []byte) string {
+		if b == nil {
+			return null
+		}
+		return string(b)
+	}
+	return func(w *bufio.Writer, r *kgo.Record) error {
+		var parts []string
+		if on("print.timestamp") {
+			kind := "CreateTime"
+			if r.Attrs.TimestampType() == 1 {
+				kind = "LogAppendTime"
+			}
+			parts = append(parts, kind+":"+strconv.FormatInt(r.Timestamp.UnixMilli(), 10))
+		}
+		if on("print.partition") {
+			parts = append(parts, "Partition:"+strconv.Itoa(int(r.Partition)))
+		}
+		if on("print.offset") {
+			parts = append(parts, "Offset:"+strconv.FormatInt(r.Offset, 10))
+		}
+		if on("print.headers") {
+			var hs []string
+			for _, h := range r.Headers {
+				hs = append(hs, h.Key+":"+text(h.Value))
+			}
+			if len(hs) == 0 {
+				hs = []string{"NO_HEADERS"}
+			}
+			parts = append(parts, strings.Join(hs, v["headers.separator"]))
+		}
+		if on("print.key") {
+			parts = append(parts, text(r.Key))
+		}
+		if on("print.value") {
+			parts = append(parts, text(r.Value))
+		}
+		_, err := w.WriteString(strings.Join(parts, separator) + end)
+		return err
+	}, nil
+}

@@ -1,0 +1,359 @@
+package kafkatools
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+)
+
+func newKafkaConsumerGroups() *cobra.Command {
+	cmd, broker := kafkaCommand("kafka-consumer-groups", "Groups, as kafka-consumer-groups.sh has them", `  sluice kafka-consumer-groups --bootstrap-server localhost:9092 --describe --group billing
+  sluice kafka-consumer-groups --group billing --topic orders --reset-offsets --to-earliest --execute`)
+	f := cmd.Flags()
+	f.Bool("list", false, "list groups")
+	f.Bool("describe", false, "describe groups: offsets and lag")
+	f.Bool("delete", false, "delete groups")
+	f.Bool("delete-offsets", false, "delete what groups have committed for topics")
+	f.Bool("reset-offsets", false, "move what a group has committed")
+	names := f.StringArray("group", nil, "the group; may be repeated")
+	every := f.Bool("all-groups", false, "all groups")
+	only := f.StringArray("topic", nil, "the topic, or topic:0,1; may be repeated")
+	f.Bool("all-topics", false, "all topics that the group has committed")
+	f.Bool("members", false, "with --describe: the members")
+	optional := &optionalFlags{set: f, after: map[int]*optionalValue{}}
+	cmd.Args = optional.args
+	states := optional.add("state", "with --describe and --list: the state; with --list also only groups in these: Empty,Stable")
+	types := optional.add("type", "with --list: the type, or only groups of these: classic,consumer")
+	f.Bool("offsets", false, "with --describe: the offsets (the default)")
+	f.Bool("verbose", false, "with --members: also the partitions that each has")
+	execute := f.Bool("execute", false, "with --reset-offsets: do it")
+	f.Bool("dry-run", false, "with --reset-offsets: only show (the default)")
+	f.Bool("export", false, "with --reset-offsets: show it as CSV, for --from-file")
+	f.String("from-file", "", "to what a CSV file says: group,topic,partition,offset, or topic,partition,offset for one group")
+	f.Bool("to-earliest", false, "to the first record")
+	f.Bool("to-latest", false, "to the end")
+	f.Bool("to-current", false, "to what is committed")
+	f.Int64("to-offset", 0, "to this offset")
+	f.Int64("shift-by", 0, "by so many, back when negative")
+	f.String("to-datetime", "", "to the first record from YYYY-MM-DDTHH:mm:SS.sss on")
+	f.String("by-duration", "", "back by a duration, P1DT2H3M4S")
+	f.String("timeout", "", "taken and not needed")
+	f.StringArrayVar(&broker.Extra, "command-property", nil, "a Kafka client property, name=value")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		action, err := oneAction(cmd, "list", "describe", "delete", "delete-offsets", "reset-offsets")
+		if err != nil {
+			return err
+		}
+		if action != "list" && len(*names) == 0 && !*every {
+			return &cli.UsageError{Err: fmt.Errorf("kafka-consumer-groups --%s: want --group or --all-groups", action)}
+		}
+		if action == "describe" && states.text != "" {
+			return &cli.UsageError{Err: fmt.Errorf("kafka-consumer-groups --describe: --state takes no value (%s)", states.text)}
+		}
+		out := cmd.OutOrStdout()
+		return broker.Asked(cmd, func(ctx context.Context, c *kadm.Client) error {
+			if action == "list" {
+				return kafkaListGroups(ctx, cmd, c, states.text, types.text)
+			}
+			var unlisted error // what one broker does not tell
+			if *every {
+				var listed []kafkaclient.ListedGroup
+				if listed, unlisted = consumerGroups(ctx, c); unlisted != nil && action != "describe" {
+					return unlisted
+				}
+				*names = nil
+				for _, g := range listed {
+					*names = append(*names, g.Group)
+				}
+			}
+			switch action {
+			case "describe":
+				return errors.Join(kafkaDescribeGroups(ctx, cmd, c, *names), unlisted)
+			case "delete":
+				answers, err := c.DeleteGroups(ctx, *names...)
+				if err == nil {
+					err = answers.Error()
+				}
+				if err != nil {
+					return kafkaclient.Refusal("delete groups", err, "")
+				}
+				fmt.Fprintf(out, "Deletion of requested consumer groups ('%s') was successful.\n", terminal.Escape(strings.Join(*names, "', '")))
+				return nil
+			case "delete-offsets":
+				for _, t := range *only {
+					if err := kafkaclient.DeleteOffsets(ctx, c, cli.Outcomes(cmd, "table"), t, *names); err != nil {
+						return err
+					}
+				}
+				return nil
+			}
+			return kafkaReset(ctx, cmd, c, *names, *only, *execute)
+		})
+	}
+	return cmd
+}
+
+// consumerGroups lists what Kafka's tool is about: groups of either protocol whose
+// members are consumers, and those that only commit.
+func consumerGroups(ctx context.Context, c *kadm.Client, states ...string) ([]kafkaclient.ListedGroup, error) {
+	all, err := kafkaclient.ListGroups(ctx, c, states...)
+	return slices.DeleteFunc(all, func(g kafkaclient.ListedGroup) bool {
+		return g.Type != "classic" && g.Type != "consumer" || g.ProtocolType != "consumer" && g.ProtocolType != ""
+	}), err
+}
+
+func kafkaListGroups(ctx context.Context, cmd *cobra.Command, c *kadm.Client, state, kind string) error {
+	states, err := oneOf("state", state, "PreparingRebalance", "CompletingRebalance", "Stable", "Dead", "Empty", "Assigning", "Reconciling")
+	if err != nil {
+		return err
+	}
+	types, err := oneOf("type", kind, "Classic", "Consumer", "Share", "Streams")
+	if err != nil {
+		return err
+	}
+	found, failed := consumerGroups(ctx, c, states...)
+	head, withType, withState := "GROUP", cmd.Flags().Changed("type"), cmd.Flags().Changed("state")
+	if withType {
+		head += " TYPE"
+	}
+	if withState {
+		head += " STATE"
+	}
+	var rows [][]string
+	for _, g := range found {
+		row, name := []string{g.Group}, strings.ToUpper(g.Type[:1])+g.Type[1:]
+		if len(types) > 0 && !slices.Contains(types, name) {
+			continue
+		}
+		if withType {
+			row = append(row, name)
+		}
+		if withState {
+			row = append(row, g.State)
+		}
+		rows = append(rows, row)
+	}
+	if withType || withState {
+		return errors.Join(cli.Table(cmd.OutOrStdout(), head, rows), failed)
+	}
+	for _, r := range rows {
+		fmt.Fprintln(cmd.OutOrStdout(), terminal.Escape(r[0]))
+	}
+	return failed
+}
+
+// oneOf reads a list of known words, in whatever case they are written.
+func oneOf(flag, list string, known ...string) (found []string, err error) {
+	if list == "" {
+		return nil, nil
+	}
+	for _, word := range strings.Split(list, ",") {
+		i := slices.IndexFunc(known, func(k string) bool { return strings.EqualFold(k, strings.TrimSpace(word)) })
+		if i < 0 {
+			return nil, &cli.UsageError{Err: fmt.Errorf("--%s %s: want some of %s", flag, list, strings.Join(known, ","))}
+		}
+		found = append(found, known[i])
+	}
+	return found, nil
+}
+
+// kafkaDescribeGroups prints those groups that can be described, and answers why
+// the others cannot.
+func kafkaDescribeGroups(ctx context.Context, cmd *cobra.Command, c *kadm.Client, names []string) error {
+	var found []kafkaclient.GroupRow
+	var failed error
+	members, state := cmd.Flags().Changed("members"), cmd.Flags().Changed("state")
+	if members || state {
+		var why map[string]error
+		found, why = kafkaclient.DescribeGroups(ctx, c, names, false)
+		failed = cli.Together(kafkaclient.Refusals(why))
+	} else {
+		found, failed = kafkaclient.Groups(ctx, c, cmd.ErrOrStderr(), names, false)
+	}
+	for _, g := range found {
+		var rows [][]string
+		switch {
+		case members:
+			rows = kafkaMembers(g, cmd.Flags().Changed("verbose"))
+		case state:
+			rows = [][]string{
+				{"GROUP", "COORDINATOR (ID)", "ASSIGNMENT-STRATEGY", "STATE", "#MEMBERS"},
+				{g.Name, fmt.Sprintf("%s  (%d)", g.Address, g.Coordinator), cli.OrDash(g.Protocol), g.State, fmt.Sprint(len(g.Members))},
+			}
+		default:
+			if len(g.Members) == 0 {
+				fmt.Fprintf(cmd.ErrOrStderr(), "Consumer group '%s' has no active members.\n", terminal.Escape(g.Name))
+			}
+			rows = [][]string{{"GROUP", "TOPIC", "PARTITION", "CURRENT-OFFSET", "LOG-END-OFFSET", "LAG", "CONSUMER-ID", "HOST", "CLIENT-ID"}}
+			for _, p := range g.Lag {
+				rows = append(rows, []string{g.Name, p.Topic, fmt.Sprint(p.Partition), kafkaclient.Known(p.Committed), kafkaclient.Known(p.End), kafkaclient.Known(p.Lag),
+					cli.OrDash(p.Member), cli.OrDash(p.Host), cli.OrDash(p.Client)})
+			}
+		}
+		// Kafka's tool has an empty line before each group.
+		if err := cli.Table(cmd.OutOrStdout(), "", rows); err != nil {
+			return err
+		}
+	}
+	return failed
+}
+
+// kafkaMembers are a group's members under their head. verbose adds what they have
+// and what they shall have, and who speaks which protocol where that differs.
+func kafkaMembers(g kafkaclient.GroupRow, verbose bool) [][]string {
+	named := slices.ContainsFunc(g.Members, func(m kafkaclient.MemberRow) bool { return m.Instance != "" })
+	classic := func(m kafkaclient.MemberRow) bool { return m.Newer != nil && m.Newer.Classic }
+	upgraded := func(m kafkaclient.MemberRow) bool { return !classic(m) }
+	mixed := slices.ContainsFunc(g.Members, classic) && slices.ContainsFunc(g.Members, upgraded)
+	row := func(group, id, instance, host, client, count string, more ...string) []string {
+		cells := []string{group, id}
+		if named {
+			cells = append(cells, instance)
+		}
+		cells = append(cells, host, client, count)
+		switch {
+		case !verbose:
+			return cells
+		case !mixed:
+			more = more[:4]
+		}
+		return append(cells, more...)
+	}
+	rows := [][]string{row("GROUP", "CONSUMER-ID", "GROUP-INSTANCE-ID", "HOST", "CLIENT-ID", "#PARTITIONS",
+		"CURRENT-EPOCH", "CURRENT-ASSIGNMENT", "TARGET-EPOCH", "TARGET-ASSIGNMENT", "UPGRADED")}
+	for _, m := range g.Members {
+		epoch, targetEpoch, target := "-", "-", ""
+		if m.Newer != nil {
+			epoch, targetEpoch, target = fmt.Sprint(m.Newer.Epoch), fmt.Sprint(g.Epoch), kafkaclient.Assignment(m.Newer.Target)
+		}
+		rows = append(rows, row(g.Name, m.ID, m.Instance, m.Host, m.Client, fmt.Sprint(m.Parts),
+			epoch, cli.OrDash(kafkaclient.Assignment(m.Current)), targetEpoch, cli.OrDash(target), fmt.Sprint(upgraded(m))))
+	}
+	return rows
+}
+
+// kafkaReset moves the groups that can be moved, and answers why the others cannot.
+func kafkaReset(ctx context.Context, cmd *cobra.Command, c *kadm.Client, names, only []string, execute bool) error {
+	f := cmd.Flags()
+	to, err := resetTarget(cmd)
+	if err != nil {
+		return err
+	}
+	if execute && f.Changed("dry-run") {
+		return &cli.UsageError{Err: errors.New("kafka-consumer-groups --reset-offsets: want one of --dry-run and --execute")}
+	}
+	var plan map[string][]kafkaclient.SeekRow
+	if to.Kind == kafkaclient.AsPlanned {
+		path, _ := f.GetString("from-file")
+		if plan, err = readResetPlan(path, names); err != nil {
+			return err
+		}
+	} else if !f.Changed("all-topics") && len(only) == 0 {
+		return &cli.UsageError{Err: fmt.Errorf("kafka-consumer-groups --reset-offsets: want --topic or --all-topics")}
+	}
+	var lines [][]string
+	var errs []error
+	for _, g := range names {
+		rows, err := plan[g], error(nil)
+		switch {
+		case to.Kind != kafkaclient.AsPlanned:
+			rows, err = kafkaclient.Seek(ctx, c, g, only, to, !execute)
+		case len(rows) == 0:
+			err = fmt.Errorf("group %s: the file says nothing of it", g)
+		default:
+			err = kafkaclient.SeekPlanned(ctx, c, g, rows, !execute)
+		}
+		if err != nil {
+			errs = append(errs, err)
+			continue
+		}
+		for _, r := range rows {
+			lines = append(lines, []string{g, r.Topic, fmt.Sprint(r.Partition), fmt.Sprint(r.After)})
+		}
+	}
+	if !execute && !f.Changed("dry-run") {
+		fmt.Fprintln(cmd.ErrOrStderr(), "WARN: No action will be performed as the --execute option is missing.")
+	}
+	switch {
+	case len(lines) == 0:
+	case f.Changed("export"):
+		err = writeResetPlan(cmd.OutOrStdout(), lines, len(names) == 1 && !f.Changed("all-groups"))
+	default:
+		fmt.Fprintln(cmd.OutOrStdout())
+		err = cli.Table(cmd.OutOrStdout(), "GROUP TOPIC PARTITION NEW-OFFSET", lines)
+	}
+	return errors.Join(err, cli.Together(errs))
+}
+
+// resetTarget is where the flags of --reset-offsets say.
+func resetTarget(cmd *cobra.Command) (kafkaclient.Target, error) {
+	f := cmd.Flags()
+	which, err := oneAction(cmd, "to-earliest", "to-latest", "to-current", "to-offset", "shift-by", "to-datetime", "by-duration", "from-file")
+	if err != nil {
+		return kafkaclient.Target{}, err
+	}
+	switch which {
+	case "to-earliest":
+		return kafkaclient.Target{Kind: kafkaclient.ToStart}, nil
+	case "to-latest":
+		return kafkaclient.Target{Kind: kafkaclient.ToEnd}, nil
+	case "from-file":
+		return kafkaclient.Target{Kind: kafkaclient.AsPlanned}, nil
+	case "to-current":
+		return kafkaclient.Target{Kind: kafkaclient.ToCommitted}, nil
+	case "to-offset":
+		n, err := f.GetInt64("to-offset")
+		return kafkaclient.Target{Kind: kafkaclient.ToOffset, N: n}, err
+	case "shift-by":
+		n, err := f.GetInt64("shift-by")
+		return kafkaclient.Target{Kind: kafkaclient.FromCommitted, N: n}, err
+	case "by-duration":
+		s, _ := f.GetString("by-duration")
+		d, err := isoDuration(s)
+		return kafkaclient.Target{Kind: kafkaclient.AtTime, N: time.Now().Add(-d).UnixMilli()}, err
+	}
+	s, _ := f.GetString("to-datetime")
+	for _, layout := range []string{"2006-01-02T15:04:05.000", "2006-01-02T15:04:05", "2006-01-02T15:04:05.000Z07:00", time.RFC3339} {
+		if t, err := time.Parse(layout, s); err == nil {
+			return kafkaclient.Target{Kind: kafkaclient.AtTime, N: t.UnixMilli()}, nil
+		}
+	}
+	return kafkaclient.Target{}, &cli.UsageError{Err: fmt.Errorf("--to-datetime %s: want YYYY-MM-DDTHH:mm:SS.sss", s)}
+}
+
+// isoDuration reads PnDTnHnMnS, as java.time.Duration does.
+func isoDuration(s string) (time.Duration, error) {
+	bad := &cli.UsageError{Err: fmt.Errorf("--by-duration %s: want PnDTnHnMnS, such as PT1H30M", s)}
+	rest, ok := strings.CutPrefix(strings.ToUpper(s), "P")
+	if !ok || rest == "" {
+		return 0, bad
+	}
+	days, clock, _ := strings.Cut(rest, "T")
+	var sum time.Duration
+	if days != "" {
+		n, err := strconv.Atoi(strings.TrimSuffix(days, "D"))
+		if err != nil || !strings.HasSuffix(days, "D") {
+			return 0, bad
+		}
+		sum = time.Duration(n) * 24 * time.Hour
+	}
+	if clock != "" {
+		d, err := time.ParseDuration(strings.ToLower(clock))
+		if err != nil {
+			return 0, bad
+		}
+		sum += d
+	}
+	return sum, nil
+}

@@ -1,0 +1,257 @@
+package kafkatools
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+)
+
+func newKafkaTopics() *cobra.Command {
+	cmd, broker := kafkaCommand("kafka-topics", "Topics, as kafka-topics.sh has them", `  sluice kafka-topics --bootstrap-server localhost:9092 --create --topic orders --partitions 3
+  sluice kafka-topics --bootstrap-server localhost:9092 --describe`)
+	f := cmd.Flags()
+	f.Bool("create", false, "create a topic")
+	f.Bool("list", false, "list topics")
+	f.Bool("describe", false, "describe topics")
+	f.Bool("alter", false, "add partitions")
+	f.Bool("delete", false, "delete a topic")
+	topic := f.String("topic", "", "the topic; a regular expression except with --create")
+	id := f.String("topic-id", "", "the topic's id, with --describe")
+	partitions := f.Int32("partitions", -1, "how many partitions")
+	replicas := f.Int16("replication-factor", -1, "how many replicas")
+	assignment := f.String("replica-assignment", "", "the brokers of each partition, 1:2,2:3, in place of numbers")
+	config := f.StringArray("config", nil, "name=value")
+	notExists := f.Bool("if-not-exists", false, "with --create: fine when it is there")
+	exists := f.Bool("if-exists", false, "with --alter, --delete, --describe: fine when it is not there")
+	noInternal := f.Bool("exclude-internal", false, "leave internal topics out")
+	f.Bool("topics-with-overrides", false, "with --describe: only topics with configs of their own")
+	f.Bool("under-replicated-partitions", false, "with --describe: only partitions with replicas out of sync")
+	f.Bool("unavailable-partitions", false, "with --describe: only partitions without a leader")
+	f.Bool("under-min-isr-partitions", false, "with --describe: only partitions with fewer replicas in sync than min.insync.replicas")
+	f.Bool("at-min-isr-partitions", false, "with --describe: only partitions with just min.insync.replicas in sync")
+	f.Int("partition-size-limit-per-response", 0, "taken and not needed")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		action, err := oneAction(cmd, "create", "list", "describe", "alter", "delete")
+		if err != nil {
+			return err
+		}
+		if *topic == "" && (action == "create" || action == "alter" || action == "delete") {
+			return &cli.UsageError{Err: fmt.Errorf("kafka-topics --%s: want --topic", action)}
+		}
+		placed, err := parseAssignment(*assignment)
+		if err != nil {
+			return err
+		}
+		out := cmd.OutOrStdout()
+		return broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
+			if action == "create" {
+				return kafkaCreate(ctx, cl, out, cmd.ErrOrStderr(), newTopicRequest(*topic, *partitions, *replicas, placed), *config, *notExists)
+			}
+			c := kadm.NewClient(cl)
+			found, err := matching(ctx, c, *topic, *id, *noInternal)
+			if err != nil {
+				return err
+			}
+			if len(found) == 0 && (*topic != "" || *id != "") && action != "list" {
+				if *exists {
+					return nil
+				}
+				return fmt.Errorf("topic '%s' does not exist as expected", *topic+*id)
+			}
+			switch action {
+			case "list":
+				for _, t := range found {
+					fmt.Fprintln(out, t.Name)
+				}
+				return nil
+			case "describe":
+				return kafkaDescribe(ctx, cmd, c, found)
+			}
+			for _, t := range found {
+				if action == "alter" {
+					err = kafkaGrow(ctx, cl, t, *partitions, placed)
+				} else {
+					_, err = c.DeleteTopic(kafkaclient.ViaAnyBroker(ctx), t.Name)
+					err = kafkaclient.Refusal("delete topic "+t.Name, err, "")
+				}
+				if err != nil {
+					return err
+				}
+			}
+			return nil
+		})
+	}
+	return cmd
+}
+
+// parseAssignment reads 1:2,2:3: the brokers of partition 0, of partition 1, and so
+// on.
+func parseAssignment(text string) (placed [][]int32, err error) {
+	if text == "" {
+		return nil, nil
+	}
+	for one := range strings.SplitSeq(text, ",") {
+		var brokers []int32
+		for id := range strings.SplitSeq(one, ":") {
+			n, err := strconv.ParseInt(strings.TrimSpace(id), 10, 32)
+			if err != nil {
+				return nil, &cli.UsageError{Err: fmt.Errorf("--replica-assignment %s: want the ids of brokers, 1:2,2:3", text)}
+			}
+			brokers = append(brokers, int32(n))
+		}
+		placed = append(placed, brokers)
+	}
+	return placed, nil
+}
+
+func newTopicRequest(topic string, partitions int32, replicas int16, placed [][]int32) kmsg.CreateTopicsRequestTopic {
+	q := kmsg.NewCreateTopicsRequestTopic()
+	q.Topic, q.NumPartitions, q.ReplicationFactor = topic, partitions, replicas
+	for p, brokers := range placed {
+		a := kmsg.NewCreateTopicsRequestTopicReplicaAssignment()
+		a.Partition, a.Replicas = int32(p), brokers
+		q.ReplicaAssignment = append(q.ReplicaAssignment, a)
+	}
+	return q
+}
+
+func kafkaCreate(ctx context.Context, cl *kgo.Client, w, remarks io.Writer, topic kmsg.CreateTopicsRequestTopic, config []string, fine bool) error {
+	configs, err := kafkaclient.Pairs("config", config)
+	if err != nil {
+		return err
+	}
+	for name, value := range configs {
+		c := kmsg.NewCreateTopicsRequestTopicConfig()
+		c.Name, c.Value = name, value
+		topic.Configs = append(topic.Configs, c)
+	}
+	q := kmsg.NewPtrCreateTopicsRequest()
+	q.Topics = append(q.Topics, topic)
+	answer, err := q.RequestWith(kafkaclient.ViaAnyBroker(ctx), cl)
+	if err != nil {
+		return kafkaclient.Refusal("create topic "+topic.Topic, err, "")
+	}
+	for _, t := range answer.Topics {
+		err := kerr.ErrorForCode(t.ErrorCode)
+		if errors.Is(err, kerr.TopicAlreadyExists) && fine {
+			return nil
+		}
+		if err != nil {
+			return kafkaclient.Refusal("create topic "+topic.Topic, err, deref(t.ErrorMessage))
+		}
+	}
+	fmt.Fprintf(w, "Created topic %s.\n", topic.Topic)
+	kafkaclient.RemarkNoEffect(remarks, "topics", configs)
+	return nil
+}
+
+// kafkaGrow gives t more partitions. placed says where all are, those that there
+// are already, too.
+func kafkaGrow(ctx context.Context, cl *kgo.Client, t kafkaclient.TopicRow, partitions int32, placed [][]int32) error {
+	if partitions < 1 {
+		partitions = int32(len(placed))
+	}
+	if partitions < 1 {
+		return &cli.UsageError{Err: errors.New("kafka-topics --alter: want --partitions")}
+	}
+	topic := kmsg.NewCreatePartitionsRequestTopic()
+	topic.Topic, topic.Count = t.Name, partitions
+	for _, brokers := range placed[min(len(t.Partitions), len(placed)):] {
+		a := kmsg.NewCreatePartitionsRequestTopicAssignment()
+		a.Replicas = brokers
+		topic.Assignment = append(topic.Assignment, a)
+	}
+	q := kmsg.NewPtrCreatePartitionsRequest()
+	q.Topics = append(q.Topics, topic)
+	answer, err := q.RequestWith(kafkaclient.ViaAnyBroker(ctx), cl)
+	if err != nil {
+		return kafkaclient.Refusal("alter topic "+t.Name, err, "")
+	}
+	for _, a := range answer.Topics {
+		if err := kerr.ErrorForCode(a.ErrorCode); err != nil {
+			return kafkaclient.Refusal("alter topic "+t.Name, err, deref(a.ErrorMessage))
+		}
+	}
+	return nil
+}
+
+// matching are the topics whose whole name matches the expression.
+func matching(ctx context.Context, c *kadm.Client, expression, id string, noInternal bool) ([]kafkaclient.TopicRow, error) {
+	all, err := kafkaclient.Topics(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	name, err := regexp.Compile("^(?:" + strings.ReplaceAll(expression, ",", "|") + ")$")
+	if err != nil {
+		return nil, &cli.UsageError{Err: fmt.Errorf("--topic %s: %w", expression, err)}
+	}
+	return slices.DeleteFunc(all, func(t kafkaclient.TopicRow) bool {
+		return noInternal && t.Internal || expression != "" && !name.MatchString(t.Name) || id != "" && t.ID != id
+	}), nil
+}
+
+// partitionReports are the flags that have --describe show some partitions only.
+// least is the topic's min.insync.replicas.
+var partitionReports = map[string]func(p kafkaclient.PartitionRow, least int) bool{
+	"under-replicated-partitions": func(p kafkaclient.PartitionRow, _ int) bool { return len(p.InSync) < len(p.Replicas) },
+	"unavailable-partitions":      func(p kafkaclient.PartitionRow, _ int) bool { return p.Leader < 0 },
+	"under-min-isr-partitions":    func(p kafkaclient.PartitionRow, least int) bool { return p.Leader < 0 || len(p.InSync) < least },
+	"at-min-isr-partitions":       func(p kafkaclient.PartitionRow, least int) bool { return len(p.InSync) == least },
+}
+
+// kafkaDescribe prints the lines that kafka-topics.sh prints.
+func kafkaDescribe(ctx context.Context, cmd *cobra.Command, c *kadm.Client, found []kafkaclient.TopicRow) error {
+	if len(found) == 0 {
+		return nil
+	}
+	given := cmd.Flags().Changed
+	var reports []func(kafkaclient.PartitionRow, int) bool
+	for flag, report := range partitionReports {
+		if given(flag) {
+			reports = append(reports, report)
+		}
+	}
+	if err := kafkaclient.AddConfigs(ctx, c, found, len(reports) > 0); err != nil {
+		return err
+	}
+	w := cmd.OutOrStdout()
+	for _, t := range found {
+		if given("topics-with-overrides") && len(t.Configs) == 0 {
+			continue
+		}
+		var configs []string
+		for _, k := range kafkaclient.SortedKeys(t.Configs) {
+			configs = append(configs, k+"="+t.Configs[k])
+		}
+		if len(reports) == 0 {
+			fmt.Fprintf(w, "Topic: %s\tTopicId: %s\tPartitionCount: %d\tReplicationFactor: %d\tConfigs: %s\n",
+				t.Name, t.ID, len(t.Partitions), t.Replicas, strings.Join(configs, ","))
+		}
+		if given("topics-with-overrides") {
+			continue
+		}
+		least, _ := strconv.Atoi(t.Configs["min.insync.replicas"])
+		for _, p := range t.Partitions {
+			if len(reports) > 0 && !slices.ContainsFunc(reports, func(report func(kafkaclient.PartitionRow, int) bool) bool { return report(p, least) }) {
+				continue
+			}
+			fmt.Fprintf(w, "\tTopic: %s\tPartition: %d\tLeader: %d\tReplicas: %s\tIsr: %s\tElr: \tLastKnownElr: \n",
+				t.Name, p.Partition, p.Leader, kafkaclient.Numbers(p.Replicas), kafkaclient.Numbers(p.InSync))
+		}
+	}
+	return nil
+}
