@@ -58,9 +58,9 @@ func (v *validator) ports(a *Agent) {
 		for _, s := range socketsOf(c) {
 			for _, other := range seen[s.port] {
 				if other.by != c && other.network == s.network && (other.host == s.host || everywhere(other.host) || everywhere(s.host)) {
-					f := v.add("SL0338", Error, c.place(s.property), len(c.Settings.String(s.property)), "source %q wants %s port %d, which source %q has", c.Name, s.network, s.port, other.by.Name)
+					f := v.add("SL0338", Error, c.place(s.property), len(c.Settings.String(s.property)), "source %q needs %s port %d, which source %q already uses", c.Name, s.network, s.port, other.by.Name)
 					f.Related = []Related{{Pos: other.by.place(other.property), Text: "taken here"}}
-					f.Flume = "try again every three seconds for ever"
+					f.Flume = "retry every three seconds forever"
 					break
 				}
 			}
@@ -98,7 +98,7 @@ func (v *validator) places(category kinds.Category, c *Component) {
 		switch {
 		case name == "bind" || name == "host" || name == "hostname":
 			if text != "" && !isHost(text) {
-				why, hint = "is no host name or IP address", "write the host alone, without port, scheme or comment"
+				why, hint = "is not a host name or IP address", "write the host alone, without port, scheme or comment"
 			}
 		case (p.Type == kinds.Path || name == "command" || name == "shell") && strings.ContainsRune(text, 0):
 			why = "contains a NUL character"

@@ -81,7 +81,7 @@ func (v *validator) lossy(c *Component) {
 		if !ok || channel.Kind == nil || channel.Kind.Name != "memory" {
 			continue
 		}
-		f := v.add("SL0331", Warning, channel.place("type"), 0, "a crash loses what channel %q holds, since source %q cannot read it again", name, c.Name)
+		f := v.add("SL0331", Warning, channel.place("type"), 0, "a crash loses what channel %q holds, since source %q cannot replay it", name, c.Name)
 		f.Hint, f.Flume = "use type file to keep it", "lose it too"
 	}
 }
@@ -119,7 +119,7 @@ func (v *validator) listener(c *Component) {
 	if ip := net.ParseIP(host); host != "" && (ip == nil || !ip.IsUnspecified()) {
 		where = host
 	}
-	v.add("SL0337", Note, c.place(property), 0, "source %q listens on %s, port %s, and takes events from whoever reaches it", c.Name, where, port).
+	v.add("SL0337", Note, c.place(property), 0, "source %q listens on %s, port %s, and accepts events from anyone who can connect", c.Name, where, port).
 		Hint = "set " + property + " to 127.0.0.1, or let a firewall decide who may send"
 }
 
@@ -156,7 +156,7 @@ func (v *validator) hdfs(a *Agent, c *Component) {
 	escapes := target + c.Settings.String("hdfs.filePrefix")
 	if timeEscape.MatchString(strings.ReplaceAll(escapes, "%%", "")) && !c.Settings.Bool("hdfs.useLocalTimeStamp") && !stamped(a, c) {
 		f := v.add("SL0336", Warning, c.place("hdfs.path"), 0, "%s: the path needs the header timestamp, which nothing here sets", who)
-		f.Hint, f.Flume = "add a timestamp interceptor to the source, or hdfs.useLocalTimeStamp", "stop for ever at the first event without it"
+		f.Hint, f.Flume = "add a timestamp interceptor to the source, or hdfs.useLocalTimeStamp", "block forever at the first event without it"
 	}
 }
 
@@ -234,12 +234,12 @@ func (v *validator) sharedFolders(t *Topology) {
 			f.Related = []Related{{Pos: other.c.place(property), Text: "the other one"}}
 		}
 		for i := range a.Sources {
-			note(&a.Sources[i], "spoolDir", "take files out of", "give each its own folder")
+			note(&a.Sources[i], "spoolDir", "consume files from", "give each its own directory")
 			note(&a.Sources[i], "positionFile", "keep positions in", "give each its own positionFile")
 		}
 		for i := range a.Sinks {
 			c := &a.Sinks[i]
-			note(c, "sink.directory", "write files into", "give each its own folder, or another sink.pathManager.prefix")
+			note(c, "sink.directory", "write files into", "give each its own directory, or another sink.pathManager.prefix")
 			note(c, "hdfs.path", "write files into", "give each its own hdfs.filePrefix")
 		}
 	}

@@ -32,12 +32,12 @@ func Codes() []string {
 // components are wired and its topics, SL03xx about values. A number is never used again.
 var explanations = map[string]string{
 	"SL0101": `
-The file holds no agent of the name that was asked for.
+The file has no agent with the requested name.
 
-A Flume file may define several agents. The first word of every key is the
-agent's name ("a1" in a1.sources = r1), and -n chooses one of them; letter case
-counts. Flume logs a warning and runs on with nothing to do. sluice stops, since
-an agent that does nothing looks exactly like one that works.
+A Flume file may define several agents. The first word of every key is the agent's
+name ("a1" in a1.sources = r1), and -n chooses one of them; names are
+case-sensitive. Flume logs a warning and stays idle. sluice stops, since an agent
+that does nothing looks exactly like one that works.
 
 Use one of the names that the message lists.`,
 
@@ -45,51 +45,50 @@ Use one of the names that the message lists.`,
 The configuration is larger than sluice reads: 8 MiB or 100,000
 properties, over all files together.
 
-The bound protects the process from files that are no configuration. Look
-whether the right file was given. Agents that do not run in the same process can
-have files of their own.`,
+The limit protects the process from files that are not configurations. Check that
+the right file was given. Agents that do not run in the same process can have
+files of their own.`,
 
 	"SL0103": `
 The file cannot be read as a properties file.
 
 A backslash followed by u begins a Unicode escape and needs exactly four
-hexadecimal digits: \u0041. Java, and so Flume, refuses the whole file
-otherwise. It happens to Windows paths (C:\users) and to patterns. Double the
-backslash: C:\\users. A file with zero bytes is likely
-UTF-16, or no text at all.`,
+hexadecimal digits: \u0041. Java, and so Flume, refuses the whole file otherwise.
+It happens to Windows paths (C:\users) and to patterns. Double the backslash:
+C:\\users. A file with NUL bytes is probably UTF-16 or binary.`,
 
 	"SL0104": `
 Nothing reads this property.
 
-The kind of the component, or of its part, has no property of this name. Letter
-case counts in property names (batchSize, not batchsize), and some need a prefix
-(hdfs.batchSize, sink.directory, selector.type). Flume ignores such a line
-without a word and uses the default, which is why so many running
-configurations do not do what they say. sluice ignores it too, but says so.
+The component's type has no property of this name. Property names are
+case-sensitive (batchSize, not batchsize), and some need a prefix (hdfs.batchSize,
+sink.directory, selector.type). Flume silently ignores such a line and uses the
+default, which is why so many running configurations do not do what they say.
+sluice ignores it too, but says so.
 
 Correct the name, or remove the line. "sluice explain" with the name of the kind
 lists its properties.`,
 
 	"SL0105": `
-The same key stands in one file twice; the later value counts.
+A key appears twice in one file; the later value wins.
 
-Flume does the same without a word. A key that stands in two files is not
-reported: there the later file is meant to override the earlier.
+Flume does the same silently. A key that appears in two files is not reported:
+there the later file is meant to override the earlier.
 
-Remove the line that does not count.`,
+Remove one of the two lines.`,
 
 	"SL0106": `
 A value ends in what looks like a comment.
 
-Properties files know comments only on lines of their own. Behind a value, # and
-the words after it are part of the value: "restart = true # yes" is not true,
-"capacity = 100 # few" is no number, and a list gets names that nobody has.
-Flume takes them along as well.
+In a properties file a comment needs a line of its own. After a value, # and the
+words after it are part of the value: "restart = true # yes" is not true,
+"capacity = 100 # few" is not a number, and a list gets names that do not exist.
+Flume reads them the same way.
 
 Put the comment on the line above.`,
 
 	"SL0107": `
-A line that belongs to no agent, or names no property.
+A line belongs to no agent, or names no property.
 
 Every key begins with the name of an agent and a dot: a1.sources.r1.type. A line
 without one is ignored, in Flume too. The exception is a key that values refer
@@ -98,12 +97,11 @@ to, such as PORT in ${PORT} or base.dir in ${base.dir}.`,
 	"SL0108": `
 A key has no value.
 
-Flume records an error, ignores the line and uses the default. An empty text
-cannot be set in this form of file at all. Remove the line, or give it a value.`,
+Flume records an error, ignores the line and uses the default. An empty string
+cannot be set in a properties file. Remove the line, or give it a value.`,
 
 	"SL0109": `
-The second word of a key is none that an agent has, or the key stops at the
-name of a component.
+The second segment of a key is invalid, or the key ends at the component's name.
 
 After the agent comes sources, channels, sinks, sinkgroups or configfilters, then
 the name of a component, then a property: a1.sources.r1.type. Flume ignores other
@@ -112,16 +110,15 @@ lines. The usual mistake is the singular: a1.source.r1.type.`,
 	"SL0110": `
 A list names a component that has no properties.
 
-Flume drops the name and runs the rest of the agent, so part of the data does
-not flow. sluice stops and says so; with --lenient it does as Flume does. Correct
-the name in the list or in the component's properties: letter case counts.`,
+Flume drops the name and runs the rest of the agent, so part of the data does not
+flow. sluice stops and says so; with --lenient it does as Flume does. Correct the
+name in the list or in the component's properties: names are case-sensitive.`,
 
 	"SL0111": `
-A component, or one of the interceptors of a source, has no type.
+A component or an interceptor has no type.
 
-Without a type nobody knows what it is. Flume drops the component and runs the
-rest. sluice stops; with --lenient it does as Flume does. Add a line that ends
-in .type.`,
+Flume drops the component and runs the rest. sluice stops; with --lenient it does
+as Flume does. Add a line that ends in .type.`,
 
 	"SL0112": `
 A source or a sink names a channel that its agent does not have.
@@ -139,7 +136,7 @@ drains exactly one. Confusing the two is the usual reason. Flume drops the
 component. sluice stops; with --lenient it does as Flume does.`,
 
 	"SL0114": `
-Names in a list stand apart by blanks, and a comma is part of a name.
+Names in a list are separated by spaces, and a comma is part of a name.
 
 "k1, k2" are the names "k1," and "k2". Flume does not find the first and drops
 it. sluice stops where a component is lost; with --lenient it does as Flume does.
@@ -150,11 +147,11 @@ commas.)`,
 A component has properties and is in no list.
 
 Only what <agent>.sources, .channels, .sinks, .sinkgroups and .configfilters name
-is run; Flume ignores the rest without a word. Add the name to its list, or
-remove the lines.`,
+is run; Flume ignores the rest silently. Add the name to its list, or remove the
+lines.`,
 
 	"SL0116": `
-Nothing is left of an agent that could run.
+An agent has no component that can run.
 
 An agent needs a channel, and a source or a sink that uses it. Flume drops the
 agent and keeps an idle process. sluice stops in every mode. Other messages on
@@ -167,28 +164,28 @@ That makes sense only with a channel that others fill or drain. With any other
 channel the sources stop as soon as it is full. Flume warns, too.`,
 
 	"SL0119": `
-A name stands in a list twice.
+A name appears twice in a list.
 
 The component runs once, in Flume as in sluice. Perhaps another name was meant.`,
 
 	"SL0120": `
-A sink group names a sink that is not there, or was dropped.
+A sink group names a sink that does not exist or was dropped.
 
 Flume leaves it out of the group, and sluice does the same. The group may then
-have nobody to fail over to. Correct the name: letter case counts.`,
+have no sink to fail over to. Correct the name: names are case-sensitive.`,
 
 	"SL0121": `
 A sink is in two groups.
 
 A sink can have one processor only. The first group in the file keeps it, the
-second goes without. In Flume it is the first in no certain order.`,
+second goes without. In Flume the order is undefined.`,
 
 	"SL0122": `
 A sink group has no sink that can run.
 
 Flume drops the group and runs its sinks on their own, if they are usable
 otherwise. sluice stops; with --lenient it does as Flume does. The group's sinks
-stand in <agent>.sinkgroups.<group>.sinks, separated by blanks.`,
+are listed in <agent>.sinkgroups.<group>.sinks, separated by spaces.`,
 
 	"SL0123": `
 The processor of a sink group does not suit the number of its sinks.
@@ -207,21 +204,21 @@ its own and stops when there are several, since it cannot know whether failover
 or load_balance was meant. --compat flume does as Flume does.`,
 
 	"SL0125": `
-The type of a component names nothing that sluice or Flume has.
+A component has an unknown type.
 
 A type is an alias such as netcat, memory or hdfs, or the full name of one of
-Flume's classes; letter case does not count. Classes of other makers come in jars
-and cannot be loaded, since there is no Java here. Often a kind of sluice's does
-the same: exec with a client program, http for whoever can post, file_roll or
-hdfs for whoever can read files.
+Flume's classes; case is ignored. Third-party classes in jars cannot be loaded,
+since sluice has no JVM. A built-in type often does the job: exec with a client
+program, http for senders that can post, file_roll or hdfs for receivers that can
+read files.
 
-Flume throws the whole configuration away for one unknown class of a source, channel
-or sink and ends with exit code 0, as if all were well. sluice ends with 78. For an
-unknown interceptor or selector Flume drops the source and runs the rest; so does
-sluice when it is asked to, with --lenient or --compat flume.`,
+Flume throws the whole configuration away for one unknown class of a source,
+channel or sink and exits with code 0. sluice exits with 78. For an unknown
+interceptor or selector Flume drops the source and runs the rest; so does sluice
+when it is asked to, with --lenient or --compat flume.`,
 
 	"SL0126": `
-sluice knows this kind of Flume's and does not have it.
+sluice does not support this Flume type.
 
 The message says why, and what to use in its place. It is an error in every mode:
 leaving out a source or a sink would lose its data without anybody noticing.`,
@@ -248,20 +245,20 @@ In Flume every event then fails with a NullPointerException. sluice leaves the
 name out. Correct it, or add it to the source's channels.`,
 
 	"SL0130": `
-Nothing answers a reference in a value, so it stays as it is.
+A reference in a value cannot be resolved, so it is kept as literal text.
 
-${env:NAME} is a variable of the environment, ${sys:key} an option -Dkey=value,
-${key} another property of the files, ${filter['key']} a config filter. Flume
-leaves what it cannot resolve, and so does sluice. A default can follow:
-${env:PORT:-4444}. $${x} is the text ${x}. The form ${NAME} reads the environment
-only with -DpropertiesImplementation=org.apache.flume.node.EnvVarResolverProperties.`,
+${env:NAME} is an environment variable, ${sys:key} an option -Dkey=value, ${key}
+another property of the files, ${filter['key']} a config filter. Flume leaves what
+it cannot resolve, and so does sluice. A default can follow: ${env:PORT:-4444}.
+$${x} is the text ${x}. The form ${NAME} reads the environment only with
+-DpropertiesImplementation=org.apache.flume.node.EnvVarResolverProperties.`,
 
 	"SL0131": `
-A value cannot be resolved: its references lead back to themselves, are nested
-too deep, or bring too much text.
+A value cannot be resolved: its references are circular, nested too deep, or
+expand to too much text.
 
-The bounds are 16 levels and 8 MiB over the whole configuration. Flume fails on a
-circle and has no bounds; it also finds ${key} by chance only, depending on the
+The limits are 16 levels and 8 MiB over the whole configuration. Flume fails on a
+cycle and has no limits; it also finds ${key} by chance only, depending on the
 order of a hash table.`,
 
 	"SL0132": `
@@ -281,13 +278,13 @@ reads UTF-8, and falls back for the whole file when that is not possible.`,
 	"SL0135": `
 The file begins with a byte order mark.
 
-Editors on Windows write it. Flume takes it for a part of the first key, and the
+Editors on Windows write it. Flume treats it as part of the first key, and the
 first line has no effect. sluice skips it.`,
 
 	"SL0137": `
-A line of a configuration in blocks is not understood.
+A line of a block-style configuration cannot be parsed.
 
-Blocks look so:
+The block style:
 
     agent.sources {
       source1.type = exec
@@ -306,11 +303,11 @@ The components of a block need no list. Flume itself does not read this form;
 "sluice convert" turns it into one that Flume reads.`,
 
 	"SL0138": `
-In a configuration in blocks a sink says "channels".
+In a block-style configuration a sink says "channels".
 
-Articles write it so. A sink drains one channel, and Flume's word is "channel";
-in blocks sluice takes either. In a properties file it is an error, as there
-Flume would drop the sink.`,
+Some articles write it that way. A sink drains one channel, and Flume's word is
+"channel"; in blocks sluice takes either. In a properties file it is an error, as
+there Flume would drop the sink.`,
 
 	"SL0140": `
 A multiplexing selector has no default.
@@ -320,7 +317,7 @@ dropped by rule, in Flume without a trace. sluice counts it. Add
 selector.default to keep such events.`,
 
 	"SL0141": `
-A failover priority does not say what it seems to.
+A failover priority is invalid or used twice.
 
 The sink with the highest number goes first. A priority must be a whole number
 and belong to one sink only. In Flume the second of two equal ones is left out,
@@ -329,67 +326,67 @@ in the order of a hash table; sluice goes by the order of the group's list.`,
 	"SL0142": `
 A channel has neither source nor sink.
 
-Either its name is written otherwise elsewhere, or those who used it were
+Either its name is misspelt elsewhere, or the components that used it were
 dropped. Flume leaves such a channel out, and so does sluice.`,
 
 	"SL0143": `
 A channel has sources and no sink.
 
-It fills up, and then its sources cannot go on; a source with several channels
-stops for all of them. Add a sink, or take the channel off the source.`,
+It fills up, and then its sources block; a source with several channels stops for
+all of them. Add a sink, or take the channel off the source.`,
 
 	"SL0144": `
 Under compat=flume a logger sink gets no properties.
 
 Because of a defect Flume ignores everything that is set for its logger sink, such
-as maxBytesToLog. sluice heeds it, unless it was asked for Flume's defects.`,
+as maxBytesToLog. sluice honours it, unless it was asked for Flume's defects.`,
 
 	"SL0145": `
-There is more to say about the configuration than is shown.
+The configuration has more diagnostics than are shown.
 
-After 2000 remarks only the first error of each agent is added. Correct what is shown, and look again.`,
+After 2000 diagnostics only the first error of each agent is added. Correct what
+is shown, and validate again.`,
 
 	"SL0160": `
-A topic cannot have this name.
+A topic name is invalid.
 
-Names of topics have letters, digits, points, underscores and dashes, at most 249
-of them. Those that begin with two underscores belong to the coordinators of
-groups and transactions.`,
+A topic name has at most 249 letters, digits, dots, underscores and dashes. Names
+that begin with two underscores are reserved for internal topics.`,
 
 	"SL0161": `
-A property of a topic has a value that it cannot have.
+A topic property has an invalid value.
 
-partitions and replicas are numbers from 1 on. A topic that is there already can
-get more partitions and never fewer: the records of the others would be lost.
-scale can only be "ordered". What is left out is the node's default for a new
-topic, and stays as it is for another.`,
+partitions and replicas must be at least 1. An existing topic can get more
+partitions and never fewer: the records of the others would be lost. scale can
+only be "ordered". What is left out is the node's default for a new topic, and is
+unchanged for an existing one.`,
 
 	"SL0162": `
 A topic has no such config.
 
-Below configs stand Kafka's own names, such as retention.ms, cleanup.policy or
-max.message.bytes. Letter case counts. A name that is not known is refused rather
-than kept: it would do nothing.`,
+configs takes Kafka's own names, such as retention.ms, cleanup.policy or
+max.message.bytes. Names are case-sensitive. A name that is not known is refused
+rather than kept: it would do nothing.`,
 
 	"SL0163": `
-A config of a topic has a value that it cannot have.
+A topic config has an invalid value.
 
 The message says what it may be. Times are in ms and sizes in bytes, without
 units: retention.ms: 86400000.`,
 
 	"SL0164": `
-A config of a topic has no effect here.
+A topic config has no effect in sluice.
 
 It tunes something that Kafka has and sluice lacks, such as index files or remote
 storage. The value is stored and shown, so that tools which copy configs work.
 The line can be removed.`,
 
 	"SL0301": `
-A value is not a number where one is wanted.
+A value must be a number and is not.
 
-Numbers have no units, no points and no comments behind them: 1000, not 1k,
-1.000 or "1000 # few". Flume drops the component, except where it catches the
-mistake and uses the default.`,
+Numbers have no units, no separators and no trailing comments: 1000, not 1k, 1.000
+or "1000 # few". Flume drops the component, except where it catches the mistake
+and uses the default.`,
 
 	"SL0310": `
 A channel's transactionCapacity is above its capacity.

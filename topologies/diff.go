@@ -197,7 +197,7 @@ func endChange(a, b *Component, all string, moved map[string]bool) (Action, stri
 	}
 	for _, name := range b.Channels {
 		if moved[name] {
-			return Restart, fmt.Sprintf("its channel %s runs anew", name)
+			return Restart, fmt.Sprintf("its channel %s is restarted", name)
 		}
 	}
 	return Keep, ""

@@ -85,7 +85,7 @@ func TestDiffTouchesOnlyWhatDiffers(t *testing.T) {
 		"an interceptor's property":    {map[string]string{"source r1 interceptors.i1.headerName": "x"}, "+0 ~1 -0 =5", []string{"restart source r1: interceptors.i1.headerName changed"}},
 		"a memory channel's capacity":  {map[string]string{"channel c2 capacity": "500"}, "+0 ~1 -0 =5", []string{"adjust channel c2: capacity changed"}},
 		"a file channel's capacity":    {map[string]string{"channel c1 capacity": "500"}, "+0 ~1 -0 =5", []string{"adjust channel c1: capacity changed"}},
-		"a file channel's durability":  {map[string]string{"channel c1 fsyncPerTransaction": "false"}, "+0 ~3 -0 =3", []string{"restart channel c1: fsyncPerTransaction changed", "restart source r1: its channel c1 runs anew", "restart sink k1: its channel c1 runs anew"}},
+		"a file channel's durability":  {map[string]string{"channel c1 fsyncPerTransaction": "false"}, "+0 ~3 -0 =3", []string{"restart channel c1: fsyncPerTransaction changed", "restart source r1: its channel c1 is restarted", "restart sink k1: its channel c1 is restarted"}},
 		"a sink's other channel":       {map[string]string{"sink k2 channel": "c1"}, "+0 ~1 -0 =5", []string{"restart sink k2: its channels changed"}},
 		"a sink's type":                {map[string]string{"sink k2 type": "logger"}, "+0 ~1 -0 =5", []string{"restart sink k2: type changed"}},
 		"a processor's property":       {map[string]string{"group g1 processor.maxpenalty": "9"}, "+0 ~2 -0 =4", []string{"restart sink k1: processor.maxpenalty of group g1 changed", "restart sink k2: processor.maxpenalty of group g1 changed"}},

@@ -117,7 +117,7 @@ func (f Fault) MarshalJSON() ([]byte, error) {
 func (f *Fault) UnmarshalJSON(text []byte) error {
 	var in faultJSON
 	if err := json.Unmarshal(text, &in); err != nil {
-		return fmt.Errorf("read a fault: %w", err)
+		return fmt.Errorf("parse a diagnostic: %w", err)
 	}
 	*f = Fault{in.Code, in.Severity, in.Agent, Pos{in.File, in.Line, in.Column}, in.End, in.Message, in.Hint, in.Flume, nil}
 	for _, r := range in.Related {

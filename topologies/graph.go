@@ -26,7 +26,7 @@ func Draw(w io.Writer, t *Topology, form string) error {
 	case "svg":
 		draw = drawSVG
 	default:
-		return fmt.Errorf("draw a topology as %q: there are %s", form, strings.Join(Forms(), ", "))
+		return fmt.Errorf("cannot draw a topology as %q: use one of %s", form, strings.Join(Forms(), ", "))
 	}
 	var b strings.Builder
 	draw(&b, t)

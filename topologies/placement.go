@@ -135,7 +135,7 @@ func (a *Agent) Scalable(sink string) error {
 	case a.groupOf(sink) != nil:
 		return fmt.Errorf("sink %s is in group %s, and the group runs its sinks one at a time", sink, a.groupOf(sink).Name)
 	case a.Sinks[i].Kind != nil && a.Sinks[i].Kind.Name == "kafka":
-		return fmt.Errorf("sink %s writes to topics: one instance knows what of its channel they have, several would not", sink)
+		return fmt.Errorf("sink %s writes to topics and cannot be scaled: exactly-once delivery needs a single instance", sink)
 	}
 	return nil
 }
@@ -154,7 +154,7 @@ func (v *validator) placement(a *Agent) {
 	}
 	v.instances(a.Instances, fmt.Sprintf("agent %q", a.Name))
 	if countOf(a.Instances) > 1 && (text == placeEvery || pinned) {
-		v.atValue("SL0157", Error, a.Instances, "agent %q: %d instances are for placement any; here it is %s", a.Name, countOf(a.Instances), text)
+		v.atValue("SL0157", Error, a.Instances, "agent %q: %d instances need placement any, not %s", a.Name, countOf(a.Instances), text)
 	}
 	taken := map[string]bool{}
 	for _, c := range a.Sinks {
@@ -176,7 +176,7 @@ func (v *validator) placement(a *Agent) {
 		}
 		for number := 2; number <= n; number++ {
 			if name := instanceName(c.Name, number); taken[name] {
-				v.atValue("SL0157", Error, c.Instances, "%s: instance %d would be called %s, as another sink is", who, number, name)
+				v.atValue("SL0157", Error, c.Instances, "%s: instance %d would be named %s, which another sink already is", who, number, name)
 			}
 		}
 	}
@@ -188,6 +188,6 @@ func (v *validator) instances(value Value, who string) {
 	}
 	n, err := strconv.Atoi(strings.TrimSpace(value.Text))
 	if err != nil || n < 1 || n > instancesMax {
-		v.atValue("SL0157", Error, value, "%s: instances is a number from 1 to %d, not %q", who, instancesMax, value.Shown())
+		v.atValue("SL0157", Error, value, "%s: instances must be a number from 1 to %d, not %q", who, instancesMax, value.Shown())
 	}
 }

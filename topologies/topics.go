@@ -97,16 +97,16 @@ func (v *validator) topicName(t *Topic) {
 	why := ""
 	switch name := t.Name; {
 	case name == "." || name == "..":
-		why = "is the name of a folder"
+		why = "is a reserved directory name"
 	case len(name) > 249:
-		why = "is longer than 249 letters"
+		why = "is longer than 249 characters"
 	case strings.HasPrefix(name, "__"):
-		why = "begins like the topics of the coordinators"
+		why = "begins with __, which is reserved for internal topics"
 	case !plainTopic(name):
-		why = "has signs other than letters, digits, . _ and -"
+		why = "has characters other than letters, digits, . _ and -"
 	}
 	if why != "" {
-		v.add("SL0160", Error, t.Pos, len(t.Name), "no topic can be called %q: it %s", t.Name, why)
+		v.add("SL0160", Error, t.Pos, len(t.Name), "invalid topic name %q: it %s", t.Name, why)
 	}
 }
 
@@ -126,7 +126,7 @@ func (v *validator) topicNumber(t *Topic, what string, value Value, most int) {
 	}
 	n, err := strconv.Atoi(strings.TrimSpace(value.Text))
 	if err != nil || n < 1 || n > most {
-		v.atValue("SL0161", Error, value, "topic %q: %s is a number from 1 to %d, not %q", t.Name, what, most, value.Shown())
+		v.atValue("SL0161", Error, value, "topic %q: %s must be a number from 1 to %d, not %q", t.Name, what, most, value.Shown())
 	}
 }
 
@@ -148,7 +148,7 @@ func (p *Plan) topics(old, new *Topology) {
 	for i := range old.Topics {
 		if _, stays := new.Topic(old.Topics[i].Name); !stays {
 			p.Changes = append(p.Changes, Change{Category: TopicCategory, Name: old.Topics[i].Name, Action: Keep,
-				Why: "it is left out, and stays with its records"})
+				Why: "no longer declared; the topic and its records are kept"})
 		}
 	}
 }

@@ -25,7 +25,7 @@ func TestDiffSaysWhatBecomesOfTopics(t *testing.T) {
 	}
 	want := []string{
 		"keep topic/same", "adjust topic/grows partitions changed", "adjust topic/altered retention.ms, segment.ms changed",
-		"start topic/fresh", "keep topic/gone it is left out, and stays with its records",
+		"start topic/fresh", "keep topic/gone no longer declared; the topic and its records are kept",
 	}
 	if strings.Join(got, "\n") != strings.Join(want, "\n") {
 		t.Errorf("got\n%s\nwant\n%s", strings.Join(got, "\n"), strings.Join(want, "\n"))

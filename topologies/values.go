@@ -107,7 +107,7 @@ func (v *validator) value(who, name string, p *kinds.Property, value Value) {
 		return
 	}
 	if p.Support == kinds.Noted && p.Note != "sluice only" {
-		v.add("SL0322", Note, value.Key, len(name), "%s: %s works otherwise than in Flume", who, name).Hint = p.Note
+		v.add("SL0322", Note, value.Key, len(name), "%s: %s behaves differently from Flume", who, name).Hint = p.Note
 	}
 	text := strings.TrimSpace(value.Text)
 	switch p.Type {
@@ -116,7 +116,7 @@ func (v *validator) value(who, name string, p *kinds.Property, value Value) {
 	case kinds.Bool:
 		if !strings.EqualFold(text, "true") && !strings.EqualFold(text, "false") {
 			f := v.atValue("SL0304", Warning, value, "%s: %s = %s is false: only true is true", who, name, quoted(value))
-			f.Hint, f.Flume = "write true or false", "take it for false too"
+			f.Hint, f.Flume = "write true or false", "read it as false too"
 		}
 	case kinds.Enum:
 		v.enum(who, name, p, value, text)
@@ -221,7 +221,7 @@ func (v *validator) regex(who, name string, value Value, text string) {
 			why += ": " + bad.Expr
 		}
 	}
-	v.atValue("SL0306", severity, value, "%s: %s = %s is no regular expression: %s", who, name, quoted(value), why)
+	v.atValue("SL0306", severity, value, "%s: %s = %s is not a valid regular expression: %s", who, name, quoted(value), why)
 }
 
 // possessive matches a possessive quantifier's plus sign.
@@ -256,14 +256,14 @@ func (v *validator) filegroup(who, name string, value Value) {
 	}
 	if !path.IsAbs(text) {
 		v.atValue("SL0308", Error, value, "%s: %s = %s is not an absolute path", who, name, quoted(value)).
-			Hint = "write the folder from / on; the part after the last / is a pattern for file names"
+			Hint = "write an absolute path; the part after the last / is a pattern for file names"
 		return
 	}
 	dir, pattern := path.Split(text)
 	v.regex(who, name, Value{Text: pattern, Pos: value.Pos, Secret: value.Secret}, pattern)
 	if strings.ContainsAny(dir, "*?[") {
-		v.atValue("SL0308", Warning, value, "%s: %s = %s: only the file name can be a pattern, not the folder", who, name, quoted(value)).
-			Hint = "add a group for each folder"
+		v.atValue("SL0308", Warning, value, "%s: %s = %s: only the file name can be a pattern, not the directory", who, name, quoted(value)).
+			Hint = "add a group for each directory"
 	}
 	if strings.HasPrefix(pattern, "*") || strings.Contains(pattern, "*.") && !strings.Contains(pattern, ".*.") {
 		v.atValue("SL0308", Warning, value, "%s: %s = %s: the file name is a regular expression and not a wildcard", who, name, quoted(value)).

@@ -13,7 +13,7 @@ import (
 )
 
 // ErrGone says that the actor asked no longer exists.
-var ErrGone = errors.New("actor is gone")
+var ErrGone = errors.New("actor has stopped")
 
 // For sends msg to pid and returns its answer, or the reason ctx ended first.
 // It blocks, so Receive must not call it. An actor that restarts drops the

@@ -17,7 +17,7 @@ const (
 // there are too many large ones at once.
 var (
 	ErrTooLarge = errors.New("message too large")
-	ErrNoMemory = errors.New("too many large messages at once")
+	ErrNoMemory = errors.New("too many large messages in flight")
 )
 
 // Memory is where a message goes: a record.Slab, which says what these do. Where Tail

@@ -16,10 +16,10 @@ var (
 	ErrTooLarge = puterr.ErrTooLarge
 	// ErrStale says that a lease belongs to an earlier life of the channel: its
 	// records are offered again.
-	ErrStale = errors.New("lease of an earlier life of the channel")
+	ErrStale = errors.New("the channel restarted; the events will be delivered again")
 	// ErrAbandoned says that a sink gave up its leases before they were settled:
 	// their records are offered again.
-	ErrAbandoned = errors.New("leases given up")
+	ErrAbandoned = errors.New("the sink abandoned its uncommitted batches")
 )
 
 // Reserve asks for room for a batch. The answer comes when there is room, at

@@ -77,7 +77,7 @@ func NewRemote(s topologies.Settings, inside clientprops.Inside, log *slog.Logge
 	}
 	servers := s.String("kafka.bootstrap.servers")
 	if servers == "" {
-		s.Fail("kafka.bootstrap.servers", "want the brokers, host:port with commas")
+		s.Fail("kafka.bootstrap.servers", "want a comma-separated list of host:port")
 	}
 	if err := controller.CheckName(k.topic); err != nil {
 		s.Fail(cmp.Or(s.Written("kafka.topic"), "kafka.topic"), err.Error())
@@ -98,7 +98,7 @@ func NewRemote(s topologies.Settings, inside clientprops.Inside, log *slog.Logge
 		return nil, err
 	}
 	if p.TransactionalID != "" {
-		return nil, fmt.Errorf("%s: kafka.producer.transactional.id: the channel commits by itself; leave it out", s.Name())
+		return nil, fmt.Errorf("%s: kafka.producer.transactional.id: the channel manages its own commits; remove this property", s.Name())
 	}
 	c, err := clientprops.Of(clientprops.Consumer, s, "kafka.consumer.",
 		clientprops.Setting{Name: "bootstrap.servers", Value: servers}, clientprops.Setting{Name: "auto.offset.reset", Value: reset},
@@ -165,7 +165,7 @@ func (k *Remote) record(s *record.Slab, i int) (*kgo.Record, error) {
 		if text, ok := s.Header(i, k.header); ok {
 			n, err := strconv.ParseInt(string(text), 10, 32)
 			if err != nil || n < 0 {
-				return nil, fmt.Errorf("header %s=%q names no partition", k.header, text)
+				return nil, fmt.Errorf("header %s=%q is not a valid partition number", k.header, text)
 			}
 			r.Partition = int32(n)
 		}

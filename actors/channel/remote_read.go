@@ -44,7 +44,7 @@ func (k *Remote) read(ctx context.Context, to Ref) {
 	defer k.health.consumer.Store(nil)
 	limit := min(remotePoll, max(1, to.Capacity()/4))
 	if err := r.consumer.Run(ctx, limit, func(b kafkaclient.Batch) error { return r.arrive(ctx, b) }); err != nil {
-		k.log.Error("cannot read the topic of the channel", "channel", to.Name(), "err", err)
+		k.log.Error("cannot read the channel's topic", "channel", to.Name(), "err", err)
 		k.health.fail(err, forever)
 	}
 }
@@ -60,7 +60,7 @@ func (k *Remote) awaitOwnTopic(ctx context.Context) bool {
 			k.health.recover()
 			break
 		}
-		k.log.Warn("the topic of a channel was not made", "topic", k.topic, "err", err, "retry", remotePause)
+		k.log.Warn("cannot create the channel's topic", "topic", k.topic, "err", err, "retry", remotePause)
 		k.health.fail(err, forever)
 		sleep(ctx, remotePause)
 	}
@@ -89,7 +89,7 @@ func (r *remoteReader) deleteSettled(ctx context.Context) {
 		if err == nil {
 			deleted = settled
 		} else if ctx.Err() == nil {
-			r.log.Warn("what is settled was not deleted: tried again later", "topic", r.topic, "err", err)
+			r.log.Warn("cannot delete committed events from the channel's topic; will retry", "topic", r.topic, "err", err)
 		}
 	}
 }
@@ -141,7 +141,7 @@ func (r *remoteReader) add(slab *record.Slab, x *kgo.Record) {
 	}
 	if err != nil && !r.bad {
 		r.bad = true
-		r.log.Warn("no Flume event: its value becomes the body; should parseAsFlumeEvent be false?",
+		r.log.Warn("record is not a Flume event, so its value is used as the body; check parseAsFlumeEvent",
 			"topic", x.Topic, "partition", x.Partition, "offset", x.Offset, "err", err)
 	}
 	if x.Key != nil {

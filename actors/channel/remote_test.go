@@ -174,7 +174,7 @@ func TestATopicHasWhatFlumesChannelWrites(t *testing.T) {
 		s.Append([]byte("x"))
 		s.SetHeader(0, "part", []byte("none"))
 	}); err == nil {
-		t.Error("a header that names no partition: the put is taken")
+		t.Error("a header that is not a valid partition number: the put is taken")
 	}
 	if s := n.Inspect(avro); s.Put != 2 || s.Held != 0 || s.Carried+s.Put != s.Delivered+s.Dead+s.Held {
 		t.Errorf("counted: %+v", s)

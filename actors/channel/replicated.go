@@ -157,7 +157,7 @@ func (k *Remote) unsettled(ctx context.Context, client *kgo.Client) map[int32]sp
 	starts, err2 := admin.ListStartOffsets(ctx, k.topic)
 	ends, err3 := admin.ListEndOffsets(ctx, k.topic)
 	if err := errors.Join(err, err2, err3); err != nil {
-		k.log.Warn("what is left in the topic of a channel is not known before it is read", "topic", k.topic, "err", err)
+		k.log.Warn("cannot fetch the channel's offsets; its size is unknown until it is read", "topic", k.topic, "err", err)
 	}
 	all := map[int32]span{}
 	if err != nil {

@@ -330,7 +330,7 @@ func (a *Actor) appended(m appended) {
 			a.reply(Answer{answer.Request, refuse(answer.Request.Body, refusedCode(m.Err))})
 		}
 	case !a.lost:
-		a.Logger.Warn("group coordinator starts anew from its log", "partition", a.Log.ID(), "err", m.Err)
+		a.Logger.Warn("group coordinator failed to write; reloading its state from the log", "partition", a.Log.ID(), "err", m.Err)
 		a.lost = true
 		a.refuseWaiting(refusedCode(m.Err))
 	}
@@ -349,7 +349,7 @@ func (a *Actor) appended(m appended) {
 func (a *Actor) takeOver(b *batch) {
 	for _, r := range b.records {
 		if err := a.state.Replay(r.Key, r.Value, b.txn.Producer); err != nil {
-			panic(fmt.Errorf("take over what was written to %s: %w", a.Log.ID(), err))
+			panic(fmt.Errorf("replay new records of %s: %w", a.Log.ID(), err))
 		}
 	}
 	for _, answer := range b.answers {

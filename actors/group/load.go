@@ -59,7 +59,7 @@ func (c *coordinator) readOnce(life int, epoch int32) (loaded, error) {
 			return loaded{}, err
 		}
 		if after == next {
-			return loaded{}, fmt.Errorf("nothing at %d, before the end %d", next, end)
+			return loaded{}, fmt.Errorf("missing batch at offset %d, below the log end offset %d", next, end)
 		}
 		next = after
 	}
@@ -144,7 +144,7 @@ func replayBatch(s *State, b record.Batch, from record.Offset, logger *slog.Logg
 			continue
 		}
 		if err := s.Replay(it.Key(), it.Value(), producer); err != nil {
-			logger.Warn("a record of the group coordinator is not understood and left alone",
+			logger.Warn("group coordinator skips a record that it cannot decode",
 				"offset", b.BaseOffset()+record.Offset(it.OffsetDelta()), "err", err)
 		}
 	}

@@ -41,7 +41,7 @@ func (g *Group) upgrade() *refusal {
 	for _, id := range k.order {
 		m, ok := c.fromClassic(k.members[id], k)
 		if !ok {
-			return refused(kerr.GroupIDNotFound, "Group %s cannot be upgraded: what member %s says of itself is not understood.", g.id, id)
+			return refused(kerr.GroupIDNotFound, "Group %s cannot be upgraded: cannot parse the subscription of member %s.", g.id, id)
 		}
 		c.put(m)
 	}

@@ -87,7 +87,7 @@ func readOwnKey(key []byte, names ...*string) error {
 	for _, n := range names {
 		size, used := binary.Uvarint(rest)
 		if used <= 0 || size > uint64(len(rest)-used) {
-			return fmt.Errorf("key %x ends within a name", key)
+			return fmt.Errorf("key %x is truncated", key)
 		}
 		*n, rest = string(rest[used:used+int(size)]), rest[used+int(size):]
 	}
@@ -107,7 +107,7 @@ func ownValue(v any) []byte {
 
 func readOwnValue(b []byte, v any) error {
 	if len(b) < 2 || binary.BigEndian.Uint16(b) != valueVersion {
-		return fmt.Errorf("value of %d bytes begins with no version that is known", len(b))
+		return fmt.Errorf("value of %d bytes has an unknown version", len(b))
 	}
 	return json.Unmarshal(b[2:], v)
 }

@@ -205,7 +205,7 @@ func (a *Actor) rest() {
 func (a *Actor) stop() {
 	a.timer.Stop()
 	a.endLife()
-	left := a.inbox.close(fmt.Errorf("%w: it has stopped", ErrNotLeader))
+	left := a.inbox.close(fmt.Errorf("%w: the partition has stopped", ErrNotLeader))
 	a.leave()
 	a.abandonPass()
 	a.background.Wait() // what works on the log ends before the store may

@@ -92,7 +92,7 @@ func (c *core) note() {
 	}
 	c.status.Store(n)
 	if c.unclean && !s.Unclean {
-		c.slog.Info("brought up to date by a leader", "partition", c.id.String())
+		c.slog.Info("replica caught up with the leader after an unclean shutdown", "partition", c.id.String())
 	}
 	c.unclean = s.Unclean
 	c.serving.Store(!c.unclean)
@@ -108,7 +108,7 @@ func (c *core) retarget(voters, learners []uint64, done func(error)) {
 		done(fmt.Errorf("replicas of %s: %w: none", c.id, ErrInvalid))
 		return
 	case !c.several && (len(learners) > 0 || !slices.Equal(voters, []uint64{c.node})):
-		done(fmt.Errorf("replicas of %s: %w: this node has no way to others", c.id, ErrInvalid))
+		done(fmt.Errorf("replicas of %s: %w: this node is not in a cluster", c.id, ErrInvalid))
 		return
 	}
 	w := &wish{voters: voters, learners: without(learners, voters), done: done}
@@ -197,7 +197,7 @@ func (c *core) change(change *raftpb.ConfChangeV2) {
 		}
 	}
 	if err := c.member.ProposeMembers(change); err != nil {
-		c.slog.Debug("change of members not proposed", "partition", c.id.String(), "err", err)
+		c.slog.Debug("cannot propose Raft membership change", "partition", c.id.String(), "err", err)
 		return
 	}
 	w.proposed, w.since = true, c.ticks
@@ -241,7 +241,7 @@ func (c *core) transfer(to uint64, done func(error)) {
 	case to == c.node:
 		done(nil)
 	case !slices.Contains(s.Conf.GetVoters(), to):
-		done(fmt.Errorf("transfer %s to %d: %w: it is no voter", c.id, to, ErrInvalid))
+		done(fmt.Errorf("transfer %s to %d: %w: the target is not a voter", c.id, to, ErrInvalid))
 	default:
 		c.handedOver(ErrSuperseded)
 		c.handover = &handover{to, done, c.ticks}
@@ -269,7 +269,7 @@ func (c *core) handedOver(err error) {
 }
 
 // ErrNotTaken says that a voter did not take leadership over in time.
-var ErrNotTaken = errors.New("it did not take over in time")
+var ErrNotTaken = errors.New("leadership transfer timed out")
 
 func (c *core) expireHandover() {
 	if h := c.handover; h != nil && c.ticks-h.since > handoverTicks {

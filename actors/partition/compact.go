@@ -91,7 +91,7 @@ func (a *Actor) prepared(pass *partitionlog.Pass, err error) {
 		return
 	}
 	if u := pass.Unreadable; u.Batches > 0 {
-		a.Log.Warn("compaction skips broken batches and keeps them whole", "partition", a.ID.String(), "batches", u.Batches, "err", u.First)
+		a.Log.Warn("compaction skips corrupt batches and keeps them unchanged", "partition", a.ID.String(), "batches", u.Batches, "err", u.First)
 	}
 	if len(pass.Gone) == 0 {
 		a.finishPass(pass)
@@ -143,7 +143,7 @@ func (p *part) dropPass(pass *partitionlog.Pass) {
 		return
 	}
 	if err := pass.Cancel(); err != nil {
-		p.Log.Warn("compaction given up", "partition", p.ID.String(), "err", fmt.Errorf("cancel: %w", err))
+		p.Log.Warn("compaction aborted", "partition", p.ID.String(), "err", fmt.Errorf("cancel: %w", err))
 	}
 	<-compactions
 }

@@ -346,12 +346,12 @@ func (c *core) inherit() error {
 			return e.Index < c.tail.old
 		})
 		if err != nil {
-			return fmt.Errorf("take over: %w", err)
+			return fmt.Errorf("become leader: %w", err)
 		}
 		for _, e := range list {
 			b, err := c.log.Read(e, nil)
 			if err != nil {
-				return fmt.Errorf("take over: %w", err)
+				return fmt.Errorf("become leader: %w", err)
 			}
 			c.proposed(record.Batch(b).BaseOffset(), b, c.now)
 			record.PutBuffer(b)

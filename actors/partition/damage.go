@@ -58,8 +58,8 @@ func (a *Actor) openLog() (*persistence.Log, error) {
 	if err != nil || !a.refill {
 		return log, err
 	}
-	if log, err = a.Store.RenewLog(name, options, !a.elsewhere, "damaged, and given up: the other members have what was in it"); err != nil {
-		return nil, fmt.Errorf("give up what is damaged: %w", err)
+	if log, err = a.Store.RenewLog(name, options, !a.elsewhere, "corrupt replica discarded; it is copied again from the leader"); err != nil {
+		return nil, fmt.Errorf("discard the corrupt replica: %w", err)
 	}
 	a.refill, a.elsewhere, a.Unclean, a.refilled = false, false, true, true
 	a.damaged.Store(false)

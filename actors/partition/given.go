@@ -10,7 +10,7 @@ import (
 )
 
 // ErrRetired answers producers of a partition that is about to go.
-var ErrRetired = errors.New("the topic has fewer partitions now")
+var ErrRetired = errors.New("the partition is being removed: the topic was scaled down")
 
 // givenStep is how many offsets GivenTo looks at first.
 const givenStep = 1 << 10
@@ -26,7 +26,7 @@ func (r Ref) GivenTo() (record.Offset, error) {
 		last, err := r.lastGiven(from, end)
 		switch {
 		case err != nil:
-			return 0, fmt.Errorf("what %s holds: %w", r.p.ID, err)
+			return 0, fmt.Errorf("scan %s: %w", r.p.ID, err)
 		case last > 0 || from == start:
 			return last, nil
 		}
@@ -39,7 +39,7 @@ func (r Ref) lastGiven(from, end record.Offset) (last record.Offset, err error) 
 	for from < end {
 		buf, err := r.Read(from, end, 1<<20, record.GetBuffer(1<<20))
 		if err == nil && len(buf) == 0 {
-			err = fmt.Errorf("nothing at %d, before the end %d", from, end)
+			err = fmt.Errorf("missing batch at offset %d, below the log end offset %d", from, end)
 		}
 		for rest := buf; err == nil && len(rest) > 0; {
 			var b record.Batch

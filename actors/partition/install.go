@@ -32,7 +32,7 @@ func (c *core) install(s *replica.Snapshot) error {
 	c.view.stable = state.LastStable(start)
 	c.leaveOpen(func(p *pending) bool { return p.index <= s.Index })
 	c.keepWith(&s.Write.Write)
-	c.slog.Info("log begun anew from a snapshot", "partition", c.id.String(), "start", int64(start), "index", s.Index)
+	c.slog.Info("replica log reset from the leader's snapshot", "partition", c.id.String(), "start", int64(start), "index", s.Index)
 	return nil
 }
 
@@ -45,7 +45,7 @@ func (c *core) recount(end record.Offset) error {
 	state := partitionlog.New()
 	state.Trim(c.view.start)
 	if err := c.replay(state, c.view.hw); err != nil {
-		return fmt.Errorf("count anew: %w", err)
+		return fmt.Errorf("rebuild the partition state: %w", err)
 	}
 	c.restored(state, c.index.Load())
 	c.kept.next = 0

@@ -33,10 +33,10 @@ func (p *part) judge(a *Append) error {
 		return ErrRetired
 	}
 	if len(b) > c.MaxMessageBytes {
-		return fmt.Errorf("%w: %d bytes, %d are allowed", ErrTooLarge, len(b), c.MaxMessageBytes)
+		return fmt.Errorf("%w: %d bytes, the limit is %d", ErrTooLarge, len(b), c.MaxMessageBytes)
 	}
 	if p.Exchange != nil && len(b) > replicatedMax {
-		return fmt.Errorf("%w: %d bytes, and other nodes take %d at once", ErrTooLarge, len(b), replicatedMax)
+		return fmt.Errorf("%w: %d bytes, the limit for replication is %d", ErrTooLarge, len(b), replicatedMax)
 	}
 	now := time.Now()
 	late := error(nil)
@@ -68,10 +68,10 @@ func (c *Config) checkTimes(b record.Batch, now time.Time) error {
 		return nil
 	}
 	if after := c.TimestampAfter; after >= 0 && newest > now.Add(after).UnixMilli() {
-		return fmt.Errorf("%w: %d is more than %v ahead", ErrInvalidTimestamp, newest, after)
+		return fmt.Errorf("%w: %d is more than %v in the future", ErrInvalidTimestamp, newest, after)
 	}
 	if before := c.TimestampBefore; before >= 0 && newest < now.Add(-before).UnixMilli() {
-		return fmt.Errorf("%w: %d is more than %v ago", ErrInvalidTimestamp, newest, before)
+		return fmt.Errorf("%w: %d is more than %v in the past", ErrInvalidTimestamp, newest, before)
 	}
 	return nil
 }
@@ -87,7 +87,7 @@ func (c *Config) checkRecords(b record.Batch, now time.Time) error {
 			bad.blame(r.OffsetDelta, "has no key, and the topic is compacted")
 		case at != noTime && (at < oldest || at > newest):
 			bad.Err = ErrInvalidTimestamp
-			bad.blame(r.OffsetDelta, "has a time that is too far from now")
+			bad.blame(r.OffsetDelta, "has a timestamp outside the allowed range")
 		}
 	})
 	if err != nil {

@@ -99,7 +99,7 @@ func (c *core) restore(alone bool) (applied uint64, hw record.Offset, err error)
 	state.Trim(start)
 	index.Trim(start)
 	if err := index.LoadTo(c.log, hw, c.now); err != nil {
-		return 0, 0, fmt.Errorf("index of times: %w", err)
+		return 0, 0, fmt.Errorf("time index: %w", err)
 	}
 	c.restored(state, index)
 	return applied, hw, nil
@@ -132,7 +132,7 @@ func (c *core) replay(state *partitionlog.State, end record.Offset) error {
 		for rest := out; len(rest) > 0; {
 			var b record.Batch
 			if b, rest, err = record.Split(rest); err != nil {
-				return fmt.Errorf("batch behind %d: %w", from, err)
+				return fmt.Errorf("batch after offset %d: %w", from, err)
 			}
 			state.Commit(b.BaseOffset(), b, c.now)
 			from = b.LastOffset() + 1
@@ -173,7 +173,7 @@ func (c *core) keepNow() {
 				}
 				c.kept.writing--
 				if err != nil { // the next start reads more; a store that failed says so by itself
-					c.slog.Warn("snapshot not stored", "partition", c.id.String(), "err", err)
+					c.slog.Warn("cannot write the partition's state snapshot", "partition", c.id.String(), "err", err)
 				}
 				if c.kept.failed = errors.Join(c.kept.failed, err); c.kept.writing > 0 {
 					return
@@ -267,7 +267,7 @@ func load[T any](c *core, family byte, decode func([]byte) (*T, error), begin fu
 		return begin(), err
 	}
 	if len(v) < headBytes || v[0] != keepVersion {
-		return nil, fmt.Errorf("snapshot %c: a head of %d bytes", family, len(v))
+		return nil, fmt.Errorf("snapshot %c: invalid header of %d bytes", family, len(v))
 	}
 	generation, parts := binary.BigEndian.Uint32(v[1:]), binary.BigEndian.Uint16(v[5:])
 	c.kept.generations[family], c.kept.chunks[family] = generation, parts

@@ -9,7 +9,7 @@ import (
 )
 
 // ErrSuperseded answers a wish for replicas that a newer one has replaced.
-var ErrSuperseded = errors.New("another set of replicas is wanted by now")
+var ErrSuperseded = errors.New("the reassignment was superseded by a newer one")
 
 // Status is what a replica knows of its group.
 type Status struct {
@@ -67,7 +67,7 @@ func (r Ref) Survey(done func(Status, error)) {
 				a.core.note()
 				done(*a.status.Load(), nil)
 			},
-			fail: func(err error) { done(Status{}, fmt.Errorf("survey %s: %w", r.p.ID, err)) },
+			fail: func(err error) { done(Status{}, fmt.Errorf("describe the replicas of %s: %w", r.p.ID, err)) },
 		})
 	})
 }

@@ -38,30 +38,30 @@ const (
 var (
 	// ErrNotLeader says that this node does not lead the partition, or not yet,
 	// or not any more.
-	ErrNotLeader = errors.New("this node does not lead the partition")
+	ErrNotLeader = errors.New("this node is not the partition's leader")
 	// ErrFencedLeaderEpoch answers those who know an older leader than this.
-	ErrFencedLeaderEpoch = errors.New("the leader's epoch is over")
+	ErrFencedLeaderEpoch = errors.New("the leader epoch is fenced by a newer one")
 	// ErrUnknownLeaderEpoch answers those who know a newer leader than this.
-	ErrUnknownLeaderEpoch = errors.New("the leader's epoch is not known here yet")
+	ErrUnknownLeaderEpoch = errors.New("the leader epoch is newer than this replica's")
 	// ErrOffsetOutOfRange answers reads outside of what the log holds.
-	ErrOffsetOutOfRange = errors.New("the offset lies outside of the log")
+	ErrOffsetOutOfRange = errors.New("offset out of range")
 	// ErrOffsetNotAvailable answers reads of a follower beyond what it knows to be
 	// committed: the leader may know more.
-	ErrOffsetNotAvailable = errors.New("the offset is not known to be committed here")
+	ErrOffsetNotAvailable = errors.New("the offset is above this replica's high watermark")
 	// ErrTooLarge answers a batch above max.message.bytes.
 	ErrTooLarge = errors.New("the batch is larger than max.message.bytes")
 	// ErrInvalidTimestamp answers a batch outside of message.timestamp.before.max.ms
 	// and message.timestamp.after.max.ms.
-	ErrInvalidTimestamp = errors.New("a timestamp lies too far from now")
+	ErrInvalidTimestamp = errors.New("timestamp outside the allowed range")
 	// ErrInvalidRecord answers a batch with records that the topic does not take.
-	ErrInvalidRecord = errors.New("a record that the topic does not take")
+	ErrInvalidRecord = errors.New("invalid record")
 	// ErrNoSpace answers appends while the volume is nearly full.
-	ErrNoSpace = errors.New("no space is left for appends")
+	ErrNoSpace = errors.New("not enough disk space to append")
 	// ErrTooFew answers appends that want more replicas than are in sync.
 	ErrTooFew = errors.New("fewer replicas are in sync than min.insync.replicas")
 	// ErrInterrupted answers appends of which it is not known whether they will
 	// be committed: the partition started anew, or stopped.
-	ErrInterrupted = errors.New("the partition was interrupted")
+	ErrInterrupted = errors.New("the partition restarted during the request")
 )
 
 // What the sequences and transactions of a producer do not allow.

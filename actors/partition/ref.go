@@ -89,10 +89,10 @@ func (r Ref) Read(from, to record.Offset, max int, buf []byte) ([]byte, error) {
 	}
 	start, hw := r.LogStart(), r.HighWatermark()
 	if from > hw && !r.Leading() {
-		return buf, fmt.Errorf("read %s at %d: %w: it is known up to %d", p.ID, from, ErrOffsetNotAvailable, hw)
+		return buf, fmt.Errorf("read %s at %d: %w: the high watermark is %d", p.ID, from, ErrOffsetNotAvailable, hw)
 	}
 	if from < start || from > r.LogEnd() {
-		return buf, fmt.Errorf("read %s at %d: %w: it has %d to %d", p.ID, from, ErrOffsetOutOfRange, start, r.LogEnd())
+		return buf, fmt.Errorf("read %s at %d: %w: the log holds offsets %d to %d", p.ID, from, ErrOffsetOutOfRange, start, r.LogEnd())
 	}
 	if to = min(to, hw); from >= to {
 		return buf, nil
@@ -102,7 +102,7 @@ func (r Ref) Read(from, to record.Offset, max int, buf []byte) ([]byte, error) {
 		if len(out) > len(buf) {
 			return out, nil // what was read before is good
 		}
-		return buf, fmt.Errorf("read %s at %d: %w: it begins at %d", p.ID, from, ErrOffsetOutOfRange, r.LogStart())
+		return buf, fmt.Errorf("read %s at %d: %w: the log start offset is %d", p.ID, from, ErrOffsetOutOfRange, r.LogStart())
 	}
 	if err != nil {
 		r.report(err)
@@ -163,13 +163,13 @@ func (r Ref) TimeAt(from record.Offset) int64 {
 func (r Ref) find(look func(*persistence.Log, *partitionlog.Index, record.Offset) (partitionlog.Found, bool, error)) (record.Offset, int64, int32, error) {
 	log := r.p.log.Load()
 	if log == nil || !r.p.serving.Load() {
-		return -1, -1, -1, fmt.Errorf("look into %s: %w", r.p.ID, ErrNotLeader)
+		return -1, -1, -1, fmt.Errorf("look up an offset in %s: %w", r.p.ID, ErrNotLeader)
 	}
 	f, ok, err := look(log, r.p.index.Load(), r.HighWatermark())
 	switch {
 	case err != nil:
 		r.report(err)
-		return -1, -1, -1, fmt.Errorf("look into %s: %w", r.p.ID, err)
+		return -1, -1, -1, fmt.Errorf("look up an offset in %s: %w", r.p.ID, err)
 	case !ok:
 		return -1, -1, -1, nil
 	case f.Unreadable != nil:

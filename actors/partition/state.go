@@ -82,7 +82,7 @@ func (c *core) commit(entries []*raftpb.Entry) (changed bool, cut record.Offset)
 		case len(data) < record.HeaderSize:
 			to, err := parseTrim(data)
 			if err != nil {
-				c.slog.Warn("entry not understood", "partition", c.id.String(), "index", e.GetIndex(), "err", err)
+				c.slog.Warn("cannot decode Raft entry", "partition", c.id.String(), "index", e.GetIndex(), "err", err)
 			}
 			cut = max(cut, to)
 		default:

@@ -75,7 +75,7 @@ func (a *Actor) flushBy(policy persistence.Policy) {
 	go func() { // waits for the disk
 		_, err := a.Store.OpenLog(a.log.Load().Name(), persistence.LogOptions{Flush: policy, Raft: true})
 		if err != nil {
-			a.Log.Warn("flush policy not changed", "partition", a.ID.String(), "err", err)
+			a.Log.Warn("cannot change the flush policy", "partition", a.ID.String(), "err", err)
 		}
 	}()
 }

@@ -27,7 +27,7 @@ const (
 )
 
 // errEntry says that an entry without records is of no kind that is known.
-var errEntry = errors.New("not an entry of a partition")
+var errEntry = errors.New("invalid partition entry")
 
 func appendTrim(to record.Offset) []byte {
 	return binary.BigEndian.AppendUint64([]byte{trimEntry}, uint64(to))
@@ -80,7 +80,7 @@ func (c *core) deleteRecords(to record.Offset, done func(record.Offset, error)) 
 	low, err := partitionlog.DeleteTo(to, c.view.start, c.view.hw)
 	switch {
 	case errors.Is(err, partitionlog.ErrOffsetOutOfRange):
-		done(-1, fmt.Errorf("delete records of %s below %d: %w: it has %d to %d", c.id, to, ErrOffsetOutOfRange, c.view.start, c.view.hw))
+		done(-1, fmt.Errorf("delete records of %s below %d: %w: the log holds offsets %d to %d", c.id, to, ErrOffsetOutOfRange, c.view.start, c.view.hw))
 	case err != nil:
 		done(-1, fmt.Errorf("delete records of %s: %w", c.id, err))
 	case low == c.view.start:

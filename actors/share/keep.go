@@ -165,7 +165,7 @@ func (a *Actor) begun(m begun) {
 		return
 	}
 	if m.err != nil {
-		a.Logger.Warn("share group begins at the end of a partition", "group", p.group, "partition", p.ref.ID(), "err", m.err)
+		a.Logger.Warn("cannot look up the share group's start offset; starting at the log end", "group", p.group, "partition", p.ref.ID(), "err", m.err)
 	}
 	p.state = NewPartition(m.start, a.deliveryMax(p.group), a.locksMax(p.group))
 	a.changed(p, nil)
@@ -220,7 +220,7 @@ func (a *Actor) kept(m kept) {
 		return
 	}
 	if m.code != 0 {
-		a.Logger.Warn("state of a share group not kept", "group", p.group, "partition", p.ref.ID(), "err", kerr.ErrorForCode(m.code))
+		a.Logger.Warn("cannot persist share group state", "group", p.group, "partition", p.ref.ID(), "err", kerr.ErrorForCode(m.code))
 		a.drop(p, m.code)
 		return
 	}

@@ -17,7 +17,7 @@ func (f *found) dropUnreadable(log *slog.Logger) {
 			continue
 		}
 		if _, err := b.Scan(nil); err != nil {
-			log.Warn("share group skips a broken batch", "group", f.part.group, "partition", f.part.ref.ID(),
+			log.Warn("share group skips a corrupt batch", "group", f.part.group, "partition", f.part.ref.ID(),
 				"first_offset", int64(b.BaseOffset()), "last_offset", int64(b.LastOffset()), "err", err)
 			continue
 		}

@@ -140,12 +140,12 @@ func (t *Tree) count(p *part, reason any) {
 	}
 	if p.policy.GiveUp > 0 && p.row >= p.policy.GiveUp {
 		p.State, p.Since, p.RetryAt, p.retry = Failed, now, time.Time{}, nil
-		t.log.Error("part given up", "part", p.Path, "failures", p.row, "reason", p.Reason, "stack", p.Stack)
+		t.log.Error("actor failed too often and stays stopped; fix the cause, then run sluice actor restart", "part", p.Path, "failures", p.row, "reason", p.Reason, "stack", p.Stack)
 		return
 	}
 	wait := p.policy.Wait(p.row)
 	p.State, p.Since, p.RetryAt, p.retry = Backoff, now, now.Add(wait), time.AfterFunc(wait, p.again)
-	t.log.Error("part failed", "part", p.Path, "reason", p.Reason, "retry", wait, "stack", p.Stack)
+	t.log.Error("actor failed; restarting with backoff", "part", p.Path, "reason", p.Reason, "retry", wait, "stack", p.Stack)
 }
 
 // While is ctx for as long as the actor at path lives: what it was asked and has
@@ -233,7 +233,7 @@ func (t *Tree) Kill(path, why string) error {
 	defer t.mu.Unlock()
 	switch {
 	case p.again != nil && p.retry == nil:
-		return fmt.Errorf("%s does not run: it was given up, and waits for a restart", path)
+		return fmt.Errorf("%s is FAILED and not running; use sluice actor restart", path)
 	case p.again != nil && p.retry.Stop():
 		t.count(p, why)
 	default: // it runs, or is about to

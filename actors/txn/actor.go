@@ -170,7 +170,7 @@ func (a *Actor) load(r read) {
 	now := a.now()
 	for key, value := range r.values {
 		if err := a.logic.Load([]byte(key), value); err != nil { // it would be no better the next time
-			a.Logger.Error("a record of a coordinator makes no sense and is left out", "partition", a.Log.ID().String(), "key", fmt.Sprintf("%q", key), "err", err)
+			a.Logger.Error("transaction coordinator skips a record that it cannot decode", "partition", a.Log.ID().String(), "key", fmt.Sprintf("%q", key), "err", err)
 		}
 	}
 	a.logic.Loaded(now)
@@ -186,12 +186,12 @@ func (a *Actor) written(w written) {
 	case w.err == nil:
 		a.logic.Written(a.now(), w.id, 0)
 	case errors.Is(w.err, partition.ErrNoSpace), errors.Is(w.err, partition.ErrTooLarge):
-		a.Logger.Warn("a transaction was not noted", "id", w.id, "err", w.err)
+		a.Logger.Warn("cannot write transaction state", "id", w.id, "err", w.err)
 		a.logic.Written(a.now(), w.id, kerr.CoordinatorNotAvailable.Code)
 	case errors.Is(w.err, partition.ErrNotLeader), errors.Is(w.err, partition.ErrFencedLeaderEpoch):
 		a.reload(kerr.NotCoordinator.Code)
 	default:
-		a.Logger.Warn("the log of a coordinator is read again", "partition", a.Log.ID().String(), "err", w.err)
+		a.Logger.Warn("transaction coordinator failed to write; reloading its state from the log", "partition", a.Log.ID().String(), "err", w.err)
 		a.reload(kerr.CoordinatorNotAvailable.Code)
 	}
 	a.maybeRead()
@@ -202,14 +202,14 @@ func (a *Actor) written(w written) {
 func (a *Actor) marked(m marked) {
 	done := m.err == nil || final(m.err)
 	if m.err != nil {
-		a.Logger.Debug("a marker was refused", "id", m.marker.ID, "partition", m.marker.Partition.String(), "final", done, "err", m.err)
+		a.Logger.Debug("transaction marker was rejected", "id", m.marker.ID, "partition", m.marker.Partition.String(), "final", done, "err", m.err)
 	}
 	a.logic.Marked(a.now(), m.marker, done)
 }
 
 func (a *Actor) reserved(r reserved) {
 	if r.err != nil {
-		a.Logger.Warn("no producer ids", "err", r.err)
+		a.Logger.Warn("cannot allocate producer ids", "err", r.err)
 		r.n = 0
 	}
 	a.logic.IDs(a.now(), r.first, r.n)
@@ -278,12 +278,12 @@ func (a *Actor) write(w Write) {
 }
 
 // errGone says that a partition does not exist any more.
-var errGone = errors.New("the partition is gone")
+var errGone = errors.New("the partition no longer exists")
 
 // mark appends a marker to its partition.
 func (a *Actor) mark(m Marker) {
 	if m.Missed {
-		a.Logger.Error("a marker was not answered and is sent again", "id", m.ID, "partition", m.Partition.String(), "epoch", m.Epoch)
+		a.Logger.Error("transaction marker timed out; sending it again", "id", m.ID, "partition", m.Partition.String(), "epoch", m.Epoch)
 	}
 	life, epoch := a.life, a.loaded.Load()
 	done := func(err error) { a.put(marked{life, m, err}) }

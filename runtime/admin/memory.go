@@ -21,7 +21,7 @@ type MemoryPool struct {
 
 var (
 	memoryLimit     = desc("sluice_memory_budget_bytes", "Size of a pool of the memory budget.", "node", "pool")
-	memoryUsed      = desc("sluice_memory_used_bytes", "Bytes in use of the pool.", "node", "pool")
+	memoryUsed      = desc("sluice_memory_used_bytes", "Bytes of the pool in use.", "node", "pool")
 	memoryWaiting   = desc("sluice_memory_waiting", "Requests that wait for the pool now.", "node", "pool")
 	memoryWaits     = desc("sluice_memory_waits_total", "Requests that have had to wait for the pool.", "node", "pool")
 	memorySpills    = desc("sluice_memory_spills_total", "Responses to slow consumers whose records were dropped from memory, to be read again.", "node")

@@ -21,25 +21,25 @@ var Group = join(groupHonoured, groupNoEffect, groupRefused)
 
 var groupHonoured = Table{
 	{Name: "consumer.heartbeat.interval.ms", Type: Int, Default: "5000", Min: 1, Max: math.MaxInt32,
-		Doc: "How often the members of a consumer group report.", Synonyms: from("group.consumer.heartbeat.interval.ms")},
+		Doc: "The heartbeat interval of a consumer group's members.", Synonyms: from("group.consumer.heartbeat.interval.ms")},
 	{Name: "consumer.session.timeout.ms", Type: Int, Default: "45000", Min: 1, Max: math.MaxInt32,
-		Doc: "After what silence a member of a consumer group is taken for gone.", Synonyms: from("group.consumer.session.timeout.ms")},
+		Doc: "The session timeout of a consumer group's members.", Synonyms: from("group.consumer.session.timeout.ms")},
 	{Name: "share.auto.offset.reset", Type: String, Default: "latest", Form: &Form{shareStart, "earliest, latest or by_duration:PnDTnHnMn.nS"},
 		Doc: "Where a share group begins: earliest, latest or by_duration: and an ISO duration."},
 	{Name: "share.delivery.count.limit", Type: Int, Default: "5", Min: 2, Max: 25,
 		Doc: "The maximum number of delivery attempts for a record.", Synonyms: from("group.share.delivery.count.limit")},
 	{Name: "share.heartbeat.interval.ms", Type: Int, Default: "5000", Min: 1, Max: math.MaxInt32,
-		Doc: "How often the members of a share group report.", Synonyms: from("group.share.heartbeat.interval.ms")},
+		Doc: "The heartbeat interval of a share group's members.", Synonyms: from("group.share.heartbeat.interval.ms")},
 	{Name: "share.isolation.level", Type: String, Default: "read_uncommitted", Values: []string{"read_committed", "read_uncommitted"},
 		Doc: "Whether a share group sees records of open and aborted transactions."},
 	{Name: "share.partition.max.record.locks", Type: Int, Default: "2000", Min: 100, Max: 10000,
-		Doc: "How many records of a partition may be in the hands of members.", Synonyms: from("group.share.partition.max.record.locks")},
+		Doc: "How many records of a partition may be locked by members.", Synonyms: from("group.share.partition.max.record.locks")},
 	{Name: "share.record.lock.duration.ms", Type: Int, Default: "30000", Min: 1000, Max: 3600000,
-		Doc: "How long a record stays with the member that took it.", Synonyms: from("group.share.record.lock.duration.ms")},
+		Doc: "How long a member holds the lock on a record.", Synonyms: from("group.share.record.lock.duration.ms")},
 	{Name: "share.renew.acknowledge.enable", Type: Boolean, Default: "true", Only: "true", Why: "members can always renew their locks",
 		Doc: "Members can always renew their locks."},
 	{Name: "share.session.timeout.ms", Type: Int, Default: "45000", Min: 1, Max: math.MaxInt32,
-		Doc: "After what silence a member of a share group is taken for gone.", Synonyms: from("group.share.session.timeout.ms")},
+		Doc: "The session timeout of a share group's members.", Synonyms: from("group.share.session.timeout.ms")},
 }
 
 var groupNoEffect = join(

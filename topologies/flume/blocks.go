@@ -88,7 +88,7 @@ func (b *blocks) statement(l *lexer) bool {
 	case wiring.MatchString(rest):
 		b.wire(l, rest)
 	case wiringLike.MatchString(rest):
-		l.fault("SL0137", topologies.Error, l.here(), l.i-l.start+1+len(rest), "this line is not understood",
+		l.fault("SL0137", topologies.Error, l.here(), l.i-l.start+1+len(rest), "cannot parse this line",
 			"wire components as agent.sources(source1).channels(channel1)", "")
 		l.i += len(rest)
 		l.newline()
@@ -126,7 +126,7 @@ func (b *blocks) begin(l *lexer, rest string) bool {
 			didYouMean(words[1], listNames), "")
 	}
 	if len(b.open) == blockDepthMax {
-		l.fault("SL0137", topologies.Error, at, 0, fmt.Sprintf("blocks stand more than %d deep in blocks", blockDepthMax), "", "")
+		l.fault("SL0137", topologies.Error, at, 0, fmt.Sprintf("blocks are nested more than %d deep", blockDepthMax), "", "")
 	}
 	b.open = append(b.open[:min(len(b.open), blockDepthMax)], block{prefix + ".", at})
 	l.pending = nil
@@ -143,7 +143,7 @@ func (b *blocks) begin(l *lexer, rest string) bool {
 // end closes a block.
 func (b *blocks) end(l *lexer) {
 	if len(b.open) == 0 {
-		l.fault("SL0137", topologies.Error, l.here(), 0, "this brace closes nothing", "", "")
+		l.fault("SL0137", topologies.Error, l.here(), 0, "unmatched closing brace", "", "")
 	} else {
 		b.open = b.open[:len(b.open)-1]
 	}
@@ -335,7 +335,7 @@ func (b *blocks) sinkChannels(l *lexer) {
 			continue
 		}
 		l.fault("SL0138", topologies.Note, p.key.pos(from), 0,
-			fmt.Sprintf(`sink %q says "channels"; it is taken for "channel"`, words[2]), `write "channel"`, "not read a configuration in blocks at all")
+			fmt.Sprintf(`sink %q says "channels"; it is read as "channel"`, words[2]), `write "channel"`, "not read a configuration in blocks at all")
 	}
 }
 

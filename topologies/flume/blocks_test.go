@@ -85,13 +85,13 @@ func TestWhatIsWrongInBlocksHasItsPlace(t *testing.T) {
 	const rest = "a.channels {\nc1.type = memory\n}\n"
 	for _, c := range []struct{ conf, at, message string }{
 		{"a.sources {\nr1.type = seq\n", "flume.conf:1:1", "the block that begins here has no closing brace"},
-		{rest + "}\n", "flume.conf:4:1", "this brace closes nothing"},
+		{rest + "}\n", "flume.conf:4:1", "unmatched closing brace"},
 		{rest + "a.source {\n}\n", "flume.conf:4:1", "there are no source in an agent"},
 		{rest + "  a.sources(r9).channels(c1)\n", "flume.conf:4:13", "the wiring names r9, which no block of a.sources has"},
 		{rest + "a.sources().channels(c1)\n", "flume.conf:4:1", "the wiring names no component or no channel"},
-		{rest + "a.sources(r1).channel\n", "flume.conf:4:1", "this line is not understood"},
+		{rest + "a.sources(r1).channel\n", "flume.conf:4:1", "cannot parse this line"},
 		{rest + "a.sinks {\nk1.type = null\nk1.channels = c1 c2\n}\n", "flume.conf:6:15", `sink "k1" names 2 channels, and a sink drains one`},
-		{strings.Repeat("a.sources {\n", 9), "flume.conf:9:1", "blocks stand more than 8 deep in blocks"},
+		{strings.Repeat("a.sources {\n", 9), "flume.conf:9:1", "blocks are nested more than 8 deep"},
 	} {
 		p := read(t, c.conf, flume.Options{})
 		found := false

@@ -177,7 +177,7 @@ func (b *builder) kind(c *component, category kinds.Category, s *setting) (*kind
 		return nil, false
 	}
 	message, hint := fmt.Sprintf("%s: there is no %s %q", c.title(), category, typ), nearestKind(category, typ)
-	severity, flume := topologies.Error, "refuse the whole configuration, and end with exit code 0"
+	severity, flume := topologies.Error, "refuse the whole configuration, and exit with code 0"
 	if slices.Contains(ofSource, category) {
 		severity, flume = b.dropped(), "drop this source"
 	}
@@ -248,7 +248,7 @@ func (b *builder) partWithoutType(c *component, part topologies.Part, prefix str
 	}
 	hint := fmt.Sprintf("add %s.%s.%s.%s%s = …", b.a.name, c.word, c.name, prefix, part.Name)
 	if strings.Contains(name, ",") {
-		hint = "names are separated by blanks; remove the comma"
+		hint = "names are separated by spaces; remove the comma"
 	}
 	b.fault(b.a.name, "SL0111", b.dropped(), at, fmt.Sprintf("%s %q of %s has no type", part.Property.Category, name, c.title()), hint, "drop this "+singular[c.word])
 }

@@ -125,7 +125,7 @@ func (r *reader) external(argv []string) func(key string) (string, error) {
 // run is the first line that a command prints.
 func (r *reader) run(argv []string) (string, error) {
 	if r.o.Command == nil {
-		return "", errors.New("commands are not run here")
+		return "", errors.New("commands are not run during validation")
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), filterWait)
 	defer cancel()
@@ -152,7 +152,7 @@ func (r *reader) unresolved(a *agent) {
 		}
 		for _, ref := range e.failed[:min(len(e.failed), referencesMax)] {
 			if strings.Contains(e.text.s, ref) {
-				r.fault(a.name, "SL0130", topologies.Warning, e.valueSpan(), fmt.Sprintf("nothing answers %s, so it stays in the value as it is", ref),
+				r.fault(a.name, "SL0130", topologies.Warning, e.valueSpan(), fmt.Sprintf("cannot resolve %s, so it is kept as literal text", ref),
 					r.referenceHint(ref), "leave it as it is too")
 			}
 		}
@@ -178,10 +178,10 @@ func (r *reader) referenceHint(ref string) string {
 	case ok && prefix == "sys":
 		return "start with -D" + rest + "=…, or give a default: ${" + name + ":-…}"
 	case ok:
-		return "env, sys, java and date can stand before the colon"
+		return "env, sys, java and date are valid before the colon"
 	}
 	if _, set := r.o.Env[name]; set {
-		return "write ${env:" + name + "} for the variable of the environment"
+		return "write ${env:" + name + "} for the environment variable"
 	}
 	if len(r.entries) > hintNamesMax {
 		return ""

@@ -259,7 +259,7 @@ func (r *reader) invalid(a *agent, e *entry, from int) {
 	}
 	hint := r.didYouMean(word, listNames)
 	if hint == "" {
-		hint = "after the agent comes one of " + strings.Join(listNames, ", ")
+		hint = "the agent's name must be followed by one of " + strings.Join(listNames, ", ")
 	}
-	r.fault(a.name, "SL0109", topologies.Warning, at, fmt.Sprintf("%q is no part of an agent", word), hint, "ignore this line")
+	r.fault(a.name, "SL0109", topologies.Warning, at, fmt.Sprintf("%q is not a section of an agent", word), hint, "ignore this line")
 }

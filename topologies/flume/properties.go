@@ -51,7 +51,7 @@ func parse(file string, data []byte, b *blocks, left int) *lexer {
 	if bytes.HasPrefix(data, []byte("\xef\xbb\xbf")) {
 		l.i, l.start = 3, 3
 		l.fault("SL0135", topologies.Note, l.here(), 0, "the file begins with a byte order mark, which is skipped",
-			"save the file as UTF-8 without a mark", "take the mark for a part of the first key and lose that line")
+			"save the file as UTF-8 without a mark", "treat the mark as part of the first key and lose that line")
 	}
 	l.latin1 = !utf8.Valid(data)
 	if l.latin1 {

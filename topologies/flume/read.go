@@ -95,7 +95,7 @@ func Read(files []File, o Options) (*Parsed, error) {
 	}
 	if r.omitted > 0 {
 		r.faults = append(r.faults, topologies.Fault{Code: "SL0145", Severity: topologies.Note, Pos: topologies.Pos{File: files[0].Name},
-			Message: fmt.Sprintf("%d further remarks are left out", r.omitted)})
+			Message: fmt.Sprintf("%d more diagnostics are not shown", r.omitted)})
 	}
 	topologies.SortFaults(r.faults)
 	out.Faults = r.faults
@@ -203,7 +203,7 @@ func (r *reader) load(files []File) {
 		}
 		if bytes.IndexByte(f.Data, 0) >= 0 {
 			at := topologies.Pos{File: f.Name, Line: 1 + bytes.Count(f.Data[:bytes.IndexByte(f.Data, 0)], []byte("\n"))}
-			r.fault("", "SL0103", topologies.Warning, span{pos: at}, "the file holds a zero byte, so it may be no text, or UTF-16",
+			r.fault("", "SL0103", topologies.Warning, span{pos: at}, "the file contains a NUL byte, so it may be binary or UTF-16",
 				"save the file as UTF-8", "read on, as sluice does")
 		}
 		var b *blocks

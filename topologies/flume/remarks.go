@@ -43,7 +43,7 @@ func (r *reader) duplicate(a *agent, e *entry) {
 		return
 	}
 	r.fault(a.name, "SL0105", topologies.Warning, e.name.span(), fmt.Sprintf("%q is set twice; the later value counts", e.name.s),
-		"remove one of the lines", "take the later value too, without a word",
+		"remove one of the lines", "use the later value too, silently",
 		topologies.Related{Pos: e.earlier.key.pos(0), Text: "set here first"})
 }
 

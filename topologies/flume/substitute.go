@@ -19,9 +19,9 @@ const (
 
 // Why a value could not be substituted. The value then stays as it is.
 var (
-	errCycle    = errors.New("the reference leads back to itself")
+	errCycle    = errors.New("the reference is circular")
 	errNesting  = fmt.Errorf("references are nested more than %d deep", nestingMax)
-	errExpanded = fmt.Errorf("references bring more than %d MiB", expandedMax>>20)
+	errExpanded = fmt.Errorf("references expand to more than %d MiB", expandedMax>>20)
 )
 
 // substitutor replaces ${…} in values.

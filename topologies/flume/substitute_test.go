@@ -107,7 +107,7 @@ func TestAVariableIsNoAgent(t *testing.T) {
 func TestTheLegacyFormReadsTheEnvironmentOnlyWhenAsked(t *testing.T) {
 	o := flume.Options{Env: map[string]string{"NAME": "env", "a": "env"}}
 	got, p := resolved(t, "", "${NAME}", o)
-	if f := faultOf(t, p, "SL0130"); got != "${NAME}" || f.Hint != "write ${env:NAME} for the variable of the environment" {
+	if f := faultOf(t, p, "SL0130"); got != "${NAME}" || f.Hint != "write ${env:NAME} for the environment variable" {
 		t.Errorf("got %q and the hint %q", got, f.Hint)
 	}
 	o.Sys = map[string]string{"propertiesImplementation": "org.apache.flume.node.EnvVarResolverProperties"}
@@ -203,7 +203,7 @@ a1.sources.r1.bind = ${env:HOST}
 func TestCommandsOfFiltersRunOnlyWhereTheyMay(t *testing.T) {
 	const filter = "a1.configfilters = f\na1.configfilters.f.type = external\na1.configfilters.f.command = echo"
 	got, p := resolved(t, filter, "${f[k]}", flume.Options{})
-	if f := faultOf(t, p, "SL0132"); got != "${f[k]}" || !strings.Contains(f.Message, "commands are not run here") {
+	if f := faultOf(t, p, "SL0132"); got != "${f[k]}" || !strings.Contains(f.Message, "commands are not run during validation") {
 		t.Errorf("got %q and %v", got, f)
 	}
 	if got, _ := resolved(t, filter, "${f[k]}", flume.Options{Command: flume.Command}); got != "k" {

@@ -117,7 +117,7 @@ func setOf(names []text) map[string]bool {
 func (r *reader) missing(a *agent, word string, w text) {
 	what := singular[word]
 	if strings.Contains(w.s, ",") {
-		r.fault(a.name, "SL0114", r.dropped(), w.span(), fmt.Sprintf("no %s is named %q: names are separated by blanks, and the comma is part of the name", what, w.s),
+		r.fault(a.name, "SL0114", r.dropped(), w.span(), fmt.Sprintf("no %s is named %q: names are separated by spaces, and the comma is part of the name", what, w.s),
 			"remove the comma", "drop this "+what)
 		return
 	}
@@ -217,7 +217,7 @@ func (r *reader) known(a *agent, c *component, list *setting, channels map[strin
 	}
 	severity, flume := r.dropped(), "drop the "+singular[c.word]+" with no more than a warning"
 	if len(out) > 0 {
-		severity, flume = topologies.Warning, "take this name off the list without a word, and sluice does too"
+		severity, flume = topologies.Warning, "silently remove this name from the list, and sluice does too"
 	}
 	for _, w := range unknown {
 		r.unknownChannel(a, c, w, channels, severity, flume)
@@ -228,7 +228,7 @@ func (r *reader) known(a *agent, c *component, list *setting, channels map[strin
 // unknownChannel says that a component names a channel that is not there.
 func (r *reader) unknownChannel(a *agent, c *component, w text, channels map[string]bool, severity topologies.Severity, flume string) {
 	if strings.Contains(w.s, ",") {
-		r.fault(a.name, "SL0114", severity, w.span(), fmt.Sprintf("no channel is named %q: names are separated by blanks, and the comma is part of the name", w.s),
+		r.fault(a.name, "SL0114", severity, w.span(), fmt.Sprintf("no channel is named %q: names are separated by spaces, and the comma is part of the name", w.s),
 			"remove the comma", flume)
 		return
 	}

@@ -40,7 +40,7 @@ func (b *builder) selectorFits(c *survivor, built *topologies.Component) bool {
 			built.Settings = settingsWith(built.Settings, s.name, strings.Join(kept, " "))
 		}
 		if mapped && b.o.Compat && strings.Contains(s.value(), "  ") {
-			b.fault(b.a.name, "SL0128", topologies.Warning, s.valueSpan(), fmt.Sprintf("%s: two blanks stand between channels", c.title()), "write one", "drop this source, as sluice does now")
+			b.fault(b.a.name, "SL0128", topologies.Warning, s.valueSpan(), fmt.Sprintf("%s: the channel list has two spaces in a row", c.title()), "write one", "drop this source, as sluice does now")
 			fits = false
 		}
 	}
@@ -199,7 +199,7 @@ func (b *builder) priorities(g *survivor, out topologies.Group) {
 		if !members[sink] {
 			k := s.entry.name
 			at := span{k.pos(len(k.s) - len(sink)), k.end(len(k.s)-len(sink), len(k.s))}
-			b.fault(b.a.name, "SL0120", topologies.Warning, at, fmt.Sprintf("%s gives a priority to %q, which is no sink of it", g.title(), sink),
+			b.fault(b.a.name, "SL0120", topologies.Warning, at, fmt.Sprintf("%s gives a priority to %q, which is not one of its sinks", g.title(), sink),
 				b.didYouMean(sink, out.Sinks), "ignore this line")
 			continue
 		}
@@ -211,7 +211,7 @@ func (b *builder) priorities(g *survivor, out topologies.Group) {
 		}
 		if first := taken[n]; first != nil {
 			b.fault(b.a.name, "SL0141", topologies.Warning, s.valueSpan(), fmt.Sprintf("%s: two sinks have priority %d", g.title(), n),
-				"give each sink its own", "ignore the one it meets second, in no certain order", topologies.Related{Pos: first.valueSpan().pos, Text: "the other one"})
+				"give each sink its own", "ignore the one it meets second, in an undefined order", topologies.Related{Pos: first.valueSpan().pos, Text: "the other one"})
 			continue
 		}
 		taken[n] = s

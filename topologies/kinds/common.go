@@ -15,35 +15,35 @@ func with(common []Property, own ...Property) []Property {
 
 // typeOnly is the table of a part whose type stands beside its properties.
 var typeOnly = []Property{
-	{Name: "type", Type: String, Required: true, Meaning: "The kind of the part: an alias or a Java class name."},
+	{Name: "type", Type: String, Required: true, Meaning: "The type: an alias or a Java class name."},
 }
 
 var sourceCommon = []Property{
-	{Name: "type", Type: String, Required: true, Meaning: "The kind of source: an alias or a Java class name."},
+	{Name: "type", Type: String, Required: true, Meaning: "The source type: an alias or a Java class name."},
 	{Name: "channels", Type: List, Required: true, Meaning: "The channels that the source puts its events into."},
 	{Name: "selector.type", Type: Class, Category: Selector, Default: "replicating", Meaning: "How the channels of each event are chosen."},
 	{Name: "interceptors", Type: List, Meaning: "The interceptors that run over each batch, in this order."},
-	{Name: "interceptors.<name>.type", Type: Class, Category: Interceptor, Meaning: "The kind of the interceptor."},
+	{Name: "interceptors.<name>.type", Type: Class, Category: Interceptor, Meaning: "The interceptor type."},
 }
 
 // pollableCommon are the properties of a source that Flume polls, and that waits here.
 var pollableCommon = with(sourceCommon,
-	Property{Name: "backoffSleepIncrement", Type: Duration, Unit: "ms", Default: "1000", Min: 0, Max: maxLong, Meaning: "By how much Flume's pause grows with each poll that found nothing.", Support: Ignored, Note: unpolled},
-	Property{Name: "maxBackoffSleep", Type: Duration, Unit: "ms", Default: "5000", Min: 0, Max: maxLong, Meaning: "Flume's longest pause between two polls.", Support: Ignored, Note: unpolled},
+	Property{Name: "backoffSleepIncrement", Type: Duration, Unit: "ms", Default: "1000", Min: 0, Max: maxLong, Meaning: "Flume's backoff increment after an empty poll.", Support: Ignored, Note: unpolled},
+	Property{Name: "maxBackoffSleep", Type: Duration, Unit: "ms", Default: "5000", Min: 0, Max: maxLong, Meaning: "Flume's maximum backoff between polls.", Support: Ignored, Note: unpolled},
 )
 
-const unpolled = "There are no pauses: the source goes on as soon as there are events, and room for them."
+const unpolled = "There is no backoff: the source continues as soon as there are events and the channel has room."
 
 var sinkCommon = []Property{
-	{Name: "type", Type: String, Required: true, Meaning: "The kind of sink: an alias or a Java class name."},
+	{Name: "type", Type: String, Required: true, Meaning: "The sink type: an alias or a Java class name."},
 	{Name: "channel", Type: String, Required: true, Meaning: "The channel that the sink takes its events from."},
 }
 
 var channelCommon = []Property{
-	{Name: "type", Type: String, Required: true, Meaning: "The kind of channel: an alias or a Java class name."},
+	{Name: "type", Type: String, Required: true, Meaning: "The channel type: an alias or a Java class name."},
 }
 
-const keystoreNote = "A PEM file with the certificate chain and the private key is read as well; what the file holds decides, not keystore-type."
+const keystoreNote = "A PEM file with the certificate chain and the private key is read as well; the format is detected from the content, not from keystore-type."
 
 // tlsLimits are the versions and ciphers of TLS, of a listener and of a sink.
 var tlsLimits = []Property{
@@ -55,22 +55,22 @@ var tlsLimits = []Property{
 
 // serverTLS are the properties of a listener that can speak TLS.
 var serverTLS = with([]Property{
-	{Name: "ssl", Type: Bool, Default: "false", Meaning: "Whether clients have to speak TLS."},
+	{Name: "ssl", Type: Bool, Default: "false", Meaning: "Whether clients must use TLS."},
 	{Name: "keystore", Type: Path, Meaning: "The file with the certificate and its private key.", Support: Noted, Note: keystoreNote},
 	{Name: "keystore-password", Type: String, Meaning: "The password of the keystore; a PEM file has none."},
 	{Name: "keystore-type", Type: Enum, Default: "JKS", Values: []string{"JKS", "PKCS12", "PEM"}, Meaning: "The format of the keystore.", Support: Noted, Note: keystoreNote},
 }, tlsLimits...)
 
-const noKerberos = "sluice speaks no Kerberos."
+const noKerberos = "sluice does not support Kerberos."
 
-const truststoreNote = "A PEM file with certificates is read as well; what the file holds decides, not truststore-type."
+const truststoreNote = "A PEM file with certificates is read as well; the format is detected from the content, not from truststore-type."
 
 // clientTLS are the properties of a sink that can speak TLS.
 var clientTLS = with([]Property{
-	{Name: "ssl", Type: Bool, Default: "false", Meaning: "Whether the server speaks TLS."},
-	{Name: "truststore", Type: Path, Meaning: "The file with the certificates that are trusted; the system's are where none is named.", Support: Noted, Note: truststoreNote},
+	{Name: "ssl", Type: Bool, Default: "false", Meaning: "Whether to connect with TLS."},
+	{Name: "truststore", Type: Path, Meaning: "The file with trusted certificates; the default is the system's.", Support: Noted, Note: truststoreNote},
 	{Name: "truststore-password", Type: String, Meaning: "The password of the truststore; a PEM file has none."},
 	{Name: "truststore-type", Type: Enum, Default: "JKS", Values: []string{"JKS", "PKCS12", "PEM"}, Meaning: "The format of the truststore.", Support: Noted, Note: truststoreNote},
-	{Name: "verify-hostname", Type: Bool, Default: "false", Meaning: "Whether the certificate has to be of the host that is named. Flume has no such property and never looks."},
-	{Name: "trust-all-certs", Type: Bool, Default: "false", Meaning: "Whether any certificate is taken, also a forged one."},
+	{Name: "verify-hostname", Type: Bool, Default: "false", Meaning: "Whether to verify the certificate's host name. Flume has no such property and never verifies it."},
+	{Name: "trust-all-certs", Type: Bool, Default: "false", Meaning: "Whether to accept any certificate, even a forged one."},
 }, tlsLimits...)

@@ -57,7 +57,7 @@ func parseYAML(text []byte) (*yaml.Node, *refusal) {
 func decode(text []byte) (first, second *yaml.Node, err error) {
 	defer func() {
 		if r := recover(); r != nil {
-			err = fmt.Errorf("the parser gave up: %v", r)
+			err = fmt.Errorf("cannot parse the file: %v", r)
 		}
 	}()
 	d := yaml.NewDecoder(bytes.NewReader(text))

@@ -83,7 +83,7 @@ func expand(path string) ([]string, error) {
 		}
 	}
 	if len(out) == 0 {
-		return nil, fmt.Errorf("read %s: the folder holds no file that ends in .yaml, .yml, .conf or .properties", path)
+		return nil, fmt.Errorf("read %s: the directory has no file that ends in .yaml, .yml, .conf or .properties", path)
 	}
 	return out, nil
 }
@@ -95,7 +95,7 @@ func readFile(name string, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	if info.Mode()&os.ModeNamedPipe == 0 && !info.Mode().IsRegular() {
-		return nil, errors.New("it is no file")
+		return nil, errors.New("it is not a regular file")
 	}
 	f, err := os.Open(name)
 	if err != nil {
@@ -124,8 +124,8 @@ func Read(files []flume.File, o Options) (*topologies.Topology, []topologies.Fau
 		if IsYAML(f.Name) != IsYAML(files[0].Name) {
 			return &topologies.Topology{Name: baseName(files[0].Name)}, []topologies.Fault{{
 				Code: "SL0155", Severity: topologies.Error, Pos: topologies.Pos{File: f.Name},
-				Message: fmt.Sprintf("%s and %s are of two forms, and one topology has one", files[0].Name, f.Name),
-				Hint:    "turn the other with: sluice convert",
+				Message: fmt.Sprintf("%s and %s are in different formats; a topology is either YAML or Flume properties", files[0].Name, f.Name),
+				Hint:    "convert one with: sluice convert",
 			}}, nil
 		}
 	}

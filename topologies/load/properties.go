@@ -106,12 +106,12 @@ func (r *yamlReader) list(f *flat, name string, key, n *yaml.Node) {
 	for _, item := range n.Content {
 		item = r.target(item)
 		if r.values++; r.values > valuesMax || item.Kind != yaml.ScalarNode || item.Tag == "!!null" || strings.TrimSpace(item.Value) == "" {
-			r.fault("SL0150", item, "%s: %s should be a list of texts", f.who, name)
+			r.fault("SL0150", item, "%s: %s must be a list of strings", f.who, name)
 			return
 		}
 		v := r.text(key, item)
 		if strings.ContainsAny(v.Text, " \t\r\n,") {
-			r.fault("SL0150", item, "%s: an item of %s cannot hold blanks or commas", f.who, name)
+			r.fault("SL0150", item, "%s: an item of %s cannot contain spaces or commas", f.who, name)
 			return
 		}
 		value.Secret = value.Secret || v.Secret
@@ -178,7 +178,7 @@ func (r *yamlReader) resolve(text string) (string, bool, error) {
 			failed = err
 		}
 		if b.WriteString(got); b.Len() > yamlMax {
-			return "", true, errors.New("the references bring in more than 1 MiB")
+			return "", true, errors.New("references expand to more than 1 MiB")
 		}
 		secret = true
 		text = text[i+end+1:]
@@ -188,7 +188,7 @@ func (r *yamlReader) resolve(text string) (string, bool, error) {
 func (r *yamlReader) reference(ref string) (string, error) {
 	kind, name, ok := strings.Cut(ref, ":")
 	if !ok {
-		return "", fmt.Errorf("${%s} is no reference; there are ${env:NAME}, ${sys:key} and ${file:/path}, and $${ is a plain ${", ref)
+		return "", fmt.Errorf("${%s} is not a reference; use ${env:NAME}, ${sys:key} or ${file:/path}; $${ is a plain ${", ref)
 	}
 	if kind == "file" {
 		return r.fileReference(name)
@@ -201,7 +201,7 @@ func (r *yamlReader) reference(ref string) (string, error) {
 	case "sys":
 		from = r.o.Sys
 	default:
-		return "", fmt.Errorf("${%s:…} is not known; there are ${env:NAME}, ${sys:key} and ${file:/path}", kind)
+		return "", fmt.Errorf("${%s:…} is not known; use ${env:NAME}, ${sys:key} or ${file:/path}", kind)
 	}
 	switch value, set := from[name]; {
 	case set:

@@ -43,18 +43,18 @@ func Schema() []byte {
 			"sinkgroups": object{"type": "object", "propertyNames": name, "additionalProperties": object{"$ref": "#/$defs/group"}},
 			"placement": object{"description": "Where in a cluster the agent runs: any, every, or node=NAME.", "default": "any",
 				"anyOf": []any{object{"enum": []any{"any", "every"}}, object{"type": "string", "pattern": "^node=.+$"}}},
-			"instances": instancesSchema("How many of the agent run, each on a node of its own."),
+			"instances": instancesSchema("Number of agent instances, each on a different node."),
 		},
 	}
 	defs["topic"] = topicSchema()
 	root := object{
 		"$schema": "https://json-schema.org/draft/2020-12/schema",
-		"title":   "A topology of sluice",
+		"title":   "A sluice topology",
 		"type":    "object", "additionalProperties": false, "required": []string{"version"},
 		"anyOf": []any{object{"required": []string{"agents"}}, object{"required": []string{"topics"}}},
 		"properties": object{
-			"version": object{"const": 1, "description": "The version of this form of file."},
-			"name":    object{"type": "string", "pattern": name["pattern"], "description": "The topology's name; without it the file's."},
+			"version": object{"const": 1, "description": "Version of the file format."},
+			"name":    object{"type": "string", "pattern": name["pattern"], "description": "Name of the topology; defaults to the file name."},
 			"compat":  object{"const": "flume", "description": "Keeps Flume's defects too."},
 			"agents":  object{"type": "object", "propertyNames": name, "additionalProperties": object{"$ref": "#/$defs/agent"}},
 			"topics": object{"type": "object", "propertyNames": object{"pattern": `^[a-zA-Z0-9._-]{1,249}$`},
@@ -181,7 +181,7 @@ func kindSchema(k *kinds.Kind) object {
 	}
 	out := root.object()
 	if k.Category == kinds.Sink {
-		out["properties"].(object)["instances"] = instancesSchema("How many of the sink take from its channel.")
+		out["properties"].(object)["instances"] = instancesSchema("Number of sink instances that drain the channel.")
 	}
 	out["description"] = describe(k.Meaning, k.Note)
 	if must := required(k); len(must) > 0 {

@@ -68,8 +68,8 @@ func topicSchema() object {
 	return object{
 		"type": []string{"object", "null"}, "additionalProperties": false,
 		"properties": object{
-			"partitions": number("How many partitions the topic has. A deployment makes them more, never fewer."),
-			"replicas":   number("How many nodes have each partition."),
+			"partitions": number("Partition count. A deployment can increase it, never decrease it."),
+			"replicas":   number("Replication factor."),
 			"scale":      object{"const": "ordered", "description": "Keeps the records of each key in order when partitions are added: the config scale=ordered."},
 			"configs":    object{"type": "object", "additionalProperties": false, "properties": properties, "description": "Configs by Kafka's names."},
 		},

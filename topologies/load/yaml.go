@@ -149,7 +149,7 @@ func (r *yamlReader) document(f flume.File) {
 		}
 	})
 	if root.Kind == yaml.MappingNode && !version {
-		r.fault("SL0150", root, "the file does not say which version it is of").Hint = "begin it with version: 1"
+		r.fault("SL0150", root, "the file has no version").Hint = "begin it with version: 1"
 	}
 }
 
@@ -158,7 +158,7 @@ func (r *yamlReader) unknown(key *yaml.Node, where string, known ...string) {
 	if near, ok := topologies.Nearest(key.Value, known); ok {
 		f.Hint = fmt.Sprintf("did you mean %q?", near)
 	} else {
-		f.Hint = "known are: " + strings.Join(known, ", ")
+		f.Hint = "valid keys: " + strings.Join(known, ", ")
 	}
 }
 
@@ -167,7 +167,7 @@ func (r *yamlReader) unknown(key *yaml.Node, where string, known ...string) {
 func (r *yamlReader) fields(n *yaml.Node, depth int, what string, each func(key, value *yaml.Node)) {
 	n = r.target(n)
 	if n.Kind != yaml.MappingNode || depth > depthMax {
-		r.fault("SL0150", n, "%s should be names and what belongs to them (name: …)", what)
+		r.fault("SL0150", n, "%s must be a mapping (name: …)", what)
 		return
 	}
 	seen := map[string]*yaml.Node{}
@@ -180,11 +180,11 @@ func (r *yamlReader) fields(n *yaml.Node, depth int, what string, each func(key,
 		}
 		key, value := n.Content[i], r.target(n.Content[i+1])
 		if key.Kind != yaml.ScalarNode || key.Value == "<<" {
-			r.fault("SL0150", key, "a name in %s has to be a plain text", what).Hint = "merging (<<) is not understood; write the lines out"
+			r.fault("SL0150", key, "a name in %s must be a plain string", what).Hint = "merge keys (<<) are not supported; write the lines out"
 			continue
 		}
 		if first := seen[key.Value]; first != nil {
-			f := r.fault("SL0105", key, "%q stands twice in %s", key.Value, what)
+			f := r.fault("SL0105", key, "%q appears twice in %s", key.Value, what)
 			f.Related = []topologies.Related{{Pos: r.pos(first), Text: "first here"}}
 			continue
 		}
@@ -250,12 +250,12 @@ func (r *yamlReader) parts(a *topologies.Agent, n *yaml.Node) {
 // word is the value of a key that may stand in one file only.
 func (r *yamlReader) word(have topologies.Value, key, n *yaml.Node) topologies.Value {
 	if have.Text != "" {
-		r.fault("SL0155", key, "%q of the agent stands in another file too", key.Value).
+		r.fault("SL0155", key, "%q of the agent is set in another file too", key.Value).
 			Related = []topologies.Related{{Pos: have.Key, Text: "first here"}}
 		return have
 	}
 	if n.Kind != yaml.ScalarNode {
-		r.fault("SL0150", n, "%s is one word", key.Value)
+		r.fault("SL0150", n, "%s must be a single value", key.Value)
 		return have
 	}
 	return r.text(key, n)
