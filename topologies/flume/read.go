@@ -1,6 +1,15 @@
 // Package flume reads flume.conf files, as Flume 1.11 does and better: every
 // remark has its place, and what Flume gets wrong is repaired unless the user
-// asks for compat=flume. README.md lists the differences.
+// asks for compat=flume. docs/from-flume.md lists the differences.
+//
+// properties.go parses by the rules of java.util.Properties, and text.go keeps the
+// position of every byte through escapes and continued lines. blocks.go adds the block
+// dialect; substitute.go and filter.go resolve references. model.go groups properties by
+// agent and component. validate.go is Flume's first phase, with exactly its rules and
+// errors; build.go and wiring.go are its second, and make the topology. asflume.go prints
+// the result of the first phase as Flume's own classes gave it for testdata/edge, down to
+// the order of Java's hash tables. Every step reports a topologies.Fault; testdata/faults
+// holds files beside what is reported about them.
 package flume
 
 import (
