@@ -1,17 +1,16 @@
-# Three nodes as one system.
+# A three-node cluster.
 #
 #   docker compose up --build --detach --wait
 #   docker compose exec n1 /sluice cluster info --server /var/lib/sluice
 #
-# podman-compose runs it as well (it knows no --wait).
+# podman-compose works too, without --wait.
 #
-# Kafka's clients on this machine connect to 127.0.0.1:9092, 9093 or 9094, those in
-# containers of this network to n1:9092. The API is on 127.0.0.1:8484, 8485, 8486.
-# Nothing is published beyond this machine. Inside their network the nodes listen
-# on all addresses and ask for no password, which sluice refuses unless it is told
-# so: that is what --insecure-public is for.
+# Kafka clients on the host connect to 127.0.0.1:9092, 9093 or 9094; those in this
+# Compose network to n1:9092. The HTTP API is on 127.0.0.1:8484, 8485 and 8486.
+# Ports are published on loopback only. Inside the network the nodes listen on all
+# interfaces without authentication, which needs --insecure-public.
 #
-# The nodes meet by routes of their own. With a NATS server outside of them:
+# The nodes connect through their embedded NATS servers. To use an external one:
 #
 #   SLUICE_CLUSTER= SLUICE_ROUTES= SLUICE_NATS_URL=nats://nats:4222 docker compose --profile nats up --build
 

@@ -1,7 +1,7 @@
 # yaml-language-server: $schema=sluice.schema.json
-# An agent of a cluster. Whatever node it runs on, its channel's events are on
-# several; when that node is lost another one goes on with them. Two sinks empty
-# the channel. Any node takes it for all; one that is started with the file runs it alone.
+# An agent that fails over. Its log channel is replicated, so when its node is lost
+# another node continues with the same events. Two sink instances drain the channel.
+# Deploy it through any node; given to `sluice serve`, it runs on that node only.
 #   sluice deploy cluster.yaml
 version: 1
 name: cluster

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=sluice.schema.json
-# Two disks: the second takes over when the first fails.
+# Failover between two disks: the second sink takes over when the first fails.
 version: 1
 agents:
   a1:

@@ -1,5 +1,5 @@
 # yaml-language-server: $schema=sluice.schema.json
-# Events by HTTP; the header "shop" decides which channel an event takes.
+# Receives events by HTTP; the header "shop" selects the channel.
 version: 1
 agents:
   in:

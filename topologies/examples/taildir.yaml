@@ -1,6 +1,5 @@
 # yaml-language-server: $schema=sluice.schema.json
-# taildir.conf in YAML: logs followed across rotation, into compressed files of
-# one hour.
+# taildir.conf in YAML: tails logs, across rotation, into hourly compressed files.
 version: 1
 name: web
 agents:
@@ -11,7 +10,7 @@ agents:
         channels: [disk]
         positionFile: ${env:STATE:-/var/lib/sluice}/web/positions.json
         filegroups:
-          app: /var/log/app/.*\.log # a folder, then a regular expression
+          app: /var/log/app/.*\.log # a directory, then a regular expression
           sys: /var/log/syslog
         headers:
           app: {kind: app}
