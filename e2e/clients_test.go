@@ -77,7 +77,7 @@ type client struct {
 var testedClients = []client{
 	{
 		name: "franz-go", version: "1.22.4", test: "TestFranzGosOwnTestsPass",
-		runs: "all tests of its own `pkg/kgo` but the three of SASL, and one that skips itself as it does against Kafka 4; its chains of groups and of transactions while the node is killed with `-9`",
+		runs: "all tests of its own `pkg/kgo` except three for SASL and one that also skips itself against Kafka 4; its group and transaction ETL tests while the node is killed with `-9`",
 	},
 	{
 		name: "kcat with librdkafka", version: "1.7.1 with 2.0.2", test: "TestKcat",
@@ -100,7 +100,7 @@ var testedClients = []client{
 	},
 	{
 		name: "Kafka Streams", version: "4.1.1", test: "TestJavaStreams", jar: "apps/kafka-streams-4.1.1.jar",
-		runs: "an application in two instances that counts with `exactly_once_v2`, while the node and one of them are killed with `-9`",
+		runs: "a counting application in two instances with `exactly_once_v2`, while the node and one of them are killed with `-9`",
 	},
 	{
 		name: "Kafka Connect", version: "4.1.1", test: "TestJavaConnect", jar: "apps/connect-runtime-4.1.1.jar",
@@ -112,29 +112,29 @@ var testedClients = []client{
 	},
 	{
 		name: "Python `kafka-python`", version: "2.0.2, 2.3.2, 3.0.11",
-		runs: "its own integration tests but those of SASL, TLS, ACLs and KRaft's quorum, and one of 2.0.2 that wants the first question about a group to fail",
+		runs: "its own integration tests except SASL, TLS, ACLs, the KRaft quorum, and one in 2.0.2 that expects the first request about a group to fail",
 	},
 	{
 		name: "Python `aiokafka`", version: "0.14.0",
-		runs: "all of its own tests but those of SASL, TLS and ACLs, and one that talks to a broker with the number 0",
+		runs: "its own tests except SASL, TLS, ACLs, and one that needs broker id 0",
 	},
 	{
 		name: "Python `confluent-kafka`", version: "2.16.2",
-		runs: "its own integration tests but those of SASL, SCRAM, ACLs and the schema registry: producers, transactions, consumers of both group protocols, " +
+		runs: "its own integration tests except SASL, SCRAM, ACLs and the schema registry: producers, transactions, consumers of both group protocols, " +
 			"share consumers, administration",
 	},
 	{
 		name: "JavaScript `kafkajs`", version: "2.2.4",
-		runs: "its own tests of consumers, producers and administration but those of SASL, TLS, ACLs, a broker with the number 0, and what Kafka 4 has dropped",
+		runs: "its own tests of consumers, producers and administration except SASL, TLS, ACLs, broker id 0, and what Kafka 4 removed",
 	},
 	{
 		name: "JavaScript `@platformatic/kafka`", version: "2.9.0",
-		runs: "its own tests of all APIs, of producers, consumers and administration but those of SASL, TLS, ACLs, and of Kafka's own paths, texts and order of quotas",
+		runs: "its own tests of all APIs, of producers, consumers and administration except SASL, TLS, ACLs, and those that expect Kafka's paths, messages or order of quotas",
 	},
 	{
 		name: "librdkafka", version: "2.15.0",
-		runs: "its own tests against a broker, with the classic and the new protocol of groups, share groups, and faults on its sockets, " +
-			"but those of SASL, TLS and ACLs, and one that wants the topics of a pattern to come later than others; with `--group-initial-rebalance-delay 3s`, which they count on",
+		runs: "its own tests against a broker, with both group protocols, share groups and socket faults, " +
+			"except SASL, TLS, ACLs, and one that expects topics matched by a pattern to be assigned later than others; with `--group-initial-rebalance-delay 3s`, which they rely on",
 	},
 	{
 		name: "Sarama", version: "1.60.1",
@@ -142,7 +142,7 @@ var testedClients = []client{
 	},
 	{
 		name: "segmentio `kafka-go`", version: "0.4.50",
-		runs: "its own tests, but those of SASL, SCRAM and ACLs and one that counts on records which come twice",
+		runs: "its own tests except SASL, SCRAM, ACLs, and one that relies on duplicate records",
 	},
 }
 
