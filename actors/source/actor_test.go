@@ -17,6 +17,8 @@ import (
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
 	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/persistence"
@@ -232,7 +234,7 @@ func TestAPanicBesideRunRestartsItsSourceAlone(t *testing.T) {
 			runs <- true
 			if len(runs) == 1 {
 				go func() {
-					defer source.Contain(ctx)
+					defer api.Recover(ctx)
 					panic("the handler broke")
 				}()
 			}
@@ -259,9 +261,9 @@ func TestEveryKindContainsThePanicsOfItsGoroutines(t *testing.T) {
 		t.Fatal(err)
 	}
 	for kind, conf := range map[string]map[string]string{
-		"netcat":    settings(),
-		"syslogtcp": settings(),
-		"http":      settings(),
+		"netcat":    kindtest.Settings(),
+		"syslogtcp": kindtest.Settings(),
+		"http":      kindtest.Settings(),
 		"taildir":   {"filegroups": "f1", "filegroups.f1": dir + "/.*log", "positionFile": dir + "/pos.json"},
 	} {
 		t.Run(kind, func(t *testing.T) {
@@ -271,7 +273,7 @@ func TestEveryKindContainsThePanicsOfItsGoroutines(t *testing.T) {
 			ended := make(chan error, 1)
 			go func() { ended <- src.Run(source.WithCrashes(ctx, end), brokenOut{}) }()
 			if kind != "taildir" {
-				conn := dial(t, src)
+				conn := kindtest.Dial(t, src)
 				line := "<13>Jan  2 03:04:05 host app: a line\n"
 				if kind == "http" {
 					line = "POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 14\r\n\r\n[{\"body\":\"x\"}]"

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -19,8 +20,8 @@ func TestJavasKeystoresAreRead(t *testing.T) {
 	for _, name := range []string{"java.p12", "java.jks", "openssl.p12", "old.p12"} {
 		t.Run(name, func(t *testing.T) {
 			var out sourcetest.Out
-			src, _ := running(t, "syslogtcp", &out, "ssl", "true", "keystore", "testdata/keystores/"+name, "keystore-password", "changeit")
-			addr, err := addrOf(t.Context(), src)
+			src, _ := kindtest.Running(t, "syslogtcp", &out, "ssl", "true", "keystore", "testdata/keystores/"+name, "keystore-password", "changeit")
+			addr, err := kindtest.AddrOf(t.Context(), src)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -31,7 +32,7 @@ func TestJavasKeystoresAreRead(t *testing.T) {
 			if cn := conn.ConnectionState().PeerCertificates[0].Subject.CommonName; cn != "localhost" {
 				t.Errorf("the certificate is of %q", cn)
 			}
-			fmt.Fprintln(conn, message(1))
+			fmt.Fprintln(conn, kindtest.Message(1))
 			conn.Close()
 			out.WaitRecords(t, 1)
 		})
@@ -60,9 +61,9 @@ func TestAKeystoreThatCannotBeReadSaysWhy(t *testing.T) {
 		{[]string{"keystore", write("b.jks", "\xfe\xed\xfe\xed\x00\x00\x00\x02\x00\x00\x00\x00")}, "no private key"},
 		{[]string{"keystore", write("a.p12", "\x30\x82\x00")}, "no PKCS12"},
 		{[]string{"keystore", write("a.txt", "hello")}, "neither PEM"},
-		{[]string{"keystore", pemFile(t), "include-protocols", "TLSv1"}, "TLSv1.2"},
+		{[]string{"keystore", kindtest.PEMFile(t), "include-protocols", "TLSv1"}, "TLSv1.2"},
 	} {
-		_, err := source.New(topologies.SettingsOf(kinds.Source, "syslogtcp", settings(append(c.kv, "ssl", "true")...)), sourcetest.Env(t))
+		_, err := source.New(topologies.SettingsOf(kinds.Source, "syslogtcp", kindtest.Settings(append(c.kv, "ssl", "true")...)), sourcetest.Env(t))
 		if err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%v: got %v, want an error with %q", c.kv, err, c.want)
 		}

@@ -19,7 +19,7 @@ var judged = regexp.MustCompile(`sourcetest\.Subject\{\s*Kind:\s*"([^"]+)"`)
 
 // Whoever adds a source lets the shared suite judge it.
 func TestEverySourceIsJudgedByTheSharedSuite(t *testing.T) {
-	names, err := filepath.Glob("*_test.go")
+	names, err := filepath.Glob("internal/*/*_test.go")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,8 +40,8 @@ func TestEverySourceIsJudgedByTheSharedSuite(t *testing.T) {
 		if !seen[k.Name] {
 			t.Errorf("no test runs sourcetest.Run for the kind %s", k.Name)
 		}
-		if _, err := os.Stat(k.Name + "_test.go"); err != nil {
-			t.Errorf("source %s has no test file of its own: %v", k.Name, err)
+		if !slices.ContainsFunc(names, func(name string) bool { return filepath.Base(name) == k.Name+"_test.go" }) {
+			t.Errorf("source %s has no test file of its own in a package under internal/", k.Name)
 		}
 	}
 }

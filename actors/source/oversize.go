@@ -5,16 +5,13 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/sluicehq/sluice/actors/source/internal/batching"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// storedBytesMax is the most that goes to a channel on disk at once, and so the largest
-// body there. With headers it stays below the 256 MiB that the store takes.
-const storedBytesMax = 192 << 20
-
 // tooLarge says that the store would never take s.
 func (e *emitter) tooLarge(s share) bool {
-	return e.Channels[s.channel].Placed() && s.batch.EncodedSize() > storedBytesMax+1<<20
+	return e.Channels[s.channel].Placed() && s.batch.EncodedSize() > batching.StoredBytesMax+1<<20
 }
 
 func (e *emitter) oversized(p *plan) bool { return slices.ContainsFunc(p.required, e.tooLarge) }
@@ -48,11 +45,11 @@ func (e *emitter) piecesOf(s share) (pieces []*record.Slab) {
 		if c.Placed() {
 			size = record.View{Slab: s.batch, First: i, Count: 1}.EncodedSize()
 		}
-		if bytes+size > lineMax || i-from >= c.Capacity() {
+		if bytes+size > batching.LineMax || i-from >= c.Capacity() {
 			end(i)
 		}
 		bytes += size
-		if c.Placed() && len(s.batch.Body(i)) > storedBytesMax {
+		if c.Placed() && len(s.batch.Body(i)) > batching.StoredBytesMax {
 			pieces = append(pieces, e.splitRecord(s.batch, i)...)
 			from, bytes = i+1, 0
 		}
@@ -63,8 +60,8 @@ func (e *emitter) piecesOf(s share) (pieces []*record.Slab) {
 
 // splitRecord makes several records of record i, each with its headers.
 func (e *emitter) splitRecord(batch *record.Slab, i int) (parts []*record.Slab) {
-	for body := range slices.Chunk(batch.Body(i), lineMax) {
-		part := record.NewSlab(len(body) + headroom)
+	for body := range slices.Chunk(batch.Body(i), batching.LineMax) {
+		part := record.NewSlab(len(body) + batching.Headroom)
 		part.SetTime(batch.Time())
 		part.Append(body)
 		for key, value := range batch.Headers(i) {
@@ -74,7 +71,7 @@ func (e *emitter) splitRecord(batch *record.Slab, i int) (parts []*record.Slab) 
 	}
 	e.ledger.route(0, 0, len(parts)-1)
 	e.Counters.Truncated.Add(1)
-	e.Log.Warn("event is too large for a channel on disk and becomes several", "bytes", len(batch.Body(i)), "limit", storedBytesMax, "events", len(parts))
+	e.Log.Warn("event is too large for a channel on disk and becomes several", "bytes", len(batch.Body(i)), "limit", batching.StoredBytesMax, "events", len(parts))
 	return parts
 }
 

@@ -1,0 +1,265 @@
+// Package exec is the exec source: a record for each line that a command prints.
+package exec
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"os/exec"
+	"strings"
+	"sync/atomic"
+	"syscall"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/actors/source/internal/batching"
+	"github.com/sluicehq/sluice/actors/source/internal/charsets"
+	"github.com/sluicehq/sluice/actors/source/internal/wait"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// execGrace is how long a command may take to end after SIGTERM.
+const execGrace = 2 * time.Second
+
+// execProbation is how long a command has to run before the source counts as working:
+// a shell starts even if its command is missing.
+const execProbation = 100 * time.Millisecond
+
+// execSource runs a command and makes a record of each line that it prints.
+// While the channel is full the command waits at its pipe.
+type execSource struct {
+	api.Problems
+	api.Readiness
+	log      *slog.Logger
+	counters *api.Counters
+
+	argv         []string
+	restart      bool
+	throttle     time.Duration
+	logStdErr    bool
+	batchSize    int
+	batchTimeout time.Duration
+	charset      charsets.Charset
+	compat       bool
+}
+
+func New(settings topologies.Settings, env api.Env) (api.Source, error) {
+	s := &execSource{
+		log:          env.Log,
+		counters:     env.Counters,
+		restart:      settings.Bool("restart"),
+		throttle:     settings.Duration("restartThrottle"),
+		logStdErr:    settings.Bool("logStdErr"),
+		batchSize:    max(1, settings.Int("batchSize")),
+		batchTimeout: settings.Duration("batchTimeout"),
+		compat:       env.Compat,
+	}
+	if !env.AllowExec {
+		return nil, fmt.Errorf("%s: commands of a configuration may not run here; --allow-exec allows them", settings.Name())
+	}
+	command := settings.String("command")
+	if shell := settings.List("shell"); len(shell) > 0 {
+		s.argv = append(shell, command)
+	} else {
+		s.argv = strings.Fields(command) // there is no quoting
+	}
+	if strings.TrimSpace(command) == "" {
+		settings.Fail("command", "a command has to be given")
+	}
+	var err error
+	if s.charset, err = charsets.CharsetNamed(settings.String("charset")); err != nil {
+		settings.Fail("charset", err.Error())
+	}
+	return s, settings.Err()
+}
+
+func (s *execSource) Settled(api.Checkpoint) {}
+
+func (s *execSource) Run(ctx context.Context, out api.Out) error {
+	for ctx.Err() == nil {
+		err := s.runOnce(ctx, out)
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case !s.restart && err != nil:
+			return fmt.Errorf("run %q: %w", s.argv[0], err)
+		case !s.restart:
+			return nil
+		case err != nil:
+			s.Report("command", fmt.Errorf("run %q: %w", s.argv[0], err))
+			s.SetReady()
+			s.log.Error("command cannot be run; it is tried again", "command", s.argv, "err", err, "after", s.throttle)
+		}
+		wait.Sleep(ctx, s.throttle)
+	}
+	return nil
+}
+
+// runOnce runs the command to its end. The error is that it could not be
+// started; how it ended is only logged.
+func (s *execSource) runOnce(ctx context.Context, out api.Out) error {
+	stdout, childOut, err := os.Pipe()
+	if err != nil {
+		return err
+	}
+	defer stdout.Close()
+	stderr, childErr, err := os.Pipe()
+	if err != nil {
+		childOut.Close()
+		return err
+	}
+	cmd := exec.Command(s.argv[0], s.argv[1:]...)
+	cmd.Stdout, cmd.Stderr = childOut, childErr
+	// A group of its own, so that what a shell has started ends with it.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
+	// Nothing is written there, and it stays open to the end, as in Java.
+	_, err = cmd.StdinPipe()
+	if err == nil {
+		err = cmd.Start()
+	}
+	childOut.Close()
+	childErr.Close()
+	if err != nil {
+		stderr.Close()
+		return err
+	}
+	s.log.Info("command runs", "command", s.argv, "pid", cmd.Process.Pid)
+	settled := make(chan struct{})
+	probation := time.AfterFunc(execProbation, func() {
+		defer close(settled)
+		s.Report("command", nil)
+		s.SetReady()
+	})
+	errorsRead := make(chan struct{})
+	go func() { defer api.Recover(ctx); defer close(errorsRead); s.readErrors(stderr) }()
+
+	// What is on its way when the source is stopped may still be stored.
+	storing, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	p := &execProcess{pid: cmd.Process.Pid, ended: make(chan struct{}), stopped: make(chan struct{})}
+	go func() {
+		defer api.Recover(ctx)
+		p.stopWith(ctx, func() { stdout.SetReadDeadline(time.Unix(0, 0)); cancel() })
+	}()
+
+	s.readLines(ctx, storing, stdout, out)
+	err = cmd.Wait()
+	p.reaped.Store(true)
+	close(p.ended)
+	<-p.stopped
+	cancel()
+	stderr.Close()
+	<-errorsRead
+	s.log.Info("command has ended", "command", s.argv, "state", cmd.ProcessState.String(), "err", err)
+	if !probation.Stop() {
+		<-settled
+	}
+	if err != nil {
+		err = fmt.Errorf("command %q has failed: %w", s.argv[0], err)
+	}
+	if s.Report("command", err); s.restart {
+		s.SetReady()
+	}
+	return nil
+}
+
+// execProcess ends a command and all it has started.
+type execProcess struct {
+	pid     int
+	reaped  atomic.Bool // the pid may belong to somebody else
+	ended   chan struct{}
+	stopped chan struct{} // stopWith is over
+}
+
+// stopWith ends the process when ctx ends: politely, then not, then cut tells
+// those who still wait for it.
+func (p *execProcess) stopWith(ctx context.Context, cut func()) {
+	defer close(p.stopped)
+	select {
+	case <-p.ended:
+		return
+	case <-ctx.Done():
+	}
+	p.signal(syscall.SIGTERM)
+	select {
+	case <-p.ended:
+		return
+	case <-time.After(execGrace):
+	}
+	p.signal(syscall.SIGKILL)
+	cut()
+	<-p.ended
+}
+
+func (p *execProcess) signal(sig syscall.Signal) {
+	if !p.reaped.Load() {
+		// The group may be gone: then there is nothing to end.
+		_ = syscall.Kill(-p.pid, sig)
+	}
+}
+
+// readErrors empties the command's standard error, lest it waits there.
+func (s *execSource) readErrors(r io.Reader) {
+	lines := bufio.NewReaderSize(r, 64<<10)
+	for {
+		line, _, err := lines.ReadLine()
+		if err != nil {
+			return
+		}
+		if s.logStdErr {
+			s.log.Info("command says on its standard error", "line", string(line))
+		}
+	}
+}
+
+// readLines stores the lines of the command until its end.
+func (s *execSource) readLines(ctx, storing context.Context, r *os.File, out api.Out) {
+	c := newLineCollector(s)
+	pushed := time.Now()
+	push := func() {
+		s.push(storing, c, out)
+		pushed = time.Now()
+	}
+	buf := make([]byte, 64<<10)
+	for {
+		due := time.Time{}
+		if c.count() > 0 {
+			due = pushed.Add(s.batchTimeout)
+		}
+		if ctx.Err() == nil { // afterwards the deadline belongs to stopWith
+			r.SetReadDeadline(due)
+		}
+		n, err := r.Read(buf)
+		for rest := buf[:n]; len(rest) > 0; {
+			if rest = c.feed(rest, s.batchSize); c.full(s.batchSize) {
+				push()
+			}
+		}
+		late := errors.Is(err, os.ErrDeadlineExceeded)
+		if c.count() > 0 && time.Since(pushed) >= s.batchTimeout {
+			push()
+		}
+		if err != nil && !(late && storing.Err() == nil) {
+			break
+		}
+	}
+	c.end()
+	for c.count() > 0 {
+		push()
+	}
+}
+
+// push hands the lines collected over, however long the channel is full. It does
+// not wait until they are on disk: nobody is told, and the next lines come
+// meanwhile. Only when the source is being stopped it gives up, and counts what is
+// lost.
+func (s *execSource) push(storing context.Context, c *lineCollector, out api.Out) {
+	n := min(c.count(), s.batchSize)
+	if !batching.HandOver(storing, out, c.batch(n), false, s.counters) {
+		s.log.Warn("lines of the command are lost: the source was stopped and the channel did not take them", "lines", n)
+	}
+	c.drop(n)
+}

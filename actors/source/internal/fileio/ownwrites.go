@@ -1,0 +1,116 @@
+package fileio
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// OwnWrites tells what we wrote into a file that others write too from what
+// they wrote. It keeps the hashes of all versions that may be in the file, usually
+// the last two, and writes them before the file: whichever version a crash or an
+// error leaves behind is known as ours.
+type OwnWrites struct {
+	path   string   // of the hashes
+	hashes []string // as written there
+	last   string   // that of the file, where it is sure; ""
+	Known  bool     // the hashes could be read; else nobody can tell
+	// damaged: there are hashes, but not readable ones. Then nothing is taken
+	// for somebody else's: what we know ourselves is never behind.
+	damaged bool
+	// Restored: sluice restore has replaced the hashes. The file is ahead of the store.
+	Restored bool
+}
+
+func OpenOwnWrites(dir, name string) *OwnWrites {
+	w := &OwnWrites{path: filepath.Join(dir, name)}
+	text, err := os.ReadFile(w.path)
+	if err != nil {
+		return w
+	}
+	if lines := strings.Fields(string(text)); len(lines) > 1 && sealed(lines[:len(lines)-1]) == string(text) {
+		w.hashes, w.Known = lines[:len(lines)-1], true
+	}
+	w.damaged, w.Restored = !w.Known, string(text) == "restored\n"
+	return w
+}
+
+// sealed is the text of the file of hashes: a line each, and a hash of them all.
+func sealed(hashes []string) string {
+	text := strings.Join(hashes, "\n") + "\n"
+	return text + hashOf([]byte(text)) + "\n"
+}
+
+// Has says whether text is one of our last versions.
+func (w *OwnWrites) Has(text []byte) bool {
+	return w.damaged || slices.Contains(w.hashes, hashOf(text))
+}
+
+// versionsMax is how many versions may be in doubt. The oldest and the newest count.
+const versionsMax = 100
+
+// Write replaces the file at path by text.
+func (w *OwnWrites) Write(path string, text []byte) error {
+	hash := hashOf(text)
+	if !slices.Contains(w.hashes, hash) {
+		next := slices.Clone(w.hashes)
+		if w.last != "" {
+			next = []string{w.last}
+		}
+		if next = append(next, hash); len(next) > versionsMax {
+			next = slices.Delete(next, 1, 2)
+		}
+		if err := ReplaceFile(w.path, []byte(sealed(next))); err != nil {
+			return err
+		}
+		w.hashes = next
+	}
+	w.last = ""
+	if err := ReplaceFile(path, text); err != nil {
+		return err
+	}
+	w.last = hash
+	return nil
+}
+
+func hashOf(text []byte) string {
+	sum := sha256.Sum256(text)
+	return hex.EncodeToString(sum[:])
+}
+
+// ReplaceFile makes text the content of path at once: readers and a crash meet
+// the old or the new content, never a part.
+func ReplaceFile(path string, text []byte) error {
+	dir := filepath.Dir(path)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return fmt.Errorf("write %s: %w", path, err)
+	}
+	f, err := os.CreateTemp(dir, "."+filepath.Base(path)+".*.tmp")
+	if err != nil {
+		return fmt.Errorf("write %s: %w", path, err)
+	}
+	_, err = f.Write(text)
+	err = errors.Join(err, f.Chmod(0o644), f.Sync(), f.Close())
+	if err == nil {
+		err = os.Rename(f.Name(), path)
+	}
+	if err != nil {
+		os.Remove(f.Name())
+		return fmt.Errorf("write %s: %w", path, err)
+	}
+	return SyncDir(dir)
+}
+
+// SyncDir makes what stands in dir durable. Tests look on.
+var SyncDir = func(dir string) error {
+	d, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(d.Sync(), d.Close())
+}

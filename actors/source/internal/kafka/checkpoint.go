@@ -1,0 +1,55 @@
+package kafka
+
+import (
+	"encoding/binary"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
+	"github.com/sluicehq/sluice/actors/source/api"
+)
+
+// kafkaDataSize is the size of a Kafka checkpoint's data: the topic ID, then the leader epoch.
+const kafkaDataSize = 16 + 4
+
+func kafkaCheckpoint(partition kafkaclient.Partition, at kafkaclient.Position) api.Checkpoint {
+	data := append(make([]byte, 0, kafkaDataSize), at.TopicID[:]...)
+	return api.Checkpoint{Stream: partition.String(), Pos: uint64(at.Offset), Data: binary.BigEndian.AppendUint32(data, uint32(at.Epoch))}
+}
+
+// kafkaPosition is the inverse of kafkaCheckpoint. A checkpoint may have no data.
+func kafkaPosition(at api.Checkpoint) kafkaclient.Position {
+	position := kafkaclient.Position{Offset: int64(at.Pos), Epoch: -1}
+	if len(at.Data) == kafkaDataSize {
+		position.TopicID, position.Epoch = [16]byte(at.Data), int32(binary.BigEndian.Uint32(at.Data[16:]))
+	}
+	return position
+}
+
+// kafkaPositions is where each partition resumes: at the channel that is furthest behind.
+func kafkaPositions(stored map[string][]api.Checkpoint) map[kafkaclient.Partition]kafkaclient.Position {
+	positions := map[kafkaclient.Partition]kafkaclient.Position{}
+	for stream, list := range stored {
+		if partition, ok := kafkaclient.ParsePartition(stream); ok && len(list) > 0 {
+			positions[partition] = kafkaPosition(list[0])
+		}
+	}
+	return positions
+}
+
+// beforeCheckpoint is how many of records may go in one batch: none beyond a position
+// that some channel has already reached, so that the channel can skip whole batches.
+func beforeCheckpoint(stored []api.Checkpoint, records []*kgo.Record) int {
+	for _, c := range stored {
+		if records[0].Offset >= int64(c.Pos) {
+			continue
+		}
+		for i, r := range records {
+			if r.Offset >= int64(c.Pos) {
+				return i
+			}
+		}
+		break
+	}
+	return len(records)
+}

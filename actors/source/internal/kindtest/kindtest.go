@@ -1,0 +1,30 @@
+// Package kindtest holds the helpers that the tests of several kinds share. The
+// suite that every kind must pass is in sourcetest.
+package kindtest
+
+import (
+	"os"
+	"testing"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
+)
+
+// FixedTime is now, to the tests.
+var FixedTime = time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
+
+// NewSource makes a source that may be refused.
+func NewSource(kind string, settings map[string]string, env source.Env) (source.Source, error) {
+	return source.New(topologies.SettingsOf(kinds.Source, kind, settings), env)
+}
+
+// SetTime makes a file a number of days older than now is to the tests.
+func SetTime(t *testing.T, path string, day int) {
+	t.Helper()
+	at := FixedTime.AddDate(0, 0, day)
+	if err := os.Chtimes(path, at, at); err != nil {
+		t.Fatal(err)
+	}
+}

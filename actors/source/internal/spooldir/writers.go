@@ -1,0 +1,68 @@
+package spooldir
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"time"
+)
+
+// writers is what is known of the processes that write a file.
+type writers int
+
+const (
+	writersUnknown writers = iota
+	writersNone
+	writersOpen
+	writersCreated // by an open that has not written yet, or by a hard link
+)
+
+// probeLease is replaced by tests, for file systems and users that get no lease.
+var probeLease = leaseWriters
+
+// errNotReady says that a file is left for a later listing.
+var errNotReady = errors.New("it is still being written")
+
+// writersOf says whether somebody has f, which is open as file, open for writing.
+func (s *spooldir) writersOf(f *spoolFile, file *os.File) writers {
+	w := probeLease(file)
+	if w == writersUnknown {
+		w = s.watch.of(filepath.Join(s.dir, f.rel))
+	}
+	switch {
+	case w == writersCreated && f.size == 0:
+		return writersOpen
+	case w == writersCreated:
+		return writersUnknown
+	}
+	return w
+}
+
+// awaitWriters is errNotReady while f must not be read: it has a writer, or may have
+// one and has changed within the quiet period.
+func (s *spooldir) awaitWriters(f *spoolFile, file *os.File) error {
+	switch s.writersOf(f, file) {
+	case writersNone:
+		return nil
+	case writersOpen:
+		if time.Since(f.mtime) > time.Minute {
+			s.once("open "+f.stream, "file is open for writing; it is read when its writer closes it", "file", f.rel)
+		}
+		return errNotReady
+	}
+	if s.quiet == 0 || time.Since(f.mtime) >= s.quiet {
+		return nil
+	}
+	// The file's time may be of another machine's clock, and lie ahead of ours.
+	since, ok := s.list.quiet[f.stream]
+	if !ok {
+		since = time.Now()
+	}
+	if time.Since(since) >= s.quiet {
+		return nil
+	}
+	s.list.quiet[f.stream] = since
+	s.once("quiet", "cannot tell whether files are still being written (other owner, or network file system); each is read once it is unchanged for quietPeriod",
+		"file", f.rel, "quietPeriod", s.quiet)
+	return errNotReady
+}

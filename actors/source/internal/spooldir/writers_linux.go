@@ -1,0 +1,132 @@
+package spooldir
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"golang.org/x/sys/unix"
+)
+
+// leaseWriters asks the kernel whether a process has f open for writing: a read lease
+// is refused then. It needs the file's owner or CAP_LEASE.
+func leaseWriters(f *os.File) writers {
+	var fs unix.Statfs_t
+	if unix.Fstatfs(int(f.Fd()), &fs) != nil || remoteFileSystems[uint32(fs.Type)] {
+		return writersUnknown
+	}
+	switch _, err := unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_RDLCK); {
+	case err == nil:
+		_, _ = unix.FcntlInt(f.Fd(), unix.F_SETLEASE, unix.F_UNLCK) // closing f releases it too
+		return writersNone
+	case errors.Is(err, unix.EAGAIN):
+		return writersOpen
+	}
+	return writersUnknown
+}
+
+// remoteFileSystems have writers that this kernel does not see. NFS and SMB also refuse
+// leases on files that nobody writes.
+var remoteFileSystems = map[uint32]bool{
+	unix.NFS_SUPER_MAGIC: true, unix.SMB_SUPER_MAGIC: true, unix.SMB2_SUPER_MAGIC: true, unix.CIFS_SUPER_MAGIC: true,
+	unix.FUSE_SUPER_MAGIC: true, unix.V9FS_MAGIC: true, unix.CEPH_SUPER_MAGIC: true, unix.AFS_SUPER_MAGIC: true,
+	unix.AFS_FS_MAGIC: true, unix.OCFS2_SUPER_MAGIC: true,
+	0x01161970: true, // GFS2
+	0x0bd00bd0: true, // Lustre
+	0x47504653: true, // GPFS
+}
+
+// writerWatch learns from inotify which files were written and not closed since. It
+// needs only read permission, but knows nothing from before it began. (fsnotify does
+// not report closes.)
+type writerWatch struct {
+	mu     sync.Mutex
+	fd     int // -1: the kernel refused, or it is closed
+	dirs   map[int32]string
+	files  map[string]writers // by path
+	wanted func(name string) bool
+	buf    []byte
+	// openCookie is of the last rename of a file that was open.
+	openCookie uint32
+}
+
+// newWriterWatch remembers closed files only if their name is wanted.
+func newWriterWatch(wanted func(name string) bool) *writerWatch {
+	fd, err := unix.InotifyInit1(unix.IN_NONBLOCK | unix.IN_CLOEXEC)
+	if err != nil {
+		fd = -1
+	}
+	return &writerWatch{fd: fd, dirs: map[int32]string{}, files: map[string]writers{}, wanted: wanted, buf: make([]byte, 64<<10)}
+}
+
+// add watches dir. If it cannot, the writers of its files stay unknown.
+func (w *writerWatch) add(dir string) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.drain()
+	if w.fd < 0 {
+		return
+	}
+	const events = unix.IN_CREATE | unix.IN_MODIFY | unix.IN_CLOSE_WRITE | unix.IN_MOVE | unix.IN_DELETE | unix.IN_EXCL_UNLINK
+	if wd, err := unix.InotifyAddWatch(w.fd, dir, events); err == nil {
+		w.dirs[int32(wd)] = dir
+	}
+}
+
+// of is what is known of the writers of the file at path.
+func (w *writerWatch) of(path string) writers {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.drain()
+	return w.files[path]
+}
+
+func (w *writerWatch) close() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.drain()
+	if w.fd >= 0 {
+		_ = unix.Close(w.fd) // nothing was written to it
+		w.fd = -1
+	}
+}
+
+func (w *writerWatch) drain() {
+	for w.fd >= 0 {
+		n, err := unix.Read(w.fd, w.buf)
+		if err != nil || n == 0 {
+			return
+		}
+		for b := w.buf[:n]; len(b) >= unix.SizeofInotifyEvent; {
+			field := func(i int) uint32 { return binary.NativeEndian.Uint32(b[4*i:]) }
+			end := unix.SizeofInotifyEvent + int(field(3))
+			w.note(int32(field(0)), field(1), field(2), string(bytes.TrimRight(b[unix.SizeofInotifyEvent:end], "\x00")))
+			b = b[end:]
+		}
+	}
+}
+
+func (w *writerWatch) note(wd int32, mask, cookie uint32, name string) {
+	path := filepath.Join(w.dirs[wd], name)
+	switch {
+	case mask&unix.IN_Q_OVERFLOW != 0:
+		clear(w.files)
+	case mask&unix.IN_IGNORED != 0:
+		delete(w.dirs, wd)
+	case mask&unix.IN_ISDIR != 0:
+	case mask&unix.IN_MODIFY != 0, mask&unix.IN_MOVED_TO != 0 && cookie == w.openCookie:
+		w.files[path] = writersOpen
+	case mask&unix.IN_CREATE != 0:
+		w.files[path] = writersCreated
+	case mask&(unix.IN_CLOSE_WRITE|unix.IN_MOVED_TO) != 0 && w.wanted(name):
+		w.files[path] = writersNone
+	default:
+		if mask&unix.IN_MOVED_FROM != 0 && w.files[path] == writersOpen {
+			w.openCookie = cookie
+		}
+		delete(w.files, path)
+	}
+}

@@ -1,0 +1,3 @@
+// Package taildir is the TAILDIR source: it follows growing files through rotation
+// and truncation.
+package taildir

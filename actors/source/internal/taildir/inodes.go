@@ -1,0 +1,72 @@
+package taildir
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"github.com/sluicehq/sluice/actors/source/internal/fileio"
+)
+
+// inodeIndex finds files by inode whatever their names are: one that was renamed
+// away from the pattern may still hold unread lines. Each directory is read once
+// until the index is cleared, however many files are looked for.
+type inodeIndex map[string]*dirInodes
+
+type dirInodes struct {
+	dev   uint64
+	files map[uint64]found
+	err   error // files may be incomplete
+}
+
+// find looks for a regular file in dir. The device is not compared, because its
+// number can change with each mount.
+func (x inodeIndex) find(dir string, inode uint64) (found, bool) {
+	m, ok := x.read(dir).files[inode]
+	return m, ok
+}
+
+// deleted reports whether dir is there without the file. If dir cannot be read, or
+// another file system is mounted now, or none, nobody knows.
+func (x inodeIndex) deleted(dir string, id fileio.FileID) bool {
+	d := x.read(dir)
+	_, there := d.files[id.Inode]
+	return d.err == nil && d.dev == id.Dev && !there
+}
+
+func (x inodeIndex) read(dir string) *dirInodes {
+	d := x[dir]
+	if d == nil {
+		d = &dirInodes{files: map[uint64]found{}}
+		d.err = d.fill(dir)
+		x[dir] = d
+	}
+	return d
+}
+
+func (d *dirInodes) fill(dir string) error {
+	info, err := os.Stat(dir)
+	if err != nil {
+		return err
+	}
+	id, _ := fileio.IDOf(info)
+	d.dev = id.Dev
+	entries, err := os.ReadDir(dir)
+	for _, e := range entries {
+		if !e.Type().IsRegular() {
+			continue
+		}
+		info, statErr := e.Info()
+		if statErr != nil {
+			if !errors.Is(statErr, fs.ErrNotExist) {
+				err = statErr
+			}
+			continue
+		}
+		if id, ok := fileio.IDOf(info); ok {
+			d.files[id.Inode] = found{path: filepath.Join(dir, e.Name()), id: id, size: info.Size(), mtime: info.ModTime()}
+		}
+	}
+	return err
+}

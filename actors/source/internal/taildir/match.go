@@ -1,0 +1,208 @@
+package taildir
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/actors/source/interceptor"
+	"github.com/sluicehq/sluice/actors/source/internal/fileio"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// birth is when a file was made, in nanoseconds since 1970, and tells it from a later
+// one that has its inode. 0 where the file system does not say. Tests put that of
+// others here.
+var birth = birthOf
+
+// tailGroup is one file group: a directory and a pattern for the names in it.
+type tailGroup struct {
+	name      string
+	dir       string
+	match     interceptor.Matcher
+	recursive bool
+	headers   []header // of every record
+
+	listings map[string]*listing // by directory
+	refused  map[string]bool     // directories that cannot be read
+	log      *slog.Logger
+	counters *api.Counters
+	problems *api.Problems
+}
+
+type header struct{ key, value string }
+
+// listing is what matched in a directory when it was last read.
+type listing struct {
+	mtime time.Time // of the directory
+	read  time.Time
+	names []listed
+	dirs  []string
+
+	visited bool // by the listing under way; the others are gone
+}
+
+// listed is a directory's entry that matches by name.
+type listed struct {
+	path string
+	link bool // a symbolic link: changes of its target are not events of the directory
+}
+
+// found is a file that matches.
+type found struct {
+	path  string
+	id    fileio.FileID
+	size  int64
+	mtime time.Time
+	link  bool
+	group *tailGroup
+}
+
+func newTailGroup(settings topologies.Settings, name string, env api.Env) (*tailGroup, error) {
+	property := "filegroups." + name
+	pattern := settings.String(property)
+	if !filepath.IsAbs(pattern) {
+		settings.Fail(property, fmt.Sprintf("%q is no absolute path", pattern))
+		return nil, settings.Err()
+	}
+	// Only the last element is a pattern; a slash inside it is none.
+	cut := strings.LastIndexByte(pattern, '/')
+	match, err := interceptor.CompileJava(pattern[cut+1:])
+	if err != nil {
+		settings.Fail(property, "the file name's pattern: "+err.Error())
+		return nil, settings.Err()
+	}
+	g := &tailGroup{
+		name:      name,
+		dir:       filepath.Clean(pattern[:cut+1]),
+		match:     match,
+		recursive: settings.Bool("recursive"),
+		listings:  map[string]*listing{},
+		refused:   map[string]bool{},
+		log:       env.Log,
+		counters:  env.Counters,
+		problems:  new(api.Problems),
+	}
+	for _, key := range settings.Keys("headers." + name + ".") {
+		g.headers = append(g.headers, header{key, settings.String("headers." + name + "." + key)})
+	}
+	return g, nil
+}
+
+// list appends the files that match now. With cached, a directory whose time
+// has not changed is not read again.
+func (g *tailGroup) list(all []found, cached bool) ([]found, error) {
+	all, err := g.listDir(all, g.dir, cached)
+	maps.DeleteFunc(g.listings, func(_ string, l *listing) bool {
+		gone := !l.visited
+		l.visited = false
+		return gone
+	})
+	for dir := range g.refused {
+		if _, err := os.Lstat(dir); dir != g.dir && errors.Is(err, fs.ErrNotExist) {
+			g.readable(dir) // it was removed
+		}
+	}
+	return all, err
+}
+
+func (g *tailGroup) listDir(all []found, dir string, cached bool) ([]found, error) {
+	l, err := g.read(dir, cached)
+	if err != nil {
+		return all, err
+	}
+	l.visited = true
+	for _, e := range l.names {
+		info, err := os.Stat(e.path)
+		if err != nil || !info.Mode().IsRegular() {
+			continue // gone since, a directory, or nothing that can be tailed
+		}
+		id, ok := fileio.IDOf(info)
+		if !ok {
+			continue
+		}
+		all = append(all, found{path: e.path, id: id, size: info.Size(), mtime: info.ModTime(), link: e.link, group: g})
+	}
+	for _, sub := range l.dirs {
+		if all, err = g.listDir(all, sub, cached); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			g.unread(sub, err) // the others are read all the same
+		} else {
+			g.readable(sub) // it can be read, or has vanished
+		}
+	}
+	return all, nil
+}
+
+// refusedMax bounds how many directories are remembered.
+const refusedMax = 1000
+
+// unread counts that a directory cannot be read, and says so once.
+func (g *tailGroup) unread(dir string, err error) {
+	g.counters.EventReadFail.Add(1)
+	if g.refused[dir] || len(g.refused) >= refusedMax {
+		return
+	}
+	g.refused[dir] = true
+	g.problems.Report(g.name+" "+dir, fmt.Errorf("file group %s: %w", g.name, fileio.MissingDir(dir, err)))
+	g.log.Error("a directory cannot be read; its files wait", "directory", dir, "group", g.name, "err", err)
+}
+
+func (g *tailGroup) readable(dir string) {
+	if g.refused[dir] {
+		delete(g.refused, dir)
+		g.problems.Report(g.name+" "+dir, nil)
+	}
+}
+
+// read lists a directory, or answers the listing it has: a directory's time
+// changes with its names, but only as finely as the file system counts.
+func (g *tailGroup) read(dir string, cached bool) (*listing, error) {
+	info, err := os.Stat(dir)
+	if err != nil {
+		return nil, err
+	}
+	if l := g.listings[dir]; cached && l != nil && l.mtime.Equal(info.ModTime()) && l.read.Sub(l.mtime) > time.Second {
+		return l, nil
+	}
+	l := &listing{mtime: info.ModTime(), read: time.Now()}
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range entries {
+		path := filepath.Join(dir, e.Name())
+		switch {
+		case e.IsDir():
+			if g.recursive {
+				l.dirs = append(l.dirs, path)
+			}
+		case g.matches(e.Name()):
+			l.names = append(l.names, listed{path, e.Type()&fs.ModeSymlink != 0})
+		}
+	}
+	g.listings[dir] = l
+	return l, nil
+}
+
+// matches says whether a file's name matches. A pattern that takes too long to
+// be matched does not.
+func (g *tailGroup) matches(name string) bool {
+	ok, err := g.match.Full([]byte(name))
+	return ok && err == nil
+}
+
+// directories are all directories that were read.
+func (g *tailGroup) directories() []string {
+	var all []string
+	for dir := range g.listings {
+		all = append(all, dir)
+	}
+	return all
+}

@@ -1,0 +1,113 @@
+package taildir
+
+import (
+	"context"
+	"errors"
+	"syscall"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/actors/source/internal/fileio"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// ready opens f, sees whether it is still the file it was, and gives it its
+// stream. Files that cannot be read now are tried again at the next look.
+func (t *taildir) ready(ctx context.Context, f *tailFile) (bool, error) {
+	if err := t.open(f); err != nil {
+		if errors.Is(err, errReplaced) || errors.Is(err, syscall.ENOENT) {
+			t.relist = true
+		} else {
+			t.failed(f, "open", err)
+		}
+		return false, nil
+	}
+	rewritten, err := f.look(time.Now())
+	if err != nil {
+		t.failed(f, "read", err)
+		return false, nil
+	}
+	if rewritten {
+		t.begin(f)
+		if _, err := f.look(time.Now()); err != nil {
+			t.failed(f, "read", err)
+			return false, nil
+		}
+	}
+	if f.stream == "" && f.print.n > 0 {
+		if err := t.identify(ctx, f); err != nil {
+			if ctx.Err() != nil {
+				return false, err
+			}
+			t.failed(f, "read", err)
+			return false, nil
+		}
+	}
+	if f.stream == "" {
+		t.recovered(f)
+		t.book.forget(f.emptyName()) // the position it was expected to have
+		t.book.set(f.emptyName(), position{Inode: f.id.Inode, Path: f.path}, f.listed)
+	}
+	return f.stream != "", nil
+}
+
+// begin starts f from 0 in a new stream: it was truncated, or its inode holds
+// another file now.
+func (t *taildir) begin(f *tailFile) {
+	t.log.Info("file was cut or written anew; reading begins at its start", "file", f.path, "read", f.pos, "size", f.size)
+	old := f.stream
+	f.stream, f.pos, f.scanned, f.bounds, f.window = "", 0, 0, nil, fileio.ReadWindow{}
+	f.print, f.data, f.mtime = fingerprint{}, nil, time.Time{}
+	f.generation, f.split = f.generation+1, false
+	t.book.forget(f.emptyName())
+	if old != "" {
+		t.ended = append(t.ended, endedStream{old, t.book.forget(old)})
+	}
+}
+
+// endedStream is the stream of a file that was truncated, and the version of the
+// position file that no longer has its position.
+type endedStream struct {
+	name    string
+	version uint64
+}
+
+// forgetEnded drops the checkpoints of truncated files once the position file has
+// caught up. Without a checkpoint that file counts, so after a crash its old position
+// would skip the new lines.
+func (t *taildir) forgetEnded(ctx context.Context) error {
+	for len(t.ended) > 0 && t.book.reached(t.ended[0].version) {
+		if err := t.forgetStream(ctx, t.ended[0].name); err != nil {
+			return err
+		}
+		t.ended = t.ended[1:]
+	}
+	return nil
+}
+
+func (t *taildir) forgetStream(ctx context.Context, stream string) error {
+	return t.send(ctx, record.NewSlab(0), api.Checkpoint{Stream: stream, Gone: true})
+}
+
+// open opens f. When too many files are open, one that has been read to its
+// end is closed for it.
+func (t *taildir) open(f *tailFile) error {
+	if f.f == nil && t.opened >= t.openMax {
+		t.schedule.closeOne()
+	}
+	err := f.open()
+	if (errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)) && t.schedule.closeOne() {
+		err = f.open()
+	}
+	return err
+}
+
+// openLimit is how many files a source keeps open: half of what the process
+// may, for others need some too.
+func openLimit() int {
+	var limit syscall.Rlimit
+	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) != nil {
+		return 512
+	}
+	return int(min(limit.Cur/2, 1<<20))
+}

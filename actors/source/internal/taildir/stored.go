@@ -1,0 +1,373 @@
+package taildir
+
+import (
+	"context"
+	"maps"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/actors/source/internal/batching"
+	"github.com/sluicehq/sluice/actors/source/internal/fileio"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// awayMax is how many files that do not match any more, and are not deleted, keep
+// their position. The last to leave are kept.
+const awayMax = 1000
+
+// storedStream is what is stored of a file that is not followed.
+type storedStream struct {
+	name       string
+	id         fileio.FileID // when the stream began
+	generation int
+	at         []api.Checkpoint  // lowest first
+	tails      []fileio.Checksum // of those that have one
+	path       string            // "" where it cannot be read
+	print      fingerprint
+	born       int64     // see birth; 0 also where an older version stored it
+	left       time.Time // when the file went away; zero: in an earlier run
+}
+
+func newStoredStream(name string, at []api.Checkpoint) *storedStream {
+	s := &storedStream{name: name, at: at}
+	s.id, s.generation, _ = parseStream(name)
+	for i, c := range at {
+		d, print, err := parseTailData(c.Data)
+		if err != nil {
+			continue
+		}
+		if i == 0 {
+			s.path, s.print, s.born = d.Path, print, d.Born
+		}
+		if d.Tail.Len > 0 {
+			s.tails = append(s.tails, d.Tail)
+		}
+	}
+	return s
+}
+
+// heldBy reports whether the open file has the content that the stream was read from.
+func (s *storedStream) heldBy(f *tailFile) (bool, error) {
+	if s.path == "" || s.at[len(s.at)-1].Pos > uint64(f.size) {
+		return false, nil
+	}
+	if have, err := printOf(f.f, s.print.n); err != nil || have != s.print {
+		return false, ignoreEOF(err)
+	}
+	for _, tail := range s.tails {
+		if same, err := tail.Matches(f.f); !same {
+			return false, err
+		}
+	}
+	return true, nil
+}
+
+// deleted says whether a file that does not match any more is gone for good, as far
+// as can be told.
+func (f *tailFile) deleted(inodes inodeIndex) bool {
+	if f.f == nil {
+		return inodes.deleted(filepath.Dir(f.path), f.id)
+	}
+	info, err := f.f.Stat()
+	if err != nil {
+		return false
+	}
+	st, ok := info.Sys().(*syscall.Stat_t)
+	return ok && st.Nlink == 0
+}
+
+// known says whether anything is remembered of f.
+func (t *taildir) known(f *tailFile) bool {
+	_, ok := t.entryOf(f)
+	return ok || t.remembered(f.id.Inode) || len(t.renumbered(f)) > 0
+}
+
+// remembered says whether anything is stored of the inode, be it of an earlier
+// file.
+func (t *taildir) remembered(inode uint64) bool { return len(t.stored.byInode[inode]) > 0 }
+
+// expectedPos is where reading will probably go on in a file that was not opened yet.
+func (t *taildir) expectedPos(f *tailFile) int64 {
+	if entry, ok := t.entryOf(f); ok {
+		return entry.Pos
+	}
+	for _, s := range t.stored.byInode[f.id.Inode] {
+		if s.path == f.path {
+			return int64(s.at[0].Pos)
+		}
+	}
+	return f.pos
+}
+
+// entryOf is the position file's entry of f: inode and path have to agree.
+func (t *taildir) entryOf(f *tailFile) (position, bool) {
+	for _, p := range t.listed[f.id.Inode] {
+		if p.Path == f.path {
+			return p, true
+		}
+	}
+	return position{}, false
+}
+
+// dropEntries forgets the position file's entries whose files did not come within
+// the idle time: as with stored streams, their inodes may be other files' later.
+func (t *taildir) dropEntries() {
+	if len(t.listed) == 0 || t.started.IsZero() || time.Since(t.started) < t.idle {
+		return
+	}
+	followed := map[uint64]bool{}
+	for id := range t.files {
+		followed[id.Inode] = true
+	}
+	maps.DeleteFunc(t.listed, func(inode uint64, _ []position) bool { return !followed[inode] })
+}
+
+// identify finds out what is remembered of f, and gives it its stream.
+func (t *taildir) identify(ctx context.Context, f *tailFile) error {
+	s, pos, err := t.startOf(f)
+	if err != nil {
+		return err
+	}
+	tail, err := fileio.ChecksumBefore(f.f, pos)
+	if err != nil {
+		return err
+	}
+	delete(t.listed, f.id.Inode)
+	f.pos, f.scanned, f.window = pos, pos, fileio.NewReadWindow(tail)
+	if s != nil {
+		t.stored.remove(s)
+		f.stream, f.generation = s.name, s.generation
+		_, f.bounds = batching.Resume(s.at)
+	} else {
+		f.stream = t.freshStream(f)
+	}
+	f.remember()
+	t.book.set(f.stream, position{Inode: f.id.Inode, Pos: f.pos, Path: f.path}, f.listed)
+	t.book.forget(f.emptyName())
+	t.log.Debug("file is followed", "file", f.path, "stream", f.stream, "at", f.pos)
+	if s == nil && pos > 0 { // only a checkpoint tells later whether the file was rewritten
+		return t.send(ctx, record.NewSlab(0), f.checkpoint())
+	}
+	return nil
+}
+
+// startOf is where reading begins in f, and the stored stream that goes on there, if
+// any does.
+func (t *taildir) startOf(f *tailFile) (s *storedStream, pos int64, err error) {
+	candidates := t.storedOf(f)
+	if s, err = newestHeld(candidates, f); err != nil {
+		return nil, 0, err
+	}
+	if entry, ok := t.entryOf(f); ok && t.overrides(entry, candidates) {
+		// Flume starts again at 0 where its position lies behind the end.
+		if entry.Pos > f.size {
+			entry.Pos = 0
+		}
+		return nil, entry.Pos, nil
+	}
+	if s != nil {
+		return s, int64(s.at[0].Pos), nil
+	}
+	if len(candidates) > 0 {
+		t.log.Warn("file was truncated or rewritten while it was not followed; reading it from the start",
+			"file", f.path, "read", candidates[0].at[0].Pos, "size", f.size)
+		return nil, 0, nil
+	}
+	// A stream is named after its inode, so a new one takes the position over.
+	if s, err = newestHeld(t.renumbered(f), f); s != nil {
+		return nil, int64(s.at[0].Pos), nil
+	}
+	return nil, f.pos, err
+}
+
+// overrides says whether an entry of the position file counts before what is stored.
+// One that repeats a stored position adds nothing, and knows less of the content.
+func (t *taildir) overrides(entry position, stored []*storedStream) bool {
+	if !t.foreign {
+		return !t.remembered(entry.Inode)
+	}
+	return !slices.ContainsFunc(stored, func(s *storedStream) bool { return int64(s.at[0].Pos) == entry.Pos })
+}
+
+// newestHeld is the latest generation among streams whose content f has.
+func newestHeld(streams []*storedStream, f *tailFile) (best *storedStream, err error) {
+	for _, s := range streams {
+		if best != nil && s.generation <= best.generation {
+			continue
+		}
+		held, err := s.heldBy(f)
+		if err != nil {
+			return nil, err
+		}
+		if held {
+			best = s
+		}
+	}
+	return best, nil
+}
+
+// storedOf lists the stored streams that may be of the file: of its inode and birth.
+// Device numbers may change with a boot; then the birth or the directory has to agree.
+// With Flume's defects the path has to.
+func (t *taildir) storedOf(f *tailFile) (streams []*storedStream) {
+	for _, s := range t.stored.byInode[f.id.Inode] {
+		switch {
+		case s.born != 0 && s.born != f.born:
+		case t.compat && f.listed && s.path != f.path:
+		case s.id.Dev != f.id.Dev && s.born == 0 && filepath.Dir(s.path) != filepath.Dir(f.path):
+		default:
+			streams = append(streams, s)
+		}
+	}
+	return streams
+}
+
+// renumbered lists the streams of f's path on another device: a volume that was
+// copied, or a file system without stable inode numbers.
+func (t *taildir) renumbered(f *tailFile) (streams []*storedStream) {
+	for _, s := range t.stored.byPath[f.path] {
+		if s.id.Dev != f.id.Dev && len(s.tails) > 0 {
+			streams = append(streams, s)
+		}
+	}
+	return streams
+}
+
+// freshStream is a name that no stored stream and no earlier life of the inode
+// has: what is emitted under a stored one counts as stored up to its position.
+func (t *taildir) freshStream(f *tailFile) string {
+	if least, ok := t.lives[f.id.Inode]; ok {
+		f.generation = max(f.generation, least)
+		t.lives[f.id.Inode] = f.generation + 1
+	}
+	for {
+		name := f.streamName()
+		if t.stored.byName[name] == nil {
+			return name
+		}
+		f.generation++
+	}
+}
+
+// leave stops following a file that does not match any more. Its position is kept
+// for the case that it comes back, if its birth will tell it from the next one with
+// its inode.
+func (t *taildir) leave(ctx context.Context, f *tailFile) error {
+	delete(t.files, f.id)
+	f.dirty = false
+	t.recovered(f)
+	if f.pos < f.size {
+		t.log.Warn("file was removed before it was read to its end", "file", f.path, "read", f.pos, "size", f.size)
+	}
+	if t.byPath[f.path] == f {
+		delete(t.byPath, f.path)
+	}
+	if f.stream == "" {
+		t.book.forget(f.emptyName())
+		return nil
+	}
+	t.book.forget(f.stream)
+	if f.born == 0 || f.deleted(t.inodes) {
+		f.close() // a deleted file takes up the disk while it is open, and the channel may be full
+		return t.forgetStream(ctx, f.stream)
+	}
+	at := []api.Checkpoint{f.checkpoint()}
+	for _, pos := range f.bounds {
+		at = append(at, api.Checkpoint{Stream: f.stream, Pos: pos})
+	}
+	s := newStoredStream(f.stream, at)
+	s.left = time.Now()
+	t.stored.add(s)
+	return nil
+}
+
+// dropOrphans handles stored streams whose file does not match any more: one
+// that was renamed away while nobody looked is read to its end. After the idle
+// time those of deleted files, and where the birth is not known, are forgotten, and of
+// the others all but awayMax.
+func (t *taildir) dropOrphans(ctx context.Context) error {
+	late := time.Since(t.started) >= t.idle
+	var gone, away []*storedStream
+	for _, s := range t.stored.byName {
+		f := t.files[s.id]
+		if f == nil && s.left.IsZero() {
+			f = t.adopt(s)
+		}
+		there := t.byPath[s.path]
+		switch {
+		case !late, f != nil && f.stream == "": // it is settled when the file is identified
+		case there != nil && there.stream == "" && there.dirty: // likewise; see renumbered
+		case f != nil, s.born == 0, s.left.IsZero() && t.inodes.deleted(filepath.Dir(s.path), s.id):
+			gone = append(gone, s)
+		default:
+			if s.left.IsZero() {
+				s.left = t.started
+			}
+			away = append(away, s)
+		}
+	}
+	if n := len(away) - awayMax; n > 0 {
+		slices.SortFunc(away, func(x, y *storedStream) int { return x.left.Compare(y.left) })
+		gone = append(gone, away[:n]...)
+	}
+	for _, s := range gone {
+		t.log.Info("file is gone; its position is forgotten", "file", s.path)
+		t.stored.remove(s)
+		if err := t.forgetStream(ctx, s.name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// adopt looks for the file of a stream in its directory and returns it, or nil. One
+// that was renamed away from the pattern is followed to its end.
+func (t *taildir) adopt(s *storedStream) *tailFile {
+	dir := filepath.Dir(s.path)
+	if f := t.byPath[s.path]; f != nil && f.id.Inode == s.id.Inode {
+		return f
+	}
+	i := slices.IndexFunc(t.groups, func(g *tailGroup) bool {
+		return dir == g.dir || g.recursive && strings.HasPrefix(s.path, g.dir+"/")
+	})
+	if i < 0 {
+		return nil
+	}
+	m, ok := t.inodes.find(dir, s.id.Inode) // after an error the next look tries again
+	if !ok {
+		return nil
+	}
+	if f := t.files[m.id]; f != nil {
+		return f
+	}
+	if !s.isAt(m) {
+		return nil // the inode is another file's, such as the compressed log
+	}
+	t.log.Info("file was renamed away from its pattern; it is read to its end", "from", s.path, "to", m.path)
+	m.group = t.groups[i]
+	f := t.discover(m, false)
+	f.listed, f.unlisted, f.rank = false, time.Now(), -1
+	t.book.forget(f.emptyName())
+	t.order = append(t.order, f)
+	t.schedule.draining = true
+	return f
+}
+
+// isAt tells by birth, or else by content, whether m is the file of the stream. One
+// that cannot be opened may be.
+func (s *storedStream) isAt(m found) bool {
+	f := &tailFile{id: m.id, path: m.path, size: m.size, opened: new(int)}
+	if f.open() != nil {
+		return m.id == s.id
+	}
+	defer f.close()
+	if s.born != 0 {
+		return s.born == f.born
+	}
+	held, _ := s.heldBy(f)
+	return held
+}

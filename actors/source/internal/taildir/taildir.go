@@ -1,0 +1,423 @@
+package taildir
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"math"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/actors/source/internal/batching"
+	"github.com/sluicehq/sluice/actors/source/internal/fileio"
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+const (
+	byteOffsetHeader = "byteoffset" // Flume's name
+	// gather is how long lines that come one by one may be gathered.
+	gather = 5 * time.Millisecond
+	// lookInterval is how often directories are looked at while files are read
+	// or the channel is full, lest a file comes and goes unseen.
+	lookInterval = time.Second
+)
+
+// taildir follows the files of directories. One goroutine does everything but
+// the emitting, so that it keeps an eye on the directories while the channel
+// is full.
+type taildir struct {
+	api.Problems
+	api.Readiness
+	log      *slog.Logger
+	counters *api.Counters
+	compat   bool
+
+	groups         []*tailGroup
+	batchSize      int
+	turnMax        int64 // batches of one file before the next has its turn
+	skipToEnd      bool
+	byteOffset     bool
+	fileHeaderKey  string // "" for none
+	idle           time.Duration
+	backoffStep    time.Duration
+	backoffMax     time.Duration
+	cachedMatching bool
+
+	positionFile string
+	writeEvery   time.Duration
+
+	stored  storedIndex           // until their file is found
+	ended   []endedStream         // of truncated files, until they can be forgotten
+	lives   map[uint64]int        // by inode: the first generation that no stream of an earlier run has
+	listed  map[uint64][]position // the position file's entries by inode
+	foreign bool                  // and they win
+	book    *positionBook
+
+	opened   int // files
+	openMax  int
+	files    map[fileio.FileID]*tailFile
+	order    []*tailFile // oldest change first
+	byPath   map[string]*tailFile
+	inodes   inodeIndex // as of the last listing
+	schedule tailSchedule
+	watch    *tailWatch
+	relist   bool      // a name came or went
+	started  time.Time // when everything had been listed for the first time
+	lastLook time.Time
+	polls    int       // in a row that found nothing
+	lastWake time.Time // by an event
+	digits   []byte    // of a header
+
+	emits chan emission
+	again *time.Ticker // of send; stopped unless that waits
+}
+
+// emission is a batch on its way to Emit.
+type emission struct {
+	batch *record.Slab
+	at    api.Checkpoint
+}
+
+func New(settings topologies.Settings, env api.Env) (api.Source, error) {
+	t, err := readTaildir(settings, env)
+	if err != nil {
+		return nil, err
+	}
+	if !env.ValidateOnly {
+		t.load(env)
+	}
+	return t, nil
+}
+
+// readTaildir checks the settings. It touches no file.
+func readTaildir(settings topologies.Settings, env api.Env) (*taildir, error) {
+	t := &taildir{
+		log:            env.Log,
+		counters:       env.Counters,
+		compat:         env.Compat,
+		batchSize:      max(1, settings.Int("batchSize")),
+		turnMax:        settings.Int64("maxBatchCount"),
+		skipToEnd:      settings.Bool("skipToEnd"),
+		byteOffset:     settings.Bool("byteOffsetHeader"),
+		idle:           settings.Duration("idleTimeout"),
+		backoffStep:    settings.Duration("backoffSleepIncrement"),
+		backoffMax:     settings.Duration("maxBackoffSleep"),
+		cachedMatching: settings.Bool("cachePatternMatching"),
+		stored:         newStoredIndex(),
+		inodes:         inodeIndex{},
+		writeEvery:     settings.Duration("writePosInterval"),
+		lives:          map[uint64]int{},
+		openMax:        openLimit(),
+		files:          map[fileio.FileID]*tailFile{},
+		byPath:         map[string]*tailFile{},
+		emits:          make(chan emission, 1),
+	}
+	if settings.Bool("fileHeader") {
+		t.fileHeaderKey = settings.String("fileHeaderKey")
+	}
+	if t.turnMax <= 0 {
+		t.turnMax = math.MaxInt64
+	}
+	names := slices.DeleteFunc(settings.List("filegroups"), func(name string) bool { return settings.String("filegroups."+name) == "" })
+	if len(names) == 0 {
+		settings.Fail("filegroups", "it names no group that has files: set filegroups.<name>")
+		return nil, settings.Err()
+	}
+	for _, name := range names {
+		g, err := newTailGroup(settings, name, env)
+		if err != nil {
+			return nil, err
+		}
+		g.problems = &t.Problems
+		t.groups = append(t.groups, g)
+	}
+	path, err := expandHome(settings.String("positionFile"))
+	if err != nil {
+		return nil, fmt.Errorf("%s: positionFile: %w", settings.Name(), err)
+	}
+	t.positionFile = path
+	return t, settings.Err()
+}
+
+// load takes up the checkpoints and the position file.
+func (t *taildir) load(env api.Env) {
+	for stream, at := range env.Checkpoints {
+		if id, generation, ok := parseStream(stream); ok && len(at) > 0 {
+			t.stored.add(newStoredStream(stream, at))
+			t.lives[id.Inode] = max(t.lives[id.Inode], generation+1)
+		}
+	}
+	wrote := fileio.OpenOwnWrites(env.Dir, "taildir-position.sha256")
+	entries, foreign := loadPositions(t.positionFile, wrote, t.log)
+	// Without the hashes nobody can tell who wrote the file; what is stored is
+	// exact, and the file may lag behind it.
+	t.foreign = foreign && (wrote.Known || len(t.stored.byName) == 0)
+	t.listed = map[uint64][]position{}
+	for _, p := range entries {
+		t.listed[p.Inode] = append(t.listed[p.Inode], p)
+	}
+	t.book = newPositionBook(t.positionFile, t.writeEvery, wrote, t.log)
+}
+
+func (t *taildir) Settled(at api.Checkpoint) { t.book.settle(at) }
+
+func (t *taildir) Run(ctx context.Context, out api.Out) error {
+	t.watch = newTailWatch(t.log)
+	defer t.watch.close()
+	defer t.closeAll()
+	stop, done := make(chan struct{}), make(chan struct{}, 2)
+	beside := func(do func()) {
+		defer api.Recover(ctx)
+		defer func() { done <- struct{}{} }()
+		do()
+	}
+	go beside(func() { t.emitAll(ctx, out) })
+	go beside(func() { t.book.run(stop) })
+	err := t.follow(ctx)
+	close(t.emits)
+	close(stop)
+	<-done
+	<-done
+	if ctx.Err() != nil {
+		return nil
+	}
+	return err
+}
+
+// emitAll hands the batches on in order, and drops them once ctx has ended:
+// they are read again at the next start.
+func (t *taildir) emitAll(ctx context.Context, out api.Out) {
+	for e := range t.emits {
+		t.book.taking()
+		if out.Emit(ctx, e.batch, e.at) != nil {
+			t.book.refused()
+			for e := range t.emits {
+				e.batch.Release()
+			}
+			return
+		}
+	}
+}
+
+// follow reads whatever there is, and waits for more, until ctx ends.
+func (t *taildir) follow(ctx context.Context) error {
+	if err := t.list(); err != nil {
+		return err
+	}
+	t.SetReady()
+	if err := t.dropOrphans(ctx); err != nil {
+		return err
+	}
+	t.book.open()
+	for ctx.Err() == nil {
+		read := false
+		for _, f := range t.schedule.round() {
+			if ctx.Err() != nil {
+				return nil
+			}
+			if !f.dirty {
+				continue
+			}
+			n, err := t.turn(ctx, f, false)
+			if err != nil {
+				return err
+			}
+			read = read || n > 0
+		}
+		if err := t.retire(ctx); err != nil {
+			return err
+		}
+		if err := t.forgetEnded(ctx); err != nil {
+			return err
+		}
+		if read {
+			t.polls = 0
+			if t.lookDue(t.relist) {
+				if err := t.look(ctx, false); err != nil {
+					return err
+				}
+			}
+			if len(t.schedule.due) > 0 {
+				continue
+			}
+		}
+		if err := t.wait(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// send puts a batch on its way. While that takes long it looks after the
+// directories.
+func (t *taildir) send(ctx context.Context, batch *record.Slab, at api.Checkpoint) error {
+	select {
+	case t.emits <- emission{batch, at}:
+		return nil
+	default:
+	}
+	if t.again == nil {
+		t.again = time.NewTicker(lookInterval)
+	} else {
+		t.again.Reset(lookInterval)
+	}
+	defer t.again.Stop()
+	for {
+		select {
+		case t.emits <- emission{batch, at}:
+			return nil
+		case <-ctx.Done():
+			batch.Release()
+			return ctx.Err()
+		case <-t.again.C:
+			// What came since is opened: it may be deleted or renamed before the
+			// channel takes anything again.
+			if t.lookDue(true) {
+				_ = t.list()
+			}
+		}
+	}
+}
+
+// turn reads f until its end or until the next file has its turn, and says how
+// many records there were. With flush a last line without newline counts.
+func (t *taildir) turn(ctx context.Context, f *tailFile, flush bool) (read int, err error) {
+	f.dirty = false
+	defer func() {
+		t.schedule.rested(f)
+		if f.f != nil {
+			t.schedule.retireBy(f.quietSince().Add(t.idle))
+		}
+	}()
+	if ok, err := t.ready(ctx, f); !ok || err != nil {
+		return 0, err
+	}
+	for n := int64(0); ; n++ {
+		if n >= t.turnMax {
+			t.schedule.wake(f)
+			return read, nil
+		}
+		from := f.pos
+		batch, cut, err := f.next(t.batchSize, flush)
+		if err != nil {
+			t.failed(f, "read", err)
+			return read, nil
+		}
+		t.recovered(f)
+		if batch == nil {
+			return read, nil
+		}
+		if f.outgrown() {
+			batch.Release()
+			f.distrust() // the next look begins it anew
+			t.schedule.wake(f)
+			return read, nil
+		}
+		if cut {
+			t.counters.Truncated.Add(1)
+			t.log.Warn("a line is too long for one record and becomes several", "file", f.path, "at", from, "bytes", batching.LineMax)
+		}
+		now := time.Now()
+		f.grew = now
+		batch.SetTime(now.UnixMilli())
+		t.dress(batch, f, from)
+		read += batch.Len()
+		if err := t.send(ctx, batch, f.checkpoint()); err != nil {
+			return read, err
+		}
+		if t.lookDue(false) {
+			if err := t.look(ctx, false); err != nil {
+				return read, err
+			}
+		}
+	}
+}
+
+// dress gives the records their headers.
+func (t *taildir) dress(batch *record.Slab, f *tailFile, from int64) {
+	if t.byteOffset {
+		for i := range batch.Len() {
+			t.digits = strconv.AppendInt(t.digits[:0], from+int64(f.starts[i]), 10)
+			batch.SetHeader(i, byteOffsetHeader, t.digits)
+		}
+	}
+	for _, h := range f.group.headers {
+		batch.SetCommon(h.key, []byte(h.value))
+	}
+	if t.fileHeaderKey != "" {
+		batch.SetCommon(t.fileHeaderKey, []byte(f.path))
+	}
+}
+
+func (f *tailFile) checkpoint() api.Checkpoint {
+	return api.Checkpoint{Stream: f.stream, Pos: uint64(f.pos), Data: f.checkpointData()}
+}
+
+func (t *taildir) failed(f *tailFile, doing string, err error) {
+	t.counters.EventReadFail.Add(1)
+	if !f.failing {
+		f.failing = true
+		t.Report(f.emptyName(), err)
+		t.log.Error("file cannot be read now; it is tried again", "file", f.path, "doing", doing, "err", err)
+	}
+}
+
+func (t *taildir) recovered(f *tailFile) {
+	if f.failing {
+		f.failing = false
+		t.Report(f.emptyName(), nil)
+	}
+}
+
+// retire closes files that have been idle, after emitting what is left of
+// them, and follows those no more that do not match.
+func (t *taildir) retire(ctx context.Context) error {
+	now, s := time.Now(), &t.schedule
+	if s.nextRetire.IsZero() || now.Before(s.nextRetire) {
+		return nil
+	}
+	s.nextRetire = time.Time{}
+	clear(t.inodes)
+	for _, f := range slices.Clone(t.order) {
+		if f.dirty || f.f == nil && f.listed && f.pos >= f.size {
+			continue // a turn schedules the next look at it
+		}
+		quiet := f.quietSince()
+		if now.Sub(quiet) < t.idle {
+			s.retireBy(quiet.Add(t.idle))
+			continue
+		}
+		if f.f != nil || f.pos < f.size {
+			if _, err := t.turn(ctx, f, true); err != nil {
+				return err
+			}
+			if f.dirty || f.grew.After(quiet) && f.pos < f.size {
+				continue
+			}
+		}
+		if !f.listed {
+			if err := t.leave(ctx, f); err != nil {
+				return err
+			}
+		}
+		f.close()
+	}
+	t.order = slices.DeleteFunc(t.order, t.hasLeft)
+	s.prune()
+	// Files become idle one after the other; they are retired in groups.
+	if soonest := time.Now().Add(time.Duration(len(t.order)) * 10 * time.Microsecond); !s.nextRetire.IsZero() && s.nextRetire.Before(soonest) {
+		s.nextRetire = soonest
+	}
+	return nil
+}
+
+func (t *taildir) hasLeft(f *tailFile) bool { return t.files[f.id] != f }
+
+func (t *taildir) closeAll() {
+	for _, f := range t.files {
+		f.close()
+	}
+}
