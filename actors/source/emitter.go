@@ -8,6 +8,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/sluicehq/sluice/actors/backoff"
 	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -47,7 +48,7 @@ func (e *emitter) Emit(ctx context.Context, batch *record.Slab, at Checkpoint) e
 	e.ledger.begin(records)
 	e.Counters.EventReceived.Add(int64(records))
 	e.Counters.AppendBatchReceived.Add(1)
-	for pause := pauseMin; ; pause = min(2*pause, pauseMax) {
+	for attempt := 0; ; attempt++ {
 		batch.Retain() // for another try
 		p, err := e.shape(batch)
 		if err == nil {
@@ -58,7 +59,7 @@ func (e *emitter) Emit(ctx context.Context, batch *record.Slab, at Checkpoint) e
 		}
 		e.Counters.GenericProcessingFail.Add(1)
 		if !errors.Is(err, errPoisoned) {
-			if err = e.pause(ctx, err, pause); err == nil {
+			if err = e.pause(ctx, err, putBackoff.Delay(attempt)); err == nil {
 				continue
 			}
 		}
@@ -68,11 +69,8 @@ func (e *emitter) Emit(ctx context.Context, batch *record.Slab, at Checkpoint) e
 	}
 }
 
-// Times to wait before a batch that was refused is offered again.
-const (
-	pauseMin = 100 * time.Millisecond
-	pauseMax = 5 * time.Second
-)
+// putBackoff is the wait before a batch that was refused is offered again.
+var putBackoff = backoff.Policy{Min: 100 * time.Millisecond, Max: 5 * time.Second}
 
 // pause waits because of why, for all to see.
 func (e *emitter) pause(ctx context.Context, why error, d time.Duration) error {
@@ -157,7 +155,7 @@ func (e *emitter) putForEver(ctx context.Context, shares []share, at Checkpoint)
 		e.refuse(shares)
 		return ctx.Err()
 	}
-	for pause := pauseMin; ; pause = min(2*pause, pauseMax) {
+	for attempt := 0; ; attempt++ {
 		for _, s := range shares {
 			s.batch.Retain() // the put's own
 		}
@@ -168,7 +166,7 @@ func (e *emitter) putForEver(ctx context.Context, shares []share, at Checkpoint)
 		}
 		if ctx.Err() == nil {
 			e.Counters.ChannelWriteFail.Add(1)
-			err = e.pause(ctx, err, pause)
+			err = e.pause(ctx, err, putBackoff.Delay(attempt))
 		} else {
 			err = ctx.Err()
 		}

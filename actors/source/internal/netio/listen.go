@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/backoff"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/wait"
 )
@@ -24,9 +25,10 @@ const (
 	ConnectionsMax = 10_000
 	// handshakeMax bounds a TLS handshake.
 	handshakeMax = 10 * time.Second
-	// acceptPauseMax bounds the pause after a failed accept (no descriptors).
-	acceptPauseMax = time.Second
 )
+
+// acceptBackoff is the wait after a failed accept (no descriptors).
+var acceptBackoff = backoff.Policy{Min: 5 * time.Millisecond, Max: time.Second}
 
 // Endpoint is where a source listens, known once it does.
 type Endpoint struct {
@@ -104,7 +106,7 @@ func (s *TCPServer) Accept(ctx context.Context, ln net.Listener, handle func(con
 	defer ln.Close()
 	var handlers sync.WaitGroup
 	defer handlers.Wait()
-	pause := time.Duration(0)
+	failures := 0
 	for {
 		conn, err := ln.Accept()
 		switch {
@@ -116,7 +118,8 @@ func (s *TCPServer) Accept(ctx context.Context, ln net.Listener, handle func(con
 		case errors.Is(err, net.ErrClosed):
 			return fmt.Errorf("accept: %w", err)
 		case err != nil:
-			pause = min(max(2*pause, 5*time.Millisecond), acceptPauseMax)
+			pause := acceptBackoff.Delay(failures)
+			failures++
 			s.Log.Warn("accept failed", "err", err, "pause", pause)
 			wait.Sleep(ctx, pause)
 			continue
@@ -125,7 +128,7 @@ func (s *TCPServer) Accept(ctx context.Context, ln net.Listener, handle func(con
 			conn.Close()
 			continue
 		}
-		pause = 0
+		failures = 0
 		s.open.Add(1)
 		s.Counters.OpenConnections.Add(1)
 		handlers.Go(func() { defer api.Recover(ctx); s.run(ctx, conn, handle) })
