@@ -108,7 +108,7 @@ func ReadHead(r io.Reader) (Head, error) {
 	}
 	h := Head{binary.BigEndian.Uint32(b[:]), binary.BigEndian.Uint32(b[4:])}
 	if h.pieces > piecesMax {
-		return h, fmt.Errorf("%w: it has %d parts; is this an Avro client?", calls.ErrTooLarge, h.pieces)
+		return h, fmt.Errorf("%w: it has %d frames; is this an Avro client?", calls.ErrTooLarge, h.pieces)
 	}
 	return h, nil
 }

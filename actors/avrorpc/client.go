@@ -58,15 +58,15 @@ func (c *Client) Do(name string, add func(dst []byte) []byte, deadline time.Time
 	}
 	h, err := ReadHead(c.in)
 	if err != nil {
-		return Unknown, fmt.Errorf("no answer: %w", err)
+		return Unknown, fmt.Errorf("no response: %w", err)
 	}
 	if h.Serial != c.serial {
-		return Unknown, fmt.Errorf("the answer is to call %d, not to %d", h.Serial, c.serial)
+		return Unknown, fmt.Errorf("got the response to call %d, expected %d", h.Serial, c.serial)
 	}
 	reply := record.NewSlab(256)
 	defer reply.Release()
 	if _, err := ReadMessage(c.in, h, reply, replyMax); err != nil {
-		return Unknown, fmt.Errorf("half an answer: %w", err)
+		return Unknown, fmt.Errorf("incomplete response: %w", err)
 	}
 	return c.read(reply.Buffer())
 }
@@ -76,7 +76,7 @@ func (c *Client) read(message []byte) (Status, error) {
 		var m match
 		rest, err := matchSchema.Decode(message, &m)
 		if err != nil {
-			return Unknown, fmt.Errorf("the answer to the handshake: %w", err)
+			return Unknown, fmt.Errorf("invalid handshake response: %w", err)
 		}
 		if m.Match == "NONE" {
 			return Unknown, errors.New("the server does not speak the protocol of Flume's avro source")
@@ -86,16 +86,16 @@ func (c *Client) read(message []byte) (Status, error) {
 	var a answer
 	rest, err := answerSchema.Decode(message, &a)
 	if err != nil {
-		return Unknown, fmt.Errorf("an answer: %w", err)
+		return Unknown, fmt.Errorf("invalid response: %w", err)
 	}
 	n, used := binary.Varint(rest) // a status, or the kind of the error
 	if used <= 0 {
-		return Unknown, errors.New("an answer without a status")
+		return Unknown, errors.New("response has no status")
 	}
 	if !a.Failed {
 		return Status(n), nil
 	}
 	size, more := binary.Varint(rest[used:])
 	text := rest[used+max(more, 0):]
-	return Unknown, fmt.Errorf("the server threw: %s", text[:min(max(0, size), int64(len(text)), shown)])
+	return Unknown, fmt.Errorf("server exception: %s", text[:min(max(0, size), int64(len(text)), shown)])
 }

@@ -98,7 +98,7 @@ func (s *Session) Read(h Head, into calls.Memory, limit int) (name string, args 
 	rest, err := callSchema.Decode(message, &c)
 	switch {
 	case err != nil:
-		return "", 0, fmt.Errorf("a call: %w", err)
+		return "", 0, fmt.Errorf("invalid request: %w", err)
 	case c.Name == "": // a client that asks for the handshake only
 		return "", 0, s.send()
 	}
@@ -110,7 +110,7 @@ func (s *Session) shake(message []byte) ([]byte, error) {
 	var o offer
 	rest, err := offerSchema.Decode(message, &o)
 	if err != nil {
-		return nil, fmt.Errorf("a handshake: %w", err)
+		return nil, fmt.Errorf("invalid handshake: %w", err)
 	}
 	text := protocol
 	m := match{Match: "BOTH"}

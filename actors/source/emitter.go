@@ -75,7 +75,7 @@ var putBackoff = backoff.Policy{Min: 100 * time.Millisecond, Max: 5 * time.Secon
 // pause waits because of why, for all to see.
 func (e *emitter) pause(ctx context.Context, why error, d time.Duration) error {
 	e.Tree.Note(e.self, stateBackoff, why.Error(), d)
-	e.Log.Warn("batch waits", "err", why, "retry", d)
+	e.Log.Warn("cannot put batch into its channels; retrying", "err", why, "retry", d)
 	select {
 	case <-time.After(d):
 		e.Tree.Note(e.self, stateRunning, "", 0)
@@ -132,7 +132,7 @@ func (e *emitter) forget(stream string) {
 	}
 	w.Done = func(err error) {
 		if err != nil {
-			e.Log.Warn("checkpoints not deleted", "stream", stream, "err", err)
+			e.Log.Warn("cannot delete checkpoints", "stream", stream, "err", err)
 		}
 	}
 	e.Spec.Store.Submit(w)

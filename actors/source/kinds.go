@@ -38,7 +38,7 @@ var makers = map[string]api.Factory{
 func New(settings topologies.Settings, env Env) (Source, error) {
 	kind := settings.Kind()
 	if kind == nil || makers[kind.Name] == nil {
-		return nil, fmt.Errorf("%s: no source of this kind", settings.Name())
+		return nil, fmt.Errorf("%s: unknown source type", settings.Name())
 	}
 	return makers[kind.Name](settings, env)
 }

@@ -71,7 +71,7 @@ func (e *emitter) splitRecord(batch *record.Slab, i int) (parts []*record.Slab) 
 	}
 	e.ledger.route(0, 0, len(parts)-1)
 	e.Counters.Truncated.Add(1)
-	e.Log.Warn("event is too large for a channel on disk and becomes several", "bytes", len(batch.Body(i)), "limit", batching.StoredBytesMax, "events", len(parts))
+	e.Log.Warn("event is too large for a durable channel; splitting it into several events", "bytes", len(batch.Body(i)), "limit", batching.StoredBytesMax, "events", len(parts))
 	return parts
 }
 

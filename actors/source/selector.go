@@ -73,7 +73,7 @@ func newSelector(settings topologies.Settings, channels []string, compat bool) (
 	case "load_balancing":
 		return newLoadBalancing(own)
 	}
-	return nil, fmt.Errorf("%s: selector.type: %q is none of replicating, multiplexing, load_balancing", settings.Name(), typ)
+	return nil, fmt.Errorf("%s: selector.type: %q is not one of replicating, multiplexing, load_balancing", settings.Name(), typ)
 }
 
 // selectorSettings are the settings of a selector and the channels they name.
@@ -92,7 +92,7 @@ func (s selectorSettings) channelList(property string) ([]int, error) {
 			if v, ok := s.Value(property); ok && v.Pos.Line != 0 {
 				place = v.Pos.String() + ": "
 			}
-			return nil, fmt.Errorf("%s%s: %s: %q is no channel of this source (it has %s)",
+			return nil, fmt.Errorf("%s%s: %s: %q is not a channel of this source (it has %s)",
 				place, s.Name(), property, name, strings.Join(s.channels, " "))
 		}
 		if !slices.Contains(list, at) {

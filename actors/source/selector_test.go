@@ -144,10 +144,10 @@ func TestASelectorNamesWhatItCannotUse(t *testing.T) {
 		want     string
 	}{
 		{[]string{"selector.type", "nope"}, "nope"},
-		{[]string{"selector.optional", "c9"}, `"c9" is no channel`},
-		{[]string{"selector.type", "multiplexing", "selector.mapping.a", "c9"}, `"c9" is no channel`},
+		{[]string{"selector.optional", "c9"}, `"c9" is not a channel`},
+		{[]string{"selector.type", "multiplexing", "selector.mapping.a", "c9"}, `"c9" is not a channel`},
 		{[]string{"selector.type", "multiplexing", "selector.mapping.a", ""}, "mapping.a"},
-		{[]string{"selector.type", "multiplexing", "selector.default", "c0,c1"}, `"c0,c1" is no channel`},
+		{[]string{"selector.type", "multiplexing", "selector.default", "c0,c1"}, `"c0,c1" is not a channel`},
 		{[]string{"selector.type", "load_balancing", "selector.policy", "x"}, "policy"},
 	} {
 		_, err := newSelector(topologies.SettingsOf("source", "netcat", pairs(c.settings)), []string{"c0", "c1"}, false)

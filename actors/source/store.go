@@ -93,7 +93,7 @@ func (e *emitter) bestEffort(optional []share) {
 		if err != nil {
 			e.ledger.lose(n, 0)
 			e.drop("optional channel "+c.Name(), n)
-			e.Log.Debug("optional channel took nothing", "channel", c.Name(), "err", err)
+			e.Log.Debug("optional channel refused a batch; dropping its copy", "channel", c.Name(), "err", err)
 		}
 	}
 }

@@ -97,22 +97,22 @@ func (c *Client) answer() (Status, error) {
 	frame := record.NewSlab(256)
 	defer frame.Release()
 	if _, err := readFrame(c.in, frame, answerMax, func() error { return nil }); err != nil {
-		return Unknown, fmt.Errorf("no answer: %w", err)
+		return Unknown, fmt.Errorf("no response: %w", err)
 	}
 	s := &Session{frame: bytes.NewBuffer(frame.Buffer())}
 	s.call = protocol(c.compact, s.frame)
 	_, kind, serial, err := s.call.ReadMessageBegin(never)
 	switch {
 	case err != nil:
-		return Unknown, fmt.Errorf("an answer: %w", err)
+		return Unknown, fmt.Errorf("invalid response: %w", err)
 	case serial != c.serial:
-		return Unknown, fmt.Errorf("the answer is to call %d, not to %d", serial, c.serial)
+		return Unknown, fmt.Errorf("got the response to call %d, expected %d", serial, c.serial)
 	case kind == thrift.EXCEPTION:
 		thrown := thrift.NewTApplicationException(thrift.UNKNOWN_APPLICATION_EXCEPTION, "")
 		if err := thrown.Read(never, s.call); err != nil {
-			return Unknown, fmt.Errorf("an answer: %w", err)
+			return Unknown, fmt.Errorf("invalid response: %w", err)
 		}
-		return Unknown, fmt.Errorf("the server threw: %.500s", thrown.Error())
+		return Unknown, fmt.Errorf("server exception: %.500s", thrown.Error())
 	}
 	status := Unknown
 	err = s.fields(func(id int16, t thrift.TType) (bool, error) {

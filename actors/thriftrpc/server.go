@@ -56,10 +56,10 @@ func (s *Session) Read(into calls.Memory, limit int) (name string, err error) {
 	s.call = protocol(s.compact, s.frame)
 	name, kind, serial, err := s.call.ReadMessageBegin(never)
 	if err != nil {
-		return "", fmt.Errorf("a call: %w", err)
+		return "", fmt.Errorf("invalid request: %w", err)
 	}
 	if kind != thrift.CALL {
-		return "", fmt.Errorf("a message of type %d, which is no call", kind)
+		return "", fmt.Errorf("unexpected message type %d, expected a call", kind)
 	}
 	s.name, s.serial = name, serial
 	return name, nil
@@ -71,7 +71,7 @@ func (s *Session) at() int { return s.end - s.frame.Len() }
 // Events makes records of batch, the memory of the call, of its arguments.
 func (s *Session) Events(batch *record.Slab) error {
 	if s.name != calls.Append && s.name != calls.AppendBatch {
-		return fmt.Errorf("there is no call %.40q: Flume's thrift source has append and appendBatch", s.name)
+		return fmt.Errorf("unknown method %.40q: Flume's thrift source has append and appendBatch", s.name)
 	}
 	err := s.fields(func(id int16, t thrift.TType) (bool, error) {
 		switch {
@@ -80,7 +80,7 @@ func (s *Session) Events(batch *record.Slab) error {
 		case id == argument && s.name == calls.AppendBatch && t == thrift.LIST:
 			of, count, err := s.call.ReadListBegin(never)
 			if err != nil || of != thrift.STRUCT && count > 0 {
-				return true, errors.Join(err, errors.New("it wants a list of events"))
+				return true, errors.Join(err, errors.New("expected a list of events"))
 			}
 			for range count {
 				if err := s.event(batch); err != nil {
@@ -92,7 +92,7 @@ func (s *Session) Events(batch *record.Slab) error {
 		return false, nil
 	})
 	if err == nil && s.frame.Len() > 0 {
-		err = errors.New("something stands behind the events")
+		err = errors.New("unexpected data after the events")
 	}
 	return err
 }
@@ -139,7 +139,7 @@ func (s *Session) event(batch *record.Slab) error {
 		return false, nil
 	})
 	if err != nil {
-		return fmt.Errorf("no Flume event: %w", err)
+		return fmt.Errorf("invalid Flume event: %w", err)
 	}
 	batch.Mark(start, end)
 	for _, h := range s.headers {
@@ -154,7 +154,7 @@ func (s *Session) readHeaders() error {
 		return err
 	}
 	if count > 0 && (key != thrift.STRING || value != thrift.STRING) {
-		return errors.New("headers that are no strings")
+		return errors.New("headers must be strings")
 	}
 	for range count {
 		name, err := s.call.ReadString(never)

@@ -61,7 +61,7 @@ func readFrame(in io.Reader, into calls.Memory, limit int, before func() error) 
 	}
 	size := int(binary.BigEndian.Uint32(head[:]))
 	if size > limit {
-		return 0, fmt.Errorf("%w: a frame of %d bytes, the most is %d (or this is no framed Thrift)", calls.ErrTooLarge, size, limit)
+		return 0, fmt.Errorf("%w: frame of %d bytes exceeds the limit of %d; does the peer use Thrift's framed transport?", calls.ErrTooLarge, size, limit)
 	}
 	for left := size; left > 0; {
 		part := min(left, aPart)
@@ -69,7 +69,7 @@ func readFrame(in io.Reader, into calls.Memory, limit int, before func() error) 
 			return 0, err
 		}
 		if err := calls.Read(in, into, part); err != nil {
-			return 0, fmt.Errorf("half a frame: %w", err)
+			return 0, fmt.Errorf("incomplete frame: %w", err)
 		}
 		left -= part
 	}

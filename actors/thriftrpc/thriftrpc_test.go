@@ -112,7 +112,7 @@ const (
 
 func TestACallThatIsNoneOfFlumesIsRefused(t *testing.T) {
 	for message, want := range map[string]string{
-		one: "", ping: `there is no call "ping"`, half: "no Flume event", more: "behind the events",
+		one: "", ping: `unknown method "ping"`, half: "invalid Flume event", more: "after the events",
 	} {
 		conn := &script{in: bytes.NewReader(framed(message))}
 		session := thriftrpc.NewSession(conn, conn)

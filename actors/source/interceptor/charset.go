@@ -46,7 +46,7 @@ func CharsetNamed(name string) (*Charset, error) {
 	case "utf-32le", "utf-32-le":
 		return &Charset{name: "UTF-32LE", unit: 4}, nil
 	}
-	return nil, fmt.Errorf("character set %q is not supported (there are UTF-8, UTF-16, UTF-32, US-ASCII, ISO-8859-1, ISO-8859-15, windows-1252)", name)
+	return nil, fmt.Errorf("character set %q is not supported (use UTF-8, UTF-16, UTF-32, US-ASCII, ISO-8859-1, ISO-8859-15, windows-1252)", name)
 }
 
 func eightBit(name string, high func(i int) rune) *Charset {

@@ -59,7 +59,7 @@ func ParseDateFormat(pattern string, d Dialect, zone *time.Location) (*DateForma
 				n++
 			}
 			if strings.IndexByte(letters, c) < 0 {
-				return nil, fmt.Errorf("date pattern %q: letter %q at character %d means nothing", pattern, c, i+1)
+				return nil, fmt.Errorf("date pattern %q: unknown pattern letter %q at character %d; put literal text in single quotes", pattern, c, i+1)
 			}
 			f.parts = append(f.parts, datePart{letter: c, count: n})
 			i += n

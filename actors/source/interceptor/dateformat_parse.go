@@ -8,7 +8,7 @@ import (
 )
 
 // ErrDate is the error of Parse.
-var ErrDate = errors.New("does not look like the date pattern")
+var ErrDate = errors.New("does not match the date pattern")
 
 // Parse reads the whole of text. Parts that the pattern has not are those of
 // the first instant of 1970, or of 2000 where it has a month or day but no year
@@ -20,7 +20,7 @@ func (f *DateFormat) Parse(text string) (time.Time, error) {
 	}
 	t, ok := d.time(f)
 	if !ok {
-		return time.Time{}, fmt.Errorf("%q %w %s: there is no such time", text, ErrDate, f.pattern)
+		return time.Time{}, fmt.Errorf("%q %w %s: date or time is out of range", text, ErrDate, f.pattern)
 	}
 	return t, nil
 }

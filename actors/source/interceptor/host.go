@@ -27,7 +27,7 @@ func newHost(s topologies.Settings, env Env) (Interceptor, error) {
 	h := &host{header: s.String("hostHeader"), preserve: s.Bool("preserveExisting")}
 	value, err := localHost(s.Bool("useIP"))
 	if err != nil {
-		env.Log.Warn("this machine's name was not found", "interceptor", s.Name(), "used", value, "err", err)
+		env.Log.Warn("cannot resolve the local host name; using a fallback", "interceptor", s.Name(), "used", value, "err", err)
 	}
 	h.value = []byte(value)
 	return h, s.Err()

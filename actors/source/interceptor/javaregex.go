@@ -201,7 +201,7 @@ func (m *backtracking) Find(b []byte, at int, loc []int) ([]int, error) {
 	}
 	// A text with very many matches takes as long as one that never ends.
 	if m.find.MatchTimeout = matchTimeout - m.spent; m.find.MatchTimeout <= 0 {
-		return loc, fmt.Errorf("its matches take more than %v", matchTimeout)
+		return loc, fmt.Errorf("regex match timed out after %v", matchTimeout)
 	}
 	from, _ := slices.BinarySearch(m.starts, at)
 	began := time.Now()

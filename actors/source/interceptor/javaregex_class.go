@@ -130,7 +130,7 @@ func (t *translator) classItem() (set, error) {
 	case s != nil:
 		return s.or(t.fold(set{low, low})).or(set{'-', '-'}), nil
 	case high < low:
-		return nil, t.errorf("the range %c-%c runs backwards", low, high)
+		return nil, t.errorf("invalid range %c-%c: its start is after its end", low, high)
 	}
 	return t.fold(set{low, high}), nil
 }
@@ -160,7 +160,7 @@ func (t *translator) classRune() (rune, set, error) {
 // escaped reads a \x that is a character or a set of characters.
 func (t *translator) escaped() (rune, set, error) {
 	if t.at+1 >= len(t.in) {
-		return 0, nil, t.errorf("a backslash at the end")
+		return 0, nil, t.errorf("trailing backslash")
 	}
 	c, n := utf8.DecodeRuneInString(t.in[t.at+1:])
 	t.at += 1 + n
@@ -216,7 +216,7 @@ func (t *translator) hex(digits int) (rune, error) {
 	}
 	n, err := strconv.ParseUint(text, 16, 32)
 	if err != nil || n > unicode.MaxRune || used > len(rest) {
-		return 0, t.errorf("wants %d hexadecimal digits", digits)
+		return 0, t.errorf("expected %d hexadecimal digits", digits)
 	}
 	t.at += used
 	return rune(n), nil
@@ -230,7 +230,7 @@ func (t *translator) octal() (rune, set, error) {
 		digits++
 	}
 	if digits == 0 {
-		return 0, nil, t.errorf(`\0 wants octal digits`)
+		return 0, nil, t.errorf(`expected octal digits after \0`)
 	}
 	return n, nil, nil
 }
@@ -239,7 +239,7 @@ func (t *translator) octal() (rune, set, error) {
 func (t *translator) property() (set, error) {
 	rest := t.in[t.at:]
 	if rest == "" {
-		return nil, t.errorf(`\p wants a name`)
+		return nil, t.errorf(`expected a property name after \p`)
 	}
 	name, used := rest[:1], 1
 	if rest[0] == '{' {
@@ -265,7 +265,7 @@ func (t *translator) property() (set, error) {
 		table = unicode.Scripts[plain]
 	}
 	if table == nil {
-		return nil, t.errorf(`\p{%s} is not known`, name)
+		return nil, t.errorf(`unknown property \p{%s}`, name)
 	}
 	t.at += used
 	return t.fold(tableSet(table)), nil

@@ -116,7 +116,7 @@ func TestFullMatchesTheWholeTextOnly(t *testing.T) {
 func TestABadPatternIsRefusedWithItsPlace(t *testing.T) {
 	for pattern, want := range map[string]string{
 		`(a`: "missing closing )", `a)`: "character 2", `[a`: "missing closing ]", `*a`: "nothing to repeat",
-		`a\`: "backslash", `\p{Nope}`: "Nope", `é[z-a]`: "character 6", `(a)\2`: "no such group", `(?U)a`: "flag",
+		`a\`: "backslash", `\p{Nope}`: "Nope", `é[z-a]`: "character 6", `(a)\2`: "undefined group", `(?U)a`: "flag",
 		`a**`: "nothing to repeat", `x{`: "repetition", `\y`: `\y`,
 	} {
 		_, err := interceptor.CompileJava(pattern)

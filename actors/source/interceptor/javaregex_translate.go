@@ -194,7 +194,7 @@ func (t *translator) group() error {
 	case strings.HasPrefix(rest, "?<"):
 		name, _, ok := strings.Cut(rest[2:], ">")
 		if !ok || !isName(name) {
-			return t.errorf("a group's name is letters and digits between < and >")
+			return t.errorf("invalid group name: expected letters and digits between < and >")
 		}
 		if _, twice := t.names[name]; twice {
 			return t.errorf("group <%s> is defined twice", name)
@@ -265,7 +265,7 @@ func (t *translator) quantifier() error {
 	if t.in[t.at] == '{' {
 		n := strings.IndexByte(t.in[t.at:], '}')
 		if n < 0 || !isRepetition(t.in[t.at+1:t.at+n]) {
-			return t.errorf("a { that is no repetition is written \\{")
+			return t.errorf("invalid repetition; escape a literal { as \\{")
 		}
 		end = t.at + n + 1
 	}
@@ -305,7 +305,7 @@ func isRepetition(s string) bool {
 func (t *translator) escape() error {
 	rest := t.in[t.at+1:]
 	if rest == "" {
-		return t.errorf("a backslash at the end")
+		return t.errorf("trailing backslash")
 	}
 	switch c := rest[0]; {
 	case c == 'Q':
@@ -363,7 +363,7 @@ func (t *translator) backReference(rest string) error {
 		name, _, ok := strings.Cut(strings.TrimPrefix(rest[1:], "<"), ">")
 		n, known := t.names[name]
 		if !ok || !known {
-			return t.errorf("there is no group <%s> before this", name)
+			return t.errorf("backreference to undefined group <%s>", name)
 		}
 		t.at += len(`\k<>`) + len(name)
 		t.emit(`(?:\` + strconv.Itoa(n) + `)`)
@@ -375,7 +375,7 @@ func (t *translator) backReference(rest string) error {
 		used++
 	}
 	if n > t.groups {
-		return t.errorf(`\%d: there is no such group before this`, n)
+		return t.errorf(`backreference \%d to an undefined group`, n)
 	}
 	t.at += 1 + used
 	t.emit(`(?:\` + strconv.Itoa(n) + `)`)

@@ -76,14 +76,14 @@ func newExtraction(s topologies.Settings, prefix string) (extraction, error) {
 	own := s.Sub(prefix, kind)
 	out := extraction{header: own.String("name")}
 	if out.header == "" {
-		s.Fail(prefix+"name", "is missing: it names the header")
+		s.Fail(prefix+"name", "is missing: set the name of the header")
 		return extraction{}, s.Err()
 	}
 	if kind.Name != "millis" {
 		return out, nil
 	}
 	if own.String("pattern") == "" {
-		s.Fail(prefix+"pattern", "is missing: it says how the time is written")
+		s.Fail(prefix+"pattern", "is missing: set a date pattern, such as yyyy-MM-dd HH:mm:ss")
 		return extraction{}, s.Err()
 	}
 	var err error
@@ -144,7 +144,7 @@ func (r *regexExtractor) setMillis(batch *record.Slab, i int, out *extraction, t
 	}
 	if r.unread.Add(1); !r.toldTime {
 		r.toldTime = true
-		r.log.Warn("a time cannot be read and its header is left out", "interceptor", r.name, "err", err)
+		r.log.Warn("cannot parse timestamp; header not set", "interceptor", r.name, "err", err)
 	}
 	return nil
 }

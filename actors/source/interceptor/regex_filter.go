@@ -54,6 +54,6 @@ type slow struct {
 func (s *slow) note(err error) {
 	if !s.told {
 		s.told = true
-		s.log.Warn("a record took too long to match and passes unchanged", "interceptor", s.name, "err", err)
+		s.log.Warn("regex match timed out; event passes unchanged", "interceptor", s.name, "err", err)
 	}
 }

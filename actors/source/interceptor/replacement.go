@@ -69,7 +69,7 @@ func groupReference(text string, m Matcher) (group int, rest string, err error) 
 		return group, rest, nil
 	}
 	if text == "" || text[0] < '0' || text[0] > '9' {
-		return 0, "", errors.New(`a dollar sign that is no group is written \$`)
+		return 0, "", errors.New(`invalid group reference; escape a literal $ as \$`)
 	}
 	group, rest = int(text[0]-'0'), text[1:]
 	if group > m.Groups() {

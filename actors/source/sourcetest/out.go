@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -69,7 +69,7 @@ func (o *Out) Emit(ctx context.Context, batch *record.Slab, at source.Checkpoint
 	return nil
 }
 
-// Store keeps batch; it answers channel.ErrFull while the channel is full.
+// Store keeps batch; it answers api.ErrChannelFull while the channel is full.
 func (o *Out) Store(ctx context.Context, batch *record.Slab) error {
 	defer batch.Release()
 	o.mu.Lock()
@@ -80,7 +80,7 @@ func (o *Out) Store(ctx context.Context, batch *record.Slab) error {
 	case o.full:
 		o.refused++
 		o.notify()
-		return channel.ErrFull
+		return api.ErrChannelFull
 	}
 	o.keep(batch, source.Checkpoint{}, true)
 	return nil

@@ -57,7 +57,7 @@ func newAvroDeserializer(d *Deserializing, f SpooledFile) (Deserializer, error) 
 		return nil, fmt.Errorf("Avro container: %w", err)
 	}
 	if a.schema, err = avro.Parse(string(meta["avro.schema"]), avro.WithLaxNames(nil)); err != nil {
-		return nil, fmt.Errorf("Avro container: its schema: %w", err)
+		return nil, fmt.Errorf("Avro container: schema: %w", err)
 	}
 	if a.codec, err = avroCodec(string(meta["avro.codec"])); err != nil {
 		return nil, fmt.Errorf("Avro container: %w", err)
@@ -91,7 +91,7 @@ func avroCodec(name string) (ocf.BoundedDecompressor, error) {
 	if b, ok := c.(ocf.BoundedDecompressor); ok {
 		return b, nil
 	}
-	return nil, fmt.Errorf("its codec %q is not supported", name)
+	return nil, fmt.Errorf("codec %q is not supported", name)
 }
 
 // readHeader reads up to the first block.
@@ -99,13 +99,13 @@ func (a *avroRecords) readHeader() (map[string][]byte, error) {
 	r := &countingReader{r: io.NewSectionReader(a.R, 0, min(a.Size, avroMetaMax))}
 	var magic [4]byte
 	if _, err := io.ReadFull(r, magic[:]); err != nil || magic != [4]byte{'O', 'b', 'j', 1} {
-		return nil, errors.New("it does not begin as one")
+		return nil, errors.New("bad magic bytes: not an Avro file")
 	}
 	meta := map[string][]byte{}
 	for {
 		n, err := binary.ReadVarint(r)
 		if err != nil {
-			return nil, fmt.Errorf("its header: %w", err)
+			return nil, fmt.Errorf("header: %w", err)
 		}
 		if n == 0 {
 			break
@@ -113,21 +113,21 @@ func (a *avroRecords) readHeader() (map[string][]byte, error) {
 		if n < 0 { // a block that tells its size
 			n = -n
 			if _, err := binary.ReadVarint(r); err != nil {
-				return nil, fmt.Errorf("its header: %w", err)
+				return nil, fmt.Errorf("header: %w", err)
 			}
 		}
 		for ; n > 0; n-- {
 			key, err := r.bytes()
 			if err != nil {
-				return nil, fmt.Errorf("its header: %w", err)
+				return nil, fmt.Errorf("header: %w", err)
 			}
 			if meta[string(key)], err = r.bytes(); err != nil {
-				return nil, fmt.Errorf("its header: %w", err)
+				return nil, fmt.Errorf("header: %w", err)
 			}
 		}
 	}
 	if _, err := io.ReadFull(r, a.marker[:]); err != nil {
-		return nil, fmt.Errorf("its header: %w", err)
+		return nil, fmt.Errorf("header: %w", err)
 	}
 	a.first = r.n
 	a.block.next = a.first
@@ -159,7 +159,7 @@ func (c *countingReader) bytes() ([]byte, error) {
 		return nil, err
 	}
 	if n < 0 || n > c.r.Size()-c.n {
-		return nil, fmt.Errorf("a length of %d at %d", n, c.n)
+		return nil, fmt.Errorf("invalid length %d at byte %d", n, c.n)
 	}
 	b := make([]byte, n)
 	_, err = io.ReadFull(c, b)
@@ -182,7 +182,7 @@ func (a *avroRecords) locate(at int64) (b avroBlock, err error) {
 	}
 	b = avroBlock{at: at, count: count, from: at + r.n}
 	if count < 0 || size < 0 || size > avroBlockMax || b.from+size+syncSize > a.Size {
-		return b, fmt.Errorf("block at %d: %d records in %d bytes do not fit", at, count, size)
+		return b, fmt.Errorf("block at %d: invalid header: %d records in %d bytes", at, count, size)
 	}
 	b.to = b.from + size
 	b.next = b.to + syncSize
@@ -191,7 +191,7 @@ func (a *avroRecords) locate(at int64) (b avroBlock, err error) {
 		return b, err
 	}
 	if marker != a.marker {
-		return b, fmt.Errorf("block at %d: no marker behind it", at)
+		return b, fmt.Errorf("block at %d: sync marker is missing", at)
 	}
 	return b, nil
 }
@@ -213,7 +213,7 @@ func (a *avroRecords) load(at int64) error {
 	}
 	// Datums of no bytes at all cannot be told from a lie in the count.
 	if b.count > int64(len(data))+1<<16 {
-		return fmt.Errorf("block at %d: %d records in %d bytes", at, b.count, len(data))
+		return fmt.Errorf("block at %d: too many records: %d in %d bytes", at, b.count, len(data))
 	}
 	a.block, a.data, a.left = b, data, b.count
 	return nil

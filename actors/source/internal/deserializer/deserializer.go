@@ -65,7 +65,7 @@ func NewDeserializing(settings topologies.Settings) (*Deserializing, error) {
 	switch d.policy {
 	case "FAIL", "REPLACE", "IGNORE":
 	default:
-		settings.Fail("decodeErrorPolicy", fmt.Sprintf("%q is none of FAIL, REPLACE, IGNORE", d.policy))
+		settings.Fail("decodeErrorPolicy", fmt.Sprintf("%q is not one of FAIL, REPLACE, IGNORE", d.policy))
 	}
 	var err error
 	if d.charset, err = charsets.CharsetNamed(settings.String("inputCharset")); err != nil {
@@ -74,7 +74,7 @@ func NewDeserializing(settings topologies.Settings) (*Deserializing, error) {
 	typ := settings.String("deserializer")
 	kind, ok := kinds.Lookup(kinds.Deserializer, typ)
 	if !ok || deserializers[kind.Name] == nil {
-		settings.Fail("deserializer", fmt.Sprintf("there is no deserializer %q", typ))
+		settings.Fail("deserializer", fmt.Sprintf("unknown deserializer %q; use LINE, AVRO or BLOB", typ))
 		return nil, settings.Err()
 	}
 	d.Make = deserializers[kind.Name]
@@ -86,7 +86,7 @@ func NewDeserializing(settings topologies.Settings) (*Deserializing, error) {
 			d.lineMax = settings.Int("bufferMaxLineLength")
 		}
 		if d.lineMax = min(d.lineMax, batching.LineMax); d.lineMax < 1 {
-			own.Fail("maxLineLength", "a line has at least one character")
+			own.Fail("maxLineLength", "must be at least 1")
 		}
 		if d.output, err = charsets.CharsetNamed(own.String("outputCharset")); err != nil {
 			own.Fail("outputCharset", err.Error())
@@ -96,7 +96,7 @@ func NewDeserializing(settings topologies.Settings) (*Deserializing, error) {
 	case "blob":
 		d.blobMax = own.Int64("maxBlobLength")
 		if d.blobMax < 1 || d.blobMax > blobMost {
-			own.Fail("maxBlobLength", fmt.Sprintf("it has to lie between 1 and %d", blobMost))
+			own.Fail("maxBlobLength", fmt.Sprintf("must be between 1 and %d", blobMost))
 		}
 	}
 	return d, settings.Err()
@@ -152,4 +152,4 @@ func ShortRead(err error) error {
 }
 
 // ErrChanged says that a file was changed after it had been dropped.
-var ErrChanged = errors.New("it was changed while it was read")
+var ErrChanged = errors.New("file was modified while being read")

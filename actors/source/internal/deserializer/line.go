@@ -33,7 +33,7 @@ type MalformedError struct {
 }
 
 func (e *MalformedError) Error() string {
-	return fmt.Sprintf("the line at byte %d is not %s", e.pos, e.charset)
+	return fmt.Sprintf("the line at byte %d is not valid %s; check inputCharset and decodeErrorPolicy", e.pos, e.charset)
 }
 
 func newLineDeserializer(d *Deserializing, f SpooledFile) (Deserializer, error) {

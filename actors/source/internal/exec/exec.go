@@ -59,7 +59,7 @@ func New(settings topologies.Settings, env api.Env) (api.Source, error) {
 		compat:       env.Compat,
 	}
 	if !env.AllowExec {
-		return nil, fmt.Errorf("%s: commands of a configuration may not run here; --allow-exec allows them", settings.Name())
+		return nil, fmt.Errorf("%s: exec sources are disabled; start the node with --allow-exec", settings.Name())
 	}
 	command := settings.String("command")
 	if shell := settings.List("shell"); len(shell) > 0 {
@@ -68,7 +68,7 @@ func New(settings topologies.Settings, env api.Env) (api.Source, error) {
 		s.argv = strings.Fields(command) // there is no quoting
 	}
 	if strings.TrimSpace(command) == "" {
-		settings.Fail("command", "a command has to be given")
+		settings.Fail("command", "is missing: set the command to run")
 	}
 	var err error
 	if s.charset, err = charsets.CharsetNamed(settings.String("charset")); err != nil {
@@ -92,7 +92,7 @@ func (s *execSource) Run(ctx context.Context, out api.Out) error {
 		case err != nil:
 			s.Report("command", fmt.Errorf("run %q: %w", s.argv[0], err))
 			s.SetReady()
-			s.log.Error("command cannot be run; it is tried again", "command", s.argv, "err", err, "after", s.throttle)
+			s.log.Error("cannot start command; retrying", "command", s.argv, "err", err, "after", s.throttle)
 		}
 		wait.Sleep(ctx, s.throttle)
 	}
@@ -127,7 +127,7 @@ func (s *execSource) runOnce(ctx context.Context, out api.Out) error {
 		stderr.Close()
 		return err
 	}
-	s.log.Info("command runs", "command", s.argv, "pid", cmd.Process.Pid)
+	s.log.Info("command started", "command", s.argv, "pid", cmd.Process.Pid)
 	settled := make(chan struct{})
 	probation := time.AfterFunc(execProbation, func() {
 		defer close(settled)
@@ -153,12 +153,12 @@ func (s *execSource) runOnce(ctx context.Context, out api.Out) error {
 	cancel()
 	stderr.Close()
 	<-errorsRead
-	s.log.Info("command has ended", "command", s.argv, "state", cmd.ProcessState.String(), "err", err)
+	s.log.Info("command exited", "command", s.argv, "state", cmd.ProcessState.String(), "err", err)
 	if !probation.Stop() {
 		<-settled
 	}
 	if err != nil {
-		err = fmt.Errorf("command %q has failed: %w", s.argv[0], err)
+		err = fmt.Errorf("command %q failed: %w", s.argv[0], err)
 	}
 	if s.Report("command", err); s.restart {
 		s.SetReady()
@@ -210,7 +210,7 @@ func (s *execSource) readErrors(r io.Reader) {
 			return
 		}
 		if s.logStdErr {
-			s.log.Info("command says on its standard error", "line", string(line))
+			s.log.Info("command stderr", "line", string(line))
 		}
 	}
 }
@@ -259,7 +259,7 @@ func (s *execSource) readLines(ctx, storing context.Context, r *os.File, out api
 func (s *execSource) push(storing context.Context, c *lineCollector, out api.Out) {
 	n := min(c.count(), s.batchSize)
 	if !batching.HandOver(storing, out, c.batch(n), false, s.counters) {
-		s.log.Warn("lines of the command are lost: the source was stopped and the channel did not take them", "lines", n)
+		s.log.Warn("command output lost: the source stopped before the channel accepted it", "lines", n)
 	}
 	c.drop(n)
 }

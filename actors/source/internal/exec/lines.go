@@ -99,7 +99,7 @@ func (c *lineCollector) add(b []byte) {
 		b = b[n:]
 		if !c.split {
 			c.s.counters.Truncated.Add(1)
-			c.s.log.Warn("a line is too long for one record and becomes several", "bytes", batching.LineMax)
+			c.s.log.Warn("line exceeds the size limit; splitting it into several events", "bytes", batching.LineMax)
 		}
 		c.line()
 		c.split = true

@@ -41,7 +41,7 @@ func NewSeq(settings topologies.Settings, env api.Env) (api.Source, error) {
 	s.stream = seqStream
 	s.next, s.bounds = batching.Resume(env.Checkpoints[seqStream])
 	if s.next > 0 {
-		env.Log.Info("counting goes on where it stopped, where Flume begins at 0 again", "next", s.next)
+		env.Log.Info("resuming the sequence at its checkpoint (Flume would restart at 0)", "next", s.next)
 	}
 	return s, nil
 }

@@ -31,10 +31,10 @@ func NewStress(settings topologies.Settings, _ api.Env) (api.Source, error) {
 	// successful and the lower of the two limits holds.
 	s.total = min(endless(settings.Int64("maxTotalEvents")), endless(settings.Int64("maxSuccessfulEvents")))
 	if s.size < 0 {
-		settings.Fail("size", "a body cannot be shorter than 0 bytes")
+		settings.Fail("size", "must not be negative")
 	}
 	if s.size > batching.StoredBytesMax {
-		settings.Fail("size", fmt.Sprintf("a body has at most %d bytes", batching.StoredBytesMax))
+		settings.Fail("size", fmt.Sprintf("must be at most %d bytes", batching.StoredBytesMax))
 	}
 	return s, settings.Err()
 }

@@ -85,7 +85,7 @@ func (h *jsonHandler) charset(contentType string) (*interceptor.Charset, error) 
 	switch strings.ToLower(name) {
 	case "", "utf-8", "utf-16", "utf-32":
 	default:
-		return nil, refused(http.StatusInternalServerError, "character set %q: only UTF-8, UTF-16 and UTF-32 are read", name)
+		return nil, refused(http.StatusInternalServerError, "unsupported character set %q; use UTF-8, UTF-16 or UTF-32", name)
 	}
 	if name == "" && h.compat && strings.HasPrefix(media, "text/") {
 		name = "ISO-8859-1"

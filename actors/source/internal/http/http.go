@@ -62,7 +62,7 @@ func New(s topologies.Settings, env api.Env) (api.Source, error) {
 	}
 	kind, ok := kinds.Lookup(kinds.Handler, s.String("handler"))
 	if !ok {
-		s.Fail("handler", fmt.Sprintf("%q is neither json nor blob; handlers of your own cannot be loaded", s.String("handler")))
+		s.Fail("handler", fmt.Sprintf("%q is neither json nor blob; custom handlers are not supported", s.String("handler")))
 		return nil, s.Err()
 	}
 	h := &httpSource{
@@ -117,11 +117,11 @@ func (h *httpSource) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch r.Method {
 	case http.MethodPost, http.MethodGet, http.MethodHead:
 	case http.MethodTrace, http.MethodOptions:
-		http.Error(w, "this method is forbidden", http.StatusForbidden)
+		http.Error(w, "method is forbidden; send events with POST", http.StatusForbidden)
 		return
 	default:
 		w.Header().Set("Allow", "GET, POST")
-		http.Error(w, "events come by POST", http.StatusMethodNotAllowed)
+		http.Error(w, "method not allowed; send events with POST", http.StatusMethodNotAllowed)
 		return
 	}
 	err := h.take(w, r)
@@ -181,7 +181,7 @@ func (h *httpSource) count(err error) {
 func (h *httpSource) read(w http.ResponseWriter, r *http.Request, batch *netio.Charged) error {
 	limit := min(h.handler.limit(), httpMemoryMax-httpFirstBuffer) // more would be told to retry for ever
 	if r.ContentLength > limit {
-		return refused(http.StatusRequestEntityTooLarge, "a request may have %d bytes", limit)
+		return refused(http.StatusRequestEntityTooLarge, "request exceeds the limit of %d bytes; send smaller requests", limit)
 	}
 	var body io.Reader = http.MaxBytesReader(w, r.Body, limit)
 	switch encoding := strings.ToLower(r.Header.Get("Content-Encoding")); encoding {
@@ -194,7 +194,7 @@ func (h *httpSource) read(w http.ResponseWriter, r *http.Request, batch *netio.C
 		defer h.gzips.Put(unpack)
 		body = unpack
 	default:
-		return refused(http.StatusUnsupportedMediaType, "content encoding %q: only gzip is read", encoding)
+		return refused(http.StatusUnsupportedMediaType, "unsupported content encoding %q; use gzip or none", encoding)
 	}
 	deadlines := http.NewResponseController(w)
 	for extended := -httpBodyStep; ; {
@@ -204,13 +204,13 @@ func (h *httpSource) read(w http.ResponseWriter, r *http.Request, batch *netio.C
 		}
 		tail := batch.Tail(512)
 		if tail == nil {
-			return refused(http.StatusServiceUnavailable, "too many large requests at once")
+			return refused(http.StatusServiceUnavailable, "too many large requests at once; retry later")
 		}
 		n, err := body.Read(tail)
 		batch.Advance(n)
 		switch {
 		case int64(len(batch.Buffer())) > limit:
-			return refused(http.StatusRequestEntityTooLarge, "a request may have %d bytes", limit)
+			return refused(http.StatusRequestEntityTooLarge, "request exceeds the limit of %d bytes; send smaller requests", limit)
 		case err == io.EOF:
 			return nil
 		case err != nil:
@@ -232,9 +232,9 @@ func readError(err error, limit int64) error {
 	var timeout net.Error
 	switch {
 	case errors.As(err, &tooLarge):
-		return refused(http.StatusRequestEntityTooLarge, "a request may have %d bytes", limit)
+		return refused(http.StatusRequestEntityTooLarge, "request exceeds the limit of %d bytes; send smaller requests", limit)
 	case errors.As(err, &timeout) && timeout.Timeout():
-		return refused(http.StatusRequestTimeout, "the request took too long")
+		return refused(http.StatusRequestTimeout, "timed out reading the request")
 	}
 	return refused(http.StatusBadRequest, "read the request: %w", err)
 }

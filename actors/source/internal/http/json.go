@@ -19,7 +19,7 @@ const (
 
 // errNullEvent says that there is null where an event should be. Flume answers
 // it as a fault of its own, status 500.
-var errNullEvent = errors.New("null is no event")
+var errNullEvent = errors.New("an event is null or missing")
 
 // jsonEvents reads [{"headers":{…},"body":"…"}] from the buffer of a slab and
 // marks bodies and headers where they lie: escapes are resolved in place, so
@@ -49,12 +49,12 @@ func (j *jsonEvents) parse(slab *record.Slab, start, end int) error {
 	}
 	switch c := j.next(); {
 	case c == 0:
-		return fmt.Errorf("%w: there is nothing", errNullEvent)
+		return fmt.Errorf("%w: the request body is empty", errNullEvent)
 	case c != '[':
 		if j.literalIs("null") {
 			return errNullEvent
 		}
-		return j.errorf("an array of events begins with [")
+		return j.errorf("expected [ to start the array of events")
 	}
 	j.at++
 	if j.next() == ']' {
@@ -72,14 +72,14 @@ func (j *jsonEvents) parse(slab *record.Slab, start, end int) error {
 			j.at++
 			return j.finish()
 		default:
-			return j.errorf("after an event comes , or ]")
+			return j.errorf("expected , or ] after an event")
 		}
 	}
 }
 
 func (j *jsonEvents) finish() error {
 	if j.next() != 0 {
-		return j.errorf("nothing may follow the array")
+		return j.errorf("unexpected data after the array")
 	}
 	return nil
 }
@@ -157,7 +157,7 @@ func (j *jsonEvents) event() error {
 		if j.literalIs("null") {
 			return errNullEvent
 		}
-		return j.errorf("an event begins with {")
+		return j.errorf("expected { to start an event")
 	}
 	body := piece{}
 	j.headers = j.headers[:0]
@@ -210,7 +210,7 @@ func (j *jsonEvents) object(member func(name []byte) error) error {
 			j.at++
 			j.skip(">")
 		default:
-			return j.errorf("after a name comes a colon")
+			return j.errorf("expected : after a name")
 		}
 		j.next()
 		if err = member(j.b[name.start:name.end]); err != nil {
@@ -223,7 +223,7 @@ func (j *jsonEvents) object(member func(name []byte) error) error {
 			j.at++
 			return nil
 		default:
-			return j.errorf("after a value comes , or }")
+			return j.errorf("expected , or } after a value")
 		}
 	}
 }
@@ -233,7 +233,7 @@ func (j *jsonEvents) readHeaders() error {
 		return nil
 	}
 	if j.at >= len(j.b) || j.b[j.at] != '{' {
-		return j.errorf("headers are an object")
+		return j.errorf("headers must be an object")
 	}
 	return j.object(func(name []byte) error {
 		value, err := j.text()
@@ -243,7 +243,7 @@ func (j *jsonEvents) readHeaders() error {
 		key := j.name(name)
 		for _, h := range j.headers {
 			if h.name == key {
-				return j.errorf("header %q comes twice", key)
+				return j.errorf("duplicate header %q", key)
 			}
 		}
 		if len(j.headers) == jsonHeadersMax {

@@ -10,7 +10,7 @@ import (
 // where its content lies now. It is none for null.
 func (j *jsonEvents) text() (piece, error) {
 	if j.at >= len(j.b) {
-		return none, j.errorf("the text ends too early")
+		return none, j.errorf("unexpected end of input")
 	}
 	if c := j.b[j.at]; c == '"' || c == '\'' {
 		j.at++
@@ -24,7 +24,7 @@ func (j *jsonEvents) text() (piece, error) {
 		j.at++
 	}
 	if j.at == start {
-		return none, j.errorf("a text or a number should be here")
+		return none, j.errorf("expected a string or a number")
 	}
 	return piece{start, j.at}, nil
 }
@@ -64,7 +64,7 @@ func (j *jsonEvents) unescape(start, at int, quote byte) (piece, error) {
 		r, used := escaped(b[at+1:])
 		if used == 0 {
 			j.at = at
-			return none, j.errorf("an escape that is none")
+			return none, j.errorf("invalid escape sequence")
 		}
 		at += 1 + used
 		to += utf8.EncodeRune(b[to:at], r)

@@ -53,7 +53,7 @@ func New(s topologies.Settings, env api.Env) (api.Source, error) {
 	}
 	servers := s.String("kafka.bootstrap.servers")
 	if servers == "" {
-		s.Fail("kafka.bootstrap.servers", "want the brokers, host:port with commas")
+		s.Fail("kafka.bootstrap.servers", "is missing: set a comma-separated list of host:port")
 	}
 	topics, match := kafkaSubscription(s)
 	if err := s.Err(); err != nil {
@@ -96,7 +96,7 @@ func kafkaSubscription(s topologies.Settings) (topics []string, match func(strin
 	}
 	topics = splitCommas(s.String("kafka.topics"))
 	if len(topics) == 0 {
-		s.Fail("kafka.topics", "want the topics, with commas, or kafka.topics.regex")
+		s.Fail("kafka.topics", "is missing: set a comma-separated list of topics, or kafka.topics.regex")
 	}
 	for _, topic := range topics {
 		if err := controller.CheckName(topic); err != nil {
@@ -172,7 +172,7 @@ func (k *kafka) add(slab *record.Slab, r *kgo.Record) {
 		if i, err = slab.AddFlumeEvent(r.Value); err != nil {
 			// What is no Flume event is kept as it is: nothing is lost.
 			k.env.Counters.Malformed.Add(1)
-			k.env.Log.Debug("no Flume event", "topic", r.Topic, "partition", r.Partition, "offset", r.Offset, "err", err)
+			k.env.Log.Debug("record is not a Flume event; using its raw value", "topic", r.Topic, "partition", r.Partition, "offset", r.Offset, "err", err)
 			i = slab.Len()
 			slab.Append(r.Value)
 		}

@@ -120,11 +120,11 @@ func (s *TCPServer) Accept(ctx context.Context, ln net.Listener, handle func(con
 		case err != nil:
 			pause := acceptBackoff.Delay(failures)
 			failures++
-			s.Log.Warn("accept failed", "err", err, "pause", pause)
+			s.Log.Warn("cannot accept a connection; retrying", "err", err, "retry", pause)
 			wait.Sleep(ctx, pause)
 			continue
 		case s.open.Load() >= ConnectionsMax:
-			s.Log.Warn("too many connections", "limit", ConnectionsMax, "refused", conn.RemoteAddr().String())
+			s.Log.Warn("too many connections; refusing a new one", "limit", ConnectionsMax, "refused", conn.RemoteAddr().String())
 			conn.Close()
 			continue
 		}

@@ -135,10 +135,10 @@ func (a *avroSource) events(batch *record.Slab, name string, args int) error {
 	case calls.AppendBatch:
 		end, err = batch.MarkFlumeEvents(args)
 	default:
-		return fmt.Errorf("there is no call %.40q: Flume's avro source has append and appendBatch", name)
+		return fmt.Errorf("unknown method %.40q: Flume's avro source has append and appendBatch", name)
 	}
 	if err == nil && end != len(batch.Buffer()) {
-		err = errors.New("something stands behind the events")
+		err = errors.New("unexpected data after the events")
 	}
 	return err
 }

@@ -110,9 +110,9 @@ func TestWhatIsNoCallOfFlumeIsRefused(t *testing.T) {
 		args func([]byte) []byte
 		want string
 	}{
-		{"appendAll", events("x"), `there is no call "appendAll"`},
+		{"appendAll", events("x"), `unknown method "appendAll"`},
 		{"appendBatch", func(b []byte) []byte { return append(b, 2, 99) }, "no Flume event"},
-		{"append", func(b []byte) []byte { return append(b, 0, 2, 'x', 1) }, "behind the events"},
+		{"append", func(b []byte) []byte { return append(b, 0, 2, 'x', 1) }, "after the events"},
 	} {
 		var out sourcetest.Out
 		src, env := kindtest.Running(t, "avro", &out)

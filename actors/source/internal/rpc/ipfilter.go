@@ -28,16 +28,16 @@ func parseIPFilter(text string) (ipFilter, error) {
 		}
 		parts := strings.SplitN(strings.TrimSpace(rule), ":", 3)
 		if len(parts) != 3 || parts[0] != "allow" && parts[0] != "deny" || parts[1] != "ip" && parts[1] != "name" || parts[2] == "" {
-			return nil, fmt.Errorf("%q is no rule: want allow or deny, then ip or name, then a pattern, as in allow:ip:10.0.*", rule)
+			return nil, fmt.Errorf("invalid rule %q: expected allow or deny, then ip or name, then a pattern, as in allow:ip:10.0.*", rule)
 		}
 		r := ipRule{parts[0] == "allow", parts[1] == "name", parts[2]}
 		if _, err := path.Match(r.pattern, ""); err != nil {
-			return nil, fmt.Errorf("%q: the pattern is not closed", rule)
+			return nil, fmt.Errorf("invalid rule %q: malformed pattern", rule)
 		}
 		f = append(f, r)
 	}
 	if f == nil {
-		return nil, fmt.Errorf("is missing: ipFilter wants rules, as in allow:ip:127.*,deny:ip:*")
+		return nil, fmt.Errorf("is missing: ipFilter needs rules, as in allow:ip:127.*,deny:ip:*")
 	}
 	return f, nil
 }

@@ -43,7 +43,7 @@ func (r *rpcServer) Settled(api.Checkpoint) {}
 // left notes why a client's connection has ended.
 func (r *rpcServer) left(ctx context.Context, peer net.Addr, err error) {
 	if ctx.Err() == nil && !errors.Is(err, io.EOF) && !errors.Is(err, net.ErrClosed) {
-		r.Log.Warn("a client was cut off", "peer", peer.String(), "err", err)
+		r.Log.Warn("closing client connection after an error", "peer", peer.String(), "err", err)
 	}
 }
 
@@ -69,7 +69,7 @@ func (r *rpcServer) store(ctx context.Context, out api.Out, batch *record.Slab, 
 	batch.SetTime(time.Now().UnixMilli())
 	if err := out.Store(ctx, batch); err != nil {
 		if !r.refusing.Swap(true) && ctx.Err() == nil {
-			r.Log.Warn("events are refused; their senders keep them and try again", "events", events, "err", err)
+			r.Log.Warn("cannot store events; answering FAILED so that clients retry", "events", events, "err", err)
 		}
 		return false
 	}

@@ -24,7 +24,7 @@ func NewThrift(s topologies.Settings, env api.Env) (api.Source, error) {
 		return nil, err
 	}
 	if s.Bool("kerberos") {
-		s.Fail("kerberos", "sluice speaks no Kerberos; use ssl = true")
+		s.Fail("kerberos", "Kerberos is not supported; use ssl = true")
 	}
 	return &thriftSource{newRPCServer(netio.NewTCPServer(s.String("bind"), s.Int("port"), config, env))}, s.Err()
 }

@@ -75,7 +75,7 @@ func TestAThriftCallWithOneEvent(t *testing.T) {
 	event := "\x0d\x00\x01\x0b\x0b\x00\x00\x00\x01" + text("host") + text("h1") + "\x0b\x00\x02" + text("hello") + void
 	for _, c := range []struct{ name, call, want string }{
 		{"one event", "\x80\x01\x00\x01" + text("append") + "\x00\x00\x00\x07\x0c\x00\x01" + event + void, "append"},
-		{"no such call", "\x80\x01\x00\x01" + text("appendAll") + "\x00\x00\x00\x07" + void, `there is no call "appendAll"`},
+		{"no such call", "\x80\x01\x00\x01" + text("appendAll") + "\x00\x00\x00\x07" + void, `unknown method "appendAll"`},
 		{"no list of events", "\x80\x01\x00\x01" + text("appendBatch") + "\x00\x00\x00\x07\x0f\x00\x01\x08\x00\x00\x00\x01\x00\x00\x00\x05" + void, "a list of events"},
 		{"more events than there are", "\x80\x01\x00\x01" + text("appendBatch") + "\x00\x00\x00\x07\x0f\x00\x01\x0c\x7f\xff\xff\xff" + void, ""},
 	} {

@@ -150,7 +150,7 @@ func (s *spooldir) markDone() (gone []*spoolFile) {
 func (s *spooldir) synced(dirs map[string]bool) bool {
 	for dir := range dirs {
 		if err := fileio.SyncDir(dir); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			s.once("sync "+dir, "directory cannot be synced; positions in its files are kept", "dir", dir, "err", err)
+			s.once("sync "+dir, "cannot fsync directory; keeping the checkpoints of its files", "dir", dir, "err", err)
 			return false
 		}
 	}
@@ -182,10 +182,10 @@ func (s *spooldir) mark(f *spoolFile) bool {
 	switch {
 	case err == nil:
 		s.Report("marking", nil)
-		s.log.Info("file is done", "file", f.rel)
+		s.log.Info("file completed", "file", f.rel)
 		return true
 	case errors.Is(err, fs.ErrNotExist):
-		s.log.Warn("file is done and was taken away by somebody else", "file", f.rel)
+		s.log.Warn("file was read completely, but another process removed it before it was marked completed", "file", f.rel)
 		return true
 	case s.compat:
 		select {
@@ -204,7 +204,7 @@ func (s *spooldir) complete(f *spoolFile) error {
 		return err
 	}
 	if id, ok := fileio.IDOf(info); !ok || id != f.id {
-		return fmt.Errorf("another file has its name: %w", fs.ErrNotExist)
+		return fmt.Errorf("replaced by another file: %w", fs.ErrNotExist)
 	}
 	if !f.is(info) {
 		return deserializer.ErrChanged
@@ -228,7 +228,7 @@ func (s *spooldir) complete(f *spoolFile) error {
 		return s.root.Remove(f.movedTo)
 	}
 	if _, err := s.root.Lstat(f.rel + s.suffix); err == nil {
-		return fmt.Errorf("%s exists: the name was used before", f.rel+s.suffix)
+		return fmt.Errorf("%s already exists; spooled file names must be unique", f.rel+s.suffix)
 	}
 	if err := s.rename(f, file, f.rel+s.suffix); err != nil || !f.unknown {
 		return err
@@ -267,18 +267,18 @@ func (s *spooldir) moveAside(f *spoolFile, why error) bool {
 		err = os.Rename(from, to)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		s.log.Warn("file cannot be read and was taken away by somebody else", "file", f.rel, "why", why)
+		s.log.Warn("file could not be processed, and another process removed it", "file", f.rel, "why", why)
 		return true
 	}
 	if err != nil {
 		s.mu.Lock()
 		f.aside = why
 		s.mu.Unlock()
-		s.Report("marking", fmt.Errorf("%s can neither be marked as done nor moved aside: %w", f.rel, errors.Join(why, err)))
-		s.log.Error("file breaks the rules of the directory; it stays where it is and is not read", "file", f.rel, "why", why, "err", err)
+		s.Report("marking", fmt.Errorf("cannot mark %s completed or move it aside: %w", f.rel, errors.Join(why, err)))
+		s.log.Error("cannot process spooled file or move it aside; skipping it", "file", f.rel, "why", why, "err", err)
 		return false
 	}
-	s.log.Error("file breaks the rules of the directory; it was moved aside", "file", f.rel, "why", why, "to", to)
+	s.log.Error("cannot process spooled file; moved aside", "file", f.rel, "why", why, "to", to)
 	return true
 }
 
@@ -295,7 +295,7 @@ func (s *spooldir) writeMeta() {
 		err = s.wrote.Write(s.metaPath(), text)
 	}
 	if err != nil {
-		s.once("meta", "Flume's file of progress cannot be written; sluice's own positions are safe", "err", err)
+		s.once("meta", "cannot write Flume's tracker file; sluice's checkpoints are not affected", "err", err)
 		return
 	}
 	s.metaWritten = at

@@ -91,7 +91,7 @@ func (s *spooldir) inPlace() error {
 		return fmt.Errorf("spoolDir: %w", fileio.MissingDir(s.dir, err))
 	}
 	if open, err := s.root.Stat("."); err != nil || !os.SameFile(there, open) {
-		return errors.Join(fmt.Errorf("spoolDir: another directory is at %s now", s.dir), err)
+		return errors.Join(fmt.Errorf("spoolDir: %s was replaced by another directory", s.dir), err)
 	}
 	return nil
 }
@@ -113,7 +113,7 @@ func (s *spooldir) listDir(dir string) error {
 			// A directory below may vanish, or be closed to us.
 			if s.recursive && !strings.HasPrefix(e.Name(), ".") && !s.full(s.ignore, e.Name()) {
 				if err := s.listDir(rel); err != nil {
-					s.once("dir "+rel, "directory cannot be listed", "dir", rel, "err", err)
+					s.once("dir "+rel, "cannot list directory", "dir", rel, "err", err)
 				}
 			}
 			continue
@@ -144,7 +144,7 @@ func (s *spooldir) full(m interface {
 }, name string) bool {
 	ok, err := m.Full([]byte(name))
 	if err != nil {
-		s.once("pattern "+name, "pattern cannot be matched; it counts as not matching", "file", name, "err", err)
+		s.once("pattern "+name, "cannot match file name against the pattern; treating it as no match", "file", name, "err", err)
 	}
 	return ok
 }
@@ -156,7 +156,7 @@ func (s *spooldir) consider(rel string) {
 		return // gone since
 	}
 	if !info.Mode().IsRegular() {
-		s.once("type "+rel, "passed over: no regular file", "file", rel, "type", info.Mode().Type().String())
+		s.once("type "+rel, "skipping: not a regular file", "file", rel, "type", info.Mode().Type().String())
 		return
 	}
 	id, ok := fileio.IDOf(info)

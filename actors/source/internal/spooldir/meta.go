@@ -36,7 +36,7 @@ func parseFlumeMeta(text []byte) (m flumeMeta, err error) {
 	defer r.Close()
 	m.file = string(r.Metadata()["file"])
 	if m.file == "" {
-		return m, errors.New("it names no file")
+		return m, errors.New("no file name in its metadata")
 	}
 	for {
 		var rec struct {
@@ -50,7 +50,7 @@ func parseFlumeMeta(text []byte) (m flumeMeta, err error) {
 			return m, err
 		}
 		if rec.Offset < 0 {
-			return m, fmt.Errorf("it holds the offset %d", rec.Offset)
+			return m, fmt.Errorf("invalid offset %d", rec.Offset)
 		}
 		m.offset = rec.Offset
 	}
@@ -81,7 +81,7 @@ func loadFlumeMeta(path string, wrote *fileio.OwnWrites, log *slog.Logger) (m fl
 	case errors.Is(err, fs.ErrNotExist):
 		return m, false
 	case err != nil:
-		log.Warn("Flume's file of progress cannot be read", "err", err)
+		log.Warn("cannot read Flume's tracker file", "err", err)
 		return m, false
 	case len(text) == 0:
 		os.Remove(path)
@@ -94,9 +94,9 @@ func loadFlumeMeta(path string, wrote *fileio.OwnWrites, log *slog.Logger) (m fl
 		if os.Rename(path, aside) != nil {
 			aside = "nowhere"
 		}
-		log.Error("Flume's file of progress is damaged; its file is read from where sluice was, or from its start", "file", path, "err", err, "kept as", aside)
+		log.Error("Flume's tracker file is corrupt; resuming at sluice's checkpoint, or at the start of the file", "file", path, "err", err, "kept as", aside)
 		return m, false
 	}
-	log.Info("Flume's file of progress holds for its file", "file", m.file, "offset", m.offset)
+	log.Info("resuming at the offset in Flume's tracker file", "file", m.file, "offset", m.offset)
 	return m, true
 }

@@ -32,7 +32,7 @@ func (s *spooldir) readFile(ctx context.Context, out api.Out, f *spoolFile) erro
 		// end, whatever the data say.
 		if len(stored) == 1 && f.last.Pos > 0 && json.Unmarshal(f.last.Data, &d) == nil && (d.Done || d.Aside) {
 			if d.Aside {
-				f.aside = errors.New("it was so already when the source last ran")
+				f.aside = errors.New("rejected in an earlier run; see the log of that run")
 			}
 			delete(s.stored, f.stream)
 			s.finished(f)
@@ -62,7 +62,7 @@ func (s *spooldir) readFile(ctx context.Context, out api.Out, f *spoolFile) erro
 		return fmt.Errorf("%s: %w", f.rel, err)
 	}
 	if errors.Is(err, fs.ErrNotExist) {
-		s.log.Warn("file was taken away before it was read", "file", f.rel)
+		s.log.Warn("file was removed before it was read", "file", f.rel)
 		return s.drop(ctx, out, f)
 	}
 	return s.putAside(ctx, out, f, err)
@@ -114,7 +114,7 @@ func (s *spooldir) readRecords(ctx context.Context, out api.Out, f *spoolFile, s
 			return err
 		}
 		if !f.receipt.covers(f) {
-			s.log.Warn("file has changed since it was done; reading what is new", "file", f.rel, "from", delivered, "size", f.size)
+			s.log.Warn("file changed after it was completed; reading the new data", "file", f.rel, "from", delivered, "size", f.size)
 		}
 		next = max(next, delivered)
 	}
@@ -126,7 +126,7 @@ func (s *spooldir) readRecords(ctx context.Context, out api.Out, f *spoolFile, s
 	}
 	d, err := s.read.Make(s.read, deserializer.SpooledFile{R: file, Size: f.size, Compat: s.compat, Truncated: func(pos int64) {
 		s.counters.Truncated.Add(1)
-		s.once("long "+f.stream, "a line is longer than maxLineLength and becomes several records", "file", f.rel, "at", pos)
+		s.once("long "+f.stream, "line is longer than maxLineLength; splitting it into several events", "file", f.rel, "at", pos)
 	}})
 	if err != nil {
 		return err
@@ -235,7 +235,7 @@ func (s *spooldir) open(f *spoolFile) (*os.File, error) {
 		return nil, err
 	}
 	if !before.Mode().IsRegular() {
-		return nil, fmt.Errorf("it is no regular file (%v)", before.Mode().Type())
+		return nil, fmt.Errorf("not a regular file (%v)", before.Mode().Type())
 	}
 	file, err := s.root.OpenFile(f.rel, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {

@@ -191,13 +191,13 @@ func (s *spooldir) deliveredByMarker(f *spoolFile, marker fs.FileInfo) bool {
 	r, err := readReceipt(s.trackerPath(f.rel))
 	switch {
 	case err != nil:
-		s.once("marker "+f.rel, "marker cannot be read; its file counts as done", "file", f.rel, "err", err)
+		s.once("marker "+f.rel, "cannot read completion marker; treating the file as completed", "file", f.rel, "err", err)
 		return true
 	case r != nil && !r.covers(f):
 		f.receipt = r
 		return false
 	case r == nil && f.mtime.After(marker.ModTime()):
-		s.once("late "+f.stream, "file has changed since it was marked as done, and its marker does not say how far it was read; delete the marker to read it again",
+		s.once("late "+f.stream, "file changed after it was marked completed, and its marker has no offset; delete the marker to read it again",
 			"file", f.rel, "marker", s.trackerPath(f.rel))
 	}
 	s.list.marked[f.stream] = true

@@ -126,17 +126,17 @@ func New(settings topologies.Settings, env api.Env) (api.Source, error) {
 		fatal:       make(chan error, 1),
 	}
 	if s.dir == "" {
-		settings.Fail("spoolDir", "a directory has to be named")
+		settings.Fail("spoolDir", "is missing: set the directory to read")
 	}
 	var err error
 	if s.dir, err = filepath.Abs(s.dir); err != nil {
 		settings.Fail("spoolDir", err.Error())
 	}
 	if s.suffix == "" {
-		settings.Fail("fileSuffix", "a file that is done needs another name")
+		settings.Fail("fileSuffix", "must not be empty: completed files are renamed with it")
 	}
 	if strings.ContainsAny(s.suffix, "/\x00") || len(s.suffix) > 250 {
-		settings.Fail("fileSuffix", "it has to be a short end of a file name, without a slash")
+		settings.Fail("fileSuffix", "must be at most 250 bytes, without a slash or NUL")
 	}
 	s.trackerDir = settings.String("trackerDir")
 	if !filepath.IsAbs(s.trackerDir) {
@@ -177,7 +177,7 @@ func oneOf(settings topologies.Settings, name string, words ...string) string {
 			return w
 		}
 	}
-	settings.Fail(name, fmt.Sprintf("%q is none of %s", text, strings.Join(words, ", ")))
+	settings.Fail(name, fmt.Sprintf("%q is not one of %s", text, strings.Join(words, ", ")))
 	return words[0]
 }
 
@@ -223,7 +223,7 @@ func (s *spooldir) prepare() (err error) {
 	}
 	if !s.track {
 		if err := s.canary(); err != nil {
-			return fmt.Errorf("files cannot be made and deleted in spoolDir: %w", err)
+			return fmt.Errorf("cannot create and delete files in spoolDir: %w", err)
 		}
 	}
 	if err := s.loadUnconfirmed(); err != nil {

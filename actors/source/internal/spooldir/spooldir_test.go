@@ -446,7 +446,7 @@ func TestSpooldirFailsAtOnceWhereItCouldNotRename(t *testing.T) {
 	sp := newSpool(t)
 	sp.do(os.Mkdir(sp.path(".flumespool"), 0o755))
 	sp.do(os.Chmod(sp.dir, 0o555))
-	if err := sp.start(false).run.Wait(); err == nil || !strings.Contains(err.Error(), "cannot be made and deleted") {
+	if err := sp.start(false).run.Wait(); err == nil || !strings.Contains(err.Error(), "cannot create and delete files") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -21,7 +21,7 @@ const (
 var probeLease = leaseWriters
 
 // errNotReady says that a file is left for a later listing.
-var errNotReady = errors.New("it is still being written")
+var errNotReady = errors.New("file is still being written")
 
 // writersOf says whether somebody has f, which is open as file, open for writing.
 func (s *spooldir) writersOf(f *spoolFile, file *os.File) writers {
@@ -46,7 +46,7 @@ func (s *spooldir) awaitWriters(f *spoolFile, file *os.File) error {
 		return nil
 	case writersOpen:
 		if time.Since(f.mtime) > time.Minute {
-			s.once("open "+f.stream, "file is open for writing; it is read when its writer closes it", "file", f.rel)
+			s.once("open "+f.stream, "file is open for writing; waiting until it is closed", "file", f.rel)
 		}
 		return errNotReady
 	}

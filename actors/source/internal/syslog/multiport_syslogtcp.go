@@ -43,7 +43,7 @@ func NewMultiportTCP(s topologies.Settings, env api.Env) (api.Source, error) {
 	for _, text := range s.List("ports") {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 0 || n > 65535 || n > 0 && seen[n] {
-			s.Fail("ports", strconv.Quote(text)+" is no port of its own: want numbers with blanks between them")
+			s.Fail("ports", strconv.Quote(text)+" is an invalid or duplicate port: expected port numbers separated by spaces")
 			continue
 		}
 		seen[n] = true
@@ -57,12 +57,12 @@ func NewMultiportTCP(s topologies.Settings, env api.Env) (api.Source, error) {
 		} else if p.charset.UTF8() {
 			p.charset = nil
 		} else if p.charset.Unit() > 1 {
-			s.Fail(name, "the ends of lines would not be found in it")
+			s.Fail(name, "UTF-16 and UTF-32 are not supported: messages are split at a one-byte newline")
 		}
 		m.ports = append(m.ports, p)
 	}
 	if len(m.ports) == 0 && s.Err() == nil {
-		s.Fail("ports", "is missing: want the ports to listen on, with blanks between them")
+		s.Fail("ports", "is missing: set the ports to listen on, separated by spaces")
 	}
 	return m, s.Err()
 }
@@ -107,7 +107,7 @@ func (m *multiportSyslogTCP) listen(ctx context.Context) error {
 		return errors.Join(errs...)
 	}
 	for _, err := range errs {
-		m.ports[0].Log.Error("a port is not served; it is tried again", "err", err)
+		m.ports[0].Log.Error("cannot listen on a port; retrying", "err", err)
 	}
 	m.Bind(first)
 	return nil

@@ -183,7 +183,7 @@ func (f *tailFile) distrust() {
 }
 
 // errReplaced says that another file has taken the path.
-var errReplaced = errors.New("another file lies there now")
+var errReplaced = errors.New("replaced by another file")
 
 func (f *tailFile) close() {
 	if f.f != nil {

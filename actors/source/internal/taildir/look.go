@@ -186,7 +186,7 @@ func (t *taildir) discover(m found, starting bool) *tailFile {
 
 // renamed follows a file to its new name. Flume reads it again there.
 func (t *taildir) renamed(f *tailFile, m found) {
-	t.log.Info("file was renamed; reading goes on", "from", f.path, "to", m.path, "at", f.pos)
+	t.log.Info("file was renamed; continuing under its new name", "from", f.path, "to", m.path, "at", f.pos)
 	f.path = m.path
 	if f.stream == "" {
 		t.book.set(f.emptyName(), position{Inode: f.id.Inode, Path: f.path}, true)

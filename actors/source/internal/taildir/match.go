@@ -69,14 +69,14 @@ func newTailGroup(settings topologies.Settings, name string, env api.Env) (*tail
 	property := "filegroups." + name
 	pattern := settings.String(property)
 	if !filepath.IsAbs(pattern) {
-		settings.Fail(property, fmt.Sprintf("%q is no absolute path", pattern))
+		settings.Fail(property, fmt.Sprintf("%q is not an absolute path", pattern))
 		return nil, settings.Err()
 	}
 	// Only the last element is a pattern; a slash inside it is none.
 	cut := strings.LastIndexByte(pattern, '/')
 	match, err := interceptor.CompileJava(pattern[cut+1:])
 	if err != nil {
-		settings.Fail(property, "the file name's pattern: "+err.Error())
+		settings.Fail(property, "invalid file name pattern: "+err.Error())
 		return nil, settings.Err()
 	}
 	g := &tailGroup{
@@ -151,7 +151,7 @@ func (g *tailGroup) unread(dir string, err error) {
 	}
 	g.refused[dir] = true
 	g.problems.Report(g.name+" "+dir, fmt.Errorf("file group %s: %w", g.name, fileio.MissingDir(dir, err)))
-	g.log.Error("a directory cannot be read; its files wait", "directory", dir, "group", g.name, "err", err)
+	g.log.Error("cannot read directory; retrying", "directory", dir, "group", g.name, "err", err)
 }
 
 func (g *tailGroup) readable(dir string) {

@@ -54,7 +54,7 @@ func (t *taildir) ready(ctx context.Context, f *tailFile) (bool, error) {
 // begin starts f from 0 in a new stream: it was truncated, or its inode holds
 // another file now.
 func (t *taildir) begin(f *tailFile) {
-	t.log.Info("file was cut or written anew; reading begins at its start", "file", f.path, "read", f.pos, "size", f.size)
+	t.log.Info("file was truncated or rewritten; reading it from the start", "file", f.path, "read", f.pos, "size", f.size)
 	old := f.stream
 	f.stream, f.pos, f.scanned, f.bounds, f.window = "", 0, 0, nil, fileio.ReadWindow{}
 	f.print, f.data, f.mtime = fingerprint{}, nil, time.Time{}

@@ -43,7 +43,7 @@ func parsePositions(text []byte) ([]position, error) {
 			return nil, fmt.Errorf("entry %d lacks inode, pos or file", i+1)
 		}
 		if *e.Pos < 0 {
-			return nil, fmt.Errorf("entry %d has the position %d", i+1, *e.Pos)
+			return nil, fmt.Errorf("entry %d has the invalid position %d", i+1, *e.Pos)
 		}
 		all = append(all, position{Inode: *e.Inode, Pos: *e.Pos, Path: *e.File})
 	}
@@ -82,7 +82,7 @@ func loadPositions(path string, wrote *fileio.OwnWrites, log *slog.Logger) (all 
 		log.Info("position file is ignored after a restore; reading resumes where the backup was taken", "file", path)
 		return nil, false
 	case err != nil:
-		log.Warn("position file cannot be read; reading goes on from what sluice stored itself", "err", err)
+		log.Warn("cannot read position file; resuming at sluice's checkpoints", "err", err)
 		return nil, false
 	}
 	all, err = parsePositions(text)
@@ -91,12 +91,12 @@ func loadPositions(path string, wrote *fileio.OwnWrites, log *slog.Logger) (all 
 		if os.Rename(path, aside) != nil {
 			aside = "nowhere"
 		}
-		log.Error("position file is damaged; reading goes on from what sluice stored itself", "file", path, "err", err, "kept as", aside)
+		log.Error("position file is corrupt; resuming at sluice's checkpoints", "file", path, "err", err, "kept as", aside)
 		return nil, false
 	}
 	foreign = !wrote.Has(text)
 	if foreign && len(all) > 0 {
-		log.Info("position file was written by somebody else; its positions hold", "file", path, "entries", len(all))
+		log.Info("position file was written by another program; resuming at its positions", "file", path, "entries", len(all))
 	}
 	return all, foreign
 }
@@ -279,7 +279,7 @@ func (b *positionBook) replace(text []byte) {
 		b.text, b.failing = text, false
 	case !b.failing:
 		b.failing = true
-		b.log.Error("position file cannot be written; sluice's own positions are safe, but Flume could not take over", "err", err)
+		b.log.Error("cannot write position file; sluice's checkpoints are not affected, but Flume could not resume from it", "err", err)
 	}
 }
 

@@ -148,7 +148,7 @@ func (t *taildir) identify(ctx context.Context, f *tailFile) error {
 	f.remember()
 	t.book.set(f.stream, position{Inode: f.id.Inode, Pos: f.pos, Path: f.path}, f.listed)
 	t.book.forget(f.emptyName())
-	t.log.Debug("file is followed", "file", f.path, "stream", f.stream, "at", f.pos)
+	t.log.Debug("tailing file", "file", f.path, "stream", f.stream, "at", f.pos)
 	if s == nil && pos > 0 { // only a checkpoint tells later whether the file was rewritten
 		return t.send(ctx, record.NewSlab(0), f.checkpoint())
 	}
@@ -173,7 +173,7 @@ func (t *taildir) startOf(f *tailFile) (s *storedStream, pos int64, err error) {
 		return s, int64(s.at[0].Pos), nil
 	}
 	if len(candidates) > 0 {
-		t.log.Warn("file was truncated or rewritten while it was not followed; reading it from the start",
+		t.log.Warn("file was truncated or rewritten while it was not being tailed; reading it from the start",
 			"file", f.path, "read", candidates[0].at[0].Pos, "size", f.size)
 		return nil, 0, nil
 	}
@@ -315,7 +315,7 @@ func (t *taildir) dropOrphans(ctx context.Context) error {
 		gone = append(gone, away[:n]...)
 	}
 	for _, s := range gone {
-		t.log.Info("file is gone; its position is forgotten", "file", s.path)
+		t.log.Info("file no longer exists; dropping its checkpoint", "file", s.path)
 		t.stored.remove(s)
 		if err := t.forgetStream(ctx, s.name); err != nil {
 			return err
@@ -347,7 +347,7 @@ func (t *taildir) adopt(s *storedStream) *tailFile {
 	if !s.isAt(m) {
 		return nil // the inode is another file's, such as the compressed log
 	}
-	t.log.Info("file was renamed away from its pattern; it is read to its end", "from", s.path, "to", m.path)
+	t.log.Info("file was renamed and no longer matches the pattern; reading it to its end", "from", s.path, "to", m.path)
 	m.group = t.groups[i]
 	f := t.discover(m, false)
 	f.listed, f.unlisted, f.rank = false, time.Now(), -1

@@ -123,7 +123,7 @@ func readTaildir(settings topologies.Settings, env api.Env) (*taildir, error) {
 	}
 	names := slices.DeleteFunc(settings.List("filegroups"), func(name string) bool { return settings.String("filegroups."+name) == "" })
 	if len(names) == 0 {
-		settings.Fail("filegroups", "it names no group that has files: set filegroups.<name>")
+		settings.Fail("filegroups", "no file group has a path: set filegroups.<name>")
 		return nil, settings.Err()
 	}
 	for _, name := range names {
@@ -318,7 +318,7 @@ func (t *taildir) turn(ctx context.Context, f *tailFile, flush bool) (read int, 
 		}
 		if cut {
 			t.counters.Truncated.Add(1)
-			t.log.Warn("a line is too long for one record and becomes several", "file", f.path, "at", from, "bytes", batching.LineMax)
+			t.log.Warn("line exceeds the size limit; splitting it into several events", "file", f.path, "at", from, "bytes", batching.LineMax)
 		}
 		now := time.Now()
 		f.grew = now
@@ -361,7 +361,7 @@ func (t *taildir) failed(f *tailFile, doing string, err error) {
 	if !f.failing {
 		f.failing = true
 		t.Report(f.emptyName(), err)
-		t.log.Error("file cannot be read now; it is tried again", "file", f.path, "doing", doing, "err", err)
+		t.log.Error("cannot read file; retrying", "file", f.path, "doing", doing, "err", err)
 	}
 }
 

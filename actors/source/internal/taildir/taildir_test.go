@@ -673,10 +673,10 @@ func TestTaildirGoesOnWithoutAGroupWhoseDirectoryVanishes(t *testing.T) {
 
 func TestTaildirRefusesSettingsItCannotUse(t *testing.T) {
 	for name, c := range map[string]struct{ key, value, want string }{
-		"no groups":     {"filegroups", "", "names no group that has files"},
+		"no groups":     {"filegroups", "", "no file group has a path"},
 		"no pattern":    {"filegroups", "h", "set filegroups.<name>"},
-		"relative path": {"filegroups.g", "logs/.*", "no absolute path"},
-		"bad pattern":   {"filegroups.g", "/tmp/(", "file name's pattern"},
+		"relative path": {"filegroups.g", "logs/.*", "not an absolute path"},
+		"bad pattern":   {"filegroups.g", "/tmp/(", "file name pattern"},
 		"no number":     {"batchSize", "many", "not a whole number"},
 	} {
 		t.Run(name, func(t *testing.T) {

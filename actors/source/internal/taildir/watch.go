@@ -47,7 +47,7 @@ func (w *tailWatch) dropped(path string) { delete(w.paths, path) }
 func (w *tailWatch) failed(err error) {
 	if !w.failing {
 		w.failing = true
-		w.log.Warn("the kernel does not tell of changed files; they are found by looking every now and then", "err", err)
+		w.log.Warn("file change notifications are unavailable; falling back to polling", "err", err)
 	}
 }
 
@@ -100,7 +100,7 @@ func (t *taildir) wait(ctx context.Context) error {
 		}
 		return t.look(ctx, false)
 	case err := <-t.watch.errors():
-		t.log.Debug("events were lost; the directories are looked at", "err", err)
+		t.log.Debug("file change notifications were lost; rescanning directories", "err", err)
 		t.relist = true
 	case e := <-t.watch.events():
 		t.heard(e)
