@@ -42,21 +42,21 @@ func removeEmpty(dir string) error {
 // setAside keeps what Badger's opening may destroy: it cuts memtable logs at
 // the first damage and deletes tables its manifest does not name, both without
 // a word. The copies go when the store turns out to be whole.
-func (s *Store) setAside() error {
-	to := s.asideDir()
+func (dd *dataDir) setAside() error {
+	to := dd.asideDir()
 	if _, err := os.Stat(to); err == nil {
 		return nil // of an opening before that was refused: they are nearer to the truth
 	}
 	if err := os.Mkdir(to, 0o700); err != nil {
 		return err
 	}
-	if err := copyBadger(s.badgerDir(), to, true); err != nil {
+	if err := copyBadger(dd.badgerDir(), to, true); err != nil {
 		return errors.Join(err, os.RemoveAll(to)) // the next start would take half a copy for a whole one
 	}
 	return nil
 }
 
-func (s *Store) asideDir() string { return filepath.Join(s.dir, "aside") }
+func (dd *dataDir) asideDir() string { return filepath.Join(dd.path, "aside") }
 
 // copyBadger copies Badger's files; tables, which never change, may be linked.
 func copyBadger(from, to string, link bool) error {

@@ -2,20 +2,23 @@ package persistence
 
 import (
 	"fmt"
+	"log/slog"
 	"strings"
 )
 
 // badgerLog takes what Badger says. Some errors of its value log and tables
 // are only logged and the commit succeeds; here they stop the store.
-type badgerLog struct{ s *Store }
+type badgerLog struct {
+	log        *slog.Logger
+	health     *health // nil where Badger is opened without a store
+	beforeStep func()  // of a purge; nil likewise
+}
 
 func (b badgerLog) Errorf(format string, args ...any) {
 	text := strings.TrimSpace(fmt.Sprintf(format, args...))
-	b.s.opt.Log.Error("badger", "says", text)
-	if b.s.live.Load() { // Open and Close return their errors
-		b.s.mu.Lock()
-		defer b.s.mu.Unlock()
-		b.s.fail(fmt.Errorf("badger: %s", text))
+	b.log.Error("badger", "says", text)
+	if b.health != nil && b.health.live.Load() { // Open and Close return their errors
+		b.health.fail(fmt.Errorf("badger: %s", text))
 	}
 }
 
@@ -25,12 +28,12 @@ func (b badgerLog) Warningf(format string, args ...any) {
 		b.Errorf(format, args...)
 		return
 	}
-	b.s.opt.Log.Warn("badger", "says", text)
+	b.log.Warn("badger", "says", text)
 }
 
 func (b badgerLog) Infof(format string, _ ...any) {
-	if strings.HasPrefix(format, flattenStep) {
-		b.s.tender.purger.beforeStep()
+	if b.beforeStep != nil && strings.HasPrefix(format, flattenStep) {
+		b.beforeStep()
 	}
 }
 

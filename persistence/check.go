@@ -41,7 +41,7 @@ func Check(dir string, o Options) (Report, error) {
 	if _, err := os.Stat(dir); err != nil {
 		return Report{}, fmt.Errorf("check: %w", err)
 	}
-	r, err := newStore(dir, o).inspect()
+	r, err := newInspector(dir, o).inspect()
 	if r.take(&err); err != nil {
 		return r, fmt.Errorf("check %s: %w", dir, err)
 	}
@@ -57,46 +57,60 @@ func (r *Report) take(err *error) {
 	}
 }
 
-func (s *Store) inspect() (r Report, err error) {
-	if s.lock, err = lock(s.dir); err != nil {
+// inspector reads a closed store for Check. It starts none of the store's goroutines.
+type inspector struct {
+	dir       *dataDir
+	kv        *kvStore
+	catalogue *catalogue
+	committer *committer
+	loader    *loader
+}
+
+func newInspector(dir string, o Options) *inspector {
+	s := newStore(dir, o)
+	return &inspector{dir: s.dir, kv: s.kv, catalogue: s.catalogue, committer: s.committer, loader: s.newLoader()}
+}
+
+func (in *inspector) inspect() (r Report, err error) {
+	if in.dir.lock, err = lock(in.dir.path); err != nil {
 		return r, err
 	}
-	defer s.lock.Close()
-	if !Exists(s.dir) {
-		if _, err := s.hearWitness(false); err != nil {
+	defer in.dir.lock.Close()
+	if !Exists(in.dir.path) {
+		if _, err := in.dir.hearWitness(false); err != nil {
 			return r, err
 		}
 		return r, errors.New("there is no store")
 	}
-	if err := s.checkFormat(true); err != nil {
+	if err := in.dir.checkFormat(true); err != nil {
 		return r, err
 	}
-	w, err := s.hearWitness(true)
+	w, err := in.dir.hearWitness(true)
 	if err != nil {
 		return r, err
 	}
 	if w.clean {
-		if r.Doubts, err = s.checkSums(); err != nil {
+		if r.Doubts, err = in.dir.checkSums(); err != nil {
 			return r, err
 		}
 	}
-	err = s.readID()
+	err = in.dir.readID()
 	if r.take(&err); err != nil {
 		return r, err
 	}
-	r, err = s.inspectBadger(s.badgerDir(), r, w)
+	r, err = in.inspectBadger(in.dir.badgerDir(), r, w)
 	if r.take(&err); err != nil || len(r.Doubts) == 0 {
 		return r, err
 	}
-	if _, err := os.Stat(s.asideDir()); err != nil {
+	if _, err := os.Stat(in.dir.asideDir()); err != nil {
 		return r, nil
 	}
 	// A start was killed or refused: what it has set aside is nearer to the
 	// truth where Badger has cut its logs meanwhile, or where somebody has put
 	// another Badger here.
-	other := newStore(s.dir, s.opt)
-	other.lock = s.lock
-	a, err := other.inspectBadger(other.asideDir(), Report{}, w)
+	other := newInspector(in.dir.path, *in.dir.opt)
+	other.dir.lock = in.dir.lock
+	a, err := other.inspectBadger(other.dir.asideDir(), Report{}, w)
 	switch a.take(&err); {
 	case err != nil:
 	case len(a.Doubts) == 0:
@@ -109,8 +123,8 @@ func (s *Store) inspect() (r Report, err error) {
 }
 
 // inspectBadger looks at a copy of the Badger in from.
-func (s *Store) inspectBadger(from string, r Report, w testimony) (Report, error) {
-	defer s.files.Close()
+func (in *inspector) inspectBadger(from string, r Report, w testimony) (Report, error) {
+	defer in.dir.files.Close()
 	copied, err := os.MkdirTemp("", "sluice-check-")
 	if err != nil {
 		return r, err
@@ -123,42 +137,42 @@ func (s *Store) inspectBadger(from string, r Report, w testimony) (Report, error
 		return r, err
 	}
 	if err := w.manifest.check(from); err != nil {
-		return r, s.broken(err)
+		return r, in.dir.broken(err)
 	}
-	if err := s.tryBadger(copied); err != nil {
-		return r, s.broken(err)
+	if err := in.dir.tryBadger(copied); err != nil {
+		return r, in.dir.broken(err)
 	}
-	if s.db, err = openBadger(copied, s); err != nil {
-		return r, s.broken(err)
+	if err = in.kv.open(copied); err != nil {
+		return r, in.dir.broken(err)
 	}
-	defer s.db.Close()
-	return s.inspectLogs(r, w)
+	defer in.kv.db.Close()
+	return in.inspectLogs(r, w)
 }
 
 // inspectLogs reads every batch of every log.
-func (s *Store) inspectLogs(r Report, w testimony) (Report, error) {
-	if err := s.loadSequence(); err != nil {
+func (in *inspector) inspectLogs(r Report, w testimony) (Report, error) {
+	if err := in.loader.loadSequence(); err != nil {
 		return r, err
 	}
-	r.Sequence = s.sequence.Load()
-	if err := s.loadLogs(); err != nil {
+	r.Sequence = in.committer.sequence.Load()
+	if err := in.loader.loadLogs(); err != nil {
 		return r, err
 	}
-	if err := s.examine(w); err != nil {
+	if err := in.loader.examine(w); err != nil {
 		var d *ErrDamaged
 		if !errors.As(err, &d) {
 			return r, err
 		}
 		r.Doubts = append(r.Doubts, d.Doubts...)
 	}
-	for _, l := range s.sortedLogs() {
+	for _, l := range in.catalogue.sortedLogs() {
 		lr, doubts, err := l.inspect()
 		if err != nil {
 			return r, err
 		}
 		r.Logs = append(r.Logs, lr)
 		r.Doubts = append(r.Doubts, doubts...)
-		t, err := s.readTail(l)
+		t, err := readTail(l)
 		if err != nil {
 			var d *ErrDamaged
 			if !errors.As(err, &d) {
@@ -167,7 +181,7 @@ func (s *Store) inspectLogs(r Report, w testimony) (Report, error) {
 			r.Doubts = append(r.Doubts, d.Doubts...)
 			continue
 		}
-		if r.Remarks, err = s.remark(r.Remarks, t, w); err != nil {
+		if r.Remarks, err = in.remark(r.Remarks, t, w); err != nil {
 			return r, err
 		}
 	}
@@ -176,7 +190,7 @@ func (s *Store) inspectLogs(r Report, w testimony) (Report, error) {
 
 // remark adds the voids of the log of t, and what it may have lost behind its
 // tail, which the next start will take.
-func (s *Store) remark(rs []Doubt, t *tail, w testimony) ([]Doubt, error) {
+func (in *inspector) remark(rs []Doubt, t *tail, w testimony) ([]Doubt, error) {
 	voids, err := t.log.voids()
 	if err != nil {
 		return rs, err
@@ -186,7 +200,7 @@ func (s *Store) remark(rs []Doubt, t *tail, w testimony) ([]Doubt, error) {
 			rs = append(rs, Doubt{Log: t.log.name, First: v.first, Next: v.next, What: v.why})
 		}
 	}
-	if t.log.flush.lazy() && s.machineStopped(w) {
+	if t.log.flush.lazy() && in.dir.machineStopped(w) {
 		end := t.log.Next()
 		for _, f := range t.frames {
 			end = max(end, f.Base+record.Offset(f.Count))

@@ -31,8 +31,7 @@ func MaybeStoreCheck() {
 		io.Copy(io.Discard, os.Stdin)
 		os.Exit(1)
 	}()
-	s := &Store{opt: Options{Log: slog.New(slog.NewTextHandler(os.Stderr, nil))}}
-	db, err := openBadger(dir, s)
+	db, err := openBadger(dir, badgerLog{log: slog.New(slog.NewTextHandler(os.Stderr, nil))})
 	if err == nil {
 		err = db.Close()
 	}
@@ -44,8 +43,8 @@ func MaybeStoreCheck() {
 }
 
 // tryBadger opens Badger in a child process; the answer is what that died of.
-func (s *Store) tryBadger(dir string) error {
-	if s.opt.SkipChild || !childReady.Load() {
+func (dd *dataDir) tryBadger(dir string) error {
+	if dd.opt.SkipChild || !childReady.Load() {
 		return nil
 	}
 	self, err := os.Executable()
@@ -64,8 +63,8 @@ func (s *Store) tryBadger(dir string) error {
 	defer parent.Close()
 	defer ends.Close()
 	c.Stdin = ends
-	if s.lock != nil {
-		c.ExtraFiles = []*os.File{s.lock}
+	if dd.lock != nil {
+		c.ExtraFiles = []*os.File{dd.lock}
 	}
 	var says bytes.Buffer
 	c.Stderr = &says

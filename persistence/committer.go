@@ -3,8 +3,11 @@ package persistence
 import (
 	"encoding/binary"
 	"fmt"
+	"sync"
+	"sync/atomic"
 
-	badger "github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4"
+
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -31,41 +34,88 @@ func (it *item) size() int {
 	return 0
 }
 
-// commit puts it behind all that waits for the committer; s.mu is held.
-func (s *Store) commit(it item) {
-	s.queue = append(s.queue, it)
-	s.commitReady.Signal()
-}
-
 // committer is the only one that writes to Badger: everything that waits, of
 // all logs, goes into one transaction and one sync, then the next.
-func (s *Store) committer() {
-	defer close(s.committerDone)
+type committer struct {
+	opt       *Options
+	dir       *dataDir
+	kv        *kvStore
+	health    *health
+	witness   *witness
+	byGID     func(gid uint32) *Log
+	committed func(bytes int)                  // told the size of each item after its commit
+	finish    func(items []item, failed error) // acknowledges items, in order
+
+	sequence atomic.Uint64 // of the last transaction
+	seqs     sequences     // the goroutine's own
+	// cutKeys is how many entries one transaction takes from the end of a log.
+	cutKeys int
+	done    chan struct{} // nil until start
+
+	mu       sync.Mutex
+	ready    sync.Cond
+	queue    []item
+	stopping bool
+}
+
+func newCommitter(opt *Options, dir *dataDir, kv *kvStore, h *health, w *witness) *committer {
+	c := &committer{opt: opt, dir: dir, kv: kv, health: h, witness: w, cutKeys: cutKeysNormal}
+	c.ready.L = &c.mu
+	return c
+}
+
+func (c *committer) start() {
+	c.done = make(chan struct{})
+	go c.run()
+}
+
+// stop returns when everything queued is finished. It does nothing before start.
+func (c *committer) stop() {
+	if c.done == nil {
+		return
+	}
+	c.mu.Lock()
+	c.stopping = true
+	c.ready.Broadcast()
+	c.mu.Unlock()
+	<-c.done
+}
+
+// add puts items behind all that waits.
+func (c *committer) add(items []item) {
+	c.mu.Lock()
+	c.queue = append(c.queue, items...)
+	c.mu.Unlock()
+	c.ready.Signal()
+}
+
+func (c *committer) run() {
+	defer close(c.done)
 	var work []item
-	txn := &txn{s: s}
+	txn := &txn{c: c}
 	for {
-		s.mu.Lock()
-		for len(s.queue) == 0 && !s.stopCommitter {
-			s.commitReady.Wait()
+		c.mu.Lock()
+		for len(c.queue) == 0 && !c.stopping {
+			c.ready.Wait()
 		}
-		if len(s.queue) == 0 {
-			s.mu.Unlock()
+		if len(c.queue) == 0 {
+			c.mu.Unlock()
 			return
 		}
-		work, s.queue = s.queue, work[:0]
-		failed := s.failed
-		s.mu.Unlock()
+		work, c.queue = c.queue, work[:0]
+		c.mu.Unlock()
+		// Read after the items are taken: a failed fsync is recorded before its items are queued.
+		failed := c.health.failure()
+
 		for rest := work; len(rest) > 0; {
 			n := fill(rest)
 			if failed == nil {
-				if failed = txn.run(rest[:n]); failed != nil {
-					s.mu.Lock()
-					s.fail(failed)
-					failed = s.failed
-					s.mu.Unlock()
+				if err := txn.run(rest[:n]); err != nil {
+					c.health.fail(err)
+					failed = c.health.failure()
 				}
 			}
-			s.finish(rest[:n], failed)
+			c.finish(rest[:n], failed)
 			rest = rest[n:]
 		}
 		clear(work)
@@ -85,67 +135,9 @@ func fill(items []item) int {
 	return n
 }
 
-// finish moves the ends of the logs on and calls back, in order.
-func (s *Store) finish(items []item, failed error) {
-	for i := range items {
-		switch it := &items[i]; {
-		case it.w != nil:
-			s.finishWrite(it.w, failed)
-		case it.b != nil && failed == nil:
-			it.b.log.indexed(it.b)
-		default:
-			for _, done := range it.flushed {
-				done <- failed
-			}
-		}
-	}
-}
-
-func (s *Store) finishWrite(w *Write, failed error) {
-	err := w.err
-	if err == nil {
-		err = failed
-	}
-	if err == nil {
-		for i := range w.Appends {
-			a := &w.Appends[i]
-			a.Log.ends(a.entry())
-		}
-		for _, t := range w.Trims {
-			if w.anew() && t.Log == w.Appends[0].Log {
-				t.Log.startAt(t.To)
-			}
-			t.Log.trimmed(t.To)
-		}
-	}
-	w.cutOver()
-	var strict, late []*Log
-	for i := range w.parts {
-		if w.parts[i].strict {
-			strict = append(strict, w.parts[i].log)
-		}
-		if w.parts[i].late {
-			late = append(late, w.parts[i].log)
-		}
-	}
-	w.landed()
-	w.Done(err)
-	if len(strict)+len(late) > 0 {
-		s.mu.Lock()
-		for _, l := range strict {
-			l.strict--
-		}
-		for _, l := range late {
-			l.late--
-		}
-		s.inTime.Broadcast()
-		s.mu.Unlock()
-	}
-}
-
 // txn builds transactions; its memory is used again and again.
 type txn struct {
-	s       *Store
+	c       *committer
 	db      *badger.Txn
 	arena   []byte
 	entries []*badger.Entry
@@ -167,10 +159,10 @@ func (t *txn) run(items []item) error {
 	if err := t.cut(&items[0]); err != nil {
 		return fmt.Errorf("commit: %w", err)
 	}
-	if err := segment.Before(t.s.opt.Faults, OpCommit, t.s.dir); err != nil {
+	if err := segment.Before(t.c.opt.Faults, OpCommit, t.c.dir.path); err != nil {
 		return fmt.Errorf("commit: %w", err)
 	}
-	t.db = t.s.db.NewTransaction(true)
+	t.db = t.c.kv.db.NewTransaction(true)
 	defer t.db.Discard()
 	for _, k := range t.losers {
 		t.delete(k)
@@ -188,7 +180,7 @@ func (t *txn) run(items []item) error {
 		return fmt.Errorf("commit: %w", err)
 	}
 	for i := range items {
-		t.s.tender.purger.committed(items[i].size())
+		t.c.committed(items[i].size())
 	}
 	if cap(t.arena) > 2*txnBytes {
 		t.arena = nil
@@ -198,7 +190,7 @@ func (t *txn) run(items []item) error {
 
 // commit numbers the transaction and brings it to disk.
 func (t *txn) commit() error {
-	seq := t.s.sequence.Load() + 1
+	seq := t.c.sequence.Load() + 1
 	t.sequence(seq)
 	if t.err != nil {
 		return t.err
@@ -206,8 +198,8 @@ func (t *txn) commit() error {
 	if err := t.db.Commit(); err != nil {
 		return err
 	}
-	t.s.sequence.Store(seq)
-	t.s.witness.touch()
+	t.c.sequence.Store(seq)
+	t.c.witness.touch()
 	return nil
 }
 
@@ -258,7 +250,7 @@ func (t *txn) bundle(b *bundle) {
 		set:    func(k, v []byte) error { t.set(k, v); return nil },
 		delete: func(k []byte) error { t.delete(k); return nil },
 		trim: func(gid uint32, to record.Offset) error {
-			if l := t.s.byGID(gid); l != nil {
+			if l := t.c.byGID(gid); l != nil {
 				t.first(l, min(to, l.Next()))
 			}
 			return nil
@@ -307,7 +299,7 @@ func (t *txn) sequence(seq uint64) {
 	from := len(t.arena)
 	t.arena = sequenceKey(t.arena, seq)
 	t.set(t.arena[from:len(t.arena):len(t.arena)], nil)
-	low, to := t.s.seqs.expire(t.s.badgerDir(), seq)
+	low, to := t.c.seqs.expire(t.c.dir.badgerDir(), seq)
 	for ; low < to; low++ {
 		from := len(t.arena)
 		t.arena = sequenceKey(t.arena, low)

@@ -36,7 +36,7 @@ var ErrCut = errors.New("the batch has lost; others have taken its place")
 const cutKeysNormal = 2000
 
 // checkCut says why the append a, number n of its write, may not cut its log.
-func (s *Store) checkCut(a *Append, n int) error {
+func (q *writeQueue) checkCut(a *Append, n int) error {
 	l := a.Log
 	switch {
 	case a.Index == 0 || n > 0:
@@ -97,8 +97,8 @@ func (t *txn) cut(it *item) error {
 		}
 	}
 	losers, err := c.losers()
-	for err == nil && len(losers) > t.s.cutKeys {
-		n := len(losers) - t.s.cutKeys
+	for err == nil && len(losers) > t.c.cutKeys {
+		n := len(losers) - t.c.cutKeys
 		err = t.shorten(losers[n:])
 		losers = losers[:n]
 	}
@@ -108,7 +108,7 @@ func (t *txn) cut(it *item) error {
 	if err != nil {
 		return err
 	}
-	return t.s.scan(logKey(l.gid, 'v'), logKey(l.gid, 'v'), func(k, v []byte) error {
+	return t.c.kv.scan(logKey(l.gid, 'v'), logKey(l.gid, 'v'), func(k, v []byte) error {
 		if offsetOf(k) >= voids || c.anew && len(v) >= 8 && offsetOf(v[:8]) > voids {
 			t.losers = append(t.losers, slices.Clone(k))
 		}
@@ -149,7 +149,7 @@ func (t *txn) anew(l *Log, m Mark) {
 func (l *Log) startAt(start record.Offset) {
 	l.start.Store(max(l.start.Load(), int64(start)))
 	l.anews.Add(1)
-	l.s.reclaim(l)
+	l.tender.reclaim(l)
 }
 
 // cutOver says that readers find the log whole again.
@@ -190,10 +190,10 @@ func (c *cutting) losers() (all []loser, err error) {
 		all = append(all, loser{e.Index, slices.Clone(k)})
 		return nil
 	}
-	if err := l.s.scan(logKey(l.gid, 'o'), entryKey(l.gid, c.base), take); err != nil {
+	if err := l.kv.scan(logKey(l.gid, 'o'), entryKey(l.gid, c.base), take); err != nil {
 		return nil, err
 	}
-	if err := l.s.scan(logKey(l.gid, 'n'), appendRecordlessKey(nil, l.gid, c.index), take); err != nil {
+	if err := l.kv.scan(logKey(l.gid, 'n'), appendRecordlessKey(nil, l.gid, c.index), take); err != nil {
 		return nil, err
 	}
 	slices.SortFunc(all, func(a, b loser) int { return cmp.Compare(a.index, b.index) })
@@ -202,10 +202,10 @@ func (c *cutting) losers() (all []loser, err error) {
 
 // shorten takes the end of a log away in a transaction of its own.
 func (t *txn) shorten(end []loser) error {
-	if err := segment.Before(t.s.opt.Faults, OpCommit, t.s.dir); err != nil {
+	if err := segment.Before(t.c.opt.Faults, OpCommit, t.c.dir.path); err != nil {
 		return err
 	}
-	t.db = t.s.db.NewTransaction(true)
+	t.db = t.c.kv.db.NewTransaction(true)
 	defer t.db.Discard()
 	for _, x := range end {
 		t.delete(x.key)
@@ -250,7 +250,7 @@ func (l *Log) before(index uint64) (id EntryID, next record.Offset, err error) {
 			break
 		}
 	}
-	k, v, err := l.s.lastKeyTo(logKey(l.gid, 'n'), appendRecordlessKey(nil, l.gid, index-1))
+	k, v, err := l.kv.lastKeyTo(logKey(l.gid, 'n'), appendRecordlessKey(nil, l.gid, index-1))
 	if err != nil || k == nil {
 		return id, next, err
 	}

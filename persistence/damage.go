@@ -47,20 +47,20 @@ func (e *ErrDamaged) Error() string {
 }
 
 func (l *Log) damaged(first, next record.Offset, what string) error {
-	l.s.doubted.Store(true)
+	l.health.doubted.Store(true)
 	return l.lacks(first, next, what)
 }
 
 // lacks is damage if it is still so when it is read again.
 func (l *Log) lacks(first, next record.Offset, what string) error {
-	return &ErrDamaged{Dir: l.s.dir, Doubts: []Doubt{{Log: l.name, First: first, Next: next, What: what}}}
+	return &ErrDamaged{Dir: l.dir.path, Doubts: []Doubt{{Log: l.name, First: first, Next: next, What: what}}}
 }
 
 // lasting notes that what err says is so: it was read again.
 func (l *Log) lasting(err error) error {
 	var d *ErrDamaged
 	if errors.As(err, &d) {
-		l.s.doubted.Store(true)
+		l.health.doubted.Store(true)
 	}
 	return err
 }

@@ -6,5 +6,26 @@
 // acknowledged (Done) when it is on disk: in the order of each log, by one
 // committer that folds everything that waits into one Badger transaction.
 //
+// Store is a front for components with one job each, which newStore connects:
+//
+//	writeQueue   queue.go      orders the writes of each log, and acknowledges them
+//	syncPool     syncpool.go   runs the goroutines that write and fsync segments
+//	committer    committer.go  group-commits to Badger
+//	kvStore      kv.go         opens and reads Badger
+//	catalogue    catalogue.go  creates, finds and deletes logs
+//	space        space.go      refuses writes before the volume is full
+//	tender       tender.go     reclaims the space of trimmed and deleted logs
+//	witness      witness.go    keeps the durability checkpoint beside Badger
+//	snapshotter  snapshot.go   takes backups
+//	dataDir      datadir.go    knows the directory and its small files
+//	health       health.go     says whether the store is closed or has failed
+//
+// Others exist only for a while: recovery (open.go) during Open, inspector during
+// Check, repair during Repair, and loader (recover.go) for all three.
+//
+// A write passes writeQueue, syncPool (unless its batches are stored in Badger) and
+// committer. Locks nest in this order: catalogue.openMu, witness.mu, writeQueue.mu,
+// space.mu, and last one of catalogue.mu, syncPool.mu and committer.mu.
+//
 // FORMAT.md describes every key and every byte.
 package persistence

@@ -14,24 +14,19 @@ import (
 // doubtSkip is more than any log takes while the witness is being written.
 const doubtSkip = 1 << 24
 
-// Doubts are the ranges that may have been acknowledged under a lazy policy
-// and were not on disk when the machine stopped before this start. No record
-// of them is there, and none will ever be: the logs go on behind them.
-func (s *Store) Doubts() []Doubt { return s.doubts }
-
 // machineStopped says that what was written and not synced is gone.
-func (s *Store) machineStopped(w testimony) bool {
-	unknown := s.boot == [16]byte{}
-	return !w.clean && (w.boot != s.boot || unknown)
+func (dd *dataDir) machineStopped(w testimony) bool {
+	unknown := dd.boot == [16]byte{}
+	return !w.clean && (w.boot != dd.boot || unknown)
 }
 
 // lazyDoubts says for each lazy log what may be lost, given that the frames
 // behind its position were taken.
-func (s *Store) lazyDoubts(w testimony) (doubts []Doubt) {
-	if !s.machineStopped(w) {
+func (rc *recovery) lazyDoubts(w testimony) (doubts []Doubt) {
+	if !rc.dir.machineStopped(w) {
 		return nil
 	}
-	for _, l := range s.sortedLogs() {
+	for _, l := range rc.catalogue.sortedLogs() {
 		if l.flush.lazy() {
 			doubts = append(doubts, l.lazyDoubt(l.Next(), w))
 		}
@@ -53,16 +48,16 @@ func (l *Log) lazyDoubt(end record.Offset, w testimony) Doubt {
 // skipDoubtful lets lazy logs go on behind every offset that may have been
 // acknowledged before the machine stopped: a cursor, a sequence or a sink may
 // know offsets that the log has lost, and would take new records for old.
-func (s *Store) skipDoubtful(w testimony) error {
-	for _, d := range s.lazyDoubts(w) {
-		l := s.logs[d.Log]
+func (rc *recovery) skipDoubtful(w testimony) error {
+	for _, d := range rc.lazyDoubts(w) {
+		l := rc.catalogue.byName(d.Log)
 		several, err := l.several()
 		if err != nil {
 			return err
 		}
 		if several {
-			s.opt.Log.Warn("the machine stopped under a lazy policy: the log may lack what it has acknowledged", "log", d.Log, "first", int64(d.First), "what", d.What)
-			if err := s.Do(&Write{Sets: []KV{{l.uncleanKey(), []byte(d.What)}}}); err != nil {
+			rc.opt.Log.Warn("the machine stopped under a lazy policy: the log may lack what it has acknowledged", "log", d.Log, "first", int64(d.First), "what", d.What)
+			if err := rc.queue.Do(&Write{Sets: []KV{{l.uncleanKey(), []byte(d.What)}}}); err != nil {
 				return err
 			}
 			continue
@@ -70,15 +65,15 @@ func (s *Store) skipDoubtful(w testimony) error {
 		if isRaft(l.gid, l.state) && l.lastEntry().Index == 0 && !w.knows(l.gid) {
 			continue // a group that has not begun
 		}
-		s.doubts = append(s.doubts, d)
+		rc.doubts = append(rc.doubts, d)
 		to := l.behindAll(w)
-		s.opt.Log.Warn("the machine stopped under a lazy policy: records may be lost",
+		rc.opt.Log.Warn("the machine stopped under a lazy policy: records may be lost",
 			"log", d.Log, "first", int64(d.First), "next", int64(d.Next), "what", d.What, "goes on at", int64(to))
 		if err := l.skip(d.First, to, d.What); err != nil {
 			return err
 		}
 	}
-	return s.flushLazy() // what is marked stays so, whoever asks again
+	return rc.queue.flushLazy() // what is marked stays so, whoever asks again
 }
 
 // behindAll is an offset that was never handed out.
@@ -88,7 +83,7 @@ func (l *Log) behindAll(w testimony) record.Offset {
 
 // skip gives the offsets [from, to) up for good, and notes why.
 func (l *Log) skip(from, to record.Offset, why string) error {
-	err := l.s.Do(&Write{Sets: []KV{voidOf(l.gid, span{from, to}, why)}})
+	err := l.queue.Do(&Write{Sets: []KV{voidOf(l.gid, span{from, to}, why)}})
 	if err == nil {
 		l.setEnd(max(to, l.Next()))
 	}

@@ -11,7 +11,7 @@ import (
 // DropSequenceForTest takes the key of the n-th transaction before the last
 // away, as a Badger that lost it would.
 func (s *Store) DropSequenceForTest(n uint64) error {
-	return s.Do(&Write{Deletes: [][]byte{sequenceKey(nil, s.sequence.Load()-n)}})
+	return s.Do(&Write{Deletes: [][]byte{sequenceKey(nil, s.committer.sequence.Load()-n)}})
 }
 
 // TendForTest gives back now what the tender would in a moment.
@@ -24,23 +24,23 @@ func (s *Store) DropLastEntryForTest(l *Log) error {
 }
 
 // CutKeysForTest has a transaction take fewer entries from the end of a log.
-func (s *Store) CutKeysForTest(n int) { s.cutKeys = n }
+func (s *Store) CutKeysForTest(n int) { s.committer.cutKeys = n }
 
 // Waiting says whether a write of l waits for its sync or for another.
 func (s *Store) Waiting(l *Log) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+	s.queue.mu.Lock()
+	defer s.queue.mu.Unlock()
 	return l.first != nil
 }
 
 // ReclaimForTest gives back now what the tender would once all its delays are over.
 func (s *Store) ReclaimForTest() error {
 	for range 4 {
-		if err := s.flushLazy(); err != nil {
+		if err := s.queue.flushLazy(); err != nil {
 			return err
 		}
 		s.tender.one.Lock()
-		for _, l := range s.sortedLogs() {
+		for _, l := range s.catalogue.sortedLogs() {
 			l.release.rolled, l.release.pinned, l.release.punched = time.Time{}, time.Time{}, time.Time{}
 		}
 		s.tender.one.Unlock()
@@ -86,7 +86,7 @@ func (s *Store) GarbageForTest() int64 {
 func (s *Store) ForgetGarbageForTest() error { return s.Do(&Write{Deletes: [][]byte{keyGarbage}}) }
 
 // HoldSnapshotForTest opens a read transaction, as a slow reader would.
-func (s *Store) HoldSnapshotForTest() (release func()) { return s.db.NewTransaction(false).Discard }
+func (s *Store) HoldSnapshotForTest() (release func()) { return s.kv.db.NewTransaction(false).Discard }
 
 // CrowdForTest has Badger count as full until it is measured again.
 func (s *Store) CrowdForTest() { s.tender.purger.crowded.Store(true) }

@@ -22,20 +22,19 @@ type BadgerFigures struct {
 	TableBytes, MemtableBytes, ValueLogBytes int64
 }
 
-// Figures are read from the volume; a file that goes away meanwhile counts for
-// nothing.
-func (s *Store) Figures() (Figures, error) {
-	total, free, err := statfs(s.dir)
+// Figures implements Store.Figures.
+func (dd *dataDir) Figures() (Figures, error) {
+	total, free, err := statfs(dd.path)
 	if err != nil {
 		return Figures{}, err
 	}
 	f := Figures{Free: free, Total: total}
-	files, err := os.ReadDir(s.badgerDir())
+	files, err := os.ReadDir(dd.badgerDir())
 	if err != nil {
 		return f, err
 	}
 	for _, file := range files {
-		f.Badger.add(s.badgerDir(), file.Name())
+		f.Badger.add(dd.badgerDir(), file.Name())
 	}
 	return f, nil
 }

@@ -25,12 +25,12 @@ type bundle struct {
 
 // acknowledge tells the callers of as many parts as may be told after the
 // write: those before the first that needs a commit.
-func (g *group) acknowledge(s *Store) {
+func (g *group) acknowledge(q *writeQueue) {
 	l := g.log
 	if g.strict {
 		return
 	}
-	l.awaitLate(s)
+	l.awaitLate(q)
 	for _, p := range g.parts {
 		w := p.w
 		if w.strict() {
@@ -40,10 +40,10 @@ func (g *group) acknowledge(s *Store) {
 			l.keep(p)
 		}
 		g.acked++
-		s.witness.touch()
-		s.mu.Lock()
+		q.witness.touch()
+		q.mu.Lock()
 		l.pop()
-		s.mu.Unlock()
+		q.mu.Unlock()
 		w.landed()
 		w.Done(w.err)
 	}
@@ -51,18 +51,18 @@ func (g *group) acknowledge(s *Store) {
 
 // awaitLate waits until what came before the group has been acknowledged, which
 // the committer has already: acknowledgements keep the order of the log.
-func (l *Log) awaitLate(s *Store) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (l *Log) awaitLate(q *writeQueue) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
 	for l.late > 0 {
-		s.inTime.Wait()
+		q.inTime.Wait()
 	}
 }
 
 // belated counts the parts that are acknowledged after their commit.
-func (g *group) belated(s *Store) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+func (g *group) belated(q *writeQueue) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
 	for _, p := range g.parts[g.acked:] {
 		p.late = true
 		g.log.late++
@@ -136,7 +136,7 @@ func (l *Log) takeBundles() *bundle {
 // indexed forgets the entries of b: Badger has them.
 func (l *Log) indexed(b *bundle) {
 	if l.owed.Load() {
-		l.s.reclaim(l)
+		l.tender.reclaim(l)
 	}
 	l.lazyMu.Lock()
 	defer l.lazyMu.Unlock()
@@ -169,74 +169,72 @@ func (l *Log) memory() []Entry {
 // heavy, and else in time. The sync runs beside further writes, which would
 // otherwise wait for the disk and with them their acknowledgements. While one
 // runs the next waits; only when that has become heavy too, the log does.
-func (g *group) syncBeside(s *Store) {
+func (g *group) syncBeside(q *writeQueue) {
 	l := g.log
 	if !g.flush && !l.heavy() {
-		l.arm(s)
+		l.arm(q)
 		return
 	}
 	if l.heavy() {
-		l.awaitSync(s)
+		l.awaitSync(q)
 	}
-	s.mu.Lock()
+	q.mu.Lock()
 	if l.syncing != nil {
 		l.flushDue, l.flushed = true, append(g.flushed, l.flushed...)
 		g.flushed = nil
-		s.mu.Unlock()
+		q.mu.Unlock()
 		return
 	}
 	done := make(chan struct{})
 	l.syncing = done
-	s.wg.Add(1)
-	s.mu.Unlock()
+	q.mu.Unlock()
 	unsynced, bundle, flushed := l.segs.Unsynced(), l.takeBundles(), g.flushed
 	g.flushed = nil
-	go func() {
-		defer s.wg.Done()
+	q.pool.beside(func() {
 		err := unsynced.Sync()
-		s.mu.Lock()
-		defer s.mu.Unlock()
+		q.mu.Lock()
+		defer q.dispatch()
 		if err != nil {
-			s.fail(err)
+			q.health.fail(err)
 		}
 		for b := bundle; b != nil; b = b.next {
-			s.commit(item{b: b})
+			q.commit(item{b: b})
 		}
 		if len(flushed) > 0 {
-			s.commit(item{flushed: flushed})
+			q.commit(item{flushed: flushed})
 		}
 		l.syncing = nil
 		close(done)
 		if l.flushDue { // also when the store is being closed: what came meanwhile is due
-			s.schedule(l)
+			q.schedule(l)
 		}
-	}()
+	})
 }
 
 // awaitSync waits for the sync that runs beside the writes.
-func (l *Log) awaitSync(s *Store) {
-	s.mu.Lock()
+func (l *Log) awaitSync(q *writeQueue) {
+	q.mu.Lock()
 	done := l.syncing
-	s.mu.Unlock()
+	q.mu.Unlock()
 	if done != nil {
 		<-done
 	}
 }
 
 // flushLazy waits until everything that was acknowledged lazily is in Badger.
-func (s *Store) flushLazy() error {
-	s.mu.Lock()
+func (q *writeQueue) flushLazy() error {
+	q.mu.Lock()
 	var waits []chan error
-	for _, l := range s.lazies {
-		if l.waits() && s.failed == nil && !s.stopWorkers {
+	for _, l := range q.lazies {
+		if l.waits() && q.health.refusal() == nil {
 			done := make(chan error, 1)
 			waits = append(waits, done)
 			l.flushDue = true
 			l.flushed = append(l.flushed, done)
-			s.schedule(l)
+			q.schedule(l)
 		}
 	}
-	s.mu.Unlock()
+	q.mu.Unlock()
 	for _, done := range waits {
 		if err := <-done; err != nil {
 			return err

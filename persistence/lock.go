@@ -75,49 +75,26 @@ func formatLine(v int) string {
 }
 
 // checkFormat reads the version; a new store gets it.
-func (s *Store) checkFormat(exists bool) error {
-	if err := s.checkRestoreFinished(); err != nil {
+func (dd *dataDir) checkFormat(exists bool) error {
+	if err := dd.checkRestoreFinished(); err != nil {
 		return err
 	}
-	path := filepath.Join(s.dir, "format")
+	path := filepath.Join(dd.path, "format")
 	b, err := os.ReadFile(path)
 	switch {
 	case os.IsNotExist(err) && !exists:
-		return s.writeFile("format", []byte(formatLine(formatVersion)))
+		return dd.writeFile("format", []byte(formatLine(formatVersion)))
 	case os.IsNotExist(err):
-		return s.doubtAll("the file format is missing")
+		return dd.doubtAll("the file format is missing")
 	case err != nil:
 		return err
 	}
 	var v int
 	if _, err := fmt.Sscanf(string(b), "sluice store %d", &v); err != nil || string(b) != formatLine(v) {
-		return s.doubtAll(fmt.Sprintf("the file format says %.40q", b))
+		return dd.doubtAll(fmt.Sprintf("the file format says %.40q", b))
 	}
 	if v != formatVersion {
 		return fmt.Errorf("the store has format %d, this program reads %d", v, formatVersion)
 	}
 	return nil
-}
-
-// writeFile replaces a small file: the old content or the new, never a mix.
-func (s *Store) writeFile(name string, content []byte) error {
-	path := filepath.Join(s.dir, name)
-	f, err := os.OpenFile(path+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(content)
-	if err == nil {
-		err = f.Sync()
-	}
-	if e := f.Close(); err == nil {
-		err = e
-	}
-	if err == nil {
-		err = os.Rename(path+".new", path)
-	}
-	if err == nil {
-		err = segment.SyncDir(s.opt.Faults, s.dir)
-	}
-	return err
 }

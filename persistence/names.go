@@ -42,8 +42,8 @@ func (n *names) sync() error {
 
 // newNames are the logs in the file, without their ends. A line may have been torn
 // when the machine stopped; the others count all the same.
-func (s *Store) newNames() (all []ended, torn error) {
-	b, err := os.ReadFile(filepath.Join(s.dir, namesFile))
+func (dd *dataDir) newNames() (all []ended, torn error) {
+	b, err := os.ReadFile(filepath.Join(dd.path, namesFile))
 	if err != nil && !os.IsNotExist(err) {
 		return nil, err
 	}

@@ -8,241 +8,254 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
+// recovery starts the components of a store in order, and brings them to the state that
+// the last run acknowledged. It is dropped once the store is open.
+type recovery struct {
+	opt       *Options
+	dir       *dataDir
+	kv        *kvStore
+	health    *health
+	space     *space
+	catalogue *catalogue
+	queue     *writeQueue
+	committer *committer
+	witness   *witness
+	tender    *tender
+	loader    *loader
+	repair    *repair // in Repair only
+
+	openedAt uint64 // see Store
+	doubts   []Doubt
+}
+
 // open brings the store up: the lock, the witness, Badger, the logs, and what
 // lies behind them. Every step that finds something in doubt refuses.
-func (s *Store) open() (err error) {
-	if err := os.MkdirAll(s.dir, 0o700); err != nil {
+func (rc *recovery) open() (err error) {
+	if err := os.MkdirAll(rc.dir.path, 0o700); err != nil {
 		return err
 	}
-	if s.lock, err = lock(s.dir); err != nil {
+	if rc.dir.lock, err = lock(rc.dir.path); err != nil {
 		return err
 	}
 	defer func() {
 		if err != nil {
-			s.abandon()
+			rc.abandon()
 		}
 	}()
-	if err := s.removeSnapshotLinks(); err != nil { // left by a crash during a backup
+	if err := rc.dir.removeSnapshotLinks(); err != nil { // left by a crash during a backup
 		return err
 	}
-	old := Exists(s.dir)
-	if err := s.checkFormat(old); err != nil {
-		if !s.repair.accepts(err) {
+	old := Exists(rc.dir.path)
+	if err := rc.dir.checkFormat(old); err != nil {
+		if !rc.repair.accepts(err) {
 			return err
 		}
-		if err := s.writeFile("format", []byte(formatLine(formatVersion))); err != nil {
+		if err := rc.dir.writeFile("format", []byte(formatLine(formatVersion))); err != nil {
 			return err
 		}
 	}
-	if err := s.keepID(); err != nil {
+	if err := rc.keepID(); err != nil {
 		return err
 	}
-	w, err := s.hearWitness(old)
-	if err != nil && !s.repair.accepts(err) {
+	w, err := rc.dir.hearWitness(old)
+	if err != nil && !rc.repair.accepts(err) {
 		return err
 	}
-	for _, d := range []string{s.badgerDir(), s.segmentDir()} {
+	for _, d := range []string{rc.dir.badgerDir(), rc.dir.segmentDir()} {
 		if err := os.MkdirAll(d, 0o700); err != nil {
 			return err
 		}
 	}
-	if err := s.space.init(s); err != nil {
+	if err := rc.space.init(); err != nil {
 		return err
 	}
-	if err := s.prepareBadger(old, w); err != nil {
-		if !s.repair.accepts(err) {
+	if err := rc.prepareBadger(old, w); err != nil {
+		if !rc.repair.accepts(err) {
 			return err
 		}
-		if err := s.replaceBadger(); err != nil {
-			return err
-		}
-	}
-	if err := s.startWitness(w); err != nil {
-		return err
-	}
-	if s.db, err = openBadger(s.badgerDir(), s); err != nil {
-		err = s.broken(err)
-		if !s.repair.accepts(err) {
-			return err
-		}
-		if err := s.replaceBadger(); err != nil {
-			return err
-		}
-		if s.db, err = openBadger(s.badgerDir(), s); err != nil {
+		if err := rc.repair.replaceBadger(); err != nil {
 			return err
 		}
 	}
-	if err := s.recover(old, w); err != nil {
+	if err := rc.witness.start(w); err != nil {
 		return err
 	}
-	if err := s.stamp(); err != nil {
+	if err = rc.kv.open(rc.dir.badgerDir()); err != nil {
+		err = rc.dir.broken(err)
+		if !rc.repair.accepts(err) {
+			return err
+		}
+		if err := rc.repair.replaceBadger(); err != nil {
+			return err
+		}
+		if err = rc.kv.open(rc.dir.badgerDir()); err != nil {
+			return err
+		}
+	}
+	if err := rc.recover(old, w); err != nil {
 		return err
 	}
-	if err := s.witness.settle(); err != nil {
+	if err := rc.stamp(); err != nil {
 		return err
 	}
-	s.live.Store(true)
-	s.tender.start()
-	_ = s.Writable()               // logs a full disk, or writes the ballast
-	_ = os.RemoveAll(s.spillDir()) // a leftover does no harm
-	return s.keepAside()
+	if err := rc.witness.settle(); err != nil {
+		return err
+	}
+	rc.health.live.Store(true)
+	rc.tender.start(rc.catalogue.sortedLogs())
+	_ = rc.space.writable()             // logs a full disk, or writes the ballast
+	_ = os.RemoveAll(rc.dir.spillDir()) // a leftover does no harm
+	return rc.keepAside()
 }
 
 // stamp commits a transaction of which the witness hears before anything else
 // happens: so a Badger from before this opening is known as such, however soon
 // the process is killed. A volume without room is no reason not to open.
-func (s *Store) stamp() error {
-	if s.repair != nil {
+func (rc *recovery) stamp() error {
+	if rc.repair != nil {
 		return nil
 	}
-	if err := s.Do(&Write{}); err != nil && !errors.Is(err, ErrNoSpace) {
+	if err := rc.queue.Do(&Write{}); err != nil && !errors.Is(err, ErrNoSpace) {
 		return err
 	}
 	return nil
 }
 
 // abandon undoes an opening that was refused.
-func (s *Store) abandon() {
-	if s.committing {
-		s.mu.Lock()
-		s.stopCommitter = true
-		s.commitReady.Broadcast()
-		s.mu.Unlock()
-		<-s.committerDone
+func (rc *recovery) abandon() {
+	rc.committer.stop()
+	if rc.kv.db != nil {
+		rc.kv.db.Close()
 	}
-	if s.db != nil {
-		s.db.Close()
+	if rc.witness.f != nil {
+		rc.witness.stop(false)
 	}
-	if s.witness != nil {
-		s.witness.stop(false)
-	}
-	s.files.Close()
-	s.lock.Close()
+	rc.dir.files.Close()
+	rc.dir.lock.Close()
 }
 
 // hearWitness reads the witness and weighs it against what is there.
-func (s *Store) hearWitness(old bool) (testimony, error) {
-	w, err := readWitness(s.dir)
+func (dd *dataDir) hearWitness(old bool) (testimony, error) {
+	w, err := readWitness(dd.path)
 	switch {
 	case errors.Is(err, errNoWitness) && !old:
 		return testimony{clean: true}, nil
 	case errors.Is(err, errNoWitness):
-		return w, s.doubtAll(err.Error() + ": nobody can say whether the newest transactions are there")
+		return w, dd.doubtAll(err.Error() + ": nobody can say whether the newest transactions are there")
 	case err != nil:
 		return w, err
 	case !old && w.sequence > 0:
-		return w, s.doubtAll(fmt.Sprintf("Badger and the segments are gone; the witness knows of %d transactions", w.sequence))
+		return w, dd.doubtAll(fmt.Sprintf("Badger and the segments are gone; the witness knows of %d transactions", w.sequence))
 	}
 	return w, nil
 }
 
 // prepareBadger makes sure that Badger may be opened here.
-func (s *Store) prepareBadger(old bool, w testimony) error {
-	if err := removeEmpty(s.badgerDir()); err != nil {
+func (rc *recovery) prepareBadger(old bool, w testimony) error {
+	if err := removeEmpty(rc.dir.badgerDir()); err != nil {
 		return err
 	}
 	if !old {
-		return s.space.ensure(criticalBudget)
+		return rc.space.ensure(criticalBudget)
 	}
 	if w.clean {
-		if err := s.space.ensure(openBytes); err != nil {
+		if err := rc.space.ensure(openBytes); err != nil {
 			return err
 		}
-		doubts, err := s.checkSums()
+		doubts, err := rc.dir.checkSums()
 		if err == nil && len(doubts) > 0 {
-			err = &ErrDamaged{Dir: s.dir, Doubts: append(doubts, s.doubtLogs()...)}
+			err = &ErrDamaged{Dir: rc.dir.path, Doubts: append(doubts, rc.dir.doubtLogs()...)}
 		}
 		return err
 	}
-	if err := s.setAsideIfRoom(); err != nil {
+	if err := rc.setAsideIfRoom(); err != nil {
 		return err
 	}
 	if w.sequence > 0 {
-		if err := w.manifest.check(s.badgerDir()); err != nil {
-			return s.broken(err)
+		if err := w.manifest.check(rc.dir.badgerDir()); err != nil {
+			return rc.dir.broken(err)
 		}
 	}
 	// The child is tried even without room: it first deletes what an interrupted
 	// flush or compaction left. If it fails then, that is no sign of damage.
-	err := s.tryBadger(s.badgerDir())
-	if full := s.space.ensure(s.flushBytes()); full != nil {
+	err := rc.dir.tryBadger(rc.dir.badgerDir())
+	if full := rc.space.ensure(rc.dir.flushBytes()); full != nil {
 		return full
 	}
 	if err != nil {
-		return s.broken(err)
+		return rc.dir.broken(err)
 	}
 	return nil
 }
 
-func (s *Store) broken(err error) error {
-	return s.doubtAll("Badger cannot be opened: " + err.Error())
+func (dd *dataDir) broken(err error) error {
+	return dd.doubtAll("Badger cannot be opened: " + err.Error())
 }
 
 // doubtAll says what, and what it may mean for each log.
-func (s *Store) doubtAll(what string) error {
-	return &ErrDamaged{Dir: s.dir, Doubts: append([]Doubt{{What: what}}, s.doubtLogs()...)}
+func (dd *dataDir) doubtAll(what string) error {
+	return &ErrDamaged{Dir: dd.path, Doubts: append([]Doubt{{What: what}}, dd.doubtLogs()...)}
 }
 
 // recover learns from Badger what is live, starts the committer, and replays
 // the frames that Badger does not know yet.
-func (s *Store) recover(old bool, w testimony) error {
-	s.high.Store(w.high)
-	s.highBefore = w.high
-	s.nextGID = max(s.nextGID, w.nextGID)
-	if err := s.loadSequence(); err != nil {
+func (rc *recovery) recover(old bool, w testimony) error {
+	rc.queue.high.Store(w.high)
+	rc.queue.highBefore = w.high
+	rc.catalogue.reserveBelow(w.nextGID)
+	if err := rc.loader.loadSequence(); err != nil {
 		return err
 	}
-	if err := s.loadLogs(); err != nil && !s.repair.accepts(err) {
+	if err := rc.loader.loadLogs(); err != nil && !rc.repair.accepts(err) {
 		return err
 	}
 	if old {
-		if err := s.examine(w); err != nil && !s.repair.accepts(err) {
+		if err := rc.loader.examine(w); err != nil && !rc.repair.accepts(err) {
 			return err
 		}
 	}
-	if s.repair != nil && s.sequence.Load() < w.sequence {
-		s.repair.behind = true
+	if rc.repair != nil && rc.committer.sequence.Load() < w.sequence {
+		rc.repair.behind = true
 	}
-	s.openedAt = s.sequence.Load()
-	s.sequence.Store(max(s.sequence.Load(), w.sequence))
-	s.committing = true
-	go s.committer()
-	if s.repair != nil {
-		return s.mend(w)
+	rc.openedAt = rc.committer.sequence.Load()
+	rc.committer.sequence.Store(max(rc.committer.sequence.Load(), w.sequence))
+	rc.committer.start()
+	if rc.repair != nil {
+		return rc.repair.mend(w)
 	}
-	if err := s.replay(); err != nil {
+	if err := rc.replay(); err != nil {
 		return err
 	}
-	if err := s.settleGenerations(); err != nil {
+	if err := rc.settleGenerations(); err != nil {
 		return err
 	}
-	return s.skipDoubtful(w)
+	return rc.skipDoubtful(w)
 }
 
 // examine looks for what is missing. After a clean stop the sums have said
 // that every file is what it was.
-func (s *Store) examine(w testimony) error {
+func (ld *loader) examine(w testimony) error {
 	var doubts []Doubt
-	if got := s.sequence.Load(); got < w.sequence {
+	if got := ld.committer.sequence.Load(); got < w.sequence {
 		doubts = append(doubts, Doubt{What: fmt.Sprintf("transactions %d to %d are lost, and the state that they set", got+1, w.sequence)})
-		for _, l := range s.sortedLogs() {
+		for _, l := range ld.catalogue.sortedLogs() {
 			doubts = append(doubts, Doubt{Log: l.name, First: l.Next(), Next: max(l.Next(), record.Offset(w.high)), What: "may have been lost with them"})
 		}
 	}
 	if w.clean || w.starting {
-		lost, err := s.checkEnds()
+		lost, err := ld.checkEnds()
 		if err != nil {
 			return err
 		}
 		doubts = append(doubts, lost...)
 	}
 	if !w.clean || len(doubts) > 0 {
-		gaps, err := s.sequenceGaps()
+		gaps, err := ld.kv.sequenceGaps()
 		if err != nil {
 			return err
 		}
 		doubts = append(doubts, gaps...)
-		for _, l := range s.sortedLogs() {
+		for _, l := range ld.catalogue.sortedLogs() {
 			more, err := l.examine(nil)
 			if err != nil {
 				return err
@@ -257,7 +270,7 @@ func (s *Store) examine(w testimony) error {
 		}
 	}
 	if len(doubts) > 0 {
-		return &ErrDamaged{Dir: s.dir, Doubts: doubts}
+		return &ErrDamaged{Dir: ld.dir.path, Doubts: doubts}
 	}
 	return nil
 }

@@ -43,7 +43,13 @@ const (
 
 // purger removes deleted data from Badger's files.
 type purger struct {
-	s    *Store
+	opt    *Options
+	dir    *dataDir
+	kv     *kvStore
+	queue  *writeQueue
+	health *health
+	space  *space
+
 	quit <-chan struct{}
 	wake chan struct{}
 	done chan struct{}
@@ -61,16 +67,11 @@ type purger struct {
 	proceed func() bool
 }
 
-func (p *purger) init(s *Store, quit <-chan struct{}) {
-	p.s, p.quit = s, quit
-	p.wake, p.done = make(chan struct{}, 1), make(chan struct{})
-}
-
 // start takes up the count of the last run. Without one, the store is from a
 // version that never purged, and may hold garbage if it has ever deleted.
 func (p *purger) start(hasDeleted bool) {
 	p.measure()
-	v, _, err := p.s.get(keyGarbage)
+	v, _, err := p.kv.get(keyGarbage)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	switch {
@@ -99,11 +100,11 @@ func (p *purger) commit(w *Write, bytes int64) error {
 	done := make(chan error, 1)
 	w.Done = func(err error) { done <- err }
 	p.mu.Lock() // counts reach the disk in the order in which they were made
-	if p.s.live.Load() {
+	if p.health.live.Load() {
 		count := binary.BigEndian.AppendUint64(nil, uint64(max(p.garbage+bytes, 0)))
 		w.Sets = append(w.Sets, KV{keyGarbage, count})
 	}
-	err := p.s.Try(w)
+	err := p.queue.Try(w)
 	if err == nil {
 		p.add(bytes)
 	}
@@ -137,17 +138,17 @@ func (p *purger) run() {
 			return
 		}
 		garbage, settled := p.pending()
-		full := errors.Is(p.s.Writable(), ErrNoSpace)
+		full := errors.Is(p.space.writable(), ErrNoSpace)
 		if !purgeDue(garbage, p.tableBytes(), full, settled, time.Since(last)) {
 			continue
 		}
 		began := time.Now()
 		err := p.purge()
-		if errors.Is(err, ErrClosed) || p.s.doubted.Load() && err != nil {
+		if errors.Is(err, ErrClosed) || p.health.doubted.Load() && err != nil {
 			return
 		}
 		if err != nil && !failing {
-			p.s.opt.Log.Warn("cannot purge deleted records from Badger; retrying", "err", err)
+			p.opt.Log.Warn("cannot purge deleted records from Badger; retrying", "err", err)
 		}
 		if failing = err != nil; !errors.Is(err, ErrNoSpace) {
 			// After a long rest a second purge may follow soon, for what the first just missed.
@@ -185,7 +186,7 @@ func (p *purger) sleep(d time.Duration) bool {
 }
 
 func (p *purger) tableBytes() (bytes int64) {
-	for _, level := range p.s.db.Levels() {
+	for _, level := range p.kv.db.Levels() {
 		bytes += level.Size
 	}
 	return bytes
@@ -200,7 +201,7 @@ func (p *purger) committed(bytes int) {
 }
 
 func (p *purger) measure() {
-	if volume, _, err := statfs(p.s.dir); err == nil {
+	if volume, _, err := statfs(p.dir.path); err == nil {
 		p.crowded.Store(p.tableBytes() > max(volume/inlineShare, minInlineBytes))
 	}
 }

@@ -42,9 +42,9 @@ func (p *purger) purge() error {
 		return err
 	}
 	// A compaction silently drops the rest of a table at a block it cannot read.
-	if err := verifyTables(p.s.db); err != nil {
-		p.s.doubted.Store(true)
-		p.s.opt.Log.Error("a Badger table is damaged, so deleted records are not purged; stop the node and run sluice check", "err", err)
+	if err := verifyTables(p.kv.db); err != nil {
+		p.health.doubted.Store(true)
+		p.opt.Log.Error("a Badger table is damaged, so deleted records are not purged; stop the node and run sluice check", "err", err)
 		return err
 	}
 	err := p.compact()
@@ -60,7 +60,7 @@ func (p *purger) purge() error {
 
 func (p *purger) compact() error {
 	// This write also puts every deletion that was counted before it into a memtable.
-	if err := p.s.Do(&Write{Deletes: p.staleProbes()}); err != nil {
+	if err := p.queue.Do(&Write{Deletes: p.staleProbes()}); err != nil {
 		return err
 	}
 	for {
@@ -81,34 +81,34 @@ func (p *purger) compact() error {
 }
 
 func (p *purger) hasLowerLevel() bool {
-	return slices.ContainsFunc(p.s.db.Levels()[1:], func(l badger.LevelInfo) bool { return l.NumTables > 0 })
+	return slices.ContainsFunc(p.kv.db.Levels()[1:], func(l badger.LevelInfo) bool { return l.NumTables > 0 })
 }
 
 // flushesNeeded is how many flushes it takes before level 0 can be compacted.
 func (p *purger) flushesNeeded() int {
-	tables := p.s.db.Levels()[0].NumTables // first: a compaction adds tables before it removes any
+	tables := p.kv.db.Levels()[0].NumTables // first: a compaction adds tables before it removes any
 	if p.hasLowerLevel() {
 		return 1
 	}
-	return max(p.s.db.Opts().NumLevelZeroTables-tables, 0)
+	return max(p.kv.db.Opts().NumLevelZeroTables-tables, 0)
 }
 
 // flush fills the memtable, and waits until its write-ahead log is deleted.
 func (p *purger) flush() error {
-	_, current, err := memtables(p.s.badgerDir())
+	_, current, err := memtables(p.dir.badgerDir())
 	if err != nil {
 		return err
 	}
 	filler := &Write{Sets: []KV{{keyFiller, make([]byte, fillerBytes)}}}
 	for deadline := time.Now().Add(flushWait); time.Now().Before(deadline); {
-		oldest, newest, err := memtables(p.s.badgerDir())
+		oldest, newest, err := memtables(p.dir.badgerDir())
 		switch {
 		case err != nil:
 			return err
 		case oldest > current:
 			return nil
 		case newest == current:
-			if err := p.s.Do(filler); err != nil {
+			if err := p.queue.Do(filler); err != nil {
 				return err
 			}
 		case !p.sleep(flushPoll):
@@ -122,14 +122,14 @@ func (p *purger) flush() error {
 // before each compaction, on its caller's goroutine and without holding a lock:
 // beforeStep ends that goroutine there, and Flatten's deferred cleanup runs.
 func (p *purger) flatten() (err error) {
-	_, first, err := memtables(p.s.badgerDir())
+	_, first, err := memtables(p.dir.badgerDir())
 	if err != nil {
 		return err
 	}
 	p.proceed = func() bool {
-		if p.s.tender.stopping() {
+		if isClosed(p.quit) {
 			err = ErrClosed
-		} else if _, newest, _ := memtables(p.s.badgerDir()); newest-first >= busyFlushes {
+		} else if _, newest, _ := memtables(p.dir.badgerDir()); newest-first >= busyFlushes {
 			err = errBusy
 		}
 		return err == nil
@@ -137,7 +137,7 @@ func (p *purger) flatten() (err error) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		err = p.s.db.Flatten(1)
+		err = p.kv.db.Flatten(1)
 	}()
 	<-done
 	return err
@@ -152,7 +152,7 @@ func (p *purger) beforeStep() {
 // staleTables are those of the lowest level that still have tombstones, and the
 // values below them, because a reader was open when they were compacted.
 func (p *purger) staleTables() []badger.TableInfo {
-	tables := p.s.db.Tables() // by level
+	tables := p.kv.db.Tables() // by level
 	if len(tables) == 0 {
 		return nil
 	}
@@ -181,11 +181,11 @@ func (p *purger) staleProbes() (keys [][]byte) {
 // checkRoom refuses a purge that might fill the volume. A compaction writes its
 // output before it deletes its input, and one may span all live keys.
 func (p *purger) checkRoom() error {
-	_, free, err := statfs(p.s.dir)
+	_, free, err := statfs(p.dir.path)
 	if err != nil {
 		return err
 	}
-	levels := p.s.db.Levels()
+	levels := p.kv.db.Levels()
 	upper := int64(0)
 	for _, l := range levels[:len(levels)-1] {
 		upper += l.Size
@@ -204,12 +204,12 @@ func (p *purger) checkRoom() error {
 	if need <= room {
 		return nil
 	}
-	return fmt.Errorf("%w: %s has %s free, too little to compact Badger; free space on that volume", ErrNoSpace, p.s.dir, formatBytes(free))
+	return fmt.Errorf("%w: %s has %s free, too little to compact Badger; free space on that volume", ErrNoSpace, p.dir.path, formatBytes(free))
 }
 
 // liveBytes is the size of Badger's live keys and values, counted up to just above limit.
 func (p *purger) liveBytes(limit int64) (n int64) {
-	_ = p.s.scan(nil, nil, func(k, v []byte) error { // verifyTables reports damage
+	_ = p.kv.scan(nil, nil, func(k, v []byte) error { // verifyTables reports damage
 		if n += int64(len(k)+len(v)) + keyOverhead/2; n > limit {
 			return errStop
 		}

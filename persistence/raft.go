@@ -85,7 +85,7 @@ func DecodeMark(v []byte) (m Mark, err error) {
 
 // Mark of the log; that of one never trimmed is zero.
 func (l *Log) Mark() (m Mark, err error) {
-	v, ok, err := l.s.get(logKey(l.gid, KeyMark))
+	v, ok, err := l.kv.get(logKey(l.gid, KeyMark))
 	if err != nil || !ok {
 		return m, err
 	}
@@ -97,7 +97,7 @@ func (l *Log) Mark() (m Mark, err error) {
 
 // Recordless calls fn for every entry without records, in order.
 func (l *Log) Recordless(fn func(Entry) error) error {
-	return l.s.Scan(logKey(l.gid, 'n'), func(k, v []byte) error {
+	return scanFlushed(l.queue, l.kv, logKey(l.gid, 'n'), func(k, v []byte) error {
 		e, _, err := decodeEntry(k, v)
 		if err != nil {
 			return l.damaged(e.Base, e.Base, err.Error())
@@ -109,13 +109,13 @@ func (l *Log) Recordless(fn func(Entry) error) error {
 // ForgetRecordless is the change that deletes e.
 func (l *Log) ForgetRecordless(e Entry) []byte { return appendRecordlessKey(nil, l.gid, e.Index) }
 
-// RaftLogs are the logs of raft groups, in the order in which they were made.
-func (s *Store) RaftLogs() []*Log {
-	return slices.DeleteFunc(s.sortedLogs(), func(l *Log) bool { return !isRaft(l.gid, l.state) })
+// RaftLogs implements Store.RaftLogs.
+func (c *catalogue) RaftLogs() []*Log {
+	return slices.DeleteFunc(c.sortedLogs(), func(l *Log) bool { return !isRaft(l.gid, l.state) })
 }
 
 // loadLast finds the last entry of a raft log.
-func (s *Store) loadLast(l *Log) error {
+func (s *kvStore) loadLast(l *Log) error {
 	m, err := l.Mark()
 	if err != nil {
 		return err
@@ -159,7 +159,7 @@ func (l *Log) Find(from record.Offset) (e Entry, ok bool, err error) {
 // Before returns the last batch that ends before to; ok is false when none is
 // kept.
 func (l *Log) Before(to record.Offset) (e Entry, ok bool, err error) {
-	if err := l.s.flushLazy(); err != nil {
+	if err := l.queue.flushLazy(); err != nil {
 		return e, false, err
 	}
 	if to <= 0 {

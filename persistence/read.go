@@ -6,62 +6,29 @@ import (
 	"fmt"
 	"slices"
 
-	badger "github.com/dgraph-io/badger/v4"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
-// Get returns the value of key.
-func (s *Store) Get(key []byte) (value []byte, ok bool, err error) {
-	if err := s.flushLazy(); err != nil {
+// Get returns the value of key, which is one of the log's.
+func (l *Log) Get(key []byte) (value []byte, ok bool, err error) {
+	return getFlushed(l.queue, l.kv, key)
+}
+
+// getFlushed reads key once Badger has every acknowledged write.
+func getFlushed(q *writeQueue, kv *kvStore, key []byte) (value []byte, ok bool, err error) {
+	if err := q.flushLazy(); err != nil {
 		return nil, false, err
 	}
-	return s.get(key)
+	return kv.get(key)
 }
 
-// Get returns the value of key, which is one of the log's.
-func (l *Log) Get(key []byte) (value []byte, ok bool, err error) { return l.s.Get(key) }
-
-func (s *Store) get(key []byte) (value []byte, ok bool, err error) {
-	txn := s.db.NewTransaction(false)
-	defer txn.Discard()
-	item, err := txn.Get(key)
-	if errors.Is(err, badger.ErrKeyNotFound) {
-		return nil, false, nil
-	}
-	if err == nil {
-		value, err = item.ValueCopy(nil)
-	}
-	if err != nil {
-		return nil, false, fmt.Errorf("get %x: %w", key, err)
-	}
-	return value, true, nil
-}
-
-// Scan calls fn for every key that begins with prefix, in order. The slices
-// are valid until fn returns; its error ends the scan.
-func (s *Store) Scan(prefix []byte, fn func(key, value []byte) error) error {
-	if err := s.flushLazy(); err != nil {
+// scanFlushed scans prefix once Badger has every acknowledged write.
+func scanFlushed(q *writeQueue, kv *kvStore, prefix []byte, fn func(key, value []byte) error) error {
+	if err := q.flushLazy(); err != nil {
 		return err
 	}
-	return s.scan(prefix, prefix, fn)
-}
-
-// scan begins at from, which has the prefix.
-func (s *Store) scan(prefix, from []byte, fn func(key, value []byte) error) error {
-	txn := s.db.NewTransaction(false)
-	defer txn.Discard()
-	it := txn.NewIterator(badger.IteratorOptions{Prefix: prefix})
-	defer it.Close()
-	var item *badger.Item
-	value := func(v []byte) error { return fn(item.Key(), v) }
-	for it.Seek(from); it.ValidForPrefix(prefix); it.Next() {
-		item = it.Item()
-		if err := item.Value(value); err != nil {
-			return err
-		}
-	}
-	return nil
+	return kv.scan(prefix, prefix, fn)
 }
 
 var errStop = errors.New("stop")
@@ -252,7 +219,7 @@ func (l *Log) lookup(e Entry, buf []byte) (Entry, []byte, error) {
 	if g := l.gen.Load(); e.Records() && g.holds(e.Last) {
 		err = l.findIn(g, e.Last, take)
 	} else {
-		err = l.s.find(e.appendKey(nil, l.gid), take)
+		err = l.kv.find(e.appendKey(nil, l.gid), take)
 	}
 	if err == nil {
 		return found, buf, nil
@@ -261,17 +228,6 @@ func (l *Log) lookup(e Entry, buf []byte) (Entry, []byte, error) {
 		return e, buf, fmt.Errorf("read %s at %d: %w", l.name, e.Base, ErrTrimmed)
 	}
 	return e, buf, l.lacks(e.Base, e.Last+1, err.Error())
-}
-
-// find gives fn the value of key k.
-func (s *Store) find(k []byte, fn func(k, v []byte) error) error {
-	txn := s.db.NewTransaction(false)
-	defer txn.Discard()
-	item, err := txn.Get(k)
-	if err != nil {
-		return err
-	}
-	return item.Value(func(v []byte) error { return fn(k, v) })
 }
 
 // voids are the ranges in which no records lie: given up, or skipped after
@@ -321,14 +277,14 @@ func (l *Log) voids() (v voids, err error) {
 		return *known, nil
 	}
 	prefix := logKey(l.gid, 'v')
-	err = l.s.scan(prefix, prefix, func(k, value []byte) error {
+	err = l.kv.scan(prefix, prefix, func(k, value []byte) error {
 		if len(value) < 8 || !bytes.HasPrefix(k, prefix) {
 			return fmt.Errorf("log %s: a void range of %d bytes", l.name, len(value))
 		}
 		v = append(v, void{span{offsetOf(k), offsetOf(value[:8])}, string(value[8:])})
 		return nil
 	})
-	if err == nil && l.s.live.Load() {
+	if err == nil && l.health.live.Load() {
 		l.lost.Store(&v) // they come about while a store is opened only
 	}
 	return v, err

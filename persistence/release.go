@@ -73,7 +73,7 @@ func (t *tender) releaseSegments(l *Log, to record.Offset) (nextStep, error) {
 		return nothingMore, nil
 	}
 	// The position is read first: every frame before it is then among the entries.
-	p, err := t.s.position(l)
+	p, err := t.kv.position(l)
 	if err != nil {
 		return lookAgain, err
 	}
@@ -127,7 +127,7 @@ func (t *tender) unlinkBelow(l *Log, keep uint32) error {
 	}
 	n, err := l.segs.Unlink(math.MaxInt64, keep)
 	if n > 0 && err == nil {
-		err = segment.SyncDir(t.s.opt.Faults, l.segs.Folder())
+		err = segment.SyncDir(t.opt.Faults, l.segs.Folder())
 	}
 	return err
 }
@@ -179,7 +179,7 @@ func (l *Log) findPin(to record.Offset) (segment.Place, error) {
 		end = min(end, memory[0].Base)
 	}
 	want := to
-	err = l.s.scan(logKey(l.gid, 'o'), entryKey(l.gid, to), func(k, v []byte) error {
+	err = l.kv.scan(logKey(l.gid, 'o'), entryKey(l.gid, to), func(k, v []byte) error {
 		e, _, err := decodeEntry(k, v)
 		switch {
 		case err != nil:
@@ -209,7 +209,7 @@ func (t *tender) roll(logs []*Log) (err error) {
 	for _, l := range logs {
 		l.release.rolled = time.Now()
 		// The empty trim has the write refused if the log is deleted.
-		t.s.Submit(&Write{Trims: []Trim{{Log: l}}, behind: l, roll: true, Done: func(err error) { done <- err }})
+		t.queue.Submit(&Write{Trims: []Trim{{Log: l}}, behind: l, roll: true, Done: func(err error) { done <- err }})
 	}
 	for range logs {
 		if failed := <-done; !errors.Is(failed, ErrDeleted) {

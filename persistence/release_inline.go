@@ -60,7 +60,7 @@ func (t *tender) inlineRecordless(l *Log, before segment.Place) error {
 	}
 	oldest := l.segs.Segments()[0].ID
 	var list []Entry
-	err = t.s.scan(logKey(l.gid, 'n'), appendRecordlessKey(nil, l.gid, mark.Index+1), func(k, v []byte) error {
+	err = t.kv.scan(logKey(l.gid, 'n'), appendRecordlessKey(nil, l.gid, mark.Index+1), func(k, v []byte) error {
 		e, _, err := decodeEntry(k, v)
 		early := e.at.Segment < before.Segment || e.at.Segment == before.Segment && e.at.Offset < before.Offset
 		if err == nil && e.at.Segment >= oldest && early {
@@ -86,7 +86,7 @@ func (t *tender) evacuate(l *Log, sealed segment.Info, dead int64) (nextStep, er
 	}
 	var list []Entry
 	movable := true
-	err := t.s.scan(logKey(l.gid, 'o'), entryKey(l.gid, r.pin.Last), func(k, v []byte) error {
+	err := t.kv.scan(logKey(l.gid, 'o'), entryKey(l.gid, r.pin.Last), func(k, v []byte) error {
 		e, _, err := decodeEntry(k, v)
 		switch {
 		case err != nil:
@@ -123,12 +123,12 @@ func (t *tender) inline(l *Log, list []Entry) error {
 		}
 		sw := swap{key: e.appendKey(nil, l.gid), old: e.append(nil, nil), value: e.append(nil, payload)}
 		if size > 0 && (size+sw.size() > txnBytes || len(w.swaps) == tendKeys) {
-			if err := t.s.Do(w); err != nil {
+			if err := t.queue.Do(w); err != nil {
 				return err
 			}
 			w, size = &Write{}, 0
 		}
 		w.swaps, size = append(w.swaps, sw), size+sw.size()
 	}
-	return t.s.Do(w)
+	return t.queue.Do(w)
 }

@@ -14,7 +14,14 @@ import (
 
 // repair is the state of a Repair.
 type repair struct {
-	accept bool
+	opt       *Options
+	dir       *dataDir
+	kv        *kvStore
+	catalogue *catalogue
+	queue     *writeQueue
+	committer *committer
+	tender    *tender
+
 	doubts []Doubt
 	fresh  bool   // Badger begins anew
 	behind bool   // Badger may lack transactions at the end
@@ -38,17 +45,17 @@ func Repair(dir string, accept bool, o Options) (Report, error) {
 		return r, fmt.Errorf("repair: %w", err)
 	}
 	s := newStore(dir, o)
-	s.repair = &repair{accept: true, doubts: r.Doubts}
+	fix := &repair{opt: s.opt, dir: s.dir, kv: s.kv, catalogue: s.catalogue, queue: s.queue, committer: s.committer, tender: s.tender, doubts: r.Doubts}
 	if r.aside {
-		if err := s.putBack(); err != nil {
+		if err := fix.putBack(); err != nil {
 			return r, fmt.Errorf("repair %s: %w", dir, err)
 		}
 	}
-	if err := s.open(); err != nil {
+	if err := s.open(fix); err != nil {
 		return r, fmt.Errorf("repair %s: %w", dir, err)
 	}
-	out := Report{Sequence: s.sequence.Load(), Doubts: s.repair.doubts, Kept: s.repair.kept}
-	for _, l := range s.sortedLogs() {
+	out := Report{Sequence: s.Sequence(), Doubts: fix.doubts, Kept: fix.kept}
+	for _, l := range s.catalogue.sortedLogs() {
 		lr, _, err := l.inspect()
 		if err != nil {
 			return out, fmt.Errorf("repair %s: %w", dir, err)
@@ -59,28 +66,28 @@ func Repair(dir string, accept bool, o Options) (Report, error) {
 }
 
 // putBack makes what an earlier start has set aside the Badger in use.
-func (s *Store) putBack() error {
-	s.repair.kept = damagedName(s.badgerDir())
-	if err := os.Rename(s.badgerDir(), s.repair.kept); err != nil {
+func (r *repair) putBack() error {
+	r.kept = damagedName(r.dir.badgerDir())
+	if err := os.Rename(r.dir.badgerDir(), r.kept); err != nil {
 		return err
 	}
-	if err := os.Rename(s.asideDir(), s.badgerDir()); err != nil {
+	if err := os.Rename(r.dir.asideDir(), r.dir.badgerDir()); err != nil {
 		return err
 	}
-	return segment.SyncDir(s.opt.Faults, s.dir)
+	return segment.SyncDir(r.opt.Faults, r.dir.path)
 }
 
 // keepAside puts what Badger's opening may have destroyed where the user finds
 // it.
-func (s *Store) keepAside() error {
-	if s.repair == nil || s.repair.kept != "" {
-		return os.RemoveAll(s.asideDir())
+func (rc *recovery) keepAside() error {
+	if rc.repair == nil || rc.repair.kept != "" {
+		return os.RemoveAll(rc.dir.asideDir())
 	}
-	if _, err := os.Stat(s.asideDir()); err != nil {
+	if _, err := os.Stat(rc.dir.asideDir()); err != nil {
 		return nil
 	}
-	s.repair.kept = damagedName(s.badgerDir())
-	return os.Rename(s.asideDir(), s.repair.kept)
+	rc.repair.kept = damagedName(rc.dir.badgerDir())
+	return os.Rename(rc.dir.asideDir(), rc.repair.kept)
 }
 
 func damagedName(dir string) string {
@@ -94,23 +101,23 @@ func (r *repair) accepts(err error) bool {
 }
 
 // replaceBadger puts a Badger that cannot be opened out of the way.
-func (s *Store) replaceBadger() error {
-	s.repair.behind = true
-	if err := s.setAside(); err != nil {
+func (r *repair) replaceBadger() error {
+	r.behind = true
+	if err := r.dir.setAside(); err != nil {
 		return err
 	}
-	if err := s.tryBadger(s.badgerDir()); err == nil && s.db == nil && hasManifest(s.badgerDir()) {
+	if err := r.dir.tryBadger(r.dir.badgerDir()); err == nil && r.kv.db == nil && hasManifest(r.dir.badgerDir()) {
 		return nil // damage that it can live with; what is missing will show
 	}
-	kept := damagedName(s.badgerDir())
-	if err := os.Rename(s.badgerDir(), kept); err != nil {
+	kept := damagedName(r.dir.badgerDir())
+	if err := os.Rename(r.dir.badgerDir(), kept); err != nil {
 		return err
 	}
-	s.repair.fresh, s.repair.kept = true, kept
-	if err := os.MkdirAll(s.badgerDir(), 0o700); err != nil {
+	r.fresh, r.kept = true, kept
+	if err := os.MkdirAll(r.dir.badgerDir(), 0o700); err != nil {
 		return err
 	}
-	return segment.SyncDir(s.opt.Faults, s.dir)
+	return segment.SyncDir(r.opt.Faults, r.dir.path)
 }
 
 func hasManifest(dir string) bool {
@@ -119,60 +126,58 @@ func hasManifest(dir string) bool {
 }
 
 // mend makes every log whole: the union of what Badger and the segments hold.
-func (s *Store) mend(w testimony) error {
-	all, err := surveyAll(s.segmentDir())
+func (r *repair) mend(w testimony) error {
+	all, err := surveyAll(r.dir.segmentDir())
 	if err != nil {
 		return err
 	}
 	surveys := map[uint32]*survey{}
 	for _, v := range all {
 		surveys[v.gid] = v
-		if s.gids[v.gid] == nil && v.known && !s.tender.forgets(v.gid) {
-			if err := s.readopt(v); err != nil {
+		if r.catalogue.byGID(v.gid) == nil && v.known && !r.tender.forgets(v.gid) {
+			if err := r.readopt(v); err != nil {
 				return fmt.Errorf("log %s: %w", v.reg.name, err)
 			}
 		}
-		s.nextGID = max(s.nextGID, v.gid+1)
-		s.writes = max(s.writes, v.last.Write)
+		r.catalogue.reserveBelow(v.gid + 1)
+		r.queue.resumeAfter(v.last.Write)
 	}
-	if err := s.restoreState(all); err != nil {
+	if err := r.restoreState(all); err != nil {
 		return err
 	}
-	for _, l := range s.sortedLogs() {
+	for _, l := range r.catalogue.sortedLogs() {
 		v := surveys[l.gid]
 		if v == nil {
 			v = &survey{gid: l.gid}
 		}
-		if err := s.mendLog(l, v, w); err != nil {
+		if err := r.mendLog(l, v, w); err != nil {
 			return fmt.Errorf("log %s: %w", l.name, err)
 		}
 	}
-	return s.restartSequence()
+	return r.restartSequence()
 }
 
 // readopt takes a log that Badger does not know back, with its state.
-func (s *Store) readopt(v *survey) error {
-	l, err := s.attach(v.gid, v.reg)
+func (r *repair) readopt(v *survey) error {
+	l, err := r.catalogue.attach(v.gid, v.reg)
 	if err != nil {
 		return err
 	}
 	l.start.Store(int64(v.start))
 	l.setEnd(v.next)
-	s.mu.Lock()
 	l.stored = v.start
-	s.add(l)
-	s.mu.Unlock()
-	return s.Do(&Write{Sets: []KV{{registryKey(v.gid), v.reg.encode()}, {logKey(v.gid, 'f'), appendOffset(nil, v.start)}}})
+	r.catalogue.add(l)
+	return r.queue.Do(&Write{Sets: []KV{{registryKey(v.gid), v.reg.encode()}, {logKey(v.gid, 'f'), appendOffset(nil, v.start)}}})
 }
 
 // restoreState sets what the segments know of the state of the logs: all of
 // it if Badger is new, else what frames behind the last transaction set.
-func (s *Store) restoreState(all []*survey) error {
-	if !s.repair.fresh {
+func (r *repair) restoreState(all []*survey) error {
+	if !r.fresh {
 		for _, v := range all {
 			var pos segment.Position
-			if l := s.gids[v.gid]; l != nil {
-				pos, _ = s.position(l) // of one that cannot be read, all frames count
+			if l := r.catalogue.byGID(v.gid); l != nil {
+				pos, _ = r.kv.position(l) // of one that cannot be read, all frames count
 			}
 			v.states = nil
 			v.metas = slices.DeleteFunc(v.metas, func(m indexed) bool { return m.index <= pos.Index })
@@ -190,26 +195,26 @@ func (s *Store) restoreState(all []*survey) error {
 			w.Sets = append(w.Sets, KV{[]byte(k), value})
 		}
 		if len(w.Sets)+len(w.Deletes) >= 20 || len(value) > 64<<10 {
-			if err := s.Do(w); err != nil {
+			if err := r.queue.Do(w); err != nil {
 				return err
 			}
 			w = &Write{}
 		}
 	}
-	return s.Do(w)
+	return r.queue.Do(w)
 }
 
 // mendLog drops entries that lead nowhere, takes in frames that have none,
 // gives up what is still missing, and begins a new segment.
-func (s *Store) mendLog(l *Log, v *survey, w testimony) error {
-	pos, err := s.position(l)
+func (r *repair) mendLog(l *Log, v *survey, w testimony) error {
+	pos, err := r.kv.position(l)
 	if err != nil {
 		pos = segment.Position{}
 	}
-	if err := s.adoptGeneration(l, v); err != nil {
+	if err := r.adoptGeneration(l, v); err != nil {
 		return err
 	}
-	good, err := s.dropBad(l)
+	good, err := r.dropBad(l)
 	if err != nil {
 		return err
 	}
@@ -224,21 +229,21 @@ func (s *Store) mendLog(l *Log, v *survey, w testimony) error {
 		for _, e := range part {
 			set.Sets = append(set.Sets, KV{l.storedKey(e.Last), e.append(nil, nil)})
 		}
-		if err := s.Do(set); err != nil {
+		if err := r.queue.Do(set); err != nil {
 			return err
 		}
 	}
-	if high := record.Offset(w.high); s.repair.behind && end < high {
-		s.repair.doubts = append(s.repair.doubts, Doubt{Log: l.name, First: end, Next: high, What: "given up, if there were any"})
-	} else if l.flush.lazy() && s.machineStopped(w) {
-		s.repair.doubts = append(s.repair.doubts, l.lazyDoubt(end, w))
+	if high := record.Offset(w.high); r.behind && end < high {
+		r.doubts = append(r.doubts, Doubt{Log: l.name, First: end, Next: high, What: "given up, if there were any"})
+	} else if l.flush.lazy() && r.dir.machineStopped(w) {
+		r.doubts = append(r.doubts, l.lazyDoubt(end, w))
 	}
 	for _, gap := range lost {
 		if known.past(gap.first) >= gap.next {
 			continue
 		}
-		s.repair.doubts = append(s.repair.doubts, Doubt{Log: l.name, First: gap.first, Next: gap.next, What: "given up"})
-		if err := s.Do(&Write{Sets: []KV{voidOf(l.gid, gap, "given up in a repair")}}); err != nil {
+		r.doubts = append(r.doubts, Doubt{Log: l.name, First: gap.first, Next: gap.next, What: "given up"})
+		if err := r.queue.Do(&Write{Sets: []KV{voidOf(l.gid, gap, "given up in a repair")}}); err != nil {
 			return err
 		}
 	}
@@ -248,9 +253,9 @@ func (s *Store) mendLog(l *Log, v *survey, w testimony) error {
 	case err != nil:
 		return err
 	case several:
-		err = s.mendSeveral(l)
+		err = r.mendSeveral(l)
 	case isRaft(l.gid, l.state):
-		err = s.mendEntries(l, v, end)
+		err = r.mendEntries(l, v, end)
 	}
 	if err == nil && !several {
 		err = l.skip(end, l.behindAll(w), "skipped by a repair")
@@ -268,13 +273,13 @@ func (s *Store) mendLog(l *Log, v *survey, w testimony) error {
 	if err := l.segs.Sync(); err != nil {
 		return err
 	}
-	return s.Do(&Write{Sets: []KV{{logKey(l.gid, 'p'), appendPosition(nil, l.segs.End())}}})
+	return r.queue.Do(&Write{Sets: []KV{{logKey(l.gid, 'p'), appendPosition(nil, l.segs.End())}}})
 }
 
 // mendEntries lets a raft log go on behind every entry that may have been. Raft begins
 // anew there with all that is left, so that members which come later get it as well.
-func (s *Store) mendEntries(l *Log, v *survey, end record.Offset) error {
-	if err := s.loadLast(l); err != nil {
+func (r *repair) mendEntries(l *Log, v *survey, end record.Offset) error {
+	if err := r.kv.loadLast(l); err != nil {
 		l.lastIndex.Store(0)
 	}
 	last := l.lastEntry()
@@ -292,7 +297,7 @@ func (s *Store) mendEntries(l *Log, v *survey, end record.Offset) error {
 		m.Next = n.begin
 	}
 	n.w.Sets = append(n.w.Sets, m.Set(l)) // last: without it the indexes are found to be wrong
-	if err := s.Do(&n.w); err != nil {
+	if err := r.queue.Do(&n.w); err != nil {
 		return err
 	}
 	l.lastIndex.Store(n.last.Index)
@@ -352,14 +357,14 @@ func (n *renumbering) set(e Entry, inline []byte) error {
 	if n.size += len(value); n.size < rewriteBytes && len(n.w.Sets) < tendKeys {
 		return nil
 	}
-	err := n.l.s.Do(&n.w)
+	err := n.l.queue.Do(&n.w)
 	n.w, n.size = Write{}, 0
 	return err
 }
 
 // dropBad deletes the entries whose batch cannot be read, and returns the
 // others.
-func (s *Store) dropBad(l *Log) (good []Entry, err error) {
+func (r *repair) dropBad(l *Log) (good []Entry, err error) {
 	var bad [][]byte
 	var buf []byte
 	err = l.scanStored(l.gen.Load(), 0, func(k, v []byte) error {
@@ -384,7 +389,7 @@ func (s *Store) dropBad(l *Log) (good []Entry, err error) {
 		return nil, err
 	}
 	for part := range slices.Chunk(bad, tendKeys) {
-		if err := s.Do(&Write{Deletes: part}); err != nil {
+		if err := r.queue.Do(&Write{Deletes: part}); err != nil {
 			return nil, err
 		}
 	}
@@ -434,9 +439,9 @@ func merge(good []Entry, frames []segment.Frame, start, end record.Offset) (foun
 
 // restartSequence drops the numbers of all transactions but the newest, so
 // that no gap remains.
-func (s *Store) restartSequence() error {
-	last := sequenceKey(nil, s.sequence.Load())
-	err := s.tender.deleteKeys(prefixSequence, prefixSequence, func(k []byte) bool { return string(k) < string(last) })
-	s.seqs = sequences{low: s.sequence.Load(), since: lookEvery}
+func (r *repair) restartSequence() error {
+	last := sequenceKey(nil, r.committer.sequence.Load())
+	err := r.tender.deleteKeys(prefixSequence, prefixSequence, func(k []byte) bool { return string(k) < string(last) })
+	r.committer.seqs = sequences{low: r.committer.sequence.Load(), since: lookEvery}
 	return err
 }

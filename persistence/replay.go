@@ -27,24 +27,24 @@ type tail struct {
 // appended: under a lazy policy they were acknowledged. They are copied into
 // a new segment first, since what was never synced may vanish after it was
 // read, and so that what is not taken can never come back.
-func (s *Store) replay() error {
+func (rc *recovery) replay() error {
 	tails := map[uint32]*tail{}
 	var order []*tail
-	for _, l := range s.sortedLogs() {
-		t, err := s.readTail(l)
+	for _, l := range rc.catalogue.sortedLogs() {
+		t, err := readTail(l)
 		if err != nil {
 			return fmt.Errorf("log %s: %w", l.name, err)
 		}
 		tails[l.gid] = t
 		order = append(order, t)
 	}
-	if err := s.dropUnpaired(tails, order); err != nil {
+	if err := dropUnpaired(tails, order); err != nil {
 		return err
 	}
-	if err := s.copyTails(order); err != nil {
+	if err := copyTails(order); err != nil {
 		return err
 	}
-	return s.indexTails(order)
+	return rc.queue.indexTails(order)
 }
 
 // copiesAtOnce share the memory that one group takes.
@@ -52,7 +52,7 @@ const copiesAtOnce = 4
 
 // copyTails copies several at a time: most of it is waiting for the disk. None is
 // begun after one has failed: the disk may be full.
-func (s *Store) copyTails(tails []*tail) error {
+func copyTails(tails []*tail) error {
 	errs := make([]error, len(tails))
 	slots := make(chan struct{}, copiesAtOnce)
 	var wg sync.WaitGroup
@@ -63,7 +63,7 @@ func (s *Store) copyTails(tails []*tail) error {
 		}
 		wg.Go(func() {
 			defer func() { <-slots }()
-			if err := s.copyTail(t); err != nil {
+			if err := copyTail(t); err != nil {
 				errs[i] = fmt.Errorf("log %s: %w", t.log.name, err)
 				failed.Store(true)
 			}
@@ -73,22 +73,11 @@ func (s *Store) copyTails(tails []*tail) error {
 	return errors.Join(errs...)
 }
 
-func (s *Store) sortedLogs() []*Log {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	var all []*Log
-	for _, l := range s.logs {
-		all = append(all, l)
-	}
-	slices.SortFunc(all, func(a, b *Log) int { return int(a.gid) - int(b.gid) })
-	return all
-}
-
 // readTail collects the frames behind the position of l.
-func (s *Store) readTail(l *Log) (*tail, error) {
-	pos, err := s.position(l)
+func readTail(l *Log) (*tail, error) {
+	pos, err := l.kv.position(l)
 	if err != nil {
-		return nil, &ErrDamaged{Dir: s.dir, Doubts: []Doubt{{Log: l.name, What: err.Error()}}}
+		return nil, &ErrDamaged{Dir: l.dir.path, Doubts: []Doubt{{Log: l.name, What: err.Error()}}}
 	}
 	t := &tail{log: l, pos: pos}
 	end, newest := l.handed, l.lastEntry()
@@ -184,12 +173,12 @@ var errTail = fmt.Errorf("a frame does not go on from what is known")
 
 // dropUnpaired cuts every tail before the first frame of a write whose share
 // in another log is missing, until nothing changes any more.
-func (s *Store) dropUnpaired(tails map[uint32]*tail, order []*tail) error {
+func dropUnpaired(tails map[uint32]*tail, order []*tail) error {
 	for changed := true; changed; {
 		changed = false
 		for _, t := range order {
 			for i := range t.frames {
-				ok, err := s.paired(&t.frames[i], tails)
+				ok, err := paired(&t.frames[i], tails)
 				if err != nil {
 					return err
 				}
@@ -205,7 +194,7 @@ func (s *Store) dropUnpaired(tails map[uint32]*tail, order []*tail) error {
 	return nil
 }
 
-func (s *Store) paired(f *segment.Frame, tails map[uint32]*tail) (bool, error) {
+func paired(f *segment.Frame, tails map[uint32]*tail) (bool, error) {
 	for _, share := range f.Shares {
 		t := tails[share.GID]
 		if t == nil {
@@ -236,13 +225,13 @@ func (s *Store) paired(f *segment.Frame, tails map[uint32]*tail) (bool, error) {
 }
 
 // copyTail writes the frames of t into a new segment and syncs it.
-func (s *Store) copyTail(t *tail) error {
+func copyTail(t *tail) error {
 	l := t.log
 	l.segs.Continue(t.pos, t.behind || t.pos.Segment == 0)
 	if !t.behind {
 		return nil
 	}
-	s.opt.Log.Info("frames behind the last transaction", "log", l.name, "taken", len(t.frames), "end", t.why)
+	l.opt.Log.Info("frames behind the last transaction", "log", l.name, "taken", len(t.frames), "end", t.why)
 	if err := l.segs.Begin(); err != nil {
 		return err
 	}
@@ -275,44 +264,44 @@ func (s *Store) copyTail(t *tail) error {
 // indexTails makes the frames known to Badger, in the order in which they
 // were handed over, and moves the position of every log past everything that
 // was looked at.
-func (s *Store) indexTails(order []*tail) error {
+func (q *writeQueue) indexTails(order []*tail) error {
 	type indexing struct {
 		t *tail
 		f *segment.Frame
 	}
 	var all []indexing
 	for _, t := range order {
-		s.writes = max(s.writes, t.pos.Write)
+		q.resumeAfter(t.pos.Write)
 		for i := range t.frames {
 			all = append(all, indexing{t, &t.frames[i]})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b indexing) int { return cmp.Compare(a.f.Write, b.f.Write) })
 	var b *bundle
-	s.mu.Lock()
+	q.mu.Lock()
 	for i, x := range all {
-		part := s.bundleOf(x.t.log, x.f)
+		part := bundleOf(x.t.log, x.f)
 		if i > 0 && all[i-1].f.Write == x.f.Write {
 			b.also = append(b.also, part)
 			continue
 		}
 		if b != nil {
-			s.commit(item{b: b})
+			q.commit(item{b: b})
 		}
 		b = part
-		s.writes = max(s.writes, x.f.Write)
+		q.writes = max(q.writes, x.f.Write)
 	}
 	if b != nil {
-		s.commit(item{b: b})
+		q.commit(item{b: b})
 	}
 	for _, t := range order {
 		if t.behind {
-			s.commit(item{b: &bundle{log: t.log, pos: t.log.segs.End()}})
+			q.commit(item{b: &bundle{log: t.log, pos: t.log.segs.End()}})
 		}
 	}
 	done := make(chan error, 1)
-	s.commit(item{flushed: []chan error{done}})
-	s.mu.Unlock()
+	q.commit(item{flushed: []chan error{done}})
+	q.dispatch()
 	err := <-done
 	for _, t := range order {
 		t.log.start.Store(int64(t.log.stored))
@@ -321,7 +310,7 @@ func (s *Store) indexTails(order []*tail) error {
 }
 
 // bundleOf is what a transaction holds of one frame.
-func (s *Store) bundleOf(l *Log, f *segment.Frame) *bundle {
+func bundleOf(l *Log, f *segment.Frame) *bundle {
 	b := &bundle{log: l, pos: f.End, changes: f.Meta, bytes: entryBytes + len(f.Meta)}
 	readMeta(f.Meta, changes{ // what cannot be read, the transaction will say
 		set:    func(_, _ []byte) error { b.bytes += changeBytes; return nil },

@@ -42,7 +42,8 @@ type RestoreOptions struct {
 // them, then Finish; or Abort after any error. Until Finish returns, Open refuses the
 // directory, also after a crash.
 type Restore struct {
-	s       *Store
+	dir     *dataDir
+	db      *badger.DB
 	info    SnapshotInfo
 	opt     RestoreOptions
 	marker  *os.File
@@ -67,7 +68,8 @@ func BeginRestore(dir string, info SnapshotInfo, o RestoreOptions) (*Restore, er
 	}
 	// Nothing else has written here, so there is no crash or reboot to recover from.
 	o.SkipChild, o.BootID, o.MinFree = true, "restore", 1
-	r := &Restore{s: newStore(dir, o.Options), info: info, opt: o, folders: map[string]bool{}}
+	opt := o.withDefaults()
+	r := &Restore{dir: newDataDir(dir, &opt), info: info, opt: o, folders: map[string]bool{}}
 	if err := r.claim(); err != nil {
 		return nil, err
 	}
@@ -79,7 +81,7 @@ func BeginRestore(dir string, info SnapshotInfo, o RestoreOptions) (*Restore, er
 
 // claim creates and locks the marker. It changes nothing in a directory that holds data.
 func (r *Restore) claim() error {
-	dir := r.s.dir
+	dir := r.dir.path
 	path := filepath.Join(dir, restoreMarker)
 	_, err := os.Lstat(path)
 	resumed := err == nil
@@ -119,7 +121,7 @@ func (r *Restore) claim() error {
 }
 
 func (r *Restore) checkEmpty(resumed bool) error {
-	entries, err := os.ReadDir(r.s.dir)
+	entries, err := os.ReadDir(r.dir.path)
 	if err != nil {
 		return err
 	}
@@ -127,18 +129,17 @@ func (r *Restore) checkEmpty(resumed bool) error {
 		name := e.Name()
 		leftover := resumed && (slices.Contains(storeFiles, name) || slices.Contains(r.opt.Extra, name))
 		if !leftover && name != restoreMarker && name != "lock" && name != "lost+found" {
-			return fmt.Errorf("%s is not empty (it holds %q), and a restore never overwrites data: name a new or empty directory", r.s.dir, name)
+			return fmt.Errorf("%s is not empty (it holds %q), and a restore never overwrites data: name a new or empty directory", r.dir.path, name)
 		}
 	}
 	return nil
 }
 
 func (r *Restore) prepare() (err error) {
-	s := r.s
 	if _, err := r.marker.WriteString("sluice restore has not finished here. Run it again.\n"); err != nil {
 		return err
 	}
-	if err := errors.Join(r.marker.Sync(), segment.SyncDir(nil, s.dir), segment.SyncDir(nil, filepath.Dir(s.dir))); err != nil {
+	if err := errors.Join(r.marker.Sync(), segment.SyncDir(nil, r.dir.path), segment.SyncDir(nil, filepath.Dir(r.dir.path))); err != nil {
 		return err
 	}
 	if err := r.clear(); err != nil {
@@ -147,21 +148,21 @@ func (r *Restore) prepare() (err error) {
 	if err := r.checkSpace(r.info.Bytes); err != nil {
 		return err
 	}
-	if err := errors.Join(os.Mkdir(s.badgerDir(), 0o700), os.Mkdir(s.segmentDir(), 0o700)); err != nil {
+	if err := errors.Join(os.Mkdir(r.dir.badgerDir(), 0o700), os.Mkdir(r.dir.segmentDir(), 0o700)); err != nil {
 		return err
 	}
-	s.db, err = openBadger(s.badgerDir(), s)
+	r.db, err = openBadger(r.dir.badgerDir(), badgerLog{log: r.dir.opt.Log})
 	return err
 }
 
 // clear removes everything that a restore writes, except the marker.
 func (r *Restore) clear() error {
 	for _, name := range slices.Concat(storeFiles, r.opt.Extra) {
-		if err := os.RemoveAll(filepath.Join(r.s.dir, name)); err != nil {
+		if err := os.RemoveAll(filepath.Join(r.dir.path, name)); err != nil {
 			return err
 		}
 	}
-	return segment.SyncDir(nil, r.s.dir)
+	return segment.SyncDir(nil, r.dir.path)
 }
 
 // FreeBytes returns the free space of the volume that holds path.
@@ -171,9 +172,9 @@ func FreeBytes(path string) (int64, error) {
 }
 
 func (r *Restore) checkSpace(need int64) error {
-	free, err := FreeBytes(r.s.dir)
+	free, err := FreeBytes(r.dir.path)
 	if err == nil && free-restoreReserve < need {
-		err = fmt.Errorf("%w: %s has %d MiB free, and the restore needs %d MiB", ErrNoSpace, r.s.dir, free>>20, (need+restoreReserve)>>20)
+		err = fmt.Errorf("%w: %s has %d MiB free, and the restore needs %d MiB", ErrNoSpace, r.dir.path, free>>20, (need+restoreReserve)>>20)
 	}
 	return err
 }
@@ -183,7 +184,7 @@ func (r *Restore) Set(page []KV) error {
 	if err := r.checkSpace(0); err != nil {
 		return err
 	}
-	batch := r.s.db.NewWriteBatch()
+	batch := r.db.NewWriteBatch()
 	defer batch.Cancel()
 	for _, kv := range page {
 		if isSinkFileKey(kv.Key) {
@@ -215,11 +216,11 @@ func (r *Restore) File(name string, content io.Reader) error {
 	if _, err := filepath.Localize(name); err != nil || top != "segments" && !slices.Contains(r.opt.Extra, top) {
 		return fmt.Errorf("the backup holds a file %.200q, which does not belong in a data directory", name)
 	}
-	path := filepath.Join(r.s.dir, filepath.FromSlash(name))
+	path := filepath.Join(r.dir.path, filepath.FromSlash(name))
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return err
 	}
-	for dir := filepath.Dir(path); dir != r.s.dir; dir = filepath.Dir(dir) {
+	for dir := filepath.Dir(path); dir != r.dir.path; dir = filepath.Dir(dir) {
 		r.folders[dir] = true
 	}
 	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
@@ -239,30 +240,29 @@ func (r *Restore) Finish() (offsetGap int64, err error) {
 	if err := r.seal(next); err != nil {
 		return 0, err
 	}
-	s := newStore(r.s.dir, r.s.opt)
-	s.restoring = true
-	if err := s.open(); err != nil {
+	s := newStore(r.dir.path, r.opt.Options)
+	s.dir.restoring = true
+	if err := s.open(nil); err != nil {
 		return 0, err
 	}
-	if err := errors.Join(next.start(s), s.Close()); err != nil {
+	if err := errors.Join(next.start(s.catalogue.sortedLogs(), s.queue), s.Close()); err != nil {
 		return 0, err
 	}
 	if err := os.Remove(r.marker.Name()); err != nil {
 		return 0, err
 	}
-	return next.offsetGap, errors.Join(segment.SyncDir(nil, s.dir), r.marker.Close())
+	return next.offsetGap, errors.Join(segment.SyncDir(nil, r.dir.path), r.marker.Close())
 }
 
 // seal closes Badger and writes the store's small files. The witness records an unclean
 // stop, so that opening the store examines every entry.
 func (r *Restore) seal(next incarnation) error {
-	s := r.s
 	if err := r.checkSpace(0); err != nil {
 		return err
 	}
-	err := s.db.Update(func(txn *badger.Txn) error { return txn.Set(sequenceKey(nil, next.sequence), nil) })
-	err = errors.Join(err, s.db.Close())
-	if s.db = nil; err != nil {
+	err := r.db.Update(func(txn *badger.Txn) error { return txn.Set(sequenceKey(nil, next.sequence), nil) })
+	err = errors.Join(err, r.db.Close())
+	if r.db = nil; err != nil {
 		return err
 	}
 	for dir := range r.folders {
@@ -270,19 +270,19 @@ func (r *Restore) seal(next incarnation) error {
 			return err
 		}
 	}
-	w := testimony{sequence: next.sequence, high: r.info.High + next.offsetGap, nextGID: r.info.NextGID, boot: s.boot}
+	w := testimony{sequence: next.sequence, high: r.info.High + next.offsetGap, nextGID: r.info.NextGID, boot: r.dir.boot}
 	return errors.Join(
-		s.writeFile("format", []byte(formatLine(formatVersion))),
-		s.writeFile("id", []byte(idLine(r.info.ID))),
-		os.WriteFile(filepath.Join(s.dir, "witness"), w.encode(), 0o600), // Open rewrites and syncs it
+		r.dir.writeFile("format", []byte(formatLine(formatVersion))),
+		r.dir.writeFile("id", []byte(idLine(r.info.ID))),
+		os.WriteFile(filepath.Join(r.dir.path, "witness"), w.encode(), 0o600), // Open rewrites and syncs it
 	)
 }
 
 // Abort removes what the restore has written.
 func (r *Restore) Abort() error {
-	if r.s.db != nil {
-		_ = r.s.db.Close() // its files are about to be removed
-		r.s.db = nil
+	if r.db != nil {
+		_ = r.db.Close() // its files are about to be removed
+		r.db = nil
 	}
 	defer func() { _ = r.marker.Close() }()
 	if err := r.clear(); err != nil {
@@ -291,12 +291,12 @@ func (r *Restore) Abort() error {
 	if err := os.RemoveAll(r.marker.Name()); err != nil || !r.created {
 		return err
 	}
-	return os.Remove(r.s.dir)
+	return os.Remove(r.dir.path)
 }
 
 // checkRestoreFinished refuses a directory that a restore has not finished.
-func (s *Store) checkRestoreFinished() error {
-	if _, err := os.Lstat(filepath.Join(s.dir, restoreMarker)); err == nil && !s.restoring {
+func (dd *dataDir) checkRestoreFinished() error {
+	if _, err := os.Lstat(filepath.Join(dd.path, restoreMarker)); err == nil && !dd.restoring {
 		return errors.New("a restore into this directory is running or was interrupted: let it finish, or run sluice restore again")
 	}
 	return nil

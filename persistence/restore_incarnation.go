@@ -63,12 +63,12 @@ func newIncarnation(info SnapshotInfo, keepOffsets bool) incarnation {
 }
 
 // start changes the logs of a store that was just restored.
-func (n incarnation) start(s *Store) error {
+func (n incarnation) start(logs []*Log, q *writeQueue) error {
 	sets := []KV{{restoredKey, binary.BigEndian.AppendUint64(nil, n.number)}}
 	if n.clustered {
 		sets = append(sets, KV{adoptingKey, binary.BigEndian.AppendUint64(nil, n.termJump)})
 	}
-	for _, l := range s.sortedLogs() {
+	for _, l := range logs {
 		raft := isRaft(l.gid, l.state)
 		if raft {
 			hard, err := l.jumpTerm(n.termJump)
@@ -86,14 +86,14 @@ func (n incarnation) start(s *Store) error {
 			sets = append(sets, voidOf(l.gid, span{l.Next(), next}, "skipped by a restore: they may have been assigned after the backup"))
 		}
 	}
-	return s.setAll(sets)
+	return q.setAll(sets)
 }
 
 // jumpTerm returns the hard state of l with its term raised by jump.
 func (l *Log) jumpTerm(jump uint64) (KV, error) {
 	key := l.StateKey(KeyHardState)
 	var hard raftpb.HardState
-	v, _, err := l.s.get(key)
+	v, _, err := l.kv.get(key)
 	if err == nil {
 		err = proto.Unmarshal(v, &hard)
 	}
@@ -114,13 +114,13 @@ func (l *Log) restoredMarks() []KV {
 }
 
 // setAll stores sets in as many transactions as they need.
-func (s *Store) setAll(sets []KV) error {
+func (q *writeQueue) setAll(sets []KV) error {
 	for part := range slices.Chunk(sets, tendKeys) {
-		if err := s.Do(&Write{Sets: part}); err != nil {
+		if err := q.Do(&Write{Sets: part}); err != nil {
 			return err
 		}
 	}
-	return s.flushLazy()
+	return q.flushLazy()
 }
 
 // Restored describes the last restore of a store.
@@ -132,8 +132,8 @@ type Restored struct {
 	Adopting bool
 }
 
-// Restored returns what is known of the store's last restore.
-func (s *Store) Restored() (r Restored, err error) {
+// Restored implements Store.Restored.
+func (s *kvStore) Restored() (r Restored, err error) {
 	v, _, err := s.get(restoredKey)
 	if err != nil || len(v) != 8 {
 		return r, err
@@ -143,21 +143,17 @@ func (s *Store) Restored() (r Restored, err error) {
 	return r, err
 }
 
-// AdoptLogs completes the restore of a cluster member. names are the raft logs that the
-// cluster expects on this node. Those created after the snapshot are made here as stale
-// replicas: as new ones they would vote, and could elect a leader without the data.
-func (s *Store) AdoptLogs(names []string) error {
-	jump, _, err := s.get(adoptingKey)
+// AdoptLogs implements Store.AdoptLogs.
+func (c *catalogue) AdoptLogs(names []string) error {
+	jump, _, err := c.kv.get(adoptingKey)
 	if err != nil || len(jump) != 8 {
 		return err
 	}
 	var sets []KV
 	for _, name := range names {
-		s.mu.Lock()
-		l := s.logs[name]
-		s.mu.Unlock()
+		l := c.byName(name)
 		if l == nil {
-			if l, err = s.OpenLog(name, LogOptions{Raft: true, Unclean: true}); err != nil {
+			if l, err = c.OpenLog(name, LogOptions{Raft: true, Unclean: true}); err != nil {
 				return err
 			}
 		}
@@ -170,8 +166,8 @@ func (s *Store) AdoptLogs(names []string) error {
 		}
 		sets = append(append(sets, hard), l.restoredMarks()...)
 	}
-	if err := s.setAll(sets); err != nil {
+	if err := c.queue.setAll(sets); err != nil {
 		return err
 	}
-	return s.Do(&Write{Deletes: [][]byte{adoptingKey}})
+	return c.queue.Do(&Write{Deletes: [][]byte{adoptingKey}})
 }

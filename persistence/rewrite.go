@@ -57,13 +57,13 @@ var (
 // given to Keep or Drop, in order, and then Finish or Cancel is called. To is
 // the end of a batch; there is at least one acknowledged batch behind it.
 func (l *Log) Rewrite(to record.Offset) (*Rewrite, error) {
-	if err := l.s.AdmitAs(PriorityMaintenance, 0); err != nil {
+	if err := l.space.admitAs(PriorityMaintenance, 0); err != nil {
 		return nil, fmt.Errorf("rewrite %s: %w", l.name, err)
 	}
 	if to <= l.Start() || to >= l.Next() {
 		return nil, fmt.Errorf("rewrite %s up to %d: it reaches from %d to %d", l.name, to, l.Start(), l.Next())
 	}
-	if err := l.s.flushLazy(); err != nil {
+	if err := l.queue.flushLazy(); err != nil {
 		return nil, err
 	}
 	if !l.rewriting.CompareAndSwap(false, true) {
@@ -78,12 +78,12 @@ func (l *Log) Rewrite(to record.Offset) (*Rewrite, error) {
 		}
 	}
 	r := &Rewrite{l: l, g: g, anews: l.anews.Load()}
-	err := l.s.settleRewrite(l) // one that could not even be given up
+	err := l.tender.settleRewrite(l) // one that could not even be given up
 	if err == nil {
 		err = l.openGeneration(g, last)
 	}
 	if err == nil {
-		err = l.s.Do(&Write{Sets: []KV{{unfinishedKey(l.gid), binary.BigEndian.AppendUint32(nil, g.number)}}})
+		err = l.queue.Do(&Write{Sets: []KV{{unfinishedKey(l.gid), binary.BigEndian.AppendUint32(nil, g.number)}}})
 	}
 	if err != nil {
 		l.rewriting.Store(false)
@@ -102,13 +102,13 @@ func (r *Rewrite) Drop(e Entry) {
 // Keep writes payload as the batch of e from now on. MaxTime and what raft
 // knows are taken from e. Payload is the caller's again when Keep returns.
 func (r *Rewrite) Keep(e Entry, payload []byte) error {
-	if err := r.l.s.AdmitAs(PriorityMaintenance, len(payload)); err != nil { // or there would be no room to give it up
+	if err := r.l.space.admitAs(PriorityMaintenance, len(payload)); err != nil { // or there would be no room to give it up
 		return fmt.Errorf("rewrite %s: %w", r.l.name, err)
 	}
 	r.Drop(e)
 	e.Base, e.Bytes, e.at = r.base, len(payload), segment.Place{}
 	inline := payload
-	if len(payload) > r.l.s.opt.Threshold || r.l.s.tender.purger.crowded.Load() {
+	if len(payload) > r.l.opt.Threshold || r.l.tender.purger.crowded.Load() {
 		if err := r.frame(&e, payload); err != nil {
 			return err
 		}
@@ -132,7 +132,7 @@ func (r *Rewrite) frame(e *Entry, payload []byte) error {
 		if err := os.MkdirAll(folder, 0o700); err != nil {
 			return err
 		}
-		if err := segment.SyncDir(r.l.s.opt.Faults, filepath.Dir(folder)); err != nil {
+		if err := segment.SyncDir(r.l.opt.Faults, filepath.Dir(folder)); err != nil {
 			return r.failed(err)
 		}
 		r.made = true
@@ -156,17 +156,15 @@ func (r *Rewrite) flush() error {
 			return r.failed(err)
 		}
 	}
-	err := r.l.s.Do(&r.w)
+	err := r.l.queue.Do(&r.w)
 	r.w.Sets, r.size = r.w.Sets[:0], 0
 	return err
 }
 
 // failed stops the store: what the disk has refused once is not tried again.
 func (r *Rewrite) failed(err error) error {
-	r.l.s.mu.Lock()
-	defer r.l.s.mu.Unlock()
-	r.l.s.fail(err)
-	return r.l.s.failed
+	r.l.health.fail(err)
+	return r.l.health.failure()
 }
 
 // Finish makes the new batches those that count, in one transaction together
@@ -190,7 +188,7 @@ func (r *Rewrite) Finish(sets ...KV) error {
 	}
 	if err != nil {
 		err = fmt.Errorf("rewrite %s: %w", r.l.name, err)
-		if r.l.s.stopped() {
+		if r.l.health.stopped() {
 			// Nobody knows whether the transaction is on disk. The next start
 			// will, and drops the generation that lost.
 			r.over = true
@@ -200,7 +198,7 @@ func (r *Rewrite) Finish(sets ...KV) error {
 	}
 	r.over = true
 	r.l.rewriting.Store(false)
-	r.l.s.reclaim(r.l)
+	r.l.tender.reclaim(r.l)
 	return nil
 }
 
@@ -222,18 +220,18 @@ func (l *Log) finishRewrite(g *generation, sets []KV) error {
 	}
 	// What a lazy log has acknowledged, and what its owner stored before, is on
 	// disk before this is.
-	if err := l.s.flushLazy(); err != nil {
+	if err := l.queue.flushLazy(); err != nil {
 		return err
 	}
 	w := &Write{
 		Sets:    append([]KV{{generationKey(l.gid), g.encode()}}, sets...),
 		Deletes: [][]byte{unfinishedKey(l.gid)},
 	}
-	if err := l.s.Do(w); err != nil {
+	if err := l.queue.Do(w); err != nil {
 		return err
 	}
 	// Of a lazy log the acknowledgement is not yet the commit.
-	if err := l.s.flushLazy(); err != nil {
+	if err := l.queue.flushLazy(); err != nil {
 		return err
 	}
 	l.gen.Store(g)
@@ -241,16 +239,9 @@ func (l *Log) finishRewrite(g *generation, sets []KV) error {
 }
 
 func (l *Log) isDeleted() bool {
-	l.s.mu.Lock()
-	defer l.s.mu.Unlock()
+	l.queue.mu.Lock()
+	defer l.queue.mu.Unlock()
 	return l.deleted
-}
-
-// stopped says that the store has failed for good.
-func (s *Store) stopped() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.failed != nil
 }
 
 // Cancel gives the rewriting up; the log stays as it is.
@@ -259,13 +250,13 @@ func (r *Rewrite) Cancel() error {
 		return nil
 	}
 	r.over = true
-	if r.l.s.stopped() {
+	if r.l.health.stopped() {
 		return nil // the next start does it
 	}
 	defer r.l.rewriting.Store(false)
 	err := r.g.segs.Remove()
 	if err == nil {
-		err = r.l.s.dropUnfinished(r.l, r.g.number)
+		err = r.l.tender.dropUnfinished(r.l, r.g.number)
 	}
 	if errors.Is(err, ErrClosed) {
 		return nil

@@ -76,9 +76,9 @@ func generationFolder(dir string, number uint32) string {
 // openGeneration opens the segments of generation number; new ones come behind
 // last.
 func (l *Log) openGeneration(g *generation, last uint32) (err error) {
-	g.segs, err = segment.OpenFolder(l.s.files, l.generationDir(g.number), l.gid, segment.Options{
-		Bytes:  l.s.opt.SegmentBytes,
-		Faults: l.s.opt.Faults,
+	g.segs, err = segment.OpenFolder(l.dir.files, l.generationDir(g.number), l.gid, segment.Options{
+		Bytes:  l.opt.SegmentBytes,
+		Faults: l.opt.Faults,
 		State:  l.stateFrame,
 	})
 	if err == nil {
@@ -89,13 +89,13 @@ func (l *Log) openGeneration(g *generation, last uint32) (err error) {
 }
 
 // loadGeneration learns at start which generation counts.
-func (l *Log) loadGeneration() error {
-	v, ok, err := l.s.get(generationKey(l.gid))
+func (l *Log) loadGeneration(repairing bool) error {
+	v, ok, err := l.kv.get(generationKey(l.gid))
 	if err != nil || !ok {
 		return err
 	}
 	g, last, err := decodeGeneration(v)
-	if err != nil && l.s.repair != nil {
+	if err != nil && repairing {
 		return nil // its batches are looked for in its segments
 	}
 	if err != nil {
@@ -141,18 +141,18 @@ func rewrittenSegment(id uint32) bool { return id >= generationSegments }
 // from on, those of generation g first.
 func (l *Log) scanStored(g *generation, from record.Offset, fn func(k, v []byte) error) error {
 	if g.holds(from) {
-		if err := l.s.scan(generationPrefix(l.gid, g.number), g.entryKey(l.gid, from), fn); err != nil {
+		if err := l.kv.scan(generationPrefix(l.gid, g.number), g.entryKey(l.gid, from), fn); err != nil {
 			return err
 		}
 		from = g.to
 	}
-	return l.s.scan(logKey(l.gid, 'o'), entryKey(l.gid, from), fn)
+	return l.kv.scan(logKey(l.gid, 'o'), entryKey(l.gid, from), fn)
 }
 
 // firstFrom is the first entry that ends at from or behind it, and lies in no
 // generation; a nil key: there is none.
 func (l *Log) firstFrom(from record.Offset) (key, value []byte, err error) {
-	err = l.s.scan(logKey(l.gid, 'o'), entryKey(l.gid, from), func(k, v []byte) error {
+	err = l.kv.scan(logKey(l.gid, 'o'), entryKey(l.gid, from), func(k, v []byte) error {
 		key, value = bytes.Clone(k), bytes.Clone(v)
 		return errStop
 	})
@@ -166,12 +166,12 @@ func (l *Log) firstFrom(from record.Offset) (key, value []byte, err error) {
 func (l *Log) lastBefore(to record.Offset) (k, v []byte, err error) {
 	g := l.gen.Load()
 	if !g.holds(to - 1) {
-		k, v, err = l.s.lastKeyTo(logKey(l.gid, 'o'), entryKey(l.gid, to-1))
+		k, v, err = l.kv.lastKeyTo(logKey(l.gid, 'o'), entryKey(l.gid, to-1))
 		if err != nil || g == nil || k != nil && !g.holds(offsetOf(k)) {
 			return k, v, err
 		}
 	}
-	return l.s.lastKeyTo(generationPrefix(l.gid, g.number), g.entryKey(l.gid, to-1))
+	return l.kv.lastKeyTo(generationPrefix(l.gid, g.number), g.entryKey(l.gid, to-1))
 }
 
 // holds says whether the entry that holds offset lies in g.
@@ -180,7 +180,7 @@ func (g *generation) holds(offset record.Offset) bool { return g != nil && offse
 // findIn gives fn the entry of g that holds offset. It need not end there: the
 // offsets of what was dropped belong to the entry behind.
 func (l *Log) findIn(g *generation, offset record.Offset, fn func(k, v []byte) error) error {
-	err := l.s.scan(generationPrefix(l.gid, g.number), g.entryKey(l.gid, offset), func(k, v []byte) error {
+	err := l.kv.scan(generationPrefix(l.gid, g.number), g.entryKey(l.gid, offset), func(k, v []byte) error {
 		if err := fn(k, v); err != nil {
 			return err
 		}

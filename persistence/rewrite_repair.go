@@ -64,7 +64,7 @@ func (v *survey) takeGeneration(folder string, ids []uint32) error {
 // adoptGeneration makes sure that of l a generation counts whose segments are
 // there: if Badger does not know of one, the one that v has found. What lies in
 // other segments below its end does not count any more, and may go any time.
-func (s *Store) adoptGeneration(l *Log, v *survey) error {
+func (r *repair) adoptGeneration(l *Log, v *survey) error {
 	g := l.gen.Load()
 	if g == nil && v.generation != 0 {
 		g = &generation{number: v.generation}
@@ -76,7 +76,7 @@ func (s *Store) adoptGeneration(l *Log, v *survey) error {
 		if err := l.openGeneration(g, 0); err != nil {
 			return err
 		}
-		if err := s.Do(&Write{Sets: []KV{{generationKey(l.gid), g.encode()}}}); err != nil {
+		if err := r.queue.Do(&Write{Sets: []KV{{generationKey(l.gid), g.encode()}}}); err != nil {
 			return err
 		}
 		l.gen.Store(g)

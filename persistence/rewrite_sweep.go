@@ -15,58 +15,58 @@ import (
 
 // dropGeneration deletes the entries of a generation that does not count, and
 // then its segments.
-func (s *Store) dropGeneration(l *Log, number uint32) error {
+func (t *tender) dropGeneration(l *Log, number uint32) error {
 	prefix := generationPrefix(l.gid, number)
-	if err := s.tender.deleteKeys(prefix, prefix, func([]byte) bool { return true }); err != nil {
+	if err := t.deleteKeys(prefix, prefix, func([]byte) bool { return true }); err != nil {
 		return err
 	}
-	return s.removeFolder(l.gid, l.generationDir(number))
+	return t.removeFolder(l.gid, l.generationDir(number))
 }
 
-func (s *Store) removeFolder(gid uint32, dir string) error {
+func (t *tender) removeFolder(gid uint32, dir string) error {
 	if _, err := os.Stat(dir); os.IsNotExist(err) {
 		return nil
 	}
-	if err := segment.Before(s.opt.Faults, segment.OpUnlink, dir); err != nil {
+	if err := segment.Before(t.opt.Faults, segment.OpUnlink, dir); err != nil {
 		return err
 	}
 	if err := os.RemoveAll(dir); err != nil {
 		return err
 	}
-	s.files.Forget(gid) // or their space stays taken
-	return segment.SyncDir(s.opt.Faults, filepath.Dir(dir))
+	t.dir.files.Forget(gid) // or their space stays taken
+	return segment.SyncDir(t.opt.Faults, filepath.Dir(dir))
 }
 
 // dropUnfinished removes what a rewriting that came to no end has left, and the
 // note that there was one.
-func (s *Store) dropUnfinished(l *Log, number uint32) error {
-	if err := s.dropGeneration(l, number); err != nil {
+func (t *tender) dropUnfinished(l *Log, number uint32) error {
+	if err := t.dropGeneration(l, number); err != nil {
 		return err
 	}
-	return s.Do(&Write{Deletes: [][]byte{unfinishedKey(l.gid)}})
+	return t.queue.Do(&Write{Deletes: [][]byte{unfinishedKey(l.gid)}})
 }
 
 // settleGenerations brings rewritings to an end at start: the one that was not
 // finished never was, and of one that was the losers are swept.
-func (s *Store) settleGenerations() error {
-	for _, l := range s.sortedLogs() {
-		if err := s.settleRewrite(l); err != nil {
+func (rc *recovery) settleGenerations() error {
+	for _, l := range rc.catalogue.sortedLogs() {
+		if err := rc.tender.settleRewrite(l); err != nil {
 			return fmt.Errorf("log %s: %w", l.name, err)
 		}
 		if l.gen.Load() != nil {
-			s.reclaim(l)
+			rc.tender.reclaim(l)
 		}
 	}
 	return nil
 }
 
 // settleRewrite removes what a rewriting of l has left that came to no end.
-func (s *Store) settleRewrite(l *Log) error {
-	v, ok, err := s.get(unfinishedKey(l.gid))
+func (t *tender) settleRewrite(l *Log) error {
+	v, ok, err := t.kv.get(unfinishedKey(l.gid))
 	if err != nil || !ok || len(v) != 4 {
 		return err
 	}
-	return s.dropUnfinished(l, binary.BigEndian.Uint32(v))
+	return t.dropUnfinished(l, binary.BigEndian.Uint32(v))
 }
 
 // sweepGenerations deletes what lies below start in the generation of l that
@@ -77,18 +77,18 @@ func (t *tender) sweepGenerations(l *Log, start record.Offset) error {
 		return nil
 	}
 	for {
-		number, ok, err := t.s.firstGeneration(l)
+		number, ok, err := t.firstGeneration(l)
 		if err != nil {
 			return err
 		}
 		if !ok || number >= g.number {
 			break
 		}
-		if err := t.s.dropGeneration(l, number); err != nil {
+		if err := t.dropGeneration(l, number); err != nil {
 			return err
 		}
 	}
-	if err := t.s.dropFolders(l, g.number); err != nil {
+	if err := t.dropFolders(l, g.number); err != nil {
 		return err
 	}
 	prefix := generationPrefix(l.gid, g.number)
@@ -96,7 +96,7 @@ func (t *tender) sweepGenerations(l *Log, start record.Offset) error {
 		return err
 	}
 	if start >= g.to && g.segs.Last() != 0 { // Unlink always keeps the newest segment
-		if err := segment.Before(t.s.opt.Faults, segment.OpUnlink, g.segs.Folder()); err != nil {
+		if err := segment.Before(t.opt.Faults, segment.OpUnlink, g.segs.Folder()); err != nil {
 			return err
 		}
 		return g.segs.Remove()
@@ -106,9 +106,9 @@ func (t *tender) sweepGenerations(l *Log, start record.Offset) error {
 }
 
 // firstGeneration is the lowest number of a generation that has entries.
-func (s *Store) firstGeneration(l *Log) (number uint32, ok bool, err error) {
+func (t *tender) firstGeneration(l *Log) (number uint32, ok bool, err error) {
 	prefix := logKey(l.gid, 'w')
-	err = s.scan(prefix, prefix, func(k, _ []byte) error {
+	err = t.kv.scan(prefix, prefix, func(k, _ []byte) error {
 		number, ok = binary.BigEndian.Uint32(k[len(prefix):]), true
 		return errStop
 	})
@@ -119,7 +119,7 @@ func (s *Store) firstGeneration(l *Log) (number uint32, ok bool, err error) {
 }
 
 // dropFolders removes the segments of generations below number.
-func (s *Store) dropFolders(l *Log, number uint32) error {
+func (t *tender) dropFolders(l *Log, number uint32) error {
 	numbers, err := generationsIn(l.segs.Folder())
 	if err != nil {
 		return err
@@ -128,7 +128,7 @@ func (s *Store) dropFolders(l *Log, number uint32) error {
 		if n >= number {
 			continue
 		}
-		if err := s.removeFolder(l.gid, l.generationDir(n)); err != nil {
+		if err := t.removeFolder(l.gid, l.generationDir(n)); err != nil {
 			return err
 		}
 	}

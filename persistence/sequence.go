@@ -79,7 +79,7 @@ func memtables(dir string) (oldest, newest int, err error) {
 }
 
 // gaps lists the numbers that are missing between the first and the last.
-func (s *Store) sequenceGaps() (doubts []Doubt, err error) {
+func (s *kvStore) sequenceGaps() (doubts []Doubt, err error) {
 	last := uint64(0)
 	err = s.scan(prefixSequence, prefixSequence, func(k, _ []byte) error {
 		if len(k) != len(prefixSequence)+8 {

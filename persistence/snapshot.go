@@ -4,13 +4,13 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"time"
 
-	badger "github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4"
 )
 
 // ErrSnapshotOpen is returned by Snapshot while another snapshot is open.
@@ -36,7 +36,7 @@ type SnapshotInfo struct {
 type Snapshot struct {
 	Info SnapshotInfo
 
-	s        *Store
+	s        *snapshotter
 	logs     map[uint32]*snapshotLog
 	segments []snapshotSegment // not yet copied
 	checked  time.Time         // when checkSpace last looked at the volume
@@ -44,6 +44,20 @@ type Snapshot struct {
 	mu     sync.Mutex // held while Badger is in use, so that the store can close safely
 	txn    *badger.Txn
 	closed bool
+}
+
+// snapshotter takes snapshots of a running store.
+type snapshotter struct {
+	log       *slog.Logger
+	dir       *dataDir
+	kv        *kvStore
+	space     *space
+	catalogue *catalogue
+	queue     *writeQueue
+	committer *committer
+	tender    *tender
+
+	snapshotSlot
 }
 
 // snapshotSlot holds the one snapshot that a store may have open.
@@ -78,17 +92,15 @@ func (x *snapshotSlot) close() {
 	}
 }
 
-// Snapshot captures everything that was acknowledged before the call, under every flush
-// policy. Writes, retention and compaction go on while it is read. Closing the store ends
-// the snapshot with ErrClosed.
-func (s *Store) Snapshot() (*Snapshot, error) {
-	p := &Snapshot{s: s, logs: map[uint32]*snapshotLog{}}
-	if err := s.snapshot.take(p); err != nil {
+// Snapshot implements Store.Snapshot.
+func (x *snapshotter) Snapshot() (*Snapshot, error) {
+	p := &Snapshot{s: x, logs: map[uint32]*snapshotLog{}}
+	if err := x.take(p); err != nil {
 		return nil, err
 	}
 	if err := p.use(p.capture); err != nil {
 		p.Close()
-		return nil, fmt.Errorf("snapshot %s: %w", s.dir, err)
+		return nil, fmt.Errorf("snapshot %s: %w", x.dir.path, err)
 	}
 	return p, nil
 }
@@ -112,7 +124,7 @@ func (p *Snapshot) capture() error {
 	if err != nil {
 		return err
 	}
-	if err := errors.Join(s.removeSnapshotLinks(), os.Mkdir(s.snapshotDir(), 0o700)); err != nil {
+	if err := errors.Join(s.dir.removeSnapshotLinks(), os.Mkdir(s.dir.snapshotDir(), 0o700)); err != nil {
 		return err
 	}
 	for _, l := range logs {
@@ -125,7 +137,7 @@ func (p *Snapshot) capture() error {
 		}
 		p.Info.Clustered = p.Info.Clustered || several
 	}
-	for _, t := range s.db.Tables() {
+	for _, t := range s.kv.db.Tables() {
 		p.Info.Bytes += int64(t.OnDiskSize)
 	}
 	return nil
@@ -135,40 +147,18 @@ func (p *Snapshot) capture() error {
 // and returns the logs of that moment. Flushing lazy logs is not enough: one could
 // acknowledge a record after its flush, and the snapshot hold a commit that depends on that
 // record. So they acknowledge only after the commit until the transaction is open.
-func (p *Snapshot) begin() ([]*Log, error) {
+func (p *Snapshot) begin() (logs []*Log, err error) {
 	s := p.s
-	s.openMu.Lock()
-	defer s.openMu.Unlock()
-	s.mu.Lock()
-	if s.failed != nil {
-		defer s.mu.Unlock()
-		return nil, s.failed
-	}
-	lazies := slices.Clone(s.lazies)
-	flushed := make(chan error, len(lazies))
-	for _, l := range lazies {
-		l.strict++
-		l.flushDue, l.flushed = true, append(l.flushed, flushed)
-		s.schedule(l)
-	}
-	s.mu.Unlock()
-	var err error
-	for range lazies {
-		if e := <-flushed; e != nil {
-			err = e
+	s.catalogue.openMu.Lock()
+	defer s.catalogue.openMu.Unlock()
+	err = s.queue.whileFlushed(func() {
+		p.txn = s.kv.db.NewTransaction(false)
+		logs = s.catalogue.sortedLogs()
+		p.Info = SnapshotInfo{
+			Format: formatVersion, ID: s.dir.id, Taken: time.Now().UTC(), High: s.queue.high.Load(), NextGID: s.catalogue.unusedGID(), Logs: len(logs),
+			Sequence: s.committer.sequence.Load() + 1, // the committer counts a transaction after it is visible
 		}
-	}
-	p.txn = s.db.NewTransaction(false)
-	logs := s.sortedLogs()
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, l := range lazies {
-		l.strict--
-	}
-	p.Info = SnapshotInfo{
-		Format: formatVersion, ID: s.id, Taken: time.Now().UTC(), High: s.high.Load(), NextGID: s.nextGID, Logs: len(logs),
-		Sequence: s.sequence.Load() + 1, // the committer counts a transaction after it is visible
-	}
+	})
 	return logs, err
 }
 
@@ -210,8 +200,8 @@ func (p *Snapshot) Keys(fn func([]KV) error) error {
 	return p.use(func() error {
 		p.txn.Discard() // Badger may drop old versions again
 		// An iterator skips a damaged block without an error.
-		if err := verifyTables(p.s.db); err != nil {
-			return &ErrDamaged{Dir: p.s.dir, Doubts: []Doubt{{What: err.Error()}}}
+		if err := verifyTables(p.s.kv.db); err != nil {
+			return &ErrDamaged{Dir: p.s.dir.path, Doubts: []Doubt{{What: err.Error()}}}
 		}
 		return nil
 	})
@@ -253,14 +243,14 @@ func (p *Snapshot) Close() {
 	if p.txn != nil {
 		p.txn.Discard()
 	}
-	if err := p.s.removeSnapshotLinks(); err != nil {
-		p.s.opt.Log.Warn("cannot remove the hard links of a backup", "err", err)
+	if err := p.s.dir.removeSnapshotLinks(); err != nil {
+		p.s.log.Warn("cannot remove the hard links of a backup", "err", err)
 	}
-	p.s.snapshot.mu.Lock()
-	defer p.s.snapshot.mu.Unlock()
-	p.s.snapshot.open = nil
+	p.s.mu.Lock()
+	defer p.s.mu.Unlock()
+	p.s.open = nil
 }
 
-func (s *Store) snapshotDir() string { return filepath.Join(s.dir, "backup-links") }
+func (dd *dataDir) snapshotDir() string { return filepath.Join(dd.path, "backup-links") }
 
-func (s *Store) removeSnapshotLinks() error { return os.RemoveAll(s.snapshotDir()) }
+func (dd *dataDir) removeSnapshotLinks() error { return os.RemoveAll(dd.snapshotDir()) }

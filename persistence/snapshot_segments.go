@@ -72,7 +72,7 @@ func (p *Snapshot) pinFolder(x *snapshotLog, dir string, end segment.Position) e
 			break
 		}
 		seg := snapshotSegment{log: x.log, id: id, path: segment.Path(dir, id)}
-		seg.link = filepath.Join(p.s.snapshotDir(), fmt.Sprintf("%08x-%08x", x.log.gid, id))
+		seg.link = filepath.Join(p.s.dir.snapshotDir(), fmt.Sprintf("%08x-%08x", x.log.gid, id))
 		if err := os.Link(seg.path, seg.link); err != nil {
 			return fmt.Errorf("a backup needs hard links within the data directory: %w", err)
 		}
@@ -130,7 +130,7 @@ func (p *Snapshot) Segments(fn func(name string, content io.Reader) error) error
 }
 
 func (p *Snapshot) copySegment(seg snapshotSegment, fn func(string, io.Reader) error) error {
-	name, err := filepath.Rel(p.s.dir, seg.path)
+	name, err := filepath.Rel(p.s.dir.path, seg.path)
 	if err != nil {
 		return err
 	}
@@ -204,7 +204,7 @@ func (p *Snapshot) checkSpace() error {
 		return nil
 	}
 	p.checked = time.Now()
-	full := p.s.Writable()
+	full := p.s.space.writable()
 	if !errors.Is(full, ErrNoSpace) {
 		return full
 	}

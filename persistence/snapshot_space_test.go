@@ -20,9 +20,9 @@ func TestSnapshotGivesWayOnlyIfItKeepsAFullVolumeFull(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s.mu.Lock()
+	s.space.mu.Lock()
 	s.space.stat = func(string) (size, free int64, err error) { return 1 << 30, 90 << 20, nil }
-	s.mu.Unlock()
+	s.space.mu.Unlock()
 
 	copyAfter := func(meanwhile func() error) error {
 		p, err := s.Snapshot()

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"sync"
 	"time"
 )
 
@@ -30,13 +31,16 @@ const (
 )
 
 // space admits writes by priority, so that the volume never fills up.
-// Store.mu guards it.
 type space struct {
 	dir  string
 	log  *slog.Logger
 	stat func(dir string) (size, free int64, err error)
-	// pending is the free space that work in progress will take.
+	// pending is the space that work in progress will take: appends that are not
+	// written yet, and Badger's next steps.
 	pending func() int64
+	health  *health
+
+	mu      sync.Mutex
 	ballast ballast
 
 	min     int64 // the reserve: free bytes below which records are refused
@@ -59,8 +63,7 @@ const (
 	criticalBudget = 2 << 20   // kept from PriorityProgress for PriorityCritical
 )
 
-func (g *space) init(s *Store) error {
-	*g = space{dir: s.dir, log: s.opt.Log, min: s.opt.MinFree, stat: statfs, pending: s.pendingBytes}
+func (g *space) init() error {
 	size, _, err := g.stat(g.dir)
 	if err != nil {
 		return err
@@ -93,10 +96,12 @@ func (g *space) check(w *Write) error {
 	if len(w.Deletes) >= tendKeys && len(w.Appends)+len(w.Trims) == 0 {
 		p, size = PriorityProgress, size+int64(len(w.Deletes))*changeBytes
 	}
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	return g.take(p, size)
 }
 
-// take counts size bytes that will be written, or refuses them.
+// take counts size bytes that will be written, or refuses them; g.mu is held.
 func (g *space) take(p Priority, size int64) error {
 	// Close to the floors the estimate has to err on the safe side: a write to Badger
 	// takes its size twice, in the log and in the flush, and an early reading
@@ -188,6 +193,8 @@ func (g *space) exhausted(need int64) error {
 
 // ensure checks that need bytes are free, and gives up the ballast if it must.
 func (g *space) ensure(need int64) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
 	if err := g.read(); err != nil || g.free >= need {
 		return err
 	}
@@ -234,26 +241,34 @@ func formatBytes(n int64) string {
 	return fmt.Sprintf("%d MiB", n>>20)
 }
 
-// Disk measures the volume now.
-func (s *Store) Disk() (DiskStatus, error) {
-	err := s.Writable()
+// writable implements Store.Writable. It asks for the store's health under the lock, which
+// Close takes before it closes Badger: a measurement reads Badger's levels.
+func (g *space) writable() error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if err := g.health.refusal(); err != nil {
+		return err
+	}
+	return g.look()
+}
+
+// admitAs implements Store.AdmitAs.
+func (g *space) admitAs(p Priority, size int) error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if err := g.health.refusal(); err != nil {
+		return err
+	}
+	return g.take(p, int64(size))
+}
+
+// disk implements Store.Disk.
+func (g *space) disk() (DiskStatus, error) {
+	err := g.writable()
 	if errors.Is(err, ErrNoSpace) {
 		err = nil
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.space.status(), err
-}
-
-// AdmitAs is Admit for a write of priority p.
-func (s *Store) AdmitAs(p Priority, size int) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	switch {
-	case s.closed:
-		return ErrClosed
-	case s.failed != nil:
-		return s.failed
-	}
-	return s.space.take(p, int64(size))
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.status(), err
 }

@@ -38,27 +38,17 @@ func memtableLogs(dir string) (names []string, bytes int64) {
 }
 
 // flushBytes is what Badger needs to open or to close.
-func (s *Store) flushBytes() int64 {
-	_, bytes := memtableLogs(s.badgerDir())
+func (dd *dataDir) flushBytes() int64 {
+	_, bytes := memtableLogs(dd.badgerDir())
 	return bytes + openBytes
-}
-
-// pendingBytes is the space that work in progress will take: appends that are not
-// written yet, and Badger's next steps. Once the store is live, s.mu is held.
-func (s *Store) pendingBytes() int64 {
-	need := s.badgerNeeds()
-	for _, l := range s.logs {
-		need += l.flight.Load()
-	}
-	return need
 }
 
 // badgerNeeds is the space for the next flushes, and for a compaction that they
 // would start or that is due.
-func (s *Store) badgerNeeds() int64 {
-	names, bytes := memtableLogs(s.badgerDir())
+func (s *kvStore) badgerNeeds() int64 {
+	names, bytes := memtableLogs(s.dir.badgerDir())
 	need, flushes := bytes+openBytes, len(names)
-	if !s.live.Load() {
+	if !s.health.live.Load() {
 		return need
 	}
 	if bytes < memtableBytes/4 { // tiny entries fill a memtable when its log is at about a third
@@ -68,7 +58,7 @@ func (s *Store) badgerNeeds() int64 {
 }
 
 // compactionAfter is the size of the level 0 compaction that is due after so many flushes.
-func (s *Store) compactionAfter(flushes int) (need int64) {
+func (s *kvStore) compactionAfter(flushes int) (need int64) {
 	levels := s.db.Levels()
 	if levels[0].NumTables+flushes < s.db.Opts().NumLevelZeroTables {
 		return 0
@@ -109,30 +99,30 @@ func levelZeroTables(o badger.Options) int {
 // setAsideIfRoom is setAside for a start, which has to work on a full volume:
 // only a running node can delete topics. Where the copy does not fit, the
 // memtable logs, which recovery truncates, go to the temporary directory.
-func (s *Store) setAsideIfRoom() error {
-	err := s.space.ensure(2*s.flushBytes() + criticalBudget)
+func (rc *recovery) setAsideIfRoom() error {
+	err := rc.space.ensure(2*rc.dir.flushBytes() + criticalBudget)
 	if err == nil {
-		return s.setAside()
+		return rc.dir.setAside()
 	}
 	if !errors.Is(err, ErrNoSpace) {
 		return err
 	}
-	if err := s.spillMemtables(); err != nil {
-		s.opt.Log.Warn("disk is full: recovering without a safety copy of the write-ahead log", "dir", s.dir, "err", err)
+	if err := rc.dir.spillMemtables(); err != nil {
+		rc.opt.Log.Warn("disk is full: recovering without a safety copy of the write-ahead log", "dir", rc.dir.path, "err", err)
 	} else {
-		s.opt.Log.Warn("disk is full: the safety copy of the write-ahead log is kept elsewhere until recovery succeeds", "dir", s.dir, "copy", s.spillDir())
+		rc.opt.Log.Warn("disk is full: the safety copy of the write-ahead log is kept elsewhere until recovery succeeds", "dir", rc.dir.path, "copy", rc.dir.spillDir())
 	}
 	return nil
 }
 
-func (s *Store) spillDir() string { return filepath.Join(os.TempDir(), "sluice-aside-"+s.id) }
+func (dd *dataDir) spillDir() string { return filepath.Join(os.TempDir(), "sluice-aside-"+dd.id) }
 
-func (s *Store) spillMemtables() error {
-	to := s.spillDir()
+func (dd *dataDir) spillMemtables() error {
+	to := dd.spillDir()
 	if _, err := os.Lstat(to); err == nil {
 		return nil // from a start that was refused, and so the older state
 	}
-	names, bytes := memtableLogs(s.badgerDir())
+	names, bytes := memtableLogs(dd.badgerDir())
 	if _, free, err := statfs(os.TempDir()); err != nil || free < 2*bytes+compactionBytes { // it may be the same volume
 		return errors.Join(errors.New("no room in "+os.TempDir()), err)
 	}
@@ -140,7 +130,7 @@ func (s *Store) spillMemtables() error {
 		return err
 	}
 	for _, name := range names {
-		if err := copyFile(filepath.Join(s.badgerDir(), name), filepath.Join(to, name)); err != nil {
+		if err := copyFile(filepath.Join(dd.badgerDir(), name), filepath.Join(to, name)); err != nil {
 			return errors.Join(err, os.RemoveAll(to))
 		}
 	}
@@ -149,12 +139,10 @@ func (s *Store) spillMemtables() error {
 
 // roomToClose says why Badger cannot be closed now. Its compactors still run after
 // the last flush.
-func (s *Store) roomToClose() error {
-	names, bytes := memtableLogs(s.badgerDir())
+func (s *kvStore) roomToClose(gate *space) error {
+	names, bytes := memtableLogs(s.dir.badgerDir())
 	need := bytes + openBytes + s.compactionAfter(len(names))
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if err := s.space.ensure(need); errors.Is(err, ErrNoSpace) {
+	if err := gate.ensure(need); errors.Is(err, ErrNoSpace) {
 		return fmt.Errorf("stopped without a flush; nothing is lost, and the next start recovers: %w", err)
 	}
 	return nil

@@ -13,10 +13,10 @@ import (
 // Badger and everything before were lost. The values may be a little older
 // than the frames before it; then sources and sinks repeat, nothing is lost.
 func (l *Log) stateFrame() (meta []byte, write uint64) {
-	l.s.mu.Lock()
-	write = l.s.writes
+	l.queue.mu.Lock()
+	write = l.queue.writes
 	r := registration{name: l.name, flush: l.flush, state: l.state}
-	l.s.mu.Unlock()
+	l.queue.mu.Unlock()
 	reg := r.encode()
 	b := binary.BigEndian.AppendUint64(nil, uint64(l.Start()))
 	b = binary.BigEndian.AppendUint64(b, uint64(l.Next()))
@@ -29,7 +29,7 @@ func (l *Log) stateFrame() (meta []byte, write uint64) {
 	for _, prefix := range prefixes {
 		// A value that cannot be read is missed at the next start of its
 		// reader, which says so; the segment is none the worse.
-		l.s.scan(prefix, prefix, func(k, v []byte) error {
+		l.kv.scan(prefix, prefix, func(k, v []byte) error {
 			w.Sets = append(w.Sets, KV{bytes.Clone(k), bytes.Clone(v)})
 			return nil
 		})

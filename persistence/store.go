@@ -2,73 +2,27 @@ package persistence
 
 import (
 	"fmt"
-	"os"
 	"path/filepath"
-	"sync"
-	"sync/atomic"
-
-	badger "github.com/dgraph-io/badger/v4"
-	"github.com/dgraph-io/badger/v4/options"
-	"github.com/sluicehq/sluice/persistence/segment"
 )
 
 // Store is a node's store. Its methods may be called by anyone at any time.
+//
+// It only connects its components and forwards to them; doc.go says what each does.
 type Store struct {
-	dir   string
-	opt   Options
-	db    *badger.DB
-	files *segment.Files
-	lock  *os.File
-	boot  [16]byte
-	space space
-	// doubted: something was damaged since the store was opened. Its stop is not
-	// clean, so that the next start looks at everything.
-	doubted atomic.Bool
+	opt       *Options
+	dir       *dataDir
+	kv        *kvStore
+	health    *health
+	space     *space
+	catalogue *catalogue
+	queue     *writeQueue
+	committer *committer
+	witness   *witness
+	tender    *tender
+	snapshots *snapshotter
 
-	openMu sync.Mutex // one log is opened or deleted at a time
-
-	id       string
-	openedAt uint64        // the last transaction before this opening
-	sequence atomic.Uint64 // of the last transaction
-	high     atomic.Int64  // no offset above was handed out
-	// highBefore is high as it was when the store was opened.
-	highBefore int64
-	live       atomic.Bool // between Open and Close
-	seqs       sequences   // the committer's own
-	witness    *witness
-	repair     *repair // in Repair only
-	restoring  bool    // in Restore.Finish only
-	doubts     []Doubt // of this start
-
-	mu       sync.Mutex
-	inTime   sync.Cond // a log's late count is less; its lock is mu
-	logs     map[string]*Log
-	gids     map[uint32]*Log
-	lazies   []*Log
-	nextGID  uint32
-	writes   uint64 // handed over so far, in all runs
-	closed   bool
-	failed   error
-	fatality sync.Once
-
-	readyFirst  *Log // for the sync workers
-	readyLast   *Log
-	workReady   sync.Cond
-	workers     int
-	workersIdle int
-	stopWorkers bool
-	wg          sync.WaitGroup
-
-	queue         []item // for the committer
-	commitReady   sync.Cond
-	stopCommitter bool
-	committerDone chan struct{}
-	committing    bool
-
-	tender   tender
-	snapshot snapshotSlot
-	// cutKeys is how many entries one transaction takes from the end of a log.
-	cutKeys int
+	openedAt uint64  // the last transaction before this opening
+	doubts   []Doubt // of this start
 }
 
 // Open opens the store in dir, or makes one there. What an unclean stop has
@@ -79,108 +33,67 @@ func Open(dir string, o Options) (*Store, error) {
 		return nil, fmt.Errorf("open store: %w", err)
 	}
 	s := newStore(dir, o)
-	if err := s.open(); err != nil {
+	if err := s.open(nil); err != nil {
 		return nil, fmt.Errorf("open store %s: %w", dir, err)
 	}
 	return s, nil
 }
 
-func newStore(dir string, o Options) *Store {
-	s := &Store{
-		dir: dir, opt: o.withDefaults(),
-		logs: map[string]*Log{}, gids: map[uint32]*Log{}, nextGID: 1,
-		committerDone: make(chan struct{}), boot: bootID(o.BootID),
-		cutKeys: cutKeysNormal,
+// newStore connects the components. Nothing runs and no file is open until open.
+func newStore(path string, o Options) *Store {
+	o = o.withDefaults()
+	opt, dir, h := &o, newDataDir(path, &o), &health{fatal: o.Fatal}
+	kv := &kvStore{dir: dir, health: h}
+	logs := &catalogue{logs: map[string]*Log{}, gids: map[uint32]*Log{}, nextGID: 1}
+	gate := &space{dir: path, log: o.Log, min: o.MinFree, health: h, stat: statfs}
+	wit := newWitness(opt, dir, h)
+	com := newCommitter(opt, dir, kv, h, wit)
+	queue := newWriteQueue(opt, h, gate, com, wit)
+	tend := newTender(opt, dir, kv, queue, h, gate)
+	logs.logEnv = &logEnv{opt: opt, dir: dir, kv: kv, health: h, space: gate, queue: queue, tender: tend}
+	logs.witness = wit
+
+	// What a component needs from one that is built on it, it gets as a function.
+	gate.pending = func() int64 { return kv.badgerNeeds() + logs.inFlight() }
+	com.byGID, com.committed, com.finish = logs.byGID, tend.purger.committed, queue.finish
+	queue.crowded = tend.purger.crowded.Load
+	kv.logger = badgerLog{log: o.Log, health: h, beforeStep: tend.purger.beforeStep}
+	wit.progress = func() testimony {
+		return testimony{nextGID: logs.unusedGID(), ends: queue.lazyEnds(), sequence: com.sequence.Load(), high: queue.high.Load()}
 	}
-	s.workReady.L, s.commitReady.L = &s.mu, &s.mu
-	s.inTime.L = &s.mu
-	s.files = segment.NewFiles(s.opt.OpenFiles)
-	s.tender.init(s)
-	return s
+
+	return &Store{
+		opt: opt, dir: dir, kv: kv, health: h, space: gate, catalogue: logs, queue: queue, committer: com, witness: wit, tender: tend,
+		snapshots: &snapshotter{log: o.Log, dir: dir, kv: kv, space: gate, catalogue: logs, queue: queue, committer: com, tender: tend},
+	}
 }
 
-func (s *Store) badgerDir() string  { return filepath.Join(s.dir, "badger") }
-func (s *Store) segmentDir() string { return filepath.Join(s.dir, "segments") }
-
-// openBadger opens Badger with the options that make it a store to rely on;
-// each of them answers a hazard that was measured.
-func openBadger(dir string, s *Store) (*badger.DB, error) {
-	o := badger.DefaultOptions(dir).
-		WithSyncWrites(true).
-		WithMemTableSize(memtableBytes).
-		WithNumMemtables(2).
-		WithBlockSize(blockBytes).
-		WithValueThreshold(valueMax).
-		WithValueLogFileSize(valueMax).
-		WithNumCompactors(2).
-		WithCompactL0OnClose(false). // a compaction skips what it cannot read, silently
-		WithCompression(options.None).
-		WithBlockCacheSize(0).
-		WithIndexCacheSize(0).
-		WithMetricsEnabled(false).
-		WithDetectConflicts(false).
-		WithNumVersionsToKeep(1).
-		WithChecksumVerificationMode(options.OnTableAndBlockRead).
-		WithVerifyValueChecksum(true).
-		WithLogger(badgerLog{s})
-	db, err := badger.Open(deferCompaction(o))
-	if err != nil {
-		return nil, err
-	}
-	return db, nil
+func (s *Store) newLoader() *loader {
+	return &loader{dir: s.dir, kv: s.kv, catalogue: s.catalogue, committer: s.committer, tender: s.tender}
 }
 
-// Writable answers why writes are refused now, or nil.
-func (s *Store) Writable() error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	switch {
-	case s.closed:
-		return ErrClosed
-	case s.failed != nil:
-		return s.failed
+// open runs recovery; r is nil except in Repair.
+func (s *Store) open(r *repair) error {
+	rc := &recovery{
+		opt: s.opt, dir: s.dir, kv: s.kv, health: s.health, space: s.space, catalogue: s.catalogue, queue: s.queue,
+		committer: s.committer, witness: s.witness, tender: s.tender, loader: s.newLoader(), repair: r,
 	}
-	return s.space.look()
-}
-
-// Admit takes room for size bytes of payloads that will be submitted as
-// Admitted, or says why there is none. Whoever cannot take back what it submits
-// asks first.
-func (s *Store) Admit(size int) error { return s.AdmitAs(PriorityRecords, size) }
-
-// fail stops the store for good; s.mu is held. What the disk has refused once
-// is not tried again.
-func (s *Store) fail(err error) {
-	if s.failed == nil {
-		s.failed = fmt.Errorf("the store stopped: %w", err)
-	}
-	s.fatality.Do(func() { go s.opt.Fatal(err) })
+	rc.loader.repairing = r != nil
+	err := rc.open()
+	s.openedAt, s.doubts = rc.openedAt, rc.doubts
+	return err
 }
 
 // Close writes what waits and stops.
 func (s *Store) Close() error {
-	s.snapshot.close()
+	s.snapshots.close()
 	s.tender.stop()
-	s.mu.Lock()
-	if s.closed {
-		s.mu.Unlock()
+	if !s.queue.close() {
 		return nil
 	}
-	s.closed = true
-	for _, l := range s.lazies {
-		l.flushDue = true
-		s.schedule(l)
-	}
-	s.stopWorkers = true
-	s.workReady.Broadcast()
-	s.mu.Unlock()
-	s.wg.Wait()
-	s.mu.Lock()
-	s.stopCommitter = true
-	s.commitReady.Broadcast()
-	failed := s.failed
-	s.mu.Unlock()
-	<-s.committerDone
+	failed := s.health.failure()
+	s.committer.stop()
+
 	err := s.shut(failed)
 	if failed != nil {
 		return failed
@@ -191,23 +104,135 @@ func (s *Store) Close() error {
 // shut closes the files. Only a store that wrote everything it was given, and
 // found everything it looked for, may say that its stop was clean.
 func (s *Store) shut(failed error) error {
-	s.live.Store(false)
-	if err := verifyTables(s.db); err != nil {
-		s.doubted.Store(true)
+	s.health.live.Store(false)
+	if err := verifyTables(s.kv.db); err != nil {
+		s.health.doubted.Store(true)
 		s.opt.Log.Error("damaged while the store was open; the next start says what is in doubt", "err", err)
 	}
-	err := s.roomToClose() // without room the write-ahead log stays, as after a kill
+	err := s.kv.roomToClose(s.space) // without room the write-ahead log stays, as after a kill
 	if err == nil {
-		err = s.db.Close()
+		err = s.kv.db.Close()
 	}
-	clean := err == nil && failed == nil && !s.doubted.Load()
+	clean := err == nil && failed == nil && !s.health.doubted.Load()
 	if clean {
-		err = s.writeSums()
+		err = s.dir.writeSums(s.catalogue.sortedLogs())
 	}
 	if e := s.witness.stop(clean && err == nil); err == nil {
 		err = e
 	}
-	s.files.Close()
-	s.lock.Close()
+	s.dir.files.Close()
+	s.dir.lock.Close()
 	return err
 }
+
+// Submit hands w over. Base is set in every append when it returns, and
+// offsets continue from there: the next append begins behind it, whether or
+// not this one has reached the disk. Submit does not block; what waits is
+// bounded by the credits of its callers.
+func (s *Store) Submit(w *Write) { s.queue.Submit(w) }
+
+// Try is Submit for callers that must know at once whether w is taken: when it
+// is refused, the reason is returned, nothing is queued and Done is not called.
+func (s *Store) Try(w *Write) error { return s.queue.Try(w) }
+
+// Do submits w and returns when it is on disk, or why it is not. Actors that others
+// wait for submit; opening and tending may wait.
+func (s *Store) Do(w *Write) error { return s.queue.Do(w) }
+
+// FlushPolicy is the policy of logs that name none.
+func (s *Store) FlushPolicy() Policy { return s.opt.Flush }
+
+// Get returns the value of key.
+func (s *Store) Get(key []byte) (value []byte, ok bool, err error) {
+	return getFlushed(s.queue, s.kv, key)
+}
+
+// Scan calls fn for every key that begins with prefix, in order. The slices
+// are valid until fn returns; its error ends the scan.
+func (s *Store) Scan(prefix []byte, fn func(key, value []byte) error) error {
+	return scanFlushed(s.queue, s.kv, prefix, fn)
+}
+
+// OpenLog finds the log called name, or creates it. Its options may differ
+// from those it had before.
+func (s *Store) OpenLog(name string, o LogOptions) (*Log, error) { return s.catalogue.OpenLog(name, o) }
+
+// RenewLog begins the raft log called name anew with nothing in it, since what is
+// in it is damaged and others have it: what its member has promised stays, term
+// and vote, and, if members says so, who the members are; and the new log is marked
+// unclean, with why. All of that is one transaction. Writes to the old log are refused
+// from now on.
+func (s *Store) RenewLog(name string, o LogOptions, members bool, why string) (*Log, error) {
+	return s.catalogue.RenewLog(name, o, members, why)
+}
+
+// DeleteLog deletes the log called name: at once for everyone who asks, its
+// space follows. Writes to it are refused from now on.
+func (s *Store) DeleteLog(name string) error { return s.catalogue.DeleteLog(name) }
+
+// Logs are the names of all logs, in no order.
+func (s *Store) Logs() []string { return s.catalogue.Logs() }
+
+// RaftLogs are the logs of raft groups, in the order in which they were made.
+func (s *Store) RaftLogs() []*Log { return s.catalogue.RaftLogs() }
+
+// Unclean are the logs that were marked by this start or an earlier one, and by
+// nobody found clean since.
+func (s *Store) Unclean() (all []Unclean, err error) { return s.catalogue.Unclean() }
+
+// DoubtAll marks the logs of all groups of several: the store is found to be
+// less than it was. Logs that are not marked yet are so when it returns.
+func (s *Store) DoubtAll(why string) error { return s.catalogue.DoubtAll(why) }
+
+// Doubts are the ranges that may have been acknowledged under a lazy policy
+// and were not on disk when the machine stopped before this start. No record
+// of them is there, and none will ever be: the logs go on behind them.
+func (s *Store) Doubts() []Doubt { return s.doubts }
+
+// Writable answers why writes are refused now, or nil.
+func (s *Store) Writable() error { return s.space.writable() }
+
+// Admit takes room for size bytes of payloads that will be submitted as
+// Admitted, or says why there is none. Whoever cannot take back what it submits
+// asks first.
+func (s *Store) Admit(size int) error { return s.AdmitAs(PriorityRecords, size) }
+
+// AdmitAs is Admit for a write of priority p.
+func (s *Store) AdmitAs(p Priority, size int) error { return s.space.admitAs(p, size) }
+
+// Disk measures the volume now.
+func (s *Store) Disk() (DiskStatus, error) { return s.space.disk() }
+
+// Figures are read from the volume; a file that goes away meanwhile counts for
+// nothing.
+func (s *Store) Figures() (Figures, error) { return s.dir.Figures() }
+
+// ID is the name of the store: 32 hexadecimal digits, drawn when its directory
+// was made, and kept with it.
+func (s *Store) ID() string { return s.dir.id }
+
+// Sequence is the number of the newest transaction. It only grows; every opening
+// adds to it.
+func (s *Store) Sequence() uint64 { return s.committer.sequence.Load() }
+
+// OpenedAt is the number of the newest transaction when the store was opened.
+func (s *Store) OpenedAt() uint64 { return s.openedAt }
+
+// Stale says whether the store is an older copy of itself that was put back:
+// heard is the highest number of a transaction that anyone has heard of it,
+// before it was opened. What was acknowledged since that copy was made is not in
+// it; see DoubtAll.
+func (s *Store) Stale(heard uint64) bool { return heard > s.openedAt }
+
+// Snapshot captures everything that was acknowledged before the call, under every flush
+// policy. Writes, retention and compaction go on while it is read. Closing the store ends
+// the snapshot with ErrClosed.
+func (s *Store) Snapshot() (*Snapshot, error) { return s.snapshots.Snapshot() }
+
+// Restored returns what is known of the store's last restore.
+func (s *Store) Restored() (r Restored, err error) { return s.kv.Restored() }
+
+// AdoptLogs completes the restore of a cluster member. names are the raft logs that the
+// cluster expects on this node. Those created after the snapshot are made here as stale
+// replicas: as new ones they would vote, and could elect a leader without the data.
+func (s *Store) AdoptLogs(names []string) error { return s.catalogue.AdoptLogs(names) }

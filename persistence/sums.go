@@ -25,12 +25,12 @@ import (
 // it cannot read leaves out the rest of the table, and says nothing.
 
 // writeSums notes the checksum of every file of Badger.
-func (s *Store) writeSums() error {
-	sums, err := s.sumFiles()
+func (dd *dataDir) writeSums(logs []*Log) error {
+	sums, err := dd.sumFiles()
 	if err != nil {
 		return err
 	}
-	for _, l := range s.sortedLogs() {
+	for _, l := range logs {
 		sums[fmt.Sprintf("%s%08x/%d %q", endName, l.gid, l.Next(), l.name)] = 0
 	}
 	var b bytes.Buffer
@@ -38,7 +38,7 @@ func (s *Store) writeSums() error {
 		fmt.Fprintf(&b, "%08x %s\n", sums[name], name)
 	}
 	fmt.Fprintf(&b, "%08x .\n", crc32.Checksum(b.Bytes(), segment.Table))
-	return s.writeFile("sums", b.Bytes())
+	return dd.writeFile("sums", b.Bytes())
 }
 
 // verifyTables says whether a table of Badger was damaged since it was opened:
@@ -66,8 +66,8 @@ type ended struct {
 
 // lastEnds are the logs as the last clean stop has left them, by number; none
 // where sums is missing or damaged.
-func (s *Store) lastEnds() (all []ended, err error) {
-	b, err := os.ReadFile(filepath.Join(s.dir, "sums"))
+func (dd *dataDir) lastEnds() (all []ended, err error) {
+	b, err := os.ReadFile(filepath.Join(dd.path, "sums"))
 	if err != nil && !os.IsNotExist(err) { // checkSums says that it is missing, or damaged
 		return nil, err
 	}
@@ -92,10 +92,10 @@ func (s *Store) lastEnds() (all []ended, err error) {
 }
 
 // checkEnds compares the ends of the logs with those of the clean stop.
-func (s *Store) checkEnds() (doubts []Doubt, err error) {
-	ends, err := s.lastEnds()
+func (ld *loader) checkEnds() (doubts []Doubt, err error) {
+	ends, err := ld.dir.lastEnds()
 	for _, e := range ends {
-		if l := s.gids[e.gid]; l == nil {
+		if l := ld.catalogue.byGID(e.gid); l == nil {
 			doubts = append(doubts, Doubt{Log: e.name, Next: e.next, What: "Badger has lost the log, and said nothing"})
 		} else if l.Next() < e.next {
 			doubts = append(doubts, Doubt{Log: e.name, First: l.Next(), Next: e.next, What: "Badger has lost them, and said nothing"})
@@ -113,15 +113,15 @@ func sortedKeys(m map[string]uint32) []string {
 	return keys
 }
 
-func (s *Store) sumFiles() (map[string]uint32, error) {
+func (dd *dataDir) sumFiles() (map[string]uint32, error) {
 	sums := map[string]uint32{}
 	sum := crc32.New(segment.Table)
 	for _, folder := range []string{"badger", "segments"} {
-		err := filepath.WalkDir(filepath.Join(s.dir, folder), func(path string, d fs.DirEntry, err error) error {
+		err := filepath.WalkDir(filepath.Join(dd.path, folder), func(path string, d fs.DirEntry, err error) error {
 			if err != nil || !d.Type().IsRegular() || d.Name() == "LOCK" {
 				return err
 			}
-			name, err := filepath.Rel(s.dir, path)
+			name, err := filepath.Rel(dd.path, path)
 			if err != nil {
 				return err
 			}
@@ -150,8 +150,8 @@ func (s *Store) sumFiles() (map[string]uint32, error) {
 }
 
 // checkSums compares Badger's files with those of the clean stop.
-func (s *Store) checkSums() ([]Doubt, error) {
-	b, err := os.ReadFile(filepath.Join(s.dir, "sums"))
+func (dd *dataDir) checkSums() ([]Doubt, error) {
+	b, err := os.ReadFile(filepath.Join(dd.path, "sums"))
 	if os.IsNotExist(err) {
 		return []Doubt{{What: "the file sums is missing after a clean stop"}}, nil
 	}
@@ -162,7 +162,7 @@ func (s *Store) checkSums() ([]Doubt, error) {
 	if !ok {
 		return []Doubt{{What: "the file sums is damaged"}}, nil
 	}
-	got, err := s.sumFiles()
+	got, err := dd.sumFiles()
 	if err != nil {
 		return nil, err
 	}
@@ -171,7 +171,7 @@ func (s *Store) checkSums() ([]Doubt, error) {
 		if strings.HasPrefix(name, endName) {
 			continue // for checkEnds
 		}
-		path := filepath.Join(s.dir, name)
+		path := filepath.Join(dd.path, name)
 		if sum, there := got[name]; !there {
 			doubts = append(doubts, Doubt{What: path + " is missing"})
 		} else if sum != want[name] {

@@ -199,12 +199,12 @@ func (v *survey) missing() (gaps []span) {
 
 // doubtLogs says what each log would keep and lose without Badger. It reads
 // every segment, and is asked only when the store refuses to open.
-func (s *Store) doubtLogs() (doubts []Doubt) {
-	all, err := surveyAll(s.segmentDir())
+func (dd *dataDir) doubtLogs() (doubts []Doubt) {
+	all, err := surveyAll(dd.segmentDir())
 	if err != nil {
 		return []Doubt{{What: err.Error()}}
 	}
-	w, _ := readWitness(s.dir)
+	w, _ := readWitness(dd.path)
 	for _, v := range all {
 		name := v.name()
 		for _, hole := range v.holes {
@@ -216,17 +216,17 @@ func (s *Store) doubtLogs() (doubts []Doubt) {
 		doubts = append(doubts, Doubt{Log: name, First: v.next, Next: max(v.next, record.Offset(w.high)),
 			What: "if there were any, they lay in Badger; so did what was settled after the last state frame"})
 	}
-	return append(doubts, s.doubtOthers(all, w)...)
+	return append(doubts, dd.doubtOthers(all, w)...)
 }
 
 // doubtOthers says what logs may have held that have no segments, as those of
 // topics whose batches are small: all of it is in Badger.
-func (s *Store) doubtOthers(surveyed []*survey, w testimony) (doubts []Doubt) {
-	ends, err := s.lastEnds()
+func (dd *dataDir) doubtOthers(surveyed []*survey, w testimony) (doubts []Doubt) {
+	ends, err := dd.lastEnds()
 	if err != nil {
 		doubts = append(doubts, Doubt{What: err.Error()})
 	}
-	made, err := s.newNames()
+	made, err := dd.newNames()
 	if err != nil {
 		doubts = append(doubts, Doubt{What: err.Error()})
 	}

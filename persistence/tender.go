@@ -17,7 +17,11 @@ import (
 // tender gives space back: entries below the start of a log first, then whole
 // segments; and what deleted logs have left.
 type tender struct {
-	s    *Store
+	opt   *Options
+	dir   *dataDir
+	kv    *kvStore
+	queue *writeQueue
+
 	wake chan struct{}
 	quit chan struct{}
 	done chan struct{}
@@ -37,18 +41,19 @@ const (
 	tendKeys  = 1000
 )
 
-func (t *tender) init(s *Store) {
-	t.s = s
+func newTender(opt *Options, dir *dataDir, kv *kvStore, q *writeQueue, h *health, gate *space) *tender {
+	t := &tender{opt: opt, dir: dir, kv: kv, queue: q, trimmed: map[*Log]bool{}}
 	t.wake, t.quit, t.done = make(chan struct{}, 1), make(chan struct{}), make(chan struct{})
-	t.trimmed = map[*Log]bool{}
-	t.purger.init(s, t.quit)
+	t.purger = purger{opt: opt, dir: dir, kv: kv, queue: q, health: h, space: gate, quit: t.quit}
+	t.purger.wake, t.purger.done = make(chan struct{}, 1), make(chan struct{})
+	return t
 }
 
 // start also takes up what the last run had not reclaimed when it stopped.
-func (t *tender) start() {
-	for _, l := range t.s.sortedLogs() {
+func (t *tender) start(logs []*Log) {
+	for _, l := range logs {
 		if l.Start() > 0 {
-			t.s.reclaim(l)
+			t.reclaim(l)
 		}
 	}
 	t.purger.start(t.pending())
@@ -63,8 +68,7 @@ func (t *tender) stop() {
 	})
 }
 
-func (s *Store) reclaim(l *Log) {
-	t := &s.tender
+func (t *tender) reclaim(l *Log) {
 	t.mu.Lock()
 	t.trimmed[l] = true
 	t.mu.Unlock()
@@ -112,7 +116,7 @@ func (t *tender) run() {
 		}
 		err := t.tend()
 		if err != nil && !failing && !errors.Is(err, ErrClosed) {
-			t.s.opt.Log.Error("cannot reclaim disk space; retrying", "err", err)
+			t.opt.Log.Error("cannot reclaim disk space; retrying", "err", err)
 		}
 		if failing, retry = err != nil, nil; t.pending() {
 			retry = time.After(tendRetry)
@@ -182,9 +186,11 @@ func (t *tender) requeue(l *Log) {
 	t.trimmed[l] = true
 }
 
-func (t *tender) stopping() bool {
+func (t *tender) stopping() bool { return isClosed(t.quit) }
+
+func isClosed(c <-chan struct{}) bool {
 	select {
-	case <-t.quit:
+	case <-c:
 		return true
 	default:
 		return false
@@ -196,7 +202,7 @@ func (t *tender) stopping() bool {
 // acknowledged a later one, and a killed process would find a gap before its frames.
 func (t *tender) sweep(l *Log) (nextStep, error) {
 	l.owed.Store(true)
-	v, ok, err := t.s.get(logKey(l.gid, 'f'))
+	v, ok, err := t.kv.get(logKey(l.gid, 'f'))
 	if err != nil {
 		return lookAgain, err
 	}
@@ -240,8 +246,8 @@ func (t *tender) sweep(l *Log) (nextStep, error) {
 // erase deletes the segments of a log that is no more, which takes no free space,
 // and then its keys. The registration stays: a gid is never used again.
 func (t *tender) erase(gid uint32) error {
-	err := os.RemoveAll(segment.Dir(t.s.segmentDir(), gid))
-	t.s.files.Forget(gid) // or their space stays taken
+	err := os.RemoveAll(segment.Dir(t.dir.segmentDir(), gid))
+	t.dir.files.Forget(gid) // or their space stays taken
 	if err != nil {
 		return err
 	}
@@ -256,7 +262,7 @@ func (t *tender) deleteKeys(prefix, from []byte, wanted func(k []byte) bool) err
 		var w Write
 		var keys []byte // those of w, one behind the other
 		garbage := 0
-		err := t.s.scan(prefix, from, func(k, v []byte) error {
+		err := t.kv.scan(prefix, from, func(k, v []byte) error {
 			if !wanted(k) || len(w.Deletes) == tendKeys {
 				return errStop
 			}
@@ -280,35 +286,4 @@ func (t *tender) deleteKeys(prefix, from []byte, wanted func(k []byte) bool) err
 			return ErrClosed
 		}
 	}
-}
-
-// DeleteLog deletes the log called name: at once for everyone who asks, its
-// space follows. Writes to it are refused from now on.
-func (s *Store) DeleteLog(name string) error {
-	s.openMu.Lock()
-	defer s.openMu.Unlock()
-	s.mu.Lock()
-	l := s.logs[name]
-	s.mu.Unlock()
-	if l == nil {
-		return nil
-	}
-	if err := s.flushLazy(); err != nil {
-		return err
-	}
-	s.mu.Lock()
-	l.deleted = true
-	s.mu.Unlock()
-	r := registration{name: name, flush: Always, deleted: true}
-	if err := s.Do(&Write{Sets: []KV{{registryKey(l.gid), r.encode()}}}); err != nil {
-		return err
-	}
-	s.mu.Lock()
-	delete(s.logs, name)
-	delete(s.gids, l.gid)
-	s.dropLazy(l)
-	s.mu.Unlock()
-	l.start.Store(int64(record.Offset(1)<<62 - 1))
-	s.tender.forget(l.gid)
-	return nil
 }

@@ -32,7 +32,7 @@ func (l *Log) uncleanKey() []byte { return UncleanKey(l) }
 // Unclean says why the log may lack what it has acknowledged to other members of
 // its group, or is empty.
 func (l *Log) Unclean() (why string, err error) {
-	v, ok, err := l.s.Get(l.uncleanKey())
+	v, ok, err := l.Get(l.uncleanKey())
 	if err != nil || !ok {
 		return "", err
 	}
@@ -48,22 +48,23 @@ func (l *Log) acceptedKey() []byte { return l.StateKey(KeyConfState, 'a') }
 // Accepted says whether an operator has accepted that what the log lacks may be
 // lost to its group as well.
 func (l *Log) Accepted() (bool, error) {
-	_, ok, err := l.s.Get(l.acceptedKey())
+	_, ok, err := l.Get(l.acceptedKey())
 	return ok, err
 }
 
 // Unused is an offset from which on the log has never given out any, also where
 // it has lost its end.
-func (l *Log) Unused() record.Offset { return max(l.Next(), record.Offset(l.s.highBefore)) + doubtSkip }
+func (l *Log) Unused() record.Offset {
+	return max(l.Next(), record.Offset(l.queue.highBefore)) + doubtSkip
+}
 
 // Fresh says whether the log was made since the store was opened. That of a
 // group that is older than its store has lost all it had.
 func (l *Log) Fresh() bool { return l.fresh }
 
-// Unclean are the logs that were marked by this start or an earlier one, and by
-// nobody found clean since.
-func (s *Store) Unclean() (all []Unclean, err error) {
-	for _, l := range s.sortedLogs() {
+// Unclean implements Store.Unclean.
+func (c *catalogue) Unclean() (all []Unclean, err error) {
+	for _, l := range c.sortedLogs() {
 		if !isRaft(l.gid, l.state) {
 			continue
 		}
@@ -78,14 +79,13 @@ func (s *Store) Unclean() (all []Unclean, err error) {
 	return all, nil
 }
 
-// DoubtAll marks the logs of all groups of several: the store is found to be
-// less than it was. Logs that are not marked yet are so when it returns.
-func (s *Store) DoubtAll(why string) error {
-	if err := s.flushLazy(); err != nil {
+// DoubtAll implements Store.DoubtAll.
+func (c *catalogue) DoubtAll(why string) error {
+	if err := c.queue.flushLazy(); err != nil {
 		return err
 	}
 	var w Write
-	for _, l := range s.sortedLogs() {
+	for _, l := range c.sortedLogs() {
 		several, err := l.several()
 		if err != nil {
 			return err
@@ -95,16 +95,16 @@ func (s *Store) DoubtAll(why string) error {
 		}
 		w.Sets = append(w.Sets, KV{l.uncleanKey(), []byte(why)})
 		if len(w.Sets) == tendKeys {
-			if err := s.Do(&w); err != nil {
+			if err := c.queue.Do(&w); err != nil {
 				return err
 			}
 			w.Sets = w.Sets[:0]
 		}
 	}
-	if err := s.Do(&w); err != nil {
+	if err := c.queue.Do(&w); err != nil {
 		return err
 	}
-	return s.flushLazy()
+	return c.queue.flushLazy()
 }
 
 // several says whether l is the log of a group of several members, as far as it
@@ -113,7 +113,7 @@ func (l *Log) several() (bool, error) {
 	if !isRaft(l.gid, l.state) {
 		return false, nil
 	}
-	v, ok, err := l.s.get(logKey(l.gid, KeyConfState))
+	v, ok, err := l.kv.get(logKey(l.gid, KeyConfState))
 	if err != nil || !ok {
 		return false, err
 	}
@@ -165,7 +165,7 @@ func (l *Log) whole() (last EntryID, end Entry, err error) {
 
 // mendSeveral lets the log of a group of several end before its first gap: what
 // is behind it comes from the others again. It is marked.
-func (s *Store) mendSeveral(l *Log) error {
+func (r *repair) mendSeveral(l *Log) error {
 	last, end, err := l.whole()
 	if err != nil {
 		return err
@@ -173,23 +173,23 @@ func (s *Store) mendSeveral(l *Log) error {
 	was := l.Next()
 	next := end.Last + 1
 	if g := l.gen.Load(); g != nil && g.to > next {
-		if err := s.tender.deleteKeys(generationPrefix(l.gid, g.number), g.entryKey(l.gid, next), func([]byte) bool { return true }); err != nil {
+		if err := r.tender.deleteKeys(generationPrefix(l.gid, g.number), g.entryKey(l.gid, next), func([]byte) bool { return true }); err != nil {
 			return err
 		}
 		g.to = next
-		if err := s.Do(&Write{Sets: []KV{{generationKey(l.gid), g.encode()}}}); err != nil {
+		if err := r.queue.Do(&Write{Sets: []KV{{generationKey(l.gid), g.encode()}}}); err != nil {
 			return err
 		}
 	}
 	for _, from := range [][]byte{entryKey(l.gid, next), appendRecordlessKey(nil, l.gid, last.Index+1), voidKey(l.gid, next)} {
-		if err := s.tender.deleteKeys(from[:6:6], from, func([]byte) bool { return true }); err != nil {
+		if err := r.tender.deleteKeys(from[:6:6], from, func([]byte) bool { return true }); err != nil {
 			return err
 		}
 	}
 	why := fmt.Sprintf("repaired: it ends with entry %d, at %d; it reached to %d", last.Index, next, was)
-	s.repair.doubts = append(s.repair.doubts, Doubt{Log: l.name, First: next, Next: was, What: "given up here; the other members of its group are asked for it"})
+	r.doubts = append(r.doubts, Doubt{Log: l.name, First: next, Next: was, What: "given up here; the other members of its group are asked for it"})
 	l.lastIndex.Store(last.Index)
 	l.lastTerm.Store(last.Term)
 	l.setEnd(next)
-	return s.Do(&Write{Sets: []KV{{l.uncleanKey(), []byte(why)}, {l.acceptedKey(), []byte{1}}}})
+	return r.queue.Do(&Write{Sets: []KV{{l.uncleanKey(), []byte(why)}, {l.acceptedKey(), []byte{1}}}})
 }

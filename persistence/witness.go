@@ -130,8 +130,13 @@ func readWitness(dir string) (testimony, error) {
 // witness keeps the testimony up to date: two slots by turns, so that a torn
 // write leaves the other.
 type witness struct {
-	s     *Store
-	f     *os.File
+	opt    *Options
+	dir    *dataDir
+	health *health
+	// progress returns how far the store is now: nextGID, ends, sequence and high.
+	progress func() testimony
+
+	f     *os.File // nil until start
 	mu    sync.Mutex
 	now   testimony
 	names *names
@@ -143,36 +148,40 @@ type witness struct {
 	done    chan struct{}
 }
 
-// start takes over from w and says that the store is open.
-func (s *Store) startWitness(w testimony) error {
-	f, err := os.OpenFile(filepath.Join(s.dir, "witness"), os.O_CREATE|os.O_RDWR, 0o600)
+func newWitness(opt *Options, dir *dataDir, h *health) *witness {
+	return &witness{opt: opt, dir: dir, health: h, dirty: make(chan struct{}, 1), quit: make(chan struct{}), done: make(chan struct{})}
+}
+
+// start takes over from the last run and says that the store is open.
+func (w *witness) start(from testimony) error {
+	f, err := os.OpenFile(filepath.Join(w.dir.path, "witness"), os.O_CREATE|os.O_RDWR, 0o600)
 	if err != nil {
 		return err
 	}
-	names, err := openNames(s.dir)
+	names, err := openNames(w.dir.path)
 	if err != nil {
 		f.Close()
 		return err
 	}
-	w.starting = w.starting || w.clean
-	x := &witness{s: s, f: f, now: w, names: names, dirty: make(chan struct{}, 1), quit: make(chan struct{}), done: make(chan struct{})}
-	if err = x.write(false); err == nil {
-		err = segment.SyncDir(s.opt.Faults, s.dir)
+	from.starting = from.starting || from.clean
+	w.f, w.now, w.names = f, from, names
+	if err = w.write(false); err == nil {
+		err = segment.SyncDir(w.opt.Faults, w.dir.path)
 	}
 	if err != nil {
 		f.Close()
 		names.f.Close()
+		w.f = nil
 		return err
 	}
-	s.witness = x
-	go x.run()
+	go w.run()
 	return nil
 }
 
 // settle says that all doubt about earlier runs is dealt with.
 func (w *witness) settle() error {
 	w.mu.Lock()
-	w.now.boot, w.now.starting, w.settled = w.s.boot, false, true
+	w.now.boot, w.now.starting, w.settled = w.dir.boot, false, true
 	w.mu.Unlock()
 	return w.write(false)
 }
@@ -206,9 +215,7 @@ func (w *witness) run() {
 		case <-time.After(witnessEvery):
 		}
 		if err := w.write(false); err != nil {
-			w.s.mu.Lock()
-			w.s.fail(err)
-			w.s.mu.Unlock()
+			w.health.fail(err)
 			return
 		}
 	}
@@ -232,28 +239,28 @@ func (w *witness) stop(clean bool) error {
 func (w *witness) write(clean bool) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.s.mu.Lock()
-	w.now.nextGID = max(w.now.nextGID, w.s.nextGID)
+	at := w.progress()
+	w.now.nextGID = max(w.now.nextGID, at.nextGID)
 	if w.settled {
-		w.now.ends = w.now.ends[:0]
-		for _, l := range w.s.lazies[:min(len(w.s.lazies), endsMax)] {
-			w.now.ends = append(w.now.ends, logEnd{l.gid, l.handed})
-		}
+		w.now.ends = at.ends
 	}
-	w.s.mu.Unlock()
+	synced := w.names.added
 	if err := w.names.sync(); err != nil {
 		return fmt.Errorf("witness: %w", err)
 	}
+	if synced {
+		at = w.progress() // the store went on during that fsync
+	}
 	w.now.generation++
-	w.now.sequence = max(w.now.sequence, w.s.sequence.Load())
-	w.now.high = max(w.now.high, w.s.high.Load())
+	w.now.sequence = max(w.now.sequence, at.sequence)
+	w.now.high = max(w.now.high, at.high)
 	w.now.clean = clean
-	manifest, err := w.now.manifest.follow(w.s.badgerDir())
+	manifest, err := w.now.manifest.follow(w.dir.badgerDir())
 	if err != nil {
 		return fmt.Errorf("witness: %w", err)
 	}
 	w.now.manifest = manifest
-	if err := segment.Before(w.s.opt.Faults, OpWitness, w.f.Name()); err != nil {
+	if err := segment.Before(w.opt.Faults, OpWitness, w.f.Name()); err != nil {
 		return fmt.Errorf("witness: %w", err)
 	}
 	if _, err := w.f.WriteAt(w.now.encode(), int64(w.now.generation%2)*witnessSlot); err != nil {

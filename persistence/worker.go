@@ -9,60 +9,31 @@ import (
 
 // schedule gives l to a sync worker, unless one works on it already. Several
 // segments are synced at the same time, one log's never.
-func (s *Store) schedule(l *Log) {
-	if l.working {
-		return
+func (q *writeQueue) schedule(l *Log) {
+	if !l.working {
+		l.working = true
+		q.pool.add(l)
 	}
-	l.working = true
-	if s.readyLast == nil {
-		s.readyFirst = l
-	} else {
-		s.readyLast.readyNext = l
-	}
-	s.readyLast = l
-	if s.workersIdle == 0 && s.workers < s.opt.SyncWorkers {
-		s.workers++
-		s.wg.Add(1)
-		go s.worker()
-	}
-	s.workReady.Signal()
 }
 
-// worker takes one log after the other: what waits in it is written together
+// work is a sync worker's turn at l: what waits in it is written together
 // and synced with one sync.
-func (s *Store) worker() {
-	defer s.wg.Done()
-	var g group
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for {
-		for s.readyFirst == nil {
-			if s.stopWorkers {
-				s.workers-- // a log whose sync ends later may need one more
-				return
-			}
-			s.workersIdle++
-			s.workReady.Wait()
-			s.workersIdle--
+func (q *writeQueue) work(l *Log, g *group) {
+	q.mu.Lock()
+	defer q.dispatch()
+	g.take(l)
+	if !q.health.stopped() {
+		q.mu.Unlock()
+		err := g.store(q)
+		q.mu.Lock()
+		if err != nil {
+			q.health.fail(err)
 		}
-		l := s.readyFirst
-		if s.readyFirst, l.readyNext = l.readyNext, nil; s.readyFirst == nil {
-			s.readyLast = nil
-		}
-		g.take(l)
-		if s.failed == nil {
-			s.mu.Unlock()
-			err := g.store(s)
-			s.mu.Lock()
-			if err != nil {
-				s.fail(err)
-			}
-		}
-		g.hand(s)
-		l.working = false
-		if l.todo != nil || l.flushDue && l.syncing == nil {
-			s.schedule(l)
-		}
+	}
+	g.hand(q)
+	l.working = false
+	if l.todo != nil || l.flushDue && l.syncing == nil {
+		q.schedule(l)
 	}
 }
 
@@ -83,7 +54,7 @@ type group struct {
 	flushed []chan error
 }
 
-// take collects what waits in l; s.mu is held.
+// take collects what waits in l; q.mu is held.
 func (g *group) take(l *Log) {
 	g.log, g.parts, g.bytes, g.acked, g.bundle = l, g.parts[:0], 0, 0, nil
 	g.flush, l.flushDue = l.flushDue, false
@@ -92,7 +63,7 @@ func (g *group) take(l *Log) {
 	g.gather()
 }
 
-// gather adds the parts that no worker has taken, until the group is full; s.mu is held.
+// gather adds the parts that no worker has taken, until the group is full; q.mu is held.
 func (g *group) gather() {
 	p := g.log.todo
 	for ; p != nil && g.bytes < groupBytes; p = p.next {
@@ -111,19 +82,19 @@ func (g *group) gather() {
 }
 
 // store writes and syncs; no lock is held.
-func (g *group) store(s *Store) error {
+func (g *group) store(q *writeQueue) error {
 	l := g.log
-	if err := g.write(s); err != nil {
+	if err := g.write(q); err != nil {
 		return err
 	}
 	if g.lazy {
-		g.acknowledge(s)
+		g.acknowledge(q)
 		if g.acked == len(g.parts) {
-			g.syncBeside(s)
+			g.syncBeside(q)
 			return nil
 		}
-		g.belated(s)
-		l.awaitSync(s) // one after the other: commits keep the order of the log
+		g.belated(q)
+		l.awaitSync(q) // one after the other: commits keep the order of the log
 	}
 	if l.segs.Dirty() {
 		if err := l.segs.Sync(); err != nil {
@@ -136,7 +107,7 @@ func (g *group) store(s *Store) error {
 
 // write appends the frames of the group. A direct write may wait for the disk: what has come
 // meanwhile is written, too, and shares the sync instead of waiting for it and for its own.
-func (g *group) write(s *Store) error {
+func (g *group) write(q *writeQueue) error {
 	written := 0
 	for n := 1; written < len(g.parts); n++ {
 		parts := g.parts[written:]
@@ -159,11 +130,11 @@ func (g *group) write(s *Store) error {
 			at = g.place(p, at)
 		}
 		if direct && n < groupWrites {
-			s.mu.Lock()
+			q.mu.Lock()
 			if !g.log.flush.lazy() { // the policy may have changed
 				g.gather()
 			}
-			s.mu.Unlock()
+			q.mu.Unlock()
 		}
 	}
 	return nil
@@ -241,18 +212,18 @@ func (g *group) place(p *part, at int) int {
 	return at
 }
 
-// hand gives what is safe to the committer; s.mu is held.
-func (g *group) hand(s *Store) {
+// hand gives what is safe to the committer; q.mu is held.
+func (g *group) hand(q *writeQueue) {
 	for b := g.bundle; b != nil; b = b.next {
-		s.commit(item{b: b})
+		q.commit(item{b: b})
 	}
 	if len(g.flushed) > 0 {
-		s.commit(item{flushed: g.flushed})
+		q.commit(item{flushed: g.flushed})
 	}
 	for _, p := range g.parts[g.acked:] {
 		p.synced = true
 	}
-	s.release(g.log)
+	q.release(g.log)
 	clear(g.frames)
 	clear(g.parts)
 }
@@ -262,10 +233,10 @@ func (g *group) hand(s *Store) {
 // the same moments: a journaling file system writes out the new data of every
 // file with the first sync of any, and a sync each at its own time would have it
 // do so without end.
-func (l *Log) arm(s *Store) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.closed {
+func (l *Log) arm(q *writeQueue) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.health.closed.Load() {
 		l.flushDue = true
 		return
 	}
@@ -275,12 +246,12 @@ func (l *Log) arm(s *Store) {
 	l.armed = true
 	half := max(l.flush.every/2, 1)
 	time.AfterFunc(half-time.Duration(time.Now().UnixNano())%half, func() {
-		s.mu.Lock()
-		defer s.mu.Unlock()
+		q.mu.Lock()
+		defer q.mu.Unlock()
 		l.armed = false
-		if s.failed == nil && !s.stopWorkers {
+		if q.health.refusal() == nil {
 			l.flushDue = true
-			s.schedule(l)
+			q.schedule(l)
 		}
 	})
 }

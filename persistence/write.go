@@ -117,45 +117,41 @@ var (
 
 const payloadMax = 256 << 20
 
-// Submit hands w over. Base is set in every append when it returns, and
-// offsets continue from there: the next append begins behind it, whether or
-// not this one has reached the disk. Submit does not block; what waits is
-// bounded by the credits of its callers.
-func (s *Store) Submit(w *Write) {
-	s.mu.Lock()
+// Submit implements Store.Submit.
+func (q *writeQueue) Submit(w *Write) {
+	q.mu.Lock()
 	w.parts, w.wait, w.segs, w.hard, w.size = w.parts[:0], 0, false, false, 0
-	s.writes++
-	w.id, w.err = s.writes, s.check(w)
-	if s.closed {
-		s.mu.Unlock()
+	q.writes++
+	w.id, w.err = q.writes, q.check(w)
+	if q.health.closed.Load() {
+		q.mu.Unlock()
 		w.Done(w.err)
 		return
 	}
 	if w.err == nil {
-		s.place(w)
+		q.place(w)
 	} else {
-		s.enqueue(w)
+		q.enqueue(w)
 	}
-	s.mu.Unlock()
+	q.dispatch()
 }
 
-// Try is Submit for callers that must know at once whether w is taken: when it
-// is refused, the reason is returned, nothing is queued and Done is not called.
-func (s *Store) Try(w *Write) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
+// Try implements Store.Try.
+func (q *writeQueue) Try(w *Write) error {
+	q.mu.Lock()
+	defer q.dispatch()
 	w.parts, w.wait, w.segs, w.hard, w.size = w.parts[:0], 0, false, false, 0
-	s.writes++
-	w.id = s.writes
-	if w.err = s.check(w); w.err != nil {
+	q.writes++
+	w.id = q.writes
+	if w.err = q.check(w); w.err != nil {
 		return w.err
 	}
-	s.place(w)
+	q.place(w)
 	return nil
 }
 
 // place gives the batches of w their offsets and w its place in the order.
-func (s *Store) place(w *Write) {
+func (q *writeQueue) place(w *Write) {
 	for i := range w.Appends {
 		a := &w.Appends[i]
 		if a.Cut || a.Anew {
@@ -168,20 +164,17 @@ func (s *Store) place(w *Write) {
 		if first := uint64(a.Base) + uint64(a.Skip); a.Count > 0 && binary.BigEndian.Uint64(a.Payload) != first {
 			binary.BigEndian.PutUint64(a.Payload, first)
 		}
-		if int64(a.Log.handed) > s.high.Load() {
-			s.high.Store(int64(a.Log.handed))
+		if int64(a.Log.handed) > q.high.Load() {
+			q.high.Store(int64(a.Log.handed))
 		}
 	}
-	s.enqueue(w)
+	q.enqueue(w)
 }
 
 // check says why w cannot be taken, and measures it.
-func (s *Store) check(w *Write) error {
-	switch {
-	case s.closed:
-		return ErrClosed
-	case s.failed != nil:
-		return s.failed
+func (q *writeQueue) check(w *Write) error {
+	if err := q.health.refusal(); err != nil {
+		return err
 	}
 	inline, same := 0, 0 // same: of the log of the append before
 	for i := range w.Appends {
@@ -197,16 +190,16 @@ func (s *Store) check(w *Write) error {
 		if i > 0 && w.Appends[i-1].Log != a.Log {
 			same = 0
 		}
-		w.segs = w.segs || len(a.Payload) > s.opt.Threshold || a.Log.flush.lazy() || s.busy(a.Log, same) || a.overtaken()
-		w.segs = w.segs || a.Count > 0 && s.tender.purger.crowded.Load()
+		w.segs = w.segs || len(a.Payload) > q.opt.Threshold || a.Log.flush.lazy() || q.busy(a.Log, same) || a.overtaken()
+		w.segs = w.segs || a.Count > 0 && q.crowded()
 		same += len(a.Payload)
 		w.size += entryBytes
 		inline += len(a.Payload)
 		if a.Cut || a.Anew {
-			if err := s.checkCut(a, i); err != nil {
+			if err := q.checkCut(a, i); err != nil {
 				return err
 			}
-			w.size += s.cutKeys * changeBytes
+			w.size += q.committer.cutKeys * changeBytes
 		}
 	}
 	for _, t := range w.Trims {
@@ -240,10 +233,10 @@ func (s *Store) check(w *Write) error {
 	if n := len(w.Appends) + len(w.Trims) + len(w.Sets) + len(w.Deletes); w.size > txnBytes || n > txnKeys/2 {
 		return fmt.Errorf("%d changes of %d bytes: %w", n, w.size, ErrTooLarge)
 	}
-	if !s.live.Load() {
+	if !q.health.live.Load() {
 		return nil // what a start brings in order gives space back, or makes it known
 	}
-	return s.space.check(w)
+	return q.space.check(w)
 }
 
 // overtaken says that what comes behind a must not reach the disk before it. A
@@ -257,14 +250,14 @@ func (a *Append) overtaken() bool {
 // segment will take many batches together: that costs less than to carry their
 // bytes through Badger, which writes them three times and holds them in memory.
 // more bytes come with the write itself.
-func (s *Store) busy(l *Log, more int) bool {
-	return l.flight.Load()+int64(more) > int64(2*s.opt.Threshold)
+func (q *writeQueue) busy(l *Log, more int) bool {
+	return l.flight.Load()+int64(more) > int64(2*q.opt.Threshold)
 }
 
 // enqueue puts w into the order of its logs, or straight before the committer
 // when nothing is ahead of it.
-func (s *Store) enqueue(w *Write) {
-	s.joinLogs(w)
+func (q *writeQueue) enqueue(w *Write) {
+	q.joinLogs(w)
 	ahead := w.segs && w.err == nil
 	for i := range w.parts {
 		l := w.parts[i].log
@@ -272,7 +265,7 @@ func (s *Store) enqueue(w *Write) {
 	}
 	if !ahead {
 		w.parts = w.parts[:0]
-		s.commit(item{w: w})
+		q.commit(item{w: w})
 		return
 	}
 	w.wait = len(w.parts)
@@ -292,19 +285,19 @@ func (s *Store) enqueue(w *Write) {
 			p.synced = true
 		}
 		if p.synced {
-			s.release(l)
+			q.release(l)
 			continue
 		}
 		if l.todo == nil {
 			l.todo = p
 		}
-		s.schedule(l)
+		q.schedule(l)
 	}
 }
 
 // joinLogs lists the logs whose order w keeps: those it appends to, and lazy
 // ones that it trims or whose state it changes.
-func (s *Store) joinLogs(w *Write) {
+func (q *writeQueue) joinLogs(w *Write) {
 	join := func(l *Log) {
 		for i := range w.parts {
 			if w.parts[i].log == l {
@@ -320,7 +313,7 @@ func (s *Store) joinLogs(w *Write) {
 		join(w.behind)
 		w.segs = true
 	}
-	if len(s.lazies) == 0 {
+	if len(q.lazies) == 0 {
 		return
 	}
 	for _, t := range w.Trims {
@@ -328,7 +321,7 @@ func (s *Store) joinLogs(w *Write) {
 			join(t.Log)
 		}
 	}
-	for _, l := range s.lazies {
+	for _, l := range q.lazies {
 		if l.ownsAny(w) {
 			join(l)
 		}
@@ -355,7 +348,7 @@ func (l *Log) ownsAny(w *Write) bool {
 
 // release hands every write to the committer that is the first, and synced,
 // in all of its logs.
-func (s *Store) release(l *Log) {
+func (q *writeQueue) release(l *Log) {
 	for p := l.first; p != nil && p.synced; p = l.first {
 		if !p.counted {
 			p.counted = true
@@ -368,10 +361,10 @@ func (s *Store) release(l *Log) {
 		for i := range w.parts {
 			w.parts[i].log.pop()
 		}
-		s.commit(item{w: w})
+		q.commit(item{w: w})
 		for i := range w.parts {
 			if other := w.parts[i].log; other != l {
-				s.release(other)
+				q.release(other)
 			}
 		}
 	}
@@ -381,7 +374,7 @@ func (l *Log) pop() {
 	l.first = l.first.next
 	if l.first == nil {
 		l.last = nil
-		l.s.settle(l)
+		l.queue.settle(l)
 	}
 }
 

@@ -1,0 +1,51 @@
+package persistence
+
+import (
+	"os"
+	"path/filepath"
+
+	"github.com/sluicehq/sluice/persistence/segment"
+)
+
+// dataDir is the store's directory: its layout, its lock, and the small files beside
+// Badger and the segments. It works whether or not Badger can be opened.
+// Its fields do not change once the store is open.
+type dataDir struct {
+	path      string
+	opt       *Options
+	files     *segment.Files // open segments of all logs
+	lock      *os.File
+	id        string
+	boot      [16]byte
+	restoring bool // in Restore.Finish only
+}
+
+func newDataDir(path string, opt *Options) *dataDir {
+	return &dataDir{path: path, opt: opt, files: segment.NewFiles(opt.OpenFiles), boot: bootID(opt.BootID)}
+}
+
+func (dd *dataDir) badgerDir() string  { return filepath.Join(dd.path, "badger") }
+func (dd *dataDir) segmentDir() string { return filepath.Join(dd.path, "segments") }
+
+// writeFile replaces a small file: the old content or the new, never a mix.
+func (dd *dataDir) writeFile(name string, content []byte) error {
+	path := filepath.Join(dd.path, name)
+	f, err := os.OpenFile(path+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(content)
+	if err == nil {
+		err = f.Sync()
+	}
+	if e := f.Close(); err == nil {
+		err = e
+	}
+	if err == nil {
+		err = os.Rename(path+".new", path)
+	}
+	if err == nil {
+		err = segment.SyncDir(dd.opt.Faults, dd.path)
+	}
+	return err
+}

@@ -1,0 +1,48 @@
+package persistence
+
+import (
+	"fmt"
+	"sync/atomic"
+)
+
+// health says whether the store can be used. Every component may read it or fail it,
+// whatever locks it holds.
+type health struct {
+	fatal func(error) // Options.Fatal
+
+	live atomic.Bool // between Open and Close
+	// closed is set under writeQueue.mu, so that no write is queued after it.
+	closed atomic.Bool
+	// doubted: something was damaged since the store was opened. Its stop is not
+	// clean, so that the next start looks at everything.
+	doubted atomic.Bool
+	failed  atomic.Pointer[error]
+}
+
+// fail stops the store for good. What the disk has refused once
+// is not tried again.
+func (h *health) fail(err error) {
+	stopped := fmt.Errorf("the store stopped: %w", err)
+	if h.failed.CompareAndSwap(nil, &stopped) {
+		go h.fatal(err)
+	}
+}
+
+// failure returns the error that stopped the store, or nil.
+func (h *health) failure() error {
+	if err := h.failed.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// stopped says that the store has failed for good.
+func (h *health) stopped() bool { return h.failure() != nil }
+
+// refusal returns why the store takes no more writes, or nil.
+func (h *health) refusal() error {
+	if h.closed.Load() {
+		return ErrClosed
+	}
+	return h.failure()
+}

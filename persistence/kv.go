@@ -1,0 +1,116 @@
+package persistence
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/options"
+)
+
+// kvStore opens and reads Badger. It sees only what is committed; the committer writes.
+type kvStore struct {
+	dir    *dataDir
+	health *health
+	logger badgerLog
+	db     *badger.DB // nil until open
+}
+
+// open opens the Badger in dir, which is a copy when the store is only checked.
+func (s *kvStore) open(dir string) (err error) {
+	s.db, err = openBadger(dir, s.logger)
+	return err
+}
+
+// openBadger opens Badger with the options that make it a store to rely on;
+// each of them answers a hazard that was measured.
+func openBadger(dir string, logger badgerLog) (*badger.DB, error) {
+	o := badger.DefaultOptions(dir).
+		WithSyncWrites(true).
+		WithMemTableSize(memtableBytes).
+		WithNumMemtables(2).
+		WithBlockSize(blockBytes).
+		WithValueThreshold(valueMax).
+		WithValueLogFileSize(valueMax).
+		WithNumCompactors(2).
+		WithCompactL0OnClose(false). // a compaction skips what it cannot read, silently
+		WithCompression(options.None).
+		WithBlockCacheSize(0).
+		WithIndexCacheSize(0).
+		WithMetricsEnabled(false).
+		WithDetectConflicts(false).
+		WithNumVersionsToKeep(1).
+		WithChecksumVerificationMode(options.OnTableAndBlockRead).
+		WithVerifyValueChecksum(true).
+		WithLogger(logger)
+	db, err := badger.Open(deferCompaction(o))
+	if err != nil {
+		return nil, err
+	}
+	return db, nil
+}
+
+func (s *kvStore) get(key []byte) (value []byte, ok bool, err error) {
+	txn := s.db.NewTransaction(false)
+	defer txn.Discard()
+	item, err := txn.Get(key)
+	if errors.Is(err, badger.ErrKeyNotFound) {
+		return nil, false, nil
+	}
+	if err == nil {
+		value, err = item.ValueCopy(nil)
+	}
+	if err != nil {
+		return nil, false, fmt.Errorf("get %x: %w", key, err)
+	}
+	return value, true, nil
+}
+
+// scan begins at from, which has the prefix.
+func (s *kvStore) scan(prefix, from []byte, fn func(key, value []byte) error) error {
+	txn := s.db.NewTransaction(false)
+	defer txn.Discard()
+	it := txn.NewIterator(badger.IteratorOptions{Prefix: prefix})
+	defer it.Close()
+	var item *badger.Item
+	value := func(v []byte) error { return fn(item.Key(), v) }
+	for it.Seek(from); it.ValidForPrefix(prefix); it.Next() {
+		item = it.Item()
+		if err := item.Value(value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// find gives fn the value of key k.
+func (s *kvStore) find(k []byte, fn func(k, v []byte) error) error {
+	txn := s.db.NewTransaction(false)
+	defer txn.Discard()
+	item, err := txn.Get(k)
+	if err != nil {
+		return err
+	}
+	return item.Value(func(v []byte) error { return fn(k, v) })
+}
+
+// lastKey finds the greatest key with the prefix; nil if there is none.
+func (s *kvStore) lastKey(prefix []byte) (key, value []byte, err error) {
+	to := append(append([]byte(nil), prefix...), 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff)
+	return s.lastKeyTo(prefix, to)
+}
+
+// lastKeyTo finds the greatest key with the prefix that is not above to.
+func (s *kvStore) lastKeyTo(prefix, to []byte) (key, value []byte, err error) {
+	txn := s.db.NewTransaction(false)
+	defer txn.Discard()
+	it := txn.NewIterator(badger.IteratorOptions{Reverse: true})
+	defer it.Close()
+	it.Seek(to)
+	if !it.ValidForPrefix(prefix) {
+		return nil, nil, nil
+	}
+	key = it.Item().KeyCopy(nil)
+	value, err = it.Item().ValueCopy(nil)
+	return key, value, err
+}
