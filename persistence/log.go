@@ -8,6 +8,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/sluicehq/sluice/persistence/binread"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -155,13 +156,13 @@ func decodeRegistration(b []byte) (r registration, err error) {
 		return r, errors.New("the checksum of a log's registration")
 	}
 	r.deleted = b[0] == logDeleted
-	m := metaReader{b: b[1 : len(b)-4]}
-	r.name = string(m.bytes())
-	flush := string(m.bytes())
-	for n := m.count(); n > 0 && !m.bad; n-- {
-		r.state = append(r.state, bytes.Clone(m.bytes()))
+	m := binread.New(b[1 : len(b)-4])
+	r.name = string(m.VarBytes())
+	flush := string(m.VarBytes())
+	for n := m.Uvarint(); n > 0 && !m.Failed(); n-- {
+		r.state = append(r.state, bytes.Clone(m.VarBytes()))
 	}
-	if m.bad {
+	if m.Failed() {
 		return r, errors.New("a log's registration")
 	}
 	r.flush, err = ParsePolicy(flush)

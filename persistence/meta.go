@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 
+	"github.com/sluicehq/sluice/persistence/binread"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -39,61 +40,33 @@ type changes struct {
 // readMeta gives every change in b, which may be several of appendMeta behind
 // each other. The slices point into b.
 func readMeta(b []byte, c changes) error {
-	r := metaReader{b: b}
-	for len(r.b) > 0 {
-		for n := r.count(); n > 0 && !r.bad; n-- {
-			k, v := r.bytes(), r.bytes()
-			if !r.bad && c.set != nil {
+	r := binread.New(b)
+	for r.Len() > 0 {
+		for n := r.Uvarint(); n > 0 && !r.Failed(); n-- {
+			k, v := r.VarBytes(), r.VarBytes()
+			if !r.Failed() && c.set != nil {
 				if err := c.set(k, v); err != nil {
 					return err
 				}
 			}
 		}
-		for n := r.count(); n > 0 && !r.bad; n-- {
-			if k := r.bytes(); !r.bad && c.delete != nil {
+		for n := r.Uvarint(); n > 0 && !r.Failed(); n-- {
+			if k := r.VarBytes(); !r.Failed() && c.delete != nil {
 				if err := c.delete(k); err != nil {
 					return err
 				}
 			}
 		}
-		for n := r.count(); n > 0 && !r.bad; n-- {
-			if b := r.take(12); !r.bad && c.trim != nil {
-				if err := c.trim(binary.BigEndian.Uint32(b), record.Offset(binary.BigEndian.Uint64(b[4:]))); err != nil {
+		for n := r.Uvarint(); n > 0 && !r.Failed(); n-- {
+			if gid, to := r.Uint32(), r.Uint64(); !r.Failed() && c.trim != nil {
+				if err := c.trim(gid, record.Offset(to)); err != nil {
 					return err
 				}
 			}
 		}
-		if r.bad {
+		if r.Failed() {
 			return errMeta
 		}
 	}
 	return nil
-}
-
-// metaReader reads from b until it is empty or bad.
-type metaReader struct {
-	b   []byte
-	bad bool
-}
-
-func (r *metaReader) count() uint64 {
-	n, size := binary.Uvarint(r.b)
-	if size <= 0 || r.bad {
-		r.bad = true
-		return 0
-	}
-	r.b = r.b[size:]
-	return n
-}
-
-func (r *metaReader) bytes() []byte { return r.take(r.count()) }
-
-func (r *metaReader) take(n uint64) []byte {
-	if r.bad || n > uint64(len(r.b)) {
-		r.bad = true
-		return nil
-	}
-	b := r.b[:n:n]
-	r.b = r.b[n:]
-	return b
 }

@@ -14,6 +14,7 @@ import (
 	badger "github.com/dgraph-io/badger/v4"
 	"golang.org/x/sys/unix"
 
+	"github.com/sluicehq/sluice/persistence/binread"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
@@ -204,9 +205,9 @@ func isSinkFileKey(key []byte) bool {
 	if len(key) == 0 || key[0] != spaceSink {
 		return false
 	}
-	m := metaReader{b: key[1:]}
-	_, _ = m.bytes(), m.bytes() // agent and sink
-	return !m.bad && strings.HasPrefix(string(m.b), "file/")
+	m := binread.New(key[1:])
+	_, _ = m.VarBytes(), m.VarBytes() // agent and sink
+	return !m.Failed() && strings.HasPrefix(string(m.Rest()), "file/")
 }
 
 // File creates a segment, or a file that RestoreOptions.Extra allows. name is a

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/sluicehq/sluice/persistence/binread"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -50,12 +51,12 @@ func decodeState(b []byte) (st logState, err error) {
 	}
 	st.start = record.Offset(binary.BigEndian.Uint64(b))
 	st.next = record.Offset(binary.BigEndian.Uint64(b[8:]))
-	m := metaReader{b: b[16:]}
-	reg := m.bytes()
-	if m.bad {
+	m := binread.New(b[16:])
+	reg := m.VarBytes()
+	if m.Failed() {
 		return st, errors.New("a state frame that is cut off")
 	}
-	st.changes = m.b
+	st.changes = m.Rest()
 	st.registration, err = decodeRegistration(reg)
 	return st, err
 }

@@ -63,7 +63,7 @@ func quorumOf(s partition.Status, now int64) QuorumIs {
 func (m Quorum) AppendBinary(b []byte) ([]byte, error) { return b, nil }
 
 func (m *Quorum) UnmarshalBinary(b []byte) error {
-	r := reader{b: b}
+	r := newReader(b)
 	return r.end("quorum")
 }
 
@@ -84,10 +84,10 @@ func (m QuorumIs) AppendBinary(b []byte) ([]byte, error) {
 }
 
 func (m *QuorumIs) UnmarshalBinary(b []byte) error {
-	r := reader{b: b}
-	*m = QuorumIs{Leader: int32(r.u32()), Epoch: int32(r.u32()), Committed: int64(r.u64())}
+	r := newReader(b)
+	*m = QuorumIs{Leader: int32(r.Uint32()), Epoch: int32(r.Uint32()), Committed: int64(r.Uint64())}
 	for n := r.count(quorumMemberBytes); n > 0; n-- {
-		m.Members = append(m.Members, QuorumMember{Node: int32(r.u32()), Votes: r.bool(), Has: int64(r.u64()), HeardAt: int64(r.u64()), SyncedAt: int64(r.u64())})
+		m.Members = append(m.Members, QuorumMember{Node: int32(r.Uint32()), Votes: r.bool(), Has: int64(r.Uint64()), HeardAt: int64(r.Uint64()), SyncedAt: int64(r.Uint64())})
 	}
 	m.Failure = r.failure()
 	return r.end("quorum is")

@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/persistence/binread"
 )
 
 // How the messages of protocol.go look between nodes: numbers big-endian in their
@@ -13,83 +14,36 @@ import (
 
 var errShort = errors.New("the message is cut off")
 
-// reader takes a message apart. After the first thing that is missing everything
-// is zero, and err says so.
-type reader struct {
-	b   []byte
-	err error
-}
+// reader adds the types of these messages to binread.Reader.
+type reader struct{ binread.Reader }
 
-func (r *reader) take(n int) []byte {
-	if r.err != nil || n < 0 || n > len(r.b) {
-		r.err = errShort
-		return nil
-	}
-	out := r.b[:n]
-	r.b = r.b[n:]
-	return out
-}
+func newReader(b []byte) reader { return reader{binread.New(b)} }
 
-func (r *reader) u64() uint64 {
-	if b := r.take(8); b != nil {
-		return binary.BigEndian.Uint64(b)
-	}
-	return 0
-}
-
-func (r *reader) u32() uint32 {
-	if b := r.take(4); b != nil {
-		return binary.BigEndian.Uint32(b)
-	}
-	return 0
-}
-
-func (r *reader) u16() uint16 {
-	if b := r.take(2); b != nil {
-		return binary.BigEndian.Uint16(b)
-	}
-	return 0
-}
-
-func (r *reader) u8() byte {
-	if b := r.take(1); b != nil {
-		return b[0]
-	}
-	return 0
-}
-
-func (r *reader) bool() bool { return r.u8() != 0 }
+func (r *reader) bool() bool { return r.Uint8() != 0 }
 
 // bytes is a copy: whoever keeps it may keep it.
-func (r *reader) bytes() []byte { return append([]byte(nil), r.take(int(r.u32()))...) }
+func (r *reader) bytes() []byte { return append([]byte(nil), r.Take(int(r.Uint32()))...) }
 
-func (r *reader) text() string { return string(r.take(int(r.u32()))) }
+func (r *reader) text() string { return string(r.Take(int(r.Uint32()))) }
 
 // count is the length of a list whose elements have min bytes at least.
-func (r *reader) count(min int) int {
-	n := int(r.u32())
-	if n*min > len(r.b) {
-		r.err = errShort
-		return 0
-	}
-	return n
-}
+func (r *reader) count(min int) int { return r.Count(uint64(r.Uint32()), min) }
 
 func (r *reader) id() partition.ID {
-	return partition.ID{Topic: r.text(), Index: int32(r.u32())}
+	return partition.ID{Topic: r.text(), Index: int32(r.Uint32())}
 }
 
-func (r *reader) order() Order { return Order{r.u64(), r.u64()} }
+func (r *reader) order() Order { return Order{r.Uint64(), r.Uint64()} }
 
-func (r *reader) failure() Failure { return Failure{r.u8(), r.text()} }
+func (r *reader) failure() Failure { return Failure{r.Uint8(), r.text()} }
 
 // end is what is wrong with the message, nil when all of it was taken.
 func (r *reader) end(what string) error {
 	switch {
-	case r.err != nil:
-		return fmt.Errorf("%s: %w", what, r.err)
-	case len(r.b) > 0:
-		return fmt.Errorf("%s: %d bytes too many", what, len(r.b))
+	case r.Failed():
+		return fmt.Errorf("%s: %w", what, errShort)
+	case r.Len() > 0:
+		return fmt.Errorf("%s: %d bytes too many", what, r.Len())
 	}
 	return nil
 }
@@ -140,7 +94,7 @@ func appendNumbers(b []byte, list []int64) []byte {
 
 func (r *reader) numbers() (list []int64) {
 	for n := r.count(8); n > 0; n-- {
-		list = append(list, int64(r.u64()))
+		list = append(list, int64(r.Uint64()))
 	}
 	return list
 }
@@ -161,8 +115,8 @@ func (m Append) AppendBinary(b []byte) ([]byte, error) {
 }
 
 func (m *Append) UnmarshalBinary(b []byte) error {
-	r := reader{b: b}
-	*m = Append{Order: r.order(), ID: r.id(), Epoch: int32(r.u32()), Origin: partition.Origin(r.u8()), CoordinatorEpoch: int32(r.u32()), Batch: r.bytes()}
+	r := newReader(b)
+	*m = Append{Order: r.order(), ID: r.id(), Epoch: int32(r.Uint32()), Origin: partition.Origin(r.Uint8()), CoordinatorEpoch: int32(r.Uint32()), Batch: r.bytes()}
 	return r.end("append")
 }
 
@@ -174,8 +128,8 @@ func (m Appended) AppendBinary(b []byte) ([]byte, error) {
 }
 
 func (m *Appended) UnmarshalBinary(b []byte) error {
-	r := reader{b: b}
-	*m = Appended{int64(r.u64()), int64(r.u64()), int64(r.u64()), r.failure()}
+	r := newReader(b)
+	*m = Appended{int64(r.Uint64()), int64(r.Uint64()), int64(r.Uint64()), r.failure()}
 	return r.end("appended")
 }
 
@@ -186,8 +140,8 @@ func (m Fed) AppendBinary(b []byte) ([]byte, error) {
 }
 
 func (m *Fed) UnmarshalBinary(b []byte) error {
-	r := reader{b: b}
-	*m = Fed{r.order(), r.id(), int32(r.u32()), int64(r.u64())}
+	r := newReader(b)
+	*m = Fed{r.order(), r.id(), int32(r.Uint32()), int64(r.Uint64())}
 	return r.end("fed")
 }
 
@@ -196,8 +150,8 @@ func (m FedTo) AppendBinary(b []byte) ([]byte, error) {
 }
 
 func (m *FedTo) UnmarshalBinary(b []byte) error {
-	r := reader{b: b}
-	*m = FedTo{int64(r.u64()), r.failure()}
+	r := newReader(b)
+	*m = FedTo{int64(r.Uint64()), r.failure()}
 	return r.end("fed to")
 }
 
@@ -210,8 +164,8 @@ func (m AddToTxn) AppendBinary(b []byte) ([]byte, error) {
 }
 
 func (m *AddToTxn) UnmarshalBinary(b []byte) error {
-	r := reader{b: b}
-	*m = AddToTxn{r.text(), int64(r.u64()), int16(r.u16()), int16(r.u16()), r.bool(), r.bool(), r.ids()}
+	r := newReader(b)
+	*m = AddToTxn{r.text(), int64(r.Uint64()), int16(r.Uint16()), int16(r.Uint16()), r.bool(), r.bool(), r.ids()}
 	return r.end("add to a transaction")
 }
 
@@ -224,10 +178,10 @@ func (m AddedToTxn) AppendBinary(b []byte) ([]byte, error) {
 }
 
 func (m *AddedToTxn) UnmarshalBinary(b []byte) error {
-	r := reader{b: b}
+	r := newReader(b)
 	m.Codes = nil
 	for n := r.count(2); n > 0; n-- {
-		m.Codes = append(m.Codes, int16(r.u16()))
+		m.Codes = append(m.Codes, int16(r.Uint16()))
 	}
 	return r.end("added to a transaction")
 }
@@ -240,15 +194,15 @@ func (m Coordinate) AppendBinary(b []byte) ([]byte, error) {
 }
 
 func (m *Coordinate) UnmarshalBinary(b []byte) error {
-	r := reader{b: b}
-	*m = Coordinate{r.text(), int16(r.u16()), int16(r.u16()), r.bytes()}
+	r := newReader(b)
+	*m = Coordinate{r.text(), int16(r.Uint16()), int16(r.Uint16()), r.bytes()}
 	return r.end("coordinate")
 }
 
 func (m Coordinated) AppendBinary(b []byte) ([]byte, error) { return appendBytes(b, m.Body), nil }
 
 func (m *Coordinated) UnmarshalBinary(b []byte) error {
-	r := reader{b: b}
+	r := newReader(b)
 	*m = Coordinated{r.bytes()}
 	return r.end("coordinated")
 }
@@ -258,7 +212,7 @@ func (m Ends) AppendBinary(b []byte) ([]byte, error) {
 }
 
 func (m *Ends) UnmarshalBinary(b []byte) error {
-	r := reader{b: b}
+	r := newReader(b)
 	*m = Ends{r.ids(), r.numbers()}
 	return r.end("ends")
 }
@@ -268,7 +222,7 @@ func (m EndsAt) AppendBinary(b []byte) ([]byte, error) {
 }
 
 func (m *EndsAt) UnmarshalBinary(b []byte) error {
-	r := reader{b: b}
+	r := newReader(b)
 	*m = EndsAt{r.numbers(), r.numbers()}
 	return r.end("ends at")
 }
@@ -279,15 +233,15 @@ func (m Elect) AppendBinary(b []byte) ([]byte, error) {
 }
 
 func (m *Elect) UnmarshalBinary(b []byte) error {
-	r := reader{b: b}
-	*m = Elect{r.id(), int32(r.u32()), int32(r.u32())}
+	r := newReader(b)
+	*m = Elect{r.id(), int32(r.Uint32()), int32(r.Uint32())}
 	return r.end("elect")
 }
 
 func (m Elected) AppendBinary(b []byte) ([]byte, error) { return appendFailure(b, m.Failure), nil }
 
 func (m *Elected) UnmarshalBinary(b []byte) error {
-	r := reader{b: b}
+	r := newReader(b)
 	*m = Elected{r.failure()}
 	return r.end("elected")
 }
@@ -313,14 +267,14 @@ func (m LeaderNews) AppendBinary(b []byte) ([]byte, error) {
 }
 
 func (m *LeaderNews) UnmarshalBinary(b []byte) error {
-	r := reader{b: b}
-	*m = LeaderNews{Node: int32(r.u32()), Run: r.u64(), Version: r.u64(), All: r.bool()}
+	r := newReader(b)
+	*m = LeaderNews{Node: int32(r.Uint32()), Run: r.Uint64(), Version: r.Uint64(), All: r.bool()}
 	for n := r.count(leadMin); n > 0; n-- {
 		var l Lead
-		copy(l.Topic[:], r.take(len(l.Topic)))
-		l.Index, l.Epoch = int32(r.u32()), int32(r.u32())
+		copy(l.Topic[:], r.Take(len(l.Topic)))
+		l.Index, l.Epoch = int32(r.Uint32()), int32(r.Uint32())
 		for k := r.count(4); k > 0; k-- {
-			l.InSync = append(l.InSync, int32(r.u32()))
+			l.InSync = append(l.InSync, int32(r.Uint32()))
 		}
 		m.Leads = append(m.Leads, l)
 	}
@@ -332,15 +286,15 @@ func (m WantNews) AppendBinary(b []byte) ([]byte, error) {
 }
 
 func (m *WantNews) UnmarshalBinary(b []byte) error {
-	r := reader{b: b}
-	*m = WantNews{int32(r.u32())}
+	r := newReader(b)
+	*m = WantNews{int32(r.Uint32())}
 	return r.end("want news")
 }
 
 func (m ForgetShare) AppendBinary(b []byte) ([]byte, error) { return appendText(b, m.Group), nil }
 
 func (m *ForgetShare) UnmarshalBinary(b []byte) error {
-	r := reader{b: b}
+	r := newReader(b)
 	*m = ForgetShare{r.text()}
 	return r.end("forget a share group")
 }

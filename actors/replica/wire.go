@@ -8,6 +8,8 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
+
+	"github.com/sluicehq/sluice/persistence/binread"
 )
 
 // A frame is a head and messages of any groups:
@@ -196,46 +198,45 @@ type parcel struct {
 
 // readMessage reads a message of node from to node self. Data in it is part of b.
 func readMessage(from, self uint64, b []byte) (g Group, m *raftpb.Message, rest []byte, err error) {
-	r := reader{b: b}
-	copy(g[:], r.take(groupBytes))
-	r.b, rest = r.split()
+	r := binread.New(b)
+	copy(g[:], r.Take(groupBytes))
+	body := r.VarBytes()
+	rest, r = r.Rest(), binread.New(body) // an empty body fails below
 	l := &letter{from: from, to: self}
-	kind := r.take(1)
-	bits := r.take(2)
-	if r.bad {
+	kind, fields := r.Uint8(), r.Uint16()
+	if r.Failed() {
 		return g, nil, nil, errFrame
 	}
-	l.kind = raftpb.MessageType(kind[0])
+	l.kind = raftpb.MessageType(kind)
 	ok, term := crosses(l.kind)
 	if !ok {
 		return g, nil, nil, fmt.Errorf("%w: a message of kind %d", errFrame, l.kind)
 	}
-	fields := binary.BigEndian.Uint16(bits)
 	for i, to := range [...]*uint64{&l.term, &l.logTerm, &l.index, &l.commit, &l.hint} {
 		if fields&(1<<i) != 0 {
-			*to = r.number()
+			*to = r.Uvarint()
 		}
 	}
 	m = &l.Message
 	m.Type, m.From, m.To, m.Term, m.LogTerm, m.Index, m.Commit, m.RejectHint = &l.kind, &l.from, &l.to, &l.term, &l.logTerm, &l.index, &l.commit, &l.hint
 	if fields&hasContext != 0 {
-		m.Context = r.bytes()
+		m.Context = r.VarBytes()
 	}
 	if fields&hasSnapshot != 0 {
 		m.Snapshot = &raftpb.Snapshot{}
-		if err := proto.Unmarshal(r.bytes(), m.Snapshot); err != nil {
+		if err := proto.Unmarshal(r.VarBytes(), m.Snapshot); err != nil {
 			return g, nil, nil, fmt.Errorf("%w: %w", errFrame, err)
 		}
 	}
 	if fields&hasEntries != 0 {
-		m.Entries = r.entries()
+		m.Entries = readEntries(&r)
 	}
 	if fields&isReject != 0 {
 		l.reject = true
 		m.Reject = &l.reject
 	}
 	switch {
-	case r.bad || len(r.b) > 0:
+	case r.Failed() || r.Len() > 0:
 		return g, nil, nil, errFrame
 	case term && l.term == 0:
 		return g, nil, nil, fmt.Errorf("%w: a message of kind %d without a term", errFrame, l.kind)
@@ -264,68 +265,23 @@ func follows(m *raftpb.Message) bool {
 	return true
 }
 
-// reader reads what may be anything. What it gives after bad is empty.
-type reader struct {
-	b   []byte
-	bad bool
-}
-
-func (r *reader) take(n int) []byte {
-	if r.bad || n > len(r.b) {
-		r.bad, r.b = true, nil
-		return nil
-	}
-	out := r.b[:n:n]
-	r.b = r.b[n:]
-	return out
-}
-
-func (r *reader) number() uint64 {
-	v, n := binary.Uvarint(r.b)
-	if n <= 0 {
-		r.bad, r.b = true, nil
-		return 0
-	}
-	r.b = r.b[n:]
-	return v
-}
-
-func (r *reader) bytes() []byte {
-	n := r.number()
-	if n > uint64(len(r.b)) {
-		r.bad, r.b = true, nil
-		return nil
-	}
-	return r.take(int(n))
-}
-
-// split divides what is left into what a length says and the rest.
-func (r *reader) split() (body, rest []byte) {
-	body = r.bytes()
-	return body, r.b
-}
-
 const entryMin = 4 // bytes of an entry without data
 
-func (r *reader) entries() []*raftpb.Entry {
-	n := r.number()
-	if n > uint64(len(r.b)/entryMin) {
-		r.bad, r.b = true, nil
-		return nil
-	}
+func readEntries(r *binread.Reader) []*raftpb.Entry {
+	n := r.Count(r.Uvarint(), entryMin)
 	list := make([]parcel, n)
 	out := make([]*raftpb.Entry, n)
 	for i := range list {
 		p := &list[i]
-		p.term, p.index = r.number(), r.number()
-		kind := r.take(1)
-		if r.bad || int(kind[0]) > int(raftpb.EntryConfChangeV2) {
-			r.bad = true
+		p.term, p.index = r.Uvarint(), r.Uvarint()
+		kind := r.Uint8()
+		if r.Failed() || int(kind) > int(raftpb.EntryConfChangeV2) {
+			r.Fail()
 			return nil
 		}
-		p.kind = raftpb.EntryType(kind[0])
+		p.kind = raftpb.EntryType(kind)
 		p.Term, p.Index, p.Type = &p.term, &p.index, &p.kind
-		if data := r.bytes(); len(data) > 0 {
+		if data := r.VarBytes(); len(data) > 0 {
 			p.Data = data
 		}
 		out[i] = &p.Entry

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 
+	"github.com/sluicehq/sluice/persistence/binread"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -32,23 +33,25 @@ func DecodeIndex(b []byte) (*Index, error) {
 	if len(b) < 4 || crc32.Checksum(b[:len(b)-4], castagnoli) != binary.BigEndian.Uint32(b[len(b)-4:]) {
 		return nil, fmt.Errorf("%w: an index of %d bytes, or its checksum", ErrSnapshot, len(b))
 	}
-	r := &reader{b: b[:len(b)-4]}
-	if v := r.byte(); v != snapshotVersion {
+	r := &reader{binread.New(b[:len(b)-4])}
+	if v := r.Uint8(); v != snapshotVersion {
 		return nil, fmt.Errorf("%w: an index of version %d, %d is known", ErrSnapshot, v, snapshotVersion)
 	}
 	x := NewIndex()
 	at := record.Offset(0)
-	for n := r.count(lineBytesMin); n > 0 && !r.bad; n-- {
+	for n := r.count(lineBytesMin); n > 0 && !r.Failed(); n-- {
 		l := line{base: at + r.offset()}
 		l.next = l.base + r.offset()
 		l.count, l.bytes = int(r.within(0, 1<<31-1)), r.within(0, 1<<50)
 		l.maxTime, l.added = r.within(-1<<63, 1<<63-1), r.within(-1<<63, 1<<63-1)
-		r.bad = r.bad || l.next <= l.base || l.next > 1<<62
+		if l.next <= l.base || l.next > 1<<62 {
+			r.Fail()
+		}
 		x.lines = append(x.lines, l)
 		x.bytes += l.bytes
 		at = l.next
 	}
-	if r.bad || len(r.b) > 0 {
+	if r.Failed() || r.Len() > 0 {
 		return nil, fmt.Errorf("%w: the content of an index", ErrSnapshot)
 	}
 	if len(x.lines) > 0 {

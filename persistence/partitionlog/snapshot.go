@@ -7,6 +7,7 @@ import (
 	"hash/crc32"
 	"slices"
 
+	"github.com/sluicehq/sluice/persistence/binread"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -79,19 +80,19 @@ func Decode(b []byte) (*State, error) {
 	if len(b) < 4 || crc32.Checksum(b[:len(b)-4], castagnoli) != binary.BigEndian.Uint32(b[len(b)-4:]) {
 		return nil, fmt.Errorf("%w: %d bytes, or their checksum", ErrSnapshot, len(b))
 	}
-	r := &reader{b: b[:len(b)-4]}
-	if v := r.byte(); v != snapshotVersion {
+	r := &reader{binread.New(b[:len(b)-4])}
+	if v := r.Uint8(); v != snapshotVersion {
 		return nil, fmt.Errorf("%w: version %d, %d is known", ErrSnapshot, v, snapshotVersion)
 	}
 	s := New()
-	flags := r.byte()
+	flags := r.Uint8()
 	s.forgot, s.ahead = flags&snapshotForgot != 0, flags&snapshotAhead != 0
 	s.start, s.next = r.offset(), r.offset()
 	var open []*producer
-	for n := r.count(producerBytesMin); n > 0 && !r.bad; n-- {
+	for n := r.count(producerBytesMin); n > 0 && !r.Failed(); n-- {
 		p := r.producer()
 		if s.producers[p.id] != nil {
-			r.bad = true
+			r.Fail()
 			break
 		}
 		s.producers[p.id] = p
@@ -99,13 +100,13 @@ func Decode(b []byte) (*State, error) {
 			open = append(open, p)
 		}
 	}
-	for n := r.count(epochBytesMin); n > 0 && !r.bad; n-- {
+	for n := r.count(epochBytesMin); n > 0 && !r.Failed(); n-- {
 		s.epochs = append(s.epochs, Epoch{int32(r.within(0, 1<<31-1)), r.offset()})
 	}
-	for n := r.count(abortedBytesMin); n > 0 && !r.bad; n-- {
+	for n := r.count(abortedBytesMin); n > 0 && !r.Failed(); n-- {
 		s.aborted = append(s.aborted, Aborted{r.within(0, 1<<63-1), r.offset(), r.offset(), r.offset()})
 	}
-	if r.bad || len(r.b) > 0 || !s.sorted() {
+	if r.Failed() || r.Len() > 0 || !s.sorted() {
 		return nil, fmt.Errorf("%w: its content", ErrSnapshot)
 	}
 	slices.SortFunc(open, func(a, b *producer) int { return int(a.txnFirst - b.txnFirst) })
@@ -123,44 +124,22 @@ func (s *State) sorted() bool {
 	return epochs && slices.IsSortedFunc(s.aborted, func(a, b Aborted) int { return int(a.Last - b.Last) })
 }
 
-// reader takes numbers off b; bad once something was wrong.
-type reader struct {
-	b   []byte
-	bad bool
-}
-
-func (r *reader) byte() byte {
-	if len(r.b) == 0 {
-		r.bad = true
-		return 0
-	}
-	v := r.b[0]
-	r.b = r.b[1:]
-	return v
-}
+// reader adds the types of a snapshot to binread.Reader.
+type reader struct{ binread.Reader }
 
 func (r *reader) within(low, high int64) int64 {
-	v, n := binary.Varint(r.b)
-	if n <= 0 || v < low || v > high {
-		r.bad, r.b = true, nil
+	v := r.Varint()
+	if r.Failed() || v < low || v > high {
+		r.Fail()
 		return low
 	}
-	r.b = r.b[n:]
 	return v
 }
 
 func (r *reader) offset() record.Offset { return record.Offset(r.within(0, 1<<62)) }
 
 // count reads a count of things that take at least size bytes each.
-func (r *reader) count(size int) int {
-	v, n := binary.Uvarint(r.b)
-	if n <= 0 || v > uint64(len(r.b)/size) {
-		r.bad, r.b = true, nil
-		return 0
-	}
-	r.b = r.b[n:]
-	return int(v)
-}
+func (r *reader) count(size int) int { return r.Count(r.Uvarint(), size) }
 
 func (r *reader) producer() *producer {
 	p := &producer{
@@ -171,9 +150,9 @@ func (r *reader) producer() *producer {
 		lastMarker:       record.Offset(r.within(-1, 1<<62)),
 		lastTime:         r.within(-1<<63, 1<<63-1),
 	}
-	count := r.byte()
+	count := r.Uint8()
 	if count > remembered {
-		r.bad = true
+		r.Fail()
 		return p
 	}
 	for ; p.count < count; p.count++ {
