@@ -23,13 +23,14 @@ type catalogue struct {
 	mu      sync.Mutex // no other lock is taken under it
 	logs    map[string]*Log
 	gids    map[uint32]*Log
+	raft    map[uint32]bool // the gids of raft logs
 	nextGID uint32
 }
 
 // OpenLog implements Store.OpenLog.
 func (c *catalogue) OpenLog(name string, o LogOptions) (*Log, error) {
 	if name == "" || len(name) > 1024 {
-		return nil, fmt.Errorf("open log: a name of %d bytes", len(name))
+		return nil, fmt.Errorf("open log: the name has %d bytes, want 1 to 1024", len(name))
 	}
 	if o.Flush == (Policy{}) {
 		o.Flush = c.opt.Flush
@@ -59,7 +60,7 @@ func (c *catalogue) OpenLog(name string, o LogOptions) (*Log, error) {
 	l.fresh = true
 	w := &Write{Sets: []KV{{registryKey(gid), r.encode()}}}
 	if o.Unclean {
-		w.Sets = append(w.Sets, KV{l.uncleanKey(), []byte("it is made anew, and had entries once")})
+		w.Sets = append(w.Sets, KV{l.uncleanKey(), []byte("the replica was recreated empty and has lost its entries")})
 	}
 	if p := l.segs.End(); p.Segment != 0 {
 		w.Sets = append(w.Sets, KV{logKey(gid, 'p'), appendPosition(nil, p)})
@@ -134,6 +135,9 @@ func (c *catalogue) add(l *Log) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.logs[l.name], c.gids[l.gid] = l, l
+	if isRaft(l.gid, l.state) {
+		c.raft[l.gid] = true
+	}
 	c.nextGID = max(c.nextGID, l.gid+1)
 }
 
@@ -144,6 +148,7 @@ func (c *catalogue) remove(l *Log) {
 		delete(c.logs, l.name)
 	}
 	delete(c.gids, l.gid)
+	delete(c.raft, l.gid)
 	c.mu.Unlock()
 	c.queue.unregister(l)
 	l.start.Store(int64(record.Offset(1)<<62 - 1))
@@ -190,4 +195,20 @@ func (c *catalogue) inFlight() (bytes int64) {
 		bytes += l.flight.Load()
 	}
 	return bytes
+}
+
+// holds returns DiskStatus.Holds. A node that serves topics has one raft log for the
+// cluster's metadata; the other raft logs are partitions, and the rest are file channels.
+func (c *catalogue) holds() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch topics, channels := len(c.raft) > 1, len(c.gids) > len(c.raft); {
+	case topics && channels:
+		return holdsBoth
+	case topics:
+		return holdsTopics
+	case channels:
+		return holdsChannels
+	}
+	return holdsNone
 }

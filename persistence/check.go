@@ -80,7 +80,7 @@ func (in *inspector) inspect() (r Report, err error) {
 		if _, err := in.dir.hearWitness(false); err != nil {
 			return r, err
 		}
-		return r, errors.New("there is no store")
+		return r, errors.New("the directory holds no sluice data; check the path")
 	}
 	if err := in.dir.checkFormat(true); err != nil {
 		return r, err
@@ -115,7 +115,7 @@ func (in *inspector) inspect() (r Report, err error) {
 	case err != nil:
 	case len(a.Doubts) == 0:
 		r.aside = true
-		r.Doubts = append(r.Doubts, Doubt{What: "the copy of Badger that an earlier start has set aside is whole; a repair puts it back"})
+		r.Doubts = append(r.Doubts, Doubt{What: "the safety copy of Badger made by an earlier start is intact; sluice repair restores it"})
 	case a.Sequence >= r.Sequence:
 		r = a
 	}

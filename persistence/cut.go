@@ -28,7 +28,7 @@ type cuts struct {
 
 // ErrCut answers a read of a batch that lost meanwhile: others have taken its
 // place.
-var ErrCut = errors.New("the batch has lost; others have taken its place")
+var ErrCut = errors.New("batch was truncated by a new leader")
 
 // cutKeysNormal is how many entries go with the transaction that adds their successor.
 // Of a longer suffix the end goes first: a log that is shorter meanwhile is one
@@ -40,13 +40,13 @@ func (q *writeQueue) checkCut(a *Append, n int) error {
 	l := a.Log
 	switch {
 	case a.Index == 0 || n > 0:
-		return fmt.Errorf("append to %s: only the first of a write may cut, and only a raft entry", l.name)
+		return fmt.Errorf("append to %s: only a raft entry that is first in its write may truncate the log", l.name)
 	case a.Base < l.Rewritten():
-		return fmt.Errorf("append to %s: it cuts at %d a log that was rewritten up to %d", l.name, a.Base, l.Rewritten())
+		return fmt.Errorf("append to %s: cannot truncate at offset %d: the log is compacted up to %d", l.name, a.Base, l.Rewritten())
 	case a.Cut && a.Base > l.handed || a.Cut && a.Base < min(l.Start(), l.handed):
-		return fmt.Errorf("append to %s: it cuts at %d a log that reaches from %d to %d", l.name, a.Base, l.Start(), l.handed)
+		return fmt.Errorf("append to %s: cannot truncate at offset %d: the log spans %d to %d", l.name, a.Base, l.Start(), l.handed)
 	case a.Anew && (a.Cut || a.Count > 0 || len(a.Payload) > 0):
-		return fmt.Errorf("append to %s: a log begins anew without an entry", l.name)
+		return fmt.Errorf("append to %s: a log reset cannot carry an entry", l.name)
 	}
 	return nil
 }
@@ -228,7 +228,7 @@ func (l *Log) before(index uint64) (id EntryID, next record.Offset, err error) {
 		return id, 0, err
 	}
 	if index <= m.Index {
-		return id, 0, fmt.Errorf("entry %d lies before the log, which begins behind entry %d", index, m.Index)
+		return id, 0, fmt.Errorf("raft entry %d is before the log start: entries up to %d were trimmed", index, m.Index)
 	}
 	id, next = m.EntryID, m.Next
 	for to := l.Next(); to > 0; {

@@ -38,9 +38,9 @@ func (rc *recovery) lazyDoubts(w testimony) (doubts []Doubt) {
 func (l *Log) lazyDoubt(end record.Offset, w testimony) Doubt {
 	d := Doubt{Log: l.name, First: end, Next: max(end, w.endOf(l.gid))}
 	if d.First < d.Next {
-		d.What = fmt.Sprintf("acknowledged under %s, not on disk when the machine stopped; so is what followed within 100 ms", l.flush)
+		d.What = fmt.Sprintf("acknowledged under flush policy %s but not fsynced when the machine stopped; records of the next 100 ms may be lost too", l.flush)
 	} else {
-		d.What = fmt.Sprintf("whole up to %d; what followed within 100 ms was acknowledged under %s and not on disk when the machine stopped", end, l.flush)
+		d.What = fmt.Sprintf("intact up to offset %d; records of the next 100 ms may have been acknowledged under flush policy %s but not fsynced when the machine stopped", end, l.flush)
 	}
 	return d
 }
@@ -56,7 +56,7 @@ func (rc *recovery) skipDoubtful(w testimony) error {
 			return err
 		}
 		if several {
-			rc.opt.Log.Warn("the machine stopped under a lazy policy: the log may lack what it has acknowledged", "log", d.Log, "first", int64(d.First), "what", d.What)
+			rc.opt.Log.Warn("the machine stopped before an interval fsync: this replica may lack acknowledged records and will catch up from its leader", "log", d.Log, "first", int64(d.First), "what", d.What)
 			if err := rc.queue.Do(&Write{Sets: []KV{{l.uncleanKey(), []byte(d.What)}}}); err != nil {
 				return err
 			}
@@ -67,8 +67,8 @@ func (rc *recovery) skipDoubtful(w testimony) error {
 		}
 		rc.doubts = append(rc.doubts, d)
 		to := l.behindAll(w)
-		rc.opt.Log.Warn("the machine stopped under a lazy policy: records may be lost",
-			"log", d.Log, "first", int64(d.First), "next", int64(d.Next), "what", d.What, "goes on at", int64(to))
+		rc.opt.Log.Warn("the machine stopped before an interval fsync: acknowledged records may be lost",
+			"log", d.Log, "first", int64(d.First), "next", int64(d.Next), "what", d.What, "resumes_at", int64(to))
 		if err := l.skip(d.First, to, d.What); err != nil {
 			return err
 		}

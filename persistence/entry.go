@@ -111,7 +111,7 @@ func whole(v []byte) bool {
 // it holds it.
 func decodeEntry(k, v []byte) (e Entry, inline []byte, err error) {
 	if len(v) < entryHead || len(v) < headOf(v[0]) {
-		return e, nil, fmt.Errorf("an entry of %d bytes", len(v))
+		return e, nil, fmt.Errorf("index entry is truncated (%d bytes)", len(v))
 	}
 	e = Entry{
 		Base:    record.Offset(binary.BigEndian.Uint64(v[1:])),
@@ -131,23 +131,23 @@ func decodeEntry(k, v []byte) (e Entry, inline []byte, err error) {
 		inline = rest
 	case kind == entrySegment && len(rest) == entryPlace:
 		if crc32.Checksum(v[:len(v)-4], segment.Table) != binary.BigEndian.Uint32(rest[12:]) {
-			return e, nil, fmt.Errorf("the checksum of an entry")
+			return e, nil, fmt.Errorf("index entry checksum mismatch")
 		}
 		e.at.Segment = binary.BigEndian.Uint32(rest)
 		e.at.Offset = int64(binary.BigEndian.Uint64(rest[4:]))
 		e.at.Bytes = uint32(e.Bytes)
 	default:
-		return e, nil, fmt.Errorf("an entry of kind %d with %d bytes", v[0], len(v))
+		return e, nil, fmt.Errorf("invalid index entry: kind %d, %d bytes", v[0], len(v))
 	}
 	if recordless(k) {
 		if e.Index != uint64(offsetOf(k)) {
-			return e, nil, fmt.Errorf("an entry with index %d as number %d", e.Index, offsetOf(k))
+			return e, nil, fmt.Errorf("raft entry %d is stored under index %d", e.Index, offsetOf(k))
 		}
 		e.Last = e.Base - 1
 		return e, inline, nil
 	}
 	if e.Base < 0 || e.Base > e.Last {
-		return e, nil, fmt.Errorf("an entry from %d to %d", e.Base, e.Last)
+		return e, nil, fmt.Errorf("index entry has an invalid offset range, %d to %d", e.Base, e.Last)
 	}
 	return e, inline, nil
 }
@@ -178,7 +178,7 @@ func appendPosition(b []byte, p segment.Position) []byte {
 
 func decodePosition(v []byte) (segment.Position, error) {
 	if len(v) != positionSize || crc32.Checksum(v[:32], segment.Table) != binary.BigEndian.Uint32(v[32:]) {
-		return segment.Position{}, fmt.Errorf("a position of %d bytes, or its checksum", len(v))
+		return segment.Position{}, fmt.Errorf("the stored segment position is corrupt (%d bytes)", len(v))
 	}
 	return segment.Position{
 		Segment: binary.BigEndian.Uint32(v),

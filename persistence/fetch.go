@@ -157,7 +157,7 @@ func (l *Log) readStored(from, to record.Offset, limit int, buf *[]byte, r *run,
 			return false, nil
 		}
 		if !whole(v) {
-			failed = l.lacks(e.Base, e.Last+1, "the checksum of its entry")
+			failed = l.lacks(e.Base, e.Last+1, "batch checksum mismatch in Badger")
 			return false, nil
 		}
 		inline := v[headOf(v[0]):]

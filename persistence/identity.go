@@ -31,7 +31,7 @@ func (dd *dataDir) readID() error {
 	}
 	if _, err := fmt.Sscanf(string(b), "sluice id %32s", &dd.id); err != nil || string(b) != idLine(dd.id) {
 		dd.id = ""
-		return dd.doubtAll(fmt.Sprintf("the file id says %.60q", b))
+		return dd.doubtAll(fmt.Sprintf("the \"id\" file is corrupt: %.60q", b))
 	}
 	return nil
 }

@@ -85,16 +85,16 @@ func (dd *dataDir) checkFormat(exists bool) error {
 	case os.IsNotExist(err) && !exists:
 		return dd.writeFile("format", []byte(formatLine(formatVersion)))
 	case os.IsNotExist(err):
-		return dd.doubtAll("the file format is missing")
+		return dd.doubtAll("the \"format\" file is missing")
 	case err != nil:
 		return err
 	}
 	var v int
 	if _, err := fmt.Sscanf(string(b), "sluice store %d", &v); err != nil || string(b) != formatLine(v) {
-		return dd.doubtAll(fmt.Sprintf("the file format says %.40q", b))
+		return dd.doubtAll(fmt.Sprintf("the \"format\" file is corrupt: %.40q", b))
 	}
 	if v != formatVersion {
-		return fmt.Errorf("the store has format %d, this program reads %d", v, formatVersion)
+		return fmt.Errorf("the store has format %d, and this program reads %d: run the version that wrote it", v, formatVersion)
 	}
 	return nil
 }

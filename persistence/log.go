@@ -153,7 +153,7 @@ func (r registration) encode() []byte {
 
 func decodeRegistration(b []byte) (r registration, err error) {
 	if len(b) < 6 || crc32.Checksum(b[:len(b)-4], segment.Table) != binary.BigEndian.Uint32(b[len(b)-4:]) {
-		return r, errors.New("the checksum of a log's registration")
+		return r, errors.New("log registration checksum mismatch")
 	}
 	r.deleted = b[0] == logDeleted
 	m := binread.New(b[1 : len(b)-4])
@@ -163,7 +163,7 @@ func decodeRegistration(b []byte) (r registration, err error) {
 		r.state = append(r.state, bytes.Clone(m.VarBytes()))
 	}
 	if m.Failed() {
-		return r, errors.New("a log's registration")
+		return r, errors.New("malformed log registration")
 	}
 	r.flush, err = ParsePolicy(flush)
 	return r, err

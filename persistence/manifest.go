@@ -93,5 +93,5 @@ func (m manifest) check(dir string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("its MANIFEST is not what it was")
+	return fmt.Errorf("its MANIFEST is truncated or corrupt")
 }

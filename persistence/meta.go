@@ -8,7 +8,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-var errMeta = errors.New("changes in a frame cannot be read")
+var errMeta = errors.New("malformed state changes in a segment frame")
 
 // appendMeta writes down the changes of state of a write, as its frame and a
 // bundle carry them.

@@ -141,11 +141,11 @@ func (dd *dataDir) hearWitness(old bool) (testimony, error) {
 	case errors.Is(err, errNoWitness) && !old:
 		return testimony{clean: true}, nil
 	case errors.Is(err, errNoWitness):
-		return w, dd.doubtAll(err.Error() + ": nobody can say whether the newest transactions are there")
+		return w, dd.doubtAll(err.Error() + ": cannot verify that the newest transactions are on disk")
 	case err != nil:
 		return w, err
 	case !old && w.sequence > 0:
-		return w, dd.doubtAll(fmt.Sprintf("Badger and the segments are gone; the witness knows of %d transactions", w.sequence))
+		return w, dd.doubtAll(fmt.Sprintf("Badger and the segments are missing, but the durability checkpoint records %d transactions", w.sequence))
 	}
 	return w, nil
 }
@@ -237,9 +237,9 @@ func (rc *recovery) recover(old bool, w testimony) error {
 func (ld *loader) examine(w testimony) error {
 	var doubts []Doubt
 	if got := ld.committer.sequence.Load(); got < w.sequence {
-		doubts = append(doubts, Doubt{What: fmt.Sprintf("transactions %d to %d are lost, and the state that they set", got+1, w.sequence)})
+		doubts = append(doubts, Doubt{What: fmt.Sprintf("transactions %d to %d are lost, with the state they wrote", got+1, w.sequence)})
 		for _, l := range ld.catalogue.sortedLogs() {
-			doubts = append(doubts, Doubt{Log: l.name, First: l.Next(), Next: max(l.Next(), record.Offset(w.high)), What: "may have been lost with them"})
+			doubts = append(doubts, Doubt{Log: l.name, First: l.Next(), Next: max(l.Next(), record.Offset(w.high)), What: "possibly lost with those transactions"})
 		}
 	}
 	if w.clean || w.starting {
@@ -292,7 +292,7 @@ func (l *Log) examine(fn func(Entry)) (doubts []Doubt, err error) {
 	for from, end := l.Start(), l.Next(); from < end; {
 		_, err := l.entries(from, end, func(e Entry) bool {
 			if e.at.Segment != 0 && sizeOf(e.at.Segment) < e.at.Offset+int64(e.at.Bytes) {
-				doubts = append(doubts, Doubt{Log: l.name, First: e.Base, Next: e.Last + 1, What: l.segsOf(e.at.Segment).Path(e.at.Segment) + " does not reach that far"})
+				doubts = append(doubts, Doubt{Log: l.name, First: e.Base, Next: e.Last + 1, What: l.segsOf(e.at.Segment).Path(e.at.Segment) + " is missing or truncated"})
 			} else if fn != nil {
 				fn(e)
 			}

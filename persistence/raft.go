@@ -76,7 +76,7 @@ func (m Mark) Encode() []byte {
 // DecodeMark reads what Encode wrote.
 func DecodeMark(v []byte) (m Mark, err error) {
 	if len(v) != markSize || crc32.Checksum(v[:markSize-4], segment.Table) != binary.BigEndian.Uint32(v[markSize-4:]) {
-		return m, errors.New("the mark of what was trimmed")
+		return m, errors.New("the record of the last trimmed raft entry is corrupt")
 	}
 	m.Index, m.Term = binary.BigEndian.Uint64(v), binary.BigEndian.Uint64(v[8:])
 	m.Next = offsetOf(v[:24])

@@ -109,7 +109,7 @@ func (l *Log) walkIn(g *generation, from, end record.Offset, fn func(e Entry, va
 			if l.Start() > at {
 				return nil // trimmed meanwhile
 			}
-			return l.lacks(at, to, "no entry")
+			return l.lacks(at, to, "missing from the index in Badger")
 		}
 		return nil
 	}
@@ -123,7 +123,7 @@ func (l *Log) walkIn(g *generation, from, end record.Offset, fn func(e Entry, va
 		}
 		if want < 0 && e.Base > from || want >= 0 && e.Base != want {
 			if want >= 0 && e.Base < want {
-				return l.lacks(e.Base, want, "two entries")
+				return l.lacks(e.Base, want, "overlapping index entries")
 			}
 			if err := skip(e.Base); err != nil {
 				return err
@@ -190,7 +190,7 @@ func (l *Log) read(e Entry, buf []byte) ([]byte, error) {
 }
 
 // ErrTrimmed answers a read of what was given back.
-var ErrTrimmed = errors.New("the offset lies below the log start")
+var ErrTrimmed = errors.New("the offset is below the log start")
 
 // lookup finds the entry of e, and its payload if that lies in Badger.
 func (l *Log) lookup(e Entry, buf []byte) (Entry, []byte, error) {
@@ -203,7 +203,7 @@ func (l *Log) lookup(e Entry, buf []byte) (Entry, []byte, error) {
 	take := func(k, v []byte) error {
 		entry, inline, err := decodeEntry(k, v)
 		if err == nil && inline != nil && !whole(v) {
-			err = errors.New("the checksum of its entry")
+			err = errors.New("batch checksum mismatch in Badger")
 		}
 		if err != nil {
 			return err
@@ -279,7 +279,7 @@ func (l *Log) voids() (v voids, err error) {
 	prefix := logKey(l.gid, 'v')
 	err = l.kv.scan(prefix, prefix, func(k, value []byte) error {
 		if len(value) < 8 || !bytes.HasPrefix(k, prefix) {
-			return fmt.Errorf("log %s: a void range of %d bytes", l.name, len(value))
+			return fmt.Errorf("log %s: corrupt offset gap record (%d bytes)", l.name, len(value))
 		}
 		v = append(v, void{span{offsetOf(k), offsetOf(value[:8])}, string(value[8:])})
 		return nil

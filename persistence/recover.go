@@ -94,7 +94,7 @@ func (ld *loader) strangers() error {
 			return err
 		}
 		if len(v.batches) > 0 || v.next > 0 {
-			doubts = append(doubts, Doubt{Log: v.name(), First: v.start, Next: v.next, What: "Badger does not know the log"})
+			doubts = append(doubts, Doubt{Log: v.name(), First: v.start, Next: v.next, What: "has segments, but is not registered in Badger"})
 		} else {
 			ld.tender.forget(uint32(gid))
 		}

@@ -234,7 +234,7 @@ func (r *repair) mendLog(l *Log, v *survey, w testimony) error {
 		}
 	}
 	if high := record.Offset(w.high); r.behind && end < high {
-		r.doubts = append(r.doubts, Doubt{Log: l.name, First: end, Next: high, What: "given up, if there were any"})
+		r.doubts = append(r.doubts, Doubt{Log: l.name, First: end, Next: high, What: "permanently lost, if they were assigned"})
 	} else if l.flush.lazy() && r.dir.machineStopped(w) {
 		r.doubts = append(r.doubts, l.lazyDoubt(end, w))
 	}
@@ -242,8 +242,8 @@ func (r *repair) mendLog(l *Log, v *survey, w testimony) error {
 		if known.past(gap.first) >= gap.next {
 			continue
 		}
-		r.doubts = append(r.doubts, Doubt{Log: l.name, First: gap.first, Next: gap.next, What: "given up"})
-		if err := r.queue.Do(&Write{Sets: []KV{voidOf(l.gid, gap, "given up in a repair")}}); err != nil {
+		r.doubts = append(r.doubts, Doubt{Log: l.name, First: gap.first, Next: gap.next, What: "permanently lost"})
+		if err := r.queue.Do(&Write{Sets: []KV{voidOf(l.gid, gap, "permanently lost; accepted in a repair")}}); err != nil {
 			return err
 		}
 	}

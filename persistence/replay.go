@@ -114,11 +114,11 @@ func readTail(l *Log) (*tail, error) {
 			}
 			switch {
 			case f.Kind == segment.Anew:
-				return fmt.Errorf("%w: the log was to begin anew", errTail)
+				return fmt.Errorf("%w: it starts an uncommitted log reset", errTail)
 			case f.GID != l.gid:
 				return fmt.Errorf("%w: it belongs to log %d", errTail, f.GID)
 			case f.Kind == segment.Batch && f.Term < last.Term:
-				return fmt.Errorf("%w: its term falls", errTail)
+				return fmt.Errorf("%w: its term is lower than the previous one", errTail)
 			case f.Kind == segment.Batch && (f.Base != next || f.Count == 0 && f.Entry == 0):
 				return fmt.Errorf("%w: it begins at %d, not at %d", errTail, f.Base, next)
 			case f.Kind == segment.Batch && f.Entry != last.Index+1 && (f.Entry != 0 || last.Index != 0):
@@ -169,7 +169,7 @@ func (t *tail) cut(index uint64) {
 	}
 }
 
-var errTail = fmt.Errorf("a frame does not go on from what is known")
+var errTail = fmt.Errorf("a frame does not continue the log")
 
 // dropUnpaired cuts every tail before the first frame of a write whose share
 // in another log is missing, until nothing changes any more.
@@ -183,7 +183,7 @@ func dropUnpaired(tails map[uint32]*tail, order []*tail) error {
 					return err
 				}
 				if !ok {
-					t.why = fmt.Errorf("the write of the frame at %d lacks its share in another log", t.frames[i].Base)
+					t.why = fmt.Errorf("the frame at offset %d belongs to a write that is incomplete in another log", t.frames[i].Base)
 					t.frames = t.frames[:i]
 					changed = true
 					break
@@ -231,7 +231,7 @@ func copyTail(t *tail) error {
 	if !t.behind {
 		return nil
 	}
-	l.opt.Log.Info("frames behind the last transaction", "log", l.name, "taken", len(t.frames), "end", t.why)
+	l.opt.Log.Info("replaying segment frames written after the last transaction", "log", l.name, "taken", len(t.frames), "end", t.why)
 	if err := l.segs.Begin(); err != nil {
 		return err
 	}

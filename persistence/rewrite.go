@@ -47,10 +47,10 @@ type Rewrite struct {
 
 var (
 	// ErrRewriting answers who wants to rewrite a log that is being rewritten.
-	ErrRewriting = errors.New("the log is being rewritten")
+	ErrRewriting = errors.New("the log is already being compacted")
 	// ErrDropped says that the last batch below the end of a rewriting was
 	// dropped: its offsets would be nobody's.
-	ErrDropped = errors.New("the last batch of a rewriting cannot be dropped")
+	ErrDropped = errors.New("compaction cannot drop the last batch of its range")
 )
 
 // Rewrite begins to write the batches below to anew. Every entry below to is
@@ -58,23 +58,23 @@ var (
 // the end of a batch; there is at least one acknowledged batch behind it.
 func (l *Log) Rewrite(to record.Offset) (*Rewrite, error) {
 	if err := l.space.admitAs(PriorityMaintenance, 0); err != nil {
-		return nil, fmt.Errorf("rewrite %s: %w", l.name, err)
+		return nil, fmt.Errorf("compact %s: %w", l.name, err)
 	}
 	if to <= l.Start() || to >= l.Next() {
-		return nil, fmt.Errorf("rewrite %s up to %d: it reaches from %d to %d", l.name, to, l.Start(), l.Next())
+		return nil, fmt.Errorf("compact %s up to offset %d: the log spans %d to %d", l.name, to, l.Start(), l.Next())
 	}
 	if err := l.queue.flushLazy(); err != nil {
 		return nil, err
 	}
 	if !l.rewriting.CompareAndSwap(false, true) {
-		return nil, fmt.Errorf("rewrite %s: %w", l.name, ErrRewriting)
+		return nil, fmt.Errorf("compact %s: %w", l.name, ErrRewriting)
 	}
 	g, last := &generation{number: 1, to: to}, uint32(0)
 	if old := l.gen.Load(); old != nil {
 		g.number, last = old.number+1, max(old.segs.Last(), old.segs.End().Segment)
 		if to < old.to {
 			l.rewriting.Store(false)
-			return nil, fmt.Errorf("rewrite %s up to %d: it was rewritten up to %d", l.name, to, old.to)
+			return nil, fmt.Errorf("compact %s up to offset %d: it is already compacted up to %d", l.name, to, old.to)
 		}
 	}
 	r := &Rewrite{l: l, g: g, anews: l.anews.Load()}
@@ -87,7 +87,7 @@ func (l *Log) Rewrite(to record.Offset) (*Rewrite, error) {
 	}
 	if err != nil {
 		l.rewriting.Store(false)
-		return nil, fmt.Errorf("rewrite %s: %w", l.name, err)
+		return nil, fmt.Errorf("compact %s: %w", l.name, err)
 	}
 	return r, nil
 }
@@ -103,7 +103,7 @@ func (r *Rewrite) Drop(e Entry) {
 // knows are taken from e. Payload is the caller's again when Keep returns.
 func (r *Rewrite) Keep(e Entry, payload []byte) error {
 	if err := r.l.space.admitAs(PriorityMaintenance, len(payload)); err != nil { // or there would be no room to give it up
-		return fmt.Errorf("rewrite %s: %w", r.l.name, err)
+		return fmt.Errorf("compact %s: %w", r.l.name, err)
 	}
 	r.Drop(e)
 	e.Base, e.Bytes, e.at = r.base, len(payload), segment.Place{}
@@ -139,7 +139,7 @@ func (r *Rewrite) frame(e *Entry, payload []byte) error {
 	}
 	f := rewrittenFrame(*e, payload)
 	if err := r.g.segs.Append(f[:]); err != nil {
-		return fmt.Errorf("rewrite %s: %w", r.l.name, err)
+		return fmt.Errorf("compact %s: %w", r.l.name, err)
 	}
 	e.at = f[0].At
 	return nil
@@ -177,7 +177,7 @@ func (r *Rewrite) Finish(sets ...KV) error {
 	case !r.kept || r.anews != r.l.anews.Load(): // all of it was trimmed meanwhile
 		return r.Cancel()
 	case r.has:
-		return errors.Join(fmt.Errorf("rewrite %s: %w", r.l.name, ErrDropped), r.Cancel())
+		return errors.Join(fmt.Errorf("compact %s: %w", r.l.name, ErrDropped), r.Cancel())
 	}
 	err := r.flush()
 	if err == nil && r.g.segs.Last() != 0 {
@@ -187,7 +187,7 @@ func (r *Rewrite) Finish(sets ...KV) error {
 		err = r.l.finishRewrite(r.g, sets)
 	}
 	if err != nil {
-		err = fmt.Errorf("rewrite %s: %w", r.l.name, err)
+		err = fmt.Errorf("compact %s: %w", r.l.name, err)
 		if r.l.health.stopped() {
 			// Nobody knows whether the transaction is on disk. The next start
 			// will, and drops the generation that lost.

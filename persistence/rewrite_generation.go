@@ -58,7 +58,7 @@ func (g *generation) encode() []byte {
 
 func decodeGeneration(v []byte) (g generation, last uint32, err error) {
 	if len(v) != generationSize || v[0] != 1 || crc32.Checksum(v[:generationSize-4], segment.Table) != binary.BigEndian.Uint32(v[generationSize-4:]) {
-		return g, 0, fmt.Errorf("the generation that counts: %d bytes, or their checksum", len(v))
+		return g, 0, fmt.Errorf("the record of the current compaction generation is corrupt (%d bytes)", len(v))
 	}
 	g.number, g.to = binary.BigEndian.Uint32(v[1:]), offsetOf(v[5:13])
 	return g, binary.BigEndian.Uint32(v[13:]), nil
@@ -190,7 +190,7 @@ func (l *Log) findIn(g *generation, offset record.Offset, fn func(k, v []byte) e
 	case errors.Is(err, errStop):
 		return nil
 	case err == nil:
-		return fmt.Errorf("generation %d has no entry", g.number)
+		return fmt.Errorf("compaction generation %d has no entry for it", g.number)
 	}
 	return err
 }

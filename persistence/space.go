@@ -38,6 +38,7 @@ type space struct {
 	// pending is the space that work in progress will take: appends that are not
 	// written yet, and Badger's next steps.
 	pending func() int64
+	holds   func() string // see DiskStatus.Holds
 	health  *health
 
 	mu      sync.Mutex
@@ -155,7 +156,7 @@ func (g *space) admit(size int64) error {
 	}
 	switch {
 	case g.shut && !was:
-		g.log.Warn("disk is full: new records are refused; delete or trim a topic, lower its retention, or free space on the volume",
+		g.log.Warn("disk is full: new records are refused; "+g.status().remedy(),
 			"dir", g.dir, "free", g.free, "resume_at", g.resumeAt())
 	case was && !g.shut:
 		g.log.Info("disk has space again: records are accepted", "dir", g.dir, "free", g.free)
@@ -217,7 +218,7 @@ func (g *space) read() error {
 }
 
 func (g *space) status() DiskStatus {
-	return DiskStatus{Dir: g.dir, Full: g.shut, Free: g.free, ResumeAt: g.resumeAt()}
+	return DiskStatus{Dir: g.dir, Full: g.shut, Free: g.free, ResumeAt: g.resumeAt(), Holds: g.holds()}
 }
 
 // DiskStatus is the state of the volume that a store is on.
@@ -226,12 +227,37 @@ type DiskStatus struct {
 	Full     bool  // new records are refused
 	Free     int64 // bytes
 	ResumeAt int64 // free bytes from which a full store accepts records again
+	// Holds says which records the store has, and so what makes room: "topics",
+	// "channels", "both" or "none". Nodes of older versions leave it empty.
+	Holds string
+}
+
+// The values of DiskStatus.Holds.
+const (
+	holdsTopics   = "topics"
+	holdsChannels = "channels"
+	holdsBoth     = "both"
+	holdsNone     = "none"
+)
+
+// remedy says how to make room.
+func (d DiskStatus) remedy() string {
+	const topics, channels = "delete or trim a topic, lower its retention", "check that the sinks are draining the file channels"
+	switch d.Holds {
+	case holdsChannels:
+		return channels + ", or free space on that volume"
+	case holdsBoth:
+		return topics + ", " + channels + ", or free space on that volume"
+	case holdsNone:
+		return "free space on that volume or enlarge it"
+	}
+	return topics + ", or free space on that volume"
 }
 
 // String describes a full disk and says what to do about it.
 func (d DiskStatus) String() string {
-	return fmt.Sprintf("%s has %s free and needs %s to accept records; delete or trim a topic, lower its retention, or free space on that volume",
-		d.Dir, formatBytes(d.Free), formatBytes(d.ResumeAt))
+	return fmt.Sprintf("%s has %s free and needs %s to accept records; %s",
+		d.Dir, formatBytes(d.Free), formatBytes(d.ResumeAt), d.remedy())
 }
 
 func formatBytes(n int64) string {

@@ -17,6 +17,7 @@ func gateOf(min int64) (g *space, free *int64) {
 		min: min, log: slog.New(slog.DiscardHandler),
 		stat:    func(string) (int64, int64, error) { return 1 << 40, *free, nil },
 		pending: func() int64 { return 8 * mib },
+		holds:   func() string { return holdsNone },
 		ballast: ballast{failedAt: time.Now()}, // none is written
 	}, free
 }

@@ -105,7 +105,7 @@ func TestAnEndThatBadgerHasLostIsDamageAlsoAfterACleanStop(t *testing.T) {
 		t.Fatal(err)
 	}
 	closeStore(t, s)
-	const lost = "log a, offsets 40 to 49: Badger has lost them"
+	const lost = "log a, offsets 40 to 49: present at the last clean shutdown, but missing from Badger"
 	refused := func(what string, err error) {
 		t.Helper()
 		var d *persistence.ErrDamaged

@@ -47,14 +47,14 @@ type logState struct {
 
 func decodeState(b []byte) (st logState, err error) {
 	if len(b) < 16 {
-		return st, errors.New("a state frame that is cut off")
+		return st, errors.New("truncated state frame")
 	}
 	st.start = record.Offset(binary.BigEndian.Uint64(b))
 	st.next = record.Offset(binary.BigEndian.Uint64(b[8:]))
 	m := binread.New(b[16:])
 	reg := m.VarBytes()
 	if m.Failed() {
-		return st, errors.New("a state frame that is cut off")
+		return st, errors.New("truncated state frame")
 	}
 	st.changes = m.Rest()
 	st.registration, err = decodeRegistration(reg)

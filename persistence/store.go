@@ -44,8 +44,8 @@ func newStore(path string, o Options) *Store {
 	o = o.withDefaults()
 	opt, dir, h := &o, newDataDir(path, &o), &health{fatal: o.Fatal}
 	kv := &kvStore{dir: dir, health: h}
-	logs := &catalogue{logs: map[string]*Log{}, gids: map[uint32]*Log{}, nextGID: 1}
-	gate := &space{dir: path, log: o.Log, min: o.MinFree, health: h, stat: statfs}
+	logs := &catalogue{logs: map[string]*Log{}, gids: map[uint32]*Log{}, raft: map[uint32]bool{}, nextGID: 1}
+	gate := &space{dir: path, log: o.Log, min: o.MinFree, health: h, stat: statfs, holds: logs.holds}
 	wit := newWitness(opt, dir, h)
 	com := newCommitter(opt, dir, kv, h, wit)
 	queue := newWriteQueue(opt, h, gate, com, wit)
@@ -107,7 +107,7 @@ func (s *Store) shut(failed error) error {
 	s.health.live.Store(false)
 	if err := verifyTables(s.kv.db); err != nil {
 		s.health.doubted.Store(true)
-		s.opt.Log.Error("damaged while the store was open; the next start says what is in doubt", "err", err)
+		s.opt.Log.Error("a Badger table was damaged while the store was open; run sluice check to see what may be lost", "err", err)
 	}
 	err := s.kv.roomToClose(s.space) // without room the write-ahead log stays, as after a kill
 	if err == nil {

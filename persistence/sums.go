@@ -47,7 +47,7 @@ func (dd *dataDir) writeSums(logs []*Log) error {
 func verifyTables(db *badger.DB) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
-			err = fmt.Errorf("a table of Badger: %v", r)
+			err = fmt.Errorf("corrupt Badger table: %v", r)
 		}
 	}()
 	return db.VerifyChecksum()
@@ -96,9 +96,9 @@ func (ld *loader) checkEnds() (doubts []Doubt, err error) {
 	ends, err := ld.dir.lastEnds()
 	for _, e := range ends {
 		if l := ld.catalogue.byGID(e.gid); l == nil {
-			doubts = append(doubts, Doubt{Log: e.name, Next: e.next, What: "Badger has lost the log, and said nothing"})
+			doubts = append(doubts, Doubt{Log: e.name, Next: e.next, What: "the log existed at the last clean shutdown, but is missing from Badger"})
 		} else if l.Next() < e.next {
-			doubts = append(doubts, Doubt{Log: e.name, First: l.Next(), Next: e.next, What: "Badger has lost them, and said nothing"})
+			doubts = append(doubts, Doubt{Log: e.name, First: l.Next(), Next: e.next, What: "present at the last clean shutdown, but missing from Badger"})
 		}
 	}
 	return doubts, err
@@ -153,14 +153,14 @@ func (dd *dataDir) sumFiles() (map[string]uint32, error) {
 func (dd *dataDir) checkSums() ([]Doubt, error) {
 	b, err := os.ReadFile(filepath.Join(dd.path, "sums"))
 	if os.IsNotExist(err) {
-		return []Doubt{{What: "the file sums is missing after a clean stop"}}, nil
+		return []Doubt{{What: "the checksum file \"sums\" is missing after a clean shutdown"}}, nil
 	}
 	if err != nil {
 		return nil, err
 	}
 	want, ok := parseSums(b)
 	if !ok {
-		return []Doubt{{What: "the file sums is damaged"}}, nil
+		return []Doubt{{What: "the checksum file \"sums\" is damaged"}}, nil
 	}
 	got, err := dd.sumFiles()
 	if err != nil {
@@ -175,7 +175,7 @@ func (dd *dataDir) checkSums() ([]Doubt, error) {
 		if sum, there := got[name]; !there {
 			doubts = append(doubts, Doubt{What: path + " is missing"})
 		} else if sum != want[name] {
-			doubts = append(doubts, Doubt{What: path + " is not what the last stop left"})
+			doubts = append(doubts, Doubt{What: path + " has changed since the last clean shutdown"})
 		}
 	}
 	return doubts, nil

@@ -49,7 +49,7 @@ func surveyAll(root string) ([]*survey, error) {
 	for _, d := range dirs {
 		gid, err := strconv.ParseUint(d.Name(), 16, 32)
 		if err != nil || !d.IsDir() || len(d.Name()) != 8 {
-			return nil, fmt.Errorf("%s: not the folder of a log", filepath.Join(root, d.Name()))
+			return nil, fmt.Errorf("%s: not a log directory; move it out of the data directory", filepath.Join(root, d.Name()))
 		}
 		v, err := surveyLog(root, uint32(gid))
 		if err != nil {
@@ -214,7 +214,7 @@ func (dd *dataDir) doubtLogs() (doubts []Doubt) {
 			doubts = append(doubts, Doubt{Log: name, First: gap.first, Next: gap.next, What: "not in the segments"})
 		}
 		doubts = append(doubts, Doubt{Log: name, First: v.next, Next: max(v.next, record.Offset(w.high)),
-			What: "if there were any, they lay in Badger; so did what was settled after the last state frame"})
+			What: "if assigned, these offsets were stored only in Badger, as was sink progress since the last segment roll"})
 	}
 	return append(doubts, dd.doubtOthers(all, w)...)
 }
@@ -239,7 +239,7 @@ func (dd *dataDir) doubtOthers(surveyed []*survey, w testimony) (doubts []Doubt)
 			e.next = max(e.next, record.Offset(w.high))
 		}
 		if !known[e.gid] && e.next > 0 {
-			doubts = append(doubts, Doubt{Log: e.name, Next: e.next, What: "if there were any, they are in Badger alone"})
+			doubts = append(doubts, Doubt{Log: e.name, Next: e.next, What: "if assigned, these offsets are stored only in Badger"})
 		}
 		known[e.gid] = true
 	}

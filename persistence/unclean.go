@@ -37,7 +37,7 @@ func (l *Log) Unclean() (why string, err error) {
 		return "", err
 	}
 	if len(v) < 2 {
-		return "so it was found to be earlier", nil
+		return "marked as possibly incomplete in an earlier run", nil
 	}
 	return string(v), nil
 }
@@ -119,7 +119,7 @@ func (l *Log) several() (bool, error) {
 	}
 	var c raftpb.ConfState
 	if err := proto.Unmarshal(v, &c); err != nil {
-		return false, fmt.Errorf("log %s: its members: %w", l.name, err)
+		return false, fmt.Errorf("log %s: decode the raft membership: %w", l.name, err)
 	}
 	return len(c.GetVoters()) > 1 || len(c.GetLearners())+len(c.GetVotersOutgoing()) > 0, nil
 }
@@ -186,8 +186,8 @@ func (r *repair) mendSeveral(l *Log) error {
 			return err
 		}
 	}
-	why := fmt.Sprintf("repaired: it ends with entry %d, at %d; it reached to %d", last.Index, next, was)
-	r.doubts = append(r.doubts, Doubt{Log: l.name, First: next, Next: was, What: "given up here; the other members of its group are asked for it"})
+	why := fmt.Sprintf("repaired: truncated to raft entry %d, offset %d; it ended at offset %d", last.Index, next, was)
+	r.doubts = append(r.doubts, Doubt{Log: l.name, First: next, Next: was, What: "truncated on this node; will be fetched from the other replicas"})
 	l.lastIndex.Store(last.Index)
 	l.lastTerm.Store(last.Term)
 	l.setEnd(next)

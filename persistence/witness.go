@@ -107,7 +107,7 @@ func decodeTestimony(b []byte) (w testimony, ok bool) {
 }
 
 // errNoWitness says that there is no witness that can be read.
-var errNoWitness = errors.New("the witness is missing or cannot be read")
+var errNoWitness = errors.New("the durability checkpoint (file \"witness\") is missing or unreadable")
 
 func readWitness(dir string) (testimony, error) {
 	b, err := os.ReadFile(filepath.Join(dir, "witness"))
@@ -246,7 +246,7 @@ func (w *witness) write(clean bool) error {
 	}
 	synced := w.names.added
 	if err := w.names.sync(); err != nil {
-		return fmt.Errorf("witness: %w", err)
+		return fmt.Errorf("write the durability checkpoint: %w", err)
 	}
 	if synced {
 		at = w.progress() // the store went on during that fsync
@@ -257,17 +257,17 @@ func (w *witness) write(clean bool) error {
 	w.now.clean = clean
 	manifest, err := w.now.manifest.follow(w.dir.badgerDir())
 	if err != nil {
-		return fmt.Errorf("witness: %w", err)
+		return fmt.Errorf("write the durability checkpoint: %w", err)
 	}
 	w.now.manifest = manifest
 	if err := segment.Before(w.opt.Faults, OpWitness, w.f.Name()); err != nil {
-		return fmt.Errorf("witness: %w", err)
+		return fmt.Errorf("write the durability checkpoint: %w", err)
 	}
 	if _, err := w.f.WriteAt(w.now.encode(), int64(w.now.generation%2)*witnessSlot); err != nil {
-		return fmt.Errorf("witness: %w", err)
+		return fmt.Errorf("write the durability checkpoint: %w", err)
 	}
 	if err := segment.Fdatasync(w.f); err != nil {
-		return fmt.Errorf("witness: %w", err)
+		return fmt.Errorf("write the durability checkpoint: %w", err)
 	}
 	return nil
 }

@@ -82,7 +82,7 @@ func TestACallIsAnswered(t *testing.T) {
 				t.Errorf("level %d: two events: %v, %v", level, status, err)
 			}
 		}
-		if _, err := client.Do(calls.AppendBatch, bytesOf(2, 9), within()); err == nil || !strings.Contains(err.Error(), "no Flume event") {
+		if _, err := client.Do(calls.AppendBatch, bytesOf(2, 9), within()); err == nil || !strings.Contains(err.Error(), "not an Avro-encoded Flume event") {
 			t.Errorf("level %d: half an event: %v", level, err)
 		}
 		client.Close()

@@ -59,7 +59,7 @@ func TestAKeystoreThatCannotBeReadSaysWhy(t *testing.T) {
 		{[]string{"keystore", "testdata/keystores/old.p12"}, "password is wrong"},
 		{[]string{"keystore", write("a.jks", "\xfe\xed\xfe\xed\x00\x00\x00\x02\xff\xff\xff\xff")}, "damaged"},
 		{[]string{"keystore", write("b.jks", "\xfe\xed\xfe\xed\x00\x00\x00\x02\x00\x00\x00\x00")}, "no private key"},
-		{[]string{"keystore", write("a.p12", "\x30\x82\x00")}, "no PKCS12"},
+		{[]string{"keystore", write("a.p12", "\x30\x82\x00")}, "not a PKCS12"},
 		{[]string{"keystore", write("a.txt", "hello")}, "neither PEM"},
 		{[]string{"keystore", kindtest.PEMFile(t), "include-protocols", "TLSv1"}, "TLSv1.2"},
 	} {

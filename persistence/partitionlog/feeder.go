@@ -43,7 +43,7 @@ func positionOf(epoch int16, sequence int32) int64 {
 // feeder has written.
 func (s *State) checkFeeder(b record.Batch) (*SequenceRange, error) {
 	if b.Transactional() || b.Control() {
-		return nil, fmt.Errorf("%w: feeder %d in a transaction", ErrInvalid, b.ProducerID())
+		return nil, fmt.Errorf("%w: sink producer id %d cannot be transactional", ErrInvalid, b.ProducerID())
 	}
 	p := s.newest(b.ProducerID())
 	if p == nil || positionOf(b.ProducerEpoch(), b.BaseSequence()) > p.position() {

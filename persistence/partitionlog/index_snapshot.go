@@ -31,11 +31,11 @@ func (x *Index) Append(b []byte) []byte {
 // DecodeIndex reads what Append wrote. Nothing in b is trusted.
 func DecodeIndex(b []byte) (*Index, error) {
 	if len(b) < 4 || crc32.Checksum(b[:len(b)-4], castagnoli) != binary.BigEndian.Uint32(b[len(b)-4:]) {
-		return nil, fmt.Errorf("%w: an index of %d bytes, or its checksum", ErrSnapshot, len(b))
+		return nil, fmt.Errorf("%w: time index of %d bytes is truncated or fails its checksum", ErrSnapshot, len(b))
 	}
 	r := &reader{binread.New(b[:len(b)-4])}
 	if v := r.Uint8(); v != snapshotVersion {
-		return nil, fmt.Errorf("%w: an index of version %d, %d is known", ErrSnapshot, v, snapshotVersion)
+		return nil, fmt.Errorf("%w: time index has version %d, want %d", ErrSnapshot, v, snapshotVersion)
 	}
 	x := NewIndex()
 	at := record.Offset(0)
@@ -52,7 +52,7 @@ func DecodeIndex(b []byte) (*Index, error) {
 		at = l.next
 	}
 	if r.Failed() || r.Len() > 0 {
-		return nil, fmt.Errorf("%w: the content of an index", ErrSnapshot)
+		return nil, fmt.Errorf("%w: malformed time index", ErrSnapshot)
 	}
 	if len(x.lines) > 0 {
 		x.start = x.lines[0].base

@@ -27,7 +27,7 @@ const (
 // ParseMarker reads the control batch b.
 func ParseMarker(b record.Batch) (Marker, error) {
 	if !b.Control() || b.Codec() != record.None {
-		return Marker{}, fmt.Errorf("%w: no control batch", ErrInvalid)
+		return Marker{}, fmt.Errorf("%w: not a control batch", ErrInvalid)
 	}
 	it := record.Iterate(b[record.HeaderSize:], b.Count())
 	if b.Count() != 1 || !it.Next() {
@@ -35,7 +35,7 @@ func ParseMarker(b record.Batch) (Marker, error) {
 	}
 	key, value := it.Key(), it.Value()
 	if len(key) < markerKeyBytes || len(value) < markerValueBytes {
-		return Marker{}, fmt.Errorf("%w: a control record with a key of %d bytes and %d bytes", ErrInvalid, len(key), len(value))
+		return Marker{}, fmt.Errorf("%w: a control record with a %d-byte key and a %d-byte value", ErrInvalid, len(key), len(value))
 	}
 	m := Marker{CoordinatorEpoch: int32(binary.BigEndian.Uint32(value[2:]))}
 	switch kind := binary.BigEndian.Uint16(key[2:]); kind {

@@ -74,7 +74,7 @@ func (r Retention) expired(maxTime, added, now int64) bool {
 }
 
 // ErrOffsetOutOfRange answers a wish to delete what is not committed.
-var ErrOffsetOutOfRange = errors.New("the offset lies above the high watermark")
+var ErrOffsetOutOfRange = errors.New("the offset is above the high watermark")
 
 // HighWatermark, as the offset to delete up to, means all there is.
 const HighWatermark record.Offset = -1
@@ -86,7 +86,7 @@ func DeleteTo(to, start, hw record.Offset) (record.Offset, error) {
 	case to == HighWatermark:
 		to = hw
 	case to < 0 || to > hw:
-		return start, fmt.Errorf("%w: %d, it is %d", ErrOffsetOutOfRange, to, hw)
+		return start, fmt.Errorf("%w: offset %d, high watermark %d", ErrOffsetOutOfRange, to, hw)
 	}
 	return max(to, start), nil
 }

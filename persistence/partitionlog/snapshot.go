@@ -12,7 +12,7 @@ import (
 )
 
 // ErrSnapshot says that bytes are no snapshot of a State.
-var ErrSnapshot = errors.New("not a snapshot of a partition's state")
+var ErrSnapshot = errors.New("invalid partition state snapshot")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
@@ -78,11 +78,11 @@ func (p *producer) append(b []byte) []byte {
 // Decode reads what Append wrote. Nothing in b is trusted.
 func Decode(b []byte) (*State, error) {
 	if len(b) < 4 || crc32.Checksum(b[:len(b)-4], castagnoli) != binary.BigEndian.Uint32(b[len(b)-4:]) {
-		return nil, fmt.Errorf("%w: %d bytes, or their checksum", ErrSnapshot, len(b))
+		return nil, fmt.Errorf("%w: %d bytes, truncated or with a checksum mismatch", ErrSnapshot, len(b))
 	}
 	r := &reader{binread.New(b[:len(b)-4])}
 	if v := r.Uint8(); v != snapshotVersion {
-		return nil, fmt.Errorf("%w: version %d, %d is known", ErrSnapshot, v, snapshotVersion)
+		return nil, fmt.Errorf("%w: version %d, want %d", ErrSnapshot, v, snapshotVersion)
 	}
 	s := New()
 	flags := r.Uint8()
@@ -107,7 +107,7 @@ func Decode(b []byte) (*State, error) {
 		s.aborted = append(s.aborted, Aborted{r.within(0, 1<<63-1), r.offset(), r.offset(), r.offset()})
 	}
 	if r.Failed() || r.Len() > 0 || !s.sorted() {
-		return nil, fmt.Errorf("%w: its content", ErrSnapshot)
+		return nil, fmt.Errorf("%w: malformed content", ErrSnapshot)
 	}
 	slices.SortFunc(open, func(a, b *producer) int { return int(a.txnFirst - b.txnFirst) })
 	for _, p := range open {

@@ -99,14 +99,14 @@ func (s *State) Check(b record.Batch, o Origin, g Guard) (dup *SequenceRange, er
 	case b.BaseSequence() < 0 && o != Coordinator && o != CoordinatorV1:
 		return nil, fmt.Errorf("%w: producer %d with sequence %d", ErrInvalid, id, b.BaseSequence())
 	case IsFeeder(id) != (o == Sink):
-		return nil, fmt.Errorf("%w: producer %d: such ids are for sinks of a node, and for them alone", ErrInvalid, id)
+		return nil, fmt.Errorf("%w: producer %d: this id range is reserved for sluice's own sinks", ErrInvalid, id)
 	case o == Sink:
 		return s.checkFeeder(b)
 	}
 	p := s.newest(id)
 	if p == nil {
 		if g != 0 && g != guardNever {
-			return nil, fmt.Errorf("%w: nothing is known of producer %d any more", ErrTxnState, id)
+			return nil, fmt.Errorf("%w: the state of producer %d has expired", ErrTxnState, id)
 		}
 		return nil, s.checkUnknown(b, o)
 	}
@@ -120,12 +120,12 @@ func (s *State) Check(b record.Batch, o Origin, g Guard) (dup *SequenceRange, er
 	}
 	switch {
 	case g != 0 && g != p.guard():
-		return nil, fmt.Errorf("%w: the one that producer %d was found in has ended at %d", ErrTxnState, id, p.lastMarker)
+		return nil, fmt.Errorf("%w: the transaction of producer %d already ended at offset %d", ErrTxnState, id, p.lastMarker)
 	case p.txnFirst < 0: // a transactional batch begins one
 	case !b.Transactional():
-		return nil, fmt.Errorf("%w: producer %d has one open since offset %d", ErrTxnState, id, p.txnFirst)
+		return nil, fmt.Errorf("%w: producer %d has a transaction open since offset %d", ErrTxnState, id, p.txnFirst)
 	case epoch != p.epoch:
-		return nil, fmt.Errorf("%w: producer %d has one open with epoch %d", ErrTxnState, id, p.epoch)
+		return nil, fmt.Errorf("%w: producer %d has a transaction open with epoch %d", ErrTxnState, id, p.epoch)
 	}
 	return nil, nil
 }
@@ -138,7 +138,7 @@ func (s *State) checkUnknown(b record.Batch, o Origin) error {
 	case b.BaseSequence() <= 0 || !b.Transactional() || o != Client:
 		return nil
 	case s.forgot:
-		return fmt.Errorf("%w: producer %d goes on with sequence %d", ErrUnknownProducer, b.ProducerID(), b.BaseSequence())
+		return fmt.Errorf("%w: producer %d continues with sequence %d", ErrUnknownProducer, b.ProducerID(), b.BaseSequence())
 	}
 	return fmt.Errorf("%w: producer %d begins with sequence %d", ErrOutOfOrder, b.ProducerID(), b.BaseSequence())
 }
@@ -156,14 +156,14 @@ func (p *producer) checkSequence(b record.Batch) (*SequenceRange, error) {
 		return dup, nil
 	}
 	if want := addSeq(p.lastSeq(), 1); first != want {
-		return nil, fmt.Errorf("%w: producer %d sends %d, not %d", ErrOutOfOrder, p.id, first, want)
+		return nil, fmt.Errorf("%w: producer %d sent sequence %d, expected %d", ErrOutOfOrder, p.id, first, want)
 	}
 	return nil, nil
 }
 
 func (s *State) checkMarker(b record.Batch, o Origin) error {
 	if o != Coordinator && o != CoordinatorV1 {
-		return fmt.Errorf("%w: a control batch that no coordinator wrote", ErrInvalid)
+		return fmt.Errorf("%w: only a transaction coordinator may write control batches", ErrInvalid)
 	}
 	m, err := ParseMarker(b)
 	if err != nil {

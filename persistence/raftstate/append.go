@@ -42,7 +42,7 @@ func (s *State) Append(w *persistence.Write, entries []*raftpb.Entry, counted fu
 		last, next := s.ahead()
 		if a.Index != last+1 {
 			if i > 0 || a.Index > last {
-				return fmt.Errorf("%s: entry %d behind %d", s.log.Name(), a.Index, last)
+				return fmt.Errorf("%s: raft entry %d does not follow entry %d", s.log.Name(), a.Index, last)
 			}
 			var err error
 			if next, err = s.cut(a.Index); err != nil {
@@ -65,7 +65,7 @@ func (s *State) Append(w *persistence.Write, entries []*raftpb.Entry, counted fu
 
 // ErrMisplaced says that a batch which a leader has sent does not lie where the
 // log ends: one of the two logs is not what it was.
-var ErrMisplaced = errors.New("the batch lies elsewhere than the log ends")
+var ErrMisplaced = errors.New("the batch's base offset does not match the log end offset")
 
 // fit sees to it that the batch of a, the data of e, lies where it says that it
 // does: next is where the log ends. What stands for a dropped one has no records
@@ -92,7 +92,7 @@ func (s *State) fit(a *persistence.Append, e *raftpb.Entry, next record.Offset) 
 		}
 	}
 	if !ragged {
-		return false, fmt.Errorf("%s: entry %d of term %d, at %d, and the log ends at %d: %w", s.log.Name(), a.Index, a.Term, base, next, ErrMisplaced)
+		return false, fmt.Errorf("%s: raft entry %d of term %d has offset %d, the log ends at %d: %w", s.log.Name(), a.Index, a.Term, base, next, ErrMisplaced)
 	}
 	a.Skip = int(base - next)
 	a.Count += a.Skip
@@ -140,7 +140,7 @@ func (s *State) ahead() (last uint64, next record.Offset) {
 // cut lets what is on its way end before index, and says where that began.
 func (s *State) cut(index uint64) (base record.Offset, err error) {
 	if index <= s.mark.Index || len(s.flight) > 0 && s.flight[0].anew && index <= s.flight[0].index {
-		return 0, fmt.Errorf("%s: entry %d lies before the log, which begins behind entry %d", s.log.Name(), index, s.mark.Index)
+		return 0, fmt.Errorf("%s: raft entry %d is before the log start: entries up to %d were trimmed", s.log.Name(), index, s.mark.Index)
 	}
 	if len(s.flight) > 0 && index >= s.flight[0].index {
 		n := int(index - s.flight[0].index)
@@ -172,7 +172,7 @@ func (s *State) Stored(w *persistence.Write, entries []*raftpb.Entry) {
 			s.truncate(a.Index, a.Base)
 		}
 		if a.Index != s.last+1 {
-			panic(fmt.Sprintf("raftstate: %s: entry %d stored behind %d", s.log.Name(), a.Index, s.last))
+			panic(fmt.Sprintf("raftstate: %s: entry %d was stored after entry %d", s.log.Name(), a.Index, s.last))
 		}
 		s.last, s.end = a.Index, a.Base+record.Offset(a.Count)
 		if a.Count == 0 {

@@ -125,13 +125,13 @@ func SetLeaderEpoch(batch []byte, epoch int32) {
 // It reads the header only.
 func (b Batch) Check() error {
 	if len(b) < HeaderSize {
-		return corrupt("%d bytes, the header alone has %d", len(b), HeaderSize)
+		return corrupt("%d bytes, shorter than the %d-byte header", len(b), HeaderSize)
 	}
 	if m := b.Magic(); m != magic {
-		return corrupt("magic %d at byte %d, only %d is known", m, atMagic, magic)
+		return corrupt("magic %d at byte %d, only %d is supported", m, atMagic, magic)
 	}
 	if size := b.Size(); size != len(b) {
-		return corrupt("length at byte %d makes it %d bytes, there are %d", atLength, size, len(b))
+		return corrupt("the length at byte %d says %d bytes, but there are %d", atLength, size, len(b))
 	}
 	if c := b.Codec(); c > Zstd {
 		return corrupt("unknown compression %d in the attributes at byte %d", c, atAttributes)
@@ -155,7 +155,7 @@ func (b Batch) Validate() error {
 		return err
 	}
 	if sum := crc32.Checksum(b[atAttributes:], castagnoli); sum != b.CRC() {
-		return corrupt("crc %08x at byte %d, the bytes make %08x", b.CRC(), atCRC, sum)
+		return corrupt("crc %08x at byte %d, computed %08x", b.CRC(), atCRC, sum)
 	}
 	return nil
 }
@@ -164,11 +164,11 @@ func (b Batch) Validate() error {
 // other. It looks at the length only.
 func Split(data []byte) (first Batch, rest []byte, err error) {
 	if len(data) < HeaderSize {
-		return nil, data, corrupt("%d bytes, the header of a batch alone has %d", len(data), HeaderSize)
+		return nil, data, corrupt("%d bytes, shorter than the %d-byte batch header", len(data), HeaderSize)
 	}
 	size := Batch(data).Size()
 	if size < HeaderSize || size > len(data) {
-		return nil, data, corrupt("length at byte %d makes it %d bytes, there are %d", atLength, size, len(data))
+		return nil, data, corrupt("the length at byte %d says %d bytes, but there are %d", atLength, size, len(data))
 	}
 	return data[:size:size], data[size:], nil
 }

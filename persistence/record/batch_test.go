@@ -409,10 +409,10 @@ func TestDamageIsNamedWithItsPlace(t *testing.T) {
 		bytes []byte
 		want  string
 	}{
-		{"cut header", good[:60], "60 bytes, the header alone has 61"},
-		{"cut records", good[:len(good)-1], fmt.Sprintf("length at byte 8 makes it %d bytes, there are %d", len(good), len(good)-1)},
+		{"cut header", good[:60], "60 bytes, shorter than the 61-byte header"},
+		{"cut records", good[:len(good)-1], fmt.Sprintf("length at byte 8 says %d bytes, but there are %d", len(good), len(good)-1)},
 		{"old magic", change(16, 1), "magic 1 at byte 16"},
-		{"negative length", change(8, 0xff, 0xff, 0xff, 0xff), "length at byte 8 makes it 11 bytes"},
+		{"negative length", change(8, 0xff, 0xff, 0xff, 0xff), "length at byte 8 says 11 bytes"},
 		{"negative count", change(57, 0xff, 0, 0, 0), "count -16777216 at byte 57"},
 		{"count beyond offsets", change(57, 0, 0, 0, 4), "count 4 at byte 57, but offset deltas only up to 2"},
 		{"stretched offsets", change(23, 0, 1, 0, 0), "crc"},
@@ -429,7 +429,7 @@ func TestDamageIsNamedWithItsPlace(t *testing.T) {
 		want  string
 	}{
 		{"record length", change(61, 0xff, 0xff, 0xff, 0x7f), "record 0 at byte 0 of the records: bad length at byte 0"},
-		{"fewer records", change(57, 0, 0, 0, 2), "bytes behind the last of 2 records"},
+		{"fewer records", change(57, 0, 0, 0, 2), "trailing bytes after the last of 2 records"},
 		{"header count", change(61+1+1+1+1+1+1+20, 0x7e), "record 0 at byte 0 of the records: bad header count at byte 26"},
 		{"control batch", change(21, 0, 0x20), "control batch"},
 	} {

@@ -161,7 +161,7 @@ func (c Codec) decompress(src []byte, l Limits) ([]byte, error) {
 	case err == nil:
 		return dst, nil
 	case errors.Is(err, ErrTooLarge):
-		return nil, fmt.Errorf("%s: %w: %d compressed bytes make more than the %d allowed", c, ErrTooLarge, len(src), limit)
+		return nil, fmt.Errorf("%s: %w: %d compressed bytes expand to more than the %d allowed", c, ErrTooLarge, len(src), limit)
 	}
 	return nil, corrupt("%s: %v", c, err)
 }
@@ -254,7 +254,7 @@ func xerialDecode(src []byte, limit int) ([]byte, error) {
 	for len(rest) > 0 {
 		if len(rest) < 4 {
 			PutBuffer(dst)
-			return nil, fmt.Errorf("block length cut off at byte %d", len(src)-len(rest))
+			return nil, fmt.Errorf("block length truncated at byte %d", len(src)-len(rest))
 		}
 		n := int(rest[0])<<24 | int(rest[1])<<16 | int(rest[2])<<8 | int(rest[3])
 		if n > len(rest)-4 {

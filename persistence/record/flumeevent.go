@@ -14,7 +14,7 @@ import (
 // the Avro specification 1.11: zig-zag varints, a map in blocks that end with
 // an empty one). Flume's Kafka channel, source and sink write and read it.
 
-var errFlumeEvent = errors.New("no Flume event in Avro's form")
+var errFlumeEvent = errors.New("not an Avro-encoded Flume event")
 
 // What is not counted by its bytes is bounded: an event may be two of them.
 const (
@@ -49,7 +49,7 @@ func (s *Slab) AddFlumeEvent(value []byte) (i int, err error) {
 	end, err := s.MarkFlumeEvent(start)
 	if left := len(s.mem.buf) - end; err == nil && left > 0 {
 		s.Truncate(i)
-		err = fmt.Errorf("%w: %d bytes behind it", errFlumeEvent, left)
+		err = fmt.Errorf("%w: %d trailing bytes", errFlumeEvent, left)
 	}
 	return i, err
 }

@@ -46,7 +46,7 @@ func (it *Iterator) Next() bool {
 	}
 	if it.n == it.count {
 		if it.next != len(it.data) {
-			it.err = corrupt("%d bytes behind the last of %d records", len(it.data)-it.next, it.count)
+			it.err = corrupt("%d trailing bytes after the last of %d records", len(it.data)-it.next, it.count)
 		}
 		return false
 	}
@@ -100,7 +100,7 @@ func (it *Iterator) read() (what string, at int) {
 		}
 	}
 	if at != end {
-		return "bytes behind the last header", at
+		return "trailing bytes after the last header", at
 	}
 	it.headers.end = end
 	it.next = end

@@ -263,7 +263,7 @@ func (l *Log) Unsynced() Unsynced {
 func (u Unsynced) Sync() error {
 	for _, id := range u.files {
 		if err := u.log.syncFile(id, id == u.direct); err != nil {
-			return fmt.Errorf("sync %s: %w", u.log.path(id), err)
+			return fmt.Errorf("fsync %s: %w", u.log.path(id), err)
 		}
 	}
 	if u.names {
@@ -293,7 +293,7 @@ func (l *Log) syncFile(id uint32, direct bool) error {
 // SyncDir makes the names in dir durable.
 func SyncDir(faults Faults, dir string) error {
 	if err := Before(faults, OpDir, dir); err != nil {
-		return fmt.Errorf("sync %s: %w", dir, err)
+		return fmt.Errorf("fsync %s: %w", dir, err)
 	}
 	d, err := os.Open(dir)
 	if err != nil {
@@ -301,7 +301,7 @@ func SyncDir(faults Faults, dir string) error {
 	}
 	defer d.Close()
 	if err := d.Sync(); err != nil {
-		return fmt.Errorf("sync %s: %w", dir, err)
+		return fmt.Errorf("fsync %s: %w", dir, err)
 	}
 	return nil
 }

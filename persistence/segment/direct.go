@@ -59,7 +59,7 @@ func (l *Log) writeDirect(vec [][]byte) (done bool, err error) {
 	err = l.stageAndWrite(vec)
 	if errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
 		if !l.files.cachedOnly.Swap(true) && l.opt.Log != nil {
-			l.opt.Log.Info("all batches go through the page cache, which takes more of the processor: direct writes cannot be had", "err", err)
+			l.opt.Log.Info("direct I/O is unavailable; writing through the page cache, which uses more CPU", "err", err)
 		}
 		return false, nil
 	}

@@ -96,7 +96,7 @@ const (
 var Table = crc32.MakeTable(crc32.Castagnoli)
 
 // ErrFrame says that bytes are no frame, or a damaged one.
-var ErrFrame = errors.New("not a whole frame")
+var ErrFrame = errors.New("truncated or corrupt frame")
 
 func (f *Frame) headBytes() int { return headerSize + len(f.Shares)*shareSize + f.metaBytes() }
 
@@ -162,7 +162,7 @@ type sizes struct {
 // measure reads the lengths of a header and checks that they agree.
 func measure(head []byte) (sizes, error) {
 	if len(head) < headerSize || binary.BigEndian.Uint32(head) != magic {
-		return sizes{}, fmt.Errorf("%w: no frame begins here", ErrFrame)
+		return sizes{}, fmt.Errorf("%w: bad magic number", ErrFrame)
 	}
 	z := sizes{
 		total:   int(binary.BigEndian.Uint32(head[4:])),
@@ -172,7 +172,7 @@ func measure(head []byte) (sizes, error) {
 		shares:  int(binary.BigEndian.Uint16(head[68:])),
 	}
 	if z.total > frameMax || z.meta > metaMax || z.total != headerSize+z.shares*shareSize+z.meta+z.payload {
-		return sizes{}, fmt.Errorf("%w: its lengths do not agree", ErrFrame)
+		return sizes{}, fmt.Errorf("%w: inconsistent lengths", ErrFrame)
 	}
 	return z, nil
 }
@@ -182,10 +182,10 @@ func measure(head []byte) (sizes, error) {
 func (f *Frame) decode(raw []byte, z sizes, prev uint32) error {
 	head := raw[:z.total-z.payload]
 	if crc32.Checksum(head[12:], Table) != z.crc {
-		return fmt.Errorf("%w: checksum of the header", ErrFrame)
+		return fmt.Errorf("%w: header checksum mismatch", ErrFrame)
 	}
 	if got := binary.BigEndian.Uint32(head[12:]); got != prev {
-		return fmt.Errorf("%w: it follows another frame than the one before it", ErrFrame)
+		return fmt.Errorf("%w: it does not chain to the previous frame's checksum", ErrFrame)
 	}
 	f.At.CRC = binary.BigEndian.Uint32(head[16:])
 	f.GID = binary.BigEndian.Uint32(head[20:])
@@ -209,7 +209,7 @@ func (f *Frame) decode(raw []byte, z sizes, prev uint32) error {
 	f.Entry, f.Type, f.Cut = 0, 0, head[71]&flagCut != 0
 	if head[71]&flagEntry != 0 {
 		if z.meta < entrySize {
-			return fmt.Errorf("%w: no room for the index of its entry", ErrFrame)
+			return fmt.Errorf("%w: too short for its raft index", ErrFrame)
 		}
 		f.Entry, f.Type = binary.BigEndian.Uint64(head[at:]), head[at+8]
 		at += entrySize
@@ -217,7 +217,7 @@ func (f *Frame) decode(raw []byte, z sizes, prev uint32) error {
 	f.Meta = head[at:end:end]
 	f.Payload = raw[z.total-z.payload : z.total : z.total]
 	if crc32.Checksum(f.Payload, Table) != f.At.CRC {
-		return fmt.Errorf("%w: checksum of the payload", ErrFrame)
+		return fmt.Errorf("%w: payload checksum mismatch", ErrFrame)
 	}
 	return nil
 }

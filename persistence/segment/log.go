@@ -112,7 +112,7 @@ func List(dir string) ([]uint32, error) {
 		}
 		id, err := strconv.ParseUint(name, 16, 32)
 		if err != nil || id == 0 || len(name) != 8 {
-			return nil, fmt.Errorf("%s: not the name of a segment", filepath.Join(dir, e.Name()))
+			return nil, fmt.Errorf("%s: unexpected file among the segments; move it out of the data directory", filepath.Join(dir, e.Name()))
 		}
 		ids = append(ids, uint32(id))
 	}

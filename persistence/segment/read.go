@@ -87,7 +87,7 @@ func (l *Log) readRun(places []Place, buf []byte, g *gather) ([]byte, error) {
 	}
 	for _, p := range places {
 		if crc32.Checksum(buf[start:start+int(p.Bytes)], Table) != p.CRC {
-			return buf, fmt.Errorf("read %s at %d: %w: checksum of the payload", f.Name(), p.Offset, ErrFrame)
+			return buf, fmt.Errorf("read %s at %d: %w: payload checksum mismatch", f.Name(), p.Offset, ErrFrame)
 		}
 		start += int(p.Bytes)
 	}

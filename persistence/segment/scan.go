@@ -35,7 +35,7 @@ func Scan(r io.ReaderAt, size int64, from Position, fn func(*Frame) error) (end 
 		}
 		z, why := measure(head[:])
 		if why == nil && int64(z.total) > size-end.Offset {
-			why = fmt.Errorf("%w: cut off after %d of %d bytes", ErrFrame, size-end.Offset, z.total)
+			why = fmt.Errorf("%w: only %d of %d bytes", ErrFrame, size-end.Offset, z.total)
 		}
 		if why != nil {
 			return end, why, nil
@@ -58,7 +58,7 @@ func Scan(r io.ReaderAt, size int64, from Position, fn func(*Frame) error) (end 
 			end.Index = f.Index - 1
 		}
 		if f.Index != end.Index+1 {
-			return end, fmt.Errorf("%w: number %d after %d", ErrFrame, f.Index, end.Index), nil
+			return end, fmt.Errorf("%w: frame number %d follows %d", ErrFrame, f.Index, end.Index), nil
 		}
 		f.At.Segment, f.At.Bytes = from.Segment, uint32(z.payload)
 		f.At.Offset = end.Offset + int64(z.total-z.payload)
@@ -106,7 +106,7 @@ func (l *Log) Read(p Place, buf []byte) ([]byte, error) {
 		return buf[:n], fmt.Errorf("read %s at %d: %w", l.path(p.Segment), p.Offset, err)
 	}
 	if crc32.Checksum(buf[n:], Table) != p.CRC {
-		return buf[:n], fmt.Errorf("read %s at %d: %w: checksum of the payload", l.path(p.Segment), p.Offset, ErrFrame)
+		return buf[:n], fmt.Errorf("read %s at %d: %w: payload checksum mismatch", l.path(p.Segment), p.Offset, ErrFrame)
 	}
 	return buf, nil
 }

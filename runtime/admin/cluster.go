@@ -73,11 +73,13 @@ type FullDisk struct {
 	Dir         string `json:"dir"`
 	FreeBytes   int64  `json:"freeBytes"`
 	ResumeBytes int64  `json:"resumeBytes"` // free bytes from which records are accepted again
+	// Holds says which records the node stores: topics, channels, both or none.
+	Holds string `json:"holds,omitempty"`
 }
 
 // String says how much is free and what to do.
 func (d FullDisk) String() string {
-	return persistence.DiskStatus{Dir: d.Dir, Full: true, Free: d.FreeBytes, ResumeAt: d.ResumeBytes}.String()
+	return persistence.DiskStatus{Dir: d.Dir, Full: true, Free: d.FreeBytes, ResumeAt: d.ResumeBytes, Holds: d.Holds}.String()
 }
 
 // PinnedAgent is an agent that holds events on the disk of its node.

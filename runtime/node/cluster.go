@@ -95,7 +95,7 @@ func fullDisk(b *broker.Broker, node int32) *admin.FullDisk {
 	if !full {
 		return nil
 	}
-	return &admin.FullDisk{Dir: d.Dir, FreeBytes: d.Free, ResumeBytes: d.ResumeAt}
+	return &admin.FullDisk{Dir: d.Dir, FreeBytes: d.Free, ResumeBytes: d.ResumeAt, Holds: d.Holds}
 }
 
 func nameOf(b controller.Broker) string {

@@ -67,7 +67,7 @@ func TestEveryValueThatFlumesClientAcceptsMakesAClient(t *testing.T) {
 			}
 			if err != nil {
 				t.Errorf("%s %s=%q: %v", side, name, value, err)
-			} else if all := strings.Join(c.Remarks, "\n"); strings.Contains(all, "is no setting") {
+			} else if all := strings.Join(c.Remarks, "\n"); strings.Contains(all, "is not a Kafka") {
 				t.Errorf("%s %s: %s", side, name, all)
 			}
 		}

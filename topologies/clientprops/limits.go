@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/actors/backoff"
 )
 
 // bounds is an inclusive range of values.
@@ -116,9 +118,9 @@ func (c *Client) backoff() {
 		return
 	}
 	first = cmp.Or(first, 100*time.Millisecond)
-	limit := max(first, cmp.Or(max(retry, reconnect), time.Second))
+	policy := backoff.Policy{Min: first, Max: max(first, cmp.Or(max(retry, reconnect), time.Second))}
 	c.Options = append(c.Options, kgo.RetryBackoffFn(func(failures int) time.Duration {
-		pause := min(first<<min(max(failures-1, 0), 16), limit)
+		pause := policy.Delay(max(failures-1, 0))
 		return pause - rand.N(pause/5) // jitter keeps clients from retrying in step
 	}))
 }

@@ -144,7 +144,7 @@ func (c *Client) take(side Side, s Setting) error {
 	p, known := properties[s.Name]
 	switch {
 	case !known:
-		remark := fmt.Sprintf("%s%q is no setting of Kafka's %s and is ignored, as Kafka does", place(s.Pos), s.Name, side)
+		remark := fmt.Sprintf("%s%q is not a Kafka %s setting and is ignored, as in Kafka", place(s.Pos), s.Name, side)
 		if near, ok := topologies.Nearest(s.Name, Names(side)); ok {
 			remark += fmt.Sprintf("; did you mean %q?", near)
 		}
@@ -155,7 +155,7 @@ func (c *Client) take(side Side, s Setting) error {
 		return nil
 	case p.apply == nil:
 		if !p.quiet {
-			c.Remarks = append(c.Remarks, fmt.Sprintf("%s%s is taken and changes nothing: %s", place(s.Pos), s.Name, p.inert))
+			c.Remarks = append(c.Remarks, fmt.Sprintf("%s%s is accepted but has no effect: %s", place(s.Pos), s.Name, p.inert))
 		}
 		return nil
 	}
@@ -203,7 +203,7 @@ func (c *Client) groupProtocol() (wrong []mistake) {
 	assignor := c.values["group.remote.assignor"]
 	if c.values["group.protocol"] != "consumer" {
 		if assignor != "" {
-			c.Remarks = append(c.Remarks, "group.remote.assignor is taken and changes nothing: it is for group.protocol = consumer")
+			c.Remarks = append(c.Remarks, "group.remote.assignor is accepted but has no effect: it is for group.protocol = consumer")
 		}
 		return nil
 	}

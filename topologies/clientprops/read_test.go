@@ -65,7 +65,7 @@ func TestNothingIsDroppedSilently(t *testing.T) {
 		t.Fatal(err)
 	}
 	all := strings.Join(c.Remarks, "\n")
-	for _, want := range []string{`did you mean "auto.offset.reset"`, "linger.ms is a setting of the producer", "metric.reporters is taken and changes nothing"} {
+	for _, want := range []string{`did you mean "auto.offset.reset"`, "linger.ms is a setting of the producer", "metric.reporters is accepted but has no effect"} {
 		if !strings.Contains(all, want) {
 			t.Errorf("no %q in\n%s", want, all)
 		}

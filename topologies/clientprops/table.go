@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-const ours = "sluice's client decides it by itself"
+const ours = "sluice's client sets it automatically"
 
 const (
 	batchMax    = 1_000_012 // bytes: what franz-go puts in a batch unless told otherwise
@@ -77,7 +77,7 @@ var properties = withSecurity(map[string]property{
 	"max.request.size": sided(Producer, numeric(naturalInt, bounds{1024, payloadMax}, func(c *Client, n int64) {
 		c.Options = append(c.Options, kgo.BrokerMaxWriteBytes(int32(n)), kgo.ProducerBatchMaxBytes(int32(n)-requestHead))
 	})),
-	"buffer.memory": {side: Producer, inert: "what is written at once is bounded otherwise", quiet: true},
+	"buffer.memory": {side: Producer, inert: "other limits bound the data in flight", quiet: true},
 	"enable.idempotence": {side: Producer, apply: func(_ *Client, s string) error {
 		_, err := boolean(s)
 		return err
@@ -218,7 +218,7 @@ func bytesOnly(c *Client, s string) error {
 	switch strings.TrimSuffix(strings.TrimSuffix(short(s), "Serializer"), "Deserializer") {
 	case "String", "ByteArray", "Bytes", "ByteBuffer", "":
 	default:
-		c.remark(c.current, "is taken and changes nothing: Java classes cannot be loaded, and records pass as bytes")
+		c.remark(c.current, "is accepted but has no effect: Java classes cannot be loaded, and records pass as bytes")
 	}
 	return nil
 }

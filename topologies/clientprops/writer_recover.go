@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"github.com/sluicehq/sluice/actors/backoff"
 )
 
 // produceByName addresses topics by name, not by ID. Without acknowledgements nothing
@@ -30,7 +32,8 @@ func (w *Writer) awaitCluster(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, w.block)
 	defer cancel()
 	var cause error
-	for pause := LookAgain; ; pause = min(2*pause, time.Second) {
+	retry := backoff.Policy{Min: LookAgain, Max: time.Second}
+	for attempt := 0; ; attempt++ {
 		request := kmsg.NewPtrMetadataRequest()
 		request.Topics = []kmsg.MetadataRequestTopic{} // nil would ask for all
 		_, err := request.RequestWith(ctx, w.Client)
@@ -41,9 +44,7 @@ func (w *Writer) awaitCluster(ctx context.Context) error {
 		if cause == nil || ctx.Err() == nil {
 			cause = err
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if retry.Wait(ctx, attempt) != nil {
 			return fmt.Errorf("no broker answered in time (max.block.ms): %w", cause)
 		}
 	}

@@ -29,7 +29,7 @@ const (
 
 var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
-	errCRC     = errors.New("its CRC is wrong")
+	errCRC     = errors.New("CRC mismatch")
 )
 
 // response is the state of the check of one fetch response.

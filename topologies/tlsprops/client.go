@@ -79,7 +79,7 @@ func trustOnly(config *tls.Config, trusted *x509.CertPool, named bool, log *slog
 		}
 		if err != nil && len(first.DNSNames)+len(first.IPAddresses) > 0 { // keytool names no host unless told to
 			tell.Do(func() {
-				log.Warn("the server's certificate is of another host; verify-hostname = true refuses it", "err", err)
+				log.Warn("the server's certificate does not match the host name, and verify-hostname = true", "err", err)
 			})
 		}
 		return nil

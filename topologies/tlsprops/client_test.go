@@ -77,7 +77,7 @@ func TestATrustedServerMayHaveAnotherNameUnlessItsNameIsToBeVerified(t *testing.
 					t.Errorf("got %v, want %q", err, c.refused)
 				}
 			}
-			if n := strings.Count(log.String(), "another host"); n != c.warnings {
+			if n := strings.Count(log.String(), "does not match the host name"); n != c.warnings {
 				t.Errorf("%d warnings, want %d: %s", n, c.warnings, &log)
 			}
 		})

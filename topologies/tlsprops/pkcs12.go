@@ -83,7 +83,7 @@ func readPKCS12(text []byte, password string) (e pkcs12Entries, err error) {
 		MAC     asn1.RawValue `asn1:"optional"`
 	}
 	if _, err := asn1.Unmarshal(text, &file); err != nil || !file.Safe.Type.Equal(oidData) {
-		return e, errors.New("is no PKCS12 keystore")
+		return e, errors.New("is not a PKCS12 keystore")
 	}
 	var safe []byte
 	var parts []contentInfo
@@ -122,7 +122,7 @@ func openPart(part contentInfo, password string) (bags []byte, err error) {
 		}
 	}
 	if !part.Type.Equal(oidEncrypted) {
-		return nil, fmt.Errorf("holds a part of kind %v, which cannot be read", part.Type)
+		return nil, fmt.Errorf("holds content of type %v, which is not supported; convert it to PEM", part.Type)
 	}
 	if _, err = asn1.Unmarshal(part.Content.Bytes, &sealed); err != nil {
 		return nil, errKeystore
@@ -185,7 +185,7 @@ func decrypt(algorithm pkix.AlgorithmIdentifier, data []byte, password string) (
 	case algorithm.Algorithm.Equal(oidSHARC2):
 		err = errors.New("is encrypted with RC2, which is not read; write it again: openssl pkcs12 -legacy -in KEYSTORE -nodes -out keys.pem, and name keys.pem as keystore")
 	default:
-		err = fmt.Errorf("is encrypted by %v, which is not read", algorithm.Algorithm)
+		err = fmt.Errorf("uses the unsupported cipher %v; convert it to PEM", algorithm.Algorithm)
 	}
 	if err != nil {
 		return nil, err
@@ -220,7 +220,7 @@ func pbes2(params []byte, password string) (cipher.Block, []byte, error) {
 	}
 	length, known := aesKeys[p.Cipher.Algorithm.String()]
 	if !known {
-		return nil, nil, fmt.Errorf("is encrypted by %v, which is not read", p.Cipher.Algorithm)
+		return nil, nil, fmt.Errorf("uses the unsupported cipher %v; convert it to PEM", p.Cipher.Algorithm)
 	}
 	if _, err := asn1.Unmarshal(p.Cipher.Parameters.FullBytes, &iv); err != nil {
 		return nil, nil, errKeystore
@@ -228,7 +228,7 @@ func pbes2(params []byte, password string) (cipher.Block, []byte, error) {
 	sum := sha1.New
 	if k.Hash.Algorithm != nil {
 		if sum = pbkdf2Hashes[k.Hash.Algorithm.String()]; sum == nil {
-			return nil, nil, fmt.Errorf("derives its key by %v, which is not read", k.Hash.Algorithm)
+			return nil, nil, fmt.Errorf("uses the unsupported key derivation hash %v; convert it to PEM", k.Hash.Algorithm)
 		}
 	}
 	key, err := pbkdf2.Key(sum, password, k.Salt, k.Iterations, length)

@@ -24,7 +24,7 @@ func Server(s topologies.Settings) (*tls.Config, error) {
 	}
 	path := firstOf(s, "FLUME_SSL_KEYSTORE_PATH", "keystore")
 	if path == "" {
-		s.Fail("keystore", "is missing: ssl wants a certificate with its key")
+		s.Fail("keystore", "is missing: ssl needs a certificate and its private key")
 		return nil, s.Err()
 	}
 	certificate, err := loadKeystore(path, firstOf(s, "FLUME_SSL_KEYSTORE_PASSWORD", "keystore-password", "keystorePassword"))
@@ -55,7 +55,7 @@ func limitVersions(s topologies.Settings, config *tls.Config) {
 		config.MaxVersion = version
 	}
 	if config.MinVersion == 0 {
-		s.Fail("include-protocols", "leaves neither TLSv1.2 nor TLSv1.3, the versions that are safe")
+		s.Fail("include-protocols", "enables neither TLSv1.2 nor TLSv1.3; older versions are not supported")
 	}
 }
 

@@ -111,7 +111,7 @@ func TestWhatIsNoCallOfFlumeIsRefused(t *testing.T) {
 		want string
 	}{
 		{"appendAll", events("x"), `unknown method "appendAll"`},
-		{"appendBatch", func(b []byte) []byte { return append(b, 2, 99) }, "no Flume event"},
+		{"appendBatch", func(b []byte) []byte { return append(b, 2, 99) }, "not an Avro-encoded Flume event"},
 		{"append", func(b []byte) []byte { return append(b, 0, 2, 'x', 1) }, "after the events"},
 	} {
 		var out sourcetest.Out
