@@ -2,17 +2,13 @@ package tlsprops
 
 import (
 	"bytes"
-	"crypto/sha1"
 	"crypto/tls"
 	"crypto/x509"
-	"encoding/asn1"
-	"encoding/binary"
 	"encoding/pem"
 	"errors"
 	"fmt"
 	"os"
 	"strings"
-	"unicode/utf16"
 )
 
 // loadKeystore is the private key of a JKS or PKCS12 keystore or a PEM file, whichever
@@ -31,7 +27,7 @@ func loadKeystore(path, password string) (tls.Certificate, error) {
 		}
 	case pkcs12Format:
 		var e pkcs12Entries
-		if e, err = readPKCS12(text, password); err == nil {
+		if e, err = openPKCS12(text, password, decodeKeystore); err == nil {
 			certificate, err = pair(e.key, e.certificates)
 		}
 	case pemFormat:
@@ -59,7 +55,7 @@ func loadTruststore(path, password string) (*x509.CertPool, error) {
 		certificates = e.trusted
 	case pkcs12Format:
 		var e pkcs12Entries
-		if e, err = readPKCS12(text, password); err == nil {
+		if e, err = openPKCS12(text, password, decodeTruststore); err == nil {
 			certificates, err = e.trusts()
 		}
 	case pemFormat:
@@ -140,107 +136,4 @@ func pair(key []byte, certificates [][]byte) (tls.Certificate, error) {
 		return tls.Certificate{}, errKeystore
 	}
 	return tls.Certificate{}, errors.New("holds no certificate for its private key")
-}
-
-// jksKey is what Sun's keystore calls its way to protect a key.
-var jksKey = asn1.ObjectIdentifier{1, 3, 6, 1, 4, 1, 42, 2, 17, 1, 1}
-
-// jks reads the fields of a JKS keystore one after the other.
-type jks struct {
-	rest []byte
-	bad  bool
-}
-
-func (j *jks) take(n int) []byte {
-	if j.bad || n < 0 || n > len(j.rest) {
-		j.bad = true
-		return make([]byte, 8)
-	}
-	b := j.rest[:n]
-	j.rest = j.rest[n:]
-	return b
-}
-
-func (j *jks) uint32() int  { return int(binary.BigEndian.Uint32(j.take(4))) }
-func (j *jks) text() []byte { return j.take(int(binary.BigEndian.Uint16(j.take(2)))) }
-func (j *jks) data() []byte { return j.take(j.uint32()) }
-
-// jksEntries are what is used of a JKS keystore.
-type jksEntries struct {
-	key     []byte   // the first private key
-	chain   [][]byte // its certificates
-	trusted [][]byte // also the own certificate of each key, as in Java
-}
-
-func readJKS(text []byte, password string, keys bool) (e jksEntries, err error) {
-	j := &jks{rest: text[4:]}
-	version := j.uint32()
-	for n := j.uint32(); n > 0 && !j.bad; n-- {
-		kind := j.uint32()
-		j.text()  // alias
-		j.take(8) // when it was made
-		if kind != 1 {
-			e.trusted = append(e.trusted, j.certificate(version))
-			continue
-		}
-		protected := j.data()
-		var chain [][]byte
-		for n := j.uint32(); n > 0 && !j.bad; n-- {
-			chain = append(chain, j.certificate(version))
-		}
-		if len(chain) > 0 {
-			e.trusted = append(e.trusted, chain[0])
-		}
-		if e.key != nil || j.bad || !keys {
-			continue
-		}
-		if e.key, err = openJKSKey(protected, password); err != nil {
-			return e, err
-		}
-		e.chain = chain
-	}
-	if j.bad {
-		return e, errKeystore
-	}
-	return e, nil
-}
-
-func (j *jks) certificate(version int) []byte {
-	if version == 2 {
-		j.text() // X.509
-	}
-	return j.data()
-}
-
-// openJKSKey undoes Sun's key protection: the key is added to a chain of SHA-1
-// sums that begins with the password and a salt, and followed by a sum.
-func openJKSKey(protected []byte, password string) ([]byte, error) {
-	var info encryptedKey
-	if _, err := asn1.Unmarshal(protected, &info); err != nil || !info.Algorithm.Algorithm.Equal(jksKey) || len(info.Data) < 2*sha1.Size {
-		return nil, errKeystore
-	}
-	secret := bigEndian(password)
-	salt, data, check := info.Data[:sha1.Size], info.Data[sha1.Size:len(info.Data)-sha1.Size], info.Data[len(info.Data)-sha1.Size:]
-	key := make([]byte, len(data))
-	sum := salt
-	for i := range data {
-		if i%sha1.Size == 0 {
-			next := sha1.Sum(append(bytes.Clone(secret), sum...))
-			sum = next[:]
-		}
-		key[i] = data[i] ^ sum[i%sha1.Size]
-	}
-	if want := sha1.Sum(append(bytes.Clone(secret), key...)); !bytes.Equal(want[:], check) {
-		return nil, errKeystore
-	}
-	return key, nil
-}
-
-// bigEndian is text in UTF-16.
-func bigEndian(text string) []byte {
-	var b []byte
-	for _, unit := range utf16.Encode([]rune(text)) {
-		b = binary.BigEndian.AppendUint16(b, unit)
-	}
-	return b
 }

@@ -43,6 +43,10 @@ var (
 // is written.
 var trustedUsage = []byte{0x60, 0x86, 0x48, 0x01, 0x86, 0xf9, 0x66, 0xad, 0xca, 0x7b, 0x01, 0x01}
 
+// errRC2 is for a file that go-pkcs12 has refused too.
+var errRC2 = errors.New("the password is wrong, or the file uses RC2, which is supported only for a keystore with one key and for a Java truststore; " +
+	"convert it to PEM: openssl pkcs12 -legacy -in FILE -nodes -out keys.pem")
+
 // iterationsMax bounds what a keystore may make us compute.
 const iterationsMax = 10_000_000
 
@@ -183,7 +187,7 @@ func decrypt(algorithm pkix.AlgorithmIdentifier, data []byte, password string) (
 	case algorithm.Algorithm.Equal(oidSHA3DES):
 		block, iv, err = sha3DES(algorithm.Parameters.FullBytes, password)
 	case algorithm.Algorithm.Equal(oidSHARC2):
-		err = errors.New("is encrypted with RC2, which is not read; write it again: openssl pkcs12 -legacy -in KEYSTORE -nodes -out keys.pem, and name keys.pem as keystore")
+		err = errRC2
 	default:
 		err = fmt.Errorf("uses the unsupported cipher %v; convert it to PEM", algorithm.Algorithm)
 	}
