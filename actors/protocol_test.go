@@ -163,6 +163,9 @@ func tree(t *testing.T) []spawned {
 				if !ok {
 					return true
 				}
+				if typeName(call.Fun) == "newLoop" { // of the broker
+					list = append(list, spawned{kind: literal(call.Args[0]), path: literal(call.Args[0])})
+				}
 				sel, ok := call.Fun.(*ast.SelectorExpr)
 				if !ok {
 					return true

@@ -2,11 +2,12 @@ package broker
 
 import (
 	"context"
+	"slices"
 
 	"github.com/asynkron/protoactor-go/actor"
 )
 
-// Actor is the supervisor of a node's controller, partitions and coordinators.
+// Actor is the supervisor of a node's controller, partitions, coordinators and loops.
 // It does nothing else: the Broker tells it what to spawn.
 type Actor struct {
 	lives *int
@@ -23,6 +24,10 @@ func (a *Actor) Receive(ctx actor.Context) {
 	case Spawn:
 		pid, err := ctx.SpawnNamed(m.Props, m.Name)
 		ctx.Respond(Spawned{pid, err})
+	case listChildren:
+		ctx.Respond(children(slices.Clone(ctx.Children()))) // it is the actor's own slice
+	case crashed:
+		panic(m.failure)
 	}
 }
 
@@ -51,11 +56,11 @@ func (p *Peer) Receive(ctx actor.Context) {
 	case Quorum:
 		p.b.quorumFor(func(r QuorumIs) { reply(r) })
 	case Ends:
-		go func() { // others do not wait for the disk
+		p.b.goFor(peerPath, func() { // others do not wait for the disk
 			ctx, cancel := context.WithTimeout(context.Background(), peerMax)
 			defer cancel()
 			reply(p.b.endsFor(ctx, m))
-		}()
+		})
 	case LeaderNews:
 		p.b.leaders.hear(m)
 	case DiskReport:
@@ -64,5 +69,7 @@ func (p *Peer) Receive(ctx actor.Context) {
 		p.b.leaders.tellAll(m.Node)
 	case ForgetShare:
 		p.b.Share().Forget(m.Group)
+	case crashed:
+		panic(m.failure)
 	}
 }

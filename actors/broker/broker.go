@@ -102,7 +102,8 @@ type Broker struct {
 	txns   coordinators[txn.Ref]
 
 	leaders   leaders
-	shepherd  shepherd
+	shepherd  *loop
+	scaler    *loop
 	registrar registrar
 	disks     diskMonitor
 	news      broadcast // of whatever AwaitTopics waits for
@@ -155,7 +156,12 @@ func Start(ctx context.Context, env Env) (*Broker, error) {
 	}
 	b := &Broker{env: env, run: rand.Uint64(), restored: restored}
 	b.topics.Store(&map[string]*running{})
-	b.follow.wake, b.shepherd.wake, b.leaders.wake, b.registrar.wake = newBell(), newBell(), newBell(), newBell()
+	b.registrar.loop = newLoop("registration", b.keepRegistered)
+	b.follow.loop = newLoop("metadata-reconciler", b.reconcile)
+	b.shepherd = newLoop("reassignment", b.reassign)
+	b.scaler = newLoop("scaler", b.scale)
+	b.leaders.loop = newLoop("leader-updates", b.leaders.announce)
+	b.disks.loop = newLoop("disk-monitor", b.disks.monitor)
 	b.leaders.prepare(b)
 	b.disks.prepare(b)
 	b.groups.prepare(b, groupTopic, env.Settings.OffsetsPartitions, offsetsConfigs, b.startGroups)
@@ -165,7 +171,7 @@ func Start(ctx context.Context, env Env) (*Broker, error) {
 	life, done := context.WithCancel(context.Background())
 	b.done = done
 	props := env.Tree.Props("broker", supervise.Default, func() actor.Actor {
-		return &Actor{lives: lives, again: func() { go b.rebuild(life) }}
+		return &Actor{lives: lives, again: func() { b.goFor("broker", func() { b.rebuild(life) }) }}
 	})
 	pid, err := system.Root.WithGuardian(env.Tree.Guardian()).SpawnNamed(props, "broker")
 	if err != nil {
@@ -200,7 +206,10 @@ func (b *Broker) startParts(ctx context.Context) error {
 	if err := b.startMetadata(ctx, founders); err != nil {
 		return err
 	}
-	b.registrar.start(b)
+	b.registrar.renew()
+	if err := b.registrar.start(b); err != nil {
+		return err
+	}
 	if b.env.Exchange == nil {
 		if err := b.AwaitCluster(ctx); err != nil {
 			return err
@@ -209,10 +218,12 @@ func (b *Broker) startParts(ctx context.Context) error {
 	if err := b.startShare(); err != nil {
 		return err
 	}
-	b.leaders.start()
-	b.shepherd.start(b)
-	b.follow.start(b)
-	b.disks.start()
+	b.follow.reached(-1) // nothing runs yet
+	for _, l := range []*loop{b.leaders.loop, b.shepherd, b.scaler, b.follow.loop, b.disks.loop} {
+		if err := l.start(b); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -376,6 +387,7 @@ func (b *Broker) stopFollowing() {
 	b.disks.stop()
 	b.follow.stop()
 	b.shepherd.stop()
+	b.scaler.stop()
 	b.registrar.stop()
 	b.leaders.stop()
 }

@@ -135,7 +135,7 @@ func (c *coordinators[R]) make() {
 	if _, there := c.b.image().Topic(c.topic.Name); there || !c.making.CompareAndSwap(false, true) {
 		return
 	}
-	go func() {
+	c.b.goFor(peerPath, func() {
 		defer c.making.Store(false)
 		ctx, cancel := context.WithTimeout(context.Background(), makeMax)
 		defer cancel()
@@ -146,7 +146,7 @@ func (c *coordinators[R]) make() {
 		if _, there := c.b.image().Topic(c.topic.Name); err != nil && !there {
 			c.b.env.Log.Error("internal topic not made", "topic", c.topic.Name, "err", err)
 		}
-	}()
+	})
 }
 
 // follow starts the coordinators of partitions that have come to this node, and
@@ -186,6 +186,18 @@ func (c *coordinators[R]) follow(ctx context.Context, image *controller.Image) e
 	}
 	c.all.Store(&next)
 	return failed
+}
+
+// pids are those of all published coordinators.
+func (c *coordinators[R]) pids() (pids []*actor.PID) {
+	if all := c.all.Load(); all != nil {
+		for _, x := range *all {
+			if x != (coordinating[R]{}) {
+				pids = append(pids, x.ref.PID())
+			}
+		}
+	}
+	return pids
 }
 
 // forget lets all coordinators go: they have ended.

@@ -1,7 +1,6 @@
 package broker
 
 import (
-	"context"
 	"errors"
 	"maps"
 	"slices"
@@ -26,9 +25,8 @@ var errDiskFull = errors.New("its disk is full")
 
 // diskMonitor watches this node's disk, and knows which other nodes are full.
 type diskMonitor struct {
-	b      *Broker
-	cancel context.CancelFunc
-	done   sync.WaitGroup
+	*loop
+	b *Broker
 
 	selfFull atomic.Bool
 	peers    atomic.Pointer[[]uint64] // the keys of reports, for the produce path
@@ -47,24 +45,10 @@ func (d *diskMonitor) prepare(b *Broker) {
 	d.peers.Store(new([]uint64))
 }
 
-func (d *diskMonitor) start() {
-	ctx, cancel := context.WithCancel(context.Background())
-	d.cancel = cancel
-	d.done.Go(func() { d.run(ctx) })
-}
-
-func (d *diskMonitor) stop() {
-	if d.cancel != nil {
-		d.cancel()
-		d.done.Wait()
-	}
-}
-
-func (d *diskMonitor) run(ctx context.Context) {
-	poll := time.NewTicker(diskPollEvery)
-	defer poll.Stop()
+// monitor is an incarnation of broker/disk-monitor.
+func (d *diskMonitor) monitor(in *incarnation) {
 	var transferred time.Time
-	for {
+	d.every(in.ctx, diskPollEvery, func() {
 		d.expire()
 		if d.poll() {
 			d.b.shepherd.nudge() // it transfers the partitions
@@ -72,12 +56,7 @@ func (d *diskMonitor) run(ctx context.Context) {
 				transferred = time.Now()
 			}
 		}
-		select {
-		case <-poll.C:
-		case <-ctx.Done():
-			return
-		}
-	}
+	})
 }
 
 // poll measures the disk and tells the other nodes.

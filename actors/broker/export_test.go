@@ -2,24 +2,81 @@ package broker
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/group"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/actors/supervise"
 )
 
 // StopFollowing lets the metadata change without anything following it.
 func (b *Broker) StopFollowing() { b.follow.stop() }
 
 // HoldMoves leaves what this node leads where it is, until resume.
-func (b *Broker) HoldMoves() (resume func()) {
-	b.shepherd.stop()
-	return func() { b.shepherd.start(b) }
-}
+func (b *Broker) HoldMoves() (resume func()) { return b.Hold("reassignment") }
 
 // LookAtMoves does once what HoldMoves has stopped.
-func (b *Broker) LookAtMoves(ctx context.Context) { b.shepherd.look(ctx) }
+func (b *Broker) LookAtMoves(ctx context.Context) { newShepherd(b, &incarnation{}).look(ctx) }
+
+func (b *Broker) loop(name string) *loop {
+	all := []*loop{b.registrar.loop, b.follow.loop, b.shepherd, b.scaler, b.leaders.loop, b.disks.loop}
+	return all[slices.IndexFunc(all, func(l *loop) bool { return l.name == name })]
+}
+
+// Hold stops a loop until resume, which starts a new incarnation.
+func (b *Broker) Hold(name string) (resume func()) {
+	l := b.loop(name)
+	l.stop()
+	_ = b.under.system.Root.StopFuture(b.under.system.NewLocalPID("broker/" + name)).Wait()
+	return func() {
+		if err := l.start(b); err != nil {
+			panic(err)
+		}
+	}
+}
+
+// PanicIn panics in a goroutine of a loop; false if the loop does not run.
+func (b *Broker) PanicIn(name, reason string) bool {
+	if !b.Works(name) {
+		return false
+	}
+	l := b.loop(name)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.current.Go(func() { parallel([]func(){func() { panic(reason) }}) })
+	return true
+}
+
+// Works says whether a loop has an incarnation that was not cancelled.
+func (b *Broker) Works(name string) bool {
+	l := b.loop(name)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.current != nil && l.current.ctx.Err() == nil
+}
+
+// InterruptedPass is a pass of the held reconciler that is cancelled after its first topic.
+func (b *Broker) InterruptedPass() {
+	ctx, cancel := context.WithCancel(context.Background())
+	cancel()
+	_ = (&reconciler{Broker: b}).become(ctx, b.image(), false)
+}
+
+// PanicAfterCoordinatorStart makes the held reconciler panic once, when it has just
+// started a group coordinator.
+func (b *Broker) PanicAfterCoordinatorStart() {
+	b.groups.start = func(index int32, log partition.Ref) (group.Ref, error) {
+		b.groups.start = b.startGroups
+		_, _ = b.startGroups(index, log)
+		panic("in the middle of a pass")
+	}
+}
+
+// Tree is the node's supervision tree.
+func (b *Broker) Tree() *supervise.Tree { return b.env.Tree }
 
 // HoldMetadata keeps the node from reading what is new in the metadata, until resume.
 func (b *Broker) HoldMetadata() (resume func()) {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
@@ -20,89 +21,57 @@ import (
 // image after another; images that come while it works are passed over for the
 // newest.
 type follower struct {
-	b       *Broker
-	wake    bell
-	end     context.CancelFunc
-	ended   chan struct{}
-	unwatch func()
-
-	deleting sync.WaitGroup // the logs of topics that are gone
-
-	last *controller.Image // that the broker looks like; the goroutine's own
+	*loop
 
 	mu      sync.Mutex
-	newest  *controller.Image
 	applied record.Offset // the epoch that the broker looks like
 	waiting []chan struct{}
 }
 
-func (f *follower) start(b *Broker) {
-	ctx, end := context.WithCancel(context.Background())
-	f.b, f.end, f.ended = b, end, make(chan struct{})
-	f.mu.Lock()
-	f.applied = -1 // nothing runs yet
-	f.mu.Unlock()
-	f.last = nil
-	f.unwatch = b.Controller().Watch(f.see)
-	go f.run(ctx)
-}
-
-// stop ends the following; what runs runs on.
-func (f *follower) stop() {
-	if f.end == nil {
-		return
-	}
-	f.unwatch()
-	f.end()
-	<-f.ended
-	f.deleting.Wait()
-}
-
-func (f *follower) see(i *controller.Image) {
-	f.mu.Lock()
-	f.newest = i
-	f.mu.Unlock()
-	f.nudge()
-}
-
-// nudge has the follower look once more.
-func (f *follower) nudge() { f.wake.ring() }
-
 // retryAfter is after what time a partition is tried again that did not start.
 const retryAfter = time.Second
 
-func (f *follower) run(ctx context.Context) {
-	defer close(f.ended)
+// reconcile is an incarnation of broker/metadata-reconciler.
+func (b *Broker) reconcile(in *incarnation) {
+	r, ctx := &reconciler{Broker: b, in: in}, in.ctx
+	var newest atomic.Pointer[controller.Image]
+	defer b.Controller().Watch(func(i *controller.Image) {
+		newest.Store(i)
+		b.follow.nudge()
+	})()
 	again := time.NewTimer(0) // the first look, also when nothing has changed
 	defer again.Stop()
 	first, started := true, time.Now()
 	for {
 		select {
-		case <-f.wake:
+		case <-b.follow.wake:
 		case <-again.C:
 		case <-ctx.Done():
 			return
 		}
-		f.mu.Lock()
-		image := f.newest
-		f.mu.Unlock()
-		if wait := f.b.holdBack(image, started); wait > 0 {
+		image := newest.Load()
+		if wait := b.holdBack(image, started); wait > 0 {
 			again.Reset(wait)
 			continue
 		}
-		current := f.b.current(image)
-		err := f.b.adoptRestored(image)
+		current := b.current(image)
+		err := b.adoptRestored(image)
+		if err == nil && r.last == nil {
+			err = r.stopOrphans(ctx)
+		}
 		if err == nil {
-			err = f.b.become(ctx, image, first && current)
+			err = r.become(ctx, image, first && current)
 			first = first && !current
 		}
+		if ctx.Err() != nil {
+			return
+		}
 		if err != nil {
-			f.b.env.Log.Error("partitions do not follow the metadata", "err", err, "again", retryAfter)
+			b.env.Log.Error("partitions do not follow the metadata", "err", err, "again", retryAfter)
 			again.Reset(retryAfter)
 		}
-		f.reached(image.Epoch)
-		f.b.shepherd.nudge()
-		f.b.moved()
+		b.follow.reached(image.Epoch)
+		b.led()
 	}
 }
 
@@ -215,13 +184,13 @@ func (b *Broker) AwaitAll(ctx context.Context) error {
 // become starts, changes and stops partitions until they are those of image.
 // sweep also deletes the logs of topics that were deleted while the node was
 // down.
-func (b *Broker) become(ctx context.Context, image *controller.Image, sweep bool) error {
+func (b *reconciler) become(ctx context.Context, image *controller.Image, sweep bool) error {
 	old := *b.topics.Load()
 	next := make(map[string]*running, len(old))
 	var failed error
 	var gone []partition.Ref
 	var leaving []partition.Ref
-	same := b.follow.last != nil && image.SameDefaults(b.follow.last)
+	same := b.last != nil && image.SameDefaults(b.last)
 	logs := sync.OnceValue(func() map[string]bool { return b.logs() })
 	for _, t := range image.Topics() {
 		was := old[t.Name]
@@ -245,7 +214,7 @@ func (b *Broker) become(ctx context.Context, image *controller.Image, sweep bool
 		}
 	}
 	b.topics.Store(&next)
-	b.follow.last = image
+	b.last = image
 	failed = cmp.Or(failed, b.groups.follow(ctx, image), b.txns.follow(ctx, image))
 	if err := b.end(ctx, gone); err != nil && failed == nil {
 		failed = err
@@ -271,7 +240,7 @@ func (b *Broker) logs() map[string]bool {
 
 // topic is t with its partitions on this node; those that run already go on, and
 // left are those that do not belong here any more.
-func (b *Broker) topic(image *controller.Image, t *controller.Topic, was *running, sameDefaults bool, logs func() map[string]bool) (is *running, left []partition.Ref, err error) {
+func (b *reconciler) topic(image *controller.Image, t *controller.Topic, was *running, sameDefaults bool, logs func() map[string]bool) (is *running, left []partition.Ref, err error) {
 	if was != nil && was.topic == t && was.whole && sameDefaults {
 		return was, nil, nil
 	}
@@ -284,7 +253,8 @@ func (b *Broker) topic(image *controller.Image, t *controller.Topic, was *runnin
 	if was != nil {
 		copy(is.refs, was.refs)
 		for n, r := range is.refs {
-			if r != (partition.Ref{}) && (!maps.Equal(was.configs, values) || t.Retired(int32(n)) != was.topic.Retired(int32(n))) {
+			// An interrupted pass may have left other configs than was has.
+			if r != (partition.Ref{}) && (b.last == nil || !maps.Equal(was.configs, values) || t.Retired(int32(n)) != was.topic.Retired(int32(n))) {
 				config.Retired = t.Retired(int32(n))
 				r.Configure(config)
 			}
@@ -361,7 +331,7 @@ func (b *Broker) configs(image *controller.Image, t *controller.Topic) map[strin
 // end stops partitions whose topic is deleted. Their logs are deleted behind its
 // back: each takes a write of the store, and a topic of the same name, whose logs
 // have other names, need not wait for them.
-func (b *Broker) end(ctx context.Context, refs []partition.Ref) error {
+func (b *reconciler) end(ctx context.Context, refs []partition.Ref) error {
 	refs = slices.DeleteFunc(refs, func(r partition.Ref) bool { return r == partition.Ref{} })
 	for _, r := range refs {
 		b.under.system.Root.Stop(r.PID())
@@ -374,7 +344,7 @@ func (b *Broker) end(ctx context.Context, refs []partition.Ref) error {
 		names = append(names, partition.LogName(r.TopicID(), r.ID().Index))
 	}
 	if len(names) > 0 {
-		b.follow.deleting.Go(func() { b.deleteLogs(ctx, names) })
+		b.in.Go(func() { b.deleteLogs(ctx, names) })
 	}
 	return nil
 }
@@ -413,7 +383,7 @@ func (b *Broker) deleteLogs(ctx context.Context, names []string) {
 // sweep deletes the logs that do not belong here according to the metadata: of
 // topics that are gone, and of partitions that have moved. The node was stopped
 // before it had deleted them.
-func (b *Broker) sweep(ctx context.Context, image *controller.Image) {
+func (b *reconciler) sweep(ctx context.Context, image *controller.Image) {
 	known := map[string]bool{partition.LogName(metadataTopicID, 0): true}
 	for _, t := range image.Topics() {
 		for n := range t.Partitions {
@@ -432,6 +402,6 @@ func (b *Broker) sweep(ctx context.Context, image *controller.Image) {
 	}
 	b.deleteLogs(ctx, left)
 	if len(names) > 0 {
-		b.follow.deleting.Go(func() { b.deleteLogs(ctx, names) })
+		b.in.Go(func() { b.deleteLogs(ctx, names) })
 	}
 }

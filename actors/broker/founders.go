@@ -121,10 +121,18 @@ const knockAfter = 3 * time.Second
 
 // register tells whoever leads the metadata of this node. One that was removed
 // while it was away hears of no leader: it joins once more.
-func (b *Broker) register(ctx context.Context) (stale bool, err error) {
-	ctx, cancel := context.WithCancel(ctx)
+//
+// The controller says only once that a store is stale, so a restart of the actor must not
+// abandon the request.
+func (b *Broker) register(in *incarnation) (stale bool, err error) {
+	ctx, cancel := context.WithCancel(in.life)
 	defer cancel()
-	knock := time.AfterFunc(knockAfter, func() {
+	in.Go(func() {
+		select {
+		case <-time.After(knockAfter):
+		case <-ctx.Done():
+			return
+		}
 		if node, _ := b.metadata.Load().Leader(); node != 0 || b.env.Exchange == nil {
 			return
 		}
@@ -132,7 +140,6 @@ func (b *Broker) register(ctx context.Context) (stale bool, err error) {
 			b.env.Log.Warn("the cluster does not take this node in", "err", err)
 		}
 	})
-	defer knock.Stop()
 	return b.Controller().RegisterBroker(ctx, b.registrar.broker(b))
 }
 

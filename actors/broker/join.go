@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/backoff"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -38,6 +39,7 @@ func (b *broadcast) wake() {
 
 // registrar has the cluster know of this node.
 type registrar struct {
+	*loop
 	founders atomic.Pointer[[]int32]
 	// stale: the store is an old copy of what it once was; nothing in it counts
 	// before a leader has brought it up.
@@ -56,9 +58,6 @@ type registrar struct {
 	since     int       // what was told before counts for nothing
 	old       time.Time // see outdatedAt
 	told      broadcast
-	wake      bell
-	end       context.CancelFunc
-	ended     chan struct{}
 }
 
 // broker is this node as the metadata has it.
@@ -75,61 +74,65 @@ func (r *registrar) broker(b *Broker) controller.Broker {
 	return is
 }
 
-// start registers the node, and again with each change.
-func (r *registrar) start(b *Broker) {
-	ctx, end := context.WithCancel(context.Background())
+// renew has the node registered once more.
+func (r *registrar) renew() {
 	r.mu.Lock()
-	r.end, r.ended = end, make(chan struct{})
+	defer r.mu.Unlock()
 	r.version++
-	r.mu.Unlock()
-	go r.run(ctx, b)
 }
 
-// Pauses between attempts to register.
-const (
-	registerMin = 100 * time.Millisecond
-	registerMax = 2 * time.Second
-)
+// pending is the version to be told, and whether the cluster lacks it.
+func (r *registrar) pending() (version int, pending bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.version, r.version != r.known
+}
 
-func (r *registrar) run(ctx context.Context, b *Broker) {
-	defer close(r.ended)
-	pause, warned := registerMin, false
+var registerBackoff = backoff.Policy{Min: 100 * time.Millisecond, Max: 2 * time.Second}
+
+// keepRegistered is an incarnation of broker/registration: it registers the node, and
+// again with each change.
+func (b *Broker) keepRegistered(in *incarnation) {
+	r, ctx := &b.registrar, in.ctx
+	if r.registered() {
+		b.announceRegistered() // the last incarnation may not have got to it
+	}
+	failures, warned := 0, false
 	for ctx.Err() == nil {
-		r.mu.Lock()
-		version, known := r.version, r.known
-		r.mu.Unlock()
-		if version == known {
+		version, pending := r.pending()
+		if !pending {
 			select {
 			case <-r.wake:
 			case <-ctx.Done():
 			}
 			continue
 		}
-		stale, err := b.register(ctx)
+		stale, err := b.register(in)
 		if err != nil {
-			b.env.Log.Debug("the cluster does not know this node yet", "err", err, "again", pause)
+			b.env.Log.Debug("the cluster does not know this node yet", "err", err, "again", registerBackoff.Delay(failures))
 			if !warned && b.forsaken() {
 				warned = true
 				b.env.Log.Error(b.Obstacle())
 			}
-			select {
-			case <-time.After(pause):
-			case <-ctx.Done():
-			}
-			pause = min(2*pause, registerMax)
+			_ = registerBackoff.Wait(ctx, failures) // the loop checks ctx
+			failures++
 			continue
 		}
-		pause = registerMin
+		failures = 0
 		if stale {
 			r.stale.Store(true)
 		}
 		r.mu.Lock()
 		r.known = version
 		r.mu.Unlock()
-		r.told.wake()
-		b.follow.nudge() // partitions wait for it
-		b.remember(b.image().Founders)
+		b.announceRegistered()
 	}
+}
+
+func (b *Broker) announceRegistered() {
+	b.registrar.told.wake()
+	b.follow.nudge() // partitions wait for it
+	b.remember(b.image().Founders)
 }
 
 func (r *registrar) place(host string, port int32, listeners string) {
@@ -182,15 +185,5 @@ func (r *registrar) await(ctx context.Context) error {
 		case <-ctx.Done():
 			return fmt.Errorf("the cluster does not know this node yet: %w", ctx.Err())
 		}
-	}
-}
-
-func (r *registrar) stop() {
-	r.mu.Lock()
-	end, ended := r.end, r.ended
-	r.mu.Unlock()
-	if end != nil {
-		end()
-		<-ended
 	}
 }

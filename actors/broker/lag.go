@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -110,9 +109,9 @@ func (b *Broker) ends(ctx context.Context, ids []partition.ID, from []int64) End
 			places[node] = append(places[node], i)
 		}
 	}
-	var wait sync.WaitGroup
+	var queries []func()
 	for node, places := range places {
-		wait.Go(func() {
+		queries = append(queries, func() {
 			var q Ends
 			for _, i := range places {
 				q.IDs = append(q.IDs, ids[i])
@@ -134,7 +133,7 @@ func (b *Broker) ends(ctx context.Context, ids []partition.ID, from []int64) End
 			}
 		})
 	}
-	wait.Wait()
+	parallel(queries)
 	return out
 }
 

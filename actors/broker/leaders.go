@@ -15,15 +15,12 @@ import (
 // of another node through the news of its broker. The newest epoch wins, so it
 // does not matter which of two such sayings comes first.
 type leaders struct {
+	*loop
 	b *Broker
 
 	mu    sync.RWMutex
 	known map[place]leading
 	nodes map[int32]*heard
-
-	wake bell
-	end  chan struct{}
-	done chan struct{}
 
 	// What this node tells the others.
 	told    map[place]Lead // that it leads, as they know
@@ -62,33 +59,17 @@ func (l *leaders) prepare(b *Broker) {
 // fallen behind; leaders are told at once.
 const lookEvery = time.Second
 
-// start tells the others what changes, until stop.
-func (l *leaders) start() {
-	l.end, l.done = make(chan struct{}), make(chan struct{})
-	go func() {
-		defer close(l.done)
-		look := time.NewTicker(lookEvery)
-		defer look.Stop()
-		for {
-			select {
-			case <-l.wake:
-			case <-look.C:
-			case <-l.end:
-				return
-			}
-			if l.b.env.Exchange != nil {
-				l.tell()
-			}
-		}
-	}()
-}
-
-func (l *leaders) stop() {
-	if l.end != nil {
-		close(l.end)
-		<-l.done
-		l.end = nil
+// announce is an incarnation of broker/leader-updates: it tells the others what changes.
+func (l *leaders) announce(in *incarnation) {
+	// The last incarnation may have recorded news as told without sending it.
+	for _, node := range l.peers() {
+		l.tellAll(node)
 	}
+	l.every(in.ctx, lookEvery, func() {
+		if l.b.env.Exchange != nil {
+			l.tell()
+		}
+	})
 }
 
 // note takes note of a leadership, unless a newer one is known. Of one epoch
@@ -117,9 +98,6 @@ func (l *leaders) leads(r partition.Ref, leader uint64, epoch int32) {
 	l.b.led()
 	l.nudge()
 }
-
-// nudge has the others told.
-func (l *leaders) nudge() { l.wake.ring() }
 
 // of is the leadership of a partition; false: none is known. A leader that is not
 // reachable is none.
@@ -307,6 +285,7 @@ func (b *Broker) moved() { b.news.wake() }
 func (b *Broker) led() {
 	b.moved()
 	b.shepherd.nudge()
+	b.scaler.nudge()
 }
 
 // Leader is the node that leads a partition, and the epoch that it leads with;

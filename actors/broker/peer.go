@@ -41,8 +41,10 @@ func (b *Broker) startPeer() error {
 	return nil
 }
 
+const peerPath = "broker/peer"
+
 // peerOf is what answers on another node.
-func peerOf(node int32) *actor.PID { return actor.NewPID(strconv.Itoa(int(node)), "broker/peer") }
+func peerOf(node int32) *actor.PID { return actor.NewPID(strconv.Itoa(int(node)), peerPath) }
 
 // tell sends m to the peer of another node and waits for nothing.
 func (b *Broker) tell(node int32, m any) { b.under.system.Root.Send(peerOf(node), m) }
@@ -387,18 +389,16 @@ func (b *Broker) Coordinate(id string, body kmsg.Request, done func(kmsg.Respons
 		return
 	}
 	m := Coordinate{id, body.Key(), body.GetVersion(), body.AppendTo(nil)}
-	go func() {
+	b.goFor(peerPath, func() {
+		result := group.Refuse(body, kerr.CoordinatorNotAvailable.Code)
+		defer func() { done(result) }() // also after a panic
 		answer, err := askPeer[Coordinated](context.Background(), b, away.Node, m)
 		resp := body.ResponseKind()
 		resp.SetVersion(m.Version)
-		if err == nil {
-			err = resp.ReadFrom(answer.Body)
+		if err == nil && resp.ReadFrom(answer.Body) == nil {
+			result = resp
 		}
-		if err != nil {
-			resp = group.Refuse(body, kerr.CoordinatorNotAvailable.Code)
-		}
-		done(resp)
-	}()
+	})
 }
 
 func (b *Broker) coordinateFor(m Coordinate, done func(Coordinated)) {

@@ -50,6 +50,12 @@ type still struct {
 // then its producers have been stopped, or know of others.
 const stillFor = 5 * time.Second
 
+// scale is an incarnation of broker/scaler. Its waits start over, which only delays a seal.
+func (b *Broker) scale(in *incarnation) {
+	s := scaler{b, map[controller.TopicID]grown{}, map[place]still{}, map[controller.TopicID]bool{}}
+	b.scaler.every(in.ctx, shepherdEvery, func() { s.look(in.ctx) })
+}
+
 func (s *scaler) look(ctx context.Context) {
 	image := s.b.image()
 	for _, t := range *s.b.topics.Load() {

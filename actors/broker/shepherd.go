@@ -17,11 +17,8 @@ import (
 // them: their replicas, and then their leadership. It looks at the metadata and at
 // the partitions, and remembers only what it has begun.
 type shepherd struct {
-	b     *Broker
-	wake  bell
-	end   context.CancelFunc
-	ended chan struct{}
-	asks  sync.WaitGroup
+	b  *Broker
+	in *incarnation
 
 	mu    sync.Mutex
 	ways  map[place]way
@@ -29,9 +26,6 @@ type shepherd struct {
 	// briefed are leaderships since whose beginning the node has caught up with the metadata.
 	briefed  map[place]briefing
 	briefing atomic.Bool
-
-	scaling atomic.Bool
-	scaler  scaler
 }
 
 // way is a change of replicas that a partition was told of.
@@ -66,48 +60,21 @@ const (
 	transfersMax = 64
 )
 
-func (s *shepherd) start(b *Broker) {
-	ctx, end := context.WithCancel(context.Background())
-	s.b, s.end, s.ended = b, end, make(chan struct{})
-	s.scaler = scaler{b, map[controller.TopicID]grown{}, map[place]still{}, map[controller.TopicID]bool{}}
-	s.mu.Lock()
-	s.ways, s.since, s.briefed = map[place]way{}, map[place]time.Time{}, map[place]briefing{}
-	s.mu.Unlock()
-	go s.run(ctx)
+func newShepherd(b *Broker, in *incarnation) *shepherd {
+	return &shepherd{b: b, in: in, ways: map[place]way{}, since: map[place]time.Time{}, briefed: map[place]briefing{}}
 }
 
-func (s *shepherd) stop() {
-	if s.end == nil {
-		return
-	}
-	s.end()
-	<-s.ended
-	s.asks.Wait()
-}
+func (s *shepherd) nudge() { s.b.shepherd.nudge() }
 
-func (s *shepherd) nudge() { s.wake.ring() }
-
-func (s *shepherd) run(ctx context.Context) {
-	defer close(s.ended)
-	every := time.NewTicker(shepherdEvery)
-	defer every.Stop()
-	for {
-		select {
-		case <-s.wake:
-		case <-every.C:
-		case <-ctx.Done():
-			return
+// reassign is an incarnation of broker/reassignment. It takes up the moves that the
+// metadata has in progress, whoever began them.
+func (b *Broker) reassign(in *incarnation) {
+	s := newShepherd(b, in)
+	b.shepherd.every(in.ctx, shepherdEvery, func() {
+		if b.env.Exchange != nil {
+			s.look(in.ctx)
 		}
-		if s.b.env.Exchange != nil {
-			s.look(ctx)
-		}
-		if s.scaling.CompareAndSwap(false, true) {
-			s.asks.Go(func() {
-				defer s.scaling.Store(false)
-				s.scaler.look(ctx)
-			})
-		}
-	}
+	})
 }
 
 // look looks at every partition that this node leads.
@@ -145,10 +112,10 @@ func (s *shepherd) look(ctx context.Context) {
 		}
 	}
 	if len(settled) > 0 {
-		s.asks.Go(func() { s.tell(ctx, settled) })
+		s.in.Go(func() { s.tell(ctx, settled) })
 	}
 	if len(unbriefed) > 0 && s.briefing.CompareAndSwap(false, true) {
-		s.asks.Go(func() { s.brief(ctx, unbriefed) })
+		s.in.Go(func() { s.brief(ctx, unbriefed) })
 	}
 }
 
