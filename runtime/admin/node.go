@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -43,11 +44,11 @@ type Node interface {
 
 // Errors that a Node answers with; the client gives them back as they are.
 var (
-	ErrNotFound = errors.New("not found")
+	ErrNotFound = deploy.ErrNotFound
 	ErrNoChaos  = errors.New("the node was started without --allow-chaos")
 	// ErrBadConfig is a definition that cannot run; nothing was changed.
-	ErrBadConfig = errors.New("bad configuration")
-	ErrDraining  = errors.New("the node is stopping")
+	ErrBadConfig = deploy.ErrBadConfig
+	ErrDraining  = deploy.ErrDraining
 	// ErrStarting is a node that waits for others of its cluster, or for its disk.
 	ErrStarting = errors.New("the node does not serve yet")
 )

@@ -1,4 +1,4 @@
-package admin
+package deploy
 
 import (
 	"context"

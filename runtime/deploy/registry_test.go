@@ -1,4 +1,4 @@
-package admin_test
+package deploy_test
 
 import (
 	"context"
@@ -10,13 +10,14 @@ import (
 	"testing/synctest"
 
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
 )
 
 // registry has a node run one agent of each topology, and remembers what it did.
 type registry struct {
-	admin.Registry // nothing here asks for the rest
-	shares         []admin.Share
+	deploy.Registry // nothing here asks for the rest
+	shares         []deploy.Share
 	changed        func()
 	run            func(name string) error
 	lost           bool // the lease, since the last Yield
@@ -28,12 +29,12 @@ func (r *registry) keep(name string, version int) {
 	if err != nil {
 		panic(err)
 	}
-	r.shares = slices.DeleteFunc(r.shares, func(s admin.Share) bool { return s.Name == name })
-	r.shares = append(r.shares, admin.Share{Name: name, Version: version, Text: string(text), Agents: []string{name}})
-	slices.SortFunc(r.shares, func(a, b admin.Share) int { return int(a.Name[0]) - int(b.Name[0]) })
+	r.shares = slices.DeleteFunc(r.shares, func(s deploy.Share) bool { return s.Name == name })
+	r.shares = append(r.shares, deploy.Share{Name: name, Version: version, Text: string(text), Agents: []string{name}})
+	slices.SortFunc(r.shares, func(a, b deploy.Share) int { return int(a.Name[0]) - int(b.Name[0]) })
 }
 
-func (r *registry) Shares() []admin.Share { return slices.Clone(r.shares) }
+func (r *registry) Shares() []deploy.Share { return slices.Clone(r.shares) }
 
 func (r *registry) Watch(fn func()) (stop func()) {
 	r.changed = fn
@@ -67,14 +68,14 @@ func (r *registry) Commit(_ context.Context, t *topologies.Topology, _ string) (
 }
 
 func (r *registry) Forget(_ context.Context, name string) error {
-	r.shares = slices.DeleteFunc(r.shares, func(s admin.Share) bool { return s.Name == name })
+	r.shares = slices.DeleteFunc(r.shares, func(s deploy.Share) bool { return s.Name == name })
 	r.changed()
 	return nil
 }
 
 // end lets nothing follow the registry any more.
 func (r *registry) end() {
-	r.run = func(string) error { return admin.ErrDraining }
+	r.run = func(string) error { return deploy.ErrDraining }
 	r.keep("z", 1)
 	r.changed()
 	synctest.Wait()
@@ -85,14 +86,14 @@ type clustered struct {
 	registry *registry
 }
 
-func (c clustered) Registry() admin.Registry { return c.registry }
+func (c clustered) Registry() deploy.Registry { return c.registry }
 
 func TestANodeThatIsCutOffStopsWhatMovesBeforeAnythingElse(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &registry{run: func(string) error { return nil }}
 		r.keep("a", 1)
 		r.keep("b", 1)
-		if err := admin.NewDeployments(clustered{healthy(), r}, load, "", quiet).Restore(t.Context()); err != nil {
+		if err := deploy.NewDeployments(clustered{healthy(), r}, load, "", quiet).Restore(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		synctest.Wait()
@@ -118,12 +119,11 @@ func TestAKeptTopologyThatDoesNotRunIsTheReasonWhyANodeIsNotReadyAndCanBeUndeplo
 		r := &registry{run: func(string) error { return errors.New("commands are not allowed") }}
 		r.keep("a", 1)
 		defer r.end()
-		d := admin.NewDeployments(clustered{healthy(), r}, load, "", quiet)
+		d := deploy.NewDeployments(clustered{healthy(), r}, load, "", quiet)
 		if err := d.Restore(t.Context()); err == nil {
 			t.Fatal("the topology runs")
 		}
-		st := healthy().Status()
-		st.Deployed = d.List()
+		st := admin.Status{Store: admin.StoreStatus{Writable: true}, Deployed: d.List()}
 		reasons := st.Reasons()
 		if st.Ready() || len(reasons) != 1 || reasons[0].Part != "topology/a" || !strings.Contains(reasons[0].Reason, "commands are not allowed") {
 			t.Errorf("got ready %v, %+v; want it not ready because of topology/a", st.Ready(), reasons)
@@ -143,8 +143,8 @@ func TestAKeptTopologyDoesNotReplaceAnAgentOfAFile(t *testing.T) {
 		r := &registry{run: func(string) error { return nil }}
 		r.keep("a", 1)
 		defer r.end()
-		d := admin.NewDeployments(clustered{healthy(), r}, load, "", quiet)
-		if _, _, err := d.Deploy(t.Context(), definition("file", "agent a"), admin.FromFiles); err != nil {
+		d := deploy.NewDeployments(clustered{healthy(), r}, load, "", quiet)
+		if _, _, err := d.Deploy(t.Context(), definition("file", "agent a"), deploy.FromFiles); err != nil {
 			t.Fatal(err)
 		}
 		if err := d.Restore(t.Context()); err == nil || !strings.Contains(err.Error(), `"file"`) {
@@ -167,15 +167,15 @@ func TestAKeptTopologyDoesNotReplaceAnAgentOfAFile(t *testing.T) {
 func TestATopologyOfAFileRunsOnWhenItCannotBeGivenToTheCluster(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &registry{run: func(string) error { return errors.New("port 44444 is in use") }}
-		d := admin.NewDeployments(clustered{healthy(), r}, load, "", quiet)
-		if _, _, err := d.Deploy(t.Context(), definition("a", "agent a"), admin.FromFiles); err != nil {
+		d := deploy.NewDeployments(clustered{healthy(), r}, load, "", quiet)
+		if _, _, err := d.Deploy(t.Context(), definition("a", "agent a"), deploy.FromFiles); err != nil {
 			t.Fatal(err)
 		}
 		if err := d.Restore(t.Context()); err != nil {
 			t.Fatal(err)
 		}
 		defer r.end()
-		if _, _, err := d.Deploy(t.Context(), definition("a", "agent a"), admin.FromAPI); err == nil {
+		if _, _, err := d.Deploy(t.Context(), definition("a", "agent a"), deploy.FromAPI); err == nil {
 			t.Fatal("it was given to the cluster")
 		}
 		synctest.Wait()

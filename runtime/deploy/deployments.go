@@ -1,4 +1,4 @@
-package admin
+package deploy
 
 import (
 	"context"
@@ -126,6 +126,8 @@ type Deployments struct {
 
 	changing sync.Mutex // one change at a time; guards no data
 	wake     chan struct{}
+	closing  sync.Once
+	closed   chan struct{}
 	mu       sync.Mutex // guards what is below
 	settled  sync.Cond  // committed has changed
 	running  map[string]*running
@@ -144,7 +146,7 @@ type running struct {
 // NewDeployments are none so far.
 func NewDeployments(node Node, load Loader, dir string, log *slog.Logger) *Deployments {
 	d := &Deployments{node: node, load: load, dir: dir, log: log, running: map[string]*running{}, committed: map[string]*committed{}}
-	d.settled.L = &d.mu
+	d.settled.L, d.closed = &d.mu, make(chan struct{})
 	return d
 }
 
@@ -270,7 +272,7 @@ func (d *Deployments) deploy(ctx context.Context, def Definition, how How) (topo
 	}
 	def.Name = t.Name
 	r := newRunning(def, t, time.Now())
-	r.watched = how == FromFiles
+	r.watched = how == FromFiles && len(def.Paths) > 0
 	d.mu.Lock()
 	d.running[t.Name] = r
 	d.mu.Unlock()
@@ -349,7 +351,7 @@ func (d *Deployments) Reload(ctx context.Context, name string) (topologies.Plan,
 		return topologies.Plan{}, fmt.Errorf("topology %q: %w", name, ErrNotFound)
 	}
 	if !r.watched {
-		return topologies.Plan{}, fmt.Errorf("topology %q was deployed over the API; deploy it again to change it", name)
+		return topologies.Plan{}, fmt.Errorf("topology %q was not started from files on this node; deploy it again to change it", name)
 	}
 	def, err := ReadDefinition(r.def, r.def.Paths...)
 	if err != nil {

@@ -1,4 +1,4 @@
-package admin_test
+package deploy_test
 
 import (
 	"context"
@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -36,14 +36,14 @@ func TestAChangedFileIsDeployedAndABadOneIsNot(t *testing.T) {
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			n := &deployed{healthy(), make(chan int, 10)}
-			d := admin.NewDeployments(n, load, "", quiet)
+			d := deploy.NewDeployments(n, load, "", quiet)
 			path := filepath.Join(t.TempDir(), "shop.conf")
 			overwrite(t, path, "agent a1")
-			def, err := admin.ReadDefinition(admin.Definition{}, path)
+			def, err := deploy.ReadDefinition(deploy.Definition{}, path)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if _, _, err := d.Deploy(t.Context(), def, admin.FromFiles); err != nil {
+			if _, _, err := d.Deploy(t.Context(), def, deploy.FromFiles); err != nil {
 				t.Fatal(err)
 			}
 			<-n.agents
@@ -83,14 +83,14 @@ func (l *left) Deploy(ctx context.Context, t *topologies.Topology) (topologies.P
 // A reload that is cut short would drop what memory channels hold.
 func TestAReloadThatHasBegunGoesOnWhenTheWatchEnds(t *testing.T) {
 	n := &left{node: healthy(), leave: func() {}}
-	d := admin.NewDeployments(n, load, "", quiet)
+	d := deploy.NewDeployments(n, load, "", quiet)
 	path := filepath.Join(t.TempDir(), "shop.conf")
 	overwrite(t, path, "agent a1")
-	def, err := admin.ReadDefinition(admin.Definition{}, path)
+	def, err := deploy.ReadDefinition(deploy.Definition{}, path)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, _, err := d.Deploy(t.Context(), def, admin.FromFiles); err != nil {
+	if _, _, err := d.Deploy(t.Context(), def, deploy.FromFiles); err != nil {
 		t.Fatal(err)
 	}
 	overwrite(t, path, "agent a2")

@@ -1,4 +1,4 @@
-package admin
+package deploy
 
 import (
 	"context"
@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/backoff"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -104,7 +105,7 @@ func (c *committed) down() Deployed {
 const settleMax = 30 * time.Second
 
 // follow takes up what the cluster keeps, and then has what changes taken up
-// until ctx ends.
+// until Close.
 func (d *Deployments) follow(ctx context.Context) error {
 	d.wake = make(chan struct{}, 1)
 	stop := d.registry.Watch(d.look)
@@ -124,20 +125,23 @@ func (d *Deployments) look() {
 	}
 }
 
-// retryMost is the longest pause before a definition that does not run is tried
-// again.
-const retryMost = 30 * time.Second
+// retry is the backoff for a definition that does not run.
+var retry = backoff.Policy{Min: time.Second, Max: 30 * time.Second}
 
-// keepUp runs as long as the process.
+// Close stops following the cluster. It is called after the node has stopped: until
+// then, a node that loses its lease must still stop its agents.
+func (d *Deployments) Close() { d.closing.Do(func() { close(d.closed) }) }
+
+// keepUp runs until Close.
 func (d *Deployments) keepUp(ctx context.Context) {
-	pause := time.Second
+	attempt := 0
 	for {
 		var again <-chan time.Time
 		if d.some(func(c *committed) bool { return c.err != nil }) {
-			again = time.After(pause)
-			pause = min(2*pause, retryMost)
+			again = time.After(retry.Delay(attempt))
+			attempt++
 		} else {
-			pause = time.Second
+			attempt = 0
 		}
 		if d.some(func(c *committed) bool { return len(c.share.Ending) > 0 }) {
 			again = time.After(endingLook)
@@ -145,6 +149,8 @@ func (d *Deployments) keepUp(ctx context.Context) {
 		select {
 		case <-d.wake:
 		case <-again:
+		case <-d.closed:
+			return
 		}
 		if err := d.adopt(ctx); errors.Is(err, ErrDraining) {
 			return
