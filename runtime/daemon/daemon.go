@@ -1,0 +1,257 @@
+// Package daemon runs a complete node inside a Go program, as sluice serve does: the
+// store, the broker, the agents, the admin API, watched topology files, and a graceful
+// stop. See docs/embedding.md.
+//
+// After an unclean stop the store is first opened in a child process, because some
+// damage crashes Badger in a way that cannot be recovered from. The child is the
+// program's own executable. It ends while this package is initialised, so it never
+// runs main or any package that imports this one.
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/runtime/node"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// How long a failed start may drain, and how long API requests may outlast the node.
+const (
+	abortTimeout    = 5 * time.Second
+	apiCloseTimeout = 2 * time.Second
+)
+
+// Daemon is a running node with its admin API and its deployments.
+type Daemon struct {
+	o       Options
+	defs    []deploy.Definition
+	load    deploy.Loader
+	started time.Time
+	out     progress
+
+	node    *node.Node
+	deploys *deploy.Deployments
+	server  *admin.Server
+	monitor *admin.FlumeMonitor // nil without flume.monitoring.type
+
+	// failed ends with the first fatal error as its cause.
+	failed context.Context
+	fail   context.CancelCauseFunc
+
+	stopWatching context.CancelFunc
+	watcherDone  <-chan struct{} // nil until the start is complete
+
+	stopOnce sync.Once
+	stopErr  error
+	done     chan struct{}
+}
+
+// Start returns when the node listens and runs its topologies. A cluster node first
+// waits for a quorum. ctx bounds only the start; the caller must call Stop. An error in
+// the options or in a topology matches [deploy.ErrBadConfig].
+func Start(ctx context.Context, o Options) (*Daemon, error) {
+	d, err := open(o)
+	if err != nil {
+		return nil, err
+	}
+	if err := d.start(ctx); err != nil {
+		return nil, d.abort(err)
+	}
+	d.ready()
+	return d, nil
+}
+
+// Node returns the node, for its Kafka address and its actors. Stop it through the daemon.
+func (d *Daemon) Node() *node.Node { return d.node }
+
+// Deployments deploys, reloads and lists topologies, as the admin API does.
+func (d *Daemon) Deployments() *deploy.Deployments { return d.deploys }
+
+// Status returns what GET /api/v1/status does. Its Ready method answers as /readyz.
+func (d *Daemon) Status() admin.Status {
+	status := d.node.Status()
+	status.Deployed, status.Addresses = d.deploys.List(), d.server.Addresses()
+	return status
+}
+
+// Done is closed when the daemon has stopped: after Stop, or by itself after a fatal
+// error such as a failed fsync. Stop then returns that error.
+func (d *Daemon) Done() <-chan struct{} { return d.done }
+
+// Stop stops the sources, lets the sinks deliver until ctx ends, and closes the store
+// and the listeners. Events left in durable channels stay on disk. Later calls wait for
+// the first and return its result.
+func (d *Daemon) Stop(ctx context.Context) error {
+	d.stopOnce.Do(func() {
+		defer close(d.done)
+		ctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		defer context.AfterFunc(d.failed, cancel)()
+		d.stopErr = d.stop(ctx)
+		if cause := context.Cause(d.failed); cause != nil && !errors.Is(d.stopErr, cause) {
+			d.stopErr = errors.Join(cause, d.stopErr)
+		}
+	})
+	return d.stopErr
+}
+
+// stop closes the API last, so that it reports the drain until the end.
+func (d *Daemon) stop(ctx context.Context) error {
+	d.stopWatching()
+	errs := []error{d.node.Stop(ctx)}
+	d.deploys.Close()
+	if d.watcherDone != nil {
+		<-d.watcherDone
+	}
+	soon, cancel := context.WithTimeout(context.Background(), apiCloseTimeout)
+	defer cancel()
+	if d.monitor != nil {
+		errs = append(errs, d.monitor.Close(soon))
+	}
+	return errors.Join(append(errs, d.server.Close(soon))...)
+}
+
+// open checks the options and opens the store. Nothing listens for clients yet.
+func open(o Options) (*Daemon, error) {
+	d := &Daemon{o: o.withDefaults(), started: time.Now(), stopWatching: func() {}, done: make(chan struct{})}
+	d.out = progress{d.o.Progress, d.o.Log}
+	if err := d.configure(); err != nil {
+		return nil, badConfig{err}
+	}
+	c := d.o.Config
+	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
+		return nil, fmt.Errorf("--data: %w", err)
+	}
+	d.failed, d.fail = context.WithCancelCause(context.Background())
+	options := node.Options{Config: c, Version: d.o.Version, Log: d.o.Log}
+	if !d.o.Standalone { // the node's default exits
+		options.Fatal = d.fatal
+	}
+	var err error
+	if d.node, err = node.Open(options); err != nil {
+		return nil, portTaken(err, "--cluster")
+	}
+	dir := ""
+	if !d.o.Ephemeral {
+		dir = filepath.Join(c.Dir, "deployed")
+	}
+	d.deploys = deploy.NewDeployments(observedNode{d.node, d.o.OnDeploy}, d.load, dir, d.o.Log)
+	d.server = admin.New(admin.Options{
+		Node: d.node, Deployments: d.deploys, Log: d.o.Log, Insecure: c.InsecurePublic, Hosts: httpHosts(c), Backup: d.node.Backup,
+	})
+	return d, nil
+}
+
+// configure finds the mistakes that need no store, before anything is created.
+func (d *Daemon) configure() (err error) {
+	c := &d.o.Config
+	if c.Dir == "" {
+		return errors.New("no data directory: set Options.Config.Dir")
+	}
+	if c.Dir, err = filepath.Abs(c.Dir); err != nil {
+		return err
+	}
+	if err := checkBinds(*c); err != nil {
+		return err
+	}
+	d.load = loader{allowExec: c.AllowExec}.load
+	if d.defs, err = d.o.definitions(); err != nil {
+		return err
+	}
+	if d.o.Standalone {
+		c.Memory = limitMemory(c.Memory)
+	}
+	return nil
+}
+
+func (d *Daemon) fatal(err error) {
+	d.o.Log.Error("fatal error, stopping the node; acknowledged data is on disk", "err", err)
+	d.fail(err)
+}
+
+// start opens the listeners and deploys the topologies.
+func (d *Daemon) start(ctx context.Context) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(d.failed, cancel)()
+	first, second := d.serveKafka, d.serveAPI
+	if d.o.Config.Cluster.On() {
+		first, second = second, first // the API reports which nodes this one waits for
+	}
+	for _, step := range []func(context.Context) error{first, second, d.deployAll} {
+		if err := step(ctx); err != nil {
+			return err
+		}
+	}
+	return context.Cause(d.failed)
+}
+
+// deployAll deploys the definitions, then what was deployed over the API before.
+func (d *Daemon) deployAll(ctx context.Context) error {
+	for _, def := range d.defs {
+		_, faults, err := d.deploys.Deploy(ctx, def, deploy.FromFiles)
+		if err != nil {
+			return err
+		}
+		d.out.faults(faults, def)
+	}
+	if !d.o.Ephemeral {
+		if err := d.deploys.Restore(ctx); err != nil {
+			d.out.warn("some stored topologies did not start: %v", err)
+		}
+	}
+	return nil
+}
+
+// ready completes a start: it watches the files and for a fatal error, and announces the node.
+func (d *Daemon) ready() {
+	ctx, cancel := context.WithCancel(context.Background())
+	done := make(chan struct{})
+	d.stopWatching, d.watcherDone = cancel, done
+	go func() {
+		defer close(done)
+		if d.o.PollInterval > 0 {
+			d.deploys.Watch(ctx, d.o.PollInterval)
+		}
+	}()
+	context.AfterFunc(d.failed, func() { _ = d.Stop(d.failed) }) // the owner's Stop returns the error
+	if d.o.OnReady != nil {
+		d.o.OnReady(d)
+	}
+	d.out.ready(d.Status(), time.Since(d.started))
+}
+
+// abort undoes a start that failed with err.
+func (d *Daemon) abort(err error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), abortTimeout)
+	defer cancel()
+	switch stopErr := d.Stop(ctx); {
+	case d.failed.Err() != nil:
+		return stopErr // err is only a consequence
+	case stopErr != nil:
+		return fmt.Errorf("%w (and stopping: %v)", err, stopErr)
+	}
+	return err
+}
+
+// observedNode reports successful deployments to Options.OnDeploy.
+type observedNode struct {
+	deploy.Node
+	onDeploy func(*topologies.Topology)
+}
+
+func (n observedNode) Deploy(ctx context.Context, t *topologies.Topology) (topologies.Plan, error) {
+	plan, err := n.Node.Deploy(ctx, t)
+	if err == nil && n.onDeploy != nil {
+		n.onDeploy(t)
+	}
+	return plan, err
+}

@@ -1,0 +1,135 @@
+package daemon
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/config"
+)
+
+// checkBinds refuses addresses that others can reach and that nothing guards.
+func checkBinds(c config.Node) error {
+	var addrs [][2]string // flag, HOST:PORT
+	if c.HTTP != "" {
+		addrs = append(addrs, [2]string{"--http", c.HTTP})
+	}
+	kafka, err := c.Kafka.Listeners()
+	if err != nil {
+		return err
+	}
+	for _, l := range kafka {
+		addrs = append(addrs, [2]string{"--kafka", l.Listen})
+	}
+	if c.Cluster.Listen != "" && !c.Cluster.Authenticated() {
+		if err := admin.CheckBind("--cluster", c.Cluster.Listen, c.InsecurePublic); err != nil {
+			return fmt.Errorf("%w; or have nodes prove who they are: --cluster-key, or --cluster-cert, --cluster-cert-key and --cluster-ca", err)
+		}
+	}
+	for _, a := range addrs {
+		if err := admin.CheckBind(a[0], a[1], c.InsecurePublic); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// waitingTold is after how long a start says what it waits for, and how often it
+// looks whether that has changed.
+const waitingTold = 2 * time.Second
+
+// serveKafka waits until the node serves, and reports meanwhile what it waits for.
+func (d *Daemon) serveKafka(ctx context.Context) error {
+	served := make(chan error, 1)
+	go func() { served <- d.node.Serve(ctx) }()
+	tell := time.NewTicker(waitingTold)
+	defer tell.Stop()
+	for told := ""; ; {
+		select {
+		case err := <-served:
+			if addr := d.node.KafkaAddr(); err == nil && addr != "" {
+				d.server.Announce("kafka", addr)
+			}
+			if addr := d.node.ClusterAddr(); addr != "" {
+				d.server.Announce("cluster", addr)
+			}
+			return portTaken(err, "--kafka")
+		case <-tell.C:
+			if why := d.node.Status().Waiting; why != "" && why != told {
+				d.out.warn("waiting: %s", why)
+				told = why
+			}
+		}
+	}
+}
+
+func (d *Daemon) serveAPI(context.Context) error {
+	if err := d.server.ListenUnix(d.o.Config.Dir); err != nil {
+		return err
+	}
+	if d.o.Config.HTTP != "" {
+		if _, err := d.server.ListenTCP(d.o.Config.HTTP); err != nil {
+			return portTaken(err, "--http")
+		}
+	}
+	return d.serveFlumeMonitoring()
+}
+
+func (d *Daemon) serveFlumeMonitoring() error {
+	p := d.o.Properties
+	typ := p["flume.monitoring.type"]
+	if typ == "" {
+		return nil
+	}
+	addr := net.JoinHostPort(cmp.Or(p["flume.monitoring.host"], "127.0.0.1"), cmp.Or(p["flume.monitoring.port"], strconv.Itoa(admin.FlumePort)))
+	if err := admin.CheckBind("flume.monitoring", addr, true); err != nil {
+		return badConfig{err}
+	}
+	if admin.CheckBind("flume.monitoring", addr, false) != nil {
+		d.out.warn("flume.monitoring on %s can be read from other machines, without a password", addr)
+	}
+	m, err := admin.ListenFlume(addr, typ, d.node.Status, d.o.Log)
+	if err != nil {
+		return portTaken(err, "-Dflume.monitoring.port")
+	}
+	d.monitor = m
+	d.server.Announce("flume", m.Addr.String())
+	return nil
+}
+
+// portTaken adds to an error about a port in use what to do.
+func portTaken(err error, flag string) error {
+	if !errors.Is(err, syscall.EADDRINUSE) {
+		return err
+	}
+	return fmt.Errorf("%w; name another with %s, or 0 for any free one", err, flag)
+}
+
+// httpHosts lists the host names under which the admin API answers: the node's, the
+// machine's, those that the node listens on or advertises, and --http-hosts.
+func httpHosts(c config.Node) []string {
+	hosts := append([]string{c.Name}, c.HTTPHosts...)
+	if name, err := os.Hostname(); err == nil {
+		short, _, _ := strings.Cut(name, ".")
+		hosts = append(hosts, name, short)
+	}
+	addrs := []string{c.HTTP, c.Cluster.Advertise}
+	listeners, _ := c.Kafka.Listeners() // checked when the settings were read
+	for _, l := range listeners {
+		addrs = append(addrs, l.Advertise)
+	}
+	for _, addr := range addrs {
+		if host, _, err := net.SplitHostPort(addr); err == nil && host != "" {
+			hosts = append(hosts, host)
+		}
+	}
+	return hosts
+}

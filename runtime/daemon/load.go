@@ -1,0 +1,82 @@
+package daemon
+
+import (
+	"slices"
+
+	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/load"
+	"github.com/sluicehq/sluice/topologies/tlsprops"
+)
+
+// LoadOptions say how Load judges a definition.
+type LoadOptions struct {
+	// AllowExec is config.Node.AllowExec. With it, config filters run their commands
+	// while the definition is read.
+	AllowExec bool
+	// Inspect reports a component that runs a command as a note, whatever AllowExec
+	// says. It is for a topology that is only examined here.
+	Inspect bool
+}
+
+// Load reads and validates a definition as a daemon does, without starting anything.
+// The topology must not be run if [topologies.Failed] holds for the faults.
+func Load(def deploy.Definition, o LoadOptions) (*topologies.Topology, []topologies.Fault) {
+	return loader{allowExec: o.AllowExec, inspect: o.Inspect}.load(def)
+}
+
+type loader struct {
+	allowExec, inspect bool
+}
+
+func (l loader) load(d deploy.Definition) (*topologies.Topology, []topologies.Fault) {
+	files, options := d.Inputs(l.allowExec)
+	t, faults, err := load.Read(files, load.Options{Options: options})
+	if err != nil {
+		return nil, []topologies.Fault{{Code: "SL0100", Message: err.Error()}}
+	}
+	tlsprops.AddSystem(t, d.Properties)
+	faults = append(faults, agent.Check(t, faults)...)
+	topologies.SortFaults(faults)
+	if !l.inspect {
+		faults = l.judgeCommands(faults)
+	}
+	if d.Name != "" {
+		t.Name = d.Name
+	}
+	if d.Agent == "" {
+		return t, faults
+	}
+	return only(d.Agent, t, faults)
+}
+
+// runsCommand is the code of the note that a source runs a command.
+const runsCommand = "SL0333"
+
+// judgeCommands drops those notes where commands are allowed, and else makes them errors.
+func (l loader) judgeCommands(faults []topologies.Fault) []topologies.Fault {
+	faults = slices.DeleteFunc(faults, func(f topologies.Fault) bool { return l.allowExec && f.Code == runsCommand })
+	for i := range faults {
+		if faults[i].Code == runsCommand {
+			faults[i].Severity = topologies.Error
+		}
+	}
+	return faults
+}
+
+// only is the agent called name of t, with the faults that concern it.
+func only(name string, t *topologies.Topology, faults []topologies.Fault) (*topologies.Topology, []topologies.Fault) {
+	var concern []topologies.Fault
+	for _, f := range faults {
+		if f.Agent == "" || f.Agent == name {
+			concern = append(concern, f)
+		}
+	}
+	a, ok := t.Agent(name)
+	if !ok {
+		return nil, concern
+	}
+	t.Agents = []topologies.Agent{*a}
+	return t, concern
+}

@@ -1,0 +1,91 @@
+package daemon
+
+import (
+	"cmp"
+	"io"
+	"log/slog"
+	"time"
+
+	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// Options configure a daemon. Only Config is required.
+type Options struct {
+	// Config holds the node's settings. Start from [config.Default] or [config.Read],
+	// and set Dir.
+	Config config.Node
+	// Files are flume.conf or YAML files, or directories of them. Each is deployed at
+	// the start as one topology, and redeployed when it changes.
+	Files []string
+	// Definitions are deployed like Files. They can carry their text, select one agent
+	// and set properties. Those with Paths are watched.
+	Definitions []deploy.Definition
+	// PollInterval is how often files are checked for changes that the file system
+	// does not report. Zero means 30 seconds; a negative value turns watching off.
+	PollInterval time.Duration
+	// Properties are Java system properties (-Dkey=value): ${sys:key} in Files, and
+	// flume.monitoring.* for Flume's monitoring port.
+	Properties map[string]string
+	// Ephemeral forgets at a restart what was deployed over the API, and starts the
+	// broker only if Config.Kafka asks for one, as sluice agent does.
+	Ephemeral bool
+
+	// Standalone hands the process to the daemon. It then sets Go's memory limit from
+	// Config.Memory and exits with code 74 on a fatal error, and Run handles signals
+	// and notifies systemd. Without it the daemon touches none of these.
+	Standalone bool
+
+	// Version is what the API and the metrics report as the node's version.
+	Version string
+	// Log receives the node's log. Nil means slog.Default().
+	Log *slog.Logger
+	// Progress receives the lines that sluice serve prints while it starts and stops.
+	// With nil, warnings among them go to Log.
+	Progress io.Writer
+
+	// OnReady is called once, when all listeners are open and Files are deployed.
+	OnReady func(*Daemon)
+	// OnDeploy is called with each topology that this node starts or changes on its
+	// own, rather than as its share of a cluster-wide deployment.
+	OnDeploy func(*topologies.Topology)
+}
+
+const defaultPollInterval = 30 * time.Second
+
+func (o Options) withDefaults() Options {
+	o.Log = cmp.Or(o.Log, slog.Default())
+	o.PollInterval = cmp.Or(o.PollInterval, defaultPollInterval)
+	if !o.Ephemeral {
+		o.Config.Kafka.Always = true // the broker's controller stores the deployments
+	}
+	return o
+}
+
+// definitions reads Files, and appends Definitions.
+func (o Options) definitions() ([]deploy.Definition, error) {
+	var defs []deploy.Definition
+	for _, path := range o.Files {
+		def, err := deploy.ReadDefinition(deploy.Definition{Properties: o.Properties}, path)
+		if err != nil {
+			return nil, err
+		}
+		defs = append(defs, def)
+	}
+	for _, def := range o.Definitions {
+		if len(def.Files) == 0 && len(def.Paths) > 0 {
+			var err error
+			if def, err = deploy.ReadDefinition(def, def.Paths...); err != nil {
+				return nil, err
+			}
+		}
+		defs = append(defs, def)
+	}
+	return defs, nil
+}
+
+// badConfig marks an error as deploy.ErrBadConfig without changing its text.
+type badConfig struct{ error }
+
+func (e badConfig) Unwrap() []error { return []error{e.error, deploy.ErrBadConfig} }

@@ -1,0 +1,116 @@
+package daemon
+
+import (
+	"fmt"
+	"io"
+	"log/slog"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// progress writes what a person sees while a daemon starts and stops. Write errors are
+// ignored: a node keeps running when nobody reads its output.
+type progress struct {
+	w   io.Writer // may be nil
+	log *slog.Logger
+}
+
+func (p progress) say(format string, args ...any) {
+	if p.w != nil {
+		_, _ = fmt.Fprintf(p.w, format+"\n", args...)
+	}
+}
+
+// warn is say for lines that must be seen: without a writer they are logged.
+func (p progress) warn(format string, args ...any) {
+	if p.w == nil {
+		p.log.Warn(fmt.Sprintf(format, args...))
+	}
+	p.say(format, args...)
+}
+
+// faults reports what is wrong with a definition that runs nevertheless. Notes are
+// only counted.
+func (p progress) faults(faults []topologies.Fault, def deploy.Definition) {
+	wrong := slices.DeleteFunc(slices.Clone(faults), func(f topologies.Fault) bool { return f.Severity == topologies.Note })
+	if p.w == nil {
+		for _, f := range wrong {
+			p.log.Warn("problem in a topology", "topology", def.Name, "problem", f.String())
+		}
+		return
+	}
+	_ = topologies.RenderFaults(p.w, wrong, def.Source)
+	if notes := len(faults) - len(wrong); notes > 0 {
+		p.say("%s on what works otherwise than in Flume: sluice validate %s", plural(int64(notes), "note"), strings.Join(def.Paths, " "))
+	}
+}
+
+func (p progress) ready(status admin.Status, took time.Duration) {
+	var agents []string
+	for _, a := range status.Agents {
+		channels := slices.DeleteFunc(slices.Clone(a.Channels), func(c agent.ChannelStatus) bool { return c.State == agent.Stopped })
+		agents = append(agents, fmt.Sprintf("%s (%d sources, %d channels, %d sinks)", a.Name, len(a.Sources), len(channels), len(a.Sinks)))
+	}
+	what := "nothing is deployed yet"
+	if len(agents) > 0 {
+		what = "agent " + strings.Join(agents, ", ")
+	}
+	p.say("ready in %d ms: %s", took.Milliseconds(), what)
+	for _, r := range status.Reasons() {
+		if r.Blocks && strings.HasPrefix(r.Part, "agent/") {
+			p.warn("but not working yet: %s: %s", r.Part, firstLine(r.Reason))
+		}
+	}
+	if a := status.Addresses["kafka"]; a != "" {
+		p.say("Kafka clients connect to %s", a)
+	}
+	if a := status.Addresses["http"]; a != "" {
+		p.say("API and metrics on http://%s/", a)
+	}
+	if a := status.Addresses["flume"]; a != "" {
+		p.say("Flume's counters on http://%s/", a)
+	}
+}
+
+// backlog says what the channels still hold: "312 events held in c1".
+func backlog(status admin.Status) string {
+	var n int64
+	var where []string
+	for _, a := range status.Agents {
+		for _, c := range a.Channels {
+			if c.Size > 0 {
+				n += c.Size
+				where = append(where, c.Name)
+			}
+		}
+	}
+	if n == 0 {
+		return "no events held"
+	}
+	return fmt.Sprintf("%s held in %s", plural(n, "event"), strings.Join(where, ", "))
+}
+
+func plural(n int64, word string) string {
+	if n != 1 {
+		word += "s"
+	}
+	return fmt.Sprintf("%d %s", n, word)
+}
+
+// firstLine returns the first line of s, quoted if a terminal might interpret it.
+func firstLine(s string) string {
+	line, _, _ := strings.Cut(s, "\n")
+	if !utf8.ValidString(line) || strings.ContainsFunc(line, func(r rune) bool { return !unicode.IsGraphic(r) }) {
+		return strconv.Quote(line)
+	}
+	return line
+}

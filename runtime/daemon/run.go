@@ -1,0 +1,165 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+)
+
+// ErrInterrupted is what a Standalone Run returns after SIGINT, or after a second
+// signal cut the drain short. Shells expect exit code 130 then.
+var ErrInterrupted = errors.New("interrupted")
+
+const (
+	// repeatWindow is how long further signals count as the same request to stop:
+	// timeout(1), for instance, signals a process and then its group.
+	repeatWindow = 500 * time.Millisecond
+	// forcedStopTimeout is how long an immediate stop may take to be orderly.
+	forcedStopTimeout = time.Second
+)
+
+// Run starts a daemon, runs it until ctx ends or a fatal error occurs, and stops it,
+// draining for at most Config.Drain. It returns nil after a clean stop.
+//
+// With Options.Standalone, SIGTERM and SIGINT stop it too, a second signal stops it
+// without draining, and SIGHUP reloads the files.
+func Run(ctx context.Context, o Options) error {
+	r := runner{}
+	starting, started := context.WithCancel(ctx)
+	defer started()
+	if o.Standalone {
+		r.signals = make(chan os.Signal, 4)
+		signal.Notify(r.signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+		defer signal.Stop(r.signals)
+		surviveClosedOutput()
+		starting, started = signal.NotifyContext(starting, os.Interrupt, syscall.SIGTERM)
+		defer started()
+	}
+	var err error
+	if r.Daemon, err = open(o); err != nil {
+		return err
+	}
+	err = r.start(starting)
+	if starting.Err() != nil {
+		r.out.say("told to stop before it was ready")
+		return r.drain(r.awaitStop(ctx, func() {}), time.Now())
+	}
+	if err != nil {
+		return r.abort(err)
+	}
+	started()
+	r.ready()
+	r.notify("READY=1")
+	return r.run(ctx)
+}
+
+// runner turns a context and signals into the stop of a daemon.
+type runner struct {
+	*Daemon
+	signals chan os.Signal // nil unless Standalone
+}
+
+func (r runner) run(ctx context.Context) error {
+	why := r.awaitStop(ctx, func() {
+		r.out.say("reading the files again")
+		r.deploys.ReloadAll(context.WithoutCancel(ctx))
+	})
+	select {
+	case <-r.done:
+		return r.stopErr
+	default:
+	}
+	r.out.say("draining: sources stop, sinks deliver; %s%s", backlog(r.node.Status()), r.forceHint())
+	return r.drain(why, time.Now())
+}
+
+// awaitStop returns the signal that asks for a stop, or nil if ctx or the daemon ends.
+func (r runner) awaitStop(ctx context.Context, reload func()) os.Signal {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-r.done:
+			return nil
+		case s := <-r.signals:
+			if s != syscall.SIGHUP {
+				return s
+			}
+			reload()
+		}
+	}
+}
+
+// drain stops the daemon, which was asked to at the given time, and reports progress.
+func (r runner) drain(why os.Signal, asked time.Time) error {
+	r.notify("STOPPING=1")
+	ctx, force := context.WithCancel(context.Background())
+	defer force()
+	timedOut := make(chan bool, 1)
+	go func() { timedOut <- r.stopAfterReload(ctx) }()
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	var giveUp <-chan time.Time
+	for {
+		select {
+		case late := <-timedOut:
+			r.stopped(asked, late)
+			if giveUp != nil || why == os.Interrupt {
+				return errors.Join(ErrInterrupted, r.stopErr)
+			}
+			return r.stopErr
+		case <-giveUp:
+			r.stopped(asked, false)
+			return ErrInterrupted
+		case <-tick.C:
+			r.out.say("draining: %s%s", backlog(r.node.Status()), r.forceHint())
+		case s := <-r.signals:
+			if giveUp == nil && s != syscall.SIGHUP && time.Since(asked) >= repeatWindow {
+				r.out.say("stopping before everything is delivered; what durable channels hold stays on disk")
+				force()
+				giveUp = time.After(forcedStopTimeout)
+			}
+		}
+	}
+}
+
+// stopAfterReload lets a reload finish first, so that it does not use up Config.Drain.
+// It reports whether the drain timed out.
+func (r runner) stopAfterReload(ctx context.Context) bool {
+	r.stopWatching()
+	if r.watcherDone != nil {
+		select {
+		case <-r.watcherDone:
+		case <-ctx.Done():
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.o.Config.Drain)
+	defer cancel()
+	_ = r.Stop(ctx) // kept in stopErr
+	return errors.Is(ctx.Err(), context.DeadlineExceeded)
+}
+
+func (r runner) stopped(asked time.Time, timedOut bool) {
+	took := time.Since(asked).Milliseconds()
+	if timedOut {
+		r.out.warn("stopped after %d ms, with events left after %s (--drain); what durable channels hold stays on disk", took, r.o.Config.Drain)
+		return
+	}
+	r.out.say("stopped after %d ms", took)
+}
+
+func (r runner) forceHint() string {
+	if r.signals == nil {
+		return ""
+	}
+	return "; again to stop now"
+}
+
+func (r runner) notify(state string) {
+	if r.o.Standalone {
+		notifySystemd(state)
+	}
+}

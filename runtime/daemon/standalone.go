@@ -1,0 +1,49 @@
+package daemon
+
+import (
+	"io"
+	"net"
+	"os"
+	"os/signal"
+	"runtime/debug"
+	"syscall"
+
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/config"
+)
+
+// limitMemory fits the Go runtime to the node's memory, and returns m with its
+// defaults. These are settings of the process, so the node leaves them to its
+// program.
+func limitMemory(m config.Memory) config.Memory {
+	m = m.WithDefaults()
+	record.LimitIdleBuffers(m.Budget / 4)
+	if m.Limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
+		// The rest is for what Go does not count: mapped files, sockets, page cache.
+		debug.SetMemoryLimit(m.Limit / 4 * 3)
+	}
+	return m
+}
+
+// surviveClosedOutput keeps the process running when the reader of its output exits.
+func surviveClosedOutput() {
+	// An ignored signal would be ignored by the commands of sources, too.
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+}
+
+// notifySystemd tells a service manager of type notify how the process does.
+func notifySystemd(state string) {
+	path := os.Getenv("NOTIFY_SOCKET")
+	if path == "" {
+		return
+	}
+	if path[0] == '@' {
+		path = "\x00" + path[1:]
+	}
+	c, err := net.DialUnix("unixgram", nil, &net.UnixAddr{Name: path, Net: "unixgram"})
+	if err != nil {
+		return
+	}
+	_, _ = io.WriteString(c, state) // systemd times out and says so
+	_ = c.Close()
+}
