@@ -26,6 +26,8 @@ func socketsOf(c *Component) (sockets []socket) {
 	}
 	if _, ok := c.Kind.Property("bind"); ok {
 		one.host = c.Settings.String("bind")
+	} else if c.Kind.Factory != nil {
+		return nil // a custom source may connect to its port
 	} else {
 		one.host = c.Settings.String("host")
 	}
@@ -96,7 +98,7 @@ func (v *validator) places(category kinds.Category, c *Component) {
 		}
 		text, why, hint := strings.TrimSpace(value.Text), "", ""
 		switch {
-		case name == "bind" || name == "host" || name == "hostname":
+		case name == "bind" || c.Kind.Factory == nil && (name == "host" || name == "hostname"):
 			if text != "" && !isHost(text) {
 				why, hint = "is not a host name or IP address", "write the host alone, without port, scheme or comment"
 			}

@@ -193,9 +193,15 @@ func stamps(s *Component) bool {
 	if s.Kind.Name == "syslogtcp" || s.Kind.Name == "syslogudp" || s.Kind.Name == "http" {
 		return true // from the message or its sender
 	}
+	if s.Kind.Factory != nil {
+		return true // custom kinds may set any header
+	}
 	for _, part := range Parts(s.Kind, s.Settings.Values()) {
 		if part.Kind == nil {
 			continue
+		}
+		if part.Kind.Factory != nil {
+			return true
 		}
 		switch part.Kind.Name {
 		case "timestamp", "regex_extractor", "static":

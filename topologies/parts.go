@@ -31,14 +31,14 @@ func Parts(k *kinds.Kind, values map[string]Value) []Part {
 		}
 		list, rest, ok := strings.Cut(p.Name, ".<")
 		if !ok {
-			if part := partOf(p, p.Name, values); part.Type != "" {
+			if part := partOf(k.Set(), p, p.Name, values); part.Type != "" {
 				out = append(out, part)
 			}
 			continue
 		}
 		_, rest, _ = strings.Cut(rest, ">")
 		for _, name := range listed(values, list) {
-			out = append(out, partOf(p, list+"."+name+rest, values))
+			out = append(out, partOf(k.Set(), p, list+"."+name+rest, values))
 		}
 	}
 	share(out, values)
@@ -55,7 +55,7 @@ func listed(values map[string]Value, list string) []string {
 	})
 }
 
-func partOf(p *kinds.Property, name string, values map[string]Value) Part {
+func partOf(set *kinds.Set, p *kinds.Property, name string, values map[string]Value) Part {
 	part := Part{Property: p, Name: name, Type: p.Default, Prefix: name + ".", Values: map[string]Value{}}
 	if base, ok := strings.CutSuffix(name, ".type"); ok {
 		part.Prefix = base + "."
@@ -63,7 +63,7 @@ func partOf(p *kinds.Property, name string, values map[string]Value) Part {
 	if v, ok := values[name]; ok {
 		part.Type = v.Text
 	}
-	part.Kind, _ = kinds.Lookup(p.Category, part.Type)
+	part.Kind, _ = set.Lookup(p.Category, part.Type)
 	return part
 }
 

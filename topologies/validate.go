@@ -337,7 +337,7 @@ func (v *validator) groups(a *Agent) {
 			v.add("SL0122", Error, g.Pos, len(g.Name), "%s has no sink", who)
 		case g.Processor == nil && g.Settings.Has("processor.type"):
 			typ, _ := g.Settings.Value("processor.type")
-			v.atValue("SL0125", Error, typ, "%s: there is no processor %q", who, typ.Shown()).Hint = nearestKind(kinds.Processor, typ.Text)
+			v.atValue("SL0125", Error, typ, "%s: there is no processor %q", who, typ.Shown()).Hint = nearestKind(nil, kinds.Processor, typ.Text)
 		case g.Processor == nil:
 			v.add("SL0124", Error, g.Pos, len(g.Name), "%s has no processor.type", who).Hint = "one of: default failover load_balance"
 		case g.Processor.Name == "load_balance" && known < 2:
@@ -391,9 +391,9 @@ func (v *validator) processor(g *Group, who string) {
 }
 
 // nearestKind is a hint with the kind that typ was likely meant to be.
-func nearestKind(category kinds.Category, typ string) string {
+func nearestKind(set *kinds.Set, category kinds.Category, typ string) string {
 	var words, all []string
-	for _, k := range kinds.All(category) {
+	for _, k := range set.All(category) {
 		if k.Support == kinds.Missing {
 			continue
 		}

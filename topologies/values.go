@@ -30,7 +30,7 @@ func (v *validator) values(who string, c *Component, kind *kinds.Kind, values ma
 		}
 	}
 	for _, part := range Parts(kind, values) {
-		v.part(who, c, part, values)
+		v.part(who, c, kind.Set(), part, values)
 	}
 }
 
@@ -73,11 +73,14 @@ func whose(c *Component, values map[string]Value) Pos {
 }
 
 func lowerFirst(sentence string) string {
+	if sentence == "" { // a custom kind need not explain its properties
+		return ""
+	}
 	return strings.ToLower(sentence[:1]) + strings.TrimSuffix(sentence[1:], ".")
 }
 
 // part looks at a selector, an interceptor or the like.
-func (v *validator) part(who string, c *Component, part Part, values map[string]Value) {
+func (v *validator) part(who string, c *Component, set *kinds.Set, part Part, values map[string]Value) {
 	value, there := values[part.Name]
 	category := part.Property.Category
 	switch {
@@ -87,7 +90,7 @@ func (v *validator) part(who string, c *Component, part Part, values map[string]
 			Hint = "add " + part.Name
 	case part.Kind == nil && there:
 		f := v.atValue("SL0125", Error, value, "%s: there is no %s %q", who, category, value.Shown())
-		f.Hint = nearestKind(category, part.Type)
+		f.Hint = nearestKind(set, category, part.Type)
 	case part.Kind == nil:
 	case part.Kind.Support == kinds.Missing:
 		v.atValue("SL0126", Error, value, "%s: sluice has no %s %q", who, category, part.Kind.Name).Hint = part.Kind.Note

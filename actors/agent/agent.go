@@ -208,12 +208,12 @@ func check(a *topologies.Agent) error {
 		errs = append(errs, fmt.Errorf("%s: %s %s: type %q cannot run", c.Pos, what, c.Name, name))
 	}
 	for _, c := range a.Sources {
-		if c.Kind == nil || !source.Known(c.Kind.Name) {
+		if c.Kind == nil || c.Kind.Factory == nil && !source.Known(c.Kind.Name) {
 			refuse(c, "source")
 		}
 	}
 	for _, c := range a.Sinks {
-		if c.Kind == nil || !sink.Known(c.Kind.Name) {
+		if c.Kind == nil || c.Kind.Factory == nil && !sink.Known(c.Kind.Name) {
 			refuse(c, "sink")
 		}
 	}

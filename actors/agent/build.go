@@ -282,8 +282,8 @@ func (g *Agent) sourceSpec(next *topologies.Agent, c *topologies.Component) *sou
 		Agent: g.name, Name: c.Name, Settings: c.Settings, Compat: next.Compat, AllowExec: g.env.AllowExec, Inside: g.env.Inside,
 		Dir: filepath.Join(g.env.Dir, "agents", g.name, c.Name),
 		// A request or call has one answer, and netcat tries a refused batch again line
-		// by line: none may be stored in part.
-		Whole: slices.Contains([]string{"avro", "http", "netcat", "thrift"}, c.Kind.Name),
+		// by line: none may be stored in part. A custom kind is promised the same.
+		Whole: c.Kind.Factory != nil || slices.Contains([]string{"avro", "http", "netcat", "thrift"}, c.Kind.Name),
 		Store: g.env.Store, Tree: g.env.Tree,
 		Log: g.env.Log.With("agent", g.name, "source", c.Name),
 	}

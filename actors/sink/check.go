@@ -10,8 +10,7 @@ import (
 // Check says why a sink with these settings could never start. What else it finds
 // stands in the Failures of s.
 func Check(s topologies.Settings, compat bool) error {
-	kind := s.Kind()
-	if kind == nil || !Known(kind.Name) {
+	if makerOf(s.Kind()) == nil {
 		return nil
 	}
 	_, err := build(s, api.Env{Log: slog.New(slog.DiscardHandler), Compat: compat, Counters: new(Counters), ValidateOnly: true}, nil)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // makers lists every sink by the name of its kind in topologies/kinds.
@@ -33,9 +34,20 @@ func New(settings topologies.Settings, env Env) (Sink, error) {
 }
 
 func build(settings topologies.Settings, env api.Env, topics Topics) (Sink, error) {
-	kind := settings.Kind()
-	if kind == nil || makers[kind.Name] == nil {
+	factory := makerOf(settings.Kind())
+	if factory == nil {
 		return nil, fmt.Errorf("%s: no sink of this kind", settings.Name())
 	}
-	return makers[kind.Name](settings, env, topics)
+	return factory(settings, env, topics)
+}
+
+// makerOf returns the constructor of a built-in or custom kind, or nil.
+func makerOf(kind *kinds.Kind) maker {
+	if kind == nil {
+		return nil
+	}
+	if custom, ok := kind.Factory.(api.Factory); ok {
+		return plain(custom)
+	}
+	return makers[kind.Name]
 }

@@ -16,8 +16,7 @@ func Check(s topologies.Settings, channels []string, compat bool) []error {
 	if _, err := newSelector(s, channels, compat); err != nil {
 		errs = append(errs, err)
 	}
-	kind := s.Kind()
-	if kind == nil || makers[kind.Name] == nil {
+	if factoryOf(s.Kind()) == nil {
 		return errs
 	}
 	env := Env{Log: quiet, Compat: compat, AllowExec: true, Counters: new(Counters), ValidateOnly: true}

@@ -14,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/internal/syslog"
 	"github.com/sluicehq/sluice/actors/source/internal/taildir"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // makers lists every source by the name of its kind in topologies/kinds.
@@ -36,9 +37,20 @@ var makers = map[string]api.Factory{
 
 // New makes the source whose kind the settings are of.
 func New(settings topologies.Settings, env Env) (Source, error) {
-	kind := settings.Kind()
-	if kind == nil || makers[kind.Name] == nil {
+	factory := factoryOf(settings.Kind())
+	if factory == nil {
 		return nil, fmt.Errorf("%s: unknown source type", settings.Name())
 	}
-	return makers[kind.Name](settings, env)
+	return factory(settings, env)
+}
+
+// factoryOf returns the constructor of a built-in or custom kind, or nil.
+func factoryOf(kind *kinds.Kind) api.Factory {
+	if kind == nil {
+		return nil
+	}
+	if custom, ok := kind.Factory.(api.Factory); ok {
+		return custom
+	}
+	return makers[kind.Name]
 }

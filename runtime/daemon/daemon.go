@@ -162,7 +162,11 @@ func (d *Daemon) configure() (err error) {
 	if err := checkBinds(*c); err != nil {
 		return err
 	}
-	d.load = loader{allowExec: c.AllowExec}.load
+	set, err := newKindSet(d.o.Kinds)
+	if err != nil {
+		return err
+	}
+	d.load = loader{allowExec: c.AllowExec, kinds: set}.load
 	if d.defs, err = d.o.definitions(); err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
 	"github.com/sluicehq/sluice/topologies/load"
 	"github.com/sluicehq/sluice/topologies/tlsprops"
 )
@@ -18,23 +19,36 @@ type LoadOptions struct {
 	// Inspect reports a component that runs a command as a note, whatever AllowExec
 	// says. It is for a topology that is only examined here.
 	Inspect bool
+	// Kinds are as in Options.
+	Kinds []kinds.Kind
 }
 
 // Load reads and validates a definition as a daemon does, without starting anything.
 // The topology must not be run if [topologies.Failed] holds for the faults.
 func Load(def deploy.Definition, o LoadOptions) (*topologies.Topology, []topologies.Fault) {
-	return loader{allowExec: o.AllowExec, inspect: o.Inspect}.load(def)
+	set, err := newKindSet(o.Kinds)
+	if err != nil {
+		return unreadable(err)
+	}
+	return loader{allowExec: o.AllowExec, inspect: o.Inspect, kinds: set}.load(def)
+}
+
+func unreadable(err error) (*topologies.Topology, []topologies.Fault) {
+	return nil, []topologies.Fault{{Code: "SL0100", Message: err.Error()}}
 }
 
 type loader struct {
 	allowExec, inspect bool
+	// kinds is the same for all loads of a daemon: plans compare kinds by identity.
+	kinds *kinds.Set
 }
 
 func (l loader) load(d deploy.Definition) (*topologies.Topology, []topologies.Fault) {
 	files, options := d.Inputs(l.allowExec)
+	options.Kinds = l.kinds
 	t, faults, err := load.Read(files, load.Options{Options: options})
 	if err != nil {
-		return nil, []topologies.Fault{{Code: "SL0100", Message: err.Error()}}
+		return unreadable(err)
 	}
 	tlsprops.AddSystem(t, d.Properties)
 	faults = append(faults, agent.Check(t, faults)...)

@@ -9,6 +9,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // Options configure a daemon. Only Config is required.
@@ -22,6 +23,9 @@ type Options struct {
 	// Definitions are deployed like Files. They can carry their text, select one agent
 	// and set properties. Those with Paths are watched.
 	Definitions []deploy.Definition
+	// Kinds are this daemon's custom sources, sinks and interceptors; see [SourceKind].
+	// Give every node of a cluster the same.
+	Kinds []kinds.Kind
 	// PollInterval is how often files are checked for changes that the file system
 	// does not report. Zero means 30 seconds; a negative value turns watching off.
 	PollInterval time.Duration

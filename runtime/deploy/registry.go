@@ -310,13 +310,9 @@ func (d *Deployments) apart(s *Share) error {
 
 // run has the node run its share of a definition.
 func (d *Deployments) run(ctx context.Context, s *Share) error {
-	var def Definition
-	if err := json.Unmarshal([]byte(s.Text), &def); err != nil {
+	def, t, err := d.loadStored(s.Text)
+	if err != nil {
 		return err
-	}
-	t, faults := d.load(def)
-	if t == nil || !def.Lenient && topologies.Failed(faults, def.Agent) {
-		return &ConfigError{Faults: faults}
 	}
 	t.Name = s.Name
 	t.Expand(s.Scaled)
@@ -354,7 +350,7 @@ func (d *Deployments) commit(ctx context.Context, def Definition) (topologies.Pl
 	}
 	var text []byte
 	if err == nil {
-		text, err = json.Marshal(def)
+		text, err = encodeStored(def, t)
 	}
 	version := 0
 	if err == nil {

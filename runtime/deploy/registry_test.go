@@ -17,11 +17,11 @@ import (
 // registry has a node run one agent of each topology, and remembers what it did.
 type registry struct {
 	deploy.Registry // nothing here asks for the rest
-	shares         []deploy.Share
-	changed        func()
-	run            func(name string) error
-	lost           bool // the lease, since the last Yield
-	did            []string
+	shares          []deploy.Share
+	changed         func()
+	run             func(name string) error
+	lost            bool // the lease, since the last Yield
+	did             []string
 }
 
 func (r *registry) keep(name string, version int) {

@@ -168,7 +168,7 @@ var ofSource = []kinds.Category{kinds.Interceptor, kinds.Selector, kinds.Extract
 // configuration, or could run it.
 func (b *builder) kind(c *component, category kinds.Category, s *setting) (*kinds.Kind, bool) {
 	typ := s.value()
-	kind, ok := kinds.Lookup(category, typ)
+	kind, ok := b.o.Kinds.Lookup(category, typ)
 	if ok && kind.Support != kinds.Missing {
 		return kind, true
 	}
@@ -176,7 +176,7 @@ func (b *builder) kind(c *component, category kinds.Category, s *setting) (*kind
 		b.fault(b.a.name, "SL0126", topologies.Error, s.valueSpan(), fmt.Sprintf("%s: sluice has no %s %q", c.title(), category, typ), kind.Note, "run it")
 		return nil, false
 	}
-	message, hint := fmt.Sprintf("%s: there is no %s %q", c.title(), category, typ), nearestKind(category, typ)
+	message, hint := fmt.Sprintf("%s: there is no %s %q", c.title(), category, typ), nearestKind(b.o.Kinds, category, typ)
 	severity, flume := topologies.Error, "refuse the whole configuration, and exit with code 0"
 	if slices.Contains(ofSource, category) {
 		severity, flume = b.dropped(), "drop this source"
@@ -193,9 +193,9 @@ func (b *builder) kind(c *component, category kinds.Category, s *setting) (*kind
 
 // nearestKind is a hint with the kind that typ was likely meant to be; it also
 // knows names of another category.
-func nearestKind(category kinds.Category, typ string) string {
+func nearestKind(set *kinds.Set, category kinds.Category, typ string) string {
 	var names []string
-	for _, k := range kinds.All(category) {
+	for _, k := range set.All(category) {
 		names = append(names, k.Name, k.Class)
 		names = append(names, k.Aliases...)
 	}
@@ -203,7 +203,7 @@ func nearestKind(category kinds.Category, typ string) string {
 		return hint
 	}
 	for _, other := range []kinds.Category{kinds.Source, kinds.Channel, kinds.Sink} {
-		if _, ok := kinds.Lookup(other, typ); ok {
+		if _, ok := set.Lookup(other, typ); ok {
 			return fmt.Sprintf("%q is a %s", typ, other)
 		}
 	}

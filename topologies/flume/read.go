@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // File is one file of a configuration.
@@ -50,6 +51,8 @@ type Options struct {
 	Lenient bool
 	// Compat is Lenient, and keeps Flume's defects too.
 	Compat bool
+	// Kinds are the kinds that types may name. Nil is the built-in ones.
+	Kinds *kinds.Set
 }
 
 // Parsed is what Read found.

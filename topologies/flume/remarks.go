@@ -21,7 +21,7 @@ func (r *reader) remarks(a *agent) {
 			look(e, &kinds.Property{Type: kinds.List})
 		}
 		for _, c := range a.parts[word] {
-			kind, ok := kinds.Lookup(categories[word], c.get("type"))
+			kind, ok := r.o.Kinds.Lookup(categories[word], c.get("type"))
 			for _, s := range c.order {
 				var p *kinds.Property
 				if ok {

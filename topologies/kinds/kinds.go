@@ -106,6 +106,11 @@ type Kind struct {
 	// BatchProperty names the property that Flume compares with the channel's
 	// transactionCapacity ("" where it does not).
 	BatchProperty string
+	// Factory is the constructor of a custom kind, and nil for a built-in one. Its
+	// type belongs to the layer above; see runtime/daemon.SourceKind.
+	Factory any `json:"-"`
+
+	set *Set
 }
 
 // Is says whether typ, as written in a file, names k.
@@ -121,17 +126,10 @@ func (k *Kind) Is(typ string) bool {
 	return false
 }
 
-// Lookup finds the kind of category c that typ names.
-func Lookup(c Category, typ string) (*Kind, bool) {
-	for _, k := range all[c] {
-		if k.Is(typ) {
-			return k, true
-		}
-	}
-	return nil, false
-}
+// Lookup finds the built-in kind of category c that typ names.
+func Lookup(c Category, typ string) (*Kind, bool) { return (*Set)(nil).Lookup(c, typ) }
 
-// All lists the kinds of category c in the order of their tables.
+// All lists the built-in kinds of category c in the order of their tables.
 func All(c Category) []*Kind { return all[c] }
 
 // Property finds the entry for the property name, which may stand for a family

@@ -17,7 +17,7 @@ import (
 
 // Options say what files may refer to and how they are judged.
 type Options struct {
-	// The options of Flume's forms. YAML takes Agent, Env, Sys and Compat.
+	// The options of Flume's forms. YAML takes Agent, Env, Sys, Compat and Kinds.
 	flume.Options
 	// File reads what ${file:PATH} names, at most secretMax bytes. Nil reads
 	// from this machine.

@@ -285,7 +285,7 @@ func (r *yamlReader) component(category kinds.Category, word string, key, n *yam
 	typ := ""
 	values := r.properties(who, n, func(values map[string]topologies.Value) *kinds.Kind {
 		typ = strings.TrimSpace(values["type"].Text)
-		c.Kind, _ = kinds.Lookup(category, typ)
+		c.Kind, _ = r.o.Kinds.Lookup(category, typ)
 		return c.Kind
 	})
 	switch {
@@ -310,7 +310,7 @@ func (r *yamlReader) component(category kinds.Category, word string, key, n *yam
 
 func (r *yamlReader) unknownType(category kinds.Category, who string, typ topologies.Value) {
 	var words, known []string
-	for _, k := range kinds.All(category) {
+	for _, k := range r.o.Kinds.All(category) {
 		words = append(append(words, k.Name, k.Class), k.Aliases...)
 		if k.Support != kinds.Missing {
 			known = append(known, k.Name)

@@ -25,6 +25,10 @@ type Env struct {
 	Log    *slog.Logger
 }
 
+// Factory checks the settings of an interceptor and returns it. It is also called to
+// validate a configuration, and an interceptor is never closed: it opens nothing.
+type Factory = func(topologies.Settings, Env) (Interceptor, error)
+
 // makers lists every interceptor by the name of its kind.
 var makers = map[string]func(topologies.Settings, Env) (Interceptor, error){
 	"host":            newHost,
@@ -66,13 +70,21 @@ func named(source topologies.Settings, name string, env Env) (Interceptor, error
 	}
 	prefix := "interceptors." + name + "."
 	typ := source.String(prefix + "type")
-	kind, ok := kinds.Lookup(kinds.Interceptor, typ)
-	if !ok || makers[kind.Name] == nil {
+	kind, ok := source.Kind().Set().Lookup(kinds.Interceptor, typ)
+	if !ok || factoryOf(kind) == nil {
 		return nil, fmt.Errorf("%s: interceptor %s: unknown type %q", source.Name(), name, typ)
 	}
-	made, err := makers[kind.Name](source.Sub(prefix, kind), env)
+	made, err := factoryOf(kind)(source.Sub(prefix, kind), env)
 	if err != nil {
 		return nil, fmt.Errorf("interceptor %s: %w", name, err)
 	}
 	return made, nil
+}
+
+// factoryOf returns the constructor of a built-in or custom kind, or nil.
+func factoryOf(kind *kinds.Kind) Factory {
+	if custom, ok := kind.Factory.(Factory); ok {
+		return custom
+	}
+	return makers[kind.Name]
 }

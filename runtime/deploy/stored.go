@@ -1,0 +1,74 @@
+package deploy
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
+)
+
+// stored is a definition as the cluster keeps it.
+type stored struct {
+	Definition
+	// CustomKinds are those that it used when it was deployed. A node that lacks one
+	// must not run the rest, as it would of a lenient definition with an unknown type.
+	CustomKinds []string `json:"customKinds,omitempty"`
+}
+
+func encodeStored(def Definition, t *topologies.Topology) ([]byte, error) {
+	return json.Marshal(stored{def, customKinds(t)})
+}
+
+// loadStored reads what encodeStored wrote, on any node.
+func (d *Deployments) loadStored(text string) (Definition, *topologies.Topology, error) {
+	var s stored
+	if err := json.Unmarshal([]byte(text), &s); err != nil {
+		return Definition{}, nil, err
+	}
+	t, faults := d.load(s.Definition)
+	if s.lacksKind(t, faults) {
+		return Definition{}, nil, &ConfigError{Faults: faults, Why: fmt.Sprintf(
+			"it needs custom kinds (%s), and this program does not register all of them; "+
+				"add them to daemon.Options.Kinds, or undeploy it (durable channels keep their events)", strings.Join(s.CustomKinds, ", "))}
+	}
+	if t == nil || !s.Lenient && topologies.Failed(faults, s.Agent) {
+		return Definition{}, nil, &ConfigError{Faults: faults}
+	}
+	return s.Definition, t, nil
+}
+
+// lacksKind reports whether a type is unknown here that was a custom kind at deployment.
+func (s *stored) lacksKind(t *topologies.Topology, faults []topologies.Fault) bool {
+	const unknownType, refusedType = "SL0125", "SL0126"
+	unknown := slices.ContainsFunc(faults, func(f topologies.Fault) bool { return f.Code == unknownType || f.Code == refusedType })
+	return unknown && len(customKinds(t)) < len(s.CustomKinds)
+}
+
+// customKinds lists the custom kinds that t uses, sorted: "sink audit". t may be nil.
+func customKinds(t *topologies.Topology) []string {
+	if t == nil {
+		return nil
+	}
+	var names []string
+	add := func(k *kinds.Kind) {
+		if k != nil && k.Factory != nil {
+			names = append(names, string(k.Category)+" "+k.Name)
+		}
+	}
+	for _, a := range t.Agents {
+		for _, c := range slices.Concat(a.Sources, a.Sinks) {
+			if c.Kind == nil {
+				continue
+			}
+			add(c.Kind)
+			for _, part := range topologies.Parts(c.Kind, c.Settings.Values()) {
+				add(part.Kind)
+			}
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
