@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,8 +12,9 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/daemon"
+	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -123,7 +125,7 @@ func runAgent(cmd *cobra.Command, f *agentFlags) error {
 			return err
 		}
 	}
-	def, err := admin.ReadDefinition(admin.Definition{Agent: f.name, Lenient: f.lenient, Compat: f.compat, Properties: properties}, paths...)
+	def, err := deploy.ReadDefinition(deploy.Definition{Agent: f.name, Lenient: f.lenient, Compat: f.compat, Properties: properties}, paths...)
 	if err != nil {
 		return &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
@@ -131,13 +133,10 @@ func runAgent(cmd *cobra.Command, f *agentFlags) error {
 	if err != nil {
 		return err
 	}
-	load := runs(cfg.AllowExec)
-	if f.dryRun && cfg.AllowExec {
-		load = loader(false) // config filters do not run their commands
-	}
-	t, faults := load(def)
+	// In a dry run, config filters do not run their commands.
+	t, faults := daemon.Load(def, daemon.LoadOptions{AllowExec: cfg.AllowExec && !f.dryRun, Inspect: cfg.AllowExec && f.dryRun})
 	if t == nil || len(t.Agents) == 0 || !(f.lenient || f.compat) && topologies.Failed(faults, f.name) {
-		return &admin.ConfigError{Faults: faults}
+		return &deploy.ConfigError{Faults: faults}
 	}
 	why, home := "--data", ""
 	if cfg.Dir == "" {
@@ -160,27 +159,26 @@ func runAgent(cmd *cobra.Command, f *agentFlags) error {
 		return dryRun(cmd.OutOrStdout(), t, validated{File: strings.Join(paths, " "), Agents: []string{f.name}, Faults: faults, def: def})
 	}
 	outliveReaders()
-	tellFaults(cmd.ErrOrStderr(), faults, def)
-	o := processOptions{config: cfg, load: runs(cfg.AllowExec), readyJSON: f.readyJSON, monitoring: properties,
-		stdout: cmd.OutOrStdout(), stderr: cmd.ErrOrStderr(), log: cli.NewLogger(cmd.ErrOrStderr(), cfg.LogLevel)}
+	o := daemon.Options{Config: cfg, Definitions: []deploy.Definition{def}, Properties: properties, Ephemeral: true, PollInterval: -1}
 	if !f.noReload {
-		o.reload = time.Duration(f.interval) * time.Second
+		o.PollInterval = time.Duration(f.interval) * time.Second
 	}
 	if home != "" {
-		o.deployed = func(t *topologies.Topology) { linkStore(t, f.name, home, o) }
+		log := cli.NewLogger(cmd.ErrOrStderr(), cfg.LogLevel)
+		o.OnDeploy = func(t *topologies.Topology) { linkStore(t, f.name, home, cfg.Dir, log) }
 	}
-	return runProcess(cmd.Context(), o, def)
+	return runDaemon(cmd, o, f.readyJSON)
 }
 
 // linkStore lets the next start find the store of the agent called name, though its
 // configuration changes.
-func linkStore(t *topologies.Topology, name, home string, o processOptions) {
+func linkStore(t *topologies.Topology, name, home, dir string, log *slog.Logger) {
 	a, ok := t.Agent(name)
 	if !ok {
 		return
 	}
-	if err := config.LinkStore(a, home, o.config.Dir); err != nil {
-		o.log.Warn("start with --data if the channel is removed that names the store's place", "store", o.config.Dir, "err", err)
+	if err := config.LinkStore(a, home, dir); err != nil {
+		log.Warn("start with --data if the channel is removed that names the store's place", "store", dir, "err", err)
 	}
 }
 

@@ -38,7 +38,8 @@ ones override earlier ones.`,
 		if err != nil {
 			return &cli.ExitError{Code: cli.ExitConfig, Err: err}
 		}
-		text, faults, err := load.Convert(flumeFiles(d), load.Options{Options: flumeOptions(d, false)})
+		files, options := d.Inputs(false)
+		text, faults, err := load.Convert(files, load.Options{Options: options})
 		if len(faults) > 0 {
 			topologies.RenderFaults(cmd.ErrOrStderr(), faults, d.Source)
 		}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -18,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/daemon"
 	"github.com/sluicehq/sluice/topologies/examples"
 )
 
@@ -78,7 +78,7 @@ type demo struct {
 	f       *demoFlags
 	out     *screen
 	dir     string
-	process *process
+	daemon  *daemon.Daemon
 	cluster *demoCluster // nil: the process serves the topic, too
 	load    *appLog
 	began   time.Time
@@ -171,30 +171,39 @@ func (d *demo) start(cmd *cobra.Command) error {
 	if err != nil {
 		return err
 	}
-	d.process, err = startProcess(cmd.Context(), processOptions{config: cfg, load: runs(cfg.AllowExec), stdout: io.Discard, stderr: io.Discard, log: cli.NewLogger(log, "info")})
+	d.daemon, err = daemon.Start(cmd.Context(), daemon.Options{
+		Config: cfg, Version: version, Log: cli.NewLogger(log, "info"), Standalone: true, Ephemeral: true, PollInterval: -1,
+	})
 	if err != nil {
 		return err
 	}
-	seeds := []string{d.process.node.KafkaAddr()}
+	seeds := []string{d.daemon.Node().KafkaAddr()}
 	if d.cluster != nil {
 		seeds = d.cluster.seeds()
 	}
 	def, err := admin.ReadDefinition(admin.Definition{Name: "demo", Agent: demoAgent,
 		Properties: map[string]string{"demo.dir": d.dir, "demo.kafka": strings.Join(seeds, ",")}}, conf)
 	if err != nil {
-		return d.process.fail(err)
+		return d.abort(err)
 	}
 	if d.topic, err = openTopic(cmd.Context(), seeds, demoReplicas(d.f.nodes)); err != nil {
-		return d.process.fail(err)
+		return d.abort(err)
 	}
 	if d.load, err = startLoad(filepath.Join(d.dir, "app.log"), d.f.rate); err != nil {
-		return d.process.fail(err)
+		return d.abort(err)
 	}
-	if _, _, err := d.process.deploys.Deploy(cmd.Context(), def, admin.FromFiles); err != nil {
-		return d.process.fail(err)
+	if _, _, err := d.daemon.Deployments().Deploy(cmd.Context(), def, admin.FromFiles); err != nil {
+		return d.abort(err)
 	}
 	d.head()
 	return nil
+}
+
+// abort stops the node because of err.
+func (d *demo) abort(err error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+	defer cancel()
+	return errors.Join(err, d.daemon.Stop(ctx))
 }
 
 func (d *demo) head() {
@@ -216,7 +225,7 @@ func (d *demo) head() {
 		d.out.line("  Kafka API                           %s   sluice topic consume %s --offset -5 --bootstrap-server %s",
 			d.topic.seeds[0], demoTopic, d.topic.seeds[0])
 	}
-	if a := d.process.server.Addresses()["http"]; a != "" {
+	if a := d.daemon.Status().Addresses["http"]; a != "" {
 		d.out.line("  API and metrics                     http://%s/metrics   sluice topology describe --server http://%s", a, a)
 	}
 	if d.out.keys != nil {
@@ -308,7 +317,7 @@ func every(seconds float64) *time.Ticker {
 
 func (d *demo) counts() counts {
 	c := counts{at: time.Now(), written: d.load.written.Load()}
-	for _, a := range d.process.node.Status().Agents {
+	for _, a := range d.daemon.Node().Status().Agents {
 		c.delivered += a.Ledger.Delivered
 	}
 	c.read, _, _ = d.topic.figures(0)
@@ -337,7 +346,7 @@ func (d *demo) status() {
 	rate := func(now, before int64) float64 { return float64(now-before) / secs }
 	in, stored, read := rate(now.written, d.last.written), rate(now.delivered, d.last.delivered), rate(now.read, d.last.read)
 	d.last = now
-	l := d.process.node.Status().Ledger
+	l := d.daemon.Node().Status().Ledger
 	_, lost, duplicates := d.topic.figures(int(d.overdue(now)))
 	d.out.redraw(
 		field{fmt.Sprintf("in %.0f/s", in), 3}, field{fmt.Sprintf("in channel %d", l.Held), 4},

@@ -29,15 +29,15 @@ func (d *demo) kill() {
 		return // one at a time, so that the line about its return is its own
 	}
 	if d.victims == nil {
-		d.victims = parts(d.process.node.ActorTree())
+		d.victims = parts(d.daemon.Node().ActorTree())
 	}
 	if len(d.victims) == 0 {
 		return
 	}
 	path := d.victims[d.kills%len(d.victims)]
-	before, err := d.process.node.InspectActor(path)
+	before, err := d.daemon.Node().InspectActor(path)
 	if err == nil {
-		err = d.process.node.KillActor(path)
+		err = d.daemon.Node().KillActor(path)
 	}
 	if err != nil {
 		d.out.line("  could not kill %s: %v", path, err)
@@ -81,7 +81,7 @@ func (d *demo) lookForVictim() {
 	if d.watched == nil {
 		return
 	}
-	n, err := d.process.node.InspectActor(d.watched.path)
+	n, err := d.daemon.Node().InspectActor(d.watched.path)
 	if err != nil || n.State != agent.Running || n.Restarts == d.watched.restarts {
 		return
 	}

@@ -59,7 +59,7 @@ func (d *demo) finish() (v verdict, err error) {
 	}
 	written, err := d.load.finish()
 	if err != nil {
-		return verdict{}, d.process.fail(err)
+		return verdict{}, d.abort(err)
 	}
 	deadline := time.After(finishWait)
 	look := time.NewTicker(20 * time.Millisecond)
@@ -76,14 +76,14 @@ waiting:
 		}
 	}
 	d.lookForVictim()
-	l := d.process.node.Status().Ledger
+	l := d.daemon.Node().Status().Ledger
 	ctx, cancel := context.WithTimeout(context.Background(), finishWait)
 	defer cancel()
 	t, topic, err := d.topic.finish(ctx)
 	if err != nil {
-		return verdict{}, d.process.fail(err)
+		return verdict{}, d.abort(err)
 	}
-	if err := d.process.stop(ctx); err != nil {
+	if err := d.daemon.Stop(ctx); err != nil {
 		return verdict{}, err
 	}
 	v = verdict{Nodes: d.f.nodes, Written: written, Lost: t.Lost(written), Duplicates: t.Duplicates(), Foreign: t.Foreign + max(len(t.Seen)-written, 0),

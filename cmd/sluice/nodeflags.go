@@ -1,22 +1,13 @@
 package main
 
 import (
-	"context"
-	"fmt"
-	"io"
 	"os"
-	"os/signal"
-	"strings"
-	"syscall"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
-	"github.com/sluicehq/sluice/topologies"
 )
 
 // nodeFlags are the settings of runtime/config as flags of a command.
@@ -63,75 +54,4 @@ func (f *nodeFlags) read() (config.Node, error) {
 		return n, &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
 	return n, nil
-}
-
-// outliveReaders has this process run on when whoever reads its output has ended.
-func outliveReaders() {
-	// An ignored signal would be ignored by the commands of sources, too.
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
-}
-
-// runProcess starts a node, deploys the definitions and runs until it is told
-// to stop.
-func runProcess(ctx context.Context, o processOptions, defs ...admin.Definition) error {
-	signals := make(chan os.Signal, 4)
-	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
-	defer signal.Stop(signals)
-	starting, started := signal.NotifyContext(ctx, syscall.SIGTERM)
-	defer started()
-	p, err := startProcess(starting, o)
-	if err == nil {
-		err = p.deployAll(starting, defs)
-	}
-	switch told := starting.Err() != nil && ctx.Err() == nil; {
-	case told && p != nil:
-		p.remark("told to stop before it was ready")
-		return p.drain(signals, syscall.SIGTERM, time.Now())
-	case told:
-		fmt.Fprintln(o.stderr, "stopped before it was ready")
-		return nil
-	case err != nil && p != nil:
-		return p.fail(err)
-	case err != nil:
-		return err
-	}
-	started()
-	p.ready()
-	return p.wait(ctx, signals)
-}
-
-// deployAll deploys the definitions, and what was deployed before.
-func (p *process) deployAll(ctx context.Context, defs []admin.Definition) error {
-	for _, d := range defs {
-		_, faults, err := p.deploys.Deploy(ctx, d, admin.FromFiles)
-		if err != nil {
-			return err
-		}
-		if d.Agent == "" { // sluice agent has told them before it started
-			tellFaults(p.o.stderr, faults, d)
-		}
-	}
-	if p.o.keep {
-		if err := p.deploys.Restore(ctx); err != nil {
-			p.remark("some of what was deployed before does not run: %v", err)
-		}
-	}
-	return nil
-}
-
-// tellFaults tells what is wrong with a file that runs nevertheless. What merely
-// works in another way is left to sluice validate.
-func tellFaults(w io.Writer, faults []topologies.Fault, d admin.Definition) {
-	var wrong []topologies.Fault
-	for _, f := range faults {
-		if f.Severity != topologies.Note {
-			wrong = append(wrong, f)
-		}
-	}
-	if len(wrong) > 0 {
-		topologies.RenderFaults(w, wrong, d.Source)
-	}
-	if _, _, notes := cli.CountFaults(faults); notes > 0 {
-		fmt.Fprintf(w, "%s on what works otherwise than in Flume: sluice validate %s\n", cli.Plural(notes, "note"), strings.Join(d.Paths, " "))
-	}
 }

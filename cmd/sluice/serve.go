@@ -4,12 +4,12 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"time"
 
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/daemon"
+	"github.com/sluicehq/sluice/runtime/deploy"
 )
 
 func newServe() *cobra.Command {
@@ -56,7 +56,6 @@ if that file exists and --settings is not given.`,
 		if err != nil {
 			return err
 		}
-		cfg.Kafka.Always = true
 		if cfg.Dir == "" {
 			home, err := os.UserHomeDir()
 			if err != nil {
@@ -67,18 +66,17 @@ if that file exists and --settings is not given.`,
 		if cfg.Dir, err = filepath.Abs(cfg.Dir); err != nil {
 			return err
 		}
-		var defs []admin.Definition
+		o := daemon.Options{Config: cfg, Properties: d}
 		for _, path := range args {
-			def, err := admin.ReadDefinition(admin.Definition{Lenient: lenient, Compat: compat, Properties: d}, path)
+			def, err := deploy.ReadDefinition(deploy.Definition{Lenient: lenient, Compat: compat, Properties: d}, path)
 			if err != nil {
 				return &cli.ExitError{Code: cli.ExitConfig, Err: err}
 			}
-			defs = append(defs, def)
+			o.Definitions = append(o.Definitions, def)
 		}
 		outliveReaders()
 		fmt.Fprintf(cmd.ErrOrStderr(), "store: %s\n", cfg.Dir)
-		return runProcess(cmd.Context(), processOptions{config: cfg, load: runs(cfg.AllowExec), readyJSON: readyJSON, monitoring: d, keep: true,
-			reload: 30 * time.Second, stdout: cmd.OutOrStdout(), stderr: cmd.ErrOrStderr(), log: cli.NewLogger(cmd.ErrOrStderr(), cfg.LogLevel)}, defs...)
+		return runDaemon(cmd, o, readyJSON)
 	}
 	return cmd
 }

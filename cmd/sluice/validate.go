@@ -69,7 +69,7 @@ func asFlume(w io.Writer, form string, base admin.Definition, f *validateFlags) 
 	if err != nil {
 		return &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
-	lines := flume.AsFlume(flumeFiles(d), flumeOptions(d, f.commands))
+	lines := flume.AsFlume(d.Inputs(f.commands))
 	if form == "json" {
 		return cli.WriteJSON(w, lines)
 	}
