@@ -86,9 +86,9 @@ func (d *Daemon) Status() admin.Status {
 // error such as a failed fsync. Stop then returns that error.
 func (d *Daemon) Done() <-chan struct{} { return d.done }
 
-// Stop stops the sources, lets the sinks deliver until ctx ends, and closes the store
-// and the listeners. Events left in durable channels stay on disk. Later calls wait for
-// the first and return its result.
+// Stop stops the sources, lets the sinks empty the memory channels until ctx ends, and
+// closes the store and the listeners. Events in durable channels stay on disk. Later
+// calls wait for the first and return its result.
 func (d *Daemon) Stop(ctx context.Context) error {
 	d.stopOnce.Do(func() {
 		defer close(d.done)

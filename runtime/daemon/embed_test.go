@@ -1,0 +1,143 @@
+package daemon_test
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/e2e/tier"
+)
+
+// This test binary has no TestMain, as an embedder has no call in main.
+func TestTheStoreCheckEndsBeforeMain(t *testing.T) {
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	dir := t.TempDir()
+	child := exec.Command(self, "-test.list=.")
+	child.Env = append(os.Environ(), "SLUICE_STORE_CHECK="+dir)
+	if _, err := child.StdinPipe(); err != nil { // the child ends when this closes
+		t.Fatal(err)
+	}
+	out, err := child.Output()
+	if err != nil || strings.Contains(string(out), t.Name()) {
+		t.Errorf("got %q (%v), want a clean exit before main", out, err)
+	}
+	if _, err := os.Stat(filepath.Join(dir, "MANIFEST")); err != nil {
+		t.Errorf("Badger was not opened: %v", err)
+	}
+}
+
+func TestAnOutsideModule(t *testing.T) {
+	tier.Long(t)
+	module := outsideModule(t)
+	t.Run("runs the examples", func(t *testing.T) {
+		if out := goTool(t, module, "test", "-vet=off", "-v", "./examples"); strings.Count(out, "--- PASS: Example") != 2 {
+			t.Errorf("want two examples to pass:\n%s", out)
+		}
+	})
+	goTool(t, module, "build", "-o", "embedder", ".")
+	program := filepath.Join(module, "embedder")
+	t.Run("recovers from SIGKILL in a child that does not run main", func(t *testing.T) {
+		killAndRestart(t, program)
+	})
+	t.Run("recovers if its own initialisers end the child", func(t *testing.T) {
+		t.Setenv("NEEDS_ARGS", "1")
+		killAndRestart(t, program)
+	})
+}
+
+// outsideModule makes a module of testdata/embedder and the examples.
+func outsideModule(t *testing.T) string {
+	dir := t.TempDir()
+	root, err := filepath.Abs("../..")
+	if err := errors.Join(err, os.CopyFS(dir, os.DirFS("testdata/embedder")), os.Mkdir(filepath.Join(dir, "examples"), 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	for from, to := range map[string]string{"../../go.mod": ".", "../../go.sum": ".", "example_test.go": "examples", "example_kinds_test.go": "examples"} {
+		text, err := os.ReadFile(from)
+		if err := errors.Join(err, os.WriteFile(filepath.Join(dir, to, filepath.Base(from)), text, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const sluice = "github.com/sluicehq/sluice"
+	goTool(t, dir, "mod", "edit", "-module=example.com/embedder", "-require="+sluice+"@v0.0.0", "-replace="+sluice+"="+root)
+	return dir
+}
+
+func goTool(t *testing.T, dir string, args ...string) string {
+	t.Helper()
+	c := exec.Command("go", args...)
+	c.Dir = dir
+	out, err := c.CombinedOutput()
+	if err != nil {
+		t.Fatalf("go %s: %v\n%s", strings.Join(args, " "), err, out)
+	}
+	return string(out)
+}
+
+func killAndRestart(t *testing.T, program string) {
+	const records = 50
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	defer cancel()
+	dir, trace := t.TempDir(), filepath.Join(t.TempDir(), "trace")
+	t.Setenv("TRACE", trace)
+	client, kill := launch(t, program, dir)
+	for i := range records {
+		if err := client.ProduceSync(ctx, kgo.StringRecord(fmt.Sprint(i))).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	kill()
+
+	client, _ = launch(t, program, dir)
+	client.AddConsumeTopics("t")
+	for next := 0; next < records; {
+		fetched := client.PollFetches(ctx)
+		if err := fetched.Err(); err != nil {
+			t.Fatalf("after %d records: %v", next, err)
+		}
+		for _, r := range fetched.Records() {
+			if string(r.Value) != fmt.Sprint(next) {
+				t.Fatalf("record %d is %q", next, r.Value)
+			}
+			next++
+		}
+	}
+	// The last "init" is the child.
+	if got, err := os.ReadFile(trace); string(got) != "init\nmain\ninit\nmain\ninit\n" {
+		t.Errorf("got the trace %q (%v), want two starts and one child that never reached main", got, err)
+	}
+}
+
+// launch starts the embedder, and returns a client of it and what sends it SIGKILL.
+func launch(t *testing.T, program, dir string) (*kgo.Client, func()) {
+	t.Helper()
+	c := exec.Command(program, dir)
+	c.Stderr = t.Output()
+	out, err := c.StdoutPipe()
+	if err := errors.Join(err, c.Start()); err != nil {
+		t.Fatal(err)
+	}
+	kill := func() { _, _ = c.Process.Kill(), c.Wait() }
+	t.Cleanup(kill)
+	addr, err := bufio.NewReader(out).ReadString('\n')
+	if err != nil {
+		t.Fatalf("the program did not get ready: %v", err)
+	}
+	client, err := kgo.NewClient(kgo.SeedBrokers(strings.TrimSpace(addr)), kgo.AllowAutoTopicCreation(), kgo.DefaultProduceTopic("t"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(client.Close)
+	return client, kill
+}
