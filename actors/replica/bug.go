@@ -21,6 +21,10 @@ const (
 	copyBelieved       // a clean voter begins anew for one who leads from an old copy
 )
 
+// planted says whether a test has planted b. It is constant false, and compiles away with
+// the branch it guards, unless the build has the tag plantedbugs.
+func (m *Member) planted(b bug) bool { return plantable && m.conf.bug == b }
+
 // answerOthers is what ackEarly does.
 func (m *Member) answerOthers(msg *raftpb.Message) {
 	own := msg.Responses[:0:0]

@@ -31,6 +31,9 @@ const (
 	TermLazily     = termLazily
 )
 
+// Plantable says whether this build has the faults.
+const Plantable = plantable
+
 // OpenWith is Open with a fault.
 func OpenWith(c Config, b Bug) (*Member, error) {
 	c.bug = b

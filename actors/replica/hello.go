@@ -250,7 +250,7 @@ func (m *Member) meet(msg *raftpb.Message) {
 	if !h.answer {
 		m.sayHello(from, hello{answer: true, echo: h.session})
 	}
-	if g := &m.greeting; g.unclean && (h.echo == g.session || m.conf.bug == staleHellos) {
+	if g := &m.greeting; g.unclean && (h.echo == g.session || m.planted(staleHellos)) {
 		g.heard[from] = h
 		m.weigh()
 	}
@@ -270,7 +270,7 @@ func (m *Member) receive(from uint64, h hello) {
 	}
 	switch {
 	case !m.Leading() || !slices.Contains(m.others(), from):
-	case g.met[from].before || m.conf.bug == staleMatch:
+	case g.met[from].before || m.planted(staleMatch):
 		m.say(&raftpb.Message{
 			Type: msgWelcome.Enum(), To: &from, Term: &m.term, Commit: new(max(m.begun, m.node.BasicStatus().HardState.GetCommit())),
 			Context: binary.BigEndian.AppendUint64(nil, h.session),
@@ -290,7 +290,7 @@ func (m *Member) leads() {
 	}
 	if g.unclean && g.doubt || !g.unclean && m.borrowed() {
 		m.lost()
-		if m.conf.bug != offsetsAgain {
+		if !m.planted(offsetsAgain) {
 			m.skip = g.unused
 		}
 	}
@@ -350,7 +350,7 @@ func (m *Member) welcome(msg *raftpb.Message) {
 		return
 	}
 	g.welcomed, g.minTerm, g.target = true, msg.GetTerm(), msg.GetCommit()
-	if m.conf.bug == cureEarly {
+	if m.planted(cureEarly) {
 		g.target = 0
 	}
 	g.silence = 0
@@ -365,12 +365,12 @@ func (m *Member) admits(msg *raftpb.Message) bool {
 	switch msg.GetType() {
 	case raftpb.MsgVote, raftpb.MsgPreVote:
 		again := msg.GetType() == raftpb.MsgVote && msg.GetTerm() <= g.told
-		return g.best == msg.GetFrom() && !again || m.conf.bug == uncleanVotes
+		return g.best == msg.GetFrom() && !again || m.planted(uncleanVotes)
 	case raftpb.MsgVoteResp, raftpb.MsgPreVoteResp:
 		return g.best == m.conf.ID
 	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
 		if !g.welcomed || msg.GetTerm() < g.minTerm {
-			return m.conf.bug == uncleanListens
+			return m.planted(uncleanListens)
 		}
 		g.silence = 0
 		return true

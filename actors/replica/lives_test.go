@@ -429,6 +429,9 @@ func TestWhatWasCommittedStaysSoInRarePlights(t *testing.T) {
 					t.Errorf("seed %d: %s", seed, w.fault)
 				}
 			}
+			if !replica.Plantable {
+				return // the rest needs -tags plantedbugs
+			}
 			for seed := uint64(1); seed <= 10; seed++ {
 				if w := x.life(t, seed, x.bug); w.fault != "" {
 					line, _, _ := strings.Cut(w.fault, "\n")

@@ -145,7 +145,7 @@ func (m *Member) agrees(msg *raftpb.Message) bool {
 // vouches says that the member is a clean voter among several.
 func (m *Member) vouches() bool {
 	_, conf, _ := m.state.InitialState()
-	return !m.greeting.unclean && isVoter(conf, m.conf.ID) && len(conf.GetVoters()) > 1 && m.conf.bug != copyBelieved
+	return !m.greeting.unclean && isVoter(conf, m.conf.ID) && len(conf.GetVoters()) > 1 && !m.planted(copyBelieved)
 }
 
 // usurps says that msg is of a second leader in the term of the one whom this member

@@ -436,7 +436,7 @@ func (m *Member) Stored(w *Write) {
 		if m.solo != nil {
 			m.solo.committed = append(m.solo.committed, first.entries...)
 		}
-		if m.conf.bug == commitEarly && m.Leading() {
+		if m.planted(commitEarly) && m.Leading() {
 			m.renew()
 			m.out.Committed = append(m.out.Committed, first.entries...)
 		}

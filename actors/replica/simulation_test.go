@@ -329,6 +329,7 @@ func TestTheSameSeedGivesTheSameWorld(t *testing.T) {
 
 // What the simulation does not find when it is there, it does not guard against.
 func TestTheSimulationFindsPlantedBugs(t *testing.T) {
+	needsPlantedBugs(t)
 	if tier.Sample() {
 		t.Skip("the simulation is tested where there is time: with SLUICE_LONG=1, without -short")
 	}

@@ -178,7 +178,7 @@ func (m *Member) changeMembers(e *raftpb.Entry) error {
 	if err != nil {
 		return fmt.Errorf("%s: entry %d: %w", m.conf.Log.Name(), e.GetIndex(), err)
 	}
-	if change == nil || e.GetIndex() <= m.confIndex && m.conf.bug != changeTwice {
+	if change == nil || e.GetIndex() <= m.confIndex && !m.planted(changeTwice) {
 		return nil
 	}
 	w := m.newWrite()

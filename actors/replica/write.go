@@ -21,7 +21,7 @@ func (m *Member) write(msg *raftpb.Message) error {
 			return err
 		}
 	}
-	if m.conf.bug == ackEarly {
+	if m.planted(ackEarly) {
 		m.answerOthers(msg)
 	}
 	entries := msg.GetEntries()
@@ -64,7 +64,7 @@ func (m *Member) write(msg *raftpb.Message) error {
 // no others, and begins its term once more when some are to come.
 func (m *Member) beginsTerm(entries []*raftpb.Entry) bool {
 	term := entries[len(entries)-1].GetTerm()
-	if m.sole() || term == m.begunTerm || m.conf.bug == termLazily {
+	if m.sole() || term == m.begunTerm || m.planted(termLazily) {
 		return false
 	}
 	m.begunTerm = term
@@ -107,7 +107,7 @@ func (m *Member) keepHard(h *raftpb.HardState) error {
 }
 
 func (m *Member) setHard(w *persistence.Write, h *raftpb.HardState) error {
-	if m.conf.bug == voteForgotten {
+	if m.planted(voteForgotten) {
 		return nil
 	}
 	return m.state.SetHard(w, h)
