@@ -10,7 +10,9 @@
 # Ports are published on loopback only. Inside the network the nodes listen on all
 # interfaces without authentication, which needs --insecure-public.
 #
-# The nodes connect through their embedded NATS servers. To use an external one:
+# Everything between the nodes travels over their embedded NATS servers, on port 6222.
+# Set SLUICE_CLUSTER_LINES to a port to replicate over direct connections, which cost
+# less CPU. To use an external NATS server:
 #
 #   SLUICE_CLUSTER= SLUICE_ROUTES= SLUICE_NATS_URL=nats://nats:4222 docker compose --profile nats up --build
 
@@ -27,6 +29,7 @@ x-node: &node
   security_opt: ["no-new-privileges:true"]
   environment:
     SLUICE_CLUSTER: ${SLUICE_CLUSTER-0.0.0.0:6222}
+    SLUICE_CLUSTER_LINES: ${SLUICE_CLUSTER_LINES-}
     SLUICE_ROUTES: ${SLUICE_ROUTES-nats://n1:6222,nats://n2:6222,nats://n3:6222}
     SLUICE_NATS_URL: ${SLUICE_NATS_URL-}
   healthcheck:

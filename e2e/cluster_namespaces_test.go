@@ -126,7 +126,8 @@ func TestNothingIsLostWhenPacketsVanish(t *testing.T) {
 	} {
 		t.Run(way.name, func(t *testing.T) {
 			t.Parallel()
-			c := prepareCluster(t, clusterSettings{})
+			// Half of the cases replicate over direct connections.
+			c := prepareCluster(t, clusterSettings{args: []string{"--cluster-lines", []string{"any", "off"}[i%2]}})
 			m := c.spread()
 			c.startAll()
 			rnd := choices(t, 2300+i)

@@ -140,7 +140,7 @@ func (m *member) command() []string {
 		args = append(args, "--routes", strings.Join(routes, ","))
 		if m.c.links != nil {
 			// What nodes tell each other leads nowhere: only the proxies do.
-			args = append(args, "--cluster-advertise", m.c.links.nowhere, "--cluster-lines", "off")
+			args = append(args, "--cluster-advertise", m.c.links.nowhere)
 		}
 	}
 	return append(append(args, m.c.args...), m.args...)

@@ -15,8 +15,8 @@ import (
 type Cluster struct {
 	Listen    string // HOST:PORT of the embedded NATS server's routes; "" opens no port
 	Advertise string // HOST:PORT that other nodes are told; "" is Listen
-	// Lines is the port beside Listen's where other nodes bring records without
-	// NATS in between: "" any free one; "off" none, and all goes by NATS.
+	// Lines opts into direct replication connections: a port on Listen's host, or
+	// "any" for a free one. With "" or "off" everything travels over NATS.
 	Lines  string
 	Routes []string // nats://HOST:PORT of other nodes
 	URL    string   // of an external NATS server; "" runs one inside the node
@@ -157,8 +157,8 @@ func bootstrap(n *Node, v string) error {
 }
 
 func clusterLines(n *Node, v string) error {
-	if _, err := strconv.ParseUint(v, 10, 16); err != nil && v != "" && v != "off" {
-		return fmt.Errorf("%q is neither a port nor off", v)
+	if _, err := strconv.ParseUint(v, 10, 16); err != nil && v != "" && v != "off" && v != "any" {
+		return fmt.Errorf("%q is not a port, any or off", v)
 	}
 	n.Cluster.Lines = v
 	return nil

@@ -80,7 +80,7 @@ var settings = []setting{
 	{"kafka-advertise", "", "HOST:PORT that Kafka clients are told to connect to, by listener where there are several; empty: where the node listens", advertise},
 	{"cluster", "", "HOST:PORT for the other nodes of a cluster (port 0: any free one); empty: a node alone", text(func(n *Node) *string { return &n.Cluster.Listen })},
 	{"cluster-advertise", "", "HOST:PORT that other nodes are told to connect to; empty: where the node listens", clusterAdvertise},
-	{"cluster-lines", "", "port beside that of cluster where other nodes bring records without NATS in between; empty: any free one; off: all goes by NATS", clusterLines},
+	{"cluster-lines", "", "replicate over direct connections, which cost less CPU than NATS: a port on the host of --cluster, or any for a free one; empty or off: everything travels over NATS", clusterLines},
 	{"cluster-lost-after", "10m", "how long a node may be away before its replicas are made anew on others; the same on each node", lostAfter},
 	{"routes", "", "where other nodes of the cluster listen: nats://HOST:PORT,nats://HOST:PORT", routes},
 	{"bootstrap", "", "names of the nodes that begin a new cluster, the same on each of them: n1,n2,n3; empty: join the one that is there", bootstrap},

@@ -30,6 +30,10 @@ const (
 	readyMax      = 10 * time.Second
 	routePing     = time.Second
 	serverPrefix  = "sluice-" // before the node's number in its server's name
+	// noClientPort cannot be bound, so the server has no listener for clients: this node's
+	// connect in process. The server's DontListen would keep its routes from starting,
+	// which wait until it has tried this port.
+	noClientPort = 1 << 16
 )
 
 // embed runs a NATS server in this process. Those of all nodes are joined each
@@ -128,9 +132,7 @@ func (o *Options) serverOptions() (*server.Options, error) {
 	}
 	return &server.Options{
 		ServerName: fmt.Sprintf(serverPrefix+"%d-%s", o.Node, rand.Text()), // a node that starts anew is another server
-		// Routes make it wait for the clients' port, so there is one; nobody
-		// outside of this process has a key for it.
-		Host: "127.0.0.1", Port: server.RANDOM_PORT,
+		Host:       "127.0.0.1", Port: noClientPort,
 		NoLog: true, NoSigs: true, MaxPayload: serverPayload, MaxPending: serverPending, NoFastProducerStall: true,
 		Cluster: cluster, Routes: routes,
 	}, nil

@@ -3,6 +3,8 @@ package transport
 import (
 	"net"
 	"testing"
+
+	"github.com/nats-io/nats-server/v2/server"
 )
 
 // Probe is a message of the tests.
@@ -23,8 +25,11 @@ var _ = func() bool {
 	return true
 }()
 
-// ClientURL is where an embedded server has its port for clients.
-func ClientURL(t *Transport) string { return t.carrier.(*wired).server.ClientURL() }
+// Server is the embedded NATS server.
+func (t *Transport) Server() *server.Server { return t.carrier.(*wired).server }
+
+// ListensForLines says whether others could connect directly.
+func (t *Transport) ListensForLines() bool { return t.lines != nil }
 
 // BreakLines ends the connections on which others bring this node records.
 func (t *Transport) BreakLines() {

@@ -2,7 +2,6 @@ package transport
 
 import (
 	"bufio"
-	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/rand"
@@ -22,12 +21,11 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// What is much, the records on their way to other replicas, passes NATS by: on a
-// plain connection it costs a third of the processor's time. Each node listens
-// beside its NATS server and says in its hellos where, with a secret that thus
-// only nodes of the cluster know; whoever has something for it calls. Where nobody
-// gets through, the bulk lane goes by NATS like the others. When a line begins or
-// ends, frames may overtake each other.
+// Lines are direct replication connections, an opt-in: the bulk lane costs less CPU on
+// plain TCP than over NATS. A node that has them listens beside its NATS server and says
+// in its hellos where, with a secret that thus only nodes of the cluster know. Only such
+// nodes dial, so a line needs the opt-in on both sides; without one the bulk lane uses
+// NATS like the others. When a line begins or ends, frames may overtake each other.
 //
 // A caller gets 16 random bytes and answers with their code, made with the secret;
 // the other side proves itself in the same way. Then come frames with their length
@@ -59,26 +57,36 @@ const (
 	writesMax = 16
 )
 
-// NoLines is the Lines of a node that sends and takes everything by NATS.
-const NoLines = "off"
+// Values of NATS.Lines beside a port number.
+const (
+	NoLines  = "off" // everything travels over NATS, as with ""
+	AnyLines = "any" // direct connections, on any free port
+)
 
 // openLines listens for others; nil where they are to use NATS.
 func openLines(o *Options, t *Transport) (*lines, error) {
-	if o.Listen == "" || o.Lines == NoLines {
+	port := o.Lines
+	switch {
+	case port == "" || port == NoLines:
 		return nil, nil
+	case o.Listen == "":
+		t.log.Warn("--cluster-lines has no effect without --cluster: replication uses NATS")
+		return nil, nil
+	case port == AnyLines:
+		port = "0"
 	}
 	host, _, err := net.SplitHostPort(o.Listen)
 	if err != nil {
 		return nil, fmt.Errorf("listen: %w", err)
 	}
-	listener, err := net.Listen("tcp", net.JoinHostPort(host, cmp.Or(o.Lines, "0")))
+	listener, err := net.Listen("tcp", net.JoinHostPort(host, port))
 	if err != nil {
 		return nil, err
 	}
 	l := &lines{t: t, listener: listener, secret: make([]byte, secretSize), conns: map[net.Conn]struct{}{}}
 	_, _ = rand.Read(l.secret)
 	if l.places, err = places(listener.Addr().(*net.TCPAddr), o.Advertise); err != nil {
-		t.log.Warn("other nodes bring records by NATS, which takes more of the processor: cluster-advertise can say where this node is", "err", err)
+		t.log.Warn("no address to advertise for direct connections, so peers replicate to this node over NATS; set --cluster-advertise", "err", err)
 	}
 	l.tasks.Go(l.accept)
 	return l, nil
@@ -96,7 +104,7 @@ func places(at *net.TCPAddr, advertise string) (all []string, err error) {
 	}
 	addrs, err := addresses()
 	if err != nil {
-		return nil, fmt.Errorf("the addresses of this machine: %w", err)
+		return nil, fmt.Errorf("list network addresses: %w", err)
 	}
 	for _, a := range addrs {
 		if ip, ok := a.(*net.IPNet); ok && ip.IP.IsGlobalUnicast() && len(all) < placesMax {
@@ -104,7 +112,7 @@ func places(at *net.TCPAddr, advertise string) (all []string, err error) {
 		}
 	}
 	if len(all) == 0 {
-		return nil, errors.New("this machine has no address that others could reach")
+		return nil, errors.New("this machine has no routable address")
 	}
 	return all, nil
 }
@@ -127,7 +135,7 @@ func (l *lines) accept() {
 			return
 		}
 		if err != nil { // there may be no file descriptor left just now
-			l.t.log.Warn("a line of another node was not taken", "err", err)
+			l.t.log.Warn("cannot accept a direct replication connection", "err", err)
 			select {
 			case <-time.After(acceptWait):
 			case <-l.t.done:
@@ -195,7 +203,7 @@ func (l *lines) answer(conn net.Conn) error {
 		return err
 	}
 	if !hmac.Equal(got, code(l.secret, nonce, "caller")) {
-		return errors.New("it does not know the secret")
+		return errors.New("direct connection without the cluster's secret")
 	}
 	_, err := conn.Write(code(l.secret, nonce, "called"))
 	return err
@@ -246,7 +254,7 @@ func (t *Transport) call(p *peer, invitation string) {
 		}
 	})
 	for told := false; ctx.Err() == nil; {
-		pause, err := linePause, errors.New("the node does not say where")
+		pause, err := linePause, errors.New("the peer advertises no address")
 		secret, places, ok := strings.Cut(invitation, " ")
 		if key, badSecret := hex.DecodeString(secret); ok && badSecret == nil {
 			for place := range strings.FieldsSeq(places) {
@@ -262,7 +270,7 @@ func (t *Transport) call(p *peer, invitation string) {
 		}
 		if err != nil && ctx.Err() == nil && !told {
 			told = true
-			t.log.Info("records for another node go by NATS, which takes more of the processor: there is no line to it", "peer", p.node, "err", err)
+			t.log.Info("no direct connection to peer, replicating over NATS; check that its --cluster-lines port is reachable", "peer", p.node, "err", err)
 		}
 		select {
 		case <-ctx.Done():
@@ -289,7 +297,7 @@ func (t *Transport) dialLine(ctx context.Context, place string, secret []byte) (
 	}
 	if err != nil {
 		conn.Close()
-		return nil, fmt.Errorf("call %s: %w", place, err)
+		return nil, fmt.Errorf("dial %s: %w", place, err)
 	}
 	return &line{secure, newQueue[lineFrame]()}, nil
 }
@@ -323,7 +331,7 @@ func introduce(conn net.Conn, secret []byte) error {
 		return err
 	}
 	if !hmac.Equal(got, code(secret, nonce, "called")) {
-		return errors.New("somebody else answers there")
+		return errors.New("the listener at this address is not the peer")
 	}
 	return nil
 }
@@ -357,7 +365,7 @@ func (t *Transport) speak(p *peer, l *line) {
 			all := buffers
 			if _, err := all.WriteTo(l.conn); err != nil {
 				if p.up.Load() {
-					t.log.Info("a line broke; what was on it is sent again", "peer", p.node, "err", err)
+					t.log.Info("direct replication connection lost; resending over NATS", "peer", p.node, "err", err)
 				}
 				return
 			}

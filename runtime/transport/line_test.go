@@ -18,6 +18,14 @@ import (
 // lined says whether n brings others their records without NATS in between.
 func lined(n *node) bool { return n.Figures().Peers[0].Line }
 
+// directWorld is embeddedWorld with direct connections.
+type directWorld struct{ embeddedWorld }
+
+func (w *directWorld) start(o transport.Options) (*transport.Transport, error) {
+	o.Lines = transport.AnyLines
+	return w.embeddedWorld.start(o)
+}
+
 // crosses has a frame of bulk go from a to b.
 func crosses(t *testing.T, a, b *node, frame []byte) {
 	t.Helper()
@@ -31,7 +39,7 @@ func TestRecordsPassNATSByAsLongAsALineHolds(t *testing.T) {
 	tier.Long(t)
 	for name, secured := range map[string]*tls.Config{"plain": nil, "with TLS": newAuthority(t)} {
 		t.Run(name, func(t *testing.T) {
-			w := &embeddedWorld{}
+			w := &directWorld{}
 			change := func(o *transport.Options) { o.TLS = secured }
 			a, b := join(t, w, 1, change), join(t, w, 2, change)
 			a.see(t, 2, true)
@@ -57,18 +65,6 @@ func TestRecordsPassNATSByAsLongAsALineHolds(t *testing.T) {
 	}
 }
 
-func TestWithoutLinesAllGoesByNATS(t *testing.T) {
-	w := &embeddedWorld{}
-	a, b := join(t, w, 1, func(o *transport.Options) { o.Lines = transport.NoLines }), join(t, w, 2)
-	a.see(t, 2, true)
-	b.see(t, 1, true)
-	crosses(t, a, b, []byte("x"))
-	crosses(t, b, a, []byte("y"))
-	if lined(a) || lined(b) {
-		t.Error("there is a line")
-	}
-}
-
 // A service manager may keep a process from asking for the machine's addresses.
 func TestANodeThatCannotSayWhereItIsTellsWhatThatCosts(t *testing.T) {
 	for name, say := range map[string]func() ([]net.Addr, error){
@@ -78,7 +74,7 @@ func TestANodeThatCannotSayWhereItIsTellsWhatThatCosts(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			transport.Addresses(t, say)
 			log := make(logged, 100)
-			join(t, &embeddedWorld{}, 1, func(o *transport.Options) { o.Listen, o.Log = "0.0.0.0:0", slog.New(slog.NewTextHandler(log, nil)) })
+			join(t, &directWorld{}, 1, func(o *transport.Options) { o.Listen, o.Log = "0.0.0.0:0", slog.New(slog.NewTextHandler(log, nil)) })
 			for !strings.Contains(want(t, log, "a line about cluster-advertise"), "cluster-advertise") {
 			}
 		})
@@ -95,7 +91,7 @@ func (l logged) Write(line []byte) (int, error) {
 
 // Who found the port by chance has nothing of it.
 func TestALineNeedsTheSecretOfTheCluster(t *testing.T) {
-	w := &embeddedWorld{}
+	w := &directWorld{}
 	a, b := pair(t, w)
 	conn, err := net.Dial("tcp", a.LinesAt())
 	if err != nil {
@@ -116,7 +112,7 @@ func TestALineNeedsTheSecretOfTheCluster(t *testing.T) {
 // NATS; what is sent meanwhile is bounded.
 func TestALineThatBringsNothingOverIsGivenUp(t *testing.T) {
 	tier.Long(t)
-	w := &embeddedWorld{}
+	w := &directWorld{}
 	a, b := pair(t, w)
 	until(t, "there is a line", func() bool { return lined(a) })
 	dark := make(chan struct{})

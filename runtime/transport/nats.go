@@ -22,8 +22,8 @@ type NATS struct {
 	// Advertise is HOST:PORT that other servers are told of this one, where they
 	// do not reach it at Listen; "" leaves that to what they see.
 	Advertise string
-	// Lines is the port beside Listen's where other nodes bring what is much
-	// without NATS in between: "" any free one, NoLines none.
+	// Lines opts into direct replication connections: a port on Listen's host, or
+	// AnyLines. With "" or NoLines everything travels over NATS.
 	Lines string
 	// Key is known to all nodes of the cluster and nobody else; a server that
 	// does not know it is refused. "" asks for none.

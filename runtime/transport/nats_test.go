@@ -88,18 +88,11 @@ func TestAServerWithAnotherKeyIsRefused(t *testing.T) {
 	join(t, w, 3, keyed("one\n")).see(t, 1, true) // as read from a file
 }
 
-// The port that clients would use is there because the server wants one.
 func TestNobodyOutsideIsAClientOfAnEmbeddedServer(t *testing.T) {
-	a := join(t, &embeddedWorld{}, 1)
-	url := transport.ClientURL(a.Transport)
-	if c, err := nats.Connect(url); err == nil {
-		c.Close()
-		t.Errorf("a client without a key is let in at %s", url)
+	s := join(t, &embeddedWorld{}, 1).Server()
+	if s.Addr() != nil || s.MonitorAddr() != nil {
+		t.Errorf("the server listens for clients at %v and for monitoring at %v, want neither", s.Addr(), s.MonitorAddr())
 	}
-	if !strings.Contains(url, "127.0.0.1") {
-		t.Errorf("the port for clients is at %s, want it on loopback", url)
-	}
-	until(t, "it is counted", func() bool { return a.Figures().Refused[transport.WrongKey] > 0 })
 }
 
 func TestRoutesWithMutualTLS(t *testing.T) {

@@ -211,7 +211,7 @@ func (t *Transport) watchLine(p *peer, idle bool) {
 	if l == nil || idle || read != p.still.read {
 		p.still.read, p.still.at = read, now
 	} else if now-p.still.at > int64(lineStill) {
-		t.log.Warn("a line brings nothing over any more, and is given up", "peer", p.node)
+		t.log.Warn("closing stalled direct replication connection", "peer", p.node, "idle", lineStill)
 		p.still.at = now
 		l.conn.Close()
 	}

@@ -22,19 +22,24 @@ type serverLog struct {
 
 var _ server.Logger = (*serverLog)(nil)
 
-// ready waits until the server takes connections, or says why it will not.
+// readyPoll is how often ready looks for the route listener.
+const readyPoll = 2 * time.Millisecond
+
+// ready waits until the server takes routes, or says why it will not. The server's own
+// ReadyForConnections also wants a listener for clients.
 func (l *serverLog) ready(s *server.Server) error {
-	ready := make(chan bool, 1)
-	go func() { ready <- s.ReadyForConnections(readyMax) }()
-	select {
-	case why := <-l.fatal:
-		return errors.New(why)
-	case ok := <-ready:
-		if !ok {
+	poll := time.NewTicker(readyPoll)
+	defer poll.Stop()
+	for deadline := time.After(readyMax); s.ClusterAddr() == nil; {
+		select {
+		case why := <-l.fatal:
+			return errors.New(why)
+		case <-deadline:
 			return fmt.Errorf("the NATS server was not ready after %v", readyMax)
+		case <-poll.C:
 		}
-		return nil
 	}
+	return nil
 }
 
 // refusals are in the server's lines about those it does not let in, or that do
@@ -68,8 +73,12 @@ func (l *serverLog) Errorf(format string, v ...any) { l.warn(format, v) }
 
 // Fatalf is called when the server cannot start.
 func (l *serverLog) Fatalf(format string, v ...any) {
+	why := fmt.Sprintf(format, v...)
+	if strings.Contains(why, fmt.Sprintf("127.0.0.1:%d", noClientPort)) {
+		return // as intended
+	}
 	select {
-	case l.fatal <- fmt.Sprintf(format, v...):
+	case l.fatal <- why:
 	default:
 	}
 }

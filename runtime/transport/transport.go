@@ -178,7 +178,7 @@ func start(o Options, open func(o Options, t *Transport, arrive arrival) (carrie
 	t.carrier = c
 	if t.lines, err = openLines(&o, t); err != nil {
 		c.close()
-		return nil, fmt.Errorf("transport: lines: %w", err)
+		return nil, fmt.Errorf("transport: --cluster-lines: %w", err)
 	}
 	close(ready)
 	for l := range Lane(lanes) {

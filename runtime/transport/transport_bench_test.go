@@ -16,6 +16,7 @@ import (
 func overEach(b *testing.B, run func(b *testing.B, w world)) {
 	b.Run("memory", func(b *testing.B) { run(b, memoryWorld{transport.NewMemory()}) })
 	b.Run("embedded", func(b *testing.B) { run(b, &embeddedWorld{}) })
+	b.Run("direct", func(b *testing.B) { run(b, &directWorld{}) })
 	b.Run("external", func(b *testing.B) { run(b, &externalWorld{url: natsServer(b, nil).ClientURL()}) })
 }
 

@@ -21,6 +21,7 @@ type comparison struct {
 	runs   int
 	nodes  int    // of a tool; each has every record
 	sluice string // the binary
+	lines  string // its --cluster-lines
 	tools  []string
 }
 

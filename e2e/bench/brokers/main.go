@@ -52,6 +52,7 @@ func run(args []string) error {
 		mb := f.Int("mb", 300, "megabytes of values in a run")
 		f.IntVar(&c.rate, "rate", 10_000, "latency: records a second")
 		f.DurationVar(&c.span, "span", 6*time.Second, "latency: how long; the first second does not count")
+		f.StringVar(&c.lines, "cluster-lines", "off", "sluice on several nodes: off replicates over NATS, 0 over direct connections")
 		f.IntVar(&c.runs, "n", 7, "runs of each")
 		f.IntVar(&c.nodes, "nodes", 1, "nodes of a tool, each of which has every record (sluice, jetstream)")
 		f.IntVar(&c.batch, "batch", 0, "bytes of a batch at most; 0 is the client's default")

@@ -77,7 +77,7 @@ func (c comparison) command(tool, dir, addr string, i int, routes []string) (*ex
 		}
 		args := []string{"serve", "--data", filepath.Join(dir, "store"), "--kafka", addr, "--http", "127.0.0.1:0", "--flush", flush}
 		if c.nodes > 1 {
-			args = append(args, "--node", nodeName(i), "--cluster", routes[i], "--routes", routesTo(routes, i), "--bootstrap", strings.Join(nodeNames(c.nodes), ","))
+			args = append(args, "--node", nodeName(i), "--cluster", routes[i], "--cluster-lines", c.lines, "--routes", routesTo(routes, i), "--bootstrap", strings.Join(nodeNames(c.nodes), ","))
 		}
 		return exec.Command(cmp.Or(binary, c.sluice), args...), nil
 	}
