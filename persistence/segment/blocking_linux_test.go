@@ -2,11 +2,14 @@ package segment
 
 import (
 	"go/build"
+	"os"
+	"os/exec"
 	"slices"
 	"testing"
+
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
-// .ci/run also runs this package's tests with -tags nolinkname.
 func TestLinknamesAreBuiltOnlyWithCheckedGoVersions(t *testing.T) {
 	const linknames, fallback = "blocking_linux.go", "blocking_fallback_linux.go"
 	for _, c := range []struct {
@@ -27,5 +30,14 @@ func TestLinknamesAreBuiltOnlyWithCheckedGoVersions(t *testing.T) {
 		if !slices.Equal(got, []string{c.want}) {
 			t.Errorf("releases %v, tags %v: built %v, want %s", c.releases, c.tags, got, c.want)
 		}
+	}
+}
+
+func TestThePackagePassesWithoutLinknames(t *testing.T) {
+	tier.Long(t)
+	cmd := exec.CommandContext(t.Context(), "go", "test", "-count=1", "-tags=nolinkname", "-skip=^"+t.Name()+"$", ".")
+	cmd.Env = append(os.Environ(), "SLUICE_LONG=")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Errorf("%s: %v\n%s", cmd, err, out)
 	}
 }
