@@ -15,7 +15,7 @@ import (
 var bombs = []struct{ name, path, file, behind string }{
 	{"interceptor", "agent/a1/source/r1", "actors/source/interceptor/static.go", "func (c *static) Intercept(batch *record.Slab) error {\n"},
 	{"reader", "agent/a1/source/r1", "actors/source/internal/taildir/taildir.go", "	for e := range t.emits {\n"},
-	{"sink", "agent/a1/sink/k1", "actors/sink/file_roll.go", "func (f *fileRoll) Deliver(ctx context.Context, batch *Batch) error {\n"},
+	{"sink", "agent/a1/sink/k1", "actors/sink/internal/file/file_roll.go", "func (f *fileRoll) Deliver(ctx context.Context, batch *api.Batch) error {\n"},
 }
 
 // bombVariable names the files, each with the name of its bomb behind it.

@@ -4,20 +4,26 @@ import (
 	"fmt"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/internal/file"
+	"github.com/sluicehq/sluice/actors/sink/internal/http"
+	"github.com/sluicehq/sluice/actors/sink/internal/kafka"
+	"github.com/sluicehq/sluice/actors/sink/internal/logger"
+	"github.com/sluicehq/sluice/actors/sink/internal/null"
+	"github.com/sluicehq/sluice/actors/sink/internal/rpc"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // makers lists every sink by the name of its kind in topologies/kinds.
 var makers = map[string]maker{
-	"avro":      plain(newAvro),
-	"file_roll": plain(newFileRoll),
-	"hdfs":      plain(newHDFS),
-	"http":      plain(newHTTP),
-	"kafka":     newKafka,
-	"logger":    plain(newLogger),
-	"null":      plain(newNull),
-	"thrift":    plain(newThrift),
+	"avro":      plain(rpc.NewAvro),
+	"file_roll": plain(file.NewFileRoll),
+	"hdfs":      plain(file.NewHDFS),
+	"http":      plain(http.New),
+	"kafka":     kafka.New,
+	"logger":    plain(logger.New),
+	"null":      plain(null.New),
+	"thrift":    plain(rpc.NewThrift),
 }
 
 // maker is an api.Factory that also gets the node's topics, which may be nil.

@@ -12,7 +12,7 @@ import (
 
 // What a test makes sinks of: a kind by its name, or by a helper.
 var (
-	made  = regexp.MustCompile(`maker\("([^"]+)"`)
+	made  = regexp.MustCompile(`kindtest\.Maker\("([^"]+)"`)
 	calls = regexp.MustCompile(`\b(rollTarget|f\.target)\b`)
 )
 
@@ -21,7 +21,7 @@ var kindOfTarget = map[string]string{"rollTarget": "file_roll", "f.target": "hdf
 
 // Whoever adds a sink lets the shared suite judge it.
 func TestEverySinkIsJudgedByTheSharedSuite(t *testing.T) {
-	names, err := filepath.Glob("*_test.go")
+	names, err := filepath.Glob("internal/*/*_test.go")
 	if err != nil {
 		t.Fatal(err)
 	}

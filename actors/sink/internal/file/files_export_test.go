@@ -1,0 +1,70 @@
+package file
+
+import (
+	"context"
+	"fmt"
+	"syscall"
+	"testing"
+
+	"github.com/sluicehq/sluice/actors/sink/api"
+)
+
+// lineSink is the smallest sink that writes files: a line for each record, and
+// a new file after every most of them.
+type lineSink struct {
+	files  *files
+	suffix string
+	most   int
+	next   int
+	file   *file
+	lines  int
+}
+
+// NewLines makes a lineSink for tests from outside.
+func NewLines(env api.Env, dir, suffix string, most int) (api.Sink, error) {
+	fs, err := openFiles(env, dir, filesOptions{})
+	if err != nil {
+		return nil, err
+	}
+	return &lineSink{files: fs, suffix: suffix, most: most}, nil
+}
+
+func (l *lineSink) name() (path, final string) {
+	final = fmt.Sprintf("lines-%04d", l.next)
+	l.next++
+	return final + l.suffix, final
+}
+
+func (l *lineSink) Deliver(ctx context.Context, batch *api.Batch) error {
+	for _, v := range batch.Views {
+		for i := v.First; i < v.First+v.Count; i++ {
+			if l.file == nil || l.lines == l.most {
+				if l.file != nil {
+					l.file.finish()
+				}
+				l.file, l.lines = l.files.begin(l.name), 0
+			}
+			out := l.file.tail()
+			*out = append(append(*out, v.Slab.Body(i)...), '\n')
+			l.lines++
+		}
+	}
+	err := l.files.write(ctx)
+	if err != nil {
+		l.file = nil
+	}
+	return err
+}
+
+func (l *lineSink) Pending() api.Pending { return l.files.Pending() }
+func (l *lineSink) Close() error         { return l.files.Close() }
+func (l *lineSink) Abandon()             { l.files.abandon() }
+
+// WaitForOrphans returns when an hdfs sink has looked for files left in use.
+func WaitForOrphans(s api.Sink) { s.(*hdfs).orphans.Wait() }
+
+// LockAs has files locked by lock until t ends.
+func LockAs(t *testing.T, lock func(fd, how int) error) {
+	flock = lock
+	t.Cleanup(func() { flock = syscall.Flock })
+}

@@ -1,0 +1,11 @@
+//go:build !linux
+
+package file
+
+import "os"
+
+// syncData makes the bytes and the length of f durable.
+func syncData(f *os.File) error { return f.Sync() }
+
+// beginWriteOut leaves it to the system when bytes go to the disk.
+func beginWriteOut(*os.File, int64, int64) {}

@@ -1,0 +1,283 @@
+package file
+
+import (
+	"encoding/xml"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/internal/escape"
+	"github.com/sluicehq/sluice/actors/sink/internal/format"
+	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
+)
+
+// hdfsSettings are the properties of an hdfs sink, checked.
+type hdfsSettings struct {
+	dir          string // absolute: the path up to its first escape
+	below        string // the rest of the path, a pattern
+	filePrefix   string
+	suffix       string // of files, with the codec's extension
+	inUsePrefix  string
+	inUseSuffix  string
+	prefixMax    int // bytes of a file's name that are left for its prefix
+	rollInterval time.Duration
+	rollSize     int64 // bytes of bodies
+	rollCount    int64 // records
+	idleTimeout  time.Duration
+	maxOpenFiles int
+	files        filesOptions
+	escapes      escape.EscapeOptions
+	// path and prefix make a record's bucket; late are the same for records
+	// that carry no time: they take the one at which they were read.
+	path, prefix         *escape.Escaper
+	latePath, latePrefix *escape.Escaper
+
+	codec *format.HadoopCodec
+	// serializer makes one for another file.
+	serializer func(odd func()) (format.Serializer, error)
+}
+
+const (
+	nameMax     = 255                    // bytes of a name on Linux's file systems
+	numberMax   = ".1700000000000.10000" // the longest that is put between a file's prefix and suffix, or behind them
+	prefixLeast = 16
+)
+
+func readHDFSSettings(s topologies.Settings, env api.Env) (hdfsSettings, error) {
+	h := hdfsSettings{
+		filePrefix:   s.String("hdfs.filePrefix"),
+		suffix:       s.String("hdfs.fileSuffix"),
+		inUsePrefix:  s.String("hdfs.inUsePrefix"),
+		inUseSuffix:  s.String("hdfs.inUseSuffix"),
+		rollInterval: s.Duration("hdfs.rollInterval"),
+		rollSize:     s.Int64("hdfs.rollSize"),
+		rollCount:    s.Int64("hdfs.rollCount"),
+		idleTimeout:  s.Duration("hdfs.idleTimeout"),
+		maxOpenFiles: max(1, s.Int("hdfs.maxOpenFiles")),
+		files:        filesOptions{CloseTries: s.Int("hdfs.closeTries"), RetryInterval: s.Duration("hdfs.retryInterval")},
+	}
+	if s.Bool("hdfs.emptyInUseSuffix") {
+		h.inUseSuffix = ""
+	}
+	if h.files.RetryInterval <= 0 {
+		h.files.CloseTries = 1 // Flume does not try again then
+	}
+	if err := h.readFormat(s); err != nil {
+		return h, err
+	}
+	h.prefixMax = nameMax - len(h.inUsePrefix+numberMax+h.suffix+h.inUseSuffix)
+	if h.prefixMax < prefixLeast {
+		s.Fail("hdfs.fileSuffix", "with the prefix and suffix of files in use it leaves no room for a name")
+	}
+	place, err := localPath(s.String("hdfs.path"))
+	if err != nil {
+		s.Fail("hdfs.path", err.Error())
+	}
+	h.dir, h.below = splitPattern(place)
+	if strings.ContainsRune(place, 0) || hasLongName(h.dir) {
+		s.Fail("hdfs.path", "no directory can have this name: it is too long, or contains a NUL character")
+	}
+	for _, property := range []string{"hdfs.filePrefix", "hdfs.fileSuffix", "hdfs.inUsePrefix", "hdfs.inUseSuffix"} {
+		checkNamePart(s, property)
+	}
+	location, err := timeZone(s.String("hdfs.timeZone"))
+	if err != nil {
+		s.Fail("hdfs.timeZone", err.Error())
+	}
+	h.escapes = escape.EscapeOptions{
+		Location: location, Round: s.Bool("hdfs.round"), Unit: strings.ToLower(s.String("hdfs.roundUnit")),
+		UseLocalTime: s.Bool("hdfs.useLocalTimeStamp"), Compat: env.Compat, Clean: true, AllowSlash: s.Bool("pathHeaderAllowSlash"),
+	}
+	if _, known := escape.RoundUnits[h.escapes.Unit]; h.escapes.Round && !known {
+		env.Log.Warn("times are not rounded, as in Flume: want second, minute or hour", "hdfs.roundUnit", h.escapes.Unit)
+		h.escapes.Round = false
+	}
+	if h.escapes.Round {
+		h.escapes.Value = s.Int("hdfs.roundValue")
+	}
+	h.compile(s)
+	return h, s.Err()
+}
+
+// compile makes the escapers.
+func (h *hdfsSettings) compile(s topologies.Settings) {
+	if h.escapes.Round {
+		if err := escape.CheckRounding(h.escapes.Unit, h.escapes.Value); err != nil {
+			s.Fail("hdfs.roundValue", err.Error())
+			return
+		}
+	}
+	late := h.escapes
+	late.UseLocalTime = true
+	compile := func(property, pattern string, o escape.EscapeOptions) *escape.Escaper {
+		e, err := escape.NewEscaper(pattern, o)
+		if err != nil {
+			s.Fail(property, err.Error())
+		}
+		return e
+	}
+	h.path, h.prefix = compile("hdfs.path", h.below, h.escapes), compile("hdfs.filePrefix", h.filePrefix, h.escapes)
+	h.latePath, h.latePrefix = compile("hdfs.path", h.below, late), compile("hdfs.filePrefix", h.filePrefix, late)
+}
+
+// readFormat reads what the files look like inside.
+func (h *hdfsSettings) readFormat(s topologies.Settings) error {
+	var err error
+	if name := s.String("hdfs.codeC"); name != "" {
+		if h.codec, err = format.LookupCodec(name); err != nil {
+			s.Fail("hdfs.codeC", err.Error())
+			return nil // what else it says cannot be told without
+		}
+		if h.suffix == "" {
+			h.suffix = h.codec.Extension
+		}
+	}
+	codec, typ := h.codec, s.String("serializer")
+	kind, _ := kinds.Lookup(kinds.Serializer, typ)
+	inner := func() (format.Serializer, error) { return format.NewSerializer(typ, s.Sub("serializer.", kind)) }
+	switch fileType := s.String("hdfs.fileType"); strings.ToLower(fileType) {
+	case "sequencefile":
+		return h.readSequenceFormat(s)
+	case "datastream":
+		if codec != nil {
+			s.Fail("hdfs.codeC", "fileType DataStream is not compressed: use CompressedStream, or leave codeC out")
+		}
+		h.serializer = func(func()) (format.Serializer, error) { return inner() }
+	case "compressedstream":
+		if codec == nil {
+			s.Fail("hdfs.fileType", "CompressedStream needs hdfs.codeC")
+		}
+		h.serializer = func(func()) (format.Serializer, error) {
+			made, err := inner()
+			return format.NewCompressedStream(made, codec), err
+		}
+	default:
+		s.Fail("hdfs.fileType", fmt.Sprintf("%q is none of SequenceFile, DataStream, CompressedStream", fileType))
+	}
+	if s.Err() != nil {
+		return s.Err()
+	}
+	_, err = inner()
+	return err
+}
+
+func (h *hdfsSettings) readSequenceFormat(s topologies.Settings) error {
+	text := false
+	switch format := s.String("hdfs.writeFormat"); strings.ToLower(format) {
+	case "writable":
+	case "text":
+		text = true
+	default:
+		s.Fail("hdfs.writeFormat", fmt.Sprintf("%q is none of Writable, Text", format))
+	}
+	codec := h.codec
+	h.serializer = func(odd func()) (format.Serializer, error) { return format.NewSequenceFile(text, codec, odd), nil }
+	return s.Err()
+}
+
+var pathScheme = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9+.-]*):/`)
+
+// localPath is the absolute local path that an hdfs.path means.
+func localPath(place string) (string, error) {
+	if place == "" {
+		return "", fmt.Errorf("is needed")
+	}
+	if m := pathScheme.FindStringSubmatch(place); m != nil {
+		if !strings.EqualFold(m[1], "file") {
+			return "", fmt.Errorf("%s:// is not there yet: this release writes to local file systems only (file:///… or a mount of it)", m[1])
+		}
+		place = place[len("file:"):]
+		if strings.HasPrefix(place, "//") {
+			if place = place[2:]; !strings.HasPrefix(place, "/") {
+				return "", fmt.Errorf("a file: path names no host: write file:///…")
+			}
+		}
+		return filepath.Clean(place), nil
+	}
+	if fs, where := defaultFS(); fs != "" && !strings.HasPrefix(strings.ToLower(fs), "file:") {
+		return "", fmt.Errorf("without a scheme it lies on fs.defaultFS, which %s sets to %s, and this release writes to local file systems only: write file:///… to mean one", where, fs)
+	}
+	return filepath.Abs(place)
+}
+
+// defaultFS is Hadoop's default file system, where one is configured: in the first
+// core-site.xml on Flume's classpath, which begins with the directory of -c.
+func defaultFS() (fs, where string) {
+	for _, dir := range []string{os.Getenv("FLUME_CONF_DIR"), os.Getenv("HADOOP_CONF_DIR")} {
+		where = filepath.Join(dir, "core-site.xml")
+		if text, err := os.ReadFile(where); dir != "" && err == nil {
+			return defaultFSIn(text), where
+		}
+	}
+	return "", ""
+}
+
+func defaultFSIn(coreSite []byte) (fs string) {
+	var site struct {
+		Properties []struct {
+			Name  string `xml:"name"`
+			Value string `xml:"value"`
+		} `xml:"property"`
+	}
+	if err := xml.Unmarshal(coreSite, &site); err != nil {
+		return ""
+	}
+	for _, p := range site.Properties {
+		if name := strings.TrimSpace(p.Name); name == "fs.defaultFS" || name == "fs.default.name" {
+			fs = strings.TrimSpace(p.Value)
+		}
+	}
+	return fs
+}
+
+// splitPattern cuts an absolute pattern behind the last folder without an
+// escape.
+func splitPattern(pattern string) (dir, below string) {
+	for i := range pattern {
+		if escape.EscapeAt(pattern[i:]) != "" {
+			cut := strings.LastIndexByte(pattern[:i], '/')
+			return filepath.Clean(pattern[:cut+1]), pattern[cut+1:]
+		}
+	}
+	return pattern, ""
+}
+
+var gmtOffset = regexp.MustCompile(`^(?:GMT|UTC)?([+-])(\d{1,2})(?::?(\d{2}))?$`)
+
+// timeZone reads a time zone as Java writes it; nil is the machine's own.
+func timeZone(name string) (*time.Location, error) {
+	if name == "" || name == "Local Time" {
+		return nil, nil
+	}
+	if m := gmtOffset.FindStringSubmatch(name); m != nil {
+		hours, _ := strconv.Atoi(m[2])
+		minutes, _ := strconv.Atoi(m[3])
+		offset := hours*3600 + minutes*60
+		if m[1] == "-" {
+			offset = -offset
+		}
+		if hours <= 23 && minutes <= 59 {
+			return time.FixedZone(name, offset), nil
+		}
+	}
+	if long, ok := javaZones[name]; ok {
+		name = long
+	}
+	location, err := time.LoadLocation(name)
+	if err != nil {
+		return nil, fmt.Errorf("unknown time zone %q: a name such as Europe/Berlin, or GMT+01:00", name)
+	}
+	return location, nil
+}
+
+// javaZones are short names that Java knows and the time zone database does not.
+var javaZones = map[string]string{
+	"PST": "America/Los_Angeles", "CST": "America/Chicago", "IST": "Asia/Kolkata", "JST": "Asia/Tokyo", "CTT": "Asia/Shanghai",
+	"AST": "America/Anchorage", "ECT": "Europe/Paris", "BST": "Asia/Dhaka", "AET": "Australia/Sydney", "ART": "Africa/Cairo",
+}

@@ -1,0 +1,53 @@
+package rpc
+
+import (
+	"context"
+	"sync"
+)
+
+// earlyDial lets a probe make a sink's first connection, which the first delivery then
+// uses: the peer sees no connection that is only a test.
+type earlyDial struct {
+	dial func(context.Context) (peer, error)
+	ctx  context.Context // ends a probe's dial
+	stop context.CancelFunc
+
+	mu   sync.Mutex // held while dialing
+	peer peer
+}
+
+func newEarlyDial(dial func(context.Context) (peer, error)) *earlyDial {
+	d := &earlyDial{dial: dial}
+	d.ctx, d.stop = context.WithCancel(context.Background())
+	return d
+}
+
+// over says that deliveries have begun, and tell of failures from now on.
+func (d *earlyDial) over() bool { return d.ctx.Err() != nil }
+
+// try connects, unless that was done or deliveries have begun.
+func (d *earlyDial) try() error {
+	if d.over() {
+		return nil
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.peer != nil || d.over() {
+		return nil
+	}
+	p, err := d.dial(d.ctx)
+	if err == nil {
+		d.peer = p
+	}
+	return err
+}
+
+// take ends probing and returns its connection, or nil.
+func (d *earlyDial) take() peer {
+	d.stop()
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	p := d.peer
+	d.peer = nil
+	return p
+}
