@@ -334,6 +334,27 @@ func TestAFailedSyncEndsTheNode(t *testing.T) {
 	})
 }
 
+// A remote store that is down is no failed disk: the sink goes on from its last commit.
+func TestASyncWithAnUnavailableStoreRestartsOnlyTheSink(t *testing.T) {
+	onStage(t, func(t *testing.T, s *stage) {
+		f := &tape{sync: func() error { return fmt.Errorf("503: %w", api.ErrUnavailable) }}
+		s.make = func(env api.Env) (sink.Sink, error) {
+			r := f.open(env)
+			if f.made == 3 {
+				f.sync = nil
+			}
+			return r, nil
+		}
+		c := s.channel("file")
+		s.fill(c, 0, 50)
+		s.start(c, "default", nil, "k1")
+		s.empty(c)
+		if got := f.all(); !slices.Equal(got, channeltest.Numbered(0, 50)) || f.made != 3 || s.fatal.Load() != 0 {
+			t.Errorf("after %d runs and %d fatal errors, want 3 and 0, the tape has %v", f.made, s.fatal.Load(), got)
+		}
+	})
+}
+
 // Leases of a channel that fails are worth nothing: the sink begins anew where
 // the last commit was, and every record is on its tape once.
 func TestEveryRecordArrivesOnceThoughItsChannelFails(t *testing.T) {

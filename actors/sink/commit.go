@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/channel"
+	"github.com/sluicehq/sluice/actors/sink/api"
 )
 
 // commitAll commits what it is handed, in order, until there is no more.
@@ -65,6 +66,9 @@ func (o *outlet) commit(asker *ask.Asker, p uncommitted) error {
 	}
 	if p.part != nil {
 		state, err := p.part.Sync()
+		if errors.Is(err, api.ErrUnavailable) {
+			return err
+		}
 		if err != nil {
 			err = fmt.Errorf("%w: %w", errUnsynced, err)
 			o.d.broken.Do(func() { o.d.Fatal(fmt.Errorf("sync the files of sink %s: %w", o.Name, err)) })

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
+	"github.com/sluicehq/sluice/actors/sink/internal/file/local"
 	"github.com/sluicehq/sluice/actors/sink/internal/http"
 	"github.com/sluicehq/sluice/actors/sink/internal/kafka"
 	"github.com/sluicehq/sluice/actors/sink/internal/logger"
@@ -17,8 +18,8 @@ import (
 // makers lists every sink by the name of its kind in topologies/kinds.
 var makers = map[string]maker{
 	"avro":      plain(rpc.NewAvro),
-	"file_roll": plain(file.NewFileRoll),
-	"hdfs":      plain(file.NewHDFS),
+	"file_roll": plain(file.FileRoll(local.Open)),
+	"hdfs":      plain(file.HDFS(local.Open)),
 	"http":      plain(http.New),
 	"kafka":     kafka.New,
 	"logger":    plain(logger.New),

@@ -44,6 +44,7 @@ var layers = [][]string{
 	{"actors/sink/internal/format"},
 	// So do the kinds of sinks.
 	{"actors/sink/internal/file", "actors/sink/internal/http", "actors/sink/internal/kafka", "actors/sink/internal/logger", "actors/sink/internal/null", "actors/sink/internal/rpc"},
+	{"actors/sink/internal/file/local"},
 	{"actors/source", "actors/sink"},
 	{"actors/agent", "actors/broker", "actors/source/sourcetest", "actors/sink/sinktest", "actors"},
 	{"actors/source/internal/kindtest", "actors/sink/internal/kindtest"},

@@ -8,6 +8,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync/atomic"
 
@@ -68,12 +69,18 @@ type Bounded interface {
 type Pending interface {
 	// Sync makes it durable (fdatasync of files and of new directories) and
 	// returns the state to be committed with it. It may run beside the sink's
-	// other methods. An error of it ends the node: never a second try.
+	// other methods. It is never tried again: an error stops the node, as a
+	// failed fsync must, unless it wraps ErrUnavailable.
 	Sync() (State, error)
 	// Committed is called when state and channel are committed together. It may
 	// rename files: whoever calls it must be free to wait for that.
 	Committed()
 }
+
+// ErrUnavailable is wrapped by an error of Pending.Sync that leaves everything
+// committed so far intact, such as a remote store that is down. The node goes on:
+// the sink is abandoned and made again from its last committed State, with backoff.
+var ErrUnavailable = errors.New("destination is unavailable")
 
 // Revocable is a Pending that can be given up instead: GivenUp comes in the place
 // of Committed, at the end of a run, for records that are offered again. The

@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path/filepath"
 	"strconv"
 	"sync"
@@ -50,8 +48,12 @@ type hopelessRecord struct {
 	err  error
 }
 
-// NewFileRoll makes a file_roll sink.
-func NewFileRoll(s topologies.Settings, env api.Env) (api.Sink, error) {
+// FileRoll is the factory of file_roll sinks that write through open's backend.
+func FileRoll(open Open) api.Factory {
+	return func(s topologies.Settings, env api.Env) (api.Sink, error) { return newFileRoll(open, s, env) }
+}
+
+func newFileRoll(open Open, s topologies.Settings, env api.Env) (api.Sink, error) {
 	f, interval, err := readFileRoll(s, env)
 	if err != nil || env.ValidateOnly {
 		return nil, err
@@ -59,14 +61,11 @@ func NewFileRoll(s topologies.Settings, env api.Env) (api.Sink, error) {
 	if f.dir, err = filepath.Abs(s.String("sink.directory")); err != nil {
 		return nil, err
 	}
-	if err = f.present(); err != nil {
-		return nil, err
-	}
-	f.Check = f.present
 	f.lazy = f.lazy || len(f.serializer.Begin(nil)) > 0
-	if f.files, err = openFiles(env, f.dir, filesOptions{}); err != nil {
+	if f.files, err = openFiles(open, env, f.dir, filesOptions{}); err != nil {
 		return nil, err
 	}
+	f.Check = f.files.backend.Check
 	ctx, stop := context.WithCancel(context.Background())
 	f.stop = stop
 	go f.roller(ctx, interval)
@@ -161,27 +160,12 @@ func (f *fileRoll) append(s *record.Slab, i int) error {
 
 // begin stages a new file.
 func (f *fileRoll) begin() error {
-	if err := f.present(); err != nil {
+	if err := f.Check(); err != nil {
 		f.env.Counters.ConnectionFailed.Add(1)
 		return err
 	}
 	f.stage()
 	return nil
-}
-
-// present answers why there can be no files. The directory is the user's to
-// make: one that is missing may be a volume that is not mounted.
-func (f *fileRoll) present() error {
-	info, err := os.Stat(f.dir)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("directory %s does not exist: make it, the records wait", f.dir)
-	case err != nil:
-		return err
-	case !info.IsDir():
-		return fmt.Errorf("%s is no directory: the records wait", f.dir)
-	}
-	return writable(f.dir)
 }
 
 func (f *fileRoll) stage() {

@@ -4,10 +4,6 @@ package file
 
 import (
 	"context"
-	"encoding/json"
-	"fmt"
-	"os"
-	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -32,15 +28,18 @@ import (
 // comes again, and what was in use gets its final name. Nothing is ever
 // appended to a file of an earlier run.
 //
+// How bytes are kept, cut and renamed is the business of a Backend.
+//
 // begin, tail, finish, write, undo and Pending are called under a lock of the
 // sink, one at a time. Pending's own methods may run beside them.
 type files struct {
 	filesOptions
-	env  api.Env
-	dir  string // absolute; the root of all new files
-	stop context.CancelFunc
-	wake chan struct{} // something is ready to be closed
-	over chan struct{} // closed when the closer has ended
+	env     api.Env
+	backend Backend
+	dir     string // the root of all new files
+	stop    context.CancelFunc
+	wake    chan struct{} // something is ready to be closed
+	over    chan struct{} // closed when the closer has ended
 
 	// Of the sink's goroutine:
 	touched []*file
@@ -48,18 +47,16 @@ type files struct {
 	closing sync.Mutex // one closes at a time; taken before mu
 
 	mu      sync.Mutex
-	roots   map[string]*os.Root
-	moved   []*os.Root         // of directories that are gone by now
 	next    uint64             // number of the next file's key
 	live    map[*file]struct{} // all that are made and not yet ready
 	dirty   []*file            // written since the last Pending
-	dirs    []dirEntry         // whose entries changed: the next Pending syncs them
 	ready   []*file            // finished and committed: to be closed
 	gone    []string           // keys that the next state removes
-	renamed []string           // the same, but only once dirs are synced
+	renamed []string           // the same, but only once names are synced
 }
 
 type filesOptions struct {
+	MakeDir bool // see Location
 	// CloseTries is how often closing and renaming a file is tried, 0 for
 	// ever, with RetryInterval between.
 	CloseTries    int
@@ -70,12 +67,12 @@ type filesOptions struct {
 type file struct {
 	set  *files
 	key  string
-	rec  fileRecord
+	rec  Record
 	name func() (path, final string) // of a file that is not made yet
 
-	os   *os.File // nil before it is made and after it is closed
-	out  []byte   // staged
-	size int64    // bytes in the file
+	w    Writer // nil before it is made and after it is closed
+	out  []byte // staged
+	size int64  // bytes in the file
 	// before is the size when the staged batch began.
 	before    int64
 	touched   bool
@@ -88,19 +85,6 @@ type file struct {
 	holds     int // Pendings not yet committed that have it
 	tries     int
 	notBefore time.Time // of the next try to close it
-}
-
-// fileRecord is what is committed about a file under its key. Paths are below
-// Dir.
-type fileRecord struct {
-	Dir      string   `json:"dir"`
-	Path     string   `json:"path"`
-	Final    string   `json:"final"`
-	Device   uint64   `json:"dev"`
-	Inode    uint64   `json:"ino"`
-	Length   int64    `json:"len"`
-	Renaming bool     `json:"renaming,omitempty"`
-	Head     fileHead `json:"head,omitzero"`
 }
 
 const fileKeyPrefix = "file/"
@@ -121,27 +105,20 @@ func (s *files) full() bool {
 	return len(s.dirty) >= commitFiles
 }
 
-func (r fileRecord) encode() []byte {
-	b, err := json.Marshal(r)
+// openFiles opens the files of a sink below dir, and recovers what an earlier run
+// left.
+func openFiles(open Open, env api.Env, dir string, o filesOptions) (*files, error) {
+	backend, err := open(Location{Dir: dir, MakeDir: o.MakeDir, Replays: env.Replays, Log: env.Log})
 	if err != nil {
-		panic(err) // strings and numbers only
-	}
-	return b
-}
-
-// openFiles opens the files of a sink below dir, an absolute path that need
-// not exist yet, and recovers what an earlier run left.
-func openFiles(env api.Env, dir string, o filesOptions) (*files, error) {
-	if !path.IsAbs(dir) {
-		return nil, fmt.Errorf("directory %s is not absolute", dir)
+		return nil, err
 	}
 	if o.RetryInterval <= 0 {
 		o.RetryInterval = 180 * time.Second
 	}
-	s := &files{filesOptions: o, env: env, dir: path.Clean(dir), wake: make(chan struct{}, 1), over: make(chan struct{}),
-		roots: map[string]*os.Root{}, live: map[*file]struct{}{}}
+	s := &files{filesOptions: o, env: env, backend: backend, dir: dir, wake: make(chan struct{}, 1), over: make(chan struct{}),
+		live: map[*file]struct{}{}}
 	if err := s.recover(); err != nil {
-		s.closeRoots()
+		s.backend.Close()
 		return nil, err
 	}
 	ctx, stop := context.WithCancel(context.Background())
@@ -178,10 +155,20 @@ func (f *file) tail() *[]byte {
 
 // cancel takes a file back that is staged and not made yet.
 func (f *file) cancel() {
-	if f.os == nil {
+	if f.w == nil {
 		f.out, f.finished = nil, true
 		f.set.touched = slices.DeleteFunc(f.set.touched, func(o *file) bool { return o == f })
 	}
+}
+
+// deleted reports, and logs, that somebody has removed the open file. What is written to
+// it from then on would be lost.
+func (f *file) deleted() bool {
+	if f.w == nil || !f.w.Deleted() {
+		return false
+	}
+	f.set.env.Log.Warn("file was deleted while it was being written; beginning a new one", "file", f.rec.location())
+	return true
 }
 
 // finish says that nothing more will be staged for f. It is closed, and
@@ -198,7 +185,7 @@ func (f *file) finish() {
 
 // settle makes f ready to be closed once nothing is missing. Under mu.
 func (s *files) settle(f *file) bool {
-	if !f.finished || f.touched || f.queued || f.broken || f.holds > 0 || f.os == nil || f.committed != f.size {
+	if !f.finished || f.touched || f.queued || f.broken || f.holds > 0 || f.w == nil || f.committed != f.size {
 		return false
 	}
 	delete(s.live, f)

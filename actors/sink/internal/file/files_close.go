@@ -2,11 +2,6 @@ package file
 
 import (
 	"context"
-	"errors"
-	"fmt"
-	"io/fs"
-	"os"
-	"path"
 	"slices"
 	"time"
 
@@ -57,7 +52,7 @@ func (s *files) closeSome(ctx context.Context) bool {
 
 // closeReady closes and renames the files that are ready and whose renaming is
 // committed. The removal of their keys goes with the next commit that follows a
-// sync of the directories. Under closing.
+// sync of the names. Under closing.
 func (s *files) closeReady() {
 	s.mu.Lock()
 	ready, now := s.ready, time.Now()
@@ -80,17 +75,17 @@ func (s *files) later(f *file) {
 }
 
 func (s *files) close(f *file) {
-	changed, err := s.closeFile(f)
-	log := s.env.Log.With("file", path.Join(f.rec.Dir, f.rec.Path))
+	published, err := s.closeFile(f)
+	log := s.env.Log.With("file", f.rec.location())
 	f.tries++
 	switch {
-	case err == nil && len(changed) == 0:
+	case err == nil && !published:
 		s.mu.Lock()
 		s.gone = append(s.gone, f.key)
 		s.mu.Unlock()
 	case err == nil:
 		s.mu.Lock()
-		s.dirs, s.renamed = append(s.dirs, changed...), append(s.renamed, f.key)
+		s.renamed = append(s.renamed, f.key)
 		s.mu.Unlock()
 	case s.CloseTries > 0 && f.tries >= s.CloseTries:
 		// Its key stays: the next start tries again.
@@ -109,60 +104,28 @@ func (f *file) unused() bool {
 	return f.name != nil && f.committed == 0 && f.size == 0 && !f.broken && !f.renaming && f.rec.Path != f.rec.Final
 }
 
-// closeFile closes f and gives it its final name. It answers with the
-// directories whose entries have changed.
-func (s *files) closeFile(f *file) ([]dirEntry, error) {
-	if f.os != nil {
-		err := f.os.Close()
+// closeFile closes f and gives it its final name. published says that the
+// backend has a name to sync.
+func (s *files) closeFile(f *file) (published bool, err error) {
+	if f.w != nil {
+		err := f.w.Close()
 		s.mu.Lock()
-		f.os, f.out = nil, nil
+		f.w, f.out = nil, nil
 		s.mu.Unlock()
 		s.env.Counters.ConnectionClosed.Add(1)
 		if err != nil {
-			s.env.Log.Warn("close file", "file", path.Join(f.rec.Dir, f.rec.Path), "err", err) // its bytes are synced
+			s.env.Log.Warn("close file", "file", f.rec.location(), "err", err) // its bytes are synced
 		}
 	}
 	if f.rec.Path == f.rec.Final {
-		return nil, nil
-	}
-	root, err := s.rootOf(f.rec.Dir)
-	if err != nil {
-		return nil, err
+		return false, nil
 	}
 	if f.unused() {
-		if err := root.Remove(f.rec.Path); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return nil, err
-		}
-		return nil, nil
+		return false, s.backend.Discard(f.rec)
 	}
-	return renameFree(root, f.rec.Path, f.rec.Final)
-}
-
-// renameFree renames from to to, or to a name like it that is free: what
-// somebody else has put there is not overwritten. A missing from is done
-// already.
-func renameFree(root *os.Root, from, to string) ([]dirEntry, error) {
-	if _, err := root.Lstat(from); errors.Is(err, fs.ErrNotExist) {
-		return nil, nil
-	}
-	free := to
-	for n := 1; ; n++ {
-		_, err := root.Lstat(free)
-		if errors.Is(err, fs.ErrNotExist) {
-			break
-		}
-		if err == nil && n > namesMax {
-			err = fs.ErrExist
-		}
-		if err != nil {
-			return nil, fmt.Errorf("rename %s to %s: %w", from, to, err)
-		}
-		free = fmt.Sprintf("%s.%d", to, n)
-	}
-	if err := root.Rename(from, free); err != nil {
-		return nil, err
-	}
-	return []dirEntry{{root, path.Dir(from)}, {root, path.Dir(free)}}, nil
+	rec := f.rec
+	rec.Length = f.size
+	return true, s.backend.Publish(rec)
 }
 
 // closeWait bounds how long Close waits for commits.
@@ -197,18 +160,18 @@ func (s *files) Close() error {
 	kept := len(s.live)
 	s.mu.Unlock()
 	if kept == 0 {
-		s.closeRoots() // else a Pending may still sync directories
+		s.backend.Close() // else a Pending may still sync names
 	}
 	return err
 }
 
 // cutBack takes off a file what comes again. Under mu.
 func (s *files) cutBack(f *file) {
-	if !f.givenUp || f.os == nil || f.broken || f.holds > 0 || !s.env.Replays {
+	if !f.givenUp || f.w == nil || f.broken || f.holds > 0 || !s.env.Replays {
 		return
 	}
-	log := s.env.Log.With("file", path.Join(f.rec.Dir, f.rec.Path), "size", f.size, "committed", f.committed)
-	if err := f.os.Truncate(f.committed); err != nil {
+	log := s.env.Log.With("file", f.rec.location(), "size", f.size, "committed", f.committed)
+	if err := f.w.Undo(f.committed); err != nil {
 		log.Error("what is not committed could not be cut off; the next start does it", "err", err)
 		return
 	}
@@ -220,9 +183,9 @@ func (s *files) cutBack(f *file) {
 // forget removes the keys of renamed files. Under closing.
 func (s *files) forget(ctx context.Context) error {
 	s.mu.Lock()
-	dirs, renamed := s.dirs, s.renamed
+	renamed := s.renamed
 	s.mu.Unlock()
-	if err := syncDirs(dirs); err != nil {
+	if err := s.backend.SyncNames(); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -240,14 +203,14 @@ func (s *files) abandon() {
 	defer s.closing.Unlock()
 	s.mu.Lock()
 	for f := range s.live {
-		_ = f.os.Close()
+		_ = f.w.Close()
 	}
 	for _, f := range s.ready {
-		if f.os != nil {
-			_ = f.os.Close()
+		if f.w != nil {
+			_ = f.w.Close()
 		}
 	}
 	s.live, s.ready = map[*file]struct{}{}, nil
 	s.mu.Unlock()
-	s.closeRoots()
+	s.backend.Close()
 }

@@ -3,8 +3,6 @@ package file
 import (
 	"context"
 	"fmt"
-	"syscall"
-	"testing"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 )
@@ -21,8 +19,8 @@ type lineSink struct {
 }
 
 // NewLines makes a lineSink for tests from outside.
-func NewLines(env api.Env, dir, suffix string, most int) (api.Sink, error) {
-	fs, err := openFiles(env, dir, filesOptions{})
+func NewLines(open Open, env api.Env, dir, suffix string, most int) (api.Sink, error) {
+	fs, err := openFiles(open, env, dir, filesOptions{MakeDir: true})
 	if err != nil {
 		return nil, err
 	}
@@ -62,9 +60,3 @@ func (l *lineSink) Abandon()             { l.files.abandon() }
 
 // WaitForOrphans returns when an hdfs sink has looked for files left in use.
 func WaitForOrphans(s api.Sink) { s.(*hdfs).orphans.Wait() }
-
-// LockAs has files locked by lock until t ends.
-func LockAs(t *testing.T, lock func(fd, how int) error) {
-	flock = lock
-	t.Cleanup(func() { flock = syscall.Flock })
-}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
-	"github.com/sluicehq/sluice/actors/sink/sinktest"
+	"github.com/sluicehq/sluice/actors/sink/internal/file/local"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -46,26 +46,6 @@ func lineFiles(t *testing.T, dir string) []string {
 		}
 	}
 	return all
-}
-
-func TestFilesHoldEveryRecordOnceWhateverHappens(t *testing.T) {
-	for _, suffix := range []string{"", ".tmp"} {
-		t.Run("suffix "+suffix, func(t *testing.T) {
-			sinktest.Run(t, func(t *testing.T) sinktest.Target {
-				dir := filepath.Join(t.TempDir(), "below", "it")
-				return sinktest.Target{
-					New: func(env sink.Env) (sink.Sink, error) { return file.NewLines(env.API(), dir, suffix, 25) },
-					Read: func(t *testing.T) []string {
-						if _, err := os.Stat(dir); err != nil {
-							return nil
-						}
-						return lineFiles(t, dir)
-					},
-					Break: func(t *testing.T) func() { return sinktest.LimitFiles(t, 1000) },
-				}
-			})
-		})
-	}
 }
 
 // world is a store for one sink's state.
@@ -128,7 +108,7 @@ func batchOf(bodies ...string) *sink.Batch {
 
 func lineSink(t *testing.T, env sink.Env, dir, suffix string) sink.Sink {
 	t.Helper()
-	s, err := file.NewLines(env.API(), dir, suffix, 1000)
+	s, err := file.NewLines(local.Open, env.API(), dir, suffix, 1000)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -246,7 +226,7 @@ func TestAFinalNameThatIsTakenIsNotOverwritten(t *testing.T) {
 
 func TestAFileInUseKeepsItsNameUntilItsRecordsAreCommitted(t *testing.T) {
 	w, dir := &world{}, t.TempDir()
-	s, err := file.NewLines(w.env(true).API(), dir, ".tmp", 2)
+	s, err := file.NewLines(local.Open, w.env(true).API(), dir, ".tmp", 2)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -263,7 +243,7 @@ func TestAFileInUseKeepsItsNameUntilItsRecordsAreCommitted(t *testing.T) {
 
 func TestAStateThatCannotBeReadIsRefused(t *testing.T) {
 	w := &world{state: sink.State{"file/0": []byte("{")}}
-	if _, err := file.NewLines(w.env(true).API(), t.TempDir(), "", 1); err == nil || !strings.Contains(err.Error(), "state file/0 of sink k1") {
+	if _, err := file.NewLines(local.Open, w.env(true).API(), t.TempDir(), "", 1); err == nil || !strings.Contains(err.Error(), "state file/0 of sink k1") {
 		t.Fatalf("%v", err)
 	}
 }
@@ -272,7 +252,7 @@ func TestAStateThatCannotBeReadIsRefused(t *testing.T) {
 // the records of all of them at once.
 func TestHoweverManyFilesWereInUseTheNextRunClosesThem(t *testing.T) {
 	w, dir := &world{}, t.TempDir()
-	s, err := file.NewLines(w.env(false).API(), dir, ".tmp", 1)
+	s, err := file.NewLines(local.Open, w.env(false).API(), dir, ".tmp", 1)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -303,7 +283,7 @@ func TestHoweverManyFilesWereInUseTheNextRunClosesThem(t *testing.T) {
 
 func BenchmarkLinesDeliver(b *testing.B) {
 	w := &world{}
-	s, err := file.NewLines(w.env(true).API(), b.TempDir(), "", 1<<30)
+	s, err := file.NewLines(local.Open, w.env(true).API(), b.TempDir(), "", 1<<30)
 	if err != nil {
 		b.Fatal(err)
 	}

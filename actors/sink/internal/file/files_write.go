@@ -4,8 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
-	"os"
 	"path"
 	"strconv"
 
@@ -25,7 +23,7 @@ func (s *files) write(ctx context.Context) error {
 		if err != nil {
 			break
 		}
-		err = f.flush()
+		err = f.flush(ctx)
 	}
 	if err != nil {
 		s.undo()
@@ -54,24 +52,17 @@ func (s *files) write(ctx context.Context) error {
 	return nil
 }
 
-// writeOutBytes, a power of two, are the pieces in which a file goes to the disk before
-// anybody syncs it: the disk would stand still between two syncs otherwise.
-const writeOutBytes = 1 << 20
-
-func (f *file) flush() error {
+func (f *file) flush(ctx context.Context) error {
 	if len(f.out) == 0 {
 		return nil
 	}
-	n, err := f.os.Write(f.out)
+	n, err := f.w.Write(ctx, f.out)
 	f.set.mu.Lock()
 	if f.size == 0 {
-		f.rec.Head = headOf(f.out)
+		f.rec.Head = HeadOf(f.out)
 	}
 	f.size += int64(n)
 	f.set.mu.Unlock()
-	if from, to := f.before&^(writeOutBytes-1), f.size&^(writeOutBytes-1); to > from {
-		beginWriteOut(f.os, from, to-from)
-	}
 	return err // names the file
 }
 
@@ -80,10 +71,10 @@ func (f *file) flush() error {
 func (s *files) makeFiles(ctx context.Context) error {
 	var intents api.State // most batches need no new file
 	for _, f := range s.touched {
-		if f.os != nil {
+		if f.w != nil {
 			continue
 		}
-		if err := s.create(f); err != nil {
+		if err := s.create(ctx, f); err != nil {
 			s.env.Counters.ConnectionFailed.Add(1)
 			return err
 		}
@@ -158,44 +149,22 @@ func (s *files) keep(ctx context.Context, state api.State) error {
 // namesMax bounds how many taken names are passed over for one file.
 const namesMax = 10_000
 
-func (s *files) create(f *file) error {
-	root, err := s.ownRoot()
-	if err != nil {
-		return err
-	}
+func (s *files) create(ctx context.Context, f *file) error {
 	for range namesMax {
 		name, final := f.name()
-		name, final = path.Clean(name), path.Clean(final)
-		if err := s.makeDirs(root, path.Dir(name)); err != nil {
-			return err
-		}
-		if final != name {
-			if err := s.makeDirs(root, path.Dir(final)); err != nil {
-				return err
-			}
-			if _, err := root.Lstat(final); err == nil {
-				continue // taken
-			}
-		}
-		o, err := root.OpenFile(name, os.O_CREATE|os.O_EXCL|os.O_RDWR|os.O_APPEND, 0o644)
-		if errors.Is(err, fs.ErrExist) {
+		rec := Record{Dir: s.dir, Path: path.Clean(name), Final: path.Clean(final), Head: HeadOf(f.out)}
+		w, err := s.backend.Stage(ctx, &rec)
+		if errors.Is(err, ErrNameTaken) {
 			continue
 		}
 		if err != nil {
 			return err
 		}
-		device, inode, err := identity(o)
-		if err != nil {
-			_ = o.Close()
-			return err
-		}
-		_ = lockFile(o) // not every file system can
-		f.rec = fileRecord{Dir: s.dir, Path: name, Final: final, Device: device, Inode: inode, Head: headOf(f.out)}
+		f.rec = rec
 		s.mu.Lock()
-		f.os, f.key = o, fileKeyPrefix+strconv.FormatUint(s.next, 10)
+		f.w, f.key = w, fileKeyPrefix+strconv.FormatUint(s.next, 10)
 		s.next++
 		s.live[f] = struct{}{}
-		s.dirs = append(s.dirs, dirEntry{root, path.Dir(name)})
 		s.mu.Unlock()
 		return nil
 	}
@@ -206,7 +175,7 @@ func (s *files) create(f *file) error {
 func (s *files) undo() {
 	for _, f := range s.touched {
 		f.out = nil
-		if f.os != nil {
+		if f.w != nil {
 			s.undoFile(f)
 		}
 	}
@@ -221,25 +190,27 @@ func (s *files) undo() {
 }
 
 func (s *files) undoFile(f *file) {
-	root, err := s.rootOf(f.rec.Dir)
+	var err error
 	isNew := f.before == 0 && f.committed == 0 && f.holds == 0 && !f.queued
-	if err == nil && isNew {
-		_ = f.os.Close()
-		err = root.Remove(f.rec.Path)
+	if isNew {
+		_ = f.w.Close()
+		err = s.backend.Discard(f.rec)
 		s.mu.Lock()
-		f.os = nil
+		f.w = nil
 		delete(s.live, f)
-		s.gone = append(s.gone, f.key)
+		if err == nil { // else the next start finds it by its key
+			s.gone = append(s.gone, f.key)
+		}
 		s.mu.Unlock()
-	} else if err == nil && f.size != f.before {
-		if err = f.os.Truncate(f.before); err == nil {
+	} else if f.size != f.before {
+		if err = f.w.Undo(f.before); err == nil {
 			s.mu.Lock()
 			f.size = f.before
 			s.mu.Unlock()
 		}
 	}
 	if err != nil {
-		s.env.Log.Error("a failed write could not be taken back; the file is closed at the next start", "file", path.Join(f.rec.Dir, f.rec.Path), "err", err)
+		s.env.Log.Error("a failed write could not be taken back; the file is closed at the next start", "file", f.rec.location(), "err", err)
 		s.mu.Lock()
 		f.broken = true
 		s.mu.Unlock()

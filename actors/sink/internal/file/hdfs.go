@@ -21,7 +21,7 @@ import (
 )
 
 // hdfs writes records to files whose folder and name are made of their headers
-// and times, on a local file system. What has the same folder and prefix is a
+// and times. What has the same folder and prefix is a
 // bucket, which has one file at a time.
 //
 // Deliver and the timers of the buckets meet under mu.
@@ -63,28 +63,23 @@ type bucket struct {
 	place   *list.Element
 }
 
-// NewHDFS makes an hdfs sink.
-func NewHDFS(s topologies.Settings, env api.Env) (api.Sink, error) {
+// HDFS is the factory of hdfs sinks that write through open's backend.
+func HDFS(open Open) api.Factory {
+	return func(s topologies.Settings, env api.Env) (api.Sink, error) { return newHDFS(open, s, env) }
+}
+
+func newHDFS(open Open, s topologies.Settings, env api.Env) (api.Sink, error) {
 	settings, err := readHDFSSettings(s, env)
 	if err != nil || env.ValidateOnly {
 		return nil, err
 	}
 	h := &hdfs{hdfsSettings: settings, env: env, buckets: map[string]*bucket{}, started: time.Now()}
-	if h.files, err = openFiles(env, h.dir, settings.files); err != nil {
-		return nil, fmt.Errorf("%s: %w", s.Name(), err)
-	}
-	// What stands in the way shows before the first record does.
-	_, err = h.files.ownRoot()
-	if err == nil {
-		err = writable(h.dir)
-	}
-	if err != nil {
-		h.files.abandon()
+	if h.files, err = openFiles(open, env, h.dir, settings.files); err != nil {
 		return nil, fmt.Errorf("%s: %w", s.Name(), err)
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	h.stop = stop
-	h.Check = func() error { return creatable(h.dir) }
+	h.Check = h.files.backend.Check
 	if !env.Compat {
 		h.orphans.Go(func() { defer h.env.Recover(); h.adoptOrphans(ctx) })
 	}

@@ -2,24 +2,15 @@ package file
 
 import (
 	"context"
-	"errors"
-	"io/fs"
-	"os"
 	"path"
 	"regexp"
 	"strings"
 	"time"
 )
 
-// orphansMost bounds how many entries below the sink's directory are looked at
-// for files that nobody closed.
-const orphansMost = 200_000
-
 // orphanAge is for how long before the start nobody may have written to an
 // orphan: a file is not locked in the moment in which it is made.
 const orphanAge = time.Second
-
-var errEnough = errors.New("enough")
 
 // adoptOrphans gives the files that a killed Flume left in use their final
 // names; Flume itself never does. A file that somebody has locked, as every
@@ -29,28 +20,17 @@ func (h *hdfs) adoptOrphans(ctx context.Context) {
 	if h.inUsePrefix == "" && h.inUseSuffix == "" {
 		return // a file in use looks like any other
 	}
-	root, err := os.OpenRoot(h.dir)
-	if err != nil {
-		return // nothing is there yet
+	adopter, ok := h.files.backend.(OrphanAdopter)
+	if !ok {
+		return
 	}
-	defer root.Close()
 	mine := h.recordedPaths()
-	looked := 0
-	err = fs.WalkDir(root.FS(), ".", func(name string, d fs.DirEntry, err error) error {
-		if looked++; looked > orphansMost || ctx.Err() != nil {
-			return errEnough
+	adopter.AdoptOrphans(ctx, func(name string) string {
+		if mine[name] {
+			return ""
 		}
-		if err != nil {
-			return nil // a folder that cannot be read, or is gone
-		}
-		if final := h.finalName(name); final != "" && d.Type().IsRegular() && !mine[name] {
-			h.adopt(root, name, final)
-		}
-		return nil
-	})
-	if errors.Is(err, errEnough) && ctx.Err() == nil {
-		h.env.Log.Warn("not all folders were searched for files left in use", "path", h.dir, "entries", orphansMost)
-	}
+		return h.finalName(name)
+	}, h.started.Add(-orphanAge))
 }
 
 // recordedPaths are the files of this sink's state: files takes care of them.
@@ -80,41 +60,4 @@ func (h *hdfs) finalName(name string) string {
 		return ""
 	}
 	return folder + base
-}
-
-func (h *hdfs) adopt(root *os.Root, name, final string) {
-	f, err := root.OpenFile(name, os.O_RDWR, 0)
-	if errors.Is(err, fs.ErrPermission) {
-		f, err = root.Open(name) // enough for a lock on a local disk
-	}
-	if err != nil {
-		return
-	}
-	defer f.Close()
-	info, err := f.Stat()
-	if err != nil || info.ModTime().After(h.started.Add(-orphanAge)) {
-		return
-	}
-	log := h.env.Log.With("file", path.Join(h.dir, name), "size", info.Size())
-	if err := lockFile(f); err != nil {
-		if !errors.Is(err, errLocked) {
-			log.Warn("file left in use keeps its name: whether somebody writes it cannot be told", "err", err)
-		}
-		return
-	}
-	if info.Size() == 0 {
-		if err := root.Remove(name); err == nil {
-			log.Info("empty file left in use is removed")
-		}
-		return
-	}
-	dirs, err := renameFree(root, name, final)
-	if err == nil {
-		err = syncDirs(dirs)
-	}
-	if err != nil {
-		log.Warn("file left in use cannot be renamed", "err", err)
-		return
-	}
-	log.Info("file left in use by an earlier agent gets its final name", "name", final)
 }

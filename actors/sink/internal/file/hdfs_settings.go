@@ -60,7 +60,7 @@ func readHDFSSettings(s topologies.Settings, env api.Env) (hdfsSettings, error) 
 		rollCount:    s.Int64("hdfs.rollCount"),
 		idleTimeout:  s.Duration("hdfs.idleTimeout"),
 		maxOpenFiles: max(1, s.Int("hdfs.maxOpenFiles")),
-		files:        filesOptions{CloseTries: s.Int("hdfs.closeTries"), RetryInterval: s.Duration("hdfs.retryInterval")},
+		files:        filesOptions{MakeDir: true, CloseTries: s.Int("hdfs.closeTries"), RetryInterval: s.Duration("hdfs.retryInterval")},
 	}
 	if s.Bool("hdfs.emptyInUseSuffix") {
 		h.inUseSuffix = ""

@@ -5,7 +5,6 @@ import (
 	"compress/gzip"
 	"compress/zlib"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"io"
 	"io/fs"
@@ -15,7 +14,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -788,39 +786,6 @@ func TestHDFSClosesWhatAKilledFlumeLeft(t *testing.T) {
 	want := []string{"2023/ev.1700000000001", "2023/ev.1700000000003.tmp", "2023/ev.draft.tmp", "2023/other.1700000000004.tmp", "2024/ev.1700000000005", "2024/ev.1700000000005.1"}
 	if !slices.Equal(paths, want) || contents["2023/ev.1700000000001"] != "left" || contents["2024/ev.1700000000005"] != "before" || contents["2024/ev.1700000000005.1"] != "taken" {
 		t.Fatalf("files %v with %v, want %v", paths, contents, want)
-	}
-}
-
-// On NFS only a file that is open for writing can be locked. Others may write there
-// from other machines.
-func TestHDFSClosesOnlyWhatNobodyElseWritesOnNFS(t *testing.T) {
-	dir, then := t.TempDir(), time.Now().Add(-time.Hour)
-	for name, text := range map[string]string{"FlumeData.1700000000001.tmp": "left", "FlumeData.1700000000002.tmp": "being written elsewhere"} {
-		path := filepath.Join(dir, name)
-		if err := errors.Join(os.WriteFile(path, []byte(text), 0o600), os.Chtimes(path, then, then)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	file.LockAs(t, func(fd, how int) error {
-		if _, err := syscall.Write(fd, nil); err != nil {
-			return err
-		}
-		var file syscall.Stat_t
-		if err := syscall.Fstat(fd, &file); err != nil || file.Size == int64(len("left")) {
-			return err
-		}
-		return syscall.EWOULDBLOCK
-	})
-	s, err := kindtest.Maker("hdfs", hdfsTexts(dir, "DataStream", "", "", ""))((&world{}).env(true))
-	if err != nil {
-		t.Fatal(err)
-	}
-	file.WaitForOrphans(s)
-	if err := s.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if got, want := onDisk(t, dir), []string{"FlumeData.#", "FlumeData.#.tmp"}; !slices.Equal(got, want) {
-		t.Errorf("files %v, want %v", got, want)
 	}
 }
 

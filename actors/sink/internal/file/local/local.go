@@ -1,0 +1,157 @@
+// Package local is the Backend of the file sinks for a local or mounted file system.
+// A file is written under its in-use name, made durable by fdatasync, recovered by
+// truncation and published by a rename.
+package local
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"sync"
+
+	"github.com/sluicehq/sluice/actors/sink/internal/file"
+)
+
+type backend struct {
+	file.Location
+
+	syncing sync.Mutex // held during SyncNames; taken before mu
+	syncErr error      // of a failed fsync, which a retry could not make good
+
+	mu    sync.Mutex
+	roots map[string]*os.Root
+	moved []*os.Root // of directories that are gone by now
+	dirs  []dirEntry // whose entries changed: the next SyncNames syncs them
+}
+
+// Open is a file.Open. The location's Dir must be absolute.
+func Open(at file.Location) (file.Backend, error) {
+	if !path.IsAbs(at.Dir) {
+		return nil, fmt.Errorf("directory %s is not absolute", at.Dir)
+	}
+	b := &backend{Location: at, roots: map[string]*os.Root{}}
+	if at.MakeDir {
+		if _, err := b.ownRoot(); err != nil {
+			return nil, err
+		}
+	}
+	if err := b.Check(); err != nil {
+		b.Close()
+		return nil, err
+	}
+	return b, nil
+}
+
+func (b *backend) Check() error {
+	if b.MakeDir {
+		return creatable(b.Dir)
+	}
+	return present(b.Dir)
+}
+
+func (b *backend) Stage(_ context.Context, rec *file.Record) (file.Writer, error) {
+	root, err := b.ownRoot()
+	if err != nil {
+		return nil, err
+	}
+	if err := b.makeDirs(root, path.Dir(rec.Path)); err != nil {
+		return nil, err
+	}
+	if rec.Final != rec.Path {
+		if err := b.makeDirs(root, path.Dir(rec.Final)); err != nil {
+			return nil, err
+		}
+		if _, err := root.Lstat(rec.Final); err == nil {
+			return nil, file.ErrNameTaken
+		}
+	}
+	f, err := root.OpenFile(rec.Path, os.O_CREATE|os.O_EXCL|os.O_RDWR|os.O_APPEND, 0o644)
+	if errors.Is(err, fs.ErrExist) {
+		return nil, file.ErrNameTaken
+	}
+	if err != nil {
+		return nil, err
+	}
+	if rec.Device, rec.Inode, err = identity(f); err != nil {
+		_ = f.Close()
+		return nil, err
+	}
+	_ = lockFile(f) // not every file system can
+	b.changed(dirEntry{root, path.Dir(rec.Path)})
+	return &writer{os: f, path: path.Join(rec.Dir, rec.Path)}, nil
+}
+
+func (b *backend) Publish(rec file.Record) error {
+	root, err := b.rootOf(rec.Dir)
+	if err != nil {
+		return err
+	}
+	dirs, err := renameFree(root, rec.Path, rec.Final)
+	b.changed(dirs...)
+	return err
+}
+
+func (b *backend) Discard(rec file.Record) error {
+	root, err := b.rootOf(rec.Dir)
+	if err == nil {
+		err = root.Remove(rec.Path)
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
+func (b *backend) changed(dirs ...dirEntry) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.dirs = append(b.dirs, dirs...)
+}
+
+func (b *backend) SyncNames() error {
+	b.syncing.Lock()
+	defer b.syncing.Unlock()
+	if b.syncErr == nil {
+		b.mu.Lock()
+		dirs := b.dirs
+		b.dirs = nil
+		b.mu.Unlock()
+		b.syncErr = syncDirs(dirs)
+	}
+	return b.syncErr
+}
+
+func (b *backend) Close() { b.closeRoots() }
+
+// namesMax bounds how many taken names a rename passes over.
+const namesMax = 10_000
+
+// renameFree renames from to to, or to a name like it that is free: what
+// somebody else has put there is not overwritten. A missing from is done
+// already.
+func renameFree(root *os.Root, from, to string) ([]dirEntry, error) {
+	if _, err := root.Lstat(from); errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	free := to
+	for n := 1; ; n++ {
+		_, err := root.Lstat(free)
+		if errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+		if err == nil && n > namesMax {
+			err = fs.ErrExist
+		}
+		if err != nil {
+			return nil, fmt.Errorf("rename %s to %s: %w", from, to, err)
+		}
+		free = fmt.Sprintf("%s.%d", to, n)
+	}
+	if err := root.Rename(from, free); err != nil {
+		return nil, err
+	}
+	return []dirEntry{{root, path.Dir(from)}, {root, path.Dir(free)}}, nil
+}

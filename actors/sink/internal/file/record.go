@@ -1,0 +1,53 @@
+package file
+
+import (
+	"encoding/json"
+	"hash/crc32"
+	"strings"
+)
+
+// Record is what is committed about a file under its key. Paths are below Dir. Its JSON
+// is stored state: a new field must be omitted when it is empty.
+type Record struct {
+	Dir      string `json:"dir"`
+	Path     string `json:"path"`  // while it is written
+	Final    string `json:"final"` // once it is published
+	Device   uint64 `json:"dev"`   // with Inode, how the local backend recognizes it
+	Inode    uint64 `json:"ino"`
+	Length   int64  `json:"len"`
+	Renaming bool   `json:"renaming,omitempty"` // Publish may have begun
+	Head     Head   `json:"head,omitzero"`
+	ID       string `json:"id,omitempty"` // how another backend recognizes it
+}
+
+// location names the file for a log or an error. Dir may be a URL, which path.Join would damage.
+func (r Record) location() string { return strings.TrimSuffix(r.Dir, "/") + "/" + r.Path }
+
+func (r Record) encode() []byte {
+	b, err := json.Marshal(r)
+	if err != nil {
+		panic(err) // strings and numbers only
+	}
+	return b
+}
+
+func decodeFileRecord(b []byte) (rec Record, err error) {
+	err = json.Unmarshal(b, &rec)
+	return rec, err
+}
+
+// HeadMax is how much of a file's beginning identifies it.
+const HeadMax = 4 << 10
+
+// Head is the CRC-32 of the first Len bytes of a file. Len is 0 before the first
+// write, and in records of older versions.
+type Head struct {
+	Len int    `json:"len"`
+	CRC uint32 `json:"crc"`
+}
+
+// HeadOf is the Head of a file that begins with first.
+func HeadOf(first []byte) Head {
+	first = first[:min(len(first), HeadMax)]
+	return Head{len(first), crc32.ChecksumIEEE(first)}
+}
