@@ -55,7 +55,7 @@ func Run(t *testing.T, open func(t *testing.T) Target) {
 		t.Run(test.name, func(t *testing.T) {
 			before := goleak.IgnoreCurrent()
 			// The workers of a store that the target has come when there is work.
-			workers := goleak.IgnoreAnyFunction("github.com/sluicehq/sluice/persistence.(*Store).worker")
+			workers := goleak.IgnoreAnyFunction("github.com/sluicehq/sluice/persistence.(*syncPool).worker")
 			t.Cleanup(func() { goleak.VerifyNone(t, before, workers) })
 			test.try(t, open(t))
 		})
