@@ -52,7 +52,7 @@ func (o *outlet) failure() error {
 
 // errUnsynced says that a sync failed. What is on disk is not known then, so
 // the sink is not run again: the node ends.
-var errUnsynced = errors.New("what was delivered may not be on disk")
+var errUnsynced = errors.New("delivered events may not be on disk")
 
 // commitMax is how long a commit may take before the channel is asked anew.
 const commitMax = time.Minute
@@ -71,7 +71,7 @@ func (o *outlet) commit(asker *ask.Asker, p uncommitted) error {
 		}
 		if err != nil {
 			err = fmt.Errorf("%w: %w", errUnsynced, err)
-			o.d.broken.Do(func() { o.d.Fatal(fmt.Errorf("sync the files of sink %s: %w", o.Name, err)) })
+			o.d.broken.Do(func() { o.d.Fatal(fmt.Errorf("fsync of sink %s failed; check the disk, then restart the node: %w", o.Name, err)) })
 			return err
 		}
 		c.State = o.d.keys(o.Name, state)

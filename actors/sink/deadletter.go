@@ -47,10 +47,10 @@ const tellEvery = time.Minute
 // setAside tells of the letters that o has just written.
 func (d *drain) setAside(o *outlet) {
 	d.aside.records += len(o.letters)
-	d.Tree.Remark(d.self, fmt.Sprintf("%d events could not be delivered and lie in %s: %s", d.aside.records, d.DeadLetters, o.why))
+	d.Tree.Remark(d.self, fmt.Sprintf("%d events could not be delivered and were written to the dead-letter file %s: %s", d.aside.records, d.DeadLetters, o.why))
 	if now := time.Now(); now.Sub(d.aside.told) >= tellEvery {
 		d.aside.told = now
-		d.Log.Warn("events cannot be delivered and go to the dead letters",
+		d.Log.Warn("undeliverable events are written to the dead-letter file",
 			"sink", o.Name, "events", d.aside.records, "file", d.DeadLetters, "err", o.why)
 	}
 }

@@ -52,7 +52,7 @@ func (d *drain) run(ctx context.Context) (err error) {
 		}
 	}
 	for _, i := range d.proc.unused() {
-		d.Log.Warn("sink is never used: another one of its group has the same priority", "sink", names[i], "group", d.Name)
+		d.Log.Warn("sink is never used: another sink in its group has the same priority; give each its own", "sink", names[i], "group", d.Name)
 	}
 	for i, o := range d.members {
 		d.ready(i, o) // so that what is wrong shows before the first record

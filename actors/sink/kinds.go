@@ -43,7 +43,7 @@ func New(settings topologies.Settings, env Env) (Sink, error) {
 func build(settings topologies.Settings, env api.Env, topics Topics) (Sink, error) {
 	factory := makerOf(settings.Kind())
 	if factory == nil {
-		return nil, fmt.Errorf("%s: no sink of this kind", settings.Name())
+		return nil, fmt.Errorf("%s: unknown sink type", settings.Name())
 	}
 	return factory(settings, env, topics)
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/backoff"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -50,7 +51,7 @@ func newProcessor(kind string, settings topologies.Settings, sinks []string, com
 	case "load_balance":
 		return newLoadBalance(settings, sinks, compat)
 	}
-	return nil, fmt.Errorf("%s: processor %q is none of default, failover, load_balance", settings.Name(), kind)
+	return nil, fmt.Errorf("%s: unknown processor %q: use default, failover or load_balance", settings.Name(), kind)
 }
 
 // onlyOne is the default processor: one sink, tried again later and later. With
@@ -71,7 +72,7 @@ func (o *onlyOne) next(now time.Time) (int, bool, time.Time) {
 func (o *onlyOne) failed(_ int, now time.Time) {
 	pause := runnerPause
 	if !o.compat {
-		pause = doubled(firstPause, o.failures, runnerPause)
+		pause = backoff.Policy{Min: firstPause, Max: runnerPause}.Delay(o.failures)
 	}
 	o.failures++
 	o.retryAt = now.Add(pause)
@@ -84,14 +85,6 @@ func (o *onlyOne) pass(func(int) bool, time.Time) (bool, time.Time) { return fal
 func (o *onlyOne) pause(_ int, now time.Time) time.Duration { return max(0, o.retryAt.Sub(now)) }
 
 func (o *onlyOne) unused() []int { return nil }
-
-// doubled is d, doubled times times, at most limit.
-func doubled(d time.Duration, times int, limit time.Duration) time.Duration {
-	for ; times > 0 && d < limit; times-- {
-		d *= 2
-	}
-	return min(d, limit)
-}
 
 // failover runs the sink of the highest priority. One that fails is left alone
 // for its penalty, which doubles with every failure in a row, and is tried
@@ -166,7 +159,7 @@ func (f *failover) failed(sink int, now time.Time) {
 		f.dead[sink] = d
 	}
 	d.failures++
-	d.refresh = now.Add(doubled(time.Second, d.failures, f.penaltyMax))
+	d.refresh = now.Add(backoff.Policy{Min: time.Second, Max: f.penaltyMax}.Delay(d.failures))
 }
 
 func (f *failover) succeeded(sink int, _ time.Time) { delete(f.dead, sink) }
@@ -214,7 +207,7 @@ const (
 
 func newLoadBalance(s topologies.Settings, sinks []string, compat bool) (processor, error) {
 	if compat && len(sinks) < 2 {
-		return nil, fmt.Errorf("%s: processor load_balance needs two sinks", s.Name())
+		return nil, fmt.Errorf("%s: processor load_balance needs at least two sinks", s.Name())
 	}
 	l := &loadBalance{
 		compat: compat, backOff: s.Bool("backoff"), waitMax: s.Duration("selector.maxTimeOut"),
@@ -313,7 +306,7 @@ func (l *loadBalance) failed(sink int, now time.Time) {
 }
 
 func (l *loadBalance) penalty(failures int) time.Duration {
-	return doubled(time.Second, failures, l.waitMax)
+	return backoff.Policy{Min: time.Second, Max: l.waitMax}.Delay(failures)
 }
 
 func (l *loadBalance) pass(dry func(int) bool, now time.Time) (bool, time.Time) {

@@ -36,7 +36,7 @@ func TestASinkSaysWhereTheEventsAreThatItCannotDeliver(t *testing.T) {
 	deploy(t, n, tailToSinks(dir, "c1", []string{"k1 c1"},
 		"a1.sinks.k1.sink.serializer = org.apache.flume.sink.hdfs.AvroEventSerializer$Builder\n")) // no event names a schema
 	until(t, "all lines set aside", func() bool { return n.Status().Agents[0].Sinks[0].Ledger.DeadLettered == 20 })
-	want := "20 events could not be delivered and lie in " + filepath.Join(dir, "data", "dead-letters", "a1", "k1.jsonl")
+	want := "20 events could not be delivered and were written to the dead-letter file " + filepath.Join(dir, "data", "dead-letters", "a1", "k1.jsonl")
 	if r := reasons(n, "k1"); len(r) != 1 || r[0].State != agent.Running || r[0].Blocks || !strings.HasPrefix(r[0].Reason, want) {
 		t.Errorf("readiness: %+v, want %q, which does not block", r, want)
 	}

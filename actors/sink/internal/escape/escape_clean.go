@@ -126,7 +126,7 @@ func systemHostName(which string) (string, error) {
 		}
 		return name, nil
 	}
-	return "", fmt.Errorf("%q is none of localhost, ip, fqdn", which)
+	return "", fmt.Errorf("unknown host escape %q: use localhost, ip or fqdn", which)
 }
 
 // hostAddress is the node's address as its own name leads to, an IPv4 one

@@ -39,10 +39,10 @@ var RoundUnits = map[string]struct {
 func CheckRounding(unit string, value int) error {
 	u, ok := RoundUnits[unit]
 	if !ok {
-		return fmt.Errorf("round unit %q is none of second, minute, hour", unit)
+		return fmt.Errorf("unknown round unit %q: use second, minute or hour", unit)
 	}
 	if value < 1 || value > u.most {
-		return fmt.Errorf("round value %d: with unit %s it lies between 1 and %d", value, unit, u.most)
+		return fmt.Errorf("round value %d: with unit %s it must be between 1 and %d", value, unit, u.most)
 	}
 	return nil
 }

@@ -230,14 +230,14 @@ func (f *fileRoll) renew(ctx context.Context) {
 	}
 	if !f.lazy {
 		if err := f.begin(); err != nil {
-			f.env.Log.Warn("no new file", "err", err)
+			f.env.Log.Warn("cannot create the next file; retrying with the next batch", "err", err)
 			return
 		}
 	}
 	if err := f.files.write(ctx); err != nil {
 		f.file = nil
 		if ctx.Err() == nil {
-			f.env.Log.Warn("no new file", "directory", f.dir, "err", err)
+			f.env.Log.Warn("cannot create the next file; retrying with the next batch", "directory", f.dir, "err", err)
 		}
 	}
 }
@@ -300,12 +300,12 @@ func newRollNames(s topologies.Settings) *rollNames {
 		n.extension = "." + n.extension
 	}
 	if !filepath.IsLocal(n.prefix + "x") {
-		parts.Fail("prefix", "it leads out of sink.directory")
+		parts.Fail("prefix", "it must not point outside sink.directory")
 	}
 	checkNamePart(parts, "prefix")
 	checkNamePart(parts, "extension")
 	if hasLongName(n.prefix + numberMax + n.extension) {
-		s.Fail("sink.pathManager", "prefix and extension leave no room for the rest of a file name")
+		s.Fail("sink.pathManager", "prefix and extension are too long for a file name (255 bytes)")
 	}
 	return n
 }

@@ -167,7 +167,7 @@ func (f *file) deleted() bool {
 	if f.w == nil || !f.w.Deleted() {
 		return false
 	}
-	f.set.env.Log.Warn("file was deleted while it was being written; beginning a new one", "file", f.rec.location())
+	f.set.env.Log.Warn("file was deleted while it was being written; starting a new one", "file", f.rec.location())
 	return true
 }
 

@@ -41,7 +41,7 @@ func (s *files) closeSome(ctx context.Context) bool {
 		if ctx.Err() != nil {
 			return false // Close does it
 		}
-		s.env.Log.Warn("commit that files are to be renamed, will be tried again", "after", s.RetryInterval, "err", err)
+		s.env.Log.Warn("cannot record pending file renames; will retry", "after", s.RetryInterval, "err", err)
 		return false
 	}
 	s.closeReady()
@@ -89,9 +89,9 @@ func (s *files) close(f *file) {
 		s.mu.Unlock()
 	case s.CloseTries > 0 && f.tries >= s.CloseTries:
 		// Its key stays: the next start tries again.
-		log.Error("file keeps its name of use: renaming failed too often", "tries", f.tries, "err", err)
+		log.Error("cannot rename in-use file within hdfs.closeTries; will retry at the next start", "tries", f.tries, "err", err)
 	default:
-		log.Warn("rename file, will be tried again", "after", s.RetryInterval, "err", err)
+		log.Warn("cannot rename in-use file; will retry", "after", s.RetryInterval, "err", err)
 		f.notBefore = time.Now().Add(s.RetryInterval)
 		s.later(f)
 		s.poke() // so that the closer sets its clock
@@ -114,7 +114,7 @@ func (s *files) closeFile(f *file) (published bool, err error) {
 		s.mu.Unlock()
 		s.env.Counters.ConnectionClosed.Add(1)
 		if err != nil {
-			s.env.Log.Warn("close file", "file", f.rec.location(), "err", err) // its bytes are synced
+			s.env.Log.Warn("cannot close file; its data is already synced", "file", f.rec.location(), "err", err) // its bytes are synced
 		}
 	}
 	if f.rec.Path == f.rec.Final {
@@ -172,10 +172,10 @@ func (s *files) cutBack(f *file) {
 	}
 	log := s.env.Log.With("file", f.rec.location(), "size", f.size, "committed", f.committed)
 	if err := f.w.Undo(f.committed); err != nil {
-		log.Error("what is not committed could not be cut off; the next start does it", "err", err)
+		log.Error("cannot truncate uncommitted data; will retry at the next start", "err", err)
 		return
 	}
-	log.Info("file cut to what was committed")
+	log.Info("truncated file to its committed length")
 	f.size, f.queued = f.committed, false
 	s.dirty = slices.DeleteFunc(s.dirty, func(o *file) bool { return o == f })
 }

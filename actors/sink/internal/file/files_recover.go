@@ -36,14 +36,14 @@ func (s *files) recoverFile(key string, rec Record) error {
 		return err
 	case found.Path == "":
 		if rec.Length > 0 && !rec.Renaming {
-			log.Error("a file with committed records is gone, or another stands in its place")
+			log.Error("file with committed events is missing or was replaced; those events are not delivered again")
 		}
 		s.gone = append(s.gone, key)
 		return nil
 	case found.Dropped > 0:
-		log.Info("file cut to what was committed", "size", found.Size+found.Dropped)
+		log.Info("truncated file to its committed length", "size", found.Size+found.Dropped)
 	case found.Size < rec.Length:
-		log.Error("a file is shorter than what was committed of it: records are missing", "size", found.Size)
+		log.Error("file is shorter than its committed length; events are missing from it", "size", found.Size)
 	}
 	if found.Path == rec.Final {
 		s.gone = append(s.gone, key)
@@ -53,7 +53,7 @@ func (s *files) recoverFile(key string, rec Record) error {
 		s.gone = append(s.gone, key)
 		return s.backend.Discard(rec)
 	}
-	log.Info("file of an earlier run is closed", "size", found.Size)
+	log.Info("recovered in-use file of an earlier run", "size", found.Size)
 	s.ready = append(s.ready, &file{set: s, key: key, rec: rec, size: found.Size, committed: rec.Length, finished: true, renaming: rec.Renaming})
 	return nil
 }

@@ -174,7 +174,7 @@ func TestAnotherFileInTheOldPlaceIsNeverCut(t *testing.T) {
 	if b, _ := os.ReadFile(path); string(b) != "somebody else's, and long enough" {
 		t.Fatalf("the other file now holds %q", b)
 	}
-	if !strings.Contains(w.log.String(), "another stands in its place") {
+	if !strings.Contains(w.log.String(), "is missing or was replaced") {
 		t.Fatalf("the log says nothing of it: %s", w.log.String())
 	}
 }

@@ -90,7 +90,7 @@ func (s *files) makeFiles(ctx context.Context) error {
 	s.closing.Lock()
 	defer s.closing.Unlock()
 	if err := s.commit(ctx, intents); err != nil {
-		return fmt.Errorf("commit the intent to write files: %w", err)
+		return fmt.Errorf("record new files in the sink's state: %w", err)
 	}
 	s.closeReady()
 	return nil
@@ -168,7 +168,7 @@ func (s *files) create(ctx context.Context, f *file) error {
 		s.mu.Unlock()
 		return nil
 	}
-	return fmt.Errorf("make a file in %s: %d names are taken", s.dir, namesMax)
+	return fmt.Errorf("create a file in %s: all %d names tried already exist", s.dir, namesMax)
 }
 
 // undo drops all that is staged. Files that had something staged are finished.
@@ -210,7 +210,7 @@ func (s *files) undoFile(f *file) {
 		}
 	}
 	if err != nil {
-		s.env.Log.Error("a failed write could not be taken back; the file is closed at the next start", "file", f.rec.location(), "err", err)
+		s.env.Log.Error("cannot roll back a failed write; the file is recovered at the next start", "file", f.rec.location(), "err", err)
 		s.mu.Lock()
 		f.broken = true
 		s.mu.Unlock()

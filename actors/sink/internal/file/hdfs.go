@@ -200,7 +200,7 @@ func (h *hdfs) bucketOf(s *record.Slab, i int, now time.Time) (*bucket, error) {
 		h.env.Counters.TimestampMissing.Add(1)
 		if !h.warned {
 			h.warned = true
-			h.env.Log.Warn("records carry no time for the path; the time at which they were read is taken", "err", err)
+			h.env.Log.Warn("events have no valid timestamp header for the path's escapes; using the time they were read (add a timestamp interceptor, or set hdfs.useLocalTimeStamp = true)", "err", err)
 		}
 		read := now
 		if s.Time() != 0 {

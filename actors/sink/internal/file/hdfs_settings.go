@@ -73,7 +73,7 @@ func readHDFSSettings(s topologies.Settings, env api.Env) (hdfsSettings, error) 
 	}
 	h.prefixMax = nameMax - len(h.inUsePrefix+numberMax+h.suffix+h.inUseSuffix)
 	if h.prefixMax < prefixLeast {
-		s.Fail("hdfs.fileSuffix", "with the prefix and suffix of files in use it leaves no room for a name")
+		s.Fail("hdfs.fileSuffix", "together with hdfs.inUsePrefix and hdfs.inUseSuffix it is too long for a file name (255 bytes)")
 	}
 	place, err := localPath(s.String("hdfs.path"))
 	if err != nil {
@@ -81,7 +81,7 @@ func readHDFSSettings(s topologies.Settings, env api.Env) (hdfsSettings, error) 
 	}
 	h.dir, h.below = splitPattern(place)
 	if strings.ContainsRune(place, 0) || hasLongName(h.dir) {
-		s.Fail("hdfs.path", "no directory can have this name: it is too long, or contains a NUL character")
+		s.Fail("hdfs.path", "invalid directory name: it is longer than 255 bytes, or contains a NUL character")
 	}
 	for _, property := range []string{"hdfs.filePrefix", "hdfs.fileSuffix", "hdfs.inUsePrefix", "hdfs.inUseSuffix"} {
 		checkNamePart(s, property)
@@ -95,7 +95,7 @@ func readHDFSSettings(s topologies.Settings, env api.Env) (hdfsSettings, error) 
 		UseLocalTime: s.Bool("hdfs.useLocalTimeStamp"), Compat: env.Compat, Clean: true, AllowSlash: s.Bool("pathHeaderAllowSlash"),
 	}
 	if _, known := escape.RoundUnits[h.escapes.Unit]; h.escapes.Round && !known {
-		env.Log.Warn("times are not rounded, as in Flume: want second, minute or hour", "hdfs.roundUnit", h.escapes.Unit)
+		env.Log.Warn("unknown hdfs.roundUnit, so times are not rounded (as in Flume); use second, minute or hour", "hdfs.roundUnit", h.escapes.Unit)
 		h.escapes.Round = false
 	}
 	if h.escapes.Round {
@@ -158,7 +158,7 @@ func (h *hdfsSettings) readFormat(s topologies.Settings) error {
 			return format.NewCompressedStream(made, codec), err
 		}
 	default:
-		s.Fail("hdfs.fileType", fmt.Sprintf("%q is none of SequenceFile, DataStream, CompressedStream", fileType))
+		s.Fail("hdfs.fileType", fmt.Sprintf("unknown file type %q: use SequenceFile, DataStream or CompressedStream", fileType))
 	}
 	if s.Err() != nil {
 		return s.Err()
@@ -174,7 +174,7 @@ func (h *hdfsSettings) readSequenceFormat(s topologies.Settings) error {
 	case "text":
 		text = true
 	default:
-		s.Fail("hdfs.writeFormat", fmt.Sprintf("%q is none of Writable, Text", format))
+		s.Fail("hdfs.writeFormat", fmt.Sprintf("unknown write format %q: use Writable or Text", format))
 	}
 	codec := h.codec
 	h.serializer = func(odd func()) (format.Serializer, error) { return format.NewSequenceFile(text, codec, odd), nil }
@@ -186,22 +186,22 @@ var pathScheme = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9+.-]*):/`)
 // localPath is the absolute local path that an hdfs.path means.
 func localPath(place string) (string, error) {
 	if place == "" {
-		return "", fmt.Errorf("is needed")
+		return "", fmt.Errorf("it is required")
 	}
 	if m := pathScheme.FindStringSubmatch(place); m != nil {
 		if !strings.EqualFold(m[1], "file") {
-			return "", fmt.Errorf("%s:// is not there yet: this release writes to local file systems only (file:///… or a mount of it)", m[1])
+			return "", fmt.Errorf("%s:// is not supported yet: this release writes to local file systems only (use file:///… or a mount)", m[1])
 		}
 		place = place[len("file:"):]
 		if strings.HasPrefix(place, "//") {
 			if place = place[2:]; !strings.HasPrefix(place, "/") {
-				return "", fmt.Errorf("a file: path names no host: write file:///…")
+				return "", fmt.Errorf("a file: URL must not have a host: write file:///…")
 			}
 		}
 		return filepath.Clean(place), nil
 	}
 	if fs, where := defaultFS(); fs != "" && !strings.HasPrefix(strings.ToLower(fs), "file:") {
-		return "", fmt.Errorf("without a scheme it lies on fs.defaultFS, which %s sets to %s, and this release writes to local file systems only: write file:///… to mean one", where, fs)
+		return "", fmt.Errorf("a path without a scheme refers to fs.defaultFS, which %s sets to %s, but this release writes to local file systems only: use file:///… for a local path", where, fs)
 	}
 	return filepath.Abs(place)
 }
@@ -271,7 +271,7 @@ func timeZone(name string) (*time.Location, error) {
 	}
 	location, err := time.LoadLocation(name)
 	if err != nil {
-		return nil, fmt.Errorf("unknown time zone %q: a name such as Europe/Berlin, or GMT+01:00", name)
+		return nil, fmt.Errorf("unknown time zone %q: use a name such as Europe/Berlin, or GMT+01:00", name)
 	}
 	return location, nil
 }

@@ -596,7 +596,7 @@ func TestHDFSTakesTheTimeOfReadingWhereARecordHasNone(t *testing.T) {
 	if got, want := onDisk(t, dir), []string{"2017/FlumeData.#.tmp", "2023/FlumeData.#.tmp"}; !slices.Equal(got, want) {
 		t.Fatalf("files %v, want %v", got, want)
 	}
-	if n := env.Counters.TimestampMissing.Load(); n != 2 || strings.Count(w.log.String(), "carry no time") != 1 {
+	if n := env.Counters.TimestampMissing.Load(); n != 2 || strings.Count(w.log.String(), "no valid timestamp header") != 1 {
 		t.Fatalf("%d counted, log %s", n, w.log.String())
 	}
 
@@ -639,7 +639,7 @@ func TestHDFSHeadersCannotLeadOutOfThePath(t *testing.T) {
 		slab.Append([]byte("x"))
 		slab.SetCommon("h", []byte("link"))
 		err := s.Deliver(t.Context(), &sink.Batch{Views: []record.View{slab.View()}})
-		if err == nil || !strings.Contains(err.Error(), "link is a symbolic link, and events are not led out of "+dir+" by one") {
+		if err == nil || !strings.Contains(err.Error(), "link is a symbolic link that points outside "+dir+" and is not followed") {
 			t.Fatalf("slash %s: behind a symbolic link that leads out of the path: %v", slash, err)
 		}
 	}
@@ -682,16 +682,16 @@ func TestHDFSRefusesWhatItCannotDo(t *testing.T) {
 	for _, c := range []struct {
 		name, text, want string
 	}{
-		{"hdfs.path", "hdfs://nn:8020/x", "hdfs:// is not there yet"},
-		{"hdfs.path", "s3a://bucket/x", "s3a:// is not there yet"},
-		{"hdfs.path", "file://host/x", "names no host"},
-		{"hdfs.fileType", "Parquet", `"Parquet" is none of SequenceFile`},
-		{"hdfs.codeC", "bzip2", "no writer for bzip2"},
-		{"hdfs.codeC", "lzop", "no writer for lzop"},
+		{"hdfs.path", "hdfs://nn:8020/x", "hdfs:// is not supported yet"},
+		{"hdfs.path", "s3a://bucket/x", "s3a:// is not supported yet"},
+		{"hdfs.path", "file://host/x", "must not have a host"},
+		{"hdfs.fileType", "Parquet", `unknown file type "Parquet": use SequenceFile`},
+		{"hdfs.codeC", "bzip2", "codec bzip2 is not supported"},
+		{"hdfs.codeC", "lzop", "codec lzop is not supported"},
 		{"hdfs.codeC", "brotli", `unknown codec "brotli"`},
 		{"hdfs.codeC", "gzip", "DataStream is not compressed"},
 		{"hdfs.timeZone", "Mars/Base", `unknown time zone "Mars/Base"`},
-		{"hdfs.fileSuffix", strings.Repeat("x", 220), "leaves no room for a name"},
+		{"hdfs.fileSuffix", strings.Repeat("x", 220), "too long for a file name"},
 		{"serializer", "com.example.S$Builder", "unknown serializer"},
 		{"hdfs.roundValue", "61", "61"},
 	} {
@@ -958,7 +958,7 @@ func TestHDFSTriesAgainToCloseAFile(t *testing.T) {
 				t.Errorf("closeTries %s: files %v, want %v", c.tries, got, c.want)
 			}
 			if c.tries == "2" {
-				if log := w.log.String(); strings.Count(log, "will be tried again") != 1 || strings.Count(log, "tries=2") != 1 {
+				if log := w.log.String(); strings.Count(log, "cannot rename in-use file; will retry") != 1 || strings.Count(log, "tries=2") != 1 {
 					t.Errorf("log of two tries: %s", log)
 				}
 				// The next start tries again.

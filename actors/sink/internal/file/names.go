@@ -14,7 +14,7 @@ func checkNamePart(s topologies.Settings, property string) {
 	case strings.ContainsRune(text, 0):
 		s.Fail(property, "a file name cannot contain a NUL character")
 	case !filepath.IsLocal(strings.TrimLeft(text, "/") + "x"):
-		s.Fail(property, "it leads out of the sink's directory")
+		s.Fail(property, "it must not point outside the sink's directory")
 	}
 }
 

@@ -51,11 +51,11 @@ func LookupCodec(name string) (*HadoopCodec, error) {
 			continue
 		}
 		if c.encode == nil {
-			return nil, fmt.Errorf("there is no writer for %s: use gzip, snappy, deflate, lz4 or zstd", name)
+			return nil, fmt.Errorf("codec %s is not supported: use gzip, snappy, deflate, lz4 or zstd", name)
 		}
 		return c, nil
 	}
-	return nil, fmt.Errorf("unknown codec %q: gzip, snappy, deflate, lz4 or zstd", name)
+	return nil, fmt.Errorf("unknown codec %q: use gzip, snappy, deflate, lz4 or zstd", name)
 }
 
 type resetWriter interface {

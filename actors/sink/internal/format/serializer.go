@@ -31,18 +31,18 @@ type Serializer interface {
 // ErrSchemaChanged is wrapped by the error of Append for a record that cannot
 // stand in the same file as those before. The sink begins a new file and
 // appends it there.
-var ErrSchemaChanged = errors.New("the record has another schema than its file")
+var ErrSchemaChanged = errors.New("the event's schema differs from that of the open file")
 
 // ErrNotNow is wrapped by the error of Append for a record that could be
 // written if the world were better: its batch comes again.
-var ErrNotNow = errors.New("cannot be had now")
+var ErrNotNow = errors.New("unavailable, will retry")
 
 // NewSerializer builds the serializer that typ names, as Flume's alias or
 // class. settings are those of "serializer.".
 func NewSerializer(typ string, settings topologies.Settings) (Serializer, error) {
 	kind, ok := kinds.Lookup(kinds.Serializer, typ)
 	if !ok {
-		return nil, fmt.Errorf("%s: unknown serializer %q: text, header_and_text, avro_event, or org.apache.flume.sink.hdfs.AvroEventSerializer$Builder", settings.Name(), typ)
+		return nil, fmt.Errorf("%s: unknown serializer %q: use text, header_and_text, avro_event, or org.apache.flume.sink.hdfs.AvroEventSerializer$Builder", settings.Name(), typ)
 	}
 	if settings.Kind() != kind {
 		settings = settings.Sub("", kind) // for the kind's defaults
@@ -65,12 +65,12 @@ func NewSerializer(typ string, settings topologies.Settings) (Serializer, error)
 			return nil, err
 		}
 		if u, err := url.Parse(settings.String("schemaURL")); err == nil && u.Scheme != "" && u.Scheme != "file" {
-			settings.Fail("schemaURL", "only files are read; copy the schema to a file and name it with file:")
+			settings.Fail("schemaURL", "only file: URLs are supported; copy the schema to a local file")
 			return nil, settings.Err()
 		}
 		made = newAvroBodies(blocks, settings.String("schemaURL"))
 	default:
-		return nil, fmt.Errorf("%s: serializer %s is not there yet", settings.Name(), kind.Name)
+		return nil, fmt.Errorf("%s: serializer %s is not supported yet", settings.Name(), kind.Name)
 	}
 	return made, settings.Err()
 }

@@ -51,9 +51,9 @@ func newAvroBlocks(settings topologies.Settings) (*avroBlocks, error) {
 	case "zstandard":
 		b.zstd, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(1<<20))
 	case "bzip2", "xz":
-		err = fmt.Errorf("there is no writer for %s: use deflate, snappy or zstandard", b.codec)
+		err = fmt.Errorf("codec %s is not supported: use deflate, snappy or zstandard", b.codec)
 	default:
-		err = fmt.Errorf("unknown codec %q: null, deflate, snappy or zstandard", b.codec)
+		err = fmt.Errorf("unknown codec %q: use null, deflate, snappy or zstandard", b.codec)
 	}
 	if err != nil {
 		settings.Fail("compressionCodec", err.Error())
@@ -217,7 +217,7 @@ func (a *avroBodies) schemaOf(s *record.Slab, i int) (string, error) {
 	if a.schemaURL != "" {
 		return a.lookup([]byte(a.schemaURL), a.loadOwn)
 	}
-	return "", fmt.Errorf("the record has neither a header %s nor %s, and there is no schemaURL", schemaURLHeader, schemaLiteralHeader)
+	return "", fmt.Errorf("the event has neither header %s nor %s, and serializer.schemaURL is not set", schemaURLHeader, schemaLiteralHeader)
 }
 
 // lookup is the schema that load finds for what, checked once.
@@ -255,7 +255,7 @@ func loadSchema(where string) (string, error) {
 	path := where
 	if u, err := url.Parse(where); err == nil && u.Scheme != "" {
 		if u.Scheme != "file" {
-			return "", fmt.Errorf("%s: only files are read; copy the schema to a file and name it with file:", where)
+			return "", fmt.Errorf("%s: only file: URLs are supported; copy the schema to a local file", where)
 		}
 		path = u.Path
 	}
@@ -263,7 +263,7 @@ func loadSchema(where string) (string, error) {
 	if info, err := os.Stat(path); err != nil {
 		return "", notNowUnlessBad(err)
 	} else if !info.Mode().IsRegular() {
-		return "", fmt.Errorf("%s is no regular file", path)
+		return "", fmt.Errorf("%s is not a regular file", path)
 	}
 	f, err := os.Open(path)
 	if err != nil {

@@ -216,9 +216,9 @@ func TestAvroBodiesOfAnotherSchemaAskForAnotherFile(t *testing.T) {
 
 func TestABodyWhoseSchemaCannotBeHadIsRefusedWithTheReason(t *testing.T) {
 	for _, c := range []struct{ header, value, want string }{
-		{"other", "", "neither a header flume.avro.schema.url nor"},
-		{schemaURLHeader, "http://h/s.avsc", "only files are read"},
-		{schemaURLHeader, "/dev/null", "no regular file"},
+		{"other", "", "neither header flume.avro.schema.url nor"},
+		{schemaURLHeader, "http://h/s.avsc", "only file: URLs are supported"},
+		{schemaURLHeader, "/dev/null", "not a regular file"},
 		{schemaURLHeader, "/nowhere/at/all", "no such file"},
 		{schemaLiteralHeader, "{", "schema of an Avro body"},
 	} {
@@ -236,7 +236,7 @@ func TestABodyWhoseSchemaCannotBeHadIsRefusedWithTheReason(t *testing.T) {
 func TestUnknownSerializersAndCodecsAreRefused(t *testing.T) {
 	for _, c := range []struct{ typ, codec, want string }{
 		{"com.example.Mine$Builder", "null", `unknown serializer "com.example.Mine$Builder"`},
-		{"avro_event", "bzip2", "no writer for bzip2"},
+		{"avro_event", "bzip2", "codec bzip2 is not supported"},
 		{"avro_event", "brotli", `unknown codec "brotli"`},
 	} {
 		_, err := NewSerializer(c.typ, topologies.SettingsOf(kinds.Serializer, c.typ, map[string]string{"compressionCodec": c.codec}))

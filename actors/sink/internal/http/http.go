@@ -184,7 +184,7 @@ func (h *httpSink) post(ctx context.Context, body []byte) (status int, err error
 func (h *httpSink) onStatus(status int, s *record.Slab, i int) error {
 	if h.rollback.is(status) {
 		h.pause = 0 // the channel's
-		return fmt.Errorf("%s answered %d", h.endpoint, status)
+		return fmt.Errorf("%s returned HTTP status %d", h.endpoint, status)
 	}
 	if h.backoff.is(status) {
 		h.pause = min(h.pause+httpPauseStep, httpPauseMax)

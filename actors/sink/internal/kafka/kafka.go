@@ -129,7 +129,7 @@ func (given *loopWarning) warn(route *kafkaRoute, env api.Env, s *record.Slab, i
 	}
 	if _, offset := s.Header(i, "offset"); offset {
 		*given = true
-		env.Log.Warn("an event goes back to the topic that a Kafka source read it from; set allowTopicOverride = false, or the source's setTopicHeader = false",
+		env.Log.Warn("events loop back to the topic that a Kafka source read them from; set allowTopicOverride = false, or the source's setTopicHeader = false",
 			slog.String("topic", topic))
 	}
 }
@@ -166,7 +166,7 @@ func newKafkaRoute(s topologies.Settings) (*kafkaRoute, error) {
 	}
 	r.plainTopic = []byte(r.topic)
 	if r.servers == "" {
-		s.Fail("kafka.bootstrap.servers", "want the brokers, host:port with commas")
+		s.Fail("kafka.bootstrap.servers", "it is required: a comma-separated list of host:port")
 	}
 	if s.Has("defaultPartitionId") {
 		r.partition = int32(s.Int("defaultPartitionId"))
@@ -229,7 +229,7 @@ func (k *kafkaRoute) event(s *record.Slab, i int, e *kafkaEvent) error {
 		if text, ok := s.Header(i, k.partitionHeader); ok {
 			n, err := strconv.ParseInt(string(text), 10, 32)
 			if err != nil || n < 0 {
-				return &undeliverable{"partition", fmt.Sprintf("header %s=%q names no partition", k.partitionHeader, text)}
+				return &undeliverable{"partition", fmt.Sprintf("header %s=%q is not a partition number", k.partitionHeader, text)}
 			}
 			e.partition = int32(n)
 		}
@@ -256,7 +256,7 @@ func (k *kafkaRoute) headerTime(s *record.Slab, i int) (ms int64, ok bool) {
 	}
 	if !k.untimed {
 		k.untimed = true
-		k.log.Warn("a header holds no time in ms; such events are sent as if they had none", "header", k.timestampHeader, "value", string(text))
+		k.log.Warn("timestamp header is not in epoch milliseconds; using the send time for such events", "header", k.timestampHeader, "value", string(text))
 	}
 	return 0, false
 }
@@ -302,7 +302,7 @@ func readKafka(s topologies.Settings) (*kafkaRoute, *clientprops.Client, error) 
 		clientprops.Setting{Name: "bootstrap.servers", Value: route.servers},
 		clientprops.Setting{Name: "acks", Value: route.acks})
 	if err == nil && c.TransactionalID != "" {
-		s.Fail("kafka.producer.transactional.id", "the sink commits by itself; leave it out")
+		s.Fail("kafka.producer.transactional.id", "the sink does not use Kafka transactions; remove this property")
 		err = s.Err()
 	}
 	return route, c, err

@@ -105,7 +105,7 @@ func (k *kafkaHere) follow(ctx context.Context, t *fedTopic) error {
 	name := "plan/" + t.name
 	if kept := k.env.State[name]; kept != nil && len(t.plan.Runs) == 0 {
 		if err := json.Unmarshal(kept, &t.plan); err != nil {
-			return fmt.Errorf("the state of sink %s: %w", k.env.Name, err)
+			return fmt.Errorf("decode the stored state of sink %s: %w", k.env.Name, err)
 		}
 	}
 	for i := range t.topic.Partitions { // how far an earlier life has come
@@ -143,7 +143,7 @@ func (k *kafkaHere) feed(ctx context.Context, t *fedTopic, index int32) (*feed, 
 		t.feeds = append(t.feeds, f)
 	}
 	if int(index) >= len(t.feeds) {
-		return nil, fmt.Errorf("topic %s has %d partitions, and an event is for number %d", t.name, t.topic.Partitions, index)
+		return nil, fmt.Errorf("topic %s has %d partitions, but an event is for partition %d; add partitions, or fix partitionIdHeader or defaultPartitionId", t.name, t.topic.Partitions, index)
 	}
 	f := t.feeds[index]
 	if f.listed {
@@ -198,17 +198,17 @@ func (f *feed) drop() {
 // its batch.
 func allowed(c *partition.Config, e *kafkaEvent) error {
 	if c.Compact && e.key == nil {
-		return &undeliverable{"key", "the topic is compacted, and the event has no header key"}
+		return &undeliverable{"key", "the topic is compacted and needs a key, but the event has no header named key"}
 	}
 	if c.LogAppendTime || c.TimestampBefore < 0 && c.TimestampAfter < 0 {
 		return nil
 	}
 	now := time.Now()
 	if after := c.TimestampAfter; after >= 0 && e.time > now.Add(after).UnixMilli() {
-		return &undeliverable{"timestamp", fmt.Sprintf("%d is more than %v ahead (message.timestamp.after.max.ms)", e.time, after)}
+		return &undeliverable{"timestamp", fmt.Sprintf("timestamp %d is more than %v in the future (message.timestamp.after.max.ms)", e.time, after)}
 	}
 	if before := c.TimestampBefore; before >= 0 && e.time < now.Add(-before).UnixMilli() {
-		return &undeliverable{"timestamp", fmt.Sprintf("%d is more than %v ago (message.timestamp.before.max.ms)", e.time, before)}
+		return &undeliverable{"timestamp", fmt.Sprintf("timestamp %d is more than %v in the past (message.timestamp.before.max.ms)", e.time, before)}
 	}
 	return nil
 }

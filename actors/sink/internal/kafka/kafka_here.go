@@ -135,13 +135,13 @@ func (k *kafkaHere) begin(ctx context.Context, batch *api.Batch) error {
 	var was fedAs
 	if kept := k.env.State[fedAsName]; kept != nil {
 		if err := json.Unmarshal(kept, &was); err != nil {
-			return fmt.Errorf("the state of sink %s: %w", k.env.Name, err)
+			return fmt.Errorf("decode the stored state of sink %s: %w", k.env.Name, err)
 		}
 	}
 	if route := k.route.String(); was.Channel != batch.Channel || was.Route != route {
 		number, err := k.cluster.Feeder(ctx)
 		if err != nil {
-			return fmt.Errorf("a number for feeder %s: %w", k.env.Name, err)
+			return fmt.Errorf("allocate a producer id for sink %s: %w", k.env.Name, err)
 		}
 		was = fedAs{number, batch.Channel, route}
 		if err := k.keep(ctx, fedAsName, was); err != nil {
@@ -158,7 +158,7 @@ func (k *kafkaHere) keep(ctx context.Context, name string, value any) error {
 		return err
 	}
 	if err := k.env.Keep(ctx, api.State{name: text}); err != nil {
-		return fmt.Errorf("keep the state of sink %s: %w", k.env.Name, err)
+		return fmt.Errorf("save the state of sink %s: %w", k.env.Name, err)
 	}
 	k.env.State[name] = text
 	return nil
@@ -239,7 +239,7 @@ func (k *kafkaHere) pack(f *feed, e *kafkaEvent, value []byte, at int64) error {
 	b, err := f.packer.Batch(k.codec, nobody, -1, -1)
 	if err == nil && len(b) > config.MaxMessageBytes {
 		f.packer.Reset()
-		return &undeliverable{"size", fmt.Sprintf("%d bytes, topic %s takes %d (max.message.bytes)", len(b), f.id.Topic, config.MaxMessageBytes)}
+		return &undeliverable{"size", fmt.Sprintf("the record has %d bytes, but topic %s allows %d (max.message.bytes)", len(b), f.id.Topic, config.MaxMessageBytes)}
 	}
 	return err
 }
@@ -293,7 +293,7 @@ func (k *kafkaHere) send(f *feed) error {
 	producer, epoch, sequence := int64(nobody), int16(-1), int32(-1)
 	if k.exact() {
 		if f.upto > partitionlog.PositionMax {
-			return fmt.Errorf("position %d of the channel is beyond what a feeder can tell", f.upto)
+			return fmt.Errorf("channel position %d is too large for a producer sequence number; drain the channel and use a new one", f.upto)
 		}
 		producer = k.feeder
 		epoch, sequence = partitionlog.FeederSequence(f.upto)

@@ -30,4 +30,4 @@ type Topic struct {
 
 // ErrNoTopic says that no topic can have a name, or that none with it is for
 // sinks.
-var ErrNoTopic = errors.New("no topic can be written to by this name")
+var ErrNoTopic = errors.New("a sink cannot write to this topic")

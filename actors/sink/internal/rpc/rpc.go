@@ -147,7 +147,7 @@ func (r *rpcSink) send(batch *api.Batch) error {
 
 // refused is the error for an answer that is not OK.
 func refused(status fmt.Stringer) error {
-	return fmt.Errorf("it answered %s: its channel has no room, or a part of it failed", status)
+	return fmt.Errorf("the remote source answered %s: its channel is full, or one of its components failed", status)
 }
 
 func (r *rpcSink) leave() {

@@ -14,7 +14,7 @@ import (
 // readThriftSettings also says whether the compact protocol is spoken.
 func readThriftSettings(s topologies.Settings, env api.Env) (r rpcSettings, compact bool, err error) {
 	if s.Bool("kerberos") {
-		s.Fail("kerberos", "sluice speaks no Kerberos; use ssl = true")
+		s.Fail("kerberos", "Kerberos is not supported; use ssl = true")
 	}
 	r, err = readRPCSettings(s, env)
 	return r, !strings.EqualFold(s.String("protocol"), "binary"), err

@@ -152,7 +152,7 @@ func followable(root *os.Root, name string) error {
 		return nil
 	}
 	if info, is := root.Lstat(name); is == nil && info.Mode()&fs.ModeSymlink != 0 {
-		return fmt.Errorf("%s is a symbolic link, and events are not led out of %s by one; mount there what it leads to (mount --bind): %w", name, root.Name(), err)
+		return fmt.Errorf("%s is a symbolic link that points outside %s and is not followed; use a bind mount instead (mount --bind): %w", name, root.Name(), err)
 	}
 	return err
 }
@@ -171,11 +171,11 @@ func present(dir string) error {
 	info, err := os.Stat(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("directory %s does not exist: make it, the records wait", dir)
+		return fmt.Errorf("directory %s does not exist: create it; events wait in the channel", dir)
 	case err != nil:
 		return err
 	case !info.IsDir():
-		return fmt.Errorf("%s is no directory: the records wait", dir)
+		return fmt.Errorf("%s is not a directory; events wait in the channel", dir)
 	}
 	return writable(dir)
 }

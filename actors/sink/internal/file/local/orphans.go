@@ -36,7 +36,7 @@ func (b *backend) AdoptOrphans(ctx context.Context, finalName func(string) strin
 		return nil
 	})
 	if errors.Is(err, errEnough) && ctx.Err() == nil {
-		b.Log.Warn("not all folders were searched for files left in use", "path", b.Dir, "entries", orphansMost)
+		b.Log.Warn("stopped searching for orphaned in-use files: too many directory entries", "path", b.Dir, "entries", orphansMost)
 	}
 }
 
@@ -56,13 +56,13 @@ func (b *backend) adopt(root *os.Root, name, final string, idleSince time.Time) 
 	log := b.Log.With("file", path.Join(b.Dir, name), "size", info.Size())
 	if err := lockFile(f); err != nil {
 		if !errors.Is(err, errLocked) {
-			log.Warn("file left in use keeps its name: whether somebody writes it cannot be told", "err", err)
+			log.Warn("cannot lock orphaned in-use file; rename it by hand if nothing writes to it", "err", err)
 		}
 		return
 	}
 	if info.Size() == 0 {
 		if err := root.Remove(name); err == nil {
-			log.Info("empty file left in use is removed")
+			log.Info("removed empty orphaned in-use file")
 		}
 		return
 	}
@@ -71,8 +71,8 @@ func (b *backend) adopt(root *os.Root, name, final string, idleSince time.Time) 
 		err = syncDirs(dirs)
 	}
 	if err != nil {
-		log.Warn("file left in use cannot be renamed", "err", err)
+		log.Warn("cannot rename orphaned in-use file", "err", err)
 		return
 	}
-	log.Info("file left in use by an earlier agent gets its final name", "name", final)
+	log.Info("renamed orphaned in-use file of an earlier agent", "name", final)
 }
