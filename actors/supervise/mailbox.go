@@ -24,6 +24,9 @@ type mailbox struct {
 	// suspended: only messages of the actor system are received. It belongs to
 	// receive.
 	suspended bool
+	// undelivered takes the messages of a temporary actor that has stopped. It
+	// belongs to receive, too.
+	undelivered func(msg any)
 
 	mu      sync.Mutex
 	users   line
@@ -130,11 +133,47 @@ func (b *mailbox) some() (more bool) {
 		if system {
 			b.system(msg)
 		} else {
-			b.invoker.InvokeUserMessage(msg)
+			b.user(msg)
 		}
 		b.meter.took()
 	}
 	return true
+}
+
+// deliverOrPost has an idle actor receive msg, and nothing else, on the calling
+// goroutine. For a busy one it is PostUserMessage.
+func (b *mailbox) deliverOrPost(msg any) {
+	b.mu.Lock()
+	if !b.started || b.working || b.suspended {
+		b.mu.Unlock()
+		b.PostUserMessage(msg)
+		return
+	}
+	b.working = true
+	b.mu.Unlock()
+	defer func() {
+		if reason := recover(); reason != nil {
+			b.invoker.EscalateFailure(reason, msg)
+		}
+		b.mu.Lock()
+		more := b.systems.n+b.users.n > 0
+		b.working = more
+		b.mu.Unlock()
+		if more {
+			b.dispatcher.Schedule(b.work)
+		}
+	}()
+	b.meter.waiting.Add(1)
+	b.user(msg)
+	b.meter.took()
+}
+
+func (b *mailbox) user(msg any) {
+	if b.undelivered != nil {
+		b.undelivered(msg)
+		return
+	}
+	b.invoker.InvokeUserMessage(msg)
 }
 
 func (b *mailbox) system(msg any) {
@@ -156,7 +195,7 @@ func (b *mailbox) next() (msg any, system, ok bool) {
 	switch {
 	case b.systems.n > 0:
 		return b.systems.pop(), true, true
-	case !b.suspended && b.users.n > 0:
+	case (!b.suspended || b.undelivered != nil) && b.users.n > 0:
 		return b.users.pop(), false, true
 	}
 	b.working = false

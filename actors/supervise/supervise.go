@@ -114,6 +114,11 @@ type strategy struct {
 // HandleFailure is called by the parent of the actor that failed.
 func (s *strategy) HandleFailure(_ *actor.ActorSystem, parent actor.Supervisor, child *actor.PID,
 	_ *actor.RestartStatistics, reason, _ any) {
+	if f, ok := reason.(temporaryFailure); ok {
+		s.tree.failedTemporary(child, f.reason)
+		parent.StopChildren(child)
+		return
+	}
 	again := sync.OnceFunc(func() { parent.RestartChildren(child) }) // by the timer, or before by Restart
 	if _, wanted := reason.(restartWanted); wanted {
 		again()

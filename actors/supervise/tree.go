@@ -44,6 +44,8 @@ type Part struct {
 	Messages int64     `json:"messages"`
 	// Busy is how long the actor has worked on its messages.
 	Busy time.Duration `json:"busy"`
+	// Client is set for a temporary actor.
+	Client *Client `json:"-"`
 }
 
 // Tree knows every actor of a node. It is safe for all goroutines.
@@ -52,6 +54,9 @@ type Tree struct {
 	log    *slog.Logger
 	mu     sync.Mutex
 	parts  map[string]*part
+	ended  map[string]Part // by kind; see Snapshot
+
+	temporaries atomic.Uint64 // how many there have been
 }
 
 type part struct {
@@ -61,6 +66,7 @@ type part struct {
 	row     int       // failures in a row
 	started time.Time // of this run
 	gone    chan struct{}
+	client  func() Client // of a temporary actor
 
 	// Of a part that has failed:
 	policy Policy
@@ -70,7 +76,7 @@ type part struct {
 
 // NewTree returns the tree of a system.
 func NewTree(system *actor.ActorSystem, log *slog.Logger) *Tree {
-	return &Tree{system: system, log: log, parts: map[string]*part{}}
+	return &Tree{system: system, log: log, parts: map[string]*part{}, ended: map[string]Part{}}
 }
 
 // System is the actor system whose parts the tree knows.
@@ -201,12 +207,20 @@ func (t *Tree) Remark(pid *actor.PID, what string) {
 func (t *Tree) Parts(path string) []Part {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	return t.list(path)
+}
+
+// list is Parts; t.mu is held.
+func (t *Tree) list(path string) []Part {
 	var list []Part
 	for id, p := range t.parts {
 		if path == "" || id == path || strings.HasPrefix(id, path+"/") {
 			view := p.Part
 			view.Mailbox, view.Messages = p.meter.waiting.Load(), p.meter.received.Load()
 			view.Busy = time.Duration(p.meter.busy.Load())
+			if p.client != nil {
+				view.Client = new(p.client())
+			}
 			list = append(list, view)
 		}
 	}
