@@ -5,6 +5,8 @@ import (
 	"slices"
 
 	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/sluicehq/sluice/actors/ask"
 )
 
 // Actor is the supervisor of a node's controller, partitions, coordinators and loops.
@@ -12,6 +14,9 @@ import (
 type Actor struct {
 	lives *int
 	again func() // its parts died with it
+	// stopping: a child that is spawned now would never be told to stop, and would
+	// keep this actor alive.
+	stopping bool
 }
 
 // Receive is the table of contents of the actor.
@@ -21,7 +26,13 @@ func (a *Actor) Receive(ctx actor.Context) {
 		if *a.lives++; *a.lives > 1 {
 			a.again()
 		}
+	case *actor.Stopping:
+		a.stopping = true
 	case Spawn:
+		if a.stopping {
+			ctx.Respond(Spawned{Err: ask.ErrGone})
+			return
+		}
 		pid, err := ctx.SpawnNamed(m.Props, m.Name)
 		ctx.Respond(Spawned{pid, err})
 	case listChildren:

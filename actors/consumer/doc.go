@@ -1,4 +1,5 @@
-// Package consumer reads many partitions at once: what a Kafka fetch does, and
-// a source that reads topics of its own node. It holds no goroutine and does
-// not poll: a Fetch that finds nothing is woken by the partitions.
+// Package consumer reads partitions for clients. Each connection that fetches has
+// one actor, which owns the connection's fetch sessions and long polls. A fetch
+// that finds nothing holds no goroutine: partitions wake it. The records are read
+// by whoever writes the response, so they never pass through a mailbox.
 package consumer

@@ -3,9 +3,11 @@ package consumer
 import (
 	"errors"
 	"fmt"
-	"sync"
+	"runtime/debug"
+	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/internal/serial"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -59,7 +61,8 @@ func (o *Options) end(r *Result) record.Offset {
 	return r.HighWatermark
 }
 
-// Fetch waits until there is something to read.
+// Fetch waits until there is something to read. Until it is ready it belongs to
+// an owner, normally a consumer actor, that applies its events one at a time.
 type Fetch struct {
 	wants   []Want
 	o       Options
@@ -70,86 +73,103 @@ type Fetch struct {
 	buffer []byte
 	found  bool // there were records already
 
-	mu       sync.Mutex
+	post  func(event) // to the owner, from any goroutine
+	woken atomic.Bool // a changed event is on its way, or none is wanted any more
+
 	timer    *time.Timer
-	watching bool // all watchers are there
-	left     bool // nobody wants to be woken any more
+	watching bool // there may be watchers on the partitions
 	over     bool
 	// Where more than one byte is waited for, the records are read to know how
 	// many there are.
 	trying, again bool
 }
 
-// Start begins a fetch. It answers true when there is something to read
+// Start begins a fetch without an actor. It answers true when there is something to read
 // already, or nothing to wait for; else ready is called once when there is, when the time is over or
 // when Cancel is called, from any goroutine, and must not block. Then comes
 // Read, once, and Free.
-func Start(wants []Want, o Options, ready func(*Fetch)) (*Fetch, bool) {
-	f := &Fetch{wants: wants, o: o, ready: ready}
-	f.o.MinBytes = min(o.MinBytes, o.MaxBytes)
-	if o.Wait <= 0 || len(wants) == 0 || f.answerable() {
+func Start(wants []Want, o Options, ready func(*Fetch)) (f *Fetch, now bool) {
+	var owner serial.Queue
+	f = &Fetch{wants: wants, o: o, ready: ready, post: func(e event) { owner.Do(e.apply) }}
+	owner.Do(func() { now = f.start() })
+	return f, now
+}
+
+// start reports true if there is no need to wait.
+func (f *Fetch) start() bool {
+	f.o.MinBytes = min(f.o.MinBytes, f.o.MaxBytes)
+	if f.o.Wait <= 0 || len(f.wants) == 0 || f.answerable() {
 		f.over = true
-		return f, true
+		return true
 	}
-	f.watcher.Wake = f.wake
-	f.mu.Lock()
-	f.timer = time.AfterFunc(o.Wait, f.finish)
-	f.mu.Unlock()
-	for i := range wants {
-		wants[i].Ref.Watch(&f.watcher)
-	}
-	f.mu.Lock()
-	f.watching = true
-	left := f.left
-	f.mu.Unlock()
-	if left { // while they were set up
-		f.unwatch()
+	f.timer = time.AfterFunc(f.o.Wait, f.Cancel)
+	f.watcher.Wake, f.watching = f.notify, true
+	for i := range f.wants {
+		f.wants[i].Ref.Watch(&f.watcher)
 	}
 	// What came before the watchers were there woke nobody.
 	f.wake()
-	return f, false
+	return false
 }
 
 // Cancel ends the waiting.
-func (f *Fetch) Cancel() { f.finish() }
+func (f *Fetch) Cancel() { f.post(expired{f}) }
 
-// wake is called when something has changed in a partition.
-func (f *Fetch) wake() {
-	if f.o.MinBytes <= 1 {
-		if f.answerable() {
-			f.finish()
-		}
-		return
-	}
-	if !f.answerable() && !f.anyData() {
-		return
-	}
-	f.mu.Lock()
-	start := !f.over && !f.trying
-	f.again = f.trying
-	f.trying = f.trying || start
-	f.mu.Unlock()
-	if start {
-		go f.try()
+// notify runs under the lock of a partition's watchers, and so may wake: it must
+// neither watch nor unwatch.
+func (f *Fetch) notify() {
+	if f.woken.CompareAndSwap(false, true) {
+		f.post(changed{f})
 	}
 }
 
-// try reads what there is, and ends the waiting if it is enough.
-func (f *Fetch) try() {
-	for {
-		enough := f.answerable() || f.measure()
-		f.mu.Lock()
-		if f.over || enough || !f.again {
-			f.trying = false
-			f.mu.Unlock()
-			if enough {
-				f.finish()
-			}
-			return
-		}
-		f.again = false
-		f.mu.Unlock()
+func (e expired) apply() { e.fetch.finish() }
+
+func (e changed) apply() {
+	if f := e.fetch; !f.over {
+		f.woken.Store(false)
+		f.wake()
 	}
+}
+
+func (e measured) apply() {
+	if e.panicked != nil {
+		panic(e.panicked)
+	}
+	f := e.fetch
+	f.trying = false
+	switch {
+	case e.enough:
+		f.finish()
+	case f.again && !f.over:
+		f.wake()
+	}
+}
+
+// wake is called when something has changed in a partition.
+func (f *Fetch) wake() {
+	switch {
+	case f.answerable():
+		f.finish()
+	case f.o.MinBytes <= 1 || !f.anyData():
+	case f.trying:
+		f.again = true
+	default:
+		f.trying, f.again = true, false
+		go f.try(f.o)
+	}
+}
+
+// try reads what there is, which may block, and tells the owner if it is enough.
+func (f *Fetch) try(o Options) {
+	result := measured{fetch: f}
+	defer func() {
+		if r := recover(); r != nil {
+			result.panicked = fmt.Errorf("%v\n%s", r, debug.Stack())
+		}
+		f.post(result)
+	}()
+	result.enough = (&Fetch{wants: f.wants, o: o}).measure()
 }
 
 // measuring and measuredMax bound the memory of all measure calls of a process.
@@ -180,26 +200,23 @@ func (f *Fetch) measure() bool {
 
 // finish ends the waiting, once.
 func (f *Fetch) finish() {
-	f.mu.Lock()
 	if f.over {
-		f.mu.Unlock()
 		return
 	}
 	f.over = true
-	f.timer.Stop()
-	f.mu.Unlock()
+	f.woken.Store(true)
+	if f.timer != nil {
+		f.timer.Stop()
+	}
 	f.ready(f)
 }
 
 // unwatch takes the watcher off the partitions.
 func (f *Fetch) unwatch() {
-	f.mu.Lock()
-	watching := f.watching
-	f.watching, f.left = false, true
-	f.mu.Unlock()
-	if !watching {
+	if !f.watching {
 		return
 	}
+	f.watching = false
 	for i := range f.wants {
 		f.wants[i].Ref.Unwatch(&f.watcher)
 	}

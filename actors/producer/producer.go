@@ -1,12 +1,13 @@
-// Package producer appends batches to partitions: for the clients of the
-// gateway, who have to find the node that leads, and for sinks, who need not
-// (Target). It asks the coordinator, wherever that is, before the first batch of
-// a transaction reaches a partition.
+// Package producer appends batches to partitions. Each client connection that
+// produces, and each Kafka sink that writes to its own cluster, has one actor. It
+// keeps the client's batches in order, and asks the transaction coordinator
+// before the first batch of a transaction reaches a partition.
 package producer
 
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -24,15 +25,24 @@ type Env struct {
 	Add func(txn.Add)
 }
 
-// Producer appends batches. It is for all goroutines; batches of one producer id
-// for one partition that come one after the other are appended in that order.
-type Producer struct {
-	env   Env
-	turns turns
+// sequencer appends the batches of one producer id for one partition in the order
+// of their arrival. It is not safe for concurrent use.
+//
+// A write whose Done is set has neither reached a partition nor failed, and is in
+// exactly one of current, turns and verifying. So abort answers each just once,
+// even after a panic.
+type sequencer struct {
+	env Env
+	// reply brings the coordinator's answer to the owner, from any goroutine.
+	reply func(verified)
+
+	current   []Write
+	turns     turns
+	verifying map[*verification]struct{}
 }
 
-// New makes a producer.
-func New(e Env) *Producer { return &Producer{env: e, turns: turns{waiting: map[turn][]asked{}}} }
+// currentKept bounds the writes for which memory is kept between requests.
+const currentKept = 64
 
 // Write is one batch for one partition.
 type Write struct {
@@ -43,6 +53,9 @@ type Write struct {
 	LeaderEpoch int32 // that the caller knows, or -1
 	// Done is called once, from any goroutine, and must not block.
 	Done func(partition.Appended)
+	// Target takes a batch that is not transactional in place of the partition on
+	// this node. Sinks set it.
+	Target Target
 
 	guard partitionlog.Guard // of a client that keeps its epoch
 }
@@ -63,12 +76,19 @@ var ErrNoTransactionalID = errors.New("a transactional batch without a transacti
 // partition is part of a transaction.
 var ErrNotVerified = errors.New("the partition could not be verified to be part of the transaction")
 
-// Append hands the writes over, each to its partition. t is nil where none of
-// them is transactional. Every Done is called.
-func (p *Producer) Append(writes []Write, t *Transaction) {
+// take copies writes: their sender may reuse the slice once the last is done.
+func (p *sequencer) take(writes []Write) { p.current = append(p.current, writes...) }
+
+// append hands the taken writes over, each to its partition. t is nil where none
+// of them is transactional.
+func (p *sequencer) append(t *Transaction) {
 	var v *verification
-	for i := range writes {
-		w := &writes[i]
+	for i := range p.current {
+		w := &p.current[i]
+		if w.Target != nil {
+			w.append(w.Target)
+			continue
+		}
 		if b := record.Batch(w.Batch); !b.Transactional() || w.Origin != partition.Client {
 			if ref, err := p.env.Partition(w.ID); err != nil {
 				w.fail(err)
@@ -76,6 +96,9 @@ func (p *Producer) Append(writes []Write, t *Transaction) {
 				w.append(ref)
 			}
 			continue
+		}
+		if p.turns == nil {
+			p.turns, p.verifying = turns{}, map[*verification]struct{}{}
 		}
 		k := w.turn()
 		if p.turns.wait(k, w, t) {
@@ -88,10 +111,31 @@ func (p *Producer) Append(writes []Write, t *Transaction) {
 		p.goOn(k)
 	}
 	v.send()
+	clear(p.current)
+	if p.current = p.current[:0]; cap(p.current) > currentKept {
+		p.current = nil
+	}
+}
+
+// abort fails every write that has not reached a partition.
+func (p *sequencer) abort(err error) {
+	for v := range p.verifying {
+		for i := range v.writes {
+			v.writes[i].fail(err)
+		}
+	}
+	for _, list := range p.turns {
+		for i := range list {
+			list[i].write.fail(err)
+		}
+	}
+	for i := range p.current {
+		p.current[i].fail(err)
+	}
 }
 
 // settle appends w, or refuses it, unless the coordinator has to be asked first.
-func (p *Producer) settle(w *Write, t *Transaction) bool {
+func (p *sequencer) settle(w *Write, t *Transaction) bool {
 	b := record.Batch(w.Batch)
 	ref, err := p.env.Partition(w.ID)
 	switch {
@@ -117,42 +161,53 @@ func (p *Producer) settle(w *Write, t *Transaction) bool {
 }
 
 // join has v ask about w as well; one that cannot is sent, and another begun.
-func (p *Producer) join(v *verification, w *Write, t Transaction) *verification {
+func (p *sequencer) join(v *verification, w *Write, t Transaction) *verification {
 	b := record.Batch(w.Batch)
 	if v == nil || !v.fits(b) {
 		v.send()
-		v = &verification{Producer: p, t: t, producer: b.ProducerID(), epoch: b.ProducerEpoch()}
+		v = &verification{sequencer: p, t: t, producer: b.ProducerID(), epoch: b.ProducerEpoch()}
+		p.verifying[v] = struct{}{}
 	}
-	v.writes = append(v.writes, *w)
+	v.writes = append(v.writes, w.move())
 	return v
 }
 
 // goOn lets whoever waits behind a write of k have a turn, one after the other.
-func (p *Producer) goOn(k turn) {
-	for {
-		next, ok := p.turns.next(k)
-		if !ok {
-			return
-		}
-		if !p.settle(&next.write, next.t) {
+func (p *sequencer) goOn(k turn) {
+	for len(p.turns[k]) > 0 {
+		next := &p.turns[k][0]
+		settled := p.settle(&next.write, next.t)
+		p.turns[k] = p.turns[k][1:]
+		if !settled {
 			p.join(nil, &next.write, *next.t).send()
 			return // its answer goes on
 		}
 	}
+	delete(p.turns, k)
 }
 
-func (w *Write) append(ref partition.Ref) {
+// move returns w, and leaves it to the copy to call Done.
+func (w *Write) move() Write {
+	moved := *w
+	w.Done = nil
+	return moved
+}
+
+func (w *Write) append(ref interface{ Append(partition.Append) }) {
 	ref.Append(partition.Append{Batch: w.Batch, Origin: w.Origin, All: w.All, LeaderEpoch: w.LeaderEpoch, MarkerCoordinatorEpoch: -1, Guard: w.guard, Done: w.Done})
+	w.Done = nil
 }
 
 func (w *Write) fail(err error) {
-	w.Done(partition.Appended{Base: -1, LogAppendTime: -1, LogStart: -1, Err: fmt.Errorf("produce to %s: %w", w.ID, err)})
+	if done := w.move().Done; done != nil {
+		done(partition.Appended{Base: -1, LogAppendTime: -1, LogStart: -1, Err: fmt.Errorf("produce to %s: %w", w.ID, err)})
+	}
 }
 
 // verification asks the coordinator of one producer whether partitions are
 // part of its transaction, and appends the batches to those that are.
 type verification struct {
-	*Producer
+	*sequencer
 	t        Transaction
 	producer int64
 	epoch    int16
@@ -177,7 +232,7 @@ func (v *verification) send() {
 	}
 	v.env.Add(txn.Add{
 		TransactionalID: v.t.ID, ProducerID: v.producer, Epoch: v.epoch, Partitions: partitions, Version: version,
-		VerifyOnly: !v.t.Add, Wait: true, Done: v.answered,
+		VerifyOnly: !v.t.Add, Wait: true, Done: func(codes []int16) { v.reply(verified{v, slices.Clone(codes)}) },
 	})
 }
 
@@ -194,6 +249,7 @@ func (v *verification) answered(codes []int16) {
 		}
 		v.goOn(k)
 	}
+	delete(v.verifying, v)
 }
 
 // verdict is what a coordinator's refusal means for a batch. One that is not

@@ -1,8 +1,6 @@
 package producer
 
 import (
-	"sync"
-
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -28,33 +26,15 @@ type asked struct {
 }
 
 // turns has an entry for each turn that is taken: those who wait for it.
-type turns struct {
-	mu      sync.Mutex
-	waiting map[turn][]asked
-}
+type turns map[turn][]asked
 
 // wait has w wait when its turn k is taken; otherwise w takes it.
-func (s *turns) wait(k turn, w *Write, t *Transaction) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	list, taken := s.waiting[k]
+func (s turns) wait(k turn, w *Write, t *Transaction) bool {
+	list, taken := s[k]
 	if !taken {
-		s.waiting[k] = nil
+		s[k] = nil
 		return false
 	}
-	s.waiting[k] = append(list, asked{*w, t})
+	s[k] = append(list, asked{w.move(), t})
 	return true
-}
-
-// next is who has k next; false: nobody, and it is free.
-func (s *turns) next(k turn) (asked, bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	list := s.waiting[k]
-	if len(list) == 0 {
-		delete(s.waiting, k)
-		return asked{}, false
-	}
-	s.waiting[k] = list[1:]
-	return list[0], true
 }

@@ -40,9 +40,9 @@ type conn struct {
 	memory  int64      // bytes charged for requests in queue
 	writing bool       // a goroutine runs write
 	closed  bool
-	drain   bool      // no further request is read
-	muted   time.Time // until when nothing is read, see Quotas
-	end     func()    // see atEnd
+	drain   bool         // no further request is read
+	muted   time.Time    // until when nothing is read, see Quotas
+	actors  clientActors // set by the reader, which may read it without the lock
 }
 
 func newConn(s *Server, socket net.Conn, host string) *conn {
@@ -117,18 +117,6 @@ func (c *conn) handle(r *request) {
 	r.began = began
 	c.guard(r, func() { r.api.handle(c.server, r) })
 	r.worked.Store(int64(max(1, time.Since(began))))
-}
-
-// parked are the requests that want to know that nobody waits any more. The
-// lock is held.
-func (c *conn) parked() (gone []func()) {
-	for _, r := range c.queue {
-		if r.gone != nil && !r.answered {
-			gone = append(gone, r.gone)
-			r.gone = nil
-		}
-	}
-	return gone
 }
 
 // awaitRoom waits while the client has too much on its way: what it does not
@@ -339,23 +327,9 @@ func (c *conn) stopReading() {
 	c.drain = true
 	_ = c.socket.SetReadDeadline(time.Unix(1, 0))
 	c.room.Broadcast()
-	gone := c.parked()
+	actors := c.actors
 	c.mu.Unlock()
-	for _, fn := range gone {
-		fn()
-	}
-}
-
-// atEnd makes fn be called when the connection has ended, in place of what was to
-// be called until now.
-func (c *conn) atEnd(fn func()) {
-	c.mu.Lock()
-	c.end = fn
-	closed := c.closed
-	c.mu.Unlock()
-	if closed {
-		fn()
-	}
+	actors.drain()
 }
 
 // finish waits until everything is answered, then ends the connection.
@@ -376,10 +350,7 @@ func (c *conn) fail(err error) {
 		return
 	}
 	c.closed = true
-	gone := c.parked()
-	if c.end != nil {
-		gone = append(gone, c.end)
-	}
+	actors := c.actors
 	var left []*request
 	if !c.writing { // else the writer drops them
 		left = c.drop()
@@ -389,9 +360,7 @@ func (c *conn) fail(err error) {
 	c.server.count(c, err)
 	close(c.gone)
 	c.socket.Close()
-	for _, fn := range gone {
-		fn()
-	}
+	actors.stop()
 	for _, r := range left {
 		c.release(r)
 	}

@@ -3,6 +3,7 @@
 // what is not in it is not advertised.
 //
 // A connection has a goroutine that reads requests and calls their handlers.
+// Produce and Fetch go on to the connection's own actors (client_actors.go).
 // Answers may come from any goroutine and in any order; they go out in the
 // order of the requests (writer.go). Nothing is allocated from a number that a
 // client sent before the bytes it speaks of are there and paid for (frame.go,

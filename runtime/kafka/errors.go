@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/producer"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -25,6 +26,7 @@ var codes = []struct {
 	{record.ErrCorrupt, kerr.CorruptMessage},
 	{producer.ErrNoTransactionalID, kerr.TransactionalIDAuthorizationFailed},
 	{producer.ErrNotVerified, kerr.NotEnoughReplicas},
+	{supervise.ErrStopped, kerr.NetworkException},
 	{partition.ErrNotLeader, kerr.NotLeaderForPartition},
 	{partition.ErrFencedLeaderEpoch, kerr.FencedLeaderEpoch},
 	{partition.ErrUnknownLeaderEpoch, kerr.UnknownLeaderEpoch},

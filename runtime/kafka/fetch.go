@@ -9,7 +9,6 @@ import (
 
 	"github.com/sluicehq/sluice/actors/consumer"
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // Fetch (1), versions 4 to 18: records of many partitions, as they are stored.
@@ -20,7 +19,7 @@ import (
 //     connection never holds the records of two.
 //   - The first batch goes out whole even if it is larger than every maximum.
 //     What a client may get at once is bounded by this server, too.
-//   - From version 7 on sessions (fetch_session.go): who keeps one sends and
+//   - From version 7 on sessions (actors/consumer): who keeps one sends and
 //     gets what has changed. From 12 on clients say the epoch of their last
 //     record and are told where logs have parted; from 13 on topics are ids.
 //   - A replica that follows serves what it knows to be committed (from version 11
@@ -32,29 +31,17 @@ import (
 //     version may know it all the same.
 func (s *Server) fetch(r *request) {
 	req := r.body.(*kmsg.FetchRequest)
-	f := &fetch{request: r, server: s, committed: req.IsolationLevel == 1, rack: req.Rack}
-	f.context, f.code = s.sessions.context(req, r.version)
-	if f.code != 0 {
-		r.answerLate(f)
+	c, ok := r.consumer()
+	if !ok {
+		r.silence()
 		return
 	}
-	f.wants = make([]consumer.Want, 0, len(f.context.parts))
-	for _, p := range f.context.parts {
-		f.wants = append(f.wants, f.want(p))
-	}
+	f := &fetch{request: r, server: s, committed: req.IsolationLevel == 1, rack: req.Rack}
 	r.body = nil // not kept while the fetch is parked or its answer is unread
-	wait := r.pollWait(req.MaxWaitMillis)
-	o := consumer.Options{
+	c.Poll(consumer.Poll{ClientID: r.client.id, Request: req, Handler: f, Options: consumer.Options{
 		MinBytes: int(max(req.MinBytes, 0)), MaxBytes: min(int(max(req.MaxBytes, 0)), s.fetchMax(r)),
-		Wait: min(wait, fetchWaitMax), Committed: f.committed,
-	}
-	poll, now := consumer.Start(f.wants, o, f.ready)
-	switch {
-	case now:
-		f.ready(poll)
-	case !r.whenGone(poll.Cancel):
-		poll.Cancel()
-	}
+		Wait: min(r.pollWait(req.MaxWaitMillis), fetchWaitMax), Committed: f.committed,
+	}})
 }
 
 // fetchMax is how many bytes of records r may get at once.
@@ -74,12 +61,9 @@ const fetchWaitMax = 5 * time.Minute
 type fetch struct {
 	server    *Server
 	request   *request
-	context   *fetchContext
 	rack      string
-	code      int16 // of the whole answer
 	committed bool
-	wants     []consumer.Want
-	poll      *consumer.Fetch
+	reply     *consumer.Reply
 	charged   int64
 	moved     []int32 // leaders that the answer names
 }
@@ -90,48 +74,40 @@ const fetchEndpoints = 16
 // fetchAnywhere is the first version in which replicas that follow are read.
 const fetchAnywhere = 11
 
-// want finds the partition of p.
-func (f *fetch) want(p *fetchPart) consumer.Want {
-	w := f.find(p)
-	p.preferred = -1
-	if w.Err == nil && f.rack != "" && f.request.version >= fetchAnywhere && w.Ref.Leading() {
-		p.preferred = f.server.broker.Nearest(w.Ref, f.rack)
-		w.Elsewhere = p.preferred >= 0
+// Locate finds the partition of p.
+func (f *fetch) Locate(p *consumer.Part, w *consumer.Want) {
+	w.Anywhere = f.request.version >= fetchAnywhere
+	w.Ref, w.Err = f.find(p)
+	if w.Err == nil && f.rack != "" && w.Anywhere && w.Ref.Leading() {
+		p.Preferred = f.server.broker.Nearest(w.Ref, f.rack)
+		w.Elsewhere = p.Preferred >= 0
 	}
-	return w
 }
 
-func (f *fetch) find(p *fetchPart) consumer.Want {
-	w := consumer.Want{
-		From: record.Offset(p.offset), MaxBytes: int(max(p.maxBytes, 0)), CurrentEpoch: p.currentEpoch, LastEpoch: p.lastEpoch,
-		Anywhere: f.request.version >= fetchAnywhere,
-	}
+func (f *fetch) find(p *consumer.Part) (partition.Ref, error) {
 	image := f.server.image()
-	switch {
-	case f.request.version >= 13:
-		t, ok := image.TopicByID(p.topic.id)
-		if !ok {
-			w.Err = kerr.UnknownTopicID
-			return w
-		}
-		w.Ref, w.Err = f.server.partition(t, p.index)
-		p.topic.name = t.Name
-	default:
-		t, _ := image.Topic(p.topic.name)
-		w.Ref, w.Err = f.server.partition(t, p.index)
+	if f.request.version < 13 {
+		t, _ := image.Topic(p.Topic.Name)
+		return f.server.partition(t, p.Index)
 	}
-	return w
+	t, ok := image.TopicByID(p.Topic.ID)
+	if !ok {
+		return partition.Ref{}, kerr.UnknownTopicID
+	}
+	p.Topic.Name = t.Name
+	return f.server.partition(t, p.Index)
 }
 
-func (f *fetch) ready(poll *consumer.Fetch) {
-	f.poll = poll
+// Ready queues the answer behind those of earlier requests.
+func (f *fetch) Ready(reply *consumer.Reply) {
+	f.reply = reply
 	f.request.answerLate(f)
 }
 
 // write reads the records and adds the answer.
 func (f *fetch) write(out *output) {
 	r := f.request
-	if f.code == 0 && !f.reserve() {
+	if f.reply.Code == 0 && !f.reserve() {
 		return
 	}
 	at, size := out.beginFrame()
@@ -140,19 +116,14 @@ func (f *fetch) write(out *output) {
 	out.small = appendNoTags(out.small, flexible)
 	var results []consumer.Result
 	began := time.Now()
-	if f.code == 0 {
+	if f.reply.Code == 0 {
 		results = f.read()
-		f.context.settle(results)
 	}
 	throttle := r.throttle(use{quota: consumerRate, bytes: f.charged, time: time.Since(began)})
 	b := binary.BigEndian.AppendUint32(out.small, uint32(throttle))
 	if r.version >= 7 {
-		b = binary.BigEndian.AppendUint16(b, uint16(f.code))
-		id := int32(0)
-		if f.context != nil {
-			id = f.context.sessionID()
-		}
-		b = binary.BigEndian.AppendUint32(b, uint32(id))
+		b = binary.BigEndian.AppendUint16(b, uint16(f.reply.Code))
+		b = binary.BigEndian.AppendUint32(b, uint32(f.reply.SessionID))
 	}
 	out.small = b
 	f.topics(out, results, flexible)
@@ -160,68 +131,60 @@ func (f *fetch) write(out *output) {
 		out.small = f.server.appendEndpoints(out.small, f.moved)
 	}
 	out.endFrame(at, size)
-	f.leave() // before the client has the answer, and sends the next request
-}
-
-// leave lets the next request of the session in.
-func (f *fetch) leave() {
-	if f.context != nil {
-		f.context.close()
-		f.context = nil
-	}
+	f.reply.Release() // before the client has the answer, and sends the next request
 }
 
 func (f *fetch) read() []consumer.Result {
-	results := f.poll.Read()
+	results := f.reply.Read()
 	for i := range results {
 		f.charged += int64(len(results[i].Records))
 	}
-	f.request.reserved.Resize(int64(f.poll.Held()))
+	f.request.reserved.Resize(int64(f.reply.Held()))
 	return results
 }
 
 // topics adds the partitions that are answered, those of one topic together
 // where they stand together.
 func (f *fetch) topics(out *output, results []consumer.Result, flexible bool) {
-	if f.code != 0 {
+	if f.reply.Code != 0 {
 		out.small = appendArray(out.small, 0, flexible)
 		return
 	}
-	runs, last := 0, (*fetchTopic)(nil)
-	for _, p := range f.context.parts {
-		if p.told && p.topic != last {
-			runs, last = runs+1, p.topic
+	runs, last := 0, (*consumer.Topic)(nil)
+	for _, p := range f.reply.Parts {
+		if p.Told && p.Topic != last {
+			runs, last = runs+1, p.Topic
 		}
 	}
 	out.small = appendArray(out.small, runs, flexible)
 	last = nil
-	for i, p := range f.context.parts {
-		if !p.told {
+	for i, p := range f.reply.Parts {
+		if !p.Told {
 			continue
 		}
-		if p.topic != last {
+		if p.Topic != last {
 			if last != nil {
 				out.small = appendNoTags(out.small, flexible)
 			}
-			last = p.topic
+			last = p.Topic
 			if f.request.version >= 13 {
-				out.small = append(out.small, last.id[:]...)
+				out.small = append(out.small, last.ID[:]...)
 			} else {
-				out.small = appendText(out.small, last.name, flexible)
+				out.small = appendText(out.small, last.Name, flexible)
 			}
-			out.small = appendArray(out.small, f.context.run(i), flexible)
+			out.small = appendArray(out.small, toldRun(f.reply.Parts[i:]), flexible)
 		}
-		f.partition(out, p, &results[i], f.wants[i].Ref, flexible)
+		f.partition(out, p, &results[i], f.reply.Wants[i].Ref, flexible)
 	}
 	if last != nil {
 		out.small = appendNoTags(out.small, flexible)
 	}
 }
 
-func (f *fetch) partition(out *output, p *fetchPart, res *consumer.Result, log partition.Ref, flexible bool) {
+func (f *fetch) partition(out *output, p *consumer.Part, res *consumer.Result, log partition.Ref, flexible bool) {
 	version, records := f.request.version, res.Records
 	code := codeOf(res.Err)
-	b := binary.BigEndian.AppendUint32(out.small, uint32(p.index))
+	b := binary.BigEndian.AppendUint32(out.small, uint32(p.Index))
 	b = binary.BigEndian.AppendUint16(b, uint16(code))
 	b = binary.BigEndian.AppendUint64(b, uint64(res.HighWatermark))
 	b = binary.BigEndian.AppendUint64(b, uint64(res.LastStable))
@@ -239,7 +202,7 @@ func (f *fetch) partition(out *output, p *fetchPart, res *consumer.Result, log p
 		}
 	}
 	if version >= 11 {
-		b = binary.BigEndian.AppendUint32(b, uint32(p.preferred))
+		b = binary.BigEndian.AppendUint32(b, uint32(p.Preferred))
 	}
 	out.small = appendArray(b, len(records), flexible)
 	out.takeRecords(records, log)
@@ -248,7 +211,7 @@ func (f *fetch) partition(out *output, p *fetchPart, res *consumer.Result, log p
 	}
 }
 
-func (f *fetch) partitionTags(b []byte, p *fetchPart, res *consumer.Result, code int16) []byte {
+func (f *fetch) partitionTags(b []byte, p *consumer.Part, res *consumer.Result, code int16) []byte {
 	moved := code == kerr.NotLeaderForPartition.Code || code == kerr.FencedLeaderEpoch.Code
 	switch {
 	case res.Diverging != nil:
@@ -256,8 +219,8 @@ func (f *fetch) partitionTags(b []byte, p *fetchPart, res *consumer.Result, code
 		b = binary.BigEndian.AppendUint32(b, uint32(res.Diverging.Epoch))
 		b = binary.BigEndian.AppendUint64(b, uint64(res.Diverging.End))
 		return append(b, 0)
-	case moved && p.topic.name != "":
-		leader, epoch := f.server.leader(partition.ID{Topic: p.topic.name, Index: p.index})
+	case moved && p.Topic.Name != "":
+		leader, epoch := f.server.leader(partition.ID{Topic: p.Topic.Name, Index: p.Index})
 		if f.request.version >= fetchEndpoints {
 			f.moved = append(f.moved, leader)
 		}
@@ -267,9 +230,22 @@ func (f *fetch) partitionTags(b []byte, p *fetchPart, res *consumer.Result, code
 }
 
 func (f *fetch) free() {
-	if f.poll != nil {
-		f.poll.Free()
+	f.reply.Free()
+	f.reply = nil
+}
+
+// toldRun counts the partitions of the first topic in parts that are answered
+// together.
+func toldRun(parts []*consumer.Part) int {
+	n := 0
+	for _, p := range parts {
+		switch {
+		case !p.Told:
+		case p.Topic != parts[0].Topic:
+			return n
+		default:
+			n++
+		}
 	}
-	f.poll, f.wants = nil, nil
-	f.leave()
+	return n
 }

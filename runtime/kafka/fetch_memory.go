@@ -32,15 +32,15 @@ func (r *request) pollWait(millis int32) time.Duration {
 // spared. It returns false if the connection ends first.
 func (f *fetch) reserve() bool {
 	wanted, batch := 0, 0
-	for i := range f.wants {
-		if w := &f.wants[i]; w.Err == nil && !w.Elsewhere && w.From < w.Ref.HighWatermark() {
+	for i := range f.reply.Wants {
+		if w := &f.reply.Wants[i]; w.Err == nil && !w.Elsewhere && w.From < w.Ref.HighWatermark() {
 			wanted += w.MaxBytes
 			batch = max(batch, w.Ref.FirstBatchBound(w.From))
 		}
 	}
 	pool := f.server.memory.fetch.Stats()
 	limit := max(min(wanted, f.server.limits.FetchMax, int(pool.Limit-pool.Used)/fetchShare), fetchScarce)
-	f.poll.Limit(limit)
+	f.reply.Limit(limit)
 	if batch == 0 {
 		return true
 	}

@@ -3,10 +3,15 @@ package kafka
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Epochs of fetch sessions.
+const (
+	initialEpoch = 0
+	finalEpoch   = -1
 )
 
 func mustProduce(w *whole, topic string, id [16]byte, partition int32, texts ...string) {
@@ -98,8 +103,8 @@ func TestASessionTellsWhatIsNew(t *testing.T) {
 			t.Fatalf("v%d: an ended session: %v", version, kerr.ErrorForCode(resp.ErrorCode))
 		}
 	}
-	if n := len(w.sessions.byID); n != 0 {
-		t.Errorf("%d sessions are left", n)
+	if n := w.memory.sessions.Stats().Used; n != 0 {
+		t.Errorf("sessions of %d bytes are left", n)
 	}
 }
 
@@ -114,30 +119,4 @@ func endOf(_ *whole, topic string, id [16]byte) *kmsg.FetchRequest {
 		req.Topics[0].Partitions = append(req.Topics[0].Partitions, p)
 	}
 	return req
-}
-
-func TestAFullCacheOfSessionsMakesRoomOnlyForThoseOutOfUse(t *testing.T) {
-	s := newSessions(2)
-	now := s.clock()
-	s.clock = func() time.Time { return now }
-	begin := func() *fetchContext {
-		req := fetchRequest("orders", [16]byte{}, 0, 0)
-		req.SessionEpoch = initialEpoch
-		c, code := s.context(req, 12)
-		if code != 0 {
-			t.Fatal(kerr.ErrorForCode(code))
-		}
-		c.close()
-		return c
-	}
-	if a, b := begin(), begin(); a.sessionID() == 0 || b.sessionID() == 0 || a.sessionID() == b.sessionID() {
-		t.Fatal("two sessions have no ids of their own")
-	}
-	if c := begin(); c.sessionID() != 0 {
-		t.Fatal("a third one is kept")
-	}
-	now = now.Add(sessionIdle)
-	if c := begin(); c.sessionID() == 0 || len(s.byID) != 2 {
-		t.Fatal("an old one does not make room")
-	}
 }

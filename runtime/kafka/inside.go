@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io"
 	"net"
+	"sync/atomic"
 )
 
 // InsideAddr is where clients in the process of a node find it, whatever its port
@@ -21,15 +22,41 @@ const (
 // copied to where the other reads. It returns nil if the server takes none.
 func (s *Server) Connect() net.Conn {
 	client, server := net.Pipe()
-	if !s.admit(server, insideFrom) {
+	end := &insideServer{Conn: server}
+	if !s.admit(end, insideFrom) {
 		return nil
 	}
-	return inside{client}
+	return inside{client, end}
 }
 
 // inside is the client's end. A server that goes away is told as a socket tells
 // it: clients try again after that, and after nothing that they do not know.
-type inside struct{ net.Conn }
+type inside struct {
+	net.Conn
+	server *insideServer
+}
+
+// insideServer is the server's end.
+type insideServer struct {
+	net.Conn
+	owner atomic.Pointer[string]
+}
+
+// SetOwner names the source or channel that uses the connection. The actor tree
+// shows that in place of an address.
+func (c inside) SetOwner(path string) { c.server.owner.Store(&path) }
+
+// peerOf is the other end of socket, as the actor tree shows it.
+func peerOf(socket net.Conn) string {
+	end, ok := socket.(*insideServer)
+	if !ok {
+		return socket.RemoteAddr().String()
+	}
+	if owner := end.owner.Load(); owner != nil {
+		return *owner
+	}
+	return "in-process"
+}
 
 func (c inside) Write(b []byte) (int, error) {
 	n, err := c.Conn.Write(b)

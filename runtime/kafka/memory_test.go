@@ -250,21 +250,21 @@ func TestRepeatingATopicDoesNotMultiplyTheResponse(t *testing.T) {
 }
 
 func TestFetchSessionsStayWithinTheirPool(t *testing.T) {
-	s := New(Options{Limits: Limits{Memory: 16 << 20}}).sessions
+	w := startWhole(t, func(o *Options) { o.Limits.Memory = 16 << 20 })
 	req := kmsg.NewPtrFetchRequest()
 	req.SessionEpoch = initialEpoch
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: "orders"}}
 	for p := range int32(2000) {
 		req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.FetchRequestTopicPartition{Partition: p})
 	}
-	first, _ := s.context(req, 12)
-	first.close()
-	if second, code := s.context(req, 12); first.sessionID() == noSession || code != 0 || second.sessionID() != noSession {
-		t.Fatalf("sessions %d and %d (code %d), want room for only one", first.sessionID(), second.sessionID(), code)
+	c := w.client()
+	first := on[*kmsg.FetchResponse](c, 12, req)
+	if second := ask[*kmsg.FetchResponse](w, 12, req); first.SessionID == 0 || second.ErrorCode != 0 || second.SessionID != 0 {
+		t.Fatalf("sessions %d and %d (code %d), want room for only one", first.SessionID, second.SessionID, second.ErrorCode)
 	}
-	req.SessionID, req.SessionEpoch, req.Topics[0].Topic = first.sessionID(), 1, "more"
-	if _, code := s.context(req, 12); code != kerr.FetchSessionIDNotFound.Code || s.memory.Stats().Used != 0 {
-		t.Errorf("a session that outgrows the pool: code %d, %+v", code, s.memory.Stats())
+	req.SessionID, req.SessionEpoch, req.Topics[0].Topic = first.SessionID, 1, "more"
+	if code := on[*kmsg.FetchResponse](c, 12, req).ErrorCode; code != kerr.FetchSessionIDNotFound.Code || w.memory.sessions.Stats().Used != 0 {
+		t.Errorf("a session that outgrows the pool: code %d, %+v", code, w.memory.sessions.Stats())
 	}
 }
 

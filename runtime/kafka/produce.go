@@ -41,57 +41,50 @@ func (s *Server) produce(r *request) {
 		r.refuse(err)
 		return
 	}
+	var ok bool
+	if p.actor, ok = r.producer(); !ok {
+		p.discard()
+		r.silence()
+		return
+	}
 	p.left.Store(int32(len(p.writes)) + 1)
 	if p.bookkeeping() > connAllowance {
 		r.held.Resize(r.charged + p.bookkeeping())
 	}
-	if p.txnID == nil {
-		p.oneByOne()
-	} else {
-		p.together()
-	}
+	p.handOver()
 	p.settle() // for the one that this goroutine was counted as
 }
 
-// oneByOne checks each batch and hands it over. A large one is written to its
-// log before the next is looked at, unless others want the processor: what the
-// checksum has read is still in its cache then.
-func (p *produce) oneByOne() {
-	s := p.request.conn.server
-	for i := range p.writes {
-		w := &p.writes[i]
-		if err := p.prepare(w, func() {}); err != nil {
-			w.Done(refused(err))
-			continue
-		}
-		large := len(w.Batch) >= yieldMin
-		s.producer.Append(p.writes[i:i+1], nil)
-		if large {
-			runtime.Gosched()
-		}
-	}
-}
-
-// yieldMin is from what size of a batch on that pays.
-const yieldMin = 64 << 10
-
-// together hands the batches of a transaction over at once, so that the
-// coordinator is asked once about all their partitions.
-func (p *produce) together() {
-	t, good := p.transaction(), p.writes[:0]
+// handOver validates the batches, which may wait for memory, and sends the good
+// ones to the connection's producer actor in one message.
+//
+// Outside a transaction a large batch is sent at once, and is written to its log
+// before the next is looked at unless others want the CPU: what the checksum has
+// read is still in the cache then.
+func (p *produce) handOver() {
+	m := producer.Produce{ClientID: p.request.client.id, Writes: p.writes[:0], Transaction: p.transaction()}
 	flush := func() {
-		p.request.conn.server.producer.Append(good, t)
-		good = good[len(good):]
+		if len(m.Writes) > 0 || !m.Continued {
+			p.actor.Produce(m)
+			m.Writes, m.Continued = m.Writes[len(m.Writes):], true
+		}
 	}
 	for _, w := range p.writes {
 		if err := p.prepare(&w, flush); err != nil {
 			w.Done(refused(err))
-		} else {
-			good = append(good, w)
+			continue
+		}
+		m.Writes = append(m.Writes, w)
+		if m.Transaction == nil && len(w.Batch) >= yieldMin {
+			flush()
+			runtime.Gosched()
 		}
 	}
 	flush()
 }
+
+// yieldMin is from what size of a batch on that pays.
+const yieldMin = 64 << 10
 
 // bookkeeping is the memory of the request beside its frame.
 func (p *produce) bookkeeping() int64 { return int64(len(p.topics)+len(p.parts)) * structBytes }
@@ -103,6 +96,7 @@ func refused(err error) partition.Appended {
 // produce is one Produce request on its way.
 type produce struct {
 	request *request
+	actor   producer.Ref
 	acks    int16
 	txnID   []byte // nil: none
 	topics  []producedTopic
@@ -379,6 +373,7 @@ func (p *produce) discard() {
 	if p.request.buffer != nil {
 		p.request.freeFrame()
 	}
+	p.actor = producer.Ref{}
 	clear(p.topics)
 	clear(p.writes)
 	for _, part := range p.parts {

@@ -86,6 +86,12 @@ func (s *Server) partitionsDescribed(req *kmsg.MetadataRequest) (n int) {
 	return n
 }
 
+// topicKey is a topic by name or by id.
+type topicKey struct {
+	name string
+	id   [16]byte
+}
+
 // dropRepeats keeps a small request from multiplying a large response by naming
 // the same topic, group or partition again and again.
 func dropRepeats(body kmsg.Request) {

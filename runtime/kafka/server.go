@@ -12,8 +12,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/backoff"
 	"github.com/sluicehq/sluice/actors/broker"
-	"github.com/sluicehq/sluice/actors/producer"
+	"github.com/sluicehq/sluice/actors/consumer"
 )
 
 // Options are what a Server needs.
@@ -50,8 +51,7 @@ type Server struct {
 	quotas *Quotas
 
 	broker   *broker.Broker
-	producer *producer.Producer
-	sessions *sessions
+	sessions *consumer.SessionBudget
 	// producerIDs are for idempotent producers without transactions.
 	producerIDs idBlock
 
@@ -86,12 +86,11 @@ func New(o Options) *Server {
 	}
 	s := &Server{
 		o: o, log: o.Log, limits: l, apis: newAPIs(served()), memory: o.Memory, quotas: o.Quotas,
-		broker: o.Broker, producer: producer.New(producer.Env{Partition: o.Broker.Partition, Add: o.Broker.AddToTxn}), sessions: newSessions(l.Sessions),
+		broker: o.Broker, sessions: consumer.NewSessionBudget(l.Sessions, o.Memory.sessions),
 		stopping: make(chan struct{}), conns: map[*conn]struct{}{},
 	}
 	s.idle.L = &s.mu
 	s.socket = socketConfigsOf(o.Broker)
-	s.sessions.memory = s.memory.sessions
 	s.autoCreate.Store(o.AutoCreateTopics)
 	s.SetConnecting(l.Connecting)
 	return s
@@ -145,12 +144,12 @@ const (
 )
 
 func (s *Server) accept(l net.Listener) {
-	wait := time.Duration(0)
+	retry, failures := backoff.Policy{Min: acceptWaitMin, Max: acceptWaitMax}, 0
 	for {
 		socket, err := l.Accept()
 		switch {
 		case err == nil:
-			wait = 0
+			failures = 0
 			if delay := s.acceptDelay(time.Now()); delay > 0 {
 				select {
 				case <-time.After(delay): // later connections wait in the listen backlog
@@ -161,7 +160,8 @@ func (s *Server) accept(l net.Listener) {
 		case errors.Is(err, net.ErrClosed):
 			return
 		case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE), errors.Is(err, syscall.ENOBUFS), errors.Is(err, syscall.ENOMEM):
-			wait = min(max(acceptWaitMin, 2*wait), acceptWaitMax)
+			wait := retry.Delay(failures)
+			failures++
 			s.log.Warn("no connection can be accepted", "err", err, "again", wait)
 			select {
 			case <-time.After(wait):

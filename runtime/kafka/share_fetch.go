@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/actors/consumer"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/share"
 )
@@ -24,21 +25,21 @@ import (
 //   - A record that was handed out too often without being accepted is given up.
 func (s *Server) shareFetch(r *request) { s.toShare(r) }
 
-// toShare hands a request to the share partitions of this node.
+// toShare hands a request to the share partitions of this node, through the
+// connection's consumer actor.
 func (s *Server) toShare(r *request) {
+	c, ok := r.consumer()
+	if !ok {
+		r.silence()
+		return
+	}
 	if req, ok := r.body.(*kmsg.ShareFetchRequest); ok {
 		req.MaxWaitMillis = int32(r.pollWait(req.MaxWaitMillis).Milliseconds())
 	}
-	gone := s.broker.Share().Handle(share.Request{Body: r.body, Reserve: r.reserveShare, Done: func(resp kmsg.Response) {
+	c.Share(consumer.Share{ClientID: r.client.id, Request: share.Request{Body: r.body, Reserve: r.reserveShare, Done: func(resp kmsg.Response) {
 		s.nameLeaders(resp)
 		s.answerShare(r, resp)
-	}})
-	if !r.whenGone(gone) {
-		gone()
-	}
-	if req, ok := r.body.(*kmsg.ShareFetchRequest); ok && req.ShareSessionEpoch == 0 {
-		r.conn.atEnd(gone)
-	}
+	}}})
 }
 
 // nameLeaders completes an answer about partitions that other nodes lead: with

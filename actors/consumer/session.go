@@ -1,16 +1,13 @@
-package kafka
+package consumer
 
 import (
-	"math"
 	"math/rand/v2"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/actors/consumer"
 	"github.com/sluicehq/sluice/persistence/membudget"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -22,38 +19,37 @@ import (
 //	id 0, epoch -1   no session is wanted; with an id, that one ends
 //	id 0, epoch 0    begin one, here are all partitions; with an id, in its place
 //	id, epoch n > 0  the n-th change of session id
+//
+// A session belongs to the actor of its connection. On another connection its id
+// is unknown, which tells the client to begin a new one.
 type sessions struct {
-	mu     sync.Mutex
-	max    int
+	budget *SessionBudget
 	byID   map[int32]*session
-	clock  func() time.Time
-	memory *membudget.Pool
 }
 
 // session is what one client fetches.
 type session struct {
-	id int32
-	// What follows is protected by sessions.mu.
+	id       int32
 	epoch    int32 // of the next request
 	used     time.Time
 	topicIDs bool
 	// parts are in the order in which they are served: those that had records
 	// go to the end.
-	parts   []*fetchPart
-	index   map[partKey]*fetchPart
-	topics  map[topicKey]*fetchTopic
-	busy    bool // a request of the session is on its way
-	spare   []*fetchPart
+	parts   []*Part
+	index   map[partKey]*Part
+	topics  map[topicKey]*Topic
+	busy    bool // a request of the session is on its way; its Reply has the parts
+	spare   []*Part
 	lease   membudget.Lease
 	charged int64 // bytes of lease
 }
 
-// fetchTopic is a topic as a client names it: by name or, from version 13 on,
+// Topic is a topic as a client names it: by name or, from version 13 on,
 // by id.
-type fetchTopic struct {
+type Topic struct {
 	key  topicKey
-	name string // known also of one that was named by its id, if it exists
-	id   [16]byte
+	Name string // known also of one that was named by its id, if it exists
+	ID   [16]byte
 }
 
 type topicKey struct {
@@ -66,19 +62,19 @@ type partKey struct {
 	index int32
 }
 
-// fetchPart is one partition of a fetch.
-type fetchPart struct {
-	topic        *fetchTopic
-	index        int32
+// Part is one partition of a fetch.
+type Part struct {
+	Topic        *Topic
+	Index        int32
 	offset       int64
 	maxBytes     int32
 	currentEpoch int32
 	lastEpoch    int32
-	preferred    int32 // the replica to read from in place of this one, or -1
+	Preferred    int32 // the replica to read from in place of this one, or -1
 
 	// What the client knows.
 	highWatermark, logStart record.Offset
-	told                    bool // the answer speaks of it
+	Told                    bool // the answer speaks of it
 	served                  bool // and had records
 }
 
@@ -91,54 +87,50 @@ const (
 	sessionIdle = 2 * time.Minute
 	// sessionPartsMax bounds the partitions of one session.
 	sessionPartsMax = 1 << 16
+	// structBytes is what a session is charged for a partition or a topic.
+	structBytes = 256
 )
-
-func newSessions(most int) *sessions {
-	return &sessions{max: most, byID: map[int32]*session{}, clock: time.Now, memory: membudget.NewPool(math.MaxInt64)}
-}
 
 // fetchContext is what one request is about.
 type fetchContext struct {
-	all     *sessions
 	session *session // nil: none
 	full    bool     // everything is answered
-	parts   []*fetchPart
+	parts   []*Part
 }
 
 // context finds or begins the session of req. The code is for the whole answer.
-func (s *sessions) context(req *kmsg.FetchRequest, version int16) (*fetchContext, int16) {
+func (s *sessions) context(req *kmsg.FetchRequest) (fetchContext, int16) {
+	version := req.Version
 	if version < 7 || req.SessionEpoch == finalEpoch {
-		s.end(req.SessionID)
-		return &fetchContext{all: s, full: true, parts: listed(req)}, 0
+		s.remove(req.SessionID)
+		return fetchContext{full: true, parts: listed(req)}, 0
 	}
 	if req.SessionEpoch == initialEpoch {
-		s.end(req.SessionID)
+		s.remove(req.SessionID)
 		n := newSession(version)
 		n.change(req)
-		c := &fetchContext{all: s, full: true, parts: n.parts}
+		c := fetchContext{full: true, parts: n.parts}
 		if len(n.parts) > 0 && len(n.parts) <= sessionPartsMax && s.begin(n) {
 			c.session = n
 		}
 		return c, 0
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
 	n := s.byID[req.SessionID]
 	switch {
 	case n == nil:
-		return nil, kerr.FetchSessionIDNotFound.Code
+		return fetchContext{}, kerr.FetchSessionIDNotFound.Code
 	case n.busy, n.epoch != req.SessionEpoch:
-		return nil, kerr.InvalidFetchSessionEpoch.Code
+		return fetchContext{}, kerr.InvalidFetchSessionEpoch.Code
 	case n.topicIDs != (version >= 13):
-		return nil, kerr.FetchSessionTopicIDError.Code
+		return fetchContext{}, kerr.FetchSessionTopicIDError.Code
 	}
 	n.change(req)
-	n.used = s.clock()
+	n.used = time.Now()
 	if len(n.parts) > sessionPartsMax || len(req.Topics)+len(req.ForgottenTopics) > 0 && !s.charge(n) {
 		s.remove(n.id)
-		return nil, kerr.FetchSessionIDNotFound.Code
+		return fetchContext{}, kerr.FetchSessionIDNotFound.Code
 	}
-	c := &fetchContext{all: s, session: n, parts: n.parts}
+	c := fetchContext{session: n, parts: n.parts}
 	if len(n.parts) == 0 {
 		s.remove(n.id)
 		c.session, c.full = nil, true
@@ -149,18 +141,18 @@ func (s *sessions) context(req *kmsg.FetchRequest, version int16) (*fetchContext
 }
 
 // listed are the partitions of a request that has no session.
-func listed(req *kmsg.FetchRequest) []*fetchPart {
+func listed(req *kmsg.FetchRequest) []*Part {
 	n := 0
 	for i := range req.Topics {
 		n += len(req.Topics[i].Partitions)
 	}
-	all, list := make([]fetchPart, n), make([]*fetchPart, 0, n)
+	all, list := make([]Part, n), make([]*Part, 0, n)
 	for i := range req.Topics {
 		t := &req.Topics[i]
-		topic := &fetchTopic{name: t.Topic, id: t.TopicID}
+		topic := &Topic{Name: t.Topic, ID: t.TopicID}
 		for j := range t.Partitions {
 			p := &all[len(list)]
-			p.topic, p.index = topic, t.Partitions[j].Partition
+			p.Topic, p.Index = topic, t.Partitions[j].Partition
 			p.take(&t.Partitions[j])
 			list = append(list, p)
 		}
@@ -169,12 +161,12 @@ func listed(req *kmsg.FetchRequest) []*fetchPart {
 }
 
 // take is what a request says of p.
-func (p *fetchPart) take(q *kmsg.FetchRequestTopicPartition) {
+func (p *Part) take(q *kmsg.FetchRequestTopicPartition) {
 	p.offset, p.maxBytes, p.currentEpoch, p.lastEpoch = q.FetchOffset, q.PartitionMaxBytes, q.CurrentLeaderEpoch, q.LastFetchedEpoch
 }
 
 func newSession(version int16) *session {
-	return &session{topicIDs: version >= 13, index: map[partKey]*fetchPart{}, topics: map[topicKey]*fetchTopic{}}
+	return &session{topicIDs: version >= 13, index: map[partKey]*Part{}, topics: map[topicKey]*Topic{}}
 }
 
 // advance says that a request is on its way, and which comes after it.
@@ -187,24 +179,28 @@ func (n *session) advance() {
 
 // begin gives n an id, if there is room for it.
 func (s *sessions) begin(n *session) bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	now := s.clock()
-	n.lease = s.memory.Lease()
-	if len(s.byID) >= s.max && !s.evict(now) || !s.charge(n) {
+	if !s.budget.takeSlot() {
 		return false
+	}
+	n.lease = s.budget.memory.Lease()
+	if !s.charge(n) {
+		s.budget.freeSlot()
+		return false
+	}
+	if s.byID == nil {
+		s.byID = map[int32]*session{}
 	}
 	for n.id == noSession || s.byID[n.id] != nil {
 		n.id = rand.Int32()
 	}
-	n.used, n.epoch = now, initialEpoch
+	n.used, n.epoch = time.Now(), initialEpoch
 	n.advance()
 	s.byID[n.id] = n
 	return true
 }
 
-// charge accounts for the present size of n, and ends idle sessions to make room.
-// Where there is none the client fetches without a session.
+// charge accounts for the present size of n.
+// Where there is no room the client fetches without a session.
 func (s *sessions) charge(n *session) bool {
 	size := int64(len(n.parts)+len(n.topics)) * structBytes
 	for key := range n.topics {
@@ -215,10 +211,9 @@ func (s *sessions) charge(n *session) bool {
 	}
 	n.charged = size
 	n.lease.Release()
-	for !n.lease.Try(size) {
-		if !s.evict(s.clock()) {
-			return false
-		}
+	if !n.lease.Try(size) {
+		s.budget.refuse()
+		return false
 	}
 	return true
 }
@@ -226,33 +221,21 @@ func (s *sessions) charge(n *session) bool {
 func (s *sessions) remove(id int32) {
 	if n := s.byID[id]; n != nil {
 		n.lease.Release()
+		s.budget.freeSlot()
 		delete(s.byID, id)
 	}
 }
 
-// evict ends the session that nobody has used for the longest time, if that is
-// long enough.
-func (s *sessions) evict(now time.Time) bool {
-	var oldest *session
-	for _, n := range s.byID {
-		if !n.busy && (oldest == nil || n.used.Before(oldest.used)) {
-			oldest = n
-		}
-	}
-	if oldest == nil || now.Sub(oldest.used) < sessionIdle {
-		return false
-	}
-	s.remove(oldest.id)
-	return true
-}
-
-func (s *sessions) end(id int32) {
-	if id == noSession {
+// evict ends the idle sessions, if another client has lately found no room.
+func (s *sessions) evict(now time.Time) {
+	if !s.budget.refusedSince(now.Add(-sessionIdle)) {
 		return
 	}
-	s.mu.Lock()
-	s.remove(id)
-	s.mu.Unlock()
+	for id, n := range s.byID {
+		if !n.busy && now.Sub(n.used) >= sessionIdle {
+			s.remove(id)
+		}
+	}
 }
 
 // change takes over what req says of partitions.
@@ -270,7 +253,7 @@ func (n *session) change(req *kmsg.FetchRequest) {
 		for _, index := range t.Partitions {
 			key := partKey{topicKey{t.Topic, t.TopicID}, index}
 			if n.index[key] != nil {
-				n.index[key].topic = nil
+				n.index[key].Topic = nil
 				delete(n.index, key)
 				forgotten = true
 			}
@@ -279,54 +262,46 @@ func (n *session) change(req *kmsg.FetchRequest) {
 	if !forgotten {
 		return
 	}
-	n.parts = slices.DeleteFunc(n.parts, func(p *fetchPart) bool { return p.topic == nil })
+	n.parts = slices.DeleteFunc(n.parts, func(p *Part) bool { return p.Topic == nil })
 	clear(n.topics)
 	for _, p := range n.parts {
-		n.topics[p.topic.key] = p.topic
+		n.topics[p.Topic.key] = p.Topic
 	}
 }
 
-func (n *session) topic(name string, id [16]byte) *fetchTopic {
+func (n *session) topic(name string, id [16]byte) *Topic {
 	key := topicKey{name, id}
 	t := n.topics[key]
 	if t == nil {
-		t = &fetchTopic{key: key, name: name, id: id}
+		t = &Topic{key: key, Name: name, ID: id}
 		n.topics[key] = t
 	}
 	return t
 }
 
-func (n *session) want(topic *fetchTopic, q *kmsg.FetchRequestTopicPartition) {
+func (n *session) want(topic *Topic, q *kmsg.FetchRequestTopicPartition) {
 	key := partKey{topic.key, q.Partition}
 	p := n.index[key]
 	if p == nil {
-		p = &fetchPart{topic: topic, index: q.Partition, highWatermark: -1, logStart: -1}
+		p = &Part{Topic: topic, Index: q.Partition, highWatermark: -1, logStart: -1}
 		n.index[key] = p
 		n.parts = append(n.parts, p)
 	}
 	p.take(q)
 }
 
-// sessionID is what the client is told.
-func (c *fetchContext) sessionID() int32 {
-	if c.session == nil {
-		return noSession
-	}
-	return c.session.id
-}
-
 // settle notes what the client knows after the answer, and which partitions it
 // speaks of.
-func (c *fetchContext) settle(results []consumer.Result) {
+func (c *fetchContext) settle(results []Result) {
 	for i, p := range c.parts {
-		p.told = p.news(&results[i]) || c.full
+		p.Told = p.news(&results[i]) || c.full
 		p.served = len(results[i].Records) > 0
 	}
 }
 
 // news says whether r is more than the client knows.
-func (p *fetchPart) news(r *consumer.Result) bool {
-	if p.preferred >= 0 {
+func (p *Part) news(r *Result) bool {
+	if p.Preferred >= 0 {
 		return true
 	}
 	if r.Err != nil {
@@ -338,21 +313,6 @@ func (p *fetchPart) news(r *consumer.Result) bool {
 	return changed
 }
 
-// run counts the partitions of one topic that are told together from i on.
-func (c *fetchContext) run(i int) int {
-	n, topic := 0, c.parts[i].topic
-	for _, p := range c.parts[i:] {
-		switch {
-		case !p.told:
-		case p.topic != topic:
-			return n
-		default:
-			n++
-		}
-	}
-	return n
-}
-
 // close ends the request. The partitions that had records go to the end, so
 // that others come first the next time.
 func (c *fetchContext) close() {
@@ -360,8 +320,6 @@ func (c *fetchContext) close() {
 	if n == nil {
 		return
 	}
-	c.all.mu.Lock()
-	defer c.all.mu.Unlock()
 	n.busy = false
 	if len(n.parts) < 2 {
 		return

@@ -1,0 +1,143 @@
+package consumer
+
+import (
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicehq/sluice/actors/internal/clientstats"
+	"github.com/sluicehq/sluice/actors/share"
+	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// evictionInterval is how often an actor with sessions checks for idle ones.
+const evictionInterval = 30 * time.Second
+
+// clientActor owns the fetch sessions and long polls of one connection. It keeps
+// nothing durable: a client that reconnects says again where it is.
+type clientActor struct {
+	env   Env
+	self  Ref
+	post  func(event)
+	stats *clientstats.Stats
+	ended func(reason error)
+
+	sessions sessions
+	eviction *time.Timer // nil: not armed
+	// polls are not ready yet. The connection's limit on requests in flight
+	// bounds them.
+	polls    []*Reply
+	shares   shareRequests
+	draining bool
+}
+
+// Receive is the table of contents of the actor.
+func (a *clientActor) Receive(ctx actor.Context) {
+	switch m := ctx.Message().(type) {
+	case Poll:
+		a.poll(m)
+	case released:
+		m.reply.context.close()
+		a.stats.Transferred(m.reply.read.records, m.reply.read.bytes)
+	case event:
+		m.apply()
+	case Share:
+		a.share(m)
+	case shareAnswered:
+		delete(a.shares.pending, m.number)
+		a.stats.Transferred(m.read.records, m.read.bytes)
+	case Drain:
+		a.drain()
+	case evictionDue:
+		a.eviction = nil
+		a.sessions.evict(time.Now())
+		a.armEviction()
+	}
+}
+
+func (a *clientActor) poll(m Poll) {
+	r := &Reply{owner: a.self, handler: m.Handler}
+	r.fetch.o, r.fetch.post, r.fetch.ready = m.Options, a.post, func(*Fetch) { a.ready(r) }
+	a.polls = append(a.polls, r) // first, so that it is answered even after a panic
+	a.stats.Request(m.ClientID)
+	if r.context, r.Code = a.sessions.context(m.Request); r.context.session != nil {
+		r.SessionID = r.context.session.id
+		a.armEviction()
+	}
+	a.locate(r)
+	if a.draining {
+		r.fetch.o.Wait = 0
+	}
+	if r.fetch.start() {
+		a.ready(r)
+	}
+}
+
+// locate finds the partitions of r.
+func (a *clientActor) locate(r *Reply) {
+	r.Parts = r.context.parts
+	r.Wants = make([]Want, len(r.Parts))
+	var noted *Topic
+	for i, p := range r.Parts {
+		w := &r.Wants[i]
+		*w = Want{From: record.Offset(p.offset), MaxBytes: int(max(p.maxBytes, 0)), CurrentEpoch: p.currentEpoch, LastEpoch: p.lastEpoch}
+		p.Preferred = -1
+		if r.handler.Locate(p, w); w.Err == nil && p.Topic != noted {
+			noted = p.Topic
+			a.stats.Topic(noted.Name)
+		}
+	}
+	r.fetch.wants = r.Wants
+}
+
+// ready hands r over.
+func (a *clientActor) ready(r *Reply) {
+	a.polls = slices.DeleteFunc(a.polls, func(other *Reply) bool { return other == r })
+	r.handler.Ready(r)
+}
+
+func (a *clientActor) drain() {
+	a.draining = true
+	for _, r := range slices.Clone(a.polls) {
+		r.fetch.finish()
+	}
+	a.shares.cancelPending()
+}
+
+func (a *clientActor) armEviction() {
+	if a.eviction == nil && len(a.sessions.byID) > 0 {
+		a.eviction = time.AfterFunc(evictionInterval, func() { a.self.actor.Send(evictionDue{}) })
+	}
+}
+
+// Ended closes the connection, then gives up the polls and sessions.
+func (a *clientActor) Ended(reason error) {
+	a.ended(reason)
+	if a.eviction != nil {
+		a.eviction.Stop()
+	}
+	for id := range a.sessions.byID {
+		a.sessions.remove(id)
+	}
+	for _, r := range a.polls {
+		r.Code = kerr.NetworkException.Code
+	}
+	a.drain()
+	a.shares.end()
+}
+
+// Undelivered refuses a request that came too late.
+func (a *clientActor) Undelivered(msg any) {
+	switch m := msg.(type) {
+	case Poll:
+		m.Handler.Ready(&Reply{Code: kerr.NetworkException.Code, released: true})
+	case Share:
+		m.Request.Done(share.Refuse(m.Request.Body, kerr.NetworkException.Code))
+	}
+}
+
+// Client describes the client for the actor tree.
+func (a *clientActor) Client() supervise.Client { return a.stats.Client() }

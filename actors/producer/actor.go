@@ -1,0 +1,65 @@
+package producer
+
+import (
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/sluicehq/sluice/actors/internal/clientstats"
+	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// clientActor appends the batches of one client in the order they were sent.
+// It keeps nothing durable: partitions recognise the batches that a client
+// sends again after it has reconnected.
+type clientActor struct {
+	order sequencer
+	stats *clientstats.Stats
+	ended func(reason error)
+}
+
+// Receive is the table of contents of the actor.
+func (a *clientActor) Receive(ctx actor.Context) {
+	switch m := ctx.Message().(type) {
+	case Produce:
+		a.produce(m)
+	case verified:
+		m.verification.answered(m.codes)
+	}
+}
+
+func (a *clientActor) produce(m Produce) {
+	a.order.take(m.Writes)
+	if !m.Continued {
+		a.stats.Request(m.ClientID)
+	}
+	var records, bytes int64
+	for i := range m.Writes {
+		w := &m.Writes[i]
+		if i == 0 || w.ID.Topic != m.Writes[i-1].ID.Topic {
+			a.stats.Topic(w.ID.Topic)
+		}
+		records += int64(record.Batch(w.Batch).Count())
+		bytes += int64(len(w.Batch))
+	}
+	a.stats.Transferred(records, bytes)
+	a.order.append(m.Transaction)
+}
+
+// Ended closes the connection, then fails the writes that have not reached a
+// partition. Partitions answer the others.
+func (a *clientActor) Ended(reason error) {
+	defer a.order.abort(supervise.ErrStopped)
+	a.ended(reason)
+}
+
+// Undelivered fails the writes of a request that came too late.
+func (a *clientActor) Undelivered(msg any) {
+	if m, ok := msg.(Produce); ok {
+		for _, w := range m.Writes {
+			w.fail(supervise.ErrStopped)
+		}
+	}
+}
+
+// Client describes the client for the actor tree.
+func (a *clientActor) Client() supervise.Client { return a.stats.Client() }
