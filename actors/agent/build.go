@@ -95,7 +95,7 @@ func (g *Agent) spillableChannel(c *topologies.Component, spec *channel.Spec) er
 // part of what is read waits in memory for the sinks.
 func (g *Agent) kafkaChannel(c *topologies.Component, spec *channel.Spec) (err error) {
 	spec.Capacity, spec.ByteCapacity = channel.RemoteCapacity, heap/8
-	spec.Remote, err = channel.NewRemote(c.Settings, g.env.Inside, g.env.Log.With("agent", g.name, "channel", c.Name))
+	spec.Remote, err = channel.NewRemote(c.Settings, g.insideFor("channel", c.Name), g.env.Log.With("agent", g.name, "channel", c.Name))
 	return err
 }
 
@@ -108,7 +108,7 @@ func (g *Agent) logChannel(c *topologies.Component, spec *channel.Spec) (err err
 		return errors.New("it keeps its events in topics, and this node serves none: run it under sluice serve")
 	}
 	spec.Capacity, spec.ByteCapacity = channel.RemoteCapacity, heap/8
-	spec.Remote, err = channel.NewLog(g.name, c.Name, g.env.Cluster, c.Settings, g.env.Inside, g.env.Log.With("agent", g.name, "channel", c.Name))
+	spec.Remote, err = channel.NewLog(g.name, c.Name, g.env.Cluster, c.Settings, g.insideFor("channel", c.Name), g.env.Log.With("agent", g.name, "channel", c.Name))
 	return err
 }
 
@@ -279,7 +279,7 @@ func sole(a *topologies.Agent, c *topologies.Component) bool {
 
 func (g *Agent) sourceSpec(next *topologies.Agent, c *topologies.Component) *source.Spec {
 	spec := &source.Spec{
-		Agent: g.name, Name: c.Name, Settings: c.Settings, Compat: next.Compat, AllowExec: g.env.AllowExec, Inside: g.env.Inside,
+		Agent: g.name, Name: c.Name, Settings: c.Settings, Compat: next.Compat, AllowExec: g.env.AllowExec, Inside: g.insideFor("source", c.Name),
 		Dir: filepath.Join(g.env.Dir, "agents", g.name, c.Name),
 		// A request or call has one answer, and netcat tries a refused batch again line
 		// by line: none may be stored in part. A custom kind is promised the same.

@@ -145,6 +145,11 @@ func (t *topics) make(ctx context.Context, name string) error {
 
 func (t *topics) Target(id partition.ID) (producer.Target, error) { return t.n.Broker().Target(id) }
 
+// SpawnProducer starts the producer actor of a sink.
+func (t *topics) SpawnProducer(spec producer.Spec) (producer.Ref, error) {
+	return t.n.Broker().SpawnProducer(spec)
+}
+
 // Feeder takes numbers from the blocks of producer ids that the controller hands
 // out; the rest of a block is given up when the node stops.
 func (t *topics) Feeder(ctx context.Context) (int64, error) {

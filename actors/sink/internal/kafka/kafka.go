@@ -46,7 +46,7 @@ func New(s topologies.Settings, env api.Env, topics Topics) (api.Sink, error) {
 		env.Log.Warn("kafka setting", "remark", r)
 	}
 	if topics != nil && topics.Here(strings.Join(c.Servers, ",")) {
-		return newKafkaHere(route, s.String("kafka.producer.compression.type"), env, topics)
+		return newKafkaHere(route, s.String("kafka.producer.compression.type"), s.String("kafka.producer.client.id"), env, topics)
 	}
 	c.Options = append(c.Options, kgo.RecordPartitioner(c.Partitioner()), kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(kafkaclient.UnknownTopicRetries))
 	writer, err := c.Writer()

@@ -34,6 +34,7 @@ type kafkaHere struct {
 	route   *kafkaRoute
 	env     api.Env
 	cluster Topics
+	actor   *producerActor
 	codec   record.Codec
 	loops   loopWarning
 
@@ -51,7 +52,7 @@ type kafkaHere struct {
 // nobody is the producer id of a batch that is not told from a repeat.
 const nobody = -1
 
-func newKafkaHere(route *kafkaRoute, compression string, env api.Env, topics Topics) (api.Sink, error) {
+func newKafkaHere(route *kafkaRoute, compression, clientID string, env api.Env, topics Topics) (api.Sink, error) {
 	codec, err := record.ParseCodec(strings.ToLower(strings.TrimSpace(compression)))
 	if compression != "" && err != nil {
 		return nil, fmt.Errorf("kafka.producer.compression.type: %w", err)
@@ -60,11 +61,16 @@ func newKafkaHere(route *kafkaRoute, compression string, env api.Env, topics Top
 		env.State = api.State{}
 	}
 	env.Counters.ConnectionCreated.Add(1)
-	return &kafkaHere{route: route, env: env, cluster: topics, codec: codec, feeder: nobody, topics: map[string]*fedTopic{}}, nil
+	actor := newProducerActor(topics, clientID, "agent/"+env.Agent+"/sink/"+env.Name)
+	return &kafkaHere{route: route, env: env, cluster: topics, actor: actor, codec: codec, feeder: nobody, topics: map[string]*fedTopic{}}, nil
 }
 
-// Close has nothing to end: nothing is on its way between two calls of Deliver.
+// Abandon stops the producer actor of a sink whose run has failed.
+func (k *kafkaHere) Abandon() { _ = k.Close() }
+
+// Close stops the producer actor: nothing is on its way between two calls of Deliver.
 func (k *kafkaHere) Close() error {
+	k.actor.close()
 	k.env.Counters.ConnectionClosed.Add(1)
 	return nil
 }
@@ -308,7 +314,7 @@ func (k *kafkaHere) send(f *feed) error {
 		f.batch = b
 	}
 	k.wait.Add(1)
-	f.ref.Append(k.appendOf(b, f.done))
+	k.actor.append(f.id, f.ref, k.appendOf(b, f.done), resendsMax)
 	return nil
 }
 
@@ -327,7 +333,7 @@ func (k *kafkaHere) appendOf(batch []byte, done func(partition.Appended)) partit
 func (k *kafkaHere) confirm(f *feed) error {
 	if f.failed != nil && f.last >= f.failedUpto {
 		answer := make(chan error, 1)
-		f.ref.Append(k.appendOf(f.failed, func(a partition.Appended) { answer <- a.Err }))
+		k.actor.append(f.id, f.ref, k.appendOf(f.failed, func(a partition.Appended) { answer <- a.Err }), resendsMax)
 		if err := <-answer; err != nil {
 			return err
 		}
