@@ -35,6 +35,7 @@ func newActorTree() *cobra.Command {
 		Args: cobra.NoArgs,
 	}
 	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
+	all := cmd.Flags().Bool("all", false, "list every producer and consumer, not only the 10 busiest of each (JSON always has all)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		c, err := client()
 		if err != nil {
@@ -47,7 +48,7 @@ func newActorTree() *cobra.Command {
 		if *form == "json" {
 			return cli.WriteJSON(cmd.OutOrStdout(), tree)
 		}
-		return inspect.WriteTree(cmd.OutOrStdout(), tree)
+		return inspect.WriteTree(cmd.OutOrStdout(), tree, *all)
 	}
 	return cmd
 }
@@ -105,6 +106,10 @@ func newDisturb(verb, short string, do func(*admin.Client, context.Context, stri
 		}
 		if *form == "json" {
 			return cli.WriteJSON(cmd.OutOrStdout(), map[string]string{verb: path})
+		}
+		if inspect.IsClient(path) {
+			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s %s: done; its connection is closed, and the client gets a new actor when it reconnects\n", verb, path)
+			return err
 		}
 		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s %s: done; `sluice actor tree` shows it come back\n", verb, path)
 		return err

@@ -223,6 +223,9 @@ func (m meter) counter(d *prometheus.Desc, v int64, labels ...string) {
 // actors adds up the tree by kind.
 func (m meter) actors(node string, tree ActorNode) {
 	kinds := map[string]ActorNode{}
+	for _, sum := range tree.Ended {
+		kinds[sum.Kind] = sum
+	}
 	tree.Walk(func(n ActorNode, _ int) {
 		sum := kinds[n.Kind]
 		sum.Mailbox += n.Mailbox

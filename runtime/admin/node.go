@@ -191,6 +191,27 @@ type ActorNode struct {
 	Messages    int64       `json:"messages"`           // taken from it so far
 	BusySeconds float64     `json:"busySeconds"`        // spent on them
 	Children    []ActorNode `json:"children,omitempty"` // in order of name
+	// Client is set for producer and consumer actors.
+	Client *ActorClient `json:"client,omitempty"`
+	// Ended is set at the root: per kind, the summed Messages and BusySeconds of the
+	// clients' actors that have ended, which keeps the metrics' counters monotonic.
+	Ended []ActorNode `json:"-"`
+}
+
+// ActorClient is the Kafka client that a producer or consumer actor serves.
+type ActorClient struct {
+	ID         string   `json:"id"`   // client.id, cut to 128 bytes
+	Peer       string   `json:"peer"` // host:port, or the path of a source, channel or sink of this node
+	Topics     []string `json:"topics,omitempty"`
+	MoreTopics bool     `json:"moreTopics,omitempty"` // Topics is incomplete
+
+	Requests int64 `json:"requests"`
+	Records  int64 `json:"records"`
+	Bytes    int64 `json:"bytes"` // of record batches
+	// Rates are averages over the last 5 to 10 seconds.
+	RequestsPerSecond float64 `json:"requestsPerSecond"`
+	RecordsPerSecond  float64 `json:"recordsPerSecond"`
+	BytesPerSecond    float64 `json:"bytesPerSecond"`
 }
 
 // Walk calls fn for a and everything below it, parents first.

@@ -327,7 +327,11 @@ func (n *Node) Status() admin.Status {
 func (n *Node) ActorTree() admin.ActorNode {
 	root := admin.ActorNode{Name: n.opt.Config.Name, Path: "", Kind: "node", State: agent.Running, Since: n.started}
 	at := map[string]int{}
-	for _, p := range n.tree.Parts("") {
+	live, ended := n.tree.Snapshot()
+	for _, sum := range ended {
+		root.Ended = append(root.Ended, actorNode(sum))
+	}
+	for _, p := range live {
 		node := actorNode(p)
 		if parent := parentOf(p.Path); parent != "" {
 			if i, ok := at[parent]; ok {
@@ -358,7 +362,7 @@ func actorNode(p supervise.Part) admin.ActorNode {
 	node := admin.ActorNode{
 		Name: p.Path[strings.LastIndexByte(p.Path, '/')+1:], Path: p.Path, Kind: p.Kind, State: agent.State(p.State), Reason: p.Remark,
 		Since: p.Since, Restarts: int64(p.Restarts), Failure: p.Reason, FailedAt: p.FailedAt, RetryAt: p.RetryAt,
-		Mailbox: int(p.Mailbox), Messages: p.Messages, BusySeconds: p.Busy.Seconds(),
+		Mailbox: int(p.Mailbox), Messages: p.Messages, BusySeconds: p.Busy.Seconds(), Client: (*admin.ActorClient)(p.Client),
 	}
 	if p.State == supervise.Backoff || p.State == supervise.Failed {
 		node.Reason = p.Reason

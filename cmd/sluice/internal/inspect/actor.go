@@ -12,9 +12,14 @@ import (
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
-func WriteTree(w io.Writer, tree admin.ActorNode) error {
+// WriteTree prints the tree, then its Kafka clients: all, or the busiest.
+func WriteTree(w io.Writer, tree admin.ActorNode, all bool) error {
 	var rows [][]string
+	clients := selectClients(tree, all)
 	tree.Walk(func(n admin.ActorNode, depth int) {
+		if clients.hidden[n.Path] {
+			return
+		}
 		why := n.Reason
 		if why == "" && n.Failure != "" {
 			why = "last failure: " + n.Failure
@@ -25,7 +30,10 @@ func WriteTree(w io.Writer, tree admin.ActorNode) error {
 		rows = append(rows, []string{strings.Repeat("  ", depth) + n.Name, n.Kind, string(n.State),
 			cli.Ago(n.Since), fmt.Sprint(n.Restarts), fmt.Sprint(n.Mailbox), cli.OrDash(n.Path), cli.FirstLine(why)})
 	})
-	return cli.Table(w, "ACTOR KIND STATE SINCE RESTARTS MAILBOX PATH REASON", rows)
+	if err := cli.Table(w, "ACTOR KIND STATE SINCE RESTARTS MAILBOX PATH REASON", rows); err != nil {
+		return err
+	}
+	return clients.write(w)
 }
 
 // FindActor is the path of the one actor that name means.
@@ -48,11 +56,16 @@ func actorPath(tree admin.ActorNode, name string) (string, error) {
 		if n.Path == "" {
 			return // the node itself
 		}
-		all = append(all, n.Path)
+		if n.Client == nil { // there may be thousands
+			all = append(all, n.Path)
+		}
 		if isCalled(n.Path, name) {
 			meant = append(meant, n.Path)
 		}
 	})
+	if len(meant) == 0 && IsClient(name) {
+		return "", fmt.Errorf("actor %s: %w: its connection may have closed; `sluice actor tree --all` lists the current ones", name, admin.ErrNotFound)
+	}
 	switch len(meant) {
 	case 1:
 		return meant[0], nil
@@ -84,8 +97,17 @@ func WriteActor(w io.Writer, n admin.ActorNode) error {
 	if !n.RetryAt.IsZero() {
 		rows = append(rows, []string{"again at", n.RetryAt.Format(time.RFC3339)})
 	}
+	if n.Client != nil {
+		rows = append(rows, clientFields(n.Client)...)
+	}
+	clients := selectClients(n, false)
 	for _, c := range n.Children {
-		rows = append(rows, []string{"child", fmt.Sprintf("%s %s", c.Path, c.State)})
+		if !clients.hidden[c.Path] {
+			rows = append(rows, []string{"child", fmt.Sprintf("%s %s", c.Path, c.State)})
+		}
+	}
+	if len(clients.hidden) > 0 {
+		rows = append(rows, []string{"child", clients.omission()})
 	}
 	if err := cli.Table(w, "FIELD VALUE", rows); err != nil {
 		return err
