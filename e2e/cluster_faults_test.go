@@ -262,7 +262,7 @@ func TestANodeOnAnOldCopyOfItsDirectoryIsBroughtUp(t *testing.T) {
 		m.start()
 		c.awaitInSync("orders", 3, 3)
 		told[m]++
-		if m.is().said("this node's store is an old copy") != told[m] {
+		if m.is().said("this node's data directory is an old copy") != told[m] {
 			t.Errorf("%s does not say that its store is an old copy:\n%s", m.name(), m.is().messages())
 		}
 		other := c.others(m)[rnd.IntN(2)]

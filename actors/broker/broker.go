@@ -32,11 +32,11 @@ var (
 	// it does not run yet.
 	ErrUnknownPartition = errors.New("no such partition on this node")
 	// ErrCoordinatorLoading says that a coordinator will be there soon.
-	ErrCoordinatorLoading = errors.New("the coordinator is being loaded")
+	ErrCoordinatorLoading = errors.New("the coordinator is loading")
 	// ErrNotCoordinator is what NotCoordinatorError is.
 	ErrNotCoordinator = errors.New("another node is the coordinator")
 	// ErrNoCoordinator says that nobody leads the coordinator's partition now.
-	ErrNoCoordinator = errors.New("there is no coordinator now")
+	ErrNoCoordinator = errors.New("the coordinator is not available: its partition has no leader")
 )
 
 // Settings are what a broker is told by its node.
@@ -378,7 +378,7 @@ func (b *Broker) rebuild(life context.Context) {
 	b.groups.forget()
 	b.txns.forget()
 	if err := b.startParts(life); err != nil && life.Err() == nil {
-		b.env.Log.Error("broker not started anew", "err", err)
+		b.env.Log.Error("cannot restart the broker; restart the node", "err", err)
 	}
 }
 
@@ -409,7 +409,7 @@ func (b *Broker) Stop() {
 	ctx, cancel := context.WithTimeout(context.Background(), stopMax)
 	defer cancel()
 	if err := b.env.Tree.AwaitGone(ctx, b.under.broker.Id); err != nil {
-		b.env.Log.Error("the broker has not ended", "err", err)
+		b.env.Log.Error("timed out waiting for the broker to stop", "err", err)
 	}
 	b.gate.close()
 }

@@ -144,7 +144,7 @@ func (c *coordinators[R]) make() {
 			err = results[0].Err
 		}
 		if _, there := c.b.image().Topic(c.topic.Name); err != nil && !there {
-			c.b.env.Log.Error("internal topic not made", "topic", c.topic.Name, "err", err)
+			c.b.env.Log.Error("cannot create internal topic", "topic", c.topic.Name, "err", err)
 		}
 	})
 }

@@ -1,9 +1,12 @@
 package broker_test
 
 import (
+	"context"
 	"errors"
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -249,5 +252,18 @@ func TestAFullLeaderDoesNotHandOverToAReplicaThatLeaves(t *testing.T) {
 	arrives(t, c, id.Topic, 3)
 	awaitReplica(t, c.Nodes[3], id, "it leads after a few elections", func(r partition.Ref) bool {
 		return r.Leading() && r.LeaderEpoch() < 20
+	})
+}
+
+func TestAFullNodeThatCannotApplyMetadataNamesTheDisk(t *testing.T) {
+	t.Parallel()
+	c, _ := withFullNode(t, 1)
+	defer c.Nodes[3].HoldMetadata()()
+	announce(t, c.Nodes[1].Broker, newTopic("later", 1))
+	eventually(t, "the error names the full disk", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		err := c.Nodes[3].Controller().CatchUp(ctx)
+		return err != nil && strings.Contains(err.Error(), "the disk of node 3 is full")
 	})
 }

@@ -67,7 +67,7 @@ func (b *Broker) reconcile(in *incarnation) {
 			return
 		}
 		if err != nil {
-			b.env.Log.Error("partitions do not follow the metadata", "err", err, "again", retryAfter)
+			b.env.Log.Error("cannot apply metadata to local partitions; retrying", "err", err, "retry_in", retryAfter)
 			again.Reset(retryAfter)
 		}
 		b.follow.reached(image.Epoch)
@@ -358,10 +358,10 @@ func (b *Broker) leave(ctx context.Context, refs []partition.Ref) error {
 	}
 	for _, r := range refs {
 		if err := b.env.Tree.AwaitGone(ctx, r.PID().Id); err != nil {
-			return fmt.Errorf("leave partition %s: %w", r.ID(), err)
+			return fmt.Errorf("remove reassigned replica of %s: %w", r.ID(), err)
 		}
 		if err := b.env.Store.DeleteLog(partition.LogName(r.TopicID(), r.ID().Index)); err != nil {
-			return fmt.Errorf("leave partition %s: %w", r.ID(), err)
+			return fmt.Errorf("remove reassigned replica of %s: %w", r.ID(), err)
 		}
 	}
 	return nil
@@ -375,7 +375,7 @@ func (b *Broker) deleteLogs(ctx context.Context, names []string) {
 			return
 		}
 		if err := b.env.Store.DeleteLog(name); err != nil {
-			b.env.Log.Warn("log of a deleted topic is still there", "log", name, "err", err)
+			b.env.Log.Warn("cannot delete the log of a deleted topic; the next start retries", "log", name, "err", err)
 		}
 	}
 }

@@ -66,10 +66,10 @@ func (b *Broker) foundOnce(ctx context.Context, founders []int32) ([]int32, erro
 	joined, err := controller.AskToJoin(look, b.under.system, controllerPath, b.leaders.peers, b.registrar.broker(b))
 	switch {
 	case err == nil:
-		b.env.Log.Warn("this node has begun its cluster with another data directory: it joins those that are there", "founders", joined.Founders)
+		b.env.Log.Warn("this node bootstrapped the cluster with another data directory; joining the existing cluster", "founders", joined.Founders)
 		return b.joined(joined)
 	case look.Err() == nil, errors.Is(err, controller.ErrNotController): // it has begun, but does not take this node in yet
-		b.env.Log.Warn("this node has begun its cluster with another data directory, and waits for those that are there. If none of them can lead the metadata, start it with that directory, or see sluice cluster recover", "err", err)
+		b.env.Log.Warn("this node bootstrapped the cluster with another data directory, and is waiting to rejoin. If the other nodes cannot elect a controller, start it with that directory, or see sluice cluster recover", "err", err)
 		return b.join(ctx)
 	}
 	return founders, ctx.Err()
@@ -99,7 +99,7 @@ func (b *Broker) join(ctx context.Context) ([]int32, error) {
 			return b.joined(joined)
 		}
 		if ctx.Err() == nil {
-			b.env.Log.Warn("the cluster does not take this node in", "err", err, "again", joinPause)
+			b.env.Log.Warn("cannot join the cluster; retrying", "err", err, "retry_in", joinPause)
 		}
 		select {
 		case <-time.After(joinPause):
@@ -137,7 +137,7 @@ func (b *Broker) register(in *incarnation) (stale bool, err error) {
 			return
 		}
 		if _, err := controller.AskToJoin(ctx, b.under.system, controllerPath, b.companions, b.registrar.broker(b)); err != nil && ctx.Err() == nil {
-			b.env.Log.Warn("the cluster does not take this node in", "err", err)
+			b.env.Log.Warn("cannot join the cluster; retrying", "err", err)
 		}
 	})
 	return b.Controller().RegisterBroker(ctx, b.registrar.broker(b))
@@ -163,7 +163,7 @@ func (b *Broker) remembered() (founders []int32, err error) {
 		err = errShort
 	}
 	if err != nil {
-		return nil, fmt.Errorf("read who began the cluster: %w", err)
+		return nil, fmt.Errorf("read the bootstrap voters: %w", err)
 	}
 	for ; len(v) > 0; v = v[4:] {
 		founders = append(founders, int32(binary.BigEndian.Uint32(v)))
@@ -181,7 +181,7 @@ func (b *Broker) remember(founders []int32) {
 		err = b.keepFounders(founders)
 	}
 	if err != nil {
-		b.env.Log.Warn("this node will ask the others at its next start", "err", err)
+		b.env.Log.Warn("cannot store the bootstrap voters; the next start asks the cluster for them", "err", err)
 	}
 }
 
@@ -191,7 +191,7 @@ func (b *Broker) keepFounders(founders []int32) error {
 		v = binary.BigEndian.AppendUint32(v, uint32(n))
 	}
 	if err := b.env.Store.Do(&persistence.Write{Sets: []persistence.KV{{Key: foundersKey, Value: v}}}); err != nil {
-		return fmt.Errorf("keep who began the cluster: %w", err)
+		return fmt.Errorf("store the bootstrap voters: %w", err)
 	}
 	return nil
 }

@@ -150,7 +150,7 @@ func (b *Broker) handOverMetadata() bool {
 	}
 	r.Transfer(to, func(err error) {
 		if err != nil {
-			b.env.Log.Debug("the metadata was not handed over", "to", to, "err", err)
+			b.env.Log.Debug("cannot transfer controller leadership", "to", to, "err", err)
 		}
 	})
 	return true

@@ -109,7 +109,7 @@ func (b *Broker) keepRegistered(in *incarnation) {
 		}
 		stale, err := b.register(in)
 		if err != nil {
-			b.env.Log.Debug("the cluster does not know this node yet", "err", err, "again", registerBackoff.Delay(failures))
+			b.env.Log.Debug("broker registration failed; retrying", "err", err, "retry_in", registerBackoff.Delay(failures))
 			if !warned && b.forsaken() {
 				warned = true
 				b.env.Log.Error(b.Obstacle())
@@ -183,7 +183,7 @@ func (r *registrar) await(ctx context.Context) error {
 		select {
 		case <-next:
 		case <-ctx.Done():
-			return fmt.Errorf("the cluster does not know this node yet: %w", ctx.Err())
+			return fmt.Errorf("this node is not registered with the controller yet: %w", ctx.Err())
 		}
 	}
 }

@@ -94,7 +94,7 @@ func (g *gate) close() {
 	g.shut = true
 }
 
-var errStopped = errors.New("the broker has ended")
+var errStopped = errors.New("the broker has stopped")
 
 // readMax is how much of the metadata is read at once.
 const readMax = 1 << 20

@@ -33,7 +33,7 @@ func (b *Broker) identify() {
 		Outdated: func(uint64, uint64) { b.outdated() },
 	}
 	if _, err := hex.Decode(id.Store[:], []byte(store.ID())); err != nil {
-		b.env.Log.Error("an old copy of the data directory would not be noticed", "id", store.ID(), "err", err)
+		b.env.Log.Error("invalid store id; a stale copy of the data directory cannot be detected", "id", store.ID(), "err", err)
 		return
 	}
 	b.env.Exchange.Identify(id)
@@ -104,19 +104,19 @@ func (b *Broker) Obstacle() string {
 	}
 	voters := r.Status().Voters
 	here, away := b.electors(voters)
-	const old = "nobody leads the metadata, and this node cannot: its data directory is an old copy. "
+	const old = "no controller is elected, and this node cannot be one: its data directory is an old copy. "
 	switch votes, forsaken := len(here)+len(away) < len(voters), b.forsaken(); {
 	case forsaken && len(away) > 0:
-		return old + "Others can once enough of them are here: start " + strings.Join(away, ", ")
+		return old + "The other voters need a quorum: start " + strings.Join(away, ", ")
 	case forsaken && votes && len(here) > 0:
 		return old + "Start it with the newest one"
 	case forsaken && votes:
 		return fmt.Sprintf(old+"Start it with the newest one. "+
-			"If that is gone for good, have the others go on without it: sluice cluster recover DIR --lost %s, with the directory of each of them", b.env.Name)
+			"If that is permanently lost, run on each other node's directory: sluice cluster recover DIR --lost %s", b.env.Name)
 	case votes || len(away) > 0:
 		return ""
 	}
-	return fmt.Sprintf("nobody leads the metadata, though all that could are here: sluice health says at %s what keeps them from it", strings.Join(here, ", "))
+	return fmt.Sprintf("no controller is elected, though all voters are reachable: run sluice health on %s for the reason", strings.Join(here, ", "))
 }
 
 func heardKey(node uint64) []byte {
@@ -146,7 +146,7 @@ func (b *Broker) rememberHeard(node uint64, h replica.Heard) {
 	}
 	b.env.Store.Submit(&persistence.Write{Sets: []persistence.KV{{Key: heardKey(node), Value: v}}, Done: func(err error) {
 		if err != nil {
-			b.env.Log.Debug("not remembered how far another node's store was", "node", node, "err", err)
+			b.env.Log.Debug("cannot record a peer's store sequence", "node", node, "err", err)
 		}
 	}})
 }

@@ -36,7 +36,7 @@ const (
 func (b *Broker) startPeer() error {
 	props := b.env.Tree.Props("peer", supervise.Default, func() actor.Actor { return &Peer{b} })
 	if _, err := b.under.SpawnNamed(props, "peer"); err != nil {
-		return fmt.Errorf("start the answers to other nodes: %w", err)
+		return fmt.Errorf("start broker/peer: %w", err)
 	}
 	return nil
 }
@@ -224,7 +224,7 @@ func awaitCommit(ctx context.Context, ref partition.Ref, epoch int32, to record.
 func (b *Broker) AppendTo(id partition.ID, a partition.Append) {
 	node, epoch, ok := b.Leader(id)
 	if !ok {
-		a.Done(partition.Appended{Base: -1, LogAppendTime: -1, LogStart: -1, Err: fmt.Errorf("append to %s: %w: nobody is known to", id, partition.ErrNotLeader)})
+		a.Done(partition.Appended{Base: -1, LogAppendTime: -1, LogStart: -1, Err: fmt.Errorf("append to %s: %w: no leader is known", id, partition.ErrNotLeader)})
 		return
 	}
 	b.appendAt(node, epoch, id, a)
@@ -269,7 +269,7 @@ func (b *Broker) Target(id partition.ID) (producer.Target, error) {
 	}
 	node, epoch, ok := b.Leader(id)
 	if !ok {
-		return nil, fmt.Errorf("%s: %w: nobody is known to", id, partition.ErrNotLeader)
+		return nil, fmt.Errorf("%s: %w: no leader is known", id, partition.ErrNotLeader)
 	}
 	return target{b, id, node, epoch}, nil
 }
@@ -438,7 +438,7 @@ func (b *Broker) Elect(ctx context.Context, id partition.ID, to int32) error {
 	node, epoch, ok := b.Leader(id)
 	switch {
 	case !ok:
-		return fmt.Errorf("%s: %w: nobody is known to", id, partition.ErrNotLeader)
+		return fmt.Errorf("%s: %w: no leader is known", id, partition.ErrNotLeader)
 	case node == b.env.Settings.Node:
 		done := make(chan Elected, 1)
 		b.electFor(Elect{id, epoch, to}, func(e Elected) { done <- e })

@@ -15,7 +15,7 @@ import (
 func (b *Broker) Quorum(ctx context.Context) (QuorumIs, error) {
 	node, _, ok := b.Leader(metadataID)
 	if !ok {
-		return QuorumIs{}, fmt.Errorf("%s: %w: nobody is known to", metadataID, partition.ErrNotLeader)
+		return QuorumIs{}, fmt.Errorf("%s: %w: no leader is known", metadataID, partition.ErrNotLeader)
 	}
 	if node != b.env.Settings.Node {
 		q, err := askPeer[QuorumIs](ctx, b, node, Quorum{})
@@ -37,7 +37,7 @@ func (b *Broker) Quorum(ctx context.Context) (QuorumIs, error) {
 func (b *Broker) quorumFor(done func(QuorumIs)) {
 	metadata := b.metadata.Load()
 	if metadata == nil {
-		done(QuorumIs{Failure: failureOf(fmt.Errorf("%s: %w: it starts", metadataID, partition.ErrNotLeader))})
+		done(QuorumIs{Failure: failureOf(fmt.Errorf("%s: %w: the node is starting", metadataID, partition.ErrNotLeader))})
 		return
 	}
 	metadata.Survey(func(s partition.Status, err error) {
@@ -90,5 +90,5 @@ func (m *QuorumIs) UnmarshalBinary(b []byte) error {
 		m.Members = append(m.Members, QuorumMember{Node: int32(r.Uint32()), Votes: r.bool(), Has: int64(r.Uint64()), HeardAt: int64(r.Uint64()), SyncedAt: int64(r.Uint64())})
 	}
 	m.Failure = r.failure()
-	return r.end("quorum is")
+	return r.end("quorum description")
 }

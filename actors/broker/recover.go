@@ -85,7 +85,7 @@ func known(store *persistence.Store, nodes []int32) (ids []uint64, err error) {
 		id := uint64(n)
 		if _, ok, err := store.Get(heardKey(id)); err != nil || !ok {
 			if err == nil {
-				err = fmt.Errorf("this node has never heard of a node with the number %d", n)
+				err = fmt.Errorf("node %d is unknown to this data directory", n)
 			}
 			return nil, err
 		}

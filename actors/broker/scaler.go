@@ -100,7 +100,7 @@ func (s *scaler) seal(ctx context.Context, t *controller.Topic, ref partition.Re
 		}
 		to, err := ref.GivenTo()
 		if err != nil {
-			s.b.env.Log.Warn("it is not known where a generation ends; it is tried again", "partition", ref.ID(), "err", err)
+			s.b.env.Log.Warn("cannot find the end offset to seal after scaling; retrying", "partition", ref.ID(), "err", err)
 			return
 		}
 		s.tell(ctx, t, g, index, to)
@@ -155,7 +155,7 @@ func (s *scaler) finish(ctx context.Context, t *controller.Topic) {
 		return
 	}
 	if err := s.b.Controller().PartitionsRead(ctx, t.ID); err != nil {
-		s.b.env.Log.Warn("partitions that are read do not go yet", "topic", t.Name, "err", err)
+		s.b.env.Log.Warn("cannot remove consumed partitions after scaling down; retrying", "topic", t.Name, "err", err)
 	}
 }
 
@@ -163,7 +163,7 @@ func (s *scaler) tell(ctx context.Context, t *controller.Topic, g, index int32, 
 	ctx, cancel := context.WithTimeout(ctx, peerMax)
 	defer cancel()
 	if err := s.b.Controller().PartitionSealed(ctx, controller.PartitionSealed{Topic: t.ID, Generation: g, Index: index, Offset: at}); err != nil {
-		s.b.env.Log.Debug("the metadata was not told of a seal", "topic", t.Name, "partition", index, "err", err)
+		s.b.env.Log.Debug("cannot report a sealed partition to the controller; retrying", "topic", t.Name, "partition", index, "err", err)
 	}
 }
 

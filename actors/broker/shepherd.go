@@ -137,7 +137,7 @@ func (s *shepherd) brief(ctx context.Context, epochs map[place]int32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.briefing.Store(false); err != nil {
-		s.b.env.Log.Debug("partitions wait for the metadata before they move", "partitions", len(epochs), "err", err)
+		s.b.env.Log.Debug("reassignment waits for this node to catch up with the metadata", "partitions", len(epochs), "err", err)
 		return // the next look tries again
 	}
 	for at, epoch := range epochs {
@@ -222,7 +222,7 @@ func (s *shepherd) done(at place, w way, err error) {
 		s.ways[at] = is
 	} else {
 		if !errors.Is(err, partition.ErrNotLeader) && !errors.Is(err, partition.ErrSuperseded) {
-			s.b.env.Log.Warn("a partition does not move", "to", w.nodes, "err", err)
+			s.b.env.Log.Warn("partition reassignment failed; retrying", "to", w.nodes, "err", err)
 		}
 		delete(s.ways, at) // the next look tries again
 	}
@@ -248,7 +248,7 @@ func (s *shepherd) tell(ctx context.Context, settled []controller.Settled) {
 	if err == nil {
 		return // what was refused was not wanted any more
 	}
-	s.b.env.Log.Debug("the metadata was not told of partitions that have moved", "err", err)
+	s.b.env.Log.Debug("cannot report completed reassignments to the controller; retrying", "err", err)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, x := range settled {
@@ -284,7 +284,7 @@ func (s *shepherd) prefer(image *controller.Image, at place, ref partition.Ref, 
 	ref.Transfer(uint64(want), func(err error) {
 		s.nudge() // others may have waited
 		if err != nil {
-			s.b.env.Log.Debug("a leadership was not handed over", "partition", ref.ID(), "to", want, "err", err)
+			s.b.env.Log.Debug("leadership transfer failed", "partition", ref.ID(), "to", want, "err", err)
 		}
 	})
 	return true

@@ -12,7 +12,7 @@ import (
 // How the messages of protocol.go look between nodes: numbers big-endian in their
 // full width, texts and lists with their length in front.
 
-var errShort = errors.New("the message is cut off")
+var errShort = errors.New("truncated message")
 
 // reader adds the types of these messages to binread.Reader.
 type reader struct{ binread.Reader }
@@ -43,7 +43,7 @@ func (r *reader) end(what string) error {
 	case r.Failed():
 		return fmt.Errorf("%s: %w", what, errShort)
 	case r.Len() > 0:
-		return fmt.Errorf("%s: %d bytes too many", what, r.Len())
+		return fmt.Errorf("%s: %d trailing bytes", what, r.Len())
 	}
 	return nil
 }
@@ -152,7 +152,7 @@ func (m FedTo) AppendBinary(b []byte) ([]byte, error) {
 func (m *FedTo) UnmarshalBinary(b []byte) error {
 	r := newReader(b)
 	*m = FedTo{int64(r.Uint64()), r.failure()}
-	return r.end("fed to")
+	return r.end("last sequence")
 }
 
 func (m AddToTxn) AppendBinary(b []byte) ([]byte, error) {
@@ -166,7 +166,7 @@ func (m AddToTxn) AppendBinary(b []byte) ([]byte, error) {
 func (m *AddToTxn) UnmarshalBinary(b []byte) error {
 	r := newReader(b)
 	*m = AddToTxn{r.text(), int64(r.Uint64()), int16(r.Uint16()), int16(r.Uint16()), r.bool(), r.bool(), r.ids()}
-	return r.end("add to a transaction")
+	return r.end("add to transaction")
 }
 
 func (m AddedToTxn) AppendBinary(b []byte) ([]byte, error) {
@@ -224,7 +224,7 @@ func (m EndsAt) AppendBinary(b []byte) ([]byte, error) {
 func (m *EndsAt) UnmarshalBinary(b []byte) error {
 	r := newReader(b)
 	*m = EndsAt{r.numbers(), r.numbers()}
-	return r.end("ends at")
+	return r.end("end offsets")
 }
 
 func (m Elect) AppendBinary(b []byte) ([]byte, error) {
@@ -278,7 +278,7 @@ func (m *LeaderNews) UnmarshalBinary(b []byte) error {
 		}
 		m.Leads = append(m.Leads, l)
 	}
-	return r.end("news of leaders")
+	return r.end("leader update")
 }
 
 func (m WantNews) AppendBinary(b []byte) ([]byte, error) {
@@ -288,7 +288,7 @@ func (m WantNews) AppendBinary(b []byte) ([]byte, error) {
 func (m *WantNews) UnmarshalBinary(b []byte) error {
 	r := newReader(b)
 	*m = WantNews{int32(r.Uint32())}
-	return r.end("want news")
+	return r.end("leader update request")
 }
 
 func (m ForgetShare) AppendBinary(b []byte) ([]byte, error) { return appendText(b, m.Group), nil }

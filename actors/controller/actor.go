@@ -240,7 +240,7 @@ type asked struct {
 const waitingMax = 10_000
 
 // errBusy answers a request when too many wait.
-var errBusy = errors.New("too many changes of the metadata wait")
+var errBusy = errors.New("too many pending metadata changes; retry later")
 
 // refuse answers that nothing was changed.
 func (a *Actor) refuse(q asked, err error) { a.answer(q, Changed{Err: err}) }
@@ -294,7 +294,7 @@ type Spawner interface {
 func Spawn(under Spawner, env Env) (Ref, error) {
 	s, lives := env.Before.shared, new(int)
 	if s == nil {
-		s = &shared{changed: make(chan struct{})}
+		s = &shared{changed: make(chan struct{}), diskFull: env.DiskFull}
 		s.image.Store(emptyImage())
 	}
 	s.log.Store(&env.Metadata)

@@ -30,7 +30,7 @@ func (m *machine) alterConfigs(q AlterConfigs) []Result {
 	alter := func() {
 		for n, a := range q.Resources {
 			if double[string(a.Kind)+"/"+a.Name] {
-				results[n].Err = refuse(kerr.InvalidRequest, "%s %q stands in the request twice", a.Kind, a.Name)
+				results[n].Err = refuse(kerr.InvalidRequest, "%s %q appears twice in the request", a.Kind, a.Name)
 				continue
 			}
 			results[n].Err = m.alter(a)
@@ -56,7 +56,7 @@ func (m *machine) alter(a Alteration) error {
 	named := map[string]bool{}
 	for _, op := range a.Ops {
 		if named[op.Name] {
-			return refuse(kerr.InvalidRequest, "config %s stands in the request twice", op.Name)
+			return refuse(kerr.InvalidRequest, "config %s appears twice in the request", op.Name)
 		}
 		named[op.Name] = true
 		if err := applyOp(a.Resource, next, op); err != nil {
@@ -89,11 +89,11 @@ func (m *machine) checkResource(r Resource) error {
 		return m.checkBroker(r.Name)
 	case GroupResource:
 		if r.Name == "" {
-			return refuse(kerr.InvalidRequest, "a group without a name")
+			return refuse(kerr.InvalidRequest, "the group name is empty")
 		}
 		return nil
 	}
-	return refuse(kerr.InvalidRequest, "nothing of the kind %q has configs", r.Kind)
+	return refuse(kerr.InvalidRequest, "resource type %q has no configs", r.Kind)
 }
 
 func (m *machine) checkBroker(name string) error {
@@ -102,7 +102,7 @@ func (m *machine) checkBroker(name string) error {
 	}
 	node, err := strconv.ParseInt(name, 10, 32)
 	if err != nil {
-		return refuse(kerr.InvalidRequest, "%q is no number of a broker", name)
+		return refuse(kerr.InvalidRequest, "%q is not a broker id", name)
 	}
 	if _, ok := m.now().Broker(int32(node)); !ok || strconv.FormatInt(node, 10) != name {
 		return refuse(kerr.InvalidRequest, "there is no broker %s", name)
@@ -122,19 +122,19 @@ func applyOp(r Resource, next map[string]string, op ConfigOp) error {
 	case c.ReadOnly:
 		return refuse(kerr.InvalidRequest, "config %s cannot be changed while the node runs; %s", op.Name, insteadOf(c))
 	case op.Op < Set || op.Op > Remove:
-		return refuse(kerr.InvalidRequest, "config %s: there is no operation %d", op.Name, op.Op)
+		return refuse(kerr.InvalidRequest, "config %s: unknown operation %d", op.Name, op.Op)
 	case op.Op == Delete:
 		delete(next, op.Name)
 		return nil
 	case c.Shared && r.Name != "":
-		return refuse(kerr.InvalidRequest, "config %s holds for all brokers: it cannot be set for broker %s", op.Name, r.Name)
+		return refuse(kerr.InvalidRequest, "config %s is cluster-wide: it cannot be set for broker %s", op.Name, r.Name)
 	case op.Value == nil:
 		return refuse(kerr.InvalidRequest, "config %s has no value", op.Name)
 	case op.Op == Set:
 		next[op.Name] = *op.Value
 		return nil
 	case c.Type != configs.List:
-		return refuse(kerr.InvalidConfig, "config %s is no list: it has no members to add or remove", op.Name)
+		return refuse(kerr.InvalidConfig, "config %s is not a list: append and subtract do not apply", op.Name)
 	}
 	text, ok := next[op.Name]
 	if !ok {
@@ -183,7 +183,7 @@ func (m *machine) alterQuotas(q AlterQuotas) []Result {
 	double := twice(q.Quotas, func(a QuotaAlteration) string { return quotaKey(a.Entity) })
 	for n, a := range q.Quotas {
 		if double[quotaKey(a.Entity)] {
-			results[n].Err = refuse(kerr.InvalidRequest, "a quota stands in the request twice")
+			results[n].Err = refuse(kerr.InvalidRequest, "a quota entity appears twice in the request")
 			continue
 		}
 		if results[n].Err = checkQuota(a); results[n].Err == nil && !q.ValidateOnly {
@@ -210,33 +210,33 @@ func (m *machine) alterQuota(a QuotaAlteration) {
 
 func checkQuota(a QuotaAlteration) error {
 	if len(a.Entity) == 0 {
-		return refuse(kerr.InvalidRequest, "a quota without clients")
+		return refuse(kerr.InvalidRequest, "the quota entity is empty")
 	}
 	allowed := clientQuotas
 	for n, e := range a.Entity {
 		switch {
 		case !slices.Contains(quotaTypes, e.Type):
-			return refuse(kerr.InvalidRequest, "quotas are for %s, not for %q", listed(quotaTypes), e.Type)
+			return refuse(kerr.InvalidRequest, "quota entity types are %s, not %q", listed(quotaTypes), e.Type)
 		case n > 0 && a.Entity[n-1].Type == e.Type:
-			return refuse(kerr.InvalidRequest, "a quota with two of %s", e.Type)
+			return refuse(kerr.InvalidRequest, "the quota entity has type %s twice", e.Type)
 		case !e.Default && e.Name == "":
-			return refuse(kerr.InvalidRequest, "a quota for a %s without a name", e.Type)
+			return refuse(kerr.InvalidRequest, "the %s name of a quota entity is empty", e.Type)
 		case e.Type == "ip" && len(a.Entity) > 1:
-			return refuse(kerr.InvalidRequest, "a quota of an ip is for nothing else")
+			return refuse(kerr.InvalidRequest, "an ip quota cannot be combined with other entity types")
 		case e.Type == "ip":
 			allowed = ipQuotas
 		}
 	}
 	if a.Twice != "" {
-		return refuse(kerr.InvalidRequest, "%s stands in a quota twice", a.Twice)
+		return refuse(kerr.InvalidRequest, "quota key %s appears twice", a.Twice)
 	}
 	for _, name := range slices.Sorted(maps.Keys(a.Values)) {
 		v := a.Values[name]
 		switch {
 		case !slices.Contains(allowed, name):
-			return refuse(kerr.InvalidRequest, "a quota bounds %s, not %q", listed(allowed), name)
+			return refuse(kerr.InvalidRequest, "valid quota keys are %s, not %q", listed(allowed), name)
 		case v != nil && !(*v > 0) || v != nil && math.IsInf(*v, 0):
-			return refuse(kerr.InvalidRequest, "%s is above 0, not %v", name, *v)
+			return refuse(kerr.InvalidRequest, "%s must be above 0, not %v", name, *v)
 		}
 	}
 	return nil

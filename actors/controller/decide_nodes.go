@@ -73,17 +73,17 @@ func completed(b, was Broker) Broker {
 func checkRegistration(was Broker, known bool, b Broker, in Input) error {
 	switch {
 	case b.Node < 1:
-		return refuse(kerr.InvalidRequest, "a node has a number from 1 on, not %d", b.Node)
+		return refuse(kerr.InvalidRequest, "a node id must be 1 or more, not %d", b.Node)
 	case was.State == Gone && b.Incarnation != 0 && b.Incarnation == was.Incarnation:
-		return refuse(kerr.BrokerIDNotRegistered, "node %d was removed: it takes part again when it is started anew", b.Node)
+		return refuse(kerr.BrokerIDNotRegistered, "node %d was removed from the cluster; restart it to rejoin", b.Node)
 	case !known || b.Store == "" || was.Store == "":
 		return nil
 	case b.Store == was.Store && b.Incarnation < was.Incarnation:
-		return refuse(kerr.StaleBrokerEpoch, "node %d has been started again since: this is its former process", b.Node)
+		return refuse(kerr.StaleBrokerEpoch, "node %d has restarted; this request is from its previous process", b.Node)
 	// A node that came back with nothing answers, too: it is another one that has
 	// kept the lease of the directory before.
 	case b.Store != was.Store && was.Up() && in.up(b.Node) && !in.expired(b.Node):
-		return refuse(kerr.DuplicateBrokerRegistration, "node %d runs already, with another data directory", b.Node)
+		return refuse(kerr.DuplicateBrokerRegistration, "node %d is already running with a different data directory", b.Node)
 	}
 	return nil
 }
@@ -127,14 +127,14 @@ func (m *machine) checkRemoval(b Broker, abandon bool) error {
 	node := b.Node
 	stay := slices.DeleteFunc(m.now().Live(), func(n int32) bool { return n == node })
 	if len(stay) == 0 {
-		return refuse(kerr.InvalidRequest, "node %d is the last one that is alive", node)
+		return refuse(kerr.InvalidRequest, "node %d is the last live node", node)
 	}
 	for _, t := range m.now().sorted {
 		for n := range t.Partitions {
 			p := &t.Partitions[n]
 			if wanted := wantedReplicas(p); contains(wanted, node) && len(wanted) > len(stay) {
 				return refuse(kerr.InvalidReplicationFactor,
-					"topic %s has %d replicas, and %d nodes would stay: sluice scale topic %s --replicas %d goes first", t.Name, len(wanted), len(stay), t.Name, len(stay))
+					"topic %s has %d replicas, and only %d nodes would remain: first run sluice scale topic %s --replicas %d", t.Name, len(wanted), len(stay), t.Name, len(stay))
 			}
 		}
 	}
@@ -142,9 +142,9 @@ func (m *machine) checkRemoval(b Broker, abandon bool) error {
 		agent := m.now().agent(a)
 		switch {
 		case agent.Node == node:
-			return refuse(kerr.InvalidRequest, "agent %s is to run on node %d alone: deploy it with another placement first", a.Agent, node)
+			return refuse(kerr.InvalidRequest, "agent %s is pinned to node %d: deploy it with another placement first", a.Agent, node)
 		case agent.Pinned && b.State == Fenced && !abandon:
-			return refuse(kerr.InvalidRequest, "agent %s may hold events on the disk of node %d, which does not answer: start it, and they are delivered; or leave them behind with --abandon", a.Agent, node)
+			return refuse(kerr.InvalidRequest, "agent %s may hold events on the disk of node %d, which is unreachable: start the node to deliver them, or leave them behind with --abandon", a.Agent, node)
 		}
 	}
 	return nil
@@ -178,7 +178,7 @@ func (m *machine) settle(s Settled) (*Topic, error) {
 		return t, nil // it was told before
 	}
 	if p.TargetAt != s.At || !slices.Equal(p.Target, s.Replicas) {
-		return nil, refuse(kerr.NoReassignmentInProgress, "partition %s-%d is on another way now", t.Name, s.Index)
+		return nil, refuse(kerr.NoReassignmentInProgress, "the reassignment of partition %s-%d was superseded", t.Name, s.Index)
 	}
 	m.stage(change{Replicas: &replicasMoved{t.ID, s.Index, s.Replicas}})
 	return m.now().topics[t.Name], nil
@@ -263,14 +263,14 @@ func (m *machine) deployment(q DeployTopology, in Input) (*Deployment, error) {
 	if q.Rollback != 0 {
 		at := slices.IndexFunc(list, func(d *Deployment) bool { return d.Version == q.Rollback && d.Text != "" })
 		if at < 0 {
-			return nil, refuse(kerr.InvalidRequest, "topology %s has no version %d to go back to%s", q.Name, q.Rollback, versions(list))
+			return nil, refuse(kerr.InvalidRequest, "topology %s has no version %d to roll back to%s", q.Name, q.Rollback, versions(list))
 		}
 		d.Text, d.Agents, d.Back = list[at].Text, list[at].Agents, q.Rollback
 	}
 	is, there := m.now().Deployment(q.Name)
 	switch {
 	case q.Name == "":
-		return nil, refuse(kerr.InvalidRequest, "a topology without a name")
+		return nil, refuse(kerr.InvalidRequest, "the topology name is empty")
 	case !there && d.Text == "":
 		return &d, nil
 	case there && is.Text == d.Text && sameAgents(is.Agents, d.Agents):
@@ -313,13 +313,13 @@ func (m *machine) checkAgents(d Deployment) error {
 	for _, a := range d.Agents {
 		if a.Node != 0 {
 			if b, ok := m.now().Broker(a.Node); !ok || b.State == Gone {
-				return refuse(kerr.InvalidRequest, "agent %s is to run on node %d, and there is none", a.Name, a.Node)
+				return refuse(kerr.InvalidRequest, "agent %s is placed on node %d, which does not exist", a.Name, a.Node)
 			} else if b.Remove {
-				return refuse(kerr.InvalidRequest, "agent %s is to run on node %d, which is to be removed", a.Name, a.Node)
+				return refuse(kerr.InvalidRequest, "agent %s is placed on node %d, which is being removed", a.Name, a.Node)
 			}
 		}
 		if a.Instances < 0 || a.Instances > instancesMax {
-			return refuse(kerr.InvalidRequest, "agent %s has 1 to %d instances, not %d", a.Name, instancesMax, a.Instances)
+			return refuse(kerr.InvalidRequest, "agent %s must have 1 to %d instances, not %d", a.Name, instancesMax, a.Instances)
 		}
 		for _, other := range m.now().Deployments() {
 			if other.Name == d.Name {
@@ -344,7 +344,7 @@ func (m *machine) scaleSink(q ScaleSink) []Result {
 	case !known:
 		return []Result{{Err: refuse(kerr.InvalidRequest, "no deployed agent %s has a sink %s", q.Agent, q.Sink)}}
 	case q.Instances < 0 || q.Instances > instancesMax:
-		return []Result{{Err: refuse(kerr.InvalidRequest, "a sink has 1 to %d instances, not %d", instancesMax, q.Instances)}}
+		return []Result{{Err: refuse(kerr.InvalidRequest, "a sink must have 1 to %d instances, not %d", instancesMax, q.Instances)}}
 	}
 	if m.now().sinks[q.SinkID] != q.Instances {
 		m.stage(change{Sink: &sinkScaled{q.SinkID, q.Instances}})

@@ -107,14 +107,14 @@ func scalable(t *Topic, count int32) error {
 	has := int32(len(t.Partitions))
 	switch n := len(t.Generations); {
 	case t.Lasting() < int(has):
-		return refuse(kerr.ReassignmentInProgress, "topic %s still has %d partitions to be read before they go; --partitions %d keeps them", t.Name, int(has)-t.Lasting(), has)
+		return refuse(kerr.ReassignmentInProgress, "topic %s is still scaling down: %d partitions must be consumed before removal; --partitions %d keeps them", t.Name, int(has)-t.Lasting(), has)
 	case n > 1 && !t.Generations[n-2].Sealed():
-		return refuse(kerr.ReassignmentInProgress, "topic %s has got its %d partitions just now, and some producers may not know yet", t.Name, has)
+		return refuse(kerr.ReassignmentInProgress, "topic %s was just scaled to %d partitions, and some producers may not know yet; retry after scale.settle.ms", t.Name, has)
 	case count > has && count%has != 0:
-		return refuse(kerr.InvalidPartitions, "topic %s keeps its order (scale=ordered): from %d partitions it goes to %d or %d, not to %d, where keys would change places among the old ones",
+		return refuse(kerr.InvalidPartitions, "topic %s has scale=ordered: %d partitions can grow to %d or %d, not to %d, which would move keys between existing partitions",
 			t.Name, has, 2*has, 3*has, count)
 	case count < has && has%count != 0:
-		return refuse(kerr.InvalidPartitions, "topic %s keeps its order (scale=ordered): fewer than %d partitions are a number that divides it, and %d does not", t.Name, has, count)
+		return refuse(kerr.InvalidPartitions, "topic %s has scale=ordered: it can shrink only to a divisor of %d, not to %d", t.Name, has, count)
 	}
 	return nil
 }
@@ -123,7 +123,7 @@ func scalable(t *Topic, count int32) error {
 func (m *machine) shrink(t *Topic, q MorePartitions, again bool, in Input) (*Topic, error) {
 	switch {
 	case q.Count < 1:
-		return nil, refuse(kerr.InvalidPartitions, "topic %s has one partition at least, not %d", t.Name, q.Count)
+		return nil, refuse(kerr.InvalidPartitions, "topic %s needs at least one partition, not %d", t.Name, q.Count)
 	case again && int(q.Count) == t.Lasting():
 		return t, nil
 	}

@@ -39,7 +39,7 @@ func AskToJoin(ctx context.Context, system *actor.ActorSystem, path string, peer
 			return Joined{}, fmt.Errorf("join the cluster: %w", err)
 		}
 		select {
-		case <-time.After(againMax):
+		case <-time.After(askBackoff.Max):
 		case <-ctx.Done():
 			if begun {
 				err = ErrNotController
@@ -58,7 +58,7 @@ func joinAt(ctx context.Context, system *actor.ActorSystem, path string, node in
 		return Joined{}, err
 	}
 	if j.Err == nil && len(j.Founders) == 0 {
-		return Joined{}, errors.New("the cluster was made by a version that knows one node only")
+		return Joined{}, errors.New("the cluster was created by a version without multi-node support")
 	}
 	return j, j.Err
 }

@@ -100,7 +100,7 @@ func (a *Actor) leased(m BrokerLeased) {
 	case m.Removed:
 		if !a.beat.removed {
 			a.beat.removed = true
-			a.env.Log.Warn("this node was removed from the cluster, and can be stopped; started again it takes part anew")
+			a.env.Log.Warn("this node was removed from the cluster and can be stopped; a restart makes it rejoin")
 		}
 	default:
 		a.register()

@@ -148,7 +148,7 @@ func (m *machine) decideNodes(request any, in Input) []Result {
 	case ScaleSink:
 		return m.scaleSink(q)
 	}
-	panic(fmt.Sprintf("no decision on a %T", request))
+	panic(fmt.Sprintf("unsupported controller request %T", request))
 }
 
 // trial runs try on decisions that are thrown away afterwards.
@@ -196,7 +196,7 @@ func (m *machine) checkFeature(f FeatureLevel, twice bool) error {
 	has := m.now().features[f.Name]
 	switch {
 	case f.Name == "":
-		return refuse(kerr.InvalidRequest, "a feature without a name")
+		return refuse(kerr.InvalidRequest, "the feature name is empty")
 	case twice:
 		return refuse(kerr.InvalidRequest, "feature %s is named twice", f.Name)
 	case !known:
@@ -204,7 +204,7 @@ func (m *machine) checkFeature(f FeatureLevel, twice bool) error {
 	case f.Level < 0 || f.Level > highest:
 		return refuse(kerr.InvalidUpdateVersion, "feature %s has levels 0 to %d, not %d", f.Name, highest, f.Level)
 	case f.Level < has && !f.Down:
-		return refuse(kerr.InvalidUpdateVersion, "feature %s is at level %d; going down to %d must be asked for", f.Name, has, f.Level)
+		return refuse(kerr.InvalidUpdateVersion, "feature %s is at level %d; level %d needs an explicit downgrade", f.Name, has, f.Level)
 	case f.Level >= has && f.Down && f.Level != 0:
 		return refuse(kerr.InvalidUpdateVersion, "feature %s is at level %d; %d is not below it", f.Name, has, f.Level)
 	}

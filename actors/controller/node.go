@@ -70,7 +70,7 @@ func (s *State) UnmarshalText(text []byte) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("a node has no state %q", text)
+	return fmt.Errorf("unknown node state %q", text)
 }
 
 // By is the image as clients are told it that came by a listener: with the

@@ -15,11 +15,11 @@ var ErrNotController = errors.New("this node is not the controller")
 
 // ErrNoController says that no node has changed the metadata for as long as the
 // caller waited: there is no majority, or this node does not reach it.
-var ErrNoController = errors.New("no node leads the metadata")
+var ErrNoController = errors.New("no controller is elected")
 
 // ErrOutcomeUnknown is in the error of an append of which the log cannot say
 // whether it will be there.
-var ErrOutcomeUnknown = errors.New("whether the change was made is not known")
+var ErrOutcomeUnknown = errors.New("the outcome of the change is unknown")
 
 // Refusal is why a part of a request is refused, with Kafka's code for it.
 type Refusal struct {

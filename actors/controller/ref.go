@@ -14,6 +14,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/ask"
+	"github.com/sluicehq/sluice/actors/backoff"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -36,6 +37,7 @@ type shared struct {
 	// that of the start.
 	store                 string
 	incarnation, sequence uint64
+	diskFull              func(node int32) bool // Env.DiskFull
 
 	mu       sync.Mutex
 	watchers []*watcher
@@ -69,7 +71,7 @@ func (s *shared) await(ctx context.Context, epoch record.Offset) error {
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return fmt.Errorf("the change is made, and this node has not heard of it yet: %w", context.Cause(ctx))
+			return fmt.Errorf("the change is committed, but this node has not applied it yet: %w", context.Cause(ctx))
 		}
 	}
 }
@@ -114,10 +116,10 @@ const (
 	// farMax is how long the answer of another node is waited for before it is
 	// asked again: what crosses nodes may be lost.
 	farMax = 5 * time.Second
-	// againAfter and againMax are how long nobody is asked after nobody could
-	// answer.
-	againAfter, againMax = 20 * time.Millisecond, 500 * time.Millisecond
 )
+
+// askBackoff is the wait after no controller could answer.
+var askBackoff = backoff.Policy{Min: 20 * time.Millisecond, Max: 500 * time.Millisecond}
 
 // ask has the node that leads change the metadata, whichever that is, and
 // returns when this node knows of the change.
@@ -126,7 +128,9 @@ func (r Ref) ask(ctx context.Context, request any) ([]Result, error) {
 	defer cancel()
 	c, err := r.change(ctx, request)
 	if err == nil {
-		err = r.shared.await(ctx, c.Epoch)
+		if err = r.shared.await(ctx, c.Epoch); err != nil && r.shared.diskFull != nil && r.shared.diskFull(r.node) {
+			err = fmt.Errorf("%w; the disk of node %d is full: delete or trim a topic, or free space on its volume", err, r.node)
+		}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("change the metadata: %w", err)
@@ -135,8 +139,7 @@ func (r Ref) ask(ctx context.Context, request any) ([]Result, error) {
 }
 
 func (r Ref) change(ctx context.Context, request any) (Changed, error) {
-	wait := againAfter
-	for {
+	for attempt := 0; ; attempt++ {
 		c, err := r.try(ctx, request)
 		if err == nil {
 			return c, nil
@@ -147,12 +150,9 @@ func (r Ref) change(ctx context.Context, request any) (Changed, error) {
 		case !errors.Is(err, ErrNotController) && !errors.Is(err, ErrNoController):
 			request = again(request) // it may have been done
 		}
-		select {
-		case <-time.After(wait):
-		case <-ctx.Done():
+		if askBackoff.Wait(ctx, attempt) != nil {
 			return c, fmt.Errorf("%w: %w: %w", ErrNoController, context.Cause(ctx), err)
 		}
-		wait = min(2*wait, againMax)
 	}
 }
 

@@ -47,7 +47,7 @@ func (r *reader) read(l Log) (image *Image, err error) {
 			return nil, fmt.Errorf("read the metadata at %d: %w", r.at, err)
 		}
 		if len(buf) == 0 {
-			return nil, fmt.Errorf("read the metadata at %d: nothing there below %d", r.at, end)
+			return nil, fmt.Errorf("read the metadata at %d: no records below offset %d", r.at, end)
 		}
 		for rest := buf; len(rest) > 0; {
 			var b record.Batch
@@ -102,11 +102,11 @@ func (a *Actor) tailed(m tailed) {
 	if m.err != nil {
 		if errors.Is(m.err, ErrNotController) {
 			if !a.learns {
-				a.env.Log.Info("the metadata is being learned anew", "err", m.err)
+				a.env.Log.Info("reloading the metadata from the controller", "err", m.err)
 			}
 			a.learns = true
 		} else {
-			a.env.Log.Error("metadata not read", "err", m.err)
+			a.env.Log.Error("cannot read the metadata log; retrying", "err", m.err)
 		}
 		a.env.Tree.Note(a.self, supervise.Backoff, m.err.Error(), retryAfter)
 		a.failed, a.reader = true, nil // from the beginning

@@ -76,7 +76,7 @@ func (a *Actor) resign() {
 	if a.term == nil {
 		return
 	}
-	a.env.Log.Info("controller resigns", "epoch", a.term.epoch)
+	a.env.Log.Info("no longer the active controller", "epoch", a.term.epoch)
 	a.term, a.wish = nil, nil
 	for _, q := range a.waiting {
 		a.refuse(q, ErrNotController)
@@ -91,7 +91,7 @@ func (a *Actor) settle() {
 		return
 	}
 	if t.machine == nil && t.from >= 0 && a.image.Epoch >= t.from {
-		a.env.Log.Info("controller leads", "epoch", t.epoch, "metadata", a.image.Epoch)
+		a.env.Log.Info("became the active controller", "epoch", t.epoch, "metadata", a.image.Epoch)
 		t.machine = newMachine(a.env.Settings, a.image)
 	}
 	if g := t.flight; g != nil && g.end > 0 && a.image.Epoch >= g.end {
@@ -207,7 +207,7 @@ func (a *Actor) committed(m committed) {
 // arrived goes on when all that was handed to the log before has arrived.
 func (a *Actor) arrived(m committed) {
 	if m.err != nil {
-		a.env.Log.Warn("metadata not certain yet", "err", m.err)
+		a.env.Log.Warn("cannot confirm pending metadata writes; retrying", "err", m.err)
 		a.later(m.term)
 		return
 	}
@@ -294,7 +294,7 @@ func (a *Actor) snapshot() {
 	}
 	batches, err := a.image.snapshot(time.Now().UnixMilli())
 	if err != nil {
-		a.env.Log.Error("metadata not compacted", "err", err)
+		a.env.Log.Error("cannot compact the metadata log", "err", err)
 		a.since = 0
 		return
 	}
@@ -317,7 +317,7 @@ func (a *Actor) snapshotted(m committed) {
 		return
 	}
 	if t.cutErr != nil {
-		a.env.Log.Warn("metadata not compacted", "err", t.cutErr)
+		a.env.Log.Warn("cannot compact the metadata log", "err", t.cutErr)
 	} else {
 		a.env.Metadata.DeleteBefore(t.cutFrom)
 	}
@@ -360,7 +360,7 @@ func (a *Actor) members(now time.Time) {
 	}
 	w := &wish{v, l}
 	a.wish = w
-	a.env.Log.Info("members of the metadata change", "voters", v, "learners", l)
+	a.env.Log.Info("changing the metadata quorum", "voters", v, "learners", l)
 	tell := a.tell
 	a.env.Metadata.SetMembers(v, l, func(err error) { tell(membered{w, err}) })
 }
@@ -370,7 +370,7 @@ func (a *Actor) membered(m membered) {
 		return
 	}
 	if m.err != nil {
-		a.env.Log.Warn("members of the metadata stay", "err", m.err)
+		a.env.Log.Warn("cannot change the metadata quorum", "err", m.err)
 	}
 	a.wish = nil
 }

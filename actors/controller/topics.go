@@ -31,11 +31,11 @@ func CheckName(name string) error {
 	case name == "." || name == "..":
 		return refuse(kerr.InvalidTopicException, "a topic cannot be called %q", name)
 	case len(name) > nameMax:
-		return refuse(kerr.InvalidTopicException, "a name of %d letters; %d is the most", len(name), nameMax)
+		return refuse(kerr.InvalidTopicException, "the name has %d characters; the limit is %d", len(name), nameMax)
 	}
 	for i := range len(name) {
 		if c := name[i]; !(c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '.' || c == '_' || c == '-') {
-			return refuse(kerr.InvalidTopicException, "%q has signs other than letters, digits, '.', '_' and '-'", name)
+			return refuse(kerr.InvalidTopicException, "%q has characters other than letters, digits, '.', '_' and '-'", name)
 		}
 	}
 	return nil
@@ -61,7 +61,7 @@ func (m *machine) createTopics(q CreateTopics, in Input) []Result {
 	create := func() {
 		for n, t := range q.Topics {
 			if double[t.Name] {
-				results[n].Err = refuse(kerr.InvalidRequest, "topic %s stands in the request twice", t.Name)
+				results[n].Err = refuse(kerr.InvalidRequest, "topic %s appears twice in the request", t.Name)
 				continue
 			}
 			results[n].Topic, results[n].Err = m.createTopic(t, q.Again.Again, &room, in)
@@ -103,7 +103,7 @@ func (m *machine) createTopic(t NewTopic, again bool, room *int, in Input) (*Top
 		return nil, err
 	}
 	if len(made.Replicas) > *room {
-		return nil, refuse(kerr.PolicyViolation, "%d partitions; one request makes at most %d", len(made.Replicas), partitionsMax)
+		return nil, refuse(kerr.PolicyViolation, "%d partitions; one request creates at most %d", len(made.Replicas), partitionsMax)
 	}
 	*room -= len(made.Replicas)
 	if len(values) == 0 {
@@ -122,7 +122,7 @@ func (m *machine) checkNew(name string) error {
 		return refuse(kerr.TopicAlreadyExists, "topic '%s' already exists", name)
 	}
 	if other, ok := m.now().alike[likeness(name)]; ok {
-		return refuse(kerr.InvalidTopicException, "metrics could not tell %s from topic %s: they differ in '.' and '_' only", name, other)
+		return refuse(kerr.InvalidTopicException, "%s collides with topic %s in metric names: they differ in '.' and '_' only", name, other)
 	}
 	return nil
 }
@@ -132,9 +132,9 @@ func (m *machine) replicasOf(t NewTopic, id TopicID, in Input) ([][]int32, error
 	if len(t.Replicas) > 0 {
 		switch {
 		case t.Factor != -1:
-			return nil, refuse(kerr.InvalidRequest, "replicas and a replication factor other than -1")
+			return nil, refuse(kerr.InvalidRequest, "with a replica assignment, the replication factor must be -1")
 		case t.Partitions != -1:
-			return nil, refuse(kerr.InvalidRequest, "replicas and a number of partitions other than -1")
+			return nil, refuse(kerr.InvalidRequest, "with a replica assignment, the partition count must be -1")
 		}
 		given, err := m.replicasGiven(t.Replicas)
 		if err != nil {
@@ -145,9 +145,9 @@ func (m *machine) replicasOf(t NewTopic, id TopicID, in Input) ([][]int32, error
 	count, factor := int64(t.Partitions), int64(t.Factor)
 	switch {
 	case count == 0 || count < -1:
-		return nil, refuse(kerr.InvalidPartitions, "a topic has one partition at least, or -1 for the default; not %d", count)
+		return nil, refuse(kerr.InvalidPartitions, "the partition count must be at least 1, or -1 for the default; not %d", count)
 	case factor == 0 || factor < -1:
-		return nil, refuse(kerr.InvalidReplicationFactor, "a replication factor is 1 at least, or -1 for the default; not %d", factor)
+		return nil, refuse(kerr.InvalidReplicationFactor, "the replication factor must be at least 1, or -1 for the default; not %d", factor)
 	}
 	if count == -1 {
 		count = m.now().Shared("num.partitions", int64(m.settings.NumPartitions))
@@ -176,7 +176,7 @@ func (m *machine) replicasGiven(given map[int32][]int32) ([][]int32, error) {
 	list := make([][]int32, len(given))
 	for _, index := range slices.Sorted(maps.Keys(given)) {
 		if index < 0 || int(index) >= len(given) {
-			return nil, refuse(kerr.InvalidReplicaAssignment, "replicas for partition %d; %d partitions have the numbers 0 to %d", index, len(given), len(given)-1)
+			return nil, refuse(kerr.InvalidReplicaAssignment, "the assignment names partition %d, but %d partitions are numbered 0 to %d", index, len(given), len(given)-1)
 		}
 		if err := m.checkReplicas(given[index], len(given[0])); err != nil {
 			return nil, err
@@ -192,7 +192,7 @@ func (m *machine) replicasGiven(given map[int32][]int32) ([][]int32, error) {
 // checkReplicas says why a partition cannot have these replicas.
 func (m *machine) checkReplicas(replicas []int32, factor int) error {
 	if len(replicas) == 0 {
-		return refuse(kerr.InvalidReplicaAssignment, "a partition without a replica")
+		return refuse(kerr.InvalidReplicaAssignment, "a partition has no replicas")
 	}
 	for n, node := range replicas {
 		if slices.Contains(replicas[:n], node) {
@@ -203,7 +203,7 @@ func (m *machine) checkReplicas(replicas []int32, factor int) error {
 		}
 	}
 	if len(replicas) != factor {
-		return refuse(kerr.InvalidReplicaAssignment, "%d replicas where the others have %d", len(replicas), factor)
+		return refuse(kerr.InvalidReplicaAssignment, "a partition has %d replicas, but the others have %d", len(replicas), factor)
 	}
 	return nil
 }
@@ -227,9 +227,9 @@ func (m *machine) deleteTopics(q DeleteTopics) []Result {
 		}
 		switch {
 		case err == nil && names[t.Name]:
-			err = refuse(kerr.InvalidRequest, "topic %s stands in the request twice", t.Name)
+			err = refuse(kerr.InvalidRequest, "topic %s appears twice in the request", t.Name)
 		case err == nil && t.Internal:
-			err = refuse(kerr.InvalidRequest, "topic %s holds what groups and transactions must not forget", t.Name)
+			err = refuse(kerr.InvalidRequest, "topic %s is internal: it holds group offsets or transaction state", t.Name)
 		}
 		results[n] = Result{Topic: t, Err: err}
 	}
@@ -245,9 +245,9 @@ func (m *machine) deleteTopics(q DeleteTopics) []Result {
 func (m *machine) find(ref TopicRef) (*Topic, error) {
 	switch {
 	case ref.Name != "" && !ref.ID.IsZero():
-		return nil, refuse(kerr.InvalidRequest, "a topic has been named by its name and by its id")
+		return nil, refuse(kerr.InvalidRequest, "give a topic's name or its id, not both")
 	case ref.Name == "" && ref.ID.IsZero():
-		return nil, refuse(kerr.InvalidRequest, "neither a topic's name nor its id")
+		return nil, refuse(kerr.InvalidRequest, "give a topic's name or its id")
 	case ref.Name == "":
 		if t, ok := m.now().byID[ref.ID]; ok {
 			return t, nil
@@ -271,7 +271,7 @@ func (m *machine) createPartitions(q CreatePartitions, in Input) []Result {
 	grow := func() {
 		for n, t := range q.Topics {
 			if double[t.Name] {
-				results[n].Err = refuse(kerr.InvalidRequest, "topic %s stands in the request twice", t.Name)
+				results[n].Err = refuse(kerr.InvalidRequest, "topic %s appears twice in the request", t.Name)
 				continue
 			}
 			results[n].Topic, results[n].Err = m.grow(t, q.Again.Again, &room, in)
@@ -294,7 +294,7 @@ func (m *machine) grow(q MorePartitions, again bool, room *int, in Input) (*Topi
 	more := int(q.Count) - has
 	switch {
 	case t.Internal:
-		return nil, refuse(kerr.InvalidPartitions, "topic %s cannot grow: which group or transaction is where depends on its %d partitions", t.Name, has)
+		return nil, refuse(kerr.InvalidPartitions, "internal topic %s cannot grow: groups and transactions are hashed to its %d partitions", t.Name, has)
 	case more == 0 && t.Lasting() < has:
 		m.stage(change{Generation: &generationBegun{ID: t.ID, Partitions: q.Count}})
 		return m.now().topics[t.Name], nil
@@ -305,11 +305,11 @@ func (m *machine) grow(q MorePartitions, again bool, room *int, in Input) (*Topi
 	case more < 0 && t.KeepsOrder():
 		return m.shrink(t, q, again, in)
 	case more < 0:
-		return nil, refuse(kerr.InvalidPartitions, "topic %s has %d partitions and %d would be fewer: the records of the others would be lost", t.Name, has, q.Count)
+		return nil, refuse(kerr.InvalidPartitions, "topic %s has %d partitions; shrinking to %d would lose records", t.Name, has, q.Count)
 	case int(q.Count) > partitionsMax:
 		return nil, refuse(kerr.InvalidPartitions, "%d partitions; a topic has at most %d", q.Count, partitionsMax)
 	case more > *room:
-		return nil, refuse(kerr.PolicyViolation, "%d partitions; one request makes at most %d", more, partitionsMax)
+		return nil, refuse(kerr.PolicyViolation, "%d partitions; one request creates at most %d", more, partitionsMax)
 	}
 	factor := int(t.ReplicationFactor())
 	replicas := q.Replicas
@@ -372,7 +372,7 @@ func (m *machine) move(p Placement) (*Topic, error) {
 func (m *machine) cancel(t *Topic, index int32) (*Topic, error) {
 	p := &t.Partitions[index]
 	if p.Target == nil || slices.Equal(p.Target, p.Replicas) {
-		return nil, refuse(kerr.NoReassignmentInProgress, "partition %s-%d does not move", t.Name, index)
+		return nil, refuse(kerr.NoReassignmentInProgress, "partition %s-%d has no reassignment in progress", t.Name, index)
 	}
 	m.stage(change{Target: &targetSet{ID: t.ID, Index: index, Replicas: p.Replicas}})
 	return m.now().topics[t.Name], nil

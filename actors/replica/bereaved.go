@@ -68,7 +68,7 @@ func encodeGivenUp(state byte, lost []uint64) []byte {
 	return b
 }
 
-var errGivenUp = errors.New("who was given up cannot be read")
+var errGivenUp = errors.New("the stored list of lost replicas is corrupt")
 
 // bereave reads whom an operator has given up, and goes on without them if they are
 // needed.
@@ -110,7 +110,7 @@ func (m *Member) bereave() error {
 			persistence.KV{Key: m.uncleanKey(), Value: []byte{1}})
 		m.submit(w)
 		m.conf.Unclean = true
-		m.conf.Logger.Warn("most members were given up by an operator: those that are left go on", "log", m.conf.Log.Name(), "given up", m.givenUp, "left", left.GetVoters())
+		m.conf.Logger.Warn("an operator declared a majority of replicas lost; continuing with the remaining ones", "log", m.conf.Log.Name(), "lost", m.givenUp, "left", left.GetVoters())
 	}
 	m.conf.AcceptLoss = true
 	return nil

@@ -214,7 +214,7 @@ func (x *Exchange) Receive(from uint64, frame []byte) {
 
 func (x *Exchange) refuse(from uint64, err error) {
 	if n := x.figures.refused.Add(1); n&(n-1) == 0 { // seldom, however many they are
-		x.log.Warn("frame of another node refused", "node", from, "refused", n, "err", err)
+		x.log.Warn("rejected a replication frame from a peer", "node", from, "refused", n, "err", err)
 	}
 }
 

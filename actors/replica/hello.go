@@ -153,7 +153,7 @@ func (m *Member) doubt(why string) {
 	if g.unclean {
 		return
 	}
-	m.conf.Logger.Warn("replica unclean: it takes part in nothing until a leader has brought it up to date", "log", m.conf.Log.Name(), "why", why)
+	m.conf.Logger.Warn("replica unclean: it will not vote or lead until it has caught up with a leader", "log", m.conf.Log.Name(), "why", why)
 	if m.node.BasicStatus().RaftState != raft.StateFollower { // the vote that it needs may be its own, on its way to the disk
 		m.stepDown()
 	}
@@ -400,7 +400,7 @@ func (m *Member) fits(msg *raftpb.Message) bool {
 	if m.failed != nil || msg.GetCommit() <= m.newest {
 		return m.failed == nil
 	}
-	m.doubt(fmt.Sprintf("the leader knows entry %d here, which there is not", msg.GetCommit()))
+	m.doubt(fmt.Sprintf("entry %d was acknowledged to the leader but is missing from the log", msg.GetCommit()))
 	return false
 }
 

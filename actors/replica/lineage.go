@@ -158,7 +158,7 @@ func (x *Exchange) less(id *Identity, by, sequence uint64) {
 		if id.Settled() || x.lineage.aware.Swap(true) {
 			return
 		}
-		x.log.Warn("this node had another data directory once: what it has promised there is to be learned anew", "said", by)
+		x.log.Warn("this node's data directory was replaced; its replicas will not vote until they have caught up", "reported_by", by)
 		x.mu.RLock()
 		defer x.mu.RUnlock()
 		if j := x.members[id.First]; j != nil {
@@ -173,7 +173,7 @@ func (x *Exchange) less(id *Identity, by, sequence uint64) {
 		if id.Outdated != nil {
 			id.Outdated(by, sequence)
 		}
-		x.log.Error("this node's store is an old copy of itself: what it has acknowledged since is to be learned anew", "said", by, "sequence", id.Opened, "was", sequence)
+		x.log.Error("this node's data directory is an old copy; its replicas will not vote until they have caught up", "reported_by", by, "sequence", id.Opened, "was", sequence)
 		x.tell(msgStale, x.self)
 	}
 }

@@ -115,7 +115,7 @@ func (m *Member) lost() {
 		}
 	}
 	m.out.Loss = l
-	m.conf.Logger.Error("elected although too few replicas are clean: what was committed and is not in this log is lost", "log", m.conf.Log.Name(), "certain", l.Commit, "index", l.Index, "term", l.Term, "unclean", l.Unclean)
+	m.conf.Logger.Error("unclean leader election: committed entries that this replica lacks are lost", "log", m.conf.Log.Name(), "certain", l.Commit, "index", l.Index, "term", l.Term, "unclean", l.Unclean)
 }
 
 // agrees says whether what a leader sends begins with what this member has applied. If
@@ -134,7 +134,7 @@ func (m *Member) agrees(msg *raftpb.Message) bool {
 		return true
 	case m.vouches():
 		m.foreign = reign{msg.GetFrom(), msg.GetTerm()}
-		m.conf.Logger.Error("a leader is not listened to: it lacks what this group has committed", "log", m.conf.Log.Name(), "leader", msg.GetFrom(), "term", msg.GetTerm())
+		m.conf.Logger.Error("ignoring a leader whose log lacks committed entries; check whether it runs on an old copy of its data directory", "log", m.conf.Log.Name(), "leader", msg.GetFrom(), "term", msg.GetTerm())
 		return false
 	}
 	m.lead = msg.GetFrom()
@@ -160,7 +160,7 @@ func (m *Member) usurps(msg *raftpb.Message) bool {
 	}
 	if m.rival != claim {
 		m.rival = claim
-		m.conf.Logger.Error("a second leader of one term is not listened to: one of the two runs on an old copy of its data directory",
+		m.conf.Logger.Error("ignoring a second leader in the same term: one of the two runs on an old copy of its data directory",
 			"log", m.conf.Log.Name(), "term", m.term, "first", m.lead, "second", claim.leader)
 	}
 	return true
@@ -230,7 +230,7 @@ func (m *Member) pass() error {
 		return nil
 	}
 	if err := m.propose(batches); err != nil {
-		return fmt.Errorf("%s: go on behind a loss: %w", m.conf.Log.Name(), err)
+		return fmt.Errorf("%s: skip lost offsets: %w", m.conf.Log.Name(), err)
 	}
 	m.begun += uint64(len(batches))
 	m.marked = max(m.marked, m.begun)

@@ -29,9 +29,9 @@ var (
 	// ErrElsewhere says that the leader's log is another one in what this member has
 	// applied: a loss took that from the others. The log has to begin anew, and with it
 	// who the members are.
-	ErrElsewhere = errors.New("what was applied is not what the leader has")
+	ErrElsewhere = errors.New("applied entries diverge from the leader's log")
 	// ErrBusy answers proposals that would make too much wait for its commit.
-	ErrBusy = errors.New("too much waits for the other members already")
+	ErrBusy = errors.New("too many uncommitted bytes: followers are not keeping up")
 )
 
 // Config is what a member is made of.
@@ -197,10 +197,10 @@ func Open(c Config) (*Member, error) {
 	m := &Member{conf: c, state: state}
 	m.chance()
 	if err := m.loadConfIndex(); err != nil {
-		return nil, fmt.Errorf("member of %s: %w", c.Log.Name(), err)
+		return nil, fmt.Errorf("replica of %s: %w", c.Log.Name(), err)
 	}
 	if err := m.bereave(); err != nil {
-		return nil, fmt.Errorf("member of %s: %w", c.Log.Name(), err)
+		return nil, fmt.Errorf("replica of %s: %w", c.Log.Name(), err)
 	}
 	m.alone = m.state.Alone()
 	hard, _, _ := state.InitialState()
@@ -212,11 +212,11 @@ func Open(c Config) (*Member, error) {
 	}
 	applied := max(min(c.Applied, state.Commit()), first-1)
 	if c.Applied == All && state.Commit() < last && m.alone {
-		return nil, fmt.Errorf("member of %s: the log ends at %d and is committed to %d", c.Log.Name(), last, state.Commit())
+		return nil, fmt.Errorf("replica of %s: the log ends at %d and is committed to %d", c.Log.Name(), last, state.Commit())
 	}
 	m.applied, m.newest, m.begunTerm = applied, last, c.Log.LastEntry().Term
 	if err := m.greet(); err != nil {
-		return nil, fmt.Errorf("member of %s: %w", c.Log.Name(), err)
+		return nil, fmt.Errorf("replica of %s: %w", c.Log.Name(), err)
 	}
 	if m.alone && !c.machine && !m.greeting.unclean && len(m.givenUp) == 0 {
 		if ok, err := m.begin(applied); ok || err != nil {
@@ -246,7 +246,7 @@ func (m *Member) build(storage raft.Storage, applied uint64) (err error) {
 		Logger: logger{m.conf.Logger.With("log", m.conf.Log.Name())},
 	})
 	if err != nil {
-		return fmt.Errorf("member of %s: %w", m.conf.Log.Name(), err)
+		return fmt.Errorf("replica of %s: %w", m.conf.Log.Name(), err)
 	}
 	return nil
 }
@@ -368,7 +368,7 @@ func (m *Member) Step(msg *raftpb.Message) {
 	case msgReachable:
 		m.reachable(msg.GetFrom())
 	case msgStale:
-		m.doubt("the store is an old copy of itself")
+		m.doubt("the data directory is an old copy")
 	case msgHello:
 		m.meet(msg)
 	case msgWelcome:

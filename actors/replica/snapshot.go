@@ -52,7 +52,7 @@ func (s storage) Snapshot() (*raftpb.Snapshot, error) {
 	return out, nil
 }
 
-var errSnapshot = errors.New("not a snapshot of this version")
+var errSnapshot = errors.New("unsupported snapshot version")
 
 // install makes a write of a leader's snapshot, and gives it to the owner.
 func (m *Member) install(s *raftpb.Snapshot) error {

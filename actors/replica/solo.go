@@ -53,7 +53,7 @@ func (m *Member) begin(applied uint64) (bool, error) {
 	if applied < last {
 		entries, err := m.state.Entries(applied+1, last+1, All)
 		if err != nil {
-			return false, fmt.Errorf("member of %s: %w", m.conf.Log.Name(), err)
+			return false, fmt.Errorf("replica of %s: %w", m.conf.Log.Name(), err)
 		}
 		for _, e := range entries {
 			if e.GetType() != raftpb.EntryNormal {
@@ -187,7 +187,7 @@ func (s *solo) hand(m *Member) error {
 	}
 	for _, c := range s.changes {
 		if err := m.ProposeMembers(c); err != nil {
-			return fmt.Errorf("change the members of %s: %w", m.conf.Log.Name(), err)
+			return fmt.Errorf("change the replicas of %s: %w", m.conf.Log.Name(), err)
 		}
 	}
 	if len(s.queue) > 0 {
@@ -219,7 +219,7 @@ func (r retold) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 // elect makes the only member the leader.
 func (m *Member) elect() error {
 	if err := m.node.Campaign(); err != nil {
-		return fmt.Errorf("member of %s: %w", m.conf.Log.Name(), err)
+		return fmt.Errorf("replica of %s: %w", m.conf.Log.Name(), err)
 	}
 	return m.ready()
 }

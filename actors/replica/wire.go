@@ -57,7 +57,7 @@ func laneOf(m *raftpb.Message) Lane {
 	return Control
 }
 
-var errFrame = errors.New("not a frame of this format")
+var errFrame = errors.New("invalid replication frame")
 
 const (
 	frameVersion = 2
@@ -241,7 +241,7 @@ func readMessage(from, self uint64, b []byte) (g Group, m *raftpb.Message, rest 
 	case term && l.term == 0:
 		return g, nil, nil, fmt.Errorf("%w: a message of kind %d without a term", errFrame, l.kind)
 	case !follows(m):
-		return g, nil, nil, fmt.Errorf("%w: entries that do not follow each other", errFrame)
+		return g, nil, nil, fmt.Errorf("%w: entries are not consecutive", errFrame)
 	}
 	return g, m, rest, nil
 }

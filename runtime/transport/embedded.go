@@ -96,7 +96,7 @@ func (o *Options) serverOptions() (*server.Options, error) {
 	}
 	n, err := strconv.ParseUint(port, 10, 16)
 	if err != nil {
-		return nil, fmt.Errorf("listen on %s: port %q is no number up to 65535", o.Listen, port)
+		return nil, fmt.Errorf("listen on %s: port %q is not a number from 0 to 65535", o.Listen, port)
 	}
 	cluster := server.ClusterOpts{
 		Name: "sluice", Host: host, Port: int(n), Advertise: o.Advertise, PoolSize: 1, NoAdvertise: true,
@@ -117,7 +117,7 @@ func (o *Options) serverOptions() (*server.Options, error) {
 	for _, text := range o.Routes {
 		route, err := url.Parse(text)
 		if err == nil && !slices.Contains([]string{"nats", "nats-route", "tls"}, route.Scheme) {
-			err = errors.New("nats://HOST:PORT is wanted")
+			err = errors.New("want nats://HOST:PORT")
 		}
 		if err != nil {
 			return nil, fmt.Errorf("route %q: %w", text, err)

@@ -29,7 +29,7 @@ const (
 // idMax bounds an actor's id on the wire.
 const idMax = 1024
 
-var errEnvelope = errors.New("not a message of sluice")
+var errEnvelope = errors.New("not a sluice message")
 
 // appendHead writes all of e but its body.
 func (e *envelope) appendHead(b []byte) []byte {

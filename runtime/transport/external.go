@@ -242,7 +242,7 @@ func (l *link) options(t *Transport, lane Lane) []nats.Option {
 		nats.ReconnectErrHandler(func(_ *nats.Conn, err error) { l.down[lane].Store(&err) }),
 		nats.ReconnectHandler(func(c *nats.Conn) {
 			l.down[lane].Store(nil)
-			t.log.Info("NATS is back", "lane", lane, "url", redacted(c.ConnectedUrl()))
+			t.log.Info("reconnected to NATS", "lane", lane, "url", redacted(c.ConnectedUrl()))
 		}),
 		nats.ClosedHandler(func(c *nats.Conn) {
 			err := c.LastError()

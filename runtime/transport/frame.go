@@ -85,8 +85,8 @@ func (t *trailer) append(b []byte) []byte {
 }
 
 var (
-	errMalformed = errors.New("not a frame of sluice")
-	errNewer     = errors.New("a newer format")
+	errMalformed = errors.New("not a sluice frame")
+	errNewer     = errors.New("unsupported newer frame format")
 )
 
 // split takes a frame apart. Of a frame in a newer format nothing is known but

@@ -23,16 +23,16 @@ func (t *Transport) twin(r trailer, g greeting) {
 	earlier := r.incarnation < t.o.Incarnation
 	switch {
 	case earlier && g.store != t.o.Store:
-		t.refuse(SameNumber, r.from, "name", g.name, "err", "another process runs as this node, with another data directory")
+		t.refuse(SameNumber, r.from, "name", g.name, "err", "another process has this node id and a different data directory")
 		if t.twins.Add(1) == twinsMost && t.o.Taken != nil {
-			go t.o.Taken(fmt.Errorf("node %d runs already as %s, with another data directory: give this one a number of its own in --node, or stop the other first", r.from, g.name))
+			go t.o.Taken(fmt.Errorf("node %d is already running as %s with a different data directory: choose another number in --node, or stop the other process first", r.from, g.name))
 		}
 	case earlier:
 		t.refuse(OldIncarnation, r.from, "name", g.name, "err", "an earlier process still runs as this node")
 	case g.store != t.o.Store:
-		t.refuse(SameNumber, r.from, "name", g.name, "err", "another process was started as this node, with another data directory; it is refused")
+		t.refuse(SameNumber, r.from, "name", g.name, "err", "refusing a newer process with this node id and a different data directory")
 	default:
-		t.refuse(OldIncarnation, r.from, "name", g.name, "err", "another process runs as this node since later; the others take this one no more")
+		t.refuse(OldIncarnation, r.from, "name", g.name, "err", "a newer process has this node id, so peers ignore this one; stop it")
 	}
 }
 
@@ -43,9 +43,9 @@ func (t *Transport) expelled(r trailer, g greeting) bool {
 	}) {
 		return false
 	}
-	t.refuse(GivenUp, r.from, "name", g.name, "err", "it says that this node was given up")
+	t.refuse(GivenUp, r.from, "name", g.name, "err", "the peer reports that this node was declared lost by cluster recover")
 	if t.o.Taken != nil {
-		go t.o.Taken(fmt.Errorf("the cluster goes on without this node's data directory since it was given up in a recovery, as %s says: what is in the directory takes part no more; start the node with an empty one", g.name))
+		go t.o.Taken(fmt.Errorf("this node's data directory was declared lost by sluice cluster recover (reported by %s) and cannot rejoin; start the node with an empty one", g.name))
 	}
 	return true
 }
@@ -70,12 +70,12 @@ func (t *Transport) proven(r trailer, g greeting) bool {
 	if hmac.Equal(want, g.code) {
 		return true
 	}
-	why := "it has another --cluster-key"
+	why := "the peer has another --cluster-key"
 	switch {
 	case len(want) == 0:
-		why = "it has a --cluster-key, and this node has none"
+		why = "the peer has a --cluster-key, and this node has none"
 	case len(g.code) == 0:
-		why = "it has no --cluster-key"
+		why = "the peer has no --cluster-key"
 	}
 	t.refuse(WrongKey, r.from, "name", g.name, "err", why)
 	return false

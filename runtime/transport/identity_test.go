@@ -20,7 +20,7 @@ func TestANumberBelongsToTheNodeThatHasIt(t *testing.T) {
 		first := a.see(t, 2, true)
 		b.see(t, 1, true)
 		second := join(t, w, 2, with("second", taken))
-		if err := want(t, taken, "the second to end"); !strings.Contains(err.Error(), "another data directory") {
+		if err := want(t, taken, "the second to end"); !strings.Contains(err.Error(), "a different data directory") {
 			t.Errorf("it ends with %v", err)
 		}
 		if p := a.Peers()[0]; p != first {

@@ -168,7 +168,7 @@ func (l *lines) take(conn net.Conn) {
 		secure = tls.Server(conn, l.t.o.TLS.Clone())
 	}
 	if err := l.answer(secure); err != nil {
-		l.t.refuse(WrongKey, 0, "from address", conn.RemoteAddr(), "err", err)
+		l.t.refuse(WrongKey, 0, "address", conn.RemoteAddr(), "err", err)
 		return
 	}
 	_ = conn.SetDeadline(time.Time{})
@@ -180,7 +180,7 @@ func (l *lines) take(conn net.Conn) {
 		}
 		n := binary.LittleEndian.Uint32(head[:])
 		if n < trailerBytes || n > frameMax+trailerBytes {
-			l.t.refuse(Malformed, 0, "from address", conn.RemoteAddr(), "bytes", n)
+			l.t.refuse(Malformed, 0, "address", conn.RemoteAddr(), "bytes", n)
 			return
 		}
 		frame := make([]byte, n)

@@ -135,7 +135,7 @@ func (t *Transport) strange(err error) {
 	if errors.Is(err, errNewer) {
 		reason = NewerFormat
 	}
-	t.refuse(reason, 0, "err", err, "this node's", version)
+	t.refuse(reason, 0, "err", err, "supported_version", version)
 }
 
 // refuse counts a refusal, and logs it unless it just did.

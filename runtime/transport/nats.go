@@ -50,12 +50,12 @@ func Start(o Options) (*Transport, error) {
 		o.Subject = "sluice"
 	}
 	if strings.ContainsAny(o.Subject, " \t\r\n.*>") {
-		return nil, fmt.Errorf("transport: subject %q: one word without dots and wildcards", o.Subject)
+		return nil, fmt.Errorf("transport: subject %q must be one word without dots or wildcards", o.Subject)
 	}
 	return start(o, func(o Options, t *Transport, arrive arrival) (carrier, error) {
 		switch {
 		case o.URL != "" && o.Listen != "":
-			return nil, errors.New("either NATS servers are given or one of this node's own listens, not both")
+			return nil, errors.New("set either an external NATS URL or a listen address for the embedded server, not both")
 		case o.URL != "":
 			return dial(o, t, arrive)
 		case o.Listen != "":
@@ -107,7 +107,7 @@ func (w *wired) connect(o Options, t *Transport, arrive arrival, url string, mor
 					t.trouble(l, err)
 				}
 			}),
-			nats.ReconnectHandler(func(c *nats.Conn) { t.log.Info("NATS is back", "lane", l, "url", c.ConnectedUrlRedacted()) }),
+			nats.ReconnectHandler(func(c *nats.Conn) { t.log.Info("reconnected to NATS", "lane", l, "url", c.ConnectedUrlRedacted()) }),
 			nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) { t.trouble(l, err) }),
 		}, more(l)...)
 		c, err := nats.Connect(url, options...)

@@ -247,7 +247,7 @@ func TestATransportThatCannotStartSaysWhy(t *testing.T) {
 	}{
 		"a port in use":   {func(o *transport.Options) { o.Listen = taken.Addr().String() }, "address already in use"},
 		"no port":         {func(o *transport.Options) { o.Listen = "127.0.0.1" }, "missing port"},
-		"a port too high": {func(o *transport.Options) { o.Listen = "127.0.0.1:70000" }, "no number up to 65535"},
+		"a port too high": {func(o *transport.Options) { o.Listen = "127.0.0.1:70000" }, "not a number from 0 to 65535"},
 		"a strange route": {func(o *transport.Options) { o.Listen, o.Routes = "127.0.0.1:0", []string{"http://h:1"} }, "nats://HOST:PORT"},
 		"both":            {func(o *transport.Options) { o.Listen, o.URL = "127.0.0.1:0", "nats://127.0.0.1:1" }, "not both"},
 		"a wild subject":  {func(o *transport.Options) { o.Subject = "a.>" }, "one word"},

@@ -96,9 +96,9 @@ func (t *Transport) window() uint64 {
 }
 
 // errFull says that too much is on its way to a node.
-var errFull = errors.New("too much is on its way to the node")
+var errFull = errors.New("the send window to the peer is full")
 
-var errTooLarge = errors.New("too large to be sent")
+var errTooLarge = errors.New("message exceeds the 32 MiB frame limit")
 
 func (t *Transport) now() int64 { return int64(time.Since(t.started)) + 1 }
 

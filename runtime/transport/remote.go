@@ -160,7 +160,7 @@ func (t *Transport) systemMessage(p *peer, process actor.Process, here bool, to 
 			process.Stop(to)
 		}
 	default:
-		t.refuse(UnknownMessage, p.node, "err", "a user's message marked as the system's")
+		t.refuse(UnknownMessage, p.node, "err", "a user message is marked as a system message")
 	}
 }
 

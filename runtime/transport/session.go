@@ -58,7 +58,7 @@ func (t *Transport) learn() {
 // forgive gives the others time to be heard when this node itself stood still,
 // as after SIGSTOP: their silence was its own.
 func (t *Transport) forgive(stood time.Duration) {
-	t.log.Warn("the node stood still", "for", stood.Round(time.Millisecond))
+	t.log.Warn("this process was paused or starved of CPU; extending peer timeouts", "for", stood.Round(time.Millisecond))
 	for _, p := range *t.peers.Load() {
 		if last := p.last.Load(); last != 0 {
 			p.last.CompareAndSwap(last, max(last, t.now()-int64(silence-2*beat)))
@@ -70,7 +70,7 @@ func (t *Transport) forgive(stood time.Duration) {
 func (t *Transport) expire() {
 	for _, p := range *t.peers.Load() {
 		if last := p.last.Load(); last != 0 && t.now()-last >= int64(silence) {
-			t.lose(p, "not heard")
+			t.lose(p, "no heartbeat for 1s")
 		}
 	}
 }
@@ -133,7 +133,7 @@ func (t *Transport) hello(r trailer, b []byte) {
 	}
 	if own := *t.clusterID.Load(); own != "" && g.cluster != "" && own != g.cluster {
 		t.foreigners.heard(r.from, g)
-		t.refuse(OtherCluster, r.from, "name", g.name, "its cluster", g.cluster, "this cluster", own)
+		t.refuse(OtherCluster, r.from, "name", g.name, "peer_cluster", g.cluster, "cluster", own)
 		return
 	}
 	if r.from == t.o.Node {
@@ -148,7 +148,7 @@ func (t *Transport) hello(r trailer, b []byte) {
 	}
 	if givenUp {
 		t.outcasts[r.from] = r.incarnation
-		t.refuse(GivenUp, r.from, "name", g.name, "err", "it was given up with this data directory: it needs an empty one to take part again")
+		t.refuse(GivenUp, r.from, "name", g.name, "err", "the peer's data directory was declared lost by cluster recover; it needs an empty one to rejoin")
 		return
 	}
 	delete(t.outcasts, r.from)
@@ -157,20 +157,20 @@ func (t *Transport) hello(r trailer, b []byte) {
 	case p == nil:
 		p = t.meet(r.from, r.incarnation, g.name, g.store)
 	case r.incarnation != p.incarnation && g.store != p.store && p.last.Load() != 0:
-		t.refuse(SameNumber, r.from, "name", g.name, "err", "node "+p.name+" runs already with this number, and another data directory")
+		t.refuse(SameNumber, r.from, "name", g.name, "err", "node "+p.name+" is already running with this id and a different data directory")
 		return
 	case r.incarnation < p.incarnation:
 		t.refuse(OldIncarnation, r.from, "name", g.name, "incarnation", r.incarnation, "newer", p.incarnation)
 		return
 	case r.incarnation > p.incarnation:
-		t.lose(p, "started anew")
+		t.lose(p, "peer restarted")
 		p = t.meet(r.from, r.incarnation, g.name, g.store)
 	case r.position <= p.hello:
 		return // overtaken, or twice
 	}
 	p.hello, p.invitation = r.position, g.lines
 	if g.leaving {
-		t.lose(p, "it leaves")
+		t.lose(p, "peer is shutting down")
 		return
 	}
 	if p.last.Swap(t.now()) == 0 {
@@ -183,7 +183,7 @@ func (t *Transport) hello(r trailer, b []byte) {
 		}
 	}
 	if p.up.Load() {
-		t.lose(p, "it does not hear this node")
+		t.lose(p, "peer receives no heartbeats from this node")
 	}
 }
 
@@ -196,7 +196,7 @@ func (t *Transport) agree(p *peer, h heard) {
 	}
 	if h.session > theirs {
 		if p.up.Load() { // they ended the session
-			t.lose(p, "it has lost this node")
+			t.lose(p, "peer ended the session")
 			if p = (*t.peers.Load())[p.node]; p == nil {
 				return
 			}

@@ -140,7 +140,7 @@ type parcel struct {
 // start runs a transport over what open opens.
 func start(o Options, open func(o Options, t *Transport, arrive arrival) (carrier, error)) (*Transport, error) {
 	if o.Node < 1 {
-		return nil, fmt.Errorf("transport: node %d: a node's number is 1 or more", o.Node)
+		return nil, fmt.Errorf("transport: node id %d must be 1 or more", o.Node)
 	}
 	if o.System == nil {
 		return nil, errors.New("transport: no actor system")
@@ -204,10 +204,10 @@ func (t *Transport) write(lane Lane) {
 			if err != nil {
 				t.figures.unsent[lane].Add(1)
 				if !failing {
-					t.log.Warn("frames are not sent", "lane", lane, "err", err)
+					t.log.Warn("cannot publish to NATS; dropping frames", "lane", lane, "err", err)
 				}
 			} else if failing {
-				t.log.Info("frames are sent again", "lane", lane)
+				t.log.Info("publishing to NATS again", "lane", lane)
 			}
 			failing = err != nil
 			switch {
@@ -339,7 +339,7 @@ func (t *Transport) end() {
 	}
 	t.closed = true
 	for _, p := range *t.peers.Load() {
-		t.lose(p, "this node stops")
+		t.lose(p, "this node is shutting down")
 	}
 	t.mu.Unlock()
 	close(t.done)

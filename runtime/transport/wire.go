@@ -149,14 +149,14 @@ func (c *codecs) seal(b []byte, to, from string, system bool, msg any) ([]byte, 
 	e := envelope{to: to, from: from, system: system}
 	t := reflect.TypeOf(msg)
 	if t == nil {
-		return b, fmt.Errorf("a message of type %T does not cross nodes: it has no number", msg)
+		return b, fmt.Errorf("message type %T has no wire number and cannot be sent to another node", msg)
 	}
 	if e.pointer = t.Kind() == reflect.Pointer; e.pointer {
 		t = t.Elem()
 	}
 	m := c.byType[t]
 	if m == nil {
-		return b, fmt.Errorf("a message of type %T does not cross nodes: it has no number", msg)
+		return b, fmt.Errorf("message type %T has no wire number and cannot be sent to another node", msg)
 	}
 	e.number = m.number
 	return m.append(e.appendHead(b), msg)
@@ -170,7 +170,7 @@ func (c *codecs) open(b []byte) (envelope, any, error) {
 	}
 	m := c.byNumber[e.number]
 	if m == nil {
-		return e, nil, fmt.Errorf("message %d is not known here", e.number)
+		return e, nil, fmt.Errorf("unknown message number %d; the peer may run a newer version", e.number)
 	}
 	msg, err := m.read(e.body, e.pointer)
 	if err != nil {
