@@ -59,9 +59,18 @@ func TestARollingUpgradeFromTheReleaseLosesNothing(t *testing.T) {
 		m.stop()
 		tr.heals()
 		m.wrap = nil
+		if stage == 1 {
+			m.args = append(m.args, "--cluster-lines", "any")
+		}
 		m.start()
 		<-done
 		c.awaitInSync("orders", 6, 3)
+		// The release connects directly by default, and so only to a node that opts in.
+		if stage == 1 {
+			until(t, "the old and the new node are connected directly", func() bool { return m.directPeers() == 1 })
+		} else {
+			m.listensOn(m.kafka, m.http, m.listen)
+		}
 
 		// Every node, old or new, must apply what the new one decides or forwards.
 		m.do("topic", "alter", topic, "--config", "retention.ms=86400000")
