@@ -371,7 +371,7 @@ func TestTheFounderOfTwoNodesUndoesNothingWithAnOldCopy(t *testing.T) {
 				r, err := c.Nodes[1].Partition(id)
 				return err == nil && texts(r) == want
 			})
-			for n, say := range map[int32]string{1: "its data directory is an old copy", 2: "sluice health says at n1"} {
+			for n, say := range map[int32]string{1: "its data directory is an old copy", 2: "run sluice health on n1"} {
 				eventually(t, fmt.Sprintf("node %d says of the metadata: %s", n, say), func() bool { return strings.Contains(c.Nodes[n].Obstacle(), say) })
 			}
 		})
