@@ -63,6 +63,7 @@ type Status struct {
 	Draining  bool              `json:"draining"`
 	Waiting   string            `json:"waiting,omitempty"`   // what its start waits for
 	Fenced    string            `json:"fenced,omitempty"`    // why the cluster does not count on it
+	Failed    string            `json:"failed,omitempty"`    // which of the broker's own actors is no longer restarted
 	Insecure  bool              `json:"insecure"`            // started with --insecure-public
 	Addresses map[string]string `json:"addresses,omitempty"` // filled by the server
 	Store     StoreStatus       `json:"store"`
@@ -263,6 +264,9 @@ func (s Status) Reasons() []Reason {
 	}
 	if s.Fenced != "" && !s.Draining {
 		out = append(out, Reason{Part: "node", State: agent.Backoff, Reason: s.Fenced, Blocks: true})
+	}
+	if s.Failed != "" {
+		out = append(out, Reason{Part: "broker", State: agent.Failed, Reason: s.Failed, Blocks: true})
 	}
 	if !s.Store.Writable {
 		out = append(out, Reason{Part: "store", State: agent.Failed, Reason: s.Store.Reason, Blocks: true})

@@ -318,7 +318,7 @@ func (n *Node) Status() admin.Status {
 		n.opt.Log.Warn("the store's sizes are not known", "err", err)
 	}
 	s.Store.FreeBytes, s.Store.Badger = figures.Free, admin.Badger(figures.Badger)
-	s.Waiting, s.Fenced = n.waitsFor(), n.fencedOff()
+	s.Waiting, s.Fenced, s.Failed = n.waitsFor(), n.fencedOff(), n.failedBrokerActor()
 	s.Kafka = n.kafkaStatus()
 	return s
 }
