@@ -5,6 +5,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -136,6 +138,9 @@ func TestKillingTheActorsOfInProcessClientsLosesAndRepeatsNothing(t *testing.T) 
 	long(t)
 	t.Parallel()
 	r := newRelay(t, workDir(t), freeAddr(t))
+	// As in Flume, a Kafka channel's producer is not idempotent by default.
+	conf := strings.ReplaceAll(relayConf, "ADDR", r.addr) + "a.channels.c.kafka.producer.enable.idempotence = true\n"
+	r.must(os.WriteFile(filepath.Join(r.dir, "relay.conf"), []byte(conf), 0o600))
 	r.startAgent("--kafka", r.addr, "--auto-create-topics=false", "--allow-chaos")
 	r.create(2, "in", "mid", "out")
 	r.awaitReady()
@@ -143,7 +148,7 @@ func TestKillingTheActorsOfInProcessClientsLosesAndRepeatsNothing(t *testing.T) 
 
 	kills := map[string]int{}
 	all := []string{"consumer agent/a/source/r", "producer agent/a/channel/c", "consumer agent/a/channel/c", "producer agent/a/sink/k"}
-	until(t, fmt.Sprint("each of these is killed five times: ", all), func() bool {
+	until(t, fmt.Sprint("each of these is killed ten times: ", all), func() bool {
 		r.send(int32(r.sent/200%2), 200)
 		_, tree, _ := strings.Cut(r.agent.get("/api/v1/actors"), "\n")
 		for _, topic := range []string{"in", "mid", "out"} {
@@ -153,7 +158,7 @@ func TestKillingTheActorsOfInProcessClientsLosesAndRepeatsNothing(t *testing.T) 
 				}
 			}
 		}
-		return !slices.ContainsFunc(all, func(who string) bool { return kills[who] < 5 })
+		return !slices.ContainsFunc(all, func(who string) bool { return kills[who] < 10 })
 	})
 	for partition := range int32(2) { // these follow any duplicate on their way
 		r.arrive("after the kills", r.send(partition, 1))
