@@ -272,7 +272,7 @@ func (w *Want) check() (*Diverging, error) {
 
 // ErrOffsetNotAvailable says that a replica which follows does not know yet
 // whether there is a record at an offset.
-var ErrOffsetNotAvailable = errors.New("the replica has not come so far yet")
+var ErrOffsetNotAvailable = errors.New("offset is not yet available on this follower")
 
 // following says why a replica that follows cannot be read now. The records that
 // a reader has are committed, so no log goes another way.

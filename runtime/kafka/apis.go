@@ -143,7 +143,7 @@ func flexibleFrom(key, max int16) int16 {
 // served has no answer that clients would understand, except of ApiVersions.
 func (a apis) find(h header) (*api, int16, error) {
 	if h.key < 0 || int(h.key) >= len(a) || a[h.key] == nil {
-		return nil, 0, badFrame("key %d is not served", h.key)
+		return nil, 0, badFrame("unsupported API key %d", h.key)
 	}
 	row := a[h.key]
 	switch {
@@ -152,7 +152,7 @@ func (a apis) find(h header) (*api, int16, error) {
 	case h.key == apiVersionsKey:
 		return row, 0, nil
 	}
-	return nil, 0, badFrame("%s v%d is not served, only %d to %d", row.name, h.version, row.min, row.max)
+	return nil, 0, badFrame("%s v%d is not supported, only v%d to v%d", row.name, h.version, row.min, row.max)
 }
 
 // String is for the log.

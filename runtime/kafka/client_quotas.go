@@ -38,15 +38,15 @@ func checkComponents(list []kmsg.DescribeClientQuotasRequestComponent) error {
 	for _, c := range list {
 		switch {
 		case c.EntityType == "":
-			return &controller.Refusal{Code: kerr.InvalidRequest, Why: "a component without a type"}
+			return &controller.Refusal{Code: kerr.InvalidRequest, Why: "a quota filter component has no entity type"}
 		case c.EntityType != "user" && c.EntityType != "client-id" && c.EntityType != "ip":
-			return &controller.Refusal{Code: kerr.UnsupportedVersion, Why: "quotas are for user, client-id and ip"}
+			return &controller.Refusal{Code: kerr.UnsupportedVersion, Why: "unknown entity type: use user, client-id or ip"}
 		case seen[c.EntityType]:
-			return &controller.Refusal{Code: kerr.InvalidRequest, Why: "two components of the type " + c.EntityType}
+			return &controller.Refusal{Code: kerr.InvalidRequest, Why: "duplicate quota filter component for entity type " + c.EntityType}
 		case c.MatchType < 0 || c.MatchType > 2:
-			return &controller.Refusal{Code: kerr.InvalidRequest, Why: "a component matches exactly (0), the default (1) or any (2)"}
+			return &controller.Refusal{Code: kerr.InvalidRequest, Why: "unknown match type: use 0 (exact), 1 (default) or 2 (any)"}
 		case c.MatchType == 0 && c.Match == nil:
-			return &controller.Refusal{Code: kerr.InvalidRequest, Why: "a component that matches exactly needs a name"}
+			return &controller.Refusal{Code: kerr.InvalidRequest, Why: "an exact match needs an entity name"}
 		}
 		seen[c.EntityType] = true
 	}

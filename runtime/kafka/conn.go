@@ -66,7 +66,7 @@ func (c *conn) read() {
 	c.fail(err)
 }
 
-var errDrained = errors.New("the server stops")
+var errDrained = errors.New("server is shutting down")
 
 func (c *conn) requests() error {
 	for {
@@ -100,7 +100,7 @@ func (c *conn) guard(r *request, fn func()) {
 	defer func() {
 		if p := recover(); p != nil {
 			c.server.panics.Add(1)
-			r.log().Error("a request made its handler panic", "panic", p, "stack", string(debug.Stack()))
+			r.log().Error("request handler panicked; closing the connection", "panic", p, "stack", string(debug.Stack()))
 			c.fail(fmt.Errorf("%s v%d: panic: %v", r.api.name, r.version, p))
 			c.abandon(r)
 		}
@@ -164,7 +164,7 @@ func (c *conn) next() (*request, error) {
 		return nil, badFrame("%s of %d bytes, socket.request.max.bytes is %d", a.name, left+prefixSize, s.socket.requestMax)
 	}
 	if left > a.maxBytes {
-		return nil, badFrame("%s of %d bytes, at most %d are taken", a.name, left, a.maxBytes)
+		return nil, badFrame("%s of %d bytes exceeds the limit of %d", a.name, left, a.maxBytes)
 	}
 	if a.pooled && left > largeFrame {
 		c.awaitLarge()

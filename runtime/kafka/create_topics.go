@@ -85,7 +85,7 @@ func newTopic(q *kmsg.CreateTopicsRequestTopic) (controller.NewTopic, error) {
 		}
 		if _, twice := t.Replicas[a.Partition]; twice {
 			t.Name = "" // no topic has this name
-			return t, &controller.Refusal{Code: kerr.InvalidReplicaAssignment, Why: "replicas of a partition are given twice"}
+			return t, &controller.Refusal{Code: kerr.InvalidReplicaAssignment, Why: "duplicate partition in the replica assignment"}
 		}
 		t.Replicas[a.Partition] = a.Replicas
 	}

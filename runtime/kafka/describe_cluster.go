@@ -19,7 +19,7 @@ func (s *Server) describeCluster(r *request) {
 			err = kerr.MismatchedEndpointType
 		}
 		resp.EndpointType, resp.ControllerID = req.EndpointType, -1
-		resp.ErrorCode, resp.ErrorMessage = err.Code, kmsg.StringPtr("this endpoint is one of brokers")
+		resp.ErrorCode, resp.ErrorMessage = err.Code, kmsg.StringPtr("unsupported endpoint type: this is a broker endpoint")
 		r.answer(resp)
 		return
 	}

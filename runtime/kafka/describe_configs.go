@@ -56,11 +56,11 @@ func (s *Server) describable(image *controller.Image, q *kmsg.DescribeConfigsReq
 		return nil
 	case kmsg.ConfigResourceTypeGroupConfig:
 		if q.ResourceName == "" {
-			return &controller.Refusal{Code: kerr.InvalidRequest, Why: "a group without a name"}
+			return &controller.Refusal{Code: kerr.InvalidRequest, Why: "group name must not be empty"}
 		}
 		return nil
 	}
-	return &controller.Refusal{Code: kerr.InvalidRequest, Why: fmt.Sprintf("resources of type %d have no configs here", q.ResourceType)}
+	return &controller.Refusal{Code: kerr.InvalidRequest, Why: fmt.Sprintf("unsupported config resource type %d", q.ResourceType)}
 }
 
 func (s *Server) configsOf(image *controller.Image, q *kmsg.DescribeConfigsRequestResource, req *kmsg.DescribeConfigsRequest) []kmsg.DescribeConfigsResponseResourceConfig {
@@ -107,7 +107,7 @@ func (s *Server) withListenerConfigs(table configs.Table, image *controller.Imag
 
 // generations is shown of topics that were scaled in order, and cannot be set.
 var generations = configs.Config{Name: "scale.generations", Type: configs.String, ReadOnly: true,
-	Doc: "The numbers of partitions that the topic has had, each with the offsets from which on nobody sends by it: -1 is not yet, 0 that nothing below is left."}
+	Doc: "The topic's past partition counts, each with the offsets at which producers stopped using it: -1 if they have not yet, 0 if no earlier records remain."}
 
 // settings are the configs that the node was started with, and what follows from the
 // cluster where it was not told.

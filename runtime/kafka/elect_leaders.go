@@ -95,11 +95,11 @@ func (s *Server) election(ctx context.Context, image *controller.Image, t *contr
 	first := p.Replicas[0]
 	switch {
 	case is.leader == first, is.leader >= 0 && kind == 1:
-		return &controller.Refusal{Code: kerr.ElectionNotNeeded, Why: "the leader is the one it should be"}
+		return &controller.Refusal{Code: kerr.ElectionNotNeeded, Why: "election not needed: the partition already has the requested leader"}
 	case kind == 1:
-		return &controller.Refusal{Code: kerr.EligibleLeadersNotAvailable, Why: "no replica that has every acknowledged record is there"}
+		return &controller.Refusal{Code: kerr.EligibleLeadersNotAvailable, Why: "no replica with all acknowledged records is available"}
 	case is.leader < 0 || !slices.Contains(is.inSync, first) || slices.Contains(is.offline, first):
-		return &controller.Refusal{Code: kerr.PreferredLeaderNotAvailable, Why: "the first replica is not there yet"}
+		return &controller.Refusal{Code: kerr.PreferredLeaderNotAvailable, Why: "the preferred replica is not available"}
 	}
 	if err := s.broker.Elect(ctx, partition.ID{Topic: t.Name, Index: index}, first); err != nil {
 		return &controller.Refusal{Code: kerr.PreferredLeaderNotAvailable, Why: err.Error()}

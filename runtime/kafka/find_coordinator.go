@@ -78,7 +78,7 @@ func (s *Server) coordinator(kind int8, key string) (c kmsg.FindCoordinatorRespo
 		_, err = s.broker.Txn(key)
 	default:
 		c.ErrorCode = kerr.InvalidRequest.Code
-		c.ErrorMessage = kmsg.StringPtr("there is no coordinator of this kind")
+		c.ErrorMessage = kmsg.StringPtr("unsupported coordinator type")
 		return c, false
 	}
 	at := s.broker.Node()

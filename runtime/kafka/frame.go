@@ -44,7 +44,7 @@ func readPrefix(in *bufio.Reader) (h header, left int, err error) {
 	}
 	size := int32(binary.BigEndian.Uint32(b))
 	if size < prefixSize+2 || size > sizeMax {
-		return h, 0, badFrame("a frame of %d bytes", size)
+		return h, 0, badFrame("invalid request size of %d bytes", size)
 	}
 	if b, err = in.Peek(lengthSize + prefixSize); err != nil {
 		return h, 0, unexpected(err)
@@ -101,7 +101,7 @@ func putPlain([]byte)       {}
 // the front of b.
 func clientID(b []byte) (id, rest []byte, err error) {
 	if len(b) < 2 {
-		return nil, nil, badFrame("the client id is cut off")
+		return nil, nil, badFrame("truncated client id")
 	}
 	n := int(int16(binary.BigEndian.Uint16(b)))
 	b = b[2:]
@@ -140,7 +140,7 @@ func skipTags(b []byte) ([]byte, error) {
 func uvarint(b []byte) (uint32, []byte, error) {
 	v, n := binary.Uvarint(b)
 	if n <= 0 || n > 5 || v > 1<<32-1 {
-		return 0, nil, badFrame("a varint that does not end")
+		return 0, nil, badFrame("unterminated varint")
 	}
 	return uint32(v), b[n:], nil
 }

@@ -42,7 +42,7 @@ func (s *Server) initProducerID(r *request) {
 		defer cancel()
 		id, err := s.producerIDs.fetch(ctx, s.broker.Controller().AllocateProducerIDs)
 		if err != nil {
-			r.log().Warn("no producer id", "err", err)
+			r.log().Warn("cannot allocate a producer id", "err", err)
 			err = kerr.CoordinatorLoadInProgress // which is asked again
 		}
 		give(id, err)

@@ -228,7 +228,7 @@ func (r *request) mutates(partitions int, strict int16) error {
 		s.quotas.charge(image, mutationRate, &r.client, float64(partitions), time.Now())
 	} else if !s.quotas.spend(image, mutationRate, &r.client, float64(partitions), time.Now()) {
 		r.owes = true
-		return &controller.Refusal{Code: kerr.ThrottlingQuotaExceeded, Why: "the client has made and deleted more partitions than its quota allows"}
+		return &controller.Refusal{Code: kerr.ThrottlingQuotaExceeded, Why: "partition creations and deletions exceed the controller_mutation_rate quota; retry after the throttle time"}
 	}
 	return nil
 }

@@ -52,7 +52,7 @@ func (s *Server) moveReplicas(ctx context.Context, list []controller.Placement, 
 	for n, p := range list {
 		t, ok := image.Topic(p.Topic)
 		if !factor && ok && p.Replicas != nil && len(p.Replicas) != int(t.ReplicationFactor()) {
-			failed[n] = &controller.Refusal{Code: kerr.InvalidReplicationFactor, Why: "the number of replicas would change, which the request does not allow"}
+			failed[n] = &controller.Refusal{Code: kerr.InvalidReplicationFactor, Why: "the replication factor would change, which the request does not allow"}
 			continue
 		}
 		good, at = append(good, p), append(at, n)

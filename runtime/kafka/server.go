@@ -130,7 +130,7 @@ func (s *Server) Listen(addr string) (net.Addr, error) {
 	}
 	if len(s.listeners) > 0 {
 		l.Close()
-		return nil, errors.New("kafka: the server listens already")
+		return nil, errors.New("kafka: the server is already listening")
 	}
 	s.listeners = append(s.listeners, l)
 	go s.accept(l)
@@ -162,14 +162,14 @@ func (s *Server) accept(l net.Listener) {
 		case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE), errors.Is(err, syscall.ENOBUFS), errors.Is(err, syscall.ENOMEM):
 			wait := retry.Delay(failures)
 			failures++
-			s.log.Warn("no connection can be accepted", "err", err, "again", wait)
+			s.log.Warn("cannot accept connections: out of file descriptors or memory", "err", err, "retry", wait)
 			select {
 			case <-time.After(wait):
 			case <-s.stopping:
 				return
 			}
 		default: // of one connection that ended before it began
-			s.log.Debug("a connection was not accepted", "err", err)
+			s.log.Debug("accept failed", "err", err)
 		}
 	}
 }
@@ -192,7 +192,7 @@ func (s *Server) admit(socket net.Conn, host string) bool {
 		if s.mayComplain(time.Now()) {
 			level = slog.LevelWarn
 		}
-		s.log.Log(context.Background(), level, "a connection was refused", "host", host, "limit", why)
+		s.log.Log(context.Background(), level, "refused a client connection", "host", host, "limit", why)
 		socket.Close()
 		return false
 	}
@@ -222,7 +222,7 @@ func (s *Server) register(c *conn) (why string) {
 	defer s.mu.Unlock()
 	switch {
 	case s.stopped:
-		return "the server stops"
+		return "server is shutting down"
 	case s.o.Inside:
 	case s.bounds.ListenerConnections > 0 && len(s.conns) >= s.bounds.ListenerConnections:
 		return "max.connections of the listener"
@@ -253,10 +253,10 @@ func (s *Server) count(c *conn, reason error) {
 		}
 	case errors.Is(reason, errFrame):
 		s.bad.Add(1)
-		s.log.Info("a client sent what is no request and was cut off", "host", host, "why", reason)
+		s.log.Info("closed a client connection after a malformed or unsupported request", "host", host, "why", reason)
 	default:
 		s.dropped.Add(1)
-		s.log.Info("a connection was cut off", "host", host, "why", reason)
+		s.log.Info("closed a client connection", "host", host, "why", reason)
 	}
 }
 

@@ -28,7 +28,7 @@ const (
 	probeBytes = 4 << 10
 )
 
-var errBlocked = errors.New("the client does not read")
+var errBlocked = errors.New("the client is not reading its response")
 
 // push writes v, and leaves in it what is unwritten. With spillable set it gives
 // up with errBlocked when v's memory is better used elsewhere.

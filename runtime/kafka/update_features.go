@@ -34,7 +34,7 @@ func (s *Server) updateFeatures(r *request) {
 		}
 		levels[i].Down = q.UpgradeType == safeDowngrade || q.UpgradeType == unsafeDowngrade
 		if q.UpgradeType < upgrade || q.UpgradeType > unsafeDowngrade {
-			bad = &controller.Refusal{Code: kerr.InvalidRequest, Why: "an update goes up (1), or down safely (2) or not (3)"}
+			bad = &controller.Refusal{Code: kerr.InvalidRequest, Why: "unknown upgrade type: use 1 (upgrade), 2 (safe downgrade) or 3 (unsafe downgrade)"}
 		}
 	}
 	resp := kmsg.NewPtrUpdateFeaturesResponse()

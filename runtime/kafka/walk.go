@@ -21,7 +21,7 @@ func (w *walker) fail(format string, args ...any) {
 
 func (w *walker) take(n int) []byte {
 	if n < 0 || n > len(w.b) {
-		w.fail("%d bytes are wanted, %d are left", n, len(w.b))
+		w.fail("truncated request: need %d bytes, %d remain", n, len(w.b))
 		return nil
 	}
 	b := w.b[:n:n]
@@ -98,7 +98,7 @@ func (w *walker) array(least int) int {
 		n = int(w.int32())
 	}
 	if n > len(w.b)/least {
-		w.fail("%d elements in %d bytes", n, len(w.b))
+		w.fail("an array of %d elements does not fit in %d bytes", n, len(w.b))
 		return 0
 	}
 	return max(n, 0)
