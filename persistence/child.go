@@ -14,6 +14,9 @@ import (
 // checkVariable tells a process that it is a child which only opens Badger.
 const checkVariable = "SLUICE_STORE_CHECK"
 
+// childBegun is what the child prints before it opens Badger.
+const childBegun = "sluice: checking the store\n"
+
 // childReady says that this executable can serve as that child.
 var childReady atomic.Bool
 
@@ -31,6 +34,7 @@ func MaybeStoreCheck() {
 		io.Copy(io.Discard, os.Stdin)
 		os.Exit(1)
 	}()
+	_, _ = io.WriteString(os.Stdout, childBegun)
 	db, err := openBadger(dir, badgerLog{log: slog.New(slog.NewTextHandler(os.Stderr, nil))})
 	if err == nil {
 		err = db.Close()
@@ -66,9 +70,15 @@ func (dd *dataDir) tryBadger(dir string) error {
 	if dd.lock != nil {
 		c.ExtraFiles = []*os.File{dd.lock}
 	}
-	var says bytes.Buffer
-	c.Stderr = &says
-	if err := c.Run(); err != nil {
+	var out, says bytes.Buffer
+	c.Stdout, c.Stderr = &out, &says
+	err = c.Run()
+	if !strings.Contains(out.String(), childBegun) {
+		// Not the store's fault: an embedder's initialisers may have ended the child.
+		dd.opt.Log.Warn("the child process ended before it checked the store; opening the store in this process", "err", err, "output", firstLines(says.String()))
+		return nil
+	}
+	if err != nil {
 		return fmt.Errorf("%w: %s", err, firstLines(says.String()))
 	}
 	return nil
