@@ -16,6 +16,7 @@ func TestOnlyProbesOfAPublicNodeAreAnsweredUnderAnyDomain(t *testing.T) {
 		{false, "http://BOX.:8484/metrics", http.StatusOK},
 		{false, "http://box.corp.example:8484/metrics", http.StatusForbidden},
 		{true, "http://box.corp.example:8484/metrics", http.StatusOK},
+		{true, "http://box.corp.example/livez", http.StatusOK},
 		{true, "http://box.corp.example/readyz?verbose", http.StatusOK},
 		{true, "http://box.corp.example:8484/api/v1/status", http.StatusForbidden},
 		{true, "http://other.corp.example:8484/metrics", http.StatusForbidden},

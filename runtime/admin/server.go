@@ -9,7 +9,6 @@ import (
 	"maps"
 	"net"
 	"net/http"
-	"net/http/pprof"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -73,40 +72,6 @@ func (s *Server) Addresses() map[string]string {
 
 // Handler is the API without a listener.
 func (s *Server) Handler() http.Handler { return s.handler }
-
-func (s *Server) routes() http.Handler {
-	mux := http.NewServeMux()
-	mux.HandleFunc("GET /livez", s.livez)
-	mux.HandleFunc("GET /readyz", s.readyz)
-	mux.Handle("GET /metrics", s.metrics())
-	mux.HandleFunc("GET /api/v1/status", s.status)
-	mux.HandleFunc("GET /api/v1/topologies", s.topologies)
-	mux.HandleFunc("POST /api/v1/plan", s.plan)
-	mux.HandleFunc("POST /api/v1/deploy", toItsEnd(s.deploy))
-	mux.HandleFunc("POST /api/v1/undeploy", toItsEnd(s.undeploy))
-	mux.HandleFunc("POST /api/v1/scale/sink", toItsEnd(s.scaleSink))
-	mux.HandleFunc("POST /api/v1/topology/rollback", toItsEnd(s.rollback))
-	mux.HandleFunc("GET /api/v1/topology/history", s.history)
-	mux.HandleFunc("POST /api/v1/reload", toItsEnd(s.reload))
-	mux.HandleFunc("GET /api/v1/actors", s.actors)
-	mux.HandleFunc("GET /api/v1/actor", s.actor)
-	mux.HandleFunc("POST /api/v1/actor/restart", s.restartActor)
-	mux.HandleFunc("POST /api/v1/actor/kill", s.killActor)
-	mux.HandleFunc("GET /api/v1/cluster", s.cluster)
-	mux.HandleFunc("POST /api/v1/cluster/drain", s.clusterDrain)
-	mux.HandleFunc("POST /api/v1/cluster/move", s.clusterMove)
-	mux.HandleFunc("POST /api/v1/cluster/balance", s.clusterBalance)
-	mux.HandleFunc("POST /api/v1/scale/replicas", s.scaleReplicas)
-	mux.HandleFunc("GET "+backupPath, s.backup)
-	mux.HandleFunc("GET /debug/pprof/", loopbackOnly(pprof.Index))
-	mux.HandleFunc("GET /debug/pprof/profile", loopbackOnly(pprof.Profile))
-	mux.HandleFunc("GET /debug/pprof/symbol", loopbackOnly(pprof.Symbol))
-	mux.HandleFunc("GET /debug/pprof/trace", loopbackOnly(pprof.Trace))
-	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
-		refuse(w, http.StatusNotFound, fmt.Errorf("%s %s: %w", r.Method, r.URL.Path, ErrNotFound))
-	})
-	return mux
-}
 
 // toItsEnd has a change go on when its client goes away, or its connection has been
 // read for long enough: what memory channels hold is delivered meanwhile. Every step

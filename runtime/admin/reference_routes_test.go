@@ -1,0 +1,98 @@
+package admin
+
+import "github.com/sluicehq/sluice/runtime/deploy"
+
+// routeDoc describes a route for docs/reference/http-api.md.
+type routeDoc struct {
+	summary  string
+	query    string // its parameters
+	request  any    // a value of the JSON body's type
+	response any    // likewise, or a string for what is not JSON
+	errors   string // besides those of every route
+}
+
+const (
+	definitionErrors = "422 the definition is invalid or conflicts with another topology, and `faults` says where"
+	clusterErrors    = "404 the node has no broker; 503 it is starting"
+	changeErrors     = "404 no such node or topic, or the node has no broker; 422 the controller refused the change; 503 the node is starting"
+	chaosErrors      = "403 the node was started without `--allow-chaos`; 404 no such actor"
+	profileErrors    = "403 the client is on another machine"
+)
+
+var routeDocs = map[string]routeDoc{
+	"GET /livez": {summary: "Liveness probe: answers while the process runs.", response: "`ok` as text"},
+	"GET /readyz": {
+		summary:  "Readiness probe: whether the node serves and everything deployed runs. See [readiness](../readiness.md).",
+		query:    "`verbose`: answer with the JSON below; without it the answer is one line of text",
+		response: Readiness{}, errors: "503 not ready, with the same kind of body",
+	},
+	"GET /metrics":           {summary: "The node's [metrics](metrics.md).", response: "Prometheus text format"},
+	"GET /api/v1/status":     {summary: "A snapshot of the node: store, topologies, agents with their counters, and topics.", response: Status{}},
+	"GET /api/v1/topologies": {summary: "The deployed topologies, by name.", response: []deploy.Deployed{}},
+	"POST /api/v1/plan": {
+		summary: "Validates a definition and says what deploying it would change. Changes nothing.",
+		request: deploy.Definition{}, response: Outcome{}, errors: definitionErrors,
+	},
+	"POST /api/v1/deploy": {
+		summary: "Deploys a definition, or a new version of it, to the cluster. Returns when this node runs its share, waiting 30 s at most. " +
+			"If this node cannot, the previous version is restored.",
+		request: deploy.Definition{}, response: Outcome{}, errors: definitionErrors + "; 503 the node is starting or stopping",
+	},
+	"POST /api/v1/undeploy": {
+		summary: "Stops and forgets the topology `name`. Its topics and the events in its durable channels stay.",
+		request: named{}, response: struct{}{}, errors: "404 no such topology",
+	},
+	"POST /api/v1/scale/sink": {
+		summary: "Sets how many instances of a sink run.", request: Sinks{}, response: struct{}{},
+		errors: "404 no such agent; 500 the sink cannot be scaled, or its topology was not deployed over the API",
+	},
+	"POST /api/v1/topology/rollback": {
+		summary: "Redeploys an earlier version of a topology as its newest. The answer has `version` and `back` only.",
+		request: Back{}, response: deploy.Version{}, errors: "404 no such topology; 422 that version cannot run; 500 there is no such version",
+	},
+	"GET /api/v1/topology/history": {
+		summary: "The recent versions of a topology, oldest first.", query: "`name`: the topology",
+		response: []deploy.Version{}, errors: "404 no such topology; 500 the node has no broker",
+	},
+	"POST /api/v1/reload": {
+		summary: "Rereads and redeploys the files of the topology `name`, which the node was started with.",
+		request: named{}, response: Outcome{},
+		errors: "404 no such topology; " + definitionErrors + "; 500 it was deployed over the API, or a file cannot be read",
+	},
+	"GET /api/v1/actors": {summary: "The supervision tree.", response: ActorNode{}},
+	"GET /api/v1/actor": {
+		summary: "One actor and its children.", query: "`path`: the actor's full path, such as `agent/a1/sink/k1`",
+		response: ActorNode{}, errors: "404 no such actor",
+	},
+	"POST /api/v1/actor/restart": {
+		summary: "Restarts the actor whose path is `name`, even one that its supervisor has stopped retrying.",
+		request: named{}, response: struct{}{}, errors: chaosErrors,
+	},
+	"POST /api/v1/actor/kill": {
+		summary: "Makes the actor whose path is `name` fail, so that its supervisor reacts.",
+		request: named{}, response: struct{}{}, errors: chaosErrors,
+	},
+	"GET /api/v1/cluster": {summary: "The cluster as this node sees it.", response: ClusterStatus{}, errors: clusterErrors},
+	"POST /api/v1/cluster/drain": {
+		summary: "Starts to move leadership off a node, or to remove the node, or cancels that. `GET /api/v1/cluster` shows the progress.",
+		request: DrainNode{}, response: struct{}{}, errors: changeErrors,
+	},
+	"POST /api/v1/cluster/move": {summary: "Starts or cancels partition reassignments.", request: []Move{}, response: struct{}{}, errors: changeErrors},
+	"POST /api/v1/cluster/balance": {
+		summary: "Spreads replicas and leaders evenly, and lists the reassignments.", request: balancing{}, response: []Move{}, errors: changeErrors,
+	},
+	"POST /api/v1/scale/replicas": {
+		summary: "Changes the replication factor of a topic.", request: ScaleReplicas{}, response: struct{}{}, errors: changeErrors,
+	},
+	"GET /api/v1/backup": {
+		summary:  "Streams a [backup](../backup.md). A failure after the first byte is recorded in the stream. A client that stalls for a minute is cut off.",
+		response: "`application/octet-stream`", errors: "403 the request did not come over the Unix socket",
+	},
+	"GET /debug/pprof/": {
+		summary: "Go's profile index; `heap`, `goroutine` and the other profiles are below it.",
+		query:   "those of `net/http/pprof`", response: "HTML, or a profile", errors: profileErrors,
+	},
+	"GET /debug/pprof/profile": {summary: "A CPU profile.", query: "`seconds`: its length, 30 by default", response: "a pprof profile", errors: profileErrors},
+	"GET /debug/pprof/symbol":  {summary: "Function names for program counters.", query: "addresses joined by `+`", response: "text", errors: profileErrors},
+	"GET /debug/pprof/trace":   {summary: "An execution trace.", query: "`seconds`: its length, 1 by default", response: "a Go trace", errors: profileErrors},
+}
