@@ -90,11 +90,20 @@ func NewSettings(kind *kinds.Kind, name string, values map[string]Value) Setting
 // without places, of the kind that typ names.
 func SettingsOf(c kinds.Category, typ string, texts map[string]string) Settings {
 	kind, _ := kinds.Lookup(c, typ)
+	return NewSettings(kind, string(c)+" "+typ, valuesOf(texts))
+}
+
+// CustomSettings is SettingsOf for a kind that is not built in.
+func CustomSettings(kind kinds.Kind, texts map[string]string) Settings {
+	return NewSettings(&kind, string(kind.Category)+" "+kind.Name, valuesOf(texts))
+}
+
+func valuesOf(texts map[string]string) map[string]Value {
 	values := map[string]Value{}
 	for k, v := range texts {
 		values[k] = Value{Text: v}
 	}
-	return NewSettings(kind, string(c)+" "+typ, values)
+	return values
 }
 
 // Kind is the kind the settings belong to; nil when unknown.

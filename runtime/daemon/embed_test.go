@@ -40,7 +40,7 @@ func TestTheStoreCheckEndsBeforeMain(t *testing.T) {
 func TestAnOutsideModule(t *testing.T) {
 	tier.Long(t)
 	module := outsideModule(t)
-	t.Run("runs the examples", func(t *testing.T) {
+	t.Run("runs the examples, and the suites on their kinds", func(t *testing.T) {
 		if out := goTool(t, module, "test", "-vet=off", "-v", "./examples"); strings.Count(out, "--- PASS: Example") != 2 {
 			t.Errorf("want two examples to pass:\n%s", out)
 		}
@@ -63,7 +63,7 @@ func outsideModule(t *testing.T) string {
 	if err := errors.Join(err, os.CopyFS(dir, os.DirFS("testdata/embedder")), os.Mkdir(filepath.Join(dir, "examples"), 0o700)); err != nil {
 		t.Fatal(err)
 	}
-	for from, to := range map[string]string{"../../go.mod": ".", "../../go.sum": ".", "example_test.go": "examples", "example_kinds_test.go": "examples"} {
+	for from, to := range map[string]string{"../../go.mod": ".", "../../go.sum": ".", "example_test.go": "examples", "example_kinds_test.go": "examples", "suites_test.go": "examples"} {
 		text, err := os.ReadFile(from)
 		if err := errors.Join(err, os.WriteFile(filepath.Join(dir, to, filepath.Base(from)), text, 0o600)); err != nil {
 			t.Fatal(err)

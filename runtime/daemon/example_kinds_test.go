@@ -42,6 +42,7 @@ var wordsKind = daemon.SourceKind(kinds.Kind{
 func (w *wordSource) Run(ctx context.Context, out sourceapi.Out) error {
 	for ; w.next < uint64(len(w.words)); w.next++ {
 		batch := record.NewSlab(0)
+		batch.SetTime(time.Now().UnixMilli())
 		batch.Append([]byte(w.words[w.next]))
 		if out.Emit(ctx, batch, sourceapi.Checkpoint{Stream: "words", Pos: w.next + 1}) != nil {
 			break // ctx has ended
@@ -77,7 +78,7 @@ func chanKind(to chan<- string) kinds.Kind {
 	return daemon.SinkKind(kinds.Kind{
 		Name: "chan",
 		Properties: []kinds.Property{
-			{Name: "prefix", Type: kinds.String, Default: "", Meaning: "Text put before each event."},
+			{Name: "prefix", Type: kinds.String, Meaning: "Text put before each event."},
 		},
 	}, func(s topologies.Settings, _ sinkapi.Env) (sinkapi.Sink, error) {
 		return &chanSink{prefix: s.String("prefix"), to: to}, s.Err()
@@ -85,6 +86,10 @@ func chanKind(to chan<- string) kinds.Kind {
 }
 
 func (c *chanSink) Deliver(ctx context.Context, batch *sinkapi.Batch) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	// After an error the whole batch comes again, so the receiver may see an event twice.
 	return batch.Each(func(s *record.Slab, i int) error {
 		select {
 		case c.to <- c.prefix + string(s.Body(i)):

@@ -32,6 +32,8 @@ type Place struct {
 // Subject is a kind of source to be judged.
 type Subject struct {
 	Kind string
+	// Custom is judged instead of a built-in Kind: what runtime/daemon.SourceKind returns.
+	Custom *kinds.Kind
 	// Place makes a fresh place. Settings should hold a batch size of about 10.
 	Place func(t *testing.T) Place
 	// Replays is true for sources that emit with checkpoints and go on there.
@@ -63,6 +65,18 @@ func New(t testing.TB, kind string, settings map[string]string, env source.Env) 
 	src, err := source.New(topologies.SettingsOf(kinds.Source, kind, settings), env)
 	if err != nil {
 		t.Fatalf("make a %s source: %v", kind, err)
+	}
+	return src
+}
+
+func (s Subject) newSource(t *testing.T, p Place, env source.Env) source.Source {
+	t.Helper()
+	if s.Custom == nil {
+		return New(t, s.Kind, p.Settings, env)
+	}
+	src, err := source.New(topologies.CustomSettings(*s.Custom, p.Settings), env)
+	if err != nil {
+		t.Fatalf("make a %s source: %v", s.Custom.Name, err)
 	}
 	return src
 }
@@ -126,7 +140,7 @@ func (s Subject) deliversEverything(t *testing.T) {
 	defer checkLeaks(t)()
 	p := s.Place(t)
 	env := Env(t)
-	src, out := New(t, s.Kind, p.Settings, env), new(Out)
+	src, out := s.newSource(t, p, env), new(Out)
 	run := Start(t, src, out)
 	stopSettling := settleAlways(src, out)
 	defer stopSettling()
@@ -149,7 +163,7 @@ func (s Subject) deliversEverything(t *testing.T) {
 func (s Subject) stopsWhenIdle(t *testing.T) {
 	defer checkLeaks(t)()
 	p := s.Place(t)
-	src, out := New(t, s.Kind, p.Settings, Env(t)), new(Out)
+	src, out := s.newSource(t, p, Env(t)), new(Out)
 	run := Start(t, src, out)
 	s.feed(t, p, src, 0, 10)
 	out.WaitRecords(t, 10)
@@ -159,7 +173,7 @@ func (s Subject) stopsWhenIdle(t *testing.T) {
 func (s Subject) stopsWhenFull(t *testing.T) {
 	defer checkLeaks(t)()
 	p := s.Place(t)
-	src, out := New(t, s.Kind, p.Settings, Env(t)), new(Out)
+	src, out := s.newSource(t, p, Env(t)), new(Out)
 	out.SetFull(true)
 	run := Start(t, src, out)
 	fed := s.feedBeside(t, p, src, 0, total)
@@ -172,7 +186,7 @@ func (s Subject) stopsWhenFull(t *testing.T) {
 func (s Subject) survivesFullChannel(t *testing.T) {
 	defer checkLeaks(t)()
 	p := s.Place(t)
-	src, out := New(t, s.Kind, p.Settings, Env(t)), new(Out)
+	src, out := s.newSource(t, p, Env(t)), new(Out)
 	run := Start(t, src, out)
 	defer settleAlways(src, out)()
 	s.feed(t, p, src, 0, 50)
@@ -244,7 +258,7 @@ func (s Subject) runOnce(t *testing.T, p Place, stored map[string][]source.Check
 	defer checkLeaks(t)()
 	env := Env(t)
 	env.Dir, env.Checkpoints = p.dir, stored
-	src, out := New(t, s.Kind, p.Settings, env), new(Out)
+	src, out := s.newSource(t, p, env), new(Out)
 	run := Start(t, src, out)
 	s.feed(t, p, src, first, feed)
 	out.WaitRecords(t, n)
