@@ -44,7 +44,7 @@ a.sinks.k.channel = c
 	file, spool := write("lines", "one\ntwo\r\nthree"), filepath.Dir(write("spool/a", "four\n"))
 
 	stdout, stderr, code := call(t, "avro-client", "-H", host, "-p", number, "-F", file)
-	if code != 1 || !strings.Contains(stderr, "lines: line 1 and what follows") {
+	if code != 1 || !strings.Contains(stderr, "lines: line 1 and later lines") {
 		t.Errorf("nobody listens: exit code %d, %s%s", code, stdout, stderr)
 	}
 	n := start(t, filepath.Join(dir, "stderr"), command(nil, "agent", "-n", "a", "-f", conf, "--data", filepath.Join(dir, "data"), "--http", "127.0.0.1:0", "--ready-json"))

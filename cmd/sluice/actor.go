@@ -14,14 +14,14 @@ import (
 func newActor() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "actor",
-		Short: "Look at a node's actors, and disturb them",
+		Short: "Inspect, restart or kill a node's actors",
 		Example: `  sluice actor tree
   sluice actor kill agent/a1/sink/k1`,
 	}
 	cmd.AddCommand(
 		newActorTree(), newActorInspect(),
-		newDisturb("restart", "Make an actor start anew", (*admin.Client).RestartActor),
-		newDisturb("kill", "Make an actor fail, to see its supervisor heal it", (*admin.Client).KillActor),
+		newDisturb("restart", "Restart an actor", (*admin.Client).RestartActor),
+		newDisturb("kill", "Crash an actor to test its recovery", (*admin.Client).KillActor),
 	)
 	return cmd
 }
@@ -29,7 +29,7 @@ func newActor() *cobra.Command {
 func newActorTree() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "tree",
-		Short: "Show the supervision tree: state, restarts, mailbox, last failure",
+		Short: "Show the supervision tree with state, restarts, mailbox size and last failure",
 		Example: `  sluice actor tree
   sluice actor tree --server /var/lib/sluice -o json`,
 		Args: cobra.NoArgs,
@@ -56,7 +56,8 @@ func newActorTree() *cobra.Command {
 func newActorInspect() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "inspect PATH",
-		Short: "Show one actor, with the whole of its last failure",
+		Short: "Show one actor and its last failure in full",
+		Long:  `Shows one actor. PATH is a path from sluice actor tree, or any suffix of one that is unique.`,
 		Example: `  sluice actor inspect agent/a1/source/r1
   sluice actor inspect agent/a1 -o json`,
 		Args: cobra.ExactArgs(1),
@@ -86,7 +87,7 @@ func newActorInspect() *cobra.Command {
 func newDisturb(verb, short string, do func(*admin.Client, context.Context, string) error) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   verb + " PATH",
-		Short: short + " (only where the node runs with --allow-chaos)",
+		Short: short + " (the node needs --allow-chaos)",
 		Example: fmt.Sprintf(`  sluice actor %s agent/a1/sink/k1
   sluice actor %s agent/a1/channel/c1 --server /var/lib/sluice`, verb, verb),
 		Args: cobra.ExactArgs(1),
@@ -111,7 +112,7 @@ func newDisturb(verb, short string, do func(*admin.Client, context.Context, stri
 			_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s %s: done; its connection is closed, and the client gets a new actor when it reconnects\n", verb, path)
 			return err
 		}
-		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s %s: done; `sluice actor tree` shows it come back\n", verb, path)
+		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s %s: done; `sluice actor tree` shows the restart\n", verb, path)
 		return err
 	}
 	return cmd

@@ -10,13 +10,13 @@ import (
 func newBackup() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "backup DIR FILE",
-		Short: "Copy a node, running or stopped, into one checksummed file",
-		Long: `Backup writes everything that the node with the data directory DIR has acknowledged into the new
-file FILE, or to standard output if FILE is "-": topics, configs, group offsets, transactions, deployed
-topologies, file channels and dead letters. A running node keeps serving meanwhile.
+		Short: "Back up a running or stopped node to one checksummed file",
+		Long: `Writes everything the node in DIR has acknowledged to the new file FILE ("-" for standard
+output): topics, configs, group offsets, transactions, deployed topologies, file channels and
+dead letters. A running node keeps serving during the backup.
 
-Run it on the node's machine, as the node's user. In a cluster, run it on every node at about the same
-time. sluice restore brings a backup back.`,
+Run it on the node's machine, as the node's user. In a cluster, back up every node at about
+the same time. To restore, use sluice restore.`,
 		Example: `  sluice backup /var/lib/sluice /backups/n1.backup
   sluice backup ~/.flume/sluice/a1 /backups/a1.backup -o json`,
 		Args: cobra.ExactArgs(2),

@@ -15,36 +15,39 @@ func newCapacity() *cobra.Command {
 	f := &capacity.Flags{Version: version}
 	cmd := &cobra.Command{
 		Use:   "capacity FILE",
-		Short: "Measure each stage of a file on this machine, and say how much of what a load needs",
-		Long: `Capacity runs every source, channel and sink of FILE on its own between cheap neighbours, then
-the whole path, in a temporary directory: sources read generated lines, or are sent them on
-loopback, and sinks write there. Where
-FILE has topics, or with --kafka, it measures a partition, a broker, a producer and a consumer too.
+		Short: "Benchmark a topology on this machine and size it for a load",
+		Long: `Benchmarks each source, channel and sink of FILE in isolation, then each path end to end. It
+works in a temporary directory: sources get generated lines, and file sinks write there. If
+FILE has topics, or with --kafka, it also benchmarks a partition, a broker, a producer and a
+consumer.
 
-It prints what the slowest stage of each path allows (the cores count as one, by what the records cost on
-all stages) and what was measured of the whole, the room
-that queueing needs (at 70 and 90 % of that rate a record is under way 3.3 and 10 times its service
-time), the formulas channel x sink / source and partitions x broker / producer with what is
-wrong with them, and how many partitions, sinks and nodes carry --rate records a second.`,
+For each path it prints:
+
+  - the bottleneck (a stage, or the CPU that all stages share) and the end-to-end rate
+  - the rates at 70 % and 90 % utilisation, where queueing makes latency 3.3 and 10 times
+    the service time
+  - the rules of thumb channel x sink / source and partitions x broker / producer, and why
+    they mislead
+  - how many partitions, sinks and nodes are needed for --rate records per second`,
 		Example: `  sluice capacity flume.conf
   sluice capacity --rate 50000 --size 1024 --replicas 3 orders.yaml -o json`,
 		Args: cobra.ExactArgs(1),
 	}
 	form, def := cli.WithOutput(cmd), cli.WithDefinition(cmd)
 	l := cmd.Flags()
-	l.Float64Var(&f.Seconds, "seconds", 1.5, "how long each stage is measured")
-	l.Float64Var(&f.Rate, "rate", 0, "records a second to plan for; 0: what FILE limits itself to, else 100000")
-	l.IntVar(&f.Size, "size", 0, "bytes of a record; 0: what FILE says, else 208")
-	l.IntVar(&f.Replicas, "replicas", 0, "copies of each record in a topic; 0: what FILE says, else 1")
+	l.Float64Var(&f.Seconds, "seconds", 1.5, "how many seconds to measure each stage")
+	l.Float64Var(&f.Rate, "rate", 0, "records per second to size for (default: the rate limit in FILE, else 100000)")
+	l.IntVar(&f.Size, "size", 0, "record size in bytes (default: from FILE, else 208)")
+	l.IntVar(&f.Replicas, "replicas", 0, "replication factor of topics (default: from FILE, else 1)")
 	l.BoolVar(&f.Kafka, "kafka", false, "measure topics even if FILE has none")
-	l.StringVar(&f.Flush, "flush", "always", "flush policy of the store")
-	l.StringVar(&f.Dir, "dir", "", "directory to work in; one below the temporary directory unless given")
+	l.StringVar(&f.Flush, "flush", "always", "fsync policy of the store, as for sluice serve --flush")
+	l.StringVar(&f.Dir, "dir", "", "where to create the work directory (default: the system's temporary directory)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		switch {
 		case !(f.Seconds > 0 && f.Seconds <= 600):
 			return &cli.UsageError{Err: fmt.Errorf("--seconds %v: want more than 0, at most 600", f.Seconds)}
 		case !(f.Rate >= 0 && f.Rate <= 1e12):
-			return &cli.UsageError{Err: fmt.Errorf("--rate %v: want records a second, from 0 on", f.Rate)}
+			return &cli.UsageError{Err: fmt.Errorf("--rate %v: want 0 to 1e12 records per second", f.Rate)}
 		case f.Size != 0 && (f.Size < 8 || f.Size > capacity.SizeMax):
 			return &cli.UsageError{Err: fmt.Errorf("--size %d: want 8 to %d bytes", f.Size, capacity.SizeMax)}
 		case f.Replicas < 0 || f.Replicas > 1000:

@@ -10,11 +10,13 @@ import (
 func newCheck() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check DIR",
-		Short: "Read a whole store and say whether everything that was promised is there",
-		Long: `Check reads every batch of the store in DIR and its checksum, and changes nothing. The node
-must be stopped. With damage it exits with 74 and says exactly what is in doubt. Ranges without records
-that are no damage (lost under a lazy flush policy when the machine stopped, or given up in a
-repair) are named too.`,
+		Short: "Verify every checksum in a stopped node's data directory",
+		Long: `Reads every batch in the data directory DIR and verifies its checksum. It changes nothing.
+The node must be stopped.
+
+If the store is damaged, it lists the records that may be lost and exits with 74. It also
+lists offset gaps, which are not damage: they come from an earlier repair, or from a machine
+crash under a --flush policy other than always.`,
 		Example: `  sluice check /var/lib/sluice
   sluice check ~/.flume/sluice/a1 -o json`,
 		Args: cobra.ExactArgs(1),

@@ -14,9 +14,8 @@ import (
 func newCluster() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "cluster",
-		Short: "Look at the nodes of a cluster, and move what is on them",
-		Long: `Cluster shows the nodes of a cluster and moves what is on them. Every node can be asked, also
-about others.`,
+		Short: "Inspect a cluster; add, drain and remove nodes; reassign partitions",
+		Long:  `Inspects and changes a cluster. --server can name any node of it.`,
 		Example: `  sluice cluster info
   sluice cluster drain n2 --server http://127.0.0.1:8485`,
 	}
@@ -27,7 +26,7 @@ about others.`,
 func newClusterInfo() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "info",
-		Short: "Show the nodes, what is on them, and what is moving",
+		Short: "Show the nodes, their leaders and replicas, and ongoing reassignments",
 		Example: `  sluice cluster info
   sluice cluster info --server /var/lib/sluice -o json`,
 		Args: cobra.NoArgs,
@@ -53,15 +52,15 @@ func newClusterInfo() *cobra.Command {
 func newClusterHealth() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "health",
-		Short: "Say whether every node is there and every replica in sync",
-		Long: `Health asks any node about all of them. Exit code 0 when every node is there, every partition
-has a leader and every replica is in sync; 1 when not, with each reason on a line.`,
+		Short: "Check that all nodes are up and all replicas are in sync",
+		Long: `Exits with 0 if every node is up, every partition has a leader and every replica is in sync.
+Otherwise it prints one line per problem and exits with 1.`,
 		Example: `  sluice cluster health
   sluice cluster health --wait 60s`,
 		Args: cobra.NoArgs,
 	}
 	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
-	wait := cmd.Flags().Duration("wait", 0, "how long to wait for the cluster to be whole")
+	wait := cmd.Flags().Duration("wait", 0, "how long to wait for the cluster to become healthy")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		c, err := client()
 		if err != nil {
@@ -74,22 +73,23 @@ has a leader and every replica is in sync; 1 when not, with each reason on a lin
 
 // withWait gives cmd the flag --wait.
 func withWait(cmd *cobra.Command) *time.Duration {
-	return cmd.Flags().Duration("wait", 10*time.Minute, "how long to wait until it is done; 0: do not wait, it goes on by itself")
+	return cmd.Flags().Duration("wait", 10*time.Minute, "how long to wait for completion; the operation continues in the background afterwards (0: do not wait)")
 }
 
 func newClusterDrain() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "drain NODE",
-		Short: "Have a node hand over what it leads, so that it can be stopped unnoticed",
-		Long: `Drain has a node hand over the partitions that it leads and take no new ones; its replicas stay
-and follow. Agents that are not tied to its disk go to other nodes. --off takes it back.`,
+		Short: "Move leadership off a node before stopping it",
+		Long: `Transfers leadership of the node's partitions to other nodes and assigns it no new ones. Its
+replicas stay, as followers. Agents that keep no state on its disk move to other nodes.
+--off ends the drain.`,
 		Example: `  sluice cluster drain n2
   sluice cluster drain n2 --off`,
 		Args: cobra.ExactArgs(1),
 	}
 	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
 	wait := withWait(cmd)
-	off := cmd.Flags().Bool("off", false, "the node takes part again")
+	off := cmd.Flags().Bool("off", false, "end the drain: the node can lead partitions again")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := client()
 		if err != nil {
@@ -103,10 +103,10 @@ and follow. Agents that are not tied to its disk go to other nodes. --off takes 
 func newClusterAdd() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add NODE",
-		Short: "Wait for a new node to join, and give it its share",
-		Long: `Add waits until a node has joined, and then moves replicas and leaderships to it until everything is
-spread evenly. A node joins by itself when it is started with --routes to the others, or their
---nats-url, and without --bootstrap; add says with which command.`,
+		Short: "Wait for a new node to join, then rebalance onto it",
+		Long: `Waits until NODE has joined, then moves replicas and leaders to it until the cluster is
+balanced. A node joins when it is started with the cluster's --routes or --nats-url and
+without --bootstrap. If it has not joined yet, this prints the command that starts it.`,
 		Example: `  sluice cluster add n4
   sluice cluster add n4 --wait 1h --server http://10.0.0.1:8484`,
 		Args: cobra.ExactArgs(1),
@@ -126,14 +126,14 @@ spread evenly. A node joins by itself when it is started with --routes to the ot
 func newClusterBalance() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "balance",
-		Short: "Spread replicas and leaderships evenly over the nodes",
+		Short: "Spread replicas and leaders evenly across the nodes",
 		Example: `  sluice cluster balance --dry-run
   sluice cluster balance --wait 1h`,
 		Args: cobra.NoArgs,
 	}
 	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
 	wait := withWait(cmd)
-	dry := cmd.Flags().Bool("dry-run", false, "only say what would move")
+	dry := cmd.Flags().Bool("dry-run", false, "show the reassignments without starting them")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		c, err := client()
 		if err != nil {
@@ -147,22 +147,24 @@ func newClusterBalance() *cobra.Command {
 func newClusterMove() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "move TOPIC/PARTITION... --to NODE,NODE...",
-		Short: "Put the replicas of partitions on other nodes, while they are in use",
-		Long: `Move puts the replicas of partitions on the nodes named, the one that shall lead first. A new
-replica is filled before it counts, and an old one goes when the new ones are in sync: clients notice
-nothing. --to names all replicas: fewer nodes than a partition has now lower its replica count, with a
-warning. --cancel takes back what is on the way.`,
+		Short: "Reassign the replicas of partitions while they are in use",
+		Long: `Reassigns partitions to the nodes in --to; the first is the preferred leader. New replicas
+catch up before they vote, and old ones are removed once the new ones are in sync, so clients
+keep running.
+
+--to is the complete replica list: naming fewer nodes than a partition has now lowers its
+replication factor, with a warning. --cancel cancels a reassignment in progress.`,
 		Example: `  sluice cluster move orders/3 --to n1,n2,n4
   sluice cluster move orders/3 --cancel`,
 		Args: cobra.MinimumNArgs(1),
 	}
 	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
 	wait := withWait(cmd)
-	to := cmd.Flags().StringSlice("to", nil, "the nodes, by name or number; the first shall lead")
-	cancel := cmd.Flags().Bool("cancel", false, "take back moves that are under way")
+	to := cmd.Flags().StringSlice("to", nil, "target nodes, by name or number; the first is the preferred leader")
+	cancel := cmd.Flags().Bool("cancel", false, "cancel reassignments in progress")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if (len(*to) == 0) == !*cancel {
-			return &cli.UsageError{Err: fmt.Errorf("want either --to with the nodes, or --cancel")}
+			return &cli.UsageError{Err: fmt.Errorf("want either --to NODE,... or --cancel")}
 		}
 		c, err := client()
 		if err != nil {
@@ -176,25 +178,29 @@ warning. --cancel takes back what is on the way.`,
 func newClusterRecover() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "recover DIR --lost NODE,NODE --accept-loss",
-		Short: "Go on when the directories of most nodes are gone for good",
-		Long: `Recover is for a cluster that can elect no leaders any more: the directories of half of its nodes or
-more are gone, and will not come back. While one of them may, start that node instead: nothing is lost
-then.
+		Short: "Recover a cluster that has permanently lost its quorum",
+		Long: `Use this only when the data directories of half or more of the nodes are permanently lost, so
+that no leader can be elected. If a lost node can still be started, start it instead: that
+loses no data.
 
-Stop the nodes that are left, run this on the directory of each, with the same --lost, and start them
-again. What most nodes had agreed on goes on with the copies that are left, of several with the one
-that ends last. Records that only the lost nodes had are gone, and so are topics that only they had:
-delete these. No offset is given out twice. Then bring new nodes in under the old names, with empty
-directories, or remove the lost ones: sluice cluster remove NODE.
+  1. Stop the surviving nodes.
+  2. Run this command on the data directory of each, with the same --lost.
+  3. Start them again.
+  4. Start replacements under the old names with empty data directories, or remove the lost
+     nodes with sluice cluster remove NODE.
 
-Without --accept-loss it says what would go on, and changes nothing.`,
+Each partition continues from the surviving replica with the longest log. Records that only
+the lost nodes had are gone. So are topics that only they had; delete those. No offset is
+assigned twice.
+
+Without --accept-loss it only shows what would be recovered.`,
 		Example: `  sluice cluster recover /var/lib/sluice --lost n2,n3
   sluice cluster recover /var/lib/sluice --lost n2,n3 --accept-loss`,
 		Args: cobra.ExactArgs(1),
 	}
 	form := cli.WithOutput(cmd)
-	lost := cmd.Flags().StringSlice("lost", nil, "nodes whose directories will never come back")
-	accept := cmd.Flags().Bool("accept-loss", false, "what only they had may be gone")
+	lost := cmd.Flags().StringSlice("lost", nil, "nodes whose data directories are permanently lost")
+	accept := cmd.Flags().Bool("accept-loss", false, "recover, discarding the data that only the lost nodes had")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return datadir.RecoverCluster(cmd, *form, args[0], *lost, *accept)
 	}
@@ -204,22 +210,22 @@ Without --accept-loss it says what would go on, and changes nothing.`,
 func newClusterRemove() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "remove NODE",
-		Short: "Move everything off a node, and then forget it",
-		Long: `Remove moves the replicas and agents of a node to the others, and then forgets the node: it can be
-stopped for good. A node that is dead is removed in the same way: its replicas are made anew from the
-others. --off takes the removal back while it goes on.
+		Short: "Move everything off a node and remove it from the cluster",
+		Long: `Moves the node's replicas and agents to other nodes, then removes it from the cluster. This
+also works for a dead node: its replicas are rebuilt from the others. --off cancels a removal
+in progress.
 
-What an agent has in a file channel is on this node alone. So the agent takes nothing new, delivers
-what it holds, and only then goes elsewhere. --abandon does not wait for that: the events stay on the
-disk of the node, and are delivered if it is ever started again with that agent.`,
+A file channel exists only on its node, so an agent with one stops its sources and drains the
+channel before it moves. --abandon skips that wait: the events stay on the node's disk and
+are delivered only if the node is started again with that agent.`,
 		Example: `  sluice cluster remove n1
   sluice cluster remove n1 --wait 2h`,
 		Args: cobra.ExactArgs(1),
 	}
 	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
 	wait := withWait(cmd)
-	off := cmd.Flags().Bool("off", false, "the node stays after all")
-	abandon := cmd.Flags().Bool("abandon", false, "leave behind what agents hold on the disk of the node")
+	off := cmd.Flags().Bool("off", false, "cancel the removal")
+	abandon := cmd.Flags().Bool("abandon", false, "do not wait for file channels to drain; their events stay on the node's disk")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := client()
 		if err != nil {

@@ -11,7 +11,7 @@ import (
 func newCompletion() *cobra.Command {
 	return &cobra.Command{
 		Use:   "completion bash|zsh|fish|powershell",
-		Short: "Print a script that completes commands and flags in a shell",
+		Short: "Print a shell completion script",
 		Example: `  sluice completion bash > /etc/bash_completion.d/sluice
   sluice completion zsh > ~/.zfunc/_sluice`,
 		Args:      cobra.MatchAll(cobra.ExactArgs(1), cobra.OnlyValidArgs),

@@ -14,10 +14,9 @@ import (
 func newConvert() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "convert FILE...",
-		Short: "Turn a flume.conf into YAML, with its comments",
-		Long: `Convert writes on stdout what the files say, as YAML. Comments stay with their lines, and
-references such as ${env:HOME} stay references. Remarks go to stderr. Of several files, later
-ones override earlier ones.`,
+		Short: "Convert a flume.conf to YAML, keeping its comments",
+		Long: `Converts Flume configuration files to one YAML topology on stdout. Comments and references
+such as ${env:HOME} are preserved. Warnings go to stderr. Later files override earlier ones.`,
 		Example: `  sluice convert flume.conf > flume.yaml
   sluice convert -Ddir=/data base.conf local.conf`,
 		Args: cobra.MinimumNArgs(1),

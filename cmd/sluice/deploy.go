@@ -10,10 +10,10 @@ import (
 func newDeploy() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "deploy FILE...",
-		Short: "Make a node run what a file says, touching only what differs",
-		Long: `Deploy makes a running node run what the files say. Only components that differ are
-started, stopped or restarted. All of it happens or nothing: with an error, what ran
-before runs on.`,
+		Short: "Deploy a topology to a running node or cluster",
+		Long: `Deploys the files to a running node. Only components that changed are started, stopped or
+restarted. A deployment is atomic: if it fails, the previous version keeps running. To
+preview it, use sluice plan.`,
 		Example: `  sluice deploy flume.conf
   sluice deploy --as shop -n a1 --server /var/lib/sluice flume.conf`,
 		Args: cobra.MinimumNArgs(1),

@@ -13,15 +13,15 @@ var systemdUnit string
 func newGenerate() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "generate",
-		Short: "Print files for those who run sluice",
+		Short: "Print files for running sluice as a service",
 		Example: `  sluice generate systemd
   sluice generate systemd > /etc/systemd/system/sluice.service`,
 	}
 	cmd.AddCommand(&cobra.Command{
 		Use:   "systemd",
-		Short: "Print a unit for systemd, hardened",
-		Long: `Systemd prints a unit that runs a node as a service: as a user of its own, with nothing to write
-but its directory. What it needs beside it stands at its head.`,
+		Short: "Print a hardened systemd unit",
+		Long: `Prints a systemd unit that runs a node under its own user, with write access to its data
+directory only. The comment at the top of the unit explains how to install it.`,
 		Example: `  sluice generate systemd
   sluice generate systemd > /etc/systemd/system/sluice.service`,
 		Args: cobra.NoArgs,

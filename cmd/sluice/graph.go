@@ -10,7 +10,7 @@ import (
 func newGraph() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "graph FILE...",
-		Short: "Draw what flows where in a file",
+		Short: "Draw the sources, channels and sinks of a configuration",
 		Example: `  sluice graph flume.conf
   sluice graph flume.conf -o svg > flume.svg`,
 		Args: cobra.MinimumNArgs(1),

@@ -13,7 +13,7 @@ import (
 func newGroup() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "group",
-		Short: "Look at consumer groups, and move what they have committed",
+		Short: "List, describe, reset and delete consumer groups",
 		Example: `  sluice group list
   sluice group describe billing`,
 	}
@@ -30,7 +30,7 @@ func newGroupList() *cobra.Command {
 		Args: cobra.NoArgs,
 	}
 	broker, form := kafkaclient.WithBroker(cmd), cli.WithOutput(cmd)
-	states := cmd.Flags().StringArray("state", nil, "only groups in this state (Stable, Empty, …)")
+	states := cmd.Flags().StringArray("state", nil, "only groups in this state (Stable, Empty, ...); repeatable")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return kafkaclient.PrintGroupList(cmd, broker, *form, *states)
 	}
@@ -40,17 +40,17 @@ func newGroupList() *cobra.Command {
 func newGroupDelete() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "delete NAME...",
-		Short: "Delete groups without members, and what they have committed",
+		Short: "Delete empty groups and their committed offsets",
 		Example: `  sluice group delete billing --yes
   sluice group delete billing --topic orders --yes`,
 		Args: cobra.MinimumNArgs(1),
 	}
 	broker, form := kafkaclient.WithBroker(cmd), cli.WithOutput(cmd)
-	topic := cmd.Flags().String("topic", "", "only what is committed for this topic")
-	yes := cmd.Flags().Bool("yes", false, "do it; without it nothing is deleted")
+	topic := cmd.Flags().String("topic", "", "delete only the committed offsets of this topic")
+	yes := cmd.Flags().Bool("yes", false, "confirm the deletion (required)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if !*yes {
-			return &cli.UsageError{Err: fmt.Errorf("group delete forgets what %s committed; say so with --yes", strings.Join(args, ", "))}
+			return &cli.UsageError{Err: fmt.Errorf("group delete permanently removes the committed offsets of %s; confirm with --yes", strings.Join(args, ", "))}
 		}
 		return kafkaclient.DeleteGroups(cmd, broker, *form, args, *topic)
 	}
@@ -60,18 +60,22 @@ func newGroupDelete() *cobra.Command {
 func newGroupSeek() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "seek NAME --to WHERE",
-		Short: "Move what a group has committed; nobody may be consuming",
-		Long: `Moves what a group has committed. WHERE is start, end, an offset, -N (N records
-back from the end), +N or ~N (forth or back from what is committed), or @TIME
-(RFC 3339, or milliseconds since the epoch).`,
+		Short: "Reset a group's committed offsets",
+		Long: `Resets a group's committed offsets. Stop its consumers first. WHERE is one of:
+
+  start, end   the log start or log end offset
+  N            offset N
+  -N           N records before the end
+  +N, ~N       N records after, or before, the committed offset
+  @TIME        the first record at or after TIME (RFC 3339, or ms since the epoch)`,
 		Example: `  sluice group seek billing --to @2026-11-22T10:00:00Z --dry-run
   sluice group seek billing --topic orders --to start`,
 		Args: cobra.ExactArgs(1),
 	}
 	broker, form := kafkaclient.WithBroker(cmd), cli.WithOutput(cmd)
-	to := cmd.Flags().String("to", "", "where to: start, end, N, -N, +N, ~N or @TIME")
-	only := cmd.Flags().StringArray("topic", nil, "this topic, or TOPIC:0,1 for some of its partitions; without it, all that the group has committed")
-	dry := cmd.Flags().Bool("dry-run", false, "only show what would be committed")
+	to := cmd.Flags().String("to", "", "new position: start, end, N, -N, +N, ~N or @TIME")
+	only := cmd.Flags().StringArray("topic", nil, "TOPIC or TOPIC:0,1; repeatable (default: all partitions with committed offsets)")
+	dry := cmd.Flags().Bool("dry-run", false, "show the new offsets without committing them")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return kafkaclient.SeekGroup(cmd, broker, *form, args[0], *to, *only, *dry)
 	}

@@ -251,7 +251,7 @@ func TestOffsetsOfGroupsGoThroughAFile(t *testing.T) {
 	for plan, want := range map[string]string{
 		"orders,0,1\norders,x,1\n": "plan.csv:2: partition",
 		"orders,0\n":               "plan.csv:1: want group,topic,partition,offset",
-		"b,orders,0,1\n":           "group a: the file says nothing of it",
+		"b,orders,0,1\n":           "group a: the --from-file has no offsets for it",
 	} {
 		writeFile(t, path, plan)
 		if _, errs := g.types(cli.ExitFailed, reset+"--group a --execute --from-file "+path); !strings.Contains(errs, want) {
@@ -266,7 +266,7 @@ func TestWhereNothingIsCommittedAGroupIsResetToTheEndAndNotShifted(t *testing.T)
 	const reset = "kafka-consumer-groups --reset-offsets --group new --topic orders --dry-run "
 	g.sees(reset+"--to-current", "new orders 0 10\n", "new orders 1 10\n")
 	for _, line := range []string{reset + "--shift-by 2", "group seek new --topic orders --dry-run --to +2"} {
-		if _, errs := g.types(cli.ExitFailed, line); !strings.Contains(errs, "nothing is committed for orders-0") {
+		if _, errs := g.types(cli.ExitFailed, line); !strings.Contains(errs, "no committed offset for orders-0") {
 			t.Errorf("sluice %s: got %s, want that nothing is committed", line, errs)
 		}
 	}

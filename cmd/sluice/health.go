@@ -13,15 +13,15 @@ import (
 func newHealth() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "health",
-		Short: "Ask a node whether it does all it was asked to",
-		Long: `Health asks a node whether it is ready: exit code 0 when it is, 1 when it is not, and 69 when
-no node answers. Each reason is a line. Container health checks and scripts use it.`,
+		Short: "Check whether a node is ready",
+		Long: `Exits with 0 if the node is ready, 1 if it is not, and 69 if it does not answer. It prints
+one line per problem. Use it in container health checks and scripts.`,
 		Example: `  sluice health
   sluice health --server /var/lib/sluice --timeout 3s`,
 		Args: cobra.NoArgs,
 	}
 	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
-	timeout := cmd.Flags().Duration("timeout", 5*time.Second, "how long the node may take to answer")
+	timeout := cmd.Flags().Duration("timeout", 5*time.Second, "how long to wait for an answer")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		c, err := client()
 		if err != nil {
@@ -32,7 +32,7 @@ no node answers. Each reason is a line. Container health checks and scripts use 
 		r, err := c.Ready(ctx)
 		switch {
 		case err != nil && ctx.Err() != nil && cmd.Context().Err() == nil:
-			return &cli.ExitError{Code: cli.ExitUnreachable, Err: fmt.Errorf("the node has not answered within %s", *timeout)}
+			return &cli.ExitError{Code: cli.ExitUnreachable, Err: fmt.Errorf("the node has not answered within %s; check its log, or raise --timeout", *timeout)}
 		case err != nil:
 			return err
 		}
@@ -44,7 +44,7 @@ no node answers. Each reason is a line. Container health checks and scripts use 
 				fmt.Fprintln(out, "ready")
 			}
 			for _, why := range r.Reasons {
-				word := "remark"
+				word := "warning"
 				if why.Blocks {
 					word = "not ready"
 				}

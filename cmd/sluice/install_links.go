@@ -13,12 +13,12 @@ import (
 func newInstallLinks() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "install-links DIR",
-		Short: "Make flume-ng, kafka-topics.sh and the others in DIR, so that scripts go on unchanged",
+		Short: "Create flume-ng and kafka-*.sh symlinks to sluice, for existing scripts",
 		Example: `  sluice install-links ~/bin
   sluice install-links /usr/local/bin --force`,
 		Args: cobra.ExactArgs(1),
 	}
-	force := cmd.Flags().Bool("force", false, "replace links that point elsewhere; files are never replaced")
+	force := cmd.Flags().Bool("force", false, "replace symlinks that point elsewhere; regular files are never replaced")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		self, err := os.Executable()
 		if err != nil {

@@ -10,7 +10,7 @@ import (
 func newPlan() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "plan FILE...",
-		Short: "Show what deploying a file would start, stop, restart and keep",
+		Short: "Show which components a deploy would start, stop, restart or keep",
 		Example: `  sluice plan flume.conf
   sluice plan -n a1 --server http://10.0.0.5:8484 base.conf local.conf`,
 		Args: cobra.MinimumNArgs(1),

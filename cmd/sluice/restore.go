@@ -12,23 +12,23 @@ import (
 func newRestore() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "restore FILE DIR",
-		Short: "Make a data directory from a backup",
-		Long: `Restore turns the backup FILE ("-" for standard input) into the data directory DIR, which must be new
-or empty. A truncated or damaged backup is refused with exit code 74. Run it as the node's user, then start
-the node under its old name.
+		Short: "Restore a backup into a new data directory",
+		Long: `Restores the backup FILE ("-" for standard input) into DIR, which must be new or empty. A
+truncated or damaged backup is refused with exit code 74. Run it as the node's user, then
+start the node under its old name.
 
-Restored records keep their offsets. New records get offsets far beyond them, because consumers may
-remember offsets that were assigned after the backup.
+Restored records keep their offsets. New records get offsets far beyond them, because
+consumers may remember offsets that were assigned after the backup.
 
-If a whole cluster is lost, restore every node from its own backup and start them all. A single node that
-is restored into a running cluster catches up with the others.`,
+If a whole cluster is lost, restore every node from its own backup and start them all. A
+single node that is restored into a running cluster catches up with the others.`,
 		Example: `  sluice restore /backups/n1.backup /var/lib/sluice
   sluice restore /backups/n1.backup --dry-run`,
 		Args: cobra.RangeArgs(1, 2),
 	}
 	form := cli.WithOutput(cmd)
 	dryRun := cmd.Flags().Bool("dry-run", false, "only verify the backup's checksums; DIR is not needed")
-	keep := cmd.Flags().Bool("keep-offsets", false, "leave no gap in the offsets: for a standalone node that took no writes after the backup")
+	keep := cmd.Flags().Bool("keep-offsets", false, "leave no offset gap; only for a standalone node that accepted no writes after the backup")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		dir := ""
 		if !*dryRun {

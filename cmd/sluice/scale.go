@@ -13,7 +13,7 @@ import (
 func newScale() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "scale",
-		Short: "Change how many actors do a job",
+		Short: "Change the number of partitions, replicas or sink instances",
 		Example: `  sluice scale topic orders --partitions 12
   sluice scale topic orders --replicas 3`,
 	}
@@ -24,30 +24,31 @@ func newScale() *cobra.Command {
 func newScaleTopic() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "topic NAME --partitions N | --replicas N",
-		Short: "Add partitions to a topic, or change its replicas, while it runs",
-		Long: `With --partitions it adds partitions to a topic while it runs: the number is committed, and
-nodes start an actor for each new partition. Records that are there stay where they are; a key may
-go to another partition from then on. A topic with scale=ordered keeps the records of each key in
-order meanwhile, and can have fewer partitions: the last ones go when all groups have read them and
-nobody writes to them. topic describe says what waits for what.
-With --replicas it says how many nodes keep each partition: new replicas are filled before they
-count, those too many go. That asks the node at --server; more partitions go through
---bootstrap-server.`,
+		Short: "Change a topic's partition count or replication factor",
+		Long: `--partitions adds partitions while the topic is in use. Existing records stay where they are,
+so a key may map to another partition afterwards. A topic with scale=ordered preserves per-key
+order across the change and can also shrink: its last partitions are removed once all groups
+have read them and no producer writes to them. sluice topic describe shows the progress.
+
+--replicas changes the replication factor. New replicas catch up before they vote; surplus
+ones are removed.
+
+--partitions connects to --bootstrap-server, --replicas to --server.`,
 		Example: `  sluice scale topic orders --partitions 12
   sluice scale topic orders --replicas 3`,
 		Args: cobra.ExactArgs(1),
 	}
 	broker, form := kafkaclient.WithBroker(cmd), cli.WithOutput(cmd)
 	client, wait := cli.WithServer(cmd), withWait(cmd)
-	replicas := cmd.Flags().Int("replicas", 0, "how many replicas each partition is to have")
-	partitions := cmd.Flags().Int("partitions", 0, "how many there are to be")
-	dry := cmd.Flags().Bool("dry-run", false, "only say whether it would be taken")
+	replicas := cmd.Flags().Int("replicas", 0, "new replication factor")
+	partitions := cmd.Flags().Int("partitions", 0, "new number of partitions")
+	dry := cmd.Flags().Bool("dry-run", false, "validate the change without applying it")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		switch set := cmd.Flags().Changed; {
 		case set("partitions") == set("replicas"):
 			return &cli.UsageError{Err: errors.New("want either --partitions or --replicas")}
 		case set("replicas") && (*replicas <= 0 || *dry):
-			return &cli.UsageError{Err: errors.New("--replicas: want how many there are to be, and it knows no --dry-run")}
+			return &cli.UsageError{Err: errors.New("--replicas must be at least 1, and cannot be used with --dry-run")}
 		case set("replicas"):
 			c, err := client()
 			if err != nil {
@@ -55,7 +56,7 @@ count, those too many go. That asks the node at --server; more partitions go thr
 			}
 			return cluster.ScaleReplicas(cmd, c, *form, args[0], *replicas, *wait)
 		case *partitions <= 0:
-			return &cli.UsageError{Err: errors.New("--partitions: want how many there are to be")}
+			return &cli.UsageError{Err: errors.New("--partitions must be at least 1")}
 		}
 		return kafkaclient.ScalePartitions(cmd, broker, *form, args[0], *partitions, *dry)
 	}

@@ -13,25 +13,23 @@ import (
 func newScaleSink() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "sink AGENT/SINK --instances N",
-		Short: "Have more instances of a sink take from its channel",
-		Long: `Has so many instances of a sink take from its channel, on every node that runs
-its agent: k1, k1-2, k1-3 and so on. The number is committed, and the nodes start
-or stop an actor for each. Files of further instances begin with their number.
-
-0 is the number of the definition again.`,
+		Short: "Change the number of instances of a sink",
+		Long: `Runs N instances of a sink (k1, k1-2, k1-3, ...) on every node that runs its agent. All of
+them read from the same channel. Files written by the extra instances are prefixed with the
+instance number. --instances 0 returns to the configured number.`,
 		Example: `  sluice scale sink a1/k1 --instances 3
   sluice scale sink a1/k1 --instances 0`,
 		Args: cobra.ExactArgs(1),
 	}
 	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
-	instances := cmd.Flags().Int("instances", -1, "how many there are to be; 0 is what the definition says")
+	instances := cmd.Flags().Int("instances", -1, "number of instances; 0 returns to the configured number")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		agent, sink, ok := strings.Cut(args[0], "/")
 		if !ok || agent == "" || sink == "" {
 			return &cli.UsageError{Err: fmt.Errorf("%q: want AGENT/SINK", args[0])}
 		}
 		if *instances < 0 {
-			return &cli.UsageError{Err: fmt.Errorf("--instances: want how many there are to be")}
+			return &cli.UsageError{Err: fmt.Errorf("--instances is required: the number of instances, or 0 for the configured number")}
 		}
 		c, err := client()
 		if err != nil {
@@ -41,7 +39,7 @@ or stop an actor for each. Files of further instances begin with their number.
 			return err
 		}
 		o := cli.Outcomes(cmd, *form)
-		many := "as many instances as its definition says"
+		many := "its configured number of instances"
 		if *instances > 0 {
 			many = cli.Plural(*instances, "instance")
 		}

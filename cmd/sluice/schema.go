@@ -9,9 +9,9 @@ import (
 func newSchema() *cobra.Command {
 	return &cobra.Command{
 		Use:   "schema",
-		Short: "Print the JSON Schema of topologies in YAML, for editors",
-		Long: `Schema prints the JSON Schema of topologies in YAML: every kind with its properties, their
-types, defaults and meanings. An editor with YAML support reads it from the first line of a file:
+		Short: "Print the JSON Schema of YAML topologies, for editors",
+		Long: `Prints the JSON Schema of YAML topologies: every component type with its properties, their
+types, defaults and descriptions. To use it in an editor with YAML support, start a file with:
 
   # yaml-language-server: $schema=sluice.schema.json`,
 		Example: `  sluice schema > sluice.schema.json

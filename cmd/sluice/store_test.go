@@ -37,7 +37,7 @@ func storeWith(t *testing.T) string {
 func TestCheckTellsAWholeStoreFromADamagedOneAndRepairNeedsConsent(t *testing.T) {
 	dir := storeWith(t)
 	var out, errs bytes.Buffer
-	if code := run([]string{"check", dir}, &out, &errs); code != 0 || !strings.Contains(out.String(), "whole") {
+	if code := run([]string{"check", dir}, &out, &errs); code != 0 || !strings.Contains(out.String(), "intact") {
 		t.Fatalf("a whole store: exit %d, %s%s", code, &out, &errs)
 	}
 	if code := run([]string{"repair", dir}, &out, &errs); code != 0 || !strings.Contains(errs.String(), "nothing to repair") {

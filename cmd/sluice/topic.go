@@ -13,7 +13,7 @@ import (
 func newTopic() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "topic",
-		Short: "Create, look at, change, fill and read topics",
+		Short: "Create, inspect, alter and delete topics; produce and consume records",
 		Example: `  sluice topic create orders --partitions 6 --config retention.ms=86400000
   sluice topic list`,
 	}
@@ -31,10 +31,10 @@ func newTopicCreate() *cobra.Command {
 		Args: cobra.MinimumNArgs(1),
 	}
 	broker, form := kafkaclient.WithBroker(cmd), cli.WithOutput(cmd)
-	partitions := cmd.Flags().Int32P("partitions", "p", -1, "partitions; -1 is the broker's num.partitions")
-	replicas := cmd.Flags().Int16P("replicas", "r", -1, "replicas of each; -1 is the broker's default")
-	config := cmd.Flags().StringArrayP("config", "c", nil, "a topic config by Kafka's name, name=value")
-	dry := cmd.Flags().Bool("dry-run", false, "only say what would happen")
+	partitions := cmd.Flags().Int32P("partitions", "p", -1, "number of partitions; -1 uses the broker's num.partitions")
+	replicas := cmd.Flags().Int16P("replicas", "r", -1, "replication factor; -1 uses the broker's default")
+	config := cmd.Flags().StringArrayP("config", "c", nil, "Kafka topic config as name=value; repeatable")
+	dry := cmd.Flags().Bool("dry-run", false, "validate the request without creating anything")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return kafkaclient.CreateTopics(cmd, broker, *form, args, *partitions, *replicas, *config, *dry)
 	}
@@ -50,10 +50,10 @@ func newTopicDelete() *cobra.Command {
 		Args: cobra.MinimumNArgs(1),
 	}
 	broker, form := kafkaclient.WithBroker(cmd), cli.WithOutput(cmd)
-	yes := cmd.Flags().Bool("yes", false, "do it; without it nothing is deleted")
+	yes := cmd.Flags().Bool("yes", false, "confirm the deletion (required)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if !*yes {
-			return &cli.UsageError{Err: fmt.Errorf("topic delete removes the records of %s for good; say so with --yes", strings.Join(args, ", "))}
+			return &cli.UsageError{Err: fmt.Errorf("topic delete permanently removes all records of %s; confirm with --yes", strings.Join(args, ", "))}
 		}
 		return kafkaclient.DeleteTopics(cmd, broker, *form, args)
 	}
@@ -69,7 +69,7 @@ func newTopicList() *cobra.Command {
 		Args: cobra.NoArgs,
 	}
 	broker, form := kafkaclient.WithBroker(cmd), cli.WithOutput(cmd)
-	internal := cmd.Flags().Bool("internal", false, "internal topics too")
+	internal := cmd.Flags().Bool("internal", false, "include internal topics")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return kafkaclient.PrintTopicList(cmd, broker, *form, *internal)
 	}
@@ -85,7 +85,7 @@ func newTopicDescribe() *cobra.Command {
 		Args: cobra.MinimumNArgs(1),
 	}
 	broker, form := kafkaclient.WithBroker(cmd), cli.WithOutput(cmd)
-	everything := cmd.Flags().Bool("all-configs", false, "defaults too")
+	everything := cmd.Flags().Bool("all-configs", false, "include configs that have their default value")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return kafkaclient.PrintTopics(cmd, broker, *form, args, *everything)
 	}
@@ -101,9 +101,9 @@ func newTopicAlter() *cobra.Command {
 		Args: cobra.MinimumNArgs(1),
 	}
 	broker, form := kafkaclient.WithBroker(cmd), cli.WithOutput(cmd)
-	set := cmd.Flags().StringArrayP("config", "c", nil, "set a config, name=value")
-	unset := cmd.Flags().StringArray("unset", nil, "back to the default")
-	dry := cmd.Flags().Bool("dry-run", false, "only say whether it would be taken")
+	set := cmd.Flags().StringArrayP("config", "c", nil, "config to set, as name=value; repeatable")
+	unset := cmd.Flags().StringArray("unset", nil, "config to reset to its default; repeatable")
+	dry := cmd.Flags().Bool("dry-run", false, "validate the change without applying it")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return kafkaclient.AlterTopics(cmd, broker, *form, args, *set, *unset, *dry)
 	}
@@ -119,9 +119,9 @@ func newTopicTrim() *cobra.Command {
 		Args: cobra.ExactArgs(1),
 	}
 	broker, form := kafkaclient.WithBroker(cmd), cli.WithOutput(cmd)
-	partition := cmd.Flags().Int32("partition", -1, "only this partition; -1 is all")
+	partition := cmd.Flags().Int32("partition", -1, "only this partition; -1 means all")
 	before := cmd.Flags().String("before", "", "the first offset to keep, or end")
-	yes := cmd.Flags().Bool("yes", false, "do it; without it nothing is deleted")
+	yes := cmd.Flags().Bool("yes", false, "confirm the deletion (required)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return kafkaclient.TrimTopic(cmd, broker, *form, args[0], *partition, *before, *yes)
 	}
@@ -131,24 +131,25 @@ func newTopicTrim() *cobra.Command {
 func newTopicConsume() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "consume NAME...",
-		Short: "Read records",
-		Long: `Reads records and prints one a line.
+		Short: "Print the records of topics",
+		Long: `Prints records, one per line, and waits for more unless --exit or --num is given.
 
---offset says where to begin: start, end, an offset, -N for the last N records of
-each partition, or @TIME (RFC 3339, or milliseconds since the epoch).
---format says what to print: %v value, %k key, %h headers, %t topic, %p partition,
-%o offset, %T timestamp in ms, %s size of the value, %% a percent sign, \n and \t.`,
+--offset is start, end, an offset, -N (the last N records of each partition), or @TIME
+(RFC 3339, or ms since the epoch).
+
+--format takes %v value, %k key, %h headers, %t topic, %p partition, %o offset,
+%T timestamp in ms, %s value size, %% a percent sign, \n and \t.`,
 		Example: `  sluice topic consume orders --offset -10 --exit
   sluice topic consume orders --group billing --format '%t/%p@%o %k %v\n'`,
 		Args: cobra.MinimumNArgs(1),
 	}
 	broker := kafkaclient.WithBroker(cmd).WithConfig(cmd, "config", "property")
-	offset := cmd.Flags().String("offset", "start", "where to begin: start, end, N, -N or @TIME")
-	group := cmd.Flags().StringP("group", "g", "", "consume as a member of this group, and commit")
-	partition := cmd.Flags().Int32("partition", -1, "only this partition; -1 is all")
-	most := cmd.Flags().Int64P("num", "n", 0, "end after this many records; 0 is without end")
-	exit := cmd.Flags().BoolP("exit", "e", false, "end when everything that was there at the start has been read, or is left to other members of the group")
-	format := cmd.Flags().StringP("format", "f", "", `what to print of a record; the default is '%v\n'`)
+	offset := cmd.Flags().String("offset", "start", "where to start: start, end, N, -N or @TIME")
+	group := cmd.Flags().StringP("group", "g", "", "join this consumer group and commit offsets")
+	partition := cmd.Flags().Int32("partition", -1, "only this partition; -1 means all")
+	most := cmd.Flags().Int64P("num", "n", 0, "exit after this many records (default: no limit)")
+	exit := cmd.Flags().BoolP("exit", "e", false, "exit at the end offsets seen at startup; in a group, only of this member's partitions")
+	format := cmd.Flags().StringP("format", "f", "", `format of each record (default '%v\n')`)
 	form := cli.WithOutput(cmd, "text", "json")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		print, err := kafkaclient.Printer(*form, *format)
@@ -170,20 +171,20 @@ each partition, or @TIME (RFC 3339, or milliseconds since the epoch).
 func newTopicProduce() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "produce NAME",
-		Short: "Write each line of standard input as a record",
+		Short: "Produce each line of standard input as a record",
 		Example: `  sluice topic produce orders
   sluice topic produce orders --key-separator : --compression lz4`,
 		Args: cobra.ExactArgs(1),
 	}
 	broker := kafkaclient.WithBroker(cmd).WithConfig(cmd, "config", "property")
 	var f kafkaclient.LineFormat
-	cmd.Flags().StringVar(&f.KeySeparator, "key-separator", "", "what stands between key and value; without it a line is a value")
-	cmd.Flags().StringVar(&f.NullMarker, "null", "", "a key or value that is this text is null")
-	key := cmd.Flags().StringP("key", "k", "", "the key of every record")
-	headers := cmd.Flags().StringArrayP("header", "H", nil, "a header of every record, name=value")
-	partition := cmd.Flags().Int32("partition", -1, "the partition of every record; -1 is by key")
-	compression := cmd.Flags().String("compression", "none", "none, gzip, snappy, lz4 or zstd")
-	acks := cmd.Flags().String("acks", "all", "all, 1 or 0")
+	cmd.Flags().StringVar(&f.KeySeparator, "key-separator", "", "split each line into key and value at this text (default: the whole line is the value)")
+	cmd.Flags().StringVar(&f.NullMarker, "null", "", "text that stands for a null key or value")
+	key := cmd.Flags().StringP("key", "k", "", "key for records that have none")
+	headers := cmd.Flags().StringArrayP("header", "H", nil, "header for every record, as name=value; repeatable")
+	partition := cmd.Flags().Int32("partition", -1, "partition for every record; -1 partitions by key")
+	compression := cmd.Flags().String("compression", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
+	acks := cmd.Flags().String("acks", "all", "required acknowledgements: all, 1 or 0")
 	form := cli.WithOutput(cmd, "text", "json")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		// What the flags say stands before the file, so that -X and files win.

@@ -63,7 +63,7 @@ func TestTopicsAreToldOfWhereAPartitionHasNoLeader(t *testing.T) {
 		if got := strings.Join(strings.Fields(out.String()), " "); !strings.Contains(got, want) {
 			t.Errorf("sluice %s: got\n%s\nwant %q", line, &out, want)
 		}
-		if n := strings.Count(errs.String(), "no leader"); strings.Contains(line, "group") && n != 1 {
+		if n := strings.Count(errs.String(), "without a leader"); strings.Contains(line, "group") && n != 1 {
 			t.Errorf("sluice %s: %d remarks, want one: %s", line, n, &errs)
 		}
 	}

@@ -11,7 +11,8 @@ import (
 func newTopology() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "topology",
-		Short: "Look at what is deployed",
+		Short: "Inspect and roll back deployed topologies",
+		Long:  `A topology is a named set of agents and topics, deployed from a flume.conf or a YAML file.`,
 		Example: `  sluice topology list
   sluice topology describe flume`,
 	}
@@ -22,7 +23,7 @@ func newTopology() *cobra.Command {
 func newTopologyList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list",
-		Short: "List what is deployed",
+		Short: "List deployed topologies",
 		Example: `  sluice topology list
   sluice topology list --server /var/lib/sluice -o json`,
 		Args: cobra.NoArgs,
@@ -41,7 +42,9 @@ func newTopologyList() *cobra.Command {
 func newTopologyDescribe() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "describe [NAME]",
-		Short: "Show components, rates of fill, and the ledger: where every event went",
+		Short: "Show a topology's components, channel backlog and event counts",
+		Long: `Shows the state of each source, channel and sink, and the ledger, which accounts for every
+event received: delivered, held in a channel, dropped or dead-lettered.`,
 		Example: `  sluice topology describe
   sluice topology describe flume --server /var/lib/sluice -o json`,
 		Args: cobra.MaximumNArgs(1),
@@ -60,9 +63,9 @@ func newTopologyDescribe() *cobra.Command {
 func newTopologyHistory() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "history NAME",
-		Short: "List the last versions of a topology",
-		Long: `Lists the last ten versions of a topology that were deployed, the oldest first,
-with who deployed them and when. It is the cluster that keeps them, so any node answers.`,
+		Short: "List the recent versions of a topology",
+		Long: `Lists the last ten deployed versions of a topology, oldest first, with when and through which
+node each was deployed. The history is replicated, so any node of a cluster can answer.`,
 		Example: `  sluice topology history shop
   sluice topology history shop -o json`,
 		Args: cobra.ExactArgs(1),
@@ -81,15 +84,15 @@ with who deployed them and when. It is the cluster that keeps them, so any node 
 func newTopologyRollback() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "rollback NAME",
-		Short: "Deploy an earlier version of a topology anew",
-		Long: `Deploys an earlier version of a topology anew, as its newest one. Without --to it
-is the one before. What the topology's channels hold stays where it is.`,
+		Short: "Redeploy an earlier version of a topology",
+		Long: `Redeploys an earlier version of a topology as its newest version; by default the previous
+one. Events in its channels are kept.`,
 		Example: `  sluice topology rollback shop
   sluice topology rollback shop --to 3`,
 		Args: cobra.ExactArgs(1),
 	}
 	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
-	to := cmd.Flags().Int("to", 0, "the version to go back to; 0 is the one before")
+	to := cmd.Flags().Int("to", 0, "version to redeploy (default: the previous one)")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := client()
 		if err != nil {

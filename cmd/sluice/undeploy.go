@@ -14,9 +14,9 @@ import (
 func newUndeploy() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "undeploy NAME",
-		Short: "Stop what was deployed under a name, and forget it",
-		Long: `Undeploy stops the topology called NAME: sources first, then its sinks deliver what they
-can, then the channels close. What a durable channel still holds stays on disk.`,
+		Short: "Stop and remove a deployed topology",
+		Long: `Stops the topology NAME: sources stop first, sinks deliver what they can, then the channels
+close. Events left in a durable channel stay on disk.`,
 		Example: `  sluice undeploy flume
   sluice undeploy shop --server /var/lib/sluice -o json`,
 		Args: cobra.ExactArgs(1),
@@ -37,7 +37,7 @@ can, then the channels close. What a durable channel still holds stays on disk.`
 		if *form == "json" {
 			return cli.WriteJSON(cmd.OutOrStdout(), map[string]string{"undeployed": args[0]})
 		}
-		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s is stopped and forgotten\n", args[0])
+		_, err = fmt.Fprintf(cmd.OutOrStdout(), "%s is undeployed\n", args[0])
 		return err
 	}
 	return cmd

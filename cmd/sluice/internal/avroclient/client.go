@@ -80,7 +80,7 @@ func (c *avroClient) connect(props, host string, port int) error {
 		addresses = []string{net.JoinHostPort(host, strconv.Itoa(port))}
 	}
 	if len(addresses) == 0 {
-		return &cli.UsageError{Err: errors.New("no agent is named: want -H HOST -p PORT, or -P FILE with hosts")}
+		return &cli.UsageError{Err: errors.New("no agent given; use -H HOST -p PORT, or -P FILE with a hosts property")}
 	}
 	for _, address := range addresses {
 		texts := map[string]string{}
@@ -195,7 +195,7 @@ func (c *avroClient) send(ctx context.Context, name string, in io.Reader) error 
 		batch.Release()
 		switch {
 		case err != nil:
-			return fmt.Errorf("%s: line %d and what follows may not have been taken: %w", name, sent+1, err)
+			return fmt.Errorf("%s: line %d and later lines may not have been delivered: %w", name, sent+1, err)
 		case n > 0:
 			sent += n
 			continue

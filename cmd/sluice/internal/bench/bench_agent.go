@@ -251,7 +251,7 @@ func complete(ctx context.Context, out, input string, w workload, ended chan err
 			return last, 0, ctx.Err()
 		case err := <-ended:
 			ended <- err
-			return last, 0, errors.New("the agent ended")
+			return last, 0, errors.New("the agent exited before its output was complete")
 		case <-look.C:
 		}
 		now, at, err := sizeOf(out)
@@ -274,7 +274,7 @@ func complete(ctx context.Context, out, input string, w workload, ended chan err
 			}
 		}
 		if time.Since(still) > completeWait {
-			return last, 0, fmt.Errorf("the output stands still at %d bytes and is not complete", size)
+			return last, 0, fmt.Errorf("the output stopped growing at %d bytes and is incomplete", size)
 		}
 	}
 }
@@ -314,11 +314,11 @@ func countAgainst(out, input string, w workload) (lost, twice int, err error) {
 		}
 	}
 	if len(have.Seen) > len(want.Seen) {
-		return lost, 0, errors.New("the output holds lines that were never written")
+		return lost, 0, errors.New("the output has lines that are not in the input")
 	}
 	for id, n := range have.Seen {
 		if n > 0 && want.Seen[id] == 0 {
-			return lost, 0, fmt.Errorf("line %d is in the output and should not have passed", id)
+			return lost, 0, fmt.Errorf("line %d is in the output but should have been filtered out", id)
 		}
 	}
 	return lost, have.Duplicates(), nil
@@ -354,5 +354,5 @@ func tail(path string) error {
 	if err != nil || len(text) == 0 {
 		return err
 	}
-	return errors.New("its log ends: " + string(text[max(0, len(text)-2000):]))
+	return errors.New("end of the agent's log: " + string(text[max(0, len(text)-2000):]))
 }

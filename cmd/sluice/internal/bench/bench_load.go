@@ -96,7 +96,7 @@ func post(ctx context.Context, client *http.Client, url string, body []byte) err
 		case res.StatusCode/100 == 2:
 			return nil
 		case res.StatusCode != http.StatusServiceUnavailable:
-			return fmt.Errorf("answered %s", res.Status)
+			return fmt.Errorf("the http source answered %s", res.Status)
 		}
 	}
 }

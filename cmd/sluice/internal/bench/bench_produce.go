@@ -205,7 +205,7 @@ func benchConsume(cmd *cobra.Command, broker *kafkaclient.BrokerFlags, topic str
 	})
 	if err != nil || total == 0 {
 		if err == nil {
-			err = fmt.Errorf("topic %s is empty; fill it: sluice bench produce --keep", topic)
+			err = fmt.Errorf("topic %s is empty; fill it with sluice bench produce --keep", topic)
 		}
 		return rateRow{}, err
 	}

@@ -60,7 +60,7 @@ func (t *Tally) read(r io.Reader) error {
 	for {
 		line, err := b.ReadSlice('\n')
 		if errors.Is(err, bufio.ErrBufferFull) {
-			return errors.New("a line longer than any that was written")
+			return errors.New("found a line longer than any generated line")
 		}
 		if len(line) > 0 {
 			t.Count(line)

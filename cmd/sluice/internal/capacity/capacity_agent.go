@@ -123,7 +123,7 @@ func (r *capacityRun) watch(ctx context.Context, n *node.Node, began seen, recor
 		}
 		switch {
 		case now.done == 0 && now.at.Sub(began.at) > length+firstMax:
-			return flow{}, fmt.Errorf("no record passed within %s%s", length+firstMax, failures(st.Agents))
+			return flow{}, fmt.Errorf("no record was delivered within %s%s", length+firstMax, failures(st.Agents))
 		case now.done == 0:
 		case records > 0 && now.done >= records, now.at.Sub(first.at) >= length:
 			// What passed in one go is counted from the start of the agent.

@@ -164,7 +164,7 @@ func (a *article) differ(pools []pool, slowest pool, feeder string) {
 	source := rateOf(pools, feeder)
 	if a.Value == 0 {
 		a.Unknown = "one of its rates was not measured"
-		a.Differs = fmt.Sprintf("without a rate of the %s there is nothing to divide by; the slowest stage is known all the same", feeder)
+		a.Differs = fmt.Sprintf("it divides by the %s rate, which was not measured; the bottleneck above does not depend on it", feeder)
 		return
 	}
 	halved := slices.Clone(pools)
@@ -174,14 +174,14 @@ func (a *article) differ(pools []pool, slowest pool, feeder string) {
 		}
 	}
 	then, _ := bottleneck(halved)
-	what := fmt.Sprintf("a rate squared over a rate, %.2g times what the path carries", a.Value/slowest.Rate)
+	what := fmt.Sprintf("%.2g times the path's real limit", a.Value/slowest.Rate)
 	if feeder == "producer" {
-		what = fmt.Sprintf("how many such producers the partitions could serve, not how much passes: that is %s records/s", figure(slowest.Rate))
+		what = fmt.Sprintf("the number of such producers the partitions could serve, not the throughput, which is %s records/s", figure(slowest.Rate))
 	}
-	a.Differs = fmt.Sprintf("it is %s. With a %s half as fast it says %s, and the path carries %s: it grows without bound as the %s gets slower",
+	a.Differs = fmt.Sprintf("the result is %s. With a %s half as fast it would be %s while the limit is %s: it grows without bound as the %s gets slower",
 		what, feeder, figure(2*a.Value), figure(then.Rate), feeder)
 	if source == slowest.Rate {
-		a.Differs += ", and that is the slowest stage here"
+		a.Differs += ", and that is the bottleneck here"
 	}
 }
 

@@ -15,7 +15,7 @@ import (
 // stage lasts.
 func (k *kafkaCapacity) consume(ctx context.Context, topic string, records int64) (flow, error) {
 	if records == 0 {
-		return flow{}, errors.New("nothing was produced that could be read")
+		return flow{}, errors.New("the producer stage wrote no records to read")
 	}
 	cl, err := k.client(kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {

@@ -91,7 +91,7 @@ func waysOf(t *topologies.Topology) (ways []way, absent []string) {
 				}
 				w.sources = append(w.sources, s)
 				if len(s.Channels) > 1 {
-					absent = append(absent, fmt.Sprintf("%s: source %s writes into %s too; each channel is measured as if it were alone",
+					absent = append(absent, fmt.Sprintf("%s: source %s also writes to %s; each channel is measured separately",
 						w.name, s.Name, strings.Join(slices.DeleteFunc(slices.Clone(s.Channels), func(n string) bool { return n == c.Name }), ", ")))
 				}
 			}
@@ -105,7 +105,7 @@ func waysOf(t *topologies.Topology) (ways []way, absent []string) {
 				case mine == len(g.Sinks):
 					w.groups = append(w.groups, g)
 				case mine > 0:
-					absent = append(absent, fmt.Sprintf("%s: group %s has sinks of other channels; its sinks are measured without it", w.name, g.Name))
+					absent = append(absent, fmt.Sprintf("%s: sink group %s spans several channels; its sinks are measured ungrouped", w.name, g.Name))
 				}
 			}
 			if len(w.sources) == 0 {
@@ -182,7 +182,7 @@ func topicsOf(t *topologies.Topology, wanted bool) (partitions int, why string) 
 	if partitions == 0 && wanted {
 		partitions = usualPartitions
 	}
-	return min(partitions, capacityPartitionsMax), "no topics: no partition, producer or consumer is measured; --kafka measures them nevertheless"
+	return min(partitions, capacityPartitionsMax), "no topics: no partition, producer or consumer is measured; use --kafka to measure them anyway"
 }
 
 // capacityPartitionsMax is how many partitions are measured at most: more are

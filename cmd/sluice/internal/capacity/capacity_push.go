@@ -40,14 +40,14 @@ const (
 func notPushed(s topologies.Component) string {
 	for _, name := range []string{"ssl", "enableSSL"} {
 		if v, ok := s.Settings.Value(name); ok && strings.EqualFold(strings.TrimSpace(v.Text), "true") {
-			return "its senders need certificates"
+			return "it requires TLS, which the load generator does not support"
 		}
 	}
 	if s.Kind.Name != "http" {
 		return ""
 	}
 	if handler, ok := kinds.Lookup(kinds.Handler, s.Settings.String("handler")); !ok || handler.Name != "json" {
-		return "its handler does not take JSON"
+		return "its handler does not accept JSON"
 	}
 	return ""
 }

@@ -96,7 +96,7 @@ func notFed(s topologies.Component) string {
 		}
 		return ""
 	}
-	return "what comes from outside decides its rate; the whole is measured with the stress source in its place"
+	return "its rate depends on an external system; the end-to-end run uses the stress source instead"
 }
 
 // needsFeed says whether any source reads lines.

@@ -26,7 +26,7 @@ func figure(v float64) string {
 }
 
 func (r *capacityReport) write(w io.Writer) error {
-	fmt.Fprintf(w, "%s: records of %d bytes (%s), %s, %v s a stage\n\n", r.File, r.Asked.Size, r.Asked.SizeFrom, cli.Plural(r.Cores, "core"), r.Seconds)
+	fmt.Fprintf(w, "%s: records of %d bytes (%s), %s, %v s per stage\n\n", r.File, r.Asked.Size, r.Asked.SizeFrom, cli.Plural(r.Cores, "core"), r.Seconds)
 	var rows [][]string
 	for _, s := range r.Stages {
 		row := []string{s.Path, s.Stage, s.Name, s.Kind}
@@ -52,7 +52,7 @@ func (r *capacityReport) write(w io.Writer) error {
 		fmt.Fprintln(w)
 	}
 	for _, a := range r.Absent {
-		fmt.Fprintln(w, "not here:", a)
+		fmt.Fprintln(w, "note:", a)
 	}
 	return nil
 }
@@ -72,27 +72,27 @@ func (p *capacityPath) write(w io.Writer) error {
 	}
 	row("stages", "%s records/s", pools)
 	if p.Slowest.Rate == 0 {
-		row("bottleneck", "not known: no stage was measured")
+		row("bottleneck", "unknown: no stage was measured")
 	} else {
-		row("bottleneck", "%s: %s records/s, the slowest", p.Slowest.Kind, figure(p.Slowest.Rate))
+		row("bottleneck", "%s: %s records/s", p.Slowest.Kind, figure(p.Slowest.Rate))
 	}
 	switch {
 	case p.Measured > 0 && p.Ratio > 0:
-		row("measured", "%s records/s of the whole: %.2f of what the stages predict%s", figure(p.Measured), p.Ratio, p.sharing())
+		row("measured", "%s records/s end to end, %.2f times the predicted rate%s", figure(p.Measured), p.Ratio, p.sharing())
 	case p.NoWhole != "":
-		row("measured", "not the whole: %s", p.NoWhole)
+		row("measured", "no end-to-end rate: %s", p.NoWhole)
 	default:
-		row("measured", "not the whole: there is a part without the others")
+		row("measured", "no end-to-end rate: the path lacks a source or a sink")
 	}
 	for _, h := range p.Headroom {
-		row(fmt.Sprintf("at %.0f %%", 100*h.Utilisation), "%s records/s; with queueing a record is under way %.1f times its service time", figure(h.PerSecond), h.Waiting)
+		row(fmt.Sprintf("at %.0f %%", 100*h.Utilisation), "%s records/s; queueing makes latency %.1f times the service time", figure(h.PerSecond), h.Waiting)
 	}
 	if p.Article.Unknown != "" {
-		row("article", "%s: not known, %s", p.Article.Formula, p.Article.Unknown)
+		row("formula", "%s: unknown, %s", p.Article.Formula, p.Article.Unknown)
 	} else {
-		row("article", "%s = %s", p.Article.Formula, figure(p.Article.Value))
+		row("formula", "%s = %s", p.Article.Formula, figure(p.Article.Value))
 	}
-	row("differs", "%s", p.Article.Differs)
+	row("caveat", "%s", p.Article.Differs)
 	for _, l := range rows {
 		if _, err := fmt.Fprintf(w, "%-14s%s\n", l[0], l[1]); err != nil {
 			return err
@@ -106,17 +106,17 @@ func (r *capacityReport) writeNeeds(w io.Writer) error {
 		return nil
 	}
 	a := r.Asked
-	fmt.Fprintf(w, "\nfor %s records/s (%s) of %d bytes (%s), %s of each in topics (%s):\n",
+	fmt.Fprintf(w, "\nfor %s records/s (%s) of %d bytes (%s), %s per partition (%s):\n",
 		strconv.FormatFloat(a.Rate, 'f', -1, 64), a.RateFrom, a.Size, a.SizeFrom, copies(a.Replicas), a.ReplicasFrom)
 	var rows [][]string
 	for _, n := range r.Needs {
 		rows = append(rows, []string{n.Path, n.What, figure(n.One), orUnknown(n.Calm), orUnknown(n.Busy)})
 	}
-	if err := cli.Table(w, "PATH NEEDS ONE-DOES AT-70% AT-90%", rows); err != nil {
+	if err := cli.Table(w, "PATH NEEDS RATE-EACH AT-70% AT-90%", rows); err != nil {
 		return err
 	}
 	if a.Replicas > 1 {
-		_, err := fmt.Fprintf(w, "the copies count as writes of %d nodes; what the network between them costs was not measured\n", a.Replicas)
+		_, err := fmt.Fprintf(w, "replication counts as writes on %d nodes; network cost was not measured\n", a.Replicas)
 		return err
 	}
 	return nil
@@ -124,9 +124,9 @@ func (r *capacityReport) writeNeeds(w io.Writer) error {
 
 func copies(n int) string {
 	if n == 1 {
-		return "1 copy"
+		return "1 replica"
 	}
-	return fmt.Sprintf("%d copies", n)
+	return fmt.Sprintf("%d replicas", n)
 }
 
 func orUnknown(n int) string {
@@ -141,5 +141,5 @@ func (p *capacityPath) sharing() string {
 	if p.Ratio >= 0.8 {
 		return ""
 	}
-	return "; alone each stage had the disk and the cores to itself, together they wait for each other"
+	return "; the stages compete for disk and CPU when they run together"
 }

@@ -92,7 +92,14 @@ func Complain(w io.Writer, err error) {
 		_, _ = fmt.Fprintln(w, "interrupted")
 		return
 	}
-	_, _ = fmt.Fprintf(w, "error: %s\n", terminal.EscapeLines(err.Error()))
+	_, _ = fmt.Fprintf(w, "error: %s\n", terminal.EscapeLines(explainTimeout(err)))
+}
+
+// explainTimeout is the text of err, with a next step in place of Go's "context deadline
+// exceeded". It goes by the text, because an error from a node arrives as text.
+func explainTimeout(err error) string {
+	return strings.ReplaceAll(err.Error(), context.DeadlineExceeded.Error(),
+		"timed out waiting for an answer (a change may still take effect); run sluice cluster health to look for a node that is down or a lost quorum")
 }
 
 // FileText is the text of a file for a snippet; nil when it cannot be read.

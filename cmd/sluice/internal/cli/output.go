@@ -21,7 +21,7 @@ func WithOutput(cmd *cobra.Command, forms ...string) *string {
 	if len(forms) == 0 {
 		forms = []string{"table", "json"}
 	}
-	form := cmd.Flags().StringP("output", "o", forms[0], "form of the output: "+strings.Join(forms, ", "))
+	form := cmd.Flags().StringP("output", "o", forms[0], "output format: "+strings.Join(forms, ", "))
 	checkFirst(cmd, func() error {
 		for _, f := range forms {
 			if *form == f {

@@ -16,7 +16,7 @@ func WithServer(cmd *cobra.Command) func() (*admin.Client, error) {
 		standard = s
 	}
 	server := cmd.Flags().String("server", standard,
-		"the node: HOST:PORT, http://HOST:PORT, or the path of its socket or data directory (SLUICE_SERVER)")
+		"node to connect to: HOST:PORT, http://HOST:PORT, or the path of its socket or data directory (SLUICE_SERVER)")
 	return func() (*admin.Client, error) {
 		c, err := admin.NewClient(*server)
 		if err != nil {
@@ -35,9 +35,9 @@ type DefinitionFlags struct {
 
 func WithDefinition(cmd *cobra.Command) *DefinitionFlags {
 	f := &DefinitionFlags{}
-	cmd.Flags().StringVarP(&f.agent, "name", "n", "", "only this agent of those in the file")
-	cmd.Flags().StringVar(&f.name, "as", "", "name of the topology; the file's base name unless given")
-	cmd.Flags().BoolVar(&f.Lenient, "lenient", false, "drop faulty components and run the rest, as Flume does")
+	cmd.Flags().StringVarP(&f.agent, "name", "n", "", "use only this agent from the files")
+	cmd.Flags().StringVar(&f.name, "as", "", "topology name (default: the file's base name)")
+	cmd.Flags().BoolVar(&f.Lenient, "lenient", false, "skip invalid components and run the rest, as Flume does")
 	WithCompat(cmd, &f.Compat)
 	WithProperties(cmd, &f.properties)
 	return f
@@ -58,7 +58,7 @@ func (f *DefinitionFlags) Read(paths ...string) (admin.Definition, error) {
 
 // WithCompat gives cmd the flag --compat, whose only value is flume.
 func WithCompat(cmd *cobra.Command, to *bool) {
-	compat := cmd.Flags().String("compat", "", "flume: keep Flume's defects too")
+	compat := cmd.Flags().String("compat", "", "set to flume to reproduce Flume's known bugs")
 	checkFirst(cmd, func() error {
 		if *compat != "" && *compat != "flume" {
 			return &UsageError{fmt.Errorf("--compat %s: the only value is flume", *compat)}

@@ -3,6 +3,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -15,7 +16,7 @@ import (
 )
 
 func Write(w io.Writer, s admin.ClusterStatus) error {
-	controller := "nobody"
+	controller := "none"
 	rows := [][]string{}
 	for _, n := range s.Nodes {
 		state := n.State
@@ -23,19 +24,19 @@ func Write(w io.Writer, s admin.ClusterStatus) error {
 		case n.Leaving:
 			state += ", leaving"
 		case !n.Reached && n.State == "alive":
-			state = "not reached"
+			state = "unreachable"
 		}
 		if n.Number == s.Controller {
 			controller = n.Name
 		}
 		rows = append(rows, []string{n.Name, fmt.Sprint(n.Number), state, cli.OrDash(n.Kafka), cli.OrDash(n.Rack), fmt.Sprint(n.Leaders), fmt.Sprint(n.Replicas), fmt.Sprint(n.Agents)})
 	}
-	_, _ = fmt.Fprintf(w, "cluster %s   controller %s   %s, %s   asked %s\n\n", s.ID, controller, cli.Plural(s.Topics, "topic"), cli.Plural(s.Partitions, "partition"), s.Asked)
+	_, _ = fmt.Fprintf(w, "cluster %s   controller %s   %s, %s   reported by %s\n\n", s.ID, controller, cli.Plural(s.Topics, "topic"), cli.Plural(s.Partitions, "partition"), s.Asked)
 	if err := cli.Table(w, "NODE NUMBER STATE KAFKA RACK LEADERS REPLICAS AGENTS", rows); err != nil {
 		return err
 	}
 	if len(s.Moves) > 0 {
-		_, _ = fmt.Fprintf(w, "\n%s on the way:\n", cli.Plural(len(s.Moves), "partition"))
+		_, _ = fmt.Fprintf(w, "\n%s being reassigned:\n", cli.Plural(len(s.Moves), "partition"))
 		rows = nil
 		for _, m := range s.Moves {
 			rows = append(rows, []string{m.String(), nodeList(m.From), nodeList(m.To)})
@@ -46,7 +47,7 @@ func Write(w io.Writer, s admin.ClusterStatus) error {
 	}
 	for _, n := range s.Nodes {
 		if n.Leaving && len(n.Pinned) > 0 {
-			_, _ = fmt.Fprintf(w, "\n%s leaves when these have delivered what they hold there: %s\n", n.Name, pinnedList(n.Pinned))
+			_, _ = fmt.Fprintf(w, "\n%s is removed once these agents have drained their channels: %s\n", n.Name, pinnedList(n.Pinned))
 		}
 	}
 	for _, p := range s.Problems() {
@@ -63,6 +64,18 @@ func nodeList(nodes []int32) string {
 	return cli.OrDash(strings.Join(words, ","))
 }
 
+// notHealthy explains a wait during which the node never gave its status. The last request
+// is often cut off by the deadline; the first one's error then says more.
+func notHealthy(wait time.Duration, first, last error) error {
+	if first != nil && errors.Is(last, context.DeadlineExceeded) {
+		last = first
+	}
+	if last == nil {
+		return nil
+	}
+	return fmt.Errorf("cluster not healthy after %s: %w", wait, last)
+}
+
 // Health prints the cluster's problems, after waiting up to wait for them to clear.
 func Health(cmd *cobra.Command, c *admin.Client, form string, wait time.Duration) error {
 	ctx, cancel := context.WithTimeout(cmd.Context(), wait)
@@ -75,7 +88,7 @@ func Health(cmd *cobra.Command, c *admin.Client, form string, wait time.Duration
 			return len(now.Problems()) == 0
 		})
 		if s.ID == "" && cli.ExitCode(err) != cli.ExitUnreachable {
-			err = werr
+			err = notHealthy(wait, err, werr)
 		}
 	}
 	if err != nil {
@@ -104,7 +117,7 @@ func Health(cmd *cobra.Command, c *admin.Client, form string, wait time.Duration
 // What is not done when the time is over goes on by itself.
 func awaitMoves(cmd *cobra.Command, c *admin.Client, wait time.Duration, what string, left func(admin.ClusterStatus) (left int, done bool)) error {
 	if wait == 0 {
-		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "%s: on the way; sluice cluster info shows how far\n", what)
+		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "%s: started; sluice cluster info shows the progress\n", what)
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), wait)
@@ -117,7 +130,7 @@ func awaitMoves(cmd *cobra.Command, c *admin.Client, wait time.Duration, what st
 		return done
 	})
 	if err != nil && ctx.Err() != nil && cmd.Context().Err() == nil {
-		return fmt.Errorf("%s: %s left after %s; it goes on by itself, and sluice cluster info shows how far", what, cli.Plural(p.Left, "partition"), wait)
+		return fmt.Errorf("%s: %s left after %s; it continues in the background, and sluice cluster info shows the progress", what, cli.Plural(p.Left, "partition"), wait)
 	}
 	return err
 }
@@ -129,7 +142,7 @@ func Drain(cmd *cobra.Command, c *admin.Client, form, node string, wait time.Dur
 	}
 	o := cli.Outcomes(cmd, form)
 	if off {
-		o.Did(map[string]any{"node": node, "draining": false}, "node %s takes part again", node)
+		o.Did(map[string]any{"node": node, "draining": false}, "node %s is no longer draining", node)
 		return o.End()
 	}
 	sole, err := currentSoleReplicas(cmd.Context(), c, node)
@@ -146,7 +159,7 @@ func Drain(cmd *cobra.Command, c *admin.Client, form, node string, wait time.Dur
 	if len(sole) > 0 {
 		return soleReplicasError(node, sole)
 	}
-	o.Did(map[string]any{"node": node, "draining": true}, "node %s leads nothing any more and gets nothing new", node)
+	o.Did(map[string]any{"node": node, "draining": true}, "node %s is drained: it leads no partitions and gets no new ones", node)
 	return o.End()
 }
 
@@ -165,11 +178,11 @@ func Add(cmd *cobra.Command, c *admin.Client, form, node string, wait time.Durat
 		return err
 	}
 	if _, there := s.Named(node); !there {
-		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "node %s has not joined yet; on its machine, with the --routes and the key of the others:\n"+
+		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "node %s has not joined yet; start it on its machine, with the cluster's --routes and --cluster-key:\n"+
 			"  sluice serve --node %s --data DIR --cluster HOST:PORT --routes nats://HOST:PORT\n", node, node)
 	}
 	if wait == 0 {
-		return &cli.UsageError{Err: fmt.Errorf("--wait 0: add waits for the node to join")}
+		return &cli.UsageError{Err: fmt.Errorf("--wait 0: cluster add has to wait for the node to join; give a duration such as 10m")}
 	}
 	ctx, cancel := context.WithTimeout(cmd.Context(), wait)
 	defer cancel()
@@ -178,7 +191,7 @@ func Add(cmd *cobra.Command, c *admin.Client, form, node string, wait time.Durat
 		return there && n.State == "alive"
 	}); err != nil {
 		if ctx.Err() != nil && cmd.Context().Err() == nil {
-			err = fmt.Errorf("node %s has not joined within %s", node, wait)
+			err = fmt.Errorf("node %s has not joined within %s; check its log, its --routes and its --cluster-key", node, wait)
 		}
 		return err
 	}

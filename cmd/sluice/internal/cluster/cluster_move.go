@@ -23,7 +23,7 @@ func Move(cmd *cobra.Command, c *admin.Client, form string, partitions []string,
 	for _, name := range to {
 		n, ok := s.Named(name)
 		if !ok {
-			return fmt.Errorf("--to %s: %w; there are: %s", name, admin.ErrNotFound, nodeNames(s))
+			return fmt.Errorf("--to %s: %w; known nodes: %s", name, admin.ErrNotFound, nodeNames(s))
 		}
 		nodes = append(nodes, n.Number)
 	}
@@ -46,7 +46,7 @@ func Move(cmd *cobra.Command, c *admin.Client, form string, partitions []string,
 	warnFullTargets(cmd.ErrOrStderr(), s, to)
 	what := "move " + strings.Join(partitions, " ")
 	if cancel {
-		what = "take back " + strings.Join(partitions, " ")
+		what = "cancel the move of " + strings.Join(partitions, " ")
 	}
 	err = awaitMoves(cmd, c, wait, what, func(s admin.ClusterStatus) (left int, done bool) {
 		for _, m := range s.Moves {
@@ -62,7 +62,7 @@ func Move(cmd *cobra.Command, c *admin.Client, form string, partitions []string,
 	o := cli.Outcomes(cmd, form)
 	for _, m := range moves {
 		if cancel {
-			o.Did(m, "%s stays where it was", m)
+			o.Did(m, "%s: move cancelled", m)
 		} else {
 			o.Did(m, "%s is on %s", m, strings.Join(to, ", "))
 		}
@@ -75,7 +75,7 @@ func partitionArg(arg string) (topic string, index int32, err error) {
 	topic, number, ok := strings.Cut(arg, "/")
 	i, numberErr := strconv.ParseInt(number, 10, 32)
 	if !ok || topic == "" || numberErr != nil || i < 0 {
-		return "", 0, &cli.UsageError{Err: fmt.Errorf("%q: want TOPIC/PARTITION, as orders/3", arg)}
+		return "", 0, &cli.UsageError{Err: fmt.Errorf("%q: want TOPIC/PARTITION, such as orders/3", arg)}
 	}
 	return topic, int32(i), nil
 }

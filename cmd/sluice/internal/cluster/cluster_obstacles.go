@@ -15,7 +15,7 @@ import (
 func warnFullTargets(w io.Writer, s admin.ClusterStatus, nodes []string) {
 	for _, name := range nodes {
 		if n, _ := s.Named(name); n.DiskFull != nil {
-			_, _ = fmt.Fprintf(w, "warning: the move may wait for space (--cancel takes it back), as the disk of node %s is full: %s\n", n.Name, n.DiskFull)
+			_, _ = fmt.Fprintf(w, "warning: the disk of node %s is full: %s; the move may wait for space (--cancel cancels it)\n", n.Name, n.DiskFull)
 		}
 	}
 }
@@ -48,6 +48,6 @@ func soleReplicas(topics []admin.TopicStatus, moves []admin.Move, node int32) (n
 }
 
 func soleReplicasError(node string, sole []string) error {
-	return fmt.Errorf("drain %s: it has the only replica of %s, and has handed over all others. To keep serving while it is stopped: sluice cluster move %s --to NODE",
+	return fmt.Errorf("drain %s: it still leads %s with no other replica. To keep serving while it is stopped: sluice cluster move %s --to NODE",
 		node, cli.Plural(len(sole), "partition"), strings.Join(sole, " "))
 }

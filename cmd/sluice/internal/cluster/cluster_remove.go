@@ -22,7 +22,7 @@ func Remove(cmd *cobra.Command, c *admin.Client, form, name string, wait time.Du
 	}
 	node, ok := before.Named(name)
 	if !ok {
-		return fmt.Errorf("node %s: %w; there are: %s", name, admin.ErrNotFound, nodeNames(before))
+		return fmt.Errorf("node %s: %w; known nodes: %s", name, admin.ErrNotFound, nodeNames(before))
 	}
 	if abandon && node.State != "fenced" {
 		node, err = askPinned(cmd.Context(), c, node)
@@ -35,7 +35,7 @@ func Remove(cmd *cobra.Command, c *admin.Client, form, name string, wait time.Du
 	}
 	o := cli.Outcomes(cmd, form)
 	if off {
-		o.Did(map[string]any{"node": node.Name, "removed": false}, "node %s stays", node.Name)
+		o.Did(map[string]any{"node": node.Name, "removed": false}, "removal of node %s cancelled", node.Name)
 		return o.End()
 	}
 	if err := awaitRemoval(cmd, c, wait, node); err != nil || wait == 0 {
@@ -43,10 +43,10 @@ func Remove(cmd *cobra.Command, c *admin.Client, form, name string, wait time.Du
 	}
 	if abandon && len(node.Pinned) > 0 {
 		o.Did(map[string]any{"node": node.Name, "removed": true, "abandoned": node.Pinned},
-			"node %s is no part of the cluster any more; stop it. On its disk is still what these had not delivered: %s", node.Name, pinnedList(node.Pinned))
+			"node %s is removed from the cluster; stop it. Undelivered events remain on its disk: %s", node.Name, pinnedList(node.Pinned))
 		return o.End()
 	}
-	o.Did(map[string]any{"node": node.Name, "removed": true}, "node %s is no part of the cluster any more; stop it", node.Name)
+	o.Did(map[string]any{"node": node.Name, "removed": true}, "node %s is removed from the cluster; stop it", node.Name)
 	return o.End()
 }
 
@@ -75,7 +75,7 @@ func askPinned(ctx context.Context, c *admin.Client, node admin.ClusterNode) (ad
 // it, then the agents that hold events on its disk.
 func awaitRemoval(cmd *cobra.Command, c *admin.Client, wait time.Duration, node admin.ClusterNode) error {
 	what := "remove " + node.Name
-	events := cli.NewPace(cmd.ErrOrStderr(), what+": agents deliver what they hold there")
+	events := cli.NewPace(cmd.ErrOrStderr(), what+": draining file channels")
 	events.Unit = "event"
 	defer events.End()
 	err := awaitMoves(cmd, c, wait, what, func(s admin.ClusterStatus) (int, bool) {
@@ -86,11 +86,11 @@ func awaitRemoval(cmd *cobra.Command, c *admin.Client, wait time.Duration, node 
 		return n.Replicas, !there || n.State == "gone"
 	})
 	if err != nil && cmd.Context().Err() == nil && node.Replicas == 0 && len(node.Pinned) > 0 {
-		return fmt.Errorf("%s: after %s these have yet to deliver what they hold there: %s; it goes on by itself, and --abandon leaves that behind",
+		return fmt.Errorf("%s: after %s these agents still have undelivered events: %s; the removal continues in the background, or use --abandon to leave them behind",
 			what, wait, pinnedList(node.Pinned))
 	}
 	if err != nil && cmd.Context().Err() == nil && node.Replicas+node.Agents == 0 {
-		return fmt.Errorf("%s: after %s the others still need its vote on the metadata, as too few of them answer; it goes on by itself when more of them do", what, wait)
+		return fmt.Errorf("%s: after %s the metadata quorum still needs this node because too few others are up; start them, and the removal continues", what, wait)
 	}
 	return err
 }

@@ -18,7 +18,7 @@ func Status(ctx context.Context, c *admin.Client) (admin.ClusterStatus, error) {
 	defer cancel()
 	s, err := c.Cluster(limited)
 	if err != nil && limited.Err() != nil && ctx.Err() == nil {
-		err = &cli.ExitError{Code: cli.ExitUnreachable, Err: fmt.Errorf("the node has not answered within %s; ask another with --server", clusterStatusTimeout)}
+		err = &cli.ExitError{Code: cli.ExitUnreachable, Err: fmt.Errorf("the node has not answered within %s; try another node with --server", clusterStatusTimeout)}
 	}
 	return s, err
 }

@@ -22,7 +22,7 @@ func TestAFrozenNodeIsReportedAsUnreachable(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = Status(t.Context(), c)
-	if want := "the node has not answered within 15s; ask another with --server"; cli.ExitCode(err) != cli.ExitUnreachable || err.Error() != want {
+	if want := "the node has not answered within 15s; try another node with --server"; cli.ExitCode(err) != cli.ExitUnreachable || err.Error() != want {
 		t.Errorf("got %v, want %q", err, want)
 	}
 }

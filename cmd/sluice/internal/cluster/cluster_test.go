@@ -44,7 +44,7 @@ func TestProblemsOfAClusterAreToldWorstFirst(t *testing.T) {
 		t.Errorf("got %q first, want why nobody leads the metadata", s.Problems()[0])
 	}
 	var out strings.Builder
-	if err := Write(&out, s); err != nil || !strings.Contains(out.String(), "n2    2       not reached") {
+	if err := Write(&out, s); err != nil || !strings.Contains(out.String(), "n2    2       unreachable") {
 		t.Errorf("info: %v\n%s", err, out.String())
 	}
 	if whole := (admin.ClusterStatus{Controller: 1, Nodes: s.Nodes[:1]}); len(whole.Problems()) != 0 {

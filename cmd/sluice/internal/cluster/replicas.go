@@ -35,6 +35,6 @@ func ScaleReplicas(cmd *cobra.Command, c *admin.Client, form string, topic strin
 		return err
 	}
 	o := cli.Outcomes(cmd, form)
-	o.Did(map[string]any{"topic": topic, "replicas": replicas}, "%s has %s of each partition", topic, cli.Plural(replicas, "replica"))
+	o.Did(map[string]any{"topic": topic, "replicas": replicas}, "%s has %s per partition", topic, cli.Plural(replicas, "replica"))
 	return o.End()
 }

@@ -67,7 +67,7 @@ func runBackup(cmd *cobra.Command, dir, file, version string) (s backup.Summary,
 	case err != nil && ctx.Err() != nil && cmd.Context().Err() == nil:
 		err = &cli.ExitError{Code: cli.ExitTerminated, Err: err}
 	case errors.Is(err, backup.ErrDamaged): // the stream broke off
-		err = &cli.ExitError{Code: cli.ExitUnreachable, Err: errors.New("the backup is incomplete: the node stopped, or gave up on a target that stalled for a minute; see its log")}
+		err = &cli.ExitError{Code: cli.ExitUnreachable, Err: errors.New("the backup is incomplete: the node stopped, or the output stalled for a minute; see the node's log")}
 	}
 	return s, err
 }

@@ -22,7 +22,7 @@ func Check(cmd *cobra.Command, form, dir string) error {
 	}
 	if len(r.Doubts) > 0 {
 		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), copyHint)
-		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "to go on from what is left: sluice repair %s --accept-loss\n", dir)
+		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "to continue with the remaining data: sluice repair %s --accept-loss\n", dir)
 		return &cli.ExitError{Code: cli.ExitDisk, Err: nil}
 	}
 	return nil
@@ -75,13 +75,13 @@ func writeReport(w io.Writer, form, dir string, r persistence.Report) error {
 		return err
 	}
 	for _, d := range r.Remarks {
-		_, _ = fmt.Fprintf(w, "no records: %s\n", d)
+		_, _ = fmt.Fprintf(w, "offset gap: %s\n", d)
 	}
 	for _, d := range r.Doubts {
-		_, _ = fmt.Fprintf(w, "in doubt: %s\n", d)
+		_, _ = fmt.Fprintf(w, "possibly lost: %s\n", d)
 	}
 	if len(r.Doubts) == 0 {
-		_, _ = fmt.Fprintf(w, "%s: whole, up to transaction %d\n", dir, r.Sequence)
+		_, _ = fmt.Fprintf(w, "%s: intact, up to transaction %d\n", dir, r.Sequence)
 	}
 	return nil
 }

@@ -44,12 +44,12 @@ func RecoverCluster(cmd *cobra.Command, form, dir string, lost []string, accept 
 	}
 	switch {
 	case len(found.Groups) == 0:
-		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "nothing to recover: the others have a majority; remove the lost nodes with sluice cluster remove NODE")
+		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "nothing to recover: the surviving nodes have a quorum; remove the lost nodes with sluice cluster remove NODE")
 	case !accept:
-		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "nothing was changed; --accept-loss goes on without what only the lost nodes had")
+		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "nothing was changed; run again with --accept-loss to discard the data that only the lost nodes had")
 		return &cli.ExitError{Code: cli.ExitDisk, Err: nil}
 	default:
-		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "now the same on the other nodes that are left, if there are any; then start them all. Never start a lost node with its old directory")
+		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "now run the same command on every other surviving node, then start them all. Never start a lost node with its old data directory")
 	}
 	return nil
 }
@@ -64,7 +64,7 @@ func numbersOf(names []string) (numbers []int32, err error) {
 		numbers = append(numbers, n)
 	}
 	if len(numbers) == 0 {
-		return nil, &cli.UsageError{Err: errors.New("--lost: which nodes will never come back? For example --lost n2,n3")}
+		return nil, &cli.UsageError{Err: errors.New("--lost is required: name the permanently lost nodes, for example --lost n2,n3")}
 	}
 	return numbers, nil
 }
@@ -100,6 +100,6 @@ func writeBereft(w io.Writer, form string, b broker.Bereft, accepted bool) error
 	if err := cli.Table(w, "PARTITIONS REPLICAS LEFT", rows); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "\nwithout the lost nodes %s could elect no leader, the metadata of the cluster included: %v; others: %d\n", cli.Plural(len(b.Groups), "partition"), b.Metadata, b.Others)
+	_, err := fmt.Fprintf(w, "\nwithout the lost nodes, no quorum for %s (cluster metadata affected: %v); other partitions: %d\n", cli.Plural(len(b.Groups), "partition"), b.Metadata, b.Others)
 	return err
 }

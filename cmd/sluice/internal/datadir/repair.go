@@ -21,14 +21,16 @@ func Repair(cmd *cobra.Command, form, dir string, accept bool) error {
 	}
 	switch {
 	case err != nil && !accept:
-		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "nothing was changed; --accept-loss goes on without what is in doubt")
+		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "nothing was changed; run again with --accept-loss to discard the possibly lost records")
 		return &cli.ExitError{Code: cli.ExitDisk, Err: nil}
 	case err != nil:
 		return err
 	case len(r.Doubts) == 0:
 		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "nothing to repair")
+	case r.Kept == "":
+		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "repaired")
 	default:
-		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "repaired; what was replaced is in %s\n", cli.OrDash(r.Kept))
+		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "repaired; the replaced files are in %s\n", r.Kept)
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ func WriteTree(w io.Writer, tree admin.ActorNode, all bool) error {
 			why = "last failure: " + n.Failure
 		}
 		if !n.RetryAt.IsZero() {
-			why += fmt.Sprintf(" (again in %s)", max(time.Until(n.RetryAt), 0).Round(100*time.Millisecond))
+			why += fmt.Sprintf(" (retry in %s)", max(time.Until(n.RetryAt), 0).Round(100*time.Millisecond))
 		}
 		rows = append(rows, []string{strings.Repeat("  ", depth) + n.Name, n.Kind, string(n.State),
 			cli.Ago(n.Since), fmt.Sprint(n.Restarts), fmt.Sprint(n.Mailbox), cli.OrDash(n.Path), cli.FirstLine(why)})
@@ -70,9 +70,9 @@ func actorPath(tree admin.ActorNode, name string) (string, error) {
 	case 1:
 		return meant[0], nil
 	case 0:
-		return "", fmt.Errorf("actor %s: %w; there are: %s", name, admin.ErrNotFound, cli.OrDash(strings.Join(all, ", ")))
+		return "", fmt.Errorf("actor %s: %w; known actors: %s", name, admin.ErrNotFound, cli.OrDash(strings.Join(all, ", ")))
 	}
-	return "", &cli.UsageError{Err: fmt.Errorf("actor %s may be any of %s", name, strings.Join(meant, ", "))}
+	return "", &cli.UsageError{Err: fmt.Errorf("actor name %s is ambiguous; it matches %s", name, strings.Join(meant, ", "))}
 }
 
 func isCalled(path, name string) bool {
@@ -95,7 +95,7 @@ func WriteActor(w io.Writer, n admin.ActorNode) error {
 		{"mailbox", fmt.Sprint(n.Mailbox)},
 	}
 	if !n.RetryAt.IsZero() {
-		rows = append(rows, []string{"again at", n.RetryAt.Format(time.RFC3339)})
+		rows = append(rows, []string{"retry at", n.RetryAt.Format(time.RFC3339)})
 	}
 	if n.Client != nil {
 		rows = append(rows, clientFields(n.Client)...)

@@ -27,10 +27,10 @@ func TestAnActorIsNamedAsShortlyAsIsClear(t *testing.T) {
 		}
 	}
 	for name, want := range map[string]string{
-		"k1":      "may be any of agent/a1/sink/k1, agent/a2/sink/k1",
-		"sink/k1": "may be any of agent/a1/sink/k1, agent/a2/sink/k1",
-		"1":       "there are: agent/a1, agent/a1/sink/k1, ",
-		"":        "there are: agent/a1",
+		"k1":      "ambiguous; it matches agent/a1/sink/k1, agent/a2/sink/k1",
+		"sink/k1": "ambiguous; it matches agent/a1/sink/k1, agent/a2/sink/k1",
+		"1":       "known actors: agent/a1, agent/a1/sink/k1, ",
+		"":        "known actors: agent/a1",
 		"a1/k9":   "not found",
 	} {
 		if got, err := actorPath(tree, name); err == nil || !strings.Contains(err.Error(), want) {

@@ -29,7 +29,7 @@ func writePlan(w io.Writer, name string, p topologies.Plan) error {
 	for _, c := range p.Changes {
 		rows = append(rows, []string{marks[c.Action] + " " + string(c.Action), c.Part(), c.Why})
 	}
-	if err := cli.Table(w, "ACTION PART WHY", rows); err != nil {
+	if err := cli.Table(w, "ACTION COMPONENT REASON", rows); err != nil {
 		return err
 	}
 	_, err := fmt.Fprintf(w, "%s: %s\n", name, p)

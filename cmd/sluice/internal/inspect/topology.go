@@ -117,13 +117,13 @@ func NotDeployed(ctx context.Context, c *admin.Client, name string) error {
 }
 
 func writeDescription(w io.Writer, d description) error {
-	_, _ = fmt.Fprintf(w, "topology %s, for %s, from %s\n", d.Name, cli.Ago(d.Since), terminal.Escape(cli.OrDash(strings.Join(d.Files, ", "))))
+	_, _ = fmt.Fprintf(w, "topology %s, deployed %s ago from %s\n", d.Name, cli.Ago(d.Since), terminal.Escape(cli.OrDash(strings.Join(d.Files, ", "))))
 	reloadError := strings.ReplaceAll(terminal.EscapeLines(d.ReloadError), "\n", "\n  ")
 	switch {
 	case d.Down:
-		_, _ = fmt.Fprintf(w, "it does not run on %s:\n  %s\n", d.asked, reloadError)
+		_, _ = fmt.Fprintf(w, "not running on %s:\n  %s\n", d.asked, reloadError)
 	case d.ReloadError != "":
-		_, _ = fmt.Fprintf(w, "a newer form was refused %s ago, the one before runs on:\n  %s\n",
+		_, _ = fmt.Fprintf(w, "an update was rejected %s ago; the previous version is still running:\n  %s\n",
 			cli.Ago(d.ReloadFailed), reloadError)
 	}
 	for _, a := range d.AgentStatus {
@@ -140,9 +140,9 @@ func writeDescription(w io.Writer, d description) error {
 		for _, h := range d.Nodes[a] {
 			switch {
 			case h.Waits != 0:
-				_, _ = fmt.Fprintf(w, "\nagent %s begins on %s (%s) when node %d has stopped it\n", a, h.Name, h.State, h.Waits)
+				_, _ = fmt.Fprintf(w, "\nagent %s starts on %s (%s) once node %d has stopped it\n", a, h.Name, h.State, h.Waits)
 			case h.Name != d.asked:
-				_, _ = fmt.Fprintf(w, "\nagent %s is on %s (%s): ask that node for its parts, with --server\n", a, h.Name, h.State)
+				_, _ = fmt.Fprintf(w, "\nagent %s is on %s (%s): use --server with that node to see its components\n", a, h.Name, h.State)
 			}
 		}
 	}
@@ -162,7 +162,7 @@ func writeComponents(w io.Writer, a agent.Status) error {
 		row("source", s.Part, fmt.Sprintf("received %d -> %s", s.Counts.EventReceived, strings.Join(s.Channels, ",")))
 	}
 	for _, c := range a.Channels {
-		bound := "without bound"
+		bound := "(unbounded)"
 		if c.Capacity > 0 {
 			bound = fmt.Sprintf("of %d", c.Capacity)
 		}
@@ -171,7 +171,7 @@ func writeComponents(w io.Writer, a agent.Status) error {
 	for _, k := range a.Sinks {
 		row("sink", k.Part, fmt.Sprintf("%s -> delivered %d", k.Channel, k.Counts.EventDrainSuccess))
 	}
-	return cli.Table(w, "PART NAME KIND STATE RESTARTS EVENTS REASON", rows)
+	return cli.Table(w, "COMPONENT NAME KIND STATE RESTARTS EVENTS REASON", rows)
 }
 
 func writeLedger(w io.Writer, a agent.Status) error {
@@ -209,7 +209,7 @@ func PrintHistory(cmd *cobra.Command, c *admin.Client, form, name string) error 
 			what = "undeployed"
 		}
 		if v.Back > 0 {
-			what = "back to " + strconv.Itoa(v.Back)
+			what = "rolled back to " + strconv.Itoa(v.Back)
 		}
 		rows = append(rows, []string{strconv.Itoa(v.Version), what, cli.Ago(v.At), cli.OrDash(v.By), cli.OrDash(strings.Join(v.Agents, ","))})
 	}

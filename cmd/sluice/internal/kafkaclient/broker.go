@@ -41,15 +41,15 @@ func WithBroker(cmd *cobra.Command) *BrokerFlags {
 		standard = s
 	}
 	f := &BrokerFlags{}
-	cmd.Flags().StringVar(&f.servers, "bootstrap-server", standard, "the brokers: HOST:PORT,… (SLUICE_BOOTSTRAP_SERVER)")
+	cmd.Flags().StringVar(&f.servers, "bootstrap-server", standard, "Kafka brokers to connect to: HOST:PORT,... (SLUICE_BOOTSTRAP_SERVER)")
 	return f
 }
 
 // WithConfig adds a file of Kafka client properties, under the name given, and
 // single ones under the other.
 func (f *BrokerFlags) WithConfig(cmd *cobra.Command, file, single string) *BrokerFlags {
-	cmd.Flags().StringVar(&f.File, file, "", "file of Kafka client properties, plain or in blocks producer.properties { … }")
-	cmd.Flags().StringArrayVar(&f.Extra, single, nil, "a Kafka client property, name=value")
+	cmd.Flags().StringVar(&f.File, file, "", "file of Kafka client properties, plain or in producer.properties { ... } blocks")
+	cmd.Flags().StringArrayVar(&f.Extra, single, nil, "Kafka client property as name=value; repeatable")
 	return f
 }
 
@@ -86,7 +86,7 @@ func (f *BrokerFlags) Read(cmd *cobra.Command, side clientprops.Side) (*clientpr
 	}
 	if !f.asking {
 		for _, r := range c.Remarks {
-			fmt.Fprintln(cmd.ErrOrStderr(), "remark:", r)
+			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", r)
 		}
 	}
 	return c, nil
@@ -116,7 +116,7 @@ func reach(ctx context.Context, servers []string, cl *kgo.Client) error {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	}
-	return &cli.ExitError{Code: cli.ExitUnreachable, Err: fmt.Errorf("no Kafka broker answers at %s (%w); start one: sluice serve",
+	return &cli.ExitError{Code: cli.ExitUnreachable, Err: fmt.Errorf("no Kafka broker answers at %s (%w); check --bootstrap-server, or start one: sluice serve",
 		strings.Join(servers, ","), lastOf(err))}
 }
 

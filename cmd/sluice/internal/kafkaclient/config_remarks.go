@@ -16,7 +16,7 @@ func RemarkNoEffect(w io.Writer, entityType string, set map[string]*string) {
 	table := map[string]tables.Table{"topics": tables.Topic, "brokers": tables.Broker, "groups": tables.Group}[entityType]
 	for _, name := range slices.Sorted(maps.Keys(set)) {
 		if remark := table.Remark(name); remark != "" {
-			_, _ = fmt.Fprintln(w, "remark:", remark)
+			_, _ = fmt.Fprintln(w, "warning:", remark)
 		}
 	}
 }
@@ -25,6 +25,6 @@ func RemarkNoEffect(w io.Writer, entityType string, set map[string]*string) {
 // them is both.
 func RemarkReplicas(cmd *cobra.Command, topic string, replicas int) {
 	if replicas == 2 {
-		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "remark: %s takes and gives records only while both replicas are there; with 3 one may be away\n", topic)
+		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "warning: %s is available only while both replicas are up; use 3 replicas to tolerate a failure\n", topic)
 	}
 }

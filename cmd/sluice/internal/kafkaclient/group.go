@@ -153,7 +153,7 @@ func Seek(ctx context.Context, c *kadm.Client, group string, only []string, to T
 		return nil, err
 	}
 	if len(rows) == 0 {
-		return nil, fmt.Errorf("seek group %s: it has committed nothing; name a --topic", group)
+		return nil, fmt.Errorf("seek group %s: it has no committed offsets; name a topic with --topic", group)
 	}
 	return rows, move(ctx, c, group, rows, to, dry)
 }
@@ -180,7 +180,7 @@ func unused(ctx context.Context, c *kadm.Client, group string) (kadm.OffsetRespo
 	}
 	for _, g := range described {
 		if g.Type == "share" {
-			return nil, fmt.Errorf("seek group %s: it is a share group, and those commit no offsets", group)
+			return nil, fmt.Errorf("seek group %s: it is a share group, which has no committed offsets", group)
 		}
 		if len(g.Members) > 0 {
 			return nil, fmt.Errorf("seek group %s: it has %s; stop the consumers first", group, cli.Plural(len(g.Members), "member"))

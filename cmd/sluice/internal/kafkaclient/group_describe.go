@@ -258,7 +258,7 @@ func withLeaderless(ctx context.Context, c *kadm.Client, warn io.Writer, ends ka
 		}
 	}
 	if len(without) > 0 {
-		fmt.Fprintln(warn, "remark: no leader tells where these partitions end:", strings.Join(without, ", "))
+		fmt.Fprintln(warn, "warning: lag is unknown for partitions without a leader:", strings.Join(without, ", "))
 	}
 	return all, nil
 }
@@ -324,7 +324,7 @@ func (g *GroupRow) at(topic string, p int32, starts, ends kadm.ListedOffsets) la
 	}
 	end, listed := ends.Lookup(topic, p)
 	if !listed {
-		end.Err = cmp.Or(ends[topic][-1].Err, errors.New("its end is not known"))
+		end.Err = cmp.Or(ends[topic][-1].Err, errors.New("log end offset unknown"))
 	}
 	if err := cmp.Or(committed.Err, end.Err); err != nil {
 		row.Error = err.Error()

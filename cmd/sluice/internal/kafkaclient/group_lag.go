@@ -33,7 +33,7 @@ func withLag(ctx context.Context, c *kadm.Client, warn io.Writer, listed []Liste
 	}
 	described, err := Groups(ctx, c, warn, names, true)
 	if err != nil {
-		_, _ = fmt.Fprintf(warn, "remark: the lag of some groups is unknown (%s); see sluice group describe NAME\n", cli.FirstLine(err.Error()))
+		_, _ = fmt.Fprintf(warn, "warning: the lag of some groups is unknown (%s); see sluice group describe NAME\n", cli.FirstLine(err.Error()))
 	}
 	lags := map[string]int64{}
 	for _, g := range described {

@@ -112,7 +112,7 @@ func (t Target) place(ctx context.Context, c *kadm.Client, rows []SeekRow, ends 
 		start, ok := starts.Lookup(r.Topic, r.Partition)
 		end, ok2 := ends.Lookup(r.Topic, r.Partition)
 		if !ok || !ok2 || start.Err != nil || end.Err != nil {
-			return fmt.Errorf("list offsets of %s-%d: the broker does not know it", r.Topic, r.Partition)
+			return fmt.Errorf("list offsets of %s-%d: the partition does not exist or has no leader; see sluice topic describe", r.Topic, r.Partition)
 		}
 		at := start.Offset
 		switch t.Kind {
@@ -130,7 +130,7 @@ func (t Target) place(ctx context.Context, c *kadm.Client, rows []SeekRow, ends 
 			}
 		case FromCommitted:
 			if r.Before < 0 {
-				return fmt.Errorf("move by %d: nothing is committed for %s-%d", t.N, r.Topic, r.Partition)
+				return fmt.Errorf("shift by %d: no committed offset for %s-%d; reset to an absolute position instead", t.N, r.Topic, r.Partition)
 			}
 			at = r.Before + t.N
 		case AtTime:

@@ -65,7 +65,7 @@ func TrimTopic(cmd *cobra.Command, broker *BrokerFlags, form, topic string, part
 		return err
 	}
 	if !yes {
-		return &cli.UsageError{Err: fmt.Errorf("topic trim removes records for good; say so with --yes")}
+		return &cli.UsageError{Err: fmt.Errorf("topic trim permanently removes records; confirm with --yes")}
 	}
 	return broker.Asked(cmd, func(ctx context.Context, c *kadm.Client) error {
 		found, err := Topics(ctx, c, topic)

@@ -34,7 +34,7 @@ func (r Reading) note(cmd *cobra.Command, c *clientprops.Client) func(context.Co
 		ctx, cancel := context.WithTimeout(open, reachMax)
 		defer cancel()
 		if err := r.noteBegin(ctx, cl, c, assigned); err != nil && open.Err() == nil {
-			fmt.Fprintln(cmd.ErrOrStderr(), "remark:", Refusal("commit where group "+c.Group+" begins", err, ""))
+			fmt.Fprintln(cmd.ErrOrStderr(), "warning:", Refusal("commit the start offsets of group "+c.Group, err, ""))
 		}
 	}
 }

@@ -197,7 +197,7 @@ func (r Reading) options(cmd *cobra.Command, c *clientprops.Client) ([]kgo.Opt, 
 	}
 	switch {
 	case r.Partition >= 0 && c.Group != "":
-		return nil, &cli.UsageError{Err: errors.New("--partition and a group exclude each other: a group deals out its partitions itself")}
+		return nil, &cli.UsageError{Err: errors.New("--partition cannot be used with a consumer group, which assigns partitions itself")}
 	case r.Partition >= 0:
 		parts := map[string]map[int32]kgo.Offset{}
 		for _, t := range r.Topics {

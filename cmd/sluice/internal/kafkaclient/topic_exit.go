@@ -35,7 +35,7 @@ func (r Reading) Look(ctx context.Context, cl *kgo.Client, c *clientprops.Client
 	if errors.Is(err, kerr.UnknownMemberID) || errors.Is(err, kerr.IllegalGeneration) {
 		return nil, nil // it has members, who commit where they begin
 	}
-	return nil, Refusal("commit where group "+c.Group+" begins", err, "")
+	return nil, Refusal("commit the start offsets of group "+c.Group, err, "")
 }
 
 // unread finds what there is to read from where this run begins.

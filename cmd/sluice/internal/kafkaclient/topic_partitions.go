@@ -28,7 +28,7 @@ func ScalePartitions(cmd *cobra.Command, broker *BrokerFlags, form, topic string
 			return Refusal("scale topic "+topic, err, a.ErrMessage)
 		}
 		if partitions < len(before[0].Partitions) {
-			done = "is to have"
+			done = "will shrink to"
 		}
 		o := cli.Outcomes(cmd, form)
 		o.Did(map[string]any{"topic": topic, "partitions": partitions, "before": len(before[0].Partitions)},

@@ -191,7 +191,7 @@ func sendLines(ctx context.Context, w recordWriter, in io.Reader, prompt func(),
 	case cause != nil && !errors.Is(cause, context.Canceled):
 		err = cause
 	case late != nil:
-		err = fmt.Errorf("told to stop, and not every line was acknowledged within %s", reachMax)
+		err = fmt.Errorf("stopped, and some lines were not acknowledged within %s; they may not have been written", reachMax)
 	case ctx.Err() != nil:
 		err = ctx.Err()
 	case errors.Is(err, context.Canceled): // by a SIGTERM, before in ended

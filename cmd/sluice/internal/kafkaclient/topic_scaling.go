@@ -72,10 +72,10 @@ func scaling(topic string, generations []generation, groups kadm.FetchOffsetsRes
 		}
 		switch {
 		case next < g.partitions:
-			lines = append(lines, fmt.Sprintf("%s become %d: %d of the last ones are still to be read by all groups, or written to", cli.Plural(g.partitions, "partition"), next, open))
+			lines = append(lines, fmt.Sprintf("shrinking from %s to %d: waiting for %d with unread records or active producers", cli.Plural(g.partitions, "partition"), next, open))
 			continue
 		case open > 0:
-			lines = append(lines, fmt.Sprintf("%s became %d: groups get the new ones when no producer sends by the old number any more (scale.settle.ms)", cli.Plural(g.partitions, "partition"), next))
+			lines = append(lines, fmt.Sprintf("grew from %s to %d: groups get the new ones once no producer uses the old count (scale.settle.ms)", cli.Plural(g.partitions, "partition"), next))
 			continue
 		}
 		for _, group := range slices.Sorted(maps.Keys(groups)) {

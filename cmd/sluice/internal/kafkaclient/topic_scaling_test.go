@@ -21,10 +21,10 @@ func TestWhatATopicSaysOfItsScaling(t *testing.T) {
 		want        []string
 	}{
 		{"", nil},
-		{"2=10,-1 4", []string{"2 partitions became 4: groups get the new ones when no producer sends by the old number any more (scale.settle.ms)"}},
+		{"2=10,-1 4", []string{"grew from 2 partitions to 4: groups get the new ones once no producer uses the old count (scale.settle.ms)"}},
 		{"2=10,20 4", []string{"group behind gets partitions 2 to 3 when it has read partition 1 up to 20; it is at 19"}},
 		{"2=0,0 4", nil},
-		{"4=0,0,-1,7 2", []string{"4 partitions become 2: 1 of the last ones are still to be read by all groups, or written to"}},
+		{"4=0,0,-1,7 2", []string{"shrinking from 4 partitions to 2: waiting for 1 with unread records or active producers"}},
 	} {
 		if got := scaling("orders", generationsOf(c.generations), groups); !slices.Equal(got, c.want) {
 			t.Errorf("%s:\n%q, want\n%q", c.generations, got, c.want)

@@ -23,7 +23,7 @@ func (s stallReporter) Write(ctx context.Context, records []*kgo.Record) map[*kg
 	reported := make(chan struct{})
 	timer := time.AfterFunc(stallAfter, func() {
 		defer close(reported)
-		_, _ = fmt.Fprintf(s.warn, "remark: records are unacknowledged after %s, still retrying; sluice cluster health names a full disk or a missing replica\n", stallAfter)
+		_, _ = fmt.Fprintf(s.warn, "warning: records are unacknowledged after %s, still retrying; run sluice cluster health to check for a full disk or a missing replica\n", stallAfter)
 	})
 	failed := s.recordWriter.Write(ctx, records)
 	if !timer.Stop() {

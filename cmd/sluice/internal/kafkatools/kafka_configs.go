@@ -21,17 +21,17 @@ import (
 )
 
 func newKafkaConfigs() *cobra.Command {
-	cmd, broker := kafkaCommand("kafka-configs", "Configs of topics, brokers and groups, and quotas, as kafka-configs.sh has them", `  sluice kafka-configs --bootstrap-server localhost:9092 --entity-type topics --entity-name orders --describe
+	cmd, broker := kafkaCommand("kafka-configs", "Describe and alter configs and quotas, like kafka-configs.sh", `  sluice kafka-configs --bootstrap-server localhost:9092 --entity-type topics --entity-name orders --describe
   sluice kafka-configs --entity-type topics --entity-name orders --alter --add-config retention.ms=3600000,cleanup.policy=[compact,delete]`)
 	f := cmd.Flags()
-	f.Bool("describe", false, "show")
-	f.Bool("alter", false, "change")
+	f.Bool("describe", false, "show configs or quotas")
+	f.Bool("alter", false, "change configs or quotas")
 	of := &entities{}
 	of.flags(f)
-	all := f.Bool("all", false, "with --describe: also what is not set for the entity itself")
-	add := f.String("add-config", "", "k1=v1,k2=[v1,v2]")
-	file := f.String("add-config-file", "", "a file of properties to add")
-	remove := f.String("delete-config", "", "k1,k2")
+	all := f.Bool("all", false, "with --describe: include defaults and inherited configs")
+	add := f.String("add-config", "", "configs to set: k1=v1,k2=[v1,v2]")
+	file := f.String("add-config-file", "", "properties file of configs to set")
+	remove := f.String("delete-config", "", "configs to remove: k1,k2")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		action, err := oneAction(cmd, "describe", "alter")
 		if err != nil {
@@ -77,7 +77,7 @@ func configsToAdd(list, file string) (map[string]*string, error) {
 		return kafkaclient.Pairs("add-config", splitConfigs(list))
 	}
 	if list != "" {
-		return nil, &cli.UsageError{Err: fmt.Errorf("kafka-configs: --add-config and --add-config-file exclude each other")}
+		return nil, &cli.UsageError{Err: fmt.Errorf("kafka-configs: --add-config and --add-config-file cannot be used together")}
 	}
 	settings, err := clientprops.ReadFile(file, "")
 	if err != nil {

@@ -19,24 +19,24 @@ import (
 )
 
 func newKafkaConsoleProducer() *cobra.Command {
-	cmd, broker := kafkaCommand("kafka-console-producer", "Write lines as records, as kafka-console-producer.sh does", `  sluice kafka-console-producer --bootstrap-server localhost:9092 --topic orders
+	cmd, broker := kafkaCommand("kafka-console-producer", "Produce lines as records, like kafka-console-producer.sh", `  sluice kafka-console-producer --bootstrap-server localhost:9092 --topic orders
   sluice kafka-console-producer --topic orders --property parse.key=true --property key.separator=:`)
 	f := cmd.Flags()
-	topic := f.String("topic", "", "the topic")
-	properties := f.StringArray("property", nil, "of the line reader: parse.key, key.separator, parse.headers, headers.delimiter, headers.separator, headers.key.separator, null.marker, ignore.error")
-	f.StringArrayVar(&broker.Extra, "command-property", nil, "a producer property, name=value")
-	class := f.String("line-reader", defaultReader, "the class that reads lines; there is no other")
-	file := f.String("reader-config", "", "a file of properties of the line reader")
-	codec := f.String("compression-codec", "none", "none, gzip, snappy, lz4 or zstd")
+	topic := f.String("topic", "", "topic name")
+	properties := f.StringArray("property", nil, "line reader property as name=value: parse.key, key.separator, parse.headers, headers.delimiter, headers.separator, headers.key.separator, null.marker, ignore.error")
+	f.StringArrayVar(&broker.Extra, "command-property", nil, "producer property as name=value; repeatable")
+	class := f.String("line-reader", defaultReader, "line reader class; only the default is supported")
+	file := f.String("reader-config", "", "properties file for the line reader")
+	codec := f.String("compression-codec", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
 	f.Lookup("compression-codec").NoOptDefVal = "gzip"
-	acks := f.String("request-required-acks", "all", "all, -1, 0 or 1")
-	batch := f.Int("batch-size", 16384, "bytes of a batch")
-	linger := f.Int("timeout", 1000, "ms that a record may wait for others")
+	acks := f.String("request-required-acks", "all", "required acknowledgements: all, -1, 0 or 1")
+	batch := f.Int("batch-size", 16384, "maximum batch size in bytes (batch.size)")
+	linger := f.Int("timeout", 1000, "milliseconds to wait for a batch to fill (linger.ms)")
 	for _, inert := range []string{"message-send-max-retries", "max-block-ms", "max-memory-bytes", "max-partition-memory-bytes",
 		"metadata-expiry-ms", "request-timeout-ms", "retry-backoff-ms", "socket-buffer-size"} {
-		f.String(inert, "", "taken and not needed")
+		f.String(inert, "", "ignored")
 	}
-	f.Bool("sync", false, "taken and not needed")
+	f.Bool("sync", false, "ignored")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *topic == "" {
 			return &cli.UsageError{Err: errors.New("kafka-console-producer: want --topic")}
@@ -102,27 +102,27 @@ func readerFormat(properties []string) (kafkaclient.LineFormat, error) {
 func unescape(s string) string { return strings.NewReplacer(`\t`, "\t", `\n`, "\n").Replace(s) }
 
 func newKafkaConsoleConsumer() *cobra.Command {
-	cmd, broker := kafkaCommand("kafka-console-consumer", "Print records, as kafka-console-consumer.sh does", `  sluice kafka-console-consumer --bootstrap-server localhost:9092 --topic orders --from-beginning
+	cmd, broker := kafkaCommand("kafka-console-consumer", "Print records, like kafka-console-consumer.sh", `  sluice kafka-console-consumer --bootstrap-server localhost:9092 --topic orders --from-beginning
   sluice kafka-console-consumer --topic orders --group billing --max-messages 10 --property print.key=true`)
 	f := cmd.Flags()
-	topic := f.String("topic", "", "the topic")
-	include := f.String("include", "", "a regular expression for topics")
-	group := f.String("group", "", "the group to be a member of")
-	beginning := f.Bool("from-beginning", false, "begin with the first record when the group has committed nothing")
+	topic := f.String("topic", "", "topic name")
+	include := f.String("include", "", "regular expression of topics to consume")
+	group := f.String("group", "", "consumer group id")
+	beginning := f.Bool("from-beginning", false, "start at the earliest offset if the group has no committed offset")
 	partition := f.Int32("partition", -1, "only this partition")
-	offset := f.String("offset", "latest", "where to begin in the partition: earliest, latest or a number")
-	most := f.Int64("max-messages", 0, "end after so many")
-	idle := f.Int("timeout-ms", 0, "end when nothing has come for so long")
+	offset := f.String("offset", "latest", "with --partition: start at earliest, latest or this offset")
+	most := f.Int64("max-messages", 0, "exit after this many records")
+	idle := f.Int("timeout-ms", 0, "exit after this many milliseconds without a record")
 	isolation := f.String("isolation-level", "read_uncommitted", "read_uncommitted or read_committed")
-	properties := f.StringArray("property", nil, "of the formatter: print.key, print.value, print.timestamp, print.offset, print.partition, print.headers, key.separator, line.separator, null.literal …")
-	f.StringArrayVar(&broker.Extra, "command-property", nil, "a consumer property, name=value")
-	class := f.String("formatter", defaultFormatter, "the class that prints records: that, or one for __consumer_offsets")
-	file := f.String("formatter-config", "", "a file of properties of the formatter")
+	properties := f.StringArray("property", nil, "formatter property as name=value: print.key, print.value, print.timestamp, print.offset, print.partition, print.headers, key.separator, line.separator, null.literal, headers.separator")
+	f.StringArrayVar(&broker.Extra, "command-property", nil, "consumer property as name=value; repeatable")
+	class := f.String("formatter", defaultFormatter, "formatter class: the default, or OffsetsMessageFormatter for __consumer_offsets")
+	file := f.String("formatter-config", "", "properties file for the formatter")
 	for _, inert := range []string{"key-deserializer", "value-deserializer"} {
-		f.String(inert, "", "taken and not needed: records are bytes")
+		f.String(inert, "", "ignored: records are printed as bytes")
 	}
-	f.Bool("skip-message-on-error", false, "taken and not needed")
-	f.Bool("enable-systest-events", false, "taken and not needed")
+	f.Bool("skip-message-on-error", false, "ignored")
+	f.Bool("enable-systest-events", false, "ignored")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if (*topic == "") == (*include == "") {
 			return &cli.UsageError{Err: errors.New("kafka-console-consumer: want exactly one of --topic, --include")}

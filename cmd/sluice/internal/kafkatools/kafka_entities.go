@@ -19,15 +19,15 @@ func (e *entities) flags(f *pflag.FlagSet) {
 	add := func(kind string, names ...string) {
 		e.types, e.names = append(e.types, kind), append(e.names, names...)
 	}
-	f.Func("entity-type", "the `type`: topics, brokers, groups, clients, users or ips; users and clients go together", func(s string) error {
+	f.Func("entity-type", "entity `type`: topics, brokers, groups, clients, users or ips; users and clients can be combined", func(s string) error {
 		add(s)
 		return nil
 	})
-	f.Func("entity-name", "the `name` of one of that type: a topic, a broker's id, an address …", func(s string) error {
+	f.Func("entity-name", "entity `name`, such as a topic name, broker id or IP address", func(s string) error {
 		e.names = append(e.names, s)
 		return nil
 	})
-	f.BoolFunc("entity-default", "the default of that type, in place of a name", func(string) error {
+	f.BoolFunc("entity-default", "the default entity of the type, instead of --entity-name", func(string) error {
 		e.names = append(e.names, "")
 		return nil
 	})
@@ -50,7 +50,7 @@ func (e *entities) check(action string) error {
 	switch list := strings.Join(slices.Sorted(slices.Values(e.types)), " and "); list {
 	case "topics", "groups":
 		if slices.Contains(e.names, "") {
-			return &cli.UsageError{Err: fmt.Errorf("--entity-default: %s have none; brokers, clients, users and ips do", list)}
+			return &cli.UsageError{Err: fmt.Errorf("--entity-default: %s have no default entity; only brokers, clients, users and ips do", list)}
 		}
 	case "brokers", "clients", "users", "ips", "clients and users":
 	default:

@@ -18,38 +18,38 @@ import (
 )
 
 func newKafkaConsumerGroups() *cobra.Command {
-	cmd, broker := kafkaCommand("kafka-consumer-groups", "Groups, as kafka-consumer-groups.sh has them", `  sluice kafka-consumer-groups --bootstrap-server localhost:9092 --describe --group billing
+	cmd, broker := kafkaCommand("kafka-consumer-groups", "Manage consumer groups, like kafka-consumer-groups.sh", `  sluice kafka-consumer-groups --bootstrap-server localhost:9092 --describe --group billing
   sluice kafka-consumer-groups --group billing --topic orders --reset-offsets --to-earliest --execute`)
 	f := cmd.Flags()
 	f.Bool("list", false, "list groups")
 	f.Bool("describe", false, "describe groups: offsets and lag")
 	f.Bool("delete", false, "delete groups")
-	f.Bool("delete-offsets", false, "delete what groups have committed for topics")
-	f.Bool("reset-offsets", false, "move what a group has committed")
-	names := f.StringArray("group", nil, "the group; may be repeated")
+	f.Bool("delete-offsets", false, "delete the committed offsets of --topic")
+	f.Bool("reset-offsets", false, "reset committed offsets")
+	names := f.StringArray("group", nil, "consumer group id; repeatable")
 	every := f.Bool("all-groups", false, "all groups")
-	only := f.StringArray("topic", nil, "the topic, or topic:0,1; may be repeated")
-	f.Bool("all-topics", false, "all topics that the group has committed")
-	f.Bool("members", false, "with --describe: the members")
+	only := f.StringArray("topic", nil, "TOPIC or TOPIC:0,1; repeatable")
+	f.Bool("all-topics", false, "all topics for which the group has committed offsets")
+	f.Bool("members", false, "with --describe: show the members")
 	optional := &optionalFlags{set: f, after: map[int]*optionalValue{}}
 	cmd.Args = optional.args
-	states := optional.add("state", "with --describe and --list: the state; with --list also only groups in these: Empty,Stable")
-	types := optional.add("type", "with --list: the type, or only groups of these: classic,consumer")
-	f.Bool("offsets", false, "with --describe: the offsets (the default)")
-	f.Bool("verbose", false, "with --members: also the partitions that each has")
-	execute := f.Bool("execute", false, "with --reset-offsets: do it")
-	f.Bool("dry-run", false, "with --reset-offsets: only show (the default)")
-	f.Bool("export", false, "with --reset-offsets: show it as CSV, for --from-file")
-	f.String("from-file", "", "to what a CSV file says: group,topic,partition,offset, or topic,partition,offset for one group")
-	f.Bool("to-earliest", false, "to the first record")
-	f.Bool("to-latest", false, "to the end")
-	f.Bool("to-current", false, "to what is committed")
-	f.Int64("to-offset", 0, "to this offset")
-	f.Int64("shift-by", 0, "by so many, back when negative")
-	f.String("to-datetime", "", "to the first record from YYYY-MM-DDTHH:mm:SS.sss on")
-	f.String("by-duration", "", "back by a duration, P1DT2H3M4S")
-	f.String("timeout", "", "taken and not needed")
-	f.StringArrayVar(&broker.Extra, "command-property", nil, "a Kafka client property, name=value")
+	states := optional.add("state", "show the group state; with --list, optionally filter by it: Empty,Stable")
+	types := optional.add("type", "with --list: show the group type, and optionally filter by it: classic,consumer")
+	f.Bool("offsets", false, "with --describe: show offsets and lag (the default)")
+	f.Bool("verbose", false, "with --members: show each member's assignment")
+	execute := f.Bool("execute", false, "with --reset-offsets: commit the new offsets")
+	f.Bool("dry-run", false, "with --reset-offsets: only show the new offsets (the default)")
+	f.Bool("export", false, "with --reset-offsets: print the offsets as CSV, for --from-file")
+	f.String("from-file", "", "reset to the offsets in a CSV file: group,topic,partition,offset, or topic,partition,offset for one group")
+	f.Bool("to-earliest", false, "reset to the earliest offset")
+	f.Bool("to-latest", false, "reset to the latest offset")
+	f.Bool("to-current", false, "reset to the committed offset")
+	f.Int64("to-offset", 0, "reset to this offset")
+	f.Int64("shift-by", 0, "shift by this many records; negative moves back")
+	f.String("to-datetime", "", "reset to the first record at or after YYYY-MM-DDTHH:mm:SS.sss")
+	f.String("by-duration", "", "reset to this long ago, such as P1DT2H3M4S")
+	f.String("timeout", "", "ignored")
+	f.StringArrayVar(&broker.Extra, "command-property", nil, "Kafka client property as name=value; repeatable")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		action, err := oneAction(cmd, "list", "describe", "delete", "delete-offsets", "reset-offsets")
 		if err != nil {
@@ -161,7 +161,7 @@ func oneOf(flag, list string, known ...string) (found []string, err error) {
 	for _, word := range strings.Split(list, ",") {
 		i := slices.IndexFunc(known, func(k string) bool { return strings.EqualFold(k, strings.TrimSpace(word)) })
 		if i < 0 {
-			return nil, &cli.UsageError{Err: fmt.Errorf("--%s %s: want some of %s", flag, list, strings.Join(known, ","))}
+			return nil, &cli.UsageError{Err: fmt.Errorf("--%s %s: want one or more of %s", flag, list, strings.Join(known, ","))}
 		}
 		found = append(found, known[i])
 	}
@@ -270,7 +270,7 @@ func kafkaReset(ctx context.Context, cmd *cobra.Command, c *kadm.Client, names, 
 		case to.Kind != kafkaclient.AsPlanned:
 			rows, err = kafkaclient.Seek(ctx, c, g, only, to, !execute)
 		case len(rows) == 0:
-			err = fmt.Errorf("group %s: the file says nothing of it", g)
+			err = fmt.Errorf("group %s: the --from-file has no offsets for it", g)
 		default:
 			err = kafkaclient.SeekPlanned(ctx, c, g, rows, !execute)
 		}

@@ -96,7 +96,7 @@ func Link(self, path string, force bool) error {
 	info, err := os.Lstat(path)
 	switch {
 	case err == nil && info.Mode()&os.ModeSymlink == 0:
-		return fmt.Errorf("%s is there and no link; move it away first", path)
+		return fmt.Errorf("%s exists and is not a symlink; move it away first", path)
 	case err == nil:
 		if now, _ := os.Readlink(path); now == self {
 			return nil

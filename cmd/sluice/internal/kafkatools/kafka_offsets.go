@@ -20,14 +20,14 @@ import (
 )
 
 func newKafkaGetOffsets() *cobra.Command {
-	cmd, broker := kafkaCommand("kafka-get-offsets", "Offsets of partitions, as kafka-get-offsets.sh has them", `  sluice kafka-get-offsets --bootstrap-server localhost:9092 --topic orders
+	cmd, broker := kafkaCommand("kafka-get-offsets", "Print partition offsets, like kafka-get-offsets.sh", `  sluice kafka-get-offsets --bootstrap-server localhost:9092 --topic orders
   sluice kafka-get-offsets --topic orders --time earliest --partitions 0,1`)
 	f := cmd.Flags()
-	topic := f.String("topic", "", "the topics, as a regular expression")
+	topic := f.String("topic", "", "regular expression of topics")
 	which := f.String("partitions", "", "only these partitions: 0,1")
 	at := f.String("time", "latest", "latest (-1), earliest (-2), max-timestamp (-3), earliest-local (-4), latest-tiered (-5) or ms since the epoch")
-	topicPartitions := f.String("topic-partitions", "", "patterns of topics and their partitions: orders:0,ord.*:0-3,:1,clicks:2-; a range is without its end")
-	noInternal := f.Bool("exclude-internal-topics", false, "leave internal topics out")
+	topicPartitions := f.String("topic-partitions", "", "topic patterns with partitions, such as orders:0,ord.*:0-3,:1,clicks:2-; a range excludes its end")
+	noInternal := f.Bool("exclude-internal-topics", false, "exclude internal topics")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		return broker.Asked(cmd, func(ctx context.Context, c *kadm.Client) error {
 			picked, err := pickPartitions(*topic, *which, *topicPartitions)
@@ -58,7 +58,7 @@ func pickPartitions(topic, partitions, both string) (picked func(topic string, p
 		return func(_ string, p int32) bool { return partitions == "" || wanted[fmt.Sprint(p)] }, nil
 	}
 	if topic != "" || partitions != "" {
-		return nil, &cli.UsageError{Err: fmt.Errorf("--topic-partitions excludes --topic and --partitions")}
+		return nil, &cli.UsageError{Err: fmt.Errorf("--topic-partitions cannot be used with --topic or --partitions")}
 	}
 	var spans []span
 	for one := range strings.SplitSeq(both, ",") {

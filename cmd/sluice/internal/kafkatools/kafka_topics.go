@@ -21,7 +21,7 @@ import (
 )
 
 func newKafkaTopics() *cobra.Command {
-	cmd, broker := kafkaCommand("kafka-topics", "Topics, as kafka-topics.sh has them", `  sluice kafka-topics --bootstrap-server localhost:9092 --create --topic orders --partitions 3
+	cmd, broker := kafkaCommand("kafka-topics", "Manage topics, like kafka-topics.sh", `  sluice kafka-topics --bootstrap-server localhost:9092 --create --topic orders --partitions 3
   sluice kafka-topics --bootstrap-server localhost:9092 --describe`)
 	f := cmd.Flags()
 	f.Bool("create", false, "create a topic")
@@ -29,21 +29,21 @@ func newKafkaTopics() *cobra.Command {
 	f.Bool("describe", false, "describe topics")
 	f.Bool("alter", false, "add partitions")
 	f.Bool("delete", false, "delete a topic")
-	topic := f.String("topic", "", "the topic; a regular expression except with --create")
-	id := f.String("topic-id", "", "the topic's id, with --describe")
-	partitions := f.Int32("partitions", -1, "how many partitions")
-	replicas := f.Int16("replication-factor", -1, "how many replicas")
-	assignment := f.String("replica-assignment", "", "the brokers of each partition, 1:2,2:3, in place of numbers")
-	config := f.StringArray("config", nil, "name=value")
-	notExists := f.Bool("if-not-exists", false, "with --create: fine when it is there")
-	exists := f.Bool("if-exists", false, "with --alter, --delete, --describe: fine when it is not there")
-	noInternal := f.Bool("exclude-internal", false, "leave internal topics out")
-	f.Bool("topics-with-overrides", false, "with --describe: only topics with configs of their own")
+	topic := f.String("topic", "", "topic name; a regular expression except with --create")
+	id := f.String("topic-id", "", "with --describe: topic id")
+	partitions := f.Int32("partitions", -1, "number of partitions")
+	replicas := f.Int16("replication-factor", -1, "replicas per partition")
+	assignment := f.String("replica-assignment", "", "broker ids for each partition, such as 1:2,2:3, instead of --partitions and --replication-factor")
+	config := f.StringArray("config", nil, "with --create: topic config as name=value; repeatable")
+	notExists := f.Bool("if-not-exists", false, "with --create: succeed if the topic already exists")
+	exists := f.Bool("if-exists", false, "with --alter, --delete, --describe: succeed if the topic does not exist")
+	noInternal := f.Bool("exclude-internal", false, "exclude internal topics")
+	f.Bool("topics-with-overrides", false, "with --describe: only topics with config overrides")
 	f.Bool("under-replicated-partitions", false, "with --describe: only partitions with replicas out of sync")
 	f.Bool("unavailable-partitions", false, "with --describe: only partitions without a leader")
 	f.Bool("under-min-isr-partitions", false, "with --describe: only partitions with fewer replicas in sync than min.insync.replicas")
-	f.Bool("at-min-isr-partitions", false, "with --describe: only partitions with just min.insync.replicas in sync")
-	f.Int("partition-size-limit-per-response", 0, "taken and not needed")
+	f.Bool("at-min-isr-partitions", false, "with --describe: only partitions with exactly min.insync.replicas in sync")
+	f.Int("partition-size-limit-per-response", 0, "ignored")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		action, err := oneAction(cmd, "create", "list", "describe", "alter", "delete")
 		if err != nil {
@@ -109,7 +109,7 @@ func parseAssignment(text string) (placed [][]int32, err error) {
 		for id := range strings.SplitSeq(one, ":") {
 			n, err := strconv.ParseInt(strings.TrimSpace(id), 10, 32)
 			if err != nil {
-				return nil, &cli.UsageError{Err: fmt.Errorf("--replica-assignment %s: want the ids of brokers, 1:2,2:3", text)}
+				return nil, &cli.UsageError{Err: fmt.Errorf("--replica-assignment %s: want broker ids, such as 1:2,2:3", text)}
 			}
 			brokers = append(brokers, int32(n))
 		}
