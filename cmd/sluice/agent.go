@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/validate"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/daemon"
 	"github.com/sluicehq/sluice/runtime/deploy"
@@ -156,7 +157,7 @@ func runAgent(cmd *cobra.Command, f *agentFlags) error {
 	cfg.Kafka.Always = needsOwnBroker(t)
 	fmt.Fprintf(cmd.ErrOrStderr(), "store: %s (%s)\n", cfg.Dir, why)
 	if f.dryRun {
-		return dryRun(cmd.OutOrStdout(), t, validated{File: strings.Join(paths, " "), Agents: []string{f.name}, Faults: faults, def: def})
+		return dryRun(cmd.OutOrStdout(), t, validate.Result{File: strings.Join(paths, " "), Agents: []string{f.name}, Faults: faults, Def: def})
 	}
 	outliveReaders()
 	o := daemon.Options{Config: cfg, Definitions: []deploy.Definition{def}, Properties: properties, Ephemeral: true, PollInterval: -1}
@@ -184,12 +185,12 @@ func linkStore(t *topologies.Topology, name, home, dir string, log *slog.Logger)
 
 // dryRun says what would run: what flows where, and all that there is to say
 // about it.
-func dryRun(w io.Writer, t *topologies.Topology, v validated) error {
+func dryRun(w io.Writer, t *topologies.Topology, v validate.Result) error {
 	if err := topologies.Draw(w, t, "ascii"); err != nil {
 		return err
 	}
 	fmt.Fprintln(w)
-	if err := writeValidated(w, "table", []validated{v}); err != nil {
+	if err := validate.Write(w, "table", []validate.Result{v}); err != nil {
 		return err
 	}
 	if errors, _, _ := cli.CountFaults(v.Faults); errors > 0 {

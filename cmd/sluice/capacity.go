@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/capacity"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/validate"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -57,7 +58,7 @@ For each path it prints:
 		if err != nil {
 			return err
 		}
-		t, faults := loader(false)(d)
+		t, faults := validate.Loader(false)(d)
 		if t == nil || len(t.Agents)+len(t.Topics) == 0 || !(def.Lenient || def.Compat) && topologies.Failed(faults, d.Agent) {
 			return &admin.ConfigError{Faults: faults}
 		}

@@ -55,19 +55,3 @@ such as ${env:HOME} are preserved. Warnings go to stderr. Later files override e
 	}
 	return cmd
 }
-
-// readTopology reads files for commands that only look at them.
-func readTopology(cmd *cobra.Command, sys map[string]string, paths ...string) (*topologies.Topology, error) {
-	d, err := admin.ReadDefinition(admin.Definition{Lenient: true, Properties: sys}, paths...)
-	if err != nil {
-		return nil, &cli.ExitError{Code: cli.ExitConfig, Err: err}
-	}
-	t, faults := loader(false)(d)
-	if t == nil || len(t.Agents) == 0 {
-		return nil, &admin.ConfigError{Faults: faults, Why: fmt.Sprintf("%s: no agent is left to show", d.Name)}
-	}
-	if n, _, _ := cli.CountFaults(faults); n > 0 {
-		fmt.Fprintf(cmd.ErrOrStderr(), "note: %s; see: sluice validate\n", cli.Plural(n, "error"))
-	}
-	return t, nil
-}

@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/explain"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -23,38 +24,14 @@ func newGraph() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		t, err := readTopology(cmd, sys, args...)
+		t, err := explain.ReadTopology(cmd, sys, args...)
 		if err != nil {
 			return err
 		}
 		if *form == "json" {
-			return cli.WriteJSON(cmd.OutOrStdout(), edgesOf(t))
+			return cli.WriteJSON(cmd.OutOrStdout(), explain.Edges(t))
 		}
 		return topologies.Draw(cmd.OutOrStdout(), t, *form)
 	}
 	return cmd
-}
-
-// edge is one way of events, for scripts.
-type edge struct {
-	Agent string `json:"agent"`
-	From  string `json:"from"`
-	To    string `json:"to"`
-}
-
-func edgesOf(t *topologies.Topology) []edge {
-	edges := []edge{}
-	for _, a := range t.Agents {
-		for _, s := range a.Sources {
-			for _, c := range s.Channels {
-				edges = append(edges, edge{a.Name, "source/" + s.Name, "channel/" + c})
-			}
-		}
-		for _, k := range a.Sinks {
-			for _, c := range k.Channels {
-				edges = append(edges, edge{a.Name, "channel/" + c, "sink/" + k.Name})
-			}
-		}
-	}
-	return edges
 }

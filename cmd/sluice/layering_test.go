@@ -54,9 +54,9 @@ var layers = [][]string{
 	{"runtime/admin"},
 	{"runtime/node"},
 	{"cmd/sluice/internal/cli"},
-	{"cmd/sluice/internal/kafkaclient", "cmd/sluice/internal/datadir", "cmd/sluice/internal/inspect"},
+	{"cmd/sluice/internal/kafkaclient", "cmd/sluice/internal/datadir", "cmd/sluice/internal/inspect", "cmd/sluice/internal/validate"},
 	{"cmd/sluice/internal/kafkatools", "cmd/sluice/internal/avroclient", "cmd/sluice/internal/bench", "cmd/sluice/internal/cluster"},
-	{"cmd/sluice/internal/capacity"},
+	{"cmd/sluice/internal/capacity", "cmd/sluice/internal/demo", "cmd/sluice/internal/explain"},
 	{"cmd/sluice"},
 }
 

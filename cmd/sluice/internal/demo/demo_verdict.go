@@ -1,4 +1,4 @@
-package main
+package demo
 
 import (
 	"context"
@@ -27,7 +27,7 @@ type verdict struct {
 }
 
 func (v verdict) String() string {
-	word, balance, kept, victim := "good", "the ledger balances", "", "part"
+	word, balance, kept, victim := "good", "the ledger balances", "", "component"
 	if v.Nodes > 1 {
 		victim = "node"
 	}
@@ -38,7 +38,7 @@ func (v verdict) String() string {
 		balance = fmt.Sprintf("the ledger does not balance: agent %+v, topic %+v", v.Ledger, v.Topic)
 	}
 	if v.Foreign > 0 {
-		balance += fmt.Sprintf("; %d records that nobody wrote", v.Foreign)
+		balance += fmt.Sprintf("; %d records that the load did not write", v.Foreign)
 	}
 	if v.Dir != "" {
 		kept = "; kept in " + v.Dir
@@ -86,12 +86,12 @@ waiting:
 	if err := d.daemon.Stop(ctx); err != nil {
 		return verdict{}, err
 	}
-	v = verdict{Nodes: d.f.nodes, Written: written, Lost: t.Lost(written), Duplicates: t.Duplicates(), Foreign: t.Foreign + max(len(t.Seen)-written, 0),
+	v = verdict{Nodes: d.f.Nodes, Written: written, Lost: t.Lost(written), Duplicates: t.Duplicates(), Foreign: t.Foreign + max(len(t.Seen)-written, 0),
 		Kills: d.kills, Back: d.back, Ledger: l, Topic: topic}
 	v.Balanced = l.Unaccounted == 0 && l.Held == 0 && l.Received == int64(written) && l.Delivered == int64(written) &&
 		topic.Stored == int64(written) && topic.Lag == 0
 	v.Good = v.Lost == 0 && v.Duplicates == 0 && v.Foreign == 0 && v.Balanced && v.Kills == v.Back
-	if d.f.keep || !v.Good { // its logs say why
+	if d.f.Keep || !v.Good { // its logs say why
 		v.Dir = d.dir
 	}
 	return v, nil

@@ -1,4 +1,4 @@
-package main
+package validate
 
 import (
 	"errors"
@@ -29,7 +29,7 @@ func machineNotes(t *topologies.Topology) (notes []topologies.Fault) {
 				}
 				notes = append(notes, topologies.Fault{
 					Code: "SL0341", Severity: topologies.Note, Agent: a.Name, Pos: value.Pos,
-					Message: fmt.Sprintf("%s %q would not be ready here: %v", c.Kind.Category, c.Name, n.err),
+					Message: fmt.Sprintf("%s %q would not be ready on this machine: %v", c.Kind.Category, c.Name, n.err),
 				})
 			}
 		}
@@ -74,7 +74,7 @@ func isDirectory(path string) error {
 	case err != nil:
 		return err
 	case !info.IsDir():
-		return fmt.Errorf("%q is no directory", path)
+		return fmt.Errorf("%q is not a directory", path)
 	}
 	return nil
 }

@@ -1,4 +1,4 @@
-package main
+package demo
 
 import (
 	"bufio"
@@ -129,7 +129,7 @@ func (n *demoNode) await(ctx context.Context) error {
 	case <-n.ready:
 		return nil
 	case <-n.ended:
-		return fmt.Errorf("node %s has ended: %s", n.name, n.lastWords())
+		return fmt.Errorf("node %s exited: %s", n.name, n.lastWords())
 	case <-time.After(nodeReadyMax):
 		return fmt.Errorf("node %s is not ready after %s: %s", n.name, nodeReadyMax, n.lastWords())
 	case <-ctx.Done():
@@ -179,7 +179,7 @@ func (c *demoCluster) kill(admin *kadm.Client, back func()) (killed string, ok b
 		}()
 		c.watch(admin, n, at, back)
 	})
-	return fmt.Sprintf("node %s by kill -9; it led %s of %s", n.name, cli.Plural(led, "partition"), demoTopic), true
+	return fmt.Sprintf("node %s (kill -9); it led %s of %s", n.name, cli.Plural(led, "partition"), demoTopic), true
 }
 
 // watch sees a killed node through until it serves again.
@@ -215,7 +215,7 @@ func (c *demoCluster) watch(admin *kadm.Client, n *demoNode, at time.Time, back 
 		c.tell("%v", err)
 		return
 	}
-	c.tell("%s is back %d ms after it was started again", n.name, time.Since(again).Milliseconds())
+	c.tell("%s is back %d ms after its restart", n.name, time.Since(again).Milliseconds())
 	back()
 }
 

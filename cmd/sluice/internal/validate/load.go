@@ -1,4 +1,4 @@
-package main
+package validate
 
 import (
 	"github.com/sluicehq/sluice/runtime/daemon"
@@ -6,10 +6,10 @@ import (
 	"github.com/sluicehq/sluice/topologies"
 )
 
-// loader reads definitions of either form into topologies of the agents that
+// Loader reads definitions of either form into topologies of the agents that
 // are wanted. Without allowExec no command of a configuration is run while it is
 // read.
-func loader(allowExec bool) deploy.Loader {
+func Loader(allowExec bool) deploy.Loader {
 	return func(d deploy.Definition) (*topologies.Topology, []topologies.Fault) {
 		return daemon.Load(d, daemon.LoadOptions{AllowExec: allowExec, Inspect: true})
 	}

@@ -1,6 +1,7 @@
-package main
+package demo
 
 import (
+	"bytes"
 	"strings"
 	"testing"
 )
@@ -27,9 +28,28 @@ func TestTheStatusLineIsNeverCutWithinAField(t *testing.T) {
 }
 
 func TestOnePartIsNotSeveral(t *testing.T) {
-	for kills, want := range map[int]string{0: "; 0 parts killed,", 1: "; 1 part killed,", 2: "; 2 parts killed,"} {
+	for kills, want := range map[int]string{0: "; 0 components killed,", 1: "; 1 component killed,", 2: "; 2 components killed,"} {
 		if got := (verdict{Kills: kills}).String(); !strings.Contains(got, want) {
 			t.Errorf("%d kills: %q, want %q in it", kills, got, want)
 		}
+	}
+}
+
+func TestTheScreenDrawsOverItsLastLineOnATerminalOnly(t *testing.T) {
+	var plain bytes.Buffer
+	s := &screen{w: &plain}
+	s.redraw(field{"one", 1}, field{"1", 1})
+	s.redraw(field{"two", 1})
+	s.line("three")
+	if want := "  one   1\n  two\nthree\n"; plain.String() != want {
+		t.Errorf("without a terminal: got %q, want %q", &plain, want)
+	}
+	var live bytes.Buffer
+	s = &screen{w: &live, live: true, raw: true}
+	s.redraw(field{"one", 1})
+	s.redraw(field{"two", 1})
+	s.line("a\nb")
+	if want := "\r\x1b[K  one\r\x1b[K  two\r\x1b[Ka\r\nb\r\n"; live.String() != want {
+		t.Errorf("on a terminal: got %q, want %q", &live, want)
 	}
 }

@@ -1,0 +1,118 @@
+// Package validate loads configuration files without running them and reports their errors.
+package validate
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/flume"
+)
+
+// Flags are the flags of sluice validate.
+type Flags struct {
+	Agent                    string
+	Properties               []string
+	Compat, Strict, Commands bool
+	AsFlume                  string
+}
+
+func AsFlume(w io.Writer, form string, base admin.Definition, f *Flags) error {
+	d, err := admin.ReadDefinition(base, f.AsFlume)
+	if err != nil {
+		return &cli.ExitError{Code: cli.ExitConfig, Err: err}
+	}
+	lines := flume.AsFlume(d.Inputs(f.Commands))
+	if form == "json" {
+		return cli.WriteJSON(w, lines)
+	}
+	_, err = fmt.Fprintln(w, strings.Join(lines, "\n"))
+	return err
+}
+
+// Result is what there is to say about one file.
+type Result struct {
+	File   string             `json:"file"`
+	Agents []string           `json:"agents"` // that would run
+	Faults []topologies.Fault `json:"faults"`
+	Def    admin.Definition   `json:"-"`
+}
+
+func Files(w io.Writer, form string, base admin.Definition, f *Flags, paths []string) error {
+	bad := false
+	results := []Result{}
+	for _, path := range paths {
+		d, err := admin.ReadDefinition(base, path)
+		if err != nil {
+			return &cli.ExitError{Code: cli.ExitConfig, Err: err}
+		}
+		v := Result{File: path, Agents: []string{}, Faults: []topologies.Fault{}, Def: d}
+		t, faults := Loader(f.Commands)(d)
+		v.Faults = append(v.Faults, faults...)
+		if t != nil {
+			v.Faults = append(v.Faults, machineNotes(t)...)
+			topologies.SortFaults(v.Faults)
+			for _, a := range t.Agents {
+				if !topologies.Failed(faults, a.Name) {
+					v.Agents = append(v.Agents, a.Name)
+				}
+			}
+		}
+		errors, warnings, _ := cli.CountFaults(faults)
+		nothing := len(v.Agents) == 0 && (t == nil || len(t.Topics) == 0)
+		bad = bad || errors > 0 || nothing || f.Strict && warnings > 0
+		results = append(results, v)
+	}
+	if err := Write(w, form, results); err != nil {
+		return err
+	}
+	if bad {
+		return &cli.ExitError{Code: cli.ExitConfig, Err: nil}
+	}
+	return nil
+}
+
+func Write(w io.Writer, form string, results []Result) error {
+	switch form {
+	case "json":
+		return cli.WriteJSON(w, results)
+	case "github":
+		for _, v := range results {
+			for _, f := range v.Faults {
+				_, _ = fmt.Fprintln(w, githubLine(f))
+			}
+		}
+		return nil
+	}
+	for _, v := range results {
+		if len(v.Faults) > 0 {
+			if err := topologies.RenderFaults(w, v.Faults, v.Def.Source); err != nil {
+				return err
+			}
+			_, _ = fmt.Fprintln(w)
+		}
+		errors, warnings, notes := cli.CountFaults(v.Faults)
+		_, _ = fmt.Fprintf(w, "%s: %s, %s, %s; would run: %s\n", v.File, cli.Plural(errors, "error"), cli.Plural(warnings, "warning"),
+			cli.Plural(notes, "note"), cli.OrDash(strings.Join(v.Agents, ", ")))
+	}
+	return nil
+}
+
+// githubLine is a fault as a GitHub workflow shows it beside the line.
+func githubLine(f topologies.Fault) string {
+	level := map[topologies.Severity]string{topologies.Error: "error", topologies.Warning: "warning", topologies.Note: "notice"}[f.Severity]
+	text := f.Message
+	if f.Hint != "" {
+		text += "; " + f.Hint
+	}
+	if f.Flume != "" {
+		text += " (Flume would " + f.Flume + ")"
+	}
+	property := strings.NewReplacer("%", "%25", "\r", "%0D", "\n", "%0A", ":", "%3A", ",", "%2C")
+	message := strings.NewReplacer("%", "%25", "\r", "%0D", "\n", "%0A")
+	return fmt.Sprintf("::%s file=%s,line=%d,col=%d,title=%s::%s", level, property.Replace(f.Pos.File), max(f.Pos.Line, 1),
+		max(f.Pos.Column, 1), f.Code, message.Replace(text))
+}
