@@ -39,7 +39,7 @@ func Check(dir string, o Options) (Report, error) {
 		return Report{}, fmt.Errorf("check: %w", err)
 	}
 	if _, err := os.Stat(dir); err != nil {
-		return Report{}, fmt.Errorf("check: %w", err)
+		return Report{}, fmt.Errorf("check: %w; name a node's data directory", err)
 	}
 	r, err := newInspector(dir, o).inspect()
 	if r.take(&err); err != nil {
@@ -130,8 +130,11 @@ func (in *inspector) inspectBadger(from string, r Report, w testimony) (Report, 
 		return r, err
 	}
 	defer os.RemoveAll(copied)
-	if err := copyBadger(from, copied, false); err != nil {
-		return r, err
+	// A missing directory is inspected like an empty one, which reports what it held.
+	if _, err := os.Stat(from); !errors.Is(err, os.ErrNotExist) {
+		if err := copyBadger(from, copied, false); err != nil {
+			return r, err
+		}
 	}
 	if err := removeEmpty(copied); err != nil {
 		return r, err

@@ -26,7 +26,7 @@ import (
 
 // writeSums notes the checksum of every file of Badger.
 func (dd *dataDir) writeSums(logs []*Log) error {
-	sums, err := dd.sumFiles()
+	sums, err := dd.sumFiles(false)
 	if err != nil {
 		return err
 	}
@@ -113,10 +113,13 @@ func sortedKeys(m map[string]uint32) []string {
 	return keys
 }
 
-func (dd *dataDir) sumFiles() (map[string]uint32, error) {
+func (dd *dataDir) sumFiles(skipMissing bool) (map[string]uint32, error) {
 	sums := map[string]uint32{}
 	sum := crc32.New(segment.Table)
 	for _, folder := range []string{"badger", "segments"} {
+		if _, err := os.Lstat(filepath.Join(dd.path, folder)); skipMissing && os.IsNotExist(err) {
+			continue
+		}
 		err := filepath.WalkDir(filepath.Join(dd.path, folder), func(path string, d fs.DirEntry, err error) error {
 			if err != nil || !d.Type().IsRegular() || d.Name() == "LOCK" {
 				return err
@@ -162,7 +165,7 @@ func (dd *dataDir) checkSums() ([]Doubt, error) {
 	if !ok {
 		return []Doubt{{What: "the checksum file \"sums\" is damaged"}}, nil
 	}
-	got, err := dd.sumFiles()
+	got, err := dd.sumFiles(true) // the files of a missing folder are reported below
 	if err != nil {
 		return nil, err
 	}
