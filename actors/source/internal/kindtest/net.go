@@ -42,7 +42,7 @@ func Dial(t testing.TB, src source.Source) net.Conn {
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { conn.Close() })
+	t.Cleanup(func() { _ = conn.Close() })
 	_ = conn.SetDeadline(time.Now().Add(20 * time.Second))
 	return conn
 }
@@ -71,7 +71,7 @@ func FeedUDP(format func(i int) string) func(context.Context, source.Source, int
 		if err != nil {
 			return err
 		}
-		defer conn.Close()
+		defer func() { _ = conn.Close() }()
 		for range 3 { // datagrams get lost
 			for i := first; i < first+n && ctx.Err() == nil; i++ {
 				if _, err := fmt.Fprint(conn, format(i)); err != nil {
