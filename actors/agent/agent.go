@@ -310,7 +310,7 @@ func (g *Agent) end(ctx context.Context, halt func(context.Context) error, pid *
 		err := halt(bounded)
 		cancel()
 		if err != nil {
-			g.env.Log.Warn("part did not stop in time", "part", pid.Id, "err", err)
+			g.env.Log.Warn("component did not stop in time", "part", pid.Id, "err", err)
 		}
 	}
 	g.env.Tree.System().Root.Stop(pid)
@@ -333,7 +333,7 @@ func (g *Agent) rebuild() {
 		return
 	}
 	if err := g.respawn(); err != nil {
-		g.env.Log.Error("agent not rebuilt", "agent", g.name, "err", err)
+		g.env.Log.Error("cannot restart the agent's components", "agent", g.name, "err", err)
 	}
 }
 

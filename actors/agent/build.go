@@ -105,7 +105,7 @@ func (g *Agent) logChannel(c *topologies.Component, spec *channel.Spec) (err err
 		c.Settings.Fail("replicas", "at least one node has to keep the events; -1 is the cluster's default")
 	}
 	if g.env.Cluster == "" {
-		return errors.New("it keeps its events in topics, and this node serves none: run it under sluice serve")
+		return errors.New("a log channel stores events in topics, and this node has no broker: run it with sluice serve")
 	}
 	spec.Capacity, spec.ByteCapacity = channel.RemoteCapacity, heap/8
 	spec.Remote, err = channel.NewLog(g.name, c.Name, g.env.Cluster, c.Settings, g.insideFor("channel", c.Name), g.env.Log.With("agent", g.name, "channel", c.Name))

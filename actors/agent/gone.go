@@ -44,7 +44,7 @@ func (g *Agent) loses(name string, p channelPart) int64 {
 	}
 	held, err := p.held()
 	if err != nil {
-		g.env.Log.Warn("what a memory channel held is not known", "agent", g.name, "channel", name, "err", err)
+		g.env.Log.Warn("cannot count the events of a stopping memory channel", "agent", g.name, "channel", name, "err", err)
 		return 0
 	}
 	if held > 0 && g.replays(g.now, name) {
@@ -86,9 +86,9 @@ func (g *Agent) findLeft() {
 		held, err := g.left(name)
 		switch {
 		case err != nil:
-			g.env.Log.Warn("what a channel left is not known", "agent", g.name, "channel", name, "err", err)
+			g.env.Log.Warn("cannot count the events of a removed file channel", "agent", g.name, "channel", name, "err", err)
 		case held > 0:
-			g.env.Log.Warn("events are held for a file channel that is not there: they are delivered when the agent has one of this name again",
+			g.env.Log.Warn("a removed file channel still holds events; add a file channel of this name to deliver them",
 				"agent", g.name, "channel", name, "events", held)
 			g.gone = append(g.gone, g.waiting(name, held))
 		}

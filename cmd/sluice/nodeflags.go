@@ -33,7 +33,7 @@ func withNodeFlags(cmd *cobra.Command, standard map[string]string, names ...stri
 			cmd.Flags().String(name, usual, meaning)
 		}
 	}
-	cmd.Flags().StringVar(&f.file, "settings", "", "YAML file of settings, by the names of these flags")
+	cmd.Flags().StringVar(&f.file, "settings", "", "YAML file of settings; its keys are the names of these flags")
 	return f
 }
 

@@ -16,14 +16,13 @@ func newServe() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "serve [FILE...]",
 		Short: "Run a node; deploy the topology files given",
-		Long: `Serve runs a node: a broker that Kafka's clients connect to, and the agents that it is
-told to run over its API, by sluice deploy, undeploy, plan.
-Each FILE is deployed at the start, as a topology of its own, and deployed anew when it
-changes; on this node alone, also in a cluster: sluice deploy gives a file to all nodes, and
-they run its agents by their placement. What came over the API comes back after a restart.
+		Long: `Serve runs a node: a Kafka broker, the admin API, and any agents deployed to it.
 
-Everything listens on this machine only, unless an address says otherwise; an address
-that others can reach is refused unless --insecure-public is given.
+Each FILE is deployed as its own topology, on this node only, and reloaded when it changes.
+To run a topology across a cluster, use sluice deploy; such deployments survive a restart.
+
+Listeners are on loopback by default. An unauthenticated listener on any other address is
+refused unless --insecure-public is given.
 
 Under systemd, settings are read from sluice.yaml in the unit's ConfigurationDirectory
 if that file exists and --settings is not given.`,
@@ -32,7 +31,7 @@ if that file exists and --settings is not given.`,
 	}
 	var readyJSON, lenient, compat bool
 	var properties []string
-	cmd.Flags().BoolVar(&readyJSON, "ready-json", false, "print one JSON line on stdout when everything runs")
+	cmd.Flags().BoolVar(&readyJSON, "ready-json", false, "print one JSON line with the listeners' addresses on stdout when the node is ready")
 	cmd.Flags().BoolVar(&lenient, "lenient", false, "drop faulty components and run the rest, as Flume does")
 	cli.WithCompat(cmd, &compat)
 	cli.WithProperties(cmd, &properties)

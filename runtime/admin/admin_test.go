@@ -580,7 +580,7 @@ func TestAClientKnowsWhenTheOtherSideIsNoSluice(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := c.Status(t.Context()); err == nil || !strings.Contains(err.Error(), "no sluice") {
+	if _, err := c.Status(t.Context()); err == nil || !strings.Contains(err.Error(), "not a sluice node") {
 		t.Errorf("got %v, want an error that says so", err)
 	}
 }

@@ -135,7 +135,7 @@ func read(w http.ResponseWriter, r *http.Request, v any) bool {
 	err := d.Decode(v)
 	if err == nil {
 		if _, more := d.Token(); more != io.EOF {
-			err = errors.New("there is more behind the JSON value")
+			err = errors.New("unexpected data after the JSON value")
 		}
 	}
 	if err == nil {

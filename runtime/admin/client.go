@@ -177,7 +177,7 @@ func ask[T any](ctx context.Context, c *Client, method, path string, body any) (
 		if ctx.Err() != nil {
 			return out, ctx.Err()
 		}
-		return out, fmt.Errorf("%w at %s (%w); is `sluice serve` running there? --server names another", ErrUnreachable, c.server, cause(err))
+		return out, fmt.Errorf("%w at %s (%w); is `sluice serve` running there? Choose another node with --server", ErrUnreachable, c.server, cause(err))
 	}
 	defer res.Body.Close()
 	answer, err := io.ReadAll(res.Body)
@@ -187,13 +187,13 @@ func ask[T any](ctx context.Context, c *Client, method, path string, body any) (
 	// Readiness is an answer with either code.
 	if res.StatusCode == http.StatusOK || path == "/readyz?verbose" && res.StatusCode == http.StatusServiceUnavailable {
 		if err := json.Unmarshal(answer, &out); err != nil {
-			return out, fmt.Errorf("%s answers what is no sluice: %w", c.server, err)
+			return out, fmt.Errorf("%s is not a sluice node (invalid response): %w", c.server, err)
 		}
 		return out, nil
 	}
 	var p Problem
 	if err := json.Unmarshal(answer, &p); err != nil || p.Error == "" && p.Faults == nil {
-		return out, fmt.Errorf("%s answers %s, as no sluice does", c.server, res.Status)
+		return out, fmt.Errorf("%s answered %s: it is not a sluice node; check --server", c.server, res.Status)
 	}
 	return out, p.err()
 }

@@ -138,7 +138,7 @@ func (s ClusterStatus) Problems() (list []string) {
 	case s.Headless != "":
 		list = append(list, s.Headless)
 	case s.Controller < 0:
-		list = append(list, "no node leads the metadata: there is no majority, or this node does not reach it")
+		list = append(list, "no active controller: there is no quorum, or this node cannot reach it")
 	}
 	for _, n := range s.Nodes {
 		if n.DiskFull != nil {
@@ -163,17 +163,17 @@ func (s ClusterStatus) Problems() (list []string) {
 			list = append(list, fmt.Sprintf("%d %s:%s", len(names), many, text))
 		}
 	}
-	some("a node of --bootstrap that has not come yet", "nodes of --bootstrap that have not come yet", s.Missing)
+	some("a --bootstrap node that has not joined yet", "--bootstrap nodes that have not joined yet", s.Missing)
 	some("a partition without a leader", "partitions without a leader", s.Leaderless)
 	for _, n := range s.Nodes {
 		switch {
 		case n.State == "fenced":
-			list = append(list, fmt.Sprintf("node %s has not been heard of for a while: its replicas go to other nodes after a delay, where a partition has a leader", n.Name))
+			list = append(list, fmt.Sprintf("node %s is fenced (no heartbeat): after --cluster-lost-after, its replicas of partitions that have a leader are reassigned", n.Name))
 		case !n.Reached && n.State != "gone":
-			list = append(list, fmt.Sprintf("node %s is not reached from %s", n.Name, s.Asked))
+			list = append(list, fmt.Sprintf("node %s is unreachable from %s", n.Name, s.Asked))
 		}
 	}
-	some("a partition with replicas that are not in sync", "partitions with replicas that are not in sync", s.Behind)
+	some("an under-replicated partition", "under-replicated partitions", s.Behind)
 	return list
 }
 

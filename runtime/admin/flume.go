@@ -43,7 +43,7 @@ func ListenFlume(addr, typ string, status func() Status, log *slog.Logger) (*Flu
 	}}
 	go func() {
 		if err := m.server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-			log.Error("flume monitoring ended", "addr", addr, "err", err)
+			log.Error("Flume monitoring listener failed", "addr", addr, "err", err)
 		}
 	}()
 	return m, nil

@@ -29,8 +29,8 @@ func CheckBind(what, addr string, insecure bool) error {
 	if ip, err := netip.ParseAddr(host); err == nil && ip.Unmap().IsLoopback() {
 		return nil
 	}
-	return fmt.Errorf("%s: %s can be reached from other machines and asks for no password; "+
-		"bind 127.0.0.1, put a proxy that authenticates before it, or say --insecure-public", what, addr)
+	return fmt.Errorf("%s: %s can be reached from other machines and has no authentication; "+
+		"bind 127.0.0.1, put an authenticating proxy in front, or pass --insecure-public", what, addr)
 }
 
 // local marks requests that came over the Unix socket, whose file mode has
@@ -64,7 +64,7 @@ func (s *Server) guard(next http.Handler) http.Handler {
 				return
 			}
 		default:
-			refuse(w, http.StatusMethodNotAllowed, fmt.Errorf("method %s is not used here", r.Method))
+			refuse(w, http.StatusMethodNotAllowed, fmt.Errorf("method %s is not allowed", r.Method))
 			return
 		}
 		r.Body = http.MaxBytesReader(w, r.Body, bodyMax)

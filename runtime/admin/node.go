@@ -50,7 +50,7 @@ var (
 	ErrBadConfig = deploy.ErrBadConfig
 	ErrDraining  = deploy.ErrDraining
 	// ErrStarting is a node that waits for others of its cluster, or for its disk.
-	ErrStarting = errors.New("the node does not serve yet")
+	ErrStarting = errors.New("the node is still starting")
 )
 
 // Status is a node at one moment.
@@ -278,10 +278,10 @@ func (s Status) Reasons() []Reason {
 		switch {
 		case d.Down:
 			out = append(out, Reason{Part: "topology/" + d.Name, State: agent.Failed,
-				Reason: "it does not run: " + d.ReloadError, Since: d.ReloadFailed, Blocks: true})
+				Reason: "not running: " + d.ReloadError, Since: d.ReloadFailed, Blocks: true})
 		case d.ReloadError != "":
 			out = append(out, Reason{Part: "topology/" + d.Name, State: agent.Running,
-				Reason: "the new file was refused, the one before runs on: " + d.ReloadError, Since: d.ReloadFailed})
+				Reason: "reload rejected, the previous version is still running: " + d.ReloadError, Since: d.ReloadFailed})
 		}
 	}
 	if s.Kafka != nil && s.Kafka.Starting > 0 {

@@ -154,7 +154,7 @@ func (s *Server) serve(l net.Listener, mark func(context.Context, net.Conn) cont
 	s.servers = append(s.servers, h)
 	go func() {
 		if err := h.Serve(l); !errors.Is(err, http.ErrServerClosed) {
-			s.o.Log.Error("admin API ended", "addr", l.Addr().String(), "err", err)
+			s.o.Log.Error("admin API listener failed", "addr", l.Addr().String(), "err", err)
 		}
 	}()
 }

@@ -115,7 +115,7 @@ func named(text string) ([]Listener, error) {
 			return nil, fmt.Errorf("%q is not HOST:PORT", addr)
 		}
 		if slices.ContainsFunc(all, func(l Listener) bool { return l.Name == name || l.Name == "" || name == "" }) {
-			return nil, fmt.Errorf("%q: several addresses need names, each its own: inside=HOST:PORT,outside=HOST:PORT", text)
+			return nil, fmt.Errorf("%q: several listeners need distinct names: inside=HOST:PORT,outside=HOST:PORT", text)
 		}
 		all = append(all, Listener{Name: name, Listen: addr})
 	}
@@ -145,7 +145,7 @@ func bootstrap(n *Node, v string) error {
 	for _, name := range list(v) {
 		number, ok := NumberOf(name)
 		if !ok {
-			return fmt.Errorf("%q has no number from 1 on at its end, as n1 has", name)
+			return fmt.Errorf("%q must end in a broker id of 1 or more, as n1 does", name)
 		}
 		if other, twice := numbers[number]; twice {
 			return fmt.Errorf("%s and %s are both node %d", other, name, number)
@@ -167,7 +167,7 @@ func clusterLines(n *Node, v string) error {
 func lostAfter(n *Node, v string) error {
 	d, err := time.ParseDuration(v)
 	if err != nil || d <= 0 {
-		return fmt.Errorf("%q is not a length of time above 0, such as 10m", v)
+		return fmt.Errorf("%q is not a duration above 0, such as 10m", v)
 	}
 	n.Cluster.LostAfter = d
 	return nil
@@ -200,21 +200,21 @@ func (n Node) check() error {
 	number, numbered := NumberOf(n.Name)
 	switch {
 	case c.Listen == "" && c.URL == "":
-		return errors.New("routes and bootstrap are for nodes of a cluster: say where this one listens for the others (cluster), or which NATS server they meet at (nats-url)")
+		return errors.New("routes and bootstrap need either cluster (this node's address for its peers) or nats-url (an external NATS server)")
 	case c.URL != "" && (c.Listen != "" || len(c.Routes) > 0):
-		return errors.New("nats-url: nodes meet at an external NATS server or by routes of their own (cluster, routes), not both")
+		return errors.New("nats-url: use an external NATS server or the embedded one (cluster, routes), not both")
 	case c.Credentials != "" && c.URL == "":
 		return errors.New("nats-credentials are for an external NATS server: nats-url")
 	case tls != 0 && tls != 3:
-		return errors.New("cluster-cert, cluster-cert-key and cluster-ca go together: both sides show a certificate")
+		return errors.New("cluster-cert, cluster-cert-key and cluster-ca go together: nodes use mutual TLS")
 	case len(c.Bootstrap) == 0 && len(c.Routes) == 0 && c.URL == "":
-		return errors.New("a node of a cluster needs bootstrap, the names of the nodes that begin it, or routes to one that is there")
+		return errors.New("a cluster node needs bootstrap (the initial nodes of a new cluster) or routes (to join an existing one)")
 	case !numbered && n.Kafka.Node == 0:
-		return fmt.Errorf("node %q: a node of a cluster has its number at the end of its name, as n1 has, or is given one by broker-id", n.Name)
+		return fmt.Errorf("node %q: a cluster node needs a broker id: end its name with one, as n1 does, or set broker-id", n.Name)
 	case numbered && n.Kafka.Node > 0 && n.Kafka.Node != number && slices.Contains(c.Bootstrap, n.Name):
 		return fmt.Errorf("node %s is node %d of the cluster by its name in bootstrap, and %d by broker-id", n.Name, number, n.Kafka.Node)
 	case len(c.Bootstrap) == 1 && len(c.Routes) > 0 && c.Bootstrap[0] != n.Name:
-		return fmt.Errorf("bootstrap names only %s: name all nodes that begin the cluster, or none to join one", c.Bootstrap[0])
+		return fmt.Errorf("bootstrap names only %s: list all initial nodes, or none to join an existing cluster", c.Bootstrap[0])
 	}
 	return nil
 }

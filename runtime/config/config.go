@@ -71,49 +71,49 @@ type setting struct {
 
 var settings = []setting{
 	{"node", "n1", "the node's name", text(func(n *Node) *string { return &n.Name })},
-	{"data", "", "directory of the node's store", text(func(n *Node) *string { return &n.Dir })},
+	{"data", "", "the node's data directory", text(func(n *Node) *string { return &n.Dir })},
 	{"http", "", "HOST:PORT of the admin API (port 0: any free one); empty: only the socket in the data directory",
 		text(func(n *Node) *string { return &n.HTTP })},
-	{"http-hosts", "", "further host names under which the admin API answers, beside those of the node and its machine: a.example.com,b.example.com", httpHosts},
+	{"http-hosts", "", "extra host names that the admin API answers under, besides the node's and the machine's: a.example.com,b.example.com", httpHosts},
 	{"kafka", "", "HOST:PORT for Kafka's protocol (port 0: any free one), or several: inside=HOST:PORT,outside=HOST:PORT; empty: no such port",
 		text(func(n *Node) *string { return &n.Kafka.Listen })},
 	{"kafka-advertise", "", "HOST:PORT that Kafka clients are told to connect to, by listener where there are several; empty: where the node listens", advertise},
-	{"cluster", "", "HOST:PORT for the other nodes of a cluster (port 0: any free one); empty: a node alone", text(func(n *Node) *string { return &n.Cluster.Listen })},
+	{"cluster", "", "HOST:PORT of the embedded NATS server for other nodes (port 0: any free one); empty: a standalone node", text(func(n *Node) *string { return &n.Cluster.Listen })},
 	{"cluster-advertise", "", "HOST:PORT that other nodes are told to connect to; empty: where the node listens", clusterAdvertise},
 	{"cluster-lines", "", "replicate over direct connections, which cost less CPU than NATS: a port on the host of --cluster, or any for a free one; empty or off: everything travels over NATS", clusterLines},
-	{"cluster-lost-after", "10m", "how long a node may be away before its replicas are made anew on others; the same on each node", lostAfter},
+	{"cluster-lost-after", "10m", "how long a node may be down before its replicas are reassigned; set the same on every node", lostAfter},
 	{"routes", "", "where other nodes of the cluster listen: nats://HOST:PORT,nats://HOST:PORT", routes},
-	{"bootstrap", "", "names of the nodes that begin a new cluster, the same on each of them: n1,n2,n3; empty: join the one that is there", bootstrap},
-	{"nats-url", "", "an external NATS server at which the nodes meet, instead of routes between them", text(func(n *Node) *string { return &n.Cluster.URL })},
-	{"cluster-key", "", "file with the secret that the nodes of a cluster share; with nats-url, with the seed of the nkey that they are known by there", text(func(n *Node) *string { return &n.Cluster.KeyFile })},
+	{"bootstrap", "", "the initial nodes of a new cluster, the same on each of them: n1,n2,n3; empty: join an existing cluster", bootstrap},
+	{"nats-url", "", "URL of an external NATS server to use instead of the embedded one", text(func(n *Node) *string { return &n.Cluster.URL })},
+	{"cluster-key", "", "file with the cluster's shared secret; with nats-url, with the nkey seed for that server", text(func(n *Node) *string { return &n.Cluster.KeyFile })},
 	{"nats-credentials", "", "file with a user's credentials for nats-url, as nsc writes it", text(func(n *Node) *string { return &n.Cluster.Credentials })},
 	{"cluster-cert", "", "file with this node's certificate for TLS between nodes", text(func(n *Node) *string { return &n.Cluster.CertFile })},
 	{"cluster-cert-key", "", "file with the key of that certificate", text(func(n *Node) *string { return &n.Cluster.CertKeyFile })},
-	{"cluster-ca", "", "file with the certificates that those of other nodes are signed by", text(func(n *Node) *string { return &n.Cluster.CAFile })},
-	{"broker-id", "0", "the node's number as a Kafka broker, from 1; 0: the number at the end of its name, else 1", brokerID},
-	{"rack", "", "where the node stands, as Kafka clients are told", text(func(n *Node) *string { return &n.Kafka.Rack })},
-	{"auto-create-topics", "false", "make topics when Kafka clients first ask for them", truth(func(n *Node) *bool { return &n.Kafka.AutoCreateTopics })},
-	{"num-partitions", "4", "partitions of a topic that does not say (1 to 10000)", within(1, 10_000, func(n *Node) *int64 { return &n.Kafka.NumPartitions })},
-	{"default-replication-factor", "0", "replicas of a topic that does not say; 0: as many as the nodes that began the cluster, up to 3, and 1 without a cluster", within(0, 1000, func(n *Node) *int64 { return &n.Kafka.ReplicationFactor })},
-	{"replication-factor-clamp", "false", "lower a replication factor above the nodes there are, rather than refuse it", truth(func(n *Node) *bool { return &n.Kafka.Clamp })},
+	{"cluster-ca", "", "file with the CA certificates that verify other nodes", text(func(n *Node) *string { return &n.Cluster.CAFile })},
+	{"broker-id", "0", "the node's Kafka broker id, from 1; 0: the number at the end of its name, else 1", brokerID},
+	{"rack", "", "the node's rack, as Kafka's broker.rack", text(func(n *Node) *string { return &n.Kafka.Rack })},
+	{"auto-create-topics", "false", "create topics when Kafka clients first ask for them", truth(func(n *Node) *bool { return &n.Kafka.AutoCreateTopics })},
+	{"num-partitions", "4", "default number of partitions of a new topic (1 to 10000)", within(1, 10_000, func(n *Node) *int64 { return &n.Kafka.NumPartitions })},
+	{"default-replication-factor", "0", "default replication factor; 0: the number of bootstrap nodes, up to 3, and 1 without a cluster", within(0, 1000, func(n *Node) *int64 { return &n.Kafka.ReplicationFactor })},
+	{"replication-factor-clamp", "false", "lower a replication factor to the number of nodes instead of rejecting it", truth(func(n *Node) *bool { return &n.Kafka.Clamp })},
 	{"group-initial-rebalance-delay", "0s", "how long an empty consumer group waits for more members; Kafka waits 3s", duration(func(n *Node) *time.Duration { return &n.Kafka.RebalanceDelay })},
-	{"offsets-topic-num-partitions", "8", "partitions that the topic of committed offsets is made with",
+	{"offsets-topic-num-partitions", "8", "partitions of __consumer_offsets when it is created",
 		within(1, 1000, func(n *Node) *int64 { return &n.Kafka.OffsetsPartitions })},
-	{"transaction-state-log-num-partitions", "8", "partitions that the topic of transactions is made with",
+	{"transaction-state-log-num-partitions", "8", "partitions of __transaction_state when it is created",
 		within(1, 1000, func(n *Node) *int64 { return &n.Kafka.TransactionsPartitions })},
-	{"broker-configs", "", "configs of brokers by Kafka's names: \"log.retention.hours=24 group.min.session.timeout.ms=1000\"", brokerConfigs},
-	{"flush", "always", "when a write counts: always (synced), interval:D, os", flush},
-	{"store-value-threshold", "16384", "bytes above which a batch's bytes lie in value segments",
+	{"broker-configs", "", "broker configs by their Kafka names: \"log.retention.hours=24 group.min.session.timeout.ms=1000\"", brokerConfigs},
+	{"flush", "always", "fsync policy: always (before each acknowledgement), interval:D (at most D later), or os (interval:1s)", flush},
+	{"store-value-threshold", "16384", "batches above this many bytes are stored in value segments instead of Badger",
 		number(func(n *Node) *int64 { return &n.ValueThreshold })},
-	{"store-min-free", "0", "bytes of the volume that records leave free for metadata, offsets and deletions; 0: 500 MiB, less on a small volume",
+	{"store-min-free", "0", "disk space in bytes that is reserved for metadata, offsets and deletions; 0: 500 MiB, less on a small volume",
 		number(func(n *Node) *int64 { return &n.MinFree })},
 	{"memory-limit", "0", "memory that the process may use, such as 2GiB; 0: the cgroup's limit, else the machine's memory", memoryLimit},
 	{"memory-budget", "0", "memory for clients' requests, responses and decompression; 0: a quarter of memory-limit, at most 512MiB", memoryBudget},
 	{"validate-batches", "true", "read the records of each produced batch and refuse a broken one, as Kafka does", validateBatches},
 	{"drain", "30s", "how long a stopping node waits for its sinks", duration(func(n *Node) *time.Duration { return &n.Drain })},
 	{"allow-exec", "false", "let configurations run commands (exec sources)", truth(func(n *Node) *bool { return &n.AllowExec })},
-	{"allow-chaos", "false", "let the commands actor kill and actor restart disturb the node", truth(func(n *Node) *bool { return &n.AllowChaos })},
-	{"insecure-public", "false", "let listeners without a password be reached from other machines",
+	{"allow-chaos", "false", "allow sluice actor kill and sluice actor restart", truth(func(n *Node) *bool { return &n.AllowChaos })},
+	{"insecure-public", "false", "allow unauthenticated listeners on addresses other than loopback",
 		truth(func(n *Node) *bool { return &n.InsecurePublic })},
 	{"log-level", "info", "debug, info, warn or error", level},
 }
@@ -234,7 +234,7 @@ func readFile(path string) (map[string]string, error) {
 		case value.Kind != yaml.ScalarNode:
 			return nil, fmt.Errorf("%s:%d: %s: want one value", path, value.Line, key.Value)
 		case twice:
-			return nil, fmt.Errorf("%s:%d: %s stands in the file twice", path, key.Line, key.Value)
+			return nil, fmt.Errorf("%s:%d: %s is set twice", path, key.Line, key.Value)
 		}
 		values[key.Value] = value.Value
 	}
@@ -312,7 +312,7 @@ func reachable(addr string) error {
 		return fmt.Errorf("%q is not HOST:PORT", addr)
 	}
 	if ip, err := netip.ParseAddr(host); err == nil && ip.IsUnspecified() {
-		return fmt.Errorf("%q is no address that clients can connect to", addr)
+		return fmt.Errorf("%q is not an address that clients can connect to", addr)
 	}
 	if i, err := strconv.ParseUint(port, 10, 16); err != nil || i == 0 {
 		return fmt.Errorf("%q has no port from 1 to 65535", addr)
@@ -337,7 +337,7 @@ func brokerConfigs(n *Node, v string) (err error) {
 func brokerID(n *Node, v string) error {
 	i, err := strconv.ParseInt(v, 10, 32)
 	if err != nil || i < 0 {
-		return fmt.Errorf("%q is not the number of a broker: 1 or more", v)
+		return fmt.Errorf("%q is not a broker id: want 1 or more", v)
 	}
 	n.Kafka.Node = int32(i)
 	return nil
@@ -378,7 +378,7 @@ func duration(field func(*Node) *time.Duration) func(*Node, string) error {
 	return func(n *Node, v string) error {
 		d, err := time.ParseDuration(v)
 		if err != nil || d < 0 {
-			return fmt.Errorf("%q is not a length of time such as 30s", v)
+			return fmt.Errorf("%q is not a duration such as 30s", v)
 		}
 		*field(n) = d
 		return nil

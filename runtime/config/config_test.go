@@ -50,21 +50,21 @@ func TestAFlagBeatsTheEnvironmentBeatsTheFileBeatsTheDefault(t *testing.T) {
 func TestASettingThatCannotBeReadIsRefusedWithItsPlace(t *testing.T) {
 	for _, c := range []struct{ name, text, want string }{
 		{"unknown", "node: n1\nnoode: x\n", `:2: unknown setting "noode"`},
-		{"twice", "node: n1\nnode: n2\n", ":2: node stands in the file twice"},
+		{"twice", "node: n1\nnode: n2\n", ":2: node is set twice"},
 		{"list", "node: [a]\n", ":1: node: want one value"},
 		{"no mapping", "- a\n", ":1: want lines of"},
 		{"number", "store-min-free: much\n", `"much" is not a number of bytes`},
 		{"negative", "store-min-free: -1\n", "not a number of bytes"},
 		{"bool", "allow-exec: perhaps\n", "neither true nor false"},
-		{"duration", "drain: 7\n", "not a length of time"},
+		{"duration", "drain: 7\n", "not a duration"},
 		{"flush", "flush: interval:0s\n", "not a flush policy"},
 		{"config of brokers", "broker-configs: log.retention.hours=x\n", "whole number"},
 		{"config with a setting of its own", "broker-configs: num.partitions=3\n", "is the setting num-partitions"},
 		{"level", "log-level: loud\n", "not a log level"},
 		{"partitions", "num-partitions: 0\n", "not a number from 1 to 10000"},
-		{"broker", "broker-id: -1\n", "not the number of a broker"},
+		{"broker", "broker-id: -1\n", "not a broker id"},
 		{"advertise", "kafka-advertise: localhost\n", "is not HOST:PORT"},
-		{"anywhere", "kafka-advertise: 0.0.0.0:9092\n", "no address that clients can connect to"},
+		{"anywhere", "kafka-advertise: 0.0.0.0:9092\n", "not an address that clients can connect to"},
 		{"advertised port", "kafka-advertise: localhost:0\n", "has no port"},
 		{"no YAML", "a: b: c\n", "sluice.yaml"},
 		{"large", strings.Repeat("#", 1<<20+1), "more than"},
@@ -133,17 +133,17 @@ func TestANodeOfAClusterSaysWhereItMeetsTheOthers(t *testing.T) {
 		{"direct on a port", "node: n4\ncluster: 127.0.0.1:6222\nroutes: a:6222\ncluster-lines: 6223\n", ""},
 		{"direct off", "node: n4\ncluster: 127.0.0.1:6222\nroutes: a:6222\ncluster-lines: off\n", ""},
 		{"direct misspelt", "node: n4\ncluster: 127.0.0.1:6222\nroutes: a:6222\ncluster-lines: on\n", "not a port, any or off"},
-		{"nowhere", "node: n1\nbootstrap: n1,n2,n3\n", "say where this one listens"},
+		{"nowhere", "node: n1\nbootstrap: n1,n2,n3\n", "need either cluster"},
 		{"both", "node: n1\ncluster: 127.0.0.1:1\nnats-url: nats://a:4222\n", "not both"},
 		{"with nobody", "node: n1\ncluster: 127.0.0.1:6222\n", "needs bootstrap"},
-		{"no number", "node: east\ncluster: 127.0.0.1:6222\nroutes: a:6222\n", "has its number at the end of its name"},
+		{"no number", "node: east\ncluster: 127.0.0.1:6222\nroutes: a:6222\n", "needs a broker id"},
 		{"two numbers", "node: n1\nbroker-id: 2\ncluster: 127.0.0.1:6222\nbootstrap: n1,n2\n", "by broker-id"},
 		{"one number twice", "node: n1\ncluster: 127.0.0.1:6222\nbootstrap: n1,m1\n", "both node 1"},
-		{"a founder without number", "node: n1\ncluster: 127.0.0.1:6222\nbootstrap: n1,east\n", `"east" has no number`},
+		{"a founder without number", "node: n1\ncluster: 127.0.0.1:6222\nbootstrap: n1,east\n", `"east" must end in a broker id`},
 		{"only another", "node: n1\ncluster: 127.0.0.1:6222\nroutes: a:6222\nbootstrap: n2\n", "names only n2"},
 		{"bad route", "node: n1\ncluster: 127.0.0.1:6222\nroutes: nats://a\n", "is not nats://HOST:PORT"},
 		{"half of TLS", "node: n1\ncluster: 127.0.0.1:6222\nroutes: a:6222\ncluster-cert: c.pem\n", "go together"},
-		{"told nowhere", "node: n1\ncluster: 0.0.0.0:6222\ncluster-advertise: 0.0.0.0:6222\nroutes: a:6222\n", "no address that"},
+		{"told nowhere", "node: n1\ncluster: 0.0.0.0:6222\ncluster-advertise: 0.0.0.0:6222\nroutes: a:6222\n", "not an address that"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			n, _, err := config.Read(config.Input{File: write(t, c.text)})
@@ -181,8 +181,8 @@ func TestSeveralListenersHaveNamesAndAreToldByThem(t *testing.T) {
 		t.Errorf("got %v, %v, want %v", got, err, want)
 	}
 	for _, c := range []struct{ text, want string }{
-		{"kafka: 0.0.0.0:9092,0.0.0.0:19092\n", "need names"},
-		{"kafka: a=0.0.0.0:9092,a=0.0.0.0:19092\n", "each its own"},
+		{"kafka: 0.0.0.0:9092,0.0.0.0:19092\n", "need distinct names"},
+		{"kafka: a=0.0.0.0:9092,a=0.0.0.0:19092\n", "need distinct names"},
 		{"kafka: a=0.0.0.0\n", "is not HOST:PORT"},
 		{"kafka: a=0.0.0.0:9092\nkafka-advertise: b=x:1\n", `no listener "b"`},
 		{"kafka: a=0.0.0.0:9092\nkafka-advertise: x:1\n", "has none"},

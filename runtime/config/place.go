@@ -40,7 +40,7 @@ func AgentDir(a *topologies.Agent, home string) (dir, why string, err error) {
 	for _, p := range found {
 		list = append(list, fmt.Sprintf("%s (%s)", p.dir, p.why))
 	}
-	return "", "", fmt.Errorf("agent %s has %d stores: %s; say with --data which one goes on", a.Name, len(found), strings.Join(list, ", "))
+	return "", "", fmt.Errorf("agent %s has %d stores: %s; choose one with --data", a.Name, len(found), strings.Join(list, ", "))
 }
 
 // stores are the places where a store is, each once. missing tells of a link that leads
@@ -49,7 +49,7 @@ func stores(places []place) (found []place, missing error) {
 	for _, p := range places {
 		if to, err := os.Readlink(p.dir); err == nil {
 			if _, err := os.Stat(p.dir); err != nil {
-				missing = fmt.Errorf("%s leads to %s, which is missing: bring it back, or delete the link to begin anew", p.dir, to)
+				missing = fmt.Errorf("%s leads to %s, which is missing: restore it, or delete the link to start with an empty store", p.dir, to)
 				continue
 			}
 			if p.why == "" {

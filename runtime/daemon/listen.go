@@ -31,7 +31,7 @@ func checkBinds(c config.Node) error {
 	}
 	if c.Cluster.Listen != "" && !c.Cluster.Authenticated() {
 		if err := admin.CheckBind("--cluster", c.Cluster.Listen, c.InsecurePublic); err != nil {
-			return fmt.Errorf("%w; or have nodes prove who they are: --cluster-key, or --cluster-cert, --cluster-cert-key and --cluster-ca", err)
+			return fmt.Errorf("%w; or authenticate the nodes with --cluster-key, or --cluster-cert, --cluster-cert-key and --cluster-ca", err)
 		}
 	}
 	for _, a := range addrs {
@@ -110,7 +110,7 @@ func portTaken(err error, flag string) error {
 	if !errors.Is(err, syscall.EADDRINUSE) {
 		return err
 	}
-	return fmt.Errorf("%w; name another with %s, or 0 for any free one", err, flag)
+	return fmt.Errorf("%w; choose another port with %s, or 0 for any free one", err, flag)
 }
 
 // httpHosts lists the host names under which the admin API answers: the node's, the

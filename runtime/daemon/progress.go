@@ -50,7 +50,7 @@ func (p progress) faults(faults []topologies.Fault, def deploy.Definition) {
 	}
 	_ = topologies.RenderFaults(p.w, wrong, def.Source)
 	if notes := len(faults) - len(wrong); notes > 0 {
-		p.say("%s on what works otherwise than in Flume: sluice validate %s", plural(int64(notes), "note"), strings.Join(def.Paths, " "))
+		p.say("%s on differences from Flume: sluice validate %s", plural(int64(notes), "note"), strings.Join(def.Paths, " "))
 	}
 }
 

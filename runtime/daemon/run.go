@@ -44,7 +44,7 @@ func Run(ctx context.Context, o Options) error {
 	}
 	err = r.start(starting)
 	if starting.Err() != nil {
-		r.out.say("told to stop before it was ready")
+		r.out.say("stopping before the node was ready")
 		return r.drain(r.awaitStop(ctx, func() {}), time.Now())
 	}
 	if err != nil {
@@ -64,7 +64,7 @@ type runner struct {
 
 func (r runner) run(ctx context.Context) error {
 	why := r.awaitStop(ctx, func() {
-		r.out.say("reading the files again")
+		r.out.say("reloading the topology files")
 		r.deploys.ReloadAll(context.WithoutCancel(ctx))
 	})
 	select {
@@ -118,7 +118,7 @@ func (r runner) drain(why os.Signal, asked time.Time) error {
 			r.out.say("draining: %s%s", backlog(r.node.Status()), r.forceHint())
 		case s := <-r.signals:
 			if giveUp == nil && s != syscall.SIGHUP && time.Since(asked) >= repeatWindow {
-				r.out.say("stopping before everything is delivered; what durable channels hold stays on disk")
+				r.out.say("stopping before everything is delivered; events in durable channels stay on disk")
 				force()
 				giveUp = time.After(forcedStopTimeout)
 			}
@@ -145,7 +145,7 @@ func (r runner) stopAfterReload(ctx context.Context) bool {
 func (r runner) stopped(asked time.Time, timedOut bool) {
 	took := time.Since(asked).Milliseconds()
 	if timedOut {
-		r.out.warn("stopped after %d ms, with events left after %s (--drain); what durable channels hold stays on disk", took, r.o.Config.Drain)
+		r.out.warn("stopped after %d ms, with events left after %s (--drain); events in durable channels stay on disk", took, r.o.Config.Drain)
 		return
 	}
 	r.out.say("stopped after %d ms", took)
@@ -155,7 +155,7 @@ func (r runner) forceHint() string {
 	if r.signals == nil {
 		return ""
 	}
-	return "; again to stop now"
+	return "; signal again to stop now"
 }
 
 func (r runner) notify(state string) {

@@ -201,7 +201,7 @@ func (d *Deployments) read(def Definition) (*topologies.Topology, []topologies.F
 		return nil, faults, &ConfigError{Faults: faults}
 	}
 	if len(t.Agents)+len(t.Topics) == 0 {
-		return nil, faults, &ConfigError{Faults: faults, Why: "the definition leaves no agent to run and no topic to make"}
+		return nil, faults, &ConfigError{Faults: faults, Why: "the definition has no runnable agent and no topic"}
 	}
 	if def.Name != "" {
 		t.Name = def.Name
@@ -278,7 +278,7 @@ func (d *Deployments) deploy(ctx context.Context, def Definition, how How) (topo
 	d.mu.Unlock()
 	if how == FromAPI {
 		if err := d.keep(def); err != nil {
-			return plan, faults, fmt.Errorf("%s runs, but will not come back with the node: %w", t.Name, err)
+			return plan, faults, fmt.Errorf("%s is running, but was not saved and will not survive a restart: %w", t.Name, err)
 		}
 	}
 	return plan, faults, nil
@@ -301,7 +301,7 @@ func (d *Deployments) refused(name string, err error) {
 	defer d.mu.Unlock()
 	if r, ok := d.running[name]; ok {
 		r.ReloadError, r.ReloadFailed = err.Error(), time.Now()
-		d.log.Warn("new form refused, the one before runs on", "topology", name, "err", err)
+		d.log.Warn("reload rejected, the previous version is still running", "topology", name, "err", err)
 	}
 }
 

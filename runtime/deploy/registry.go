@@ -209,7 +209,7 @@ func (d *Deployments) adopt(ctx context.Context) error {
 		if err != nil {
 			err = fmt.Errorf("topology %s: %w", s.Name, err)
 			errs = append(errs, err)
-			d.log.Warn("not all of a topology runs here; it is tried again", "topology", s.Name, "version", s.Version, "err", err)
+			d.log.Warn("cannot run this node's share of a topology; retrying with backoff", "topology", s.Name, "version", s.Version, "err", err)
 		}
 		d.took(s, err)
 	}
@@ -296,7 +296,7 @@ func (d *Deployments) apart(s *Share) error {
 			continue // the cluster keeps both, and changes them one after the other
 		}
 		if name == s.Name {
-			d.log.Warn("the cluster keeps a topology of this name: it replaces the one from a file", "topology", name, "files", r.Files)
+			d.log.Warn("a cluster-wide topology replaces the file topology of the same name", "topology", name, "files", r.Files)
 			continue
 		}
 		for _, a := range s.Agents {
@@ -401,7 +401,7 @@ func (d *Deployments) await(ctx context.Context, name string, version int) error
 		case c != nil && version > 0 && c.share.Version >= version:
 			return c.err
 		case ctx.Err() != nil:
-			return fmt.Errorf("this node has not taken it up: %w", ctx.Err())
+			return fmt.Errorf("this node has not applied the change yet: %w", ctx.Err())
 		}
 		d.settled.Wait()
 	}
@@ -446,7 +446,7 @@ func (d *Deployments) History(name string) ([]Version, error) {
 }
 
 // errNoCluster answers what only the controller can do.
-var errNoCluster = errors.New("this node serves no topics, so nothing keeps versions: start it with sluice serve")
+var errNoCluster = errors.New("this node has no broker, so it stores no topology versions: start it with sluice serve")
 
 // ScaleSink has so many instances of a sink run; 0 is what its definition says.
 // It returns when those of this node do.
@@ -475,7 +475,7 @@ func (d *Deployments) ScaleSink(ctx context.Context, agent, sink string, instanc
 			return fmt.Errorf("topology %q: %w", name, ErrNotFound)
 		}
 		if ctx.Err() != nil {
-			return fmt.Errorf("this node has not taken it up: %w", ctx.Err())
+			return fmt.Errorf("this node has not applied the change yet: %w", ctx.Err())
 		}
 		d.settled.Wait()
 	}
@@ -495,7 +495,7 @@ func (d *Deployments) scalable(agent, sink string) (name string, err error) {
 			continue
 		}
 		if d.committed[name] == nil {
-			return "", fmt.Errorf("agent %s was named by a file at the start of this node; sluice deploy gives it to the cluster", agent)
+			return "", fmt.Errorf("agent %s comes from a file on this node's command line; deploy that file with sluice deploy first", agent)
 		}
 		if err := a.Scalable(sink); err != nil {
 			return "", err

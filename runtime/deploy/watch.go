@@ -23,7 +23,7 @@ func (d *Deployments) Watch(ctx context.Context, every time.Duration) {
 	var events chan fsnotify.Event
 	var lost chan error
 	if err != nil {
-		d.log.Warn("file changes are only found by looking", "every", every, "err", err)
+		d.log.Warn("cannot watch files for changes; polling instead", "every", every, "err", err)
 	} else {
 		defer w.Close()
 		events, lost = w.Events, w.Errors
@@ -64,7 +64,7 @@ func follow(w *fsnotify.Watcher, watched map[string][]string, d *Deployments) {
 		for _, f := range files {
 			if dir := folderOf(f); !slices.Contains(have, dir) {
 				if err := w.Add(dir); err != nil {
-					d.log.Warn("file changes are only found by looking", "dir", dir, "err", err)
+					d.log.Warn("cannot watch files for changes; polling instead", "dir", dir, "err", err)
 				}
 			}
 		}

@@ -195,7 +195,7 @@ func advertised(wanted, listening string) (host string, port int32, err error) {
 	}
 	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
 		if host, err = os.Hostname(); err != nil {
-			return "", 0, fmt.Errorf("advertise %q: %w; say --kafka-advertise", wanted, err)
+			return "", 0, fmt.Errorf("advertise %q: %w; set --kafka-advertise", wanted, err)
 		}
 	}
 	return host, int32(number), nil

@@ -347,7 +347,7 @@ func TestTopicsOfATopologyAreMadeAndChangedAndNeverShrunk(t *testing.T) {
 		t.Error("a topic that was left out is gone, with its records")
 	}
 	for text, want := range map[string]string{
-		"topics: {orders: {partitions: 2}, third: }": "shop.yaml:2:31: topic orders has 5 partitions, and 2 would be fewer: the records of the others would be lost",
+		"topics: {orders: {partitions: 2}, third: }": "shop.yaml:2:31: topic orders has 5 partitions, and cannot shrink to 2: records would be lost",
 		"topics: {orders: {replicas: 2}, third: }":   "topic orders has 1 replicas",
 		"topics: {second: {replicas: 2}, third: }":   "a replication factor of 2 needs as many brokers",
 		"topics: {or.ders: , or_ders: , third: }":    "differ in '.' and '_' only",

@@ -26,7 +26,7 @@ func (n *Node) clustered() (*broker.Broker, error) {
 	}
 	b := n.Broker()
 	if b == nil {
-		return nil, fmt.Errorf("%w: this node serves no topics", admin.ErrNotFound)
+		return nil, fmt.Errorf("%w: this node has no broker", admin.ErrNotFound)
 	}
 	return b, nil
 }
@@ -141,14 +141,14 @@ func (n *Node) waitsFor() string {
 	founders := n.opt.Config.Cluster.Bootstrap
 	switch missing := slices.ContainsFunc(founders, func(name string) bool { return !slices.Contains(here, name) }); {
 	case missing:
-		return fmt.Sprintf("the node waits for most of %s; here: %s", strings.Join(founders, ", "), with)
+		return fmt.Sprintf("waiting for a quorum of %s; connected: %s", strings.Join(founders, ", "), with)
 	case (len(founders) > 0 || n.unled.Load()) && time.Since(n.started) >= headlessAfter:
-		return "nobody leads the metadata, though these are here: " + with + ". Start any other node of the cluster. " +
-			"One that had another data directory once is to be started with that; if it is gone for good, see sluice cluster recover"
+		return "no active controller, although these nodes are connected: " + with + ". Start any other node of the cluster. " +
+			"A node whose data directory was replaced must be started with its original one; if that is lost, see sluice cluster recover"
 	case len(founders) > 0:
-		return "the node waits for somebody to lead the metadata; here: " + with
+		return "waiting for a controller election; connected: " + with
 	}
-	return "the node waits to join a cluster; here: " + with
+	return "waiting to join a cluster; connected: " + with
 }
 
 // headlessAfter is after what time a node that has started should have heard of somebody
@@ -180,9 +180,9 @@ func (n *Node) fencedOff() string {
 	here, _ := b.Controller().Image().Broker(b.Node())
 	switch {
 	case here.State == controller.Fenced:
-		return "the cluster has fenced this node: it does not hear it"
+		return "the cluster has fenced this node: the controller gets no heartbeat from it"
 	case here.Up() && !b.Controller().Leased(): // cut off, it is not told that it is fenced
-		return cmp.Or(n.headless(), "no controller answers this node: others may do its work")
+		return cmp.Or(n.headless(), "no controller answers this node: other nodes may take over its partitions and agents")
 	}
 	return ""
 }

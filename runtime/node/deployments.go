@@ -72,7 +72,7 @@ func agentsOf(t *topologies.Topology, image *controller.Image) ([]controller.Age
 				}
 			}
 			if out.Node == 0 {
-				return nil, fmt.Errorf("%s: agent %q: there is no node %q, but %s", a.Placement.Pos, a.Name, placed.Node, strings.Join(names, ", "))
+				return nil, fmt.Errorf("%s: agent %q: there is no node %q; the nodes are %s", a.Placement.Pos, a.Name, placed.Node, strings.Join(names, ", "))
 			}
 		}
 		agents = append(agents, out)
@@ -90,7 +90,7 @@ func (n *Node) tellAlone(t *topologies.Topology) {
 		if n.meeting == nil || a.Placed().Node == n.opt.Config.Name || a.Placement.Text == "" && a.Instances.Text == "" && !moves {
 			continue
 		}
-		n.opt.Log.Warn("an agent of a file runs on this node alone, whatever its placement; sluice deploy gives it to the cluster",
+		n.opt.Log.Warn("placement is ignored for an agent from a command-line file; use sluice deploy to place it in the cluster",
 			"agent", a.Name, "placement", cmp.Or(a.Placement.Text, "any"))
 	}
 }
@@ -222,9 +222,9 @@ func (d deployments) watchLease(end <-chan struct{}, fn func()) {
 		if has := d.leased(); has != had {
 			had = has
 			if has {
-				d.n.opt.Log.Info("the lease on agents that may run elsewhere", "held", true)
+				d.n.opt.Log.Info("acquired the lease on movable agents", "held", true)
 			} else {
-				d.n.opt.Log.Warn("the lease on agents that may run elsewhere", "held", false, "why", d.n.fencedOff())
+				d.n.opt.Log.Warn("lost the lease on movable agents", "held", false, "why", d.n.fencedOff())
 			}
 			fn()
 		}
@@ -254,12 +254,12 @@ func (d deployments) Run(ctx context.Context, t *topologies.Topology, agents []s
 	defer cancel()
 	if err := n.change(ctx, t.Name, old, &here); err != nil {
 		if back := n.change(context.WithoutCancel(ctx), t.Name, &here, old); back != nil {
-			n.opt.Log.Error("the topology before could not be restored", "topology", t.Name, "err", back)
+			n.opt.Log.Error("cannot restore the previous topology", "topology", t.Name, "err", back)
 		}
 		return fmt.Errorf("%w: %w", admin.ErrBadConfig, err)
 	}
 	n.runs(&here)
-	n.opt.Log.Info("topology taken up", "topology", t.Name, "agents here", agents)
+	n.opt.Log.Info("topology applied", "topology", t.Name, "agents here", agents)
 	return nil
 }
 

@@ -114,11 +114,11 @@ func (t *topics) Topic(ctx context.Context, name string) (sink.Topic, error) {
 			return sink.Topic{}, fmt.Errorf("topic %s: %w", name, err)
 		}
 		if is, ok = control.Image().Topic(name); !ok {
-			return sink.Topic{}, fmt.Errorf("topic %s is not there yet", name)
+			return sink.Topic{}, fmt.Errorf("topic %s is not in this node's metadata yet", name)
 		}
 	}
 	if is.Internal {
-		return sink.Topic{}, fmt.Errorf("topic %s: %w: it is the node's own", name, sink.ErrNoTopic)
+		return sink.Topic{}, fmt.Errorf("topic %s: %w: it is an internal topic", name, sink.ErrNoTopic)
 	}
 	return sink.Topic{ID: is.ID, Partitions: int32(len(is.Partitions))}, nil
 }
@@ -128,7 +128,7 @@ func (t *topics) make(ctx context.Context, name string) error {
 		return fmt.Errorf("%w: %w", sink.ErrNoTopic, err)
 	}
 	if !t.n.autoCreate.Load() {
-		return fmt.Errorf("it does not exist, and this node makes none by itself: sluice topic create %s, or start it with --auto-create-topics", name)
+		return fmt.Errorf("it does not exist: run sluice topic create %s, or start the node with --auto-create-topics", name)
 	}
 	partitions := t.n.Broker().Controller().Image().Shared("num.partitions", t.n.opt.Config.Kafka.NumPartitions)
 	results, err := t.n.Broker().Controller().CreateTopics(ctx, []controller.NewTopic{
@@ -164,7 +164,7 @@ func (t *topics) Feeder(ctx context.Context) (int64, error) {
 	}
 	number := t.next
 	if partitionlog.IsFeeder(number) {
-		return 0, fmt.Errorf("the producer ids are used up")
+		return 0, fmt.Errorf("producer ids are exhausted")
 	}
 	t.next++
 	t.left--

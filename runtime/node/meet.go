@@ -36,7 +36,7 @@ func (n *Node) meet(system *actor.ActorSystem) (*meeting, error) {
 	c := n.opt.Config.Cluster
 	was, err := broker.ClusterOf(n.store)
 	if err != nil { // the others may have what it takes to mend that
-		n.opt.Log.Warn("others are not told yet of what cluster this node is", "err", err)
+		n.opt.Log.Warn("cannot read the cluster id from the store; connecting without it", "err", err)
 	}
 	cluster := func() string { return cmp.Or(n.ClusterID(), was) } // from the first hello on
 	o := transport.Options{
@@ -65,10 +65,10 @@ func (n *Node) meet(system *actor.ActorSystem) (*meeting, error) {
 	t.Deliver(func(from uint64, _ replica.Lane, frame []byte) { m.exchange.Receive(from, frame) }, m.exchange.Room)
 	m.unwatch = t.Watch(func(p transport.Peer) {
 		if p.Up {
-			n.opt.Log.Info("another node is here", "node", p.Name, "number", p.Node)
+			n.opt.Log.Info("peer connected", "node", p.Name, "number", p.Node)
 			m.exchange.Up(uint64(p.Node))
 		} else {
-			n.opt.Log.Warn("another node is gone", "node", p.Name, "number", p.Node)
+			n.opt.Log.Warn("peer disconnected", "node", p.Name, "number", p.Node)
 			m.exchange.Down(uint64(p.Node))
 		}
 	})

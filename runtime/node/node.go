@@ -142,7 +142,7 @@ func nextIncarnation(store *persistence.Store, now time.Time, log *slog.Logger) 
 		err = store.Do(&persistence.Write{Sets: []persistence.KV{{Key: incarnationKey, Value: binary.BigEndian.AppendUint64(nil, next)}}})
 	}
 	if err != nil { // it matters only where the clock is set back
-		log.Warn("when this node was started is not kept", "err", err)
+		log.Warn("cannot store the node's incarnation number", "err", err)
 	}
 	return next
 }
@@ -169,7 +169,7 @@ func (n *Node) Serve(ctx context.Context) error {
 
 // exit ends the process: a store that failed to write is never asked to go on.
 func exit(err error) {
-	fmt.Fprintf(os.Stderr, "sluice: %v: the node stops; what was acknowledged is on disk\n", err)
+	fmt.Fprintf(os.Stderr, "sluice: %v: the node stops; acknowledged data is on disk\n", err)
 	os.Exit(74)
 }
 
@@ -196,7 +196,7 @@ func (n *Node) Deploy(ctx context.Context, t *topologies.Topology) (topologies.P
 	}
 	if err := n.change(ctx, t.Name, old, t); err != nil {
 		if back := n.change(context.WithoutCancel(ctx), t.Name, t, old); back != nil {
-			n.opt.Log.Error("the topology before could not be restored", "topology", t.Name, "err", back)
+			n.opt.Log.Error("cannot restore the previous topology", "topology", t.Name, "err", back)
 		}
 		return topologies.Plan{}, fmt.Errorf("%w: %w", admin.ErrBadConfig, err)
 	}
@@ -315,7 +315,7 @@ func (n *Node) Status() admin.Status {
 	}
 	figures, err := n.store.Figures()
 	if err != nil {
-		n.opt.Log.Warn("the store's sizes are not known", "err", err)
+		n.opt.Log.Warn("cannot read the store's size", "err", err)
 	}
 	s.Store.FreeBytes, s.Store.Badger = figures.Free, admin.Badger(figures.Badger)
 	s.Waiting, s.Fenced, s.Failed = n.waitsFor(), n.fencedOff(), n.failedBrokerActor()

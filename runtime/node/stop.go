@@ -78,7 +78,7 @@ func (n *Node) handOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
 	if left, err := b.HandOver(ctx); err != nil {
-		n.opt.Log.Warn("not everything was handed over to other nodes", "partitions", left, "err", err)
+		n.opt.Log.Warn("could not transfer all leadership before stopping", "partitions", left, "err", err)
 	}
 }
 
@@ -95,7 +95,7 @@ func (n *Node) release(ctx context.Context, running *sync.Map) {
 		return runs
 	})
 	if err != nil {
-		n.opt.Log.Warn("other nodes wait before they run the agents of this one", "err", err)
+		n.opt.Log.Warn("cannot release this node's agents; other nodes take them over when its lease expires", "err", err)
 	}
 }
 

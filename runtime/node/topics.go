@@ -32,7 +32,7 @@ func (n *Node) plan(old, t *topologies.Topology) (topologies.Plan, error) {
 		return p, nil
 	}
 	if n.Broker() == nil {
-		return topologies.Plan{}, fmt.Errorf("%w: topology %s has topics, and this node serves none; start it with --kafka", admin.ErrBadConfig, t.Name)
+		return topologies.Plan{}, fmt.Errorf("%w: topology %s has topics, and this node has no broker; start it with --kafka", admin.ErrBadConfig, t.Name)
 	}
 	image := n.Broker().Controller().Image()
 	for i := range p.Changes {
@@ -89,11 +89,11 @@ func topicChange(c topologies.Change, wanted *topologies.Topic, is *controller.T
 // fitting says why a topic cannot become what is wanted.
 func fitting(wanted *topologies.Topic, is *controller.Topic) error {
 	if count := wanted.Count(wanted.Partitions); count > 0 && count < len(is.Partitions) {
-		return fmt.Errorf("%s: topic %s has %d partitions, and %d would be fewer: the records of the others would be lost",
+		return fmt.Errorf("%s: topic %s has %d partitions, and cannot shrink to %d: records would be lost",
 			wanted.Partitions.Pos, is.Name, len(is.Partitions), count)
 	}
 	if factor := wanted.Count(wanted.Replicas); factor > 0 && factor != int(is.ReplicationFactor()) {
-		return fmt.Errorf("%s: topic %s has %d replicas, and a deployment does not change them", wanted.Replicas.Pos, is.Name, is.ReplicationFactor())
+		return fmt.Errorf("%s: topic %s has %d replicas, and a deployment cannot change that; use sluice scale", wanted.Replicas.Pos, is.Name, is.ReplicationFactor())
 	}
 	return nil
 }

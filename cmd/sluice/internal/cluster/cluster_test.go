@@ -25,11 +25,11 @@ func TestProblemsOfAClusterAreToldWorstFirst(t *testing.T) {
 		Nodes: []admin.ClusterNode{{Number: 1, Name: "n1", State: "alive", Reached: true}, {Number: 2, Name: "n2", State: "alive"}, {Number: 3, Name: "n3", State: "fenced"}, {Number: 4, Name: "n4", State: "gone"}},
 	}
 	want := []string{
-		"no node leads the metadata",
+		"no active controller",
 		"6 partitions without a leader: a-0 a-1 a-2 a-3 a-4 and 1 more",
-		"node n2 is not reached from n1",
-		"node n3 has not been heard of",
-		"a partition with replicas that are not in sync: b-0",
+		"node n2 is unreachable from n1",
+		"node n3 is fenced",
+		"an under-replicated partition: b-0",
 	}
 	got := s.Problems()
 	if len(got) != len(want) {
