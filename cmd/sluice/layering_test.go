@@ -52,8 +52,10 @@ var layers = [][]string{
 	{"runtime/backup", "runtime/config", "runtime/transport"},
 	{"runtime/kafka", "runtime/fault", "actors/broker/brokertest"},
 	{"runtime/deploy"},
+	{"runtime/deploy"},
 	{"runtime/admin"},
 	{"runtime/node"},
+	{"runtime/daemon"},
 	{"runtime/daemon"},
 	{"cmd/sluice/internal/cli"},
 	{"cmd/sluice/internal/kafkaclient", "cmd/sluice/internal/datadir", "cmd/sluice/internal/inspect", "cmd/sluice/internal/validate"},
@@ -207,7 +209,8 @@ func TestNobodyUsesProtoactorsFutures(t *testing.T) {
 }
 
 // What happens before main is seen by nobody: tables are literals, and main says
-// what is started.
+// what is started. The one exception is runtime/daemon/storecheck.go, whose variable
+// initializer must end the store-checking child before an embedder's main runs.
 func TestNoPackageHasAnInit(t *testing.T) {
 	sources(t, func(_ string, file *ast.File, at func(ast.Node) token.Position) {
 		for _, d := range file.Decls {
