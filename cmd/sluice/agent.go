@@ -37,13 +37,13 @@ func newAgent() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "agent -n NAME -f FILE",
 		Short: "Run one Flume agent from its unchanged configuration",
-		Long: `Agent takes flume-ng's command line. Its store lies where the configuration already keeps
-state: in the first file channel's checkpointDir, else beside the TAILDIR position file,
-else in ~/.flume/sluice/NAME. The first line it prints says where. A store that is in any of
-these places is taken; where several are, --data has to say which.
+		Long: `Agent takes flume-ng's command line. Its data directory is where the configuration
+already keeps state: in the first file channel's checkpointDir, else beside the TAILDIR
+position file, else in ~/.flume/sluice/NAME. The first line it prints says which. An existing
+store in any of these places is reused; if there are several, choose one with --data.
 
-A changed file is deployed by difference: only components that differ are restarted. A
-file that cannot run is refused with its reason, and the one before runs on.`,
+When the file changes, only the components that differ are restarted. An invalid file is
+rejected with its errors, and the previous configuration keeps running.`,
 		Example: `  sluice agent -n a1 -c conf -f flume.conf
   sluice agent -n a1 -f flume.conf -Dflume.monitoring.type=http -Dflume.monitoring.port=41414`,
 		Args: cobra.NoArgs,
@@ -55,11 +55,11 @@ file that cannot run is refused with its reason, and the one before runs on.`,
 	l.StringArrayVarP(&f.uris, "conf-uri", "u", nil, "configuration as file:/path; when given, -f is not read")
 	l.StringVarP(&f.confDir, "conf", "c", "", "Flume's configuration directory; relative files and Hadoop's core-site.xml are looked for here too")
 	cli.WithProperties(cmd, &f.properties)
-	l.BoolVar(&f.noReload, "no-reload-conf", false, "do not look for changes of the configuration")
-	l.IntVarP(&f.interval, "poll-interval", "i", 30, "seconds between looks at the configuration (changes are noticed at once where the system tells)")
+	l.BoolVar(&f.noReload, "no-reload-conf", false, "do not reload the configuration when it changes")
+	l.IntVarP(&f.interval, "poll-interval", "i", 30, "seconds between polls of the configuration, for file systems that do not report changes")
 	l.BoolVar(&f.lenient, "lenient", false, "drop faulty components and run the rest, as Flume does")
-	l.BoolVarP(&f.dryRun, "dryrun", "d", false, "print what would run, and all that is wrong with it, and do not run it")
-	l.BoolVar(&f.readyJSON, "ready-json", false, "print one JSON line on stdout when everything runs")
+	l.BoolVarP(&f.dryRun, "dryrun", "d", false, "print the topology and its problems, and exit")
+	l.BoolVar(&f.readyJSON, "ready-json", false, "print one JSON line with the listeners' addresses on stdout when the node is ready")
 	cli.WithCompat(cmd, &f.compat)
 	f.node = withNodeFlags(cmd, map[string]string{"allow-exec": "true"}, "data", "http", "http-hosts",
 		"kafka", "kafka-advertise", "auto-create-topics", "flush", "drain",
@@ -72,10 +72,10 @@ file that cannot run is refused with its reason, and the one before runs on.`,
 func withJavaFlags(cmd *cobra.Command) {
 	l := cmd.Flags()
 	for _, j := range []struct{ long, short, meaning string }{
-		{"classpath", "C", "Java's; without effect"},
-		{"plugins-path", "", "Java's; without effect"},
-		{"java", "X", "Java's -X options; without effect"},
-		{"backup-directory", "b", "without effect: the last good configuration runs on by itself"},
+		{"classpath", "C", "ignored: a JVM option"},
+		{"plugins-path", "", "ignored: a JVM option"},
+		{"java", "X", "ignored: JVM -X options"},
+		{"backup-directory", "b", "ignored: the last good configuration keeps running anyway"},
 	} {
 		l.StringArrayP(j.long, j.short, nil, j.meaning)
 	}
@@ -99,7 +99,7 @@ func flumeArgs(args []string) error {
 		}
 		name, _, _ := strings.Cut(a, "=")
 		if what, ok := unsupported[name]; ok {
-			return &cli.UsageError{Err: fmt.Errorf("%s: %s is not something sluice does; write the configuration to a file and name it with -f", name, what)}
+			return &cli.UsageError{Err: fmt.Errorf("%s: %s is not supported; write the configuration to a file and name it with -f", name, what)}
 		}
 	}
 	return nil
@@ -179,7 +179,7 @@ func linkStore(t *topologies.Topology, name, home, dir string, log *slog.Logger)
 		return
 	}
 	if err := config.LinkStore(a, home, dir); err != nil {
-		log.Warn("start with --data if the channel is removed that names the store's place", "store", dir, "err", err)
+		log.Warn("cannot link to the data directory; pass --data if you remove the channel whose checkpointDir holds it", "store", dir, "err", err)
 	}
 }
 
