@@ -273,7 +273,7 @@ func drawn(list []spawned) string {
 		}
 	}
 	p := supervise.Default
-	fmt.Fprintf(&b, "```\n\nA part that fails runs again after %v, then twice as long, up to %v, with up to a\nfifth more. %d failures in a row leave it FAILED; %v without one end the row.\n", p.Min, p.Max, p.GiveUp, p.Calm)
+	fmt.Fprintf(&b, "```\n\nA failed actor restarts after %v, doubling up to %v, with up to 20 %% jitter.\n%d consecutive failures leave it FAILED; %v without one resets the count.\n", p.Min, p.Max, p.GiveUp, p.Calm)
 	return b.String()
 }
 
