@@ -71,7 +71,9 @@ func (o *outlet) commit(asker *ask.Asker, p uncommitted) error {
 		}
 		if err != nil {
 			err = fmt.Errorf("%w: %w", errUnsynced, err)
-			o.d.broken.Do(func() { o.d.Fatal(fmt.Errorf("fsync of sink %s failed; check the disk, then restart the node: %w", o.Name, err)) })
+			o.d.broken.Do(func() {
+				o.d.Fatal(fmt.Errorf("fsync of sink %s failed; check the disk, then restart the node: %w", o.Name, err))
+			})
 			return err
 		}
 		c.State = o.d.keys(o.Name, state)
