@@ -71,7 +71,7 @@ func TestAnInvalidKindIsRefusedBeforeAnythingIsCreated(t *testing.T) {
 		`BatchProperty "n" is not among`:                                          {sink(kinds.Kind{Name: "x", BatchProperty: "n"})},
 		`property "channel" is listed twice`:                                      {with(kinds.Property{Name: "channel"})},
 		`property "n": the default "many"`:                                        {with(kinds.Property{Name: "n", Type: kinds.Int, Default: "many"})},
-		`property "n": Min (1) is above Max (0)`:                                  {with(kinds.Property{Name: "n", Type: kinds.Int, Min: 1})},
+		`property "n": its Min (1) is above Max (0)`:                              {with(kinds.Property{Name: "n", Type: kinds.Int, Min: 1})},
 		`property "n": a duration needs`:                                          {with(kinds.Property{Name: "n", Type: kinds.Duration})},
 		`property "n": an enum needs`:                                             {with(kinds.Property{Name: "n", Type: kinds.Enum})},
 	} {

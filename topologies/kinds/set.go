@@ -135,7 +135,7 @@ func checkProperty(p *Property) error {
 	case p.Required && p.Default != "":
 		return errors.New("it is required and has a default; remove one")
 	case p.Min > p.Max:
-		return fmt.Errorf("Min (%d) is above Max (%d); set both", p.Min, p.Max)
+		return fmt.Errorf("its Min (%d) is above Max (%d); set both", p.Min, p.Max)
 	}
 	switch p.Type {
 	case String, Bool, List, Path, Regex, Charset:
