@@ -53,7 +53,7 @@ func (v *validator) required(who string, c *Component, kind *kinds.Kind, values 
 			if len(missing) < len(wanted) {
 				list, _, _ := strings.Cut(name, ".")
 				f := v.atValue("SL0302", Warning, values[list], "%s: there is no %s, so the name has no effect", who, name)
-				f.Hint, f.Flume = lowerFirst(p.Meaning), "go on with the others too"
+				f.Hint, f.Flume = lowerFirst(p.Meaning), "continue with the others too"
 				continue
 			}
 			v.add("SL0302", Error, whose(c, values), 0, "%s (type %s) needs %s", who, kind.Name, name).Hint = lowerFirst(p.Meaning)

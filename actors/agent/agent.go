@@ -310,7 +310,7 @@ func (g *Agent) end(ctx context.Context, halt func(context.Context) error, pid *
 		err := halt(bounded)
 		cancel()
 		if err != nil {
-			g.env.Log.Warn("component did not stop in time", "part", pid.Id, "err", err)
+			g.env.Log.Warn("component did not stop in time", "actor", pid.Id, "err", err)
 		}
 	}
 	g.env.Tree.System().Root.Stop(pid)

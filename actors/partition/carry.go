@@ -92,7 +92,7 @@ func (c *core) note() {
 	}
 	c.status.Store(n)
 	if c.unclean && !s.Unclean {
-		c.slog.Info("replica caught up with the leader after an unclean shutdown", "partition", c.id.String())
+		c.slog.Info("replica caught up with the leader", "partition", c.id.String())
 	}
 	c.unclean = s.Unclean
 	c.serving.Store(!c.unclean)

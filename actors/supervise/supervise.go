@@ -84,7 +84,7 @@ func (g *guarded) Receive(ctx actor.Context) {
 		g.tree.stopped(ctx.Self())
 		return
 	case Kill:
-		panic(m.Why)
+		panic(&Failure{Reason: m.Why}) // no stack: it would show only this line
 	case Restart:
 		panic(restartWanted{})
 	}

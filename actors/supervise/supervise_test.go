@@ -414,3 +414,20 @@ func TestTheTreeForgetsWhatHasStoppedAndTellsWhoeverWaits(t *testing.T) {
 		}
 	})
 }
+
+// Prometheus would take a falling counter for a restart of the process.
+func TestTheCountsOfAStoppedActorStayInTheTotalsOfItsKind(t *testing.T) {
+	inHouse(t, supervise.Default, func(t *testing.T, h *house) {
+		path := h.hires("c", func(actor.Context) {})
+		if err := h.tree.Kill(path, "killed"); err != nil {
+			t.Fatal(err)
+		}
+		pass(time.Minute)
+		before := h.part(path)
+		h.system.Root.Stop(actor.NewPID(h.parent.Address, path))
+		synctest.Wait()
+		if _, ended := h.tree.Snapshot(); len(ended) != 1 || ended[0].Kind != "child" || ended[0].Restarts != 1 || ended[0].Messages < before.Messages {
+			t.Errorf("totals %+v, want at least the counts of %+v", ended, before)
+		}
+	})
+}

@@ -85,7 +85,7 @@ func (c *Temporary) receive(ctx actor.Context) {
 	case *actor.Stopped:
 		c.mailbox.undelivered = c.undelivered
 		c.cleanUp(func() { c.inner.Ended(c.reason) })
-		c.tree.endedTemporary(ctx.Self())
+		c.tree.stopped(ctx.Self())
 	case Kill:
 		panic(temporaryFailure{fmt.Errorf("%w: %s", ErrStopped, m.Why)})
 	case Restart:
@@ -137,30 +137,22 @@ func (t *Tree) startedTemporary(pid *actor.PID, c *Temporary) {
 	}
 }
 
-// endedTemporary removes the actor and adds its counts to those of its kind.
-func (t *Tree) endedTemporary(pid *actor.PID) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	p := t.parts[pid.Id]
-	sum := t.ended[p.Kind]
-	sum.Kind = p.Kind
-	sum.Messages += p.meter.received.Load()
-	sum.Busy += time.Duration(p.meter.busy.Load())
-	t.ended[p.Kind] = sum
-	close(p.gone)
-	delete(t.parts, pid.Id)
-}
-
 func (t *Tree) failedTemporary(pid *actor.PID, reason error) {
 	if f, ok := errors.AsType[*Failure](reason); ok {
+		// The client's next connection is its restart; alerts watch that counter.
+		t.mu.Lock()
+		if p := t.parts[pid.Id]; p != nil {
+			p.Restarts++
+		}
+		t.mu.Unlock()
 		t.log.Error("client actor panicked; closing its connection", "actor", pid.Id, "panic", f.Reason, "stack", string(f.Stack))
 		return
 	}
 	t.log.Warn("stopping client actor and closing its connection", "actor", pid.Id, "reason", reason)
 }
 
-// Snapshot is Parts("") plus, per kind, the summed Messages and Busy of the
-// temporary actors that have ended. With those, totals by kind never decrease.
+// Snapshot is Parts("") plus, per kind, the summed Restarts, Messages and Busy of the
+// actors that have ended. With those, totals by kind never decrease.
 func (t *Tree) Snapshot() (live, ended []Part) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

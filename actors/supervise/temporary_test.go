@@ -88,6 +88,8 @@ func TestATemporaryActorGetsEachMessageOnceAndIsNotRestarted(t *testing.T) {
 				}
 				if live, ended := tree.Snapshot(); len(live) != 0 || len(ended) != 1 || ended[0].Messages < int64(a.received) {
 					t.Errorf("live %+v, ended %+v; want only a total of at least %d messages", live, ended, a.received)
+				} else if (ended[0].Restarts == 1) != (name == "panic") {
+					t.Errorf("%d restarts counted, want one for a panic only", ended[0].Restarts)
 				}
 			})
 		})

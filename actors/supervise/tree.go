@@ -101,9 +101,20 @@ func (t *Tree) stopped(pid *actor.PID) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if p := t.parts[pid.Id]; p != nil {
-		close(p.gone)
-		delete(t.parts, pid.Id)
+		t.remove(p)
 	}
+}
+
+// remove forgets p and adds its counts to those of its kind; t.mu is held.
+func (t *Tree) remove(p *part) {
+	sum := t.ended[p.Kind]
+	sum.Kind = p.Kind
+	sum.Restarts += p.Restarts
+	sum.Messages += p.meter.received.Load()
+	sum.Busy += time.Duration(p.meter.busy.Load())
+	t.ended[p.Kind] = sum
+	close(p.gone)
+	delete(t.parts, p.Path)
 }
 
 // AwaitGone returns when no actor has the path any more, or ctx ends.
@@ -146,12 +157,12 @@ func (t *Tree) count(p *part, reason any) {
 	}
 	if p.policy.GiveUp > 0 && p.row >= p.policy.GiveUp {
 		p.State, p.Since, p.RetryAt, p.retry = Failed, now, time.Time{}, nil
-		t.log.Error("actor failed too often and stays stopped; fix the cause, then run sluice actor restart", "part", p.Path, "failures", p.row, "reason", p.Reason, "stack", p.Stack)
+		t.log.Error("actor failed too often and stays stopped; fix the cause, then restart the node", "actor", p.Path, "failures", p.row, "reason", p.Reason, "stack", p.Stack)
 		return
 	}
 	wait := p.policy.Wait(p.row)
 	p.State, p.Since, p.RetryAt, p.retry = Backoff, now, now.Add(wait), time.AfterFunc(wait, p.again)
-	t.log.Error("actor failed; restarting with backoff", "part", p.Path, "reason", p.Reason, "retry", wait, "stack", p.Stack)
+	t.log.Error("actor failed; restarting with backoff", "actor", p.Path, "reason", p.Reason, "retry", wait, "stack", p.Stack)
 }
 
 // While is ctx for as long as the actor at path lives: what it was asked and has

@@ -32,6 +32,8 @@ type ClusterStatus struct {
 	Controller int32  `json:"controller"` // the node that changes the metadata; -1: none
 	// Headless says why there is none, where an operator has to do something about it.
 	Headless string `json:"headless,omitempty"`
+	// Failed names an actor of the answering node's broker that is no longer restarted.
+	Failed string `json:"failed,omitempty"`
 	// Epoch is how far the node that answers has read the metadata.
 	Epoch int64         `json:"epoch"`
 	Nodes []ClusterNode `json:"nodes"` // by number
@@ -134,6 +136,9 @@ func (s ClusterStatus) Named(name string) (ClusterNode, bool) {
 
 // Problems are what is wrong with the cluster, worst first; none when it is whole.
 func (s ClusterStatus) Problems() (list []string) {
+	if s.Failed != "" {
+		list = append(list, fmt.Sprintf("on node %s, %s", s.Asked, s.Failed))
+	}
 	switch {
 	case s.Headless != "":
 		list = append(list, s.Headless)

@@ -45,7 +45,7 @@ type Node interface {
 // Errors that a Node answers with; the client gives them back as they are.
 var (
 	ErrNotFound = deploy.ErrNotFound
-	ErrNoChaos  = errors.New("the node was started without --allow-chaos")
+	ErrNoChaos  = errors.New("the node was started without --allow-chaos; restart it with that flag")
 	// ErrBadConfig is a definition that cannot run; nothing was changed.
 	ErrBadConfig = deploy.ErrBadConfig
 	ErrDraining  = deploy.ErrDraining
@@ -194,7 +194,7 @@ type ActorNode struct {
 	Children    []ActorNode `json:"children,omitempty"` // in order of name
 	// Client is set for producer and consumer actors.
 	Client *ActorClient `json:"client,omitempty"`
-	// Ended is set at the root: per kind, the summed Messages and BusySeconds of the
+	// Ended is set at the root: per kind, the summed Restarts, Messages and BusySeconds of the
 	// clients' actors that have ended, which keeps the metrics' counters monotonic.
 	Ended []ActorNode `json:"-"`
 }

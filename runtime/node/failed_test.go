@@ -21,6 +21,9 @@ func TestANodeIsNotReadyWhileALoopOfItsBrokerIsFailed(t *testing.T) {
 	if s := n.Status(); s.Ready() || !strings.Contains(s.Reasons()[0].Reason, path) {
 		t.Errorf("ready: %v, for %v; want %s named", s.Ready(), s.Reasons(), path)
 	}
+	if s, err := n.Cluster(); err != nil || !strings.Contains(strings.Join(s.Problems(), "\n"), path) {
+		t.Errorf("cluster health reports %q, %v; want %s named", s.Problems(), err, path)
+	}
 	if err := n.RestartActor(path); err != nil {
 		t.Fatal(err)
 	}

@@ -65,10 +65,8 @@ func (n *Node) meet(system *actor.ActorSystem) (*meeting, error) {
 	t.Deliver(func(from uint64, _ replica.Lane, frame []byte) { m.exchange.Receive(from, frame) }, m.exchange.Room)
 	m.unwatch = t.Watch(func(p transport.Peer) {
 		if p.Up {
-			n.opt.Log.Info("peer connected", "node", p.Name, "number", p.Node)
 			m.exchange.Up(uint64(p.Node))
 		} else {
-			n.opt.Log.Warn("peer disconnected", "node", p.Name, "number", p.Node)
 			m.exchange.Down(uint64(p.Node))
 		}
 	})

@@ -54,7 +54,7 @@ func (o owner) check(c config.Node) error {
 		return refuse("belongs to broker id %d, and node %s has broker id %d: start it with %s, %s", o.ID, c.Name, c.BrokerID(), o.flags(), otherwise)
 	case len(o.Peers) > 0 && !c.Cluster.On():
 		return refuse("belongs to a cluster with %s and cannot run standalone: start it with its --cluster and --routes (or --nats-url), "+
-			"or point --data at another directory; if the other nodes are lost for good, see sluice cluster recover", strings.Join(o.Peers, ", "))
+			"or point --data at another directory; if the other nodes are permanently lost, see sluice cluster recover", strings.Join(o.Peers, ", "))
 	case slices.Equal(bootstrap, []int32{c.BrokerID()}):
 	case o.Standalone && c.Cluster.On(), o.solo && len(bootstrap) > 0:
 		return refuse("holds a single-node cluster, which cannot merge with another: to grow it, start this node with --bootstrap %s "+

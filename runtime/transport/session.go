@@ -1,6 +1,8 @@
 package transport
 
 import (
+	"context"
+	"log/slog"
 	"maps"
 	"time"
 
@@ -212,7 +214,7 @@ func (t *Transport) agree(p *peer, h heard) {
 	}
 	if known && h.lanes == lanesOpen && p.open.Load() == lanesOpen && !p.up.Load() {
 		p.up.Store(true)
-		t.log.Info("node up", "peer", p.node, "name", p.name, "incarnation", p.incarnation)
+		t.log.Info("peer connected", "peer", p.node, "name", p.name, "incarnation", p.incarnation)
 		t.tell(p.peer(true))
 		t.hasten()
 		if invitation := p.invitation; invitation != "" && t.lines != nil {
@@ -244,7 +246,11 @@ func (t *Transport) lose(p *peer, why string) {
 	t.hasRoom(p) // for the next session
 	t.bury(p)
 	if up {
-		t.log.Warn("node down", "peer", p.node, "name", p.name, "incarnation", p.incarnation, "why", why)
+		level := slog.LevelWarn
+		if t.closed { // the peer is fine
+			level = slog.LevelDebug
+		}
+		t.log.Log(context.Background(), level, "peer disconnected", "peer", p.node, "name", p.name, "incarnation", p.incarnation, "why", why)
 		t.tell(p.peer(false))
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -50,7 +51,7 @@ func (r Reading) unread(ctx context.Context, cl *kgo.Client, c *clientprops.Clie
 		err = ends.Error()
 	}
 	if err != nil {
-		return nil, Refusal("list offsets", err, "")
+		return nil, Refusal("list offsets of "+strings.Join(r.Topics, ", "), err, "")
 	}
 	var committed kadm.OffsetResponses
 	if c.Group != "" {
