@@ -50,6 +50,7 @@ func closedPort(t *testing.T) string {
 }
 
 func TestAComponentThatCannotWorkSaysSoFromItsStart(t *testing.T) {
+	tier.Long(t)
 	w := newWalk(t)
 	file := filepath.Join(t.TempDir(), "file")
 	if err := os.WriteFile(file, nil, 0o644); err != nil {
@@ -77,6 +78,7 @@ func TestAComponentThatCannotWorkSaysSoFromItsStart(t *testing.T) {
 }
 
 func TestACommandThatFailsIsNotReady(t *testing.T) {
+	tier.Long(t)
 	w := newWalk(t)
 	for _, restart := range []string{"false", "true"} {
 		g := w.run("sources.r.shell=sh,-c sources.r.command=DIR/no sources.r.restart=" + restart)

@@ -120,6 +120,7 @@ var placeholder = regexp.MustCompile(`<[a-z]+>|\*`)
 // What validation lets pass has to start, and to deliver. Kafka's kinds and the log
 // channel need a broker, and are tried where there is one.
 func TestWhatValidatesStartsForEveryKindAndProperty(t *testing.T) {
+	tier.Long(t)
 	w := newWalk(t)
 	tried := 0
 	for _, category := range slices.Sorted(maps.Keys(walkPlaces)) {

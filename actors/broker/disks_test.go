@@ -86,6 +86,7 @@ func awaitRefusal(t *testing.T, n *brokertest.Node, id partition.ID) {
 }
 
 func TestAFullClusterCommitsOffsetsTrimsAndDeletes(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	c := brokertest.StartCluster(t, "", "", "")
 	makeTopic(t, c, "orders", 1)
@@ -230,6 +231,7 @@ func withFullNode(t *testing.T, replicas ...int32) (*brokertest.Cluster, partiti
 }
 
 func TestAMoveToAFullNodeWaitsForSpace(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	c, id := withFullNode(t, 1)
 	send(t, c, id.Topic, 3)

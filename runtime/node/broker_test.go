@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
@@ -288,6 +289,7 @@ func topicFile(t *testing.T, text string) *topologies.Topology {
 }
 
 func TestConfigsOfBrokersThatANodeIsStartedWithCount(t *testing.T) {
+	tier.Long(t)
 	n := withKafka(t, t.TempDir(), func(c *config.Node) {
 		c.Kafka.Configs = map[string]string{"group.min.session.timeout.ms": "1000", "log.retention.hours": "2"}
 	})

@@ -8,12 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/node"
 )
 
 // Its cluster may be running behind the server, and only its own directory be lost.
 func TestANewNodeCreatesNoClusterWhileNATSIsAway(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {

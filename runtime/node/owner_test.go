@@ -33,6 +33,7 @@ func fileStates(t *testing.T, dir string) map[string]string {
 }
 
 func TestDataDirectoryRefusesAnotherOwner(t *testing.T) {
+	tier.Long(t)
 	memberDir, standaloneDir := t.TempDir(), t.TempDir()
 	one := member(t, "n1", t.TempDir())
 	defer stop(t, one)
