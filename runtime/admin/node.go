@@ -195,7 +195,7 @@ type ActorNode struct {
 	// Client is set for producer and consumer actors.
 	Client *ActorClient `json:"client,omitempty"`
 	// Ended is set at the root: per kind, the summed Restarts, Messages and BusySeconds of the
-	// clients' actors that have ended, which keeps the metrics' counters monotonic.
+	// actors that have ended, which keeps the metrics' counters monotonic.
 	Ended []ActorNode `json:"-"`
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
-// Deserializer cuts one file into records. It is made anew for each file.
+// Deserializer cuts one file into records. Each file gets a new one.
 type Deserializer interface {
 	// Seek makes pos, a position that place answered earlier, the next to be
 	// read.

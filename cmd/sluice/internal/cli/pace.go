@@ -9,7 +9,7 @@ import (
 	"golang.org/x/term"
 )
 
-// Pace shows how much is left to do, and when it will be done: drawn anew on a
+// Pace shows how much is left to do, and when it will be done: redrawn on a
 // terminal, elsewhere a line each time that something is done.
 type Pace struct {
 	w     io.Writer
