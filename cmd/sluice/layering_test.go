@@ -18,7 +18,7 @@ import (
 // place here; choosing it is choosing what the package may know.
 var layers = [][]string{
 	{"cmd/sluice/internal/terminal"},
-	{"actors/internal/puterr"},
+	{"actors/internal/pb", "actors/internal/puterr"},
 	{"actors/backoff", "persistence/binread", "persistence/membudget", "runtime/internal/memlimit"},
 	{"persistence/record", "topologies/kinds", "topologies/configs"},
 	{"persistence/segment", "topologies"},
@@ -52,10 +52,8 @@ var layers = [][]string{
 	{"runtime/backup", "runtime/config", "runtime/transport"},
 	{"runtime/kafka", "runtime/fault", "actors/broker/brokertest"},
 	{"runtime/deploy"},
-	{"runtime/deploy"},
 	{"runtime/admin"},
 	{"runtime/node"},
-	{"runtime/daemon"},
 	{"runtime/daemon"},
 	{"cmd/sluice/internal/cli"},
 	{"cmd/sluice/internal/kafkaclient", "cmd/sluice/internal/datadir", "cmd/sluice/internal/inspect", "cmd/sluice/internal/validate"},

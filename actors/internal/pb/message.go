@@ -1,0 +1,176 @@
+package pb
+
+import (
+	"fmt"
+
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+// Message is a parsed message. It refers to the bytes it was parsed from. A getter
+// returns the zero value for a field that is absent or has another wire type, and the
+// last value of a field that occurs more than once.
+type Message struct {
+	fields []field
+	err    *error // shared with nested messages
+}
+
+type field struct {
+	number    Number
+	delimited bool
+	scalar    uint64
+	bytes     []byte
+}
+
+// Parse reads the top level of a message. Nested messages are parsed when they are
+// asked for; see [Message.Err].
+func Parse(b []byte) (Message, error) {
+	m := Message{err: new(error)}.nested(b)
+	return m, m.Err()
+}
+
+// ParseDelimited reads a message that its length precedes, and returns what follows.
+func ParseDelimited(b []byte) (m Message, rest []byte, err error) {
+	body, n := protowire.ConsumeBytes(b)
+	if n < 0 {
+		return Message{}, nil, malformed(n)
+	}
+	m, err = Parse(body)
+	return m, b[n:], err
+}
+
+// Err reports a malformed part that a getter of this message or of a nested one has
+// met. Such a part reads as empty, so check Err after reading.
+func (m Message) Err() error {
+	if m.err == nil {
+		return nil
+	}
+	return *m.err
+}
+
+func malformed(code int) error {
+	return fmt.Errorf("malformed protobuf message: %w", protowire.ParseError(code))
+}
+
+func (m Message) nested(b []byte) Message {
+	inner := Message{err: m.err}
+	for len(b) > 0 {
+		f, n := consumeField(b)
+		if n < 0 {
+			*m.err = malformed(n)
+			return Message{err: m.err}
+		}
+		inner.fields = append(inner.fields, f)
+		b = b[n:]
+	}
+	return inner
+}
+
+// consumeField returns a field and its encoded size, or a negative protowire code.
+func consumeField(b []byte) (field, int) {
+	number, wireType, tagSize := protowire.ConsumeTag(b)
+	if tagSize < 0 {
+		return field{}, tagSize
+	}
+	f, n := field{number: number}, 0
+	switch b = b[tagSize:]; wireType {
+	case protowire.VarintType:
+		f.scalar, n = protowire.ConsumeVarint(b)
+	case protowire.Fixed64Type:
+		f.scalar, n = protowire.ConsumeFixed64(b)
+	case protowire.Fixed32Type:
+		var v uint32
+		v, n = protowire.ConsumeFixed32(b)
+		f.scalar = uint64(v)
+	case protowire.BytesType:
+		f.delimited = true
+		f.bytes, n = protowire.ConsumeBytes(b)
+	default:
+		n = protowire.ConsumeFieldValue(number, wireType, b)
+	}
+	if n < 0 {
+		return field{}, n
+	}
+	return f, tagSize + n
+}
+
+func (m Message) last(number Number) (field, bool) {
+	for i := len(m.fields) - 1; i >= 0; i-- {
+		if m.fields[i].number == number {
+			return m.fields[i], true
+		}
+	}
+	return field{}, false
+}
+
+// Has reports whether the field is present.
+func (m Message) Has(number Number) bool {
+	_, ok := m.last(number)
+	return ok
+}
+
+// Uint returns an unsigned, enum or fixed-size field.
+func (m Message) Uint(number Number) uint64 {
+	f, _ := m.last(number)
+	return f.scalar
+}
+
+// Int returns an int32 or int64 field.
+func (m Message) Int(number Number) int64 { return int64(m.Uint(number)) }
+
+// Sint returns an sint32 or sint64 field.
+func (m Message) Sint(number Number) int64 { return protowire.DecodeZigZag(m.Uint(number)) }
+
+// Bool returns a bool field.
+func (m Message) Bool(number Number) bool { return m.Uint(number) != 0 }
+
+// Bytes returns a bytes field without copying it.
+func (m Message) Bytes(number Number) []byte {
+	f, _ := m.last(number)
+	return f.bytes
+}
+
+// String returns a string field.
+func (m Message) String(number Number) string { return string(m.Bytes(number)) }
+
+// Message returns a nested message.
+func (m Message) Message(number Number) Message { return m.nested(m.Bytes(number)) }
+
+// Messages returns a repeated message field.
+func (m Message) Messages(number Number) []Message { return repeated(m, number, m.nested) }
+
+// Strings returns a repeated string field.
+func (m Message) Strings(number Number) []string {
+	return repeated(m, number, func(b []byte) string { return string(b) })
+}
+
+func repeated[T any](m Message, number Number, convert func([]byte) T) []T {
+	var all []T
+	for _, f := range m.fields {
+		if f.number == number && f.delimited {
+			all = append(all, convert(f.bytes))
+		}
+	}
+	return all
+}
+
+// Uints returns a repeated varint field, packed or not.
+func (m Message) Uints(number Number) []uint64 {
+	var all []uint64
+	for _, f := range m.fields {
+		if f.number != number {
+			continue
+		}
+		if !f.delimited {
+			all = append(all, f.scalar)
+		}
+		for b := f.bytes; len(b) > 0; {
+			v, n := protowire.ConsumeVarint(b)
+			if n < 0 {
+				*m.err = malformed(n)
+				return nil
+			}
+			all, b = append(all, v), b[n:]
+		}
+	}
+	return all
+}
