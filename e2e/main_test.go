@@ -95,9 +95,7 @@ func long(t *testing.T) {
 // onlyAtFullCounts skips a test for which CI has no time.
 func onlyAtFullCounts(t *testing.T) {
 	t.Helper()
-	if os.Getenv("SLUICE_FULL") != "1" {
-		t.Skip("skipped: it takes long, and SLUICE_FULL is not 1; see .ci/full")
-	}
+	tier.Full(t)
 }
 
 // choices returns the choices of part n of the test.

@@ -21,3 +21,11 @@ func Long(t testing.TB) {
 }
 
 func longWanted() bool { return os.Getenv("SLUICE_LONG") == "1" || os.Getenv("SLUICE_FULL") == "1" }
+
+// Full skips a test for which only .ci/full has time.
+func Full(t testing.TB) {
+	t.Helper()
+	if os.Getenv("SLUICE_FULL") != "1" {
+		t.Skip("skipped: it takes long, and SLUICE_FULL is not 1; see .ci/full")
+	}
+}
