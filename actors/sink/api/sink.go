@@ -2,7 +2,7 @@
 // those of a program that embeds sluice use the same contract.
 //
 // A kind is a [Factory] that returns a [Sink]. It may also implement [Sized],
-// [Abandoner], [Durable], [Bounded] and [ProblemReporter], and defers
+// [Abandoner], [Durable], [Bounded], [ProblemReporter] and [Verifier], and defers
 // [Env.Recover] in its goroutines.
 package api
 
@@ -120,6 +120,9 @@ type Env struct {
 	// open and start nothing, and the Sink that it returns is ignored. Only Log,
 	// Compat and Counters are set.
 	ValidateOnly bool
+	// VerifyOnly is true when the sink is made for [Verifier] alone. It has no State,
+	// and must create, recover and clean up nothing: another instance may be running.
+	VerifyOnly bool
 	// OnPanic receives what [Env.Recover] catches. The node sets it, or a test.
 	OnPanic func(value any, stack []byte)
 }

@@ -107,6 +107,9 @@ type Location struct {
 	MakeDir bool
 	Replays bool // see api.Env
 	Log     *slog.Logger
+	// VerifyOnly says that only Verify, Check and Close follow. Open must then create
+	// and clean up nothing: a running sink may use the same place.
+	VerifyOnly bool
 }
 
 // Recovered is what Recover found of a file.

@@ -108,7 +108,7 @@ func (s *files) full() bool {
 // openFiles opens the files of a sink below dir, and recovers what an earlier run
 // left.
 func openFiles(open Open, env api.Env, dir string, o filesOptions) (*files, error) {
-	backend, err := open(Location{Dir: dir, MakeDir: o.MakeDir, Replays: env.Replays, Log: env.Log})
+	backend, err := open(Location{Dir: dir, MakeDir: o.MakeDir, Replays: env.Replays, VerifyOnly: env.VerifyOnly, Log: env.Log})
 	if err != nil {
 		return nil, err
 	}

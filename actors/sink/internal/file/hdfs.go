@@ -80,7 +80,7 @@ func newHDFS(open Open, s topologies.Settings, env api.Env) (api.Sink, error) {
 	ctx, stop := context.WithCancel(context.Background())
 	h.stop = stop
 	h.Check = h.files.backend.Check
-	if !env.Compat {
+	if !env.Compat && !env.VerifyOnly {
 		h.orphans.Go(func() { defer h.env.Recover(); h.adoptOrphans(ctx) })
 	}
 	h.announce(s)
