@@ -1,0 +1,112 @@
+package backendtest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"testing"
+
+	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// CrashAtEveryCall crashes a sink of the kind, hdfs or file_roll, inside its own calls:
+// before and after each call of the backend and each commit, and at each fault that the
+// backend asks for. One clean run must then leave every record once, and nothing else.
+func CrashAtEveryCall(t *testing.T, open func(t *testing.T) Destination, kind string) {
+	var records []string
+	for i := range 12 {
+		records = append(records, fmt.Sprintf("record number %05d", i))
+	}
+	for step, crashed := int64(1), true; crashed; step++ {
+		d := open(t)
+		a := &agent{Destination: d, kind: kind, records: records, state: api.State{}}
+		err := a.run(t.Context(), step)
+		if crashed = errors.Is(err, errCrashed); crashed {
+			err = a.run(t.Context(), 0)
+		} else if step < 30 {
+			t.Errorf("only %d steps were tried", step)
+		}
+		got, left := d.lines(t), d.Unpublished(t)
+		if err != nil || !slices.Equal(got, records) || len(left) > 0 || len(a.state) > 0 {
+			t.Fatalf("crash at step %d: error %v, records %q, unpublished %q, state %q", step, err, got, left, a.state)
+		}
+	}
+}
+
+// agent is a durable channel and a state store, which outlive the runs of a sink.
+type agent struct {
+	Destination
+	kind    string
+	records []string // not committed yet
+
+	mu    sync.Mutex // the sink also commits from goroutines of its own
+	state api.State
+}
+
+// run delivers the records and closes the sink. From step crashAt on, unless that is
+// 0, nothing has an effect any more.
+func (a *agent) run(ctx context.Context, crashAt int64) (err error) {
+	p := &process{crashAt: crashAt}
+	defer func() {
+		err = errors.Join(err, p.step()) // a backend may reword the crash
+		p.kill()
+	}()
+	commit := func(state api.State, records int) error {
+		return p.around(func() error {
+			a.commit(state, records)
+			return nil
+		})
+	}
+	properties := hdfsProperties(a.Dir, "7")
+	properties["sink.directory"] = a.Dir
+	s, err := newSink(a.kind, p.open(a.Destination), properties, api.Env{
+		Log: slog.New(slog.DiscardHandler), Name: "k1", State: maps.Clone(a.state), Replays: true, Counters: &api.Counters{},
+		Keep: func(_ context.Context, state api.State) error { return commit(state, 0) },
+	})
+	if err != nil {
+		return err
+	}
+	for len(a.records) > 0 {
+		if err := deliver(ctx, s.(api.Durable), a.records[:2], commit); err != nil {
+			s.(api.Abandoner).Abandon()
+			return err
+		}
+	}
+	return s.Close()
+}
+
+func (a *agent) commit(state api.State, records int) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	maps.Copy(a.state, state)
+	maps.DeleteFunc(a.state, func(_ string, value []byte) bool { return value == nil })
+	if records > 0 {
+		a.records = a.records[records:]
+	}
+}
+
+// deliver writes records as one batch and commits them.
+func deliver(ctx context.Context, s api.Durable, records []string, commit func(api.State, int) error) error {
+	slab := record.NewSlab(0)
+	defer slab.Release()
+	for _, body := range records {
+		slab.Append([]byte(body))
+	}
+	if err := s.Deliver(ctx, &api.Batch{Views: []record.View{slab.View()}}); err != nil {
+		return err
+	}
+	p := s.Pending()
+	state, err := p.Sync()
+	if err == nil {
+		err = commit(state, len(records))
+	}
+	if err == nil {
+		p.Committed()
+	}
+	return err
+}
