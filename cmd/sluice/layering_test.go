@@ -18,7 +18,7 @@ import (
 // place here; choosing it is choosing what the package may know.
 var layers = [][]string{
 	{"cmd/sluice/internal/terminal"},
-	{"actors/internal/pb", "actors/internal/puterr"},
+	{"actors/internal/hadoopconf", "actors/internal/pb", "actors/internal/puterr"},
 	{"actors/backoff", "persistence/binread", "persistence/membudget", "runtime/internal/memlimit"},
 	{"persistence/record", "topologies/kinds", "topologies/configs"},
 	{"persistence/segment", "topologies"},
