@@ -131,6 +131,11 @@ func everywhere(host string) bool {
 // timeEscape matches an escape of a path that stands for a part of a time.
 var timeEscape = regexp.MustCompile(`%[aAbBcdeDHIjklmnMpsStyYz]`)
 
+// fileSchemes are the file systems of the hdfs sink.
+var fileSchemes = []string{"file", "hdfs", "webhdfs", "swebhdfs", "s3", "s3a", "s3n"}
+
+var schemeName = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]*$`)
+
 // hdfs looks at what the sink would refuse or fail at later.
 func (v *validator) hdfs(a *Agent, c *Component) {
 	who := title(kinds.Sink, c.Name)
@@ -140,9 +145,9 @@ func (v *validator) hdfs(a *Agent, c *Component) {
 	case strings.HasPrefix(target, "/") || !ok && target != "":
 		f := v.add("SL0340", Warning, c.place("hdfs.path"), 0, "%s writes to the local disk, as hdfs.path names no file system", who)
 		f.Hint, f.Flume = "write file:///… if that is meant", "write to Hadoop's fs.defaultFS, which is HDFS in most places"
-	case ok && !strings.EqualFold(scheme, "file"):
-		v.add("SL0334", Error, c.place("hdfs.path"), 0, "%s: sluice cannot write to %s:// yet", who, scheme).
-			Hint = "use file:///…, such as a mounted file system"
+	case ok && schemeName.MatchString(scheme) && !slices.Contains(fileSchemes, strings.ToLower(scheme)):
+		v.add("SL0334", Error, c.place("hdfs.path"), 0, "%s: sluice cannot write to %s://", who, scheme).
+			Hint = "use hdfs://, webhdfs://, s3a://, or file:///… for a local or mounted file system"
 	}
 	fileType, codec := c.Settings.String("hdfs.fileType"), c.Settings.String("hdfs.codeC")
 	switch {

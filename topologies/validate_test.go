@@ -116,7 +116,7 @@ func TestValidateWarnsOfWhatWorksAndIsLikelyNotMeant(t *testing.T) {
 		"port out of range":               {agent(texts{"type": "netcat", "channels": "c", "bind": "127.0.0.1", "port": "70000"}, texts{"type": "file"}, texts{"type": "logger", "channel": "c"}), "error SL0303"},
 		"no port":                         {agent(texts{"type": "netcat", "channels": "c", "bind": "127.0.0.1"}, texts{"type": "file"}, texts{"type": "logger", "channel": "c"}), "error SL0302"},
 		"small files":                     {agent(seq(), texts{"type": "memory"}, texts{"type": "hdfs", "channel": "c", "hdfs.path": "file:///x"}), "warning SL0330"},
-		"another file system":             {agent(seq(), texts{"type": "memory"}, hdfs(texts{"hdfs.path": "hdfs://nn/x"})), "error SL0334"},
+		"another file system":             {agent(seq(), texts{"type": "memory"}, hdfs(texts{"hdfs.path": "viewfs://cluster/x"})), "error SL0334"},
 		"a path without file system":      {agent(seq(), texts{"type": "memory"}, hdfs(texts{"hdfs.path": "/flume/events"})), "warning SL0340"},
 		"a path in HDFS's home directory": {agent(seq(), texts{"type": "memory"}, hdfs(texts{"hdfs.path": "events/%{host}"})), "warning SL0340"},
 		"compression without codec":       {agent(seq(), texts{"type": "memory"}, hdfs(texts{"hdfs.fileType": "CompressedStream"})), "error SL0335"},

@@ -19,12 +19,17 @@ import (
 var makers = map[string]maker{
 	"avro":      plain(rpc.NewAvro),
 	"file_roll": plain(file.FileRoll(local.Open)),
-	"hdfs":      plain(file.HDFS(local.Open)),
+	"hdfs":      plain(schemes.HDFS),
 	"http":      plain(http.New),
 	"kafka":     kafka.New,
 	"logger":    plain(logger.New),
 	"null":      plain(null.New),
 	"thrift":    plain(rpc.NewThrift),
+}
+
+// schemes lists the stores of the hdfs sink by the scheme of hdfs.path.
+var schemes = file.Schemes{
+	"file": local.Open,
 }
 
 // maker is an api.Factory that also gets the node's topics, which may be nil.

@@ -122,7 +122,7 @@ func TestAnAgentDoesNotWriteToTheDiskWhatItsConfigurationPutsOnHDFS(t *testing.T
 	dir := t.TempDir()
 	conf := filepath.Join(dir, "conf")
 	writeFile(t, filepath.Join(conf, "core-site.xml"),
-		"<configuration><property><name>fs.defaultFS</name><value>hdfs://nn:8020</value></property></configuration>")
+		"<configuration><property><name>fs.defaultFS</name><value>viewfs://cluster</value></property></configuration>")
 	writeFile(t, filepath.Join(conf, "flume.conf"), `a1.sources = r1
 a1.channels = c1
 a1.sinks = k1
@@ -135,8 +135,8 @@ a1.sinks.k1.channel = c1
 `)
 	var out bytes.Buffer
 	code := run([]string{"agent", "-n", "a1", "-c", conf, "-f", "flume.conf", "--data", filepath.Join(dir, "store"), "-d"}, &out, &out)
-	if code != cli.ExitConfig || !strings.Contains(out.String(), "hdfs://nn:8020") {
-		t.Errorf("exit %d, want %d and that the path is on hdfs://nn:8020:\n%s", code, cli.ExitConfig, &out)
+	if code != cli.ExitConfig || !strings.Contains(out.String(), "viewfs://cluster") {
+		t.Errorf("exit %d, want %d and that the path is on viewfs://cluster:\n%s", code, cli.ExitConfig, &out)
 	}
 }
 

@@ -3,7 +3,6 @@ package file
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"time"
 )
 
@@ -98,19 +97,6 @@ type OrphanAdopter interface {
 
 // Open returns the Backend for a location, or says why no file can be written there.
 type Open func(Location) (Backend, error)
-
-// Location is where a sink writes, and on which terms.
-type Location struct {
-	Dir string // the root of all new files; none may lie outside it
-	// MakeDir allows the backend to create Dir. Otherwise a missing Dir is an error:
-	// it may be a volume that is not mounted.
-	MakeDir bool
-	Replays bool // see api.Env
-	Log     *slog.Logger
-	// VerifyOnly says that only Verify, Check and Close follow. Open must then create
-	// and clean up nothing: a running sink may use the same place.
-	VerifyOnly bool
-}
 
 // Recovered is what Recover found of a file.
 type Recovered struct {

@@ -62,7 +62,7 @@ func newFileRoll(open Open, s topologies.Settings, env api.Env) (api.Sink, error
 		return nil, err
 	}
 	f.lazy = f.lazy || len(f.serializer.Begin(nil)) > 0
-	if f.files, err = openFiles(open, env, f.dir, filesOptions{}); err != nil {
+	if f.files, err = openFiles(open, env, Location{Dir: f.dir}, filesOptions{}); err != nil {
 		return nil, err
 	}
 	f.Check = f.files.backend.Check

@@ -35,8 +35,8 @@ import (
 type files struct {
 	filesOptions
 	env     api.Env
-	backend Backend
-	dir     string // the root of all new files
+	backend Backend // of new files
+	stores  *stores
 	stop    context.CancelFunc
 	wake    chan struct{} // something is ready to be closed
 	over    chan struct{} // closed when the closer has ended
@@ -56,7 +56,6 @@ type files struct {
 }
 
 type filesOptions struct {
-	MakeDir bool // see Location
 	// CloseTries is how often closing and renaming a file is tried, 0 for
 	// ever, with RetryInterval between.
 	CloseTries    int
@@ -105,20 +104,21 @@ func (s *files) full() bool {
 	return len(s.dirty) >= commitFiles
 }
 
-// openFiles opens the files of a sink below dir, and recovers what an earlier run
+// openFiles opens the files of a sink at a location, and recovers what an earlier run
 // left.
-func openFiles(open Open, env api.Env, dir string, o filesOptions) (*files, error) {
-	backend, err := open(Location{Dir: dir, MakeDir: o.MakeDir, Replays: env.Replays, VerifyOnly: env.VerifyOnly, Log: env.Log})
+func openFiles(open Open, env api.Env, at Location, o filesOptions) (*files, error) {
+	at.Replays, at.VerifyOnly, at.Log = env.Replays, env.VerifyOnly, env.Log
+	stores, err := openStores(open, at)
 	if err != nil {
 		return nil, err
 	}
 	if o.RetryInterval <= 0 {
 		o.RetryInterval = 180 * time.Second
 	}
-	s := &files{filesOptions: o, env: env, backend: backend, dir: dir, wake: make(chan struct{}, 1), over: make(chan struct{}),
+	s := &files{filesOptions: o, env: env, backend: stores.backends[at.Store()], stores: stores, wake: make(chan struct{}, 1), over: make(chan struct{}),
 		live: map[*file]struct{}{}}
 	if err := s.recover(); err != nil {
-		s.backend.Close()
+		s.stores.close()
 		return nil, err
 	}
 	ctx, stop := context.WithCancel(context.Background())

@@ -125,7 +125,7 @@ func (s *files) closeFile(f *file) (published bool, err error) {
 	}
 	rec := f.rec
 	rec.Length = f.size
-	return true, s.backend.Publish(rec)
+	return true, s.stores.of(rec).Publish(rec)
 }
 
 // closeWait bounds how long Close waits for commits.
@@ -160,7 +160,7 @@ func (s *files) Close() error {
 	kept := len(s.live)
 	s.mu.Unlock()
 	if kept == 0 {
-		s.backend.Close() // else a Pending may still sync names
+		s.stores.close() // else a Pending may still sync names
 	}
 	return err
 }
@@ -185,7 +185,7 @@ func (s *files) forget(ctx context.Context) error {
 	s.mu.Lock()
 	renamed := s.renamed
 	s.mu.Unlock()
-	if err := s.backend.SyncNames(); err != nil {
+	if err := s.stores.syncNames(); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -212,5 +212,5 @@ func (s *files) abandon() {
 	}
 	s.live, s.ready = map[*file]struct{}{}, nil
 	s.mu.Unlock()
-	s.backend.Close()
+	s.stores.close()
 }

@@ -20,7 +20,7 @@ type lineSink struct {
 
 // NewLines makes a lineSink for tests from outside.
 func NewLines(open Open, env api.Env, dir, suffix string, most int) (api.Sink, error) {
-	fs, err := openFiles(open, env, dir, filesOptions{MakeDir: true})
+	fs, err := openFiles(open, env, Location{Dir: dir, MakeDir: true}, filesOptions{})
 	if err != nil {
 		return nil, err
 	}

@@ -16,13 +16,22 @@ func (s *files) recover() error {
 		}
 	}
 	slices.Sort(keys)
+	failed := map[string]bool{} // stores of earlier configurations
 	for _, key := range keys {
 		rec, err := decodeFileRecord(s.env.State[key])
 		if err != nil {
 			return fmt.Errorf("state %s of sink %s: %w", key, s.env.Name, err)
 		}
-		if err := s.recoverFile(key, rec); err != nil {
+		if failed[rec.Store] {
+			continue
+		}
+		switch err := s.recoverFile(key, rec); {
+		case err == nil:
+		case rec.Store == s.stores.at.Store():
 			return fmt.Errorf("recover file %s: %w", rec.location(), err)
+		default: // that store may be gone for good, and must not block the new one
+			failed[rec.Store] = true
+			s.env.Log.Error("cannot recover in-use files of an earlier hdfs.path; will retry at the next start", "file", rec.location(), "err", err)
 		}
 	}
 	return nil
@@ -30,7 +39,7 @@ func (s *files) recover() error {
 
 func (s *files) recoverFile(key string, rec Record) error {
 	log := s.env.Log.With("file", rec.location(), "committed", rec.Length)
-	found, err := s.backend.Recover(rec)
+	found, err := s.stores.recover(rec)
 	switch {
 	case err != nil:
 		return err
@@ -51,7 +60,7 @@ func (s *files) recoverFile(key string, rec Record) error {
 	}
 	if found.Size == 0 {
 		s.gone = append(s.gone, key)
-		return s.backend.Discard(rec)
+		return s.stores.of(rec).Discard(rec)
 	}
 	log.Info("recovered in-use file of an earlier run", "size", found.Size)
 	s.ready = append(s.ready, &file{set: s, key: key, rec: rec, size: found.Size, committed: rec.Length, finished: true, renaming: rec.Renaming})

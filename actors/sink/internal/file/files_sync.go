@@ -55,7 +55,7 @@ func (p *pendingFiles) Sync() (api.State, error) {
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	if err := p.set.backend.SyncNames(); err != nil {
+	if err := p.set.stores.syncNames(); err != nil {
 		return nil, err
 	}
 	state := api.State{}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"path"
+	"path/filepath"
 	"strconv"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
@@ -150,9 +151,13 @@ func (s *files) keep(ctx context.Context, state api.State) error {
 const namesMax = 10_000
 
 func (s *files) create(ctx context.Context, f *file) error {
+	at := s.stores.at
 	for range namesMax {
 		name, final := f.name()
-		rec := Record{Dir: s.dir, Path: path.Clean(name), Final: path.Clean(final), Head: HeadOf(f.out)}
+		rec := Record{Store: at.Store(), Dir: at.Dir, Path: path.Clean(name), Final: path.Clean(final), Head: HeadOf(f.out)}
+		if at.URL != nil && (!filepath.IsLocal(rec.Path) || !filepath.IsLocal(rec.Final)) { // local files have os.Root
+			return fmt.Errorf("file name %q is outside %s", name, at.Store()+at.Dir)
+		}
 		w, err := s.backend.Stage(ctx, &rec)
 		if errors.Is(err, ErrNameTaken) {
 			continue
@@ -168,7 +173,7 @@ func (s *files) create(ctx context.Context, f *file) error {
 		s.mu.Unlock()
 		return nil
 	}
-	return fmt.Errorf("create a file in %s: all %d names tried already exist", s.dir, namesMax)
+	return fmt.Errorf("create a file in %s: all %d names tried already exist", at.Store()+at.Dir, namesMax)
 }
 
 // undo drops all that is staged. Files that had something staged are finished.

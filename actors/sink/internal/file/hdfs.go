@@ -63,18 +63,20 @@ type bucket struct {
 	place   *list.Element
 }
 
-// HDFS is the factory of hdfs sinks that write through open's backend.
+// HDFS is the factory of hdfs sinks that write through open's backend, whatever the scheme.
 func HDFS(open Open) api.Factory {
-	return func(s topologies.Settings, env api.Env) (api.Sink, error) { return newHDFS(open, s, env) }
+	return func(s topologies.Settings, env api.Env) (api.Sink, error) {
+		settings, err := readHDFSSettings(s, env)
+		if err != nil || env.ValidateOnly {
+			return nil, err
+		}
+		return startHDFS(open, settings, s, env)
+	}
 }
 
-func newHDFS(open Open, s topologies.Settings, env api.Env) (api.Sink, error) {
-	settings, err := readHDFSSettings(s, env)
-	if err != nil || env.ValidateOnly {
-		return nil, err
-	}
+func startHDFS(open Open, settings hdfsSettings, s topologies.Settings, env api.Env) (_ api.Sink, err error) {
 	h := &hdfs{hdfsSettings: settings, env: env, buckets: map[string]*bucket{}, started: time.Now()}
-	if h.files, err = openFiles(open, env, h.dir, settings.files); err != nil {
+	if h.files, err = openFiles(open, env, h.at, settings.files); err != nil {
 		return nil, fmt.Errorf("%s: %w", s.Name(), err)
 	}
 	ctx, stop := context.WithCancel(context.Background())
@@ -89,7 +91,11 @@ func newHDFS(open Open, s topologies.Settings, env api.Env) (api.Sink, error) {
 
 // announce says at start where files go and what of the settings may surprise.
 func (h *hdfs) announce(s topologies.Settings) {
-	h.env.Log.Info("hdfs sink writes to the local file system", "path", path.Join(h.dir, h.below), "from", s.String("hdfs.path"))
+	if pattern := path.Join(h.at.Dir, h.below); h.at.URL == nil {
+		h.env.Log.Info("hdfs sink writes to the local file system", "path", pattern, "from", s.String("hdfs.path"))
+	} else {
+		h.env.Log.Info("hdfs sink writes to a remote store", "path", h.at.Store()+pattern)
+	}
 	if !s.Has("hdfs.rollInterval") && !s.Has("hdfs.rollSize") && !s.Has("hdfs.rollCount") {
 		h.env.Log.Warn("Flume's defaults make very small files: set hdfs.rollCount, hdfs.rollSize and hdfs.rollInterval", "rollCount", h.rollCount, "rollSize", h.rollSize, "rollInterval", h.rollInterval)
 	}
@@ -311,7 +317,11 @@ func (h *hdfs) open(b *bucket) error {
 func (h *hdfs) nextName(b *bucket) (inUse, final string) {
 	b.number++
 	final = b.prefix + "." + strconv.FormatInt(b.number, 10) + h.suffix
-	return below(b.folder, h.inUsePrefix+final+h.inUseSuffix), below(b.folder, final)
+	inUse, final = below(b.folder, h.inUsePrefix+final+h.inUseSuffix), below(b.folder, final)
+	if h.at.inHDFS() {
+		return legalInHDFS(inUse), legalInHDFS(final)
+	}
+	return inUse, final
 }
 
 // below is name in folder, relative also where the first escape of the pattern

@@ -37,7 +37,7 @@ func (h *hdfs) adoptOrphans(ctx context.Context) {
 func (h *hdfs) recordedPaths() map[string]bool {
 	mine := map[string]bool{}
 	for key := range h.env.State {
-		if rec, err := decodeFileRecord(h.env.State[key]); err == nil && rec.Dir == h.dir {
+		if rec, err := decodeFileRecord(h.env.State[key]); err == nil && rec.Dir == h.at.Dir {
 			mine[rec.Path] = true
 		}
 	}

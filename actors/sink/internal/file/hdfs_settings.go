@@ -1,10 +1,7 @@
 package file
 
 import (
-	"encoding/xml"
 	"fmt"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strconv"
 	"strings"
@@ -19,8 +16,8 @@ import (
 
 // hdfsSettings are the properties of an hdfs sink, checked.
 type hdfsSettings struct {
-	dir          string // absolute: the path up to its first escape
-	below        string // the rest of the path, a pattern
+	at           Location // its Dir is the path up to the first escape
+	below        string   // the rest of the path, a pattern
 	filePrefix   string
 	suffix       string // of files, with the codec's extension
 	inUsePrefix  string
@@ -60,7 +57,7 @@ func readHDFSSettings(s topologies.Settings, env api.Env) (hdfsSettings, error) 
 		rollCount:    s.Int64("hdfs.rollCount"),
 		idleTimeout:  s.Duration("hdfs.idleTimeout"),
 		maxOpenFiles: max(1, s.Int("hdfs.maxOpenFiles")),
-		files:        filesOptions{MakeDir: true, CloseTries: s.Int("hdfs.closeTries"), RetryInterval: s.Duration("hdfs.retryInterval")},
+		files:        filesOptions{CloseTries: s.Int("hdfs.closeTries"), RetryInterval: s.Duration("hdfs.retryInterval")},
 	}
 	if s.Bool("hdfs.emptyInUseSuffix") {
 		h.inUseSuffix = ""
@@ -75,14 +72,7 @@ func readHDFSSettings(s topologies.Settings, env api.Env) (hdfsSettings, error) 
 	if h.prefixMax < prefixLeast {
 		s.Fail("hdfs.fileSuffix", "together with hdfs.inUsePrefix and hdfs.inUseSuffix it is too long for a file name (255 bytes)")
 	}
-	place, err := localPath(s.String("hdfs.path"))
-	if err != nil {
-		s.Fail("hdfs.path", err.Error())
-	}
-	h.dir, h.below = splitPattern(place)
-	if strings.ContainsRune(place, 0) || hasLongName(h.dir) {
-		s.Fail("hdfs.path", "invalid directory name: it is longer than 255 bytes, or contains a NUL character")
-	}
+	h.at, h.below = readLocation(s, env)
 	for _, property := range []string{"hdfs.filePrefix", "hdfs.fileSuffix", "hdfs.inUsePrefix", "hdfs.inUseSuffix"} {
 		checkNamePart(s, property)
 	}
@@ -179,73 +169,6 @@ func (h *hdfsSettings) readSequenceFormat(s topologies.Settings) error {
 	codec := h.codec
 	h.serializer = func(odd func()) (format.Serializer, error) { return format.NewSequenceFile(text, codec, odd), nil }
 	return s.Err()
-}
-
-var pathScheme = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9+.-]*):/`)
-
-// localPath is the absolute local path that an hdfs.path means.
-func localPath(place string) (string, error) {
-	if place == "" {
-		return "", fmt.Errorf("it is required")
-	}
-	if m := pathScheme.FindStringSubmatch(place); m != nil {
-		if !strings.EqualFold(m[1], "file") {
-			return "", fmt.Errorf("%s:// is not supported yet: this release writes to local file systems only (use file:///… or a mount)", m[1])
-		}
-		place = place[len("file:"):]
-		if strings.HasPrefix(place, "//") {
-			if place = place[2:]; !strings.HasPrefix(place, "/") {
-				return "", fmt.Errorf("a file: URL must not have a host: write file:///…")
-			}
-		}
-		return filepath.Clean(place), nil
-	}
-	if fs, where := defaultFS(); fs != "" && !strings.HasPrefix(strings.ToLower(fs), "file:") {
-		return "", fmt.Errorf("a path without a scheme refers to fs.defaultFS, which %s sets to %s, but this release writes to local file systems only: use file:///… for a local path", where, fs)
-	}
-	return filepath.Abs(place)
-}
-
-// defaultFS is Hadoop's default file system, where one is configured: in the first
-// core-site.xml on Flume's classpath, which begins with the directory of -c.
-func defaultFS() (fs, where string) {
-	for _, dir := range []string{os.Getenv("FLUME_CONF_DIR"), os.Getenv("HADOOP_CONF_DIR")} {
-		where = filepath.Join(dir, "core-site.xml")
-		if text, err := os.ReadFile(where); dir != "" && err == nil {
-			return defaultFSIn(text), where
-		}
-	}
-	return "", ""
-}
-
-func defaultFSIn(coreSite []byte) (fs string) {
-	var site struct {
-		Properties []struct {
-			Name  string `xml:"name"`
-			Value string `xml:"value"`
-		} `xml:"property"`
-	}
-	if err := xml.Unmarshal(coreSite, &site); err != nil {
-		return ""
-	}
-	for _, p := range site.Properties {
-		if name := strings.TrimSpace(p.Name); name == "fs.defaultFS" || name == "fs.default.name" {
-			fs = strings.TrimSpace(p.Value)
-		}
-	}
-	return fs
-}
-
-// splitPattern cuts an absolute pattern behind the last folder without an
-// escape.
-func splitPattern(pattern string) (dir, below string) {
-	for i := range pattern {
-		if escape.EscapeAt(pattern[i:]) != "" {
-			cut := strings.LastIndexByte(pattern[:i], '/')
-			return filepath.Clean(pattern[:cut+1]), pattern[cut+1:]
-		}
-	}
-	return pattern, ""
 }
 
 var gmtOffset = regexp.MustCompile(`^(?:GMT|UTC)?([+-])(\d{1,2})(?::?(\d{2}))?$`)

@@ -682,8 +682,7 @@ func TestHDFSRefusesWhatItCannotDo(t *testing.T) {
 	for _, c := range []struct {
 		name, text, want string
 	}{
-		{"hdfs.path", "hdfs://nn:8020/x", "hdfs:// is not supported yet"},
-		{"hdfs.path", "s3a://bucket/x", "s3a:// is not supported yet"},
+		{"hdfs.path", "viewfs://cluster/x", "cannot write to viewfs://cluster: the supported schemes are file"},
 		{"hdfs.path", "file://host/x", "must not have a host"},
 		{"hdfs.fileType", "Parquet", `unknown file type "Parquet": use SequenceFile`},
 		{"hdfs.codeC", "bzip2", "codec bzip2 is not supported"},
@@ -731,10 +730,10 @@ func TestHDFSMindsHadoopsDefaultFileSystem(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	set("hdfs://nn:8020")
+	set("viewfs://cluster")
 	_, err := kindtest.Maker("hdfs", hdfsTexts(dir, "DataStream", "", "", ""))((&world{}).env(true))
-	if err == nil || !strings.Contains(err.Error(), "hdfs://nn:8020") {
-		t.Fatalf("an absolute path with fs.defaultFS hdfs: %v", err)
+	if err == nil || !strings.Contains(err.Error(), "viewfs://cluster") {
+		t.Fatalf("an absolute path with fs.defaultFS viewfs: %v", err)
 	}
 	hdfsSink(t, (&world{}).env(true), hdfsTexts("file:"+dir, "DataStream", "", "", ""))
 	set("file:///")

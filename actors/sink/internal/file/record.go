@@ -9,6 +9,7 @@ import (
 // Record is what is committed about a file under its key. Paths are below Dir. Its JSON
 // is stored state: a new field must be omitted when it is empty.
 type Record struct {
+	Store    string `json:"store,omitempty"` // see Location.Store
 	Dir      string `json:"dir"`
 	Path     string `json:"path"`  // while it is written
 	Final    string `json:"final"` // once it is published
@@ -20,8 +21,8 @@ type Record struct {
 	ID       string `json:"id,omitempty"` // how another backend recognizes it
 }
 
-// location names the file for a log or an error. Dir may be a URL, which path.Join would damage.
-func (r Record) location() string { return strings.TrimSuffix(r.Dir, "/") + "/" + r.Path }
+// location names the file for a log or an error.
+func (r Record) location() string { return r.Store + strings.TrimSuffix(r.Dir, "/") + "/" + r.Path }
 
 func (r Record) encode() []byte {
 	b, err := json.Marshal(r)

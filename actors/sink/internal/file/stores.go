@@ -1,0 +1,111 @@
+package file
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/sluicehq/sluice/actors/internal/hadoopconf"
+	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// Schemes chooses a backend by the scheme of hdfs.path. "file" is the local one.
+type Schemes map[string]Open
+
+// HDFS is the api.Factory of hdfs sinks that write to any of the schemes.
+func (t Schemes) HDFS(s topologies.Settings, env api.Env) (api.Sink, error) {
+	settings, err := readHDFSSettings(s, env)
+	if err == nil {
+		if err := t.check(settings.at); err != nil {
+			s.Fail("hdfs.path", err.Error())
+			return nil, s.Err()
+		}
+	}
+	if err != nil || env.ValidateOnly {
+		return nil, err
+	}
+	return startHDFS(t.open, settings, s, env)
+}
+
+func (t Schemes) check(at Location) error {
+	if t[at.scheme()] != nil {
+		return nil
+	}
+	return fmt.Errorf("cannot write to %s: the supported schemes are %s", at.Store(), strings.Join(slices.Sorted(maps.Keys(t)), ", "))
+}
+
+func (t Schemes) open(at Location) (Backend, error) {
+	if err := t.check(at); err != nil {
+		return nil, err
+	}
+	return t[at.scheme()](at)
+}
+
+// stores are the backends of one sink: that of its Location, and those of the stores in
+// which an earlier configuration left files. It changes only during recovery.
+type stores struct {
+	open     Open
+	at       Location
+	backends map[string]Backend // by Record.Store
+}
+
+func openStores(open Open, at Location) (*stores, error) {
+	own, err := open(at)
+	if err != nil {
+		return nil, err
+	}
+	return &stores{open: open, at: at, backends: map[string]Backend{at.Store(): own}}, nil
+}
+
+// of is the backend of a file that was staged or recovered in this run.
+func (s *stores) of(rec Record) Backend { return s.backends[rec.Store] }
+
+// recover is Backend.Recover in the record's store, which it opens if necessary.
+func (s *stores) recover(rec Record) (Recovered, error) {
+	if s.of(rec) == nil {
+		at, err := s.earlier(rec)
+		if err != nil {
+			return Recovered{}, err
+		}
+		b, err := s.open(at)
+		if err != nil {
+			return Recovered{}, err
+		}
+		s.backends[rec.Store] = b
+	}
+	return s.of(rec).Recover(rec)
+}
+
+// earlier is the Location of a record from another store, with today's credentials.
+func (s *stores) earlier(rec Record) (at Location, err error) {
+	at = s.at
+	at.URL, at.Dir, at.MakeDir = nil, "/", false
+	if rec.Store == "" {
+		return at, nil
+	}
+	scheme, host, _ := strings.Cut(rec.Store, "://")
+	at.URL, at.Dir = &url.URL{Scheme: scheme, Host: host}, rec.Dir
+	if s.at.URL == nil {
+		at.Hadoop, err = hadoopconf.Load() // a file: path does not read it
+	} else if strings.HasPrefix(scheme, "s3") && strings.HasPrefix(s.at.URL.Scheme, "s3") {
+		at.URL.User = s.at.URL.User
+	}
+	return at, err
+}
+
+func (s *stores) syncNames() (err error) {
+	for _, b := range s.backends {
+		err = errors.Join(err, b.SyncNames())
+	}
+	return err
+}
+
+func (s *stores) close() {
+	for _, b := range s.backends {
+		b.Close()
+	}
+}
