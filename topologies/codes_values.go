@@ -221,6 +221,14 @@ content.
 instances of a sink are further sinks that take from its channel. A sink of a
 group, and one that writes to topics, has one.`,
 
+	"SL0158": `
+A topic channel is connected in a way that it does not support.
+
+A channel of type topic reads a topic of the cluster, and commits one position
+together with the state of one sink. So it has no source, its sink has one instance
+and is in no group, and its agent runs on one node at a time. To write a topic to
+two places, declare two channels.`,
+
 	"SL0155": `
 YAML and Flume files are mixed, or two files define the same thing.
 

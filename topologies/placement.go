@@ -134,6 +134,8 @@ func (a *Agent) Scalable(sink string) error {
 		return fmt.Errorf("sink %s is an instance of %s: scale that one", sink, a.Sinks[i].Of)
 	case a.groupOf(sink) != nil:
 		return fmt.Errorf("sink %s is in group %s, and the group runs its sinks one at a time", sink, a.groupOf(sink).Name)
+	case a.drains(&a.Sinks[i], "topic"):
+		return fmt.Errorf("sink %s drains a topic channel, which has a single sink", sink)
 	case a.Sinks[i].Kind != nil && a.Sinks[i].Kind.Name == "kafka":
 		return fmt.Errorf("sink %s writes to topics and cannot be scaled: exactly-once delivery needs a single instance", sink)
 	}

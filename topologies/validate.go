@@ -137,7 +137,7 @@ func (v *validator) wiring(a *Agent) {
 		v.add("SL0116", Error, a.Pos, len(a.Name), "agent %q has neither source nor sink", a.Name)
 		return
 	}
-	if (len(a.Sources) == 0) != (len(a.Sinks) == 0) {
+	if (len(a.Sources) == 0 && !a.readsTopic()) != (len(a.Sinks) == 0) {
 		what := "sources and no sinks"
 		if len(a.Sources) == 0 {
 			what = "sinks and no sources"
@@ -160,6 +160,7 @@ func (v *validator) wiring(a *Agent) {
 		}
 	}
 	v.idleChannels(a)
+	v.topicChannels(a)
 	v.groups(a)
 }
 

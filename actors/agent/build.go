@@ -23,6 +23,7 @@ var channelMakers = map[string]func(*Agent, *topologies.Component, *channel.Spec
 	"kafka":           (*Agent).kafkaChannel,
 	"log":             (*Agent).logChannel,
 	"spillablememory": (*Agent).spillableChannel,
+	"topic":           (*Agent).topicChannel,
 }
 
 // heap stands for the JVM heap of which Flume's byteCapacity is 80 %.
@@ -110,6 +111,14 @@ func (g *Agent) logChannel(c *topologies.Component, spec *channel.Spec) (err err
 	spec.Capacity, spec.ByteCapacity = channel.RemoteCapacity, heap/8
 	spec.Remote, err = channel.NewLog(g.name, c.Name, g.env.Cluster, c.Settings, g.insideFor("channel", c.Name), g.env.Log.With("agent", g.name, "channel", c.Name))
 	return err
+}
+
+// topicChannel reads a topic of the own cluster.
+func (g *Agent) topicChannel(c *topologies.Component, spec *channel.Spec) error {
+	if g.env.Cluster == "" {
+		return errors.New("a topic channel reads a topic of its own cluster, and this node has no broker: run it with sluice serve")
+	}
+	return spec.ReadTopic(g.env.Cluster, c.Settings, g.insideFor("channel", c.Name), g.env.Log.With("agent", g.name, "channel", c.Name))
 }
 
 // logName is the name of the log of a durable channel.
@@ -260,10 +269,11 @@ func (p *sinkPart) add(g *Agent, next *topologies.Agent, c *topologies.Component
 		batch = max(1, c.Settings.Int(c.Kind.BatchProperty))
 	}
 	p.kinds = append(p.kinds, c.Kind.Name)
+	from := g.channels[c.Channels[0]].ref
 	p.spec.Members = append(p.spec.Members, &sink.Member{
-		Name: c.Name, Settings: c.Settings, Channel: g.channels[c.Channels[0]].ref, Batch: batch,
+		Name: c.Name, Settings: c.Settings, Channel: from, Batch: batch,
 		Replays: g.replays(next, c.Channels[0]),
-		Sole:    sole(next, c) && g.channels[c.Channels[0]].ref.Placed(),
+		Sole:    sole(next, c) && from.Placed() && from.Topic() == nil, // partitions interleave differently each time
 	})
 }
 

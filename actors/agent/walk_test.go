@@ -125,7 +125,7 @@ func TestWhatValidatesStartsForEveryKindAndProperty(t *testing.T) {
 	tried := 0
 	for _, category := range slices.Sorted(maps.Keys(walkPlaces)) {
 		for _, kind := range kinds.All(category) {
-			if kind.Support == kinds.Missing || kind.Name == "kafka" || kind.Name == "log" {
+			if kind.Support == kinds.Missing || kind.Name == "kafka" || kind.Name == "log" || kind.Name == "topic" {
 				continue
 			}
 			place, name := walkPlaces[category], string(category)+" "+kind.Name

@@ -262,6 +262,9 @@ func (a *Actor) adjust(ctx actor.Context, m Adjust) {
 }
 
 func (a *Actor) inspect() Snapshot {
+	if a.topic != nil {
+		return topicSnapshot(a.topic.Stats())
+	}
 	s := a.count
 	s.Held = int64(a.queue.Held())
 	s.Size = s.Held - int64(a.goneRecords)

@@ -46,8 +46,12 @@ func (h *remoteHealth) problem() (p *kafkaclient.Problem) {
 	return p
 }
 
-// Trouble is why a Kafka or log channel cannot use its topic, and since when; "" if it can.
+// Trouble is why a Kafka, log or topic channel cannot use its topic, and since when; "" if it can.
 func (r Ref) Trouble() (reason string, since time.Time) {
+	if r.spec.topic != nil {
+		stats := r.spec.topic.Stats()
+		return stats.Problem, stats.ProblemSince
+	}
 	if r.spec.Remote != nil {
 		if p := r.spec.Remote.health.problem(); p != nil {
 			return p.Reason, p.Since

@@ -28,7 +28,7 @@ import (
 // ports of the cluster, and inside leads to brokers of this process.
 func NewLog(agent, name, servers string, s topologies.Settings, inside clientprops.Inside, log *slog.Logger) (*Remote, error) {
 	k := &Remote{
-		log: log, topic: logTopic(agent, name), flume: true, partition: clientprops.AnyPartition, wanted: make(chan struct{}),
+		log: log, topic: ownTopicName("channel", agent, name), flume: true, partition: clientprops.AnyPartition, wanted: make(chan struct{}),
 		running: make(chan struct{}, 1),
 	}
 	k.own = &ownTopic{partitions: int32(s.Int("partitions")), replicas: int16(s.Int("replicas"))}
@@ -54,10 +54,10 @@ const (
 	logDial = 10 * time.Second
 )
 
-// logTopic is the topic of a log channel. Names of agents may have signs that
-// those of topics may not.
-func logTopic(agent, name string) string {
-	topic := fmt.Sprintf("sluice.channel.%s.%s", agent, name)
+// ownTopicName names a topic that a channel has to itself. Names of agents may have
+// signs that those of topics may not.
+func ownTopicName(use, agent, name string) string {
+	topic := fmt.Sprintf("sluice.%s.%s.%s", use, agent, name)
 	plain := strings.Map(func(c rune) rune {
 		if c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || strings.ContainsRune("._-", c) {
 			return c

@@ -8,6 +8,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/fifo"
+	"github.com/sluicehq/sluice/actors/internal/topicreader"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/channelstate"
@@ -27,6 +28,8 @@ type Spec struct {
 	Store  *persistence.Store
 	Log    *persistence.Log // nil: a memory channel
 	Remote *Remote          // what a Kafka channel holds; then there is no Log
+
+	topic *topicreader.Reader // see ReadTopic
 
 	// ---
 	disk        disk

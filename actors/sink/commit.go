@@ -1,13 +1,13 @@
 package sink
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/channel"
+	"github.com/sluicehq/sluice/actors/internal/topicreader"
 	"github.com/sluicehq/sluice/actors/sink/api"
 )
 
@@ -58,14 +58,15 @@ var errUnsynced = errors.New("delivered events may not be on disk")
 const commitMax = time.Minute
 
 func (o *outlet) commit(asker *ask.Asker, p uncommitted) error {
-	c := &channel.Commit{Life: p.life, Leases: p.leases, Dead: p.dead}
 	if p.dead > 0 {
 		if err := o.d.dead.sync(); err != nil {
 			return err
 		}
 	}
+	var state State
 	if p.part != nil {
-		state, err := p.part.Sync()
+		var err error
+		state, err = p.part.Sync()
 		if errors.Is(err, api.ErrUnavailable) {
 			return err
 		}
@@ -76,15 +77,15 @@ func (o *outlet) commit(asker *ask.Asker, p uncommitted) error {
 			})
 			return err
 		}
-		c.State = o.d.keys(o.Name, state)
 	}
 	if o.exact {
-		o.fly(c, p)
+		o.fly(p.message(o.d.keys(o.Name, state)), p)
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(o.taker.Alive(), commitMax)
-	defer cancel()
-	if err := o.Channel.Commit(ctx, asker, c); err != nil {
+	if err := o.taker.commit(asker, p, state); err != nil {
+		if part, ok := p.part.(Revocable); ok && errors.Is(err, topicreader.ErrFenced) {
+			part.GivenUp()
+		}
 		return err
 	}
 	o.committed(p)

@@ -55,7 +55,7 @@ func (d *drain) run(ctx context.Context) (err error) {
 		d.Log.Warn("sink is never used: another sink in its group has the same priority; give each its own", "sink", names[i], "group", d.Name)
 	}
 	for i, o := range d.members {
-		d.ready(i, o) // so that what is wrong shows before the first record
+		d.ready(ctx, i, o) // so that what is wrong shows before the first record
 	}
 	if !d.waiting { // after a run that failed
 		d.Tree.Note(d.self, supervise.Running, "", 0)
@@ -80,7 +80,7 @@ func (d *drain) run(ctx context.Context) (err error) {
 // turn lets sink i deliver one batch, or waits until there is one.
 func (d *drain) turn(ctx context.Context, i int) error {
 	o := d.members[i]
-	if !d.ready(i, o) {
+	if !d.ready(ctx, i, o) {
 		return nil
 	}
 	l, err := o.taker.Take(o.most())
@@ -130,11 +130,11 @@ func (d *drain) turn(ctx context.Context, i int) error {
 }
 
 // ready makes sink i where it is not made, and says whether there is one.
-func (d *drain) ready(i int, o *outlet) bool {
+func (d *drain) ready(ctx context.Context, i int, o *outlet) bool {
 	if o.sink != nil {
 		return true
 	}
-	if err := o.make(); err != nil {
+	if err := o.make(ctx); err != nil {
 		o.sink = nil
 		o.Counters.ConnectionFailed.Add(1)
 		d.failed(i, fmt.Errorf("start sink %s: %w", o.Name, err))
@@ -168,10 +168,7 @@ func (d *drain) succeeded(i int, o *outlet, l *channel.Lease) {
 	} else {
 		o.Counters.BatchUnderflow.Add(1)
 	}
-	if !o.Channel.Placed() {
-		o.taker.Delivered(l)
-	}
-	o.pending.add(l)
+	o.taker.delivered(l, &o.pending)
 }
 
 // works notes that o is well, and so the sink or group.
@@ -257,10 +254,8 @@ func (d *drain) sleep(ctx context.Context, at time.Time) {
 // due is when the next commit should be.
 func (d *drain) due() (at time.Time, any bool) {
 	for _, o := range d.members {
-		if len(o.pending.leases) > 0 {
-			if t := o.dueAt(); !any || t.Before(at) {
-				at, any = t, true
-			}
+		if t, ever := o.dueAt(); ever && (!any || t.Before(at)) {
+			at, any = t, true
 		}
 	}
 	return at, any
@@ -268,7 +263,7 @@ func (d *drain) due() (at time.Time, any bool) {
 
 func (d *drain) handAll() {
 	for _, o := range d.members {
-		if len(o.pending.leases) > 0 {
+		if o.pending.records > 0 {
 			o.tryHand()
 		}
 	}
@@ -277,7 +272,7 @@ func (d *drain) handAll() {
 // finish commits what is delivered and closes the sinks.
 func (d *drain) finish() error {
 	for _, o := range d.members {
-		if len(o.pending.leases) > 0 {
+		if o.pending.records > 0 {
 			o.commits <- o.cut()
 		}
 	}

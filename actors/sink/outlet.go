@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/channel"
+	"github.com/sluicehq/sluice/actors/internal/topicreader"
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -16,8 +18,9 @@ type outlet struct {
 	*Member
 	d       *drain
 	sink    Sink
-	taker   *channel.Taker
+	taker   supply
 	every   time.Duration // between two commits
+	planner planner       // the sink, if it says when to commit
 	exact   bool          // see before
 	life    uint64        // of the channel, as of the last lease
 	pending uncommitted
@@ -36,23 +39,35 @@ type outlet struct {
 
 // uncommitted are leases that are delivered and not settled.
 type uncommitted struct {
-	life    uint64
-	epoch   uint64
-	leases  []uint64
-	records int
-	bytes   int
-	since   time.Time
-	part    Pending // of a Durable sink
-	dead    int
+	life     uint64
+	epoch    uint64
+	leases   []uint64
+	position topicreader.Position // in the place of leases
+	records  int
+	bytes    int
+	since    time.Time
+	part     Pending // of a Durable sink
+	dead     int
 }
 
 func (p *uncommitted) add(l *channel.Lease) {
-	if len(p.leases) == 0 {
+	if p.records == 0 {
 		p.since, p.life, p.epoch = time.Now(), l.Life, l.Epoch
 	}
-	p.leases = append(p.leases, l.ID)
 	p.records += l.Records
 	p.bytes += l.Bytes
+}
+
+func (p *uncommitted) message(state []persistence.KV) *channel.Commit {
+	return &channel.Commit{Life: p.life, Leases: p.leases, Dead: p.dead, State: state}
+}
+
+// planner is a Durable sink that can say when to commit. It is asked where
+// api.Env.Portable is set: nothing is then held in memory until the commit.
+type planner interface {
+	// CommitAt is when Pending should be called next; the zero time is not before
+	// more is delivered.
+	CommitAt() time.Time
 }
 
 // How much may be delivered before it is committed, and how long it may wait.
@@ -68,7 +83,7 @@ const (
 func (d *drain) open(m *Member) *outlet {
 	m.trouble.Store(nil) // of an earlier run
 	m.watched.Store(nil)
-	o := &outlet{Member: m, d: d, taker: m.Channel.Taker(m.Name), commits: make(chan uncommitted, 1), last: make(chan struct{})}
+	o := &outlet{Member: m, d: d, taker: d.supplyOf(m), commits: make(chan uncommitted, 1), last: make(chan struct{})}
 	close(o.last)
 	o.flying, o.ground = context.WithCancel(o.taker.Alive())
 	o.done.Add(1)
@@ -80,18 +95,17 @@ func (d *drain) open(m *Member) *outlet {
 }
 
 // make makes the sink of an outlet, with the state that it has kept.
-func (o *outlet) make() error {
-	state, err := o.d.state(o.Name)
+func (o *outlet) make(ctx context.Context) error {
+	state, err := o.taker.state(ctx)
 	if err != nil {
 		return err
 	}
+	portable := o.Channel.Topic() != nil
 	o.sink, err = build(o.Settings, api.Env{
 		Log: o.d.Log.With("sink", o.Name), Agent: o.d.Agent, Name: o.Name, Compat: o.d.Compat, State: state, Replays: o.Replays,
-		Counters: &o.Counters, Sole: o.Sole,
+		Counters: &o.Counters, Sole: o.Sole, Portable: portable,
 		OnPanic: func(value any, stack []byte) { o.d.end(&crash{value, stack}) },
-		Keep: func(ctx context.Context, s State) error {
-			return o.Channel.Keep(ctx, o.d.keys(o.Name, s))
-		},
+		Keep:    o.taker.keep,
 		DeadLetter: func(batch *record.Slab, i int, code, reason string) {
 			o.letters, o.why = append(o.letters, newDeadLetter(o.Name, batch, i, code, reason)), reason
 		},
@@ -102,10 +116,13 @@ func (o *outlet) make() error {
 	if w, ok := o.sink.(watched); ok {
 		o.watched.Store(&w)
 	}
+	if portable {
+		o.planner, _ = o.sink.(planner)
+	}
 	_, durable := o.sink.(Durable)
 	o.exact = durable && !o.Channel.Placed()
 	switch {
-	case !durable:
+	case !durable && !portable:
 		o.every = commitEvery
 	case o.exact:
 		o.every = commitEveryCache
@@ -128,7 +145,7 @@ func (o *outlet) most() int {
 // done everything up to one place: so no commit is of two epochs, and nothing
 // follows in a file upon what a channel has forgotten.
 func (o *outlet) before(l *channel.Lease) error {
-	stale := o.life != l.Life && (len(o.pending.leases) > 0 || o.out.Load() > 0)
+	stale := o.life != l.Life && (o.pending.records > 0 || o.out.Load() > 0)
 	o.life = l.Life
 	switch {
 	case !o.exact:
@@ -136,18 +153,39 @@ func (o *outlet) before(l *channel.Lease) error {
 		return o.failure()
 	case stale:
 		return channel.ErrStale
-	case len(o.pending.leases) > 0 && o.pending.epoch != l.Epoch:
+	case o.pending.records > 0 && o.pending.epoch != l.Epoch:
 		o.commits <- o.cut() // commitAll always goes on taking
 	}
 	return nil
 }
 
-// dueAt is when what is pending should be committed.
-func (o *outlet) dueAt() time.Time { return o.pending.since.Add(o.every) }
+// dueAt is when what is pending should be committed, if ever.
+func (o *outlet) dueAt() (at time.Time, ever bool) {
+	switch {
+	case o.pending.records == 0:
+		return at, false
+	case o.planner != nil:
+		at = o.planner.CommitAt()
+		return at, !at.IsZero()
+	}
+	return o.pending.since.Add(o.every), true
+}
+
+// isDue says that a planner wants its commit now.
+func (o *outlet) isDue() bool {
+	at, ever := o.dueAt()
+	return ever && !at.After(time.Now())
+}
 
 // hand gives what is delivered to the committing goroutine when it is time. It
 // waits only when too much is not committed.
 func (o *outlet) hand() {
+	if o.planner != nil {
+		if o.isDue() {
+			o.commits <- o.cut()
+		}
+		return
+	}
 	p := &o.pending
 	bounded, ok := o.sink.(Bounded)
 	if p.bytes >= commitBytesMax || len(p.leases) >= commitLeasesMax || ok && bounded.Full() {
@@ -161,7 +199,9 @@ func (o *outlet) hand() {
 
 // tryHand hands over unless the committing goroutine has enough to do.
 func (o *outlet) tryHand() {
-	if len(o.commits) == 0 { // this goroutine alone fills it
+	if o.planner != nil {
+		o.hand()
+	} else if len(o.commits) == 0 { // this goroutine alone fills it
 		o.commits <- o.cut()
 	}
 }
@@ -169,6 +209,7 @@ func (o *outlet) tryHand() {
 // cut takes what is delivered, with the sink's part in it.
 func (o *outlet) cut() uncommitted {
 	p := o.pending
+	p.position = o.taker.position()
 	if durable, ok := o.sink.(Durable); ok {
 		p.part = durable.Pending()
 	}

@@ -25,5 +25,5 @@ func usesOwnBroker(c topologies.Component) bool {
 	if c.Kind.Name == "kafka" {
 		return strings.Contains(c.Settings.Afresh().String("kafka.bootstrap.servers"), kafka.InsideAddr)
 	}
-	return c.Kind.Name == "log"
+	return c.Kind.Name == "log" || c.Kind.Name == "topic"
 }

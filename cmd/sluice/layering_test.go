@@ -32,7 +32,7 @@ var layers = [][]string{
 	{"actors/group", "actors/txn"},
 	{"actors/share", "actors/internal/clientstats", "actors/internal/serial"},
 	{"actors/producer", "actors/consumer"},
-	{"actors/internal/kafkaclient", "actors/internal/runloop"},
+	{"actors/internal/kafkaclient", "actors/internal/topicreader", "actors/internal/runloop"},
 	{"actors/channel"},
 	{"actors/source/api", "actors/sink/api"},
 	{"actors/source/interceptor", "actors/channel/channeltest"},

@@ -86,7 +86,9 @@ func agentsOf(t *topologies.Topology, image *controller.Image) ([]controller.Age
 func (n *Node) tellAlone(t *topologies.Topology) {
 	for i := range t.Agents {
 		a := &t.Agents[i]
-		moves := slices.ContainsFunc(a.Channels, func(c topologies.Component) bool { return c.Kind != nil && c.Kind.Name == "log" })
+		moves := slices.ContainsFunc(a.Channels, func(c topologies.Component) bool {
+			return c.Kind != nil && (c.Kind.Name == "log" || c.Kind.Name == "topic")
+		})
 		if n.meeting == nil || a.Placed().Node == n.opt.Config.Name || a.Placement.Text == "" && a.Instances.Text == "" && !moves {
 			continue
 		}

@@ -4,6 +4,7 @@ package kinds
 var channels = []*Kind{
 	kafkaChannel,
 	logChannel,
+	topicChannel,
 	{
 		Category: Channel, Name: "memory", Class: "org.apache.flume.channel.MemoryChannel",
 		Meaning: "Keeps events in memory: fast, and gone when the process ends.",
@@ -76,5 +77,17 @@ var logChannel = &Kind{
 	Properties: with(channelCommon,
 		Property{Name: "replicas", Type: Int, Default: "-1", Min: -1, Max: 1000, Meaning: "Replication factor; -1 is the cluster's default."},
 		Property{Name: "partitions", Type: Int, Default: "1", Min: 1, Max: 10000, Meaning: "How many partitions the events are spread over; with more than one they are unordered."},
+	),
+}
+
+// topicChannel is sluice's own: it has no source, as producers fill its topic.
+var topicChannel = &Kind{
+	Category: Channel, Name: "topic",
+	Meaning: "Reads a topic of the own cluster for one sink, so the agent can fail over to another node.",
+	Note:    "Its position is committed together with the sink's state in a replicated topic. Delivery to an hdfs sink is exactly once.",
+	Properties: with(channelCommon,
+		Property{Name: "topic", Type: String, Required: true, Meaning: "The topic to read, with all its partitions."},
+		Property{Name: "start", Type: Enum, Values: []string{"earliest", "latest"}, Default: "earliest", Meaning: "Where to begin in a topic that the channel has never read."},
+		Property{Name: "group", Type: String, Meaning: "The consumer group that shows the channel's lag; by default sluice.AGENT.CHANNEL. No consumer may use it."},
 	),
 }

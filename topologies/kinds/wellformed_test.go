@@ -46,12 +46,12 @@ func TestEveryNameMeansOneKind(t *testing.T) {
 		for _, k := range kinds.All(c) {
 			for _, word := range append([]string{k.Name, k.Class}, k.Aliases...) {
 				word = strings.ToLower(word)
-				if other, ok := seen[word]; ok && other != k.Name {
+				if other, ok := seen[word]; ok && word != "" && other != k.Name {
 					t.Errorf("%s %q means %s and %s", c, word, other, k.Name)
 				}
 				seen[word] = k.Name
 			}
-			if found, ok := kinds.Lookup(c, strings.ToUpper(k.Class)); !ok || found != k {
+			if found, ok := kinds.Lookup(c, strings.ToUpper(k.Class)); k.Class != "" && (!ok || found != k) {
 				t.Errorf("%s %s is not found by its class in capitals", c, k.Name)
 			}
 		}

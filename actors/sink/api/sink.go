@@ -116,6 +116,10 @@ type Env struct {
 	// Sole says that the channel is durable and that no other sink takes from it:
 	// records come in the channel's order, also after a failure or a crash.
 	Sole bool
+	// Portable says that State is replicated and that the next run may be on another
+	// node, while this one has not noticed yet. What is committed must then not depend on
+	// this node's disk, and what is not committed must not be published.
+	Portable bool
 	// ValidateOnly is true when only the settings are checked. The Factory must
 	// open and start nothing, and the Sink that it returns is ignored. Only Log,
 	// Compat and Counters are set.

@@ -79,6 +79,7 @@ type file struct {
 	finished  bool // nothing more will be staged
 	renaming  bool // that is committed
 	givenUp   bool // has bytes that will not be committed and come again
+	offered   bool // with env.Portable: a commit of it may have succeeded
 	broken    bool // has bytes that do not count: only the next start may close it
 	committed int64
 	holds     int // Pendings not yet committed that have it
@@ -108,6 +109,7 @@ func (s *files) full() bool {
 // left.
 func openFiles(open Open, env api.Env, at Location, o filesOptions) (*files, error) {
 	at.Replays, at.VerifyOnly, at.Log = env.Replays, env.VerifyOnly, env.Log
+	at.Portable = env.Portable
 	stores, err := openStores(open, at)
 	if err != nil {
 		return nil, err

@@ -210,6 +210,9 @@ func (s *files) abandon() {
 			_ = f.w.Close()
 		}
 	}
+	if s.env.Portable {
+		s.discardUncommitted()
+	}
 	s.live, s.ready = map[*file]struct{}{}, nil
 	s.mu.Unlock()
 	s.stores.close()

@@ -18,9 +18,17 @@ type pendingFiles struct {
 
 // pendingFile is a file as it was when the Pending was taken.
 type pendingFile struct {
-	file *file
-	w    Writer
-	rec  Record
+	file    *file
+	w       Writer
+	rec     Record
+	damaged bool
+}
+
+func (f *pendingFile) sync() error {
+	if f.file.set.env.Portable {
+		return f.seal()
+	}
+	return f.w.Sync(f.rec.Length)
 }
 
 // syncsAtOnce is how many files of one Pending are synced side by side: a disk
@@ -32,7 +40,8 @@ func (p *pendingFiles) Sync() (api.State, error) {
 	errs := make([]error, len(p.files))
 	slots := make(chan struct{}, syncsAtOnce)
 	crashes := make(chan string, len(p.files))
-	for i, f := range p.files {
+	for i := range p.files {
+		f := &p.files[i]
 		slots <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-slots }()
@@ -41,7 +50,7 @@ func (p *pendingFiles) Sync() (api.State, error) {
 					crashes <- fmt.Sprintf("%v\n%s", r, debug.Stack())
 				}
 			}()
-			if err := f.w.Sync(f.rec.Length); err != nil {
+			if err := f.sync(); err != nil {
 				errs[i] = fmt.Errorf("sync %s: %w", f.rec.location(), err)
 			}
 		})
@@ -57,6 +66,9 @@ func (p *pendingFiles) Sync() (api.State, error) {
 	}
 	if err := p.set.stores.syncNames(); err != nil {
 		return nil, err
+	}
+	if p.set.env.Portable {
+		p.offer()
 	}
 	state := api.State{}
 	for _, key := range p.gone {
@@ -112,7 +124,7 @@ func (s *files) Pending() api.Pending {
 		rec := f.rec
 		rec.Length = f.size
 		rec.Renaming = f.finished && !f.broken && rec.Path != rec.Final
-		p.files = append(p.files, pendingFile{f, f.w, rec})
+		p.files = append(p.files, pendingFile{f, f.w, rec, f.broken})
 	}
 	s.dirty, s.gone, s.renamed = s.dirty[:0], nil, gone[len(p.gone):]
 	return p

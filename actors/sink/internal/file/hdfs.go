@@ -40,6 +40,8 @@ type hdfs struct {
 	key      []byte
 	hopeless []hopelessRecord // of the batch being delivered
 
+	generation generation // with env.Portable
+
 	closed  bool
 	started time.Time
 	orphans sync.WaitGroup
@@ -58,6 +60,7 @@ type bucket struct {
 	records int64 // in the file
 	bytes   int64 // of bodies in the file
 	touched bool
+	written time.Time   // with env.Portable
 	roll    *time.Timer // nil: not yet started, or never
 	idle    *time.Timer
 	place   *list.Element
@@ -75,6 +78,9 @@ func HDFS(open Open) api.Factory {
 }
 
 func startHDFS(open Open, settings hdfsSettings, s topologies.Settings, env api.Env) (_ api.Sink, err error) {
+	if env.Portable && settings.inUsePrefix+settings.inUseSuffix == "" {
+		settings.inUseSuffix = ".tmp" // a file that may yet be discarded must not look published
+	}
 	h := &hdfs{hdfsSettings: settings, env: env, buckets: map[string]*bucket{}, started: time.Now()}
 	if h.files, err = openFiles(open, env, h.at, settings.files); err != nil {
 		return nil, fmt.Errorf("%s: %w", s.Name(), err)
@@ -130,6 +136,9 @@ func (h *hdfs) Deliver(ctx context.Context, batch *api.Batch) error {
 		switch {
 		case err != nil:
 			h.drop(b) // its file is finished
+			h.generation.due = true
+		case b.file != nil && h.env.Portable:
+			h.noteDelivery(b)
 		case b.file != nil:
 			h.startTimers(b)
 		}
@@ -156,7 +165,7 @@ func (h *hdfs) append(s *record.Slab, i int, now time.Time) error {
 	if err != nil {
 		return err
 	}
-	if b.file != nil && (b.full(&h.hdfsSettings) || !b.touched && b.file.deleted()) {
+	if b.file != nil && !h.env.Portable && (b.full(&h.hdfsSettings) || !b.touched && b.file.deleted()) {
 		h.finish(b)
 	}
 	if err = h.appendTo(b, s, i); errors.Is(err, format.ErrSchemaChanged) {
@@ -340,6 +349,7 @@ func (h *hdfs) finish(b *bucket) {
 		*out = b.out.End(*out)
 	}
 	b.file.finish()
+	h.generation.due = true
 	h.release(b)
 }
 
@@ -388,7 +398,7 @@ func (h *hdfs) after(b *bucket, d time.Duration) *time.Timer {
 }
 
 // Full is for Bounded.
-func (h *hdfs) Full() bool { return h.files.full() }
+func (h *hdfs) Full() bool { return !h.env.Portable && h.files.full() }
 
 // Most is for Sized: each record may begin a file.
 func (h *hdfs) Most(batch int) int { return min(batch, batchFiles) }
@@ -397,6 +407,9 @@ func (h *hdfs) Most(batch int) int { return min(batch, batchFiles) }
 func (h *hdfs) Pending() api.Pending {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	if h.env.Portable {
+		h.endGeneration()
+	}
 	return h.files.Pending()
 }
 

@@ -17,9 +17,10 @@ type Location struct {
 	Dir string // absolute slash path in the store: the root of all new files
 	// MakeDir allows the backend to create Dir. Otherwise a missing Dir is an error:
 	// it may be a volume that is not mounted.
-	MakeDir bool
-	Replays bool // see api.Env
-	Log     *slog.Logger
+	MakeDir  bool
+	Replays  bool // see api.Env
+	Portable bool // see api.Env and Sealer
+	Log      *slog.Logger
 	// VerifyOnly says that only Verify, Check and Close follow. Open must then create
 	// and clean up nothing: a running sink may use the same place.
 	VerifyOnly bool

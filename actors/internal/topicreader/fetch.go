@@ -1,0 +1,160 @@
+package topicreader
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/topologies/fetchguard"
+)
+
+const (
+	// fetchBytes bounds one response; the client buffers one for each broker.
+	fetchBytes = 4 << 20
+	fetchWait  = 500 * time.Millisecond
+	// batchBytes ends a batch early, whose size is otherwise counted in records.
+	batchBytes = 4 << 20
+	pollMax    = 10_000 // records
+	// headerBytes is about what the headers added to each record take.
+	headerBytes = 48
+)
+
+// fetcher holds the records that are fetched and not yet delivered.
+type fetcher struct {
+	consumer *kgo.Client
+	waiting  []*kgo.Record
+	peeked   int // of waiting, in the last Batch
+}
+
+func (f *fetcher) start(cfg *Config, from Position) error {
+	options, err := fetchguard.New(func(s fetchguard.Skipped) { s.Log(cfg.Log) }).Options(cfg.Options)
+	if err != nil {
+		return err
+	}
+	partitions := map[int32]kgo.Offset{}
+	for partition, offset := range from {
+		partitions[partition] = kgo.NewOffset().At(offset)
+	}
+	f.consumer, err = kgo.NewClient(append(options,
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{cfg.Topic: partitions}), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
+		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.FetchMaxBytes(fetchBytes), kgo.FetchMaxWait(fetchWait))...)
+	return err
+}
+
+// Batch is records for the sink. Each view holds a reference to its slab.
+type Batch struct {
+	Views []record.View
+	// Places identify the first records of the views, the same on every node.
+	Places         []record.Offset
+	Records, Bytes int
+}
+
+const offsetBits = 48
+
+// place packs a record's partition and offset into one number.
+func place(r *kgo.Record) record.Offset { return record.Offset(int64(r.Partition)<<offsetBits | r.Offset) }
+
+// Peek appends up to limit records to b without waiting. Until Advance it returns the
+// same ones again.
+func (s *Session) Peek(b *Batch, limit int) {
+	if !s.fill(nil) {
+		return
+	}
+	size := 0
+	for s.peeked = 0; s.peeked < min(limit, len(s.waiting)) && size < batchBytes; s.peeked++ {
+		r := s.waiting[s.peeked]
+		if r.Attrs.IsControl() {
+			break
+		}
+		size += len(r.Key) + len(r.Value) + headerBytes
+	}
+	slab := record.NewSlab(size)
+	defer slab.Release()
+	slab.SetTime(time.Now().UnixMilli())
+	slab.SetCommon("topic", []byte(s.reader.cfg.Topic))
+	for i, r := range s.waiting[:s.peeked] {
+		addEvent(slab, r)
+		if i == 0 || place(r) != place(s.waiting[i-1])+1 {
+			slab.Retain()
+			b.Views, b.Places = append(b.Views, record.View{Slab: slab, First: i}), append(b.Places, place(r))
+		}
+		b.Views[len(b.Views)-1].Count++
+		b.Records, b.Bytes = b.Records+1, b.Bytes+len(r.Value)
+	}
+}
+
+// addEvent appends r with the headers that Flume's Kafka source sets. A record's own
+// timestamp header is kept: it is the time of the event.
+func addEvent(slab *record.Slab, r *kgo.Record) {
+	var digits [20]byte
+	i := slab.Len()
+	slab.Append(r.Value)
+	slab.SetHeader(i, "timestamp", strconv.AppendInt(digits[:0], r.Timestamp.UnixMilli(), 10))
+	for _, h := range r.Headers {
+		slab.SetHeader(i, h.Key, h.Value)
+	}
+	slab.SetHeader(i, "partition", strconv.AppendInt(digits[:0], int64(r.Partition), 10))
+	slab.SetHeader(i, "offset", strconv.AppendInt(digits[:0], r.Offset, 10))
+	if r.Key != nil {
+		slab.SetHeader(i, "key", r.Key)
+	}
+}
+
+// Advance says that the records of the last Peek are delivered.
+func (s *Session) Advance() {
+	batch := s.waiting[:s.peeked]
+	for i, r := range batch {
+		if i == len(batch)-1 || batch[i+1].Partition != r.Partition {
+			s.progress.change(r.Partition, func(o *offsets) { o.delivered, o.read = r.Offset+1, r.Offset+1 })
+		}
+	}
+	clear(batch)
+	s.waiting, s.peeked = s.waiting[s.peeked:], 0
+}
+
+// Position is what a commit of everything delivered would store.
+func (s *Session) Position() Position {
+	return s.progress.position(func(o *offsets) int64 { return o.delivered })
+}
+
+// Await returns when there may be records, or ctx ends.
+func (s *Session) Await(ctx context.Context) { s.fill(ctx) }
+
+// fill says whether a record is waiting. A nil ctx does not wait for the brokers.
+func (s *Session) fill(ctx context.Context) bool {
+	for s.ctx.Err() == nil {
+		for len(s.waiting) > 0 && s.waiting[0].Attrs.IsControl() {
+			r := s.waiting[0]
+			s.progress.change(r.Partition, func(o *offsets) { o.read = r.Offset + 1 })
+			s.waiting = s.waiting[1:]
+		}
+		if len(s.waiting) > 0 {
+			return true
+		}
+		fetches := s.consumer.PollRecords(ctx, pollMax)
+		fetches.EachError(s.fetchFailed)
+		if s.waiting = fetches.Records(); len(s.waiting) == 0 {
+			break
+		}
+	}
+	return false
+}
+
+// fetchFailed ends the Session if its position does not hold any more. The client
+// retries everything else.
+func (s *Session) fetchFailed(topic string, partition int32, err error) {
+	var loss *kgo.ErrDataLoss
+	switch {
+	case errors.Is(err, context.Canceled), errors.Is(err, context.DeadlineExceeded):
+	case errors.Is(err, kerr.OffsetOutOfRange), errors.As(err, &loss):
+		s.end(fmt.Errorf("read partition %d of topic %s: it was trimmed or truncated past the channel's position: %w", partition, topic, err))
+	default:
+		s.reader.cfg.Log.Warn("fetch failed; will retry", "topic", topic, "partition", partition, "err", err)
+	}
+}

@@ -1,0 +1,93 @@
+// Package topicreader reads a topic of the own cluster for one sink, which may move
+// between nodes. It is the content of a channel of type topic.
+//
+// The read positions and the sink's state are committed in one record of a
+// replicated state topic (journal.go), so nothing depends on a node's disk. A
+// [Session] is one owner's turn; opening it fences all earlier ones. Records are
+// not kept once they are delivered: the next Session reads them again from the
+// committed positions.
+package topicreader
+
+import (
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// Config describes a Reader.
+type Config struct {
+	Topic string
+	// StateTopic is created on first use, with the replication factor of Topic.
+	StateTopic string
+	// Group is the consumer group that mirrors the committed positions, so that lag
+	// shows in the usual tools. Its offsets are never read.
+	Group string
+	// Latest makes the first Session on a topic start at its end, not at its start.
+	Latest bool
+	// Options say how to connect.
+	Options []kgo.Opt
+	Log     *slog.Logger
+}
+
+// Reader outlives its Sessions and keeps their statistics. It is safe for concurrent use.
+type Reader struct {
+	cfg Config
+
+	mu        sync.Mutex
+	stats     Stats
+	notBefore time.Time // of the next Session, after one was fenced
+}
+
+// Stats describe a Reader at one moment.
+type Stats struct {
+	Lag             int64 // offsets between the committed positions and the partitions' ends
+	Delivered, Dead int64 // committed records
+	Problem         string
+	ProblemSince    time.Time
+}
+
+// New prepares a Reader. It does not connect.
+func New(cfg Config) *Reader { return &Reader{cfg: cfg} }
+
+// Stats returns the current statistics.
+func (r *Reader) Stats() Stats {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.stats
+}
+
+func (r *Reader) update(change func(*Stats)) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	change(&r.stats)
+}
+
+// report records why the topic cannot be read; nil clears it.
+func (r *Reader) report(err error) {
+	r.update(func(s *Stats) {
+		if s.Problem == "" {
+			s.ProblemSince = time.Now()
+		}
+		if s.Problem = ""; err != nil {
+			s.Problem = err.Error()
+		}
+	})
+}
+
+// fencedPause is how long a fenced Reader opens no Session. A node that was paused or
+// cut off stops the agent within that time, so it does not fence its successor in turn.
+const fencedPause = 15 * time.Second
+
+func (r *Reader) standBack() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.notBefore = time.Now().Add(fencedPause)
+}
+
+func (r *Reader) standsBack() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return time.Now().Before(r.notBefore)
+}

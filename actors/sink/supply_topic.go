@@ -1,0 +1,82 @@
+package sink
+
+import (
+	"context"
+
+	"github.com/sluicehq/sluice/actors/ask"
+	"github.com/sluicehq/sluice/actors/channel"
+	"github.com/sluicehq/sluice/actors/internal/topicreader"
+)
+
+// topicSupply is the supply of a channel of type topic. A run has one session, and ends
+// with it.
+type topicSupply struct {
+	reader *topicreader.Reader
+	taker  *channel.Taker          // only tells when the channel's actor stops
+	end    context.CancelCauseFunc // the run
+
+	session *topicreader.Session // nil until state has succeeded
+	unwatch func() bool
+	lease   channel.Lease
+}
+
+func (t *topicSupply) state(ctx context.Context) (State, error) {
+	if t.session == nil {
+		session, err := t.reader.Open(ctx, t.Alive())
+		if err != nil {
+			return nil, err
+		}
+		t.session = session
+		t.unwatch = context.AfterFunc(session.Context(), func() { t.end(context.Cause(session.Context())) })
+	}
+	return t.session.State(), nil
+}
+
+func (t *topicSupply) Take(limit int) (*channel.Lease, error) {
+	b := topicreader.Batch{Places: t.lease.Places[:0]}
+	if t.session.Peek(&b, limit); b.Records == 0 {
+		return nil, nil
+	}
+	t.lease = channel.Lease{First: b.Places[0], Records: b.Records, Bytes: b.Bytes, Views: b.Views, Places: b.Places}
+	return &t.lease, nil
+}
+
+func (t *topicSupply) Await(ctx context.Context) error {
+	t.session.Await(ctx)
+	return ctx.Err()
+}
+
+// Rollback has nothing to do: the session has not advanced.
+func (t *topicSupply) Rollback(*channel.Lease) {}
+
+// Abandon has nothing to do: the next session starts at the last commit.
+func (t *topicSupply) Abandon() {}
+
+func (t *topicSupply) Alive() context.Context { return t.taker.Alive() }
+
+func (t *topicSupply) Close() {
+	if t.session != nil {
+		t.unwatch()
+		t.session.Close()
+	}
+	t.taker.Close()
+}
+
+// keep is not interrupted once it has begun, as that would end the session.
+func (t *topicSupply) keep(ctx context.Context, state State) error {
+	if err := ctx.Err(); err != nil {
+		return err
+	}
+	return t.session.Commit(topicreader.Commit{State: state})
+}
+
+func (t *topicSupply) delivered(l *channel.Lease, pending *uncommitted) {
+	t.session.Advance()
+	pending.add(l)
+}
+
+func (t *topicSupply) position() topicreader.Position { return t.session.Position() }
+
+func (t *topicSupply) commit(_ *ask.Asker, p uncommitted, state State) error {
+	return t.session.Commit(topicreader.Commit{Position: p.position, State: state, Delivered: p.records - p.dead, Dead: p.dead})
+}
