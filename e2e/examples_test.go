@@ -66,6 +66,7 @@ var runs = map[string]example{
 	"lake.yaml":            {agent: "lake", quiet: true},
 	"netcat.conf":          {agent: "a1", send: write("tcp", "one\ntwo\n")},
 	"orders.yaml":          {agent: "shop", kafka: true},
+	"parquet.conf":         {agent: "a1"},
 	"seq.conf":             {agent: "a1"},
 	"sequencefile.conf":    {agent: "a1", quiet: true}, // wants Avro files
 	"shop.conf":            {agent: "shop", alone: true, quiet: true},
@@ -102,6 +103,10 @@ func here(t *testing.T, dir, text string) (moved, port string) {
 		if err := os.MkdirAll(filepath.Join(dir, d), 0o700); err != nil {
 			t.Fatal(err)
 		}
+	}
+	order := `{"id": 1, "placed": "2026-01-31T12:00:00Z", "total": 9.99, "items": [{"sku": "A1", "count": 2}]}` + "\n"
+	if err := os.WriteFile(filepath.Join(dir, "var/log/app/orders.json"), []byte(order), 0o600); err != nil {
+		t.Fatal(err)
 	}
 	lines := []byte(nil)
 	for id := range 100 {

@@ -173,6 +173,19 @@ var serializers = []*Kind{
 			Property{Name: "schemaURL", Type: String, Meaning: "The schema's URL, used when no header gives it."},
 		),
 	},
+	{
+		Category: Serializer, Name: "parquet",
+		Meaning: "Writes a Parquet file of JSON or Avro bodies. An event that does not fit the schema becomes a dead letter.",
+		Note:    "Flume has no such serializer. It needs no hdfs.fileType, and takes no hdfs.codeC.",
+		Properties: []Property{
+			{Name: "schema", Type: String, Meaning: "The Avro schema of the rows, as JSON. This or schemaFile is required."},
+			{Name: "schemaFile", Type: Path, Meaning: "A local file with that schema, read when the sink starts."},
+			{Name: "input", Type: Enum, Values: []string{"json", "avro"}, Default: "json", Meaning: "Whether a body is a JSON object, or a binary Avro datum of the schema."},
+			{Name: "unknownFields", Type: Enum, Values: []string{"ignore", "reject"}, Default: "ignore", Meaning: "Whether a JSON member that the schema lacks is left out, or makes its event a dead letter."},
+			{Name: "compression", Type: Enum, Values: []string{"zstd", "snappy"}, Default: "zstd", Meaning: "The compression of pages."},
+			{Name: "rowGroupBytes", Type: Int, Unit: "bytes", Default: "33554432", Min: 1 << 16, Max: 1 << 30, Meaning: "The memory that a row group may take, compressed, before it is written."},
+		},
+	},
 }
 
 var appendNewline = Property{Name: "appendNewline", Type: Bool, Default: "true", Meaning: "Whether a newline follows each event."}

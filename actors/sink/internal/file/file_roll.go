@@ -31,6 +31,7 @@ type fileRoll struct {
 	dir         string
 	names       *rollNames
 	lazy        bool
+	options     filesOptions
 	stop        context.CancelFunc
 	over        chan struct{} // closed when roller has ended
 
@@ -62,10 +63,10 @@ func newFileRoll(open Open, s topologies.Settings, env api.Env) (api.Sink, error
 		return nil, err
 	}
 	f.lazy = f.lazy || len(f.serializer.Begin(nil)) > 0
-	if f.files, err = openFiles(open, env, Location{Dir: f.dir}, filesOptions{}); err != nil {
+	if f.files, err = openFiles(open, env, Location{Dir: f.dir}, f.options); err != nil {
 		return nil, err
 	}
-	f.Check = f.files.backend.Check
+	f.Check = f.files.check
 	ctx, stop := context.WithCancel(context.Background())
 	f.stop = stop
 	go f.roller(ctx, interval)
@@ -83,6 +84,9 @@ func readFileRoll(s topologies.Settings, env api.Env) (*fileRoll, time.Duration,
 		s.Fail("sink.rollInterval", "it must not be negative")
 	}
 	f.names = newRollNames(s)
+	if format.IsParquet(s.String("sink.serializer")) {
+		return f, interval, f.readParquetFormat(s)
+	}
 	var err error
 	if f.serializer, err = format.NewSerializer(s.String("sink.serializer"), s.Sub("sink.serializer.", nil)); err != nil {
 		return nil, 0, err
@@ -160,7 +164,7 @@ func (f *fileRoll) append(s *record.Slab, i int) error {
 
 // begin stages a new file.
 func (f *fileRoll) begin() error {
-	if err := f.Check(); err != nil {
+	if err := f.files.backend.Check(); err != nil {
 		f.env.Counters.ConnectionFailed.Add(1)
 		return err
 	}

@@ -41,6 +41,8 @@ type files struct {
 	wake    chan struct{} // something is ready to be closed
 	over    chan struct{} // closed when the closer has ended
 
+	converter *converter // of row files, which an earlier configuration may have left too
+
 	// Of the sink's goroutine:
 	touched []*file
 
@@ -60,6 +62,9 @@ type filesOptions struct {
 	// ever, with RetryInterval between.
 	CloseTries    int
 	RetryInterval time.Duration
+	// Parquet says that new files are row files, and Suffix how their names end.
+	Parquet bool
+	Suffix  string
 }
 
 // file is one file of a sink.
@@ -119,6 +124,11 @@ func openFiles(open Open, env api.Env, at Location, o filesOptions) (*files, err
 	}
 	s := &files{filesOptions: o, env: env, backend: stores.backends[at.Store()], stores: stores, wake: make(chan struct{}, 1), over: make(chan struct{}),
 		live: map[*file]struct{}{}}
+	if _, err := s.rereader(Record{Store: at.Store()}); o.Parquet && err != nil {
+		s.stores.close()
+		return nil, err
+	}
+	s.converter = newConverter(s)
 	if err := s.recover(); err != nil {
 		s.stores.close()
 		return nil, err
@@ -127,6 +137,14 @@ func openFiles(open Open, env api.Env, at Location, o filesOptions) (*files, err
 	s.stop = stop
 	go s.closer(ctx)
 	return s, nil
+}
+
+// check says why files cannot be written or finished now.
+func (s *files) check() error {
+	if err := s.backend.Check(); err != nil {
+		return err
+	}
+	return s.converter.problem()
 }
 
 // begin stages a new file. It is made by the next write, under the first of

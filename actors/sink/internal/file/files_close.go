@@ -75,7 +75,17 @@ func (s *files) later(f *file) {
 }
 
 func (s *files) close(f *file) {
+	s.closeWriter(f)
+	if f.rec.Parquet && !f.unused() {
+		s.converter.add(f)
+		return
+	}
 	published, err := s.closeFile(f)
+	s.closed(f, published, err)
+}
+
+// closed forgets f, or has it tried again after an error.
+func (s *files) closed(f *file, published bool, err error) {
 	log := s.env.Log.With("file", f.rec.location())
 	f.tries++
 	switch {
@@ -104,9 +114,7 @@ func (f *file) unused() bool {
 	return f.name != nil && f.committed == 0 && f.size == 0 && !f.broken && !f.renaming && f.rec.Path != f.rec.Final
 }
 
-// closeFile closes f and gives it its final name. published says that the
-// backend has a name to sync.
-func (s *files) closeFile(f *file) (published bool, err error) {
+func (s *files) closeWriter(f *file) {
 	if f.w != nil {
 		err := f.w.Close()
 		s.mu.Lock()
@@ -117,6 +125,11 @@ func (s *files) closeFile(f *file) (published bool, err error) {
 			s.env.Log.Warn("cannot close file; its data is already synced", "file", f.rec.location(), "err", err) // its bytes are synced
 		}
 	}
+}
+
+// closeFile gives the closed file f its final name. published says that the
+// backend has a name to sync.
+func (s *files) closeFile(f *file) (published bool, err error) {
 	if f.rec.Path == f.rec.Final {
 		return false, nil
 	}
@@ -154,6 +167,11 @@ func (s *files) Close() error {
 	err := s.commit(ctx, api.State{})
 	if err == nil {
 		s.closeReady()
+	}
+	s.finishConversions()
+	if err == nil {
+		ctx, cancel := context.WithTimeout(context.Background(), closeWait)
+		defer cancel()
 		err = s.forget(ctx)
 	}
 	s.mu.Lock()
@@ -163,6 +181,18 @@ func (s *files) Close() error {
 		s.stores.close() // else a Pending may still sync names
 	}
 	return err
+}
+
+// finishConversions waits for closeWait at most. Under closing, which it releases meanwhile.
+func (s *files) finishConversions() {
+	s.closing.Unlock()
+	defer s.closing.Lock()
+	ctx, cancel := context.WithTimeout(context.Background(), closeWait)
+	defer cancel()
+	if s.converter.awaitIdle(ctx) != nil {
+		s.env.Log.Warn("stopping before all row files are converted to Parquet; the next start converts them")
+	}
+	s.converter.stop()
 }
 
 // cutBack takes off a file what comes again. Under mu.
@@ -198,6 +228,7 @@ func (s *files) forget(ctx context.Context) error {
 // abandon lets go of all files as they are.
 func (s *files) abandon() {
 	s.stop()
+	s.converter.stop()
 	<-s.over
 	s.closing.Lock()
 	defer s.closing.Unlock()

@@ -40,6 +40,11 @@ func (s *files) recover() error {
 func (s *files) recoverFile(key string, rec Record) error {
 	log := s.env.Log.With("file", rec.location(), "committed", rec.Length)
 	found, err := s.stores.recover(rec)
+	if err == nil && rec.Output != nil {
+		if settled, err := s.recoverOutput(key, &rec); settled || err != nil {
+			return err
+		}
+	}
 	switch {
 	case err != nil:
 		return err
@@ -54,7 +59,7 @@ func (s *files) recoverFile(key string, rec Record) error {
 	case found.Size < rec.Length:
 		log.Error("file is shorter than its committed length; events are missing from it", "size", found.Size)
 	}
-	if found.Path == rec.Final {
+	if found.Path == rec.Final && !rec.Parquet {
 		s.gone = append(s.gone, key)
 		return nil
 	}

@@ -152,9 +152,15 @@ const namesMax = 10_000
 
 func (s *files) create(ctx context.Context, f *file) error {
 	at := s.stores.at
+	if err := s.converter.awaitRoom(ctx); err != nil {
+		return err
+	}
 	for range namesMax {
 		name, final := f.name()
-		rec := Record{Store: at.Store(), Dir: at.Dir, Path: path.Clean(name), Final: path.Clean(final), Head: HeadOf(f.out)}
+		if s.Parquet {
+			name, final = rowFileNames(final, s.Suffix)
+		}
+		rec := Record{Store: at.Store(), Dir: at.Dir, Path: path.Clean(name), Final: path.Clean(final), Head: HeadOf(f.out), Parquet: s.Parquet}
 		if at.URL != nil && (!filepath.IsLocal(rec.Path) || !filepath.IsLocal(rec.Final)) { // local files have os.Root
 			return fmt.Errorf("file name %q is outside %s", name, at.Store()+at.Dir)
 		}

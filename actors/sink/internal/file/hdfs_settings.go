@@ -69,6 +69,9 @@ func readHDFSSettings(s topologies.Settings, env api.Env) (hdfsSettings, error) 
 		return h, err
 	}
 	h.prefixMax = nameMax - len(h.inUsePrefix+numberMax+h.suffix+h.inUseSuffix)
+	if h.files.Parquet {
+		h.prefixMax -= parquetNameExtra
+	}
 	if h.prefixMax < prefixLeast {
 		s.Fail("hdfs.fileSuffix", "together with hdfs.inUsePrefix and hdfs.inUseSuffix it is too long for a file name (255 bytes)")
 	}
@@ -118,6 +121,9 @@ func (h *hdfsSettings) compile(s topologies.Settings) {
 
 // readFormat reads what the files look like inside.
 func (h *hdfsSettings) readFormat(s topologies.Settings) error {
+	if format.IsParquet(s.String("serializer")) {
+		return h.readParquetFormat(s)
+	}
 	var err error
 	if name := s.String("hdfs.codeC"); name != "" {
 		if h.codec, err = format.LookupCodec(name); err != nil {

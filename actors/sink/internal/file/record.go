@@ -19,6 +19,10 @@ type Record struct {
 	Renaming bool   `json:"renaming,omitempty"` // Publish may have begun
 	Head     Head   `json:"head,omitzero"`
 	ID       string `json:"id,omitempty"` // how another backend recognizes it
+
+	// Parquet marks a row file, and Output is the file it is being converted to: see parquet.go.
+	Parquet bool    `json:"parquet,omitempty"`
+	Output  *Record `json:"output,omitempty"`
 }
 
 // location names the file for a log or an error.

@@ -1,5 +1,5 @@
 // Package format turns records into the bytes of files: Flume's serializers, Avro
-// containers, SequenceFile and Hadoop's codecs.
+// containers, Parquet, SequenceFile and Hadoop's codecs.
 package format
 
 import (
@@ -42,7 +42,7 @@ var ErrNotNow = errors.New("unavailable, will retry")
 func NewSerializer(typ string, settings topologies.Settings) (Serializer, error) {
 	kind, ok := kinds.Lookup(kinds.Serializer, typ)
 	if !ok {
-		return nil, fmt.Errorf("%s: unknown serializer %q: use text, header_and_text, avro_event, or org.apache.flume.sink.hdfs.AvroEventSerializer$Builder", settings.Name(), typ)
+		return nil, fmt.Errorf("%s: unknown serializer %q: use text, header_and_text, avro_event, parquet, or org.apache.flume.sink.hdfs.AvroEventSerializer$Builder", settings.Name(), typ)
 	}
 	if settings.Kind() != kind {
 		settings = settings.Sub("", kind) // for the kind's defaults

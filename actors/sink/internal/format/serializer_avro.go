@@ -66,14 +66,27 @@ func newAvroBlocks(settings topologies.Settings) (*avroBlocks, error) {
 func (b *avroBlocks) begin(dst []byte, schema string) []byte {
 	b.forget()
 	_, _ = rand.Read(b.sync[:]) // never fails
-	dst = append(dst, "Obj\x01"...)
-	dst = binary.AppendVarint(dst, 2)
-	for _, s := range []string{"avro.codec", b.codec, "avro.schema", schema} {
+	return appendAvroHeader(dst, b.sync, "avro.codec", b.codec, "avro.schema", schema)
+}
+
+const avroMagic = "Obj\x01"
+
+// appendAvroHeader takes the metadata as keys and values in turn.
+func appendAvroHeader(dst []byte, sync [16]byte, metadata ...string) []byte {
+	dst = append(dst, avroMagic...)
+	dst = binary.AppendVarint(dst, int64(len(metadata)/2))
+	for _, s := range metadata {
 		dst = binary.AppendVarint(dst, int64(len(s)))
 		dst = append(dst, s...)
 	}
 	dst = append(dst, 0) // end of the map
-	return append(dst, b.sync[:]...)
+	return append(dst, sync[:]...)
+}
+
+func appendAvroBlock(dst []byte, sync [16]byte, count int64, data []byte) []byte {
+	dst = binary.AppendVarint(dst, count)
+	dst = binary.AppendVarint(dst, int64(len(data)))
+	return append(append(dst, data...), sync[:]...)
 }
 
 func (b *avroBlocks) forget() {
@@ -99,12 +112,9 @@ func (b *avroBlocks) flush(dst []byte) []byte {
 	if b.count == 0 {
 		return dst
 	}
-	data := b.pack()
-	dst = binary.AppendVarint(dst, b.count)
-	dst = binary.AppendVarint(dst, int64(len(data)))
-	dst = append(dst, data...)
+	dst = appendAvroBlock(dst, b.sync, b.count, b.pack())
 	b.forget()
-	return append(dst, b.sync[:]...)
+	return dst
 }
 
 // pack is the block, compressed. Writers into memory do not fail.

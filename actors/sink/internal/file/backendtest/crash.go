@@ -41,8 +41,9 @@ func CrashAtEveryCall(t *testing.T, open func(t *testing.T) Destination, kind st
 // agent is a durable channel and a state store, which outlive the runs of a sink.
 type agent struct {
 	Destination
-	kind    string
-	records []string // not committed yet
+	kind       string
+	records    []string          // not committed yet
+	properties map[string]string // beyond those of a text sink
 
 	mu    sync.Mutex // the sink also commits from goroutines of its own
 	state api.State
@@ -64,6 +65,7 @@ func (a *agent) run(ctx context.Context, crashAt int64) (err error) {
 	}
 	properties := hdfsProperties(a.Dir, "7")
 	properties["sink.directory"] = a.Dir
+	maps.Copy(properties, a.properties)
 	s, err := newSink(a.kind, p.open(a.Destination), properties, api.Env{
 		Log: slog.New(slog.DiscardHandler), Name: "k1", State: maps.Clone(a.state), Replays: true, Counters: &api.Counters{},
 		Keep: func(_ context.Context, state api.State) error { return commit(state, 0) },

@@ -1,0 +1,131 @@
+package file
+
+import (
+	"context"
+	"fmt"
+	"sync"
+)
+
+const (
+	conversionsAtOnce = 4 // small files mostly wait for the store
+	// largeRowFile is the size from which one file is converted at a time, since each
+	// may hold a whole row group in memory.
+	largeRowFile = 1 << 20
+	// conversionBacklog is how many row files may wait before the sink begins no more.
+	conversionBacklog = 1000
+)
+
+// converter runs the conversions of closed row files beside the sink's commits, which
+// must not wait for them.
+type converter struct {
+	set    *files
+	ctx    context.Context
+	cancel context.CancelFunc
+	large  sync.Mutex
+
+	mu       sync.Mutex
+	queue    []*file
+	workers  int
+	failures map[*file]error // until the file is converted
+	changed  chan struct{}   // closed and replaced when the queue shrinks or a worker ends
+}
+
+func newConverter(s *files) *converter {
+	c := &converter{set: s, failures: map[*file]error{}, changed: make(chan struct{})}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	return c
+}
+
+// add takes over f, and reports to files.closed unless it is stopped.
+func (c *converter) add(f *file) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.queue = append(c.queue, f)
+	if c.workers < conversionsAtOnce {
+		c.workers++
+		go c.work()
+	}
+}
+
+func (c *converter) work() {
+	for f := c.next(); f != nil; f = c.next() {
+		c.convert(f)
+	}
+}
+
+// next returns nil when the worker is to end.
+func (c *converter) next() (f *file) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	close(c.changed)
+	c.changed = make(chan struct{})
+	if len(c.queue) == 0 || c.ctx.Err() != nil {
+		c.workers--
+		return nil
+	}
+	f, c.queue[0], c.queue = c.queue[0], nil, c.queue[1:]
+	return f
+}
+
+func (c *converter) convert(f *file) {
+	defer c.set.env.Recover()
+	if f.size >= largeRowFile {
+		c.large.Lock()
+		defer c.large.Unlock()
+	}
+	err := c.ctx.Err()
+	if err == nil {
+		err = c.set.convert(c.ctx, f)
+	}
+	if err != nil && c.ctx.Err() != nil {
+		return
+	}
+	c.mu.Lock()
+	if delete(c.failures, f); err != nil {
+		err = fmt.Errorf("convert %s to Parquet: %w", f.rec.location(), err)
+		c.failures[f] = err
+	}
+	c.mu.Unlock()
+	c.set.closed(f, true, err)
+}
+
+// problem is why some file could not be converted, or nil.
+func (c *converter) problem() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, err := range c.failures {
+		return err
+	}
+	return nil
+}
+
+func (c *converter) awaitRoom(ctx context.Context) error {
+	return c.await(ctx, func() bool { return len(c.queue) < conversionBacklog })
+}
+
+func (c *converter) awaitIdle(ctx context.Context) error {
+	return c.await(ctx, func() bool { return c.workers == 0 })
+}
+
+func (c *converter) await(ctx context.Context, done func() bool) error {
+	for {
+		c.mu.Lock()
+		ok, changed := done(), c.changed
+		c.mu.Unlock()
+		if ok {
+			return nil
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// stop interrupts the conversions and waits for their end. The next run repeats them.
+// The caller must not hold files.closing.
+func (c *converter) stop() {
+	c.cancel()
+	_ = c.awaitIdle(context.Background()) // it cannot fail without a deadline
+}

@@ -1,0 +1,224 @@
+package file
+
+import (
+	"bufio"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"strings"
+
+	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/internal/format"
+)
+
+// A sink with the parquet serializer commits rows to a hidden row file like to any other
+// file. In the place of Publish comes a conversion, whose steps are in the row file's
+// Record:
+//
+//	stage the Parquet file → commit it as Output → write and sync it
+//	→ commit Output.Renaming → remove the row file → publish Output
+//
+// A crash before the second commit discards Output and converts again. After it, Output
+// has all rows, and the row file is never read again.
+
+// Rereader is a Backend that can hold row files.
+type Rereader interface {
+	// Reread returns the rec.Length bytes of a closed or recovered file. A backend that
+	// cannot read a staged file publishes it first, as rec.Final, which is hidden and
+	// unique. Reread is repeated after an error or a crash.
+	Reread(ctx context.Context, rec Record) (io.ReadCloser, error)
+
+	// Remove is Discard for a file that Reread may have published. It is durable when the
+	// next SyncNames returns.
+	Remove(rec Record) error
+}
+
+const (
+	rowsSuffix = ".rows"
+	tokenBytes = 8
+	// parquetNameExtra is how much longer the hidden names are than the name the sink chose.
+	parquetNameExtra = len(".-..tmp") + 2*tokenBytes
+)
+
+func token() string { return strings.ToLower(rand.Text()[:tokenBytes]) }
+
+// rowFileNames names the row file of a Parquet file. The token keeps the Parquet file's
+// name free until the conversion, which no in-use file reserves it for. Hive, Spark and
+// pyarrow skip names that begin with a dot.
+func rowFileNames(name, suffix string) (inUse, final string) {
+	dir, base := path.Split(strings.TrimSuffix(name, suffix) + "-" + token() + suffix)
+	final = dir + "." + base + rowsSuffix
+	return final + ".tmp", final
+}
+
+// outputNames names the Parquet file of a row file. Each attempt has its own in-use name,
+// so a fenced node that still converts cannot touch the file of its successor.
+func outputNames(rows Record) (inUse, final string) {
+	dir, base := path.Split(strings.TrimSuffix(rows.Final, rowsSuffix))
+	return dir + base + "." + token() + ".tmp", dir + strings.TrimPrefix(base, ".")
+}
+
+func (s *files) rereader(rows Record) (Rereader, error) {
+	r, ok := s.stores.of(rows).(Rereader)
+	if !ok {
+		return nil, fmt.Errorf("the parquet serializer cannot write to %s", rows.Store)
+	}
+	return r, nil
+}
+
+func (s *files) removeRows(rows Record) error {
+	r, err := s.rereader(rows)
+	if err != nil {
+		return err
+	}
+	return r.Remove(rows)
+}
+
+// convert turns the closed row file f into a published Parquet file. After an error it
+// can be called again.
+func (s *files) convert(ctx context.Context, f *file) error {
+	if f.rec.Output == nil || !f.rec.Output.Renaming {
+		if err := s.discardOutput(f); err != nil {
+			return err
+		}
+		if err := s.writeOutput(ctx, f); err != nil {
+			return errors.Join(err, s.discardOutput(f))
+		}
+	}
+	// A commit that fails may still have been applied, so a complete Output is kept.
+	if f.rec.Output != nil {
+		if err := s.commitRows(ctx, f); err != nil {
+			return err
+		}
+	}
+	rows := f.rec
+	rows.Length, rows.Output = f.size, nil
+	if err := s.removeRows(rows); err != nil || f.rec.Output == nil {
+		return err
+	}
+	return s.stores.of(*f.rec.Output).Publish(*f.rec.Output)
+}
+
+func (s *files) commitRows(ctx context.Context, f *file) error {
+	rec := f.rec
+	rec.Length, rec.Renaming = f.committed, true
+	s.closing.Lock()
+	defer s.closing.Unlock()
+	return s.env.Keep(ctx, api.State{f.key: rec.encode()})
+}
+
+func (s *files) discardOutput(f *file) error {
+	if out := f.rec.Output; out != nil {
+		if err := s.stores.of(*out).Discard(*out); err != nil {
+			return err
+		}
+	}
+	f.rec.Output = nil
+	return nil
+}
+
+// writeOutput leaves a durable Parquet file in f.rec.Output, or nil if f has no rows.
+func (s *files) writeOutput(ctx context.Context, f *file) error {
+	rows := f.rec
+	rows.Length = f.size
+	r, err := s.rereader(rows)
+	if err != nil {
+		return err
+	}
+	out := &Record{Store: s.stores.at.Store(), Dir: s.stores.at.Dir}
+	out.Path, out.Final = outputNames(rows)
+	w, err := s.backend.Stage(ctx, out)
+	if err != nil {
+		return err
+	}
+	f.rec.Output = out
+	var count int64
+	if err = s.commitRows(ctx, f); err == nil {
+		count, err = copyRows(ctx, &outputWriter{ctx: ctx, w: w, rec: out}, r, rows, f.committed)
+	}
+	if err == nil && count > 0 {
+		whole := pendingFile{file: f, w: w, rec: *out} // a portable sink seals it
+		err = errors.Join(whole.sync(), s.backend.SyncNames())
+		if err == nil {
+			*out = whole.rec
+		}
+	}
+	if err = errors.Join(err, w.Close()); err != nil {
+		return err
+	}
+	if count == 0 {
+		return s.discardOutput(f)
+	}
+	out.Renaming = true
+	return nil
+}
+
+func copyRows(ctx context.Context, dst io.Writer, r Rereader, rows Record, committed int64) (int64, error) {
+	src, err := r.Reread(ctx, rows)
+	if err != nil {
+		return 0, err
+	}
+	defer func() { _ = src.Close() }()
+	if rows.Length < committed { // recovery has reported the loss; save the rest
+		committed = 0
+	}
+	buffered := bufio.NewWriterSize(dst, 256<<10)
+	count, err := format.WriteParquet(buffered, contextReader{ctx, src}, rows.Length, committed)
+	if err != nil {
+		return 0, err
+	}
+	return count, buffered.Flush()
+}
+
+type contextReader struct {
+	ctx context.Context
+	r   io.Reader
+}
+
+func (c contextReader) Read(p []byte) (int, error) {
+	if err := c.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return c.r.Read(p)
+}
+
+// outputWriter keeps the Length and Head of a record up to date.
+type outputWriter struct {
+	ctx context.Context
+	w   Writer
+	rec *Record
+}
+
+func (o *outputWriter) Write(p []byte) (int, error) {
+	if o.rec.Length == 0 {
+		o.rec.Head = HeadOf(p)
+	}
+	n, err := o.w.Write(o.ctx, p)
+	o.rec.Length += int64(n)
+	return n, err
+}
+
+// recoverOutput deals with the Parquet file of a conversion that a crash interrupted.
+// It reports whether the row file is settled by that.
+func (s *files) recoverOutput(key string, rows *Record) (settled bool, err error) {
+	out := *rows.Output
+	found, err := s.stores.recover(out)
+	switch {
+	case err != nil:
+		return false, err
+	case !out.Renaming:
+		rows.Output = nil
+		return false, s.stores.of(out).Discard(out)
+	case found.Path == "" || found.Path == out.Final:
+		if err := s.removeRows(*rows); err != nil {
+			return false, err
+		}
+		s.renamed = append(s.renamed, key)
+	default:
+		s.ready = append(s.ready, &file{set: s, key: key, rec: *rows, size: rows.Length, committed: rows.Length, finished: true, renaming: true})
+	}
+	return true, nil
+}

@@ -1,0 +1,47 @@
+package file
+
+import (
+	"strings"
+
+	"github.com/sluicehq/sluice/actors/sink/internal/format"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+const parquetExtension = ".parquet"
+
+// readParquetFormat is readFormat for the parquet serializer.
+func (h *hdfsSettings) readParquetFormat(s topologies.Settings) error {
+	if s.Has("hdfs.fileType") && !strings.EqualFold(s.String("hdfs.fileType"), "DataStream") {
+		s.Fail("hdfs.fileType", "Parquet cannot be wrapped in another file type: use DataStream, or leave it out")
+	}
+	if s.String("hdfs.codeC") != "" {
+		s.Fail("hdfs.codeC", "Parquet is compressed inside the file: set serializer.compression instead")
+	}
+	if h.suffix == "" {
+		h.suffix = parquetExtension
+	}
+	h.inUsePrefix, h.inUseSuffix = "", "" // see rowFileNames
+	h.files.Parquet, h.files.Suffix = true, h.suffix
+	p, err := format.NewParquet(s.Sub("serializer.", nil))
+	if err != nil {
+		return err
+	}
+	h.serializer = func(func()) (format.Serializer, error) { return p.New(), nil }
+	return s.Err()
+}
+
+// readParquetFormat is the same for file_roll.
+func (f *fileRoll) readParquetFormat(s topologies.Settings) error {
+	p, err := format.NewParquet(s.Sub("sink.serializer.", nil))
+	if err != nil || f.names == nil {
+		return s.Err()
+	}
+	if f.names.extension == "" {
+		f.names.extension = parquetExtension
+	}
+	if hasLongName(f.names.prefix + numberMax + f.names.extension + strings.Repeat("x", parquetNameExtra)) {
+		s.Fail("sink.pathManager", "prefix and extension are too long for a file name (255 bytes)")
+	}
+	f.serializer, f.options = p.New(), filesOptions{Parquet: true, Suffix: f.names.extension}
+	return s.Err()
+}

@@ -1,0 +1,239 @@
+package parquet
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math"
+	"math/big"
+	"slices"
+	"unicode/utf8"
+)
+
+// Limits of a row, which bound the memory of a Writer beyond its row group.
+const (
+	maxRowBytes  = 16 << 20 // in Avro's binary encoding
+	maxRowValues = 1 << 20  // over all columns, nulls included
+)
+
+var (
+	errRowTooLarge = fmt.Errorf("the row has more than %d MiB or %d values", maxRowBytes>>20, maxRowValues)
+	errShortDatum  = errors.New("the Avro datum ends early or is malformed")
+)
+
+// shredder splits rows into the values of columns, with the repetition and definition
+// levels that record their nesting. Without columns it only checks the rows.
+type shredder struct {
+	columns []column
+
+	rest    []byte   // of the row
+	values  int      // in the row so far
+	keys    [][]byte // a stack: the keys of each open map
+	scratch [decimalBytes]byte
+	number  big.Int
+}
+
+// row consumes the first row of data and returns what follows.
+func (s *shredder) row(schema *Schema, data []byte) ([]byte, error) {
+	s.rest, s.values = data, 0
+	err := s.value(schema.root, 0, 0)
+	data, s.rest = s.rest, nil
+	return data, err
+}
+
+// value consumes a value of n, whose parent is defined to level def.
+func (s *shredder) value(n *node, rep, def uint8) error {
+	if n.union {
+		switch branch, err := s.long(); {
+		case err != nil:
+			return err
+		case n.nullable && branch == 1-n.valueBranch:
+			return s.absent(n, rep, def)
+		case branch != n.valueBranch:
+			return fmt.Errorf("the union has no branch %d", branch)
+		}
+	}
+	switch n.kind {
+	case kindRecord:
+		for i := range n.fields {
+			if err := s.value(n.fields[i].typ, rep, n.maxDef); err != nil {
+				return inField(n.fields[i].name, err)
+			}
+		}
+		return nil
+	case kindArray, kindMap:
+		return s.items(n, rep)
+	}
+	plain, err := s.leaf(n)
+	if err != nil {
+		return err
+	}
+	if s.columns != nil {
+		s.columns[n.first].add(rep, plain)
+	}
+	return s.count(1)
+}
+
+// absent notes a null or an empty collection in all columns of n.
+func (s *shredder) absent(n *node, rep, def uint8) error {
+	if s.columns != nil {
+		for i := n.first; i < n.end; i++ {
+			s.columns[i].addNull(rep, def)
+		}
+	}
+	return s.count(n.end - n.first)
+}
+
+func (s *shredder) count(values int) error {
+	if s.values += values; s.values > maxRowValues {
+		return errRowTooLarge
+	}
+	return nil
+}
+
+func (s *shredder) items(n *node, rep uint8) error {
+	base := len(s.keys)
+	defer func() {
+		clear(s.keys[base:])
+		s.keys = s.keys[:base]
+	}()
+	for i := 0; ; {
+		count, err := s.blockCount()
+		switch {
+		case err != nil:
+			return err
+		case count == 0 && i == 0:
+			return s.absent(n, rep, n.maxDef-1)
+		case count == 0:
+			return checkUnique(s.keys[base:])
+		}
+		for range count {
+			if err := s.item(n, i, rep); err != nil {
+				return err
+			}
+			i, rep = i+1, n.maxRep
+		}
+	}
+}
+
+func (s *shredder) item(n *node, i int, rep uint8) error {
+	if n.kind == kindArray {
+		if err := s.value(n.items, rep, n.maxDef); err != nil {
+			return inItem(i, err)
+		}
+		return nil
+	}
+	key, err := s.leaf(n.key)
+	if err != nil {
+		return err
+	}
+	if s.values++; s.columns != nil {
+		s.columns[n.key.first].add(rep, key)
+	} else {
+		s.keys = append(s.keys, key)
+	}
+	if err := s.value(n.items, rep, n.maxDef); err != nil {
+		return inEntry(key, err)
+	}
+	return nil
+}
+
+// checkUnique matters because DuckDB fails the whole query on one repeated key.
+func checkUnique(keys [][]byte) error {
+	slices.SortFunc(keys, bytes.Compare)
+	for i := 1; i < len(keys); i++ {
+		if bytes.Equal(keys[i-1], keys[i]) {
+			return fmt.Errorf("the map has the key %s twice", quote(keys[i]))
+		}
+	}
+	return nil
+}
+
+// blockCount reads how many items follow. A negative count comes with a size.
+func (s *shredder) blockCount() (int64, error) {
+	count, err := s.long()
+	if err == nil && count < 0 {
+		count = -count
+		_, err = s.long()
+	}
+	if err == nil && (count < 0 || count > int64(len(s.rest))) { // every item has a byte
+		err = errShortDatum
+	}
+	return count, err
+}
+
+// leaf consumes a value and returns it as its column stores it, valid until the next call.
+func (s *shredder) leaf(n *node) ([]byte, error) {
+	switch n.kind {
+	case kindBoolean:
+		v, err := s.take(1)
+		if err == nil && v[0] > 1 {
+			err = errShortDatum
+		}
+		return v, err
+	case kindFloat:
+		return s.take(4)
+	case kindDouble:
+		return s.take(8)
+	case kindFixed:
+		return s.bytes(n, int64(n.size))
+	}
+	v, err := s.long()
+	switch {
+	case err != nil:
+		return nil, err
+	case n.kind == kindString || n.kind == kindBytes:
+		return s.bytes(n, v)
+	case n.kind == kindEnum:
+		if v < 0 || v >= int64(len(n.symbols)) {
+			return nil, fmt.Errorf("the enum has no symbol %d", v)
+		}
+		return append(s.scratch[:0], n.symbols[v]...), nil
+	case n.kind == kindInt && (v < math.MinInt32 || v > math.MaxInt32):
+		return nil, fmt.Errorf("want a 32-bit integer, got %d", v)
+	case n.clock != nil:
+		err = n.clock.check(v)
+	}
+	binary.LittleEndian.PutUint64(s.scratch[:], uint64(v))
+	if n.kind == kindInt {
+		return s.scratch[:4], err
+	}
+	return s.scratch[:8], err
+}
+
+func (s *shredder) bytes(n *node, size int64) ([]byte, error) {
+	v, err := s.take(size)
+	switch {
+	case err != nil:
+		return nil, err
+	case n.kind == kindString && s.columns == nil && !utf8.Valid(v):
+		return nil, errNotUTF8
+	case n.decimal == nil:
+		return v, nil
+	}
+	s.scratch, err = n.decimal.widen(v, &s.number)
+	v = s.scratch[decimalBytes-n.decimal.width():]
+	if len(v) <= 8 { // integers are little-endian
+		slices.Reverse(v)
+	}
+	return v, err
+}
+
+func (s *shredder) long() (int64, error) {
+	v, size := binary.Varint(s.rest)
+	if size <= 0 {
+		return 0, errShortDatum
+	}
+	s.rest = s.rest[size:]
+	return v, nil
+}
+
+func (s *shredder) take(size int64) ([]byte, error) {
+	if size < 0 || size > int64(len(s.rest)) {
+		return nil, errShortDatum
+	}
+	v := s.rest[:size]
+	s.rest = s.rest[size:]
+	return v, nil
+}

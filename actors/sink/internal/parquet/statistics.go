@@ -1,0 +1,77 @@
+package parquet
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"math"
+)
+
+// maxBoundBytes is the longest minimum or maximum that goes into the footer.
+const maxBoundBytes = 256
+
+// statistics let a reader skip a column chunk, so a wrong bound loses rows from queries.
+type statistics struct {
+	nulls    int64
+	min, max []byte
+	seen     bool
+	unusable bool // a value is NaN, which has no order, or a bound is too long
+}
+
+func (s *statistics) observe(c *column, v []byte) {
+	if s.unusable {
+		return
+	}
+	low, high := !s.seen || c.compare(v, s.min) < 0, !s.seen || c.compare(v, s.max) > 0
+	if (low || high) && len(v) > maxBoundBytes || c.isFloat() && math.IsNaN(floatOf(v)) {
+		s.unusable = true
+		return
+	}
+	if low {
+		s.min = append(s.min[:0], v...)
+	}
+	if high {
+		s.max = append(s.max[:0], v...)
+	}
+	s.seen = true
+}
+
+func (s *statistics) encode(c *column, out *compact) {
+	out.i64(3, s.nulls)
+	if !s.seen || s.unusable {
+		return
+	}
+	if c.isFloat() { // the format wants a zero to be -0 as a minimum and +0 as a maximum
+		if floatOf(s.min) == 0 {
+			s.min[c.width-1] = 0x80
+		}
+		if floatOf(s.max) == 0 {
+			s.max[c.width-1] = 0
+		}
+	}
+	out.string(5, string(s.max))
+	out.string(6, string(s.min))
+}
+
+func (c *column) isFloat() bool { return c.typ == typeFloat || c.typ == typeDouble }
+
+func (c *column) compare(a, b []byte) int {
+	switch {
+	case c.typ == typeInt32:
+		return cmp.Compare(int32(binary.LittleEndian.Uint32(a)), int32(binary.LittleEndian.Uint32(b)))
+	case c.typ == typeInt64:
+		return cmp.Compare(int64(binary.LittleEndian.Uint64(a)), int64(binary.LittleEndian.Uint64(b)))
+	case c.isFloat():
+		return cmp.Compare(floatOf(a), floatOf(b))
+	case c.leaf.decimal != nil && a[0] != b[0]:
+		return cmp.Compare(int8(a[0]), int8(b[0]))
+	}
+	return bytes.Compare(a, b)
+}
+
+func floatOf(v []byte) float64 {
+	if len(v) == 4 {
+		return float64(math.Float32frombits(binary.LittleEndian.Uint32(v)))
+	}
+	return math.Float64frombits(binary.LittleEndian.Uint64(v))
+}

@@ -1,0 +1,161 @@
+package parquet
+
+import "time"
+
+// The numbers in this file are those of parquet.thrift.
+
+// Physical types.
+const (
+	typeBoolean   = 0
+	typeInt32     = 1
+	typeInt64     = 2
+	typeFloat     = 4
+	typeDouble    = 5
+	typeByteArray = 6
+	typeFixed     = 7
+)
+
+// Repetitions.
+const (
+	required = 0
+	optional = 1
+	repeated = 2
+)
+
+// Converted types: the annotations that older readers know.
+const (
+	convertedUTF8            = 0
+	convertedMap             = 1
+	convertedList            = 3
+	convertedDecimal         = 5
+	convertedDate            = 6
+	convertedTimeMillis      = 7 // and the next for microseconds
+	convertedTimestampMillis = 9 // likewise
+)
+
+// Members of the LogicalType union.
+const (
+	logicalString    = 1
+	logicalMap       = 2
+	logicalList      = 3
+	logicalDecimal   = 5
+	logicalDate      = 6
+	logicalTime      = 7
+	logicalTimestamp = 8
+)
+
+// timeUnits are the members of the TimeUnit union.
+var timeUnits = map[time.Duration]byte{time.Millisecond: 1, time.Microsecond: 2, time.Nanosecond: 3}
+
+// physical returns the type of a leaf's column and the size of its values, 0 if it varies.
+func (n *node) physical() (typ, width int) {
+	if n.decimal != nil {
+		width = n.decimal.width()
+	}
+	switch {
+	case n.kind == kindBoolean:
+		return typeBoolean, 1
+	case n.kind == kindInt || width == 4:
+		return typeInt32, 4
+	case n.kind == kindLong || width == 8:
+		return typeInt64, 8
+	case n.kind == kindFloat:
+		return typeFloat, 4
+	case n.kind == kindDouble:
+		return typeDouble, 8
+	case n.decimal != nil:
+		return typeFixed, width
+	case n.kind == kindFixed:
+		return typeFixed, n.size
+	}
+	return typeByteArray, 0
+}
+
+// elements adds the SchemaElements of n and its descendants, and returns their number.
+func (n *node) elements(c *compact) int {
+	c.structItem(func() { n.element(c) })
+	count := 1
+	for _, f := range n.fields {
+		count += f.typ.elements(c)
+	}
+	if n.items == nil {
+		return count
+	}
+	c.structItem(func() {
+		c.i32(3, repeated)
+		c.string(4, n.items.path[len(n.path)])
+		c.i32(5, 1+int(n.kind-kindArray))
+	})
+	if n.key != nil {
+		count += n.key.elements(c)
+	}
+	return count + 1 + n.items.elements(c)
+}
+
+func (n *node) element(c *compact) {
+	if n.kind < kindRecord {
+		typ, width := n.physical()
+		if c.i32(1, typ); typ == typeFixed {
+			c.i32(2, width)
+		}
+	}
+	if n.nullable {
+		c.i32(3, optional)
+	} else {
+		c.i32(3, required)
+	}
+	if len(n.path) == 0 {
+		c.string(4, "schema")
+	} else {
+		c.string(4, n.path[len(n.path)-1])
+	}
+	if n.kind >= kindRecord {
+		c.i32(5, max(1, len(n.fields)))
+	}
+	n.annotate(c)
+}
+
+func (n *node) annotate(c *compact) {
+	simple := func(converted int, logical byte) {
+		c.i32(6, converted)
+		c.nested(10, func() { c.nested(logical, nil) })
+	}
+	switch {
+	case n.kind == kindString || n.kind == kindEnum: // pyarrow reads an ENUM as bytes
+		simple(convertedUTF8, logicalString)
+	case n.kind == kindArray:
+		simple(convertedList, logicalList)
+	case n.kind == kindMap:
+		simple(convertedMap, logicalMap)
+	case n.clock != nil && n.clock.layout == layoutDate:
+		simple(convertedDate, logicalDate)
+	case n.clock != nil:
+		n.clock.annotate(c)
+	case n.decimal != nil:
+		c.i32(6, convertedDecimal)
+		c.i32(7, n.decimal.scale)
+		c.i32(8, n.decimal.precision)
+		c.nested(10, func() {
+			c.nested(logicalDecimal, func() {
+				c.i32(1, n.decimal.scale)
+				c.i32(2, n.decimal.precision)
+			})
+		})
+	}
+}
+
+func (k *clock) annotate(c *compact) {
+	converted, logical := convertedTimestampMillis, byte(logicalTimestamp)
+	if k.layout == layoutTime {
+		converted, logical = convertedTimeMillis, logicalTime
+	}
+	if k.unit != time.Nanosecond {
+		c.i32(6, converted+int(timeUnits[k.unit])-1)
+	}
+	c.nested(10, func() {
+		c.nested(logical, func() {
+			c.bool(1, k.layout == layoutInstant) // isAdjustedToUTC
+			c.nested(2, func() { c.nested(timeUnits[k.unit], nil) })
+		})
+	})
+}
