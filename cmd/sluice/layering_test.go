@@ -25,6 +25,8 @@ var layers = [][]string{
 	{"persistence", "topologies/flume", "topologies/tlsprops"},
 	{"persistence/partitionlog", "persistence/channelstate", "persistence/offsets", "topologies/load", "topologies/clientprops", "topologies/fetchguard"},
 	{"persistence/raftstate", "topologies/examples"},
+	{"actors/internal/hdfs"},
+	{"actors/internal/hdfs/hdfstest"},
 	{"actors/ask", "actors/calls", "actors/clock", "actors/fifo", "actors/inbox", "actors/sim", "actors/supervise"},
 	{"actors/replica", "actors/avrorpc", "actors/thriftrpc"},
 	{"actors/partition"},
@@ -45,7 +47,7 @@ var layers = [][]string{
 	{"actors/sink/internal/format"},
 	// So do the kinds of sinks.
 	{"actors/sink/internal/file", "actors/sink/internal/http", "actors/sink/internal/kafka", "actors/sink/internal/logger", "actors/sink/internal/null", "actors/sink/internal/rpc"},
-	{"actors/sink/internal/file/local"},
+	{"actors/sink/internal/file/hdfs", "actors/sink/internal/file/local"},
 	{"actors/source", "actors/sink"},
 	{"actors/agent", "actors/broker", "actors/source/sourcetest", "actors/sink/sinktest", "actors"},
 	{"actors/source/internal/kindtest", "actors/sink/internal/kindtest", "actors/sink/internal/file/backendtest"},

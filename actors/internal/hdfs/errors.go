@@ -1,0 +1,97 @@
+package hdfs
+
+import (
+	"errors"
+	"io/fs"
+	"strings"
+	"unicode"
+)
+
+// Errors that callers can test for with errors.Is, beside fs.ErrNotExist, fs.ErrExist
+// and fs.ErrPermission.
+var (
+	ErrNoNameNode   = errors.New("no NameNode is available")
+	ErrSafeMode     = errors.New("the NameNode is in safe mode")
+	ErrQuota        = errors.New("HDFS quota exceeded")
+	ErrNoDataNodes  = errors.New("no DataNode can take a block: the cluster is full, or its DataNodes are down")
+	ErrEncrypted    = errors.New("HDFS encryption zones are not supported over hdfs://; use webhdfs:// or a directory outside the zone")
+	ErrErasureCoded = errors.New("erasure-coded files cannot be read over hdfs://; use webhdfs://")
+
+	errLeaseLost = errors.New("the lease on the file was lost")
+)
+
+// RemoteError is an exception that a NameNode has thrown.
+type RemoteError struct {
+	Class   string // without its package
+	Message string // one line, without the stack trace
+}
+
+// maxMessage bounds the text taken from a server.
+const maxMessage = 500
+
+func newRemoteError(class, message string) *RemoteError {
+	return &RemoteError{Class: oneLine(class[strings.LastIndexByte(class, '.')+1:]), Message: oneLine(message)}
+}
+
+// oneLine makes a server's message fit for a log line.
+func oneLine(message string) string {
+	message, _, _ = strings.Cut(message, "\n\tat ")
+	message = strings.ToValidUTF8(message[:min(len(message), maxMessage)], "")
+	return strings.Join(strings.FieldsFunc(message, func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }), " ")
+}
+
+func (e *RemoteError) Error() string {
+	switch cause := e.Unwrap(); cause {
+	case nil, fs.ErrNotExist, fs.ErrExist, fs.ErrPermission:
+		return e.Message + " (" + e.Class + ")"
+	case ErrEncrypted:
+		return cause.Error()
+	default:
+		return cause.Error() + ": " + e.Message
+	}
+}
+
+// Unwrap returns the cause that the exception stands for, or nil.
+func (e *RemoteError) Unwrap() error {
+	switch e.Class {
+	case "FileNotFoundException":
+		return fs.ErrNotExist
+	case "FileAlreadyExistsException", "AlreadyBeingCreatedException", "RecoveryInProgressException":
+		return fs.ErrExist
+	case "AccessControlException", "AuthorizationException":
+		return fs.ErrPermission
+	case "SafeModeException":
+		return ErrSafeMode
+	case "NSQuotaExceededException", "DSQuotaExceededException", "QuotaByStorageTypeExceededException",
+		"FSLimitException$MaxDirectoryItemsExceededException":
+		return ErrQuota
+	case "UnknownCryptoProtocolVersionException":
+		return ErrEncrypted
+	case "LeaseExpiredException":
+		return errLeaseLost
+	case "RetriableException":
+		if strings.Contains(e.Message, "safe mode") {
+			return ErrSafeMode
+		}
+	case "IOException":
+		if strings.Contains(e.Message, "could only be written to") || strings.Contains(e.Message, "could only be replicated to") {
+			return ErrNoDataNodes
+		}
+	}
+	return nil
+}
+
+// thrown returns the exception in err, or an empty one.
+func thrown(err error) *RemoteError {
+	if remote, ok := errors.AsType[*RemoteError](err); ok {
+		return remote
+	}
+	return &RemoteError{}
+}
+
+func pathError(op, path string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return &fs.PathError{Op: op, Path: path, Err: err}
+}

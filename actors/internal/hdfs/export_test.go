@@ -1,0 +1,4 @@
+package hdfs
+
+// Excluded is the number of DataNodes that new blocks avoid.
+func (c *Client) Excluded() int { return len(c.excluded.list()) }
