@@ -1,0 +1,217 @@
+// Package hdfs is the Backend of the hdfs sink for hdfs:// paths. A file is written under
+// its in-use name, made durable by hsync, recovered by taking its lease and truncating it,
+// and published by a rename. The NameNode logs every change of a name before it replies.
+package hdfs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"path"
+	"strconv"
+	"sync"
+	"sync/atomic"
+
+	"github.com/sluicehq/sluice/actors/internal/hdfs"
+	"github.com/sluicehq/sluice/actors/sink/internal/file"
+)
+
+type backend struct {
+	file.Location
+	client *hdfs.Client
+	// proven is set while the DataNodes take data. Until then a Write waits for its acks,
+	// so that a full cluster or a quota fails the batch, and a sink group can fail over.
+	proven atomic.Bool
+
+	mu     sync.Mutex
+	closed map[string]int64 // by Record.ID: the sizes of files that Publish need not look at
+}
+
+// Open is a file.Open. It opens no connection.
+func Open(at file.Location) (file.Backend, error) {
+	cfg, err := hdfs.Configure(at.Hadoop, at.URL.Host)
+	if err != nil {
+		return nil, err
+	}
+	if at.Auth.Principal != "" {
+		return nil, errors.New("hdfs.kerberosPrincipal is not supported with hdfs://")
+	}
+	cfg.User, cfg.ProxyUser = at.Auth.User, at.Auth.ProxyUser
+	cfg.Timeout, cfg.MinReplicas, cfg.Log = at.Timeout, at.MinReplicas, at.Log
+	return &backend{Location: at, client: hdfs.New(cfg), closed: map[string]int64{}}, nil
+}
+
+func (b *backend) Close() { b.client.Close() }
+
+func inUsePath(rec file.Record) string { return path.Join(rec.Dir, rec.Path) }
+func finalPath(rec file.Record) string { return path.Join(rec.Dir, rec.Final) }
+func formatID(inode uint64) string     { return strconv.FormatUint(inode, 10) }
+
+func (b *backend) Stage(ctx context.Context, rec *file.Record) (file.Writer, error) {
+	if rec.Final != rec.Path {
+		if _, err := b.client.Stat(ctx, finalPath(*rec)); err == nil {
+			return nil, file.ErrNameTaken
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+	}
+	if dir := path.Dir(finalPath(*rec)); dir != path.Dir(inUsePath(*rec)) {
+		if err := b.client.MkdirAll(ctx, dir); err != nil {
+			return nil, err
+		}
+	}
+	w, err := b.client.Create(ctx, inUsePath(*rec))
+	if errors.Is(err, fs.ErrExist) {
+		return nil, file.ErrNameTaken
+	}
+	if err != nil {
+		return nil, err
+	}
+	rec.ID = formatID(w.ID())
+	return &writer{backend: b, rec: *rec, file: w, keep: -1}, nil
+}
+
+// isFile reports whether the file of rec has that name now.
+func (b *backend) isFile(ctx context.Context, name string, rec file.Record) (bool, error) {
+	info, err := b.client.Stat(ctx, name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil && formatID(info.ID) == rec.ID, err
+}
+
+// settle closes a file, whoever has it open, and truncates it to at most limit bytes.
+// It returns the size before the truncation.
+func (b *backend) settle(ctx context.Context, name string, limit int64) (int64, error) {
+	if err := b.client.RecoverLease(ctx, name); err != nil {
+		return 0, err
+	}
+	info, err := b.client.Stat(ctx, name)
+	if err == nil && info.Size > limit {
+		err = b.client.Truncate(ctx, name, limit)
+	}
+	return info.Size, err
+}
+
+// settleInUse leaves the file of rec closed and at most rec.Length long, and reports
+// whether it still has its in-use name.
+func (b *backend) settleInUse(ctx context.Context, rec file.Record) (bool, error) {
+	if size, ok := b.takeClosed(rec); ok && size == rec.Length {
+		return true, nil
+	}
+	if ours, err := b.isFile(ctx, inUsePath(rec), rec); !ours {
+		return false, err
+	}
+	size, err := b.settle(ctx, inUsePath(rec), rec.Length)
+	if err == nil && size < rec.Length {
+		b.Log.Error("file is shorter than its committed length; events are missing from it", "file", b.Store()+inUsePath(rec), "size", size, "committed", rec.Length)
+	}
+	return true, err
+}
+
+func (b *backend) noteClosed(rec file.Record, size int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.closed[rec.ID] = size
+}
+
+func (b *backend) takeClosed(rec file.Record) (size int64, ok bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	size, ok = b.closed[rec.ID]
+	delete(b.closed, rec.ID)
+	return size, ok
+}
+
+func (b *backend) Publish(rec file.Record) error {
+	ctx := context.Background()
+	if inUse, err := b.settleInUse(ctx, rec); err != nil || !inUse || rec.Path == rec.Final {
+		return err
+	}
+	return b.renameFree(ctx, inUsePath(rec), finalPath(rec))
+}
+
+// maxNames bounds how many taken names a rename passes over.
+const maxNames = 1000
+
+// renameFree renames from to to, or to a similar name that is free. A missing from is
+// done already.
+func (b *backend) renameFree(ctx context.Context, from, to string) error {
+	err := b.client.Rename(ctx, from, to)
+	if errors.Is(err, fs.ErrNotExist) { // from, or the directory of to
+		if _, err := b.client.Stat(ctx, from); errors.Is(err, fs.ErrNotExist) {
+			return nil
+		}
+		if err = b.client.MkdirAll(ctx, path.Dir(to)); err == nil {
+			err = b.client.Rename(ctx, from, to)
+		}
+	}
+	for n := 1; errors.Is(err, fs.ErrExist) && n <= maxNames; n++ {
+		err = b.client.Rename(ctx, from, fmt.Sprintf("%s.%d", to, n))
+	}
+	return err
+}
+
+func (b *backend) Discard(rec file.Record) error {
+	ctx := context.Background()
+	if _, ours := b.takeClosed(rec); !ours {
+		if ours, err := b.isFile(ctx, inUsePath(rec), rec); !ours {
+			return err
+		}
+	}
+	if err := b.client.Remove(ctx, inUsePath(rec)); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+func (b *backend) SyncNames() error { return nil }
+
+// Reread returns the committed bytes of a closed or recovered file.
+func (b *backend) Reread(ctx context.Context, rec file.Record) (io.ReadCloser, error) {
+	inUse, err := b.settleInUse(ctx, rec)
+	if err == nil && !inUse {
+		err = &fs.PathError{Op: "open", Path: inUsePath(rec), Err: fs.ErrNotExist}
+	}
+	if err != nil {
+		return nil, err
+	}
+	r, err := b.client.Open(ctx, inUsePath(rec), 0)
+	if err != nil {
+		return nil, err
+	}
+	return r, nil
+}
+
+// Remove is Discard, which in HDFS is durable at once.
+func (b *backend) Remove(rec file.Record) error { return b.Discard(rec) }
+
+func (b *backend) Recover(rec file.Record) (file.Recovered, error) {
+	ctx := context.Background()
+	limit := rec.Length
+	if !b.Replays {
+		limit = noLimit
+	}
+	for _, name := range []string{rec.Path, rec.Final} {
+		ours, err := b.isFile(ctx, path.Join(rec.Dir, name), rec)
+		if err != nil {
+			return file.Recovered{}, err
+		}
+		if !ours {
+			continue
+		}
+		size, err := b.settle(ctx, path.Join(rec.Dir, name), limit)
+		if err != nil {
+			return file.Recovered{}, err
+		}
+		return file.Recovered{Path: name, Size: min(size, limit), Dropped: max(size-limit, 0)}, nil
+	}
+	return file.Recovered{}, nil
+}
+
+const noLimit = 1<<63 - 1
+
+// Concurrency implements file.Concurrent. A call mostly waits for other machines' disks.
+func (b *backend) Concurrency() int { return 32 }

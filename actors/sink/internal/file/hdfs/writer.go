@@ -1,0 +1,80 @@
+package hdfs
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"sync/atomic"
+
+	"github.com/sluicehq/sluice/actors/internal/hdfs"
+	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/internal/file"
+)
+
+type writer struct {
+	backend *backend
+	rec     file.Record
+	file    *hdfs.Writer
+	size    int64
+	keep    int64 // after an Undo of bytes that were sent, the length to truncate to; else -1
+	deleted atomic.Bool
+}
+
+func (w *writer) Write(ctx context.Context, p []byte) (int, error) {
+	if err := ctx.Err(); err != nil {
+		return 0, err
+	}
+	w.size += int64(len(p))
+	err := w.file.Write(ctx, p)
+	if err == nil && (!w.backend.Replays || !w.backend.proven.Load()) {
+		if err = w.file.Flush(ctx); err == nil {
+			w.backend.proven.Store(true)
+		}
+	}
+	return len(p), w.failed(err)
+}
+
+// Undo leaves bytes that the DataNodes may have to Publish or Close: only a closed file
+// can be truncated.
+func (w *writer) Undo(length int64) error {
+	if w.file.Rewind(length) {
+		w.size = length
+	} else {
+		w.keep = length
+	}
+	return nil
+}
+
+func (w *writer) Sync(length int64) error {
+	return w.failed(w.file.Sync(context.Background(), length))
+}
+
+// failed marks an error as one that is no reason to stop the node: what was synced is
+// still on the DataNodes, and Recover returns to it.
+func (w *writer) failed(err error) error {
+	if err == nil {
+		return nil
+	}
+	w.backend.proven.Store(false)
+	if errors.Is(err, fs.ErrNotExist) {
+		w.deleted.Store(true)
+	}
+	return fmt.Errorf("%w: %w", api.ErrUnavailable, err)
+}
+
+func (w *writer) Deleted() bool { return w.deleted.Load() }
+
+// Close completes the file, which saves the next run a lease recovery.
+func (w *writer) Close() error {
+	ctx := context.Background()
+	err := w.file.Close(ctx)
+	switch inPlace := w.rec.Path == w.rec.Final; {
+	case err != nil:
+	case !inPlace:
+		w.backend.noteClosed(w.rec, w.size)
+	case w.keep >= 0: // no Publish follows
+		_, err = w.backend.settle(ctx, inUsePath(w.rec), w.keep)
+	}
+	return w.failed(err)
+}
