@@ -170,6 +170,14 @@ A directory or a command is missing where sluice validate runs. If it is missing
 where the agent runs, too, the agent starts, is not ready, and retries the
 component until it exists. sluice health says why.`,
 
+	"SL0350": `
+A component cannot use its remote target.
+
+Only sluice validate --connect reports this. The server could not be reached from
+this machine, refused the credentials, or would not take a write; the message has
+its answer. An agent with this file would start, report the same cause in sluice
+health, keep its events in the channel, and retry.`,
+
 	"SL0150": `
 A YAML topology has the wrong structure.
 

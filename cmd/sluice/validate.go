@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -17,11 +18,15 @@ func newValidate() *cobra.Command {
 		Aliases: []string{"lint"},
 		Short:   "Check configuration files and report all errors at once",
 		Long: `Reports every error and warning in each file with its location, a suggested fix, and what Flume
-would have done. Exits with 78 if a file has an error.
+would have done. Exits with 78 if a file has an error. It opens no connection.
+
+With --connect it also tries the remote target of each component, all at once, and lists what
+it could and could not check. It writes no event. Exits with 69 if a target fails.
 
 With --as-flume it prints how Flume 1.11 would load the file instead: the agents and
 components it keeps, the properties each one receives, and the errors it records.`,
 		Example: `  sluice validate flume.conf
+  sluice validate --connect flume.conf
   sluice validate --as-flume flume.conf`,
 	}
 	form := cli.WithOutput(cmd, "table", "json", "github")
@@ -29,12 +34,21 @@ components it keeps, the properties each one receives, and the errors it records
 	l.StringVarP(&f.Agent, "name", "n", "", "validate only this agent")
 	l.BoolVar(&f.Strict, "strict", false, "treat warnings as errors")
 	l.BoolVar(&f.Commands, "allow-exec", false, "run the commands of external config filters")
+	l.BoolVar(&f.Connect, "connect", false, "try each remote target: reachable, authenticated, writable")
+	l.DurationVar(&f.ConnectTimeout, "connect-timeout", 15*time.Second, "how long --connect waits for one target")
 	l.StringVar(&f.AsFlume, "as-flume", "", "print how Flume would load this `FILE`")
 	cli.WithCompat(cmd, &f.Compat)
 	cli.WithProperties(cmd, &f.Properties)
-	cmd.Args = func(_ *cobra.Command, args []string) error {
-		if (f.AsFlume == "") == (len(args) == 0) {
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		switch {
+		case (f.AsFlume == "") == (len(args) == 0):
 			return fmt.Errorf("want one or more files, or --as-flume FILE")
+		case f.Connect && f.AsFlume != "":
+			return fmt.Errorf("--connect cannot be combined with --as-flume")
+		case !f.Connect && cmd.Flags().Changed("connect-timeout"):
+			return fmt.Errorf("--connect-timeout needs --connect")
+		case f.ConnectTimeout <= 0:
+			return fmt.Errorf("--connect-timeout must be positive, such as 15s")
 		}
 		return nil
 	}
@@ -47,7 +61,7 @@ components it keeps, the properties each one receives, and the errors it records
 		if f.AsFlume != "" {
 			return validate.AsFlume(cmd.OutOrStdout(), *form, base, f)
 		}
-		return validate.Files(cmd.OutOrStdout(), *form, base, f, args)
+		return validate.Files(cmd.Context(), cmd.OutOrStdout(), *form, base, f, args)
 	}
 	return cmd
 }

@@ -41,6 +41,9 @@ func New(s topologies.Settings, env api.Env, topics Topics) (api.Sink, error) {
 	if err != nil || env.ValidateOnly {
 		return nil, err
 	}
+	if env.VerifyOnly {
+		return newVerifier(route, c), nil
+	}
 	route.log, route.spread = env.Log, c.Spread
 	for _, r := range c.Remarks {
 		env.Log.Warn("kafka setting", "remark", r)

@@ -88,7 +88,10 @@ func (p *avroPeer) Pending() int { return len(p.events) }
 
 func (p *avroPeer) Send(deadline time.Time) error {
 	status, err := p.Do(calls.AppendBatch, func(dst []byte) []byte {
-		return append(append(binary.AppendVarint(dst, p.count), p.events...), 0)
+		if p.count > 0 { // a block of no events would end the array itself
+			dst = append(binary.AppendVarint(dst, p.count), p.events...)
+		}
+		return append(dst, 0)
 	}, deadline)
 	p.events, p.count = p.events[:0], 0
 	if err == nil && status != avrorpc.OK {

@@ -2,9 +2,11 @@
 package validate
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/admin"
@@ -18,6 +20,8 @@ type Flags struct {
 	Properties               []string
 	Compat, Strict, Commands bool
 	AsFlume                  string
+	Connect                  bool
+	ConnectTimeout           time.Duration
 }
 
 func AsFlume(w io.Writer, form string, base admin.Definition, f *Flags) error {
@@ -35,14 +39,15 @@ func AsFlume(w io.Writer, form string, base admin.Definition, f *Flags) error {
 
 // Result is what there is to say about one file.
 type Result struct {
-	File   string             `json:"file"`
-	Agents []string           `json:"agents"` // that would run
-	Faults []topologies.Fault `json:"faults"`
-	Def    admin.Definition   `json:"-"`
+	File    string             `json:"file"`
+	Agents  []string           `json:"agents"` // that would run
+	Faults  []topologies.Fault `json:"faults"`
+	Targets []Target           `json:"targets,omitzero"` // nil without --connect
+	Def     admin.Definition   `json:"-"`
 }
 
-func Files(w io.Writer, form string, base admin.Definition, f *Flags, paths []string) error {
-	bad := false
+func Files(ctx context.Context, w io.Writer, form string, base admin.Definition, f *Flags, paths []string) error {
+	bad, unreachable := false, false
 	results := []Result{}
 	for _, path := range paths {
 		d, err := admin.ReadDefinition(base, path)
@@ -61,6 +66,18 @@ func Files(w io.Writer, form string, base admin.Definition, f *Flags, paths []st
 				}
 			}
 		}
+		if f.Connect {
+			v.Targets = connect(ctx, t, v.Agents, f.ConnectTimeout)
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			for _, target := range v.Targets {
+				if !target.OK {
+					v.Faults, unreachable = append(v.Faults, target.fault()), true
+				}
+			}
+			topologies.SortFaults(v.Faults)
+		}
 		errors, warnings, _ := cli.CountFaults(faults)
 		nothing := len(v.Agents) == 0 && (t == nil || len(t.Topics) == 0)
 		bad = bad || errors > 0 || nothing || f.Strict && warnings > 0
@@ -71,6 +88,9 @@ func Files(w io.Writer, form string, base admin.Definition, f *Flags, paths []st
 	}
 	if bad {
 		return &cli.ExitError{Code: cli.ExitConfig, Err: nil}
+	}
+	if unreachable {
+		return &cli.ExitError{Code: cli.ExitUnreachable, Err: nil}
 	}
 	return nil
 }
@@ -93,6 +113,9 @@ func Write(w io.Writer, form string, results []Result) error {
 				return err
 			}
 			_, _ = fmt.Fprintln(w)
+		}
+		if v.Targets != nil {
+			writeTargets(w, v)
 		}
 		errors, warnings, notes := cli.CountFaults(v.Faults)
 		_, _ = fmt.Fprintf(w, "%s: %s, %s, %s; would run: %s\n", v.File, cli.Plural(errors, "error"), cli.Plural(warnings, "warning"),
