@@ -58,6 +58,7 @@ var runs = map[string]example{
 	"exec.conf":            {agent: "app"},
 	"failover.conf":        {agent: "a1"},
 	"failover.yaml":        {agent: "a1"},
+	"hdfs.conf":            {agent: "web", alone: true, quiet: true},
 	"http.conf":            {agent: "in", send: post},
 	"http.yaml":            {agent: "in", send: post},
 	"httpsink.conf":        {agent: "push", alone: true, quiet: true},
