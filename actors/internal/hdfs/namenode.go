@@ -114,16 +114,16 @@ func (n *namenodes) unavailable() error {
 }
 
 func (n *namenodes) attempt(ctx context.Context, node int, c *call) (reply pb.Message, err error) {
-	if count := len(n.cfg.NameNodes); count > 1 {
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, min(failoverAfter, n.cfg.Timeout/time.Duration(count)))
-		defer cancel()
-	}
 	select {
 	case n.slots <- struct{}{}:
 		defer func() { <-n.slots }()
 	case <-ctx.Done():
 		return reply, ctx.Err()
+	}
+	if count := len(n.cfg.NameNodes); count > 1 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, min(failoverAfter, n.cfg.Timeout/time.Duration(count)))
+		defer cancel()
 	}
 	conn := n.take(node)
 	if conn == nil {

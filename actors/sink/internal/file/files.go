@@ -86,6 +86,7 @@ type file struct {
 	givenUp   bool // has bytes that will not be committed and come again
 	offered   bool // with env.Portable: a commit of it may have succeeded
 	broken    bool // has bytes that do not count: only the next start may close it
+	leftOpen  bool // the store was unavailable when it was closed
 	committed int64
 	holds     int // Pendings not yet committed that have it
 	tries     int

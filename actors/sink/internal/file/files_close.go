@@ -2,6 +2,8 @@ package file
 
 import (
 	"context"
+	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -58,14 +60,15 @@ func (s *files) closeReady() {
 	ready, now := s.ready, time.Now()
 	s.ready = nil
 	s.mu.Unlock()
-	for _, f := range ready {
-		switch {
+	_ = each(len(ready), s.concurrency(1), func(i int) error {
+		switch f := ready[i]; {
 		case f.notBefore.After(now), !f.renaming && !f.unused() && f.rec.Path != f.rec.Final:
 			s.later(f)
 		default:
 			s.close(f)
 		}
-	}
+		return nil
+	})
 }
 
 func (s *files) later(f *file) {
@@ -118,7 +121,7 @@ func (s *files) closeWriter(f *file) {
 	if f.w != nil {
 		err := f.w.Close()
 		s.mu.Lock()
-		f.w, f.out = nil, nil
+		f.w, f.out, f.leftOpen = nil, nil, errors.Is(err, api.ErrUnavailable)
 		s.mu.Unlock()
 		s.env.Counters.ConnectionClosed.Add(1)
 		if err != nil {
@@ -130,14 +133,17 @@ func (s *files) closeWriter(f *file) {
 // closeFile gives the closed file f its final name. published says that the
 // backend has a name to sync.
 func (s *files) closeFile(f *file) (published bool, err error) {
-	if f.rec.Path == f.rec.Final {
-		return false, nil
+	rec := f.rec
+	rec.Length = f.size
+	if rec.Path == rec.Final {
+		if f.leftOpen { // and no Publish follows that would see to it
+			_, err = s.backend.Recover(rec)
+		}
+		return false, err
 	}
 	if f.unused() {
 		return false, s.backend.Discard(f.rec)
 	}
-	rec := f.rec
-	rec.Length = f.size
 	return true, s.stores.of(rec).Publish(rec)
 }
 
@@ -233,14 +239,13 @@ func (s *files) abandon() {
 	s.closing.Lock()
 	defer s.closing.Unlock()
 	s.mu.Lock()
-	for f := range s.live {
-		_ = f.w.Close()
-	}
-	for _, f := range s.ready {
-		if f.w != nil {
-			_ = f.w.Close()
+	open := slices.AppendSeq(slices.Clone(s.ready), maps.Keys(s.live))
+	_ = each(len(open), s.concurrency(1), func(i int) error {
+		if w := open[i].w; w != nil {
+			_ = w.Close()
 		}
-	}
+		return nil
+	})
 	if s.env.Portable {
 		s.discardUncommitted()
 	}

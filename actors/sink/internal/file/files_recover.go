@@ -16,16 +16,23 @@ func (s *files) recover() error {
 		}
 	}
 	slices.Sort(keys)
-	failed := map[string]bool{} // stores of earlier configurations
-	for _, key := range keys {
-		rec, err := decodeFileRecord(s.env.State[key])
-		if err != nil {
+	records := make([]Record, len(keys))
+	for i, key := range keys {
+		var err error
+		if records[i], err = decodeFileRecord(s.env.State[key]); err != nil {
 			return fmt.Errorf("state %s of sink %s: %w", key, s.env.Name, err)
 		}
+	}
+	found, err := s.recoverOwn(records)
+	if err != nil {
+		return err
+	}
+	failed := map[string]bool{} // stores of earlier configurations
+	for i, rec := range records {
 		if failed[rec.Store] {
 			continue
 		}
-		switch err := s.recoverFile(key, rec); {
+		switch err := s.recoverFile(keys[i], rec, found[i]); {
 		case err == nil:
 		case rec.Store == s.stores.at.Store():
 			return fmt.Errorf("recover file %s: %w", rec.location(), err)
@@ -37,9 +44,30 @@ func (s *files) recover() error {
 	return nil
 }
 
-func (s *files) recoverFile(key string, rec Record) error {
+// recoveriesAtOnce is high because a recovery in HDFS waits seconds for heartbeats.
+const recoveriesAtOnce = 512
+
+// recoverOwn recovers the files in the sink's current store. The other results are zero.
+func (s *files) recoverOwn(records []Record) ([]Recovered, error) {
+	found, limit := make([]Recovered, len(records)), 1
+	if s.concurrency(1) > 1 {
+		limit = recoveriesAtOnce
+	}
+	return found, each(len(records), limit, func(i int) (err error) {
+		if rec := records[i]; rec.Store == s.stores.at.Store() {
+			if found[i], err = s.backend.Recover(rec); err != nil {
+				return fmt.Errorf("recover file %s: %w", rec.location(), err)
+			}
+		}
+		return nil
+	})
+}
+
+func (s *files) recoverFile(key string, rec Record, found Recovered) (err error) {
 	log := s.env.Log.With("file", rec.location(), "committed", rec.Length)
-	found, err := s.stores.recover(rec)
+	if rec.Store != s.stores.at.Store() {
+		found, err = s.stores.recover(rec)
+	}
 	if err == nil && rec.Output != nil {
 		if settled, err := s.recoverOutput(key, &rec); settled || err != nil {
 			return err

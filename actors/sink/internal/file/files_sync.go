@@ -1,10 +1,9 @@
 package file
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
-	"runtime/debug"
-	"sync"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 )
@@ -36,32 +35,21 @@ func (f *pendingFile) sync() error {
 const syncsAtOnce = 8
 
 func (p *pendingFiles) Sync() (api.State, error) {
-	var wg sync.WaitGroup
+	// Only an unavailable store ends the loop: it must not hide a failed fsync.
 	errs := make([]error, len(p.files))
-	slots := make(chan struct{}, syncsAtOnce)
-	crashes := make(chan string, len(p.files))
-	for i := range p.files {
+	unavailable := each(len(p.files), p.set.concurrency(syncsAtOnce), func(i int) error {
 		f := &p.files[i]
-		slots <- struct{}{}
-		wg.Go(func() {
-			defer func() { <-slots }()
-			defer func() {
-				if r := recover(); r != nil {
-					crashes <- fmt.Sprintf("%v\n%s", r, debug.Stack())
-				}
-			}()
-			if err := f.sync(); err != nil {
-				errs[i] = fmt.Errorf("sync %s: %w", f.rec.location(), err)
-			}
-		})
-	}
-	wg.Wait()
-	select {
-	case c := <-crashes:
-		panic(c) // for the goroutine that commits: it is not known what was synced
-	default:
-	}
-	if err := errors.Join(errs...); err != nil {
+		err := f.sync()
+		if err != nil {
+			err = fmt.Errorf("sync %s: %w", f.rec.location(), err)
+		}
+		if errors.Is(err, api.ErrUnavailable) {
+			return err
+		}
+		errs[i] = err
+		return nil
+	})
+	if err := cmp.Or(errors.Join(errs...), unavailable); err != nil {
 		return nil, err
 	}
 	if err := p.set.stores.syncNames(); err != nil {

@@ -7,6 +7,7 @@ import (
 	"path"
 	"path/filepath"
 	"strconv"
+	"sync"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 )
@@ -70,23 +71,22 @@ func (f *file) flush(ctx context.Context) error {
 // makeFiles creates the staged files, empty, and commits their intents. With
 // them goes what else waits for a commit.
 func (s *files) makeFiles(ctx context.Context) error {
-	var intents api.State // most batches need no new file
+	var fresh []*file // most batches need no new file
 	for _, f := range s.touched {
-		if f.w != nil {
-			continue
+		if f.w == nil {
+			fresh = append(fresh, f)
 		}
-		if err := s.create(ctx, f); err != nil {
-			s.env.Counters.ConnectionFailed.Add(1)
-			return err
-		}
-		s.env.Counters.ConnectionCreated.Add(1)
-		if intents == nil {
-			intents = api.State{}
-		}
-		intents[f.key] = f.rec.encode()
 	}
-	if len(intents) == 0 {
+	if len(fresh) == 0 {
 		return nil
+	}
+	if err := s.createAll(ctx, fresh); err != nil {
+		s.env.Counters.ConnectionFailed.Add(1)
+		return err
+	}
+	intents := api.State{}
+	for _, f := range fresh {
+		intents[f.key] = f.rec.encode()
 	}
 	s.closing.Lock()
 	defer s.closing.Unlock()
@@ -150,13 +150,35 @@ func (s *files) keep(ctx context.Context, state api.State) error {
 // namesMax bounds how many taken names are passed over for one file.
 const namesMax = 10_000
 
-func (s *files) create(ctx context.Context, f *file) error {
+// createAll stages files. Their names are drawn in order, so that the numbers in them follow
+// the records: if a Concurrent backend finds one taken, the order may differ.
+func (s *files) createAll(ctx context.Context, fresh []*file) error {
+	limit := s.concurrency(1)
+	var naming sync.Mutex // the files of a bucket share a counter
+	var drawn [][2]string
+	for i := 0; limit > 1 && i < len(fresh); i++ {
+		name, final := fresh[i].name()
+		drawn = append(drawn, [2]string{name, final})
+	}
+	return each(len(fresh), limit, func(i int) error {
+		return s.create(ctx, fresh[i], func(try int) (name, final string) {
+			if try == 0 && drawn != nil {
+				return drawn[i][0], drawn[i][1]
+			}
+			naming.Lock()
+			defer naming.Unlock()
+			return fresh[i].name()
+		})
+	})
+}
+
+func (s *files) create(ctx context.Context, f *file, names func(try int) (name, final string)) error {
 	at := s.stores.at
 	if err := s.converter.awaitRoom(ctx); err != nil {
 		return err
 	}
-	for range namesMax {
-		name, final := f.name()
+	for try := range namesMax {
+		name, final := names(try)
 		if s.Parquet {
 			name, final = rowFileNames(final, s.Suffix)
 		}
@@ -172,6 +194,7 @@ func (s *files) create(ctx context.Context, f *file) error {
 			return err
 		}
 		f.rec = rec
+		s.env.Counters.ConnectionCreated.Add(1)
 		s.mu.Lock()
 		f.w, f.key = w, fileKeyPrefix+strconv.FormatUint(s.next, 10)
 		s.next++

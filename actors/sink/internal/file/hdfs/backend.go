@@ -127,7 +127,7 @@ func (b *backend) takeClosed(rec file.Record) (size int64, ok bool) {
 
 func (b *backend) Publish(rec file.Record) error {
 	ctx := context.Background()
-	if inUse, err := b.settleInUse(ctx, rec); err != nil || !inUse || rec.Path == rec.Final {
+	if inUse, err := b.settleInUse(ctx, rec); err != nil || !inUse {
 		return err
 	}
 	return b.renameFree(ctx, inUsePath(rec), finalPath(rec))

@@ -103,7 +103,9 @@ func TestWithRealHDFS(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) { test.run(t, newStore(t, cluster)) })
 	}
 	t.Run("crash suite", func(t *testing.T) {
-		backendtest.Run(t, func(t *testing.T) backendtest.Destination { return newStore(t, cluster).destination() })
+		open := func(t *testing.T) backendtest.Destination { return newStore(t, cluster).destination() }
+		backendtest.Run(t, open)
+		t.Run("parquet", func(t *testing.T) { backendtest.ParquetCrashAtEveryCall(t, open, "hdfs") })
 	})
 }
 
@@ -114,7 +116,7 @@ func (s store) destination() backendtest.Destination {
 		Open: func(fault func() error) file.Open {
 			return func(at file.Location) (file.Backend, error) {
 				b, err := hdfs.Open(s.locate(at))
-				last = &crashable{Backend: b, Rereader: b.(rereader), fault: fault}
+				last = &crashable{Backend: b, Rereader: b.(file.Rereader), fault: fault}
 				return last, err
 			}
 		},
@@ -141,8 +143,6 @@ func (s store) destination() backendtest.Destination {
 		},
 	}
 }
-
-type rereader = file.Rereader
 
 // crashable is a backend that, once its process has crashed, does not complete its files.
 type crashable struct {

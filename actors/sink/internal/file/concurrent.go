@@ -1,0 +1,65 @@
+package file
+
+import (
+	"fmt"
+	"runtime/debug"
+	"sync"
+	"sync/atomic"
+)
+
+// Concurrent is a Backend whose calls mostly wait for a network. The sink stages, syncs,
+// closes and recovers its files side by side, so they may be published in any order.
+type Concurrent interface {
+	// Concurrency is for how many files at once a call is worth making.
+	Concurrency() int
+}
+
+// concurrency is that of the backend, or else fallback.
+func (s *files) concurrency(fallback int) int {
+	if b, ok := s.backend.(Concurrent); ok {
+		return b.Concurrency()
+	}
+	return fallback
+}
+
+// each calls do for 0 to n-1, up to limit at once, and starts no more after an error.
+// It returns the first error. A panic continues in the caller.
+func each(n, limit int, do func(i int) error) error {
+	var next atomic.Int64
+	var failure atomic.Pointer[error]
+	work := func() {
+		for i := int(next.Add(1)) - 1; i < n && failure.Load() == nil; i = int(next.Add(1)) - 1 {
+			if err := do(i); err != nil {
+				failure.CompareAndSwap(nil, &err)
+			}
+		}
+	}
+	if limit = min(limit, n); limit <= 1 {
+		work()
+	} else {
+		inParallel(limit, work)
+	}
+	if err := failure.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+func inParallel(count int, work func()) {
+	var workers sync.WaitGroup
+	crashes := make(chan string, count)
+	for range count {
+		workers.Go(func() {
+			defer func() {
+				if r := recover(); r != nil {
+					crashes <- fmt.Sprintf("%v\n%s", r, debug.Stack())
+				}
+			}()
+			work()
+		})
+	}
+	workers.Wait()
+	if len(crashes) > 0 {
+		panic(<-crashes)
+	}
+}
