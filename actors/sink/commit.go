@@ -7,7 +7,6 @@ import (
 
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/channel"
-	"github.com/sluicehq/sluice/actors/internal/topicreader"
 	"github.com/sluicehq/sluice/actors/sink/api"
 )
 
@@ -83,9 +82,6 @@ func (o *outlet) commit(asker *ask.Asker, p uncommitted) error {
 		return nil
 	}
 	if err := o.taker.commit(asker, p, state); err != nil {
-		if part, ok := p.part.(Revocable); ok && errors.Is(err, topicreader.ErrFenced) {
-			part.GivenUp()
-		}
 		return err
 	}
 	o.committed(p)

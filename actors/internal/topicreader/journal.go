@@ -16,8 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// ErrFenced says that another node owns the channel now. A commit that fails with it
-// has had no effect; after any other error the outcome is unknown.
+// ErrFenced says that another node owns the channel now.
 var ErrFenced = errors.New("another node has taken over the channel; run this agent on one node at a time")
 
 const (

@@ -1,20 +1,25 @@
 package file
 
 import (
+	"bufio"
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/internal/format"
 )
 
-// Sealer is a Writer whose synced bytes are on this node's disk. Where Location.Portable
-// is set, Seal comes in the place of Sync, once, after the last Write.
+// Sealer is the Writer of a backend that stages on the node's disk, where
+// Location.Portable is set. Seal comes in the place of Sync, once, after the last Write.
+// Before it nothing of the file is in the store, and after Close nothing on the disk.
 type Sealer interface {
 	// Seal puts the first rec.Length bytes into the store without publishing them, and
-	// adds to rec what any node needs to Recover and Publish them. If Seal fails, or rec
-	// is never committed, Discard with the record from Stage removes all of it, also on
-	// another node.
+	// adds to rec what any node needs to Recover and Publish them. Until rec is committed,
+	// Discard with the record from Stage removes all of it, also on another node.
 	Seal(rec *Record) error
+	// ReaderAt reads what was written.
+	io.ReaderAt
 }
 
 var errDamaged = errors.New("the file was deleted, or a failed write could not be rolled back")
@@ -22,33 +27,88 @@ var errDamaged = errors.New("the file was deleted, or a failed write could not b
 // seal makes a finished file of a portable sink durable in the store. No error stops the
 // node: nothing of the file is committed yet, and its records are read again.
 func (f *pendingFile) seal() (err error) {
-	if sealer, ok := f.w.(Sealer); f.damaged {
+	switch sealer, staged := f.w.(Sealer); {
+	case f.damaged:
 		err = errDamaged
-	} else if ok {
+	case staged && f.rec.Parquet:
+		err = f.sealAsParquet(sealer)
+	case staged:
 		err = sealer.Seal(&f.rec)
-	} else if err = f.w.Sync(f.rec.Length); err == nil && f.w.Deleted() {
-		err = errDamaged
+	default:
+		if err = f.w.Sync(f.rec.Length); err == nil && f.w.Deleted() {
+			err = errDamaged
+		}
 	}
-	if err != nil && !errors.Is(err, api.ErrUnavailable) {
-		err = fmt.Errorf("%w: %w", api.ErrUnavailable, err)
-	}
-	return err
+	return asUnavailable(err)
 }
 
-// offer notes that the state of p may be committed from now on.
-func (p *pendingFiles) offer() {
-	p.set.mu.Lock()
-	defer p.set.mu.Unlock()
-	for _, f := range p.files {
-		f.file.offered, f.file.rec = true, f.rec
+func asUnavailable(err error) error {
+	if err == nil || errors.Is(err, api.ErrUnavailable) {
+		return err
 	}
+	return fmt.Errorf("%w: %w", api.ErrUnavailable, err)
+}
+
+// sealAsParquet converts a row file before the commit, so that the rows need no upload.
+// The Parquet file takes its place, under the same key.
+func (f *pendingFile) sealAsParquet(rows Sealer) error {
+	s, size := f.file.set, f.rec.Length
+	ctx := s.converter.ctx
+	out := Record{Store: f.rec.Store, Dir: f.rec.Dir}
+	out.Path, out.Final = outputNames(f.rec)
+	w, err := s.backend.Stage(ctx, &out)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = w.Close() }() // its bytes are in the store, or do not count
+	s.mu.Lock()
+	f.file.rec = out
+	s.mu.Unlock()
+	if err := s.env.Keep(ctx, api.State{f.file.key: out.encode()}); err != nil {
+		return err
+	}
+	if err := s.converter.write(&outputWriter{ctx: ctx, w: w, rec: &out}, rows, size); err != nil {
+		return fmt.Errorf("convert to Parquet: %w", err)
+	}
+	f.rec = out
+	f.rec.Renaming = true
+	return w.(Sealer).Seal(&f.rec)
+}
+
+// write converts size bytes of rows on the caller's goroutine.
+func (c *converter) write(dst io.Writer, rows io.ReaderAt, size int64) error {
+	if size >= largeRowFile {
+		c.large.Lock()
+		defer c.large.Unlock()
+	}
+	buffered := bufio.NewWriterSize(dst, 256<<10)
+	if _, err := format.WriteParquet(buffered, io.NewSectionReader(rows, 0, size), size, size); err != nil {
+		return err
+	}
+	return buffered.Flush()
+}
+
+// offer precedes the commit of sealed files. A node that cannot tell whether that commit
+// counted has to leave them to the next owner, who may have cleaned up before they reached
+// the store. A Keep that succeeds now proves that there is no next owner yet.
+func (p *pendingFiles) offer() error {
+	s := p.set
+	if err := s.env.Keep(s.converter.ctx, api.State{}); err != nil {
+		return asUnavailable(err)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, f := range p.files {
+		f.file.offered, f.file.rec, f.file.size = true, f.rec, f.rec.Length
+	}
+	return nil
 }
 
 // discardUncommitted removes the closed files that no commit can include. The next owner
 // does so too, but a fenced node may have written to the store after that. Under mu.
 func (s *files) discardUncommitted() {
 	for f := range s.live {
-		if f.offered && !f.givenUp {
+		if f.offered {
 			continue
 		}
 		if err := s.backend.Discard(f.rec); err != nil {

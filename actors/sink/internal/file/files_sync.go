@@ -56,7 +56,9 @@ func (p *pendingFiles) Sync() (api.State, error) {
 		return nil, err
 	}
 	if p.set.env.Portable {
-		p.offer()
+		if err := p.offer(); err != nil {
+			return nil, err
+		}
 	}
 	state := api.State{}
 	for _, key := range p.gone {

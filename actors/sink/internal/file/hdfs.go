@@ -78,8 +78,8 @@ func HDFS(open Open) api.Factory {
 }
 
 func startHDFS(open Open, settings hdfsSettings, s topologies.Settings, env api.Env) (_ api.Sink, err error) {
-	if env.Portable && settings.inUsePrefix+settings.inUseSuffix == "" {
-		settings.inUseSuffix = ".tmp" // a file that may yet be discarded must not look published
+	if env.Portable {
+		settings.nameForFailover()
 	}
 	h := &hdfs{hdfsSettings: settings, env: env, buckets: map[string]*bucket{}, started: time.Now()}
 	if h.files, err = openFiles(open, env, h.at, settings.files); err != nil {

@@ -13,6 +13,20 @@ type generation struct {
 	due   bool // a file is full or finished
 }
 
+// nameForFailover gives the files of this run names that no other run has, since a fenced
+// node still removes files by name, and an in-use name, since they may yet be discarded.
+func (h *hdfsSettings) nameForFailover() {
+	if h.files.Parquet {
+		return // see rowFileNames
+	}
+	h.suffix = "-" + token() + h.suffix
+	h.prefixMax -= len("-") + tokenBytes
+	if h.inUsePrefix+h.inUseSuffix == "" {
+		h.inUseSuffix = ".tmp"
+		h.prefixMax -= len(h.inUseSuffix)
+	}
+}
+
 // noteDelivery applies the rolling rules to b after a batch.
 func (h *hdfs) noteDelivery(b *bucket) {
 	b.written = time.Now()

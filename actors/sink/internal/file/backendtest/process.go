@@ -15,9 +15,13 @@ var errCrashed = errors.New("the process has crashed")
 // except those that release resources, as the kernel would.
 type process struct {
 	crashAt int64 // the step at which it crashes; 0 for none
-	steps   atomic.Int64
-	killed  atomic.Bool
-	calls   sync.RWMutex // read-locked during each call of the backend
+	// At step pauseAt, meanwhile runs before the process goes on.
+	pauseAt   int64
+	meanwhile func()
+
+	steps  atomic.Int64
+	killed atomic.Bool
+	calls  sync.RWMutex // read-locked during each call of the backend
 
 	mu      sync.Mutex
 	release []func()
@@ -25,7 +29,11 @@ type process struct {
 
 // step is a point at which the process may crash.
 func (p *process) step() error {
-	if n := p.steps.Add(1); p.killed.Load() || p.crashAt > 0 && n >= p.crashAt {
+	n := p.steps.Add(1)
+	if n == p.pauseAt && !p.killed.Load() {
+		p.meanwhile()
+	}
+	if p.killed.Load() || p.crashAt > 0 && n >= p.crashAt {
 		return errCrashed
 	}
 	return nil
@@ -90,7 +98,11 @@ func (b faultyBackend) Stage(ctx context.Context, rec *file.Record) (file.Writer
 	}
 	closeOnce := sync.OnceValue(w.Close)
 	b.process.onKill(func() { _ = closeOnce() })
-	return faultyWriter{w, b.process, closeOnce}, nil
+	faulty := faultyWriter{w, b.process, closeOnce}
+	if sealer, ok := w.(file.Sealer); ok {
+		return faultySealer{faulty, sealer}, nil
+	}
+	return faulty, nil
 }
 
 func (b faultyBackend) Publish(rec file.Record) error {
