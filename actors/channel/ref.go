@@ -153,6 +153,9 @@ type Lease struct {
 	// Places are the positions of the first records of the views: there may be
 	// gaps between these.
 	Places []record.Offset
+	// Origin names the sequence in which Places count. No other channel, node or
+	// recreated store has the same.
+	Origin string
 
 	views []record.View // the memory of Views
 }
@@ -184,7 +187,7 @@ func (t *Taker) Take(max int) (*Lease, error) {
 		return nil, nil
 	}
 	l := &t.lease
-	*l = Lease{ID: taken.Lease, Life: taken.Life, Epoch: taken.Epoch, First: taken.Chunks[0].Base, Views: l.views, Places: l.Places[:0]}
+	*l = Lease{ID: taken.Lease, Life: taken.Life, Epoch: taken.Epoch, First: taken.Chunks[0].Base, Views: l.views, Places: l.Places[:0], Origin: t.ref.spec.origin}
 	for i, c := range taken.Chunks {
 		if c.Slab == nil {
 			if c.Slab, err = t.read(c); err != nil {

@@ -44,6 +44,7 @@ type Spec struct {
 	keptRoom    int
 	keptMemory  int
 	cursorKey   []byte
+	origin      string
 	memoryQueue *channelstate.Queue
 	memoryMarks fifo.List[markAt]
 }
@@ -92,7 +93,7 @@ func Spawn(ctx Spawner, tree *supervise.Tree, spec *Spec) (Ref, error) {
 
 func (spec *Spec) init(tree *supervise.Tree) {
 	spec.cursorKey = persistence.ChannelKey(spec.Agent, spec.Name, "cursor")
-	spec.tree = tree
+	spec.tree, spec.origin = tree, newOrigin(spec)
 	spec.disk, spec.journal = spec.Store, spec.Log
 	spec.capacity.Store(int64(spec.Capacity))
 	spec.keepAlive.Store(int64(spec.KeepAlive))

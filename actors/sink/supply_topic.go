@@ -37,7 +37,7 @@ func (t *topicSupply) Take(limit int) (*channel.Lease, error) {
 	if t.session.Peek(&b, limit); b.Records == 0 {
 		return nil, nil
 	}
-	t.lease = channel.Lease{First: b.Places[0], Records: b.Records, Bytes: b.Bytes, Views: b.Views, Places: b.Places}
+	t.lease = channel.Lease{First: b.Places[0], Records: b.Records, Bytes: b.Bytes, Views: b.Views, Places: b.Places, Origin: t.session.Origin()}
 	return &t.lease, nil
 }
 

@@ -150,6 +150,12 @@ func (s *Session) resume(ctx context.Context, topic kadm.TopicDetail) (Position,
 	return position, nil
 }
 
+// Origin names the sequence in which a Batch's Places count: it is the same on every node,
+// and differs for another channel or a recreated topic.
+func (s *Session) Origin() string {
+	return fmt.Sprintf("topic/%x/%s", s.topicID[:], s.reader.cfg.StateTopic)
+}
+
 // Context ends with the Session; its cause says why.
 func (s *Session) Context() context.Context { return s.ctx }
 
