@@ -5,6 +5,7 @@ import (
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -52,6 +53,9 @@ func (e *emitter) shape(batch *record.Slab) (*plan, error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	defer batch.Release()
+	if batch.Time() == 0 { // a custom source need not say when it read; sinks date events by it
+		batch.SetTime(time.Now().UnixMilli())
+	}
 	p := plans.Get().(*plan)
 	if err := e.fill(p, batch); err != nil {
 		p.free()
