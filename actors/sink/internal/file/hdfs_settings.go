@@ -2,8 +2,6 @@ package file
 
 import (
 	"fmt"
-	"regexp"
-	"strconv"
 	"strings"
 	"time"
 
@@ -79,7 +77,7 @@ func readHDFSSettings(s topologies.Settings, env api.Env) (hdfsSettings, error) 
 	for _, property := range []string{"hdfs.filePrefix", "hdfs.fileSuffix", "hdfs.inUsePrefix", "hdfs.inUseSuffix"} {
 		checkNamePart(s, property)
 	}
-	location, err := timeZone(s.String("hdfs.timeZone"))
+	location, err := escape.TimeZone(s.String("hdfs.timeZone"))
 	if err != nil {
 		s.Fail("hdfs.timeZone", err.Error())
 	}
@@ -175,38 +173,4 @@ func (h *hdfsSettings) readSequenceFormat(s topologies.Settings) error {
 	codec := h.codec
 	h.serializer = func(odd func()) (format.Serializer, error) { return format.NewSequenceFile(text, codec, odd), nil }
 	return s.Err()
-}
-
-var gmtOffset = regexp.MustCompile(`^(?:GMT|UTC)?([+-])(\d{1,2})(?::?(\d{2}))?$`)
-
-// timeZone reads a time zone as Java writes it; nil is the machine's own.
-func timeZone(name string) (*time.Location, error) {
-	if name == "" || name == "Local Time" {
-		return nil, nil
-	}
-	if m := gmtOffset.FindStringSubmatch(name); m != nil {
-		hours, _ := strconv.Atoi(m[2])
-		minutes, _ := strconv.Atoi(m[3])
-		offset := hours*3600 + minutes*60
-		if m[1] == "-" {
-			offset = -offset
-		}
-		if hours <= 23 && minutes <= 59 {
-			return time.FixedZone(name, offset), nil
-		}
-	}
-	if long, ok := javaZones[name]; ok {
-		name = long
-	}
-	location, err := time.LoadLocation(name)
-	if err != nil {
-		return nil, fmt.Errorf("unknown time zone %q: use a name such as Europe/Berlin, or GMT+01:00", name)
-	}
-	return location, nil
-}
-
-// javaZones are short names that Java knows and the time zone database does not.
-var javaZones = map[string]string{
-	"PST": "America/Los_Angeles", "CST": "America/Chicago", "IST": "Asia/Kolkata", "JST": "Asia/Tokyo", "CTT": "Asia/Shanghai",
-	"AST": "America/Anchorage", "ECT": "Europe/Paris", "BST": "Asia/Dhaka", "AET": "Australia/Sydney", "ART": "Africa/Cairo",
 }
