@@ -2,13 +2,16 @@ package channel_test
 
 import (
 	"testing"
+	"testing/synctest"
 
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
 	"github.com/sluicehq/sluice/persistence"
 )
 
-func TestAnOriginLastsAsLongAsThePositionsOfItsChannel(t *testing.T) {
+func TestAnOriginLastsAsLongAsThePositionsOfItsChannel(t *testing.T) { synctest.Test(t, origins) }
+
+func origins(t *testing.T) {
 	// origin opens a node on dir, and takes one event from a channel.
 	origin := func(dir, agent, name string, durable bool) string {
 		n := channeltest.Open(t, dir)
