@@ -17,7 +17,7 @@ import (
 // from the lines above its own, and nothing else of ours. A new package gets a
 // place here; choosing it is choosing what the package may know.
 var layers = [][]string{
-	{"cmd/sluice/internal/terminal"},
+	{"cmd/sluice/internal/terminal", "topologies/internal/redact"},
 	{"actors/internal/hadoopconf", "actors/internal/pb", "actors/internal/puterr"},
 	{"actors/backoff", "persistence/binread", "persistence/membudget", "runtime/internal/memlimit"},
 	{"persistence/record", "topologies/kinds", "topologies/configs"},
@@ -25,7 +25,7 @@ var layers = [][]string{
 	{"persistence", "topologies/flume", "topologies/tlsprops"},
 	{"persistence/partitionlog", "persistence/channelstate", "persistence/offsets", "topologies/load", "topologies/clientprops", "topologies/fetchguard"},
 	{"persistence/raftstate", "topologies/examples"},
-	{"actors/internal/hdfs"},
+	{"actors/internal/webhdfs", "actors/internal/hdfs"},
 	{"actors/internal/hdfs/hdfstest"},
 	{"actors/ask", "actors/calls", "actors/clock", "actors/fifo", "actors/inbox", "actors/sim", "actors/supervise"},
 	{"actors/replica", "actors/avrorpc", "actors/thriftrpc"},
@@ -47,7 +47,7 @@ var layers = [][]string{
 	{"actors/sink/internal/format"},
 	// So do the kinds of sinks.
 	{"actors/sink/internal/file", "actors/sink/internal/http", "actors/sink/internal/kafka", "actors/sink/internal/logger", "actors/sink/internal/null", "actors/sink/internal/rpc"},
-	{"actors/sink/internal/file/hdfs", "actors/sink/internal/file/local"},
+	{"actors/sink/internal/file/hdfs", "actors/sink/internal/file/local", "actors/sink/internal/file/webhdfs"},
 	{"actors/source", "actors/sink"},
 	{"actors/agent", "actors/broker", "actors/source/sourcetest", "actors/sink/sinktest", "actors"},
 	{"actors/source/internal/kindtest", "actors/sink/internal/kindtest", "actors/sink/internal/file/backendtest"},

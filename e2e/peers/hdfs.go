@@ -81,6 +81,18 @@ func (h *HDFS) RestartDataNode(t testing.TB, name string) {
 	await(t, name+" to report its blocks", func() bool { return reports() > before })
 }
 
+// DataNodeAt is the name of the DataNode that has a port.
+func (h *HDFS) DataNodeAt(t testing.TB, port string) string {
+	t.Helper()
+	for _, name := range []string{"dn1", "dn2", "dn3"} {
+		if command, _ := os.ReadFile(filepath.Join(h.Dir, name+".cmd")); bytes.Contains(command, []byte(".port="+port+" ")) {
+			return name
+		}
+	}
+	t.Fatalf("no DataNode has port %s", port)
+	return ""
+}
+
 // RestartNameNode starts a killed NameNode and waits until it has left safe mode. In
 // an HA pair it is then the standby.
 func (h *HDFS) RestartNameNode(t testing.TB, name string) {

@@ -29,6 +29,9 @@ var (
 // ParsePath splits text into its parts. Its errors do not quote text.
 func ParsePath(text string) (Path, error) {
 	m := schemePrefix.FindStringSubmatch(text)
+	if m == nil && strings.Contains(text, "://") {
+		return Path{}, errors.New("a URL must start with its scheme: remove the quotes or escapes before ://")
+	}
 	if m == nil {
 		return Path{Path: text}, nil
 	}

@@ -90,6 +90,7 @@ type file struct {
 	committed int64
 	holds     int // Pendings not yet committed that have it
 	tries     int
+	busy      bool      // the last try met ErrBusy
 	notBefore time.Time // of the next try to close it
 }
 

@@ -29,7 +29,7 @@ func (s *files) closer(ctx context.Context) {
 		case <-retry.C:
 		}
 		if !s.closeSome(ctx) && ctx.Err() == nil {
-			retry.Reset(s.RetryInterval)
+			retry.Reset(s.nextTry())
 		}
 	}
 }
@@ -90,8 +90,16 @@ func (s *files) close(f *file) {
 // closed forgets f, or has it tried again after an error.
 func (s *files) closed(f *file, published bool, err error) {
 	log := s.env.Log.With("file", f.rec.location())
-	f.tries++
+	s.mu.Lock()
+	if f.busy = errors.Is(err, ErrBusy); !f.busy {
+		f.tries++
+	}
+	s.mu.Unlock()
 	switch {
+	case f.busy:
+		f.notBefore = time.Now().Add(busyRetry)
+		s.later(f)
+		s.poke()
 	case err == nil && !published:
 		s.mu.Lock()
 		s.gone = append(s.gone, f.key)
@@ -173,6 +181,7 @@ func (s *files) Close() error {
 	err := s.commit(ctx, api.State{})
 	if err == nil {
 		s.closeReady()
+		s.closeBusy()
 	}
 	s.finishConversions()
 	if err == nil {

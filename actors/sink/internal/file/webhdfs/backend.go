@@ -1,0 +1,169 @@
+// Package webhdfs is the Backend of the hdfs sink for webhdfs:// and swebhdfs://.
+//
+// WebHDFS has no open files: each commit is one request that appends to a file and closes
+// it. The first request creates the file, after its record is committed, so a crash leaves
+// nothing unrecorded. A random token in the in-use name shows whose file it is.
+package webhdfs
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/sluicehq/sluice/actors/internal/webhdfs"
+	"github.com/sluicehq/sluice/actors/sink/internal/file"
+)
+
+type backend struct {
+	file.Location
+	client   *webhdfs.Client
+	ctx      context.Context // ends with Close
+	cancel   context.CancelFunc
+	buffered atomic.Int64 // bytes, in all writers
+	// proven is set while the DataNodes take data. Until then each Write is sent at once,
+	// so that a quota or a full cluster fails the batch and a sink group can fail over.
+	proven atomic.Bool
+
+	mu          sync.Mutex
+	closed      map[string]closedFile // by Record.ID: files of this run in which no write failed
+	replication int                   // the cluster's default; 0 until known
+}
+
+// closedFile is what a writer knew of its file at the end.
+type closedFile struct {
+	size    int64
+	lowered bool // its replication factor
+}
+
+// Open is a file.Open. It opens no connection.
+func Open(at file.Location) (file.Backend, error) {
+	if at.Auth.Principal != "" {
+		return nil, errors.New("hdfs.kerberosPrincipal is not supported with webhdfs://")
+	}
+	client, err := webhdfs.New(webhdfs.Config{URL: at.URL, Hadoop: at.Hadoop, User: at.Auth.User, ProxyUser: at.Auth.ProxyUser, Timeout: at.Timeout})
+	if err != nil {
+		return nil, err
+	}
+	b := &backend{Location: at, client: client, closed: map[string]closedFile{}}
+	b.ctx, b.cancel = context.WithCancel(context.Background())
+	return b, nil
+}
+
+func (b *backend) Close() {
+	b.cancel()
+	b.client.Close()
+}
+
+// Concurrency implements file.Concurrent. Each call takes a thread of a server.
+func (b *backend) Concurrency() int { return 8 }
+
+// SyncNames has nothing to do: a NameNode syncs its edit log before it replies.
+func (b *backend) SyncNames() error { return nil }
+
+func (b *backend) Check() error {
+	dir, err := b.nearestDir(b.ctx)
+	if err != nil {
+		return err
+	}
+	return b.client.CheckAccess(b.ctx, dir)
+}
+
+// nearestDir is Dir, or the directory in which it would be created.
+func (b *backend) nearestDir(ctx context.Context) (string, error) {
+	for dir := b.Dir; ; dir = path.Dir(dir) {
+		status, err := b.client.Stat(ctx, dir)
+		switch {
+		case errors.Is(err, fs.ErrNotExist) && dir != "/":
+			continue
+		case err == nil && !status.IsDir():
+			err = fmt.Errorf("%s%s is not a directory", b.Store(), dir)
+		}
+		return dir, err
+	}
+}
+
+// Verify implements file.Verifier. It writes a hidden file through a DataNode and removes it.
+func (b *backend) Verify(ctx context.Context) error {
+	dir, err := b.nearestDir(ctx)
+	if err != nil {
+		return err
+	}
+	name := path.Join(dir, "_sluice-verify-"+newToken())
+	err = b.client.Create(ctx, name, []byte("\n"), 0)
+	if removed := b.client.Delete(context.WithoutCancel(ctx), name); err == nil {
+		err = removed
+	}
+	return err
+}
+
+func (b *backend) Stage(ctx context.Context, rec *file.Record) (file.Writer, error) {
+	final := path.Join(rec.Dir, rec.Final)
+	// Also finds safe mode and a missing permission, before a batch counts as delivered.
+	if err := b.client.Mkdirs(ctx, path.Dir(final)); err != nil {
+		return nil, err
+	}
+	if _, err := b.client.Stat(ctx, final); err == nil {
+		return nil, file.ErrNameTaken
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	replication, err := b.defaultReplication(ctx)
+	if err != nil {
+		return nil, err
+	}
+	rec.ID = newToken()
+	rec.Path = inUseName(*rec)
+	return &writer{backend: b, id: rec.ID, path: path.Join(rec.Dir, rec.Path), replication: replication}, nil
+}
+
+func (b *backend) defaultReplication(ctx context.Context) (n int, err error) {
+	b.mu.Lock()
+	n = b.replication
+	b.mu.Unlock()
+	if n == 0 {
+		if n, err = b.client.DefaultReplication(ctx); err == nil {
+			b.mu.Lock()
+			b.replication = n
+			b.mu.Unlock()
+		}
+	}
+	return n, err
+}
+
+// newToken returns 50 random bits.
+func newToken() string { return strings.ToLower(rand.Text()[:10]) }
+
+// The marks before the token in a file's name.
+const (
+	writing = ".w"
+	fenced  = ".f"
+)
+
+const maxNameBytes = 255
+
+// inUseName puts the token between the final name and the in-use suffix. That also keeps
+// other sinks from taking the file, which has no lease between commits, for an orphan.
+func inUseName(rec file.Record) string {
+	dir, name := path.Split(rec.Path)
+	suffix := ""
+	if i := strings.LastIndex(name, path.Base(rec.Final)); i >= 0 {
+		i += len(path.Base(rec.Final))
+		name, suffix = name[:i], name[i:]
+	}
+	if rec.Path == rec.Final {
+		suffix = ".tmp" // a file cannot be written in place
+	}
+	suffix = writing + rec.ID + suffix
+	return dir + strings.ToValidUTF8(name[:max(0, min(len(name), maxNameBytes-len(suffix)))], "") + suffix
+}
+
+// names are the paths of an unpublished file, before and after it is fenced.
+func names(rec file.Record) (inUse, fence string) {
+	return path.Join(rec.Dir, rec.Path), path.Join(rec.Dir, strings.Replace(rec.Path, writing+rec.ID, fenced+rec.ID, 1))
+}

@@ -1,0 +1,131 @@
+package webhdfs
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+
+	"github.com/sluicehq/sluice/actors/internal/webhdfs"
+	"github.com/sluicehq/sluice/actors/sink/internal/file"
+)
+
+// maxTakenNames bounds how many existing files a rename passes over.
+const maxTakenNames = 1000
+
+// Recover does not wait for the truncation, which Publish completes: the lease of a dead
+// DataNode lasts a minute, and new files are written meanwhile.
+func (b *backend) Recover(rec file.Record) (file.Recovered, error) {
+	name, status, err := b.fence(rec)
+	if errors.Is(err, fs.ErrNotExist) {
+		return file.Recovered{}, nil
+	}
+	if err != nil {
+		return file.Recovered{}, err
+	}
+	found := file.Recovered{Path: rec.Path, Size: status.Size}
+	if b.Replays && status.Size > rec.Length {
+		found.Size, found.Dropped = rec.Length, status.Size-rec.Length
+		if rec.Length > 0 {
+			_, _ = b.client.Truncate(b.ctx, name, rec.Length) // an early start; Publish reports errors
+		}
+	}
+	return found, nil
+}
+
+// fence renames a file, so that an append that is still on its way to a DataNode cannot
+// find it. One that has found it holds the lease, for which Truncate waits.
+func (b *backend) fence(rec file.Record) (string, webhdfs.FileStatus, error) {
+	inUse, fence := names(rec)
+	// With ErrExist it was fenced before, and inUse is from a create that came late.
+	if err := b.client.Rename(b.ctx, inUse, fence); errors.Is(err, fs.ErrExist) {
+		if err := b.client.Delete(b.ctx, inUse); err != nil {
+			return "", webhdfs.FileStatus{}, err
+		}
+	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return "", webhdfs.FileStatus{}, err
+	}
+	status, err := b.client.Stat(b.ctx, fence)
+	return fence, status, err
+}
+
+func (b *backend) Publish(rec file.Record) error {
+	name, err := b.settled(rec)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil // published already
+	}
+	if err != nil {
+		return err
+	}
+	return b.renameFree(name, path.Join(rec.Dir, rec.Final))
+}
+
+// settled returns the name of a file once it has exactly the committed length.
+func (b *backend) settled(rec file.Record) (string, error) {
+	if closed, ok := b.takeClosed(rec); !ok || closed.size != rec.Length || closed.lowered {
+		return b.repair(rec)
+	}
+	inUse, _ := names(rec)
+	return inUse, nil
+}
+
+// takeClosed forgets the file: if what follows fails, the next try repairs it.
+func (b *backend) takeClosed(rec file.Record) (closedFile, bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	closed, ok := b.closed[rec.ID]
+	delete(b.closed, rec.ID)
+	return closed, ok
+}
+
+// repair gives a file its committed length and its replication, and returns its name.
+func (b *backend) repair(rec file.Record) (string, error) {
+	name, status, err := b.fence(rec)
+	if err != nil {
+		return "", err
+	}
+	// Acknowledged bytes always count in the size, since each append closed the file.
+	done, err := b.client.Truncate(b.ctx, name, min(rec.Length, status.Size))
+	if err != nil {
+		return "", err
+	}
+	if !done {
+		return "", fmt.Errorf("truncate %s: %w", name, file.ErrBusy)
+	}
+	replication, err := b.defaultReplication(b.ctx)
+	if err == nil && status.Replication < replication {
+		err = b.client.SetReplication(b.ctx, name, replication)
+	}
+	return name, err
+}
+
+// renameFree renames from to final, or to the first of final.1, final.2, … that is free.
+func (b *backend) renameFree(from, final string) (err error) {
+	for n, to := 1, final; n <= maxTakenNames; n++ {
+		switch err = b.client.Rename(b.ctx, from, to); {
+		case errors.Is(err, fs.ErrExist):
+			to = fmt.Sprintf("%s.%d", final, n)
+		case errors.Is(err, fs.ErrNotExist):
+			if _, err := b.client.Stat(b.ctx, from); errors.Is(err, fs.ErrNotExist) {
+				return nil // the reply to an earlier try was lost
+			}
+			if err := b.client.Mkdirs(b.ctx, path.Dir(to)); err != nil {
+				return err
+			}
+		default:
+			return err
+		}
+	}
+	return err
+}
+
+func (b *backend) Discard(rec file.Record) error {
+	if closed, ok := b.takeClosed(rec); ok && closed.size == 0 {
+		return nil // it was never created
+	}
+	inUse, fence := names(rec)
+	if err := b.client.Delete(b.ctx, inUse); err != nil {
+		return err
+	}
+	return b.client.Delete(b.ctx, fence)
+}

@@ -1,0 +1,39 @@
+package webhdfs_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/sluicehq/sluice/actors/sink/internal/file/backendtest"
+	"github.com/sluicehq/sluice/actors/sink/internal/file/webhdfs"
+)
+
+func TestCrashSuite(t *testing.T) {
+	newDir := webhdfs.StartSuite(t)
+	destination := func(*testing.T) backendtest.Destination {
+		d := newDir()
+		return backendtest.Destination{
+			Dir: d.Dir, Open: d.Open,
+			Files: func(t *testing.T) (contents [][]byte) {
+				for _, content := range d.Files(t) {
+					contents = append(contents, []byte(content))
+				}
+				return contents
+			},
+			Unpublished: func(t *testing.T) (names []string) {
+				for name := range d.Files(t) {
+					if strings.HasSuffix(name, ".tmp") {
+						names = append(names, name)
+					}
+				}
+				return names
+			},
+			Break: func(*testing.T) func() {
+				d.Down.Store(true)
+				return func() { d.Down.Store(false) }
+			},
+		}
+	}
+	backendtest.Run(t, destination)
+	t.Run("parquet", func(t *testing.T) { backendtest.ParquetCrashAtEveryCall(t, destination, "hdfs") })
+}
