@@ -144,7 +144,7 @@ func (v *validator) hdfs(a *Agent, c *Component) {
 	switch scheme, _, ok := strings.Cut(target, ":/"); {
 	case strings.HasPrefix(target, "/") || !ok && target != "":
 		f := v.add("SL0340", Warning, c.place("hdfs.path"), 0, "%s writes to the local disk, as hdfs.path names no file system", who)
-		f.Hint, f.Flume = "write file:///… if that is meant", "write to Hadoop's fs.defaultFS, which is HDFS in most places"
+		f.Hint, f.Flume = "for HDFS set HADOOP_CONF_DIR; write file:///… if the local disk is meant", "write to the fs.defaultFS on its classpath, which is HDFS in most places"
 	case ok && schemeName.MatchString(scheme) && !slices.Contains(fileSchemes, strings.ToLower(scheme)):
 		v.add("SL0334", Error, c.place("hdfs.path"), 0, "%s: sluice cannot write to %s://", who, scheme).
 			Hint = "use hdfs://, webhdfs://, s3a://, or file:///… for a local or mounted file system"

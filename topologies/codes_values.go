@@ -115,10 +115,11 @@ Under "sluice agent" the command always runs. Under "sluice serve", where
 definitions also come over the network, commands run only with --allow-exec.`,
 
 	"SL0334": `
-The hdfs sink cannot write to this kind of file system yet.
+The hdfs sink cannot write to this kind of file system.
 
-sluice writes to a local one: file:///data/%Y, or an absolute path. That may be a
-mount of NFS, CephFS, or HDFS through its NFS gateway.`,
+It writes to hdfs://, webhdfs://, swebhdfs://, s3a://, s3://, s3n:// and file:///.
+Other schemes need a Java driver. For viewfs://, name the cluster behind the mount
+point; for a store that speaks S3, use s3a://; or mount it and write to file:///.`,
 
 	"SL0335": `
 hdfs.fileType and hdfs.codeC contradict each other.
@@ -159,9 +160,10 @@ Into other clusters it is at least once in any case.`,
 	"SL0340": `
 An hdfs sink writes to the local disk, as its path names no file system.
 
-Flume puts such a path on Hadoop's fs.defaultFS, which is usually HDFS; sluice has
-no HDFS yet. Write file:///flume/events to say that a local directory is meant,
-which may be a mount of HDFS through its NFS gateway.`,
+Such a path is on Hadoop's fs.defaultFS, and this machine has none that is remote.
+For HDFS, set HADOOP_CONF_DIR or HADOOP_HOME, put core-site.xml into the directory
+of -c, or write hdfs://namenode:8020/flume/events. Write file:///flume/events to
+say that a local directory is meant.`,
 
 	"SL0341": `
 A component needs something that this machine does not have.
@@ -249,5 +251,5 @@ Part of a configuration could not be converted to YAML.
 
 Components that no list names do not run in Flume either and are left out. YAML
 supports the references ${env:NAME}, ${sys:key} and ${file:/path}; others stay as
-plain text, for you to review.`,
+plain text, for you to review. The keys in an S3 URL become references.`,
 }

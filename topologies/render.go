@@ -8,6 +8,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/sluicehq/sluice/topologies/internal/redact"
 )
 
 // snippetMax bounds a line shown in a snippet; a longer one is cut around the
@@ -168,7 +170,7 @@ func maskSecrets(lines []string, n int) [2]string {
 		text = urlPassword.ReplaceAllString(text, "$1***@")
 		inSecret = inSecret && continues(lines[i-1])
 		if i >= n-1 {
-			out[i-(n-1)] = text
+			out[i-(n-1)] = redact.URLs(text)
 		}
 	}
 	return out

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/topologies/internal/redact"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
@@ -46,7 +47,7 @@ func (v Value) Shown() string {
 	if v.Secret {
 		return "***"
 	}
-	return v.Text
+	return redact.URLs(v.Text)
 }
 
 // Settings are the properties of one component, with the defaults of its kind.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicehq/sluice/topologies/internal/redact"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
@@ -42,7 +43,7 @@ type validator struct {
 // add notes a fault of the agent that is looked at and returns it for what
 // else there is to say.
 func (v *validator) add(code string, s Severity, at Pos, length int, format string, args ...any) *Fault {
-	f := Fault{Code: code, Severity: s, Pos: at, Message: fmt.Sprintf(format, args...)}
+	f := Fault{Code: code, Severity: s, Pos: at, Message: redact.URLs(fmt.Sprintf(format, args...))}
 	if v.a != nil {
 		f.Agent = v.a.Name
 	}

@@ -161,7 +161,10 @@ func (v *validator) number(who, name string, p *kinds.Property, value Value, tex
 	}
 	severity, flume := Error, "drop the component"
 	if p.Lenient {
-		severity, flume = Warning, "use the default too"
+		severity = Warning
+		if !strings.HasPrefix(name, "hdfs.") { // lenient only here, so that files for a local path go on running
+			flume = "use the default too"
+		}
 		why += "; the default " + p.Default + " is used"
 	}
 	f := v.atValue(code, severity, value, "%s: %s = %s %s", who, name, quoted(value), why)

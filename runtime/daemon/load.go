@@ -51,7 +51,7 @@ func (l loader) load(d deploy.Definition) (*topologies.Topology, []topologies.Fa
 		return unreadable(err)
 	}
 	tlsprops.AddSystem(t, d.Properties)
-	faults = append(faults, agent.Check(t, faults)...)
+	faults = agent.Reconsider(t, append(faults, agent.Check(t, faults)...))
 	topologies.SortFaults(faults)
 	if !l.inspect {
 		faults = l.judgeCommands(faults)

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/sluicehq/sluice/topologies/internal/redact"
 )
 
 // AsFlume is what Flume 1.11 makes of the files in its first phase: the agents
@@ -76,7 +78,7 @@ func componentLines(a *agent, what string, c *component, instead map[string]stri
 		if v, ok := instead[name]; ok {
 			value = v
 		}
-		lines = append(lines, fmt.Sprintf("%s %s.%s %s = %s", what, a.name, c.name, name, value))
+		lines = append(lines, fmt.Sprintf("%s %s.%s %s = %s", what, a.name, c.name, name, redact.URLs(value)))
 	}
 	return lines
 }

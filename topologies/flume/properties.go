@@ -8,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/internal/redact"
 )
 
 // Bounds of what is read.
@@ -69,7 +70,7 @@ func parse(file string, data []byte, b *blocks, left int) *lexer {
 // fault notes what is wrong at a place of the file.
 func (l *lexer) fault(code string, s topologies.Severity, at topologies.Pos, end int, message, hint, flume string) {
 	l.faults = append(l.faults, topologies.Fault{Code: code, Severity: s, Pos: at, End: end,
-		Message: message, Hint: hint, Flume: flume})
+		Message: redact.URLs(message), Hint: redact.URLs(hint), Flume: redact.URLs(flume)})
 }
 
 // firstBad is the place of the first byte that is not UTF-8.

@@ -24,6 +24,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/internal/redact"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
@@ -190,7 +191,7 @@ func (r *reader) fault(agent, code string, s topologies.Severity, at span, messa
 	}
 	r.failed[agent] = r.failed[agent] || s == topologies.Error
 	r.faults = append(r.faults, topologies.Fault{Code: code, Severity: s, Agent: agent, Pos: at.pos, End: at.end,
-		Message: message, Hint: hint, Flume: flume, Related: related})
+		Message: redact.URLs(message), Hint: redact.URLs(hint), Flume: redact.URLs(flume), Related: related})
 }
 
 // dropped is the severity of what makes Flume drop a component: sluice stops,

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
+	"github.com/sluicehq/sluice/topologies/internal/redact"
 )
 
 // Convert turns a configuration in one of Flume's forms into YAML. Comments stay
@@ -55,7 +56,7 @@ func (m mapping) add(key string, value *yaml.Node, comments []string) {
 		k.Style = yaml.DoubleQuotedStyle
 	}
 	for _, line := range comments {
-		k.HeadComment += "# " + strings.TrimSpace(line) + "\n"
+		k.HeadComment += "# " + redact.URLs(strings.TrimSpace(line)) + "\n"
 	}
 	m.node.Content = append(m.node.Content, k, value)
 }
@@ -150,6 +151,9 @@ func (c *converter) component(agent, word, name string) *yaml.Node {
 			property = "channel"
 		}
 		text := c.text(p, strings.TrimSpace(p.Value), 0)
+		if s3URL.MatchString(text) {
+			text = c.withoutKeys(p, text)
+		}
 		value := scalar(text)
 		if isListOfNames(word, property) && !strings.Contains(text, "${") && !strings.Contains(text, ",") {
 			value = &yaml.Node{Kind: yaml.SequenceNode, Style: yaml.FlowStyle}
@@ -160,6 +164,26 @@ func (c *converter) component(agent, word, name string) *yaml.Node {
 		out.add(property, value, p.Comments)
 	}
 	return out.node
+}
+
+var (
+	s3URL = regexp.MustCompile(`(?i)\bs3[an]?://`)
+	// secretByReference matches credentials whose secret is not in the file.
+	secretByReference = regexp.MustCompile(`:\$\{(env|sys|file):[^}]*\}$`)
+)
+
+// withoutKeys replaces the keys in an S3 URL with references to the usual variables.
+func (c *converter) withoutKeys(p flume.Property, url string) string {
+	if !strings.Contains(url, "@") {
+		return url
+	}
+	return redact.Replace(url, func(keys string) string {
+		if secretByReference.MatchString(keys) {
+			return keys
+		}
+		c.leftOut(p, "%s: the keys in the URL are left out; set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", p.Key)
+		return "${env:AWS_ACCESS_KEY_ID}:${env:AWS_SECRET_ACCESS_KEY}"
+	})
 }
 
 // referenceInText matches a reference without another inside it.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
+	"github.com/sluicehq/sluice/topologies/internal/redact"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
@@ -80,7 +81,7 @@ func (r *yamlReader) wanted(file string) {
 
 // fault notes what is wrong at a node.
 func (r *yamlReader) fault(code string, n *yaml.Node, format string, args ...any) *topologies.Fault {
-	f := topologies.Fault{Code: code, Severity: topologies.Error, Agent: r.agent, Pos: topologies.Pos{File: r.file}, Message: fmt.Sprintf(format, args...)}
+	f := topologies.Fault{Code: code, Severity: topologies.Error, Agent: r.agent, Pos: topologies.Pos{File: r.file}, Message: redact.URLs(fmt.Sprintf(format, args...))}
 	if n != nil {
 		f.Pos = r.pos(n)
 		if n.Kind == yaml.ScalarNode && f.Pos.Column > 0 && !strings.Contains(n.Value, "\n") {

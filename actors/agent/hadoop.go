@@ -1,0 +1,45 @@
+package agent
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/sluicehq/sluice/actors/internal/hadoopconf"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// Reconsider corrects the faults that were found in the text of t by this machine's
+// Hadoop configuration, on which the meaning of an hdfs.path without a host depends.
+func Reconsider(t *topologies.Topology, faults []topologies.Fault) []topologies.Fault {
+	for _, a := range t.Agents {
+		for _, sink := range a.Sinks {
+			value, ok := sink.Settings.Value("hdfs.path")
+			if !ok || sink.Kind == nil || sink.Kind.Name != "hdfs" {
+				continue
+			}
+			switch local, err := isLocal(value.Text); {
+			case errors.Is(err, hadoopconf.ErrNoHost):
+				faults = append(faults, topologies.Fault{
+					Code: "SL0341", Severity: topologies.Note, Agent: a.Name, Pos: value.Pos,
+					Message: fmt.Sprintf("sink %q would not be ready on this machine: hdfs.path: %v", sink.Name, err),
+				})
+			case !local: // Check reports other errors
+				faults = slices.DeleteFunc(faults, func(f topologies.Fault) bool { return f.Code == "SL0340" && f.Pos == value.Pos })
+			}
+		}
+	}
+	return faults
+}
+
+func isLocal(text string) (bool, error) {
+	p, err := hadoopconf.ParsePath(text)
+	if err != nil || p.Scheme == "file" || p.Host != "" {
+		return p.Scheme == "file", err
+	}
+	conf, err := hadoopconf.Load()
+	if err == nil {
+		p, err = conf.Qualify(p, "")
+	}
+	return p.Scheme == "file", err
+}
