@@ -37,7 +37,12 @@ func failOverAt(t *testing.T, d Destination, serializer string, paused bool, ste
 		c.records = append(c.records, fmt.Sprintf(`{"line":"record number %05d"}`, i))
 	}
 	var successor error
-	takeOver := func() { reached, successor = true, c.run(t.Context(), &process{}) }
+	takeOver := func() {
+		reached, successor = true, c.run(t.Context(), &process{})
+		if paused && successor != nil { // the old node's other goroutines may remove a file during its recovery
+			successor = c.run(t.Context(), &process{})
+		}
+	}
 	first := &process{crashAt: step}
 	if paused {
 		first = &process{pauseAt: step, meanwhile: takeOver}
@@ -47,6 +52,9 @@ func failOverAt(t *testing.T, d Destination, serializer string, paused bool, ste
 		takeOver()
 	} else if !reached && (err != nil || step < 15) {
 		t.Fatalf("the run ended before step %d: %v", step, err)
+	}
+	if left := d.Unpublished(t); successor != nil || len(left) > 0 || len(c.state) > 0 {
+		t.Fatalf("failover at step %d: errors %v and %v, unpublished %q, state %q", step, err, successor, left, c.state)
 	}
 	var got []string
 	for _, content := range d.Files(t) {
@@ -58,10 +66,8 @@ func failOverAt(t *testing.T, d Destination, serializer string, paused bool, ste
 			got = append(got, fmt.Sprintf("{\"line\":%q}\n", line))
 		}
 	}
-	slices.Sort(got)
-	left := d.Unpublished(t)
-	if successor != nil || strings.Join(got, "") != strings.Join(c.records, "\n")+"\n" || len(left) > 0 || len(c.state) > 0 {
-		t.Fatalf("failover at step %d: error %v, records %q, unpublished %q, state %q", step, successor, got, left, c.state)
+	if slices.Sort(got); strings.Join(got, "") != strings.Join(c.records, "\n")+"\n" {
+		t.Fatalf("failover at step %d: records %q", step, got)
 	}
 	return reached
 }

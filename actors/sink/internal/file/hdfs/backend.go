@@ -50,6 +50,13 @@ func finalPath(rec file.Record) string { return path.Join(rec.Dir, rec.Final) }
 func formatID(inode uint64) string     { return strconv.FormatUint(inode, 10) }
 
 func (b *backend) Stage(ctx context.Context, rec *file.Record) (file.Writer, error) {
+	if b.Portable {
+		return b.stageLazily(rec), nil
+	}
+	return b.create(ctx, rec)
+}
+
+func (b *backend) create(ctx context.Context, rec *file.Record) (file.Writer, error) {
 	if rec.Final != rec.Path {
 		if _, err := b.client.Stat(ctx, finalPath(*rec)); err == nil {
 			return nil, file.ErrNameTaken
@@ -69,7 +76,9 @@ func (b *backend) Stage(ctx context.Context, rec *file.Record) (file.Writer, err
 	if err != nil {
 		return nil, err
 	}
-	rec.ID = formatID(w.ID())
+	if !knownByName(*rec) {
+		rec.ID = formatID(w.ID())
+	}
 	return &writer{backend: b, rec: *rec, file: w, keep: -1}, nil
 }
 
@@ -79,7 +88,7 @@ func (b *backend) isFile(ctx context.Context, name string, rec file.Record) (boo
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
-	return err == nil && formatID(info.ID) == rec.ID, err
+	return err == nil && (knownByName(rec) || formatID(info.ID) == rec.ID), err
 }
 
 // settle closes a file, whoever has it open, and truncates it to at most limit bytes.
