@@ -13,7 +13,7 @@ var (
 	ErrNoNameNode   = errors.New("no NameNode is available")
 	ErrSafeMode     = errors.New("the NameNode is in safe mode")
 	ErrQuota        = errors.New("HDFS quota exceeded")
-	ErrNoDataNodes  = errors.New("no DataNode can take a block: the cluster is full, or its DataNodes are down")
+	ErrNoDataNodes  = errors.New("no DataNode can take a block: they are down or full, counting dfs.blocksize for each open file")
 	ErrEncrypted    = errors.New("HDFS encryption zones are not supported over hdfs://; use webhdfs:// or a directory outside the zone")
 	ErrErasureCoded = errors.New("erasure-coded files cannot be read over hdfs://; use webhdfs://")
 

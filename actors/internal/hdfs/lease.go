@@ -111,7 +111,7 @@ func (c *Client) truncate(ctx context.Context, name string, size int64) (pb.Mess
 
 var (
 	errStillOpen = errors.New("the DataNodes have not recovered its last block yet")
-	closedPoll   = backoff.Policy{Min: 50 * time.Millisecond, Max: 400 * time.Millisecond}
+	closedPoll   = backoff.Policy{Min: 100 * time.Millisecond, Max: time.Second}
 )
 
 func (c *Client) awaitClosed(ctx context.Context, name string, limit time.Duration) error {

@@ -55,11 +55,11 @@ func writeThrough(t *testing.T, cluster *hdfstest.Cluster, c *hdfs.Client, dir s
 		})
 	}
 	<-time.After(200 * time.Millisecond)
-	began := time.Now()
 	func() {
 		defer close(faulted)
 		fault()
 	}()
+	began := time.Now()
 	running.Wait()
 	must(t, write(busy, 100, true))
 	for i := range 10 {
