@@ -22,14 +22,15 @@ type Env struct {
 	Counters   *Counters
 	DeadLetter func(batch *record.Slab, i int, code, reason string)
 	// Topics are those of the node; nil: it serves none.
-	Topics Topics
-	Sole   bool
+	Topics     Topics
+	Sole       bool
+	StagingDir string
 }
 
 // API returns e as an [api.Factory] takes it.
 func (e Env) API() api.Env {
 	return api.Env{
 		Log: e.Log, Agent: e.Agent, Name: e.Name, Compat: e.Compat, State: e.State, Keep: e.Keep,
-		Replays: e.Replays, Counters: e.Counters, DeadLetter: e.DeadLetter, Sole: e.Sole,
+		Replays: e.Replays, Counters: e.Counters, DeadLetter: e.DeadLetter, Sole: e.Sole, StagingDir: e.StagingDir,
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/local"
+	"github.com/sluicehq/sluice/actors/sink/internal/file/s3"
 	"github.com/sluicehq/sluice/actors/sink/internal/http"
 	"github.com/sluicehq/sluice/actors/sink/internal/kafka"
 	"github.com/sluicehq/sluice/actors/sink/internal/logger"
@@ -30,6 +31,9 @@ var makers = map[string]maker{
 // schemes lists the stores of the hdfs sink by the scheme of hdfs.path.
 var schemes = file.Schemes{
 	"file": local.Open,
+	"s3":   s3.Open,
+	"s3a":  s3.Open,
+	"s3n":  s3.Open,
 }
 
 // maker is an api.Factory that also gets the node's topics, which may be nil.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -33,6 +34,8 @@ type Spec struct {
 	Fatal func(error)
 	// DeadLetters is the file for records that can never be delivered.
 	DeadLetters string
+	// Staging is the directory that holds the api.Env.StagingDir of each member.
+	Staging string
 	// Topics are those of the node; nil: it serves none.
 	Topics Topics
 
@@ -126,6 +129,19 @@ func (s *Spec) run(ctx context.Context, end context.CancelCauseFunc, self *actor
 		return &supervise.Failure{Reason: c.reason, Stack: c.stack}
 	}
 	return err
+}
+
+// stagingDir is "" if the Spec has no Staging.
+func (s *Spec) stagingDir(name string) string {
+	if s.Staging == "" {
+		return ""
+	}
+	return filepath.Join(s.Staging, name)
+}
+
+// admitStaging lets staged data use part of the disk reserve: it is how a channel drains.
+func (s *Spec) admitStaging(bytes int) error {
+	return s.Store.AdmitAs(persistence.PriorityMaintenance, bytes)
 }
 
 // state reads what the sink called name has kept.

@@ -120,6 +120,12 @@ type Env struct {
 	// node, while this one has not noticed yet. What is committed must then not depend on
 	// this node's disk, and what is not committed must not be published.
 	Portable bool
+	// StagingDir is a directory of this sink's own in the node's data directory, for data
+	// on its way out. It may not exist yet. Backups include it.
+	StagingDir string
+	// AdmitStaging, unless nil, is asked before bytes are written there, and fails while
+	// the volume is nearly full.
+	AdmitStaging func(bytes int) error
 	// ValidateOnly is true when only the settings are checked. The Factory must
 	// open and start nothing, and the Sink that it returns is ignored. Only Log,
 	// Compat and Counters are set.

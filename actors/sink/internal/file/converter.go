@@ -2,6 +2,7 @@ package file
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 )
@@ -81,12 +82,16 @@ func (c *converter) convert(f *file) {
 		return
 	}
 	c.mu.Lock()
-	if delete(c.failures, f); err != nil {
+	inProgress := errors.Is(err, ErrInProgress)
+	if delete(c.failures, f); err != nil && !inProgress {
 		err = fmt.Errorf("convert %s to Parquet: %w", f.rec.location(), err)
 		c.failures[f] = err
 	}
 	c.mu.Unlock()
 	c.set.closed(f, true, err)
+	if inProgress {
+		c.set.poke() // the upload may have ended before f was ready again
+	}
 }
 
 // problem is why some file could not be converted, or nil.

@@ -41,7 +41,8 @@ type files struct {
 	wake    chan struct{} // something is ready to be closed
 	over    chan struct{} // closed when the closer has ended
 
-	converter *converter // of row files, which an earlier configuration may have left too
+	background *Background
+	converter  *converter // of row files, which an earlier configuration may have left too
 
 	// Of the sink's goroutine:
 	touched []*file
@@ -91,6 +92,8 @@ type file struct {
 	holds     int // Pendings not yet committed that have it
 	tries     int
 	busy      bool      // the last try met ErrBusy
+	uploading bool      // the last try met ErrInProgress
+	stalled   bool      // and api.ErrUnavailable
 	notBefore time.Time // of the next try to close it
 }
 
@@ -117,6 +120,7 @@ func (s *files) full() bool {
 func openFiles(open Open, env api.Env, at Location, o filesOptions) (*files, error) {
 	at.Replays, at.VerifyOnly, at.Log = env.Replays, env.VerifyOnly, env.Log
 	at.Portable = env.Portable
+	at.StagingDir, at.AdmitStaging, at.Background = env.StagingDir, env.AdmitStaging, newBackground(env)
 	stores, err := openStores(open, at)
 	if err != nil {
 		return nil, err
@@ -124,8 +128,8 @@ func openFiles(open Open, env api.Env, at Location, o filesOptions) (*files, err
 	if o.RetryInterval <= 0 {
 		o.RetryInterval = 180 * time.Second
 	}
-	s := &files{filesOptions: o, env: env, backend: stores.backends[at.Store()], stores: stores, wake: make(chan struct{}, 1), over: make(chan struct{}),
-		live: map[*file]struct{}{}}
+	s := &files{filesOptions: o, env: env, backend: stores.backends[at.Store()], stores: stores, wake: at.Background.wake, over: make(chan struct{}),
+		background: at.Background, live: map[*file]struct{}{}}
 	if _, err := s.rereader(Record{Store: at.Store()}); o.Parquet && err != nil {
 		s.stores.close()
 		return nil, err

@@ -79,6 +79,10 @@ func (s *files) later(f *file) {
 
 func (s *files) close(f *file) {
 	s.closeWriter(f)
+	if f.uploading && f.rec.Output != nil { // it is converted already
+		s.closed(f, true, s.stores.of(*f.rec.Output).Publish(*f.rec.Output))
+		return
+	}
 	if f.rec.Parquet && !f.unused() {
 		s.converter.add(f)
 		return
@@ -89,6 +93,9 @@ func (s *files) close(f *file) {
 
 // closed forgets f, or has it tried again after an error.
 func (s *files) closed(f *file, published bool, err error) {
+	if s.inProgress(f, err) {
+		return
+	}
 	log := s.env.Log.With("file", f.rec.location())
 	s.mu.Lock()
 	if f.busy = errors.Is(err, ErrBusy); !f.busy {
@@ -178,12 +185,17 @@ func (s *files) Close() error {
 	s.mu.Unlock()
 	ctx, cancel := context.WithTimeout(context.Background(), closeWait)
 	defer cancel()
+	uploadsEnd := time.After(publishWait)
 	err := s.commit(ctx, api.State{})
 	if err == nil {
 		s.closeReady()
 		s.closeBusy()
 	}
 	s.finishConversions()
+	if err == nil {
+		s.awaitPublished(uploadsEnd)
+	}
+	s.background.stop()
 	if err == nil {
 		ctx, cancel := context.WithTimeout(context.Background(), closeWait)
 		defer cancel()
@@ -245,6 +257,7 @@ func (s *files) abandon() {
 	s.stop()
 	s.converter.stop()
 	<-s.over
+	defer s.background.stop()
 	s.closing.Lock()
 	defer s.closing.Unlock()
 	s.mu.Lock()

@@ -30,7 +30,10 @@ type Location struct {
 	Auth        Auth
 	Timeout     time.Duration // of one call; positive for an hdfs sink
 	MinReplicas int           // hdfs.minBlockReplicas; 0 if it is not set
-	StagingDir  string        // a local directory of this sink's own
+	// StagingDir and AdmitStaging are those of api.Env.
+	StagingDir   string
+	AdmitStaging func(bytes int) error
+	Background   *Background
 }
 
 // Store names the store without credentials, as in "hdfs://nn:8020". The local file

@@ -1,0 +1,106 @@
+package file
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/sink/api"
+)
+
+// ErrInProgress is wrapped by the error of a Publish that goes on in the background. It
+// is no failed try: the sink keeps the record, and calls Publish again after
+// Background.Wake. A sink that closes waits for it, unless the error also wraps
+// api.ErrUnavailable.
+var ErrInProgress = errors.New("file is being published")
+
+// Background runs a backend's goroutines for as long as its sink runs.
+type Background struct {
+	env     api.Env
+	ctx     context.Context
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+	wake    chan struct{}
+}
+
+func newBackground(env api.Env) *Background {
+	b := &Background{env: env, wake: make(chan struct{}, 1)}
+	b.ctx, b.cancel = context.WithCancel(context.Background())
+	return b
+}
+
+// Context ends when the sink is closed or abandoned.
+func (b *Background) Context() context.Context { return b.ctx }
+
+// Go runs fn, which must return soon after Context ends. A panic restarts the sink.
+func (b *Background) Go(fn func()) {
+	b.running.Go(func() {
+		defer b.env.Recover()
+		fn()
+	})
+}
+
+// Wake tells the sink that a Publish in progress has a new result.
+func (b *Background) Wake() {
+	select {
+	case b.wake <- struct{}{}:
+	default:
+	}
+}
+
+func (b *Background) stop() {
+	b.cancel()
+	b.running.Wait()
+}
+
+// publishWait is how long after its start Close still waits for files in progress. An
+// agent has 15 seconds to stop.
+const publishWait = 8 * time.Second
+
+// inProgress keeps f ready if err says that it is still being published.
+func (s *files) inProgress(f *file, err error) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f.uploading, f.stalled = errors.Is(err, ErrInProgress), errors.Is(err, api.ErrUnavailable)
+	if f.uploading {
+		f.busy = false
+		s.ready = append(s.ready, f)
+	}
+	return f.uploading
+}
+
+// awaitPublished returns when no file is in progress, or at the deadline. Under closing,
+// after the closer has ended.
+func (s *files) awaitPublished(deadline <-chan time.Time) {
+	for s.anyProgressing() {
+		select {
+		case <-s.wake:
+			s.closeUploading()
+		case <-deadline:
+			return
+		}
+	}
+}
+
+func (s *files) anyProgressing() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.ContainsFunc(s.ready, func(f *file) bool { return f.uploading && !f.stalled })
+}
+
+// closeUploading is closeReady for the files in progress alone.
+func (s *files) closeUploading() {
+	s.mu.Lock()
+	ready := s.ready
+	s.ready = nil
+	s.mu.Unlock()
+	for _, f := range ready {
+		if f.uploading {
+			s.close(f)
+		} else {
+			s.later(f)
+		}
+	}
+}

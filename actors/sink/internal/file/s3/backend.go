@@ -1,0 +1,139 @@
+// Package s3 is the Backend of the hdfs sink for S3-compatible stores.
+//
+// An object cannot grow, and a sink commits many times a second. So a file is written and
+// synced in a local staging directory, and uploaded in the background once it is closed.
+// The object carries the file's ID, by which a repeated upload finds that it is done. The
+// sink keeps the file's record until the object exists and the staging file is gone.
+package s3
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+
+	"github.com/sluicehq/sluice/actors/internal/s3"
+	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/internal/file"
+)
+
+type backend struct {
+	file.Location
+	client  *s3.Client
+	staging *staging
+	store   *storeHealth
+	uploads *uploadQueue
+}
+
+// Open is a file.Open. It opens no connection, and neither does Recover.
+func Open(at file.Location) (file.Backend, error) {
+	if at.Portable {
+		return nil, errors.New("a topic channel cannot write to S3 yet; use a file channel")
+	}
+	config, err := s3.Configure(at.URL, at.Hadoop, at.Timeout)
+	if err != nil {
+		return nil, err
+	}
+	return open(at, config, defaultBacklog)
+}
+
+func open(at file.Location, config s3.Config, limit backlog) (file.Backend, error) {
+	client, err := s3.New(config)
+	if err != nil {
+		return nil, err
+	}
+	b := &backend{Location: at, client: client, store: &storeHealth{client: client, prefix: keyPrefix(at.Dir)}}
+	if !at.VerifyOnly {
+		if b.staging, err = openStaging(at.StagingDir); err != nil {
+			return nil, err
+		}
+		at.Log.Info("S3 bucket configured", "bucket", config.Bucket, "endpoint", config.Endpoint.String(), "region", config.Region,
+			"credentials", config.CredentialSource, "staging", at.StagingDir)
+	}
+	b.uploads = newUploadQueue(at.Background, at.Log, limit, config.Timeout, uploader{client, b.staging, at.Log}.publish)
+	return b, nil
+}
+
+func (b *backend) Check() error {
+	if err := b.uploads.problem(); err != nil {
+		return err
+	}
+	return b.store.check(b.uploads.ctx)
+}
+
+// Stage begins no file while the store fails, so that the channel holds the events. It
+// does not ask whether the name is free: only the upload can tell.
+func (b *backend) Stage(ctx context.Context, rec *file.Record) (file.Writer, error) {
+	err := b.uploads.problem()
+	if err == nil {
+		err = b.store.ready(ctx)
+	}
+	if err == nil {
+		err = b.uploads.awaitRoom(ctx)
+	}
+	if err != nil {
+		return nil, refused{unavailable{err}}
+	}
+	rec.ID = rand.Text()
+	if rec.Path == rec.Final {
+		rec.Path += ".tmp" // only tells the sink that there is something to publish
+	}
+	return &writer{backend: b, path: b.staging.path(rec.ID)}, nil
+}
+
+func (b *backend) Publish(rec file.Record) error { return b.uploads.publish(rec) }
+
+// Discard has nothing to do in the store, which sees a file only after Publish.
+func (b *backend) Discard(rec file.Record) error { return b.staging.remove(rec.ID) }
+
+func (b *backend) SyncNames() error {
+	if b.staging == nil {
+		return nil
+	}
+	return b.staging.sync()
+}
+
+func (b *backend) Recover(rec file.Record) (file.Recovered, error) {
+	size, err := b.staging.size(rec.ID)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && rec.Renaming && !rec.Parquet:
+		size = rec.Length // probably published: the upload asks the store
+	case errors.Is(err, fs.ErrNotExist):
+		if rec.Renaming && (rec.Output == nil || !rec.Output.Renaming) { // the sink would take it for converted
+			b.Log.Error("staging file is missing; its committed events are not delivered again", "staging", b.staging.path(rec.ID), "committed", rec.Length)
+		}
+		return file.Recovered{}, nil
+	case err != nil:
+		return file.Recovered{}, err
+	}
+	b.uploads.noteRecovered(rec.ID)
+	if size <= rec.Length || !b.Replays {
+		return file.Recovered{Path: rec.Path, Size: size}, nil
+	}
+	return file.Recovered{Path: rec.Path, Size: rec.Length, Dropped: size - rec.Length}, b.staging.truncate(rec.ID, rec.Length)
+}
+
+func (b *backend) Close() {
+	if left := b.uploads.close(); left.files > 0 {
+		b.Log.Warn("closed files are not uploaded yet; the sink's next start uploads them", "files", left.files, "staging", b.StagingDir)
+	}
+	b.client.Close()
+}
+
+// unavailable makes an error match api.ErrUnavailable without lengthening its text.
+type unavailable struct{ error }
+
+func (u unavailable) Unwrap() []error { return []error{u.error, api.ErrUnavailable} }
+
+// refused also matches file.ErrBusy: a conversion that waits for Stage tries again soon.
+type refused struct{ error }
+
+func (r refused) Unwrap() []error { return []error{r.error, file.ErrBusy} }
+
+func stagingError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("stage file for S3: %w", err)
+}

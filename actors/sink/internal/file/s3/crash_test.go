@@ -1,0 +1,130 @@
+package s3_test
+
+import (
+	"crypto/rand"
+	"crypto/x509"
+	"maps"
+	"net/http"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/sluicehq/sluice/actors/internal/s3"
+	"github.com/sluicehq/sluice/actors/internal/s3/s3test"
+	"github.com/sluicehq/sluice/actors/sink/internal/file"
+	"github.com/sluicehq/sluice/actors/sink/internal/file/backendtest"
+	backend "github.com/sluicehq/sluice/actors/sink/internal/file/s3"
+	"github.com/sluicehq/sluice/actors/sink/sinktest"
+	"github.com/sluicehq/sluice/e2e/peers"
+	"github.com/sluicehq/sluice/e2e/tier"
+)
+
+// bucket is the test's own view of the store that the AWS variables name.
+type bucket struct {
+	objects func(t *testing.T, prefix string) map[string][]byte
+	uploads func(t *testing.T, prefix string) []string
+}
+
+func fakeBucket(t *testing.T) bucket {
+	server := s3test.Start(t)
+	server.Use(t)
+	return bucket{
+		objects: func(_ *testing.T, prefix string) map[string][]byte { return server.Objects(prefix) },
+		uploads: func(_ *testing.T, prefix string) []string { return server.Uploads(prefix) },
+	}
+}
+
+func usePeer(t testing.TB) *peers.S3 {
+	peer := peers.StartS3(t)
+	s3test.Isolate(t, peer.Endpoint)
+	for _, variable := range peer.Env() {
+		name, value, _ := strings.Cut(variable, "=")
+		t.Setenv(name, value)
+	}
+	return peer
+}
+
+func realBucket(t *testing.T) bucket {
+	tier.Full(t)
+	peer := usePeer(t)
+	return bucket{
+		objects: func(t *testing.T, prefix string) map[string][]byte { return peer.Files(t, prefix) },
+		uploads: func(t *testing.T, prefix string) []string { return peer.Uploads(t, prefix) },
+	}
+}
+
+type roundTripper func(*http.Request) (*http.Response, error)
+
+func (f roundTripper) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// crashing asks fault before each request and after its response.
+func crashing(fault func() error) func(http.RoundTripper) http.RoundTripper {
+	return func(next http.RoundTripper) http.RoundTripper {
+		return roundTripper(func(r *http.Request) (*http.Response, error) {
+			if fault() != nil {
+				return nil, errNoRetry
+			}
+			response, err := next.RoundTrip(r)
+			if err == nil && fault() != nil {
+				_ = response.Body.Close()
+				return nil, errNoRetry
+			}
+			return response, err
+		})
+	}
+}
+
+// errNoRetry is an error after which the client does not wait and retry.
+var errNoRetry error = x509.UnknownAuthorityError{}
+
+func (b bucket) destination(t *testing.T) backendtest.Destination {
+	prefix, staging := rand.Text()+"/", t.TempDir()
+	return backendtest.Destination{
+		Dir: "/" + strings.TrimSuffix(prefix, "/"),
+		Open: func(fault func() error) file.Open {
+			return func(at file.Location) (file.Backend, error) {
+				at.URL, at.StagingDir = &url.URL{Scheme: "s3a", Host: s3test.Bucket}, staging
+				config, err := s3.Configure(at.URL, nil, at.Timeout)
+				if err != nil {
+					return nil, err
+				}
+				config.WrapTransport = crashing(fault)
+				return backend.OpenWith(at, config, 0)
+			}
+		},
+		Files: func(t *testing.T) [][]byte {
+			return slices.AppendSeq(backendtest.ReadFiles(t, os.DirFS(staging)), maps.Values(b.objects(t, prefix)))
+		},
+		Unpublished: func(t *testing.T) []string { return append(b.uploads(t, prefix), names(t, staging)...) },
+		Break:       func(t *testing.T) func() { return sinktest.LimitFiles(t, 1000) },
+	}
+}
+
+func names(t testing.TB, dir string) (all []string) {
+	t.Helper()
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, e := range entries {
+		all = append(all, e.Name())
+	}
+	return all
+}
+
+func TestCrashAtEveryCallAndRequest(t *testing.T) {
+	backendtest.CrashAtEveryCall(t, fakeBucket(t).destination, "hdfs")
+}
+
+func TestCrashSuite(t *testing.T) {
+	for name, start := range map[string]func(*testing.T) bucket{"fake": fakeBucket, "SeaweedFS": realBucket} {
+		t.Run(name, func(t *testing.T) {
+			tier.Long(t)
+			b := start(t)
+			backendtest.Run(t, b.destination)
+			t.Run("parquet", func(t *testing.T) { backendtest.ParquetCrashAtEveryCall(t, b.destination, "hdfs") })
+		})
+	}
+}

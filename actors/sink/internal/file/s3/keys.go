@@ -1,0 +1,45 @@
+package s3
+
+import (
+	"fmt"
+	"hash/crc32"
+	"path"
+	"regexp"
+	"strings"
+
+	"github.com/sluicehq/sluice/actors/internal/s3"
+	"github.com/sluicehq/sluice/actors/sink/internal/file"
+)
+
+const (
+	idInName      = 8   // characters of a file's ID in its alternative key
+	keptOfLongKey = 300 // bytes at the end, which hold the file's name
+)
+
+// keyPrefix is what the keys in a directory begin with.
+func keyPrefix(dir string) string { return strings.TrimLeft(strings.TrimSuffix(dir, "/")+"/", "/") }
+
+// objectKey is where a file is published. Header values can make a path that is too long
+// or not UTF-8. The store would refuse it for ever and so block the sink.
+func objectKey(rec file.Record) string {
+	key := strings.ToValidUTF8(keyPrefix(rec.Dir)+rec.Final, "_")
+	const limit = s3.MaxKeyBytes - len("-") - idInName
+	if len(key) <= limit {
+		return key
+	}
+	sum := fmt.Sprintf("~%08x~", crc32.ChecksumIEEE([]byte(key)))
+	return strings.ToValidUTF8(key[:limit-keptOfLongKey-len(sum)]+sum+key[len(key)-keptOfLongKey:], "")
+}
+
+var fileNumber = regexp.MustCompile(`^.*\.\d{10,}`)
+
+// alternativeKey is where a file goes whose key is taken. It keeps the extension, by
+// which readers choose a codec.
+func alternativeKey(rec file.Record) string {
+	dir, name := path.Split(objectKey(rec))
+	stem := fileNumber.FindString(name)
+	if stem == "" {
+		stem = name
+	}
+	return dir + stem + "-" + strings.ToLower(rec.ID[:min(len(rec.ID), idInName)]) + name[len(stem):]
+}

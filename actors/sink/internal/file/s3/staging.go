@@ -1,0 +1,109 @@
+package s3
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+)
+
+// staging is the local directory of the files that are not in the store yet, each named
+// by its ID. A file is created only after its record is committed, so none is orphaned.
+type staging struct {
+	dir     string
+	changed atomic.Bool // entries, since the last sync
+
+	mu      sync.Mutex // held during sync
+	syncErr error      // of a failed fsync, which a retry could not make good
+}
+
+func openStaging(dir string) (*staging, error) {
+	if dir == "" {
+		return nil, errors.New("writing to S3 needs a staging directory, and the sink was given none")
+	}
+	s := &staging{dir: dir}
+	s.changed.Store(true) // an earlier run may have removed files without a sync
+	return s, stagingError(makeDirDurably(dir))
+}
+
+func makeDirDurably(dir string) error {
+	err := os.Mkdir(dir, 0o700)
+	if parent := filepath.Dir(dir); errors.Is(err, fs.ErrNotExist) && parent != dir {
+		if err = makeDirDurably(parent); err == nil {
+			err = os.Mkdir(dir, 0o700)
+		}
+	}
+	if err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return syncDir(filepath.Dir(dir))
+}
+
+func syncDir(dir string) error {
+	f, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
+}
+
+func (s *staging) path(id string) string { return filepath.Join(s.dir, id) }
+
+func (s *staging) create(path string) (*os.File, error) {
+	const flags = os.O_CREATE | os.O_EXCL | os.O_RDWR | os.O_APPEND
+	f, err := os.OpenFile(path, flags, 0o600)
+	if errors.Is(err, fs.ErrNotExist) { // somebody has removed the directory
+		if err = makeDirDurably(s.dir); err == nil {
+			f, err = os.OpenFile(path, flags, 0o600)
+		}
+	}
+	s.changed.Store(true)
+	return f, err
+}
+
+func (s *staging) size(id string) (int64, error) {
+	info, err := os.Stat(s.path(id))
+	if err != nil {
+		return 0, err
+	}
+	return info.Size(), nil
+}
+
+// truncate shortens a file durably.
+func (s *staging) truncate(id string, length int64) error {
+	f, err := os.OpenFile(s.path(id), os.O_WRONLY, 0)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Truncate(length), f.Sync(), f.Close())
+}
+
+func (s *staging) remove(id string) error {
+	err := os.Remove(s.path(id))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	s.changed.Store(true)
+	return err
+}
+
+// sync makes the creations and removals so far durable.
+func (s *staging) sync() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.syncErr != nil || !s.changed.Swap(false) {
+		return s.syncErr
+	}
+	dir, err := os.Open(s.dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil // the loss of its files is reported for each
+	}
+	if err != nil { // out of descriptors, say: no fsync has failed
+		s.changed.Store(true)
+		return unavailable{err}
+	}
+	s.syncErr = errors.Join(dir.Sync(), dir.Close())
+	return s.syncErr
+}

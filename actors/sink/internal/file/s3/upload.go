@@ -1,0 +1,198 @@
+package s3
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/sluicehq/sluice/actors/internal/s3"
+	"github.com/sluicehq/sluice/actors/sink/internal/file"
+)
+
+const (
+	partsAtOnce = 4 // of one file; they are streamed from disk, not held in memory
+	// abortWait bounds the abort of an upload when the sink is stopping.
+	abortWait = 2 * time.Second
+)
+
+// upload is the progress of one file, kept between attempts.
+type upload struct {
+	rec      file.Record
+	repeated bool          // an earlier attempt or run may have reached the store
+	sent     func(n int64) // reports the size of each uploaded part
+
+	multipart s3.Upload // zero until one is created
+	parts     []s3.Part // one with Number 0 is not uploaded yet
+}
+
+// uploader moves staging files into the store.
+type uploader struct {
+	client  *s3.Client
+	staging *staging
+	log     *slog.Logger
+}
+
+// publish is one attempt to turn a staging file into exactly one object. It can be
+// repeated after a failure or crash at any point.
+func (w uploader) publish(ctx context.Context, u *upload) error {
+	defer func() { u.repeated = true }()
+	body := io.NewSectionReader(nil, 0, 0)
+	switch f, err := os.Open(w.staging.path(u.rec.ID)); {
+	case err == nil:
+		defer func() { _ = f.Close() }() // read only
+		info, err := f.Stat()
+		if err != nil {
+			return err
+		}
+		body = io.NewSectionReader(f, 0, min(info.Size(), u.rec.Length))
+	case !errors.Is(err, fs.ErrNotExist):
+		return err
+	}
+	keys, err := w.store(ctx, u, body)
+	if err == nil {
+		err = w.abortLeftovers(ctx, u, keys...)
+	}
+	if err == nil {
+		return w.staging.remove(u.rec.ID)
+	}
+	if ctx.Err() != nil && u.multipart.ID != "" {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortWait)
+		defer cancel()
+		_ = w.client.Abort(ctx, u.multipart) // otherwise the next run does
+	}
+	return err
+}
+
+// store makes sure that the object exists, and returns the keys that uploads of it may
+// have been begun for.
+func (w uploader) store(ctx context.Context, u *upload, body *io.SectionReader) ([]string, error) {
+	keys := []string{objectKey(u.rec), alternativeKey(u.rec)}
+	if u.repeated { // whatever took the first key may be gone by now
+		if found, err := w.find(ctx, keys[1], u.rec.ID, body.Size()); err != nil || found == ours {
+			return keys, err
+		}
+	}
+	for i, key := range keys {
+		found, err := w.find(ctx, key, u.rec.ID, body.Size())
+		if err == nil && found == free {
+			found, err = w.create(ctx, u, key, body)
+		}
+		switch {
+		case err != nil:
+			return nil, err
+		case found == taken:
+			w.log.Info("object name is taken; using another", "key", key, "instead", keys[1])
+		case u.repeated:
+			return keys, nil
+		default:
+			return keys[:i+1], nil
+		}
+	}
+	return nil, fmt.Errorf("s3://%s/%s and %s are both taken; move one of them away", w.client.Bucket, keys[0], keys[1])
+}
+
+// occupancy is what a key holds.
+type occupancy int
+
+const (
+	free occupancy = iota
+	ours
+	taken
+)
+
+// find does not count a shorter object as ours: a node restored from a backup may have
+// published an earlier state of the same file.
+func (w uploader) find(ctx context.Context, key, id string, size int64) (occupancy, error) {
+	switch object, err := w.client.Stat(ctx, key); {
+	case errors.Is(err, fs.ErrNotExist):
+		return free, nil
+	case err != nil:
+		return free, err
+	case object.Owner == id && object.Size >= size:
+		return ours, nil
+	}
+	return taken, nil
+}
+
+// create writes the object under a key that was free a moment ago.
+func (w uploader) create(ctx context.Context, u *upload, key string, body *io.SectionReader) (_ occupancy, err error) {
+	switch size := body.Size(); {
+	case size == 0: // the staging file is gone
+	case size <= w.client.PartSize:
+		err = w.client.Put(ctx, key, u.rec.ID, body)
+	default:
+		if err = w.uploadParts(ctx, u, key, body); err == nil {
+			err = w.client.Complete(ctx, u.multipart, u.parts)
+		}
+		if e := (*s3.Error)(nil); errors.As(err, &e) && (e.Is(s3.ErrNoUpload) || e.Code == "InvalidPart") {
+			u.multipart = s3.Upload{} // completed, aborted or damaged: another attempt starts over
+		}
+	}
+	if errors.Is(err, fs.ErrExist) || errors.Is(err, s3.ErrNoUpload) { // perhaps a response was lost
+		if found, findErr := w.find(ctx, key, u.rec.ID, body.Size()); findErr == nil && found != free {
+			return found, nil
+		}
+	}
+	if err == nil && body.Size() < u.rec.Length {
+		w.log.Error("staging file is missing or too short, and the store has no whole object of it; unless that was removed after its upload, committed events are lost",
+			"key", key, "staging", w.staging.path(u.rec.ID), "size", body.Size(), "committed", u.rec.Length)
+	}
+	return ours, err
+}
+
+// uploadParts sends the parts that u lacks. It does not complete the upload.
+func (w uploader) uploadParts(ctx context.Context, u *upload, key string, body *io.SectionReader) error {
+	partSize := w.client.PartSizeFor(body.Size())
+	if u.multipart.Key != key {
+		if u.repeated { // old parts count against a quota
+			if err := w.abortLeftovers(ctx, u, key); err != nil {
+				return err
+			}
+		}
+		multipart, err := w.client.CreateUpload(ctx, key, u.rec.ID)
+		if err != nil {
+			return err
+		}
+		u.multipart, u.parts = multipart, make([]s3.Part, (body.Size()+partSize-1)/partSize)
+	}
+	group, ctx := errgroup.WithContext(ctx)
+	group.SetLimit(partsAtOnce)
+	for i := range u.parts {
+		if u.parts[i].Number != 0 {
+			continue
+		}
+		offset := int64(i) * partSize
+		group.Go(func() (err error) {
+			if ctx.Err() != nil {
+				return ctx.Err()
+			}
+			u.parts[i], err = w.client.UploadPart(ctx, u.multipart, i+1, io.NewSectionReader(body, offset, min(partSize, body.Size()-offset)))
+			u.sent(u.parts[i].Size)
+			return err
+		})
+	}
+	return group.Wait()
+}
+
+// abortLeftovers removes unfinished uploads of a file. They are found by key, since a
+// crash or a lost response leaves uploads whose IDs nobody knows.
+func (w uploader) abortLeftovers(ctx context.Context, u *upload, keys ...string) error {
+	if u.rec.Length <= s3.MinPartSize { // no part size makes it a multipart upload
+		return nil
+	}
+	for _, key := range keys {
+		if err := w.client.AbortUploads(ctx, key); errors.Is(err, fs.ErrPermission) {
+			w.log.Warn("cannot check for unfinished multipart uploads", "err", err)
+		} else if err != nil {
+			return err
+		}
+	}
+	return nil
+}
