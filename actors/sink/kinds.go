@@ -5,8 +5,10 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
+	"github.com/sluicehq/sluice/actors/sink/internal/file/hdfs"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/local"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/s3"
+	"github.com/sluicehq/sluice/actors/sink/internal/file/webhdfs"
 	"github.com/sluicehq/sluice/actors/sink/internal/http"
 	"github.com/sluicehq/sluice/actors/sink/internal/kafka"
 	"github.com/sluicehq/sluice/actors/sink/internal/logger"
@@ -30,10 +32,13 @@ var makers = map[string]maker{
 
 // schemes lists the stores of the hdfs sink by the scheme of hdfs.path.
 var schemes = file.Schemes{
-	"file": local.Open,
-	"s3":   s3.Open,
-	"s3a":  s3.Open,
-	"s3n":  s3.Open,
+	"file":     local.Open,
+	"hdfs":     hdfs.Open,
+	"s3":       s3.Open,
+	"s3a":      s3.Open,
+	"s3n":      s3.Open,
+	"swebhdfs": webhdfs.Open,
+	"webhdfs":  webhdfs.Open,
 }
 
 // maker is an api.Factory that also gets the node's topics, which may be nil.

@@ -44,8 +44,8 @@ func TestValidateSaysWhereAPathWithoutAHostLeads(t *testing.T) {
 		t.Setenv("HADOOP_CONF_DIR", c.dir)
 		got := outputOf("validate", hdfsConf(t, c.path, ""))
 		for _, code := range []string{"SL0340", "SL0341"} {
-			if strings.Contains(got, code) != (code == c.want) {
-				t.Errorf("%s: of SL0340 and SL0341 want only %q:\n%s", c.path, c.want, got)
+			if strings.Contains(got, code) != (code == c.want) || !strings.Contains(got, "0 errors") {
+				t.Errorf("%s: want no error, and of SL0340 and SL0341 only %q:\n%s", c.path, c.want, got)
 			}
 		}
 	}
