@@ -5,7 +5,7 @@ hdfs_jars=$SLUICE_PEERS/hdfs/jars
 hdfs_package=org.apache.hadoop.hdfs
 
 # Short-lived JVMs on few cores: starting fast matters more than running fast.
-hdfs_jvm=(java -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData -Xshare:auto -Xlog:disable
+hdfs_jvm=(java -Xmx256m -XX:+UseSerialGC -XX:TieredStopAtLevel=1 -XX:-UsePerfData
   -XX:+UnlockDiagnosticVMOptions -XX:-BytecodeVerificationRemote -XX:-PrintWarnings
   -Djava.net.preferIPv4Stack=true --add-opens java.base/java.lang=ALL-UNNAMED)
 
@@ -58,8 +58,7 @@ ${HDFS_PROPERTIES:-}
 END
   # Hadoop looks up the machine's own name; this answers without DNS.
   echo "127.0.0.1 localhost $(hostname)" >hosts
-  # The class archive fits only if the jars come first.
-  hdfs_java=("${hdfs_jvm[@]}" -XX:SharedArchiveFile="$SLUICE_PEERS/hdfs/classes.jsa" -Djdk.net.hosts.file="$dir/hosts"
+  hdfs_java=("${hdfs_jvm[@]}" -Djdk.net.hosts.file="$dir/hosts"
     -Djava.io.tmpdir="$dir" -Dlevel=INFO -cp "$hdfs_jars/*:$dir/conf")
   {
     cat <<END
