@@ -7,7 +7,6 @@ import (
 	"io"
 	"io/fs"
 	"net/http"
-	"strings"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
@@ -23,19 +22,21 @@ func (c *Client) Ping(ctx context.Context, prefix string) error {
 	return c.wrap("ListBucket", prefix, ctx.Err())
 }
 
-// List returns the objects below prefix, which is empty or ends in a slash. Unless it is
-// recursive, a subdirectory is one entry whose Key ends in a slash.
-func (c *Client) List(ctx context.Context, prefix string, recursive bool) (objects []Object, err error) {
-	for info := range c.core.ListObjectsIter(ctx, c.Bucket, minio.ListObjectsOptions{Prefix: prefix, Recursive: recursive}) {
+// List calls visit for each entry directly below prefix, which is empty or ends in a
+// slash, until it returns an error. A subdirectory's Key ends in a slash.
+func (c *Client) List(ctx context.Context, prefix string, visit func(Object) error) error {
+	for info := range c.core.ListObjectsIter(ctx, c.Bucket, minio.ListObjectsOptions{Prefix: prefix}) {
 		if info.Err != nil {
-			return nil, c.wrap("ListBucket", prefix, info.Err)
+			return c.wrap("ListBucket", prefix, info.Err)
 		}
-		// An object named like a directory is a marker that Hadoop or a console made.
-		if info.Key != prefix && (!recursive || !strings.HasSuffix(info.Key, "/")) {
-			objects = append(objects, Object{Key: info.Key, Size: info.Size, Modified: info.LastModified, ETag: info.ETag})
+		if info.Key == prefix { // a directory marker that Hadoop or a console made
+			continue
+		}
+		if err := visit(Object{Key: info.Key, Size: info.Size, Modified: info.LastModified, ETag: info.ETag}); err != nil {
+			return err
 		}
 	}
-	return objects, c.wrap("ListBucket", prefix, ctx.Err())
+	return c.wrap("ListBucket", prefix, ctx.Err())
 }
 
 // Open reads an object from an offset until ctx ends; at its end there is nothing to read.
