@@ -1,0 +1,141 @@
+package kerberos
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"time"
+
+	"golang.org/x/crypto/cryptobyte"
+)
+
+// cachePath finds the file in which kinit keeps its tickets.
+func cachePath(getenv func(string) string, conf krb5Conf) (string, error) {
+	uid := strconv.Itoa(os.Getuid())
+	name := getenv("KRB5CCNAME")
+	if name == "" {
+		name = conf.first("libdefaults", "default_ccache_name")
+		if name == "" || strings.HasPrefix(name, "KEYRING:") || strings.HasPrefix(name, "KCM:") {
+			name = "/tmp/krb5cc_" + uid // as Java, which reads only files
+		}
+		name = strings.NewReplacer("%{uid}", uid, "%{USERID}", uid, "%{euid}", strconv.Itoa(os.Geteuid()),
+			"%{username}", getenv("USER"), "%{TEMP}", cmp.Or(getenv("TMPDIR"), "/tmp")).Replace(name)
+	}
+	switch kind, path, typed := strings.Cut(name, ":"); {
+	case !typed || strings.Contains(kind, "/"):
+		return name, nil
+	case kind == "FILE":
+		return path, nil
+	case kind == "DIR" && strings.HasPrefix(path, ":"):
+		return path[1:], nil
+	case kind == "DIR":
+		primary, _ := readFile(filepath.Join(path, "primary"))
+		return filepath.Join(path, cmp.Or(strings.TrimSpace(string(primary)), "tkt")), nil
+	}
+	return "", fmt.Errorf("the ticket cache %q is not a file; set KRB5CCNAME=FILE:/path for kinit and for sluice, or use a keytab", name)
+}
+
+// cacheReader reads versions 3 and 4 of MIT's file format. gokrb5's reader is not used:
+// it panics on a short file, which is what a reader sees while kinit writes.
+type cacheReader struct {
+	rest    cryptobyte.String
+	version uint32
+	short   bool
+}
+
+func (r *cacheReader) take(n uint32) (b []byte) {
+	if !r.rest.ReadBytes(&b, int(n)) {
+		r.short, r.rest = true, nil
+	}
+	return b
+}
+
+func (r *cacheReader) number(size uint32) (n uint32) {
+	for _, b := range r.take(size) {
+		n = n<<8 | uint32(b)
+	}
+	return n
+}
+
+func (r *cacheReader) data() []byte    { return r.take(r.number(4)) }
+func (r *cacheReader) time() time.Time { return time.Unix(int64(r.number(4)), 0) }
+
+func (r *cacheReader) principal() Principal {
+	r.take(4) // name type
+	count, realm := r.number(4), string(r.data())
+	var components []string
+	for ; count > 0 && !r.short; count-- {
+		components = append(components, string(r.data()))
+	}
+	return principalOf(components, realm)
+}
+
+// credential returns an entry and its ticket, still encoded.
+func (r *cacheReader) credential() (*ticket, []byte) {
+	t := &ticket{client: r.principal(), server: r.principal()}
+	if r.version == 3 {
+		r.take(2) // the key type is written twice
+	}
+	t.key.KeyType, t.key.KeyValue = int32(r.number(2)), r.data()
+	authTime := r.time()
+	t.start, t.end, t.renewUntil = r.time(), r.time(), r.time()
+	if t.start.Unix() == 0 {
+		t.start = authTime
+	}
+	r.take(5)     // is_skey and flags
+	for range 2 { // addresses, then authorization data
+		for count := r.number(4); count > 0 && !r.short; count-- {
+			r.take(2)
+			r.data()
+		}
+	}
+	encoded := r.data()
+	r.data() // second ticket
+	return t, encoded
+}
+
+// parseCache returns the ticket-granting ticket of the cache's principal that ends last.
+func parseCache(b []byte) (*ticket, error) {
+	r := cacheReader{rest: b}
+	magic := r.number(1)
+	if r.version = r.number(1); magic != 5 || r.version != 3 && r.version != 4 {
+		return nil, errors.New("not a ticket cache of version 3 or 4")
+	}
+	if r.version == 4 {
+		r.take(r.number(2))
+	}
+	owner := r.principal()
+	var best *ticket
+	for !r.rest.Empty() {
+		t, encoded := r.credential()
+		if r.short || t.client != owner || t.server != tgsOf(owner.Realm, owner.Realm) || t.wire.Unmarshal(encoded) != nil || t.check() != nil {
+			continue
+		}
+		if best == nil || t.end.After(best.end) {
+			best = t
+		}
+	}
+	if best == nil {
+		return nil, errors.New("it holds no ticket-granting ticket")
+	}
+	return best, nil
+}
+
+func readCache(path string) (*ticket, error) {
+	b, err := readFile(path)
+	if os.IsNotExist(err) {
+		return nil, fmt.Errorf("no keytab is configured and there is no ticket cache at %s; configure a keytab or run kinit", path)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot read the ticket cache: %w", err)
+	}
+	t, err := parseCache(b)
+	if err != nil {
+		return nil, fmt.Errorf("ticket cache %s: %w; run kinit", path, err)
+	}
+	return t, nil
+}
