@@ -59,6 +59,7 @@ var runs = map[string]example{
 	"failover.conf":        {agent: "a1"},
 	"failover.yaml":        {agent: "a1"},
 	"hdfs.conf":            {agent: "web", alone: true, quiet: true},
+	"hdfs-kerberos.conf":   {agent: "web", alone: true, quiet: true},
 	"http.conf":            {agent: "in", send: post},
 	"http.yaml":            {agent: "in", send: post},
 	"httpsink.conf":        {agent: "push", alone: true, quiet: true},

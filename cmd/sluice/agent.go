@@ -114,6 +114,9 @@ func runAgent(cmd *cobra.Command, f *agentFlags) error {
 		return err
 	}
 	properties, err := cli.ParseProperties(f.properties)
+	if err == nil {
+		err = cli.ExportKrb5Conf(properties)
+	}
 	if err != nil {
 		return err
 	}

@@ -42,6 +42,9 @@ if that file exists and --settings is not given.`,
 		"store-value-threshold", "store-min-free", "memory-limit", "memory-budget", "validate-batches", "allow-exec", "allow-chaos", "insecure-public", "log-level")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		d, err := cli.ParseProperties(properties)
+		if err == nil {
+			err = cli.ExportKrb5Conf(d)
+		}
 		if err != nil {
 			return err
 		}

@@ -54,6 +54,9 @@ components it keeps, the properties each one receives, and the errors it records
 	}
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		properties, err := cli.ParseProperties(f.Properties)
+		if err == nil {
+			err = cli.ExportKrb5Conf(properties)
+		}
 		if err != nil {
 			return err
 		}

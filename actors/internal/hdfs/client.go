@@ -11,6 +11,8 @@ import (
 	"crypto/rand"
 	"sync/atomic"
 	"time"
+
+	"github.com/sluicehq/sluice/actors/internal/hadoopsasl"
 )
 
 // Client is one user's session with one name service. It is safe for concurrent use.
@@ -28,6 +30,7 @@ type Client struct {
 	buffers   buffers
 
 	reportFailed atomic.Pointer[time.Time] // see Writer.report
+	dataKey      atomic.Pointer[dataKey]
 }
 
 // holderPrefix starts the lease holder name of every Client.
@@ -35,6 +38,9 @@ const holderPrefix = "DFSClient_sluice_"
 
 // New returns a client. It opens no connection.
 func New(cfg Config) *Client {
+	if cfg.Security == nil {
+		cfg.Security = new(hadoopsasl.Client)
+	}
 	c := &Client{cfg: cfg, name: holderPrefix + rand.Text()[:16]}
 	c.alive, c.stop = context.WithCancel(context.Background())
 	c.namenodes = newNameNodes(&c.cfg)
@@ -49,6 +55,7 @@ func (c *Client) Close() {
 		w.Abort()
 	}
 	c.namenodes.close()
+	c.cfg.Security.Close()
 }
 
 // cancelGrace is how long a change may go on after its caller has cancelled it. With a

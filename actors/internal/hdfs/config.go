@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/internal/hadoopconf"
+	"github.com/sluicehq/sluice/actors/internal/hadoopsasl"
+	"github.com/sluicehq/sluice/actors/internal/kerberos"
 )
 
 // Config is what a Client needs. [Configure] fills it in.
@@ -18,6 +20,8 @@ type Config struct {
 	NameNodes []string // host:port; several for a high-availability name service
 	User      string
 	ProxyUser string // whom User impersonates; "" for nobody
+	// Security is nil for simple authentication. The Client closes it.
+	Security *hadoopsasl.Client
 
 	// Timeout bounds one NameNode call with its retries, and the wait for a DataNode.
 	Timeout time.Duration
@@ -47,12 +51,13 @@ func Configure(conf hadoopconf.Conf, authority string) (Config, error) {
 		UseHostname: conf.Bool("dfs.client.use.datanode.hostname", false),
 		Log:         slog.New(slog.DiscardHandler),
 	}
-	var errs [5]error
+	var errs [6]error
 	cfg.NameNodes, errs[0] = nameNodeAddresses(conf, authority)
 	cfg.Replication, errs[1] = replication(conf)
 	cfg.BlockSize, errs[2] = blockSize(conf)
 	cfg.Umask, errs[3] = umask(conf)
 	cfg.DataNodeIdleTimeout, errs[4] = conf.Duration("dfs.client.socket-timeout", time.Minute, time.Millisecond)
+	cfg.Security, errs[5] = hadoopsasl.New(conf, kerberos.Config{}) // with the ticket cache; a caller with a keytab replaces it
 	return cfg, errors.Join(errs[:]...)
 }
 

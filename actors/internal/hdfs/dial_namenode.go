@@ -2,17 +2,22 @@ package hdfs
 
 import (
 	"context"
+	"errors"
 	"net"
 
+	"github.com/sluicehq/sluice/actors/internal/hadoopsasl"
 	"github.com/sluicehq/sluice/actors/internal/pb"
 )
 
 const (
-	rpcVersion = 9
-	authNone   = 0
-
+	rpcVersion    = 9
 	contextCallID = -3
 )
+
+// authError is a failure to authenticate, which a prompt retry would not cure.
+type authError struct{ error }
+
+func isAuthError(err error) bool { _, ok := errors.AsType[authError](err); return ok }
 
 // dialNameNode returns a connection that is ready for calls.
 func dialNameNode(ctx context.Context, cfg *Config, address string, clientID []byte) (net.Conn, error) {
@@ -20,20 +25,37 @@ func dialNameNode(ctx context.Context, cfg *Config, address string, clientID []b
 	if err != nil {
 		return nil, err
 	}
-	user := pb.Builder{}.String(1, cfg.User)
-	if cfg.ProxyUser != "" {
-		user = pb.Builder{}.String(1, cfg.ProxyUser).String(2, cfg.User)
-	}
+	host, _, _ := net.SplitHostPort(address)
+	var session hadoopsasl.Session
+	var authErr error
 	err = during(ctx, conn, func() error {
-		if _, err := conn.Write([]byte{'h', 'r', 'p', 'c', rpcVersion, 0, authNone}); err != nil {
+		if _, err := conn.Write([]byte{'h', 'r', 'p', 'c', rpcVersion, 0, cfg.Security.AuthProtocol()}); err != nil {
 			return err
 		}
-		_, err := conn.Write(frame(rpcHeader(clientID, contextCallID, -1), pb.Builder{}.Message(2, user).String(3, clientProtocol)))
+		if session, authErr = cfg.Security.RPC(ctx, conn, host); authErr != nil {
+			return authErr
+		}
+		_, err := session.Write(frame(rpcHeader(clientID, contextCallID, -1), pb.Builder{}.Message(2, userInfo(cfg, session)).String(3, clientProtocol)))
 		return err
 	})
-	if err != nil {
-		_ = conn.Close()
-		return nil, err
+	if err == nil {
+		return session.Conn, nil
 	}
-	return conn, nil
+	_ = conn.Close()
+	if authErr != nil && !hadoopsasl.IsConnectionError(authErr) { // also after a timeout: the KDC may have used up the time
+		return nil, authError{authErr}
+	}
+	return nil, err
+}
+
+// userInfo is a UserInformationProto: the effective user, and the real one if that is another.
+func userInfo(cfg *Config, session hadoopsasl.Session) pb.Builder {
+	user := cfg.User
+	if session.Principal.Name != "" {
+		user = session.Principal.String()
+	}
+	if cfg.ProxyUser == "" {
+		return pb.Builder{}.String(1, user)
+	}
+	return pb.Builder{}.String(1, cfg.ProxyUser).String(2, user)
 }

@@ -41,6 +41,9 @@ func oneLine(message string) string {
 }
 
 func (e *RemoteError) Error() string {
+	if strings.HasPrefix(e.Message, "SIMPLE authentication is not enabled") {
+		return "the NameNode requires Kerberos; set hdfs.kerberosPrincipal and hdfs.kerberosKeytab, and put the cluster's XML files into HADOOP_CONF_DIR"
+	}
 	switch cause := e.Unwrap(); cause {
 	case nil, fs.ErrNotExist, fs.ErrExist, fs.ErrPermission:
 		return e.Message + " (" + e.Class + ")"

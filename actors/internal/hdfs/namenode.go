@@ -80,6 +80,9 @@ func (n *namenodes) call(caller context.Context, method string, request pb.Build
 			return reply, err
 		case errors.Is(err, errNotRPC) && count == 1:
 			return reply, &unavailableError{n.cfg.NameNodes, []error{err}}
+		case isAuthError(err) && c.retries+1 >= count: // each NameNode has been tried
+			failures[node] = err
+			return reply, &unavailableError{n.cfg.NameNodes, failures}
 		default:
 			if ctx.Err() == nil || failures[node] == nil {
 				failures[node] = err

@@ -16,6 +16,8 @@ import (
 	"net/url"
 	"strings"
 	"time"
+
+	"github.com/sluicehq/sluice/actors/internal/hadoopsasl"
 )
 
 const (
@@ -30,13 +32,14 @@ type Client struct {
 	// Transport sends every request. Replace it only before the first call.
 	Transport http.RoundTripper
 
-	scheme    string
-	identity  url.Values
-	timeout   time.Duration
-	creation  creation
-	conns     *http.Transport
-	nameNodes *nameNodes
-	dataNodes dataNodes
+	scheme     string
+	identity   url.Values
+	timeout    time.Duration
+	creation   creation
+	conns      *http.Transport
+	nameNodes  *nameNodes
+	dataNodes  dataNodes
+	delegation delegation
 }
 
 // New checks the configuration. It opens no connection.
@@ -44,12 +47,13 @@ func New(config Config) (*Client, error) {
 	addresses, badAddress := config.nameNodes()
 	creation, badCreation := config.creation()
 	tlsConfig, badTLS := config.tls()
-	if err := cmp.Or(badAddress, badCreation, badTLS); err != nil {
+	security, badSecurity := hadoopsasl.New(config.Hadoop, config.Kerberos)
+	if err := cmp.Or(badAddress, badCreation, badTLS, badSecurity); err != nil {
 		return nil, err
 	}
 	c := &Client{
 		scheme: "http", identity: url.Values{}, timeout: cmp.Or(config.Timeout, defaultTimeout),
-		creation: creation, nameNodes: &nameNodes{addresses: addresses},
+		creation: creation, nameNodes: &nameNodes{addresses: addresses}, delegation: delegation{security: security},
 	}
 	if config.secure() {
 		c.scheme = "https"
@@ -70,8 +74,11 @@ func New(config Config) (*Client, error) {
 	return c, nil
 }
 
-// Close closes the idle connections.
-func (c *Client) Close() { c.conns.CloseIdleConnections() }
+// Close closes the idle connections, and ends the renewal of tickets.
+func (c *Client) Close() {
+	c.conns.CloseIdleConnections()
+	c.delegation.security.Close()
+}
 
 // request is one operation of the API.
 type request struct {
@@ -103,8 +110,12 @@ func (c *Client) call(ctx context.Context, r request, result any) error {
 
 // askNameNode sends r to the active NameNode, and gives read a reply that is no error.
 func (c *Client) askNameNode(ctx context.Context, r request, read func(*http.Response) error) error {
+	return c.asUser(ctx, func(identity url.Values) error { return c.askAs(ctx, identity, r, read) })
+}
+
+func (c *Client) askAs(ctx context.Context, identity url.Values, r request, read func(*http.Response) error) error {
 	query := url.Values{"op": {r.op}}
-	maps.Copy(query, c.identity)
+	maps.Copy(query, identity)
 	maps.Copy(query, r.params)
 	return c.nameNodes.try(ctx, c.timeout, func(ctx context.Context, address string) error {
 		u := &url.URL{Scheme: c.scheme, Host: address, RawQuery: strings.ReplaceAll(query.Encode(), "+", "%20")}
@@ -132,6 +143,11 @@ func (c *Client) send(ctx context.Context, method string, u *url.URL, body []byt
 	}
 	req.Header.Set("Content-Type", "application/octet-stream") // HttpFS insists
 	req.Header.Set("X-XSRF-HEADER", `""`)                      // for dfs.webhdfs.rest-csrf.enabled
+	return c.roundTrip(req)
+}
+
+func (c *Client) roundTrip(req *http.Request) (*http.Response, error) {
+	ctx := req.Context()
 	resp, err := c.Transport.RoundTrip(req)
 	switch {
 	case err != nil && errors.Is(ctx.Err(), context.DeadlineExceeded):

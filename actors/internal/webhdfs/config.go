@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/internal/hadoopconf"
+	"github.com/sluicehq/sluice/actors/internal/kerberos"
 	"github.com/sluicehq/sluice/topologies/tlsprops"
 )
 
@@ -18,9 +19,10 @@ import (
 type Config struct {
 	URL       *url.URL // webhdfs:// or swebhdfs://, with a host or a name service
 	Hadoop    hadoopconf.Conf
-	User      string        // for simple authentication
-	ProxyUser string        // to impersonate; "" for nobody
-	Timeout   time.Duration // of one call; 0 is 30 s
+	User      string          // for simple authentication
+	ProxyUser string          // to impersonate; "" for nobody
+	Kerberos  kerberos.Config // used if it names a principal, or if Hadoop asks for Kerberos
+	Timeout   time.Duration   // of one call; 0 is 30 s
 }
 
 func (c Config) secure() bool { return c.URL.Scheme == "swebhdfs" }

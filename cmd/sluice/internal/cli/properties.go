@@ -2,6 +2,7 @@ package cli
 
 import (
 	"fmt"
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -24,4 +25,12 @@ func ParseProperties(pairs []string) (map[string]string, error) {
 		m[k] = v
 	}
 	return m, nil
+}
+
+// ExportKrb5Conf passes -Djava.security.krb5.conf to the Kerberos client, which reads the environment.
+func ExportKrb5Conf(properties map[string]string) error {
+	if path := properties["java.security.krb5.conf"]; path != "" {
+		return os.Setenv("KRB5_CONFIG", path)
+	}
+	return nil
 }

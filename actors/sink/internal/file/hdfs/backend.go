@@ -14,7 +14,9 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/sluicehq/sluice/actors/internal/hadoopsasl"
 	"github.com/sluicehq/sluice/actors/internal/hdfs"
+	"github.com/sluicehq/sluice/actors/internal/kerberos"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
 )
 
@@ -35,8 +37,8 @@ func Open(at file.Location) (file.Backend, error) {
 	if err != nil {
 		return nil, err
 	}
-	if at.Auth.Principal != "" {
-		return nil, errors.New("hdfs.kerberosPrincipal is not supported with hdfs://")
+	if cfg.Security, err = hadoopsasl.New(at.Hadoop, kerberos.Config{Principal: at.Auth.Principal, Keytab: at.Auth.Keytab}); err != nil {
+		return nil, err
 	}
 	cfg.User, cfg.ProxyUser = at.Auth.User, at.Auth.ProxyUser
 	cfg.Timeout, cfg.MinReplicas, cfg.Log = at.Timeout, at.MinReplicas, at.Log

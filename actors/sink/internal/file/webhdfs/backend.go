@@ -16,6 +16,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/sluicehq/sluice/actors/internal/kerberos"
 	"github.com/sluicehq/sluice/actors/internal/webhdfs"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
 )
@@ -43,10 +44,8 @@ type closedFile struct {
 
 // Open is a file.Open. It opens no connection.
 func Open(at file.Location) (file.Backend, error) {
-	if at.Auth.Principal != "" {
-		return nil, errors.New("hdfs.kerberosPrincipal is not supported with webhdfs://")
-	}
-	client, err := webhdfs.New(webhdfs.Config{URL: at.URL, Hadoop: at.Hadoop, User: at.Auth.User, ProxyUser: at.Auth.ProxyUser, Timeout: at.Timeout})
+	client, err := webhdfs.New(webhdfs.Config{URL: at.URL, Hadoop: at.Hadoop, User: at.Auth.User, ProxyUser: at.Auth.ProxyUser, Timeout: at.Timeout,
+		Kerberos: kerberos.Config{Principal: at.Auth.Principal, Keytab: at.Auth.Keytab}})
 	if err != nil {
 		return nil, err
 	}
