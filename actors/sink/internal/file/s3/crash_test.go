@@ -17,43 +17,8 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/file/backendtest"
 	backend "github.com/sluicehq/sluice/actors/sink/internal/file/s3"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
-	"github.com/sluicehq/sluice/e2e/peers"
 	"github.com/sluicehq/sluice/e2e/tier"
 )
-
-// bucket is the test's own view of the store that the AWS variables name.
-type bucket struct {
-	objects func(t *testing.T, prefix string) map[string][]byte
-	uploads func(t *testing.T, prefix string) []string
-}
-
-func fakeBucket(t *testing.T) bucket {
-	server := s3test.Start(t)
-	server.Use(t)
-	return bucket{
-		objects: func(_ *testing.T, prefix string) map[string][]byte { return server.Objects(prefix) },
-		uploads: func(_ *testing.T, prefix string) []string { return server.Uploads(prefix) },
-	}
-}
-
-func usePeer(t testing.TB) *peers.S3 {
-	peer := peers.StartS3(t)
-	s3test.Isolate(t, peer.Endpoint)
-	for _, variable := range peer.Env() {
-		name, value, _ := strings.Cut(variable, "=")
-		t.Setenv(name, value)
-	}
-	return peer
-}
-
-func realBucket(t *testing.T) bucket {
-	tier.Full(t)
-	peer := usePeer(t)
-	return bucket{
-		objects: func(t *testing.T, prefix string) map[string][]byte { return peer.Files(t, prefix) },
-		uploads: func(t *testing.T, prefix string) []string { return peer.Uploads(t, prefix) },
-	}
-}
 
 type roundTripper func(*http.Request) (*http.Response, error)
 
@@ -114,17 +79,10 @@ func names(t testing.TB, dir string) (all []string) {
 	return all
 }
 
-func TestCrashAtEveryCallAndRequest(t *testing.T) {
-	backendtest.CrashAtEveryCall(t, fakeBucket(t).destination, "hdfs")
-}
-
 func TestCrashSuite(t *testing.T) {
-	for name, start := range map[string]func(*testing.T) bucket{"fake": fakeBucket, "SeaweedFS": realBucket} {
-		t.Run(name, func(t *testing.T) {
-			tier.Long(t)
-			b := start(t)
-			backendtest.Run(t, b.destination)
-			t.Run("parquet", func(t *testing.T) { backendtest.ParquetCrashAtEveryCall(t, b.destination, "hdfs") })
-		})
-	}
+	tier.Long(t)
+	onBothStores(t, func(t *testing.T, b bucket) {
+		backendtest.Run(t, b.destination)
+		t.Run("parquet", func(t *testing.T) { backendtest.ParquetCrashAtEveryCall(t, b.destination, "hdfs") })
+	})
 }
