@@ -43,7 +43,7 @@ a.sinks.k2.type = file_roll
 a.sinks.k2.channel = c
 a.sinks.k2.sink.directory = /x
 a.sinks.k2.sink.serializer = avro_event
-a.sinks.k2.sink.serializer.compressionCodec = bzip2
+a.sinks.k2.sink.serializer.compressionCodec = xz
 `
 	wantFaults(t, conf, "1 warning", "15 error", "21 error", "24 error", "25 error", "26 error", "31 error")
 }

@@ -82,7 +82,7 @@ func (c *converter) write(dst io.Writer, rows io.ReaderAt, size int64) error {
 		defer c.large.Unlock()
 	}
 	buffered := bufio.NewWriterSize(dst, 256<<10)
-	if _, err := format.WriteParquet(buffered, io.NewSectionReader(rows, 0, size), size, size); err != nil {
+	if _, err := format.Convert(buffered, io.NewSectionReader(rows, 0, size), size, size); err != nil {
 		return err
 	}
 	return buffered.Flush()

@@ -131,6 +131,9 @@ func (h *hdfsSettings) readFormat(s topologies.Settings) error {
 		if h.suffix == "" {
 			h.suffix = h.codec.Extension
 		}
+		if h.codec.Deferred() {
+			h.useRowFiles()
+		}
 	}
 	codec, typ := h.codec, s.String("serializer")
 	kind, _ := kinds.Lookup(kinds.Serializer, typ)

@@ -685,8 +685,6 @@ func TestHDFSRefusesWhatItCannotDo(t *testing.T) {
 		{"hdfs.path", "viewfs://cluster/x", "cannot write to viewfs://cluster: the supported schemes are file"},
 		{"hdfs.path", "file://host/x", "must not have a host"},
 		{"hdfs.fileType", "Parquet", `unknown file type "Parquet": use SequenceFile`},
-		{"hdfs.codeC", "bzip2", "codec bzip2 is not supported"},
-		{"hdfs.codeC", "lzop", "codec lzop is not supported"},
 		{"hdfs.codeC", "brotli", `unknown codec "brotli"`},
 		{"hdfs.codeC", "gzip", "DataStream is not compressed"},
 		{"hdfs.timeZone", "Mars/Base", `unknown time zone "Mars/Base"`},

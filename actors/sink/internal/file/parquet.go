@@ -135,11 +135,11 @@ func (s *files) writeOutput(ctx context.Context, f *file) error {
 		return err
 	}
 	f.rec.Output = out
-	var count int64
+	var empty bool
 	if err = s.commitRows(ctx, f); err == nil {
-		count, err = copyRows(ctx, &outputWriter{ctx: ctx, w: w, rec: out}, r, rows, f.committed)
+		empty, err = copyRows(ctx, &outputWriter{ctx: ctx, w: w, rec: out}, r, rows, f.committed)
 	}
-	if err == nil && count > 0 {
+	if err == nil && !empty {
 		whole := pendingFile{file: f, w: w, rec: *out} // a portable sink seals it
 		err = errors.Join(whole.sync(), s.backend.SyncNames())
 		if err == nil {
@@ -149,28 +149,27 @@ func (s *files) writeOutput(ctx context.Context, f *file) error {
 	if err = errors.Join(err, w.Close()); err != nil {
 		return err
 	}
-	if count == 0 {
+	if empty {
 		return s.discardOutput(f)
 	}
 	out.Renaming = true
 	return nil
 }
 
-func copyRows(ctx context.Context, dst io.Writer, r Rereader, rows Record, committed int64) (int64, error) {
+func copyRows(ctx context.Context, dst io.Writer, r Rereader, rows Record, committed int64) (empty bool, err error) {
 	src, err := r.Reread(ctx, rows)
 	if err != nil {
-		return 0, err
+		return false, err
 	}
 	defer func() { _ = src.Close() }()
 	if rows.Length < committed { // recovery has reported the loss; save the rest
 		committed = 0
 	}
 	buffered := bufio.NewWriterSize(dst, 256<<10)
-	count, err := format.WriteParquet(buffered, contextReader{ctx, src}, rows.Length, committed)
-	if err != nil {
-		return 0, err
+	if empty, err = format.Convert(buffered, contextReader{ctx, src}, rows.Length, committed); err != nil {
+		return false, err
 	}
-	return count, buffered.Flush()
+	return empty, buffered.Flush()
 }
 
 type contextReader struct {

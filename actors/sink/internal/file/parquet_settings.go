@@ -9,6 +9,12 @@ import (
 
 const parquetExtension = ".parquet"
 
+// useRowFiles is for a format whose serializer writes row files, which have their own names.
+func (h *hdfsSettings) useRowFiles() {
+	h.inUsePrefix, h.inUseSuffix = "", ""
+	h.files.Parquet, h.files.Suffix = true, h.suffix
+}
+
 // readParquetFormat is readFormat for the parquet serializer.
 func (h *hdfsSettings) readParquetFormat(s topologies.Settings) error {
 	if s.Has("hdfs.fileType") && !strings.EqualFold(s.String("hdfs.fileType"), "DataStream") {
@@ -20,8 +26,7 @@ func (h *hdfsSettings) readParquetFormat(s topologies.Settings) error {
 	if h.suffix == "" {
 		h.suffix = parquetExtension
 	}
-	h.inUsePrefix, h.inUseSuffix = "", "" // see rowFileNames
-	h.files.Parquet, h.files.Suffix = true, h.suffix
+	h.useRowFiles()
 	p, err := format.NewParquet(s.Sub("serializer.", nil))
 	if err != nil {
 		return err

@@ -2,6 +2,7 @@ package format
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"io"
@@ -20,9 +21,19 @@ import (
 type HadoopCodec struct {
 	class     string // simple name, in org.apache.hadoop.io.compress
 	Extension string
-	encode    func(dst, src []byte) []byte // nil: there is no writer
-	alias     string
+	encode    func(dst, src []byte) []byte
+	// stream writes a whole CompressedStream, for a codec that is Deferred.
+	stream func(io.Writer) io.WriteCloser
+	alias  string
+	named  string // the class that a SequenceFile names, if that is not Hadoop's own
 }
+
+// Deferred says that the serializers with this codec write row files: see Convert.
+func (c *HadoopCodec) Deferred() bool { return c != nil && c.stream != nil }
+
+// lzoClass is hadoop-lzo's. It also stands for lzop in a SequenceFile, where LzopCodec
+// cannot read: it expects one header for the whole file.
+const lzoClass = "com.hadoop.compression.lzo.LzoCodec"
 
 const hadoopCodecs = "org.apache.hadoop.io.compress."
 
@@ -30,16 +41,16 @@ var codecTable = []HadoopCodec{
 	{class: "GzipCodec", Extension: ".gz", encode: throughPool(&gzipPool)},
 	{class: "DefaultCodec", Extension: ".deflate", encode: throughPool(&zlibPool)},
 	{class: "DeflateCodec", Extension: ".deflate", encode: throughPool(&zlibPool)},
-	{class: "SnappyCodec", Extension: ".snappy", encode: hadoopBlocks(snappyChunk)},
-	{class: "Lz4Codec", Extension: ".lz4", encode: hadoopBlocks(lz4Chunk)},
+	{class: "SnappyCodec", Extension: ".snappy", encode: hadoopBlocks(snappyChunk, hadoopBlock)},
+	{class: "Lz4Codec", Extension: ".lz4", encode: hadoopBlocks(lz4Chunk, hadoopBlock)},
 	{class: "ZStandardCodec", Extension: ".zst", encode: zstdEncode, alias: "zstd"},
-	{class: "BZip2Codec", Extension: ".bz2"},
-	{class: "LzoCodec", Extension: ".lzo_deflate"},
-	{class: "LzopCodec", Extension: ".lzo"},
+	{class: "BZip2Codec", Extension: ".bz2", encode: throughPool(&bzip2Pool), stream: bzip2Stream},
+	{class: "LzoCodec", Extension: ".lzo_deflate", encode: hadoopBlocks(lzoChunk, lzoBlock), stream: lzoStream, named: lzoClass},
+	{class: "LzopCodec", Extension: ".lzo", encode: hadoopBlocks(lzoChunk, lzoBlock), stream: lzopStream, named: lzoClass},
 }
 
 // fullClass is the codec's name in the header of a SequenceFile.
-func (c *HadoopCodec) fullClass() string { return hadoopCodecs + c.class }
+func (c *HadoopCodec) fullClass() string { return cmp.Or(c.named, hadoopCodecs+c.class) }
 
 // LookupCodec finds the codec that name means, as Flume does: a class, its
 // simple name, or that without "Codec".
@@ -50,12 +61,9 @@ func LookupCodec(name string) (*HadoopCodec, error) {
 		if !strings.EqualFold(simple, c.class) && !strings.EqualFold(simple, strings.TrimSuffix(c.class, "Codec")) && !strings.EqualFold(simple, c.alias) {
 			continue
 		}
-		if c.encode == nil {
-			return nil, fmt.Errorf("codec %s is not supported: use gzip, snappy, deflate, lz4 or zstd", name)
-		}
 		return c, nil
 	}
-	return nil, fmt.Errorf("unknown codec %q: use gzip, snappy, deflate, lz4 or zstd", name)
+	return nil, fmt.Errorf("unknown codec %q: use gzip, snappy, deflate, lz4, zstd, bzip2, lzo or lzop", name)
 }
 
 type resetWriter interface {
@@ -103,10 +111,10 @@ const hadoopBlock = 128 << 10
 
 // hadoopBlocks frames compressed chunks as Hadoop's BlockCompressorStream does:
 // blocks of the plain length, then chunks with their own lengths, here one.
-func hadoopBlocks(chunk func(dst, src []byte) []byte) func(dst, src []byte) []byte {
+func hadoopBlocks(chunk func(dst, src []byte) []byte, size int) func(dst, src []byte) []byte {
 	return func(dst, src []byte) []byte {
 		for len(src) > 0 {
-			block := src[:min(len(src), hadoopBlock)]
+			block := src[:min(len(src), size)]
 			src = src[len(block):]
 			dst = binary.BigEndian.AppendUint32(dst, uint32(len(block)))
 			at := len(dst)

@@ -39,7 +39,11 @@ const (
 // NewSequenceFile writes Text values, or else BytesWritable. codec may be nil. odd is
 // called for each record whose timestamp header is no number.
 func NewSequenceFile(text bool, codec *HadoopCodec, odd func()) Serializer {
-	return &sequenceFile{text: text, codec: codec, odd: odd}
+	f := &sequenceFile{text: text, codec: codec, odd: odd}
+	if codec.Deferred() {
+		return newSequenceRows(f)
+	}
+	return f
 }
 
 func (f *sequenceFile) Begin(dst []byte) []byte {
@@ -75,16 +79,25 @@ func (f *sequenceFile) Append(dst []byte, s *record.Slab, i int) ([]byte, error)
 	if f.codec == nil {
 		return f.appendRecord(dst, s, i), nil
 	}
+	return f.appendToBlock(dst, f.keyOf(s, i), s.Body(i)), nil
+}
+
+// appendRow encodes a record by sequenceRowSchema.
+func (f *sequenceFile) appendRow(dst []byte, s *record.Slab, i int) ([]byte, error) {
+	return appendAvroBytes(binary.AppendVarint(dst, int64(f.keyOf(s, i))), s.Body(i)), nil
+}
+
+func (f *sequenceFile) appendToBlock(dst []byte, key uint64, body []byte) []byte {
 	f.keyLengths = appendHadoopVint(f.keyLengths, longWritableSize)
-	f.keys = binary.BigEndian.AppendUint64(f.keys, f.keyOf(s, i))
+	f.keys = binary.BigEndian.AppendUint64(f.keys, key)
 	before := len(f.values)
-	f.values = f.appendValue(f.values, s.Body(i))
+	f.values = f.appendValue(f.values, body)
 	f.valueLengths = appendHadoopVint(f.valueLengths, int64(len(f.values)-before))
 	f.count++
 	if len(f.keys)+len(f.values) >= sequenceBlock {
 		dst = f.Flush(dst)
 	}
-	return dst, nil
+	return dst
 }
 
 func (f *sequenceFile) appendRecord(dst []byte, s *record.Slab, i int) []byte {
@@ -177,9 +190,9 @@ func appendHadoopVint(dst []byte, v int64) []byte {
 // compressedStream is CompressedStream: what another serializer writes,
 // compressed, a whole member with each Flush.
 type compressedStream struct {
-	inner Serializer
-	codec *HadoopCodec
-	plain []byte
+	inner  Serializer
+	encode func(dst, src []byte) []byte
+	plain  []byte
 }
 
 // plainKept is how many bytes one buffer of a serializer may keep between
@@ -188,7 +201,10 @@ const plainKept = 256 << 10
 
 // NewCompressedStream compresses what inner writes.
 func NewCompressedStream(inner Serializer, codec *HadoopCodec) Serializer {
-	return &compressedStream{inner: inner, codec: codec}
+	if codec.Deferred() {
+		return newStreamRows(inner, codec)
+	}
+	return &compressedStream{inner: inner, encode: codec.encode}
 }
 
 func (c *compressedStream) Begin(dst []byte) []byte {
@@ -207,7 +223,7 @@ func (c *compressedStream) End(dst []byte) []byte   { return c.member(dst, c.inn
 
 func (c *compressedStream) member(dst, plain []byte) []byte {
 	if len(plain) > 0 {
-		dst = c.codec.encode(dst, plain)
+		dst = c.encode(dst, plain)
 	}
 	if c.plain = plain[:0]; cap(plain) > plainKept {
 		c.plain = nil

@@ -1,9 +1,8 @@
 package format
 
 import (
-	"crypto/rand"
-	"encoding/binary"
-	"hash/crc32"
+	"errors"
+	"io"
 	"strconv"
 	"strings"
 
@@ -13,16 +12,7 @@ import (
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
-// A Parquet file cannot be truncated to a commit, and its row groups should be far larger
-// than one. So the parquet serializer writes a row file, which WriteParquet converts
-// once it is closed. A row file is a snappy Avro container with two more entries in its
-// header, so that it can be converted without the sink's settings.
-const (
-	compressionKey   = "sluice.parquet.compression"
-	rowGroupBytesKey = "sluice.parquet.rowGroupBytes"
-
-	rowBlockBytes = 1 << 20 // a block ends with the row that reaches this
-)
+const rowGroupBytesKey = "sluice.parquet.rowGroupBytes"
 
 // IsParquet says whether typ names the parquet serializer.
 func IsParquet(typ string) bool {
@@ -54,10 +44,7 @@ func NewParquet(settings topologies.Settings) (*Parquet, error) {
 	text, schema := readParquetSchema(settings)
 	encoder := parquet.NewEncoder(schema)
 	encoder.RejectUnknown = choice("unknownFields") == "reject"
-	p := &Parquet{encode: encoder.AppendJSON, metadata: []string{
-		"avro.codec", "snappy", "avro.schema", text,
-		compressionKey, choice("compression"), rowGroupBytesKey, strconv.Itoa(settings.Int("rowGroupBytes")),
-	}}
+	p := &Parquet{encode: encoder.AppendJSON, metadata: rowMetadata("parquet", text, choice("compression"), rowGroupBytesKey, strconv.Itoa(settings.Int("rowGroupBytes")))}
 	if choice("input") == "avro" {
 		p.encode = encoder.AppendAvro
 	}
@@ -88,47 +75,19 @@ func readParquetSchema(settings topologies.Settings) (text string, schema *parqu
 }
 
 // New returns a Serializer of row files.
-func (p *Parquet) New() Serializer { return &rowFile{Parquet: p} }
-
-// rowFile holds no buffer between batches: a sink may have thousands.
-type rowFile struct {
-	*Parquet
-	sync  [16]byte
-	block []byte
-	count int64
+func (p *Parquet) New() Serializer {
+	return &rowFile{metadata: p.metadata, encode: func(dst []byte, s *record.Slab, i int) ([]byte, error) { return p.encode(dst, s.Body(i)) }}
 }
 
-func (r *rowFile) Begin(dst []byte) []byte {
-	r.block, r.count = nil, 0
-	_, _ = rand.Read(r.sync[:]) // never fails
-	return appendAvroHeader(dst, r.sync, r.metadata...)
+func newParquetConverter(dst io.Writer, metadata map[string]string) (converter, error) {
+	schema, err := parquet.ParseSchema(metadata["avro.schema"])
+	if err != nil {
+		return nil, err
+	}
+	codec, known := parquet.Codecs[metadata[compressionKey]]
+	rowGroupBytes, err := strconv.ParseInt(metadata[rowGroupBytesKey], 10, 64)
+	if !known || err != nil {
+		return nil, errors.New("unknown compression or row group size")
+	}
+	return parquet.NewWriter(dst, schema, codec, rowGroupBytes), nil
 }
-
-func (r *rowFile) Append(dst []byte, s *record.Slab, i int) (_ []byte, err error) {
-	if need := len(r.block) + len(s.Body(i)); cap(r.block) < need {
-		grown := append(record.GetBuffer(2*need), r.block...)
-		record.PutBuffer(r.block)
-		r.block = grown
-	}
-	if r.block, err = r.encode(r.block, s.Body(i)); err != nil {
-		return dst, err
-	}
-	if r.count++; len(r.block) >= rowBlockBytes {
-		dst = r.Flush(dst)
-	}
-	return dst, nil
-}
-
-func (r *rowFile) Flush(dst []byte) []byte {
-	if r.count > 0 {
-		packed := snappyChunk(record.GetBuffer(len(r.block)+len(r.block)/6+32), r.block)
-		packed = binary.BigEndian.AppendUint32(packed, crc32.ChecksumIEEE(r.block))
-		dst = appendAvroBlock(dst, r.sync, r.count, packed)
-		record.PutBuffer(packed)
-	}
-	record.PutBuffer(r.block)
-	r.block, r.count = nil, 0
-	return dst
-}
-
-func (r *rowFile) End(dst []byte) []byte { return r.Flush(dst) }

@@ -45,9 +45,9 @@ func TestATornRowFileYieldsItsWholeBlocks(t *testing.T) {
 	for size := range len(file) + 1 {
 		whole, _ := slices.BinarySearch(ends, size+1)
 		var out bytes.Buffer
-		rows, err := WriteParquet(&out, bytes.NewReader(file), int64(size), 0)
-		if err != nil || rows != int64(whole) || whole > 0 && !slices.Equal(parquettest.Read(t, out.Bytes()).Columns["line"].Strings(), lines[:whole]) {
-			t.Fatalf("%d bytes: %d rows and error %v, want %q", size, rows, err, lines[:whole])
+		empty, err := Convert(&out, bytes.NewReader(file), int64(size), 0)
+		if err != nil || empty != (whole == 0) || whole > 0 && !slices.Equal(parquettest.Read(t, out.Bytes()).Columns["line"].Strings(), lines[:whole]) {
+			t.Fatalf("%d bytes: empty %v and error %v, want %q", size, empty, err, lines[:whole])
 		}
 	}
 }
@@ -64,7 +64,7 @@ func TestCommittedRowsAreNeverSkipped(t *testing.T) {
 		"early end":     {bytes.NewReader(file[:ends[1]]), 0, "unexpected EOF"},
 		"failing store": {io.MultiReader(bytes.NewReader(file[:ends[0]]), iotest.ErrReader(errors.New("reset"))), 0, "reset"},
 	} {
-		if _, err := WriteParquet(io.Discard, c.from, int64(len(file)), int64(c.committed)); err == nil || !strings.Contains(err.Error(), c.want) {
+		if _, err := Convert(io.Discard, c.from, int64(len(file)), int64(c.committed)); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%s: error %v, want %s", name, err, c.want)
 		}
 	}
@@ -85,10 +85,15 @@ func TestARowFileIsAnAvroFile(t *testing.T) {
 func FuzzRowFile(f *testing.F) {
 	file, _ := rowFileOf(f, "one", "two")
 	f.Add(file)
+	lzop, _ := LookupCodec("lzop")
+	for _, s := range []Serializer{NewSequenceFile(true, lzop, nil), NewCompressedStream(&textSerializer{}, lzop)} {
+		f.Add(flushEach(f, s, []byte("one"), []byte("two")))
+	}
 	f.Fuzz(func(t *testing.T, file []byte) {
 		var out bytes.Buffer
-		if rows, err := WriteParquet(&out, bytes.NewReader(file), int64(len(file)), 0); err == nil && rows > 0 && parquettest.Read(t, out.Bytes()).Rows != int(rows) {
-			t.Errorf("the file does not have %d rows", rows)
+		empty, err := Convert(&out, bytes.NewReader(file), int64(len(file)), 0)
+		if err == nil && !empty && bytes.HasPrefix(out.Bytes(), []byte("PAR1")) {
+			parquettest.Read(t, out.Bytes())
 		}
 	})
 }

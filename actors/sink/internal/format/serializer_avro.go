@@ -45,15 +45,15 @@ func newAvroBlocks(settings topologies.Settings) (*avroBlocks, error) {
 	b := &avroBlocks{codec: strings.ToLower(settings.String("compressionCodec")), interval: settings.Int("syncIntervalBytes")}
 	var err error
 	switch b.codec {
-	case "null", "snappy":
+	case "null", "snappy", "bzip2":
 	case "deflate":
 		b.deflate, err = flate.NewWriter(nil, flate.DefaultCompression)
 	case "zstandard":
 		b.zstd, err = zstd.NewWriter(nil, zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(1<<20))
-	case "bzip2", "xz":
-		err = fmt.Errorf("codec %s is not supported: use deflate, snappy or zstandard", b.codec)
+	case "xz":
+		err = fmt.Errorf("codec %s is not supported: use deflate, snappy, bzip2 or zstandard", b.codec)
 	default:
-		err = fmt.Errorf("unknown codec %q: use null, deflate, snappy or zstandard", b.codec)
+		err = fmt.Errorf("unknown codec %q: use null, deflate, snappy, bzip2 or zstandard", b.codec)
 	}
 	if err != nil {
 		settings.Fail("compressionCodec", err.Error())
@@ -126,6 +126,8 @@ func (b *avroBlocks) pack() []byte {
 		_, _ = b.deflate.Write(b.block)
 		_ = b.deflate.Close()
 		return b.packed.Bytes()
+	case "bzip2":
+		return throughPool(&bzip2Pool)(b.packed.AvailableBuffer(), b.block)
 	case "zstandard":
 		return b.zstd.EncodeAll(b.block, b.packed.AvailableBuffer())
 	case "snappy":

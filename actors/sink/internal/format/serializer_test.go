@@ -236,7 +236,7 @@ func TestABodyWhoseSchemaCannotBeHadIsRefusedWithTheReason(t *testing.T) {
 func TestUnknownSerializersAndCodecsAreRefused(t *testing.T) {
 	for _, c := range []struct{ typ, codec, want string }{
 		{"com.example.Mine$Builder", "null", `unknown serializer "com.example.Mine$Builder"`},
-		{"avro_event", "bzip2", "codec bzip2 is not supported"},
+		{"avro_event", "xz", "codec xz is not supported"},
 		{"avro_event", "brotli", `unknown codec "brotli"`},
 	} {
 		_, err := NewSerializer(c.typ, topologies.SettingsOf(kinds.Serializer, c.typ, map[string]string{"compressionCodec": c.codec}))

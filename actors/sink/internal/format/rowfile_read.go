@@ -9,21 +9,28 @@ import (
 	"hash/crc32"
 	"io"
 	"slices"
-	"strconv"
 
 	"github.com/klauspost/compress/snappy"
-
-	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
 )
 
-// WriteParquet converts the size bytes of a row file, and returns the number of rows.
-// If there are none, what it wrote is no file.
+// converter writes the file that a row file stands for.
+type converter interface {
+	WriteRows(block []byte) error
+	Close() error
+}
+
+var converters = map[string]func(dst io.Writer, metadata map[string]string) (converter, error){
+	"parquet": newParquetConverter, "stream": newStreamConverter, "sequence": newSequenceConverter,
+}
+
+// Convert writes the file that the size bytes of a row file stand for. Without any rows it
+// reports that it is empty, and what it wrote is no file.
 //
 // The first committed bytes must be intact. Beyond them a crash may have left a torn
 // block, which ends the rows.
-func WriteParquet(dst io.Writer, rowFile io.Reader, size, committed int64) (rows int64, err error) {
+func Convert(dst io.Writer, rowFile io.Reader, size, committed int64) (empty bool, err error) {
 	src := &exactReader{r: rowFile, left: size}
-	r := rowReader{in: bufio.NewReaderSize(src, 64<<10)}
+	r := rowReader{in: bufio.NewReaderSize(src, 64<<10), limit: min(size, rowBlockMax)}
 	var intact int64
 	// end is the result of a failure to read what follows the intact bytes.
 	end := func(err error) error {
@@ -37,38 +44,29 @@ func WriteParquet(dst io.Writer, rowFile io.Reader, size, committed int64) (rows
 	}
 	metadata, err := r.header()
 	if err != nil {
-		return 0, end(err)
+		return true, end(err)
 	}
-	w, err := newParquetWriter(dst, metadata)
+	open := converters[metadata[formatKey]]
+	if open == nil {
+		return true, fmt.Errorf("the row file is for the unknown format %.20q", metadata[formatKey])
+	}
+	w, err := open(dst, metadata)
 	if err != nil {
-		return 0, fmt.Errorf("header of the row file: %w", err)
+		return true, fmt.Errorf("header of the row file: %w", err)
 	}
-	for {
+	for empty = true; ; empty = false {
 		intact = size - src.left - int64(r.in.Buffered())
 		block, err := r.block()
 		if err != nil {
 			if err := end(err); err != nil {
-				return 0, err
+				return empty, err
 			}
-			return w.Rows(), w.Close()
+			return empty, w.Close()
 		}
 		if err := w.WriteRows(block); err != nil {
-			return 0, err
+			return empty, err
 		}
 	}
-}
-
-func newParquetWriter(dst io.Writer, metadata map[string]string) (*parquet.Writer, error) {
-	schema, err := parquet.ParseSchema(metadata["avro.schema"])
-	if err != nil {
-		return nil, err
-	}
-	codec, known := parquet.Codecs[metadata[compressionKey]]
-	rowGroupBytes, err := strconv.ParseInt(metadata[rowGroupBytesKey], 10, 64)
-	if !known || err != nil {
-		return nil, errors.New("unknown compression or row group size")
-	}
-	return parquet.NewWriter(dst, schema, codec, rowGroupBytes), nil
 }
 
 // exactReader tells a failing store, or a connection that ends early, from the end of
@@ -93,14 +91,18 @@ func (e *exactReader) Read(p []byte) (int, error) {
 	return n, e.err
 }
 
-// rowBlockMax is above the largest block: rowBlockBytes and one row, incompressible.
-const rowBlockMax = 24 << 20
+// Limits that keep a damaged length from allocating much.
+const (
+	rowBlockMax     = 1 << 30 // far above the largest batch
+	snappyExpansion = 32      // above the format's best ratio
+)
 
 var errBadRowFile = errors.New("wrong length, marker or checksum")
 
 // rowReader reads what rowFile writes.
 type rowReader struct {
 	in          *bufio.Reader
+	limit       int64 // of a length
 	sync        []byte
 	piece, rows []byte
 }
@@ -140,7 +142,7 @@ func (r *rowReader) block() ([]byte, error) {
 		return nil, err
 	}
 	packed := piece[:max(0, len(piece)-4)]
-	if size, err := snappy.DecodedLen(packed); err != nil || size > rowBlockMax {
+	if size, err := snappy.DecodedLen(packed); err != nil || size > snappyExpansion*len(packed) {
 		return nil, errBadRowFile
 	}
 	r.rows, err = snappy.Decode(r.rows[:cap(r.rows)], packed)
@@ -162,7 +164,7 @@ func (r *rowReader) sized() ([]byte, error) {
 }
 
 func (r *rowReader) read(size int64) ([]byte, error) {
-	if size < 0 || size > rowBlockMax {
+	if size < 0 || size > r.limit {
 		return nil, errBadRowFile
 	}
 	r.piece = slices.Grow(r.piece[:0], int(size))[:size]

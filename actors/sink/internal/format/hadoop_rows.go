@@ -1,0 +1,108 @@
+package format
+
+import (
+	"encoding/binary"
+	"errors"
+	"io"
+	"strconv"
+)
+
+// The row files of codecs that are Deferred, and their conversion.
+
+const (
+	textKey = "sluice.sequence.text"
+
+	sequenceRowSchema = `{"type":"record","name":"Entry","fields":[{"name":"time","type":"long"},{"name":"body","type":"bytes"}]}`
+)
+
+// streamRows is the row file of a CompressedStream. A row is what one Flush compresses.
+type streamRows struct {
+	compressedStream
+	rows rowFile
+}
+
+func newStreamRows(inner Serializer, codec *HadoopCodec) Serializer {
+	s := &streamRows{rows: rowFile{metadata: rowMetadata("stream", `"bytes"`, codec.class)}}
+	s.inner, s.encode = inner, func(dst, plain []byte) []byte {
+		s.rows.grow(len(plain))
+		s.rows.block, s.rows.count = appendAvroBytes(s.rows.block, plain), 1
+		return s.rows.Flush(dst)
+	}
+	return s
+}
+
+func (s *streamRows) Begin(dst []byte) []byte { return s.compressedStream.Begin(s.rows.Begin(dst)) }
+
+type streamConverter struct{ io.WriteCloser }
+
+func newStreamConverter(dst io.Writer, metadata map[string]string) (converter, error) {
+	codec, err := deferredCodec(metadata)
+	if err != nil {
+		return nil, err
+	}
+	return streamConverter{codec.stream(dst)}, nil
+}
+
+func (c streamConverter) WriteRows(rows []byte) error {
+	plain, rest, ok := cutAvroBytes(rows)
+	if !ok || len(rest) > 0 {
+		return errBadRowFile
+	}
+	_, err := c.Write(plain)
+	return err
+}
+
+func newSequenceRows(f *sequenceFile) Serializer {
+	return &rowFile{metadata: rowMetadata("sequence", sequenceRowSchema, f.codec.class, textKey, strconv.FormatBool(f.text)), encode: f.appendRow}
+}
+
+type sequenceConverter struct {
+	dst  io.Writer
+	file sequenceFile
+	out  []byte
+}
+
+func newSequenceConverter(dst io.Writer, metadata map[string]string) (converter, error) {
+	codec, err := deferredCodec(metadata)
+	if err != nil {
+		return nil, err
+	}
+	c := &sequenceConverter{dst: dst, file: sequenceFile{text: metadata[textKey] == "true", codec: codec}}
+	c.out = c.file.Begin(nil)
+	return c, nil
+}
+
+func (c *sequenceConverter) WriteRows(rows []byte) error {
+	for len(rows) > 0 {
+		key, n := binary.Varint(rows)
+		body, rest, ok := cutAvroBytes(rows[max(0, n):])
+		if n <= 0 || !ok {
+			return errBadRowFile
+		}
+		c.out, rows = c.file.appendToBlock(c.out, uint64(key), body), rest
+	}
+	_, err := c.dst.Write(c.out)
+	c.out = c.out[:0]
+	return err
+}
+
+func (c *sequenceConverter) Close() error {
+	_, err := c.dst.Write(c.file.End(c.out))
+	return err
+}
+
+func deferredCodec(metadata map[string]string) (*HadoopCodec, error) {
+	codec, err := LookupCodec(metadata[compressionKey])
+	if err == nil && !codec.Deferred() {
+		err = errors.New("its codec needs no conversion")
+	}
+	return codec, err
+}
+
+func cutAvroBytes(data []byte) (value, rest []byte, ok bool) {
+	size, n := binary.Varint(data)
+	if n <= 0 || size < 0 || size > int64(len(data)-n) {
+		return nil, nil, false
+	}
+	return data[n:][:size], data[n:][size:], true
+}

@@ -1,0 +1,75 @@
+package e2e
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+)
+
+const tailConf = `a.sources = r
+a.channels = SINKS
+a.sinks = SINKS
+a.sources.r.type = TAILDIR
+a.sources.r.filegroups = f
+a.sources.r.filegroups.f = DIR/in
+a.sources.r.positionFile = DIR/position.json
+a.sources.r.channels = SINKS
+`
+
+// tailWithKills feeds lines to the source r of an agent that it kills several times, and
+// stops the agent once all are delivered. conf has a channel and a sink for each name in
+// sinks, whose files go to DIR/name.
+func tailWithKills(t *testing.T, dir, conf string, sinks []string, lines [][]byte, kills int) {
+	t.Helper()
+	conf = strings.NewReplacer("SINKS", strings.Join(sinks, " "), "DIR/", dir+"/").Replace(tailConf + conf)
+	if err := os.WriteFile(filepath.Join(dir, "a.conf"), []byte(conf), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	in, err := os.Create(filepath.Join(dir, "in"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = in.Close() }()
+	run := func(lines ...[]byte) *node {
+		if _, err := in.Write(bytes.Join(lines, nil)); err != nil {
+			t.Fatal(err)
+		}
+		n := start(t, filepath.Join(dir, "stderr"), command(nil, "agent", "-n", "a", "-f", filepath.Join(dir, "a.conf"),
+			"--data", filepath.Join(dir, "data"), "--http", "127.0.0.1:0", "--ready-json"))
+		n.mustBeReady()
+		return n
+	}
+	rnd, last := choices(t, 1), len(lines)-1
+	for some := range slices.Chunk(lines[:last], last/kills+1) {
+		n := run(some...)
+		time.Sleep(time.Duration(rnd.IntN(400)) * time.Millisecond)
+		n.kill()
+	}
+	n := run(lines[last])
+	position := regexp.MustCompile(`"pos": ?` + strconv.Itoa(len(bytes.Join(lines, nil))) + `\b`)
+	drained := regexp.MustCompile(`sluice_ledger_events\{account="held",[^}]*\} 0\n`)
+	until(t, "all lines are delivered", func() bool {
+		text, _ := os.ReadFile(filepath.Join(dir, "position.json"))
+		return position.Match(text) && drained.MatchString(n.get("/metrics"))
+	})
+	n.stop()
+	if n.said("recovered in-use file") == 0 {
+		t.Error("no file was finished after a kill")
+	}
+	for _, sink := range sinks {
+		for _, pattern := range []string{".*", "*/.*"} {
+			hidden, _ := filepath.Glob(filepath.Join(dir, sink, pattern))
+			for _, name := range hidden {
+				if info, err := os.Stat(name); err != nil || info.Size() > 0 {
+					t.Errorf("%s is left over", name)
+				}
+			}
+		}
+	}
+}
