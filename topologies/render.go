@@ -140,8 +140,6 @@ const secretWords = `(?:password|passwd|pwd|passphrase|secret|token|credential|a
 
 var (
 	secretName = regexp.MustCompile(`(?i)` + secretWords)
-	// urlPassword matches the password in scheme://user:password@host.
-	urlPassword = regexp.MustCompile(`(://[^\s:/@]*:)[^\s,]*@`)
 	// secretLine matches a line whose key names a secret, up to the value.
 	secretLine = regexp.MustCompile(`(?i)^(\s*[^=:#!\s]*` + secretWords + `[^=:\s]*\s*[=:\s]\s*)\S`)
 )
@@ -167,7 +165,6 @@ func maskSecrets(lines []string, n int) [2]string {
 		} else if inSecret {
 			text = "***"
 		}
-		text = urlPassword.ReplaceAllString(text, "$1***@")
 		inSecret = inSecret && continues(lines[i-1])
 		if i >= n-1 {
 			out[i-(n-1)] = redact.URLs(text)
