@@ -55,6 +55,7 @@ var runs = map[string]example{
 	"cluster.yaml":         {agent: "web", kafka: true},
 	"collector.conf":       {agent: "collector", quiet: true},
 	"demo.conf":            {agent: "a1"},
+	"elasticsearch.conf":   {agent: "search", alone: true, quiet: true},
 	"exec.conf":            {agent: "app"},
 	"failover.conf":        {agent: "a1"},
 	"failover.yaml":        {agent: "a1"},
@@ -88,7 +89,7 @@ func here(t *testing.T, dir, text string) (moved, port string) {
 	for _, root := range []string{"/var/", "/mnt/", "/flume/"} {
 		pairs = append(pairs, root, dir+root)
 	}
-	for _, old := range []string{"5140", "5141", "44444", "5514", "5515", "5516", "9092", "9090", "4141", "4353", "4354"} {
+	for _, old := range []string{"5140", "5141", "44444", "5514", "5515", "5516", "9092", "9090", "9200", "4141", "4353", "4354"} {
 		if !strings.Contains(text, old) {
 			continue
 		}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/internal/elasticsearch"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/hdfs"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/local"
@@ -20,14 +21,15 @@ import (
 
 // makers lists every sink by the name of its kind in topologies/kinds.
 var makers = map[string]maker{
-	"avro":      plain(rpc.NewAvro),
-	"file_roll": plain(file.FileRoll(local.Open)),
-	"hdfs":      plain(schemes.HDFS),
-	"http":      plain(http.New),
-	"kafka":     kafka.New,
-	"logger":    plain(logger.New),
-	"null":      plain(null.New),
-	"thrift":    plain(rpc.NewThrift),
+	"avro":          plain(rpc.NewAvro),
+	"elasticsearch": plain(elasticsearch.New),
+	"file_roll":     plain(file.FileRoll(local.Open)),
+	"hdfs":          plain(schemes.HDFS),
+	"http":          plain(http.New),
+	"kafka":         kafka.New,
+	"logger":        plain(logger.New),
+	"null":          plain(null.New),
+	"thrift":        plain(rpc.NewThrift),
 }
 
 // schemes lists the stores of the hdfs sink by the scheme of hdfs.path.

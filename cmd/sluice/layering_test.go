@@ -47,7 +47,7 @@ var layers = [][]string{
 	{"actors/sink/internal/escape", "actors/sink/internal/fixture", "actors/sink/internal/parquet", "actors/sink/internal/parquet/parquettest", "actors/sink/internal/probe"},
 	{"actors/sink/internal/format"},
 	// So do the kinds of sinks.
-	{"actors/sink/internal/file", "actors/sink/internal/http", "actors/sink/internal/kafka", "actors/sink/internal/logger", "actors/sink/internal/null", "actors/sink/internal/rpc"},
+	{"actors/sink/internal/elasticsearch", "actors/sink/internal/file", "actors/sink/internal/http", "actors/sink/internal/kafka", "actors/sink/internal/logger", "actors/sink/internal/null", "actors/sink/internal/rpc"},
 	{"actors/sink/internal/file/hdfs", "actors/sink/internal/file/local", "actors/sink/internal/file/s3", "actors/sink/internal/file/webhdfs"},
 	{"actors/source", "actors/sink"},
 	{"actors/agent", "actors/broker", "actors/source/sourcetest", "actors/sink/sinktest", "actors"},

@@ -182,7 +182,7 @@ func Categories() []Category {
 var all = map[Category][]*Kind{
 	Source:       refused(append(sources, kafkaSource), missingSources),
 	Channel:      refused(channels, missingChannels),
-	Sink:         refused(append(sinks, kafkaSink), missingSinks),
+	Sink:         refused(append(sinks, kafkaSink, elasticsearchSink), missingSinks),
 	Selector:     selectors,
 	Processor:    processors,
 	Interceptor:  refused(interceptors, missingParts[Interceptor]),

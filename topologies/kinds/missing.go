@@ -1,7 +1,6 @@
 package kinds
 
 const (
-	later     = "This version of sluice does not have it yet; "
 	noJava    = "sluice cannot load Java classes; "
 	morphline = "sluice cannot run morphlines; use regex_extractor, search_replace and static interceptors instead."
 	gone      = "The service behind it is gone; "
@@ -31,7 +30,6 @@ var missingSinks = []*Kind{
 	{Category: Sink, Name: "hbase", Class: "org.apache.flume.sink.hbase.HBaseSink", Meaning: "Writes events to an HBase table.", BatchProperty: "batchSize", Note: "sluice has no HBase client; write files with the hdfs sink and bulk load them."},
 	{Category: Sink, Name: "asynchbase", Class: "org.apache.flume.sink.hbase.AsyncHBaseSink", Meaning: "Writes events to an HBase table.", BatchProperty: "batchSize", Note: "sluice has no HBase client; write files with the hdfs sink and bulk load them."},
 	{Category: Sink, Name: "hbase2", Class: "org.apache.flume.sink.hbase2.HBase2Sink", Meaning: "Writes events to an HBase 2 table.", BatchProperty: "batchSize", Note: "sluice has no HBase client; write files with the hdfs sink and bulk load them."},
-	{Category: Sink, Name: "elasticsearch", Class: "org.apache.flume.sink.elasticsearch.ElasticSearchSink", Meaning: "Writes events to Elasticsearch.", Note: later + "Flume itself dropped it in 1.10; write files with file_roll and let a shipper load them."},
 	{Category: Sink, Name: "morphline_solr", Class: "org.apache.flume.sink.solr.morphline.MorphlineSolrSink", Meaning: "Writes events to Solr through a morphline.", BatchProperty: "batchSize", Note: morphline},
 	{Category: Sink, Name: "MorphlineSink", Class: "org.apache.flume.sink.solr.morphline.MorphlineSink", Meaning: "Gives events to a morphline.", BatchProperty: "batchSize", Note: morphline},
 	{Category: Sink, Name: "KuduSink", Class: "org.apache.flume.sink.kudu.KuduSink", Aliases: []string{"kudu", "org.apache.kudu.flume.sink.KuduSink"}, Meaning: "Writes events to a Kudu table.", Note: "sluice has no Kudu client; write files with the hdfs sink and load them with Impala or Spark."},

@@ -132,6 +132,7 @@ type Env struct {
 	ValidateOnly bool
 	// VerifyOnly is true when the sink is made for [Verifier] alone. It has no State,
 	// and must create, recover and clean up nothing: another instance may be running.
+	// A custom kind gets ValidateOnly with it, and looks at VerifyOnly first.
 	VerifyOnly bool
 	// OnPanic receives what [Env.Recover] catches. The node sets it, or a test.
 	OnPanic func(value any, stack []byte)
@@ -148,6 +149,10 @@ type Batch struct {
 	// Places are the positions of the first records of the views; nil: the views
 	// follow each other from First on.
 	Places []record.Offset
+	// Origin, if set, makes Places unique among all channels and nodes, also where First
+	// is -1: a record keeps its origin and place when it is retried. It survives a
+	// restart for a file or topic channel, and changes when the store or topic is recreated.
+	Origin string
 }
 
 // Place is the position of the first record of a view, -1 for a memory channel.

@@ -29,12 +29,13 @@ const (
 
 // remotes have one component each whose target, on line 9, is HOST:PORT.
 var remotes = map[string]string{
-	"avro sink":     seq + memory + lines("sinks.k1", "type = avro", "hostname = HOST", "port = PORT"),
-	"thrift sink":   seq + memory + lines("sinks.k1", "type = thrift", "hostname = HOST", "port = PORT"),
-	"http sink":     seq + memory + lines("sinks.k1", "type = http", "endpoint = https://user:s3cret@HOST:PORT/"),
-	"kafka sink":    seq + memory + lines("sinks.k1", "type = org.apache.flume.sink.kafka.KafkaSink", kafkaHosts, "kafka.topic = t"),
-	"kafka source":  null + memory + lines("sources.r1", "type = org.apache.flume.source.kafka.KafkaSource", kafkaHosts, "kafka.topics = t", "batchSize = 10"),
-	"kafka channel": null + seq + lines("channels.c1", "type = org.apache.flume.channel.kafka.KafkaChannel", kafkaHosts, "kafka.topic = t"),
+	"avro sink":          seq + memory + lines("sinks.k1", "type = avro", "hostname = HOST", "port = PORT"),
+	"thrift sink":        seq + memory + lines("sinks.k1", "type = thrift", "hostname = HOST", "port = PORT"),
+	"http sink":          seq + memory + lines("sinks.k1", "type = http", "endpoint = https://user:s3cret@HOST:PORT/"),
+	"elasticsearch sink": seq + memory + lines("sinks.k1", "type = elasticsearch", "hostNames = HOST:PORT", "username = u", "password = s3cret"),
+	"kafka sink":         seq + memory + lines("sinks.k1", "type = org.apache.flume.sink.kafka.KafkaSink", kafkaHosts, "kafka.topic = t"),
+	"kafka source":       null + memory + lines("sources.r1", "type = org.apache.flume.source.kafka.KafkaSource", kafkaHosts, "kafka.topics = t", "batchSize = 10"),
+	"kafka channel":      null + seq + lines("channels.c1", "type = org.apache.flume.channel.kafka.KafkaChannel", kafkaHosts, "kafka.topic = t"),
 }
 
 func lines(component string, properties ...string) (text string) {

@@ -1,0 +1,35 @@
+package kinds
+
+const esPackage = "org.apache.flume.sink.elasticsearch."
+
+var elasticsearchSink = &Kind{
+	Category: Sink, Name: "elasticsearch", Class: esPackage + "ElasticSearchSink", Aliases: []string{"opensearch"},
+	Meaning:       "Indexes events in Elasticsearch 7 or later, or in OpenSearch, through the bulk API.",
+	Note:          "A document's id comes from the event's position in the channel, so a retry adds no duplicate. A rejected event becomes a dead letter.",
+	BatchProperty: "batchSize",
+	Properties: with(sinkCommon,
+		Property{Name: "hostNames", Type: String, Required: true, Meaning: "The nodes, separated by commas: host, host:port or a URL. Requests go to them in turn.", Support: Noted, Note: "sluice uses HTTP: a host without a port, or with the transport port 9300, means port 9200."},
+		Property{Name: "indexName", Type: String, Default: "flume", Meaning: "The index, or its prefix; it may hold escapes such as %{header}."},
+		Property{Name: "indexNameBuilder", Type: Enum, Default: "time", Values: []string{"time", "simple", esPackage + "TimeBasedIndexNameBuilder", esPackage + "SimpleIndexNameBuilder"}, Meaning: "Whether a dash and the event's date are added to indexName (time) or not (simple)."},
+		Property{Name: "indexNameBuilder.dateFormat", Type: String, Default: "yyyy-MM-dd", Meaning: "The format of that date, as for Java's SimpleDateFormat.", Support: Noted, Note: "Flume reads it and does not apply it."},
+		Property{Name: "indexNameBuilder.timeZone", Type: String, Default: "Etc/UTC", Meaning: "The time zone of that date; if set, also of time escapes in indexName.", Support: Noted, Note: "Flume reads it and does not apply it."},
+		Property{Name: "serializer", Type: Enum, Default: "logstash", Values: []string{"logstash", "dynamic", esPackage + "ElasticSearchLogStashEventSerializer", esPackage + "ElasticSearchDynamicSerializer"}, Meaning: "How an event becomes a document."},
+		Property{Name: "batchSize", Type: Int, Unit: "events", Default: "100", Min: 1, Max: maxInt, Meaning: "Maximum events per bulk request."},
+		Property{Name: "client", Type: Enum, Default: "transport", Values: []string{"transport", "rest"}, Meaning: "Flume's protocol.", Support: Noted, Note: "Both mean HTTP; with rest, port 9300 is taken as written."},
+		Property{Name: "indexType", Type: String, Default: "log", Meaning: "The mapping type.", Support: Ignored, Note: "Elasticsearch 8 and OpenSearch 2 removed mapping types."},
+		Property{Name: "clusterName", Type: String, Default: "elasticsearch", Meaning: "The name of the cluster.", Support: Ignored, Note: "Only the transport protocol needs it."},
+		Property{Name: "ttl", Type: String, Meaning: "How long a document is kept.", Support: Ignored, Note: "Elasticsearch 5 removed it, so documents stay; delete old indexes with a lifecycle policy."},
+		Property{Name: "opType", Type: Enum, Default: "index", Values: []string{"index", "create"}, Meaning: "The bulk operation. The sink changes to create when it meets a data stream.", Support: Noted, Note: "sluice only"},
+		Property{Name: "username", Type: String, Meaning: "The user for basic authentication.", Support: Noted, Note: "sluice only"},
+		Property{Name: "password", Type: String, Meaning: "That user's password.", Support: Noted, Note: "sluice only"},
+		Property{Name: "apiKey", Type: String, Meaning: "An API key in place of a user: its encoded form, or id:key.", Support: Noted, Note: "sluice only"},
+		Property{Name: "ssl", Type: Bool, Default: "false", Meaning: "Whether hosts without a scheme are reached by https.", Support: Noted, Note: "sluice only"},
+		Property{Name: "truststore", Type: Path, Meaning: "The PEM, PKCS12 or JKS file with trusted certificates; the default is the system's.", Support: Noted, Note: "sluice only"},
+		Property{Name: "truststore-password", Type: String, Meaning: "The password of the truststore; a PEM file has none.", Support: Noted, Note: "sluice only"},
+		Property{Name: "trust-all-certs", Type: Bool, Default: "false", Meaning: "Whether to accept any certificate, even a forged one.", Support: Noted, Note: "sluice only"},
+		Property{Name: "keystore", Type: Path, Meaning: "The PEM, PKCS12 or JKS file with a client certificate and its key.", Support: Noted, Note: "sluice only"},
+		Property{Name: "keystore-password", Type: String, Meaning: "The password of the keystore; a PEM file has none.", Support: Noted, Note: "sluice only"},
+		Property{Name: "connectTimeout", Type: Duration, Unit: "ms", Default: "5000", Min: 1, Max: maxInt, Meaning: "How long connecting to one host may take.", Support: Noted, Note: "sluice only"},
+		Property{Name: "requestTimeout", Type: Duration, Unit: "ms", Default: "30000", Min: 1, Max: maxInt, Meaning: "How long one request to one host may take.", Support: Noted, Note: "sluice only"},
+	),
+}
