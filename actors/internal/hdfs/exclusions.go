@@ -123,7 +123,7 @@ func (c *Client) probe(caller context.Context, node datanode, b *block) error {
 		return nil
 	}
 	switch op, ok := errors.AsType[*net.OpError](err); {
-	case caller.Err() != nil:
+	case caller.Err() != nil, errors.Is(err, ErrNoNameNode): // which hands out encryption keys
 		return nil
 	case ctx.Err() != nil:
 		return errSilent

@@ -21,6 +21,7 @@ type request struct {
 	clientID        string
 	callID, retries int64
 	method          string
+	body            string
 }
 
 // fakeNameNode answers each call with what its handler writes.
@@ -31,26 +32,33 @@ type fakeNameNode struct {
 }
 
 func startNameNode(t *testing.T, handle func(net.Conn, request)) *fakeNameNode {
+	n := &fakeNameNode{}
+	n.address = listen(t, func(conn net.Conn) { n.serve(conn, handle) }).Addr().String()
+	return n
+}
+
+func listen(t *testing.T, serve func(net.Conn)) net.Listener {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = listener.Close() })
-	n := &fakeNameNode{address: listener.Addr().String()}
 	go func() {
 		for {
 			conn, err := listener.Accept()
 			if err != nil {
 				return
 			}
-			go n.serve(conn, handle)
+			go func() {
+				serve(conn)
+				_ = conn.Close()
+			}()
 		}
 	}()
-	return n
+	return listener
 }
 
 func (n *fakeNameNode) serve(conn net.Conn, handle func(net.Conn, request)) {
-	defer func() { _ = conn.Close() }()
 	_, _ = io.ReadFull(conn, make([]byte, 7))
 	for {
 		body, err := readFrame(conn)
@@ -58,10 +66,10 @@ func (n *fakeNameNode) serve(conn net.Conn, handle func(net.Conn, request)) {
 			return
 		}
 		header, body, _ := pb.ParseDelimited(body)
-		method, _, _ := pb.ParseDelimited(body)
-		if r := (request{header.String(4), header.Sint(3), header.Sint(5), method.String(1)}); r.callID >= 0 {
+		method, body, _ := pb.ParseDelimited(body)
+		if r := (request{header.String(4), header.Sint(3), header.Sint(5), method.String(1), string(body)}); r.callID >= 0 {
 			n.mu.Lock()
-			n.seen = append(n.seen, r)
+			n.seen = append(n.seen, request{r.clientID, r.callID, r.retries, r.method, ""})
 			n.mu.Unlock()
 			handle(conn, r)
 		}
@@ -114,10 +122,10 @@ func TestACallKeepsItsIDOverAFailover(t *testing.T) {
 				t.Fatal(err)
 			}
 			first, id := old.requests(), string(c.namenodes.clientID)
-			if want := []request{{id, 1, 0, "rename2"}}; !slices.Equal(first, want) {
+			if want := []request{{id, 1, 0, "rename2", ""}}; !slices.Equal(first, want) {
 				t.Errorf("the old NameNode got %v, want %v", first, want)
 			}
-			if got, want := active.requests(), []request{{id, 1, 1, "rename2"}, {id, 2, 0, "mkdirs"}}; !slices.Equal(got, want) {
+			if got, want := active.requests(), []request{{id, 1, 1, "rename2", ""}, {id, 2, 0, "mkdirs", ""}}; !slices.Equal(got, want) {
 				t.Errorf("the new NameNode got %v, want %v", got, want)
 			}
 		})

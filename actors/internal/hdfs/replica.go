@@ -28,7 +28,7 @@ func (c *Client) openReplica(caller context.Context, node datanode, b *block, of
 	defer cancel()
 	conn, err := c.startTransfer(ctx, node, b, opReadBlock, pb.Builder{}.Message(1, b.operationHeader(c.name)).Int(2, offset).Int(3, b.size-offset))
 	if err != nil {
-		if caller.Err() == nil {
+		if caller.Err() == nil && !errors.Is(err, ErrNoNameNode) {
 			c.excluded.add(node, true)
 		}
 		return nil, err
