@@ -94,6 +94,18 @@ func (d *drain) open(m *Member) *outlet {
 	return o
 }
 
+// slowStart reports a sink that has been starting since then, once that takes long.
+type slowStart time.Time
+
+const slowStartAfter = 5 * time.Second
+
+func (s slowStart) Problem() *api.Problem {
+	if time.Since(time.Time(s)) < slowStartAfter {
+		return nil
+	}
+	return &api.Problem{Reason: "still starting: it is recovering the files of its last run, or its destination does not answer", Since: time.Time(s)}
+}
+
 // make makes the sink of an outlet, with the state that it has kept.
 func (o *outlet) make(ctx context.Context) error {
 	state, err := o.taker.state(ctx)
@@ -101,6 +113,7 @@ func (o *outlet) make(ctx context.Context) error {
 		return err
 	}
 	portable := o.Channel.Topic() != nil
+	o.watched.Store(new(watched(slowStart(time.Now()))))
 	o.sink, err = build(o.Settings, api.Env{
 		Log: o.d.Log.With("sink", o.Name), Agent: o.d.Agent, Name: o.Name, Compat: o.d.Compat, State: state, Replays: o.Replays,
 		Counters: &o.Counters, Sole: o.Sole, Portable: portable,
@@ -111,6 +124,7 @@ func (o *outlet) make(ctx context.Context) error {
 			o.letters, o.why = append(o.letters, newDeadLetter(o.Name, batch, i, code, reason)), reason
 		},
 	}, o.d.Topics)
+	o.watched.Store(nil)
 	if err != nil {
 		return err
 	}
