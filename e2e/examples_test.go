@@ -70,6 +70,7 @@ var runs = map[string]example{
 	"netcat.conf":          {agent: "a1", send: write("tcp", "one\ntwo\n")},
 	"orders.yaml":          {agent: "shop", kafka: true},
 	"parquet.conf":         {agent: "a1"},
+	"replay.conf":          {agent: "a1", kafka: true, alone: true, quiet: true},
 	"seq.conf":             {agent: "a1"},
 	"sequencefile.conf":    {agent: "a1", quiet: true}, // wants Avro files
 	"shop.conf":            {agent: "shop", alone: true, quiet: true},

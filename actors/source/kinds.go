@@ -9,6 +9,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/internal/http"
 	"github.com/sluicehq/sluice/actors/source/internal/kafka"
 	"github.com/sluicehq/sluice/actors/source/internal/netcat"
+	"github.com/sluicehq/sluice/actors/source/internal/remotedir"
 	"github.com/sluicehq/sluice/actors/source/internal/rpc"
 	"github.com/sluicehq/sluice/actors/source/internal/spooldir"
 	"github.com/sluicehq/sluice/actors/source/internal/syslog"
@@ -27,12 +28,19 @@ var makers = map[string]api.Factory{
 	"netcat":              netcat.New,
 	"netcatudp":           netcat.NewUDP,
 	"seq":                 generate.NewSeq,
-	"spooldir":            spooldir.New,
+	"spooldir":            newSpooldir,
 	"stress":              generate.NewStress,
 	"syslogtcp":           syslog.NewTCP,
 	"syslogudp":           syslog.NewUDP,
 	"taildir":             taildir.New,
 	"thrift":              rpc.NewThrift,
+}
+
+func newSpooldir(settings topologies.Settings, env api.Env) (api.Source, error) {
+	if remotedir.Wanted(settings) {
+		return remotedir.New(settings, env)
+	}
+	return spooldir.New(settings, env)
 }
 
 // New makes the source whose kind the settings are of.

@@ -102,6 +102,9 @@ func NewDeserializing(settings topologies.Settings) (*Deserializing, error) {
 	return d, settings.Err()
 }
 
+// KeepLongLines raises the limit on a line from Flume's default to the highest.
+func (d *Deserializing) KeepLongLines() { d.lineMax = batching.LineMax }
+
 // blobMost bounds a record that is a whole file: positions in a slab are 32 bit.
 const blobMost = 2 << 30
 

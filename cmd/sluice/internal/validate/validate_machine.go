@@ -54,7 +54,9 @@ func needsOf(c topologies.Component) (needs []requirement) {
 			}
 		}
 	case "spooldir":
-		return []requirement{{"spoolDir", isDirectory(s.String("spoolDir"))}}
+		if dir := s.String("spoolDir"); !strings.Contains(dir, "://") {
+			return []requirement{{"spoolDir", isDirectory(dir)}}
+		}
 	case "file_roll":
 		return []requirement{{"sink.directory", isDirectory(s.String("sink.directory"))}}
 	case "taildir":

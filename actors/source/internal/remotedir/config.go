@@ -1,0 +1,108 @@
+package remotedir
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/internal/hadoopconf"
+	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/actors/source/interceptor"
+	"github.com/sluicehq/sluice/actors/source/internal/deserializer"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// defaultPollDelay replaces spooldir's 500 ms: a listing loads a NameNode, and S3 bills it.
+const defaultPollDelay = 10 * time.Second
+
+var urlPrefix = regexp.MustCompile(`^[A-Za-z][A-Za-z0-9+.-]*://`)
+
+// Wanted says whether the settings of a spooldir source name a URL, not a local directory.
+func Wanted(s topologies.Settings) bool { return urlPrefix.MatchString(s.Path("spoolDir")) }
+
+type config struct {
+	origin string // scheme://host, without credentials
+	dir    string
+
+	recursive       bool
+	include, ignore interceptor.Matcher
+	order           string
+	pollDelay       time.Duration
+
+	deserializing              *deserializer.Deserializing
+	detect                     bool // no deserializer is named
+	batchSize                  int
+	fileHeader, basenameHeader string
+
+	delete, rename bool
+	suffix         string
+}
+
+// New is the api.Factory of the source.
+func New(s topologies.Settings, env api.Env) (api.Source, error) {
+	at, err := locate(s)
+	// A file is often validated away from the cluster and its configuration: Run reports that.
+	if err != nil && !errors.Is(err, hadoopconf.ErrNoHost) {
+		s.Fail("spoolDir", err.Error())
+	}
+	c := readConfig(s)
+	if err := s.Err(); err != nil {
+		return nil, err
+	}
+	c.origin, c.dir = at.Scheme+"://"+at.Host, path.Join("/", at.Path.Path)
+	return newSource(c, env, func() (Store, error) {
+		if err != nil {
+			return nil, fmt.Errorf("spoolDir: %w", err)
+		}
+		return stores[at.Scheme](at)
+	}), nil
+}
+
+func readConfig(s topologies.Settings) config {
+	c := config{
+		recursive: s.Bool("recursiveDirectorySearch"),
+		include:   pattern(s, "includePattern"),
+		ignore:    pattern(s, "ignorePattern"),
+		order:     strings.ToLower(s.String("consumeOrder")),
+		pollDelay: defaultPollDelay,
+		detect:    !s.Has("deserializer"),
+		batchSize: max(1, s.Int("batchSize")),
+		delete:    strings.EqualFold(s.String("deletePolicy"), "immediate"),
+		rename:    s.Has("trackingPolicy") && strings.EqualFold(s.String("trackingPolicy"), "rename"),
+		suffix:    s.String("fileSuffix"),
+	}
+	if s.Has("pollDelay") {
+		c.pollDelay = s.Duration("pollDelay")
+	}
+	if s.Bool("fileHeader") {
+		c.fileHeader = s.String("fileHeaderKey")
+	}
+	if s.Bool("basenameHeader") {
+		c.basenameHeader = s.String("basenameHeaderKey")
+	}
+	if c.suffix == "" || strings.ContainsAny(c.suffix, "/\x00") {
+		s.Fail("fileSuffix", "must not be empty, or contain a slash or NUL")
+	}
+	c.deserializing, _ = deserializer.NewDeserializing(s) // its errors are in s.Err
+	if c.deserializing != nil && !s.Has("deserializer.maxLineLength") && !s.Has("bufferMaxLineLength") {
+		c.deserializing.KeepLongLines()
+	}
+	return c
+}
+
+func pattern(s topologies.Settings, name string) interceptor.Matcher {
+	m, err := interceptor.CompileJava(s.String(name))
+	if err != nil {
+		s.Fail(name, err.Error())
+	}
+	return m
+}
+
+// matches treats a pattern that times out as no match.
+func matches(m interceptor.Matcher, name string) bool {
+	ok, err := m.Full([]byte(name))
+	return ok && err == nil
+}

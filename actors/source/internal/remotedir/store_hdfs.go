@@ -1,0 +1,64 @@
+package remotedir
+
+import (
+	"context"
+	"io"
+	"io/fs"
+	"path"
+	"strconv"
+
+	"github.com/sluicehq/sluice/actors/internal/hadoopconf"
+	"github.com/sluicehq/sluice/actors/internal/hadoopsasl"
+	"github.com/sluicehq/sluice/actors/internal/hdfs"
+)
+
+type hdfsStore struct{ client *hdfs.Client }
+
+func openHDFS(at location) (Store, error) {
+	cfg, err := hdfs.Configure(at.hadoop, at.Host)
+	if err != nil {
+		return nil, err
+	}
+	if cfg.Security, err = hadoopsasl.New(at.hadoop, at.login); err != nil {
+		return nil, err
+	}
+	cfg.User, cfg.ProxyUser, cfg.Timeout = hadoopconf.User(), at.proxyUser, callTimeout
+	return hdfsStore{hdfs.New(cfg)}, nil
+}
+
+func hdfsEntry(name string, info hdfs.FileInfo) Entry {
+	return Entry{Path: name, Dir: info.Type.IsDir(), Size: info.Size, Modified: info.ModTime, Version: strconv.FormatUint(info.ID, 10)}
+}
+
+func (s hdfsStore) List(ctx context.Context, dir string, visit func(Entry) error) error {
+	return s.client.List(ctx, dir, func(info hdfs.FileInfo) error {
+		if info.Type == fs.ModeSymlink {
+			return nil
+		}
+		return visit(hdfsEntry(path.Join(dir, info.Name), info))
+	})
+}
+
+func (s hdfsStore) Stat(ctx context.Context, name string) (Entry, error) {
+	// First, so that the size is that of the closed file.
+	closed, err := s.client.IsClosed(ctx, name)
+	if err != nil {
+		return Entry{}, err
+	}
+	if !closed {
+		return Entry{}, ErrBeingWritten
+	}
+	info, err := s.client.Stat(ctx, name)
+	return hdfsEntry(name, info), err
+}
+
+func (s hdfsStore) Open(ctx context.Context, file Entry, offset int64) (io.ReadCloser, error) {
+	return s.client.Open(ctx, file.Path, offset)
+}
+
+func (s hdfsStore) Rename(ctx context.Context, from, to string) error {
+	return s.client.Rename(ctx, from, to)
+}
+
+func (s hdfsStore) Delete(ctx context.Context, name string) error { return s.client.Remove(ctx, name) }
+func (s hdfsStore) Close()                                        { s.client.Close() }
