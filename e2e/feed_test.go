@@ -17,6 +17,7 @@ type feed struct {
 	dir     string
 	rnd     *rand.Rand
 	rotates bool
+	pause   time.Duration // added between bursts
 
 	next    int   // id of the next line
 	bytes   int64 // written
@@ -103,7 +104,7 @@ func (f *feed) begin() {
 			select {
 			case <-f.stop:
 				return
-			case <-time.After(time.Duration(f.rnd.IntN(20)) * time.Millisecond):
+			case <-time.After(f.pause + time.Duration(f.rnd.IntN(20))*time.Millisecond):
 			}
 			count := 1 + f.rnd.IntN(40)
 			if f.rnd.IntN(50) == 0 {

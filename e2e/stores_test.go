@@ -1,0 +1,213 @@
+package e2e
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/sluicehq/sluice/e2e/peers"
+	"github.com/sluicehq/sluice/e2e/tier"
+)
+
+// remoteStore is a real store for the hdfs sink, with a client that is not sluice's.
+type remoteStore struct {
+	url      string // without a path
+	env      []string
+	download func(t *testing.T, dir, to string)
+	uploads  func(t testing.TB, dir string) []string // unfinished ones; nil in HDFS
+}
+
+func storeInHDFS(h *peers.HDFS, url string) remoteStore {
+	return remoteStore{
+		url: url, env: []string{"HADOOP_CONF_DIR=" + h.ConfDir},
+		download: func(t *testing.T, dir, to string) { h.Run(t, "dfs", "-get", dir, to) },
+	}
+}
+
+func storeInS3(s *peers.S3) remoteStore {
+	return remoteStore{
+		url: "s3a://" + s.Bucket, env: s.Env(), uploads: s.Uploads,
+		download: func(t *testing.T, dir, to string) { s.Rclone(t, "copy", s.Remote(dir), to) },
+	}
+}
+
+func TestStoreS3GetsEachLineOnceUnderKills(t *testing.T) {
+	long(t)
+	t.Parallel()
+	s := peers.StartS3(t)
+	kills := times(5, 5, 50)
+	testStore(t, storeInS3(s), kills, map[int]func(){
+		kills / 2:   func() { s.Kill(t, "s3") },
+		kills/2 + 1: func() { s.Restart(t, "s3") },
+	})
+}
+
+func TestStoreHDFSGetsEachLineOnceUnderKills(t *testing.T) {
+	long(t)
+	t.Parallel()
+	h := peers.StartHDFS(t)
+	testStore(t, storeInHDFS(h, h.URL), times(3, 3, 10), nil)
+}
+
+func TestStoreHDFSGetsEachLineOnceUnderKillsAndFailover(t *testing.T) {
+	tier.Full(t)
+	h := peers.StartHDFSHA(t)
+	testStore(t, storeInHDFS(h, h.URL), 50, clusterFaults(t, h, 50))
+}
+
+func TestStoreWebHDFSGetsEachLineOnceUnderKillsAndFailover(t *testing.T) {
+	tier.Full(t)
+	h := peers.StartHDFSHA(t)
+	testStore(t, storeInHDFS(h, h.WebURL), 10, clusterFaults(t, h, 10))
+}
+
+func clusterFaults(t *testing.T, h *peers.HDFS, kills int) map[int]func() {
+	return map[int]func(){
+		kills * 2 / 10: func() { h.Kill(t, "dn2") },
+		kills * 5 / 10: func() { h.RestartDataNode(t, "dn2") },
+		kills * 7 / 10: func() { h.Failover(t) },
+	}
+}
+
+// testStore runs TAILDIR → file channel → store, kills the agent, and counts what the
+// store's own client reads. Then a spooldir source reads it all back. faults[k] happens
+// in run k, while the agent is writing.
+func testStore(t *testing.T, store remoteStore, kills int, faults map[int]func()) {
+	l := newLife(t, choices(t, 1700), lifeSettings{channel: "file", sinks: 1, batch: 100})
+	dir := fmt.Sprintf("/kills-%d", time.Now().UnixNano())
+	l.env = store.env
+	l.feed.pause = 100 * time.Millisecond
+	l.replace("sinks.k1", "type = hdfs", "channel = c1", "hdfs.path = "+store.url+dir+"/%{bucket}", "hdfs.fileType = DataStream",
+		"hdfs.rollInterval = 1", "hdfs.rollCount = 0", "hdfs.rollSize = 0", "hdfs.batchSize = 1000")
+	l.configure("a1.channels.c1.capacity = 1000000", "a1.sources.r1.interceptors = i1", "a1.sources.r1.interceptors.i1.type = regex_extractor",
+		"a1.sources.r1.interceptors.i1.regex = ^seq=[0-9]{8}([0-2])", "a1.sources.r1.interceptors.i1.serializers = s1",
+		"a1.sources.r1.interceptors.i1.serializers.s1.name = bucket")
+	l.feed.begin()
+	for k := range kills {
+		if faults[k] == nil && l.rnd.IntN(4) == 0 {
+			l.runAndKill() // during its start or the recovery of its files
+			continue
+		}
+		n := l.start()
+		n.mustBeReady()
+		if store.uploads != nil && faults[k] != nil {
+			faults[k]() // a store that is down takes nothing
+			time.Sleep(2 * time.Second)
+		} else if awaitCommit(n); faults[k] != nil {
+			faults[k]()
+			began := time.Now()
+			awaitCommit(n)
+			t.Logf("fault in run %d: the next commit came after %v", k, time.Since(began).Round(time.Millisecond))
+		}
+		time.Sleep(time.Duration(l.rnd.IntN(1500)) * time.Millisecond)
+		n.kill()
+		l.kills++
+	}
+	l.feed.end(t)
+	n := l.start()
+	n.mustBeReady()
+	awaitStore(n, "the channel is drained", func() bool {
+		positions, _ := os.ReadFile(filepath.Join(l.dir, "positions.json"))
+		return strings.Contains(string(positions), fmt.Sprintf(`"pos":%d,`, l.feed.bytes)) && sumOfMetric(n, "sluice_channel_events{") == 0
+	})
+	n.untilReady()
+	n.stop()
+
+	got := filepath.Join(l.dir, "downloaded")
+	store.download(t, dir, got)
+	l.mustBeWhole(judge(t, l.feed.next, got))
+	mustHaveNoLeftovers(t, store, dir, got)
+	testReadBack(t, store, dir, l.feed)
+}
+
+func mustHaveNoLeftovers(t *testing.T, store remoteStore, dir, downloaded string) {
+	t.Helper()
+	err := fs.WalkDir(os.DirFS(downloaded), ".", func(path string, _ fs.DirEntry, err error) error {
+		if strings.HasSuffix(path, ".tmp") {
+			t.Errorf("%s is left behind", path)
+		}
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if store.uploads != nil {
+		if keys := store.uploads(t, dir); len(keys) > 0 {
+			t.Errorf("uploads are left behind: %q", keys)
+		}
+	}
+}
+
+// testReadBack reads dir with a spooldir source, which is killed on the way.
+func testReadBack(t *testing.T, store remoteStore, dir string, written *feed) {
+	l := newLife(t, choices(t, 1701), lifeSettings{channel: "file", sinks: 1})
+	l.env, l.feed = store.env, written
+	l.replace("sources.r1", "type = spooldir", "spoolDir = "+store.url+dir, "recursiveDirectorySearch = true", "channels = c1")
+	for range 2 {
+		l.runAndKill()
+	}
+	l.mustBeWhole(l.finish(l.start()))
+}
+
+// replace gives a component, such as "sinks.k1", other properties.
+func (l *life) replace(component string, properties ...string) {
+	l.t.Helper()
+	text, err := os.ReadFile(l.conf)
+	if err != nil {
+		l.t.Fatal(err)
+	}
+	var b strings.Builder
+	for line := range strings.Lines(string(text)) {
+		if !strings.HasPrefix(line, "a1."+component+".") {
+			b.WriteString(line)
+		}
+	}
+	for _, p := range properties {
+		fmt.Fprintf(&b, "a1.%s.%s\n", component, p)
+	}
+	if err := os.WriteFile(l.conf, []byte(b.String()), 0o600); err != nil {
+		l.t.Fatal(err)
+	}
+}
+
+// awaitCommit waits until the sink has committed more events.
+func awaitCommit(n *node) {
+	n.t.Helper()
+	taken := func() float64 { return sumOfMetric(n, "sluice_channel_take_total{", `result="success"`) }
+	before := taken()
+	awaitStore(n, "the sink commits", func() bool { return taken() > before })
+}
+
+// awaitStore is until with time for an HDFS lease to expire.
+func awaitStore(n *node, what string, done func() bool) {
+	n.t.Helper()
+	for deadline := time.Now().Add(3 * time.Minute); !done(); time.Sleep(100 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			n.t.Fatalf("waited in vain until %s\nreadyz: %s\n%s", what, n.get("/readyz?verbose"), n.messages())
+		}
+	}
+}
+
+// sumOfMetric adds the samples whose lines have all the words. Without any it is -1.
+func sumOfMetric(n *node, words ...string) float64 { return sumOfSamples(n.get("/metrics"), words...) }
+
+func sumOfSamples(metrics string, words ...string) float64 {
+	sum := -1.0
+lines:
+	for line := range strings.Lines(metrics) {
+		for _, w := range words {
+			if !strings.Contains(line, w) {
+				continue lines
+			}
+		}
+		if v, err := strconv.ParseFloat(strings.TrimSpace(line[strings.LastIndexByte(line, ' '):]), 64); err == nil {
+			sum = max(sum, 0) + v
+		}
+	}
+	return sum
+}
