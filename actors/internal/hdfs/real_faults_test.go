@@ -14,6 +14,8 @@ import (
 
 	"github.com/sluicehq/sluice/actors/internal/hdfs"
 	"github.com/sluicehq/sluice/actors/internal/hdfs/hdfstest"
+	"github.com/sluicehq/sluice/e2e/peers"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // resumeWithin is the promise for the loss of a DataNode or of the active NameNode.
@@ -160,4 +162,27 @@ func TestWritesGoOnAfterANameNodeFailover(t *testing.T) {
 			activate("nn1")
 		})
 	})
+}
+
+func TestAnEncryptionZoneIsRefusedAtOnce(t *testing.T) {
+	tier.Full(t)
+	t.Setenv("SLUICE_PEER_HDFS", "") // a shared one has no key provider
+	provider := "jceks://file" + filepath.Join(t.TempDir(), "keys.jceks")
+	peer := peers.Start(t, "hdfs", "HDFS_PROPERTIES=hadoop.security.key.provider.path="+provider)
+	cluster := hdfstest.Connect(t, peer, peer.Values)
+	c, ctx := cluster.Client(t, nil), t.Context()
+	cluster.Hadoop(t, "org.apache.hadoop.crypto.key.KeyShell", "create", "key", "-provider", provider)
+	cluster.Kill(t, "nn") // it reads the keys when it starts
+	restart(t, cluster, "nn", "IPC Server listener on")
+	must(t, c.MkdirAll(ctx, "/zone"))
+	cluster.Hadoop(t, "org.apache.hadoop.hdfs.tools.CryptoAdmin", "-createZone", "-keyName", "key", "-path", "/zone")
+
+	wantError(t, c.CheckWritable(ctx, "/zone/new"), hdfs.ErrEncrypted, "/zone")
+	wantError(t, writeFile(t, c, "/zone/f", []byte("clear text")), hdfs.ErrEncrypted, "/zone/f")
+	if files := hdfstest.Files(t, c, "/zone"); len(files) > 0 {
+		t.Errorf("left behind: %q", files)
+	}
+	cluster.Hadoop(t, "dfs", "-touchz", "/zone/theirs")
+	_, err := c.Open(ctx, "/zone/theirs", 0)
+	wantError(t, err, hdfs.ErrEncrypted, "/zone/theirs")
 }
