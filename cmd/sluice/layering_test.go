@@ -39,7 +39,7 @@ var layers = [][]string{
 	{"actors/channel"},
 	{"actors/source/api", "actors/sink/api"},
 	{"actors/source/interceptor", "actors/channel/channeltest"},
-	{"actors/source/internal/batching", "actors/source/internal/charsets", "actors/source/internal/fileio", "actors/source/internal/hadoopfile", "actors/source/internal/wait"},
+	{"actors/source/internal/batching", "actors/internal/charsets", "actors/source/internal/fileio", "actors/source/internal/hadoopfile", "actors/source/internal/wait"},
 	{"actors/source/internal/deserializer", "actors/source/internal/netio"},
 	// The kinds of sources share one layer, so none can import another.
 	{"actors/source/internal/exec", "actors/source/internal/generate", "actors/source/internal/http", "actors/source/internal/kafka", "actors/source/internal/netcat",

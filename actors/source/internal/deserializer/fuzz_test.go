@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/avro/ocf"
 	"pgregory.net/rapid"
 
+	"github.com/sluicehq/sluice/actors/internal/charsets"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
-	"github.com/sluicehq/sluice/actors/source/internal/charsets"
 )
 
 // readToEnd reads a file from pos to its end, or to the first error.

@@ -15,9 +15,9 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/internal/charsets"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
-	"github.com/sluicehq/sluice/actors/source/internal/charsets"
 	"github.com/sluicehq/sluice/actors/source/internal/wait"
 	"github.com/sluicehq/sluice/topologies"
 )

@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/internal/charsets"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
-	"github.com/sluicehq/sluice/actors/source/internal/charsets"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

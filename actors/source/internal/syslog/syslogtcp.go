@@ -5,9 +5,9 @@ import (
 	"context"
 	"net"
 
+	"github.com/sluicehq/sluice/actors/internal/charsets"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
-	"github.com/sluicehq/sluice/actors/source/internal/charsets"
 	"github.com/sluicehq/sluice/actors/source/internal/netio"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/tlsprops"
