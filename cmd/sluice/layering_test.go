@@ -18,7 +18,7 @@ import (
 // place here; choosing it is choosing what the package may know.
 var layers = [][]string{
 	{"cmd/sluice/internal/terminal", "topologies/internal/redact"},
-	{"actors/internal/hadoopconf", "actors/internal/kerberos", "actors/internal/pb", "actors/internal/puterr"},
+	{"actors/internal/hadoopconf", "actors/internal/kerberos", "actors/internal/pb", "actors/internal/puterr", "actors/internal/zookeeper"},
 	{"actors/internal/hadoopsasl"},
 	{"actors/backoff", "persistence/binread", "persistence/membudget", "runtime/internal/memlimit"},
 	{"persistence/record", "topologies/kinds", "topologies/configs"},
@@ -36,7 +36,7 @@ var layers = [][]string{
 	{"actors/share", "actors/internal/clientstats", "actors/internal/serial"},
 	{"actors/producer", "actors/consumer"},
 	{"actors/internal/kafkaclient", "actors/internal/topicreader", "actors/internal/runloop"},
-	{"actors/channel"},
+	{"actors/channel", "actors/internal/hbaseclient", "actors/internal/hbaseclient/hbasetest"},
 	{"actors/source/api", "actors/sink/api"},
 	{"actors/source/interceptor", "actors/channel/channeltest"},
 	{"actors/source/internal/batching", "actors/internal/charsets", "actors/source/internal/fileio", "actors/source/internal/hadoopfile", "actors/source/internal/wait"},
@@ -47,7 +47,7 @@ var layers = [][]string{
 	{"actors/sink/internal/escape", "actors/sink/internal/fixture", "actors/sink/internal/parquet", "actors/sink/internal/parquet/parquettest", "actors/sink/internal/probe"},
 	{"actors/sink/internal/format"},
 	// So do the kinds of sinks.
-	{"actors/sink/internal/elasticsearch", "actors/sink/internal/file", "actors/sink/internal/http", "actors/sink/internal/kafka", "actors/sink/internal/logger", "actors/sink/internal/null", "actors/sink/internal/rpc"},
+	{"actors/sink/internal/elasticsearch", "actors/sink/internal/file", "actors/sink/internal/hbase", "actors/sink/internal/http", "actors/sink/internal/kafka", "actors/sink/internal/logger", "actors/sink/internal/null", "actors/sink/internal/rpc"},
 	{"actors/sink/internal/file/hdfs", "actors/sink/internal/file/local", "actors/sink/internal/file/s3", "actors/sink/internal/file/webhdfs"},
 	{"actors/source", "actors/sink"},
 	{"actors/agent", "actors/broker", "actors/source/sourcetest", "actors/sink/sinktest", "actors"},
