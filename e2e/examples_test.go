@@ -61,6 +61,7 @@ var runs = map[string]example{
 	"failover.yaml":        {agent: "a1"},
 	"hdfs.conf":            {agent: "web", alone: true, quiet: true},
 	"hdfs-kerberos.conf":   {agent: "web", alone: true, quiet: true},
+	"hbase.conf":           {agent: "web", alone: true, quiet: true},
 	"http.conf":            {agent: "in", send: post},
 	"http.yaml":            {agent: "in", send: post},
 	"httpsink.conf":        {agent: "push", alone: true, quiet: true},
@@ -90,7 +91,7 @@ func here(t *testing.T, dir, text string) (moved, port string) {
 	for _, root := range []string{"/var/", "/mnt/", "/flume/"} {
 		pairs = append(pairs, root, dir+root)
 	}
-	for _, old := range []string{"5140", "5141", "44444", "5514", "5515", "5516", "9092", "9090", "9200", "4141", "4353", "4354"} {
+	for _, old := range []string{"5140", "5141", "44444", "5514", "5515", "5516", "9092", "9090", "9200", "4141", "4353", "4354", "2181"} {
 		if !strings.Contains(text, old) {
 			continue
 		}

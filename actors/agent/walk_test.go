@@ -16,6 +16,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
+	"github.com/sluicehq/sluice/actors/internal/hbaseclient/hbasetest"
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
@@ -24,7 +25,7 @@ import (
 )
 
 // walkBase is the agent in which one kind at a time is tried. In values, DIR is a fresh
-// directory and PORT a local port that accepts connections.
+// directory, PORT a local port that accepts connections, and ZOOKEEPER that of a fake HBase.
 const walkBase = `sources=r channels=c,d sinks=k,l
 sources.r.type=seq sources.r.totalEvents=3 sources.r.channels=c,d
 channels.c.type=memory channels.c.capacity=10000 channels.c.transactionCapacity=1000 channels.d.type=memory
@@ -43,6 +44,8 @@ var walkPlaces = map[kinds.Category]struct{ key, prefix, around string }{
 	kinds.PathManager:  {"sinks.k.sink.pathManager", "sinks.k.sink.pathManager.", "sinks.k.type=file_roll sinks.k.sink.directory=DIR"},
 	kinds.Deserializer: {"sources.r.deserializer", "sources.r.deserializer.", "sources.r.type=spooldir sources.r.spoolDir=DIR"},
 	kinds.Handler:      {"sources.r.handler", "sources.r.handler.", "sources.r.type=http sources.r.bind=127.0.0.1 sources.r.port=0"},
+	kinds.HBaseSerializer: {"sinks.k.serializer", "sinks.k.serializer.",
+		"sinks.k.type=hbase sinks.k.table=t sinks.k.columnFamily=f sinks.k.zookeeperQuorum=ZOOKEEPER"},
 	kinds.Extractor: {"sources.r.interceptors.i.serializers.s.type", "sources.r.interceptors.i.serializers.s.",
 		"sources.r.interceptors=i sources.r.interceptors.i.type=regex_extractor sources.r.interceptors.i.regex=(.) sources.r.interceptors.i.serializers=s"},
 }
@@ -63,6 +66,9 @@ var walkNeeds = map[string]string{
 	"source stress":               "maxTotalEvents=3 maxSuccessfulEvents=3",
 	"sink file_roll":              "sink.directory=DIR",
 	"sink hdfs":                   "hdfs.path=file://DIR hdfs.round=true",
+	"sink hbase":                  "table=t columnFamily=f zookeeperQuorum=ZOOKEEPER",
+	"sink hbase2":                 "table=t columnFamily=f zookeeperQuorum=ZOOKEEPER",
+	"sink asynchbase":             "table=t columnFamily=f zookeeperQuorum=ZOOKEEPER",
 	"sink avro":                   "hostname=127.0.0.1 port=PORT",
 	"sink thrift":                 "hostname=127.0.0.1 port=PORT",
 	"sink http":                   "endpoint=http://127.0.0.1:PORT/",
@@ -74,18 +80,23 @@ var walkNeeds = map[string]string{
 
 var badHosts = []string{"127.0.0.1:80", "127.0.0.1 # here", "http://127.0.0.1", "127.0.0.256", "*", "127.0.0.0/8", "[127.0.0.1]", "localhost"}
 
+var badQuorums = []string{"ZOOKEEPER,", "ZOOKEEPER/hbase", "ZOOKEEPER ZOOKEEPER", ",", "127.0.0.1:65536"}
+
 // walkValues replace those of the type for properties that name something outside, so
 // that nothing is tried but on this machine, in DIR.
 var walkValues = map[string][]string{
 	"bind": badHosts, "host": badHosts, "hostname": badHosts,
-	"port":               {"-1", "65536", "x"},
-	"ports":              {"0 0", "-1", "65536", "0,0"},
-	"endpoint":           {"127.0.0.1", "ftp://127.0.0.1/", "http://", "http://127.0.0.1:65536/", "http://127.0.0.1:PORT/a b"},
-	"command":            {"true x", `true \u0000`},
-	"shell":              {"sh -c"},
-	"filegroups.<group>": {"x", "DIR/(", `DIR/\\p{Nope}`, "DIR/a{2,1}", "DIR/(?<n>a)(?<n>b)", "DIR/*.log", "DIR/"},
-	"schemaURL":          {"hdfs://127.0.0.1/schema.avsc", "http://127.0.0.1:PORT/schema.avsc"},
-	"hdfs.path":          {"file://DIR/%", "file://DIR/%{", "file://DIR/%[nope]", "file://DIR/%Y/../%q", "file://DIR/" + strings.Repeat("x", 300), `file://DIR/\u0000`},
+	"port":                         {"-1", "65536", "x"},
+	"ports":                        {"0 0", "-1", "65536", "0,0"},
+	"endpoint":                     {"127.0.0.1", "ftp://127.0.0.1/", "http://", "http://127.0.0.1:65536/", "http://127.0.0.1:PORT/a b"},
+	"command":                      {"true x", `true \u0000`},
+	"shell":                        {"sh -c"},
+	"filegroups.<group>":           {"x", "DIR/(", `DIR/\\p{Nope}`, "DIR/a{2,1}", "DIR/(?<n>a)(?<n>b)", "DIR/*.log", "DIR/"},
+	"zookeeperQuorum":              badQuorums,
+	"async.hbase.zookeeper.quorum": badQuorums,
+	"timeout":                      {"x", "0", "60000", "2147483648"},
+	"schemaURL":                    {"hdfs://127.0.0.1/schema.avsc", "http://127.0.0.1:PORT/schema.avsc"},
+	"hdfs.path":                    {"file://DIR/%", "file://DIR/%{", "file://DIR/%[nope]", "file://DIR/%Y/../%q", "file://DIR/" + strings.Repeat("x", 300), `file://DIR/\u0000`},
 }
 
 func boundaryValues(p *kinds.Property) []string {
@@ -198,6 +209,7 @@ type walk struct {
 	node   *channeltest.Node
 	dir    string
 	port   string
+	hbase  *hbasetest.Cluster
 	agents int
 }
 
@@ -206,7 +218,7 @@ func newWalk(t *testing.T) *walk {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &walk{t: t, node: channeltest.Open(t, t.TempDir()), dir: t.TempDir()}
+	w := &walk{t: t, node: channeltest.Open(t, t.TempDir()), dir: t.TempDir(), hbase: hbasetest.Start(t)}
 	t.Cleanup(func() { w.node.Close(); _ = peer.Close() })
 	_, w.port, _ = net.SplitHostPort(peer.Addr().String())
 	return w
@@ -221,7 +233,7 @@ func (w *walk) validated(conf map[string]string) *topologies.Agent {
 	}
 	var text strings.Builder
 	for key, value := range conf {
-		fmt.Fprintf(&text, "a%d.%s = %s\n", w.agents, key, strings.NewReplacer("DIR", dir, "PORT", w.port).Replace(value))
+		fmt.Fprintf(&text, "a%d.%s = %s\n", w.agents, key, strings.NewReplacer("DIR", dir, "PORT", w.port, "ZOOKEEPER", w.hbase.ZooKeeper).Replace(value))
 	}
 	topology, faults, err := load.Read([]flume.File{{Name: "a.conf", Data: []byte(text.String())}}, load.Options{})
 	if err != nil {
@@ -249,7 +261,7 @@ func (w *walk) stop(g *agent.Agent) {
 
 // try says whether conf validates, and fails the test if it then does not work.
 func (w *walk) try(what string, conf map[string]string) bool {
-	remote := slices.Contains([]string{"avro", "thrift", "http"}, conf["sinks.k.type"])
+	remote := slices.Contains([]string{"avro", "thrift", "http", "hbase", "hbase2", "asynchbase"}, conf["sinks.k.type"])
 	if remote {
 		conf["sources.r.channels"] = "d" // the peer does not answer
 	}

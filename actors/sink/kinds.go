@@ -10,6 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/file/local"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/s3"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/webhdfs"
+	"github.com/sluicehq/sluice/actors/sink/internal/hbase"
 	"github.com/sluicehq/sluice/actors/sink/internal/http"
 	"github.com/sluicehq/sluice/actors/sink/internal/kafka"
 	"github.com/sluicehq/sluice/actors/sink/internal/logger"
@@ -21,9 +22,12 @@ import (
 
 // makers lists every sink by the name of its kind in topologies/kinds.
 var makers = map[string]maker{
+	"asynchbase":    plain(hbase.New),
 	"avro":          plain(rpc.NewAvro),
 	"elasticsearch": plain(elasticsearch.New),
 	"file_roll":     plain(file.FileRoll(local.Open)),
+	"hbase":         plain(hbase.New),
+	"hbase2":        plain(hbase.New),
 	"hdfs":          plain(schemes.HDFS),
 	"http":          plain(http.New),
 	"kafka":         kafka.New,

@@ -24,6 +24,8 @@ const (
 	ConfigFilter Category = "configfilter"
 	PathManager  Category = "pathmanager"
 	Extractor    Category = "extractor" // a serializer of regex_extractor
+
+	HBaseSerializer Category = "hbaseserializer" // a serializer of the HBase sinks
 )
 
 // Type is how a property's text is read.
@@ -173,7 +175,7 @@ func (p *Property) Matches(name string) bool {
 
 // Categories lists them all, components first.
 func Categories() []Category {
-	return []Category{Source, Channel, Sink, Selector, Processor, Interceptor, Serializer, Deserializer, Handler, ConfigFilter, PathManager, Extractor}
+	return []Category{Source, Channel, Sink, Selector, Processor, Interceptor, Serializer, Deserializer, Handler, ConfigFilter, PathManager, Extractor, HBaseSerializer}
 }
 
 // all holds the tables of the other files of this package. Where a kind has a
@@ -182,7 +184,7 @@ func Categories() []Category {
 var all = map[Category][]*Kind{
 	Source:       refused(append(sources, kafkaSource), missingSources),
 	Channel:      refused(channels, missingChannels),
-	Sink:         refused(append(sinks, kafkaSink, elasticsearchSink), missingSinks),
+	Sink:         refused(append(append(sinks, kafkaSink, elasticsearchSink), hbaseSinks...), missingSinks),
 	Selector:     selectors,
 	Processor:    processors,
 	Interceptor:  refused(interceptors, missingParts[Interceptor]),
@@ -192,6 +194,8 @@ var all = map[Category][]*Kind{
 	ConfigFilter: configFilters,
 	PathManager:  pathManagers,
 	Extractor:    extractors,
+
+	HBaseSerializer: hbaseSerializers,
 }
 
 // refused is works followed by missing, each of which is marked so.

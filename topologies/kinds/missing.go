@@ -27,9 +27,6 @@ var missingChannels = []*Kind{
 var missingSinks = []*Kind{
 	{Category: Sink, Name: "irc", Class: "org.apache.flume.sink.irc.IRCSink", Meaning: "Writes events to an IRC channel.", Note: "It has no known users; write to file_roll and follow the files with a bot."},
 	{Category: Sink, Name: "hive", Class: "org.apache.flume.sink.hive.HiveSink", Meaning: "Writes events to Hive tables.", BatchProperty: "batchSize", Note: "Hive's transactions need its Java libraries; use the hdfs sink with a dated path and an external table over it."},
-	{Category: Sink, Name: "hbase", Class: "org.apache.flume.sink.hbase.HBaseSink", Meaning: "Writes events to an HBase table.", BatchProperty: "batchSize", Note: "sluice has no HBase client; write files with the hdfs sink and bulk load them."},
-	{Category: Sink, Name: "asynchbase", Class: "org.apache.flume.sink.hbase.AsyncHBaseSink", Meaning: "Writes events to an HBase table.", BatchProperty: "batchSize", Note: "sluice has no HBase client; write files with the hdfs sink and bulk load them."},
-	{Category: Sink, Name: "hbase2", Class: "org.apache.flume.sink.hbase2.HBase2Sink", Meaning: "Writes events to an HBase 2 table.", BatchProperty: "batchSize", Note: "sluice has no HBase client; write files with the hdfs sink and bulk load them."},
 	{Category: Sink, Name: "morphline_solr", Class: "org.apache.flume.sink.solr.morphline.MorphlineSolrSink", Meaning: "Writes events to Solr through a morphline.", BatchProperty: "batchSize", Note: morphline},
 	{Category: Sink, Name: "MorphlineSink", Class: "org.apache.flume.sink.solr.morphline.MorphlineSink", Meaning: "Gives events to a morphline.", BatchProperty: "batchSize", Note: morphline},
 	{Category: Sink, Name: "KuduSink", Class: "org.apache.flume.sink.kudu.KuduSink", Aliases: []string{"kudu", "org.apache.kudu.flume.sink.KuduSink"}, Meaning: "Writes events to a Kudu table.", Note: "sluice has no Kudu client; write files with the hdfs sink and load them with Impala or Spark."},

@@ -1,0 +1,151 @@
+// Package hbase is the hbase, hbase2 and asynchbase sinks. In Flume they differ in their
+// Java client; here they are one sink.
+package hbase
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+
+	"github.com/sluicehq/sluice/actors/internal/hbaseclient"
+	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/internal/probe"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// The codes of dead letters.
+const (
+	codeSerializer = "hbase serializer"
+	codeRejected   = "hbase rejected"
+)
+
+// sink writes a row for each event of a batch, and then counts the events.
+type sink struct {
+	settings
+	env       api.Env
+	client    *hbaseclient.Client
+	ids       identifier
+	rows      rows // of the batch being delivered
+	connected bool // a delivery has succeeded
+
+	// The probe reports on HBase until it has succeeded or deliveries have begun.
+	probe    probe.Probe
+	probing  context.Context
+	endProbe context.CancelFunc
+}
+
+// New makes an HBase sink. It connects with its first delivery.
+func New(s topologies.Settings, env api.Env) (api.Sink, error) {
+	settings, err := readSettings(s, env)
+	if err != nil {
+		return nil, err
+	}
+	k := &sink{settings: settings, env: env, client: hbaseclient.New(settings.config), ids: identifier{env: env}}
+	k.probing, k.endProbe = context.WithCancel(context.Background())
+	k.probe.Pending = "connecting to HBase through ZooKeeper " + settings.config.ZooKeeper.String()
+	k.probe.Check = func() error {
+		err := k.Verify(k.probing)
+		if err == nil {
+			k.endProbe()
+		}
+		return err
+	}
+	return k, nil
+}
+
+// Problem implements api.ProblemReporter.
+func (k *sink) Problem() *api.Problem {
+	if k.probing.Err() != nil {
+		return nil
+	}
+	return k.probe.Problem()
+}
+
+// Verify implements api.Verifier. It has a client of its own, so it may run beside Deliver.
+func (k *sink) Verify(ctx context.Context) error {
+	client := hbaseclient.New(k.config)
+	defer client.Close()
+	return client.Verify(ctx)
+}
+
+// Deliver returns when HBase has acknowledged every row and increment of batch.
+func (k *sink) Deliver(ctx context.Context, batch *api.Batch) error {
+	k.endProbe()
+	events, err := k.ids.identify(ctx, batch)
+	if err != nil {
+		return err
+	}
+	if err = k.put(ctx, events); err == nil {
+		err = k.count(ctx, events)
+	}
+	if err != nil {
+		k.env.Counters.ConnectionFailed.Add(1)
+		return err
+	}
+	if !k.connected {
+		k.connected = true
+		k.env.Counters.ConnectionCreated.Add(1)
+	}
+	k.ids.delivered()
+	return nil
+}
+
+// put writes the rows of events, and marks those that become dead letters.
+func (k *sink) put(ctx context.Context, events []event) error {
+	deadLetter := func(e *event, code string, reason error) {
+		e.dead = true
+		k.env.DeadLetter(e.slab, e.index, code, reason.Error())
+	}
+	k.rows.reset()
+	for i := range events {
+		if err := k.serializer.serialize(&events[i], &k.rows); err != nil {
+			deadLetter(&events[i], codeSerializer, err)
+		}
+	}
+	return k.client.Write(ctx, k.rows.puts, func(i int, reason error) { deadLetter(k.rows.events[i], codeRejected, reason) })
+}
+
+// count adds the events that were stored to the serializer's counter. It follows the
+// puts, so a batch that fails in those has counted nothing.
+func (k *sink) count(ctx context.Context, events []event) error {
+	row, column := k.serializer.counter()
+	if len(column) == 0 {
+		return nil
+	}
+	increment := func(nonce hbaseclient.Nonce, amount int) hbaseclient.Mutation {
+		value := binary.BigEndian.AppendUint64(nil, uint64(amount))
+		return hbaseclient.Mutation{Row: row, Cells: []hbaseclient.Cell{{Qualifier: column, Value: value}}, Nonce: nonce | 1}
+	}
+	one := increment(0, 1)
+	k.rows.reset()
+	increments, sum := k.rows.puts, hbaseclient.Nonce(0)
+	for i := range events {
+		if !events[i].dead {
+			one.Nonce = events[i].nonce()
+			increments, sum = append(increments, one), sum+one.Nonce
+		}
+	}
+	if k.coalesce && len(increments) > 1 {
+		// Only a retry with exactly these events has this nonce.
+		increments = append(increments[:0], increment(sum, len(increments)))
+	}
+	var rejected error
+	err := k.client.Write(ctx, increments, func(_ int, reason error) { rejected = reason })
+	return errors.Join(err, rejected)
+}
+
+// Abandon implements api.Abandoner: nothing is buffered, so it is Close.
+func (k *sink) Abandon() { _ = k.Close() }
+
+func (k *sink) Close() error {
+	k.endProbe()
+	k.client.Close()
+	if k.config.Kerberos != nil {
+		k.config.Kerberos.Close()
+	}
+	if k.connected {
+		k.connected = false
+		k.env.Counters.ConnectionClosed.Add(1)
+	}
+	return nil
+}
