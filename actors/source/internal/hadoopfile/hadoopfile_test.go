@@ -83,7 +83,7 @@ func entries(data []byte) (all []string, err error) {
 	return all, err
 }
 
-var readable = []string{"gzip", "deflate", "snappy", "lz4", "zstd"}
+var readable = []string{"gzip", "deflate", "snappy", "lz4", "zstd", "bzip2"}
 
 func TestCompressedStreamsOfTheSinkAreRead(t *testing.T) {
 	for _, codec := range readable {
