@@ -33,6 +33,8 @@ var remotes = map[string]string{
 	"thrift sink":        seq + memory + lines("sinks.k1", "type = thrift", "hostname = HOST", "port = PORT"),
 	"http sink":          seq + memory + lines("sinks.k1", "type = http", "endpoint = https://user:s3cret@HOST:PORT/"),
 	"elasticsearch sink": seq + memory + lines("sinks.k1", "type = elasticsearch", "hostNames = HOST:PORT", "username = u", "password = s3cret"),
+	"hdfs sink":          seq + memory + lines("sinks.k1", "type = hdfs", "hdfs.path = hdfs://HOST:PORT/events"),
+	"webhdfs sink":       seq + memory + lines("sinks.k1", "type = hdfs", "hdfs.path = webhdfs://HOST:PORT/events"),
 	"kafka sink":         seq + memory + lines("sinks.k1", "type = org.apache.flume.sink.kafka.KafkaSink", kafkaHosts, "kafka.topic = t"),
 	"kafka source":       null + memory + lines("sources.r1", "type = org.apache.flume.source.kafka.KafkaSource", kafkaHosts, "kafka.topics = t", "batchSize = 10"),
 	"kafka channel":      null + seq + lines("channels.c1", "type = org.apache.flume.channel.kafka.KafkaChannel", kafkaHosts, "kafka.topic = t"),
@@ -83,7 +85,14 @@ func silent(t *testing.T) (address string, connected func() bool) {
 	}
 }
 
+// withoutHadoop hides the machine's own Hadoop configuration.
+func withoutHadoop(t *testing.T) {
+	t.Setenv("HADOOP_CONF_DIR", "")
+	t.Setenv("HADOOP_HOME", "")
+}
+
 func TestOnlyConnectOpensAConnection(t *testing.T) {
+	withoutHadoop(t)
 	for name, conf := range remotes {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -101,6 +110,20 @@ func TestOnlyConnectOpensAConnection(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+func TestOnlyConnectOpensAConnectionToS3(t *testing.T) {
+	address, connected := silent(t)
+	withoutHadoop(t)
+	t.Setenv("AWS_ENDPOINT_URL_S3", "http://"+address)
+	t.Setenv("AWS_EC2_METADATA_DISABLED", "true")
+	conf := seq + memory + lines("sinks.k1", "type = hdfs", "hdfs.path = s3a://key:s3cret@bucket/events")
+	if out, code := run(t, "table", conf, address, 0); code != 0 || connected() {
+		t.Fatalf("plain validate connected, or failed with %d:\n%s", code, out)
+	}
+	if out, code := run(t, "table", conf, address, 500*time.Millisecond); code != cli.ExitUnreachable || !connected() {
+		t.Errorf("validate --connect: exit code %d, want 69 after a connection:\n%s", code, out)
 	}
 }
 
