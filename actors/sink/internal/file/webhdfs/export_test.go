@@ -28,7 +28,7 @@ func StartSuite(t *testing.T) func() *SuiteDir {
 func (d *SuiteDir) Open(fault func() error) file.Open {
 	return func(at file.Location) (b file.Backend, err error) {
 		remote := d.cluster.location(at.Dir)
-		remote.Replays = at.Replays
+		remote.Replays, remote.Portable = at.Replays, at.Portable
 		d.last, err = openForSuite(remote, &d.Down, fault)
 		return d.last, err
 	}

@@ -35,5 +35,6 @@ func TestCrashSuite(t *testing.T) {
 		}
 	}
 	backendtest.Run(t, destination)
+	t.Run("failover", func(t *testing.T) { backendtest.FailOverAtEveryCall(t, destination) })
 	t.Run("parquet", func(t *testing.T) { backendtest.ParquetCrashAtEveryCall(t, destination, "hdfs") })
 }
