@@ -38,6 +38,9 @@ func readLocation(s topologies.Settings, env api.Env) (at Location, below string
 	case at.inHDFS() && strings.Contains(at.Dir, ":"):
 		s.Fail("hdfs.path", "HDFS does not allow a colon in a directory name")
 	}
+	if err == nil {
+		checkSchemaURL(s, at)
+	}
 	return at, below
 }
 

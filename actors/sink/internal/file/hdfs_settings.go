@@ -33,7 +33,8 @@ type hdfsSettings struct {
 	path, prefix         *escape.Escaper
 	latePath, latePrefix *escape.Escaper
 
-	codec *format.HadoopCodec
+	codec   *format.HadoopCodec
+	schemas *schemaStore // filled in when the sink starts
 	// serializer makes one for another file.
 	serializer func(odd func()) (format.Serializer, error)
 }
@@ -46,6 +47,7 @@ const (
 
 func readHDFSSettings(s topologies.Settings, env api.Env) (hdfsSettings, error) {
 	h := hdfsSettings{
+		schemas:      new(schemaStore),
 		filePrefix:   s.String("hdfs.filePrefix"),
 		suffix:       s.String("hdfs.fileSuffix"),
 		inUsePrefix:  s.String("hdfs.inUsePrefix"),
@@ -137,7 +139,10 @@ func (h *hdfsSettings) readFormat(s topologies.Settings) error {
 	}
 	codec, typ := h.codec, s.String("serializer")
 	kind, _ := kinds.Lookup(kinds.Serializer, typ)
-	inner := func() (format.Serializer, error) { return format.NewSerializer(typ, s.Sub("serializer.", kind)) }
+	openSchema := h.schemas.open
+	inner := func() (format.Serializer, error) {
+		return format.NewSerializerWith(typ, s.Sub("serializer.", kind), openSchema)
+	}
 	switch fileType := s.String("hdfs.fileType"); strings.ToLower(fileType) {
 	case "sequencefile":
 		return h.readSequenceFormat(s)

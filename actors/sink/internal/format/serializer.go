@@ -5,7 +5,7 @@ package format
 import (
 	"errors"
 	"fmt"
-	"net/url"
+	"io"
 
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -40,6 +40,15 @@ var ErrNotNow = errors.New("unavailable, will retry")
 // NewSerializer builds the serializer that typ names, as Flume's alias or
 // class. settings are those of "serializer.".
 func NewSerializer(typ string, settings topologies.Settings) (Serializer, error) {
+	return NewSerializerWith(typ, settings, nil)
+}
+
+// SchemaOpener opens the URL of an Avro schema that is no local file. Its error makes the
+// record a dead letter, unless it wraps ErrNotNow.
+type SchemaOpener func(url string) (io.ReadCloser, error)
+
+// NewSerializerWith is NewSerializer for a sink that can read remote schemas.
+func NewSerializerWith(typ string, settings topologies.Settings, remote SchemaOpener) (Serializer, error) {
 	kind, ok := kinds.Lookup(kinds.Serializer, typ)
 	if !ok {
 		return nil, fmt.Errorf("%s: unknown serializer %q: use text, header_and_text, avro_event, parquet, or org.apache.flume.sink.hdfs.AvroEventSerializer$Builder", settings.Name(), typ)
@@ -64,11 +73,12 @@ func NewSerializer(typ string, settings topologies.Settings) (Serializer, error)
 		if err != nil {
 			return nil, err
 		}
-		if u, err := url.Parse(settings.String("schemaURL")); err == nil && u.Scheme != "" && u.Scheme != "file" {
+		if remote == nil && IsRemoteSchema(settings.String("schemaURL")) {
 			settings.Fail("schemaURL", "only file: URLs are supported; copy the schema to a local file")
 			return nil, settings.Err()
 		}
-		made = newAvroBodies(blocks, settings.String("schemaURL"))
+		bodies := newAvroBodies(blocks, settings.String("schemaURL"))
+		bodies.remote, made = remote, bodies
 	default:
 		return nil, fmt.Errorf("%s: serializer %s is not supported yet", settings.Name(), kind.Name)
 	}

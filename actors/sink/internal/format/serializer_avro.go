@@ -183,6 +183,7 @@ const schemasMax = 1000
 // file comes with its first record.
 type avroBodies struct {
 	blocks    *avroBlocks
+	remote    SchemaOpener      // may be nil
 	schemaURL string            // for records that tell none
 	schema    string            // of the file; "" before its first record
 	known     map[string]string // for this file: schemas by URL, and literals that were checked
@@ -221,7 +222,7 @@ func (a *avroBodies) Append(dst []byte, s *record.Slab, i int) ([]byte, error) {
 
 func (a *avroBodies) schemaOf(s *record.Slab, i int) (string, error) {
 	if url, ok := s.Header(i, schemaURLHeader); ok {
-		return a.lookup(url, loadSchema)
+		return a.lookup(url, a.load)
 	}
 	if literal, ok := s.Header(i, schemaLiteralHeader); ok {
 		return a.lookup(literal, func(text string) (string, error) { return text, nil })
@@ -254,11 +255,29 @@ func (a *avroBodies) lookup(what []byte, load func(string) (string, error)) (str
 // loadOwn reads the schema that the sink's settings name. One that is missing
 // concerns all records, and somebody will put it there: they wait.
 func (a *avroBodies) loadOwn(where string) (string, error) {
-	schema, err := loadSchema(where)
+	schema, err := a.load(where)
 	if err != nil && !errors.Is(err, ErrNotNow) {
 		err = fmt.Errorf("%w: %w", ErrNotNow, err)
 	}
 	return schema, err
+}
+
+// IsRemoteSchema reports whether where is a URL, and not one of a local file.
+func IsRemoteSchema(where string) bool {
+	u, err := url.Parse(where)
+	return err == nil && u.Scheme != "" && u.Scheme != "file"
+}
+
+func (a *avroBodies) load(where string) (string, error) {
+	if a.remote == nil || !IsRemoteSchema(where) {
+		return loadSchema(where)
+	}
+	r, err := a.remote(where)
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = r.Close() }()
+	return readSchema(r, where)
 }
 
 // loadSchema reads a schema from a file: a path or a file: URL. Where the name
@@ -282,7 +301,11 @@ func loadSchema(where string) (string, error) {
 		return "", notNowUnlessBad(err)
 	}
 	defer f.Close()
-	text, err := io.ReadAll(io.LimitReader(f, schemaBytesMax+1))
+	return readSchema(f, path)
+}
+
+func readSchema(r io.Reader, path string) (string, error) {
+	text, err := io.ReadAll(io.LimitReader(r, schemaBytesMax+1))
 	if err != nil {
 		return "", notNowUnlessBad(err)
 	}

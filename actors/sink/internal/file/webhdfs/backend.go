@@ -10,6 +10,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"path"
 	"strings"
@@ -99,6 +100,11 @@ func (b *backend) Verify(ctx context.Context) error {
 		err = removed
 	}
 	return err
+}
+
+// OpenFile implements file.FileOpener.
+func (b *backend) OpenFile(ctx context.Context, path string) (io.ReadCloser, error) {
+	return b.client.Open(ctx, path, 0)
 }
 
 func (b *backend) Stage(ctx context.Context, rec *file.Record) (file.Writer, error) {
