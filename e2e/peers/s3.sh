@@ -20,7 +20,8 @@ run() {
   {"name": "reader", "credentials": [{"accessKey": "reader", "secretKey": "reader-secret"}], "actions": ["Read", "List"]}
 ]}
 JSON
-  serve s3 env HOME="$dir" "$home/env/bin/weed" -logtostderr server -dir=data -ip=127.0.0.1 -ip.bind=127.0.0.1 \
+  serve s3 env HOME="$dir" WEED_MASTER_VOLUME_GROWTH_COPY_1=1 \
+    "$home/env/bin/weed" -logtostderr server -dir=data -ip=127.0.0.1 -ip.bind=127.0.0.1 \
     -master.telemetry=false -master.volumeSizeLimitMB=1024 -master.electionTimeout=500ms -master.heartbeatInterval=100ms \
     -master.port="$(free_port)" -master.port.grpc="$(free_port)" \
     -volume.max=200 -volume.minFreeSpace=100MiB -volume.port="$(free_port)" -volume.port.grpc="$(free_port)" \
@@ -28,7 +29,10 @@ JSON
     -s3 -s3.config=s3.json -s3.localSocket=s3.sock -s3.port="$port" -s3.port.grpc="$(free_port)" -s3.port.iceberg=0
   await s3 listening "$port"
   await s3 s3_request PUT "$port" lake
-  await s3 s3_request PUT "$port" lake/.ready -d ready # the first write allocates volumes
+  # The first write allocates a volume. From then on the master holds writes back until it
+  # has led for 15 s, which no flag shortens: the second write waits that out.
+  await s3 s3_request PUT "$port" lake/.ready -d first
+  await s3 s3_request PUT "$port" lake/.ready -d second
   s3_request DELETE "$port" lake/.ready
   ready endpoint="http://127.0.0.1:$port" bucket=lake access_key=sluice secret_key=sluice-secret \
     readonly_access_key=reader readonly_secret_key=reader-secret
