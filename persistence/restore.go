@@ -188,7 +188,7 @@ func (r *Restore) Set(page []KV) error {
 	batch := r.db.NewWriteBatch()
 	defer batch.Cancel()
 	for _, kv := range page {
-		if isSinkFileKey(kv.Key) {
+		if isSinkFileKey(kv.Key) && !isStagedFile(kv.Value) {
 			// The file has grown since the snapshot. A sink that knew its committed
 			// length of then would truncate it, and destroy delivered events.
 			continue
@@ -199,6 +199,10 @@ func (r *Restore) Set(page []KV) error {
 	}
 	return batch.Flush()
 }
+
+// isStagedFile reports whether a sink's file is in the data directory, so that the
+// restored node has a copy of its own.
+func isStagedFile(record []byte) bool { return strings.HasPrefix(string(record), `{"store":"s3`) }
 
 // isSinkFileKey reports whether key is the record of a file that a sink is writing.
 func isSinkFileKey(key []byte) bool {

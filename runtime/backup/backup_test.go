@@ -95,6 +95,26 @@ func TestRestoreBringsBackTheStoreAndTheFilesBesideIt(t *testing.T) {
 	}
 }
 
+func TestRestoreKeepsTheStagedFilesThatHaveARecord(t *testing.T) {
+	from, to := t.TempDir(), filepath.Join(t.TempDir(), "data")
+	s, err := persistence.Open(from, quiet)
+	must(t, err)
+	must(t, s.Do(&persistence.Write{Sets: []persistence.KV{{Key: fileKey, Value: []byte(`{"store":"s3a://lake","len":4,"id":"KNOWN"}`)}}}))
+	must(t, s.Close())
+	writeFile(t, from, "staging/a1/k1/KNOWN", "data")
+	writeFile(t, from, "staging/a1/k1/LATER", "data")
+	must(t, restore(t, bytes.NewReader(backupOf(t, from)), to))
+	if got, _ := filepath.Glob(filepath.Join(to, "staging/a1/k1/*")); len(got) != 1 || filepath.Base(got[0]) != "KNOWN" {
+		t.Errorf("restored %q, want KNOWN alone", got)
+	}
+	s, err = persistence.Open(to, quiet)
+	must(t, err)
+	defer func() { must(t, s.Close()) }()
+	if _, ok, _ := s.Get(fileKey); !ok {
+		t.Error("the sink has lost the record of its staged file, and would never upload it")
+	}
+}
+
 func TestEveryTruncationAndFlippedBitIsRefused(t *testing.T) {
 	good := backupOf(t, stoppedNode(t))
 	check := func(what string, at int, b []byte) {

@@ -113,7 +113,7 @@ func Restore(ctx context.Context, from io.Reader, dir string, o RestoreOptions) 
 		return Summary{}, err
 	}
 	to, err := persistence.BeginRestore(dir, h.Store, persistence.RestoreOptions{
-		Options: persistence.Options{Log: o.Log}, Extra: nodeFiles, KeepOffsets: o.KeepOffsets,
+		Options: persistence.Options{Log: o.Log}, Extra: append([]string{stagingDir}, nodeFiles...), KeepOffsets: o.KeepOffsets,
 	})
 	if err != nil {
 		return Summary{}, err

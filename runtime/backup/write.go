@@ -79,10 +79,15 @@ func (c *copier) node(store *persistence.Store, dir string, h Header) error {
 		}
 	}
 	var keys []byte
+	staged := stagedFiles{}
 	err = snapshot.Keys(func(page []persistence.KV) error {
+		staged.note(page)
 		keys = appendKeys(keys[:0], page)
 		return c.out.record(kindKeys, keys)
 	})
+	if err == nil {
+		err = c.staging(dir, staged)
+	}
 	if err != nil {
 		return err
 	}
