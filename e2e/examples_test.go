@@ -72,6 +72,7 @@ var runs = map[string]example{
 	"orders.yaml":          {agent: "shop", kafka: true},
 	"parquet.conf":         {agent: "a1"},
 	"replay.conf":          {agent: "a1", kafka: true, alone: true, quiet: true},
+	"s3.conf":              {agent: "web", alone: true, quiet: true},
 	"seq.conf":             {agent: "a1"},
 	"sequencefile.conf":    {agent: "a1", quiet: true}, // wants Avro files
 	"shop.conf":            {agent: "shop", alone: true, quiet: true},
@@ -174,6 +175,8 @@ func runExample(t *testing.T, file, compat string) {
 		c.Args = append(c.Args, "--kafka", "127.0.0.1:"+port, "--auto-create-topics")
 	}
 	c.Env = append(os.Environ(), "USER=someone", "STATE="+dir+"/var/lib/sluice")
+	// No example may reach a real bucket with the keys of whoever runs the test.
+	c.Env = append(c.Env, "AWS_ENDPOINT_URL_S3=http://"+freeAddr(t), "AWS_ACCESS_KEY_ID=example", "AWS_SECRET_ACCESS_KEY=example")
 	n := start(t, filepath.Join(dir, "stderr"), c)
 	n.mustBeReady()
 	if e.send != nil {
