@@ -70,6 +70,7 @@ func TestHadoopReadsEveryCodecInBothFileTypesAfterKills(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		mustHaveNoRowFiles(t, output)
 		check("Hadoop, "+filepath.Base(output), text)
 		t.Logf("%s: %.1f to 1", filepath.Base(output), float64(len(text))/float64(bytesIn(output)))
 	}

@@ -29,7 +29,7 @@ a.sinks.snappy.serializer.rowGroupBytes = 65536
 const parquetSinkConf = `a.channels.CODEC.type = file
 a.sinks.CODEC.type = hdfs
 a.sinks.CODEC.channel = CODEC
-a.sinks.CODEC.hdfs.path = file://DIR/CODEC/part=%{part}
+a.sinks.CODEC.hdfs.path = STORE/CODEC/part=%{part}
 a.sinks.CODEC.hdfs.rollSize = 0
 a.sinks.CODEC.hdfs.rollInterval = 0
 a.sinks.CODEC.serializer = parquet
@@ -39,8 +39,27 @@ a.sinks.CODEC.serializer.compression = CODEC
 
 func TestDuckDBAndPyarrowReadEveryParquetRowOnceAfterKills(t *testing.T) {
 	tier.Full(t)
-	const rows, kills = 30_000, 10
-	readers, dir := peers.Home(t, "parquet-readers"), workDir(t)
+	peers.Home(t, "parquet-readers")
+	t.Run("local", func(t *testing.T) {
+		dir := workDir(t)
+		testParquet(t, dir, "file://"+dir+"/out", nil, func(string) {})
+	})
+	t.Run("hdfs", func(t *testing.T) {
+		h, dir := peers.StartHDFS(t), workDir(t)
+		url := h.URL + "/" + filepath.Base(dir)
+		testParquet(t, dir, url, []string{"HADOOP_CONF_DIR=" + h.ConfDir, "HADOOP_USER_NAME=hdfs"}, func(to string) { h.Run(t, "dfs", "-get", url, to) })
+	})
+	t.Run("s3", func(t *testing.T) {
+		s, dir := peers.StartS3(t), workDir(t)
+		prefix := filepath.Base(dir)
+		testParquet(t, dir, s.URL(prefix), s.Env(), func(to string) { s.Rclone(t, "copy", s.Remote(prefix), to) })
+	})
+}
+
+// testParquet writes to store, which download copies to the local disk.
+func testParquet(t *testing.T, dir, store string, env []string, download func(to string)) {
+	const rows, kills = 20_000, 8
+	readers := peers.Home(t, "parquet-readers")
 	python := func(args ...string) []byte {
 		c := exec.Command("python3", append([]string{"testdata/parquet/rows.py"}, args...)...)
 		var stderr bytes.Buffer
@@ -55,8 +74,10 @@ func TestDuckDBAndPyarrowReadEveryParquetRowOnceAfterKills(t *testing.T) {
 	lines := slices.Collect(bytes.Lines(python("print", strconv.Itoa(rows))))
 	lines = slices.Insert(lines, 100, []byte(`{"part": 0, "id": "a dead letter"}`+"\n"))
 	sinks := []string{"zstd", "snappy"}
-	tailWithKills(t, dir, conf, sinks, lines, kills)
+	tailWithKills(t, dir, strings.ReplaceAll(conf, "STORE", store), sinks, lines, kills, env...)
+	download(filepath.Join(dir, "out"))
 	for _, sink := range sinks {
-		t.Logf("%s", python("check", strconv.Itoa(rows), filepath.Join(dir, sink)))
+		mustHaveNoRowFiles(t, filepath.Join(dir, "out", sink))
+		t.Logf("%s", python("check", strconv.Itoa(rows), filepath.Join(dir, "out", sink)))
 	}
 }

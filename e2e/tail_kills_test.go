@@ -24,8 +24,8 @@ a.sources.r.channels = SINKS
 
 // tailWithKills feeds lines to the source r of an agent that it kills several times, and
 // stops the agent once all are delivered. conf has a channel and a sink for each name in
-// sinks, whose files go to DIR/name.
-func tailWithKills(t *testing.T, dir, conf string, sinks []string, lines [][]byte, kills int) {
+// sinks, and DIR/ in it stands for dir.
+func tailWithKills(t *testing.T, dir, conf string, sinks []string, lines [][]byte, kills int, env ...string) {
 	t.Helper()
 	conf = strings.NewReplacer("SINKS", strings.Join(sinks, " "), "DIR/", dir+"/").Replace(tailConf + conf)
 	if err := os.WriteFile(filepath.Join(dir, "a.conf"), []byte(conf), 0o600); err != nil {
@@ -40,15 +40,18 @@ func tailWithKills(t *testing.T, dir, conf string, sinks []string, lines [][]byt
 		if _, err := in.Write(bytes.Join(lines, nil)); err != nil {
 			t.Fatal(err)
 		}
-		n := start(t, filepath.Join(dir, "stderr"), command(nil, "agent", "-n", "a", "-f", filepath.Join(dir, "a.conf"),
-			"--data", filepath.Join(dir, "data"), "--http", "127.0.0.1:0", "--ready-json"))
+		c := command(nil, "agent", "-n", "a", "-f", filepath.Join(dir, "a.conf"), "--data", filepath.Join(dir, "data"), "--http", "127.0.0.1:0", "--ready-json")
+		c.Env = append(os.Environ(), env...)
+		n := start(t, filepath.Join(dir, "stderr"), c)
 		n.mustBeReady()
 		return n
 	}
+	delivered := regexp.MustCompile(`sluice_ledger_events\{account="delivered",[^}]*\} [1-9]`)
 	rnd, last := choices(t, 1), len(lines)-1
 	for some := range slices.Chunk(lines[:last], last/kills+1) {
 		n := run(some...)
-		time.Sleep(time.Duration(rnd.IntN(400)) * time.Millisecond)
+		until(t, "something is delivered", func() bool { return delivered.MatchString(n.get("/metrics")) })
+		time.Sleep(time.Duration(rnd.IntN(300)) * time.Millisecond)
 		n.kill()
 	}
 	n := run(lines[last])
@@ -62,13 +65,17 @@ func tailWithKills(t *testing.T, dir, conf string, sinks []string, lines [][]byt
 	if n.said("recovered in-use file") == 0 {
 		t.Error("no file was finished after a kill")
 	}
-	for _, sink := range sinks {
-		for _, pattern := range []string{".*", "*/.*"} {
-			hidden, _ := filepath.Glob(filepath.Join(dir, sink, pattern))
-			for _, name := range hidden {
-				if info, err := os.Stat(name); err != nil || info.Size() > 0 {
-					t.Errorf("%s is left over", name)
-				}
+}
+
+// mustHaveNoRowFiles allows empty ones: a kill just after the creation of a file leaves
+// it for a later start.
+func mustHaveNoRowFiles(t *testing.T, dir string) {
+	t.Helper()
+	for _, pattern := range []string{".*", "*/.*"} {
+		hidden, _ := filepath.Glob(filepath.Join(dir, pattern))
+		for _, name := range hidden {
+			if info, err := os.Stat(name); err != nil || info.Size() > 0 {
+				t.Errorf("%s is left over", name)
 			}
 		}
 	}
