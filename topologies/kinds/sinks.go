@@ -114,7 +114,7 @@ var sinks = []*Kind{
 			Property{Name: "hdfs.rollCount", Type: Long, Unit: "events", Default: "10", Min: -maxInt, Max: maxLong, Meaning: "Roll the file after this many events; 0 or less is never."},
 			Property{Name: "hdfs.idleTimeout", Type: Duration, Unit: "s", Default: "0", Min: -maxInt, Max: maxInt, Meaning: "Close a file after this idle time; 0 or less is never."},
 			Property{Name: "hdfs.batchSize", Type: Long, Unit: "events", Default: "100", Min: 1, Max: maxInt, Meaning: "Maximum events per commit."},
-			Property{Name: "hdfs.codeC", Type: String, Meaning: "The compression: gzip, deflate, snappy, lz4, zstd, or a Hadoop codec's class name.", Support: Noted, Note: "bzip2, lzo and lzop are refused: there is no writer for them."},
+			Property{Name: "hdfs.codeC", Type: String, Meaning: "The compression: gzip, deflate, snappy, lz4, zstd, bzip2, lzo, lzop, or a Hadoop codec's class name."},
 			Property{Name: "hdfs.fileType", Type: Enum, Values: []string{"SequenceFile", "DataStream", "CompressedStream"}, Default: "SequenceFile", Meaning: "The format of the files."},
 			Property{Name: "hdfs.writeFormat", Type: Enum, Values: []string{"Writable", "Text"}, Default: "Writable", Meaning: "The type of the values in a SequenceFile."},
 			Property{Name: "hdfs.maxOpenFiles", Type: Int, Unit: "files", Default: "5000", Min: 1, Max: maxInt, Meaning: "Maximum open files; beyond it the least recently used is closed."},

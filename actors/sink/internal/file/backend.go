@@ -91,7 +91,8 @@ type Writer interface {
 // OrphanAdopter is a Backend that can publish what a killed Flume agent left in use.
 type OrphanAdopter interface {
 	// AdoptOrphans publishes each file below Location.Dir to which finalName gives a
-	// name, unless it is being written or was modified after idleSince.
+	// name, unless it is being written or was modified after idleSince. It removes
+	// empty ones, and does no more than that where the name is the file's own.
 	AdoptOrphans(ctx context.Context, finalName func(path string) string, idleSince time.Time)
 }
 

@@ -12,8 +12,9 @@ const (
 	// largeRowFile is the size from which one file is converted at a time, since each
 	// may hold a whole row group in memory.
 	largeRowFile = 1 << 20
-	// conversionBacklog is how many row files may wait before the sink begins no more.
-	conversionBacklog = 1000
+	// The sink begins no new file while this many row files, or bytes of them, wait.
+	backlogFiles = 1000
+	backlogBytes = 1 << 30
 )
 
 // converter runs the conversions of closed row files beside the sink's commits, which
@@ -26,6 +27,7 @@ type converter struct {
 
 	mu       sync.Mutex
 	queue    []*file
+	queued   int64 // bytes in queue
 	workers  int
 	failures map[*file]error // until the file is converted
 	changed  chan struct{}   // closed and replaced when the queue shrinks or a worker ends
@@ -41,7 +43,7 @@ func newConverter(s *files) *converter {
 func (c *converter) add(f *file) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.queue = append(c.queue, f)
+	c.queue, c.queued = append(c.queue, f), c.queued+f.size
 	if c.workers < conversionsAtOnce {
 		c.workers++
 		go c.work()
@@ -65,6 +67,7 @@ func (c *converter) next() (f *file) {
 		return nil
 	}
 	f, c.queue[0], c.queue = c.queue[0], nil, c.queue[1:]
+	c.queued -= f.size
 	return f
 }
 
@@ -84,7 +87,7 @@ func (c *converter) convert(f *file) {
 	c.mu.Lock()
 	inProgress := errors.Is(err, ErrInProgress)
 	if delete(c.failures, f); err != nil && !inProgress {
-		err = fmt.Errorf("convert %s to Parquet: %w", f.rec.location(), err)
+		err = fmt.Errorf("convert %s: %w", f.rec.location(), err)
 		c.failures[f] = err
 	}
 	c.mu.Unlock()
@@ -105,7 +108,7 @@ func (c *converter) problem() error {
 }
 
 func (c *converter) awaitRoom(ctx context.Context) error {
-	return c.await(ctx, func() bool { return len(c.queue) < conversionBacklog })
+	return c.await(ctx, func() bool { return len(c.queue) < backlogFiles && c.queued < backlogBytes })
 }
 
 func (c *converter) awaitIdle(ctx context.Context) error {

@@ -17,7 +17,7 @@ const orphanAge = time.Second
 // sink of sluice does while it writes, and one of which this sink's state tells
 // are left alone, and so is a name that is not made as this sink makes them.
 func (h *hdfs) adoptOrphans(ctx context.Context) {
-	if h.inUsePrefix == "" && h.inUseSuffix == "" {
+	if h.inUsePrefix == "" && h.inUseSuffix == "" && !h.files.Parquet {
 		return // a file in use looks like any other
 	}
 	adopter, ok := h.files.backend.(OrphanAdopter)
@@ -46,9 +46,18 @@ func (h *hdfs) recordedPaths() map[string]bool {
 
 var numbered = regexp.MustCompile(`\.\d{10,}$`)
 
+// scratchName matches the in-use names of row files and their outputs.
+var scratchName = regexp.MustCompile(`^\..*-[a-z2-7]{8}.*\.(rows|[a-z2-7]{8})\.tmp$`)
+
 // finalName is the final name of a file in use, "" for any other.
 func (h *hdfs) finalName(name string) string {
 	folder, base := path.Split(name)
+	if h.files.Parquet {
+		if scratchName.MatchString(base) {
+			return name // a crash before its record was committed may have left it empty
+		}
+		return ""
+	}
 	base, prefixed := strings.CutPrefix(base, h.inUsePrefix)
 	base, suffixed := strings.CutSuffix(base, h.inUseSuffix)
 	stem, ended := strings.CutSuffix(base, h.suffix)

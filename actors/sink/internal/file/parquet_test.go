@@ -2,6 +2,7 @@ package file_test
 
 import (
 	"bytes"
+	"compress/bzip2"
 	"context"
 	"errors"
 	"io"
@@ -157,6 +158,55 @@ func TestASlowConversionBlocksNeitherCommitsNorTheStop(t *testing.T) {
 			t.Errorf("next run: error %v, rows %q, files %q", err, got, listing(t, dir))
 		}
 	})
+}
+
+func TestOnlyEmptyRowFilesOfOtherRunsAreRemoved(t *testing.T) {
+	dir, old := t.TempDir(), time.Now().Add(-time.Hour)
+	for name, content := range map[string]string{
+		".a.1-abcdefgh.parquet.rows.tmp": "", ".a.1-abcdefgh.parquet.ijklmnop.tmp": "", ".a.2-abcdefgh.parquet.rows.tmp": "Obj", ".other.tmp": "",
+	} {
+		name = filepath.Join(dir, name)
+		if err := errors.Join(os.WriteFile(name, []byte(content), 0o600), os.Chtimes(name, old, old)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	s, err := file.HDFS(local.Open)(parquetSettings(dir, nil), (&world{}).env(true).API())
+	if err != nil {
+		t.Fatal(err)
+	}
+	file.WaitForOrphans(s)
+	if err := s.Close(); err != nil || !slices.Equal(listing(t, dir), []string{".a.2-abcdefgh.parquet.rows.tmp:3", ".other.tmp:0"}) {
+		t.Errorf("error %v, files %q", err, listing(t, dir))
+	}
+}
+
+func TestABzip2FileIsOneStreamOfWhatWasCommittedBeforeACrash(t *testing.T) {
+	w, dir := &world{}, t.TempDir()
+	open := func() api.Sink {
+		s, err := file.HDFS(local.Open)(topologies.SettingsOf(kinds.Sink, "hdfs", map[string]string{
+			"hdfs.path": "file://" + dir, "hdfs.fileType": "CompressedStream", "hdfs.codeC": "bzip2",
+		}), w.env(true).API())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return s
+	}
+	s := open()
+	for _, line := range []string{"one", "two"} {
+		deliver(t, s, line)
+		w.commit(t, s)
+	}
+	deliver(t, s, "not committed")
+	s.(api.Abandoner).Abandon()
+	err := open().Close()
+	names, _ := filepath.Glob(filepath.Join(dir, "FlumeData.*.bz2"))
+	if err != nil || len(names) != 1 || len(listing(t, dir)) != 1 {
+		t.Fatalf("error %v, files %q", err, listing(t, dir))
+	}
+	packed, _ := os.ReadFile(names[0])
+	if text, err := io.ReadAll(bzip2.NewReader(bytes.NewReader(packed))); err != nil || string(text) != "one\ntwo\n" || bytes.Count(packed, []byte("BZh")) != 1 {
+		t.Errorf("%q holds %q, error %v", packed, text, err)
+	}
 }
 
 func TestParquetSettingsAreChecked(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/twmb/avro/ocf"
 	"pgregory.net/rapid"
 
 	"github.com/sluicehq/sluice/persistence/record"
@@ -38,6 +39,15 @@ func converted(t testing.TB, rowFile []byte) []byte {
 		t.Fatalf("convert: empty %v, error %v", empty, err)
 	}
 	return out.Bytes()
+}
+
+// bzip2Blocks reads Avro's bzip2 codec with the standard library.
+type bzip2Blocks struct{ ocf.Codec }
+
+func (bzip2Blocks) Name() string { return "bzip2" }
+
+func (bzip2Blocks) Decompress(src []byte) ([]byte, error) {
+	return io.ReadAll(bzip2.NewReader(bytes.NewReader(src)))
 }
 
 // decodeLZO knows the instructions that lzoChunk writes, and panics on a bad stream.

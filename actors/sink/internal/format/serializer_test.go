@@ -84,7 +84,7 @@ func TestARecordWithoutHeadersIsAnEmptyMap(t *testing.T) {
 // The reader is twmb/avro's, not ours.
 func readAvro(t *testing.T, file []byte) []any {
 	t.Helper()
-	r, err := ocf.NewReader(bytes.NewReader(file))
+	r, err := ocf.NewReader(bytes.NewReader(file), ocf.WithCodec(bzip2Blocks{ocf.SnappyCodec()}))
 	if err != nil {
 		t.Fatalf("open %d bytes as Avro: %v", len(file), err)
 	}
@@ -102,7 +102,7 @@ func readAvro(t *testing.T, file []byte) []any {
 }
 
 func TestAvroEventFilesCanBeReadWithEveryCodec(t *testing.T) {
-	for _, codec := range []string{"null", "deflate", "snappy", "zstandard"} {
+	for _, codec := range []string{"null", "deflate", "snappy", "zstandard", "bzip2"} {
 		s := record.NewSlab(0)
 		var want []any
 		for i := range 100 {

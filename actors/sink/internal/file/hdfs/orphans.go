@@ -87,7 +87,7 @@ func (b *backend) adopt(ctx context.Context, o orphan, seenBefore bool, idleSinc
 		return false, nil // its writer may be between closing and renaming it
 	}
 	hasData, err := b.client.HasBlocks(ctx, o.name)
-	if err != nil || recent && hasData {
+	if err != nil || hasData && (recent || o.final == o.name) {
 		return err == nil, err
 	}
 	holder, err := b.client.HolderOf(ctx, o.name)
@@ -100,8 +100,8 @@ func (b *backend) adopt(ctx context.Context, o orphan, seenBefore bool, idleSinc
 		return false, err
 	}
 	size, err := b.settle(ctx, o.name, noLimit)
-	if err != nil {
-		return false, err
+	if err != nil || size > 0 && o.final == o.name {
+		return err == nil, err
 	}
 	log := b.Log.With("file", b.Store()+o.name, "size", size)
 	if size == 0 {

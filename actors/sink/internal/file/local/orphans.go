@@ -50,7 +50,7 @@ func (b *backend) adopt(root *os.Root, name, final string, idleSince time.Time) 
 	}
 	defer func() { _ = f.Close() }()
 	info, err := f.Stat()
-	if err != nil || info.ModTime().After(idleSince) {
+	if err != nil || info.ModTime().After(idleSince) || final == name && info.Size() > 0 {
 		return
 	}
 	log := b.Log.With("file", path.Join(b.Dir, name), "size", info.Size())
