@@ -88,13 +88,21 @@ func (c *converter) write(dst io.Writer, rows io.ReaderAt, size int64) error {
 	return buffered.Flush()
 }
 
-// offer precedes the commit of sealed files. A node that cannot tell whether that commit
-// counted has to leave them to the next owner, who may have cleaned up before they reached
-// the store. A Keep that succeeds now proves that there is no next owner yet.
+// confirmOwner precedes the commit of finished files. A node that cannot tell whether that
+// commit counted has to leave them to the next owner, who may have cleaned up before they
+// reached the store. A Keep that succeeds now proves that there is no next owner yet.
+func (s *files) confirmOwner() error {
+	if !s.env.Portable {
+		return nil
+	}
+	return asUnavailable(s.env.Keep(s.converter.ctx, api.State{}))
+}
+
+// offer notes that the sealed files may be committed from now on.
 func (p *pendingFiles) offer() error {
 	s := p.set
-	if err := s.env.Keep(s.converter.ctx, api.State{}); err != nil {
-		return asUnavailable(err)
+	if err := s.confirmOwner(); err != nil {
+		return err
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -326,7 +326,7 @@ func (h *hdfs) open(b *bucket) error {
 
 func (h *hdfs) nextName(b *bucket) (inUse, final string) {
 	b.number++
-	final = b.prefix + "." + strconv.FormatInt(b.number, 10) + h.suffix
+	final = b.prefix + "." + strconv.FormatInt(b.number, 10) + h.uniquePart() + h.suffix
 	inUse, final = below(b.folder, h.inUsePrefix+final+h.inUseSuffix), below(b.folder, final)
 	if h.at.inHDFS() {
 		return legalInHDFS(inUse), legalInHDFS(final)

@@ -13,13 +13,21 @@ type generation struct {
 	due   bool // a file is full or finished
 }
 
-// nameForFailover gives the files of this run names that no other run has, since a fenced
-// node still removes files by name, and an in-use name, since they may yet be discarded.
+// uniquePart makes a name one that no other file has had or will have: a portable sink
+// removes files by name, also after it was fenced, and does not ask whether a name is free.
+func (h *hdfs) uniquePart() string {
+	if !h.env.Portable || h.files.Parquet { // see rowFileNames
+		return ""
+	}
+	return "-" + token()
+}
+
+// nameForFailover leaves room for uniquePart, and gives files an in-use name, since they
+// may yet be discarded.
 func (h *hdfsSettings) nameForFailover() {
 	if h.files.Parquet {
 		return // see rowFileNames
 	}
-	h.suffix = "-" + token() + h.suffix
 	h.prefixMax -= len("-") + tokenBytes
 	if h.inUsePrefix+h.inUseSuffix == "" {
 		h.inUseSuffix = ".tmp"

@@ -152,6 +152,9 @@ func (s *files) writeOutput(ctx context.Context, f *file) error {
 	if empty {
 		return s.discardOutput(f)
 	}
+	if err := s.confirmOwner(); err != nil {
+		return err
+	}
 	out.Renaming = true
 	return nil
 }

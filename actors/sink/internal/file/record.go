@@ -20,9 +20,17 @@ type Record struct {
 	Head     Head   `json:"head,omitzero"`
 	ID       string `json:"id,omitempty"` // how another backend recognizes it
 
+	Upload *Upload `json:"upload,omitempty"` // of a sealed file: see Sealer
+
 	// Parquet marks a row file, and Output is the file it is being converted to: see parquet.go.
 	Parquet bool    `json:"parquet,omitempty"`
 	Output  *Record `json:"output,omitempty"`
+}
+
+// Upload is a multipart upload that has all its parts.
+type Upload struct {
+	ID    string   `json:"id"`
+	ETags []string `json:"etags"`
 }
 
 // location names the file for a log or an error.

@@ -17,8 +17,7 @@ import (
 )
 
 // FailOverAtEveryCall replaces the node of a portable hdfs sink at each step. The old
-// node is either dead, or paused: then it goes on once its successor has finished. The
-// Destination must give each Open a staging directory of its own.
+// node is either dead, or paused: then it goes on once its successor has finished.
 func FailOverAtEveryCall(t *testing.T, open func(t *testing.T) Destination) {
 	for _, serializer := range []string{"text", "parquet"} {
 		for _, old := range []string{"dead", "paused"} {

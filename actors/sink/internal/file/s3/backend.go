@@ -28,9 +28,6 @@ type backend struct {
 
 // Open is a file.Open. It opens no connection, and neither does Recover.
 func Open(at file.Location) (file.Backend, error) {
-	if at.Portable {
-		return nil, errors.New("a topic channel cannot write to S3 yet; use a file channel")
-	}
 	config, err := s3.Configure(at.URL, at.Hadoop, at.Timeout)
 	if err != nil {
 		return nil, err
@@ -50,6 +47,11 @@ func open(at file.Location, config s3.Config, limit backlog) (file.Backend, erro
 		}
 		at.Log.Info("S3 bucket configured", "bucket", config.Bucket, "endpoint", config.Endpoint.String(), "region", config.Region,
 			"credentials", config.CredentialSource, "staging", at.StagingDir)
+	}
+	if at.Portable {
+		portable := portableBackend{b}
+		b.uploads = newUploadQueue(at.Background, at.Log, limit, config.Timeout, portable.complete)
+		return portable, nil
 	}
 	b.uploads = newUploadQueue(at.Background, at.Log, limit, config.Timeout, uploader{client, b.staging, at.Log}.publish)
 	return b, nil

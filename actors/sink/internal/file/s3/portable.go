@@ -1,0 +1,118 @@
+package s3
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+
+	"github.com/sluicehq/sluice/actors/internal/s3"
+	"github.com/sluicehq/sluice/actors/sink/internal/file"
+)
+
+// portableBackend is the Backend where file.Location.Portable is set. A closed file is
+// uploaded before its commit, as a multipart upload, and published by completing that.
+// Its key is unique, so the uploads to it are its own.
+type portableBackend struct{ *backend }
+
+// Stage keeps the file without a name, so that no crash leaves it on the disk.
+func (b portableBackend) Stage(ctx context.Context, rec *file.Record) (file.Writer, error) {
+	staged, err := b.backend.Stage(ctx, rec)
+	if err != nil {
+		return nil, err
+	}
+	w := staged.(*writer)
+	f, err := b.staging.create(w.path)
+	if err != nil {
+		return nil, stagingError(err)
+	}
+	if err := os.Remove(w.path); err != nil {
+		return nil, stagingError(errors.Join(err, f.Close()))
+	}
+	w.file.Store(f)
+	return sealer{w, f}, nil
+}
+
+// Recover opens no connection. A file that is not sealed is empty, and gets a Discard.
+func (b portableBackend) Recover(rec file.Record) (file.Recovered, error) {
+	return file.Recovered{Path: rec.Path, Size: rec.Length}, nil
+}
+
+func (b portableBackend) Discard(rec file.Record) error {
+	return b.abortUploads(b.uploads.ctx, objectKey(rec))
+}
+
+// SyncNames has nothing to do: no file has a name on the disk.
+func (b portableBackend) SyncNames() error { return nil }
+
+func (b portableBackend) abortUploads(ctx context.Context, key string) error {
+	err := b.client.AbortUploads(ctx, key)
+	if errors.Is(err, fs.ErrPermission) {
+		b.Log.Warn("cannot remove unfinished multipart uploads", "key", key, "err", err)
+		return nil
+	}
+	return err
+}
+
+// complete is one attempt to publish a sealed file. Two nodes may make it at once.
+func (b portableBackend) complete(ctx context.Context, u *upload) error {
+	key, sealed := objectKey(u.rec), u.rec.Upload
+	if sealed == nil {
+		return fmt.Errorf("the sink's state has no upload for %s", key)
+	}
+	parts := make([]s3.Part, len(sealed.ETags))
+	for i, etag := range sealed.ETags {
+		parts[i] = s3.Part{Number: i + 1, ETag: etag}
+	}
+	err := b.client.Complete(ctx, s3.Upload{Key: key, ID: sealed.ID}, parts)
+	if gone := errors.Is(err, s3.ErrNoUpload); gone || errors.Is(err, fs.ErrExist) {
+		switch found, findErr := (uploader{client: b.client}).find(ctx, key, u.rec.ID, u.rec.Length); {
+		case findErr != nil:
+			return findErr
+		case found == ours:
+			err = nil
+		case found == taken:
+			return fmt.Errorf("s3://%s/%s is taken by another object; move that away", b.client.Bucket, key)
+		case gone:
+			b.Log.Warn("neither the upload nor the object exists; unless the object was moved or deleted after it was published, committed events are lost", "key", key)
+			err = nil
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return b.abortUploads(ctx, key) // of lost responses
+}
+
+// sealer is a file.Sealer.
+type sealer struct {
+	*writer
+	io.ReaderAt
+}
+
+// sealTries bounds the attempts of one Seal. Each keeps the parts of the one before; after
+// the last, the file's records are read again.
+const sealTries = 3
+
+func (w sealer) Seal(rec *file.Record) (err error) {
+	b, ctx := w.backend, w.backend.uploads.ctx
+	u := &upload{rec: *rec, sent: func(int64) {}}
+	for try := range sealTries {
+		err = uploader{b.client, b.staging, b.Log}.uploadParts(ctx, u, objectKey(*rec), io.NewSectionReader(w, 0, rec.Length))
+		if err == nil || try == sealTries-1 || errors.Is(err, s3.ErrNoUpload) || retry.Wait(ctx, try) != nil {
+			break
+		}
+	}
+	if err != nil {
+		return err
+	}
+	rec.Upload = &file.Upload{ID: u.multipart.ID}
+	for _, part := range u.parts {
+		rec.Upload.ETags = append(rec.Upload.ETags, part.ETag)
+	}
+	return nil
+}
+
+func (sealer) Deleted() bool { return false }
