@@ -239,6 +239,14 @@ together with the state of one sink. So it has no source, its sink has one insta
 and is in no group, and its agent runs on one node at a time. To write a topic to
 two places, declare two channels.`,
 
+	"SL0159": `
+A sink that stages its files cannot fail over with a log channel.
+
+A sink that writes to S3, or writes Parquet, bzip2 or LZO, takes events out of its
+channel before their file is finished, and only its own node can finish it. Behind a
+channel of type topic it commits finished files only, and any node can continue. To
+keep the log channel, set the agent's placement to node=NAME or every.`,
+
 	"SL0155": `
 YAML and Flume files are mixed, or two files define the same thing.
 

@@ -56,11 +56,16 @@ func countOf(v Value) int {
 var keepsNode = []string{"file", "spillablememory"}
 
 // Pinned is the channel because of which the agent cannot leave the node that
-// it has run on; false where it can.
+// it has run on, or whose sink keeps it there; false where it can.
 func (a *Agent) Pinned() (channel string, pinned bool) {
 	for _, c := range a.Channels {
 		if c.Kind != nil && slices.Contains(keepsNode, c.Kind.Name) {
 			return c.Name, true
+		}
+	}
+	for i := range a.Sinks {
+		if s := &a.Sinks[i]; a.stages(s) {
+			return s.Channels[0], true
 		}
 	}
 	return "", false

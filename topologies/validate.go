@@ -162,6 +162,7 @@ func (v *validator) wiring(a *Agent) {
 	}
 	v.idleChannels(a)
 	v.topicChannels(a)
+	v.stagedFailover(a)
 	v.groups(a)
 }
 

@@ -2,7 +2,6 @@ package topologies
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -62,22 +61,9 @@ func (v *validator) topicSinks(a *Agent, channel *Component) {
 		case s.is("file_roll"):
 			v.add("SL0158", Error, at, 0, "%s cannot drain topic channel %q: file_roll shows events before they are committed", who, channel.Name).
 				Hint = "use type hdfs with hdfs.path file:///…"
-		case s.stagesLocally():
-			v.add("SL0158", Error, at, 0, "%s cannot write S3 or Parquet from topic channel %q yet", who, channel.Name)
 		}
 		if first == "" {
 			first = s.Name
 		}
 	}
-}
-
-// stagesLocally says whether a sink keeps the content of its open files on its node's disk,
-// though they are meant for another place or format.
-func (c *Component) stagesLocally() bool {
-	if !c.is("hdfs") {
-		return false
-	}
-	settings := c.Settings.Afresh()
-	scheme, _, _ := strings.Cut(strings.ToLower(strings.TrimSpace(settings.String("hdfs.path"))), "://")
-	return slices.Contains([]string{"s3", "s3a", "s3n"}, scheme) || strings.EqualFold(strings.TrimSpace(settings.String("serializer")), "parquet")
 }

@@ -138,6 +138,9 @@ func (g *Agent) Held() (events int64, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for name, p := range g.channels {
+		if p.ref.Topic() != nil {
+			continue // nothing of it is on this node, and producers may never stop
+		}
 		held, err := p.held()
 		if err != nil {
 			return 0, fmt.Errorf("channel %s: %w", name, err)

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/topologies"
@@ -60,7 +61,7 @@ func agentsOf(t *topologies.Topology, image *controller.Image) ([]controller.Age
 		a := &t.Agents[i]
 		placed := a.Placed()
 		out := controller.Agent{Name: a.Name, Every: placed.Every, Instances: int32(placed.Instances)}
-		_, out.Pinned = a.Pinned()
+		out.Pinned = agent.Pinned(a)
 		for _, s := range a.Sinks {
 			out.Sinks = append(out.Sinks, s.Name)
 		}
