@@ -67,7 +67,7 @@ var runs = map[string]example{
 	"httpsink.conf":        {agent: "push", alone: true, quiet: true},
 	"kafka.conf":           {agent: "a1", kafka: true},
 	"kafkachannel.conf":    {agent: "a1", kafka: true},
-	"lake.yaml":            {agent: "lake", quiet: true},
+	"lake.yaml":            {agent: "lake", alone: true, quiet: true},
 	"netcat.conf":          {agent: "a1", send: write("tcp", "one\ntwo\n")},
 	"orders.yaml":          {agent: "shop", kafka: true},
 	"parquet.conf":         {agent: "a1"},

@@ -1,6 +1,7 @@
 # yaml-language-server: $schema=sluice.schema.json
-# A topic into files, each record exactly once. When the node that runs the agent is
-# lost, another one continues.
+# A topic of JSON records into Parquet files on S3, each record exactly once. When the
+# node that runs the agent is lost, another one continues. Credentials come from the
+# usual AWS variables and files of each node.
 #   sluice deploy lake.yaml
 version: 1
 topics:
@@ -10,13 +11,18 @@ agents:
     channels:
       orders: {type: topic, topic: orders}
     sinks:
-      files:
+      s3:
         type: hdfs
         channel: orders
         hdfs:
-          path: file:///mnt/disk1/sluice/orders/day=%Y-%m-%d
+          path: s3a://lake/orders/day=%Y-%m-%d
           timeZone: UTC
-          fileType: DataStream
           rollInterval: 600
           rollSize: 1000000000
           rollCount: 0
+        serializer: parquet
+        serializer.schema: |
+          {"type": "record", "name": "Order", "fields": [
+            {"name": "id", "type": "long"},
+            {"name": "customer", "type": "string"},
+            {"name": "total", "type": "double"}]}
