@@ -170,7 +170,7 @@ var serializers = []*Kind{
 		Category: Serializer, Name: "AvroEventSerializer", Class: "org.apache.flume.sink.hdfs.AvroEventSerializer$Builder",
 		Meaning: "Writes an Avro file of bodies that are Avro already.",
 		Properties: with(avroFile,
-			Property{Name: "schemaURL", Type: String, Meaning: "The schema's URL, used when no header gives it."},
+			Property{Name: "schemaURL", Type: String, Meaning: "The schema's URL, used when no header gives it: a local file, or one in the HDFS that the sink writes to."},
 		),
 	},
 	{
