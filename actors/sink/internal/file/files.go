@@ -63,9 +63,9 @@ type filesOptions struct {
 	// ever, with RetryInterval between.
 	CloseTries    int
 	RetryInterval time.Duration
-	// Parquet says that new files are row files, and Suffix how their names end.
-	Parquet bool
-	Suffix  string
+	// Rows says that new files are row files, and Suffix how their names end.
+	Rows   bool
+	Suffix string
 }
 
 // file is one file of a sink.
@@ -130,7 +130,7 @@ func openFiles(open Open, env api.Env, at Location, o filesOptions) (*files, err
 	}
 	s := &files{filesOptions: o, env: env, backend: stores.backends[at.Store()], stores: stores, wake: at.Background.wake, over: make(chan struct{}),
 		background: at.Background, live: map[*file]struct{}{}}
-	if _, err := s.rereader(Record{Store: at.Store()}); o.Parquet && err != nil {
+	if _, err := s.rereader(Record{Store: at.Store()}); o.Rows && err != nil {
 		s.stores.close()
 		return nil, err
 	}

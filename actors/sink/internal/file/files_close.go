@@ -83,7 +83,7 @@ func (s *files) close(f *file) {
 		s.closed(f, true, s.stores.of(*f.rec.Output).Publish(*f.rec.Output))
 		return
 	}
-	if f.rec.Parquet && !f.unused() {
+	if f.rec.Rows && !f.unused() {
 		s.converter.add(f)
 		return
 	}
@@ -217,7 +217,7 @@ func (s *files) finishConversions() {
 	ctx, cancel := context.WithTimeout(context.Background(), closeWait)
 	defer cancel()
 	if s.converter.awaitIdle(ctx) != nil {
-		s.env.Log.Warn("stopping before all row files are converted to Parquet; the next start converts them")
+		s.env.Log.Warn("stopping before all row files are converted; the next start converts them")
 	}
 	s.converter.stop()
 }

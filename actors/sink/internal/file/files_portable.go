@@ -30,8 +30,8 @@ func (f *pendingFile) seal() (err error) {
 	switch sealer, staged := f.w.(Sealer); {
 	case f.damaged:
 		err = errDamaged
-	case staged && f.rec.Parquet:
-		err = f.sealAsParquet(sealer)
+	case staged && f.rec.Rows:
+		err = f.sealConverted(sealer)
 	case staged:
 		err = sealer.Seal(&f.rec)
 	default:
@@ -49,9 +49,9 @@ func asUnavailable(err error) error {
 	return fmt.Errorf("%w: %w", api.ErrUnavailable, err)
 }
 
-// sealAsParquet converts a row file before the commit, so that the rows need no upload.
-// The Parquet file takes its place, under the same key.
-func (f *pendingFile) sealAsParquet(rows Sealer) error {
+// sealConverted converts a row file before the commit, so that the rows need no upload.
+// The result takes its place, under the same key.
+func (f *pendingFile) sealConverted(rows Sealer) error {
 	s, size := f.file.set, f.rec.Length
 	ctx := s.converter.ctx
 	out := Record{Store: f.rec.Store, Dir: f.rec.Dir}
@@ -68,7 +68,7 @@ func (f *pendingFile) sealAsParquet(rows Sealer) error {
 		return err
 	}
 	if err := s.converter.write(&outputWriter{ctx: ctx, w: w, rec: &out}, rows, size); err != nil {
-		return fmt.Errorf("convert to Parquet: %w", err)
+		return fmt.Errorf("convert the row file: %w", err)
 	}
 	f.rec = out
 	f.rec.Renaming = true

@@ -87,7 +87,7 @@ func (s *files) recoverFile(key string, rec Record, found Recovered) (err error)
 	case found.Size < rec.Length:
 		log.Error("file is shorter than its committed length; events are missing from it", "size", found.Size)
 	}
-	if found.Path == rec.Final && !rec.Parquet {
+	if found.Path == rec.Final && !rec.Rows {
 		s.gone = append(s.gone, key)
 		return nil
 	}

@@ -179,10 +179,10 @@ func (s *files) create(ctx context.Context, f *file, names func(try int) (name, 
 	}
 	for try := range namesMax {
 		name, final := names(try)
-		if s.Parquet {
+		if s.Rows {
 			name, final = rowFileNames(final, s.Suffix)
 		}
-		rec := Record{Store: at.Store(), Dir: at.Dir, Path: path.Clean(name), Final: path.Clean(final), Head: HeadOf(f.out), Parquet: s.Parquet}
+		rec := Record{Store: at.Store(), Dir: at.Dir, Path: path.Clean(name), Final: path.Clean(final), Head: HeadOf(f.out), Rows: s.Rows}
 		if at.URL != nil && (!filepath.IsLocal(rec.Path) || !filepath.IsLocal(rec.Final)) { // local files have os.Root
 			return fmt.Errorf("file name %q is outside %s", name, at.Store()+at.Dir)
 		}

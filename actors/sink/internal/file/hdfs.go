@@ -103,7 +103,7 @@ func (h *hdfs) announce(s topologies.Settings) {
 	} else {
 		h.env.Log.Info("hdfs sink writes to a remote store", "path", h.at.Store()+pattern)
 	}
-	if !s.Has("hdfs.rollInterval") && !s.Has("hdfs.rollSize") && !s.Has("hdfs.rollCount") || h.files.Parquet && (!s.Has("hdfs.rollSize") || !s.Has("hdfs.rollCount")) {
+	if !s.Has("hdfs.rollInterval") && !s.Has("hdfs.rollSize") && !s.Has("hdfs.rollCount") || h.parquet && (!s.Has("hdfs.rollSize") || !s.Has("hdfs.rollCount")) {
 		h.env.Log.Warn("Flume's defaults make very small files: set hdfs.rollCount, hdfs.rollSize and hdfs.rollInterval", "rollCount", h.rollCount, "rollSize", h.rollSize, "rollInterval", h.rollInterval)
 	}
 }
@@ -177,7 +177,7 @@ func (h *hdfs) append(s *record.Slab, i int, now time.Time) error {
 		b.file.cancel()
 		h.release(b)
 	}
-	if err != nil && (!h.env.Compat || h.files.Parquet) && !errors.Is(err, format.ErrNotNow) {
+	if err != nil && (!h.env.Compat || h.parquet) && !errors.Is(err, format.ErrNotNow) {
 		h.hopeless = append(h.hopeless, hopelessRecord{s, i, err})
 		return nil
 	}

@@ -17,7 +17,7 @@ const orphanAge = time.Second
 // sink of sluice does while it writes, and one of which this sink's state tells
 // are left alone, and so is a name that is not made as this sink makes them.
 func (h *hdfs) adoptOrphans(ctx context.Context) {
-	if h.inUsePrefix == "" && h.inUseSuffix == "" && !h.files.Parquet {
+	if h.inUsePrefix == "" && h.inUseSuffix == "" && !h.files.Rows {
 		return // a file in use looks like any other
 	}
 	adopter, ok := h.files.backend.(OrphanAdopter)
@@ -52,7 +52,7 @@ var scratchName = regexp.MustCompile(`^\..*-[a-z2-7]{8}.*\.(rows|[a-z2-7]{8})\.t
 // finalName is the final name of a file in use, "" for any other.
 func (h *hdfs) finalName(name string) string {
 	folder, base := path.Split(name)
-	if h.files.Parquet {
+	if h.files.Rows {
 		if scratchName.MatchString(base) {
 			return name // a crash before its record was committed may have left it empty
 		}

@@ -16,7 +16,7 @@ type generation struct {
 // uniquePart makes a name one that no other file has had or will have: a portable sink
 // removes files by name, also after it was fenced, and does not ask whether a name is free.
 func (h *hdfs) uniquePart() string {
-	if !h.env.Portable || h.files.Parquet { // see rowFileNames
+	if !h.env.Portable || h.files.Rows { // see rowFileNames
 		return ""
 	}
 	return "-" + token()
@@ -25,7 +25,7 @@ func (h *hdfs) uniquePart() string {
 // nameForFailover leaves room for uniquePart, and gives files an in-use name, since they
 // may yet be discarded.
 func (h *hdfsSettings) nameForFailover() {
-	if h.files.Parquet {
+	if h.files.Rows {
 		return // see rowFileNames
 	}
 	h.prefixMax -= len("-") + tokenBytes

@@ -34,6 +34,7 @@ type hdfsSettings struct {
 	latePath, latePrefix *escape.Escaper
 
 	codec   *format.HadoopCodec
+	parquet bool
 	schemas *schemaStore // filled in when the sink starts
 	// serializer makes one for another file.
 	serializer func(odd func()) (format.Serializer, error)
@@ -69,8 +70,8 @@ func readHDFSSettings(s topologies.Settings, env api.Env) (hdfsSettings, error) 
 		return h, err
 	}
 	h.prefixMax = nameMax - len(h.inUsePrefix+numberMax+h.suffix+h.inUseSuffix)
-	if h.files.Parquet {
-		h.prefixMax -= parquetNameExtra
+	if h.files.Rows {
+		h.prefixMax -= rowNameExtra
 	}
 	if h.prefixMax < prefixLeast {
 		s.Fail("hdfs.fileSuffix", "together with hdfs.inUsePrefix and hdfs.inUseSuffix it is too long for a file name (255 bytes)")

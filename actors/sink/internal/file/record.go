@@ -22,9 +22,9 @@ type Record struct {
 
 	Upload *Upload `json:"upload,omitempty"` // of a sealed file: see Sealer
 
-	// Parquet marks a row file, and Output is the file it is being converted to: see parquet.go.
-	Parquet bool    `json:"parquet,omitempty"`
-	Output  *Record `json:"output,omitempty"`
+	// Rows marks a row file, and Output is the file it is being converted to: see rows.go.
+	Rows   bool    `json:"rows,omitempty"`
+	Output *Record `json:"output,omitempty"`
 }
 
 // Upload is a multipart upload that has all its parts.

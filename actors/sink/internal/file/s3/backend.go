@@ -99,7 +99,7 @@ func (b *backend) SyncNames() error {
 func (b *backend) Recover(rec file.Record) (file.Recovered, error) {
 	size, err := b.staging.size(rec.ID)
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && rec.Renaming && !rec.Parquet:
+	case errors.Is(err, fs.ErrNotExist) && rec.Renaming && !rec.Rows:
 		size = rec.Length // probably published: the upload asks the store
 	case errors.Is(err, fs.ErrNotExist):
 		if rec.Renaming && (rec.Output == nil || !rec.Output.Renaming) { // the sink would take it for converted

@@ -14,11 +14,11 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/format"
 )
 
-// A sink with the parquet serializer commits rows to a hidden row file like to any other
-// file. In the place of Publish comes a conversion, whose steps are in the row file's
-// Record:
+// For Parquet, bzip2 and LZO a sink commits events to a hidden row file (see
+// format.Convert) like to any other file. In the place of Publish comes a conversion, whose
+// steps are in the row file's Record:
 //
-//	stage the Parquet file → commit it as Output → write and sync it
+//	stage the real file → commit it as Output → write and sync it
 //	→ commit Output.Renaming → remove the row file → publish Output
 //
 // A crash before the second commit discards Output and converts again. After it, Output
@@ -39,22 +39,21 @@ type Rereader interface {
 const (
 	rowsSuffix = ".rows"
 	tokenBytes = 8
-	// parquetNameExtra is how much longer the hidden names are than the name the sink chose.
-	parquetNameExtra = len(".-..tmp") + 2*tokenBytes
+	// rowNameExtra is how much longer the hidden names are than the name the sink chose.
+	rowNameExtra = len(".-..tmp") + 2*tokenBytes
 )
 
 func token() string { return strings.ToLower(rand.Text()[:tokenBytes]) }
 
-// rowFileNames names the row file of a Parquet file. The token keeps the Parquet file's
-// name free until the conversion, which no in-use file reserves it for. Hive, Spark and
-// pyarrow skip names that begin with a dot.
+// rowFileNames names the row file for name. Nothing reserves that name until the conversion,
+// so a token makes it unique. Hive, Spark and pyarrow skip names that begin with a dot.
 func rowFileNames(name, suffix string) (inUse, final string) {
 	dir, base := path.Split(strings.TrimSuffix(name, suffix) + "-" + token() + suffix)
 	final = dir + "." + base + rowsSuffix
 	return final + ".tmp", final
 }
 
-// outputNames names the Parquet file of a row file. Each attempt has its own in-use name,
+// outputNames names the output of a row file. Each attempt has its own in-use name,
 // so a fenced node that still converts cannot touch the file of its successor.
 func outputNames(rows Record) (inUse, final string) {
 	dir, base := path.Split(strings.TrimSuffix(rows.Final, rowsSuffix))
@@ -64,7 +63,7 @@ func outputNames(rows Record) (inUse, final string) {
 func (s *files) rereader(rows Record) (Rereader, error) {
 	r, ok := s.stores.of(rows).(Rereader)
 	if !ok {
-		return nil, fmt.Errorf("the parquet serializer cannot write to %s", rows.Store)
+		return nil, fmt.Errorf("cannot write Parquet, bzip2 or LZO to %s: it cannot read files back", rows.Store)
 	}
 	return r, nil
 }
@@ -77,7 +76,7 @@ func (s *files) removeRows(rows Record) error {
 	return r.Remove(rows)
 }
 
-// convert turns the closed row file f into a published Parquet file. After an error it
+// convert turns the closed row file f into a published file. After an error it
 // can be called again.
 func (s *files) convert(ctx context.Context, f *file) error {
 	if f.rec.Output == nil || !f.rec.Output.Renaming {
@@ -120,7 +119,7 @@ func (s *files) discardOutput(f *file) error {
 	return nil
 }
 
-// writeOutput leaves a durable Parquet file in f.rec.Output, or nil if f has no rows.
+// writeOutput leaves a durable file in f.rec.Output, or nil if f has no rows.
 func (s *files) writeOutput(ctx context.Context, f *file) error {
 	rows := f.rec
 	rows.Length = f.size
@@ -203,7 +202,7 @@ func (o *outputWriter) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// recoverOutput deals with the Parquet file of a conversion that a crash interrupted.
+// recoverOutput deals with the output of a conversion that a crash interrupted.
 // It reports whether the row file is settled by that.
 func (s *files) recoverOutput(key string, rows *Record) (settled bool, err error) {
 	out := *rows.Output

@@ -12,7 +12,7 @@ const parquetExtension = ".parquet"
 // useRowFiles is for a format whose serializer writes row files, which have their own names.
 func (h *hdfsSettings) useRowFiles() {
 	h.inUsePrefix, h.inUseSuffix = "", ""
-	h.files.Parquet, h.files.Suffix = true, h.suffix
+	h.files.Rows, h.files.Suffix = true, h.suffix
 }
 
 // readParquetFormat is readFormat for the parquet serializer.
@@ -26,6 +26,7 @@ func (h *hdfsSettings) readParquetFormat(s topologies.Settings) error {
 	if h.suffix == "" {
 		h.suffix = parquetExtension
 	}
+	h.parquet = true
 	h.useRowFiles()
 	p, err := format.NewParquet(s.Sub("serializer.", nil))
 	if err != nil {
@@ -44,9 +45,9 @@ func (f *fileRoll) readParquetFormat(s topologies.Settings) error {
 	if f.names.extension == "" {
 		f.names.extension = parquetExtension
 	}
-	if hasLongName(f.names.prefix + numberMax + f.names.extension + strings.Repeat("x", parquetNameExtra)) {
+	if hasLongName(f.names.prefix + numberMax + f.names.extension + strings.Repeat("x", rowNameExtra)) {
 		s.Fail("sink.pathManager", "prefix and extension are too long for a file name (255 bytes)")
 	}
-	f.serializer, f.options = p.New(), filesOptions{Parquet: true, Suffix: f.names.extension}
+	f.serializer, f.options = p.New(), filesOptions{Rows: true, Suffix: f.names.extension}
 	return s.Err()
 }
