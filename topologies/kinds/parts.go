@@ -183,7 +183,7 @@ var serializers = []*Kind{
 			{Name: "input", Type: Enum, Values: []string{"json", "avro"}, Default: "json", Meaning: "Whether a body is a JSON object, or a binary Avro datum of the schema."},
 			{Name: "unknownFields", Type: Enum, Values: []string{"ignore", "reject"}, Default: "ignore", Meaning: "Whether a JSON member that the schema lacks is left out, or makes its event a dead letter."},
 			{Name: "compression", Type: Enum, Values: []string{"zstd", "snappy"}, Default: "zstd", Meaning: "The compression of pages."},
-			{Name: "rowGroupBytes", Type: Int, Unit: "bytes", Default: "33554432", Min: 1 << 16, Max: 1 << 30, Meaning: "The memory that a row group may take, compressed, before it is written."},
+			{Name: "rowGroupBytes", Type: Int, Unit: "bytes", Default: "16777216", Min: 1 << 16, Max: 1 << 30, Meaning: "The memory that a row group may take, compressed, before it is written."},
 		},
 	},
 }
@@ -192,7 +192,7 @@ var appendNewline = Property{Name: "appendNewline", Type: Bool, Default: "true",
 
 var avroFile = []Property{
 	{Name: "syncIntervalBytes", Type: Int, Unit: "bytes", Default: "2048000", Min: 32, Max: 1 << 30, Meaning: "The size of a block of the Avro file."},
-	{Name: "compressionCodec", Type: Enum, Values: []string{"null", "deflate", "snappy", "bzip2", "xz", "zstandard"}, Default: "null", Meaning: "The compression inside the Avro file.", Support: Noted, Note: "bzip2 and xz are refused: there is no writer for them."},
+	{Name: "compressionCodec", Type: Enum, Values: []string{"null", "deflate", "snappy", "bzip2", "xz", "zstandard"}, Default: "null", Meaning: "The compression inside the Avro file.", Support: Noted, Note: "xz is refused: there is no writer for it."},
 }
 
 // deserializers cut files into events.
