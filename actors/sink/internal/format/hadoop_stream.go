@@ -14,7 +14,7 @@ var bzip2Pool = sync.Pool{New: func() any {
 	if err != nil {
 		panic(err) // the options are constant
 	}
-	return bzip2Writer{w}
+	return &bzip2Writer{w}
 }}
 
 // bzip2Writer is a resetWriter.
@@ -24,12 +24,12 @@ func (w bzip2Writer) Reset(out io.Writer) { _ = w.Writer.Reset(out) } // never f
 
 // bzip2Stream writes one stream: Hadoop before 3.1 stops at the end of the first.
 func bzip2Stream(out io.Writer) io.WriteCloser {
-	w := bzip2Pool.Get().(bzip2Writer)
+	w := bzip2Pool.Get().(*bzip2Writer)
 	w.Reset(out)
 	return pooledBzip2{w}
 }
 
-type pooledBzip2 struct{ bzip2Writer }
+type pooledBzip2 struct{ *bzip2Writer }
 
 func (p pooledBzip2) Close() error {
 	defer bzip2Pool.Put(p.bzip2Writer)
