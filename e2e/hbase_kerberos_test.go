@@ -6,11 +6,13 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/sluicehq/sluice/e2e/peers"
 )
 
 func TestHBaseWithKerberos(t *testing.T) {
 	onlyAtFullCounts(t)
-	h := startHBase(t, "hbase-secure")
+	h := startHBase(t, peers.Start(t, "hbase-secure"))
 	agent := func(t *testing.T, protection string) *hbaseAgent {
 		a := newHBaseAgent(t, newTableName(), "type = hbase2", "coalesceIncrements = true", "batchSize = 10000",
 			"kerberosPrincipal = flume@"+h.Values["realm"], "kerberosKeytab = "+h.Keytab("flume"))

@@ -23,8 +23,8 @@ type hbase struct {
 	answers  *bufio.Scanner
 }
 
-func startHBase(t *testing.T, peer string) *hbase {
-	h := &hbase{Peer: peers.Start(t, peer)}
+func startHBase(t *testing.T, peer *peers.Peer) *hbase {
+	h := &hbase{Peer: peer}
 	c := exec.Command(h.Values["client"])
 	c.SysProcAttr = withTheTest()
 	commands, err := c.StdinPipe()
@@ -91,7 +91,7 @@ func (h *hbase) scan(t *testing.T, table string) map[string]map[string]string {
 type hbaseAgent struct {
 	*node
 	dir, conf, table string
-	env              []string
+	env, flags       []string
 	lines            int // written to the log so far
 }
 
@@ -130,8 +130,8 @@ func (a *hbaseAgent) command(args ...string) *exec.Cmd {
 
 func (a *hbaseAgent) start(t *testing.T) {
 	t.Helper()
-	a.node = start(t, filepath.Join(a.dir, "stderr"),
-		a.command("agent", "-n", "a", "-f", a.conf, "--data", filepath.Join(a.dir, "data"), "--http", "127.0.0.1:0", "--ready-json"))
+	args := []string{"agent", "-n", "a", "-f", a.conf, "--data", filepath.Join(a.dir, "data"), "--http", "127.0.0.1:0", "--ready-json"}
+	a.node = start(t, filepath.Join(a.dir, "stderr"), a.command(append(args, a.flags...)...))
 	a.mustBeReady()
 }
 

@@ -2,6 +2,7 @@ package e2e
 
 import (
 	bigendian "encoding/binary"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -9,13 +10,18 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/e2e/peers"
 )
 
 // The subtests share one HBase and run in order; the last one restarts it.
 func TestHBase(t *testing.T) {
 	onlyAtFullCounts(t)
-	h := startHBase(t, "hbase")
+	h := startHBase(t, peers.Start(t, "hbase"))
 	t.Run("each line once over kills, splits and moves", h.testKills)
+	t.Run("each record of a topic once", h.testTopic)
 	t.Run("dead letters", h.testDeadLetters)
 	t.Run("table faults", h.testTableFaults)
 	t.Run("restart", h.testRestart)
@@ -81,6 +87,50 @@ func (h *hbase) testKills(t *testing.T) {
 			a.stop()
 		})
 	}
+}
+
+func (h *hbase) testTopic(t *testing.T) {
+	a := newHBaseAgent(t, newTableName())
+	h.do(t, "create", a.table, "f")
+	kafka := freeAddr(t)
+	a.flags = []string{"--kafka", kafka, "--auto-create-topics"}
+	conf := fmt.Sprintf(`a.channels = c
+a.sinks = k
+a.channels.c.type = topic
+a.channels.c.topic = lines
+a.sinks.k.type = hbase2
+a.sinks.k.channel = c
+a.sinks.k.table = %s
+a.sinks.k.columnFamily = f
+a.sinks.k.%s
+`, a.table, h.quorum())
+	if err := os.WriteFile(a.conf, []byte(conf), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for range 4 {
+		a.start(t)
+		producer, err := kgo.NewClient(kgo.SeedBrokers(kafka), kgo.DefaultProduceTopic("lines"), kgo.AllowAutoTopicCreation())
+		if err != nil {
+			t.Fatal(err)
+		}
+		var records []*kgo.Record
+		for ; len(records) < 3000; a.lines++ {
+			records = append(records, kgo.StringRecord(hbaseLine(a.lines)))
+		}
+		err = producer.ProduceSync(t.Context(), records...).FirstErr()
+		if producer.Close(); err != nil {
+			t.Fatal(err)
+		}
+		before := len(h.scan(t, a.table))
+		until(t, "more is stored", func() bool { n := len(h.scan(t, a.table)); return n > before || n > a.lines })
+		a.kill()
+	}
+	a.start(t)
+	a.awaitRows(t, h, "pCol")
+	if count := a.awaitCount(t, h); count != a.lines {
+		t.Errorf("the counter is %d, want %d", count, a.lines)
+	}
+	a.stop()
 }
 
 func (h *hbase) testDeadLetters(t *testing.T) {
