@@ -39,6 +39,8 @@ func (v *validator) advice(a *Agent) {
 		case c.Kind == nil:
 		case c.Kind.Name == "hdfs":
 			v.hdfs(a, c)
+		case c.Kind.Name == "elasticsearch":
+			v.elasticsearch(c)
 		case c.Kind.Name == "kafka":
 			v.shared(a, i)
 		}

@@ -180,6 +180,20 @@ this machine, refused the credentials, or would not take a write; the message ha
 its answer. An agent with this file would start, report the same cause in sluice
 health, keep its events in the channel, and retry.`,
 
+	"SL0351": `
+An elasticsearch sink names the transport port 9300.
+
+Flume spoke Elasticsearch's binary transport protocol, which current servers no
+longer offer to clients. sluice uses HTTP, and takes host:9300 to mean host:9200.
+Write the HTTP port. If that really is 9300, write a URL: http://host:9300.`,
+
+	"SL0352": `
+The index name of an elasticsearch sink begins with a header.
+
+Whoever can send events can then write to any index that the sink's user may write
+to, except those that begin with a dot. A fixed prefix, as in app-%{header}, keeps
+every event within the indexes of that prefix.`,
+
 	"SL0150": `
 A YAML topology has the wrong structure.
 
