@@ -58,12 +58,14 @@ type Batch struct {
 const offsetBits = 48
 
 // place packs a record's partition and offset into one number.
-func place(r *kgo.Record) record.Offset { return record.Offset(int64(r.Partition)<<offsetBits | r.Offset) }
+func place(r *kgo.Record) record.Offset {
+	return record.Offset(int64(r.Partition)<<offsetBits | r.Offset)
+}
 
 // Peek appends up to limit records to b without waiting. Until Advance it returns the
 // same ones again.
 func (s *Session) Peek(b *Batch, limit int) {
-	if !s.fill(nil) {
+	if !s.fill(noWait) {
 		return
 	}
 	size := 0
@@ -126,7 +128,10 @@ func (s *Session) Position() Position {
 // Await returns when there may be records, or ctx ends.
 func (s *Session) Await(ctx context.Context) { s.fill(ctx) }
 
-// fill says whether a record is waiting. A nil ctx does not wait for the brokers.
+// noWait is the nil context with which kgo polls only what it has buffered.
+var noWait context.Context
+
+// fill says whether a record is waiting.
 func (s *Session) fill(ctx context.Context) bool {
 	for s.ctx.Err() == nil {
 		for len(s.waiting) > 0 && s.waiting[0].Attrs.IsControl() {

@@ -86,7 +86,7 @@ func (s *Session) open(ctx context.Context) (err error) {
 	}
 	s.progress.init(position)
 	cfg.Log.Info("reading topic", "topic", cfg.Topic, "partitions", len(position), "epoch", s.journal.epoch)
-	return s.fetcher.start(cfg, position)
+	return s.start(cfg, position)
 }
 
 // partitionsMax is how many partitions fit into a record's place: see place.
