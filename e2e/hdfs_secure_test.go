@@ -249,6 +249,7 @@ func (h *secureHDFS) testShortTicket(t *testing.T) {
 	before := logins()
 	h.Kill(t, "nn")
 	h.Restart(t, "nn")
+	until(t, "the NameNode is back", func() bool { _, err := h.Try("dfsadmin", "-safemode", "wait"); return err == nil })
 	for _, a := range agents {
 		a.deliver(t)
 		a.stop()
