@@ -2,6 +2,7 @@ package hadoopsasl
 
 import (
 	"bytes"
+	"crypto/aes"
 	"crypto/cipher"
 	"errors"
 	"io"
@@ -182,6 +183,43 @@ func TestADataNodeThatCannotProtectTheTransferIsRefused(t *testing.T) {
 	} {
 		_, err := c.DataNode(server, Transfer{Port: 9866})
 		wantError(t, err, want)
+	}
+}
+
+func TestHBasesChallengesAndRefusalsAreToldApart(t *testing.T) {
+	read := func(reply string) ([]byte, error) { return readHBaseChallenge(strings.NewReader(reply)) }
+	if token, err := read("\x00\x00\x00\x00\x00\x00\x00\x02hi"); err != nil || string(token) != "hi" {
+		t.Errorf("got the challenge %q, %v", token, err)
+	}
+	if _, err := read("\x00\x00\x00\x00\xff\xff\xff\xa8"); !errors.Is(err, errSwitchToSimple) {
+		t.Errorf("got %v, want the switch to simple authentication", err)
+	}
+	_, err := read("\x00\x00\x00\x01\x00\x00\x00\x01E\x00\x00\x00\x02no")
+	wantError(t, err, `refused the connection: "no" ("E")`)
+}
+
+type discardConn struct{ net.Conn }
+
+func (discardConn) Write(p []byte) (int, error) { return len(p), nil }
+
+// BenchmarkDataTransfer is the client's cost of each protection, without a network.
+func BenchmarkDataTransfer(b *testing.B) {
+	block, _ := aes.NewCipher(make([]byte, 16))
+	conns := map[string]net.Conn{"aes": &ctrConn{Conn: discardConn{}, send: cipher.NewCTR(block, make([]byte, 16))}}
+	for name, cipherName := range map[string]string{"integrity": "", "rc4": "rc4", "3des": "3des"} {
+		layer, _ := (&digest{secret: make([]byte, 16), cipher: cipherName, maxBuffer: 64 << 10}).layer()
+		conns[name] = &wrappedConn{Conn: discardConn{}, layer: layer, framing: lengthPrefixed()}
+	}
+	packet := make([]byte, 64<<10)
+	for name, conn := range conns {
+		b.Run(name, func(b *testing.B) {
+			b.SetBytes(int64(len(packet)))
+			for b.Loop() {
+				if _, err := conn.Write(packet); err != nil {
+					b.Fatal(err)
+				}
+			}
+		})
 	}
 }
 

@@ -81,8 +81,7 @@ func (n *namenodes) call(caller context.Context, method string, request pb.Build
 		case errors.Is(err, errNotRPC) && count == 1:
 			return reply, &unavailableError{n.cfg.NameNodes, []error{err}}
 		case isAuthError(err) && c.retries+1 >= count: // each NameNode has been tried
-			failures[node] = err
-			return reply, &unavailableError{n.cfg.NameNodes, failures}
+			return reply, fmt.Errorf("cannot authenticate to the NameNode %s: %w", n.cfg.NameNodes[node], err)
 		default:
 			if ctx.Err() == nil || failures[node] == nil {
 				failures[node] = err
