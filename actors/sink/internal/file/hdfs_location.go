@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/internal/hadoopconf"
+	"github.com/sluicehq/sluice/actors/internal/kerberos"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/escape"
 	"github.com/sluicehq/sluice/topologies"
@@ -41,6 +42,9 @@ func readLocation(s topologies.Settings, env api.Env) (at Location, below string
 	if err == nil {
 		checkSchemaURL(s, at)
 	}
+	if at.inHDFS() {
+		at.Auth.checkLogin(s)
+	}
 	return at, below
 }
 
@@ -50,6 +54,16 @@ func readAuth(s topologies.Settings) Auth {
 		Principal: strings.TrimSpace(s.String("hdfs.kerberosPrincipal")),
 		Keytab:    s.Path("hdfs.kerberosKeytab"),
 		ProxyUser: strings.TrimSpace(s.String("hdfs.proxyUser")),
+	}
+}
+
+// checkLogin reports at its property what the Kerberos client would refuse.
+func (a Auth) checkLogin(s topologies.Settings) {
+	if _, err := kerberos.ParsePrincipal(a.Principal); err != nil && a.Principal != "" {
+		s.Fail("hdfs.kerberosPrincipal", err.Error())
+	}
+	if a.Principal == "" && a.Keytab != "" {
+		s.Fail("hdfs.kerberosKeytab", "it needs hdfs.kerberosPrincipal; klist -k lists the keytab's principals")
 	}
 }
 

@@ -79,6 +79,8 @@ func TestAPathMeansWhatItMeansToHadoop(t *testing.T) {
 		{"", `"s3a://key:SECRET@bucket/x"`, "remove the quotes", nil},
 		{"", "hdfs://nn:80200/logs", "between 1 and 65535", nil},
 		{"", "hdfs://nn/a:b", "does not allow a colon", nil},
+		{"", "hdfs://nn/a", "it needs hdfs.kerberosPrincipal", []string{"hdfs.kerberosKeytab", "/k"}},
+		{"", "hdfs://nn/a", "is not a Kerberos principal", []string{"hdfs.kerberosPrincipal", "flume@"}},
 	} {
 		withDefaultFS(t, c.defaultFS)
 		_, err := sinkAt(func(at file.Location) (file.Backend, error) {
