@@ -35,7 +35,7 @@ hbase_start() {
     hbase.master.hostname=localhost hbase.unsafe.regionserver.hostname=localhost \
     hbase.master.ipc.address=127.0.0.1 hbase.regionserver.ipc.address=127.0.0.1 hbase.localcluster.assign.random.ports=true \
     hbase.master.info.port=-1 hbase.regionserver.info.port=-1 \
-    hbase.regionserver.handler.count=4 hbase.regionserver.msginterval=500 hbase.netty.worker.count=2 hbase.client.pause=50 \
+    hbase.regionserver.handler.count=4 hbase.regionserver.msginterval=500 hbase.netty.worker.count=2 hbase.client.pause=50 hbase.client.retries.number=40 \
     hbase.server.keyvalue.maxsize=1048576 "$@" >conf/hbase-site.xml
   printf '%s\n' log4j.rootLogger=WARN,out log4j.logger.org.apache.hadoop.hbase.master.HMaster=INFO \
     log4j.appender.out=org.apache.log4j.ConsoleAppender log4j.appender.out.target=System.err \
