@@ -72,12 +72,11 @@ func TestListReadRenameDelete(t *testing.T) {
 
 func browse(t *testing.T, c *Client) {
 	ctx, dir := t.Context(), rand.Text()+"/"
-	listing := func(recursive bool) (text string) {
-		objects, err := c.List(ctx, dir, recursive)
-		must(t, err)
-		for _, o := range objects {
+	listing := func(below string) (text string) {
+		must(t, c.List(ctx, dir+below, func(o Object) error {
 			text += fmt.Sprintf("%s:%d ", strings.TrimPrefix(o.Key, dir), o.Size)
-		}
+			return nil
+		}))
 		return text
 	}
 	must(t, c.Put(ctx, dir+"a b+ü", "me", body("0123456789")))
@@ -85,7 +84,7 @@ func browse(t *testing.T, c *Client) {
 	if err := c.Put(ctx, dir+"sub/c", "", body("other")); !errors.Is(err, fs.ErrExist) {
 		t.Errorf("a second Put = %v", err)
 	}
-	if flat, deep := listing(false), listing(true); flat != "a b+ü:10 sub/:0 " || deep != "a b+ü:10 sub/c:1 " {
+	if flat, deep := listing(""), listing("sub/"); flat != "a b+ü:10 sub/:0 " || deep != "sub/c:1 " {
 		t.Errorf("listed %q and %q", flat, deep)
 	}
 	object, err := c.Stat(ctx, dir+"a b+ü")
@@ -108,8 +107,8 @@ func browse(t *testing.T, c *Client) {
 	}
 	must(t, c.Rename(ctx, object.Key, dir+"done"))
 	must(t, c.Delete(ctx, dir+"sub/c"))
-	if _, err := c.Open(ctx, object.Key, "", 0); !errors.Is(err, fs.ErrNotExist) || listing(true) != "done:10 " {
-		t.Errorf("Open after Rename = %v; listed %q", err, listing(true))
+	if _, err := c.Open(ctx, object.Key, "", 0); !errors.Is(err, fs.ErrNotExist) || !strings.HasPrefix(listing(""), "done:10 ") || listing("sub/") != "" {
+		t.Errorf("Open after Rename = %v; listed %q", err, listing(""))
 	}
 }
 

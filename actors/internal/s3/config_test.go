@@ -85,14 +85,15 @@ func TestTheFirstConfiguredKeysAreUsed(t *testing.T) {
 	env := files.with("AWS_ACCESS_KEY_ID", "env", "AWS_SECRET_ACCESS_KEY", "s", "AWS_SESSION_TOKEN", "t")
 	hadoop := env.with("fs.s3a.access.key", "hadoop", "fs.s3a.secret.key", "s", "fs.s3a.session.token", "h")
 	for want, s := range map[string]setup{
-		"file ":     files,
-		"named a=b": files.with("AWS_PROFILE", "p"),
-		"config ":   hadoop.with("fs.s3a.aws.credentials.provider", "com.amazonaws.auth.ContainerCredentialsProvider,\n com.amazonaws.auth.profile.ProfileCredentialsProvider", "fs.s3a.auth.profile.name", "c"),
-		"env t":     env,
-		"old ":      env.with("fs.s3n.awsAccessKeyId", "old", "fs.s3n.awsSecretAccessKey", "s"),
-		"hadoop h":  hadoop,
-		"bucket h":  hadoop.with("fs.s3a.bucket.lake.access.key", "bucket"),
-		"url ":      hadoop.with("url", "s3n://url:s@lake"),
+		"file ":      files,
+		"named a=b":  files.with("AWS_PROFILE", "p"),
+		"config ":    hadoop.with("fs.s3a.aws.credentials.provider", "com.amazonaws.auth.ContainerCredentialsProvider,\n com.amazonaws.auth.profile.ProfileCredentialsProvider", "fs.s3a.auth.profile.name", "c"),
+		"homeless t": env.with("AWS_ACCESS_KEY_ID", "homeless", "AWS_CONFIG_FILE", os.DevNull+"/config"),
+		"env t":      env,
+		"old ":       env.with("fs.s3n.awsAccessKeyId", "old", "fs.s3n.awsSecretAccessKey", "s"),
+		"hadoop h":   hadoop,
+		"bucket h":   hadoop.with("fs.s3a.bucket.lake.access.key", "bucket"),
+		"url ":       hadoop.with("url", "s3n://url:s@lake"),
 	} {
 		c, err := s.configure(t, "")
 		if err != nil {

@@ -48,11 +48,11 @@ func (p profiles) reload() (*profiles, error) {
 	return &p, nil
 }
 
-// read adds a file, which may be missing. Errors name a line by number, since its text
-// may be a secret.
+// read adds a file. It may be missing, or unreadable unless a profile was named: a service
+// often has a HOME that it cannot enter. Errors give no text of the file, which is secret.
 func (p *profiles) read(path, sectionPrefix string) error {
 	text, err := os.ReadFile(path)
-	if path == "" || errors.Is(err, fs.ErrNotExist) {
+	if path == "" || errors.Is(err, fs.ErrNotExist) || err != nil && !p.explicit {
 		return nil
 	}
 	if err != nil {

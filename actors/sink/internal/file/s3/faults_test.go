@@ -222,10 +222,10 @@ func TestAnotherWritersObjectIsNeverReplaced(t *testing.T) {
 func TestAnyHeaderValueMakesAKeyThatTheStoreAccepts(t *testing.T) {
 	b := fakeBucket(t)
 	r := newRig(t, b)
-	r.properties["pathHeaderAllowSlash"] = "true"
+	r.properties["hdfs.path"] += strings.Repeat("/%{dir}", 5)
 	r.start()
 	var events []string
-	for _, dir := range []string{"a b+c%2F?&#", "\xff\xfe", "../../x", strings.Repeat("ü/", 600), strings.Repeat("ü/", 601)} {
+	for _, dir := range []string{"a b+c%2F?&#", "\xff\xfe", "../../x", strings.Repeat("x", 250), strings.Repeat("ü", 125)} {
 		events = append(events, rand.Text())
 		if err := r.try(dir, events[len(events)-1]); err != nil {
 			t.Fatal(err)
