@@ -2,9 +2,10 @@ package e2e
 
 import (
 	"fmt"
-	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -16,24 +17,35 @@ import (
 
 // remoteStore is a real store for the hdfs sink, with a client that is not sluice's.
 type remoteStore struct {
-	url      string // without a path
-	env      []string
-	download func(t *testing.T, dir, to string)
-	uploads  func(t testing.TB, dir string) []string // unfinished ones; nil in HDFS
+	url        string // without a path
+	env        []string
+	download   func(t *testing.T, dir, to string)
+	unfinished func(t *testing.T, dir string) []string // in-use files and multipart uploads
+	staged     bool                                    // events are committed before the store has them
 }
 
 func storeInHDFS(h *peers.HDFS, url string) remoteStore {
 	return remoteStore{
 		url: url, env: []string{"HADOOP_CONF_DIR=" + h.ConfDir},
 		download: func(t *testing.T, dir, to string) { h.Run(t, "dfs", "-get", dir, to) },
+		unfinished: func(t *testing.T, dir string) []string {
+			return inUseNames(strings.Fields(string(h.Run(t, "dfs", "-ls", "-R", "-C", dir))))
+		},
 	}
 }
 
 func storeInS3(s *peers.S3) remoteStore {
 	return remoteStore{
-		url: "s3a://" + s.Bucket, env: s.Env(), uploads: s.Uploads,
+		url: "s3a://" + s.Bucket, env: s.Env(), staged: true,
 		download: func(t *testing.T, dir, to string) { s.Rclone(t, "copy", s.Remote(dir), to) },
+		unfinished: func(t *testing.T, dir string) []string {
+			return append(inUseNames(slices.Collect(maps.Keys(s.List(t, dir)))), s.Uploads(t, dir)...)
+		},
 	}
+}
+
+func inUseNames(names []string) []string {
+	return slices.DeleteFunc(names, func(name string) bool { return !strings.HasSuffix(name, ".tmp") })
 }
 
 func TestStoreS3GetsEachLineOnceUnderKills(t *testing.T) {
@@ -95,7 +107,7 @@ func testStore(t *testing.T, store remoteStore, kills int, faults map[int]func()
 		}
 		n := l.start()
 		n.mustBeReady()
-		if store.uploads != nil && faults[k] != nil {
+		if store.staged && faults[k] != nil {
 			faults[k]() // a store that is down takes nothing
 			time.Sleep(2 * time.Second)
 		} else if awaitCommit(n); faults[k] != nil {
@@ -115,32 +127,19 @@ func testStore(t *testing.T, store remoteStore, kills int, faults map[int]func()
 		positions, _ := os.ReadFile(filepath.Join(l.dir, "positions.json"))
 		return strings.Contains(string(positions), fmt.Sprintf(`"pos":%d,`, l.feed.bytes)) && sumOfMetric(n, "sluice_channel_events{") == 0
 	})
+	// The running agent closes its files on time, and removes the empty ones that it
+	// had created but not recorded when it was killed.
+	awaitStore(n, "no in-use file or upload is left", func() bool { return len(store.unfinished(t, dir)) == 0 })
 	n.untilReady()
 	n.stop()
 
 	got := filepath.Join(l.dir, "downloaded")
 	store.download(t, dir, got)
 	l.mustBeWhole(judge(t, l.feed.next, got))
-	mustHaveNoLeftovers(t, store, dir, got)
+	if left := store.unfinished(t, dir); len(left) > 0 {
+		t.Errorf("left behind: %q", left)
+	}
 	testReadBack(t, store, dir, l.feed)
-}
-
-func mustHaveNoLeftovers(t *testing.T, store remoteStore, dir, downloaded string) {
-	t.Helper()
-	err := fs.WalkDir(os.DirFS(downloaded), ".", func(path string, _ fs.DirEntry, err error) error {
-		if strings.HasSuffix(path, ".tmp") {
-			t.Errorf("%s is left behind", path)
-		}
-		return err
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if store.uploads != nil {
-		if keys := store.uploads(t, dir); len(keys) > 0 {
-			t.Errorf("uploads are left behind: %q", keys)
-		}
-	}
 }
 
 // testReadBack reads dir with a spooldir source, which is killed on the way.

@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"maps"
 	"net"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"regexp"
 	"slices"
@@ -72,6 +74,7 @@ var walkNeeds = map[string]string{
 	"sink avro":                   "hostname=127.0.0.1 port=PORT",
 	"sink thrift":                 "hostname=127.0.0.1 port=PORT",
 	"sink http":                   "endpoint=http://127.0.0.1:PORT/",
+	"sink elasticsearch":          "hostNames=SEARCH",
 	"interceptor regex_extractor": "regex=(.) serializers=x serializers.x.name=n",
 	"interceptor search_replace":  "searchPattern=x",
 	"extractor default":           "name=n",
@@ -92,6 +95,8 @@ var walkValues = map[string][]string{
 	"command":                      {"true x", `true \u0000`},
 	"shell":                        {"sh -c"},
 	"filegroups.<group>":           {"x", "DIR/(", `DIR/\\p{Nope}`, "DIR/a{2,1}", "DIR/(?<n>a)(?<n>b)", "DIR/*.log", "DIR/"},
+	"hostNames":                    {"SEARCH,", "SEARCH,SEARCH", "http://SEARCH/", "ftp://SEARCH", ",", "127.0.0.1:65536"},
+	"ssl":                          {"false", "x"}, // the peers speak no TLS
 	"zookeeperQuorum":              badQuorums,
 	"async.hbase.zookeeper.quorum": badQuorums,
 	"timeout":                      {"x", "0", "60000", "2147483648"},
@@ -129,14 +134,14 @@ func boundaryValues(p *kinds.Property) []string {
 var placeholder = regexp.MustCompile(`<[a-z]+>|\*`)
 
 // What validation lets pass has to start, and to deliver. Kafka's kinds and the log
-// channel need a broker, and are tried where there is one.
+// channel need a broker, and are tried where there is one. file_roll takes no Parquet.
 func TestWhatValidatesStartsForEveryKindAndProperty(t *testing.T) {
 	tier.Long(t)
 	w := newWalk(t)
 	tried := 0
 	for _, category := range slices.Sorted(maps.Keys(walkPlaces)) {
 		for _, kind := range kinds.All(category) {
-			if kind.Support == kinds.Missing || kind.Name == "kafka" || kind.Name == "log" || kind.Name == "topic" {
+			if kind.Support == kinds.Missing || kind.Name == "kafka" || kind.Name == "log" || kind.Name == "topic" || kind.Name == "parquet" {
 				continue
 			}
 			place, name := walkPlaces[category], string(category)+" "+kind.Name
@@ -210,6 +215,7 @@ type walk struct {
 	dir    string
 	port   string
 	hbase  *hbasetest.Cluster
+	search *httptest.Server
 	agents int
 }
 
@@ -219,7 +225,10 @@ func newWalk(t *testing.T) *walk {
 		t.Fatal(err)
 	}
 	w := &walk{t: t, node: channeltest.Open(t, t.TempDir()), dir: t.TempDir(), hbase: hbasetest.Start(t)}
-	t.Cleanup(func() { w.node.Close(); _ = peer.Close() })
+	w.search = httptest.NewServer(http.HandlerFunc(func(rw http.ResponseWriter, _ *http.Request) {
+		_, _ = rw.Write([]byte(`{"version":{"number":"8.17.4"}}`))
+	}))
+	t.Cleanup(func() { w.node.Close(); _ = peer.Close(); w.search.Close() })
 	_, w.port, _ = net.SplitHostPort(peer.Addr().String())
 	return w
 }
@@ -233,7 +242,7 @@ func (w *walk) validated(conf map[string]string) *topologies.Agent {
 	}
 	var text strings.Builder
 	for key, value := range conf {
-		fmt.Fprintf(&text, "a%d.%s = %s\n", w.agents, key, strings.NewReplacer("DIR", dir, "PORT", w.port, "ZOOKEEPER", w.hbase.ZooKeeper).Replace(value))
+		fmt.Fprintf(&text, "a%d.%s = %s\n", w.agents, key, strings.NewReplacer("DIR", dir, "PORT", w.port, "ZOOKEEPER", w.hbase.ZooKeeper, "SEARCH", w.search.Listener.Addr().String()).Replace(value))
 	}
 	topology, faults, err := load.Read([]flume.File{{Name: "a.conf", Data: []byte(text.String())}}, load.Options{})
 	if err != nil {
@@ -261,7 +270,7 @@ func (w *walk) stop(g *agent.Agent) {
 
 // try says whether conf validates, and fails the test if it then does not work.
 func (w *walk) try(what string, conf map[string]string) bool {
-	remote := slices.Contains([]string{"avro", "thrift", "http", "hbase", "hbase2", "asynchbase"}, conf["sinks.k.type"])
+	remote := slices.Contains([]string{"avro", "thrift", "http", "elasticsearch", "hbase", "hbase2", "asynchbase"}, conf["sinks.k.type"])
 	if remote {
 		conf["sources.r.channels"] = "d" // the peer does not answer
 	}
