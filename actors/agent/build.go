@@ -262,7 +262,7 @@ func (p *sinkPart) add(g *Agent, next *topologies.Agent, c *topologies.Component
 			Fatal:       g.env.Fatal,
 			Topics:      g.env.Topics,
 			DeadLetters: filepath.Join(g.env.Dir, "dead-letters", g.name, c.Name+".jsonl"),
-			Staging:     filepath.Join(g.env.Dir, "staging", g.name),
+			Staging:     g.stagingDir(),
 		}
 	}
 	batch := batchDefault

@@ -77,6 +77,7 @@ func (g *Agent) lost(name string, events int64) {
 // findLeft looks for events on disk whose channels the agent does not run: they
 // are held until it does.
 func (g *Agent) findLeft() {
+	g.warnOfStrandedFiles()
 	g.gone = slices.DeleteFunc(g.gone, func(c ChannelStatus) bool { return c.Durable })
 	for _, log := range slices.Sorted(slices.Values(g.env.Store.Logs())) {
 		name, ours := strings.CutPrefix(log, g.logName(""))
@@ -133,7 +134,8 @@ func (g *Agent) Remove(ctx context.Context) {
 }
 
 // Held is how many events the agent has yet to deliver, also those of file
-// channels that it does not run any more.
+// channels that it does not run any more. With none of those, it fails while
+// files staged for S3 cannot be uploaded.
 func (g *Agent) Held() (events int64, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -149,6 +151,9 @@ func (g *Agent) Held() (events int64, err error) {
 	}
 	for _, c := range g.gone {
 		events += c.Size
+	}
+	if events == 0 {
+		return 0, g.checkUploads()
 	}
 	return events, nil
 }
