@@ -63,7 +63,8 @@ func newFileRoll(open Open, s topologies.Settings, env api.Env) (api.Sink, error
 		return nil, err
 	}
 	f.lazy = f.lazy || len(f.serializer.Begin(nil)) > 0
-	if f.files, err = openFiles(open, env, Location{Dir: f.dir}, f.options); err != nil {
+	// Schemes keeps the records that an hdfs sink of this name left in another store from open.
+	if f.files, err = openFiles(Schemes{"file": open}.open, env, Location{Dir: f.dir}, f.options); err != nil {
 		return nil, err
 	}
 	f.Check = f.files.check

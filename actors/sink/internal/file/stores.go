@@ -1,6 +1,7 @@
 package file
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -97,11 +98,17 @@ func (s *stores) earlier(rec Record) (at Location, err error) {
 	return at, err
 }
 
-func (s *stores) syncNames() (err error) {
+// syncNames does not let an unavailable store hide a failed fsync in another.
+func (s *stores) syncNames() error {
+	var failed, unavailable error
 	for _, b := range s.backends {
-		err = errors.Join(err, b.SyncNames())
+		if err := b.SyncNames(); errors.Is(err, api.ErrUnavailable) {
+			unavailable = err
+		} else {
+			failed = errors.Join(failed, err)
+		}
 	}
-	return err
+	return cmp.Or(failed, unavailable)
 }
 
 func (s *stores) close() {
