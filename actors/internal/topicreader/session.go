@@ -38,7 +38,7 @@ type Position map[int32]int64
 // sinkPrefix begins the journal's keys that hold the sink's state.
 const sinkPrefix = "sink/"
 
-// offsetKey names the topic by its ID, so that a recreated topic is read from its start.
+// offsetKey names the topic by its ID, so that a recreated topic counts as one never read.
 func (s *Session) offsetKey(partition int32) string {
 	return fmt.Sprintf("offset/%x/%d", s.topicID[:], partition)
 }
