@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/e2e/peers"
 	"github.com/sluicehq/sluice/e2e/tier"
 )
 
@@ -21,6 +22,7 @@ var seed = rand.Uint64N(1 << 32)
 
 func TestMain(m *testing.M) {
 	becomeSandboxShell()
+	peers.Isolate()
 	os.Exit(run(m))
 }
 

@@ -71,11 +71,11 @@ func Start(t testing.TB) *Server {
 	return s
 }
 
-// Isolate hides the machine's AWS variables and files from the test, and sends whatever
+// Isolate hides the machine's AWS and Hadoop settings from the test, and sends whatever
 // is not configured otherwise, STS included, to endpoint.
 func Isolate(t testing.TB, endpoint string) {
 	for _, variable := range os.Environ() {
-		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "AWS_") {
+		if name, _, _ := strings.Cut(variable, "="); strings.HasPrefix(name, "AWS_") || strings.HasPrefix(name, "HADOOP_") || name == "FLUME_CONF_DIR" {
 			t.Setenv(name, "")
 		}
 	}

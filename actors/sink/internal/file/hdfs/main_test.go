@@ -1,0 +1,12 @@
+package hdfs_test
+
+import (
+	"testing"
+
+	"github.com/sluicehq/sluice/e2e/peers"
+)
+
+func TestMain(m *testing.M) {
+	peers.Isolate()
+	m.Run()
+}
