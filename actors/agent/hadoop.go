@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/sluicehq/sluice/actors/internal/hadoopconf"
 	"github.com/sluicehq/sluice/topologies"
@@ -18,6 +19,7 @@ func Reconsider(t *topologies.Topology, faults []topologies.Fault) []topologies.
 			if !ok || sink.Kind == nil || sink.Kind.Name != "hdfs" {
 				continue
 			}
+			saysLocal := func(f topologies.Fault) bool { return f.Code == "SL0340" && f.Pos == value.Pos }
 			switch local, err := isLocal(value.Text); {
 			case errors.Is(err, hadoopconf.ErrNoHost):
 				faults = append(faults, topologies.Fault{
@@ -25,7 +27,11 @@ func Reconsider(t *topologies.Topology, faults []topologies.Fault) []topologies.
 					Message: fmt.Sprintf("sink %q would not be ready on this machine: hdfs.path: %v", sink.Name, err),
 				})
 			case !local: // Check reports other errors
-				faults = slices.DeleteFunc(faults, func(f topologies.Fault) bool { return f.Code == "SL0340" && f.Pos == value.Pos })
+				faults = slices.DeleteFunc(faults, saysLocal)
+			default:
+				if i, dirs := slices.IndexFunc(faults, saysLocal), hadoopconf.Dirs(); i >= 0 && len(dirs) > 0 {
+					faults[i].Hint = fmt.Sprintf("no core-site.xml in %s names a cluster; %s", strings.Join(dirs, " or "), faults[i].Hint)
+				}
 			}
 		}
 	}

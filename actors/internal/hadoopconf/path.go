@@ -112,6 +112,8 @@ func (c Conf) Qualify(p Path, user string) (Path, error) {
 	switch {
 	case err != nil:
 		return p, err
+	case p.Scheme != fs.Scheme && strings.HasPrefix(p.Scheme, "s3"):
+		return p, fmt.Errorf("%w: write %s://BUCKET/…", ErrNoHost, p.Scheme)
 	case p.Scheme != "" && p.Scheme != fs.Scheme:
 		return p, fmt.Errorf("%w: write %s://HOST/…, or point HADOOP_CONF_DIR at the cluster's core-site.xml", ErrNoHost, p.Scheme)
 	}

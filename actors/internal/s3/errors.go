@@ -10,6 +10,7 @@ import (
 	"net/url"
 	"os"
 	"strconv"
+	"strings"
 
 	"github.com/minio/minio-go/v7"
 )
@@ -79,7 +80,7 @@ func (c *Client) wrap(op, key string, err error) error {
 	}
 	e.text = fmt.Sprintf("%s s3://%s/%s at %s: %s", op, c.Bucket, printable(key), c.Endpoint.Host, cause)
 	if advice != "" {
-		e.text += "; " + advice
+		e.text = strings.TrimSuffix(e.text, ".") + "; " + advice
 	}
 	return e
 }

@@ -72,6 +72,7 @@ func TestAPathMeansWhatItMeansToHadoop(t *testing.T) {
 		{"hdfs://${nn}", "/logs", "core-site.xml:2: fs.defaultFS: ${nn} is undefined", nil},
 		{"viewfs://all", "/logs", "cannot write to viewfs://all: the supported schemes are file, hdfs, s3a", nil},
 		{"", "hdfs:///logs", "it names no host", nil},
+		{"hdfs://prod", "s3a:///logs", "write s3a://BUCKET/", nil},
 		{"", "hdfs://%{cluster}:8020/logs", "cannot depend on an event", nil},
 		{"", "s3a://key:SECRET@logs-%Y/x", "cannot depend on an event", nil},
 		{"", "s3a://key:SECRET%{x}@bucket/x", "write it as %25", nil},

@@ -76,10 +76,14 @@ func (s *source) Verify(ctx context.Context) error {
 		return err
 	}
 	defer store.Close()
-	if err := store.List(ctx, s.dir, func(Entry) error { return fs.SkipAll }); !errors.Is(err, fs.SkipAll) {
+	switch err := store.List(ctx, s.dir, func(Entry) error { return fs.SkipAll }); {
+	case errors.Is(err, fs.SkipAll):
+		return nil
+	case errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("%w; correct spoolDir, or create the directory", err)
+	default:
 		return err
 	}
-	return nil
 }
 
 func (s *source) Run(ctx context.Context, out api.Out) (err error) {

@@ -252,3 +252,14 @@ func TestAnUnknownSchemeIsRefused(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 }
+
+type missingDir struct{ *memStore }
+
+func (missingDir) List(context.Context, string, func(Entry) error) error { return fs.ErrNotExist }
+
+func TestVerifySaysWhatToDoAboutAMissingDirectory(t *testing.T) {
+	s := newSource(config{dir: "/in"}, api.Env{}, func() (Store, error) { return missingDir{&memStore{}}, nil })
+	if err := s.Verify(t.Context()); !strings.HasSuffix(fmt.Sprint(err), "; correct spoolDir, or create the directory") {
+		t.Errorf("got %v, want the next step for a missing directory", err)
+	}
+}

@@ -193,3 +193,22 @@ func TestConnectLeavesLocalSinksAndBrokenAgentsAlone(t *testing.T) {
 		t.Errorf("an agent with an error: exit code %d, want 78 and no connection:\n%s", code, out)
 	}
 }
+
+func TestConnectDoesNotDialThisNode(t *testing.T) {
+	for _, name := range []string{"kafka sink", "kafka source", "kafka channel"} {
+		out, code := run(t, "table", remotes[name], "this-node:9092", time.Second)
+		if code != 0 || !strings.Contains(out, "not checked: the topics") {
+			t.Errorf("%s: exit code %d, want 0 and a target that was not checked:\n%s", name, code, out)
+		}
+	}
+}
+
+func TestALocalPathNamesTheDirectoryWithoutACluster(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "misspelt")
+	t.Setenv("FLUME_CONF_DIR", "")
+	t.Setenv("HADOOP_CONF_DIR", dir)
+	out, _ := run(t, "table", seq+memory+lines("sinks.k1", "type = hdfs", "hdfs.path = /events"), "", 0)
+	if !strings.Contains(out, "SL0340") || !strings.Contains(out, "no core-site.xml in "+dir) {
+		t.Errorf("want a warning that names %s:\n%s", dir, out)
+	}
+}
