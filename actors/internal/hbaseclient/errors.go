@@ -5,11 +5,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"unicode"
-)
 
-// maxMessageBytes bounds what an error quotes of a server's text.
-const maxMessageBytes = 300
+	"github.com/sluicehq/sluice/actors/internal/servertext"
+)
 
 // exception is a Java exception that a server has thrown.
 type exception struct {
@@ -20,16 +18,7 @@ type exception struct {
 func newException(class, stackTrace string) *exception {
 	message, _, _ := strings.Cut(stackTrace, "\n")
 	message = strings.TrimPrefix(message, class+": ")
-	return &exception{class: printable(class[strings.LastIndexByte(class, '.')+1:]), message: printable(message)}
-}
-
-func printable(text string) string {
-	return strings.Map(func(r rune) rune {
-		if unicode.IsPrint(r) {
-			return r
-		}
-		return '?'
-	}, text[:min(len(text), maxMessageBytes)])
+	return &exception{class: servertext.OneLine(class[strings.LastIndexByte(class, '.')+1:]), message: servertext.OneLine(message)}
 }
 
 func (e *exception) Error() string { return e.class + ": " + e.message }

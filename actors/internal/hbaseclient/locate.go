@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/internal/pb"
+	"github.com/sluicehq/sluice/actors/internal/servertext"
 	"github.com/sluicehq/sluice/actors/internal/zookeeper"
 )
 
@@ -112,9 +113,9 @@ func regionFor(row []byte, results []pb.Message) (*region, error) {
 		}
 		colon := bytes.LastIndexByte(server, ':') // an IPv6 address has no brackets here
 		if colon <= 0 {
-			return nil, fmt.Errorf("region %s is not assigned to a server", printable(string(name)))
+			return nil, fmt.Errorf("region %s is not assigned to a server", servertext.OneLine(string(name)))
 		}
-		r.server = net.JoinHostPort(printable(strings.Trim(string(server[:colon]), "[]")), printable(string(server[colon+1:])))
+		r.server = net.JoinHostPort(servertext.OneLine(strings.Trim(string(server[:colon]), "[]")), servertext.OneLine(string(server[colon+1:])))
 		return r, nil
 	}
 	return nil, errors.New("hbase:meta has no online region for a row")
@@ -186,5 +187,5 @@ func parseMetaZnode(data []byte) (address string, ok bool) {
 		return "", false
 	}
 	server := meta.Message(1)
-	return net.JoinHostPort(printable(server.String(1)), strconv.FormatUint(server.Uint(2), 10)), server.String(1) != ""
+	return net.JoinHostPort(servertext.OneLine(server.String(1)), strconv.FormatUint(server.Uint(2), 10)), server.String(1) != ""
 }

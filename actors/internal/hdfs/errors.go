@@ -4,7 +4,8 @@ import (
 	"errors"
 	"io/fs"
 	"strings"
-	"unicode"
+
+	"github.com/sluicehq/sluice/actors/internal/servertext"
 )
 
 // Errors that callers can test for with errors.Is, beside fs.ErrNotExist, fs.ErrExist
@@ -26,18 +27,8 @@ type RemoteError struct {
 	Message string // one line, without the stack trace
 }
 
-// maxMessage bounds the text taken from a server.
-const maxMessage = 500
-
 func newRemoteError(class, message string) *RemoteError {
-	return &RemoteError{Class: oneLine(class[strings.LastIndexByte(class, '.')+1:]), Message: oneLine(message)}
-}
-
-// oneLine makes a server's message fit for a log line.
-func oneLine(message string) string {
-	message, _, _ = strings.Cut(message, "\n\tat ")
-	message = strings.ToValidUTF8(message[:min(len(message), maxMessage)], "")
-	return strings.Join(strings.FieldsFunc(message, func(r rune) bool { return unicode.IsSpace(r) || unicode.IsControl(r) }), " ")
+	return &RemoteError{Class: servertext.OneLine(class[strings.LastIndexByte(class, '.')+1:]), Message: servertext.OneLine(message)}
 }
 
 func (e *RemoteError) Error() string {

@@ -11,6 +11,7 @@ import (
 	"net"
 
 	"github.com/sluicehq/sluice/actors/internal/pb"
+	"github.com/sluicehq/sluice/actors/internal/servertext"
 )
 
 // The data transfer protocol.
@@ -38,7 +39,7 @@ func statusError(status uint64, message string) error {
 		name = fmt.Sprintf("answered with status %d", status)
 	}
 	if message != "" {
-		name += ": " + oneLine(message)
+		name += ": " + servertext.OneLine(message)
 	}
 	return errors.New(name)
 }

@@ -11,7 +11,8 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"unicode"
+
+	"github.com/sluicehq/sluice/actors/internal/servertext"
 )
 
 // ErrLeaseHeld matches the errors for a file that has a writer or is being recovered.
@@ -69,10 +70,7 @@ func (e *RemoteError) standby() bool {
 		e.Exception == "SecurityException" && strings.Contains(e.Message, "StandbyException")
 }
 
-const (
-	maxErrorBytes   = 64 << 10
-	maxMessageRunes = 400
-)
+const maxErrorBytes = 64 << 10
 
 // readError consumes a reply that is not a success.
 func readError(resp *http.Response) *RemoteError {
@@ -81,14 +79,7 @@ func readError(resp *http.Response) *RemoteError {
 		RemoteException struct{ Exception, Message string }
 	}
 	_ = json.NewDecoder(io.LimitReader(resp.Body, maxErrorBytes)).Decode(&reply) // it may be a proxy's HTML
-	return &RemoteError{resp.StatusCode, oneLine(reply.RemoteException.Exception), oneLine(reply.RemoteException.Message)}
-}
-
-// oneLine makes a server's text fit for a log: no stack trace, no control characters.
-func oneLine(text string) string {
-	text, _, _ = strings.Cut(text, "\n\tat ")
-	runes := []rune(strings.Join(strings.FieldsFunc(text, func(r rune) bool { return unicode.IsSpace(r) || !unicode.IsPrint(r) }), " "))
-	return string(runes[:min(len(runes), maxMessageRunes)])
+	return &RemoteError{resp.StatusCode, servertext.OneLine(reply.RemoteException.Exception), servertext.OneLine(reply.RemoteException.Message)}
 }
 
 // withoutURL drops the URL from an error of net/http: it may hold a delegation token.
