@@ -26,8 +26,7 @@ it could and could not check. It writes no event. Exits with 69 if a target fail
 With --as-flume it prints how Flume 1.11 would load the file instead: the agents and
 components it keeps, the properties each one receives, and the errors it records.`,
 		Example: `  sluice validate flume.conf
-  sluice validate --connect flume.conf
-  sluice validate --as-flume flume.conf`,
+  sluice validate --connect flume.conf`,
 	}
 	form := cli.WithOutput(cmd, "table", "json", "github")
 	l := cmd.Flags()
