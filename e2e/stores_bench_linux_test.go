@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -96,15 +97,24 @@ func fetchText(url string) string {
 	return string(body)
 }
 
+const parquetSerializer = "sinks.k1.serializer = parquet"
+
 func sluiceToStore(b *testing.B, store remoteStore, in storeInput, path string, more ...string) agentCost {
 	dir, conf := storeConf(b, in, store.url+path, more...)
 	addr, err := check.FreeAddr()
 	benchMust(b, err)
-	c := command(nil, "agent", "-n", "a1", "-f", conf, "--data", dir+"/data", "--http", addr, "--drain", "10m")
+	c := command(nil, "agent", "-n", "a1", "-f", conf, "--data", dir+"/data", "--http", addr)
 	c.Env = append(os.Environ(), store.env...)
 	defer func() { benchMust(b, os.RemoveAll(dir)) }()
 	return measureAgent(b, c, func() bool {
-		return sumOfSamples(fetchText("http://"+addr+"/metrics"), "sluice_sink_events_delivered_total{") >= float64(in.lines)
+		if sumOfSamples(fetchText("http://"+addr+"/metrics"), "sluice_sink_events_delivered_total{") < float64(in.lines) {
+			return false
+		}
+		// A stopping agent leaves long uploads and conversions to its next start.
+		if store.staged {
+			return bytesIn(dir+"/data/staging") == 0
+		}
+		return !slices.Contains(more, parquetSerializer) || len(store.unfinished(b, "/")) == 0
 	})
 }
 
@@ -112,7 +122,7 @@ func flumeToHDFS(b *testing.B, h *peers.HDFS, in storeInput, path string) agentC
 	// A file's length shows once it is closed.
 	dir, conf := storeConf(b, in, h.URL+path, "sinks.k1.hdfs.idleTimeout = 1")
 	classpath := strings.Join([]string{h.ConfDir, h.Home + "/jars/*", peers.Home(b, "flume") + "/lib/*"}, ":")
-	c := exec.Command("java", "-Xmx1g", "-Duser.home="+dir, "-cp", classpath, "org.apache.flume.node.Application", "-n", "a1", "-f", conf, "--no-reload-conf")
+	c := exec.Command("java", "-Xmx1g", "-Dlevel=WARN", "-Duser.home="+dir, "-cp", classpath, "org.apache.flume.node.Application", "-n", "a1", "-f", conf, "--no-reload-conf")
 	return measureAgent(b, c, func() bool { return bytesInHDFS(h, path) == in.bytes })
 }
 
@@ -133,7 +143,7 @@ func secondsOf(do func()) float64 {
 func BenchmarkStoreHDFS(b *testing.B) {
 	peers.Home(b, "flume")
 	h := peers.StartHDFS(b, "HDFS_PROPERTIES=dfs.replication=1")
-	in := newStoreInput(b, 1e9)
+	in, flumeIn := newStoreInput(b, 1e9), newStoreInput(b, 250e6) // Flume needs minutes for a gigabyte
 	h.Run(b, "dfs", "-put", in.path, "/warm-up")
 	var own, flume agentCost
 	var bare, bareSynced float64
@@ -149,12 +159,12 @@ func BenchmarkStoreHDFS(b *testing.B) {
 		jvmStart := secondsOf(func() { h.Run(b, "dfs", "-put", os.DevNull, "/empty") })
 		put := secondsOf(func() { h.Run(b, "dfs", "-put", in.path, "/bare") }) - jvmStart
 		bare, bareSynced = bare+put, bareSynced+put+secondsOf(syscall.Sync)
-		flume.cpu += flumeToHDFS(b, h, in, "/flume").cpu
+		flume.cpu += flumeToHDFS(b, h, flumeIn, "/flume").cpu
 	}
 	rounds := float64(b.N)
 	b.ReportMetric(rounds*float64(in.bytes)/1e6/own.seconds, "MB/s")
 	b.ReportMetric(rounds*float64(in.lines)/own.cpu, "events/CPU-s")
-	b.ReportMetric(flume.cpu/own.cpu, "x-Flume-per-CPU-s")
+	b.ReportMetric(rounds*float64(flumeIn.lines)/flume.cpu, "Flume-events/CPU-s")
 	b.ReportMetric(bare/own.seconds, "x-put")
 	b.ReportMetric(bareSynced/own.seconds, "x-put-and-sync")
 }
@@ -168,7 +178,7 @@ func BenchmarkStoreS3(b *testing.B) {
 	for b.Loop() {
 		s.Rclone(b, "delete", s.Remote(""))
 		syscall.Sync()
-		cost := sluiceToStore(b, storeInS3(s), in, "/sluice")
+		cost := sluiceToStore(b, storeInS3(s), in, "/sluice", "sinks.k1.hdfs.idleTimeout = 1")
 		if got := s.List(b, "sluice"); len(got) != 1 || sumOfSizes(got) != in.bytes {
 			b.Fatalf("of %d bytes arrived: %v", in.bytes, got)
 		}
@@ -194,9 +204,10 @@ func BenchmarkStoreMemory(b *testing.B) {
 	buckets := []string{
 		"sources.r1.interceptors = i1", "sources.r1.interceptors.i1.type = regex_extractor", `sources.r1.interceptors.i1.regex = ^.{10}([0-9]+)`,
 		"sources.r1.interceptors.i1.serializers = s1", "sources.r1.interceptors.i1.serializers.s1.name = bucket",
+		"sinks.k1.hdfs.idleTimeout = 5",
 	}
 	formats := map[string][]string{"text": nil, "parquet": {
-		"sinks.k1.serializer = parquet",
+		parquetSerializer,
 		`sinks.k1.serializer.schema = {"type":"record","name":"R","fields":[{"name":"id","type":"long"},{"name":"text","type":"string"}]}`,
 	}}
 	for name, start := range map[string]func(*testing.B) remoteStore{

@@ -20,7 +20,7 @@ type remoteStore struct {
 	url        string // without a path
 	env        []string
 	download   func(t *testing.T, dir, to string)
-	unfinished func(t *testing.T, dir string) []string // in-use files and multipart uploads
+	unfinished func(t testing.TB, dir string) []string // in-use files and multipart uploads
 	staged     bool                                    // events are committed before the store has them
 }
 
@@ -28,7 +28,7 @@ func storeInHDFS(h *peers.HDFS, url string) remoteStore {
 	return remoteStore{
 		url: url, env: []string{"HADOOP_CONF_DIR=" + h.ConfDir},
 		download: func(t *testing.T, dir, to string) { h.Run(t, "dfs", "-get", dir, to) },
-		unfinished: func(t *testing.T, dir string) []string {
+		unfinished: func(t testing.TB, dir string) []string {
 			return inUseNames(strings.Fields(string(h.Run(t, "dfs", "-ls", "-R", "-C", dir))))
 		},
 	}
@@ -38,7 +38,7 @@ func storeInS3(s *peers.S3) remoteStore {
 	return remoteStore{
 		url: "s3a://" + s.Bucket, env: s.Env(), staged: true,
 		download: func(t *testing.T, dir, to string) { s.Rclone(t, "copy", s.Remote(dir), to) },
-		unfinished: func(t *testing.T, dir string) []string {
+		unfinished: func(t testing.TB, dir string) []string {
 			return append(inUseNames(slices.Collect(maps.Keys(s.List(t, dir)))), s.Uploads(t, dir)...)
 		},
 	}
