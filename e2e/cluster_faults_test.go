@@ -302,6 +302,7 @@ func TestNothingIsLostWhenAllNodesAreKilledAtOnce(t *testing.T) {
 // One node's volume is full. It says so and steps down, the others go on, and it
 // comes back when there is room.
 func TestANodeWithAFullVolumeStepsDownAndComesBack(t *testing.T) {
+	long(t)
 	t.Parallel()
 	c := prepareCluster(t, clusterSettings{})
 	rnd := choices(t, 2070)

@@ -245,6 +245,7 @@ func runCompose(t *testing.T, f composeFile, addrs map[string]string) {
 // The commands, environments and ports of the compose file, as child processes.
 // The image itself is built where there is an engine.
 func TestWhatComposeRunsIsACluster(t *testing.T) {
+	long(t)
 	runCompose(t, readCompose(t, nil), map[string]string{})
 }
 

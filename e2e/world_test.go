@@ -147,6 +147,7 @@ func fill(t *testing.T, dir string, left int64) (ballast string) {
 }
 
 func TestAFullVolumeOfTheStoreHoldsTheSourceUntilThereIsRoom(t *testing.T) {
+	long(t)
 	l := newLife(t, choices(t, 410), lifeSettings{channel: "file", sinks: 1})
 	small(t, l.data(), "256m")
 	n := l.start()

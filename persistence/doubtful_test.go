@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
@@ -66,6 +67,7 @@ func sizeOfFile(t *testing.T, path string) int64 {
 // Rules 12 and 13: a node that stands alone goes on, and says which offsets of
 // which logs it has lost: no more, no less.
 func TestALazyLogNamesWhatTheMachineHasLost(t *testing.T) {
+	tier.Long(t)
 	for onDisk := range 6 {
 		t.Run(fmt.Sprint(onDisk, " of 5 batches on disk"), func(t *testing.T) {
 			dir := stopped(t, onDisk)

@@ -8,12 +8,14 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 )
 
 // Offset commits go on until they are refused. Badger flushes and compacts
 // meanwhile, and would end the process if it ran out of space.
 func TestTheReserveRunsOutWithARefusalAndDeletionStillWorks(t *testing.T) {
+	tier.Long(t)
 	for _, left := range []int64{0, 45 << 20} {
 		t.Run(fmt.Sprintf("%d MiB left", left>>20), func(t *testing.T) {
 			volume := t.TempDir()

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/e2e/peers"
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/topologies"
@@ -20,6 +21,7 @@ import (
 
 func TestMain(m *testing.M) {
 	persistence.MaybeStoreCheck()
+	peers.Isolate()
 	os.Exit(m.Run())
 }
 

@@ -175,6 +175,7 @@ func TestWhatValidatesStartsForEveryKindAndProperty(t *testing.T) {
 }
 
 func TestWhatValidatesStartsWhateverIsCombined(t *testing.T) {
+	tier.Long(t)
 	w := newWalk(t)
 	port := closedPort(t)
 	two := func(first, second string) string {

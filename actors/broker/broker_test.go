@@ -20,6 +20,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -361,6 +362,7 @@ func TestABrokerIsStoppedWhileItStartsItsPartsAnew(t *testing.T) {
 // Large changes make the log of the metadata long enough to be cut behind a
 // snapshot, so the second start reads what the snapshot says.
 func TestLargeChangesOfTheMetadataSurviveRestarts(t *testing.T) {
+	tier.Long(t)
 	dir := t.TempDir()
 	one := start(t, dir)
 	create(t, one, newTopic("orders", 3))

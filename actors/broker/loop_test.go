@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 var loops = []string{"metadata-reconciler", "reassignment", "registration", "leader-updates", "scaler", "disk-monitor"}
@@ -115,6 +116,7 @@ func TestTheReconcilerFinishesAPassThatPanicked(t *testing.T) {
 }
 
 func TestTheScalerSealsAGenerationAfterAPanic(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	n := start(t, t.TempDir())
 	topic := newTopic("orders", 1)

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -32,6 +33,7 @@ func TestTheFileChannelKeepsItsPromises(t *testing.T) {
 
 // What does not fit the window is read from the log when its turn comes.
 func TestTheFileChannelKeepsItsPromisesWithoutMemory(t *testing.T) {
+	tier.Long(t)
 	channeltest.Run(t, channeltest.Subject{Durable: true, Spec: func(n *channeltest.Node, name string, capacity int) *channel.Spec {
 		spec := file(n, name, capacity)
 		spec.Window = 1

@@ -9,10 +9,12 @@ import (
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
 func TestARetriedPutDoesNotRepeatWhatTheTopicHas(t *testing.T) {
+	tier.Long(t)
 	c := newCluster(t)
 	n := channeltest.Open(t, t.TempDir())
 	defer n.Close()
@@ -44,6 +46,7 @@ func TestARetriedPutDoesNotRepeatWhatTheTopicHas(t *testing.T) {
 }
 
 func TestAKafkaChannelWithoutABrokerIsInTrouble(t *testing.T) {
+	tier.Long(t)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

@@ -136,6 +136,7 @@ func puts(t *testing.T, n *channeltest.Node, to channel.Ref, fill func(s *record
 // What Flume's channel writes into the topic, to the byte; and no sink: nothing
 // is read.
 func TestATopicHasWhatFlumesChannelWrites(t *testing.T) {
+	tier.Long(t)
 	c := newCluster(t)
 	n := channeltest.Open(t, t.TempDir())
 	defer n.Close()

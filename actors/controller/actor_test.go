@@ -187,6 +187,7 @@ func TestWatchersSeeEveryImageInOrder(t *testing.T) {
 
 // The log is cut behind a snapshot, and a start reads the same from what is left.
 func TestALongLogIsCutAndReadsTheSame(t *testing.T) {
+	tier.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		log := newMemory()
 		n := start(t, log)

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -356,6 +357,7 @@ func TestRecordsAreFoundByTheirTime(t *testing.T) {
 }
 
 func TestOldRecordsGoByThemselves(t *testing.T) {
+	tier.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		n := newNode(t, t.TempDir(), func(o *persistence.Options) { o.SkipChild = true })
 		r := n.start(orders, withConfig(t, map[string]string{"retention.ms": "3600000"}), func(e *partition.Env) { e.TendEvery = time.Minute })

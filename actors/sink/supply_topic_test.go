@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
 	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -175,6 +176,7 @@ func TestEachRollingRuleCommitsATopic(t *testing.T) {
 
 // The old node does not know that it was replaced, as after a pause.
 func TestANodeThatWasReplacedPublishesNothing(t *testing.T) {
+	tier.Long(t)
 	l := newLake(t)
 	l.produce(1)
 	old := l.start()
@@ -192,6 +194,7 @@ func TestANodeThatWasReplacedPublishesNothing(t *testing.T) {
 }
 
 func TestAnOpenFileThatIsDeletedIsWrittenAgain(t *testing.T) {
+	tier.Long(t)
 	l := newLake(t)
 	l.produce(2)
 	n := l.start("hdfs.rollCount", "2")

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // hungBroker returns an address that accepts connections and never answers.
@@ -60,6 +61,7 @@ func TestCommandsSkipAHungBootstrapServer(t *testing.T) {
 // The metadata names a hung broker as the controller throughout, and as a leader until
 // it has been dialed for a while, as when a node freezes.
 func TestCommandsGetPastAHungBrokerInTheMetadata(t *testing.T) {
+	tier.Long(t)
 	c := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders", "doomed"), kfake.MaxVersions(kversion.V4_1_0()))
 	defer c.Close()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(c.ListenAddrs()...))

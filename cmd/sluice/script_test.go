@@ -20,11 +20,13 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkatools"
+	"github.com/sluicehq/sluice/e2e/peers"
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 func TestMain(m *testing.M) {
+	peers.Isolate()
 	testscript.Main(m, map[string]func(){"sluice": main})
 }
 

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/e2e/gen"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 const inputLines = 400
@@ -197,6 +198,7 @@ func TestPartsAreWholeLines(t *testing.T) {
 }
 
 func TestARunMeasuresAndChecksATool(t *testing.T) {
+	tier.Long(t)
 	in, _ := input(t)
 	config := write(t, "from @IN@ to @OUT@")
 	do := func(script string) (result, error) {

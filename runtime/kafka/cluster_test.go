@@ -256,6 +256,7 @@ func TestAGroupSurvivesTheLossOfItsCoordinator(t *testing.T) {
 }
 
 func TestATransactionSurvivesTheLossOfItsCoordinator(t *testing.T) {
+	tier.Long(t)
 	c := startNodes(t, "", "", "")
 	c.topic("orders", 6, 3)
 	client := c.kgo(kgo.TransactionalID("tx"), kgo.DefaultProduceTopic("orders"), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
