@@ -133,7 +133,11 @@ const namesMax = 10_000
 // somebody else has put there is not overwritten. A missing from is done
 // already.
 func renameFree(root *os.Root, from, to string) ([]dirEntry, error) {
-	if _, err := root.Lstat(from); errors.Is(err, fs.ErrNotExist) {
+	gone := func() bool {
+		_, err := root.Lstat(from)
+		return errors.Is(err, fs.ErrNotExist)
+	}
+	if gone() {
 		return nil, nil
 	}
 	free := to
@@ -150,7 +154,8 @@ func renameFree(root *os.Root, from, to string) ([]dirEntry, error) {
 		}
 		free = fmt.Sprintf("%s.%d", to, n)
 	}
-	if err := root.Rename(from, free); err != nil {
+	// A node that was replaced may publish the same committed file at this moment.
+	if err := root.Rename(from, free); err != nil && !gone() {
 		return nil, err
 	}
 	return []dirEntry{{root, path.Dir(from)}, {root, path.Dir(free)}}, nil
