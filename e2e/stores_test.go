@@ -96,7 +96,8 @@ func testStore(t *testing.T, store remoteStore, kills int, faults map[int]func()
 	l.feed.pause = 100 * time.Millisecond
 	l.replace("sinks.k1", "type = hdfs", "channel = c1", "hdfs.path = "+store.url+dir+"/%{bucket}", "hdfs.fileType = DataStream",
 		"hdfs.rollInterval = 1", "hdfs.rollCount = 0", "hdfs.rollSize = 0", "hdfs.batchSize = 1000")
-	l.configure("a1.channels.c1.capacity = 1000000", "a1.sources.r1.interceptors = i1", "a1.sources.r1.interceptors.i1.type = regex_extractor",
+	l.replace("channels.c1", "type = file", "capacity = 1000000", "transactionCapacity = 1000")
+	l.configure("a1.sources.r1.interceptors = i1", "a1.sources.r1.interceptors.i1.type = regex_extractor",
 		"a1.sources.r1.interceptors.i1.regex = ^seq=[0-9]{8}([0-2])", "a1.sources.r1.interceptors.i1.serializers = s1",
 		"a1.sources.r1.interceptors.i1.serializers.s1.name = bucket")
 	l.feed.begin()
@@ -129,7 +130,9 @@ func testStore(t *testing.T, store remoteStore, kills int, faults map[int]func()
 	})
 	// The running agent closes its files on time, and removes the empty ones that it
 	// had created but not recorded when it was killed.
-	awaitStore(n, "no in-use file or upload is left", func() bool { return len(store.unfinished(t, dir)) == 0 })
+	awaitStore(n, "no staged file, in-use file or upload is left", func() bool {
+		return bytesIn(filepath.Join(l.data(), "staging")) == 0 && len(store.unfinished(t, dir)) == 0
+	})
 	n.untilReady()
 	n.stop()
 
