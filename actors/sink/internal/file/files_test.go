@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/sink"
@@ -50,6 +51,7 @@ func lineFiles(t *testing.T, dir string) []string {
 
 // world is a store for one sink's state.
 type world struct {
+	mu    sync.Mutex // a conversion calls Keep beside a commit
 	state sink.State
 	log   bytes.Buffer
 }
@@ -66,6 +68,8 @@ func (w *world) env(replays bool) sink.Env {
 }
 
 func (w *world) merge(s sink.State) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
 	if w.state == nil {
 		w.state = sink.State{}
 	}
