@@ -1,6 +1,6 @@
 // Package tier tells the tests of every package how much time they have.
 //
-// Plain `go test ./...` runs samples, within five minutes on two cores. SLUICE_LONG=1 adds
+// Plain `go test ./...` runs samples, and aims at five minutes on two cores. SLUICE_LONG=1 adds
 // the long tests, as in .ci/run, and SLUICE_FULL=1 runs full counts, as in .ci/full.
 package tier
 
