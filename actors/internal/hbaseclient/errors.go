@@ -30,7 +30,7 @@ func threw(err error, classes ...string) bool {
 }
 
 // isRejection reports whether err is about the content of a mutation, which HBase
-// will therefore never take. When in doubt it is false, and the mutation is kept.
+// will therefore never take. For any other error the mutation is retried.
 func isRejection(err error) bool {
 	e, ok := errors.AsType[*exception](err)
 	return ok && (e.class == "ConstraintException" ||

@@ -92,7 +92,7 @@ func (f *identifier) identify(ctx context.Context, batch *api.Batch) ([]event, e
 }
 
 // timeOf returns a time of e that is the same in every delivery. A topic channel reads its
-// records anew for each, but gives them a timestamp header.
+// records again for each, but gives them a timestamp header.
 func (f *identifier) timeOf(e *event) int64 {
 	if !f.env.Portable {
 		return e.slab.Time()

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/actors/source/internal/deserializer"
+	"github.com/sluicehq/sluice/actors/source/internal/fileio"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -64,8 +65,8 @@ func New(s topologies.Settings, env api.Env) (api.Source, error) {
 func readConfig(s topologies.Settings) config {
 	c := config{
 		recursive: s.Bool("recursiveDirectorySearch"),
-		include:   pattern(s, "includePattern"),
-		ignore:    pattern(s, "ignorePattern"),
+		include:   fileio.NamePattern(s, "includePattern"),
+		ignore:    fileio.NamePattern(s, "ignorePattern"),
 		order:     strings.ToLower(s.String("consumeOrder")),
 		pollDelay: defaultPollDelay,
 		detect:    !s.Has("deserializer"),
@@ -91,14 +92,6 @@ func readConfig(s topologies.Settings) config {
 		c.deserializing.KeepLongLines()
 	}
 	return c
-}
-
-func pattern(s topologies.Settings, name string) interceptor.Matcher {
-	m, err := interceptor.CompileJava(s.String(name))
-	if err != nil {
-		s.Fail(name, err.Error())
-	}
-	return m
 }
 
 // matches treats a pattern that times out as no match.

@@ -151,8 +151,8 @@ func New(settings topologies.Settings, env api.Env) (api.Source, error) {
 	if settings.Bool("basenameHeader") {
 		s.baseHeader = settings.String("basenameHeaderKey")
 	}
-	s.include = pattern(settings, "includePattern")
-	s.ignore = pattern(settings, "ignorePattern")
+	s.include = fileio.NamePattern(settings, "includePattern")
+	s.ignore = fileio.NamePattern(settings, "ignorePattern")
 	if s.read, err = deserializer.NewDeserializing(settings); err != nil {
 		return nil, err
 	}
@@ -179,14 +179,6 @@ func oneOf(settings topologies.Settings, name string, words ...string) string {
 	}
 	settings.Fail(name, fmt.Sprintf("%q is not one of %s", text, strings.Join(words, ", ")))
 	return words[0]
-}
-
-func pattern(settings topologies.Settings, name string) interceptor.Matcher {
-	m, err := interceptor.CompileJava(settings.String(name))
-	if err != nil {
-		settings.Fail(name, err.Error())
-	}
-	return m
 }
 
 func (s *spooldir) Run(ctx context.Context, out api.Out) error {
