@@ -17,7 +17,7 @@ import (
 // from the lines above its own, and nothing else of ours. A new package gets a
 // place here; choosing it is choosing what the package may know.
 var layers = [][]string{
-	{"cmd/sluice/internal/terminal", "topologies/internal/redact"},
+	{"cmd/sluice/internal/terminal", "topologies/internal/redact", "topologies/jaas"},
 	{"actors/internal/hadoopconf", "actors/internal/kerberos", "actors/internal/pb", "actors/internal/puterr", "actors/internal/servertext", "actors/internal/zookeeper"},
 	{"actors/internal/hadoopsasl"},
 	{"actors/backoff", "persistence/binread", "persistence/membudget", "runtime/internal/memlimit"},
