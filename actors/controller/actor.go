@@ -124,6 +124,10 @@ func (a *Actor) Receive(ctx actor.Context) {
 		a.ask(m, ctx.Sender())
 	case AlterQuotas:
 		a.ask(m, ctx.Sender())
+	case AlterACLs:
+		a.ask(m, ctx.Sender())
+	case AlterUsers:
+		a.ask(m, ctx.Sender())
 	case UpdateFeatures:
 		a.ask(m, ctx.Sender())
 	case AllocateProducers:

@@ -13,7 +13,7 @@ import (
 // so that many of them cost little more than one.
 type edit struct {
 	image *Image
-	own   struct{ topics, configs, quotas, features, deployed, sinks bool }
+	own   struct{ topics, configs, quotas, features, deployed, sinks, acls, users bool }
 	// at is the offset of the change that is applied. What is decided and not
 	// yet in the log has none: it is applied anew from there.
 	at record.Offset
@@ -68,6 +68,10 @@ func (e *edit) apply(c change) {
 // applyRest applies what belongs to no topic and no broker.
 func (e *edit) applyRest(c change) {
 	switch {
+	case c.Configs != nil && c.Configs.Kind == aclResource:
+		e.acl(c.Configs)
+	case c.Configs != nil && c.Configs.Kind == userResource:
+		e.user(c.Configs)
 	case c.Configs != nil:
 		e.configs(c.Configs)
 	case c.Quota != nil:

@@ -44,6 +44,8 @@ type Image struct {
 	deployed map[string][]*Deployment
 	assigned []Assignment // by topology, agent and instance
 	sinks    map[SinkID]int32
+	acls     *ACLSet
+	users    map[string]map[string]string // by name, then by mechanism: a Credential as JSON
 }
 
 // TopicID tells a topic from a later one of the same name.

@@ -113,6 +113,10 @@ func (m *machine) decide(request any, in Input) []Result {
 		return m.alterConfigs(q)
 	case AlterQuotas:
 		return m.alterQuotas(q)
+	case AlterACLs:
+		return m.alterACLs(q)
+	case AlterUsers:
+		return m.alterUsers(q)
 	case UpdateFeatures:
 		return m.updateFeatures(q)
 	case AllocateProducers:

@@ -179,6 +179,21 @@ type AlterQuotas struct {
 	ValidateOnly bool
 }
 
+// AlterACLs creates and deletes ACLs. One that is already so is no error. The results
+// are those of Create, then of Delete.
+// From broker. Answered by Changed.
+type AlterACLs struct{ Create, Delete []ACL }
+
+// AlterUsers changes SCRAM credentials.
+// From broker. Answered by Changed.
+type AlterUsers struct {
+	Users []UserAlteration
+	// Seed, if set, makes these the cluster's initial users: only the first request with
+	// a Seed has an effect, and it changes no existing user. Image.UserSeed keeps it.
+	Seed string
+	Again
+}
+
 // QuotaAlteration is what changes for one kind of client; nil removes a value.
 type QuotaAlteration struct {
 	Entity []QuotaEntity

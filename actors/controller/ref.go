@@ -199,6 +199,9 @@ func again(request any) any {
 	case DeleteTopics:
 		q.Again.Again = true
 		return q
+	case AlterUsers:
+		q.Again.Again = true
+		return q
 	case CreatePartitions:
 		q.Again.Again = true
 		return q
@@ -254,6 +257,12 @@ func (r Ref) AlterConfigs(ctx context.Context, resources []Alteration, validateO
 func (r Ref) AlterQuotas(ctx context.Context, quotas []QuotaAlteration, validateOnly bool) ([]Result, error) {
 	return r.ask(ctx, AlterQuotas{quotas, validateOnly})
 }
+
+// AlterACLs creates and deletes ACLs.
+func (r Ref) AlterACLs(ctx context.Context, q AlterACLs) ([]Result, error) { return r.ask(ctx, q) }
+
+// AlterUsers changes SCRAM credentials.
+func (r Ref) AlterUsers(ctx context.Context, q AlterUsers) ([]Result, error) { return r.ask(ctx, q) }
 
 // UpdateFeatures finalizes features at other levels, all of them or none.
 func (r Ref) UpdateFeatures(ctx context.Context, features []FeatureLevel, validateOnly bool) ([]Result, error) {

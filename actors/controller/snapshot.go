@@ -35,6 +35,12 @@ func (i *Image) changes() []change {
 	for r, values := range i.configs {
 		list = append(list, change{Configs: &configsSet{r, values}})
 	}
+	for key := range i.acls.entries() {
+		list = append(list, aclChange(key, true))
+	}
+	for name, credentials := range i.users {
+		list = append(list, userChange(name, credentials))
+	}
 	for _, q := range i.Quotas() {
 		list = append(list, change{Quota: &q})
 	}

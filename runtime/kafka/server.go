@@ -15,6 +15,8 @@ import (
 	"github.com/sluicehq/sluice/actors/backoff"
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/consumer"
+	"github.com/sluicehq/sluice/runtime/internal/acl"
+	"github.com/sluicehq/sluice/runtime/internal/audit"
 )
 
 // Options are what a Server needs.
@@ -38,6 +40,10 @@ type Options struct {
 	Memory *Memory
 	// SkipValidation stores produced batches without reading their records.
 	SkipValidation bool
+	// Authorizer checks each request against the ACLs; nil allows everything.
+	Authorizer *acl.Authorizer
+	// Audit records logins, denials and changes; nil records nothing.
+	Audit *audit.Log
 }
 
 // Server serves Kafka's protocol to clients.

@@ -23,6 +23,7 @@ import (
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/kafka"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -62,6 +63,8 @@ type Node struct {
 
 	afterRestore afterRestore
 
+	authorizer *acl.Authorizer // nil without authorizer.class.name
+
 	changing sync.Mutex // one deployment at a time
 	mu       sync.Mutex // what is below
 	agents   map[string]*agent.Agent
@@ -99,6 +102,10 @@ func Open(o Options) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	aclConfig, err := acl.ParseConfig(o.Config.Kafka.Configs)
+	if err != nil {
+		return nil, err
+	}
 	store, err := openOwned(o.Config, persistence.Options{
 		Flush: flush, Threshold: int(o.Config.ValueThreshold), MinFree: o.Config.MinFree, Log: o.Log, Fatal: o.Fatal,
 	})
@@ -113,6 +120,9 @@ func Open(o Options) (*Node, error) {
 	n := &Node{
 		opt: o, store: store, started: started, incarnation: nextIncarnation(store, started, o.Log),
 		agents: map[string]*agent.Agent{}, deployed: map[string]*topologies.Topology{},
+	}
+	if aclConfig.Enabled {
+		n.authorizer = acl.New(aclConfig, n.metadata)
 	}
 	if o.Config.Cluster.On() {
 		if n.meeting, err = n.meet(system); err != nil {

@@ -56,6 +56,8 @@ var wire = []codec{
 	plain[controller.BrokerLeased](121),
 	plain[controller.Changed](122),
 	plain[controller.Joined](123),
+	plain[controller.AlterACLs](130),
+	plain[controller.AlterUsers](131),
 
 	packed[broker.Append](200),
 	packed[broker.Appended](201),

@@ -1,0 +1,123 @@
+package acl
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/runtime/internal/security"
+)
+
+// Reason is why a request is allowed or denied.
+type Reason string
+
+// The reasons, in the order in which they apply.
+const (
+	NoAuthorizer Reason = "no-authorizer"
+	SuperUser    Reason = "super-user"
+	NotReady     Reason = "not-ready" // the node has no metadata
+	ByRule       Reason = "acl"
+	NoRules      Reason = "no-acl-on-resource" // allow.everyone.if.no.acl.found decides
+	NoMatch      Reason = "no-matching-acl"
+)
+
+// Decision is the answer to one check.
+type Decision struct {
+	Allowed bool
+	Reason  Reason
+	Rule    *Rule // with ByRule
+}
+
+// Authorizer checks requests against the ACLs in the current metadata. It is safe for
+// concurrent use. A nil Authorizer allows everything.
+type Authorizer struct {
+	config Config
+	image  func() *controller.Image
+
+	indexing sync.Mutex
+	index    atomic.Pointer[index]
+}
+
+// New returns an authorizer that reads the ACLs from image at every check.
+func New(c Config, image func() *controller.Image) *Authorizer {
+	a := &Authorizer{config: c, image: image}
+	a.index.Store(newIndex(nil, nil))
+	return a
+}
+
+// Allowed reports whether client may do op on r. It does not allocate.
+func (a *Authorizer) Allowed(client Client, op Operation, r Resource) bool {
+	return a.Decide(client, op, r).Allowed
+}
+
+// IsSuperUser reports whether p is in super.users.
+func (a *Authorizer) IsSuperUser(p security.Principal) bool {
+	return a != nil && a.config.SuperUsers[p]
+}
+
+// Decide is Allowed with the reason.
+func (a *Authorizer) Decide(client Client, op Operation, r Resource) Decision {
+	switch {
+	case a == nil:
+		return Decision{Allowed: true, Reason: NoAuthorizer}
+	case a.config.SuperUsers[client.Principal]:
+		return Decision{Allowed: true, Reason: SuperUser}
+	}
+	x := a.current()
+	if x == nil {
+		return Decision{Reason: NotReady}
+	}
+	return x.decide(client, op, r, a.config.AllowIfNoACL)
+}
+
+// AllowedAny reports whether client may do op on at least one resource of a type. An
+// idempotent producer needs that for Write on topics.
+func (a *Authorizer) AllowedAny(client Client, op Operation, t ResourceType) bool {
+	// A name that no rule spells out finds super users, wildcards and the default.
+	if a.Allowed(client, op, Resource{t, ""}) {
+		return true
+	}
+	x := a.current()
+	if x == nil {
+		return false
+	}
+	for _, p := range []security.Principal{client.Principal, anyPrincipal} {
+		for _, e := range x.byPrincipal[scope{p, t}].entries() {
+			if e.Permission == kmsg.ACLPermissionTypeAllow && e.applies(client.Host, op) && !x.covered(client, op, e.Rule) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// covered reports whether deny rules take away all that an allow rule gives.
+func (x *index) covered(client Client, op Operation, allow Rule) bool {
+	name := allow.Name
+	if allow.Pattern == kmsg.ACLResourcePatternTypePrefixed {
+		name += "\x00" // a name with the prefix that no literal rule has
+	}
+	return !x.decide(client, op, Resource{allow.Type, name}, false).Allowed
+}
+
+// current returns the index of the newest ACLs, or nil while there is no metadata: an
+// empty image must not pass for a cluster without ACLs.
+func (a *Authorizer) current() *index {
+	image := a.image()
+	if image == nil || image.ClusterID == "" {
+		return nil
+	}
+	if x := a.index.Load(); x.source == image.ACLs() {
+		return x
+	}
+	a.indexing.Lock()
+	defer a.indexing.Unlock()
+	x := a.index.Load()
+	if set := a.image().ACLs(); x.source != set {
+		x = newIndex(set, set.All())
+		a.index.Store(x)
+	}
+	return x
+}
