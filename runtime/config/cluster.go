@@ -3,7 +3,6 @@ package config
 import (
 	"errors"
 	"fmt"
-	"net"
 	"net/url"
 	"slices"
 	"strconv"
@@ -61,65 +60,6 @@ func NumberOf(name string) (n int32, ok bool) {
 		return 0, false
 	}
 	return int32(i), true
-}
-
-// Listener is one of the addresses at which a node serves Kafka's clients. A
-// client is told the addresses of all nodes on the listener that it came by.
-type Listener struct {
-	Name      string // "" where there is one without a name
-	Listen    string // HOST:PORT
-	Advertise string // HOST:PORT that clients are told; "" is Listen
-}
-
-// Listeners are the addresses in Listen with those in Advertise. Several have
-// names: inside=0.0.0.0:9092,outside=0.0.0.0:19092.
-func (k Kafka) Listeners() ([]Listener, error) {
-	listen, err := named(k.Listen)
-	if err != nil {
-		return nil, fmt.Errorf("kafka: %w", err)
-	}
-	told, err := named(k.Advertise)
-	if err != nil {
-		return nil, fmt.Errorf("kafka-advertise: %w", err)
-	}
-	for i := range listen {
-		for _, t := range told {
-			if t.Name == listen[i].Name {
-				listen[i].Advertise = t.Listen
-			}
-		}
-	}
-	for _, t := range told {
-		if t.Name != "" && !slices.ContainsFunc(listen, func(l Listener) bool { return l.Name == t.Name }) {
-			return nil, fmt.Errorf("kafka-advertise: there is no listener %q in kafka", t.Name)
-		}
-		if t.Name == "" && len(listen) > 0 && listen[0].Name != "" {
-			return nil, fmt.Errorf("kafka-advertise: the listeners in kafka have names, and %s has none", t.Listen)
-		}
-	}
-	return listen, nil
-}
-
-// named reads HOST:PORT, or several with names before them.
-func named(text string) ([]Listener, error) {
-	if text == "" {
-		return nil, nil
-	}
-	var all []Listener
-	for one := range strings.SplitSeq(text, ",") {
-		name, addr, ok := strings.Cut(strings.TrimSpace(one), "=")
-		if !ok {
-			name, addr = "", name
-		}
-		if _, _, err := net.SplitHostPort(addr); err != nil {
-			return nil, fmt.Errorf("%q is not HOST:PORT", addr)
-		}
-		if slices.ContainsFunc(all, func(l Listener) bool { return l.Name == name || l.Name == "" || name == "" }) {
-			return nil, fmt.Errorf("%q: several listeners need distinct names: inside=HOST:PORT,outside=HOST:PORT", text)
-		}
-		all = append(all, Listener{Name: name, Listen: addr})
-	}
-	return all, nil
 }
 
 // routes reads nats://HOST:PORT,… ; the scheme may be left out.

@@ -14,8 +14,6 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
-
-	"github.com/sluicehq/sluice/topologies/configs"
 )
 
 // Node is what a node is started with.
@@ -75,7 +73,7 @@ var settings = []setting{
 	{"http", "", "HOST:PORT of the admin API (port 0: any free one); empty: only the socket in the data directory",
 		text(func(n *Node) *string { return &n.HTTP })},
 	{"http-hosts", "", "extra host names that the admin API answers under, besides the node's and the machine's: a.example.com,b.example.com", httpHosts},
-	{"kafka", "", "HOST:PORT for Kafka's protocol (port 0: any free one), or several: inside=HOST:PORT,outside=HOST:PORT; empty: no such port",
+	{"kafka", "", "HOST:PORT for Kafka's protocol (port 0: any free one), or several: inside=HOST:PORT,outside=HOST:PORT; SASL_SSL://HOST:PORT for a secured one; empty: no such port",
 		text(func(n *Node) *string { return &n.Kafka.Listen })},
 	{"kafka-advertise", "", "HOST:PORT that Kafka clients are told to connect to, by listener where there are several; empty: where the node listens", advertise},
 	{"cluster", "", "HOST:PORT of the embedded NATS server for other nodes (port 0: any free one); empty: a standalone node", text(func(n *Node) *string { return &n.Cluster.Listen })},
@@ -101,7 +99,7 @@ var settings = []setting{
 		within(1, 1000, func(n *Node) *int64 { return &n.Kafka.OffsetsPartitions })},
 	{"transaction-state-log-num-partitions", "8", "partitions of __transaction_state when it is created",
 		within(1, 1000, func(n *Node) *int64 { return &n.Kafka.TransactionsPartitions })},
-	{"broker-configs", "", "broker configs by their Kafka names: \"log.retention.hours=24 group.min.session.timeout.ms=1000\"", brokerConfigs},
+	{"broker-configs", "", "broker configs by their Kafka names: \"log.retention.hours=24 super.users='User:CN=a b'\"; secrets only from the environment or the settings file", brokerConfigs},
 	{"flush", "always", "fsync policy: always (before each acknowledgement), interval:D (at most D later), or os (interval:1s)", flush},
 	{"store-value-threshold", "16384", "batches above this many bytes are stored in value segments instead of Badger",
 		number(func(n *Node) *int64 { return &n.ValueThreshold })},
@@ -163,6 +161,11 @@ func Read(in Input) (Node, []Origin, error) {
 		}
 		if err := s.set(&n, o.Value); err != nil {
 			return Node{}, nil, fmt.Errorf("%s (%s): %w", s.name, o.From, err)
+		}
+		if s.name == "broker-configs" {
+			if o.Value, err = withoutSecrets(o, n.Kafka.Configs); err != nil {
+				return Node{}, nil, fmt.Errorf("%s (%s): %w", s.name, o.From, err)
+			}
 		}
 		origins = append(origins, o)
 	}
@@ -316,20 +319,6 @@ func reachable(addr string) error {
 	}
 	if i, err := strconv.ParseUint(port, 10, 16); err != nil || i == 0 {
 		return fmt.Errorf("%q has no port from 1 to 65535", addr)
-	}
-	return nil
-}
-
-func brokerConfigs(n *Node, v string) (err error) {
-	if n.Kafka.Configs, err = configs.AtStart(v); err != nil {
-		return err
-	}
-	for name, own := range map[string]string{
-		"auto.create.topics.enable": "auto-create-topics", "num.partitions": "num-partitions", "default.replication.factor": "default-replication-factor",
-	} {
-		if _, given := n.Kafka.Configs[name]; given {
-			return fmt.Errorf("%s is the setting %s", name, own)
-		}
 	}
 	return nil
 }

@@ -176,7 +176,7 @@ func TestSeveralListenersHaveNamesAndAreToldByThem(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, err := n.Kafka.Listeners()
-	want := []config.Listener{{Name: "inside", Listen: "0.0.0.0:9092"}, {Name: "outside", Listen: "0.0.0.0:19092", Advertise: "127.0.0.1:19092"}}
+	want := []config.Listener{{Name: "inside", Listen: "0.0.0.0:9092", Protocol: "PLAINTEXT"}, {Name: "outside", Listen: "0.0.0.0:19092", Advertise: "127.0.0.1:19092", Protocol: "PLAINTEXT"}}
 	if err != nil || !slices.Equal(got, want) {
 		t.Errorf("got %v, %v, want %v", got, err, want)
 	}

@@ -162,6 +162,9 @@ func (d *Daemon) configure() (err error) {
 	if err := checkBinds(*c); err != nil {
 		return err
 	}
+	if err := node.Check(*c); err != nil {
+		return err
+	}
 	set, err := newKindSet(d.o.Kinds)
 	if err != nil {
 		return err

@@ -18,28 +18,17 @@ import (
 
 // checkBinds refuses addresses that others can reach and that nothing guards.
 func checkBinds(c config.Node) error {
-	var addrs [][2]string // flag, HOST:PORT
 	if c.HTTP != "" {
-		addrs = append(addrs, [2]string{"--http", c.HTTP})
-	}
-	kafka, err := c.Kafka.Listeners()
-	if err != nil {
-		return err
-	}
-	for _, l := range kafka {
-		addrs = append(addrs, [2]string{"--kafka", l.Listen})
+		if err := admin.CheckBind("--http", c.HTTP, c.InsecurePublic); err != nil {
+			return err
+		}
 	}
 	if c.Cluster.Listen != "" && !c.Cluster.Authenticated() {
 		if err := admin.CheckBind("--cluster", c.Cluster.Listen, c.InsecurePublic); err != nil {
 			return fmt.Errorf("%w; or authenticate the nodes with --cluster-key, or --cluster-cert, --cluster-cert-key and --cluster-ca", err)
 		}
 	}
-	for _, a := range addrs {
-		if err := admin.CheckBind(a[0], a[1], c.InsecurePublic); err != nil {
-			return err
-		}
-	}
-	return nil
+	return checkKafkaBinds(c)
 }
 
 // waitingTold is after how long a start says what it waits for, and how often it

@@ -141,7 +141,11 @@ func (n *Node) listen(ctx context.Context, s *serving) (*serving, error) {
 		if i == 0 {
 			name = "" // its addresses are the usual ones
 		}
-		server := kafka.New(n.serverOptions(s.broker, kafka.Options{Listener: name}))
+		o, err := n.listenerOptions(l, n.serverOptions(s.broker, kafka.Options{Listener: name}))
+		if err != nil {
+			return nil, fmt.Errorf("listener %s: %w", listenerName(l.Name), err)
+		}
+		server := kafka.New(o)
 		servers = append(servers, server)
 		n.served.Store(&serving{broker: s.broker, inside: s.inside, kafka: slices.Clone(servers)}) // Stop must find it if the rest fails
 		addr, err := server.Listen(l.Listen)

@@ -151,7 +151,7 @@ func TestAConfigWithoutEffectSaysSo(t *testing.T) {
 	if value, _ := c.described(ofTopic, "t", "remote.copy.disable"); value != "" {
 		t.Error("a name that Kafka lacks is described though it is not set")
 	}
-	if err := c.set(ofBroker, "1", "ssl.keystore.location", "/etc/keys"); !errors.Is(err, kerr.InvalidConfig) {
+	if err := c.set(ofBroker, "1", "metric.reporters", "com.example.Reporter"); !errors.Is(err, kerr.InvalidConfig) {
 		t.Errorf("a TLS config: %v", err)
 	}
 }

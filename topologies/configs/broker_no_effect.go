@@ -223,12 +223,8 @@ var brokerNoEffect = join(
 	noEffect("the listen backlog is the kernel's net.core.somaxconn", Table{
 		{Name: "socket.listen.backlog.size", Type: Int, Default: "50", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true},
 	}),
-	noEffect("clients are not authenticated", Table{
-		{Name: "connection.failed.authentication.delay.ms", Type: Int, Default: "100", Max: math.MaxInt32, ReadOnly: true, AtStart: true},
+	noEffect(noLogins, Table{
 		{Name: "sasl.kerberos.min.time.before.relogin", Type: Long, Default: "60000"},
-	}),
-	noEffect("every listener is PLAINTEXT", Table{
-		{Name: "listener.security.protocol.map", Type: String, Default: "PLAINTEXT:PLAINTEXT", ReadOnly: true, AtStart: true, Form: plaintextOnly},
 	}),
 	noEffect("classic, consumer and share groups are always served, streams groups never", Table{
 		{Name: "group.coordinator.rebalance.protocols", Type: List, Default: "classic,consumer,share", Empty: true, ReadOnly: true, AtStart: true, Values: []string{"classic", "consumer", "share", "streams"}, Form: bothProtocols},

@@ -196,7 +196,7 @@ func sortedNames(values map[string]string) []string {
 // may leave blanks around it, and write True.
 func (c *Config) Plain(value string) string {
 	switch c.Type {
-	case String:
+	case String, Password:
 		return value
 	case Boolean:
 		return strings.ToLower(strings.TrimSpace(value))
@@ -254,7 +254,9 @@ func (c *Config) check(value, shown string) error {
 			return fmt.Errorf("%s is a number from %v to %v, not %q", c.Name, c.Min, c.Max, shown)
 		}
 	case List:
-		return c.checkList(value, shown)
+		if c.Form != anyText {
+			return c.checkList(value, shown)
+		}
 	case String:
 		if len(c.Values) > 0 && !slices.Contains(c.Values, value) {
 			return fmt.Errorf("%s is one of %s, not %q", c.Name, strings.Join(c.Values, ", "), shown)

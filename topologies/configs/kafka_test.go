@@ -2,6 +2,7 @@ package configs_test
 
 import (
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -14,6 +15,9 @@ type kafkaConfig struct {
 	kind, name, typ, standard string
 	dynamic                   bool
 }
+
+// security matches the configs that are read only at start, so that no secret is stored.
+var security = regexp.MustCompile(`^(ssl|sasl|principal|listener\.security)\.`)
 
 func kafkaConfigs(t *testing.T) (all []kafkaConfig) {
 	t.Helper()
@@ -41,12 +45,12 @@ func TestEveryConfigOfKafkaIsHonouredOrHasAReason(t *testing.T) {
 		case c.Flag != "":
 		case string(c.Type) != k.typ:
 			t.Errorf("%s is a %s, in Kafka a %s", k.name, c.Type, k.typ)
-		case k.dynamic && c.ReadOnly:
+		case k.dynamic && c.ReadOnly && !security.MatchString(k.name):
 			t.Errorf("%s cannot be changed at run time, in Kafka it can", k.name)
 		case c.ReadOnly && !c.AtStart:
 			t.Errorf("%s cannot be set at all", k.name)
 		}
-		if !ok || c.Refused || c.Only != "" || k.standard == "" || k.name == "listener.security.protocol.map" {
+		if !ok || c.Refused || c.Only != "" || k.standard == "" {
 			continue
 		}
 		if err := c.Check(k.standard); err != nil {
@@ -98,17 +102,23 @@ func TestWhatTheReleaseAcceptedIsStillAccepted(t *testing.T) {
 
 func TestConfigsThatWouldMisleadAreRefusedWithAReason(t *testing.T) {
 	for text, want := range map[string]string{
-		"ssl.keystore.password=hunter2":                            "no TLS",
-		"listener.name.outside.ssl.client.auth=required":           "no TLS",
-		"listener.name.outside.plain.sasl.jaas.config=hunter2":     "do not authenticate",
-		"listener.security.protocol.map=IN:PLAINTEXT,OUT:SASL_SSL": "neither TLS nor SASL",
-		"security.inter.broker.protocol=SSL":                       "--cluster-cert",
-		"authorizer.class.name=x":                                  "no ACLs",
-		"process.roles=broker":                                     "may be the controller",
-		"listener.name.outside.message.max.bytes=1":                "set message.max.bytes",
-		"listener.name.OUTSIDE.max.connections=1":                  "lower case",
-		"max.connections.per.ip.overrides=10.0.0.1":                "HOST:COUNT",
-		"log.dirs=/data":                                           "--data",
+		"delegation.token.secret.key=hunter2":                                             "no delegation tokens",
+		"listener.name.outside.ssl.client.auth=yes":                                       "required",
+		"listener.name.outside.plian.sasl.jaas.config=hunter2":                            "unknown config",
+		"listener.name.outside.plain.sasl.jaas.config=Module hunter2":                     "in quotes",
+		"ssl.key.password=a hunter2=b":                                                    "in quotes",
+		"ssl.key.password='hunter2":                                                       "closing quote",
+		"listener.name.outside.plain.sasl.server.callback.handler.class=com.example.Ldap": "plug-ins cannot be loaded",
+		"principal.builder.class=com.example.Builder":                                     "plug-ins cannot be loaded",
+		"listener.name.outside.super.users=User:a":                                        "set super.users",
+		"listener.security.protocol.map=IN:PLAINTEXT,OUT:TLS":                             "NAME:PROTOCOL",
+		"security.inter.broker.protocol=SSL":                                              "--cluster-cert",
+		"authorizer.class.name=x":                                                         "plug-ins cannot be loaded",
+		"process.roles=broker":                                                            "may be the controller",
+		"listener.name.outside.message.max.bytes=1":                                       "set message.max.bytes",
+		"listener.name.OUTSIDE.max.connections=1":                                         "lower case",
+		"max.connections.per.ip.overrides=10.0.0.1":                                       "HOST:COUNT",
+		"log.dirs=/data": "--data",
 	} {
 		if _, err := configs.AtStart(text); err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {
 			t.Errorf("%s: %v, want %q and no secret", text, err, want)
@@ -116,5 +126,16 @@ func TestConfigsThatWouldMisleadAreRefusedWithAReason(t *testing.T) {
 	}
 	if _, err := configs.AtStart("process.roles=controller,broker listener.name.outside.max.connections=5 listener.security.protocol.map=IN:PLAINTEXT"); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestAValueInQuotesMayHoldSpaces(t *testing.T) {
+	const name, entry = "listener.name.out.plain.sasl.jaas.config", `Module required user_a="b c";`
+	got, err := configs.AtStart(name + "='" + entry + "'\n super.users=\"User:CN=a b\" ssl.key.password= max.connections=5")
+	if err != nil || got[name] != entry || got["super.users"] != "User:CN=a b" || got["max.connections"] != "5" {
+		t.Errorf("got %q, %v", got, err)
+	}
+	if c, _ := configs.Broker.Find(name); !c.Sensitive {
+		t.Errorf("%s would be described with its value", name)
 	}
 }

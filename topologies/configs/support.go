@@ -41,7 +41,7 @@ func noEffect(why string, t Table) Table {
 func refused(why string, t Table) Table {
 	for i := range t {
 		t[i].Refused, t[i].Why, t[i].Doc = true, why, "Not supported: "+why+"."
-		t[i].Sensitive = t[i].Type == Password
+		t[i].Sensitive = t[i].Sensitive || t[i].Type == Password
 	}
 	return t
 }
@@ -63,8 +63,8 @@ func (t Table) forListener(name string) (*Config, bool) {
 	if !prefixed || listener == "" || strings.HasPrefix(base, "listener.name.") {
 		return nil, false
 	}
-	if at := strings.Index(base, ".sasl."); at > 0 {
-		base = base[at+1:]
+	if mechanism, rest, _ := strings.Cut(base, "."); slices.Contains(mechanisms, mechanism) && perMechanism(rest) {
+		base = rest
 	}
 	c, ok := t.Find(base)
 	if !ok {
@@ -77,7 +77,7 @@ func (t Table) forListener(name string) (*Config, bool) {
 		own = refused("write the listener's name in lower case", Table{own})[0]
 	case base == "max.connections", base == "max.connection.creation.rate":
 		own.Min, own.Doc = 1, base+" for this listener alone."
-	case !c.Refused && !c.Passive:
+	case !c.Refused && !c.Passive && !perListener(base):
 		own = refused("it cannot be set for one listener; set "+base, Table{own})[0]
 	}
 	return &own, true
@@ -120,13 +120,6 @@ func CheckGroupTiming(own, given map[string]string) error {
 		}
 	}
 	return Group.CheckAll(values)
-}
-
-var plaintextOnly = &Form{
-	Fits: func(value string) bool {
-		return !slices.ContainsFunc(Members(value), func(m string) bool { return !strings.HasSuffix(strings.ToUpper(m), ":PLAINTEXT") })
-	},
-	Want: "a list of NAME:PLAINTEXT (the Kafka listeners have neither TLS nor SASL)",
 }
 
 var bothProtocols = &Form{

@@ -1,0 +1,62 @@
+package config
+
+import (
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/sluicehq/sluice/topologies/configs"
+)
+
+// masked stands for a secret.
+const masked = "***"
+
+func brokerConfigs(n *Node, v string) (err error) {
+	if n.Kafka.Configs, err = configs.AtStart(v); err != nil {
+		return err
+	}
+	for name, own := range map[string]string{
+		"auto.create.topics.enable": "auto-create-topics", "num.partitions": "num-partitions", "default.replication.factor": "default-replication-factor",
+	} {
+		if _, given := n.Kafka.Configs[name]; given {
+			return fmt.Errorf("%s is the setting %s", name, own)
+		}
+	}
+	return nil
+}
+
+// withoutSecrets is the value of broker-configs as it may be shown. It refuses a secret
+// in a flag, which every user of the machine can read in the process list.
+func withoutSecrets(o Origin, given map[string]string) (string, error) {
+	var words []string
+	secrets := false
+	for _, name := range slices.Sorted(maps.Keys(given)) {
+		value := given[name]
+		if c, _ := configs.Broker.Find(name); c.Sensitive {
+			if o.From == "flag" && isSecret(name, value) {
+				return "", fmt.Errorf("%s is a secret, and other users can see flags: set it in %s or in the settings file", name, Variable(o.Name))
+			}
+			value, secrets = masked, true
+		}
+		words = append(words, name+"="+value)
+	}
+	if !secrets {
+		return o.Value, nil
+	}
+	return strings.Join(words, " "), nil
+}
+
+var jaasSecret = regexp.MustCompile(`(?i)(password|secret|user_[^=\s]*)"?\s*=`)
+
+// isSecret tells secrets from the other values that Kafka treats as passwords.
+func isSecret(name, value string) bool {
+	switch {
+	case strings.HasSuffix(name, "sasl.jaas.config"):
+		return jaasSecret.MatchString(value)
+	case strings.HasSuffix(name, ".url"):
+		return strings.Contains(value, "@")
+	}
+	return value != "" && !strings.Contains(name, ".certificate")
+}

@@ -1,0 +1,48 @@
+package daemon
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/internal/security"
+	"github.com/sluicehq/sluice/topologies/configs"
+)
+
+// checkKafkaBinds refuses a Kafka listener that other machines can reach, unless it
+// authenticates its clients without exposing their passwords.
+func checkKafkaBinds(c config.Node) error {
+	listeners, err := c.Kafka.Listeners()
+	if err != nil || c.InsecurePublic {
+		return err
+	}
+	for _, l := range listeners {
+		name := cmp.Or(l.Name, "PLAINTEXT")
+		flaw, remedy := weakness(l.Protocol, security.Props{Configs: c.Kafka.Configs, Listener: name})
+		if flaw != "" && admin.CheckBind("", l.Listen, false) != nil {
+			return fmt.Errorf("--kafka: %s can be reached from other machines and %s (listener %s); bind 127.0.0.1, %s, or pass --insecure-public",
+				l.Listen, flaw, name, remedy)
+		}
+	}
+	return nil
+}
+
+// weakness says why a listener is unfit for a shared network, and what would fix that.
+func weakness(protocol security.Protocol, p security.Props) (flaw, remedy string) {
+	switch protocol {
+	case security.Plaintext:
+		return "has no authentication", "use SASL_SSL (see sluice security init)"
+	case security.SSL:
+		if !strings.EqualFold(strings.TrimSpace(p.Get("ssl.client.auth")), "required") {
+			return "has no authentication", "set ssl.client.auth=required or use SASL_SSL"
+		}
+	case security.SASLPlaintext:
+		if slices.Contains(configs.Members(strings.ToUpper(p.Get("sasl.enabled.mechanisms"))), "PLAIN") {
+			return "takes PLAIN passwords without TLS", "use SASL_SSL or SCRAM"
+		}
+	}
+	return "", ""
+}

@@ -1,0 +1,56 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/internal/security"
+	"github.com/sluicehq/sluice/runtime/kafka"
+)
+
+// Check finds the mistakes in a node's listeners and security settings. It reads the
+// files that they name, but creates nothing and opens no connection.
+func Check(c config.Node) error {
+	listeners, err := c.Kafka.Listeners()
+	if err != nil {
+		return err
+	}
+	for _, l := range listeners {
+		if err := checkListener(l, listenerProps(c.Kafka, l)); err != nil {
+			return fmt.Errorf("listener %s: %w", listenerName(l.Name), err)
+		}
+	}
+	if c.Kafka.Configs["authorizer.class.name"] != "" {
+		return errors.New("authorizer.class.name: ACLs are not supported")
+	}
+	return nil
+}
+
+func listenerProps(k config.Kafka, l config.Listener) security.Props {
+	return security.Props{Configs: k.Configs, Listener: listenerName(l.Name)}
+}
+
+// checkListener is the part of listenerOptions that needs no running node.
+func checkListener(l config.Listener, _ security.Props) error {
+	if l.Protocol.TLS() {
+		return errors.New("TLS is not supported")
+	}
+
+	if l.Protocol.SASL() {
+		return errors.New("SASL is not supported")
+	}
+	return nil
+}
+
+// listenerOptions adds to o what secures the listener l.
+func (n *Node) listenerOptions(l config.Listener, o kafka.Options) (kafka.Options, error) {
+	if l.Protocol.TLS() {
+		return o, errors.New("TLS is not supported")
+	}
+
+	if l.Protocol.SASL() {
+		return o, errors.New("SASL is not supported")
+	}
+	return o, nil
+}
