@@ -183,17 +183,12 @@ func newTopicProduce() *cobra.Command {
 	key := cmd.Flags().StringP("key", "k", "", "key for records that have none")
 	headers := cmd.Flags().StringArrayP("header", "H", nil, "header for every record, as name=value; repeatable")
 	partition := cmd.Flags().Int32("partition", -1, "partition for every record; -1 partitions by key")
-	compression := cmd.Flags().String("compression", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
-	acks := cmd.Flags().String("acks", "all", "required acknowledgements: all, 1 or 0")
+	cmd.Flags().String("compression", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
+	cmd.Flags().String("acks", "all", "required acknowledgements: all, 1 or 0")
 	form := cli.WithOutput(cmd, "text", "json")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		// What the flags say stands before the file, so that -X and files win.
-		if cmd.Flags().Changed("compression") || broker.File == "" {
-			broker.Extra = append([]string{"compression.type=" + *compression}, broker.Extra...)
-		}
-		if cmd.Flags().Changed("acks") || broker.File == "" {
-			broker.Extra = append([]string{"acks=" + *acks}, broker.Extra...)
-		}
+		broker.SetFromFlag(cmd, "compression", "compression.type")
+		broker.SetFromFlag(cmd, "acks", "acks")
 		return kafkaclient.ProduceStdin(cmd, broker, *form, args[0], f, *key, *headers, *partition)
 	}
 	return cmd

@@ -3,6 +3,7 @@
 package kafkaclient
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -21,54 +22,68 @@ import (
 )
 
 const (
-	defaultBroker = "127.0.0.1:9092"
-	reachMax      = 5 * time.Second  // until somebody must have answered
-	adminMax      = 30 * time.Second // for one question
+	serversVariable = "SLUICE_BOOTSTRAP_SERVER"
+	defaultBroker   = "127.0.0.1:9092"
+	reachMax        = 5 * time.Second  // until somebody must have answered
+	adminMax        = 30 * time.Second // for one question
 )
 
 // BrokerFlags are the flags of a command that speaks Kafka's protocol.
 type BrokerFlags struct {
-	servers string
-	File    string   // of client properties
-	Extra   []string // -X name=value
-	asking  bool     // for administration: settings of other clients are no news
+	servers  string
+	file     string   // of client properties, read after --command-config
+	Extra    []string // name=value, from flags
+	defaults []clientprops.Setting
+	asking   bool // for administration: settings of other clients are no news
 }
 
-// WithBroker gives cmd the flag --bootstrap-server.
+// WithBroker gives cmd the flags --bootstrap-server and --command-config.
 func WithBroker(cmd *cobra.Command) *BrokerFlags {
-	standard := defaultBroker
-	if s := os.Getenv("SLUICE_BOOTSTRAP_SERVER"); s != "" {
-		standard = s
-	}
 	f := &BrokerFlags{}
-	cmd.Flags().StringVar(&f.servers, "bootstrap-server", standard, "Kafka brokers to connect to: HOST:PORT,... (SLUICE_BOOTSTRAP_SERVER)")
+	cmd.Flags().StringVar(&f.servers, "bootstrap-server", cmp.Or(os.Getenv(serversVariable), defaultBroker),
+		"Kafka brokers to connect to: HOST:PORT,... ("+serversVariable+")")
+	cli.WithCommandConfig(cmd)
 	return f
 }
 
 // WithConfig adds a file of Kafka client properties, under the name given, and
 // single ones under the other.
 func (f *BrokerFlags) WithConfig(cmd *cobra.Command, file, single string) *BrokerFlags {
-	cmd.Flags().StringVar(&f.File, file, "", "file of Kafka client properties, plain or in producer.properties { ... } blocks")
+	cmd.Flags().StringVar(&f.file, file, "", "file of Kafka client properties, plain or in producer.properties { ... } blocks")
 	cmd.Flags().StringArrayVar(&f.Extra, single, nil, "Kafka client property as name=value; repeatable")
 	return f
 }
 
-// Read collects the properties; later ones win: the file, then the flags.
-func (f *BrokerFlags) Read(cmd *cobra.Command, side clientprops.Side) (*clientprops.Client, error) {
-	var settings []clientprops.Setting
-	if f.File != "" {
-		read, err := clientprops.ReadFile(f.File, side)
-		if err != nil {
-			return nil, &cli.ExitError{Code: cli.ExitConfig, Err: err}
+// SetFromFlag sets a property to the value of a flag. The flag's default gives way to files.
+func (f *BrokerFlags) SetFromFlag(cmd *cobra.Command, flag, property string) {
+	given := cmd.Flags().Lookup(flag)
+	if given.Changed {
+		f.Extra = append([]string{property + "=" + given.Value.String()}, f.Extra...)
+	} else {
+		f.defaults = append(f.defaults, clientprops.Setting{Name: property, Value: given.Value.String()})
+	}
+}
+
+// settings collects the properties. Later ones win: defaults, the environment, files, flags.
+func (f *BrokerFlags) settings(cmd *cobra.Command, side clientprops.Side) ([]clientprops.Setting, error) {
+	servers := clientprops.Setting{Name: "bootstrap.servers", Value: f.servers}
+	settings := append([]clientprops.Setting{servers}, f.defaults...)
+	common, fromFlag := cli.CommandConfig(cmd)
+	for i, path := range []string{common, f.file} {
+		if path == "" {
+			continue
 		}
-		settings = read
+		read, err := clientprops.ReadFile(path, side)
+		if err != nil {
+			return nil, &cli.ExitError{Code: cli.ExitConfig, Err: fmt.Errorf("read client properties: %w", err)}
+		}
+		settings = append(settings, read...)
+		if i == 0 && !fromFlag && os.Getenv(serversVariable) != "" {
+			settings = append(settings, servers)
+		}
 	}
-	known := false
-	for _, s := range settings {
-		known = known || s.Name == "bootstrap.servers"
-	}
-	if !known || cmd.Flags().Changed("bootstrap-server") {
-		settings = append(settings, clientprops.Setting{Name: "bootstrap.servers", Value: f.servers})
+	if cmd.Flags().Changed("bootstrap-server") {
+		settings = append(settings, servers)
 	}
 	for _, x := range f.Extra {
 		name, value, ok := strings.Cut(x, "=")
@@ -76,6 +91,15 @@ func (f *BrokerFlags) Read(cmd *cobra.Command, side clientprops.Side) (*clientpr
 			return nil, &cli.UsageError{Err: fmt.Errorf("%q: want name=value", x)}
 		}
 		settings = append(settings, clientprops.Setting{Name: name, Value: value})
+	}
+	return settings, nil
+}
+
+// Read returns the client that the flags and their files describe.
+func (f *BrokerFlags) Read(cmd *cobra.Command, side clientprops.Side) (*clientprops.Client, error) {
+	settings, err := f.settings(cmd, side)
+	if err != nil {
+		return nil, err
 	}
 	c, err := clientprops.Read(side, settings)
 	if err == nil {

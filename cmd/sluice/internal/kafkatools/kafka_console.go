@@ -27,11 +27,11 @@ func newKafkaConsoleProducer() *cobra.Command {
 	f.StringArrayVar(&broker.Extra, "command-property", nil, "producer property as name=value; repeatable")
 	class := f.String("line-reader", defaultReader, "line reader class; only the default is supported")
 	file := f.String("reader-config", "", "properties file for the line reader")
-	codec := f.String("compression-codec", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
+	f.String("compression-codec", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
 	f.Lookup("compression-codec").NoOptDefVal = "gzip"
-	acks := f.String("request-required-acks", "all", "required acknowledgements: all, -1, 0 or 1")
-	batch := f.Int("batch-size", 16384, "maximum batch size in bytes (batch.size)")
-	linger := f.Int("timeout", 1000, "milliseconds to wait for a batch to fill (linger.ms)")
+	f.String("request-required-acks", "all", "required acknowledgements: all, -1, 0 or 1")
+	f.Int("batch-size", 16384, "maximum batch size in bytes (batch.size)")
+	f.Int("timeout", 1000, "milliseconds to wait for a batch to fill (linger.ms)")
 	for _, inert := range []string{"message-send-max-retries", "max-block-ms", "max-memory-bytes", "max-partition-memory-bytes",
 		"metadata-expiry-ms", "request-timeout-ms", "retry-backoff-ms", "socket-buffer-size"} {
 		f.String(inert, "", "ignored")
@@ -52,15 +52,10 @@ func newKafkaConsoleProducer() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		set := func(flag, property, value string) {
-			if cmd.Flags().Changed(flag) || broker.File == "" {
-				broker.Extra = append([]string{property + "=" + value}, broker.Extra...)
-			}
-		}
-		set("compression-codec", "compression.type", *codec)
-		set("request-required-acks", "acks", *acks)
-		set("batch-size", "batch.size", strconv.Itoa(*batch))
-		set("timeout", "linger.ms", strconv.Itoa(*linger))
+		broker.SetFromFlag(cmd, "compression-codec", "compression.type")
+		broker.SetFromFlag(cmd, "request-required-acks", "acks")
+		broker.SetFromFlag(cmd, "batch-size", "batch.size")
+		broker.SetFromFlag(cmd, "timeout", "linger.ms")
 		var prompt func()
 		if in, ok := cmd.InOrStdin().(*os.File); ok && term.IsTerminal(int(in.Fd())) {
 			prompt = func() { fmt.Fprint(cmd.OutOrStdout(), ">") }

@@ -57,7 +57,6 @@ func Commands(version string) []*cobra.Command {
 func kafkaCommand(use, short, example string) (*cobra.Command, *kafkaclient.BrokerFlags) {
 	cmd := &cobra.Command{Use: use, Short: short, Example: example, Args: cobra.NoArgs}
 	broker := kafkaclient.WithBroker(cmd)
-	cmd.Flags().StringVar(&broker.File, "command-config", "", "file of Kafka client properties")
 	// Kafka spells some flags in two ways.
 	cmd.Flags().SetNormalizeFunc(func(_ *pflag.FlagSet, name string) pflag.NormalizedName {
 		switch name {
