@@ -62,6 +62,7 @@ rejected with its errors, and the previous configuration keeps running.`,
 	l.BoolVar(&f.readyJSON, "ready-json", false, "print one JSON line with the listeners' addresses on stdout when the node is ready")
 	cli.WithCompat(cmd, &f.compat)
 	f.node = withNodeFlags(cmd, map[string]string{"allow-exec": "true"}, "data", "http", "http-hosts",
+		"http-tls", "http-admins", "http-readers", "http-trust-owner", "audit-log", "audit-log-size",
 		"kafka", "kafka-advertise", "auto-create-topics", "flush", "drain",
 		"store-value-threshold", "store-min-free", "memory-limit", "memory-budget", "validate-batches", "allow-chaos", "insecure-public", "log-level")
 	withJavaFlags(cmd)

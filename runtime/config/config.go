@@ -33,6 +33,8 @@ type Node struct {
 	LogLevel       string
 	Memory         Memory
 	HTTPHosts      []string // further host names under which the admin API answers
+	HTTPAccess     HTTPAccess
+	Audit          Audit
 }
 
 // Kafka is how a node serves topics.
@@ -73,6 +75,12 @@ var settings = []setting{
 	{"http", "", "HOST:PORT of the admin API (port 0: any free one); empty: only the socket in the data directory",
 		text(func(n *Node) *string { return &n.HTTP })},
 	{"http-hosts", "", "extra host names that the admin API answers under, besides the node's and the machine's: a.example.com,b.example.com", httpHosts},
+	{"http-tls", "false", "serve the admin API over HTTPS, with the node's certificate", truth(func(n *Node) *bool { return &n.HTTPAccess.TLS })},
+	{"http-admins", "", "principals that may change the node over the admin API, besides super.users: \"User:alice;User:bob\"", principals(func(n *Node) *[]string { return &n.HTTPAccess.Admins })},
+	{"http-readers", "", "principals that may read status and metrics; User:* is everyone who logs in, User:ANONYMOUS everyone", principals(func(n *Node) *[]string { return &n.HTTPAccess.Readers })},
+	{"http-trust-owner", "true", "let local programs of the node's user and of root use the admin API over loopback without logging in; turn it off behind a local proxy", trustOwner},
+	{"audit-log", "", "file of the audit log, stderr, or off; empty: audit/audit.log in the data directory if there is authentication or an authorizer", text(func(n *Node) *string { return &n.Audit.Log })},
+	{"audit-log-size", "256MiB", "disk space for the audit log and its rotated files", auditLogSize},
 	{"kafka", "", "HOST:PORT for Kafka's protocol (port 0: any free one), or several: inside=HOST:PORT,outside=HOST:PORT; SASL_SSL://HOST:PORT for a secured one; empty: no such port",
 		text(func(n *Node) *string { return &n.Kafka.Listen })},
 	{"kafka-advertise", "", "HOST:PORT that Kafka clients are told to connect to, by listener where there are several; empty: where the node listens", advertise},

@@ -159,6 +159,9 @@ func (d *Daemon) configure() (err error) {
 	if c.Dir, err = filepath.Abs(c.Dir); err != nil {
 		return err
 	}
+	if a := c.HTTPAccess; a.TLS || a.DistrustOwner || a.Admins != nil || a.Readers != nil || c.Audit.Log != "" {
+		return errors.New("--http-tls, --http-admins, --http-readers, --http-trust-owner and --audit-log are not supported yet")
+	}
 	if err := checkBinds(*c); err != nil {
 		return err
 	}

@@ -1,0 +1,66 @@
+package config
+
+import (
+	"fmt"
+	"strings"
+)
+
+// HTTPAccess says who may use the admin API over TCP. See docs/admin-access.md.
+type HTTPAccess struct {
+	// TLS serves HTTPS with the node's certificate.
+	TLS bool
+	// Admins and Readers are principals, such as "User:alice".
+	Admins, Readers []string
+	// DistrustOwner gives local programs of the node's user and of root no special rights.
+	DistrustOwner bool
+}
+
+// Audit says where the audit log goes. See docs/audit.md.
+type Audit struct {
+	// Log is a path, "stderr" or "off". Empty means a file in the data directory if the
+	// node has authentication or an authorizer.
+	Log string
+	// MaxBytes bounds all its files together. Zero means 256 MiB.
+	MaxBytes int64
+}
+
+// principals reads a list in the form of Kafka's super.users. A bare name is a user's.
+func principals(field func(*Node) *[]string) func(*Node, string) error {
+	return func(n *Node, v string) error {
+		*field(n) = nil
+		for entry := range strings.SplitSeq(v, ";") {
+			if entry = strings.TrimSpace(entry); entry == "" {
+				continue
+			}
+			name, typed := strings.CutPrefix(entry, "User:")
+			switch distinguished := strings.Contains(name, "="); {
+			case name == "" || !typed && !distinguished && strings.Contains(name, ":"):
+				return fmt.Errorf("%q is not a principal: write User:NAME", entry)
+			case strings.Contains(name, ",User:") || !distinguished && strings.Contains(name, ","):
+				return fmt.Errorf("%q: separate principals with semicolons, as in User:alice;User:bob", entry)
+			}
+			*field(n) = append(*field(n), "User:"+name)
+		}
+		return nil
+	}
+}
+
+func trustOwner(n *Node, v string) error {
+	var trust bool
+	err := truth(func(*Node) *bool { return &trust })(n, v)
+	n.HTTPAccess.DistrustOwner = !trust
+	return err
+}
+
+// auditBytesMin leaves each file of the audit log room for a few hundred lines.
+const auditBytesMin = 1 << 20
+
+func auditLogSize(n *Node, v string) error {
+	if err := number(func(n *Node) *int64 { return &n.Audit.MaxBytes })(n, v); err != nil {
+		return err
+	}
+	if n.Audit.MaxBytes < auditBytesMin {
+		return fmt.Errorf("%q is less than 1MiB; --audit-log=off turns the log off", v)
+	}
+	return nil
+}
