@@ -18,7 +18,16 @@ func loadKeystore(path, password string) (tls.Certificate, error) {
 	if err != nil {
 		return tls.Certificate{}, err
 	}
-	var certificate tls.Certificate
+	certificate, err := ParseKeystore(text, password)
+	if err != nil {
+		return tls.Certificate{}, fmt.Errorf("%s: %w", path, err)
+	}
+	return certificate, nil
+}
+
+// ParseKeystore returns the private key and its certificates from the content of a JKS,
+// PKCS12 or PEM keystore. A PEM key may be encrypted (PKCS #8).
+func ParseKeystore(text []byte, password string) (certificate tls.Certificate, err error) {
 	switch formatOf(text) {
 	case jksFormat:
 		var e jksEntries
@@ -31,12 +40,12 @@ func loadKeystore(path, password string) (tls.Certificate, error) {
 			certificate, err = pair(e.key, e.certificates)
 		}
 	case pemFormat:
-		certificate, err = tls.X509KeyPair(text, text)
+		certificate, err = parsePEMKeystore(text, password)
 	default:
 		err = errUnknown
 	}
 	if err != nil {
-		return tls.Certificate{}, fmt.Errorf("%s: %s", path, strings.TrimPrefix(err.Error(), "tls: "))
+		return tls.Certificate{}, errors.New(strings.TrimPrefix(err.Error(), "tls: "))
 	}
 	return certificate, nil
 }
@@ -47,6 +56,20 @@ func loadTruststore(path, password string) (*x509.CertPool, error) {
 	if err != nil {
 		return nil, err
 	}
+	certificates, err := ParseTruststore(text, password)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	pool := x509.NewCertPool()
+	for _, c := range certificates {
+		pool.AddCert(c)
+	}
+	return pool, nil
+}
+
+// ParseTruststore returns the trusted certificates, at least one, from the content of a
+// JKS, PKCS12 or PEM truststore.
+func ParseTruststore(text []byte, password string) (trusted []*x509.Certificate, err error) {
 	var certificates [][]byte
 	switch formatOf(text) {
 	case jksFormat:
@@ -67,21 +90,20 @@ func loadTruststore(path, password string) (*x509.CertPool, error) {
 	default:
 		err = errUnknown
 	}
-	pool := x509.NewCertPool()
 	for _, raw := range certificates {
 		c, bad := x509.ParseCertificate(raw)
 		if bad != nil {
-			return nil, fmt.Errorf("%s: %w", path, bad)
+			return nil, bad
 		}
-		pool.AddCert(c)
+		trusted = append(trusted, c)
 	}
 	if err == nil && len(certificates) == 0 {
 		err = errors.New("holds no certificate to trust")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
+		return nil, err
 	}
-	return pool, nil
+	return trusted, nil
 }
 
 var errUnknown = errors.New("is neither PEM nor PKCS12 nor JKS")

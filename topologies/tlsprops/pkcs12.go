@@ -27,6 +27,7 @@ var (
 	oidCertBag   = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 12, 10, 1, 3}
 	oidPBES2     = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 5, 13}
 	oidSHA3DES   = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 12, 1, 3}
+	oidDESEDE3   = asn1.ObjectIdentifier{1, 2, 840, 113549, 3, 7}
 	oidSHARC2    = asn1.ObjectIdentifier{1, 2, 840, 113549, 1, 12, 1, 6}
 )
 
@@ -206,7 +207,7 @@ func decrypt(algorithm pkix.AlgorithmIdentifier, data []byte, password string) (
 	return open[:len(open)-n], nil
 }
 
-// pbes2 is the cipher of RFC 8018: PBKDF2, then AES.
+// pbes2 is the cipher of RFC 8018: PBKDF2, then AES or, as openssl req writes keys, triple DES.
 func pbes2(params []byte, password string) (cipher.Block, []byte, error) {
 	var p struct{ KDF, Cipher pkix.AlgorithmIdentifier }
 	var k struct {
@@ -223,7 +224,10 @@ func pbes2(params []byte, password string) (cipher.Block, []byte, error) {
 		return nil, nil, errKeystore
 	}
 	length, known := aesKeys[p.Cipher.Algorithm.String()]
-	if !known {
+	newCipher := aes.NewCipher
+	if p.Cipher.Algorithm.Equal(oidDESEDE3) {
+		length, newCipher = 24, des.NewTripleDESCipher
+	} else if !known {
 		return nil, nil, fmt.Errorf("uses the unsupported cipher %v; convert it to PEM", p.Cipher.Algorithm)
 	}
 	if _, err := asn1.Unmarshal(p.Cipher.Parameters.FullBytes, &iv); err != nil {
@@ -239,7 +243,7 @@ func pbes2(params []byte, password string) (cipher.Block, []byte, error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	block, err := aes.NewCipher(key)
+	block, err := newCipher(key)
 	return block, iv, err
 }
 
