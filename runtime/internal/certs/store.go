@@ -1,0 +1,158 @@
+package certs
+
+import (
+	"crypto/sha256"
+	"crypto/x509"
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// fileMax bounds a keystore or a truststore.
+	fileMax = 4 << 20
+	// expiryWarning is how long before a certificate expires the log says so, once a day.
+	expiryWarning = 30 * 24 * time.Hour
+)
+
+// source is where a store comes from.
+type source struct {
+	key    string   // the setting that names it, for errors
+	paths  []string // read one after the other
+	inline []byte   // used where there are no paths
+}
+
+func (s source) String() string {
+	return strings.TrimSpace(s.key + " " + strings.Join(s.paths, ", "))
+}
+
+func (s source) read() ([]byte, error) {
+	text := s.inline
+	for i, path := range s.paths {
+		content, err := readFile(path)
+		if err != nil {
+			return nil, err
+		}
+		if i > 0 {
+			text = append(text, '\n')
+		}
+		text = append(text, content...)
+	}
+	return text, nil
+}
+
+func readFile(path string) ([]byte, error) {
+	if info, err := os.Stat(path); err != nil {
+		return nil, err
+	} else if !info.Mode().IsRegular() { // opening a pipe would block
+		return nil, fmt.Errorf("%s is not a regular file", path)
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }()
+	content, err := io.ReadAll(io.LimitReader(f, fileMax+1))
+	if len(content) > fileMax {
+		return nil, fmt.Errorf("%s is larger than %d MiB", path, fileMax>>20)
+	}
+	return content, err
+}
+
+// store is a keystore or a truststore that can be loaded again. The Watcher's lock guards
+// all but current.
+type store struct {
+	source
+	kind  string // keystore or truststore
+	parse func(text []byte) (*content, error)
+	// accept may refuse a replacement.
+	accept  func(old, next *content) error
+	current atomic.Pointer[content]
+
+	// Digests of the files: at the last poll, and at the last attempt to load them.
+	seen, tried [sha256.Size]byte
+	err         error // of that attempt
+	warned      time.Time
+}
+
+// open loads the store for the first time.
+func (s *store) open() error {
+	text, err := s.read()
+	var c *content
+	if err == nil {
+		c, err = s.parse(text)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", s.source, err)
+	}
+	s.current.Store(c)
+	s.seen = sha256.Sum256(text)
+	s.tried = s.seen
+	return nil
+}
+
+// refresh loads changed files. It compares their content, which a swapped symlink changes
+// too. Unless now is set it waits until two polls agree, so that it takes neither half a
+// file nor a new certificate with the old key.
+func (s *store) refresh(now bool, log *slog.Logger) {
+	text, err := s.read()
+	digest := sha256.Sum256(text)
+	settled := digest == s.seen
+	s.seen = digest
+	if digest == s.tried && (s.err == nil || !now) || !settled && !now {
+		return
+	}
+	s.tried = digest
+	var next *content
+	if err == nil {
+		next, err = s.parse(text)
+	}
+	if err == nil && s.accept != nil {
+		err = s.accept(s.current.Load(), next)
+	}
+	if s.err = err; err != nil {
+		log.Error("cannot reload the TLS "+s.kind+"; the previous one stays in use", "from", s.source.String(), "err", err)
+		return
+	}
+	s.current.Store(next)
+	s.warned = time.Time{}
+	log.Info("reloaded the TLS "+s.kind, "from", s.source.String(), "expires", next.expiry().UTC())
+}
+
+// warnOfExpiry is for keystores: a truststore often holds CAs that nobody uses any more.
+func (s *store) warnOfExpiry(now time.Time, log *slog.Logger) {
+	c := s.current.Load()
+	expiry := c.expiry()
+	if s.kind != keystoreKind || expiry.Sub(now) > expiryWarning || now.Sub(s.warned) < 24*time.Hour {
+		return
+	}
+	s.warned = now
+	if now.After(expiry) {
+		log.Error("the TLS certificate has expired, so peers refuse it; replace the file", "from", s.source.String(), "expired", expiry.UTC())
+	} else {
+		log.Warn("the TLS certificate expires soon; replace the file", "from", s.source.String(), "expires", expiry.UTC())
+	}
+}
+
+// expiry is when the first of the certificates expires.
+func (c *content) expiry() time.Time {
+	first := c.certificates[0].NotAfter
+	for _, certificate := range c.certificates {
+		if certificate.NotAfter.Before(first) {
+			first = certificate.NotAfter
+		}
+	}
+	return first
+}
+
+func poolOf(certificates []*x509.Certificate) *x509.CertPool {
+	pool := x509.NewCertPool()
+	for _, c := range certificates {
+		pool.AddCert(c)
+	}
+	return pool
+}

@@ -1,0 +1,126 @@
+package certs
+
+import (
+	"log/slog"
+	"sync"
+	"time"
+)
+
+// pollInterval is how often the files are read. A change takes effect within two polls.
+const pollInterval = time.Second
+
+// Endpoint is a Server or a Cluster.
+type Endpoint interface {
+	stores() []*store
+	// failures counts failed handshakes by reason.
+	failures() map[Reason]int64
+}
+
+// Watcher reloads the certificates of a node's endpoints when their files change.
+// Connections that are open keep what they have negotiated.
+type Watcher struct {
+	log  *slog.Logger
+	stop chan struct{}
+	done sync.WaitGroup
+
+	mu        sync.Mutex
+	closed    bool
+	endpoints []watched
+}
+
+type watched struct {
+	Endpoint
+	name string
+	log  *slog.Logger
+}
+
+// NewWatcher returns a watcher that costs nothing until something is added.
+func NewWatcher(log *slog.Logger) *Watcher { return &Watcher{log: log, stop: make(chan struct{})} }
+
+// Add watches e. name stands for it in logs and metrics: a listener's name, "http" or "cluster".
+func (w *Watcher) Add(name string, e Endpoint) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.closed {
+		return
+	}
+	log := w.log.With("listener", name)
+	if s, ok := e.(*Server); ok {
+		for _, warning := range s.warnings {
+			log.Warn(warning)
+		}
+	}
+	for _, s := range e.stores() {
+		s.warnOfExpiry(time.Now(), log)
+	}
+	if w.endpoints = append(w.endpoints, watched{e, name, log}); len(w.endpoints) == 1 {
+		w.done.Go(w.poll)
+	}
+}
+
+func (w *Watcher) poll() {
+	tick := time.NewTicker(pollInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-tick.C:
+			w.refresh(false)
+		case <-w.stop:
+			return
+		}
+	}
+}
+
+// Reload loads changed files at once, as SIGHUP asks for.
+func (w *Watcher) Reload() { w.refresh(true) }
+
+func (w *Watcher) refresh(now bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, e := range w.endpoints {
+		for _, s := range e.stores() {
+			s.refresh(now, e.log)
+			s.warnOfExpiry(time.Now(), e.log)
+		}
+	}
+}
+
+// Close ends the polling. The endpoints keep what they have.
+func (w *Watcher) Close() {
+	w.mu.Lock()
+	if !w.closed {
+		w.closed = true
+		close(w.stop)
+	}
+	w.mu.Unlock()
+	w.done.Wait()
+}
+
+// Status is the state of one endpoint.
+type Status struct {
+	Name     string
+	Stores   []StoreStatus
+	Failures map[Reason]int64
+}
+
+// StoreStatus is the state of a keystore or a truststore.
+type StoreStatus struct {
+	Kind      string    // keystore or truststore
+	Expires   time.Time // of the certificate in use that expires first
+	ReloadErr error     // why the present files are not in use
+}
+
+// Status returns the state of every endpoint.
+func (w *Watcher) Status() []Status {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	var all []Status
+	for _, e := range w.endpoints {
+		status := Status{Name: e.name, Failures: e.failures()}
+		for _, s := range e.stores() {
+			status.Stores = append(status.Stores, StoreStatus{s.kind, s.current.Load().expiry(), s.err})
+		}
+		all = append(all, status)
+	}
+	return all
+}
