@@ -1,58 +1,257 @@
-// Package audit records logins, denials and administrative changes as JSON lines.
+// Package audit records logins, denials and administrative changes as hash-chained JSON
+// lines. See docs/audit.md.
 package audit
 
 import (
-	"encoding/json"
+	"cmp"
+	"fmt"
 	"io"
+	"log/slog"
 	"sync"
 	"time"
-
-	"github.com/sluicehq/sluice/runtime/internal/security"
 )
 
-// Type is what an event is about.
-type Type string
-
-// The types of events.
 const (
-	Login  Type = "login"
-	Denial Type = "denial"
-	Change Type = "change"
+	// queueMax bounds the entries that wait for the disk. Changes have as many places again.
+	queueMax = 16 << 10
+	// changeWait is how long Record waits for a change to reach the disk.
+	changeWait = time.Second
+	// closeWait is how long Close waits for a stalled disk or pipe.
+	closeWait = 2 * time.Second
+	// retryInterval is how often a log that has lost events tries to say so.
+	retryInterval = 5 * time.Second
 )
 
-// Event is one line of the log. It never holds a payload or a secret.
-type Event struct {
-	Type Type `json:"type"`
-	OK   bool `json:"ok"`
-	// Principal is who acted; for a failed login, who the client claimed to be.
-	Principal security.Principal `json:"principal,omitempty"`
-	Host      string             `json:"host,omitempty"`      // the client's address
-	Listener  string             `json:"listener,omitempty"`  // its name, or "http"
-	Mechanism string             `json:"mechanism,omitempty"` // SCRAM-SHA-256, TLS, Basic
-	Request   string             `json:"request,omitempty"`   // CreateTopics, POST /api/v1/deploy
-	Operation string             `json:"operation,omitempty"` // what was denied: Write
-	Resource  string             `json:"resource,omitempty"`  // Topic:orders
-	Detail    string             `json:"detail,omitempty"`    // what changed, or why it failed
+// Options configure Open.
+type Options struct {
+	// Path is the current file. Rotated ones are Path.1, the newest, to Path.7.
+	Path string
+	// MaxBytes bounds all files together. Zero means 256 MiB.
+	MaxBytes int64
+	// Stream is written instead of files, if set.
+	Stream io.Writer
+	// Node is the node's name, which every line carries.
+	Node string
+	// Log is told of failures, and receives the changes that cannot be written.
+	Log *slog.Logger
+}
+
+// Stats count a log's events since it was opened.
+type Stats struct {
+	Written    uint64 // lines
+	Summarized uint64 // events that are only counted in a line
+	Lost       uint64 // events that could not be written
+	Failure    string // why the latest write failed; "" if it did not
+}
+
+// output appends entries to a chain. After an error the chain ends in a whole line. One goroutine at a time uses it.
+type output interface {
+	append(entries []entry, sync bool) error
+	close() error
 }
 
 // Log writes events. A nil Log records nothing.
 type Log struct {
-	mu  sync.Mutex
-	out *json.Encoder
+	out  output
+	node string
+	log  *slog.Logger
+
+	// These are nil in a log from New, which has no goroutine.
+	wake, stop, stopped chan struct{}
+
+	mu         sync.Mutex
+	limiter    *limiter
+	queue      []entry
+	written    chan struct{} // closed when what is in queue has been handled
+	stats      Stats
+	unreported uint64 // lost events that no gap line mentions yet
+	closed     bool
 }
 
-// New returns a log that writes to w.
-func New(w io.Writer) *Log { return &Log{out: json.NewEncoder(w)} }
+// New returns a log that writes each event to w before Record returns, without a rate limit.
+func New(w io.Writer) *Log { return &Log{out: &stream{w: w}} }
 
-// Record appends e. It is safe for concurrent use.
+// Open returns a log that writes in the background. The caller must close it.
+func Open(o Options) (*Log, error) {
+	log := cmp.Or(o.Log, slog.Default())
+	var out output = &stream{w: o.Stream}
+	if o.Stream == nil {
+		var err error
+		if out, err = openFiles(o.Path, cmp.Or(o.MaxBytes, 256<<20), log); err != nil {
+			return nil, err
+		}
+	}
+	l := &Log{
+		out: out, node: o.Node, log: log, limiter: newLimiter(time.Now()), written: make(chan struct{}),
+		wake: make(chan struct{}, 1), stop: make(chan struct{}), stopped: make(chan struct{}),
+	}
+	go l.run()
+	return l, nil
+}
+
+// Record appends e. It is safe for concurrent use. It never waits for a login or a denial;
+// for a change it waits until that is on disk, for a second at most.
 func (l *Log) Record(e Event) {
 	if l == nil {
 		return
 	}
+	next := entry{Time: time.Now().UTC(), Node: l.node, Event: e.bounded()}
+	if l.wake == nil {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		_ = l.out.append([]entry{next}, false) // the owner of the writer sees its errors
+		return
+	}
+	written, queued := l.enqueue(next)
+	if queued {
+		select {
+		case l.wake <- struct{}{}:
+		default:
+		}
+	}
+	if e.Type != Change {
+		return
+	}
+	if queued {
+		timeout := time.NewTimer(changeWait)
+		defer timeout.Stop()
+		select {
+		case <-written:
+			return
+		case <-timeout.C:
+		}
+	}
+	l.divert(next)
+}
+
+func (l *Log) enqueue(e entry) (written <-chan struct{}, queued bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	_ = l.out.Encode(struct {
-		Time time.Time `json:"time"`
-		Event
-	}{time.Now().UTC(), e})
+	room := queueMax
+	if e.Type == Change {
+		room *= 2
+	} else if !l.limiter.admit(e.Event, e.Time) {
+		l.stats.Summarized++
+		return nil, false
+	}
+	if l.closed || len(l.queue) >= room {
+		l.stats.Lost++
+		l.unreported++
+		return nil, false
+	}
+	l.queue = append(l.queue, e)
+	return l.written, true
+}
+
+// divert copies a change that may never reach the audit log to the node's log.
+func (l *Log) divert(e entry) {
+	l.log.Error("change not confirmed in the audit log", "ok", e.OK, "principal", string(e.Principal), "host", e.Host,
+		"request", e.Request, "resource", e.Resource, "detail", e.Detail)
+}
+
+func (l *Log) run() {
+	defer close(l.stopped)
+	window := time.NewTicker(summaryWindow)
+	defer window.Stop()
+	var retry <-chan time.Time
+	for last := false; !last; {
+		summarize := false
+		select {
+		case <-l.wake:
+		case <-retry:
+		case <-window.C:
+			summarize = true
+		case <-l.stop:
+			summarize, last = true, true
+		}
+		if retry = nil; !l.flush(summarize, last) {
+			retry = time.After(retryInterval)
+		}
+	}
+	if err := l.out.close(); err != nil {
+		l.log.Error("cannot close the audit log", "err", err)
+	}
+}
+
+// flush writes the queue and reports whether it could.
+func (l *Log) flush(summarize, last bool) bool {
+	now := time.Now().UTC()
+	l.mu.Lock()
+	batch, written, lost := l.queue, l.written, l.unreported
+	l.queue, l.written, l.unreported, l.closed = nil, make(chan struct{}), 0, last
+	if summarize {
+		batch = append(batch, l.limiter.summaries(now)...)
+	}
+	l.mu.Unlock()
+	defer close(written)
+
+	events, sync := uint64(0), false
+	for _, e := range batch {
+		events += max(e.Count, 1)
+		sync = sync || e.Type == Change
+	}
+	if lost > 0 {
+		gap := Event{Type: Gap, Detail: "events could not be written; the node's log has the changes among them"}
+		batch = append([]entry{{Time: now, Event: gap, Count: lost}}, batch...)
+	}
+	if len(batch) == 0 {
+		return true
+	}
+	for i := range batch {
+		batch[i].Node = l.node
+	}
+	err := l.out.append(batch, sync)
+
+	l.mu.Lock()
+	wasFailing := l.stats.Failure != ""
+	if err == nil {
+		l.stats.Written += uint64(len(batch))
+		l.stats.Failure = ""
+	} else {
+		l.stats.Lost += events
+		l.unreported += lost + events
+		l.stats.Failure = err.Error()
+	}
+	l.mu.Unlock()
+
+	switch {
+	case err == nil && wasFailing:
+		l.log.Info("the audit log is being written again", "lost", lost)
+	case err != nil && !wasFailing:
+		l.log.Error("cannot write the audit log; until it can be written, changes are logged here and other events are only counted", "err", err)
+	}
+	for _, e := range batch {
+		if err != nil && e.Type == Change {
+			l.divert(e)
+		}
+	}
+	return err == nil
+}
+
+// Stats returns the log's counters.
+func (l *Log) Stats() Stats {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.stats
+}
+
+// Close writes what is queued or counted. Later changes go to the node's log.
+func (l *Log) Close() error {
+	if l == nil || l.wake == nil {
+		return nil
+	}
+	timeout := time.NewTimer(closeWait)
+	defer timeout.Stop()
+	select {
+	case <-l.stopped:
+		return nil
+	case l.stop <- struct{}{}:
+		select {
+		case <-l.stopped:
+			return nil
+		case <-timeout.C:
+		}
+	case <-timeout.C:
+	}
+	return fmt.Errorf("the audit log has not been written within %s; its last events may be missing", closeWait)
 }
