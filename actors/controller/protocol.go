@@ -191,6 +191,9 @@ type AlterUsers struct {
 	// Seed, if set, makes these the cluster's initial users: only the first request with
 	// a Seed has an effect, and it changes no existing user. Image.UserSeed keeps it.
 	Seed string
+	// DecoyKey is a random secret. The cluster keeps the first one, from which all nodes
+	// derive the same made-up salt for a user that does not exist.
+	DecoyKey string
 	Again
 }
 

@@ -3,6 +3,7 @@ package controller
 import (
 	"encoding/json"
 	"maps"
+	"reflect"
 	"slices"
 	"unicode/utf8"
 
@@ -15,8 +16,11 @@ const (
 	maxUserNameLen = 255 // bytes
 )
 
-// seedEntry is the entry, under the empty name that no user has, which holds AlterUsers.Seed.
-const seedEntry = "seed"
+// These entries, under the empty name that no user has, hold AlterUsers.Seed and DecoyKey.
+const (
+	seedEntry  = "seed"
+	decoyEntry = "decoy"
+)
 
 // Credential is a SCRAM verifier (RFC 5802). The password cannot be read from it.
 type Credential struct {
@@ -48,6 +52,14 @@ func (i *Image) Credential(user, mechanism string) (Credential, bool) {
 // UserSeed returns the Seed of the AlterUsers that seeded the cluster, or "".
 func (i *Image) UserSeed() string { return i.users[""][seedEntry] }
 
+// DecoyKey returns the first DecoyKey of an AlterUsers, or "".
+func (i *Image) DecoyKey() string { return i.users[""][decoyEntry] }
+
+// SameUsers reports whether two images share their users, so that none has changed.
+func (i *Image) SameUsers(other *Image) bool {
+	return reflect.ValueOf(i.users).UnsafePointer() == reflect.ValueOf(other.users).UnsafePointer()
+}
+
 func userChange(name string, values map[string]string) change {
 	return change{Configs: &configsSet{Resource{userResource, name}, values}}
 }
@@ -65,11 +77,9 @@ func (e *edit) user(c *configsSet) {
 
 func (m *machine) alterUsers(q AlterUsers) []Result {
 	results := make([]Result, len(q.Users))
-	if q.Seed != "" {
-		if m.now().UserSeed() != "" {
-			return results
-		}
-		m.stage(userChange("", map[string]string{seedEntry: q.Seed}))
+	m.setUserEntry(decoyEntry, q.DecoyKey)
+	if q.Seed != "" && !m.setUserEntry(seedEntry, q.Seed) {
+		return results
 	}
 	for n, a := range q.Users {
 		if _, exists := m.now().users[a.Name]; q.Seed == "" || !exists {
@@ -77,6 +87,17 @@ func (m *machine) alterUsers(q AlterUsers) []Result {
 		}
 	}
 	return results
+}
+
+// setUserEntry sets an entry under the empty name unless it is set, and reports whether it did.
+func (m *machine) setUserEntry(entry, value string) bool {
+	entries := cloned(m.now().users[""])
+	if value == "" || entries[entry] != "" {
+		return false
+	}
+	entries[entry] = value
+	m.stage(userChange("", entries))
+	return true
 }
 
 func (m *machine) alterUser(a UserAlteration, retried bool) error {

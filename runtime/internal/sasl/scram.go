@@ -1,0 +1,96 @@
+package sasl
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/subtle"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/runtime/internal/security"
+)
+
+var errReplayed = errors.New("replayed SCRAM message: its nonce is not that of this login")
+
+type scram struct {
+	SCRAM
+	users *Users
+}
+
+func newSCRAM(s setup) (Mechanism, error) {
+	kind, _ := FindSCRAM(s.name) // the table has no other name for this builder
+	return scram{kind, s.users}, nil
+}
+
+func (m scram) Name() string    { return m.SCRAM.Name }
+func (m scram) Start() Exchange { return &scramExchange{scram: m} }
+
+// scramExchange runs to the end for an unknown user too, with a decoy for a verifier.
+type scramExchange struct {
+	scram
+	first       clientFirst
+	nonce       string // the client's, then the server's
+	serverFirst string // "" until it is sent
+	verifier    controller.Credential
+	known       bool
+}
+
+func (e *scramExchange) Identity() Identity { return identityOf(e.first.user) }
+
+func identityOf(user string) Identity {
+	if user == "" {
+		return Identity{}
+	}
+	return Identity{Principal: security.User(user)}
+}
+
+func (e *scramExchange) Step(_ context.Context, message []byte) (reply []byte, done bool, err error) {
+	if e.serverFirst == "" {
+		reply, err = e.challenge(string(message))
+		return reply, false, err
+	}
+	reply, err = e.verify(string(message))
+	return reply, err == nil, err
+}
+
+func (e *scramExchange) challenge(message string) (reply []byte, err error) {
+	if e.first, err = parseClientFirst(message); err != nil {
+		return nil, err
+	}
+	if e.verifier, e.known, err = e.users.verifier(e.SCRAM, e.first.user); err != nil {
+		return nil, err
+	}
+	e.nonce = e.first.nonce + rand.Text()
+	e.serverFirst = fmt.Sprintf("r=%s,s=%s,i=%d", e.nonce, base64.StdEncoding.EncodeToString(e.verifier.Salt), e.verifier.Iterations)
+	return []byte(e.serverFirst), nil
+}
+
+func (e *scramExchange) verify(message string) ([]byte, error) {
+	final, err := parseClientFinal(message)
+	switch {
+	case err != nil:
+		return nil, err
+	case !strings.HasSuffix(final.nonce, e.nonce): // older librdkafka puts its own nonce in front once more
+		return nil, errReplayed
+	case final.binding != e.first.header && final.binding != "n,,": // some clients leave the authorization id out
+		return nil, errors.New("the SCRAM channel binding differs from the first message")
+	case len(final.proof) != e.Size:
+		return nil, errMalformedFinal
+	}
+	signed := e.first.bare + "," + e.serverFirst + "," + final.withoutProof
+	clientKey := e.mac(e.verifier.StoredKey, signed)
+	subtle.XORBytes(clientKey, clientKey, final.proof)
+	switch right := subtle.ConstantTimeCompare(e.sum(clientKey), e.verifier.StoredKey) == 1; {
+	case !e.known:
+		return nil, errUnknownUser
+	case !right:
+		return nil, errWrongPassword
+	}
+	if now, _, err := e.users.verifier(e.SCRAM, e.first.user); err != nil || subtle.ConstantTimeCompare(now.StoredKey, e.verifier.StoredKey) != 1 {
+		return nil, errors.New("the credential was changed or deleted during the login")
+	}
+	return []byte("v=" + base64.StdEncoding.EncodeToString(e.mac(e.verifier.ServerKey, signed))), nil
+}

@@ -1,0 +1,145 @@
+package sasl
+
+import (
+	"context"
+	"crypto/rand"
+	"crypto/sha256"
+	"crypto/subtle"
+	"errors"
+	"runtime"
+	"sync"
+
+	"github.com/sluicehq/sluice/actors/controller"
+)
+
+// Why a login failed. A client must not be told which of them it was.
+var (
+	errUnknownUser   = errors.New("unknown user")
+	errWrongPassword = errors.New("wrong password")
+	errNoMetadata    = errors.New("the node has not loaded the cluster's users yet")
+)
+
+// maxRemembered bounds the passwords that Users remembers as right.
+const maxRemembered = 10_000
+
+// Users checks credentials against the verifiers in the cluster's metadata. A node has
+// one. It is safe for concurrent use.
+type Users struct {
+	image  func() *controller.Image
+	key    []byte // of this process
+	hashes *hashLimiter
+	decoys decoys
+
+	mu     sync.Mutex
+	static []staticUsers // of all listeners
+	// remembered are MACs of a stored key with its password. They spare a client that
+	// logs in again the hashing, and the wait behind those who guess.
+	remembered map[string]bool
+}
+
+// NewUsers reads the users from image at every login. image returns nil while the node
+// has no metadata.
+func NewUsers(image func() *controller.Image) *Users {
+	return &Users{image: image, key: []byte(rand.Text()), hashes: newHashLimiter(runtime.GOMAXPROCS(0)), remembered: map[string]bool{}}
+}
+
+// Check returns nil if password is that of a stored user, or of a PLAIN user of any
+// listener. The error is for the audit log, never for the client. Pass ctx through
+// [WithHost]; the caller delays its answer to a failure.
+func (u *Users) Check(ctx context.Context, name, password string) error {
+	u.mu.Lock()
+	static := u.static
+	u.mu.Unlock()
+	return u.check(ctx, name, password, static...)
+}
+
+func (u *Users) addStatic(users staticUsers) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.static = append(u.static, users)
+}
+
+// check does the same work for a wrong password as for an unknown user.
+func (u *Users) check(ctx context.Context, name, password string, static ...staticUsers) error {
+	if name == "" || password == "" {
+		return errors.New("empty user name or password")
+	}
+	failure, digest := errUnknownUser, sha256.Sum256([]byte(password))
+	for _, users := range static {
+		want, known := users[name]
+		if subtle.ConstantTimeCompare(digest[:], want[:]) == 1 && known {
+			return nil
+		} else if known {
+			failure = errWrongPassword
+		}
+	}
+	var candidates []candidate
+	for _, kind := range SCRAMs {
+		verifier, known, err := u.verifier(kind, name)
+		if err != nil {
+			return err
+		}
+		c := candidate{kind, verifier, known, string(mac(sha256.New, u.key, string(verifier.StoredKey)+string(digest[:])))}
+		if u.remembers(c) && known {
+			return nil
+		} else if known {
+			failure = errWrongPassword
+		}
+		candidates = append(candidates, c)
+	}
+	return u.hashes.run(ctx, func() error {
+		for _, c := range candidates {
+			if u.remembers(c) || c.matches(password) { // another connection may have hashed it meanwhile
+				u.remember(c)
+				return nil
+			}
+		}
+		return failure
+	})
+}
+
+// candidate is a verifier that a password is tried against.
+type candidate struct {
+	kind     SCRAM
+	verifier controller.Credential
+	known    bool   // else it is a decoy
+	memo     string // its key in Users.remembered
+}
+
+func (c candidate) matches(password string) bool {
+	got, err := c.kind.verifierOf(password, c.verifier.Salt, c.verifier.Iterations)
+	return err == nil && subtle.ConstantTimeCompare(got.StoredKey, c.verifier.StoredKey) == 1 && c.known
+}
+
+func (u *Users) remembers(c candidate) bool {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return u.remembered[c.memo]
+}
+
+func (u *Users) remember(c candidate) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if len(u.remembered) >= maxRemembered {
+		clear(u.remembered)
+	}
+	u.remembered[c.memo] = true
+}
+
+// verifier returns a user's verifier, or a decoy if there is none. The decoy is made
+// in both cases, so that both take as long.
+func (u *Users) verifier(kind SCRAM, name string) (verifier controller.Credential, known bool, err error) {
+	image := u.image()
+	if image == nil {
+		return verifier, false, errNoMetadata
+	}
+	key := []byte(image.DecoyKey())
+	if len(key) == 0 { // there has never been a user
+		key = u.key
+	}
+	decoy := u.decoys.make(image, key, kind, name)
+	if verifier, known = image.Credential(name, kind.Name); !known {
+		verifier = decoy
+	}
+	return verifier, known, nil
+}
