@@ -22,6 +22,7 @@ import (
 type conn struct {
 	server *Server
 	socket net.Conn
+	tls    *tlsStream // nil on a plaintext listener
 	in     *bufio.Reader
 	client client // of the requests to come
 	step   int    // the largest frame so far: that much is believed at once
@@ -53,6 +54,9 @@ func newConn(s *Server, socket net.Conn, host string) *conn {
 	c.room.L = &c.mu
 	c.unsent = s.memory.fetch.Lease()
 	limitUnsent(socket, s.memory.limit)
+	if s.o.TLS != nil {
+		c.startTLS(s.o.TLS)
+	}
 	return c
 }
 
@@ -69,6 +73,11 @@ func (c *conn) read() {
 var errDrained = errors.New("server is shutting down")
 
 func (c *conn) requests() error {
+	if c.tls != nil {
+		if err := c.handshake(); err != nil {
+			return err
+		}
+	}
 	for {
 		if err := c.awaitRoom(); err != nil {
 			return err
@@ -359,6 +368,7 @@ func (c *conn) fail(err error) {
 	c.mu.Unlock()
 	c.server.count(c, err)
 	close(c.gone)
+	c.tls.notifyClose()
 	c.socket.Close()
 	actors.stop()
 	for _, r := range left {

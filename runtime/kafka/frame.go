@@ -42,6 +42,9 @@ func readPrefix(in *bufio.Reader) (h header, left int, err error) {
 		}
 		return h, 0, err
 	}
+	if looksLikeTLS(b) {
+		return h, 0, badFrame("the client started a TLS handshake, and this listener has no TLS: set its security.protocol to PLAINTEXT or SASL_PLAINTEXT, or use a TLS port")
+	}
 	size := int32(binary.BigEndian.Uint32(b))
 	if size < prefixSize+2 || size > sizeMax {
 		return h, 0, badFrame("invalid request size of %d bytes", size)

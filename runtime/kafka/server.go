@@ -40,6 +40,8 @@ type Options struct {
 	Memory *Memory
 	// SkipValidation stores produced batches without reading their records.
 	SkipValidation bool
+	// TLS encrypts the listener's connections; nil: plaintext.
+	TLS *TLS
 	// Authorizer checks each request against the ACLs; nil allows everything.
 	Authorizer *acl.Authorizer
 	// Audit records logins, denials and changes; nil records nothing.
@@ -76,6 +78,8 @@ type Server struct {
 	idle      sync.Cond // a connection has ended
 
 	accepted, refused, bad, dropped, panics atomic.Int64
+
+	handshakeFailures sync.Map // certs.Reason to *events
 }
 
 // New makes a server that does not listen yet.
@@ -244,7 +248,7 @@ func (s *Server) register(c *conn) (why string) {
 		}
 	}
 	s.conns[c] = struct{}{}
-	s.memory.connections.Add(1)
+	s.memory.connections.Add(c.budgetShares())
 	return ""
 }
 
@@ -270,7 +274,7 @@ func (s *Server) count(c *conn, reason error) {
 func (s *Server) forget(c *conn) {
 	s.mu.Lock()
 	delete(s.conns, c)
-	s.memory.connections.Add(-1)
+	s.memory.connections.Add(-c.budgetShares())
 	if !s.o.Inside {
 		s.quotas.admission.leave(c.client.host)
 	}

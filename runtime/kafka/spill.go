@@ -39,7 +39,7 @@ func (c *conn) push(v *net.Buffers, t *transfer, spillable bool) error {
 			due = tick
 		}
 		_ = c.socket.SetWriteDeadline(due)
-		n, err := writeBuffers(c.socket, v)
+		n, err := c.writeBuffers(v)
 		if err == nil || !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.moved += n
 			return err
@@ -59,11 +59,14 @@ func (c *conn) push(v *net.Buffers, t *transfer, spillable bool) error {
 }
 
 // writeBuffers spares a single buffer the cost of writev.
-func writeBuffers(socket net.Conn, v *net.Buffers) (int64, error) {
-	if len(*v) != 1 {
-		return v.WriteTo(socket)
+func (c *conn) writeBuffers(v *net.Buffers) (int64, error) {
+	if c.tls != nil {
+		return c.tls.write(v)
 	}
-	n, err := socket.Write((*v)[0])
+	if len(*v) != 1 {
+		return v.WriteTo(c.socket)
+	}
+	n, err := c.socket.Write((*v)[0])
 	(*v)[0] = (*v)[0][n:]
 	return int64(n), err
 }

@@ -137,10 +137,12 @@ const (
 	unsentShare = 4096 // of the budget
 )
 
+func unsentLimit(budget int64) int { return int(min(max(budget/unsentShare, unsentMin), unsentMax)) }
+
 // limitUnsent keeps a stalled consumer from pinning a send buffer of up to 4 MiB,
 // which a cgroup counts as the node's memory.
 func limitUnsent(socket net.Conn, budget int64) {
-	unsent := int(min(max(budget/unsentShare, unsentMin), unsentMax))
+	unsent := unsentLimit(budget)
 	tcp, ok := socket.(*net.TCPConn)
 	if !ok {
 		return

@@ -178,7 +178,9 @@ func (c *conn) send(out *output, r *request) error {
 	r.late = nil
 	c.discharge(r)
 	c.server.memory.spills.Add(1)
-	c.unsent.Resize(int64(max(0, retained(chunks)-connAllowance)))
+	ciphertext, restore := c.tls.throttle()
+	defer restore()
+	c.unsent.Resize(int64(max(0, retained(chunks)+ciphertext-connAllowance)))
 	defer c.unsent.Release()
 	return c.sendSpilled(chunks, &t)
 }
