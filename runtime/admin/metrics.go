@@ -98,6 +98,10 @@ var (
 	kafkaClients = desc("sluice_kafka_connections", "Open Kafka client connections.", "node")
 	kafkaTimes   = desc("sluice_kafka_request_duration_seconds", "Time from reading a request to writing its response, long polls included.", "node", "api")
 
+	tlsExpiry   = desc("sluice_tls_certificate_expiry_timestamp_seconds", "Unix time at which the first certificate of a keystore or truststore expires.", "node", "listener", "store")
+	tlsReloaded = desc("sluice_tls_reload_success", "0 when a store's files have changed and cannot be used; the previous certificates stay in use.", "node", "listener", "store")
+	tlsFailures = desc("sluice_tls_handshake_failures_total", "Failed TLS handshakes of Kafka clients, by reason.", "node", "listener", "reason")
+
 	onGroup    = []string{"node", "group", "topic", "partition"}
 	lagRecords = desc("sluice_group_lag_records", "Records that the group has not committed yet; reported by the group's coordinator.", onGroup...)
 	lagSeconds = desc("sluice_group_lag_seconds", "Age of the oldest record that the group has not committed.", onGroup...)
@@ -160,6 +164,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 
 func (m meter) traffic(node string, t Traffic) {
 	m.memory(node, t.Memory)
+	m.certificates(node, t.TLS)
 	for _, r := range t.Requests {
 		m.to <- prometheus.MustNewConstHistogram(kafkaTimes, r.Count, r.Seconds, r.Within, node, r.API)
 	}

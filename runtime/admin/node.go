@@ -118,6 +118,7 @@ type Traffic struct {
 	// Refused counts frames and connections of other nodes, by reason.
 	Refused map[string]uint64 `json:"refused,omitempty"`
 	Memory  *MemoryUse        `json:"memory,omitempty"`
+	TLS     []TLSStatus       `json:"tls,omitempty"`
 }
 
 // RequestTimes are how long Kafka's requests of one kind took.

@@ -25,7 +25,7 @@ const (
 // draining for at most Config.Drain. It returns nil after a clean stop.
 //
 // With Options.Standalone, SIGTERM and SIGINT stop it too, a second signal stops it
-// without draining, and SIGHUP reloads the files.
+// without draining, and SIGHUP reloads the topology files and the certificates.
 func Run(ctx context.Context, o Options) error {
 	r := runner{}
 	starting, started := context.WithCancel(ctx)
@@ -64,6 +64,7 @@ type runner struct {
 
 func (r runner) run(ctx context.Context) error {
 	why := r.awaitStop(ctx, func() {
+		r.node.Certificates().Reload()
 		r.out.say("reloading the topology files")
 		r.deploys.ReloadAll(context.WithoutCancel(ctx))
 	})

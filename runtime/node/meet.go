@@ -14,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/internal/certs"
 	"github.com/sluicehq/sluice/runtime/transport"
 )
 
@@ -44,7 +45,7 @@ func (n *Node) meet(system *actor.ActorSystem) (*meeting, error) {
 		GivenUp: func(node int32, store string) bool { return broker.GivenUp(n.store, node, store) }, System: system, Log: n.opt.Log,
 		NATS: transport.NATS{Listen: c.Listen, Advertise: c.Advertise, Lines: c.Lines, Routes: c.Routes, URL: c.URL, Credentials: c.Credentials},
 	}
-	if o.TLS, err = clusterTLS(c); err != nil {
+	if o.TLS, err = n.clusterTLS(c); err != nil {
 		return nil, err
 	}
 	switch {
@@ -75,11 +76,16 @@ func (n *Node) meet(system *actor.ActorSystem) (*meeting, error) {
 }
 
 // clusterTLS is how this node proves itself to others and they to it.
-func clusterTLS(c config.Cluster) (*tls.Config, error) {
+func (n *Node) clusterTLS(c config.Cluster) (*tls.Config, error) {
 	if c.CertFile == "" {
 		return nil, nil
 	}
-	return transport.MutualTLS(c.CertFile, c.CertKeyFile, c.CAFile)
+	cluster, err := certs.NewCluster(c.CertFile, c.CertKeyFile, c.CAFile)
+	if err != nil {
+		return nil, err
+	}
+	n.certs.Add("cluster", cluster)
+	return cluster.Config(), nil
 }
 
 // clusterKey reads the secret that the nodes share. A file that others can read

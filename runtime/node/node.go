@@ -24,6 +24,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
+	"github.com/sluicehq/sluice/runtime/internal/certs"
 	"github.com/sluicehq/sluice/runtime/kafka"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -62,6 +63,8 @@ type Node struct {
 	autoCreate atomic.Bool
 
 	afterRestore afterRestore
+
+	certs *certs.Watcher
 
 	authorizer *acl.Authorizer // nil without authorizer.class.name
 
@@ -119,13 +122,14 @@ func Open(o Options) (*Node, error) {
 	started := time.Now()
 	n := &Node{
 		opt: o, store: store, started: started, incarnation: nextIncarnation(store, started, o.Log),
-		agents: map[string]*agent.Agent{}, deployed: map[string]*topologies.Topology{},
+		agents: map[string]*agent.Agent{}, deployed: map[string]*topologies.Topology{}, certs: certs.NewWatcher(o.Log),
 	}
 	if aclConfig.Enabled {
 		n.authorizer = acl.New(aclConfig, n.metadata)
 	}
 	if o.Config.Cluster.On() {
 		if n.meeting, err = n.meet(system); err != nil {
+			n.certs.Close()
 			return nil, errors.Join(err, store.Close())
 		}
 	}

@@ -23,6 +23,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	}
 	n.mu.Unlock()
 	n.afterRestore.stop()
+	n.certs.Close()
 	n.stopAgents(ctx, agents)
 	n.recordOwner()
 	b := n.Broker()
