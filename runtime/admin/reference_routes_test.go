@@ -72,6 +72,11 @@ var routeDocs = map[string]routeDoc{
 		summary: "Makes the actor whose path is `name` fail, so that its supervisor reacts.",
 		request: named{}, response: struct{}{}, errors: chaosErrors,
 	},
+	"GET /api/v1/acl/check": {
+		summary:  "How this node would decide a Kafka request, and by which [ACL](../acls.md).",
+		query:    "`principal`, `host`, `operation` (`READ`), `type` (`TOPIC`) and `name`",
+		response: ACLDecision{}, errors: "400 a parameter is missing or unknown; 503 the node is starting",
+	},
 	"GET /api/v1/cluster": {summary: "The cluster as this node sees it.", response: ClusterStatus{}, errors: clusterErrors},
 	"POST /api/v1/cluster/drain": {
 		summary: "Starts to move leadership off a node, or to remove the node, or cancels that. `GET /api/v1/cluster` shows the progress.",

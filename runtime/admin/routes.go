@@ -31,6 +31,7 @@ func (s *Server) table() []route {
 		{"GET /api/v1/actor", s.actor},
 		{"POST /api/v1/actor/restart", s.restartActor},
 		{"POST /api/v1/actor/kill", s.killActor},
+		{"GET /api/v1/acl/check", s.checkACL},
 		{"GET /api/v1/cluster", s.cluster},
 		{"POST /api/v1/cluster/drain", s.clusterDrain},
 		{"POST /api/v1/cluster/move", s.clusterMove},

@@ -15,6 +15,8 @@ import (
 	"strconv"
 	"sync"
 	"time"
+
+	"github.com/sluicehq/sluice/runtime/internal/acl"
 )
 
 // SocketName is the API's socket in a node's data directory.
@@ -32,6 +34,8 @@ type Options struct {
 	Hosts []string
 	// Backup writes a backup of Node. Without it none is served.
 	Backup func(context.Context, io.Writer) error
+	// Authorizer is the node's; nil if it checks no ACLs.
+	Authorizer *acl.Authorizer
 }
 
 // Server answers the admin API.

@@ -108,6 +108,8 @@ var settings = []setting{
 	{"transaction-state-log-num-partitions", "8", "partitions of __transaction_state when it is created",
 		within(1, 1000, func(n *Node) *int64 { return &n.Kafka.TransactionsPartitions })},
 	{"broker-configs", "", "broker configs by their Kafka names: \"log.retention.hours=24 super.users='User:CN=a b'\"; secrets only from the environment or the settings file", brokerConfigs},
+	{"acls", "false", "check every Kafka request against the ACLs; what no ACL allows is denied", enableACLs},
+	{"super-users", "", "principals that ACLs do not restrict: \"User:admin;User:ops\"", superUsers},
 	{"flush", "always", "fsync policy: always (before each acknowledgement), interval:D (at most D later), or os (interval:1s)", flush},
 	{"store-value-threshold", "16384", "batches above this many bytes are stored in value segments instead of Badger",
 		number(func(n *Node) *int64 { return &n.ValueThreshold })},

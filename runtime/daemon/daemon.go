@@ -146,6 +146,7 @@ func open(o Options) (*Daemon, error) {
 	d.deploys = deploy.NewDeployments(observedNode{d.node, d.o.OnDeploy}, d.load, dir, d.o.Log)
 	d.server = admin.New(admin.Options{
 		Node: d.node, Deployments: d.deploys, Log: d.o.Log, Insecure: c.InsecurePublic, Hosts: httpHosts(c), Backup: d.node.Backup,
+		Authorizer: d.node.Authorizer(),
 	})
 	return d, nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 	"github.com/sluicehq/sluice/runtime/kafka"
 )
@@ -21,10 +22,8 @@ func Check(c config.Node) error {
 			return fmt.Errorf("listener %s: %w", listenerName(l.Name), err)
 		}
 	}
-	if c.Kafka.Configs["authorizer.class.name"] != "" {
-		return errors.New("authorizer.class.name: ACLs are not supported")
-	}
-	return nil
+	_, err = acl.ParseConfig(c.Kafka.Configs)
+	return err
 }
 
 func listenerProps(k config.Kafka, l config.Listener) security.Props {

@@ -1,0 +1,146 @@
+// Package acls does the work of sluice acl and kafka-acls, as an ordinary Kafka client.
+package acls
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Resource is a resource pattern. In a filter, an empty Name matches every name.
+type Resource struct {
+	Type    kmsg.ACLResourceType        `json:"type"`
+	Name    string                      `json:"name"`
+	Pattern kmsg.ACLResourcePatternType `json:"pattern"`
+}
+
+// Entry is who may, or may not, do what. In a filter, an empty string matches everything.
+type Entry struct {
+	Principal  string                 `json:"principal"`
+	Host       string                 `json:"host"`
+	Operation  kmsg.ACLOperation      `json:"operation"`
+	Permission kmsg.ACLPermissionType `json:"permission"`
+}
+
+// Rule is one ACL, or a filter for ACLs.
+type Rule struct {
+	Resource
+	Entry
+}
+
+// Filters that match everything.
+var (
+	AnyResource = Resource{Type: kmsg.ACLResourceTypeAny, Pattern: kmsg.ACLResourcePatternTypeAny}
+	AnyEntry    = Entry{Operation: kmsg.ACLOperationAny, Permission: kmsg.ACLPermissionTypeAny}
+)
+
+// Cluster is the one resource of its type.
+var Cluster = Resource{kmsg.ACLResourceTypeCluster, "kafka-cluster", kmsg.ACLResourcePatternTypeLiteral}
+
+// String is the rule in one line: allow User:alice read on topic orders.
+func (r Rule) String() string {
+	text := fmt.Sprintf("%s %s %s on %s", Word(r.Permission), r.Principal, Word(r.Operation), r.describe())
+	if r.Host != "*" {
+		text += " from " + r.Host
+	}
+	return text
+}
+
+func (r Resource) describe() string {
+	switch {
+	case r.Type == kmsg.ACLResourceTypeCluster:
+		return "the cluster"
+	case r.Pattern == kmsg.ACLResourcePatternTypePrefixed:
+		return "every " + Word(r.Type) + " with prefix " + r.Name
+	case r.Name == "*":
+		return "every " + Word(r.Type)
+	}
+	return Word(r.Type) + " " + r.Name
+}
+
+// Word spells one of Kafka's constants as sluice acl takes it: describe-configs.
+func Word(constant fmt.Stringer) string {
+	return strings.ReplaceAll(strings.ToLower(constant.String()), "_", "-")
+}
+
+func compare(a, b Rule) int {
+	return cmp.Or(cmp.Compare(a.Type, b.Type), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Pattern, b.Pattern), cmp.Compare(a.Principal, b.Principal),
+		cmp.Compare(a.Permission, b.Permission), cmp.Compare(a.Operation, b.Operation), cmp.Compare(a.Host, b.Host))
+}
+
+// sorted orders rules by resource and drops duplicates.
+func sorted(rules []Rule) []Rule {
+	slices.SortFunc(rules, compare)
+	return slices.Compact(rules)
+}
+
+var hasType = regexp.MustCompile(`^[A-Za-z]+:`)
+
+// Principal completes a bare name to User:NAME.
+func Principal(name string) string {
+	if hasType.MatchString(name) {
+		return name
+	}
+	return "User:" + name
+}
+
+// operations are those that have a meaning for each type of resource, besides ALL.
+var operations = map[kmsg.ACLResourceType][]kmsg.ACLOperation{
+	kmsg.ACLResourceTypeTopic: {
+		kmsg.ACLOperationRead, kmsg.ACLOperationWrite, kmsg.ACLOperationCreate, kmsg.ACLOperationDelete, kmsg.ACLOperationAlter,
+		kmsg.ACLOperationDescribe, kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs,
+	},
+	kmsg.ACLResourceTypeGroup: {
+		kmsg.ACLOperationRead, kmsg.ACLOperationDelete, kmsg.ACLOperationDescribe, kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs,
+	},
+	kmsg.ACLResourceTypeCluster: {
+		kmsg.ACLOperationCreate, kmsg.ACLOperationAlter, kmsg.ACLOperationDescribe, kmsg.ACLOperationClusterAction,
+		kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs, kmsg.ACLOperationIdempotentWrite,
+	},
+	kmsg.ACLResourceTypeTransactionalId: {kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe},
+	kmsg.ACLResourceTypeDelegationToken: {kmsg.ACLOperationDescribe},
+	kmsg.ACLResourceTypeUser:            {kmsg.ACLOperationCreateTokens, kmsg.ACLOperationDescribeTokens},
+}
+
+// CheckOperation returns an error if op means nothing for a type of resource.
+func CheckOperation(t kmsg.ACLResourceType, op kmsg.ACLOperation) error {
+	if op == kmsg.ACLOperationAll || slices.Contains(operations[t], op) {
+		return nil
+	}
+	var words []string
+	for _, valid := range operations[t] {
+		words = append(words, Word(valid))
+	}
+	return fmt.Errorf("%s is not an operation on a %s; use %s or all", Word(op), Word(t), strings.Join(words, ", "))
+}
+
+// ParseOperations reads names such as Read, describe-configs and DESCRIBE_CONFIGS.
+func ParseOperations(names []string) ([]kmsg.ACLOperation, error) {
+	var ops []kmsg.ACLOperation
+	for _, name := range names {
+		op, err := kmsg.ParseACLOperation(name)
+		if err != nil || op < kmsg.ACLOperationAll {
+			return nil, fmt.Errorf("unknown operation %q; use read, write, create, delete, alter, describe, describe-configs, "+
+				"alter-configs, cluster-action, idempotent-write or all", name)
+		}
+		ops = append(ops, op)
+	}
+	return ops, nil
+}
+
+// Combine returns a rule for each resource, operation and host, with who's principal and permission.
+func Combine(resources []Resource, who Entry, ops []kmsg.ACLOperation, hosts []string) []Rule {
+	var rules []Rule
+	for _, r := range resources {
+		for _, who.Operation = range ops {
+			for _, who.Host = range hosts {
+				rules = append(rules, Rule{r, who})
+			}
+		}
+	}
+	return rules
+}
