@@ -45,7 +45,7 @@ func (k *Remote) put(ctx context.Context, s *record.Slab) error {
 		if failed[r] == nil {
 			k.note(r.Partition, span{unknown, r.Offset + 1})
 		} else if missing = append(missing, events[n]); err == nil {
-			err = fmt.Errorf("produce to topic %s: %w", k.topic, failed[r])
+			err = fmt.Errorf("produce to topic %s: %w", k.topic, clientprops.Explain(failed[r]))
 		}
 	}
 	switch {

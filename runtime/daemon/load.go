@@ -6,6 +6,7 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/clientprops"
 	"github.com/sluicehq/sluice/topologies/kinds"
 	"github.com/sluicehq/sluice/topologies/load"
 	"github.com/sluicehq/sluice/topologies/tlsprops"
@@ -51,6 +52,7 @@ func (l loader) load(d deploy.Definition) (*topologies.Topology, []topologies.Fa
 		return unreadable(err)
 	}
 	tlsprops.AddSystem(t, d.Properties)
+	clientprops.AddSystem(t, d.Properties)
 	faults = agent.Reconsider(t, append(faults, agent.Check(t, faults)...))
 	topologies.SortFaults(faults)
 	if !l.inspect {

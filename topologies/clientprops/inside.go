@@ -30,10 +30,10 @@ func (inside Inside) Option(timeout time.Duration) kgo.Opt {
 	})
 }
 
-// Through has the client connect by inside where it can. One that wants TLS
-// wants a socket.
+// Through has the client connect by inside where it can. One that is
+// [Client.Secured] always uses a socket.
 func (c *Client) Through(inside Inside) {
-	if inside == nil || c.encrypted {
+	if inside == nil || c.Secured() {
 		return
 	}
 	timeout := dialTimeout

@@ -29,12 +29,13 @@ type Client struct {
 	// Remarks tell of settings that are taken and do nothing here, or otherwise.
 	Remarks []string
 
-	values    map[string]string
-	numbers   map[string]int64 // numeric settings, after clamping
-	places    map[string]topologies.Pos
-	current   string // the setting being applied
-	encrypted bool   // by TLS
-	inFlight  int    // requests of a producer to a broker; 0: not set
+	values        map[string]string
+	numbers       map[string]int64 // numeric settings, after clamping
+	places        map[string]topologies.Pos
+	current       string // the setting being applied
+	encrypted     bool   // by TLS
+	authenticated bool   // by SASL
+	inFlight      int    // requests of a producer to a broker; 0: not set
 }
 
 // LookAgain is how soon a client asks again who leads a partition. franz-go's own

@@ -1,10 +1,17 @@
 package clientprops_test
 
 import (
+	"bytes"
+	"crypto/aes"
+	"crypto/cipher"
 	"crypto/ed25519"
+	"crypto/pbkdf2"
 	"crypto/rand"
+	"crypto/sha1"
 	"crypto/tls"
 	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/asn1"
 	"encoding/pem"
 	"math/big"
 	"os"
@@ -49,6 +56,31 @@ func newIdentity(t *testing.T) identity {
 	return id
 }
 
+// encryptKey writes a key as PKCS #8 with PBES2, as openssl pkcs8 -topk8 does.
+func encryptKey(t *testing.T, keyPEM, password string) string {
+	t.Helper()
+	algorithm := func(parameters any, oid ...int) pkix.AlgorithmIdentifier {
+		der, err := asn1.Marshal(parameters)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return pkix.AlgorithmIdentifier{Algorithm: oid, Parameters: asn1.RawValue{FullBytes: der}}
+	}
+	salt, iv := []byte("saltsalt"), make([]byte, aes.BlockSize)
+	key, err := pbkdf2.Key(sha1.New, password, salt, 2, 16)
+	if err != nil {
+		t.Fatal(err)
+	}
+	block, _ := aes.NewCipher(key)
+	plain, _ := pem.Decode([]byte(keyPEM))
+	pad := aes.BlockSize - len(plain.Bytes)%aes.BlockSize
+	data := append(plain.Bytes, bytes.Repeat([]byte{byte(pad)}, pad)...)
+	cipher.NewCBCEncrypter(block, iv).CryptBlocks(data, data)
+	kdf := algorithm([]any{salt, 2}, 1, 2, 840, 113549, 1, 5, 12)
+	pbes2 := algorithm([]any{kdf, algorithm(iv, 2, 16, 840, 1, 101, 3, 4, 1, 2)}, 1, 2, 840, 113549, 1, 5, 13)
+	return string(pem.EncodeToMemory(&pem.Block{Type: "ENCRYPTED PRIVATE KEY", Bytes: algorithm([]any{pbes2, data}).Parameters.FullBytes}))
+}
+
 // connects reports whether a client with these settings gets an answer from fake.
 func connects(t *testing.T, fake *kfake.Cluster, settings ...string) error {
 	t.Helper()
@@ -73,17 +105,25 @@ func TestTLSUsesTheStoresAndChecksTheBroker(t *testing.T) {
 	folded := strings.NewReplacer("\n", " ").Replace
 	for name, c := range map[string]struct {
 		settings []string
-		works    bool
+		fails    string
 	}{
-		"files": {[]string{trust, key, anyHost}, true},
+		"files": {[]string{trust, key, anyHost}, ""},
 		"inline": {[]string{"ssl.endpoint.identification.algorithm=", "ssl.truststore.certificates=" + folded(id.certificatePEM),
-			"ssl.keystore.certificate.chain=" + folded(id.certificatePEM), "ssl.keystore.key=" + folded(id.keyPEM)}, true},
-		"wrong host name":       {[]string{trust, key}, false},
-		"untrusted broker":      {[]string{"ssl.truststore.location=" + stranger.file, key, anyHost}, false},
-		"no client certificate": {[]string{trust, anyHost}, false},
+			"ssl.keystore.certificate.chain=" + folded(id.certificatePEM), "ssl.keystore.key=" + folded(id.keyPEM)}, ""},
+		"wrong host name":       {[]string{trust, key}, "for another host"},
+		"untrusted broker":      {[]string{"ssl.truststore.location=" + stranger.file, key, anyHost}, "set ssl.truststore.location"},
+		"no client certificate": {[]string{trust, anyHost}, "set ssl.keystore.location"},
+		"encrypted inline key": {[]string{trust, anyHost, "ssl.keystore.certificate.chain=" + folded(id.certificatePEM),
+			"ssl.keystore.key=" + folded(encryptKey(t, id.keyPEM, "hunter2")), "ssl.key.password=hunter2"}, ""},
+		"a suite of TLS 1.2": {[]string{trust, key, anyHost, "ssl.cipher.suites=TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384"}, ""},
+		"suites and an untrusted broker": {[]string{"ssl.truststore.location=" + stranger.file, key, anyHost,
+			"ssl.cipher.suites=TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384"}, "unknown authority"},
+		"a suite that the broker lacks":           {[]string{trust, key, anyHost, "ssl.cipher.suites=TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384"}, "ssl.cipher.suites"},
+		"a suite that the broker does not choose": {[]string{trust, key, anyHost, "ssl.cipher.suites=TLS_AES_256_GCM_SHA384"}, "add it to ssl.cipher.suites"},
 	} {
-		if err := connects(t, fake, append(c.settings, "security.protocol=ssl")...); (err == nil) != c.works {
-			t.Errorf("%s: %v", name, err)
+		err := clientprops.Explain(connects(t, fake, append(c.settings, "security.protocol=ssl")...))
+		if (err == nil) != (c.fails == "") || err != nil && !strings.Contains(err.Error(), c.fails) {
+			t.Errorf("%s: %v, want %q", name, err, c.fails)
 		}
 	}
 }
@@ -101,8 +141,12 @@ func TestSASLTakesItsCredentialsFromTheJAASEntry(t *testing.T) {
 
 func TestSecurityThatCannotWorkIsRefusedWithoutShowingSecrets(t *testing.T) {
 	for settings, want := range map[string]string{
-		"security.protocol=SASL_SSL": `"GSSAPI" is not supported`,
-		"security.protocol=SASL_PLAINTEXT sasl.mechanism=PLAIN sasl.jaas.config=password=hunter2": "needs sasl.jaas.config",
+		"security.protocol=SASL_SSL sasl.mechanism=AWS_MSK_IAM":                                   `"AWS_MSK_IAM" is not supported`,
+		"security.protocol=SASL_SSL sasl.mechanism=PLAIN":                                         "needs sasl.jaas.config",
+		"security.protocol=SASL_PLAINTEXT sasl.mechanism=PLAIN sasl.jaas.config=password=hunter2": "at character 9",
+		"security.protocol=SSL ssl.keystore.certificate.chain=x":                                  "needs ssl.keystore.key",
+		"security.protocol=SSL ssl.engine.factory.class=a.Pinning":                                "cannot be loaded",
+		"security.protocol=SSL ssl.cipher.suites=TLS_RSA_WITH_RC4_128_SHA":                        "no supported suite",
 		"security.protocol=SSL ssl.truststore.location=/no/such/file":                             "no such file",
 		"security.protocol=SSL ssl.keystore.key=hunter2":                                          "PEM",
 	} {

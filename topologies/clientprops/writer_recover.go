@@ -41,6 +41,9 @@ func (w *Writer) awaitCluster(ctx context.Context) error {
 			w.reached.Store(err == nil)
 			return err
 		}
+		if Denied(err) {
+			return err
+		}
 		if cause == nil || ctx.Err() == nil {
 			cause = err
 		}

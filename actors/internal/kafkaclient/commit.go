@@ -224,7 +224,7 @@ func (c *Consumer) committed(offsets map[string]map[int32]kgo.EpochOffset, respo
 			partition := Partition{t.Topic, answer.Partition}
 			sent, asked := offsets[t.Topic][answer.Partition]
 			if err := kerr.ErrorForCode(answer.ErrorCode); err != nil && first == nil {
-				first = fmt.Errorf("commit %s: %w", partition, err)
+				first = fmt.Errorf("commit %s: %w", partition, explain(err))
 			}
 			if answer.ErrorCode != 0 || !asked {
 				continue

@@ -39,12 +39,14 @@ type Config struct {
 	OnSkipped         func(fetchguard.Skipped) // a broken batch was left out, and logged
 	OnAssigned        func(context.Context, *kgo.Client, map[string][]int32)
 	OnRevoked, OnLost func(map[string][]int32)
+
+	secured bool // by TLS or SASL
 }
 
 // ConfigOf is the part of a Config that a consumer's settings determine.
 func ConfigOf(c *clientprops.Client, log *slog.Logger) Config {
 	refused := slices.Contains([]string{"false", "f", "0"}, strings.ToLower(c.Value("allow.auto.create.topics")))
-	return Config{Options: c.Options, Group: cmp.Or(c.Group, "flume"), AutoCreate: !refused, Reset: c.Value("auto.offset.reset"), Log: log}
+	return Config{Options: c.Options, Group: cmp.Or(c.Group, "flume"), AutoCreate: !refused, Reset: c.Value("auto.offset.reset"), Log: log, secured: c.Secured()}
 }
 
 // Validate reports why no client can be made of the configuration.

@@ -19,7 +19,7 @@ func (c *Consumer) handleErrors(ctx context.Context, client *kgo.Client, fetches
 		var loss *kgo.ErrDataLoss
 		switch partition := (Partition{topic, index}); {
 		case errors.As(err, &session):
-			c.health.fail(wholeGroup, fmt.Errorf("cannot join group %s: %w%s", c.cfg.Group, session.Err, joinHint(session.Err)))
+			c.health.fail(wholeGroup, fmt.Errorf("cannot join group %s: %w%s", c.cfg.Group, explain(session.Err), joinHint(session.Err)))
 		case errors.Is(err, context.Canceled):
 			return
 		case errors.As(err, &loss):
@@ -134,7 +134,7 @@ func listed(offsets kadm.ListedOffsets, err error, partition Partition) (int64, 
 	case ok && o.Err != nil:
 		return 0, o.Err
 	case err != nil:
-		return 0, explainTimeout(err)
+		return 0, explain(err)
 	}
 	return 0, errors.New("the broker listed no offset")
 }

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
 // wholeGroup is the key of a failure of the group session.
@@ -41,7 +43,7 @@ func (h *health) failForGood(partition Partition, err error) {
 }
 
 func readFailure(partition Partition, err error) string {
-	switch {
+	switch err = clientprops.Explain(err); {
 	case partition.Topic == "":
 		return fmt.Sprintf("cannot fetch: %v", err)
 	case partition.Index < 0:

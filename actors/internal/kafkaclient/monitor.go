@@ -14,11 +14,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
 const (
 	probeEvery        = 2 * time.Second
 	probeEveryFailing = 500 * time.Millisecond
+	probeEveryDenied  = 5 * time.Second // each refused login is a line in the broker's audit log
 	probeTimeout      = 5 * time.Second
 	// firstProbeWait is how long after its start a Monitor lets a status request wait,
 	// so that a healthy component is not reported as connecting.
@@ -112,6 +115,8 @@ func (m *Monitor) start(probe func(context.Context) error) {
 			pause := probeEvery
 			if failures++; err == nil {
 				failures = 0
+			} else if failures > 2 && clientprops.Denied(err) {
+				pause = probeEveryDenied
 			} else {
 				pause = probeEveryFailing
 			}
@@ -228,7 +233,7 @@ func (m *Monitor) metadata(ctx context.Context, topics []string, autoCreate bool
 	defer cancel()
 	response, err := request.RequestWith(ctx, m.client)
 	if err != nil {
-		return clusterInfo{}, fmt.Errorf("cannot reach Kafka at %s: %w", m.servers, explainTimeout(err))
+		return clusterInfo{}, fmt.Errorf("cannot reach Kafka at %s: %w", m.servers, explain(err))
 	}
 	cluster := clusterInfo{topics: map[string]topicInfo{}, errs: map[string]error{}}
 	if response.ClusterID != nil {
@@ -242,7 +247,7 @@ func (m *Monitor) metadata(ctx context.Context, topics []string, autoCreate bool
 			continue
 		}
 		if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
-			cluster.errs[*t.Topic] = err
+			cluster.errs[*t.Topic] = explain(err)
 			continue
 		}
 		info := topicInfo{id: t.TopicID, internal: t.IsInternal}
@@ -269,7 +274,7 @@ func (m *Monitor) reachAny(ctx context.Context, brokers []int32) error {
 		if err == nil {
 			return nil
 		}
-		err = fmt.Errorf("broker %d does not answer at its advertised address: %w", id, explainTimeout(err))
+		err = fmt.Errorf("broker %d does not answer at its advertised address: %w", id, explain(err))
 	}
 	return fmt.Errorf("cannot use Kafka at %s: %w", m.servers, err)
 }
@@ -278,15 +283,19 @@ func (m *Monitor) reachAny(ctx context.Context, brokers []int32) error {
 func (m *Monitor) findCoordinator(ctx context.Context, group string) error {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	if err := kadm.NewClient(m.client).FindGroupCoordinators(ctx, group).Error(); err != nil {
-		return fmt.Errorf("group %s has no coordinator at %s: %w", group, m.servers, explainTimeout(err))
+	switch err := kadm.NewClient(m.client).FindGroupCoordinators(ctx, group).Error(); {
+	case errors.Is(err, kerr.GroupAuthorizationFailed):
+		return fmt.Errorf("cannot join group %s: %w", group, explain(err))
+	case err != nil:
+		return fmt.Errorf("group %s has no coordinator at %s: %w", group, m.servers, explain(err))
 	}
 	return nil
 }
 
-func explainTimeout(err error) error {
+// explain rewords timeouts and security errors.
+func explain(err error) error {
 	if errors.Is(err, context.DeadlineExceeded) {
 		return fmt.Errorf("no answer within %v", probeTimeout)
 	}
-	return err
+	return clientprops.Explain(err)
 }

@@ -166,7 +166,7 @@ func (c *Consumer) findOrigin(ctx context.Context, topics map[string]topicInfo) 
 		}
 	}
 	if listed == 0 {
-		return nil, fmt.Errorf("cannot list offsets at %s: %w", c.monitor.servers, errors.Join(explainTimeout(err), ends.Error()))
+		return nil, fmt.Errorf("cannot list offsets at %s: %w", c.monitor.servers, errors.Join(explain(err), ends.Error()))
 	}
 	return origin, nil
 }

@@ -15,6 +15,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
 // Access is what a component needs of a cluster.
@@ -23,6 +25,16 @@ type Access struct {
 	Topics     []string // none: a pattern or the events choose them
 	Write      bool     // it produces; otherwise it consumes
 	AutoCreate bool     // it asks the broker to create a missing topic
+	Group      string   // checked against the ACLs, if set
+}
+
+// ReadAccess is what a Consumer with this configuration needs.
+func (c Config) ReadAccess() Access {
+	a := Access{Options: c.Options, Topics: c.Topics, AutoCreate: c.AutoCreate}
+	if c.secured { // asking makes a new cluster create its offsets topic, so ask only where ACLs are likely
+		a.Group = c.Group
+	}
+	return a
 }
 
 const checkServers = "check kafka.bootstrap.servers and the security settings, and that the brokers are running"
@@ -42,6 +54,9 @@ func (a Access) Verify(ctx context.Context) (checked, unchecked string, err erro
 		request.Topics[i].Topic = &a.Topics[i]
 	}
 	response, err := request.RequestWith(ctx, m.client)
+	if clientprops.Explained(err) {
+		return "", "", fmt.Errorf("cannot reach Kafka at %s: %w", m.servers, explain(err))
+	}
 	if err != nil {
 		return "", "", fmt.Errorf("cannot reach Kafka at %s: %w; %s", m.servers, cmp.Or(ctx.Err(), err), checkServers)
 	}
@@ -54,8 +69,16 @@ func (a Access) Verify(ctx context.Context) (checked, unchecked string, err erro
 			return "", "", err
 		}
 	}
-	if err := v.reach(ctx); err != nil {
+	if err := v.reach(ctx); clientprops.Explained(err) {
+		return "", "", err
+	} else if err != nil {
 		return "", "", fmt.Errorf("%w; check the broker's advertised address", err)
+	}
+	if a.Group != "" {
+		// Other failures pass: a new cluster has no coordinator until it is first asked.
+		if err := m.findCoordinator(ctx, a.Group); errors.Is(err, kerr.GroupAuthorizationFailed) {
+			return "", "", err
+		}
 	}
 	if len(a.Topics) == 0 {
 		v.unchecked = append(v.unchecked, "the topics (they are chosen at run time)")
@@ -83,6 +106,8 @@ func (v *verification) topic(ctx context.Context, t kmsg.MetadataResponseTopic) 
 	switch err := kerr.ErrorForCode(t.ErrorCode); {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		return v.missing(ctx, name)
+	case errors.Is(err, kerr.TopicAuthorizationFailed):
+		return fmt.Errorf("topic %s: %w", name, explain(err))
 	case err != nil:
 		return fmt.Errorf("topic %s: %w; check the topic and its ACLs", name, err)
 	}

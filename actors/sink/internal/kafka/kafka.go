@@ -48,7 +48,7 @@ func New(s topologies.Settings, env api.Env, topics Topics) (api.Sink, error) {
 	for _, r := range c.Remarks {
 		env.Log.Warn("kafka setting", "remark", r)
 	}
-	if topics != nil && topics.Here(strings.Join(c.Servers, ",")) {
+	if topics != nil && !c.Secured() && topics.Here(strings.Join(c.Servers, ",")) {
 		return newKafkaHere(route, s.String("kafka.producer.compression.type"), s.String("kafka.producer.client.id"), env, topics)
 	}
 	c.Options = append(c.Options, kgo.RecordPartitioner(c.Partitioner()), kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(kafkaclient.UnknownTopicRetries))
@@ -100,7 +100,7 @@ func (k *kafka) Deliver(ctx context.Context, batch *api.Batch) error {
 	written()
 	for r, err := range failed {
 		if clientprops.Refusal(err) == "" {
-			return fmt.Errorf("produce to %s: %w", r.Topic, err)
+			return fmt.Errorf("produce to %s: %w", r.Topic, clientprops.Explain(err))
 		}
 	}
 	if len(failed) == 0 {

@@ -79,7 +79,7 @@ func New(s topologies.Settings, env api.Env) (api.Source, error) {
 	if err := config.Validate(); err != nil {
 		return nil, fmt.Errorf("%s: %w", s.Name(), err)
 	}
-	k.access = kafkaclient.Access{Options: config.Options, Topics: topics, AutoCreate: config.AutoCreate}
+	k.access = config.ReadAccess()
 	k.consumer = kafkaclient.NewConsumer(config)
 	return k, nil
 }

@@ -96,6 +96,10 @@ type Producer struct {
 
 func (b *Producer) create(cmd *cobra.Command, broker *kafkaclient.BrokerFlags) (made bool, err error) {
 	err = broker.Asked(cmd, func(ctx context.Context, c *kadm.Client) error {
+		// Asking first lets a user without the Create ACL use an existing topic.
+		if found, err := c.ListTopics(ctx, b.Topic); err == nil && found.Has(b.Topic) {
+			return nil
+		}
 		answers, err := c.CreateTopics(kafkaclient.ViaAnyBroker(ctx), b.Partitions, -1, nil, b.Topic)
 		if err != nil {
 			return kafkaclient.Refusal("create topic "+b.Topic, err, "")

@@ -10,7 +10,7 @@ import (
 
 // WithProperties gives cmd Java's -Dkey=value.
 func WithProperties(cmd *cobra.Command, to *[]string) {
-	cmd.Flags().StringArrayVarP(to, "define", "D", nil, "Java system property as key=value, for ${sys:key}, flume.monitoring.* and javax.net.ssl.*")
+	cmd.Flags().StringArrayVarP(to, "define", "D", nil, "Java system property as key=value, for ${sys:key}, flume.monitoring.*, javax.net.ssl.* and java.security.auth.login.config")
 }
 
 // ParseProperties reads key=value pairs; a key alone is true to Java's form,

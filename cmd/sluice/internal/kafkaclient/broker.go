@@ -139,6 +139,9 @@ func reach(ctx context.Context, servers []string, cl *kgo.Client) error {
 		return nil
 	case ctx.Err() != nil:
 		return ctx.Err()
+	case clientprops.Explained(err):
+		return &cli.ExitError{Code: cli.ExitUnreachable, Err: fmt.Errorf("cannot connect to Kafka at %s: %w\nclient properties come from --command-config FILE",
+			strings.Join(servers, ","), clientprops.Explain(err))}
 	}
 	return &cli.ExitError{Code: cli.ExitUnreachable, Err: fmt.Errorf("no Kafka broker answers at %s (%w); check --bootstrap-server, or start one: sluice serve",
 		strings.Join(servers, ","), lastOf(err))}
@@ -194,8 +197,8 @@ func Refusal(what string, err error, more string) error {
 	}
 	what = terminal.Escape(what)
 	var ke *kerr.Error
-	if !errors.As(err, &ke) {
-		return fmt.Errorf("%s: %w", what, err)
+	if !errors.As(err, &ke) || clientprops.Explained(err) {
+		return fmt.Errorf("%s: %w", what, clientprops.Explain(err))
 	}
 	var said *kadm.ErrAndMessage
 	if errors.As(err, &said) && more == "" {

@@ -1,0 +1,77 @@
+package clientprops
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/jaas"
+)
+
+// storeFallbacks are the system property and then the environment variable that stand
+// in for a setting, each on its own, as in Flume's KafkaSSLUtil.
+var storeFallbacks = map[string]struct{ property, variable string }{
+	"ssl.truststore.location": {"javax.net.ssl.trustStore", "FLUME_SSL_TRUSTSTORE_PATH"},
+	"ssl.truststore.password": {"javax.net.ssl.trustStorePassword", "FLUME_SSL_TRUSTSTORE_PASSWORD"},
+	"ssl.keystore.location":   {"javax.net.ssl.keyStore", "FLUME_SSL_KEYSTORE_PATH"},
+	"ssl.keystore.password":   {"javax.net.ssl.keyStorePassword", "FLUME_SSL_KEYSTORE_PASSWORD"},
+}
+
+// AddSystem gives the Kafka components of t the stores and the login that the system
+// properties (-Dkey=value) name, where a client needs them and has none of its own.
+// They become settings, so a reload restarts the components whose login has changed.
+func AddSystem(t *topologies.Topology, properties map[string]string) {
+	system := jaas.FromEnvironment(os.Getenv)
+	maps.Copy(system, properties)
+	for _, a := range t.Agents {
+		for _, components := range [][]topologies.Component{a.Sources, a.Channels, a.Sinks} {
+			for i := range components {
+				c := &components[i]
+				if c.Kind == nil || c.Kind.Name != "kafka" {
+					continue
+				}
+				values := c.Settings.Values()
+				addSystem(values, "kafka.producer.", system)
+				addSystem(values, "kafka.consumer.", system)
+				if !maps.Equal(values, c.Settings.Values()) {
+					c.Settings = topologies.NewSettings(c.Kind, c.Settings.Name(), values)
+				}
+			}
+		}
+	}
+}
+
+func addSystem(values map[string]topologies.Value, prefix string, system jaas.Properties) {
+	own := func(name string) string { return strings.TrimSpace(values[prefix+name].Text) }
+	add := func(name, property, text string) {
+		at := topologies.Pos{File: "-D" + property}
+		values[prefix+name] = topologies.Value{Text: text, Pos: at, Key: at, Secret: topologies.IsSecret(name)}
+	}
+	protocol := strings.ToUpper(own("security.protocol"))
+	for name, fallback := range storeFallbacks {
+		if text := system[fallback.property]; text != "" && own(name) == "" && strings.HasSuffix(protocol, "SSL") {
+			add(name, fallback.property, text)
+		}
+	}
+	if !strings.HasPrefix(protocol, "SASL") || own("sasl.jaas.config") != "" || system[jaas.FileProperty] == "" {
+		return
+	}
+	if login, err := fileLogin(system, mechanisms[mechanismName(own("sasl.mechanism"))]); err == nil {
+		add("sasl.jaas.config", jaas.FileProperty, jaasValue(login))
+	} else {
+		add(jaas.FileProperty, jaas.FileProperty, system[jaas.FileProperty]) // the component reads it again, and reports why it cannot
+	}
+}
+
+// jaasValue writes an entry as a value of sasl.jaas.config.
+func jaasValue(e jaas.Entry) string {
+	escape := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`).Replace
+	text := fmt.Sprintf(`"%s" %s`, escape(e.Module), e.Flag)
+	for _, name := range slices.Sorted(maps.Keys(e.Options)) {
+		text += fmt.Sprintf(` "%s"="%s"`, escape(name), escape(e.Options[name]))
+	}
+	return text + ";"
+}

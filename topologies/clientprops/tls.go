@@ -1,0 +1,144 @@
+package clientprops
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/topologies/jaas"
+	"github.com/sluicehq/sluice/topologies/tlsprops"
+)
+
+// encrypt sets up TLS.
+func (c *Client) encrypt() []mistake {
+	if class := c.values["ssl.engine.factory.class"]; class != "" && short(class) != "DefaultSslEngineFactory" {
+		return invalid("ssl.engine.factory.class", fmt.Sprintf("%q: Java classes cannot be loaded; set ssl.truststore.* and ssl.keystore.* instead", class))
+	}
+	config := &tls.Config{MinVersion: tls.VersionTLS12}
+	c.limitVersions(config)
+	wrong := slices.Concat(c.trust(config), c.identify(config), c.limitCiphers(config))
+	c.Options = append(c.Options, kgo.DialTLSConfig(config))
+	return wrong
+}
+
+// storeSetting is a setting of the truststore or keystore, else what the environment has for it.
+func (c *Client) storeSetting(name string) string {
+	fallback := storeFallbacks[name]
+	return cmp.Or(c.values[name], jaas.FromEnvironment(os.Getenv)[fallback.property], os.Getenv(fallback.variable))
+}
+
+// trust sets which brokers are trusted; by default those that the system trusts.
+func (c *Client) trust(config *tls.Config) []mistake {
+	if pem := c.values["ssl.truststore.certificates"]; pem != "" {
+		config.RootCAs = x509.NewCertPool()
+		if !config.RootCAs.AppendCertsFromPEM(unfoldPEM(pem)) {
+			return invalid("ssl.truststore.certificates", "want certificates in PEM form")
+		}
+	} else if path := c.storeSetting("ssl.truststore.location"); path != "" {
+		var err error
+		if config.RootCAs, err = tlsprops.LoadTruststore(path, c.storeSetting("ssl.truststore.password")); err != nil {
+			return invalid("ssl.truststore.location", err.Error())
+		}
+	}
+	algorithm, given := c.values["ssl.endpoint.identification.algorithm"]
+	if given && algorithm == "" || strings.EqualFold(c.values["ssl.disableTLSHostnameVerification"], "true") {
+		// crypto/tls can only skip the host name together with the chain.
+		config.InsecureSkipVerify, config.VerifyConnection = true, verifyChain(config.RootCAs)
+	}
+	return nil
+}
+
+func verifyChain(roots *x509.CertPool) func(tls.ConnectionState) error {
+	return func(state tls.ConnectionState) error {
+		options := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
+		for _, certificate := range state.PeerCertificates[1:] {
+			options.Intermediates.AddCert(certificate)
+		}
+		_, err := state.PeerCertificates[0].Verify(options)
+		return err
+	}
+}
+
+// identify sets the client's certificate, if it has one.
+func (c *Client) identify(config *tls.Config) []mistake {
+	password := cmp.Or(c.values["ssl.key.password"], c.storeSetting("ssl.keystore.password"))
+	key, chain, path := c.values["ssl.keystore.key"], c.values["ssl.keystore.certificate.chain"], c.storeSetting("ssl.keystore.location")
+	var certificate tls.Certificate
+	var err error
+	switch {
+	case key != "":
+		if certificate, err = tlsprops.ParseKeystore(unfoldPEM(key+chain), password); err != nil {
+			return invalid("ssl.keystore.key", err.Error()+"; want a key in PEM form that matches ssl.keystore.certificate.chain")
+		}
+	case chain != "":
+		return invalid("ssl.keystore.certificate.chain", "needs ssl.keystore.key")
+	case path != "":
+		if certificate, err = tlsprops.LoadKeystore(path, password); err != nil {
+			return invalid("ssl.keystore.location", err.Error())
+		}
+	default:
+		return nil
+	}
+	config.Certificates = []tls.Certificate{certificate}
+	return nil
+}
+
+var pemBoundary = regexp.MustCompile(`\s*(-----(?:BEGIN|END) [A-Z0-9 ]+-----)\s*`)
+
+// unfoldPEM restores the line breaks that a properties file drops from PEM text.
+func unfoldPEM(text string) []byte { return []byte(pemBoundary.ReplaceAllString(text, "\n$1\n")) }
+
+func (c *Client) limitVersions(config *tls.Config) {
+	enabled := list(c.values["ssl.enabled.protocols"])
+	switch v12, v13 := slices.Contains(enabled, "TLSv1.2"), slices.Contains(enabled, "TLSv1.3"); {
+	case v12 && !v13:
+		config.MaxVersion = tls.VersionTLS12
+	case v13 && !v12:
+		config.MinVersion = tls.VersionTLS13
+	case !v12 && len(enabled) > 0:
+		c.remark("ssl.enabled.protocols", "names only obsolete versions; TLSv1.2 and TLSv1.3 are used")
+	}
+}
+
+// limitCiphers applies ssl.cipher.suites. crypto/tls does not let TLS 1.3's suites be
+// chosen, so the negotiated one is also checked.
+func (c *Client) limitCiphers(config *tls.Config) []mistake {
+	names := list(c.values["ssl.cipher.suites"])
+	if len(names) == 0 {
+		return nil
+	}
+	var versions []uint16
+	for _, suite := range tls.CipherSuites() {
+		if slices.Contains(names, suite.Name) {
+			config.CipherSuites = append(config.CipherSuites, suite.ID)
+			versions = append(versions, suite.SupportedVersions...)
+		}
+	}
+	if !slices.Contains(versions, tls.VersionTLS13) {
+		config.MaxVersion = tls.VersionTLS12
+	}
+	if !slices.Contains(versions, tls.VersionTLS12) {
+		config.MinVersion = tls.VersionTLS13
+	}
+	if config.MaxVersion != 0 && config.MaxVersion < config.MinVersion {
+		return invalid("ssl.cipher.suites", "names no supported suite of an enabled TLS version; add one such as TLS_AES_128_GCM_SHA256, or remove the setting")
+	}
+	verify := config.VerifyConnection
+	config.VerifyConnection = func(state tls.ConnectionState) error {
+		if !slices.Contains(config.CipherSuites, state.CipherSuite) {
+			return fmt.Errorf("the broker chose %s; add it to ssl.cipher.suites", tls.CipherSuiteName(state.CipherSuite))
+		}
+		if verify == nil {
+			return nil
+		}
+		return verify(state)
+	}
+	return nil
+}
