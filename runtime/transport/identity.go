@@ -52,11 +52,13 @@ func (t *Transport) expelled(r trailer, g greeting) bool {
 
 // code proves that who says a hello knows the key of the cluster; nil where there
 // is none. Servers prove it to those they call and not to those who call them.
-func (t *Transport) code(r trailer, said []byte) []byte {
-	if t.o.Key == "" {
+func (t *Transport) code(r trailer, said []byte) []byte { return helloCode(t.o.Key, r, said) }
+
+func helloCode(key string, r trailer, said []byte) []byte {
+	if key == "" {
 		return nil
 	}
-	h := hmac.New(sha256.New, []byte(strings.TrimSpace(t.o.Key)))
+	h := hmac.New(sha256.New, []byte(strings.TrimSpace(key)))
 	b := binary.LittleEndian.AppendUint64([]byte("sluice hello"), r.incarnation)
 	b = binary.LittleEndian.AppendUint64(b, r.position)
 	h.Write(binary.LittleEndian.AppendUint32(b, uint32(r.from)))

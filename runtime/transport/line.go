@@ -72,6 +72,9 @@ func openLines(o *Options, t *Transport) (*lines, error) {
 	case o.Listen == "":
 		t.log.Warn("--cluster-lines has no effect without --cluster: replication uses NATS")
 		return nil, nil
+	case o.Previous != nil: // peers would disagree on whether they use TLS
+		t.log.Info("--cluster-lines is off while --cluster-previous is set: replication uses NATS")
+		return nil, nil
 	case port == AnyLines:
 		port = "0"
 	}

@@ -39,6 +39,9 @@ type NATS struct {
 	// MutualTLS), or how URL is spoken to.
 	TLS *tls.Config
 
+	// Previous is set during a rolling restart that changes Key or turns TLS on.
+	Previous *Previous
+
 	// Subject is the first word of all subjects, so that two clusters may share
 	// servers; "" is sluice.
 	Subject string
@@ -58,6 +61,8 @@ func Start(o Options) (*Transport, error) {
 			return nil, errors.New("set either an external NATS URL or a listen address for the embedded server, not both")
 		case o.URL != "":
 			return dial(o, t, arrive)
+		case o.Listen != "" && o.Previous != nil:
+			return migrate(o, t, arrive)
 		case o.Listen != "":
 			return embed(o, t, arrive)
 		default:
