@@ -118,6 +118,7 @@ type Traffic struct {
 	// Refused counts frames and connections of other nodes, by reason.
 	Refused map[string]uint64 `json:"refused,omitempty"`
 	Memory  *MemoryUse        `json:"memory,omitempty"`
+	Logins  *Logins           `json:"logins,omitempty"`
 	TLS     []TLSStatus       `json:"tls,omitempty"`
 }
 

@@ -33,6 +33,7 @@ type Node struct {
 	LogLevel       string
 	Memory         Memory
 	HTTPHosts      []string // further host names under which the admin API answers
+	InitialUsers   string   // a file of SCRAM verifiers, see AddInitialUser
 	HTTPAccess     HTTPAccess
 	Audit          Audit
 }
@@ -108,6 +109,8 @@ var settings = []setting{
 	{"transaction-state-log-num-partitions", "8", "partitions of __transaction_state when it is created",
 		within(1, 1000, func(n *Node) *int64 { return &n.Kafka.TransactionsPartitions })},
 	{"broker-configs", "", "broker configs by their Kafka names: \"log.retention.hours=24 super.users='User:CN=a b'\"; secrets only from the environment or the settings file", brokerConfigs},
+	{"sasl-mechanisms", "", "what the SASL listeners offer, as sasl.enabled.mechanisms: SCRAM-SHA-256,SCRAM-SHA-512,PLAIN,GSSAPI,OAUTHBEARER", saslMechanisms},
+	{"initial-users", "", "file of users that the cluster takes in once; sluice user create --initial-users writes it", text(func(n *Node) *string { return &n.InitialUsers })},
 	{"acls", "false", "check every Kafka request against the ACLs; what no ACL allows is denied", enableACLs},
 	{"super-users", "", "principals that ACLs do not restrict: \"User:admin;User:ops\"", superUsers},
 	{"flush", "always", "fsync policy: always (before each acknowledgement), interval:D (at most D later), or os (interval:1s)", flush},

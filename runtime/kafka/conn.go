@@ -29,6 +29,8 @@ type conn struct {
 	// large is closed when the memory of the last large frame is free; nil: there was none.
 	large <-chan struct{}
 	body  frameReader
+	// session is nil on a listener without SASL.
+	session *session
 
 	gone chan struct{} // closed when the connection is given up
 	// unsent is what the writer holds beside the answers' own memory.
@@ -62,6 +64,8 @@ func newConn(s *Server, socket net.Conn, host string) *conn {
 
 // read handles requests until the connection ends.
 func (c *conn) read() {
+	c.startSession()
+	defer c.session.close()
 	err := c.requests()
 	if errors.Is(err, errDrained) {
 		c.finish()
@@ -82,12 +86,22 @@ func (c *conn) requests() error {
 		if err := c.awaitRoom(); err != nil {
 			return err
 		}
-		r, err := c.next()
+		var r *request
+		var err error
+		switch {
+		case c.session.is(loginFailed):
+			return errSessionOver
+		case c.session.is(wantRawToken):
+			err = c.rawToken()
+		default:
+			r, err = c.next()
+		}
 		switch {
 		case err != nil && c.draining():
 			return errDrained
 		case err != nil:
 			return err
+		case r == nil:
 		case !c.reserveResponse(r):
 			r.silence()
 		case r.api.waits:
@@ -169,6 +183,9 @@ func (c *conn) next() (*request, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := c.session.admit(a, left+prefixSize); err != nil {
+		return nil, err
+	}
 	if left+prefixSize > s.socket.requestMax {
 		return nil, badFrame("%s of %d bytes, socket.request.max.bytes is %d", a.name, left+prefixSize, s.socket.requestMax)
 	}
@@ -180,6 +197,7 @@ func (c *conn) next() (*request, error) {
 	}
 	r := &request{conn: c, api: a, key: h.key, version: version, correlation: h.correlation}
 	s.memory.attach(r)
+	c.session.attach(r)
 	c.body = frameReader{newTransfer(s.limits.allowance(left)), r, int64(left)}
 	if left > c.in.Buffered() {
 		c.body.arm()

@@ -58,7 +58,7 @@ func (s *Server) expectedResponse(body kmsg.Request) int {
 		*kmsg.ShareGroupDescribeRequest, *kmsg.DescribeShareGroupOffsetsRequest,
 		*kmsg.DescribeTransactionsRequest, *kmsg.ListTransactionsRequest, *kmsg.DescribeProducersRequest,
 		*kmsg.DescribeLogDirsRequest, *kmsg.DescribeTopicPartitionsRequest, *kmsg.ListPartitionReassignmentsRequest,
-		*kmsg.ListConfigResourcesRequest, *kmsg.DescribeClientQuotasRequest:
+		*kmsg.ListConfigResourcesRequest, *kmsg.DescribeClientQuotasRequest, *kmsg.DescribeUserSCRAMCredentialsRequest:
 		return unknownResponseBytes
 	}
 	return 0

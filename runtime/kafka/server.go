@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/consumer"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/audit"
+	"github.com/sluicehq/sluice/runtime/internal/sasl"
 )
 
 // Options are what a Server needs.
@@ -42,6 +43,8 @@ type Options struct {
 	SkipValidation bool
 	// TLS encrypts the listener's connections; nil: plaintext.
 	TLS *TLS
+	// SASL makes clients log in; nil: they are anonymous, or who their certificate says.
+	SASL *sasl.Listener
 	// Authorizer checks each request against the ACLs; nil allows everything.
 	Authorizer *acl.Authorizer
 	// Audit records logins, denials and changes; nil records nothing.
@@ -57,6 +60,8 @@ type Server struct {
 	apis   apis
 	memory *Memory
 	quotas *Quotas
+
+	pending *pendingLogins
 
 	broker   *broker.Broker
 	sessions *consumer.SessionBudget
@@ -97,7 +102,7 @@ func New(o Options) *Server {
 	s := &Server{
 		o: o, log: o.Log, limits: l, apis: newAPIs(served()), memory: o.Memory, quotas: o.Quotas,
 		broker: o.Broker, sessions: consumer.NewSessionBudget(l.Sessions, o.Memory.sessions),
-		stopping: make(chan struct{}), conns: map[*conn]struct{}{},
+		stopping: make(chan struct{}), conns: map[*conn]struct{}{}, pending: newPendingLogins(),
 	}
 	s.idle.L = &s.mu
 	s.socket = socketConfigsOf(o.Broker)

@@ -60,6 +60,9 @@ func (n *Node) startBroker(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := n.storeInitialUsers(ctx, b.Controller()); err != nil {
+		return err
+	}
 	if n.opt.Config.Kafka.Listen != "" {
 		if s, err = n.listen(ctx, s); err != nil {
 			return err

@@ -22,6 +22,9 @@ func Check(c config.Node) error {
 			return fmt.Errorf("listener %s: %w", listenerName(l.Name), err)
 		}
 	}
+	if _, err := initialUsers(c); err != nil {
+		return err
+	}
 	_, err = acl.ParseConfig(c.Kafka.Configs)
 	return err
 }
@@ -31,13 +34,13 @@ func listenerProps(k config.Kafka, l config.Listener) security.Props {
 }
 
 // checkListener is the part of listenerOptions that needs no running node.
-func checkListener(l config.Listener, _ security.Props) error {
+func checkListener(l config.Listener, p security.Props) error {
 	if l.Protocol.TLS() {
 		return errors.New("TLS is not supported")
 	}
 
 	if l.Protocol.SASL() {
-		return errors.New("SASL is not supported")
+		return checkSASL(p)
 	}
 	return nil
 }
@@ -49,7 +52,10 @@ func (n *Node) listenerOptions(l config.Listener, o kafka.Options) (kafka.Option
 	}
 
 	if l.Protocol.SASL() {
-		return o, errors.New("SASL is not supported")
+		var err error
+		if o.SASL, err = n.sasl.Listener(listenerProps(n.opt.Config.Kafka, l)); err != nil {
+			return o, err
+		}
 	}
 	return o, nil
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/certs"
+	"github.com/sluicehq/sluice/runtime/internal/sasl"
 	"github.com/sluicehq/sluice/runtime/kafka"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -67,6 +68,7 @@ type Node struct {
 	certs *certs.Watcher
 
 	authorizer *acl.Authorizer // nil without authorizer.class.name
+	sasl       sasl.Node
 
 	changing sync.Mutex // one deployment at a time
 	mu       sync.Mutex // what is below
@@ -124,6 +126,7 @@ func Open(o Options) (*Node, error) {
 		opt: o, store: store, started: started, incarnation: nextIncarnation(store, started, o.Log),
 		agents: map[string]*agent.Agent{}, deployed: map[string]*topologies.Topology{}, certs: certs.NewWatcher(o.Log),
 	}
+	n.sasl = newSASL(n.metadata, o.Log)
 	if aclConfig.Enabled {
 		n.authorizer = acl.New(aclConfig, n.metadata)
 	}

@@ -1,0 +1,31 @@
+package admin
+
+// Logins count the SASL logins on a node's Kafka listeners.
+type Logins struct {
+	Succeeded       int64 `json:"succeeded"` // re-authentications too
+	Failed          int64 `json:"failed"`
+	Reauthenticated int64 `json:"reauthenticated"`
+	Expired         int64 `json:"expired"` // connections closed for using an expired session
+	Dropped         int64 `json:"dropped"` // connections closed before their login
+	Pending         int64 `json:"pending"` // open connections that have not logged in
+}
+
+var (
+	saslLogins  = desc("sluice_sasl_logins_total", "SASL logins, re-authentications included, by result: ok or failed.", "node", "result")
+	saslReauth  = desc("sluice_sasl_reauthentications_total", "Successful re-authentications.", "node")
+	saslExpired = desc("sluice_sasl_expired_sessions_total", "Connections closed for sending a request after their session expired.", "node")
+	saslDropped = desc("sluice_sasl_dropped_connections_total", "Connections closed for not logging in in time, or because too many had not.", "node")
+	saslPending = desc("sluice_sasl_pending_connections", "Open connections that have not logged in yet.", "node")
+)
+
+func (m meter) logins(node string, l *Logins) {
+	if l == nil {
+		return
+	}
+	m.counter(saslLogins, l.Succeeded, node, "ok")
+	m.counter(saslLogins, l.Failed, node, "failed")
+	m.counter(saslReauth, l.Reauthenticated, node)
+	m.counter(saslExpired, l.Expired, node)
+	m.counter(saslDropped, l.Dropped, node)
+	m.gauge(saslPending, float64(l.Pending), node)
+}

@@ -1,0 +1,169 @@
+package kafka
+
+import (
+	"context"
+	"crypto/rand"
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/runtime/internal/acl"
+	"github.com/sluicehq/sluice/runtime/internal/audit"
+	"github.com/sluicehq/sluice/runtime/internal/sasl"
+	"github.com/sluicehq/sluice/runtime/internal/security"
+)
+
+// DescribeUserScramCredentials (50), version 0: the mechanisms and iterations of the
+// named users, or of all.
+func (s *Server) describeSCRAMCredentials(r *request) {
+	req := r.body.(*kmsg.DescribeUserSCRAMCredentialsRequest)
+	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
+	if !r.mayManageUsers(acl.Describe) {
+		resp.ErrorCode, resp.ErrorMessage = codeOf(errUsersDenied), explain(errUsersDenied)
+		r.answer(resp)
+		return
+	}
+	image := s.image()
+	var names []string
+	times := map[string]int{}
+	for _, u := range req.Users {
+		if times[u.Name]++; times[u.Name] == 1 {
+			names = append(names, u.Name)
+		}
+	}
+	if len(names) == 0 {
+		names = image.Users()
+	}
+	for _, name := range names {
+		resp.Results = append(resp.Results, describedUser(image, name, times[name] > 1))
+	}
+	r.answer(resp)
+}
+
+var errUsersDenied = &controller.Refusal{Code: kerr.ClusterAuthorizationFailed, Why: "Cluster authorization failed."}
+
+// mayManageUsers checks op on the cluster, and audits a denial.
+func (r *request) mayManageUsers(op acl.Operation) bool {
+	o, who := &r.conn.server.o, acl.Client{Principal: security.Principal(r.client.principal), Host: r.client.host}
+	cluster := acl.Resource{Type: acl.Cluster, Name: acl.ClusterName}
+	if o.Authorizer.Allowed(who, op, cluster) {
+		return true
+	}
+	o.Audit.Record(audit.Event{Type: audit.Denial, Principal: who.Principal, Host: who.Host, Request: r.api.name, Operation: op.String(), Resource: cluster.String()})
+	return false
+}
+
+func describedUser(image *controller.Image, name string, repeated bool) kmsg.DescribeUserSCRAMCredentialsResponseResult {
+	to := kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
+	to.User = name
+	if repeated {
+		to.ErrorCode, to.ErrorMessage = kerr.DuplicateResource.Code, new("Cannot describe SCRAM credentials for the same user twice in a single request: "+shortened(name))
+		return to
+	}
+	for _, kind := range sasl.SCRAMs {
+		if c, ok := image.Credential(name, kind.Name); ok {
+			to.CredentialInfos = append(to.CredentialInfos, kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo{Mechanism: kind.Code, Iterations: c.Iterations})
+		}
+	}
+	if len(to.CredentialInfos) == 0 {
+		to.ErrorCode, to.ErrorMessage = kerr.ResourceNotFound.Code, new("Attempt to describe a user credential that does not exist: "+shortened(name))
+	}
+	return to
+}
+
+// AlterUserScramCredentials (51), version 0: deletes and sets credentials. Each user has
+// one result and, as in Kafka, may be named only once.
+func (s *Server) alterSCRAMCredentials(r *request) {
+	names, changes := userChanges(r.body.(*kmsg.AlterUserSCRAMCredentialsRequest))
+	var valid []*userChange
+	q := controller.AlterUsers{DecoyKey: rand.Text()}
+	allowed := r.mayManageUsers(acl.Alter)
+	for _, name := range names {
+		if c := changes[name]; !allowed {
+			c.err = errUsersDenied
+		} else if c.err == nil {
+			valid, q.Users = append(valid, c), append(q.Users, c.UserAlteration)
+		}
+	}
+	if len(valid) > 0 {
+		ctx, cancel := context.WithTimeout(context.Background(), changeMax)
+		defer cancel()
+		results, err := s.broker.Controller().AlterUsers(ctx, q)
+		for i, c := range valid {
+			c.err = resultOf(results, err, i)
+		}
+	}
+	resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()
+	for _, name := range names {
+		err := changes[name].err
+		resp.Results = append(resp.Results, kmsg.AlterUserSCRAMCredentialsResponseResult{User: name, ErrorCode: codeOf(err), ErrorMessage: explain(err)})
+	}
+	r.answer(resp)
+}
+
+// userChange is what a request does to one user, or why it cannot.
+type userChange struct {
+	controller.UserAlteration
+	err error
+}
+
+func userChanges(req *kmsg.AlterUserSCRAMCredentialsRequest) (names []string, changes map[string]*userChange) {
+	changes = map[string]*userChange{}
+	add := func(c userChange) {
+		switch earlier := changes[c.Name]; {
+		case earlier == nil:
+			names, changes[c.Name] = append(names, c.Name), &c
+		case earlier.err == nil:
+			earlier.err = &controller.Refusal{Code: kerr.DuplicateResource, Why: "A user credential cannot be altered twice in the same request"}
+		}
+	}
+	for _, d := range req.Deletions {
+		kind, err := scramOf(d.Name, d.Mechanism)
+		add(userChange{controller.UserAlteration{Name: d.Name, Delete: []string{kind.Name}}, err})
+	}
+	for i := range req.Upsertions {
+		u := &req.Upsertions[i]
+		set, err := upserted(u)
+		clear(u.SaltedPassword)
+		add(userChange{controller.UserAlteration{Name: u.Name, Set: set}, err})
+	}
+	return names, changes
+}
+
+func upserted(u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion) (map[string]controller.Credential, error) {
+	kind, err := scramOf(u.Name, u.Mechanism)
+	switch {
+	case err != nil:
+		return nil, err
+	case u.Iterations < sasl.MinIterations:
+		return nil, unacceptable("Too few iterations")
+	case u.Iterations > sasl.MaxIterations:
+		return nil, unacceptable("Too many iterations")
+	case len(u.Salt) == 0 || len(u.Salt) > sasl.MaxSaltBytes:
+		return nil, unacceptable("The salt must have 1 to 1024 bytes")
+	case len(u.SaltedPassword) == 0:
+		return nil, unacceptable("The salted password must not be empty")
+	}
+	return map[string]controller.Credential{kind.Name: kind.Verifier(u.SaltedPassword, u.Salt, u.Iterations)}, nil
+}
+
+func scramOf(user string, code int8) (sasl.SCRAM, error) {
+	if user == "" {
+		return sasl.SCRAM{}, unacceptable("Username must not be empty")
+	}
+	if !utf8.ValidString(user) { // it would reach the controller as another name
+		return sasl.SCRAM{}, unacceptable("Username must be UTF-8")
+	}
+	for _, kind := range sasl.SCRAMs {
+		if kind.Code == code {
+			return kind, nil
+		}
+	}
+	return sasl.SCRAM{}, &controller.Refusal{Code: kerr.UnsupportedSaslMechanism, Why: "Unknown SCRAM mechanism"}
+}
+
+func unacceptable(why string) error {
+	return &controller.Refusal{Code: kerr.UnacceptableCredential, Why: why}
+}
