@@ -2,6 +2,7 @@ package kafkatools
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -21,7 +22,7 @@ import (
 )
 
 func newKafkaConfigs() *cobra.Command {
-	cmd, broker := kafkaCommand("kafka-configs", "Describe and alter configs and quotas, like kafka-configs.sh", `  sluice kafka-configs --bootstrap-server localhost:9092 --entity-type topics --entity-name orders --describe
+	cmd, broker := kafkaCommand("kafka-configs", "Describe and alter configs, quotas and SCRAM credentials, like kafka-configs.sh", `  sluice kafka-configs --bootstrap-server localhost:9092 --entity-type topics --entity-name orders --describe
   sluice kafka-configs --entity-type topics --entity-name orders --alter --add-config retention.ms=3600000,cleanup.policy=[compact,delete]`)
 	f := cmd.Flags()
 	f.Bool("describe", false, "show configs or quotas")
@@ -29,7 +30,7 @@ func newKafkaConfigs() *cobra.Command {
 	of := &entities{}
 	of.flags(f)
 	all := f.Bool("all", false, "with --describe: include defaults and inherited configs")
-	add := f.String("add-config", "", "configs to set: k1=v1,k2=[v1,v2]")
+	add := f.String("add-config", "", "configs to set: k1=v1,k2=[v1,v2]; for users also SCRAM-SHA-256=[password=...]")
 	file := f.String("add-config-file", "", "properties file of configs to set")
 	remove := f.String("delete-config", "", "configs to remove: k1,k2")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
@@ -48,14 +49,23 @@ func newKafkaConfigs() *cobra.Command {
 		if action == "alter" && len(added)+len(removed) == 0 {
 			return &cli.UsageError{Err: fmt.Errorf("kafka-configs --alter: want --add-config, --add-config-file or --delete-config")}
 		}
+		credentials, err := readSCRAMChanges(of, added, removed)
+		if err != nil {
+			return err
+		}
 		return broker.Requested(cmd, func(ctx context.Context, cl *kgo.Client) error {
 			k := configs{cl: cl, kind: of.types[0], out: cmd.OutOrStdout()}
 			_, quotas := quotaTypes[k.kind]
 			switch {
 			case action == "describe" && quotas:
-				return describeQuotas(ctx, kadm.NewClient(cl), k.out, of)
+				if err := describeQuotas(ctx, kadm.NewClient(cl), k.out, of); err != nil || !of.areUsers() {
+					return err
+				}
+				return describeSCRAM(ctx, kadm.NewClient(cl), k.out, of.names)
 			case action == "describe":
 				return k.describe(ctx, of.names, *all)
+			case credentials != nil:
+				err = credentials.apply(ctx, kadm.NewClient(cl), of.names[0])
 			case quotas:
 				err = alterQuotas(ctx, kadm.NewClient(cl), of, added, removed)
 			default:
@@ -74,7 +84,11 @@ func newKafkaConfigs() *cobra.Command {
 // configsToAdd reads --add-config, or the file in its place.
 func configsToAdd(list, file string) (map[string]*string, error) {
 	if file == "" {
-		return kafkaclient.Pairs("add-config", splitConfigs(list))
+		pairs, err := kafkaclient.Pairs("add-config", splitConfigs(list))
+		if err != nil && strings.Contains(list, "password=") { // the error would quote a piece of it
+			err = &cli.UsageError{Err: errors.New("--add-config: want name=value,...; a password cannot hold brackets here, use sluice user")}
+		}
+		return pairs, err
 	}
 	if list != "" {
 		return nil, &cli.UsageError{Err: fmt.Errorf("kafka-configs: --add-config and --add-config-file cannot be used together")}

@@ -62,6 +62,11 @@ func (e *entities) check(action string) error {
 	return nil
 }
 
+// areUsers reports whether the entities can have SCRAM credentials: users, but not the default.
+func (e *entities) areUsers() bool {
+	return slices.Equal(e.types, []string{"users"}) && !slices.Contains(e.names, "")
+}
+
 // String names the first entity, as kafka-configs.sh does when it has changed it.
 func (e *entities) String() string {
 	if e.names[0] == "" {
