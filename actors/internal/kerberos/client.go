@@ -1,6 +1,7 @@
-// Package kerberos is a Kerberos 5 client. It logs in with a keytab or uses the ticket
+// Package kerberos implements Kerberos 5. A [Client] logs in with a keytab or uses the ticket
 // cache of kinit, keeps its tickets fresh, and authenticates to services by SASL GSSAPI
-// ([Client.SASL]) and HTTP SPNEGO ([Client.Negotiate]). It knows no application protocol.
+// ([Client.SASL]) and HTTP SPNEGO ([Client.Negotiate]). An [Acceptor] is the
+// service's side of SASL GSSAPI. The package knows no application protocol.
 //
 // krb5.conf, the keytab and the cache are read again whenever a ticket is needed from the
 // KDC, so a corrected or rotated file takes effect without a restart. Errors hold no keys.

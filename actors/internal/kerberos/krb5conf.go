@@ -14,6 +14,8 @@ import (
 	"github.com/jcmturner/gokrb5/v8/iana/etypeID"
 )
 
+var errNoConf = errors.New("no krb5.conf")
+
 // krb5Conf answers what a client asks of krb5.conf.
 type krb5Conf struct {
 	profile
@@ -62,7 +64,7 @@ func loadKrb5Conf(getenv func(string) string) (krb5Conf, error) {
 		}
 	}
 	if conf.source == "" {
-		return conf, fmt.Errorf("no krb5.conf at %s; name yours in KRB5_CONFIG", strings.Join(paths, " or "))
+		return conf, fmt.Errorf("%w at %s; name yours in KRB5_CONFIG", errNoConf, strings.Join(paths, " or "))
 	}
 	return conf, nil
 }
