@@ -12,13 +12,16 @@ func Explain(code string) (string, bool) {
 	if !ok {
 		text, ok = valueExplanations[strings.ToUpper(code)]
 	}
+	if !ok {
+		text, ok = serverExplanations[strings.ToUpper(code)]
+	}
 	return strings.TrimSpace(text), ok
 }
 
 // Codes lists all codes, sorted.
 func Codes() []string {
 	return slices.Sorted(func(yield func(string) bool) {
-		for _, texts := range []map[string]string{explanations, valueExplanations} {
+		for _, texts := range []map[string]string{explanations, valueExplanations, serverExplanations} {
 			for code := range texts {
 				if !yield(code) {
 					return

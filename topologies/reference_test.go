@@ -45,7 +45,7 @@ func TestErrorCodeReferenceIsCurrent(t *testing.T) {
 	var b strings.Builder
 	b.WriteString("# Error codes\n\n`sluice validate` and every command that loads a configuration report each problem with a code and its\n" +
 		"place in the file. `sluice explain CODE` prints the text below. SL01xx is about files, wiring and topics,\n" +
-		"SL03xx about values. A code is never reused.\n")
+		"SL03xx about values, SL04xx about a server.properties. A code is never reused.\n")
 	for _, c := range topologies.Codes() {
 		text, _ := topologies.Explain(c)
 		fmt.Fprintf(&b, "\n## %s\n", c)

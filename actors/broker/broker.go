@@ -51,6 +51,8 @@ type Settings struct {
 	// Configs are configs of brokers that the node was started with, by Kafka's
 	// names.
 	Configs map[string]string
+	// ControllerOnly keeps replicas and agents off the node.
+	ControllerOnly bool
 }
 
 // Env is what a broker gets from its node.

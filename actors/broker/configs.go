@@ -83,7 +83,7 @@ func (b *Broker) asConfigured(t controller.NewTopic) controller.NewTopic {
 	if factor, err := strconv.Atoi(given[prefix+"replication.factor"]); err == nil {
 		nodes := 0
 		for _, node := range b.image().Brokers {
-			if node.State != controller.Gone && !node.Remove {
+			if node.State != controller.Gone && !node.Remove && !node.ControllerOnly {
 				nodes++
 			}
 		}

@@ -75,7 +75,7 @@ func (b *Broker) successorAwaited() (awaited bool) {
 // where all stop together nobody waits for anybody.
 func (b *Broker) stays(image *controller.Image, node int32) bool {
 	at, known := image.Broker(node)
-	return known && at.Live() && node != b.Node() && b.leaders.reachable(node)
+	return known && at.State == controller.Alive && !at.Remove && node != b.Node() && b.leaders.reachable(node)
 }
 
 // depart has the metadata say that the node is draining, until it registers again. Where

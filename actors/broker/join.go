@@ -66,7 +66,7 @@ func (r *registrar) broker(b *Broker) controller.Broker {
 	defer r.mu.Unlock()
 	is := controller.Broker{
 		Node: b.env.Settings.Node, Name: b.env.Name, Host: r.host, Port: r.port, Listeners: r.listeners, Rack: b.env.Settings.Rack,
-		Store: b.env.StoreID, Incarnation: b.env.Incarnation,
+		Store: b.env.StoreID, Incarnation: b.env.Incarnation, ControllerOnly: b.env.Settings.ControllerOnly,
 	}
 	if b.env.Sequence != nil {
 		is.Sequence = b.env.Store.OpenedAt() // an old copy would soon have reached what it once was

@@ -32,7 +32,7 @@ func (m *machine) instances(topology string, a *Agent) []int32 {
 	if a.Every {
 		for _, b := range m.now().Brokers {
 			_, running := m.now().assignment(Assignment{Topology: topology, Agent: a.Name, Instance: b.Node})
-			if b.State != Gone && (!b.Remove || running && a.keeps(b)) {
+			if b.State != Gone && !b.ControllerOnly && (!b.Remove || running && a.keeps(b)) {
 				list = append(list, b.Node)
 			}
 		}

@@ -24,7 +24,7 @@ func newCandidates(image *Image, in Input) (c candidates) {
 	for _, b := range image.Brokers {
 		tier := tierLive
 		switch silent := contains(in.silent, b.Node); {
-		case b.State == Gone || b.Remove:
+		case b.State == Gone || b.Remove || b.ControllerOnly:
 			continue
 		case b.State == Fenced && (silent || !in.up(b.Node)):
 			tier = tierDown
@@ -38,7 +38,7 @@ func newCandidates(image *Image, in Input) (c candidates) {
 		c[tier] = append(c[tier], spot{b.Node, b.Rack})
 	}
 	for _, node := range image.Founders {
-		if _, registered := image.Broker(node); !registered {
+		if _, registered := image.Broker(node); !registered && !image.dedicatedControllers() {
 			c[tierDown] = append(c[tierDown], spot{node: node})
 		}
 	}

@@ -213,7 +213,18 @@ func (i *Image) Shared(name string, otherwise int64) int64 {
 
 // UsualFactor is how many replicas a topic has where no setting says it: the same
 // whichever node leads.
-func (i *Image) UsualFactor() int16 { return int16(max(1, min(len(i.Founders), replicasUsual))) }
+func (i *Image) UsualFactor() int16 {
+	nodes := len(i.Founders)
+	if i.dedicatedControllers() { // their number says nothing of the brokers'
+		nodes = len(slices.DeleteFunc(slices.Clone(i.Brokers), func(b Broker) bool { return b.ControllerOnly || b.Remove || b.State == Gone }))
+	}
+	return int16(max(1, min(nodes, replicasUsual)))
+}
+
+// dedicatedControllers reports whether the cluster has nodes that are only controllers.
+func (i *Image) dedicatedControllers() bool {
+	return slices.ContainsFunc(i.Brokers, func(b Broker) bool { return b.ControllerOnly })
+}
 
 // replicasUsual is how many replicas outlive the loss of any one, and go on.
 const replicasUsual = 3

@@ -36,10 +36,12 @@ type Broker struct {
 	// Abandon says that agents leave it at once, also those that hold events on its
 	// disk.
 	Abandon bool `json:"abandon,omitempty"`
+	// ControllerOnly says that the node serves no clients, and so gets no replicas or agents.
+	ControllerOnly bool `json:"controllerOnly,omitempty"`
 }
 
 // Live says whether new replicas and agents may go to the node.
-func (b Broker) Live() bool { return b.State == Alive && !b.Remove }
+func (b Broker) Live() bool { return b.State == Alive && !b.Remove && !b.ControllerOnly }
 
 // Up says whether the node answers: it is alive, or about to leave in order.
 func (b Broker) Up() bool { return b.State == Alive || b.State == Draining }

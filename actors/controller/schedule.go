@@ -154,7 +154,7 @@ func (i *Image) holds(node int32) bool {
 func (s *schedule) members(image *Image, self int32, voters, learners []int32, now time.Time, after time.Duration) (v, l []int32, changes bool) {
 	var live []int32
 	for _, b := range image.Brokers {
-		if b.Live() {
+		if b.State == Alive && !b.Remove {
 			live = append(live, b.Node)
 		}
 	}

@@ -200,6 +200,8 @@ func (m *machine) checkReplicas(replicas []int32, factor int) error {
 		}
 		if b, ok := m.now().Broker(node); !ok || b.State == Gone {
 			return refuse(kerr.InvalidReplicaAssignment, "there is no broker %d", node)
+		} else if b.ControllerOnly {
+			return refuse(kerr.InvalidReplicaAssignment, "node %d is only a controller, and holds no replicas", node)
 		}
 	}
 	if len(replicas) != factor {

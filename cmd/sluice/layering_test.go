@@ -26,7 +26,7 @@ var layers = [][]string{
 	{"persistence", "topologies/flume", "topologies/tlsprops"},
 	{"topologies/oauthprops", "actors/internal/thriftsasl"},
 	{"persistence/partitionlog", "persistence/channelstate", "persistence/offsets", "topologies/load", "topologies/clientprops", "topologies/fetchguard"},
-	{"persistence/raftstate", "topologies/examples"},
+	{"persistence/raftstate", "runtime/internal/serverprops", "topologies/examples"},
 	{"actors/internal/s3", "actors/internal/webhdfs", "actors/internal/hdfs"},
 	{"actors/internal/hdfs/hdfstest", "actors/internal/s3/s3test"},
 	{"actors/ask", "actors/calls", "actors/clock", "actors/fifo", "actors/inbox", "actors/sim", "actors/supervise"},

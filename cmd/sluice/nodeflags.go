@@ -15,6 +15,8 @@ type nodeFlags struct {
 	cmd      *cobra.Command
 	standard map[string]string
 	file     string
+	// properties are those given with -D.
+	properties map[string]string
 }
 
 // withNodeFlags gives cmd a flag for each of the settings named. standard are
@@ -43,7 +45,7 @@ func (f *nodeFlags) given(name string) bool {
 }
 
 func (f *nodeFlags) read() (config.Node, error) {
-	in := config.Input{Standard: f.standard, File: f.file, Environ: os.Environ(), Flags: map[string]string{}}
+	in := config.Input{Standard: f.standard, File: f.file, Environ: os.Environ(), Flags: map[string]string{}, Properties: f.properties}
 	f.cmd.Flags().Visit(func(l *pflag.Flag) {
 		if meaning, _ := config.Meaning(l.Name); meaning != "" {
 			in.Flags[l.Name] = l.Value.String()

@@ -8,8 +8,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/daemon"
 	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/topologies/jaas"
 )
 
 func newServe() *cobra.Command {
@@ -20,6 +22,8 @@ func newServe() *cobra.Command {
 
 Each FILE is deployed as its own topology, on this node only, and reloaded when it changes.
 To run a topology across a cluster, use sluice deploy; such deployments survive a restart.
+
+With --server-properties the node takes its settings from an Apache Kafka node's file.
 
 Listeners are on loopback by default. An unauthenticated listener on any other address is
 refused unless --insecure-public is given.
@@ -35,7 +39,7 @@ if that file exists and --settings is not given.`,
 	cmd.Flags().BoolVar(&lenient, "lenient", false, "drop faulty components and run the rest, as Flume does")
 	cli.WithCompat(cmd, &compat)
 	cli.WithProperties(cmd, &properties)
-	flags := withNodeFlags(cmd, map[string]string{"http": "127.0.0.1:8484", "kafka": "127.0.0.1:9092"}, "node", "data", "http", "http-hosts",
+	flags := withNodeFlags(cmd, map[string]string{"http": "127.0.0.1:8484", "kafka": "127.0.0.1:9092"}, "server-properties", "node", "data", "http", "http-hosts",
 		"http-tls", "http-admins", "http-readers", "http-trust-owner", "audit-log", "audit-log-size",
 		"kafka", "kafka-advertise", "cluster", "cluster-advertise", "cluster-lines", "cluster-lost-after", "routes", "bootstrap", "nats-url", "nats-credentials", "cluster-key", "cluster-cert", "cluster-cert-key", "cluster-ca",
 		"broker-id", "rack", "auto-create-topics", "num-partitions", "default-replication-factor", "replication-factor-clamp",
@@ -55,7 +59,11 @@ if that file exists and --settings is not given.`,
 		if flags.file != "" {
 			fmt.Fprintf(cmd.ErrOrStderr(), "settings: %s\n", flags.file)
 		}
+		flags.properties = d
 		cfg, err := flags.read()
+		if err == nil && cfg.ServerProperties != nil && d["java.security.krb5.conf"] == "" {
+			err = cli.ExportKrb5Conf(jaas.FromEnvironment(os.Getenv))
+		}
 		if err != nil {
 			return err
 		}
@@ -71,6 +79,9 @@ if that file exists and --settings is not given.`,
 		}
 		o := daemon.Options{Config: cfg, Properties: d}
 		for _, path := range args {
+			if config.IsServerProperties(path) {
+				return &cli.ExitError{Code: cli.ExitConfig, Err: fmt.Errorf("%s configures a Kafka node and is no topology; run sluice serve --server-properties %[1]s", path)}
+			}
 			def, err := deploy.ReadDefinition(deploy.Definition{Lenient: lenient, Compat: compat, Properties: d}, path)
 			if err != nil {
 				return &cli.ExitError{Code: cli.ExitConfig, Err: err}

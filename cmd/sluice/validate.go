@@ -18,7 +18,8 @@ func newValidate() *cobra.Command {
 		Aliases: []string{"lint"},
 		Short:   "Check configuration files and report all errors at once",
 		Long: `Reports every error and warning in each file with its location, a suggested fix, and what Flume
-would have done. Exits with 78 if a file has an error. It opens no connection.
+would have done. Exits with 78 if a file has an error. It opens no connection. A file is a flume.conf,
+a YAML topology, or an Apache Kafka node's server.properties.
 
 With --connect it also tries the remote target of each component, all at once, and lists what
 it could and could not check. It writes no event. Exits with 69 if a target fails.

@@ -68,6 +68,8 @@ type ClusterNode struct {
 	Pinned []PinnedAgent `json:"pinned,omitempty"`
 	// DiskFull is set while the node refuses records for lack of disk space.
 	DiskFull *FullDisk `json:"diskFull,omitempty"`
+	// ControllerOnly is set for a node that serves no clients and holds no replicas.
+	ControllerOnly bool `json:"controllerOnly,omitempty"`
 }
 
 // FullDisk is the volume of a node that refuses records.

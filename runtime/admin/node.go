@@ -273,6 +273,9 @@ func (s Status) Reasons() []Reason {
 	if !s.Store.Writable {
 		out = append(out, Reason{Part: "store", State: agent.Failed, Reason: s.Store.Reason, Blocks: true})
 	}
+	if s.Insecure {
+		out = append(out, Reason{Part: "node", State: agent.Running, Reason: "started with --insecure-public: listeners without authentication may be open to other machines"})
+	}
 	for _, d := range s.Store.InDoubt {
 		out = append(out, Reason{Part: "store", State: agent.Running, Reason: "records may be lost: " + d})
 	}

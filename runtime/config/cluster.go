@@ -32,6 +32,15 @@ type Cluster struct {
 	// LostAfter is how long a node may be away before its replicas are made anew on
 	// others. That of the node which leads the metadata counts.
 	LostAfter time.Duration
+
+	// The following come from a server.properties.
+
+	// ControllerOnly keeps partitions and agents off the node.
+	ControllerOnly bool
+	// KeystoreOf names a listener whose ssl.* configs take the place of CertFile, CertKeyFile and CAFile.
+	KeystoreOf string
+	// PasswordOf names a config with a JAAS entry whose password takes the place of KeyFile.
+	PasswordOf string
 }
 
 // On says that the node is one of several.
@@ -40,7 +49,9 @@ func (c Cluster) On() bool {
 }
 
 // Authenticated says that only nodes which prove who they are get in.
-func (c Cluster) Authenticated() bool { return c.KeyFile != "" || c.CertFile != "" }
+func (c Cluster) Authenticated() bool {
+	return c.KeyFile != "" || c.CertFile != "" || c.KeystoreOf != "" || c.PasswordOf != ""
+}
 
 // Founders are the numbers of the nodes in Bootstrap, in their order.
 func (c Cluster) Founders() []int32 {

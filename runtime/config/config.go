@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/sluicehq/sluice/runtime/internal/serverprops"
 )
 
 // Node is what a node is started with.
@@ -36,6 +38,8 @@ type Node struct {
 	InitialUsers   string   // a file of SCRAM verifiers, see AddInitialUser
 	HTTPAccess     HTTPAccess
 	Audit          Audit
+	// ServerProperties is nil unless Read was given such a file.
+	ServerProperties *ServerProperties
 }
 
 // Kafka is how a node serves topics.
@@ -71,6 +75,7 @@ type setting struct {
 }
 
 var settings = []setting{
+	{"server-properties", "", "an Apache Kafka node's server.properties to take the settings from; flags, the environment and --settings override it", func(*Node, string) error { return nil }},
 	{"node", "n1", "the node's name", text(func(n *Node) *string { return &n.Name })},
 	{"data", "", "the node's data directory", text(func(n *Node) *string { return &n.Dir })},
 	{"http", "", "HOST:PORT of the admin API (port 0: any free one); empty: only the socket in the data directory",
@@ -133,16 +138,18 @@ var settings = []setting{
 type Origin struct {
 	Name  string `json:"name"`
 	Value string `json:"value"`
-	From  string `json:"from"` // default, a file's name, a variable's name, or flag
+	From  string `json:"from"` // default, a file's name or FILE:LINE, a variable's name, or flag
 }
 
 // Input is everything that may speak of settings. What stands later in this
-// struct wins.
+// struct wins. The file that the setting server-properties names overrides only Standard.
 type Input struct {
 	Standard map[string]string // other defaults than the usual ones
 	File     string            // a YAML file of name: value; "" is none
 	Environ  []string          // as os.Environ has it
 	Flags    map[string]string // only those given
+	// Properties are Java system properties. They override the -D options in KAFKA_OPTS.
+	Properties map[string]string
 }
 
 // Read is the settings that in amounts to. Every error names its place.
@@ -156,21 +163,42 @@ func Read(in Input) (Node, []Origin, error) {
 		k, v, _ := strings.Cut(kv, "=")
 		environ[k] = v
 	}
-	var n Node
-	var origins []Origin
+	given := map[string]Origin{}
+	for _, s := range settings {
+		if v, ok := file[s.name]; ok {
+			given[s.name] = Origin{s.name, v, in.File}
+		}
+		if v, ok := environ[Variable(s.name)]; ok {
+			given[s.name] = Origin{s.name, v, Variable(s.name)}
+		}
+		if v, ok := in.Flags[s.name]; ok {
+			given[s.name] = Origin{s.name, v, "flag"}
+		}
+	}
+	kafkas, err := readServerProperties(in, given, environ)
+	if err != nil {
+		return Node{}, nil, err
+	}
+	n, origins, err := in.apply(given, kafkas, environ)
+	if err != nil && kafkas.Report != nil {
+		kafkas.Fail(err, "")
+		err = kafkas.Err()
+	}
+	return n, origins, err
+}
+
+// apply sets each setting from the strongest place that has it.
+func (in Input) apply(given map[string]Origin, kafkas *serverprops.Result, environ map[string]string) (n Node, origins []Origin, err error) {
 	for _, s := range settings {
 		o := Origin{s.name, s.standard, "default"}
 		if v, ok := in.Standard[s.name]; ok {
 			o.Value = v
 		}
-		if v, ok := file[s.name]; ok {
-			o.Value, o.From = v, in.File
+		if v, ok := kafkas.Settings[s.name]; ok {
+			o.Value, o.From = v.Value, v.From
 		}
-		if v, ok := environ[Variable(s.name)]; ok {
-			o.Value, o.From = v, Variable(s.name)
-		}
-		if v, ok := in.Flags[s.name]; ok {
-			o.Value, o.From = v, "flag"
+		if v, ok := given[s.name]; ok {
+			o = v
 		}
 		if err := s.set(&n, o.Value); err != nil {
 			return Node{}, nil, fmt.Errorf("%s (%s): %w", s.name, o.From, err)
@@ -179,10 +207,14 @@ func Read(in Input) (Node, []Origin, error) {
 			if o.Value, err = withoutSecrets(o, n.Kafka.Configs); err != nil {
 				return Node{}, nil, fmt.Errorf("%s (%s): %w", s.name, o.From, err)
 			}
+			n.adopt(kafkas) // before the settings that override single configs
 		}
 		origins = append(origins, o)
 	}
 	if err := n.check(); err != nil {
+		return Node{}, nil, err
+	}
+	if err := n.fillJAAS(kafkas.Login, in.Properties, environ); err != nil {
 		return Node{}, nil, err
 	}
 	return n, origins, nil

@@ -20,11 +20,13 @@ func checkKafkaBinds(c config.Node) error {
 		return err
 	}
 	for _, l := range listeners {
-		name := cmp.Or(l.Name, "PLAINTEXT")
-		flaw, remedy := weakness(l.Protocol, security.Props{Configs: c.Kafka.Configs, Listener: name})
+		flaw, remedy := weakness(l.Protocol, security.Props{Configs: c.Kafka.Configs, Listener: cmp.Or(l.Name, "PLAINTEXT")})
 		if flaw != "" && admin.CheckBind("", l.Listen, false) != nil {
-			return fmt.Errorf("--kafka: %s can be reached from other machines and %s (listener %s); bind 127.0.0.1, %s, or pass --insecure-public",
-				l.Listen, flaw, name, remedy)
+			what := "--kafka"
+			if l.Name != "" {
+				what = "listener " + l.Name
+			}
+			return fmt.Errorf("%s: %s can be reached from other machines and %s; bind 127.0.0.1, %s, or pass --insecure-public", what, l.Listen, flaw, remedy)
 		}
 	}
 	return nil

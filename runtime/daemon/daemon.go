@@ -126,6 +126,7 @@ func open(o Options) (*Daemon, error) {
 	if err := d.configure(); err != nil {
 		return nil, badConfig{err}
 	}
+	d.announce()
 	c := d.o.Config
 	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("--data: %w", err)
@@ -163,11 +164,14 @@ func (d *Daemon) configure() (err error) {
 	if a := c.HTTPAccess; a.TLS || a.DistrustOwner || a.Admins != nil || a.Readers != nil || c.Audit.Log != "" {
 		return errors.New("--http-tls, --http-admins, --http-readers, --http-trust-owner and --audit-log are not supported yet")
 	}
-	if err := checkBinds(*c); err != nil {
+	if err := checkDataDirectory(*c); err != nil {
 		return err
 	}
+	if err := checkBinds(*c); err != nil {
+		return c.ServerProperties.Locate(err, "listeners")
+	}
 	if err := node.Check(*c); err != nil {
-		return err
+		return c.ServerProperties.Locate(err, "listeners")
 	}
 	set, err := newKindSet(d.o.Kinds)
 	if err != nil {

@@ -23,12 +23,15 @@ func checkBinds(c config.Node) error {
 			return err
 		}
 	}
+	if err := checkKafkaBinds(c); err != nil {
+		return err
+	}
 	if c.Cluster.Listen != "" && !c.Cluster.Authenticated() {
 		if err := admin.CheckBind("--cluster", c.Cluster.Listen, c.InsecurePublic); err != nil {
 			return fmt.Errorf("%w; or authenticate the nodes with --cluster-key, or --cluster-cert, --cluster-cert-key and --cluster-ca", err)
 		}
 	}
-	return checkKafkaBinds(c)
+	return nil
 }
 
 // waitingTold is after how long a start says what it waits for, and how often it

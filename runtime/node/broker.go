@@ -105,7 +105,7 @@ func (n *Node) brokerSettings() broker.Settings {
 		Settings:          controller.Settings{NumPartitions: int32(max(k.NumPartitions, 1)), Factor: n.opt.Config.Factor(), Clamp: k.Clamp},
 		OffsetsPartitions: int32(max(k.OffsetsPartitions, 1)), TransactionsPartitions: int32(max(k.TransactionsPartitions, 1)),
 	}
-	s.LostAfter = n.opt.Config.Cluster.LostAfter
+	s.LostAfter, s.ControllerOnly = n.opt.Config.Cluster.LostAfter, n.opt.Config.Cluster.ControllerOnly
 	s.Groups = group.Defaults().With(k.Configs)
 	s.Groups.InitialRebalanceDelay = k.RebalanceDelay
 	node := strconv.Itoa(int(s.Node))
@@ -123,6 +123,10 @@ func (n *Node) brokerSettings() broker.Settings {
 	listeners, _ := k.Listeners() // listen reports the error
 	for _, l := range listeners {
 		s.Configs["listeners"] = strings.TrimPrefix(s.Configs["listeners"]+","+listenerName(l.Name)+"://"+l.Listen, ",")
+		if l.Name != "" && (l.Advertise != "" || !strings.HasSuffix(l.Listen, ":0")) { // otherwise the server knows better
+			host, port, _ := advertised(l.Advertise, l.Listen)
+			s.Configs["advertised.listeners"] = strings.TrimPrefix(s.Configs["advertised.listeners"]+","+l.Name+"://"+net.JoinHostPort(host, strconv.Itoa(int(port))), ",")
+		}
 	}
 	maps.Copy(s.Configs, k.Configs)
 	return s

@@ -91,10 +91,11 @@ func withStaticLimits(l kafka.Limits, given map[string]string) kafka.Limits {
 	return l
 }
 
-// logNoEffect warns of each config given at start that has no effect.
+// logNoEffect warns of each config given at start that has no effect. The daemon names
+// those of a server.properties.
 func (n *Node) logNoEffect() {
 	for _, name := range slices.Sorted(maps.Keys(n.opt.Config.Kafka.Configs)) {
-		if remark := configs.Broker.Remark(name); remark != "" {
+		if remark := configs.Broker.Remark(name); remark != "" && n.opt.Config.ServerProperties.Line(name) == nil {
 			n.opt.Log.Warn(remark, "setting", "broker-configs")
 		}
 	}

@@ -25,6 +25,9 @@ func Check(c config.Node) error {
 	if _, err := initialUsers(c); err != nil {
 		return err
 	}
+	if err := checkBetweenNodes(c); err != nil {
+		return err
+	}
 	_, err = acl.ParseConfig(c.Kafka.Configs)
 	return err
 }

@@ -51,6 +51,10 @@ func (n *Node) meet(system *actor.ActorSystem) (*meeting, error) {
 	switch {
 	case c.KeyFile != "" && c.URL != "":
 		o.NKey = c.KeyFile
+	case c.PasswordOf != "":
+		if o.Key, err = peerKey(n.opt.Config); err != nil {
+			return nil, err
+		}
 	case c.KeyFile != "":
 		if o.Key, err = clusterKey(c.KeyFile); err != nil {
 			return nil, err
@@ -77,6 +81,13 @@ func (n *Node) meet(system *actor.ActorSystem) (*meeting, error) {
 
 // clusterTLS is how this node proves itself to others and they to it.
 func (n *Node) clusterTLS(c config.Cluster) (*tls.Config, error) {
+	if c.KeystoreOf != "" {
+		peers, between, err := peerTLS(n.opt.Config)
+		if err == nil {
+			n.certs.Add("cluster", peers)
+		}
+		return between, err
+	}
 	if c.CertFile == "" {
 		return nil, nil
 	}

@@ -312,16 +312,25 @@ func Members(value string) []string {
 
 // perhaps is a hint at a name like the one that is not in the table.
 func (t Table) perhaps(name string) string {
+	if near := t.Nearest(name); near != "" {
+		return fmt.Sprintf("; did you mean %q?", near)
+	}
+	return ""
+}
+
+// Nearest is the config that name may be a misspelling of, or "".
+func (t Table) Nearest(name string) string {
+	const nameMax = 200 // bytes; no typing error is longer
+	if len(name) > nameMax {
+		return ""
+	}
 	best, least := "", len(name)/3+1
 	for i := range t {
 		if d := distance(name, t[i].Name); d < least && !t[i].Hidden {
 			best, least = t[i].Name, d
 		}
 	}
-	if best == "" {
-		return ""
-	}
-	return fmt.Sprintf("; did you mean %q?", best)
+	return best
 }
 
 // distance is how many letters have to be changed, added or left out to get

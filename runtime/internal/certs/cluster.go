@@ -20,15 +20,17 @@ func NewCluster(certificate, key, authority string) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	// NATS dials with a copy of the configuration, and crypto/tls has no callback that
-	// supplies a client's roots and still checks the address that was dialed.
-	trust.accept = func(old, next *content) error {
-		if !slices.EqualFunc(old.certificates, next.certificates, (*x509.Certificate).Equal) {
-			return errors.New("a change of the CAs between nodes takes a restart")
-		}
-		return nil
-	}
+	trust.accept = sameCAs
 	return &Cluster{keys, trust}, nil
+}
+
+// sameCAs refuses a new truststore. NATS dials with a copy of the configuration, and crypto/tls
+// has no callback that supplies a client's roots and still checks the address that was dialed.
+func sameCAs(old, next *content) error {
+	if !slices.EqualFunc(old.certificates, next.certificates, (*x509.Certificate).Equal) {
+		return errors.New("a change of the CAs between nodes takes a restart")
+	}
+	return nil
 }
 
 // Config serves for dialing and for accepting. Each handshake presents the current certificate.

@@ -26,6 +26,9 @@ func Write(w io.Writer, s admin.ClusterStatus) error {
 		case !n.Reached && n.State == "alive":
 			state = "unreachable"
 		}
+		if n.ControllerOnly {
+			state, n.Kafka = state+", controller only", ""
+		}
 		if n.Number == s.Controller {
 			controller = n.Name
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/validate"
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -32,6 +33,9 @@ func Run(cmd *cobra.Command, form, subject string, properties []string) error {
 	sys, err := cli.ParseProperties(properties)
 	if err != nil {
 		return err
+	}
+	if config.IsServerProperties(subject) {
+		return explainServerProperties(cmd.OutOrStdout(), form, subject, sys)
 	}
 	d, err := admin.ReadDefinition(admin.Definition{Lenient: true, Properties: sys}, subject)
 	if err != nil {
@@ -80,6 +84,17 @@ type explanation struct {
 	Faults     []topologies.Fault `json:"faults"`
 }
 
+// summary counts the properties by their verdicts.
+func (e explanation) summary() string {
+	var counts []string
+	for _, v := range []string{asIs, withNote, ignored, missing, unknown} {
+		if n := e.Counts[v]; n > 0 || v == asIs {
+			counts = append(counts, fmt.Sprintf("%s %d", v, n))
+		}
+	}
+	return fmt.Sprintf("%s: properties: %s", e.File, strings.Join(counts, " / "))
+}
+
 func explainFile(w io.Writer, form string, d admin.Definition) error {
 	t, faults := validate.Loader(false)(d)
 	e := explanation{File: d.Files[0].Name, Counts: map[string]int{}, Properties: []explained{}, Faults: faults}
@@ -119,13 +134,7 @@ func explainFile(w io.Writer, form string, d admin.Definition) error {
 		}
 		_, _ = fmt.Fprintln(w)
 	}
-	var counts []string
-	for _, v := range []string{asIs, withNote, ignored, missing, unknown} {
-		if n := e.Counts[v]; n > 0 || v == asIs {
-			counts = append(counts, fmt.Sprintf("%s %d", v, n))
-		}
-	}
-	_, _ = fmt.Fprintf(w, "%s: properties: %s\n", e.File, strings.Join(counts, " / "))
+	_, _ = fmt.Fprintln(w, e.summary())
 	if t != nil && len(t.Agents) > 0 {
 		_, _ = fmt.Fprintf(w, "run it: sluice agent -n %s -f %s\n", t.Agents[0].Name, e.File)
 	}

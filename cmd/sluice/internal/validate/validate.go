@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
 )
@@ -44,12 +45,24 @@ type Result struct {
 	Faults  []topologies.Fault `json:"faults"`
 	Targets []Target           `json:"targets,omitzero"` // nil without --connect
 	Def     admin.Definition   `json:"-"`
+
+	server *config.ServerProperties // nil for a topology
 }
 
 func Files(ctx context.Context, w io.Writer, form string, base admin.Definition, f *Flags, paths []string) error {
 	bad, unreachable := false, false
 	results := []Result{}
 	for _, path := range paths {
+		if config.IsServerProperties(path) {
+			report, err := ServerProperties(path, base.Properties)
+			if err != nil {
+				return err
+			}
+			errors, warnings, _ := cli.CountFaults(report.Faults)
+			bad = bad || errors > 0 || f.Strict && warnings > 0
+			results = append(results, Result{File: path, Agents: []string{}, Faults: append([]topologies.Fault{}, report.Faults...), server: report})
+			continue
+		}
 		d, err := admin.ReadDefinition(base, path)
 		if err != nil {
 			return &cli.ExitError{Code: cli.ExitConfig, Err: err}
@@ -108,8 +121,14 @@ func Write(w io.Writer, form string, results []Result) error {
 		return nil
 	}
 	for _, v := range results {
+		source, runs := v.Def.Source, v.Agents
+		if v.server != nil {
+			if source = v.server.Source; v.server.Err() == nil {
+				runs = []string{"a Kafka node"}
+			}
+		}
 		if len(v.Faults) > 0 {
-			if err := topologies.RenderFaults(w, v.Faults, v.Def.Source); err != nil {
+			if err := topologies.RenderFaults(w, v.Faults, source); err != nil {
 				return err
 			}
 			_, _ = fmt.Fprintln(w)
@@ -119,7 +138,7 @@ func Write(w io.Writer, form string, results []Result) error {
 		}
 		errors, warnings, notes := cli.CountFaults(v.Faults)
 		_, _ = fmt.Fprintf(w, "%s: %s, %s, %s; would run: %s\n", v.File, cli.Plural(errors, "error"), cli.Plural(warnings, "warning"),
-			cli.Plural(notes, "note"), cli.OrDash(strings.Join(v.Agents, ", ")))
+			cli.Plural(notes, "note"), cli.OrDash(strings.Join(runs, ", ")))
 	}
 	return nil
 }

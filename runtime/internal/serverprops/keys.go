@@ -1,0 +1,137 @@
+package serverprops
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/configs"
+	"github.com/sluicehq/sluice/topologies/flume"
+)
+
+// structural keys describe the node's place. They become settings, not broker configs.
+var structural = []string{
+	"advertised.listeners", "broker.id", "config.providers", "controller.listener.names", "controller.quorum.bootstrap.servers", "controller.quorum.voters",
+	"inter.broker.listener.name", "listeners", "log.dir", "log.dirs", "node.id", "process.roles", "security.inter.broker.protocol",
+	"sasl.mechanism.controller.protocol", "sasl.mechanism.inter.broker.protocol",
+	// Removed in Kafka 3.0 or 4.0:
+	"advertised.host.name", "advertised.port", "host.name", "port", "control.plane.listener.name",
+}
+
+// removed matches the keys of Kafka 0.8 to 3.9 that 4.0 dropped and that only tuned it.
+var removed = regexp.MustCompile(`^(zookeeper\..*|password\.encoder\..*|broker\.id\.generation\.enable|reserved\.broker\.max\.id|` +
+	`inter\.broker\.protocol\.version|log\.message\.(format\.version|downconversion\.enable|timestamp\.difference\.max\.ms)|` +
+	`controlled\.shutdown\.(max\.retries|retry\.backoff\.ms)|controller\.message\.queue\.size|leader\.imbalance\.per\.broker\.percentage|` +
+	`offsets\.commit\.required\.acks|quota\.(producer|consumer)\.default|auto\.include\.jmx\.reporter|replica\.lag\.max\.messages|` +
+	`group\.coordinator\.new\.enable|group\.share\.enable)$`)
+
+// enforcing matches the keys that restrict clients. One that is not understood stops the
+// start: to ignore it would leave the node more open than the file says.
+var enforcing = regexp.MustCompile(`(?i)^(listener|advertised\.listener|ssl|tls|sasl|security|authori[sz]|super\.user|allow\.every|principal|delegation|connections\.max\.reauth)|` +
+	`\.policy\.class\.name$|^client\.quota\.callback`)
+
+// keyForm is what a key looks like, unlike a piece of a password or of a PEM block.
+var keyForm = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9_-]{0,30}(\.[a-zA-Z0-9_-]{1,40})+$`)
+
+// judge gives each property its line, and keeps the values that count.
+func (t *translation) judge(properties []flume.Property) {
+	last := map[string]flume.Property{}
+	for _, p := range properties {
+		last[p.Key] = p
+		t.Lines = append(t.Lines, &Line{Pos: p.Pos, Key: p.Key, Shown: masked, Verdict: Works})
+	}
+	providers := t.providers(last)
+	afterSecret := false
+	for i, p := range properties {
+		l, text := t.Lines[i], strings.TrimSpace(p.Value)
+		c, known := configs.Broker.Find(p.Key)
+		own := slices.Contains(structural, p.Key) || strings.HasPrefix(p.Key, "config.providers.")
+		if !known && !own {
+			t.judgeUnknown(l, afterSecret)
+			afterSecret = afterSecret && l.Key == masked || topologies.IsSecret(l.Key) && l.Key != masked
+			continue
+		}
+		if afterSecret = known && c.Sensitive; !afterSecret {
+			l.Shown = text
+		}
+		if winner := last[p.Key].Pos; winner != p.Pos {
+			t.add(l, NoEffect, codeDiffers, topologies.Warning, fmt.Sprintf("%s is set again on line %d, which wins", p.Key, winner.Line), "remove one of them")
+			continue
+		}
+		value, err := providers.resolve(text)
+		switch {
+		case err != nil:
+			t.fail(p.Key, p.Key+": "+err.Error(), "")
+		case own:
+			t.values[p.Key] = value
+		default:
+			config := *c
+			config.Sensitive = c.Sensitive || value != text // a provider's value is not repeated
+			t.judgeConfig(l, &config, value)
+		}
+	}
+}
+
+func (t *translation) judgeUnknown(l *Line, afterSecret bool) {
+	near := configs.Broker.Nearest(l.Key)
+	misspelt := len(l.Key)-len(near) < 3 // rather than a plug-in's key that ends like it
+	hint := "remove the line"
+	if near != "" {
+		hint = fmt.Sprintf("did you mean %q?", near)
+	}
+	switch {
+	case l.Key == "zookeeper.connect": // quorum says more
+		l.Verdict = NoEffect
+	case removed.MatchString(l.Key):
+		t.noEffect(l, "it belongs to ZooKeeper or to a Kafka before 4.0")
+	case !keyForm.MatchString(l.Key) && (afterSecret || near == ""):
+		l.Key = masked
+		t.add(l, Unsupported, codeUnknown, topologies.Error, "this line is no broker config", `if it continues the line above, end that one with \; if it is a comment, begin it with #`)
+	case enforcing.MatchString(l.Key) || misspelt && enforcing.MatchString(near):
+		t.add(l, Unsupported, codeUnknown, topologies.Error, fmt.Sprintf("unknown security config %q", l.Key), hint)
+	default:
+		t.add(l, Unknown, codeUnknown, topologies.Warning, fmt.Sprintf("unknown config %q; Apache Kafka ignores it too", l.Key), hint)
+	}
+}
+
+// judgeConfig is more lenient than --broker-configs: a value that only tunes Kafka
+// differently does not stop the start.
+func (t *translation) judgeConfig(l *Line, c *configs.Config, value string) {
+	err, strict := c.Check(value), enforcing.MatchString(c.Name)
+	switch {
+	case err == nil:
+	case strict && (c.Refused || c.Form != nil && strings.Contains(c.Name, ".class")):
+		t.add(l, Unsupported, codeUnsupported, topologies.Error, err.Error(), "remove the line only if the node may run without what it enforces")
+		return
+	case strict:
+		t.fail(l.Key, err.Error(), "")
+		return
+	case c.Only != "":
+		t.add(l, NoEffect, codeDiffers, topologies.Warning, fmt.Sprintf("%s is always %s here: %s", l.Key, c.Only, c.Why), "")
+		return
+	case c.Refused, c.Passive && c.Form != nil:
+		t.noEffect(l, c.Why)
+		return
+	case c.Name == "socket.request.max.bytes" && above(value, c.Max):
+		t.note(l.Key, "socket.request.max.bytes is capped at %d", int64(c.Max))
+		return
+	default:
+		t.fail(l.Key, err.Error(), "")
+		return
+	}
+	if c.Passive {
+		t.noEffect(l, c.Why)
+	}
+	t.values[l.Key] = c.Plain(value)
+	if c.Flag == "" {
+		t.Configs[l.Key] = c.Plain(value)
+	}
+}
+
+func above(value string, limit float64) bool {
+	n, err := strconv.ParseInt(value, 10, 32)
+	return err == nil && float64(n) > limit
+}

@@ -1,0 +1,196 @@
+// Package serverprops turns the server.properties of an Apache Kafka node into sluice's
+// settings and broker configs, and says what becomes of each line.
+package serverprops
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"unicode/utf16"
+
+	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/configs"
+	"github.com/sluicehq/sluice/topologies/flume"
+)
+
+// Limits of the file, and of each file that a config provider reads.
+const (
+	fileBytesMax  = 1 << 20
+	propertiesMax = 2000
+)
+
+// Input is the file and what overrides it.
+type Input struct {
+	Path    string
+	Environ map[string]string
+	// Given are the settings from flags, the environment and the settings file.
+	Given map[string]string
+	// HTTP is the default address of the admin API.
+	HTTP string
+}
+
+// Setting is a value for one of sluice's settings.
+type Setting struct {
+	Value string
+	From  string // FILE:LINE, or the file if the value is Kafka's default
+}
+
+// Result is what a file amounts to.
+type Result struct {
+	*Report
+	Settings map[string]Setting // by the names of the flags
+	Configs  map[string]string  // the broker configs that are no settings
+	// ControllerOnly means that process.roles lacks broker.
+	ControllerOnly bool
+	// Keystore is the listener whose ssl.* configs secure the traffic between nodes.
+	Keystore string
+	// Login is the JAAS entry whose password the nodes share.
+	Login Login
+}
+
+// translation is a Result in the making.
+type translation struct {
+	Result
+	in     Input
+	values map[string]string // of the file with its references resolved, and of broker-configs
+}
+
+// Read translates a file. If it has errors, the error is an *Error with all of them.
+func Read(in Input) (*Result, error) {
+	properties, faults, err := readProperties(in.Path)
+	if err != nil {
+		return nil, err
+	}
+	t := &translation{in: in, values: map[string]string{}}
+	t.Result = Result{Report: &Report{File: in.Path, Faults: faults}, Settings: map[string]Setting{}, Configs: map[string]string{}}
+	if len(properties) == 0 && len(faults) == 0 {
+		t.fail("", "the file sets nothing", "give a Kafka node's server.properties")
+	}
+	t.judge(properties)
+	overrides, _ := configs.AtStart(in.Given["broker-configs"]) // its own setting reports an error
+	maps.Copy(t.values, overrides)
+	t.plainSettings()
+	t.dataDirectory()
+	id := t.nodeID()
+	if all, ok := t.listeners(); ok {
+		t.quorum(id, all)
+	}
+	return &t.Result, t.Err()
+}
+
+// Recognize reports whether path holds a Kafka node's properties rather than a topology.
+func Recognize(path string) bool {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || slices.Contains([]string{".yaml", ".yml", ".json"}, filepath.Ext(path)) {
+		return false
+	}
+	properties, _, _ := readProperties(path)
+	kafkas := false
+	for _, p := range properties {
+		if parts := strings.Split(p.Key, "."); p.Key == "agents" || p.Key == "topics" || len(parts) > 1 && slices.Contains([]string{"sources", "channels", "sinks"}, parts[1]) {
+			return false
+		}
+		_, known := configs.Broker.Find(p.Key)
+		kafkas = kafkas || known || p.Key == "zookeeper.connect"
+	}
+	return kafkas
+}
+
+func readProperties(path string) ([]flume.Property, []topologies.Fault, error) {
+	data, err := readFile(path)
+	if err != nil {
+		return nil, nil, err
+	}
+	if data = fromUTF16(data); bytes.IndexByte(data, 0) >= 0 {
+		return nil, nil, fmt.Errorf("%s is not a properties file: it has NUL bytes; save it as UTF-8", path)
+	}
+	properties, faults := flume.Properties(path, data)
+	if len(properties) > propertiesMax {
+		return nil, nil, fmt.Errorf("%s has more than %d properties", path, propertiesMax)
+	}
+	faults = slices.DeleteFunc(faults, func(f topologies.Fault) bool { return f.Severity != topologies.Error })
+	for i := range faults {
+		faults[i].Flume = ""
+	}
+	return properties, faults, nil
+}
+
+func readFile(path string) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }()
+	data, err := io.ReadAll(io.LimitReader(f, fileBytesMax+1))
+	if err == nil && len(data) > fileBytesMax {
+		err = fmt.Errorf("%s has more than %d bytes", path, fileBytesMax)
+	}
+	return data, err
+}
+
+// fromUTF16 converts text that begins with a UTF-16 byte order mark, as PowerShell writes it.
+func fromUTF16(data []byte) []byte {
+	var order binary.ByteOrder
+	switch {
+	case bytes.HasPrefix(data, []byte{0xff, 0xfe}):
+		order = binary.LittleEndian
+	case bytes.HasPrefix(data, []byte{0xfe, 0xff}):
+		order = binary.BigEndian
+	default:
+		return data
+	}
+	var units []uint16
+	for pair := range slices.Chunk(data[2:len(data)&^1], 2) {
+		units = append(units, order.Uint16(pair))
+	}
+	return []byte(string(utf16.Decode(units)))
+}
+
+// set gives a setting the value that the line of key implies.
+func (t *translation) set(setting, value, key string) {
+	from := t.File
+	if l := t.Line(key); l != nil {
+		from = l.Place()
+	}
+	t.Settings[setting] = Setting{value, from}
+}
+
+func (t *translation) given(setting string) bool {
+	_, ok := t.in.Given[setting]
+	return ok
+}
+
+// overridden reports whether setting is given elsewhere, and notes that on the line of key.
+func (t *translation) overridden(setting, key string) bool {
+	if t.given(setting) {
+		t.noEffect(t.Line(key), "--"+setting+" overrides it")
+	}
+	return t.given(setting)
+}
+
+// plainSettings translates the keys that are settings by another name. Kafka's default
+// applies where the file is silent, but sluice's replication factor, which is safer.
+func (t *translation) plainSettings() {
+	for _, s := range []struct{ key, setting, standard, unit string }{
+		{"auto.create.topics.enable", "auto-create-topics", "true", ""},
+		{"num.partitions", "num-partitions", "1", ""},
+		{"default.replication.factor", "default-replication-factor", "", ""},
+		{"group.initial.rebalance.delay.ms", "group-initial-rebalance-delay", "3000", "ms"},
+		{"offsets.topic.num.partitions", "offsets-topic-num-partitions", "50", ""},
+		{"transaction.state.log.num.partitions", "transaction-state-log-num-partitions", "50", ""},
+		{"broker.rack", "rack", "", ""},
+	} {
+		value, ok := t.values[s.key]
+		if !ok {
+			value = s.standard
+		}
+		if !t.overridden(s.setting, s.key) && value != "" {
+			t.set(s.setting, value+s.unit, s.key)
+		}
+	}
+}

@@ -1,0 +1,192 @@
+package serverprops
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// Codes of the faults; sluice explain describes each.
+const (
+	codeInvalid     = "SL0401"
+	codeUnsupported = "SL0402"
+	codeUnknown     = "SL0403"
+	codeNoEffect    = "SL0404"
+	codeDiffers     = "SL0405"
+	codeMachine     = "SL0406"
+)
+
+// Verdict is what becomes of a line, in the words of sluice explain.
+type Verdict string
+
+// The verdicts.
+const (
+	Works       Verdict = "works as is"
+	Noted       Verdict = "works with a note"
+	NoEffect    Verdict = "ignored"
+	Unsupported Verdict = "not supported"
+	Unknown     Verdict = "unknown"
+)
+
+// masked stands for text that may be secret.
+const masked = "***"
+
+// Line is one property of the file. It holds no secret.
+type Line struct {
+	Pos     topologies.Pos
+	Key     string
+	Shown   string // the value, or *** where it may be secret
+	Verdict Verdict
+	Note    string
+}
+
+// Report says what becomes of each line of a file. It holds no secret.
+type Report struct {
+	File   string
+	Lines  []*Line // in the file's order
+	Faults []topologies.Fault
+	// Directories are those of log.dirs, unless --data overrides them.
+	Directories []string
+}
+
+// Line returns the line that sets key, or nil. r may be nil.
+func (r *Report) Line(key string) *Line {
+	if r != nil {
+		for _, l := range slices.Backward(r.Lines) {
+			if l.Key == key {
+				return l
+			}
+		}
+	}
+	return nil
+}
+
+// add records a fault of the line l, or of the whole file if l is nil.
+func (r *Report) add(l *Line, verdict Verdict, code string, severity topologies.Severity, message, hint string) {
+	f := topologies.Fault{Code: code, Severity: severity, Pos: topologies.Pos{File: r.File}, Message: message, Hint: hint}
+	if l != nil {
+		f.Pos, f.End = l.Pos, l.Pos.Column+len(l.Key)
+		if l.Verdict != Unsupported {
+			l.Verdict, l.Note = verdict, strings.TrimSuffix(message+"; "+hint, "; ")
+			l.Note = strings.TrimPrefix(l.Note, l.Key+" has no effect here: ")
+		}
+	}
+	if !slices.ContainsFunc(r.Faults, func(g topologies.Fault) bool { return g.Pos == f.Pos && g.Message == f.Message }) {
+		r.Faults = append(r.Faults, f)
+		topologies.SortFaults(r.Faults)
+	}
+}
+
+func (r *Report) fail(key, message, hint string) {
+	r.add(r.Line(key), Unsupported, codeInvalid, topologies.Error, message, hint)
+}
+
+func (r *Report) note(key, format string, args ...any) {
+	r.add(r.Line(key), Noted, codeDiffers, topologies.Note, fmt.Sprintf(format, args...), "")
+}
+
+func (r *Report) noEffect(l *Line, why string) {
+	if l != nil {
+		r.add(l, NoEffect, codeNoEffect, topologies.Note, l.Key+" has no effect here: "+why, "")
+	}
+}
+
+// Fail records an error of a later check at the line whose key it names, else at the line of fallback.
+func (r *Report) Fail(err error, fallback string) {
+	r.add(r.blame(err, fallback), Unsupported, codeInvalid, topologies.Error, err.Error(), "")
+}
+
+// Warn is Fail for what stops a start on this machine or with these flags, but may not elsewhere.
+func (r *Report) Warn(err error, fallback string) {
+	r.add(r.blame(err, fallback), Noted, codeMachine, topologies.Warning, err.Error(), "")
+}
+
+// Locate puts the place that Fail would choose before err. r and err may be nil.
+func (r *Report) Locate(err error, fallback string) error {
+	if r == nil || err == nil {
+		return err
+	}
+	if l := r.blame(err, fallback); l != nil {
+		return fmt.Errorf("%s: %w", l.Place(), err)
+	}
+	return err
+}
+
+// blame finds the first key that err names before its advice.
+func (r *Report) blame(err error, fallback string) *Line {
+	cause, _, _ := strings.Cut(err.Error(), "; ")
+	for word := range strings.FieldsFuncSeq(cause, func(c rune) bool { return strings.ContainsRune(" :=,()", c) }) {
+		if l := r.Line(word); l != nil && strings.Contains(word, ".") {
+			return l
+		}
+	}
+	return r.Line(fallback)
+}
+
+// Place is FILE:LINE.
+func (l *Line) Place() string { return fmt.Sprintf("%s:%d", l.Pos.File, l.Pos.Line) }
+
+// Source is a copy of the file for snippets: one line for each property, without
+// comments and secrets.
+func (r *Report) Source(string) []byte {
+	var b strings.Builder
+	at := 1
+	for _, l := range r.Lines {
+		b.WriteString(strings.Repeat("\n", max(l.Pos.Line-at, 0)) + strings.Repeat(" ", max(l.Pos.Column-1, 0)))
+		b.WriteString(strings.NewReplacer("\n", " ", "\r", " ").Replace(l.Key + "=" + l.Shown))
+		at = l.Pos.Line
+	}
+	return []byte(b.String())
+}
+
+// Remarks are the lines to print at a start: every difference, and one line with the
+// keys that have no effect. r may be nil.
+func (r *Report) Remarks() (lines []string) {
+	if r == nil {
+		return nil
+	}
+	var idle []string
+	for _, l := range r.Lines {
+		if l.Verdict == NoEffect && r.Line(l.Key) == l {
+			idle = append(idle, l.Key)
+		}
+	}
+	for _, f := range r.Faults {
+		if f.Code != codeNoEffect {
+			lines = append(lines, f.String())
+		}
+	}
+	if len(idle) > 0 {
+		lines = append(lines, fmt.Sprintf("%s: no effect here: %s; sluice explain %[1]s says why", r.File, strings.Join(idle, ", ")))
+	}
+	return lines
+}
+
+// Error is a file with errors.
+type Error struct{ *Report }
+
+// Err returns an *Error if the report has errors.
+func (r *Report) Err() error {
+	if topologies.Failed(r.Faults, "") {
+		return &Error{r}
+	}
+	return nil
+}
+
+// errorsMax bounds the errors in one message.
+const errorsMax = 20
+
+func (e *Error) Error() string {
+	var lines []string
+	for _, f := range e.Faults {
+		if f.Severity == topologies.Error {
+			lines = append(lines, f.String())
+		}
+	}
+	if len(lines) > errorsMax {
+		lines = append(lines[:errorsMax], fmt.Sprintf("and %d more; see sluice validate %s", len(lines)-errorsMax, e.File))
+	}
+	return strings.Join(lines, "\n")
+}

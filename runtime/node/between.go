@@ -1,0 +1,90 @@
+package node
+
+import (
+	"crypto/pbkdf2"
+	"crypto/sha256"
+	"crypto/tls"
+	"encoding/hex"
+	"fmt"
+
+	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/internal/acl"
+	"github.com/sluicehq/sluice/runtime/internal/certs"
+	"github.com/sluicehq/sluice/runtime/internal/security"
+	"github.com/sluicehq/sluice/topologies/jaas"
+)
+
+// A server.properties secures the traffic between nodes with what its listeners have.
+
+// keyIterations slow down guessing the password from a key seen on the wire. All nodes
+// must agree on it.
+const keyIterations = 200_000
+
+const orClusterKey = "pass --cluster-key with the same secret file to every node"
+
+// checkBetweenNodes finds the mistakes that peerTLS and peerKey would.
+func checkBetweenNodes(c config.Node) (err error) {
+	if c.Cluster.PasswordOf != "" {
+		_, err = peerPassword(c)
+	}
+	if err == nil && c.Cluster.KeystoreOf != "" {
+		_, _, err = peerTLS(c)
+	}
+	return err
+}
+
+// peerTLS is TLS with the stores of the listener Cluster.KeystoreOf. A node has every
+// right, and the CA may sign clients' certificates too: with ACLs and without a shared key,
+// only super users get in.
+func peerTLS(c config.Node) (*certs.Peers, *tls.Config, error) {
+	peers, err := certs.NewPeers(security.Props{Configs: c.Kafka.Configs, Listener: c.Cluster.KeystoreOf})
+	if err != nil {
+		return nil, nil, fmt.Errorf("listener %s: %w", c.Cluster.KeystoreOf, err)
+	}
+	rules, err := acl.ParseConfig(c.Kafka.Configs)
+	shared := c.Cluster.KeyFile != "" || c.Cluster.PasswordOf != ""
+	switch {
+	case err != nil:
+		return nil, nil, err
+	case !shared && !peers.RequiresCertificate():
+		return nil, nil, fmt.Errorf("listener %s has no truststore, so nodes cannot authenticate each other; set ssl.truststore.location, or %s", c.Cluster.KeystoreOf, orClusterKey)
+	case shared || !rules.Enabled:
+		return peers, peers.Between(nil), nil
+	}
+	admit := func(p security.Principal) error {
+		if !rules.SuperUsers[p] {
+			return fmt.Errorf("the node certificate of %q is not in super.users; list the principal of every node there, or %s", p, orClusterKey)
+		}
+		return nil
+	}
+	self, err := peers.Self()
+	if err == nil {
+		err = admit(self)
+	}
+	return peers, peers.Between(admit), err
+}
+
+func peerPassword(c config.Node) (string, error) {
+	key := c.Cluster.PasswordOf
+	var entry jaas.Entry
+	if text := c.Kafka.Configs[key]; text != "" {
+		var err error
+		if entry, err = jaas.Parse(text); err != nil {
+			return "", fmt.Errorf("%s: %w", key, err)
+		}
+	}
+	if entry.Options["password"] == "" {
+		return "", fmt.Errorf("nodes log in to each other with the password option of %s, and there is none; add it there or to the JAAS file's KafkaServer section, or %s", key, orClusterKey)
+	}
+	return entry.Options["password"], nil
+}
+
+// peerKey derives the cluster key from the password in Cluster.PasswordOf.
+func peerKey(c config.Node) (string, error) {
+	password, err := peerPassword(c)
+	if err != nil {
+		return "", err
+	}
+	key, err := pbkdf2.Key(sha256.New, password, []byte("sluice cluster key"), keyIterations, sha256.Size)
+	return hex.EncodeToString(key), err
+}
