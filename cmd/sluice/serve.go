@@ -43,7 +43,7 @@ if that file exists and --settings is not given.`,
 		"http-tls", "http-admins", "http-readers", "http-trust-owner", "audit-log", "audit-log-size",
 		"kafka", "kafka-advertise", "cluster", "cluster-advertise", "cluster-lines", "cluster-lost-after", "routes", "bootstrap", "nats-url", "nats-credentials", "cluster-key", "cluster-cert", "cluster-cert-key", "cluster-ca",
 		"broker-id", "rack", "auto-create-topics", "num-partitions", "default-replication-factor", "replication-factor-clamp",
-		"group-initial-rebalance-delay", "offsets-topic-num-partitions", "transaction-state-log-num-partitions", "broker-configs", "acls", "super-users", "flush", "drain",
+		"group-initial-rebalance-delay", "offsets-topic-num-partitions", "transaction-state-log-num-partitions", "broker-configs", "sasl-mechanisms", "initial-users", "acls", "super-users", "flush", "drain",
 		"store-value-threshold", "store-min-free", "memory-limit", "memory-budget", "validate-batches", "allow-exec", "allow-chaos", "insecure-public", "log-level")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		d, err := cli.ParseProperties(properties)
