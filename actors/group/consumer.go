@@ -61,6 +61,10 @@ type consumerMember struct {
 	// Left is when a static member left for a while, the wall time in ms. Its
 	// session goes on over a crash: nobody hears of it that could begin it anew.
 	Left int64 `json:"left,omitempty"`
+	// Limited says that Regex matches only Matches: the topics that ACLs let the member
+	// see at its last heartbeat.
+	Limited bool     `json:"limited,omitempty"`
+	Matches []string `json:"matches,omitempty"`
 	// Classic is set for a member that still speaks the classic protocol.
 	Classic *classicMember `json:"classic,omitempty"`
 }
@@ -92,11 +96,39 @@ func (c *consumer) subscribed(topic string) bool {
 		if slices.Contains(m.Topics, topic) {
 			return true
 		}
-		if p := c.pattern(m.Regex); p != nil && p.MatchString(topic) {
+		if c.matches(m, topic) {
 			return true
 		}
 	}
 	return false
+}
+
+// matches reports whether m subscribes to topic by its regular expression.
+func (c *consumer) matches(m *consumerMember, topic string) bool {
+	if m.Limited {
+		_, found := slices.BinarySearch(m.Matches, topic)
+		return found
+	}
+	p := c.pattern(m.Regex)
+	return p != nil && p.MatchString(topic)
+}
+
+// limitMatches brings m.Matches up to date, and reports whether that changes the member.
+func (c *consumer) limitMatches(m *consumerMember, matchable func(string) bool) bool {
+	p := c.pattern(m.Regex)
+	limited := p != nil && matchable != nil
+	var matches []string
+	if limited {
+		for t := range c.s.world.Topics() {
+			if p.MatchString(t.Name) && matchable(t.Name) {
+				matches = append(matches, t.Name)
+			}
+		}
+		slices.Sort(matches)
+	}
+	changed := limited != m.Limited || !slices.Equal(matches, m.Matches)
+	m.Limited, m.Matches = limited, matches
+	return changed
 }
 
 // pattern is a regular expression that a whole name must match; nil for none.
@@ -386,9 +418,9 @@ func (c *consumer) topicsOf(m *consumerMember) []Topic {
 			found[name] = t
 		}
 	}
-	if p := c.pattern(m.Regex); p != nil {
+	if m.Regex != "" {
 		for t := range c.s.world.Topics() {
-			if p.MatchString(t.Name) {
+			if c.matches(m, t.Name) {
 				found[t.Name] = t
 			}
 		}

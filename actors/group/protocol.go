@@ -25,6 +25,9 @@ type Request struct {
 	// client that keeps its epoch; see partition.Append.
 	Guard partitionlog.Guard
 	Done  func(kmsg.Response)
+	// Matchable, if not nil, limits the topics that the regular expression of a
+	// ConsumerGroupHeartbeat's member matches. It must not block.
+	Matchable func(topic string) bool
 }
 
 // Arrived says that there is something in the coordinator's inbox. It carries

@@ -121,7 +121,9 @@ func (a *Actor) acknowledge(f *fetch, acks map[place][]Ack) {
 	for _, at := range f.said {
 		p := a.parts[key{id.group, at.topic, at.partition}]
 		_, known := a.World().TopicByID(at.topic)
-		switch {
+		switch denied := f.request.topicCode(at.topic); {
+		case denied != 0:
+			f.codes[at] = denied
 		case !known: // deleted, with all that the member had of it
 			f.codes[at] = kerr.UnknownTopicID.Code
 		case !sound(acks[at]):
@@ -175,6 +177,10 @@ func (a *Actor) attempt(f *fetch) {
 	n := len(f.session.parts)
 	for i := range n {
 		at := f.session.parts[(f.session.turn+i)%n]
+		if code := f.request.topicCode(at.topic); code != 0 {
+			f.errors[at] = code
+			continue
+		}
 		p, code := a.part(key{f.session.id.group, at.topic, at.partition})
 		if code != 0 {
 			f.errors[at] = code

@@ -16,6 +16,18 @@ type Request struct {
 	// their memory; false means that nobody wants them any more. It is called with
 	// 0, and must not block, when the read has brought nothing.
 	Reserve func(bytes int) bool
+	// Principal is who sends the request. Nobody else can continue a session that it opened.
+	Principal string
+	// CheckTopic, if not nil, returns the error code for a topic that the client may not
+	// read, or 0. It is asked whenever a partition is used, and must not block.
+	CheckTopic func(group.TopicID) int16
+}
+
+func (q *Request) topicCode(topic group.TopicID) int16 {
+	if q.CheckTopic == nil {
+		return 0
+	}
+	return q.CheckTopic(topic)
 }
 
 // Arrived says that there is something in the inbox. It carries nothing itself:

@@ -52,7 +52,7 @@ func (a *Actor) session(q *Request, id sessionID, epoch int32, now int64) (*sess
 		}
 		s = &session{id: id, first: q}
 		a.sessions[id] = s
-	case s == nil:
+	case s == nil, s.first.Principal != q.Principal:
 		return nil, kerr.ShareSessionNotFound.Code
 	case epoch == closing:
 		return s, 0

@@ -55,7 +55,7 @@ var layers = [][]string{
 	{"actors/source/internal/kindtest", "actors/sink/internal/kindtest", "actors/sink/internal/file/backendtest"},
 	{"runtime/internal/acl", "runtime/internal/certs", "runtime/internal/certs/certstest", "runtime/internal/audit"},
 	{"runtime/internal/oauth"},
-	{"runtime/internal/sasl"},
+	{"runtime/internal/denial", "runtime/internal/sasl"},
 	{"runtime/backup", "runtime/config", "runtime/transport"},
 	{"runtime/kafka", "runtime/fault", "actors/broker/brokertest"},
 	{"runtime/deploy"},

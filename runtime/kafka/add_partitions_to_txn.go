@@ -16,7 +16,7 @@ import (
 // told INVALID_PRODUCER_EPOCH.
 func (s *Server) addPartitionsToTxn(r *request) {
 	req := r.body.(*kmsg.AddPartitionsToTxnRequest)
-	if r.version < 4 {
+	if r.version < addPartitionsBatched {
 		if resp := s.unknownInTxn(req); resp != nil {
 			r.answer(resp)
 			return

@@ -4,6 +4,8 @@ import (
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/runtime/internal/acl"
 )
 
 // api is one row of what is served.
@@ -12,6 +14,8 @@ type api struct {
 	min, max int16
 	name     string
 	handle   func(*Server, *request)
+	// needs are the ACLs that a client must have; see access.go, which enforces them.
+	needs checks
 	// maxBytes bounds a request. Decoding makes more of it than it was; size
 	// times that factor stays below 64 MiB.
 	maxBytes int
@@ -30,7 +34,8 @@ type api struct {
 	copies bool
 
 	times        *times
-	flexibleFrom int16 // the first version with tagged fields
+	audit        auditor // nil: it is no administrative change
+	flexibleFrom int16   // the first version with tagged fields
 	schema       []field
 }
 
@@ -49,67 +54,139 @@ const (
 // served: clients do without what is not advertised, but believe what is.
 func served() []api {
 	return []api{
-		{key: 0, min: 3, max: 13, name: "Produce", maxBytes: sizeMax, changes: true, pooled: true, handle: (*Server).produce},
-		{key: 1, min: 4, max: 18, name: "Fetch", maxBytes: sizeClient, copies: true, handle: (*Server).fetch},
-		{key: 2, min: 1, max: 11, name: "ListOffsets", maxBytes: sizeClient, handle: (*Server).listOffsets},
-		{key: 3, min: 0, max: 13, name: "Metadata", maxBytes: sizeClient, handle: (*Server).metadata},
-		{key: 8, min: 0, max: 10, name: "OffsetCommit", maxBytes: sizeClient, changes: true, handle: (*Server).offsetCommit},
-		{key: 9, min: 0, max: 10, name: "OffsetFetch", maxBytes: sizeClient, handle: (*Server).offsetFetch},
-		{key: 10, min: 0, max: 6, name: "FindCoordinator", maxBytes: sizeAdmin, handle: (*Server).findCoordinator},
-		{key: 11, min: 0, max: 9, name: "JoinGroup", maxBytes: sizeGroup, handle: (*Server).joinGroup},
-		{key: 12, min: 0, max: 4, name: "Heartbeat", maxBytes: sizeSmall, handle: (*Server).heartbeat},
-		{key: 13, min: 0, max: 5, name: "LeaveGroup", maxBytes: sizeAdmin, changes: true, handle: (*Server).leaveGroup},
-		{key: 14, min: 0, max: 5, name: "SyncGroup", maxBytes: sizeGroup, handle: (*Server).syncGroup},
-		{key: 15, min: 0, max: 6, name: "DescribeGroups", maxBytes: sizeAdmin, handle: (*Server).describeGroups},
-		{key: 16, min: 0, max: 5, name: "ListGroups", maxBytes: sizeSmall, handle: (*Server).listGroups},
-		{key: 17, min: 0, max: 1, name: "SaslHandshake", maxBytes: sizeSmall, handle: (*Server).saslHandshake},
-		{key: 18, min: 0, max: 4, name: "ApiVersions", maxBytes: sizeSmall, handle: (*Server).apiVersions},
-		{key: 19, min: 0, max: 7, name: "CreateTopics", maxBytes: sizeAdmin, changes: true, waits: true, handle: (*Server).newTopics},
-		{key: 20, min: 0, max: 6, name: "DeleteTopics", maxBytes: sizeAdmin, changes: true, waits: true, handle: (*Server).deleteTopics},
-		{key: 21, min: 0, max: 2, name: "DeleteRecords", maxBytes: sizeAdmin, changes: true, waits: true, handle: (*Server).deleteRecords},
-		{key: 22, min: 0, max: 5, name: "InitProducerId", maxBytes: sizeSmall, handle: (*Server).initProducerID},
-		{key: 23, min: 2, max: 4, name: "OffsetForLeaderEpoch", maxBytes: sizeClient, handle: (*Server).offsetForLeaderEpoch},
-		{key: 24, min: 0, max: 5, name: "AddPartitionsToTxn", maxBytes: sizeClient, changes: true, handle: (*Server).addPartitionsToTxn},
-		{key: 25, min: 0, max: 4, name: "AddOffsetsToTxn", maxBytes: sizeSmall, changes: true, handle: (*Server).addOffsetsToTxn},
-		{key: 26, min: 0, max: 5, name: "EndTxn", maxBytes: sizeSmall, changes: true, handle: (*Server).endTxn},
-		{key: 27, min: 1, max: 2, name: "WriteTxnMarkers", maxBytes: sizeAdmin, handle: (*Server).writeTxnMarkers},
-		{key: 28, min: 0, max: 5, name: "TxnOffsetCommit", maxBytes: sizeClient, changes: true, handle: (*Server).txnOffsetCommit},
-		{key: 29, min: 0, max: 3, name: "DescribeAcls", maxBytes: sizeSmall, waits: true, handle: (*Server).describeACLs},
-		{key: 30, min: 0, max: 3, name: "CreateAcls", maxBytes: sizeAdmin, changes: true, waits: true, handle: (*Server).createACLs},
-		{key: 31, min: 0, max: 3, name: "DeleteAcls", maxBytes: sizeAdmin, changes: true, waits: true, handle: (*Server).deleteACLs},
-		{key: 32, min: 0, max: 4, name: "DescribeConfigs", maxBytes: sizeAdmin, handle: (*Server).describeConfigs},
-		{key: 33, min: 0, max: 2, name: "AlterConfigs", maxBytes: sizeAdmin, changes: true, waits: true, handle: (*Server).alterConfigs},
-		{key: 34, min: 0, max: 2, name: "AlterReplicaLogDirs", maxBytes: sizeAdmin, handle: (*Server).alterReplicaLogDirs},
-		{key: 35, min: 0, max: 5, name: "DescribeLogDirs", maxBytes: sizeAdmin, waits: true, handle: (*Server).describeLogDirs},
-		{key: 36, min: 0, max: 2, name: "SaslAuthenticate", maxBytes: sizeGroup, handle: (*Server).saslAuthenticate},
-		{key: 37, min: 0, max: 3, name: "CreatePartitions", maxBytes: sizeAdmin, changes: true, waits: true, handle: (*Server).createPartitions},
-		{key: 42, min: 0, max: 2, name: "DeleteGroups", maxBytes: sizeAdmin, changes: true, handle: (*Server).deleteGroups},
-		{key: 43, min: 0, max: 2, name: "ElectLeaders", maxBytes: sizeAdmin, changes: true, waits: true, handle: (*Server).electLeaders},
-		{key: 44, min: 0, max: 1, name: "IncrementalAlterConfigs", maxBytes: sizeAdmin, changes: true, waits: true, handle: (*Server).incrementalAlterConfigs},
-		{key: 45, min: 0, max: 1, name: "AlterPartitionReassignments", maxBytes: sizeAdmin, changes: true, waits: true, handle: (*Server).alterReassignments},
-		{key: 46, min: 0, max: 0, name: "ListPartitionReassignments", maxBytes: sizeAdmin, handle: (*Server).listReassignments},
-		{key: 47, min: 0, max: 0, name: "OffsetDelete", maxBytes: sizeClient, changes: true, handle: (*Server).offsetDelete},
-		{key: 48, min: 0, max: 1, name: "DescribeClientQuotas", maxBytes: sizeSmall, handle: (*Server).describeClientQuotas},
-		{key: 49, min: 0, max: 1, name: "AlterClientQuotas", maxBytes: sizeAdmin, changes: true, waits: true, handle: (*Server).alterClientQuotas},
-		{key: 50, min: 0, max: 0, name: "DescribeUserScramCredentials", maxBytes: sizeAdmin, waits: true, handle: (*Server).describeSCRAMCredentials},
-		{key: 51, min: 0, max: 0, name: "AlterUserScramCredentials", maxBytes: sizeAdmin, changes: true, waits: true, handle: (*Server).alterSCRAMCredentials},
-		{key: 55, min: 0, max: 2, name: "DescribeQuorum", maxBytes: sizeSmall, waits: true, handle: (*Server).describeQuorum},
-		{key: 57, min: 0, max: 2, name: "UpdateFeatures", maxBytes: sizeSmall, changes: true, waits: true, handle: (*Server).updateFeatures},
-		{key: 60, min: 0, max: 2, name: "DescribeCluster", maxBytes: sizeSmall, handle: (*Server).describeCluster},
-		{key: 61, min: 0, max: 0, name: "DescribeProducers", maxBytes: sizeAdmin, handle: (*Server).describeProducers},
-		{key: 65, min: 0, max: 0, name: "DescribeTransactions", maxBytes: sizeAdmin, handle: (*Server).describeTransactions},
-		{key: 66, min: 0, max: 2, name: "ListTransactions", maxBytes: sizeSmall, handle: (*Server).listTransactions},
-		{key: 68, min: 0, max: 1, name: "ConsumerGroupHeartbeat", maxBytes: sizeClient, handle: (*Server).consumerGroupHeartbeat},
-		{key: 69, min: 0, max: 1, name: "ConsumerGroupDescribe", maxBytes: sizeAdmin, handle: (*Server).consumerGroupDescribe},
-		{key: 74, min: 0, max: 1, name: "ListConfigResources", maxBytes: sizeSmall, handle: (*Server).listConfigResources},
-		{key: 75, min: 0, max: 0, name: "DescribeTopicPartitions", maxBytes: sizeAdmin, handle: (*Server).describeTopicPartitions},
-		{key: 76, min: 1, max: 1, name: "ShareGroupHeartbeat", maxBytes: sizeClient, handle: (*Server).shareGroupHeartbeat},
-		{key: 77, min: 1, max: 1, name: "ShareGroupDescribe", maxBytes: sizeAdmin, handle: (*Server).shareGroupDescribe},
-		{key: 78, min: 1, max: 2, name: "ShareFetch", maxBytes: sizeClient, handle: (*Server).shareFetch},
-		{key: 79, min: 1, max: 2, name: "ShareAcknowledge", maxBytes: sizeClient, handle: (*Server).shareAcknowledge},
-		{key: 90, min: 0, max: 1, name: "DescribeShareGroupOffsets", maxBytes: sizeAdmin, handle: (*Server).describeShareGroupOffsets},
-		{key: 91, min: 0, max: 0, name: "AlterShareGroupOffsets", maxBytes: sizeAdmin, changes: true, handle: (*Server).alterShareGroupOffsets},
-		{key: 92, min: 0, max: 0, name: "DeleteShareGroupOffsets", maxBytes: sizeAdmin, changes: true, handle: (*Server).deleteShareGroupOffsets},
+		{key: 0, min: 3, max: 13, name: "Produce", maxBytes: sizeMax, changes: true, pooled: true, handle: (*Server).produce,
+			needs: checks{eachRecordTopic(acl.Write), transactionalBatches(acl.Write)}},
+		{key: 1, min: 4, max: 18, name: "Fetch", maxBytes: sizeClient, copies: true, handle: (*Server).fetch,
+			needs: checks{eachRecordTopic(acl.Read), followerFetch(acl.ClusterAction)}},
+		{key: 2, min: 1, max: 11, name: "ListOffsets", maxBytes: sizeClient, handle: (*Server).listOffsets,
+			needs: checks{eachTopic(acl.Describe)}},
+		{key: 3, min: 0, max: 13, name: "Metadata", maxBytes: sizeClient, handle: (*Server).metadata,
+			needs: checks{eachTopic(acl.Describe), autoCreation(acl.Create).orCluster(acl.Create), clusterOperationsField(acl.Describe)}},
+		{key: 8, min: 0, max: 10, name: "OffsetCommit", maxBytes: sizeClient, changes: true, handle: (*Server).offsetCommit,
+			needs: checks{onGroup(acl.Read), eachTopic(acl.Read)}},
+		{key: 9, min: 0, max: 10, name: "OffsetFetch", maxBytes: sizeClient, handle: (*Server).offsetFetch,
+			needs: checks{eachGroup(acl.Describe), eachTopic(acl.Describe)}},
+		{key: 10, min: 0, max: 6, name: "FindCoordinator", maxBytes: sizeAdmin, handle: (*Server).findCoordinator,
+			needs: checks{
+				eachCoordinator(groupCoordinator, acl.Describe, acl.Group).noted("for a group"),
+				eachCoordinator(txnCoordinator, acl.Describe, acl.TransactionalID).noted("for a transaction"),
+				eachCoordinator(shareCoordinator, acl.ClusterAction, acl.Cluster).noted("for share state"),
+			}},
+		{key: 11, min: 0, max: 9, name: "JoinGroup", maxBytes: sizeGroup, handle: (*Server).joinGroup,
+			needs: checks{onGroup(acl.Read)}},
+		{key: 12, min: 0, max: 4, name: "Heartbeat", maxBytes: sizeSmall, handle: (*Server).heartbeat,
+			needs: checks{onGroup(acl.Read)}},
+		{key: 13, min: 0, max: 5, name: "LeaveGroup", maxBytes: sizeAdmin, changes: true, handle: (*Server).leaveGroup,
+			needs: checks{onGroup(acl.Read)}},
+		{key: 14, min: 0, max: 5, name: "SyncGroup", maxBytes: sizeGroup, handle: (*Server).syncGroup,
+			needs: checks{onGroup(acl.Read)}},
+		{key: 15, min: 0, max: 6, name: "DescribeGroups", maxBytes: sizeAdmin, handle: (*Server).describeGroups,
+			needs: checks{eachGroup(acl.Describe)}},
+		{key: 16, min: 0, max: 5, name: "ListGroups", maxBytes: sizeSmall, handle: (*Server).listGroups,
+			needs: checks{listed(acl.Describe, acl.Group).orCluster(acl.Describe)}},
+		{key: 17, min: 0, max: 1, name: "SaslHandshake", maxBytes: sizeSmall, handle: (*Server).saslHandshake,
+			needs: noACL},
+		{key: 18, min: 0, max: 4, name: "ApiVersions", maxBytes: sizeSmall, handle: (*Server).apiVersions,
+			needs: noACL},
+		{key: 19, min: 0, max: 7, name: "CreateTopics", maxBytes: sizeAdmin, changes: true, waits: true, handle: (*Server).newTopics,
+			needs: checks{eachTopic(acl.Create).orCluster(acl.Create), createdConfigs(acl.DescribeConfigs)}},
+		{key: 20, min: 0, max: 6, name: "DeleteTopics", maxBytes: sizeAdmin, changes: true, waits: true, handle: (*Server).deleteTopics,
+			needs: checks{eachTopic(acl.Delete).orCluster(acl.Delete)}},
+		{key: 21, min: 0, max: 2, name: "DeleteRecords", maxBytes: sizeAdmin, changes: true, waits: true, handle: (*Server).deleteRecords,
+			needs: checks{eachTopic(acl.Delete)}},
+		{key: 22, min: 0, max: 5, name: "InitProducerId", maxBytes: sizeSmall, handle: (*Server).initProducerID,
+			needs: checks{
+				onTxnID(acl.Write).when("with a transactional id", transactional),
+				idempotentProducer(acl.Write).orCluster(acl.IdempotentWrite),
+			}},
+		{key: 23, min: 2, max: 4, name: "OffsetForLeaderEpoch", maxBytes: sizeClient, handle: (*Server).offsetForLeaderEpoch,
+			needs: checks{eachTopic(acl.Describe).orCluster(acl.ClusterAction)}},
+		{key: 24, min: 0, max: 5, name: "AddPartitionsToTxn", maxBytes: sizeClient, changes: true, handle: (*Server).addPartitionsToTxn,
+			needs: checks{
+				onTxnID(acl.Write).when("up to version 3", sentByClient),
+				eachTopic(acl.Write).when("up to version 3", sentByClient),
+				onCluster(acl.ClusterAction).when("from version 4", sentByBroker),
+			}},
+		{key: 25, min: 0, max: 4, name: "AddOffsetsToTxn", maxBytes: sizeSmall, changes: true, handle: (*Server).addOffsetsToTxn,
+			needs: checks{onTxnID(acl.Write), onGroup(acl.Read)}},
+		{key: 26, min: 0, max: 5, name: "EndTxn", maxBytes: sizeSmall, changes: true, handle: (*Server).endTxn,
+			needs: checks{onTxnID(acl.Write)}},
+		{key: 27, min: 1, max: 2, name: "WriteTxnMarkers", maxBytes: sizeAdmin, handle: (*Server).writeTxnMarkers,
+			needs: checks{onCluster(acl.ClusterAction).orCluster(acl.Alter)}},
+		{key: 28, min: 0, max: 5, name: "TxnOffsetCommit", maxBytes: sizeClient, changes: true, handle: (*Server).txnOffsetCommit,
+			needs: checks{onTxnID(acl.Write), onGroup(acl.Read), eachTopic(acl.Read)}},
+		{key: 29, min: 0, max: 3, name: "DescribeAcls", maxBytes: sizeSmall, waits: true, handle: (*Server).describeACLs,
+			needs: checks{onCluster(acl.Describe)}},
+		{key: 30, min: 0, max: 3, name: "CreateAcls", maxBytes: sizeAdmin, changes: true, waits: true, handle: (*Server).createACLs,
+			needs: checks{onCluster(acl.Alter)}},
+		{key: 31, min: 0, max: 3, name: "DeleteAcls", maxBytes: sizeAdmin, changes: true, waits: true, handle: (*Server).deleteACLs,
+			needs: checks{onCluster(acl.Alter)}},
+		{key: 32, min: 0, max: 4, name: "DescribeConfigs", maxBytes: sizeAdmin, handle: (*Server).describeConfigs,
+			needs: eachConfigResource(acl.DescribeConfigs)},
+		{key: 33, min: 0, max: 2, name: "AlterConfigs", maxBytes: sizeAdmin, changes: true, waits: true, handle: (*Server).alterConfigs,
+			needs: eachConfigResource(acl.AlterConfigs)},
+		{key: 34, min: 0, max: 2, name: "AlterReplicaLogDirs", maxBytes: sizeAdmin, handle: (*Server).alterReplicaLogDirs,
+			needs: checks{onCluster(acl.Alter)}},
+		{key: 35, min: 0, max: 5, name: "DescribeLogDirs", maxBytes: sizeAdmin, waits: true, handle: (*Server).describeLogDirs,
+			needs: checks{onCluster(acl.Describe)}},
+		{key: 36, min: 0, max: 2, name: "SaslAuthenticate", maxBytes: sizeGroup, handle: (*Server).saslAuthenticate,
+			needs: noACL},
+		{key: 37, min: 0, max: 3, name: "CreatePartitions", maxBytes: sizeAdmin, changes: true, waits: true, handle: (*Server).createPartitions,
+			needs: checks{eachTopic(acl.Alter)}},
+		{key: 42, min: 0, max: 2, name: "DeleteGroups", maxBytes: sizeAdmin, changes: true, handle: (*Server).deleteGroups,
+			needs: checks{eachGroup(acl.Delete)}},
+		{key: 43, min: 0, max: 2, name: "ElectLeaders", maxBytes: sizeAdmin, changes: true, waits: true, handle: (*Server).electLeaders,
+			needs: checks{onCluster(acl.Alter)}},
+		{key: 44, min: 0, max: 1, name: "IncrementalAlterConfigs", maxBytes: sizeAdmin, changes: true, waits: true, handle: (*Server).incrementalAlterConfigs,
+			needs: eachConfigResource(acl.AlterConfigs)},
+		{key: 45, min: 0, max: 1, name: "AlterPartitionReassignments", maxBytes: sizeAdmin, changes: true, waits: true, handle: (*Server).alterReassignments,
+			needs: checks{onCluster(acl.Alter)}},
+		{key: 46, min: 0, max: 0, name: "ListPartitionReassignments", maxBytes: sizeAdmin, handle: (*Server).listReassignments,
+			needs: checks{onCluster(acl.Describe)}},
+		{key: 47, min: 0, max: 0, name: "OffsetDelete", maxBytes: sizeClient, changes: true, handle: (*Server).offsetDelete,
+			needs: checks{onGroup(acl.Delete), eachTopic(acl.Read)}},
+		{key: 48, min: 0, max: 1, name: "DescribeClientQuotas", maxBytes: sizeSmall, handle: (*Server).describeClientQuotas,
+			needs: checks{onCluster(acl.DescribeConfigs)}},
+		{key: 49, min: 0, max: 1, name: "AlterClientQuotas", maxBytes: sizeAdmin, changes: true, waits: true, handle: (*Server).alterClientQuotas,
+			needs: checks{onCluster(acl.AlterConfigs)}},
+		{key: 50, min: 0, max: 0, name: "DescribeUserScramCredentials", maxBytes: sizeAdmin, waits: true, handle: (*Server).describeSCRAMCredentials,
+			needs: checks{onCluster(acl.Describe)}},
+		{key: 51, min: 0, max: 0, name: "AlterUserScramCredentials", maxBytes: sizeAdmin, changes: true, waits: true, handle: (*Server).alterSCRAMCredentials,
+			needs: checks{onCluster(acl.Alter)}},
+		{key: 55, min: 0, max: 2, name: "DescribeQuorum", maxBytes: sizeSmall, waits: true, handle: (*Server).describeQuorum,
+			needs: checks{onCluster(acl.Describe)}},
+		{key: 57, min: 0, max: 2, name: "UpdateFeatures", maxBytes: sizeSmall, changes: true, waits: true, handle: (*Server).updateFeatures,
+			needs: checks{onCluster(acl.Alter)}},
+		{key: 60, min: 0, max: 2, name: "DescribeCluster", maxBytes: sizeSmall, handle: (*Server).describeCluster,
+			needs: checks{clusterOperationsField(acl.Describe)}},
+		{key: 61, min: 0, max: 0, name: "DescribeProducers", maxBytes: sizeAdmin, handle: (*Server).describeProducers,
+			needs: checks{eachTopic(acl.Read)}},
+		{key: 65, min: 0, max: 0, name: "DescribeTransactions", maxBytes: sizeAdmin, handle: (*Server).describeTransactions,
+			needs: checks{eachTxnID(acl.Describe), listed(acl.Describe, acl.Topic)}},
+		{key: 66, min: 0, max: 2, name: "ListTransactions", maxBytes: sizeSmall, handle: (*Server).listTransactions,
+			needs: checks{listed(acl.Describe, acl.TransactionalID)}},
+		{key: 68, min: 0, max: 1, name: "ConsumerGroupHeartbeat", maxBytes: sizeClient, handle: (*Server).consumerGroupHeartbeat,
+			needs: checks{onGroup(acl.Read), subscribedTopics(acl.Describe), matchedTopics(acl.Describe)}},
+		{key: 69, min: 0, max: 1, name: "ConsumerGroupDescribe", maxBytes: sizeAdmin, handle: (*Server).consumerGroupDescribe,
+			needs: checks{eachGroup(acl.Describe), assignedTopics(acl.Describe)}},
+		{key: 74, min: 0, max: 1, name: "ListConfigResources", maxBytes: sizeSmall, handle: (*Server).listConfigResources,
+			needs: checks{onCluster(acl.DescribeConfigs)}},
+		{key: 75, min: 0, max: 0, name: "DescribeTopicPartitions", maxBytes: sizeAdmin, handle: (*Server).describeTopicPartitions,
+			needs: checks{eachTopic(acl.Describe)}},
+		{key: 76, min: 1, max: 1, name: "ShareGroupHeartbeat", maxBytes: sizeClient, handle: (*Server).shareGroupHeartbeat,
+			needs: checks{onGroup(acl.Read), subscribedTopics(acl.Describe)}},
+		{key: 77, min: 1, max: 1, name: "ShareGroupDescribe", maxBytes: sizeAdmin, handle: (*Server).shareGroupDescribe,
+			needs: checks{eachGroup(acl.Describe), assignedTopics(acl.Describe)}},
+		{key: 78, min: 1, max: 2, name: "ShareFetch", maxBytes: sizeClient, handle: (*Server).shareFetch,
+			needs: checks{onGroup(acl.Read), eachRecordTopic(acl.Read)}},
+		{key: 79, min: 1, max: 2, name: "ShareAcknowledge", maxBytes: sizeClient, handle: (*Server).shareAcknowledge,
+			needs: checks{onGroup(acl.Read), eachRecordTopic(acl.Read)}},
+		{key: 90, min: 0, max: 1, name: "DescribeShareGroupOffsets", maxBytes: sizeAdmin, handle: (*Server).describeShareGroupOffsets,
+			needs: checks{eachGroup(acl.Describe), eachTopic(acl.Describe)}},
+		{key: 91, min: 0, max: 0, name: "AlterShareGroupOffsets", maxBytes: sizeAdmin, changes: true, handle: (*Server).alterShareGroupOffsets,
+			needs: checks{onGroup(acl.Read), eachTopic(acl.Read)}},
+		{key: 92, min: 0, max: 0, name: "DeleteShareGroupOffsets", maxBytes: sizeAdmin, changes: true, handle: (*Server).deleteShareGroupOffsets,
+			needs: checks{onGroup(acl.Delete), eachTopic(acl.Read)}},
 	}
 }
 
@@ -128,7 +205,7 @@ func newAPIs(rows []api) apis {
 		if err != nil {
 			panic(fmt.Sprintf("kafka: the schema of %s: %v", row.name, err)) // it is a constant
 		}
-		row.schema, row.times = schema, &times{}
+		row.schema, row.times, row.audit = schema, &times{}, auditors[kmsg.Key(row.key)]
 		a[row.key] = row
 	}
 	return a

@@ -133,12 +133,12 @@ func (c *conn) guard(r *request, fn func()) {
 
 func (c *conn) handle(r *request) {
 	if r.api.waits || c.server.bounded() == nil {
-		c.guard(r, func() { r.api.handle(c.server, r) })
+		c.guard(r, func() { c.server.serve(r) })
 		return
 	}
 	began := time.Now()
 	r.began = began
-	c.guard(r, func() { r.api.handle(c.server, r) })
+	c.guard(r, func() { c.server.serve(r) })
 	r.worked.Store(int64(max(1, time.Since(began))))
 }
 

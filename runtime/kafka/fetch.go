@@ -66,6 +66,9 @@ type fetch struct {
 	reply     *consumer.Reply
 	charged   int64
 	moved     []int32 // leaders that the answer names
+
+	checked *consumer.Topic // the last one whose ACLs were checked
+	denied  error           // and the result
 }
 
 // fetchEndpoints is the first version whose answer says how leaders are reached.
@@ -87,6 +90,9 @@ func (f *fetch) Locate(p *consumer.Part, w *consumer.Want) {
 func (f *fetch) find(p *consumer.Part) (partition.Ref, error) {
 	image := f.server.image()
 	if f.request.version < 13 {
+		if err := f.authorize(p.Topic); err != nil {
+			return partition.Ref{}, err
+		}
 		t, _ := image.Topic(p.Topic.Name)
 		return f.server.partition(t, p.Index)
 	}
@@ -95,7 +101,19 @@ func (f *fetch) find(p *consumer.Part) (partition.Ref, error) {
 		return partition.Ref{}, kerr.UnknownTopicID
 	}
 	p.Topic.Name = t.Name
+	if err := f.authorize(p.Topic); err != nil {
+		return partition.Ref{}, err
+	}
 	return f.server.partition(t, p.Index)
+}
+
+// authorize checks the ACLs once for a run of partitions of one topic. Every request of
+// a session comes here for all of the session's partitions.
+func (f *fetch) authorize(t *consumer.Topic) error {
+	if t != f.checked {
+		f.checked, f.denied = t, f.request.topicError(t.Name)
+	}
+	return f.denied
 }
 
 // Ready queues the answer behind those of earlier requests.
@@ -136,7 +154,14 @@ func (f *fetch) write(out *output) {
 
 func (f *fetch) read() []consumer.Result {
 	results := f.reply.Read()
+	f.checked = nil // an ACL may have been revoked while the fetch was parked
 	for i := range results {
+		if len(results[i].Records) == 0 {
+			continue
+		}
+		if err := f.authorize(f.reply.Parts[i].Topic); err != nil {
+			results[i] = consumer.Result{Err: err, HighWatermark: -1, LastStable: -1, LogStart: -1}
+		}
 		f.charged += int64(len(results[i].Records))
 	}
 	f.request.reserved.Resize(int64(f.reply.Held()))

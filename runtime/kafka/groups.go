@@ -32,7 +32,7 @@ func (r *request) ofGroup(body kmsg.Request, done func(kmsg.Response)) group.Req
 			ID: r.client.id, Host: "/" + r.client.host, Software: r.client.software,
 			SoftwareVersion: r.client.softwareVersion, Principal: r.client.principal,
 		},
-		Body: body, Done: done,
+		Body: body, Done: done, Matchable: r.matchable,
 	}
 }
 

@@ -24,19 +24,19 @@ import (
 //   - An epoch never goes back: clients ignore what is older than what they have.
 func (s *Server) metadata(r *request) {
 	req := r.body.(*kmsg.MetadataRequest)
-	create := s.toCreate(req, r.version)
+	create := r.creatable(s.toCreate(req, r.version))
 	if len(create) == 0 {
 		r.answer(s.metadataFor(req, r.version, nil))
 		return
 	}
 	gone, others := s.deleted.take(create)
 	r.background(func() {
-		partitions, failed := s.createTopics(others)
+		partitions, failed := s.createTopics(r, others)
 		if partitions > 0 {
 			_ = r.mutates(partitions, math.MaxInt16) // no version is refused
 		}
 		r.answer(s.metadataFor(req, r.version, failed))
-		s.createTopics(gone)
+		s.createTopics(r, gone)
 	})
 }
 
@@ -64,7 +64,7 @@ const createWait = 10 * time.Second
 // createTopics returns how many partitions were made, and why topics could not be.
 // Those of coordinators are made by them: what is in there must be kept, and has a
 // number of partitions of its own.
-func (s *Server) createTopics(names []string) (partitions int, failed map[string]error) {
+func (s *Server) createTopics(r *request, names []string) (partitions int, failed map[string]error) {
 	if len(names) == 0 {
 		return 0, nil
 	}
@@ -85,6 +85,7 @@ func (s *Server) createTopics(names []string) (partitions int, failed map[string
 	for _, made := range results {
 		if made.Err == nil {
 			partitions += len(made.Topic.Partitions)
+			r.recordChange(topicResource(made.Topic.Name), "created automatically", 0)
 		}
 	}
 	if err == nil {
@@ -155,7 +156,8 @@ func (s *Server) brokers(image *controller.Image) (list []controller.Broker) {
 	return list
 }
 
-// Without authentication everybody may do everything: Kafka's bits for that.
+// All operations that topics and the cluster have, as Kafka's bits; restrictOperations
+// clears those that ACLs deny.
 const (
 	topicOperations   = 1<<3 | 1<<4 | 1<<5 | 1<<6 | 1<<7 | 1<<8 | 1<<10 | 1<<11
 	clusterOperations = 1<<5 | 1<<7 | 1<<8 | 1<<9 | 1<<10 | 1<<11 | 1<<12

@@ -12,7 +12,7 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 //   - From version 9 on members say their member epoch (STALE_MEMBER_EPOCH).
 func (s *Server) offsetFetch(r *request) {
 	b := r.body.(*kmsg.OffsetFetchRequest)
-	if r.version < 8 {
+	if r.version < offsetFetchBatched {
 		s.toGroup(r, b.Group)
 		return
 	}

@@ -41,6 +41,7 @@ func (s *Server) produce(r *request) {
 		r.refuse(err)
 		return
 	}
+	p.authorizeTransaction()
 	var ok bool
 	if p.actor, ok = r.producer(); !ok {
 		p.discard()
@@ -62,7 +63,7 @@ func (s *Server) produce(r *request) {
 // before the next is looked at unless others want the CPU: what the checksum has
 // read is still in the cache then.
 func (p *produce) handOver() {
-	m := producer.Produce{ClientID: p.request.client.id, Writes: p.writes[:0], Transaction: p.transaction()}
+	m := producer.Produce{ClientID: p.request.client.id, Writes: p.writes[:0], Transaction: p.txn}
 	flush := func() {
 		if len(m.Writes) > 0 || !m.Continued {
 			p.actor.Produce(m)
@@ -98,7 +99,8 @@ type produce struct {
 	request *request
 	actor   producer.Ref
 	acks    int16
-	txnID   []byte // nil: none
+	txn     *producer.Transaction // nil: the request has no transactional id
+	inTxn   bool                  // a batch is transactional
 	topics  []producedTopic
 	parts   []*producedPart // in the order of the request; those beyond len are kept for re-use
 	writes  []producer.Write
@@ -150,7 +152,9 @@ const (
 func (p *produce) walk() error {
 	r := p.request
 	w := walker{b: r.frame, flexible: r.version >= 9}
-	p.txnID, _ = w.text()
+	if id, null := w.text(); !null {
+		p.txn = &producer.Transaction{ID: string(id), Add: r.version >= producedAdds}
+	}
 	p.acks = w.int16()
 	w.int32() // timeout: an append here fails or succeeds, it does not hang
 	for topics := w.array(topicBytesMin); topics > 0 && w.err == nil; topics-- {
@@ -180,6 +184,11 @@ func (p *produce) topic(w *walker) {
 	if topic != nil {
 		t.name = topic.Name
 	}
+	if unknown != kerr.UnknownTopicID {
+		if err := p.request.topicError(t.name); err != nil {
+			unknown = err
+		}
+	}
 	for n := w.array(partitionBytesMin); n > 0 && w.err == nil; n-- {
 		if len(p.parts) == producedMax {
 			w.fail("more than %d partitions", producedMax)
@@ -190,6 +199,7 @@ func (p *produce) topic(w *walker) {
 		batch, null := w.bytes()
 		w.tags()
 		t.count++
+		p.inTxn = p.inTxn || len(batch) >= record.HeaderSize && record.Batch(batch).Transactional()
 		err := unknown
 		switch {
 		case err != nil:
@@ -254,11 +264,19 @@ func (p *produce) part() *producedPart {
 	return part
 }
 
-func (p *produce) transaction() *producer.Transaction {
-	if p.txnID == nil {
-		return nil
+// authorizeTransaction refuses every partition if a batch is transactional and the client
+// may not write under the request's transactional id.
+func (p *produce) authorizeTransaction() {
+	if !p.inTxn || p.txn == nil { // the producer actor refuses a transactional batch without an id
+		return
 	}
-	return &producer.Transaction{ID: string(p.txnID), Add: p.request.version >= producedAdds}
+	if err := p.request.transactionError(p.txn.ID); err != nil {
+		for _, part := range p.parts {
+			part.answer = refused(err)
+		}
+		clear(p.writes)
+		p.writes = p.writes[:0]
+	}
 }
 
 // settle is called for each write that is done, and answers after the last.
@@ -271,7 +289,6 @@ func (p *produce) settle() {
 	if r.charged > connAllowance {
 		r.held.Resize(p.bookkeeping())
 	}
-	p.txnID = nil
 	if p.acks != 0 {
 		r.answerLate(p)
 		return
@@ -379,7 +396,8 @@ func (p *produce) discard() {
 	for _, part := range p.parts {
 		part.answer = partition.Appended{}
 	}
-	p.request, p.txnID, p.topics, p.writes, p.parts, p.moved = nil, nil, p.topics[:0], p.writes[:0], p.parts[:0], p.moved[:0]
+	p.inTxn = false
+	p.request, p.txn, p.topics, p.writes, p.parts, p.moved = nil, nil, p.topics[:0], p.writes[:0], p.parts[:0], p.moved[:0]
 	if cap(p.parts) <= keptParts {
 		produces.Put(p)
 	}

@@ -38,6 +38,11 @@ type request struct {
 	buffer []byte        // of GetBuffer, holds frame
 	freed  chan struct{} // of a large frame: closed when buffer is given back
 
+	// What the ACL checks leave for later; see access.go.
+	amend     func(kmsg.Response) // edits the response; may be nil
+	records   recordAccess
+	matchable func(topic string) bool // by a subscription's regular expression; nil: all
+
 	came    time.Time // when it was read
 	charged int64     // bytes of memory, given back when the request is answered
 	// held is the part of charged that comes from a pool; reserved is for the answer.
@@ -66,6 +71,9 @@ func (r *request) answer(resp kmsg.Response) { r.conn.answered(r, r.encode(resp,
 
 // encode returns the frame of resp in a buffer of GetBuffer; size is a hint.
 func (r *request) encode(resp kmsg.Response, size int) []byte {
+	if r.amend != nil {
+		r.amend(resp)
+	}
 	resp.SetVersion(r.version)
 	if told, ok := resp.(kmsg.SetThrottleResponse); ok {
 		told.SetThrottle(r.throttle(used(resp)))

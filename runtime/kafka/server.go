@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/consumer"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/audit"
+	"github.com/sluicehq/sluice/runtime/internal/denial"
 	"github.com/sluicehq/sluice/runtime/internal/sasl"
 )
 
@@ -39,6 +40,8 @@ type Options struct {
 	// Memory is the budget that the servers of a node share; nil: Limits.Memory
 	// for this one alone.
 	Memory *Memory
+	// Denials records what the Authorizer denies; nil: a recorder for this server alone.
+	Denials *denial.Recorder
 	// SkipValidation stores produced batches without reading their records.
 	SkipValidation bool
 	// TLS encrypts the listener's connections; nil: plaintext.
@@ -94,6 +97,9 @@ func New(o Options) *Server {
 	}
 	if o.Quotas == nil {
 		o.Quotas = NewQuotas()
+	}
+	if o.Denials == nil {
+		o.Denials = denial.NewRecorder(o.Audit)
 	}
 	l := o.Limits.withDefaults()
 	if o.Memory == nil {

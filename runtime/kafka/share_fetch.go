@@ -36,10 +36,13 @@ func (s *Server) toShare(r *request) {
 	if req, ok := r.body.(*kmsg.ShareFetchRequest); ok {
 		req.MaxWaitMillis = int32(r.pollWait(req.MaxWaitMillis).Milliseconds())
 	}
-	c.Share(consumer.Share{ClientID: r.client.id, Request: share.Request{Body: r.body, Reserve: r.reserveShare, Done: func(resp kmsg.Response) {
-		s.nameLeaders(resp)
-		s.answerShare(r, resp)
-	}}})
+	c.Share(consumer.Share{ClientID: r.client.id, Request: share.Request{
+		Body: r.body, Reserve: r.reserveShare, Principal: r.client.principal, CheckTopic: r.shareTopicCheck(),
+		Done: func(resp kmsg.Response) {
+			s.nameLeaders(resp)
+			s.answerShare(r, resp)
+		},
+	}})
 }
 
 // nameLeaders completes an answer about partitions that other nodes lead: with
