@@ -32,6 +32,7 @@ type Cluster struct {
 	// LostAfter is how long a node may be away before its replicas are made anew on
 	// others. That of the node which leads the metadata counts.
 	LostAfter time.Duration
+	Previous  Previous
 
 	// The following come from a server.properties.
 
@@ -139,6 +140,9 @@ func (n Node) check() error {
 		return err
 	}
 	c := n.Cluster
+	if err := c.checkPrevious(); err != nil {
+		return err
+	}
 	if !c.On() {
 		return nil
 	}

@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/netip"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -102,6 +103,9 @@ var settings = []setting{
 	{"cluster-cert", "", "file with this node's certificate for TLS between nodes", text(func(n *Node) *string { return &n.Cluster.CertFile })},
 	{"cluster-cert-key", "", "file with the key of that certificate", text(func(n *Node) *string { return &n.Cluster.CertKeyFile })},
 	{"cluster-ca", "", "file with the CA certificates that verify other nodes", text(func(n *Node) *string { return &n.Cluster.CAFile })},
+	{"cluster-previous", "", "during the rolling restart that secures a cluster: the node's former --cluster, which stays open without TLS", text(func(n *Node) *string { return &n.Cluster.Previous.Listen })},
+	{"cluster-previous-routes", "", "with cluster-previous: the node's former --routes", previousRoutes},
+	{"cluster-previous-key", "", "with cluster-previous: the node's former --cluster-key, if it had one", text(func(n *Node) *string { return &n.Cluster.Previous.KeyFile })},
 	{"broker-id", "0", "the node's Kafka broker id, from 1; 0: the number at the end of its name, else 1", brokerID},
 	{"rack", "", "the node's rack, as Kafka's broker.rack", text(func(n *Node) *string { return &n.Kafka.Rack })},
 	{"auto-create-topics", "false", "create topics when Kafka clients first ask for them", truth(func(n *Node) *bool { return &n.Kafka.AutoCreateTopics })},
@@ -118,6 +122,10 @@ var settings = []setting{
 	{"initial-users", "", "file of users that the cluster takes in once; sluice user create --initial-users writes it", text(func(n *Node) *string { return &n.InitialUsers })},
 	{"acls", "false", "check every Kafka request against the ACLs; what no ACL allows is denied", enableACLs},
 	{"super-users", "", "principals that ACLs do not restrict: \"User:admin;User:ops\"", superUsers},
+	{"tls-cert", "", "PEM file with the node's certificate chain for TLS listeners, or a PKCS12 or JKS keystore; reloaded when it changes", tlsCert},
+	{"tls-key", "", "PEM file with the key of that certificate; empty: it is in the same file", tlsKey},
+	{"tls-client-auth", "", "whether clients of TLS listeners present a certificate: none, requested or required; empty: as ssl.client.auth says", tlsClientAuth},
+	{"tls-ca", "", "file with the CA certificates that verify clients", tlsCA},
 	{"flush", "always", "fsync policy: always (before each acknowledgement), interval:D (at most D later), or os (interval:1s)", flush},
 	{"store-value-threshold", "16384", "batches above this many bytes are stored in value segments instead of Badger",
 		number(func(n *Node) *int64 { return &n.ValueThreshold })},
@@ -244,6 +252,10 @@ func Variable(name string) string {
 	return "SLUICE_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
 }
 
+// settingsDir stands for the directory of a settings file in its values, so that the file can
+// be moved together with the certificates that it names.
+const settingsDir = "${settings.dir}"
+
 // fileMax bounds a settings file.
 const fileMax = 1 << 20
 
@@ -273,6 +285,10 @@ func readFile(path string) (map[string]string, error) {
 	if top.Kind != yaml.MappingNode {
 		return nil, fmt.Errorf("%s:%d: want lines of `name: value`", path, top.Line)
 	}
+	dir, err := filepath.Abs(filepath.Dir(path))
+	if err != nil {
+		return nil, err
+	}
 	values := map[string]string{}
 	for i := 0; i+1 < len(top.Content); i += 2 {
 		key, value := top.Content[i], top.Content[i+1]
@@ -284,7 +300,7 @@ func readFile(path string) (map[string]string, error) {
 		case twice:
 			return nil, fmt.Errorf("%s:%d: %s is set twice", path, key.Line, key.Value)
 		}
-		values[key.Value] = value.Value
+		values[key.Value] = strings.ReplaceAll(value.Value, settingsDir, dir)
 	}
 	return values, nil
 }

@@ -1,11 +1,11 @@
 package node
 
 import (
-	"errors"
 	"fmt"
 
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
+	"github.com/sluicehq/sluice/runtime/internal/certs"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 	"github.com/sluicehq/sluice/runtime/kafka"
 )
@@ -25,6 +25,9 @@ func Check(c config.Node) error {
 	if _, err := initialUsers(c); err != nil {
 		return err
 	}
+	if err := checkPrevious(c); err != nil {
+		return err
+	}
 	if err := checkBetweenNodes(c); err != nil {
 		return err
 	}
@@ -39,7 +42,9 @@ func listenerProps(k config.Kafka, l config.Listener) security.Props {
 // checkListener is the part of listenerOptions that needs no running node.
 func checkListener(l config.Listener, p security.Props) error {
 	if l.Protocol.TLS() {
-		return errors.New("TLS is not supported")
+		if _, err := certs.NewServer(p, l.Protocol); err != nil {
+			return err
+		}
 	}
 
 	if l.Protocol.SASL() {
@@ -51,7 +56,10 @@ func checkListener(l config.Listener, p security.Props) error {
 // listenerOptions adds to o what secures the listener l.
 func (n *Node) listenerOptions(l config.Listener, o kafka.Options) (kafka.Options, error) {
 	if l.Protocol.TLS() {
-		return o, errors.New("TLS is not supported")
+		var err error
+		if o.TLS, err = n.listenerTLS(l); err != nil {
+			return o, err
+		}
 	}
 
 	if l.Protocol.SASL() {

@@ -60,6 +60,9 @@ func (n *Node) meet(system *actor.ActorSystem) (*meeting, error) {
 			return nil, err
 		}
 	}
+	if o.Previous, err = previousCluster(c); err != nil {
+		return nil, err
+	}
 	t, err := transport.Start(o)
 	if err != nil {
 		return nil, err
