@@ -61,8 +61,6 @@ var serverTLS = with([]Property{
 	{Name: "keystore-type", Type: Enum, Default: "JKS", Values: []string{"JKS", "PKCS12", "PEM"}, Meaning: "The format of the keystore.", Support: Noted, Note: keystoreNote},
 }, tlsLimits...)
 
-const noKerberos = "sluice does not support Kerberos."
-
 const truststoreNote = "A PEM file with certificates is read as well; the format is detected from the content, not from truststore-type."
 
 // clientTLS are the properties of a sink that can speak TLS.

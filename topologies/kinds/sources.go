@@ -113,9 +113,9 @@ var sources = []*Kind{
 			Property{Name: "port", Type: Int, Required: true, Min: 0, Max: maxPort, Meaning: "The port to listen on; 0 takes a free one."},
 			Property{Name: "protocol", Type: Enum, Values: []string{"compact", "binary"}, Default: "compact", Meaning: "The Thrift protocol.", Support: Noted, Note: "Clients of either protocol are understood; Flume takes only the one that is named."},
 			Property{Name: "threads", Type: Int, Min: 0, Max: maxInt, Meaning: "Maximum worker threads.", Support: Ignored, Note: "Goroutines need no pool."},
-			Property{Name: "kerberos", Type: Bool, Default: "false", Meaning: "Whether clients log in by Kerberos.", Support: Noted, Note: "true is refused: " + noKerberos},
-			Property{Name: "agent-principal", Type: String, Meaning: "The agent's Kerberos principal.", Support: Ignored, Note: noKerberos},
-			Property{Name: "agent-keytab", Type: Path, Meaning: "Its Kerberos keytab.", Support: Ignored, Note: noKerberos},
+			Property{Name: "kerberos", Type: Bool, Default: "false", Meaning: "Whether clients log in by Kerberos."},
+			Property{Name: "agent-principal", Type: String, Meaning: "With kerberos: the agent's principal, in which _HOST is this machine's name."},
+			Property{Name: "agent-keytab", Type: Path, Meaning: "Its Kerberos keytab."},
 		),
 	},
 	{

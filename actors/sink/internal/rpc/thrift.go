@@ -13,18 +13,22 @@ import (
 
 // readThriftSettings also says whether the compact protocol is spoken.
 func readThriftSettings(s topologies.Settings, env api.Env) (r rpcSettings, compact bool, err error) {
-	if s.Bool("kerberos") {
-		s.Fail("kerberos", "Kerberos is not supported; use ssl = true")
-	}
 	r, err = readRPCSettings(s, env)
 	return r, !strings.EqualFold(s.String("protocol"), "binary"), err
 }
 
 // NewThrift makes a thrift sink.
 func NewThrift(s topologies.Settings, env api.Env) (api.Sink, error) {
+	login := thriftLogin(s)
 	r, compact, err := readThriftSettings(s, env)
 	return newRPCSink(r, env, func(ctx context.Context) (peer, error) {
-		conn, err := dialTCP(ctx, r.address, r.connect, func(ctx context.Context, conn net.Conn) (net.Conn, error) { return secured(ctx, conn, r.tls) })
+		conn, err := dialTCP(ctx, r.address, r.connect, func(ctx context.Context, conn net.Conn) (net.Conn, error) {
+			conn, err := secured(ctx, conn, r.tls)
+			if err == nil && login != nil {
+				err = login(ctx, conn, r.address)
+			}
+			return conn, err
+		})
 		if err != nil {
 			return nil, err
 		}

@@ -88,7 +88,7 @@ func TestAThriftSinkSaysWhatItWasAnswered(t *testing.T) {
 	if err := kindtest.DeliverTo(t, s, "x"); err == nil || !strings.Contains(err.Error(), "answered FAILED") {
 		t.Errorf("a full channel: %v", err)
 	}
-	if _, err := kindtest.Maker("thrift", c.settings("kerberos", "true"))(sink.Env{}); err == nil || !strings.Contains(err.Error(), "ssl = true") {
+	if _, err := kindtest.Maker("thrift", c.settings("kerberos", "true"))(sink.Env{}); err == nil || !strings.Contains(err.Error(), "server-principal") {
 		t.Errorf("Kerberos: %v", err)
 	}
 }

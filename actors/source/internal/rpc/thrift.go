@@ -7,6 +7,7 @@ import (
 	"net"
 
 	"github.com/sluicehq/sluice/actors/calls"
+	"github.com/sluicehq/sluice/actors/gssapi"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/netio"
 	"github.com/sluicehq/sluice/actors/thriftrpc"
@@ -16,21 +17,29 @@ import (
 )
 
 // thriftSource takes the events that clients send by Thrift.
-type thriftSource struct{ *rpcServer }
+type thriftSource struct {
+	*rpcServer
+	kerberos *gssapi.Login // nil: clients do not log in
+}
 
 func NewThrift(s topologies.Settings, env api.Env) (api.Source, error) {
 	config, err := tlsprops.Server(s)
 	if err != nil {
 		return nil, err
 	}
-	if s.Bool("kerberos") {
-		s.Fail("kerberos", "Kerberos is not supported; use ssl = true")
-	}
-	return &thriftSource{newRPCServer(netio.NewTCPServer(s.String("bind"), s.Int("port"), config, env))}, s.Err()
+	return &thriftSource{newRPCServer(netio.NewTCPServer(s.String("bind"), s.Int("port"), config, env)), agentLogin(s)}, s.Err()
 }
 
 func (t *thriftSource) Run(ctx context.Context, out api.Out) error {
+	authenticate, err := t.authenticator()
+	if err != nil {
+		return err
+	}
 	return t.Serve(ctx, func(ctx context.Context, conn net.Conn) {
+		if err := authenticate(conn); err != nil {
+			t.left(ctx, conn.RemoteAddr(), err)
+			return
+		}
 		session := thriftrpc.NewSession(conn, bufio.NewReader(conn))
 		for {
 			if err := t.call(ctx, session, out); err != nil {

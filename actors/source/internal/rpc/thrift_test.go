@@ -116,9 +116,9 @@ func TestWhatIsNoThriftIsCutOff(t *testing.T) {
 	}
 }
 
-func TestThriftRefusesKerberos(t *testing.T) {
+func TestThriftWithKerberosNeedsAPrincipal(t *testing.T) {
 	_, err := source.New(topologies.SettingsOf(kinds.Source, "thrift", kindtest.Settings("kerberos", "true")), sourcetest.Env(t))
-	if err == nil || !strings.Contains(err.Error(), "ssl = true") {
+	if err == nil || !strings.Contains(err.Error(), "agent-principal") {
 		t.Error(err)
 	}
 }

@@ -1,0 +1,51 @@
+package rpc
+
+import (
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/gssapi"
+	"github.com/sluicehq/sluice/actors/internal/kerberos"
+	"github.com/sluicehq/sluice/actors/internal/thriftsasl"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// loginTimeout bounds a client's Kerberos login. Java's client asks its KDC within it.
+const loginTimeout = 30 * time.Second
+
+// agentLogin is nil unless kerberos is true.
+func agentLogin(s topologies.Settings) *gssapi.Login {
+	if !s.Bool("kerberos") {
+		return nil
+	}
+	login := &gssapi.Login{Principal: s.String("agent-principal"), Keytab: s.String("agent-keytab")}
+	if login.Principal == "" || login.Keytab == "" {
+		s.Fail("kerberos", "needs agent-principal and agent-keytab")
+	} else if _, err := kerberos.ParsePrincipal(login.Principal); err != nil {
+		s.Fail("agent-principal", err.Error())
+	}
+	return login
+}
+
+// authenticator reads the keytab, and returns what a connection must pass before its first call.
+func (t *thriftSource) authenticator() (func(net.Conn) error, error) {
+	if t.kerberos == nil {
+		return func(net.Conn) error { return nil }, nil
+	}
+	server, err := gssapi.NewServer(*t.kerberos)
+	if err != nil {
+		return nil, fmt.Errorf("agent-keytab: %w", err)
+	}
+	return func(conn net.Conn) error {
+		if err := conn.SetDeadline(time.Now().Add(loginTimeout)); err != nil {
+			return err
+		}
+		exchange := server.Start()
+		if err := thriftsasl.Accept(conn, exchange); err != nil {
+			return fmt.Errorf("failed Kerberos login (client %.200q): %w", exchange.Client(), err)
+		}
+		t.Log.Info("client logged in", "peer", conn.RemoteAddr().String(), "principal", exchange.Client())
+		return conn.SetDeadline(time.Time{})
+	}, nil
+}
