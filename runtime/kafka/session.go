@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -93,7 +94,7 @@ func (s *session) close() {
 	s.deadline.Stop()
 	s.conn.server.pending.remove(s)
 	if s.tokens > 0 && s.state != loginFailed && !s.conn.draining() {
-		s.recordFailure(context.Cause(s.ctx))
+		s.recordFailure(cmp.Or(sasl.Refusal(s.exchange), context.Cause(s.ctx)))
 	}
 }
 

@@ -31,6 +31,8 @@ var builders = map[string]builder{
 	Plain:           {module: "PlainLoginModule", build: newPlain},
 	"SCRAM-SHA-256": {module: "ScramLoginModule", build: newSCRAM},
 	"SCRAM-SHA-512": {module: "ScramLoginModule", build: newSCRAM},
+	"GSSAPI":        {module: "Krb5LoginModule", build: newGSSAPI, tokens: true},
+	"OAUTHBEARER":   {module: "OAuthBearerLoginModule", build: newOAuthBearer, tokens: true},
 }
 
 // setup is what a mechanism is built from.
