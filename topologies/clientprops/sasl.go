@@ -28,6 +28,8 @@ var mechanisms = map[string]mechanism{
 	"PLAIN":         {"PlainLoginModule", byPassword(plainMechanism)},
 	"SCRAM-SHA-256": {"ScramLoginModule", byPassword(scram.Auth.AsSha256Mechanism)},
 	"SCRAM-SHA-512": {"ScramLoginModule", byPassword(scram.Auth.AsSha512Mechanism)},
+	"GSSAPI":        {"Krb5LoginModule", newKerberosMechanism},
+	"OAUTHBEARER":   {"OAuthBearerLoginModule", newBearerMechanism},
 }
 
 // mechanismName applies Kafka's default to a value of sasl.mechanism.
@@ -42,6 +44,11 @@ func (c *Client) authenticate() []mistake {
 	if !known {
 		return invalid(c.firstGiven("sasl.mechanism"), fmt.Sprintf("SASL mechanism %q is not supported; set sasl.mechanism to one of %s",
 			name, strings.Join(slices.Sorted(maps.Keys(mechanisms)), ", ")))
+	}
+	for _, setting := range oauthSettings {
+		if name != "OAUTHBEARER" && c.values[setting] != "" {
+			c.remark(setting, "is accepted but has no effect: sasl.mechanism is "+name)
+		}
 	}
 	login, err := c.login(m)
 	var built sasl.Mechanism

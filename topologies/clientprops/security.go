@@ -10,23 +10,23 @@ import (
 )
 
 // securitySettings are read together by secure, and only if security.protocol asks for them.
-var securitySettings = []string{
+var securitySettings = append([]string{
 	"security.protocol", "sasl.mechanism", "sasl.jaas.config", jaas.FileProperty,
 	"ssl.truststore.location", "ssl.truststore.password", "ssl.truststore.certificates",
 	"ssl.keystore.location", "ssl.keystore.password", "ssl.key.password", "ssl.keystore.key", "ssl.keystore.certificate.chain",
 	"ssl.endpoint.identification.algorithm", "ssl.disableTLSHostnameVerification", "ssl.enabled.protocols",
-	"ssl.cipher.suites", "ssl.engine.factory.class",
-}
+	"ssl.cipher.suites", "ssl.engine.factory.class", "sasl.kerberos.service.name",
+}, oauthSettings...)
 
 // jvmSecuritySettings tune parts of the JVM that have no counterpart here.
 var jvmSecuritySettings = []string{
 	"security.providers", "ssl.keymanager.algorithm", "ssl.provider",
 	"ssl.secure.random.implementation", "ssl.trustmanager.algorithm",
-	"sasl.client.callback.handler.class", "sasl.login.callback.handler.class", "sasl.login.class",
-	"sasl.kerberos.kinit.cmd", "sasl.kerberos.min.time.before.relogin", "sasl.kerberos.service.name",
+	"sasl.client.callback.handler.class", "sasl.login.class",
+	"sasl.kerberos.kinit.cmd", "sasl.kerberos.min.time.before.relogin",
 	"sasl.kerberos.ticket.renew.jitter", "sasl.kerberos.ticket.renew.window.factor",
 	"sasl.login.refresh.buffer.seconds", "sasl.login.refresh.min.period.seconds",
-	"sasl.login.refresh.window.factor", "sasl.login.refresh.window.jitter",
+	"sasl.login.refresh.window.jitter",
 }
 
 // withSecurity adds the security settings to a table of properties.

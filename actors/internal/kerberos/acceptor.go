@@ -44,8 +44,7 @@ func NewAcceptor(ctx context.Context, cfg Config) (*Acceptor, error) {
 		cfg.Getenv = os.Getenv
 	}
 	conf, err := loadKrb5Conf(cfg.Getenv)
-	named := cfg.Getenv("KRB5_CONFIG") != "" || javaProperty(cfg.Getenv, "java.security.krb5.conf") != ""
-	if err != nil && (named || !errors.Is(err, errNoConf)) {
+	if err != nil && (conf.named || !errors.Is(err, errNoConf)) {
 		return nil, err
 	}
 	conf.source = cmp.Or(conf.source, "krb5.conf")

@@ -20,11 +20,16 @@ var errNoConf = errors.New("no krb5.conf")
 type krb5Conf struct {
 	profile
 	source string // where it was read, for errors
+	named  bool   // the user chose the file
 }
 
 // javaProperty returns the last -Dname=value of the variables from which a JVM gets its options.
-func javaProperty(getenv func(string) string, name string) (value string) {
-	for option := range strings.FieldsSeq(getenv("JAVA_TOOL_OPTIONS") + " " + getenv("JAVA_OPTS")) {
+func javaProperty(getenv func(string) string, name string) string {
+	return lastProperty(getenv("JAVA_TOOL_OPTIONS")+" "+getenv("JAVA_OPTS"), name)
+}
+
+func lastProperty(options, name string) (value string) {
+	for option := range strings.FieldsSeq(options) {
 		if v, ok := strings.CutPrefix(strings.Trim(option, `"'`), "-D"+name+"="); ok {
 			value = strings.Trim(v, `"'`)
 		}
@@ -33,7 +38,7 @@ func javaProperty(getenv func(string) string, name string) (value string) {
 }
 
 // loadKrb5Conf reads the first of: the file named by Java's property, the list in
-// KRB5_CONFIG, the JDK's file, and the system's.
+// KRB5_CONFIG, that property in KAFKA_OPTS, the JDK's file, and the system's.
 func loadKrb5Conf(getenv func(string) string) (krb5Conf, error) {
 	conf := krb5Conf{profile: profile{}}
 	realm, kdcs := javaProperty(getenv, "java.security.krb5.realm"), javaProperty(getenv, "java.security.krb5.kdc")
@@ -44,9 +49,11 @@ func loadKrb5Conf(getenv func(string) string) (krb5Conf, error) {
 	}
 	paths, merge := []string{"/etc/krb5.conf"}, false
 	if path := javaProperty(getenv, "java.security.krb5.conf"); path != "" {
-		paths = []string{path}
+		paths, conf.named = []string{path}, true
 	} else if list := getenv("KRB5_CONFIG"); list != "" {
-		paths, merge = filepath.SplitList(list), true
+		paths, merge, conf.named = filepath.SplitList(list), true, true
+	} else if path := lastProperty(getenv("KAFKA_OPTS"), "java.security.krb5.conf"); path != "" {
+		paths, conf.named = []string{path}, true
 	} else if home := getenv("JAVA_HOME"); home != "" {
 		paths = slices.Insert(paths, 0, home+"/conf/security/krb5.conf", home+"/jre/lib/security/krb5.conf", home+"/lib/security/krb5.conf")
 	}

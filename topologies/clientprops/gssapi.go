@@ -1,0 +1,63 @@
+package clientprops
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/sasl"
+
+	"github.com/sluicehq/sluice/actors/gssapi"
+	"github.com/sluicehq/sluice/topologies/jaas"
+)
+
+// kerberosMechanism logs in to each broker as the service NAME/HOST.
+type kerberosMechanism struct {
+	tickets *gssapi.Client
+	service string
+}
+
+func newKerberosMechanism(c *Client, entry jaas.Entry) (sasl.Mechanism, error) {
+	if entry.Class() != "Krb5LoginModule" {
+		return nil, errors.New("GSSAPI, the default of sasl.mechanism, needs the login module " + gssapi.LoginModule + "; for another module set sasl.mechanism")
+	}
+	login, service, err := gssapi.FromJAAS(entry.Options, c.values["sasl.kerberos.service.name"])
+	if err != nil {
+		return nil, err
+	}
+	if service == "" || strings.ContainsAny(service, "/@") {
+		return nil, errors.New("GSSAPI needs sasl.kerberos.service.name: the part of the brokers' principals before the /, usually kafka")
+	}
+	tickets, err := gssapi.ClientFor(login)
+	return kerberosMechanism{tickets, service + "/_HOST"}, err
+}
+
+func (kerberosMechanism) Name() string { return "GSSAPI" }
+
+func (m kerberosMechanism) Authenticate(ctx context.Context, address string) (sasl.Session, []byte, error) {
+	host, _, err := net.SplitHostPort(address)
+	if err != nil {
+		return nil, nil, err
+	}
+	exchange, token, err := m.tickets.Start(ctx, m.service, host)
+	return &kerberosSession{exchange: exchange}, token, err
+}
+
+type kerberosSession struct {
+	exchange *gssapi.ClientExchange
+	sentLast bool
+}
+
+// Challenge is done only after the broker has answered the last token: that answer says
+// whether the login succeeded, and how long the session lasts.
+func (s *kerberosSession) Challenge(challenge []byte) (done bool, response []byte, err error) {
+	if s.sentLast {
+		return true, nil, nil
+	}
+	if response, s.sentLast, err = s.exchange.Step(challenge); err != nil {
+		return false, nil, fmt.Errorf("failed Kerberos login: %w", err)
+	}
+	return false, response, nil
+}
