@@ -17,7 +17,7 @@ import (
 // from the lines above its own, and nothing else of ours. A new package gets a
 // place here; choosing it is choosing what the package may know.
 var layers = [][]string{
-	{"cmd/sluice/internal/terminal", "topologies/internal/redact", "runtime/internal/security", "topologies/jaas"},
+	{"cmd/sluice/internal/terminal", "topologies/internal/redact", "runtime/internal/peeruid", "runtime/internal/security", "topologies/jaas"},
 	{"actors/internal/hadoopconf", "actors/internal/kerberos", "actors/internal/pb", "actors/internal/puterr", "actors/internal/servertext", "actors/internal/zookeeper"},
 	{"actors/internal/hadoopsasl", "actors/gssapi"},
 	{"actors/backoff", "persistence/binread", "persistence/membudget", "runtime/internal/memlimit"},
@@ -55,7 +55,7 @@ var layers = [][]string{
 	{"actors/source/internal/kindtest", "actors/sink/internal/kindtest", "actors/sink/internal/file/backendtest"},
 	{"runtime/internal/acl", "runtime/internal/certs", "runtime/internal/certs/certstest", "runtime/internal/audit"},
 	{"runtime/internal/oauth"},
-	{"runtime/internal/denial", "runtime/internal/sasl"},
+	{"runtime/internal/denial", "runtime/internal/sasl", "runtime/internal/httpauth"},
 	{"runtime/backup", "runtime/config", "runtime/transport"},
 	{"runtime/kafka", "runtime/fault", "actors/broker/brokertest"},
 	{"runtime/deploy"},

@@ -139,6 +139,9 @@ func read(w http.ResponseWriter, r *http.Request, v any) bool {
 		}
 	}
 	if err == nil {
+		if w, ok := w.(*response); ok {
+			w.request = v
+		}
 		return true
 	}
 	code := http.StatusBadRequest
@@ -176,6 +179,8 @@ var problems = []struct {
 	code int
 }{
 	{ErrNotFound, "not-found", http.StatusNotFound},
+	{ErrUnauthenticated, "unauthenticated", http.StatusUnauthorized},
+	{ErrForbidden, "forbidden", http.StatusForbidden},
 	{ErrNoChaos, "no-chaos", http.StatusForbidden},
 	{ErrBadConfig, "bad-config", http.StatusUnprocessableEntity},
 	{ErrDraining, "draining", http.StatusServiceUnavailable},

@@ -28,6 +28,8 @@ type Client struct {
 	server string // as the user wrote it
 	base   string
 	http   *http.Client
+	// socket: server is a path. hasScheme: it is a URL.
+	socket, hasScheme bool
 }
 
 // NewClient asks the node at server: HOST:PORT, an http URL, the path of a node's socket
@@ -45,6 +47,7 @@ func NewClient(server string) (*Client, error) {
 		if u, err := url.Parse(server); err != nil || u.Host == "" {
 			return nil, fmt.Errorf("--server %s: want http://HOST:PORT, or the path of a node's socket or data directory", server)
 		}
+		c.hasScheme = true
 		return c, nil
 	}
 	path := strings.TrimPrefix(strings.TrimPrefix(server, "unix:"), "//")
@@ -54,7 +57,7 @@ func NewClient(server string) (*Client, error) {
 	if info, err := os.Stat(path); err == nil && info.IsDir() {
 		path = filepath.Join(path, SocketName)
 	}
-	c.base = "http://localhost"
+	c.base, c.socket = "http://localhost", true
 	c.http.Transport = &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		short, done, err := shortPath(path)
 		if err != nil {
@@ -176,6 +179,9 @@ func ask[T any](ctx context.Context, c *Client, method, path string, body any) (
 	if err != nil {
 		if ctx.Err() != nil {
 			return out, ctx.Err()
+		}
+		if explained := c.explainTLS(err); explained != nil {
+			return out, explained
 		}
 		return out, fmt.Errorf("%w at %s (%w); is `sluice serve` running there? Choose another node with --server", ErrUnreachable, c.server, cause(err))
 	}

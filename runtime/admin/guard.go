@@ -10,6 +10,8 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+
+	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 )
 
 // bodyMax bounds a request's body: a definition's files are within the limit of
@@ -17,7 +19,7 @@ import (
 const bodyMax = 8 << 20
 
 // CheckBind refuses an address that others than this machine can reach, unless
-// insecure says that this is wanted: nothing here asks for a password.
+// insecure says that this is wanted. It is for listeners without authentication.
 func CheckBind(what, addr string, insecure bool) error {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -39,8 +41,13 @@ type local struct{}
 
 func isLocal(r *http.Request) bool { return r.Context().Value(local{}) != nil }
 
-func withLocal(ctx context.Context, _ net.Conn) context.Context {
-	return context.WithValue(ctx, local{}, true)
+func withLocal(ctx context.Context, c net.Conn) context.Context {
+	return context.WithValue(httpauth.ConnContext(ctx, c), local{}, true)
+}
+
+// mayBePublic reports whether other machines are allowed to reach the API.
+func (s *Server) mayBePublic() bool {
+	return s.o.Insecure || s.o.Access != nil && s.o.Access.SafeInPublic()
 }
 
 // guard stops what a web page in a user's browser could send: requests under a
@@ -48,7 +55,8 @@ func withLocal(ctx context.Context, _ net.Conn) context.Context {
 // can make.
 func (s *Server) guard(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !isLocal(r) && !s.hostAllowed(r.Host) && !s.probeAllowed(r) {
+		// A rebound name is not in the node's certificate, so TLS needs no list of names.
+		if !isLocal(r) && !httpauth.RemoteTLS(r) && !s.hostAllowed(r.Host) && !s.probeAllowed(r) {
 			refuse(w, http.StatusForbidden, fmt.Errorf("host %q is not one this node answers to; add it with --http-hosts", r.Host))
 			return
 		}
@@ -84,7 +92,7 @@ func (s *Server) hostAllowed(hostport string) bool {
 	}
 	host = strings.ToLower(strings.TrimSuffix(strings.Trim(host, "[]"), "."))
 	if ip, err := netip.ParseAddr(host); err == nil {
-		return ip.Unmap().IsLoopback() || s.o.Insecure
+		return ip.Unmap().IsLoopback() || s.mayBePublic()
 	}
 	if host == "localhost" || strings.HasSuffix(host, ".localhost") {
 		return true
@@ -102,7 +110,7 @@ func (s *Server) hostAllowed(hostport string) bool {
 // so the rest of the API needs an exact match.
 func (s *Server) probeAllowed(r *http.Request) bool {
 	short, _, _ := strings.Cut(r.Host, ".")
-	return s.o.Insecure && r.Method == http.MethodGet && slices.Contains([]string{"/metrics", "/livez", "/readyz"}, r.URL.Path) &&
+	return s.mayBePublic() && r.Method == http.MethodGet && slices.Contains([]string{"/metrics", "/livez", "/readyz"}, r.URL.Path) &&
 		slices.ContainsFunc(s.o.Hosts, func(h string) bool { return strings.EqualFold(h, short) })
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 )
 
 // livez answers as long as the process can answer at all.
@@ -62,11 +63,17 @@ func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 		code = http.StatusServiceUnavailable
 	}
 	if r.URL.Query().Has("verbose") {
-		reasons := st.Reasons()
+		reasons, parts := st.Reasons(), st.Parts()
+		if callerOf(w).Role < httpauth.Reader { // they name agents, files and servers
+			reasons, parts = nil, []PartState{}
+			if code != http.StatusOK {
+				reasons = []Reason{{Part: "node", State: agent.Starting, Reason: "log in with the reader role to see why", Blocks: true}}
+			}
+		}
 		if reasons == nil {
 			reasons = []Reason{}
 		}
-		answer(w, code, Readiness{Ready: code == http.StatusOK, Reasons: reasons, Parts: st.Parts()})
+		answer(w, code, Readiness{Ready: code == http.StatusOK, Reasons: reasons, Parts: parts})
 		return
 	}
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")

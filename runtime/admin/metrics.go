@@ -16,12 +16,13 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 )
 
 // metrics serves the node's status in Prometheus' format, with the process' own.
 func (s *Server) metrics() http.Handler {
 	r := prometheus.NewRegistry()
-	r.MustRegister(collector{s.snapshot, s.o.Node.ActorTree, s.o.Node.Traffic},
+	r.MustRegister(collector{s.snapshot, s.o.Node.ActorTree, s.o.Node.Traffic, s.o.Access},
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return promhttp.HandlerFor(r, promhttp.HandlerOpts{
@@ -35,6 +36,7 @@ type collector struct {
 	status  func() Status
 	tree    func() ActorNode
 	traffic func(context.Context) Traffic
+	access  *httpauth.Guard
 }
 
 const (
@@ -137,6 +139,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	m.gauge(buildInfo, 1, st.Version, runtime.Version())
 	m.gauge(up, truth(st.Ready()), st.Node)
 	m.gauge(insecure, truth(st.Insecure), st.Node)
+	m.access(st.Node, c.access, st.Audit)
 	m.gauge(writable, truth(st.Store.Writable), st.Node)
 	if st.Store.FreeBytes > 0 {
 		m.gauge(freeBytes, float64(st.Store.FreeBytes), st.Node)

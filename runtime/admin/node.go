@@ -71,6 +71,7 @@ type Status struct {
 	Agents    []agent.Status    `json:"agents"`
 	Ledger    agent.Ledger      `json:"ledger"`
 	Kafka     *KafkaStatus      `json:"kafka,omitempty"` // nil where no topics are served
+	Audit     *AuditStatus      `json:"audit,omitempty"` // nil without an audit log
 }
 
 // KafkaStatus is a node in its role of a broker.
@@ -275,6 +276,9 @@ func (s Status) Reasons() []Reason {
 	}
 	if s.Insecure {
 		out = append(out, Reason{Part: "node", State: agent.Running, Reason: "started with --insecure-public: listeners without authentication may be open to other machines"})
+	}
+	if s.Audit != nil && s.Audit.Failure != "" {
+		out = append(out, Reason{Part: "node", State: agent.Running, Reason: "cannot write the audit log: " + s.Audit.Failure})
 	}
 	for _, d := range s.Store.InDoubt {
 		out = append(out, Reason{Part: "store", State: agent.Running, Reason: "records may be lost: " + d})

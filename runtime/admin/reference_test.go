@@ -125,8 +125,8 @@ func (r *reference) object(t reflect.Type, request bool) string {
 	return fmt.Sprintf("[%s](#%s)", name, strings.ToLower(name))
 }
 
-func (r *reference) route(pattern string, doc routeDoc) {
-	r.printf("\n### %s\n\n%s\n\n", pattern, doc.summary)
+func (r *reference) route(to route, doc routeDoc) {
+	r.printf("\n### %s\n\n%s\n\n- Role: %s\n", to.pattern, doc.summary, to.role)
 	if doc.query != "" {
 		r.printf("- Query: %s\n", doc.query)
 	}
@@ -192,7 +192,7 @@ func TestTheHTTPReferenceIsCurrent(t *testing.T) {
 		if doc.summary == "" || doc.response == nil || strings.HasPrefix(route.pattern, "POST") != (doc.request != nil) {
 			t.Fatalf("%s needs a description in reference_routes_test.go: summary, response, and for a POST the request", route.pattern)
 		}
-		r.route(route.pattern, doc)
+		r.route(route, doc)
 	}
 	if len(routeDocs) != len(table) {
 		t.Errorf("%d routes are described and %d registered", len(routeDocs), len(table))

@@ -4,10 +4,13 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/pprof"
+
+	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 )
 
 type route struct {
-	pattern string // as http.ServeMux takes it
+	pattern string        // as http.ServeMux takes it
+	role    httpauth.Role // the least that a caller needs
 	handler http.HandlerFunc
 }
 
@@ -15,40 +18,40 @@ type route struct {
 // which docs/reference/http-api.md is generated.
 func (s *Server) table() []route {
 	return []route{
-		{"GET /livez", s.livez},
-		{"GET /readyz", s.readyz},
-		{"GET /metrics", s.metrics().ServeHTTP},
-		{"GET /api/v1/status", s.status},
-		{"GET /api/v1/topologies", s.topologies},
-		{"POST /api/v1/plan", s.plan},
-		{"POST /api/v1/deploy", toItsEnd(s.deploy)},
-		{"POST /api/v1/undeploy", toItsEnd(s.undeploy)},
-		{"POST /api/v1/scale/sink", toItsEnd(s.scaleSink)},
-		{"POST /api/v1/topology/rollback", toItsEnd(s.rollback)},
-		{"GET /api/v1/topology/history", s.history},
-		{"POST /api/v1/reload", toItsEnd(s.reload)},
-		{"GET /api/v1/actors", s.actors},
-		{"GET /api/v1/actor", s.actor},
-		{"POST /api/v1/actor/restart", s.restartActor},
-		{"POST /api/v1/actor/kill", s.killActor},
-		{"GET /api/v1/acl/check", s.checkACL},
-		{"GET /api/v1/cluster", s.cluster},
-		{"POST /api/v1/cluster/drain", s.clusterDrain},
-		{"POST /api/v1/cluster/move", s.clusterMove},
-		{"POST /api/v1/cluster/balance", s.clusterBalance},
-		{"POST /api/v1/scale/replicas", s.scaleReplicas},
-		{"GET " + backupPath, s.backup},
-		{"GET /debug/pprof/", loopbackOnly(pprof.Index)},
-		{"GET /debug/pprof/profile", loopbackOnly(pprof.Profile)},
-		{"GET /debug/pprof/symbol", loopbackOnly(pprof.Symbol)},
-		{"GET /debug/pprof/trace", loopbackOnly(pprof.Trace)},
+		{"GET /livez", httpauth.Open, s.livez},
+		{"GET /readyz", httpauth.Open, s.readyz},
+		{"GET /metrics", httpauth.Reader, s.metrics().ServeHTTP},
+		{"GET /api/v1/status", httpauth.Reader, s.status},
+		{"GET /api/v1/topologies", httpauth.Reader, s.topologies},
+		{"POST /api/v1/plan", httpauth.Admin, s.plan},
+		{"POST /api/v1/deploy", httpauth.Admin, toItsEnd(s.deploy)},
+		{"POST /api/v1/undeploy", httpauth.Admin, toItsEnd(s.undeploy)},
+		{"POST /api/v1/scale/sink", httpauth.Admin, toItsEnd(s.scaleSink)},
+		{"POST /api/v1/topology/rollback", httpauth.Admin, toItsEnd(s.rollback)},
+		{"GET /api/v1/topology/history", httpauth.Reader, s.history},
+		{"POST /api/v1/reload", httpauth.Admin, toItsEnd(s.reload)},
+		{"GET /api/v1/actors", httpauth.Reader, s.actors},
+		{"GET /api/v1/actor", httpauth.Reader, s.actor},
+		{"POST /api/v1/actor/restart", httpauth.Admin, s.restartActor},
+		{"POST /api/v1/actor/kill", httpauth.Admin, s.killActor},
+		{"GET /api/v1/acl/check", httpauth.Reader, s.checkACL},
+		{"GET /api/v1/cluster", httpauth.Reader, s.cluster},
+		{"POST /api/v1/cluster/drain", httpauth.Admin, s.clusterDrain},
+		{"POST /api/v1/cluster/move", httpauth.Admin, s.clusterMove},
+		{"POST /api/v1/cluster/balance", httpauth.Admin, s.clusterBalance},
+		{"POST /api/v1/scale/replicas", httpauth.Admin, s.scaleReplicas},
+		{"GET " + backupPath, httpauth.Admin, s.backup},
+		{"GET /debug/pprof/", httpauth.Admin, loopbackOnly(pprof.Index)},
+		{"GET /debug/pprof/profile", httpauth.Admin, loopbackOnly(pprof.Profile)},
+		{"GET /debug/pprof/symbol", httpauth.Admin, loopbackOnly(pprof.Symbol)},
+		{"GET /debug/pprof/trace", httpauth.Admin, loopbackOnly(pprof.Trace)},
 	}
 }
 
 func (s *Server) routes() http.Handler {
 	mux := http.NewServeMux()
 	for _, r := range s.table() {
-		mux.Handle(r.pattern, r.handler)
+		mux.Handle(r.pattern, s.checked(r))
 	}
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusNotFound, fmt.Errorf("%s %s: %w", r.Method, r.URL.Path, ErrNotFound))

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/runtime/internal/acl"
+	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 )
 
 // SocketName is the API's socket in a node's data directory.
@@ -36,6 +37,8 @@ type Options struct {
 	Backup func(context.Context, io.Writer) error
 	// Authorizer is the node's; nil if it checks no ACLs.
 	Authorizer *acl.Authorizer
+	// Access says who may do what. Nil means the rules of a node without users.
+	Access *httpauth.Guard
 }
 
 // Server answers the admin API.
@@ -54,6 +57,9 @@ type Server struct {
 
 // New makes a server that does not listen yet.
 func New(o Options) *Server {
+	if o.Access == nil {
+		o.Access = &httpauth.Guard{}
+	}
 	s := &Server{o: o, addrs: map[string]string{}}
 	s.closing, s.beginClose = context.WithCancel(context.Background())
 	s.handler = s.guard(s.routes())
@@ -74,8 +80,9 @@ func (s *Server) Addresses() map[string]string {
 	return maps.Clone(s.addrs)
 }
 
-// Handler is the API without a listener.
-func (s *Server) Handler() http.Handler { return s.handler }
+// Handler is the API without a listener. It takes every caller for an admin: the program
+// that serves it decides who may reach it.
+func (s *Server) Handler() http.Handler { return httpauth.Trusted(s.handler) }
 
 // toItsEnd has a change go on when its client goes away, or its connection has been
 // read for long enough: what memory channels hold is delivered meanwhile. Every step
@@ -95,20 +102,24 @@ func loopbackOnly(fn http.HandlerFunc) http.HandlerFunc {
 			refuse(w, http.StatusForbidden, errors.New("profiles are for this machine only"))
 			return
 		}
+		if callerOf(w).Unchecked {
+			refuse(w, http.StatusForbidden, errors.New("profiles are for the node's user and root only"))
+			return
+		}
 		fn(w, r)
 	}
 }
 
 // ListenTCP serves on addr, whose port may be 0, and returns what it took.
 func (s *Server) ListenTCP(addr string) (net.Addr, error) {
-	if err := CheckBind("--http", addr, s.o.Insecure); err != nil {
+	if err := CheckBind("--http", addr, s.mayBePublic()); err != nil {
 		return nil, err
 	}
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
 		return nil, fmt.Errorf("--http: %w", err)
 	}
-	s.serve(l, nil)
+	s.serve(s.o.Access.Listen(l), httpauth.ConnContext)
 	s.Announce("http", l.Addr().String())
 	return l.Addr(), nil
 }

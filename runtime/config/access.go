@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"path/filepath"
 	"strings"
 )
 
@@ -64,3 +65,6 @@ func auditLogSize(n *Node, v string) error {
 	}
 	return nil
 }
+
+// AuditPath is where a node with the data directory dir keeps its audit log by default.
+func AuditPath(dir string) string { return filepath.Join(dir, "audit", "audit.log") }

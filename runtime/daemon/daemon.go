@@ -145,9 +145,10 @@ func open(o Options) (*Daemon, error) {
 		dir = filepath.Join(c.Dir, "deployed")
 	}
 	d.deploys = deploy.NewDeployments(observedNode{d.node, d.o.OnDeploy}, d.load, dir, d.o.Log)
+	d.deploys.AuditTo(d.node.AdminAccess().Audit)
 	d.server = admin.New(admin.Options{
 		Node: d.node, Deployments: d.deploys, Log: d.o.Log, Insecure: c.InsecurePublic, Hosts: httpHosts(c), Backup: d.node.Backup,
-		Authorizer: d.node.Authorizer(),
+		Authorizer: d.node.Authorizer(), Access: d.node.AdminAccess(),
 	})
 	return d, nil
 }
@@ -160,9 +161,6 @@ func (d *Daemon) configure() (err error) {
 	}
 	if c.Dir, err = filepath.Abs(c.Dir); err != nil {
 		return err
-	}
-	if a := c.HTTPAccess; a.TLS || a.DistrustOwner || a.Admins != nil || a.Readers != nil || c.Audit.Log != "" {
-		return errors.New("--http-tls, --http-admins, --http-readers, --http-trust-owner and --audit-log are not supported yet")
 	}
 	if err := checkDataDirectory(*c); err != nil {
 		return err
@@ -241,7 +239,7 @@ func (d *Daemon) ready() {
 	if d.o.OnReady != nil {
 		d.o.OnReady(d)
 	}
-	d.out.ready(d.Status(), time.Since(d.started))
+	d.out.ready(d.Status(), d.o.Config.HTTPAccess.TLS, time.Since(d.started))
 }
 
 // abort undoes a start that failed with err.

@@ -14,14 +14,13 @@ import (
 
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/node"
 )
 
 // checkBinds refuses addresses that others can reach and that nothing guards.
 func checkBinds(c config.Node) error {
-	if c.HTTP != "" {
-		if err := admin.CheckBind("--http", c.HTTP, c.InsecurePublic); err != nil {
-			return err
-		}
+	if err := checkHTTP(c); err != nil {
+		return err
 	}
 	if err := checkKafkaBinds(c); err != nil {
 		return err
@@ -30,6 +29,22 @@ func checkBinds(c config.Node) error {
 		if err := admin.CheckBind("--cluster", c.Cluster.Listen, c.InsecurePublic); err != nil {
 			return fmt.Errorf("%w; or authenticate the nodes with --cluster-key, or --cluster-cert, --cluster-cert-key and --cluster-ca", err)
 		}
+	}
+	return nil
+}
+
+// checkHTTP checks the admin API's security settings, and its address against them.
+func checkHTTP(c config.Node) error {
+	safe, err := node.CheckAdminAccess(c)
+	if err != nil || c.HTTP == "" {
+		return err
+	}
+	if err := admin.CheckBind("--http", c.HTTP, true); err != nil {
+		return err
+	}
+	if admin.CheckBind("--http", c.HTTP, safe || c.InsecurePublic) != nil {
+		return fmt.Errorf("--http: %s can be reached from other machines and has no authentication over TLS; bind 127.0.0.1, "+
+			"set --http-tls and name users in --http-admins (see sluice security init), or pass --insecure-public", c.HTTP)
 	}
 	return nil
 }

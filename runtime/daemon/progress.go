@@ -54,7 +54,7 @@ func (p progress) faults(faults []topologies.Fault, def deploy.Definition) {
 	}
 }
 
-func (p progress) ready(status admin.Status, took time.Duration) {
+func (p progress) ready(status admin.Status, https bool, took time.Duration) {
 	var agents []string
 	for _, a := range status.Agents {
 		channels := slices.DeleteFunc(slices.Clone(a.Channels), func(c agent.ChannelStatus) bool { return c.State == agent.Stopped })
@@ -74,7 +74,11 @@ func (p progress) ready(status admin.Status, took time.Duration) {
 		p.say("Kafka clients connect to %s", a)
 	}
 	if a := status.Addresses["http"]; a != "" {
-		p.say("API and metrics on http://%s/", a)
+		scheme := "http"
+		if https {
+			scheme = "https"
+		}
+		p.say("API and metrics on %s://%s/", scheme, a)
 	}
 	if a := status.Addresses["flume"]; a != "" {
 		p.say("Flume's counters on http://%s/", a)

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/runtime/internal/audit"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/load"
 )
@@ -123,6 +124,7 @@ type Deployments struct {
 	load     Loader
 	dir      string // "" keeps nothing
 	log      *slog.Logger
+	audit    *audit.Log // may be nil
 
 	changing sync.Mutex // one change at a time; guards no data
 	wake     chan struct{}
@@ -255,6 +257,9 @@ func (d *Deployments) Deploy(ctx context.Context, def Definition, how How) (topo
 	d.changing.Lock()
 	defer d.changing.Unlock()
 	plan, faults, err := d.deploy(ctx, def, how)
+	if how != FromAPI { // the API records its caller too
+		d.recordLoad(def, "from "+strings.Join(def.Paths, " "), err)
+	}
 	if err != nil {
 		d.refused(def.Name, err)
 	}

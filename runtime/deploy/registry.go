@@ -327,6 +327,8 @@ func (d *Deployments) run(ctx context.Context, s *Share) error {
 	if err := d.registry.Run(ctx, t, s.Agents); err != nil {
 		return err
 	}
+	def.Name = s.Name
+	d.recordLoad(def, fmt.Sprint("version ", s.Version), nil)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	r := newRunning(def, t, s.Since)

@@ -179,7 +179,7 @@ func (n *Node) listen(ctx context.Context, s *serving) (*serving, error) {
 // serverOptions are o with what all servers of the node have.
 func (n *Node) serverOptions(b *broker.Broker, o kafka.Options) kafka.Options {
 	o.Broker, o.Log, o.AutoCreateTopics = b, n.opt.Log, n.opt.Config.Kafka.AutoCreateTopics
-	o.Quotas, o.Authorizer = n.quotas, n.authorizer
+	o.Quotas, o.Authorizer, o.Audit = n.quotas, n.authorizer, n.audit
 	o.Memory, o.SkipValidation = n.memory, n.opt.Config.Kafka.SkipValidation
 	if !o.Inside {
 		o.Limits = withStaticLimits(o.Limits, n.opt.Config.Kafka.Configs)

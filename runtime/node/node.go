@@ -24,7 +24,9 @@ import (
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
+	"github.com/sluicehq/sluice/runtime/internal/audit"
 	"github.com/sluicehq/sluice/runtime/internal/certs"
+	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/sasl"
 	"github.com/sluicehq/sluice/runtime/kafka"
 	"github.com/sluicehq/sluice/topologies"
@@ -66,6 +68,9 @@ type Node struct {
 	afterRestore afterRestore
 
 	certs *certs.Watcher
+
+	audit  *audit.Log // may be nil
+	access *httpauth.Guard
 
 	authorizer *acl.Authorizer // nil without authorizer.class.name
 	sasl       sasl.Node
@@ -130,11 +135,12 @@ func Open(o Options) (*Node, error) {
 	if aclConfig.Enabled {
 		n.authorizer = acl.New(aclConfig, n.metadata)
 	}
-	if o.Config.Cluster.On() {
-		if n.meeting, err = n.meet(system); err != nil {
-			n.certs.Close()
-			return nil, errors.Join(err, store.Close())
-		}
+	if err = n.secureAdminAPI(); err == nil && o.Config.Cluster.On() {
+		n.meeting, err = n.meet(system)
+	}
+	if err != nil {
+		n.certs.Close()
+		return nil, errors.Join(err, store.Close(), n.closeAudit())
 	}
 	n.tree = supervise.NewTree(system, o.Log)
 	n.topics, n.quotas = &topics{n: n}, kafka.NewQuotas()
@@ -336,7 +342,7 @@ func (n *Node) Status() admin.Status {
 	}
 	s.Store.FreeBytes, s.Store.Badger = figures.Free, admin.Badger(figures.Badger)
 	s.Waiting, s.Fenced, s.Failed = n.waitsFor(), n.fencedOff(), n.failedBrokerActor()
-	s.Kafka = n.kafkaStatus()
+	s.Kafka, s.Audit = n.kafkaStatus(), n.auditStatus()
 	return s
 }
 

@@ -35,7 +35,7 @@ func (n *Node) Stop(ctx context.Context) error {
 		closed = errors.Join(closed, n.meeting.leave(context.WithoutCancel(ctx)))
 	}
 	n.tree.System().Shutdown()
-	return errors.Join(closed, n.store.Close())
+	return errors.Join(closed, n.store.Close(), n.closeAudit())
 }
 
 // stopAgents ends agents, some of which are clients of this node. Others take over

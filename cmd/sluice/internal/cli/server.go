@@ -1,29 +1,55 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
-// WithServer gives cmd the flag --server and returns a way to the node.
+// WithServer gives cmd the flags --server and --command-config, and returns a way to the node.
 func WithServer(cmd *cobra.Command) func() (*admin.Client, error) {
-	standard := admin.DefaultServer
-	if s := os.Getenv("SLUICE_SERVER"); s != "" {
-		standard = s
-	}
-	server := cmd.Flags().String("server", standard,
-		"node to connect to: HOST:PORT, http://HOST:PORT, or the path of its socket or data directory (SLUICE_SERVER)")
+	WithCommandConfig(cmd)
+	flag := cmd.Flags().String("server", admin.DefaultServer,
+		"node to connect to: HOST:PORT, an http or https URL, or the path of its socket or data directory (SLUICE_SERVER)")
 	return func() (*admin.Client, error) {
-		c, err := admin.NewClient(*server)
+		server := *flag
+		config, _ := CommandConfig(cmd)
+		if !cmd.Flags().Changed("server") {
+			if config != "" { // the file decides between HTTP and HTTPS
+				server = strings.TrimPrefix(server, "http://")
+			}
+			// Not the flag's default, which help would show: a URL may hold a password.
+			server = cmp.Or(os.Getenv("SLUICE_SERVER"), server)
+		}
+		c, err := admin.NewClient(server)
 		if err != nil {
 			return nil, &UsageError{err}
 		}
+		if config != "" && c.NeedsCredentials() {
+			credentials, err := readCredentials(config)
+			if err != nil {
+				return nil, &ExitError{ExitConfig, err}
+			}
+			c.LogIn(credentials)
+		}
 		return c, nil
 	}
+}
+
+// readCredentials takes the TLS and SASL settings from a file of Kafka client properties.
+func readCredentials(path string) (admin.Credentials, error) {
+	settings, err := clientprops.ReadFile(path, clientprops.Producer)
+	if err != nil {
+		return admin.Credentials{}, fmt.Errorf("read client properties: %w", err)
+	}
+	config, authorization, err := clientprops.ForHTTP(settings)
+	return admin.Credentials{TLS: config, Authorization: authorization}, err
 }
 
 // DefinitionFlags are the flags of commands that read a definition.

@@ -1,0 +1,135 @@
+package admin
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/sluicehq/sluice/runtime/internal/audit"
+	"github.com/sluicehq/sluice/runtime/internal/httpauth"
+)
+
+// Errors of a request that is not served because of who sent it.
+var (
+	ErrUnauthenticated = errors.New("not logged in")
+	ErrForbidden       = errors.New("forbidden")
+)
+
+// response is a ResponseWriter that knows its caller, and notes what the audit log needs.
+type response struct {
+	http.ResponseWriter
+	caller  httpauth.Caller
+	status  int // 0 is 200
+	request any // the decoded body
+}
+
+func (w *response) WriteHeader(status int) {
+	w.status = status
+	w.ResponseWriter.WriteHeader(status)
+}
+
+// Unwrap is for http.ResponseController.
+func (w *response) Unwrap() http.ResponseWriter { return w.ResponseWriter }
+
+func callerOf(w http.ResponseWriter) httpauth.Caller {
+	if w, ok := w.(*response); ok {
+		return w.caller
+	}
+	return httpauth.Caller{}
+}
+
+// checked serves a route to callers with its role, and audits what needs an admin.
+func (s *Server) checked(to route) http.HandlerFunc {
+	guard := s.o.Access
+	return func(w http.ResponseWriter, r *http.Request) {
+		caller, refused := guard.Admit(r, to.pattern, to.role)
+		if refused != nil {
+			kind := ErrForbidden
+			if refused.Status == http.StatusUnauthorized {
+				kind, w.Header()["Www-Authenticate"] = ErrUnauthenticated, guard.Challenges()
+			}
+			refuse(w, refused.Status, &remoteError{refused.Error(), kind})
+			return
+		}
+		out := &response{ResponseWriter: w, caller: caller}
+		if to.role == httpauth.Admin {
+			// Deferred, so that a request whose handler panics is recorded too.
+			finished := false
+			defer func() { guard.Audit.Record(out.event(to.pattern, finished)) }()
+			to.handler(out, r)
+			finished = true
+			return
+		}
+		to.handler(out, r)
+	}
+}
+
+// event leaves out the text of an error, and of a definition, which may hold secrets.
+func (w *response) event(route string, finished bool) audit.Event {
+	status := cmp.Or(w.status, http.StatusOK)
+	if !finished {
+		status = http.StatusInternalServerError
+	}
+	e := audit.Event{
+		Type: audit.Change, OK: status == http.StatusOK, Principal: w.caller.Principal, Host: w.caller.Host,
+		Listener: httpauth.Listener, Request: route,
+	}
+	switch request := w.request.(type) {
+	case nil:
+	case *Definition:
+		e.Resource, e.Detail = "Topology:"+request.Name, request.Digest()
+	default:
+		text, _ := json.Marshal(request) // it was decoded from JSON
+		e.Detail = string(text)
+	}
+	if !e.OK {
+		e.Detail = fmt.Sprintf("status %d %s", status, e.Detail)
+	}
+	return e
+}
+
+// AuditStatus counts the audit log's events since the node started.
+type AuditStatus struct {
+	Written    uint64 `json:"written"` // lines
+	Summarized uint64 `json:"summarized"`
+	Lost       uint64 `json:"lost"`
+	Failure    string `json:"failure,omitempty"`
+}
+
+// AuditReport describes an audit log whose hash chain is intact.
+type AuditReport struct {
+	Files int    `json:"files"`
+	First uint64 `json:"firstSeq"` // above 1 if older lines have been rotated out
+	Last  uint64 `json:"lastSeq"`
+	Hash  string `json:"hash"` // of the last line
+	Gaps  int    `json:"gaps"` // lines that say that events are missing
+}
+
+// VerifyAuditLog checks the hash chain of the audit log at path, with its rotated files.
+// Each of the anchors must be the hash of one of its lines.
+func VerifyAuditLog(path string, anchors ...string) (AuditReport, error) {
+	report, err := audit.Verify(path, anchors...)
+	return AuditReport(report), err
+}
+
+var (
+	httpFailedLogins = desc("sluice_http_failed_logins_total", "Passwords, tokens and certificates that the admin API refused.", "node")
+	httpDenials      = desc("sluice_http_denials_total", "Admin API requests whose caller lacked the role.", "node")
+	auditWritable    = desc("sluice_audit_writable", "0 when the latest write to the audit log failed.", "node")
+	auditLines       = desc("sluice_audit_lines_total", "Lines written to the audit log.", "node")
+	auditSummarized  = desc("sluice_audit_events_summarized_total", "Repeated or rate-limited events that the audit log only counts.", "node")
+	auditLost        = desc("sluice_audit_events_lost_total", "Events that could not be written to the audit log.", "node")
+)
+
+func (m meter) access(node string, guard *httpauth.Guard, log *AuditStatus) {
+	m.counter(httpFailedLogins, guard.FailedLogins.Load(), node)
+	m.counter(httpDenials, guard.Denials.Load(), node)
+	if log != nil {
+		m.gauge(auditWritable, truth(log.Failure == ""), node)
+		m.counter(auditLines, int64(log.Written), node)
+		m.counter(auditSummarized, int64(log.Summarized), node)
+		m.counter(auditLost, int64(log.Lost), node)
+	}
+}

@@ -1,0 +1,99 @@
+package admin
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+)
+
+// Credentials are what a Client needs for a secured node.
+type Credentials struct {
+	// TLS holds the trusted CAs and the client's certificate. With it, a server that was
+	// named without a scheme is asked over HTTPS; on loopback, over HTTP if it has no TLS.
+	TLS *tls.Config
+	// Authorization returns the value of that header for a request. It is sent only over
+	// TLS or to loopback.
+	Authorization func(context.Context) (string, error)
+}
+
+// NeedsCredentials is false for a client of a node's socket, whose file mode is its check.
+func (c *Client) NeedsCredentials() bool { return !c.socket }
+
+// LogIn has c use the credentials. Call it before the first request.
+func (c *Client) LogIn(with Credentials) {
+	if c.socket {
+		return
+	}
+	base := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: with.TLS}
+	c.http.Transport = loginTransport{base, with.Authorization, with.TLS != nil && !c.hasScheme}
+	// The transport would send the credentials to wherever a redirect points.
+	c.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
+}
+
+type loginTransport struct {
+	base          http.RoundTripper
+	authorization func(context.Context) (string, error)
+	upgrade       bool // try HTTPS first
+}
+
+// errCredentials marks an error that occurred before anything was sent.
+var errCredentials = errors.New("cannot get credentials")
+
+func (t loginTransport) RoundTrip(r *http.Request) (*http.Response, error) {
+	if !t.upgrade {
+		return t.send(r, r.URL.Scheme)
+	}
+	res, err := t.send(r, "https")
+	if _, plain := errors.AsType[tls.RecordHeaderError](err); plain && isLoopback(r.URL) {
+		return t.send(r, "http")
+	}
+	return res, err
+}
+
+func (t loginTransport) send(r *http.Request, scheme string) (_ *http.Response, err error) {
+	r = r.Clone(r.Context())
+	r.URL.Scheme = scheme
+	if t.authorization != nil && r.Header.Get("Authorization") == "" && (scheme == "https" || isLoopback(r.URL)) {
+		header, err := t.authorization(r.Context())
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", errCredentials, err)
+		}
+		r.Header.Set("Authorization", header)
+	}
+	if r.GetBody != nil {
+		if r.Body, err = r.GetBody(); err != nil {
+			return nil, err
+		}
+	}
+	return t.base.RoundTrip(r)
+}
+
+func isLoopback(u *url.URL) bool {
+	ip, err := netip.ParseAddr(u.Hostname())
+	return u.Hostname() == "localhost" || err == nil && ip.Unmap().IsLoopback()
+}
+
+// explainTLS says what to do about a request that failed before HTTP began, or returns nil.
+func (c *Client) explainTLS(err error) error {
+	var unverified *tls.CertificateVerificationError
+	var alert *net.OpError
+	var advice string
+	switch {
+	case errors.Is(err, errCredentials):
+		return cause(err)
+	case errors.Is(err, http.ErrSchemeMismatch):
+		advice = "the node has no TLS there: start it with --http-tls, or use --server http://HOST:PORT"
+	case errors.As(err, &unverified):
+		advice = "give the node's CA as ssl.truststore.location in --command-config FILE, and use a name from its certificate in --server"
+	case errors.As(err, &alert) && alert.Op == "remote error":
+		advice = "the node refused the handshake: check ssl.keystore.location in --command-config FILE"
+	default:
+		return nil
+	}
+	return &remoteError{fmt.Sprintf("cannot connect to %s (%v); %s", c.server, cause(err), advice), ErrUnreachable}
+}

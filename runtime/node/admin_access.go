@@ -1,0 +1,175 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/internal/acl"
+	"github.com/sluicehq/sluice/runtime/internal/certs"
+	"github.com/sluicehq/sluice/runtime/internal/httpauth"
+	"github.com/sluicehq/sluice/runtime/internal/sasl"
+	"github.com/sluicehq/sluice/runtime/internal/security"
+)
+
+// AdminAccess returns the rules for who may use the node's admin API.
+func (n *Node) AdminAccess() *httpauth.Guard { return n.access }
+
+// CheckAdminAccess finds the mistakes in the admin API's security settings, and reports
+// whether they make it safe on a public address. It creates nothing.
+func CheckAdminAccess(c config.Node) (safeInPublic bool, err error) {
+	guard, err := newGuard(c, newSASL(func() *controller.Image { return nil }, slog.New(slog.DiscardHandler)))
+	return err == nil && guard.SafeInPublic(), err
+}
+
+// hasUsers reports whether anything on the node tells one client from another.
+func hasUsers(c config.Node) bool {
+	listeners, _ := c.Kafka.Listeners() // Check reports the error
+	return slices.ContainsFunc(listeners, func(l config.Listener) bool {
+		return l.Protocol.SASL() || l.Protocol.TLS() && asksForCertificates(listenerProps(c.Kafka, l))
+	}) || slices.ContainsFunc(slices.Concat(c.HTTPAccess.Admins, c.HTTPAccess.Readers), func(p string) bool {
+		return p != string(security.Anonymous)
+	}) || c.HTTPAccess.TLS && asksForCertificates(httpTLSProps(c.Kafka)) ||
+		c.InitialUsers != "" || strings.TrimSpace(c.Kafka.Configs["authorizer.class.name"]) != ""
+}
+
+func asksForCertificates(p security.Props) bool {
+	auth := strings.ToLower(strings.TrimSpace(p.Get("ssl.client.auth")))
+	return auth != "" && auth != "none"
+}
+
+func newGuard(c config.Node, users sasl.Node) (*httpauth.Guard, error) {
+	g := &httpauth.Guard{Required: hasUsers(c), DistrustOwner: c.HTTPAccess.DistrustOwner, FailureDelay: failureDelay}
+	var err error
+	if g.Roles, err = httpRoles(c); err != nil {
+		return nil, err
+	}
+	if c.HTTPAccess.TLS {
+		if g.TLS, err = certs.NewServer(httpTLSProps(c.Kafka), security.SSL); err != nil {
+			return nil, fmt.Errorf("--http-tls: %w", err)
+		}
+	}
+	if !g.Required || c.HTTP == "" {
+		return g, nil
+	}
+	g.Password = func(ctx context.Context, host, name, password string) error {
+		return users.Users.Check(sasl.WithHost(ctx, host), name, password)
+	}
+	var bearers []sasl.Mechanism
+	for _, p := range httpSASLProps(c.Kafka) {
+		l, err := users.Listener(p) // which also makes its PLAIN users known
+		if err != nil {
+			return nil, fmt.Errorf("listener %s: %w", p.Listener, err)
+		}
+		g.FailureDelay = max(g.FailureDelay, l.FailureDelay)
+		for _, offer := range l.Offers {
+			if offer.Name() == "OAUTHBEARER" {
+				bearers = append(bearers, offer.Mechanism)
+			}
+		}
+	}
+	if len(bearers) > 0 {
+		g.Token = func(ctx context.Context, token string) (security.Principal, error) {
+			return checkToken(ctx, bearers, token)
+		}
+	}
+	return g, nil
+}
+
+// failureDelay is Kafka's default for connection.failed.authentication.delay.ms, which can raise it.
+const failureDelay = 100 * time.Millisecond
+
+func httpRoles(c config.Node) (map[security.Principal]httpauth.Role, error) {
+	authorizer, err := acl.ParseConfig(c.Kafka.Configs)
+	if err != nil {
+		return nil, err
+	}
+	roles := map[security.Principal]httpauth.Role{}
+	for _, p := range c.HTTPAccess.Readers {
+		roles[security.Principal(p)] = httpauth.Reader
+	}
+	for _, p := range c.HTTPAccess.Admins {
+		roles[security.Principal(p)] = httpauth.Admin
+	}
+	for p := range authorizer.SuperUsers {
+		// Kafka's files name ANONYMOUS for a PLAINTEXT controller listener, and * is no wildcard there.
+		if p != security.Anonymous && p != httpauth.AnyUser {
+			roles[p] = httpauth.Admin
+		}
+	}
+	return roles, nil
+}
+
+// httpTLSProps are the ssl.* configs of the first TLS listener, unless listener.name.http
+// has a keystore of its own. Client certificates are optional unless it requires them:
+// probes have none.
+func httpTLSProps(k config.Kafka) security.Props {
+	const own = "listener.name." + httpauth.Listener + "."
+	p := security.Props{Configs: map[string]string{}, Listener: httpauth.Listener}
+	maps.Copy(p.Configs, k.Configs)
+	listeners, _ := k.Listeners() // Check reports the error
+	first := slices.IndexFunc(listeners, func(l config.Listener) bool { return l.Protocol.TLS() })
+	if first >= 0 && k.Configs[own+"ssl.keystore.location"]+k.Configs[own+"ssl.keystore.key"] == "" {
+		prefix := "listener.name." + strings.ToLower(listenerName(listeners[first].Name)) + "."
+		for name, value := range k.Configs {
+			key, its := strings.CutPrefix(name, prefix)
+			if _, overridden := k.Configs[own+key]; its && !overridden {
+				p.Configs[own+key] = value
+			}
+		}
+	}
+	if _, explicit := k.Configs[own+"ssl.client.auth"]; !explicit && asksForCertificates(p) {
+		p.Configs[own+"ssl.client.auth"] = "requested"
+	}
+	return p
+}
+
+// httpSASLProps are the settings of the SASL listeners, whose users the API shares. The API
+// counts as one if there is no other, as on an agent, or if it has mechanisms of its own.
+func httpSASLProps(k config.Kafka) (all []security.Props) {
+	listeners, _ := k.Listeners() // Check reports the error
+	for _, l := range listeners {
+		if l.Protocol.SASL() {
+			all = append(all, listenerProps(k, l))
+		}
+	}
+	const key = "sasl.enabled.mechanisms"
+	own := security.Props{Configs: k.Configs, Listener: httpauth.Listener}
+	if _, name, given := own.Lookup(key); given && (len(all) == 0 || name != key) {
+		all = append(all, own)
+	}
+	return all
+}
+
+// checkToken logs in to each listener's OAUTHBEARER (RFC 7628) until one takes the token.
+func checkToken(ctx context.Context, mechanisms []sasl.Mechanism, token string) (p security.Principal, err error) {
+	for _, m := range mechanisms {
+		exchange := m.Start()
+		_, done, failed := exchange.Step(ctx, []byte("n,,\x01auth=Bearer "+token+"\x01\x01"))
+		if p, err = exchange.Identity().Principal, failed; err == nil && done {
+			return p, nil
+		}
+	}
+	return p, cmp.Or(err, errors.New("the token was refused"))
+}
+
+// secureAdminAPI opens the audit log and sets up the admin API's rules.
+func (n *Node) secureAdminAPI() (err error) {
+	if n.access, err = newGuard(n.opt.Config, n.sasl); err != nil {
+		return err
+	}
+	if n.access.TLS != nil {
+		n.certs.Add(httpauth.Listener, n.access.TLS)
+	}
+	n.audit, err = openAudit(n.opt)
+	n.access.Audit = n.audit
+	return err
+}
