@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 // load is what a client does.
 type load struct {
 	addrs      []string
+	tls        *tls.Config // nil: plaintext
 	topic      string
 	replicas   int
 	size       int // bytes of a value
@@ -48,8 +50,12 @@ func (l load) payloads() [][]byte {
 	return out
 }
 
+func (l load) client(options ...kgo.Opt) (*kgo.Client, error) {
+	return kgo.NewClient(append(options, kgo.SeedBrokers(l.addrs...), kgo.DialTLSConfig(l.tls))...)
+}
+
 func (l load) create(ctx context.Context) error {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(l.addrs...))
+	cl, err := l.client()
 	if err != nil {
 		return err
 	}
@@ -74,7 +80,7 @@ func (l load) create(ctx context.Context) error {
 func (l load) produce(ctx context.Context) (time.Duration, error) {
 	buffer := bufferMax / l.producers
 	options := []kgo.Opt{
-		kgo.SeedBrokers(l.addrs...), kgo.DefaultProduceTopic(l.topic), kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.DefaultProduceTopic(l.topic), kgo.ProducerBatchCompression(kgo.NoCompression()),
 		kgo.MaxBufferedRecords(max(buffer/l.size, 1000)), kgo.MaxBufferedBytes(buffer), kgo.RecordPartitioner(kgo.StickyPartitioner()),
 	}
 	if l.batch > 0 {
@@ -82,7 +88,7 @@ func (l load) produce(ctx context.Context) (time.Duration, error) {
 	}
 	var clients []*kgo.Client
 	for range l.producers {
-		cl, err := kgo.NewClient(options...)
+		cl, err := l.client(options...)
 		if err != nil {
 			return 0, err
 		}
@@ -116,7 +122,7 @@ func (l load) produce(ctx context.Context) (time.Duration, error) {
 
 // count is how many records the topic has.
 func (l load) count(ctx context.Context) (n int, err error) {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(l.addrs...))
+	cl, err := l.client()
 	if err != nil {
 		return 0, err
 	}
@@ -128,7 +134,7 @@ func (l load) count(ctx context.Context) (n int, err error) {
 
 // consume reads all records from the start.
 func (l load) consume(ctx context.Context) (time.Duration, error) {
-	cl, err := kgo.NewClient(kgo.SeedBrokers(l.addrs...), kgo.ConsumeTopics(l.topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
+	cl, err := l.client(kgo.ConsumeTopics(l.topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
 		return 0, err
 	}
@@ -147,13 +153,13 @@ func (l load) consume(ctx context.Context) (time.Duration, error) {
 // latency sends records at a rate, each alone, and measures until each has been
 // consumed.
 func (l load) latency(ctx context.Context) ([]time.Duration, error) {
-	reader, err := kgo.NewClient(kgo.SeedBrokers(l.addrs...), kgo.ConsumeTopics(l.topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+	reader, err := l.client(kgo.ConsumeTopics(l.topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.FetchMinBytes(1), kgo.FetchMaxWait(500*time.Millisecond))
 	if err != nil {
 		return nil, err
 	}
 	defer reader.Close()
-	writer, err := kgo.NewClient(kgo.SeedBrokers(l.addrs...), kgo.DefaultProduceTopic(l.topic), kgo.ProducerLinger(0),
+	writer, err := l.client(kgo.DefaultProduceTopic(l.topic), kgo.ProducerLinger(0),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err != nil {
 		return nil, err
