@@ -144,11 +144,7 @@ func (n *Node) listen(ctx context.Context, s *serving) (*serving, error) {
 	var places []string
 	var port int32
 	for i, l := range listeners {
-		name := l.Name
-		if i == 0 {
-			name = "" // its addresses are the usual ones
-		}
-		o, err := n.listenerOptions(l, n.serverOptions(s.broker, kafka.Options{Listener: name}))
+		o, err := n.listenerOptions(l, n.serverOptions(s.broker, kafka.Options{Listener: l.Name}))
 		if err != nil {
 			return nil, fmt.Errorf("listener %s: %w", listenerName(l.Name), err)
 		}
@@ -161,13 +157,14 @@ func (n *Node) listen(ctx context.Context, s *serving) (*serving, error) {
 		}
 		at, number, err := advertised(l.Advertise, addr.String())
 		places = append(places, addr.String(), net.JoinHostPort(at, strconv.Itoa(int(number))))
-		switch {
-		case err != nil:
+		if err != nil {
 			return nil, err
-		case i == 0:
+		}
+		if i == 0 {
 			host, port, first = at, number, addr.String()
-		default:
-			others = strings.TrimPrefix(others+","+name+"="+net.JoinHostPort(at, strconv.Itoa(int(number))), ",")
+		}
+		if l.Name != "" { // the first too: during a rolling restart another one is first on other nodes
+			others = strings.TrimPrefix(others+","+l.Name+"="+net.JoinHostPort(at, strconv.Itoa(int(number))), ",")
 		}
 	}
 	if err := s.broker.RegisterListeners(ctx, host, port, others); err != nil {
