@@ -35,18 +35,33 @@ type composeService struct {
 	Command     []string
 	Environment map[string]string
 	Ports       []string
-	Volumes     []string
+	Volumes     []composeMount
 	Profiles    []string
 	ReadOnly    bool     `yaml:"read_only"`
 	CapDrop     []string `yaml:"cap_drop"`
 	Healthcheck struct{ Test []string }
 }
 
+// composeMount is a volume of a service, written as SOURCE:TARGET or in the long form.
+type composeMount struct {
+	Source, Target string
+	Volume         struct{ Subpath string }
+}
+
+func (m *composeMount) UnmarshalYAML(n *yaml.Node) error {
+	if n.Kind == yaml.ScalarNode {
+		m.Source, m.Target, _ = strings.Cut(n.Value, ":")
+		return nil
+	}
+	type longForm composeMount
+	return n.Decode((*longForm)(m))
+}
+
 // readCompose reads the file as compose does: with variables of the environment
 // in place.
-func readCompose(t *testing.T, environ map[string]string) composeFile {
+func readCompose(t *testing.T, name string, environ map[string]string) composeFile {
 	t.Helper()
-	text, err := os.ReadFile("../docker-compose.yml")
+	text, err := os.ReadFile(filepath.Join("..", name))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -66,13 +81,20 @@ func readCompose(t *testing.T, environ map[string]string) composeFile {
 
 // nodes are the services that run the image of this repository, by name.
 func (f composeFile) nodes() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(f.Services)), func(name string) bool { return f.Services[name].Build == "" })
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(f.Services)), func(name string) bool {
+		return f.Services[name].Build == "" || len(f.Services[name].Profiles) > 0
+	})
 }
 
 // What compose publishes is reached from this machine only, and a container has
 // no more rights than it needs.
 func TestComposePublishesOnLoopbackOnly(t *testing.T) {
-	f := readCompose(t, nil)
+	for _, name := range []string{"docker-compose.yml", "docker-compose.secure.yml"} {
+		t.Run(name, func(t *testing.T) { publishesOnLoopbackOnly(t, readCompose(t, name, nil)) })
+	}
+}
+
+func publishesOnLoopbackOnly(t *testing.T, f composeFile) {
 	if got := f.nodes(); !slices.Equal(got, []string{"n1", "n2", "n3"}) {
 		t.Fatalf("nodes %v, want n1 n2 n3", got)
 	}
@@ -93,9 +115,8 @@ func TestComposePublishesOnLoopbackOnly(t *testing.T) {
 			t.Errorf("%s can write to its root or has capabilities", name)
 		}
 		for _, v := range s.Volumes {
-			volume, _, _ := strings.Cut(v, ":")
-			if _, declared := f.Volumes[volume]; !declared {
-				t.Errorf("%s uses volume %s, which is not declared", name, volume)
+			if _, declared := f.Volumes[v.Source]; !declared {
+				t.Errorf("%s uses volume %s, which is not declared", name, v.Source)
 			}
 		}
 	}
@@ -124,7 +145,9 @@ var hostPort = regexp.MustCompile(`\b([a-z0-9.]+):([0-9]{2,5})\b`)
 
 // here writes text for this machine.
 func (c *composed) here(service, text string) string {
-	text = strings.ReplaceAll(text, "/var/lib/sluice", filepath.Join(c.dir, service))
+	for _, m := range c.file.Services[service].Volumes {
+		text = strings.ReplaceAll(text, m.Target, filepath.Join(c.dir, m.Source, m.Volume.Subpath))
+	}
 	return hostPort.ReplaceAllStringFunc(text, func(addr string) string {
 		host, port, _ := net.SplitHostPort(addr)
 		if host == "127.0.0.1" { // published: the port of a container
@@ -169,10 +192,15 @@ func (c *composed) process(service string, args []string) *exec.Cmd {
 	return cmd
 }
 
-// runCompose runs the nodes of the file and has a topic written and read through
+func newComposed(t *testing.T, f composeFile, addrs map[string]string) *composed {
+	return &composed{t: t, file: f, dir: workDir(t), addrs: addrs, nodes: map[string]*node{}}
+}
+
+// run runs the nodes of the file and has a topic written and read through
 // the addresses that clients outside and inside use.
-func runCompose(t *testing.T, f composeFile, addrs map[string]string) {
-	c := &composed{t: t, file: f, dir: workDir(t), addrs: addrs, nodes: map[string]*node{}}
+func (c *composed) run(options ...kgo.Opt) {
+	t, f := c.t, c.file
+	options = append(options, kgo.MetadataMinAge(100*time.Millisecond))
 	for _, name := range f.nodes() {
 		args := append(slices.Clone(f.Services[name].Command), "--ready-json")
 		c.nodes[name] = start(t, filepath.Join(c.dir, name+".stderr"), c.process(name, args))
@@ -195,7 +223,7 @@ func runCompose(t *testing.T, f composeFile, addrs map[string]string) {
 			seeds = append(seeds, c.at(name, way.port))
 		}
 		for _, seed := range seeds { // each of them alone leads to all
-			client, err := kgo.NewClient(kgo.SeedBrokers(seed), kgo.MetadataMinAge(100*time.Millisecond))
+			client, err := kgo.NewClient(append(options, kgo.SeedBrokers(seed))...)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -213,7 +241,7 @@ func runCompose(t *testing.T, f composeFile, addrs map[string]string) {
 			}
 		}
 		topic := "compose-" + way.name
-		client, err := kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.DefaultProduceTopic(topic), kgo.ConsumeTopics(topic), kgo.MetadataMinAge(100*time.Millisecond))
+		client, err := kgo.NewClient(append(options, kgo.SeedBrokers(seeds...), kgo.DefaultProduceTopic(topic), kgo.ConsumeTopics(topic))...)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -246,7 +274,26 @@ func runCompose(t *testing.T, f composeFile, addrs map[string]string) {
 // The image itself is built where there is an engine.
 func TestWhatComposeRunsIsACluster(t *testing.T) {
 	long(t)
-	runCompose(t, readCompose(t, nil), map[string]string{})
+	newComposed(t, readCompose(t, "docker-compose.yml", nil), map[string]string{}).run()
+}
+
+func TestWhatTheSecuredComposeFileRunsIsACluster(t *testing.T) {
+	long(t)
+	c := newComposed(t, readCompose(t, "docker-compose.secure.yml", nil), map[string]string{})
+	if out, err := c.process("init", c.file.Services["init"].Command).CombinedOutput(); err != nil {
+		t.Fatalf("init: %v: %s", err, out)
+	}
+	for _, name := range c.file.nodes() { // their settings files hold addresses too
+		path := c.here(name, "/etc/sluice/sluice.yaml")
+		text, err := os.ReadFile(path)
+		if err == nil {
+			err = os.WriteFile(path, []byte(c.here(name, string(text))), 0o600)
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	c.run(asInitialAdmin(t, c.here("init", "/var/lib/sluice/secure"))...)
 }
 
 // The same with a NATS server outside, as the file's head says.
@@ -263,11 +310,11 @@ func TestWhatComposeRunsIsAClusterOverAnExternalNATSServer(t *testing.T) {
 	if environ["SLUICE_NATS_URL"] == "" || len(environ) != 3 {
 		t.Fatalf("the head of the file says %v for a NATS server outside", environ)
 	}
-	f := readCompose(t, environ)
+	f := readCompose(t, "docker-compose.yml", environ)
 	if s, ok := f.Services["nats"]; !ok || !slices.Contains(s.Profiles, "nats") {
 		t.Fatal("there is no service nats in a profile of its name")
 	}
-	runCompose(t, f, map[string]string{"nats:4222": addr})
+	newComposed(t, f, map[string]string{"nats:4222": addr}).run()
 }
 
 // natsServer runs a NATS server that is no part of any node.

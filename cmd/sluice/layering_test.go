@@ -64,7 +64,7 @@ var layers = [][]string{
 	{"runtime/daemon"},
 	{"cmd/sluice/internal/cli"},
 	{"cmd/sluice/internal/kafkaclient", "cmd/sluice/internal/datadir", "cmd/sluice/internal/inspect", "cmd/sluice/internal/validate"},
-	{"cmd/sluice/internal/acls"},
+	{"cmd/sluice/internal/acls", "cmd/sluice/internal/securityinit"},
 	{"cmd/sluice/internal/users"},
 	{"cmd/sluice/internal/kafkatools", "cmd/sluice/internal/avroclient", "cmd/sluice/internal/bench", "cmd/sluice/internal/cluster"},
 	{"cmd/sluice/internal/capacity", "cmd/sluice/internal/demo", "cmd/sluice/internal/explain"},
