@@ -95,7 +95,7 @@ func TestTheFileIsFoundThroughTheJVMsOptions(t *testing.T) {
 	if file, err := jaas.Load(nil); file != nil || err != nil {
 		t.Errorf("without the property: %v, %v", file, err)
 	}
-	for _, name := range []string{path + ".missing", "ftp://localhost/jaas.conf"} {
+	for _, name := range []string{path + ".missing", os.DevNull, "ftp://localhost/jaas.conf"} {
 		if _, err := jaas.Load(jaas.Properties{jaas.FileProperty: name}); err == nil {
 			t.Errorf("%s was loaded", name)
 		}

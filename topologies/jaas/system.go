@@ -46,6 +46,9 @@ func Load(system Properties) (File, error) {
 	} else if strings.Contains(path, "://") {
 		return nil, errors.New("-D" + FileProperty + ": want a path or a file: URL")
 	}
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // opening a pipe would block
+		return nil, fmt.Errorf("-D%s: %s is not a regular file", FileProperty, path)
+	}
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, fmt.Errorf("-D%s: %w", FileProperty, err)

@@ -3,7 +3,7 @@ package kinds
 const (
 	oldName   = "Flume 1.6's name; also accepted."
 	noKeeper  = "Brokers are no longer found through ZooKeeper; name them in kafka.bootstrap.servers."
-	hereServe = "A server of this node's own Kafka port is reached without a socket."
+	hereServe = "A server of this node's own Kafka port is reached without a socket, unless the client uses TLS or SASL."
 )
 
 func bootstrap(old ...string) Property {

@@ -55,7 +55,7 @@ func (r Reading) unread(ctx context.Context, cl *kgo.Client, c *clientprops.Clie
 	}
 	var committed kadm.OffsetResponses
 	if c.Group != "" {
-		if committed, err = ac.FetchOffsets(kadm.RequireStable(ctx), c.Group); err != nil {
+		if committed, err = committedOffsets(ctx, ac, c.Group); err != nil {
 			return nil, Refusal("fetch offsets of group "+c.Group, err, "")
 		}
 	}

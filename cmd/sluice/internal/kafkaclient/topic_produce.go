@@ -131,7 +131,7 @@ func ProduceLines(cmd *cobra.Command, broker *BrokerFlags, topic string, partiti
 	}
 	if c.TransactionalID != "" {
 		if err := cl.BeginTransaction(); err != nil {
-			return 0, fmt.Errorf("begin transaction %s: %w", c.TransactionalID, err)
+			return 0, Refusal("begin transaction "+c.TransactionalID, err, "")
 		}
 	}
 	n, err := sendLines(cmd.Context(), stallReporter{w, cmd.ErrOrStderr()}, in, prompt, func(line []byte, number int) (*kgo.Record, error) {
