@@ -93,18 +93,18 @@ func TestAServerPropertiesBecomesSettings(t *testing.T) {
 
 func TestAServerPropertiesYieldsToOtherConfigsAndNamesItsLines(t *testing.T) {
 	n, origins, err := readProperties(t, "# c\nlog.retention.hours=1\nmessage.max.bytes=5\nnum.partitions=3\nsuper.users=User:a\n"+
-		"num.io.threads=8\nmetric.reporters=x.Y\nunclean.leader.election.enable=true\nlog.retention.hour=1", nil, "broker-configs=log.retention.hours=2", "super-users=User:b")
+		"num.io.threads=8\nmetric.reporters=x.Y\nunclean.leader.election.enable=true\nlog.retention.hour=1\nsecurity.protocol=SSL\nopts=x\nssl.keystore.location=/k", nil, "broker-configs=log.retention.hours=2", "super-users=User:b")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := fmt.Sprint(n.Kafka.Configs); got != "map[log.retention.hours:2 message.max.bytes:5 num.io.threads:8 super.users:User:b]" {
+	if got := fmt.Sprint(n.Kafka.Configs); got != "map[log.retention.hours:2 message.max.bytes:5 num.io.threads:8 ssl.keystore.location:/k super.users:User:b]" {
 		t.Errorf("configs are %s", got)
 	}
 	if from := origins["num-partitions"].From; !strings.HasSuffix(from, "s.properties:4") {
 		t.Errorf("num-partitions comes from %s, want line 4", from)
 	}
 	remarks := strings.Join(n.ServerProperties.Remarks(), "\n")
-	for _, want := range []string{"no effect here: num.io.threads, metric.reporters", "unclean.leader.election.enable is always false", `did you mean "log.retention.hours"`} {
+	for _, want := range []string{"no effect here: num.io.threads, metric.reporters, ssl.keystore.location", "unclean.leader.election.enable is always false", `did you mean "log.retention.hours"`} {
 		if !strings.Contains(remarks, want) || strings.Count(remarks, "num.io.threads") != 1 {
 			t.Errorf("the remarks lack %q, or repeat a key:\n%s", want, remarks)
 		}

@@ -120,7 +120,6 @@ var brokerNoEffect = join(
 		{Name: "add.partitions.to.txn.retry.backoff.ms", Type: Int, Default: "20", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true},
 		{Name: "broker.heartbeat.interval.ms", Type: Int, Default: "2000", ReadOnly: true, AtStart: true},
 		{Name: "broker.session.timeout.ms", Type: Int, Default: "9000", ReadOnly: true, AtStart: true},
-		{Name: "controller.listener.names", Type: List, Empty: true, ReadOnly: true, AtStart: true},
 		{Name: "controller.performance.always.log.threshold.ms", Type: Long, Default: "2000", Max: math.MaxInt64, ReadOnly: true, AtStart: true, Hidden: true},
 		{Name: "controller.performance.sample.period.ms", Type: Long, Default: "60000", Min: 100, Max: math.MaxInt64, ReadOnly: true, AtStart: true, Hidden: true},
 		{Name: "controller.quorum.append.linger.ms", Type: Int, Default: "25", Max: math.MaxInt32, ReadOnly: true, AtStart: true},
@@ -135,7 +134,6 @@ var brokerNoEffect = join(
 		{Name: "controller.socket.timeout.ms", Type: Int, Default: "30000", ReadOnly: true, AtStart: true},
 		{Name: "early.start.listeners", Type: List, Empty: true, ReadOnly: true, AtStart: true},
 		{Name: "initial.broker.registration.timeout.ms", Type: Int, Default: "60000", ReadOnly: true, AtStart: true},
-		{Name: "inter.broker.listener.name", Type: String, ReadOnly: true, AtStart: true},
 		{Name: "internal.metadata.delete.delay.millis", Type: Long, Default: "60000", ReadOnly: true, AtStart: true, Hidden: true},
 		{Name: "internal.metadata.log.segment.bytes", Type: Int, ReadOnly: true, AtStart: true, Hidden: true},
 		{Name: "internal.metadata.max.batch.size.in.bytes", Type: Int, Default: "8388608", ReadOnly: true, AtStart: true, Hidden: true},
@@ -222,6 +220,12 @@ var brokerNoEffect = join(
 	}),
 	noEffect("the listen backlog is the kernel's net.core.somaxconn", Table{
 		{Name: "socket.listen.backlog.size", Type: Int, Default: "50", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true},
+	}),
+	noEffect(onlyInFile, Table{
+		{Name: "controller.listener.names", Type: List, Empty: true, ReadOnly: true, AtStart: true},
+		{Name: "inter.broker.listener.name", Type: String, ReadOnly: true, AtStart: true},
+		{Name: "sasl.mechanism.controller.protocol", Type: String, Default: "GSSAPI", ReadOnly: true, AtStart: true},
+		{Name: "sasl.mechanism.inter.broker.protocol", Type: String, Default: "GSSAPI", ReadOnly: true, AtStart: true},
 	}),
 	noEffect(noLogins, Table{
 		{Name: "sasl.kerberos.min.time.before.relogin", Type: Long, Default: "60000"},

@@ -5,7 +5,6 @@ var brokerRefused = join(
 	refused("Java plug-ins cannot be loaded", Table{
 		{Name: "alter.config.policy.class.name", Type: Class},
 		{Name: "client.quota.callback.class", Type: Class},
-		{Name: "config.providers", Type: List},
 		{Name: "create.topic.policy.class.name", Type: Class},
 		{Name: "group.share.dlq.manager.class.name", Type: String, Hidden: true},
 		{Name: "group.share.persister.class.name", Type: String, Hidden: true},
@@ -14,6 +13,9 @@ var brokerRefused = join(
 		{Name: "remote.log.metadata.manager.class.path", Type: String},
 		{Name: "remote.log.storage.manager.class.name", Type: String},
 		{Name: "remote.log.storage.manager.class.path", Type: String},
+	}),
+	refused(onlyInFile, Table{
+		{Name: "config.providers", Type: List},
 	}),
 	refused("Java metrics reporters cannot be loaded; scrape /metrics", Table{
 		{Name: "kafka.metrics.reporters", Type: List},
@@ -26,7 +28,7 @@ var brokerRefused = join(
 	refused("a node has one data directory; use sluice cluster drain to keep partitions off a node", Table{
 		{Name: "cordoned.log.dirs", Type: List},
 	}),
-	refused("nodes find each other with --routes and --bootstrap", Table{
+	refused("nodes find each other with --routes and --bootstrap, or by the voters in --server-properties", Table{
 		{Name: "controller.quorum.bootstrap.servers", Type: List},
 		{Name: "controller.quorum.voters", Type: List},
 	}),

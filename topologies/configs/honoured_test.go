@@ -2,6 +2,7 @@ package configs_test
 
 import (
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -13,7 +14,7 @@ import (
 func namesInCode(t *testing.T) map[string]bool {
 	t.Helper()
 	literal, names := regexp.MustCompile(`"([a-z0-9.]+)"`), map[string]bool{}
-	for _, dir := range []string{"actors/broker", "actors/controller", "actors/group", "actors/partition", "actors/share", "runtime/kafka", "runtime/node"} {
+	for _, dir := range []string{"actors/broker", "actors/controller", "actors/group", "actors/partition", "actors/share", "runtime/config", "runtime/internal", "runtime/kafka", "runtime/node"} {
 		err := filepath.WalkDir(filepath.Join("../..", dir), func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err
@@ -31,9 +32,6 @@ func namesInCode(t *testing.T) map[string]bool {
 	return names
 }
 
-// secures matches the configs that runtime/internal reads.
-var secures = regexp.MustCompile(`^(ssl|sasl|principal|listener|super|allow|authorizer)\.|reauth|authentication`)
-
 // A line in a table is enough to accept a config; this notices one that nothing reads.
 func TestEveryHonouredConfigIsReadSomewhere(t *testing.T) {
 	read := namesInCode(t)
@@ -50,9 +48,13 @@ func TestEveryHonouredConfigIsReadSomewhere(t *testing.T) {
 			read["group."+kind+".min."+rest], read["group."+kind+".max."+rest] = true, true
 		}
 	}
+	for name := range maps.Clone(read) { // see oauth.settings
+		read["sasl.oauthbearer."+name], read["sasl.oauthbearer.expected."+name], read["sasl.oauthbearer.allow.unverified."+name] = true, true, true
+	}
+	read["principal.builder.class"] = true // the table accepts only Kafka's default
 	for kind, table := range tables {
 		for _, c := range table {
-			if !c.Passive && !c.Refused && c.Only == "" && !read[c.Name] && !secures.MatchString(c.Name) {
+			if !c.Passive && !c.Refused && c.Only == "" && !read[c.Name] {
 				t.Errorf("%s config %s is listed as honoured, and nothing reads it", kind, c.Name)
 			}
 		}

@@ -28,13 +28,20 @@ var removed = regexp.MustCompile(`^(zookeeper\..*|password\.encoder\..*|broker\.
 	`offsets\.commit\.required\.acks|quota\.(producer|consumer)\.default|auto\.include\.jmx\.reporter|replica\.lag\.max\.messages|` +
 	`group\.coordinator\.new\.enable|group\.share\.enable)$`)
 
+// foreign matches security keys that are common in brokers' files, and that no broker reads:
+// a client's, and those from which container images make the real ones.
+var foreign = regexp.MustCompile(`^(security\.protocol|sasl\.mechanism|ssl\.(keystore|truststore|key)\.(filename|credentials))$`)
+
 // enforcing matches the keys that restrict clients. One that is not understood stops the
 // start: to ignore it would leave the node more open than the file says.
 var enforcing = regexp.MustCompile(`(?i)^(listener|advertised\.listener|ssl|tls|sasl|security|authori[sz]|super\.user|allow\.every|principal|delegation|connections\.max\.reauth)|` +
 	`\.policy\.class\.name$|^client\.quota\.callback`)
 
-// keyForm is what a key looks like, unlike a piece of a password or of a PEM block.
-var keyForm = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9_-]{0,30}(\.[a-zA-Z0-9_-]{1,40})+$`)
+// What keys look like, unlike a piece of a JAAS entry or of a PEM block.
+var (
+	keyForm  = regexp.MustCompile(`^[a-zA-Z][a-zA-Z0-9_-]{0,30}(\.[a-zA-Z0-9_-]{1,40})+$`)
+	wordForm = regexp.MustCompile(`^[a-z]{1,15}$`)
+)
 
 // judge gives each property its line, and keeps the values that count.
 func (t *translation) judge(properties []flume.Property) {
@@ -54,7 +61,7 @@ func (t *translation) judge(properties []flume.Property) {
 			afterSecret = afterSecret && l.Key == masked || topologies.IsSecret(l.Key) && l.Key != masked
 			continue
 		}
-		if afterSecret = known && c.Sensitive; !afterSecret {
+		if afterSecret = known && c.Sensitive || strings.Contains(p.Key, ".param."); !afterSecret {
 			l.Shown = text
 		}
 		if winner := last[p.Key].Pos; winner != p.Pos {
@@ -87,7 +94,9 @@ func (t *translation) judgeUnknown(l *Line, afterSecret bool) {
 		l.Verdict = NoEffect
 	case removed.MatchString(l.Key):
 		t.noEffect(l, "it belongs to ZooKeeper or to a Kafka before 4.0")
-	case !keyForm.MatchString(l.Key) && (afterSecret || near == ""):
+	case foreign.MatchString(l.Key):
+		t.add(l, NoEffect, codeDiffers, topologies.Warning, l.Key+" is no broker config; Apache Kafka ignores it too", "listeners and "+protocolMapKey+" say what is secured")
+	case !keyForm.MatchString(l.Key) && (afterSecret || !wordForm.MatchString(l.Key)):
 		l.Key = masked
 		t.add(l, Unsupported, codeUnknown, topologies.Error, "this line is no broker config", `if it continues the line above, end that one with \; if it is a comment, begin it with #`)
 	case enforcing.MatchString(l.Key) || misspelt && enforcing.MatchString(near):

@@ -147,15 +147,16 @@ func (r *Report) Remarks() (lines []string) {
 	if r == nil {
 		return nil
 	}
-	var idle []string
-	for _, l := range r.Lines {
-		if l.Verdict == NoEffect && r.Line(l.Key) == l {
-			idle = append(idle, l.Key)
-		}
-	}
+	named := map[topologies.Pos]bool{}
 	for _, f := range r.Faults {
 		if f.Code != codeNoEffect {
-			lines = append(lines, f.String())
+			lines, named[f.Pos] = append(lines, f.String()), true
+		}
+	}
+	var idle []string
+	for _, l := range r.Lines {
+		if l.Verdict == NoEffect && !named[l.Pos] {
+			idle = append(idle, l.Key)
 		}
 	}
 	if len(idle) > 0 {
