@@ -41,7 +41,7 @@ func shapeOf(c controller.Credential) shape {
 // make returns the decoy for name. No password matches it.
 func (d *decoys) make(image *controller.Image, key []byte, kind SCRAM, name string) controller.Credential {
 	seed := mac(sha256.New, key, kind.Name+"\x00"+name)
-	s := pick(d.census(image)[kind.Name], seed)
+	s := pick(d.census(image)[kind.Name], mac(sha256.New, key, "shape\x00"+name)) // one tool makes both verifiers of a user
 	decoy := controller.Credential{Iterations: s.iterations, StoredKey: make([]byte, kind.Size)}
 	if s.saltLen == javaSalt {
 		bits := new(big.Int).SetBytes(sha3.SumSHAKE256(seed, 17))
