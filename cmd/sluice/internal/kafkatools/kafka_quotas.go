@@ -30,8 +30,10 @@ func alterQuotas(ctx context.Context, c *kadm.Client, of *entities, add map[stri
 	}
 	for name, text := range add {
 		value, err := strconv.ParseFloat(*text, 64)
-		if err != nil {
-			return &cli.UsageError{Err: fmt.Errorf("--add-config %s=%s: want a number; %s have quotas only", name, *text, of.types[0])}
+		if err != nil && strings.Contains(strings.ToLower(name+*text), "password") {
+			return &cli.UsageError{Err: fmt.Errorf("--add-config %s: a password belongs in SCRAM-SHA-256=[password=...] or SCRAM-SHA-512=[password=...]", name)}
+		} else if err != nil {
+			return &cli.UsageError{Err: fmt.Errorf("--add-config %s=%s: want a number for a quota", name, *text)}
 		}
 		entry.Ops = append(entry.Ops, kadm.AlterClientQuotaOp{Key: name, Value: value})
 	}

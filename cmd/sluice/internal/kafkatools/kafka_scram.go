@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
@@ -96,7 +97,9 @@ func (s *scramChanges) apply(ctx context.Context, c *kadm.Client, user string) e
 // describeSCRAM prints the credentials of the named users, or of all.
 func describeSCRAM(ctx context.Context, c *kadm.Client, w io.Writer, names []string) error {
 	found, err := c.DescribeUserSCRAMs(ctx, names...)
-	if err != nil {
+	if err != nil && lacksSCRAM(ctx, c) {
+		return nil
+	} else if err != nil {
 		return kafkaclient.Refusal("describe SCRAM credentials", err, "")
 	}
 	for _, u := range found.Sorted() {
@@ -112,4 +115,15 @@ func describeSCRAM(ctx context.Context, c *kadm.Client, w io.Writer, names []str
 		_, _ = fmt.Fprintf(w, "SCRAM credential configs for user-principal '%s' are %s\n", terminal.Escape(u.User), strings.Join(credentials, ", "))
 	}
 	return nil
+}
+
+// lacksSCRAM reports whether a broker is too old to have SCRAM credentials.
+func lacksSCRAM(ctx context.Context, c *kadm.Client) bool {
+	brokers, _ := c.ApiVersions(ctx) // without an answer the caller's error stands
+	for _, b := range brokers {
+		if _, serves := b.KeyMaxVersion(int16(kmsg.DescribeUserSCRAMCredentials)); b.Err == nil && !serves {
+			return true
+		}
+	}
+	return false
 }
