@@ -117,6 +117,7 @@ func (c *catalogue) attach(gid uint32, r registration) (*Log, error) {
 		Faults: c.opt.Faults,
 		Log:    c.opt.Log,
 		State:  l.stateFrame,
+		Cipher: c.dir.cipher,
 	})
 	l.segs = segs
 	return l, err

@@ -72,7 +72,7 @@ func newInspector(dir string, o Options) *inspector {
 }
 
 func (in *inspector) inspect() (r Report, err error) {
-	if in.dir.lock, err = lock(in.dir.path); err != nil {
+	if err := in.dir.lockWithKeys(); err != nil {
 		return r, err
 	}
 	defer in.dir.lock.Close()
@@ -109,7 +109,7 @@ func (in *inspector) inspect() (r Report, err error) {
 	// truth where Badger has cut its logs meanwhile, or where somebody has put
 	// another Badger here.
 	other := newInspector(in.dir.path, *in.dir.opt)
-	other.dir.lock = in.dir.lock
+	other.dir.lock, other.dir.cipher = in.dir.lock, in.dir.cipher
 	a, err := other.inspectBadger(other.dir.asideDir(), Report{}, w)
 	switch a.take(&err); {
 	case err != nil:

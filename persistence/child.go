@@ -7,12 +7,17 @@ import (
 	"log/slog"
 	"os"
 	"os/exec"
+	"strconv"
 	"strings"
 	"sync/atomic"
 )
 
 // checkVariable tells a process that it is a child which only opens Badger.
 const checkVariable = "SLUICE_STORE_CHECK"
+
+// checkKeyVariable tells that child to read Badger's key from its standard input. In its
+// environment the key would be visible in /proc.
+const checkKeyVariable = "SLUICE_STORE_CHECK_KEY_BYTES"
 
 // childBegun is what the child prints before it opens Badger.
 const childBegun = "sluice: checking the store\n"
@@ -30,12 +35,19 @@ func MaybeStoreCheck() {
 		childReady.Store(true)
 		return
 	}
+	var key []byte
+	if n, _ := strconv.Atoi(os.Getenv(checkKeyVariable)); n > 0 {
+		key = make([]byte, n)
+		if _, err := io.ReadFull(os.Stdin, key); err != nil {
+			os.Exit(1)
+		}
+	}
 	go func() { // the other end closes when the parent ends, however it ends
 		io.Copy(io.Discard, os.Stdin)
 		os.Exit(1)
 	}()
 	_, _ = io.WriteString(os.Stdout, childBegun)
-	db, err := openBadger(dir, badgerLog{log: slog.New(slog.NewTextHandler(os.Stderr, nil))})
+	db, err := openBadger(dir, key, badgerLog{log: slog.New(slog.NewTextHandler(os.Stderr, nil))})
 	if err == nil {
 		err = db.Close()
 	}
@@ -56,7 +68,8 @@ func (dd *dataDir) tryBadger(dir string) error {
 		return fmt.Errorf("find this program: %w", err)
 	}
 	c := exec.Command(self)
-	c.Env = append(os.Environ(), checkVariable+"="+dir)
+	key, _ := dd.badgerKey(dir)
+	c.Env = append(os.Environ(), checkVariable+"="+dir, checkKeyVariable+"="+strconv.Itoa(len(key)))
 	// A child that outlives its parent would hold Badger's lock, and the next
 	// start would take that for damage. So it ends with its parent, and holds
 	// the store's lock until then.
@@ -66,6 +79,9 @@ func (dd *dataDir) tryBadger(dir string) error {
 	}
 	defer parent.Close()
 	defer ends.Close()
+	if _, err := parent.Write(key); err != nil {
+		return err
+	}
 	c.Stdin = ends
 	if dd.lock != nil {
 		c.ExtraFiles = []*os.File{dd.lock}

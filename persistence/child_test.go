@@ -75,7 +75,7 @@ const (
 )
 
 func (c childSettings) write() error {
-	o := persistence.Options{Log: quiet, MinFree: 1 << 20, SegmentBytes: 512 << 10}
+	o := persistence.Options{Keys: suiteKeys, Log: quiet, MinFree: 1 << 20, SegmentBytes: 512 << 10}
 	if op, n, ok := strings.Cut(c.kill, ":"); ok {
 		k := &killAt{op: op}
 		left, _ := strconv.Atoi(n)

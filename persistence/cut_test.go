@@ -147,12 +147,14 @@ func TestStateThatIsSetBetweenEntriesDoesNotEndTheReplay(t *testing.T) {
 // kill would have left.
 type stopper struct{ left atomic.Int64 }
 
-func (k *stopper) Before(string, string) error {
+func (k *stopper) Before(op, _ string) error {
 	if k.left.Load() == 0 {
 		return nil
 	}
 	if k.left.Load() > 1 {
-		k.left.Add(-1)
+		if op != persistence.OpWitness { // it runs on a timer, and would make a test skip a step
+			k.left.Add(-1)
+		}
 		return nil
 	}
 	return errors.New("killed")
@@ -295,7 +297,7 @@ func TestReadersDoNotTakeACutForDamage(t *testing.T) {
 			if got := listing(t, openRaft(t, s, flush).l); len(got) != 7 {
 				t.Errorf("left: %v", got)
 			}
-			if rep, err := persistence.Check(dir, persistence.Options{Log: quiet}); err == nil {
+			if rep, err := persistence.Check(dir, persistence.Options{Keys: suiteKeys, Log: quiet}); err == nil {
 				t.Errorf("checked while open: %+v", rep)
 			}
 		})

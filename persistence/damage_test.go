@@ -283,7 +283,7 @@ func TestALogThatIsInBadgerAloneIsNamed(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, accept := range []bool{false, true} {
-			report, err := persistence.Repair(dir, accept, persistence.Options{Log: quiet, MinFree: 1 << 20})
+			report, err := persistence.Repair(dir, accept, persistence.Options{Keys: suiteKeys, Log: quiet, MinFree: 1 << 20})
 			if accept && err != nil {
 				t.Fatalf("clean %t: repair: %v", clean, err)
 			}
@@ -311,7 +311,7 @@ func TestATornNameDoesNotCostTheNextOne(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(killed, "badger", "MANIFEST"), []byte("scribble"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	report, err := persistence.Check(killed, persistence.Options{Log: quiet})
+	report, err := persistence.Check(killed, persistence.Options{Keys: suiteKeys, Log: quiet})
 	if err != nil || !slices.ContainsFunc(report.Doubts, func(d persistence.Doubt) bool { return d.Log == "new" }) {
 		t.Errorf("check: in doubt are %v, %v; want the log new among them", report.Doubts, err)
 	}
@@ -367,7 +367,7 @@ func damageOnce(t *testing.T, from, rel string, acks []ack, what string, harm fu
 	if err := harm(filepath.Join(dir, rel)); err != nil {
 		t.Fatal(err)
 	}
-	before, err := persistence.Check(dir, persistence.Options{Log: quiet})
+	before, err := persistence.Check(dir, persistence.Options{Keys: suiteKeys, Log: quiet})
 	if err != nil {
 		t.Errorf("%s: check: %v", what, err)
 		return "wrong"
@@ -392,10 +392,10 @@ func damageOnce(t *testing.T, from, rel string, acks []ack, what string, harm fu
 		t.Errorf("%s: refused without saying what is in doubt: %v", what, err)
 		return "wrong"
 	}
-	if _, err := persistence.Repair(dir, false, persistence.Options{Log: quiet}); !errors.As(err, &d) {
+	if _, err := persistence.Repair(dir, false, persistence.Options{Keys: suiteKeys, Log: quiet}); !errors.As(err, &d) {
 		t.Errorf("%s: repair without accepting the loss: %v", what, err)
 	}
-	report, err := persistence.Repair(dir, true, persistence.Options{Log: quiet, MinFree: 1 << 20})
+	report, err := persistence.Repair(dir, true, persistence.Options{Keys: suiteKeys, Log: quiet, MinFree: 1 << 20})
 	if err != nil {
 		t.Errorf("%s: repair: %v", what, err)
 		return "wrong"

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
@@ -13,7 +14,8 @@ import (
 type dataDir struct {
 	path      string
 	opt       *Options
-	files     *segment.Files // open segments of all logs
+	files     *segment.Files     // open segments of all logs
+	cipher    *encryption.Cipher // nil: the store is not encrypted
 	lock      *os.File
 	id        string
 	boot      [16]byte

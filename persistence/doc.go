@@ -20,6 +20,8 @@
 //	dataDir      datadir.go    knows the directory and its small files
 //	health       health.go     says whether the store is closed or has failed
 //
+// encrypt.go and encrypt_badger.go keep the data keys of an encrypted store.
+//
 // Others exist only for a while: recovery (open.go) during Open, inspector during
 // Check, repair during Repair, and loader (recover.go) for all three.
 //

@@ -72,7 +72,7 @@ func TestALazyLogNamesWhatTheMachineHasLost(t *testing.T) {
 		t.Run(fmt.Sprint(onDisk, " of 5 batches on disk"), func(t *testing.T) {
 			dir := stopped(t, onDisk)
 			first := record.Offset(onDisk * 10)
-			r, err := persistence.Check(dir, persistence.Options{Log: quiet, BootID: "second"})
+			r, err := persistence.Check(dir, persistence.Options{Keys: suiteKeys, Log: quiet, BootID: "second"})
 			if err != nil || len(r.Doubts) > 0 {
 				t.Fatalf("check: %v, %v; this is no damage", r.Doubts, err)
 			}
@@ -92,7 +92,7 @@ func TestALazyLogNamesWhatTheMachineHasLost(t *testing.T) {
 			closeStore(t, s)
 
 			// It is still known later, and not in doubt any more.
-			r, err = persistence.Check(dir, persistence.Options{Log: quiet, BootID: "second"})
+			r, err = persistence.Check(dir, persistence.Options{Keys: suiteKeys, Log: quiet, BootID: "second"})
 			if err != nil || len(r.Doubts) > 0 || len(r.Remarks) != 1 || r.Remarks[0].First != first || r.Remarks[0].What != got[0].What {
 				t.Errorf("check later: %+v, %v", r, err)
 			}

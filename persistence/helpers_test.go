@@ -27,7 +27,7 @@ func open(t testing.TB, dir string, change ...func(*persistence.Options)) *persi
 
 func tryOpen(t testing.TB, dir string, change ...func(*persistence.Options)) (*persistence.Store, error) {
 	t.Helper()
-	o := persistence.Options{Log: quiet, MinFree: 1 << 20, Fatal: func(err error) { t.Errorf("the store stopped: %v", err) }}
+	o := persistence.Options{Keys: suiteKeys, Log: quiet, MinFree: 1 << 20, Fatal: func(err error) { t.Errorf("the store stopped: %v", err) }}
 	for _, c := range change {
 		c(&o)
 	}

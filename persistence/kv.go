@@ -18,13 +18,14 @@ type kvStore struct {
 
 // open opens the Badger in dir, which is a copy when the store is only checked.
 func (s *kvStore) open(dir string) (err error) {
-	s.db, err = openBadger(dir, s.logger)
+	key, _ := s.dir.badgerKey(dir)
+	s.db, err = openBadger(dir, key, s.logger)
 	return err
 }
 
 // openBadger opens Badger with the options that make it a store to rely on;
-// each of them answers a hazard that was measured.
-func openBadger(dir string, logger badgerLog) (*badger.DB, error) {
+// each of them answers a hazard that was measured. key is nil without encryption.
+func openBadger(dir string, key []byte, logger badgerLog) (*badger.DB, error) {
 	o := badger.DefaultOptions(dir).
 		WithSyncWrites(true).
 		WithMemTableSize(memtableBytes).
@@ -43,6 +44,10 @@ func openBadger(dir string, logger badgerLog) (*badger.DB, error) {
 		WithChecksumVerificationMode(options.OnTableAndBlockRead).
 		WithVerifyValueChecksum(true).
 		WithLogger(logger)
+	o, err := withEncryption(o, key)
+	if err != nil {
+		return nil, err
+	}
 	db, err := badger.Open(deferCompaction(o))
 	if err != nil {
 		return nil, err

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/segment"
 	"golang.org/x/sys/unix"
 )
@@ -63,7 +64,7 @@ func ownerIsGone(path string) bool {
 	return err == nil && errors.Is(unix.Kill(n, 0), unix.ESRCH)
 }
 
-// formatVersion is the version of everything FORMAT.md describes.
+// formatVersion is the version of everything FORMAT.md describes, without encryption.
 const formatVersion = 1
 
 // formatLine is what the file format says in version v. The checksum tells
@@ -76,14 +77,12 @@ func formatLine(v int) string {
 
 // checkFormat reads the version; a new store gets it.
 func (dd *dataDir) checkFormat(exists bool) error {
-	if err := dd.checkRestoreFinished(); err != nil {
-		return err
-	}
 	path := filepath.Join(dd.path, "format")
 	b, err := os.ReadFile(path)
 	switch {
-	case os.IsNotExist(err) && !exists:
-		return dd.writeFile("format", []byte(formatLine(formatVersion)))
+	case !exists && (os.IsNotExist(err) || string(b) == formatLine(formatVersion) && dd.cipher != nil):
+		// Until something is stored, a directory can still become an encrypted one.
+		return dd.writeFile("format", []byte(formatLine(dd.format())))
 	case os.IsNotExist(err):
 		return dd.doubtAll("the \"format\" file is missing")
 	case err != nil:
@@ -93,8 +92,11 @@ func (dd *dataDir) checkFormat(exists bool) error {
 	if _, err := fmt.Sscanf(string(b), "sluice store %d", &v); err != nil || string(b) != formatLine(v) {
 		return dd.doubtAll(fmt.Sprintf("the \"format\" file is corrupt: %.40q", b))
 	}
-	if v != formatVersion {
-		return fmt.Errorf("the store has format %d, and this program reads %d: run the version that wrote it", v, formatVersion)
+	switch v {
+	case dd.format():
+		return nil
+	case encryptedFormat: // its first start was interrupted
+		return encryption.KeyErrorf("the store is encrypted, and no key file is given: pass --encryption-key-file")
 	}
-	return nil
+	return fmt.Errorf("the store has format %d, and this program reads %d and %d: run the version that wrote it", v, formatVersion, encryptedFormat)
 }

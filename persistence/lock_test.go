@@ -47,7 +47,7 @@ func TestOpenRefusesAStoreThatALivingProcessHas(t *testing.T) {
 	dir := t.TempDir()
 	other := held(t, dir, os.Getppid())
 	defer other.Close()
-	s, err := persistence.Open(dir, persistence.Options{Log: quiet})
+	s, err := persistence.Open(dir, persistence.Options{Keys: suiteKeys, Log: quiet})
 	if !errors.Is(err, persistence.ErrInUse) {
 		t.Fatalf("open a store in use: %v, %v, want %v", s, err, persistence.ErrInUse)
 	}

@@ -34,7 +34,7 @@ func (rc *recovery) open() (err error) {
 	if err := os.MkdirAll(rc.dir.path, 0o700); err != nil {
 		return err
 	}
-	if rc.dir.lock, err = lock(rc.dir.path); err != nil {
+	if err := rc.dir.lockWithKeys(); err != nil {
 		return err
 	}
 	defer func() {
@@ -50,9 +50,12 @@ func (rc *recovery) open() (err error) {
 		if !rc.repair.accepts(err) {
 			return err
 		}
-		if err := rc.dir.writeFile("format", []byte(formatLine(formatVersion))); err != nil {
+		if err := rc.dir.writeFile("format", []byte(formatLine(rc.dir.format()))); err != nil {
 			return err
 		}
+	}
+	if err := rc.dir.settleKeys(old); err != nil {
+		return err
 	}
 	if err := rc.keepID(); err != nil {
 		return err
@@ -79,6 +82,9 @@ func (rc *recovery) open() (err error) {
 	}
 	if err := rc.witness.start(w); err != nil {
 		return err
+	}
+	if err := rc.dir.rotateBadger(); err != nil { // after the checkpoint: sums no longer apply
+		rc.opt.Log.Warn("Badger keeps its previous data key until the next start", "err", err)
 	}
 	if err = rc.kv.open(rc.dir.badgerDir()); err != nil {
 		err = rc.dir.broken(err)

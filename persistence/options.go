@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
@@ -22,6 +23,9 @@ type Options struct {
 	// MinFree is how much of the volume must stay free for writes to be
 	// taken. 0: 500 MiB as Flume has it, less on a small volume.
 	MinFree int64
+	// Keys encrypt a new store, and are needed to open it again. With keys an existing
+	// store without encryption is refused.
+	Keys *encryption.Keyring
 
 	Log *slog.Logger
 	// Fatal is told the one error that stops the store for good. The default

@@ -58,6 +58,7 @@ func wantPurged(t testing.TB, s *persistence.Store, dir string) {
 }
 
 func TestSmallBatchesLeaveTheFilesOfAnIdleStore(t *testing.T) {
+	needsPlaintext(t)
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		s := open(t, dir)
@@ -128,6 +129,7 @@ func TestWhatAReaderKeptFromAPurgeGoesWithTheNext(t *testing.T) {
 }
 
 func TestSmallBatchesGoToSegmentsWhileBadgerHasItsShareOfTheVolume(t *testing.T) {
+	needsPlaintext(t)
 	dir := t.TempDir()
 	s := open(t, dir)
 	defer closeStore(t, s)

@@ -165,6 +165,7 @@ func stamp(n int) []byte { return []byte{0, 0, 0, 0, 0, 0, 0, byte(n)} }
 // A payload that changed on the disk is damage, and the batches before it are
 // brought all the same.
 func TestReadBatchesNamesDamage(t *testing.T) {
+	needsPlaintext(t)
 	dir := t.TempDir()
 	s := open(t, dir)
 	defer closeStore(t, s)
@@ -228,7 +229,7 @@ func TestARepairedRaftLogBeginsAnewBehindAllItsEntries(t *testing.T) {
 	if _, err := tryOpen(t, dir); err == nil {
 		t.Fatal("opened without Badger")
 	}
-	if _, err := persistence.Repair(dir, true, persistence.Options{Log: quiet, MinFree: 1 << 20, Fatal: func(error) {}}); err != nil {
+	if _, err := persistence.Repair(dir, true, persistence.Options{Keys: suiteKeys, Log: quiet, MinFree: 1 << 20, Fatal: func(error) {}}); err != nil {
 		t.Fatal(err)
 	}
 	for _, end := range []string{"repaired", "killed"} {

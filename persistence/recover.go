@@ -89,7 +89,7 @@ func (ld *loader) strangers() error {
 		if err != nil || ld.catalogue.byGID(uint32(gid)) != nil || ld.tender.forgets(uint32(gid)) {
 			continue
 		}
-		v, err := surveyLog(ld.dir.segmentDir(), uint32(gid))
+		v, err := ld.dir.surveyLog(uint32(gid))
 		if err != nil {
 			return err
 		}

@@ -58,7 +58,7 @@ func TestTheDeadBeginningOfALiveSegmentIsPunchedOut(t *testing.T) {
 	if err := errors.Join(os.RemoveAll(badger), os.Mkdir(badger, 0o700)); err != nil {
 		t.Fatal(err)
 	}
-	report, err := persistence.Repair(dir, true, persistence.Options{Log: quiet, MinFree: 1 << 20, SkipChild: true})
+	report, err := persistence.Repair(dir, true, persistence.Options{Keys: suiteKeys, Log: quiet, MinFree: 1 << 20, SkipChild: true})
 	if err != nil || len(report.Logs) != 1 || report.Logs[0].Start != 4 || report.Logs[0].Bytes < 2*framedSize {
 		t.Errorf("a repair finds %+v, %v; want the batches at 4 and 5", report.Logs, err)
 	}

@@ -127,6 +127,7 @@ func TestLiveBatchesInBadgerKeepNoSegment(t *testing.T) {
 }
 
 func TestDeadBytesAreReportedUntilTheyAreReleased(t *testing.T) {
+	needsPlaintext(t)
 	dir := t.TempDir()
 	s := open(t, dir)
 	defer closeStore(t, s)

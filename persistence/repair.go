@@ -127,7 +127,7 @@ func hasManifest(dir string) bool {
 
 // mend makes every log whole: the union of what Badger and the segments hold.
 func (r *repair) mend(w testimony) error {
-	all, err := surveyAll(r.dir.segmentDir())
+	all, err := r.dir.surveyAll()
 	if err != nil {
 		return err
 	}

@@ -102,7 +102,7 @@ func readTail(l *Log) (*tail, error) {
 			return nil, l.damaged(end, end, fmt.Sprintf("segment %s ends at %d, before %d", l.segs.Path(info.ID), st.Size(), from.Offset))
 		}
 		t.behind = t.behind || st.Size() > from.Offset
-		to, why, err := segment.ScanFile(l.segs.Folder(), from, func(f *segment.Frame) error {
+		take := func(f *segment.Frame) error {
 			if f.Kind == segment.State || f.Kind == segment.Footer || f.Kind == segment.Padding {
 				return nil
 			}
@@ -135,7 +135,8 @@ func readTail(l *Log) (*tail, error) {
 			kept.Shares = slices.Clone(f.Shares)
 			t.frames = append(t.frames, kept)
 			return nil
-		})
+		}
+		to, why, err := segment.ScanFile(l.segs.Folder(), from, segment.Decrypting(l.dir.cipher, take, func(why error) error { return why }))
 		if why == nil {
 			why = err
 		}

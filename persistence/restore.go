@@ -1,6 +1,7 @@
 package persistence
 
 import (
+	"bytes"
 	"encoding/hex"
 	"errors"
 	"fmt"
@@ -15,6 +16,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/sluicehq/sluice/persistence/binread"
+	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
@@ -27,7 +29,8 @@ const restoreMarker = "restore-incomplete"
 const restoreReserve = 64 << 20
 
 // storeFiles are the names that a store creates in its directory while it is restored.
-var storeFiles = []string{"badger", "segments", "aside", "format", "format.new", "id", "id.new", "witness", "sums", "sums.new", namesFile, ballastName, "lock"}
+var storeFiles = []string{"badger", "segments", "aside", "format", "format.new", "id", "id.new", "witness", "sums", "sums.new", namesFile, ballastName, "lock",
+	"keys", "keys.new", "keys.copy", "keys.copy.new"}
 
 // RestoreOptions are the settings of a restore.
 type RestoreOptions struct {
@@ -37,6 +40,9 @@ type RestoreOptions struct {
 	// KeepOffsets continues every log where the snapshot ends, although those offsets may
 	// have been assigned since. It is refused for a snapshot of a cluster member.
 	KeepOffsets bool
+	// Source is the Cipher of the store that the snapshot is of, if that is encrypted.
+	// Options.Keys decides whether the new store is.
+	Source *encryption.Cipher
 }
 
 // Restore builds a store from the contents of a Snapshot. Call Set and File with all of
@@ -50,6 +56,9 @@ type Restore struct {
 	marker  *os.File
 	created bool            // the directory was not there
 	folders map[string]bool // to fsync
+
+	segment bytes.Buffer // the one that is being re-encrypted
+	log     *segment.Log // its new folder
 }
 
 // BeginRestore starts a restore into dir, which must be missing, empty, or hold only what
@@ -60,8 +69,10 @@ func BeginRestore(dir string, info SnapshotInfo, o RestoreOptions) (*Restore, er
 		return nil, err
 	}
 	switch id, err := hex.DecodeString(info.ID); {
-	case info.Format != formatVersion:
-		return nil, fmt.Errorf("the backup holds store format %d, and this program reads %d: restore it with the version that wrote it", info.Format, formatVersion)
+	case info.Format != formatVersion && info.Format != encryptedFormat:
+		return nil, fmt.Errorf("the backup holds store format %d, and this program reads %d and %d: restore it with the version that wrote it", info.Format, formatVersion, encryptedFormat)
+	case (info.Format == encryptedFormat) != (o.Source != nil):
+		return nil, encryption.KeyErrorf("the backup holds store format %d, which does not fit the data keys given for it", info.Format)
 	case err != nil || len(id) != 16:
 		return nil, fmt.Errorf("the backup has an invalid store id %.40q", info.ID)
 	case o.KeepOffsets && info.Clustered:
@@ -71,6 +82,11 @@ func BeginRestore(dir string, info SnapshotInfo, o RestoreOptions) (*Restore, er
 	o.SkipChild, o.BootID, o.MinFree = true, "restore", 1
 	opt := o.withDefaults()
 	r := &Restore{dir: newDataDir(dir, &opt), info: info, opt: o, folders: map[string]bool{}}
+	if o.Keys != nil {
+		if r.dir.cipher, err = encryption.NewCipher(o.Keys); err != nil {
+			return nil, err
+		}
+	}
 	if err := r.claim(); err != nil {
 		return nil, err
 	}
@@ -152,7 +168,11 @@ func (r *Restore) prepare() (err error) {
 	if err := errors.Join(os.Mkdir(r.dir.badgerDir(), 0o700), os.Mkdir(r.dir.segmentDir(), 0o700)); err != nil {
 		return err
 	}
-	r.db, err = openBadger(r.dir.badgerDir(), badgerLog{log: r.dir.opt.Log})
+	if err := r.dir.settleKeys(false); err != nil {
+		return err
+	}
+	key, _ := r.dir.badgerKey(r.dir.badgerDir())
+	r.db, err = openBadger(r.dir.badgerDir(), key, badgerLog{log: r.dir.opt.Log})
 	return err
 }
 
@@ -217,18 +237,43 @@ func isSinkFileKey(key []byte) bool {
 // File creates a segment, or a file that RestoreOptions.Extra allows. name is a
 // slash-separated path within the directory.
 func (r *Restore) File(name string, content io.Reader) error {
+	path, err := r.prepareFile(name)
+	switch {
+	case err != nil:
+		return err
+	case r.reencrypts() && strings.HasPrefix(name, "segments/"):
+		return r.reencryptSegment(name, path, content)
+	}
+	return createFile(nil, path, content)
+}
+
+// EncryptedFile is File for one that is read through [encryption.Cipher.OpenFile].
+func (r *Restore) EncryptedFile(name string, content io.Reader) error {
+	path, err := r.prepareFile(name)
+	if err != nil {
+		return err
+	}
+	return createFile(r.dir.cipher, path, content)
+}
+
+// prepareFile checks name and creates its folders.
+func (r *Restore) prepareFile(name string) (string, error) {
 	top, _, _ := strings.Cut(name, "/")
 	if _, err := filepath.Localize(name); err != nil || top != "segments" && !slices.Contains(r.opt.Extra, top) {
-		return fmt.Errorf("the backup holds a file %.200q, which does not belong in a data directory", name)
+		return "", fmt.Errorf("the backup holds a file %.200q, which does not belong in a data directory", name)
 	}
 	path := filepath.Join(r.dir.path, filepath.FromSlash(name))
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return err
+		return "", err
 	}
 	for dir := filepath.Dir(path); dir != r.dir.path; dir = filepath.Dir(dir) {
 		r.folders[dir] = true
 	}
-	f, err := os.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+	return path, nil
+}
+
+func createFile(c *encryption.Cipher, path string, content io.Reader) error {
+	f, err := c.OpenFile(path, os.O_CREATE|os.O_EXCL|os.O_RDWR|os.O_APPEND)
 	if err != nil {
 		return err
 	}
@@ -250,7 +295,10 @@ func (r *Restore) Finish() (offsetGap int64, err error) {
 	if err := s.open(nil); err != nil {
 		return 0, err
 	}
-	if err := errors.Join(next.start(s.catalogue.sortedLogs(), s.queue), s.Close()); err != nil {
+	if err = r.verifyReencrypted(s.catalogue.sortedLogs()); err == nil {
+		err = next.start(s.catalogue.sortedLogs(), s.queue)
+	}
+	if err := errors.Join(err, s.Close()); err != nil {
 		return 0, err
 	}
 	if err := os.Remove(r.marker.Name()); err != nil {
@@ -277,7 +325,7 @@ func (r *Restore) seal(next incarnation) error {
 	}
 	w := testimony{sequence: next.sequence, high: r.info.High + next.offsetGap, nextGID: r.info.NextGID, boot: r.dir.boot}
 	return errors.Join(
-		r.dir.writeFile("format", []byte(formatLine(formatVersion))),
+		r.dir.writeFile("format", []byte(formatLine(r.dir.format()))),
 		r.dir.writeFile("id", []byte(idLine(r.info.ID))),
 		os.WriteFile(filepath.Join(r.dir.path, "witness"), w.encode(), 0o600), // Open rewrites and syncs it
 	)

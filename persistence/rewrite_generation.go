@@ -77,6 +77,7 @@ func generationFolder(dir string, number uint32) string {
 // last.
 func (l *Log) openGeneration(g *generation, last uint32) (err error) {
 	g.segs, err = segment.OpenFolder(l.dir.files, l.generationDir(g.number), l.gid, segment.Options{
+		Cipher: l.dir.cipher,
 		Bytes:  l.opt.SegmentBytes,
 		Faults: l.opt.Faults,
 		State:  l.stateFrame,

@@ -38,7 +38,7 @@ func (v *survey) surveyGeneration(dir string) error {
 
 func (v *survey) takeGeneration(folder string, ids []uint32) error {
 	for _, id := range ids {
-		_, err := segment.Salvage(folder, id, func(f *segment.Frame) error {
+		_, err := v.salvage(folder, id, func(f *segment.Frame) error {
 			switch {
 			case f.Kind == segment.State && !v.known:
 				st, err := decodeState(bytes.Clone(f.Meta))

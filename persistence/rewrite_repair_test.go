@@ -48,7 +48,7 @@ func TestWhatWasRewrittenSurvivesARepair(t *testing.T) {
 			if _, err := tryOpen(t, dir, smallSegments); !errors.As(err, &d) {
 				t.Fatalf("open: %v", err)
 			}
-			if _, err := persistence.Repair(dir, true, persistence.Options{Log: quiet, MinFree: 1 << 20, SkipChild: true}); err != nil {
+			if _, err := persistence.Repair(dir, true, persistence.Options{Keys: suiteKeys, Log: quiet, MinFree: 1 << 20, SkipChild: true}); err != nil {
 				t.Fatal(err)
 			}
 			s = open(t, dir, smallSegments)

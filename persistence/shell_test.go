@@ -192,7 +192,7 @@ func TestAStoreOfAnotherVersionIsToldFromADamagedOne(t *testing.T) {
 		if err := os.WriteFile(path, flipped, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		r, err := persistence.Check(dir, persistence.Options{Log: quiet})
+		r, err := persistence.Check(dir, persistence.Options{Keys: suiteKeys, Log: quiet})
 		if err != nil || len(r.Doubts) == 0 {
 			t.Fatalf("format %q: check finds %v, %v", flipped, r.Doubts, err)
 		}

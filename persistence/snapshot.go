@@ -155,7 +155,7 @@ func (p *Snapshot) begin() (logs []*Log, err error) {
 		p.txn = s.kv.db.NewTransaction(false)
 		logs = s.catalogue.sortedLogs()
 		p.Info = SnapshotInfo{
-			Format: formatVersion, ID: s.dir.id, Taken: time.Now().UTC(), High: s.queue.high.Load(), NextGID: s.catalogue.unusedGID(), Logs: len(logs),
+			Format: s.dir.format(), ID: s.dir.id, Taken: time.Now().UTC(), High: s.queue.high.Load(), NextGID: s.catalogue.unusedGID(), Logs: len(logs),
 			Sequence: s.committer.sequence.Load() + 1, // the committer counts a transaction after it is visible
 		}
 	})
@@ -163,8 +163,11 @@ func (p *Snapshot) begin() (logs []*Log, err error) {
 }
 
 // get reads one key of the snapshot; nil means that it is not there.
-func (p *Snapshot) get(key []byte) ([]byte, error) {
-	item, err := p.txn.Get(key)
+func (p *Snapshot) get(key []byte) ([]byte, error) { return getFrom(p.txn, key) }
+
+// getFrom returns nil for a key that is not there.
+func getFrom(txn *badger.Txn, key []byte) ([]byte, error) {
+	item, err := txn.Get(key)
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		return nil, nil
 	}

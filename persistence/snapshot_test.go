@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -25,10 +26,10 @@ func snapshotOf(t *testing.T, s *persistence.Store) *persistence.Snapshot {
 }
 
 // restoreFrom reads p to its end, and opens the store that is restored from it.
-func restoreFrom(t *testing.T, p *persistence.Snapshot, keepOffsets bool) *persistence.Store {
+func restoreFrom(t *testing.T, source *encryption.Cipher, p *persistence.Snapshot, keepOffsets bool) *persistence.Store {
 	t.Helper()
 	dir := t.TempDir()
-	r, err := persistence.BeginRestore(dir, p.Info, persistence.RestoreOptions{Options: persistence.Options{Log: quiet}, KeepOffsets: keepOffsets})
+	r, err := persistence.BeginRestore(dir, p.Info, persistence.RestoreOptions{Options: persistence.Options{Keys: suiteKeys, Log: quiet}, Source: source, KeepOffsets: keepOffsets})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -88,7 +89,7 @@ func TestSnapshotSurvivesTrimCompactionAndDeletion(t *testing.T) {
 		t.Fatalf("%d of %d segments are left: the snapshot holds up retention", len(left), len(segments))
 	}
 
-	restored := restoreFrom(t, p, true)
+	restored := restoreFrom(t, s.Cipher(), p, true)
 	for name := range logs {
 		if got := mustWalk(t, openLog(t, restored, name, persistence.LogOptions{})); !slices.Equal(got, want[name]) {
 			t.Errorf("%s: restored %v, want %v", name, got, want[name])
@@ -120,7 +121,7 @@ func TestSnapshotOfLazyLogHoldsAllThatWasAcknowledged(t *testing.T) {
 	})
 	defer writer.Wait()
 	acknowledged := l.Next()
-	restored := restoreFrom(t, snapshotOf(t, s), true)
+	restored := restoreFrom(t, s.Cipher(), snapshotOf(t, s), true)
 	if v, ok, err := restored.Get(key); err != nil {
 		t.Fatal(err)
 	} else if ok {
@@ -142,7 +143,7 @@ func TestRestoreContinuesBeyondOffsetsAssignedSince(t *testing.T) {
 	p.Info.Taken = p.Info.Taken.Add(-time.Hour)
 	submit(t, s, appendOf(l, 1, 100, 1_000_000_000))
 
-	restored := restoreFrom(t, p, false)
+	restored := restoreFrom(t, s.Cipher(), p, false)
 	got := openLog(t, restored, "c", persistence.LogOptions{})
 	w := appendOf(got, 1, 100, 1)
 	submit(t, restored, w)

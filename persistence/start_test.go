@@ -117,9 +117,9 @@ func TestAnEndThatBadgerHasLostIsDamageAlsoAfterACleanStop(t *testing.T) {
 		_, err := tryOpen(t, dir)
 		refused(start, err)
 	}
-	_, err := persistence.Repair(dir, false, persistence.Options{Log: quiet})
+	_, err := persistence.Repair(dir, false, persistence.Options{Keys: suiteKeys, Log: quiet})
 	refused("repair without accepting the loss", err)
-	if _, err := persistence.Repair(dir, true, persistence.Options{Log: quiet, MinFree: 1 << 20}); err != nil {
+	if _, err := persistence.Repair(dir, true, persistence.Options{Keys: suiteKeys, Log: quiet, MinFree: 1 << 20}); err != nil {
 		t.Fatalf("repair: %v", err)
 	}
 	s = open(t, dir)
@@ -154,7 +154,7 @@ func TestATableThatIsDamagedInUseIsRefusedAtTheNextStart(t *testing.T) {
 	if _, err := tryOpen(t, dir); !errors.As(err, &d) {
 		t.Fatalf("opened with %v, want a refusal", err)
 	}
-	r, err := persistence.Repair(dir, true, persistence.Options{Log: quiet, MinFree: 1 << 20})
+	r, err := persistence.Repair(dir, true, persistence.Options{Keys: suiteKeys, Log: quiet, MinFree: 1 << 20})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -191,10 +191,10 @@ func TestARepairPutsAWholeBadgerBackThatWasSetAside(t *testing.T) {
 	if _, err := tryOpen(t, crashed); !errors.As(err, &d) {
 		t.Fatalf("opened with %v, want a refusal", err)
 	}
-	if r, err := persistence.Check(crashed, persistence.Options{Log: quiet}); err != nil || len(r.Doubts) == 0 {
+	if r, err := persistence.Check(crashed, persistence.Options{Keys: suiteKeys, Log: quiet}); err != nil || len(r.Doubts) == 0 {
 		t.Errorf("check: %v, %v; want what open has said", r.Doubts, err)
 	}
-	if r, err := persistence.Repair(crashed, true, persistence.Options{Log: quiet, MinFree: 1 << 20}); err != nil || r.Kept == "" {
+	if r, err := persistence.Repair(crashed, true, persistence.Options{Keys: suiteKeys, Log: quiet, MinFree: 1 << 20}); err != nil || r.Kept == "" {
 		t.Fatalf("repair: %+v, %v", r, err)
 	}
 	s = open(t, crashed)
@@ -296,7 +296,7 @@ func TestWithoutBadgerTheSegmentsTellMost(t *testing.T) {
 			t.Errorf("%v does not name %s", err, want)
 		}
 	}
-	if _, err := persistence.Repair(dir, true, persistence.Options{Log: quiet, MinFree: 1 << 20}); err != nil {
+	if _, err := persistence.Repair(dir, true, persistence.Options{Keys: suiteKeys, Log: quiet, MinFree: 1 << 20}); err != nil {
 		t.Fatalf("repair: %v", err)
 	}
 	s = open(t, dir)
@@ -331,7 +331,7 @@ func TestAMissingNewestSegmentIsDamageAlsoWhenItHeldNoBatch(t *testing.T) {
 	if !errors.As(err, &d) || !strings.Contains(err.Error(), path+" is missing") {
 		t.Fatalf("open: %v", err)
 	}
-	if _, err := persistence.Repair(crashed, true, persistence.Options{Log: quiet, MinFree: 1 << 20}); err != nil {
+	if _, err := persistence.Repair(crashed, true, persistence.Options{Keys: suiteKeys, Log: quiet, MinFree: 1 << 20}); err != nil {
 		t.Fatalf("repair: %v", err)
 	}
 	s = open(t, crashed)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -16,6 +17,7 @@ import (
 // survey is what the segments of a log say without Badger.
 type survey struct {
 	gid         uint32
+	cipher      *encryption.Cipher
 	reg         registration
 	known       bool // some state frame could be read
 	start, next record.Offset
@@ -37,7 +39,8 @@ type indexed struct {
 }
 
 // surveyAll reads the segments of every log.
-func surveyAll(root string) ([]*survey, error) {
+func (dd *dataDir) surveyAll() ([]*survey, error) {
+	root := dd.segmentDir()
 	dirs, err := os.ReadDir(root)
 	if os.IsNotExist(err) {
 		return nil, nil
@@ -51,7 +54,7 @@ func surveyAll(root string) ([]*survey, error) {
 		if err != nil || !d.IsDir() || len(d.Name()) != 8 {
 			return nil, fmt.Errorf("%s: not a log directory; move it out of the data directory", filepath.Join(root, d.Name()))
 		}
-		v, err := surveyLog(root, uint32(gid))
+		v, err := dd.surveyLog(uint32(gid))
 		if err != nil {
 			return nil, err
 		}
@@ -60,18 +63,18 @@ func surveyAll(root string) ([]*survey, error) {
 	return all, nil
 }
 
-func surveyLog(root string, gid uint32) (*survey, error) {
-	dir := segment.Dir(root, gid)
+func (dd *dataDir) surveyLog(gid uint32) (*survey, error) {
+	dir := segment.Dir(dd.segmentDir(), gid)
 	ids, err := segment.List(dir)
 	if err != nil {
 		return nil, err
 	}
-	v := &survey{gid: gid}
+	v := &survey{gid: gid, cipher: dd.cipher}
 	for i, id := range ids {
 		if i > 0 && id != ids[i-1]+1 {
 			v.holes = append(v.holes, fmt.Sprintf("%s: segments %d to %d are missing", dir, ids[i-1]+1, id-1))
 		}
-		holes, err := segment.Salvage(dir, id, func(f *segment.Frame) error { return v.take(f) })
+		holes, err := v.salvage(dir, id, v.take)
 		if err != nil {
 			return nil, err
 		}
@@ -87,6 +90,14 @@ func surveyLog(root string, gid uint32) (*survey, error) {
 	}
 	slices.SortStableFunc(v.batches, func(a, b segment.Frame) int { return cmp.Compare(a.Base, b.Base) })
 	return v, nil
+}
+
+// salvage is segment.Salvage with decryption. A frame that is not authentic is a hole.
+func (v *survey) salvage(dir string, id uint32, fn func(*segment.Frame) error) ([]segment.Hole, error) {
+	return segment.Salvage(dir, id, segment.Decrypting(v.cipher, fn, func(why error) error {
+		v.holes = append(v.holes, fmt.Sprintf("%s: %v", segment.Path(dir, id), why))
+		return nil
+	}))
 }
 
 func (v *survey) take(f *segment.Frame) error {
@@ -200,7 +211,7 @@ func (v *survey) missing() (gaps []span) {
 // doubtLogs says what each log would keep and lose without Badger. It reads
 // every segment, and is asked only when the store refuses to open.
 func (dd *dataDir) doubtLogs() (doubts []Doubt) {
-	all, err := surveyAll(dd.segmentDir())
+	all, err := dd.surveyAll()
 	if err != nil {
 		return []Doubt{{What: err.Error()}}
 	}

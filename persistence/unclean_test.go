@@ -204,6 +204,7 @@ func TestALogThatIsMadeIsFreshUntilTheStoreIsOpenedAgain(t *testing.T) {
 // Rule 12: the log of a group of several that was damaged ends before its first
 // gap after a repair, and the others are asked for what was behind it.
 func TestARepairedLogOfSeveralEndsBeforeItsGap(t *testing.T) {
+	needsPlaintext(t)
 	dir := t.TempDir()
 	s := open(t, dir)
 	r := openRaft(t, s, persistence.Always)
@@ -219,7 +220,7 @@ func TestARepairedLogOfSeveralEndsBeforeItsGap(t *testing.T) {
 	}
 	at := strings.Index(string(raw), string(batch(3, 20<<10)[8:100]))
 	flipAt(t, path, at)
-	o := persistence.Options{Log: quiet, MinFree: 1 << 20, Fatal: func(error) {}}
+	o := persistence.Options{Keys: suiteKeys, Log: quiet, MinFree: 1 << 20, Fatal: func(error) {}}
 	if _, err := persistence.Repair(dir, false, o); !errors.As(err, new(*persistence.ErrDamaged)) {
 		t.Fatalf("found no damage: %v", err)
 	}

@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/record"
 	"golang.org/x/sys/unix"
 )
@@ -26,14 +27,14 @@ const (
 // says in each where it lies. They are safe after the next Sync, not before.
 func (l *Log) Append(frames []Frame) error {
 	for len(frames) > 0 {
-		if l.rollDue() || l.end.Offset+int64(frames[0].Size()) > l.maxBytes() {
+		if l.rollDue() || l.end.Offset+l.storedSize(&frames[0]) > l.maxBytes() {
 			if err := l.roll(); err != nil {
 				return err
 			}
 		}
-		n, bytes, limit := 1, int64(frames[0].Size()), l.maxBytes()
-		for n < len(frames) && l.end.Offset+bytes+int64(frames[n].Size()) <= limit {
-			bytes += int64(frames[n].Size())
+		n, bytes, limit := 1, l.storedSize(&frames[0]), l.maxBytes()
+		for n < len(frames) && l.end.Offset+bytes+l.storedSize(&frames[n]) <= limit {
+			bytes += l.storedSize(&frames[n])
 			n++
 		}
 		if err := l.write(frames[:n], false); err != nil {
@@ -51,6 +52,16 @@ func (l *Log) write(frames []Frame, direct bool) error {
 	for i := range frames {
 		heads += frames[i].headBytes()
 	}
+	var sealed []byte // the encrypted metas and payloads
+	if l.opt.Cipher != nil {
+		size := 0
+		for i := range frames {
+			size += int(l.storedSize(&frames[i])) - headerSize
+		}
+		heads += len(frames) * encryption.Overhead
+		sealed = record.GetBuffer(size)
+		defer record.PutBuffer(sealed)
+	}
 	if cap(l.head) < heads {
 		l.head = make([]byte, 0, heads+heads/2)
 	}
@@ -61,17 +72,24 @@ func (l *Log) write(frames []Frame, direct bool) error {
 		f := &frames[i]
 		end.Index++
 		f.Index, f.GID = end.Index, l.gid
+		stored := f
+		if l.opt.Cipher != nil {
+			var encrypted Frame
+			encrypted, sealed = l.encrypt(f, end, sealed)
+			stored = &encrypted
+		}
 		f.At = Place{
 			Segment: end.Segment,
 			Bytes:   uint32(len(f.Payload)),
-			Offset:  end.Offset + int64(f.headBytes()),
-			CRC:     f.sum(),
+			Offset:  end.Offset + int64(stored.Size()-len(f.Payload)),
+			CRC:     stored.sum(),
 		}
+		stored.At = f.At
 		from := len(b)
-		b, end.CRC = f.appendHead(b, end.CRC)
+		b, end.CRC = stored.appendHead(b, end.CRC)
 		vec = append(vec, b[from:])
-		if len(f.Payload) > 0 {
-			vec = append(vec, f.Payload)
+		if len(stored.Payload) > 0 {
+			vec = append(vec, stored.Payload)
 		}
 		if f.Kind == Batch {
 			last = f.Base + record.Offset(f.Count) - 1
@@ -79,7 +97,7 @@ func (l *Log) write(frames []Frame, direct bool) error {
 				l.index = append(l.index, mark{f.Base, end.Offset})
 			}
 		}
-		end.Offset += int64(f.Size())
+		end.Offset += int64(stored.Size())
 		end.Write = max(end.Write, f.Write)
 		f.End = end
 	}
@@ -162,7 +180,17 @@ func (l *Log) roll() error {
 	if err := l.Seal(); err != nil {
 		return err
 	}
-	id := max(l.Last(), l.end.Segment) + 1
+	if err := l.create(max(l.Last(), l.end.Segment) + 1); err != nil {
+		return err
+	}
+	meta, write := l.opt.State()
+	state := []Frame{{Kind: State, Meta: meta, Write: write}}
+	l.active = activeSegment{stateBytes: l.storedSize(&state[0])}
+	return l.write(state, false)
+}
+
+// create makes the empty file of segment id the one that is written.
+func (l *Log) create(id uint32) error {
 	path := l.path(id)
 	if err := Before(l.opt.Faults, OpCreate, path); err != nil {
 		return fmt.Errorf("create %s: %w", path, err)
@@ -176,14 +204,11 @@ func (l *Log) roll() error {
 	}
 	f.Close()
 	l.mu.Lock()
-	l.segs = append(l.segs, Info{ID: id, Last: -1})
+	l.segs = append(l.segs, l.newInfo(id))
 	l.mu.Unlock()
 	l.fresh, l.made, l.index = false, true, l.index[:0]
 	l.end.Segment, l.end.Offset = id, 0
-	meta, write := l.opt.State()
-	state := []Frame{{Kind: State, Meta: meta, Write: write}}
-	l.active = activeSegment{stateBytes: int64(state[0].Size())}
-	return l.write(state, false)
+	return nil
 }
 
 // makeDir creates the folder and makes its name durable in the one above.

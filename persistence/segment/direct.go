@@ -38,7 +38,7 @@ func (l *Log) noteRead() { l.cachedUntil.Store(int64(time.Since(l.files.made) + 
 func (l *Log) AppendDirect(frames []Frame) error {
 	bytes := int64(0)
 	for i := range frames {
-		bytes += int64(frames[i].Size())
+		bytes += l.storedSize(&frames[i])
 	}
 	end := l.end.Offset + bytes
 	l.usual = (l.usual + bytes) / 2 // a small write among large ones keeps to the blocks

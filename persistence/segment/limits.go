@@ -6,6 +6,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"github.com/sluicehq/sluice/persistence/encryption"
 )
 
 // Limits say when the active segment is rolled. Both are checked when a frame is
@@ -112,7 +114,12 @@ func firstFrameBytes(path string) int64 {
 const emptySlack = headerSize + 32
 
 // Empty reports whether the segment holds no batch, only its state frame.
-func (i Info) Empty() bool { return i.Bytes-i.StateBytes <= emptySlack }
+func (i Info) Empty() bool {
+	if i.encrypted {
+		return i.Bytes-i.StateBytes <= emptySlack+encryption.Overhead
+	}
+	return i.Bytes-i.StateBytes <= emptySlack
+}
 
 // Bytes is the size of all segment files, less a punched hole and an empty active segment.
 func (l *Log) Bytes() int64 {

@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -24,6 +25,8 @@ type Options struct {
 	// State writes down what the state frame of a new segment must hold, and
 	// the number of the newest write.
 	State func() (meta []byte, write uint64)
+	// Cipher encrypts every segment of the log; nil: none.
+	Cipher *encryption.Cipher
 }
 
 // Log is the segments of one log. Append and Sync are called by one goroutine
@@ -41,6 +44,8 @@ type Log struct {
 	index []mark   // of the segment at the end, for its footer
 	head  []byte   // headers of the frames being written
 	vec   [][]byte // what is being written
+
+	context messageContext // of the message being sealed
 
 	limits atomic.Pointer[Limits]
 	active activeSegment
@@ -65,7 +70,11 @@ type Info struct {
 	// Bytes is the size of the file, StateBytes that of its state frame. Of the
 	// segments found at open, StateBytes is known for the newest only.
 	Bytes, StateBytes int64
+
+	encrypted bool
 }
+
+func (l *Log) newInfo(id uint32) Info { return Info{ID: id, Last: -1, encrypted: l.opt.Cipher != nil} }
 
 // Open finds the segments of log gid below root.
 func Open(files *Files, root string, gid uint32, opt Options) (*Log, error) {
@@ -81,7 +90,7 @@ func OpenFolder(files *Files, dir string, gid uint32, opt Options) (*Log, error)
 		return nil, err
 	}
 	for _, id := range ids {
-		l.segs = append(l.segs, Info{ID: id, Last: -1})
+		l.segs = append(l.segs, l.newInfo(id))
 	}
 	l.measureFiles()
 	return l, nil

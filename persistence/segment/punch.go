@@ -40,7 +40,7 @@ func (l *Log) Punch(live Place) error {
 		return ErrLinked
 	}
 	from := firstFrameBytes(f.Name())
-	to, err := frameStart(f.File, live)
+	to, err := frameStart(f.File, l.storedPlace(live))
 	if err != nil || from == 0 || to <= from {
 		return err
 	}

@@ -70,6 +70,9 @@ func (l *Log) readRun(places []Place, buf []byte, g *gather) ([]byte, error) {
 		return buf, err
 	}
 	defer l.files.release(f)
+	if l.opt.Cipher != nil {
+		return l.readEncrypted(f, places, buf)
+	}
 	defer func() { clear(g.vec) }()
 	start, at := len(buf), places[0].Offset
 	g.vec = g.vec[:0]

@@ -20,6 +20,10 @@ func Salvage(dir string, id uint32, fn func(*Frame) error) (holes []Hole, err er
 	if err != nil {
 		return nil, err
 	}
+	return salvage(raw, id, fn)
+}
+
+func salvage(raw []byte, id uint32, fn func(*Frame) error) (holes []Hole, err error) {
 	var start [4]byte
 	binary.BigEndian.PutUint32(start[:], magic)
 	r := bytes.NewReader(raw)

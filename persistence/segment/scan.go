@@ -101,6 +101,9 @@ func (l *Log) Read(p Place, buf []byte) ([]byte, error) {
 	if cap(buf)-n < int(p.Bytes) {
 		buf = append(record.GetBuffer(n+int(p.Bytes)), buf...)
 	}
+	if l.opt.Cipher != nil {
+		return l.readEncrypted(f, []Place{p}, buf)
+	}
 	buf = buf[:n+int(p.Bytes)]
 	if _, err := f.ReadAt(buf[n:], p.Offset); err != nil {
 		return buf[:n], fmt.Errorf("read %s at %d: %w", l.path(p.Segment), p.Offset, err)
