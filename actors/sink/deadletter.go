@@ -1,7 +1,6 @@
 package sink
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -17,6 +17,7 @@ import (
 // delivered. It is synced before the record counts as done.
 type deadLetters struct {
 	path   string
+	cipher *encryption.Cipher // nil: lines are plain
 	mu     sync.Mutex
 	file   *os.File // nil: to be opened
 	size   int64
@@ -78,7 +79,11 @@ func (d *deadLetters) add(lines [][]byte) error {
 	defer d.mu.Unlock()
 	err := d.open()
 	if err == nil {
-		err = d.write(bytes.Join(lines, nil))
+		var text []byte
+		for _, line := range lines {
+			text = append(text, d.cipher.SealLine(line)...)
+		}
+		err = d.write(text)
 	}
 	if err != nil {
 		return fmt.Errorf("write dead letters: %w", err)

@@ -33,7 +33,7 @@ type drain struct {
 // what was not committed is offered again, and the next run begins where the
 // last commit was.
 func (d *drain) run(ctx context.Context) (err error) {
-	d.dead = &deadLetters{path: d.DeadLetters}
+	d.dead = &deadLetters{path: d.DeadLetters, cipher: d.cipher()}
 	defer d.dead.close()
 	defer d.drop()
 	names := make([]string, len(d.Members))

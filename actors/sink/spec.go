@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -137,6 +138,14 @@ func (s *Spec) stagingDir(name string) string {
 		return ""
 	}
 	return filepath.Join(s.Staging, name)
+}
+
+// cipher encrypts what a sink writes into the data directory; nil: nothing.
+func (s *Spec) cipher() *encryption.Cipher {
+	if s.Store == nil {
+		return nil
+	}
+	return s.Store.Cipher()
 }
 
 // admitStaging lets staged data use part of the disk reserve: it is how a channel drains.

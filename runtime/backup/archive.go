@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/encryption"
 )
 
 const (
@@ -62,17 +63,37 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 // writer writes records. Each checksum continues the one before, so that a missing or
 // misplaced record is found as well.
 type writer struct {
-	w   io.Writer
-	crc uint32
-	buf []byte
+	w      io.Writer
+	crc    uint32
+	buf    []byte
+	stream *streamCipher // nil in a plain backup, and before the header
 }
 
-func newWriter(w io.Writer) (*writer, error) {
-	_, err := io.WriteString(w, magic)
+func newWriter(w io.Writer, encrypted bool) (*writer, error) {
+	start := magic
+	if encrypted {
+		start = encryptedMagic
+	}
+	_, err := io.WriteString(w, start)
 	return &writer{w: w}, err
 }
 
+// header writes the first record. With a Cipher, those after it are sealed.
+func (w *writer) header(h Header, c *encryption.Cipher) error {
+	payload, err := json.Marshal(newStoredHeader(h, c))
+	if err == nil {
+		err = w.record(kindHeader, payload)
+	}
+	if c != nil {
+		w.stream = newStreamCipher(c, payload)
+	}
+	return err
+}
+
 func (w *writer) record(kind byte, payload []byte) error {
+	if w.stream != nil && kind != kindFailed {
+		payload = w.stream.seal(kind, payload)
+	}
 	b := binary.BigEndian.AppendUint32(append(w.buf[:0], kind), uint32(len(payload)))
 	b = append(b, payload...)
 	w.crc = crc32.Update(w.crc, castagnoli, b)
@@ -121,7 +142,12 @@ type reader struct {
 	buf     []byte
 	kind    byte
 	payload []byte
+
+	wrapped encryption.Wrapped // zero in a plain backup
+	stream  *streamCipher      // nil until unlock: payloads stay sealed
 }
+
+func (r *reader) encrypted() bool { return r.wrapped.KeyID != "" }
 
 // newReader reads a backup up to and including its header.
 func newReader(from io.Reader) (*reader, Header, error) {
@@ -131,20 +157,25 @@ func newReader(from io.Reader) (*reader, Header, error) {
 	n, err := io.ReadFull(r.r, start)
 	r.offset = int64(n)
 	switch text := string(start[:n]); {
-	case err != nil && strings.HasPrefix(magic, text):
+	case err != nil && (strings.HasPrefix(magic, text) || strings.HasPrefix(encryptedMagic, text)):
 		return nil, h, r.readError(err)
 	case !strings.HasPrefix(text, magicPrefix):
 		return nil, h, fmt.Errorf("%w, or this is no file written by sluice backup: it begins with %q", ErrDamaged, text)
-	case text != magic:
+	case text != magic && text != encryptedMagic:
 		return nil, h, fmt.Errorf("%w, or a newer version of sluice wrote it: it begins with %q", ErrDamaged, text)
 	}
 	if err := r.next(); err != nil {
 		return nil, h, err
 	}
-	if r.kind != kindHeader || json.Unmarshal(r.payload, &h) != nil {
+	var stored storedHeader
+	if r.kind != kindHeader || json.Unmarshal(r.payload, &stored) != nil {
 		return nil, h, r.damaged("invalid header")
 	}
-	return r, h, nil
+	r.wrapped, _ = encryption.ParseWrapped(stored.Keys) // zero if there are none
+	if r.encrypted() != (string(start) == encryptedMagic) {
+		return nil, h, r.damaged("invalid header")
+	}
+	return r, stored.Header, nil
 }
 
 // next reads the next record. A kindFailed record is returned as an error.
@@ -179,6 +210,12 @@ func (r *reader) next() error {
 		}
 		return f
 	}
+	if r.stream != nil {
+		var err error
+		if r.payload, err = r.stream.open(r.kind, r.payload); err != nil {
+			return r.damaged("authentication failed (it was changed after it was written) in the record that ends")
+		}
+	}
 	return nil
 }
 
@@ -205,6 +242,9 @@ func (r *reader) copyTo(t target) error {
 	for err == nil {
 		switch r.kind {
 		case kindKeys:
+			if r.encrypted() && r.stream == nil {
+				r.payload = nil // only its checksum is verified
+			}
 			page, ok := parseKeys(r.payload)
 			if !ok {
 				return r.damaged("invalid keys")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/encryption"
 )
 
 // Summary describes a backup that was written, verified or restored.
@@ -23,10 +24,17 @@ type Summary struct {
 	Bytes     int64     `json:"bytes"`
 	// OffsetGap is by how much the offsets of a restored node jump, at least.
 	OffsetGap int64 `json:"offsetGap,omitempty"`
+	// EncryptionKey is the id of the key that an encrypted backup needs.
+	EncryptionKey string `json:"encryptionKey,omitempty"`
+	// Authenticated reports whether the backup was decrypted, which proves it unchanged.
+	Authenticated bool `json:"authenticated,omitempty"`
 }
 
-func summaryOf(h Header, bytes int64) Summary {
-	return Summary{Node: h.Node, Version: h.Version, Store: h.Store.ID, Taken: h.Store.Taken, Clustered: h.Store.Clustered, Logs: h.Store.Logs, Bytes: bytes}
+func summaryOf(h Header, r *reader) Summary {
+	return Summary{
+		Node: h.Node, Version: h.Version, Store: h.Store.ID, Taken: h.Store.Taken, Clustered: h.Store.Clustered, Logs: h.Store.Logs, Bytes: r.offset,
+		EncryptionKey: r.wrapped.KeyID, Authenticated: r.stream != nil,
+	}
 }
 
 // Progress is told how many bytes of a backup have been read, and about how many it has.
@@ -60,14 +68,22 @@ func openMetered(ctx context.Context, from io.Reader, progress Progress) (*reade
 
 // Verify reads a backup to its end and checks every checksum.
 func Verify(ctx context.Context, from io.Reader, progress Progress) (Summary, error) {
+	return VerifyWithKeys(ctx, from, nil, progress)
+}
+
+// VerifyWithKeys is Verify, and also authenticates an encrypted backup unless keys is nil.
+func VerifyWithKeys(ctx context.Context, from io.Reader, keys *encryption.Keyring, progress Progress) (Summary, error) {
 	r, h, err := openMetered(ctx, from, progress)
+	if err == nil && keys != nil && r.encrypted() {
+		err = r.unlock(keys)
+	}
 	if err != nil {
 		return Summary{}, err
 	}
 	if err := r.copyTo(discard{}); err != nil {
 		return Summary{}, err
 	}
-	return summaryOf(h, r.offset), nil
+	return summaryOf(h, r), nil
 }
 
 type discard struct{}
@@ -92,6 +108,12 @@ func (r restoring) File(name string, content io.Reader) error {
 		}
 		content = strings.NewReader("restored\n")
 	}
+	if strings.HasPrefix(name, stagingDir+"/") {
+		return r.EncryptedFile(name, content)
+	}
+	if r.Cipher() != nil && encryptedByLine(name) {
+		content = encryption.MapLines(content, r.Cipher().SealLine)
+	}
 	return r.Restore.File(name, content)
 }
 
@@ -100,6 +122,36 @@ type RestoreOptions struct {
 	KeepOffsets bool // see persistence.RestoreOptions
 	Progress    Progress
 	Log         *slog.Logger
+
+	// Keys decrypt an encrypted backup, and their active key encrypts the new directory.
+	Keys *encryption.Keyring
+	// Encrypt allows a plain backup with Keys. It is never implied: whoever expects an
+	// authenticated backup must not be served another.
+	Encrypt bool
+	// Decrypt makes the new directory a plain one.
+	Decrypt bool
+}
+
+// storeOptions unlocks r, and returns the options of the new store.
+func (o RestoreOptions) storeOptions(r *reader) (persistence.RestoreOptions, error) {
+	to := persistence.RestoreOptions{
+		Options: persistence.Options{Log: o.Log, Keys: o.Keys}, Extra: append([]string{stagingDir}, nodeFiles...), KeepOffsets: o.KeepOffsets,
+	}
+	if o.Decrypt {
+		to.Keys = nil
+	}
+	switch {
+	case o.Encrypt && to.Keys == nil:
+		return to, encryption.KeyErrorf("--encrypt needs --encryption-key-file, and excludes --decrypt")
+	case r.encrypted():
+		if err := r.unlock(o.Keys); err != nil {
+			return to, err
+		}
+		to.Source = r.stream.cipher
+	case to.Keys != nil && !o.Encrypt:
+		return to, encryption.KeyErrorf("a key file is given, but the backup is not encrypted: pass --encrypt for an encrypted data directory, or --decrypt for a plain one")
+	}
+	return to, nil
 }
 
 // Restore makes dir a data directory with the contents of a backup. dir must be missing or
@@ -112,16 +164,18 @@ func Restore(ctx context.Context, from io.Reader, dir string, o RestoreOptions) 
 	if err != nil {
 		return Summary{}, err
 	}
-	to, err := persistence.BeginRestore(dir, h.Store, persistence.RestoreOptions{
-		Options: persistence.Options{Log: o.Log}, Extra: append([]string{stagingDir}, nodeFiles...), KeepOffsets: o.KeepOffsets,
-	})
+	options, err := o.storeOptions(r)
+	if err != nil {
+		return Summary{}, err
+	}
+	to, err := persistence.BeginRestore(dir, h.Store, options)
 	if err != nil {
 		return Summary{}, err
 	}
 	if err := r.copyTo(restoring{to}); err != nil {
 		return Summary{}, errors.Join(err, to.Abort())
 	}
-	s := summaryOf(h, r.offset)
+	s := summaryOf(h, r)
 	if s.OffsetGap, err = to.Finish(); err != nil {
 		return Summary{}, errors.Join(err, to.Abort())
 	}

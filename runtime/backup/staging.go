@@ -33,7 +33,7 @@ func (s stagedFiles) note(page []persistence.KV) {
 func (c *copier) staging(dir string, files stagedFiles) error {
 	return fs.WalkDir(os.DirFS(dir), stagingDir, func(name string, d fs.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() && files[d.Name()] {
-			err = c.diskFile(dir, name)
+			err = c.plaintextFile(dir, name)
 		}
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil

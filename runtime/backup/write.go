@@ -5,11 +5,11 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"syscall"
 	"time"
 
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/encryption"
 )
 
 // nodeFiles are the files and folders of a data directory that lie beside the store.
@@ -18,11 +18,11 @@ var nodeFiles = []string{"node", "deployed", "dead-letters", "agents"}
 // Write writes a backup of the open store in dir to w. h.Store is filled in. A failure is
 // also recorded in the stream, so that the reader can tell the user why.
 func Write(w io.Writer, store *persistence.Store, dir string, h Header) error {
-	out, err := newWriter(w)
+	out, err := newWriter(w, store.Cipher() != nil)
 	if err != nil {
 		return err
 	}
-	c := &copier{out: out, buf: make([]byte, chunkBytes)}
+	c := &copier{out: out, cipher: store.Cipher(), buf: make([]byte, chunkBytes)}
 	if err := c.node(store, dir, h); err != nil {
 		_ = out.json(kindFailed, failureOf(err)) // w may be what failed
 		return err
@@ -57,8 +57,9 @@ func takeSnapshot(store *persistence.Store) (*persistence.Snapshot, error) {
 
 // copier turns the contents of a data directory into records.
 type copier struct {
-	out *writer
-	buf []byte
+	out    *writer
+	cipher *encryption.Cipher // of the store, or nil
+	buf    []byte
 }
 
 func (c *copier) node(store *persistence.Store, dir string, h Header) error {
@@ -68,7 +69,11 @@ func (c *copier) node(store *persistence.Store, dir string, h Header) error {
 	}
 	defer snapshot.Close()
 	h.Store = snapshot.Info
-	if err := c.out.json(kindHeader, h); err != nil {
+	sealing := c.cipher
+	if sealing != nil { // after the snapshot, so that it has the key of every segment
+		sealing = sealing.Frozen()
+	}
+	if err := c.out.header(h, sealing); err != nil {
 		return err
 	}
 	// Dead letters are synced before their events count as done, so files that are read
@@ -98,26 +103,13 @@ func (c *copier) node(store *persistence.Store, dir string, h Header) error {
 func (c *copier) tree(dir, top string) error {
 	return fs.WalkDir(os.DirFS(dir), top, func(name string, d fs.DirEntry, err error) error {
 		if err == nil && d.Type().IsRegular() {
-			err = c.diskFile(dir, name)
+			err = c.plaintextFile(dir, name)
 		}
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil // never made, or a temporary file that was renamed meanwhile
 		}
 		return err
 	})
-}
-
-func (c *copier) diskFile(dir, name string) error {
-	f, err := os.Open(filepath.Join(dir, filepath.FromSlash(name)))
-	if err != nil {
-		return err
-	}
-	defer func() { _ = f.Close() }() // read only
-	info, err := f.Stat()
-	if err != nil {
-		return err
-	}
-	return c.file(name, io.LimitReader(f, info.Size())) // it may grow as fast as it is read
 }
 
 func (c *copier) file(name string, content io.Reader) error {

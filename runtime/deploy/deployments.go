@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/internal/audit"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/load"
@@ -122,7 +123,8 @@ type Deployments struct {
 	node     Node
 	registry Registry // nil: the node serves no topics
 	load     Loader
-	dir      string // "" keeps nothing
+	dir      string             // "" keeps nothing
+	cipher   *encryption.Cipher // of the files in dir, or nil
 	log      *slog.Logger
 	audit    *audit.Log // may be nil
 
@@ -398,7 +400,7 @@ func (d *Deployments) Restore(ctx context.Context) error {
 	var errs []error
 	for _, path := range files {
 		var def Definition
-		text, err := os.ReadFile(path)
+		text, err := d.readStored(path)
 		if err == nil {
 			err = json.Unmarshal(text, &def)
 		}
@@ -433,7 +435,7 @@ func (d *Deployments) keep(def Definition) error {
 		return err
 	}
 	defer os.Remove(f.Name())
-	_, err = f.Write(text)
+	_, err = f.Write(d.cipher.SealLine(text))
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}

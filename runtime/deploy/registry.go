@@ -521,7 +521,7 @@ func (d *Deployments) handOver(ctx context.Context) error {
 	var errs []error
 	for _, path := range files {
 		var def Definition
-		text, err := os.ReadFile(path)
+		text, err := d.readStored(path)
 		if err == nil {
 			err = json.Unmarshal(text, &def)
 		}

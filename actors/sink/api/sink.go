@@ -12,6 +12,7 @@ import (
 	"log/slog"
 	"sync/atomic"
 
+	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -126,6 +127,9 @@ type Env struct {
 	// AdmitStaging, unless nil, is asked before bytes are written there, and fails while
 	// the volume is nearly full.
 	AdmitStaging func(bytes int) error
+	// StagingCipher is nil unless the node encrypts its data directory. Open the files in
+	// StagingDir with its OpenFile method, which also works on nil.
+	StagingCipher *encryption.Cipher
 	// ValidateOnly is true when only the settings are checked. The Factory must
 	// open and start nothing, and the Sink that it returns is ignored. Only Log,
 	// Compat and Counters are set.

@@ -119,7 +119,7 @@ func (s *files) full() bool {
 // left.
 func openFiles(open Open, env api.Env, at Location, o filesOptions) (*files, error) {
 	at.Replays, at.VerifyOnly, at.Log = env.Replays, env.VerifyOnly, env.Log
-	at.Portable = env.Portable
+	at.Portable, at.StagingCipher = env.Portable, env.StagingCipher
 	at.StagingDir, at.AdmitStaging, at.Background = env.StagingDir, env.AdmitStaging, newBackground(env)
 	stores, err := openStores(open, at)
 	if err != nil {

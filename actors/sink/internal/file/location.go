@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/internal/hadoopconf"
+	"github.com/sluicehq/sluice/persistence/encryption"
 )
 
 // Location is where a sink writes, and on which terms.
@@ -30,10 +31,11 @@ type Location struct {
 	Auth        Auth
 	Timeout     time.Duration // of one call; positive for an hdfs sink
 	MinReplicas int           // hdfs.minBlockReplicas; 0 if it is not set
-	// StagingDir and AdmitStaging are those of api.Env.
-	StagingDir   string
-	AdmitStaging func(bytes int) error
-	Background   *Background
+	// StagingDir, StagingCipher and AdmitStaging are those of api.Env.
+	StagingDir    string
+	StagingCipher *encryption.Cipher
+	AdmitStaging  func(bytes int) error
+	Background    *Background
 }
 
 // Store names the store without credentials, as in "hdfs://nn:8020". The local file

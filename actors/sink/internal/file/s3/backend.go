@@ -42,7 +42,7 @@ func open(at file.Location, config s3.Config, limit backlog) (file.Backend, erro
 	}
 	b := &backend{Location: at, client: client, store: &storeHealth{client: client, prefix: keyPrefix(at.Dir)}}
 	if !at.VerifyOnly {
-		if b.staging, err = openStaging(at.StagingDir); err != nil {
+		if b.staging, err = openStaging(at.StagingDir, at.StagingCipher); err != nil {
 			return nil, err
 		}
 		at.Log.Info("S3 bucket configured", "bucket", config.Bucket, "endpoint", config.Endpoint.String(), "region", config.Region,

@@ -45,12 +45,12 @@ func crashing(fault func() error) func(http.RoundTripper) http.RoundTripper {
 var errNoRetry error = x509.UnknownAuthorityError{}
 
 func (b bucket) destination(t *testing.T) backendtest.Destination {
-	prefix, staging := rand.Text()+"/", t.TempDir()
+	prefix, staging, cipher := rand.Text()+"/", t.TempDir(), suiteCipher(t)
 	return backendtest.Destination{
 		Dir: "/" + strings.TrimSuffix(prefix, "/"),
 		Open: func(fault func() error) file.Open {
 			return func(at file.Location) (file.Backend, error) {
-				at.URL, at.StagingDir = &url.URL{Scheme: "s3a", Host: s3test.Bucket}, staging
+				at.URL, at.StagingDir, at.StagingCipher = &url.URL{Scheme: "s3a", Host: s3test.Bucket}, staging, cipher
 				config, err := s3.Configure(at.URL, nil, at.Timeout)
 				if err != nil {
 					return nil, err
@@ -60,7 +60,7 @@ func (b bucket) destination(t *testing.T) backendtest.Destination {
 			}
 		},
 		Files: func(t *testing.T) [][]byte {
-			return slices.AppendSeq(backendtest.ReadFiles(t, os.DirFS(staging)), maps.Values(b.objects(t, prefix)))
+			return slices.AppendSeq(backendtest.ReadFiles(t, stagedFiles(t, cipher, staging)), maps.Values(b.objects(t, prefix)))
 		},
 		Unpublished: func(t *testing.T) []string { return append(b.uploads(t, prefix), names(t, staging)...) },
 		Break:       func(t *testing.T) func() { return sinktest.LimitFiles(t, 1000) },

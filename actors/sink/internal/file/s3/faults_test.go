@@ -327,6 +327,7 @@ func TestAShorterCopyOfAFileDoesNotPassForIt(t *testing.T) {
 	r.properties["hdfs.rollCount"] = "0"
 	r.start().write("one")
 	clone := newRig(t, r.bucket)
+	clone.cipher = r.cipher
 	clone.state, clone.staging = maps.Clone(r.state), filepath.Join(clone.staging, "copy")
 	if err := os.CopyFS(clone.staging, os.DirFS(r.staging)); err != nil {
 		t.Fatal(err)

@@ -3,14 +3,20 @@ package s3
 import (
 	"context"
 	"io"
-	"os"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
 )
 
 // Reread implements file.Rereader. A row file never leaves the staging directory.
 func (b *backend) Reread(_ context.Context, rec file.Record) (io.ReadCloser, error) {
-	return os.Open(b.staging.path(rec.ID))
+	content, f, err := b.staging.open(rec.ID)
+	if err != nil {
+		return nil, err
+	}
+	return struct {
+		io.Reader
+		io.Closer
+	}{content, f}, nil
 }
 
 // Remove implements file.Rereader.

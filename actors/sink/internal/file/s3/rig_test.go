@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
 	backend "github.com/sluicehq/sluice/actors/sink/internal/file/s3"
+	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -32,6 +33,7 @@ type rig struct {
 	unconditional   bool
 	wrap            func(http.RoundTripper) http.RoundTripper
 	admit           func(int) error
+	cipher          *encryption.Cipher // of the staging files
 	sink            api.Durable
 
 	mu    sync.Mutex
@@ -40,7 +42,7 @@ type rig struct {
 }
 
 func newRig(t *testing.T, b bucket) *rig {
-	r := &rig{t: t, bucket: b, prefix: rand.Text() + "/", staging: t.TempDir(), state: api.State{}}
+	r := &rig{t: t, bucket: b, prefix: rand.Text() + "/", staging: t.TempDir(), cipher: suiteCipher(t), state: api.State{}}
 	r.properties = map[string]string{
 		"hdfs.path": "s3a://lake/" + r.prefix + "%{dir}", "hdfs.fileType": "DataStream", "hdfs.fileSuffix": ".txt",
 		"hdfs.rollCount": "1", "hdfs.rollSize": "0", "hdfs.rollInterval": "0",
@@ -84,7 +86,7 @@ func (r *rig) startAs(verifyOnly bool) *rig {
 	r.t.Helper()
 	s, err := file.HDFS(r.open)(topologies.SettingsOf(kinds.Sink, "hdfs", r.properties), api.Env{
 		Log: slog.New(slog.NewTextHandler(r, nil)), State: maps.Clone(r.state), Keep: r.keep, Replays: true, Counters: &api.Counters{},
-		StagingDir: r.staging, AdmitStaging: r.admit, VerifyOnly: verifyOnly,
+		StagingDir: r.staging, StagingCipher: r.cipher, AdmitStaging: r.admit, VerifyOnly: verifyOnly,
 	})
 	if err != nil {
 		r.t.Fatal(err)

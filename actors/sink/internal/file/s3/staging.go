@@ -2,28 +2,32 @@ package s3
 
 import (
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"sync"
 	"sync/atomic"
+
+	"github.com/sluicehq/sluice/persistence/encryption"
 )
 
 // staging is the local directory of the files that are not in the store yet, each named
 // by its ID. A file is created only after its record is committed, so none is orphaned.
 type staging struct {
 	dir     string
-	changed atomic.Bool // entries, since the last sync
+	cipher  *encryption.Cipher // nil: the files are plain
+	changed atomic.Bool        // entries, since the last sync
 
 	mu      sync.Mutex // held during sync
 	syncErr error      // of a failed fsync, which a retry could not make good
 }
 
-func openStaging(dir string) (*staging, error) {
+func openStaging(dir string, cipher *encryption.Cipher) (*staging, error) {
 	if dir == "" {
 		return nil, errors.New("writing to S3 needs a staging directory, and the sink was given none")
 	}
-	s := &staging{dir: dir}
+	s := &staging{dir: dir, cipher: cipher}
 	s.changed.Store(true) // an earlier run may have removed files without a sync
 	return s, stagingError(makeDirDurably(dir))
 }
@@ -51,29 +55,42 @@ func syncDir(dir string) error {
 
 func (s *staging) path(id string) string { return filepath.Join(s.dir, id) }
 
-func (s *staging) create(path string) (*os.File, error) {
+func (s *staging) create(path string) (*encryption.File, error) {
 	const flags = os.O_CREATE | os.O_EXCL | os.O_RDWR | os.O_APPEND
-	f, err := os.OpenFile(path, flags, 0o600)
+	f, err := s.cipher.OpenFile(path, flags)
 	if errors.Is(err, fs.ErrNotExist) { // somebody has removed the directory
 		if err = makeDirDurably(s.dir); err == nil {
-			f, err = os.OpenFile(path, flags, 0o600)
+			f, err = s.cipher.OpenFile(path, flags)
 		}
 	}
 	s.changed.Store(true)
 	return f, err
 }
 
+// open returns the content of a file, and what closes it.
+func (s *staging) open(id string) (*io.SectionReader, io.Closer, error) {
+	f, err := s.cipher.OpenFile(s.path(id), os.O_RDONLY)
+	if err != nil {
+		return nil, nil, err
+	}
+	size, err := f.Size()
+	if err != nil {
+		return nil, nil, errors.Join(err, f.Close())
+	}
+	return io.NewSectionReader(f, 0, size), f, nil
+}
+
 func (s *staging) size(id string) (int64, error) {
-	info, err := os.Stat(s.path(id))
+	content, f, err := s.open(id)
 	if err != nil {
 		return 0, err
 	}
-	return info.Size(), nil
+	return content.Size(), f.Close()
 }
 
 // truncate shortens a file durably.
 func (s *staging) truncate(id string, length int64) error {
-	f, err := os.OpenFile(s.path(id), os.O_WRONLY, 0)
+	f, err := s.cipher.OpenFile(s.path(id), os.O_RDWR|os.O_APPEND)
 	if err != nil {
 		return err
 	}

@@ -7,7 +7,6 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
-	"os"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -44,14 +43,10 @@ type uploader struct {
 func (w uploader) publish(ctx context.Context, u *upload) error {
 	defer func() { u.repeated = true }()
 	body := io.NewSectionReader(nil, 0, 0)
-	switch f, err := os.Open(w.staging.path(u.rec.ID)); {
+	switch content, f, err := w.staging.open(u.rec.ID); {
 	case err == nil:
 		defer func() { _ = f.Close() }() // read only
-		info, err := f.Stat()
-		if err != nil {
-			return err
-		}
-		body = io.NewSectionReader(f, 0, min(info.Size(), u.rec.Length))
+		body = io.NewSectionReader(content, 0, min(content.Size(), u.rec.Length))
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
 	}

@@ -6,13 +6,15 @@ import (
 	"io/fs"
 	"os"
 	"sync/atomic"
+
+	"github.com/sluicehq/sluice/persistence/encryption"
 )
 
 // writer appends to a staging file.
 type writer struct {
 	backend *backend
 	path    string
-	file    atomic.Pointer[os.File] // nil before the first Write
+	file    atomic.Pointer[encryption.File] // nil before the first Write
 }
 
 func (w *writer) Write(ctx context.Context, p []byte) (n int, err error) {
@@ -36,20 +38,20 @@ func (w *writer) Write(ctx context.Context, p []byte) (n int, err error) {
 }
 
 func (w *writer) Undo(length int64) error {
-	return w.ifCreated(func(f *os.File) error { return f.Truncate(length) })
+	return w.ifCreated(func(f *encryption.File) error { return f.Truncate(length) })
 }
 
-func (w *writer) Sync(int64) error { return w.ifCreated((*os.File).Sync) }
-func (w *writer) Close() error     { return w.ifCreated((*os.File).Close) }
+func (w *writer) Sync(int64) error { return w.ifCreated((*encryption.File).Sync) }
+func (w *writer) Close() error     { return w.ifCreated((*encryption.File).Close) }
 
 func (w *writer) Deleted() bool {
-	return errors.Is(w.ifCreated(func(*os.File) error {
+	return errors.Is(w.ifCreated(func(*encryption.File) error {
 		_, err := os.Stat(w.path)
 		return err
 	}), fs.ErrNotExist)
 }
 
-func (w *writer) ifCreated(do func(*os.File) error) error {
+func (w *writer) ifCreated(do func(*encryption.File) error) error {
 	if f := w.file.Load(); f != nil {
 		return do(f)
 	}
