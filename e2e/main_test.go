@@ -43,6 +43,10 @@ func run(m *testing.M) int {
 			return 1
 		}
 	}
+	if err := encryptSuite(dir); err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
 	fmt.Println("faults available:", strings.Join(available(), ", "))
 	fmt.Printf("replay: SLUICE_SEED=%d go test ./e2e\n", seed)
 	return m.Run()

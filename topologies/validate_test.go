@@ -54,7 +54,7 @@ func TestValidateNamesEachMistake(t *testing.T) {
 		"channel c1 capacity=1k":                         "error SL0301",
 		"channel c2 capacity=1k":                         "warning SL0301",
 		"channel c2 transactionCapacity=1000":            "error SL0310",
-		"channel c1 encryption.activeKey=k":              "error SL0321",
+		"channel c1 encryption.activeKye=k":              "error SL0321",
 		"channel c1 transactionCapacity=50":              "error SL0127",
 		"channel c2 transactionCapacity=0":               "warning SL0303",
 		"channel c1 capacity=50":                         "warning SL0310",

@@ -71,6 +71,9 @@ func (g *Agent) fileChannel(c *topologies.Component, spec *channel.Spec) error {
 	if s.Has("fsyncPerTransaction") && !s.Bool("fsyncPerTransaction") {
 		flush = persistence.Interval(time.Duration(s.Int64("fsyncInterval")) * time.Second)
 	}
+	if err := g.checkEncryption(c); err != nil {
+		return err
+	}
 	return g.openLog(spec, flush)
 }
 
@@ -88,6 +91,9 @@ func (g *Agent) spillableChannel(c *topologies.Component, spec *channel.Spec) er
 	if overflow == 0 {
 		spec.ByteCapacity = heap * 8 / 10
 		return nil // memory alone
+	}
+	if err := g.checkEncryption(c); err != nil {
+		return err
 	}
 	return g.openLog(spec, persistence.Interval(time.Second))
 }

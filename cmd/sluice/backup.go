@@ -16,12 +16,15 @@ output): topics, configs, group offsets, transactions, deployed topologies, file
 dead letters. A running node keeps serving during the backup.
 
 Run it on the node's machine, as the node's user. In a cluster, back up every node at about
-the same time. To restore, use sluice restore.`,
+the same time. To restore, use sluice restore.
+
+The backup of an encrypted node is encrypted. The key file is needed only if the node is stopped.`,
 		Example: `  sluice backup /var/lib/sluice /backups/n1.backup
   sluice backup ~/.flume/sluice/a1 /backups/a1.backup -o json`,
 		Args: cobra.ExactArgs(2),
 	}
 	form := cli.WithOutput(cmd)
+	datadir.WithKeyFile(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return datadir.Backup(cmd, *form, args[0], args[1], version)
 	}

@@ -22,6 +22,7 @@ crash under a --flush policy other than always.`,
 		Args: cobra.ExactArgs(1),
 	}
 	form := cli.WithOutput(cmd)
+	datadir.WithKeyFile(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return datadir.Check(cmd, *form, args[0])
 	}

@@ -199,6 +199,7 @@ Without --accept-loss it only shows what would be recovered.`,
 		Args: cobra.ExactArgs(1),
 	}
 	form := cli.WithOutput(cmd)
+	datadir.WithKeyFile(cmd)
 	lost := cmd.Flags().StringSlice("lost", nil, "nodes whose data directories are permanently lost")
 	accept := cmd.Flags().Bool("accept-loss", false, "recover, discarding the data that only the lost nodes had")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

@@ -19,6 +19,7 @@ files. An undamaged store is not changed. The node must be stopped.`,
 		Args: cobra.ExactArgs(1),
 	}
 	form := cli.WithOutput(cmd)
+	datadir.WithKeyFile(cmd)
 	accept := cmd.Flags().Bool("accept-loss", false, "repair the store, discarding the records that are possibly lost")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return datadir.Repair(cmd, *form, args[0], *accept)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/datadir"
+	"github.com/sluicehq/sluice/runtime/backup"
 )
 
 func newRestore() *cobra.Command {
@@ -21,14 +22,21 @@ Restored records keep their offsets. New records get offsets far beyond them, be
 consumers may remember offsets that were assigned after the backup.
 
 If a whole cluster is lost, restore every node from its own backup and start them all. A
-single node that is restored into a running cluster catches up with the others.`,
+single node that is restored into a running cluster catches up with the others.
+
+An encrypted backup needs its key file, and the new directory is encrypted with that file's
+active key. --encrypt and --decrypt convert between plain and encrypted data.`,
 		Example: `  sluice restore /backups/n1.backup /var/lib/sluice
   sluice restore /backups/n1.backup --dry-run`,
 		Args: cobra.RangeArgs(1, 2),
 	}
 	form := cli.WithOutput(cmd)
+	datadir.WithKeyFile(cmd)
 	dryRun := cmd.Flags().Bool("dry-run", false, "only verify the backup's checksums; DIR is not needed")
-	keep := cmd.Flags().Bool("keep-offsets", false, "leave no offset gap; only for a standalone node that accepted no writes after the backup")
+	var o backup.RestoreOptions
+	cmd.Flags().BoolVar(&o.Encrypt, "encrypt", false, "restore a plain backup into an encrypted data directory")
+	cmd.Flags().BoolVar(&o.Decrypt, "decrypt", false, "restore into a plain data directory although a key file is given")
+	cmd.Flags().BoolVar(&o.KeepOffsets, "keep-offsets", false, "leave no offset gap; only for a standalone node that accepted no writes after the backup")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		dir := ""
 		if !*dryRun {
@@ -37,7 +45,7 @@ single node that is restored into a running cluster catches up with the others.`
 			}
 			dir = args[1]
 		}
-		return datadir.Restore(cmd, *form, args[0], dir, *keep)
+		return datadir.Restore(cmd, *form, args[0], dir, o)
 	}
 	return cmd
 }

@@ -53,6 +53,7 @@ var (
 	up        = desc("sluice_ready", "1 when the node is ready: every deployed component runs.", "node")
 	insecure  = desc("sluice_insecure", "1 when the node was started with --insecure-public.", "node")
 	writable  = desc("sluice_store_writable", "0 when the store refuses writes.", "node")
+	encrypted = desc("sluice_store_encrypted", "1 when the data directory is encrypted.", "node")
 	freeBytes = desc("sluice_store_free_bytes", "Free space on the data volume.", "node")
 
 	badgerTables    = desc("sluice_badger_tables", "Number of Badger SSTables.", "node")
@@ -141,6 +142,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	m.gauge(insecure, truth(st.Insecure), st.Node)
 	m.access(st.Node, c.access, st.Audit)
 	m.gauge(writable, truth(st.Store.Writable), st.Node)
+	m.gauge(encrypted, truth(st.Store.EncryptionKey != ""), st.Node)
 	if st.Store.FreeBytes > 0 {
 		m.gauge(freeBytes, float64(st.Store.FreeBytes), st.Node)
 	}

@@ -168,6 +168,8 @@ type StoreStatus struct {
 	// FreeBytes is what the volume has left, 0 where it is not known.
 	FreeBytes int64  `json:"freeBytes,omitempty"`
 	Badger    Badger `json:"badger"`
+	// EncryptionKey is the id of the key that the data directory needs; "": it is not encrypted.
+	EncryptionKey string `json:"encryptionKey,omitempty"`
 }
 
 // Badger is what the files of the store's Badger are and take.

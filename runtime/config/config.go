@@ -41,6 +41,9 @@ type Node struct {
 	Audit          Audit
 	// ServerProperties is nil unless Read was given such a file.
 	ServerProperties *ServerProperties
+
+	// EncryptionKeyFile has the keys that encrypt Dir; "": it is not encrypted.
+	EncryptionKeyFile string
 }
 
 // Kafka is how a node serves topics.
@@ -131,6 +134,7 @@ var settings = []setting{
 		number(func(n *Node) *int64 { return &n.ValueThreshold })},
 	{"store-min-free", "0", "disk space in bytes that is reserved for metadata, offsets and deletions; 0: 500 MiB, less on a small volume",
 		number(func(n *Node) *int64 { return &n.MinFree })},
+	{"encryption-key-file", "", "file with the keys that encrypt the data directory and its backups; see sluice encryption init", text(func(n *Node) *string { return &n.EncryptionKeyFile })},
 	{"memory-limit", "0", "memory that the process may use, such as 2GiB; 0: the cgroup's limit, else the machine's memory", memoryLimit},
 	{"memory-budget", "0", "memory for clients' requests, responses and decompression; 0: a quarter of memory-limit, at most 512MiB", memoryBudget},
 	{"validate-batches", "true", "read the records of each produced batch and refuse a broken one, as Kafka does", validateBatches},

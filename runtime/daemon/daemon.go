@@ -38,6 +38,7 @@ type Daemon struct {
 	out     progress
 
 	node    *node.Node
+	keys    *keyFollower // nil without encryption
 	deploys *deploy.Deployments
 	server  *admin.Server
 	monitor *admin.FlumeMonitor // nil without flume.monitoring.type
@@ -106,6 +107,7 @@ func (d *Daemon) Stop(ctx context.Context) error {
 // stop closes the API last, so that it reports the drain until the end.
 func (d *Daemon) stop(ctx context.Context) error {
 	d.stopWatching()
+	d.keys.stop()
 	errs := []error{d.node.Stop(ctx)}
 	d.deploys.Close()
 	if d.watcherDone != nil {
@@ -127,16 +129,19 @@ func open(o Options) (*Daemon, error) {
 		return nil, badConfig{err}
 	}
 	d.announce()
+	keys, err := d.channelKeys(d.defs)
+	if err != nil {
+		return nil, badConfig{err}
+	}
 	c := d.o.Config
 	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("--data: %w", err)
 	}
 	d.failed, d.fail = context.WithCancelCause(context.Background())
-	options := node.Options{Config: c, Version: d.o.Version, Log: d.o.Log}
+	options := node.Options{Config: c, Version: d.o.Version, Log: d.o.Log, Keys: keys}
 	if !d.o.Standalone { // the node's default exits
 		options.Fatal = d.fatal
 	}
-	var err error
 	if d.node, err = node.Open(options); err != nil {
 		return nil, portTaken(err, "--cluster")
 	}
@@ -144,7 +149,9 @@ func open(o Options) (*Daemon, error) {
 	if !d.o.Ephemeral {
 		dir = filepath.Join(c.Dir, "deployed")
 	}
-	d.deploys = deploy.NewDeployments(observedNode{d.node, d.o.OnDeploy}, d.load, dir, d.o.Log)
+	d.keys = d.followKeys()
+	d.deploys = deploy.NewDeployments(observedNode{d.node, d.deployed}, d.load, dir, d.o.Log)
+	d.deploys.EncryptWith(d.node.Cipher())
 	d.deploys.AuditTo(d.node.AdminAccess().Audit)
 	d.server = admin.New(admin.Options{
 		Node: d.node, Deployments: d.deploys, Log: d.o.Log, Insecure: c.InsecurePublic, Hosts: httpHosts(c), Backup: d.node.Backup,
@@ -255,7 +262,14 @@ func (d *Daemon) abort(err error) error {
 	return err
 }
 
-// observedNode reports successful deployments to Options.OnDeploy.
+func (d *Daemon) deployed(t *topologies.Topology) {
+	d.keys.noteDeployment()
+	if d.o.OnDeploy != nil {
+		d.o.OnDeploy(t)
+	}
+}
+
+// observedNode reports successful deployments.
 type observedNode struct {
 	deploy.Node
 	onDeploy func(*topologies.Topology)
@@ -263,7 +277,7 @@ type observedNode struct {
 
 func (n observedNode) Deploy(ctx context.Context, t *topologies.Topology) (topologies.Plan, error) {
 	plan, err := n.Node.Deploy(ctx, t)
-	if err == nil && n.onDeploy != nil {
+	if err == nil {
 		n.onDeploy(t)
 	}
 	return plan, err

@@ -21,6 +21,7 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
@@ -40,6 +41,8 @@ type Options struct {
 	// Fatal is told the one error after which the node must end: a disk that
 	// failed. The default prints it and exits with 74.
 	Fatal func(error)
+	// Keys encrypt the store if Config names no key file.
+	Keys *encryption.Keyring
 }
 
 // Node runs agents over one store.
@@ -116,8 +119,12 @@ func Open(o Options) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	keys, err := o.keys()
+	if err != nil {
+		return nil, err
+	}
 	store, err := openOwned(o.Config, persistence.Options{
-		Flush: flush, Threshold: int(o.Config.ValueThreshold), MinFree: o.Config.MinFree, Log: o.Log, Fatal: o.Fatal,
+		Flush: flush, Threshold: int(o.Config.ValueThreshold), MinFree: o.Config.MinFree, Log: o.Log, Fatal: o.Fatal, Keys: keys,
 	})
 	if err != nil {
 		return nil, err
@@ -329,7 +336,7 @@ func (n *Node) Status() admin.Status {
 		s.Agents = append(s.Agents, st)
 		s.Ledger.Add(st.Ledger)
 	}
-	s.Store.Writable = true
+	s.Store.Writable, s.Store.EncryptionKey = true, n.encryptionKey()
 	if err := n.store.Writable(); err != nil {
 		s.Store.Writable, s.Store.Reason = false, err.Error()
 	}

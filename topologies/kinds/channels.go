@@ -65,7 +65,14 @@ var fileStore = []Property{
 	{Name: "use-fast-replay", Type: Bool, Default: "false", Meaning: "Whether Flume replays without its queue.", Support: Ignored, Note: "There is no replay."},
 	{Name: "fsyncPerTransaction", Type: Bool, Default: "true", Meaning: "Whether a put is on disk before it is acknowledged.", Support: Noted, Note: "false is the flush policy interval: what was acknowledged in the last fsyncInterval can be lost when the machine stops."},
 	{Name: "fsyncInterval", Type: Duration, Unit: "s", Default: "5", Min: 1, Max: maxInt, Meaning: "How often events are synced when fsyncPerTransaction is false."},
-	{Name: "encryption.*", Type: String, Meaning: "Encryption of Flume's log files.", Support: Missing, Note: "sluice does not encrypt its store; put the data directory on an encrypted volume and remove the property."},
+	{Name: "encryption.activeKey", Type: String, Meaning: "The alias of the key that encrypts; changing it rotates the key.", Support: Noted, Note: "The node's whole store is encrypted, with the key of the first channel that names one, or with --encryption-key-file if that is given."},
+	{Name: "encryption.cipherProvider", Type: String, Meaning: "Flume's cipher: AESCTRNOPADDING.", Support: Noted, Note: "sluice uses its own AES-256 ciphers, and does not read Flume's log files."},
+	{Name: "encryption.keyProvider", Type: String, Meaning: "Where the keys come from: JCEKSFILE."},
+	{Name: "encryption.keyProvider.keyStoreFile", Type: Path, Meaning: "A JCEKS key store with AES keys, as keytool -genseckey makes it."},
+	{Name: "encryption.keyProvider.keyStorePasswordFile", Type: Path, Meaning: "The file with the key store's password."},
+	{Name: "encryption.keyProvider.keys", Type: List, Meaning: "The aliases of the keys.", Support: Noted, Note: "Every key of the key store is available, listed or not."},
+	{Name: "encryption.keyProvider.keys.*", Type: Path, Meaning: "As keys.ALIAS.passwordFile: the file with that key's password, if it is not the key store's."},
+	{Name: "encryption.*", Type: String, Meaning: "A setting of a custom key or cipher provider.", Support: Missing, Note: "sluice has only JCEKSFILE and AESCTRNOPADDING; check the spelling, or use --encryption-key-file instead."},
 }
 
 // logChannel is sluice's own: what a file channel is for one machine it is for a

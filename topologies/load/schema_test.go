@@ -80,7 +80,7 @@ func TestTheSchemaRefusesWhatTheReaderRefuses(t *testing.T) {
 		{"name: user", "nam: user"},
 		{"optional: [c2]", "optionl: [c2]"},
 		{"directory:", "dir:"},
-		{"capacity: 10000", "encryption.activeKey: x"},
+		{"capacity: 10000", "encryption.activeKye: x"},
 		{"type: failover", "type: failove"},
 		{"maxpenalty", "maxpenlty"},
 		{"      r1:", "      r.1:"},

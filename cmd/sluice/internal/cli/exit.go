@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -68,7 +69,7 @@ func ExitCode(err error) int {
 		return ExitUsage
 	case errors.Is(err, admin.ErrUnreachable):
 		return ExitUnreachable
-	case errors.Is(err, admin.ErrBadConfig):
+	case errors.Is(err, admin.ErrBadConfig), errors.Is(err, encryption.ErrKey):
 		return ExitConfig
 	case errors.Is(err, context.Canceled):
 		return ExitInterrupted

@@ -51,7 +51,7 @@ func runBackup(cmd *cobra.Command, dir, file, version string) (s backup.Summary,
 	ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGTERM)
 	defer stop()
 	signal.Ignore(syscall.SIGPIPE) // a stopped node's store must be closed cleanly
-	from, err := openBackup(ctx, dir, version, cmd.ErrOrStderr())
+	from, err := openBackup(ctx, cmd, dir, version)
 	if err != nil {
 		return s, err
 	}
@@ -73,7 +73,7 @@ func runBackup(cmd *cobra.Command, dir, file, version string) (s backup.Summary,
 }
 
 // openBackup asks the node that runs in dir for a backup, or reads dir if none does.
-func openBackup(ctx context.Context, dir, version string, stderr io.Writer) (io.ReadCloser, error) {
+func openBackup(ctx context.Context, cmd *cobra.Command, dir, version string) (io.ReadCloser, error) {
 	client, err := admin.NewClient("unix:" + filepath.Join(dir, admin.SocketName))
 	if err != nil {
 		return nil, err
@@ -82,7 +82,11 @@ func openBackup(ctx context.Context, dir, version string, stderr io.Writer) (io.
 	if !errors.Is(unreachable, admin.ErrUnreachable) {
 		return from, unreachable
 	}
-	from, err = backup.OpenStopped(dir, backup.Header{Version: version}, persistence.Options{Log: cli.NewLogger(stderr, "warn")})
+	o, err := storeOptions(cmd, dir)
+	if err != nil {
+		return nil, err
+	}
+	from, err = backup.OpenStopped(dir, backup.Header{Version: version}, o)
 	if errors.Is(err, persistence.ErrInUse) {
 		return nil, fmt.Errorf("%w, but %w; if the node is starting or stopping, try again", err, unreachable)
 	}
@@ -98,6 +102,9 @@ type backupJSON struct {
 
 func describeBackup(s backup.Summary) string {
 	text := fmt.Sprintf("%s, %s, as of %s", cli.Plural(s.Logs, "log"), cli.BinarySize(s.Bytes), s.Taken.Local().Format(time.RFC3339))
+	if s.EncryptionKey != "" {
+		text += ", encrypted with key " + s.EncryptionKey
+	}
 	if s.Node != "" {
 		text = fmt.Sprintf("node %q, %s", s.Node, text)
 	}

@@ -13,7 +13,11 @@ import (
 
 // Check verifies the store in dir and prints what it holds.
 func Check(cmd *cobra.Command, form, dir string) error {
-	r, err := persistence.Check(dir, persistence.Options{Log: cli.NewLogger(cmd.ErrOrStderr(), "warn")})
+	o, err := storeOptions(cmd, dir)
+	if err != nil {
+		return err
+	}
+	r, err := persistence.Check(dir, o)
 	if err != nil {
 		return err
 	}

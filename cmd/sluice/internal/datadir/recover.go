@@ -25,7 +25,11 @@ func RecoverCluster(cmd *cobra.Command, form, dir string, lost []string, accept 
 	if _, err := os.Stat(filepath.Join(dir, "id")); err != nil {
 		return fmt.Errorf("%s is not the data directory of a node: %w", dir, err)
 	}
-	store, err := persistence.Open(dir, persistence.Options{Log: cli.NewLogger(cmd.ErrOrStderr(), "warn")})
+	o, err := storeOptions(cmd, dir)
+	if err != nil {
+		return err
+	}
+	store, err := persistence.Open(dir, o)
 	if err != nil {
 		return err
 	}

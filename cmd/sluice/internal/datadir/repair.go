@@ -11,7 +11,10 @@ import (
 
 // Repair reports the damage in dir and, if accept, rebuilds the store from what is left.
 func Repair(cmd *cobra.Command, form, dir string, accept bool) error {
-	o := persistence.Options{Log: cli.NewLogger(cmd.ErrOrStderr(), "warn")}
+	o, err := storeOptions(cmd, dir)
+	if err != nil {
+		return err
+	}
 	r, err := persistence.Repair(dir, accept, o)
 	if err != nil && len(r.Doubts) == 0 {
 		return err

@@ -13,20 +13,23 @@ import (
 )
 
 // Restore restores file into dir, or only verifies it if dir is empty.
-func Restore(cmd *cobra.Command, form, file, dir string, keep bool) error {
+func Restore(cmd *cobra.Command, form, file, dir string, o backup.RestoreOptions) error {
 	result := backupJSON{File: file, Dir: dir}
 	var err error
-	if result.Summary, err = runRestore(cmd, result.File, result.Dir, keep); err != nil {
+	if result.Summary, err = runRestore(cmd, result.File, result.Dir, o); err != nil {
 		return backupError("restore "+result.File, err)
 	}
 	if form == "json" {
 		return cli.WriteJSON(cmd.OutOrStdout(), result)
 	}
-	return writeRestored(cmd.OutOrStdout(), cmd.ErrOrStderr(), result)
+	return writeRestored(cmd.OutOrStdout(), cmd.ErrOrStderr(), result, o.Encrypt)
 }
 
 // runRestore restores file into dir, or only verifies it if dir is empty.
-func runRestore(cmd *cobra.Command, file, dir string, keepOffsets bool) (backup.Summary, error) {
+func runRestore(cmd *cobra.Command, file, dir string, o backup.RestoreOptions) (_ backup.Summary, err error) {
+	if o.Keys, err = readKeys(cmd); err != nil {
+		return backup.Summary{}, err
+	}
 	from, stderr := cmd.InOrStdin(), cmd.ErrOrStderr()
 	if file != "-" {
 		f, err := os.Open(file)
@@ -41,15 +44,19 @@ func runRestore(cmd *cobra.Command, file, dir string, keepOffsets bool) (backup.
 	if dir == "" {
 		progress := cli.NewByteProgress(stderr, "verifying")
 		defer progress.End()
-		return backup.Verify(cmd.Context(), from, progress.Update)
+		return backup.VerifyWithKeys(cmd.Context(), from, o.Keys, progress.Update)
 	}
 	progress := cli.NewByteProgress(stderr, "restoring")
 	defer progress.End()
-	return backup.Restore(cmd.Context(), from, dir, backup.RestoreOptions{KeepOffsets: keepOffsets, Progress: progress.Update, Log: cli.NewLogger(stderr, "warn")})
+	o.Progress, o.Log = progress.Update, cli.NewLogger(stderr, "warn")
+	return backup.Restore(cmd.Context(), from, dir, o)
 }
 
-func writeRestored(stdout, stderr io.Writer, r backupJSON) error {
+func writeRestored(stdout, stderr io.Writer, r backupJSON, encrypt bool) error {
 	if r.Dir == "" {
+		if r.EncryptionKey != "" && !r.Authenticated {
+			_, _ = fmt.Fprintln(stderr, "only checksums were verified; pass --encryption-key-file to prove that the backup is unchanged and can be decrypted")
+		}
 		_, err := fmt.Fprintf(stdout, "%s is intact: %s\n", r.File, describeBackup(r.Summary))
 		return err
 	}
@@ -57,6 +64,9 @@ func writeRestored(stdout, stderr io.Writer, r backupJSON) error {
 		return err
 	}
 	next := "start the node with its old settings and --data " + r.Dir
+	if encrypt {
+		next += ", and with --encryption-key-file"
+	}
 	switch {
 	case r.Clustered:
 		next += "; it catches up with a running cluster, or waits until all nodes of a restored one are started"

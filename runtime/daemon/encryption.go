@@ -1,0 +1,121 @@
+package daemon
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/persistence/encryption"
+	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// keyPollInterval is how soon a running node follows a rotation of its key file.
+const keyPollInterval = time.Second
+
+// channelKeys returns the keys that the encryption.* properties of the file channels in
+// defs name, or nil. They count only without a key file, and only in the definitions that
+// the node is started with: the store needs its key before it knows of any others.
+func (d *Daemon) channelKeys(defs []deploy.Definition) (*encryption.Keyring, error) {
+	if d.o.Config.EncryptionKeyFile != "" {
+		return nil, nil
+	}
+	var agents []topologies.Agent
+	for _, def := range defs {
+		// Loading may run the commands of config filters, so it is not repeated needlessly.
+		if !slices.ContainsFunc(def.Files, func(f deploy.File) bool { return strings.Contains(f.Text, "encryption") }) {
+			continue
+		}
+		t, faults := d.load(def)
+		if t == nil || !def.Lenient && topologies.Failed(faults, def.Agent) {
+			return nil, &deploy.ConfigError{Faults: faults}
+		}
+		agents = append(agents, t.Agents...)
+	}
+	return agent.EncryptionKeys(agents)
+}
+
+// currentKeys returns the keys that a restart would use.
+func (d *Daemon) currentKeys() (*encryption.Keyring, error) {
+	if path := d.o.Config.EncryptionKeyFile; path != "" {
+		return encryption.ReadKeyFile(path)
+	}
+	defs := slices.Clone(d.defs)
+	for i, def := range defs {
+		if len(def.Paths) == 0 {
+			continue
+		}
+		var err error
+		if defs[i], err = deploy.ReadDefinition(def, def.Paths...); err != nil {
+			return nil, err
+		}
+	}
+	keys, err := d.channelKeys(defs)
+	if keys == nil && err == nil {
+		err = encryption.KeyErrorf("no channel has encryption.* properties any more; the store stays encrypted, and the next start needs them or --encryption-key-file")
+	}
+	return keys, err
+}
+
+// keyFollower rotates the store's key when the configured active key changes.
+type keyFollower struct {
+	deployed chan struct{} // a topology has changed, and with it perhaps encryption.activeKey
+	cancel   context.CancelFunc
+	done     chan struct{}
+}
+
+// followKeys starts a keyFollower, or returns nil if the node is not encrypted.
+func (d *Daemon) followKeys() *keyFollower {
+	if d.node.Cipher() == nil {
+		return nil
+	}
+	d.o.Log.Info("encryption at rest is on", "key", d.node.Cipher().Wrapped().KeyID)
+	ctx, cancel := context.WithCancel(context.Background())
+	f := &keyFollower{deployed: make(chan struct{}, 1), cancel: cancel, done: make(chan struct{})}
+	go func() {
+		defer close(f.done)
+		ticker := time.NewTicker(keyPollInterval)
+		defer ticker.Stop()
+		if d.o.Config.EncryptionKeyFile == "" {
+			ticker.Stop() // a Java key store is slow to read
+		}
+		for logged := ""; ; {
+			select {
+			case <-ctx.Done():
+				return
+			case <-ticker.C:
+			case <-f.deployed:
+			}
+			keys, err := d.currentKeys()
+			if err == nil {
+				err = d.node.RotateKey(keys)
+			}
+			if err == nil {
+				logged = ""
+			} else if err.Error() != logged {
+				logged = err.Error()
+				d.o.Log.Error("cannot follow the configured encryption keys; the node keeps its current key, and may not start again", "err", err)
+			}
+		}
+	}()
+	return f
+}
+
+func (f *keyFollower) noteDeployment() {
+	if f == nil {
+		return
+	}
+	select {
+	case f.deployed <- struct{}{}:
+	default:
+	}
+}
+
+func (f *keyFollower) stop() {
+	if f != nil {
+		f.cancel()
+		<-f.done
+	}
+}
