@@ -26,6 +26,13 @@ const javaMax = 120 * time.Second
 
 func newJava(t *testing.T) *java {
 	t.Helper()
+	jars := javaJars(t)
+	return &java{served: serveClients(t), t: t, jars: jars}
+}
+
+// javaJars returns the directory of the jars, or skips the test.
+func javaJars(t *testing.T) string {
+	t.Helper()
 	jars := os.Getenv("SLUICE_JAVA")
 	if jars == "" {
 		t.Skip("skipped: SLUICE_JAVA names no directory that e2e/java/get.sh has filled")
@@ -40,7 +47,7 @@ func newJava(t *testing.T) *java {
 			}
 		}
 	}
-	return &java{served: serveClients(t), t: t, jars: jars}
+	return jars
 }
 
 // command is a program with the jars of a set, until ctx ends.
