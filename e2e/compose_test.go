@@ -278,7 +278,7 @@ func TestWhatComposeRunsIsACluster(t *testing.T) {
 }
 
 func TestWhatTheSecuredComposeFileRunsIsACluster(t *testing.T) {
-	long(t)
+	onlyAtFullCounts(t)
 	c := newComposed(t, readCompose(t, "docker-compose.secure.yml", nil), map[string]string{})
 	if out, err := c.process("init", c.file.Services["init"].Command).CombinedOutput(); err != nil {
 		t.Fatalf("init: %v: %s", err, out)

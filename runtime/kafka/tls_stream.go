@@ -19,6 +19,8 @@ const (
 	// tlsQueueMax bounds unsent ciphertext. Only a client that asks for key updates and never
 	// for a response reaches it.
 	tlsQueueMax = 2 * unsentMax
+	// handshakeMax bounds what a client may send before its handshake is complete.
+	handshakeMax = 64 << 10
 )
 
 // tlsStream is the TLS of one connection. A tls.Conn alone would not do: it makes a system
@@ -154,6 +156,7 @@ func (s *tlsStream) notifyClose() {
 // connection's reader writes too: alerts and key updates.
 type tlsWire struct {
 	net.Conn
+	received int // bytes during the handshake; only the reader uses it
 
 	mu       sync.Mutex
 	queueing bool
@@ -164,6 +167,18 @@ func (w *tlsWire) isQueueing() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.queueing
+}
+
+func (w *tlsWire) Read(p []byte) (int, error) {
+	if w.isQueueing() {
+		return w.Conn.Read(p)
+	}
+	if w.received >= handshakeMax {
+		return 0, errors.New("the handshake exceeds 64 KiB")
+	}
+	n, err := w.Conn.Read(p[:min(len(p), handshakeMax-w.received)])
+	w.received += n
+	return n, err
 }
 
 func (w *tlsWire) Write(p []byte) (int, error) {

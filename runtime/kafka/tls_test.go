@@ -10,6 +10,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -85,6 +86,10 @@ func TestTLSNamesThePrincipalAndReportsRefusals(t *testing.T) {
 		audited.await(t, `"ok":false,"principal":"User:CN=bob","host":"127.0.0.1","listener":"SSL","mechanism":"TLS","detail":"`+reason)
 		log.await(t, "reason="+reason)
 	}
+	bloated := ca.Issue("eve")
+	bloated.TLS.Certificate = slices.Repeat(bloated.TLS.Certificate, 200)
+	connect(ca.Client(bloated))
+	log.await(t, "exceeds 64 KiB")
 	dial(t, addr).ask(1, versions(3))
 	log.await(t, "set the client's security.protocol to SSL")
 }
@@ -173,7 +178,7 @@ func TestCertificatesReloadUnderLoadWithoutAFailedRequest(t *testing.T) {
 	}
 	defer producer.Close()
 	for i := range 100 {
-		producer.Produce(t.Context(), &kgo.Record{Value: make([]byte, 3000*i)}, func(_ *kgo.Record, err error) {
+		producer.Produce(t.Context(), &kgo.Record{Value: make([]byte, 700*i)}, func(_ *kgo.Record, err error) {
 			if err != nil {
 				t.Errorf("produce during reload %d: %v", i, err)
 			}

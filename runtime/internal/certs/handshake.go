@@ -107,7 +107,8 @@ func classify(err error) *Failure {
 		f.Reason = Plaintext
 	case errors.Is(err, os.ErrDeadlineExceeded):
 		f.Reason = Timeout
-	case errors.As(err, &alert) && alert.Op == "remote error":
+	case errors.As(err, &alert) && alert.Op == "remote error",
+		strings.Contains(err.Error(), "bad record MAC"): // OpenSSL sends that alert unencrypted
 		f.Reason = Rejected
 	case strings.Contains(err.Error(), "didn't provide a certificate"): // crypto/tls has no error value for it
 		f.Reason = NoCertificate

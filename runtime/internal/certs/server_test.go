@@ -251,3 +251,31 @@ func TestAReloadedTruststoreDecidesTheNextHandshake(t *testing.T) {
 	_, _, err = connect(t, s, ca.Client(next.Issue("bob")))
 	check(t, err)
 }
+
+func TestTheCertificateBetweenNodesReloadsAndTheirCADoesNot(t *testing.T) {
+	ca := certstest.NewCA(t)
+	first, second := ca.Issue("first"), ca.Issue("second")
+	cluster, err := NewCluster(first.Keystore, first.Keystore, ca.CertFile)
+	check(t, err)
+	config := cluster.Config().Clone() // as NATS keeps it
+	w := NewWatcher(slog.New(slog.DiscardHandler))
+	defer w.Close()
+	w.Add("cluster", cluster)
+	check(t, os.Rename(second.Keystore, first.Keystore))
+	check(t, os.Rename(certstest.NewCA(t).CertFile, ca.CertFile))
+	w.Reload()
+	near, far := net.Pipe()
+	defer func() { _, _ = near.Close(), far.Close() }()
+	config.ServerName, config.SessionTicketsDisabled = "127.0.0.1", true
+	dialer, acceptor, accepted := tls.Client(near, config), tls.Server(far, config), make(chan error)
+	go func() { accepted <- acceptor.Handshake() }()
+	check(t, errors.Join(dialer.Handshake(), <-accepted))
+	for _, side := range []*tls.Conn{dialer, acceptor} {
+		if got := side.ConnectionState().PeerCertificates[0]; !got.Equal(second.TLS.Leaf) {
+			t.Errorf("the peer presents %s, want the new certificate", got.Subject)
+		}
+	}
+	if err := w.Status()[0].Stores[1].ReloadErr; err == nil || !strings.Contains(err.Error(), "restart") {
+		t.Errorf("a changed CA is reported as %v, want the need for a restart", err)
+	}
+}
