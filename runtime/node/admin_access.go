@@ -154,7 +154,7 @@ func checkToken(ctx context.Context, mechanisms []sasl.Mechanism, token string) 
 	for _, m := range mechanisms {
 		exchange := m.Start()
 		_, done, failed := exchange.Step(ctx, []byte("n,,\x01auth=Bearer "+token+"\x01\x01"))
-		if p, err = exchange.Identity().Principal, failed; err == nil && done {
+		if p, err = exchange.Identity().Principal, cmp.Or(failed, sasl.Refusal(exchange)); err == nil && done {
 			return p, nil
 		}
 	}
