@@ -14,6 +14,10 @@ import (
 // bearer is the mechanism OAUTHBEARER (RFC 7628).
 type bearer struct{ validator *oauth.Validator }
 
+// bearerOptions are the JAAS options for the provider's TLS, and those with which a Kafka
+// broker logs in to other brokers, which nodes do not.
+var bearerOptions = regexp.MustCompile(`^(ssl\..*|unsecuredLogin.*|extension_.*|clientId|clientSecret|scope)$`)
+
 func newOAuthBearer(s setup) (Mechanism, error) {
 	var options map[string]string
 	if len(s.entries) > 1 {
@@ -29,8 +33,8 @@ func newOAuthBearer(s setup) (Mechanism, error) {
 		return nil, err
 	}
 	for name := range options {
-		if strings.HasPrefix(name, "unsecuredValidator") {
-			return nil, errors.New("the JAAS options unsecuredValidator* belong to Kafka's validator of unsigned tokens, which sluice does not have; remove them")
+		if !bearerOptions.MatchString(name) {
+			return nil, errors.New("the JAAS entry has an option that sluice does not know, such as unsecuredValidator* or oauth.*, and it may ask for a check; remove it, and use the sasl.oauthbearer.* configs")
 		}
 	}
 	const stock = "org.apache.kafka.common.security.oauthbearer."
