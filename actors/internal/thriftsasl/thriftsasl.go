@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 )
 
 // A message is a status byte, a length of four bytes and the payload.
@@ -60,11 +61,12 @@ func receive(r io.Reader) (status byte, payload []byte, err error) {
 	return status, body.Bytes(), nil
 }
 
-// Accept authenticates a client, which is told only that it failed, not why. The caller
-// sets a deadline.
-func Accept(conn io.ReadWriter, exchange Exchange) error {
+// Accept authenticates a client, which is told only that it failed, not why, and only after
+// failureDelay. The caller sets a deadline.
+func Accept(conn io.ReadWriter, exchange Exchange, failureDelay time.Duration) error {
 	err := accept(conn, exchange)
 	if err != nil {
+		time.Sleep(failureDelay)
 		_ = send(conn, statusBad, []byte("Kerberos authentication failed"))
 	}
 	return err

@@ -50,7 +50,7 @@ func TestNegotiation(t *testing.T) {
 		var sent bytes.Buffer
 		var err error
 		if conn := (pipe{strings.NewReader(c.received), &sent}); c.server {
-			err = Accept(conn, new(script))
+			err = Accept(conn, new(script), 0)
 		} else {
 			err = Open(conn, new(script), []byte("r"))
 		}
@@ -65,7 +65,7 @@ func FuzzNegotiation(f *testing.F) {
 	f.Add(more + final + complete)
 	f.Fuzz(func(t *testing.T, received string) {
 		var server, client script
-		if Accept(pipe{strings.NewReader(received), io.Discard}, &server) == nil && !server.finished ||
+		if Accept(pipe{strings.NewReader(received), io.Discard}, &server, 0) == nil && !server.finished ||
 			Open(pipe{strings.NewReader(received), io.Discard}, &client, nil) == nil && !client.finished {
 			t.Fatal("the negotiation succeeded before the mechanism did")
 		}

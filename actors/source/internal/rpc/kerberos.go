@@ -1,7 +1,9 @@
 package rpc
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"net"
 	"time"
 
@@ -11,8 +13,12 @@ import (
 	"github.com/sluicehq/sluice/topologies"
 )
 
-// loginTimeout bounds a client's Kerberos login. Java's client asks its KDC within it.
-const loginTimeout = 30 * time.Second
+const (
+	// loginTimeout bounds a client's Kerberos login. Java's client asks its KDC within it.
+	loginTimeout = 30 * time.Second
+	// failureDelay slows a client that keeps failing.
+	failureDelay = 100 * time.Millisecond
+)
 
 // agentLogin is nil unless kerberos is true.
 func agentLogin(s topologies.Settings) *gssapi.Login {
@@ -42,7 +48,10 @@ func (t *thriftSource) authenticator() (func(net.Conn) error, error) {
 			return err
 		}
 		exchange := server.Start()
-		if err := thriftsasl.Accept(conn, exchange); err != nil {
+		if err := thriftsasl.Accept(conn, exchange, failureDelay); err != nil {
+			if !errors.Is(err, io.EOF) { // as from a probe of the port
+				t.Counters.GenericProcessingFail.Add(1)
+			}
 			return fmt.Errorf("failed Kerberos login (client %.200q): %w", exchange.Client(), err)
 		}
 		t.Log.Info("client logged in", "peer", conn.RemoteAddr().String(), "principal", exchange.Client())
