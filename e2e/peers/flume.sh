@@ -1,4 +1,4 @@
-# Apache Flume 1.11, for the benchmarks. There is no server: they run it with the jars of hdfs.
+# Apache Flume 1.11. There is no server: tests and benchmarks run it with the jars of hdfs.
 
 get() {
   need hdfs
