@@ -30,12 +30,6 @@ func checkSASL(p security.Props) error {
 	return err
 }
 
-// CheckPassword returns nil if a SCRAM or PLAIN user of the cluster has this password.
-// host is the client's address. The error says why not, and so is not for the client.
-func (n *Node) CheckPassword(ctx context.Context, host, user, password string) error {
-	return n.sasl.Users.Check(sasl.WithHost(ctx, host), user, password)
-}
-
 // initialUsers reads the file of the setting initial-users, if there is one.
 func initialUsers(c config.Node) ([]controller.UserAlteration, error) {
 	if c.InitialUsers == "" {
