@@ -60,7 +60,7 @@ func TestRulesMapSubjectsAsInKafka(t *testing.T) {
 			t.Errorf("%s: got %q, %v; want %q", text, got, err, want)
 		}
 	}
-	for _, text := range []string{"default", "DEFAULT/L", "RULE:a", "RULE:a/b", "rule:a/b/", "RULE:(/b/", "RULE:[a-z&&[^b]]/b/", "DEFAULT,x"} {
+	for _, text := range []string{"default", "DEFAULT/L", "RULE:a", "RULE:a/b", "rule:a/b/", "RULE:(/b/", "RULE:[a-z&&[^b]]/b/", "DEFAULT,x", `RULE:\Qa.b\E/b/`, "RULE:a*+/b/", `RULE:\p{Alpha}/b/`} {
 		if _, err := parseRules(text); err == nil {
 			t.Errorf("%s was accepted", text)
 		}

@@ -26,7 +26,7 @@ var (
 	// firstRule ignores what follows the case flag, as Kafka does.
 	firstRule = regexp.MustCompile(`^(?:DEFAULT|RULE:((?:\\.|[^\\/])*)/((?:\\.|[^\\/])*)/([LU]?)[^,]*?)\s*(?:,|$)`)
 	// javaOnly is syntax that regexp2 accepts with another meaning than Java's.
-	javaOnly = regexp.MustCompile(`&&|\(\?<[A-Za-z]`)
+	javaOnly = regexp.MustCompile(`&&|\(\?<[A-Za-z]|\\[QhHvVRX]|\[:`)
 )
 
 func parseRules(text string) (rules, error) {
@@ -52,7 +52,7 @@ func parseRules(text string) (rules, error) {
 
 func newRule(pattern, replacement, letterCase string) (r rule, err error) {
 	if javaOnly.MatchString(pattern) {
-		return r, errors.New("named groups and && in classes are not supported")
+		return r, errors.New(`named groups, && and [: in classes, and \Q, \h, \v, \R and \X are not supported`)
 	}
 	if r.pattern, err = regexp2.Compile(pattern, regexp2.RE2); err != nil {
 		return r, err
