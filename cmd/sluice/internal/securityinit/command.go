@@ -60,7 +60,7 @@ HTTPS and TLS between nodes. The admin's password is in DIR/client.properties an
 	cmd.Flags().IntVar(&l.Ports.Kafka, "kafka-port", 9092, "port for Kafka clients")
 	cmd.Flags().IntVar(&l.Ports.HTTP, "http-port", 8484, "port of the admin API")
 	cmd.Flags().IntVar(&l.Ports.Cluster, "cluster-port", 6222, "port for other nodes")
-	days := withDays(cmd)
+	days, form := withDays(cmd), cli.WithOutput(cmd, "text", "json")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if !plainName.MatchString(l.Admin) || l.Admin == "ANONYMOUS" {
 			return &cli.UsageError{Err: fmt.Errorf("--admin %q: want a letter, then up to 62 letters, digits, dots, dashes or underscores, and not ANONYMOUS", l.Admin)}
@@ -78,6 +78,9 @@ HTTPS and TLS between nodes. The admin's password is in DIR/client.properties an
 			return err
 		}
 		out := cmd.OutOrStdout()
+		if *form == "json" {
+			return d.printJSON(out, d.Nodes)
+		}
 		_, _ = fmt.Fprintf(out, "Wrote %s. Keep %s off the nodes: only add-node and renew need it.\n\n", d.path, filepath.Join(d.path, caKeyFile))
 		d.sayHowToStart(out, d.Nodes)
 		_, _ = fmt.Fprintf(out, "\nThen connect as %s:\n  export SLUICE_COMMAND_CONFIG=%s\n  sluice topic list\n", d.Admin, filepath.Join(d.path, clientFile))
@@ -98,6 +101,24 @@ func (d *directory) sayHowToStart(out io.Writer, nodes []node) {
 	}
 }
 
+// printJSON says where the files of nodes are.
+func (d *directory) printJSON(out io.Writer, nodes []node) error {
+	type written struct {
+		node
+		Settings    string `json:"settings"`
+		Certificate string `json:"certificate"`
+	}
+	result := struct {
+		CA               string    `json:"ca"`
+		ClientProperties string    `json:"client_properties"`
+		Nodes            []written `json:"nodes"`
+	}{CA: filepath.Join(d.path, caCertFile), ClientProperties: filepath.Join(d.path, clientFile)}
+	for _, n := range nodes {
+		result.Nodes = append(result.Nodes, written{n, filepath.Join(d.path, n.Name, settingsFile), filepath.Join(d.path, n.Name, keystoreFile)})
+	}
+	return cli.WriteJSON(out, result)
+}
+
 func newAddNode() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "add-node DIR NODE[=HOST,...]",
@@ -106,7 +127,7 @@ func newAddNode() *cobra.Command {
   sluice security add-node secure n4=kafka4.example.com`,
 		Args: cobra.ExactArgs(2),
 	}
-	days := withDays(cmd)
+	days, form := withDays(cmd), cli.WithOutput(cmd, "text", "json")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		d, err := open(args[0])
 		if err != nil {
@@ -124,6 +145,9 @@ func newAddNode() *cobra.Command {
 		}
 		if err := d.save(); err != nil {
 			return err
+		}
+		if *form == "json" {
+			return d.printJSON(cmd.OutOrStdout(), added)
 		}
 		d.sayHowToStart(cmd.OutOrStdout(), added)
 		return nil
@@ -143,7 +167,7 @@ Copy the file to the node's machine. A running node reloads it and keeps its con
   sluice security renew secure n2=kafka.example.com --days 90`,
 		Args: cobra.MinimumNArgs(1),
 	}
-	days := withDays(cmd)
+	days, form := withDays(cmd), cli.WithOutput(cmd, "text", "json")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		d, err := open(args[0])
 		if err != nil {
@@ -158,9 +182,14 @@ Copy the file to the node's machine. A running node reloads it and keeps its con
 			if err != nil {
 				return err
 			}
-			_, _ = fmt.Fprintf(cmd.OutOrStdout(), "%s is valid until %s\n", path, expires.Format(time.DateOnly))
+			if *form == "text" {
+				_, _ = fmt.Fprintf(cmd.OutOrStdout(), "%s is valid until %s\n", path, expires.Format(time.DateOnly))
+			}
 		}
-		return d.save()
+		if err := d.save(); err != nil || *form == "text" {
+			return err
+		}
+		return d.printJSON(cmd.OutOrStdout(), nodes)
 	}
 	return cmd
 }
