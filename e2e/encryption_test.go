@@ -171,8 +171,16 @@ func TestPlantedPayloadsAreFoundUntilTheStoreIsConverted(t *testing.T) {
 	if got := plantedIn(t, m.data); len(got) > 0 {
 		t.Errorf("the converted store shows %q", got)
 	}
+	if err := os.Rename(keys, m.data+"/node.keys"); err != nil {
+		t.Fatal(err)
+	}
+	expectExit(t, exitBadKey, "no such file", m.command()...)
+	m.args[1] = m.data + "/node.keys"
 	m.start()
-	m.expectPlanted(keys)
+	m.expectPlanted(m.args[1])
+	if m.is().said("the encryption key file is in the data directory") != 1 {
+		t.Errorf("no warning of the key file's place:\n%s", m.is().messages())
+	}
 }
 
 func TestAnEncryptedNodeShowsNoPlantedPayloadAndRotatesItsKey(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 // BenchmarkEncryption writes and reads the same batches in a plain and an encrypted store,
 // by turns, and reports the encrypted store's CPU time as a multiple of the plain one's.
 func BenchmarkEncryption(b *testing.B) {
-	const bytesPerTurn, inFlight = 16 << 20, 8
+	const batchesPerTurn, inFlight = 256, 8
 	for _, size := range []int{1 << 10, 256 << 10} {
 		b.Run(fmt.Sprintf("%dKiB", size>>10), func(b *testing.B) {
 			var stores [2]*persistence.Store
@@ -27,11 +27,11 @@ func BenchmarkEncryption(b *testing.B) {
 				for i, s := range stores {
 					l := openLog(b, s, "a", persistence.LogOptions{})
 					from := l.Next()
-					write[i] += cpuTime(b, func() { putMany(b, s, l, bytesPerTurn/size, size, inFlight) })
+					write[i] += cpuTime(b, func() { putMany(b, s, l, batchesPerTurn, size, inFlight) })
 					read[i] += cpuTime(b, func() { fetchAll(b, l, from, size) })
 				}
 			}
-			perGB := func(d time.Duration) float64 { return d.Seconds() * 1e9 / float64(b.N*bytesPerTurn) }
+			perGB := func(d time.Duration) float64 { return d.Seconds() * 1e9 / float64(b.N*batchesPerTurn*size) }
 			b.ReportMetric(perGB(write[1]-write[0]), "write-extra-cpu-s/GB")
 			b.ReportMetric(perGB(read[1]-read[0]), "read-extra-cpu-s/GB")
 			b.ReportMetric(float64(write[1])/float64(write[0]), "write-cpu-ratio")

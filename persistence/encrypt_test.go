@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/segment"
@@ -164,6 +165,7 @@ func TestAMissingOrWrongKeyIsNoDamageAndChangesNothing(t *testing.T) {
 }
 
 func TestOneCopyOfTheDataKeysIsEnoughAndNoneIsNotRepaired(t *testing.T) {
+	tier.Long(t)
 	dir, keys := t.TempDir(), withKeys(keyring("k"))
 	s := open(t, dir, keys)
 	plant(t, s)
@@ -199,6 +201,7 @@ func (c *crashCopies) Before(op, _ string) error {
 }
 
 func TestARotationSurvivesACrashAtEveryStepAndFreesTheOldKey(t *testing.T) {
+	tier.Long(t)
 	dir := t.TempDir()
 	s := open(t, dir, withKeys(keyring("old")))
 	plant(t, s)
@@ -258,6 +261,7 @@ func convert(t *testing.T, s *persistence.Store, keys *encryption.Keyring) (dir 
 }
 
 func TestARestoreEncryptsReencryptsAndDecrypts(t *testing.T) {
+	tier.Long(t)
 	s := open(t, t.TempDir(), withKeys(nil), func(o *persistence.Options) { o.SegmentBytes = 8 * framedSize })
 	plant(t, s)
 	want := map[string][]stored{}
@@ -298,6 +302,18 @@ func TestARestoreEncryptsReencryptsAndDecrypts(t *testing.T) {
 		}
 	}
 	closeStore(t, s)
+}
+
+// Without a key in its registry Badger would go on in plaintext.
+func TestABadgerThatHasLostItsKeysIsRefused(t *testing.T) {
+	dir := t.TempDir()
+	s := open(t, dir, withKeys(keyring("k")))
+	defer closeStore(t, s)
+	killed := copyOf(t, dir)
+	must(t, os.Remove(filepath.Join(killed, "badger", "KEYREGISTRY")))
+	if _, err := tryOpen(t, killed, withKeys(keyring("k")), skipChild); !errors.As(err, new(*persistence.ErrDamaged)) || !strings.Contains(err.Error(), "KEYREGISTRY is missing") {
+		t.Errorf("got %v, want damage that names the registry", err)
+	}
 }
 
 // A segment of a twin store has valid checksums, so only authentication can tell.

@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 )
 
@@ -144,6 +145,10 @@ func TestAKeyFileIsPrivateNeverOverwrittenAndLosesNoConcurrentRotation(t *testin
 	check(t, err)
 	if got := fmt.Sprintf("%v %#v %x", read, read, c); got != path+" "+path+" "+r.Active() {
 		t.Errorf("printed as %s", got)
+	}
+	check(t, syscall.Mkfifo(path+".fifo", 0o600))
+	if _, err := ReadKeyFile(path + ".fifo"); !errors.Is(err, ErrKey) || !strings.Contains(err.Error(), "not a regular file") {
+		t.Errorf("a FIFO: got %v", err)
 	}
 	check(t, os.Chmod(path, 0o640))
 	if _, err := ReadKeyFile(path); !errors.Is(err, ErrKey) || !strings.Contains(err.Error(), "chmod 600") {

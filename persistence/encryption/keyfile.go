@@ -20,7 +20,7 @@ const (
 // ReadKeyFile reads a key file, and refuses one that other users can read or write. Its
 // errors match ErrKey and quote nothing of the file.
 func ReadKeyFile(path string) (*Keyring, error) {
-	f, err := os.Open(path)
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a FIFO would block
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, KeyErrorf("encryption key file: %w; for a new data directory, create one with sluice encryption init", err)
 	}
@@ -28,17 +28,19 @@ func ReadKeyFile(path string) (*Keyring, error) {
 		return nil, KeyErrorf("encryption key file: %w", err)
 	}
 	defer func() { _ = f.Close() }() // read only
-	text, err := io.ReadAll(io.LimitReader(f, maxKeyFileBytes+1))
-	if err != nil {
-		return nil, KeyErrorf("encryption key file: %w", err)
-	}
 	switch info, err := f.Stat(); {
 	case err != nil:
 		return nil, KeyErrorf("encryption key file: %w", err)
+	case !info.Mode().IsRegular():
+		return nil, KeyErrorf("the encryption key file %s is not a regular file; a node reads it again to follow rotations", path)
 	case info.Mode().Perm()&0o077 != 0:
 		return nil, KeyErrorf("other users can access the encryption key file %s (mode %04o): run chmod 600 %[1]s", path, info.Mode().Perm())
-	case len(text) > maxKeyFileBytes:
+	case info.Size() > maxKeyFileBytes:
 		return nil, KeyErrorf("%s is not a key file: it has more than %d bytes", path, maxKeyFileBytes)
+	}
+	text, err := io.ReadAll(io.LimitReader(f, maxKeyFileBytes))
+	if err != nil {
+		return nil, KeyErrorf("encryption key file: %w", err)
 	}
 	return parseKeyFile(path, string(text))
 }

@@ -129,7 +129,7 @@ func open(o Options) (*Daemon, error) {
 		return nil, badConfig{err}
 	}
 	d.announce()
-	keys, err := d.channelKeys(d.defs)
+	keys, err := d.keysFor(d.defs)
 	if err != nil {
 		return nil, badConfig{err}
 	}

@@ -15,12 +15,12 @@ import (
 // keyPollInterval is how soon a running node follows a rotation of its key file.
 const keyPollInterval = time.Second
 
-// channelKeys returns the keys that the encryption.* properties of the file channels in
-// defs name, or nil. They count only without a key file, and only in the definitions that
-// the node is started with: the store needs its key before it knows of any others.
-func (d *Daemon) channelKeys(defs []deploy.Definition) (*encryption.Keyring, error) {
-	if d.o.Config.EncryptionKeyFile != "" {
-		return nil, nil
+// keysFor returns the keys of the key file, else those that the encryption.* properties of
+// the file channels in defs name, else nil. defs are the definitions that the node is
+// started with: the store needs its key before it knows of any others.
+func (d *Daemon) keysFor(defs []deploy.Definition) (*encryption.Keyring, error) {
+	if path := d.o.Config.EncryptionKeyFile; path != "" {
+		return encryption.ReadKeyFile(path)
 	}
 	var agents []topologies.Agent
 	for _, def := range defs {
@@ -39,12 +39,9 @@ func (d *Daemon) channelKeys(defs []deploy.Definition) (*encryption.Keyring, err
 
 // currentKeys returns the keys that a restart would use.
 func (d *Daemon) currentKeys() (*encryption.Keyring, error) {
-	if path := d.o.Config.EncryptionKeyFile; path != "" {
-		return encryption.ReadKeyFile(path)
-	}
 	defs := slices.Clone(d.defs)
 	for i, def := range defs {
-		if len(def.Paths) == 0 {
+		if len(def.Paths) == 0 || d.o.Config.EncryptionKeyFile != "" {
 			continue
 		}
 		var err error
@@ -52,7 +49,7 @@ func (d *Daemon) currentKeys() (*encryption.Keyring, error) {
 			return nil, err
 		}
 	}
-	keys, err := d.channelKeys(defs)
+	keys, err := d.keysFor(defs)
 	if keys == nil && err == nil {
 		err = encryption.KeyErrorf("no channel has encryption.* properties any more; the store stays encrypted, and the next start needs them or --encryption-key-file")
 	}
