@@ -36,7 +36,7 @@ func TestAnotherLocalUserCannotHaveTheNodeReadItsFiles(t *testing.T) {
 	n := start(t, filepath.Join(dir, "log"), command(nil, "serve", "--data", filepath.Join(dir, "d"), "--http", "127.0.0.1:0", "--kafka=", "--insecure-public", "--ready-json"))
 	n.mustBeReady()
 	as := func(uid uint32, args ...string) (string, error) {
-		c := exec.Command(copied, append(args, "--server", n.http)...)
+		c := exec.Command(copied, append(args, "--server", "http://"+n.http)...)
 		c.Env, c.SysProcAttr = []string{"HOME=" + dir}, &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: uid, Gid: uid}}
 		out, err := c.CombinedOutput()
 		return string(out), err

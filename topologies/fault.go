@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/sluicehq/sluice/topologies/internal/redact"
 )
 
 // Severity says how much a fault weighs.
@@ -64,8 +66,19 @@ type Related struct {
 	Text string // "declared here"
 }
 
+// redacted is f as it may be shown, whoever made it.
+func (f Fault) redacted() Fault {
+	f.Message, f.Hint, f.Flume = redact.Text(f.Message), redact.Text(f.Hint), redact.Text(f.Flume)
+	f.Related = slices.Clone(f.Related)
+	for i := range f.Related {
+		f.Related[i].Text = redact.Text(f.Related[i].Text)
+	}
+	return f
+}
+
 // String is the fault in one line, for logs.
 func (f Fault) String() string {
+	f = f.redacted()
 	var b strings.Builder
 	if p := f.Pos.String(); p != "" {
 		b.WriteString(p + ": ")
@@ -105,6 +118,7 @@ type relatedJSON struct {
 // MarshalJSON writes the fault flat: code, severity, file, line, column,
 // endColumn, message, hint, flume, related.
 func (f Fault) MarshalJSON() ([]byte, error) {
+	f = f.redacted()
 	out := faultJSON{f.Code, f.Severity, f.Agent, f.Pos.File, f.Pos.Line, f.Pos.Column, f.End,
 		f.Message, f.Hint, f.Flume, nil}
 	for _, r := range f.Related {

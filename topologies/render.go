@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -24,7 +23,7 @@ const lineMax = 8 << 10
 // source gives the text of a file by the name its places carry, nil when it is
 // not at hand. The values of secrets are not shown.
 func RenderFaults(w io.Writer, faults []Fault, source func(file string) []byte) error {
-	lines := map[string][]string{}
+	lines := map[string]redact.Source{}
 	for i, f := range faults {
 		if i > 0 {
 			if _, err := io.WriteString(w, "\n"); err != nil {
@@ -32,16 +31,16 @@ func RenderFaults(w io.Writer, faults []Fault, source func(file string) []byte) 
 			}
 		}
 		if _, seen := lines[f.Pos.File]; !seen && source != nil {
-			lines[f.Pos.File] = splitLines(source(f.Pos.File))
+			lines[f.Pos.File] = redact.NewSource(splitLines(source(f.Pos.File)))
 		}
-		if _, err := io.WriteString(w, renderFault(f, lines[f.Pos.File])); err != nil {
+		if _, err := io.WriteString(w, renderFault(f.redacted(), lines[f.Pos.File])); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func renderFault(f Fault, lines []string) string {
+func renderFault(f Fault, lines redact.Source) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s[%s]: %s\n", f.Severity, f.Code, printable(f.Message))
 	if place := f.Pos.String(); place != "" {
@@ -63,19 +62,21 @@ func renderFault(f Fault, lines []string) string {
 
 // writeSnippet shows the line of the fault, the one before it, and carets below
 // with the hint beside them. It says whether the hint has been written.
-func writeSnippet(b *strings.Builder, f Fault, lines []string) bool {
+func writeSnippet(b *strings.Builder, f Fault, lines redact.Source) bool {
 	n := f.Pos.Line
-	if n < 1 || n > len(lines) {
+	if n < 1 || n > lines.Len() {
 		return false
 	}
 	if f.Pos.Column > lineMax {
 		return false
 	}
-	shown, width := maskSecrets(lines, n), len(fmt.Sprint(n))
-	if n > 1 && strings.TrimSpace(lines[n-2]) != "" {
-		fmt.Fprintf(b, "   %*d | %s\n", width, n-1, cut(printable(shown[0]), 0))
+	width := len(fmt.Sprint(n))
+	if n > 1 {
+		if before := lines.Line(n - 1); strings.TrimSpace(before) != "" {
+			fmt.Fprintf(b, "   %*d | %s\n", width, n-1, cut(printable(before), 0))
+		}
 	}
-	line, column := shown[1], max(f.Pos.Column, 1)
+	line, column := lines.Line(n), max(f.Pos.Column, 1)
 	from := runesBefore(line, column-1)
 	start := max(0, from-snippetMax*2/3)
 	fmt.Fprintf(b, "   %*d | %s\n", width, n, cut(printable(line), start))
@@ -135,48 +136,13 @@ func printable(s string) string {
 	}, s)
 }
 
-// secretWords are what the names of secrets hold.
-const secretWords = `(?:password|passwd|pwd|passphrase|secret|token|credential|apikey|api\.key|jaas)`
-
-var (
-	secretName = regexp.MustCompile(`(?i)` + secretWords)
-	// secretLine matches a line whose key names a secret, up to the value.
-	secretLine = regexp.MustCompile(`(?i)^(\s*[^=:#!\s]*` + secretWords + `[^=:\s]*\s*[=:\s]\s*)\S`)
-)
-
 // IsSecret says whether the value of the property called name is likely one
 // that no message may show.
-func IsSecret(name string) bool { return secretName.MatchString(name) }
+func IsSecret(name string) bool { return redact.IsSecret(name) }
 
-// maskSecrets is line n of lines and the one before it (empty for the first),
-// with the values of secrets replaced. What continues a secret is one too.
-func maskSecrets(lines []string, n int) [2]string {
-	var out [2]string
-	first := max(1, n-1)
-	for first > 1 && n-first < 100 && continues(lines[first-2]) {
-		first--
-	}
-	inSecret := false
-	for i := first; i <= n; i++ {
-		text := lines[i-1][:min(len(lines[i-1]), lineMax)]
-		if m := secretLine.FindStringSubmatchIndex(text); m != nil {
-			inSecret = true
-			text = text[:m[3]] + "***"
-		} else if inSecret {
-			text = "***"
-		}
-		inSecret = inSecret && continues(lines[i-1])
-		if i >= n-1 {
-			out[i-(n-1)] = redact.URLs(text)
-		}
-	}
-	return out
-}
-
-// continues says whether a line of a properties file goes on in the next.
-func continues(line string) bool {
-	return (len(line)-len(strings.TrimRight(line, `\`)))%2 == 1
-}
+// Redact hides the secrets in a message: credentials in URLs, assignments such as
+// password=..., private keys, and secrets that were substituted into other properties.
+func Redact(message string) string { return redact.Text(message) }
 
 // splitLines splits at LF, CR and CRLF.
 func splitLines(text []byte) []string {

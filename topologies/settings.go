@@ -47,7 +47,7 @@ func (v Value) Shown() string {
 	if v.Secret {
 		return "***"
 	}
-	return redact.URLs(v.Text)
+	return redact.Text(v.Text)
 }
 
 // Settings are the properties of one component, with the defaults of its kind.

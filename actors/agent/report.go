@@ -10,6 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/topologies"
 )
 
 // inspectMax is how long a status waits for a channel that is busy or down.
@@ -58,6 +59,7 @@ func (g *Agent) Status() Status {
 		}
 	}
 	sortParts(&s)
+	redactParts(&s)
 	s.Ledger.Unaccounted = 0
 	if complete {
 		// What arrived after the sources were asked was received, too.
@@ -71,6 +73,20 @@ func sortParts(s *Status) {
 	slices.SortFunc(s.Sources, func(a, b SourceStatus) int { return strings.Compare(a.Name, b.Name) })
 	slices.SortFunc(s.Channels, func(a, b ChannelStatus) int { return strings.Compare(a.Name, b.Name) })
 	slices.SortFunc(s.Sinks, func(a, b SinkStatus) int { return strings.Compare(a.Name, b.Name) })
+}
+
+// redactParts hides the secrets that the errors of libraries and servers may quote.
+func redactParts(s *Status) {
+	redact := func(p *Part) { p.Reason, p.Failure = topologies.Redact(p.Reason), topologies.Redact(p.Failure) }
+	for i := range s.Sources {
+		redact(&s.Sources[i].Part)
+	}
+	for i := range s.Channels {
+		redact(&s.Channels[i].Part)
+	}
+	for i := range s.Sinks {
+		redact(&s.Sinks[i].Part)
+	}
 }
 
 func partOf(name, kind string, p supervise.Part) Part {

@@ -63,6 +63,7 @@ rejected with its errors, and the previous configuration keeps running.`,
 	cli.WithCompat(cmd, &f.compat)
 	f.node = withNodeFlags(cmd, map[string]string{"allow-exec": "true"}, "data", "http", "http-hosts",
 		"http-tls", "http-admins", "http-readers", "http-trust-owner", "audit-log", "audit-log-size",
+		"tls-cert", "tls-key", "tls-client-auth", "tls-ca",
 		"kafka", "kafka-advertise", "auto-create-topics", "flush", "drain",
 		"store-value-threshold", "store-min-free", "encryption-key-file", "memory-limit", "memory-budget", "validate-batches", "allow-chaos", "insecure-public", "log-level")
 	withJavaFlags(cmd)

@@ -212,5 +212,6 @@ func refuse(w http.ResponseWriter, code int, err error) {
 	if errors.As(err, &bad) {
 		p.Error, p.Faults = bad.Why, bad.Faults
 	}
+	p.Error = topologies.Redact(p.Error)
 	answer(w, code, p)
 }

@@ -15,6 +15,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/sluicehq/sluice/topologies"
 )
 
 // DefaultServer is where `sluice serve` listens unless told otherwise.
@@ -25,7 +27,7 @@ var ErrUnreachable = errors.New("no node answers")
 
 // Client asks a node.
 type Client struct {
-	server string // as the user wrote it
+	server string // as the user wrote it, without a password
 	base   string
 	http   *http.Client
 	// socket: server is a path. hasScheme: it is a URL.
@@ -35,7 +37,7 @@ type Client struct {
 // NewClient asks the node at server: HOST:PORT, an http URL, the path of a node's socket
 // or data directory, or either with unix: before it.
 func NewClient(server string) (*Client, error) {
-	c := &Client{server: server, base: strings.TrimSuffix(server, "/"), http: &http.Client{Timeout: time.Minute}}
+	c := &Client{server: topologies.Redact(server), base: strings.TrimSuffix(server, "/"), http: &http.Client{Timeout: time.Minute}}
 	if isHostPort(server) {
 		c.base = "http://" + c.base
 		if strings.HasPrefix(server, ":") {
@@ -45,21 +47,22 @@ func NewClient(server string) (*Client, error) {
 	}
 	if strings.HasPrefix(server, "http://") || strings.HasPrefix(server, "https://") {
 		if u, err := url.Parse(server); err != nil || u.Host == "" {
-			return nil, fmt.Errorf("--server %s: want http://HOST:PORT, or the path of a node's socket or data directory", server)
+			return nil, fmt.Errorf("--server %s: want http://HOST:PORT, or the path of a node's socket or data directory", c.server)
 		}
 		c.hasScheme = true
 		return c, nil
 	}
 	path := strings.TrimPrefix(strings.TrimPrefix(server, "unix:"), "//")
 	if path == "" || strings.Contains(path, "://") {
-		return nil, fmt.Errorf("--server %s: want http://HOST:PORT, or the path of a node's socket or data directory", server)
-	}
-	if info, err := os.Stat(path); err == nil && info.IsDir() {
-		path = filepath.Join(path, SocketName)
+		return nil, fmt.Errorf("--server %s: want http://HOST:PORT, or the path of a node's socket or data directory", c.server)
 	}
 	c.base, c.socket = "http://localhost", true
 	c.http.Transport = &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		short, done, err := shortPath(path)
+		socket := path
+		if info, err := os.Stat(path); err == nil && info.IsDir() { // a starting node creates it
+			socket = filepath.Join(path, SocketName)
+		}
+		short, done, err := shortPath(socket)
 		if err != nil {
 			return nil, err
 		}

@@ -17,6 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/sluicehq/sluice/runtime/internal/serverprops"
+	"github.com/sluicehq/sluice/topologies"
 )
 
 // Node is what a node is started with.
@@ -221,6 +222,7 @@ func (in Input) apply(given map[string]Origin, kafkas *serverprops.Result, envir
 			}
 			n.adopt(kafkas) // before the settings that override single configs
 		}
+		o.Value = topologies.Redact(o.Value)
 		origins = append(origins, o)
 	}
 	if err := n.check(); err != nil {

@@ -13,11 +13,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/e2e/idp"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/daemon"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/internal/certs/certstest"
+	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
 const idleAgent = "a.channels = c\na.channels.c.type = memory\na.sinks = k\na.sinks.k.type = null\na.sinks.k.channel = c\n"
@@ -114,6 +116,45 @@ func TestASecuredAgentServesEachCallerByRoleAndAuditsIt(t *testing.T) {
 	}
 }
 
+func TestKafkaClientPropertiesLogInByPasswordOrToken(t *testing.T) {
+	ca, key := certstest.NewCA(t), idp.NewKey("k")
+	o := securedAgent(t, ca)
+	for name, value := range map[string]string{
+		"sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url": "file:" + writeFile(t, "jwks.json", string(idp.JWKS(key))),
+		"sasl.oauthbearer.expected.audience": idp.Audience, "sasl.oauthbearer.expected.issuer": idp.Issuer,
+	} {
+		o.Config.Kafka.Configs[name] = value
+	}
+	addr := start(t, o).Status().Addresses["http"]
+	token := func(text string) string {
+		return "sasl.mechanism=OAUTHBEARER\nsasl.jaas.config=x.OAuthBearerLoginModule required;\nsasl.oauthbearer.token.endpoint.url=file:" + writeFile(t, "token", text)
+	}
+	for name, c := range map[string]struct {
+		login string
+		want  error
+	}{
+		"a password":       {"sasl.mechanism=SCRAM-SHA-512\nsasl.jaas.config=x.ScramLoginModule required username=alice password=right;", nil},
+		"a token":          {token(key.Sign(idp.Claims("alice"))), nil},
+		"another audience": {token(key.Sign(idp.Claims("alice", "aud", "web"))), admin.ErrUnauthenticated},
+		"a foreign key":    {token(idp.NewKey("k").Sign(idp.Claims("alice"))), admin.ErrUnauthenticated},
+		"alg none":         {token(idp.Unsigned("none", "k", idp.Claims("alice")) + "."), admin.ErrUnauthenticated},
+	} {
+		settings, err := clientprops.Parse("client.properties", []byte("group.id=g\nsecurity.protocol=SASL_SSL\nssl.truststore.location="+ca.CertFile+"\n"+c.login), clientprops.Producer)
+		if err != nil {
+			t.Fatal(err)
+		}
+		var with admin.Credentials
+		if with.TLS, with.Authorization, err = clientprops.ForHTTP(settings); err != nil {
+			t.Fatalf("%s: %v", name, err)
+		}
+		client, _ := admin.NewClient("https://" + addr)
+		client.LogIn(with)
+		if _, err := client.Status(t.Context()); !errors.Is(err, c.want) {
+			t.Errorf("%s: got %v, want %v", name, err, c.want)
+		}
+	}
+}
+
 func TestAPublicAdminAPINeedsBothTLSAndUsers(t *testing.T) {
 	ca := certstest.NewCA(t)
 	for name, c := range map[string]struct {
@@ -124,6 +165,7 @@ func TestAPublicAdminAPINeedsBothTLSAndUsers(t *testing.T) {
 		"no TLS":           {func(c *config.Node) { c.HTTPAccess.TLS = false }, "--insecure-public"},
 		"no users":         {func(c *config.Node) { c.HTTPAccess.Readers, c.Kafka.Configs = nil, ca.Configs() }, "--insecure-public"},
 		"anonymous admins": {func(c *config.Node) { c.HTTPAccess.Admins = []string{"User:ANONYMOUS"} }, "--insecure-public"},
+		"no way to log in": {func(c *config.Node) { c.Kafka.Configs = ca.Configs() }, "nobody could log in"},
 		"no certificate":   {func(c *config.Node) { c.Kafka.Configs = nil }, "--http-tls: "},
 	} {
 		o := securedAgent(t, ca)

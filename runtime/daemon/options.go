@@ -59,7 +59,7 @@ type Options struct {
 const defaultPollInterval = 30 * time.Second
 
 func (o Options) withDefaults() Options {
-	o.Log = cmp.Or(o.Log, slog.Default())
+	o.Log = slog.New(redacting{cmp.Or(o.Log, slog.Default()).Handler()})
 	o.PollInterval = cmp.Or(o.PollInterval, defaultPollInterval)
 	if !o.Ephemeral {
 		o.Config.Kafka.Always = true // the broker's controller stores the deployments

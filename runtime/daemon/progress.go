@@ -26,14 +26,14 @@ type progress struct {
 
 func (p progress) say(format string, args ...any) {
 	if p.w != nil {
-		_, _ = fmt.Fprintf(p.w, format+"\n", args...)
+		_, _ = fmt.Fprintln(p.w, topologies.Redact(fmt.Sprintf(format, args...)))
 	}
 }
 
 // warn is say for lines that must be seen: without a writer they are logged.
 func (p progress) warn(format string, args ...any) {
 	if p.w == nil {
-		p.log.Warn(fmt.Sprintf(format, args...))
+		p.log.Warn(topologies.Redact(fmt.Sprintf(format, args...)))
 	}
 	p.say(format, args...)
 }

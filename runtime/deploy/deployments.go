@@ -167,6 +167,9 @@ func (d *Deployments) List() []Deployed {
 			out = append(out, c.down())
 		}
 	}
+	for i := range out {
+		out[i].ReloadError = topologies.Redact(out[i].ReloadError)
+	}
 	slices.SortFunc(out, func(a, b Deployed) int { return strings.Compare(a.Name, b.Name) })
 	return out
 }

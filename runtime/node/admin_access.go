@@ -63,8 +63,14 @@ func newGuard(c config.Node, users sasl.Node) (*httpauth.Guard, error) {
 	g.Password = func(ctx context.Context, host, name, password string) error {
 		return users.Users.Check(sasl.WithHost(ctx, host), name, password)
 	}
+	listeners := httpSASLProps(c.Kafka)
+	broker := c.Kafka.Listen != "" || c.Kafka.Always || c.Cluster.On()
+	if !broker && len(listeners) == 0 && (g.TLS == nil || !asksForCertificates(httpTLSProps(c.Kafka))) {
+		return nil, errors.New("nobody could log in to the admin API, since an agent without a broker stores no users: " +
+			"set --http-tls with --tls-client-auth, or sasl.enabled.mechanisms to PLAIN or OAUTHBEARER in broker-configs")
+	}
 	var bearers []sasl.Mechanism
-	for _, p := range httpSASLProps(c.Kafka) {
+	for _, p := range listeners {
 		l, err := users.Listener(p) // which also makes its PLAIN users known
 		if err != nil {
 			return nil, fmt.Errorf("listener %s: %w", p.Listener, err)

@@ -397,6 +397,7 @@ func actorNode(p supervise.Part) admin.ActorNode {
 	if p.State == supervise.Backoff || p.State == supervise.Failed {
 		node.Reason = p.Reason
 	}
+	node.Reason, node.Failure = topologies.Redact(node.Reason), topologies.Redact(node.Failure)
 	return node
 }
 

@@ -78,7 +78,10 @@ func componentLines(a *agent, what string, c *component, instead map[string]stri
 		if v, ok := instead[name]; ok {
 			value = v
 		}
-		lines = append(lines, fmt.Sprintf("%s %s.%s %s = %s", what, a.name, c.name, name, redact.URLs(value)))
+		if redact.IsSecret(name) {
+			value = redact.Mask
+		}
+		lines = append(lines, fmt.Sprintf("%s %s.%s %s = %s", what, a.name, c.name, name, redact.Text(value)))
 	}
 	return lines
 }

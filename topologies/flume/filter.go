@@ -64,6 +64,9 @@ func (r *reader) filterValue(a *agent, e *entry, reference *regexp.Regexp, looku
 			r.fault(a.name, "SL0132", topologies.Warning, e.valueSpan(), fmt.Sprintf("%s: %v", whole, err), "", "leave the text as it is, and sluice does too")
 			return whole
 		}
+		if topologies.IsSecret(m[1] + m[2] + m[3]) {
+			e.holds(found)
+		}
 		return found
 	})
 	if value != e.text.s {
@@ -142,6 +145,9 @@ func Command(ctx context.Context, argv []string) ([]byte, error) {
 	return exec.CommandContext(ctx, argv[0], argv[1:]...).Output()
 }
 
+// meantReference tells a reference from a part of a password that only looks like one.
+var meantReference = regexp.MustCompile(`^\$\{(?:(?i:env|sys):[\w.-]+|[A-Z][A-Z0-9_]*|[\w-]+\[.*\])\}$`)
+
 // unresolved remarks on references that stay as they are.
 func (r *reader) unresolved(a *agent) {
 	look := func(e *entry) {
@@ -152,6 +158,9 @@ func (r *reader) unresolved(a *agent) {
 		}
 		for _, ref := range e.failed[:min(len(e.failed), referencesMax)] {
 			if strings.Contains(e.text.s, ref) {
+				if topologies.IsSecret(e.name.s) && !meantReference.MatchString(ref) {
+					ref = "${…}"
+				}
 				r.fault(a.name, "SL0130", topologies.Warning, e.valueSpan(), fmt.Sprintf("cannot resolve %s, so it is kept as literal text", ref),
 					r.referenceHint(ref), "leave it as it is too")
 			}

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/internal/redact"
 )
 
 // entry is a property on its way into the configuration.
@@ -13,7 +14,7 @@ type entry struct {
 	name        text // the key, trimmed
 	text        text // the value, resolved and trimmed
 	substituted bool
-	secret      bool      // a config filter brought a part of the value
+	secret      bool      // a part of the value came from a config filter, or from a reference to a secret
 	failed      []string  // references that nothing answers
 	err         error     // why the value could not be resolved
 	earlier     *property // the same key before it in the same file
@@ -262,4 +263,12 @@ func (r *reader) invalid(a *agent, e *entry, from int) {
 		hint = "the agent's name must be followed by one of " + strings.Join(listNames, ", ")
 	}
 	r.fault(a.name, "SL0109", topologies.Warning, at, fmt.Sprintf("%q is not a section of an agent", word), hint, "ignore this line")
+}
+
+// holds notes that a secret was substituted into e's value. Where the key does not give
+// that away, components may quote the value in their errors.
+func (e *entry) holds(secret string) {
+	if e.secret = true; !redact.IsSecret(e.name.s) {
+		redact.Remember(secret)
+	}
 }

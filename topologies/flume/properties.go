@@ -3,6 +3,7 @@ package flume
 import (
 	"bytes"
 	"fmt"
+	"regexp"
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
@@ -104,9 +105,38 @@ func (l *lexer) lineOfFile() bool {
 		l.pending = nil
 	case l.data[l.i] == '#' || l.data[l.i] == '!':
 		l.comment(1)
+	case l.skipPrivateKey():
 	case l.blocks != nil && l.blocks.statement(l):
 	default:
 		l.property()
+	}
+	return true
+}
+
+// privateKeyMax is more than the PEM text of any private key.
+const privateKeyMax = 16 << 10
+
+// restOfKey matches the lines of a PEM block after its first.
+var restOfKey = regexp.MustCompile(`^[A-Za-z0-9+/=\s]+-----END [A-Z ]*PRIVATE KEY-----`)
+
+// skipPrivateKey passes over a key that was pasted without backslashes. Its lines would
+// become properties, whose names messages quote.
+func (l *lexer) skipPrivateKey() bool {
+	if len(l.out) == 0 || !strings.HasSuffix(l.out[len(l.out)-1].value.s, "PRIVATE KEY-----") {
+		return false
+	}
+	end := l.i + len(restOfKey.Find(l.data[l.i:min(len(l.data), l.i+privateKeyMax)]))
+	if end == l.i {
+		return false
+	}
+	l.fault("SL0108", topologies.Warning, l.out[len(l.out)-1].key.pos(0), 0, "the lines of this private key are not part of its value",
+		"end each of them but the last with a backslash", "ignore them too")
+	for l.i < end {
+		if isEOL(l.data[l.i]) {
+			l.newline()
+		} else {
+			l.i++
+		}
 	}
 	return true
 }

@@ -272,6 +272,9 @@ func (r *reader) resolve() {
 		}
 		e.text = e.text.trim()
 		e.name = e.key.trim()
+		for _, secret := range r.sub.secrets {
+			e.holds(secret)
+		}
 	}
 }
 

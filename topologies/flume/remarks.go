@@ -58,7 +58,7 @@ func (r *reader) inlineComment(a *agent, e *entry, p *kinds.Property) {
 	if m == nil || e.substituted {
 		return
 	}
-	effect := fmt.Sprintf("the value is %q", shorten(redact.URLs(e.text.s)))
+	effect := fmt.Sprintf("the value is %q", shorten(redact.Text(e.text.s)))
 	if topologies.IsSecret(e.name.s) {
 		effect = "it is a part of the value"
 	}

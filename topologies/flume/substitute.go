@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/sluicehq/sluice/topologies/internal/redact"
 )
 
 // Bounds of substitution.
@@ -32,17 +34,18 @@ type substitutor struct {
 	legacy bool // ${NAME} may also be a variable of the environment
 	now    time.Time
 
-	budget int             // bytes that references may still bring
-	used   map[string]bool // keys that references named
-	stack  []string        // of references, against cycles
-	failed []string        // references of the current value that nothing answers
-	err    error
+	budget  int             // bytes that references may still bring
+	used    map[string]bool // keys that references named
+	stack   []string        // of references, against cycles
+	failed  []string        // references of the current value that nothing answers
+	secrets []string        // what references with the name of a secret brought into the current value
+	err     error
 }
 
 // replace is value with its references resolved. What cannot be resolved stays
 // as it is and is returned too.
 func (s *substitutor) replace(value string) (string, []string, error) {
-	if !strings.Contains(value, "${") {
+	if s.secrets = nil; !strings.Contains(value, "${") {
 		return value, nil, nil
 	}
 	s.stack, s.failed, s.err = s.stack[:0], nil, nil
@@ -135,6 +138,9 @@ func (s *substitutor) reference(expression string) (string, bool) {
 	s.stack = append(s.stack, name)
 	found = s.expand(found)
 	s.stack = s.stack[:len(s.stack)-1]
+	if redact.IsSecret(name) && !strings.HasSuffix(name, ":PWD") {
+		s.secrets = append(s.secrets, found)
+	}
 	return found, true
 }
 

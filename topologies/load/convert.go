@@ -216,7 +216,11 @@ func (c *converter) text(p flume.Property, text string, depth int) string {
 		case hasFallback && !strings.Contains(name, ":"):
 			return fallback
 		}
-		c.leftOut(p, "%s: %s has no meaning in YAML and stays as plain text", p.Key, ref)
+		shown := ref
+		if redact.IsSecret(p.Key) {
+			shown = "${…}"
+		}
+		c.leftOut(p, "%s: %s has no meaning in YAML and stays as plain text", p.Key, shown)
 		return "$" + ref
 	})
 	if strings.Count(out, "${") != len(referenceInText.FindAllString(out, -1)) {

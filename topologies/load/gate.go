@@ -135,6 +135,9 @@ func syntaxError(text []byte, err error) *refusal {
 	out := &refusal{code: "SL0153", line: 1, why: err.Error()}
 	if m != nil {
 		out.why = err.Error()[len(m[0]):]
+		if strings.HasPrefix(out.why, "unknown anchor") { // its name may be a password that begins with *
+			out.why = "an alias refers to an unknown anchor; put a value that begins with * in quotes"
+		}
 		if n, err := strconv.Atoi(m[1]); err == nil {
 			out.line = n
 		}

@@ -9,6 +9,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/internal/redact"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
@@ -137,7 +138,7 @@ func (r *yamlReader) text(key, n *yaml.Node) topologies.Value {
 	if !strings.Contains(n.Value, "${") {
 		return value
 	}
-	text, secret, err := r.resolve(n.Value)
+	text, secret, err := r.resolve(n.Value, redact.IsSecret(key.Value))
 	if err != nil {
 		r.fault("SL0151", n, "%s: %v", key.Value, err)
 	}
@@ -152,7 +153,8 @@ const secretMax = 64 << 10
 // resolve replaces ${env:NAME}, ${env:NAME:-default}, ${sys:key} and
 // ${file:PATH}; $${ is a plain ${. What is put in is not looked at again. It also
 // says whether the text may be a secret, which everything from outside is.
-func (r *yamlReader) resolve(text string) (string, bool, error) {
+// secretKey says that the property's name marks it as one.
+func (r *yamlReader) resolve(text string, secretKey bool) (string, bool, error) {
 	var b strings.Builder
 	secret := false
 	var failed error
@@ -173,7 +175,14 @@ func (r *yamlReader) resolve(text string) (string, bool, error) {
 			return b.String(), secret, errors.New("a reference ${ is not closed; write $${ for a plain ${")
 		}
 		b.WriteString(text[:i])
-		got, err := r.reference(text[i+2 : i+end])
+		ref := text[i+2 : i+end]
+		got, err := r.reference(ref)
+		switch kind, _, _ := strings.Cut(ref, ":"); {
+		case secretKey && err != nil && kind != "env" && kind != "sys" && kind != "file":
+			_, err = r.reference("…") // what looks like a reference may be a part of the secret
+		case !secretKey && (kind == "file" || redact.IsSecret(ref) && ref != "env:PWD"):
+			redact.Remember(got)
+		}
 		if err != nil && failed == nil {
 			failed = err
 		}

@@ -1,4 +1,4 @@
-// Package redact hides the credentials of URLs, as in s3a://key:secret@bucket.
+// Package redact hides secrets in messages, and in the lines of files that errors quote.
 package redact
 
 import "regexp"
@@ -13,7 +13,7 @@ var (
 )
 
 // URLs replaces the credentials of each URL in text with ***.
-func URLs(text string) string { return Replace(text, func(string) string { return "***" }) }
+func URLs(text string) string { return Replace(text, func(string) string { return Mask }) }
 
 // Replace replaces the credentials of each URL in text with what with returns for them.
 func Replace(text string, with func(credentials string) string) string {

@@ -92,7 +92,7 @@ func (s *execSource) Run(ctx context.Context, out api.Out) error {
 		case err != nil:
 			s.Report("command", fmt.Errorf("run %q: %w", s.argv[0], err))
 			s.SetReady()
-			s.log.Error("cannot start command; retrying", "command", s.argv, "err", err, "after", s.throttle)
+			s.log.Error("cannot start command; retrying", "command", s.argv[0], "err", err, "after", s.throttle)
 		}
 		wait.Sleep(ctx, s.throttle)
 	}
@@ -127,7 +127,8 @@ func (s *execSource) runOnce(ctx context.Context, out api.Out) error {
 		stderr.Close()
 		return err
 	}
-	s.log.Info("command started", "command", s.argv, "pid", cmd.Process.Pid)
+	// Arguments are not logged: they may hold a password in any form.
+	s.log.Info("command started", "command", s.argv[0], "pid", cmd.Process.Pid)
 	settled := make(chan struct{})
 	probation := time.AfterFunc(execProbation, func() {
 		defer close(settled)
@@ -153,7 +154,7 @@ func (s *execSource) runOnce(ctx context.Context, out api.Out) error {
 	cancel()
 	stderr.Close()
 	<-errorsRead
-	s.log.Info("command exited", "command", s.argv, "state", cmd.ProcessState.String(), "err", err)
+	s.log.Info("command exited", "command", s.argv[0], "state", cmd.ProcessState.String(), "err", err)
 	if !probation.Stop() {
 		<-settled
 	}

@@ -84,7 +84,7 @@ func Complain(w io.Writer, err error) {
 	var bad *admin.ConfigError
 	if errors.As(err, &bad) && len(bad.Faults) > 0 {
 		if bad.Why != "" {
-			_, _ = fmt.Fprintf(w, "error: %s\n\n", terminal.EscapeLines(bad.Why))
+			_, _ = fmt.Fprintf(w, "error: %s\n\n", terminal.EscapeLines(topologies.Redact(bad.Why)))
 		}
 		_ = topologies.RenderFaults(w, bad.Faults, FileText)
 		return
@@ -93,7 +93,7 @@ func Complain(w io.Writer, err error) {
 		_, _ = fmt.Fprintln(w, "interrupted")
 		return
 	}
-	_, _ = fmt.Fprintf(w, "error: %s\n", terminal.EscapeLines(explainTimeout(err)))
+	_, _ = fmt.Fprintf(w, "error: %s\n", terminal.EscapeLines(topologies.Redact(explainTimeout(err))))
 }
 
 // explainTimeout is the text of err, with a next step in place of Go's "context deadline

@@ -132,7 +132,7 @@ func (t *Target) record(o outcome) {
 	case o.err == nil:
 		t.OK, t.Checked, t.Unchecked = true, o.checked, o.unchecked
 	case o.err != errors.ErrUnsupported: // not errors.Is: a failed system call can match that
-		t.Error, t.Hint = o.err.Error(), "check the address and the credentials, and that the server is running"
+		t.Error, t.Hint = topologies.Redact(o.err.Error()), "check the address and the credentials, and that the server is running"
 		if at := strings.LastIndex(t.Error, "; "); at >= 0 {
 			t.Error, t.Hint = t.Error[:at], t.Error[at+2:]
 		}

@@ -1,0 +1,60 @@
+package redact
+
+import (
+	"regexp"
+	"strings"
+)
+
+// Mask stands for a secret.
+const Mask = "***"
+
+// secretWords are what the names of secrets contain. The first covers common misspellings.
+const secretWords = `pas+w(?:or|ro|o|r)?d|pwd|passphrase|secret|token|api[._-]?key|(?:keystore|private|account|secret)[._-]?key|authorization|user\.info`
+
+var secretName = regexp.MustCompile(`(?i)` + secretWords + `|credential|jaas`)
+
+// IsSecret reports whether the value of a property, variable or header with this name is
+// likely a secret.
+func IsSecret(name string) bool { return secretName.MatchString(name) }
+
+// value is quoted, also in the output of %q, or ends at a blank. An open quote runs to the end of the line.
+const value = `\\"(?:[^\\\n]|\\[^"\n])*(?:\\")?|"(?:[^"\\\n]|\\.)*"?|'[^'\n]*'?|[^\s"'&;,)]+`
+
+// inText match the forms of secrets in a message. Group 1 is the secret.
+var inText = []*regexp.Regexp{
+	// A token in the place of a user's name.
+	regexp.MustCompile(`(?i)\b(?:https?|nats|tls|wss?)\\?://([^\s/@:"]+)@`),
+	// A password with a blank, which makes the URL invalid and so gets it quoted.
+	regexp.MustCompile(`://([^\s/@:\[]+:[^\s\d/@"][^/@"\n]{0,128})@`),
+	// NAME:PASSWORD@HOST:PORT without a scheme. The port tells it from a Kerberos principal.
+	regexp.MustCompile(`(?:^|[\s"',=])([\w.-]+:[^\s/@"]+)@[\w.\[\]:-]+:\d`),
+	regexp.MustCompile(`(?i)[?&](?:[\w.-]*(?:key|sig|signature|auth|credential)|code|pass|delegation)=([^\s&"']+)`),
+	regexp.MustCompile(`(?i)\bauthorization\\?"?\s*[:=]\s*\\?"?(?:basic|bearer|apikey|negotiate|splunk|token) +([^\s"',]+)`),
+	// NAME=VALUE in a query, a flag or a JAAS entry. The name ends in the word: token.endpoint.url is no secret.
+	regexp.MustCompile(`(?i)(?:` + secretWords + `|\buser_[\w.@-]+)=(` + value + `)`),
+	regexp.MustCompile(`PRIVATE KEY-----((?:[\s\w+/=:,\\]|-\w)+)`),
+}
+
+// placeholder matches what stands for a secret in advice on how to write one.
+var placeholder = regexp.MustCompile(`^\\?["']?(?:…|\.\.\.|\*\*\*|\$\{|<|(?:PASSWORD|SECRET|TOKEN|VALUE)\b|\\?["']?$)`)
+
+// Text hides the secrets in a message: those it can recognise by their form, and those given
+// to Remember. It is the last line of defence; code that knows a secret does not print it.
+func Text(text string) string {
+	text = remembered.hide(text)
+	if !strings.ContainsAny(text, "@=:-") {
+		return text
+	}
+	text = URLs(text)
+	for _, form := range inText {
+		var out []byte
+		end := 0
+		for _, m := range form.FindAllStringSubmatchIndex(text, -1) {
+			if !placeholder.MatchString(text[m[2]:m[3]]) {
+				out, end = append(append(out, text[end:m[2]]...), Mask...), m[3]
+			}
+		}
+		text = string(out) + text[end:]
+	}
+	return text
+}

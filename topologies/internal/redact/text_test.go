@@ -1,0 +1,52 @@
+package redact
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestTextHidesSecretsAndLeavesAdviceAlone(t *testing.T) {
+	Remember("a/remembered one")
+	Remember("short")
+	for text, want := range map[string]string{
+		`Post "https://t0ken@host/x?a=b&access_token=s&sig=s": EOF`:  `Post "https://***@host/x?a=b&access_token=***&sig=***": EOF`,
+		`parse "http://user:s s@host/": invalid`:                     `parse "http://***@host/": invalid`,
+		`"user:s@host:9092": want host:port`:                         `"***@host:9092": want host:port`,
+		`unknown flag in -Djavax.net.ssl.keyStorePassword=s`:         `unknown flag in -Djavax.net.ssl.keyStorePassword=***`,
+		`"M required username=\"u\" password=\"s s\";" is wrong`:     `"M required username=\"u\" password=***;" is wrong`,
+		`user_bob="s \" s" password='open s`:                         `user_bob=*** password=***`,
+		`refused Authorization: Basic czpz, sorry`:                   `refused Authorization: Basic ***, sorry`,
+		"-----BEGIN PRIVATE KEY-----\nAb+/\n-----END":                "-----BEGIN PRIVATE KEY-----***-----END",
+		"GET /a%2Fremembered%20one: a/remembered one is short":       "GET /***: *** is short",
+		`needs username="…" and password="…", or password=${env:X}`:  "",
+		`ssl.key.password: wrong password; set token.endpoint.url=x`: "",
+		`User:alice@EXAMPLE.COM: denied; abfs://data@host/x`:         "",
+		`http://host/webhdfs/v1/a?op=OPEN&user.name=u`:               "",
+	} {
+		if want == "" {
+			want = text
+		}
+		if got := Text(text); got != want {
+			t.Errorf("Text(%q) = %q, want %q", text, got, want)
+		}
+	}
+}
+
+func TestASourceLineIsShownUpToItsSecret(t *testing.T) {
+	for text, want := range map[string]string{
+		"a.password = x\\\n  y\nb = 1":                 "a.password = ***\n  ***\nb = 1",
+		"# a.pasword x\np = 1\nb.token = ${p}":         "# a.pasword ***\np = ***\nb.token = ***",
+		"k: {port: 1, \"apiKey\": x}":                  "k: {port: 1, \"apiKey\": ***",
+		"k:\n  jaas: |\n    x\n\n      y\n  port: 1":   "k:\n  jaas: ***\n    ***\n\n      ***\n  port: 1",
+		"command = curl -u a:x\nkeystore = /etc/k.jks": "command = curl -u ***\nkeystore = /etc/k.jks",
+	} {
+		s := NewSource(strings.Split(text, "\n"))
+		var lines []string
+		for n := range s.Len() {
+			lines = append(lines, s.Line(n+1))
+		}
+		if got := strings.Join(lines, "\n"); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
