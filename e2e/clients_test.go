@@ -71,13 +71,15 @@ type client struct {
 	runs          string
 	test          string // its tests begin so; "": its own tests were run against a node, by hand
 	jar           string // below $SLUICE_JAVA
+	pinned        string // another file that names its version
 }
 
 // testedClients are those that have been seen to pass.
 var testedClients = []client{
 	{
 		name: "franz-go", version: "1.22.4", test: "TestFranzGosOwnTestsPass",
-		runs: "all tests of its own `pkg/kgo` except three for SASL and one that also skips itself against Kafka 4; its group and transaction ETL tests while the node is killed with `-9`",
+		runs: "all tests of its own `pkg/kgo` except one that logs in with an unsigned OAuth token and one that also skips itself against Kafka 4, " +
+			"in plaintext and, against one node, with SCRAM and over mutual TLS with ACLs (less one test that sets its own dialer); its group and transaction ETL tests while the node is killed with `-9`",
 	},
 	{
 		name: "kcat with librdkafka", version: "1.7.1 with 2.0.2", test: "TestKcat",
@@ -134,7 +136,13 @@ var testedClients = []client{
 	{
 		name: "librdkafka", version: "2.15.0",
 		runs: "its own tests against a broker, with both group protocols, share groups and socket faults, " +
-			"except SASL, TLS, ACLs, and one that expects topics matched by a pattern to be assigned later than others; with `--group-initial-rebalance-delay 3s`, which they rely on",
+			"except those of the next row, and one that expects topics matched by a pattern to be assigned later than others; with `--group-initial-rebalance-delay 3s`, which they rely on",
+	},
+	{
+		name: "librdkafka, secured", version: "2.15.1", test: "TestLibrdkafkasOwnSecurityTestsPass", pinned: "peers/librdkafka.sh",
+		runs: "its own tests of denied topics (0109, 0115, 0119); over `SASL_SSL`, of administration with ACLs and SCRAM users (0081), credentials (0064, 0135) " +
+			"and re-authentication by SCRAM and OAuth (0142); of client certificates (0097), required ones only with TLS 1.2, whose alerts it expects; " +
+			"of OIDC (0126) only the client credentials grant, as the rest is about how the client gets a token",
 	},
 	{
 		name: "Sarama", version: "1.60.1",
@@ -142,7 +150,11 @@ var testedClients = []client{
 	},
 	{
 		name: "segmentio `kafka-go`", version: "0.4.50",
-		runs: "its own tests except SASL, SCRAM, ACLs, and one that relies on duplicate records",
+		runs: "its own tests except those of the next row, and one that relies on duplicate records",
+	},
+	{
+		name: "segmentio `kafka-go`, secured", version: "0.4.50", test: "TestKafkaGosOwnSecurityTestsPass", pinned: "secured_suites_test.go",
+		runs: "its own tests of PLAIN, SCRAM-SHA-256 and -512, SCRAM users and ACLs, and of TLS through a proxy of its own",
 	},
 }
 
@@ -190,7 +202,7 @@ func TestTheClientsTestedAreOfTheVersionsRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	var tests strings.Builder
-	for _, file := range []string{"kgo_test.go", "kcat_test.go", "java_test.go", "java_apps_test.go"} {
+	for _, file := range []string{"kgo_test.go", "kcat_test.go", "java_test.go", "java_apps_test.go", "secured_suites_test.go"} {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
@@ -208,6 +220,10 @@ func TestTheClientsTestedAreOfTheVersionsRun(t *testing.T) {
 		case c.name == "franz-go":
 			if !strings.Contains(string(gomod), "\tgithub.com/twmb/franz-go v"+c.version+"\n") {
 				t.Errorf("go.mod has another franz-go than %s", c.version)
+			}
+		case c.pinned != "":
+			if text, err := os.ReadFile(c.pinned); err != nil || !strings.Contains(string(text), c.version) {
+				t.Errorf("%s has no version %s (%v)", c.pinned, c.version, err)
 			}
 		case c.jar != "":
 			if !strings.Contains(string(pom), ">"+c.version+"</kafka.") {

@@ -106,7 +106,10 @@ func (v suiteVerdict) lastOf(n int) string {
 
 // withoutAuthentication are the tests of franz-go that skip themselves unless
 // they are told of a broker with users.
-var withoutAuthentication = []string{"TestOAuthAuth", "TestSCRAMAuth", "TestSCRAMAuthBadCredentials"}
+var withoutAuthentication = []string{unsignedTokens, "TestSCRAMAuth", "TestSCRAMAuthBadCredentials"}
+
+// unsignedTokens is never run: it logs in with a token that has no signature.
+const unsignedTokens = "TestOAuthAuth"
 
 // oldProduce skips itself where a broker names version 2 of Produce, as Kafka 4
 // does for librdkafka's sake, though it does not take it.
@@ -142,7 +145,7 @@ func TestFranzGosOwnTestsPass(t *testing.T) {
 	for _, name := range v.skipped {
 		switch {
 		case slices.Contains(withoutAuthentication, name):
-			t.Logf("skipped: %s: there is no authentication yet", name)
+			t.Logf("skipped: %s: this node has no users", name)
 		case name == oldProduce:
 			t.Logf("skipped: %s: version 2 of Produce is named, as by Kafka", name)
 		case strings.Contains(name, "Share") && !shares:
