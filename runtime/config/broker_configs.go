@@ -60,3 +60,20 @@ func isSecret(name, value string) bool {
 	}
 	return value != "" && !strings.Contains(name, ".certificate")
 }
+
+// keepSecurity adds the security configs in the broker-configs that a stronger place
+// replaces, strongest first. Otherwise a flag for retention would turn ACLs off.
+func (n *Node) keepSecurity(replaced []Origin) error {
+	for _, o := range replaced {
+		values, err := configs.AtStart(o.Value)
+		if err != nil {
+			return fmt.Errorf("%s (%s): %w", o.Name, o.From, err)
+		}
+		for name, value := range values {
+			if _, set := n.Kafka.Configs[name]; !set && configs.IsSecurity(name) {
+				n.Kafka.set(name, value)
+			}
+		}
+	}
+	return nil
+}

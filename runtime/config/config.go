@@ -176,16 +176,16 @@ func Read(in Input) (Node, []Origin, error) {
 		k, v, _ := strings.Cut(kv, "=")
 		environ[k] = v
 	}
-	given := map[string]Origin{}
+	given := map[string][]Origin{} // the strongest place first
 	for _, s := range settings {
-		if v, ok := file[s.name]; ok {
-			given[s.name] = Origin{s.name, v, in.File}
+		if v, ok := in.Flags[s.name]; ok {
+			given[s.name] = append(given[s.name], Origin{s.name, v, "flag"})
 		}
 		if v, ok := environ[Variable(s.name)]; ok {
-			given[s.name] = Origin{s.name, v, Variable(s.name)}
+			given[s.name] = append(given[s.name], Origin{s.name, v, Variable(s.name)})
 		}
-		if v, ok := in.Flags[s.name]; ok {
-			given[s.name] = Origin{s.name, v, "flag"}
+		if v, ok := file[s.name]; ok {
+			given[s.name] = append(given[s.name], Origin{s.name, v, in.File})
 		}
 	}
 	kafkas, err := readServerProperties(in, given, environ)
@@ -201,7 +201,7 @@ func Read(in Input) (Node, []Origin, error) {
 }
 
 // apply sets each setting from the strongest place that has it.
-func (in Input) apply(given map[string]Origin, kafkas *serverprops.Result, environ map[string]string) (n Node, origins []Origin, err error) {
+func (in Input) apply(given map[string][]Origin, kafkas *serverprops.Result, environ map[string]string) (n Node, origins []Origin, err error) {
 	for _, s := range settings {
 		o := Origin{s.name, s.standard, "default"}
 		if v, ok := in.Standard[s.name]; ok {
@@ -210,8 +210,9 @@ func (in Input) apply(given map[string]Origin, kafkas *serverprops.Result, envir
 		if v, ok := kafkas.Settings[s.name]; ok {
 			o.Value, o.From = v.Value, v.From
 		}
-		if v, ok := given[s.name]; ok {
-			o = v
+		var replaced []Origin
+		if places := given[s.name]; places != nil {
+			o, replaced = places[0], places[1:]
 		}
 		if err := s.set(&n, o.Value); err != nil {
 			return Node{}, nil, fmt.Errorf("%s (%s): %w", s.name, o.From, err)
@@ -219,6 +220,9 @@ func (in Input) apply(given map[string]Origin, kafkas *serverprops.Result, envir
 		if s.name == "broker-configs" {
 			if o.Value, err = withoutSecrets(o, n.Kafka.Configs); err != nil {
 				return Node{}, nil, fmt.Errorf("%s (%s): %w", s.name, o.From, err)
+			}
+			if err := n.keepSecurity(replaced); err != nil {
+				return Node{}, nil, err
 			}
 			n.adopt(kafkas) // before the settings that override single configs
 		}

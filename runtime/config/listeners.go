@@ -72,6 +72,9 @@ func protocolOf(listener, protocolMap string) (security.Protocol, error) {
 	if p := security.Protocol(name); p.TLS() || p.SASL() || name == "PLAINTEXT" {
 		return p, nil
 	}
+	if p := security.Protocol(strings.ReplaceAll(name, "-", "_")); p.SASL() {
+		return "", fmt.Errorf("listener %q would not use SASL: the protocol is spelled %s", listener, p)
+	}
 	if secured {
 		return "", fmt.Errorf("listener %q has no protocol: add it to %s", listener, protocolMapKey)
 	}

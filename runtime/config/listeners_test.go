@@ -16,6 +16,7 @@ func TestAListenersProtocolComesFromTheMapOrItsName(t *testing.T) {
 		{"in://:1,SSL://:2", "IN:sasl_plaintext", "SASL_PLAINTEXT SSL "},
 		{":1", "PLAINTEXT:SSL", "SSL "},
 		{"in=:1,out=:2", "IN:SSL,OUTT:SSL", `kafka: listener "out" has no protocol`},
+		{"SASL-SSL://:1", "", `kafka: listener "SASL-SSL" would not use SASL`},
 		{"in=:1", "IN:TLS", "kafka: listener.security.protocol.map is a list"},
 		{"in=SSL://:1", "", "kafka: "},
 	} {
@@ -42,5 +43,23 @@ func TestSecretsInBrokerConfigsAreNeitherShownNorTakenFromAFlag(t *testing.T) {
 	_, _, err = config.Read(config.Input{Flags: map[string]string{"broker-configs": text}})
 	if err == nil || !strings.Contains(err.Error(), "SLUICE_BROKER_CONFIGS") || strings.Contains(err.Error(), "hunter2") {
 		t.Errorf("from a flag: %v", err)
+	}
+}
+
+func TestAFlagForOtherConfigsLeavesSecurityOn(t *testing.T) {
+	n, _, err := config.Read(config.Input{
+		Environ: []string{"SLUICE_BROKER_CONFIGS=authorizer.class.name=kafka.security.authorizer.AclAuthorizer super.users=User:a log.retention.ms=1"},
+		Flags:   map[string]string{"broker-configs": "log.retention.hours=24 super.users=User:b"},
+	})
+	if want := "map[authorizer.class.name:kafka.security.authorizer.AclAuthorizer log.retention.hours:24 super.users:User:b]"; err != nil || fmt.Sprint(n.Kafka.Configs) != want {
+		t.Errorf("%v, %v; want %s", n.Kafka.Configs, err, want)
+	}
+}
+
+func TestAMistypedSecretIsNotEchoed(t *testing.T) {
+	for _, text := range []string{"ssl.keystore.password:hunter2", "ssl.keystore.password:hunter2==", "ssl.keystore.password hunter2"} {
+		if _, _, err := config.Read(config.Input{Environ: []string{"SLUICE_BROKER_CONFIGS=" + text}}); err == nil || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%s: %v", text, err)
+		}
 	}
 }

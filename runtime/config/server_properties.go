@@ -19,14 +19,14 @@ func IsServerProperties(path string) bool { return serverprops.Recognize(path) }
 
 // readServerProperties translates the file that given names. It returns an empty result,
 // without a report, if there is none.
-func readServerProperties(in Input, given map[string]Origin, environ map[string]string) (*serverprops.Result, error) {
-	path := cmp.Or(given["server-properties"].Value, in.Standard["server-properties"])
+func readServerProperties(in Input, given map[string][]Origin, environ map[string]string) (*serverprops.Result, error) {
+	values := map[string]string{}
+	for name, places := range given {
+		values[name] = places[0].Value
+	}
+	path := cmp.Or(values["server-properties"], in.Standard["server-properties"])
 	if path == "" {
 		return &serverprops.Result{}, nil
-	}
-	values := map[string]string{}
-	for name, o := range given {
-		values[name] = o.Value
 	}
 	return serverprops.Read(serverprops.Input{Path: path, Environ: environ, Given: values, HTTP: in.Standard["http"]})
 }

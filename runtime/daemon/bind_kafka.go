@@ -42,8 +42,12 @@ func weakness(protocol security.Protocol, p security.Props) (flaw, remedy string
 			return "has no authentication", "set ssl.client.auth=required or use SASL_SSL"
 		}
 	case security.SASLPlaintext:
-		if slices.Contains(configs.Members(strings.ToUpper(p.Get("sasl.enabled.mechanisms"))), "PLAIN") {
+		mechanisms := configs.Members(strings.ToUpper(p.Get("sasl.enabled.mechanisms")))
+		if slices.Contains(mechanisms, "PLAIN") {
 			return "takes PLAIN passwords without TLS", "use SASL_SSL or SCRAM"
+		}
+		if slices.Contains(mechanisms, "OAUTHBEARER") {
+			return "takes bearer tokens without TLS", "use SASL_SSL"
 		}
 	}
 	return "", ""

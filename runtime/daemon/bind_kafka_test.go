@@ -17,6 +17,7 @@ func TestAPublicListenerMustAuthenticateItsClients(t *testing.T) {
 		{"SSL://:1", "ssl.client.auth=required listener.name.ssl.ssl.client.auth=none", "no authentication"},
 		{"SASL_PLAINTEXT://:1", "sasl.enabled.mechanisms=SCRAM-SHA-512", ""},
 		{"SASL_PLAINTEXT://:1", "listener.name.sasl_plaintext.sasl.enabled.mechanisms=GSSAPI,PLAIN", "PLAIN passwords"},
+		{"SASL_PLAINTEXT://:1", "sasl.enabled.mechanisms=OAUTHBEARER", "bearer tokens"},
 		{"SASL_SSL://:1", "sasl.enabled.mechanisms=PLAIN", ""},
 		{"SASL_SSL://:1,PLAINTEXT://[::]:2", "", "listener PLAINTEXT"},
 	} {

@@ -175,6 +175,9 @@ func (d *Daemon) configure() (err error) {
 	if err := checkBinds(*c); err != nil {
 		return c.ServerProperties.Locate(err, "listeners")
 	}
+	if err := checkSecurityIsUsed(*c); err != nil {
+		return err
+	}
 	if err := node.Check(*c); err != nil {
 		return c.ServerProperties.Locate(err, "listeners")
 	}

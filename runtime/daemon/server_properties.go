@@ -60,7 +60,7 @@ func checkDataDirectory(c config.Node) error {
 
 // announce tells at each start how the settings differ from what they may suggest.
 func (d *Daemon) announce() {
-	for _, line := range d.o.Config.ServerProperties.Remarks() {
+	for _, line := range append(d.o.Config.ServerProperties.Remarks(), securityWarnings(d.o.Config)...) {
 		d.out.warn("%s", line)
 	}
 	if d.o.Config.InsecurePublic {

@@ -191,3 +191,10 @@ var (
 		Want: "a list of distinct NAME:PROTOCOL, each with PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL",
 	}
 )
+
+// IsSecurity reports whether name, with or without a listener's prefix, is a broker config
+// of TLS, SASL or ACLs that has an effect.
+func IsSecurity(name string) bool {
+	c, known := Broker.Find(name)
+	return known && !c.Passive && slices.ContainsFunc(brokerSecurity, func(s Config) bool { return name == s.Name || strings.HasSuffix(name, "."+s.Name) })
+}

@@ -19,6 +19,8 @@ func AtStart(text string) (map[string]string, error) {
 		switch _, twice := values[name]; {
 		case secret != "" && (!ok || !known):
 			return nil, fmt.Errorf("what follows %s is no config; put a value with spaces in quotes: NAME='VALUE'", secret)
+		case strings.Contains(name, ":"): // what follows may be a secret
+			return nil, fmt.Errorf("%q has a colon; write NAME=VALUE", name[:strings.Index(name, ":")])
 		case !ok:
 			return nil, fmt.Errorf("%q is not NAME=VALUE", word)
 		case twice:

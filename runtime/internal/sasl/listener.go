@@ -156,7 +156,7 @@ func (n Node) offer(p security.Props, name string) (Offer, error) {
 	if err != nil {
 		return Offer{}, err
 	}
-	entries, err := loginEntries(p, n.System, name)
+	entries, err := loginEntries(p, name)
 	if err != nil {
 		return Offer{}, fmt.Errorf("%s: %w", name, err)
 	}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/runtime/internal/security"
-	"github.com/sluicehq/sluice/topologies/jaas"
 )
 
 func propsOf(listener string, pairs ...string) security.Props {
@@ -39,7 +38,7 @@ func TestAListenerReadsItsSettingsOrRefusesThem(t *testing.T) {
 		{[]string{list, "PLAIN", "sasl.server.max.receive.size", "0"}, "sasl.server.max.receive.size"},
 		{[]string{list, "PLAIN", entry, `PlainLoginModule required user_a="hunter2"`}, entry + ": at character"},
 		{[]string{list, "PLAIN", entry, `com.example.LdapLoginModule required user_a="hunter2";`}, "must be Kafka's PlainLoginModule"},
-		{[]string{list, "PLAIN", "sasl.jaas.config", `hunter2 required;`}, "login module 1 is not supported"},
+		{[]string{list, "PLAIN", "sasl.jaas.config", `hunter2 required;`}, "the login module is not supported"},
 	} {
 		l, err := Node{Users: NewUsers(nil)}.Listener(propsOf("IN", c.configs...))
 		got := fmt.Sprint(err)
@@ -55,18 +54,12 @@ func TestAListenerReadsItsSettingsOrRefusesThem(t *testing.T) {
 	}
 }
 
-func TestJAASEntriesAreFoundInKafkasOrder(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "jaas.conf")
-	if err := os.WriteFile(path, []byte(`
-in.KafkaServer { ScramLoginModule required; PlainLoginModule required from="its section"; };
-KafkaServer { PlainLoginModule required from="the common section"; };`), 0o600); err != nil {
-		t.Fatal(err)
-	}
+func TestAMechanismsOwnJAASEntryComesFirst(t *testing.T) {
 	configs := []string{"listener.name.own.plain.sasl.jaas.config", `PlainLoginModule required from="its key";`, "sasl.jaas.config", `PlainLoginModule required from="the bare key";`}
-	for _, c := range [][3]string{{"OWN", path, "its key"}, {"IN", path, "its section"}, {"PLAIN", path, "the common section"}, {"IN", "", "the bare key"}} {
-		entries, err := loginEntries(propsOf(c[0], configs...), jaas.Properties{jaas.FileProperty: c[1]}, Plain)
-		if err != nil || len(entries) != 1 || entries[0].Options["from"] != c[2] {
-			t.Errorf("listener %s: %v, %v; want the entry from %s", c[0], entries, err, c[2])
+	for listener, want := range map[string]string{"OWN": "its key", "IN": "the bare key"} {
+		entries, err := loginEntries(propsOf(listener, configs...), Plain)
+		if err != nil || len(entries) != 1 || entries[0].Options["from"] != want {
+			t.Errorf("listener %s: %v, %v; want the entry from %s", listener, entries, err, want)
 		}
 	}
 }

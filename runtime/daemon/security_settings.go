@@ -1,0 +1,60 @@
+package daemon
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/internal/httpauth"
+	"github.com/sluicehq/sluice/topologies/configs"
+)
+
+// checkSecurityIsUsed refuses a TLS or SASL config that no listener reads: its owner
+// believes in a protection that is off. A server.properties may have such leftovers, as in Kafka.
+func checkSecurityIsUsed(c config.Node) error {
+	listeners, err := c.Kafka.Listeners()
+	if err != nil || c.ServerProperties != nil {
+		return err
+	}
+	// The admin API has its users from the SASL configs, also without a Kafka listener.
+	tls := map[string]bool{"": c.HTTPAccess.TLS, httpauth.Listener: c.HTTPAccess.TLS}
+	sasl := map[string]bool{"": len(listeners) == 0, httpauth.Listener: true}
+	for _, l := range listeners {
+		name := strings.ToLower(cmp.Or(l.Name, "PLAINTEXT"))
+		tls[name], tls[""] = l.Protocol.TLS(), tls[""] || l.Protocol.TLS()
+		sasl[name], sasl[""] = l.Protocol.SASL(), sasl[""] || l.Protocol.SASL()
+	}
+	sasl[""] = sasl[""] || c.Kafka.Configs["listener.name."+httpauth.Listener+".sasl.enabled.mechanisms"] != ""
+	for _, name := range slices.Sorted(maps.Keys(c.Kafka.Configs)) {
+		listener, key, who := "", name, "no listener"
+		if rest, own := strings.CutPrefix(name, "listener.name."); own {
+			listener, key, _ = strings.Cut(rest, ".")
+			who = fmt.Sprintf("no listener called %q", listener)
+		}
+		switch {
+		case !configs.IsSecurity(name):
+		case strings.HasPrefix(key, "ssl.") && !tls[listener]:
+			return fmt.Errorf("%s is set, but %s uses TLS; remove it, or listen on SSL://HOST:PORT or SASL_SSL://HOST:PORT", name, who)
+		case strings.Contains(key, "sasl.") && !sasl[listener]:
+			return fmt.Errorf("%s is set, but %s uses SASL; remove it, or listen on SASL_SSL://HOST:PORT", name, who)
+		}
+	}
+	return nil
+}
+
+// securityWarnings names the gaps in a node that is otherwise secured.
+func securityWarnings(c config.Node) (warnings []string) {
+	listeners, _ := c.Kafka.Listeners() // configure reports the error
+	acls := c.Kafka.Configs["authorizer.class.name"] != ""
+	if !acls && len(listeners) > 0 && c.Kafka.Configs["super.users"] != "" {
+		warnings = append(warnings, "super users are set, but ACLs are off, so every Kafka client may do everything; add --acls")
+	}
+	secured := acls || slices.ContainsFunc(listeners, func(l config.Listener) bool { return l.Protocol.SASL() })
+	if secured && c.Cluster.Listen != "" && !c.Cluster.Authenticated() {
+		warnings = append(warnings, fmt.Sprintf("whoever reaches %s can join as a node and bypass logins and ACLs; set --cluster-key, or use TLS between nodes", c.Cluster.Listen))
+	}
+	return warnings
+}
