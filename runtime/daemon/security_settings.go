@@ -21,7 +21,7 @@ func checkSecurityIsUsed(c config.Node) error {
 	}
 	// The admin API has its users from the SASL configs, also without a Kafka listener.
 	tls := map[string]bool{"": c.HTTPAccess.TLS, httpauth.Listener: c.HTTPAccess.TLS}
-	sasl := map[string]bool{"": len(listeners) == 0, httpauth.Listener: true}
+	sasl := map[string]bool{"": len(listeners) == 0 || len(c.HTTPAccess.Admins)+len(c.HTTPAccess.Readers) > 0, httpauth.Listener: true}
 	for _, l := range listeners {
 		name := strings.ToLower(cmp.Or(l.Name, "PLAINTEXT"))
 		tls[name], tls[""] = l.Protocol.TLS(), tls[""] || l.Protocol.TLS()
