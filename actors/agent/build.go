@@ -266,7 +266,7 @@ func (p *sinkPart) add(g *Agent, next *topologies.Agent, c *topologies.Component
 			Agent: g.name, Name: c.Name, Compat: next.Compat, Store: g.env.Store, Tree: g.env.Tree,
 			Log:         g.env.Log.With("agent", g.name),
 			Fatal:       g.env.Fatal,
-			Topics:      g.env.Topics,
+			Topics:      g.topics(),
 			DeadLetters: filepath.Join(g.env.Dir, "dead-letters", g.name, c.Name+".jsonl"),
 			Staging:     g.stagingDir(),
 		}

@@ -3,11 +3,13 @@ package agent
 import (
 	"net"
 
+	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
 // insideFor is Env.Inside for one source or channel. Its connections carry its
-// path, which the actor tree shows as the peer of their producers and consumers.
+// path, which the actor tree shows as the peer of their producers and consumers, and
+// the agent's name for ACLs.
 func (g *Agent) insideFor(kind, name string) clientprops.Inside {
 	inside, path := g.env.Inside, "agent/"+g.name+"/"+kind+"/"+name
 	if inside == nil {
@@ -18,6 +20,17 @@ func (g *Agent) insideFor(kind, name string) clientprops.Inside {
 		if owned, ok := conn.(interface{ SetOwner(path string) }); ok {
 			owned.SetOwner(path)
 		}
+		if labeled, ok := conn.(interface{ SetAgent(name string) }); ok {
+			labeled.SetAgent(g.name)
+		}
 		return conn
 	}
+}
+
+// topics is Env.Topics for the agent's sinks, which ACLs know by the agent's name.
+func (g *Agent) topics() sink.Topics {
+	if topics, ok := g.env.Topics.(interface{ ForAgent(name string) sink.Topics }); ok {
+		return topics.ForAgent(g.name)
+	}
+	return g.env.Topics
 }

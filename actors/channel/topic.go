@@ -21,10 +21,12 @@ func (spec *Spec) ReadTopic(servers string, s topologies.Settings, inside client
 		s.Fail("topic", err.Error())
 	}
 	name := ownTopicName("state", spec.Agent, spec.Name)
-	group := s.String("group")
+	group, privateGroup := s.String("group"), ""
 	if group == "" {
 		group = "sluice." + spec.Agent + "." + spec.Name
+		privateGroup = group
 	}
+	inside = withPrivate(inside, name, privateGroup)
 	spec.topic = topicreader.New(topicreader.Config{
 		Topic: topic, StateTopic: name, Group: group, Latest: strings.EqualFold(s.String("start"), "latest"), Log: log,
 		Options: []kgo.Opt{kgo.SeedBrokers(strings.Split(servers, ",")...), inside.Option(logDial), kgo.MetadataMinAge(clientprops.LookAgain)},

@@ -105,7 +105,7 @@ func (c *consumer) subscribed(topic string) bool {
 
 // matches reports whether m subscribes to topic by its regular expression.
 func (c *consumer) matches(m *consumerMember, topic string) bool {
-	if m.Limited {
+	if m.Limited && m.Regex != "" {
 		_, found := slices.BinarySearch(m.Matches, topic)
 		return found
 	}

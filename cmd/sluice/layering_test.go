@@ -53,7 +53,7 @@ var layers = [][]string{
 	{"actors/source", "actors/sink"},
 	{"actors/agent", "actors/broker", "actors/source/sourcetest", "actors/sink/sinktest", "actors"},
 	{"actors/source/internal/kindtest", "actors/sink/internal/kindtest", "actors/sink/internal/file/backendtest"},
-	{"runtime/internal/acl", "runtime/internal/certs", "runtime/internal/certs/certstest", "runtime/internal/audit"},
+	{"runtime/internal/inprocess", "runtime/internal/tunnel", "runtime/internal/acl", "runtime/internal/certs", "runtime/internal/certs/certstest", "runtime/internal/audit"},
 	{"runtime/internal/oauth"},
 	{"runtime/internal/denial", "runtime/internal/sasl", "runtime/internal/httpauth"},
 	{"runtime/backup", "runtime/config", "runtime/transport"},

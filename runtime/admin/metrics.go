@@ -170,6 +170,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 func (m meter) traffic(node string, t Traffic) {
 	m.memory(node, t.Memory)
 	m.logins(node, t.Logins)
+	m.denials(node, t.Denials)
 	m.certificates(node, t.TLS)
 	for _, r := range t.Requests {
 		m.to <- prometheus.MustNewConstHistogram(kafkaTimes, r.Count, r.Seconds, r.Within, node, r.API)

@@ -83,6 +83,9 @@ type KafkaStatus struct {
 	Starting    int           `json:"starting"` // partitions of this node that do not lead yet
 	Led         bool          `json:"led"`      // since the start there was a moment without such
 	Topics      []TopicStatus `json:"topics"`   // by name
+
+	// MissingACLs are the ACLs that sources and channels are being denied.
+	MissingACLs []Reason `json:"missing_acls,omitempty"`
 }
 
 // TopicStatus is a topic with its partitions.
@@ -120,6 +123,7 @@ type Traffic struct {
 	Refused map[string]uint64 `json:"refused,omitempty"`
 	Memory  *MemoryUse        `json:"memory,omitempty"`
 	Logins  *Logins           `json:"logins,omitempty"`
+	Denials *int64            `json:"acl_denials,omitempty"` // nil without ACLs
 	TLS     []TLSStatus       `json:"tls,omitempty"`
 }
 
@@ -299,6 +303,9 @@ func (s Status) Reasons() []Reason {
 		// A node that has led all it had once is ready: topics come and go.
 		out = append(out, Reason{Part: "broker", State: agent.Starting, Blocks: !s.Kafka.Led,
 			Reason: fmt.Sprintf("%d partitions have no leader yet", s.Kafka.Starting)})
+	}
+	if s.Kafka != nil {
+		out = append(out, s.Kafka.MissingACLs...)
 	}
 	for _, a := range s.Agents {
 		at := "agent/" + a.Name

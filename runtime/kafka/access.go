@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/denial"
+	"github.com/sluicehq/sluice/runtime/internal/inprocess"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 )
 
@@ -91,6 +92,9 @@ func (c *client) aclClient() acl.Client {
 // may reports whether the client may do op on a resource. It leaves no trace: it is for
 // filtering, and for the first of two alternatives.
 func (r *request) may(op acl.Operation, on acl.ResourceType, name string) bool {
+	if id := r.client.inProcess; id != nil && (id.Node || name != "" && (on == acl.Topic && name == id.Topic || on == acl.Group && name == id.Group)) {
+		return true
+	}
 	return r.conn.server.o.Authorizer.Allowed(r.client.aclClient(), op, acl.Resource{Type: on, Name: name})
 }
 
@@ -107,7 +111,7 @@ func (r *request) require(op acl.Operation, on acl.ResourceType, name string) in
 func (r *request) deny(op acl.Operation, on acl.ResourceType, name string) int16 {
 	s := r.conn.server
 	s.o.Denials.Record(denial.Denial{
-		Client: r.client.aclClient(), Listener: s.listenerName(), Request: r.api.name,
+		Client: r.client.aclClient(), InProcess: r.client.inProcess, Listener: s.listenerName(), Request: r.api.name,
 		Operation: op, Resource: acl.Resource{Type: on, Name: name},
 	})
 	switch on {
@@ -138,7 +142,7 @@ func (r *request) requireTopic(op acl.Operation, name string, id [16]byte) int16
 func (s *Server) listenerName() string {
 	switch {
 	case s.o.Inside:
-		return "in-process"
+		return inprocess.Listener
 	case s.o.SASL != nil:
 		return s.o.SASL.Name
 	case s.o.TLS != nil:

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"bytes"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -199,7 +200,10 @@ func shareCases() []aclCase {
 		{key: kmsg.ShareFetch, needs: all(read, topicACL(acl.Read)), setup: withMember, request: (*scene).shareFetch, shows: `"Records":"AAAA`},
 		{key: kmsg.ShareAcknowledge, needs: all(read, topicACL(acl.Read)), setup: withMember, effect: (*scene).shareOffsets,
 			request: func(s *scene) kmsg.Request {
-				on[kmsg.Response](s.user, 1, s.shareFetch())
+				s.until(func() string { return "the share fetch neither fails nor gets records" }, func() bool {
+					resp := on[kmsg.Response](s.user, 1, s.shareFetch())
+					return errorCodes(resp) != nil || strings.Contains(dump(resp), `"Records":"AAAA`)
+				})
 				return &kmsg.ShareAcknowledgeRequest{GroupID: &s.group, MemberID: new(memberID), ShareSessionEpoch: 1, Topics: []kmsg.ShareAcknowledgeRequestTopic{{
 					TopicID: s.id, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{{
 						AcknowledgementBatches: []kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch{{LastOffset: 2, AcknowledgeTypes: []int8{1}}},

@@ -4,12 +4,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 )
 
 // recordAccess is what the checks of Produce, Fetch, ShareFetch and ShareAcknowledge leave
 // for the handler, which meets its topics in a raw frame or in a session. The zero value
-// allows everything. Nothing here allocates unless it denies.
+// allows everything. A repeated check allocates nothing unless it denies.
 type recordAccess struct {
 	topics        acl.Operation // needed on each topic
 	transactional acl.Operation // needed on the transactional id of transactional batches
@@ -49,6 +50,37 @@ func (r *request) topicError(name string) error {
 		return kerr.TopicAuthorizationFailed
 	}
 	return nil
+}
+
+// writableTopics are the topics that a connection has been allowed to produce to, for as
+// long as the ACLs and the principal stay the same. Only the reader uses it.
+type writableTopics struct {
+	acls      *controller.ACLSet
+	principal string
+	names     map[string]bool
+}
+
+// writableMax bounds them.
+const writableMax = 128
+
+// producedTopicError is topicError for Produce. With many prefixed ACLs, asking the
+// authorizer every time would show in the cost of a small request.
+func (r *request) producedTopicError(name string) error {
+	if r.records.topics == 0 {
+		return nil
+	}
+	w := &r.conn.writable
+	if acls := r.conn.server.broker.Controller().Image().ACLs(); w.names == nil || w.acls != acls || w.principal != r.client.principal {
+		*w = writableTopics{acls, r.client.principal, map[string]bool{}}
+	}
+	if w.names[name] {
+		return nil
+	}
+	err := r.topicError(name)
+	if err == nil && len(w.names) < writableMax && controller.CheckName(name) == nil {
+		w.names[name] = true
+	}
+	return err
 }
 
 // transactionError is nil if the request may write batches of a transaction.

@@ -136,6 +136,9 @@ func (b *aclBroker) run(t *testing.T) {
 		}
 		return max(ours[key].min, theirs[at].MinVersion), min(ours[key].max, theirs[at].MaxVersion)
 	}
+	for _, rule := range aclRules {
+		t.Run(rule.name, func(t *testing.T) { rule.test(b.scene(t)) })
+	}
 	for _, c := range aclCases() {
 		t.Run(strings.TrimSpace(c.key.Name()+" "+c.variant), func(t *testing.T) {
 			from, to := common(c.key.Int16())
@@ -143,7 +146,7 @@ func (b *aclBroker) run(t *testing.T) {
 				c.to = to
 			}
 			if c.to < c.from {
-				t.Skip("not served")
+				t.Fatal("no version of it is served")
 			}
 			s := b.scene(t)
 			if c.setup != nil {

@@ -27,8 +27,9 @@ type conn struct {
 	client client // of the requests to come
 	step   int    // the largest frame so far: that much is believed at once
 	// large is closed when the memory of the last large frame is free; nil: there was none.
-	large <-chan struct{}
-	body  frameReader
+	large    <-chan struct{}
+	body     frameReader
+	writable writableTopics
 	// session is nil on a listener without SASL.
 	session *session
 
@@ -305,6 +306,7 @@ func (c *conn) header(r *request, asked int16, frame []byte) (body []byte, err e
 	if string(id) != c.client.id {
 		c.client.id = string(id)
 	}
+	c.identify()
 	r.client = c.client
 	if r.version != asked || r.version < r.api.flexibleFrom {
 		return body, nil

@@ -1,10 +1,10 @@
 package kafka
 
 import (
-	"errors"
-	"io"
+	"cmp"
 	"net"
-	"sync/atomic"
+
+	"github.com/sluicehq/sluice/runtime/internal/inprocess"
 )
 
 // InsideAddr is where clients in the process of a node find it, whatever its port
@@ -14,54 +14,44 @@ const InsideAddr = "this-node:9092"
 const (
 	insideHost = "this-node"
 	insidePort = 9092
-	insideFrom = "127.0.0.1" // where such clients seem to come from
 )
 
 // Connect opens a connection to the server for a client in the same process. It
 // is served like any other, but there is no socket: what one side writes is
 // copied to where the other reads. It returns nil if the server takes none.
 func (s *Server) Connect() net.Conn {
-	client, server := net.Pipe()
-	end := &insideServer{Conn: server}
-	if !s.admit(end, insideFrom) {
+	client, server := inprocess.Pipe()
+	label := new(inprocess.Label)
+	if !s.admit(inside{server, label}, inprocess.Host) {
 		return nil
 	}
-	return inside{client, end}
+	return inside{client, label}
 }
 
-// inside is the client's end. A server that goes away is told as a socket tells
-// it: clients try again after that, and after nothing that they do not know.
+// inside is either end of a connection of Connect. The client says on the label who it is.
 type inside struct {
 	net.Conn
-	server *insideServer
+	*inprocess.Label
 }
 
-// insideServer is the server's end.
-type insideServer struct {
-	net.Conn
-	owner atomic.Pointer[string]
+// identify takes the identity of an in-process client from its label, once its first
+// request has come. Only the reader calls it.
+func (c *conn) identify() {
+	if c.client.inProcess != nil {
+		return
+	}
+	if end, ok := c.socket.(inside); ok {
+		c.client.inProcess = new(end.Identity())
+		if o := &c.server.o; o.Authorizer != nil || o.Audit != nil {
+			c.client.principal = string(c.client.inProcess.Principal())
+		}
+	}
 }
-
-// SetOwner names the source or channel that uses the connection. The actor tree
-// shows that in place of an address.
-func (c inside) SetOwner(path string) { c.server.owner.Store(&path) }
 
 // peerOf is the other end of socket, as the actor tree shows it.
 func peerOf(socket net.Conn) string {
-	end, ok := socket.(*insideServer)
-	if !ok {
-		return socket.RemoteAddr().String()
+	if end, ok := socket.(inside); ok {
+		return cmp.Or(end.Identity().Component, "in-process")
 	}
-	if owner := end.owner.Load(); owner != nil {
-		return *owner
-	}
-	return "in-process"
-}
-
-func (c inside) Write(b []byte) (int, error) {
-	n, err := c.Conn.Write(b)
-	if errors.Is(err, io.ErrClosedPipe) {
-		err = net.ErrClosed
-	}
-	return n, err
+	return socket.RemoteAddr().String()
 }

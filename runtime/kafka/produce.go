@@ -185,7 +185,7 @@ func (p *produce) topic(w *walker) {
 		t.name = topic.Name
 	}
 	if unknown != kerr.UnknownTopicID {
-		if err := p.request.topicError(t.name); err != nil {
+		if err := p.request.producedTopicError(t.name); err != nil {
 			unknown = err
 		}
 	}

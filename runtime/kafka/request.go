@@ -10,14 +10,16 @@ import (
 
 	"github.com/sluicehq/sluice/persistence/membudget"
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/internal/inprocess"
 )
 
 // client is who sent a request.
 type client struct {
-	id                        string // client.id
-	host                      string // its address, without the port
-	software, softwareVersion string // from ApiVersions
-	principal                 string // User:ANONYMOUS until there is authentication
+	id                        string              // client.id
+	host                      string              // its address, without the port
+	software, softwareVersion string              // from ApiVersions
+	principal                 string              // User:ANONYMOUS unless it has authenticated
+	inProcess                 *inprocess.Identity // nil for the client of a listener
 }
 
 // request is one request of a connection. answer is called exactly once, from

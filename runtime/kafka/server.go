@@ -35,6 +35,9 @@ type Options struct {
 	// Inside is for a server that has no port: its clients are in this process and
 	// come by Connect. They are told that this node is at InsideAddr.
 	Inside bool
+	// Tunneled is Inside for clients in the process of another node. They are told
+	// the usual addresses.
+	Tunneled bool
 	// Quotas are what the servers of a node have together; nil: this one alone.
 	Quotas *Quotas
 	// Memory is the budget that the servers of a node share; nil: Limits.Memory
@@ -99,7 +102,7 @@ func New(o Options) *Server {
 		o.Quotas = NewQuotas()
 	}
 	if o.Denials == nil {
-		o.Denials = denial.NewRecorder(o.Audit)
+		o.Denials = &denial.Recorder{Audit: o.Audit}
 	}
 	l := o.Limits.withDefaults()
 	if o.Memory == nil {

@@ -13,7 +13,7 @@ import (
 // image is the metadata as it is now.
 func (s *Server) image() *controller.Image {
 	image := s.broker.Controller().Image()
-	if s.o.Listener == "" && !s.o.Inside {
+	if s.o.Listener == "" && !s.o.Inside || s.o.Tunneled {
 		return image
 	}
 	told := s.told.Load()

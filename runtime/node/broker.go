@@ -53,6 +53,7 @@ func (n *Node) startBroker(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	n.topics.access = newAgentAccess(n, n.tree.System())
 	s := &serving{broker: b, inside: kafka.New(n.serverOptions(b, kafka.Options{Inside: true}))}
 	n.served.Store(s) // Stop must find it if the rest fails
 	if n.meeting != nil {
@@ -177,6 +178,7 @@ func (n *Node) listen(ctx context.Context, s *serving) (*serving, error) {
 func (n *Node) serverOptions(b *broker.Broker, o kafka.Options) kafka.Options {
 	o.Broker, o.Log, o.AutoCreateTopics = b, n.opt.Log, n.opt.Config.Kafka.AutoCreateTopics
 	o.Quotas, o.Authorizer, o.Audit = n.quotas, n.authorizer, n.audit
+	o.Denials = &n.topics.access.denials
 	o.Memory, o.SkipValidation = n.memory, n.opt.Config.Kafka.SkipValidation
 	if !o.Inside {
 		o.Limits = withStaticLimits(o.Limits, n.opt.Config.Kafka.Configs)
@@ -220,6 +222,7 @@ func (n *Node) closeKafka(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, answersMax)
 	defer cancel()
+	n.topics.access.close(ctx)
 	var failed error
 	for _, server := range s.servers() {
 		if err := server.Close(ctx); err != nil && !errors.Is(err, context.DeadlineExceeded) {
@@ -276,7 +279,7 @@ func (n *Node) kafkaStatus() *admin.KafkaStatus {
 	if k.Starting == 0 {
 		n.led.Store(true)
 	}
-	k.Led = n.led.Load()
+	k.Led, k.MissingACLs = n.led.Load(), n.topics.access.missingACLs()
 	return k
 }
 

@@ -15,12 +15,18 @@ import (
 	"github.com/sluicehq/sluice/actors/producer"
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
+	"github.com/sluicehq/sluice/runtime/internal/acl"
+	"github.com/sluicehq/sluice/runtime/internal/audit"
+	"github.com/sluicehq/sluice/runtime/internal/denial"
+	"github.com/sluicehq/sluice/runtime/internal/inprocess"
 	"github.com/sluicehq/sluice/runtime/kafka"
 )
 
 // topics are those of the node, for its sinks.
 type topics struct {
 	n *Node
+	// access is set before the node has a broker, and not used without one.
+	access *agentAccess
 
 	mu   sync.Mutex
 	next int64 // feeder
@@ -48,12 +54,17 @@ func (n *Node) insideAddr() string {
 	return kafka.InsideAddr
 }
 
-// inside connects the node's agents to its topics, where address names this node.
+// inside connects the node's agents to its topics where address names this node, and to
+// the other nodes of a secured cluster. Else it returns nil.
 func (n *Node) inside(address string) net.Conn {
-	if s := n.served.Load(); s != nil && s.reachedAt(address) {
+	switch s := n.served.Load(); {
+	case s == nil:
+		return nil
+	case s.reachedAt(address):
 		return s.inside.Connect()
+	default:
+		return n.topics.access.dial(s.broker.Controller().Image(), address)
 	}
-	return nil
 }
 
 // Here says whether every one of servers is a node of the cluster, by an address
@@ -74,8 +85,13 @@ func (t *topics) Here(servers string) bool {
 func (t *topics) ofCluster(server string) bool {
 	s := t.n.served.Load()
 	return s != nil && (s.reachedAt(server) || slices.ContainsFunc(s.broker.Controller().Image().Brokers, func(b controller.Broker) bool {
-		return b.Host != "" && strings.EqualFold(server, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
+		return advertises(b, server)
 	}))
+}
+
+// advertises reports whether address is that of b's first listener.
+func advertises(b controller.Broker, address string) bool {
+	return b.Host != "" && strings.EqualFold(address, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
 }
 
 // reachedAt says whether server is one of the places where clients reach the node.
@@ -107,10 +123,50 @@ func loopback(host string) bool {
 }
 
 func (t *topics) Topic(ctx context.Context, name string) (sink.Topic, error) {
+	return t.topic(ctx, inprocess.Identity{}, name)
+}
+
+// agentTopics are the topics as the sinks of one agent see them.
+type agentTopics struct {
+	*topics
+	id inprocess.Identity
+}
+
+// ForAgent returns the topics for the sinks of an agent, which act as its principal.
+func (t *topics) ForAgent(name string) sink.Topics {
+	return agentTopics{t, inprocess.Identity{Agent: name}}
+}
+
+func (t agentTopics) Topic(ctx context.Context, name string) (sink.Topic, error) {
+	return t.topic(ctx, t.id, name)
+}
+
+// authorize checks op on a topic as the Kafka API would. A sink retries after the error.
+func (t *topics) authorize(id inprocess.Identity, op acl.Operation, topic string) error {
+	client, resource := acl.Client{Principal: id.Principal(), Host: inprocess.Host}, acl.Resource{Type: acl.Topic, Name: topic}
+	if t.n.authorizer.Allowed(client, op, resource) ||
+		op == acl.Create && t.n.authorizer.Allowed(client, op, acl.Resource{Type: acl.Cluster, Name: acl.ClusterName}) {
+		return nil
+	}
+	t.access.denials.Record(denial.Denial{
+		Client: client, InProcess: &id, Listener: inprocess.Listener, Request: "Produce", Operation: op, Resource: resource,
+	})
+	return denial.Missing{Principal: client.Principal, Operation: op, Resource: resource}
+}
+
+// topic finds a topic that id may write to. A sink asks in every delivery, and appends
+// to no topic without asking, whichever node leads it.
+func (t *topics) topic(ctx context.Context, id inprocess.Identity, name string) (sink.Topic, error) {
+	if err := controller.CheckName(name); err != nil {
+		return sink.Topic{}, fmt.Errorf("topic %s: %w: %w", name, sink.ErrNoTopic, err)
+	}
+	if err := t.authorize(id, acl.Write, name); err != nil {
+		return sink.Topic{}, err
+	}
 	control := t.n.Broker().Controller()
 	is, ok := control.Image().Topic(name)
 	if !ok {
-		if err := t.make(ctx, name); err != nil {
+		if err := t.make(ctx, id, name); err != nil {
 			return sink.Topic{}, fmt.Errorf("topic %s: %w", name, err)
 		}
 		if is, ok = control.Image().Topic(name); !ok {
@@ -123,12 +179,12 @@ func (t *topics) Topic(ctx context.Context, name string) (sink.Topic, error) {
 	return sink.Topic{ID: is.ID, Partitions: int32(len(is.Partitions))}, nil
 }
 
-func (t *topics) make(ctx context.Context, name string) error {
-	if err := controller.CheckName(name); err != nil {
-		return fmt.Errorf("%w: %w", sink.ErrNoTopic, err)
-	}
+func (t *topics) make(ctx context.Context, id inprocess.Identity, name string) error {
 	if !t.n.autoCreate.Load() {
 		return fmt.Errorf("it does not exist: run sluice topic create %s, or start the node with --auto-create-topics", name)
+	}
+	if err := t.authorize(id, acl.Create, name); err != nil {
+		return err
 	}
 	partitions := t.n.Broker().Controller().Image().Shared("num.partitions", t.n.opt.Config.Kafka.NumPartitions)
 	results, err := t.n.Broker().Controller().CreateTopics(ctx, []controller.NewTopic{
@@ -139,6 +195,12 @@ func (t *topics) make(ctx context.Context, name string) error {
 	}
 	if _, there := t.n.Broker().Controller().Image().Topic(name); results[0].Err != nil && !there {
 		return results[0].Err
+	}
+	if results[0].Err == nil {
+		t.n.audit.Record(audit.Event{
+			Type: audit.Change, OK: true, Principal: id.Principal(), Host: inprocess.Host, Listener: inprocess.Listener,
+			Request: "Produce", Resource: acl.Resource{Type: acl.Topic, Name: name}.String(), Detail: "created automatically",
+		})
 	}
 	return t.n.Broker().AwaitTopics(ctx, name)
 }

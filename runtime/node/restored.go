@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/backup"
+	"github.com/sluicehq/sluice/runtime/internal/inprocess"
 )
 
 // transactionsCheckedKey holds the incarnation of the last restore after which no
@@ -65,7 +66,7 @@ func checkTransactions(ctx context.Context, n *Node) error {
 		return err
 	}
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
-		if conn := n.inside(address); conn != nil {
+		if conn := identified(n.inside(address), inprocess.Identity{Node: true}); conn != nil {
 			return conn, nil
 		}
 		return (&net.Dialer{Timeout: 10 * time.Second}).DialContext(ctx, network, address)

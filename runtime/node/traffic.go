@@ -16,6 +16,9 @@ func (n *Node) Traffic(ctx context.Context) (t admin.Traffic) {
 	t.Memory, t.TLS = n.memoryUse(), n.tlsStatus()
 	if s := n.served.Load(); s != nil {
 		t.Requests = requestTimes(s.kafka)
+		if n.authorizer != nil {
+			t.Denials = new(n.topics.access.denials.Count())
+		}
 		now := time.Now()
 		for _, l := range s.broker.Lags(ctx) {
 			lag := admin.GroupLag{Group: l.Group, Topic: l.ID.Topic, Partition: l.ID.Index, Records: l.Records}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/runtime/internal/tunnel"
 )
 
 // The messages that cross between nodes, each with its number. The owner of a
@@ -20,6 +21,7 @@ import (
 //	200 - 299  broker
 //	300 - 399  agent
 //	400 - 499  partition
+//	500 - 599  tunnel
 //
 // A number is never used again. packed is for a type that writes and reads
 // itself (AppendBinary, UnmarshalBinary), plain for one that goes as JSON, which
@@ -77,6 +79,8 @@ var wire = []codec{
 	packed[broker.Quorum](215),
 	packed[broker.QuorumIs](216),
 	plain[broker.DiskReport](230),
+
+	packed[tunnel.Segment](500),
 }
 
 // codec makes bytes of the messages of one type, and messages of bytes.

@@ -10,7 +10,7 @@ import (
 func TestEachMessageHasANumberOfItsPackagesRange(t *testing.T) {
 	ranges := map[string][2]uint16{
 		"runtime/transport": {1, 99}, "actor": {1, 99}, "actors/controller": {100, 199}, "actors/broker": {200, 299},
-		"actors/agent": {300, 399}, "actors/partition": {400, 499},
+		"actors/agent": {300, 399}, "actors/partition": {400, 499}, "runtime/internal/tunnel": {500, 599},
 	}
 	numbers, types := map[uint16]bool{}, map[reflect.Type]bool{}
 	for _, m := range wire {

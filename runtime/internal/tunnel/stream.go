@@ -1,0 +1,120 @@
+package tunnel
+
+import (
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// stream is one end of a connection through the tunnel.
+type stream struct {
+	tunnel *Tunnel
+	id     streamID
+	conn   net.Conn
+
+	wanted    uint64        // the next segment to take; belongs to Tunnel.Receive
+	incoming  chan []byte   // taken, and not yet written to conn
+	delivered atomic.Uint64 // segments that conn has read
+
+	sent  uint64        // belongs to sendAll
+	acked atomic.Uint64 // segments that the other end has delivered
+	heard chan struct{} // an ack has come, perhaps an old one
+
+	ending sync.Once
+	done   chan struct{}
+}
+
+func (s *stream) post(kind Kind, seq uint64, data []byte) {
+	o := &s.tunnel.o
+	o.Send(s.id.peer, Segment{Kind: kind, From: o.Node, Stream: s.id.number, Seq: seq, Data: data})
+}
+
+// sendAll sends what conn writes. greeting is nil at the accepting end.
+func (s *stream) sendAll(greeting func() []byte) {
+	defer s.end()
+	buffer := make([]byte, segmentBytes)
+	for {
+		n, err := s.conn.Read(buffer)
+		if n > 0 && s.sent == 0 && greeting != nil && !s.send(kindOpen, greeting()) {
+			return
+		}
+		if n > 0 && !s.send(kindData, buffer[:n]) || err != nil {
+			return
+		}
+	}
+}
+
+// send returns true once the other end has delivered the segment.
+func (s *stream) send(kind Kind, data []byte) bool {
+	seq := s.sent
+	s.sent++
+	s.post(kind, seq, data)
+	resend := time.NewTicker(resendAfter)
+	defer resend.Stop()
+	for lastHeard := time.Now(); s.acked.Load() <= seq; {
+		select {
+		case <-s.heard:
+			lastHeard = time.Now()
+		case <-resend.C:
+			if time.Since(lastHeard) > silenceMax {
+				return false
+			}
+			s.post(kind, seq, data)
+		case <-s.done:
+			return false
+		}
+	}
+	return true
+}
+
+func (s *stream) receive(m Segment) {
+	switch {
+	case m.Kind == kindReset:
+		s.end()
+	case m.Kind == kindAck:
+		s.acked.Store(max(s.acked.Load(), m.Seq))
+		select {
+		case s.heard <- struct{}{}:
+		default:
+		}
+	case m.Kind == kindData && m.Seq == s.wanted:
+		select {
+		case s.incoming <- m.Data:
+			s.wanted++
+		default: // only from a sender that does not wait for its ack
+		}
+	case m.Seq > s.wanted: // a repeated open has begun the stream again
+		s.end()
+	default: // a repeat: the ack was lost, or the reader is slow
+		s.post(kindAck, s.delivered.Load(), nil)
+	}
+}
+
+func (s *stream) deliverAll() {
+	defer s.end()
+	for {
+		select {
+		case data := <-s.incoming:
+			if _, err := s.conn.Write(data); err != nil {
+				return
+			}
+			s.post(kindAck, s.delivered.Add(1), nil)
+		case <-s.done:
+			return
+		}
+	}
+}
+
+// end closes this end and tells the other. If that is lost, its next segment is refused.
+func (s *stream) end() {
+	s.ending.Do(func() {
+		t := s.tunnel
+		t.mu.Lock()
+		delete(t.streams, s.id)
+		t.mu.Unlock()
+		close(s.done)
+		_ = s.conn.Close()
+		s.post(kindReset, 0, nil)
+	})
+}

@@ -1,0 +1,184 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/internal/acl"
+	"github.com/sluicehq/sluice/runtime/internal/denial"
+	"github.com/sluicehq/sluice/runtime/internal/inprocess"
+	"github.com/sluicehq/sluice/runtime/internal/security"
+	"github.com/sluicehq/sluice/runtime/internal/tunnel"
+	"github.com/sluicehq/sluice/runtime/kafka"
+	"github.com/sluicehq/sluice/runtime/transport"
+)
+
+// agentAccess is how a node's agents keep their identity on the way to the cluster's
+// topics, and what ACLs deny them. An agent has no password, so in a secured cluster it
+// reaches other nodes through a tunnel, not through their listeners.
+type agentAccess struct {
+	n       *Node
+	denials denial.Recorder // of all clients
+	agents  *denial.Agents
+	tunnel  *tunnel.Tunnel // nil: the node is alone
+	secured bool           // by ACLs, TLS or SASL
+	unwatch func()
+
+	mu     sync.Mutex
+	server *kafka.Server // for the agents of other nodes; nil until the first comes
+	closed bool
+}
+
+const tunnelActor = "tunnel"
+
+func newAgentAccess(n *Node, system *actor.ActorSystem) *agentAccess {
+	a := &agentAccess{n: n, agents: denial.NewAgents(n.authorizer, n.opt.Log)}
+	a.denials.Audit, a.denials.OnAgent = n.audit, a.denied
+	if n.meeting == nil {
+		return a
+	}
+	listeners, _ := n.opt.Config.Kafka.Listeners() // listen reports the error
+	a.secured = n.authorizer != nil || slices.ContainsFunc(listeners, func(l config.Listener) bool { return l.Protocol.TLS() || l.Protocol.SASL() })
+	a.tunnel = tunnel.New(tunnel.Options{
+		Node: n.opt.Config.BrokerID(), Accept: a.accept, Note: a.noted,
+		Send: func(to int32, s tunnel.Segment) {
+			if to != n.opt.Config.BrokerID() { // only the transport copies Data
+				system.Root.Send(actor.NewPID(strconv.Itoa(int(to)), tunnelActor), s)
+			}
+		},
+	})
+	_, err := system.Root.SpawnNamed(actor.PropsFromFunc(func(ctx actor.Context) {
+		if s, ok := ctx.Message().(tunnel.Segment); ok {
+			a.tunnel.Receive(s)
+		}
+	}), tunnelActor)
+	if err != nil {
+		panic(fmt.Sprintf("start the tunnel: %v", err)) // nothing else has this name
+	}
+	a.unwatch = n.meeting.transport.Watch(func(p transport.Peer) {
+		if !p.Up {
+			go a.tunnel.Drop(p.Node) // it sends, which a watcher must not
+		}
+	})
+	return a
+}
+
+// tunneled is an agent's end of a connection to another node.
+type tunneled struct {
+	net.Conn
+	*inprocess.Label
+}
+
+// dial connects to the node that clients reach at address. It returns nil if that is no
+// other node of the cluster, or if a plain socket will do.
+func (a *agentAccess) dial(image *controller.Image, address string) net.Conn {
+	if !a.secured {
+		return nil
+	}
+	at := slices.IndexFunc(image.Brokers, func(b controller.Broker) bool { return advertises(b, address) })
+	if at < 0 || image.Brokers[at].Node == a.n.opt.Config.BrokerID() {
+		return nil
+	}
+	client, end := inprocess.Pipe()
+	label := new(inprocess.Label)
+	a.tunnel.Join(end, image.Brokers[at].Node, func() []byte {
+		greeting, _ := json.Marshal(label.Identity()) // strings always encode
+		return greeting
+	})
+	return tunneled{client, label}
+}
+
+// accept serves a client in the process of another node, as who that node says it is.
+func (a *agentAccess) accept(from int32, greeting []byte) net.Conn {
+	id, server := inprocess.Identity{Origin: from}, a.serverForPeers()
+	if server == nil || json.Unmarshal(greeting, &id) != nil {
+		return nil
+	}
+	server.SetAutoCreate(a.n.autoCreate.Load())
+	return identified(server.Connect(), id)
+}
+
+// identified states who uses conn, which may be nil, and returns it.
+func identified(conn net.Conn, id inprocess.Identity) net.Conn {
+	if conn != nil {
+		conn.(interface{ SetIdentity(inprocess.Identity) }).SetIdentity(id)
+	}
+	return conn
+}
+
+func (a *agentAccess) serverForPeers() *kafka.Server {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if s := a.n.served.Load(); a.server == nil && !a.closed && s != nil && s.addr != "" {
+		a.server = kafka.New(a.n.serverOptions(s.broker, kafka.Options{Inside: true, Tunneled: true}))
+	}
+	return a.server
+}
+
+// denied has the agent's own node report the ACL that it lacks.
+func (a *agentAccess) denied(m denial.Missing, origin int32) {
+	if origin == 0 {
+		a.agents.Note(m)
+		return
+	}
+	note, _ := json.Marshal(missingNote{m.Component, m.Principal, int8(m.Operation), int8(m.Resource.Type), m.Resource.Name})
+	a.tunnel.Notify(origin, note)
+}
+
+func (a *agentAccess) noted(_ int32, note []byte) {
+	var m missingNote
+	if json.Unmarshal(note, &m) == nil {
+		a.agents.Note(denial.Missing{
+			Component: m.Component, Principal: m.Principal, Operation: acl.Operation(m.Operation),
+			Resource: acl.Resource{Type: acl.ResourceType(m.Type), Name: m.Name},
+		})
+	}
+}
+
+// missingNote is a denial.Missing between nodes, with Kafka's numbers.
+type missingNote struct {
+	Component string             `json:"component"`
+	Principal security.Principal `json:"principal"`
+	Operation int8               `json:"operation"`
+	Type      int8               `json:"type"`
+	Name      string             `json:"name"`
+}
+
+// missingACLs are the reasons for health. A sink reports its denial as its own failure.
+func (a *agentAccess) missingACLs() (reasons []admin.Reason) {
+	for _, b := range a.agents.Blocked() {
+		name, _, _ := strings.Cut(strings.TrimPrefix(b.Component, "agent/"), "/")
+		if _, runs := a.n.agent(name); runs {
+			reasons = append(reasons, admin.Reason{Part: b.Component, State: agent.Backoff, Reason: b.Error(), Since: b.Since})
+		}
+	}
+	return reasons
+}
+
+// close lets the agents of other nodes have the answers to what they have begun.
+func (a *agentAccess) close(ctx context.Context) {
+	if a.tunnel == nil {
+		return
+	}
+	a.mu.Lock()
+	a.closed = true
+	server := a.server
+	a.mu.Unlock()
+	if server != nil {
+		_ = server.Close(ctx) // it fails only by cutting off what took too long
+	}
+	a.unwatch()
+	a.tunnel.Close()
+}
