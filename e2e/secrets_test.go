@@ -15,7 +15,7 @@ import (
 )
 
 // Every planted secret is CNRY and the name of its place.
-var canary = regexp.MustCompile(`(?i)cnry\w*`)
+var canaryText = regexp.MustCompile(`(?i)cnry\w*`)
 
 // canaryHunt runs commands in a directory and an environment full of secrets.
 type canaryHunt struct {
@@ -45,10 +45,10 @@ func (h *canaryHunt) search(where, text string) {
 	h.t.Helper()
 	found := map[string]bool{}
 	for line := range strings.Lines(text) {
-		for _, secret := range canary.FindAllString(line, -1) {
+		for _, secret := range canaryText.FindAllString(line, -1) {
 			if !found[secret] {
 				found[secret] = true
-				h.t.Errorf("%s shows %s: %.300s", canary.ReplaceAllString(where, "…"), secret, strings.TrimSpace(line))
+				h.t.Errorf("%s shows %s: %.300s", canaryText.ReplaceAllString(where, "…"), secret, strings.TrimSpace(line))
 			}
 		}
 	}
