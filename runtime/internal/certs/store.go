@@ -66,9 +66,9 @@ func readFile(path string) ([]byte, error) {
 // store is a keystore or a truststore that can be loaded again. The Watcher's lock guards
 // all but current.
 type store struct {
-	source
-	kind  string // keystore or truststore
-	parse func(text []byte) (*content, error)
+	source source
+	kind   string // keystore or truststore
+	parse  func(text []byte) (*content, error)
 	// accept may refuse a replacement.
 	accept  func(old, next *content) error
 	current atomic.Pointer[content]
@@ -81,7 +81,7 @@ type store struct {
 
 // open loads the store for the first time.
 func (s *store) open() error {
-	text, err := s.read()
+	text, err := s.source.read()
 	var c *content
 	if err == nil {
 		c, err = s.parse(text)
@@ -99,7 +99,7 @@ func (s *store) open() error {
 // too. Unless now is set it waits until two polls agree, so that it takes neither half a
 // file nor a new certificate with the old key.
 func (s *store) refresh(now bool, log *slog.Logger) {
-	text, err := s.read()
+	text, err := s.source.read()
 	digest := sha256.Sum256(text)
 	settled := digest == s.seen
 	s.seen = digest
