@@ -53,7 +53,13 @@ func withEncryption(o badger.Options, key []byte) (badger.Options, error) {
 		WithIndexCacheSize(badgerIndexCacheBytes), nil
 }
 
-func readRegistry(dir string, key []byte) (*badger.KeyRegistry, error) {
+// readRegistry survives zeros in the file, which Badger takes for an empty key and panics at.
+func readRegistry(dir string, key []byte) (_ *badger.KeyRegistry, err error) {
+	defer func() {
+		if r := recover(); r != nil {
+			err = fmt.Errorf("invalid key: %v", r)
+		}
+	}()
 	return badger.OpenKeyRegistry(badger.KeyRegistryOptions{Dir: dir, ReadOnly: true, EncryptionKey: key})
 }
 

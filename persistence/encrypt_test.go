@@ -309,10 +309,14 @@ func TestABadgerThatHasLostItsKeysIsRefused(t *testing.T) {
 	dir := t.TempDir()
 	s := open(t, dir, withKeys(keyring("k")))
 	defer closeStore(t, s)
-	killed := copyOf(t, dir)
-	must(t, os.Remove(filepath.Join(killed, "badger", "KEYREGISTRY")))
-	if _, err := tryOpen(t, killed, withKeys(keyring("k")), skipChild); !errors.As(err, new(*persistence.ErrDamaged)) || !strings.Contains(err.Error(), "KEYREGISTRY is missing") {
-		t.Errorf("got %v, want damage that names the registry", err)
+	const headBytes = 28
+	zero := func(path string) error { return errors.Join(os.Truncate(path, headBytes), os.Truncate(path, 100)) }
+	for _, harm := range []func(string) error{os.Remove, zero} {
+		killed := copyOf(t, dir)
+		must(t, harm(filepath.Join(killed, "badger", "KEYREGISTRY")))
+		if _, err := tryOpen(t, killed, withKeys(keyring("k")), skipChild); !errors.As(err, new(*persistence.ErrDamaged)) || !strings.Contains(err.Error(), "KEYREGISTRY is missing or corrupt") {
+			t.Errorf("got %v, want damage that names the registry", err)
+		}
 	}
 }
 
