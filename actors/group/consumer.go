@@ -67,6 +67,15 @@ type consumerMember struct {
 	Matches []string `json:"matches,omitempty"`
 	// Classic is set for a member that still speaks the classic protocol.
 	Classic *classicMember `json:"classic,omitempty"`
+
+	matched matchInputs // of Matches; zero after a reload
+}
+
+// matchInputs is all that a member's Matches depend on. Topics and ACLs are in the same
+// metadata, so a change of either is a new world.
+type matchInputs struct {
+	world                  int
+	regex, principal, host string
 }
 
 func newConsumer(s *State, g *Group) *consumer {
@@ -114,20 +123,27 @@ func (c *consumer) matches(m *consumerMember, topic string) bool {
 }
 
 // limitMatches brings m.Matches up to date, and reports whether that changes the member.
-func (c *consumer) limitMatches(m *consumerMember, matchable func(string) bool) bool {
+func (c *consumer) limitMatches(m *consumerMember, r *Request) bool {
 	p := c.pattern(m.Regex)
-	limited := p != nil && matchable != nil
+	limited := p != nil && r.Matchable != nil
+	var inputs matchInputs
+	if limited {
+		inputs = matchInputs{c.s.worlds, m.Regex, r.Client.Principal, r.Client.Host}
+	}
+	if limited == m.Limited && inputs == m.matched {
+		return false
+	}
 	var matches []string
 	if limited {
 		for t := range c.s.world.Topics() {
-			if p.MatchString(t.Name) && matchable(t.Name) {
+			if p.MatchString(t.Name) && r.Matchable(t.Name) {
 				matches = append(matches, t.Name)
 			}
 		}
 		slices.Sort(matches)
 	}
 	changed := limited != m.Limited || !slices.Equal(matches, m.Matches)
-	m.Limited, m.Matches = limited, matches
+	m.Limited, m.Matches, m.matched = limited, matches, inputs
 	return changed
 }
 

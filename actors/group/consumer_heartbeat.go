@@ -294,5 +294,5 @@ func (c *consumer) resubscribe(h beat, m *consumerMember) (changed bool) {
 	if b.ServerAssignor != nil && *b.ServerAssignor != m.Assignor {
 		m.Assignor, changed = *b.ServerAssignor, true
 	}
-	return c.limitMatches(m, h.r.Matchable) || changed
+	return c.limitMatches(m, h.r) || changed
 }

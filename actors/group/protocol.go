@@ -26,7 +26,8 @@ type Request struct {
 	Guard partitionlog.Guard
 	Done  func(kmsg.Response)
 	// Matchable, if not nil, limits the topics that the regular expression of a
-	// ConsumerGroupHeartbeat's member matches. It must not block.
+	// ConsumerGroupHeartbeat's member matches. It must not block. Its answers
+	// are kept until the World, or the Client's principal or host, changes.
 	Matchable func(topic string) bool
 }
 
