@@ -17,7 +17,7 @@ type Credentials struct {
 	// named without a scheme is asked over HTTPS; on loopback, over HTTP if it has no TLS.
 	TLS *tls.Config
 	// Authorization returns the value of that header for a request. It is sent only over
-	// TLS or to loopback.
+	// TLS, or to a loopback server that was named with http://.
 	Authorization func(context.Context) (string, error)
 }
 
@@ -30,7 +30,7 @@ func (c *Client) LogIn(with Credentials) {
 		return
 	}
 	base := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: with.TLS}
-	c.http.Transport = loginTransport{base, with.Authorization, with.TLS != nil && !c.hasScheme}
+	c.http.Transport = loginTransport{base: base, authorization: with.Authorization, upgrade: with.TLS != nil && !c.hasScheme, noScheme: !c.hasScheme}
 	// The transport would send the credentials to wherever a redirect points.
 	c.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }
 }
@@ -39,10 +39,14 @@ type loginTransport struct {
 	base          http.RoundTripper
 	authorization func(context.Context) (string, error)
 	upgrade       bool // try HTTPS first
+	noScheme      bool // the user has not asked for plain HTTP
 }
 
 // errCredentials marks an error that occurred before anything was sent.
 var errCredentials = errors.New("cannot get credentials")
+
+// errWithheld marks a 401 to a request that went without the credentials.
+var errWithheld = errors.New("the credentials were not sent, since the connection has no TLS")
 
 func (t loginTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 	if !t.upgrade {
@@ -58,7 +62,10 @@ func (t loginTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 func (t loginTransport) send(r *http.Request, scheme string) (_ *http.Response, err error) {
 	r = r.Clone(r.Context())
 	r.URL.Scheme = scheme
-	if t.authorization != nil && r.Header.Get("Authorization") == "" && (scheme == "https" || isLoopback(r.URL)) {
+	// Any local user may hold a loopback port, and answer that it has no TLS.
+	safe := scheme == "https" || !t.noScheme && isLoopback(r.URL)
+	wanted := t.authorization != nil && r.Header.Get("Authorization") == ""
+	if wanted && safe {
 		header, err := t.authorization(r.Context())
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", errCredentials, err)
@@ -70,7 +77,12 @@ func (t loginTransport) send(r *http.Request, scheme string) (_ *http.Response, 
 			return nil, err
 		}
 	}
-	return t.base.RoundTrip(r)
+	res, err := t.base.RoundTrip(r)
+	if err == nil && wanted && !safe && res.StatusCode == http.StatusUnauthorized {
+		_ = res.Body.Close()
+		return nil, errWithheld
+	}
+	return res, err
 }
 
 func isLoopback(u *url.URL) bool {
@@ -78,7 +90,7 @@ func isLoopback(u *url.URL) bool {
 	return u.Hostname() == "localhost" || err == nil && ip.Unmap().IsLoopback()
 }
 
-// explainTLS says what to do about a request that failed before HTTP began, or returns nil.
+// explainTLS says what to do about a request that failed over TLS or for want of it, or returns nil.
 func (c *Client) explainTLS(err error) error {
 	var unverified *tls.CertificateVerificationError
 	var alert *net.OpError
@@ -86,6 +98,9 @@ func (c *Client) explainTLS(err error) error {
 	switch {
 	case errors.Is(err, errCredentials):
 		return cause(err)
+	case errors.Is(err, errWithheld):
+		return &remoteError{fmt.Sprintf("%s asks for a login, and %v: use --server https://HOST:PORT with a node that has --http-tls, "+
+			"or on loopback allow clear text with --server http://127.0.0.1:PORT", c.server, errWithheld), ErrUnauthenticated}
 	case errors.Is(err, http.ErrSchemeMismatch):
 		advice = "the node has no TLS there: start it with --http-tls, or use --server http://HOST:PORT"
 	case errors.As(err, &unverified):
