@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 )
 
 // FlumePort is Flume's default for flume.monitoring.port.
@@ -37,6 +38,7 @@ func ListenFlume(addr, typ string, status func() Status, log *slog.Logger) (*Flu
 	if err != nil {
 		return nil, fmt.Errorf("flume.monitoring.port: %w", err)
 	}
+	l = new(httpauth.Guard).Listen(l) // for its connection limits
 	m := &FlumeMonitor{Addr: l.Addr(), server: &http.Server{
 		Handler: h, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second,
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),

@@ -93,6 +93,9 @@ func refusal(status int, format string, args ...any) *Refusal {
 func (g *Guard) Admit(r *http.Request, route string, need Role) (Caller, *Refusal) {
 	p := peerOf(r)
 	c, refused := g.identify(r, p)
+	if c.Role > Open && p.hasRole != nil {
+		p.hasRole.Store(true)
+	}
 	if refused != nil && need == Open { // a probe does not depend on its credentials
 		return Caller{Principal: security.Anonymous, Role: Open, Host: p.host}, nil
 	}

@@ -17,12 +17,13 @@ import (
 
 // Listen wraps a TCP listener for an http.Server that has ConnContext and a read timeout.
 // With TLS the port takes plain HTTP too, so that local programs and probes keep working
-// and others get an answer that they can read.
-func (g *Guard) Listen(l net.Listener) net.Listener { return listener{l, g} }
+// and others get an answer that they can read. It bounds the connections; see [connections].
+func (g *Guard) Listen(l net.Listener) net.Listener { return listener{l, g, newConnections()} }
 
 type listener struct {
 	net.Listener
 	guard *Guard
+	open  *connections
 }
 
 func (l listener) Accept() (net.Conn, error) {
@@ -35,7 +36,12 @@ func (l listener) Accept() (net.Conn, error) {
 	if p.loopback {
 		p.uid = owner(raw)
 	}
-	return &conn{Conn: raw, guard: l.guard, peer: p}, nil
+	p.hasRole = new(atomic.Bool)
+	c := &conn{Conn: raw, guard: l.guard, peer: p, open: l.open, client: p.client()}
+	if evicted := l.open.add(c); evicted != nil {
+		_ = evicted.Conn.Close() // the socket, since closing TLS may wait for the client
+	}
+	return c, nil
 }
 
 func isLoopback(a net.Addr) bool {
@@ -46,8 +52,10 @@ func isLoopback(a net.Addr) bool {
 // conn starts TLS at its first read, if the client does. Deadlines go to the socket.
 type conn struct {
 	net.Conn
-	guard *Guard
-	peer  *peer
+	guard  *Guard
+	peer   *peer
+	open   *connections
+	client string // see peer.client
 
 	started sync.Once
 	in      io.Reader // nil if the start failed
@@ -114,7 +122,10 @@ func (c *conn) stream() net.Conn {
 
 func (c *conn) Write(b []byte) (int, error) { return c.stream().Write(b) }
 
-func (c *conn) Close() error { return c.stream().Close() }
+func (c *conn) Close() error {
+	defer c.open.remove(c)
+	return c.stream().Close()
+}
 
 // CloseWrite lets net/http deliver a refusal before it drops a request that it has not read.
 func (c *conn) CloseWrite() error {

@@ -7,13 +7,14 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 
 	"github.com/sluicehq/sluice/runtime/internal/peeruid"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 )
 
 // peer is what a connection says about its client. Only the goroutine that serves the
-// connection uses it.
+// connection uses it, except for hasRole.
 type peer struct {
 	host     string
 	trusted  bool // access was checked elsewhere: by the socket's mode, or by an embedder
@@ -26,6 +27,7 @@ type peer struct {
 	tls       bool
 	certified security.Principal // by a client certificate
 	loggedIn  security.Principal // by the latest Authorization header
+	hasRole   *atomic.Bool       // a request came from a reader or an admin; nil unless from Listen
 }
 
 type peerKey struct{}
