@@ -46,18 +46,28 @@ var auditors = map[kmsg.Key]auditor{
 	kmsg.AlterUserSCRAMCredentials: auditorOf(auditAlterCredentials),
 }
 
-// auditChanges records what the handler has done. What ACLs denied is not in resp yet.
-func (r *request) auditChanges(resp kmsg.Response) { r.api.audit(r.body, resp, r.recordChange) }
+// auditChanges notes what the handler has done, for answer to record. What ACLs denied is
+// not in resp yet.
+func (r *request) auditChanges(resp kmsg.Response) {
+	r.api.audit(r.body, resp, func(resource, detail string, code int16) {
+		r.changes = append(r.changes, r.change(resource, detail, code))
+	})
+}
 
+// recordChange waits for the disk, so it is only for handlers that may block.
 func (r *request) recordChange(resource, detail string, code int16) {
+	r.conn.server.o.Audit.Record(r.change(resource, detail, code))
+}
+
+func (r *request) change(resource, detail string, code int16) audit.Event {
 	if code != 0 {
 		detail = strings.TrimPrefix(detail+": "+kerr.TypedErrorForCode(code).Message, ": ")
 	}
 	s := r.conn.server
-	s.o.Audit.Record(audit.Event{
+	return audit.Event{
 		Type: audit.Change, OK: code == 0, Principal: r.client.aclClient().Principal, Host: r.client.host, Listener: s.listenerName(),
 		Request: r.api.name, Resource: resource, Detail: detail,
-	})
+	}
 }
 
 const clusterResource = "Cluster:" + acl.ClusterName

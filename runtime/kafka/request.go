@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/persistence/membudget"
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/internal/audit"
 	"github.com/sluicehq/sluice/runtime/internal/inprocess"
 )
 
@@ -45,6 +46,8 @@ type request struct {
 	records   recordAccess
 	matchable func(topic string) bool // by a subscription's regular expression; nil: all
 
+	changes []audit.Event // recorded before the answer goes out
+
 	came    time.Time // when it was read
 	charged int64     // bytes of memory, given back when the request is answered
 	// held is the part of charged that comes from a pool; reserved is for the answer.
@@ -68,8 +71,18 @@ type reply interface {
 	free()
 }
 
-// answer sends resp, which is handed over.
-func (r *request) answer(resp kmsg.Response) { r.conn.answered(r, r.encode(resp, 0), nil) }
+// answer sends resp, which is handed over. It does not block: actors call it.
+func (r *request) answer(resp kmsg.Response) {
+	encoded := r.encode(resp, 0)
+	if len(r.changes) == 0 {
+		r.conn.answered(r, encoded, nil)
+		return
+	}
+	r.background(func() {
+		r.conn.server.o.Audit.Record(r.changes...)
+		r.conn.answered(r, encoded, nil)
+	})
+}
 
 // encode returns the frame of resp in a buffer of GetBuffer; size is a hint.
 func (r *request) encode(resp kmsg.Response, size int) []byte {

@@ -7,13 +7,17 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 )
 
 const (
-	// queueMax bounds the entries that wait for the disk. Changes have as many places again.
+	// queueMax bounds the entries that wait for the disk. Successful changes have as many places again.
 	queueMax = 16 << 10
+	// batchMax is how many changes of one call share a write. It keeps a large request
+	// from overflowing the queue.
+	batchMax = 256
 	// changeWait is how long Record waits for a change to reach the disk.
 	changeWait = time.Second
 	// closeWait is how long Close waits for a stalled disk or pipe.
@@ -89,46 +93,71 @@ func Open(o Options) (*Log, error) {
 	return l, nil
 }
 
-// Record appends e. It is safe for concurrent use. It never waits for a login or a denial;
-// for a change it waits until that is on disk, for a second at most.
-func (l *Log) Record(e Event) {
+// Record appends events. It is safe for concurrent use. It never waits for a login or a
+// denial. For changes it waits until they are on disk, or the disk has stalled for a
+// second, so an actor must not record them.
+func (l *Log) Record(events ...Event) {
 	if l == nil {
 		return
 	}
-	next := entry{Time: time.Now().UTC(), Node: l.node, Event: e.bounded()}
-	if l.wake == nil {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		_ = l.out.append([]entry{next}, false) // the owner of the writer sees its errors
-		return
-	}
-	written, queued := l.enqueue(next)
-	if queued {
-		select {
-		case l.wake <- struct{}{}:
-		default:
+	patience := changeWait
+	for batch := range slices.Chunk(events, batchMax) {
+		if l.wake == nil {
+			l.writeNow(batch)
+		} else if !l.recordBatch(batch, patience) {
+			patience = 0
 		}
 	}
-	if e.Type != Change {
-		return
-	}
-	if queued {
-		timeout := time.NewTimer(changeWait)
-		defer timeout.Stop()
-		select {
-		case <-written:
-			return
-		case <-timeout.C:
-		}
-	}
-	l.divert(next)
 }
 
-func (l *Log) enqueue(e entry) (written <-chan struct{}, queued bool) {
+func (l *Log) entry(e Event) entry {
+	return entry{Time: time.Now().UTC(), Node: l.node, Event: e.bounded()}
+}
+
+func (l *Log) writeNow(events []Event) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, e := range events {
+		_ = l.out.append([]entry{l.entry(e)}, false) // the owner of the writer sees its errors
+	}
+}
+
+// recordBatch reports whether the changes among events were handled in time.
+func (l *Log) recordBatch(events []Event, patience time.Duration) bool {
+	var changes []entry
+	var written <-chan struct{} // of the last change; the queue is written in order
+	for _, e := range events {
+		next := l.entry(e)
+		switch w, lost := l.enqueue(next); {
+		case e.Type != Change:
+		case lost:
+			l.divert(next)
+		case w != nil:
+			changes, written = append(changes, next), w
+		}
+	}
+	if written == nil {
+		return true
+	}
+	timeout := time.NewTimer(patience)
+	defer timeout.Stop()
+	select {
+	case <-written:
+		return true
+	case <-timeout.C:
+	}
+	for _, e := range changes {
+		l.divert(e)
+	}
+	return false
+}
+
+// enqueue returns a nil channel if e is lost, or only counted.
+func (l *Log) enqueue(e entry) (written <-chan struct{}, lost bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	room := queueMax
-	if e.Type == Change {
+	if e.changedSomething() {
 		room *= 2
 	} else if !l.limiter.admit(e.Event, e.Time) {
 		l.stats.Summarized++
@@ -137,10 +166,14 @@ func (l *Log) enqueue(e entry) (written <-chan struct{}, queued bool) {
 	if l.closed || len(l.queue) >= room {
 		l.stats.Lost++
 		l.unreported++
-		return nil, false
+		return nil, true
 	}
 	l.queue = append(l.queue, e)
-	return l.written, true
+	select {
+	case l.wake <- struct{}{}:
+	default:
+	}
+	return l.written, false
 }
 
 // divert copies a change that may never reach the audit log to the node's log.

@@ -36,13 +36,16 @@ type Event struct {
 // Limits of an event's texts, in bytes. Only a client that has been authorized causes a change.
 const (
 	fieldMax       = 256
-	changeFieldMax = 16 << 10 // for Resource and Detail
+	changeFieldMax = 16 << 10 // for Resource and Detail of a successful one
 )
+
+// changedSomething tells the events that are exempt from the rate limit.
+func (e Event) changedSomething() bool { return e.Type == Change && e.OK }
 
 // bounded returns e with its texts truncated, and holding on to no request buffer.
 func (e Event) bounded() Event {
 	long := fieldMax
-	if e.Type == Change {
+	if e.changedSomething() {
 		long = changeFieldMax
 	}
 	e.Principal = security.Principal(truncate(string(e.Principal), fieldMax))

@@ -35,7 +35,7 @@ func (b *budget) take(now time.Time) bool {
 	return true
 }
 
-// limiter decides which logins and denials get a line, and counts the others.
+// limiter decides which logins, denials and failed changes get a line, and counts the others.
 type limiter struct {
 	started time.Time
 	budgets map[class]*budget
