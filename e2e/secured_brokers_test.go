@@ -55,6 +55,10 @@ func serveSecuredBrokers(t *testing.T, nodes int, configs ...string) securedBrok
 	c := prepareCluster(t, clusterSettings{nodes: nodes, args: []string{"--auto-create-topics"}})
 	b := securedBrokers{t, c.dir, map[string]string{"truststore": filepath.Join(c.dir, "ca.crt"), "keystore": filepath.Join(c.dir, "alice.pem")}}
 	b.issueCertificates("localhost", "alice")
+	users := filepath.Join(c.dir, "initial-users") // nobody anonymous may create a super user
+	if _, errs, code := call(t, "user", "create", "admin", "--password-file", b.file("admin.pw", []byte("admin-secret")), "--initial-users", users); code != 0 {
+		t.Fatal(errs)
+	}
 	all := map[string]string{}
 	for _, config := range append([]string{
 		"ssl.keystore.type=PEM", "ssl.keystore.location=" + filepath.Join(b.dir, "localhost.pem"),
@@ -75,11 +79,11 @@ func serveSecuredBrokers(t *testing.T, nodes int, configs ...string) securedBrok
 			listeners = append(listeners, strings.ToUpper(protocol)+"://"+addr)
 			b.values[protocol] = strings.TrimPrefix(b.values[protocol]+","+addr, ",")
 		}
-		m.args = append(m.args, "--kafka", strings.Join(listeners, ","))
+		m.args = append(m.args, "--kafka", strings.Join(listeners, ","), "--initial-users", users)
 		m.wrap = []string{"env", "SLUICE_BROKER_CONFIGS=" + strings.Join(slices.Collect(maps.Values(all)), " ")}
 	}
 	c.startAll()
-	for _, user := range []string{"admin", "alice", "bob"} {
+	for _, user := range []string{"alice", "bob"} {
 		b.addUser(user)
 	}
 	return b

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/runtime/internal/sasl"
+	"github.com/sluicehq/sluice/runtime/internal/security"
 )
 
 // DescribeUserScramCredentials (50), version 0: the mechanisms and iterations of the
@@ -59,7 +60,11 @@ func (s *Server) alterSCRAMCredentials(r *request) {
 	var valid []*userChange
 	q := controller.AlterUsers{DecoyKey: rand.Text()}
 	for _, name := range names {
-		if c := changes[name]; c.err == nil {
+		c := changes[name]
+		if may := s.o.MayAlterUser; may != nil && !may(r.client.aclClient().Principal, security.User(name)) {
+			c.err = errPrivilegedUser
+		}
+		if c.err == nil {
 			valid, q.Users = append(valid, c), append(q.Users, c.UserAlteration)
 		}
 	}
@@ -77,6 +82,13 @@ func (s *Server) alterSCRAMCredentials(r *request) {
 		resp.Results = append(resp.Results, kmsg.AlterUserSCRAMCredentialsResponseResult{User: name, ErrorCode: codeOf(err), ErrorMessage: explain(err)})
 	}
 	r.answer(resp)
+}
+
+// errPrivilegedUser is no authorization error: clients take that for a missing ACL, and drop its message.
+var errPrivilegedUser = &controller.Refusal{
+	Code: kerr.PolicyViolation,
+	Why: "This user is a super user or has a role in the admin API. Log in as that user, a super user or one of --http-admins; " +
+		"a first administrator comes from --initial-users, or is created before the node's settings name it",
 }
 
 // userChange is what a request does to one user, or why it cannot.

@@ -19,6 +19,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/audit"
 	"github.com/sluicehq/sluice/runtime/internal/denial"
 	"github.com/sluicehq/sluice/runtime/internal/sasl"
+	"github.com/sluicehq/sluice/runtime/internal/security"
 )
 
 // Options are what a Server needs.
@@ -53,6 +54,8 @@ type Options struct {
 	SASL *sasl.Listener
 	// Authorizer checks each request against the ACLs; nil allows everything.
 	Authorizer *acl.Authorizer
+	// MayAlterUser says whose SCRAM credentials a client may alter, beyond its ACLs; nil: anyone's.
+	MayAlterUser func(by, user security.Principal) bool
 	// Audit records logins, denials and changes; nil records nothing.
 	Audit *audit.Log
 }

@@ -55,15 +55,19 @@ func checkListener(l config.Listener, p security.Props) error {
 
 // listenerOptions adds to o what secures the listener l.
 func (n *Node) listenerOptions(l config.Listener, o kafka.Options) (kafka.Options, error) {
+	users, err := newPrivileged(n.opt.Config)
+	if err != nil {
+		return o, err
+	}
+	o.MayAlterUser = users.mayAlter
+
 	if l.Protocol.TLS() {
-		var err error
 		if o.TLS, err = n.listenerTLS(l); err != nil {
 			return o, err
 		}
 	}
 
 	if l.Protocol.SASL() {
-		var err error
 		if o.SASL, err = n.sasl.Listener(listenerProps(n.opt.Config.Kafka, l)); err != nil {
 			return o, err
 		}
