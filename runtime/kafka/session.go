@@ -90,13 +90,20 @@ func (s *session) close() {
 	if s == nil {
 		return
 	}
-	s.cancel(errors.New("the client closed the connection during its login"))
+	s.cancel(errLoginAbandoned)
 	s.deadline.Stop()
 	s.conn.server.pending.remove(s)
-	if s.tokens > 0 && s.state != loginFailed && !s.conn.draining() {
-		s.recordFailure(cmp.Or(sasl.Refusal(s.exchange), context.Cause(s.ctx)))
+	if s.tokens == 0 || s.state == loginFailed || s.conn.draining() {
+		return
+	}
+	// Clients that exit abandon the logins of connections they no longer need. That is no
+	// failure, unless they were already refused.
+	if why := cmp.Or(sasl.Refusal(s.exchange), context.Cause(s.ctx)); !errors.Is(why, errLoginAbandoned) {
+		s.recordFailure(why)
 	}
 }
+
+var errLoginAbandoned = errors.New("the client closed the connection during its login")
 
 // is reports whether the connection has a session in this state.
 func (s *session) is(state sessionState) bool { return s != nil && s.state == state }

@@ -257,9 +257,9 @@ func TestAFailedLoginTakesTheSameTimeAndTextWhateverTheReason(t *testing.T) {
 		c := s.connect()
 		c.logIn("more")
 		_ = c.Close()
-		s.audited.await(t, "closed the connection during its login")
-		if failed := s.stats.Failed.Load(); failed != 4 {
-			t.Errorf("%d failures counted, want 4", failed)
+		synctest.Wait()
+		if failed := s.stats.Failed.Load(); failed != 3 {
+			t.Errorf("%d failures counted, want 3: an abandoned login is none", failed)
 		}
 	})
 }
