@@ -101,6 +101,10 @@ var testedClients = []client{
 			"`-verifiable-share-consumer`, the transactional copier of Kafka's system tests with random aborts",
 	},
 	{
+		name: "Kafka's tools over SASL_SSL", version: "4.1.1", test: "TestJavaToolsManageUsersAndACLs", jar: "tools/kafka-tools-4.1.1.jar",
+		runs: "`kafka-acls`, `kafka-configs` for SCRAM credentials and quotas, and the console producer and consumer with and without their ACLs",
+	},
+	{
 		name: "Kafka Streams", version: "4.1.1", test: "TestJavaStreams", jar: "apps/kafka-streams-4.1.1.jar",
 		runs: "a counting application in two instances with `exactly_once_v2`, while the node and one of them are killed with `-9`",
 	},
@@ -110,7 +114,7 @@ var testedClients = []client{
 	},
 	{
 		name: "MirrorMaker 2", version: "4.1.1", test: "TestJavaMirrorMaker", jar: "apps/connect-mirror-4.1.1.jar",
-		runs: "topics, and the offsets of groups, from one node to another; with `sync.topic.acls.enabled=false`, as there are no ACLs",
+		runs: "topics, and the offsets of groups, from one node to another; with `sync.topic.acls.enabled=false`",
 	},
 	{
 		name: "Python `kafka-python`", version: "2.0.2, 2.3.2, 3.0.11",

@@ -58,7 +58,7 @@ func diagnose(err error) *diagnosis {
 // diagnoseAnswer knows Kafka's error codes.
 func diagnoseAnswer(err error) diagnosis {
 	code, _ := errors.AsType[*kerr.Error](err)
-	const grant = " with sluice acl allow or kafka-acls"
+	const grant = " with sluice acl allow or kafka-acls; the broker's audit log names what was denied"
 	var step string
 	switch code {
 	case kerr.SaslAuthenticationFailed:

@@ -74,6 +74,9 @@ func (s *selection) rules(permission kmsg.ACLPermissionType, args []string) ([]R
 	if err != nil {
 		return nil, err
 	}
+	if p := Principal(args[0]); !strings.HasPrefix(p, "User:") {
+		return nil, fmt.Errorf("no client has the principal %s: its type must be User, as in User:NAME", p)
+	}
 	if len(resources) == 0 {
 		return nil, errors.New("name a resource with --topic, --group, --transactional-id or --cluster")
 	}
