@@ -44,6 +44,9 @@ type ACLSet struct{ byKey map[string]ACL }
 // ACLs returns the image's ACLs; nil if it never had any.
 func (i *Image) ACLs() *ACLSet { return i.acls }
 
+// Len returns the number of ACLs.
+func (s *ACLSet) Len() int { return len(s.entries()) }
+
 // All returns the ACLs, sorted by resource.
 func (s *ACLSet) All() []ACL {
 	if s == nil {

@@ -42,6 +42,16 @@ func (i *Image) Users() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(i.users)), func(name string) bool { return name == "" })
 }
 
+// HasUsers reports whether any user has a credential.
+func (i *Image) HasUsers() bool {
+	for name := range i.users {
+		if name != "" {
+			return true
+		}
+	}
+	return false
+}
+
 // Credential returns a user's verifier for a mechanism.
 func (i *Image) Credential(user, mechanism string) (Credential, bool) {
 	var c Credential

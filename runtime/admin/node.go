@@ -72,6 +72,9 @@ type Status struct {
 	Ledger    agent.Ledger      `json:"ledger"`
 	Kafka     *KafkaStatus      `json:"kafka,omitempty"` // nil where no topics are served
 	Audit     *AuditStatus      `json:"audit,omitempty"` // nil without an audit log
+
+	// Warnings are further Reasons, none of which blocks.
+	Warnings []Reason `json:"warnings,omitempty"`
 }
 
 // KafkaStatus is a node in its role of a broker.
@@ -286,6 +289,7 @@ func (s Status) Reasons() []Reason {
 	if s.Audit != nil && s.Audit.Failure != "" {
 		out = append(out, Reason{Part: "node", State: agent.Running, Reason: "cannot write the audit log: " + s.Audit.Failure})
 	}
+	out = append(out, s.Warnings...)
 	for _, d := range s.Store.InDoubt {
 		out = append(out, Reason{Part: "store", State: agent.Running, Reason: "records may be lost: " + d})
 	}

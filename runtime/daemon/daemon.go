@@ -78,7 +78,7 @@ func (d *Daemon) Deployments() *deploy.Deployments { return d.deploys }
 
 // Status returns what GET /api/v1/status does. Its Ready method answers as /readyz.
 func (d *Daemon) Status() admin.Status {
-	status := d.node.Status()
+	status := keyedNode{d.node, d.keys}.Status()
 	status.Deployed, status.Addresses = d.deploys.List(), d.server.Addresses()
 	return status
 }
@@ -154,7 +154,7 @@ func open(o Options) (*Daemon, error) {
 	d.deploys.EncryptWith(d.node.Cipher())
 	d.deploys.AuditTo(d.node.AdminAccess().Audit)
 	d.server = admin.New(admin.Options{
-		Node: d.node, Deployments: d.deploys, Log: d.o.Log, Insecure: c.InsecurePublic, Hosts: httpHosts(c), Backup: d.node.Backup,
+		Node: keyedNode{d.node, d.keys}, Deployments: d.deploys, Log: d.o.Log, Insecure: c.InsecurePublic, Hosts: httpHosts(c), Backup: d.node.Backup,
 		Authorizer: d.node.Authorizer(), Access: d.node.AdminAccess(),
 	})
 	return d, nil
@@ -249,7 +249,7 @@ func (d *Daemon) ready() {
 	if d.o.OnReady != nil {
 		d.o.OnReady(d)
 	}
-	d.out.ready(d.Status(), d.o.Config.HTTPAccess.TLS, time.Since(d.started))
+	d.out.ready(d.Status(), d.node.AdvertisedAddr(), d.o.Config.HTTPAccess.TLS, time.Since(d.started))
 }
 
 // abort undoes a start that failed with err.

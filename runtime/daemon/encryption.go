@@ -4,11 +4,14 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/persistence/encryption"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/runtime/node"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -61,6 +64,7 @@ type keyFollower struct {
 	deployed chan struct{} // a topology has changed, and with it perhaps encryption.activeKey
 	cancel   context.CancelFunc
 	done     chan struct{}
+	failure  atomic.Pointer[admin.Reason] // nil while the keys are usable
 }
 
 // followKeys starts a keyFollower, or returns nil if the node is not encrypted.
@@ -91,9 +95,12 @@ func (d *Daemon) followKeys() *keyFollower {
 			}
 			if err == nil {
 				logged = ""
+				f.failure.Store(nil)
 			} else if err.Error() != logged {
 				logged = err.Error()
 				d.o.Log.Error("cannot follow the configured encryption keys; the node keeps its current key, and may not start again", "err", err)
+				f.failure.Store(&admin.Reason{Part: "store", State: agent.Running, Since: time.Now(),
+					Reason: "the encryption keys are unusable, so the node may not start again; restore them before it stops: " + topologies.Redact(logged)})
 			}
 		}
 	}()
@@ -115,4 +122,20 @@ func (f *keyFollower) stop() {
 		f.cancel()
 		<-f.done
 	}
+}
+
+// keyedNode adds a keyFollower's failure to the node's status.
+type keyedNode struct {
+	*node.Node
+	keys *keyFollower // may be nil
+}
+
+func (n keyedNode) Status() admin.Status {
+	s := n.Node.Status()
+	if n.keys != nil {
+		if failure := n.keys.failure.Load(); failure != nil {
+			s.Warnings = append(s.Warnings, *failure)
+		}
+	}
+	return s
 }

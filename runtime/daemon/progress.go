@@ -54,7 +54,7 @@ func (p progress) faults(faults []topologies.Fault, def deploy.Definition) {
 	}
 }
 
-func (p progress) ready(status admin.Status, https bool, took time.Duration) {
+func (p progress) ready(status admin.Status, advertised string, https bool, took time.Duration) {
 	var agents []string
 	for _, a := range status.Agents {
 		channels := slices.DeleteFunc(slices.Clone(a.Channels), func(c agent.ChannelStatus) bool { return c.State == agent.Stopped })
@@ -71,6 +71,9 @@ func (p progress) ready(status admin.Status, https bool, took time.Duration) {
 		}
 	}
 	if a := status.Addresses["kafka"]; a != "" {
+		if a != advertised {
+			a = fmt.Sprintf("%s (listening on %s)", advertised, a)
+		}
 		p.say("Kafka clients connect to %s", a)
 	}
 	if a := status.Addresses["http"]; a != "" {

@@ -38,6 +38,9 @@ type serving struct {
 	addr    string          // of the first listener; "" without a port
 	places  []string        // host:port at which clients reach the node
 	unwatch func()
+
+	advertised string   // of the first listener
+	needUsers  []string // listeners on which only stored users can log in
 }
 
 // servesTopics says whether the node is to serve topics at all.
@@ -72,6 +75,9 @@ func (n *Node) startBroker(ctx context.Context) error {
 	whole := *s
 	whole.unwatch = n.watchConfigs(s)
 	n.served.Store(&whole)
+	for _, w := range n.accessWarnings() {
+		n.opt.Log.Warn(w.Reason)
+	}
 	soon, cancel := context.WithTimeout(ctx, leadersMax)
 	defer cancel()
 	err = b.AwaitAll(soon)
@@ -142,12 +148,15 @@ func (n *Node) listen(ctx context.Context, s *serving) (*serving, error) {
 	}
 	var servers []*kafka.Server
 	var host, first, others string
-	var places []string
+	var places, needUsers []string
 	var port int32
 	for i, l := range listeners {
 		o, err := n.listenerOptions(l, n.serverOptions(s.broker, kafka.Options{Listener: l.Name}))
 		if err != nil {
 			return nil, fmt.Errorf("listener %s: %w", listenerName(l.Name), err)
+		}
+		if o.SASL != nil && o.SASL.NeedsStoredUsers() {
+			needUsers = append(needUsers, listenerName(l.Name))
 		}
 		server := kafka.New(o)
 		servers = append(servers, server)
@@ -171,7 +180,19 @@ func (n *Node) listen(ctx context.Context, s *serving) (*serving, error) {
 	if err := s.broker.RegisterListeners(ctx, host, port, others); err != nil {
 		return nil, err
 	}
-	return &serving{broker: s.broker, inside: s.inside, kafka: servers, addr: first, places: places}, nil
+	return &serving{
+		broker: s.broker, inside: s.inside, kafka: servers, addr: first, places: places,
+		advertised: net.JoinHostPort(host, strconv.Itoa(int(port))), needUsers: needUsers,
+	}, nil
+}
+
+// AdvertisedAddr returns the HOST:PORT that clients of the first Kafka listener are told
+// to connect to, or "" without a listener.
+func (n *Node) AdvertisedAddr() string {
+	if s := n.served.Load(); s != nil {
+		return s.advertised
+	}
+	return ""
 }
 
 // serverOptions are o with what all servers of the node have.

@@ -350,6 +350,7 @@ func (n *Node) Status() admin.Status {
 	s.Store.FreeBytes, s.Store.Badger = figures.Free, admin.Badger(figures.Badger)
 	s.Waiting, s.Fenced, s.Failed = n.waitsFor(), n.fencedOff(), n.failedBrokerActor()
 	s.Kafka, s.Audit = n.kafkaStatus(), n.auditStatus()
+	s.Warnings = n.accessWarnings()
 	return s
 }
 

@@ -3,10 +3,12 @@ package node
 import (
 	"context"
 	"crypto/rand"
+	"crypto/subtle"
 	"errors"
 	"fmt"
 	"log/slog"
 	"os"
+	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
@@ -50,14 +52,7 @@ func (n *Node) storeInitialUsers(ctx context.Context, ref controller.Ref) error 
 	}
 	log := n.opt.Log.With("file", n.opt.Config.InitialUsers)
 	if image := ref.Image(); image.UserSeed() != "" {
-		for _, u := range users {
-			for mechanism := range u.Set {
-				if _, ok := image.Credential(u.Name, mechanism); !ok {
-					log.Info("the cluster took in its initial users earlier, so this one is not added; use sluice user create", "user", u.Name)
-					break
-				}
-			}
-		}
+		logIgnoredUsers(log, image, users)
 		return nil
 	}
 	limited, cancel := context.WithTimeout(ctx, initialUsersTimeout)
@@ -75,7 +70,29 @@ func (n *Node) storeInitialUsers(ctx context.Context, ref controller.Ref) error 
 		return fmt.Errorf("initial-users: %w", err)
 	}
 	log.Info("the cluster has taken in its initial users", "users", len(users))
+	logIgnoredUsers(log, ref.Image(), users) // those that existed, or another node's file won
 	return nil
+}
+
+// maxLoggedUsers bounds the names in one log line.
+const maxLoggedUsers = 10
+
+// logIgnoredUsers names the initial users whose stored credentials are absent or differ.
+func logIgnoredUsers(log *slog.Logger, image *controller.Image, users []controller.UserAlteration) {
+	var ignored []string
+	for _, u := range users {
+		for mechanism, want := range u.Set {
+			if got, ok := image.Credential(u.Name, mechanism); !ok || subtle.ConstantTimeCompare(got.StoredKey, want.StoredKey) != 1 {
+				ignored = append(ignored, u.Name)
+				break
+			}
+		}
+	}
+	if len(ignored) > 0 {
+		log.Warn("ignoring initial users whose stored credentials differ or are absent: the file is taken in once and changes no existing user; "+
+			"use sluice user passwd or sluice user create, or remove the setting initial-users",
+			"count", len(ignored), "users", strings.Join(ignored[:min(len(ignored), maxLoggedUsers)], ","))
+	}
 }
 
 // loginCounts returns nil unless a listener has SASL.

@@ -77,6 +77,17 @@ type Listener struct {
 	Stats      *Stats
 }
 
+// NeedsStoredUsers reports whether only users in the cluster's metadata can log in.
+func (l *Listener) NeedsStoredUsers() bool {
+	for _, offer := range l.Offers {
+		_, isSCRAM := FindSCRAM(offer.Name())
+		if p, isPlain := offer.Mechanism.(*plain); !isSCRAM && (!isPlain || len(p.static) > 0) {
+			return false
+		}
+	}
+	return true
+}
+
 // Offer is a mechanism on a listener.
 type Offer struct {
 	Mechanism
