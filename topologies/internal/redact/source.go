@@ -29,11 +29,13 @@ type Source struct {
 	lines []string
 	// indirect are the keys that secrets refer to, as in password = ${shared}.
 	indirect map[string]bool
+	// shown caches Line: one long line can have thousands of faults.
+	shown map[int]string
 }
 
 // NewSource takes the lines without their ends.
 func NewSource(lines []string) Source {
-	s := Source{lines, map[string]bool{}}
+	s := Source{lines, map[string]bool{}, map[int]string{}}
 	for n, line := range lines {
 		if !strings.Contains(line, "${") {
 			continue
@@ -52,6 +54,15 @@ func (s Source) Len() int { return len(s.lines) }
 
 // Line returns line n, from 1, without its secrets.
 func (s Source) Line(n int) string {
+	line, cached := s.shown[n]
+	if !cached {
+		line = s.mask(n)
+		s.shown[n] = line
+	}
+	return line
+}
+
+func (s Source) mask(n int) string {
 	line := s.raw(n)
 	at, secret := s.secretAt(n)
 	if s.continuesSecret(n) || keyBody.MatchString(line) {
