@@ -40,6 +40,7 @@ name instead. That is how check, repair and restore get the keys of such an agen
   sluice encryption init /etc/sluice/keys --from-flume flume.conf -n a1`,
 		Args: cobra.ExactArgs(1),
 	}
+	form := cli.WithOutput(cmd)
 	conf := cmd.Flags().String("from-flume", "", "copy the keys from the Java key store that this configuration names")
 	name := cmd.Flags().StringP("name", "n", "", "with --from-flume: only the keys of this agent")
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
@@ -52,7 +53,7 @@ name instead. That is how check, repair and restore get the keys of such an agen
 		if err != nil {
 			return err
 		}
-		return datadir.InitKeyFile(cmd, args[0], keys)
+		return datadir.InitKeyFile(cmd, *form, args[0], keys)
 	}
 	return cmd
 }
@@ -74,7 +75,7 @@ func flumeKeys(path, name string) (*encryption.Keyring, error) {
 }
 
 func newEncryptionRotate() *cobra.Command {
-	return &cobra.Command{
+	cmd := &cobra.Command{
 		Use:   "rotate KEYFILE",
 		Short: "Add a new key and make it the active one",
 		Long: `Adds a random key to KEYFILE and makes it active. A running node switches to it within
@@ -83,8 +84,10 @@ records are not rewritten. Older backups still need the key that was active when
 		Example: `  sluice encryption rotate /etc/sluice/keys
   sluice encryption rotate node.keys`,
 		Args: cobra.ExactArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error { return datadir.RotateKeyFile(cmd, args[0]) },
 	}
+	form := cli.WithOutput(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error { return datadir.RotateKeyFile(cmd, *form, args[0]) }
+	return cmd
 }
 
 func newEncryptionStatus() *cobra.Command {
@@ -113,12 +116,13 @@ be read afterwards.`,
   sluice encryption retire /etc/sluice/keys 20260101-1f0e9a3c --force`,
 		Args: cobra.MinimumNArgs(2),
 	}
+	form := cli.WithOutput(cmd)
 	force := cmd.Flags().Bool("force", false, "remove the key although no data directory or backup is named")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		if len(args) == 2 && !*force {
 			return &cli.UsageError{Err: fmt.Errorf("name the data directories and backups that use this key file, so that they are checked, or pass --force\n%s", cli.Hint(cmd))}
 		}
-		return datadir.RetireKey(cmd, args[0], args[1], args[2:])
+		return datadir.RetireKey(cmd, *form, args[0], args[1], args[2:])
 	}
 	return cmd
 }
@@ -135,6 +139,7 @@ skipped, and the exit code is then 74.`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(cmd *cobra.Command, args []string) error { return datadir.PrintDeadLetters(cmd, args[0], args[1:]) },
 	}
+	cli.WithOutput(cmd, "json") // dead letters are JSON lines
 	datadir.WithKeyFile(cmd)
 	return cmd
 }

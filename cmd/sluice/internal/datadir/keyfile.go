@@ -16,7 +16,7 @@ import (
 )
 
 // InitKeyFile creates a key file with keys, or with one new key if keys is nil.
-func InitKeyFile(cmd *cobra.Command, path string, keys *encryption.Keyring) error {
+func InitKeyFile(cmd *cobra.Command, form, path string, keys *encryption.Keyring) error {
 	if keys == nil {
 		keys = encryption.NewKeyring(path)
 		if err := keys.Generate(); err != nil {
@@ -26,13 +26,13 @@ func InitKeyFile(cmd *cobra.Command, path string, keys *encryption.Keyring) erro
 	if err := encryption.CreateKeyFile(path, keys); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(cmd.OutOrStdout(), "created %s; the active key is %s\n", path, keys.Active())
+	err := report(cmd, form, map[string]string{"file": path, "active": keys.Active()}, "created %s; the active key is %s\n", path, keys.Active())
 	_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "start the node with --encryption-key-file %s, and keep a copy of the file elsewhere: without it the data and its backups cannot be read\n", path)
 	return err
 }
 
 // RotateKeyFile adds a key to a key file and makes it active.
-func RotateKeyFile(cmd *cobra.Command, path string) error {
+func RotateKeyFile(cmd *cobra.Command, form, path string) error {
 	var previous, active string
 	err := encryption.EditKeyFile(path, func(keys *encryption.Keyring) error {
 		previous = keys.Active()
@@ -43,14 +43,14 @@ func RotateKeyFile(cmd *cobra.Command, path string) error {
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(cmd.OutOrStdout(), "the active key of %s is now %s; it was %s\n", path, active, previous)
+	err = report(cmd, form, map[string]string{"file": path, "active": active, "previous": previous}, "the active key of %s is now %s; it was %s\n", path, active, previous)
 	_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "update your copy of the file. A running node switches within seconds, a stopped one at its next start; sluice encryption status shows it")
 	return err
 }
 
 // RetireKey removes a key from a key file unless one of the data directories and backups
 // in users needs it.
-func RetireKey(cmd *cobra.Command, path, id string, users []string) error {
+func RetireKey(cmd *cobra.Command, form, path, id string, users []string) error {
 	err := encryption.EditKeyFile(path, func(keys *encryption.Keyring) error {
 		if err := keys.Remove(id); err != nil {
 			return err
@@ -69,7 +69,15 @@ func RetireKey(cmd *cobra.Command, path, id string, users []string) error {
 	if err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(cmd.OutOrStdout(), "removed key %s from %s\n", id, path)
+	return report(cmd, form, map[string]string{"file": path, "removed": id}, "removed key %s from %s\n", id, path)
+}
+
+// report prints what became of a key file, as JSON or as a sentence.
+func report(cmd *cobra.Command, form string, fields map[string]string, format string, args ...any) error {
+	if form == "json" {
+		return cli.WriteJSON(cmd.OutOrStdout(), fields)
+	}
+	_, err := fmt.Fprintf(cmd.OutOrStdout(), format, args...)
 	return err
 }
 
