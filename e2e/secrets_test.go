@@ -242,16 +242,22 @@ func TestNoCommandShowsASecretOfFaultySettings(t *testing.T) {
 
 // runningProperties is an agent whose sinks all fail, at a closed port or at a server that
 // quotes the request.
+// Each sink has its own channel: on a shared one, the first to take the events keeps the others from failing.
 const runningProperties = `a.sources = seq exec
-a.channels = c
+a.channels = curl cpath cecho ces ckafka cs3
 a.sinks = url path echo es kafka s3
-a.channels.c.type = memory
+a.channels.curl.type = memory
+a.channels.cpath.type = memory
+a.channels.cecho.type = memory
+a.channels.ces.type = memory
+a.channels.ckafka.type = memory
+a.channels.cs3.type = memory
 a.sources.seq.type = seq
 a.sources.seq.totalEvents = 50
-a.sources.seq.channels = c
+a.sources.seq.channels = curl cpath cecho ces ckafka cs3
 a.sources.exec.type = exec
 a.sources.exec.command = true -pCNRYcommand
-a.sources.exec.channels = c
+a.sources.exec.channels = curl
 a.sinks.url.type = http
 a.sinks.url.endpoint = http://user:CNRYurl@CLOSED/x?token=CNRYquery
 a.sinks.path.type = http
@@ -268,12 +274,12 @@ a.sinks.kafka.kafka.producer.sasl.mechanism = SCRAM-SHA-256
 a.sinks.kafka.kafka.producer.sasl.jaas.config = ` + scramModule + ` username="u" password="CNRYjaas";
 a.sinks.s3.type = hdfs
 a.sinks.s3.hdfs.path = s3a://id:CNRYs3@bucket/x
-a.sinks.url.channel = c
-a.sinks.path.channel = c
-a.sinks.echo.channel = c
-a.sinks.es.channel = c
-a.sinks.kafka.channel = c
-a.sinks.s3.channel = c
+a.sinks.url.channel = curl
+a.sinks.path.channel = cpath
+a.sinks.echo.channel = cecho
+a.sinks.es.channel = ces
+a.sinks.kafka.channel = ckafka
+a.sinks.s3.channel = cs3
 `
 
 func TestARunningNodeShowsNoSecret(t *testing.T) {
