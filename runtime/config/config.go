@@ -3,21 +3,12 @@
 package config
 
 import (
-	"bytes"
 	"fmt"
-	"io"
 	"net"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
-
-	"go.yaml.in/yaml/v3"
-
-	"github.com/sluicehq/sluice/runtime/internal/serverprops"
-	"github.com/sluicehq/sluice/topologies"
 )
 
 // Node is what a node is started with.
@@ -147,97 +138,6 @@ var settings = []setting{
 	{"log-level", "info", "debug, info, warn or error", level},
 }
 
-// Origin says where a setting's value came from.
-type Origin struct {
-	Name  string `json:"name"`
-	Value string `json:"value"`
-	From  string `json:"from"` // default, a file's name or FILE:LINE, a variable's name, or flag
-}
-
-// Input is everything that may speak of settings. What stands later in this
-// struct wins. The file that the setting server-properties names overrides only Standard.
-type Input struct {
-	Standard map[string]string // other defaults than the usual ones
-	File     string            // a YAML file of name: value; "" is none
-	Environ  []string          // as os.Environ has it
-	Flags    map[string]string // only those given
-	// Properties are Java system properties. They override the -D options in KAFKA_OPTS.
-	Properties map[string]string
-}
-
-// Read is the settings that in amounts to. Every error names its place.
-func Read(in Input) (Node, []Origin, error) {
-	file, err := readFile(in.File)
-	if err != nil {
-		return Node{}, nil, err
-	}
-	environ := map[string]string{}
-	for _, kv := range in.Environ {
-		k, v, _ := strings.Cut(kv, "=")
-		environ[k] = v
-	}
-	given := map[string][]Origin{} // the strongest place first
-	for _, s := range settings {
-		if v, ok := in.Flags[s.name]; ok {
-			given[s.name] = append(given[s.name], Origin{s.name, v, "flag"})
-		}
-		if v, ok := environ[Variable(s.name)]; ok {
-			given[s.name] = append(given[s.name], Origin{s.name, v, Variable(s.name)})
-		}
-		if v, ok := file[s.name]; ok {
-			given[s.name] = append(given[s.name], Origin{s.name, v, in.File})
-		}
-	}
-	kafkas, err := readServerProperties(in, given, environ)
-	if err != nil {
-		return Node{}, nil, err
-	}
-	n, origins, err := in.apply(given, kafkas, environ)
-	if err != nil && kafkas.Report != nil {
-		kafkas.Fail(err, "")
-		err = kafkas.Err()
-	}
-	return n, origins, err
-}
-
-// apply sets each setting from the strongest place that has it.
-func (in Input) apply(given map[string][]Origin, kafkas *serverprops.Result, environ map[string]string) (n Node, origins []Origin, err error) {
-	for _, s := range settings {
-		o := Origin{s.name, s.standard, "default"}
-		if v, ok := in.Standard[s.name]; ok {
-			o.Value = v
-		}
-		if v, ok := kafkas.Settings[s.name]; ok {
-			o.Value, o.From = v.Value, v.From
-		}
-		var replaced []Origin
-		if places := given[s.name]; places != nil {
-			o, replaced = places[0], places[1:]
-		}
-		if err := s.set(&n, o.Value); err != nil {
-			return Node{}, nil, fmt.Errorf("%s (%s): %w", s.name, o.From, err)
-		}
-		if s.name == "broker-configs" {
-			if o.Value, err = withoutSecrets(o, n.Kafka.Configs); err != nil {
-				return Node{}, nil, fmt.Errorf("%s (%s): %w", s.name, o.From, err)
-			}
-			if err := n.keepSecurity(replaced); err != nil {
-				return Node{}, nil, err
-			}
-			n.adopt(kafkas) // before the settings that override single configs
-		}
-		o.Value = topologies.Redact(o.Value)
-		origins = append(origins, o)
-	}
-	if err := n.check(); err != nil {
-		return Node{}, nil, err
-	}
-	if err := n.fillJAAS(kafkas.Login, in.Properties, environ); err != nil {
-		return Node{}, nil, err
-	}
-	return n, origins, nil
-}
-
 // Names are all settings, in their order.
 func Names() []string {
 	names := make([]string, len(settings))
@@ -260,59 +160,6 @@ func Meaning(name string) (meaning, standard string) {
 // Variable is the environment's name of a setting: SLUICE_ALLOW_EXEC.
 func Variable(name string) string {
 	return "SLUICE_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_"))
-}
-
-// settingsDir stands for the directory of a settings file in its values, so that the file can
-// be moved together with the certificates that it names.
-const settingsDir = "${settings.dir}"
-
-// fileMax bounds a settings file.
-const fileMax = 1 << 20
-
-func readFile(path string) (map[string]string, error) {
-	if path == "" {
-		return nil, nil
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	content, err := io.ReadAll(io.LimitReader(f, fileMax+1))
-	if err != nil {
-		return nil, err
-	}
-	if len(content) > fileMax {
-		return nil, fmt.Errorf("%s: more than %d bytes", path, fileMax)
-	}
-	var doc yaml.Node
-	if err := yaml.NewDecoder(bytes.NewReader(content)).Decode(&doc); err == io.EOF {
-		return nil, nil
-	} else if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, err)
-	}
-	top := doc.Content[0]
-	if top.Kind != yaml.MappingNode {
-		return nil, fmt.Errorf("%s:%d: want lines of `name: value`", path, top.Line)
-	}
-	dir, err := filepath.Abs(filepath.Dir(path))
-	if err != nil {
-		return nil, err
-	}
-	values := map[string]string{}
-	for i := 0; i+1 < len(top.Content); i += 2 {
-		key, value := top.Content[i], top.Content[i+1]
-		switch _, twice := values[key.Value]; {
-		case !known(key.Value):
-			return nil, fmt.Errorf("%s:%d: unknown setting %q; there are: %s", path, key.Line, key.Value, strings.Join(Names(), ", "))
-		case value.Kind != yaml.ScalarNode:
-			return nil, fmt.Errorf("%s:%d: %s: want one value", path, value.Line, key.Value)
-		case twice:
-			return nil, fmt.Errorf("%s:%d: %s is set twice", path, key.Line, key.Value)
-		}
-		values[key.Value] = strings.ReplaceAll(value.Value, settingsDir, dir)
-	}
-	return values, nil
 }
 
 func known(name string) bool {
