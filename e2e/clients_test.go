@@ -206,7 +206,7 @@ func TestTheClientsTestedAreOfTheVersionsRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	var tests strings.Builder
-	for _, file := range []string{"kgo_test.go", "kcat_test.go", "java_test.go", "java_apps_test.go", "secured_suites_test.go"} {
+	for _, file := range []string{"kgo_test.go", "kcat_test.go", "java_test.go", "java_apps_test.go", "java_acls_test.go", "secured_suites_test.go"} {
 		text, err := os.ReadFile(file)
 		if err != nil {
 			t.Fatal(err)
