@@ -61,7 +61,7 @@ func (s *Server) alterSCRAMCredentials(r *request) {
 	q := controller.AlterUsers{DecoyKey: rand.Text()}
 	for _, name := range names {
 		c := changes[name]
-		if may := s.o.MayAlterUser; may != nil && !may(r.client.aclClient().Principal, security.User(name)) {
+		if guard := s.o.Credentials; guard != nil && !guard.MayAlter(r.client.aclClient().Principal, security.User(name)) {
 			c.err = errPrivilegedUser
 		}
 		if c.err == nil {

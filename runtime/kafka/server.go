@@ -54,8 +54,10 @@ type Options struct {
 	SASL *sasl.Listener
 	// Authorizer checks each request against the ACLs; nil allows everything.
 	Authorizer *acl.Authorizer
-	// MayAlterUser says whose SCRAM credentials a client may alter, beyond its ACLs; nil: anyone's.
-	MayAlterUser func(by, user security.Principal) bool
+	// Credentials says whose SCRAM credentials a client may alter, beyond its ACLs; nil: anyone's.
+	Credentials interface {
+		MayAlter(by, user security.Principal) bool
+	}
 	// Audit records logins, denials and changes; nil records nothing.
 	Audit *audit.Log
 }

@@ -24,8 +24,8 @@ func newPrivileged(c config.Node) (privileged, error) {
 	return privileged{roles, authorizer.SuperUsers}, err
 }
 
-// mayAlter reports whether by may create, change or delete the credentials of user.
-func (p privileged) mayAlter(by, user security.Principal) bool {
+// MayAlter reports whether by may create, change or delete the credentials of user.
+func (p privileged) MayAlter(by, user security.Principal) bool {
 	named := p.super[user] || p.roles[user] > 0
 	if by == security.Anonymous { // even as a super user, it has no role in the admin API
 		return !named && p.roles[httpauth.AnyUser] <= p.roles[security.Anonymous]

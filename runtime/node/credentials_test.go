@@ -32,7 +32,7 @@ func TestWhoMayAlterWhoseCredentials(t *testing.T) {
 		}
 		for want, pairs := range map[bool]string{true: c.allowed, false: c.refused} {
 			for pair := range strings.FieldsSeq(pairs) {
-				if by, user, _ := strings.Cut(pair, ">"); p.mayAlter(security.User(by), security.User(user)) != want {
+				if by, user, _ := strings.Cut(pair, ">"); p.MayAlter(security.User(by), security.User(user)) != want {
 					t.Errorf("admins %q, readers %q, super users %q: %s is allowed: want %t", c.admins, c.readers, c.super, pair, want)
 				}
 			}

@@ -59,7 +59,7 @@ func (n *Node) listenerOptions(l config.Listener, o kafka.Options) (kafka.Option
 	if err != nil {
 		return o, err
 	}
-	o.MayAlterUser = users.mayAlter
+	o.Credentials = &users
 
 	if l.Protocol.TLS() {
 		if o.TLS, err = n.listenerTLS(l); err != nil {
