@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -190,6 +191,24 @@ func TestClientAuthAppliesAsInKafka(t *testing.T) {
 	}
 }
 
+// lockedBuffer is a log that the test reads while the watcher writes.
+type lockedBuffer struct {
+	mu   sync.Mutex
+	text bytes.Buffer
+}
+
+func (b *lockedBuffer) Write(p []byte) (int, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.Write(p)
+}
+
+func (b *lockedBuffer) String() string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.text.String()
+}
+
 func TestChangedFilesAreTakenAndBrokenOnesAreNot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ca := certstest.NewCA(t)
@@ -201,7 +220,7 @@ func TestChangedFilesAreTakenAndBrokenOnesAreNot(t *testing.T) {
 		}
 		swap(ca.Issue("first"))
 		s := newServer(t, props(nil, "ssl.keystore.location", filepath.Join(data, "cert.pem"), keyLocation, filepath.Join(data, "key.pem"), "ssl.allow.san.changes", "false"))
-		var log bytes.Buffer
+		var log lockedBuffer
 		w := NewWatcher(slog.New(slog.NewTextHandler(&log, nil)))
 		defer w.Close()
 		w.Add("OUT", s)
