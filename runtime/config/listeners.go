@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"fmt"
 	"net"
 	"slices"
@@ -60,7 +59,7 @@ func protocolOf(listener, protocolMap string) (security.Protocol, error) {
 	if err := configs.Broker.Check(protocolMapKey, protocolMap); err != nil {
 		return "", err
 	}
-	name, secured := strings.ToUpper(cmp.Or(listener, "PLAINTEXT")), false
+	name, secured := strings.ToUpper(security.ListenerName(listener)), false
 	for _, member := range configs.Members(strings.ToUpper(protocolMap)) {
 		key, value, _ := strings.Cut(member, ":")
 		protocol := security.Protocol(strings.TrimSpace(value))

@@ -23,10 +23,7 @@ func saslMechanisms(n *Node, v string) error {
 	if listeners, err := n.Kafka.Listeners(); err == nil && !slices.ContainsFunc(listeners, func(l Listener) bool { return l.Protocol.SASL() }) {
 		return errors.New("no listener uses SASL; add one, as in --kafka SASL_SSL://HOST:PORT or SASL_PLAINTEXT://HOST:PORT")
 	}
-	if n.Kafka.Configs == nil {
-		n.Kafka.Configs = map[string]string{}
-	}
-	n.Kafka.Configs[mechanismsKey] = strings.Join(names, ",")
+	n.Kafka.set(mechanismsKey, strings.Join(names, ","))
 	return nil
 }
 

@@ -53,7 +53,7 @@ func (n *Node) fillJAAS(betweenNodes serverprops.Login, defined, environ map[str
 		if !l.Protocol.SASL() {
 			continue
 		}
-		p := security.Props{Configs: n.Kafka.Configs, Listener: cmp.Or(l.Name, "PLAINTEXT")}
+		p := security.Props{Configs: n.Kafka.Configs, Listener: security.ListenerName(l.Name)}
 		for _, mechanism := range configs.Members(cmp.Or(p.Get("sasl.enabled.mechanisms"), "GSSAPI")) {
 			logins = append(logins, serverprops.Login{Listener: p.Listener, Mechanism: mechanism})
 		}

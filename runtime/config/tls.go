@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/sluicehq/sluice/runtime/internal/security"
 )
 
 // These settings fill in Kafka's ssl.* configs, so they follow broker-configs in the table.
@@ -47,10 +49,7 @@ func tlsClientAuth(n *Node, v string) error {
 	n.Kafka.set("ssl.client.auth", v)
 	listeners, _ := n.Kafka.Listeners() // check reports the error
 	for _, l := range listeners {
-		key := "listener.name." + strings.ToLower(l.Name) + ".ssl.client.auth"
-		if l.Name == "" {
-			key = "listener.name.plaintext.ssl.client.auth"
-		}
+		key := "listener.name." + strings.ToLower(security.ListenerName(l.Name)) + ".ssl.client.auth"
 		if _, given := n.Kafka.Configs[key]; !given && l.Protocol.TLS() && l.Protocol.SASL() {
 			n.Kafka.set(key, v)
 		}

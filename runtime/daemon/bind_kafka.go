@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -20,7 +19,7 @@ func checkKafkaBinds(c config.Node) error {
 		return err
 	}
 	for _, l := range listeners {
-		flaw, remedy := weakness(l.Protocol, security.Props{Configs: c.Kafka.Configs, Listener: cmp.Or(l.Name, "PLAINTEXT")})
+		flaw, remedy := weakness(l.Protocol, security.Props{Configs: c.Kafka.Configs, Listener: security.ListenerName(l.Name)})
 		if flaw != "" && admin.CheckBind("", l.Listen, false) != nil {
 			what := "--kafka"
 			if l.Name != "" {

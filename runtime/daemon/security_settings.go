@@ -1,7 +1,6 @@
 package daemon
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -9,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
+	"github.com/sluicehq/sluice/runtime/internal/security"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 
@@ -23,7 +23,7 @@ func checkSecurityIsUsed(c config.Node) error {
 	tls := map[string]bool{"": c.HTTPAccess.TLS, httpauth.Listener: c.HTTPAccess.TLS}
 	sasl := map[string]bool{"": len(listeners) == 0 || len(c.HTTPAccess.Admins)+len(c.HTTPAccess.Readers) > 0, httpauth.Listener: true}
 	for _, l := range listeners {
-		name := strings.ToLower(cmp.Or(l.Name, "PLAINTEXT"))
+		name := strings.ToLower(security.ListenerName(l.Name))
 		tls[name], tls[""] = l.Protocol.TLS(), tls[""] || l.Protocol.TLS()
 		sasl[name], sasl[""] = l.Protocol.SASL(), sasl[""] || l.Protocol.SASL()
 	}

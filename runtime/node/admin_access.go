@@ -124,7 +124,7 @@ func httpTLSProps(k config.Kafka) security.Props {
 	listeners, _ := k.Listeners() // Check reports the error
 	first := slices.IndexFunc(listeners, func(l config.Listener) bool { return l.Protocol.TLS() })
 	if first >= 0 && k.Configs[own+"ssl.keystore.location"]+k.Configs[own+"ssl.keystore.key"] == "" {
-		prefix := "listener.name." + strings.ToLower(listenerName(listeners[first].Name)) + "."
+		prefix := "listener.name." + strings.ToLower(security.ListenerName(listeners[first].Name)) + "."
 		for name, value := range k.Configs {
 			key, its := strings.CutPrefix(name, prefix)
 			if _, overridden := k.Configs[own+key]; its && !overridden {

@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/group"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/internal/security"
 	"github.com/sluicehq/sluice/runtime/kafka"
 )
 
@@ -129,7 +130,7 @@ func (n *Node) brokerSettings() broker.Settings {
 	}
 	listeners, _ := k.Listeners() // listen reports the error
 	for _, l := range listeners {
-		s.Configs["listeners"] = strings.TrimPrefix(s.Configs["listeners"]+","+listenerName(l.Name)+"://"+l.Listen, ",")
+		s.Configs["listeners"] = strings.TrimPrefix(s.Configs["listeners"]+","+security.ListenerName(l.Name)+"://"+l.Listen, ",")
 		if l.Name != "" && (l.Advertise != "" || !strings.HasSuffix(l.Listen, ":0")) { // otherwise the server knows better
 			host, port, _ := advertised(l.Advertise, l.Listen)
 			s.Configs["advertised.listeners"] = strings.TrimPrefix(s.Configs["advertised.listeners"]+","+l.Name+"://"+net.JoinHostPort(host, strconv.Itoa(int(port))), ",")
@@ -153,10 +154,10 @@ func (n *Node) listen(ctx context.Context, s *serving) (*serving, error) {
 	for i, l := range listeners {
 		o, err := n.listenerOptions(l, n.serverOptions(s.broker, kafka.Options{Listener: l.Name}))
 		if err != nil {
-			return nil, fmt.Errorf("listener %s: %w", listenerName(l.Name), err)
+			return nil, fmt.Errorf("listener %s: %w", security.ListenerName(l.Name), err)
 		}
 		if o.SASL != nil && o.SASL.NeedsStoredUsers() {
-			needUsers = append(needUsers, listenerName(l.Name))
+			needUsers = append(needUsers, security.ListenerName(l.Name))
 		}
 		server := kafka.New(o)
 		servers = append(servers, server)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/runtime/internal/security"
 	"github.com/sluicehq/sluice/runtime/kafka"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
@@ -43,7 +44,7 @@ func (c brokerConfigs) number(name string) int {
 
 // connecting are the connection limits for a listener.
 func (c brokerConfigs) connecting(listener string) kafka.Connecting {
-	own := "listener.name." + strings.ToLower(listenerName(listener)) + "."
+	own := "listener.name." + strings.ToLower(security.ListenerName(listener)) + "."
 	_, perIPSet := c.lookup("max.connections.per.ip")
 	return kafka.Connecting{
 		Connections: c.number("max.connections"), CreationRate: c.number("max.connection.creation.rate"),
@@ -51,9 +52,6 @@ func (c brokerConfigs) connecting(listener string) kafka.Connecting {
 		ListenerConnections: c.number(own + "max.connections"), ListenerCreationRate: c.number(own + "max.connection.creation.rate"),
 	}
 }
-
-// listenerName is what Kafka's configs call a listener.
-func listenerName(name string) string { return cmp.Or(name, "PLAINTEXT") }
 
 // watchConfigs has the servers follow those configs that are theirs and may change
 // while they run.

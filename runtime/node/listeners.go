@@ -19,7 +19,7 @@ func Check(c config.Node) error {
 	}
 	for _, l := range listeners {
 		if err := checkListener(l, listenerProps(c.Kafka, l)); err != nil {
-			return fmt.Errorf("listener %s: %w", listenerName(l.Name), err)
+			return fmt.Errorf("listener %s: %w", security.ListenerName(l.Name), err)
 		}
 	}
 	if _, err := initialUsers(c); err != nil {
@@ -36,7 +36,7 @@ func Check(c config.Node) error {
 }
 
 func listenerProps(k config.Kafka, l config.Listener) security.Props {
-	return security.Props{Configs: k.Configs, Listener: listenerName(l.Name)}
+	return security.Props{Configs: k.Configs, Listener: security.ListenerName(l.Name)}
 }
 
 // checkListener is the part of listenerOptions that needs no running node.

@@ -4,6 +4,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/certs"
+	"github.com/sluicehq/sluice/runtime/internal/security"
 	"github.com/sluicehq/sluice/runtime/kafka"
 )
 
@@ -16,7 +17,7 @@ func (n *Node) listenerTLS(l config.Listener) (*kafka.TLS, error) {
 	if err != nil {
 		return nil, err
 	}
-	name := listenerName(l.Name)
+	name := security.ListenerName(l.Name)
 	n.certs.Add(name, server)
 	return &kafka.TLS{Certs: server, Listener: name}, nil
 }

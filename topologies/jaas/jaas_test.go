@@ -111,7 +111,7 @@ func FuzzParse(f *testing.F) {
 	placed := regexp.MustCompile(`^(f:\d+:\d+|at (line \d+, )?character \d+): `)
 	f.Fuzz(func(t *testing.T, text string) {
 		if len(text) > 1<<16 {
-			t.Skip()
+			t.Skip("longer than 64 KiB: slow to parse, and no new syntax")
 		}
 		_, valueErr := jaas.Parse(text)
 		_, fileErr := jaas.ParseFile("f", text, jaas.Properties{"keys": "${keys}"})

@@ -52,11 +52,6 @@ func (a *Authorizer) Allowed(client Client, op Operation, r Resource) bool {
 	return a.Decide(client, op, r).Allowed
 }
 
-// IsSuperUser reports whether p is in super.users.
-func (a *Authorizer) IsSuperUser(p security.Principal) bool {
-	return a != nil && a.config.SuperUsers[p]
-}
-
 // Decide is Allowed with the reason.
 func (a *Authorizer) Decide(client Client, op Operation, r Resource) Decision {
 	switch {

@@ -12,6 +12,8 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+
+	"github.com/sluicehq/sluice/persistence/segment"
 )
 
 // fileCount is the current file and the rotated ones.
@@ -68,7 +70,7 @@ func (f *files) open() (err error) {
 	if err := f.resume(file); err != nil {
 		return err
 	}
-	if err := errors.Join(file.Chmod(0o600), syncDir(filepath.Dir(f.path))); err != nil {
+	if err := errors.Join(file.Chmod(0o600), segment.SyncDir(nil, filepath.Dir(f.path))); err != nil {
 		return err
 	}
 	f.file = file
@@ -201,12 +203,4 @@ func (f *files) close() error {
 	}
 	f.log.Info("audit log closed", "seq", f.head.seq, "hash", f.head.hash)
 	return errors.Join(f.file.Sync(), f.file.Close())
-}
-
-func syncDir(dir string) error {
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(d.Sync(), d.Close())
 }

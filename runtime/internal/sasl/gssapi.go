@@ -17,12 +17,12 @@ type kerberos struct {
 }
 
 func newGSSAPI(s setup) (Mechanism, error) {
-	if len(s.entries) != 1 {
-		return nil, fmt.Errorf(`want one JAAS entry with the service's keytab, found %d; set listener.name.%s.gssapi.sasl.jaas.config=%s required useKeyTab=true keyTab="FILE" principal="kafka/HOST@REALM";`,
-			len(s.entries), strings.ToLower(s.props.Listener), gssapi.LoginModule)
+	if s.entry.Module == "" {
+		return nil, fmt.Errorf(`want one JAAS entry with the service's keytab, found 0; set listener.name.%s.gssapi.sasl.jaas.config=%s required useKeyTab=true keyTab="FILE" principal="kafka/HOST@REALM";`,
+			strings.ToLower(s.props.Listener), gssapi.LoginModule)
 	}
 	serviceName, _, _ := s.props.LookupMechanism(s.name, "sasl.kerberos.service.name")
-	login, serviceName, err := gssapi.FromJAAS(s.entries[0].Options, strings.TrimSpace(serviceName))
+	login, serviceName, err := gssapi.FromJAAS(s.entry.Options, strings.TrimSpace(serviceName))
 	if err != nil {
 		return nil, err
 	}

@@ -37,12 +37,12 @@ var builders = map[string]builder{
 
 // setup is what a mechanism is built from.
 type setup struct {
-	name    string
-	props   security.Props
-	entries []jaas.Entry // those of the mechanism's login module; there may be none
-	system  jaas.Properties
-	users   *Users
-	log     *slog.Logger
+	name   string
+	props  security.Props
+	entry  jaas.Entry // of the mechanism's login module; zero if there is none
+	system jaas.Properties
+	users  *Users
+	log    *slog.Logger
 }
 
 // Node is what the SASL listeners of a node share.
@@ -167,11 +167,11 @@ func (n Node) offer(p security.Props, name string) (Offer, error) {
 	if err != nil {
 		return Offer{}, err
 	}
-	entries, err := loginEntries(p, name)
+	entry, err := loginEntry(p, name)
 	if err != nil {
 		return Offer{}, fmt.Errorf("%s: %w", name, err)
 	}
-	m, err := builders[name].build(setup{name: name, props: p, entries: entries, system: n.System, users: n.Users, log: n.Log})
+	m, err := builders[name].build(setup{name: name, props: p, entry: entry, system: n.System, users: n.Users, log: n.Log})
 	if err != nil {
 		return Offer{}, fmt.Errorf("%s: %w", name, err)
 	}

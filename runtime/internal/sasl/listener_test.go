@@ -57,9 +57,9 @@ func TestAListenerReadsItsSettingsOrRefusesThem(t *testing.T) {
 func TestAMechanismsOwnJAASEntryComesFirst(t *testing.T) {
 	configs := []string{"listener.name.own.plain.sasl.jaas.config", `PlainLoginModule required from="its key";`, "sasl.jaas.config", `PlainLoginModule required from="the bare key";`}
 	for listener, want := range map[string]string{"OWN": "its key", "IN": "the bare key"} {
-		entries, err := loginEntries(propsOf(listener, configs...), Plain)
-		if err != nil || len(entries) != 1 || entries[0].Options["from"] != want {
-			t.Errorf("listener %s: %v, %v; want the entry from %s", listener, entries, err, want)
+		entry, err := loginEntry(propsOf(listener, configs...), Plain)
+		if err != nil || entry.Options["from"] != want {
+			t.Errorf("listener %s: %v, %v; want the entry from %s", listener, entry, err, want)
 		}
 	}
 }

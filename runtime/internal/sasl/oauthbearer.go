@@ -19,12 +19,7 @@ type bearer struct{ validator *oauth.Validator }
 var bearerOptions = regexp.MustCompile(`^(ssl\..*|unsecuredLogin.*|extension_.*|clientId|clientSecret|scope)$`)
 
 func newOAuthBearer(s setup) (Mechanism, error) {
-	var options map[string]string
-	if len(s.entries) > 1 {
-		return nil, errors.New("want at most one JAAS entry of OAuthBearerLoginModule")
-	} else if len(s.entries) == 1 {
-		options = s.entries[0].Options
-	}
+	options := s.entry.Options
 	validator, err := oauth.New(s.props, options, s.log)
 	if errors.Is(err, oauth.ErrNoJWKS) {
 		return nil, fmt.Errorf("%w. Kafka would then accept unsigned tokens, with which anyone can be any user; sluice does not. Set it to the identity provider's jwks_uri, or to a file: URL", err)

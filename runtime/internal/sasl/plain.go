@@ -21,12 +21,9 @@ type plain struct {
 
 func newPlain(s setup) (Mechanism, error) {
 	m := &plain{users: s.users, static: staticUsers{}}
-	for _, entry := range s.entries {
-		for option, password := range entry.Options {
-			name, isUser := strings.CutPrefix(option, "user_")
-			if _, earlier := m.static[name]; isUser && !earlier {
-				m.static[name] = sha256.Sum256([]byte(password))
-			}
+	for option, password := range s.entry.Options {
+		if name, isUser := strings.CutPrefix(option, "user_"); isUser {
+			m.static[name] = sha256.Sum256([]byte(password))
 		}
 	}
 	s.users.addStatic(m.static)

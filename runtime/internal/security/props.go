@@ -1,6 +1,9 @@
 package security
 
-import "strings"
+import (
+	"cmp"
+	"strings"
+)
 
 // Props are the broker configs as one listener sees them: listener.name.NAME.KEY
 // overrides KEY.
@@ -8,6 +11,9 @@ type Props struct {
 	Configs  map[string]string // by Kafka's names
 	Listener string            // "" sees no overrides
 }
+
+// ListenerName is what Kafka's configs call a listener, which may have no name of its own.
+func ListenerName(name string) string { return cmp.Or(name, string(Plaintext)) }
 
 // Lookup returns the value of key and the full name under which it was set, for errors.
 // If it is not set, name is key.

@@ -236,8 +236,8 @@ func (t *translation) unusedProtocols(e endpoints) {
 func (t *translation) interBroker(e endpoints, clients []listener) string {
 	key := t.firstSet("inter.broker.listener.name", "security.inter.broker.protocol")
 	name := strings.ToUpper(cmp.Or(t.values["inter.broker.listener.name"], t.values["security.inter.broker.protocol"]))
-	if _, listens := find(clients, cmp.Or(name, "PLAINTEXT")); listens {
-		return cmp.Or(name, "PLAINTEXT")
+	if _, listens := find(clients, security.ListenerName(name)); listens {
+		return security.ListenerName(name)
 	}
 	if _, listens := find(e.listen, name); name != "" && !listens {
 		t.fail(key, fmt.Sprintf("the inter-broker listener %q is not in listeners", name), "")

@@ -12,25 +12,25 @@ import (
 // kafkaModules are the login modules whose behaviour is built in.
 var kafkaModules = []string{"PlainLoginModule", "ScramLoginModule", "Krb5LoginModule", "OAuthBearerLoginModule"}
 
-// loginEntries finds the JAAS entry of a mechanism on a listener, in
+// loginEntry finds the JAAS entry of a mechanism on a listener, in
 // listener.name.LISTENER.MECHANISM.sasl.jaas.config, which the settings fill from the JAAS
 // file. Where Kafka would find none and not start, a sasl.jaas.config without the
 // mechanism's prefix applies. A foreign module is refused: its checks would be skipped.
-func loginEntries(p security.Props, mechanism string) ([]jaas.Entry, error) {
+func loginEntry(p security.Props, mechanism string) (jaas.Entry, error) {
 	text, key, given := p.LookupMechanism(mechanism, "sasl.jaas.config")
 	if !given {
-		return nil, nil
+		return jaas.Entry{}, nil
 	}
 	module := builders[mechanism].module
 	switch entry, err := jaas.Parse(text); {
 	case err != nil:
-		return nil, fmt.Errorf("%s: %w", key, err)
+		return jaas.Entry{}, fmt.Errorf("%s: %w", key, err)
 	case entry.Class() == module:
-		return []jaas.Entry{entry}, nil
+		return entry, nil
 	case strings.HasSuffix(key, "."+strings.ToLower(p.Listener+"."+mechanism)+".sasl.jaas.config"):
-		return nil, fmt.Errorf("%s: the login module must be Kafka's %s", key, module)
+		return jaas.Entry{}, fmt.Errorf("%s: the login module must be Kafka's %s", key, module)
 	case !slices.Contains(kafkaModules, entry.Class()):
-		return nil, fmt.Errorf("%s: the login module is not supported; there are %s", key, strings.Join(kafkaModules, ", "))
+		return jaas.Entry{}, fmt.Errorf("%s: the login module is not supported; there are %s", key, strings.Join(kafkaModules, ", "))
 	}
-	return nil, nil
+	return jaas.Entry{}, nil
 }
