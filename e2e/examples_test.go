@@ -188,8 +188,8 @@ func runExample(t *testing.T, file, compat string) {
 		delivered := regexp.MustCompile(`sluice_ledger_events\{account="delivered",[^}]*\} [1-9]`)
 		until(t, "something is delivered", func() bool { return delivered.MatchString(n.get("/metrics")) })
 	}
-	if s := n.get("/readyz?verbose"); !e.alone && !strings.HasPrefix(s, "200") {
-		t.Errorf("not ready: %s\n%s", s, n.messages())
+	if !e.alone {
+		n.untilReady() // a component probes its peer at intervals
 	}
 	n.stop()
 }

@@ -1,6 +1,7 @@
 package kafkaclient_test
 
 import (
+	"bytes"
 	"context"
 	"log/slog"
 	"path/filepath"
@@ -228,6 +229,30 @@ func TestAConsumerThatCannotReadSaysWhy(t *testing.T) {
 		denied.Remove()
 		advance(time.Minute)
 		wantProblem(t, m.Problem(), "")
+	})
+}
+
+func TestATopicThatAwaitsItsFirstLeaderIsNoOutage(t *testing.T) {
+	scenario(t, func(t *testing.T, c *cluster) {
+		client := c.client()
+		defer client.Close()
+		leaderless, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), client)
+		c.must(err)
+		leaderless.Topics[0].Partitions[0].Leader = -1
+		elected := time.Now().Add(200 * time.Millisecond)
+		c.ControlKey(kmsg.Metadata.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+			c.KeepControl()
+			return leaderless, nil, time.Now().Before(elected)
+		})
+		var log bytes.Buffer
+		config := c.config()
+		config.Log = slog.New(slog.NewTextHandler(&log, nil))
+		m := c.join(config)
+		wantProblem(t, m.Problem(), "")
+		m.stop()
+		if strings.Contains(log.String(), "cannot use Kafka") {
+			t.Errorf("the log has a warning:\n%s", &log)
+		}
 	})
 }
 

@@ -215,6 +215,14 @@ type clusterInfo struct {
 	errs    map[string]error // why a topic is not in topics
 }
 
+// leaders lists the leader of each partition of all topics.
+func (c clusterInfo) leaders() (all []int32) {
+	for _, t := range c.topics {
+		all = append(all, t.leaders...)
+	}
+	return all
+}
+
 // describe asks for the metadata of topics; nil means all. It creates none.
 func (m *Monitor) describe(ctx context.Context, topics []string) (clusterInfo, error) {
 	return m.metadata(ctx, topics, false)

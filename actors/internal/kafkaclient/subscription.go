@@ -61,12 +61,13 @@ func (c *Consumer) probe(ctx context.Context) error {
 	}
 	first := c.subscription.origin == nil
 	if first {
+		cluster = c.awaitNewTopics(ctx, cluster, false)
 		if c.subscription.origin, err = c.findOrigin(ctx, cluster.topics); err != nil {
 			return err
 		}
 	}
-	if first && c.cfg.AutoCreate && c.cfg.Match == nil {
-		cluster = c.createMissing(ctx, cluster)
+	if first && c.cfg.AutoCreate && len(cluster.errs) > 0 {
+		cluster = c.awaitNewTopics(ctx, cluster, true)
 	}
 	c.follow(cluster.topics)
 	if first {
@@ -79,25 +80,24 @@ func (c *Consumer) probe(ctx context.Context) error {
 		}
 		return c.monitor.reachAny(ctx, cluster.brokers) // nothing matches the pattern yet
 	}
-	var leaders []int32
-	for _, t := range cluster.topics {
-		leaders = append(leaders, t.leaders...)
-	}
-	if err := c.monitor.reachAny(ctx, leaders); err != nil {
+	if err := c.monitor.reachAny(ctx, cluster.leaders()); err != nil {
 		return err
 	}
 	return c.monitor.findCoordinator(ctx, c.cfg.Group)
 }
 
-// createMissing gives the broker a moment to create missing topics, so that a first
-// start does not begin with a warning.
-func (c *Consumer) createMissing(ctx context.Context, cluster clusterInfo) clusterInfo {
-	for try := 0; try < 4 && len(cluster.errs) > 0; try++ {
+// awaitNewTopics gives the broker a moment to elect leaders, and with create to create
+// missing topics, so that a first start does not begin with a warning.
+func (c *Consumer) awaitNewTopics(ctx context.Context, cluster clusterInfo, create bool) clusterInfo {
+	if c.cfg.Match != nil {
+		return cluster
+	}
+	for try := 0; try < 4 && (create && len(cluster.errs) > 0 || slices.Contains(cluster.leaders(), -1)); try++ {
 		select {
 		case <-time.After(time.Duration(try) * 100 * time.Millisecond):
 		case <-ctx.Done():
 		}
-		if now, err := c.monitor.metadata(ctx, c.cfg.Topics, true); err == nil {
+		if now, err := c.monitor.metadata(ctx, c.cfg.Topics, create); err == nil {
 			cluster = now
 		}
 	}
