@@ -90,6 +90,16 @@ Flume reads them the same way.
 
 Put the comment on the line above.`,
 
+	"SL0570": `
+A key or a value has a character that cannot be seen.
+
+Text copied from a web page or a chat often has no-break, ideographic or zero-width
+spaces. They look like a space or like nothing, but they are part of the key or
+value: a path or a topic then names something else. Flume reads them the same way.
+
+Retype the line. If the character is meant, write it as an escape, such as \u00a0
+(in YAML, between double quotes).`,
+
 	"SL0107": `
 A line belongs to no agent, or names no property.
 

@@ -1,7 +1,6 @@
 package topologies
 
 import (
-	"bytes"
 	"fmt"
 	"io"
 	"strings"
@@ -9,6 +8,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/sluicehq/sluice/topologies/internal/redact"
+	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // snippetMax bounds a line shown in a snippet; a longer one is cut around the
@@ -149,6 +149,5 @@ func splitLines(text []byte) []string {
 	if text == nil {
 		return nil
 	}
-	text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
-	return strings.Split(string(bytes.ReplaceAll(text, []byte("\r"), []byte("\n"))), "\n")
+	return strings.Split(string(textfile.Clean(text)), "\n")
 }

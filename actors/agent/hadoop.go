@@ -13,12 +13,14 @@ import (
 // Reconsider corrects the faults that were found in the text of t by this machine's
 // Hadoop configuration, on which the meaning of an hdfs.path without a host depends.
 func Reconsider(t *topologies.Topology, faults []topologies.Fault) []topologies.Fault {
+	usesHadoop := false
 	for _, a := range t.Agents {
 		for _, sink := range a.Sinks {
 			value, ok := sink.Settings.Value("hdfs.path")
 			if !ok || sink.Kind == nil || sink.Kind.Name != "hdfs" {
 				continue
 			}
+			usesHadoop = true
 			saysLocal := func(f topologies.Fault) bool { return f.Code == "SL0340" && f.Pos == value.Pos }
 			switch local, err := isLocal(value.Text); {
 			case errors.Is(err, hadoopconf.ErrNoHost):
@@ -33,6 +35,12 @@ func Reconsider(t *topologies.Topology, faults []topologies.Fault) []topologies.
 					faults[i].Hint = fmt.Sprintf("no core-site.xml in %s names a cluster; %s", strings.Join(dirs, " or "), faults[i].Hint)
 				}
 			}
+		}
+	}
+	if usesHadoop {
+		conf, _ := hadoopconf.Load() // Check reports the error
+		for _, warning := range conf.Warnings() {
+			faults = append(faults, topologies.Fault{Code: "SL0570", Severity: topologies.Warning, Message: warning, Hint: "retype the line"})
 		}
 	}
 	return faults

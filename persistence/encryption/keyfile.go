@@ -10,6 +10,8 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
+
+	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 const (
@@ -42,7 +44,7 @@ func ReadKeyFile(path string) (*Keyring, error) {
 	if err != nil {
 		return nil, KeyErrorf("encryption key file: %w", err)
 	}
-	return parseKeyFile(path, string(text))
+	return parseKeyFile(path, string(textfile.Clean(text)))
 }
 
 func parseKeyFile(path, text string) (*Keyring, error) {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"strings"
 
@@ -12,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/runtime/internal/serverprops"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // Origin says where a setting's value came from.
@@ -116,17 +116,9 @@ func readFile(path string) (map[string]string, error) {
 	if path == "" {
 		return nil, nil
 	}
-	f, err := os.Open(path)
+	content, err := textfile.Read(path, fileMax)
 	if err != nil {
 		return nil, err
-	}
-	defer func() { _ = f.Close() }()
-	content, err := io.ReadAll(io.LimitReader(f, fileMax+1))
-	if err != nil {
-		return nil, err
-	}
-	if len(content) > fileMax {
-		return nil, fmt.Errorf("%s: more than %d bytes", path, fileMax)
 	}
 	var doc yaml.Node
 	if err := yaml.NewDecoder(bytes.NewReader(content)).Decode(&doc); err == io.EOF {

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/sha256"
@@ -11,7 +12,6 @@ import (
 	"fmt"
 	"net"
 	"net/url"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,6 +20,8 @@ import (
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
+
+	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 const (
@@ -167,16 +169,21 @@ func routePassword(key string) string {
 	return hex.EncodeToString(h.Sum(nil))
 }
 
+const pemMax = 16 << 20 // bytes
+
 // MutualTLS reads what a node needs to prove itself to other nodes and to have
 // them prove themselves: its certificate and key, and the authority that both
 // sides are to be certified by, as PEM files. The certificate has to name the
 // hosts or addresses by which routes find the node.
 func MutualTLS(certificate, key, authority string) (*tls.Config, error) {
-	pair, err := tls.LoadX509KeyPair(certificate, key)
+	certificatePEM, certificateErr := textfile.Read(certificate, pemMax)
+	keyPEM, keyErr := textfile.Read(key, pemMax)
+	pair, err := tls.X509KeyPair(certificatePEM, keyPEM)
+	err = cmp.Or(certificateErr, keyErr, err)
 	if err != nil {
 		return nil, fmt.Errorf("certificate %s with key %s: %w", certificate, key, err)
 	}
-	pem, err := os.ReadFile(authority)
+	pem, err := textfile.Read(authority, pemMax)
 	if err != nil {
 		return nil, fmt.Errorf("certificate authority: %w", err)
 	}

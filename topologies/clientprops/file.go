@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
+	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // Side is which of the two clients settings are for.
@@ -25,6 +26,15 @@ const fileMax = 1 << 20 // bytes
 type Setting struct {
 	Name, Value string
 	Pos         topologies.Pos
+}
+
+// Warning says where the setting has a trailing comment or an invisible character, and
+// what to do about it. It is "" if there is neither.
+func (s Setting) Warning() string {
+	if warning := textfile.Warning(s.Name, s.Value); warning != "" {
+		return fmt.Sprintf("%s:%d: %s", s.Pos.File, s.Pos.Line, warning)
+	}
+	return ""
 }
 
 // ReadFile reads the settings of one side from a file: Java properties, either
@@ -47,7 +57,7 @@ func ReadFile(path string, side Side) ([]Setting, error) {
 
 // Parse is ReadFile on text that is already there.
 func Parse(file string, text []byte, side Side) ([]Setting, error) {
-	plain, sides, err := unblock(file, text)
+	plain, sides, err := unblock(file, textfile.Clean(text))
 	if err != nil {
 		return nil, err
 	}

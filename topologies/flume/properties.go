@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/internal/redact"
+	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // Bounds of what is read.
@@ -45,17 +46,18 @@ type lexer struct {
 	full    bool // keysMax is reached
 	blocks  *blocks
 	left    int // keys that may still come
+
+	invisible invisible // of the property being read
 }
 
 // parse reads data as properties; with blocks not nil also the block dialect.
 func parse(file string, data []byte, b *blocks, left int) *lexer {
-	l := &lexer{file: file, data: data, line: 1, blocks: b, left: left}
+	l := &lexer{file: file, data: textfile.Clean(data), line: 1, blocks: b, left: left}
 	if bytes.HasPrefix(data, []byte("\xef\xbb\xbf")) {
-		l.i, l.start = 3, 3
 		l.fault("SL0135", topologies.Note, l.here(), 0, "the file begins with a byte order mark, which is skipped",
 			"save the file as UTF-8 without a mark", "treat the mark as part of the first key and lose that line")
 	}
-	l.latin1 = !utf8.Valid(data)
+	l.latin1 = !utf8.Valid(l.data)
 	if l.latin1 {
 		l.fault("SL0134", topologies.Note, l.firstBad(), 0, "the file is not UTF-8 and is read as ISO-8859-1",
 			"save the file as UTF-8", "")
@@ -173,6 +175,7 @@ func (l *lexer) property() {
 		p = l.blocks.property(p)
 	}
 	l.out = append(l.out, p)
+	l.warnInvisible(p)
 }
 
 // between skips what stands between key and value: blanks, at most one = or :,
@@ -211,7 +214,9 @@ func (l *lexer) piece(key bool) text {
 		}
 		line := l.line
 		if c != '\\' {
-			t.add(&b, l.char(), line, column)
+			char := l.char()
+			l.noteInvisible(char, line, column)
+			t.add(&b, char, line, column)
 			continue
 		}
 		l.i++

@@ -2,12 +2,12 @@ package flume
 
 import (
 	"fmt"
-	"regexp"
 	"strings"
 
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/internal/redact"
 	"github.com/sluicehq/sluice/topologies/kinds"
+	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // remarks looks at every property of an agent for what is read otherwise than
@@ -48,14 +48,10 @@ func (r *reader) duplicate(a *agent, e *entry) {
 		topologies.Related{Pos: e.earlier.key.pos(0), Text: "set here first"})
 }
 
-// comment matches what looks like a comment behind a value.
-var comment = regexp.MustCompile(`^(.*?)[ \t]+(#|//)([ \t].*)?$`)
-
-// inlineComment remarks on a value that ends in what looks like a comment. A
-// command and a pattern may well hold one, so it has to be set off by blanks.
+// inlineComment remarks on a value that ends in what looks like a comment.
 func (r *reader) inlineComment(a *agent, e *entry, p *kinds.Property) {
-	m := comment.FindStringSubmatchIndex(e.text.s)
-	if m == nil || e.substituted {
+	mark := textfile.Comment(e.name.s, e.text.s)
+	if mark < 0 || e.substituted {
 		return
 	}
 	effect := fmt.Sprintf("the value is %q", shorten(redact.Text(e.text.s)))
@@ -72,7 +68,7 @@ func (r *reader) inlineComment(a *agent, e *entry, p *kinds.Property) {
 			effect = "each of its words is a name"
 		}
 	}
-	at := span{e.text.pos(m[4]), e.text.end(m[4], len(e.text.s))}
+	at := span{e.text.pos(mark), e.text.end(mark, len(e.text.s))}
 	r.fault(a.name, "SL0106", topologies.Warning, at, fmt.Sprintf("%q: a comment does not end a value, so %s", e.name.s, effect),
 		"put the comment on a line of its own", "take it as a part of the value too")
 }

@@ -7,6 +7,8 @@ package jaas
 import (
 	"fmt"
 	"strings"
+
+	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 const textMax = 1 << 20 // bytes of a value or a file
@@ -56,7 +58,7 @@ func ParseFile(name, text string, system Properties) (File, error) {
 	if len(text) > textMax {
 		return nil, fmt.Errorf("%s: longer than %d bytes", name, textMax)
 	}
-	p := newParser(name, strings.TrimPrefix(text, "\ufeff"), fileWord)
+	p := newParser(name, string(textfile.Clean([]byte(text))), fileWord)
 	p.expand = system.expand
 	file := File{}
 	for p.token.kind != end {

@@ -3,10 +3,11 @@ package jaas
 import (
 	"errors"
 	"fmt"
-	"io"
 	"net/url"
 	"os"
 	"strings"
+
+	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // FileProperty is the system property that names the login configuration file.
@@ -46,15 +47,7 @@ func Load(system Properties) (File, error) {
 	} else if strings.Contains(path, "://") {
 		return nil, errors.New("-D" + FileProperty + ": want a path or a file: URL")
 	}
-	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() { // opening a pipe would block
-		return nil, fmt.Errorf("-D%s: %s is not a regular file", FileProperty, path)
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, fmt.Errorf("-D%s: %w", FileProperty, err)
-	}
-	defer func() { _ = f.Close() }()
-	text, err := io.ReadAll(io.LimitReader(f, textMax+1))
+	text, err := textfile.ReadRegular(path, textMax)
 	if err != nil {
 		return nil, fmt.Errorf("-D%s: %w", FileProperty, err)
 	}

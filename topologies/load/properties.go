@@ -239,5 +239,5 @@ func (r *yamlReader) fileReference(path string) (string, error) {
 	if len(text) > secretMax {
 		return "", fmt.Errorf("${file:%s} is larger than %d KiB", path, secretMax>>10)
 	}
-	return strings.TrimRight(string(text), "\r\n"), nil
+	return strings.TrimRight(strings.TrimPrefix(string(text), "\ufeff"), "\r\n"), nil
 }

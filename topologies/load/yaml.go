@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/topologies/flume"
 	"github.com/sluicehq/sluice/topologies/internal/redact"
 	"github.com/sluicehq/sluice/topologies/kinds"
+	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // yamlReader reads topologies in YAML.
@@ -118,13 +119,15 @@ func (r *yamlReader) bytes(line, column int) int {
 // document reads one file.
 func (r *yamlReader) document(f flume.File) {
 	r.file, r.agent = f.Name, ""
-	r.lines = strings.Split(string(f.Data), "\n")
-	root, bad := parseYAML(f.Data)
+	text := textfile.Clean(f.Data)
+	r.lines = strings.Split(string(text), "\n")
+	root, bad := parseYAML(text)
 	if bad != nil {
 		r.faults = append(r.faults, topologies.Fault{Code: bad.code, Severity: topologies.Error, Message: bad.why,
 			Pos: topologies.Pos{File: f.Name, Line: bad.line, Column: r.bytes(bad.line, bad.column)}})
 		return
 	}
+	r.warnInvisible(root, "")
 	version := false
 	r.fields(root, 1, "the file", func(key, value *yaml.Node) {
 		switch key.Value {

@@ -19,6 +19,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicehq/sluice/topologies/textfile"
 	"github.com/sluicehq/sluice/topologies/tlsprops"
 )
 
@@ -127,7 +128,8 @@ func (e *Endpoint) Get(ctx context.Context) ([]byte, error) {
 		return nil, err
 	}
 	defer func() { _ = f.Close() }()
-	return e.read(f)
+	text, err := e.read(f)
+	return textfile.Clean(text), err
 }
 
 // Post sends a form to an endpoint that is no file. It follows no redirect. If the status

@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"os"
 	"strings"
+
+	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // loadKeystore is the private key of a JKS or PKCS12 keystore or a PEM file, whichever
@@ -40,7 +42,7 @@ func ParseKeystore(text []byte, password string) (certificate tls.Certificate, e
 			certificate, err = pair(e.key, e.certificates)
 		}
 	case pemFormat:
-		certificate, err = parsePEMKeystore(text, password)
+		certificate, err = parsePEMKeystore(textfile.Clean(text), password)
 	default:
 		err = errUnknown
 	}
@@ -82,7 +84,7 @@ func ParseTruststore(text []byte, password string) (trusted []*x509.Certificate,
 			certificates, err = e.trusts()
 		}
 	case pemFormat:
-		for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		for block, rest := pem.Decode(textfile.Clean(text)); block != nil; block, rest = pem.Decode(rest) {
 			if block.Type == "CERTIFICATE" {
 				certificates = append(certificates, block.Bytes)
 			}
@@ -124,7 +126,7 @@ func formatOf(text []byte) format {
 	if bytes.HasPrefix(text, []byte{0x30}) {
 		return pkcs12Format
 	}
-	if block, _ := pem.Decode(text); block != nil {
+	if block, _ := pem.Decode(textfile.Clean(text)); block != nil {
 		return pemFormat
 	}
 	return unknownFormat

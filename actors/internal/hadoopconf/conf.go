@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // Conf is a loaded configuration. It is immutable, and the zero value is empty. It has
@@ -91,6 +93,16 @@ func (c Conf) Errorf(key, format string, args ...any) error {
 		key = place + ": " + key
 	}
 	return fmt.Errorf("%s: %w", key, fmt.Errorf(format, args...))
+}
+
+// Warnings names the properties that have an invisible character, each with its place.
+func (c Conf) Warnings() (warnings []string) {
+	for _, key := range c.Keys("") {
+		if at, name := textfile.Invisible(key + c.Get(key)); at >= 0 {
+			warnings = append(warnings, fmt.Sprintf("%s: %q has the invisible character %s", c.properties[key].place, key, name))
+		}
+	}
+	return warnings
 }
 
 // List returns the non-empty items of a comma-separated value.

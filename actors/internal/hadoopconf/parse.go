@@ -12,10 +12,11 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"golang.org/x/text/encoding/ianaindex"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
+
+	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 const (
@@ -78,11 +79,8 @@ func (p *parser) parse(path string, text []byte) error {
 
 // newDecoder honors a byte order mark, or else the encoding in the XML declaration.
 func newDecoder(text []byte) *xml.Decoder {
-	decoded, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), text)
-	hadMark := err == nil && !bytes.Equal(decoded, text)
-	if hadMark {
-		text = decoded
-	}
+	hadMark := len(text) > 0 && text[0] >= utf8.RuneSelf // XML begins with ASCII
+	text = textfile.Clean(text)
 	d := xml.NewDecoder(bytes.NewReader(text))
 	d.CharsetReader = func(label string, r io.Reader) (io.Reader, error) {
 		// If the declaration was readable without a mark, the file is not UTF-16.

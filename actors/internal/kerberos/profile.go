@@ -7,6 +7,8 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+
+	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 const (
@@ -90,7 +92,7 @@ func (p profile) loadDir(dir string, depth int) error {
 
 func (p profile) parse(name, text string, include func(directive, target string) error) error {
 	var open []string // the section and its open subsections
-	rest := strings.TrimPrefix(text, "\ufeff")
+	rest := string(textfile.Clean([]byte(text)))
 	for number := 1; rest != ""; number++ {
 		var line string
 		line, rest, _ = strings.Cut(rest, "\n")

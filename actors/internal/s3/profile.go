@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // profiles are the shared credentials and config files of the AWS tools.
@@ -60,7 +62,7 @@ func (p *profiles) read(path, sectionPrefix string) error {
 	}
 	var section map[string]string
 	var outer string // the last key without a value, under which indented keys nest
-	for i, raw := range strings.Split(strings.TrimPrefix(string(text), "\ufeff"), "\n") {
+	for i, raw := range strings.Split(string(textfile.Clean(text)), "\n") {
 		line := strings.TrimSpace(raw)
 		key, value, isSetting := strings.Cut(line, "=")
 		key, value = strings.ToLower(strings.TrimSpace(key)), strings.TrimSpace(value)

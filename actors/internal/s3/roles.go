@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // role is an IAM role whose temporary keys come from STS.
@@ -34,7 +36,7 @@ func (r role) withWebIdentity(tokenFile string) credentials.Provider {
 	return &credentials.STSWebIdentity{STSEndpoint: r.stsEndpoint(), RoleARN: r.arn,
 		GetWebIDTokenExpiry: func() (*credentials.WebIdentityToken, error) {
 			token, err := os.ReadFile(tokenFile)
-			return &credentials.WebIdentityToken{Token: strings.TrimSpace(string(token))}, err
+			return &credentials.WebIdentityToken{Token: strings.TrimSpace(string(textfile.Clean(token)))}, err
 		}}
 }
 

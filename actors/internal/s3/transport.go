@@ -11,6 +11,8 @@ import (
 	"net/url"
 	"os"
 	"time"
+
+	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 const maxIdleConnections = 32
@@ -45,7 +47,7 @@ func newTransport(c Config) (*http.Transport, error) {
 			return nil, fmt.Errorf("read AWS_CA_BUNDLE: %w", err)
 		}
 		t.TLSClientConfig.RootCAs = x509.NewCertPool()
-		if !t.TLSClientConfig.RootCAs.AppendCertsFromPEM(pem) {
+		if !t.TLSClientConfig.RootCAs.AppendCertsFromPEM(textfile.Clean(pem)) {
 			return nil, fmt.Errorf("AWS_CA_BUNDLE: %s holds no PEM certificate", c.caBundle)
 		}
 	}

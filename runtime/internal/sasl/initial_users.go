@@ -14,6 +14,7 @@ import (
 	"unicode"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // Limits of a file of initial users.
@@ -55,7 +56,7 @@ func readInitial(f *os.File) (users []controller.UserAlteration, text string, er
 
 func parseInitial(path, text string) (users []controller.UserAlteration, err error) {
 	byName := map[string]map[string]controller.Credential{}
-	for i, line := range strings.Split(text, "\n") {
+	for i, line := range strings.Split(string(textfile.Clean([]byte(text))), "\n") {
 		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
 			continue
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/configs"
 	"github.com/sluicehq/sluice/topologies/flume"
+	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // structural keys describe the node's place. They become settings, not broker configs.
@@ -67,6 +68,9 @@ func (t *translation) judge(properties []flume.Property) {
 		if winner := last[p.Key].Pos; winner != p.Pos {
 			t.add(l, NoEffect, codeDiffers, topologies.Warning, fmt.Sprintf("%s is set again on line %d, which wins", p.Key, winner.Line), "remove one of them")
 			continue
+		}
+		if warning := textfile.Warning(p.Key, text); warning != "" {
+			t.add(l, l.Verdict, codeDiffers, topologies.Warning, warning, "")
 		}
 		value, err := providers.resolve(text)
 		switch {

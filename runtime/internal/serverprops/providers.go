@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/configs"
 	"github.com/sluicehq/sluice/topologies/flume"
+	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 const providerPackage = "org.apache.kafka.common.config.provider."
@@ -107,7 +108,7 @@ func fromDirectory(path, key string) (string, error) {
 	if key != filepath.Base(key) {
 		return "", fmt.Errorf("%q is not the name of a file in %s", key, path)
 	}
-	data, err := readFile(filepath.Join(path, key))
+	data, err := textfile.Read(filepath.Join(path, key), fileBytesMax)
 	return string(data), err
 }
 

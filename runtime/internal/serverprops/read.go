@@ -4,19 +4,17 @@ package serverprops
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"unicode/utf16"
 
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/configs"
 	"github.com/sluicehq/sluice/topologies/flume"
+	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // Limits of the file, and of each file that a config provider reads.
@@ -102,11 +100,11 @@ func Recognize(path string) bool {
 }
 
 func readProperties(path string) ([]flume.Property, []topologies.Fault, error) {
-	data, err := readFile(path)
+	data, err := textfile.Read(path, fileBytesMax)
 	if err != nil {
 		return nil, nil, err
 	}
-	if data = fromUTF16(data); bytes.IndexByte(data, 0) >= 0 {
+	if bytes.IndexByte(data, 0) >= 0 {
 		return nil, nil, fmt.Errorf("%s is not a properties file: it has NUL bytes; save it as UTF-8", path)
 	}
 	properties, faults := flume.Properties(path, data)
@@ -118,37 +116,6 @@ func readProperties(path string) ([]flume.Property, []topologies.Fault, error) {
 		faults[i].Flume = ""
 	}
 	return properties, faults, nil
-}
-
-func readFile(path string) ([]byte, error) {
-	f, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = f.Close() }()
-	data, err := io.ReadAll(io.LimitReader(f, fileBytesMax+1))
-	if err == nil && len(data) > fileBytesMax {
-		err = fmt.Errorf("%s has more than %d bytes", path, fileBytesMax)
-	}
-	return data, err
-}
-
-// fromUTF16 converts text that begins with a UTF-16 byte order mark, as PowerShell writes it.
-func fromUTF16(data []byte) []byte {
-	var order binary.ByteOrder
-	switch {
-	case bytes.HasPrefix(data, []byte{0xff, 0xfe}):
-		order = binary.LittleEndian
-	case bytes.HasPrefix(data, []byte{0xfe, 0xff}):
-		order = binary.BigEndian
-	default:
-		return data
-	}
-	var units []uint16
-	for pair := range slices.Chunk(data[2:len(data)&^1], 2) {
-		units = append(units, order.Uint16(pair))
-	}
-	return []byte(string(utf16.Decode(units)))
 }
 
 // set gives a setting the value that the line of key implies.

@@ -21,6 +21,7 @@ import (
 
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // flumeEventSchema is the schema of avro_event, as Flume's files carry it.
@@ -312,7 +313,7 @@ func readSchema(r io.Reader, path string) (string, error) {
 	if len(text) > schemaBytesMax {
 		return "", fmt.Errorf("%s has more than %d bytes", path, schemaBytesMax)
 	}
-	return string(text), nil
+	return string(textfile.Clean(text)), nil
 }
 
 // notNowUnlessBad tells a name that no file has, or none that may be read, from

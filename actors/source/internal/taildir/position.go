@@ -17,6 +17,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
+	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // position is an entry of Flume's position file.
@@ -34,7 +35,7 @@ func parsePositions(text []byte) ([]position, error) {
 		Pos   *int64  `json:"pos"`
 		File  *string `json:"file"`
 	}
-	if err := json.Unmarshal(text, &entries); err != nil {
+	if err := json.Unmarshal(textfile.Clean(text), &entries); err != nil {
 		return nil, err
 	}
 	all := make([]position, 0, len(entries))

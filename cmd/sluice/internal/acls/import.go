@@ -9,11 +9,10 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // importMax bounds the input of acl import, in bytes.
@@ -47,12 +46,9 @@ func readRules(in io.Reader, path string) ([]Rule, error) {
 		defer func() { _ = f.Close() }()
 		in = f
 	}
-	text, err := io.ReadAll(io.LimitReader(transform.NewReader(in, unicode.BOMOverride(transform.Nop)), importMax+1))
+	text, err := textfile.ReadAll(in, path, importMax)
 	if err != nil {
 		return nil, err
-	}
-	if len(text) > importMax {
-		return nil, fmt.Errorf("%s is larger than %d MiB; split it", path, importMax>>20)
 	}
 	var items []json.RawMessage
 	if err := json.Unmarshal(text, &items); err != nil {

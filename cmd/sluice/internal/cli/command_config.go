@@ -4,6 +4,8 @@ import (
 	"os"
 
 	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
 const (
@@ -26,4 +28,16 @@ func CommandConfig(cmd *cobra.Command) (path string, fromFlag bool) {
 		return flag.Value.String(), true
 	}
 	return os.Getenv(commandConfigVariable), false
+}
+
+// ReadClientProperties reads a file of Kafka client properties, and warns on stderr of
+// trailing comments and invisible characters.
+func ReadClientProperties(cmd *cobra.Command, path string, side clientprops.Side) ([]clientprops.Setting, error) {
+	settings, err := clientprops.ReadFile(path, side)
+	for _, s := range settings {
+		if warning := s.Warning(); warning != "" {
+			cmd.PrintErrln("warning:", warning)
+		}
+	}
+	return settings, err
 }

@@ -32,7 +32,7 @@ func WithServer(cmd *cobra.Command) func() (*admin.Client, error) {
 			return nil, &UsageError{err}
 		}
 		if config != "" && c.NeedsCredentials() {
-			credentials, err := readCredentials(config)
+			credentials, err := readCredentials(cmd, config)
 			if err != nil {
 				return nil, &ExitError{ExitConfig, err}
 			}
@@ -43,8 +43,8 @@ func WithServer(cmd *cobra.Command) func() (*admin.Client, error) {
 }
 
 // readCredentials takes the TLS and SASL settings from a file of Kafka client properties.
-func readCredentials(path string) (admin.Credentials, error) {
-	settings, err := clientprops.ReadFile(path, clientprops.Producer)
+func readCredentials(cmd *cobra.Command, path string) (admin.Credentials, error) {
+	settings, err := ReadClientProperties(cmd, path, clientprops.Producer)
 	if err != nil {
 		return admin.Credentials{}, fmt.Errorf("read client properties: %w", err)
 	}

@@ -73,7 +73,7 @@ func (f *BrokerFlags) settings(cmd *cobra.Command, side clientprops.Side) ([]cli
 		if path == "" {
 			continue
 		}
-		read, err := clientprops.ReadFile(path, side)
+		read, err := cli.ReadClientProperties(cmd, path, side)
 		if err != nil {
 			return nil, &cli.ExitError{Code: cli.ExitConfig, Err: fmt.Errorf("read client properties: %w", err)}
 		}

@@ -1,25 +1,27 @@
 package kafkatools
 
 import (
+	"bytes"
 	"encoding/csv"
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"strconv"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/topologies/textfile"
 )
+
+const resetPlanMax = 64 << 20 // bytes
 
 // readResetPlan reads where groups are to go, as kafka-consumer-groups.sh writes it:
 // group,topic,partition,offset, and for a single group also without its name.
 func readResetPlan(path string, groups []string) (map[string][]kafkaclient.SeekRow, error) {
-	f, err := os.Open(path)
+	text, err := textfile.Read(path, resetPlanMax)
 	if err != nil {
 		return nil, err
 	}
-	defer f.Close()
-	lines := csv.NewReader(f)
+	lines := csv.NewReader(bytes.NewReader(text))
 	lines.TrimLeadingSpace = true
 	plan := map[string][]kafkaclient.SeekRow{}
 	for {

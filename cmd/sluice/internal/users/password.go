@@ -13,6 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 const maxPasswordBytes = 1024
@@ -71,11 +72,11 @@ func readPasswordFile(path string) (string, error) {
 
 // readPassword reads all of in, without the end of its line.
 func readPassword(in io.Reader) (string, error) {
-	b, err := io.ReadAll(io.LimitReader(in, maxPasswordBytes+3))
+	b, err := io.ReadAll(io.LimitReader(in, 4*maxPasswordBytes))
 	if err != nil {
 		return "", fmt.Errorf("read the password: %w", err)
 	}
-	return strings.TrimSuffix(strings.TrimSuffix(string(b), "\n"), "\r"), nil
+	return strings.TrimSuffix(string(textfile.Clean(b)), "\n"), nil
 }
 
 func checkPassword(text string) error {
