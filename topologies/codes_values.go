@@ -45,11 +45,11 @@ syntax that is checked only when the component starts.`,
 	"SL0307": `
 A character set is not known.
 
-sluice reads and writes UTF-8, UTF-16 and UTF-32 in both byte orders, US-ASCII,
-ISO-8859-1, ISO-8859-15 and windows-1252, under all their Java names. The spooldir
-and exec sources also read the other sets of ISO-8859 and Windows, KOI8, GBK,
-GB18030, Big5, Shift_JIS, EUC-JP and EUC-KR. Convert other encodings beforehand,
-for instance with iconv.`,
+sluice reads and writes, under all their Java names: UTF-8, UTF-16 and UTF-32;
+Java's single-byte supersets of ASCII (ISO-8859, windows-125x, KOI8, TIS-620, the
+DOS and Mac code pages); GB2312, GBK, MS936, GB18030, Big5, Big5-HKSCS, MS950,
+Shift_JIS, windows-31j, EUC-JP, EUC-KR and MS949. Convert others, such as EBCDIC
+and ISO-2022, beforehand, for instance with iconv.`,
 
 	"SL0308": `
 The path of a taildir file group is invalid or probably not what was meant.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dlclark/regexp2"
 
+	"github.com/sluicehq/sluice/internal/charsets"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
@@ -126,11 +127,11 @@ func (v *validator) value(who, name string, p *kinds.Property, value Value) {
 	case kinds.Regex:
 		v.regex(who, name, value, text)
 	case kinds.Charset:
-		if !knownCharset(text) {
+		if _, err := charsets.Lookup(text); err != nil {
 			f := v.atValue("SL0307", Error, value, "%s: %s: character set %s is not supported", who, name, quoted(value))
-			f.Hint = didYouMean(text, charsets)
+			f.Hint = didYouMean(text, charsets.Names())
 			if f.Hint == "" {
-				f.Hint = "one of: " + strings.Join(charsets, ", ")
+				f.Hint = "use a name such as " + charsets.Common
 			}
 		}
 	}
@@ -232,26 +233,6 @@ func (v *validator) regex(who, name string, value Value, text string) {
 
 // possessive matches a possessive quantifier's plus sign.
 var possessive = regexp.MustCompile(`([*+?}])\+`)
-
-// charsets are the character sets that sluice reads and writes.
-var charsets = []string{"UTF-8", "UTF-16", "UTF-16BE", "UTF-16LE", "UTF-32", "UTF-32BE", "UTF-32LE", "US-ASCII", "ISO-8859-1", "ISO-8859-15", "windows-1252"}
-
-// charsetAliases are Java's other names of them, in lower case with hyphens.
-var charsetAliases = map[string]bool{
-	"utf8": true, "utf16": true, "unicode": true, "utf-16-be": true, "x-utf-16be": true, "utf-16-le": true, "x-utf-16le": true,
-	"utf32": true, "utf-32-be": true, "utf-32-le": true, "ascii": true, "iso646-us": true, "646": true,
-	"iso8859-1": true, "latin1": true, "8859-1": true, "l1": true, "iso8859-15": true, "latin9": true, "8859-15": true, "l9": true, "cp1252": true,
-}
-
-func knownCharset(name string) bool {
-	key := strings.ToLower(strings.ReplaceAll(name, "_", "-"))
-	for _, c := range charsets {
-		if strings.EqualFold(c, key) {
-			return true
-		}
-	}
-	return charsetAliases[key] || key == ""
-}
 
 // filegroup looks at the path of a taildir group: a folder, then a pattern for
 // the names of files in it.

@@ -17,6 +17,7 @@ import (
 // from the lines above its own, and nothing else of ours. A new package gets a
 // place here; choosing it is choosing what the package may know.
 var layers = [][]string{
+	{"internal/charsets"},
 	{"topologies/textfile", "topologies/textfile/textfiletest"},
 	{"cmd/sluice/internal/terminal", "topologies/internal/redact", "runtime/internal/peeruid", "runtime/internal/security", "topologies/jaas"},
 	{"actors/internal/hadoopconf", "actors/internal/kerberos", "actors/internal/pb", "actors/internal/puterr", "actors/internal/servertext", "actors/internal/zookeeper"},
@@ -41,7 +42,7 @@ var layers = [][]string{
 	{"actors/channel", "actors/internal/hbaseclient", "actors/internal/hbaseclient/hbasetest"},
 	{"actors/source/api", "actors/sink/api"},
 	{"actors/source/interceptor", "actors/channel/channeltest"},
-	{"actors/source/internal/batching", "actors/internal/charsets", "actors/source/internal/fileio", "actors/source/internal/hadoopfile", "actors/source/internal/wait"},
+	{"actors/source/internal/batching", "actors/source/internal/fileio", "actors/source/internal/hadoopfile", "actors/source/internal/wait"},
 	{"actors/source/internal/deserializer", "actors/source/internal/netio"},
 	// The kinds of sources share one layer, so none can import another.
 	{"actors/source/internal/exec", "actors/source/internal/generate", "actors/source/internal/http", "actors/source/internal/kafka", "actors/source/internal/netcat",

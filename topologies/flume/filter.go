@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/charsets"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -97,10 +98,11 @@ func (r *reader) filterLookup(a *agent, f *component) func(key string) (string, 
 		if len(argv) == 0 {
 			return refuse("has no command", fmt.Sprintf("add %s.configfilters.%s.command = …", a.name, f.name))
 		}
-		if charset := f.get("charset"); charset != "" && !strings.EqualFold(charset, "utf-8") && !strings.EqualFold(charset, "us-ascii") {
-			return refuse(fmt.Sprintf("wants the charset %s, and sluice reads UTF-8", charset), "let the command print UTF-8")
+		charset, err := charsets.Lookup(f.get("charset"))
+		if err != nil {
+			return refuse(fmt.Sprintf("wants the charset %s, which sluice does not know", f.get("charset")), "use a name such as "+charsets.Common)
 		}
-		return r.external(argv)
+		return r.external(argv, charset)
 	case "hadoop", "org.apache.flume.configfilter.hadoopcredentialstoreconfigfilter":
 		return refuse("needs Hadoop's Java key store, which sluice cannot read", "put the secrets into the environment and use the env filter, or print them by a command and use the external filter")
 	default:
@@ -109,7 +111,7 @@ func (r *reader) filterLookup(a *agent, f *component) func(key string) (string, 
 }
 
 // external asks a command for values, once for each key.
-func (r *reader) external(argv []string) func(key string) (string, error) {
+func (r *reader) external(argv []string, charset *charsets.Charset) func(key string) (string, error) {
 	type answer struct {
 		value string
 		err   error
@@ -118,7 +120,7 @@ func (r *reader) external(argv []string) func(key string) (string, error) {
 	return func(key string) (string, error) {
 		got, ok := known[key]
 		if !ok {
-			got.value, got.err = r.run(append(argv[:len(argv):len(argv)], key))
+			got.value, got.err = r.run(append(argv[:len(argv):len(argv)], key), charset)
 			known[key] = got
 		}
 		return got.value, got.err
@@ -126,7 +128,7 @@ func (r *reader) external(argv []string) func(key string) (string, error) {
 }
 
 // run is the first line that a command prints.
-func (r *reader) run(argv []string) (string, error) {
+func (r *reader) run(argv []string, charset *charsets.Charset) (string, error) {
 	if r.o.Command == nil {
 		return "", errors.New("commands are not run during validation")
 	}
@@ -135,6 +137,9 @@ func (r *reader) run(argv []string) (string, error) {
 	out, err := r.o.Command(ctx, argv)
 	if err != nil {
 		return "", fmt.Errorf("run %s: %w", argv[0], err)
+	}
+	if !charset.UTF8() {
+		out = charset.Decode(nil, out)
 	}
 	line, _, _ := strings.Cut(string(out), "\n")
 	return strings.TrimSuffix(line, "\r"), nil

@@ -209,6 +209,10 @@ func TestCommandsOfFiltersRunOnlyWhereTheyMay(t *testing.T) {
 	if got, _ := resolved(t, filter, "${f[k]}", flume.Options{Command: flume.Command}); got != "k" {
 		t.Errorf("got %q, want what echo printed", got)
 	}
+	gbk := func(context.Context, []string) ([]byte, error) { return []byte("\xd6\xd0\n"), nil }
+	if got, _ := resolved(t, filter+"\na1.configfilters.f.charset = cp936", "${f[k]}", flume.Options{Command: gbk}); got != "中" {
+		t.Errorf("got %q, want the output decoded", got)
+	}
 }
 
 func TestFiltersThatCannotBeUsedAreRefused(t *testing.T) {
@@ -216,7 +220,7 @@ func TestFiltersThatCannotBeUsedAreRefused(t *testing.T) {
 		"type = hadoop":   "needs Hadoop's Java key store",
 		"type = vault":    `has the type "vault"`,
 		"type = external": "has no command",
-		"type = external\na1.configfilters.f.command = x\na1.configfilters.f.charset = utf-16": "wants the charset utf-16",
+		"type = external\na1.configfilters.f.command = x\na1.configfilters.f.charset = ebcdic": "wants the charset ebcdic",
 	} {
 		_, p := resolved(t, "a1.configfilters = f\na1.configfilters.f."+conf, "1", flume.Options{})
 		if f := faultOf(t, p, "SL0132"); f.Severity != topologies.Error || !strings.Contains(f.Message, want) {

@@ -63,7 +63,7 @@ var hbaseSerializers = []*Kind{
 			{Name: "colNames", Type: String, Default: "payload", Meaning: "A column for each group, separated by commas; blanks are part of a name."},
 			{Name: "rowKeyIndex", Type: Int, Default: "-1", Meaning: "The index in colNames, from 0, of the group that is the row key and is called ROW_KEY; with -1, keys are generated."},
 			{Name: "depositHeaders", Type: Bool, Default: "false", Meaning: "Whether each header becomes a column too."},
-			{Name: "charset", Type: String, Default: "UTF-8", Meaning: "The character set of the body, of the column names and of deposited headers; groups are stored as UTF-8."},
+			{Name: "charset", Type: Charset, Default: "UTF-8", Meaning: "The character set of the body, of the column names and of deposited headers; groups are stored as UTF-8."},
 		},
 	},
 }

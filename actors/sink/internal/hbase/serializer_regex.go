@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/sluicehq/sluice/actors/internal/charsets"
 	"github.com/sluicehq/sluice/actors/source/interceptor"
+	"github.com/sluicehq/sluice/internal/charsets"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -15,7 +15,7 @@ import (
 // column names, headers and generated keys are in the body's character set.
 type regexSerializer struct {
 	pattern        interceptor.Matcher
-	charset        charsets.Charset
+	charset        *charsets.Charset
 	columns        [][]byte // of each group
 	keyColumn      int      // the group that is the row key, from 0; negative: none
 	depositHeaders bool
@@ -29,7 +29,7 @@ var errNoMatch = errors.New("the body does not match serializer.regex")
 func newRegexSerializer(s topologies.Settings) *regexSerializer {
 	z := &regexSerializer{keyColumn: s.Int("rowKeyIndex"), depositHeaders: s.Bool("depositHeaders")}
 	var err error
-	if z.charset, err = charsets.CharsetNamed(s.String("charset")); err != nil {
+	if z.charset, err = charsets.Lookup(s.String("charset")); err != nil {
 		s.Fail("charset", err.Error())
 		return nil
 	}

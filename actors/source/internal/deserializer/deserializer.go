@@ -7,8 +7,8 @@ import (
 	"io"
 	"strings"
 
-	"github.com/sluicehq/sluice/actors/internal/charsets"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
+	"github.com/sluicehq/sluice/internal/charsets"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -43,12 +43,12 @@ type SpooledFile struct {
 
 // Deserializing is how a spooldir source reads its files.
 type Deserializing struct {
-	charset charsets.Charset
+	charset *charsets.Charset
 	policy  string // FAIL, REPLACE or IGNORE
 	Make    func(d *Deserializing, f SpooledFile) (Deserializer, error)
 
 	lineMax int // UTF-16 code units, as Java counts
-	output  charsets.Charset
+	output  *charsets.Charset
 	blobMax int64
 	literal bool // the whole schema in a header, not its hash
 }
@@ -68,7 +68,7 @@ func NewDeserializing(settings topologies.Settings) (*Deserializing, error) {
 		settings.Fail("decodeErrorPolicy", fmt.Sprintf("%q is not one of FAIL, REPLACE, IGNORE", d.policy))
 	}
 	var err error
-	if d.charset, err = charsets.CharsetNamed(settings.String("inputCharset")); err != nil {
+	if d.charset, err = charsets.Lookup(settings.String("inputCharset")); err != nil {
 		settings.Fail("inputCharset", err.Error())
 	}
 	typ := settings.String("deserializer")
@@ -88,7 +88,7 @@ func NewDeserializing(settings topologies.Settings) (*Deserializing, error) {
 		if d.lineMax = min(d.lineMax, batching.LineMax); d.lineMax < 1 {
 			own.Fail("maxLineLength", "must be at least 1")
 		}
-		if d.output, err = charsets.CharsetNamed(own.String("outputCharset")); err != nil {
+		if d.output, err = charsets.Lookup(own.String("outputCharset")); err != nil {
 			own.Fail("outputCharset", err.Error())
 		}
 	case "avro":

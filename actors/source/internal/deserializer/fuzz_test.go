@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/avro/ocf"
 	"pgregory.net/rapid"
 
-	"github.com/sluicehq/sluice/actors/internal/charsets"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
+	"github.com/sluicehq/sluice/internal/charsets"
 )
 
 // readToEnd reads a file from pos to its end, or to the first error.
@@ -85,10 +85,10 @@ func FuzzAvroContainer(f *testing.F) {
 // reading begins again: put together the pieces are the text.
 func TestLinesPutTogetherAreTheText(t *testing.T) {
 	path := t.TempDir() + "/a"
-	utf8, _ := charsets.CharsetNamed("UTF-8")
+	utf8, _ := charsets.Lookup("UTF-8")
 	rapid.Check(t, func(t *rapid.T) {
 		text := rapid.StringOf(rapid.SampledFrom([]rune("aä€\U0001F600\n\r"))).Draw(t, "text")
-		charset, err := charsets.CharsetNamed(rapid.SampledFrom([]string{"UTF-8", "UTF-16", "UTF-16LE", "UTF-32BE", "GB18030"}).Draw(t, "charset"))
+		charset, err := charsets.Lookup(rapid.SampledFrom([]string{"UTF-8", "UTF-16", "UTF-16LE", "UTF-32BE", "GB18030"}).Draw(t, "charset"))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,15 +1,12 @@
 package deserializer
 
 import (
-	"bytes"
-	"encoding/binary"
 	"fmt"
 	"io"
-	"unicode/utf16"
 	"unicode/utf8"
 
-	"github.com/sluicehq/sluice/actors/internal/charsets"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
+	"github.com/sluicehq/sluice/internal/charsets"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -18,8 +15,8 @@ import (
 type lines struct {
 	SpooledFile
 	*Deserializing
-	charset charsets.Charset // with its byte order known
-	begin   int64            // behind the byte order mark
+	charset *charsets.Charset // with its byte order known
+	begin   int64             // behind the byte order mark
 	pos     int64
 	average int // bytes a line
 	text    []byte
@@ -37,35 +34,12 @@ func (e *MalformedError) Error() string {
 }
 
 func newLineDeserializer(d *Deserializing, f SpooledFile) (Deserializer, error) {
-	l := &lines{SpooledFile: f, Deserializing: d, charset: d.charset, average: 200}
-	if name := d.charset.Name(); name == "UTF-16" || name == "UTF-32" {
-		if err := l.readMark(name); err != nil {
-			return nil, err
-		}
+	head := make([]byte, 4)
+	if _, err := f.R.ReadAt(head, 0); err != nil && err != io.EOF {
+		return nil, err
 	}
-	l.pos = l.begin
-	return l, nil
-}
-
-// readMark finds the byte order at the beginning of the file; without a mark
-// the high byte comes first.
-func (l *lines) readMark(name string) error {
-	unit := l.charset.Unit()
-	mark := make([]byte, 4)
-	n, err := l.R.ReadAt(mark[:unit], 0)
-	if err != nil && err != io.EOF {
-		return err
-	}
-	order := "BE"
-	switch {
-	case n < unit:
-	case name == "UTF-16" && binary.BigEndian.Uint16(mark) == 0xfeff, name == "UTF-32" && binary.BigEndian.Uint32(mark) == 0xfeff:
-		l.begin = int64(unit)
-	case name == "UTF-16" && binary.LittleEndian.Uint16(mark) == 0xfeff, name == "UTF-32" && binary.LittleEndian.Uint32(mark) == 0xfeff:
-		l.begin, order = int64(unit), "LE"
-	}
-	l.charset, err = charsets.CharsetNamed(name + order)
-	return err
+	charset, mark := d.charset.Sniff(head)
+	return &lines{SpooledFile: f, Deserializing: d, charset: charset, begin: int64(mark), pos: int64(mark), average: 200}, nil
 }
 
 func (l *lines) Seek(pos uint64) error {
@@ -141,7 +115,7 @@ func (l *lines) cut(batch *record.Slab, n, batchSize int, last bool) (used int, 
 // is false when raw ends before the line does.
 func (l *lines) line(raw []byte, last bool) (length, next int, ok bool) {
 	unit := l.charset.Unit()
-	end := l.newline(raw)
+	end := l.charset.IndexNewline(raw)
 	whole := end >= 0
 	if !whole {
 		end = len(raw)
@@ -166,33 +140,13 @@ func (l *lines) line(raw []byte, last bool) (length, next int, ok bool) {
 	return 0, 0, false
 }
 
-// newline finds the first newline in raw, which begins with a character.
-func (l *lines) newline(raw []byte) int {
-	unit := l.charset.Unit()
-	if unit == 1 {
-		return bytes.IndexByte(raw, '\n')
-	}
-	big := l.bigEndian()
-	for at := 0; at+unit <= len(raw); at += unit {
-		if charsets.UnitAt(raw[at:], unit, big) == '\n' {
-			return at
-		}
-	}
-	return -1
-}
-
-func (l *lines) bigEndian() bool {
-	name := l.charset.Name()
-	return name[len(name)-2:] == "BE"
-}
-
 // first is the length of the first lineMax characters of raw, as Java counts
 // them: a character beyond U+FFFF is two, and is not torn. over says that there
 // are more.
 func (l *lines) first(raw []byte) (length int, over bool) {
 	count := 0
 	for length < len(raw) {
-		n, size := l.character(raw[length:])
+		n, size := l.charset.Character(raw[length:])
 		if count+n > l.lineMax {
 			if length == 0 {
 				length = size // a pair where one character is allowed
@@ -208,98 +162,23 @@ func (l *lines) first(raw []byte) (length int, over bool) {
 // characters counts raw as Java does.
 func (l *lines) characters(raw []byte) (count int) {
 	for len(raw) > 0 {
-		n, size := l.character(raw)
+		n, size := l.charset.Character(raw)
 		count += n
 		raw = raw[size:]
 	}
 	return count
 }
 
-// character is how much the first character of raw counts, and its length.
-func (l *lines) character(raw []byte) (count, size int) {
-	if c, ok := l.charset.(*charsets.ByteCharset); ok {
-		return c.Character(raw)
-	}
-	unit := l.charset.Unit()
-	switch {
-	case l.charset.UTF8():
-		r, size := utf8.DecodeRune(raw)
-		if r == utf8.RuneError && size <= 1 {
-			return 1, malformedUTF8(raw)
-		}
-		return max(1, utf16.RuneLen(r)), size
-	case unit == 1:
-		return 1, 1
-	case len(raw) < unit:
-		return 1, len(raw)
-	}
-	c := charsets.UnitAt(raw, unit, l.bigEndian())
-	switch {
-	case unit == 4:
-		return max(1, utf16.RuneLen(rune(c&0x7fffffff))), 4
-	case c >= 0xd800 && c < 0xdc00 && len(raw) >= 4:
-		return 2, 4
-	}
-	return 1, 2
-}
-
-// malformedUTF8 is the length of what cannot be a character at the beginning
-// of b: as many bytes as could have begun one.
-func malformedUTF8(b []byte) int {
-	if utf8.FullRune(b[:1]) {
-		return 1
-	}
-	n := 1
-	for n < len(b) && !utf8.FullRune(b[:n+1]) {
-		n++
-	}
-	return n
-}
-
 // convert answers the body of a line in the output character set.
 func (l *lines) convert(raw []byte, pos int64) ([]byte, error) {
-	text := raw
-	if l.charset.UTF8() {
-		if !utf8.Valid(raw) {
-			if l.policy == "FAIL" {
-				return nil, &MalformedError{l.charset.Name(), pos}
-			}
-			text = l.repairUTF8(raw)
-		}
-	} else {
-		l.text = l.charset.Decode(l.text[:0], raw)
-		text = l.text
-		if bytes.Contains(text, replacement) {
-			l.encoded = l.charset.Encode(l.encoded[:0], text)
-			switch {
-			case bytes.Equal(l.encoded, raw): // U+FFFD itself was there
-			case l.policy == "FAIL":
-				return nil, &MalformedError{l.charset.Name(), pos}
-			case l.policy == "IGNORE":
-				text = bytes.ReplaceAll(text, replacement, nil)
-			}
-		}
+	replacement, valid := "\uFFFD", false
+	if l.policy == "IGNORE" {
+		replacement = ""
 	}
-	return l.encode(text), nil
-}
-
-var replacement = []byte("\uFFFD")
-
-func (l *lines) repairUTF8(raw []byte) []byte {
-	l.text = l.text[:0]
-	for len(raw) > 0 {
-		r, size := utf8.DecodeRune(raw)
-		if r != utf8.RuneError || size > 1 {
-			l.text = append(l.text, raw[:size]...)
-			raw = raw[size:]
-			continue
-		}
-		if l.policy == "REPLACE" {
-			l.text = append(l.text, replacement...)
-		}
-		raw = raw[malformedUTF8(raw):]
+	if l.text, valid = l.charset.DecodeWith(l.text[:0], raw, replacement); !valid && l.policy == "FAIL" {
+		return nil, &MalformedError{l.charset.Name(), pos}
 	}
-	return l.text
+	return l.encode(l.text), nil
 }
 
 func (l *lines) encode(text []byte) []byte {

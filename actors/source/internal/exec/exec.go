@@ -15,10 +15,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/internal/charsets"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
 	"github.com/sluicehq/sluice/actors/source/internal/wait"
+	"github.com/sluicehq/sluice/internal/charsets"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -43,7 +43,7 @@ type execSource struct {
 	logStdErr    bool
 	batchSize    int
 	batchTimeout time.Duration
-	charset      charsets.Charset
+	charset      *charsets.Charset
 	compat       bool
 }
 
@@ -71,7 +71,7 @@ func New(settings topologies.Settings, env api.Env) (api.Source, error) {
 		settings.Fail("command", "is missing: set the command to run")
 	}
 	var err error
-	if s.charset, err = charsets.CharsetNamed(settings.String("charset")); err != nil {
+	if s.charset, err = charsets.Lookup(settings.String("charset")); err != nil {
 		settings.Fail("charset", err.Error())
 	}
 	return s, settings.Err()

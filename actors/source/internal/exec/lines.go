@@ -4,17 +4,17 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/internal/charsets"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
+	"github.com/sluicehq/sluice/internal/charsets"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // lineCollector cuts a stream of bytes into lines and keeps them until they
 // are stored. A line ends with \n, \r or both, as Java reads lines.
 type lineCollector struct {
-	s    *execSource
-	unit int
-	big  bool
+	s       *execSource
+	unit    int
+	charset *charsets.Charset // with its byte order known, once something was read
 
 	text  []byte
 	ends  []int // of the lines in text
@@ -26,8 +26,7 @@ type lineCollector struct {
 }
 
 func newLineCollector(s *execSource) *lineCollector {
-	name := s.charset.Name()
-	return &lineCollector{s: s, unit: s.charset.Unit(), big: name[len(name)-2:] != "LE"}
+	return &lineCollector{s: s, unit: s.charset.Unit(), charset: s.charset}
 }
 
 func (c *lineCollector) count() int { return len(c.ends) }
@@ -73,11 +72,13 @@ func (c *lineCollector) feedWide(b []byte, max int) []byte {
 		if len(c.torn) < c.unit {
 			return nil
 		}
-		char := charsets.UnitAt(c.torn, c.unit, c.big)
+		mark := 0
+		if !c.born {
+			c.charset, mark = c.charset.Sniff(c.torn)
+		}
+		char := c.charset.UnitAt(c.torn)
 		switch {
-		case !c.born && char == 0xfeff: // the byte order mark
-		case !c.born && (c.unit == 2 && char == 0xfffe || c.unit == 4 && char == 0xfffe0000):
-			c.big = !c.big
+		case mark > 0, !c.born && char == 0xfeff: // the byte order mark
 		case char == '\n' && c.skip:
 		case char == '\n', char == '\r':
 			c.line()
@@ -129,7 +130,7 @@ func (c *lineCollector) batch(n int) *record.Slab {
 	for _, end := range c.ends[:n] {
 		if body := c.text[start:end]; c.s.compat {
 			// Flume decodes and encodes; what is malformed does not survive it.
-			batch.Append(c.s.charset.Encode(nil, c.s.charset.Decode(nil, body)))
+			batch.Append(c.s.charset.Encode(nil, c.charset.Decode(nil, body)))
 		} else {
 			batch.Append(body)
 		}

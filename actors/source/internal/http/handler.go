@@ -5,11 +5,12 @@ import (
 	"fmt"
 	"mime"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 
 	"github.com/sluicehq/sluice/actors/source/api"
-	"github.com/sluicehq/sluice/actors/source/interceptor"
+	"github.com/sluicehq/sluice/internal/charsets"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -78,19 +79,21 @@ func (h *jsonHandler) events(r *http.Request, batch *record.Slab) error {
 }
 
 // charset is the request's character set. Without one it is UTF-8; Flume takes
-// Latin-1 where the type is text.
-func (h *jsonHandler) charset(contentType string) (*interceptor.Charset, error) {
+// Latin-1 where the type is text, and accepts only the Unicode encodings.
+func (h *jsonHandler) charset(contentType string) (*charsets.Charset, error) {
 	media, params, _ := mime.ParseMediaType(contentType)
 	name := params["charset"]
-	switch strings.ToLower(name) {
-	case "", "utf-8", "utf-16", "utf-32":
-	default:
+	if h.compat && !slices.Contains([]string{"", "utf-8", "utf-16", "utf-32"}, strings.ToLower(name)) {
 		return nil, refused(http.StatusInternalServerError, "unsupported character set %q; use UTF-8, UTF-16 or UTF-32", name)
 	}
 	if name == "" && h.compat && strings.HasPrefix(media, "text/") {
 		name = "ISO-8859-1"
 	}
-	return interceptor.CharsetNamed(name)
+	charset, err := charsets.Lookup(name)
+	if err != nil {
+		return nil, refused(http.StatusInternalServerError, "%w", err)
+	}
+	return charset, nil
 }
 
 // blobHandler is Flume's BLOBHandler: a request is one record.

@@ -95,10 +95,11 @@ func TestHTTPAnswersAsFlumeDoes(t *testing.T) {
 		{"POST", `{}`, "", 400},
 		{"POST", `not json`, "", 400},
 		{"POST", `[{"headers":{"a":[]}}]`, "", 400},
-		{"POST", `[{"body":"x"}]`, "Content-Type: application/json; charset=iso-8859-1", 500},
+		{"POST", `[{"body":"x"}]`, "Content-Type: application/json; charset=ebcdic", 500},
 		{"POST", `[{"body":"ü"}]`, "Content-Type: text/plain", 200},
 		{"POST", "\x00[\x00]", "Content-Type: application/json; charset=utf-16", 200},
 		{"POST", "\xff\xfe[\x00{\x00b\x00o\x00d\x00y\x00:\x00\xe9\x00}\x00]\x00", "Content-Type: application/json; charset=UTF-16", 200},
+		{"POST", "[{body:\"\xd6\xd0\"}]", "Content-Type: application/json; charset=GBK", 200},
 		{"PUT", `[]`, "", 405},
 		{"DELETE", ``, "", 405},
 		{"OPTIONS", ``, "", 403},
@@ -118,7 +119,7 @@ func TestHTTPAnswersAsFlumeDoes(t *testing.T) {
 			t.Errorf("%s %q: a body with 200: %q", c.method, c.body, text)
 		}
 	}
-	if got, want := out.Bodies(), []string{"x", "by get", "ü", "é"}; !slices.Equal(got, want) {
+	if got, want := out.Bodies(), []string{"x", "by get", "ü", "é", "中"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 	if n := env.Counters.GenericProcessingFail.Load(); n != 5 {

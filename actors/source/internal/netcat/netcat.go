@@ -10,9 +10,9 @@ import (
 	"unicode/utf8"
 
 	"github.com/sluicehq/sluice/actors/source/api"
-	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
 	"github.com/sluicehq/sluice/actors/source/internal/netio"
+	"github.com/sluicehq/sluice/internal/charsets"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -33,7 +33,7 @@ type netcat struct {
 	*netio.TCPServer
 	lineMax int // characters, the newline included
 	ack     bool
-	charset *interceptor.Charset
+	charset *charsets.Charset
 }
 
 func New(s topologies.Settings, env api.Env) (api.Source, error) {
@@ -43,7 +43,7 @@ func New(s topologies.Settings, env api.Env) (api.Source, error) {
 		ack:       s.Bool("ack-every-event"),
 	}
 	var err error
-	if n.charset, err = interceptor.CharsetNamed(s.String("encoding")); err != nil {
+	if n.charset, err = charsets.Lookup(s.String("encoding")); err != nil {
 		s.Fail("encoding", err.Error())
 	}
 	return n, s.Err()
@@ -65,7 +65,7 @@ type netcatConn struct {
 	out     api.Out
 	raw     []byte // bytes that are not decoded yet; unused for UTF-8
 	text    []byte // UTF-8 without a newline yet
-	charset *interceptor.Charset
+	charset *charsets.Charset
 	lines   [][]byte // whole lines in text, of the batch being stored
 	answer  []byte
 }

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/backoff"
-	"github.com/sluicehq/sluice/actors/internal/charsets"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/netio"
+	"github.com/sluicehq/sluice/internal/charsets"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/tlsprops"
 )
@@ -30,7 +30,7 @@ type syslogPort struct {
 	*netio.TCPServer
 	listener net.Listener // nil while the port cannot be listened on
 	number   string
-	charset  charsets.Charset // nil: UTF-8
+	charset  *charsets.Charset // nil: UTF-8
 }
 
 func NewMultiportTCP(s topologies.Settings, env api.Env) (api.Source, error) {
@@ -52,7 +52,7 @@ func NewMultiportTCP(s topologies.Settings, env api.Env) (api.Source, error) {
 		if s.Has("charset.port." + text) {
 			name = "charset.port." + text
 		}
-		if p.charset, err = charsets.CharsetNamed(s.String(name)); err != nil {
+		if p.charset, err = charsets.Lookup(s.String(name)); err != nil {
 			s.Fail(name, err.Error())
 		} else if p.charset.UTF8() {
 			p.charset = nil

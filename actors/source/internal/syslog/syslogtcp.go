@@ -5,10 +5,10 @@ import (
 	"context"
 	"net"
 
-	"github.com/sluicehq/sluice/actors/internal/charsets"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
 	"github.com/sluicehq/sluice/actors/source/internal/netio"
+	"github.com/sluicehq/sluice/internal/charsets"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/tlsprops"
 )
@@ -54,8 +54,8 @@ type syslogConn struct {
 	*syslogParser
 	out     api.Out
 	sender  sender
-	octets  bool             // RFC 6587 frames are understood
-	charset charsets.Charset // of bodies that become UTF-8; nil: they stay as they are
+	octets  bool              // RFC 6587 frames are understood
+	charset *charsets.Charset // of bodies that become UTF-8; nil: they stay as they are
 	// portHeader says in which header the port goes; "": in none.
 	portHeader string
 	port       []byte
