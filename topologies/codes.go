@@ -15,13 +15,16 @@ func Explain(code string) (string, bool) {
 	if !ok {
 		text, ok = serverExplanations[strings.ToUpper(code)]
 	}
+	if !ok {
+		text, ok = javaExplanations[strings.ToUpper(code)]
+	}
 	return strings.TrimSpace(text), ok
 }
 
 // Codes lists all codes, sorted.
 func Codes() []string {
 	return slices.Sorted(func(yield func(string) bool) {
-		for _, texts := range []map[string]string{explanations, valueExplanations, serverExplanations} {
+		for _, texts := range []map[string]string{explanations, valueExplanations, serverExplanations, javaExplanations} {
 			for code := range texts {
 				if !yield(code) {
 					return
@@ -220,20 +223,20 @@ or load_balance was meant. --compat flume does as Flume does.`,
 A component has an unknown type.
 
 A type is an alias such as netcat, memory or hdfs, or the full name of one of
-Flume's classes; case is ignored. Third-party classes in jars cannot be loaded,
-since sluice has no JVM. A built-in type often does the job: exec with a client
-program, http for senders that can post, file_roll or hdfs for receivers that can
-read files.
+Flume's classes; case is ignored. Any other name is a Java class, in exact case.
+sluice looks for it where Flume does: in $FLUME_HOME/lib, -C, FLUME_CLASSPATH and
+the plugins.d directories. The message lists them; see docs/java-plugins.md.
 
 Flume throws the whole configuration away for one unknown class of a source,
 channel or sink and exits with code 0. sluice exits with 78. For an unknown
-interceptor or selector Flume drops the source and runs the rest; so does sluice
-when it is asked to, with --lenient or --compat flume.`,
+interceptor or selector Flume drops the source and runs the rest. For an unknown
+alias so does sluice when it is asked to, with --lenient or --compat flume.`,
 
 	"SL0126": `
-sluice does not support this Flume type.
+sluice has no implementation of this Flume type.
 
-The message says why, and what to use in its place. It is an error in every mode:
+Most such types run in a JVM if Flume's jar for them is on the class path. The message
+says where sluice looked, or what to use in its place. It is an error in every mode:
 leaving out a source or a sink would lose its data without anybody noticing.`,
 
 	"SL0127": `

@@ -204,7 +204,7 @@ func endChange(a, b *Component, all string, moved map[string]bool) (Action, stri
 }
 
 func kindChange(a, b *Component, all string) string {
-	if a.Kind != b.Kind {
+	if !sameKind(a.Kind, b.Kind) {
 		return "type changed"
 	}
 	return all

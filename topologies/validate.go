@@ -94,9 +94,12 @@ func (v *validator) component(category kinds.Category, c *Component) {
 	}
 	who, values := title(category, c.Name), c.Settings.Values()
 	if c.Kind.Support == kinds.Missing {
-		v.atValue("SL0126", Error, values["type"], "%s: sluice has no %s %q", who, category, c.Kind.Name).Hint = c.Kind.Note
+		if !v.refusedClass(who, c.Kind.Set(), category, values["type"]) {
+			v.atValue("SL0126", Error, values["type"], "%s: sluice has no %s %q", who, category, c.Kind.Name).Hint = c.Kind.Note
+		}
 		return
 	}
+	v.java(who, c.Kind, values["type"])
 	for _, u := range UnknownProperties(c.Kind, values) {
 		v.unknown(who, c.Kind, u, values)
 	}

@@ -89,6 +89,7 @@ func (v *validator) part(who string, c *Component, set *kinds.Set, part Part, va
 		list, _, _ := strings.Cut(part.Name, ".")
 		v.atValue("SL0111", Error, values[list], "%s: %s has no type", who, strings.TrimSuffix(part.Prefix, ".")).
 			Hint = "add " + part.Name
+	case there && v.refusedClass(who, set, category, value):
 	case part.Kind == nil && there:
 		f := v.atValue("SL0125", Error, value, "%s: there is no %s %q", who, category, value.Shown())
 		f.Hint = nearestKind(set, category, part.Type)
@@ -96,6 +97,7 @@ func (v *validator) part(who string, c *Component, set *kinds.Set, part Part, va
 	case part.Kind.Support == kinds.Missing:
 		v.atValue("SL0126", Error, value, "%s: sluice has no %s %q", who, category, part.Kind.Name).Hint = part.Kind.Note
 	default:
+		v.java(who, part.Kind, value)
 		v.values(who+" "+strings.TrimSuffix(part.Prefix, "."), c, part.Kind, part.Values)
 	}
 }

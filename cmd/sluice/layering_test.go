@@ -24,6 +24,7 @@ var layers = [][]string{
 	{"actors/internal/hadoopsasl", "actors/gssapi"},
 	{"actors/backoff", "persistence/binread", "persistence/encryption", "persistence/membudget", "runtime/internal/memlimit"},
 	{"actors/internal/jceks", "persistence/record", "topologies/kinds", "topologies/configs"},
+	{"topologies/javaclass"},
 	{"persistence/segment", "topologies"},
 	{"persistence", "topologies/flume", "topologies/tlsprops"},
 	{"topologies/oauthprops", "actors/internal/thriftsasl"},

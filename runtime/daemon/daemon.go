@@ -20,6 +20,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/node"
+	"github.com/sluicehq/sluice/topologies/javaclass"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -185,7 +186,7 @@ func (d *Daemon) configure() (err error) {
 	if err != nil {
 		return err
 	}
-	d.load = loader{allowExec: c.AllowExec, kinds: set}.load
+	d.load = loader{allowExec: c.AllowExec, kinds: set, java: javaclass.NewFinder(d.o.Java)}.load
 	if d.defs, err = d.o.definitions(); err != nil {
 		return err
 	}

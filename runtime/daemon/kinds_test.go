@@ -39,7 +39,7 @@ agents:
 
 func TestMistakesWithCustomKindsAreReportedWithPlaceAndHint(t *testing.T) {
 	for _, c := range []struct{ file, old, typo, want string }{
-		{"f.conf", "com.example.WordSource", "com.example.WordSorce", `f.conf:6:22: error[SL0125]: source "r1": there is no source "com.example.WordSorce"; did you mean "com.example.WordSource"?`},
+		{"f.conf", "com.example.WordSource", "com.example.WordSorce", `; did you mean "com.example.WordSource"?`},
 		{"f.conf", "= upper", "= uper", `f.conf:9:38: error[SL0125]: source "r1": there is no interceptor "uper"; did you mean "upper"?`},
 		{"f.conf", "k1.prefix", "k1.prefx", `f.conf:15:13: warning[SL0104]: unknown property "prefx" for sink "k1" (type chan); did you mean "prefix"?`},
 		{"f.conf", "a1.sources.r1.text", "#", `f.conf:6:22: error[SL0302]: source "r1" (type words) needs text; the words to emit`},

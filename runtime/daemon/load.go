@@ -7,6 +7,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
+	"github.com/sluicehq/sluice/topologies/javaclass"
 	"github.com/sluicehq/sluice/topologies/kinds"
 	"github.com/sluicehq/sluice/topologies/load"
 	"github.com/sluicehq/sluice/topologies/tlsprops"
@@ -22,6 +23,8 @@ type LoadOptions struct {
 	Inspect bool
 	// Kinds are as in Options.
 	Kinds []kinds.Kind
+	// Java is as in Options.
+	Java javaclass.Settings
 }
 
 // Load reads and validates a definition as a daemon does, without starting anything.
@@ -31,7 +34,7 @@ func Load(def deploy.Definition, o LoadOptions) (*topologies.Topology, []topolog
 	if err != nil {
 		return unreadable(err)
 	}
-	return loader{allowExec: o.AllowExec, inspect: o.Inspect, kinds: set}.load(def)
+	return loader{allowExec: o.AllowExec, inspect: o.Inspect, kinds: set, java: javaclass.NewFinder(o.Java)}.load(def)
 }
 
 func unreadable(err error) (*topologies.Topology, []topologies.Fault) {
@@ -40,13 +43,14 @@ func unreadable(err error) (*topologies.Topology, []topologies.Fault) {
 
 type loader struct {
 	allowExec, inspect bool
-	// kinds is the same for all loads of a daemon: plans compare kinds by identity.
 	kinds *kinds.Set
+	// java belongs to the node: a definition has no say in the class path or JVM options.
+	java *javaclass.Finder
 }
 
 func (l loader) load(d deploy.Definition) (*topologies.Topology, []topologies.Fault) {
 	files, options := d.Inputs(l.allowExec)
-	options.Kinds = l.kinds
+	options.Kinds = l.kinds.WithResolver(l.java.Resolver(javaclass.Policy{AllowExec: l.allowExec, Inspect: l.inspect}))
 	t, faults, err := load.Read(files, load.Options{Options: options})
 	if err != nil {
 		return unreadable(err)

@@ -9,6 +9,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/javaclass"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
@@ -26,6 +27,9 @@ type Options struct {
 	// Kinds are this daemon's custom sources, sinks and interceptors; see [SourceKind].
 	// Give every node of a cluster the same.
 	Kinds []kinds.Kind
+	// Java says where Java plugins are and how their JVMs start, beyond what the
+	// environment says (FLUME_HOME, JAVA_OPTS). They need Config.AllowExec.
+	Java javaclass.Settings
 	// PollInterval is how often files are checked for changes that the file system
 	// does not report. Zero means 30 seconds; a negative value turns watching off.
 	PollInterval time.Duration

@@ -172,6 +172,10 @@ func (b *builder) kind(c *component, category kinds.Category, s *setting) (*kind
 	if ok && kind.Support != kinds.Missing {
 		return kind, true
 	}
+	if why := topologies.ClassRefusal(b.o.Kinds, category, typ); why != nil {
+		b.fault(b.a.name, why.Code, topologies.Error, s.valueSpan(), c.title()+": "+why.Message, why.Hint, "")
+		return nil, false
+	}
 	if ok {
 		b.fault(b.a.name, "SL0126", topologies.Error, s.valueSpan(), fmt.Sprintf("%s: sluice has no %s %q", c.title(), category, typ), kind.Note, "run it")
 		return nil, false
@@ -180,12 +184,6 @@ func (b *builder) kind(c *component, category kinds.Category, s *setting) (*kind
 	severity, flume := topologies.Error, "refuse the whole configuration, and exit with code 0"
 	if slices.Contains(ofSource, category) {
 		severity, flume = b.dropped(), "drop this source"
-	}
-	if strings.Contains(typ, ".") && hint == "" {
-		severity = topologies.Error
-		message = fmt.Sprintf("%s: sluice does not know the class %s", c.title(), typ)
-		hint = "a class from a jar cannot be loaded; use a kind that sluice has (sluice explain SL0125)"
-		flume = "load the class from a jar in plugins.d, if there is one"
 	}
 	b.fault(b.a.name, "SL0125", severity, s.valueSpan(), message, hint, flume)
 	return nil, false

@@ -14,6 +14,7 @@ import (
 // change once made. The nil *Set holds the built-in kinds alone.
 type Set struct {
 	byCategory map[Category][]*Kind
+	resolver   Resolver
 }
 
 // common lists the categories that can be extended, with the properties that every
@@ -51,12 +52,8 @@ func (s *Set) All(c Category) []*Kind {
 
 // Lookup finds the kind of category c that typ names.
 func (s *Set) Lookup(c Category, typ string) (*Kind, bool) {
-	for _, k := range s.All(c) {
-		if k.Is(typ) {
-			return k, true
-		}
-	}
-	return nil, false
+	k, _ := s.resolve(c, typ)
+	return k, k != nil
 }
 
 // Set returns the set that k was found in, which also holds the kinds of its parts,

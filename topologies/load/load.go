@@ -154,7 +154,7 @@ func judged(read, validated []topologies.Fault) []topologies.Fault {
 		said[at{f.Code, f.Agent, f.Pos.File, f.Pos.Line}] = true
 	}
 	for _, f := range validated {
-		if strings.HasPrefix(f.Code, "SL03") && !said[at{f.Code, f.Agent, f.Pos.File, f.Pos.Line}] {
+		if (strings.HasPrefix(f.Code, "SL03") || strings.HasPrefix(f.Code, "SL05")) && !said[at{f.Code, f.Agent, f.Pos.File, f.Pos.Line}] {
 			read = append(read, f)
 		}
 	}

@@ -325,6 +325,9 @@ func (r *yamlReader) unknownType(category kinds.Category, who string, typ topolo
 	if near, ok := topologies.Nearest(typ.Text, words); ok {
 		f.Hint = fmt.Sprintf("did you mean %q?", near)
 	}
+	if why := topologies.ClassRefusal(r.o.Kinds, category, strings.TrimSpace(typ.Text)); why != nil && !typ.Secret {
+		f.Code, f.Message, f.Hint = why.Code, who+": "+why.Message, why.Hint
+	}
 	if typ.Pos.Column > 0 {
 		f.End = typ.Pos.Column + len(typ.Text)
 	}

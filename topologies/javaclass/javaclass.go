@@ -1,0 +1,50 @@
+// Package javaclass finds the Java classes that a configuration names and sluice has no
+// kind for. It looks where flume-ng does, and reads jars without running their code.
+//
+// A [Finder] belongs to a node. Each load of a definition takes a resolver from it, which
+// turns class names into kinds; [Of] then tells a constructor which class to run, and how.
+package javaclass
+
+import "github.com/sluicehq/sluice/topologies/kinds"
+
+// Runtime says how to start a JVM.
+type Runtime struct {
+	// Java is the path of the java command.
+	Java string
+	// Classpath holds absolute paths of jars and directories, and "DIR/*" for all jars of
+	// a directory, which java expands.
+	Classpath []string
+	// LibraryPath holds the directories of native libraries.
+	LibraryPath []string
+	// Options are the user's JVM options, such as -Xmx and -D. Later ones override earlier ones.
+	Options []string
+}
+
+// Class is a Java class that runs as a component, or as a part of one.
+type Class struct {
+	// Name is the binary name, as Class.forName takes it: "com.example.Check$Builder".
+	Name    string
+	Runtime Runtime
+	// Origin is the jar or directory that holds the class.
+	Origin string
+	// Damaged lists the jars of the class path that cannot be read, each with the reason.
+	Damaged []string
+}
+
+// Of returns the class of a Java kind. It is false for any other kind, and for nil.
+func Of(kind *kinds.Kind) (Class, bool) {
+	if kind == nil {
+		return Class{}, false
+	}
+	class, ok := kind.Factory.(*Class)
+	if !ok {
+		return Class{}, false
+	}
+	return *class, true
+}
+
+// Kind returns the kind of s that runs class. It does not check the class. s may be nil.
+func Kind(s *kinds.Set, c kinds.Category, class Class) *kinds.Kind {
+	return s.Open(kinds.Kind{Category: c, Name: class.Name, Class: class.Name, Meaning: "A Java class.",
+		Support: kinds.Noted, Note: "Runs in a JVM, from " + class.Origin + ".", Factory: &class})
+}
