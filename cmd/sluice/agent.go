@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/flumeng"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/validate"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/daemon"
@@ -54,6 +55,10 @@ rejected with its errors, and the previous configuration keeps running.`,
 	l.StringArrayVarP(&f.files, "conf-file", "f", nil, "configuration file; of several, later ones override earlier ones")
 	l.StringArrayVarP(&f.uris, "conf-uri", "u", nil, "configuration as file:/path; when given, -f is not read")
 	l.StringVarP(&f.confDir, "conf", "c", "", "Flume's configuration directory; relative files and Hadoop's core-site.xml are looked for here too")
+	for long, short := range map[string]string{"zkConnString": "z", "zkBasePath": "p", "conf-provider": "", "auth-provider": "a", "conf-user": "", "conf-password": ""} {
+		l.StringP(long, short, "", "not supported")
+		_ = l.MarkHidden(long)
+	}
 	cli.WithProperties(cmd, &f.properties)
 	l.BoolVar(&f.noReload, "no-reload-conf", false, "do not reload the configuration when it changes")
 	l.IntVarP(&f.interval, "poll-interval", "i", 30, "seconds between polls of the configuration, for file systems that do not report changes")
@@ -83,31 +88,54 @@ func withJavaFlags(cmd *cobra.Command) {
 	}
 }
 
-// unsupported are flags of flume-ng that change where the configuration comes
-// from: without them something else would run, so they are refused.
-var unsupported = map[string]string{
-	"-z": "configuration from ZooKeeper", "--zkConnString": "configuration from ZooKeeper",
-	"-prov": "a configuration provider class", "--conf-provider": "a configuration provider class",
-	"-a": "authentication for a configuration URI", "--auth-provider": "authentication for a configuration URI",
-	"-user": "authentication for a configuration URI", "-pwd": "authentication for a configuration URI",
-}
-
-// flumeArgs looks through arguments in flume-ng's form for what pflag cannot
-// read or sluice does not do.
-func flumeArgs(args []string) error {
-	for _, a := range args {
-		if a == "--" {
-			return nil
+// setUp does what flume-ng and the JVM do before Flume starts. It returns the system
+// properties and the node's settings, both of which flume-env.sh may change.
+func (f *agentFlags) setUp(cmd *cobra.Command) (properties map[string]string, cfg config.Node, err error) {
+	notes := cmd.ErrOrStderr()
+	if f.confDir != "" { // an hdfs sink looks there for Hadoop's core-site.xml
+		if f.confDir, err = filepath.Abs(f.confDir); err != nil {
+			return nil, cfg, err
 		}
-		name, _, _ := strings.Cut(a, "=")
-		if what, ok := unsupported[name]; ok {
-			return &cli.UsageError{Err: fmt.Errorf("%s: %s is not supported; write the configuration to a file and name it with -f", name, what)}
+		if err := os.Setenv("FLUME_CONF_DIR", f.confDir); err != nil {
+			return nil, cfg, err
 		}
 	}
-	return nil
+	if cfg, err = f.node.read(); err != nil {
+		return nil, cfg, err
+	}
+	whyNot := ""
+	if !cfg.AllowExec {
+		whyNot = "--allow-exec is false"
+	}
+	if err = flumeng.RunEnv(cmd.Context(), f.confDir, whyNot, notes); err == nil {
+		err = flumeng.ApplyOpts(cmd.Flags(), flumeng.OptsFiles(f.confDir), notes)
+	}
+	if err != nil {
+		return nil, cfg, &cli.ExitError{Code: cli.ExitConfig, Err: err}
+	}
+	if properties, err = flumeng.SystemProperties(f.properties); err != nil {
+		return nil, cfg, err
+	}
+	if err := flumeng.Apply(properties, notes); err != nil {
+		return nil, cfg, err
+	}
+	if level := flumeng.LogLevel(properties); level != "" {
+		f.node.standard["log-level"] = level
+	}
+	cfg, err = f.node.read()
+	return properties, cfg, err
 }
 
 func runAgent(cmd *cobra.Command, f *agentFlags) error {
+	properties, cfg, err := f.setUp(cmd)
+	if err != nil {
+		return err
+	}
+	for _, name := range []string{"zkConnString", "zkBasePath", "conf-provider", "auth-provider", "conf-user", "conf-password"} {
+		if cmd.Flags().Changed(name) {
+			return &cli.UsageError{Err: fmt.Errorf("--%s is not supported; write the configuration to a file and name it with -f", name)}
+		}
+	}
 	if f.name == "" {
 		return &cli.UsageError{Err: fmt.Errorf("no agent named; want -n NAME\n%s", cli.Hint(cmd))}
 	}
@@ -115,35 +143,20 @@ func runAgent(cmd *cobra.Command, f *agentFlags) error {
 	if err != nil {
 		return err
 	}
-	properties, err := cli.ParseProperties(f.properties)
-	if err == nil {
-		err = cli.ExportKrb5Conf(properties)
-	}
-	if err != nil {
-		return err
-	}
 	if f.interval < 1 {
 		return &cli.UsageError{Err: fmt.Errorf("-i %d: want at least 1 second", f.interval)}
 	}
-	warnJava(cmd, f.confDir)
-	if f.confDir != "" { // an hdfs sink looks there for Hadoop's core-site.xml
-		if err := os.Setenv("FLUME_CONF_DIR", f.confDir); err != nil {
-			return err
-		}
-	}
+	warnJava(cmd)
 	def, err := deploy.ReadDefinition(deploy.Definition{Agent: f.name, Lenient: f.lenient, Compat: f.compat, Properties: properties}, paths...)
 	if err != nil {
 		return &cli.ExitError{Code: cli.ExitConfig, Err: err}
-	}
-	cfg, err := f.node.read()
-	if err != nil {
-		return err
 	}
 	// In a dry run, config filters do not run their commands.
 	t, faults := daemon.Load(def, daemon.LoadOptions{AllowExec: cfg.AllowExec && !f.dryRun, Inspect: cfg.AllowExec && f.dryRun})
 	if t == nil || len(t.Agents) == 0 || !(f.lenient || f.compat) && topologies.Failed(faults, f.name) {
 		return &deploy.ConfigError{Faults: faults}
 	}
+	flumeng.WarnLocale(t, properties, cmd.ErrOrStderr())
 	why, home := "--data", ""
 	if cfg.Dir == "" {
 		if home, err = os.UserHomeDir(); err != nil {
@@ -232,16 +245,10 @@ func (f *agentFlags) paths() ([]string, error) {
 }
 
 // warnJava says of what was given for a JVM that it has no effect.
-func warnJava(cmd *cobra.Command, confDir string) {
+func warnJava(cmd *cobra.Command) {
 	for _, name := range []string{"classpath", "plugins-path", "java", "backup-directory"} {
 		if cmd.Flags().Changed(name) {
 			fmt.Fprintf(cmd.ErrOrStderr(), "note: --%s has no effect here\n", name)
-		}
-	}
-	if confDir != "" {
-		env := filepath.Join(confDir, "flume-env.sh")
-		if _, err := os.Stat(env); err == nil {
-			fmt.Fprintf(cmd.ErrOrStderr(), "note: %s is not run; set what it exports before starting sluice\n", env)
 		}
 	}
 }

@@ -39,11 +39,11 @@ func TestAgentRefusesWhatWouldRunSomethingElse(t *testing.T) {
 		"agent -n a1":                        "want -f FILE",
 		"agent -n a1 -u http://h/f.conf":     "only file: URIs",
 		"agent -n a1 -u classpath:f.conf":    "only file: URIs",
-		"agent -n a1 -f x -z host:2181":      "ZooKeeper",
+		"agent -n a1 -f x -z host:2181":      "zkConnString",
 		"agent -n a1 -f x --conf-provider=C": "provider",
-		"agent -n a1 -f x -user me":          "authentication",
+		"agent -n a1 -f x -user me":          "conf-user",
 		"agent -n a1 -f x -i 0":              "at least 1 second",
-		"agent -n a1 -f x surplus":           "unknown command",
+		"agent -n a1 --conf- x":              "ambiguous",
 	} {
 		var out, errs bytes.Buffer
 		if code := run(strings.Fields(args), &out, &errs); code != cli.ExitUsage || !strings.Contains(errs.String(), want) {

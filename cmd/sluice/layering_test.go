@@ -19,7 +19,7 @@ import (
 var layers = [][]string{
 	{"internal/charsets"},
 	{"topologies/textfile", "topologies/textfile/textfiletest"},
-	{"cmd/sluice/internal/terminal", "topologies/internal/redact", "runtime/internal/peeruid", "runtime/internal/security", "topologies/jaas"},
+	{"cmd/sluice/internal/terminal", "topologies/internal/redact", "runtime/internal/peeruid", "runtime/internal/security", "topologies/jaas", "topologies/javazone"},
 	{"actors/internal/hadoopconf", "actors/internal/kerberos", "actors/internal/pb", "actors/internal/puterr", "actors/internal/servertext", "actors/internal/zookeeper"},
 	{"actors/internal/hadoopsasl", "actors/gssapi"},
 	{"actors/backoff", "persistence/binread", "persistence/encryption", "persistence/membudget", "runtime/internal/memlimit"},
@@ -66,7 +66,7 @@ var layers = [][]string{
 	{"runtime/node"},
 	{"runtime/daemon"},
 	{"cmd/sluice/internal/cli"},
-	{"cmd/sluice/internal/kafkaclient", "cmd/sluice/internal/datadir", "cmd/sluice/internal/inspect", "cmd/sluice/internal/validate"},
+	{"cmd/sluice/internal/kafkaclient", "cmd/sluice/internal/datadir", "cmd/sluice/internal/inspect", "cmd/sluice/internal/flumeng", "cmd/sluice/internal/validate"},
 	{"cmd/sluice/internal/acls", "cmd/sluice/internal/securityinit"},
 	{"cmd/sluice/internal/users"},
 	{"cmd/sluice/internal/kafkatools", "cmd/sluice/internal/avroclient", "cmd/sluice/internal/bench", "cmd/sluice/internal/cluster"},

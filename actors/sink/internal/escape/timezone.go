@@ -1,10 +1,11 @@
 package escape
 
 import (
-	"fmt"
 	"regexp"
 	"strconv"
 	"time"
+
+	"github.com/sluicehq/sluice/topologies/javazone"
 )
 
 var gmtOffset = regexp.MustCompile(`^(?:GMT|UTC)?([+-])(\d{1,2})(?::?(\d{2}))?$`)
@@ -25,18 +26,8 @@ func TimeZone(name string) (*time.Location, error) {
 			return time.FixedZone(name, offset), nil
 		}
 	}
-	if long, ok := javaZones[name]; ok {
-		name = long
+	if name == "Local" {
+		return time.Local, nil
 	}
-	location, err := time.LoadLocation(name)
-	if err != nil {
-		return nil, fmt.Errorf("unknown time zone %q: use a name such as Europe/Berlin, or GMT+01:00", name)
-	}
-	return location, nil
-}
-
-// javaZones are short names that Java knows and the time zone database does not.
-var javaZones = map[string]string{
-	"PST": "America/Los_Angeles", "CST": "America/Chicago", "IST": "Asia/Kolkata", "JST": "Asia/Tokyo", "CTT": "Asia/Shanghai",
-	"AST": "America/Anchorage", "ECT": "Europe/Paris", "BST": "Asia/Dhaka", "AET": "Australia/Sydney", "ART": "Africa/Cairo",
+	return javazone.Load(name)
 }

@@ -1,0 +1,150 @@
+// Package flumeng does for sluice what Flume's start script and the JVM do before an
+// agent runs: it reads flume-ng's command line, runs flume-env.sh, and applies Java's
+// system properties.
+package flumeng
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+const (
+	envScript      = "flume-env.sh"
+	envTimeout     = time.Minute
+	maxScriptBytes = 1 << 20
+)
+
+// sourceAndDump sources the script $1, or standard input if $2 is set, and prints the
+// umask, the working directory and the environment, each followed by a NUL. flume-ng reads
+// the variables named here whether or not they are exported. After the script only
+// builtins run, as it may have changed PATH and the shell's options.
+const sourceAndDump = `opt_conf=${1%/*}
+sluice_script=$1 sluice_text=${2:+$(cat)}
+set --
+if [ -n "$sluice_text" ]; then eval "$sluice_text"; else source "$sluice_script"; fi >&2
+{ set +aeux; } 2>/dev/null
+IFS=$'\n'
+export JAVA_HOME JAVA_OPTS FLUME_JAVA_OPTS FLUME_HOME FLUME_CLASSPATH FLUME_JAVA_LIBRARY_PATH
+export HADOOP_HOME HADOOP_PREFIX HBASE_HOME HIVE_HOME HCAT_HOME
+builtin printf '%s\0' "$(builtin umask)" "$PWD"
+for sluice_name in $(builtin compgen -e); do
+  [ -z "${!sluice_name+set}" ] || builtin printf '%s=%s\0' "$sluice_name" "${!sluice_name}"
+done
+builtin printf 'end\0'`
+
+// RunEnv runs flume-env.sh in confDir, if there is one, and gives this process the
+// environment, the working directory and the umask that it leaves. What the script prints
+// goes to notes. If whyNot is not empty the script is only mentioned, with that reason.
+func RunEnv(ctx context.Context, confDir, whyNot string, notes io.Writer) error {
+	if confDir == "" {
+		return nil
+	}
+	path, err := filepath.Abs(filepath.Join(confDir, envScript))
+	if err != nil {
+		return err
+	}
+	info, err := os.Stat(path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR), err == nil && !info.Mode().IsRegular():
+		return nil
+	case whyNot != "":
+		say(notes, "note: %s is not run: %s", path, whyNot)
+		return nil
+	case err != nil:
+		return err
+	case info.Size() > maxScriptBytes:
+		return fmt.Errorf("%s is larger than %d bytes; shorten it, or skip it with --allow-exec=false", path, maxScriptBytes)
+	}
+	dump, err := source(ctx, path, notes)
+	if errors.Is(err, exec.ErrNotFound) {
+		say(notes, "warning: %s is not run, as there is no bash; set its variables before you start sluice", path)
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("run %s: %w; correct it, or skip it with --allow-exec=false", path, err)
+	}
+	return adopt(dump)
+}
+
+// source returns what sourceAndDump prints, without the end mark.
+func source(ctx context.Context, path string, notes io.Writer) ([]string, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, envTimeout, fmt.Errorf("it did not finish within %v", envTimeout))
+	defer cancel()
+	bash := exec.CommandContext(ctx, "bash", "-c", sourceAndDump, os.Args[0], path)
+	if bash.Err != nil {
+		return nil, bash.Err
+	}
+	// To bash a carriage return and a byte order mark are parts of words.
+	if clean := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimPrefix(string(text), "\ufeff")); clean != string(text) {
+		bash.Args, bash.Stdin = append(bash.Args, "stdin"), strings.NewReader(clean)
+	}
+	var out bytes.Buffer
+	bash.Stdout, bash.Stderr = &out, notes
+	bash.WaitDelay = 200 * time.Millisecond // a process that the script left running may hold the pipes
+	say(notes, "environment: %s", path)
+	if err := bash.Run(); err != nil && !errors.Is(err, exec.ErrWaitDelay) {
+		if ctx.Err() != nil {
+			return nil, context.Cause(ctx)
+		}
+		return nil, err
+	}
+	fields := strings.Split(out.String(), "\x00")
+	if len(fields) < 4 || fields[len(fields)-2] != "end" {
+		return nil, errors.New("it ended the shell with exit or exec, after which flume-ng would not start an agent either")
+	}
+	return fields[:len(fields)-2], nil
+}
+
+// shellVariables belong to the bash that ran the script.
+var shellVariables = []string{"_", "SHLVL", "OLDPWD"}
+
+// shellName matches the variables that bash can list. It passes others on unchanged.
+var shellName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
+
+func adopt(dump []string) error {
+	if mask, err := strconv.ParseUint(dump[0], 8, 12); err == nil {
+		syscall.Umask(int(mask))
+	}
+	var errs []error
+	if dir, _ := os.Getwd(); dir != dump[1] {
+		errs = append(errs, os.Chdir(dump[1]))
+	}
+	kept := map[string]bool{}
+	for _, variable := range dump[2:] {
+		name, value, _ := strings.Cut(variable, "=")
+		if kept[name] = true; !slices.Contains(shellVariables, name) {
+			errs = append(errs, os.Setenv(name, value))
+		}
+	}
+	for _, variable := range os.Environ() {
+		if name, _, _ := strings.Cut(variable, "="); !kept[name] && shellName.MatchString(name) && !slices.Contains(shellVariables, name) {
+			errs = append(errs, os.Unsetenv(name))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// say prints one line that may quote the user's text.
+func say(w io.Writer, format string, args ...any) {
+	_, _ = fmt.Fprintln(w, terminal.Escape(topologies.Redact(fmt.Sprintf(format, args...))))
+}

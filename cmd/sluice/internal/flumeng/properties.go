@@ -1,0 +1,130 @@
+package flumeng
+
+import (
+	"cmp"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/topologies/jaas"
+	"github.com/sluicehq/sluice/topologies/javazone"
+)
+
+// SystemProperties are those that Flume's JVM would have: from JAVA_TOOL_OPTIONS, JAVA_OPTS,
+// FLUME_JAVA_OPTS, the -D flags in defines, and _JAVA_OPTIONS. Later ones win.
+func SystemProperties(defines []string) (map[string]string, error) {
+	properties, err := cli.ParseProperties(slices.Concat(definesIn("JAVA_TOOL_OPTIONS"), definesIn("JAVA_OPTS"), definesIn("FLUME_JAVA_OPTS")))
+	if err != nil {
+		return nil, err
+	}
+	for name, value := range jaas.FromEnvironment(os.Getenv) {
+		if _, both := properties[name]; both && isKafkaClients(name) && slices.Contains(definesIn("KAFKA_OPTS"), name+"="+value) {
+			delete(properties, name) // KAFKA_OPTS comes first for Kafka's clients; they read both variables themselves
+		}
+	}
+	last, err := cli.ParseProperties(slices.Concat(defines, definesIn("_JAVA_OPTIONS")))
+	maps.Copy(properties, last)
+	return properties, err
+}
+
+func isKafkaClients(name string) bool {
+	return name == jaas.FileProperty || strings.HasPrefix(name, "javax.net.ssl.")
+}
+
+// definesIn returns the key=value of each -D in an environment variable. Like flume-ng,
+// it splits at white space and knows no quotes.
+func definesIn(variable string) (pairs []string) {
+	for option := range strings.FieldsSeq(os.Getenv(variable)) {
+		if pair, ok := strings.CutPrefix(option, "-D"); ok && pair != "" && pair[0] != '=' {
+			pairs = append(pairs, pair)
+		}
+	}
+	return pairs
+}
+
+// Apply gives this process the system properties that hold for all of it, and writes to
+// notes which have no effect. It sets time.Local, so it must run before other goroutines
+// use the clock.
+func Apply(properties map[string]string, notes io.Writer) error {
+	if zone := defaultZone(properties["user.timezone"], os.Getenv("TZ"), notes); zone != nil {
+		time.Local = zone
+	}
+	noteIgnored(properties, notes)
+	if user := properties["HADOOP_USER_NAME"]; user != "" && os.Getenv("HADOOP_USER_NAME") == "" { // Hadoop's order
+		if err := os.Setenv("HADOOP_USER_NAME", user); err != nil {
+			return err
+		}
+	}
+	return cli.ExportKrb5Conf(properties)
+}
+
+// defaultZone returns the JVM's default time zone, or nil for the machine's.
+func defaultZone(property, tz string, notes io.Writer) *time.Location {
+	if property != "" {
+		zone, err := javazone.Load(property)
+		if err == nil {
+			return zone
+		}
+		say(notes, "warning: -Duser.timezone is ignored, as in Java: %v", err)
+	}
+	if tz == "" {
+		return nil
+	}
+	zone, err := javazone.FromTZ(tz)
+	if err != nil {
+		say(notes, "warning: times are in UTC, as in Java, because of TZ: %v", err)
+		return time.UTC
+	}
+	return zone
+}
+
+// LogLevel returns sluice's name for the level in -Dflume.root.logger=LEVEL,APPENDER, or "".
+func LogLevel(properties map[string]string) string {
+	level, _, _ := strings.Cut(properties["flume.root.logger"], ",")
+	return map[string]string{
+		"all": "debug", "trace": "debug", "debug": "debug", "info": "info", "warn": "warn", "error": "error", "fatal": "error", "off": "error",
+	}[strings.ToLower(strings.TrimSpace(level))]
+}
+
+const (
+	toStderr = "sluice logs to standard error; redirect that, and choose a level with --log-level"
+	noProxy  = "S3, OAuth and configuration URIs go by HTTP_PROXY and HTTPS_PROXY; all else connects directly"
+)
+
+// ignored are the system properties that do something in Flume and nothing in sluice's own
+// components, by the start of their names.
+var ignored = []struct{ prefix, instead string }{
+	{"flume.log.", toStderr},
+	{"log4j.configuration", toStderr},
+	{"log4j2.configuration", toStderr},
+	{"org.apache.flume.log.", "see the configuration with sluice explain, and events with a logger sink"},
+	{"com.sun.management.jmxremote", "sluice has no JMX; use -Dflume.monitoring.type=http, prometheus or ganglia"},
+	{"flume.ssl.include.cipherSuites", "Go chooses the cipher suites"},
+	{"flume.ssl.exclude.cipherSuites", "Go chooses the cipher suites"},
+	{"http.proxyHost", noProxy},
+	{"https.proxyHost", noProxy},
+	{"socksProxyHost", noProxy},
+	{"java.security.krb5.realm", "name a krb5.conf with -Djava.security.krb5.conf"},
+	{"java.security.krb5.kdc", "name a krb5.conf with -Djava.security.krb5.conf"},
+	{"zookeeper.ssl.", "sluice talks to ZooKeeper without TLS"},
+	{"zookeeper.client.secure", "sluice talks to ZooKeeper without TLS"},
+	{"lookups", "only ${env:…}, ${sys:…}, ${java:…} and ${date:…} are resolved"},
+	{"user.dir", "relative paths start at the working directory"},
+}
+
+func noteIgnored(properties map[string]string, notes io.Writer) {
+	names := slices.Sorted(maps.Keys(properties))
+	for _, p := range ignored {
+		if i := slices.IndexFunc(names, func(name string) bool { return strings.HasPrefix(name, p.prefix) }); i >= 0 {
+			say(notes, "note: -D%s has no effect on sluice's own components: %s", names[i], p.instead)
+		}
+	}
+	_, appender, _ := strings.Cut(properties["flume.root.logger"], ",")
+	if appender = strings.TrimSpace(appender); !strings.EqualFold(cmp.Or(appender, "console"), "console") {
+		say(notes, "note: %s in -Dflume.root.logger has no effect: %s", appender, toStderr)
+	}
+}
