@@ -71,21 +71,9 @@ rejected with its errors, and the previous configuration keeps running.`,
 		"tls-cert", "tls-key", "tls-client-auth", "tls-ca",
 		"kafka", "kafka-advertise", "auto-create-topics", "flush", "drain",
 		"store-value-threshold", "store-min-free", "encryption-key-file", "memory-limit", "memory-budget", "validate-batches", "allow-chaos", "insecure-public", "log-level")
-	withJavaFlags(cmd)
+	l.StringArrayP("backup-directory", "b", nil, "ignored: the last good configuration keeps running anyway")
+	cli.WithJVM(cmd)
 	return cmd
-}
-
-// withJavaFlags takes the flags of flume-ng that concern a JVM, without effect.
-func withJavaFlags(cmd *cobra.Command) {
-	l := cmd.Flags()
-	for _, j := range []struct{ long, short, meaning string }{
-		{"classpath", "C", "ignored: a JVM option"},
-		{"plugins-path", "", "ignored: a JVM option"},
-		{"java", "X", "ignored: JVM -X options"},
-		{"backup-directory", "b", "ignored: the last good configuration keeps running anyway"},
-	} {
-		l.StringArrayP(j.long, j.short, nil, j.meaning)
-	}
 }
 
 // setUp does what flume-ng and the JVM do before Flume starts. It returns the system
@@ -146,13 +134,16 @@ func runAgent(cmd *cobra.Command, f *agentFlags) error {
 	if f.interval < 1 {
 		return &cli.UsageError{Err: fmt.Errorf("-i %d: want at least 1 second", f.interval)}
 	}
-	warnJava(cmd)
+	if cmd.Flags().Changed("backup-directory") {
+		fmt.Fprintln(cmd.ErrOrStderr(), "note: --backup-directory has no effect here")
+	}
 	def, err := deploy.ReadDefinition(deploy.Definition{Agent: f.name, Lenient: f.lenient, Compat: f.compat, Properties: properties}, paths...)
 	if err != nil {
 		return &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
+	java := cli.Java(cmd, properties)
 	// In a dry run, config filters do not run their commands.
-	t, faults := daemon.Load(def, daemon.LoadOptions{AllowExec: cfg.AllowExec && !f.dryRun, Inspect: cfg.AllowExec && f.dryRun})
+	t, faults := daemon.Load(def, daemon.LoadOptions{AllowExec: cfg.AllowExec && !f.dryRun, Inspect: cfg.AllowExec && f.dryRun, Java: java})
 	if t == nil || len(t.Agents) == 0 || !(f.lenient || f.compat) && topologies.Failed(faults, f.name) {
 		return &deploy.ConfigError{Faults: faults}
 	}
@@ -178,7 +169,7 @@ func runAgent(cmd *cobra.Command, f *agentFlags) error {
 		return dryRun(cmd.OutOrStdout(), t, validate.Result{File: strings.Join(paths, " "), Agents: []string{f.name}, Faults: faults, Def: def})
 	}
 	outliveReaders()
-	o := daemon.Options{Config: cfg, Definitions: []deploy.Definition{def}, Properties: properties, Ephemeral: true, PollInterval: -1}
+	o := daemon.Options{Config: cfg, Definitions: []deploy.Definition{def}, Properties: properties, Java: java, Ephemeral: true, PollInterval: -1}
 	if !f.noReload {
 		o.PollInterval = time.Duration(f.interval) * time.Second
 	}
@@ -242,13 +233,4 @@ func (f *agentFlags) paths() ([]string, error) {
 		paths = append(paths, p)
 	}
 	return paths, nil
-}
-
-// warnJava says of what was given for a JVM that it has no effect.
-func warnJava(cmd *cobra.Command) {
-	for _, name := range []string{"classpath", "plugins-path", "java", "backup-directory"} {
-		if cmd.Flags().Changed(name) {
-			fmt.Fprintf(cmd.ErrOrStderr(), "note: --%s has no effect here\n", name)
-		}
-	}
 }

@@ -58,7 +58,7 @@ For each path it prints:
 		if err != nil {
 			return err
 		}
-		t, faults := validate.Loader(false)(d)
+		t, faults := validate.Loader(false, cli.Java(cmd, nil))(d)
 		if t == nil || len(t.Agents)+len(t.Topics) == 0 || !(def.Lenient || def.Compat) && topologies.Failed(faults, d.Agent) {
 			return &admin.ConfigError{Faults: faults}
 		}

@@ -8,6 +8,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/javaclass"
 	"github.com/sluicehq/sluice/topologies/load"
 )
 
@@ -23,6 +24,7 @@ such as ${env:HOME} are preserved. Warnings go to stderr. Later files override e
 	}
 	var properties []string
 	cli.WithProperties(cmd, &properties)
+	cli.WithClasspath(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		sys, err := cli.ParseProperties(properties)
 		if err != nil {
@@ -38,6 +40,7 @@ such as ${env:HOME} are preserved. Warnings go to stderr. Later files override e
 			return &cli.ExitError{Code: cli.ExitConfig, Err: err}
 		}
 		files, options := d.Inputs(false)
+		options.Kinds = options.Kinds.WithResolver(javaclass.NewFinder(cli.Java(cmd, sys)).Resolver(javaclass.Policy{Inspect: true}))
 		text, faults, err := load.Convert(files, load.Options{Options: options})
 		if len(faults) > 0 {
 			topologies.RenderFaults(cmd.ErrOrStderr(), faults, d.Source)

@@ -22,6 +22,7 @@ lists the properties of that component type.`,
 	form := cli.WithOutput(cmd)
 	var properties []string
 	cli.WithProperties(cmd, &properties)
+	cli.WithClasspath(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return explain.Run(cmd, *form, args[0], properties)
 	}

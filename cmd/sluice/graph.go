@@ -19,6 +19,7 @@ func newGraph() *cobra.Command {
 	form := cli.WithOutput(cmd, append(topologies.Forms(), "json")...)
 	var properties []string
 	cli.WithProperties(cmd, &properties)
+	cli.WithClasspath(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		sys, err := cli.ParseProperties(properties)
 		if err != nil {

@@ -39,6 +39,7 @@ if that file exists and --settings is not given.`,
 	cmd.Flags().BoolVar(&lenient, "lenient", false, "drop faulty components and run the rest, as Flume does")
 	cli.WithCompat(cmd, &compat)
 	cli.WithProperties(cmd, &properties)
+	cli.WithJVM(cmd)
 	flags := withNodeFlags(cmd, map[string]string{"http": "127.0.0.1:8484", "kafka": "127.0.0.1:9092"}, "server-properties", "node", "data", "http", "http-hosts",
 		"http-tls", "http-admins", "http-readers", "http-trust-owner", "audit-log", "audit-log-size",
 		"kafka", "kafka-advertise", "cluster", "cluster-advertise", "cluster-lines", "cluster-lost-after", "routes", "bootstrap", "nats-url", "nats-credentials", "cluster-key", "cluster-cert", "cluster-cert-key", "cluster-ca",
@@ -78,7 +79,7 @@ if that file exists and --settings is not given.`,
 		if cfg.Dir, err = filepath.Abs(cfg.Dir); err != nil {
 			return err
 		}
-		o := daemon.Options{Config: cfg, Properties: d}
+		o := daemon.Options{Config: cfg, Properties: d, Java: cli.Java(cmd, d)}
 		for _, path := range args {
 			if config.IsServerProperties(path) {
 				return &cli.ExitError{Code: cli.ExitConfig, Err: fmt.Errorf("%s configures a Kafka node and is no topology; run sluice serve --server-properties %[1]s", path)}

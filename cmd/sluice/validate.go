@@ -39,6 +39,7 @@ components it keeps, the properties each one receives, and the errors it records
 	l.StringVar(&f.AsFlume, "as-flume", "", "print how Flume would load this `FILE`")
 	cli.WithCompat(cmd, &f.Compat)
 	cli.WithProperties(cmd, &f.Properties)
+	cli.WithClasspath(cmd)
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
 		switch {
 		case (f.AsFlume == "") == (len(args) == 0):
@@ -60,6 +61,7 @@ components it keeps, the properties each one receives, and the errors it records
 		if err != nil {
 			return err
 		}
+		f.Java = cli.Java(cmd, properties)
 		base := admin.Definition{Agent: f.Agent, Compat: f.Compat, Properties: properties}
 		if f.AsFlume != "" {
 			return validate.AsFlume(cmd.OutOrStdout(), *form, base, f)

@@ -43,7 +43,7 @@ func unreadable(err error) (*topologies.Topology, []topologies.Fault) {
 
 type loader struct {
 	allowExec, inspect bool
-	kinds *kinds.Set
+	kinds              *kinds.Set
 	// java belongs to the node: a definition has no say in the class path or JVM options.
 	java *javaclass.Finder
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/javaclass"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
@@ -30,9 +31,12 @@ func (d *Deployments) loadStored(text string) (Definition, *topologies.Topology,
 	}
 	t, faults := d.load(s.Definition)
 	if s.lacksKind(t, faults) {
+		why := "it needs custom kinds (%s), and this program does not register all of them; add them to daemon.Options.Kinds"
+		if slices.ContainsFunc(s.CustomKinds, func(name string) bool { return strings.HasPrefix(name, javaPrefix) }) {
+			why = "this node cannot run all of its plugins (%s); give it their jars, Java and --allow-exec"
+		}
 		return Definition{}, nil, &ConfigError{Faults: faults, Why: fmt.Sprintf(
-			"it needs custom kinds (%s), and this program does not register all of them; "+
-				"add them to daemon.Options.Kinds, or undeploy it (durable channels keep their events)", strings.Join(s.CustomKinds, ", "))}
+			why+", or undeploy it (durable channels keep their events)", strings.Join(s.CustomKinds, ", "))}
 	}
 	if t == nil || !s.Lenient && topologies.Failed(faults, s.Agent) {
 		return Definition{}, nil, &ConfigError{Faults: faults}
@@ -42,10 +46,13 @@ func (d *Deployments) loadStored(text string) (Definition, *topologies.Topology,
 
 // lacksKind reports whether a type is unknown here that was a custom kind at deployment.
 func (s *stored) lacksKind(t *topologies.Topology, faults []topologies.Fault) bool {
-	const unknownType, refusedType = "SL0125", "SL0126"
-	unknown := slices.ContainsFunc(faults, func(f topologies.Fault) bool { return f.Code == unknownType || f.Code == refusedType })
+	codes := []string{"SL0125", "SL0126", "SL0501", "SL0502", "SL0503"} // of unknown types, and of classes that cannot run
+	unknown := slices.ContainsFunc(faults, func(f topologies.Fault) bool { return slices.Contains(codes, f.Code) })
 	return unknown && len(customKinds(t)) < len(s.CustomKinds)
 }
+
+// javaPrefix marks the Java classes among the custom kinds.
+const javaPrefix = "Java "
 
 // customKinds lists the custom kinds that t uses, sorted: "sink audit". t may be nil.
 func customKinds(t *topologies.Topology) []string {
@@ -54,7 +61,9 @@ func customKinds(t *topologies.Topology) []string {
 	}
 	var names []string
 	add := func(k *kinds.Kind) {
-		if k != nil && k.Factory != nil {
+		if class, ok := javaclass.Of(k); ok {
+			names = append(names, javaPrefix+string(k.Category)+" "+class.Name)
+		} else if k != nil && k.Factory != nil {
 			names = append(names, string(k.Category)+" "+k.Name)
 		}
 	}

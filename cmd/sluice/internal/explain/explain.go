@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/javaclass"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
@@ -41,7 +42,7 @@ func Run(cmd *cobra.Command, form, subject string, properties []string) error {
 	if err != nil {
 		return &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
-	return explainFile(cmd.OutOrStdout(), form, d)
+	return explainFile(cmd.OutOrStdout(), form, d, cli.Java(cmd, sys))
 }
 
 var looksLikeCode = regexp.MustCompile(`^(?i:SL)\d+$`)
@@ -95,8 +96,8 @@ func (e explanation) summary() string {
 	return fmt.Sprintf("%s: properties: %s", e.File, strings.Join(counts, " / "))
 }
 
-func explainFile(w io.Writer, form string, d admin.Definition) error {
-	t, faults := validate.Loader(false)(d)
+func explainFile(w io.Writer, form string, d admin.Definition, java javaclass.Settings) error {
+	t, faults := validate.Loader(false, java)(d)
 	e := explanation{File: d.Files[0].Name, Counts: map[string]int{}, Properties: []explained{}, Faults: faults}
 	if t != nil {
 		for i := range t.Agents {

@@ -41,7 +41,7 @@ func ReadTopology(cmd *cobra.Command, sys map[string]string, paths ...string) (*
 	if err != nil {
 		return nil, &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
-	t, faults := validate.Loader(false)(d)
+	t, faults := validate.Loader(false, cli.Java(cmd, sys))(d)
 	if t == nil || len(t.Agents) == 0 {
 		return nil, &admin.ConfigError{Faults: faults, Why: fmt.Sprintf("%s: no valid agent to show; see sluice validate", d.Name)}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
+	"github.com/sluicehq/sluice/topologies/javaclass"
 )
 
 // Flags are the flags of sluice validate.
@@ -23,6 +24,7 @@ type Flags struct {
 	AsFlume                  string
 	Connect                  bool
 	ConnectTimeout           time.Duration
+	Java                     javaclass.Settings
 }
 
 func AsFlume(w io.Writer, form string, base admin.Definition, f *Flags) error {
@@ -68,7 +70,7 @@ func Files(ctx context.Context, w io.Writer, form string, base admin.Definition,
 			return &cli.ExitError{Code: cli.ExitConfig, Err: err}
 		}
 		v := Result{File: path, Agents: []string{}, Faults: []topologies.Fault{}, Def: d}
-		t, faults := Loader(f.Commands)(d)
+		t, faults := Loader(f.Commands, f.Java)(d)
 		v.Faults = append(v.Faults, faults...)
 		if t != nil {
 			v.Faults = append(v.Faults, machineNotes(t)...)
