@@ -1,8 +1,7 @@
-# Apache Flume 1.11. There is no server: tests and benchmarks run it with the jars of hdfs.
+# shellcheck shell=bash disable=SC2154
+# Apache Flume 1.11: $home serves as FLUME_HOME. There is no server; peers.InstallFlume runs
+# agents. Flume's hdfs sink also needs the jars of the peer hdfs.
 
-get() {
-  need hdfs
-  jars "$here/../bench/peers/flume/pom.xml" "$home/lib"
-}
+get() { jars "$here/../bench/peers/flume/pom.xml" "$home/lib"; }
 
 run() { fail "flume has no server"; }
