@@ -64,7 +64,7 @@ func ParseDateFormat(pattern string, d Dialect, zone *time.Location) (*DateForma
 			f.parts = append(f.parts, datePart{letter: c, count: n})
 			i += n
 		default:
-			f.text(string(c))
+			f.text(pattern[i : i+1])
 			i++
 		}
 	}
