@@ -303,6 +303,8 @@ func (g *Agent) sourceSpec(next *topologies.Agent, c *topologies.Component) *sou
 		Whole: c.Kind.Factory != nil || slices.Contains([]string{"avro", "http", "netcat", "thrift"}, c.Kind.Name),
 		Store: g.env.Store, Tree: g.env.Tree,
 		Log: g.env.Log.With("agent", g.name, "source", c.Name),
+		// A sink may have the same name.
+		DeadLetters: filepath.Join(g.env.Dir, "dead-letters", g.name, c.Name+".source.jsonl"),
 	}
 	for _, name := range c.Channels {
 		if p, ok := g.channels[name]; ok {

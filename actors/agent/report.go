@@ -122,8 +122,11 @@ func sourceStatus(p sourcePart, tree supervise.Part) (SourceStatus, source.Tally
 		Malformed: c.Malformed.Load(), Truncated: c.Truncated.Load(), Lost: c.Lost.Load(),
 	}}
 	st.troubled(p.ref.Trouble())
+	if st.DeadLetters = p.ref.DeadLetters(); len(st.DeadLetters) > 0 && st.Reason == "" {
+		st.Reason = tree.Remark
+	}
 	// What a source put is delivered as far as it is concerned.
-	st.Ledger = Ledger{Received: t.Received, Copied: t.Copied, Dropped: t.Dropped, Held: t.Held, Delivered: t.Put}
+	st.Ledger = Ledger{Received: t.Received, Copied: t.Copied, Dropped: t.Dropped, Held: t.Held, Delivered: t.Put, DeadLettered: t.DeadLettered}
 	st.Ledger.Settle()
 	return st, t
 }

@@ -52,6 +52,8 @@ type SourceStatus struct {
 	// Dropped are records that a rule left out, by the rule: an interceptor's
 	// name, "selector", "optional channel c2".
 	Dropped map[string]int64 `json:"dropped,omitempty"`
+	// DeadLetters are the records in the source's dead-letter file, by interceptor.
+	DeadLetters map[string]int64 `json:"deadLetters,omitempty"`
 }
 
 // SourceCounts are source.Counters at one moment.

@@ -58,7 +58,7 @@ const commitMax = time.Minute
 
 func (o *outlet) commit(asker *ask.Asker, p uncommitted) error {
 	if p.dead > 0 {
-		if err := o.d.dead.sync(); err != nil {
+		if err := o.d.dead.Sync(); err != nil {
 			return err
 		}
 	}

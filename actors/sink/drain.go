@@ -11,6 +11,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/channel"
+	"github.com/sluicehq/sluice/actors/internal/deadletter"
 	"github.com/sluicehq/sluice/actors/internal/runloop"
 	"github.com/sluicehq/sluice/actors/supervise"
 )
@@ -24,7 +25,7 @@ type drain struct {
 	end     context.CancelCauseFunc
 	members []*outlet
 	proc    processor
-	dead    *deadLetters
+	dead    *deadletter.File
 	dry     []*outlet // whose channels were found empty since the last wait, one for each channel
 	waiting bool      // noted as BACKOFF
 }
@@ -33,8 +34,8 @@ type drain struct {
 // what was not committed is offered again, and the next run begins where the
 // last commit was.
 func (d *drain) run(ctx context.Context) (err error) {
-	d.dead = &deadLetters{path: d.DeadLetters, cipher: d.cipher()}
-	defer d.dead.close()
+	d.dead = deadletter.New(d.DeadLetters, d.cipher())
+	defer d.dead.Close()
 	defer d.drop()
 	names := make([]string, len(d.Members))
 	for i, m := range d.Members {
@@ -117,7 +118,7 @@ func (d *drain) turn(ctx context.Context, i int) error {
 		return nil
 	}
 	// The sink has taken the batch, so that the run is over when this fails.
-	if err := d.dead.add(o.letters); err != nil {
+	if err := d.dead.Add(o.letters); err != nil {
 		return err
 	}
 	if len(o.letters) > 0 {

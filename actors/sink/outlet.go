@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/channel"
+	"github.com/sluicehq/sluice/actors/internal/deadletter"
 	"github.com/sluicehq/sluice/actors/internal/topicreader"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/persistence"
@@ -121,7 +122,7 @@ func (o *outlet) make(ctx context.Context) error {
 		OnPanic: func(value any, stack []byte) { o.d.end(&crash{value, stack}) },
 		Keep:    o.taker.keep,
 		DeadLetter: func(batch *record.Slab, i int, code, reason string) {
-			o.letters, o.why = append(o.letters, newDeadLetter(o.Name, batch, i, code, reason)), reason
+			o.letters, o.why = append(o.letters, deadletter.Line(deadletter.Origin{Sink: o.Name}, batch, i, code, reason)), reason
 		},
 	}, o.d.Topics)
 	o.watched.Store(nil)

@@ -36,6 +36,7 @@ type emitter struct {
 	keys     map[string][][]byte // see checkpointKey; of emitting
 	mu       sync.Mutex          // one batch at a time through what is below
 	chain    []interceptor.Interceptor
+	letters  *deadLetters
 	selector selector
 	routes   routes
 }
@@ -48,14 +49,14 @@ func (e *emitter) Emit(ctx context.Context, batch *record.Slab, at Checkpoint) e
 	e.ledger.begin(records)
 	e.Counters.EventReceived.Add(int64(records))
 	e.Counters.AppendBatchReceived.Add(1)
+	p := newPlan(batch)
+	defer p.free()
 	for attempt := 0; ; attempt++ {
 		batch.Retain() // for another try
-		p, err := e.shape(batch)
+		err := e.shape(p, batch)
 		if err == nil {
 			batch.Release()
-			err = e.emit(ctx, p, at)
-			p.free()
-			return err
+			return e.emit(ctx, p, at)
 		}
 		e.Counters.GenericProcessingFail.Add(1)
 		if !errors.Is(err, errPoisoned) {
@@ -102,7 +103,7 @@ func (e *emitter) emit(ctx context.Context, p *plan, at Checkpoint) error {
 	}
 	p.required = rest
 	copies := copiesOf(p.required)
-	e.ledger.route(p.records, p.dropped, copies)
+	e.ledger.routePlan(p, copies)
 	pieces := e.cut(p)
 	for i, piece := range pieces {
 		mark := Checkpoint{}

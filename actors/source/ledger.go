@@ -3,13 +3,15 @@ package source
 import "sync"
 
 // Tally is where the records of a source are, at one moment:
-// Received + Copied = Dropped + Held + Put.
+// Received + Copied = Dropped + DeadLettered + Held + Put.
 type Tally struct {
 	Received int64
 	Copied   int64 // further copies for further channels; negative for records that a channel had already
 	Dropped  int64 // by interceptors and selector
 	Held     int64 // on the way to a channel
 	Put      int64 // into channels
+
+	DeadLettered int64 // by interceptors
 }
 
 // ledger keeps a Tally whose numbers always fit each other.
@@ -41,6 +43,15 @@ func (l *ledger) route(n, dropped, copies int) {
 		t.Copied += int64(copies - (n - dropped))
 		t.Held += int64(copies - n)
 	})
+}
+
+// routePlan is route for a batch of which some records may be dead letters.
+func (l *ledger) routePlan(p *plan, copies int) {
+	dead := len(p.dead.lines)
+	if dead > 0 {
+		l.change(func(t *Tally) { t.Held -= int64(dead); t.DeadLettered += int64(dead) })
+	}
+	l.route(p.records-dead, p.dropped, copies)
 }
 
 // arrive counts copies that are in their channels.

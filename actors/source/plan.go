@@ -17,6 +17,8 @@ type plan struct {
 	rules              []dropped
 	dropped            int
 	records            int // of the batch, before anything was dropped
+	intercepted        int // interceptors that are done with the batch; a retry skips them
+	dead               rejected
 }
 
 // dropped is how many records a rule left out.
@@ -31,6 +33,12 @@ type share struct {
 }
 
 var plans = sync.Pool{New: func() any { return new(plan) }}
+
+func newPlan(batch *record.Slab) *plan {
+	p := plans.Get().(*plan)
+	p.records = batch.Len()
+	return p
+}
 
 // free makes p ready for another batch. Its shares are handed on or released.
 func (p *plan) free() {
@@ -48,23 +56,21 @@ func (p *plan) release() {
 }
 
 // shape runs the interceptors and the selector over batch, whose reference
-// goes into the plan. The caller frees that.
-func (e *emitter) shape(batch *record.Slab) (*plan, error) {
+// goes into p. After an error it may be called again with both.
+func (e *emitter) shape(p *plan, batch *record.Slab) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	defer batch.Release()
 	if batch.Time() == 0 { // a custom source need not say when it read; sinks date events by it
 		batch.SetTime(time.Now().UnixMilli())
 	}
-	p := plans.Get().(*plan)
 	if err := e.fill(p, batch); err != nil {
-		p.free()
-		return nil, err
+		return err
 	}
 	for _, d := range p.rules { // after an error it would come again
 		e.drop(d.rule, d.n)
 	}
-	return p, nil
+	return nil
 }
 
 func (e *emitter) fill(p *plan, batch *record.Slab) (err error) {
@@ -74,15 +80,18 @@ func (e *emitter) fill(p *plan, batch *record.Slab) (err error) {
 			err = errPoisoned
 		}
 	}()
-	p.records = batch.Len()
-	for i, in := range e.chain {
-		before := batch.Len()
-		if err := in.Intercept(batch); err != nil {
+	for ; p.intercepted < len(e.chain); p.intercepted++ {
+		i, before := p.intercepted, batch.Len()+len(p.dead.lines)
+		e.letters.collect(&p.dead, i)
+		if err := e.chain[i].Intercept(batch); err != nil {
 			return fmt.Errorf("%s: %w", e.rules[i], err)
 		}
-		if n := before - batch.Len(); n > 0 {
+		if n := before - batch.Len() - len(p.dead.lines); n > 0 {
 			p.drop(e.rules[i], n)
 		}
+	}
+	if err := e.letters.write(&p.dead); err != nil {
+		return err
 	}
 	if batch.Len() == 0 {
 		return nil

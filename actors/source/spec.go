@@ -37,12 +37,15 @@ type Spec struct {
 	Tree     *supervise.Tree
 	Log      *slog.Logger
 	Counters Counters
+	// DeadLetters is the file for the events that interceptors reject.
+	DeadLetters string
 
 	// ---
 	ledger  ledger
 	flights flights
 	earlier []*flights // see Follow
 	dropped sync.Map   // rule → *atomic.Int64
+	dead    deadCounts
 	runs    runloop.History
 	opened  chan struct{} // closed when the first run listens, or needs not, or has ended
 	opening sync.Once
@@ -122,7 +125,9 @@ func (s *Spec) once(ctx context.Context, end context.CancelCauseFunc, self *acto
 	if err != nil {
 		return err
 	}
-	chain, err := interceptor.Chain(s.Settings, interceptor.Env{Compat: s.Compat, Log: s.Log})
+	letters := newDeadLetters(s, self)
+	defer letters.close()
+	chain, err := interceptor.Chain(s.Settings, interceptor.Env{Compat: s.Compat, Log: s.Log, DeadLetters: letters})
 	if err != nil {
 		return err
 	}
@@ -147,7 +152,7 @@ func (s *Spec) once(ctx context.Context, end context.CancelCauseFunc, self *acto
 	defer s.openWhenUp(ctx, src, self)()
 	e := &emitter{
 		Spec: s, self: self, stored: have, keys: map[string][][]byte{},
-		window: make(chan struct{}, windowMax), stopped: end, chain: chain, selector: selector,
+		window: make(chan struct{}, windowMax), stopped: end, chain: chain, letters: letters, selector: selector,
 		putters: make(chan *putter, puttersMax),
 	}
 	e.settled = e.settle

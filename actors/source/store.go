@@ -16,13 +16,13 @@ func (e *emitter) Store(ctx context.Context, batch *record.Slab) error {
 	e.ledger.begin(records)
 	e.Counters.EventReceived.Add(int64(records))
 	e.Counters.AppendBatchReceived.Add(1)
-	p, err := e.shape(batch)
-	if err != nil {
+	p := newPlan(batch)
+	defer p.free()
+	if err := e.shape(p, batch); err != nil {
 		e.Counters.GenericProcessingFail.Add(1)
 		e.ledger.undo(records)
 		return err
 	}
-	defer p.free()
 	for _, s := range p.required {
 		if e.Whole && (s.batch.Len() > e.Channels[s.channel].Capacity() || e.tooLarge(s)) {
 			p.release()
@@ -31,7 +31,7 @@ func (e *emitter) Store(ctx context.Context, batch *record.Slab) error {
 			return fmt.Errorf("channel %s: %w", e.Channels[s.channel].Name(), channel.ErrTooLarge)
 		}
 	}
-	e.ledger.route(records, p.dropped, copiesOf(p.required))
+	e.ledger.routePlan(p, copiesOf(p.required))
 	pieces := e.cut(p)
 	for i, piece := range pieces {
 		if err := e.storeOne(ctx, piece); err != nil {

@@ -304,6 +304,7 @@ func (m meter) source(on []string, s agent.SourceStatus) {
 		"read": n.EventReadFail, "channel": n.ChannelWriteFail, "processing": n.GenericProcessingFail,
 	}, on)
 	m.byReason(dropped, s.Dropped, on, "selector")
+	m.byReason(deadLetters, s.DeadLetters, on)
 }
 
 func (m meter) channel(on []string, c agent.ChannelStatus) {

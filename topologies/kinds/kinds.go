@@ -187,7 +187,7 @@ var all = map[Category][]*Kind{
 	Sink:         refused(append(append(sinks, kafkaSink, elasticsearchSink), hbaseSinks...), missingSinks),
 	Selector:     selectors,
 	Processor:    processors,
-	Interceptor:  refused(interceptors, missingParts[Interceptor]),
+	Interceptor:  refused(append(interceptors, nativeInterceptors...), missingParts[Interceptor]),
 	Serializer:   serializers,
 	Deserializer: deserializers,
 	Handler:      handlers,

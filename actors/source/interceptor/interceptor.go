@@ -23,6 +23,15 @@ type Interceptor interface {
 type Env struct {
 	Compat bool // Flume's defects are wanted too
 	Log    *slog.Logger
+	// DeadLetters is nil while a configuration is validated.
+	DeadLetters DeadLetters
+}
+
+// DeadLetters takes the events that an interceptor rejects.
+type DeadLetters interface {
+	// Add copies record i, which the interceptor must then remove from batch before it returns
+	// nil. The source syncs its dead-letter file before the rest of the batch goes on.
+	Add(batch *record.Slab, i int, code, reason string)
 }
 
 // Factory checks the settings of an interceptor and returns it. It is also called to
@@ -32,6 +41,7 @@ type Factory = func(topologies.Settings, Env) (Interceptor, error)
 // makers lists every interceptor by the name of its kind.
 var makers = map[string]func(topologies.Settings, Env) (Interceptor, error){
 	"host":            newHost,
+	"json":            newJSON,
 	"regex_extractor": newRegexExtractor,
 	"regex_filter":    newRegexFilter,
 	"remove_header":   newRemoveHeader,

@@ -1,4 +1,4 @@
-package sink
+package deadletter
 
 import (
 	"bytes"
@@ -18,7 +18,7 @@ func letters(n int) [][]byte {
 	s.SetCommon("k", []byte("v"))
 	var lines [][]byte
 	for range n {
-		lines = append(lines, newDeadLetter("k1", s, 0, "serialize", "no schema"))
+		lines = append(lines, Line(Origin{Sink: "k1"}, s, 0, "serialize", "no schema"))
 	}
 	return lines
 }
@@ -42,25 +42,25 @@ func TestDeadLettersAreWrittenAgainAfterAFailure(t *testing.T) {
 	if err := os.WriteFile(dir, nil, 0o600); err != nil { // where the folder should be
 		t.Fatal(err)
 	}
-	d := &deadLetters{path: filepath.Join(dir, "k1.jsonl")}
-	defer d.close()
-	if err := d.add(letters(1)); err == nil {
+	d := &File{path: filepath.Join(dir, "k1.jsonl")}
+	defer d.Close()
+	if err := d.Add(letters(1)); err == nil {
 		t.Fatal("written into a folder that is none")
 	}
 	if err := os.Remove(dir); err != nil {
 		t.Fatal(err)
 	}
-	if err := d.add(letters(2)); err != nil {
+	if err := d.Add(letters(2)); err != nil {
 		t.Fatalf("with the folder in order: %v", err)
 	}
 	_ = d.file.Close() // so that the next write fails
-	if err := d.add(letters(1)); err == nil {
+	if err := d.Add(letters(1)); err == nil {
 		t.Fatal("written into a closed file")
 	}
-	if err := d.add(letters(3)); err != nil {
+	if err := d.Add(letters(3)); err != nil {
 		t.Fatalf("after a failed write: %v", err)
 	}
-	if err := d.sync(); err != nil {
+	if err := d.Sync(); err != nil {
 		t.Fatal(err)
 	}
 	if got := linesIn(t, d.path); got != 5 {
@@ -73,9 +73,9 @@ func TestALineThatAProcessLeftUnfinishedSpoilsNoOther(t *testing.T) {
 	if err := os.WriteFile(path, []byte(`{"time":`), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	d := &deadLetters{path: path}
-	defer d.close()
-	if err := d.add(letters(1)); err != nil {
+	d := &File{path: path}
+	defer d.Close()
+	if err := d.Add(letters(1)); err != nil {
 		t.Fatal(err)
 	}
 	text, err := os.ReadFile(path)
@@ -87,14 +87,14 @@ func TestALineThatAProcessLeftUnfinishedSpoilsNoOther(t *testing.T) {
 // What a failed sync has left on disk is not known: nothing counts as done for
 // lying there before the run is made anew.
 func TestDeadLettersThatWereNotSyncedStayUnsynced(t *testing.T) {
-	d := &deadLetters{path: filepath.Join(t.TempDir(), "k1.jsonl")}
-	defer d.close()
-	if err := d.add(letters(1)); err != nil {
+	d := &File{path: filepath.Join(t.TempDir(), "k1.jsonl")}
+	defer d.Close()
+	if err := d.Add(letters(1)); err != nil {
 		t.Fatal(err)
 	}
 	_ = d.file.Close()
 	for range 2 {
-		if err := d.sync(); err == nil {
+		if err := d.Sync(); err == nil {
 			t.Fatal("synced, want the error of the failed sync")
 		}
 	}

@@ -1,0 +1,103 @@
+package jsonscan
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// Step is one step of a path: an array index, or a member name if Index is negative.
+type Step struct {
+	Name  string
+	Index int
+}
+
+// ParsePath reads a path such as user.id, items[0].sku or ['a.b'].c. JSONPath's leading $ is
+// optional.
+func ParsePath(path string) ([]Step, error) {
+	rest := strings.TrimSpace(path)
+	switch {
+	case strings.HasPrefix(rest, "$.") || strings.HasPrefix(rest, "$["):
+		rest = rest[1:]
+	case !strings.HasPrefix(rest, "["):
+		rest = "." + rest
+	}
+	var steps []Step
+	for rest != "" {
+		step, after, err := parseStep(rest)
+		if err == nil && len(steps) == DepthMax {
+			err = fmt.Errorf("it has more than %d steps", DepthMax)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%q is not a field path: %w; write it like user.id, items[0].sku or ['a.b']", path, err)
+		}
+		steps, rest = append(steps, step), after
+	}
+	return steps, nil
+}
+
+func parseStep(s string) (Step, string, error) {
+	switch {
+	case s[0] == '.':
+		end := strings.IndexAny(s[1:], ".[") + 1
+		if end == 0 {
+			end = len(s)
+		}
+		if name := s[1:end]; name == "" || name == "*" {
+			return Step{}, "", errors.New("a name is empty or a wildcard")
+		}
+		return Step{s[1:end], -1}, s[end:], nil
+	case strings.HasPrefix(s, "['") || strings.HasPrefix(s, `["`):
+		name, rest, ok := strings.Cut(s[2:], s[1:2]+"]")
+		if !ok {
+			return Step{}, "", errors.New("a quoted name is not closed")
+		}
+		return Step{name, -1}, rest, nil
+	case s[0] == '[':
+		digits, rest, ok := strings.Cut(s[1:], "]")
+		index, err := strconv.Atoi(digits)
+		if !ok || err != nil || index < 0 {
+			return Step{}, "", errors.New("brackets hold neither an index nor a quoted name")
+		}
+		return Step{Index: index}, rest, nil
+	}
+	return Step{}, "", errors.New("a dot is missing after a bracket")
+}
+
+// node is a step in the tree of all paths that a Scanner looks for.
+type node struct {
+	Step
+	children []*node
+	field    int   // where the value goes, or -1
+	below    []int // the fields of all descendants
+}
+
+func (n *node) member(name []byte) *node {
+	for _, c := range n.children {
+		if c.Index < 0 && c.Name == string(name) {
+			return c
+		}
+	}
+	return nil
+}
+
+func (n *node) element(index int) *node {
+	for _, c := range n.children {
+		if c.Index == index {
+			return c
+		}
+	}
+	return nil
+}
+
+func (n *node) child(step Step) *node {
+	for _, c := range n.children {
+		if c.Step == step {
+			return c
+		}
+	}
+	c := &node{Step: step, field: -1}
+	n.children = append(n.children, c)
+	return c
+}

@@ -1,0 +1,56 @@
+// Package reject applies what the user chose for events that an interceptor cannot process.
+package reject
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// DeadLetters is interceptor.DeadLetters.
+type DeadLetters interface {
+	Add(batch *record.Slab, i int, code, reason string)
+}
+
+// Action is the value of a property such as onInvalid.
+type Action string
+
+// The actions.
+const (
+	Keep       Action = "keep"
+	Drop       Action = "drop"
+	DeadLetter Action = "deadletter"
+)
+
+// Policy is an Action with what it needs.
+type Policy struct {
+	Action  Action
+	letters DeadLetters
+}
+
+// Read returns the policy that a property names. Without letters, DeadLetter keeps the event:
+// a chain that is built outside a source must not lose it.
+func Read(s topologies.Settings, property string, letters DeadLetters) Policy {
+	p := Policy{Action(strings.ToLower(strings.TrimSpace(s.String(property)))), letters}
+	switch p.Action {
+	case Keep, Drop:
+	case DeadLetter:
+		if letters == nil {
+			p.Action = Keep
+		}
+	default:
+		s.Fail(property, fmt.Sprintf("%q is none of keep, drop and deadletter", p.Action))
+	}
+	return p
+}
+
+// Apply handles record i and reports whether it stays in the batch. reason is only called for
+// a dead letter. It is logged, so it must not quote the event.
+func (p Policy) Apply(batch *record.Slab, i int, code string, reason func() string) (keep bool) {
+	if p.Action == DeadLetter {
+		p.letters.Add(batch, i, code, reason())
+	}
+	return p.Action == Keep
+}

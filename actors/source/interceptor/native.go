@@ -1,0 +1,19 @@
+package interceptor
+
+import (
+	"time"
+
+	"github.com/sluicehq/sluice/actors/source/interceptor/internal/eventtime"
+	"github.com/sluicehq/sluice/actors/source/interceptor/internal/jsonheaders"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// The interceptors that Flume lacks live in internal packages, which cannot import this one.
+
+func newJSON(s topologies.Settings, env Env) (Interceptor, error) {
+	return jsonheaders.New(s, env.DeadLetters, simpleDateFormat)
+}
+
+func simpleDateFormat(pattern string, zone *time.Location) (eventtime.Pattern, error) {
+	return ParseDateFormat(pattern, SimpleDate, zone)
+}
