@@ -8,23 +8,26 @@ import (
 // Explain is the long text on a code ("SL0104", in any case): what it means, why
 // it matters, what to do.
 func Explain(code string) (string, bool) {
-	text, ok := explanations[strings.ToUpper(code)]
-	if !ok {
-		text, ok = valueExplanations[strings.ToUpper(code)]
+	for _, texts := range allExplanations {
+		if text, ok := texts[strings.ToUpper(code)]; ok {
+			return strings.TrimSpace(text), true
+		}
 	}
-	if !ok {
-		text, ok = serverExplanations[strings.ToUpper(code)]
-	}
-	if !ok {
-		text, ok = javaExplanations[strings.ToUpper(code)]
-	}
-	return strings.TrimSpace(text), ok
+	return "", false
+}
+
+var allExplanations = []map[string]string{
+	explanations,
+	valueExplanations,
+	serverExplanations,
+	javaExplanations,
+	mappingExplanations,
 }
 
 // Codes lists all codes, sorted.
 func Codes() []string {
 	return slices.Sorted(func(yield func(string) bool) {
-		for _, texts := range []map[string]string{explanations, valueExplanations, serverExplanations, javaExplanations} {
+		for _, texts := range allExplanations {
 			for code := range texts {
 				if !yield(code) {
 					return

@@ -208,6 +208,7 @@ func (r *reader) dropped() topologies.Severity {
 func (r *reader) load(files []File) {
 	bytesLeft, keysLeft := fileBytesMax, keysMax
 	byKey := map[string]*entry{}
+	var replacements []*replacement
 	for _, f := range files {
 		if bytesLeft -= len(f.Data); bytesLeft < 0 {
 			r.fault("", "SL0102", topologies.Error, span{pos: topologies.Pos{File: f.Name}},
@@ -226,12 +227,17 @@ func (r *reader) load(files []File) {
 		l := parse(f.Name, f.Data, b, keysLeft)
 		r.faults = append(r.faults, l.faults...)
 		keysLeft -= len(l.out)
+		if IsMapping(f.Name) {
+			replacements = append(replacements, r.readMapping(l)...)
+			continue
+		}
 		r.merge(l, byKey)
 	}
 	if !r.repaired && slices.ContainsFunc(r.faults, func(f topologies.Fault) bool { return f.Code == "SL0103" && f.End > 0 }) {
 		r.entries = nil // Flume refuses the whole file
 	}
 	r.resolve()
+	r.replaceClasses(replacements, byKey)
 	r.nameAgents()
 	for _, e := range r.entries {
 		r.sort(e)
@@ -264,17 +270,21 @@ func (r *reader) resolve() {
 		r.sub.props[e.key.s] = e.value.s
 	}
 	for _, e := range r.entries {
-		value, failed, err := r.sub.replace(e.value.s)
-		e.text, e.failed, e.err = e.value, failed, err
-		if value != e.value.s {
-			e.text = text{s: value, file: e.value.file, runs: []run{{0, e.value.pos(0).Line, 0}}}
-			e.substituted = true
-		}
-		e.text = e.text.trim()
-		e.name = e.key.trim()
-		for _, secret := range r.sub.secrets {
-			e.holds(secret)
-		}
+		r.resolveEntry(e)
+	}
+}
+
+func (r *reader) resolveEntry(e *entry) {
+	value, failed, err := r.sub.replace(e.value.s)
+	e.text, e.failed, e.err = e.value, failed, err
+	if value != e.value.s {
+		e.text = text{s: value, file: e.value.file, runs: []run{{0, e.value.pos(0).Line, 0}}}
+		e.substituted = true
+	}
+	e.text = e.text.trim()
+	e.name = e.key.trim()
+	for _, secret := range r.sub.secrets {
+		e.holds(secret)
 	}
 }
 

@@ -41,15 +41,17 @@ func Load(paths []string, o Options) (*topologies.Topology, []topologies.Fault, 
 	return Read(files, o)
 }
 
-// Files reads the texts of the files at paths, as Load does.
+// Files reads the texts of the files at paths, as Load does. The mapping file beside one
+// (see [flume.IsMapping]) follows it.
 func Files(paths []string) ([]flume.File, error) {
 	var files []flume.File
+	beside := newMappings(paths)
 	for _, path := range paths {
 		inside, err := expand(path)
 		if err != nil {
 			return nil, err
 		}
-		for _, name := range inside {
+		for _, name := range beside.insert(inside) {
 			text, err := readFile(name, fileMax)
 			if err != nil {
 				return nil, fmt.Errorf("read %s: %w", name, err)
