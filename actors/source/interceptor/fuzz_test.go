@@ -20,6 +20,7 @@ var fuzzLinks = [][]string{
 	{"regex_extractor", "regex", `(\w)(\d*)`, "serializers", "s1 s2", "serializers.s1.name", "h", "serializers.s2.name", "digits"},
 	{"search_replace", "searchPattern", "a", "replaceString", "[$0]"}, {"search_replace", "searchPattern", "(.)b", "replaceString", "$1"},
 	{"remove_header", "withName", "h"}, {"remove_header", "matching", "k.*"},
+	{"json", "headers.h", "a", "accept", "any", "onInvalid", "keep"},
 }
 
 // Whatever stands in a batch and in whatever order interceptors stand: none
