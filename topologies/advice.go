@@ -149,7 +149,7 @@ func (v *validator) hdfs(a *Agent, c *Component) {
 		f.Hint, f.Flume = "for HDFS set HADOOP_CONF_DIR; write file:///… if the local disk is meant", "write to the fs.defaultFS on its classpath, which is HDFS in most places"
 	case ok && schemeName.MatchString(scheme) && !slices.Contains(fileSchemes, strings.ToLower(scheme)):
 		v.add("SL0334", Error, c.place("hdfs.path"), 0, "%s: sluice cannot write to %s://", who, scheme).
-			Hint = "use hdfs://, webhdfs://, s3a://, or file:///… for a local or mounted file system"
+			Hint = "use hdfs://, webhdfs://, s3a://, or file:///… for a local or mounted file system; or set FLUME_HOME, so that Flume's own sink runs"
 	}
 	fileType, codec := c.Settings.String("hdfs.fileType"), c.Settings.String("hdfs.codeC")
 	switch {

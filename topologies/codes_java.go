@@ -35,4 +35,13 @@ A part of the Java class path cannot be read.
 A jar is damaged or unreadable, or "hadoop classpath" or "hbase classpath" failed.
 Java skips such a jar silently, and a plugin that needs one of its classes fails
 with NoClassDefFoundError.`,
+
+	"SL0506": `
+Flume's own implementation of a component runs in a JVM, in place of sluice's.
+
+A property names a Java class that only Flume's component can use: an HBase or
+regex_extractor serializer, a path manager, a Hadoop codec or write format, or a
+class for the Kafka client. The same holds for an hdfs.path with a file system that
+only Hadoop has. The component then delivers at least once, as it did under Flume,
+and needs the same jars. Without that property, sluice's own runs again.`,
 }

@@ -118,8 +118,9 @@ definitions also come over the network, commands run only with --allow-exec.`,
 The hdfs sink cannot write to this kind of file system.
 
 It writes to hdfs://, webhdfs://, swebhdfs://, s3a://, s3://, s3n:// and file:///.
-Other schemes need a Java driver. For viewfs://, name the cluster behind the mount
-point; for a store that speaks S3, use s3a://; or mount it and write to file:///.`,
+For other schemes it runs Flume's own sink in a JVM, if FLUME_HOME has that. Without
+Java: for viewfs://, name the cluster behind the mount point; for a store that speaks
+S3, use s3a://; or mount it and write to file:///.`,
 
 	"SL0335": `
 hdfs.fileType and hdfs.codeC contradict each other.

@@ -64,12 +64,13 @@ func (v *validator) refusedClass(who string, set *kinds.Set, category kinds.Cate
 }
 
 // java tells where the class of a Java component or part comes from.
-func (v *validator) java(who string, kind *kinds.Kind, typ Value) {
+func (v *validator) java(who string, kind *kinds.Kind, typ Value, values map[string]Value) {
 	class, ok := javaclass.Of(kind)
 	if !ok {
 		return
 	}
 	v.atValue("SL0504", Note, typ, "%s: the %s %s runs in a JVM, from %s", who, kind.Category, class.Name, class.Origin)
+	v.delegated(who, kind, values)
 	if len(class.Damaged) > 0 {
 		v.atValue("SL0505", Warning, typ, "%s: Java will skip part of the class path: %s", who, strings.Join(class.Damaged, "; ")).
 			Hint = "copy these files again, or remove them"

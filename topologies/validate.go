@@ -99,7 +99,7 @@ func (v *validator) component(category kinds.Category, c *Component) {
 		}
 		return
 	}
-	v.java(who, c.Kind, values["type"])
+	v.java(who, c.Kind, values["type"], values)
 	for _, u := range UnknownProperties(c.Kind, values) {
 		v.unknown(who, c.Kind, u, values)
 	}

@@ -97,7 +97,7 @@ func (v *validator) part(who string, c *Component, set *kinds.Set, part Part, va
 	case part.Kind.Support == kinds.Missing:
 		v.atValue("SL0126", Error, value, "%s: sluice has no %s %q", who, category, part.Kind.Name).Hint = part.Kind.Note
 	default:
-		v.java(who, part.Kind, value)
+		v.java(who, part.Kind, value, part.Values)
 		v.values(who+" "+strings.TrimSuffix(part.Prefix, "."), c, part.Kind, part.Values)
 	}
 }

@@ -119,13 +119,14 @@ func (b *builder) component(c *component, category kinds.Category, to []text) (t
 	for _, w := range to {
 		out.Channels = append(out.Channels, w.s)
 	}
-	kind, ok := b.kind(c, category, c.props["type"])
+	values := c.values()
+	written, _ := b.o.Kinds.Lookup(category, c.get("type"))
+	kind, ok := b.kind(c, category, c.props["type"], topologies.DelegateToFlume(written, values))
 	if !ok {
 		b.seen[c] = out
 		return out, false
 	}
 	out.Kind = kind
-	values := c.values()
 	if b.o.Compat && category == kinds.Sink && isLogger(c.get("type")) {
 		values = b.bareLogger(c, values)
 	}
@@ -166,8 +167,7 @@ var ofSource = []kinds.Category{kinds.Interceptor, kinds.Selector, kinds.Extract
 // kind finds what a type names. It is false, and says why, for what sluice
 // cannot run. That is an error in every mode where Flume would refuse the whole
 // configuration, or could run it.
-func (b *builder) kind(c *component, category kinds.Category, s *setting) (*kinds.Kind, bool) {
-	typ := s.value()
+func (b *builder) kind(c *component, category kinds.Category, s *setting, typ string) (*kinds.Kind, bool) {
 	kind, ok := b.o.Kinds.Lookup(category, typ)
 	if ok && kind.Support != kinds.Missing {
 		return kind, true
@@ -220,7 +220,7 @@ func (b *builder) parts(c *component, kind *kinds.Kind, values map[string]topolo
 			b.partWithoutType(c, part, prefix, places)
 			ok = false
 		case s != nil:
-			_, found := b.kind(c, part.Property.Category, s)
+			_, found := b.kind(c, part.Property.Category, s, part.Type)
 			ok = ok && found
 		}
 		if part.Kind != nil {

@@ -133,7 +133,7 @@ func (b *builder) processor(g *survivor, sinks int) (*kinds.Kind, bool) {
 	if s == nil {
 		return b.noProcessor(g, sinks, lost)
 	}
-	kind, ok := b.kind(g.component, kinds.Processor, s)
+	kind, ok := b.kind(g.component, kinds.Processor, s, s.value())
 	switch {
 	case !ok:
 		return nil, false

@@ -43,6 +43,24 @@ func Of(kind *kinds.Kind) (Class, bool) {
 	return *class, true
 }
 
+// Prefix before a class name makes it a Java kind even if sluice has a kind of that name.
+const Prefix = "java:"
+
+// Present reports whether the class path of s has the class, whether or not it may run.
+func Present(s *kinds.Set, class string) bool {
+	if _, ok := s.Lookup(anyClass, class); ok {
+		return true
+	}
+	why := s.Refusal(anyClass, class)
+	return why != nil && why.Code != "SL0125"
+}
+
+// NeedsItsComponent is true of the categories whose Java classes run only inside Flume's
+// own implementation of the component.
+func NeedsItsComponent(c kinds.Category) bool {
+	return c == kinds.HBaseSerializer || c == kinds.Extractor || c == kinds.PathManager
+}
+
 // Kind returns the kind of s that runs class. It does not check the class. s may be nil.
 func Kind(s *kinds.Set, c kinds.Category, class Class) *kinds.Kind {
 	return s.Open(kinds.Kind{Category: c, Name: class.Name, Class: class.Name, Meaning: "A Java class.",

@@ -19,7 +19,17 @@ var interfaces = map[kinds.Category]string{
 	kinds.Serializer:   "org.apache.flume.serialization.EventSerializer$Builder",
 	kinds.Deserializer: "org.apache.flume.serialization.EventDeserializer$Builder",
 	kinds.Handler:      "org.apache.flume.source.http.HTTPSourceHandler",
+	kinds.Extractor:    "org.apache.flume.interceptor.RegexExtractorInterceptorSerializer",
+	kinds.PathManager:  "org.apache.flume.formatter.output.PathManager$Builder",
+
+	kinds.HBaseSerializer: object, // each of the three sinks has its own interface
+	anyClass:              object,
 }
+
+const (
+	anyClass kinds.Category = "class"
+	object                  = "java.lang.Object"
+)
 
 // coreJars are the jars that every plugin needs, each with one of its classes.
 var coreJars = []struct{ jar, class string }{
@@ -55,7 +65,7 @@ type resolver struct {
 // Resolve implements kinds.Resolver.
 func (r *resolver) Resolve(set *kinds.Set, c kinds.Category, typ string, refused *kinds.Kind) (*kinds.Kind, *kinds.Refusal) {
 	typ = strings.TrimSpace(typ)
-	if !className.MatchString(typ) {
+	if !className.MatchString(strings.TrimPrefix(typ, Prefix)) {
 		return nil, nil
 	}
 	r.mu.Lock()
@@ -69,6 +79,7 @@ func (r *resolver) Resolve(set *kinds.Set, c kinds.Category, typ string, refused
 }
 
 func (r *resolver) resolve(set *kinds.Set, c kinds.Category, typ string, refused *kinds.Kind) (*kinds.Kind, *kinds.Refusal) {
+	typ, forced := strings.CutPrefix(typ, Prefix)
 	isAlias := !strings.ContainsAny(typ, ".$")
 	if interfaces[c] == "" {
 		if isAlias || refused != nil {
@@ -102,6 +113,9 @@ func (r *resolver) resolve(set *kinds.Set, c kinds.Category, typ string, refused
 	case refused != nil:
 		return nil, &kinds.Refusal{Code: "SL0126", Hint: s.howToAdd() + ". " + refused.Note,
 			Message: fmt.Sprintf("the %s %q needs the Java class %s, which was not found; %s", c, refused.Name, refused.Class, s.whereLooked())}
+	case forced:
+		return nil, &kinds.Refusal{Code: "SL0125", Hint: s.howToAdd() + "; see also: sluice explain SL0506",
+			Message: fmt.Sprintf("these properties need Flume's own %s, but its class %s was not found; %s", c, typ, s.whereLooked())}
 	case isAlias:
 		return nil, nil
 	}
@@ -153,7 +167,7 @@ func (s *survey) checkClass(c kinds.Category, name string, file classFile) *kind
 		}
 	}
 	for _, other := range kinds.Categories() {
-		if interfaces[other] != "" && s.fits(other, file) {
+		if interfaces[other] != "" && interfaces[other] != object && s.fits(other, file) {
 			why.Hint = fmt.Sprintf("it is a Flume %s", other)
 		}
 	}

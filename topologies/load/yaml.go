@@ -292,6 +292,9 @@ func (r *yamlReader) component(category kinds.Category, word string, key, n *yam
 		c.Kind, _ = r.o.Kinds.Lookup(category, typ)
 		return c.Kind
 	})
+	if delegated := strings.TrimSpace(topologies.DelegateToFlume(c.Kind, values)); delegated != typ {
+		c.Kind, _ = r.o.Kinds.Lookup(category, delegated)
+	}
 	switch {
 	case typ == "":
 		r.fault("SL0111", key, "%s has no type", who).Hint = "add type: …"
