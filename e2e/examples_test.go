@@ -78,6 +78,7 @@ var runs = map[string]example{
 	"shop.conf":            {agent: "shop", alone: true, quiet: true},
 	"spillablememory.conf": {agent: "a1"},
 	"spooldir.conf":        {agent: "inbox"},
+	"sql.conf":             {agent: "shop", alone: true, quiet: true},
 	"stress.conf":          {agent: "bench"},
 	"syslog.conf":          {agent: "rack", send: write("tcp", "<134>Nov 22 12:00:00 web01 app: hello\n")},
 	"taildir.conf":         {agent: "web"},
@@ -92,7 +93,7 @@ func here(t *testing.T, dir, text string) (moved, port string) {
 	for _, root := range []string{"/var/", "/mnt/", "/flume/"} {
 		pairs = append(pairs, root, dir+root)
 	}
-	for _, old := range []string{"5140", "5141", "44444", "5514", "5515", "5516", "9092", "9090", "9200", "4141", "4353", "4354", "2181"} {
+	for _, old := range []string{"5140", "5141", "44444", "5514", "5515", "5516", "9092", "9090", "9200", "4141", "4353", "4354", "2181", "5432", "4318", "4319"} {
 		if !strings.Contains(text, old) {
 			continue
 		}

@@ -25,6 +25,8 @@ func (v *validator) advice(a *Agent) {
 		switch c.Kind.Name {
 		case "exec":
 			v.add("SL0333", Note, c.place("command"), 0, "%s runs a command, which serve allows only with --allow-exec", who)
+		case "sql":
+			v.sql(c)
 		case "taildir":
 			for _, group := range c.Settings.List("filegroups") {
 				if value, ok := c.Settings.Value("filegroups." + group); ok {

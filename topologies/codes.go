@@ -20,7 +20,7 @@ var allExplanations = []map[string]string{
 	explanations,
 	valueExplanations,
 	serverExplanations,
-	javaExplanations,
+	javaExplanations, sqlExplanations,
 	mappingExplanations,
 }
 

@@ -39,6 +39,11 @@ func needsFlume(k *kinds.Kind, values map[string]Value) string {
 			return part.Name
 		}
 	}
+	if k.Category == kinds.Source && k.Name == "sql" {
+		if name := foreignDatabase(k, values); name != "" && javaclass.Present(k.Set(), k.Class) {
+			return name
+		}
+	}
 	if k.Category == kinds.Channel || k.Name != "hdfs" && k.Name != "kafka" {
 		return ""
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/internal/remotedir"
 	"github.com/sluicehq/sluice/actors/source/internal/rpc"
 	"github.com/sluicehq/sluice/actors/source/internal/spooldir"
+	"github.com/sluicehq/sluice/actors/source/internal/sql"
 	"github.com/sluicehq/sluice/actors/source/internal/syslog"
 	"github.com/sluicehq/sluice/actors/source/internal/taildir"
 	"github.com/sluicehq/sluice/topologies"
@@ -29,6 +30,7 @@ var makers = map[string]api.Factory{
 	"netcatudp":           netcat.NewUDP,
 	"seq":                 generate.NewSeq,
 	"spooldir":            newSpooldir,
+	"sql":                 sql.New,
 	"stress":              generate.NewStress,
 	"syslogtcp":           syslog.NewTCP,
 	"syslogudp":           syslog.NewUDP,

@@ -49,7 +49,7 @@ var layers = [][]string{
 	{"actors/source/internal/deserializer", "actors/source/internal/netio"},
 	// The kinds of sources share one layer, so none can import another.
 	{"actors/source/internal/exec", "actors/source/internal/generate", "actors/source/internal/http", "actors/source/internal/kafka", "actors/source/internal/netcat",
-		"actors/source/internal/remotedir", "actors/source/internal/rpc", "actors/source/internal/spooldir", "actors/source/internal/syslog", "actors/source/internal/taildir"},
+		"actors/source/internal/remotedir", "actors/source/internal/rpc", "actors/source/internal/spooldir", "actors/source/internal/sql", "actors/source/internal/syslog", "actors/source/internal/taildir"},
 	{"actors/sink/internal/escape", "actors/sink/internal/fixture", "actors/sink/internal/parquet", "actors/sink/internal/parquet/parquettest", "actors/sink/internal/probe"},
 	{"actors/sink/internal/format"},
 	// So do the kinds of sinks.

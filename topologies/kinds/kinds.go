@@ -182,7 +182,7 @@ func Categories() []Category {
 // part (a selector, a serializer), the part's properties are in the part's own
 // table, named without the prefix that PartPrefix tells.
 var all = map[Category][]*Kind{
-	Source:       refused(append(sources, kafkaSource), missingSources),
+	Source:       refused(append(sources, kafkaSource, sqlSource), missingSources),
 	Channel:      refused(channels, missingChannels),
 	Sink:         refused(append(append(sinks, kafkaSink, elasticsearchSink), hbaseSinks...), missingSinks),
 	Selector:     selectors,

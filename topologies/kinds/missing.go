@@ -14,7 +14,6 @@ var missingSources = []*Kind{
 	{Category: Source, Name: "twitter", Class: "org.apache.flume.source.twitter.TwitterSource", Meaning: "Reads a sample of Twitter's messages.", Note: gone + "remove the source."},
 	{Category: Source, Name: "avroLegacy", Class: "org.apache.flume.source.avroLegacy.AvroLegacySource", Meaning: "Takes events of Flume 0.9 by Avro RPC.", Note: noJava + "use the http source."},
 	{Category: Source, Name: "thriftLegacy", Class: "org.apache.flume.source.thriftLegacy.ThriftLegacySource", Meaning: "Takes events of Flume 0.9 by Thrift RPC.", Note: noJava + "use the http source."},
-	{Category: Source, Name: "SQLSource", Class: "org.keedio.flume.source.SQLSource", Meaning: "Polls a SQL database (by Keedio).", Note: noJava + "run a query client from an exec source, or write its rows to a directory for spooldir."},
 	{Category: Source, Name: "cloudera.TwitterSource", Class: "com.cloudera.flume.source.TwitterSource", Meaning: "Reads a sample of Twitter's messages (by Cloudera).", Note: gone + "remove the source."},
 	{Category: Source, Name: "RabbitMQSource", Class: "com.aweber.flume.source.rabbitmq.RabbitMQSource", Meaning: "Reads a RabbitMQ queue (by AWeber).", Note: noJava + "let a shovel or a small client post to the http source."},
 }

@@ -85,7 +85,10 @@ func hashOf(text []byte) string {
 
 // ReplaceFile makes text the content of path at once: readers and a crash meet
 // the old or the new content, never a part.
-func ReplaceFile(path string, text []byte) error {
+func ReplaceFile(path string, text []byte) error { return ReplaceFileMode(path, text, 0o644) }
+
+// ReplaceFileMode is ReplaceFile with other permissions.
+func ReplaceFileMode(path string, text []byte, mode os.FileMode) error {
 	dir := filepath.Dir(path)
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
@@ -95,7 +98,7 @@ func ReplaceFile(path string, text []byte) error {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
 	_, err = f.Write(text)
-	err = errors.Join(err, f.Chmod(0o644), f.Sync(), f.Close())
+	err = errors.Join(err, f.Chmod(mode), f.Sync(), f.Close())
 	if err == nil {
 		err = os.Rename(f.Name(), path)
 	}

@@ -1,0 +1,184 @@
+package sql
+
+import (
+	"database/sql"
+	"fmt"
+	"math/big"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/sluicehq/sluice/actors/internal/servertext"
+	"github.com/sluicehq/sluice/actors/source/internal/batching"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+const (
+	// rowOverhead is about what a row takes in memory besides its text.
+	rowOverhead = 32
+	keyBytesMax = 1024
+)
+
+// page is the result of one query. It is read whole before anything is emitted, so that a
+// full channel keeps no transaction open.
+type page struct {
+	text []byte
+	rows []row
+	cut  bool // max.bytes ended it
+}
+
+type row struct {
+	end int    // of its body in text
+	key string // its value of the incremental column
+}
+
+func (p *page) start(i int) int {
+	if i == 0 {
+		return 0
+	}
+	return p.rows[i-1].end
+}
+
+// dropLastKey removes the rows with the last key, for a result that was cut short: there
+// may be more of them, which a query for greater keys would miss.
+func (p *page) dropLastKey() {
+	n := len(p.rows)
+	for n > 0 && p.rows[n-1].key == p.rows[len(p.rows)-1].key {
+		n--
+	}
+	p.rows = p.rows[:n]
+}
+
+// keyBoundary moves the end of the batch [from, to) so that it parts no rows with the
+// same key: back if possible, else forward.
+func (p *page) keyBoundary(from, to int) int {
+	parts := func(i int) bool { return i < len(p.rows) && p.rows[i].key == p.rows[i-1].key }
+	for i := to; i > from; i-- {
+		if !parts(i) {
+			return i
+		}
+	}
+	for parts(to) {
+		to++
+	}
+	return to
+}
+
+func (p *page) slab(from, to int) *record.Slab {
+	batch := record.NewSlab(p.start(to) - p.start(from) + batching.Headroom)
+	for i := from; i < to; i++ {
+		batch.Append(p.text[p.start(i):p.rows[i].end])
+	}
+	return batch
+}
+
+// pageReader turns results into pages.
+type pageReader struct {
+	format   *csvFormat
+	maxBytes int
+	key      int  // the index of the incremental column, or -1
+	keyLast  bool // in its place: the last column is the key, and no part of the body
+	// after is the key of the last row emitted, if there is one. Rows with that key, which
+	// a query with >= returns again, are skipped.
+	after *string
+}
+
+// read also returns how many rows the server sent.
+func (r pageReader) read(rows *sql.Rows) (p page, sent int, err error) {
+	columns, err := rows.ColumnTypes()
+	if err != nil {
+		return p, 0, err
+	}
+	values, targets, types := make([]any, len(columns)), make([]any, len(columns)), make([]string, len(columns))
+	for i, c := range columns {
+		targets[i], types[i] = &values[i], c.DatabaseTypeName()
+	}
+	body, size, previous := values, 0, r.after
+	if r.keyLast {
+		r.key, body = len(values)-1, values[:len(values)-1]
+	}
+	if r.key >= len(values) {
+		return p, 0, resultError("the query's columns have changed")
+	}
+	for ; rows.Next(); sent++ {
+		if err := rows.Scan(targets...); err != nil {
+			return p, sent, err
+		}
+		var key string
+		if r.key >= 0 {
+			if key, err = r.nextKey(previous, values[r.key], types[r.key]); err != nil {
+				return p, sent, resultError(fmt.Sprintf("the incremental column %q %v", servertext.OneLine(columns[r.key].Name()), err))
+			}
+			if previous = &key; r.after != nil && key == *r.after {
+				continue
+			}
+		}
+		p.text = r.format.appendRow(p.text, body, types)
+		if size += rowOverhead + len(key); size+len(p.text) > r.maxBytes {
+			p.cut = true
+			break
+		}
+		p.rows = append(p.rows, row{len(p.text), key})
+	}
+	return p, sent, nil
+}
+
+// nextKey checks that the rows are in order; otherwise a position would skip some.
+func (r pageReader) nextKey(previous *string, value any, typ string) (string, error) {
+	key := keyText(value, typ)
+	switch {
+	case value == nil:
+		return "", resultError("is NULL in a row; exclude such rows in the query")
+	case isBinary(typ) || !utf8.ValidString(key) || len(key) > keyBytesMax:
+		return "", fmt.Errorf("is binary, or longer than %d bytes; choose a number, a time or a short text", keyBytesMax)
+	case previous != nil && !r.keyLast && falls(*previous, key, typ):
+		return "", fmt.Errorf("falls from %s to %s; order the query by it, name the right column in incremental.column.name, "+
+			"or set custom.query.position = count", *previous, key)
+	}
+	return key, nil
+}
+
+const zonedTime = "2006-01-02 15:04:05.999999999-07:00"
+
+// keyText is a value as the server reads it back, without loss.
+func keyText(value any, typ string) string {
+	switch v := value.(type) {
+	case []byte:
+		return string(v)
+	case float32:
+		return strconv.FormatFloat(float64(v), 'f', -1, 64)
+	case float64:
+		return strconv.FormatFloat(v, 'f', -1, 64)
+	case time.Time:
+		switch typ {
+		case "TIMESTAMPTZ":
+			return v.UTC().Format(zonedTime) // local times repeat when summer time ends
+		case "DATE":
+			return v.Format(time.DateOnly)
+		case "TIME":
+			return v.Format("15:04:05.999999999")
+		}
+		return v.Format("2006-01-02 15:04:05.999999999")
+	}
+	return fmt.Sprint(value)
+}
+
+// falls compares numbers and times. The order of text is the server's collation.
+func falls(from, to, typ string) bool {
+	if strings.Contains(typ, "CHAR") || strings.Contains(typ, "TEXT") || typ == "ENUM" {
+		return false
+	}
+	if a, err := strconv.ParseInt(from, 10, 64); err == nil {
+		if b, err := strconv.ParseInt(to, 10, 64); err == nil {
+			return b < a
+		}
+	}
+	if isNumber.MatchString(from) && isNumber.MatchString(to) {
+		a, okA := new(big.Rat).SetString(from)
+		b, okB := new(big.Rat).SetString(to)
+		return okA && okB && b.Cmp(a) < 0
+	}
+	// keyText's times sort as text: the + of a zone sorts before the point and the digits.
+	return isTime.MatchString(from) && isTime.MatchString(to) && to < from
+}

@@ -1,0 +1,109 @@
+package sql
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// mode is how a source finds the rows that it has not read.
+type mode int
+
+const (
+	byOffset mode = iota // table: skip as many rows as were read
+	byColumn             // rows whose incremental column is above the last value
+	byCount              // custom.query: $@$ is the number of rows read
+	whole                // custom.query without $@$: every poll reads all rows
+)
+
+// position is where reading continues.
+type position struct {
+	// Rows is the offset, or the count. In byColumn it applies only while Value is nil: the
+	// position was taken over from a source that read by offset.
+	Rows  uint64  `json:"rows"`
+	Value *string `json:"value,omitempty"`
+}
+
+// query makes the statements of a source.
+type query struct {
+	mode           mode
+	table, columns string
+	column         string // incremental.column.name
+	text           string // custom.query as written
+	custom         *template
+	postgres       bool
+}
+
+// at selects limit rows from p on. key is the index of the incremental column in the
+// result of a custom query, or -1 while it is unknown.
+func (q *query) at(p position, key, limit int) (st statement, err error) {
+	if q.custom == nil {
+		return q.tableAt(p, limit)
+	}
+	if st.text, st.args, err = q.custom.render(q.index(p)); err != nil || q.custom.limited || q.custom.counted {
+		return st, err
+	}
+	if q.mode == byColumn && key >= 0 && !q.custom.ordered {
+		st.text += fmt.Sprintf(" ORDER BY %d", key+1)
+	}
+	st.text += fmt.Sprintf(" LIMIT %d", limit)
+	return st, nil
+}
+
+func (q *query) tableAt(p position, limit int) (st statement, err error) {
+	if q.mode == byOffset {
+		if q.postgres {
+			st.prelude = stableScans
+		}
+		st.text = fmt.Sprintf("SELECT %s FROM %s LIMIT %d OFFSET %d", q.columns, q.table, limit, min(p.Rows, math.MaxInt64))
+		return st, nil
+	}
+	// The column comes last once more, since columns may lack it. The alias keeps ORDER BY unambiguous.
+	from := fmt.Sprintf("SELECT %s, %s AS sluice_position FROM %s WHERE %[2]s", q.columns, q.column, q.table)
+	if p.Value == nil {
+		st.text = fmt.Sprintf("%s IS NOT NULL ORDER BY sluice_position LIMIT %d OFFSET %d", from, limit, min(p.Rows, math.MaxInt64))
+		return st, nil
+	}
+	// Quoted, so that the server reads it as the column's type.
+	t := template{postgres: q.postgres, tokens: []string{from + " > ", "'$@$'", fmt.Sprintf(" ORDER BY sluice_position LIMIT %d", limit)}}
+	st.text, st.args, err = t.render(*p.Value)
+	return st, err
+}
+
+// index is p as the plugin has it in its status file and in $@$.
+func (q *query) index(p position) string {
+	if q.custom != nil && p.Value != nil {
+		return *p.Value
+	}
+	return strconv.FormatUint(p.Rows, 10)
+}
+
+// parseIndex is the reverse of index.
+func (q *query) parseIndex(text string) (position, error) {
+	if q.custom != nil && q.mode != byCount {
+		_, _, err := q.custom.render(text)
+		return position{Value: &text}, err
+	}
+	n, err := strconv.ParseUint(text, 10, 63)
+	if err != nil {
+		return position{}, resultError("it must be a number of rows, 0 or more")
+	}
+	return position{Rows: n}, nil
+}
+
+// keyAmong finds the incremental column of a custom query: the one that is configured,
+// else the one that is compared with $@$, else the first.
+func (q *query) keyAmong(names []string) (int, error) {
+	wanted := cmp.Or(unquote(q.column[strings.LastIndex(q.column, ".")+1:]), q.custom.compared)
+	i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, wanted) })
+	switch {
+	case len(names) == 0:
+		return 0, resultError("custom.query returns no columns; write a SELECT")
+	case i < 0 && q.column != "":
+		return 0, resultError(fmt.Sprintf("custom.query returns no column %q; select it, or correct incremental.column.name", wanted))
+	}
+	return max(i, 0), nil
+}

@@ -1,0 +1,135 @@
+package sql
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/internal/servertext"
+	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/actors/source/internal/batching"
+)
+
+// cursor is the progress in one stream of checkpoints.
+//
+// A stream is named IDENTITY/ORIGIN. IDENTITY is a hash of what is read. ORIGIN is the
+// modification time of the status file that was taken over, or zero for start.from: a
+// takeover begins a new stream, and one that a crash interrupts finds the same stream again.
+type cursor struct {
+	stream string
+	read   uint64 // rows since Start: the checkpoint's Pos
+	cursorData
+	ahead batching.Bounds
+}
+
+// cursorData is a checkpoint's Data. It has Start because a channel that has got nothing
+// yet is given position 0 with the Data of another channel.
+type cursorData struct {
+	Start position `json:"start"`
+	Last  *string  `json:"last,omitempty"` // the key of the last row
+}
+
+func (c *cursor) position() position {
+	p := position{Rows: c.Start.Rows + c.read, Value: c.Start.Value}
+	if c.Last != nil {
+		p.Value = c.Last
+	}
+	return p
+}
+
+func (c *cursor) checkpoint() api.Checkpoint {
+	data, _ := json.Marshal(c.cursorData) // numbers and strings
+	return api.Checkpoint{Stream: c.stream, Pos: c.read, Data: data}
+}
+
+func cursorAt(at api.Checkpoint) (cursor, error) {
+	c := cursor{stream: at.Stream, read: at.Pos}
+	if err := json.Unmarshal(at.Data, &c.cursorData); err != nil {
+		return c, fmt.Errorf("read the stored position: %w", err)
+	}
+	if c.read == 0 {
+		c.Last = nil
+	}
+	return c, nil
+}
+
+func (s *source) identity() string {
+	q := &s.query
+	what := q.text
+	if q.custom == nil {
+		what = q.table
+	}
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %q %d", s.database, what, q.column, q.mode))
+	return fmt.Sprintf("%x/", sum[:8])
+}
+
+// streams are the stored streams of this table or query, the newest last. Those of other
+// settings are left alone, so that a mistaken change can be undone.
+func (s *source) streams() (names []string) {
+	identity := s.identity()
+	for name := range s.env.Checkpoints {
+		if strings.HasPrefix(name, identity) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// resume finds where to continue: at the checkpoint, unless somebody else has written the
+// status file. It changes nothing; setAside is why that file does not apply, if so.
+func (s *source) resume() (c cursor, setAside string, err error) {
+	streamFrom := func(origin int64) string { return fmt.Sprintf("%s%020d", s.identity(), origin) }
+	c = cursor{stream: streamFrom(0), cursorData: cursorData{Start: s.start}}
+	stored := s.streams()
+	if len(stored) > 0 {
+		c.stream = stored[len(stored)-1]
+	}
+	var st *status
+	if s.statusPath != "" {
+		st, err = readStatus(s.statusPath)
+	}
+	switch {
+	case errors.Is(err, errDamaged) && len(stored) > 0:
+		setAside = "it is damaged"
+	case err != nil:
+		return c, "", err
+	case st == nil:
+	case st.differsFrom(&s.config, s.env.Name) != "":
+		setAside = fmt.Sprintf("it has another %s (and the position %q)", st.differsFrom(&s.config, s.env.Name), servertext.OneLine(st.LastIndex))
+	default:
+		if c.Start, err = s.query.parseIndex(st.LastIndex); err != nil {
+			return c, "", fmt.Errorf("LastIndex in %s: %w", s.statusPath, err)
+		}
+		c.stream = streamFrom(st.modified.UnixNano())
+		if mark := st.Sluice; mark != nil && mark.Index == st.LastIndex {
+			if s.query.custom == nil {
+				c.Start.Value = mark.Value
+			}
+			if strings.HasPrefix(mark.Stream, s.identity()) && len(s.env.Checkpoints[mark.Stream]) > 0 {
+				c.stream = mark.Stream
+			}
+		}
+	}
+	if at := s.env.Checkpoints[c.stream]; len(at) > 0 {
+		c, err = cursorAt(at[0])
+		_, c.ahead = batching.Resume(at)
+		return c, setAside, err
+	}
+	return c, setAside, nil
+}
+
+// backUpStatus renames the status file as the plugin does with one that it cannot use.
+func (s *source) backUpStatus(why string) error {
+	backup := fmt.Sprintf("%s.bak.%d", s.statusPath, time.Now().UnixMilli())
+	if err := os.Rename(s.statusPath, backup); err != nil {
+		return fmt.Errorf("the status file is not used because %s, and cannot be renamed: %w; delete it, or correct status.file.name", why, err)
+	}
+	s.env.Log.Warn("the status file is not used because "+why, "backup", backup)
+	return nil
+}

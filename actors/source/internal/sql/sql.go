@@ -1,0 +1,256 @@
+// Package sql is the sql source: it polls PostgreSQL or MySQL, with the properties, CSV
+// bodies and status file of Keedio's flume-ng-sql-source.
+package sql
+
+import (
+	"context"
+	"database/sql"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/backoff"
+	"github.com/sluicehq/sluice/actors/internal/servertext"
+	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/actors/source/internal/wait"
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+var retry = backoff.Policy{Min: 250 * time.Millisecond, Max: 30 * time.Second}
+
+// progressEvery is the time between log lines while the source is behind.
+const progressEvery = 10 * time.Second
+
+type source struct {
+	api.Readiness
+	api.Problems
+	config
+	env api.Env
+
+	// Run's own.
+	cursor  cursor
+	session *session // nil after an error
+	key     int      // the incremental column of a custom query, or -1
+	limit   int      // of the next query
+
+	copier statusCopier
+}
+
+// New makes a sql source.
+func New(settings topologies.Settings, env api.Env) (api.Source, error) {
+	c, err := readConfig(settings)
+	if err != nil {
+		return nil, err
+	}
+	s := &source{config: c, env: env, limit: c.maxRows}
+	s.copier = statusCopier{write: s.copyToStatus, wake: make(chan struct{}, 1)}
+	return s, nil
+}
+
+// Verify implements api.Verifier: it runs the query for no rows, read-only.
+func (s *source) Verify(ctx context.Context) (err error) {
+	if s.cursor, _, err = s.resume(); err != nil {
+		return err
+	}
+	s.readOnly = true
+	defer s.disconnect()
+	if err := s.connect(ctx); err != nil {
+		return fmt.Errorf("%s: %w", s.database, err)
+	}
+	return nil
+}
+
+func (s *source) Run(ctx context.Context, out api.Out) error {
+	if err := s.begin(ctx, out); err != nil || ctx.Err() != nil {
+		return err
+	}
+	s.SetReady() // a database that is down is a problem to show, not a failed deployment
+	defer s.disconnect()
+	defer s.copier.start(ctx)()
+	logged := time.Now()
+	for failures := 0; ; {
+		more, err := s.poll(ctx, out)
+		if ctx.Err() != nil {
+			return nil
+		}
+		pause := s.pollDelay
+		switch {
+		case err != nil:
+			err = fmt.Errorf("%s: %w", s.database, err)
+			pause = retry.Delay(failures)
+			failures++
+			s.disconnect()
+			s.env.Counters.EventReadFail.Add(1)
+			s.env.Log.Warn("cannot read from the database; retrying", "err", err, "in", pause)
+		case more:
+			if failures, pause = 0, 0; time.Since(logged) > progressEvery {
+				logged = time.Now()
+				s.env.Log.Info("catching up", "rows", s.cursor.read, "position", s.shownPosition())
+			}
+		default:
+			failures, logged = 0, time.Now().Add(pause)
+		}
+		s.Report("database", err)
+		if !wait.Sleep(ctx, pause) {
+			return nil
+		}
+	}
+}
+
+// begin finds the position, and drops the checkpoints that it replaces.
+func (s *source) begin(ctx context.Context, out api.Out) error {
+	if len(s.ignored) > 0 {
+		s.env.Log.Info("these connection parameters have no effect", "parameters", strings.Join(s.ignored, " "))
+	}
+	if s.query.mode == whole {
+		s.cursor.Start = s.start
+		return nil
+	}
+	c, setAside, err := s.resume()
+	if err == nil && setAside != "" {
+		err = s.backUpStatus(setAside)
+	}
+	if err != nil {
+		return err
+	}
+	s.cursor = c
+	s.env.Log.Info("reading", "database", s.database, "position", s.shownPosition())
+	for _, stream := range s.streams() {
+		if stream != c.stream && out.Emit(ctx, record.NewSlab(0), api.Checkpoint{Stream: stream, Gone: true}) != nil {
+			break
+		}
+	}
+	// The checkpoint may be ahead of the file, after a crash.
+	if c.read > 0 {
+		s.Settled(c.checkpoint())
+	}
+	return nil
+}
+
+func (s *source) shownPosition() string {
+	if p := s.cursor.position(); p.Value != nil {
+		return servertext.OneLine(*p.Value)
+	}
+	return fmt.Sprintf("row %d", s.cursor.position().Rows)
+}
+
+// connect opens a session, and runs the query for its columns.
+func (s *source) connect(ctx context.Context) error {
+	s.session, s.key = newSession(s.server), -1
+	s.env.Counters.OpenConnections.Store(1)
+	return s.selectRows(ctx, 0, func(rows *sql.Rows) error {
+		names, err := rows.Columns()
+		if err == nil && s.query.custom != nil && s.query.mode == byColumn {
+			s.key, err = s.query.keyAmong(names)
+		}
+		return err
+	})
+}
+
+func (s *source) disconnect() {
+	if s.session != nil {
+		s.session.close()
+		s.session = nil
+		s.env.Counters.OpenConnections.Store(0)
+	}
+}
+
+func (s *source) selectRows(ctx context.Context, limit int, read func(*sql.Rows) error) error {
+	st, err := s.query.at(s.cursor.position(), s.key, limit)
+	if err != nil {
+		return err
+	}
+	st.readOnly, st.timeout = s.readOnly, s.timeout
+	return s.session.query(ctx, st, read)
+}
+
+// poll emits the rows of one query, and reports whether more are waiting.
+func (s *source) poll(ctx context.Context, out api.Out) (more bool, err error) {
+	if s.session == nil {
+		if err := s.connect(ctx); err != nil {
+			return false, err
+		}
+	}
+	keyed, q := s.query.mode == byColumn, s.query.custom
+	reader := pageReader{format: &s.format, maxBytes: s.maxBytes, key: s.key, keyLast: keyed && q == nil, after: s.cursor.Last}
+	var p page
+	var sent int
+	if err := s.selectRows(ctx, s.limit, func(rows *sql.Rows) (err error) {
+		p, sent, err = reader.read(rows)
+		return err
+	}); err != nil {
+		return false, err
+	}
+	s.Report("database", nil)
+	more = p.cut || sent >= s.limit && (q == nil || !q.limited && !q.counted)
+	if more && keyed {
+		p.dropLastKey()
+	}
+	switch {
+	case p.cut && len(p.rows) == 0:
+		return false, fmt.Errorf("the next row, or the rows with the next value of the incremental column, exceed max.bytes (%d); "+
+			"raise it, select fewer columns, or choose a unique column", s.maxBytes)
+	case more && s.query.mode == whole:
+		s.env.Log.Warn("the result may be incomplete: it has reached max.rows or max.bytes", "rows", len(p.rows))
+		more = false
+	case p.cut:
+		s.limit = sent + 1 // the server need not send what will not fit
+	case more && len(p.rows) == 0: // one key fills the result
+		s.limit = int(min(2*int64(s.limit), math.MaxInt32))
+	default:
+		s.limit = int(min(2*int64(s.limit), int64(s.maxRows)))
+	}
+	return more, s.emit(ctx, out, &p)
+}
+
+func (s *source) emit(ctx context.Context, out api.Out, p *page) error {
+	c, keyed := &s.cursor, s.query.mode == byColumn
+	if keyed && len(p.rows) > 0 { // before any row is emitted with a position that cannot be used
+		if _, err := s.query.at(position{Value: &p.rows[len(p.rows)-1].key}, s.key, 0); err != nil {
+			return err
+		}
+	}
+	for from := 0; from < len(p.rows); {
+		to := from + int(c.ahead.Limit(c.read, c.read+uint64(min(s.batchSize, len(p.rows)-from)))-c.read)
+		if keyed {
+			to = p.keyBoundary(from, to)
+			key := p.rows[to-1].key
+			c.Last = &key
+		}
+		c.read += uint64(to - from)
+		var at api.Checkpoint
+		if s.query.mode != whole {
+			at = c.checkpoint()
+		}
+		batch, now := p.slab(from, to), time.Now().UnixMilli()
+		batch.SetTime(now)
+		batch.SetCommon("timestamp", strconv.AppendInt(nil, now, 10))
+		if err := out.Emit(ctx, batch, at); err != nil {
+			return err
+		}
+		from = to
+	}
+	return nil
+}
+
+// Settled has the status file follow the channels.
+func (s *source) Settled(at api.Checkpoint) {
+	if s.statusPath != "" && at.Stream != "" && !at.Gone {
+		s.copier.set(at)
+	}
+}
+
+func (s *source) copyToStatus(at api.Checkpoint) error {
+	c, err := cursorAt(at)
+	if err == nil {
+		err = writeStatus(&s.config, s.env.Name, c.stream, c.position())
+	}
+	if err != nil {
+		err = fmt.Errorf("cannot update the status file, which only the Java plugin needs: %w; correct status.file.path, or remove status.file.name", err)
+	}
+	s.Report("status file", err)
+	return err
+}

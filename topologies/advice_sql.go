@@ -1,0 +1,54 @@
+package topologies
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/sluicehq/sluice/topologies/kinds"
+)
+
+// sqlExplanations are the codes of the sql source.
+var sqlExplanations = map[string]string{
+	"SL0530": `
+A sql source reads a table by row offset.
+
+Its position is the number of rows read, and each query skips that many. SQL
+promises no order without ORDER BY, so after a DELETE, or in PostgreSQL an UPDATE,
+rows are skipped or repeated. Each query also takes longer as the table grows.
+Set incremental.column.name to an indexed column that rises with each new row.
+The offset in a status file is taken over.`,
+
+	"SL0531": `
+The custom.query of a sql source has no $@$.
+
+Without a position, every poll emits the whole result again. That suits a snapshot
+of a small table. To get each row once, add a condition such as WHERE id > $@$.`,
+}
+
+// jdbcDatabase finds the kind of database in a JDBC URL.
+var jdbcDatabase = regexp.MustCompile(`^(?i)\s*jdbc:([a-z0-9-]+):`)
+
+// foreignDatabase returns the property of a sql source whose URL names a database that
+// sluice has no driver for, or "".
+func foreignDatabase(k *kinds.Kind, values map[string]Value) string {
+	property := NewSettings(k, "", values).Written("hibernate.connection.url")
+	m := jdbcDatabase.FindStringSubmatch(values[property].Text)
+	if m == nil || slices.Contains([]string{"postgresql", "mysql", "mariadb"}, strings.ToLower(m[1])) {
+		return ""
+	}
+	return property
+}
+
+// sql warns of queries that can skip or repeat rows.
+func (v *validator) sql(c *Component) {
+	who := title(kinds.Source, c.Name)
+	switch query := c.Settings.String("custom.query"); {
+	case query == "" && c.Settings.Has("table") && !c.Settings.Has("incremental.column.name"):
+		f := v.add("SL0530", Warning, c.place("table"), 0, "%s reads by row offset, so deleting or updating rows makes it skip or repeat others", who)
+		f.Hint, f.Flume = "set incremental.column.name to a column that rises, such as the id", "do the same"
+	case query != "" && !strings.Contains(query, "$@$"):
+		f := v.add("SL0531", Warning, c.place("custom.query"), 0, "%s has no $@$ in its query, so every poll emits all rows again", who)
+		f.Hint, f.Flume = "add a condition such as WHERE id > $@$", "do the same"
+	}
+}
