@@ -17,9 +17,9 @@ const deadLetterLogInterval = time.Minute
 
 // rejected holds the dead letters of one batch until they are on disk.
 type rejected struct {
-	lines  [][]byte
-	by     []string // the interceptor of each line
-	reason string   // of the last line
+	lines [][]byte
+	by    []string // the interceptor of each line
+	code  string   // of the last line; its reason may quote the event, and is not logged
 }
 
 // deadLetters is the interceptor.DeadLetters of one run of a source. emitter.mu guards it.
@@ -45,7 +45,7 @@ func (d *deadLetters) collect(into *rejected, i int) { d.into, d.current = into,
 func (d *deadLetters) Add(batch *record.Slab, i int, code, reason string) {
 	from := deadletter.Origin{Source: d.spec.Name, Interceptor: d.names[d.current]}
 	d.into.lines = append(d.into.lines, deadletter.Line(from, batch, i, code, reason))
-	d.into.by, d.into.reason = append(d.into.by, from.Interceptor), reason
+	d.into.by, d.into.code = append(d.into.by, from.Interceptor), code
 }
 
 // write returns nil when r is on disk. After an error it may be called again.
@@ -65,11 +65,11 @@ func (d *deadLetters) write(r *rejected) error {
 		return err
 	}
 	total := d.spec.dead.add(r.by)
-	d.spec.Tree.Remark(d.self, fmt.Sprintf("interceptors wrote %d events to the dead-letter file %s: %s", total, d.spec.DeadLetters, r.reason))
+	d.spec.Tree.Remark(d.self, fmt.Sprintf("interceptors wrote %d events to the dead-letter file %s: %s", total, d.spec.DeadLetters, r.code))
 	if now := time.Now(); now.Sub(d.logged) >= deadLetterLogInterval {
 		d.logged = now
 		d.spec.Log.Warn("rejected events are written to the dead-letter file",
-			"interceptor", r.by[len(r.by)-1], "events", total, "file", d.spec.DeadLetters, "err", r.reason)
+			"interceptor", r.by[len(r.by)-1], "events", total, "file", d.spec.DeadLetters, "code", r.code)
 	}
 	return nil
 }

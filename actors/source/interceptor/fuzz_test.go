@@ -21,6 +21,8 @@ var fuzzLinks = [][]string{
 	{"search_replace", "searchPattern", "a", "replaceString", "[$0]"}, {"search_replace", "searchPattern", "(.)b", "replaceString", "$1"},
 	{"remove_header", "withName", "h"}, {"remove_header", "matching", "k.*"},
 	{"json", "headers.h", "a", "accept", "any", "onInvalid", "keep"},
+	{"expr", "headers.h", "headers.k ?? body[0:2]", "body", "upper(body)"},
+	{"redact", "find", "email card phone ipv4 ipv6", "headers", "h"},
 }
 
 // Whatever stands in a batch and in whatever order interceptors stand: none

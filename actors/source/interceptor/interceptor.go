@@ -40,8 +40,10 @@ type Factory = func(topologies.Settings, Env) (Interceptor, error)
 
 // makers lists every interceptor by the name of its kind.
 var makers = map[string]func(topologies.Settings, Env) (Interceptor, error){
+	"expr":            newExpr,
 	"host":            newHost,
 	"json":            newJSON,
+	"redact":          newRedact,
 	"regex_extractor": newRegexExtractor,
 	"regex_filter":    newRegexFilter,
 	"remove_header":   newRemoveHeader,

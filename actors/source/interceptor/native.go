@@ -4,7 +4,9 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/eventtime"
+	"github.com/sluicehq/sluice/actors/source/interceptor/internal/expression"
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/jsonheaders"
+	"github.com/sluicehq/sluice/actors/source/interceptor/internal/redaction"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -12,6 +14,14 @@ import (
 
 func newJSON(s topologies.Settings, env Env) (Interceptor, error) {
 	return jsonheaders.New(s, env.DeadLetters, simpleDateFormat)
+}
+
+func newExpr(s topologies.Settings, env Env) (Interceptor, error) {
+	return expression.New(s, env.DeadLetters, env.Log)
+}
+
+func newRedact(s topologies.Settings, env Env) (Interceptor, error) {
+	return redaction.New(s, env.DeadLetters)
 }
 
 func simpleDateFormat(pattern string, zone *time.Location) (eventtime.Pattern, error) {

@@ -47,7 +47,7 @@ func Read(s topologies.Settings, property string, letters DeadLetters) Policy {
 }
 
 // Apply handles record i and reports whether it stays in the batch. reason is only called for
-// a dead letter. It is logged, so it must not quote the event.
+// a dead letter.
 func (p Policy) Apply(batch *record.Slab, i int, code string, reason func() string) (keep bool) {
 	if p.Action == DeadLetter {
 		p.letters.Add(batch, i, code, reason())

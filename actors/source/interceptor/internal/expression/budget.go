@@ -1,0 +1,57 @@
+package expression
+
+import (
+	"fmt"
+	"reflect"
+	"time"
+)
+
+// elementSize is what an element of an array or map counts as, in bytes.
+const elementSize = 16
+
+type limits struct {
+	iterations, bytes int
+	timeout           time.Duration
+}
+
+// budget is what all expressions together have used for one event.
+type budget struct {
+	limits            limits
+	iterations, bytes int
+	started           time.Time // at the first iteration
+}
+
+func (b *budget) reset() { b.iterations, b.bytes = 0, 0 }
+
+// iterate counts one iteration of a loop and returns its argument. Time is limited too, since an
+// iteration may search a large body.
+func (b *budget) iterate(args ...any) (any, error) {
+	switch b.iterations++; {
+	case b.iterations > b.limits.iterations:
+		return nil, fmt.Errorf("more than %d iterations (maxIterations)", b.limits.iterations)
+	case b.iterations == 1:
+		b.started = time.Now()
+	case time.Since(b.started) > b.limits.timeout:
+		return nil, fmt.Errorf("loops ran for more than %v (timeout)", b.limits.timeout)
+	}
+	return args[0], nil
+}
+
+// charge counts the memory of a new value and returns it.
+func (b *budget) charge(args ...any) (any, error) {
+	switch v := reflect.ValueOf(args[0]); v.Kind() {
+	case reflect.String:
+		return args[0], b.use(v.Len())
+	case reflect.Slice, reflect.Map:
+		return args[0], b.use(v.Len() * elementSize)
+	default:
+		return args[0], nil
+	}
+}
+
+func (b *budget) use(bytes int) error {
+	if b.bytes += bytes; b.bytes > b.limits.bytes {
+		return fmt.Errorf("more than %d bytes of memory (maxMemory)", b.limits.bytes)
+	}
+	return nil
+}

@@ -1,0 +1,192 @@
+// Package expression is the expr interceptor: it filters events, sets headers and rewrites bodies
+// with expressions in the language of github.com/expr-lang/expr.
+package expression
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"unsafe"
+
+	"github.com/expr-lang/expr"
+	"github.com/expr-lang/expr/vm"
+
+	"github.com/sluicehq/sluice/actors/source/interceptor/internal/reject"
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// headersMax bounds the headers of one interceptor.
+const headersMax = 256
+
+// variables are what an expression sees.
+type variables struct {
+	Body    string         `expr:"body"`
+	Headers map[string]any `expr:"headers"` // any, so that a missing one is nil
+	JSON    any            `expr:"json"`    // only declared; see Interceptor.parsedBody
+}
+
+// Interceptor evaluates all its expressions on the event as it came, and changes the event only
+// if none fails.
+type Interceptor struct {
+	filter  *program
+	outputs []output
+	onError reject.Policy
+	log     *slog.Logger
+	warned  bool
+
+	machine     vm.VM
+	budget      budget
+	vars        variables
+	usesHeaders bool
+	parsed      any
+	isParsed    bool
+	results     []byte
+}
+
+// output is a header, or the body if it has no name.
+type output struct {
+	*program
+	header string
+	end    int // of the result in Interceptor.results
+	remove bool
+}
+
+// New checks the settings and compiles the expressions.
+func New(s topologies.Settings, letters reject.DeadLetters, log *slog.Logger) (*Interceptor, error) {
+	in := &Interceptor{
+		onError: reject.Read(s, "onError", letters),
+		log:     log.With("interceptor", s.Name()),
+		budget:  budget{limits: limits{s.Int("maxIterations"), s.Int("maxMemory"), s.Duration("timeout")}},
+		vars:    variables{Headers: map[string]any{}},
+	}
+	in.machine.MemoryBudget = uint(max(1, in.budget.limits.bytes/elementSize))
+	if s.Has("filter") {
+		in.filter = in.compile(s, "filter", expr.AsBool())
+	}
+	for _, name := range s.Keys("headers.") {
+		if len(in.outputs) == headersMax {
+			s.Fail("headers."+name, fmt.Sprintf("one interceptor sets at most %d headers", headersMax))
+			return nil, s.Err()
+		}
+		if name == "" {
+			s.Fail("headers.", "the header's name is missing")
+		}
+		in.outputs = append(in.outputs, output{program: in.compile(s, "headers."+name, expr.AsAny()), header: name})
+	}
+	if s.Has("body") {
+		in.outputs = append(in.outputs, output{program: in.compile(s, "body", expr.AsAny())})
+	}
+	if !s.Has("filter") && len(in.outputs) == 0 {
+		s.Fail("type", "there is no expression; set filter, headers.NAME or body")
+	}
+	return in, s.Err()
+}
+
+// Intercept implements interceptor.Interceptor.
+func (in *Interceptor) Intercept(batch *record.Slab) error {
+	batch.Keep(func(i int) bool {
+		in.load(batch, i)
+		keep, err := in.evaluate()
+		if err != nil {
+			return in.failed(batch, i, err)
+		}
+		if keep {
+			in.store(batch, i)
+		}
+		return keep
+	})
+	return nil
+}
+
+// load makes record i the current event. Its strings share the batch's memory, and no value
+// outlives the event.
+func (in *Interceptor) load(batch *record.Slab, i int) {
+	in.vars.Body, in.parsed, in.isParsed = view(batch.Body(i)), nil, false
+	in.budget.reset()
+	if in.usesHeaders {
+		clear(in.vars.Headers)
+		for name, value := range batch.Headers(i) {
+			in.vars.Headers[name] = view(value)
+		}
+	}
+}
+
+func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
+
+func (in *Interceptor) evaluate() (keep bool, failure *runError) {
+	if in.filter != nil {
+		v, err := in.machine.Run(in.filter.code, &in.vars)
+		keep, isBool := v.(bool)
+		if err == nil && !isBool {
+			err = errors.New("the result is not true or false")
+		}
+		if err != nil {
+			return false, &runError{in.filter, err}
+		}
+		if !keep {
+			return false, nil
+		}
+	}
+	in.results = in.results[:0]
+	for n := range in.outputs {
+		out := &in.outputs[n]
+		v, err := in.machine.Run(out.code, &in.vars)
+		if out.remove = v == nil; err == nil && out.remove && out.header == "" {
+			err = errors.New("the result is nil")
+		}
+		if err == nil && !out.remove {
+			in.results, err = in.budget.appendValue(in.results, v)
+		}
+		if err != nil {
+			return false, &runError{out.program, err}
+		}
+		out.end = len(in.results)
+	}
+	return true, nil
+}
+
+func (in *Interceptor) store(batch *record.Slab, i int) {
+	start := 0
+	for _, out := range in.outputs {
+		switch value := in.results[start:out.end]; {
+		case out.remove:
+			batch.DropHeader(i, out.header)
+		case out.header != "":
+			batch.SetHeader(i, out.header, value)
+		case string(value) != in.vars.Body:
+			batch.SetBody(i, value)
+		}
+		start = out.end
+	}
+}
+
+// runError is a failure of one expression on one event.
+type runError struct {
+	in  *program
+	err error
+}
+
+func (in *Interceptor) failed(batch *record.Slab, i int, e *runError) (keep bool) {
+	if !in.warned && in.onError.Action != reject.DeadLetter {
+		in.warned = true // the error itself may quote the event
+		in.log.Warn("expression failed on an event; further failures are not logged; set onError = deadletter to see the reasons",
+			"property", e.in.property, "onError", in.onError.Action)
+	}
+	return in.onError.Apply(batch, i, "expression_failed", func() string {
+		return strings.ToValidUTF8(e.in.property+": "+e.in.describe(e.err), "?")
+	})
+}
+
+// parsedBody is the value of json. The body is parsed when an expression first gets there, so
+// a condition can guard against bodies that are not JSON.
+func (in *Interceptor) parsedBody(...any) (_ any, err error) {
+	if !in.isParsed {
+		if in.parsed, err = in.budget.fromJSON(in.vars.Body); err != nil {
+			return nil, err
+		}
+		in.isParsed = true
+	}
+	return in.parsed, nil
+}

@@ -1,0 +1,114 @@
+// Package redaction is the redact interceptor: it masks or hashes personal data in events.
+//
+// detect*.go find matches in plain text, search.go applies them through JSON and escapes, and
+// replace.go makes what takes a match's place.
+package redaction
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/sluicehq/sluice/actors/source/interceptor/internal/reject"
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// fieldsMax bounds the named fields of one interceptor.
+const fieldsMax = 1000
+
+// Interceptor rewrites only the matches; all other bytes of a body stay as they are.
+type Interceptor struct {
+	search    *search
+	headers   []string
+	onInvalid reject.Policy
+	out       []byte
+}
+
+// New checks the settings and returns the interceptor. It reads the key file, if there is one.
+func New(s topologies.Settings, letters reject.DeadLetters) (*Interceptor, error) {
+	in := &Interceptor{headers: words(s, "headers"), onInvalid: reject.Read(s, "onInvalid", letters)}
+	if letters == nil && !strings.EqualFold(strings.TrimSpace(s.String("onInvalid")), string(reject.Keep)) {
+		in.onInvalid.Action = reject.Drop // an event that was not redacted must not pass
+	}
+	detectors, fields := readDetectors(s), readFields(s)
+	if len(words(s, "find"))+len(fields)+len(in.headers) == 0 {
+		s.Fail("type", "there is nothing to redact; set find, fields or headers")
+	}
+	replace, err := newReplacer(s)
+	if err != nil {
+		return nil, err
+	}
+	in.search = newSearch(detectors, fields, replace)
+	return in, s.Err()
+}
+
+// words splits a list at commas too: a name with a stray comma would silently match nothing.
+func words(s topologies.Settings, property string) []string {
+	return strings.Fields(strings.ReplaceAll(s.String(property), ",", " "))
+}
+
+func readDetectors(s topologies.Settings) (all []detector) {
+	for _, name := range words(s, "find") {
+		d, ok := detectors[strings.ToLower(name)]
+		if !ok {
+			s.Fail("find", fmt.Sprintf("%q is none of email, card, phone, ipv4 and ipv6", name))
+		}
+		all = append(all, d)
+	}
+	return all
+}
+
+func readFields(s topologies.Settings) map[string]bool {
+	fields := map[string]bool{}
+	for _, name := range words(s, "fields") {
+		if strings.ContainsAny(name, `[]*"'`) {
+			s.Fail("fields", fmt.Sprintf("%q is not a field name; write it like password or user.name, which match at any depth and inside arrays", name))
+		}
+		fields[string(appendLower(nil, []byte(strings.TrimPrefix(name, "$."))))] = true
+	}
+	if len(fields) > fieldsMax {
+		s.Fail("fields", fmt.Sprintf("there are more than %d", fieldsMax))
+	}
+	return fields
+}
+
+// Intercept implements interceptor.Interceptor.
+func (in *Interceptor) Intercept(batch *record.Slab) error {
+	batch.Keep(func(i int) bool { return in.event(batch, i) })
+	return nil
+}
+
+func (in *Interceptor) event(batch *record.Slab, i int) (keep bool) {
+	body := batch.Body(i)
+	in.search.reset()
+	if !in.search.inJSON(body, 0) {
+		if len(in.search.fields) > 0 && !in.onInvalid.Apply(batch, i, "invalid_json", notJSON) {
+			return false
+		}
+		in.search.inText(body, 0)
+	}
+	switch {
+	case in.search.tooMany:
+		if !in.onInvalid.Apply(batch, i, "too_many_matches", tooManyMatches) {
+			return false
+		}
+		in.out = in.search.replace.append(in.out[:0], body, verbatim)
+		batch.SetBody(i, in.out)
+	case len(in.search.edits) > 0:
+		in.out = in.search.apply(in.out[:0], body)
+		batch.SetBody(i, in.out)
+	}
+	for _, name := range in.headers {
+		if value, ok := batch.Header(i, name); ok {
+			in.out = in.search.replace.append(in.out[:0], value, verbatim)
+			batch.SetHeader(i, name, in.out)
+		}
+	}
+	return true
+}
+
+func tooManyMatches() string { return fmt.Sprintf("the body has more than %d matches", matchesMax) }
+
+func notJSON() string {
+	return "the body is not a JSON object or array, so its fields cannot be redacted"
+}
