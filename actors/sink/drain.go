@@ -159,6 +159,7 @@ func (d *drain) failed(i int, err error) {
 		d.waiting = true
 		d.Tree.Note(d.self, supervise.Backoff, err.Error(), retryAt.Sub(now))
 	}
+	d.Tree.NoteStack(d.self, err)
 }
 
 func (d *drain) succeeded(i int, o *outlet, l *channel.Lease) {

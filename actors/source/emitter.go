@@ -75,7 +75,7 @@ var putBackoff = backoff.Policy{Min: 100 * time.Millisecond, Max: 5 * time.Secon
 
 // pause waits because of why, for all to see.
 func (e *emitter) pause(ctx context.Context, why error, d time.Duration) error {
-	e.Tree.Note(e.self, stateBackoff, why.Error(), d)
+	e.Tree.NoteError(e.self, why, d)
 	e.Log.Warn("cannot put batch into its channels; retrying", "err", why, "retry", d)
 	select {
 	case <-time.After(d):

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -19,6 +20,7 @@ type plan struct {
 	records            int // of the batch, before anything was dropped
 	intercepted        int // interceptors that are done with the batch; a retry skips them
 	dead               rejected
+	single             bool // see jvm.Single
 }
 
 // dropped is how many records a rule left out.
@@ -82,6 +84,12 @@ func (e *emitter) fill(p *plan, batch *record.Slab) (err error) {
 	}()
 	for ; p.intercepted < len(e.chain); p.intercepted++ {
 		i, before := p.intercepted, batch.Len()+len(p.dead.lines)
+		if java, ok := e.chain[i].(*interceptor.Java); ok {
+			if err := e.interceptInJava(p, java, batch); err != nil {
+				return err
+			}
+			continue
+		}
 		e.letters.collect(&p.dead, i)
 		if err := e.chain[i].Intercept(batch); err != nil {
 			return fmt.Errorf("%s: %w", e.rules[i], err)
@@ -102,6 +110,24 @@ func (e *emitter) fill(p *plan, batch *record.Slab) (err error) {
 	}
 	p.required = addShares(p.required, batch, e.routes.required)
 	p.optional = addShares(p.optional, batch, e.routes.optional)
+	return nil
+}
+
+// interceptInJava runs consecutive Java interceptors, and leaves p at the last of them.
+func (e *emitter) interceptInJava(p *plan, first *interceptor.Java, batch *record.Slab) error {
+	before := batch.Len()
+	dropped, err := first.InterceptAll(batch, p.single)
+	if err != nil {
+		return err
+	}
+	left := before - batch.Len() // where one adds events, only the net loss counts
+	for i, n := range dropped {
+		if n = min(n, left); n > 0 {
+			p.drop(e.rules[p.intercepted+i], n)
+			left -= n
+		}
+	}
+	p.intercepted += len(dropped) - 1
 	return nil
 }
 

@@ -13,6 +13,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/channel"
+	"github.com/sluicehq/sluice/actors/internal/jvm"
 	"github.com/sluicehq/sluice/actors/internal/runloop"
 	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/actors/supervise"
@@ -99,7 +100,7 @@ func (s *Spec) Follow(before *Spec) {
 
 // run is one run of a source. It begins once all that the one before read is settled.
 func (s *Spec) run(ctx context.Context, end context.CancelCauseFunc, self *actor.PID) error {
-	ctx = withCrashes(ctx, end)
+	ctx = jvm.WithObserver(withCrashes(ctx, end), supervise.ChildObserver{Tree: s.Tree, PID: self})
 	err := s.once(ctx, end, self)
 	if poison := crashOf(ctx); poison != nil {
 		return &supervise.Failure{Reason: poison.reason, Stack: poison.stack}
@@ -131,6 +132,11 @@ func (s *Spec) once(ctx context.Context, end context.CancelCauseFunc, self *acto
 	if err != nil {
 		return err
 	}
+	stopChain, err := interceptor.Start(ctx, chain)
+	if err != nil {
+		return err
+	}
+	defer stopChain()
 	selector, err := newSelector(s.Settings, names, s.Compat)
 	if err != nil {
 		return err

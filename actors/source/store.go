@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/channel"
+	"github.com/sluicehq/sluice/actors/internal/jvm"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -18,6 +19,7 @@ func (e *emitter) Store(ctx context.Context, batch *record.Slab) error {
 	e.Counters.AppendBatchReceived.Add(1)
 	p := newPlan(batch)
 	defer p.free()
+	p.single = records == 1 && jvm.IsSingle(ctx)
 	if err := e.shape(p, batch); err != nil {
 		e.Counters.GenericProcessingFail.Add(1)
 		e.ledger.undo(records)

@@ -38,7 +38,7 @@ type Part struct {
 	Reason   string    `json:"reason,omitempty"` // of the last failure
 	Remark   string    `json:"remark,omitempty"` // what is not as it should be though the part runs
 	FailedAt time.Time `json:"failed_at,omitzero"`
-	Stack    string    `json:"stack,omitempty"` // of the last panic
+	Stack    string    `json:"stack,omitempty"` // of the last failure, if that has one
 	RetryAt  time.Time `json:"retry_at,omitzero"`
 	Mailbox  int64     `json:"mailbox"` // messages waiting
 	Messages int64     `json:"messages"`
@@ -199,9 +199,9 @@ func (t *Tree) Note(pid *actor.PID, state State, reason string, retry time.Durat
 	p.RetryAt = time.Time{}
 	switch state {
 	case Backoff:
-		p.Reason, p.FailedAt, p.RetryAt = reason, now, now.Add(retry)
+		p.Reason, p.FailedAt, p.RetryAt, p.Stack = reason, now, now.Add(retry), ""
 	case Failed:
-		p.Reason, p.FailedAt = reason, now
+		p.Reason, p.FailedAt, p.Stack = reason, now, ""
 	}
 }
 

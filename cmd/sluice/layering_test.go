@@ -31,6 +31,7 @@ var layers = [][]string{
 	{"persistence/partitionlog", "persistence/channelstate", "persistence/offsets", "topologies/load", "topologies/clientprops", "topologies/fetchguard"},
 	{"persistence/raftstate", "runtime/internal/serverprops", "topologies/examples"},
 	{"actors/internal/s3", "actors/internal/webhdfs", "actors/internal/hdfs"},
+	{"actors/internal/jvm"},
 	{"actors/internal/hdfs/hdfstest", "actors/internal/s3/s3test"},
 	{"actors/ask", "actors/calls", "actors/clock", "actors/fifo", "actors/inbox", "actors/sim", "actors/supervise"},
 	{"actors/replica", "actors/avrorpc", "actors/thriftrpc"},

@@ -199,6 +199,7 @@ type ActorNode struct {
 	Restarts    int64       `json:"restarts"`
 	Failure     string      `json:"failure,omitempty"`  // the last one
 	FailedAt    time.Time   `json:"failedAt,omitzero"`  // when it was
+	Stack       string      `json:"stack,omitempty"`    // of that failure: a Java exception or a panic
 	RetryAt     time.Time   `json:"retryAt,omitzero"`   // when it comes back, in BACKOFF
 	Mailbox     int         `json:"mailbox"`            // messages waiting
 	Messages    int64       `json:"messages"`           // taken from it so far

@@ -399,6 +399,7 @@ func actorNode(p supervise.Part) admin.ActorNode {
 		node.Reason = p.Reason
 	}
 	node.Reason, node.Failure = topologies.Redact(node.Reason), topologies.Redact(node.Failure)
+	node.Stack = topologies.Redact(p.Stack)
 	return node
 }
 

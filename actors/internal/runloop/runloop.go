@@ -129,7 +129,7 @@ func (l *Loop) Retry(ctx actor.Context, m Ended, log *slog.Logger, what string) 
 	wait := l.Backoff.Delay(l.failures)
 	l.failures++
 	log.Warn(what, "err", m.Err, "retry", wait)
-	l.Tree.Note(ctx.Self(), supervise.Backoff, m.Err.Error(), wait)
+	l.Tree.NoteError(ctx.Self(), m.Err, wait)
 	root, self := ctx.ActorSystem().Root, ctx.Self()
 	l.retry = time.AfterFunc(wait, func() { root.Send(self, Due{}) })
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/javaclass"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
@@ -83,6 +84,9 @@ func named(source topologies.Settings, name string, env Env) (Interceptor, error
 	prefix := "interceptors." + name + "."
 	typ := source.String(prefix + "type")
 	kind, ok := source.Kind().Set().Lookup(kinds.Interceptor, typ)
+	if _, java := javaclass.Of(kind); java {
+		return newJava(source, name, source.Sub(prefix, kind), env)
+	}
 	if !ok || factoryOf(kind) == nil {
 		return nil, fmt.Errorf("%s: interceptor %s: unknown type %q", source.Name(), name, typ)
 	}

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/internal/jvm"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
 	"github.com/sluicehq/sluice/actors/source/internal/netio"
@@ -65,6 +66,7 @@ func (r *rpcServer) store(ctx context.Context, out api.Out, batch *record.Slab, 
 	}
 	if single {
 		r.Counters.AppendReceived.Add(1)
+		ctx = jvm.Single(ctx)
 	}
 	batch.SetTime(time.Now().UnixMilli())
 	if err := out.Store(ctx, batch); err != nil {

@@ -115,6 +115,10 @@ func WriteActor(w io.Writer, n admin.ActorNode) error {
 	if n.Failure == "" {
 		return nil
 	}
-	_, err := fmt.Fprintf(w, "\nlast failure, %s ago:\n%s\n", cli.Ago(n.FailedAt), terminal.EscapeLines(n.Failure))
+	failure := n.Failure
+	if n.Stack != "" {
+		failure += "\n\n" + strings.ReplaceAll(strings.TrimSpace(n.Stack), "\t", "    ")
+	}
+	_, err := fmt.Fprintf(w, "\nlast failure, %s ago:\n%s\n", cli.Ago(n.FailedAt), terminal.EscapeLines(failure))
 	return err
 }

@@ -1,0 +1,102 @@
+package jvm
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"runtime"
+	"strings"
+	"syscall"
+
+	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/javaclass"
+)
+
+// arguments returns the JVM's command line, and the system properties that the host sets instead.
+// Those are secrets, which every user could read in the command line, and the JMX agent's, whose
+// port only one of a node's JVMs could bind.
+func arguments(rt javaclass.Runtime, host string) (args []string, properties map[string]string) {
+	properties = map[string]string{}
+	if len(rt.LibraryPath) > 0 {
+		args = append(args, "-Djava.library.path="+strings.Join(rt.LibraryPath, ":"))
+	}
+	for _, option := range rt.Options {
+		assignment, isProperty := strings.CutPrefix(option, "-D")
+		name, value, _ := strings.Cut(assignment, "=")
+		if isProperty && (topologies.IsSecret(name) || topologies.Redact(option) != option || strings.HasPrefix(name, "com.sun.management.")) {
+			properties[name] = value
+			continue
+		}
+		args = append(args, option)
+	}
+	return append(args, "-cp", strings.Join(append([]string{host}, rt.Classpath...), ":"), "sluice.host.Main"), properties
+}
+
+// child is a started JVM, with sluice's ends of its pipes.
+type child struct {
+	pid            int
+	stdin          *os.File // its end makes the host halt
+	stdout, stderr *os.File
+	to, from       *os.File // frames
+	exited         chan struct{}
+	state          *os.ProcessState // once exited
+}
+
+func startChild(java string, args []string) (*child, error) {
+	c := &child{exited: make(chan struct{})}
+	var theirs []*os.File
+	defer func() { closeAll(theirs...) }()
+	for _, ours := range []**os.File{&c.stdin, &c.stdout, &c.stderr, &c.to, &c.from} {
+		r, w, err := os.Pipe()
+		if err != nil {
+			c.closePipes()
+			return nil, fmt.Errorf("cannot start Java: %w", err)
+		}
+		if ours == &c.stdin || ours == &c.to {
+			r, w = w, r
+		}
+		*ours, theirs = r, append(theirs, w)
+	}
+	enlargePipe(theirs[3])
+	enlargePipe(theirs[4])
+	cmd := exec.Command(java, args...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = theirs[0], theirs[1], theirs[2], theirs[3:]
+	cmd.SysProcAttr = processAttributes()
+	started := make(chan error)
+	go func() {
+		// Linux sends the parent-death signal when the thread that forked ends.
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		err := cmd.Start()
+		started <- err
+		if err == nil {
+			_ = cmd.Wait() // ProcessState tells
+			c.state = cmd.ProcessState
+			close(c.exited)
+		}
+	}()
+	if err := <-started; err != nil {
+		c.closePipes()
+		if java == "" || errors.Is(err, exec.ErrNotFound) || errors.Is(err, os.ErrNotExist) {
+			return nil, fmt.Errorf("cannot start Java: %w; install Java 8 or later, and set JAVA_HOME or put java on the PATH", err)
+		}
+		return nil, fmt.Errorf("cannot start Java: %w", err)
+	}
+	c.pid = cmd.Process.Pid
+	return c, nil
+}
+
+// kill ends the JVM and the processes that its plugin has started.
+func (c *child) kill() {
+	_ = syscall.Kill(-c.pid, syscall.SIGKILL) // fails only if all have ended
+	<-c.exited
+}
+
+func (c *child) closePipes() { closeAll(c.stdin, c.stdout, c.stderr, c.to, c.from) }
+
+func closeAll(pipes ...*os.File) {
+	for _, f := range pipes {
+		_ = f.Close() // nothing is buffered, and a nil file is harmless
+	}
+}

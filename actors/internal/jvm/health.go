@@ -1,0 +1,111 @@
+package jvm
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// thrownFor is how long an exception counts as a problem when nothing follows it. A source
+// that is not ready may get no more requests, and would never recover otherwise.
+const thrownFor = 10 * time.Second
+
+// Observer hears how a Plugin is doing, to show it in the actor tree. It must not block.
+type Observer interface {
+	// Failed says that the plugin does not work, and when it is restarted (0: it is not).
+	Failed(err error, retry time.Duration)
+	// Recovered says that it works again, and whether it has a new JVM.
+	Recovered(restarted bool)
+}
+
+type observerKey struct{}
+
+// WithObserver returns a context under which Supervise reports to o.
+func WithObserver(ctx context.Context, o Observer) context.Context {
+	return context.WithValue(ctx, observerKey{}, o)
+}
+
+// health is the current problem of a Plugin.
+type health struct {
+	mu       sync.Mutex
+	observer Observer // may be nil
+	err      error
+	since    time.Time
+	retryAt  time.Time   // zero unless the JVM is down
+	expiry   *time.Timer // of an exception
+}
+
+func (h *health) problem() (time.Time, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.since, h.err
+}
+
+func (h *health) down(err error, retry time.Duration) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.retryAt = time.Now().Add(retry)
+	h.set(err, retry)
+}
+
+// repeat tells the observer again that the JVM is down: the actor's own retries overwrite it.
+func (h *health) repeat() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !h.retryAt.IsZero() {
+		h.set(h.err, max(0, time.Until(h.retryAt)))
+	}
+}
+
+func (h *health) up() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.retryAt = time.Time{}
+	h.clear(true)
+}
+
+func (h *health) threw(err error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.retryAt.IsZero() {
+		h.set(err, 0)
+		h.expiry = time.AfterFunc(thrownFor, h.succeeded)
+	}
+}
+
+func (h *health) succeeded() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.err != nil && h.retryAt.IsZero() {
+		h.clear(false)
+	}
+}
+
+func (h *health) close() {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.observer = nil
+	h.clear(false)
+}
+
+// set and clear are called with mu held.
+func (h *health) set(err error, retry time.Duration) {
+	if h.expiry != nil {
+		h.expiry.Stop()
+	}
+	if h.err == nil {
+		h.since = time.Now()
+	}
+	if h.err = err; h.observer != nil {
+		h.observer.Failed(err, retry)
+	}
+}
+
+func (h *health) clear(restarted bool) {
+	if h.expiry != nil {
+		h.expiry.Stop()
+	}
+	if h.err = nil; h.observer != nil {
+		h.observer.Recovered(restarted)
+	}
+}

@@ -1,0 +1,125 @@
+package interceptor
+
+import (
+	"context"
+	"errors"
+	"strings"
+
+	"github.com/sluicehq/sluice/actors/internal/jvm"
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// Java is an interceptor that is a Java class. Consecutive ones share a JVM: the first runs them
+// all in one call, and the source skips the others. It works only between Start and its stop function.
+type Java struct {
+	name     string
+	settings topologies.Settings
+	config   jvm.Config
+	singly   bool // Flume's form of the source puts one event at a time
+
+	plugin  *jvm.Plugin // nil unless it is the first
+	dropped []int
+}
+
+func newJava(source topologies.Settings, name string, s topologies.Settings, env Env) (Interceptor, error) {
+	config, err := jvm.ConfigFor(s, env.Log)
+	if err != nil {
+		return nil, err
+	}
+	return &Java{name: name, settings: s, config: config, singly: putsSingly(source)}, nil
+}
+
+// putsSingly reports whether Flume calls intercept(Event) for this source, and not intercept(List).
+// Many plugins implement only the one that their source uses.
+func putsSingly(source topologies.Settings) bool {
+	if source.Kind() == nil {
+		return false
+	}
+	switch source.Kind().Name {
+	case "netcat", "netcatudp", "syslogtcp", "syslogudp":
+		return true
+	case "seq", "stress":
+		return source.Int("batchSize") <= 1
+	}
+	return false
+}
+
+// Start starts the JVMs of a chain, if it has Java interceptors. stop closes them.
+func Start(ctx context.Context, chain []Interceptor) (stop func(), err error) {
+	var plugins []*jvm.Plugin
+	stop = func() {
+		for _, p := range plugins {
+			p.Close()
+		}
+	}
+	var group []*Java
+	for i := range len(chain) + 1 {
+		if i < len(chain) {
+			if j, ok := chain[i].(*Java); ok {
+				group = append(group, j)
+				continue
+			}
+		}
+		if len(group) == 0 {
+			continue
+		}
+		first := group[0]
+		if first.plugin, err = jvm.Supervise(ctx, groupSpec(group)); err != nil {
+			stop()
+			return nil, err
+		}
+		first.dropped = make([]int, len(group))
+		plugins, group = append(plugins, first.plugin), nil
+	}
+	return stop, nil
+}
+
+// groupSpec is the JVM of consecutive interceptors. Its timeout is the longest that one of them sets.
+func groupSpec(group []*Java) jvm.Spec {
+	config, set := group[0].config, false
+	config.Secrets = nil
+	var names []string
+	for _, j := range group {
+		names, config.Secrets = append(names, j.name), append(config.Secrets, j.config.Secrets...)
+		if t := j.config.Timeout; j.settings.Has(jvm.TimeoutProperty) && (!set || t == 0 || config.Timeout != 0 && t > config.Timeout) {
+			config.Timeout, set = t, true
+		}
+	}
+	config.Name, config.Log = "interceptor "+strings.Join(names, ", "), config.Log.With("interceptor", strings.Join(names, ","))
+	return jvm.Spec{Config: config, Adapter: "Interceptors", Args: func(e *jvm.Encoder) {
+		e.Int(len(group))
+		for _, j := range group {
+			e.Component(j.settings)
+		}
+	}}
+}
+
+// Intercept implements Interceptor.
+func (j *Java) Intercept(batch *record.Slab) error {
+	if j.plugin == nil {
+		return errors.New("a Java interceptor runs only in a started chain, through the first of its neighbours")
+	}
+	_, err := j.InterceptAll(batch, false)
+	return err
+}
+
+// InterceptAll runs j and the Java interceptors that follow it, and returns how many events each
+// has dropped, valid until the next call. single says that the source put this event alone.
+func (j *Java) InterceptAll(batch *record.Slab, single bool) (dropped []int, err error) {
+	if batch.Len() == 0 {
+		clear(j.dropped)
+		return j.dropped, nil
+	}
+	// The plugin ends a call that outlasts its source.
+	err = j.plugin.Call(context.Background(), 0, func(e *jvm.Encoder) {
+		e.Bool(single || j.singly)
+		e.Events(batch.View())
+	}, func(d *jvm.Decoder) {
+		for i := range j.dropped {
+			j.dropped[i] = d.Int()
+		}
+		d.ReplaceEvents(batch)
+	})
+	return j.dropped, err
+}
