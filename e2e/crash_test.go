@@ -29,6 +29,9 @@ func testKills(t *testing.T, channel string, kills int) {
 			if i%3 == 0 {
 				s.sinks = 2
 			}
+			if channel == "file" {
+				s.codec = []string{"", "zstd", "", "lz4", "zstd"}[i%5]
+			}
 			l := newLife(t, choices(t, i), s)
 			l.feed.begin()
 			older, at := "", 1+l.rnd.IntN(killsPerLife-1)

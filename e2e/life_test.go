@@ -30,6 +30,7 @@ type life struct {
 // lifeSettings is what one life differs from another in.
 type lifeSettings struct {
 	channel string // its type
+	codec   string // its compression
 	sinks   int
 	rotates bool
 	batch   int // of the source; 0: any
@@ -84,6 +85,9 @@ func (l *life) flumeConf(s lifeSettings) string {
 	set("sources.r1.batchSize", s.batch)
 	set("sources.r1.channels", "c1")
 	set("channels.c1.type", s.channel)
+	if s.codec != "" {
+		set("channels.c1.compression", s.codec)
+	}
 	set("channels.c1.capacity", 100_000)
 	set("channels.c1.transactionCapacity", 1000)
 	var sinks []string

@@ -6,12 +6,14 @@ import (
 	"math"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -71,6 +73,15 @@ func (g *Agent) fileChannel(c *topologies.Component, spec *channel.Spec) error {
 	if s.Has("fsyncPerTransaction") && !s.Bool("fsyncPerTransaction") {
 		flush = persistence.Interval(time.Duration(s.Int64("fsyncInterval")) * time.Second)
 	}
+	return g.onDisk(c, spec, flush)
+}
+
+// onDisk gives a file or spillable channel its log.
+func (g *Agent) onDisk(c *topologies.Component, spec *channel.Spec, flush persistence.Policy) (err error) {
+	if spec.Compression, err = record.ParseCodec(strings.ToLower(strings.TrimSpace(c.Settings.String("compression")))); err != nil {
+		c.Settings.Fail("compression", "want none, zstd or lz4")
+		return c.Settings.Err()
+	}
 	if err := g.checkEncryption(c); err != nil {
 		return err
 	}
@@ -92,10 +103,7 @@ func (g *Agent) spillableChannel(c *topologies.Component, spec *channel.Spec) er
 		spec.ByteCapacity = heap * 8 / 10
 		return nil // memory alone
 	}
-	if err := g.checkEncryption(c); err != nil {
-		return err
-	}
-	return g.openLog(spec, persistence.Interval(time.Second))
+	return g.onDisk(c, spec, persistence.Interval(time.Second))
 }
 
 // kafkaChannel holds its events in a topic. Flume bounds it by nothing; here a

@@ -130,14 +130,12 @@ func (p *put) add(s Share) error {
 		}
 		return nil
 	}
-	payload, err := s.Batch.Encode(record.GetBuffer(s.Batch.EncodedSize()), record.None)
+	batch, err := s.To.spec.Append(s.Batch)
 	if err != nil {
 		return err
 	}
-	p.buffers = append(p.buffers, payload)
-	p.write.Appends = append(p.write.Appends, persistence.Append{
-		Log: s.To.spec.Log, Count: s.Batch.Len(), Payload: payload, MaxTime: s.Batch.Time(), Summed: true,
-	})
+	p.buffers = append(p.buffers, batch.Payload)
+	p.write.Appends = append(p.write.Appends, batch)
 	if s.Checkpoint.Key != nil {
 		p.write.Sets = append(p.write.Sets, s.Checkpoint)
 	}

@@ -28,6 +28,8 @@ type Spec struct {
 	Store  *persistence.Store
 	Log    *persistence.Log // nil: a memory channel
 	Remote *Remote          // what a Kafka channel holds; then there is no Log
+	// Compression is for the batches written to Log from now on. Each stored batch names its own.
+	Compression record.Codec
 
 	topic *topicreader.Reader // see ReadTopic
 
