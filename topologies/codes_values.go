@@ -158,6 +158,15 @@ of them had begun another may write again: each event arrives at least once. One
 sink writes to all partitions of a topic at a time, so that a second adds little.
 Into other clusters it is at least once in any case.`,
 
+	"SL0550": `
+Flume has left events in a file channel, and they are not imported.
+
+sluice keeps events in its own store, so those in Flume's dataDirs are not delivered.
+Stop Flume and the agent, and run "sluice import flume-channel" with the agent's -n, -f,
+-c and --data. It only reads Flume's files, and adds no event twice. The warning ends
+with the import, or when the files are deleted. If the agent runs with --data, give
+validate the same.`,
+
 	"SL0340": `
 An hdfs sink writes to the local disk, as its path names no file system.
 

@@ -170,6 +170,7 @@ func (g *Agent) Apply(ctx context.Context, next *topologies.Agent) error {
 	g.mu.Lock()
 	g.findLeft()
 	g.mu.Unlock()
+	g.warnOfFlumeBacklogs(next)
 	g.awaitOpen(ctx, started)
 	return nil
 }

@@ -21,7 +21,7 @@ var layers = [][]string{
 	{"topologies/textfile", "topologies/textfile/textfiletest"},
 	{"cmd/sluice/internal/terminal", "topologies/internal/redact", "runtime/internal/peeruid", "runtime/internal/security", "topologies/jaas", "topologies/javazone"},
 	{"actors/internal/hadoopconf", "actors/internal/kerberos", "actors/internal/pb", "actors/internal/puterr", "actors/internal/servertext", "actors/internal/zookeeper"},
-	{"actors/internal/hadoopsasl", "actors/gssapi"},
+	{"actors/internal/flumelog", "actors/internal/hadoopsasl", "actors/gssapi"},
 	{"actors/backoff", "persistence/binread", "persistence/encryption", "persistence/membudget", "runtime/internal/memlimit"},
 	{"actors/internal/jceks", "persistence/record", "topologies/kinds", "topologies/configs"},
 	{"topologies/javaclass"},

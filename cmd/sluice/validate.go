@@ -37,6 +37,7 @@ components it keeps, the properties each one receives, and the errors it records
 	l.BoolVar(&f.Connect, "connect", false, "try each remote target: reachable, authenticated, writable")
 	l.DurationVar(&f.ConnectTimeout, "connect-timeout", 15*time.Second, "how long --connect waits for one target")
 	l.StringVar(&f.AsFlume, "as-flume", "", "print how Flume would load this `FILE`")
+	l.StringVar(&f.Data, "data", "", "the agent's data `DIR`, if it runs with --data: says whether Flume's file channels are imported")
 	cli.WithCompat(cmd, &f.Compat)
 	cli.WithProperties(cmd, &f.Properties)
 	cli.WithClasspath(cmd)

@@ -21,7 +21,7 @@ type Flags struct {
 	Agent                    string
 	Properties               []string
 	Compat, Strict, Commands bool
-	AsFlume                  string
+	AsFlume, Data            string
 	Connect                  bool
 	ConnectTimeout           time.Duration
 	Java                     javaclass.Settings
@@ -74,6 +74,7 @@ func Files(ctx context.Context, w io.Writer, form string, base admin.Definition,
 		v.Faults = append(v.Faults, faults...)
 		if t != nil {
 			v.Faults = append(v.Faults, machineNotes(t)...)
+			v.Faults = append(v.Faults, flumeBacklogs(t, f.Data)...)
 			topologies.SortFaults(v.Faults)
 			for _, a := range t.Agents {
 				if !topologies.Failed(faults, a.Name) {

@@ -1,0 +1,176 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/encryption"
+	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/daemon"
+	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+func newImport() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "import",
+		Short: "Take over the events in Flume's file channels",
+		Example: `  sluice import flume-channel -n a1 -f flume.conf --dry-run
+  sluice import flume-channel -n a1 -f flume.conf`,
+	}
+	cmd.AddCommand(newImportFlumeChannel())
+	return cmd
+}
+
+func newImportFlumeChannel() *cobra.Command {
+	f, o := &agentFlags{}, agent.ImportOptions{}
+	cmd := &cobra.Command{
+		Use:   "flume-channel -n NAME -f FILE",
+		Short: "Copy the undelivered events of Flume's file channels into an agent's store",
+		Long: `Reads the checkpointDir and dataDirs of each file and spillable memory channel of an agent,
+and appends the events that Flume has not delivered to the channel of the same name, in order
+and with their headers. It finds the store as "sluice agent" does, so give it the same flags.
+Flume and sluice must be stopped. Flume's files are only read.
+
+Each event is imported once: a run that was interrupted continues, and a repeated one adds
+only what Flume has received since. If Flume's files are damaged, it names the file and the
+offset, imports nothing of that channel, and exits with 74.`,
+		Example: `  sluice import flume-channel -n a1 -f flume.conf --dry-run
+  sluice import flume-channel -n a1 -c conf -f flume.conf`,
+		Args: cobra.NoArgs,
+	}
+	form := cli.WithOutput(cmd)
+	l := cmd.Flags()
+	l.StringVarP(&f.name, "name", "n", "", "the agent")
+	l.StringArrayVarP(&f.files, "conf-file", "f", nil, "configuration file; of several, later ones override earlier ones")
+	l.StringVarP(&f.confDir, "conf", "c", "", "Flume's configuration directory")
+	cli.WithProperties(cmd, &f.properties)
+	l.BoolVar(&f.lenient, "lenient", false, "drop faulty components, as Flume does")
+	cli.WithCompat(cmd, &f.compat)
+	l.StringVar(&o.Channel, "channel", "", "import only this channel")
+	l.BoolVar(&o.DryRun, "dry-run", false, "verify and count the events, and import nothing")
+	l.BoolVar(&o.AcceptLoss, "accept-loss", false, "skip the damaged parts of Flume's files, and list them")
+	f.node = withNodeFlags(cmd, map[string]string{"allow-exec": "true"}, "data", "store-min-free", "encryption-key-file")
+	cli.WithClasspath(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return runImport(cmd, f, o, *form) }
+	return cmd
+}
+
+func runImport(cmd *cobra.Command, f *agentFlags, o agent.ImportOptions, form string) error {
+	t, cfg, err := loadForImport(cmd, f)
+	if err != nil {
+		return err
+	}
+	o.Dir, o.Store = cfg.Dir, persistence.Options{MinFree: cfg.MinFree, Log: cli.NewLogger(cmd.ErrOrStderr(), "warn")}
+	if cfg.EncryptionKeyFile != "" {
+		o.Store.Keys, err = encryption.ReadKeyFile(cfg.EncryptionKeyFile)
+	} else {
+		o.Store.Keys, err = agent.EncryptionKeys(t.Agents)
+	}
+	if err != nil {
+		return &cli.ExitError{Code: cli.ExitConfig, Err: err}
+	}
+	progress := stepProgress{w: cmd.ErrOrStderr()}
+	o.Progress = progress.update
+	results, err := agent.ImportFlume(cmd.Context(), &t.Agents[0], o)
+	progress.end()
+	if errors.Is(err, agent.ErrFlumeDamaged) {
+		err = &cli.ExitError{Code: cli.ExitDisk, Err: err}
+	}
+	if len(results) == 0 {
+		return err
+	}
+	if form == "json" {
+		return errors.Join(err, cli.WriteJSON(cmd.OutOrStdout(), map[string]any{"store": o.Dir, "dryRun": o.DryRun, "channels": results}))
+	}
+	return errors.Join(err, writeImported(cmd.OutOrStdout(), results, o.DryRun))
+}
+
+// loadForImport reads the configuration and finds the store as runAgent does.
+func loadForImport(cmd *cobra.Command, f *agentFlags) (*topologies.Topology, config.Node, error) {
+	properties, cfg, err := f.setUp(cmd)
+	if err != nil {
+		return nil, cfg, err
+	}
+	if f.name == "" {
+		return nil, cfg, &cli.UsageError{Err: fmt.Errorf("no agent named; want -n NAME\n%s", cli.Hint(cmd))}
+	}
+	paths, err := f.paths()
+	if err != nil {
+		return nil, cfg, err
+	}
+	def, err := deploy.ReadDefinition(deploy.Definition{Agent: f.name, Lenient: f.lenient, Compat: f.compat, Properties: properties}, paths...)
+	if err != nil {
+		return nil, cfg, &cli.ExitError{Code: cli.ExitConfig, Err: err}
+	}
+	t, faults := daemon.Load(def, daemon.LoadOptions{AllowExec: cfg.AllowExec, Java: cli.Java(cmd, properties)})
+	if t == nil || len(t.Agents) == 0 || !(f.lenient || f.compat) && topologies.Failed(faults, f.name) {
+		return nil, cfg, &deploy.ConfigError{Faults: faults}
+	}
+	why := "--data"
+	if cfg.Dir == "" {
+		home, err := os.UserHomeDir()
+		if err != nil {
+			return nil, cfg, fmt.Errorf("no --data, and no home directory: %w", err)
+		}
+		if cfg.Dir, why, err = config.AgentDir(&t.Agents[0], home); err != nil {
+			return nil, cfg, &cli.ExitError{Code: cli.ExitConfig, Err: err}
+		}
+	}
+	if cfg.Dir, err = filepath.Abs(cfg.Dir); err == nil {
+		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "store: %s (%s)\n", terminal.Escape(cfg.Dir), why)
+	}
+	return t, cfg, err
+}
+
+// stepProgress shows one step after the other.
+type stepProgress struct {
+	w    io.Writer
+	step string
+	line *cli.ByteProgress
+}
+
+func (p *stepProgress) update(step string, done, total int64) {
+	if step != p.step {
+		p.end()
+		p.step, p.line = step, cli.NewByteProgress(p.w, terminal.Escape(step))
+	}
+	if total >= 16<<20 { // less is over before anyone reads it
+		p.line.Update(done, total)
+	}
+}
+
+func (p *stepProgress) end() {
+	if p.line != nil {
+		p.line.End()
+	}
+}
+
+func writeImported(w io.Writer, results []agent.ImportResult, dryRun bool) error {
+	head, notes := "CHANNEL IMPORTED SIZE ALREADY-IMPORTED DAMAGED", ""
+	if dryRun {
+		head = "CHANNEL TO-IMPORT SIZE ALREADY-IMPORTED DAMAGED"
+	}
+	var rows [][]string
+	for _, r := range results {
+		rows = append(rows, []string{r.Channel, strconv.Itoa(r.Events), cli.BinarySize(r.Bytes), strconv.Itoa(r.Earlier), strconv.Itoa(r.Damaged)})
+		for _, note := range r.Notes {
+			notes += terminal.Escape(topologies.Redact(r.Channel+": "+note)) + "\n"
+		}
+	}
+	if err := cli.Table(w, head, rows); err != nil {
+		return err
+	}
+	_, err := io.WriteString(w, notes)
+	return err
+}

@@ -1,0 +1,76 @@
+package e2e
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/sluicehq/sluice/e2e/gen"
+	"github.com/sluicehq/sluice/e2e/tier"
+)
+
+// A backlog grows under each codec in turn, with a kill after each. Then it must survive every
+// tool that handles a store, and the last release must read it.
+func TestACompressedBacklogSurvivesKillsToolsAndADowngrade(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	const linesPerCodec = 4000
+	dir := workDir(t)
+	data := filepath.Join(dir, "data")
+	run := func(t *testing.T, wrap []string, data, more string, held int, flags ...string) *node {
+		conf := strings.NewReplacer("SINKS", "c", "DIR/", dir+"/").Replace(strings.Replace(tailConf, "a.sinks = SINKS\n", "", 1)) +
+			"a.sources.r.batchSize = 1000\na.channels.c.type = file\na.channels.c.dataDirs = " + dir + "/flume\n" + more
+		mustSucceed(t, os.WriteFile(data+".conf", []byte(conf), 0o600))
+		n := start(t, data+".stderr", command(wrap, append([]string{"agent", "-n", "a", "-f", data + ".conf", "--data", data, "--http", "127.0.0.1:0", "--ready-json"}, flags...)...))
+		n.mustBeReady()
+		want := regexp.MustCompile(fmt.Sprintf(`sluice_ledger_events\{account="held",[^}]*\} %d\n`, held))
+		until(t, fmt.Sprint("the channel holds ", held), func() bool { return want.MatchString(n.get("/metrics")) })
+		return n
+	}
+	mustCall := func(t *testing.T, args ...string) {
+		if out, errs, code := call(t, args...); code != 0 {
+			t.Fatalf("%v: exit %d\n%s%s", args, code, out, errs)
+		}
+	}
+
+	var text []byte
+	lines, grown := gen.New(gen.Seed), map[string]int64{}
+	for i, codec := range []string{"zstd", "none", "lz4"} {
+		for range linesPerCodec {
+			text = lines.Next(text)
+		}
+		mustSucceed(t, os.WriteFile(filepath.Join(dir, "in"), text, 0o600))
+		before := bytesIn(filepath.Join(data, "segments"))
+		run(t, nil, data, "a.channels.c.compression = "+codec+"\n", (i+1)*linesPerCodec).kill()
+		grown[codec] = bytesIn(filepath.Join(data, "segments")) - before
+	}
+	if grown["zstd"] > grown["none"]/2 || grown["lz4"] > grown["none"]*3/4 {
+		t.Errorf("bytes in segments: %v", grown)
+	}
+	mustCall(t, "check", data)
+	mustCall(t, "backup", data, filepath.Join(dir, "backup"))
+	key := filepath.Join(dir, "key")
+	mustCall(t, "encryption", "init", key)
+
+	deliver := func(t *testing.T, wrap []string, data string, flags ...string) {
+		out := t.TempDir()
+		run(t, wrap, data, "a.sinks = k\na.sinks.k.type = file_roll\na.sinks.k.channel = c\na.sinks.k.sink.rollInterval = 0\na.sinks.k.sink.directory = "+out+"\n", 0, flags...).stop()
+		files, _ := filepath.Glob(filepath.Join(out, "*"))
+		mustDeliver(t, linesOfFiles(t, files...), slices.Collect(strings.Lines(string(text))))
+	}
+	t.Run("restored with encryption", func(t *testing.T) {
+		mustCall(t, "restore", filepath.Join(dir, "backup"), data+".restored", "--encrypt", "--encryption-key-file", key)
+		deliver(t, nil, data+".restored", "--encryption-key-file", key)
+	})
+	t.Run("repaired without Badger", func(t *testing.T) {
+		copyDir(t, data, data+".repaired")
+		mustSucceed(t, os.RemoveAll(filepath.Join(data+".repaired", "badger")))
+		mustCall(t, "repair", "--accept-loss", data+".repaired")
+		deliver(t, nil, data+".repaired")
+	})
+	t.Run("read by the last release", func(t *testing.T) { deliver(t, asReleased(t), data) })
+}
