@@ -14,7 +14,7 @@ import (
 const notRunMax = 12
 
 var (
-	fileComment = regexp.MustCompile(`^# ([\w-]+\.(conf|properties|ya?ml))$`)
+	fileComment = regexp.MustCompile(`^# ([\w-]+\.(conf|conf\.mapping|properties|ya?ml))$`)
 	systemPath  = regexp.MustCompile(`(^|[\s='">])/(backups?|data|etc|home|mnt|opt|root|run|srv|tmp|usr|var)\b`)
 )
 

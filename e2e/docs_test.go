@@ -5,7 +5,8 @@ package e2e
 //	sh                the blocks of a page run in order, as one bash script, in an empty
 //	                  directory with sluice on the PATH; every command must succeed
 //	properties, yaml  saved under the name in their first line ("# flume.conf") and given to
-//	                  sluice validate, unless a command reads them as settings
+//	                  sluice validate, unless a command reads them as settings; a mapping file
+//	                  is validated with the configuration after it
 //	text              after <!-- output -->: each line is part of what the last sh block printed
 //	json              must parse
 //	go                is quoted from a test file with an Example; "// ..." leaves lines out
@@ -70,7 +71,7 @@ func (p docPage) script() string {
 			end := b.line + 1 + len(b.lines)
 			lines[end] = "END_OF_BLOCK"
 			asSettings := regexp.MustCompile(`(--settings|config)[ =](\./)?` + regexp.QuoteMeta(name))
-			if !asSettings.MatchString(commands.String()) {
+			if !asSettings.MatchString(commands.String()) && !strings.HasSuffix(name, ".mapping") {
 				lines[b.line] += "; sluice validate " + name
 			}
 		default:

@@ -65,6 +65,7 @@ var runs = map[string]example{
 	"http.conf":            {agent: "in", send: post},
 	"http.yaml":            {agent: "in", send: post},
 	"httpsink.conf":        {agent: "push", alone: true, quiet: true},
+	"interceptors.conf":    {agent: "app"},
 	"kafka.conf":           {agent: "a1", kafka: true},
 	"kafkachannel.conf":    {agent: "a1", kafka: true},
 	"lake.yaml":            {agent: "lake", alone: true, quiet: true},

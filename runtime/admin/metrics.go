@@ -87,7 +87,7 @@ var (
 	sinkBytes     = desc("sluice_sink_bytes_total", "Bytes that the sink wrote.", onPart...)
 	sinkTimeless  = desc("sluice_sink_timestamp_missing_total", "Events whose path needed a timestamp header that they lacked.", onPart...)
 	sinkFailed    = desc("sluice_sink_events_failed_total", "Events of failed deliveries; they are retried.", onReason...)
-	deadLetters   = desc("sluice_dead_letters_total", "Undeliverable events written to the dead-letter file.", onReason...)
+	deadLetters   = desc("sluice_dead_letters_total", "Undeliverable or rejected events written to the dead-letter file.", onReason...)
 
 	onPartition  = []string{"node", "topic", "partition"}
 	topicHW      = desc("sluice_topic_partition_high_watermark_offset", "High watermark: the first offset that consumers cannot read yet.", onPartition...)

@@ -281,6 +281,7 @@ func (d *Deployments) deploy(ctx context.Context, def Definition, how How) (topo
 		return plan, faults, fmt.Errorf("deploy %s: %w", t.Name, err)
 	}
 	def.Name = t.Name
+	d.logReplaced(t.Name, faults)
 	r := newRunning(def, t, time.Now())
 	r.watched = how == FromFiles && len(def.Paths) > 0
 	d.mu.Lock()

@@ -41,6 +41,7 @@ func (d *Deployments) loadStored(text string) (Definition, *topologies.Topology,
 	if t == nil || !s.Lenient && topologies.Failed(faults, s.Agent) {
 		return Definition{}, nil, &ConfigError{Faults: faults}
 	}
+	d.logReplaced(s.Name, faults)
 	return s.Definition, t, nil
 }
 

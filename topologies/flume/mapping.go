@@ -2,6 +2,7 @@ package flume
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/sluicehq/sluice/topologies"
@@ -13,6 +14,16 @@ const MappingSuffix = ".mapping"
 
 // IsMapping reports whether the file called name is read as a mapping file.
 func IsMapping(name string) bool { return strings.HasSuffix(name, MappingSuffix) }
+
+// refuseLoneMapping reports mapping files that were given without a configuration.
+func (r *reader) refuseLoneMapping(files []File) {
+	if slices.ContainsFunc(files, func(f File) bool { return !IsMapping(f.Name) }) {
+		return
+	}
+	r.faults = nil // every entry is unused
+	r.fault("", "SL0521", topologies.Error, span{pos: topologies.Pos{File: files[0].Name}}, "a mapping file is not a configuration",
+		fmt.Sprintf("name %s; its mapping file is read with it", strings.TrimSuffix(files[0].Name, MappingSuffix)), "")
+}
 
 // replacementsMax bounds the entries of one mapping file.
 const replacementsMax = 1000

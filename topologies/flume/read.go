@@ -102,6 +102,7 @@ func Read(files []File, o Options) (*Parsed, error) {
 		}
 	}
 	r.wanted(files[0].Name)
+	r.refuseLoneMapping(files)
 	r.unusedVariables()
 	for _, e := range r.entries {
 		out.Properties = append(out.Properties, Property{e.key.s, e.value.s, e.key.pos(0), e.comments})

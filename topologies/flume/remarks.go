@@ -28,10 +28,23 @@ func (r *reader) remarks(a *agent) {
 				if ok {
 					p, _ = kind.Property(s.name)
 				}
+				if isExpression(c, s) {
+					r.duplicate(a, s.entry)
+					continue
+				}
 				look(s.entry, p)
 			}
 		}
 	}
+}
+
+// isExpression reports whether s is an expression of an expr interceptor. In that language # is
+// a loop's element, and // does begin a comment.
+func isExpression(c *component, s *setting) bool {
+	rest, ok := strings.CutPrefix(s.name, "interceptors.")
+	name, property, _ := strings.Cut(rest, ".")
+	return ok && strings.EqualFold(c.get("interceptors."+name+".type"), "expr") &&
+		(property == "filter" || property == "body" || strings.HasPrefix(property, "headers."))
 }
 
 var categories = map[string]kinds.Category{

@@ -102,6 +102,20 @@ func TestFaultsOfAMappingFileHaveTheirPlaceInIt(t *testing.T) {
 	}
 }
 
+func TestAMappingFileAloneIsRefused(t *testing.T) {
+	_, faults, err := load.Read(mappedFiles(mapping)[1:], mappingOptions)
+	if want := "[flume.conf.mapping: error[SL0521]: a mapping file is not a configuration; name flume.conf; its mapping file is read with it]"; err != nil || fmt.Sprint(faults) != want {
+		t.Errorf("got %v, %v", faults, err)
+	}
+}
+
+func TestAnExpressionsNumberSignIsNoComment(t *testing.T) {
+	_, faults, err := load.Read(mappedFiles(mapping+"x.class = host\nx.type = expr\nx.filter = any(json.l, # > 1)"), mappingOptions)
+	if err != nil || slices.ContainsFunc(faults, func(f topologies.Fault) bool { return f.Severity != topologies.Note }) {
+		t.Errorf("got %v, %v", faults, err)
+	}
+}
+
 func TestConvertWritesTheMappedInterceptors(t *testing.T) {
 	text, _, err := load.Convert(mappedFiles(mapping), mappingOptions)
 	if err != nil || !strings.Contains(string(text), "${env:FIELD}") {
