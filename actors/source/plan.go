@@ -104,6 +104,11 @@ func (e *emitter) fill(p *plan, batch *record.Slab) (err error) {
 	if batch.Len() == 0 {
 		return nil
 	}
+	if java, ok := e.selector.(*javaSelector); ok {
+		if err := java.ask(batch); err != nil {
+			return err
+		}
+	}
 	e.selector.choose(batch, &e.routes)
 	if e.routes.dropped > 0 {
 		p.drop("selector", e.routes.dropped)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/javaclass"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
@@ -60,11 +61,14 @@ func newSelector(settings topologies.Settings, channels []string, compat bool) (
 		typ = "replicating"
 	}
 	name := strings.ToLower(typ)
-	kind, ok := kinds.Lookup(kinds.Selector, typ)
+	kind, ok := settings.Kind().Set().Lookup(kinds.Selector, typ)
 	if ok {
 		name = strings.ToLower(kind.Name)
 	}
 	own := selectorSettings{settings.Sub("selector.", kind), channels}
+	if _, java := javaclass.Of(kind); java {
+		return newJavaSelector(own)
+	}
 	switch name {
 	case "replicating":
 		return newReplicating(own)

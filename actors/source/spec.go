@@ -141,6 +141,11 @@ func (s *Spec) once(ctx context.Context, end context.CancelCauseFunc, self *acto
 	if err != nil {
 		return err
 	}
+	stopSelector, err := startSelector(ctx, selector, s.Log)
+	if err != nil {
+		return err
+	}
+	defer stopSelector()
 	if _, spreads := selector.(*loadBalancing); spreads {
 		if err := have.level(s.Store, s.Agent, s.Name); err != nil {
 			return err

@@ -51,6 +51,9 @@ type loader struct {
 func (l loader) load(d deploy.Definition) (*topologies.Topology, []topologies.Fault) {
 	files, options := d.Inputs(l.allowExec)
 	options.Kinds = l.kinds.WithResolver(l.java.Resolver(javaclass.Policy{AllowExec: l.allowExec, Inspect: l.inspect}))
+	if l.allowExec {
+		options.JavaFilter = agent.JavaFilter
+	}
 	t, faults, err := load.Read(files, load.Options{Options: options})
 	if err != nil {
 		return unreadable(err)

@@ -30,6 +30,7 @@ func (r *reader) filter(a *agent, filters []*component) {
 		r.fault(a.name, "SL0132", topologies.Error, filters[filtersMax].span(), fmt.Sprintf("an agent can have %d config filters", filtersMax), "", "")
 		return
 	}
+	defer r.stopFilters()
 	for _, f := range filters {
 		lookup := r.filterLookup(a, f)
 		if lookup == nil {
@@ -84,6 +85,9 @@ func (r *reader) filterLookup(a *agent, f *component) func(key string) (string, 
 	refuse := func(message, hint string) func(string) (string, error) {
 		r.fault(a.name, "SL0132", r.dropped(), f.span(), f.title()+" "+message, hint, "")
 		return nil
+	}
+	if lookup, handled := r.javaFilter(a, f); handled {
+		return lookup
 	}
 	switch typ := strings.ToLower(f.get("type")); typ {
 	case "env", "org.apache.flume.configfilter.environmentvariableconfigfilter":

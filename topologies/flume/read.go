@@ -48,6 +48,8 @@ type Options struct {
 	// Command runs the command of an external filter and returns what it
 	// printed. Nil leaves its references as they are, with a remark.
 	Command func(ctx context.Context, argv []string) ([]byte, error)
+	// JavaFilter starts a config filter that is a Java class. Nil is as for Command.
+	JavaFilter func(name string, s topologies.Settings) (lookup func(key string) (string, error), stop func(), err error)
 	// Lenient drops what Flume drops and runs the rest.
 	Lenient bool
 	// Compat is Lenient, and keeps Flume's defects too.
@@ -137,6 +139,8 @@ type reader struct {
 	sub      substitutor
 	faults   []topologies.Fault
 	records  []record
+
+	filterStops []func() // of the Java config filters that run
 }
 
 func newReader(o Options, repaired bool) *reader {

@@ -19,6 +19,8 @@ var interfaces = map[kinds.Category]string{
 	kinds.Serializer:   "org.apache.flume.serialization.EventSerializer$Builder",
 	kinds.Deserializer: "org.apache.flume.serialization.EventDeserializer$Builder",
 	kinds.Handler:      "org.apache.flume.source.http.HTTPSourceHandler",
+	kinds.Selector:     "org.apache.flume.ChannelSelector",
+	kinds.ConfigFilter: "org.apache.flume.configfilter.ConfigFilter",
 	kinds.Extractor:    "org.apache.flume.interceptor.RegexExtractorInterceptorSerializer",
 	kinds.PathManager:  "org.apache.flume.formatter.output.PathManager$Builder",
 

@@ -256,7 +256,7 @@ var configFilters = []*Kind{
 	{
 		Category: ConfigFilter, Name: "hadoop", Class: "org.apache.flume.configfilter.HadoopCredentialStoreConfigFilter",
 		Meaning: "Takes values from a Hadoop credential store.",
-		Support: Missing, Note: "sluice does not read Hadoop's JCEKS files; use the env or external filter, or ${file:/path}.",
+		Support: Missing, Note: noJava + "use the env or external filter, or ${file:/path}.",
 		Properties: with(typeOnly,
 			Property{Name: "credential.provider.path", Type: String, Required: true, Meaning: "Where the credential store is."},
 			Property{Name: "credstore.java-keystore-provider.password-file", Type: Path, Meaning: "The file with the password of the store."},

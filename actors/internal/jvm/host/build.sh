@@ -6,7 +6,7 @@ export LC_ALL=C TZ=UTC
 cd "$(dirname "$0")"
 
 lib=${SLUICE_PEERS:?set SLUICE_PEERS, and run: e2e/peers/peers.sh get flume}/flume/lib
-api=$(printf '%s:' "$lib"/{flume-ng-core,flume-ng-sdk,flume-ng-configuration,slf4j-api,javax.servlet-api}-[0-9]*.jar)
+api=$(printf '%s:' "$lib"/{flume-ng-core,flume-ng-sdk,flume-ng-configuration,flume-ng-config-filter-api,slf4j-api,javax.servlet-api}-[0-9]*.jar)
 out=$(mktemp -d)
 trap 'rm -rf "$out"' EXIT
 

@@ -32,6 +32,7 @@ type fileRoll struct {
 	names       *rollNames
 	lazy        bool
 	options     filesOptions
+	java        *format.Java // nil unless the serializer is a Java class
 	stop        context.CancelFunc
 	over        chan struct{} // closed when roller has ended
 
@@ -62,9 +63,13 @@ func newFileRoll(open Open, s topologies.Settings, env api.Env) (api.Sink, error
 	if f.dir, err = filepath.Abs(s.String("sink.directory")); err != nil {
 		return nil, err
 	}
-	f.lazy = f.lazy || len(f.serializer.Begin(nil)) > 0
+	if err := f.java.Start(); err != nil {
+		return nil, err
+	}
+	f.lazy = f.lazy || f.java != nil || len(f.serializer.Begin(nil)) > 0
 	// Schemes keeps the records that an hdfs sink of this name left in another store from open.
 	if f.files, err = openFiles(Schemes{"file": open}.open, env, Location{Dir: f.dir}, f.options); err != nil {
+		f.java.Close()
 		return nil, err
 	}
 	f.Check = f.files.check
@@ -89,6 +94,12 @@ func readFileRoll(s topologies.Settings, env api.Env) (*fileRoll, time.Duration,
 		return f, interval, f.readParquetFormat(s)
 	}
 	var err error
+	if f.java, err = format.NewJava(s, "sink.serializer", env.Log); err != nil {
+		return nil, 0, err
+	} else if f.java != nil {
+		f.options.OnUndo = f.java.Undo
+		return f, interval, s.Err()
+	}
 	if f.serializer, err = format.NewSerializer(s.String("sink.serializer"), s.Sub("sink.serializer.", nil)); err != nil {
 		return nil, 0, err
 	}
@@ -101,6 +112,8 @@ func (f *fileRoll) Deliver(ctx context.Context, batch *api.Batch) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	err := ctx.Err()
+	ctx, done := f.java.Batch(ctx)
+	defer done()
 	if err == nil {
 		err = f.write(ctx, batch)
 	}
@@ -134,6 +147,11 @@ func (f *fileRoll) write(ctx context.Context, batch *api.Batch) error {
 	}
 	out := f.file.tail()
 	*out = f.serializer.Flush(*out)
+	if err := f.java.Err(); err != nil {
+		f.files.undo()
+		f.file = nil
+		return err
+	}
 	if err := f.files.write(ctx); err != nil {
 		f.file = nil // ended by the failure, without anything of the batch
 		return fmt.Errorf("write to %s: %w", f.dir, err)
@@ -175,15 +193,21 @@ func (f *fileRoll) begin() error {
 
 func (f *fileRoll) stage() {
 	f.file = f.files.begin(f.names.next)
+	if f.java != nil {
+		f.serializer = f.java.New()
+		f.file.endWith(f.serializer)
+	}
 	out := f.file.tail()
 	*out = f.serializer.Begin(*out)
 }
 
 // end stages what stands at the end of the file and leaves it to be closed.
 func (f *fileRoll) end() {
-	if last := f.serializer.End(nil); len(last) > 0 {
-		out := f.file.tail()
-		*out = append(*out, last...)
+	if f.java == nil { // else End is the file's trailer
+		if last := f.serializer.End(nil); len(last) > 0 {
+			out := f.file.tail()
+			*out = append(*out, last...)
+		}
 	}
 	f.file.finish()
 	f.file = nil
@@ -267,6 +291,7 @@ func (f *fileRoll) Close() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.file = nil
+	defer f.java.Close()
 	return f.files.Close()
 }
 
@@ -278,6 +303,7 @@ func (f *fileRoll) Abandon() {
 	defer f.mu.Unlock()
 	f.file = nil
 	f.files.abandon()
+	f.java.Close()
 }
 
 // rollNames make the names of files as Flume's path managers do: prefix, the

@@ -66,6 +66,8 @@ type filesOptions struct {
 	// Rows says that new files are row files, and Suffix how their names end.
 	Rows   bool
 	Suffix string
+	// OnUndo, unless nil, is called before a staged batch is dropped.
+	OnUndo func()
 }
 
 // file is one file of a sink.
@@ -78,6 +80,9 @@ type file struct {
 	w    Writer // nil before it is made and after it is closed
 	out  []byte // staged
 	size int64  // bytes in the file
+	// trailer is nil once it is written or lost; see files_trailer.go.
+	trailer    func() []byte
+	hasTrailer bool
 	// before is the size when the staged batch began.
 	before    int64
 	touched   bool

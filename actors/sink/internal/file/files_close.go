@@ -62,6 +62,9 @@ func (s *files) closeReady() {
 	s.mu.Unlock()
 	_ = each(len(ready), s.concurrency(1), func(i int) error {
 		switch f := ready[i]; {
+		case f.awaitsTrailer():
+			s.later(f)
+			s.poke()
 		case f.notBefore.After(now), !f.renaming && !f.unused() && f.rec.Path != f.rec.Final:
 			s.later(f)
 		default:
@@ -228,6 +231,7 @@ func (s *files) cutBack(f *file) {
 		return
 	}
 	log := s.env.Log.With("file", f.rec.location(), "size", f.size, "committed", f.committed)
+	f.trailer = nil // no Write may follow Undo
 	if err := f.w.Undo(f.committed); err != nil {
 		log.Error("cannot truncate uncommitted data; will retry at the next start", "err", err)
 		return

@@ -101,6 +101,9 @@ func (p *pendingFiles) GivenUp() {
 // Pending is what was written since the last call, for Durable; nil when there
 // is nothing.
 func (s *files) Pending() api.Pending {
+	if s.env.Portable {
+		s.sealTrailers()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.dirty) == 0 {

@@ -100,6 +100,9 @@ func (s *files) makeFiles(ctx context.Context) error {
 // commit commits state, the removal of keys that are gone, and that the files
 // that are ready are being renamed. Under closing.
 func (s *files) commit(ctx context.Context, state api.State) error {
+	if err := s.commitTrailers(ctx); err != nil {
+		return err
+	}
 	s.mu.Lock()
 	gone := s.gone
 	s.gone = nil
@@ -108,7 +111,7 @@ func (s *files) commit(ctx context.Context, state api.State) error {
 	}
 	var renaming []*file
 	for _, f := range s.ready {
-		if !f.renaming && !f.unused() && f.rec.Path != f.rec.Final {
+		if !f.renaming && !f.unused() && !f.awaitsTrailer() && f.rec.Path != f.rec.Final {
 			rec := f.rec
 			rec.Length, rec.Renaming = f.committed, true
 			state[f.key] = rec.encode()
@@ -207,6 +210,9 @@ func (s *files) create(ctx context.Context, f *file, names func(try int) (name, 
 
 // undo drops all that is staged. Files that had something staged are finished.
 func (s *files) undo() {
+	if s.OnUndo != nil {
+		s.OnUndo()
+	}
 	for _, f := range s.touched {
 		f.out = nil
 		if f.w != nil {
@@ -237,6 +243,7 @@ func (s *files) undoFile(f *file) {
 		}
 		s.mu.Unlock()
 	} else if f.size != f.before {
+		f.trailer = nil // no Write may follow Undo
 		if err = f.w.Undo(f.before); err == nil {
 			s.mu.Lock()
 			f.size = f.before

@@ -82,7 +82,11 @@ func startHDFS(open Open, settings hdfsSettings, s topologies.Settings, env api.
 		settings.nameForFailover()
 	}
 	h := &hdfs{hdfsSettings: settings, env: env, buckets: map[string]*bucket{}, started: time.Now()}
+	if err := h.java.Start(); err != nil {
+		return nil, err
+	}
 	if h.files, err = openFiles(open, env, h.at, settings.files); err != nil {
+		h.java.Close()
 		return nil, fmt.Errorf("%s: %w", s.Name(), err)
 	}
 	ctx, stop := context.WithCancel(context.Background())
@@ -113,6 +117,8 @@ func (h *hdfs) announce(s topologies.Settings) {
 func (h *hdfs) Deliver(ctx context.Context, batch *api.Batch) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	ctx, done := h.java.Batch(ctx)
+	defer done()
 	err := h.stage(batch)
 	if err == nil {
 		for _, b := range h.touched {
@@ -121,6 +127,9 @@ func (h *hdfs) Deliver(ctx context.Context, batch *api.Batch) error {
 				*out = b.out.Flush(*out)
 			}
 		}
+		err = h.java.Err()
+	}
+	if err == nil {
 		err = h.files.write(ctx)
 	} else {
 		h.files.undo()
@@ -319,6 +328,9 @@ func (h *hdfs) open(b *bucket) error {
 	}
 	b.file = h.files.begin(func() (string, string) { return h.nextName(b) })
 	b.records, b.bytes = 0, 0
+	if h.java != nil {
+		b.file.endWith(b.out)
+	}
 	out := b.file.tail()
 	*out = b.out.Begin(*out)
 	return nil
@@ -346,8 +358,7 @@ func (h *hdfs) finish(b *bucket) {
 		return
 	}
 	if b.touched { // else Flush has left nothing to be written
-		out := b.file.tail()
-		*out = b.out.End(*out)
+		b.file.stageEnd(b.out)
 	}
 	b.file.finish()
 	h.generation.due = true
@@ -359,7 +370,7 @@ const freeMost = 64
 
 // release takes b's file from it.
 func (h *hdfs) release(b *bucket) {
-	if b.out != nil && len(h.free) < freeMost {
+	if b.out != nil && h.java == nil && len(h.free) < freeMost {
 		h.free = append(h.free, b.out)
 	}
 	for _, timer := range []*time.Timer{b.roll, b.idle} {
@@ -425,6 +436,7 @@ func (h *hdfs) Abandon() {
 		h.drop(b)
 	}
 	h.files.abandon()
+	h.java.Close()
 }
 
 // Close finishes all files.
@@ -437,5 +449,6 @@ func (h *hdfs) Close() error {
 	for _, b := range h.buckets {
 		h.drop(b)
 	}
+	defer h.java.Close()
 	return h.files.Close()
 }

@@ -2,6 +2,7 @@ package file
 
 import (
 	"fmt"
+	"log/slog"
 	"strings"
 	"time"
 
@@ -35,6 +36,7 @@ type hdfsSettings struct {
 
 	codec   *format.HadoopCodec
 	parquet bool
+	java    *format.Java // nil unless the serializer is a Java class
 	schemas *schemaStore // filled in when the sink starts
 	// serializer makes one for another file.
 	serializer func(odd func()) (format.Serializer, error)
@@ -66,7 +68,7 @@ func readHDFSSettings(s topologies.Settings, env api.Env) (hdfsSettings, error) 
 	if h.files.RetryInterval <= 0 {
 		h.files.CloseTries = 1 // Flume does not try again then
 	}
-	if err := h.readFormat(s); err != nil {
+	if err := h.readFormat(s, env.Log); err != nil {
 		return h, err
 	}
 	h.prefixMax = nameMax - len(h.inUsePrefix+numberMax+h.suffix+h.inUseSuffix)
@@ -121,7 +123,7 @@ func (h *hdfsSettings) compile(s topologies.Settings) {
 }
 
 // readFormat reads what the files look like inside.
-func (h *hdfsSettings) readFormat(s topologies.Settings) error {
+func (h *hdfsSettings) readFormat(s topologies.Settings, log *slog.Logger) error {
 	if format.IsParquet(s.String("serializer")) {
 		return h.readParquetFormat(s)
 	}
@@ -141,7 +143,14 @@ func (h *hdfsSettings) readFormat(s topologies.Settings) error {
 	codec, typ := h.codec, s.String("serializer")
 	kind, _ := kinds.Lookup(kinds.Serializer, typ)
 	openSchema := h.schemas.open
+	java, err := format.NewJava(s, "serializer", log)
+	if err != nil {
+		return err
+	}
 	inner := func() (format.Serializer, error) {
+		if java != nil {
+			return java.New(), nil
+		}
 		return format.NewSerializerWith(typ, s.Sub("serializer.", kind), openSchema)
 	}
 	switch fileType := s.String("hdfs.fileType"); strings.ToLower(fileType) {
@@ -165,6 +174,9 @@ func (h *hdfsSettings) readFormat(s topologies.Settings) error {
 	}
 	if s.Err() != nil {
 		return s.Err()
+	}
+	if h.java = java; java != nil {
+		h.files.OnUndo = java.Undo
 	}
 	_, err = inner()
 	return err

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/internal/charsets"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/javaclass"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
@@ -35,6 +36,7 @@ type Deserializer interface {
 // SpooledFile is a file as a deserializer sees it.
 type SpooledFile struct {
 	R      io.ReaderAt
+	Path   string // of a local file
 	Size   int64
 	Compat bool
 	// Truncated is called with the place of a line that was cut.
@@ -51,6 +53,7 @@ type Deserializing struct {
 	output  *charsets.Charset
 	blobMax int64
 	literal bool // the whole schema in a header, not its hash
+	java    *java
 }
 
 // deserializers lists them by the name of their kind.
@@ -72,7 +75,11 @@ func NewDeserializing(settings topologies.Settings) (*Deserializing, error) {
 		settings.Fail("inputCharset", err.Error())
 	}
 	typ := settings.String("deserializer")
-	kind, ok := kinds.Lookup(kinds.Deserializer, typ)
+	kind, ok := settings.Kind().Set().Lookup(kinds.Deserializer, typ)
+	if _, java := javaclass.Of(kind); java {
+		d.readJava(settings, settings.Sub("deserializer.", kind))
+		return d, settings.Err()
+	}
 	if !ok || deserializers[kind.Name] == nil {
 		settings.Fail("deserializer", fmt.Sprintf("unknown deserializer %q; use LINE, AVRO or BLOB", typ))
 		return nil, settings.Err()

@@ -18,10 +18,12 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 
+	"github.com/sluicehq/sluice/actors/internal/jvm"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/netio"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/javaclass"
 	"github.com/sluicehq/sluice/topologies/kinds"
 	"github.com/sluicehq/sluice/topologies/tlsprops"
 )
@@ -45,6 +47,7 @@ type httpSource struct {
 	address string
 	tls     *tls.Config
 	handler httpHandler
+	java    *javaHandler // the same, if it is a Java class
 	idle    time.Duration
 	env     api.Env
 
@@ -60,9 +63,9 @@ func New(s topologies.Settings, env api.Env) (api.Source, error) {
 	if err != nil {
 		return nil, err
 	}
-	kind, ok := kinds.Lookup(kinds.Handler, s.String("handler"))
+	kind, ok := s.Kind().Set().Lookup(kinds.Handler, s.String("handler"))
 	if !ok {
-		s.Fail("handler", fmt.Sprintf("%q is neither json nor blob; custom handlers are not supported", s.String("handler")))
+		s.Fail("handler", fmt.Sprintf("%q is neither json, blob nor a Java class on the class path", s.String("handler")))
 		return nil, s.Err()
 	}
 	h := &httpSource{
@@ -70,7 +73,10 @@ func New(s topologies.Settings, env api.Env) (api.Source, error) {
 		address: netio.ListenAddress(s.String("bind"), s.Int("port")),
 	}
 	h.memory.Max = httpMemoryMax
-	if kind.Name == "blob" {
+	if _, java := javaclass.Of(kind); java {
+		h.java = newJavaHandler(s.Sub("handler.", kind), s.Int64("maxRequestBytes"), env)
+		h.handler = h.java
+	} else if kind.Name == "blob" {
 		h.handler = newBlobHandler(s.Sub("handler.", kind))
 	} else {
 		h.handler = newJSONHandler(s.Int64("maxRequestBytes"), env)
@@ -78,7 +84,13 @@ func New(s topologies.Settings, env api.Env) (api.Source, error) {
 	return h, s.Err()
 }
 
-func (h *httpSource) Run(ctx context.Context, out api.Out) error {
+func (h *httpSource) Run(ctx context.Context, out api.Out) (err error) {
+	if h.java != nil {
+		if h.java.plugin, err = jvm.Supervise(ctx, h.java.spec); err != nil {
+			return err
+		}
+		defer h.java.plugin.Close()
+	}
 	ln, err := new(net.ListenConfig).Listen(ctx, "tcp", h.address)
 	if err != nil {
 		return fmt.Errorf("listen: %w", err)
@@ -184,7 +196,11 @@ func (h *httpSource) read(w http.ResponseWriter, r *http.Request, batch *netio.C
 		return refused(http.StatusRequestEntityTooLarge, "request exceeds the limit of %d bytes; send smaller requests", limit)
 	}
 	var body io.Reader = http.MaxBytesReader(w, r.Body, limit)
-	switch encoding := strings.ToLower(r.Header.Get("Content-Encoding")); encoding {
+	encoding := strings.ToLower(r.Header.Get("Content-Encoding"))
+	if h.java != nil {
+		encoding = "" // as under Flume, the handler unpacks the body
+	}
+	switch encoding {
 	case "", "identity":
 	case "gzip", "x-gzip":
 		unpack, err := h.gunzip(body)

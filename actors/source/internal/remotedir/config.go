@@ -88,6 +88,9 @@ func readConfig(s topologies.Settings) config {
 		s.Fail("fileSuffix", "must not be empty, or contain a slash or NUL")
 	}
 	c.deserializing, _ = deserializer.NewDeserializing(s) // its errors are in s.Err
+	if c.deserializing != nil && c.deserializing.IsJava() {
+		s.Fail("deserializer", "a Java deserializer reads only local files, as in Flume; use LINE, AVRO or BLOB, or a local spoolDir")
+	}
 	if c.deserializing != nil && !s.Has("deserializer.maxLineLength") && !s.Has("bufferMaxLineLength") {
 		c.deserializing.KeepLongLines()
 	}

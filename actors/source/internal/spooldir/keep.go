@@ -30,8 +30,8 @@ func (s *spooldir) Settled(at api.Checkpoint) {
 			_ = json.Unmarshal(at.Data, &d) // our own, of this run
 		}
 		offset := int64(at.Pos)
-		if d.Flume > 0 {
-			offset = d.Flume
+		if d.Flume != 0 {
+			offset = max(d.Flume, 0)
 		}
 		if d.Done || d.Aside {
 			s.done = append(s.done, f)

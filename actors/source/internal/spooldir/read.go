@@ -1,6 +1,7 @@
 package spooldir
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -57,6 +58,9 @@ func (s *spooldir) readFile(ctx context.Context, out api.Out, f *spoolFile) erro
 	s.counters.EventReadFail.Add(1)
 	if bad := (*deserializer.MalformedError)(nil); errors.As(err, &bad) {
 		s.counters.Malformed.Add(1)
+	}
+	if errors.Is(err, deserializer.ErrPlugin) {
+		return err
 	}
 	if s.compat {
 		return fmt.Errorf("%s: %w", f.rel, err)
@@ -124,7 +128,7 @@ func (s *spooldir) readRecords(ctx context.Context, out api.Out, f *spoolFile, s
 	if f.sum, err = contentSum(file, f.size); err != nil {
 		return err
 	}
-	d, err := s.read.Make(s.read, deserializer.SpooledFile{R: file, Size: f.size, Compat: s.compat, Truncated: func(pos int64) {
+	d, err := s.read.Make(s.read, deserializer.SpooledFile{R: file, Path: filepath.Join(s.dir, f.rel), Size: f.size, Compat: s.compat, Truncated: func(pos int64) {
 		s.counters.Truncated.Add(1)
 		s.once("long "+f.stream, "line is longer than maxLineLength; splitting it into several events", "file", f.rel, "at", pos)
 	}})
@@ -176,7 +180,7 @@ func (s *spooldir) emitBatch(ctx context.Context, out api.Out, f *spoolFile, d d
 	pos, flume := d.Place()
 	data := spoolData{Done: d.AtEnd(), Sum: f.sum}
 	if flume != int64(pos) {
-		data.Flume = flume
+		data.Flume = cmp.Or(flume, -1)
 	}
 	if data.Done {
 		pos++ // the end is a place of its own, also of an empty file

@@ -94,7 +94,7 @@ type spoolFile struct {
 
 // spoolData is what a checkpoint remembers besides the position.
 type spoolData struct {
-	Flume int64  `json:"flume,omitempty"` // where Flume would go on, unless it is the position
+	Flume int64  `json:"flume,omitempty"` // where Flume would go on, unless it is the position; -1 is 0
 	Done  bool   `json:"done,omitempty"`  // everything was read
 	Aside bool   `json:"aside,omitempty"` // it could not be read, or not be moved
 	Sum   uint32 `json:"sum,omitempty"`   // see contentSum
@@ -182,6 +182,11 @@ func oneOf(settings topologies.Settings, name string, words ...string) string {
 }
 
 func (s *spooldir) Run(ctx context.Context, out api.Out) error {
+	stopJava, err := s.read.Start(ctx, s.log)
+	if err != nil {
+		return err
+	}
+	defer stopJava()
 	if err := s.prepare(); err != nil {
 		return err
 	}
@@ -190,7 +195,7 @@ func (s *spooldir) Run(ctx context.Context, out api.Out) error {
 	stop, done := make(chan struct{}), make(chan struct{})
 	keeping, cancel := context.WithCancel(ctx)
 	go func() { defer api.Recover(ctx); defer close(done); s.keep(keeping, out, stop) }()
-	err := s.readFiles(ctx, out)
+	err = s.readFiles(ctx, out)
 	cancel()
 	close(stop)
 	<-done
