@@ -71,6 +71,7 @@ var runs = map[string]example{
 	"lake.yaml":            {agent: "lake", alone: true, quiet: true},
 	"netcat.conf":          {agent: "a1", send: write("tcp", "one\ntwo\n")},
 	"orders.yaml":          {agent: "shop", kafka: true},
+	"otlp.conf":            {agent: "relay", alone: true, quiet: true},
 	"parquet.conf":         {agent: "a1"},
 	"replay.conf":          {agent: "a1", kafka: true, alone: true, quiet: true},
 	"s3.conf":              {agent: "web", alone: true, quiet: true},

@@ -73,7 +73,7 @@ func (v *validator) shared(a *Agent, sink int) {
 }
 
 // pushed are the sources that cannot read again what was lost.
-var pushed = []string{"exec", "netcat", "http", "syslogtcp", "syslogudp"}
+var pushed = []string{"exec", "netcat", "http", "syslogtcp", "syslogudp", "otlp"}
 
 // lossy warns of channels that lose what cannot be read again.
 func (v *validator) lossy(c *Component) {
@@ -94,7 +94,7 @@ func (v *validator) lossy(c *Component) {
 func address(c *Component) (network, host, port string, ok bool) {
 	network = "tcp"
 	switch c.Kind.Name {
-	case "netcat", "http":
+	case "netcat", "http", "otlp":
 		host = c.Settings.String("bind")
 	case "syslogtcp":
 		host = c.Settings.String("host")

@@ -60,6 +60,7 @@ var walkNeeds = map[string]string{
 	"source avro":                 "bind=127.0.0.1 port=0",
 	"source thrift":               "bind=127.0.0.1 port=0",
 	"source http":                 "bind=127.0.0.1 port=0",
+	"source otlp":                 "bind=127.0.0.1 port=0",
 	"source syslogtcp":            "host=127.0.0.1 port=0",
 	"source syslogudp":            "host=127.0.0.1 port=0",
 	"source multiport_syslogtcp":  "host=127.0.0.1 ports=0",
@@ -74,6 +75,7 @@ var walkNeeds = map[string]string{
 	"sink avro":                   "hostname=127.0.0.1 port=PORT",
 	"sink thrift":                 "hostname=127.0.0.1 port=PORT",
 	"sink http":                   "endpoint=http://127.0.0.1:PORT/",
+	"sink otlp":                   "endpoint=http://127.0.0.1:PORT/",
 	"sink elasticsearch":          "hostNames=SEARCH",
 	"interceptor regex_extractor": "regex=(.) serializers=x serializers.x.name=n",
 	"interceptor expr":            "filter=true",
@@ -274,7 +276,7 @@ func (w *walk) stop(g *agent.Agent) {
 
 // try says whether conf validates, and fails the test if it then does not work.
 func (w *walk) try(what string, conf map[string]string) bool {
-	remote := slices.Contains([]string{"avro", "thrift", "http", "elasticsearch", "hbase", "hbase2", "asynchbase"}, conf["sinks.k.type"])
+	remote := slices.Contains([]string{"avro", "thrift", "http", "otlp", "elasticsearch", "hbase", "hbase2", "asynchbase"}, conf["sinks.k.type"])
 	if remote {
 		conf["sources.r.channels"] = "d" // the peer does not answer
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/kafka"
 	"github.com/sluicehq/sluice/actors/sink/internal/logger"
 	"github.com/sluicehq/sluice/actors/sink/internal/null"
+	"github.com/sluicehq/sluice/actors/sink/internal/otlp"
 	"github.com/sluicehq/sluice/actors/sink/internal/rpc"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -33,6 +34,7 @@ var makers = map[string]maker{
 	"kafka":         kafka.New,
 	"logger":        plain(logger.New),
 	"null":          plain(null.New),
+	"otlp":          plain(otlp.New),
 	"thrift":        plain(rpc.NewThrift),
 }
 

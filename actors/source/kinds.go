@@ -9,6 +9,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/internal/http"
 	"github.com/sluicehq/sluice/actors/source/internal/kafka"
 	"github.com/sluicehq/sluice/actors/source/internal/netcat"
+	"github.com/sluicehq/sluice/actors/source/internal/otlp"
 	"github.com/sluicehq/sluice/actors/source/internal/remotedir"
 	"github.com/sluicehq/sluice/actors/source/internal/rpc"
 	"github.com/sluicehq/sluice/actors/source/internal/spooldir"
@@ -28,6 +29,7 @@ var makers = map[string]api.Factory{
 	"multiport_syslogtcp": syslog.NewMultiportTCP,
 	"netcat":              netcat.New,
 	"netcatudp":           netcat.NewUDP,
+	"otlp":                otlp.New,
 	"seq":                 generate.NewSeq,
 	"spooldir":            newSpooldir,
 	"sql":                 sql.New,

@@ -42,7 +42,7 @@ var layers = [][]string{
 	{"actors/producer", "actors/consumer"},
 	{"actors/internal/kafkaclient", "actors/internal/topicreader", "actors/internal/runloop"},
 	{"actors/channel", "actors/internal/hbaseclient", "actors/internal/hbaseclient/hbasetest"},
-	{"actors/source/api", "actors/sink/api"},
+	{"actors/source/api", "actors/sink/api", "actors/internal/otlp"},
 	{"actors/internal/deadletter", "actors/source/interceptor/internal/eventtime", "actors/source/interceptor/internal/jsonscan", "actors/source/interceptor/internal/reject"},
 	{"actors/source/interceptor/internal/expression", "actors/source/interceptor/internal/jsonheaders", "actors/source/interceptor/internal/redaction"},
 	{"actors/source/interceptor", "actors/channel/channeltest"},
@@ -50,11 +50,11 @@ var layers = [][]string{
 	{"actors/source/internal/deserializer", "actors/source/internal/netio"},
 	// The kinds of sources share one layer, so none can import another.
 	{"actors/source/internal/exec", "actors/source/internal/generate", "actors/source/internal/http", "actors/source/internal/kafka", "actors/source/internal/netcat",
-		"actors/source/internal/remotedir", "actors/source/internal/rpc", "actors/source/internal/spooldir", "actors/source/internal/sql", "actors/source/internal/syslog", "actors/source/internal/taildir"},
+		"actors/source/internal/otlp", "actors/source/internal/remotedir", "actors/source/internal/rpc", "actors/source/internal/spooldir", "actors/source/internal/sql", "actors/source/internal/syslog", "actors/source/internal/taildir"},
 	{"actors/sink/internal/escape", "actors/sink/internal/fixture", "actors/sink/internal/parquet", "actors/sink/internal/parquet/parquettest", "actors/sink/internal/probe"},
 	{"actors/sink/internal/format"},
 	// So do the kinds of sinks.
-	{"actors/sink/internal/elasticsearch", "actors/sink/internal/file", "actors/sink/internal/hbase", "actors/sink/internal/http", "actors/sink/internal/kafka", "actors/sink/internal/logger", "actors/sink/internal/null", "actors/sink/internal/rpc"},
+	{"actors/sink/internal/elasticsearch", "actors/sink/internal/file", "actors/sink/internal/hbase", "actors/sink/internal/http", "actors/sink/internal/kafka", "actors/sink/internal/logger", "actors/sink/internal/null", "actors/sink/internal/otlp", "actors/sink/internal/rpc"},
 	{"actors/sink/internal/file/hdfs", "actors/sink/internal/file/local", "actors/sink/internal/file/s3", "actors/sink/internal/file/webhdfs"},
 	{"actors/source", "actors/sink"},
 	{"actors/agent", "actors/broker", "actors/source/sourcetest", "actors/sink/sinktest", "actors"},

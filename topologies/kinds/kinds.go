@@ -182,9 +182,9 @@ func Categories() []Category {
 // part (a selector, a serializer), the part's properties are in the part's own
 // table, named without the prefix that PartPrefix tells.
 var all = map[Category][]*Kind{
-	Source:       refused(append(sources, kafkaSource, sqlSource), missingSources),
+	Source:       refused(append(sources, kafkaSource, sqlSource, otlpSource), missingSources),
 	Channel:      refused(channels, missingChannels),
-	Sink:         refused(append(append(sinks, kafkaSink, elasticsearchSink), hbaseSinks...), missingSinks),
+	Sink:         refused(append(append(sinks, kafkaSink, elasticsearchSink, otlpSink), hbaseSinks...), missingSinks),
 	Selector:     selectors,
 	Processor:    processors,
 	Interceptor:  refused(append(interceptors, nativeInterceptors...), missingParts[Interceptor]),

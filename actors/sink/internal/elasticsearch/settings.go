@@ -5,7 +5,6 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"net/url"
 	"strconv"
@@ -131,25 +130,7 @@ func readTLS(s topologies.Settings) (*tls.Config, error) {
 	if !s.Bool("ssl") && !chooses(s, "hostNames", "https://") {
 		return nil, nil
 	}
-	config, err := tlsprops.HTTPS(s)
-	if err != nil {
-		return nil, err
-	}
-	if config == nil {
-		config = &tls.Config{}
-	}
-	config.InsecureSkipVerify = s.Bool("trust-all-certs")
-	if path := s.Path("keystore"); path != "" {
-		certificate, err := tlsprops.LoadKeystore(path, s.String("keystore-password"))
-		if errors.Is(err, fs.ErrNotExist) { // only a warning in validate: it may exist where the agent runs
-			return nil, fmt.Errorf("%s: keystore: %w", s.Name(), err)
-		}
-		if err != nil {
-			s.Fail("keystore", err.Error())
-		}
-		config.Certificates = []tls.Certificate{certificate}
-	}
-	return config, nil
+	return tlsprops.MutualHTTPS(s)
 }
 
 func readIndex(s topologies.Settings, env api.Env) *indexNamer {

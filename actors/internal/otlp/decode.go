@@ -1,0 +1,202 @@
+package otlp
+
+import (
+	"bytes"
+	"fmt"
+	"iter"
+	"math"
+
+	"google.golang.org/protobuf/encoding/protowire"
+)
+
+// decoder reads protobuf. Unlike pb.Parse it allocates nothing for a field that it skips.
+// After an error it yields no more fields.
+type decoder struct {
+	elements int
+	err      error
+}
+
+// field has the scalar or the bytes, by its wire type.
+type field struct {
+	scalar uint64
+	bytes  []byte
+}
+
+func (d *decoder) fields(b []byte) iter.Seq2[protowire.Number, field] {
+	return func(yield func(protowire.Number, field) bool) {
+		for len(b) > 0 && d.err == nil {
+			number, wireType, size := protowire.ConsumeField(b)
+			if size < 0 {
+				d.err = fmt.Errorf("malformed protobuf: %w", protowire.ParseError(size))
+				return
+			}
+			_, _, tagSize := protowire.ConsumeTag(b)
+			var f field
+			switch content := b[tagSize:size]; wireType {
+			case protowire.VarintType:
+				f.scalar, _ = protowire.ConsumeVarint(content)
+			case protowire.Fixed64Type:
+				f.scalar, _ = protowire.ConsumeFixed64(content)
+			case protowire.Fixed32Type:
+				v, _ := protowire.ConsumeFixed32(content)
+				f.scalar = uint64(v)
+			case protowire.BytesType:
+				f.bytes, _ = protowire.ConsumeBytes(content)
+			}
+			if b = b[size:]; !yield(number, f) {
+				return
+			}
+		}
+	}
+}
+
+// add appends to a repeated field.
+func add[T any](d *decoder, to *[]T, element T) {
+	if d.elements++; d.elements > ElementsMax {
+		d.err = ErrTooMany
+	}
+	*to = append(*to, element)
+}
+
+func decodeProtobuf(data []byte) (*Request, error) {
+	d, r := new(decoder), new(Request)
+	for number, f := range d.fields(data) {
+		if number == 1 {
+			add(d, &r.ResourceLogs, d.resourceLogs(f.bytes))
+		}
+	}
+	return r, d.err
+}
+
+func (d *decoder) resourceLogs(b []byte) (r resourceLogs) {
+	for number, f := range d.fields(b) {
+		switch number {
+		case 1:
+			d.resource(&r.Resource, f.bytes)
+		case 2:
+			add(d, &r.ScopeLogs, d.scopeLogs(f.bytes))
+		case 3:
+			r.SchemaURL = string(f.bytes)
+		}
+	}
+	return r
+}
+
+func (d *decoder) resource(r *resource, b []byte) {
+	for number, f := range d.fields(b) {
+		switch number {
+		case 1:
+			add(d, &r.Attributes, d.keyValue(f.bytes, 0))
+		case 2:
+			r.Dropped = count(f.scalar)
+		}
+	}
+}
+
+func (d *decoder) scopeLogs(b []byte) (s scopeLogs) {
+	for number, f := range d.fields(b) {
+		switch number {
+		case 1:
+			d.scope(&s.Scope, f.bytes)
+		case 2:
+			add(d, &s.LogRecords, d.logRecord(f.bytes))
+		case 3:
+			s.SchemaURL = string(f.bytes)
+		}
+	}
+	return s
+}
+
+func (d *decoder) scope(s *scope, b []byte) {
+	for number, f := range d.fields(b) {
+		switch number {
+		case 1:
+			s.Name = string(f.bytes)
+		case 2:
+			s.Version = string(f.bytes)
+		case 3:
+			add(d, &s.Attributes, d.keyValue(f.bytes, 0))
+		case 4:
+			s.Dropped = count(f.scalar)
+		}
+	}
+}
+
+func (d *decoder) logRecord(b []byte) (r logRecord) {
+	for number, f := range d.fields(b) {
+		switch number {
+		case 1:
+			r.Time = nanos(f.scalar)
+		case 2:
+			r.SeverityNumber = severity(f.scalar)
+		case 3:
+			r.SeverityText = string(f.bytes)
+		case 5:
+			r.Body = d.value(f.bytes, 0)
+		case 6:
+			add(d, &r.Attributes, d.keyValue(f.bytes, 0))
+		case 7:
+			r.Dropped = count(f.scalar)
+		case 8:
+			r.Flags = count(f.scalar)
+		case 9:
+			r.TraceID = bytes.Clone(f.bytes)
+		case 10:
+			r.SpanID = bytes.Clone(f.bytes)
+		case 11:
+			r.ObservedTime = nanos(f.scalar)
+		case 12:
+			r.EventName = string(f.bytes)
+		}
+	}
+	return r
+}
+
+func (d *decoder) keyValue(b []byte, depth int) (kv keyValue) {
+	for number, f := range d.fields(b) {
+		switch number {
+		case 1:
+			kv.Key = string(f.bytes)
+		case 2:
+			kv.Value = d.value(f.bytes, depth)
+		}
+	}
+	return kv
+}
+
+// value stops one level below DepthMax. That is enough for the mapping to reject the
+// log record, and to accept the others.
+func (d *decoder) value(b []byte, depth int) (v value) {
+	if depth > DepthMax {
+		return v
+	}
+	for number, f := range d.fields(b) {
+		switch number {
+		case 1:
+			v = value{String: new(string(f.bytes))}
+		case 2:
+			v = value{Bool: new(f.scalar != 0)}
+		case 3:
+			v = value{Int: new(integer(f.scalar))}
+		case 4:
+			v = value{Double: new(double(math.Float64frombits(f.scalar)))}
+		case 5:
+			v = value{Array: decodeList(d, f.bytes, depth+1, (*decoder).value)}
+		case 6:
+			v = value{Map: decodeList(d, f.bytes, depth+1, (*decoder).keyValue)}
+		case 7:
+			v = value{Bytes: new(append([]byte{}, f.bytes...))}
+		}
+	}
+	return v
+}
+
+func decodeList[T any](d *decoder, b []byte, depth int, element func(*decoder, []byte, int) T) *list[T] {
+	l := new(list[T])
+	for number, f := range d.fields(b) {
+		if number == 1 {
+			add(d, &l.Values, element(d, f.bytes, depth))
+		}
+	}
+	return l
+}

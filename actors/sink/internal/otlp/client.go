@@ -1,0 +1,133 @@
+package otlp
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/klauspost/compress/gzip"
+
+	"github.com/sluicehq/sluice/actors/internal/otlp"
+	"github.com/sluicehq/sluice/actors/internal/servertext"
+)
+
+const (
+	responseBytesMax = 64 << 10
+	retryAfterMax    = 10 * time.Minute
+)
+
+type client struct {
+	settings
+	http *http.Client
+	zip  *gzip.Writer
+}
+
+func newClient(c settings) *client {
+	return &client{settings: c, zip: gzip.NewWriter(nil), http: &http.Client{
+		Transport: &http.Transport{
+			DialContext: (&net.Dialer{Timeout: c.connectTimeout}).DialContext, TLSClientConfig: c.tls,
+			TLSHandshakeTimeout: c.connectTimeout, MaxIdleConnsPerHost: 1, IdleConnTimeout: time.Minute,
+		},
+		// A redirect would carry events and credentials to a host that is not configured.
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}}
+}
+
+// post sends an encoded request. A response other than success is a *statusError.
+func (c *client) post(ctx context.Context, body []byte) (otlp.Partial, error) {
+	if c.gzip {
+		var packed bytes.Buffer // a new one: the transport may still read the last
+		c.zip.Reset(&packed)
+		if _, err := c.zip.Write(body); cmp.Or(err, c.zip.Close()) != nil {
+			return otlp.Partial{}, errors.New("cannot compress the request")
+		}
+		body = packed.Bytes()
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, c.requestTimeout, fmt.Errorf("no response within %v", c.requestTimeout))
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, c.url, bytes.NewReader(body))
+	if err != nil {
+		return otlp.Partial{}, c.unreachable(err)
+	}
+	request.Header = c.header.Clone()
+	response, err := c.http.Do(request)
+	if err != nil {
+		return otlp.Partial{}, c.unreachable(err)
+	}
+	defer func() { _ = response.Body.Close() }()
+	text, _ := io.ReadAll(io.LimitReader(response.Body, responseBytesMax)) // the status counts, whatever follows
+	contentType := response.Header.Get("Content-Type")
+	encoding, notOTLP := otlp.EncodingOf(contentType)
+	failure := &statusError{url: c.shown, code: response.StatusCode, retryAfter: retryAfter(response.Header.Get("Retry-After"))}
+	switch {
+	case strings.HasPrefix(contentType, "text/html"): // a login page or a proxy, also with 200 or 400
+		failure.page = true
+	case response.StatusCode/100 == 2:
+		return encoding.DecodeResponse(text), nil
+	case notOTLP != nil:
+		failure.message = servertext.OneLine(string(text))
+	default:
+		failure.message = servertext.OneLine(encoding.DecodeStatus(text))
+	}
+	return otlp.Partial{}, failure
+}
+
+// retryAfter reads seconds or a date.
+func retryAfter(text string) time.Duration {
+	if seconds, err := strconv.ParseUint(text, 10, 32); err == nil {
+		return min(time.Duration(seconds)*time.Second, retryAfterMax)
+	}
+	if at, err := http.ParseTime(text); err == nil {
+		return min(time.Until(at), retryAfterMax)
+	}
+	return 0
+}
+
+func (c *client) unreachable(err error) error {
+	if wrapped := (*url.Error)(nil); errors.As(err, &wrapped) {
+		err = wrapped.Err // without the query
+	}
+	next := "check that endpoint has the OTLP/HTTP port (4318, not gRPC's 4317), and that the server is running"
+	if errors.As(err, new(*tls.CertificateVerificationError)) {
+		next = "set truststore to the server's CA certificate, and use a host name that its certificate lists"
+	}
+	return fmt.Errorf("cannot reach %s: %w; %s", c.shown, err, next)
+}
+
+type statusError struct {
+	url, message string
+	code         int
+	page         bool // the body is HTML
+	retryAfter   time.Duration
+}
+
+// badData reports whether the receiver has refused the content. Proxies and Go's TLS
+// servers also answer 400, to a request for the wrong scheme.
+func (e *statusError) badData() bool {
+	return e.code == http.StatusBadRequest && !e.page && !strings.Contains(e.message, "HTTPS")
+}
+
+func (e *statusError) Error() string {
+	next := "check that endpoint is the URL of an OTLP/HTTP receiver for logs"
+	switch {
+	case e.code == http.StatusUnauthorized, e.code == http.StatusForbidden:
+		next = "check token or headers"
+	case e.code == http.StatusUnsupportedMediaType:
+		next = "try another encoding or compression"
+	case e.code == http.StatusTooManyRequests, e.code >= 500:
+		next = "check the receiver's load and log"
+	case e.page && e.code/100 == 2:
+		return fmt.Sprintf("%s answered with a web page; %s", e.url, next)
+	}
+	return fmt.Sprintf("%s answered HTTP %d: %s; %s", e.url, e.code, cmp.Or(e.message, http.StatusText(e.code)), next)
+}

@@ -1,0 +1,106 @@
+package otlp
+
+import (
+	"crypto/tls"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/internal/otlp"
+	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/tlsprops"
+)
+
+type settings struct {
+	url      string // its query may hold a secret
+	shown    string // without the query
+	encoding otlp.Encoding
+	gzip     bool
+	header   http.Header
+	resource map[string]string
+	maxBytes int
+	tls      *tls.Config
+
+	connectTimeout, requestTimeout time.Duration
+}
+
+func readSettings(s topologies.Settings) (c settings, err error) {
+	is := func(property, word string) bool {
+		return strings.EqualFold(strings.TrimSpace(s.String(property)), word)
+	}
+	c = settings{
+		encoding: otlp.Protobuf, gzip: is("compression", "gzip"), header: readHeader(s), resource: map[string]string{}, maxBytes: s.Int("maxRequestBytes"),
+		connectTimeout: s.Duration("connectTimeout"), requestTimeout: s.Duration("requestTimeout"),
+	}
+	if is("encoding", "json") {
+		c.encoding = otlp.JSON
+	}
+	if c.header.Set("Content-Type", string(c.encoding)); c.gzip {
+		c.header.Set("Content-Encoding", "gzip")
+	}
+	for _, name := range s.Keys("resource.") {
+		c.resource[name] = s.String("resource." + name)
+	}
+	u := readEndpoint(s)
+	if u == nil {
+		return c, s.Err()
+	}
+	c.url, c.shown = u.String(), u.Scheme+"://"+u.Host+u.EscapedPath()
+	if u.Scheme == "https" {
+		if c.tls, err = tlsprops.MutualHTTPS(s); err != nil {
+			return c, err
+		}
+	}
+	return c, s.Err()
+}
+
+func readEndpoint(s topologies.Settings) *url.URL {
+	u, err := url.Parse(strings.TrimSpace(s.String("endpoint")))
+	if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
+		s.Fail("endpoint", "want a URL such as http://collector:4318")
+		return nil
+	}
+	if port, err := strconv.ParseUint(u.Port(), 10, 16); u.Port() != "" && (err != nil || port == 0) {
+		s.Fail("endpoint", "it needs a port from 1 to 65535")
+	}
+	if u.User != nil {
+		s.Fail("endpoint", "it holds credentials; move them to token or headers.Authorization")
+	}
+	if !strings.HasSuffix(u.Path, otlp.Path) {
+		u = u.JoinPath("/", otlp.Path)
+	}
+	return u
+}
+
+var (
+	headerName  = regexp.MustCompile("^[\\w!#$%&'*+.^`|~-]+$")
+	headerValue = regexp.MustCompile(`^[^\x00-\x08\x0a-\x1f\x7f]*$`)
+	ownHeaders  = []string{"Content-Type", "Content-Encoding", "Content-Length", "Transfer-Encoding", "Accept-Encoding", "Host"}
+)
+
+func readHeader(s topologies.Settings) http.Header {
+	header := http.Header{"User-Agent": {"sluice"}}
+	set := func(property, name, value string) {
+		switch {
+		case !headerName.MatchString(name) || slices.Contains(ownHeaders, http.CanonicalHeaderKey(name)):
+			s.Fail(property, "it is no HTTP header's name, or one that the sink sets itself")
+		case !headerValue.MatchString(value):
+			s.Fail(property, "an HTTP header cannot contain control characters")
+		}
+		header.Set(name, value)
+	}
+	for _, name := range s.Keys("headers.") {
+		set("headers."+name, name, strings.TrimSpace(s.String("headers."+name)))
+	}
+	if token := strings.TrimSpace(s.String("token")); token != "" {
+		if header.Get("Authorization") != "" {
+			s.Fail("token", "set either token or headers.Authorization")
+		}
+		set("token", "Authorization", "Bearer "+token)
+	}
+	return header
+}
