@@ -286,7 +286,7 @@ A config filter cannot be used, or does not know a key.
 sluice has the filters env and external. external runs its command with the key
 as last argument and takes the first line that it prints; validate does not run
 commands. A key that is not found stays in the value as it is, as in Flume. The
-hadoop filter reads a Java key store, which is not possible here.`,
+hadoop filter and your own classes run in a JVM; see docs/java-plugins.md.`,
 
 	"SL0134": `
 The file is not UTF-8, so it is read as ISO-8859-1.

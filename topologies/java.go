@@ -17,6 +17,9 @@ func ClassRefusal(set *kinds.Set, category kinds.Category, typ string) *kinds.Re
 		return why
 	}
 	if why == nil {
+		why = javaclass.Unsupported(set, category, typ)
+	}
+	if why == nil {
 		why = &kinds.Refusal{Code: "SL0125", Message: "sluice does not know the class " + typ, Hint: "see: sluice explain SL0125"}
 	}
 	hinted := *why

@@ -100,7 +100,7 @@ func writeCategory(b *strings.Builder, c kinds.Category, supported, refused []*k
 		writeProperties(b, slices.DeleteFunc(slices.Clone(k.Properties), func(p kinds.Property) bool { return contains(common, p) }))
 	}
 	if len(refused) > 0 {
-		fmt.Fprintf(b, "\n### Unsupported %s types\n\n| type | why, and what to use |\n|---|---|\n", c)
+		fmt.Fprintf(b, "\n### Other %s types\n\n| type | why, and what to use |\n|---|---|\n", c)
 		for _, k := range refused {
 			fmt.Fprintf(b, "| %s | %s |\n", code(k.Name), markdown.Replace(k.Note))
 		}

@@ -342,8 +342,9 @@ func (v *validator) groups(a *Agent) {
 		case known == 0:
 			v.add("SL0122", Error, g.Pos, len(g.Name), "%s has no sink", who)
 		case g.Processor == nil && g.Settings.Has("processor.type"):
-			typ, _ := g.Settings.Value("processor.type")
-			v.atValue("SL0125", Error, typ, "%s: there is no processor %q", who, typ.Shown()).Hint = nearestKind(nil, kinds.Processor, typ.Text)
+			if typ, _ := g.Settings.Value("processor.type"); !v.refusedClass(who, nil, kinds.Processor, typ) {
+				v.atValue("SL0125", Error, typ, "%s: there is no processor %q", who, typ.Shown()).Hint = nearestKind(nil, kinds.Processor, typ.Text)
+			}
 		case g.Processor == nil:
 			v.add("SL0124", Error, g.Pos, len(g.Name), "%s has no processor.type", who).Hint = "one of: default failover load_balance"
 		case g.Processor.Name == "load_balance" && known < 2:

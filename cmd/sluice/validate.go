@@ -33,7 +33,7 @@ components it keeps, the properties each one receives, and the errors it records
 	l := cmd.Flags()
 	l.StringVarP(&f.Agent, "name", "n", "", "validate only this agent")
 	l.BoolVar(&f.Strict, "strict", false, "treat warnings as errors")
-	l.BoolVar(&f.Commands, "allow-exec", false, "run the commands of external config filters")
+	l.BoolVar(&f.Commands, "allow-exec", false, "run external and Java config filters, and ask hadoop and hbase for their class paths")
 	l.BoolVar(&f.Connect, "connect", false, "try each remote target: reachable, authenticated, writable")
 	l.DurationVar(&f.ConnectTimeout, "connect-timeout", 15*time.Second, "how long --connect waits for one target")
 	l.StringVar(&f.AsFlume, "as-flume", "", "print how Flume would load this `FILE`")

@@ -131,7 +131,7 @@ var settings = []setting{
 	{"memory-budget", "0", "memory for clients' requests, responses and decompression; 0: a quarter of memory-limit, at most 512MiB", memoryBudget},
 	{"validate-batches", "true", "read the records of each produced batch and refuse a broken one, as Kafka does", validateBatches},
 	{"drain", "30s", "how long a stopping node waits for its sinks", duration(func(n *Node) *time.Duration { return &n.Drain })},
-	{"allow-exec", "false", "let configurations run commands (exec sources)", truth(func(n *Node) *bool { return &n.AllowExec })},
+	{"allow-exec", "false", "let configurations run commands (exec sources) and Java plugins", truth(func(n *Node) *bool { return &n.AllowExec })},
 	{"allow-chaos", "false", "allow sluice actor kill and sluice actor restart", truth(func(n *Node) *bool { return &n.AllowChaos })},
 	{"insecure-public", "false", "allow unauthenticated listeners on addresses other than loopback",
 		truth(func(n *Node) *bool { return &n.InsecurePublic })},

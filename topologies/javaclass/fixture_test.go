@@ -107,13 +107,13 @@ func allowed(s javaclass.Settings) *kinds.Set {
 	return setOf(javaclass.NewFinder(s), javaclass.Policy{AllowExec: true})
 }
 
-// inBothForms loads an agent with the given properties of source r and sink k, as a
+// inBothForms loads an agent with the given properties of source r, channel c and sink k, as a
 // flume.conf and converted to YAML.
 func inBothForms(t *testing.T, set *kinds.Set, properties string, check func(t *testing.T, top *topologies.Topology, faults string)) {
 	t.Helper()
 	text := "a.sources=r\na.channels=c\na.sinks=k\na.sources.r.type=seq\na.sources.r.channels=c\na.channels.c.type=memory\na.sinks.k.type=null\na.sinks.k.channel=c\n"
 	for _, line := range strings.Fields(properties) {
-		text += map[byte]string{'r': "a.sources.", 'k': "a.sinks."}[line[0]] + line + "\n"
+		text += map[byte]string{'r': "a.sources.", 'c': "a.channels.", 'k': "a.sinks."}[line[0]] + line + "\n"
 	}
 	o := load.Options{Options: flume.Options{Kinds: set}}
 	conf := flume.File{Name: "f.conf", Data: []byte(text)}

@@ -101,6 +101,7 @@ func TestWhatIsSaidOfAClass(t *testing.T) {
 		{"r.type=x.Sink", "it is a Flume sink", ""},
 		{"k.type=x.Torn", `error[SL0501]: sink "k": cannot read the class x.Torn in ~/conf: not a valid class file`, ""},
 		{"k.type=../x/Torn", "SL0125", "cannot read"},
+		{"c.type=y.MemoryChannel", "sluice cannot run a Java class as a channel: y.MemoryChannel; use one of: ", "did you mean"},
 		{"k.type=hbase2" + hbase + "x.Plain", "Flume's own hbase2 sink runs in place of sluice's, because serializer needs Java", "error"},
 		{"k.type=hbase2" + hbase + "y.Gone", "class y.Gone not found", "SL0506"},
 		{"k.type=hbase" + hbase + "x.Plain", "its class org.apache.flume.sink.hbase.HBaseSink was not found", ""},

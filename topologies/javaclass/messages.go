@@ -68,8 +68,11 @@ func (s *survey) hintForMissing(set *kinds.Set, c kinds.Category, name string) s
 	return s.howToAdd()
 }
 
-// unsupported refuses a class of a category that cannot run in a JVM.
-func unsupported(set *kinds.Set, c kinds.Category, name string) *kinds.Refusal {
+// Unsupported refuses a class of a category that cannot run in a JVM. It is nil for the others.
+func Unsupported(set *kinds.Set, c kinds.Category, name string) *kinds.Refusal {
+	if interfaces[c] != "" {
+		return nil
+	}
 	var names []string
 	for _, k := range set.All(c) {
 		if k.Support != kinds.Missing {

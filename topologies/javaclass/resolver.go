@@ -82,12 +82,8 @@ func (r *resolver) Resolve(set *kinds.Set, c kinds.Category, typ string, refused
 
 func (r *resolver) resolve(set *kinds.Set, c kinds.Category, typ string, refused *kinds.Kind) (*kinds.Kind, *kinds.Refusal) {
 	typ, forced := strings.CutPrefix(typ, Prefix)
-	isAlias := !strings.ContainsAny(typ, ".$")
 	if interfaces[c] == "" {
-		if isAlias || refused != nil {
-			return nil, nil
-		}
-		return nil, unsupported(set, c, typ)
+		return nil, nil
 	}
 	s := r.survey()
 	names := []string{typ}
@@ -118,7 +114,7 @@ func (r *resolver) resolve(set *kinds.Set, c kinds.Category, typ string, refused
 	case forced:
 		return nil, &kinds.Refusal{Code: "SL0125", Hint: s.howToAdd() + "; see also: sluice explain SL0506",
 			Message: fmt.Sprintf("these properties need Flume's own %s, but its class %s was not found; %s", c, typ, s.whereLooked())}
-	case isAlias:
+	case !strings.ContainsAny(typ, ".$"): // more likely a mistyped alias
 		return nil, nil
 	}
 	return nil, &kinds.Refusal{Code: "SL0125", Message: fmt.Sprintf("class %s not found; %s", typ, s.whereLooked()), Hint: s.hintForMissing(set, c, typ)}

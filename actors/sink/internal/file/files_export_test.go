@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/actors/sink/internal/format"
 )
 
 // lineSink is the smallest sink that writes files: a line for each record, and
@@ -16,7 +17,20 @@ type lineSink struct {
 	next   int
 	file   *file
 	lines  int
+
+	trailer format.Serializer
 }
+
+// fixedEnd is a serializer that has only a trailer.
+type fixedEnd struct {
+	format.Serializer
+	text string
+}
+
+func (f fixedEnd) End(dst []byte) []byte { return append(dst, f.text...) }
+
+// EndFilesWith gives the files of a lineSink a trailer.
+func EndFilesWith(s api.Sink, trailer string) { s.(*lineSink).trailer = fixedEnd{text: trailer} }
 
 // NewLines makes a lineSink for tests from outside.
 func NewLines(open Open, env api.Env, dir, suffix string, most int) (api.Sink, error) {
@@ -41,6 +55,9 @@ func (l *lineSink) Deliver(ctx context.Context, batch *api.Batch) error {
 					l.file.finish()
 				}
 				l.file, l.lines = l.files.begin(l.name), 0
+				if l.trailer != nil {
+					l.file.endWith(l.trailer)
+				}
 			}
 			out := l.file.tail()
 			*out = append(append(*out, v.Slab.Body(i)...), '\n')
