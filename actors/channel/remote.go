@@ -32,6 +32,7 @@ type Remote struct {
 	partition int32
 	header    string // that names a partition
 	producing *clientprops.Client
+	zooKeeper *kafkaclient.ZooKeeper // of the producer; may be nil
 	consuming kafkaclient.Config
 	health    remoteHealth
 	partial   partialPut
@@ -75,10 +76,7 @@ func NewRemote(s topologies.Settings, inside clientprops.Inside, log *slog.Logge
 		log: log, topic: s.String("kafka.topic"), flume: s.Bool("parseAsFlumeEvent"),
 		partition: clientprops.AnyPartition, header: s.String("partitionIdHeader"), wanted: make(chan struct{}), running: make(chan struct{}, 1),
 	}
-	servers := s.String("kafka.bootstrap.servers")
-	if servers == "" {
-		s.Fail("kafka.bootstrap.servers", "want a comma-separated list of host:port")
-	}
+	servers := kafkaclient.Bootstrap(s)
 	if err := controller.CheckName(k.topic); err != nil {
 		s.Fail(cmp.Or(s.Written("kafka.topic"), "kafka.topic"), err.Error())
 	}
@@ -92,17 +90,16 @@ func NewRemote(s topologies.Settings, inside clientprops.Inside, log *slog.Logge
 	if err := s.Err(); err != nil {
 		return nil, err
 	}
-	p, err := clientprops.Of(clientprops.Producer, s, "kafka.producer.",
-		clientprops.Setting{Name: "bootstrap.servers", Value: servers}, clientprops.Setting{Name: "acks", Value: "all"})
+	p, err := clientprops.Of(clientprops.Producer, s, "kafka.producer.", append(servers, clientprops.Setting{Name: "acks", Value: "all"})...)
 	if err != nil {
 		return nil, err
 	}
 	if p.TransactionalID != "" {
 		return nil, fmt.Errorf("%s: kafka.producer.transactional.id: the channel manages its own commits; remove this property", s.Name())
 	}
-	c, err := clientprops.Of(clientprops.Consumer, s, "kafka.consumer.",
-		clientprops.Setting{Name: "bootstrap.servers", Value: servers}, clientprops.Setting{Name: "auto.offset.reset", Value: reset},
-		clientprops.Setting{Name: "group.id", Value: s.String("kafka.consumer.group.id")})
+	c, err := clientprops.Of(clientprops.Consumer, s, "kafka.consumer.", append(servers,
+		clientprops.Setting{Name: "auto.offset.reset", Value: reset},
+		clientprops.Setting{Name: "group.id", Value: s.String("kafka.consumer.group.id")})...)
 	if err != nil {
 		return nil, err
 	}
@@ -112,23 +109,34 @@ func NewRemote(s topologies.Settings, inside clientprops.Inside, log *slog.Logge
 		log.Warn("kafka setting", "remark", r)
 	}
 	p.Options = append(p.Options, kgo.RecordPartitioner(p.Partitioner()), kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(kafkaclient.UnknownTopicRetries))
-	k.producing = p
+	k.producing, k.zooKeeper = p, kafkaclient.ZooKeeperOf(s, p)
 	k.consuming = kafkaclient.ConfigOf(c, log)
-	k.consuming.Topics = []string{k.topic}
+	k.consuming.Topics, k.consuming.ZooKeeper = []string{k.topic}, kafkaclient.ZooKeeperOf(s, c)
 	if err := k.consuming.Validate(); err != nil {
 		return nil, fmt.Errorf("%s: %w", s.Name(), err)
 	}
 	return k, nil
 }
 
-func (k *Remote) writer() (*clientprops.Writer, error) {
+func (k *Remote) writer(ctx context.Context) (*clientprops.Writer, error) {
+	k.mu.Lock()
+	w := k.producer
+	k.mu.Unlock()
+	if w != nil {
+		return w, nil
+	}
+	client := *k.producing
+	var err error
+	if client.Options, err = k.zooKeeper.WithBrokers(ctx, client.Options); err != nil { // not under the lock: it may take seconds
+		k.health.fail(err, putFailureShown)
+		return nil, err
+	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	if k.producer != nil {
 		return k.producer, nil
 	}
-	w, err := k.producing.Writer()
-	if err == nil {
+	if w, err = client.Writer(); err == nil {
 		k.producer = w
 	}
 	return w, err

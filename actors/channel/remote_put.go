@@ -20,7 +20,7 @@ const putMax = 30 * time.Second
 // put returns when the topic has every record of s. After an error it may have
 // some.
 func (k *Remote) put(ctx context.Context, s *record.Slab) error {
-	writer, err := k.writer()
+	writer, err := k.writer(ctx)
 	if err != nil {
 		return err
 	}

@@ -52,7 +52,7 @@ func (k *Remote) read(ctx context.Context, to Ref) {
 // awaitOwnTopic creates the topic of a log channel, and retries until ctx ends.
 func (k *Remote) awaitOwnTopic(ctx context.Context) bool {
 	for k.own != nil && ctx.Err() == nil {
-		writer, err := k.writer()
+		writer, err := k.writer(ctx)
 		if err == nil {
 			err = k.make(ctx, writer.Client)
 		}
@@ -82,7 +82,7 @@ func (r *remoteReader) deleteSettled(ctx context.Context) {
 		if maps.Equal(settled, deleted) {
 			continue
 		}
-		writer, err := r.writer()
+		writer, err := r.writer(ctx)
 		if err == nil {
 			err = deleteRecords(ctx, writer.Client, settled)
 		}

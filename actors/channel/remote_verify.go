@@ -11,7 +11,7 @@ import (
 func (k *Remote) Verify(ctx context.Context, write bool) (checked, unchecked string, err error) {
 	access := k.consuming.ReadAccess()
 	if write {
-		access = kafkaclient.Access{Options: k.producing.Options, Topics: []string{k.topic}, Write: true, AutoCreate: true}
+		access = kafkaclient.Access{Options: k.producing.Options, ZooKeeper: k.zooKeeper, Topics: []string{k.topic}, Write: true, AutoCreate: true}
 	}
 	return access.Verify(ctx)
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/flumeng"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/remoteconf"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/validate"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/daemon"
@@ -22,9 +24,10 @@ import (
 
 // agentFlags are flume-ng's own, and a few of ours.
 type agentFlags struct {
-	name, confDir   string
-	files, uris     []string
-	properties      []string
+	name            string
+	script          flumeng.Script
+	conf            remoteconf.Location
+	backupDir       string
 	noReload        bool
 	interval        int
 	lenient, compat bool
@@ -38,12 +41,15 @@ func newAgent() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "agent -n NAME -f FILE",
 		Short: "Run one Flume agent from its unchanged configuration",
-		Long: `Agent takes flume-ng's command line. Its data directory is where the configuration
+		Long: `Agent takes flume-ng's command line, in all its spellings, and runs flume-env.sh in the directory
+of -c unless --allow-exec=false. The configuration is in files, at URIs or in ZooKeeper.
+
+Its data directory is where the configuration
 already keeps state: in the first file channel's checkpointDir, else beside the TAILDIR
-position file, else in ~/.flume/sluice/NAME. The first line it prints says which. An existing
+position file, else in ~/.flume/sluice/NAME. It prints which. An existing
 store in any of these places is reused; if there are several, choose one with --data.
 
-When the file changes, only the components that differ are restarted. An invalid file is
+When the configuration changes, only the components that differ are restarted. An invalid one is
 rejected with its errors, and the previous configuration keeps running.`,
 		Example: `  sluice agent -n a1 -c conf -f flume.conf
   sluice agent -n a1 -f flume.conf -Dflume.monitoring.type=http -Dflume.monitoring.port=41414`,
@@ -52,16 +58,12 @@ rejected with its errors, and the previous configuration keeps running.`,
 	}
 	l := cmd.Flags()
 	l.StringVarP(&f.name, "name", "n", "", "the agent to run")
-	l.StringArrayVarP(&f.files, "conf-file", "f", nil, "configuration file; of several, later ones override earlier ones")
-	l.StringArrayVarP(&f.uris, "conf-uri", "u", nil, "configuration as file:/path; when given, -f is not read")
-	l.StringVarP(&f.confDir, "conf", "c", "", "Flume's configuration directory; relative files and Hadoop's core-site.xml are looked for here too")
-	for long, short := range map[string]string{"zkConnString": "z", "zkBasePath": "p", "conf-provider": "", "auth-provider": "a", "conf-user": "", "conf-password": ""} {
-		l.StringP(long, short, "", "not supported")
-		_ = l.MarkHidden(long)
-	}
-	cli.WithProperties(cmd, &f.properties)
+	f.addLocationFlags(cmd)
+	l.StringVarP(&f.backupDir, "backup-directory", "b", "", "keep a copy of a configuration from ZooKeeper or HTTP here, to start with while the server is down")
+	l.String("conf-provider", "", "a Java class; ignored with a warning")
+	l.StringP("auth-provider", "a", "", "a Java class; refused")
 	l.BoolVar(&f.noReload, "no-reload-conf", false, "do not reload the configuration when it changes")
-	l.IntVarP(&f.interval, "poll-interval", "i", 30, "seconds between polls of the configuration, for file systems that do not report changes")
+	l.IntVarP(&f.interval, "poll-interval", "i", 30, "seconds between polls of the configuration; for an http or https URI the default is 300")
 	l.BoolVar(&f.lenient, "lenient", false, "drop faulty components and run the rest, as Flume does")
 	l.BoolVarP(&f.dryRun, "dryrun", "d", false, "print the topology and its problems, and exit")
 	l.BoolVar(&f.readyJSON, "ready-json", false, "print one JSON line with the listeners' addresses on stdout when the node is ready")
@@ -70,42 +72,31 @@ rejected with its errors, and the previous configuration keeps running.`,
 		"http-tls", "http-admins", "http-readers", "http-trust-owner", "audit-log", "audit-log-size",
 		"tls-cert", "tls-key", "tls-client-auth", "tls-ca",
 		"kafka", "kafka-advertise", "auto-create-topics", "flush", "drain",
-		"store-value-threshold", "store-min-free", "encryption-key-file", "memory-limit", "memory-budget", "validate-batches", "allow-chaos", "insecure-public", "log-level")
-	l.StringArrayP("backup-directory", "b", nil, "ignored: the last good configuration keeps running anyway")
+		"store-value-threshold", "store-min-free", "encryption-key-file", "memory-limit", "memory-budget", "validate-batches", "allow-exec", "allow-chaos", "insecure-public", "log-level")
 	cli.WithJVM(cmd)
 	return cmd
+}
+
+// addLocationFlags declares the flags that say where the configuration is.
+func (f *agentFlags) addLocationFlags(cmd *cobra.Command) {
+	l := cmd.Flags()
+	l.StringArrayVarP(&f.conf.Files, "conf-file", "f", nil, "configuration file, also looked for in -c; of several, later ones override earlier ones")
+	l.StringArrayVarP(&f.conf.URIs, "conf-uri", "u", nil, "configuration as an http:, https:, file: or classpath: URI; when given, -f is not read")
+	f.conf.AddFlags(l)
+	f.script.AddFlags(cmd)
 }
 
 // setUp does what flume-ng and the JVM do before Flume starts. It returns the system
 // properties and the node's settings, both of which flume-env.sh may change.
 func (f *agentFlags) setUp(cmd *cobra.Command) (properties map[string]string, cfg config.Node, err error) {
-	notes := cmd.ErrOrStderr()
-	if f.confDir != "" { // an hdfs sink looks there for Hadoop's core-site.xml
-		if f.confDir, err = filepath.Abs(f.confDir); err != nil {
-			return nil, cfg, err
-		}
-		if err := os.Setenv("FLUME_CONF_DIR", f.confDir); err != nil {
-			return nil, cfg, err
-		}
-	}
 	if cfg, err = f.node.read(); err != nil {
 		return nil, cfg, err
 	}
-	whyNot := ""
-	if !cfg.AllowExec {
-		whyNot = "--allow-exec is false"
+	if properties, err = f.script.Run(cmd, cfg.AllowExec); err != nil {
+		return nil, cfg, err
 	}
-	if err = flumeng.RunEnv(cmd.Context(), f.confDir, whyNot, notes); err == nil {
-		err = flumeng.ApplyOpts(cmd.Flags(), flumeng.OptsFiles(f.confDir), notes)
-	}
-	if err != nil {
+	if err := flumeng.ApplyOpts(cmd.Flags(), flumeng.OptsFiles(f.script.ConfDir), cmd.ErrOrStderr()); err != nil {
 		return nil, cfg, &cli.ExitError{Code: cli.ExitConfig, Err: err}
-	}
-	if properties, err = flumeng.SystemProperties(f.properties); err != nil {
-		return nil, cfg, err
-	}
-	if err := flumeng.Apply(properties, notes); err != nil {
-		return nil, cfg, err
 	}
 	if level := flumeng.LogLevel(properties); level != "" {
 		f.node.standard["log-level"] = level
@@ -114,32 +105,51 @@ func (f *agentFlags) setUp(cmd *cobra.Command) (properties map[string]string, cf
 	return properties, cfg, err
 }
 
+// httpPollSeconds is Flume's interval for a configuration from a web server.
+const httpPollSeconds = 300
+
+// definition reads the configuration from where the flags say it is.
+func (f *agentFlags) definition(cmd *cobra.Command, properties map[string]string, cfg config.Node) (def deploy.Definition, err error) {
+	l := cmd.Flags()
+	switch {
+	case f.name == "":
+		err = fmt.Errorf("no agent named; want -n NAME\n%s", cli.Hint(cmd))
+	case f.interval < 0:
+		err = fmt.Errorf("-i %d: want at least 1 second", f.interval)
+	case l.Changed("auth-provider"):
+		err = errors.New("--auth-provider: sluice runs no authorization class; use --conf-user and --conf-password")
+	}
+	if err != nil {
+		return def, &cli.UsageError{Err: err}
+	}
+	if l.Changed("conf-provider") {
+		fmt.Fprintln(cmd.ErrOrStderr(), "warning: --conf-provider is ignored: sluice runs no provider class, and reads -z, -u or -f")
+	}
+	if f.interval == 0 || !l.Changed("poll-interval") {
+		if f.interval = 30; f.conf.UsesHTTP() {
+			f.interval = httpPollSeconds
+		}
+	}
+	f.conf.ConfDir, f.conf.Log = f.script.ConfDir, cli.NewLogger(cmd.ErrOrStderr(), cfg.LogLevel)
+	if f.backupDir != "" {
+		f.conf.Backup = &remoteconf.Backup{Dir: f.backupDir, Agent: f.name, KeyFile: cfg.EncryptionKeyFile}
+	}
+	def, err = f.conf.Read(cmd.Context(), deploy.Definition{Agent: f.name, Lenient: f.lenient, Compat: f.compat, Properties: properties})
+	if err == nil && def.Remote == nil && f.backupDir != "" {
+		fmt.Fprintln(cmd.ErrOrStderr(), "note: --backup-directory has no effect on local files")
+	}
+	return def, err
+}
+
 func runAgent(cmd *cobra.Command, f *agentFlags) error {
 	properties, cfg, err := f.setUp(cmd)
 	if err != nil {
 		return err
 	}
-	for _, name := range []string{"zkConnString", "zkBasePath", "conf-provider", "auth-provider", "conf-user", "conf-password"} {
-		if cmd.Flags().Changed(name) {
-			return &cli.UsageError{Err: fmt.Errorf("--%s is not supported; write the configuration to a file and name it with -f", name)}
-		}
-	}
-	if f.name == "" {
-		return &cli.UsageError{Err: fmt.Errorf("no agent named; want -n NAME\n%s", cli.Hint(cmd))}
-	}
-	paths, err := f.paths()
+	f.conf.Wait = !f.dryRun && !f.noReload
+	def, err := f.definition(cmd, properties, cfg)
 	if err != nil {
 		return err
-	}
-	if f.interval < 1 {
-		return &cli.UsageError{Err: fmt.Errorf("-i %d: want at least 1 second", f.interval)}
-	}
-	if cmd.Flags().Changed("backup-directory") {
-		fmt.Fprintln(cmd.ErrOrStderr(), "note: --backup-directory has no effect here")
-	}
-	def, err := deploy.ReadDefinition(deploy.Definition{Agent: f.name, Lenient: f.lenient, Compat: f.compat, Properties: properties}, paths...)
-	if err != nil {
-		return &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
 	java := cli.Java(cmd, properties)
 	// In a dry run, config filters do not run their commands.
@@ -166,7 +176,7 @@ func runAgent(cmd *cobra.Command, f *agentFlags) error {
 	cfg.Kafka.Always = needsOwnBroker(t)
 	fmt.Fprintf(cmd.ErrOrStderr(), "store: %s (%s)\n", cfg.Dir, why)
 	if f.dryRun {
-		return dryRun(cmd.OutOrStdout(), t, validate.Result{File: strings.Join(paths, " "), Agents: []string{f.name}, Faults: faults, Def: def})
+		return dryRun(cmd.OutOrStdout(), t, validate.Result{File: strings.Join(def.Paths, " "), Agents: []string{f.name}, Faults: faults, Def: def})
 	}
 	outliveReaders()
 	o := daemon.Options{Config: cfg, Definitions: []deploy.Definition{def}, Properties: properties, Java: java, Ephemeral: true, PollInterval: -1}
@@ -206,31 +216,4 @@ func dryRun(w io.Writer, t *topologies.Topology, v validate.Result) error {
 		return &cli.ExitError{Code: cli.ExitConfig, Err: nil}
 	}
 	return nil
-}
-
-// paths are the files to read, with -c as a second place to look.
-func (f *agentFlags) paths() ([]string, error) {
-	var paths []string
-	for _, u := range f.uris {
-		path, ok := strings.CutPrefix(u, "file:")
-		if !ok {
-			return nil, &cli.UsageError{Err: fmt.Errorf("-u %s: only file: URIs are read; fetch it to a file and name it with -f", u)}
-		}
-		paths = append(paths, "/"+strings.TrimLeft(path, "/"))
-	}
-	if len(paths) > 0 {
-		return paths, nil
-	}
-	if len(f.files) == 0 {
-		return nil, &cli.UsageError{Err: fmt.Errorf("no configuration named; want -f FILE")}
-	}
-	for _, p := range f.files {
-		if _, err := os.Stat(p); os.IsNotExist(err) && f.confDir != "" && !filepath.IsAbs(p) {
-			if inDir := filepath.Join(f.confDir, p); cli.FileText(inDir) != nil {
-				p = inDir
-			}
-		}
-		paths = append(paths, p)
-	}
-	return paths, nil
 }

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/remoteconf"
 )
 
 func TestAgentTakesFlumesWaysOfNamingFiles(t *testing.T) {
@@ -17,16 +18,16 @@ func TestAgentTakesFlumesWaysOfNamingFiles(t *testing.T) {
 	writeFile(t, filepath.Join(dir, "here.conf"), "")
 	for _, c := range []struct {
 		name  string
-		flags agentFlags
+		flags remoteconf.Location
 		want  []string
 	}{
-		{"-f", agentFlags{files: []string{filepath.Join(dir, "here.conf")}}, []string{filepath.Join(dir, "here.conf")}},
-		{"-f twice", agentFlags{files: []string{"a", "b"}}, []string{"a", "b"}},
-		{"-c and a name in it", agentFlags{files: []string{"flume.conf"}, confDir: filepath.Join(dir, "conf")}, []string{filepath.Join(dir, "conf", "flume.conf")}},
-		{"-u wins over -f", agentFlags{files: []string{"a"}, uris: []string{"file:/x/y.conf", "file:///z.conf"}}, []string{"/x/y.conf", "/z.conf"}},
+		{"-f", remoteconf.Location{Files: []string{filepath.Join(dir, "here.conf")}}, []string{filepath.Join(dir, "here.conf")}},
+		{"-f twice", remoteconf.Location{Files: []string{"a", "b"}}, []string{"a", "b"}},
+		{"-c and a name in it", remoteconf.Location{Files: []string{"flume.conf"}, ConfDir: filepath.Join(dir, "conf")}, []string{filepath.Join(dir, "conf", "flume.conf")}},
+		{"-u wins over -f", remoteconf.Location{Files: []string{"a"}, URIs: []string{"file:/x/y.conf", "file:///z.conf"}}, []string{"/x/y.conf", "/z.conf"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			if got, err := c.flags.paths(); err != nil || !slices.Equal(got, c.want) {
+			if got, err := c.flags.LocalPaths(); err != nil || !slices.Equal(got, c.want) {
 				t.Errorf("got %v, %v; want %v", got, err, c.want)
 			}
 		})
@@ -35,15 +36,15 @@ func TestAgentTakesFlumesWaysOfNamingFiles(t *testing.T) {
 
 func TestAgentRefusesWhatWouldRunSomethingElse(t *testing.T) {
 	for args, want := range map[string]string{
-		"agent":                              "want -n NAME",
-		"agent -n a1":                        "want -f FILE",
-		"agent -n a1 -u http://h/f.conf":     "only file: URIs",
-		"agent -n a1 -u classpath:f.conf":    "only file: URIs",
-		"agent -n a1 -f x -z host:2181":      "zkConnString",
-		"agent -n a1 -f x --conf-provider=C": "provider",
-		"agent -n a1 -f x -user me":          "conf-user",
-		"agent -n a1 -f x -i 0":              "at least 1 second",
-		"agent -n a1 --conf- x":              "ambiguous",
+		"agent":                           "want -n NAME",
+		"agent -n a1":                     "want -f FILE",
+		"agent -n a1 -u ftp://h/f.conf":   "want an http:",
+		"agent -n a1 -u classpath:f.conf": "with -c",
+		"agent -n a1 -z host:x":           "HOST:PORT",
+		"agent -n a1 --conf-provider=C":   "want -f FILE",
+		"agent -n a1 -f x -a C":           "--conf-user",
+		"agent -n a1 -f x -i -1":          "at least 1 second",
+		"agent -n a1 --conf- x":           "ambiguous",
 	} {
 		var out, errs bytes.Buffer
 		if code := run(strings.Fields(args), &out, &errs); code != cli.ExitUsage || !strings.Contains(errs.String(), want) {

@@ -4,6 +4,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/avroclient"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/flumeng"
 )
 
 func newAvroClient() *cobra.Command {
@@ -26,9 +27,22 @@ error names the first unacknowledged line and the exit code is 1.`,
 	dir := cmd.Flags().String("dirname", "", "send every file in this directory, oldest first")
 	headers := cmd.Flags().StringP("headerFile", "R", "", "properties file of headers to add to every event")
 	props := cmd.Flags().StringP("rpcProps", "P", "", "properties file for Flume's client SDK, such as hosts, compression-type and ssl")
+	var script flumeng.Script
+	script.AddFlags(cmd)
+	allowExec := cmd.Flags().Bool("allow-exec", true, "run flume-env.sh")
+	dryRun := cmd.Flags().BoolP("dryrun", "d", false, "check the flags and send nothing")
+	for _, f := range [][2]string{{"classpath", "C"}, {"plugins-path", ""}, {"java", "X"}} {
+		cmd.Flags().StringArrayP(f[0], f[1], nil, "ignored: no JVM is started")
+	}
 	cmd.MarkFlagsMutuallyExclusive("filename", "dirname")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
-		return avroclient.Send(cmd, *host, *port, *file, *dir, *headers, *props)
+		properties, err := script.Run(cmd, *allowExec)
+		if err != nil {
+			return err
+		}
+		return avroclient.Send(cmd, avroclient.Options{
+			Host: *host, Port: *port, File: *file, Dir: *dir, Headers: *headers, Props: *props, System: properties, DryRun: *dryRun,
+		})
 	}
 	return cmd
 }

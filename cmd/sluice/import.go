@@ -52,15 +52,13 @@ offset, imports nothing of that channel, and exits with 74.`,
 	form := cli.WithOutput(cmd)
 	l := cmd.Flags()
 	l.StringVarP(&f.name, "name", "n", "", "the agent")
-	l.StringArrayVarP(&f.files, "conf-file", "f", nil, "configuration file; of several, later ones override earlier ones")
-	l.StringVarP(&f.confDir, "conf", "c", "", "Flume's configuration directory")
-	cli.WithProperties(cmd, &f.properties)
+	f.addLocationFlags(cmd)
 	l.BoolVar(&f.lenient, "lenient", false, "drop faulty components, as Flume does")
 	cli.WithCompat(cmd, &f.compat)
 	l.StringVar(&o.Channel, "channel", "", "import only this channel")
 	l.BoolVar(&o.DryRun, "dry-run", false, "verify and count the events, and import nothing")
 	l.BoolVar(&o.AcceptLoss, "accept-loss", false, "skip the damaged parts of Flume's files, and list them")
-	f.node = withNodeFlags(cmd, map[string]string{"allow-exec": "true"}, "data", "store-min-free", "encryption-key-file")
+	f.node = withNodeFlags(cmd, map[string]string{"allow-exec": "true"}, "data", "store-min-free", "encryption-key-file", "allow-exec")
 	cli.WithClasspath(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error { return runImport(cmd, f, o, *form) }
 	return cmd
@@ -102,16 +100,9 @@ func loadForImport(cmd *cobra.Command, f *agentFlags) (*topologies.Topology, con
 	if err != nil {
 		return nil, cfg, err
 	}
-	if f.name == "" {
-		return nil, cfg, &cli.UsageError{Err: fmt.Errorf("no agent named; want -n NAME\n%s", cli.Hint(cmd))}
-	}
-	paths, err := f.paths()
+	def, err := f.definition(cmd, properties, cfg)
 	if err != nil {
 		return nil, cfg, err
-	}
-	def, err := deploy.ReadDefinition(deploy.Definition{Agent: f.name, Lenient: f.lenient, Compat: f.compat, Properties: properties}, paths...)
-	if err != nil {
-		return nil, cfg, &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}
 	t, faults := daemon.Load(def, daemon.LoadOptions{AllowExec: cfg.AllowExec, Java: cli.Java(cmd, properties)})
 	if t == nil || len(t.Agents) == 0 || !(f.lenient || f.compat) && topologies.Failed(faults, f.name) {

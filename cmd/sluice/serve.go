@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/flumeng"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/daemon"
 	"github.com/sluicehq/sluice/runtime/deploy"
@@ -50,7 +51,7 @@ if that file exists and --settings is not given.`,
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		d, err := cli.ParseProperties(properties)
 		if err == nil {
-			err = cli.ExportKrb5Conf(d)
+			err = flumeng.Apply(d, cmd.ErrOrStderr())
 		}
 		if err != nil {
 			return err

@@ -19,6 +19,7 @@ import (
 
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/runtime/internal/ganglia"
 	"github.com/sluicehq/sluice/runtime/node"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/javaclass"
@@ -42,7 +43,8 @@ type Daemon struct {
 	keys    *keyFollower // nil without encryption
 	deploys *deploy.Deployments
 	server  *admin.Server
-	monitor *admin.FlumeMonitor // nil without flume.monitoring.type
+	monitor *admin.FlumeMonitor // nil unless flume.monitoring.type needs a port
+	ganglia *ganglia.Reporter   // nil unless it is ganglia
 
 	// failed ends with the first fatal error as its cause.
 	failed context.Context
@@ -150,8 +152,8 @@ func open(o Options) (*Daemon, error) {
 	if !d.o.Ephemeral {
 		dir = filepath.Join(c.Dir, "deployed")
 	}
-	d.keys = d.followKeys()
 	d.deploys = deploy.NewDeployments(observedNode{d.node, d.deployed}, d.load, dir, d.o.Log)
+	d.keys = d.followKeys()
 	d.deploys.EncryptWith(d.node.Cipher())
 	d.deploys.AuditTo(d.node.AdminAccess().Audit)
 	d.server = admin.New(admin.Options{
@@ -242,6 +244,9 @@ func (d *Daemon) ready() {
 	d.stopWatching, d.watcherDone = cancel, done
 	go func() {
 		defer close(done)
+		var reporting sync.WaitGroup
+		defer reporting.Wait()
+		reporting.Go(func() { d.reportToGanglia(ctx) })
 		if d.o.PollInterval > 0 {
 			d.deploys.Watch(ctx, d.o.PollInterval)
 		}

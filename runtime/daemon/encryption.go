@@ -44,6 +44,12 @@ func (d *Daemon) keysFor(defs []deploy.Definition) (*encryption.Keyring, error) 
 func (d *Daemon) currentKeys() (*encryption.Keyring, error) {
 	defs := slices.Clone(d.defs)
 	for i, def := range defs {
+		if def.Remote != nil {
+			if files := d.deploys.RemoteFiles(def.Name); files != nil {
+				defs[i].Files = files
+			}
+			continue
+		}
 		if len(def.Paths) == 0 || d.o.Config.EncryptionKeyFile != "" {
 			continue
 		}

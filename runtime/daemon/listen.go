@@ -92,7 +92,7 @@ func (d *Daemon) serveAPI(context.Context) error {
 
 func (d *Daemon) serveFlumeMonitoring() error {
 	p := d.o.Properties
-	typ := p["flume.monitoring.type"]
+	typ := d.listeningMonitor()
 	if typ == "" {
 		return nil
 	}

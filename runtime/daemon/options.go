@@ -34,7 +34,7 @@ type Options struct {
 	// does not report. Zero means 30 seconds; a negative value turns watching off.
 	PollInterval time.Duration
 	// Properties are Java system properties (-Dkey=value): ${sys:key} in Files, and
-	// flume.monitoring.* for Flume's monitoring port.
+	// flume.monitoring.* for Flume's monitoring.
 	Properties map[string]string
 	// Ephemeral forgets at a restart what was deployed over the API, and starts the
 	// broker only if Config.Kafka asks for one, as sluice agent does.

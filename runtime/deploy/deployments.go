@@ -33,6 +33,9 @@ type Definition struct {
 	Compat  bool   `json:"compat,omitempty"`  // keep Flume's defects too
 	// Properties are Java's system properties (-Dkey=value), for substitution.
 	Properties map[string]string `json:"properties,omitempty"`
+	// Remote, if set, is where Files came from and where they are read again. Paths then
+	// only name it. Set Name too.
+	Remote Remote `json:"-"`
 }
 
 // File is one file of a definition; a later one overrides the properties of
@@ -283,10 +286,13 @@ func (d *Deployments) deploy(ctx context.Context, def Definition, how How) (topo
 	def.Name = t.Name
 	d.logReplaced(t.Name, faults)
 	r := newRunning(def, t, time.Now())
-	r.watched = how == FromFiles && len(def.Paths) > 0
+	r.watched = how == FromFiles && len(def.Paths) > 0 && def.Remote == nil
 	d.mu.Lock()
 	d.running[t.Name] = r
 	d.mu.Unlock()
+	if def.Remote != nil {
+		def.Remote.Deployed(def.Files)
+	}
 	if how == FromAPI {
 		if err := d.keep(def); err != nil {
 			return plan, faults, fmt.Errorf("%s is running, but was not saved and will not survive a restart: %w", t.Name, err)
@@ -360,6 +366,9 @@ func (d *Deployments) Reload(ctx context.Context, name string) (topologies.Plan,
 	r, ok := d.get(name)
 	if !ok {
 		return topologies.Plan{}, fmt.Errorf("topology %q: %w", name, ErrNotFound)
+	}
+	if r.def.Remote != nil {
+		return d.reloadRemote(ctx, r.def)
 	}
 	if !r.watched {
 		return topologies.Plan{}, fmt.Errorf("topology %q was not started from files on this node; deploy it again to change it", name)

@@ -19,6 +19,7 @@ const settleWait = 150 * time.Millisecond
 // else than when it was last read, until ctx ends. Where the system does not
 // tell of changes (network file systems), a look every interval finds them.
 func (d *Deployments) Watch(ctx context.Context, every time.Duration) {
+	defer d.followRemotes(ctx, every)()
 	w, err := fsnotify.NewWatcher()
 	var events chan fsnotify.Event
 	var lost chan error
@@ -132,5 +133,8 @@ func (d *Deployments) reloadChanged(ctx context.Context, seen map[string][]File)
 func (d *Deployments) ReloadAll(ctx context.Context) {
 	for name := range d.Watched() {
 		d.Reload(ctx, name) // its error is kept beside the topology
+	}
+	for _, def := range d.remotes() {
+		_, _ = d.reloadRemote(ctx, def) // it logs its error
 	}
 }

@@ -2,7 +2,6 @@ package kinds
 
 const (
 	oldName   = "Flume 1.6's name; also accepted."
-	noKeeper  = "Brokers are no longer found through ZooKeeper; name them in kafka.bootstrap.servers."
 	hereServe = "A server of this node's own Kafka port is reached without a socket, unless the client uses TLS or SASL."
 )
 
@@ -35,8 +34,8 @@ var kafkaSource = &Kind{
 		Property{Name: "kafka.consumer.*", Type: String, Meaning: "A setting of Kafka's consumer."},
 		Property{Name: "topic", Type: String, Meaning: "The old name of kafka.topics.", Support: Noted, Note: oldName},
 		Property{Name: "groupId", Type: String, Meaning: "The old name of kafka.consumer.group.id.", Support: Noted, Note: oldName},
-		Property{Name: "zookeeperConnect", Type: String, Meaning: "The ZooKeeper address.", Support: Ignored, Note: noKeeper},
-		Property{Name: "migrateZookeeperOffsets", Type: Bool, Meaning: "Whether offsets in ZooKeeper are migrated.", Support: Ignored, Note: noKeeper},
+		Property{Name: "zookeeperConnect", Type: String, Meaning: "ZooKeeper, as host:port,host:port/chroot. Without kafka.bootstrap.servers, the brokers are looked up there."},
+		Property{Name: "migrateZookeeperOffsets", Type: Bool, Default: "true", Meaning: "Whether a group without offsets in Kafka starts at those in ZooKeeper; for a single topic only."},
 	),
 }
 
@@ -81,8 +80,8 @@ var kafkaChannel = &Kind{
 		Property{Name: "groupId", Type: String, Meaning: "The old name of kafka.consumer.group.id.", Support: Noted, Note: oldName},
 		Property{Name: "pollTimeout", Type: Duration, Unit: "ms", Min: 0, Max: maxLong, Meaning: "The user guide's name of kafka.pollTimeout.", Support: Ignored, Note: "Sinks are woken when events come."},
 		Property{Name: "readSmallestOffset", Type: Bool, Meaning: "Whether a new group begins at the start of the topic.", Support: Noted, Note: "Replaced by kafka.consumer.auto.offset.reset; the default is the start."},
-		Property{Name: "zookeeperConnect", Type: String, Meaning: "The ZooKeeper address.", Support: Ignored, Note: noKeeper},
-		Property{Name: "migrateZookeeperOffsets", Type: Bool, Meaning: "Whether offsets in ZooKeeper are migrated.", Support: Ignored, Note: noKeeper},
+		Property{Name: "zookeeperConnect", Type: String, Meaning: "ZooKeeper, as host:port,host:port/chroot. Without kafka.bootstrap.servers, the brokers are looked up there."},
+		Property{Name: "migrateZookeeperOffsets", Type: Bool, Default: "true", Meaning: "Whether a group without offsets in Kafka starts at those in ZooKeeper; for a single topic only."},
 		Property{Name: "capacity", Type: Int, Unit: "events", Meaning: "Has no effect on this channel.", Support: Ignored, Note: "A topic has no capacity limit, as in Flume."},
 		Property{Name: "transactionCapacity", Type: Int, Unit: "events", Meaning: "Has no effect on this channel.", Support: Ignored, Note: "A topic has no capacity limit, as in Flume."},
 	)...),

@@ -26,6 +26,7 @@ type Config struct {
 	AutoCreate bool   // allow.auto.create.topics
 	Reset      string // auto.offset.reset
 	Log        *slog.Logger
+	ZooKeeper  *ZooKeeper // may be nil
 
 	// Checkpoints are positions stored with the records, ahead of the group's offsets.
 	// They hold unless somebody else has moved the group's offset since.
@@ -67,9 +68,10 @@ type Consumer struct {
 	mu           sync.Mutex
 	subscription subscription
 	partitions   map[Partition]*progress
-	jumps        []Batch            // to be announced before any more records
-	interrupt    context.CancelFunc // ends the poll in progress
-	settled      chan struct{}      // closed and replaced when nothing is pending any more
+	oldOffsets   map[Partition]int64 // from ZooKeeper, until a partition has started at its own
+	jumps        []Batch             // to be announced before any more records
+	interrupt    context.CancelFunc  // ends the poll in progress
+	settled      chan struct{}       // closed and replaced when nothing is pending any more
 }
 
 // leaveTimeout bounds the last commit of a client, and its leaving the group.
@@ -91,6 +93,11 @@ func NewConsumer(cfg Config) *Consumer {
 // nil) or handle fails. handle may block; that does not hold up the group. What was
 // settled is committed before Run returns.
 func (c *Consumer) Run(ctx context.Context, limit int, handle func(Batch) error) error {
+	if c.cfg.ZooKeeper.FindsBrokers() {
+		if c.retry(ctx, c.findBrokers); ctx.Err() != nil {
+			return nil
+		}
+	}
 	options, err := fetchguard.New(c.skipped).Options(c.cfg.Options)
 	if err != nil {
 		return err
@@ -109,6 +116,7 @@ func (c *Consumer) Run(ctx context.Context, limit int, handle func(Batch) error)
 	case <-c.subscription.known:
 	case <-ctx.Done():
 	}
+	c.retry(ctx, c.migrateOffsets)
 	for err == nil && ctx.Err() == nil {
 		err = c.runClient(ctx, limit, handle)
 	}
@@ -265,7 +273,7 @@ func (c *Consumer) Problem() *Problem {
 	select {
 	case <-c.running:
 	case <-time.After(firstProbeWait):
-		return &Problem{"connecting to Kafka", time.Now()}
+		return cmp.Or(c.health.problem(), &Problem{"connecting to Kafka", time.Now()})
 	}
 	if p := c.monitor.Problem(); p != nil {
 		return p

@@ -92,6 +92,11 @@ func (c *Consumer) resumePartition(partition Partition, group Position) (kgo.Off
 // firstOffset applies auto.offset.reset to a partition without a committed offset. c.mu is held.
 func (c *Consumer) firstOffset(partition Partition, topicID [16]byte, known bool) (kgo.Offset, bool) {
 	p := c.progress(partition)
+	if offset, ok := c.oldOffsets[partition]; ok && !known {
+		delete(c.oldOffsets, partition)
+		c.jump(partition, Position{topicID, offset, none})
+		return p.next.start(), true
+	}
 	origin, existed := c.subscription.origin[partition]
 	switch existed = existed && !differ(origin.TopicID, topicID); {
 	case c.cfg.Reset == "none":

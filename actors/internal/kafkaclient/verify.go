@@ -22,15 +22,16 @@ import (
 // Access is what a component needs of a cluster.
 type Access struct {
 	Options    []kgo.Opt
-	Topics     []string // none: a pattern or the events choose them
-	Write      bool     // it produces; otherwise it consumes
-	AutoCreate bool     // it asks the broker to create a missing topic
-	Group      string   // checked against the ACLs, if set
+	ZooKeeper  *ZooKeeper // may be nil
+	Topics     []string   // none: a pattern or the events choose them
+	Write      bool       // it produces; otherwise it consumes
+	AutoCreate bool       // it asks the broker to create a missing topic
+	Group      string     // checked against the ACLs, if set
 }
 
 // ReadAccess is what a Consumer with this configuration needs.
 func (c Config) ReadAccess() Access {
-	a := Access{Options: c.Options, Topics: c.Topics, AutoCreate: c.AutoCreate}
+	a := Access{Options: c.Options, ZooKeeper: c.ZooKeeper, Topics: c.Topics, AutoCreate: c.AutoCreate}
 	if c.secured { // asking makes a new cluster create its offsets topic, so ask only where ACLs are likely
 		a.Group = c.Group
 	}
@@ -42,6 +43,9 @@ const checkServers = "check kafka.bootstrap.servers and the security settings, a
 // Verify tries the cluster with metadata requests: it produces nothing, creates no topic
 // and joins no group. It says what that has shown and what it has not.
 func (a Access) Verify(ctx context.Context) (checked, unchecked string, err error) {
+	if a.Options, err = a.ZooKeeper.WithBrokers(ctx, a.Options); err != nil {
+		return "", "", err
+	}
 	m, err := newMonitor(append(slices.Clone(a.Options), kgo.WithContext(ctx)), slog.New(slog.DiscardHandler))
 	if err != nil {
 		return "", "", err

@@ -1,4 +1,4 @@
-// Package zookeeper reads znodes over a session that lasts for one read. It gives
+// Package zookeeper reads znodes over a session that lasts for one read or watch. It gives
 // go-zookeeper what that lacks: a context, and errors that say why a server failed.
 package zookeeper
 
@@ -59,34 +59,44 @@ func (e Ensemble) String() string { return strings.Join(e, ",") }
 
 // Get returns the data of a znode from the first server that answers. Each server has
 // timeout to do so, and five seconds at most.
-func (e Ensemble) Get(ctx context.Context, path string, timeout time.Duration) ([]byte, error) {
+func (e Ensemble) Get(ctx context.Context, path string, timeout time.Duration) (data []byte, err error) {
+	err = e.try(ctx, path, timeout, func(session *zk.Conn) (err error) {
+		data, _, err = session.Get(path)
+		return err
+	})
+	return data, err
+}
+
+// try calls read with the servers in random order, until one answers.
+func (e Ensemble) try(ctx context.Context, path string, timeout time.Duration, read func(*zk.Conn) error) error {
 	failures := make([]string, len(e))
 	for _, i := range rand.Perm(len(e)) {
-		data, err := get(ctx, e[i], path, min(timeout, maxServerTimeout))
+		err := withSession(ctx, e[i], min(timeout, maxServerTimeout), read)
 		switch {
 		case err == nil:
-			return data, nil
+			return nil
 		case ctx.Err() != nil:
-			return nil, fmt.Errorf("read %s from ZooKeeper %s: %w", path, e[i], context.Cause(ctx))
+			return fmt.Errorf("read %s from ZooKeeper %s: %w", path, e[i], context.Cause(ctx))
 		case errors.Is(err, zk.ErrNoNode):
-			return nil, fmt.Errorf("read %s from ZooKeeper %s: %w", path, e, ErrNoNode)
+			return fmt.Errorf("read %s from ZooKeeper %s: %w", path, e, ErrNoNode)
 		case errors.Is(err, zk.ErrNoAuth), errors.Is(err, zk.ErrInvalidPath):
-			return nil, fmt.Errorf("read %s from ZooKeeper %s: %w", path, e, err)
+			return fmt.Errorf("read %s from ZooKeeper %s: %w", path, e, err)
 		}
 		failures[i] = e[i] + ": " + err.Error()
 	}
-	return nil, fmt.Errorf("no ZooKeeper server answers (%s)", strings.Join(failures, ", "))
+	return fmt.Errorf("no ZooKeeper server answers (%s)", strings.Join(failures, ", "))
 }
 
-func get(ctx context.Context, server, path string, timeout time.Duration) ([]byte, error) {
+// withSession calls use with a session that ends with ctx, the timeout, or its one connection.
+func withSession(ctx context.Context, server string, timeout time.Duration, use func(*zk.Conn) error) error {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no response within %v", timeout))
 	defer cancel()
-	socket, err := new(net.Dialer).DialContext(ctx, "tcp", server)
+	socket, err := (&net.Dialer{Timeout: maxServerTimeout}).DialContext(ctx, "tcp", server)
 	if op, ok := errors.AsType[*net.OpError](err); ok {
 		err = op.Err // without the address, which the caller adds
 	}
 	if err != nil {
-		return nil, cmp.Or(context.Cause(ctx), err)
+		return cmp.Or(context.Cause(ctx), err)
 	}
 	context.AfterFunc(ctx, func() { _ = socket.Close() })
 
@@ -95,17 +105,25 @@ func get(ctx context.Context, server, path string, timeout time.Duration) ([]byt
 		zk.WithDialer(func(string, string, time.Duration) (net.Conn, error) { return socket, nil }),
 		zk.WithMaxBufferSize(maxZnodeBytes), zk.WithMaxConnBufferSize(maxRequestBytes))
 	if err != nil {
-		return nil, err
+		return err
 	}
-	data, _, err := session.Get(path)
-	if errors.Is(err, zk.ErrNoServer) || errors.Is(err, zk.ErrConnectionClosed) {
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		for e := range events { // until the session's goroutines have ended
+			if e.State == zk.StateDisconnected {
+				go session.Close() // which ends its watches; go-zookeeper would reconnect instead
+			}
+		}
+	}()
+	err = use(session)
+	if errors.Is(err, zk.ErrNoServer) || errors.Is(err, zk.ErrClosing) || errors.Is(err, zk.ErrConnectionClosed) {
 		err = cmp.Or(context.Cause(ctx), errors.New("it closed the connection: it has no quorum, or is not ZooKeeper"))
 	}
 	session.Close()
 	cancel()
-	for range events { // until the session's goroutines have ended
-	}
-	return data, err
+	<-ended
+	return err
 }
 
 // oneServer is a zk.HostProvider that reports the end of its list after the first

@@ -52,18 +52,14 @@ func New(s topologies.Settings, env api.Env) (api.Source, error) {
 		from := s.String("header." + name)
 		k.opt.headers[from] = append(k.opt.headers[from], name)
 	}
-	servers := s.String("kafka.bootstrap.servers")
-	if servers == "" {
-		s.Fail("kafka.bootstrap.servers", "is missing: set a comma-separated list of host:port")
-	}
+	servers := kafkaclient.Bootstrap(s)
 	topics, match := kafkaSubscription(s)
 	if err := s.Err(); err != nil {
 		return nil, err
 	}
-	c, err := clientprops.Of(clientprops.Consumer, s, "kafka.consumer.",
-		clientprops.Setting{Name: "bootstrap.servers", Value: servers},
+	c, err := clientprops.Of(clientprops.Consumer, s, "kafka.consumer.", append(servers,
 		clientprops.Setting{Name: "auto.offset.reset", Value: "latest"},
-		clientprops.Setting{Name: "group.id", Value: s.String("kafka.consumer.group.id")})
+		clientprops.Setting{Name: "group.id", Value: s.String("kafka.consumer.group.id")})...)
 	if err != nil {
 		return nil, err
 	}
@@ -72,7 +68,7 @@ func New(s topologies.Settings, env api.Env) (api.Source, error) {
 		env.Log.Warn("kafka setting", "remark", r)
 	}
 	config := kafkaclient.ConfigOf(c, env.Log)
-	config.Topics, config.Match = topics, match
+	config.Topics, config.Match, config.ZooKeeper = topics, match, kafkaclient.ZooKeeperOf(s, c)
 	config.Checkpoints, config.CommitLog = kafkaPositions(env.Checkpoints), filepath.Join(env.Dir, "committed.json")
 	config.OnError = func() { env.Counters.EventReadFail.Add(1) }
 	config.OnSkipped = func(fetchguard.Skipped) { env.Counters.Malformed.Add(1) }

@@ -27,22 +27,35 @@ import (
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
-// Send sends the lines of the files in dir, of file, or of standard input.
-func Send(cmd *cobra.Command, host string, port int, file, dir, headers, props string) error {
+// Options are the flags of avro-client.
+type Options struct {
+	Host           string
+	Port           int
+	File, Dir      string
+	Headers, Props string            // properties files
+	System         map[string]string // Java's system properties
+	DryRun         bool
+}
+
+// Send sends the lines of the files in o.Dir, of o.File, or of standard input.
+func Send(cmd *cobra.Command, o Options) error {
 	c := &avroClient{notes: cmd.ErrOrStderr()}
-	if err := c.connect(props, host, port); err != nil {
+	if err := c.connect(o.Props, o.Host, o.Port, o.System); err != nil {
 		return err
 	}
 	defer c.close()
 	var err error
-	if c.headers, err = readProperties(headers); err != nil {
+	if c.headers, err = readProperties(o.Headers); err != nil {
 		return err
 	}
 	switch {
-	case dir != "":
-		return c.sendDir(cmd.Context(), dir)
-	case file != "":
-		return c.sendFile(cmd.Context(), file)
+	case o.DryRun:
+		_, err := fmt.Fprintf(cmd.OutOrStdout(), "would send %s to %s\n", cmp.Or(o.Dir, o.File, "standard input"), cli.Plural(len(c.agents), "agent"))
+		return err
+	case o.Dir != "":
+		return c.sendDir(cmd.Context(), o.Dir)
+	case o.File != "":
+		return c.sendFile(cmd.Context(), o.File)
 	}
 	return c.send(cmd.Context(), "standard input", cmd.InOrStdin())
 }
@@ -60,7 +73,7 @@ type avroClient struct {
 var clientKinds = map[string]string{"": "avro", "default": "avro", "default_failover": "avro", "default_loadbalance": "avro", "thrift": "thrift"}
 
 // connect reads which agents there are. It does not speak to them yet.
-func (c *avroClient) connect(props, host string, port int) error {
+func (c *avroClient) connect(props, host string, port int, system map[string]string) error {
 	sdk, err := readProperties(props)
 	if err != nil {
 		return err
@@ -84,6 +97,9 @@ func (c *avroClient) connect(props, host string, port int) error {
 	}
 	for _, address := range addresses {
 		texts := map[string]string{}
+		if path := system["javax.net.ssl.trustStore"]; path != "" && sdk["truststore"] == "" {
+			texts["truststore"], texts["truststore-password"] = path, system["javax.net.ssl.trustStorePassword"]
+		}
 		for name, text := range sdk {
 			if name != "client.type" && name != "hosts" && !strings.HasPrefix(name, "hosts.") {
 				texts[name] = text

@@ -194,7 +194,7 @@ func (r *capacityRun) fed(s topologies.Component, dir, kafka, channel string) (t
 // broker at kafka.
 func stored(c topologies.Component, dir, kafka string) topologies.Component {
 	if c.Kind.Name == "kafka" {
-		return changed(c, map[string]string{"kafka.bootstrap.servers": kafka, "kafka.topic": "capacity-channel"}, "kafka.producer.", "kafka.consumer.", "brokerList", "topic")
+		return changed(c, map[string]string{"kafka.bootstrap.servers": kafka, "kafka.topic": "capacity-channel"}, "kafka.producer.", "kafka.consumer.", "brokerList", "topic", "zookeeper")
 	}
 	if !slices.ContainsFunc(c.Kind.Properties, func(p kinds.Property) bool { return p.Name == "checkpointDir" }) {
 		return c

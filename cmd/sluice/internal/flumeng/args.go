@@ -11,15 +11,15 @@ import (
 	"github.com/spf13/pflag"
 )
 
-// mainOptions are the options of each command's Java class, by their long names. Only these
-// may be abbreviated. The short name is given where it is not the flag's shorthand.
+// mainOptions are the options of each command's Java class: their long names, which may be
+// abbreviated, and their short ones.
 var mainOptions = map[string]map[string]string{
 	"agent": {
-		"name": "", "conf-file": "", "conf-uri": "", "auth-provider": "", "conf-provider": "prov", "conf-user": "user",
-		"conf-password": "pwd", "poll-interval": "", "backup-directory": "", "no-reload-conf": "", "zkConnString": "",
-		"zkBasePath": "", "help": "",
+		"name": "n", "conf-file": "f", "conf-uri": "u", "auth-provider": "a", "conf-provider": "prov", "conf-user": "user",
+		"conf-password": "pwd", "poll-interval": "i", "backup-directory": "b", "no-reload-conf": "", "zkConnString": "z",
+		"zkBasePath": "p", "help": "h",
 	},
-	"avro-client": {"rpcProps": "", "port": "", "host": "", "filename": "", "dirname": "", "headerFile": "", "help": ""},
+	"avro-client": {"rpcProps": "P", "port": "p", "host": "H", "filename": "F", "dirname": "", "headerFile": "R", "help": "h"},
 }
 
 // Rewrite turns the arguments of flume-ng's commands into a form that pflag reads.
@@ -175,6 +175,12 @@ func (r *rewriter) joined(word string) {
 // take sets a flag, to the next word if it needs a value.
 func (r *rewriter) take(flag *pflag.Flag) {
 	if !takesValue(flag) {
+		// As a stray word, the false of "--allow-exec false" would be ignored.
+		if len(r.rest) > 0 && (r.rest[0] == "true" || r.rest[0] == "false") && r.isOurs(flag) {
+			r.set(flag, r.rest[0])
+			r.rest = r.rest[1:]
+			return
+		}
 		r.out = append(r.out, "--"+flag.Name)
 		return
 	}
@@ -184,10 +190,16 @@ func (r *rewriter) take(flag *pflag.Flag) {
 		return
 	}
 	// Commons CLI removes the quotes that a service file or a wrapper script leaves.
-	if _, ofMain := r.options[flag.Name]; ofMain && strings.Count(value, `"`) == 2 && value[0] == '"' && value[len(value)-1] == '"' {
+	if !r.isOurs(flag) && strings.Count(value, `"`) == 2 && value[0] == '"' && value[len(value)-1] == '"' {
 		value = value[1 : len(value)-1]
 	}
 	r.set(flag, value)
+}
+
+// isOurs reports whether Flume's Java class lacks the flag.
+func (r *rewriter) isOurs(flag *pflag.Flag) bool {
+	_, ok := r.options[flag.Name]
+	return !ok
 }
 
 func (r *rewriter) set(flag *pflag.Flag, value string) {

@@ -22,6 +22,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 const (
@@ -48,23 +49,17 @@ for sluice_name in $(builtin compgen -e); do
 done
 builtin printf 'end\0'`
 
-// RunEnv runs flume-env.sh in confDir, if there is one, and gives this process the
+// runEnv runs flume-env.sh in confDir, if there is one, and gives this process the
 // environment, the working directory and the umask that it leaves. What the script prints
-// goes to notes. If whyNot is not empty the script is only mentioned, with that reason.
-func RunEnv(ctx context.Context, confDir, whyNot string, notes io.Writer) error {
-	if confDir == "" {
-		return nil
-	}
-	path, err := filepath.Abs(filepath.Join(confDir, envScript))
-	if err != nil {
-		return err
-	}
+// goes to notes. Without allowExec the script is only mentioned.
+func runEnv(ctx context.Context, confDir string, allowExec bool, notes io.Writer) error {
+	path := filepath.Join(confDir, envScript)
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR), err == nil && !info.Mode().IsRegular():
 		return nil
-	case whyNot != "":
-		say(notes, "note: %s is not run: %s", path, whyNot)
+	case !allowExec:
+		say(notes, "note: %s is not run without --allow-exec", path)
 		return nil
 	case err != nil:
 		return err
@@ -95,8 +90,8 @@ func source(ctx context.Context, path string, notes io.Writer) ([]string, error)
 		return nil, bash.Err
 	}
 	// To bash a carriage return and a byte order mark are parts of words.
-	if clean := strings.NewReplacer("\r\n", "\n", "\r", "\n").Replace(strings.TrimPrefix(string(text), "\ufeff")); clean != string(text) {
-		bash.Args, bash.Stdin = append(bash.Args, "stdin"), strings.NewReader(clean)
+	if clean := textfile.Clean(text); !bytes.Equal(clean, text) {
+		bash.Args, bash.Stdin = append(bash.Args, "stdin"), bytes.NewReader(clean)
 	}
 	var out bytes.Buffer
 	bash.Stdout, bash.Stderr = &out, notes

@@ -54,7 +54,7 @@ PATH=/nowhere IFS=:
 	t.Setenv("GONE", "1")
 	t.Setenv("not.a.shell.name", "1")
 	var notes bytes.Buffer
-	if err := RunEnv(t.Context(), dir, "", &notes); err != nil {
+	if err := runEnv(t.Context(), dir, true, &notes); err != nil {
 		t.Fatal(err, &notes)
 	}
 	const unset = "unset"
@@ -74,14 +74,14 @@ PATH=/nowhere IFS=:
 func TestEnvScriptFromWindows(t *testing.T) {
 	dir := confWith(t, "\ufeffJAVA_OPTS=\"-Da=1\"\r\n\r\nif true; then\r\n JAVA_OPTS=\"$JAVA_OPTS -Db=2\"\r\nfi\r\n")
 	var notes bytes.Buffer
-	if err := RunEnv(t.Context(), dir, "", &notes); err != nil || os.Getenv("JAVA_OPTS") != "-Da=1 -Db=2" {
+	if err := runEnv(t.Context(), dir, true, &notes); err != nil || os.Getenv("JAVA_OPTS") != "-Da=1 -Db=2" {
 		t.Errorf("JAVA_OPTS is %q: %v, %s", os.Getenv("JAVA_OPTS"), err, &notes)
 	}
 }
 
 func TestEnvScriptThatDoesNotReturn(t *testing.T) {
 	for script, want := range map[string]string{"exit 3": "exit status 3", "exit 0": "ended the shell", "set -e; false": "exit status 1"} {
-		if err := RunEnv(t.Context(), confWith(t, script), "", &bytes.Buffer{}); err == nil || !strings.Contains(err.Error(), want) {
+		if err := runEnv(t.Context(), confWith(t, script), true, &bytes.Buffer{}); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", script, err, want)
 		}
 	}
@@ -89,10 +89,10 @@ func TestEnvScriptThatDoesNotReturn(t *testing.T) {
 
 func TestEnvScriptIsNotRunWithoutPermission(t *testing.T) {
 	var notes bytes.Buffer
-	if err := RunEnv(t.Context(), confWith(t, "touch ran"), "because", &notes); err != nil {
+	if err := runEnv(t.Context(), confWith(t, "touch ran"), false, &notes); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := os.Stat("ran"); err == nil || !strings.Contains(notes.String(), "is not run: because") {
+	if _, err := os.Stat("ran"); err == nil || !strings.Contains(notes.String(), "is not run") {
 		t.Errorf("stat: %v, notes: %s", err, &notes)
 	}
 }
@@ -103,7 +103,7 @@ func TestSystemPropertiesInTheOrderOfTheJVM(t *testing.T) {
 	t.Setenv("FLUME_JAVA_OPTS", "-Dc=flume -Dd=flume")
 	t.Setenv("_JAVA_OPTIONS", "-De=last")
 	t.Setenv("KAFKA_OPTS", "-Da=kafka -Djavax.net.ssl.trustStore=kafka")
-	got, err := SystemProperties([]string{"d=flag", "e=flag"})
+	got, err := systemProperties([]string{"d=flag", "e=flag"})
 	if want := "map[a:tool b:opts c:flume d:flag e:last]"; err != nil || fmt.Sprint(got) != want {
 		t.Errorf("got %v, %v; want %s", got, err, want)
 	}

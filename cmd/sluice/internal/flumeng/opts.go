@@ -35,24 +35,31 @@ func ApplyOpts(flags *pflag.FlagSet, files []string, notes io.Writer) error {
 		return err
 	}
 	say(notes, "options: %s", files[i])
-	r := rewriter{flags: flags, options: mainOptions["agent"]}
 	for _, s := range settings {
-		flag, _ := r.lookup("-"+s.Name, true)
-		if flag == nil {
-			return fmt.Errorf("%s: %q is no option of flume-ng agent; see sluice agent --help", files[i], s.Name)
+		name := longName(s.Name)
+		if name == "" {
+			return fmt.Errorf("%s: %q is no option of flume-ng agent; write a name without dashes, such as conf-file", files[i], s.Name)
 		}
-		value := s.Value
+		flag := flags.Lookup(name)
+		if flag == nil || flag.Changed { // a command other than agent has only some of them
+			continue
+		}
 		if !takesValue(flag) {
-			value = strconv.FormatBool(slices.Contains([]string{"yes", "true", "1"}, strings.ToLower(value)))
+			s.Value = strconv.FormatBool(slices.Contains([]string{"yes", "true", "1"}, strings.ToLower(s.Value)))
 		}
-		if _, ofMain := r.options[flag.Name]; !ofMain {
-			return fmt.Errorf("%s: %s can only be given on the command line", files[i], s.Name)
-		}
-		if !flag.Changed {
-			if err := flags.Set(flag.Name, value); err != nil {
-				return fmt.Errorf("%s: %w", files[i], err)
-			}
+		if err := flags.Set(name, s.Value); err != nil {
+			return fmt.Errorf("%s: %w", files[i], err)
 		}
 	}
 	return nil
+}
+
+// longName returns the long name of an option of Flume's agent, or "".
+func longName(name string) string {
+	for long, short := range mainOptions["agent"] {
+		if name == long || name == short && short != "" {
+			return long
+		}
+	}
+	return ""
 }

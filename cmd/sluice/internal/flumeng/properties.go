@@ -14,9 +14,9 @@ import (
 	"github.com/sluicehq/sluice/topologies/javazone"
 )
 
-// SystemProperties are those that Flume's JVM would have: from JAVA_TOOL_OPTIONS, JAVA_OPTS,
+// systemProperties are those that Flume's JVM would have: from JAVA_TOOL_OPTIONS, JAVA_OPTS,
 // FLUME_JAVA_OPTS, the -D flags in defines, and _JAVA_OPTIONS. Later ones win.
-func SystemProperties(defines []string) (map[string]string, error) {
+func systemProperties(defines []string) (map[string]string, error) {
 	properties, err := cli.ParseProperties(slices.Concat(definesIn("JAVA_TOOL_OPTIONS"), definesIn("JAVA_OPTS"), definesIn("FLUME_JAVA_OPTS")))
 	if err != nil {
 		return nil, err

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/remoteconf"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/topologies"
@@ -19,7 +20,7 @@ import (
 // Flags are the flags of sluice validate.
 type Flags struct {
 	Agent                    string
-	Properties               []string
+	Remote                   remoteconf.Location // without files and URIs
 	Compat, Strict, Commands bool
 	AsFlume, Data            string
 	Connect                  bool
@@ -54,6 +55,9 @@ type Result struct {
 func Files(ctx context.Context, w io.Writer, form string, base admin.Definition, f *Flags, paths []string) error {
 	bad, unreachable := false, false
 	results := []Result{}
+	if f.Remote.ZooKeeper != "" {
+		paths = []string{""}
+	}
 	for _, path := range paths {
 		if config.IsServerProperties(path) {
 			report, err := ServerProperties(path, base.Properties)
@@ -65,11 +69,15 @@ func Files(ctx context.Context, w io.Writer, form string, base admin.Definition,
 			results = append(results, Result{File: path, Agents: []string{}, Faults: append([]topologies.Fault{}, report.Faults...), server: report})
 			continue
 		}
-		d, err := admin.ReadDefinition(base, path)
-		if err != nil {
-			return &cli.ExitError{Code: cli.ExitConfig, Err: err}
+		location := f.Remote
+		if location.Files = []string{path}; remoteconf.IsHTTP(path) {
+			location.URIs = location.Files
 		}
-		v := Result{File: path, Agents: []string{}, Faults: []topologies.Fault{}, Def: d}
+		d, err := location.Read(ctx, base)
+		if err != nil {
+			return err
+		}
+		v := Result{File: d.Paths[0], Agents: []string{}, Faults: []topologies.Fault{}, Def: d}
 		t, faults := Loader(f.Commands, f.Java)(d)
 		v.Faults = append(v.Faults, faults...)
 		if t != nil {

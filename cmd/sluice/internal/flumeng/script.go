@@ -1,0 +1,42 @@
+package flumeng
+
+import (
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+)
+
+// Script holds the options that flume-ng itself reads, whatever its command.
+type Script struct {
+	ConfDir string   // -c
+	Defines []string // -D
+}
+
+// AddFlags gives cmd -c and -D.
+func (s *Script) AddFlags(cmd *cobra.Command) {
+	cmd.Flags().StringVarP(&s.ConfDir, "conf", "c", "", "Flume's configuration directory, with flume-env.sh and Hadoop's core-site.xml")
+	cli.WithProperties(cmd, &s.Defines)
+}
+
+// Run sets the process up as flume-ng and the JVM would, and returns the system
+// properties. Without allowExec it only mentions flume-env.sh.
+func (s *Script) Run(cmd *cobra.Command, allowExec bool) (properties map[string]string, err error) {
+	if s.ConfDir != "" {
+		if s.ConfDir, err = filepath.Abs(s.ConfDir); err != nil { // the script may change the directory
+			return nil, err
+		}
+		if err := os.Setenv("FLUME_CONF_DIR", s.ConfDir); err != nil { // for hdfs sinks and Java plugins
+			return nil, err
+		}
+		if err := runEnv(cmd.Context(), s.ConfDir, allowExec, cmd.ErrOrStderr()); err != nil {
+			return nil, &cli.ExitError{Code: cli.ExitConfig, Err: err}
+		}
+	}
+	if properties, err = systemProperties(s.Defines); err != nil {
+		return nil, err
+	}
+	return properties, Apply(properties, cmd.ErrOrStderr())
+}

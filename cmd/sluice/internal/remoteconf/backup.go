@@ -1,0 +1,139 @@
+package remoteconf
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"time"
+
+	"github.com/sluicehq/sluice/persistence/encryption"
+	"github.com/sluicehq/sluice/persistence/segment"
+	"github.com/sluicehq/sluice/runtime/deploy"
+)
+
+// Backup is the copy of an agent's configuration on this machine. persistence/FORMAT.md has its format.
+type Backup struct {
+	Dir, Agent string
+	// KeyFile is the node's, if it encrypts at rest.
+	KeyFile string
+}
+
+const backupVersion = 1
+
+type backupFile struct {
+	Version int          `json:"version"`
+	Saved   time.Time    `json:"saved"`
+	Files   []backupText `json:"files"`
+}
+
+type backupText struct {
+	Name string `json:"name"`
+	Data []byte `json:"data"` // not a string: it may be ISO-8859-1
+}
+
+// channelEncryption matches the property with which a configuration names its own key store.
+var channelEncryption = regexp.MustCompile(`(?m)^[^#!\r\n]*\bencryption\.(activeKey|keyProvider)\b`)
+
+func (b *Backup) path() string {
+	return filepath.Join(b.Dir, "."+url.PathEscape(b.Agent)+".sluice-backup")
+}
+
+func (b *Backup) write(files []deploy.File) error {
+	content := backupFile{Version: backupVersion, Saved: time.Now().UTC().Truncate(time.Second)}
+	for _, f := range files {
+		if b.KeyFile == "" && channelEncryption.MatchString(f.Text) {
+			_ = os.Remove(b.path()) // an older one must not start instead
+			return errors.New("the store is encrypted with keys that only this configuration names; use --encryption-key-file to get a backup")
+		}
+		content.Files = append(content.Files, backupText{f.Name, []byte(f.Text)})
+	}
+	data, err := json.Marshal(content)
+	if err != nil {
+		return err
+	}
+	if b.KeyFile != "" {
+		keys, err := encryption.ReadKeyFile(b.KeyFile)
+		if err != nil {
+			return err
+		}
+		cipher, err := encryption.NewCipher(keys)
+		if err != nil {
+			return err
+		}
+		data = append([]byte(cipher.Wrapped().String()), cipher.SealLine(data)...)
+	}
+	return b.replace(data)
+}
+
+// replace writes the file so that a crash leaves the old or the new one.
+func (b *Backup) replace(data []byte) error {
+	if err := os.MkdirAll(b.Dir, 0o700); err != nil {
+		return err
+	}
+	f, err := os.CreateTemp(b.Dir, ".new-")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.Remove(f.Name()) }()
+	_, err = f.Write(data)
+	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	if err := os.Rename(f.Name(), b.path()); err != nil {
+		return err
+	}
+	return segment.SyncDir(nil, b.Dir)
+}
+
+// read returns the backup if it is of the files with these names.
+func (b *Backup) read(names []string) (files []deploy.File, saved time.Time, err error) {
+	data, err := os.ReadFile(b.path())
+	if err != nil {
+		return nil, saved, err
+	}
+	var content backupFile
+	if !bytes.HasPrefix(data, []byte("{")) {
+		data, err = b.decrypt(data)
+	}
+	if err == nil {
+		err = json.Unmarshal(data, &content)
+	}
+	switch {
+	case err != nil:
+		return nil, saved, fmt.Errorf("%s: %w", b.path(), err)
+	case content.Version != backupVersion:
+		return nil, saved, fmt.Errorf("%s has format %d, which this release does not read", b.path(), content.Version)
+	case !slices.EqualFunc(content.Files, names, func(f backupText, name string) bool { return f.Name == name }):
+		return nil, saved, fmt.Errorf("%s is a copy of another location", b.path())
+	}
+	for _, f := range content.Files {
+		files = append(files, deploy.File{Name: f.Name, Text: string(f.Data)})
+	}
+	return files, content.Saved, nil
+}
+
+func (b *Backup) decrypt(data []byte) ([]byte, error) {
+	header, sealed, _ := bytes.Cut(data, []byte("\n"))
+	wrapped, err := encryption.ParseWrapped(string(header) + "\n")
+	if err != nil {
+		return nil, errors.New("it is damaged")
+	}
+	if b.KeyFile == "" {
+		return nil, errors.New("it is encrypted; pass --encryption-key-file")
+	}
+	keys, err := encryption.ReadKeyFile(b.KeyFile)
+	if err != nil {
+		return nil, err
+	}
+	cipher, err := wrapped.Unwrap(keys)
+	if err != nil {
+		return nil, err
+	}
+	return cipher.OpenLine(sealed)
+}
