@@ -109,7 +109,7 @@ func address(c *Component) (network, host, port string, ok bool) {
 // listener warns of a source that takes events from everywhere.
 func (v *validator) listener(c *Component) {
 	_, host, port, ok := address(c)
-	if !ok || host == "localhost" {
+	if !ok || host == "localhost" || c.Kind.Name == "otlp" && c.Settings.Has("token") {
 		return
 	}
 	if ip := net.ParseIP(host); ip != nil && ip.IsLoopback() {
@@ -201,6 +201,9 @@ func stamped(a *Agent, sink *Component) bool {
 func stamps(s *Component) bool {
 	if s.Kind.Name == "syslogtcp" || s.Kind.Name == "syslogudp" || s.Kind.Name == "http" {
 		return true // from the message or its sender
+	}
+	if s.Kind.Name == "sql" || s.Kind.Name == "otlp" {
+		return true
 	}
 	if s.Kind.Factory != nil {
 		return true // custom kinds may set any header

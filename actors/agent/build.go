@@ -213,6 +213,9 @@ func readsAgain(s topologies.Settings, compat bool) bool {
 	switch s.Kind().Name {
 	case "spooldir", "taildir":
 		return true
+	case "sql":
+		query := s.String("custom.query")
+		return query == "" || strings.Contains(query, "$@$") // else it has no position
 	case "seq":
 		return !compat // there it begins at 0
 	case "kafka":

@@ -75,7 +75,7 @@ func TestWhatIsSaidOfAClass(t *testing.T) {
 		"org.apache.flume.source.jms.JMSSource "+sourceInterface, "org.apache.kudu.flume.sink.KuduSink "+sinkInterface,
 		"org.apache.flume.sink.hbase2.HBase2Sink "+sinkInterface, "org.apache.flume.sink.hdfs.HDFSEventSink "+sinkInterface,
 		"org.apache.flume.sink.kafka.KafkaSink "+sinkInterface, "org.apache.flume.interceptor.RegexExtractorInterceptor$Builder "+builderInterface,
-		"x.Upper org.apache.flume.interceptor.RegexExtractorInterceptorSerializer")
+		"org.keedio.flume.source.SQLSource "+sourceInterface, "x.Upper org.apache.flume.interceptor.RegexExtractorInterceptorSerializer")
 	write(t, home+"/conf/x/Torn.class", []byte("\xca\xfe\xba\xbe\x00\x00\x00\x34\x00\x09\x01"))
 	t.Setenv("FLUME_CONF_DIR", home+"/conf")
 	const (
@@ -105,6 +105,9 @@ func TestWhatIsSaidOfAClass(t *testing.T) {
 		{"k.type=hbase2" + hbase + "x.Plain", "Flume's own hbase2 sink runs in place of sluice's, because serializer needs Java", "error"},
 		{"k.type=hbase2" + hbase + "y.Gone", "class y.Gone not found", "SL0506"},
 		{"k.type=hbase" + hbase + "x.Plain", "its class org.apache.flume.sink.hbase.HBaseSink was not found", ""},
+		{"r.type=sql r.table=t r.connection.url=jdbc:oracle:thin:@db:1521:x", "because connection.url needs Java", "error"},
+		{"r.type=org.keedio.flume.source.SQLSource r.table=t r.hibernate.connection.url=jdbc:mysql://db/x", "SL0530", "JVM"},
+		{"r.type=sql r.custom.query=TABLE/**/t r.hibernate.connection.url=jdbc:postgresql://db/x", "SL0531", "JVM"},
 		{"k.type=hdfs k.hdfs.path=viewfs://a/b", "because hdfs.path needs Java", "error"},
 		{"k.type=hdfs k.hdfs.path=hdfs://a/b k.hdfs.writeFormat=x.Plain", "because hdfs.writeFormat needs Java", "error"},
 		{"k.type=hdfs k.hdfs.path=hdfs://a/b k.hdfs.writeFormat=y.Gone", "error", "JVM"},

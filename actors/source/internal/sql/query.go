@@ -9,7 +9,8 @@ import (
 	"strings"
 )
 
-// mode is how a source finds the rows that it has not read.
+// mode is how a source finds the rows that it has not read. The numbers are part of
+// the names of stored checkpoints.
 type mode int
 
 const (

@@ -229,3 +229,19 @@ func TestSQLSharesTheStatusFileWithThePlugin(t *testing.T) {
 		}
 	})
 }
+
+// A later release that names the stream otherwise would read every row again.
+func TestSQLContinuesFromACheckpointAsFirstStored(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tb := new(table)
+		tb.add(10, 20, 30)
+		for _, c := range []struct{ name, value, identity, data string }{
+			{"table", "t", "4504d84d0d0e63a7", `{"start":{"rows":1}}`},
+			{"incremental.column.name", "id", "ae92dfd5ad981fcc", `{"start":{"rows":0},"last":"20"}`},
+			{"custom.query", "select * from t where id > $@$", "eabb7dbe7ad773bf", `{"start":{"rows":0,"value":"10"},"last":"20"}`},
+		} {
+			stream := c.identity + "/00000000000000000000"
+			tb.run(t, with(fakeSettings, c.name, c.value), map[string][]source.Checkpoint{stream: {{Stream: stream, Pos: 1, Data: []byte(c.data)}}}).want(t, "2 |")
+		}
+	})
+}
