@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/internal/deadletter"
 	"github.com/sluicehq/sluice/actors/internal/runloop"
+	"github.com/sluicehq/sluice/actors/sink/internal/java"
 	"github.com/sluicehq/sluice/actors/supervise"
 )
 
@@ -84,15 +85,12 @@ func (d *drain) turn(ctx context.Context, i int) error {
 	if !d.ready(ctx, i, o) {
 		return nil
 	}
-	l, err := o.taker.Take(o.most())
-	if err != nil {
-		o.Counters.ChannelReadFail.Add(1)
-		d.failed(i, err)
+	if sink, ok := o.sink.(*java.Sink); ok {
+		d.javaTurn(ctx, i, sink)
 		return nil
 	}
+	l := d.take(ctx, i)
 	if l == nil {
-		o.Counters.BatchEmpty.Add(1)
-		d.empty(ctx, i)
 		return nil
 	}
 	if err := o.before(l); err != nil {
@@ -106,7 +104,7 @@ func (d *drain) turn(ctx context.Context, i int) error {
 		o.batch.First = -1
 	}
 	o.letters = o.letters[:0]
-	err = o.sink.Deliver(ctx, &o.batch)
+	err := o.sink.Deliver(ctx, &o.batch)
 	o.batch = Batch{}
 	l.Release()
 	if err != nil {
@@ -125,9 +123,26 @@ func (d *drain) turn(ctx context.Context, i int) error {
 		d.setAside(o)
 	}
 	o.pending.dead += len(o.letters)
-	d.succeeded(i, o, l)
+	d.proc.succeeded(i, time.Now())
+	d.delivered(o, l)
 	o.hand()
 	return nil
+}
+
+// take returns a lease for sink i. Without one it has dealt with the failure, or waited.
+func (d *drain) take(ctx context.Context, i int) *channel.Lease {
+	o := d.members[i]
+	l, err := o.taker.Take(o.most())
+	if err != nil {
+		o.Counters.ChannelReadFail.Add(1)
+		d.failed(i, err)
+		return nil
+	}
+	if l == nil {
+		o.Counters.BatchEmpty.Add(1)
+		d.empty(ctx, i)
+	}
+	return l
 }
 
 // ready makes sink i where it is not made, and says whether there is one.
@@ -162,8 +177,7 @@ func (d *drain) failed(i int, err error) {
 	d.Tree.NoteStack(d.self, err)
 }
 
-func (d *drain) succeeded(i int, o *outlet, l *channel.Lease) {
-	d.proc.succeeded(i, time.Now())
+func (d *drain) delivered(o *outlet, l *channel.Lease) {
 	d.works(o)
 	if l.Records >= min(o.Batch, o.most()) {
 		o.Counters.BatchComplete.Add(1)

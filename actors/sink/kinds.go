@@ -12,12 +12,14 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/file/webhdfs"
 	"github.com/sluicehq/sluice/actors/sink/internal/hbase"
 	"github.com/sluicehq/sluice/actors/sink/internal/http"
+	"github.com/sluicehq/sluice/actors/sink/internal/java"
 	"github.com/sluicehq/sluice/actors/sink/internal/kafka"
 	"github.com/sluicehq/sluice/actors/sink/internal/logger"
 	"github.com/sluicehq/sluice/actors/sink/internal/null"
 	"github.com/sluicehq/sluice/actors/sink/internal/otlp"
 	"github.com/sluicehq/sluice/actors/sink/internal/rpc"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/javaclass"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
@@ -77,6 +79,9 @@ func makerOf(kind *kinds.Kind) maker {
 	}
 	if custom, ok := kind.Factory.(api.Factory); ok {
 		return plain(custom)
+	}
+	if _, ok := javaclass.Of(kind); ok {
+		return plain(java.New)
 	}
 	return makers[kind.Name]
 }

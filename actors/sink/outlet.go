@@ -125,6 +125,9 @@ func (o *outlet) make(ctx context.Context) error {
 			o.letters, o.why = append(o.letters, deadletter.Line(deadletter.Origin{Sink: o.Name}, batch, i, code, reason)), reason
 		},
 	}, o.d.Topics)
+	if err == nil {
+		err = o.startJava(ctx)
+	}
 	o.watched.Store(nil)
 	if err != nil {
 		return err

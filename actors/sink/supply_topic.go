@@ -2,6 +2,7 @@ package sink
 
 import (
 	"context"
+	"errors"
 
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/channel"
@@ -18,7 +19,15 @@ type topicSupply struct {
 	session *topicreader.Session // nil until state has succeeded
 	unwatch func() bool
 	lease   channel.Lease
+
+	// A Java sink takes again before it has delivered. The session then advances ahead of it.
+	out    bool                   // the last lease is neither delivered nor passed
+	passed []topicreader.Position // after each such lease, oldest first
+	behind topicreader.Position   // before the first of them
 }
+
+// errRewind ends a run whose session has advanced past records that are to be offered again.
+var errRewind = errors.New("reading the topic again from the last commit, after a failed transaction")
 
 func (t *topicSupply) state(ctx context.Context) (State, error) {
 	if t.session == nil {
@@ -33,11 +42,19 @@ func (t *topicSupply) state(ctx context.Context) (State, error) {
 }
 
 func (t *topicSupply) Take(limit int) (*channel.Lease, error) {
+	if t.out {
+		if len(t.passed) == 0 {
+			t.behind = t.session.Position()
+		}
+		t.session.Advance()
+		t.out, t.passed = false, append(t.passed, t.session.Position())
+	}
 	b := topicreader.Batch{Places: t.lease.Places[:0]}
 	if t.session.Peek(&b, limit); b.Records == 0 {
 		return nil, nil
 	}
 	t.lease = channel.Lease{First: b.Places[0], Records: b.Records, Bytes: b.Bytes, Views: b.Views, Places: b.Places, Origin: t.session.Origin()}
+	t.out = true
 	return &t.lease, nil
 }
 
@@ -46,8 +63,12 @@ func (t *topicSupply) Await(ctx context.Context) error {
 	return ctx.Err()
 }
 
-// Rollback has nothing to do: the session has not advanced.
-func (t *topicSupply) Rollback(*channel.Lease) {}
+// Rollback has nothing to do unless the session has advanced.
+func (t *topicSupply) Rollback(*channel.Lease) {
+	if t.out = false; len(t.passed) > 0 {
+		t.end(errRewind)
+	}
+}
 
 // Abandon has nothing to do: the next session starts at the last commit.
 func (t *topicSupply) Abandon() {}
@@ -71,11 +92,21 @@ func (t *topicSupply) keep(ctx context.Context, state State) error {
 }
 
 func (t *topicSupply) delivered(l *channel.Lease, pending *uncommitted) {
-	t.session.Advance()
+	if len(t.passed) > 0 {
+		t.behind, t.passed = t.passed[0], t.passed[1:]
+	} else {
+		t.session.Advance()
+		t.out = false
+	}
 	pending.add(l)
 }
 
-func (t *topicSupply) position() topicreader.Position { return t.session.Position() }
+func (t *topicSupply) position() topicreader.Position {
+	if len(t.passed) > 0 {
+		return t.behind
+	}
+	return t.session.Position()
+}
 
 func (t *topicSupply) commit(_ *ask.Asker, p uncommitted, state State) error {
 	return t.session.Commit(topicreader.Commit{Position: p.position, State: state, Delivered: p.records - p.dead, Dead: p.dead})

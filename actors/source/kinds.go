@@ -7,6 +7,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/internal/exec"
 	"github.com/sluicehq/sluice/actors/source/internal/generate"
 	"github.com/sluicehq/sluice/actors/source/internal/http"
+	"github.com/sluicehq/sluice/actors/source/internal/java"
 	"github.com/sluicehq/sluice/actors/source/internal/kafka"
 	"github.com/sluicehq/sluice/actors/source/internal/netcat"
 	"github.com/sluicehq/sluice/actors/source/internal/otlp"
@@ -17,6 +18,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/internal/syslog"
 	"github.com/sluicehq/sluice/actors/source/internal/taildir"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/javaclass"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
@@ -63,6 +65,9 @@ func factoryOf(kind *kinds.Kind) api.Factory {
 	}
 	if custom, ok := kind.Factory.(api.Factory); ok {
 		return custom
+	}
+	if _, ok := javaclass.Of(kind); ok {
+		return java.New
 	}
 	return makers[kind.Name]
 }

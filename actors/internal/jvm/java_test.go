@@ -19,6 +19,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/e2e/peers"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/javaclass"
@@ -33,6 +34,7 @@ var classes struct {
 }
 
 func TestMain(m *testing.M) {
+	persistence.MaybeStoreCheck()
 	m.Run()
 	_ = os.RemoveAll(classes.dir)
 }

@@ -2,7 +2,6 @@ package sluice.host;
 
 import java.io.PrintWriter;
 import java.io.StringWriter;
-import java.lang.reflect.InvocationTargetException;
 import java.util.Map;
 
 /** Describes what went wrong, for Go's Error. */
@@ -75,8 +74,8 @@ final class Failure {
     }
   }
 
-  /** Returns, or throws, what a constructor threw. */
-  static Exception causeOf(InvocationTargetException e) {
+  /** Returns, or throws, the cause of an exception that only wraps it. */
+  static Exception causeOf(Exception e) {
     if (e.getCause() instanceof Error) {
       throw (Error) e.getCause();
     }

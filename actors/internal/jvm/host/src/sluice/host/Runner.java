@@ -1,16 +1,19 @@
 package sluice.host;
 
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 
 /** The thread that calls process() of a source or sink, with what sluice needs to watch it. */
 abstract class Runner {
-  private static final long JOIN_MS = 1500;
+  private static final long RETURN_MS = 500;
+  private static final long INTERRUPTED_MS = 1500;
 
   private final Thread thread;
   private final AtomicReference<Failure> failure = new AtomicReference<>();
   private final AtomicInteger excused = new AtomicInteger();
+  private final Semaphore wakeUps = new Semaphore(0);
   private volatile long lastSign = System.nanoTime();
   private volatile boolean stopping;
 
@@ -22,14 +25,35 @@ abstract class Runner {
   abstract void poll() throws InterruptedException;
 
   void start() {
+    touch();
     thread.start();
   }
 
-  /** Interrupts the plugin, as Flume does. One that does not return is left behind. */
+  /** Interrupts a process() that does not return soon. One that still does not is left behind. */
   void stop() throws InterruptedException {
     stopping = true;
+    wake();
+    thread.join(RETURN_MS);
     thread.interrupt();
-    thread.join(JOIN_MS);
+    thread.join(INTERRUPTED_MS);
+  }
+
+  /** Sleeps, unless {@link #wake} is or has been called during this poll. */
+  void pause(long ms) throws InterruptedException {
+    beginWait();
+    try {
+      if (!stopping) {
+        wakeUps.tryAcquire(ms, TimeUnit.MILLISECONDS);
+      }
+    } finally {
+      endWait();
+    }
+  }
+
+  void wake() {
+    if (wakeUps.availablePermits() == 0) {
+      wakeUps.release();
+    }
   }
 
   boolean stopping() {
@@ -76,6 +100,7 @@ abstract class Runner {
   private void loop() {
     while (!stopping) {
       touch();
+      wakeUps.drainPermits();
       try {
         poll();
       } catch (InterruptedException e) {

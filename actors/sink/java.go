@@ -1,0 +1,154 @@
+package sink
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/channel"
+	"github.com/sluicehq/sluice/actors/internal/jvm"
+	"github.com/sluicehq/sluice/actors/sink/internal/java"
+	"github.com/sluicehq/sluice/actors/supervise"
+)
+
+// patientTake is how long a Java sink that keeps asking waits at an empty channel.
+const patientTake = 100 * time.Millisecond
+
+// startJava starts the JVM of o's sink, if that is a Java class.
+func (o *outlet) startJava(ctx context.Context) error {
+	sink, ok := o.sink.(*java.Sink)
+	if !ok {
+		return nil
+	}
+	return sink.Start(jvm.WithObserver(ctx, supervise.ChildObserver{Tree: o.d.Tree, PID: o.d.self, Optional: len(o.d.Members) > 1}))
+}
+
+// javaTurn is turn for a Java sink, whose transactions need not match the leases.
+func (d *drain) javaTurn(ctx context.Context, i int, sink *java.Sink) {
+	o, shared := d.members[i], len(d.members) > 1
+	turn, err := sink.Begin(ctx, shared)
+	if err != nil {
+		if ctx.Err() == nil {
+			d.failed(i, err)
+		}
+		return
+	}
+	l := d.take(ctx, i)
+	if l == nil {
+		return
+	}
+	out := &offered{outlet: o}
+	err = out.run(ctx, turn, l)
+	out.giveBack()
+	if err == nil || out.progressed && !shared {
+		d.proc.succeeded(i, time.Now())
+	}
+	if err != nil && ctx.Err() == nil {
+		o.Counters.EventWriteFail.Add(1)
+		d.failed(i, err)
+	}
+}
+
+// offered are the leases that a Java sink has a copy of, oldest first.
+type offered struct {
+	*outlet
+	leases     []channel.Lease // without their views
+	committed  int             // records of the first lease
+	progressed bool
+}
+
+// run offers next, and more leases as the sink asks for them, until it has committed them all.
+func (f *offered) run(ctx context.Context, turn *java.Turn, next *channel.Lease) error {
+	for {
+		progress, err := f.offer(turn, next)
+		f.settle(progress.Committed)
+		if err != nil || len(f.leases) == 0 {
+			return err
+		}
+		if ctx.Err() != nil {
+			progress, err = turn.Finish()
+			f.settle(progress.Committed)
+			return err
+		}
+		if due, any := f.d.due(); any && !due.After(time.Now()) {
+			f.d.handAll()
+		}
+		if next = nil; progress.WantsMore {
+			next = f.more(ctx, progress.Patient)
+		}
+	}
+}
+
+func (f *offered) offer(turn *java.Turn, l *channel.Lease) (java.Progress, error) {
+	if l == nil {
+		return turn.Offer(nil)
+	}
+	defer l.Release()
+	f.Counters.EventDrainAttempt.Add(int64(l.Records))
+	f.leases = append(f.leases, channel.Lease{
+		ID: l.ID, Life: l.Life, Epoch: l.Epoch, First: l.First, Records: l.Records, Bytes: l.Bytes, Places: slices.Clone(l.Places),
+	})
+	return turn.Offer(l.Views)
+}
+
+// more takes another lease, or nil. A channel that fails counts as empty, until the next turn's take.
+func (f *offered) more(ctx context.Context, patient bool) *channel.Lease {
+	if patient {
+		short, cancel := context.WithTimeout(ctx, patientTake)
+		defer cancel()
+		_ = f.taker.Await(short)
+	}
+	l, err := f.taker.Take(f.most())
+	if err != nil {
+		f.Counters.ChannelReadFail.Add(1)
+	}
+	return l
+}
+
+// settle notes n more committed records, and delivers the leases that they complete.
+func (f *offered) settle(n int) {
+	if n == 0 {
+		return
+	}
+	f.committed, f.progressed = f.committed+n, true
+	for len(f.leases) > 0 && f.committed >= f.leases[0].Records {
+		f.committed -= f.leases[0].Records
+		f.d.delivered(f.outlet, &f.leases[0])
+		f.leases = f.leases[1:]
+	}
+	if f.pending.records > 0 {
+		f.hand()
+	}
+}
+
+// giveBack rolls back what the sink has not committed.
+func (f *offered) giveBack() {
+	if len(f.leases) == 0 {
+		return
+	}
+	if f.pending.records > 0 {
+		f.commits <- f.cut() // a topic channel's rollback may end the run
+	}
+	f.taker.Rollback(&f.leases[0])
+	if f.committed > 0 {
+		f.retake(&f.leases[0])
+	}
+	for i := range f.leases[1:] {
+		f.taker.Rollback(&f.leases[i+1])
+	}
+}
+
+// retake settles the committed start of a lease that was just rolled back, since a channel settles
+// only whole leases. If another sink of the channel is faster, those records are delivered twice.
+func (f *offered) retake(whole *channel.Lease) {
+	l, err := f.taker.Take(f.committed)
+	if err != nil || l == nil {
+		return
+	}
+	l.Release()
+	if l.Life == whole.Life && len(l.Places) <= len(whole.Places) && slices.Equal(l.Places, whole.Places[:len(l.Places)]) {
+		f.d.delivered(f.outlet, l)
+	} else {
+		f.taker.Rollback(l)
+	}
+}
