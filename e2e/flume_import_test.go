@@ -196,6 +196,10 @@ func TestImportTakesABacklogOnceAndEndsTheWarning(t *testing.T) {
 	}
 	c.mustWarn(false)
 	mustDeliver(t, c.deliver(), want)
+	conf, err := os.ReadFile(c.conf())
+	mustSucceed(t, err)
+	renamed := strings.NewReplacer("=c\n", "=renamed\n", "channels.c.", "channels.renamed.").Replace(string(conf))
+	mustSucceed(t, os.WriteFile(c.conf(), []byte(renamed), 0o600))
 	c.mustImport(0, len(want))
 	if !maps.Equal(c.flumeState(), before) {
 		t.Error("Flume's files have changed")
