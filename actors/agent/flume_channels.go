@@ -110,21 +110,25 @@ func FlumeBacklogs(a *topologies.Agent, dir string) (faults []topologies.Fault) 
 }
 
 func importCommand(a *topologies.Agent, dir string) string {
+	command := "sluice import flume-channel -n " + shellWord(a.Name)
 	var files []string
+	local := true
 	for _, c := range slices.Concat(a.Sources, a.Channels, a.Sinks) {
-		if c.Pos.File != "" && !slices.Contains(files, c.Pos.File) {
-			files = append(files, c.Pos.File)
+		if !slices.Contains(files, c.Pos.File) {
+			_, err := os.Stat(c.Pos.File)
+			files, local = append(files, c.Pos.File), local && err == nil
 		}
 	}
-	if len(files) == 0 {
-		files = []string{"FILE"}
-	}
-	command := "sluice import flume-channel -n " + shellWord(a.Name)
-	for _, file := range files {
-		command += " -f " + shellWord(file)
+	if local {
+		for _, file := range files {
+			command += " -f " + shellWord(file)
+		}
 	}
 	if dir != "" {
 		command += " --data " + shellWord(dir)
+	}
+	if !local {
+		command += ", with the agent's -f, -u or -z"
 	}
 	return command
 }

@@ -158,16 +158,8 @@ func runAgent(cmd *cobra.Command, f *agentFlags) error {
 		return &deploy.ConfigError{Faults: faults}
 	}
 	flumeng.WarnLocale(t, properties, cmd.ErrOrStderr())
-	why, home := "--data", ""
-	if cfg.Dir == "" {
-		if home, err = os.UserHomeDir(); err != nil {
-			return fmt.Errorf("no --data, and no home directory: %w", err)
-		}
-		if cfg.Dir, why, err = config.AgentDir(&t.Agents[0], home); err != nil {
-			return &cli.ExitError{Code: cli.ExitConfig, Err: err}
-		}
-	}
-	if cfg.Dir, err = filepath.Abs(cfg.Dir); err != nil {
+	why, home, err := findStore(&cfg, &t.Agents[0])
+	if err != nil {
 		return err
 	}
 	if !f.node.given("node") {
@@ -188,6 +180,21 @@ func runAgent(cmd *cobra.Command, f *agentFlags) error {
 		o.OnDeploy = func(t *topologies.Topology) { linkStore(t, f.name, home, cfg.Dir, log) }
 	}
 	return runDaemon(cmd, o, f.readyJSON)
+}
+
+// findStore makes cfg.Dir the absolute path of a's store. home is empty if --data named it.
+func findStore(cfg *config.Node, a *topologies.Agent) (why, home string, err error) {
+	why = "--data"
+	if cfg.Dir == "" {
+		if home, err = os.UserHomeDir(); err != nil {
+			return "", "", fmt.Errorf("no --data, and no home directory: %w", err)
+		}
+		if cfg.Dir, why, err = config.AgentDir(a, home); err != nil {
+			return "", "", &cli.ExitError{Code: cli.ExitConfig, Err: err}
+		}
+	}
+	cfg.Dir, err = filepath.Abs(cfg.Dir)
+	return why, home, err
 }
 
 // linkStore lets the next start find the store of the agent called name, though its

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"strconv"
 
 	"github.com/spf13/cobra"
@@ -108,17 +106,8 @@ func loadForImport(cmd *cobra.Command, f *agentFlags) (*topologies.Topology, con
 	if t == nil || len(t.Agents) == 0 || !(f.lenient || f.compat) && topologies.Failed(faults, f.name) {
 		return nil, cfg, &deploy.ConfigError{Faults: faults}
 	}
-	why := "--data"
-	if cfg.Dir == "" {
-		home, err := os.UserHomeDir()
-		if err != nil {
-			return nil, cfg, fmt.Errorf("no --data, and no home directory: %w", err)
-		}
-		if cfg.Dir, why, err = config.AgentDir(&t.Agents[0], home); err != nil {
-			return nil, cfg, &cli.ExitError{Code: cli.ExitConfig, Err: err}
-		}
-	}
-	if cfg.Dir, err = filepath.Abs(cfg.Dir); err == nil {
+	why, _, err := findStore(&cfg, &t.Agents[0])
+	if err == nil {
 		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "store: %s (%s)\n", terminal.Escape(cfg.Dir), why)
 	}
 	return t, cfg, err
