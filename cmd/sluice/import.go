@@ -103,7 +103,7 @@ func loadForImport(cmd *cobra.Command, f *agentFlags) (*topologies.Topology, con
 		return nil, cfg, err
 	}
 	t, faults := daemon.Load(def, daemon.LoadOptions{AllowExec: cfg.AllowExec, Java: cli.Java(cmd, properties)})
-	if t == nil || len(t.Agents) == 0 || !(f.lenient || f.compat) && topologies.Failed(faults, f.name) {
+	if t == nil || len(t.Agents) == 0 || !f.lenient && !f.compat && topologies.Failed(faults, f.name) {
 		return nil, cfg, &deploy.ConfigError{Faults: faults}
 	}
 	why, _, err := findStore(&cfg, &t.Agents[0])
