@@ -82,6 +82,7 @@ var sources = []*Kind{
 			Property{Name: "consumeOrder", Type: Enum, Values: []string{"oldest", "youngest", "random"}, Default: "oldest", Meaning: "The order in which files are read."},
 			Property{Name: "pollDelay", Type: Duration, Unit: "ms", Default: "500", Min: 1, Max: maxLong, Meaning: "How often the directory is polled; a remote one by default every 10,000 ms."},
 			Property{Name: "quietPeriod", Type: Duration, Unit: "ms", Default: "30000", Min: 0, Max: maxLong, Meaning: "How long a file has to be unchanged before it is read, where sluice cannot tell whether it still has a writer; 0 trusts that files arrive complete.", Support: Noted, Note: "sluice only"},
+			followSymlinks,
 			Property{Name: "recursiveDirectorySearch", Type: Bool, Default: "false", Meaning: "Whether files in subdirectories are read too."},
 			Property{Name: "maxBackoff", Type: Duration, Unit: "ms", Default: "4000", Min: 0, Max: maxLong, Meaning: "Flume's longest wait for a full channel before the next try.", Support: Ignored, Note: "The source continues as soon as the channel has room."},
 			Property{Name: "inputCharset", Type: Charset, Default: "UTF-8", Meaning: "The character set of the files."},
@@ -143,6 +144,7 @@ var sources = []*Kind{
 		Note:    "Octet counting (RFC 6587) is understood as well.",
 		Properties: with(with(syslogCommon, serverTLS...),
 			Property{Name: "eventSize", Type: Int, Unit: "bytes", Default: "2500", Min: 10, Max: maxInt, Meaning: "The longest message; a longer one is truncated and marked Incomplete."},
+			splitAtNul,
 		),
 	},
 	{
@@ -156,6 +158,7 @@ var sources = []*Kind{
 			Property{Name: "charset.default", Type: Charset, Default: "UTF-8", Meaning: "The character set of messages."},
 			Property{Name: "charset.port.<port>", Type: Charset, Meaning: "The character set of one port's messages."},
 			Property{Name: "eventSize", Type: Int, Unit: "bytes", Default: "2500", Min: 10, Max: maxInt, Meaning: "The longest message; a longer one is truncated and marked Incomplete."},
+			splitAtNul,
 			Property{Name: "batchSize", Type: Int, Unit: "events", Default: "100", Min: 1, Max: maxInt, Meaning: "Maximum events per batch.", Support: Noted, Note: "Messages that arrive together form one batch, up to 1000 events."},
 			Property{Name: "readBufferSize", Type: Int, Unit: "bytes", Default: "1024", Min: 1, Max: maxInt, Meaning: "The size of the buffer for a connection.", Support: Ignored, Note: "The buffer grows as needed."},
 			Property{Name: "readBufferBytes", Type: Int, Unit: "bytes", Min: 1, Max: maxInt, Meaning: "The name that Flume's code has for readBufferSize.", Support: Ignored, Note: "The buffer grows as needed."},

@@ -209,8 +209,13 @@ func (h *httpSource) read(w http.ResponseWriter, r *http.Request, batch *netio.C
 		}
 		defer h.gzips.Put(unpack)
 		body = unpack
+	case "deflate":
+		var err error
+		if body, err = inflate(body); err != nil {
+			return readError(err, limit)
+		}
 	default:
-		return refused(http.StatusUnsupportedMediaType, "unsupported content encoding %q; use gzip or none", encoding)
+		return refused(http.StatusUnsupportedMediaType, "unsupported content encoding %q; use gzip, deflate or none", encoding)
 	}
 	deadlines := http.NewResponseController(w)
 	for extended := -httpBodyStep; ; {

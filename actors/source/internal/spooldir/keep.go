@@ -199,7 +199,7 @@ func (s *spooldir) mark(f *spoolFile) bool {
 
 // complete does what the policies say with a file that was read to its end.
 func (s *spooldir) complete(f *spoolFile) error {
-	info, err := s.root.Lstat(f.rel)
+	info, _, err := s.links.stat(s.root, f.rel)
 	if err != nil {
 		return err
 	}
@@ -246,7 +246,7 @@ func (s *spooldir) rename(f *spoolFile, file *os.File, to string) error {
 	f.movedTo = to
 	s.dropReceipt(f.rel)
 	open := probeLease(file) == writersOpen
-	info, err := s.root.Lstat(to)
+	info, _, err := s.links.stat(s.root, to)
 	if err == nil && (open || !f.is(info)) {
 		return deserializer.ErrChanged
 	}

@@ -151,9 +151,12 @@ func (s *spooldir) full(m interface {
 
 // consider queues a file unless it is already on its way or done.
 func (s *spooldir) consider(rel string) {
-	info, err := s.root.Lstat(rel)
+	info, link, err := s.links.stat(s.root, rel)
 	if err != nil {
-		return // gone since
+		if link {
+			s.once("link "+rel, "skipping symbolic link", "file", rel, "why", err)
+		}
+		return // or gone since
 	}
 	if !info.Mode().IsRegular() {
 		s.once("type "+rel, "skipping: not a regular file", "file", rel, "type", info.Mode().Type().String())
@@ -163,7 +166,7 @@ func (s *spooldir) consider(rel string) {
 	if !ok {
 		return
 	}
-	f := &spoolFile{rel: rel, id: id, size: info.Size(), mtime: info.ModTime()}
+	f := &spoolFile{rel: rel, id: id, size: info.Size(), mtime: info.ModTime(), link: link}
 	f.stream = fmt.Sprintf("%s:%d:%d:%d", rel, id.Inode, f.size, f.mtime.UnixNano())
 	f.stream = s.renumbered(f)
 	// Somebody may give a file its old name back, to have it read again.

@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"syscall"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/api"
@@ -232,16 +231,16 @@ func (s *spooldir) emit(ctx context.Context, out api.Out, batch *record.Slab, at
 }
 
 // open opens a file and sees that it is the one that was listed. A pipe or a
-// link that took its place is not followed and does not stop the source.
+// link that took its place is not read and does not stop the source.
 func (s *spooldir) open(f *spoolFile) (*os.File, error) {
-	before, err := s.root.Lstat(f.rel)
+	before, link, err := s.links.stat(s.root, f.rel)
 	if err != nil {
 		return nil, err
 	}
 	if !before.Mode().IsRegular() {
 		return nil, fmt.Errorf("not a regular file (%v)", before.Mode().Type())
 	}
-	file, err := s.root.OpenFile(f.rel, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	file, err := openSpooled(s.root, f.rel, link)
 	if err != nil {
 		return nil, err
 	}

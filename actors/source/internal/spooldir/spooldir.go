@@ -39,6 +39,7 @@ type spooldir struct {
 	delete     bool // files that are done
 	track      bool // by a marker in trackerDir, not by a name
 	recursive  bool
+	links      linkPolicy
 	order      string
 	pollDelay  time.Duration
 	quiet      time.Duration // see awaitWriters
@@ -82,6 +83,7 @@ type spoolFile struct {
 	id     fileio.FileID
 	size   int64
 	mtime  time.Time
+	link   bool // rel is a symbolic link; id, size and mtime are its target's
 	stream string
 	last   api.Checkpoint // emitted
 	aside  error          // why it cannot be done with
@@ -108,6 +110,7 @@ func New(settings topologies.Settings, env api.Env) (api.Source, error) {
 		dir:         settings.String("spoolDir"),
 		suffix:      settings.String("fileSuffix"),
 		recursive:   settings.Bool("recursiveDirectorySearch"),
+		links:       readLinkPolicy(settings, env.Compat),
 		order:       strings.ToLower(settings.String("consumeOrder")),
 		pollDelay:   settings.Duration("pollDelay"),
 		quiet:       settings.Duration("quietPeriod"),

@@ -392,7 +392,7 @@ func TestSpooldirMovesAsideWhatBreaksTheRulesAndGoesOn(t *testing.T) {
 }
 
 func TestSpooldirLeavesAloneWhatIsNoRegularFile(t *testing.T) {
-	sp := newSpool(t)
+	sp := newSpool(t, "followSymlinks", "never")
 	sp.drop("target/x", "secret\n")
 	sp.do(os.Symlink(sp.path("target/x"), sp.path("link")))
 	sp.do(syscall.Mkfifo(sp.path("pipe"), 0o644))

@@ -26,7 +26,7 @@ var errNotReady = errors.New("file is still being written")
 // writersOf says whether somebody has f, which is open as file, open for writing.
 func (s *spooldir) writersOf(f *spoolFile, file *os.File) writers {
 	w := probeLease(file)
-	if w == writersUnknown {
+	if w == writersUnknown && !f.link { // the directory's events say nothing of a link's target
 		w = s.watch.of(filepath.Join(s.dir, f.rel))
 	}
 	switch {

@@ -36,6 +36,7 @@ func NewTCP(s topologies.Settings, env api.Env) (api.Source, error) {
 		return nil, err
 	}
 	t := &syslogTCP{TCPServer: netio.NewTCPServer(s.String("host"), s.Int("port"), config, env), syslogOptions: newSyslogOptions(s, env, false)}
+	t.splitAtNul = s.Bool("splitAtNul")
 	return t, s.Err()
 }
 
@@ -112,7 +113,7 @@ func (c *syslogConn) take(last bool) {
 	c.end = len(c.batch.slab.Buffer())
 	for c.from < c.end && c.batch.slab.Len() < batching.LineBatchMax {
 		b := c.batch.slab.Buffer()[c.from:c.end]
-		if b[0] == '\n' {
+		if b[0] == '\n' || b[0] == 0 && c.splitAtNul {
 			c.from++
 			continue
 		}
@@ -124,7 +125,7 @@ func (c *syslogConn) take(last bool) {
 				continue
 			}
 		}
-		newline := bytes.IndexByte(b, '\n')
+		newline := c.terminator(b)
 		switch {
 		case newline >= 0:
 			c.addLine(&c.batch, c.from, c.from+newline)
@@ -139,6 +140,14 @@ func (c *syslogConn) take(last bool) {
 			return
 		}
 	}
+}
+
+// terminator finds the byte that ends the first message of b; -1 if it has not come.
+func (c *syslogConn) terminator(b []byte) int {
+	if c.splitAtNul {
+		return bytes.IndexAny(b, "\n\x00")
+	}
+	return bytes.IndexByte(b, '\n')
 }
 
 // octetFrame reads the "length " before a message, which must begin with <.
@@ -166,6 +175,9 @@ func (c *syslogConn) takeFrame(header, length int, last bool) bool {
 		return last
 	}
 	c.from = end
+	if c.splitAtNul && c.batch.slab.Buffer()[end-1] == 0 {
+		end--
+	}
 	if c.batch.slab.Buffer()[end-1] == '\n' {
 		end--
 	}
