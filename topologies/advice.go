@@ -21,6 +21,7 @@ func (v *validator) advice(a *Agent) {
 		}
 		v.lossy(c)
 		v.listener(c)
+		v.multiline(c)
 		who := title(kinds.Source, c.Name)
 		switch c.Kind.Name {
 		case "exec":

@@ -20,6 +20,7 @@ var allExplanations = []map[string]string{
 	explanations,
 	valueExplanations,
 	serverExplanations,
+	tailingExplanations,
 	javaExplanations, sqlExplanations,
 	mappingExplanations,
 }

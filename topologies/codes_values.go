@@ -55,8 +55,8 @@ and ISO-2022, beforehand, for instance with iconv.`,
 The path of a taildir file group is invalid or probably not what was meant.
 
 It is an absolute directory, a slash, and then a regular expression that the whole
-file name has to match: /var/log/app/.*\.log. The directory is not a pattern, and
-* is not a wildcard.`,
+file name has to match: /var/log/app/.*\.log. In the file name, * is not a wildcard.
+In the directory it is, as are ? and **, and the rest is literal text.`,
 
 	"SL0309": `
 A component would refuse a property when it starts.

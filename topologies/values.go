@@ -250,9 +250,9 @@ func (v *validator) filegroup(who, name string, value Value) {
 	}
 	dir, pattern := path.Split(text)
 	v.regex(who, name, Value{Text: pattern, Pos: value.Pos, Secret: value.Secret}, pattern)
-	if strings.ContainsAny(dir, "*?[") {
-		v.atValue("SL0308", Warning, value, "%s: %s = %s: only the file name can be a pattern, not the directory", who, name, quoted(value)).
-			Hint = "add a group for each directory"
+	if strings.Contains(dir, "[") || strings.Contains(dir, ".*") {
+		v.atValue("SL0308", Warning, value, "%s: %s = %s: only the file name is a regular expression, not the directory", who, name, quoted(value)).
+			Hint = "in a directory, write * for any characters and ** for any number of directories"
 	}
 	if strings.HasPrefix(pattern, "*") || strings.Contains(pattern, "*.") && !strings.Contains(pattern, ".*.") {
 		v.atValue("SL0308", Warning, value, "%s: %s = %s: the file name is a regular expression and not a wildcard", who, name, quoted(value)).

@@ -49,6 +49,7 @@ var layers = [][]string{
 	{"actors/source/interceptor/internal/expression", "actors/source/interceptor/internal/jsonheaders", "actors/source/interceptor/internal/redaction"},
 	{"actors/source/interceptor", "actors/channel/channeltest"},
 	{"actors/source/internal/batching", "actors/source/internal/fileio", "actors/source/internal/hadoopfile", "actors/source/internal/wait"},
+	{"actors/source/internal/multiline"},
 	{"actors/source/internal/deserializer", "actors/source/internal/netio"},
 	// The kinds of sources share one layer, so none can import another.
 	{"actors/source/internal/exec", "actors/source/internal/generate", "actors/source/internal/http", "actors/source/internal/java", "actors/source/internal/kafka", "actors/source/internal/netcat",

@@ -1,5 +1,7 @@
 package kinds
 
+import "slices"
+
 // selectors choose the channels of each event.
 var selectors = []*Kind{
 	{
@@ -200,10 +202,11 @@ var deserializers = []*Kind{
 	{
 		Category: Deserializer, Name: "line", Class: "org.apache.flume.serialization.LineDeserializer$Builder",
 		Meaning: "Makes an event of each line.",
-		Properties: []Property{
+		Properties: slices.Concat([]Property{
 			{Name: "maxLineLength", Type: Int, Unit: "characters", Default: "2048", Min: 1, Max: maxInt, Meaning: "The longest line; a longer one becomes several events."},
 			{Name: "outputCharset", Type: Charset, Default: "UTF-8", Meaning: "The character set of the bodies."},
-		},
+			dropBOM,
+		}, multiline),
 	},
 	{
 		Category: Deserializer, Name: "avro", Class: "org.apache.flume.serialization.AvroEventDeserializer$Builder",

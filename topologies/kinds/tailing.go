@@ -1,5 +1,47 @@
 package kinds
 
+import "slices"
+
+// multiline has the names of the patch that many copies of Flume's TAILDIR carry.
+var multiline = sluiceOnly(
+	Property{Name: "multiline", Type: Bool, Default: "false", Meaning: "Whether lines are joined into events, as multilinePattern says."},
+	Property{Name: "multilinePattern", Type: Regex, Meaning: "What is searched for in each line."},
+	Property{Name: "multilineMatched", Type: Bool, Default: "true", Meaning: "Whether the lines that match are joined to a neighbour, or those that do not."},
+	Property{Name: "multilinePatternMatched", Type: Bool, Meaning: "Another name of multilineMatched."},
+	Property{Name: "multilinePatternBelong", Type: Enum, Values: []string{"previous", "next"}, Default: "next", Meaning: "The neighbour that such a line is joined to."},
+	Property{Name: "multilineMaxLines", Type: Int, Unit: "lines", Default: "500", Min: 1, Max: maxInt, Meaning: "Maximum lines per event; the rest begins another."},
+	Property{Name: "multilineMaxBytes", Type: Int, Unit: "bytes", Default: "10485760", Min: 1, Max: 64 << 20, Meaning: "The size beyond which no line is added to an event."},
+)
+
+var dropBOM = sluiceOnly(Property{Name: "dropBOM", Type: Bool, Default: "false", Meaning: "Whether a byte order mark at the start of a file is dropped."})[0]
+
+// withMultiline is with, for a source whose lines may be slow to come.
+func withMultiline(common []Property, own ...Property) []Property {
+	return slices.Concat(common, own, multiline, sluiceOnly(
+		Property{Name: "multilineEventTimeoutSeconds", Type: Int, Unit: "seconds", Default: "5", Min: 0, Max: maxInt,
+			Meaning: "How long an event waits for its next line; with 0, until the file is idle or the command ends."},
+	))
+}
+
+// withTailing is withMultiline, for TAILDIR.
+func withTailing(common []Property, own ...Property) []Property {
+	return withMultiline(with(common, own...), sluiceOnly(
+		Property{Name: "maxDirectoryDepth", Type: Int, Unit: "directories", Default: "8", Min: 0, Max: 64, Meaning: "How many levels of directories ** stands for at most."},
+		Property{Name: "inputCharset", Type: Charset, Default: "UTF-8", Meaning: "The character set of the files; bodies are UTF-8."},
+		dropBOM,
+		Property{Name: "copyTruncate", Type: Bool, Default: "false", Meaning: "Whether a copy made by rotation is read from where its original was left."},
+		Property{Name: "gzipFiles", Type: Enum, Values: []string{"raw", "skip", "read"}, Default: "raw",
+			Meaning: "What is done with matching files that end in .gz: their bytes are read as in Flume, they are skipped, or they are decompressed."},
+	)...)
+}
+
+func sluiceOnly(properties ...Property) []Property {
+	for i := range properties {
+		properties[i].Support, properties[i].Note = Noted, "sluice only"
+	}
+	return properties
+}
+
 var splitAtNul = Property{Name: "splitAtNul", Type: Bool, Default: "false", Support: Noted, Note: "sluice only",
 	Meaning: "Whether a NUL byte ends a message too, as Python's SysLogHandler and some devices send them."}
 

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
+	"github.com/sluicehq/sluice/actors/source/internal/multiline"
 	"github.com/sluicehq/sluice/internal/charsets"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -51,6 +52,8 @@ type Deserializing struct {
 
 	lineMax int // UTF-16 code units, as Java counts
 	output  *charsets.Charset
+	dropBOM bool
+	joiner  *multiline.Joiner // nil: an event is a line
 	blobMax int64
 	literal bool // the whole schema in a header, not its hash
 	java    *java
@@ -91,6 +94,10 @@ func NewDeserializing(settings topologies.Settings) (*Deserializing, error) {
 		d.lineMax = own.Int("maxLineLength")
 		if !own.Has("maxLineLength") && settings.Has("bufferMaxLineLength") {
 			d.lineMax = settings.Int("bufferMaxLineLength")
+		}
+		d.dropBOM, d.joiner = own.Bool("dropBOM"), multiline.New(own)
+		if d.joiner != nil && !own.Has("maxLineLength") && !settings.Has("bufferMaxLineLength") {
+			d.KeepLongLines() // the pieces would be joined by a newline
 		}
 		if d.lineMax = min(d.lineMax, batching.LineMax); d.lineMax < 1 {
 			own.Fail("maxLineLength", "must be at least 1")

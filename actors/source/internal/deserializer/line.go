@@ -39,6 +39,9 @@ func newLineDeserializer(d *Deserializing, f SpooledFile) (Deserializer, error) 
 		return nil, err
 	}
 	charset, mark := d.charset.Sniff(head)
+	if d.dropBOM && mark == 0 {
+		mark = charset.BOM(head)
+	}
 	return &lines{SpooledFile: f, Deserializing: d, charset: charset, begin: int64(mark), pos: int64(mark), average: 200}, nil
 }
 
@@ -74,7 +77,11 @@ func (l *lines) read(batchSize int, want, end int64) (_ *record.Slab, more bool,
 		return nil, false, fmt.Errorf("read %d bytes at %d: %w", want, l.pos, ShortRead(err))
 	}
 	batch.Advance(n)
-	used, err := l.cut(batch, n, batchSize, l.pos+int64(n) == end)
+	cut := l.cut
+	if l.joiner != nil {
+		cut = l.cutJoined
+	}
+	used, err := cut(batch, n, batchSize, l.pos+int64(n) == end)
 	if batch.Len() == 0 {
 		batch.Release()
 		return nil, err == nil, err
@@ -100,11 +107,11 @@ func (l *lines) cut(batch *record.Slab, n, batchSize int, last bool) (used int, 
 		if l.charset.UTF8() && l.output.UTF8() && utf8.Valid(line) {
 			batch.Mark(used, used+length)
 		} else {
-			body, err := l.convert(line, l.pos+int64(used))
+			text, err := l.decode(line, l.pos+int64(used))
 			if err != nil {
 				return used, err
 			}
-			batch.Append(body)
+			batch.Append(l.encode(text))
 		}
 		used += next
 	}
@@ -169,8 +176,8 @@ func (l *lines) characters(raw []byte) (count int) {
 	return count
 }
 
-// convert answers the body of a line in the output character set.
-func (l *lines) convert(raw []byte, pos int64) ([]byte, error) {
+// decode returns a line in UTF-8.
+func (l *lines) decode(raw []byte, pos int64) ([]byte, error) {
 	replacement, valid := "\uFFFD", false
 	if l.policy == "IGNORE" {
 		replacement = ""
@@ -178,7 +185,7 @@ func (l *lines) convert(raw []byte, pos int64) ([]byte, error) {
 	if l.text, valid = l.charset.DecodeWith(l.text[:0], raw, replacement); !valid && l.policy == "FAIL" {
 		return nil, &MalformedError{l.charset.Name(), pos}
 	}
-	return l.encode(l.text), nil
+	return l.text, nil
 }
 
 func (l *lines) encode(text []byte) []byte {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
+	"github.com/sluicehq/sluice/actors/source/internal/multiline"
 	"github.com/sluicehq/sluice/actors/source/internal/wait"
 	"github.com/sluicehq/sluice/internal/charsets"
 	"github.com/sluicehq/sluice/topologies"
@@ -44,6 +45,8 @@ type execSource struct {
 	batchSize    int
 	batchTimeout time.Duration
 	charset      *charsets.Charset
+	joiner       *multiline.Joiner // nil: an event is a line
+	joinTimeout  time.Duration
 	compat       bool
 }
 
@@ -56,6 +59,8 @@ func New(settings topologies.Settings, env api.Env) (api.Source, error) {
 		logStdErr:    settings.Bool("logStdErr"),
 		batchSize:    max(1, settings.Int("batchSize")),
 		batchTimeout: settings.Duration("batchTimeout"),
+		joiner:       multiline.New(settings),
+		joinTimeout:  multiline.Timeout(settings),
 		compat:       env.Compat,
 	}
 	if !env.AllowExec {
@@ -220,14 +225,16 @@ func (s *execSource) readErrors(r io.Reader) {
 func (s *execSource) readLines(ctx, storing context.Context, r *os.File, out api.Out) {
 	c := newLineCollector(s)
 	pushed := time.Now()
+	quiet := pushed // since when the pipe has been waited on in vain
 	push := func() {
 		s.push(storing, c, out)
 		pushed = time.Now()
+		quiet = pushed
 	}
 	buf := make([]byte, 64<<10)
 	for {
-		due := time.Time{}
-		if c.count() > 0 {
+		due := c.joinDeadline(quiet)
+		if c.count() > 0 && (due.IsZero() || pushed.Add(s.batchTimeout).Before(due)) {
 			due = pushed.Add(s.batchTimeout)
 		}
 		if ctx.Err() == nil { // afterwards the deadline belongs to stopWith
@@ -240,6 +247,12 @@ func (s *execSource) readLines(ctx, storing context.Context, r *os.File, out api
 			}
 		}
 		late := errors.Is(err, os.ErrDeadlineExceeded)
+		if n > 0 {
+			quiet = time.Now()
+		} else if due := c.joinDeadline(quiet); !due.IsZero() && !time.Now().Before(due) {
+			c.flushJoined()
+			push()
+		}
 		if c.count() > 0 && time.Since(pushed) >= s.batchTimeout {
 			push()
 		}

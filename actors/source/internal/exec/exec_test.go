@@ -263,3 +263,26 @@ func TestTheRestOfACommandsEndlessLineComesInSmallPieces(t *testing.T) {
 	kindtest.WriteEndlessLine(t, path)
 	kindtest.WantsPiecesOfAnEndlessLine(t, command(t, "command", "cat "+path))
 }
+
+func TestExecJoinsLines(t *testing.T) {
+	joined := []string{"shell", "/bin/sh -c", "multiline", "true", "multilinePattern", `^\s`, "multilinePatternBelong", "previous", "batchSize", "1"}
+	for script, c := range map[string]struct {
+		charset string
+		want    []string
+	}{
+		`printf 'a\n b\r\n c\nd\ne\n f'`:            {"UTF-8", []string{"a\n b\n c", "d", "e\n f"}},
+		`printf '\377\376a\0\n\0 \0b\0\n\0c\0\n\0'`: {"UTF-16", []string{"a\x00\n\x00 \x00b\x00", "c\x00"}},
+	} {
+		if got := command(t, append(joined, "command", script, "charset", c.charset)...).Bodies(); !slices.Equal(got, c.want) {
+			t.Errorf("%s: got %q, want %q", script, got, c.want)
+		}
+	}
+	t.Run("until the command is silent", func(t *testing.T) {
+		tier.Long(t)
+		var out sourcetest.Out
+		sourcetest.Start(t, newCommand(t, append(joined, "command", `printf 'a\n b\nc'; exec sleep 60`, "multilineEventTimeoutSeconds", "1")...), &out)
+		if got := out.WaitRecords(t, 1)[0].Body; got != "a\n b" {
+			t.Errorf("got %q", got)
+		}
+	})
+}

@@ -109,6 +109,10 @@ func (c *lineCollector) add(b []byte) {
 }
 
 func (c *lineCollector) line() {
+	if c.s.joiner != nil {
+		c.joinLine()
+		return
+	}
 	c.ends = append(c.ends, len(c.text))
 	c.last, c.split = len(c.text), false
 }
@@ -119,6 +123,9 @@ func (c *lineCollector) end() {
 	c.torn = nil
 	if len(c.text) > c.last {
 		c.line()
+	}
+	if c.joining() {
+		c.flushJoined()
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/source/internal/deserializer"
+	"github.com/sluicehq/sluice/actors/source/internal/fileio"
 	"github.com/sluicehq/sluice/actors/source/internal/hadoopfile"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -26,13 +27,13 @@ type content struct {
 	ctx    context.Context
 	store  Store
 	file   Entry
-	window window
+	window fileio.Window
 	failed error // see download
 }
 
 // open recognizes the file's format. With detect unset, only its extension counts.
 func (c *content) open(d *deserializer.Deserializing, detect bool, truncated func(int64)) (records, error) {
-	c.window = window{seeks: true, open: func(offset int64) (io.ReadCloser, error) { return c.download(offset), nil }}
+	c.window = fileio.Window{Seeks: true, Open: func(offset int64) (io.ReadCloser, error) { return c.download(offset), nil }}
 	size := c.file.Size
 	head, err := c.head()
 	if err != nil {
@@ -82,14 +83,14 @@ func (c *content) decompressWith(codec hadoopfile.Codec) (int64, error) {
 		if err != nil {
 			return nil, errors.Join(err, raw.Close())
 		}
-		stream := decompressed{c.ctx, plain, raw}
+		stream := decompressed{fileio.Interruptible(c.ctx, plain), plain, raw}
 		if _, err := io.CopyN(io.Discard, stream, offset); err != nil {
 			return nil, errors.Join(err, stream.Close())
 		}
 		return stream, nil
 	}
-	c.window.close()
-	c.window = window{open: open}
+	c.window.Close()
+	c.window = fileio.Window{Open: open}
 	stream, err := open(0)
 	if err != nil {
 		return 0, err
@@ -98,17 +99,10 @@ func (c *content) decompressWith(codec hadoopfile.Codec) (int64, error) {
 	return io.Copy(io.Discard, stream)
 }
 
-// decompressed ends with its context, however far a few bytes expand.
+// decompressed closes a decompressor together with its input.
 type decompressed struct {
-	ctx        context.Context
+	io.Reader
 	plain, raw io.ReadCloser
-}
-
-func (d decompressed) Read(p []byte) (int, error) {
-	if err := d.ctx.Err(); err != nil {
-		return 0, err
-	}
-	return d.plain.Read(p)
 }
 
 func (d decompressed) Close() error { return errors.Join(d.plain.Close(), d.raw.Close()) }

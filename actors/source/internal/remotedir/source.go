@@ -182,7 +182,7 @@ func (s *source) take(ctx context.Context, out api.Out, file Entry, waiting int)
 func (s *source) read(ctx context.Context, out api.Out, file Entry, p *progress) (err error) {
 	c := &content{ctx: ctx, store: s.store, file: file}
 	defer func() {
-		c.window.close()
+		c.window.Close()
 		if err != nil && c.failed != nil {
 			err = c.failed
 		}

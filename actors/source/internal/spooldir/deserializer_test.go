@@ -67,6 +67,7 @@ func TestLinesOfCharsetsPoliciesAndLengths(t *testing.T) {
 		"replace what is no gbk":           {"\xd6\xd0\xff1\n\xd6\n", []string{"inputCharset", "GBK", "decodeErrorPolicy", "REPLACE"}, []string{"中\uFFFD1", "\uFFFD"}},
 		"ignore what is no gbk":            {"\xd6\xd0\xff1\n\xd6\n", []string{"inputCharset", "GBK", "decodeErrorPolicy", "IGNORE"}, []string{"中1", ""}},
 		"ignore a hole of windows-1251":    {"a\x98b\n", []string{"inputCharset", "windows-1251", "decodeErrorPolicy", "IGNORE"}, []string{"ab"}},
+		"or is dropped":                    {"\ufeffa\n\ufeffb", []string{"deserializer.dropBOM", "true"}, []string{"a", "\ufeffb"}},
 		"a byte order mark of UTF-8 stays": {"\ufeffa\n", nil, []string{"\ufeffa"}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -255,5 +256,21 @@ func TestAvroFilesThatAreDamagedAreMovedAside(t *testing.T) {
 				t.Errorf("got %q before the damage", got)
 			}
 		})
+	}
+}
+
+func TestJoinedLinesResumeAtTheStartOfAnEvent(t *testing.T) {
+	long := "b\n " + strings.Repeat("x", 300<<10)
+	want := []string{"a\n 1\n 2", long, "c", "中\n 3"}
+	for stored := range len(want) {
+		sp := newSpool(t, "batchSize", "1", "inputCharset", "UTF-16LE",
+			"deserializer.multiline", "true", "deserializer.multilinePattern", "^ ", "deserializer.multilinePatternBelong", "previous")
+		sp.drop("a", utf16Bytes(strings.Join(want, "\n")+"\n", false))
+		sp.start(false)
+		sp.wants(want...)
+		sp.kill(stored)
+		sp.start(true)
+		sp.wants(want[stored:]...)
+		sp.names("a.COMPLETED")
 	}
 }

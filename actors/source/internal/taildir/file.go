@@ -36,8 +36,12 @@ func printOf(f io.ReaderAt, n int) (fingerprint, error) {
 	if got, err := f.ReadAt(buf, 0); got < n {
 		return fingerprint{}, err
 	}
-	sum := sha256.Sum256(buf)
-	return fingerprint{n: n, sum: binary.BigEndian.Uint64(sum[:])}, nil
+	return printOfBytes(buf), nil
+}
+
+func printOfBytes(head []byte) fingerprint {
+	sum := sha256.Sum256(head)
+	return fingerprint{n: len(head), sum: binary.BigEndian.Uint64(sum[:])}
 }
 
 // tailData is what a checkpoint remembers besides the position.
@@ -48,6 +52,10 @@ type tailData struct {
 	Born int64  `json:"born,omitempty"` // see birth
 	// Tail covers the bytes before the position. Older checkpoints have none.
 	Tail fileio.Checksum `json:"tail,omitzero"`
+	// MTime is the file's time when it was read, and Packed the size of a compressed
+	// file that was read to its end. Older checkpoints have neither.
+	MTime  int64 `json:"mtime,omitempty"`
+	Packed int64 `json:"packed,omitempty"`
 }
 
 // tailFile is one file that is followed.
@@ -55,8 +63,9 @@ type tailFile struct {
 	id     fileio.FileID
 	path   string
 	group  *tailGroup
-	f      *os.File // nil while closed
-	opened *int     // counts the open files of the source
+	f      *os.File     // nil while closed
+	gzip   *gzipContent // nil unless it is decompressed
+	opened *int         // counts the open files of the source
 
 	stream     string // "" until the file has its first byte
 	generation int    // counts the lives of an inode: truncated, used again
@@ -65,6 +74,8 @@ type tailFile struct {
 	data       []byte // of checkpoints, without the tail
 	window     fileio.ReadWindow
 	before     fileio.Checksum // of what precedes the last batch
+	sent       sentState
+	ends       [2]fileio.Checksum // of its first and last bytes, while it may be a copy
 
 	pos     int64 // everything before is emitted
 	scanned int64 // there is no newline in [pos, scanned)
@@ -75,6 +86,7 @@ type tailFile struct {
 	starts  []int // where the lines of the last batch begin, from its first
 
 	mtime    time.Time
+	looked   time.Time // when size and mtime were last seen
 	grew     time.Time // when it was last seen to grow
 	listed   bool      // it matches; if not, it is read to its end and left
 	unlisted time.Time
@@ -125,11 +137,18 @@ func (f *tailFile) remember() {
 // avoids reflection.
 func (f *tailFile) checkpointData() []byte {
 	c := f.window.Current
-	b := append(make([]byte, 0, len(f.data)+64), f.data[:len(f.data)-1]...)
+	b := append(make([]byte, 0, len(f.data)+96), f.data[:len(f.data)-1]...)
 	b = strconv.AppendInt(append(b, `,"tail":{"from":`...), c.From, 10)
 	b = strconv.AppendInt(append(b, `,"len":`...), c.Len, 10)
 	b = strconv.AppendUint(append(b, `,"crc":`...), uint64(c.CRC), 10)
-	return append(b, "}}"...)
+	b = append(b, '}')
+	if !f.mtime.IsZero() {
+		b = strconv.AppendInt(append(b, `,"mtime":`...), f.mtime.UnixNano(), 10)
+	}
+	if f.gzip != nil && f.pos == f.size {
+		b = strconv.AppendInt(append(b, `,"packed":`...), f.gzip.packed, 10)
+	}
+	return append(b, '}')
 }
 
 // parseTailData reads the data of a stored checkpoint.
@@ -187,6 +206,7 @@ var errReplaced = errors.New("replaced by another file")
 
 func (f *tailFile) close() {
 	if f.f != nil {
+		f.gzip.release()
 		f.f.Close()
 		f.f = nil
 		*f.opened--
@@ -200,7 +220,12 @@ func (f *tailFile) look(now time.Time) (rewritten bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	if size := info.Size(); size != f.size || !info.ModTime().Equal(f.mtime) {
+	f.looked = now
+	size := info.Size()
+	if f.gzip != nil {
+		size = f.gzip.size
+	}
+	if size != f.size || !info.ModTime().Equal(f.mtime) {
 		f.size, f.mtime, f.grew = size, info.ModTime(), now
 	} else if f.print.n > 0 {
 		return false, nil // untouched since the last look
@@ -209,7 +234,7 @@ func (f *tailFile) look(now time.Time) (rewritten bool, err error) {
 		return true, nil
 	}
 	if f.print.n > 0 {
-		have, err := printOf(f.f, f.print.n)
+		have, err := printOf(f.content(), f.print.n)
 		if err != nil {
 			return errors.Is(err, io.EOF), ignoreEOF(err)
 		}
@@ -217,7 +242,7 @@ func (f *tailFile) look(now time.Time) (rewritten bool, err error) {
 			return true, nil
 		}
 	}
-	if same, err := f.window.Current.Matches(f.f); !same {
+	if same, err := f.window.Current.Matches(f.content()); !same {
 		f.mtime = time.Time{} // after an error the next look compares again
 		return err == nil, err
 	}
@@ -229,7 +254,7 @@ func (f *tailFile) look(now time.Time) (rewritten bool, err error) {
 // that was only cut, what was read is what it held before.
 func (f *tailFile) outgrown() bool {
 	info, err := f.f.Stat()
-	if err != nil || info.Size() == f.size && info.ModTime().Equal(f.mtime) || info.Size() < f.pos {
+	if err != nil || f.gzip != nil || info.Size() == f.size && info.ModTime().Equal(f.mtime) || info.Size() < f.pos {
 		return false
 	}
 	if same, err := f.before.Matches(f.f); err == nil && !same {
@@ -245,7 +270,7 @@ func (f *tailFile) growPrint() error {
 	if n <= f.print.n {
 		return nil
 	}
-	p, err := printOf(f.f, n)
+	p, err := printOf(f.content(), n)
 	if err != nil {
 		return ignoreEOF(err)
 	}
@@ -299,11 +324,7 @@ func (f *tailFile) next(batchSize int, flush bool) (batch *record.Slab, cut bool
 		if used := f.markLines(batch, batchSize, whole); used > 0 {
 			// Only what is used is claimed, so the rest of the buffer is free.
 			batch.Advance(used - n)
-			f.before = f.window.Current
-			f.window.Advance(batch.Buffer())
-			f.pos += int64(used)
-			f.scanned = f.pos
-			f.average = (f.average + used/batch.Len()) / 2
+			f.advance(batch.Buffer(), batch.Len())
 			cut, f.split = cut && !f.split, cut
 			return batch, cut, nil
 		}
@@ -315,6 +336,15 @@ func (f *tailFile) next(batchSize int, flush bool) (batch *record.Slab, cut bool
 			return nil, false, nil
 		}
 	}
+}
+
+// advance moves the position over the bytes of a batch.
+func (f *tailFile) advance(read []byte, events int) {
+	f.before = f.window.Current
+	f.window.Advance(read)
+	f.pos += int64(len(read))
+	f.scanned = f.pos
+	f.average = (f.average + len(read)/events) / 2
 }
 
 // markLines makes records of the lines in the slab's buffer and says how many

@@ -17,7 +17,8 @@ type inodeIndex map[string]*dirInodes
 type dirInodes struct {
 	dev   uint64
 	files map[uint64]found
-	err   error // files may be incomplete
+	stems map[string][]found // by each prefix of a name that a separator follows; see withStem
+	err   error              // files may be incomplete
 }
 
 // find looks for a regular file in dir. The device is not compared, because its
@@ -25,6 +26,20 @@ type dirInodes struct {
 func (x inodeIndex) find(dir string, inode uint64) (found, bool) {
 	m, ok := x.read(dir).files[inode]
 	return m, ok
+}
+
+// withStem lists the files of dir whose names begin with stem and a separator.
+func (x inodeIndex) withStem(dir, stem string) []found {
+	d := x.read(dir)
+	if d.stems == nil {
+		d.stems = map[string][]found{}
+		for _, m := range d.files {
+			for _, stem := range stemsOf(m.path) {
+				d.stems[stem] = append(d.stems[stem], m)
+			}
+		}
+	}
+	return d.stems[stem]
 }
 
 // deleted reports whether dir is there without the file. If dir cannot be read, or

@@ -101,7 +101,12 @@ func (t *taildir) list() error {
 }
 
 // differs says that the file found is not as it was when f was last read.
-func (f *tailFile) differs(m found) bool { return m.size != f.scanned || !m.mtime.Equal(f.mtime) }
+func (f *tailFile) differs(m found) bool {
+	if f.gzip != nil {
+		return m.size != f.gzip.packed || f.size != f.scanned || !m.mtime.Equal(f.mtime)
+	}
+	return m.size != f.scanned || !m.mtime.Equal(f.mtime)
+}
 
 // remounted gives files their new identity whose file system was mounted again under
 // another device number, as automounts are. Their content is compared at their turn.
@@ -126,7 +131,7 @@ func (t *taildir) remounted(here map[string]fileio.FileID) {
 // event may mean is left to the next listing.
 func (t *taildir) created(path string) {
 	for _, g := range t.groups {
-		if g.listings[filepath.Dir(path)] == nil || !g.matches(filepath.Base(path)) {
+		if g.listings[filepath.Dir(path)] == nil || !g.holds(filepath.Dir(path)) || !g.matches(filepath.Base(path)) {
 			continue
 		}
 		info, err := os.Stat(path)

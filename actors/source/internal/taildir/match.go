@@ -25,9 +25,11 @@ var birth = birthOf
 // tailGroup is one file group: a directory and a pattern for the names in it.
 type tailGroup struct {
 	name      string
-	dir       string
+	dir       string         // up to the first wildcard
+	folders   *folderPattern // the rest; nil without wildcards
 	match     interceptor.Matcher
 	recursive bool
+	skipGzip  bool
 	headers   []header // of every record
 
 	listings map[string]*listing // by directory
@@ -81,7 +83,7 @@ func newTailGroup(settings topologies.Settings, name string, env api.Env) (*tail
 	}
 	g := &tailGroup{
 		name:      name,
-		dir:       filepath.Clean(pattern[:cut+1]),
+		skipGzip:  strings.EqualFold(settings.String("gzipFiles"), "skip"),
 		match:     match,
 		recursive: settings.Bool("recursive"),
 		listings:  map[string]*listing{},
@@ -90,6 +92,7 @@ func newTailGroup(settings topologies.Settings, name string, env api.Env) (*tail
 		counters:  env.Counters,
 		problems:  new(api.Problems),
 	}
+	g.dir, g.folders = splitFolders(filepath.Clean(pattern[:cut+1]), g.recursive, settings.Int("maxDirectoryDepth"))
 	for _, key := range settings.Keys("headers." + name + ".") {
 		g.headers = append(g.headers, header{key, settings.String("headers." + name + "." + key)})
 	}
@@ -176,26 +179,34 @@ func (g *tailGroup) read(dir string, cached bool) (*listing, error) {
 	if err != nil {
 		return nil, err
 	}
+	holds := g.holds(dir)
 	for _, e := range entries {
-		path := filepath.Join(dir, e.Name())
+		path, link := filepath.Join(dir, e.Name()), e.Type()&fs.ModeSymlink != 0
 		switch {
 		case e.IsDir():
-			if g.recursive {
+			if g.descends(path, false) {
 				l.dirs = append(l.dirs, path)
 			}
-		case g.matches(e.Name()):
-			l.names = append(l.names, listed{path, e.Type()&fs.ModeSymlink != 0})
+		case link && g.descends(path, true) && isDir(path):
+			l.dirs = append(l.dirs, path)
+		case holds && g.matches(e.Name()):
+			l.names = append(l.names, listed{path, link})
 		}
 	}
 	g.listings[dir] = l
 	return l, nil
 }
 
+func isDir(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
+}
+
 // matches says whether a file's name matches. A pattern that takes too long to
 // be matched does not.
 func (g *tailGroup) matches(name string) bool {
 	ok, err := g.match.Full([]byte(name))
-	return ok && err == nil
+	return ok && err == nil && (!g.skipGzip || !isGzip(name))
 }
 
 // directories are all directories that were read.

@@ -22,13 +22,25 @@ func (t *taildir) ready(ctx context.Context, f *tailFile) (bool, error) {
 		}
 		return false, nil
 	}
+	if err := t.decompress(ctx, f); err != nil {
+		if ctx.Err() == nil && !errors.Is(err, errUnfinished) {
+			t.failed(f, "decompress", err)
+		}
+		return false, ctx.Err()
+	}
 	rewritten, err := f.look(time.Now())
 	if err != nil {
 		t.failed(f, "read", err)
 		return false, nil
 	}
 	if rewritten {
-		t.begin(f)
+		if err := t.restart(ctx, f); err != nil {
+			return false, err
+		}
+		if t.copies != nil && t.copies.urgent { // the rest of the old content comes first
+			t.schedule.wake(f)
+			return false, nil
+		}
 		if _, err := f.look(time.Now()); err != nil {
 			t.failed(f, "read", err)
 			return false, nil
@@ -60,8 +72,12 @@ func (t *taildir) begin(f *tailFile) {
 	f.print, f.data, f.mtime = fingerprint{}, nil, time.Time{}
 	f.generation, f.split = f.generation+1, false
 	t.book.forget(f.emptyName())
-	if old != "" {
-		t.ended = append(t.ended, endedStream{old, t.book.forget(old)})
+	f.ends = [2]fileio.Checksum{}
+	if old == "" {
+		return
+	}
+	if version := t.book.forget(old); t.copies == nil { // or else it is kept, for its copies
+		t.ended = append(t.ended, endedStream{old, version})
 	}
 }
 

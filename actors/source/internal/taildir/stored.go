@@ -5,7 +5,6 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
-	"strings"
 	"syscall"
 	"time"
 
@@ -21,15 +20,17 @@ const awayMax = 1000
 
 // storedStream is what is stored of a file that is not followed.
 type storedStream struct {
-	name       string
-	id         fileio.FileID // when the stream began
-	generation int
-	at         []api.Checkpoint  // lowest first
-	tails      []fileio.Checksum // of those that have one
-	path       string            // "" where it cannot be read
-	print      fingerprint
-	born       int64     // see birth; 0 also where an older version stored it
-	left       time.Time // when the file went away; zero: in an earlier run
+	name          string
+	id            fileio.FileID // when the stream began
+	generation    int
+	at            []api.Checkpoint  // lowest first
+	tails         []fileio.Checksum // of those that have one
+	path          string            // "" where it cannot be read
+	print         fingerprint
+	born          int64     // see birth; 0 also where an older version stored it
+	left          time.Time // when the file went away; zero: in an earlier run
+	ended         bool      // in this run its file was truncated or deleted
+	mtime, packed int64     // see tailData
 }
 
 func newStoredStream(name string, at []api.Checkpoint) *storedStream {
@@ -43,6 +44,7 @@ func newStoredStream(name string, at []api.Checkpoint) *storedStream {
 		if i == 0 {
 			s.path, s.print, s.born = d.Path, print, d.Born
 		}
+		s.mtime, s.packed = max(s.mtime, d.MTime), d.Packed
 		if d.Tail.Len > 0 {
 			s.tails = append(s.tails, d.Tail)
 		}
@@ -55,11 +57,11 @@ func (s *storedStream) heldBy(f *tailFile) (bool, error) {
 	if s.path == "" || s.at[len(s.at)-1].Pos > uint64(f.size) {
 		return false, nil
 	}
-	if have, err := printOf(f.f, s.print.n); err != nil || have != s.print {
+	if have, err := printOf(f.content(), s.print.n); err != nil || have != s.print {
 		return false, ignoreEOF(err)
 	}
 	for _, tail := range s.tails {
-		if same, err := tail.Matches(f.f); !same {
+		if same, err := tail.Matches(f.content()); !same {
 			return false, err
 		}
 	}
@@ -128,14 +130,31 @@ func (t *taildir) dropEntries() {
 
 // identify finds out what is remembered of f, and gives it its stream.
 func (t *taildir) identify(ctx context.Context, f *tailFile) error {
+	if isCopy, err := t.identifyCopy(ctx, f); isCopy || err != nil {
+		return err
+	}
 	s, pos, err := t.startOf(f)
 	if err != nil {
 		return err
 	}
-	tail, err := fileio.ChecksumBefore(f.f, pos)
+	tail, err := fileio.ChecksumBefore(f.content(), pos)
 	if err != nil {
 		return err
 	}
+	t.attach(f, s, pos, pos, tail)
+	if s == nil && pos > 0 { // only a checkpoint tells later whether the file was rewritten
+		return t.sendPosition(ctx, f)
+	}
+	return nil
+}
+
+func (t *taildir) sendPosition(ctx context.Context, f *tailFile) error {
+	return t.send(ctx, record.NewSlab(0), f.sent.at)
+}
+
+// attach makes f go on at pos, after the bytes of tail, in s or else in a new stream.
+// The position file gets settled, before which nothing has to be read after a crash.
+func (t *taildir) attach(f *tailFile, s *storedStream, pos, settled int64, tail fileio.Checksum) {
 	delete(t.listed, f.id.Inode)
 	f.pos, f.scanned, f.window = pos, pos, fileio.NewReadWindow(tail)
 	if s != nil {
@@ -146,13 +165,10 @@ func (t *taildir) identify(ctx context.Context, f *tailFile) error {
 		f.stream = t.freshStream(f)
 	}
 	f.remember()
-	t.book.set(f.stream, position{Inode: f.id.Inode, Pos: f.pos, Path: f.path}, f.listed)
+	f.markSent()
+	t.book.set(f.stream, position{Inode: f.id.Inode, Pos: settled, Path: f.path}, f.listed)
 	t.book.forget(f.emptyName())
 	t.log.Debug("tailing file", "file", f.path, "stream", f.stream, "at", f.pos)
-	if s == nil && pos > 0 { // only a checkpoint tells later whether the file was rewritten
-		return t.send(ctx, record.NewSlab(0), f.checkpoint())
-	}
-	return nil
 }
 
 // startOf is where reading begins in f, and the stored stream that goes on there, if
@@ -172,7 +188,7 @@ func (t *taildir) startOf(f *tailFile) (s *storedStream, pos int64, err error) {
 	if s != nil {
 		return s, int64(s.at[0].Pos), nil
 	}
-	if len(candidates) > 0 {
+	if len(candidates) > 0 && f.generation == 0 { // or else begin has said it
 		t.log.Warn("file was truncated or rewritten while it was not being tailed; reading it from the start",
 			"file", f.path, "read", candidates[0].at[0].Pos, "size", f.size)
 		return nil, 0, nil
@@ -216,7 +232,7 @@ func newestHeld(streams []*storedStream, f *tailFile) (best *storedStream, err e
 func (t *taildir) storedOf(f *tailFile) (streams []*storedStream) {
 	for _, s := range t.stored.byInode[f.id.Inode] {
 		switch {
-		case s.born != 0 && s.born != f.born:
+		case s.ended, s.born != 0 && s.born != f.born:
 		case t.compat && f.listed && s.path != f.path:
 		case s.id.Dev != f.id.Dev && s.born == 0 && filepath.Dir(s.path) != filepath.Dir(f.path):
 		default:
@@ -260,9 +276,11 @@ func (t *taildir) leave(ctx context.Context, f *tailFile) error {
 	delete(t.files, f.id)
 	f.dirty = false
 	t.recovered(f)
-	if f.pos < f.size {
-		t.log.Warn("file was removed before it was read to its end", "file", f.path, "read", f.pos, "size", f.size)
-	}
+	defer func() { // last, when it is known whether a copy has the rest
+		if f.pos < f.size && (t.copies == nil || f.stream != "" && !t.copies.urgent) {
+			t.log.Warn("file was removed before it was read to its end", "file", f.path, "read", f.pos, "size", f.size)
+		}
+	}()
 	if t.byPath[f.path] == f {
 		delete(t.byPath, f.path)
 	}
@@ -273,15 +291,14 @@ func (t *taildir) leave(ctx context.Context, f *tailFile) error {
 	t.book.forget(f.stream)
 	if f.born == 0 || f.deleted(t.inodes) {
 		f.close() // a deleted file takes up the disk while it is open, and the channel may be full
+		if err := t.endStream(ctx, f); err != nil || t.copies != nil {
+			return err
+		}
 		return t.forgetStream(ctx, f.stream)
 	}
-	at := []api.Checkpoint{f.checkpoint()}
-	for _, pos := range f.bounds {
-		at = append(at, api.Checkpoint{Stream: f.stream, Pos: pos})
-	}
-	s := newStoredStream(f.stream, at)
-	s.left = time.Now()
-	t.stored.add(s)
+	delete(t.text.waiting.events, f)
+	f.markSent()
+	t.stored.add(f.asStored())
 	return nil
 }
 
@@ -301,6 +318,11 @@ func (t *taildir) dropOrphans(ctx context.Context) error {
 		switch {
 		case !late, f != nil && f.stream == "": // it is settled when the file is identified
 		case there != nil && there.stream == "" && there.dirty: // likewise; see renumbered
+		case t.copies != nil: // a copy may come at any time
+			if s.left.IsZero() {
+				s.left = time.Unix(0, min(s.mtime, t.started.UnixNano()))
+			}
+			away = append(away, s)
 		case f != nil, s.born == 0, s.left.IsZero() && t.inodes.deleted(filepath.Dir(s.path), s.id):
 			gone = append(gone, s)
 		default:
@@ -310,7 +332,7 @@ func (t *taildir) dropOrphans(ctx context.Context) error {
 			away = append(away, s)
 		}
 	}
-	if n := len(away) - awayMax; n > 0 {
+	if n := len(away) - t.awayLimit(); n > 0 {
 		slices.SortFunc(away, func(x, y *storedStream) int { return x.left.Compare(y.left) })
 		gone = append(gone, away[:n]...)
 	}
@@ -331,10 +353,8 @@ func (t *taildir) adopt(s *storedStream) *tailFile {
 	if f := t.byPath[s.path]; f != nil && f.id.Inode == s.id.Inode {
 		return f
 	}
-	i := slices.IndexFunc(t.groups, func(g *tailGroup) bool {
-		return dir == g.dir || g.recursive && strings.HasPrefix(s.path, g.dir+"/")
-	})
-	if i < 0 {
+	g := t.groupOf(dir)
+	if g == nil {
 		return nil
 	}
 	m, ok := t.inodes.find(dir, s.id.Inode) // after an error the next look tries again
@@ -348,7 +368,12 @@ func (t *taildir) adopt(s *storedStream) *tailFile {
 		return nil // the inode is another file's, such as the compressed log
 	}
 	t.log.Info("file was renamed and no longer matches the pattern; reading it to its end", "from", s.path, "to", m.path)
-	m.group = t.groups[i]
+	m.group = g
+	return t.followUnlisted(m)
+}
+
+// followUnlisted reads a file that does not match to its end.
+func (t *taildir) followUnlisted(m found) *tailFile {
 	f := t.discover(m, false)
 	f.listed, f.unlisted, f.rank = false, time.Now(), -1
 	t.book.forget(f.emptyName())

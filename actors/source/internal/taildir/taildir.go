@@ -45,6 +45,8 @@ type taildir struct {
 	backoffStep    time.Duration
 	backoffMax     time.Duration
 	cachedMatching bool
+	text           *textReader
+	copies         *copyFinder
 
 	positionFile string
 	writeEvery   time.Duration
@@ -106,6 +108,8 @@ func readTaildir(settings topologies.Settings, env api.Env) (*taildir, error) {
 		backoffStep:    settings.Duration("backoffSleepIncrement"),
 		backoffMax:     settings.Duration("maxBackoffSleep"),
 		cachedMatching: settings.Bool("cachePatternMatching"),
+		text:           newTextReader(settings, env.Counters),
+		copies:         newCopyFinder(settings),
 		stored:         newStoredIndex(),
 		inodes:         inodeIndex{},
 		writeEvery:     settings.Duration("writePosInterval"),
@@ -211,9 +215,11 @@ func (t *taildir) follow(ctx context.Context) error {
 	if err := t.dropOrphans(ctx); err != nil {
 		return err
 	}
+	t.followCopies(ctx)
 	t.book.open()
 	for ctx.Err() == nil {
 		read := false
+		t.text.waiting.wakeDue(&t.schedule)
 		for _, f := range t.schedule.round() {
 			if ctx.Err() != nil {
 				return nil
@@ -233,7 +239,7 @@ func (t *taildir) follow(ctx context.Context) error {
 		if err := t.forgetEnded(ctx); err != nil {
 			return err
 		}
-		if read {
+		if t.copies.takeUrgent() || read {
 			t.polls = 0
 			if t.lookDue(t.relist) {
 				if err := t.look(ctx, false); err != nil {
@@ -288,6 +294,9 @@ func (t *taildir) turn(ctx context.Context, f *tailFile, flush bool) (read int, 
 	f.dirty = false
 	defer func() {
 		t.schedule.rested(f)
+		if !f.dirty {
+			f.gzip.release()
+		}
 		if f.f != nil {
 			t.schedule.retireBy(f.quietSince().Add(t.idle))
 		}
@@ -295,13 +304,14 @@ func (t *taildir) turn(ctx context.Context, f *tailFile, flush bool) (read int, 
 	if ok, err := t.ready(ctx, f); !ok || err != nil {
 		return 0, err
 	}
+	timedOut := t.text.waiting.timedOut(f)
 	for n := int64(0); ; n++ {
 		if n >= t.turnMax {
 			t.schedule.wake(f)
 			return read, nil
 		}
 		from := f.pos
-		batch, cut, err := f.next(t.batchSize, flush)
+		batch, cut, err := t.text.next(f, t.batchSize, flush, timedOut)
 		if err != nil {
 			t.failed(f, "read", err)
 			return read, nil
@@ -320,12 +330,11 @@ func (t *taildir) turn(ctx context.Context, f *tailFile, flush bool) (read int, 
 			t.counters.Truncated.Add(1)
 			t.log.Warn("line exceeds the size limit; splitting it into several events", "file", f.path, "at", from, "bytes", batching.LineMax)
 		}
-		now := time.Now()
-		f.grew = now
-		batch.SetTime(now.UnixMilli())
+		f.grew = time.Now()
+		batch.SetTime(f.grew.UnixMilli())
 		t.dress(batch, f, from)
 		read += batch.Len()
-		if err := t.send(ctx, batch, f.checkpoint()); err != nil {
+		if err := t.send(ctx, batch, f.markSent()); err != nil {
 			return read, err
 		}
 		if t.lookDue(false) {

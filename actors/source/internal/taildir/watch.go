@@ -89,6 +89,9 @@ func (t *taildir) wait(ctx context.Context) error {
 	if !s.nextRetire.IsZero() {
 		pause = min(pause, time.Until(s.nextRetire))
 	}
+	if next := t.text.waiting.next; !next.IsZero() {
+		pause = min(pause, time.Until(next))
+	}
 	timer := time.NewTimer(max(pause, 2*time.Millisecond))
 	defer timer.Stop()
 	select {

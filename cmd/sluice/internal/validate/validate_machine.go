@@ -62,6 +62,9 @@ func needsOf(c topologies.Component) (needs []requirement) {
 	case "taildir":
 		for _, group := range s.List("filegroups") {
 			if pattern := s.String("filegroups." + group); filepath.IsAbs(pattern) {
+				if wildcard := strings.IndexAny(pattern, "*?"); wildcard >= 0 {
+					pattern = pattern[:wildcard] // the directories from there on may come later
+				}
 				needs = append(needs, requirement{"filegroups." + group, isDirectory(pattern[:strings.LastIndexByte(pattern, '/')+1])})
 			}
 		}

@@ -1,0 +1,95 @@
+// Package multiline joins lines into events, such as a log message and its stack trace.
+// The result depends only on the lines from an event's start, so a source that resumes
+// there makes the same events.
+package multiline
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/source/interceptor"
+	"github.com/sluicehq/sluice/actors/source/internal/batching"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// Joiner collects the lines of one event at a time. For each line, in UTF-8 and without
+// its newline, call EndsBefore and then Add; when either is true, Take the event. A
+// Joiner belongs to one goroutine.
+type Joiner struct {
+	pattern  interceptor.Matcher
+	matched  bool // lines that match are joined, or else those that do not
+	previous bool // to the line before them, or else to the one after
+	maxLines int
+	maxBytes int
+
+	body  []byte
+	lines int
+}
+
+// New reads the multiline properties, and is nil unless they are switched on. Errors are
+// recorded in settings.
+func New(settings topologies.Settings) *Joiner {
+	if !settings.Bool("multiline") {
+		return nil
+	}
+	j := &Joiner{
+		matched:  settings.Bool("multilineMatched"),
+		maxLines: settings.Int("multilineMaxLines"),
+		maxBytes: min(settings.Int("multilineMaxBytes"), batching.LineMax),
+	}
+	if settings.Has("multilinePatternMatched") && !settings.Has("multilineMatched") {
+		j.matched = settings.Bool("multilinePatternMatched")
+	}
+	belong := strings.ToLower(settings.String("multilinePatternBelong"))
+	if j.previous = belong == "previous"; !j.previous && belong != "next" {
+		settings.Fail("multilinePatternBelong", fmt.Sprintf("%q is neither previous nor next", belong))
+	}
+	var err error
+	if pattern := settings.String("multilinePattern"); pattern == "" {
+		settings.Fail("multilinePattern", "is missing: set a regular expression for the lines to join")
+	} else if j.pattern, err = interceptor.CompileJava(pattern); err != nil {
+		settings.Fail("multilinePattern", err.Error())
+	}
+	return j
+}
+
+// Timeout is how long an event waits for its next line; 0 is no limit.
+func Timeout(settings topologies.Settings) time.Duration {
+	return time.Duration(settings.Int("multilineEventTimeoutSeconds")) * time.Second
+}
+
+// EndsBefore reports whether the pending event is complete without line.
+func (j *Joiner) EndsBefore(line []byte) bool {
+	return j.Pending() && (j.previous && !j.joins(line) || len(j.body)+1+len(line) > j.maxBytes)
+}
+
+// Add appends line to the pending event and reports whether that completes it.
+func (j *Joiner) Add(line []byte) bool {
+	if j.Pending() {
+		j.body = append(j.body, '\n')
+	}
+	j.body = append(j.body, line...)
+	j.lines++
+	return j.lines >= j.maxLines || len(j.body) >= j.maxBytes || !j.previous && !j.joins(line)
+}
+
+// joins reports whether line belongs to its neighbour. One that takes too long to match
+// does not.
+func (j *Joiner) joins(line []byte) bool {
+	found, err := j.pattern.Match(line)
+	return err == nil && found == j.matched
+}
+
+// Pending reports whether there is an event to take.
+func (j *Joiner) Pending() bool { return j.lines > 0 }
+
+// Take returns the pending event, which is valid until the next Add, and starts another.
+func (j *Joiner) Take() []byte {
+	body := j.body
+	j.body, j.lines = body[:0], 0
+	if cap(body) > batching.BlockMax {
+		j.body = nil // one huge event does not stay
+	}
+	return body
+}

@@ -1,0 +1,92 @@
+package taildir
+
+import (
+	"path"
+	"slices"
+	"strings"
+)
+
+// folderPattern is the part of a file group's directory from its first wildcard on. In an
+// element, * stands for any characters and ? for one; the element ** stands for any
+// number of directories.
+type folderPattern struct {
+	elements []string
+	depthMax int // directories below the fixed part
+}
+
+// splitFolders splits a clean directory into its fixed part and the rest, which is nil
+// without wildcards. All ** together stand for at most depth directories.
+func splitFolders(dir string, recursive bool, depth int) (fixed string, p *folderPattern) {
+	first := strings.IndexAny(dir, "*?")
+	if first < 0 {
+		return dir, nil
+	}
+	cut := strings.LastIndexByte(dir[:first], '/') + 1
+	p = &folderPattern{elements: strings.Split(literals.Replace(dir[cut:]), "/"), depthMax: depth}
+	if recursive {
+		p.elements = append(p.elements, "**")
+	}
+	for _, e := range p.elements {
+		if e != "**" {
+			p.depthMax++
+		}
+	}
+	return path.Clean(dir[:cut]), p
+}
+
+// literals escapes what else path.Match would interpret.
+var literals = strings.NewReplacer(`[`, `\[`, `\`, `\\`)
+
+// reached lists how many elements the directory rel, below the fixed part, may have used
+// up. If its last element is a symbolic link, ** does not match it: that could loop.
+func (p *folderPattern) reached(rel string, link bool) []int {
+	names := strings.FieldsFunc(rel, func(r rune) bool { return r == '/' })
+	if len(names) > p.depthMax {
+		return nil
+	}
+	states := p.enter(nil, 0)
+	for i, name := range names {
+		var next []int
+		for _, s := range states {
+			if s == len(p.elements) {
+				continue
+			}
+			if p.elements[s] != "**" {
+				if ok, _ := path.Match(p.elements[s], name); ok { // the pattern is escaped, so valid
+					next = p.enter(next, s+1)
+				}
+			} else if !link || i < len(names)-1 {
+				next = p.enter(next, s)
+			}
+		}
+		states = next
+	}
+	return states
+}
+
+// enter adds state s, and those after it that an empty ** leads to.
+func (p *folderPattern) enter(states []int, s int) []int {
+	for ; !slices.Contains(states, s); s++ {
+		if states = append(states, s); s == len(p.elements) || p.elements[s] != "**" {
+			break
+		}
+	}
+	return states
+}
+
+// holds reports whether the files of dir belong to the group.
+func (g *tailGroup) holds(dir string) bool {
+	rel, below := strings.CutPrefix(dir+"/", strings.TrimSuffix(g.dir, "/")+"/")
+	if g.folders == nil {
+		return dir == g.dir || g.recursive && below
+	}
+	return below && slices.Contains(g.folders.reached(rel, false), len(g.folders.elements))
+}
+
+// descends reports whether dir, which is below the group's directory, has to be listed.
+func (g *tailGroup) descends(dir string, link bool) bool {
+	if g.folders == nil {
+		return g.recursive && !link
+	}
+	return len(g.folders.reached(dir[len(g.dir):], link)) > 0
+}

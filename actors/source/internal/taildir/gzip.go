@@ -1,0 +1,174 @@
+package taildir
+
+import (
+	"bufio"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/klauspost/compress/gzip"
+
+	"github.com/sluicehq/sluice/actors/source/internal/fileio"
+)
+
+// gzipPatience is how long a file that cannot be decompressed may stay unchanged before
+// it counts as damaged and not as half-written.
+const gzipPatience = time.Minute
+
+// errUnfinished says that a compressed file is probably still being written.
+var errUnfinished = errors.New("compressed file is not complete")
+
+func isGzip(name string) bool { return strings.HasSuffix(name, ".gz") }
+
+// gzipContent is the decompressed content of a file. Positions, fingerprints and
+// checksums all refer to it, so they are those of the file before it was compressed.
+type gzipContent struct {
+	window fileio.Window
+	head   []byte // compared often, and going back to it would restart the window
+
+	// The result of the last pass over the file, when it had this size and time.
+	packed int64
+	mtime  time.Time
+	size   int64
+	err    error
+	again  time.Time // there is no other pass before
+}
+
+func newGzipContent(ctx context.Context, f *tailFile) *gzipContent {
+	return &gzipContent{window: fileio.Window{Open: func(offset int64) (io.ReadCloser, error) {
+		z, err := gzip.NewReader(bufio.NewReaderSize(io.NewSectionReader(f.f, 0, math.MaxInt64), 64<<10))
+		if err != nil {
+			return nil, err
+		}
+		plain := fileio.Interruptible(ctx, z)
+		_, err = io.CopyN(io.Discard, plain, offset)
+		return io.NopCloser(plain), err
+	}}}
+}
+
+func (g *gzipContent) ReadAt(p []byte, offset int64) (int, error) {
+	switch {
+	case offset+int64(len(p)) <= int64(len(g.head)):
+		return copy(p, g.head[offset:]), nil
+	case offset+int64(len(p)) > g.size:
+		return 0, io.EOF
+	}
+	return g.window.ReadAt(p, offset)
+}
+
+// measure finds the size of the content. That takes a pass over the file, which also
+// keeps any part of a half-written or damaged one from being delivered.
+func (g *gzipContent) measure(file *os.File) error {
+	info, err := file.Stat()
+	if err != nil {
+		return err
+	}
+	_, ioError := errors.AsType[*fs.PathError](g.err) // it may pass, unlike damage
+	if begun := time.Now(); ioError || info.Size() != g.packed || !info.ModTime().Equal(g.mtime) {
+		if begun.Before(g.again) {
+			return errUnfinished
+		}
+		g.release()
+		g.packed, g.mtime = info.Size(), info.ModTime()
+		head := make([]byte, fileio.WindowBytes)
+		n, err := g.window.ReadAt(head, 0)
+		if g.head, g.size, g.err = head[:n], 0, err; n > 0 || errors.Is(err, io.EOF) && g.packed > 0 {
+			g.size, g.err = g.window.Size()
+		}
+		if g.err != nil {
+			g.again = time.Now().Add(fileio.RestAfter(time.Since(begun)))
+		}
+	}
+	switch {
+	case g.err == nil:
+		return nil
+	case time.Since(g.mtime) < gzipPatience:
+		return errUnfinished
+	}
+	return fmt.Errorf("%s is not a complete gzip file (%w); replace or remove it", file.Name(), g.err)
+}
+
+// release frees the buffers until the next read.
+func (g *gzipContent) release() {
+	if g != nil {
+		g.window.Close()
+		g.head = slices.Clone(g.head[:min(len(g.head), 4)]) // the byte order mark is read for each batch
+	}
+}
+
+// content is what the open file's events are read from.
+func (f *tailFile) content() io.ReaderAt {
+	if f.gzip != nil {
+		return f.gzip
+	}
+	return f.f
+}
+
+// decompress prepares the open file f for a look, if it is a compressed one.
+func (t *taildir) decompress(ctx context.Context, f *tailFile) error {
+	if t.copies != nil && isGzip(f.path) != (f.gzip != nil) {
+		if f.print.n > 0 { // it was renamed, or its inode holds another file
+			if err := t.restart(ctx, f); err != nil {
+				return err
+			}
+		}
+		if f.gzip = nil; isGzip(f.path) {
+			f.gzip = newGzipContent(ctx, f)
+			t.resumeFinished(f)
+		}
+	}
+	if f.gzip == nil {
+		return nil
+	}
+	err := f.gzip.measure(f.f)
+	if err == nil && f.stream == "" && f.pos > 0 { // skipToEnd knew only the compressed size
+		f.pos, f.scanned = f.gzip.size, f.gzip.size
+	}
+	return err
+}
+
+// resumeFinished takes up the stream of a compressed file that was read to its end and
+// has not changed, so that a start does not decompress all old logs.
+func (t *taildir) resumeFinished(f *tailFile) {
+	info, err := f.f.Stat()
+	if err != nil {
+		return
+	}
+	for _, s := range t.storedOf(f) {
+		if !s.finishedWith(info) {
+			continue
+		}
+		size := int64(s.at[0].Pos)
+		f.gzip.packed, f.gzip.mtime, f.gzip.size = info.Size(), info.ModTime(), size
+		f.size, f.mtime, f.print = size, info.ModTime(), s.print
+		t.attach(f, s, size, size, s.tails[0])
+		return
+	}
+}
+
+// gzipMayHaveMore says, without decompressing all of it, whether a compressed file begins
+// like the stream s and may go beyond its position.
+func gzipMayHaveMore(file *os.File, packed int64, s *storedStream) bool {
+	z, err := gzip.NewReader(io.NewSectionReader(file, 0, packed))
+	if err != nil {
+		return false
+	}
+	head, trailer := make([]byte, s.print.n), make([]byte, 4)
+	if _, err := io.ReadFull(z, head); err != nil || printOfBytes(head) != s.print {
+		return false
+	}
+	if _, err := file.ReadAt(trailer, packed-4); err != nil {
+		return false
+	}
+	// The trailer has the size modulo 2^32. A copy may be a little shorter than what
+	// was read, since the writer goes on until the truncation.
+	return uint32(s.at[0].Pos)-binary.LittleEndian.Uint32(trailer) > 1<<20
+}

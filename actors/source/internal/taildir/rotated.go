@@ -1,0 +1,166 @@
+package taildir
+
+import (
+	"cmp"
+	"context"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+)
+
+// restart ends the stream of a file that was truncated or replaced, and reads the file
+// from its start.
+func (t *taildir) restart(ctx context.Context, f *tailFile) error {
+	err := t.endStream(ctx, f)
+	t.begin(f)
+	return err
+}
+
+// endStream saves what is left of a stream whose file no longer has the content: in a
+// copy, or else the multiline event that was waiting.
+func (t *taildir) endStream(ctx context.Context, f *tailFile) error {
+	defer delete(t.text.waiting.events, f)
+	if f.stream == "" {
+		return nil
+	}
+	if t.copies == nil || !t.followCopy(ctx, f.asStored(), f.group) {
+		if err := t.flushWaiting(ctx, f); err != nil {
+			return err
+		}
+	}
+	if t.copies != nil {
+		s := f.asStored()
+		s.ended = true
+		t.stored.add(s)
+		t.lives[f.id.Inode] = max(t.lives[f.id.Inode], f.generation+1)
+	}
+	return nil
+}
+
+// followCopies finds the copies of files that were rotated while the source did not run.
+func (t *taildir) followCopies(ctx context.Context) {
+	if t.copies == nil {
+		return
+	}
+	for _, s := range t.stored.byName {
+		if g := t.groupOf(filepath.Dir(s.path)); g != nil && ctx.Err() == nil {
+			t.followCopy(ctx, s, g)
+		}
+	}
+}
+
+func (t *taildir) groupOf(dir string) *tailGroup {
+	if i := slices.IndexFunc(t.groups, func(g *tailGroup) bool { return g.holds(dir) }); i >= 0 {
+		return t.groups[i]
+	}
+	return nil
+}
+
+// followCopy looks beside the file of s for a copy with lines that were not read, whether
+// its name matches or not, and gives it the next turn.
+func (t *taildir) followCopy(ctx context.Context, s *storedStream, g *tailGroup) bool {
+	dir := filepath.Dir(s.path)
+	// A second listing has the compressed file of a copy that vanished after the first.
+	for range 2 {
+		if !s.left.IsZero() { // it has just ended; at a start one listing serves all streams
+			delete(t.inodes, dir)
+		}
+		vanished := false
+		for _, m := range t.laterFiles(dir, s) {
+			more, err := t.hasMore(ctx, m, s)
+			vanished = vanished || err != nil
+			if !more || t.heldByOwnFile(s) {
+				continue
+			}
+			f := t.files[m.id]
+			if f == nil {
+				m.group = g
+				f = t.followUnlisted(m)
+			} else if f.path != m.path { // it was renamed, or its inode is used again
+				f.path, f.mtime = m.path, time.Time{}
+			}
+			_ = t.open(f) // before it is deleted; its turn reports errors
+			f.rank, t.copies.urgent = -1, true
+			t.schedule.wake(f)
+			return true
+		}
+		if !vanished {
+			break
+		}
+		delete(t.inodes, dir)
+	}
+	return false
+}
+
+// laterFiles lists the files of dir that by name and time may be copies of s, the
+// uncompressed first: beside one of those, a compressed file may be half-written.
+func (t *taildir) laterFiles(dir string, s *storedStream) (files []found) {
+	since := time.Unix(0, s.mtime).Add(-clockSlack)
+	for _, m := range t.inodes.withStem(dir, stem(s.path)) {
+		if namedAfter(m.path, s.path) && m.mtime.After(since) && (t.copies.plain || isGzip(m.path)) {
+			files = append(files, m)
+		}
+	}
+	slices.SortFunc(files, func(x, y found) int {
+		if isGzip(x.path) != isGzip(y.path) {
+			if isGzip(x.path) {
+				return 1
+			}
+			return -1
+		}
+		return cmp.Or(x.mtime.Compare(y.mtime), cmp.Compare(x.path, y.path))
+	})
+	return files
+}
+
+// hasMore reports whether m has the content of s and more. The error is that of opening it.
+func (t *taildir) hasMore(ctx context.Context, m found, s *storedStream) (bool, error) {
+	f := &tailFile{id: m.id, path: m.path, opened: new(int)}
+	if err := f.open(); err != nil {
+		return false, err
+	}
+	defer f.close()
+	if m.id == s.id && f.born == s.born {
+		return false, nil // the file itself, renamed
+	}
+	info, err := f.f.Stat()
+	if err != nil {
+		return false, err
+	}
+	if f.size = info.Size(); isGzip(m.path) {
+		if t.finished(f, info) || !gzipMayHaveMore(f.f, f.size, s) {
+			return false, nil
+		}
+		if f.gzip = newGzipContent(ctx, f); f.gzip.measure(f.f) != nil {
+			return false, nil
+		}
+		f.size = f.gzip.size
+	}
+	if uint64(f.size) <= s.at[0].Pos {
+		return false, nil
+	}
+	lowest := *s // a channel that is ahead may have lines that the copy lacks
+	lowest.at, lowest.tails = s.at[:1], s.tails[:min(1, len(s.tails))]
+	held, _ := lowest.heldBy(f)
+	return held, nil
+}
+
+// finished reports whether the compressed file f is stored as read to its end.
+func (t *taildir) finished(f *tailFile, info os.FileInfo) bool {
+	return slices.ContainsFunc(t.storedOf(f), func(s *storedStream) bool { return s.finishedWith(info) })
+}
+
+// finishedWith reports whether s was read to the end of a compressed file like this one.
+func (s *storedStream) finishedWith(info os.FileInfo) bool {
+	return len(s.at) == 1 && len(s.tails) == 1 && s.packed == info.Size() && s.mtime == info.ModTime().UnixNano()
+}
+
+// awayLimit is how many positions of files that are not followed are kept. Where copies
+// are recognized, each rotation of each file leaves some.
+func (t *taildir) awayLimit() int {
+	if t.copies == nil {
+		return awayMax
+	}
+	return awayMax + 4*len(t.files)
+}

@@ -1,0 +1,204 @@
+package taildir
+
+import (
+	"bytes"
+
+	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/actors/source/internal/batching"
+	"github.com/sluicehq/sluice/actors/source/internal/multiline"
+	"github.com/sluicehq/sluice/internal/charsets"
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// textReader reads events that are not simply a file's lines as they stand: it decodes,
+// drops a byte order mark and joins lines. A position is always the start of an event,
+// so an incomplete one is read again, after a restart as well.
+type textReader struct {
+	charset  *charsets.Charset
+	dropBOM  bool
+	joiner   *multiline.Joiner // nil: an event is a line
+	waiting  waitingEvents
+	counters *api.Counters
+	decoded  []byte
+}
+
+func newTextReader(settings topologies.Settings, counters *api.Counters) *textReader {
+	r := &textReader{dropBOM: settings.Bool("dropBOM"), joiner: multiline.New(settings), counters: counters}
+	r.waiting = waitingEvents{timeout: multiline.Timeout(settings), events: map[*tailFile]waitingEvent{}}
+	var err error
+	if r.charset, err = charsets.Lookup(settings.String("inputCharset")); err != nil {
+		settings.Fail("inputCharset", err.Error())
+	}
+	return r
+}
+
+// next is tailFile.next with the reader's options. With flushEvent, the last whole line
+// of the file ends an event.
+func (r *textReader) next(f *tailFile, batchSize int, flush, flushEvent bool) (batch *record.Slab, cut bool, err error) {
+	if r.charset.UTF8() && !r.dropBOM && r.joiner == nil && f.gzip == nil {
+		return f.next(batchSize, flush)
+	}
+	end := int64(f.bounds.Limit(uint64(f.pos), uint64(f.size)))
+	if end <= f.pos {
+		return nil, false, nil
+	}
+	flush = flush || end < f.size || f.gzip != nil
+	charset, skip, err := r.encodingOf(f)
+	if charset == nil {
+		return nil, false, err
+	}
+	if !flush && !flushEvent && r.lineGoesOn(f, charset, end) {
+		return nil, false, nil
+	}
+	for want := min(batching.BlockMax, int64(f.average)*int64(batchSize)+4096); ; want *= 2 {
+		want = min(want, end-f.pos)
+		raw := record.GetBuffer(int(want))[:want]
+		if n, err := f.content().ReadAt(raw, f.pos); n < len(raw) {
+			record.PutBuffer(raw)
+			return nil, false, ignoreEOF(err) // truncated; the next look tells
+		}
+		last := f.pos+want == end
+		b := textBlock{textReader: r, file: f, charset: charset, raw: raw, at: skip, batch: record.NewSlab(int(want) + batching.Headroom)}
+		b.cutEvents(batchSize, last && flush, last && (flush || flushEvent))
+		if b.used > 0 {
+			f.advance(raw[:b.used], b.batch.Len())
+			r.counters.Malformed.Add(b.malformed)
+			delete(r.waiting.events, f)
+			cut, f.split = b.cut && !f.split, b.cut
+		} else if last {
+			f.scanned = end
+			r.waiting.note(f, b.rest, f.pos+int64(b.at))
+		}
+		record.PutBuffer(raw)
+		if b.used > 0 {
+			return b.batch, cut, nil
+		}
+		if b.batch.Release(); last {
+			return nil, false, nil
+		}
+	}
+}
+
+// encodingOf is the character set of f with its byte order, or nil while the file is too
+// short to tell, and how many bytes at f.pos are no text.
+func (r *textReader) encodingOf(f *tailFile) (_ *charsets.Charset, skip int, _ error) {
+	unit := int64(r.charset.Unit())
+	if f.pos > 0 && unit == 1 {
+		return r.charset, 0, nil
+	}
+	head := make([]byte, min(4, f.size))
+	if n, err := f.content().ReadAt(head, 0); n < len(head) {
+		return nil, 0, ignoreEOF(err)
+	}
+	charset, mark := r.charset.Sniff(head)
+	if f.pos > 0 { // inside a code unit, if the position is older than inputCharset
+		return charset, int((unit - f.pos%unit) % unit), nil
+	}
+	if charset != nil && mark == 0 && r.dropBOM {
+		mark = charset.BOM(head)
+	}
+	return charset, mark, nil
+}
+
+// lineGoesOn reports that no line has ended since f was last read. It keeps a very long
+// line from being read again whenever it grows.
+func (r *textReader) lineGoesOn(f *tailFile, charset *charsets.Charset, end int64) bool {
+	from := f.scanned - f.scanned%int64(charset.Unit())
+	if from-f.pos < batching.BlockMax || end < from || end-from > batching.BlockMax || end-f.pos >= int64(batching.LineLimit(f.split)) {
+		return false
+	}
+	added := make([]byte, end-from)
+	if n, _ := f.content().ReadAt(added, from); n < len(added) || charset.IndexNewline(added) >= 0 {
+		return false
+	}
+	f.scanned = end
+	return true
+}
+
+// textBlock cuts bytes of a file, which begin with an event, into records.
+type textBlock struct {
+	*textReader
+	file    *tailFile
+	charset *charsets.Charset
+	raw     []byte
+	batch   *record.Slab
+
+	at        int    // the next line
+	used      int    // the end of the last record
+	cut       bool   // that record is a piece of a line that is too long
+	rest      []byte // the incomplete event between used and at; nil if there is none
+	malformed int64  // lines before used
+	flawed    int64  // malformed lines before at
+}
+
+// cutEvents fills the batch. With endsLine the end of raw ends a line, and with
+// endsEvent an event.
+func (b *textBlock) cutEvents(batchSize int, endsLine, endsEvent bool) {
+	b.file.starts = b.file.starts[:0]
+	j := b.joiner
+	for b.batch.Len() < batchSize && b.at < len(b.raw) && !b.cut {
+		line, next, cut := b.line(endsLine)
+		if next == b.at {
+			break
+		}
+		text, valid := b.decode(line)
+		if !cut {
+			text = bytes.TrimSuffix(text, []byte("\r"))
+		}
+		if j != nil && (cut && j.Pending() || j.EndsBefore(text)) {
+			if b.emit(j.Take()); b.batch.Len() == batchSize {
+				return
+			}
+		}
+		if b.at, b.cut = next, cut; !valid {
+			b.flawed++
+		}
+		if j == nil || cut {
+			b.emit(text)
+		} else if j.Add(text) {
+			b.emit(j.Take())
+		}
+	}
+	switch {
+	case j == nil || !j.Pending():
+	case endsEvent:
+		b.emit(j.Take())
+	default:
+		b.rest = append([]byte{}, j.Take()...)
+	}
+}
+
+// line finds the line at b.at, and where the next begins: at b.at if it is not complete.
+func (b *textBlock) line(endsLine bool) (line []byte, next int, cut bool) {
+	limit := batching.LineLimit(b.file.split && b.used == 0)
+	raw := b.raw[b.at:min(len(b.raw), b.at+limit)]
+	switch n := b.charset.IndexNewline(raw); {
+	case n >= 0:
+		return raw[:n], b.at + n + b.charset.Unit(), false
+	case len(raw) == limit:
+		raw = raw[:b.charset.Whole(raw)]
+		return raw, b.at + len(raw), true
+	case endsLine:
+		return raw, len(b.raw), false
+	}
+	return nil, b.at, false
+}
+
+// decode converts line to UTF-8. A file in UTF-8 keeps its bytes, valid or not.
+func (b *textBlock) decode(line []byte) (text []byte, valid bool) {
+	if b.charset.UTF8() {
+		return line, true
+	}
+	if text, valid = b.charset.DecodeWith(b.decoded[:0], line, "\uFFFD"); cap(text) <= batching.BlockMax {
+		b.decoded = text
+	}
+	return text, valid
+}
+
+// emit makes a record of the lines between used and at.
+func (b *textBlock) emit(body []byte) {
+	b.batch.Append(body)
+	b.file.starts = append(b.file.starts, b.used)
+	b.used, b.malformed = b.at, b.flawed
+}

@@ -1,0 +1,81 @@
+package taildir
+
+import (
+	"context"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/actors/source/internal/batching"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// waitingEvents are the multiline events at the ends of files, which may get more lines.
+type waitingEvents struct {
+	timeout time.Duration // 0: until the file is idle
+	events  map[*tailFile]waitingEvent
+	next    time.Time // no event times out before; zero: none will
+}
+
+type waitingEvent struct {
+	body     []byte // kept in case the file is truncated
+	end      int64
+	deadline time.Time
+}
+
+// note records the event, if body is not nil, that waits in f and ends at end.
+func (w *waitingEvents) note(f *tailFile, body []byte, end int64) {
+	if body == nil || w.events[f].end == end {
+		return
+	}
+	e := waitingEvent{body: body, end: end, deadline: time.Now().Add(w.timeout)}
+	if w.events[f] = e; w.timeout > 0 && w.next.IsZero() {
+		w.next = e.deadline
+	}
+}
+
+// timedOut reports whether the event of f has waited long enough. A file that has grown
+// is read first: the source may have been blocked while the rest of the event came.
+func (w *waitingEvents) timedOut(f *tailFile) bool {
+	e, ok := w.events[f]
+	if !ok || w.timeout == 0 || time.Now().Before(e.deadline) {
+		return false
+	}
+	if f.size != f.scanned {
+		w.next = time.Now()
+		return false
+	}
+	return true
+}
+
+// wakeDue gives a turn to the files whose events have timed out.
+func (w *waitingEvents) wakeDue(s *tailSchedule) {
+	if w.next.IsZero() || time.Now().Before(w.next) {
+		return
+	}
+	w.next = time.Time{}
+	now := time.Now()
+	for f, e := range w.events {
+		if !now.Before(e.deadline) {
+			s.wake(f)
+		} else if w.next.IsZero() || e.deadline.Before(w.next) {
+			w.next = e.deadline
+		}
+	}
+}
+
+// flushWaiting emits the waiting event of a file that no longer has its lines.
+func (t *taildir) flushWaiting(ctx context.Context, f *tailFile) error {
+	e, ok := t.text.waiting.events[f]
+	if !ok {
+		return nil
+	}
+	delete(t.text.waiting.events, f)
+	batch := record.NewSlab(len(e.body) + batching.Headroom)
+	batch.Append(e.body)
+	batch.SetTime(time.Now().UnixMilli())
+	f.starts = append(f.starts[:0], 0)
+	t.dress(batch, f, int64(f.sent.at.Pos))
+	f.sent.at = api.Checkpoint{Stream: f.stream, Pos: uint64(e.end), Data: f.sent.at.Data}
+	f.pos = e.end
+	return t.send(ctx, batch, f.sent.at)
+}
