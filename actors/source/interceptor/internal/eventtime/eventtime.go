@@ -122,6 +122,9 @@ func parseEpoch(text string, unit time.Duration) (time.Time, bool) {
 
 // parseDecimal reads a number exactly: a float64 would turn 1700000000.123 into …122.
 func parseDecimal(text string) (whole, billionths int64, ok bool) {
+	if text != "" && len(text) <= 18 && allDigits(text) {
+		return digitsValue(text), 0, true
+	}
 	text, negative := strings.CutPrefix(text, "-")
 	shift := 0
 	if e := strings.IndexAny(text, "eE"); e >= 0 { // as Java prints a large double
@@ -151,6 +154,13 @@ func parseDecimal(text string) (whole, billionths int64, ok bool) {
 		return -whole, -billionths, true
 	}
 	return whole, billionths, true
+}
+
+func digitsValue(digits string) (n int64) {
+	for i := range len(digits) {
+		n = n*10 + int64(digits[i]-'0')
+	}
+	return n
 }
 
 // nanosOf reads the digits after a decimal point.

@@ -63,12 +63,9 @@ func parseOffset(s string) (int, bool) {
 }
 
 // number reads a few digits; it is -1 for anything else.
-func number(s string) (n int) {
-	for i := range len(s) {
-		if s[i]-'0' > 9 {
-			return -1
-		}
-		n = n*10 + int(s[i]-'0')
+func number(s string) int {
+	if !allDigits(s) {
+		return -1
 	}
-	return n
+	return int(digitsValue(s))
 }

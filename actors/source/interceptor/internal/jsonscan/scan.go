@@ -151,18 +151,28 @@ func (s *Scanner) object(i int, n *node, depth int) int {
 		if at(text, i) != '"' {
 			return s.fail(i)
 		}
-		end, escaped := s.quoted(i)
-		if end < 0 {
-			return -1
+		end, escaped := shortString(text, i), false
+		if end == 0 {
+			if end, escaped = s.quoted(i); end < 0 {
+				return -1
+			}
 		}
 		var child *node
-		if n != nil || s.Visitor != nil {
+		if escaped || s.Visitor != nil {
 			child = s.enterMember(n, Span{i, end}, escaped)
+		} else if n != nil {
+			child = n.member(text[i+1 : end-1])
 		}
 		if i = skipSpace(text, end); at(text, i) != ':' {
 			return s.fail(i)
 		}
-		if i = s.value(skipSpace(text, i+1), child, depth); i < 0 {
+		// Most values are strings that nobody wants: they are passed without a call.
+		if i = skipSpace(text, i+1); child != nil || s.Visitor != nil || at(text, i) != '"' {
+			end = s.value(i, child, depth)
+		} else if end = shortString(text, i); end == 0 {
+			end, _ = s.quoted(i)
+		}
+		if i = end; i < 0 {
 			return -1
 		}
 		switch i = skipSpace(text, i); at(text, i) {
@@ -280,7 +290,7 @@ func (s *Scanner) digits(start int) int {
 
 // at is text[i], or 0 at the end of the text.
 func at(text []byte, i int) byte {
-	if i < len(text) {
+	if uint(i) < uint(len(text)) {
 		return text[i]
 	}
 	return 0

@@ -10,17 +10,30 @@ import (
 	"unicode/utf8"
 )
 
-// skipPlain returns the offset of the next quote, backslash or control character, or
-// len(text). It tests eight bytes at a time.
-func skipPlain(text []byte, i int) int {
+// plainBytes is how many of the eight bytes in w come before a quote, a backslash or a control
+// character. A subtraction sets the high bit of a byte that was smaller, and its borrow only
+// disturbs later bytes. Flipping bit 1 sorts the quote directly after the control characters.
+func plainBytes(w uint64) int {
 	const ones, highs = 0x0101010101010101, 0x8080808080808080
+	return bits.TrailingZeros64((((w^ones*2)-ones*'!')|((w^ones*'\\')-ones))&^w&highs) >> 3
+}
+
+// shortString returns the end of the string at i if it has at most eight bytes and no
+// escapes, else 0. It is small enough to be inlined.
+func shortString(text []byte, i int) int {
+	if rest := text[i+1:]; len(rest) > 8 {
+		if n := plainBytes(binary.LittleEndian.Uint64(rest)); rest[n] == '"' {
+			return i + n + 2
+		}
+	}
+	return 0
+}
+
+// skipPlain returns the offset of the next quote, backslash or control character, or len(text).
+func skipPlain(text []byte, i int) int {
 	for ; i+8 <= len(text); i += 8 {
-		w := binary.LittleEndian.Uint64(text[i:])
-		// A subtraction sets the high bit of a byte that was smaller. Its borrow only
-		// disturbs later bytes.
-		quote, backslash, control := (w^ones*'"')-ones, (w^ones*'\\')-ones, w-ones*' '
-		if found := (quote | backslash | control) &^ w & highs; found != 0 {
-			return i + bits.TrailingZeros64(found)/8
+		if n := plainBytes(binary.LittleEndian.Uint64(text[i:])); n < 8 {
+			return i + n
 		}
 	}
 	for i < len(text) && text[i] >= ' ' && text[i] != '"' && text[i] != '\\' {

@@ -61,7 +61,8 @@ func newReplacer(s topologies.Settings) (*replacer, error) {
 		var err error
 		property = "hash.keyFile"
 		if key, err = readKey(s.Path(property)); errors.Is(err, os.ErrNotExist) {
-			return nil, fmt.Errorf("%s: %w", property, err) // only a warning where a file is validated
+			v, _ := s.Value(property)
+			return nil, fmt.Errorf("%s (%s): %w", property, v.Pos, err) // only a warning where a file is validated
 		} else if err != nil {
 			s.Fail(property, err.Error())
 			return nil, s.Err()
