@@ -14,6 +14,7 @@ import (
 	"unicode"
 
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 const (
@@ -77,18 +78,10 @@ func newReplacer(s topologies.Settings) (*replacer, error) {
 	return r, s.Err()
 }
 
-// readKey returns a file's text without a byte order mark and the white space around it, which
-// editors add.
+// readKey returns a file's text without the white space around it, which editors add.
 func readKey(path string) ([]byte, error) {
-	info, err := os.Stat(path)
-	if err != nil {
-		return nil, err
-	}
-	if !info.Mode().IsRegular() || info.Size() > keyFileMax {
-		return nil, fmt.Errorf("%s is not a regular file of at most %d KiB", path, keyFileMax>>10)
-	}
-	key, err := os.ReadFile(path)
-	return bytes.Trim(bytes.TrimPrefix(key, []byte("\ufeff")), " \t\r\n"), err
+	key, err := textfile.ReadRegular(path, keyFileMax)
+	return bytes.TrimSpace(key), err
 }
 
 func (r *replacer) append(dst, value []byte, as form) []byte {
