@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -54,7 +55,10 @@ var standIns = map[reflect.Type]reflect.Type{
 	reflect.TypeFor[topologies.Fault](): reflect.TypeFor[fault](),
 	reflect.TypeFor[topologies.Plan]():  reflect.TypeFor[plan](),
 	reflect.TypeFor[agent.Status]():     reflect.TypeFor[agentStatus](),
+	reflect.TypeFor[deploy.File]():      reflect.TypeFor[file](),
 }
+
+type file deploy.File // without its MarshalJSON
 
 func TestTheStandInsHaveTheFieldsThatAreSent(t *testing.T) {
 	at := topologies.Pos{File: "f", Line: 1, Column: 2}
