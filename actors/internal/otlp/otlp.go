@@ -16,6 +16,8 @@ import (
 const Path = "/v1/logs"
 
 const (
+	// RecordsMax bounds the log records of a request.
+	RecordsMax = 100_000
 	// ElementsMax bounds the log records, attributes and array elements of a request together.
 	ElementsMax = 1 << 20
 	// DepthMax bounds the nesting of arrays and maps in a value.
@@ -24,8 +26,8 @@ const (
 	AttributesMax = 1024
 )
 
-// ErrTooMany is the error for a request above [ElementsMax].
-var ErrTooMany = fmt.Errorf("more than %d log records, attributes and array elements", ElementsMax)
+// ErrTooMany is the error for a request above [RecordsMax] or [ElementsMax].
+var ErrTooMany = fmt.Errorf("more than %d log records, or %d with their attributes and array elements", RecordsMax, ElementsMax)
 
 // Encoding is a content type of OTLP/HTTP.
 type Encoding string
@@ -52,10 +54,24 @@ type Request struct {
 
 // Decode reads a request. It keeps no reference to data.
 func (e Encoding) Decode(data []byte) (*Request, error) {
+	decode := decodeProtobuf
 	if e == JSON {
-		return decodeJSON(data)
+		decode = decodeJSON
 	}
-	return decodeProtobuf(data)
+	r, err := decode(data)
+	if err != nil {
+		return nil, err
+	}
+	records := 0
+	for _, rl := range r.ResourceLogs {
+		for _, sl := range rl.ScopeLogs {
+			records += len(sl.LogRecords)
+		}
+	}
+	if records > RecordsMax {
+		return nil, ErrTooMany
+	}
+	return r, nil
 }
 
 // Encode writes a request.

@@ -123,6 +123,10 @@ func TestLimitsRejectARecordOrTheRequest(t *testing.T) {
 			t.Errorf("%s: got %v", e, err)
 		}
 	}
+	empty := pb.Builder{}.Message(1, pb.Builder{}.Message(2, bytes.Repeat([]byte{2<<3 | 2, 0}, RecordsMax+1)))
+	if _, err := Protobuf.Decode(empty); !errors.Is(err, ErrTooMany) {
+		t.Errorf("too many log records: got %v", err)
+	}
 }
 
 // Whatever is accepted is sent on as something that is accepted again.

@@ -26,6 +26,8 @@ var inText = []*regexp.Regexp{
 	regexp.MustCompile(`(?i)\b(?:https?|nats|tls|wss?)\\?://([^\s/@:"]+)@`),
 	// A password with a blank, which makes the URL invalid and so gets it quoted.
 	regexp.MustCompile(`://([^\s/@:\[]+:[^\s\d/@"][^/@"\n]{0,128})@`),
+	// Oracle's JDBC URL: jdbc:oracle:thin:NAME/PASSWORD@HOST.
+	regexp.MustCompile(`(?i)\bjdbc\\?:oracle\\?:[^\s/@]+/(\S+)@`),
 	// NAME:PASSWORD@HOST:PORT without a scheme. The port tells it from a Kerberos principal.
 	regexp.MustCompile(`(?:^|[\s"',=])([\w.-]+:[^\s/@"]+)@[\w.\[\]:-]+:\d`),
 	regexp.MustCompile(`(?i)[?&](?:[\w.-]*(?:key|sig|signature|auth|credential)|code|pass|delegation)=([^\s&"']+)`),

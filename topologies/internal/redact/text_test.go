@@ -14,6 +14,7 @@ func TestTextHidesSecretsAndLeavesAdviceAlone(t *testing.T) {
 		`"user:s@host:9092": want host:port`:                         `"***@host:9092": want host:port`,
 		`unknown flag in -Djavax.net.ssl.keyStorePassword=s`:         `unknown flag in -Djavax.net.ssl.keyStorePassword=***`,
 		`"M required username=\"u\" password=\"s s\";" is wrong`:     `"M required username=\"u\" password=***;" is wrong`,
+		`jdbc:oracle:thin:scott/s@db:1521:x`:                         `jdbc:oracle:thin:scott/***@db:1521:x`,
 		`user_bob="s \" s" password='open s`:                         `user_bob=*** password=***`,
 		`refused Authorization: Basic czpz, sorry`:                   `refused Authorization: Basic ***, sorry`,
 		"-----BEGIN PRIVATE KEY-----\nAb+/\n-----END":                "-----BEGIN PRIVATE KEY-----***-----END",

@@ -155,7 +155,7 @@ func TestTheResponseSaysWhatBecomesOfABatch(t *testing.T) {
 		r.set(c.answer)
 		tr := open(t, map[string]string{"endpoint": url + "?key=hunter2"})
 		err := tr.deliver(t, "a", "b")
-		if (err == nil) != (c.err == "") || err != nil && (!strings.Contains(err.Error(), c.err) || strings.Contains(err.Error(), "hunter2")) || strings.Join(tr.letters, ", ") != c.letters {
+		if (err == nil) != (c.err == "") || err != nil && (!strings.HasPrefix(err.Error(), url+"/v1/logs ") || !strings.Contains(err.Error(), c.err) || strings.Contains(err.Error(), "hunter2")) || strings.Join(tr.letters, ", ") != c.letters {
 			t.Errorf("%v: got %v and the dead letters %q", c.answer, err, tr.letters)
 		}
 		r.set(answer{})

@@ -1,6 +1,7 @@
 package otlp
 
 import (
+	"cmp"
 	"crypto/tls"
 	"net/http"
 	"net/url"
@@ -71,7 +72,8 @@ func readEndpoint(s topologies.Settings) *url.URL {
 		s.Fail("endpoint", "it holds credentials; move them to token or headers.Authorization")
 	}
 	if !strings.HasSuffix(u.Path, otlp.Path) {
-		u = u.JoinPath("/", otlp.Path)
+		u.Path = cmp.Or(u.Path, "/")
+		u = u.JoinPath(otlp.Path)
 	}
 	return u
 }

@@ -53,8 +53,9 @@ func New(settings topologies.Settings, env api.Env) (api.Source, error) {
 		Endpoint: netio.NewEndpoint(), env: env, tls: config, address: netio.ListenAddress(settings.String("bind"), settings.Int("port")),
 		token: strings.TrimSpace(settings.String("token")), maxBytes: settings.Int64("maxRequestBytes"), decoding: semaphore.NewWeighted(decodingMax),
 	}
-	if settings.Has("token") && s.token == "" {
-		settings.Fail("token", "it is empty; set it, or remove it to accept every client")
+	// A variable that is not set must not leave the source open, or with a token that anyone can guess.
+	if settings.Has("token") && s.token == "" || strings.Contains(s.token, "${") {
+		settings.Fail("token", "it is empty or names a variable that is not set; set it, or remove it to accept every client")
 	}
 	s.reading.Max = readingMax
 	return s, settings.Err()

@@ -133,3 +133,11 @@ func TestOTLPBoundsTheCopiesOfAResource(t *testing.T) {
 		t.Errorf("got %q, %v and %d events", got, err, out.Len())
 	}
 }
+
+func TestOTLPRefusesATokenThatWasNotFilledIn(t *testing.T) {
+	for _, token := range []string{"", "${env:TOKEN}"} {
+		if _, err := kindtest.NewSource("otlp", map[string]string{"token": token}, sourcetest.Env(t)); err == nil || !strings.Contains(err.Error(), "not set") {
+			t.Errorf("%q: got %v", token, err)
+		}
+	}
+}

@@ -105,7 +105,7 @@ func verify(ctx context.Context, a *topologies.Agent, c *topologies.Component, t
 }
 
 // addressProperties name a component's target; the first that is written counts.
-var addressProperties = []string{"hdfs.path", "spoolDir", "hostNames", "endpoint", "hostname", "kafka.bootstrap.servers", "zookeeperConnect", "zookeeperQuorum", "table"}
+var addressProperties = []string{"hdfs.path", "spoolDir", "hostNames", "endpoint", "hostname", "kafka.bootstrap.servers", "zookeeperConnect", "zookeeperQuorum", "hibernate.connection.url", "table"}
 
 // credentials matches the parts of a URL that may hold a secret: user information and query.
 var credentials = regexp.MustCompile(`(://)[^\s,]*@|\?\S*`)
