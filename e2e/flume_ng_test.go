@@ -135,7 +135,7 @@ func TestBrokersAndOffsetsFromARealZooKeeper(t *testing.T) {
 	broker := start(t, filepath.Join(dir, "broker.log"),
 		command(nil, "serve", "--data", filepath.Join(dir, "broker"), "--http", "127.0.0.1:0", "--kafka", "127.0.0.1:0", "--ready-json"))
 	broker.mustBeReady()
-	if _, errs, code := call(t, "topic", "create", "logs", "flume-channel", "--server", filepath.Join(dir, "broker")); code != 0 {
+	if _, errs, code := call(t, "topic", "create", "logs", "flume-channel", "--partitions", "1", "--bootstrap-server", broker.kafka); code != 0 {
 		t.Fatal(errs)
 	}
 	if _, errs, code := callWith(t, "zero\none\ntwo\n", "kafka-console-producer", "--bootstrap-server", broker.kafka, "--topic", "logs"); code != 0 {

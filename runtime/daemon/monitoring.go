@@ -24,11 +24,11 @@ func (d *Daemon) listeningMonitor() string {
 	case typ == "ganglia":
 		var err error
 		if d.ganglia, err = ganglia.New(d.o.Properties); err != nil {
-			d.out.warn("%s", strings.ReplaceAll(err.Error(), "\n", "; "))
+			d.out.warn("warning: %s", strings.ReplaceAll(err.Error(), "\n", "; "))
 		}
 		return ""
 	case typ == "" && written != "":
-		d.out.warn("-Dflume.monitoring.type=%q has no effect, and no metrics are reported; use http, prometheus or ganglia", written)
+		d.out.warn("warning: -Dflume.monitoring.type=%q has no effect, and no metrics are reported; use http, prometheus or ganglia", written)
 	}
 	return typ
 }

@@ -270,6 +270,9 @@ func (c *Consumer) Next(partition Partition) int64 {
 
 // Problem is nil while the Consumer can read.
 func (c *Consumer) Problem() *Problem {
+	if p := c.health.problem(); p != nil && !c.isRunning() { // the brokers are not found yet
+		return p
+	}
 	select {
 	case <-c.running:
 	case <-time.After(firstProbeWait):

@@ -70,3 +70,12 @@ func (c *Consumer) migrateOffsets(ctx context.Context) error {
 	c.oldOffsets = offsets
 	return nil
 }
+
+func (c *Consumer) isRunning() bool {
+	select {
+	case <-c.running:
+		return true
+	default:
+		return false
+	}
+}
