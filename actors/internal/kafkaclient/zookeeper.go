@@ -90,7 +90,7 @@ func (z *ZooKeeper) WithBrokers(ctx context.Context, options []kgo.Opt) ([]kgo.O
 		}
 	}
 	if len(seeds) == 0 {
-		return nil, fmt.Errorf("no broker at %s/brokers/ids has a %s listener; set the client's security.protocol, or kafka.bootstrap.servers", z.address, z.protocol)
+		return nil, fmt.Errorf("no broker at %s/brokers/ids has a listener for %s; set the client's security.protocol, or kafka.bootstrap.servers", z.address, z.protocol)
 	}
 	slices.Sort(seeds)
 	return append(slices.Clone(options), kgo.SeedBrokers(seeds...)), nil

@@ -42,7 +42,7 @@ func TestBrokersFromZooKeeper(t *testing.T) {
 	zk.Set("/new/brokers/ids/3", `not JSON`)
 	for _, c := range []struct{ root, protocol, want string }{
 		{"/old", "PLAINTEXT", "old:9092"}, {"/new", "PLAINTEXT", "[::1]:4 a:3"}, {"/new", "SSL", "a:2"},
-		{"/old", "SSL", "has a SSL listener"}, {"", "PLAINTEXT", "no broker is registered"},
+		{"/old", "SSL", "a listener for SSL"}, {"", "PLAINTEXT", "no broker is registered"},
 	} {
 		config := zooKeeperConfig(t, map[string]string{"zookeeperConnect": zk.Addr + c.root, "kafka.consumer.security.protocol": c.protocol})
 		options, err := config.ZooKeeper.WithBrokers(t.Context(), nil)
