@@ -25,7 +25,9 @@ func TestEveryCharsetPropertyTakesEverySet(t *testing.T) {
 			setAll(conf, "", walkBase)
 			setAll(conf, "", place.around)
 			setAll(conf, place.prefix, walkNeeds[string(category)+" "+kind.Name])
-			conf[place.key] = kind.Name
+			if conf[place.key] = kind.Name; kind.Name == "sql" { // validation does not connect
+				setAll(conf, place.prefix, "hibernate.connection.url=jdbc:postgresql://127.0.0.1:PORT/d hibernate.connection.user=u table=t")
+			}
 			for _, p := range kind.Properties {
 				if p.Type != kinds.Charset {
 					if looksLikeOne.MatchString(p.Name) && p.Support != kinds.Ignored {

@@ -27,14 +27,35 @@ func BenchmarkTaildir(b *testing.B) {
 	}
 }
 
-func readAll(b *testing.B, dir string, batch, size int) (batches int) {
+func BenchmarkTaildirOptions(b *testing.B) {
+	dir := b.TempDir()
+	size := kindtest.WriteLines(b, filepath.Join(dir, "a.log"), 64<<20)
+	for _, option := range [][]string{
+		{"copyTruncate", "true"}, {"dropBOM", "true"}, {"inputCharset", "GBK"},
+		{"multiline", "true", "multilinePattern", `^\s`},
+	} {
+		b.Run(option[0], func(b *testing.B) {
+			b.SetBytes(int64(size))
+			b.ReportAllocs()
+			for range b.N {
+				readAll(b, dir, 1000, size, option...)
+			}
+		})
+	}
+}
+
+func readAll(b *testing.B, dir string, batch, size int, more ...string) (batches int) {
 	env := source.Env{Log: slog.New(slog.DiscardHandler), Dir: b.TempDir(), Counters: new(source.Counters)}
-	src, err := kindtest.NewSource("taildir", map[string]string{
+	settings := map[string]string{
 		"filegroups":   "g",
 		"filegroups.g": filepath.Join(dir, `.*\.log`),
 		"positionFile": filepath.Join(env.Dir, "position.json"),
 		"batchSize":    fmt.Sprint(batch),
-	}, env)
+	}
+	for i := 0; i < len(more); i += 2 {
+		settings[more[i]] = more[i+1]
+	}
+	src, err := kindtest.NewSource("taildir", settings, env)
 	if err != nil {
 		b.Fatal(err)
 	}

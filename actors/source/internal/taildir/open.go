@@ -23,7 +23,7 @@ func (t *taildir) ready(ctx context.Context, f *tailFile) (bool, error) {
 		return false, nil
 	}
 	if err := t.decompress(ctx, f); err != nil {
-		if ctx.Err() == nil && !errors.Is(err, errUnfinished) {
+		if ctx.Err() == nil && f.listed && !errors.Is(err, errUnfinished) {
 			t.failed(f, "decompress", err)
 		}
 		return false, ctx.Err()

@@ -171,7 +171,7 @@ func (b *textBlock) cutEvents(batchSize int, endsLine, endsEvent bool) {
 
 // line finds the line at b.at, and where the next begins: at b.at if it is not complete.
 func (b *textBlock) line(endsLine bool) (line []byte, next int, cut bool) {
-	limit := batching.LineLimit(b.file.split && b.used == 0)
+	limit := batching.LineLimit(b.file.split && b.at == 0)
 	raw := b.raw[b.at:min(len(b.raw), b.at+limit)]
 	switch n := b.charset.IndexNewline(raw); {
 	case n >= 0:

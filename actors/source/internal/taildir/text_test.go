@@ -121,7 +121,8 @@ func TestTaildirSplitsAnEndlessLineAlsoWhenItJoinsLines(t *testing.T) {
 	tier.Full(t)
 	tl := newTail(t, `.*\.log`, joining("idleTimeout", "100")...)
 	kindtest.WriteEndlessLine(t, tl.path("a.log"))
-	kindtest.WantsPiecesOfAnEndlessLine(t, tl.start().out)
+	tl.start().out.WaitRecords(t, 5)
+	kindtest.WantsPiecesOfAnEndlessLine(t, tl.out)
 }
 
 func TestTaildirResumesInUTF16AtAPositionThatCountedBytes(t *testing.T) {
@@ -143,5 +144,19 @@ func TestTaildirRefusesBadTextOptions(t *testing.T) {
 		if _, err := kindtest.NewSource("taildir", tl.settings, sourcetest.Env(t)); err == nil || !strings.Contains(err.Error(), c[0]) {
 			t.Errorf("%s = %s: got %v", c[0], c[1], err)
 		}
+	}
+}
+
+func TestTaildirEndsABatchOfJoinedLinesWhereAnotherChannelIs(t *testing.T) {
+	tl := newTail(t, `.*\.log`, joining("batchSize", "1")...)
+	tl.write("a.log", "a\n 1\nb\n 2\nc\n 3\nd\n")
+	tl.start().wants("a\n 1", "b\n 2", "c\n 3")
+	tl.crash(0)
+	behind, ahead := tl.out.Batches()[0].At, tl.out.Batches()[1].At
+	tl.env.Checkpoints[behind.Stream] = []source.Checkpoint{behind, ahead}
+	tl.settings["batchSize"] = "100"
+	tl.start().wants("b\n 2", "c\n 3")
+	if got := tl.out.Batches()[0].At.Pos; got != ahead.Pos {
+		t.Errorf("the first batch ends at %d, want %d", got, ahead.Pos)
 	}
 }
