@@ -29,7 +29,9 @@ import javax.servlet.http.HttpServletRequestWrapper;
 
 /** A request that sluice has read, answering as Flume's Jetty does. Sessions, parts and dispatching are not supported. */
 final class HttpRequest extends HttpServletRequestWrapper {
-  private static final Pattern CHARSET = Pattern.compile(";\\s*charset\\s*=\\s*\"?([^\\s;\"]+)", Pattern.CASE_INSENSITIVE);
+  /** Jetty's limit for a form. It also bounds the copying of a name's values. */
+  private static final int PARAMETERS_MAX = 1000;
+  private static final Pattern CHARSET = Pattern.compile(";\\s*charset\\s*=\\s*\"?([^\\s;\"]+)");
   private static final HttpServletRequest UNSUPPORTED = (HttpServletRequest) Proxy.newProxyInstance(
       HttpServletRequest.class.getClassLoader(), new Class<?>[] {HttpServletRequest.class}, (proxy, method, args) -> {
         throw new UnsupportedOperationException("sluice does not support HttpServletRequest." + method.getName());
@@ -76,7 +78,11 @@ final class HttpRequest extends HttpServletRequestWrapper {
     String type = String.valueOf(getContentType());
     Matcher charset = CHARSET.matcher(type);
     if (charset.find()) {
-      encoding = charset.group(1).matches("(?i)utf-8|iso-8859-1") ? charset.group(1).toUpperCase(Locale.ROOT) : charset.group(1);
+      encoding = charset.group(1);
+      if (encoding.matches("(?i)utf-8|iso-8859-1")) { // Jetty's spelling, which handlers compare with
+        boolean common = type.matches("(?i)(text/(html|plain|xml|json)|application/json);.*");
+        encoding = common ? encoding.toUpperCase(Locale.ROOT) : encoding.toLowerCase(Locale.ROOT);
+      }
     } else if (type.matches("(?i)(application|text)/json")) {
       encoding = "UTF-8";
     }
@@ -198,9 +204,6 @@ final class HttpRequest extends HttpServletRequestWrapper {
     }
     return parameters = Collections.unmodifiableMap(found);
   }
-
-  /** Jetty's limit. It also bounds the copying of a name's values. */
-  private static final int PARAMETERS_MAX = 1000;
 
   private static void addParameters(Map<String, String[]> to, String form, String charset) throws UnsupportedEncodingException {
     String[] pairs = form.split("&", PARAMETERS_MAX + 1);
