@@ -28,10 +28,10 @@ var interfaces = map[kinds.Category]string{
 	anyClass:              object,
 }
 
-const (
-	anyClass kinds.Category = "class"
-	object                  = "java.lang.Object"
-)
+// anyClass is the category in which Present looks.
+const anyClass kinds.Category = "class"
+
+const object = "java.lang.Object"
 
 // coreJars are the jars that every plugin needs, each with one of its classes.
 var coreJars = []struct{ jar, class string }{
