@@ -198,6 +198,10 @@ func (r *reader) emptyValue(e *entry) {
 		r.fault("", "SL0107", topologies.Warning, e.name.span(), "the line has no key", "", "ignore this line")
 		return
 	}
+	if r.isOTLPToken(e.name.s) {
+		r.fault(agent, "SL0108", topologies.Error, e.name.span(), fmt.Sprintf("%q has no value", e.name.s), "give it one, or remove the line to accept every client", "")
+		return
+	}
 	r.fault(agent, "SL0108", topologies.Warning, e.name.span(), fmt.Sprintf("%q has no value", e.name.s),
 		"remove the line, or give it a value", "ignore this line and use the default")
 }
