@@ -17,6 +17,9 @@ import (
 // binary is the sluice under test: built from this tree, or named by SLUICE_BINARY.
 var binary string
 
+// suiteDir holds what tests share, until all have ended.
+var suiteDir string
+
 // seed is what every choice of this run follows from.
 var seed = rand.Uint64N(1 << 32)
 
@@ -36,6 +39,7 @@ func run(m *testing.M) int {
 		return 1
 	}
 	defer os.RemoveAll(dir)
+	suiteDir = dir
 	if binary = os.Getenv("SLUICE_BINARY"); binary == "" {
 		binary = filepath.Join(dir, "sluice")
 		if err := buildTo(binary); err != nil {

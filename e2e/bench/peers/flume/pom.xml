@@ -32,6 +32,14 @@
       <artifactId>flume-scribe-source</artifactId>
       <version>1.11.0</version>
     </dependency>
+    <dependency>
+      <groupId>org.apache.flume</groupId>
+      <artifactId>flume-ng-hadoop-credential-store-config-filter</artifactId>
+      <version>1.11.0</version>
+      <exclusions>
+        <exclusion><groupId>*</groupId><artifactId>*</artifactId></exclusion>
+      </exclusions>
+    </dependency>
     <!-- The logger of Flume's distribution. -->
     <dependency>
       <groupId>org.apache.logging.log4j</groupId>
