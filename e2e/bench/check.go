@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -15,7 +16,7 @@ import (
 // A rule says what output has to be, given its input.
 type rule struct {
 	// Form is what the output has to be: "equal" bytes, all "ids", or the ids
-	// of the "matching" lines.
+	// of the "matching" lines or of those that are valid "json".
 	form string
 	// split is over how many connections the input went: order holds within
 	// each part of it. 0 is any order.
@@ -43,7 +44,7 @@ func (v verdict) String() string {
 
 func runCheck(args []string) error {
 	f := flags("check")
-	form := f.String("form", "ids", "what the output has to be: equal, ids, or matching")
+	form := f.String("form", "ids", "what the output has to be: equal, ids, matching or json")
 	split := f.Int("split", 1, "connections; 0: any order")
 	_ = f.Parse(args)
 	if f.NArg() != 2 {
@@ -95,7 +96,7 @@ func (r rule) expected(input string) ([]bool, error) {
 		for len(expected) <= id {
 			expected = append(expected, false)
 		}
-		expected[id] = r.form != "matching" || matches(line)
+		expected[id] = (r.form != "matching" || matches(line)) && (r.form != "json" || json.Valid(line))
 	})
 	return expected, err
 }

@@ -27,6 +27,9 @@ func runCompare(args []string) error {
 	for _, key := range keys {
 		fmt.Println(row(key, groups[key]))
 	}
+	for _, key := range keys {
+		fmt.Print(ratioToFlume(groups[key], groups[groups[key][0].Workload+" flume"]))
+	}
 	return nil
 }
 

@@ -16,11 +16,11 @@ var commands = map[string]struct {
 	args string
 	run  func(args []string) error
 }{
-	"gen":         {"[-lines N|full|quarter|1g] [-syslog] FILE", runGen},
+	"gen":         {"[-lines N|full|quarter|1g] [-syslog | -json] FILE", runGen},
 	"send-syslog": {"[-connections 4] ADDRESS FILE", runSendSyslog},
 	"send-http":   {"[-connections 4] [-events 100] [-form flume|otlp] URL FILE", runSendHTTP},
-	"check":       {"[-form equal|ids|matching] [-split 4] INPUT OUTPUT", runCheck},
-	"run":         {"-tool NAME -workload a..e -config FILE -input FILE -dir DIR [flags] -- COMMAND…", runTool},
+	"check":       {"[-form equal|ids|matching|json] [-split 4] INPUT OUTPUT", runCheck},
+	"run":         {"-tool NAME -workload a..f -config FILE -input FILE -dir DIR [flags] -- COMMAND…", runTool},
 	"compare":     {"FILE…: medians of the results that run wrote", runCompare},
 }
 
@@ -44,6 +44,7 @@ func runGen(args []string) error {
 	f := flags("gen")
 	form := f.String("lines", "full", "how many lines: a number, full, quarter or 1g")
 	syslog := f.Bool("syslog", false, "as a syslog sender writes them")
+	asJSON := f.Bool("json", false, "each in a JSON object, of which one in a hundred is cut short")
 	_ = f.Parse(args)
 	count, err := lineCount(*form)
 	if err != nil || f.NArg() != 1 {
@@ -56,7 +57,12 @@ func runGen(args []string) error {
 	defer out.Close()
 	l := gen.New(gen.Seed)
 	l.Syslog = *syslog
-	if err := l.WriteTo(out, count); err != nil {
+	if *asJSON {
+		err = writeJSONLines(out, l, count)
+	} else {
+		err = l.WriteTo(out, count)
+	}
+	if err != nil {
 		return err
 	}
 	return out.Close()

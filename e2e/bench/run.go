@@ -43,6 +43,7 @@ var workloads = map[string]workload{
 	"c": {"syslog", rule{"ids", 4}},
 	"d": {"http", rule{"ids", 0}},
 	"e": {"", rule{"matching", 1}},
+	"f": {"", rule{"json", 1}},
 }
 
 // runTool runs one tool once: a directory of its own, its configuration with
@@ -51,7 +52,7 @@ var workloads = map[string]workload{
 func runTool(args []string) error {
 	f := flags("run")
 	name := f.String("tool", "", "name in the results")
-	letter := f.String("workload", "a", "a to e")
+	letter := f.String("workload", "a", "a to f")
 	config := f.String("config", "", "configuration with @IN@, @DIR@, @OUT@ and @PORT@ in it")
 	input := f.String("input", "", "the lines; for c in their syslog form")
 	dir := f.String("dir", "", "where the tool may write; emptied first")

@@ -4,6 +4,7 @@
 #
 #   e2e/bench/run.sh [-n RUNS] [-l quarter|full|1g] [-w "a c e"] TOOL...
 #   e2e/bench/run.sh -n 5 -l full -w "a e" sluice flume
+#   e2e/bench/run.sh -n 3 -w f flume sluice sluice-json
 #
 # PEERS says where the peers are (see README.md), SLUICE which binary to run.
 set -u
@@ -21,14 +22,19 @@ while getopts n:l:w: option; do
   esac
 done
 shift $((OPTIND - 1))
-[ $# -gt 0 ] || { sed -n '2,9s/^# \{0,1\}//p' "$0" >&2; exit 2; }
+[ $# -gt 0 ] || { sed -n '2,10s/^# \{0,1\}//p' "$0" >&2; exit 2; }
 
 mkdir -p "$work/in"
 bench=$work/bench
 (cd "$here/../.." && go build -o "$bench" ./e2e/bench) || exit 1
-[ -s "$work/in/$lines.log" ] || "$bench" gen -lines "$lines" "$work/in/$lines.log" || exit 1
-[ -s "$work/in/$lines.syslog" ] || "$bench" gen -syslog -lines "$lines" "$work/in/$lines.syslog" || exit 1
 results=$work/results-$(date +%Y%m%dT%H%M%S).jsonl
+
+# Workload f has an interceptor written in Java.
+plugins=$work/plugins
+if [[ $loads == *f* ]]; then
+  javac --release 8 -proc:none -d "$plugins" -cp "$PEERS/flume/lib/*" "$here"/../testdata/plugins/com/example/flume/*.java &&
+    jar cf "$plugins.jar" -C "$plugins" . || exit 1
+fi
 
 # set_command sets conf, command and flags for a tool at a workload; it fails where
 # the tool has no such part.
@@ -37,11 +43,15 @@ set_command() {
   case $1 in
     sluice)
       conf=$here/peers/flume/$2.conf
-      command=("$SLUICE" agent -n a1 -f @CONF@ --no-reload-conf --data @DIR@/store) ;;
+      command=("$SLUICE" agent -n a1 -f @CONF@ --no-reload-conf --data @DIR@/store)
+      [ "$2" != f ] || command=(env FLUME_HOME="$PEERS/flume" "${command[@]}" -C "$plugins.jar" -Xmx"${FLUME_HEAP:-1g}") ;;
+    sluice-json)
+      conf=$here/peers/flume/$2.conf
+      command=("$SLUICE" agent -n a1 -f @CONF@ --no-reload-conf --data @DIR@/store -f "$here/peers/flume/json.mapping") ;;
     flume | flume-multiport)
       conf=$here/peers/flume/$2${1#flume}.conf
       flags=(-quiet 7s) # its runner sleeps up to 5 s on an empty channel
-      command=(java -Xmx"${FLUME_HEAP:-1g}" -cp "$PEERS/flume/lib/*" org.apache.flume.node.Application -n a1 -f @CONF@ --no-reload-conf) ;;
+      command=(java -Xmx"${FLUME_HEAP:-1g}" -cp "$PEERS/flume/lib/*:$plugins.jar" org.apache.flume.node.Application -n a1 -f @CONF@ --no-reload-conf) ;;
     rsyslog)
       conf=$here/peers/rsyslog/$2.conf
       local lib=$PEERS/rsyslog/usr/lib/x86_64-linux-gnu
@@ -70,8 +80,12 @@ set_command() {
 }
 
 for load in $loads; do
-  input=$work/in/$lines.log
-  [ "$load" = c ] && input=$work/in/$lines.syslog
+  case $load in
+    c) input=$work/in/$lines.syslog form=-syslog ;;
+    f) input=$work/in/$lines.json form=-json ;;
+    *) input=$work/in/$lines.log form= ;;
+  esac
+  [ -s "$input" ] || "$bench" gen $form -lines "$lines" "$input" || exit 1
   for run in $(seq "$runs"); do
     for tool in "$@"; do
       set_command "$tool" "$load" || continue
