@@ -17,7 +17,7 @@ import (
 // from the lines above its own, and nothing else of ours. A new package gets a
 // place here; choosing it is choosing what the package may know.
 var layers = [][]string{
-	{"internal/charsets"},
+	{"topologies/charsets"},
 	{"topologies/textfile", "topologies/textfile/textfiletest"},
 	{"cmd/sluice/internal/terminal", "topologies/internal/redact", "runtime/internal/peeruid", "runtime/internal/security", "topologies/jaas", "topologies/javazone"},
 	{"actors/internal/hadoopconf", "actors/internal/kerberos", "actors/internal/pb", "actors/internal/puterr", "actors/internal/servertext", "actors/internal/zookeeper/zktest", "runtime/internal/ganglia"},
