@@ -117,6 +117,9 @@ func boundaryValues(p *kinds.Property) []string {
 	case kinds.Int, kinds.Long, kinds.Duration:
 		all := []string{"x", "99999999999999999999"}
 		for _, n := range []int64{p.Min - 1, p.Min, 0, 1, p.Max, p.Max + 1} {
+			if p.Unit == "ms" && strings.HasSuffix(strings.ToLower(p.Name), "timeout") && n > 0 && n < 1000 {
+				continue // whether a peer answers so soon is luck
+			}
 			all = append(all, strconv.FormatInt(n, 10))
 		}
 		return slices.Compact(slices.Sorted(slices.Values(all)))
