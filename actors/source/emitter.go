@@ -32,6 +32,8 @@ type emitter struct {
 	putters chan *putter            // free ones
 	settled func(seq uint64)        // is settle, bound once
 
+	pipeline *pipeline // nil without Java interceptors; otherwise only its goroutine emits
+
 	emitting sync.Mutex          // keeps the batches of Emit in order
 	keys     map[string][][]byte // see checkpointKey; of emitting
 	mu       sync.Mutex          // one batch at a time through what is below
@@ -49,7 +51,14 @@ func (e *emitter) Emit(ctx context.Context, batch *record.Slab, at Checkpoint) e
 	e.ledger.begin(records)
 	e.Counters.EventReceived.Add(int64(records))
 	e.Counters.AppendBatchReceived.Add(1)
-	p := newPlan(batch)
+	if e.pipeline != nil {
+		return e.pipeline.add(ctx, newPlan(batch), batch, at)
+	}
+	return e.shapeAndEmit(ctx, newPlan(batch), batch, at)
+}
+
+// shapeAndEmit takes over a batch and its plan, and retries until they are taken or ctx ends.
+func (e *emitter) shapeAndEmit(ctx context.Context, p *plan, batch *record.Slab, at Checkpoint) error {
 	defer p.free()
 	for attempt := 0; ; attempt++ {
 		batch.Retain() // for another try
@@ -65,7 +74,7 @@ func (e *emitter) Emit(ctx context.Context, batch *record.Slab, at Checkpoint) e
 			}
 		}
 		batch.Release()
-		e.ledger.undo(records)
+		e.ledger.undo(p.records)
 		return err
 	}
 }

@@ -63,9 +63,6 @@ func (e *emitter) shape(p *plan, batch *record.Slab) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	defer batch.Release()
-	if batch.Time() == 0 { // a custom source need not say when it read; sinks date events by it
-		batch.SetTime(time.Now().UnixMilli())
-	}
 	if err := e.fill(p, batch); err != nil {
 		return err
 	}
@@ -75,21 +72,31 @@ func (e *emitter) shape(p *plan, batch *record.Slab) error {
 	return nil
 }
 
-func (e *emitter) fill(p *plan, batch *record.Slab) (err error) {
-	defer func() {
-		if r := recover(); r != nil {
-			e.Tree.System().Root.Send(e.self, poisoned{r, debug.Stack()})
-			err = errPoisoned
-		}
-	}()
-	for ; p.intercepted < len(e.chain); p.intercepted++ {
-		i, before := p.intercepted, batch.Len()+len(p.dead.lines)
+// catch, deferred, turns a panic into errPoisoned and fails the actor.
+func (e *emitter) catch(err *error) {
+	if r := recover(); r != nil {
+		e.Tree.System().Root.Send(e.self, poisoned{r, debug.Stack()})
+		*err = errPoisoned
+	}
+}
+
+// intercept runs the interceptors before number end that have not had the batch. The caller holds mu.
+func (e *emitter) intercept(p *plan, batch *record.Slab, end int) (err error) {
+	defer e.catch(&err)
+	if batch.Time() == 0 { // a custom source need not say when it read; sinks date events by it
+		batch.SetTime(time.Now().UnixMilli())
+	}
+	for p.intercepted < end {
+		i, before := p.intercepted, batch.Len()
 		if java, ok := e.chain[i].(*interceptor.Java); ok {
-			if err := e.interceptInJava(p, java, batch); err != nil {
+			dropped, err := java.InterceptAll(batch, p.single)
+			if err != nil {
 				return err
 			}
+			e.passedJava(p, dropped, before-batch.Len())
 			continue
 		}
+		before += len(p.dead.lines)
 		e.letters.collect(&p.dead, i)
 		if err := e.chain[i].Intercept(batch); err != nil {
 			return fmt.Errorf("%s: %w", e.rules[i], err)
@@ -97,6 +104,15 @@ func (e *emitter) fill(p *plan, batch *record.Slab) (err error) {
 		if n := before - batch.Len() - len(p.dead.lines); n > 0 {
 			p.drop(e.rules[i], n)
 		}
+		p.intercepted++
+	}
+	return nil
+}
+
+func (e *emitter) fill(p *plan, batch *record.Slab) (err error) {
+	defer e.catch(&err)
+	if err := e.intercept(p, batch, len(e.chain)); err != nil {
+		return err
 	}
 	if err := e.letters.write(&p.dead); err != nil {
 		return err
@@ -118,22 +134,15 @@ func (e *emitter) fill(p *plan, batch *record.Slab) (err error) {
 	return nil
 }
 
-// interceptInJava runs consecutive Java interceptors, and leaves p at the last of them.
-func (e *emitter) interceptInJava(p *plan, first *interceptor.Java, batch *record.Slab) error {
-	before := batch.Len()
-	dropped, err := first.InterceptAll(batch, p.single)
-	if err != nil {
-		return err
-	}
-	left := before - batch.Len() // where one adds events, only the net loss counts
-	for i, n := range dropped {
-		if n = min(n, left); n > 0 {
-			p.drop(e.rules[p.intercepted+i], n)
-			left -= n
+// passedJava moves p past consecutive Java interceptors. Where one adds events, only the net loss counts as dropped.
+func (e *emitter) passedJava(p *plan, dropped []int, loss int) {
+	for _, n := range dropped {
+		if n = min(n, loss); n > 0 {
+			p.drop(e.rules[p.intercepted], n)
+			loss -= n
 		}
+		p.intercepted++
 	}
-	p.intercepted += len(dropped) - 1
-	return nil
 }
 
 func (p *plan) drop(rule string, n int) {

@@ -171,7 +171,10 @@ func (s *Spec) once(ctx context.Context, end context.CancelCauseFunc, self *acto
 		e.rules = append(e.rules, "interceptor "+name)
 	}
 	defer e.close()
-	err = src.Run(ctx, e)
+	err = func() error {
+		defer e.startPipeline(ctx)()
+		return src.Run(ctx, e)
+	}()
 	for range windowMax { // every put has been answered
 		e.window <- struct{}{}
 	}

@@ -75,6 +75,15 @@ func (r *running) read(name string) string {
 	return string(text)
 }
 
+// rolled is what a file_roll sink has written to DIR.
+func (r *running) rolled() (text string) {
+	files, _ := filepath.Glob(filepath.Join(r.dir, "*-1"))
+	for _, file := range files {
+		text += r.read(filepath.Base(file))
+	}
+	return text
+}
+
 func (r *running) part(path string) supervise.Part { return r.node.Tree.Parts("agent/a/" + path)[0] }
 
 // numbers waits until the files hold each number below n, and returns how many are there twice.
@@ -104,7 +113,36 @@ const (
 	writer = "sinks.k.type=Plugins$Writer sinks.k.path=DIR/k "
 )
 
+func TestBatchesSentAheadOfAFailureArriveOnceAndInOrder(t *testing.T) {
+	for fault, restarts := range map[string]int{"throw": 0, "exit": 1} {
+		t.Run(fault, func(t *testing.T) {
+			r := runAgent(t, seq750+`sources.r.batchSize=5 sources.r.interceptors=n,i
+				sources.r.interceptors.n.type=search_replace sources.r.interceptors.n.searchPattern=^ sources.r.interceptors.n.replaceString=n
+				sources.r.interceptors.i.type=Plugins$Script sources.r.interceptors.i.drop=n7 sources.r.interceptors.i.faultAt=n290
+				sources.r.interceptors.i.faultFile=DIR/k.fault sinks.k.type=file_roll sinks.k.sink.directory=DIR sinks.k.sink.rollInterval=0
+				sources.r.interceptors.i.fault=`+fault)
+			eventually(t, "all events are delivered", func() bool { return r.Status().Ledger.Delivered >= 749 })
+			var want strings.Builder
+			for i := range 750 {
+				if i != 7 {
+					fmt.Fprintf(&want, "n%d\n", i)
+				}
+			}
+			if got := r.rolled(); got != want.String() {
+				t.Errorf("got %q", got)
+			}
+			if s := r.Status(); s.Ledger.Unaccounted != 0 || s.Sources[0].Dropped["interceptor i"] != 1 {
+				t.Errorf("the ledger is %+v, with %v dropped", s.Ledger, s.Sources[0].Dropped)
+			}
+			if p := r.part("source/r"); !strings.Contains(p.Stack, "Plugins.misbehave") || p.Restarts != restarts {
+				t.Errorf("the actor shows %+v", p)
+			}
+		})
+	}
+}
+
 func TestASinkGetsTransactionsOfItsOwnSize(t *testing.T) {
+	tier.Full(t)
 	for name, c := range map[string]struct {
 		lines        string
 		transactions int
@@ -138,6 +176,9 @@ func TestAFailingSinkLosesNothing(t *testing.T) {
 		"hang":     {"has neither returned nor used its channel", 1},
 	} {
 		t.Run(fault, func(t *testing.T) {
+			if fault == "hang" {
+				tier.Full(t)
+			}
 			r := runAgent(t, seq750+writer+"sinks.k.size=30 sinks.k.faultAt=290 sinks.k.sluice.java.timeout=2000 sinks.k.fault="+fault)
 			if repeats := r.numbers(750, "k"); repeats > 100*want.restarts {
 				t.Errorf("%d events were delivered twice", repeats)
@@ -167,6 +208,7 @@ func TestJavaSinksShareAGroup(t *testing.T) {
 }
 
 func TestAStoppingSinkKeepsWhatItHasCommitted(t *testing.T) {
+	tier.Full(t)
 	r := runAgent(t, seq750+writer+"channels.c.type=file sinks.k.size=170 sinks.k.full=true")
 	eventually(t, "four transactions are written", func() bool { return strings.Count(r.read("k"), "\n") == 4 })
 	r.stop()
@@ -176,6 +218,7 @@ func TestAStoppingSinkKeepsWhatItHasCommitted(t *testing.T) {
 }
 
 func TestAPollableSource(t *testing.T) {
+	tier.Full(t)
 	r := runAgent(t, writer+`sinks.k.size=10 sources.r.type=Plugins$Counter sources.r.count=40 sources.r.notes=DIR/r sources.r.fault=hang
 		sources.r.sluice.java.timeout=2000`)
 	if repeats := r.numbers(40, "k"); repeats != 0 {
@@ -204,11 +247,7 @@ func TestAnEventDrivenSourcePutsWhileItStartsAndStops(t *testing.T) {
 		sinks.k.type=file_roll sinks.k.sink.directory=DIR sinks.k.sink.rollInterval=0 sinks.k.sink.serializer=header_and_text`)
 	eventually(t, "two events are put", func() bool { return r.Status().Sources[0].Counts.EventAccepted == 2 })
 	r.stop()
-	files, _ := filepath.Glob(filepath.Join(r.dir, "*-1"))
-	if len(files) != 1 {
-		t.Fatalf("the sink wrote %v", files)
-	}
-	if got, want := r.read(filepath.Base(files[0])), "{via=event} start\n{via=list} direct\n{via=event} stop\n"; got != want {
+	if got, want := r.rolled(), "{via=event} start\n{via=list} direct\n{via=event} stop\n"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -68,29 +68,65 @@ func (o *Object) forget() {
 	delete(o.process.handlers, o.id)
 }
 
+// Pending is a call that has been sent.
+type Pending struct {
+	process *Process
+	id      uint32
+	answer  chan frame
+	err     error // why it could not be sent
+}
+
+// Begin is the first half of Call. It blocks while the JVM reads no more, so another goroutine must
+// Wait for the earlier calls: their timeout ends that. An inline adapter runs calls in their order.
+func (o *Object) Begin(op byte, args func(*Encoder)) *Pending {
+	return o.process.begin(o.id, op, args)
+}
+
+// Wait is the second half of Call. The timeout runs from now.
+func (c *Pending) Wait(ctx context.Context, result func(*Decoder)) error {
+	if len(c.answer) == 0 {
+		defer c.process.limit(c.process.config.Timeout)()
+	}
+	return c.wait(ctx, result)
+}
+
 func (p *Process) call(ctx context.Context, object uint32, op byte, timeout time.Duration, args func(*Encoder), result func(*Decoder)) error {
+	defer p.limit(timeout)()
+	return p.begin(object, op, args).wait(ctx, result)
+}
+
+// limit kills the JVM after timeout, unless that is 0. This also ends a write that it does not read.
+func (p *Process) limit(timeout time.Duration) (stop func() bool) {
+	if timeout == 0 {
+		return func() bool { return true }
+	}
+	return time.AfterFunc(timeout, func() { p.hung("it has not answered", timeout) }).Stop
+}
+
+func (p *Process) begin(object uint32, op byte, args func(*Encoder)) *Pending {
 	e := newEncoder()
 	if args != nil {
 		args(e)
 	}
-	answer := make(chan frame, 1)
+	c := &Pending{process: p, answer: make(chan frame, 1)}
 	p.mu.Lock()
 	p.lastID++
-	id := p.lastID
-	p.calls[id] = answer
+	c.id = p.lastID
+	p.calls[c.id] = c.answer
 	p.mu.Unlock()
-	if timeout > 0 {
-		// Killing the JVM also ends a write that it does not read.
-		defer time.AfterFunc(timeout, func() { p.hung("it has not answered", timeout) }).Stop()
-	}
-	err := p.send(frame{kind: frameCall, op: op, id: id, object: object}, e)
+	c.err = p.send(frame{kind: frameCall, op: op, id: c.id, object: object}, e)
+	return c
+}
+
+func (c *Pending) wait(ctx context.Context, result func(*Decoder)) error {
+	p, err := c.process, c.err
 	if err == nil {
 		select {
-		case f := <-answer:
+		case f := <-c.answer:
 			return p.readReply(f, result)
 		case <-p.done:
-			if len(answer) > 0 { // its last words
-				return p.readReply(<-answer, result)
+			if len(c.answer) > 0 { // its last words
+				return p.readReply(<-c.answer, result)
 			}
 			err = p.err
 		case <-ctx.Done():
@@ -99,7 +135,7 @@ func (p *Process) call(ctx context.Context, object uint32, op byte, timeout time
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	delete(p.calls, id)
+	delete(p.calls, c.id)
 	return err
 }
 

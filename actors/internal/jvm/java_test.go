@@ -182,7 +182,7 @@ func TestInterceptors(t *testing.T) {
 }
 
 func TestAFailingInterceptorLosesNothingAndRecovers(t *testing.T) {
-	tier.Long(t)
+	tier.Full(t)
 	log, _ := newLog(t)
 	java, stop, err := startScripts(t.Context(), javaRuntime(t), log, "interceptors.b.sluice.java.timeout=2000")
 	if err != nil {

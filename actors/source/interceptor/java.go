@@ -18,8 +18,8 @@ type Java struct {
 	config   jvm.Config
 	singly   bool // Flume's form of the source puts one event at a time
 
-	plugin  *jvm.Plugin // nil unless it is the first
-	dropped []int
+	plugin *jvm.Plugin // nil unless it is the first
+	group  int         // how many interceptors that runs
 }
 
 func newJava(source topologies.Settings, name string, s topologies.Settings, env Env) (Interceptor, error) {
@@ -69,7 +69,7 @@ func Start(ctx context.Context, chain []Interceptor) (stop func(), err error) {
 			stop()
 			return nil, err
 		}
-		first.dropped = make([]int, len(group))
+		first.group = len(group)
 		plugins, group = append(plugins, first.plugin), nil
 	}
 	return stop, nil
@@ -105,21 +105,45 @@ func (j *Java) Intercept(batch *record.Slab) error {
 }
 
 // InterceptAll runs j and the Java interceptors that follow it, and returns how many events each
-// has dropped, valid until the next call. single says that the source put this event alone.
+// has dropped. single says that the source put this event alone.
 func (j *Java) InterceptAll(batch *record.Slab, single bool) (dropped []int, err error) {
+	dropped = make([]int, j.group)
 	if batch.Len() == 0 {
-		clear(j.dropped)
-		return j.dropped, nil
+		return dropped, nil
 	}
 	// The plugin ends a call that outlasts its source.
-	err = j.plugin.Call(context.Background(), 0, func(e *jvm.Encoder) {
+	return dropped, j.plugin.Call(context.Background(), 0, j.request(batch, single), reply(batch, dropped))
+}
+
+// Send begins InterceptAll without waiting for the JVM, or returns nil. It may run beside the other methods.
+func (j *Java) Send(batch *record.Slab) *jvm.Pending {
+	object, err := j.plugin.Current()
+	if err != nil || batch.Len() == 0 {
+		return nil
+	}
+	return object.Begin(0, j.request(batch, false))
+}
+
+// Receive completes what Send has begun. After an error the batch is unchanged.
+func (j *Java) Receive(ctx context.Context, call *jvm.Pending, batch *record.Slab) (dropped []int, err error) {
+	dropped = make([]int, j.group)
+	err = call.Wait(ctx, reply(batch, dropped))
+	j.plugin.Report(err)
+	return dropped, err
+}
+
+func (j *Java) request(batch *record.Slab, single bool) func(*jvm.Encoder) {
+	return func(e *jvm.Encoder) {
 		e.Bool(single || j.singly)
 		e.Events(batch.View())
-	}, func(d *jvm.Decoder) {
-		for i := range j.dropped {
-			j.dropped[i] = d.Int()
+	}
+}
+
+func reply(batch *record.Slab, dropped []int) func(*jvm.Decoder) {
+	return func(d *jvm.Decoder) {
+		for i := range dropped {
+			dropped[i] = d.Int()
 		}
 		d.ReplaceEvents(batch)
-	})
-	return j.dropped, err
+	}
 }

@@ -64,6 +64,9 @@ public class Plugins {
 
     private Event apply(Event event, String via) {
       misbehave(text(event), context);
+      if (text(event).equals(context.getString("faultAt")) && new File(context.getString("faultFile")).delete()) {
+        misbehave(context.getString("fault"), context);
+      }
       if (text(event).equals(context.getString("drop"))) return null;
       if (text(event).equals("edit")) event.getBody()[0] = 'E';
       if (text(event).equals("replace")) return EventBuilder.withBody("replaced ü", StandardCharsets.UTF_8);

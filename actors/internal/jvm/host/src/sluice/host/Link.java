@@ -1,6 +1,7 @@
 package sluice.host;
 
 import java.io.BufferedInputStream;
+import java.io.BufferedOutputStream;
 import java.io.DataInputStream;
 import java.io.FileInputStream;
 import java.io.FileOutputStream;
@@ -27,11 +28,17 @@ final class Link {
   static final int FATAL = 5;
   static final int THREADS = 6;
 
+  /** How long a reply may be held back for the following ones: waking sluice for each costs more than the calls. */
+  private static final long HOLD_NS = 3_000_000;
+
   private final DataInputStream in;
   private final OutputStream out;
   private final byte[] header = new byte[HEADER];
   private final AtomicInteger lastId = new AtomicInteger();
   private final Map<Integer, CompletableFuture<Decoder>> waiting = new ConcurrentHashMap<>();
+
+  private boolean holding; // of the reading thread, as is heldSince
+  private long heldSince;
 
   /** The header of a frame. */
   static final class Frame {
@@ -44,12 +51,16 @@ final class Link {
 
   Link() throws IOException {
     in = new DataInputStream(new BufferedInputStream(new FileInputStream("/dev/fd/3"), 64 << 10));
-    out = new FileOutputStream("/dev/fd/4", true);
+    out = new BufferedOutputStream(new FileOutputStream("/dev/fd/4", true), 128 << 10);
   }
 
   /** Returns the next call, whose payload must be read next. Replies before it go to their callers. */
   Frame nextCall() throws IOException {
     while (true) {
+      if (holding && (System.nanoTime() - heldSince > HOLD_NS || in.available() == 0)) {
+        holding = false;
+        out.flush();
+      }
       in.readFully(header);
       Decoder fields = new Decoder(header);
       Frame frame = new Frame();
@@ -90,6 +101,19 @@ final class Link {
   }
 
   void send(int kind, int op, int id, int object, Encoder frame) {
+    write(kind, op, id, object, frame, true);
+  }
+
+  /** Sends a reply from the reading thread, together with those of the calls that are waiting. */
+  void replyInline(int id, Encoder frame) {
+    write(REPLY, 0, id, 0, frame, false);
+    if (!holding) {
+      holding = true;
+      heldSince = System.nanoTime();
+    }
+  }
+
+  private void write(int kind, int op, int id, int object, Encoder frame, boolean flush) {
     frame.setInt(0, frame.end - HEADER);
     frame.buf[4] = (byte) kind;
     frame.buf[5] = (byte) op;
@@ -98,6 +122,9 @@ final class Link {
     try {
       synchronized (out) {
         out.write(frame.buf, 0, frame.end);
+        if (flush) {
+          out.flush();
+        }
       }
     } catch (IOException sluiceIsGone) {
       Runtime.getRuntime().halt(1);

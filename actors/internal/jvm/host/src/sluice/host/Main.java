@@ -65,7 +65,11 @@ public final class Main {
       } else {
         adapter.call(call.op, in, out);
       }
-      link.send(Link.REPLY, 0, call.id, 0, out);
+      if (adapter != null && adapter.inline()) {
+        link.replyInline(call.id, out);
+      } else {
+        link.send(Link.REPLY, 0, call.id, 0, out);
+      }
     } catch (Throwable thrown) {
       link.send(Link.FAILURE, 0, call.id, 0, Guard.describe(thrown).writeTo(out.reset()));
     }

@@ -1,0 +1,144 @@
+package source
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/sluicehq/sluice/actors/internal/jvm"
+	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/actors/source/interceptor"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+const (
+	// What a source may emit ahead of its Java interceptors. A larger batch goes alone.
+	pipelineBatches = 64
+	pipelineBytes   = 8 << 20
+	// pipelineFlush is how long those batches may still take when the source stops.
+	pipelineFlush = time.Second
+)
+
+// pipeline lets Emit return while a batch is with the chain's first Java interceptors. The JVM then
+// always has the next batch at hand, and neither process waits for the other to wake up.
+type pipeline struct {
+	*emitter
+	first int // in the chain
+	java  *interceptor.Java
+	room  *semaphore.Weighted
+	queue chan inTransit
+	ctx   context.Context // ends when the queued batches are given up
+	abort context.CancelFunc
+}
+
+// inTransit is a batch in a pipeline.
+type inTransit struct {
+	plan   *plan
+	batch  *record.Slab
+	at     Checkpoint
+	weight int64
+	call   *jvm.Pending // nil if the batch was not sent ahead
+}
+
+// startPipeline gives e a pipeline if it has Java interceptors. finish returns when that is empty.
+func (e *emitter) startPipeline(run context.Context) (finish func()) {
+	first := slices.IndexFunc(e.chain, func(in interceptor.Interceptor) bool { _, ok := in.(*interceptor.Java); return ok })
+	if first < 0 {
+		return func() {}
+	}
+	q := &pipeline{
+		emitter: e, first: first, java: e.chain[first].(*interceptor.Java),
+		room: semaphore.NewWeighted(pipelineBytes), queue: make(chan inTransit, pipelineBatches),
+	}
+	q.ctx, q.abort = context.WithCancel(context.WithoutCancel(run))
+	unbind := context.AfterFunc(run, func() { time.AfterFunc(pipelineFlush, q.abort) })
+	e.pipeline = q
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		defer api.Recover(run)
+		for t := range q.queue {
+			q.complete(t)
+		}
+	}()
+	return func() {
+		close(q.queue)
+		<-done
+		unbind()
+		q.abort()
+	}
+}
+
+// add takes over a batch and its plan. The caller holds emitting.
+func (q *pipeline) add(ctx context.Context, p *plan, batch *record.Slab, at Checkpoint) error {
+	t := inTransit{plan: p, batch: batch, at: at, weight: int64(min(max(batch.Size(), pipelineBytes/pipelineBatches), pipelineBytes))}
+	err := q.room.Acquire(ctx, t.weight)
+	if err == nil {
+		if err = q.interceptBefore(p, batch); !errors.Is(err, errPoisoned) {
+			if err == nil { // otherwise complete retries it
+				t.call = q.java.Send(batch)
+			}
+			q.queue <- t
+			return nil
+		}
+		q.room.Release(t.weight)
+	}
+	q.discard(t)
+	return err
+}
+
+// interceptBefore runs the native interceptors that precede the Java ones.
+func (q *pipeline) interceptBefore(p *plan, batch *record.Slab) error {
+	if q.first == 0 {
+		return nil
+	}
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return q.intercept(p, batch, q.first)
+}
+
+// complete takes a batch the rest of the way. After one that is given up none may follow, as its
+// checkpoint would skip that one.
+func (q *pipeline) complete(t inTransit) {
+	defer q.room.Release(t.weight)
+	records := t.plan.records
+	if q.ctx.Err() == nil {
+		q.receive(t)
+	}
+	err := q.ctx.Err()
+	if err == nil {
+		err = q.shapeAndEmit(q.ctx, t.plan, t.batch, t.at)
+	} else {
+		q.discard(t)
+	}
+	if err != nil {
+		q.abort()
+		if t.at.Stream == "" {
+			q.Counters.Lost.Add(int64(records))
+		}
+	}
+}
+
+// receive applies the JVM's reply. Without one, the batch is still to be intercepted.
+func (q *pipeline) receive(t inTransit) {
+	if t.call == nil {
+		return
+	}
+	before := t.batch.Len()
+	dropped, err := q.java.Receive(q.ctx, t.call, t.batch)
+	if err == nil {
+		q.passedJava(t.plan, dropped, before-t.batch.Len())
+	} else if thrown, ok := errors.AsType[*jvm.Error](err); ok && !thrown.Fatal {
+		q.Counters.GenericProcessingFail.Add(1)
+		q.Log.Warn("Java interceptor failed; retrying the batch", "err", err, "stack", thrown.Stack)
+	}
+}
+
+func (q *pipeline) discard(t inTransit) {
+	t.batch.Release()
+	q.ledger.undo(t.plan.records)
+	t.plan.free()
+}
