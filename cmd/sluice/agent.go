@@ -95,9 +95,7 @@ func (f *agentFlags) setUp(cmd *cobra.Command) (properties map[string]string, cf
 	if properties, err = f.script.Run(cmd, cfg.AllowExec); err != nil {
 		return nil, cfg, err
 	}
-	if err := flumeng.ApplyOpts(cmd.Flags(), flumeng.OptsFiles(f.script.ConfDir), cmd.ErrOrStderr()); err != nil {
-		return nil, cfg, &cli.ExitError{Code: cli.ExitConfig, Err: err}
-	}
+	flumeng.ApplyOpts(cmd.Flags(), flumeng.OptsFiles(f.script.ConfDir), cmd.ErrOrStderr())
 	if level := flumeng.LogLevel(properties); level != "" {
 		f.node.standard["log-level"] = level
 	}
@@ -172,6 +170,7 @@ func runAgent(cmd *cobra.Command, f *agentFlags) error {
 	}
 	outliveReaders()
 	o := daemon.Options{Config: cfg, Definitions: []deploy.Definition{def}, Properties: properties, Java: java, Ephemeral: true, PollInterval: -1}
+	o.OptionalMonitoring = f.script.MonitoringFromEnvironment(properties) // several agents may share one flume-env.sh
 	if !f.noReload {
 		o.PollInterval = time.Duration(f.interval) * time.Second
 	}

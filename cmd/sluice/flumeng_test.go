@@ -22,12 +22,10 @@ func parsedFlags(t *testing.T, args, optsFiles []string) string {
 		return err.Error()
 	}
 	cmd, args, _ := root.Find(args)
-	if err = cmd.ParseFlags(args); err == nil {
-		err = flumeng.ApplyOpts(cmd.Flags(), optsFiles, &bytes.Buffer{})
-	}
-	if err != nil {
+	if err = cmd.ParseFlags(args); err != nil {
 		return err.Error()
 	}
+	flumeng.ApplyOpts(cmd.Flags(), optsFiles, &out)
 	var set []string
 	cmd.Flags().Visit(func(f *pflag.Flag) { set = append(set, f.Name+"="+f.Value.String()) })
 	return strings.Join(append(set, cmd.Flags().Args()...), " ") + strings.ReplaceAll(out.String(), "warning: the argument", "")
@@ -74,12 +72,18 @@ func TestFlumeOptsFillsInTheCommandLine(t *testing.T) {
 	files := []string{filepath.Join(dir, "none"), filepath.Join(dir, "flume.opts")}
 	for text, want := range map[string]string{
 		"name = a2\nu = http://h/f\npwd = p\nno-reload-conf = yes": "conf-password=p conf-uri=[http://h/f] name=a1 no-reload-conf=true",
-		"colour = red":      `"colour" is no option`,
-		"allow-exec = true": `"allow-exec" is no option`,
+		"colour = red":      `"colour" is ignored`,
+		"i = soon":          `"i" is ignored`,
+		"a = org.My":        `"a" is ignored`,
+		"allow-exec = true": `"allow-exec" is ignored`,
 	} {
 		writeFile(t, files[1], text)
 		if got := parsedFlags(t, []string{"agent", "-n", "a1"}, files); !strings.Contains(got, want) {
 			t.Errorf("%q: got %s, want %s", text, got, want)
 		}
+	}
+	writeFile(t, files[1], "u = http://h/f\nz = h\ncolour = red\nname = a2")
+	if got := parsedFlags(t, []string{"agent", "-f", "mine"}, files); !strings.HasPrefix(got, "conf-file=[mine] name=a2options:") {
+		t.Errorf("the command line's configuration does not win: %s", got)
 	}
 }

@@ -87,7 +87,12 @@ func (d *Daemon) serveAPI(context.Context) error {
 			return portTaken(err, "--http")
 		}
 	}
-	return d.serveFlumeMonitoring()
+	err := d.serveFlumeMonitoring()
+	if err != nil && d.o.OptionalMonitoring {
+		d.out.warn("warning: running without Flume's monitoring: %v", err)
+		return nil
+	}
+	return err
 }
 
 func (d *Daemon) serveFlumeMonitoring() error {

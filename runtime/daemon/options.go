@@ -36,6 +36,8 @@ type Options struct {
 	// Properties are Java system properties (-Dkey=value): ${sys:key} in Files, and
 	// flume.monitoring.* for Flume's monitoring.
 	Properties map[string]string
+	// OptionalMonitoring makes it a warning, as in Flume, if flume.monitoring.* cannot listen.
+	OptionalMonitoring bool
 	// Ephemeral forgets at a restart what was deployed over the API, and starts the
 	// broker only if Config.Kafka asks for one, as sluice agent does.
 	Ephemeral bool

@@ -49,36 +49,55 @@ for sluice_name in $(builtin compgen -e); do
 done
 builtin printf 'end\0'`
 
-// runEnv runs flume-env.sh in confDir, if there is one, and gives this process the
-// environment, the working directory and the umask that it leaves. What the script prints
-// goes to notes. Without allowExec the script is only mentioned.
-func runEnv(ctx context.Context, confDir string, allowExec bool, notes io.Writer) error {
+// runEnv runs flume-env.sh in confDir, if there is one, gives this process the environment
+// and the umask that it leaves, and returns the JAVA_OPTS that it set. What the script
+// prints goes to notes. Without allowExec the script is only mentioned.
+//
+// A script that fails is only a warning: most hold nothing but JVM options, and an agent
+// that needs a missing variable says so itself.
+func runEnv(ctx context.Context, confDir string, allowExec bool, notes io.Writer) (javaOpts string, err error) {
 	path := filepath.Join(confDir, envScript)
 	info, err := os.Stat(path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, syscall.ENOTDIR), err == nil && !info.Mode().IsRegular():
-		return nil
+		return "", nil
 	case !allowExec:
 		say(notes, "note: %s is not run without --allow-exec", path)
-		return nil
-	case err != nil:
-		return err
-	case info.Size() > maxScriptBytes:
-		return fmt.Errorf("%s is larger than %d bytes; shorten it, or skip it with --allow-exec=false", path, maxScriptBytes)
+		return "", nil
 	}
 	dump, err := source(ctx, path, notes)
-	if errors.Is(err, exec.ErrNotFound) {
-		say(notes, "warning: %s is not run, as there is no bash; set its variables before you start sluice", path)
-		return nil
+	switch {
+	case ctx.Err() != nil:
+		return "", ctx.Err()
+	case errors.Is(err, exec.ErrNotFound):
+		say(notes, "warning: %s is not run, as there is no bash; set its variables before you start sluice, and pass its -D options as flags", path)
+		return "", nil
+	case err != nil:
+		say(notes, "warning: %s failed, and none of its settings apply: %v; correct or remove it", path, err)
+		return "", nil
 	}
-	if err != nil {
-		return fmt.Errorf("run %s: %w; correct it, or skip it with --allow-exec=false", path, err)
+	// Relative paths must stay where they are: one may hold the store.
+	if here, err := os.Stat("."); err == nil {
+		if there, err := os.Stat(dump[1]); err == nil && !os.SameFile(here, there) {
+			say(notes, "warning: %s changes to %s, and sluice does not follow; start it there if relative paths depend on that", path, dump[1])
+		}
 	}
-	return adopt(dump)
+	inherited := os.Getenv("JAVA_OPTS")
+	err = adopt(dump[0], dump[2:])
+	javaOpts = os.Getenv("JAVA_OPTS")
+	// Kafka's clients, Kerberos and Java plugins read the inherited options too.
+	return javaOpts, errors.Join(err, os.Setenv("JAVA_OPTS", strings.TrimSpace(inherited+" "+javaOpts)))
 }
 
 // source returns what sourceAndDump prints, without the end mark.
 func source(ctx context.Context, path string, notes io.Writer) ([]string, error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return nil, err
+	}
+	if info.Size() > maxScriptBytes {
+		return nil, fmt.Errorf("it is larger than %d MiB", maxScriptBytes>>20)
+	}
 	text, err := os.ReadFile(path)
 	if err != nil {
 		return nil, err
@@ -89,6 +108,7 @@ func source(ctx context.Context, path string, notes io.Writer) ([]string, error)
 	if bash.Err != nil {
 		return nil, bash.Err
 	}
+	bash.Env = append(os.Environ(), "JAVA_OPTS=") // flume-ng resets it too
 	// To bash a carriage return and a byte order mark are parts of words.
 	if clean := textfile.Clean(text); !bytes.Equal(clean, text) {
 		bash.Args, bash.Stdin = append(bash.Args, "stdin"), bytes.NewReader(clean)
@@ -105,27 +125,24 @@ func source(ctx context.Context, path string, notes io.Writer) ([]string, error)
 	}
 	fields := strings.Split(out.String(), "\x00")
 	if len(fields) < 4 || fields[len(fields)-2] != "end" {
-		return nil, errors.New("it ended the shell with exit or exec, after which flume-ng would not start an agent either")
+		return nil, errors.New("it ended the shell with exit or exec")
 	}
 	return fields[:len(fields)-2], nil
 }
 
 // shellVariables belong to the bash that ran the script.
-var shellVariables = []string{"_", "SHLVL", "OLDPWD"}
+var shellVariables = []string{"_", "SHLVL", "PWD", "OLDPWD"}
 
 // shellName matches the variables that bash can list. It passes others on unchanged.
 var shellName = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
-func adopt(dump []string) error {
-	if mask, err := strconv.ParseUint(dump[0], 8, 12); err == nil {
+func adopt(umask string, variables []string) error {
+	if mask, err := strconv.ParseUint(umask, 8, 12); err == nil {
 		syscall.Umask(int(mask))
 	}
 	var errs []error
-	if dir, _ := os.Getwd(); dir != dump[1] {
-		errs = append(errs, os.Chdir(dump[1]))
-	}
 	kept := map[string]bool{}
-	for _, variable := range dump[2:] {
+	for _, variable := range variables {
 		name, value, _ := strings.Cut(variable, "=")
 		if kept[name] = true; !slices.Contains(shellVariables, name) {
 			errs = append(errs, os.Setenv(name, value))

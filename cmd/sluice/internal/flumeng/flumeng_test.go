@@ -42,7 +42,7 @@ func confWith(t *testing.T, script string) string {
 func TestEnvScriptSetsUpTheProcess(t *testing.T) {
 	dir := confWith(t, `set -eu
 echo hello
-JAVA_OPTS="-Xmx1g -Da=1"
+JAVA_OPTS="${JAVA_OPTS}-Xmx1g -Da=1"
 FLUME_CLASSPATH=/opt/jars/*
 PRIVATE=1
 export MULTI=$'a=b\nc'
@@ -54,42 +54,50 @@ PATH=/nowhere IFS=:
 	t.Setenv("GONE", "1")
 	t.Setenv("not.a.shell.name", "1")
 	var notes bytes.Buffer
-	if err := runEnv(t.Context(), dir, true, &notes); err != nil {
-		t.Fatal(err, &notes)
+	t.Setenv("JAVA_OPTS", "-Dinherited")
+	if javaOpts, err := runEnv(t.Context(), dir, true, &notes); err != nil || javaOpts != "-Xmx1g -Da=1" {
+		t.Fatal(javaOpts, err, &notes)
 	}
 	const unset = "unset"
 	for name, want := range map[string]string{
-		"JAVA_OPTS": "-Xmx1g -Da=1", "FLUME_CLASSPATH": "/opt/jars/*", "MULTI": "a=b\nc", "PATH": "/nowhere", "not.a.shell.name": "1",
+		"JAVA_OPTS": "-Dinherited -Xmx1g -Da=1", "FLUME_CLASSPATH": "/opt/jars/*", "MULTI": "a=b\nc", "PATH": "/nowhere", "not.a.shell.name": "1",
 		"PRIVATE": unset, "GONE": unset, "FLUME_HOME": unset,
 	} {
 		if got, ok := os.LookupEnv(name); ok == (want == unset) || ok && got != want {
 			t.Errorf("%s is %q (set: %v), want %q", name, got, ok, want)
 		}
 	}
-	if wd, _ := os.Getwd(); wd != dir || syscall.Umask(0o022) != 0o027 || !strings.Contains(notes.String(), "hello") {
-		t.Errorf("the directory (%s), the umask or the output (%s) is not the script's", wd, &notes)
+	if syscall.Umask(0o022) != 0o027 || !strings.Contains(notes.String(), "hello") {
+		t.Errorf("the umask or the output (%s) is not the script's", &notes)
+	}
+	if wd, _ := os.Getwd(); wd == dir || !strings.Contains(notes.String(), "does not follow") {
+		t.Errorf("the script has moved sluice to %s, or there is no warning: %s", wd, &notes)
 	}
 }
 
 func TestEnvScriptFromWindows(t *testing.T) {
 	dir := confWith(t, "\ufeffJAVA_OPTS=\"-Da=1\"\r\n\r\nif true; then\r\n JAVA_OPTS=\"$JAVA_OPTS -Db=2\"\r\nfi\r\n")
 	var notes bytes.Buffer
-	if err := runEnv(t.Context(), dir, true, &notes); err != nil || os.Getenv("JAVA_OPTS") != "-Da=1 -Db=2" {
+	if _, err := runEnv(t.Context(), dir, true, &notes); err != nil || os.Getenv("JAVA_OPTS") != "-Da=1 -Db=2" {
 		t.Errorf("JAVA_OPTS is %q: %v, %s", os.Getenv("JAVA_OPTS"), err, &notes)
 	}
 }
 
-func TestEnvScriptThatDoesNotReturn(t *testing.T) {
-	for script, want := range map[string]string{"exit 3": "exit status 3", "exit 0": "ended the shell", "set -e; false": "exit status 1"} {
-		if err := runEnv(t.Context(), confWith(t, script), true, &bytes.Buffer{}); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: got %v, want %q", script, err, want)
+func TestEnvScriptThatFailsIsOnlyAWarning(t *testing.T) {
+	for script, want := range map[string]string{
+		"exit 3": "exit status 3", "exit 0": "ended the shell", "set -e; false": "exit status 1", strings.Repeat("#", maxScriptBytes): "larger than 1 MiB",
+	} {
+		var notes bytes.Buffer
+		_, err := runEnv(t.Context(), confWith(t, "export MULTI=1\n"+script), true, &notes)
+		if err != nil || !strings.Contains(notes.String(), want) || os.Getenv("MULTI") != "" {
+			t.Errorf("want %q and no variable: got %v, %s", want, err, &notes)
 		}
 	}
 }
 
 func TestEnvScriptIsNotRunWithoutPermission(t *testing.T) {
 	var notes bytes.Buffer
-	if err := runEnv(t.Context(), confWith(t, "touch ran"), false, &notes); err != nil {
+	if _, err := runEnv(t.Context(), confWith(t, "touch ran"), false, &notes); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := os.Stat("ran"); err == nil || !strings.Contains(notes.String(), "is not run") {
@@ -99,11 +107,12 @@ func TestEnvScriptIsNotRunWithoutPermission(t *testing.T) {
 
 func TestSystemPropertiesInTheOrderOfTheJVM(t *testing.T) {
 	t.Setenv("JAVA_TOOL_OPTIONS", "-Da=tool -Db=tool")
-	t.Setenv("JAVA_OPTS", "-Xmx1g -Db=opts -Dc=opts -D -Djavax.net.ssl.trustStore=opts")
+	const javaOpts = "-Xmx1g -Db=opts -Dc=opts -D -Djavax.net.ssl.trustStore=opts"
+	t.Setenv("JAVA_OPTS", "-Df=inherited "+javaOpts)
 	t.Setenv("FLUME_JAVA_OPTS", "-Dc=flume -Dd=flume")
 	t.Setenv("_JAVA_OPTIONS", "-De=last")
 	t.Setenv("KAFKA_OPTS", "-Da=kafka -Djavax.net.ssl.trustStore=kafka")
-	got, err := systemProperties([]string{"d=flag", "e=flag"})
+	got, err := systemProperties(javaOpts, []string{"d=flag", "e=flag"})
 	if want := "map[a:tool b:opts c:flume d:flag e:last]"; err != nil || fmt.Sprint(got) != want {
 		t.Errorf("got %v, %v; want %s", got, err, want)
 	}

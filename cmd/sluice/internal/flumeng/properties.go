@@ -14,10 +14,11 @@ import (
 	"github.com/sluicehq/sluice/topologies/javazone"
 )
 
-// systemProperties are those that Flume's JVM would have: from JAVA_TOOL_OPTIONS, JAVA_OPTS,
-// FLUME_JAVA_OPTS, the -D flags in defines, and _JAVA_OPTIONS. Later ones win.
-func systemProperties(defines []string) (map[string]string, error) {
-	properties, err := cli.ParseProperties(slices.Concat(definesIn("JAVA_TOOL_OPTIONS"), definesIn("JAVA_OPTS"), definesIn("FLUME_JAVA_OPTS")))
+// systemProperties are those that Flume's JVM would have: from JAVA_TOOL_OPTIONS, the
+// javaOpts of flume-env.sh, FLUME_JAVA_OPTS, the -D flags in defines, and _JAVA_OPTIONS.
+// Later ones win.
+func systemProperties(javaOpts string, defines []string) (map[string]string, error) {
+	properties, err := cli.ParseProperties(slices.Concat(definesIn("JAVA_TOOL_OPTIONS"), definesOf(javaOpts), definesIn("FLUME_JAVA_OPTS")))
 	if err != nil {
 		return nil, err
 	}
@@ -35,10 +36,24 @@ func isKafkaClients(name string) bool {
 	return name == jaas.FileProperty || strings.HasPrefix(name, "javax.net.ssl.")
 }
 
-// definesIn returns the key=value of each -D in an environment variable. Like flume-ng,
-// it splits at white space and knows no quotes.
-func definesIn(variable string) (pairs []string) {
-	for option := range strings.FieldsSeq(os.Getenv(variable)) {
+// noteInherited names an option in an inherited JAVA_OPTS that the user may expect to apply.
+// flume-ng drops that variable, which is often meant for another program.
+func noteInherited(javaOpts string, properties map[string]string, notes io.Writer) {
+	for _, pair := range definesOf(javaOpts) {
+		name, _, _ := strings.Cut(pair, "=")
+		if _, set := properties[name]; !set && (strings.HasPrefix(name, "flume.") || name == "user.timezone" || name == "user.home") {
+			say(notes, "note: -D%s in the inherited JAVA_OPTS does not apply, as in flume-ng; pass it as a flag, or in flume-env.sh or FLUME_JAVA_OPTS", name)
+			return
+		}
+	}
+}
+
+func definesIn(variable string) []string { return definesOf(os.Getenv(variable)) }
+
+// definesOf returns the key=value of each -D in options. Like flume-ng, it splits at white
+// space and knows no quotes.
+func definesOf(options string) (pairs []string) {
+	for option := range strings.FieldsSeq(options) {
 		if pair, ok := strings.CutPrefix(option, "-D"); ok && pair != "" && pair[0] != '=' {
 			pairs = append(pairs, pair)
 		}

@@ -3,6 +3,8 @@ package flumeng
 import (
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -24,19 +26,33 @@ func (s *Script) AddFlags(cmd *cobra.Command) {
 // Run sets the process up as flume-ng and the JVM would, and returns the system
 // properties. Without allowExec it only mentions flume-env.sh.
 func (s *Script) Run(cmd *cobra.Command, allowExec bool) (properties map[string]string, err error) {
+	inherited, javaOpts := os.Getenv("JAVA_OPTS"), ""
 	if s.ConfDir != "" {
-		if s.ConfDir, err = filepath.Abs(s.ConfDir); err != nil { // the script may change the directory
+		if s.ConfDir, err = filepath.Abs(s.ConfDir); err != nil {
 			return nil, err
 		}
 		if err := os.Setenv("FLUME_CONF_DIR", s.ConfDir); err != nil { // for hdfs sinks and Java plugins
 			return nil, err
 		}
-		if err := runEnv(cmd.Context(), s.ConfDir, allowExec, cmd.ErrOrStderr()); err != nil {
+		if javaOpts, err = runEnv(cmd.Context(), s.ConfDir, allowExec, cmd.ErrOrStderr()); cmd.Context().Err() != nil {
+			return nil, &cli.ExitError{Code: cli.ExitInterrupted}
+		} else if err != nil {
 			return nil, &cli.ExitError{Code: cli.ExitConfig, Err: err}
 		}
 	}
-	if properties, err = systemProperties(s.Defines); err != nil {
+	if properties, err = systemProperties(javaOpts, s.Defines); err != nil {
 		return nil, err
 	}
+	noteInherited(inherited, properties, cmd.ErrOrStderr())
 	return properties, Apply(properties, cmd.ErrOrStderr())
+}
+
+// MonitoringFromEnvironment reports whether a flume.monitoring.* property is not from a -D flag.
+func (s *Script) MonitoringFromEnvironment(properties map[string]string) bool {
+	for name, value := range properties {
+		if strings.HasPrefix(name, "flume.monitoring.") && !slices.Contains(s.Defines, name+"="+value) {
+			return true
+		}
+	}
+	return false
 }
