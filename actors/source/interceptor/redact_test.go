@@ -39,13 +39,14 @@ func TestRedactFindsPersonalData(t *testing.T) {
 }
 
 func TestRedactKeepsJSONValid(t *testing.T) {
-	one, _ := newRejecting(t, "redact", "find", "card", "fields", "password, user.name")
+	one, _ := newRejecting(t, "redact", "find", "card", "fields", "pin;password，user.name, x.y")
 	for in, want := range map[string]string{
 		`{"Pass\u0077ord" : "a\"b", "x":{"password":{"k":[1]},"password":null}}`: `{"Pass\u0077ord" : "***", "x":{"password":"***","password":null}}`,
 		`[{"user":[{"name":1}],"name":"n","user.name":true,"xpassword":""}]`:     `[{"user":[{"name":"***"}],"name":"n","user.name":"***","xpassword":""}]`,
-		`{"cc":4111111111111111,"l":"[4111111111111111]"}`:                       `{"cc":"***","l":"[\"***\"]"}`,
-		`{"log":"{\"password\":7,\"in\":\"{\\\"password\\\":8}\"}"}`:             `{"log":"{\"password\":\"***\",\"in\":\"{\\\"password\\\":\\\"***\\\"}\"}"}`,
-		`{"deep":"` + strings.Repeat(`\`, 512) + `"}`:                            `{"deep":"***"}`,
+		`{"cc":4111111111111111.0}`:                                  `{"cc":"***"}`,
+		`{"cc":4111111111111111,"l":"[4111111111111111]"}`:           `{"cc":"***","l":"[\"***\"]"}`,
+		`{"log":"{\"password\":7,\"in\":\"{\\\"password\\\":8}\"}"}`: `{"log":"{\"password\":\"***\",\"in\":\"{\\\"password\\\":\\\"***\\\"}\"}"}`,
+		`{"deep":"` + strings.Repeat(`\`, 512) + `"}`:                `{"deep":"***"}`,
 	} {
 		check(t, intercept(t, one, bodies(in)), "|"+want)
 	}
@@ -93,6 +94,9 @@ func TestRedactRefusesSettingsThatWouldLeak(t *testing.T) {
 	checkRefused(t, "nothing to redact", "redact")
 	checkRefused(t, `"mail" is none of`, "redact", "find", "mail")
 	checkRefused(t, "is not a field name", "redact", "fields", "users[*].name")
+	checkRefused(t, "no such property", "redact", "find", "email", "field", "password")
+	checkRefused(t, "not resolved", "redact", "fields", "${env:FIELDS}")
+	checkRefused(t, "U+200B", "redact", "headers", "user\u200b")
 	checkRefused(t, "JSON stays valid", "redact", "find", "email", "mask", `"`)
 	checkRefused(t, "needs mode = hash", "redact", "find", "email", "hash.secret", "x")
 	hash := []string{"find", "email", "mode", "hash"}

@@ -7,10 +7,12 @@ package redaction
 import (
 	"fmt"
 	"strings"
+	"unicode"
 
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/reject"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // fieldsMax bounds the named fields of one interceptor.
@@ -30,6 +32,7 @@ func New(s topologies.Settings, letters reject.DeadLetters) (*Interceptor, error
 	if letters == nil && !strings.EqualFold(strings.TrimSpace(s.String("onInvalid")), string(reject.Keep)) {
 		in.onInvalid.Action = reject.Drop // an event that was not redacted must not pass
 	}
+	refuseUnknown(s)
 	detectors, fields := readDetectors(s), readFields(s)
 	if len(words(s, "find"))+len(fields)+len(in.headers) == 0 {
 		s.Fail("type", "there is nothing to redact; set find, fields or headers")
@@ -42,9 +45,28 @@ func New(s topologies.Settings, letters reject.DeadLetters) (*Interceptor, error
 	return in, s.Err()
 }
 
-// words splits a list at commas too: a name with a stray comma would silently match nothing.
+// refuseUnknown makes an error of what is elsewhere a warning: after a misspelt property,
+// personal data would pass.
+func refuseUnknown(s topologies.Settings) {
+	for _, name := range s.Keys("") {
+		if _, known := s.Kind().Property(name); !known {
+			s.Fail(name, "redact has no such property, and would leave data unredacted; correct or remove the line")
+		}
+	}
+}
+
+// words returns the names in a list. It splits at commas and semicolons too, and refuses
+// text that is no name, since either would silently match nothing.
 func words(s topologies.Settings, property string) []string {
-	return strings.Fields(strings.ReplaceAll(s.String(property), ",", " "))
+	list := s.String(property)
+	if strings.Contains(list, "${") {
+		s.Fail(property, "holds a reference that was not resolved")
+	}
+	names := strings.FieldsFunc(list, func(r rune) bool { return unicode.IsSpace(r) || strings.ContainsRune(",;，；、", r) })
+	if at, char := textfile.Invisible(strings.Join(names, " ")); at >= 0 {
+		s.Fail(property, "has the invisible character "+char+"; retype the line")
+	}
+	return names
 }
 
 func readDetectors(s topologies.Settings) (all []detector) {

@@ -139,7 +139,11 @@ func (l *level) Leave(value jsonscan.Span) {
 	case l.hiding > 0:
 	case raw[0] == '"':
 		l.inString(value)
-	case isDigit(raw[0]) && !bytes.ContainsAny(raw, ".eE"):
+	case isDigit(raw[0]):
+		raw = bytes.TrimSuffix(raw, []byte(".0")) // an integer that has been through a float
+		if bytes.ContainsAny(raw, ".eE") {
+			break
+		}
 		if found := l.detect(raw); len(found) > 0 {
 			l.add(value.Start, value.End, raw, found[0].form, true)
 		}
