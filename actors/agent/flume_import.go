@@ -157,7 +157,7 @@ func (im *importer) run(ctx context.Context, c *topologies.Component) (ImportRes
 		return r, err
 	}
 	if fingerprint == "" {
-		r.note("there is no log-N file in %s", strings.Join(files.DataDirs, ", "))
+		r.note("there is no log-N file in %s; if Flume has run, check dataDirs, and use Flume's user and working directory", strings.Join(files.DataDirs, ", "))
 	}
 	backlog, err := flumelog.Open(ctx, files, flumelog.Options{AcceptLoss: im.AcceptLoss, Progress: func(done, total int64) {
 		im.Progress("replaying "+c.Name, done, total)

@@ -93,6 +93,9 @@ func (l *Location) LocalPaths() (paths []string, err error) {
 		return nil, errors.New("no configuration named; want -f FILE, -u URI or -z ZOOKEEPER")
 	}
 	for _, p := range l.Files {
+		if _, err := os.Stat(p); err != nil && IsHTTP(p) { // the error of a read would quote its query
+			return nil, errors.New("-f takes a file; name an http or https URI with -u")
+		}
 		if _, err := os.Stat(p); os.IsNotExist(err) && l.ConfDir != "" && !filepath.IsAbs(p) {
 			if inDir := filepath.Join(l.ConfDir, p); cli.FileText(inDir) != nil {
 				p = inDir

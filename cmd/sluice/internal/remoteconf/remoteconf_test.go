@@ -55,6 +55,13 @@ func TestPollsAreConditional(t *testing.T) {
 	}
 }
 
+func TestURIInThePlaceOfAFile(t *testing.T) {
+	_, err := read(t, Location{Files: []string{"https://config.invalid/f.conf?key=secret"}}, nil)
+	if err == nil || !strings.Contains(err.Error(), "with -u") || strings.Contains(err.Error(), "secret") {
+		t.Errorf("got %v", err)
+	}
+}
+
 func TestBadAnswers(t *testing.T) {
 	server := serve(t, func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
