@@ -88,7 +88,7 @@ func (r *Reporter) Run(ctx context.Context, metrics func() map[string]string, lo
 	}
 }
 
-// send resolves the server anew each time, so that it may move.
+// send resolves the server each time, so that it may move.
 func send(ctx context.Context, server string, packets [][]byte) error {
 	dialer := net.Dialer{Timeout: resolveTimeout}
 	// Java prefers IPv4, and gmond listens only there by default. UDP cannot tell by trying.
