@@ -2,6 +2,7 @@ package sink
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -39,6 +40,9 @@ func (d *drain) javaTurn(ctx context.Context, i int, sink *java.Sink) {
 	}
 	out := &offered{outlet: o}
 	err = out.run(ctx, turn, l)
+	if topic, ok := o.taker.(*topicSupply); ok && err != nil && len(topic.passed) > 0 {
+		d.end(fmt.Errorf("%w; %w", err, errRewind)) // as the rollback would, but with the reason
+	}
 	out.giveBack()
 	if err == nil || out.progressed && !shared {
 		d.proc.succeeded(i, time.Now())

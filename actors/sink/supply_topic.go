@@ -27,7 +27,7 @@ type topicSupply struct {
 }
 
 // errRewind ends a run whose session has advanced past records that are to be offered again.
-var errRewind = errors.New("reading the topic again from the last commit, after a failed transaction")
+var errRewind = errors.New("reading the topic again from the last commit")
 
 func (t *topicSupply) state(ctx context.Context) (State, error) {
 	if t.session == nil {

@@ -11,6 +11,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
 	"github.com/sluicehq/sluice/actors/supervise"
@@ -32,8 +35,13 @@ type running struct {
 func runAgent(t *testing.T, lines string) *running {
 	t.Helper()
 	tier.Long(t)
-	rt := javaRuntime(t)
 	t.Parallel()
+	return runAgentIn(t, "", lines)
+}
+
+func runAgentIn(t *testing.T, cluster, lines string) *running {
+	t.Helper()
+	rt := javaRuntime(t)
 	rt.Options = append(rt.Options, "-XX:TieredStopAtLevel=1")
 	r := &running{t: t, node: channeltest.Open(t, t.TempDir()), dir: t.TempDir()}
 	r.arm("k")
@@ -45,10 +53,10 @@ func runAgent(t *testing.T, lines string) *running {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if len(read.Topology.Agents[0].Sources) == 0 {
+	if a := read.Topology.Agents[0]; len(a.Sources) == 0 && cluster == "" {
 		t.Fatal(read.Faults)
 	}
-	env := agent.Env{Topology: "test", Store: r.node.Store, Tree: r.node.Tree, Dir: r.node.Dir, AllowExec: true, Fatal: func(err error) { t.Error(err) }}
+	env := agent.Env{Topology: "test", Cluster: cluster, Store: r.node.Store, Tree: r.node.Tree, Dir: r.node.Dir, AllowExec: true, Fatal: func(err error) { t.Error(err) }}
 	env.Log, r.log = newLog(t)
 	if r.Agent, err = agent.Start(t.Context(), env, &read.Topology.Agents[0]); err != nil {
 		t.Fatal(err)
@@ -188,6 +196,32 @@ func TestAFailingSinkLosesNothing(t *testing.T) {
 				t.Errorf("the actor shows %+v", p)
 			}
 		})
+	}
+}
+
+func TestASinkOfATopicChannelLosesNothing(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "orders"), kfake.SeedTopics(1, "sluice.state.a.c"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(fake.Close)
+	client, err := kgo.NewClient(kgo.SeedBrokers(fake.ListenAddrs()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	var records []*kgo.Record
+	for i := range 750 {
+		records = append(records, &kgo.Record{Topic: "orders", Partition: int32(i % 2), Value: []byte(strconv.Itoa(i))})
+	}
+	if err := client.ProduceSync(t.Context(), records...).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	r := runAgentIn(t, fake.ListenAddrs()[0], writer+"sources=none channels.c.type=topic channels.c.topic=orders sinks.k.size=170 sinks.k.faultAt=600 sinks.k.fault=throw")
+	if repeats, p := r.numbers(750, "k"), r.part("sink/k"); repeats >= 100 || !strings.Contains(p.Stack, "Plugins.misbehave") {
+		t.Errorf("%d repeats, and the actor shows %+v", repeats, p)
 	}
 }
 

@@ -53,26 +53,31 @@ func Start(ctx context.Context, chain []Interceptor) (stop func(), err error) {
 			p.Close()
 		}
 	}
-	var group []*Java
-	for i := range len(chain) + 1 {
-		if i < len(chain) {
-			if j, ok := chain[i].(*Java); ok {
-				group = append(group, j)
-				continue
-			}
-		}
-		if len(group) == 0 {
-			continue
-		}
+	for _, group := range javaGroups(chain) {
 		first := group[0]
 		if first.plugin, err = jvm.Supervise(ctx, groupSpec(group)); err != nil {
 			stop()
 			return nil, err
 		}
 		first.group = len(group)
-		plugins, group = append(plugins, first.plugin), nil
+		plugins = append(plugins, first.plugin)
 	}
 	return stop, nil
+}
+
+// javaGroups returns the runs of consecutive Java interceptors.
+func javaGroups(chain []Interceptor) (groups [][]*Java) {
+	follows := false
+	for _, in := range chain {
+		j, ok := in.(*Java)
+		if ok && !follows {
+			groups = append(groups, nil)
+		}
+		if follows = ok; ok {
+			groups[len(groups)-1] = append(groups[len(groups)-1], j)
+		}
+	}
+	return groups
 }
 
 // groupSpec is the JVM of consecutive interceptors. Its timeout is the longest that one of them sets.

@@ -79,6 +79,7 @@ final class SinkQueue {
       giveBack();
       committed = 0;
       failure = null;
+      wantsMore = false;
       committedInTurn = false;
       finishing = false;
       this.shared = shared;
@@ -93,7 +94,9 @@ final class SinkQueue {
       wantsMore = false;
       runner.wake();
     }
-    offers++;
+    if (!wantsMore) { // else a take has asked since the last reply, and this offer is not its answer
+      offers++;
+    }
     notifyAll();
     await(WAIT_MS, () -> window.isEmpty() || wantsMore);
     reply(reply);
