@@ -35,7 +35,7 @@ func compareWithFlume(t *testing.T, flume *peers.Flume, kinds []flowKind, feed f
 var printedHeaders = regexp.MustCompile(`(?m)^\{[^}]*\} `)
 
 // sortHeaders sorts what header_and_text prints before each body. Flume's order is that of
-// the plugin's own HashMap, which depends on the capacity that it was made with.
+// a hash table, and sluice's that in which the headers were added.
 func sortHeaders(output string) string {
 	return printedHeaders.ReplaceAllStringFunc(output, func(headers string) string {
 		return "{" + strings.Join(slices.Sorted(strings.SplitSeq(headers[1:len(headers)-2], ", ")), ", ") + "} "
