@@ -52,7 +52,10 @@ func TestEverySpellingOfFlumeNG(t *testing.T) {
 		"agent --nmae a1":             "unknown flag: --nmae",
 		"agent -f":                    "needs an argument",
 		"avro-client -c conf -host h -p41414 -filename=f --R r -dirname d -Da=b": "conf=conf define=[a=b] dirname=d filename=f headerFile=r host=h port=41414",
-		"validate -name a1": "name=ame a1", // not a command of flume-ng
+		"import flume-channel -name a1 -conf-file f -conf c --dry-run -o json":   "conf=c conf-file=[f] dry-run=true name=a1 output=json",
+		"import flume-channel -na a1 -ff.conf dry-run":                           "conf-file=[f.conf] name=a1 dry-run",
+		"import flume-channel --no-rel":                                          "unknown flag: --no-rel",
+		"validate -name a1":                                                      "name=ame a1", // not a command of flume-ng
 	} {
 		args := strings.Fields(line)
 		for i := range args {

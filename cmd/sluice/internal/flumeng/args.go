@@ -3,6 +3,7 @@ package flumeng
 import (
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -30,16 +31,22 @@ func Rewrite(root *cobra.Command, args []string, notes io.Writer) ([]string, err
 	if len(args) == 0 {
 		return args, nil
 	}
-	name := args[0]
-	if name == "node" { // flume-ng's old name for it
-		name = "agent"
+	command, options := []string{args[0]}, mainOptions[args[0]]
+	switch {
+	case args[0] == "node": // flume-ng's old name for it
+		command, options = []string{"agent"}, mainOptions["agent"]
+	case len(args) > 1 && args[0] == "import" && args[1] == "flume-channel": // it is given the agent's flags
+		command, options = []string{args[0], args[1]}, mainOptions["agent"]
 	}
-	cmd, _, err := root.Find([]string{name})
-	if err != nil || mainOptions[name] == nil {
+	cmd, _, err := root.Find(command)
+	if err != nil || options == nil {
 		return args, nil
 	}
 	cmd.InitDefaultHelpFlag()
-	r := rewriter{flags: cmd.Flags(), options: mainOptions[name], notes: notes, out: []string{name}, rest: args[1:]}
+	options = maps.Clone(options)
+	maps.DeleteFunc(options, func(long, _ string) bool { return cmd.Flags().Lookup(long) == nil })
+	r := rewriter{flags: cmd.Flags(), options: options, notes: notes, out: command, rest: args[len(command):]}
+	r.strict = args[0] == "import"
 	for word, ok := r.next(); ok; word, ok = r.next() {
 		if err := r.rewrite(word); err != nil {
 			return nil, err
@@ -57,6 +64,8 @@ type rewriter struct {
 	notes      io.Writer
 	out, rest  []string
 	javaAgents []string
+	// strict leaves stray words for the command to refuse: "dry-run" without its dashes must not import.
+	strict bool
 }
 
 // next returns the next word that is not for the JVM. flume-ng takes those out first,
@@ -207,7 +216,9 @@ func (r *rewriter) set(flag *pflag.Flag, value string) {
 }
 
 func (r *rewriter) ignore(word string) {
-	if strings.TrimSpace(word) != "" {
+	if r.strict {
+		r.out = append(r.out, word)
+	} else if strings.TrimSpace(word) != "" {
 		say(r.notes, "warning: the argument %q is ignored, as in Flume: it is neither an option nor the value of one", word)
 	}
 }
