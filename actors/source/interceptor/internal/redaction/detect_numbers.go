@@ -1,6 +1,10 @@
 package redaction
 
-import "slices"
+import (
+	"slices"
+	"unicode"
+	"unicode/utf8"
+)
 
 // atNumbers is a detector that tries end at each run of digits. end returns where a match that
 // begins there ends, or 0.
@@ -42,10 +46,11 @@ func card(text []byte, i int) (end int) {
 		if digits = append(digits, text[i:next]...); len(digits) >= 13 && (!mastercard2 || len(digits) >= 16) && luhn(digits) {
 			end = next
 		}
-		if c := byteAt(text, next); c != ' ' && c != '-' && c != '.' {
+		c, size := separatorAt(text, next)
+		if c == 0 {
 			return end
 		}
-		i = next + 1
+		i = next + size
 	}
 }
 
@@ -88,7 +93,23 @@ func phones(found []match, text []byte) []match {
 	return found
 }
 
-func isSeparator(c byte) bool { return c == ' ' || c == '-' || c == '.' }
+// separatorAt returns the space, dash or dot at text[i:] and its length, or zeros. Unicode's other
+// spaces and dashes count as ASCII's: web pages keep a number on one line with no-break ones.
+func separatorAt(text []byte, i int) (c byte, size int) {
+	if c = byteAt(text, i); c == ' ' || c == '-' || c == '.' {
+		return c, 1
+	}
+	if c < utf8.RuneSelf {
+		return 0, 0
+	}
+	switch r, size := utf8.DecodeRune(text[i:]); {
+	case unicode.Is(unicode.Zs, r):
+		return ' ', size
+	case unicode.Is(unicode.Pd, r):
+		return '-', size
+	}
+	return 0, 0
+}
 
 // international returns the end of the 8 to 15 digits after a plus sign, or 0.
 func international(text []byte, i int) (end int) {
@@ -106,10 +127,8 @@ func international(text []byte, i int) (end int) {
 		if i = next; byteAt(text, i) == ')' {
 			i++
 		}
-		if isSeparator(byteAt(text, i)) {
-			i++
-		}
-		if byteAt(text, i) == '(' {
+		_, size := separatorAt(text, i)
+		if i += size; byteAt(text, i) == '(' {
 			i++
 		}
 	}
@@ -129,13 +148,12 @@ func national(text []byte, start int, parentheses bool) (end int) {
 		if !isLetter(byteAt(text, next)) && (!parentheses || len(groups) > 1) && isNational(text[start], byteAt(text, start+1), groups, digits) {
 			end = next
 		}
-		switch c := byteAt(text, next); {
+		switch c, size := separatorAt(text, next); {
 		case parentheses && len(groups) == 1:
-			if i = next + 1; isSeparator(byteAt(text, i)) {
-				i++
-			}
-		case isSeparator(c) && (separator == 0 || separator == c):
-			i, separator = next+1, c
+			_, size = separatorAt(text, next+1)
+			i = next + 1 + size
+		case c != 0 && (separator == 0 || separator == c):
+			i, separator = next+size, c
 		default:
 			return end
 		}
