@@ -52,7 +52,7 @@ func (b *builder) assemble(s survivors) bool {
 		}
 	}
 	b.groups(s.groups)
-	b.idleChannels()
+	b.idleChannels(s)
 	if len(b.out.Sources)+len(b.out.Sinks) == 0 {
 		if !topologies.Failed(b.faults, b.a.name) {
 			b.nothing(b.a, "source and no sink")
@@ -350,7 +350,14 @@ func (b *builder) tooLarge(c *survivor, built, ch *topologies.Component, batch, 
 
 // idleChannels takes channels away that nothing uses, as Flume does, and
 // remarks on those that only fill.
-func (b *builder) idleChannels() {
+func (b *builder) idleChannels(s survivors) {
+	// A channel whose sources and sinks cannot run is not at fault; they have their own errors.
+	named := map[string]bool{}
+	for _, c := range slices.Concat(s.sources, s.sinks) {
+		for _, channel := range c.to {
+			named[channel.s] = true
+		}
+	}
 	sources, sinks := map[string]bool{}, map[string]bool{}
 	for _, s := range b.out.Sources {
 		for _, name := range s.Channels {
@@ -366,7 +373,9 @@ func (b *builder) idleChannels() {
 		at := b.a.index["channels."+ch.Name].span()
 		switch {
 		case !sources[ch.Name] && !sinks[ch.Name]:
-			b.fault(b.a.name, "SL0142", topologies.Warning, at, fmt.Sprintf("channel %q has neither source nor sink", ch.Name), "", "leave it out, as sluice does")
+			if !named[ch.Name] {
+				b.fault(b.a.name, "SL0142", topologies.Warning, at, fmt.Sprintf("channel %q has neither source nor sink", ch.Name), "", "leave it out, as sluice does")
+			}
 			return true
 		case !sinks[ch.Name] && len(b.out.Sinks) > 0:
 			b.fault(b.a.name, "SL0143", topologies.Warning, at, fmt.Sprintf("no sink drains channel %q, so it fills up and stops its sources", ch.Name), "", "fill it and then refuse events")

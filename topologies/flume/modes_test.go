@@ -92,6 +92,8 @@ func TestWhatIsDroppedInEachMode(t *testing.T) {
 		{"a group that works", two + "a1.sinkgroups = g1\na1.sinkgroups.g1.sinks = k1 k2\na1.sinkgroups.g1.processor.type = FAILOVER\n", "", "", "",
 			whole + " k2<c1 g1=k1,k2(failover)", whole + " k2<c1 g1=k1,k2(failover)"},
 		{"the logger's properties", strings.Replace(base, "type = null", "type = logger", 1) + "a1.sinks.k1.maxBytesToLog = 64\n", "", "", "note SL0144", whole, whole},
+		{"a channel whose source and sink are missing classes", base + "a1.sources.r1.type = com.example.In\na1.sinks.k1.type = com.example.Out\n",
+			"warning SL0105, error SL0125, warning SL0105, error SL0125", "warning SL0105, error SL0125, warning SL0105, error SL0125", "warning SL0105, error SL0125, warning SL0105, error SL0125", "", ""},
 		{"a channel that nobody uses", base + "a1.channels = c1 c2\na1.channels.c2.type = memory\n", "warning SL0105, warning SL0142", "warning SL0105, warning SL0142", "warning SL0105, warning SL0142", whole, whole},
 	} {
 		t.Run(c.name, func(t *testing.T) {
