@@ -15,10 +15,11 @@ type folderPattern struct {
 }
 
 // splitFolders splits a clean directory into its fixed part and the rest, which is nil
-// without wildcards. All ** together stand for at most depth directories.
+// without wildcards. All ** together stand for at most depth directories. A directory
+// that really has * or ? in its name is no pattern, as in Flume.
 func splitFolders(dir string, recursive bool, depth int) (fixed string, p *folderPattern) {
 	first := strings.IndexAny(dir, "*?")
-	if first < 0 {
+	if first < 0 || isDir(dir) {
 		return dir, nil
 	}
 	cut := strings.LastIndexByte(dir[:first], '/') + 1

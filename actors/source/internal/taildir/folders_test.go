@@ -50,6 +50,17 @@ func TestTaildirFindsFilesByWildcardsInDirectories(t *testing.T) {
 	}
 }
 
+func TestTaildirTakesAnExistingDirectoryLiterally(t *testing.T) {
+	for _, dir := range []string{"a?", "a*", "**"} {
+		tl := newTail(t, dir+"/x.*")
+		tl.writeBelow("ab/x")
+		tl.writeBelow(dir + "/x")
+		tl.start().wants(dir + "/x")
+		tl.writeBelow(dir + "/x-last")
+		tl.wantsInAnyOrder(dir+"/x", dir+"/x-last")
+	}
+}
+
 func TestTaildirFindsDirectoriesThatComeLaterAndRenamesInThem(t *testing.T) {
 	tl := newTail(t, `*/**/app\.log`).start()
 	tl.writeBelow("a/b/app.log")

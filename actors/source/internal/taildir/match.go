@@ -93,6 +93,9 @@ func newTailGroup(settings topologies.Settings, name string, env api.Env) (*tail
 		problems:  new(api.Problems),
 	}
 	g.dir, g.folders = splitFolders(filepath.Clean(pattern[:cut+1]), g.recursive, settings.Int("maxDirectoryDepth"))
+	if strings.ContainsAny(g.dir, "*?") {
+		g.log.Info("a directory has this very name, so * and ? are not wildcards", "directory", g.dir, "group", name)
+	}
 	for _, key := range settings.Keys("headers." + name + ".") {
 		g.headers = append(g.headers, header{key, settings.String("headers." + name + "." + key)})
 	}
