@@ -106,7 +106,7 @@ func (s *source) Run(ctx context.Context, out api.Out) error {
 	return fmt.Errorf("serve: %w", err)
 }
 
-// refusal is an error that a retry cannot mend. Any other is answered with 503.
+// refusal is an error that a retry cannot fix. Any other is answered with 503.
 type refusal struct {
 	status int
 	error

@@ -60,7 +60,7 @@ func TestOTLPKeepsWhatEverySourcePromises(t *testing.T) {
 			for i := range n {
 				bodies = append(bodies, sourcetest.Line(first+i))
 			}
-			for ; ; time.Sleep(time.Millisecond) {
+			for retry := time.Tick(time.Millisecond); ; <-retry { // as a client does after 503
 				if got, err := send(ctx, src, post, logs(bodies...)); err != nil || got == "200  {}" {
 					return err
 				}

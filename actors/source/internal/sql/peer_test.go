@@ -189,7 +189,8 @@ func (d *database) restarts(t *testing.T) {
 	sourcetest.Start(t, src, out)
 	out.WaitRecords(t, 2)
 	until := func(what string, done func() bool) {
-		for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(10 * time.Millisecond) {
+		poll := time.Tick(10 * time.Millisecond) // a real server sends no signal
+		for deadline := time.Now().Add(time.Minute); !done(); <-poll {
 			if time.Now().After(deadline) {
 				t.Fatalf("no %s within a minute", what)
 			}
