@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/semaphore"
@@ -20,6 +21,8 @@ const (
 	pipelineBytes   = 8 << 20
 	// pipelineFlush is how long those batches may still take when the source stops.
 	pipelineFlush = time.Second
+	// onlyCopyFlush is that time for batches that cannot be read again. The JVM is stopped after it.
+	onlyCopyFlush = 5 * time.Second
 )
 
 // pipeline lets Emit return while a batch is with the chain's first Java interceptors. The JVM then
@@ -32,6 +35,9 @@ type pipeline struct {
 	queue chan inTransit
 	ctx   context.Context // ends when the queued batches are given up
 	abort context.CancelFunc
+
+	onlyCopy atomic.Bool // the source cannot read again
+	lost     int         // of its events
 }
 
 // inTransit is a batch in a pipeline.
@@ -54,7 +60,13 @@ func (e *emitter) startPipeline(run context.Context) (finish func()) {
 		room: semaphore.NewWeighted(pipelineBytes), queue: make(chan inTransit, pipelineBatches),
 	}
 	q.ctx, q.abort = context.WithCancel(context.WithoutCancel(run))
-	unbind := context.AfterFunc(run, func() { time.AfterFunc(pipelineFlush, q.abort) })
+	unbind := context.AfterFunc(run, func() {
+		flush := pipelineFlush
+		if q.onlyCopy.Load() {
+			flush = onlyCopyFlush
+		}
+		time.AfterFunc(flush, q.abort)
+	})
 	e.pipeline = q
 	done := make(chan struct{})
 	go func() {
@@ -67,6 +79,9 @@ func (e *emitter) startPipeline(run context.Context) (finish func()) {
 	return func() {
 		close(q.queue)
 		<-done
+		if q.lost > 0 {
+			q.Log.Warn("source stopped before its last events had passed its Java interceptors and reached a channel; they are lost", "events", q.lost)
+		}
 		unbind()
 		q.abort()
 	}
@@ -75,11 +90,16 @@ func (e *emitter) startPipeline(run context.Context) (finish func()) {
 // add takes over a batch and its plan. The caller holds emitting.
 func (q *pipeline) add(ctx context.Context, p *plan, batch *record.Slab, at Checkpoint) error {
 	t := inTransit{plan: p, batch: batch, at: at, weight: int64(min(max(batch.Size(), pipelineBytes/pipelineBatches), pipelineBytes))}
+	// A source without a position cannot wait for a fixed plugin: the restart would lose all that it holds.
+	p.java = interceptor.JavaMode{Reject: at.Stream == "", Source: q.Name}
+	if at.Stream == "" {
+		q.onlyCopy.Store(true)
+	}
 	err := q.room.Acquire(ctx, t.weight)
 	if err == nil {
 		if err = q.interceptBefore(p, batch); !errors.Is(err, errPoisoned) {
 			if err == nil { // otherwise complete retries it
-				t.call = q.java.Send(batch)
+				t.call = q.java.Send(batch, p.java)
 			}
 			q.queue <- t
 			return nil
@@ -118,6 +138,7 @@ func (q *pipeline) complete(t inTransit) {
 		q.abort()
 		if t.at.Stream == "" {
 			q.Counters.Lost.Add(int64(records))
+			q.lost += records
 		}
 	}
 }
@@ -128,9 +149,9 @@ func (q *pipeline) receive(t inTransit) {
 		return
 	}
 	before := t.batch.Len()
-	dropped, err := q.java.Receive(q.ctx, t.call, t.batch)
+	result, err := q.java.Receive(q.ctx, t.call, t.batch, t.plan.java)
 	if err == nil {
-		q.passedJava(t.plan, dropped, before-t.batch.Len())
+		q.passedJava(t.plan, result, before-t.batch.Len())
 	} else if thrown, ok := errors.AsType[*jvm.Error](err); ok && !thrown.Fatal {
 		q.Counters.GenericProcessingFail.Add(1)
 		q.Log.Warn("Java interceptor failed; retrying the batch", "err", err, "stack", thrown.Stack)

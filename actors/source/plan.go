@@ -20,7 +20,7 @@ type plan struct {
 	records            int // of the batch, before anything was dropped
 	intercepted        int // interceptors that are done with the batch; a retry skips them
 	dead               rejected
-	single             bool // see jvm.Single
+	java               interceptor.JavaMode
 }
 
 // dropped is how many records a rule left out.
@@ -89,11 +89,11 @@ func (e *emitter) intercept(p *plan, batch *record.Slab, end int) (err error) {
 	for p.intercepted < end {
 		i, before := p.intercepted, batch.Len()
 		if java, ok := e.chain[i].(*interceptor.Java); ok {
-			dropped, err := java.InterceptAll(batch, p.single)
+			result, err := java.InterceptAll(batch, p.java)
 			if err != nil {
 				return err
 			}
-			e.passedJava(p, dropped, before-batch.Len())
+			e.passedJava(p, result, before-batch.Len())
 			continue
 		}
 		before += len(p.dead.lines)
@@ -135,8 +135,12 @@ func (e *emitter) fill(p *plan, batch *record.Slab) (err error) {
 }
 
 // passedJava moves p past consecutive Java interceptors. Where one adds events, only the net loss counts as dropped.
-func (e *emitter) passedJava(p *plan, dropped []int, loss int) {
-	for _, n := range dropped {
+func (e *emitter) passedJava(p *plan, result interceptor.JavaResult, loss int) {
+	for _, r := range result.Rejected {
+		p.dead.lines, p.dead.by, p.dead.code = append(p.dead.lines, r.Line), append(p.dead.by, r.By), interceptor.CodeException
+	}
+	loss -= len(result.Rejected)
+	for _, n := range result.Dropped {
 		if n = min(n, loss); n > 0 {
 			p.drop(e.rules[p.intercepted], n)
 			loss -= n

@@ -19,7 +19,7 @@ func (e *emitter) Store(ctx context.Context, batch *record.Slab) error {
 	e.Counters.AppendBatchReceived.Add(1)
 	p := newPlan(batch)
 	defer p.free()
-	p.single = records == 1 && jvm.IsSingle(ctx)
+	p.java.Single = records == 1 && jvm.IsSingle(ctx)
 	if err := e.shape(p, batch); err != nil {
 		e.Counters.GenericProcessingFail.Add(1)
 		e.ledger.undo(records)

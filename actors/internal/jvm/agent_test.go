@@ -149,6 +149,33 @@ func TestBatchesSentAheadOfAFailureArriveOnceAndInOrder(t *testing.T) {
 	}
 }
 
+// echoing is an exec source, which cannot read again, with a Java interceptor and a file_roll sink.
+const echoing = `sources.r.type=exec sources.r.shell=/bin/sh,-c sources.r.interceptors=i sources.r.interceptors.i.type=Plugins$Script
+	sinks.k.type=file_roll sinks.k.sink.directory=DIR sinks.k.sink.rollInterval=0 `
+
+func TestAnExceptionDoesNotStopASourceThatCannotReadAgain(t *testing.T) {
+	r := runAgent(t, echoing+"sources.r.batchSize=3 sources.r.interceptors.i.password=hunter2 sources.r.command=echo,a;echo,throw;echo,b;sleep,60")
+	eventually(t, "the other events are delivered", func() bool { return r.Status().Ledger.Delivered == 2 })
+	if s := r.Status(); r.rolled() != "a\nb\n" || s.Ledger.Unaccounted != 0 || s.Sources[0].DeadLetters["interceptor i"] != 1 {
+		t.Errorf("got %q, with %+v and %+v", r.rolled(), s.Ledger, s.Sources[0])
+	}
+	letters, err := os.ReadFile(filepath.Join(r.node.Dir, "dead-letters", "a", "r.source.jsonl"))
+	if text := string(letters); err != nil || !strings.Contains(text, "java_exception") || !strings.Contains(text, "no access with ***") {
+		t.Errorf("the dead letters are %s, %v", text, err)
+	}
+	if p := r.part("source/r"); !strings.Contains(p.Stack, "Plugins.misbehave") {
+		t.Errorf("the actor shows %+v", p)
+	}
+}
+
+func TestAStoppingSourceThatCannotReadAgainWaitsForItsInterceptor(t *testing.T) {
+	r := runAgent(t, echoing+"sources.r.batchSize=2 sources.r.command=echo,slow;echo,last;sleep,60")
+	eventually(t, "the source has read", func() bool { return r.Status().Ledger.Received == 2 })
+	if r.stop(); r.rolled() != "slow\nlast\n" {
+		t.Errorf("got %q", r.rolled())
+	}
+}
+
 func TestASinkGetsTransactionsOfItsOwnSize(t *testing.T) {
 	tier.Full(t)
 	for name, c := range map[string]struct {

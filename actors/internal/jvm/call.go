@@ -141,7 +141,7 @@ func (c *Pending) wait(ctx context.Context, result func(*Decoder)) error {
 
 func (p *Process) readReply(f frame, result func(*Decoder)) error {
 	defer record.PutBuffer(f.payload)
-	d := &Decoder{buf: f.payload}
+	d := &Decoder{buf: f.payload, process: p}
 	var failure *Error
 	if f.kind == frameFailure {
 		failure = p.readError(d)

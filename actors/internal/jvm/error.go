@@ -42,6 +42,9 @@ func (p *Process) readError(d *Decoder) *Error {
 	return p.newError(d.Text(), d.Text(), fatal)
 }
 
+// Thrown reads what the host's Failure.writeTo has written into a reply.
+func (d *Decoder) Thrown() *Error { return d.process.readError(d) }
+
 // Failure reads what the host's Failure.writeOptional has written: an *Error, or nil.
 func (o *Object) Failure(d *Decoder) error {
 	if !d.Bool() {

@@ -157,11 +157,22 @@ func TestInterceptors(t *testing.T) {
 		batch := batchOf("keep", "x", "edit", "y", "y", "replace", "print", "")
 		batch.SetCommon("gone", []byte("1"))
 		batch.SetHeader(0, "own", []byte("é"))
-		dropped, err := java.InterceptAll(batch, single)
+		result, err := java.InterceptAll(batch, interceptor.JavaMode{Single: single})
+		dropped := result.Dropped
 		want := []string{"keep own=é via=" + via, "Edit via=" + via, "replaced ü via=" + via, "print via=" + via, " via=" + via}
 		if got := jvm.Describe(batch); err != nil || !slices.Equal(got, want) || !slices.Equal(dropped, []int{1, 2}) {
 			t.Errorf("got %q, dropped %v, %v; want %q", got, dropped, err, want)
 		}
+	}
+	for _, single := range []bool{false, true} {
+		batch := batchOf("edit", "throw", "y", "throw", "keep")
+		result, err := java.InterceptAll(batch, interceptor.JavaMode{Single: single, Reject: true})
+		if err != nil || len(result.Rejected) != 2 || !slices.Equal(result.Dropped, []int{0, 1}) || batch.Len() != 2 || string(batch.Body(0)) != "Edit" {
+			t.Errorf("exceptions left %q, with %+v, %v", jvm.Describe(batch), result, err)
+		}
+	}
+	if _, err := java.InterceptAll(batchOf("null"), interceptor.JavaMode{Reject: true}); err == nil {
+		t.Error("a null list, which is no event's fault, rejected the event")
 	}
 	large := batchOf(strings.Repeat("x", 3<<20))
 	if err := java.Intercept(large); err != nil || large.BodyBytes() != 3<<20 {

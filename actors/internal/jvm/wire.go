@@ -147,8 +147,9 @@ func (e *Encoder) Map(m map[string]string) {
 // Decoder reads a payload that the host has built with its Encoder. Past the end it returns
 // zero values, and the call fails.
 type Decoder struct {
-	buf []byte
-	err error
+	buf     []byte
+	err     error
+	process *Process // of a reply
 }
 
 func (d *Decoder) take(n int) []byte {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"strings"
 
+	"github.com/sluicehq/sluice/actors/internal/deadletter"
 	"github.com/sluicehq/sluice/actors/internal/jvm"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -19,7 +20,7 @@ type Java struct {
 	singly   bool // Flume's form of the source puts one event at a time
 
 	plugin *jvm.Plugin // nil unless it is the first
-	group  int         // how many interceptors that runs
+	group  []*Java     // the interceptors that it runs
 }
 
 func newJava(source topologies.Settings, name string, s topologies.Settings, env Env) (Interceptor, error) {
@@ -59,7 +60,7 @@ func Start(ctx context.Context, chain []Interceptor) (stop func(), err error) {
 			stop()
 			return nil, err
 		}
-		first.group = len(group)
+		first.group = group
 		plugins = append(plugins, first.plugin)
 	}
 	return stop, nil
@@ -105,50 +106,88 @@ func (j *Java) Intercept(batch *record.Slab) error {
 	if j.plugin == nil {
 		return errors.New("a Java interceptor runs only in a started chain, through the first of its neighbours")
 	}
-	_, err := j.InterceptAll(batch, false)
+	_, err := j.InterceptAll(batch, JavaMode{})
 	return err
 }
 
-// InterceptAll runs j and the Java interceptors that follow it, and returns how many events each
-// has dropped. single says that the source put this event alone.
-func (j *Java) InterceptAll(batch *record.Slab, single bool) (dropped []int, err error) {
-	dropped = make([]int, j.group)
+// JavaMode says how Java interceptors get a batch.
+type JavaMode struct {
+	// Single says that the source put this event alone.
+	Single bool
+	// Reject makes an exception reject its event only. Otherwise it fails the batch.
+	Reject bool
+	// Source names the source in the dead letters of rejected events.
+	Source string
+}
+
+// JavaResult is what consecutive Java interceptors have taken out of a batch.
+type JavaResult struct {
+	Dropped  []int // by each
+	Rejected []Rejected
+}
+
+// Rejected is an event on which a Java interceptor threw.
+type Rejected struct {
+	Line []byte // its dead letter
+	By   string // the interceptor's name
+}
+
+// CodeException is the code of a Rejected event's dead letter.
+const CodeException = "java_exception"
+
+// InterceptAll runs j and the Java interceptors that follow it. After an error the batch is unchanged.
+func (j *Java) InterceptAll(batch *record.Slab, mode JavaMode) (JavaResult, error) {
 	if batch.Len() == 0 {
-		return dropped, nil
+		return JavaResult{Dropped: make([]int, len(j.group))}, nil
 	}
 	// The plugin ends a call that outlasts its source.
-	return dropped, j.plugin.Call(context.Background(), 0, j.request(batch, single), reply(batch, dropped))
+	ctx := context.Background()
+	object, err := j.plugin.Await(ctx)
+	if err != nil {
+		return JavaResult{}, err
+	}
+	return j.result(batch, mode, func(reply func(*jvm.Decoder)) error { return object.Call(ctx, 0, j.request(batch, mode), reply) })
 }
 
 // Send begins InterceptAll without waiting for the JVM, or returns nil. It may run beside the other methods.
-func (j *Java) Send(batch *record.Slab) *jvm.Pending {
+func (j *Java) Send(batch *record.Slab, mode JavaMode) *jvm.Pending {
 	object, err := j.plugin.Current()
 	if err != nil || batch.Len() == 0 {
 		return nil
 	}
-	return object.Begin(0, j.request(batch, false))
+	return object.Begin(0, j.request(batch, mode))
 }
 
-// Receive completes what Send has begun. After an error the batch is unchanged.
-func (j *Java) Receive(ctx context.Context, call *jvm.Pending, batch *record.Slab) (dropped []int, err error) {
-	dropped = make([]int, j.group)
-	err = call.Wait(ctx, reply(batch, dropped))
-	j.plugin.Report(err)
-	return dropped, err
+// Receive completes what Send has begun.
+func (j *Java) Receive(ctx context.Context, call *jvm.Pending, batch *record.Slab, mode JavaMode) (JavaResult, error) {
+	return j.result(batch, mode, func(reply func(*jvm.Decoder)) error { return call.Wait(ctx, reply) })
 }
 
-func (j *Java) request(batch *record.Slab, single bool) func(*jvm.Encoder) {
+func (j *Java) request(batch *record.Slab, mode JavaMode) func(*jvm.Encoder) {
 	return func(e *jvm.Encoder) {
-		e.Bool(single || j.singly)
+		e.Bool(mode.Single || j.singly)
+		e.Bool(mode.Reject)
 		e.Events(batch.View())
 	}
 }
 
-func reply(batch *record.Slab, dropped []int) func(*jvm.Decoder) {
-	return func(d *jvm.Decoder) {
-		for i := range dropped {
-			dropped[i] = d.Int()
+// result applies the reply of call to batch, and reports the outcome to the plugin's health.
+func (j *Java) result(batch *record.Slab, mode JavaMode, call func(reply func(*jvm.Decoder)) error) (JavaResult, error) {
+	r := JavaResult{Dropped: make([]int, len(j.group))}
+	err := call(func(d *jvm.Decoder) {
+		for i := range r.Dropped {
+			r.Dropped[i] = d.Int()
+		}
+		for n := range d.Int() {
+			event, by, thrown := d.Int(), j.group[d.Int()].name, d.Thrown()
+			if n == 0 { // it has the stack, which stays the actor's last failure
+				j.plugin.Report(thrown)
+			}
+			from := deadletter.Origin{Source: mode.Source, Interceptor: by}
+			r.Rejected = append(r.Rejected, Rejected{deadletter.Line(from, batch, event, CodeException, thrown.Summary), by})
 		}
 		d.ReplaceEvents(batch)
-	}
+	})
+	j.plugin.Report(err)
+	return r, err
 }

@@ -40,6 +40,9 @@ public class Plugins {
         Runtime.getRuntime().halt(4);
       case "hang":
         while (true) java.util.concurrent.locks.LockSupport.park();
+      case "slow":
+        try { Thread.sleep(1500); } catch (InterruptedException e) { throw new IllegalStateException(e); }
+        break;
       case "leak":
         while (true) hoard.add(new byte[4096]);
       case "missing":
