@@ -52,6 +52,9 @@ func parseURL(text string) (jdbcURL, error) {
 	if strings.Contains(hosts+rest, "@") {
 		return u, errors.New("it holds credentials before the host; move them to hibernate.connection.user and hibernate.connection.password")
 	}
+	if strings.Contains(rest, "=") && strings.ContainsAny(rest, ";&") {
+		return u, errors.New("it has parameters in the database name; write them after it as ?name=value&name=value")
+	}
 	u.database = unescape(rest, url.PathUnescape)
 	for i, entry := range strings.Split(hosts, ",") {
 		host, port, err := net.SplitHostPort(entry)

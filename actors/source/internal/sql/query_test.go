@@ -81,6 +81,11 @@ func TestSQLReadsJDBCURLs(t *testing.T) {
 			t.Errorf("%s: got %v %v, %v", text, u, u.params, err)
 		}
 	}
+	for _, text := range []string{"mysql://h/d;password=hunter2", "postgresql://h/d&password=hunter2", "mysql://h;password=hunter2", "mysql://u:hunter2@h/d"} {
+		if _, err := parseURL("jdbc:" + text); err == nil || strings.Contains(err.Error(), "hunter2") {
+			t.Errorf("%s: got %v, want an error without the password", text, err)
+		}
+	}
 	for text, want := range map[string]tlsMode{
 		"mysql://h/d": tlsPreferred, "mysql://h/d?useSSL=false": tlsDisabled, "mysql://h/d?requireSSL=true": tlsRequired,
 		"mysql://h/d?useSSL=true&verifyServerCertificate=true": tlsVerifyCA, "mysql://h/d?useSSL=false&sslMode=VERIFY_IDENTITY": tlsVerifyIdentity,
