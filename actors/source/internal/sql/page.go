@@ -40,11 +40,17 @@ func (p *page) start(i int) int {
 	return p.rows[i-1].end
 }
 
+// mayTie reports whether the server may take two keys for equal. MySQL's default collations
+// ignore case and trailing spaces. Keeping rows together that do not tie is harmless.
+func mayTie(a, b string) bool {
+	return strings.EqualFold(strings.TrimRight(a, " "), strings.TrimRight(b, " "))
+}
+
 // dropLastKey removes the rows with the last key, for a result that was cut short: there
 // may be more of them, which a query for greater keys would miss.
 func (p *page) dropLastKey() {
 	n := len(p.rows)
-	for n > 0 && p.rows[n-1].key == p.rows[len(p.rows)-1].key {
+	for n > 0 && mayTie(p.rows[n-1].key, p.rows[len(p.rows)-1].key) {
 		n--
 	}
 	p.rows = p.rows[:n]
@@ -53,7 +59,7 @@ func (p *page) dropLastKey() {
 // keyBoundary moves the end of the batch [from, to) so that it parts no rows with the
 // same key: back if possible, else forward.
 func (p *page) keyBoundary(from, to int) int {
-	parts := func(i int) bool { return i < len(p.rows) && p.rows[i].key == p.rows[i-1].key }
+	parts := func(i int) bool { return i < len(p.rows) && mayTie(p.rows[i].key, p.rows[i-1].key) }
 	for i := to; i > from; i-- {
 		if !parts(i) {
 			return i

@@ -98,6 +98,16 @@ func TestSQLReadsJDBCURLs(t *testing.T) {
 	}
 }
 
+func TestSQLKeepsKeysTogetherThatACollationMayEquate(t *testing.T) {
+	p := page{rows: []row{{key: "b"}, {key: "c"}, {key: "C"}, {key: "c "}}}
+	if got := p.keyBoundary(0, 3); got != 1 {
+		t.Errorf("the batch ends at row %d, want 1", got)
+	}
+	if p.dropLastKey(); len(p.rows) != 1 {
+		t.Errorf("a cut result keeps %v, want only b", p.rows)
+	}
+}
+
 func TestSQLWritesValuesAsJavaDoes(t *testing.T) {
 	c, err := configOf("enclose.by.quotes", "false", "delimiter.entry", "||", "default.charset.resultset", "ISO-8859-1")
 	if err != nil {
