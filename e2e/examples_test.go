@@ -78,6 +78,7 @@ var runs = map[string]example{
 	"seq.conf":             {agent: "a1"},
 	"sequencefile.conf":    {agent: "a1", quiet: true}, // wants Avro files
 	"shop.conf":            {agent: "shop", alone: true, quiet: true},
+	"legacy-channels.conf": {agent: "a1"},
 	"spillablememory.conf": {agent: "a1"},
 	"spooldir.conf":        {agent: "inbox"},
 	"sql.conf":             {agent: "shop", alone: true, quiet: true},

@@ -169,8 +169,8 @@ func TestImportOfABusyFlumeSurvivesKills(t *testing.T) {
 		run := command(nil, c.args("import", "flume-channel")...)
 		before := bytesIn(filepath.Join(c.data, "segments"))
 		mustSucceed(t, run.Start())
-		ended := make(chan error, 1)
-		go func() { ended <- run.Wait() }()
+		ended := make(chan struct{}, 1)
+		go func() { _ = run.Wait(); ended <- struct{}{} }()
 		for len(ended) == 0 && bytesIn(filepath.Join(c.data, "segments")) < before+100_000 {
 			time.Sleep(time.Millisecond)
 		}

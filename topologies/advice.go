@@ -58,7 +58,7 @@ func (v *validator) shared(a *Agent, sink int) {
 		return
 	}
 	channel, ok := a.Channel(c.Channels[0])
-	if !ok || channel.Kind == nil || channel.Kind.Name != "file" && channel.Kind.Name != "spillablememory" {
+	if !ok || channel.Kind == nil || !slices.Contains(keepsNode, channel.Kind.Name) {
 		return // at least once in any case
 	}
 	for i := range a.Sinks {
@@ -83,7 +83,7 @@ func (v *validator) lossy(c *Component) {
 	}
 	for _, name := range c.Channels {
 		channel, ok := v.a.Channel(name)
-		if !ok || channel.Kind == nil || channel.Kind.Name != "memory" {
+		if !ok || channel.Kind == nil || !slices.Contains(inMemory, channel.Kind.Name) {
 			continue
 		}
 		f := v.add("SL0331", Warning, channel.place("type"), 0, "a crash loses what channel %q holds, since source %q cannot replay it", name, c.Name)

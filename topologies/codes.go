@@ -97,6 +97,13 @@ Flume reads them the same way.
 
 Put the comment on the line above.`,
 
+	"SL0571": `
+A jdbc channel runs as a file channel.
+
+sluice has no Derby. It keeps the channel's events in its own store, with an fsync
+before each acknowledgement. Events that Flume left in Derby are not read, so drain
+the channel under Flume before you switch.`,
+
 	"SL0570": `
 A key or a value has a character that cannot be seen.
 

@@ -75,7 +75,7 @@ func TestFlumeComponentsPageAgreesWithTheKinds(t *testing.T) {
 			case slices.Contains(inJava, section.category):
 				allowed = []string{"Java", "dead upstream"}
 			default:
-				allowed = []string{"refused", "dead upstream"}
+				allowed = []string{"dead upstream"}
 			}
 			if !slices.Contains(allowed, row.runs) {
 				t.Errorf("%s: %s is %q, but the kinds allow %q", heading, row.typ, row.runs, allowed)

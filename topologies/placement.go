@@ -53,7 +53,10 @@ func countOf(v Value) int {
 
 // keepsNode are the kinds of channels whose content lies on one node: an agent
 // that has one stays where that is.
-var keepsNode = []string{"file", "spillablememory"}
+var keepsNode = []string{"file", "spillablememory", "jdbc"}
+
+// inMemory are the kinds of channels whose content ends with the process.
+var inMemory = []string{"memory", "PseudoTxnMemoryChannel"}
 
 // Pinned is the channel because of which the agent cannot leave the node that
 // it has run on, or whose sink keeps it there; false where it can.

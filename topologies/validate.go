@@ -150,6 +150,7 @@ func (v *validator) wiring(a *Agent) {
 	}
 	for i := range a.Channels {
 		v.channelNumbers(&a.Channels[i])
+		v.jdbcChannel(&a.Channels[i])
 	}
 	for i := range a.Sources {
 		v.channels(kinds.Source, &a.Sources[i])

@@ -26,6 +26,9 @@ var channelMakers = map[string]func(*Agent, *topologies.Component, *channel.Spec
 	"log":             (*Agent).logChannel,
 	"spillablememory": (*Agent).spillableChannel,
 	"topic":           (*Agent).topicChannel,
+
+	"jdbc":                   (*Agent).jdbcChannel,
+	"PseudoTxnMemoryChannel": (*Agent).pseudoTxnChannel,
 }
 
 // heap stands for the JVM heap of which Flume's byteCapacity is 80 %.

@@ -96,7 +96,7 @@ func agentPlaces(a *topologies.Agent, home string) (own, links, shared []place) 
 	inHome := filepath.Join(home, ".flume", "sluice")
 	nameless := false
 	for _, c := range a.Channels {
-		if c.Kind == nil || c.Kind.Name == "memory" {
+		if c.Kind == nil || c.Kind.Name == "memory" || c.Kind.Name == "PseudoTxnMemoryChannel" {
 			continue
 		}
 		dir := inHome

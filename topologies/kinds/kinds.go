@@ -183,7 +183,7 @@ func Categories() []Category {
 // table, named without the prefix that PartPrefix tells.
 var all = map[Category][]*Kind{
 	Source:       refused(append(sources, kafkaSource, sqlSource, otlpSource), missingSources),
-	Channel:      refused(channels, missingChannels),
+	Channel:      append(channels, legacyChannels...),
 	Sink:         refused(append(append(sinks, kafkaSink, elasticsearchSink, otlpSink), hbaseSinks...), missingSinks),
 	Selector:     selectors,
 	Processor:    processors,

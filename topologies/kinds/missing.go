@@ -18,11 +18,6 @@ var missingSources = []*Kind{
 	{Category: Source, Name: "RabbitMQSource", Class: "com.aweber.flume.source.rabbitmq.RabbitMQSource", Meaning: "Reads a RabbitMQ queue (by AWeber).", Note: noJava + "let a shovel or a small client post to the http source."},
 }
 
-var missingChannels = []*Kind{
-	{Category: Channel, Name: "jdbc", Class: "org.apache.flume.channel.jdbc.JdbcChannel", Meaning: "Keeps events in a Derby database.", Note: "sluice has no Derby; use type = file, which is durable too and faster."},
-	{Category: Channel, Name: "PseudoTxnMemoryChannel", Class: "org.apache.flume.channel.PseudoTxnMemoryChannel", Meaning: "Keeps events in memory without transactions.", Note: "It was for Flume's own tests; use type = memory."},
-}
-
 var missingSinks = []*Kind{
 	{Category: Sink, Name: "irc", Class: "org.apache.flume.sink.irc.IRCSink", Meaning: "Writes events to an IRC channel.", Note: noJava + "write to file_roll and follow the files with a bot."},
 	{Category: Sink, Name: "hive", Class: "org.apache.flume.sink.hive.HiveSink", Meaning: "Writes events to Hive tables.", BatchProperty: "batchSize", Note: noJava + "use the hdfs sink with a dated path and an external table over it."},
