@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/charsets"
 )
 
 // regexFilter keeps or drops the records whose body holds a match. A record
@@ -12,6 +13,8 @@ import (
 type regexFilter struct {
 	matcher Matcher
 	exclude bool
+	charset *charsets.Charset
+	decoded []byte
 	slow    slow
 	batch   *record.Slab
 	keep    func(i int) bool // wanted, made once
@@ -23,7 +26,7 @@ func newRegexFilter(s topologies.Settings, env Env) (Interceptor, error) {
 		s.Fail("regex", err.Error())
 		return nil, s.Err()
 	}
-	f := &regexFilter{matcher: m, exclude: s.Bool("excludeEvents"), slow: slow{log: env.Log, name: s.Name()}}
+	f := &regexFilter{matcher: m, exclude: s.Bool("excludeEvents"), charset: charsets.Default(), slow: slow{log: env.Log, name: s.Name()}}
 	f.keep = f.wanted
 	return f, s.Err()
 }
@@ -36,7 +39,12 @@ func (f *regexFilter) Intercept(batch *record.Slab) error {
 }
 
 func (f *regexFilter) wanted(i int) bool {
-	found, err := f.matcher.Match(f.batch.Body(i))
+	body := f.batch.Body(i)
+	if !f.charset.UTF8() {
+		f.decoded = f.charset.Decode(f.decoded[:0], body)
+		body = f.decoded
+	}
+	found, err := f.matcher.Match(body)
 	if err != nil {
 		f.slow.note(err)
 		return true

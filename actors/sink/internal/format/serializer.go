@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/charsets"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
@@ -61,7 +62,7 @@ func NewSerializerWith(typ string, settings topologies.Settings, remote SchemaOp
 	case "text":
 		made = &textSerializer{newline: settings.Bool("appendNewline")}
 	case "header_and_text":
-		made = &textSerializer{newline: settings.Bool("appendNewline"), headers: true}
+		made = &textSerializer{newline: settings.Bool("appendNewline"), headers: true, charset: charsets.Default()}
 	case "avro_event":
 		blocks, err := newAvroBlocks(settings)
 		if err != nil {
@@ -90,6 +91,8 @@ func NewSerializerWith(typ string, settings topologies.Settings, remote SchemaOp
 type textSerializer struct {
 	newline bool
 	headers bool
+	charset *charsets.Charset // of the headers
+	utf8    []byte            // the headers before they are encoded
 }
 
 func (t *textSerializer) Begin(dst []byte) []byte { return dst }
@@ -98,8 +101,8 @@ func (t *textSerializer) End(dst []byte) []byte   { return dst }
 
 func (t *textSerializer) Append(dst []byte, s *record.Slab, i int) ([]byte, error) {
 	if t.headers {
-		dst = AppendJavaMap(dst, s, i)
-		dst = append(dst, ' ')
+		t.utf8 = AppendJavaMap(t.utf8[:0], s, i)
+		dst = append(t.charset.Encode(dst, t.utf8), ' ')
 	}
 	dst = append(dst, s.Body(i)...)
 	if t.newline {

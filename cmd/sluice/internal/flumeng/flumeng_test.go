@@ -142,7 +142,7 @@ func TestDefaultZone(t *testing.T) {
 func TestPropertiesWithoutEffectAreNamed(t *testing.T) {
 	properties := map[string]string{
 		"flume.root.logger": "WARN,LOGFILE", "com.sun.management.jmxremote": "", "com.sun.management.jmxremote.port": "1",
-		"user.language": "zh", "file.encoding": "GBK", "my.own": "1",
+		"user.language": "zh", "my.own": "1",
 	}
 	component := func(category kinds.Category, kind, name string, texts map[string]string) topologies.Component {
 		s := topologies.SettingsOf(category, kind, texts)
@@ -151,14 +151,13 @@ func TestPropertiesWithoutEffectAreNamed(t *testing.T) {
 	var notes bytes.Buffer
 	noteIgnored(properties, &notes)
 	WarnLocale(&topologies.Topology{Agents: []topologies.Agent{{
-		Sources: []topologies.Component{component(kinds.Source, "syslogtcp", "r1", nil), component(kinds.Source, "netcat", "r2", nil)},
 		Sinks: []topologies.Component{
 			component(kinds.Sink, "hdfs", "k1", map[string]string{"hdfs.path": "/%Y/%b"}),
 			component(kinds.Sink, "hdfs", "k2", map[string]string{"hdfs.path": "/%Y/%%b"}),
 		},
 	}}}, properties, &notes)
 	lines := strings.Split(strings.TrimSpace(notes.String()), "\n")
-	want := []string{"-Dcom.sun.management.jmxremote has", "LOGFILE", "GBK has no effect: source r1", "zh has no effect: %b of sink k1"}
+	want := []string{"-Dcom.sun.management.jmxremote has", "LOGFILE", "zh has no effect: %b of sink k1"}
 	if len(lines) != len(want) || LogLevel(properties) != "warn" {
 		t.Fatalf("level %q, notes:\n%s", LogLevel(properties), &notes)
 	}

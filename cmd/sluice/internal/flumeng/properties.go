@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/topologies/charsets"
 	"github.com/sluicehq/sluice/topologies/jaas"
 	"github.com/sluicehq/sluice/topologies/javazone"
 )
@@ -67,6 +68,11 @@ func definesOf(options string) (pairs []string) {
 func Apply(properties map[string]string, notes io.Writer) error {
 	if zone := defaultZone(properties["user.timezone"], os.Getenv("TZ"), notes); zone != nil {
 		time.Local = zone
+	}
+	if charset, err := charsets.Lookup(properties["file.encoding"]); err != nil {
+		say(notes, "warning: -Dfile.encoding is ignored: %v", err)
+	} else {
+		charsets.SetDefault(charset)
 	}
 	noteIgnored(properties, notes)
 	if user := properties["HADOOP_USER_NAME"]; user != "" && os.Getenv("HADOOP_USER_NAME") == "" { // Hadoop's order
