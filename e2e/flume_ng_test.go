@@ -104,21 +104,21 @@ func TestAConfigurationFromARealZooKeeper(t *testing.T) {
 	peer := peers.Start(t, "zookeeper")
 	address, dir := peer.Values["address"], workDir(t)
 	// With so rare a poll, only the watch can bring a change.
-	args := []string{"-z", address + "/root", "-p", "/agents", "-i", "3600", "-b", filepath.Join(dir, "backup")}
+	args := []string{"-z", address + "/site", "-p", "/agents", "-i", "3600", "-b", filepath.Join(dir, "backup")}
 	n := launch(t, dir, args...)
 	n.untilSaid("waiting for the configuration")
 	for _, name := range []string{"first", "second"} {
-		setZnode(t, address, "/root/agents/a", sinkCalled(name))
+		setZnode(t, address, "/site/agents/a", sinkCalled(name))
 		n.untilSink(name)
 	}
-	if out, errs, code := call(t, "validate", "-n", "a", "-z", address, "-p", "/root/agents"); code != 0 || !strings.Contains(out, "would run: a") {
+	if out, errs, code := call(t, "validate", "-n", "a", "-z", address, "-p", "/site/agents"); code != 0 || !strings.Contains(out, "would run: a") {
 		t.Errorf("validate: exit %d, %s%s", code, out, errs)
 	}
 	peer.Kill(t, "zookeeper")
 	peer.Restart(t, "zookeeper")
-	setZnode(t, address, "/root/agents/a", sinkCalled("third"))
+	setZnode(t, address, "/site/agents/a", sinkCalled("third"))
 	n.untilSink("third")
-	setZnode(t, address, "/root/agents/a", "")
+	setZnode(t, address, "/site/agents/a", "")
 	n.untilSaid("is empty")
 
 	peer.Kill(t, "zookeeper")
@@ -126,7 +126,7 @@ func TestAConfigurationFromARealZooKeeper(t *testing.T) {
 	n = launch(t, dir, args...)
 	n.untilSink("third")
 	peer.Restart(t, "zookeeper")
-	setZnode(t, address, "/root/agents/a", sinkCalled("fourth"))
+	setZnode(t, address, "/site/agents/a", sinkCalled("fourth"))
 	n.untilSink("fourth")
 }
 

@@ -33,7 +33,7 @@ type pipeline struct {
 	java  *interceptor.Java
 	room  *semaphore.Weighted
 	queue chan inTransit
-	ctx   context.Context // ends when the queued batches are given up
+	ctx   context.Context // ends when the queued batches are discarded
 	abort context.CancelFunc
 
 	onlyCopy atomic.Bool // the source cannot read again
@@ -120,7 +120,7 @@ func (q *pipeline) interceptBefore(p *plan, batch *record.Slab) error {
 	return q.intercept(p, batch, q.first)
 }
 
-// complete takes a batch the rest of the way. After one that is given up none may follow, as its
+// complete takes a batch the rest of the way. After a discarded one none may follow, as its
 // checkpoint would skip that one.
 func (q *pipeline) complete(t inTransit) {
 	defer q.room.Release(t.weight)

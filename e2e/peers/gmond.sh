@@ -8,7 +8,7 @@ get() {
     cd "$home" || exit
     # The version is the distribution's: its archive keeps only the current one.
     apt-get -qq download ganglia-monitor libganglia1 libapr1 libconfuse2 libpcre3 libtirpc3 libexpat1
-    for package in *.deb; do dpkg-deb -x "$package" root; done
+    for package in *.deb; do dpkg-deb -x "$package" unpacked; done
     rm ./*.deb
   )
 }
@@ -32,8 +32,8 @@ tcp_accept_channel {
   port = $port
 }
 EOF
-  serve gmond env "LD_LIBRARY_PATH=$(printf '%s:' "$home"/root/usr/lib "$home"/root/usr/lib/*-linux-* "$home"/root/lib/*-linux-*)" \
-    "$home/root/usr/sbin/gmond" -f -c gmond.conf
+  serve gmond env "LD_LIBRARY_PATH=$(printf '%s:' "$home"/unpacked/usr/lib "$home"/unpacked/usr/lib/*-linux-* "$home"/unpacked/lib/*-linux-*)" \
+    "$home/unpacked/usr/sbin/gmond" -f -c gmond.conf
   await gmond listening "$port"
   ready "address=127.0.0.1:$port"
 }

@@ -174,7 +174,7 @@ func (p *Process) send(f frame, e *Encoder) error {
 	return nil
 }
 
-// deliver hands a reply to its caller, unless that has given up.
+// deliver hands a reply to its caller, unless the call was cancelled.
 func (p *Process) deliver(f frame) {
 	p.mu.Lock()
 	answer := p.calls[f.id]

@@ -20,7 +20,7 @@ func TestParseAddress(t *testing.T) {
 
 func TestAWatchOutlivesItsSession(t *testing.T) {
 	server := zktest.Start(t)
-	address := zookeeper.Address{Servers: []string{server.Addr}, Root: "/root"}
+	address := zookeeper.Address{Servers: []string{server.Addr}, Root: "/site"}
 	ctx, cancel := context.WithCancel(t.Context())
 	changed, done := make(chan struct{}), make(chan struct{})
 	go func() {
@@ -32,7 +32,7 @@ func TestAWatchOutlivesItsSession(t *testing.T) {
 		if data == "missed" {
 			server.Disconnect()
 		}
-		server.Set("/root/a", data)
+		server.Set("/site/a", data)
 		<-changed
 		if err := address.Read(ctx, "a", func(s zookeeper.Session) error {
 			got, _, err := s.Get("/a")
