@@ -19,7 +19,7 @@ import (
 var layers = [][]string{
 	{"topologies/charsets"},
 	{"topologies/textfile", "topologies/textfile/textfiletest"},
-	{"cmd/sluice/internal/terminal", "topologies/internal/redact", "runtime/internal/peeruid", "runtime/internal/security", "topologies/jaas", "topologies/javazone"},
+	{"cmd/sluice/internal/terminal", "topologies/internal/redact", "runtime/internal/peeruid", "runtime/internal/security", "topologies/jaas", "topologies/javalocale", "topologies/javazone"},
 	{"actors/internal/hadoopconf", "actors/internal/kerberos", "actors/internal/pb", "actors/internal/puterr", "actors/internal/servertext", "actors/internal/zookeeper/zktest", "runtime/internal/ganglia"},
 	{"actors/internal/flumelog", "actors/internal/hadoopsasl", "actors/gssapi"},
 	{"actors/backoff", "persistence/binread", "persistence/encryption", "persistence/membudget", "runtime/internal/memlimit"},

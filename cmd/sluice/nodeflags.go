@@ -51,6 +51,9 @@ func (f *nodeFlags) read() (config.Node, error) {
 			in.Flags[l.Name] = l.Value.String()
 		}
 	})
+	for _, warning := range config.FileWarnings(f.file) {
+		f.cmd.PrintErrln("warning:", warning)
+	}
 	n, _, err := config.Read(in)
 	if err != nil {
 		return n, &cli.ExitError{Code: cli.ExitConfig, Err: err}

@@ -4,7 +4,10 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"maps"
+	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -148,4 +151,19 @@ func readFile(path string) (map[string]string, error) {
 		values[key.Value] = strings.ReplaceAll(value.Value, settingsDir, dir)
 	}
 	return values, nil
+}
+
+// FileWarnings names the values in a settings file that have an invisible character.
+// [Read] reports the file's errors.
+func FileWarnings(path string) (warnings []string) {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() { // a pipe can be read only once
+		return nil
+	}
+	values, _ := readFile(path)
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if at, char := textfile.Invisible(values[name]); at >= 0 {
+			warnings = append(warnings, fmt.Sprintf("%s: %q has the invisible character %s; retype the line", path, name, char))
+		}
+	}
+	return warnings
 }

@@ -5,6 +5,8 @@ import (
 	"math"
 	"strconv"
 	"time"
+
+	"github.com/sluicehq/sluice/topologies/javalocale"
 )
 
 // letterSteps are the letters that stand for a part of a time, each with the
@@ -154,20 +156,21 @@ func floorMod(a, b int64) int64 {
 	}
 }
 
-// appendLetter writes what %letter stands for. Names are English; the calendar
-// is the Gregorian one for all of time.
+// appendLetter writes what %letter stands for. The calendar is the Gregorian one for all of time.
 func appendLetter(dst []byte, letter byte, t time.Time) []byte {
+	names := javalocale.Default()
 	switch letter {
 	case 'a':
-		return append(dst, t.Weekday().String()[:3]...)
+		return append(dst, names.ShortDays[t.Weekday()]...)
 	case 'A':
-		return append(dst, t.Weekday().String()...)
+		return append(dst, names.Days[t.Weekday()]...)
 	case 'b':
-		return append(dst, t.Month().String()[:3]...)
+		return append(dst, names.ShortMonths[t.Month()-1]...)
 	case 'B':
-		return append(dst, t.Month().String()...)
+		return append(dst, names.Months[t.Month()-1]...)
 	case 'c':
-		return padded(t.AppendFormat(dst, "Mon Jan 2 15:04:05 "), t.Year(), 4)
+		dst = append(dst, names.ShortDays[t.Weekday()]+" "+names.MonthsInDate[t.Month()-1]...)
+		return padded(t.AppendFormat(dst, " 2 15:04:05 "), t.Year(), 4)
 	case 'd':
 		return padded(dst, t.Day(), 2)
 	case 'e':
@@ -193,7 +196,7 @@ func appendLetter(dst []byte, letter byte, t time.Time) []byte {
 	case 'M':
 		return padded(dst, t.Minute(), 2)
 	case 'p':
-		return t.AppendFormat(dst, "PM")
+		return append(dst, names.AmPm[t.Hour()/12]...)
 	case 's':
 		return strconv.AppendInt(dst, t.Unix(), 10)
 	case 'S':

@@ -142,8 +142,9 @@ func TestDefaultZone(t *testing.T) {
 func TestPropertiesWithoutEffectAreNamed(t *testing.T) {
 	properties := map[string]string{
 		"flume.root.logger": "WARN,LOGFILE", "com.sun.management.jmxremote": "", "com.sun.management.jmxremote.port": "1",
-		"user.language": "zh", "my.own": "1",
+		"my.own": "1",
 	}
+	t.Setenv("LC_ALL", "zh_CN")
 	component := func(category kinds.Category, kind, name string, texts map[string]string) topologies.Component {
 		s := topologies.SettingsOf(category, kind, texts)
 		return topologies.Component{Name: name, Kind: s.Kind(), Settings: s}
@@ -157,7 +158,7 @@ func TestPropertiesWithoutEffectAreNamed(t *testing.T) {
 		},
 	}}}, properties, &notes)
 	lines := strings.Split(strings.TrimSpace(notes.String()), "\n")
-	want := []string{"-Dcom.sun.management.jmxremote has", "LOGFILE", "zh has no effect: %b of sink k1"}
+	want := []string{"-Dcom.sun.management.jmxremote has", "LOGFILE", "zh_CN has no effect: %b of sink k1"}
 	if len(lines) != len(want) || LogLevel(properties) != "warn" {
 		t.Fatalf("level %q, notes:\n%s", LogLevel(properties), &notes)
 	}

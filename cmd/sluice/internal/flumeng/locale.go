@@ -8,41 +8,45 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/javalocale"
 )
 
 // nameEscape matches the escapes that Flume fills with words of the JVM's language.
 var nameEscape = regexp.MustCompile(`(?:^|[^%])(?:%%)*(%[aAbBcp])`)
 
-// WarnLocale names the sinks of t whose output under Flume depends on the JVM's
-// language, unless that is English as in sluice.
-func WarnLocale(t *topologies.Topology, properties map[string]string, notes io.Writer) {
-	language, languageFrom := jvmLanguage(properties)
-	for _, a := range t.Agents {
-		for _, c := range a.Sinks {
-			if escape := firstNameEscape(&c); escape != "" && language != "en" {
-				say(notes, "warning: %s has no effect: %s of sink %s is written in English; for the same paths as Flume's, use numbers such as %%m and %%H", languageFrom, escape, c.Name)
-			}
-		}
+// applyLanguage sets the language of path escapes from the system properties.
+func applyLanguage(properties map[string]string, notes io.Writer) {
+	language := propertyLanguage(properties)
+	if language == "" {
+		return
 	}
+	names, err := javalocale.Lookup(language, cmp.Or(properties["user.country.format"], properties["user.country"]))
+	if err != nil {
+		say(notes, "warning: -Duser.language is ignored: %v", err)
+		return
+	}
+	javalocale.SetDefault(names)
 }
 
-// jvmLanguage returns the language in which a JVM formats dates, and the setting that chose it.
-func jvmLanguage(properties map[string]string) (language, from string) {
-	for _, name := range []string{"user.language.format", "user.language"} {
-		if language := properties[name]; language != "" {
-			return strings.ToLower(language), "-D" + name + "=" + language
-		}
+func propertyLanguage(properties map[string]string) string {
+	return cmp.Or(properties["user.language.format"], properties["user.language"])
+}
+
+// WarnLocale names the sinks of t whose paths under Flume would be in the environment's
+// language. sluice ignores that, so that paths do not depend on who starts it.
+func WarnLocale(t *topologies.Topology, properties map[string]string, notes io.Writer) {
+	locale := cmp.Or(os.Getenv("LC_ALL"), os.Getenv("LC_CTYPE"), os.Getenv("LANG"))
+	language, _, hasCountry := strings.Cut(locale, "_") // C and POSIX have none
+	if !hasCountry || language == "en" || propertyLanguage(properties) != "" {
+		return
 	}
-	for _, name := range []string{"LC_ALL", "LC_CTYPE", "LANG"} {
-		if locale := os.Getenv(name); locale != "" {
-			language, _, hasCountry := strings.Cut(locale, "_")
-			if !hasCountry { // C, C.UTF-8, POSIX
-				break
+	for _, a := range t.Agents {
+		for _, c := range a.Sinks {
+			if escape := firstNameEscape(&c); escape != "" {
+				say(notes, "warning: the locale %s has no effect: %s of sink %s is written in English; for the same paths as Flume's, pass -Duser.language=%s", locale, escape, c.Name, language)
 			}
-			return cmp.Or(language, "en"), name + "=" + locale
 		}
 	}
-	return "en", ""
 }
 
 func firstNameEscape(c *topologies.Component) string {

@@ -74,6 +74,7 @@ func Apply(properties map[string]string, notes io.Writer) error {
 	} else {
 		charsets.SetDefault(charset)
 	}
+	applyLanguage(properties, notes)
 	noteIgnored(properties, notes)
 	if user := properties["HADOOP_USER_NAME"]; user != "" && os.Getenv("HADOOP_USER_NAME") == "" { // Hadoop's order
 		if err := os.Setenv("HADOOP_USER_NAME", user); err != nil {
