@@ -65,6 +65,7 @@ var layers = [][]string{
 	{"runtime/internal/inprocess", "runtime/internal/tunnel", "runtime/internal/acl", "runtime/internal/certs", "runtime/internal/certs/certstest", "runtime/internal/audit"},
 	{"runtime/internal/oauth"},
 	{"runtime/internal/denial", "runtime/internal/sasl", "runtime/internal/httpauth"},
+	{"runtime/internal/localclient"},
 	{"runtime/backup", "runtime/config", "runtime/transport"},
 	{"runtime/kafka", "runtime/fault", "actors/broker/brokertest"},
 	{"runtime/deploy"},

@@ -18,6 +18,7 @@ import (
 
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
+	"github.com/sluicehq/sluice/runtime/internal/localclient"
 )
 
 // SocketName is the API's socket in a node's data directory.
@@ -39,6 +40,8 @@ type Options struct {
 	Authorizer *acl.Authorizer
 	// Access says who may do what. Nil means the rules of a node without users.
 	Access *httpauth.Guard
+	// Kafka makes the clients of the routes for topics and groups; nil without a broker.
+	Kafka *localclient.Factory
 }
 
 // Server answers the admin API.

@@ -308,6 +308,9 @@ func (c *conn) header(r *request, asked int16, frame []byte) (body []byte, err e
 	}
 	c.identify()
 	r.client = c.client
+	if id := r.client.inProcess; id != nil && id.Caller != "" {
+		r.client.host = id.Host
+	}
 	if r.version != asked || r.version < r.api.flexibleFrom {
 		return body, nil
 	}

@@ -42,7 +42,7 @@ func (c *conn) identify() {
 	}
 	if end, ok := c.socket.(inside); ok {
 		c.client.inProcess = new(end.Identity())
-		if o := &c.server.o; o.Authorizer != nil || o.Audit != nil {
+		if o := &c.server.o; o.Authorizer != nil || o.Audit != nil || c.client.inProcess.Caller != "" {
 			c.client.principal = string(c.client.inProcess.Principal())
 		}
 	}

@@ -103,7 +103,7 @@ func (a *agentAccess) dial(image *controller.Image, address string) net.Conn {
 // accept serves a client in the process of another node, as who that node says it is.
 func (a *agentAccess) accept(from int32, greeting []byte) net.Conn {
 	id, server := inprocess.Identity{Origin: from}, a.serverForPeers()
-	if server == nil || json.Unmarshal(greeting, &id) != nil {
+	if server == nil || json.Unmarshal(identityIn(greeting), &id) != nil {
 		return nil
 	}
 	server.SetAutoCreate(a.n.autoCreate.Load())

@@ -1,5 +1,5 @@
 // Package inprocess says who is behind a Kafka connection that no listener accepted: one
-// from an agent, or from a node itself.
+// from an agent, from a caller of the admin API, or from a node itself.
 package inprocess
 
 import (
@@ -27,6 +27,9 @@ type Identity struct {
 	// Topic and Group are private to the component, and need no ACLs.
 	Topic string `json:"topic,omitempty"`
 	Group string `json:"group,omitempty"`
+	// Caller and Host are those of the admin API's request that the client serves.
+	Caller security.Principal `json:"caller,omitempty"`
+	Host   string             `json:"host,omitempty"`
 	// Origin is the id of the client's node if that is another one, else 0.
 	Origin int32 `json:"-"`
 }
@@ -34,6 +37,8 @@ type Identity struct {
 // Principal is who ACLs take the client for.
 func (id *Identity) Principal() security.Principal {
 	switch {
+	case id.Caller != "":
+		return id.Caller
 	case id.Node:
 		return "Node:sluice" // no login yields this type
 	case id.Agent != "":

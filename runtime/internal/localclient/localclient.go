@@ -1,0 +1,75 @@
+// Package localclient makes Kafka clients for the admin API's handlers. They reach the
+// cluster without a socket, as the HTTP caller, so that ACLs, quotas, validation and
+// routing to leaders are those of the Kafka API.
+package localclient
+
+import (
+	"context"
+	"errors"
+	"net"
+	"net/netip"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/runtime/internal/httpauth"
+	"github.com/sluicehq/sluice/runtime/internal/inprocess"
+	"github.com/sluicehq/sluice/runtime/internal/security"
+)
+
+// Reasons for which there is no client.
+var (
+	ErrNoBroker  = errors.New("this node serves no topics; start it with --kafka")
+	ErrAnonymous = errors.New("log in first: this node's Kafka listeners would not serve you without credentials")
+)
+
+// retryTimeout keeps a request to a dead node from outlasting the HTTP client's patience.
+const retryTimeout = 5 * time.Second
+
+// Factory makes the clients of one node. A nil Factory is that of a node without a broker.
+type Factory struct {
+	// Seed is the node's own address for Dial.
+	Seed string
+	// Dial connects as id to the broker that advertises address.
+	Dial func(address string, id inprocess.Identity) (net.Conn, error)
+	// AnonymousLocal and AnonymousRemote say whether the Kafka listeners serve clients
+	// without credentials, from this machine and from others.
+	AnonymousLocal, AnonymousRemote bool
+}
+
+// ForCaller returns a client with the caller's principal and host, which the handler
+// closes. The node's owner can read the data directory, so no ACLs apply to them.
+func (f *Factory) ForCaller(c httpauth.Caller, opts ...kgo.Opt) (*kgo.Client, error) {
+	switch {
+	case f == nil:
+		return nil, ErrNoBroker
+	case c.Principal == "", c.Principal == security.Anonymous && c.Role < httpauth.Admin && !f.servesAnonymous(c.Host):
+		return nil, ErrAnonymous
+	}
+	owner := c.Role == httpauth.Admin && strings.HasPrefix(string(c.Principal), "Unix:")
+	return f.client(inprocess.Identity{Node: owner, Caller: c.Principal, Host: c.Host}, opts)
+}
+
+// ForNode returns a client to which no ACLs apply. It is for names and numbers that the
+// reader role may see, never for records.
+func (f *Factory) ForNode(opts ...kgo.Opt) (*kgo.Client, error) {
+	if f == nil {
+		return nil, ErrNoBroker
+	}
+	return f.client(inprocess.Identity{Node: true}, opts)
+}
+
+func (f *Factory) servesAnonymous(host string) bool {
+	ip, err := netip.ParseAddr(host)
+	return f.AnonymousRemote || f.AnonymousLocal && err == nil && ip.Unmap().IsLoopback()
+}
+
+func (f *Factory) client(id inprocess.Identity, opts []kgo.Opt) (*kgo.Client, error) {
+	id.Component = "admin-api"
+	return kgo.NewClient(append([]kgo.Opt{
+		kgo.SeedBrokers(f.Seed), kgo.ClientID("sluice-admin-api"), kgo.DisableClientMetrics(),
+		kgo.MetadataMinAge(100 * time.Millisecond), kgo.RetryTimeout(retryTimeout),
+		kgo.Dialer(func(_ context.Context, _, address string) (net.Conn, error) { return f.Dial(address, id) }),
+	}, opts...)...)
+}

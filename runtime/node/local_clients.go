@@ -1,0 +1,78 @@
+package node
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/internal/inprocess"
+	"github.com/sluicehq/sluice/runtime/internal/localclient"
+	"github.com/sluicehq/sluice/runtime/kafka"
+)
+
+// LocalClients returns what makes Kafka clients for the admin API; nil without a broker.
+func (n *Node) LocalClients() *localclient.Factory {
+	if !n.servesTopics() {
+		return nil
+	}
+	f := &localclient.Factory{Seed: kafka.InsideAddr, Dial: n.dialAs}
+	f.AnonymousLocal, f.AnonymousRemote = servesAnonymous(n.opt.Config.Kafka)
+	return f
+}
+
+// servesAnonymous reports whether clients on this machine, and on others, need no
+// credentials. One listener that wants them is enough for a no: the node cannot tell
+// whom a firewall lets reach the others.
+func servesAnonymous(k config.Kafka) (local, remote bool) {
+	listeners, _ := k.Listeners() // Check reports the error
+	for _, l := range listeners {
+		clientAuth := strings.TrimSpace(listenerProps(k, l).Get("ssl.client.auth"))
+		if l.Protocol.SASL() || l.Protocol.TLS() && strings.EqualFold(clientAuth, "required") {
+			return false, false
+		}
+		host, _, _ := net.SplitHostPort(l.Listen)
+		local, remote = true, remote || !loopback(host)
+	}
+	return local, remote
+}
+
+// callerGreeting precedes the identity of an HTTP caller in the tunnel. A node too old to
+// know callers then refuses the connection, where it would take them for anonymous.
+const callerGreeting = "caller "
+
+// dialAs reaches other nodes through the tunnel, secured or not: a node may be unable to
+// connect to the address that another advertises to clients.
+func (n *Node) dialAs(address string, id inprocess.Identity) (net.Conn, error) {
+	s := n.served.Load()
+	if s == nil {
+		return nil, errors.New("the broker is still starting")
+	}
+	brokers := s.broker.Controller().Image().Brokers
+	at := slices.IndexFunc(brokers, func(b controller.Broker) bool { return advertises(b, address) })
+	if address == kafka.InsideAddr || at >= 0 && brokers[at].Node == s.broker.Node() {
+		if conn := identified(s.inside.Connect(), id); conn != nil {
+			return conn, nil
+		}
+		return nil, errors.New("the broker is shutting down")
+	}
+	tunnel := n.topics.access.tunnel
+	if at < 0 || tunnel == nil {
+		return nil, fmt.Errorf("no node of the cluster advertises %s", address)
+	}
+	greeting, _ := json.Marshal(id) // strings always encode
+	if id.Caller != "" {
+		greeting = append([]byte(callerGreeting), greeting...)
+	}
+	client, end := inprocess.Pipe()
+	tunnel.Join(end, brokers[at].Node, func() []byte { return greeting })
+	return client, nil
+}
+
+// identityIn returns the JSON of a tunnel's greeting.
+func identityIn(greeting []byte) []byte { return bytes.TrimPrefix(greeting, []byte(callerGreeting)) }
