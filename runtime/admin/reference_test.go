@@ -82,12 +82,11 @@ type reference struct {
 	used     map[string]bool
 	objects  []reflect.Type
 	byName   map[string]reflect.Type
+	names    map[reflect.Type]string
 	requests map[reflect.Type]bool
 }
 
 func (r *reference) printf(format string, args ...any) { _, _ = fmt.Fprintf(r, format, args...) }
-
-func objectName(t reflect.Type) string { return strings.ToUpper(t.Name()[:1]) + t.Name()[1:] }
 
 func (r *reference) typeName(t reflect.Type, request bool) string {
 	switch t = cmp.Or(standIns[t], t); {
@@ -95,6 +94,10 @@ func (r *reference) typeName(t reflect.Type, request bool) string {
 		return "time"
 	case t == reflect.TypeFor[agent.State]():
 		return "state"
+	case isAnyJSON(t):
+		return "any"
+	case isBytes(t):
+		return "base64 string"
 	case t.Kind() == reflect.String, t.Implements(reflect.TypeFor[encoding.TextMarshaler]()):
 		return "string"
 	case t.Implements(reflect.TypeFor[json.Marshaler]()):
@@ -103,7 +106,7 @@ func (r *reference) typeName(t reflect.Type, request bool) string {
 	switch t.Kind() {
 	case reflect.Pointer:
 		return r.typeName(t.Elem(), request)
-	case reflect.Slice:
+	case reflect.Slice, reflect.Array:
 		return "array of " + r.typeName(t.Elem(), request)
 	case reflect.Map:
 		return "map of " + r.typeName(t.Elem(), request)
@@ -119,12 +122,7 @@ func (r *reference) object(t reflect.Type, request bool) string {
 	if t.NumField() == 0 {
 		return "`{}`"
 	}
-	name := objectName(t)
-	if known := r.byName[name]; known == nil {
-		r.byName[name], r.objects = t, append(r.objects, t)
-	} else if known != t {
-		r.t.Errorf("%s and %s have one name: give one a stand-in", known, t)
-	}
+	name := r.register(t)
 	r.requests[t] = r.requests[t] || request
 	return fmt.Sprintf("[%s](#%s)", name, strings.ToLower(name))
 }
@@ -151,20 +149,24 @@ func (r *reference) fields(t reflect.Type) {
 	for f := range t.Fields() {
 		name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
 		switch {
-		case name == "-" || !f.IsExported():
+		case name == "-" || !f.IsExported() && !f.Anonymous:
 			continue
-		case f.Anonymous:
-			r.printf("| all fields of %s | | |\n", r.object(f.Type, r.requests[t]))
+		case f.Anonymous && name == "":
+			r.printf("| all fields of %s | | |\n", r.typeName(f.Type, r.requests[t]))
 			continue
 		}
 		name = cmp.Or(name, f.Name)
-		key := objectName(t) + "." + name
+		key := r.names[t] + "." + name
 		r.used[key] = true
 		if r.requests[t] && r.meanings[key] == "" {
 			r.t.Errorf("the request field %s has no meaning in testdata/fields.txt", key)
 		}
 		optional := map[bool]string{true: "?"}[strings.Contains(options, "omit")]
-		r.printf("| `%s`%s | %s | %s |\n", name, optional, r.typeName(f.Type, r.requests[t]), r.meanings[key])
+		kind := r.typeName(f.Type, r.requests[t])
+		if isQuoted(f) {
+			kind += " in a string"
+		}
+		r.printf("| `%s`%s | %s | %s |\n", name, optional, kind, r.meanings[key])
 	}
 }
 
@@ -183,8 +185,9 @@ func testdata(t *testing.T, name string) string {
 
 func TestTheHTTPReferenceIsCurrent(t *testing.T) {
 	r := &reference{t: t, meanings: map[string]string{}, used: map[string]bool{}, byName: map[string]reflect.Type{}, requests: map[reflect.Type]bool{}}
-	for line := range strings.Lines(testdata(t, "fields.txt")) {
-		if key, meaning, _ := strings.Cut(strings.TrimSpace(line), " "); key != "#" {
+	r.names = map[reflect.Type]string{}
+	for line := range strings.Lines(fieldMeanings(t)) {
+		if key, meaning, _ := strings.Cut(strings.TrimSpace(line), " "); key != "#" && key != "" {
 			r.meanings[key] = meaning
 		}
 	}
@@ -204,7 +207,7 @@ func TestTheHTTPReferenceIsCurrent(t *testing.T) {
 	r.printf("\n## Objects\n\nA field marked ? is left out when empty. An empty array may be `null`. A time is an RFC 3339 string. A state is one of\n")
 	r.printf("`STARTING`, `RUNNING`, `BACKOFF` (failed, will be retried), `FAILED`, `STOPPING`, `STOPPED` and `DONE` (a source has read everything).\n")
 	for i := 0; i < len(r.objects); i++ { // it grows meanwhile
-		r.printf("\n### %s\n\n| field | type | meaning |\n|---|---|---|\n", objectName(r.objects[i]))
+		r.printf("\n### %s\n\n| field | type | meaning |\n|---|---|---|\n", r.names[r.objects[i]])
 		r.fields(r.objects[i])
 	}
 	for key := range r.meanings {
@@ -212,14 +215,19 @@ func TestTheHTTPReferenceIsCurrent(t *testing.T) {
 			t.Errorf("testdata/fields.txt explains %s, which the API does not have", key)
 		}
 	}
-	const page = "../../docs/reference/http-api.md"
+	checkGenerated(t, "../../docs/reference/http-api.md", r.String())
+	checkGenerated(t, "openapi.json", r.openAPI(table))
+	checkGenerated(t, "internal/console/api.d.ts", r.typeScript(table))
+}
+
+func checkGenerated(t *testing.T, path, want string) {
 	if os.Getenv("SLUICE_ACCEPT") == "1" {
-		if err := os.WriteFile(page, []byte(r.String()), 0o644); err != nil {
+		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if got, err := os.ReadFile(page); err != nil || string(got) != r.String() {
-		t.Errorf("%s is out of date (%v); run SLUICE_ACCEPT=1 go test ./runtime/admin", page, err)
+	if got, err := os.ReadFile(path); err != nil || string(got) != want {
+		t.Errorf("%s is out of date (%v); run SLUICE_ACCEPT=1 go test ./runtime/admin -run Reference", path, err)
 	}
 }
 

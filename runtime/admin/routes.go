@@ -15,12 +15,13 @@ type route struct {
 }
 
 // table lists every route. Each needs a description in reference_routes_test.go, from
-// which docs/reference/http-api.md is generated.
+// which docs/reference/http-api.md, openapi.json and the console's types are generated.
 func (s *Server) table() []route {
 	return []route{
 		{"GET /livez", httpauth.Open, s.livez},
 		{"GET /readyz", httpauth.Open, s.readyz},
 		{"GET /metrics", httpauth.Reader, s.metrics().ServeHTTP},
+		{"GET /api/v1/openapi.json", httpauth.Reader, serveOpenAPI},
 		{"GET /api/v1/status", httpauth.Reader, s.status},
 		{"GET /api/v1/topologies", httpauth.Reader, s.topologies},
 		{"POST /api/v1/plan", httpauth.Admin, s.plan},

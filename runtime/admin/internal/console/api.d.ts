@@ -1,0 +1,638 @@
+// Generated: SLUICE_ACCEPT=1 go test ./runtime/admin -run Reference
+// The JSON of the admin API, for tsc. In JSDoc: API.Status, API.Get['/api/v1/status'].
+
+export as namespace API;
+
+/** A request may leave out any field. */
+export type Input<T> = T extends (infer E)[] ? Input<E>[] : T extends object ? { [K in keyof T]?: Input<T[K]> } : T;
+
+/** The answer of each GET route. */
+export interface Get {
+  '/readyz': Readiness;
+  '/api/v1/status': Status;
+  '/api/v1/topologies': Deployed[] | null;
+  '/api/v1/topology/history': Version[] | null;
+  '/api/v1/actors': ActorNode;
+  '/api/v1/actor': ActorNode;
+  '/api/v1/acl/check': ACLDecision;
+  '/api/v1/cluster': ClusterStatus;
+}
+
+/** The body and the answer of each POST route. */
+export interface Post {
+  '/api/v1/plan': { request: Input<Definition>; response: Outcome };
+  '/api/v1/deploy': { request: Input<Definition>; response: Outcome };
+  '/api/v1/undeploy': { request: Input<Named>; response: { [key: string]: never } };
+  '/api/v1/scale/sink': { request: Input<Sinks>; response: { [key: string]: never } };
+  '/api/v1/topology/rollback': { request: Input<Back>; response: Version };
+  '/api/v1/reload': { request: Input<Named>; response: Outcome };
+  '/api/v1/actor/restart': { request: Input<Named>; response: { [key: string]: never } };
+  '/api/v1/actor/kill': { request: Input<Named>; response: { [key: string]: never } };
+  '/api/v1/cluster/drain': { request: Input<DrainNode>; response: { [key: string]: never } };
+  '/api/v1/cluster/move': { request: Input<Move[] | null>; response: { [key: string]: never } };
+  '/api/v1/cluster/balance': { request: Input<Balancing>; response: Move[] | null };
+  '/api/v1/scale/replicas': { request: Input<ScaleReplicas>; response: { [key: string]: never } };
+}
+
+export type ComponentState = 'STARTING' | 'RUNNING' | 'BACKOFF' | 'FAILED' | 'STOPPING' | 'STOPPED' | 'DONE';
+
+export interface Problem {
+  /** What went wrong. Empty when `faults` say it all. */
+  error: string;
+  /** `not-found`, `unauthenticated`, `forbidden`, `no-chaos`, `bad-config`, `draining` or `starting`; absent otherwise. */
+  kind?: string;
+  /** Everything found in an invalid definition. */
+  faults?: Fault[];
+}
+
+export interface Readiness {
+  /** False if any reason blocks. */
+  ready: boolean;
+  reasons: Reason[] | null;
+  /** The state of every component. */
+  parts: PartState[] | null;
+}
+
+export interface Status {
+  /** The node's name. */
+  node: string;
+  version: string;
+  pid: number;
+  /** The data directory. */
+  dir: string;
+  started: string;
+  /** The node is stopping. */
+  draining: boolean;
+  /** What its start waits for. */
+  waiting?: string;
+  /** Why the cluster has fenced it. */
+  fenced?: string;
+  failed?: string;
+  /** It was started with `--insecure-public`. */
+  insecure: boolean;
+  /** Listeners by name: `socket`, `http`, `kafka`, `cluster`, `flume`. */
+  addresses?: { [key: string]: string };
+  store: StoreStatus;
+  deployed: Deployed[] | null;
+  agents: AgentStatus[] | null;
+  /** The sum over all agents. */
+  ledger: Ledger;
+  /** Absent on a node without a broker. */
+  kafka?: KafkaStatus;
+  /** Absent on a node without an audit log. */
+  audit?: AuditStatus;
+  warnings?: Reason[];
+}
+
+export interface Deployed {
+  name: string;
+  /** The paths it was read from. */
+  files?: string[];
+  agents: string[] | null;
+  topics?: string[];
+  since: string;
+  /** Only for a topology deployed over the API. */
+  version?: number;
+  /** Where each agent runs. */
+  nodes?: { [key: string]: Host[] | null };
+  /** Why the latest version was rejected; the previous one still runs unless `down`. */
+  reloadError?: string;
+  /** When that was. */
+  reloadFailed?: string;
+  /** The cluster has the topology, and this node cannot run its share. */
+  down?: boolean;
+}
+
+export interface Definition {
+  /** The topology's name; by default the first file's base name. */
+  name: string;
+  /** The texts, all YAML or all Flume properties. Later files override earlier ones. */
+  files: File[] | null;
+  /** Where they were read from; only for display. */
+  paths?: string[];
+  /** Run only this agent. */
+  agent?: string;
+  /** Drop invalid components and run the rest, as Flume does. */
+  lenient?: boolean;
+  /** Reproduce Flume's defects too. */
+  compat?: boolean;
+  /** Java system properties, for `${sys:key}`. */
+  properties?: { [key: string]: string };
+}
+
+export interface Outcome {
+  plan: Plan;
+  /** Warnings and notes. */
+  faults?: Fault[];
+}
+
+export interface Named {
+  /** The topology's name, or the actor's path. */
+  name: string;
+}
+
+export interface Sinks {
+  /** The agent's name. */
+  agent: string;
+  /** The sink's name. */
+  sink: string;
+  /** 0 goes back to what the definition says. */
+  instances: number;
+}
+
+export interface Back {
+  /** The topology's name. */
+  name: string;
+  /** The version to redeploy; 0 is the previous one. */
+  version: number;
+}
+
+export interface Version {
+  version: number;
+  at: string;
+  /** The node that deployed it. */
+  by?: string;
+  /** The version that it rolled back to. */
+  back?: number;
+  /** This entry is an undeploy. */
+  gone?: boolean;
+  agents?: string[];
+}
+
+export interface ActorNode {
+  /** The last part of `path`. */
+  name: string;
+  path: string;
+  /** Such as `node`, `agent`, `source`, `channel` or `sink`. */
+  kind: string;
+  state: ComponentState;
+  reason?: string;
+  since: string;
+  restarts: number;
+  /** The last failure. */
+  failure?: string;
+  failedAt?: string;
+  /** The stack trace of the last failure, if that was a Java exception or a panic. */
+  stack?: string;
+  /** When it restarts, in state `BACKOFF`. */
+  retryAt?: string;
+  /** Messages waiting. */
+  mailbox: number;
+  /** Messages processed. */
+  messages: number;
+  /** Time spent on them. */
+  busySeconds: number;
+  children?: ActorNode[];
+  client?: ActorClient;
+}
+
+export interface ACLDecision {
+  allowed: boolean;
+  reason: string;
+  acl?: ACL;
+}
+
+export interface ClusterStatus {
+  id: string;
+  /** The node that answers. */
+  asked: string;
+  /** Broker id of the active controller; -1 for none. */
+  controller: number;
+  /** Why there is no controller, if an operator must act. */
+  headless?: string;
+  /** An actor of the answering node's broker that failed too often and is no longer restarted. */
+  failed?: string;
+  /** How much of the metadata log this node has applied. */
+  epoch: number;
+  nodes: ClusterNode[] | null;
+  topics: number;
+  partitions: number;
+  /** Broker ids of `--bootstrap` nodes that have not joined yet. */
+  missing?: string[];
+  /** Partitions without a known leader. */
+  leaderless: string[] | null;
+  /** Under-replicated partitions. */
+  behind: string[] | null;
+  /** Reassignments in progress. */
+  moves: Move[] | null;
+}
+
+export interface DrainNode {
+  /** The node's name or broker id. */
+  node: string;
+  /** Also move its replicas and agents away, then remove it from the cluster. */
+  remove?: boolean;
+  /** Move agents before they have delivered what is on its disk. */
+  abandon?: boolean;
+  /** Cancel the drain. */
+  off?: boolean;
+}
+
+export interface Move {
+  /** The topic's name. */
+  topic: string;
+  /** The partition's index. */
+  partition: number;
+  /** Current replicas; ignored in a request. */
+  from?: number[];
+  /** Target replicas by broker id; `null` cancels a reassignment. */
+  to: number[] | null;
+}
+
+export interface Balancing {
+  /** Only list the reassignments. */
+  dryRun?: boolean;
+}
+
+export interface ScaleReplicas {
+  /** The topic's name. */
+  topic: string;
+  /** 1 to 1000. */
+  replicas: number;
+}
+
+export interface Fault {
+  /** Such as `SL0125`; see error codes. */
+  code: string;
+  /** `error`, `warning` or `note`. */
+  severity: string;
+  agent?: string;
+  file?: string;
+  line?: number;
+  /** In bytes, from 1. */
+  column?: number;
+  endColumn?: number;
+  message: string;
+  /** What to do. */
+  hint?: string;
+  /** What Flume would have done. */
+  flume?: string;
+  /** Other places that are involved. */
+  related?: Related[];
+}
+
+export interface Reason {
+  /** Such as `store`, `topology/shop` or `agent/a1/sink/k1`. */
+  part: string;
+  state: ComponentState;
+  reason: string;
+  since?: string;
+  /** Whether it makes the node not ready. */
+  blocks: boolean;
+}
+
+export interface PartState {
+  part: string;
+  state: ComponentState;
+}
+
+export interface StoreStatus {
+  writable: boolean;
+  /** Why it is not writable. */
+  reason?: string;
+  /** Ranges that were acknowledged under an interval flush policy and may have been lost in a crash. */
+  inDoubt?: string[];
+  freeBytes?: number;
+  badger: Badger;
+  /** The id of the key that the data directory is encrypted with; absent if it is not encrypted. */
+  encryptionKey?: string;
+}
+
+export interface AgentStatus {
+  name: string;
+  /** The topology it belongs to. */
+  topology: string;
+  state: ComponentState;
+  started: string;
+  sources: SourceStatus[] | null;
+  channels: ChannelStatus[] | null;
+  sinks: SinkStatus[] | null;
+  ledger: Ledger;
+}
+
+export interface Ledger {
+  received: number;
+  /** Extra copies for further channels. */
+  copied: number;
+  /** Held from an earlier run, or taken over from other instances. */
+  carried: number;
+  delivered: number;
+  /** In a channel, or on the way to one. */
+  held: number;
+  /** By a configured rule. */
+  dropped: number;
+  deadLettered: number;
+  /** Events in minus events out; anything but 0 means loss or a bug. */
+  unaccounted: number;
+}
+
+export interface KafkaStatus {
+  /** Cluster id. */
+  cluster: string;
+  /** Broker id. */
+  broker: number;
+  address?: string;
+  connections: number;
+  /** Partitions of this node that have no leader yet. */
+  starting: number;
+  /** `starting` has been 0 at some time since the start. */
+  led: boolean;
+  topics: TopicStatus[] | null;
+  missing_acls?: Reason[];
+}
+
+export interface AuditStatus {
+  written: number;
+  summarized: number;
+  lost: number;
+  failure?: string;
+}
+
+export interface Host {
+  /** Broker id. */
+  node: number;
+  name?: string;
+  /** Of the node: `alive`, `draining`, `fenced` or `gone`. */
+  state: string;
+  /** Grows with every move of the agent. */
+  epoch: number;
+  /** The broker id of the node that has yet to stop the agent. */
+  waits?: number;
+}
+
+export interface File {
+  /** Shown in messages. A name that ends in `.yaml` or `.yml` selects YAML. */
+  name: string;
+  /** The content. */
+  text: string;
+}
+
+export interface Plan {
+  /** The number of components with this action; likewise the next four. */
+  start: number;
+  restart: number;
+  /** Changed without a restart. */
+  adjust: number;
+  stop: number;
+  keep: number;
+  changes: Change[] | null;
+}
+
+export interface ActorClient {
+  id: string;
+  peer: string;
+  topics?: string[];
+  moreTopics?: boolean;
+  requests: number;
+  records: number;
+  bytes: number;
+  requestsPerSecond: number;
+  recordsPerSecond: number;
+  bytesPerSecond: number;
+}
+
+export interface ACL {
+  type: string;
+  name: string;
+  pattern: string;
+  principal: string;
+  host: string;
+  operation: string;
+  permission: string;
+}
+
+export interface ClusterNode {
+  /** Broker id. */
+  number: number;
+  name: string;
+  /** Its advertised address. */
+  kafka: string;
+  rack?: string;
+  /** `alive`, `draining`, `fenced` or `gone`. */
+  state: string;
+  /** The answering node is in contact with it. */
+  reached: boolean;
+  /** It is being removed. */
+  leaving?: boolean;
+  /** Partitions that it leads. */
+  leaders: number;
+  replicas: number;
+  agents: number;
+  /** Agents with events on its disk; they leave it last. */
+  pinned?: PinnedAgent[];
+  /** Present while it refuses records for lack of space. */
+  diskFull?: FullDisk;
+  /** It serves no clients and holds no replicas. */
+  controllerOnly?: boolean;
+}
+
+export interface Related {
+  file?: string;
+  line?: number;
+  column?: number;
+  text: string;
+}
+
+export interface Badger {
+  tables: number;
+  memtables: number;
+  tableBytes: number;
+  memtableBytes: number;
+  valueLogBytes: number;
+}
+
+export interface SourceStatus {
+  name: string;
+  /** The component's type. */
+  kind: string;
+  state: ComponentState;
+  /** Why it is not running, or what it waits for. */
+  reason?: string;
+  /** When it entered `state`. */
+  since: string;
+  started: string;
+  stopped?: string;
+  restarts: number;
+  /** The last failure, kept after recovery. */
+  failure?: string;
+  /** Messages waiting. */
+  mailbox: number;
+  ledger: Ledger;
+  channels: string[] | null;
+  counts: SourceCounts;
+  /** Events dropped by configured rules, by rule. */
+  dropped?: { [key: string]: number };
+  /** Events that interceptors wrote to the dead-letter file, by interceptor. */
+  deadLetters?: { [key: string]: number };
+}
+
+export interface ChannelStatus {
+  name: string;
+  /** The component's type. */
+  kind: string;
+  state: ComponentState;
+  /** Why it is not running, or what it waits for. */
+  reason?: string;
+  /** When it entered `state`. */
+  since: string;
+  started: string;
+  stopped?: string;
+  restarts: number;
+  /** The last failure, kept after recovery. */
+  failure?: string;
+  /** Messages waiting. */
+  mailbox: number;
+  ledger: Ledger;
+  durable: boolean;
+  /** Events held, including those being delivered. */
+  size: number;
+  /** In events; 0 is unbounded. */
+  capacity: number;
+  bytes: number;
+  /** 0 is unbounded. */
+  byteCapacity: number;
+  /** Age of the oldest event. */
+  oldestMs: number;
+  putAttempt: number;
+  putSuccess: number;
+  /** Transactions refused. */
+  putError: number;
+  takeAttempt: number;
+  takeSuccess: number;
+  /** Transactions rolled back. */
+  takeError: number;
+}
+
+export interface SinkStatus {
+  name: string;
+  /** The component's type. */
+  kind: string;
+  state: ComponentState;
+  /** Why it is not running, or what it waits for. */
+  reason?: string;
+  /** When it entered `state`. */
+  since: string;
+  started: string;
+  stopped?: string;
+  restarts: number;
+  /** The last failure, kept after recovery. */
+  failure?: string;
+  /** Messages waiting. */
+  mailbox: number;
+  ledger: Ledger;
+  channel: string;
+  /** Its sink group. */
+  group?: string;
+  counts: SinkCounts;
+  /** Events of failed deliveries, by reason. */
+  failed?: { [key: string]: number };
+  /** Undeliverable events, by reason. */
+  deadLetters?: { [key: string]: number };
+}
+
+export interface TopicStatus {
+  name: string;
+  id: string;
+  internal?: boolean;
+  /** Only those set on the topic. */
+  configs?: { [key: string]: string };
+  partitions: PartitionStatus[] | null;
+}
+
+export interface Change {
+  agent: string;
+  /** `source`, `channel`, `sink` or `topic`. */
+  category: string;
+  name: string;
+  /** `start`, `restart`, `adjust`, `stop` or `keep`. */
+  action: string;
+  why?: string;
+}
+
+export interface PinnedAgent {
+  agent: string;
+  /** Events left to deliver; reported while the node is being removed. */
+  held?: number;
+}
+
+export interface FullDisk {
+  dir: string;
+  freeBytes: number;
+  /** Free bytes at which records are accepted again. */
+  resumeBytes: number;
+  /** Which records the node stores: topics, channels, both or none. */
+  holds?: string;
+}
+
+export interface Part {
+  name: string;
+  /** The component's type. */
+  kind: string;
+  state: ComponentState;
+  /** Why it is not running, or what it waits for. */
+  reason?: string;
+  /** When it entered `state`. */
+  since: string;
+  started: string;
+  stopped?: string;
+  restarts: number;
+  /** The last failure, kept after recovery. */
+  failure?: string;
+  /** Messages waiting. */
+  mailbox: number;
+  ledger: Ledger;
+}
+
+export interface SourceCounts {
+  eventReceived: number;
+  eventAccepted: number;
+  appendReceived: number;
+  appendAccepted: number;
+  appendBatchReceived: number;
+  appendBatchAccepted: number;
+  openConnections: number;
+  eventReadFail: number;
+  channelWriteFail: number;
+  genericProcessingFail: number;
+  /** Input that was rejected or marked invalid. */
+  malformed: number;
+  /** Input that was truncated to a limit. */
+  truncated: number;
+  /** Events known to be lost by a source that cannot reread. */
+  lost: number;
+}
+
+export interface SinkCounts {
+  connectionCreated: number;
+  connectionClosed: number;
+  connectionFailed: number;
+  batchEmpty: number;
+  batchUnderflow: number;
+  batchComplete: number;
+  eventDrainAttempt: number;
+  eventDrainSuccess: number;
+  eventWriteFail: number;
+  channelReadFail: number;
+  bytesWrote: number;
+  timestampMissing: number;
+}
+
+export interface PartitionStatus {
+  index: number;
+  /** Broker id; -1 for none. */
+  leader: number;
+  leaderEpoch: number;
+  replicas: number;
+  /** Size of the ISR. */
+  inSync: number;
+  /** This node has a replica; the offsets are that replica's. */
+  here: boolean;
+  /** That replica can be read. */
+  serves: boolean;
+  logStart: number;
+  lastStable: number;
+  highWatermark: number;
+  logEnd: number;
+  /** In bytes. */
+  size: number;
+}
