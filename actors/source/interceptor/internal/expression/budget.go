@@ -4,10 +4,12 @@ import (
 	"fmt"
 	"reflect"
 	"time"
+
+	"github.com/sluicehq/sluice/actors/internal/exprjson"
 )
 
 // elementSize is what an element of an array or map counts as, in bytes.
-const elementSize = 16
+const elementSize = exprjson.ElementSize
 
 type limits struct {
 	iterations, bytes int
