@@ -69,6 +69,7 @@ var layers = [][]string{
 	{"runtime/internal/oauth"},
 	{"runtime/internal/denial", "runtime/internal/sasl", "runtime/internal/httpauth"},
 	{"runtime/internal/localclient"},
+	{"runtime/internal/peerhttp"},
 	{"runtime/backup", "runtime/config", "runtime/transport"},
 	{"runtime/kafka", "runtime/fault", "actors/broker/brokertest"},
 	{"runtime/deploy"},

@@ -84,6 +84,9 @@ func (w *response) event(route string, finished bool) audit.Event {
 		text, _ := json.Marshal(request) // it was decoded from JSON
 		e.Detail = string(text)
 	}
+	if via := w.caller.Via; via != "" {
+		e.Detail = fmt.Sprintf("via %s %s", via, e.Detail)
+	}
 	if !e.OK {
 		e.Detail = fmt.Sprintf("status %d %s", status, e.Detail)
 	}

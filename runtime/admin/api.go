@@ -185,6 +185,7 @@ var problems = []struct {
 	{ErrBadConfig, "bad-config", http.StatusUnprocessableEntity},
 	{ErrDraining, "draining", http.StatusServiceUnavailable},
 	{ErrStarting, "starting", http.StatusServiceUnavailable},
+	{ErrNodeUnreachable, "node-unreachable", http.StatusBadGateway},
 }
 
 func conclude(w http.ResponseWriter, v any, err error) {

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
 )
 
@@ -48,6 +50,7 @@ type Options struct {
 type Server struct {
 	o       Options
 	handler http.Handler
+	peers   *peerhttp.Network
 	servers []*http.Server
 	socket  string
 	// closing ends when Close is called, and with it a backup that is being sent.
@@ -64,8 +67,10 @@ func New(o Options) *Server {
 		o.Access = &httpauth.Guard{}
 	}
 	s := &Server{o: o, addrs: map[string]string{}}
+	s.peers = peersOf(o.Node)
 	s.closing, s.beginClose = context.WithCancel(context.Background())
 	s.handler = s.guard(s.routes())
+	s.peers.Serve(s.handler, cmp.Or(o.Log, slog.Default()))
 	return s
 }
 
@@ -180,7 +185,7 @@ func (s *Server) serve(l net.Listener, mark func(context.Context, net.Conn) cont
 // Close ends all listeners; requests on their way end until ctx does.
 func (s *Server) Close(ctx context.Context) error {
 	s.beginClose()
-	var errs []error
+	errs := []error{s.peers.Close()}
 	for _, h := range s.servers {
 		if err := h.Shutdown(ctx); err != nil {
 			errs = append(errs, err, h.Close())

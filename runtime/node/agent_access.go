@@ -19,6 +19,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/denial"
 	"github.com/sluicehq/sluice/runtime/internal/inprocess"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 	"github.com/sluicehq/sluice/runtime/internal/tunnel"
 	"github.com/sluicehq/sluice/runtime/kafka"
@@ -102,6 +103,9 @@ func (a *agentAccess) dial(image *controller.Image, address string) net.Conn {
 
 // accept serves a client in the process of another node, as who that node says it is.
 func (a *agentAccess) accept(from int32, greeting []byte) net.Conn {
+	if string(greeting) == peerhttp.Greeting {
+		return a.n.peers.Accept()
+	}
 	id, server := inprocess.Identity{Origin: from}, a.serverForPeers()
 	if server == nil || json.Unmarshal(identityIn(greeting), &id) != nil {
 		return nil

@@ -28,6 +28,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/audit"
 	"github.com/sluicehq/sluice/runtime/internal/certs"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/runtime/internal/sasl"
 	"github.com/sluicehq/sluice/runtime/kafka"
 	"github.com/sluicehq/sluice/topologies"
@@ -74,6 +75,7 @@ type Node struct {
 
 	audit  *audit.Log // may be nil
 	access *httpauth.Guard
+	peers  *peerhttp.Network
 
 	authorizer *acl.Authorizer // nil without authorizer.class.name
 	sasl       sasl.Node
@@ -138,6 +140,7 @@ func Open(o Options) (*Node, error) {
 		opt: o, store: store, started: started, incarnation: nextIncarnation(store, started, o.Log),
 		agents: map[string]*agent.Agent{}, deployed: map[string]*topologies.Topology{}, certs: certs.NewWatcher(o.Log),
 	}
+	n.peers = newPeers(n)
 	n.sasl = newSASL(n.metadata, o.Log)
 	if aclConfig.Enabled {
 		n.authorizer = acl.New(aclConfig, n.metadata)

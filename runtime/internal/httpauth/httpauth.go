@@ -74,6 +74,8 @@ type Caller struct {
 	Host      string
 	// Unchecked is set where the role is only owed to --insecure-public.
 	Unchecked bool
+	// Via is the node that forwarded the request; "" if none did.
+	Via string
 }
 
 // Refusal is why a request is not served. Its text is for the client.
@@ -114,6 +116,9 @@ func (g *Guard) Admit(r *http.Request, route string, need Role) (Caller, *Refusa
 // identify goes by the first of these that a request has: the Unix socket, an Authorization
 // header, a client certificate, a local user.
 func (g *Guard) identify(r *http.Request, p *peer) (Caller, *Refusal) {
+	if c, ok := ForwardedCaller(r); ok {
+		return c, nil
+	}
 	c := Caller{Principal: security.Anonymous, Role: Open, Host: p.host}
 	if p.trusted {
 		c.Principal, c.Role = p.localPrincipal(), Admin

@@ -1,0 +1,99 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/runtime/internal/httpauth"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+)
+
+// ErrNodeUnreachable is a request for another node that did not answer.
+var ErrNodeUnreachable = peerhttp.ErrUnreachable
+
+// relayTimeout is how long a client may take for each piece of another node's answer.
+const relayTimeout = 30 * time.Second
+
+// peersOf returns the network of a runtime/node. Any other Node is a cluster of one.
+func peersOf(n Node) *peerhttp.Network {
+	if n, ok := n.(interface{ Peers() *peerhttp.Network }); ok {
+		return n.Peers()
+	}
+	return peerhttp.New(peerhttp.Options{Members: func() []peerhttp.Member {
+		return []peerhttp.Member{{Name: n.Status().Node, Self: true, Up: true}}
+	}})
+}
+
+// forwarding is the audit log's detail on the node that passed a request on.
+type forwarding struct {
+	To string `json:"forwardedTo"`
+}
+
+// forwardable has the node that ?node= names answer a route. The caller's role is checked
+// here first, and both nodes audit the request.
+func forwardable(peers *peerhttp.Network, to route) route {
+	if to.role == httpauth.Open {
+		return to
+	}
+	local := to.handler
+	_, path, _ := strings.Cut(to.pattern, " ")
+	onlyHere := path == backupPath || strings.HasPrefix(path, "/debug/")
+	to.handler = func(w http.ResponseWriter, r *http.Request) {
+		name := r.URL.Query().Get("node")
+		if name == "" || callerOf(w).Via != "" {
+			local(w, r)
+			return
+		}
+		switch member, err := peers.Find(name); {
+		case err != nil:
+			refuse(w, http.StatusNotFound, &remoteError{err.Error(), ErrNotFound})
+		case member.Self:
+			local(w, r)
+		case onlyHere:
+			refuse(w, http.StatusBadRequest, fmt.Errorf("backups and profiles are not forwarded: ask node %s itself", member.Name))
+		default:
+			forward(w, r, peers, member)
+		}
+	}
+	return to
+}
+
+func forward(w http.ResponseWriter, r *http.Request, peers *peerhttp.Network, to peerhttp.Member) {
+	if w, ok := w.(*response); ok {
+		w.request = forwarding{to.Name}
+	}
+	body, err := io.ReadAll(r.Body)
+	if err != nil {
+		status := http.StatusBadRequest
+		if _, large := errors.AsType[*http.MaxBytesError](err); large {
+			status = http.StatusRequestEntityTooLarge
+		}
+		refuse(w, status, fmt.Errorf("request body: %w", err))
+		return
+	}
+	answer, err := peers.Do(r.Context(), to, peerhttp.Request{Caller: callerOf(w), Method: r.Method, Path: r.URL.RequestURI(), Body: body})
+	if err != nil {
+		conclude(w, nil, err)
+		return
+	}
+	defer func() { _ = answer.Body.Close() }()
+	answer.Header.Del("Connection")
+	maps.Copy(w.Header(), answer.Header)
+	w.WriteHeader(answer.StatusCode)
+	if _, err := io.Copy(deadlineWriter{w}, answer.Body); err != nil {
+		panic(http.ErrAbortHandler) // the client must not take a part for the whole
+	}
+}
+
+// deadlineWriter cuts off a client that stops reading.
+type deadlineWriter struct{ w http.ResponseWriter }
+
+func (d deadlineWriter) Write(b []byte) (int, error) {
+	_ = http.NewResponseController(d.w).SetWriteDeadline(time.Now().Add(relayTimeout)) // an embedder's writer may have none
+	return d.w.Write(b)
+}

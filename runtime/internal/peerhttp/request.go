@@ -1,0 +1,140 @@
+package peerhttp
+
+import (
+	"bytes"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/sluicehq/sluice/runtime/internal/httpauth"
+)
+
+const (
+	callerHeader = "Sluice-Caller"
+	// ResponseMax bounds a response that is read into memory.
+	ResponseMax = 64 << 20
+)
+
+// Request is an admin API request for another node.
+type Request struct {
+	Caller httpauth.Caller
+	Method string // "" is GET
+	Path   string // with its query
+	Body   []byte // JSON
+}
+
+// AsNode is the caller of a node's own reads. No login yields its principal.
+var AsNode = httpauth.Caller{Principal: "Node:sluice", Role: httpauth.Reader}
+
+// StatusError is an answer other than 200.
+type StatusError struct {
+	Status int
+	Text   string
+}
+
+func (e *StatusError) Error() string { return e.Text }
+
+// Do sends q to a node, which may be this one, and returns its response whatever the status.
+// It fails at once for a node that is down.
+func (n *Network) Do(ctx context.Context, to Member, q Request) (*http.Response, error) {
+	if !to.Up {
+		return nil, fmt.Errorf("%w: no contact with %s", ErrUnreachable, to.Name)
+	}
+	r, err := http.NewRequestWithContext(context.WithValue(ctx, memberKey{}, to), q.Method, "http://localhost"+q.Path, bytes.NewReader(q.Body))
+	if err != nil {
+		return nil, err
+	}
+	q.Caller.Via = n.self().Name
+	caller, err := json.Marshal(q.Caller)
+	if err != nil {
+		return nil, err
+	}
+	r.Header.Set(callerHeader, base64.StdEncoding.EncodeToString(caller))
+	r.Header.Set("Content-Type", "application/json")
+	response, err := n.client.RoundTrip(r)
+	if err != nil {
+		return nil, explain(to, err)
+	}
+	return response, nil
+}
+
+func explain(to Member, err error) error {
+	var timeout net.Error
+	switch {
+	case errors.Is(err, context.Canceled):
+		return err
+	case errors.As(err, &timeout) && timeout.Timeout():
+		return fmt.Errorf("%w: %s did not answer in time", ErrUnreachable, to.Name)
+	}
+	return fmt.Errorf("%w: %s closed the connection; it is starting or stopping, or runs an older version", ErrUnreachable, to.Name)
+}
+
+func decodeCaller(header string) (c httpauth.Caller, err error) {
+	text, err := base64.StdEncoding.DecodeString(header)
+	if err == nil {
+		err = json.Unmarshal(text, &c)
+	}
+	if err != nil {
+		return c, fmt.Errorf("header %s: %w", callerHeader, err)
+	}
+	return c, nil
+}
+
+// Read is Do for a response of at most ResponseMax bytes. A status other than 200 is a *StatusError.
+func (n *Network) Read(ctx context.Context, to Member, q Request) ([]byte, error) {
+	response, err := n.Do(ctx, to, q)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = response.Body.Close() }()
+	var body bytes.Buffer
+	body.Grow(int(min(max(response.ContentLength, 0), ResponseMax)) + bytes.MinRead)
+	if _, err := body.ReadFrom(io.LimitReader(response.Body, ResponseMax+1)); err != nil {
+		return nil, explain(to, err)
+	}
+	if body.Len() > ResponseMax {
+		return nil, fmt.Errorf("the answer of %s is larger than %d MiB", to.Name, ResponseMax>>20)
+	}
+	if response.StatusCode != http.StatusOK {
+		problem := struct{ Error string }{response.Status}
+		_ = json.Unmarshal(body.Bytes(), &problem) // otherwise the status has to do
+		return nil, &StatusError{response.StatusCode, problem.Error}
+	}
+	return body.Bytes(), nil
+}
+
+// Reply is one node's answer to AskAll.
+type Reply[T any] struct {
+	Node  Member
+	Value T
+	Err   error
+}
+
+// AskAll sends q to all nodes at once, this one included, and decodes their JSON. It returns
+// within limit, with the replies in the order of Members.
+func AskAll[T any](ctx context.Context, n *Network, limit time.Duration, q Request) []Reply[T] {
+	ctx, cancel := context.WithTimeout(ctx, limit)
+	defer cancel()
+	members := n.Members()
+	replies := make([]Reply[T], len(members))
+	var wg sync.WaitGroup
+	for i, m := range members {
+		wg.Go(func() {
+			reply := &replies[i]
+			body, err := n.Read(ctx, m, q)
+			if err == nil {
+				err = json.Unmarshal(body, &reply.Value)
+			}
+			reply.Node, reply.Err = m, err
+		})
+	}
+	wg.Wait()
+	return replies
+}
