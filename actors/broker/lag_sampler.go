@@ -1,0 +1,162 @@
+package broker
+
+import (
+	"context"
+	"math"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/group"
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// GroupLag is a group's lag over all partitions in which it has committed an offset.
+type GroupLag struct {
+	Group   string
+	Records int64
+	// Since is the timestamp of the oldest unread batch, in ms since the epoch; 0 without one.
+	Since int64
+}
+
+// lagRefresh is after how many samples a LagSampler drops what it remembers: retention may
+// have deleted the batch whose timestamp it knows.
+const lagRefresh = 20
+
+// LagSampler measures, again and again, the lag of the groups that a node coordinates. It asks
+// only coordinators whose log has grown, and looks up only timestamps of offsets that have
+// moved, so on an idle cluster a sample reads nothing but high watermarks. The zero value is
+// ready to use, by one goroutine at a time.
+type LagSampler struct {
+	samples int
+	image   *controller.Image
+	commits map[int32]coordinatorCommits // by the coordinator's partition
+	times   map[position]int64           // of the first batch from each position on
+}
+
+// coordinatorCommits are a coordinator's committed offsets, as of its log's high watermark.
+type coordinatorCommits struct {
+	highWatermark record.Offset
+	groups        []groupCommits
+}
+
+type groupCommits struct {
+	name      string
+	positions []position
+}
+
+type position struct {
+	id     partition.ID
+	offset int64
+}
+
+// Sample returns the lag of each group, in no order. It leaves out a group that has a partition
+// without a reachable leader, because a partial sum would look like progress. It blocks.
+func (s *LagSampler) Sample(ctx context.Context, b *Broker) []GroupLag {
+	image := b.Controller().Image()
+	if s.samples++; image != s.image || s.samples%lagRefresh == 0 { // a topic may have been recreated
+		s.image, s.commits, s.times = image, nil, nil
+	}
+	groups := s.committed(ctx, b)
+
+	var ids []partition.ID
+	var from []int64
+	asked := map[position]int{}
+	for _, g := range groups {
+		for _, p := range g.positions {
+			q := s.query(p)
+			if _, ok := asked[q]; !ok {
+				asked[q] = len(ids)
+				ids, from = append(ids, q.id), append(from, q.offset)
+			}
+		}
+	}
+	ends := b.ends(ctx, ids, from)
+
+	lags := make([]GroupLag, 0, len(groups))
+	times := make(map[position]int64, len(s.times))
+	for _, g := range groups {
+		lag, complete := GroupLag{Group: g.name}, true
+		for _, p := range g.positions {
+			i := asked[s.query(p)]
+			complete = complete && ends.Offsets[i] >= 0
+			lag.Records += max(0, ends.Offsets[i]-p.offset)
+			if since := max(s.times[p], ends.Times[i]); since > 0 {
+				times[p] = since
+				if lag.Since == 0 || since < lag.Since {
+					lag.Since = since
+				}
+			}
+		}
+		if complete {
+			lags = append(lags, lag)
+		}
+	}
+	s.times = times
+	return lags
+}
+
+// query is what to ask the leader about p. An offset beyond every end spares it the lookup.
+func (s *LagSampler) query(p position) position {
+	if _, known := s.times[p]; known {
+		p.offset = math.MaxInt64
+	}
+	return p
+}
+
+// committed returns the groups of the coordinators that lead on this node.
+func (s *LagSampler) committed(ctx context.Context, b *Broker) (all []groupCommits) {
+	commits := map[int32]coordinatorCommits{}
+	for _, ref := range b.Groups() {
+		log, err := b.Partition(partition.ID{Topic: groupTopic, Index: ref.Index()})
+		if err != nil || !log.Leading() {
+			continue
+		}
+		// Read first: a commit that races with the request then shows as growth next time.
+		highWatermark := log.HighWatermark()
+		c, known := s.commits[ref.Index()]
+		if !known || c.highWatermark != highWatermark {
+			c = coordinatorCommits{highWatermark: highWatermark}
+			if c.groups, known = s.fetch(ctx, ref); !known {
+				continue
+			}
+		}
+		commits[ref.Index()], all = c, append(all, c.groups...)
+	}
+	s.commits = commits
+	return all
+}
+
+// fetch asks a coordinator for its offsets in the topics that exist.
+func (s *LagSampler) fetch(ctx context.Context, ref group.Ref) (groups []groupCommits, ok bool) {
+	fetched := committed(ctx, ref)
+	if len(fetched) == 0 { // it has no groups, or is still loading them
+		list, ok := asked[*kmsg.ListGroupsResponse](ctx, ref, kmsg.NewPtrListGroupsRequest())
+		return nil, ok && list.ErrorCode == 0 && len(list.Groups) == 0
+	}
+	for _, g := range fetched {
+		if g.ErrorCode != 0 {
+			return nil, false
+		}
+		c := groupCommits{name: g.Group}
+		for _, t := range g.Topics {
+			_, exists := s.image.Topic(t.Topic)
+			for _, p := range t.Partitions {
+				if exists && p.Offset >= 0 && p.ErrorCode == 0 {
+					c.positions = append(c.positions, position{partition.ID{Topic: t.Topic, Index: p.Partition}, p.Offset})
+				}
+			}
+		}
+		if len(c.positions) > 0 {
+			groups = append(groups, c)
+		}
+	}
+	return groups, true
+}
+
+// TimesAt returns the timestamp, in ms since the epoch, of the first batch at or after from[i]
+// in each partition; -1 where there is none or no leader answers. It blocks.
+func (b *Broker) TimesAt(ctx context.Context, ids []partition.ID, from []int64) []int64 {
+	return b.ends(ctx, ids, from).Times
+}
