@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"os"
 )
 
@@ -23,29 +22,11 @@ type Report struct {
 // Verify checks the chain in the file at path and its rotated files. Each of the anchors
 // must be the hash of a line. The error names the first place that is wrong.
 func Verify(path string, anchors ...string) (Report, error) {
-	// Opened newest first and all at once: a rotation meanwhile then repeats a file
-	// instead of hiding one.
-	var opened []*os.File
-	var newer fs.FileInfo
-	for n := range fileCount {
-		file, err := os.Open(rotated(path, n))
-		if errors.Is(err, fs.ErrNotExist) {
-			continue
-		} else if err != nil {
-			return Report{}, err
-		}
-		defer func() { _ = file.Close() }()
-		info, err := file.Stat()
-		if err != nil {
-			return Report{}, err
-		}
-		if newer == nil || !os.SameFile(info, newer) {
-			opened, newer = append(opened, file), info
-		}
+	opened, err := openAll(path)
+	if err != nil {
+		return Report{}, err
 	}
-	if len(opened) == 0 {
-		return Report{}, fmt.Errorf("%s: %w", path, fs.ErrNotExist)
-	}
+	defer closeAll(opened)
 	v := verifier{Report: Report{Files: len(opened)}, missing: map[string]bool{}}
 	for _, hash := range anchors {
 		v.missing[hash] = true
