@@ -72,6 +72,7 @@ var layers = [][]string{
 	{"runtime/internal/peerhttp"},
 	{"runtime/backup", "runtime/config", "runtime/transport"},
 	{"runtime/kafka", "runtime/fault", "actors/broker/brokertest"},
+	{"runtime/kafkaadmin"},
 	{"runtime/deploy"},
 	{"runtime/admin"},
 	{"runtime/node"},

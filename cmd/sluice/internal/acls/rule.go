@@ -9,6 +9,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/runtime/kafkaadmin"
 )
 
 // Resource is a resource pattern. In a filter, an empty Name matches every name.
@@ -88,31 +90,13 @@ func Principal(name string) string {
 	return "User:" + name
 }
 
-// operations are those that have a meaning for each type of resource, besides ALL.
-var operations = map[kmsg.ACLResourceType][]kmsg.ACLOperation{
-	kmsg.ACLResourceTypeTopic: {
-		kmsg.ACLOperationRead, kmsg.ACLOperationWrite, kmsg.ACLOperationCreate, kmsg.ACLOperationDelete, kmsg.ACLOperationAlter,
-		kmsg.ACLOperationDescribe, kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs,
-	},
-	kmsg.ACLResourceTypeGroup: {
-		kmsg.ACLOperationRead, kmsg.ACLOperationDelete, kmsg.ACLOperationDescribe, kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs,
-	},
-	kmsg.ACLResourceTypeCluster: {
-		kmsg.ACLOperationCreate, kmsg.ACLOperationAlter, kmsg.ACLOperationDescribe, kmsg.ACLOperationClusterAction,
-		kmsg.ACLOperationDescribeConfigs, kmsg.ACLOperationAlterConfigs, kmsg.ACLOperationIdempotentWrite,
-	},
-	kmsg.ACLResourceTypeTransactionalId: {kmsg.ACLOperationWrite, kmsg.ACLOperationDescribe},
-	kmsg.ACLResourceTypeDelegationToken: {kmsg.ACLOperationDescribe},
-	kmsg.ACLResourceTypeUser:            {kmsg.ACLOperationCreateTokens, kmsg.ACLOperationDescribeTokens},
-}
-
 // CheckOperation returns an error if op means nothing for a type of resource.
 func CheckOperation(t kmsg.ACLResourceType, op kmsg.ACLOperation) error {
-	if op == kmsg.ACLOperationAll || slices.Contains(operations[t], op) {
+	if op == kmsg.ACLOperationAll || slices.Contains(kafkaadmin.ACLOperations(t), op) {
 		return nil
 	}
 	var words []string
-	for _, valid := range operations[t] {
+	for _, valid := range kafkaadmin.ACLOperations(t) {
 		words = append(words, Word(valid))
 	}
 	return fmt.Errorf("%s is not an operation on a %s; use %s or all", Word(op), Word(t), strings.Join(words, ", "))

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/runtime/kafkaadmin"
 )
 
 // PrintGroupList prints one row for each group in one of states, or in any state.
@@ -174,7 +175,7 @@ func SeekPlanned(ctx context.Context, c *kadm.Client, group string, rows []SeekR
 // unused answers what a group has committed, and refuses one with members: they
 // would commit their own offsets over ours.
 func unused(ctx context.Context, c *kadm.Client, group string) (kadm.OffsetResponses, error) {
-	described, failed := DescribeGroups(ctx, c, []string{group}, true)
+	described, failed := kafkaadmin.DescribeGroups(ctx, c, []string{group}, true)
 	if err := failed[group]; err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return nil, Refusal("describe group "+group, err, "")
 	}

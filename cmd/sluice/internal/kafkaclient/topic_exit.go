@@ -156,7 +156,7 @@ func (u Unread) leaveToOthers(ctx context.Context, cl *kgo.Client, group string)
 	found, _ := Groups(ctx, kadm.NewClient(cl), io.Discard, []string{group}, false)
 	for _, g := range found {
 		// While partitions are dealt out, those who had them may not get them again.
-		dealt := g.State == "Stable" && g.has(self)
+		dealt := g.State == "Stable" && g.HasMember(self)
 		for _, p := range g.Lag {
 			s, wanted := u[p.Topic][p.Partition]
 			if wanted && (p.Committed >= s.end || dealt && p.Member != "" && p.Member != self) {

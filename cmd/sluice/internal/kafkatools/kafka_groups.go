@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/runtime/kafkaadmin"
 )
 
 func newKafkaConsumerGroups() *cobra.Command {
@@ -176,7 +177,7 @@ func kafkaDescribeGroups(ctx context.Context, cmd *cobra.Command, c *kadm.Client
 	members, state := cmd.Flags().Changed("members"), cmd.Flags().Changed("state")
 	if members || state {
 		var why map[string]error
-		found, why = kafkaclient.DescribeGroups(ctx, c, names, false)
+		found, why = kafkaadmin.DescribeGroups(ctx, c, names, false)
 		failed = cli.Together(kafkaclient.Refusals(why))
 	} else {
 		found, failed = kafkaclient.Groups(ctx, c, cmd.ErrOrStderr(), names, false)

@@ -1,0 +1,118 @@
+package kafkaadmin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// FetchOffsets returns the groups with their committed offsets, and the topics whose start
+// and end offsets Measure needs. A group whose offsets cannot be fetched goes to failed.
+func FetchOffsets(ctx context.Context, c *kadm.Client, described []Group, failed map[string]error) ([]Group, []string) {
+	var consumers []string
+	for _, g := range described {
+		if g.Type != "share" {
+			consumers = append(consumers, g.Name)
+		}
+	}
+	committed := c.FetchManyOffsets(ctx, consumers...)
+	rows, topics := []Group{}, kadm.TopicsSet{}
+	for _, g := range described {
+		err := committed[g.Name].Err
+		g.committed = committed[g.Name].Fetched
+		if g.Type == "share" {
+			err = g.begins(ctx, c)
+		}
+		if err != nil {
+			failed[g.Name] = err
+			continue
+		}
+		topics.MergeTopics(g.places().Topics())
+		rows = append(rows, g)
+	}
+	return rows, topics.Topics()
+}
+
+// begins asks where a share group begins in its partitions, and for its lag.
+func (g *Group) begins(ctx context.Context, c *kadm.Client) error {
+	described, err := c.DescribeShareGroupOffsets(ctx, g.Name)
+	if err != nil {
+		return err
+	}
+	g.told, g.committed = described[g.Name].Offsets, kadm.OffsetResponses{}
+	g.told.Each(func(o kadm.ShareOffset) {
+		g.committed.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: o.Topic, Partition: o.Partition, At: o.StartOffset}, Err: o.Err})
+	})
+	return described[g.Name].Err
+}
+
+// places are the partitions that the group has or has committed, and the topics
+// that its members want.
+func (g *Group) places() kadm.TopicsSet {
+	all := g.committed.Partitions()
+	for _, m := range g.Members {
+		all.MergeTopics(m.topics)
+		for topic, partitions := range m.Assigned {
+			all.Add(topic, partitions...)
+		}
+	}
+	return all
+}
+
+// Measure sets the lag of each partition of the group's topics, and the total. Without a
+// committed offset it counts from the start of the partition.
+func (g *Group) Measure(starts, ends kadm.ListedOffsets) {
+	places := g.places()
+	for topic := range places {
+		for p := range ends[topic] {
+			if p >= 0 { // -1 stands for a topic that is not there
+				places.Add(topic, p)
+			}
+		}
+	}
+	for _, t := range places.Sorted() {
+		for _, p := range t.Partitions {
+			row := g.at(t.Topic, p, starts, ends)
+			g.Total += max(row.Lag, 0)
+			g.Lag = append(g.Lag, row)
+		}
+	}
+}
+
+func (g *Group) at(topic string, p int32, starts, ends kadm.ListedOffsets) PartitionLag {
+	row := PartitionLag{Topic: topic, Partition: p, Committed: -1, End: -1, Lag: -1}
+	committed, ok := g.committed.Lookup(topic, p)
+	if ok {
+		row.Committed = committed.At
+	}
+	end, listed := ends.Lookup(topic, p)
+	if !listed {
+		end.Err = cmp.Or(ends[topic][-1].Err, errors.New("log end offset unknown"))
+	}
+	if err := cmp.Or(committed.Err, end.Err); err != nil {
+		row.Error = err.Error()
+	} else {
+		row.End = end.Offset
+		from := row.Committed
+		if start, ok := starts.Lookup(topic, p); ok && from < 0 {
+			from = start.Offset
+		}
+		row.Lag = max(end.Offset-max(from, 0), 0)
+	}
+	if g.Type == "share" { // what is done behind the start only the broker knows; members share partitions
+		row.Lag = -1
+		if o, ok := g.told.Lookup(topic, p); ok {
+			row.Lag = o.Lag
+		}
+		return row
+	}
+	for _, m := range g.Members {
+		if slices.Contains(m.Assigned[topic], p) {
+			row.Member, row.Host, row.Client = m.ID, m.Host, m.Client
+		}
+	}
+	return row
+}
