@@ -74,6 +74,7 @@ var layers = [][]string{
 	{"runtime/kafka", "runtime/fault", "actors/broker/brokertest"},
 	{"runtime/kafkaadmin"},
 	{"runtime/deploy"},
+	{"runtime/admin/internal/console"},
 	{"runtime/admin"},
 	{"runtime/node"},
 	{"runtime/daemon"},

@@ -46,11 +46,7 @@ func (s *Server) checked(to route) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		caller, refused := guard.Admit(r, to.pattern, to.role)
 		if refused != nil {
-			kind := ErrForbidden
-			if refused.Status == http.StatusUnauthorized {
-				kind, w.Header()["Www-Authenticate"] = ErrUnauthenticated, guard.Challenges()
-			}
-			refuse(w, refused.Status, &remoteError{refused.Error(), kind})
+			s.deny(w, r, refused)
 			return
 		}
 		out := &response{ResponseWriter: w, caller: caller}

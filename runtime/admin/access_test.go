@@ -18,6 +18,8 @@ func TestEveryRouteDeclaresARoleThatIsEnforced(t *testing.T) {
 		switch {
 		case to.role.String() == "":
 			t.Errorf("%s declares no role", to.pattern)
+		case path == "/api/v1/session" || path == "/api/v1/login" || path == "/api/v1/logout":
+			continue
 		case method != http.MethodGet && to.role != httpauth.Admin:
 			t.Errorf("%s needs the role %s, but only a GET may need less than admin", to.pattern, to.role)
 		case path == "/livez" || path == "/readyz":

@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"net/http/pprof"
 
+	"github.com/sluicehq/sluice/runtime/admin/internal/console"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 )
 
@@ -22,6 +23,9 @@ func (s *Server) table() []route {
 		{"GET /readyz", httpauth.Open, s.readyz},
 		{"GET /metrics", httpauth.Reader, s.metrics().ServeHTTP},
 		{"GET /api/v1/openapi.json", httpauth.Reader, serveOpenAPI},
+		{"GET /api/v1/session", httpauth.Open, s.session},
+		{"POST /api/v1/login", httpauth.Open, s.login},
+		{"POST /api/v1/logout", httpauth.Open, s.logout},
 		{"GET /api/v1/status", httpauth.Reader, s.status},
 		{"GET /api/v1/topologies", httpauth.Reader, s.topologies},
 		{"POST /api/v1/plan", httpauth.Admin, s.plan},
@@ -54,8 +58,8 @@ func (s *Server) routes() http.Handler {
 	for _, r := range s.table() {
 		mux.Handle(r.pattern, s.checked(forwardable(s.peers, r)))
 	}
-	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
+	mux.Handle("/", console.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusNotFound, fmt.Errorf("%s %s: %w", r.Method, r.URL.Path, ErrNotFound))
-	})
+	})))
 	return mux
 }

@@ -23,6 +23,9 @@ import (
 // AdminAccess returns the rules for who may use the node's admin API.
 func (n *Node) AdminAccess() *httpauth.Guard { return n.access }
 
+// AllowsChaos reports whether actors may be killed and restarted over the admin API.
+func (n *Node) AllowsChaos() bool { return n.opt.Config.AllowChaos }
+
 // CheckAdminAccess finds the mistakes in the admin API's security settings, and reports
 // whether they make it safe on a public address. It creates nothing.
 func CheckAdminAccess(c config.Node) (safeInPublic bool, err error) {

@@ -60,6 +60,8 @@ type Guard struct {
 	Audit        *audit.Log
 
 	FailedLogins, Denials atomic.Int64
+
+	sessions sessions
 }
 
 // SafeInPublic reports whether the API may listen beyond loopback without --insecure-public.
@@ -128,7 +130,7 @@ func (g *Guard) identify(r *http.Request, p *peer) (Caller, *Refusal) {
 	// Without users the header is for a proxy in front of the node.
 	switch header := r.Header.Get("Authorization"); {
 	case g.Required && header != "":
-		if c.Principal, refused = g.login(r, p, header); refused != nil {
+		if c.Principal, refused = g.authenticate(r, p, header); refused != nil {
 			return c, refused
 		}
 	case g.Required && p.certified != "":
