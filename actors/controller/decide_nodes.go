@@ -275,6 +275,10 @@ func (m *machine) deployment(q DeployTopology, in Input) (*Deployment, error) {
 		return &d, nil
 	case there && is.Text == d.Text && sameAgents(is.Agents, d.Agents):
 		return is, nil
+	case q.IfVersion > 0 && !there:
+		return nil, refuse(kerr.InvalidUpdateVersion, "%s was undeployed", q.Name)
+	case q.IfVersion != 0 && there && is.Version != q.IfVersion:
+		return nil, refuse(kerr.InvalidUpdateVersion, "%s is at version %d", q.Name, is.Version)
 	}
 	if err := m.checkAgents(d); err != nil {
 		return nil, err

@@ -340,7 +340,12 @@ type PartitionsRead struct{ Topic TopicID }
 type DeployTopology struct {
 	Deployment
 	Rollback int
+	// IfVersion, unless 0, is the version that must be deployed now, or NotDeployed.
+	IfVersion int `json:",omitempty"`
 }
+
+// NotDeployed is the IfVersion of a topology that must be new.
+const NotDeployed = -1
 
 // AgentReleased says that a node has stopped an instance that is to run on
 // another one. With Held it has not: so many events are to be delivered first.

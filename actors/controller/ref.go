@@ -330,7 +330,12 @@ func (r Ref) Deploy(ctx context.Context, d Deployment) (*Deployment, error) {
 
 // Rollback deploys an earlier version of a topology anew.
 func (r Ref) Rollback(ctx context.Context, d Deployment, version int) (*Deployment, error) {
-	return r.deploy(ctx, DeployTopology{d, version})
+	return r.deploy(ctx, DeployTopology{Deployment: d, Rollback: version})
+}
+
+// DeployIf is Deploy on the condition of [DeployTopology.IfVersion].
+func (r Ref) DeployIf(ctx context.Context, d Deployment, version int) (*Deployment, error) {
+	return r.deploy(ctx, DeployTopology{Deployment: d, IfVersion: version})
 }
 
 func (r Ref) deploy(ctx context.Context, q DeployTopology) (*Deployment, error) {

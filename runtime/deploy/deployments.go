@@ -102,7 +102,8 @@ func (e *ConfigError) Unwrap() error { return ErrBadConfig }
 // Deployed is a definition that runs.
 type Deployed struct {
 	Name   string    `json:"name"`
-	Files  []string  `json:"files,omitempty"` // where it was read from
+	Files  []string  `json:"files,omitempty"`  // where it was read from
+	Origin string    `json:"origin,omitempty"` // OriginAPI, OriginFiles or OriginRemote
 	Agents []string  `json:"agents"`
 	Topics []string  `json:"topics,omitempty"`
 	Since  time.Time `json:"since"`
@@ -286,6 +287,7 @@ func (d *Deployments) deploy(ctx context.Context, def Definition, how How) (topo
 	def.Name = t.Name
 	d.logReplaced(t.Name, faults)
 	r := newRunning(def, t, time.Now())
+	r.Origin = originOf(def, how)
 	r.watched = how == FromFiles && len(def.Paths) > 0 && def.Remote == nil
 	d.mu.Lock()
 	d.running[t.Name] = r

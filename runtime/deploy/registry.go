@@ -97,7 +97,7 @@ type committed struct {
 func (c *committed) down() Deployed {
 	return Deployed{
 		Name: c.share.Name, Agents: slices.Sorted(maps.Keys(c.share.Nodes)), Since: c.share.Since, Version: c.share.Version,
-		Nodes: c.share.Nodes, ReloadError: c.err.Error(), ReloadFailed: c.failed, Down: true,
+		Nodes: c.share.Nodes, ReloadError: c.err.Error(), ReloadFailed: c.failed, Down: true, Origin: OriginAPI,
 	}
 }
 
@@ -332,7 +332,7 @@ func (d *Deployments) run(ctx context.Context, s *Share) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	r := newRunning(def, t, s.Since)
-	r.shared = true
+	r.shared, r.Origin = true, OriginAPI
 	d.running[s.Name] = r
 	return nil
 }
@@ -340,6 +340,12 @@ func (d *Deployments) run(ctx context.Context, s *Share) error {
 // commit has the cluster keep def, and returns when this node runs its part of
 // it. When it cannot, the version before is kept anew.
 func (d *Deployments) commit(ctx context.Context, def Definition) (topologies.Plan, []topologies.Fault, error) {
+	return d.commitWith(ctx, def, d.registry.Commit)
+}
+
+type commitFunc func(ctx context.Context, t *topologies.Topology, text string) (version int, err error)
+
+func (d *Deployments) commitWith(ctx context.Context, def Definition, commit commitFunc) (topologies.Plan, []topologies.Fault, error) {
 	t, faults, err := d.read(def)
 	if err != nil {
 		return topologies.Plan{}, faults, err
@@ -356,7 +362,7 @@ func (d *Deployments) commit(ctx context.Context, def Definition) (topologies.Pl
 	}
 	version := 0
 	if err == nil {
-		version, err = d.registry.Commit(ctx, t, string(text))
+		version, err = commit(ctx, t, string(text))
 	}
 	if err != nil {
 		return topologies.Plan{}, faults, fmt.Errorf("deploy %s: %w", t.Name, err)

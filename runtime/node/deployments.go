@@ -41,13 +41,17 @@ func (d deployments) MakeTopics(ctx context.Context, old, t *topologies.Topology
 }
 
 func (d deployments) Commit(ctx context.Context, t *topologies.Topology, text string) (int, error) {
+	return d.commit(ctx, t, text, 0)
+}
+
+func (d deployments) commit(ctx context.Context, t *topologies.Topology, text string, ifVersion int) (int, error) {
 	agents, err := agentsOf(t, d.control().Image())
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", admin.ErrBadConfig, err)
 	}
-	kept, err := d.control().Deploy(ctx, controller.Deployment{
+	kept, err := d.control().DeployIf(ctx, controller.Deployment{
 		Name: t.Name, Text: text, At: time.Now().UnixMilli(), By: d.n.opt.Config.Name, Agents: agents,
-	})
+	}, ifVersion)
 	if err != nil {
 		return 0, err
 	}
