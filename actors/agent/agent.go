@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/actors/tap"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
@@ -37,6 +38,8 @@ type Env struct {
 	// Inside leads Kafka clients among the parts to the node itself; nil: it serves
 	// no topics.
 	Inside clientprops.Inside
+	// Taps has the components' tap points; nil: they cannot be tapped.
+	Taps *tap.Hub
 }
 
 // Agent builds the parts of one agent, changes them and stops them. Its

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/source"
+	"github.com/sluicehq/sluice/actors/tap"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -44,6 +45,7 @@ func (g *Agent) channelSpecs(next *topologies.Agent, fate map[string]topologies.
 			continue
 		}
 		spec := &channel.Spec{Agent: g.name, Name: c.Name, Store: g.env.Store}
+		spec.TapIn, spec.TapOut = g.tapPoint(kinds.Channel, c, tap.In), g.tapPoint(kinds.Channel, c, tap.Out)
 		if err := channelMakers[c.Kind.Name](g, c, spec); err != nil {
 			return nil, fmt.Errorf("%s: channel %s: %w", c.Pos, c.Name, err)
 		}
@@ -293,6 +295,7 @@ func (p *sinkPart) add(g *Agent, next *topologies.Agent, c *topologies.Component
 	from := g.channels[c.Channels[0]].ref
 	p.spec.Members = append(p.spec.Members, &sink.Member{
 		Name: c.Name, Settings: c.Settings, Channel: from, Batch: batch,
+		Tap:     g.tapPoint(kinds.Sink, c, tap.In),
 		Replays: g.replays(next, c.Channels[0]),
 		Sole:    sole(next, c) && from.Placed() && from.Topic() == nil, // partitions interleave differently each time
 	})
@@ -320,6 +323,7 @@ func (g *Agent) sourceSpec(next *topologies.Agent, c *topologies.Component) *sou
 		// A sink may have the same name.
 		DeadLetters: filepath.Join(g.env.Dir, "dead-letters", g.name, c.Name+".source.jsonl"),
 	}
+	spec.TapIn, spec.TapOut = g.tapPoint(kinds.Source, c, tap.In), g.tapPoint(kinds.Source, c, tap.Out)
 	for _, name := range c.Channels {
 		if p, ok := g.channels[name]; ok {
 			spec.Channels = append(spec.Channels, p.ref)
@@ -328,4 +332,8 @@ func (g *Agent) sourceSpec(next *topologies.Agent, c *topologies.Component) *sou
 	optional := c.Settings.List("selector.optional")
 	spec.Optional = func(i int) bool { return slices.Contains(optional, spec.Channels[i].Name()) }
 	return spec
+}
+
+func (g *Agent) tapPoint(category kinds.Category, c *topologies.Component, side tap.Side) *tap.Point {
+	return g.env.Taps.Point(g.name, category, c.Name, side)
 }

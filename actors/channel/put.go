@@ -64,6 +64,9 @@ func Put(ctx context.Context, a *ask.Asker, store *persistence.Store, shares []S
 			return fmt.Errorf("channel %s: %w", s.To.Name(), err)
 		}
 	}
+	for _, s := range p.shares {
+		s.To.spec.TapIn.Offer(s.Batch)
+	}
 	if err := p.hand(ctx, store); err != nil {
 		p.giveBack(len(p.shares))
 		p.free()

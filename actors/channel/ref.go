@@ -9,6 +9,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/ask"
+	"github.com/sluicehq/sluice/actors/tap"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/channelstate"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -293,3 +294,6 @@ func (r Ref) Keep(ctx context.Context, state []persistence.KV) error {
 	}
 	return done.Err
 }
+
+// TapOut is where a sink shows what it takes from the channel. It may be nil.
+func (r Ref) TapOut() *tap.Point { return r.spec.TapOut }

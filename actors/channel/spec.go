@@ -10,6 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/fifo"
 	"github.com/sluicehq/sluice/actors/internal/topicreader"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/actors/tap"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/channelstate"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -30,6 +31,8 @@ type Spec struct {
 	Remote *Remote          // what a Kafka channel holds; then there is no Log
 	// Compression is for the batches written to Log from now on. Each stored batch names its own.
 	Compression record.Codec
+	// TapIn sees what sources put, and TapOut what sinks take. They may be nil.
+	TapIn, TapOut *tap.Point
 
 	topic *topicreader.Reader // see ReadTopic
 

@@ -132,7 +132,7 @@ func (d *drain) turn(ctx context.Context, i int) error {
 // take returns a lease for sink i. Without one it has dealt with the failure, or waited.
 func (d *drain) take(ctx context.Context, i int) *channel.Lease {
 	o := d.members[i]
-	l, err := o.taker.Take(o.most())
+	l, err := o.lease()
 	if err != nil {
 		o.Counters.ChannelReadFail.Add(1)
 		d.failed(i, err)

@@ -102,7 +102,7 @@ func (f *offered) more(ctx context.Context, patient bool) *channel.Lease {
 		defer cancel()
 		_ = f.taker.Await(short)
 	}
-	l, err := f.taker.Take(f.most())
+	l, err := f.lease()
 	if err != nil {
 		f.Counters.ChannelReadFail.Add(1)
 	}

@@ -235,3 +235,13 @@ func (o *outlet) cut() uncommitted {
 	o.pending = uncommitted{}
 	return p
 }
+
+// lease takes the sink's next batch, if there is one, and shows it to the taps.
+func (o *outlet) lease() (*channel.Lease, error) {
+	l, err := o.taker.Take(o.most())
+	if l != nil {
+		o.Channel.TapOut().OfferViews(l.Views)
+		o.Tap.OfferViews(l.Views)
+	}
+	return l, err
+}

@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/runloop"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/actors/tap"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/topologies"
@@ -57,6 +58,7 @@ type Member struct {
 	Replays  bool // see Env
 	Sole     bool // likewise
 	Counters Counters
+	Tap      *tap.Point // sees what the sink is given; may be nil
 
 	trouble atomic.Pointer[Trouble]
 	watched atomic.Pointer[watched] // the current sink, if it watches its destination

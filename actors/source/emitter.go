@@ -47,6 +47,7 @@ type emitter struct {
 func (e *emitter) Emit(ctx context.Context, batch *record.Slab, at Checkpoint) error {
 	e.emitting.Lock()
 	defer e.emitting.Unlock()
+	e.TapIn.Offer(batch)
 	records := batch.Len()
 	e.ledger.begin(records)
 	e.Counters.EventReceived.Add(int64(records))

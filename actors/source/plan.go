@@ -125,6 +125,7 @@ func (e *emitter) fill(p *plan, batch *record.Slab) (err error) {
 			return err
 		}
 	}
+	e.TapOut.Offer(batch)
 	e.selector.choose(batch, &e.routes)
 	if e.routes.dropped > 0 {
 		p.drop("selector", e.routes.dropped)

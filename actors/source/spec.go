@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/runloop"
 	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/actors/tap"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
@@ -40,6 +41,8 @@ type Spec struct {
 	Counters Counters
 	// DeadLetters is the file for the events that interceptors reject.
 	DeadLetters string
+	// TapIn and TapOut are before and after the interceptors. They may be nil.
+	TapIn, TapOut *tap.Point
 
 	// ---
 	ledger  ledger

@@ -36,6 +36,7 @@ var layers = [][]string{
 	{"actors/internal/jsonscan"},
 	{"actors/internal/exprjson"},
 	{"actors/filter"},
+	{"actors/tap"},
 	{"actors/internal/jvm"},
 	{"actors/internal/hdfs/hdfstest", "actors/internal/s3/s3test"},
 	{"actors/ask", "actors/calls", "actors/clock", "actors/fifo", "actors/inbox", "actors/sim", "actors/supervise"},

@@ -50,7 +50,7 @@ func (s *Server) checked(to route) http.HandlerFunc {
 			return
 		}
 		out := &response{ResponseWriter: w, caller: caller}
-		if to.role == httpauth.Admin {
+		if to.role == httpauth.Admin && to.pattern != tapPoll {
 			// Deferred, so that a request whose handler panics is recorded too.
 			finished := false
 			defer func() { guard.Audit.Record(out.event(to.pattern, finished)) }()

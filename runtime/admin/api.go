@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 
+	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -44,6 +45,11 @@ func (s *Server) plan(w http.ResponseWriter, r *http.Request) {
 func (s *Server) deploy(w http.ResponseWriter, r *http.Request) {
 	var d Definition
 	if !read(w, r, &d) {
+		return
+	}
+	if revision := r.URL.Query().Get("ifRevision"); revision != "" {
+		plan, faults, err := s.o.Deployments.DeployOver(r.Context(), d, revision)
+		conclude(w, Outcome{plan, faults}, err)
 		return
 	}
 	plan, faults, err := s.o.Deployments.Deploy(r.Context(), d, FromAPI)
@@ -183,6 +189,7 @@ var problems = []struct {
 	{ErrForbidden, "forbidden", http.StatusForbidden},
 	{ErrNoChaos, "no-chaos", http.StatusForbidden},
 	{ErrBadConfig, "bad-config", http.StatusUnprocessableEntity},
+	{deploy.ErrConflict, "conflict", http.StatusConflict},
 	{ErrDraining, "draining", http.StatusServiceUnavailable},
 	{ErrStarting, "starting", http.StatusServiceUnavailable},
 	{ErrNodeUnreachable, "node-unreachable", http.StatusBadGateway},

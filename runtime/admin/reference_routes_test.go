@@ -36,7 +36,8 @@ var routeDocs = map[string]routeDoc{
 	"POST /api/v1/deploy": {
 		summary: "Deploys a definition, or a new version of it, to the cluster. Returns when this node runs its share, waiting 30 s at most. " +
 			"If this node cannot, the previous version is restored.",
-		request: deploy.Definition{}, response: Outcome{}, errors: definitionErrors + "; 503 the node is starting or stopping",
+		query:   "`ifRevision`: deploy only over this revision of the topology, or only if it is new with none",
+		request: deploy.Definition{}, response: Outcome{}, errors: "409 another revision is deployed; " + definitionErrors + "; 503 the node is starting or stopping",
 	},
 	"POST /api/v1/undeploy": {
 		summary: "Stops and forgets the topology `name`. Its topics and the events in its durable channels stay.",

@@ -17,10 +17,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/tap"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
-	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
 
 // SocketName is the API's socket in a node's data directory.
@@ -44,6 +45,8 @@ type Options struct {
 	Access *httpauth.Guard
 	// Kafka makes the clients of the routes for topics and groups; nil without a broker.
 	Kafka *localclient.Factory
+	// Taps samples the events of Node's agents; nil offers none.
+	Taps *tap.Hub
 }
 
 // Server answers the admin API.

@@ -158,7 +158,7 @@ func open(o Options) (*Daemon, error) {
 	d.deploys.AuditTo(d.node.AdminAccess().Audit)
 	d.server = admin.New(admin.Options{
 		Node: keyedNode{d.node, d.keys}, Deployments: d.deploys, Log: d.o.Log, Insecure: c.InsecurePublic, Hosts: httpHosts(c), Backup: d.node.Backup,
-		Authorizer: d.node.Authorizer(), Access: d.node.AdminAccess(), Kafka: d.node.LocalClients(),
+		Authorizer: d.node.Authorizer(), Access: d.node.AdminAccess(), Kafka: d.node.LocalClients(), Taps: d.node.Taps(),
 	})
 	return d, nil
 }

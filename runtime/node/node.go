@@ -20,6 +20,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/actors/tap"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/admin"
@@ -72,6 +73,7 @@ type Node struct {
 	afterRestore afterRestore
 
 	certs *certs.Watcher
+	taps  *tap.Hub
 
 	audit  *audit.Log // may be nil
 	access *httpauth.Guard
@@ -141,6 +143,7 @@ func Open(o Options) (*Node, error) {
 		agents: map[string]*agent.Agent{}, deployed: map[string]*topologies.Topology{}, certs: certs.NewWatcher(o.Log),
 	}
 	n.peers = newPeers(n)
+	n.taps = tap.NewHub(n.tappable)
 	n.sasl = newSASL(n.metadata, o.Log)
 	if aclConfig.Enabled {
 		n.authorizer = acl.New(aclConfig, n.metadata)
@@ -291,6 +294,7 @@ func (n *Node) agentEnv(topology string) agent.Env {
 	return agent.Env{
 		Topology: topology, Store: n.store, Tree: n.tree, Log: n.opt.Log, Dir: n.opt.Config.Dir,
 		AllowExec: n.opt.Config.AllowExec, Fatal: n.opt.Fatal, Topics: n.sinkTopics(), Cluster: n.insideAddr(), Inside: n.inside,
+		Taps: n.taps,
 	}
 }
 

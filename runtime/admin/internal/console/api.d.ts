@@ -9,9 +9,15 @@ export type Input<T> = T extends (infer E)[] ? Input<E>[] : T extends object ? {
 /** The answer of each GET route. */
 export interface Get {
   '/readyz': Readiness;
+  '/api/v1/session': Session;
   '/api/v1/status': Status;
   '/api/v1/topologies': Deployed[] | null;
   '/api/v1/topology/history': Version[] | null;
+  '/api/v1/topology/list': TopologyList;
+  '/api/v1/topology/definition': TopologySource;
+  '/api/v1/topology/examples': File[] | null;
+  '/api/v1/tap/components': TapComponents;
+  '/api/v1/tap/events': TapPage;
   '/api/v1/actors': ActorNode;
   '/api/v1/actor': ActorNode;
   '/api/v1/acl/check': ACLDecision;
@@ -20,11 +26,15 @@ export interface Get {
 
 /** The body and the answer of each POST route. */
 export interface Post {
+  '/api/v1/login': { request: Input<Credentials>; response: SessionToken };
+  '/api/v1/logout': { request: Input<{ [key: string]: never }>; response: { [key: string]: never } };
   '/api/v1/plan': { request: Input<Definition>; response: Outcome };
   '/api/v1/deploy': { request: Input<Definition>; response: Outcome };
   '/api/v1/undeploy': { request: Input<Named>; response: { [key: string]: never } };
   '/api/v1/scale/sink': { request: Input<Sinks>; response: { [key: string]: never } };
   '/api/v1/topology/rollback': { request: Input<Back>; response: Version };
+  '/api/v1/tap/open': { request: Input<TapRequest>; response: TapOpened };
+  '/api/v1/tap/close': { request: Input<TapID>; response: { [key: string]: never } };
   '/api/v1/reload': { request: Input<Named>; response: Outcome };
   '/api/v1/actor/restart': { request: Input<Named>; response: { [key: string]: never } };
   '/api/v1/actor/kill': { request: Input<Named>; response: { [key: string]: never } };
@@ -39,7 +49,7 @@ export type ComponentState = 'STARTING' | 'RUNNING' | 'BACKOFF' | 'FAILED' | 'ST
 export interface Problem {
   /** What went wrong. Empty when `faults` say it all. */
   error: string;
-  /** `not-found`, `unauthenticated`, `forbidden`, `no-chaos`, `bad-config`, `draining` or `starting`; absent otherwise. */
+  /** `not-found`, `unauthenticated`, `forbidden`, `no-chaos`, `bad-config`, `conflict`, `draining`, `starting` or `node-unreachable`; absent otherwise. */
   kind?: string;
   /** Everything found in an invalid definition. */
   faults?: Fault[];
@@ -51,6 +61,35 @@ export interface Readiness {
   reasons: Reason[] | null;
   /** The state of every component. */
   parts: PartState[] | null;
+}
+
+export interface Session {
+  principal: string;
+  /** `open`, `reader` or `admin` */
+  role: string;
+  /** whether the node takes a user and password */
+  passwordLogin: boolean;
+  /** whether it takes an OAuth token */
+  tokenLogin: boolean;
+  /** the node that answers; empty for the role `open`, like `version` */
+  node: string;
+  version: string;
+  /** whether it was started with `--allow-chaos` */
+  allowChaos: boolean;
+}
+
+export interface Credentials {
+  /** a SCRAM or PLAIN user */
+  user?: string;
+  /** the user's password */
+  password?: string;
+  /** an OAuth token, instead of both */
+  token?: string;
+}
+
+export interface SessionToken {
+  /** to be sent as `Authorization: Session TOKEN` */
+  session: string;
 }
 
 export interface Status {
@@ -88,6 +127,8 @@ export interface Deployed {
   name: string;
   /** The paths it was read from. */
   files?: string[];
+  /** `api`, `files` (on the node's command line) or `remote` (ZooKeeper or a web server). */
+  origin?: string;
   agents: string[] | null;
   topics?: string[];
   since: string;
@@ -157,6 +198,73 @@ export interface Version {
   /** This entry is an undeploy. */
   gone?: boolean;
   agents?: string[];
+}
+
+export interface TopologyList {
+  topologies: NodeTopology[] | null;
+  /** Nodes that did not answer. */
+  unreachable?: string[];
+}
+
+export interface TopologySource {
+  definition: Definition;
+  /** The text of each file with `***` for the secrets that can be recognised, line for line. For display, never for deployment. */
+  masked: string[] | null;
+  /** Absent unless the cluster stores the topology. */
+  version?: number;
+  /** For `ifRevision` of a deployment. */
+  revision: string;
+}
+
+export interface File {
+  /** Shown in messages. A name that ends in `.yaml` or `.yml` selects YAML. */
+  name: string;
+  /** The content. */
+  text: string;
+}
+
+export interface TapComponents {
+  /** Those of the answering node come first. */
+  components: TapComponent[] | null;
+  /** Nodes that did not answer. */
+  unreachable?: string[];
+}
+
+export interface TapRequest {
+  /** Such as `k1`, `a1.k1` or `a1/sink/k1`. */
+  component: string;
+  /** `in` or `out`; by default the first of the component's `sides`. */
+  side?: string;
+  /** A filter. */
+  where?: string;
+  /** How many events are shown a second at most: 1 to 1,000, by default 100. */
+  rate?: number;
+  /** The tap is done after this many events; 0 is never. */
+  limit?: number;
+}
+
+export interface TapOpened {
+  id: string;
+  component: TapComponent;
+  side: string;
+}
+
+export interface TapPage {
+  events: TapEvent[] | null;
+  cursor: number;
+  counts: TapCounts;
+  /** False while the component is not deployed on this node. The tap waits for it. */
+  running: boolean;
+  /** No more events will come: the limit is reached, or `error` says why. */
+  done: boolean;
+  error?: string;
+  /** Why the latest of the `failed` events failed. */
+  filterError?: string;
+}
+
+export interface TapID {
+  /** As returned when the tap was opened. */
+  id: string;
 }
 
 export interface ActorNode {
@@ -360,13 +468,6 @@ export interface Host {
   waits?: number;
 }
 
-export interface File {
-  /** Shown in messages. A name that ends in `.yaml` or `.yml` selects YAML. */
-  name: string;
-  /** The content. */
-  text: string;
-}
-
 export interface Plan {
   /** The number of components with this action; likewise the next four. */
   start: number;
@@ -376,6 +477,66 @@ export interface Plan {
   stop: number;
   keep: number;
   changes: Change[] | null;
+}
+
+export interface NodeTopology {
+  name: string;
+  /** The paths it was read from. */
+  files?: string[];
+  /** `api`, `files` (on the node's command line) or `remote` (ZooKeeper or a web server). */
+  origin?: string;
+  agents: string[] | null;
+  topics?: string[];
+  since: string;
+  /** Only for a topology deployed over the API. */
+  version?: number;
+  /** Where each agent runs. */
+  nodes?: { [key: string]: Host[] | null };
+  /** Why the latest version was rejected; the previous one still runs unless `down`. */
+  reloadError?: string;
+  /** When that was. */
+  reloadFailed?: string;
+  /** The cluster has the topology, and this node cannot run its share. */
+  down?: boolean;
+  node: string;
+}
+
+export interface TapComponent {
+  node: string;
+  agent: string;
+  category: string;
+  name: string;
+  /** Where it can be tapped. The first is the default. */
+  sides: string[] | null;
+}
+
+export interface TapEvent {
+  seq: number;
+  /** When it passed the tap. */
+  time: string;
+  headers: { [key: string]: string } | null;
+  /** Its first 16 KiB, if they are UTF-8. */
+  body: string;
+  /** Its first 16 KiB otherwise. */
+  bodyBase64?: string;
+  /** Of the whole body, in bytes. */
+  size: number;
+  /** The body is cut, or headers are left out. */
+  truncated?: boolean;
+}
+
+export interface TapCounts {
+  /** Events since the tap was opened: the sum of the other counts. */
+  seen: number;
+  shown: number;
+  /** Not in the sample, so not looked at. */
+  unexamined: number;
+  /** The filter was false. */
+  unmatched: number;
+  /** The filter could not be evaluated. */
+  failed: number;
+  /** Matched, but above the rate or while the client was behind. */
+  dropped: number;
 }
 
 export interface ActorClient {

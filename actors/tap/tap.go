@@ -1,0 +1,197 @@
+package tap
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/filter"
+)
+
+const (
+	// tick is how often a tap empties its queue. Nobody waits at the queue, so the flow wakes no goroutine.
+	tick = 50 * time.Millisecond
+	// A filter runs for about workSlice and then rests for restFactor times as long.
+	workSlice  = 10 * time.Millisecond
+	restFactor = 3
+	// WaitMax is the longest that a Read waits.
+	WaitMax = 10 * time.Second
+	// idleMax is how long a tap lives after the start of its last Read.
+	idleMax = WaitMax + 5*time.Second
+	// What is kept for a client that is behind.
+	backlogEvents = 2000
+	backlogBytes  = 4 << 20
+)
+
+// tap is one client's sample of one Point.
+type tap struct {
+	place   place
+	point   *Point
+	sampler *sampler
+	filter  *filter.Filter // may be nil
+	rate    float64
+	limit   int64 // 0: none
+	cancel  context.CancelFunc
+
+	// These belong to run.
+	current   chunk   // what is left of it
+	allowance float64 // events that may be shown
+
+	mu       sync.Mutex
+	page     Page  // the unacknowledged events, and all counts but the sampler's
+	sizes    []int // of page.Events
+	bytes    int   // their sum
+	lastRead time.Time
+	changed  chan struct{} // closed and replaced when there is news for a Read
+}
+
+// run examines the sample until ctx ends or the client has gone. A filter runs only while it holds
+// cpu, which all of a node's taps share.
+func (t *tap) run(ctx context.Context, cpu chan struct{}) {
+	defer t.finish(errors.New("the tap was closed"))
+	ticker := time.NewTicker(tick)
+	defer ticker.Stop()
+	for last := time.Now(); !t.abandoned(); {
+		select {
+		case <-ticker.C:
+		case <-ctx.Done():
+			return
+		}
+		if t.filter == nil {
+			t.work(time.Now().Add(tick))
+		} else if len(t.sampler.queue)+len(t.current.samples) > 0 {
+			t.workInTurn(ctx, cpu)
+		}
+		now := time.Now()
+		t.sampler.refill(now.Sub(last))
+		t.allowance, last = min(t.allowance+now.Sub(last).Seconds()*t.rate, t.rate), now
+	}
+}
+
+func (t *tap) workInTurn(ctx context.Context, cpu chan struct{}) {
+	select {
+	case cpu <- struct{}{}:
+		defer func() { <-cpu }()
+	case <-ctx.Done():
+		return
+	}
+	start := time.Now()
+	t.work(start.Add(workSlice))
+	time.Sleep(restFactor * time.Since(start)) // also when closed: reopening must not skip the rest
+}
+
+// work examines queued events until none is left, or until deadline.
+func (t *tap) work(deadline time.Time) {
+	defer t.wakeIfNews()
+	for time.Now().Before(deadline) && t.advance() {
+		e := &t.current.samples[0]
+		t.current.samples = t.current.samples[1:]
+		matched, err := t.filter.Match(&e.Record)
+		full := t.record(e, matched, err)
+		if errors.Is(err, filter.ErrLimit) {
+			t.finish(err)
+		} else if full {
+			t.finish(nil)
+		}
+	}
+}
+
+// advance makes current a chunk with events, if there is one.
+func (t *tap) advance() bool {
+	if len(t.current.samples) > 0 {
+		return true
+	}
+	t.sampler.queued.Add(-t.current.cost)
+	select {
+	case t.current = <-t.sampler.queue:
+		return true
+	default:
+		t.current = chunk{}
+		return false
+	}
+}
+
+// record counts an examined event, and reports whether the limit is reached.
+func (t *tap) record(e *sample, matched bool, err error) (full bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch counts := &t.page.Counts; {
+	case t.page.Done: // a batch that was being copied as the tap ended
+		counts.Unexamined++
+	case err != nil:
+		counts.Failed++
+		t.page.FilterError = err.Error()
+	case !matched:
+		counts.Unmatched++
+	case t.filter != nil && t.allowance < 1, len(t.sizes) >= backlogEvents, t.bytes >= backlogBytes:
+		counts.Dropped++
+	default:
+		counts.Shown++
+		t.allowance--
+		event, size := e.event(counts.Shown, t.current.at)
+		t.page.Events, t.sizes, t.bytes = append(t.page.Events, event), append(t.sizes, size), t.bytes+size
+		return counts.Shown == t.limit
+	}
+	return false
+}
+
+// finish leaves the flow. The client can still read what was kept.
+func (t *tap) finish(why error) {
+	t.point.detach(t.sampler)
+	for t.advance() {
+		t.sampler.unexamined.Add(int64(len(t.current.samples)))
+		t.current.samples = nil
+	}
+	t.mu.Lock()
+	if !t.page.Done && why != nil {
+		t.page.Error = why.Error()
+	}
+	t.page.Done = true
+	t.mu.Unlock()
+	t.wakeIfNews()
+}
+
+func (t *tap) hasNews() bool { return len(t.page.Events) > 0 || t.page.Done }
+
+func (t *tap) wakeIfNews() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.hasNews() {
+		close(t.changed)
+		t.changed = make(chan struct{})
+	}
+}
+
+func (t *tap) abandoned() bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return time.Since(t.lastRead) > idleMax
+}
+
+// read forgets the events up to cursor and returns the others, waiting for one if there is none.
+func (t *tap) read(ctx context.Context, cursor int64, wait time.Duration) Page {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.lastRead = time.Now()
+	for len(t.page.Events) > 0 && t.page.Events[0].Seq <= cursor {
+		t.page.Events[0] = Event{}
+		t.page.Events, t.bytes, t.sizes = t.page.Events[1:], t.bytes-t.sizes[0], t.sizes[1:]
+	}
+	if !t.hasNews() {
+		changed := t.changed
+		t.mu.Unlock()
+		select {
+		case <-changed:
+		case <-time.After(min(wait, WaitMax)):
+		case <-ctx.Done():
+		}
+		t.mu.Lock()
+	}
+	page := t.page
+	page.Events, page.Cursor = append([]Event{}, page.Events...), page.Counts.Shown
+	c := &page.Counts
+	c.Unexamined += t.sampler.unexamined.Load()
+	c.Seen = c.Shown + c.Unexamined + c.Unmatched + c.Failed + c.Dropped
+	return page
+}

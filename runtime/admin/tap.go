@@ -1,0 +1,120 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/tap"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+)
+
+// tapPoll is not audited: opening the tap was, and a client polls several times a second.
+const tapPoll = "GET /api/v1/tap/events"
+
+// askNodesMax is how long a list from all nodes waits for one of them.
+const askNodesMax = 3 * time.Second
+
+// TapComponents are the components that can be tapped.
+type TapComponents struct {
+	Components  []tap.Component `json:"components"`            // those of the answering node first
+	Unreachable []string        `json:"unreachable,omitempty"` // nodes
+}
+
+// tapID names an open tap.
+type tapID struct {
+	ID string `json:"id"`
+}
+
+type tapHandlers struct {
+	hub     *tap.Hub // may be nil
+	peers   *peerhttp.Network
+	closing context.Context
+}
+
+func (s *Server) taps() tapHandlers { return tapHandlers{s.o.Taps, s.peers, s.closing} }
+
+func (h tapHandlers) components(w http.ResponseWriter, r *http.Request) {
+	all := TapComponents{Components: append([]tap.Component{}, h.hub.Components()...)}
+	if !r.URL.Query().Has("node") {
+		for _, reply := range peerhttp.AskAll[TapComponents](r.Context(), h.peers, askNodesMax, peerhttp.Request{Caller: callerOf(w), Path: r.URL.Path + "?node="}) {
+			switch {
+			case reply.Node.Self:
+			case reply.Err != nil:
+				all.Unreachable = append(all.Unreachable, reply.Node.Name)
+			default:
+				all.Components = append(all.Components, reply.Value.Components...)
+			}
+		}
+	}
+	answer(w, http.StatusOK, all)
+}
+
+func (h tapHandlers) open(w http.ResponseWriter, r *http.Request) {
+	var q tap.Request
+	if read(w, r, &q) {
+		opened, err := h.hub.Open(h.closing, q)
+		concludeTap(w, opened, err)
+	}
+}
+
+func (h tapHandlers) events(w http.ResponseWriter, r *http.Request) {
+	query := r.URL.Query()
+	cursor, err := strconv.ParseInt(cmp.Or(query.Get("cursor"), "0"), 10, 64)
+	wait, waitErr := time.ParseDuration(cmp.Or(query.Get("wait"), "0s"))
+	if err != nil || waitErr != nil {
+		refuse(w, http.StatusBadRequest, errors.New("cursor is a number from the previous answer, and wait a duration such as 2s"))
+		return
+	}
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(tap.WaitMax + relayTimeout)) // an embedder's writer may have none
+	page, err := h.hub.Read(r.Context(), query.Get("id"), cursor, wait)
+	concludeTap(w, page, err)
+}
+
+func (h tapHandlers) close(w http.ResponseWriter, r *http.Request) {
+	var q tapID
+	if read(w, r, &q) {
+		h.hub.Close(q.ID)
+		answer(w, http.StatusOK, struct{}{})
+	}
+}
+
+func concludeTap(w http.ResponseWriter, v any, err error) {
+	switch {
+	case err == nil:
+		answer(w, http.StatusOK, v)
+	case errors.Is(err, tap.ErrNotFound):
+		refuse(w, http.StatusNotFound, &remoteError{err.Error(), ErrNotFound})
+	case errors.Is(err, tap.ErrTooMany):
+		refuse(w, http.StatusTooManyRequests, err)
+	default:
+		refuse(w, http.StatusBadRequest, err)
+	}
+}
+
+// TapComponents lists the sources, channels and sinks of all nodes.
+func (c *Client) TapComponents(ctx context.Context) (TapComponents, error) {
+	return get[TapComponents](ctx, c, "/api/v1/tap/components")
+}
+
+// OpenTap starts a tap on a node. It ends with CloseTap, or when it is not read.
+func (c *Client) OpenTap(ctx context.Context, node string, q tap.Request) (tap.Opened, error) {
+	return post[tap.Opened](ctx, c, "/api/v1/tap/open?node="+url.QueryEscape(node), q)
+}
+
+// ReadTap returns the events after cursor, waiting for one for at most wait.
+func (c *Client) ReadTap(ctx context.Context, t tap.Opened, cursor int64, wait time.Duration) (tap.Page, error) {
+	query := url.Values{"node": {t.Component.Node}, "id": {t.ID}, "cursor": {fmt.Sprint(cursor)}, "wait": {wait.String()}}
+	return get[tap.Page](ctx, c, "/api/v1/tap/events?"+query.Encode())
+}
+
+// CloseTap ends a tap.
+func (c *Client) CloseTap(ctx context.Context, t tap.Opened) error {
+	_, err := post[struct{}](ctx, c, "/api/v1/tap/close?node="+url.QueryEscape(t.Component.Node), tapID{t.ID})
+	return err
+}
