@@ -115,7 +115,7 @@ func (g *Guard) authenticate(r *http.Request, p *peer, header string) (security.
 		return g.login(r, p, header)
 	}
 	if header, ok := g.sessions.header(token); ok {
-		principal, refused := g.login(r, p, header)
+		principal, refused := g.login(withAuthorization(r, header), p, header)
 		if refused == nil || r.Context().Err() != nil { // a check that was abandoned proves nothing
 			return principal, refused
 		}
@@ -124,15 +124,19 @@ func (g *Guard) authenticate(r *http.Request, p *peer, header string) (security.
 	return security.Anonymous, refusal(http.StatusUnauthorized, "the session has ended: log in again")
 }
 
+func withAuthorization(r *http.Request, header string) *http.Request {
+	r = r.Clone(r.Context())
+	r.Header.Set("Authorization", header)
+	return r
+}
+
 // OpenSession checks credentials, given as the value of an Authorization header, as Admit
 // would for a reader's route. It returns a token for "Authorization: Session TOKEN".
 func (g *Guard) OpenSession(r *http.Request, route, header string) (token string, refused *Refusal) {
 	if _, forwarded := ForwardedCaller(r); !g.Required || forwarded || peerOf(r).trusted {
 		return "", refusal(http.StatusForbidden, "no login is needed or possible here: the node has no users, or does not check this connection")
 	}
-	r = r.Clone(r.Context())
-	r.Header.Set("Authorization", header)
-	caller, refused := g.Admit(r, route, Reader)
+	caller, refused := g.Admit(withAuthorization(r, header), route, Reader)
 	if refused != nil {
 		return "", refused
 	}
