@@ -184,6 +184,8 @@ func (a *Actor) work() {
 			if a.open[item] { // else it was refused meanwhile
 				a.request(item)
 			}
+		case summarize:
+			item <- a.summaries()
 		case appended:
 			a.appended(item)
 		case loaded:

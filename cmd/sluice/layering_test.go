@@ -74,6 +74,7 @@ var layers = [][]string{
 	{"runtime/backup", "runtime/config", "runtime/transport"},
 	{"runtime/kafka", "runtime/fault", "actors/broker/brokertest"},
 	{"runtime/kafkaadmin"},
+	{"runtime/admin/internal/clusterstate", "runtime/admin/internal/actortree"},
 	{"runtime/deploy"},
 	{"runtime/admin/internal/console"},
 	{"runtime/admin"},

@@ -16,7 +16,7 @@ import (
 // ErrNodeUnreachable is a request for another node that did not answer.
 var ErrNodeUnreachable = peerhttp.ErrUnreachable
 
-// relayTimeout is how long a client may take for each piece of another node's answer.
+// relayTimeout is how long a client may take for each piece of an answer.
 const relayTimeout = 30 * time.Second
 
 // peersOf returns the network of a runtime/node. Any other Node is a cluster of one.
@@ -94,6 +94,11 @@ func forward(w http.ResponseWriter, r *http.Request, peers *peerhttp.Network, to
 type deadlineWriter struct{ w http.ResponseWriter }
 
 func (d deadlineWriter) Write(b []byte) (int, error) {
-	_ = http.NewResponseController(d.w).SetWriteDeadline(time.Now().Add(relayTimeout)) // an embedder's writer may have none
+	limitWrite(d.w)
 	return d.w.Write(b)
+}
+
+// limitWrite gives the client relayTimeout to take what is written next.
+func limitWrite(w http.ResponseWriter) {
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(relayTimeout)) // an embedder's writer may have none
 }

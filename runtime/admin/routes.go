@@ -27,6 +27,7 @@ func (s *Server) table() []route {
 		{"POST /api/v1/login", httpauth.Open, s.login},
 		{"POST /api/v1/logout", httpauth.Open, s.logout},
 		{"GET /api/v1/status", httpauth.Reader, s.status},
+		{"GET /api/v1/overview", httpauth.Reader, s.overview},
 		{"GET /api/v1/topologies", httpauth.Reader, s.topologies},
 		{"POST /api/v1/plan", httpauth.Admin, s.plan},
 		{"POST /api/v1/deploy", httpauth.Admin, toItsEnd(s.deploy)},
@@ -44,6 +45,7 @@ func (s *Server) table() []route {
 		{"POST /api/v1/tap/close", httpauth.Admin, s.taps().close},
 		{"POST /api/v1/reload", httpauth.Admin, toItsEnd(s.reload)},
 		{"GET /api/v1/actors", httpauth.Reader, s.actors},
+		{"GET /api/v1/actors/list", httpauth.Reader, s.actorList},
 		{"GET /api/v1/actor", httpauth.Reader, s.actor},
 		{"POST /api/v1/actor/restart", httpauth.Admin, s.restartActor},
 		{"POST /api/v1/actor/kill", httpauth.Admin, s.killActor},
@@ -64,7 +66,7 @@ func (s *Server) table() []route {
 func (s *Server) routes() http.Handler {
 	mux := http.NewServeMux()
 	for _, r := range s.table() {
-		mux.Handle(r.pattern, s.checked(forwardable(s.peers, r)))
+		mux.Handle(r.pattern, s.checked(invalidating(forwardable(s.peers, r), s.state.Invalidate, s.actorCache.invalidate)))
 	}
 	mux.Handle("/", console.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusNotFound, fmt.Errorf("%s %s: %w", r.Method, r.URL.Path, ErrNotFound))

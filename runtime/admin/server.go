@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/tap"
+	"github.com/sluicehq/sluice/runtime/admin/internal/clusterstate"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
@@ -54,8 +55,11 @@ type Server struct {
 	o       Options
 	handler http.Handler
 	peers   *peerhttp.Network
-	servers []*http.Server
-	socket  string
+	// state is the whole cluster, for all routes that list its topics, groups or nodes.
+	state      *clusterstate.Collector
+	actorCache actorCache
+	servers    []*http.Server
+	socket     string
 	// closing ends when Close is called, and with it a backup that is being sent.
 	closing    context.Context
 	beginClose context.CancelFunc
@@ -71,9 +75,10 @@ func New(o Options) *Server {
 	}
 	s := &Server{o: o, addrs: map[string]string{}}
 	s.peers = peersOf(o.Node)
+	s.state = newCollector(s)
 	s.closing, s.beginClose = context.WithCancel(context.Background())
 	s.handler = s.guard(s.routes())
-	s.peers.Serve(s.handler, cmp.Or(o.Log, slog.Default()))
+	s.peers.Serve(forPeers(s.handler, s.state), cmp.Or(o.Log, slog.Default()))
 	return s
 }
 

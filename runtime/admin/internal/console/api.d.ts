@@ -11,6 +11,7 @@ export interface Get {
   '/readyz': Readiness;
   '/api/v1/session': Session;
   '/api/v1/status': Status;
+  '/api/v1/overview': Overview;
   '/api/v1/topologies': Deployed[] | null;
   '/api/v1/topology/history': Version[] | null;
   '/api/v1/topology/list': TopologyList;
@@ -19,6 +20,7 @@ export interface Get {
   '/api/v1/tap/components': TapComponents;
   '/api/v1/tap/events': TapPage;
   '/api/v1/actors': ActorNode;
+  '/api/v1/actors/list': ActorPage;
   '/api/v1/actor': ActorNode;
   '/api/v1/acl/check': ACLDecision;
   '/api/v1/cluster': ClusterStatus;
@@ -121,6 +123,31 @@ export interface Status {
   /** Absent on a node without an audit log. */
   audit?: AuditStatus;
   warnings?: Reason[];
+}
+
+export interface Overview {
+  /** when the snapshot was taken */
+  at: string;
+  /** the node that gathered it */
+  node: string;
+  /** the cluster's id; absent on a node without a broker */
+  cluster?: string;
+  /** the name of the active controller; absent without one */
+  controller?: string;
+  totals: ClusterTotals;
+  /** summed over the agents of all nodes that report */
+  ledger: Ledger;
+  /** errors first; 200 at most */
+  failures: Failure[] | null;
+  nodes: NodeState[] | null;
+  agents: AgentState[] | null;
+  /** by name; an internal topic only while a partition of it has no leader */
+  topics: TopicState[] | null;
+  groups: GroupState[] | null;
+  /** between the components, topics and groups that are listed */
+  edges: FlowEdge[] | null;
+  /** partition reassignments in progress; 200 at most */
+  moves: MoveState[] | null;
 }
 
 export interface Deployed {
@@ -294,6 +321,21 @@ export interface ActorNode {
   client?: ActorClient;
 }
 
+export interface ActorPage {
+  node: string;
+  allowChaos: boolean;
+  /** all actors of the node together */
+  sum: ActorRow;
+  /** rows on all pages */
+  total: number;
+  offset: number;
+  /** the paths that are unfolded */
+  open: string[] | null;
+  rows: ActorRow[] | null;
+  /** the actor at `path`, without its children */
+  selected?: ActorNode;
+}
+
 export interface ACLDecision {
   allowed: boolean;
   reason: string;
@@ -456,6 +498,164 @@ export interface AuditStatus {
   failure?: string;
 }
 
+export interface ClusterTotals {
+  /** without internal ones, like `partitions`, `bytes` and `writeRate` */
+  topics: number;
+  partitions: number;
+  /** partitions without a leader */
+  offline: number;
+  underReplicated: number;
+  groups: number;
+  moves: number;
+  failures: number;
+  bytes: number;
+  lag: number;
+  /** events into all sources */
+  receiveRate: number;
+  /** events out of all sinks */
+  deliverRate: number;
+  /** records into all topics */
+  writeRate: number;
+  /** records that all groups commit */
+  readRate: number;
+}
+
+export interface Failure {
+  /** `ok`, `warning` or `error` */
+  health: string;
+  /** why it is not `ok` */
+  reason?: string;
+  /** the `id` of a node, agent or component, or `cluster` */
+  subject: string;
+  node?: string;
+  /** what fails on that node, such as `agent/a1/sink/k1` or `store` */
+  path?: string;
+  since?: string;
+}
+
+export interface NodeState {
+  /** `ok`, `warning` or `error` */
+  health: string;
+  /** why it is not `ok` */
+  reason?: string;
+  /** `node:NAME` */
+  id: string;
+  name: string;
+  /** its broker id */
+  number: number;
+  /** `alive`, `draining` or `fenced` */
+  state: string;
+  /** whether the node that gathers has contact with it */
+  up: boolean;
+  /** whether it has sent its figures; otherwise the fields from `version` on are empty */
+  reporting: boolean;
+  controller: boolean;
+  controllerOnly?: boolean;
+  leaving?: boolean;
+  kafka?: string;
+  rack?: string;
+  leaders: number;
+  /** including those that are being copied to it */
+  replicas: number;
+  version?: string;
+  started?: string;
+  allowChaos: boolean;
+  agents: number;
+  connections: number;
+  /** bytes, like `diskTotal` and `replicaBytes` */
+  diskFree: number;
+  diskTotal: number;
+  replicaBytes: number;
+  /** records written to the partitions that it leads */
+  rate: number;
+  byteRate: number;
+}
+
+export interface AgentState {
+  /** `ok`, `warning` or `error` */
+  health: string;
+  /** why it is not `ok` */
+  reason?: string;
+  /** `NODE:agent/NAME` */
+  id: string;
+  name: string;
+  node: string;
+  topology: string;
+  state: ComponentState;
+  ledger: Ledger;
+  components: ComponentState[] | null;
+}
+
+export interface TopicState {
+  /** `ok`, `warning` or `error` */
+  health: string;
+  /** why it is not `ok` */
+  reason?: string;
+  /** `topic:NAME` */
+  id: string;
+  name: string;
+  internal?: boolean;
+  partitions: number;
+  replicas: number;
+  /** partitions without a leader */
+  offline: number;
+  underReplicated: number;
+  /** from the start to the end offsets, so compacted records and transaction markers count */
+  records: number;
+  /** on the leaders' disks */
+  bytes: number;
+  rate: number;
+  byteRate: number;
+  /** that subscribe or have committed */
+  groups: number;
+  /** the broker ids for the first 32 partitions; -1: none */
+  leaders: number[] | null;
+}
+
+export interface GroupState {
+  /** `ok`, `warning` or `error` */
+  health: string;
+  /** why it is not `ok` */
+  reason?: string;
+  /** `group:NAME` */
+  id: string;
+  name: string;
+  /** `classic`, `consumer` or `share` */
+  type: string;
+  protocol: string;
+  state: string;
+  coordinator: string;
+  members: number;
+  topics: string[] | null;
+  /** records, over the partitions with a committed offset */
+  lag: number;
+  /** the age of the oldest unread record. About 100 partitions are looked up each second; until then it is estimated from their rate */
+  lagSeconds: number;
+  /** at which the committed offsets advance */
+  rate: number;
+}
+
+export interface FlowEdge {
+  /** the `id` of a component, topic or group, like `to` */
+  from: string;
+  to: string;
+  rate: number;
+  /** whose records pass; absent inside an agent */
+  topic?: string;
+  /** of the group in that topic */
+  lag?: number;
+}
+
+export interface MoveState {
+  topic: string;
+  partition: number;
+  from: number[] | null;
+  to: number[] | null;
+  bytes: number;
+  /** 0 to 1: the share of the offsets that the slowest new replica has */
+  progress: number;
+}
+
 export interface Host {
   /** Broker id. */
   node: number;
@@ -550,6 +750,27 @@ export interface ActorClient {
   requestsPerSecond: number;
   recordsPerSecond: number;
   bytesPerSecond: number;
+}
+
+export interface ActorRow {
+  path: string;
+  name: string;
+  depth: number;
+  /** absent for a folder, such as a topic's partitions */
+  kind?: string;
+  state?: ComponentState;
+  reason?: string;
+  /** how many actors it holds; in the tree its numbers include theirs */
+  below: number;
+  /** actors in `BACKOFF` or `FAILED` */
+  failing: number;
+  mailbox: number;
+  messages: number;
+  busySeconds: number;
+  restarts: number;
+  /** the latest, such as a panic */
+  failure?: string;
+  failedAt?: string;
 }
 
 export interface ACL {
@@ -698,6 +919,50 @@ export interface TopicStatus {
   /** Only those set on the topic. */
   configs?: { [key: string]: string };
   partitions: PartitionStatus[] | null;
+}
+
+export interface Condition {
+  /** `ok`, `warning` or `error` */
+  health: string;
+  /** why it is not `ok` */
+  reason?: string;
+}
+
+export interface ComponentState {
+  /** `ok`, `warning` or `error` */
+  health: string;
+  /** why it is not `ok` */
+  reason?: string;
+  /** `NODE:PATH` */
+  id: string;
+  /** its actor's, such as `agent/a1/sink/k1` */
+  path: string;
+  /** `source`, `channel` or `sink` */
+  category: string;
+  name: string;
+  kind: string;
+  state: ComponentState;
+  restarts: number;
+  /** events since the agent started, like `out` */
+  in: number;
+  out: number;
+  inRate: number;
+  outRate: number;
+  dropped: number;
+  deadLetters: number;
+  /** events in a channel */
+  size: number;
+  /** 0 is unbounded */
+  capacity: number;
+  /** 0 to 1, by events or bytes, whichever is fuller */
+  fill: number;
+  oldestSeconds: number;
+  /** that a source writes or a sink reads */
+  channels?: string[];
+  /** of this cluster that it writes or reads, as configured */
+  topics?: string[];
+  /** its consumer group in this cluster */
+  group?: string;
 }
 
 export interface Change {

@@ -1,0 +1,151 @@
+package clusterstate
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// restartShown is how long a component that has come back is marked.
+const restartShown = 2 * time.Minute
+
+// counts are a component's counters at one moment.
+type counts struct{ in, out, at int64 }
+
+// describeAgents converts a node's agents, and attaches its failures to what they concern.
+func describeAgents(local Local, now time.Time) (agents []AgentState, failures []Failure) {
+	node := local.Node.Name
+	failures = slices.Clone(local.Failures)
+	for _, status := range local.Agents {
+		a := AgentState{
+			Condition: Condition{Health: OK}, ID: node + ":agent/" + status.Name, Name: status.Name, Node: node,
+			Topology: status.Topology, State: status.State, Ledger: status.Ledger,
+		}
+		add := func(category string, p agent.Part, c ComponentState) {
+			c.Path = "agent/" + a.Name + "/" + category + "/" + p.Name
+			c.Condition, c.ID, c.Category, c.Name, c.Kind = Condition{Health: OK}, node+":"+c.Path, category, p.Name, p.Kind
+			c.State, c.Restarts, c.Dropped, c.DeadLetters = p.State, p.Restarts, p.Ledger.Dropped, p.Ledger.DeadLettered
+			linkToTopics(&c, local, a.Name)
+			a.Components = append(a.Components, c)
+			if p.State == agent.Running && p.Restarts > 0 && p.Failure != "" && now.Sub(p.Since) < restartShown {
+				reason := fmt.Sprintf("restarted %s; last failure: %s", counted(int(p.Restarts), "time", "times"), p.Failure)
+				failures = append(failures, Failure{Condition: Condition{Warning, reason}, Path: c.Path, Since: p.Since})
+			}
+		}
+		for _, s := range status.Sources {
+			add(Source, s.Part, ComponentState{In: s.Counts.EventReceived, Out: s.Counts.EventAccepted, Channels: s.Channels})
+		}
+		for _, c := range status.Channels {
+			add(Channel, c.Part, ComponentState{
+				In: c.PutSuccess, Out: c.TakeSuccess, Size: c.Size, Capacity: c.Capacity, OldestSeconds: float64(c.OldestMs) / 1000,
+				Fill: max(fraction(c.Size, c.Capacity), fraction(c.Bytes, c.ByteCapacity)),
+			})
+		}
+		for _, k := range status.Sinks {
+			add(Sink, k.Part, ComponentState{In: k.Ledger.Received, Out: k.Counts.EventDrainSuccess, Channels: []string{k.Channel}})
+		}
+		agents = append(agents, a)
+	}
+	for i := range failures {
+		attach(&failures[i], node, agents)
+	}
+	return agents, failures
+}
+
+func fraction(part, whole int64) float64 {
+	if whole <= 0 {
+		return 0
+	}
+	return min(max(float64(part)/float64(whole), 0), 1)
+}
+
+// attach sets f's subject, and marks it.
+func attach(f *Failure, node string, agents []AgentState) {
+	f.Node, f.Subject = node, nodeID(node)
+	id := node + ":" + f.Path
+	for i := range agents {
+		a := &agents[i]
+		if id != a.ID && !strings.HasPrefix(id, a.ID+"/") {
+			continue
+		}
+		f.Subject = a.ID
+		a.worsen(f.Health, f.Reason)
+		if at := slices.IndexFunc(a.Components, func(c ComponentState) bool { return c.ID == id }); at >= 0 {
+			f.Subject = id
+			a.Components[at].worsen(f.Health, f.Reason)
+		}
+	}
+}
+
+// linkToTopics sets the topics and the group of a component that uses this cluster.
+func linkToTopics(c *ComponentState, local Local, agentName string) {
+	if c.Kind != "kafka" && c.Kind != "topic" {
+		return
+	}
+	s, ok := settingsOf(c, local.Definitions, agentName)
+	if !ok {
+		return
+	}
+	if c.Kind == "topic" {
+		c.Topics = []string{s.String("topic")}
+		return
+	}
+	if !local.OwnCluster(s.String("kafka.bootstrap.servers")) {
+		return
+	}
+	if c.Category != Sink {
+		c.Group = s.String("kafka.consumer.group.id")
+	}
+	switch {
+	case c.Category != Source:
+		c.Topics = []string{s.String("kafka.topic")}
+	case s.String("kafka.topics.regex") == "": // otherwise its group knows them
+		c.Topics = strings.Fields(strings.ReplaceAll(s.String("kafka.topics"), ",", " "))
+	}
+}
+
+func settingsOf(c *ComponentState, agents []topologies.Agent, agentName string) (topologies.Settings, bool) {
+	for _, a := range agents {
+		if a.Name != agentName {
+			continue
+		}
+		for _, defined := range map[string][]topologies.Component{Source: a.Sources, Channel: a.Channels, Sink: a.Sinks}[c.Category] {
+			if defined.Name == c.Name {
+				return defined.Settings.Afresh(), true
+			}
+		}
+	}
+	return topologies.Settings{}, false
+}
+
+func (j *join) addAgents() {
+	j.s.components = map[string]counts{}
+	for i, answer := range j.answers {
+		if answer.report == nil {
+			continue
+		}
+		j.s.Nodes[i].Agents = len(answer.report.Agents)
+		for _, a := range answer.report.Agents {
+			a.Components = slices.Clone(a.Components) // a late report is used more than once
+			for k := range a.Components {
+				c := &a.Components[k]
+				was, is := j.baseline.components[c.ID], counts{c.In, c.Out, answer.report.at}
+				if was.at == 0 || is.in < was.in || is.out < was.out { // new, or redeployed
+					was = j.previous.components[c.ID]
+				}
+				c.InRate, c.OutRate = rate(was.in, is.in, was.at, is.at), rate(was.out, is.out, was.at, is.at)
+				j.s.components[c.ID] = is
+			}
+			j.s.Agents = append(j.s.Agents, a)
+			j.s.Ledger.Add(a.Ledger)
+		}
+	}
+	slices.SortFunc(j.s.Agents, func(a, b AgentState) int {
+		return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.Node, b.Node))
+	})
+}

@@ -1,0 +1,134 @@
+package clusterstate
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/actors/group"
+)
+
+const offsetsTopic = "__consumer_offsets"
+
+func (j *join) addGroups() {
+	offsets, ok := j.s.Topic(offsetsTopic)
+	if !ok {
+		return
+	}
+	// During an election two nodes may claim a partition's groups: the known leader counts.
+	coordinator := make([]*answer, len(offsets.Partitions))
+	for i := range j.answers {
+		a := &j.answers[i]
+		if a.report == nil {
+			continue
+		}
+		for _, index := range a.report.Coordinates {
+			if int(index) < len(coordinator) && (coordinator[index] == nil || offsets.Partitions[index].Leader == a.ID) {
+				coordinator[index] = a
+			}
+		}
+	}
+	coordinatorOf := func(name string) *answer { return coordinator[broker.Slot(name, len(coordinator))] }
+
+	j.s.Groups = make([]Group, 0, len(j.previous.Groups))
+	for i := range j.answers {
+		a := &j.answers[i]
+		if a.report == nil {
+			continue
+		}
+		for k := range a.report.Groups {
+			if summary := &a.report.Groups[k]; coordinatorOf(summary.ID) == a {
+				j.s.Groups = append(j.s.Groups, j.group(summary, a))
+			}
+		}
+	}
+	for i := range j.previous.Groups {
+		if last := &j.previous.Groups[i]; coordinatorOf(last.Name) == nil {
+			g := *last
+			g.Offsets, g.Condition = slices.Clone(g.Offsets), Condition{Warning, "its coordinator does not answer; these are the last known offsets"}
+			j.s.Groups = append(j.s.Groups, g)
+		}
+	}
+	slices.SortFunc(j.s.Groups, func(a, b Group) int { return strings.Compare(a.Name, b.Name) })
+	for i := range j.s.Groups {
+		j.addLag(&j.s.Groups[i])
+	}
+}
+
+func (j *join) group(s *group.Summary, from *answer) Group {
+	g := Group{at: from.report.at, GroupState: GroupState{
+		Condition: Condition{Health: OK}, ID: groupID(s.ID), Name: s.ID, Type: s.Type, Protocol: s.Protocol, State: s.State,
+		Coordinator: from.Name, Members: s.Members, Topics: make([]string, 0, len(s.Topics)),
+	}}
+	count := 0
+	for _, t := range s.Topics {
+		count += len(t.Offsets)
+	}
+	g.Offsets = make([]GroupOffset, 0, count)
+	for _, t := range s.Topics {
+		topic, ok := j.s.Topic(t.Topic)
+		if !ok {
+			continue
+		}
+		g.Topics = append(g.Topics, topic.Name)
+		for _, o := range t.Offsets {
+			if o.Offset >= 0 && o.Partition >= 0 && int(o.Partition) < len(topic.Partitions) {
+				g.Offsets = append(g.Offsets, GroupOffset{Topic: topic.Name, Partition: o.Partition, Committed: o.Offset, done: o.Done})
+			}
+		}
+	}
+	return g
+}
+
+// addLag fills in all but the lag in seconds.
+func (j *join) addLag(g *Group) {
+	last, _ := j.previous.Group(g.Name)
+	baseline, ok := j.baseline.Group(g.Name)
+	if !ok {
+		baseline = last
+	}
+	for _, name := range g.Topics {
+		if t, ok := j.s.Topic(name); ok {
+			t.Groups++
+		}
+	}
+	g.Lag, g.Rate = 0, 0
+	var topic *Topic
+	for i := range g.Offsets {
+		o := &g.Offsets[i]
+		if topic == nil || topic.Name != o.Topic {
+			topic, _ = j.s.Topic(o.Topic)
+		}
+		o.End, o.partition, o.written = -1, nil, 0
+		if topic != nil && int(o.Partition) < len(topic.Partitions) {
+			o.partition = &topic.Partitions[o.Partition]
+			o.End = o.partition.End
+		}
+		o.Lag = max(0, o.End-o.Committed-int64(o.done))
+		if was := baseline.offset(o, i); was != nil {
+			o.Rate = rate(was.Committed, o.Committed, baseline.at, g.at)
+		}
+		if was := last.offset(o, i); was != nil && was.Committed == o.Committed && was.End <= o.End {
+			o.written = was.written
+		}
+		g.Lag, g.Rate = g.Lag+o.Lag, g.Rate+o.Rate
+	}
+}
+
+// offset returns g's offset in the partition of like, which is mostly at hint. g may be nil.
+func (g *Group) offset(like *GroupOffset, hint int) *GroupOffset {
+	if g == nil {
+		return nil
+	}
+	if hint < len(g.Offsets) && g.Offsets[hint].Partition == like.Partition && g.Offsets[hint].Topic == like.Topic {
+		return &g.Offsets[hint]
+	}
+	at, ok := slices.BinarySearchFunc(g.Offsets, like, func(o GroupOffset, like *GroupOffset) int {
+		return cmp.Or(strings.Compare(o.Topic, like.Topic), cmp.Compare(o.Partition, like.Partition))
+	})
+	if !ok {
+		return nil
+	}
+	return &g.Offsets[at]
+}

@@ -1,0 +1,167 @@
+package clusterstate
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/sluicehq/sluice/actors/partition"
+)
+
+func (j *join) addTopics() {
+	topics := j.image.Topics()
+	j.s.Topics = make([]Topic, len(topics))
+	partitions := make([]Partition, j.image.Partitions())
+	for i, t := range topics {
+		topic := &j.s.Topics[i]
+		*topic = Topic{UUID: t.ID.String(), Configs: t.Configs, Partitions: partitions[:len(t.Partitions):len(t.Partitions)]}
+		topic.TopicState = TopicState{
+			ID: topicID(t.Name), Name: t.Name, Internal: t.Internal, PartitionCount: len(t.Partitions), Replicas: int(t.ReplicationFactor()),
+		}
+		partitions = partitions[len(t.Partitions):]
+		last := j.previous.partitionsOf(topic)
+		for k := range topic.Partitions {
+			p := &topic.Partitions[k]
+			*p = Partition{Index: int32(k), Replicas: t.Partitions[k].Replicas, Target: t.Partitions[k].Target, Start: -1, End: -1}
+			p.Leader, p.LeaderEpoch, p.InSync, _ = j.broker.Leadership(partition.ID{Topic: t.Name, Index: p.Index})
+			if k < len(last) {
+				p.Start, p.End, p.Bytes, p.liveBytes, p.at = last[k].Start, last[k].End, last[k].Bytes, last[k].liveBytes, last[k].at
+			}
+		}
+	}
+	for _, a := range j.answers {
+		if a.report != nil {
+			j.applyOffsets(a.ID, a.report)
+		}
+	}
+	for i := range j.s.Topics {
+		j.sumUp(&j.s.Topics[i])
+	}
+	j.failTopics(Error, "partition has no leader", "partitions have no leader", func(t *Topic) int { return t.Offline })
+	j.failTopics(Warning, "partition is under-replicated", "partitions are under-replicated", func(t *Topic) int { return t.UnderReplicated })
+}
+
+// partitionsOf returns what s knows of t, unless that was an earlier topic of its name.
+func (s *Snapshot) partitionsOf(t *Topic) []Partition {
+	if known, ok := s.Topic(t.Name); ok && known.UUID == t.UUID {
+		return known.Partitions
+	}
+	return nil
+}
+
+func (j *join) applyOffsets(node int32, r *report) {
+	for _, reported := range r.Topics {
+		t, ok := j.s.Topic(reported.Name)
+		if !ok || t.UUID != reported.UUID {
+			continue
+		}
+		for _, led := range reported.Led {
+			if int(led.Index) >= len(t.Partitions) {
+				continue // this node's metadata lags
+			}
+			// During an election two nodes may claim it: the known leader counts, or who is further.
+			if p := &t.Partitions[led.Index]; node == p.Leader || led.End > p.End {
+				p.Start, p.End, p.Bytes, p.liveBytes, p.at = led.Start, led.End, led.Bytes, led.LiveBytes, r.at
+			}
+		}
+	}
+}
+
+func (j *join) sumUp(t *Topic) {
+	baseline := j.baseline.partitionsOf(t)
+	if baseline == nil {
+		baseline = j.previous.partitionsOf(t)
+	}
+	t.Leaders = make([]int32, 0, min(len(t.Partitions), leadersMax))
+	for i := range t.Partitions {
+		p := &t.Partitions[i]
+		if i < len(baseline) {
+			p.setRates(&baseline[i])
+		}
+		t.Records, t.Bytes = t.Records+max(0, p.End-p.Start), t.Bytes+p.Bytes
+		t.Rate, t.ByteRate = t.Rate+p.Rate, t.ByteRate+p.ByteRate
+		if i < leadersMax {
+			t.Leaders = append(t.Leaders, p.Leader)
+		}
+		switch {
+		case p.Leader < 0:
+			t.Offline++
+		case len(p.InSync) < len(p.Replicas):
+			t.UnderReplicated++
+		}
+		j.countOnNodes(p)
+		if p.Target != nil {
+			j.s.Moves = append(j.s.Moves, MoveState{t.Name, p.Index, p.Replicas, p.Target, p.Bytes, j.progress(t, p)})
+		}
+	}
+	switch t.Health = OK; {
+	case t.Offline > 0:
+		t.Condition = Condition{Error, fmt.Sprintf("no leader for %d of %d partitions", t.Offline, len(t.Partitions))}
+	case t.UnderReplicated > 0:
+		t.Condition = Condition{Warning, fmt.Sprintf("%d of %d partitions under-replicated", t.UnderReplicated, len(t.Partitions))}
+	}
+}
+
+func (p *Partition) setRates(was *Partition) {
+	p.Rate = rate(was.End, p.End, was.at, p.at)
+	if p.Start == was.Start && p.liveBytes >= was.liveBytes {
+		p.ByteRate = rate(was.liveBytes, p.liveBytes, was.at, p.at)
+	} else if p.End > p.Start { // retention or compaction hides the growth: go by the average record
+		p.ByteRate = p.Rate * float64(p.liveBytes) / float64(p.End-p.Start)
+	}
+}
+
+func (j *join) countOnNodes(p *Partition) {
+	for i := range j.s.Nodes {
+		n := &j.s.Nodes[i]
+		if n.Number == p.Leader {
+			n.Leaders, n.Rate, n.ByteRate = n.Leaders+1, n.Rate+p.Rate, n.ByteRate+p.ByteRate
+		}
+		if slices.Contains(p.Replicas, n.Number) || slices.Contains(p.Target, n.Number) {
+			n.Replicas++
+		}
+	}
+}
+
+// progress is the share of p's offsets that its slowest new replica has.
+func (j *join) progress(t *Topic, p *Partition) float64 {
+	least := 1.0
+	for _, a := range j.answers {
+		if a.ID == p.Leader || !slices.Contains(p.Target, a.ID) || slices.Contains(p.Replicas, a.ID) {
+			continue
+		}
+		switch end, ok := a.report.logEnd(t.Name, p.Index); {
+		case !ok:
+			return 0
+		case end < p.End:
+			least = min(least, fraction(end-p.Start, p.End-p.Start))
+		}
+	}
+	return least
+}
+
+// logEnd is that of a replica that is being copied to r's node. r may be nil.
+func (r *report) logEnd(topic string, index int32) (int64, bool) {
+	if r == nil {
+		return 0, false
+	}
+	if t, ok := search(r.Topics, topic, func(t *topicReport) string { return t.Name }); ok {
+		if at, ok := slices.BinarySearchFunc(t.Incoming, index, func(p partitionReport, i int32) int { return int(p.Index - i) }); ok {
+			return t.Incoming[at].End, true
+		}
+	}
+	return 0, false
+}
+
+// failTopics adds one failure for all topics: a dead node would otherwise cause thousands.
+func (j *join) failTopics(h Health, one, many string, count func(*Topic) int) {
+	var names []string
+	total := 0
+	for i := range j.s.Topics {
+		if t := &j.s.Topics[i]; count(t) > 0 {
+			names, total = append(names, t.Name), total+count(t)
+		}
+	}
+	if total > 0 {
+		j.fail(h, fmt.Sprintf("%s, in %s", counted(total, one, many), some(names)))
+	}
+}

@@ -1,0 +1,153 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/runtime/admin/internal/clusterstate"
+	"github.com/sluicehq/sluice/runtime/internal/httpauth"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// The answer of GET /api/v1/overview, and its parts.
+type (
+	// Overview is the whole cluster at one moment.
+	Overview = clusterstate.Overview
+	// OverviewQuery chooses its topics and groups.
+	OverviewQuery = clusterstate.Query
+	// Condition is the health of a part of it, with the reason.
+	Condition = clusterstate.Condition
+	// NodeState is one of its nodes.
+	NodeState = clusterstate.NodeState
+	// AgentState is one of its agents.
+	AgentState = clusterstate.AgentState
+	// ComponentState is a source, channel or sink of an agent.
+	ComponentState = clusterstate.ComponentState
+	// TopicState is one of its topics.
+	TopicState = clusterstate.TopicState
+	// GroupState is one of its groups.
+	GroupState = clusterstate.GroupState
+)
+
+// OverviewLimitMax is the greatest OverviewQuery.Limit.
+const OverviewLimitMax = clusterstate.MaxLimit
+
+// NodeDetails is what the overview needs of a node besides its Status.
+type NodeDetails struct {
+	AllowChaos    bool
+	VolumeBytes   int64
+	Agents        []topologies.Agent // that run here
+	FailingActors []ActorNode        // of the broker
+	// OwnCluster says whether these bootstrap servers belong to the node's cluster.
+	OwnCluster func(servers string) bool
+}
+
+// detailed is a runtime/node. Of any other Node the overview shows only the Status.
+type detailed interface {
+	Details() NodeDetails
+	Broker() *broker.Broker
+}
+
+func newCollector(s *Server) *clusterstate.Collector {
+	o := clusterstate.Options{Peers: s.peers, Broker: func() *broker.Broker { return nil }}
+	details := func() NodeDetails { return NodeDetails{} }
+	if n, ok := s.o.Node.(detailed); ok {
+		o.Broker, details = n.Broker, n.Details
+	}
+	o.Local = func() clusterstate.Local { return localState(s.snapshot(), details()) }
+	return clusterstate.NewCollector(o)
+}
+
+// failingActorsMax bounds the broker's actors that are reported one by one.
+const failingActorsMax = 20
+
+func localState(s Status, d NodeDetails) clusterstate.Local {
+	local := clusterstate.Local{Agents: s.Agents, Definitions: d.Agents, OwnCluster: d.OwnCluster, Node: NodeState{
+		Name: s.Node, Version: s.Version, Started: s.Started, AllowChaos: d.AllowChaos, DiskFree: s.Store.FreeBytes, DiskTotal: d.VolumeBytes,
+	}}
+	if s.Kafka != nil {
+		local.Node.Connections = s.Kafka.Connections
+		kafka := *s.Kafka
+		kafka.Starting, s.Kafka = 0, &kafka // the overview reports leaderless partitions once, not for each node
+	}
+	reasons := s.Reasons()
+	for _, a := range d.FailingActors[:min(len(d.FailingActors), failingActorsMax)] {
+		reasons = append(reasons, Reason{Part: a.Path, State: a.State, Reason: a.Reason, Since: a.Since})
+	}
+	for _, r := range reasons {
+		f := clusterstate.Failure{Condition: Condition{Health: clusterstate.Warning, Reason: r.Reason}, Path: r.Part, Since: r.Since}
+		if isError(r) {
+			f.Health = clusterstate.Error
+		}
+		local.Failures = append(local.Failures, f)
+	}
+	return local
+}
+
+func isError(r Reason) bool {
+	inTransition := r.State == agent.Starting || r.State == agent.Stopping
+	return r.Blocks && !inTransition || r.State == agent.Backoff || r.State == agent.Failed || strings.HasPrefix(r.Reason, "the ledger does not balance")
+}
+
+// forPeers is the API as other nodes see it.
+func forPeers(api http.Handler, state *clusterstate.Collector) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if caller, _ := httpauth.ForwardedCaller(r); r.URL.Path == clusterstate.ReportPath && caller.Role >= httpauth.Reader {
+			state.ServeReport(w, r)
+			return
+		}
+		api.ServeHTTP(w, r)
+	})
+}
+
+// invalidating lets a client read what it has just changed.
+func invalidating(to route, invalidate ...func()) route {
+	if change := to.handler; to.role == httpauth.Admin && strings.HasPrefix(to.pattern, http.MethodPost) {
+		to.handler = func(w http.ResponseWriter, r *http.Request) {
+			change(w, r)
+			for _, fn := range invalidate {
+				fn()
+			}
+		}
+	}
+	return to
+}
+
+func (s *Server) overview(w http.ResponseWriter, r *http.Request) {
+	limit, ok := numberParameter(w, r, "limit", clusterstate.DefaultLimit, OverviewLimitMax)
+	if !ok {
+		return
+	}
+	snapshot, err := s.state.Snapshot(r.Context())
+	if err != nil {
+		conclude(w, nil, err)
+		return
+	}
+	limitWrite(w)
+	answer(w, http.StatusOK, snapshot.Overview(OverviewQuery{Limit: limit, Filter: r.URL.Query().Get("filter")}))
+}
+
+// numberParameter reads a query parameter from 0 to most, or refuses the request.
+func numberParameter(w http.ResponseWriter, r *http.Request, name string, otherwise, most int) (int, bool) {
+	text := r.URL.Query().Get(name)
+	if text == "" {
+		return otherwise, true
+	}
+	n, err := strconv.Atoi(text)
+	if err != nil || n < 0 || n > most {
+		refuse(w, http.StatusBadRequest, fmt.Errorf("%s=%.32q: want a number from 0 to %d", name, text, most))
+		return 0, false
+	}
+	return n, true
+}
+
+// Overview is the whole cluster with its rates, whichever node is asked.
+func (c *Client) Overview(ctx context.Context, q OverviewQuery) (Overview, error) {
+	return get[Overview](ctx, c, "/api/v1/overview?"+url.Values{"limit": {strconv.Itoa(q.Limit)}, "filter": {q.Filter}}.Encode())
+}
