@@ -1,0 +1,61 @@
+// What the node says about a definition: its errors and warnings, and the plan.
+import { h } from '../../lib/dom.js';
+import { count } from '../../lib/format.js';
+import { table } from '../../lib/table.js';
+import { badge } from '../../lib/ui.js';
+import { linesOf } from './diff.js';
+import { baseName } from './source.js';
+
+/** @typedef {import('../../lib/ui.js').Tone} Tone */
+
+const shownMax = 200;
+const severities = ['error', 'warning', 'note'];
+/** @type {Record<string, Tone>} */
+const tones = { error: 'bad', warning: 'warn', start: 'ok', restart: 'warn', adjust: 'info', stop: 'bad' };
+
+/** @param {API.Fault[]} faults */
+export function worstFirst(faults) {
+  return faults.toSorted((a, b) => severities.indexOf(a.severity) - severities.indexOf(b.severity));
+}
+
+/**
+ * Finds lines that were pasted from the masked view, and would replace a secret with ***.
+ * @param {API.File[]} files @param {import('./source.js').ShownFile[]} deployed @returns {API.Fault[]}
+ */
+export function pastedMasks(files, deployed) {
+  const real = new Set(deployed.flatMap((f) => linesOf(f.text).map((line) => line.trim())));
+  const masks = new Set(deployed.flatMap((f) => linesOf(f.masked).map((line) => line.trim())).filter((line) => line.includes('***') && !real.has(line)));
+  return files.flatMap((f) => linesOf(f.text).flatMap((line, i) => (!masks.has(line.trim()) ? [] : [{
+    code: '', severity: 'error', file: f.name, line: i + 1, message: 'this line has *** in the place of a secret', hint: 'write the secret, or a reference such as ${file:PATH}',
+  }])));
+}
+
+/** @param {API.Fault[]} faults @param {(place: API.Fault | API.Related) => void} goTo */
+export function faultList(faults, goTo) {
+  /** @param {API.Fault | API.Related} at */
+  const link = (at) => at.file && h('button', { type: 'button', class: 'deploy-place', onclick: () => goTo(at) }, baseName(at.file), at.line ? `:${at.line}` : '');
+  return h('ul', { class: 'deploy-faults', 'aria-label': 'Errors and warnings' },
+    faults.slice(0, shownMax).map((f) => h('li', null,
+      h('div', { class: 'row' }, badge(f.severity, tones[f.severity]), link(f), h('span', { class: 'muted' }, f.code)),
+      h('p', null, f.message),
+      f.hint && h('p', { class: 'muted' }, f.hint),
+      f.related?.map((r) => h('p', { class: 'muted' }, link(r), ` ${r.text}`)))),
+    faults.length > shownMax && h('li', { class: 'muted' }, `and ${count(faults.length - shownMax)} more`));
+}
+
+/** @param {API.Plan} plan */
+export function planView(plan) {
+  const changes = (plan.changes ?? []).filter((c) => c.action !== 'keep');
+  const counts = Object.entries({ 'to start': plan.start, 'to restart': plan.restart, 'to adjust': plan.adjust, 'to stop': plan.stop, unchanged: plan.keep });
+  return [
+    h('p', { role: 'status' }, changes.length ? `${counts.filter(([, n]) => n).map(([what, n]) => `${count(n)} ${what}`).join(', ')}.` : 'No component changes.'),
+    changes.length > 0 && table({
+      label: 'Planned changes', rows: changes,
+      columns: [
+        { label: 'Action', class: 'nowrap', cell: (c) => badge(c.action, tones[c.action]) },
+        { label: 'Component', class: 'break', cell: (c) => [c.agent, c.category, c.name].filter(Boolean).join('/') },
+        { label: 'Why', class: 'break', cell: (c) => c.why },
+      ],
+    }),
+  ];
+}
