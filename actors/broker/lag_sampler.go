@@ -4,8 +4,6 @@ import (
 	"context"
 	"math"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/group"
 	"github.com/sluicehq/sluice/actors/partition"
@@ -44,6 +42,7 @@ type coordinatorCommits struct {
 type groupCommits struct {
 	name      string
 	positions []position
+	done      int64 // records after the positions that a share group has finished
 }
 
 type position struct {
@@ -89,7 +88,7 @@ func (s *LagSampler) Sample(ctx context.Context, b *Broker) []GroupLag {
 				}
 			}
 		}
-		if complete {
+		if lag.Records = max(0, lag.Records-g.done); complete {
 			lags = append(lags, lag)
 		}
 	}
@@ -130,21 +129,15 @@ func (s *LagSampler) committed(ctx context.Context, b *Broker) (all []groupCommi
 
 // fetch asks a coordinator for its offsets in the topics that exist.
 func (s *LagSampler) fetch(ctx context.Context, ref group.Ref) (groups []groupCommits, ok bool) {
-	fetched := committed(ctx, ref)
-	if len(fetched) == 0 { // it has no groups, or is still loading them
-		list, ok := asked[*kmsg.ListGroupsResponse](ctx, ref, kmsg.NewPtrListGroupsRequest())
-		return nil, ok && list.ErrorCode == 0 && len(list.Groups) == 0
-	}
-	for _, g := range fetched {
-		if g.ErrorCode != 0 {
-			return nil, false
-		}
-		c := groupCommits{name: g.Group}
+	summaries, err := ref.Summaries(ctx)
+	for _, g := range summaries {
+		c := groupCommits{name: g.ID}
 		for _, t := range g.Topics {
 			_, exists := s.image.Topic(t.Topic)
-			for _, p := range t.Partitions {
-				if exists && p.Offset >= 0 && p.ErrorCode == 0 {
-					c.positions = append(c.positions, position{partition.ID{Topic: t.Topic, Index: p.Partition}, p.Offset})
+			for _, o := range t.Offsets {
+				if exists && o.Offset >= 0 {
+					c.positions = append(c.positions, position{partition.ID{Topic: t.Topic, Index: o.Partition}, o.Offset})
+					c.done += int64(o.Done)
 				}
 			}
 		}
@@ -152,7 +145,7 @@ func (s *LagSampler) fetch(ctx context.Context, ref group.Ref) (groups []groupCo
 			groups = append(groups, c)
 		}
 	}
-	return groups, true
+	return groups, err == nil
 }
 
 // TimesAt returns the timestamp, in ms since the epoch, of the first batch at or after from[i]
