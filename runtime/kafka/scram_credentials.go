@@ -57,11 +57,12 @@ func describedUser(image *controller.Image, name string, repeated bool) kmsg.Des
 // one result and, as in Kafka, may be named only once.
 func (s *Server) alterSCRAMCredentials(r *request) {
 	names, changes := userChanges(r.body.(*kmsg.AlterUserSCRAMCredentialsRequest))
+	owner := r.client.inProcess != nil && r.client.inProcess.Node // may write the data directory
 	var valid []*userChange
 	q := controller.AlterUsers{DecoyKey: rand.Text()}
 	for _, name := range names {
 		c := changes[name]
-		if guard := s.o.Credentials; guard != nil && !guard.MayAlter(r.client.aclClient().Principal, security.User(name)) {
+		if guard := s.o.Credentials; guard != nil && !owner && !guard.MayAlter(r.client.aclClient().Principal, security.User(name)) {
 			c.err = errPrivilegedUser
 		}
 		if c.err == nil {

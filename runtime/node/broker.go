@@ -202,6 +202,8 @@ func (n *Node) serverOptions(b *broker.Broker, o kafka.Options) kafka.Options {
 	o.Quotas, o.Authorizer, o.Audit = n.quotas, n.authorizer, n.audit
 	o.Denials = &n.topics.access.denials
 	o.Memory, o.SkipValidation = n.memory, n.opt.Config.Kafka.SkipValidation
+	users, _ := newPrivileged(n.opt.Config) // secureAdminAPI has reported the error
+	o.Credentials = &users
 	if !o.Inside {
 		o.Limits = withStaticLimits(o.Limits, n.opt.Config.Kafka.Configs)
 	}

@@ -55,12 +55,7 @@ func checkListener(l config.Listener, p security.Props) error {
 
 // listenerOptions adds to o what secures the listener l.
 func (n *Node) listenerOptions(l config.Listener, o kafka.Options) (kafka.Options, error) {
-	users, err := newPrivileged(n.opt.Config)
-	if err != nil {
-		return o, err
-	}
-	o.Credentials = &users
-
+	var err error
 	if l.Protocol.TLS() {
 		if o.TLS, err = n.listenerTLS(l); err != nil {
 			return o, err
