@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/pprof"
+	"slices"
 
 	"github.com/sluicehq/sluice/runtime/admin/internal/console"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
@@ -18,7 +19,7 @@ type route struct {
 // table lists every route. Each needs a description in reference_routes_test.go, from
 // which docs/reference/http-api.md, openapi.json and the console's types are generated.
 func (s *Server) table() []route {
-	return []route{
+	return slices.Concat([]route{
 		{"GET /livez", httpauth.Open, s.livez},
 		{"GET /readyz", httpauth.Open, s.readyz},
 		{"GET /metrics", httpauth.Reader, s.metrics().ServeHTTP},
@@ -60,7 +61,7 @@ func (s *Server) table() []route {
 		{"GET /debug/pprof/profile", httpauth.Admin, loopbackOnly(pprof.Profile)},
 		{"GET /debug/pprof/symbol", httpauth.Admin, loopbackOnly(pprof.Symbol)},
 		{"GET /debug/pprof/trace", httpauth.Admin, loopbackOnly(pprof.Trace)},
-	}
+	}, s.groupRoutes(), s.accessRoutes())
 }
 
 func (s *Server) routes() http.Handler {

@@ -19,6 +19,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/tap"
 	"github.com/sluicehq/sluice/runtime/admin/internal/clusterstate"
+	"github.com/sluicehq/sluice/runtime/admin/internal/groups"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
@@ -58,6 +59,7 @@ type Server struct {
 	// state is the whole cluster, for all routes that list its topics, groups or nodes.
 	state      *clusterstate.Collector
 	actorCache actorCache
+	lags       groups.History
 	servers    []*http.Server
 	socket     string
 	// closing ends when Close is called, and with it a backup that is being sent.
@@ -77,6 +79,9 @@ func New(o Options) *Server {
 	s.peers = peersOf(o.Node)
 	s.state = newCollector(s)
 	s.closing, s.beginClose = context.WithCancel(context.Background())
+	if o.Kafka != nil {
+		go recordLag(s.closing, &s.lags, o.Node)
+	}
 	s.handler = s.guard(s.routes())
 	s.peers.Serve(forPeers(s.handler, s.state), cmp.Or(o.Log, slog.Default()))
 	return s

@@ -24,6 +24,14 @@ export interface Get {
   '/api/v1/actor': ActorNode;
   '/api/v1/acl/check': ACLDecision;
   '/api/v1/cluster': ClusterStatus;
+  '/api/v1/groups': GroupList;
+  '/api/v1/group': GroupDetail;
+  '/api/v1/group/lag': LagHistory;
+  '/api/v1/group/reset/preview': ResetPreview;
+  '/api/v1/users': UserList;
+  '/api/v1/acls': ACLList;
+  '/api/v1/audit': AuditPage;
+  '/api/v1/audit/verify': AuditChain;
 }
 
 /** The body and the answer of each POST route. */
@@ -44,6 +52,13 @@ export interface Post {
   '/api/v1/cluster/move': { request: Input<Move[] | null>; response: { [key: string]: never } };
   '/api/v1/cluster/balance': { request: Input<Balancing>; response: Move[] | null };
   '/api/v1/scale/replicas': { request: Input<ScaleReplicas>; response: { [key: string]: never } };
+  '/api/v1/group/reset': { request: Input<GroupReset>; response: { [key: string]: never } };
+  '/api/v1/group/delete': { request: Input<Named>; response: { [key: string]: never } };
+  '/api/v1/user/create': { request: Input<NewUser>; response: { [key: string]: never } };
+  '/api/v1/user/password': { request: Input<UserPassword>; response: { [key: string]: never } };
+  '/api/v1/user/delete': { request: Input<Named>; response: { [key: string]: never } };
+  '/api/v1/acl/create': { request: Input<ACL>; response: { [key: string]: never } };
+  '/api/v1/acl/delete': { request: Input<ACL>; response: { [key: string]: never } };
 }
 
 export type ComponentState = 'STARTING' | 'RUNNING' | 'BACKOFF' | 'FAILED' | 'STOPPING' | 'STOPPED' | 'DONE';
@@ -399,6 +414,132 @@ export interface ScaleReplicas {
   topic: string;
   /** 1 to 1000. */
   replicas: number;
+}
+
+export interface GroupList {
+  items: GroupSummary[] | null;
+  total: number;
+  /** How many groups there are, whatever the filter. */
+  all: number;
+  /** Nodes that did not report. Their groups may be missing or out of date. */
+  unreachable?: string[];
+}
+
+export interface GroupDetail {
+  name: string;
+  type: string;
+  state: string;
+  assignor?: string;
+  coordinator: string;
+  coordinatorId: number;
+  topics: string[] | null;
+  /** Records, summed over the partitions with a committed offset; -1 unless `unknown` is 0. */
+  lag: number;
+  /** The age of the oldest unread record. */
+  lagSeconds: number;
+  /** Partitions with a committed offset and no leader. */
+  unknown: number;
+  /** Partitions with records and no committed offset. */
+  uncommitted: number;
+  memberCount: number;
+  partitionCount: number;
+  partitions: GroupPartitionPage;
+  members: GroupMemberPage;
+  /** Why the answer may be incomplete or out of date. */
+  warning?: string;
+}
+
+export interface LagHistory {
+  /** The node's time, in seconds since 1970. */
+  now: number;
+  intervalSeconds: number;
+  windowSeconds: number;
+  /** Oldest first. One is missing where the group had no coordinator, or a partition no leader. */
+  samples: LagSample[] | null;
+  /** Nodes whose samples are missing. */
+  unreachable?: string[];
+}
+
+export interface ResetPreview {
+  name: string;
+  partitions: PreviewedOffset[] | null;
+}
+
+export interface GroupReset {
+  /** The group. */
+  name: string;
+  /** Those of the preview, without `start` and `end`. */
+  partitions: OffsetChange[] | null;
+}
+
+export interface UserList {
+  items: User[] | null;
+  total: number;
+  /** Whether the node has users. */
+  loginRequired: boolean;
+}
+
+export interface NewUser {
+  /** Without `User:`; 1 to 256 bytes. */
+  name: string;
+  /** One line of 1 to 1,024 bytes. */
+  password: string;
+  /** `SCRAM-SHA-256`, `SCRAM-SHA-512`, or by default both. */
+  mechanisms?: string[];
+}
+
+export interface UserPassword {
+  /** Without `User:`; 1 to 256 bytes. */
+  name: string;
+  /** One line of 1 to 1,024 bytes. */
+  password: string;
+}
+
+export interface ACLList {
+  items: ACL[] | null;
+  total: number;
+  /** False if the node checks no ACLs. */
+  authorizer: boolean;
+  resourceTypes: ResourceType[] | null;
+}
+
+export interface ACL {
+  /** `TOPIC`, `GROUP`, `CLUSTER` or `TRANSACTIONAL_ID`. */
+  type: string;
+  /** The resource's name or prefix, `*` for all, or `kafka-cluster`. */
+  name: string;
+  /** `LITERAL` or `PREFIXED`. */
+  pattern: string;
+  /** Such as `User:alice`, or `User:*`. */
+  principal: string;
+  /** An IP address, a network, or `*`. */
+  host: string;
+  /** Such as `READ`, `DESCRIBE_CONFIGS` or `ALL`. */
+  operation: string;
+  /** `ALLOW` or `DENY`. */
+  permission: string;
+}
+
+export interface AuditPage {
+  node: string;
+  /** All nodes, for `?node=`. */
+  nodes: string[] | null;
+  /** `file`, or `stderr` or `off`, with which there are no lines. */
+  output: string;
+  lines: AuditLine[] | null;
+  /** The cursor for older lines. */
+  next?: string;
+}
+
+export interface AuditChain {
+  files: number;
+  firstSeq: number;
+  lastSeq: number;
+  hash: string;
+  gaps: number;
+  intact: boolean;
+  /** The first line that is wrong, and how. */
+  problem?: string;
 }
 
 export interface Fault {
@@ -773,16 +914,6 @@ export interface ActorRow {
   failedAt?: string;
 }
 
-export interface ACL {
-  type: string;
-  name: string;
-  pattern: string;
-  principal: string;
-  host: string;
-  operation: string;
-  permission: string;
-}
-
 export interface ClusterNode {
   /** Broker id. */
   number: number;
@@ -806,6 +937,95 @@ export interface ClusterNode {
   diskFull?: FullDisk;
   /** It serves no clients and holds no replicas. */
   controllerOnly?: boolean;
+}
+
+export interface GroupSummaryPage {
+  items: GroupSummary[] | null;
+  total: number;
+}
+
+export interface GroupPartitionPage {
+  items: GroupPartition[] | null;
+  total: number;
+}
+
+export interface GroupMemberPage {
+  items: GroupMember[] | null;
+  total: number;
+}
+
+export interface LagSample {
+  /** Seconds since 1970. */
+  time: number;
+  records: number;
+  /** The age of the oldest unread record. */
+  seconds: number;
+}
+
+export interface PreviewedOffset {
+  /** The partition's topic. */
+  topic: string;
+  /** Its index. */
+  partition: number;
+  /** The committed offset; -1 without one. */
+  before: string;
+  /** The new offset. */
+  after: string;
+  start: string;
+  end: string;
+}
+
+export interface OffsetChange {
+  /** The partition's topic. */
+  topic: string;
+  /** Its index. */
+  partition: number;
+  /** The committed offset; -1 without one. */
+  before: string;
+  /** The new offset. */
+  after: string;
+}
+
+export interface UserPage {
+  items: User[] | null;
+  total: number;
+}
+
+export interface ACLPage {
+  items: ACL[] | null;
+  total: number;
+}
+
+export interface ResourceType {
+  type: string;
+  operations: string[] | null;
+}
+
+export interface AuditLine {
+  type: string;
+  ok: boolean;
+  principal?: string;
+  host?: string;
+  listener?: string;
+  mechanism?: string;
+  request?: string;
+  operation?: string;
+  resource?: string;
+  detail?: string;
+  seq: number;
+  time?: string;
+  /** How many events the line stands for. */
+  count?: number;
+  /** Whether the line matches its own hash. One that is no event has the type `damaged`. */
+  intact: boolean;
+}
+
+export interface Report {
+  files: number;
+  firstSeq: number;
+  lastSeq: number;
+  hash: string;
+  gaps: number;
 }
 
 export interface Related {
@@ -988,6 +1208,66 @@ export interface FullDisk {
   resumeBytes: number;
   /** Which records the node stores: topics, channels, both or none. */
   holds?: string;
+}
+
+export interface GroupSummary {
+  name: string;
+  /** `classic`, `consumer` or `share`. */
+  type: string;
+  state: string;
+  coordinator: string;
+  members: number;
+  topics: string[] | null;
+  /** Records, summed over the partitions with a committed offset; -1 while one of them has no leader. */
+  lag: number;
+  /** The age of the oldest unread record. With thousands of lagging partitions it may be estimated from their rates. */
+  lagSeconds: number;
+}
+
+export interface GroupPartition {
+  topic: string;
+  partition: number;
+  /** The start offset for a share group; -1 without one. */
+  committed: string;
+  /** The high watermark; -1 without a leader. */
+  end: string;
+  /** -1 without a committed offset or a leader. */
+  lag: number;
+  lagSeconds: number;
+  member?: string;
+  client?: string;
+  host?: string;
+}
+
+export interface GroupMember {
+  id: string;
+  instance?: string;
+  client: string;
+  host: string;
+  /** Partitions by topic. */
+  assigned: { [key: string]: number[] | null } | null;
+}
+
+export interface User {
+  name: string;
+  /** Empty for a principal with a role and no stored credentials. */
+  mechanisms: string[] | null;
+  /** `reader` or `admin`, on this node. */
+  role?: string;
+  superUser: boolean;
+}
+
+export interface Event {
+  type: string;
+  ok: boolean;
+  principal?: string;
+  host?: string;
+  listener?: string;
+  mechanism?: string;
+  request?: string;
+  operation?: string;
+  resource?: string;
+  detail?: string;
 }
 
 export interface Part {

@@ -1,0 +1,91 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/url"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/runtime/admin/internal/access"
+	"github.com/sluicehq/sluice/runtime/admin/internal/paging"
+	"github.com/sluicehq/sluice/runtime/internal/acl"
+	"github.com/sluicehq/sluice/runtime/internal/audit"
+	"github.com/sluicehq/sluice/runtime/internal/httpauth"
+	"github.com/sluicehq/sluice/runtime/internal/security"
+)
+
+// accessAPI has the handlers for users, ACLs and the audit log.
+type accessAPI struct {
+	*Server
+	log *access.AuditReader
+}
+
+func (s *Server) accessRoutes() []route {
+	a := accessAPI{s, access.NewAuditReader(s.o.Access.Audit)}
+	userQuery := func(v url.Values) (paging.Query, error) { return paging.Parse[access.User](v, nil) }
+	aclQuery := func(v url.Values) (paging.Query, error) { return paging.Parse(v, access.ACLOrders) }
+	return []route{
+		{"GET /api/v1/users", httpauth.Reader, withQuery(userQuery, a.users)},
+		{"POST /api/v1/user/create", httpauth.Admin, kafkaChange(s, func(ctx context.Context, c *kgo.Client, u access.NewUser) error {
+			return access.CreateUser(ctx, kadm.NewClient(c), u)
+		})},
+		{"POST /api/v1/user/password", httpauth.Admin, kafkaChange(s, func(ctx context.Context, c *kgo.Client, u access.UserPassword) error {
+			return access.ChangePassword(ctx, kadm.NewClient(c), u)
+		})},
+		{"POST /api/v1/user/delete", httpauth.Admin, kafkaChange(s, func(ctx context.Context, c *kgo.Client, n named) error {
+			return access.DeleteUser(ctx, kadm.NewClient(c), n.Name)
+		})},
+		{"GET /api/v1/acls", httpauth.Reader, withQuery(aclQuery, a.acls)},
+		{"POST /api/v1/acl/create", httpauth.Admin, kafkaChange(s, func(ctx context.Context, c *kgo.Client, rule ACL) error {
+			return access.ACL(rule).Create(ctx, c.SeedBrokers()[0])
+		})},
+		{"POST /api/v1/acl/delete", httpauth.Admin, kafkaChange(s, func(ctx context.Context, c *kgo.Client, rule ACL) error {
+			return access.ACL(rule).Delete(ctx, c.SeedBrokers()[0])
+		})},
+		{access.AuditRoute, httpauth.Admin, withQuery(access.ParseAuditQuery, a.audit)},
+		{access.AuditRoute + "/verify", httpauth.Admin, a.verifyAudit},
+	}
+}
+
+func (a accessAPI) users(w http.ResponseWriter, r *http.Request, q paging.Query) {
+	roles := access.Roles{HTTP: a.o.Access.Roles, SuperUser: func(p security.Principal) bool {
+		return a.o.Authorizer.Decide(acl.Client{Principal: p}, acl.Alter, acl.Resource{Type: acl.Cluster, Name: acl.ClusterName}).Reason == acl.SuperUser
+	}}
+	a.withKafka(w, func(c *kgo.Client) (any, error) {
+		page, err := access.Users(r.Context(), kadm.NewClient(c), roles, q)
+		return access.UserList{Page: page, LoginRequired: a.o.Access.Required}, err
+	})
+}
+
+func (a accessAPI) acls(w http.ResponseWriter, r *http.Request, q paging.Query) {
+	a.withKafka(w, func(c *kgo.Client) (any, error) {
+		return access.ACLs(r.Context(), c.SeedBrokers()[0], q, r.URL.Query().Get("type"))
+	})
+}
+
+func (a accessAPI) audit(w http.ResponseWriter, r *http.Request, q audit.Query) {
+	page, err := a.log.Search(r.Context(), q)
+	if errors.Is(err, audit.ErrCursor) {
+		refuse(w, http.StatusBadRequest, err)
+		return
+	}
+	for _, m := range a.peers.Members() {
+		if page.Nodes = append(page.Nodes, m.Name); m.Self {
+			page.Node = m.Name
+		}
+	}
+	limitWrite(w)
+	conclude(w, page, err)
+}
+
+func (a accessAPI) verifyAudit(w http.ResponseWriter, r *http.Request) {
+	chain, err := a.log.Verify(r.Context())
+	if errors.Is(err, access.ErrNoAuditFile) {
+		err = &remoteError{err.Error(), ErrNotFound}
+	}
+	limitWrite(w)
+	conclude(w, chain, err)
+}

@@ -1,0 +1,128 @@
+package admin
+
+import (
+	"context"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/runtime/admin/internal/groups"
+	"github.com/sluicehq/sluice/runtime/internal/httpauth"
+	"github.com/sluicehq/sluice/runtime/internal/localclient"
+)
+
+const (
+	groupLagPath       = "/api/v1/group/lag"
+	kafkaChangeTimeout = 30 * time.Second
+)
+
+// groupAPI has the handlers for consumer groups.
+type groupAPI struct{ *Server }
+
+func (s *Server) groupRoutes() []route {
+	a := groupAPI{s}
+	return []route{
+		{"GET /api/v1/groups", httpauth.Reader, withQuery(groups.ParseListQuery, a.list)},
+		{"GET /api/v1/group", httpauth.Reader, withQuery(groups.ParseDetailQuery, a.describe)},
+		{"GET " + groupLagPath, httpauth.Reader, a.lag},
+		{"GET /api/v1/group/reset/preview", httpauth.Reader, withQuery(groups.ParsePreviewQuery, a.preview)},
+		{"POST /api/v1/group/reset", httpauth.Admin, kafkaChange(s, func(ctx context.Context, c *kgo.Client, r groups.GroupReset) error {
+			return r.Apply(ctx, kadm.NewClient(c))
+		})},
+		{"POST /api/v1/group/delete", httpauth.Admin, kafkaChange(s, func(ctx context.Context, c *kgo.Client, n named) error {
+			return groups.Delete(ctx, kadm.NewClient(c), n.Name)
+		})},
+	}
+}
+
+// withQuery refuses a request whose parameters do not parse.
+func withQuery[Q any](parse func(url.Values) (Q, error), handle func(http.ResponseWriter, *http.Request, Q)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if q, err := parse(r.URL.Query()); err != nil {
+			refuse(w, http.StatusBadRequest, err)
+		} else {
+			handle(w, r, q)
+		}
+	}
+}
+
+// kafkaChange applies a request's body as the caller. It goes on if the client leaves, so that
+// a change of several steps is not left half made.
+func kafkaChange[B any](s *Server, apply func(context.Context, *kgo.Client, B) error) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		var body B
+		if !read(w, r, &body) {
+			return
+		}
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), kafkaChangeTimeout)
+		defer cancel()
+		s.withKafka(w, func(c *kgo.Client) (any, error) { return struct{}{}, apply(ctx, c, body) })
+	}
+}
+
+// brokerOf returns nil while n has no broker.
+func brokerOf(n Node) *broker.Broker {
+	if n, ok := n.(interface{ Broker() *broker.Broker }); ok {
+		return n.Broker()
+	}
+	return nil
+}
+
+// recordLag fills h with the lag of the groups that n coordinates, until ctx ends.
+func recordLag(ctx context.Context, h *groups.History, n Node) {
+	var sampler broker.LagSampler
+	h.Run(ctx, func(ctx context.Context) []broker.GroupLag {
+		if b := brokerOf(n); b != nil {
+			return sampler.Sample(ctx, b)
+		}
+		return nil
+	})
+}
+
+func (a groupAPI) list(w http.ResponseWriter, r *http.Request, q groups.ListQuery) {
+	if a.o.Kafka == nil {
+		concludeKafka(w, nil, localclient.ErrNoBroker)
+	} else if snapshot, err := a.state.Snapshot(r.Context()); err != nil {
+		concludeKafka(w, nil, err)
+	} else {
+		concludeKafka(w, groups.List(snapshot, q), nil)
+	}
+}
+
+// describe asks as the node: like /metrics and the actor tree, it shows a reader every group.
+func (a groupAPI) describe(w http.ResponseWriter, r *http.Request, q groups.DetailQuery) {
+	client, err := a.o.Kafka.ForNode()
+	if err != nil {
+		concludeKafka(w, nil, err)
+		return
+	}
+	defer client.Close()
+	b := brokerOf(a.o.Node)
+	if b == nil {
+		conclude(w, nil, ErrStarting)
+		return
+	}
+	snapshot, err := a.state.Snapshot(r.Context())
+	if err != nil {
+		concludeKafka(w, nil, err)
+		return
+	}
+	detail, err := groups.Describe(r.Context(), kadm.NewClient(client), snapshot, b.TimesAt, q)
+	concludeKafka(w, detail, err)
+}
+
+func (a groupAPI) lag(w http.ResponseWriter, r *http.Request) {
+	if q := r.URL.Query(); q.Get("local") == "true" {
+		concludeKafka(w, a.lags.Local(q.Get("name")), nil)
+	} else {
+		concludeKafka(w, a.lags.Gather(r.Context(), a.peers, groupLagPath, q.Get("name")), nil)
+	}
+}
+
+func (a groupAPI) preview(w http.ResponseWriter, r *http.Request, q groups.PreviewQuery) {
+	a.withKafka(w, func(c *kgo.Client) (any, error) { return q.Preview(r.Context(), kadm.NewClient(c)) })
+}
