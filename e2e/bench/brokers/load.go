@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -19,7 +18,6 @@ import (
 // load is what a client does.
 type load struct {
 	addrs      []string
-	tls        *tls.Config // nil: plaintext
 	topic      string
 	replicas   int
 	size       int // bytes of a value
@@ -51,7 +49,7 @@ func (l load) payloads() [][]byte {
 }
 
 func (l load) client(options ...kgo.Opt) (*kgo.Client, error) {
-	return kgo.NewClient(append(options, kgo.SeedBrokers(l.addrs...), kgo.DialTLSConfig(l.tls))...)
+	return kgo.NewClient(append(options, kgo.SeedBrokers(l.addrs...))...)
 }
 
 func (l load) create(ctx context.Context) error {

@@ -5,7 +5,6 @@
 //
 //	brokers compare -work produce -size 1024 -partitions 12 -n 7 -sluice /tmp/sluice sluice raw-file kfake kfake-disk jetstream
 //	brokers compare -nodes 3 -sync -size 65000 -partitions 10 -n 5 -sluice /tmp/sluice sluice jetstream jetstream-lazy
-//	brokers tls sluice=/tmp/sluice kafka=/tmp/peers/kafka/lib
 //	brokers serve raw-file -addr 127.0.0.1:9092 -dir /tmp/raw
 package main
 
@@ -25,7 +24,7 @@ func main() {
 	}
 }
 
-var errUsage = errors.New("usage: brokers compare [flags] TOOL... | brokers tls [flags] sluice=BINARY kafka=JARS | brokers serve WHAT [flags]")
+var errUsage = errors.New("usage: brokers compare [flags] TOOL... | brokers serve WHAT [flags]")
 
 func run(args []string) error {
 	if len(args) < 2 {
@@ -45,19 +44,6 @@ func run(args []string) error {
 			return err
 		}
 		return serve(args[1], *addr, *dir, *sync, m)
-	case "tls":
-		c := tlsComparison{load: load{replicas: 1, partitions: 12, producers: 4, size: 1024}}
-		mb := f.Int("mb", 500, "megabytes of values in a run")
-		f.IntVar(&c.batch, "batch", 0, "bytes of a batch at most; 0 is the client's default")
-		f.IntVar(&c.runs, "n", 5, "runs of each")
-		f.IntVar(&c.warmups, "warmups", 14, "runs before those, for Java's compiler")
-		if err := f.Parse(args[1:]); err != nil {
-			return err
-		}
-		if c.tools, c.records = f.Args(), *mb*1_000_000/c.size; len(c.tools) == 0 {
-			return errUsage
-		}
-		return c.run(*dir)
 	case "compare":
 		c := comparison{}
 		f.StringVar(&c.work, "work", "produce", "produce, consume or latency")
