@@ -169,7 +169,7 @@ func runAgent(cmd *cobra.Command, f *agentFlags) error {
 		return dryRun(cmd.OutOrStdout(), t, validate.Result{File: strings.Join(def.Paths, " "), Agents: []string{f.name}, Faults: faults, Def: def})
 	}
 	outliveReaders()
-	o := daemon.Options{Config: cfg, Definitions: []deploy.Definition{def}, Properties: properties, Java: java, Ephemeral: true, PollInterval: -1}
+	o := daemon.Options{Config: cfg, Origins: f.node.origins, Definitions: []deploy.Definition{def}, Properties: properties, Java: java, Ephemeral: true, PollInterval: -1}
 	o.OptionalMonitoring = f.script.MonitoringFromEnvironment(properties) // several agents may share one flume-env.sh
 	if !f.noReload {
 		o.PollInterval = time.Duration(f.interval) * time.Second

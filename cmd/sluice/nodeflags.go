@@ -17,6 +17,8 @@ type nodeFlags struct {
 	file     string
 	// properties are those given with -D.
 	properties map[string]string
+	// origins are those of the last read.
+	origins []config.Origin
 }
 
 // withNodeFlags gives cmd a flag for each of the settings named. standard are
@@ -54,7 +56,8 @@ func (f *nodeFlags) read() (config.Node, error) {
 	for _, warning := range config.FileWarnings(f.file) {
 		f.cmd.PrintErrln("warning:", warning)
 	}
-	n, _, err := config.Read(in)
+	n, origins, err := config.Read(in)
+	f.origins = origins
 	if err != nil {
 		return n, &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}

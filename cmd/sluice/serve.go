@@ -80,7 +80,7 @@ if that file exists and --settings is not given.`,
 		if cfg.Dir, err = filepath.Abs(cfg.Dir); err != nil {
 			return err
 		}
-		o := daemon.Options{Config: cfg, Properties: d, Java: cli.Java(cmd, d)}
+		o := daemon.Options{Config: cfg, Origins: flags.origins, Properties: d, Java: cli.Java(cmd, d)}
 		for _, path := range args {
 			if config.IsServerProperties(path) {
 				return &cli.ExitError{Code: cli.ExitConfig, Err: fmt.Errorf("%s configures a Kafka node and is no topology; run sluice serve --server-properties %[1]s", path)}

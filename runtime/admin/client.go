@@ -180,13 +180,7 @@ func ask[T any](ctx context.Context, c *Client, method, path string, body any) (
 	r.Header.Set("Content-Type", "application/json")
 	res, err := c.http.Do(r)
 	if err != nil {
-		if ctx.Err() != nil {
-			return out, ctx.Err()
-		}
-		if explained := c.explainTLS(err); explained != nil {
-			return out, explained
-		}
-		return out, fmt.Errorf("%w at %s (%w); is `sluice serve` running there? Choose another node with --server", ErrUnreachable, c.server, cause(err))
+		return out, c.noAnswer(ctx, err)
 	}
 	defer res.Body.Close()
 	answer, err := io.ReadAll(res.Body)
@@ -205,6 +199,17 @@ func ask[T any](ctx context.Context, c *Client, method, path string, body any) (
 		return out, fmt.Errorf("%s answered %s: it is not a sluice node; check --server", c.server, res.Status)
 	}
 	return out, p.err()
+}
+
+// noAnswer explains why a request got no response.
+func (c *Client) noAnswer(ctx context.Context, err error) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if explained := c.explainTLS(err); explained != nil {
+		return explained
+	}
+	return fmt.Errorf("%w at %s (%w); is `sluice serve` running there? Choose another node with --server", ErrUnreachable, c.server, cause(err))
 }
 
 // err is the error that the node answered with, as far as it has a name.

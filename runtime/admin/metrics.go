@@ -97,6 +97,7 @@ var (
 	topicLeader  = desc("sluice_topic_partition_leader", "Broker id of the partition's leader; -1 without one.", onPartition...)
 	topicEpoch   = desc("sluice_topic_partition_leader_epoch", "Leader epoch; it increases with each election.", onPartition...)
 	topicServes  = desc("sluice_topic_partition_serves", "1 if the replica on this node can be read; 0 while there is no leader or the replica is catching up.", onPartition...)
+	topicCopies  = desc("sluice_topic_partition_replicas", "Number of the partition's replicas.", onPartition...)
 	topicInSync  = desc("sluice_topic_partition_in_sync_replicas", "Size of the partition's ISR.", onPartition...)
 	kafkaClients = desc("sluice_kafka_connections", "Open Kafka client connections.", "node")
 	kafkaTimes   = desc("sluice_kafka_request_duration_seconds", "Time from reading a request to writing its response, long polls included.", "node", "api")
@@ -213,6 +214,7 @@ func (m meter) topics(node string, k *KafkaStatus) {
 			m.gauge(topicSize, float64(p.Size), on...)
 			m.gauge(topicLeader, float64(p.Leader), on...)
 			m.gauge(topicEpoch, float64(p.LeaderEpoch), on...)
+			m.gauge(topicCopies, float64(p.Replicas), on...)
 			m.gauge(topicInSync, float64(p.InSync), on...)
 			if p.Here {
 				m.gauge(topicServes, truth(p.Serves), on...)

@@ -21,6 +21,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/admin/internal/clusterstate"
 	"github.com/sluicehq/sluice/runtime/admin/internal/groups"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
+	"github.com/sluicehq/sluice/runtime/internal/diagnostics"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
@@ -41,6 +42,8 @@ type Options struct {
 	Hosts []string
 	// Backup writes a backup of Node. Without it none is served.
 	Backup func(context.Context, io.Writer) error
+	// Diagnostics are for debug bundles. Without them neither settings nor the log are served.
+	Diagnostics *diagnostics.Node
 	// Authorizer is the node's; nil if it checks no ACLs.
 	Authorizer *acl.Authorizer
 	// Access says who may do what. Nil means the rules of a node without users.

@@ -19,6 +19,7 @@ import (
 
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/runtime/internal/diagnostics"
 	"github.com/sluicehq/sluice/runtime/internal/ganglia"
 	"github.com/sluicehq/sluice/runtime/node"
 	"github.com/sluicehq/sluice/topologies"
@@ -126,7 +127,8 @@ func (d *Daemon) stop(ctx context.Context) error {
 
 // open checks the options and opens the store. Nothing listens for clients yet.
 func open(o Options) (*Daemon, error) {
-	d := &Daemon{o: o.withDefaults(), started: time.Now(), stopWatching: func() {}, done: make(chan struct{})}
+	debug := &diagnostics.Node{Settings: diagnostics.Describe(o.Version, o.Origins, o.Config.Kafka.Configs)}
+	d := &Daemon{o: o.withDefaults(&debug.Log), started: time.Now(), stopWatching: func() {}, done: make(chan struct{})}
 	d.out = progress{d.o.Progress, d.o.Log}
 	if err := d.configure(); err != nil {
 		return nil, badConfig{err}
@@ -158,7 +160,7 @@ func open(o Options) (*Daemon, error) {
 	d.deploys.AuditTo(d.node.AdminAccess().Audit)
 	d.server = admin.New(admin.Options{
 		Node: keyedNode{d.node, d.keys}, Deployments: d.deploys, Log: d.o.Log, Insecure: c.InsecurePublic, Hosts: httpHosts(c), Backup: d.node.Backup,
-		Authorizer: d.node.Authorizer(), Access: d.node.AdminAccess(), Kafka: d.node.LocalClients(), Taps: d.node.Taps(),
+		Diagnostics: debug, Authorizer: d.node.Authorizer(), Access: d.node.AdminAccess(), Kafka: d.node.LocalClients(), Taps: d.node.Taps(),
 	})
 	return d, nil
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/runtime/internal/diagnostics"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/javaclass"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -18,6 +19,8 @@ type Options struct {
 	// Config holds the node's settings. Start from [config.Default] or [config.Read],
 	// and set Dir.
 	Config config.Node
+	// Origins are what [config.Read] returned with Config. Debug bundles show them.
+	Origins []config.Origin
 	// Files are flume.conf or YAML files, or directories of them. Each is deployed at
 	// the start as one topology, and redeployed when it changes.
 	Files []string
@@ -64,8 +67,9 @@ type Options struct {
 
 const defaultPollInterval = 30 * time.Second
 
-func (o Options) withDefaults() Options {
-	o.Log = slog.New(redacting{cmp.Or(o.Log, slog.Default()).Handler()})
+// withDefaults also has the log copied to recent, after its secrets are masked.
+func (o Options) withDefaults(recent *diagnostics.Log) Options {
+	o.Log = slog.New(redacting{recent.Tee(cmp.Or(o.Log, slog.Default()).Handler())})
 	o.PollInterval = cmp.Or(o.PollInterval, defaultPollInterval)
 	if !o.Ephemeral {
 		o.Config.Kafka.Always = true // the broker's controller stores the deployments

@@ -24,6 +24,9 @@ export interface Get {
   '/api/v1/actor': ActorNode;
   '/api/v1/acl/check': ACLDecision;
   '/api/v1/cluster': ClusterStatus;
+  '/api/v1/debug/settings': NodeSettings;
+  '/api/v1/debug/definitions': Definition[] | null;
+  '/api/v1/debug/log': RecentLog;
   '/api/v1/groups': GroupList;
   '/api/v1/group': GroupDetail;
   '/api/v1/group/lag': LagHistory;
@@ -414,6 +417,21 @@ export interface ScaleReplicas {
   topic: string;
   /** 1 to 1000. */
   replicas: number;
+}
+
+export interface NodeSettings {
+  /** Every setting with its origin. */
+  settings: Origin[] | null;
+  /** Static broker configs by their Kafka names, including those from a `server.properties`. */
+  brokerConfigs: { [key: string]: string } | null;
+  build: Build;
+}
+
+export interface RecentLog {
+  /** Oldest first, in logfmt, each cut at 16 KiB. */
+  lines: string[] | null;
+  /** Older lines that are not kept. */
+  dropped: number;
 }
 
 export interface GroupList {
@@ -937,6 +955,23 @@ export interface ClusterNode {
   diskFull?: FullDisk;
   /** It serves no clients and holds no replicas. */
   controllerOnly?: boolean;
+}
+
+export interface Origin {
+  name: string;
+  value: string;
+  /** `default`, `flag`, a variable's name, or a file. */
+  from: string;
+}
+
+export interface Build {
+  version: string;
+  go: string;
+  platform: string;
+  cpus: number;
+  revision?: string;
+  /** The version of each Go module in the binary. */
+  modules: { [key: string]: string } | null;
 }
 
 export interface GroupSummaryPage {

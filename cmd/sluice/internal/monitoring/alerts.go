@@ -1,0 +1,108 @@
+// Package monitoring generates Prometheus alerting rules and a Grafana dashboard for sluice's metrics.
+// Both take a Prometheus job for one cluster.
+package monitoring
+
+import (
+	"bytes"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+const (
+	critical = "critical"
+	warning  = "warning"
+)
+
+// alert is a rule, and a row of the table in docs/monitoring.md. In its texts, {label} stands for a label's value.
+type alert struct {
+	name, severity, expr, pending, summary, runbook string
+}
+
+// Every node reports every partition, so those rules aggregate over the nodes.
+var alerts = []alert{
+	{"SluiceNodeDown", critical, "up == 0 and on (job, instance) last_over_time(sluice_build_info[1d])", "2m",
+		"Prometheus cannot scrape {instance}.", "Start the node. If it runs, see the error on Prometheus' targets page."},
+	{"SluiceNodeNotReady", warning, "sluice_ready == 0", "5m",
+		"Node {node} or one of its components cannot work.", "`sluice health` names the cause. A restart does not help a sink whose destination is down."},
+	{"SluiceStoreNotWritable", critical, "sluice_store_writable == 0", "",
+		"Node {node} refuses records.", "Make room: trim or delete a topic, or grow the volume (docs/full-disk.md)."},
+	{"SluiceDiskFillingUp", warning, "predict_linear(sluice_store_free_bytes[1h], 6 * 3600) < 0", "30m",
+		"The disk of {node} will be full within 6 hours.", "Lower retention, or add space."},
+	{"SluicePeerDown", warning, "sluice_peer_up == 0", "1m",
+		"Node {node} does not hear from {peer}.", "`sluice cluster health` shows which node is down or cut off."},
+	{"SluicePartitionOffline", critical, "max by (job, topic, partition) (sluice_topic_partition_leader) == -1", "1m",
+		"Partition {topic}/{partition} has no leader.", "Start the missing nodes; a majority of its replicas must run."},
+	{"SluicePartitionUnderReplicated", warning, "max by (job, topic) (sluice_topic_partition_replicas - sluice_topic_partition_in_sync_replicas) > 0", "10m",
+		"A replica of topic {topic} lags or is down.", "`sluice topic describe {topic}` shows the replicas that are in sync."},
+	{"SluiceGroupFallingBehind", warning, "max by (job, group, topic) (sluice_group_lag_seconds) > 300 and max by (job, group, topic) (delta(sluice_group_lag_seconds[10m])) > 0", "10m",
+		"Group {group} is over 5 minutes behind on {topic}, and the lag grows.", "`sluice group describe {group}` shows its members. Start or add consumers before retention overtakes them."},
+	{"SluiceChannelFillingUp", warning, "sluice_channel_fill_ratio > 0.8", "5m",
+		"Channel {agent}/{component} on {node} is over 80 % full; its sources will block.", "`sluice topology describe` shows which sink is slow or down."},
+	{"SluiceDeadLetters", warning, deadLettersExpr, "",
+		"{agent}/{component} on {node} has dead-lettered events.", "`sluice dlq list` shows why. Fix the cause, then `sluice dlq redrive`."},
+	{"SluiceEventsUnaccounted", critical, "sluice_ledger_unaccounted_events != 0", "1m",
+		"The ledger of agent {agent} on {node} does not balance; events may be lost.", "See the ledger in `sluice topology describe` and the log, and report it with `sluice debug bundle`."},
+	{"SluiceActorRestarted", warning, "increase(sluice_actor_restarts_total[10m]) > 0", "",
+		"An actor of kind {kind} crashed on {node}.", "`sluice actor tree` shows which, and `sluice actor inspect PATH` its stack."},
+	{"SluiceReloadRejected", warning, "sluice_config_reload_success == 0", "5m",
+		"Node {node} refused a change to topology {topology}.", "`sluice topology list` shows the error. Fix the file."},
+	{"SluiceCertificateExpiring", warning, "sluice_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400", "",
+		"A certificate in the {store} of listener {listener} on {node} expires within 14 days.", "Replace its file; the node reloads it (docs/tls.md)."},
+	{"SluiceAuditLogFailing", warning, "sluice_audit_writable == 0", "1m",
+		"Node {node} cannot write its audit log.", "`sluice health` has the error. Check the file's space and permissions."},
+}
+
+// deadLettersExpr also catches a series that appears with its first count, which increase misses.
+const deadLettersExpr = "increase(sluice_dead_letters_total[10m]) > 0 or (sluice_dead_letters_total > 0 unless last_over_time(sluice_dead_letters_total[1h] offset 10m))"
+
+var placeholder = regexp.MustCompile(`\{(\w+)\}`)
+
+type rule struct {
+	Alert       string            `yaml:"alert"`
+	Expr        string            `yaml:"expr"`
+	For         string            `yaml:"for,omitempty"`
+	Labels      map[string]string `yaml:"labels"`
+	Annotations map[string]string `yaml:"annotations"`
+}
+
+// Alerts returns a Prometheus rule file.
+func Alerts() ([]byte, error) {
+	template := func(text string) string { return placeholder.ReplaceAllString(text, "{{ $$labels.$1 }}") }
+	var rules []rule
+	for _, a := range alerts {
+		rules = append(rules, rule{
+			Alert: a.name, Expr: a.expr, For: a.pending, Labels: map[string]string{"severity": a.severity},
+			Annotations: map[string]string{"summary": template(a.summary), "runbook": template(a.runbook)},
+		})
+	}
+	out := bytes.NewBufferString("# From sluice generate alerts. Name this file under rule_files in prometheus.yml.\n" +
+		"# Scrape each cluster as one job. The thresholds are starting points.\n")
+	e := yaml.NewEncoder(out)
+	e.SetIndent(2)
+	if err := e.Encode(map[string]any{"groups": []any{map[string]any{"name": "sluice", "rules": rules}}}); err != nil {
+		return nil, err
+	}
+	err := e.Close()
+	return out.Bytes(), err
+}
+
+// AlertTable returns the rules as a Markdown table.
+func AlertTable() string {
+	named := func(text string) string {
+		return placeholder.ReplaceAllStringFunc(text, func(label string) string { return strings.ToUpper(strings.Trim(label, "{}")) })
+	}
+	table := "| alert | severity | fires after | meaning | runbook |\n|---|---|---|---|---|\n"
+	for _, a := range alerts {
+		if a.pending == "" {
+			a.pending = "at once"
+		}
+		runbook := docsPage.ReplaceAllString(named(a.runbook), "[$1]($1.md)")
+		table += fmt.Sprintf("| `%s` | %s | %s | %s | %s |\n", a.name, a.severity, a.pending, named(a.summary), runbook)
+	}
+	return table
+}
+
+var docsPage = regexp.MustCompile(`docs/([\w-]+)\.md`)

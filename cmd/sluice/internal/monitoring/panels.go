@@ -1,0 +1,85 @@
+package monitoring
+
+// section is a row of the dashboard.
+type section struct {
+	title  string
+	panels []panel
+}
+
+type panel struct {
+	title, unit, description string
+	queries                  []query
+	// alarm makes the panel a single number that turns red at 1.
+	alarm bool
+}
+
+// query has @ where the selector of the chosen job and nodes goes, and ~ for the range of a rate.
+type query struct{ expr, legend string }
+
+func graph(title, unit, description string, queries ...query) panel {
+	return panel{title: title, unit: unit, description: description, queries: queries}
+}
+
+func alarm(title, description, expr string) panel {
+	return panel{title: title, unit: "none", description: description, queries: []query{{expr: expr}}, alarm: true}
+}
+
+// Every node reports every partition, so partitions are first reduced with max. Panels by
+// topic or group show the largest 20.
+var sections = []section{
+	{"Health", []panel{
+		alarm("Nodes not scraped", "Targets of the job that Prometheus cannot reach.", `sum(1 - up{job="$job"})`),
+		alarm("Nodes not ready", "sluice health names the cause.", "sum(1 - sluice_ready{@})"),
+		alarm("Offline partitions", "Partitions without a leader.", "sum(max by (topic, partition) (sluice_topic_partition_leader{@}) == bool -1)"),
+		alarm("Under-replicated", "Partitions with a replica that is not in sync.",
+			"sum(max by (topic, partition) (sluice_topic_partition_replicas{@} - sluice_topic_partition_in_sync_replicas{@}) > bool 0)"),
+		alarm("Components down", "Sources, channels and sinks that do not run.", "sum(1 - sluice_component_up{@})"),
+		alarm("Unaccounted events", "Must be 0: events that the ledger cannot explain.", `sum(abs(sluice_ledger_unaccounted_events{@, component=""}))`),
+	}},
+	{"Agents", []panel{
+		graph("Events in", "cps", "Events that every required channel took.",
+			query{"sum by (agent, component) (rate(sluice_source_events_accepted_total{@}~))", "{{agent}}/{{component}}"}),
+		graph("Channel fill", "percentunit", "At 100 % the sources block.",
+			query{"max by (agent, component) (sluice_channel_fill_ratio{@})", "{{agent}}/{{component}}"}),
+		graph("Events out", "cps", "Events that sinks delivered and committed.",
+			query{"sum by (agent, component) (rate(sluice_sink_events_delivered_total{@}~))", "{{agent}}/{{component}}"}),
+		graph("Oldest event in a channel", "s", "How far the sinks are behind.",
+			query{"max by (agent, component) (sluice_channel_oldest_event_age_seconds{@})", "{{agent}}/{{component}}"}),
+		graph("Failures", "cps", "Failed deliveries are retried.",
+			query{"sum by (agent, component) (rate(sluice_sink_events_failed_total{@}~))", "sink {{agent}}/{{component}}"},
+			query{"sum by (agent, component) (rate(sluice_source_failed_total{@}~))", "source {{agent}}/{{component}}"}),
+		graph("Dead-lettered and dropped", "cps", "Interceptors and selectors drop events as configured.",
+			query{"sum by (agent, reason) (rate(sluice_dead_letters_total{@}~))", "dead letters {{agent}}: {{reason}}"},
+			query{"sum by (agent, reason) (rate(sluice_events_dropped_total{@}~))", "dropped {{agent}}: {{reason}}"}),
+	}},
+	{"Topics and consumer groups", []panel{
+		graph("Records in", "cps", "Growth of the high watermark, for the 20 busiest topics.",
+			query{"topk(20, sum by (topic) (max by (topic, partition) (clamp_min(deriv(sluice_topic_partition_high_watermark_offset{@}~), 0))))", "{{topic}}"}),
+		graph("Lag in time", "s", "Age of the oldest record that a group has not committed, for the 20 furthest behind.",
+			query{"topk(20, max by (group, topic) (sluice_group_lag_seconds{@}))", "{{group}} on {{topic}}"}),
+		graph("Lag in records", "short", "Records that a group has not committed, for the 20 furthest behind.",
+			query{"topk(20, sum by (group, topic) (max by (group, topic, partition) (sluice_group_lag_records{@})))", "{{group}} on {{topic}}"}),
+		graph("Size on disk", "bytes", "All replicas together, for the 20 largest topics.",
+			query{"topk(20, sum by (topic) (sluice_topic_partition_size_bytes{@}))", "{{topic}}"}),
+		graph("Requests", "reqps", "Kafka requests by API.",
+			query{"sum by (api) (rate(sluice_kafka_request_duration_seconds_count{@}~))", "{{api}}"}),
+		graph("Produce latency", "s", "From reading the request to writing the response, with fsync and replication.",
+			query{`histogram_quantile(0.5, sum by (le) (rate(sluice_kafka_request_duration_seconds_bucket{@, api="Produce"}~)))`, "p50"},
+			query{`histogram_quantile(0.99, sum by (le) (rate(sluice_kafka_request_duration_seconds_bucket{@, api="Produce"}~)))`, "p99"}),
+	}},
+	{"Nodes", []panel{
+		graph("CPU", "short", "Cores in use.", query{`rate(process_cpu_seconds_total{job="$job"}~) * on (instance) group_left (node) (0 * sluice_ready{@} + 1)`, "{{node}}"}),
+		graph("Resident memory", "bytes", "Includes mapped files.", query{`process_resident_memory_bytes{job="$job"} * on (instance) group_left (node) (0 * sluice_ready{@} + 1)`, "{{node}}"}),
+		graph("Free disk space", "bytes", "On the data volume.", query{"sluice_store_free_bytes{@}", "{{node}}"}),
+		graph("Kafka connections", "short", "Open client connections.", query{"sluice_kafka_connections{@}", "{{node}}"}),
+		graph("Memory budget in use", "percentunit", "Clients wait when a pool is used up.",
+			query{"sluice_memory_used_bytes{@} / sluice_memory_budget_bytes{@}", "{{node}} {{pool}}"}),
+		graph("Traffic between nodes", "Bps", "Bytes sent, mostly for replication.",
+			query{"sum by (node, peer) (rate(sluice_peer_sent_bytes_total{@}~))", "{{node}} to {{peer}}"}),
+	}},
+	{"Actors", []panel{
+		graph("Restarts", "short", "Restarts after a failure.", query{"sum by (kind) (increase(sluice_actor_restarts_total{@}~))", "{{kind}}"}),
+		graph("Mailbox depth", "short", "Messages waiting.", query{"sum by (kind) (sluice_actor_mailbox_depth{@})", "{{kind}}"}),
+		graph("Busy time", "short", "Seconds spent on messages per second.", query{"sum by (kind) (rate(sluice_actor_processing_seconds_sum{@}~))", "{{kind}}"}),
+	}},
+}

@@ -1,0 +1,76 @@
+# For promtool test rules. Each alert has a series that fires it and one, often named ok, that must not.
+rule_files: [alerts.yml]
+evaluation_interval: 1m
+tests:
+  - name: conditions that last
+    interval: 1m
+    input_series:
+      - {series: 'up{job="s", instance="gone"}', values: 1x5 0x54}
+      - {series: 'sluice_build_info{job="s", instance="gone"}', values: 1x5}
+      - {series: 'up{job="s", instance="ok"}', values: 1x60}
+      - {series: 'sluice_build_info{job="s", instance="ok"}', values: 1x60}
+      - {series: 'up{job="not-sluice", instance="gone"}', values: 0x60}
+      - {series: 'sluice_ready{node="n1"}', values: 0x60}
+      - {series: 'sluice_ready{node="starting"}', values: 1x57 0 0 0}
+      - {series: 'sluice_store_writable{node="n1"}', values: 1x59 0}
+      - {series: 'sluice_store_writable{node="ok"}', values: 1x60}
+      - {series: 'sluice_store_free_bytes{node="n1"}', values: 3000-10x60}
+      - {series: 'sluice_store_free_bytes{node="slowly"}', values: 3000-1x60}
+      - {series: 'sluice_peer_up{node="n1", peer="n2"}', values: 0x60}
+      - {series: 'sluice_peer_up{node="n1", peer="ok"}', values: 1x60}
+      - {series: 'sluice_topic_partition_leader{job="s", node="n1", topic="t", partition="0"}', values: -1x60}
+      - {series: 'sluice_topic_partition_leader{job="s", node="n2", topic="t", partition="0"}', values: -1x60}
+      - {series: 'sluice_topic_partition_leader{job="s", node="cut-off", topic="ok", partition="0"}', values: -1x60}
+      - {series: 'sluice_topic_partition_leader{job="s", node="n2", topic="ok", partition="0"}', values: 2x60}
+      - {series: 'sluice_topic_partition_replicas{job="s", node="n1", topic="t", partition="0"}', values: 3x60}
+      - {series: 'sluice_topic_partition_in_sync_replicas{job="s", node="n1", topic="t", partition="0"}', values: 2x60}
+      - {series: 'sluice_topic_partition_replicas{job="s", node="n1", topic="ok", partition="0"}', values: 1x60}
+      - {series: 'sluice_topic_partition_in_sync_replicas{job="s", node="n1", topic="ok", partition="0"}', values: 1x60}
+      - {series: 'sluice_group_lag_seconds{job="s", node="n1", group="billing", topic="t", partition="0"}', values: 0+60x60}
+      - {series: 'sluice_group_lag_seconds{job="s", node="n1", group="catching-up", topic="t", partition="0"}', values: 9000-60x60}
+      - {series: 'sluice_group_lag_seconds{job="s", node="n1", group="close", topic="t", partition="0"}', values: 0+1x60}
+      - {series: 'sluice_channel_fill_ratio{component="c1"}', values: 0.9x60}
+      - {series: 'sluice_channel_fill_ratio{component="ok"}', values: 0.7x60}
+      - {series: 'sluice_dead_letters_total{component="k1"}', values: 0x55 3x4}
+      - {series: 'sluice_dead_letters_total{component="first-count"}', values: _x55 3x5}
+      - {series: 'sluice_dead_letters_total{component="long-ago"}', values: 0x5 3x54}
+      - {series: 'sluice_ledger_unaccounted_events{agent="a1", component=""}', values: -2x60}
+      - {series: 'sluice_ledger_unaccounted_events{agent="ok", component=""}', values: 0x60}
+      - {series: 'sluice_actor_restarts_total{kind="sink"}', values: 0x55 1x4}
+      - {series: 'sluice_actor_restarts_total{kind="long-ago"}', values: 0x5 1x54}
+      - {series: 'sluice_config_reload_success{topology="shop"}', values: 0x60}
+      - {series: 'sluice_config_reload_success{topology="ok"}', values: 1x60}
+      - {series: 'sluice_tls_certificate_expiry_timestamp_seconds{listener="SSL"}', values: 1000000x60}
+      - {series: 'sluice_tls_certificate_expiry_timestamp_seconds{listener="ok"}', values: 2000000x60}
+      - {series: 'sluice_audit_writable{node="n1"}', values: 0x60}
+      - {series: 'sluice_audit_writable{node="ok"}', values: 1x60}
+      - {series: 'sluice_scrub_damaged_ranges{node="n1"}', values: 1x60}
+      - {series: 'sluice_scrub_damaged_ranges{node="repaired"}', values: 1x5 0x54}
+    promql_expr_test:
+      - expr: sum without (alertstate, severity, job) (ALERTS{alertstate="firing"})
+        eval_time: 60m
+        exp_samples:
+          - {value: 1, labels: '{alertname="SluiceNodeDown", instance="gone"}'}
+          - {value: 1, labels: '{alertname="SluiceNodeNotReady", node="n1"}'}
+          - {value: 1, labels: '{alertname="SluiceStoreNotWritable", node="n1"}'}
+          - {value: 1, labels: '{alertname="SluiceDiskFillingUp", node="n1"}'}
+          - {value: 1, labels: '{alertname="SluicePeerDown", node="n1", peer="n2"}'}
+          - {value: 1, labels: '{alertname="SluicePartitionOffline", topic="t", partition="0"}'}
+          - {value: 1, labels: '{alertname="SluicePartitionUnderReplicated", topic="t"}'}
+          - {value: 1, labels: '{alertname="SluiceGroupFallingBehind", group="billing", topic="t"}'}
+          - {value: 1, labels: '{alertname="SluiceChannelFillingUp", component="c1"}'}
+          - {value: 1, labels: '{alertname="SluiceDeadLetters", component="k1"}'}
+          - {value: 1, labels: '{alertname="SluiceDeadLetters", component="first-count"}'}
+          - {value: 1, labels: '{alertname="SluiceEventsUnaccounted", agent="a1"}'}
+          - {value: 1, labels: '{alertname="SluiceActorRestarted", kind="sink"}'}
+          - {value: 1, labels: '{alertname="SluiceReloadRejected", topology="shop"}'}
+          - {value: 1, labels: '{alertname="SluiceCertificateExpiring", listener="SSL"}'}
+          - {value: 1, labels: '{alertname="SluiceAuditLogFailing", node="n1"}'}
+    alert_rule_test:
+      - alertname: SluiceGroupFallingBehind
+        eval_time: 60m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: s, group: billing, topic: t}
+            exp_annotations:
+              summary: Group billing is over 5 minutes behind on t, and the lag grows.
+              runbook: '`sluice group describe billing` shows its members. Start or add consumers before retention overtakes them.'
