@@ -79,6 +79,7 @@ var layers = [][]string{
 	{"runtime/deploy"},
 	{"runtime/internal/diagnostics"},
 	{"runtime/admin/internal/console"},
+	{"runtime/admin/internal/records", "runtime/admin/internal/topics"},
 	{"runtime/admin"},
 	{"runtime/node"},
 	{"runtime/daemon"},

@@ -28,6 +28,7 @@ func (s *Server) withKafka(w http.ResponseWriter, fn func(*kgo.Client) (any, err
 
 // concludeKafka is conclude for errors that may wrap one of Kafka's.
 func concludeKafka(w http.ResponseWriter, v any, err error) {
+	limitWrite(w)
 	is := func(targets ...error) bool {
 		return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 	}

@@ -64,7 +64,7 @@ func (s *Server) table() []route {
 		{"GET /debug/pprof/profile", httpauth.Admin, loopbackOnly(pprof.Profile)},
 		{"GET /debug/pprof/symbol", httpauth.Admin, loopbackOnly(pprof.Symbol)},
 		{"GET /debug/pprof/trace", httpauth.Admin, loopbackOnly(pprof.Trace)},
-	}, s.groupRoutes(), s.accessRoutes())
+	}, s.topicRoutes(), s.groupRoutes(), s.accessRoutes())
 }
 
 func (s *Server) routes() http.Handler {

@@ -27,6 +27,11 @@ export interface Get {
   '/api/v1/debug/settings': NodeSettings;
   '/api/v1/debug/definitions': Definition[] | null;
   '/api/v1/debug/log': RecentLog;
+  '/api/v1/topics': TopicList;
+  '/api/v1/topic': TopicDetail;
+  '/api/v1/topic/configs': TopicConfig[] | null;
+  '/api/v1/records': RecordPage;
+  '/api/v1/record': Record;
   '/api/v1/groups': GroupList;
   '/api/v1/group': GroupDetail;
   '/api/v1/group/lag': LagHistory;
@@ -55,6 +60,11 @@ export interface Post {
   '/api/v1/cluster/move': { request: Input<Move[] | null>; response: { [key: string]: never } };
   '/api/v1/cluster/balance': { request: Input<Balancing>; response: Move[] | null };
   '/api/v1/scale/replicas': { request: Input<ScaleReplicas>; response: { [key: string]: never } };
+  '/api/v1/topic/configs': { request: Input<AlterTopicConfigs>; response: { [key: string]: never } };
+  '/api/v1/topic/create': { request: Input<NewTopic>; response: { [key: string]: never } };
+  '/api/v1/topic/delete': { request: Input<DeleteTopic>; response: { [key: string]: never } };
+  '/api/v1/scale/partitions': { request: Input<ScalePartitions>; response: { [key: string]: never } };
+  '/api/v1/record/produce': { request: Input<NewRecord>; response: ProducedRecord };
   '/api/v1/group/reset': { request: Input<GroupReset>; response: { [key: string]: never } };
   '/api/v1/group/delete': { request: Input<Named>; response: { [key: string]: never } };
   '/api/v1/user/create': { request: Input<NewUser>; response: { [key: string]: never } };
@@ -432,6 +442,133 @@ export interface RecentLog {
   lines: string[] | null;
   /** Older lines that are not kept. */
   dropped: number;
+}
+
+export interface TopicList {
+  topics: TopicState[] | null;
+  /** How many topics match, on all pages. */
+  total: number;
+  /** Of the whole cluster. */
+  totals: ClusterTotals;
+  brokers: TopicBroker[] | null;
+}
+
+export interface TopicDetail {
+  topic: TopicState;
+  /** The topic's id. */
+  uuid: string;
+  /** It has `scale=ordered`, so it can also lose partitions. */
+  ordered?: boolean;
+  partitions: TopicPartition[] | null;
+  groups: GroupState[] | null;
+  brokers: TopicBroker[] | null;
+}
+
+export interface TopicConfig {
+  name: string;
+  value: string;
+  /** Where the value is set: `topic`, `broker` or `default`. */
+  source: string;
+  /** The value without the topic's override. */
+  default: string;
+  doc: string;
+  /** The only values allowed, or the only members of a list. */
+  values?: string[];
+  readOnly?: boolean;
+  /** It is stored, and changes nothing. */
+  noEffect?: boolean;
+}
+
+export interface AlterTopicConfigs {
+  /** Its name. */
+  topic: string;
+  /** Configs to override. */
+  set?: { [key: string]: string };
+  /** Names of configs whose override is removed. */
+  reset?: string[];
+}
+
+export interface NewTopic {
+  /** Its name. */
+  topic: string;
+  /** By default the cluster's `num.partitions`. */
+  partitions?: number;
+  /** By default the cluster's `default.replication.factor`. */
+  replicas?: number;
+  /** Topic configs that override the defaults. */
+  configs?: { [key: string]: string };
+}
+
+export interface DeleteTopic {
+  /** Its name. */
+  topic: string;
+}
+
+export interface ScalePartitions {
+  /** Its name. */
+  topic: string;
+  /** How many it is to have in all. */
+  partitions: number;
+}
+
+export interface RecordPage {
+  /** In the order of the scan: oldest first only with `direction=newer`. */
+  records: Record[] | null;
+  /** The cursor at the older end of what was scanned. */
+  older: string;
+  /** The cursor at its newer end. A tail goes on from it. */
+  newer: string;
+  /** Offsets between the two cursors. Transaction markers and compacted records have offsets too. */
+  scanned: number;
+  /** Offsets before `older`. */
+  before: number;
+  /** Offsets after `newer`. */
+  after: number;
+  /** Offsets between a tail's cursor and `older`, which it did not scan. */
+  skipped?: number;
+  /** Offsets after the cursor that were deleted before they were read. */
+  expired?: number;
+  /** Records left out because the filter or the decoder failed on them. */
+  unreadable?: number;
+  /** The first such failure. */
+  problem?: string;
+  /** Partitions that could not be read. The cursors keep their place. */
+  unavailable?: UnavailablePartition[];
+}
+
+export interface Record {
+  partition: number;
+  offset: string;
+  /** Milliseconds since 1970; -1 for none. */
+  timestamp: number;
+  /** Null for a record without a key. */
+  key: RecordBytes | null;
+  /** Null for a tombstone. */
+  value: RecordBytes | null;
+  headers?: RecordHeader[];
+  /** How many headers are left out. */
+  moreHeaders?: number;
+  /** The codec of its batch. */
+  compression?: string;
+  transactional?: boolean;
+}
+
+export interface NewRecord {
+  /** Its name. The topic must exist. */
+  topic: string;
+  /** By default the key's hash chooses, as in Kafka's clients. */
+  partition?: number;
+  /** Null if left out. */
+  key?: NewRecordBytes;
+  /** Null, a tombstone, if left out. */
+  value?: NewRecordBytes;
+  /** In their order; a key may repeat. */
+  headers?: NewRecordHeader[];
+}
+
+export interface ProducedRecord {
+  partition: number;
+  offset: string;
 }
 
 export interface GroupList {
@@ -972,6 +1109,67 @@ export interface Build {
   revision?: string;
   /** The version of each Go module in the binary. */
   modules: { [key: string]: string } | null;
+}
+
+export interface TopicBroker {
+  number: number;
+  name: string;
+  /** The HOST:PORT that its first Kafka listener advertises. */
+  address?: string;
+}
+
+export interface TopicPartition {
+  index: number;
+  /** Broker id; -1 for none. */
+  leader: number;
+  leaderEpoch: number;
+  replicas: number[] | null;
+  inSync: number[] | null;
+  /** Its replicas after the move that is under way. */
+  target?: number[];
+  /** The log start offset. Without a leader the last one known, or -1. */
+  start: string;
+  /** The high watermark, likewise. */
+  end: string;
+  /** On the leader's disk. */
+  bytes: number;
+  /** Records written per second. */
+  rate: number;
+}
+
+export interface UnavailablePartition {
+  partition: number;
+  reason: string;
+}
+
+export interface RecordBytes {
+  /** The bytes, if they are UTF-8 text. */
+  text?: string;
+  /** The bytes, if they are not. */
+  base64?: string;
+  /** Of the whole, in bytes. */
+  size: number;
+  /** Only the beginning is here. */
+  truncated?: boolean;
+}
+
+export interface RecordHeader {
+  key: string;
+  value: RecordBytes | null;
+}
+
+export interface NewRecordBytes {
+  /** The bytes, as UTF-8 text. */
+  text?: string;
+  /** The bytes, in place of `text`. */
+  base64?: string;
+}
+
+export interface NewRecordHeader {
+  /** Its name. */
+  key: string;
+  /** Null if left out. */
+  value?: NewRecordBytes;
 }
 
 export interface GroupSummaryPage {

@@ -1,0 +1,101 @@
+package topics
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/topologies/configs"
+)
+
+// TopicConfig is a config of a topic.
+type TopicConfig struct {
+	Name  string `json:"name"`
+	Value string `json:"value"`
+	// Source is topic, broker or default.
+	Source string `json:"source"`
+	// Default is the value without the topic's override.
+	Default  string   `json:"default"`
+	Doc      string   `json:"doc"`
+	Values   []string `json:"values,omitempty"`
+	ReadOnly bool     `json:"readOnly,omitempty"`
+	NoEffect bool     `json:"noEffect,omitempty"`
+}
+
+// Configs returns the configs of a topic, by name.
+func Configs(ctx context.Context, client *kgo.Client, topic string) ([]TopicConfig, error) {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}}
+	req.IncludeSynonyms, req.IncludeDocumentation = true, true
+	resp, err := req.RequestWith(ctx, here(client))
+	if err != nil {
+		return nil, err
+	}
+	described := resp.Resources[0]
+	var list []TopicConfig
+	for i := range described.Configs {
+		list = append(list, configOf(&described.Configs[i]))
+	}
+	slices.SortFunc(list, func(a, b TopicConfig) int { return cmp.Compare(a.Name, b.Name) })
+	return list, errorOf(described.ErrorCode, described.ErrorMessage)
+}
+
+func configOf(c *kmsg.DescribeConfigsResponseResourceConfig) TopicConfig {
+	to := TopicConfig{Name: c.Name, Value: text(c.Value), Default: text(c.Value), Source: "broker", Doc: text(c.Documentation), ReadOnly: c.ReadOnly}
+	known, ok := configs.Topic.Find(c.Name)
+	if ok {
+		to.Values, to.NoEffect, to.ReadOnly = known.Values, known.Passive, c.ReadOnly || known.Refused
+	}
+	switch {
+	case c.Source == kmsg.ConfigSourceDefaultConfig:
+		to.Source = "default"
+	case c.Source == kmsg.ConfigSourceDynamicTopicConfig && ok:
+		to.Source, to.Default = "topic", inherited(known, c.ConfigSynonyms)
+	}
+	return to
+}
+
+// inherited is the strongest value that a broker's config gives, in the unit of the topic's.
+func inherited(c *configs.Config, given []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym) string {
+	for _, g := range given {
+		if g.Source == kmsg.ConfigSourceDynamicTopicConfig || g.Source == kmsg.ConfigSourceDefaultConfig {
+			continue
+		}
+		if at := slices.IndexFunc(c.Synonyms, func(s configs.Synonym) bool { return s.Name == g.Name }); at >= 0 {
+			return c.Synonyms[at].Value(text(g.Value))
+		}
+	}
+	return c.Default
+}
+
+func text(s *string) string { return *cmp.Or(s, new("")) }
+
+// AlterTopicConfigs overrides some configs of a topic, and removes the overrides of others.
+type AlterTopicConfigs struct {
+	Topic string            `json:"topic"`
+	Set   map[string]string `json:"set,omitempty"`
+	Reset []string          `json:"reset,omitempty"`
+}
+
+// Apply makes all of the changes or none.
+func (a *AlterTopicConfigs) Apply(ctx context.Context, client *kgo.Client) error {
+	type change = kmsg.IncrementalAlterConfigsRequestResourceConfig
+	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: a.Topic}
+	for _, name := range slices.Sorted(maps.Keys(a.Set)) {
+		resource.Configs = append(resource.Configs, change{Name: name, Op: kmsg.IncrementalAlterConfigOpSet, Value: new(a.Set[name])})
+	}
+	for _, name := range a.Reset {
+		resource.Configs = append(resource.Configs, change{Name: name, Op: kmsg.IncrementalAlterConfigOpDelete})
+	}
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{resource}
+	resp, err := req.RequestWith(ctx, here(client))
+	if err != nil {
+		return err
+	}
+	return errorOf(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
+}
