@@ -37,7 +37,7 @@ func (r *reference) schema(t reflect.Type, omitted bool) jsonObject {
 	case t == reflect.TypeFor[time.Time]():
 		return jsonObject{"type": "string", "format": "date-time"}
 	case t == reflect.TypeFor[agent.State]():
-		return jsonObject{"$ref": schemaPath + "ComponentState"}
+		return jsonObject{"$ref": schemaPath + "RunState"}
 	case isAnyJSON(t):
 		return jsonObject{}
 	case t.Kind() == reflect.String, t.Implements(reflect.TypeFor[encoding.TextMarshaler]()):
@@ -171,7 +171,7 @@ func (r *reference) openAPI(table []route) string {
 		}
 		paths[path][strings.ToLower(method)] = r.operation(to, routeDocs[to.pattern])
 	}
-	schemas := jsonObject{"ComponentState": jsonObject{"type": "string", "enum": apiStates}}
+	schemas := jsonObject{"RunState": jsonObject{"type": "string", "enum": apiStates}}
 	for _, t := range r.objects {
 		schemas[r.names[t]] = r.objectSchema(t)
 	}

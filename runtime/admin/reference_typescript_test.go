@@ -79,6 +79,6 @@ func (r *reference) typeScript(table []route) string {
 		}
 		objects.WriteString("}\n")
 	}
-	return fmt.Sprintf("%s\n/** The answer of each GET route. */\nexport interface Get {\n%s}\n\n/** The body and the answer of each POST route. */\nexport interface Post {\n%s}\n\nexport type ComponentState = '%s';\n%s",
+	return fmt.Sprintf("%s\n/** The answer of each GET route. */\nexport interface Get {\n%s}\n\n/** The body and the answer of each POST route. */\nexport interface Post {\n%s}\n\nexport type RunState = '%s';\n%s",
 		typeScriptPreface, &gets, &posts, strings.Join(apiStates, "' | '"), &objects)
 }

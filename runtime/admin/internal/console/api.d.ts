@@ -74,7 +74,7 @@ export interface Post {
   '/api/v1/acl/delete': { request: Input<ACL>; response: { [key: string]: never } };
 }
 
-export type ComponentState = 'STARTING' | 'RUNNING' | 'BACKOFF' | 'FAILED' | 'STOPPING' | 'STOPPED' | 'DONE';
+export type RunState = 'STARTING' | 'RUNNING' | 'BACKOFF' | 'FAILED' | 'STOPPING' | 'STOPPED' | 'DONE';
 
 export interface Problem {
   /** What went wrong. Empty when `faults` say it all. */
@@ -328,7 +328,7 @@ export interface ActorNode {
   path: string;
   /** Such as `node`, `agent`, `source`, `channel` or `sink`. */
   kind: string;
-  state: ComponentState;
+  state: RunState;
   reason?: string;
   since: string;
   restarts: number;
@@ -720,7 +720,7 @@ export interface Fault {
 export interface Reason {
   /** Such as `store`, `topology/shop` or `agent/a1/sink/k1`. */
   part: string;
-  state: ComponentState;
+  state: RunState;
   reason: string;
   since?: string;
   /** Whether it makes the node not ready. */
@@ -729,7 +729,7 @@ export interface Reason {
 
 export interface PartState {
   part: string;
-  state: ComponentState;
+  state: RunState;
 }
 
 export interface StoreStatus {
@@ -748,7 +748,7 @@ export interface AgentStatus {
   name: string;
   /** The topology it belongs to. */
   topology: string;
-  state: ComponentState;
+  state: RunState;
   started: string;
   sources: SourceStatus[] | null;
   channels: ChannelStatus[] | null;
@@ -877,7 +877,7 @@ export interface AgentState {
   name: string;
   node: string;
   topology: string;
-  state: ComponentState;
+  state: RunState;
   ledger: Ledger;
   components: ComponentState[] | null;
 }
@@ -1054,7 +1054,7 @@ export interface ActorRow {
   depth: number;
   /** absent for a folder, such as a topic's partitions */
   kind?: string;
-  state?: ComponentState;
+  state?: RunState;
   reason?: string;
   /** how many actors it holds; in the tree its numbers include theirs */
   below: number;
@@ -1280,7 +1280,7 @@ export interface SourceStatus {
   name: string;
   /** The component's type. */
   kind: string;
-  state: ComponentState;
+  state: RunState;
   /** Why it is not running, or what it waits for. */
   reason?: string;
   /** When it entered `state`. */
@@ -1305,7 +1305,7 @@ export interface ChannelStatus {
   name: string;
   /** The component's type. */
   kind: string;
-  state: ComponentState;
+  state: RunState;
   /** Why it is not running, or what it waits for. */
   reason?: string;
   /** When it entered `state`. */
@@ -1342,7 +1342,7 @@ export interface SinkStatus {
   name: string;
   /** The component's type. */
   kind: string;
-  state: ComponentState;
+  state: RunState;
   /** Why it is not running, or what it waits for. */
   reason?: string;
   /** When it entered `state`. */
@@ -1394,7 +1394,7 @@ export interface ComponentState {
   category: string;
   name: string;
   kind: string;
-  state: ComponentState;
+  state: RunState;
   restarts: number;
   /** events since the agent started, like `out` */
   in: number;
@@ -1507,7 +1507,7 @@ export interface Part {
   name: string;
   /** The component's type. */
   kind: string;
-  state: ComponentState;
+  state: RunState;
   /** Why it is not running, or what it waits for. */
   reason?: string;
   /** When it entered `state`. */
