@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/tap"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -40,6 +41,8 @@ type Env struct {
 	Inside clientprops.Inside
 	// Taps has the components' tap points; nil: they cannot be tapped.
 	Taps *tap.Hub
+	// DeadLetters are the queues in Dir; nil: the agent opens its own.
+	DeadLetters *deadletter.Store
 }
 
 // Agent builds the parts of one agent, changes them and stops them. Its
@@ -100,6 +103,9 @@ type sourcePart struct {
 
 // Start runs a, or says why it cannot.
 func Start(ctx context.Context, env Env, a *topologies.Agent) (*Agent, error) {
+	if env.DeadLetters == nil {
+		env.DeadLetters = deadletter.NewStore(env.Dir, env.Store.Cipher())
+	}
 	g := &Agent{
 		env: env, name: a.Name, started: time.Now(), now: &topologies.Agent{Name: a.Name, Compat: a.Compat},
 		channels: map[string]channelPart{}, sinks: map[string]sinkPart{}, sources: map[string]sourcePart{},

@@ -278,13 +278,14 @@ const batchDefault = 100
 
 func (p *sinkPart) add(g *Agent, next *topologies.Agent, c *topologies.Component) {
 	if p.spec == nil {
+		dead := g.deadLetterQueue(c, false)
 		p.spec = &sink.Spec{
 			Agent: g.name, Name: c.Name, Compat: next.Compat, Store: g.env.Store, Tree: g.env.Tree,
 			Log:         g.env.Log.With("agent", g.name),
 			Fatal:       g.env.Fatal,
 			Topics:      g.topics(),
-			DeadLetters: filepath.Join(g.env.Dir, "dead-letters", g.name, c.Name+".jsonl"),
-			Staging:     g.stagingDir(),
+			DeadLetters: dead.Path(), DeadLetterQueue: dead,
+			Staging: g.stagingDir(),
 		}
 	}
 	batch := batchDefault
@@ -294,7 +295,7 @@ func (p *sinkPart) add(g *Agent, next *topologies.Agent, c *topologies.Component
 	p.kinds = append(p.kinds, c.Kind.Name)
 	from := g.channels[c.Channels[0]].ref
 	p.spec.Members = append(p.spec.Members, &sink.Member{
-		Name: c.Name, Settings: c.Settings, Channel: from, Batch: batch,
+		Name: c.Name, Settings: c.Settings, Channel: from, Batch: batch, DeadLetterAfter: c.Settings.Int("deadLetter.afterFailures"),
 		Tap:     g.tapPoint(kinds.Sink, c, tap.In),
 		Replays: g.replays(next, c.Channels[0]),
 		Sole:    sole(next, c) && from.Placed() && from.Topic() == nil, // partitions interleave differently each time
@@ -312,6 +313,7 @@ func sole(a *topologies.Agent, c *topologies.Component) bool {
 }
 
 func (g *Agent) sourceSpec(next *topologies.Agent, c *topologies.Component) *source.Spec {
+	dead := g.deadLetterQueue(c, true)
 	spec := &source.Spec{
 		Agent: g.name, Name: c.Name, Settings: c.Settings, Compat: next.Compat, AllowExec: g.env.AllowExec, Inside: g.insideFor("source", c.Name),
 		Dir: filepath.Join(g.env.Dir, "agents", g.name, c.Name),
@@ -320,8 +322,8 @@ func (g *Agent) sourceSpec(next *topologies.Agent, c *topologies.Component) *sou
 		Whole: c.Kind.Factory != nil || slices.Contains([]string{"avro", "http", "netcat", "thrift"}, c.Kind.Name),
 		Store: g.env.Store, Tree: g.env.Tree,
 		Log: g.env.Log.With("agent", g.name, "source", c.Name),
-		// A sink may have the same name.
-		DeadLetters: filepath.Join(g.env.Dir, "dead-letters", g.name, c.Name+".source.jsonl"),
+
+		DeadLetters: dead.Path(), DeadLetterQueue: dead,
 	}
 	spec.TapIn, spec.TapOut = g.tapPoint(kinds.Source, c, tap.In), g.tapPoint(kinds.Source, c, tap.Out)
 	for _, name := range c.Channels {

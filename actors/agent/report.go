@@ -122,7 +122,7 @@ func sourceStatus(p sourcePart, tree supervise.Part) (SourceStatus, source.Tally
 		Malformed: c.Malformed.Load(), Truncated: c.Truncated.Load(), Lost: c.Lost.Load(),
 	}}
 	st.troubled(p.ref.Trouble())
-	if st.DeadLetters = p.ref.DeadLetters(); len(st.DeadLetters) > 0 && st.Reason == "" {
+	if st.DeadLetters = p.ref.DeadLetters(); len(st.DeadLetters) > 0 && st.Reason == "" && holdsLetters(p.spec.DeadLetterQueue) {
 		st.Reason = tree.Remark
 	}
 	// What a source put is delivered as far as it is concerned.
@@ -180,7 +180,7 @@ func sinkStatus(p sinkPart, m *sink.Member, kind string, tree supervise.Part) Si
 	}
 	if dead > 0 {
 		st.DeadLetters = map[string]int64{"undeliverable": dead}
-		if st.Reason == "" {
+		if st.Reason == "" && holdsLetters(p.spec.DeadLetterQueue) {
 			st.Reason = tree.Remark
 		}
 	}

@@ -47,8 +47,13 @@ func slots(n int) int { return max(1, (n+slot-1)/slot) * slot }
 // for ever when wait is 0, until ctx ends. It returns an error when nothing
 // was handed over: then done is not called and the shares are released.
 func Put(ctx context.Context, a *ask.Asker, store *persistence.Store, shares []Share, wait time.Duration, done func(error)) error {
+	return putShares(ctx, a, store, shares, wait, false, done)
+}
+
+// putShares is Put. With strict, done waits for the fsync under every flush policy.
+func putShares(ctx context.Context, a *ask.Asker, store *persistence.Store, shares []Share, wait time.Duration, strict bool, done func(error)) error {
 	p := newPut()
-	p.shares, p.done = append(p.shares, shares...), done
+	p.shares, p.done, p.write.Strict = append(p.shares, shares...), done, strict
 	// In one order for all who put, so that two of them never wait for each other.
 	slices.SortFunc(p.shares, func(a, b Share) int { return strings.Compare(a.To.Name(), b.To.Name()) })
 	for i, s := range p.shares {

@@ -29,14 +29,15 @@ type drain struct {
 	dead    *deadletter.File
 	dry     []*outlet // whose channels were found empty since the last wait, one for each channel
 	waiting bool      // noted as BACKOFF
+
+	checkRoom bool // dead letters were written in the last turn
 }
 
 // run delivers until ctx ends. An error means that the run cannot go on:
 // what was not committed is offered again, and the next run begins where the
 // last commit was.
 func (d *drain) run(ctx context.Context) (err error) {
-	d.dead = deadletter.New(d.DeadLetters, d.cipher())
-	defer d.dead.Close()
+	d.dead = deadletter.New(d.DeadLetterQueue, d.DeadLetters, d.cipher())
 	defer d.drop()
 	names := make([]string, len(d.Members))
 	for i, m := range d.Members {
@@ -72,6 +73,9 @@ func (d *drain) run(ctx context.Context) (err error) {
 		if err := d.turn(ctx, i); err != nil {
 			return err
 		}
+		if d.checkRoom {
+			d.awaitRoom(ctx)
+		}
 	}
 	if cause := context.Cause(ctx); !errors.Is(cause, runloop.ErrHalted) {
 		return cause
@@ -86,8 +90,7 @@ func (d *drain) turn(ctx context.Context, i int) error {
 		return nil
 	}
 	if sink, ok := o.sink.(*java.Sink); ok {
-		d.javaTurn(ctx, i, sink)
-		return nil
+		return d.javaTurn(ctx, i, sink)
 	}
 	l := d.take(ctx, i)
 	if l == nil {
@@ -96,6 +99,9 @@ func (d *drain) turn(ctx context.Context, i int) error {
 	if err := o.before(l); err != nil {
 		l.Release()
 		o.taker.Rollback(l)
+		return err
+	}
+	if gaveUp, err := d.giveUp(o, l); gaveUp {
 		return err
 	}
 	o.Counters.EventDrainAttempt.Add(int64(l.Records))
@@ -111,18 +117,15 @@ func (d *drain) turn(ctx context.Context, i int) error {
 		o.taker.Rollback(l)
 		if ctx.Err() == nil {
 			o.Counters.EventWriteFail.Add(1)
+			o.isolation.failed(l, l.Records, err)
 			d.failed(i, err)
 		}
 		return nil
 	}
 	// The sink has taken the batch, so that the run is over when this fails.
-	if err := d.dead.Add(o.letters); err != nil {
+	if err := d.setAside(o); err != nil {
 		return err
 	}
-	if len(o.letters) > 0 {
-		d.setAside(o)
-	}
-	o.pending.dead += len(o.letters)
 	d.proc.succeeded(i, time.Now())
 	d.delivered(o, l)
 	o.hand()
@@ -184,6 +187,7 @@ func (d *drain) delivered(o *outlet, l *channel.Lease) {
 	} else {
 		o.Counters.BatchUnderflow.Add(1)
 	}
+	o.isolation.done(l)
 	o.taker.delivered(l, &o.pending)
 }
 

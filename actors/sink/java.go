@@ -25,18 +25,21 @@ func (o *outlet) startJava(ctx context.Context) error {
 }
 
 // javaTurn is turn for a Java sink, whose transactions need not match the leases.
-func (d *drain) javaTurn(ctx context.Context, i int, sink *java.Sink) {
+func (d *drain) javaTurn(ctx context.Context, i int, sink *java.Sink) error {
 	o, shared := d.members[i], len(d.members) > 1
 	turn, err := sink.Begin(ctx, shared)
 	if err != nil {
 		if ctx.Err() == nil {
 			d.failed(i, err)
 		}
-		return
+		return nil
 	}
 	l := d.take(ctx, i)
 	if l == nil {
-		return
+		return nil
+	}
+	if gaveUp, err := d.giveUp(o, l); gaveUp {
+		return err
 	}
 	out := &offered{outlet: o}
 	err = out.run(ctx, turn, l)
@@ -49,7 +52,20 @@ func (d *drain) javaTurn(ctx context.Context, i int, sink *java.Sink) {
 	}
 	if err != nil && ctx.Err() == nil {
 		o.Counters.EventWriteFail.Add(1)
+		out.noteFailure(err)
 		d.failed(i, err)
+	}
+	return nil
+}
+
+// noteFailure tells the isolation of the events that the sink has not committed.
+func (f *offered) noteFailure(err error) {
+	records := -f.committed
+	for i := range f.leases {
+		records += f.leases[i].Records
+	}
+	if records > 0 {
+		f.isolation.failed(&f.leases[0], records, err)
 	}
 }
 
@@ -91,12 +107,16 @@ func (f *offered) offer(turn *java.Turn, l *channel.Lease) (java.Progress, error
 	f.Counters.EventDrainAttempt.Add(int64(l.Records))
 	f.leases = append(f.leases, channel.Lease{
 		ID: l.ID, Life: l.Life, Epoch: l.Epoch, First: l.First, Records: l.Records, Bytes: l.Bytes, Places: slices.Clone(l.Places),
+		Origin: l.Origin,
 	})
 	return turn.Offer(l.Views)
 }
 
 // more takes another lease, or nil. A channel that fails counts as empty, until the next turn's take.
 func (f *offered) more(ctx context.Context, patient bool) *channel.Lease {
+	if f.isolation.suspects > 0 {
+		return nil
+	}
 	if patient {
 		short, cancel := context.WithTimeout(ctx, patientTake)
 		defer cancel()

@@ -25,9 +25,10 @@ type outlet struct {
 	exact   bool          // see before
 	life    uint64        // of the channel, as of the last lease
 	pending uncommitted
-	batch   Batch    // being delivered
-	letters [][]byte // of that batch: lines for the dead letters
-	why     string   // the reason in the last of them
+	batch   Batch               // being delivered
+	letters []deadletter.Letter // of that batch
+
+	isolation isolation
 
 	commits chan uncommitted
 	done    sync.WaitGroup // the committing goroutine
@@ -86,6 +87,7 @@ func (d *drain) open(m *Member) *outlet {
 	m.watched.Store(nil)
 	o := &outlet{Member: m, d: d, taker: d.supplyOf(m), commits: make(chan uncommitted, 1), last: make(chan struct{})}
 	close(o.last)
+	o.isolation.after = m.DeadLetterAfter
 	o.flying, o.ground = context.WithCancel(o.taker.Alive())
 	o.done.Add(1)
 	go func() {
@@ -122,7 +124,7 @@ func (o *outlet) make(ctx context.Context) error {
 		OnPanic: func(value any, stack []byte) { o.d.end(&crash{value, stack}) },
 		Keep:    o.taker.keep,
 		DeadLetter: func(batch *record.Slab, i int, code, reason string) {
-			o.letters, o.why = append(o.letters, deadletter.Line(deadletter.Origin{Sink: o.Name}, batch, i, code, reason)), reason
+			o.letters = append(o.letters, deadletter.NewLetter(deadletter.Origin{Sink: o.Name}, batch, i, code, reason))
 		},
 	}, o.d.Topics)
 	if err == nil {
@@ -154,9 +156,9 @@ func (o *outlet) make(ctx context.Context) error {
 // most is how many records o takes at once.
 func (o *outlet) most() int {
 	if sized, ok := o.sink.(Sized); ok {
-		return sized.Most(o.Batch)
+		return o.isolation.most(sized.Most(o.Batch))
 	}
-	return o.Batch
+	return o.isolation.most(o.Batch)
 }
 
 // before makes o ready to deliver l. The lengths of files move together with

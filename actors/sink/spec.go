@@ -18,6 +18,7 @@ import (
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/tap"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -36,6 +37,8 @@ type Spec struct {
 	Fatal func(error)
 	// DeadLetters is the file for records that can never be delivered.
 	DeadLetters string
+	// DeadLetterQueue is that file with its bound, shared with the admin API; nil: an unbounded one.
+	DeadLetterQueue *deadletter.Queue
 	// Staging is the directory that holds the api.Env.StagingDir of each member.
 	Staging string
 	// Topics are those of the node; nil: it serves none.
@@ -59,6 +62,8 @@ type Member struct {
 	Sole     bool // likewise
 	Counters Counters
 	Tap      *tap.Point // sees what the sink is given; may be nil
+	// DeadLetterAfter is how many failed deliveries make an event a dead letter; 0: none do.
+	DeadLetterAfter int
 
 	trouble atomic.Pointer[Trouble]
 	watched atomic.Pointer[watched] // the current sink, if it watches its destination

@@ -3,12 +3,14 @@ package source
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/internal/deadletter"
+	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -17,18 +19,18 @@ const deadLetterLogInterval = time.Minute
 
 // rejected holds the dead letters of one batch until they are on disk.
 type rejected struct {
-	lines [][]byte
-	by    []string // the interceptor of each line
-	code  string   // of the last line; its reason may quote the event, and is not logged
+	letters []deadletter.Letter
+	written bool
 }
 
 // deadLetters is the interceptor.DeadLetters of one run of a source. emitter.mu guards it.
 type deadLetters struct {
-	spec   *Spec
-	self   *actor.PID
-	names  []string         // of the interceptors
-	file   *deadletter.File // nil before the first write, and after a failed one
-	logged time.Time
+	spec       *Spec
+	self       *actor.PID
+	names      []string // of the interceptors
+	chain      []interceptor.Interceptor
+	logged     time.Time
+	loggedFull time.Time
 
 	into    *rejected
 	current int // the interceptor that is running
@@ -44,41 +46,74 @@ func (d *deadLetters) collect(into *rejected, i int) { d.into, d.current = into,
 // Add implements interceptor.DeadLetters.
 func (d *deadLetters) Add(batch *record.Slab, i int, code, reason string) {
 	from := deadletter.Origin{Source: d.spec.Name, Interceptor: d.names[d.current]}
-	d.into.lines = append(d.into.lines, deadletter.Line(from, batch, i, code, reason))
-	d.into.by, d.into.code = append(d.into.by, from.Interceptor), code
+	d.into.letters = append(d.into.letters, deadletter.NewLetter(from, batch, i, code, reason))
 }
 
 // write returns nil when r is on disk. After an error it may be called again.
 func (d *deadLetters) write(r *rejected) error {
-	if len(r.lines) == 0 {
+	if len(r.letters) == 0 || r.written {
 		return nil
 	}
-	if d.file == nil {
-		d.file = deadletter.New(d.spec.DeadLetters, d.spec.Store.Cipher())
-	}
-	err := d.file.Add(r.lines)
-	if err == nil {
-		err = d.file.Sync()
-	}
-	if err != nil {
-		d.close() // earlier batches are synced, and this one is written again
+	// Earlier batches are synced, and this one is written again after a failure.
+	file := deadletter.New(d.spec.DeadLetterQueue, d.spec.DeadLetters, d.spec.Store.Cipher())
+	if err := file.Full(); err != nil {
+		d.logFull("batches with a rejected event are refused", "err", err)
 		return err
 	}
-	total := d.spec.dead.add(r.by)
-	d.spec.Tree.Remark(d.self, fmt.Sprintf("interceptors wrote %d events to the dead-letter file %s: %s", total, d.spec.DeadLetters, r.code))
+	for i := range r.letters {
+		l := &r.letters[i]
+		l.Passed = d.names[:d.groupStart(max(0, slices.Index(d.names, l.Interceptor)))]
+	}
+	discarded, err := file.Add(r.letters)
+	if err == nil && discarded < len(r.letters) {
+		err = file.Sync()
+	}
+	if err != nil {
+		return err
+	}
+	r.written = true
+	total := d.spec.dead.add(r.letters)
+	if discarded > 0 {
+		d.logFull("the dead-letter queue is full; rejected events are discarded")
+		return nil
+	}
+	last := &r.letters[len(r.letters)-1] // its reason may quote the event, and is not logged
+	d.spec.Tree.Remark(d.self, fmt.Sprintf("interceptors wrote %d events to the dead-letter file %s: %s", total, d.spec.DeadLetters, last.Code))
 	if now := time.Now(); now.Sub(d.logged) >= deadLetterLogInterval {
 		d.logged = now
 		d.spec.Log.Warn("rejected events are written to the dead-letter file",
-			"interceptor", r.by[len(r.by)-1], "events", total, "file", d.spec.DeadLetters, "code", r.code)
+			"interceptor", last.Interceptor, "events", total, "file", d.spec.DeadLetters, "code", last.Code)
 	}
 	return nil
 }
 
-func (d *deadLetters) close() {
-	if d.file != nil {
-		d.file.Close()
-		d.file = nil
+func (d *deadLetters) logFull(message string, args ...any) {
+	if now := time.Now(); now.Sub(d.loggedFull) >= deadLetterLogInterval {
+		d.loggedFull = now
+		d.spec.Log.Error(message, append(args, "file", d.spec.DeadLetters)...)
 	}
+}
+
+// groupStart is i, or the first of the consecutive Java interceptors that i is one of: they run as one.
+func (d *deadLetters) groupStart(i int) int {
+	isJava := func(i int) bool { _, ok := d.chain[i].(*interceptor.Java); return ok }
+	for i > 0 && i < len(d.chain) && isJava(i) && isJava(i-1) {
+		i--
+	}
+	return i
+}
+
+// resumeAt is the first interceptor that a redriven letter goes through. It skips those at the
+// start of the chain that the event has passed, and so never one that was added since.
+func (d *deadLetters) resumeAt(l *deadletter.Letter) int {
+	if l.Passed == nil {
+		return d.groupStart(max(0, slices.Index(d.names, l.Interceptor)))
+	}
+	i := 0
+	for i < len(d.names) && slices.Contains(l.Passed, d.names[i]) {
+		i++
+	}
+	return d.groupStart(i)
 }
 
 // deadCounts counts a source's dead letters over all its runs.
@@ -88,16 +123,16 @@ type deadCounts struct {
 	total  int64
 }
 
-func (c *deadCounts) add(interceptors []string) (total int64) {
+func (c *deadCounts) add(letters []deadletter.Letter) (total int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.byRule == nil {
 		c.byRule = map[string]int64{}
 	}
-	for _, name := range interceptors {
-		c.byRule["interceptor "+name]++
+	for i := range letters {
+		c.byRule["interceptor "+letters[i].Interceptor]++
 	}
-	c.total += int64(len(interceptors))
+	c.total += int64(len(letters))
 	return c.total
 }
 

@@ -47,7 +47,7 @@ func (l *ledger) route(n, dropped, copies int) {
 
 // routePlan is route for a batch of which some records may be dead letters.
 func (l *ledger) routePlan(p *plan, copies int) {
-	dead := len(p.dead.lines)
+	dead := len(p.dead.letters)
 	if dead > 0 {
 		l.change(func(t *Tally) { t.Held -= int64(dead); t.DeadLettered += int64(dead) })
 	}

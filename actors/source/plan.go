@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/interceptor"
+	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -96,12 +97,12 @@ func (e *emitter) intercept(p *plan, batch *record.Slab, end int) (err error) {
 			e.passedJava(p, result, before-batch.Len())
 			continue
 		}
-		before += len(p.dead.lines)
+		before += len(p.dead.letters)
 		e.letters.collect(&p.dead, i)
 		if err := e.chain[i].Intercept(batch); err != nil {
 			return fmt.Errorf("%s: %w", e.rules[i], err)
 		}
-		if n := before - batch.Len() - len(p.dead.lines); n > 0 {
+		if n := before - batch.Len() - len(p.dead.letters); n > 0 {
 			p.drop(e.rules[i], n)
 		}
 		p.intercepted++
@@ -138,7 +139,7 @@ func (e *emitter) fill(p *plan, batch *record.Slab) (err error) {
 // passedJava moves p past consecutive Java interceptors. Where one adds events, only the net loss counts as dropped.
 func (e *emitter) passedJava(p *plan, result interceptor.JavaResult, loss int) {
 	for _, r := range result.Rejected {
-		p.dead.lines, p.dead.by, p.dead.code = append(p.dead.lines, r.Line), append(p.dead.by, r.By), interceptor.CodeException
+		p.dead.letters = append(p.dead.letters, deadletter.Decode(r.Line))
 	}
 	loss -= len(result.Rejected)
 	for _, n := range result.Dropped {

@@ -19,6 +19,7 @@ import (
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/tap"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
@@ -43,6 +44,8 @@ type Spec struct {
 	DeadLetters string
 	// TapIn and TapOut are before and after the interceptors. They may be nil.
 	TapIn, TapOut *tap.Point
+	// DeadLetterQueue is that file with its bound, shared with the admin API; nil: an unbounded one.
+	DeadLetterQueue *deadletter.Queue
 
 	// ---
 	ledger  ledger
@@ -130,11 +133,11 @@ func (s *Spec) once(ctx context.Context, end context.CancelCauseFunc, self *acto
 		return err
 	}
 	letters := newDeadLetters(s, self)
-	defer letters.close()
 	chain, err := interceptor.Chain(s.Settings, interceptor.Env{Compat: s.Compat, Log: s.Log, DeadLetters: letters})
 	if err != nil {
 		return err
 	}
+	letters.chain = chain
 	stopChain, err := interceptor.Start(ctx, chain)
 	if err != nil {
 		return err

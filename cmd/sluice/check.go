@@ -16,7 +16,8 @@ The node must be stopped.
 
 If the store is damaged, it lists the records that may be lost and exits with 74. It also
 lists offset gaps, which are not damage: they come from an earlier repair, or from a machine
-crash under a --flush policy other than always.`,
+crash under a --flush policy other than always. Nor are the unreadable lines that it counts
+in the dead-letter queues.`,
 		Example: `  sluice check /var/lib/sluice
   sluice check ~/.flume/sluice/a1 -o json`,
 		Args: cobra.ExactArgs(1),

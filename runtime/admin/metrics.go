@@ -159,6 +159,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	for _, a := range st.Agents {
 		m.agent(st.Node, a)
 	}
+	m.deadLetterQueues(st.DeadLetterQueues)
 	if st.Kafka != nil {
 		m.topics(st.Node, st.Kafka)
 	}

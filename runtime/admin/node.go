@@ -73,6 +73,8 @@ type Status struct {
 	Kafka     *KafkaStatus      `json:"kafka,omitempty"` // nil where no topics are served
 	Audit     *AuditStatus      `json:"audit,omitempty"` // nil without an audit log
 
+	DeadLetterQueues []DeadLetterQueue `json:"deadLetterQueues,omitempty"`
+
 	// Warnings are further Reasons, none of which blocks.
 	Warnings []Reason `json:"warnings,omitempty"`
 }

@@ -5,10 +5,12 @@ import (
 	"io"
 	"io/fs"
 	"os"
+	"strings"
 	"syscall"
 	"time"
 
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/persistence/encryption"
 )
 
@@ -63,6 +65,11 @@ type copier struct {
 }
 
 func (c *copier) node(store *persistence.Store, dir string, h Header) error {
+	unpin, err := deadletter.Pin(dir)
+	if err != nil {
+		return err
+	}
+	defer unpin()
 	snapshot, err := takeSnapshot(store)
 	if err != nil {
 		return err
@@ -83,6 +90,7 @@ func (c *copier) node(store *persistence.Store, dir string, h Header) error {
 			return err
 		}
 	}
+	unpin()
 	var keys []byte
 	staged := stagedFiles{}
 	err = snapshot.Keys(func(page []persistence.KV) error {
@@ -102,7 +110,7 @@ func (c *copier) node(store *persistence.Store, dir string, h Header) error {
 // tree copies the regular files at or below dir/top. Only top may be a symbolic link.
 func (c *copier) tree(dir, top string) error {
 	return fs.WalkDir(os.DirFS(dir), top, func(name string, d fs.DirEntry, err error) error {
-		if err == nil && d.Type().IsRegular() {
+		if err == nil && d.Type().IsRegular() && (top != deadletter.Dir || !strings.HasSuffix(name, deadletter.TempSuffix)) {
 			err = c.plaintextFile(dir, name)
 		}
 		if errors.Is(err, fs.ErrNotExist) {

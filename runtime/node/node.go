@@ -22,12 +22,14 @@ import (
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/tap"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/audit"
 	"github.com/sluicehq/sluice/runtime/internal/certs"
+	"github.com/sluicehq/sluice/runtime/internal/dlq"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/runtime/internal/sasl"
@@ -71,6 +73,7 @@ type Node struct {
 	autoCreate atomic.Bool
 
 	afterRestore afterRestore
+	deadLetters  *dlq.Service
 
 	certs *certs.Watcher
 	taps  *tap.Hub
@@ -144,6 +147,7 @@ func Open(o Options) (*Node, error) {
 	}
 	n.peers = newPeers(n)
 	n.taps = tap.NewHub(n.tappable)
+	n.deadLetters = dlq.New(o.Config.Name, deadletter.NewStore(o.Config.Dir, store.Cipher()), n.agent, o.Log)
 	n.sasl = newSASL(n.metadata, o.Log)
 	if aclConfig.Enabled {
 		n.authorizer = acl.New(aclConfig, n.metadata)
@@ -293,7 +297,8 @@ func (n *Node) remove(ctx context.Context, name string) {
 func (n *Node) agentEnv(topology string) agent.Env {
 	return agent.Env{
 		Topology: topology, Store: n.store, Tree: n.tree, Log: n.opt.Log, Dir: n.opt.Config.Dir,
-		AllowExec: n.opt.Config.AllowExec, Fatal: n.opt.Fatal, Topics: n.sinkTopics(), Cluster: n.insideAddr(), Inside: n.inside,
+		DeadLetters: n.deadLetters.Store(),
+		AllowExec:   n.opt.Config.AllowExec, Fatal: n.opt.Fatal, Topics: n.sinkTopics(), Cluster: n.insideAddr(), Inside: n.inside,
 		Taps: n.taps,
 	}
 }
@@ -357,7 +362,8 @@ func (n *Node) Status() admin.Status {
 	s.Store.FreeBytes, s.Store.Badger = figures.Free, admin.Badger(figures.Badger)
 	s.Waiting, s.Fenced, s.Failed = n.waitsFor(), n.fencedOff(), n.failedBrokerActor()
 	s.Kafka, s.Audit = n.kafkaStatus(), n.auditStatus()
-	s.Warnings = n.accessWarnings()
+	s.DeadLetterQueues = n.deadLetters.Queues()
+	s.Warnings = append(n.accessWarnings(), deadLetterWarnings(s.DeadLetterQueues)...)
 	return s
 }
 

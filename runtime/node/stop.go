@@ -22,6 +22,7 @@ func (n *Node) Stop(ctx context.Context) error {
 		agents = append(agents, a)
 	}
 	n.mu.Unlock()
+	n.deadLetters.Close()
 	n.afterRestore.stop()
 	n.certs.Close()
 	n.stopAgents(ctx, agents)

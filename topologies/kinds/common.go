@@ -24,6 +24,7 @@ var sourceCommon = []Property{
 	{Name: "selector.type", Type: Class, Category: Selector, Default: "replicating", Meaning: "How the channels of each event are chosen."},
 	{Name: "interceptors", Type: List, Meaning: "The interceptors that run over each batch, in this order."},
 	{Name: "interceptors.<name>.type", Type: Class, Category: Interceptor, Meaning: "The interceptor type."},
+	deadLetterMaxBytes, deadLetterWhenFull,
 }
 
 // pollableCommon are the properties of a source that Flume polls, and that waits here.
@@ -37,7 +38,15 @@ const unpolled = "There is no backoff: the source continues as soon as there are
 var sinkCommon = []Property{
 	{Name: "type", Type: String, Required: true, Meaning: "The sink type: an alias or a Java class name."},
 	{Name: "channel", Type: String, Required: true, Meaning: "The channel that the sink takes its events from."},
+	{Name: "deadLetter.afterFailures", Type: Int, Default: "0", Min: 0, Max: maxInt, Meaning: "How often an event may fail on its own before it becomes a dead letter; 0 retries forever, as Flume does."},
+	deadLetterMaxBytes, deadLetterWhenFull,
 }
+
+// The bound of a source's or sink's dead-letter queue.
+var (
+	deadLetterMaxBytes = Property{Name: "deadLetter.maxBytes", Type: Long, Unit: "bytes", Default: "1073741824", Min: 0, Max: maxLong, Meaning: "The size at which the dead-letter queue is full; 0 is no limit."}
+	deadLetterWhenFull = Property{Name: "deadLetter.whenFull", Type: Enum, Values: []string{"block", "discard"}, Default: "block", Meaning: "Whether a full dead-letter queue holds up the flow, or discards and counts new letters."}
+)
 
 var channelCommon = []Property{
 	{Name: "type", Type: String, Required: true, Meaning: "The channel type: an alias or a Java class name."},

@@ -1,174 +1,86 @@
-// Package deadletter writes the files that hold the events which a sink cannot deliver or an
-// interceptor rejects.
+// Package deadletter is how a run of a sink or source writes to its dead-letter queue.
 package deadletter
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
+	"strings"
 	"sync"
-	"time"
 
+	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/topologies"
 )
 
-// File has a line of JSON per event. It is synced before the event counts as done.
+// The stored types, for those who write them.
+type (
+	// Letter is deadletter.Letter.
+	Letter = deadletter.Letter
+	// Origin is deadletter.Origin.
+	Origin = deadletter.Origin
+	// Queue is deadletter.Queue.
+	Queue = deadletter.Queue
+)
+
+// NewLetter copies record i of batch.
+func NewLetter(from Origin, batch *record.Slab, i int, code, reason string) Letter {
+	return deadletter.New(from, batch, i, code, reason)
+}
+
+// Limit reads the bound of a component's queue from its settings.
+func Limit(s topologies.Settings) deadletter.Limit {
+	return deadletter.Limit{
+		MaxBytes: s.Int64("deadLetter.maxBytes"),
+		Discard:  strings.EqualFold(strings.TrimSpace(s.String("deadLetter.whenFull")), "discard"),
+	}
+}
+
+// File is one run's use of a queue. It is synced before an event counts as done.
 type File struct {
-	path   string
-	cipher *encryption.Cipher // nil: lines are plain
+	queue *Queue
+
 	mu     sync.Mutex
-	file   *os.File // nil: to be opened
-	size   int64
-	torn   bool  // the file ends inside of a line
 	broken error // a failed sync: what is on disk is unknown
 }
 
-// New returns the file at path, which is created on first use. cipher may be nil.
-func New(path string, cipher *encryption.Cipher) *File { return &File{path: path, cipher: cipher} }
-
-// Origin names the sink, or the source and its interceptor, that gave up an event.
-type Origin struct {
-	Sink        string `json:"sink,omitempty"`
-	Source      string `json:"source,omitempty"`
-	Interceptor string `json:"interceptor,omitempty"`
+// New writes to queue or, if that is nil, to an unbounded one at path. cipher may be nil.
+func New(queue *Queue, path string, cipher *encryption.Cipher) *File {
+	if queue == nil {
+		queue = deadletter.Open(path, cipher)
+	}
+	return &File{queue: queue}
 }
 
-type letter struct {
-	Time time.Time `json:"time"`
-	Origin
-	Code    string            `json:"code"`
-	Reason  string            `json:"reason"`
-	Headers map[string]string `json:"headers"`
-	Body    []byte            `json:"body"` // base64
+// Full returns an error while the component has to wait for room.
+func (d *File) Full() error {
+	s, err := d.queue.Stats()
+	if err != nil || !s.Full || s.Discard {
+		return nil // Add reports a file that cannot be read
+	}
+	return fmt.Errorf("the dead-letter queue is full (%d letters, %d bytes, deadLetter.maxBytes is %d); "+
+		"run sluice dlq redrive or sluice dlq purge, or raise the limit", s.Letters, s.Bytes, s.MaxBytes)
 }
 
-// Line encodes record i of batch for Add.
-func Line(from Origin, batch *record.Slab, i int, code, reason string) []byte {
-	line := letter{time.Now(), from, code, reason, map[string]string{}, batch.Body(i)}
-	for k, v := range batch.Headers(i) {
-		line.Headers[k] = string(v)
+// Add writes the letters of a batch, or none of them. It returns how many a full queue discarded.
+func (d *File) Add(letters []Letter) (discarded int, err error) {
+	if len(letters) == 0 {
+		return 0, nil
 	}
-	text, err := json.Marshal(line)
-	if err != nil {
-		panic(err) // strings and bytes only
+	if discarded, err = d.queue.Add(letters); err != nil {
+		return 0, fmt.Errorf("write dead letters: %w", err)
 	}
-	return append(text, '\n')
+	return discarded, nil
 }
 
-// Add writes the lines of a batch, or none of them: after an error the file is
-// as before, as far as that can be, and is opened again for the next.
-func (d *File) Add(lines [][]byte) error {
-	if len(lines) == 0 {
-		return nil
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	err := d.open()
-	if err == nil {
-		var text []byte
-		for _, line := range lines {
-			text = append(text, d.cipher.SealLine(line)...)
-		}
-		err = d.write(text)
-	}
-	if err != nil {
-		return fmt.Errorf("write dead letters: %w", err)
-	}
-	return nil
-}
-
-func (d *File) write(text []byte) error {
-	if d.torn {
-		text = append([]byte{'\n'}, text...)
-	}
-	if _, err := d.file.Write(text); err != nil {
-		return errors.Join(err, d.file.Truncate(d.size), d.shut())
-	}
-	d.size, d.torn = d.size+int64(len(text)), false
-	return nil
-}
-
-// open opens the file, if it is not.
-func (d *File) open() (err error) {
-	if d.broken != nil || d.file != nil {
-		return d.broken
-	}
-	if d.file, err = create(d.path); err != nil {
-		return err
-	}
-	info, err := d.file.Stat()
-	if err != nil {
-		return errors.Join(err, d.shut())
-	}
-	d.size, d.torn = info.Size(), false
-	if d.size > 0 {
-		var last [1]byte
-		if _, err := d.file.ReadAt(last[:], d.size-1); err != nil {
-			return errors.Join(err, d.shut())
-		}
-		d.torn = last[0] != '\n' // the process ended while it wrote
-	}
-	return nil
-}
-
-func (d *File) shut() error {
-	err := d.file.Close()
-	d.file = nil
-	return err
-}
-
-// create opens the file. Its name, and those of its two folders, are
-// on disk before anything counts as done for lying there.
-func create(path string) (*os.File, error) {
-	dir := filepath.Dir(path)
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, err
-	}
-	file, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_RDWR, 0o600)
-	if err != nil {
-		return nil, err
-	}
-	for range 3 {
-		if err := syncFolder(dir); err != nil {
-			return nil, errors.Join(err, file.Close())
-		}
-		dir = filepath.Dir(dir)
-	}
-	return file, nil
-}
-
-func syncFolder(dir string) error {
-	f, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
-}
-
-// Sync returns nil when everything added is on disk.
+// Sync returns nil when everything added is on disk. After one failure it never does.
 func (d *File) Sync() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	err := d.open() // after a failed write it is another handle of the same file
-	if err == nil {
-		if err = d.file.Sync(); err != nil {
-			d.broken = err
-		}
+	if d.broken == nil {
+		d.broken = d.queue.Sync()
 	}
-	if err != nil {
-		return fmt.Errorf("write dead letters: %w", err)
+	if d.broken != nil {
+		return fmt.Errorf("write dead letters: %w", d.broken)
 	}
 	return nil
-}
-
-// Close closes the file without syncing it.
-func (d *File) Close() {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.file != nil {
-		_ = d.shut() // it is synced where that matters
-	}
 }

@@ -184,7 +184,8 @@ func (j *Java) result(batch *record.Slab, mode JavaMode, call func(reply func(*j
 				j.plugin.Report(thrown)
 			}
 			from := deadletter.Origin{Source: mode.Source, Interceptor: by}
-			r.Rejected = append(r.Rejected, Rejected{deadletter.Line(from, batch, event, CodeException, thrown.Summary), by})
+			letter := deadletter.NewLetter(from, batch, event, CodeException, thrown.Summary)
+			r.Rejected = append(r.Rejected, Rejected{letter.Line(), by})
 		}
 		d.ReplaceEvents(batch)
 	})

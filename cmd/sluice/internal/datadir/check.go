@@ -21,7 +21,11 @@ func Check(cmd *cobra.Command, form, dir string) error {
 	if err != nil {
 		return err
 	}
-	if err := writeReport(cmd.OutOrStdout(), form, dir, r); err != nil {
+	queues, err := checkDeadLetters(cmd, dir)
+	if err != nil {
+		return err
+	}
+	if err := writeReport(cmd.OutOrStdout(), form, dir, r, queues...); err != nil {
 		return err
 	}
 	if len(r.Doubts) > 0 {
@@ -40,6 +44,8 @@ type ReportJSON struct {
 	Doubts   []doubtJSON `json:"doubts"`
 	Remarks  []doubtJSON `json:"remarks"` // ranges without records that are no damage
 	Kept     string      `json:"kept,omitempty"`
+
+	DeadLetters []queueJSON `json:"deadLetters,omitempty"`
 }
 
 type logJSON struct {
@@ -57,9 +63,9 @@ type doubtJSON struct {
 	What  string `json:"what"`
 }
 
-func writeReport(w io.Writer, form, dir string, r persistence.Report) error {
+func writeReport(w io.Writer, form, dir string, r persistence.Report, queues ...queueJSON) error {
 	if form == "json" {
-		out := ReportJSON{Dir: dir, Sequence: r.Sequence, Logs: []logJSON{}, Doubts: []doubtJSON{}, Remarks: []doubtJSON{}, Kept: r.Kept}
+		out := ReportJSON{Dir: dir, Sequence: r.Sequence, Logs: []logJSON{}, Doubts: []doubtJSON{}, Remarks: []doubtJSON{}, Kept: r.Kept, DeadLetters: queues}
 		for _, l := range r.Logs {
 			out.Logs = append(out.Logs, logJSON{l.Name, int64(l.Start), int64(l.Next), l.Batches, l.Bytes})
 		}
@@ -78,6 +84,7 @@ func writeReport(w io.Writer, form, dir string, r persistence.Report) error {
 	if err := cli.Table(w, "LOG START NEXT RECORDS BATCHES BYTES", rows); err != nil {
 		return err
 	}
+	writeDeadLetters(w, queues)
 	for _, d := range r.Remarks {
 		_, _ = fmt.Fprintf(w, "offset gap: %s\n", d)
 	}

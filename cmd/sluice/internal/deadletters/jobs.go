@@ -1,0 +1,205 @@
+package deadletters
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/runtime/admin"
+)
+
+const (
+	pollEvery     = 250 * time.Millisecond
+	cancelTimeout = 10 * time.Second
+)
+
+func newRedrive() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "redrive QUEUE [ID...]",
+		Short: "Send dead letters again",
+		Long: `Sends the letters of a queue again: all, or those selected. A sink's letters go into its channel, a
+source's through its interceptors, or either into --topic. A letter leaves the queue only when its event is
+durable or delivered, so a crash loses none. One that fails again comes back with the same id.
+
+The node does the work, one node after the other. An interrupt stops it; a lost connection does not.`,
+		Example: `  sluice dlq redrive a1/k1 --code 'http 400' --rate 500/s
+  sluice dlq redrive a1/r1.source --topic rejected --where 'body contains "order"' --dry-run`,
+		Args: cobra.MinimumNArgs(1),
+	}
+	selection := withSelection(cmd)
+	var request admin.DeadLetterRedrive
+	cmd.Flags().BoolVar(&request.DryRun, "dry-run", false, "only count the letters and check where they would go")
+	cmd.Flags().StringVar(&request.Topic, "topic", "", "produce the events to this topic of the cluster instead")
+	cmd.Flags().BoolVar(&request.Unredacted, "unredacted", false, "allow --topic for letters that have not passed their source's redact interceptor")
+	rate := cmd.Flags().String("rate", "", "letters per second, such as 500 or 500/s (default: unlimited)")
+	withSession(cmd, func(s *session, args []string) (err error) {
+		if *rate != "" {
+			request.Rate, err = strconv.ParseFloat(strings.TrimSuffix(*rate, "/s"), 64)
+			if err != nil || !(request.Rate > 0) || math.IsInf(request.Rate, 0) {
+				return &cli.UsageError{Err: fmt.Errorf("--rate %s: want letters per second above 0, such as 500 or 500/s", *rate)}
+			}
+		}
+		return s.runJobs(*selection, args[1:], func(ctx context.Context, node string, selection admin.DeadLetterSelection) (admin.DeadLetterJob, error) {
+			request.DeadLetterSelection, request.All = selection, selection.IsAll()
+			return s.client.RedriveDeadLetters(ctx, node, request)
+		})
+	})
+	return cmd
+}
+
+func newPurge() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "purge QUEUE [ID...]",
+		Short: "Delete dead letters for good",
+		Long:  `Deletes the letters of a queue: all, or those selected. It needs --yes; without it, it only says how many there are.`,
+		Example: `  sluice dlq purge a1/k1 --code size --dry-run
+  sluice dlq purge a1/k1 --yes`,
+		Args: cobra.MinimumNArgs(1),
+	}
+	selection := withSelection(cmd)
+	dryRun := cmd.Flags().Bool("dry-run", false, "only count the letters")
+	yes := cmd.Flags().Bool("yes", false, "delete them; this cannot be undone")
+	withSession(cmd, func(s *session, args []string) error {
+		err := s.runJobs(*selection, args[1:], func(ctx context.Context, node string, selection admin.DeadLetterSelection) (admin.DeadLetterJob, error) {
+			return s.client.PurgeDeadLetters(ctx, node, admin.DeadLetterPurge{DeadLetterSelection: selection, All: selection.IsAll(), DryRun: *dryRun || !*yes})
+		})
+		if err == nil && !*yes && !*dryRun {
+			return &cli.UsageError{Err: errors.New("nothing was deleted: a purge cannot be undone, so confirm it with --yes")}
+		}
+		return err
+	})
+	return cmd
+}
+
+func newCancel() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "cancel QUEUE",
+		Short: "Stop the running redrive or purge of a queue",
+		Example: `  sluice dlq cancel a1/k1
+  sluice dlq cancel a1/k1 --node n2`,
+		Args: cobra.ExactArgs(1),
+	}
+	withSession(cmd, func(s *session, _ []string) error {
+		jobs := []admin.DeadLetterJob{}
+		for _, q := range s.queues {
+			if q.Job == nil || !q.Job.Finished.IsZero() {
+				continue
+			}
+			job, err := s.client.CancelDeadLetterJob(cmd.Context(), q.Node, q.Job.ID)
+			if err != nil {
+				return err
+			}
+			jobs = append(jobs, job)
+		}
+		if len(jobs) == 0 {
+			s.note("no redrive or purge of %s is running", s.queues[0].Name)
+		}
+		return errors.Join(s.report(jobs), s.missing)
+	})
+	return cmd
+}
+
+type starter func(ctx context.Context, node string, selection admin.DeadLetterSelection) (admin.DeadLetterJob, error)
+
+// runJobs runs a job on each node that has the queue. One node's failure does not stop the others.
+func (s *session) runJobs(selection admin.DeadLetterSelection, ids []string, start starter) error {
+	ctx, failures, selected := s.cmd.Context(), s.missing, int64(0)
+	jobs := []admin.DeadLetterJob{}
+	for _, q := range s.queues {
+		if ctx.Err() != nil {
+			break
+		}
+		selection.Queue, selection.IDs = q.Name, ids
+		// Not interrupted, or a job could run whose id is not known.
+		job, err := start(context.WithoutCancel(ctx), q.Node, selection)
+		if err == nil {
+			job, err = s.follow(job)
+			jobs, selected = append(jobs, job), selected+job.Done+job.Skipped
+		}
+		switch {
+		case err != nil:
+		case job.Error != "":
+			err = fmt.Errorf("%s: %s; the other letters are still in the queue", job.Action, job.Error)
+		case job.Skipped > 0:
+			err = fmt.Errorf("%s could not be redriven, and stayed in the queue; the first is %s", letters(job.Skipped), job.SkipReason)
+		case job.State == "cancelled" && ctx.Err() == nil:
+			err = fmt.Errorf("the %s was cancelled", job.Action)
+		}
+		if err != nil && len(s.queues) > 1 {
+			err = fmt.Errorf("node %s: %w", q.Node, err)
+		}
+		failures = errors.Join(failures, err)
+	}
+	if failures == nil && ctx.Err() == nil && selected < int64(len(ids)) {
+		failures = fmt.Errorf("only %d of the %d ids are selected letters of %s; sluice dlq list %[3]s shows them", selected, len(ids), selection.Queue)
+	}
+	return errors.Join(s.report(jobs), failures, ctx.Err())
+}
+
+// follow shows a job's progress until it ends. An interrupt cancels it.
+func (s *session) follow(job admin.DeadLetterJob) (admin.DeadLetterJob, error) {
+	ctx := s.cmd.Context()
+	pace := cli.NewPace(s.cmd.ErrOrStderr(), fmt.Sprintf("%s on %s", job.Action, job.Node))
+	pace.Unit = "letter"
+	defer pace.End()
+	if job.Finished.IsZero() {
+		pace.Is(int(job.Total))
+	}
+	for toldWaiting := false; job.Finished.IsZero(); {
+		pace.Is(int(job.Total - job.Scanned))
+		if job.Waiting && !toldWaiting {
+			toldWaiting = true
+			pace.End()
+			s.note("waiting for room or delivery behind %s; sluice health shows a sink that is failing, and an interrupt stops the redrive", job.Target)
+		}
+		select {
+		case <-time.After(pollEvery):
+		case <-ctx.Done():
+		}
+		ask := s.client.DeadLetterJob
+		if ctx.Err() != nil {
+			ask = s.client.CancelDeadLetterJob
+		}
+		bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), cancelTimeout)
+		next, err := ask(bounded, job.Node, job.ID)
+		cancel()
+		if err != nil {
+			return job, fmt.Errorf("lost track of the %s, which loses no letter; sluice dlq list shows whether it still runs: %w", job.Action, err)
+		}
+		job = next
+	}
+	return job, nil
+}
+
+func (s *session) report(jobs []admin.DeadLetterJob) error {
+	if *s.form == "json" {
+		return cli.WriteJSON(s.cmd.OutOrStdout(), jobs)
+	}
+	for _, job := range jobs {
+		verb := map[string]string{"redrive": "redrove", "purge": "purged"}[job.Action]
+		if job.DryRun {
+			verb = "would " + job.Action
+		}
+		line := fmt.Sprintf("%s on %s: %s %d of %s", job.Queue, job.Node, verb, job.Done, letters(job.Total))
+		if job.Target != "" {
+			line += " into " + job.Target
+		}
+		if job.State != "done" {
+			line += " (" + job.State + ")"
+		}
+		if err := s.print("%s", line); err != nil {
+			return err
+		}
+		if job.FilterErrors > 0 {
+			s.note("the filter failed on %s, which it does not match; sluice dlq list with the same --where says why", letters(job.FilterErrors))
+		}
+	}
+	return nil
+}

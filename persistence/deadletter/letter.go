@@ -1,0 +1,160 @@
+// Package deadletter stores the events that a sink cannot deliver or an interceptor rejects.
+//
+// A [Queue] is one file with a line of JSON per [Letter], which other programs may read. Its
+// component appends to it; a [Rewrite] removes or replaces letters by replacing the file. The
+// [Store] holds the queues of a data directory. persistence/FORMAT.md describes the lines.
+package deadletter
+
+import (
+	"bytes"
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"regexp"
+	"strconv"
+	"time"
+	"unicode/utf8"
+
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// RedriveHeader marks a redriven event with "ID/ATTEMPT", so that it keeps its id if it fails
+// again, and so that a destination can recognize a duplicate.
+const RedriveHeader = "sluice.redrive"
+
+// CodeDamaged is the code of a line that cannot be decrypted or decoded. Its Body is the line.
+const CodeDamaged = "damaged_line"
+
+// Origin names the sink, or the source and its interceptor, that gave up an event.
+type Origin struct {
+	Sink        string `json:"sink,omitempty"`
+	Source      string `json:"source,omitempty"`
+	Interceptor string `json:"interceptor,omitempty"`
+}
+
+// Letter is an event and why it was set aside.
+type Letter struct {
+	Time time.Time `json:"time"`
+	Origin
+	Code    string            `json:"code"`
+	Reason  string            `json:"reason"`
+	Headers map[string]string `json:"headers"`
+	Body    []byte            `json:"body"`
+
+	// Lines of earlier releases lack what follows.
+
+	// BinaryHeaders has the exact values of those Headers that are not UTF-8.
+	BinaryHeaders map[string][]byte `json:"binaryHeaders,omitempty"`
+	// Passed are the interceptors that have already changed the event; nil if unknown.
+	Passed []string `json:"passed,omitzero"`
+	// Redrives counts how often the event was redriven and came back.
+	Redrives int       `json:"redrives,omitempty"`
+	Edited   time.Time `json:"edited,omitzero"`
+	ID       string    `json:"id,omitempty"` // last in the line: see Entry.ID
+}
+
+const idBytes = 8
+
+var redriveMark = regexp.MustCompile(`^([0-9a-f]{16})/([1-9][0-9]{0,8})$`)
+
+// New copies record i of batch into a letter.
+func New(from Origin, batch *record.Slab, i int, code, reason string) Letter {
+	l := Letter{
+		Time: time.Now(), Origin: from, Code: code, Reason: reason,
+		Headers: map[string]string{}, Body: bytes.Clone(batch.Body(i)),
+	}
+	for key, value := range batch.Headers(i) {
+		if key == RedriveHeader {
+			if mark := redriveMark.FindSubmatch(value); mark != nil {
+				l.ID = string(mark[1])
+				l.Redrives, _ = strconv.Atoi(string(mark[2])) // at most nine digits
+				continue
+			}
+		}
+		l.SetHeader(key, value)
+	}
+	if l.ID == "" {
+		var id [idBytes]byte
+		_, _ = rand.Read(id[:]) // never fails
+		l.ID = hex.EncodeToString(id[:])
+	}
+	return l
+}
+
+// SetHeader sets a header to any bytes.
+func (l *Letter) SetHeader(key string, value []byte) {
+	l.DeleteHeader(key)
+	if l.Headers == nil {
+		l.Headers = map[string]string{}
+	}
+	l.Headers[key] = string(value)
+	if !utf8.Valid(value) {
+		if l.BinaryHeaders == nil {
+			l.BinaryHeaders = map[string][]byte{}
+		}
+		l.BinaryHeaders[key] = bytes.Clone(value)
+	}
+}
+
+// DeleteHeader removes a header.
+func (l *Letter) DeleteHeader(key string) {
+	delete(l.Headers, key)
+	delete(l.BinaryHeaders, key)
+}
+
+// Header returns the exact value of a key of Headers.
+func (l *Letter) Header(key string) []byte {
+	if value, ok := l.BinaryHeaders[key]; ok {
+		return value
+	}
+	return []byte(l.Headers[key])
+}
+
+// RedriveMark is the value of RedriveHeader for the next redrive of l.
+func (l *Letter) RedriveMark() []byte { return []byte(l.ID + "/" + strconv.Itoa(l.Redrives+1)) }
+
+// Batch returns letters as events to be redriven. The caller holds its reference.
+func Batch(letters []Letter) *record.Slab {
+	size := 0
+	for i := range letters {
+		size += len(letters[i].Body)
+	}
+	batch := record.NewSlab(size)
+	batch.SetTime(time.Now().UnixMilli())
+	for i := range letters {
+		l := &letters[i]
+		batch.Append(l.Body)
+		for key := range l.Headers {
+			batch.SetHeader(i, key, l.Header(key))
+		}
+		batch.SetHeader(i, RedriveHeader, l.RedriveMark())
+	}
+	return batch
+}
+
+// Line encodes l, with its line feed.
+func (l *Letter) Line() []byte {
+	text, err := json.Marshal(l)
+	if err != nil {
+		panic(err) // only a year beyond 9999 fails, and no such time is decoded
+	}
+	return append(text, '\n')
+}
+
+// Decode is the inverse of Line. A line without an id gets one from its content, so it is the
+// same after every restart, rewrite and restore. What is no letter gets CodeDamaged.
+func Decode(line []byte) Letter {
+	var l Letter
+	if err := json.Unmarshal(line, &l); err != nil || l.Time.IsZero() {
+		l = Letter{
+			Code: CodeDamaged, Reason: "the line is damaged, was cut off by a crash, or is of another data directory",
+			Body: bytes.Clone(bytes.TrimSpace(line)),
+		}
+	}
+	if l.ID == "" {
+		sum := sha256.Sum256(bytes.TrimSpace(line))
+		l.ID = hex.EncodeToString(sum[:idBytes])
+	}
+	return l
+}

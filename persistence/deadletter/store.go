@@ -1,0 +1,103 @@
+package deadletter
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"syscall"
+
+	"github.com/sluicehq/sluice/persistence/encryption"
+)
+
+// Dir holds the queues within a data directory.
+const Dir = "dead-letters"
+
+const (
+	extension    = ".jsonl"
+	sourceSuffix = ".source" // a sink may have the same name
+)
+
+// Name identifies a queue. A sink group has the name of its first sink.
+type Name struct {
+	Agent, Component string
+	Source           bool
+}
+
+// String is "AGENT/SINK" or "AGENT/SOURCE.source".
+func (n Name) String() string {
+	if n.Source {
+		return n.Agent + "/" + n.Component + sourceSuffix
+	}
+	return n.Agent + "/" + n.Component
+}
+
+// Store is the queues of a data directory, also those of components that no longer run.
+type Store struct {
+	dir    string
+	cipher *encryption.Cipher
+
+	mu     sync.Mutex
+	queues map[Name]*Queue
+}
+
+// NewStore returns the queues of dataDir. cipher may be nil.
+func NewStore(dataDir string, cipher *encryption.Cipher) *Store {
+	return &Store{dir: filepath.Join(dataDir, Dir), cipher: cipher, queues: map[Name]*Queue{}}
+}
+
+// Queue returns the queue of a component, whether or not it has a file yet.
+func (s *Store) Queue(name Name) *Queue {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.queues[name] == nil {
+		s.queues[name] = Open(filepath.Join(s.dir, name.String()+extension), s.cipher)
+	}
+	return s.queues[name]
+}
+
+// Names lists the queues that have a file, in order.
+func (s *Store) Names() []Name {
+	files, _ := fs.Glob(os.DirFS(s.dir), "*/*"+extension) // only a bad pattern fails
+	names := make([]Name, len(files))
+	for i, file := range files {
+		n := &names[i]
+		n.Agent, n.Component, _ = strings.Cut(strings.TrimSuffix(file, extension), "/")
+		n.Component, n.Source = strings.CutSuffix(n.Component, sourceSuffix)
+	}
+	return names
+}
+
+// RemoveLeftovers deletes the files of rewrites that a crash interrupted. No Rewrite may be open.
+func (s *Store) RemoveLeftovers() {
+	for _, name := range s.Names() {
+		_ = os.Remove(s.Queue(name).path + TempSuffix) // the next rewrite reports what prevents this
+	}
+}
+
+// Pin keeps every letter of dataDir in its file until unpin is first called: commits wait meanwhile.
+// A backup needs that between its snapshot of the channels and its copy of the queues, or a
+// redriven event could be in neither.
+func Pin(dataDir string) (unpin func(), err error) {
+	unpin, err = lockDir(filepath.Join(dataDir, Dir), syscall.LOCK_SH)
+	if errors.Is(err, fs.ErrNotExist) {
+		return func() {}, nil
+	}
+	return unpin, err
+}
+
+func lockDir(dir string, how int) (unlock func(), err error) {
+	f, err := os.Open(dir)
+	if err != nil {
+		return nil, err
+	}
+	for err = syscall.EINTR; errors.Is(err, syscall.EINTR); {
+		err = syscall.Flock(int(f.Fd()), how)
+	}
+	if err != nil {
+		return nil, errors.Join(&fs.PathError{Op: "lock", Path: dir, Err: err}, f.Close())
+	}
+	return func() { _ = f.Close() }, nil
+}

@@ -1,0 +1,170 @@
+package admin
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/runtime/internal/dlq"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+)
+
+// The types of the routes below /api/v1/dlq.
+type (
+	// DeadLetterQueue describes a queue without showing any event.
+	DeadLetterQueue = dlq.DeadLetterQueue
+	// DeadLetter is an event and why it was set aside.
+	DeadLetter = dlq.DeadLetter
+	// DeadLetterSelection chooses letters of a queue.
+	DeadLetterSelection = dlq.DeadLetterSelection
+	// DeadLetterQuery asks for a page of letters.
+	DeadLetterQuery = dlq.DeadLetterQuery
+	// DeadLetterPage is letters in the order in which they were written.
+	DeadLetterPage = dlq.DeadLetterPage
+	// DeadLetterEdit changes the event of a letter.
+	DeadLetterEdit = dlq.DeadLetterEdit
+	// DeadLetterRedrive asks for letters to be sent again.
+	DeadLetterRedrive = dlq.DeadLetterRedrive
+	// DeadLetterPurge asks for letters to be deleted.
+	DeadLetterPurge = dlq.DeadLetterPurge
+	// DeadLetterJob is the progress of a redrive or purge.
+	DeadLetterJob = dlq.DeadLetterJob
+)
+
+// DeadLetterQueues is the queues of a cluster, by node and name.
+type DeadLetterQueues struct {
+	Queues []DeadLetterQueue `json:"queues"`
+	// Unreachable says, by node, why its queues are missing.
+	Unreachable map[string]string `json:"unreachable,omitempty"`
+}
+
+const (
+	dlqPath = "/api/v1/dlq"
+	// dlqGatherTimeout is how long the list of queues waits for a node.
+	dlqGatherTimeout = 3 * time.Second
+)
+
+// withDeadLetters answers a request with what fn does with the node's dead letters.
+func (s *Server) withDeadLetters(w http.ResponseWriter, fn func(*dlq.Service) (any, error)) {
+	n, ok := s.o.Node.(interface{ DeadLetters() *dlq.Service })
+	if !ok {
+		conclude(w, nil, fmt.Errorf("%w: this node keeps no dead letters", ErrNotFound))
+		return
+	}
+	v, err := fn(n.DeadLetters())
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(relayTimeout)) // an embedder's writer may have none
+	switch {
+	case errors.Is(err, dlq.ErrNotFound):
+		conclude(w, nil, &remoteError{err.Error(), ErrNotFound})
+	case errors.Is(err, dlq.ErrInvalid):
+		refuse(w, http.StatusBadRequest, err)
+	default:
+		concludeKafka(w, v, err)
+	}
+}
+
+// dlqAuditAs replaces what the audit log says of a request.
+func dlqAuditAs(w http.ResponseWriter, what DeadLetterSelection) {
+	if w, ok := w.(*response); ok {
+		w.request = what
+	}
+}
+
+func (s *Server) dlqQueues(w http.ResponseWriter, r *http.Request) {
+	s.withDeadLetters(w, func(d *dlq.Service) (any, error) {
+		if r.URL.Query().Has("node") || callerOf(w).Via != "" {
+			return DeadLetterQueues{Queues: d.Queues()}, nil
+		}
+		all := DeadLetterQueues{Queues: []DeadLetterQueue{}, Unreachable: map[string]string{}}
+		request := peerhttp.Request{Caller: peerhttp.AsNode, Path: dlqPath + "?node="}
+		for _, reply := range peerhttp.AskAll[DeadLetterQueues](r.Context(), s.peers, dlqGatherTimeout, request) {
+			all.Queues = append(all.Queues, reply.Value.Queues...)
+			if reply.Err != nil {
+				all.Unreachable[reply.Node.Name] = reply.Err.Error()
+			}
+		}
+		return all, nil
+	})
+}
+
+// dlqCount reads an optional number of a query.
+func dlqCount(query url.Values, name string) (int, error) {
+	if query.Get(name) == "" {
+		return 0, nil
+	}
+	n, err := strconv.ParseUint(query.Get(name), 10, 31)
+	if err != nil {
+		return 0, fmt.Errorf("%w: %s is %.32q, want a number of 0 or more", dlq.ErrInvalid, name, query.Get(name))
+	}
+	return int(n), nil
+}
+
+func (s *Server) dlqLetters(w http.ResponseWriter, r *http.Request) {
+	s.withDeadLetters(w, func(d *dlq.Service) (any, error) {
+		query := r.URL.Query()
+		selection := DeadLetterSelection{Queue: query.Get("queue"), Code: query.Get("code"), Where: query.Get("where")}
+		dlqAuditAs(w, DeadLetterSelection{Queue: selection.Queue})
+		limit, badLimit := dlqCount(query, "limit")
+		maxBody, badMax := dlqCount(query, "maxBody")
+		if err := errors.Join(badLimit, badMax); err != nil {
+			return nil, err
+		}
+		return d.Letters(r.Context(), DeadLetterQuery{DeadLetterSelection: selection, Cursor: query.Get("cursor"), Limit: limit, MaxBody: maxBody})
+	})
+}
+
+func (s *Server) dlqLetter(w http.ResponseWriter, r *http.Request) {
+	s.withDeadLetters(w, func(d *dlq.Service) (any, error) {
+		query := r.URL.Query()
+		dlqAuditAs(w, DeadLetterSelection{Queue: query.Get("queue"), IDs: []string{query.Get("id")}})
+		maxBody, err := dlqCount(query, "maxBody")
+		if err != nil {
+			return nil, err
+		}
+		return d.Letter(r.Context(), query.Get("queue"), query.Get("id"), maxBody)
+	})
+}
+
+func (s *Server) dlqEdit(w http.ResponseWriter, r *http.Request) {
+	var edit DeadLetterEdit
+	if read(w, r, &edit) {
+		dlqAuditAs(w, DeadLetterSelection{Queue: edit.Queue, IDs: []string{edit.ID}}) // not the event
+		s.withDeadLetters(w, func(d *dlq.Service) (any, error) { return d.Edit(r.Context(), edit) })
+	}
+}
+
+func (s *Server) dlqRedrive(w http.ResponseWriter, r *http.Request) {
+	var request DeadLetterRedrive
+	if read(w, r, &request) {
+		dial := func(opts ...kgo.Opt) (*kgo.Client, error) { return s.o.Kafka.ForCaller(callerOf(w), opts...) }
+		s.withDeadLetters(w, func(d *dlq.Service) (any, error) { return d.Redrive(r.Context(), request, dial) })
+	}
+}
+
+func (s *Server) dlqPurge(w http.ResponseWriter, r *http.Request) {
+	var request DeadLetterPurge
+	if read(w, r, &request) {
+		s.withDeadLetters(w, func(d *dlq.Service) (any, error) { return d.Purge(request) })
+	}
+}
+
+func (s *Server) dlqJob(w http.ResponseWriter, r *http.Request) {
+	s.withDeadLetters(w, func(d *dlq.Service) (any, error) { return d.Job(r.URL.Query().Get("id")) })
+}
+
+// deadLetterCancel names the job to stop.
+type deadLetterCancel struct {
+	ID string `json:"id"`
+}
+
+func (s *Server) dlqCancel(w http.ResponseWriter, r *http.Request) {
+	var job deadLetterCancel
+	if read(w, r, &job) {
+		s.withDeadLetters(w, func(d *dlq.Service) (any, error) { return d.Cancel(job.ID) })
+	}
+}

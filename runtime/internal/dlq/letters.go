@@ -1,0 +1,227 @@
+package dlq
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+	"unicode/utf8"
+
+	"github.com/sluicehq/sluice/persistence/deadletter"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// The limits of one page of letters.
+const (
+	pageDefault = 100
+	pageMax     = 1000
+	pageBytes   = 4 << 20
+	pageTime    = 2 * time.Second
+	reasonMax   = 4 << 10
+)
+
+// DeadLetter is a letter as the API shows it.
+type DeadLetter struct {
+	ID            string            `json:"id"`
+	Time          time.Time         `json:"time,omitzero"`
+	Sink          string            `json:"sink,omitempty"`
+	Source        string            `json:"source,omitempty"`
+	Interceptor   string            `json:"interceptor,omitempty"`
+	Code          string            `json:"code"`
+	Reason        string            `json:"reason"`
+	Redrives      int               `json:"redrives"`
+	Edited        time.Time         `json:"edited,omitzero"`
+	Headers       map[string]string `json:"headers,omitempty"`
+	BinaryHeaders map[string][]byte `json:"binaryHeaders,omitempty"`
+	Body          []byte            `json:"body,omitempty"`
+	BodyBytes     int               `json:"bodyBytes"`
+}
+
+// show cuts the body to maxBody bytes, unless that is 0.
+func show(l *deadletter.Letter, maxBody int) DeadLetter {
+	body, reason := l.Body, topologies.Redact(l.Reason)
+	if maxBody > 0 && len(body) > maxBody {
+		end := maxBody
+		for end > max(0, maxBody-utf8.UTFMax+1) && !utf8.RuneStart(body[end]) {
+			end-- // so that text stays text
+		}
+		body = append([]byte(nil), body[:end]...)
+	}
+	if len(reason) > reasonMax {
+		reason = strings.ToValidUTF8(reason[:reasonMax], "") + "…"
+	}
+	return DeadLetter{
+		ID: l.ID, Time: l.Time, Sink: l.Sink, Source: l.Source, Interceptor: l.Interceptor, Code: l.Code, Reason: reason,
+		Redrives: l.Redrives, Edited: l.Edited, Headers: l.Headers, BinaryHeaders: l.BinaryHeaders, Body: body, BodyBytes: len(l.Body),
+	}
+}
+
+func (l *DeadLetter) size() int {
+	n := len(l.Body) + len(l.Reason)
+	for key, value := range l.Headers {
+		n += len(key) + len(value)
+	}
+	return n
+}
+
+// DeadLetterQuery asks for a page of letters.
+type DeadLetterQuery struct {
+	DeadLetterSelection
+	Cursor  string // "": from the oldest letter
+	Limit   int
+	MaxBody int
+}
+
+// DeadLetterPage is letters in the order in which they were written.
+type DeadLetterPage struct {
+	Letters      []DeadLetter `json:"letters"`
+	Next         string       `json:"next,omitempty"`
+	Scanned      int64        `json:"scanned"`
+	FilterErrors int64        `json:"filterErrors"`
+	FilterError  string       `json:"filterError,omitempty"`
+}
+
+// cursor is where a page begins. If the file has been rewritten since, the offset means
+// nothing, and the page begins at the first letter after that time.
+type cursor struct {
+	generation uint32
+	offset     int64
+	after      int64 // Unix nanoseconds
+}
+
+const cursorFormat = "%x.%x.%x"
+
+// Letters returns a page. It can be short or empty and still have a next one.
+func (s *Service) Letters(ctx context.Context, q DeadLetterQuery) (DeadLetterPage, error) {
+	page := DeadLetterPage{Letters: []DeadLetter{}}
+	if q.Limit == 0 {
+		q.Limit = pageDefault
+	}
+	if q.Limit < 0 || q.Limit > pageMax {
+		return page, invalid("limit %d is out of range: 1 to %d", q.Limit, pageMax)
+	}
+	m, err := q.compile()
+	if err != nil {
+		return page, err
+	}
+	var at cursor
+	if q.Cursor != "" {
+		if _, err := fmt.Sscanf(q.Cursor, cursorFormat, &at.generation, &at.offset, &at.after); err != nil || at.offset < 0 {
+			return page, invalid("the cursor is not the next of an earlier page")
+		}
+	}
+	snapshot, err := s.snapshot(q.Queue)
+	if err != nil {
+		return page, err
+	}
+	defer snapshot.Close()
+	seeking := q.Cursor != "" && at.generation != snapshot.Generation
+	if seeking {
+		at.offset = 0
+	}
+	var last deadletter.Letter
+	var failure error
+	bytes, deadline := 0, time.Now().Add(pageTime)
+	err = snapshot.Scan(at.offset, func(e deadletter.Entry) bool {
+		if failure = ctx.Err(); failure != nil {
+			return false
+		}
+		if seeking = seeking && !e.Letter().Time.After(time.Unix(0, at.after)); seeking {
+			return true
+		}
+		if page.Scanned > 0 && (len(page.Letters) == q.Limit || bytes >= pageBytes || time.Now().After(deadline)) {
+			page.Next = fmt.Sprintf(cursorFormat, snapshot.Generation, at.offset, at.after)
+			return false
+		}
+		var ok bool
+		if last, ok, failure = m.match(e); ok {
+			page.Letters = append(page.Letters, show(&last, q.MaxBody))
+			bytes += page.Letters[len(page.Letters)-1].size()
+		}
+		if !last.Time.IsZero() {
+			at.after = max(0, last.Time.UnixNano())
+		}
+		page.Scanned, at.offset = page.Scanned+1, e.End
+		return failure == nil
+	})
+	page.FilterErrors, page.FilterError = m.misfits, m.misfit
+	return page, errors.Join(failure, err)
+}
+
+func (s *Service) snapshot(queue string) (*deadletter.Snapshot, error) {
+	_, q, err := s.find(queue)
+	if err != nil {
+		return nil, err
+	}
+	return q.Snapshot()
+}
+
+// Letter returns one letter. Of several with the id, which a crash can leave, it is the newest.
+func (s *Service) Letter(ctx context.Context, queue, id string, maxBody int) (DeadLetter, error) {
+	snapshot, err := s.snapshot(queue)
+	if err != nil {
+		return DeadLetter{}, err
+	}
+	defer snapshot.Close()
+	l, _, err := s.findLetter(ctx, snapshot, queue, id)
+	return show(&l, maxBody), err
+}
+
+func (s *Service) findLetter(ctx context.Context, in *deadletter.Snapshot, queue, id string) (l deadletter.Letter, index int, err error) {
+	index = -1
+	err = in.Scan(0, func(e deadletter.Entry) bool {
+		if e.ID() == id {
+			l, index = e.Letter(), e.Index
+		}
+		return ctx.Err() == nil
+	})
+	if err = errors.Join(err, ctx.Err()); err == nil && index < 0 {
+		err = notFound("queue %s of node %s has no letter %.64q; it may have been redriven or purged", queue, s.node, id)
+	}
+	return l, index, err
+}
+
+// DeadLetterEdit changes the event of a letter. What it leaves out stays.
+type DeadLetterEdit struct {
+	Queue         string            `json:"queue"`
+	ID            string            `json:"id"`
+	Body          *[]byte           `json:"body,omitempty"`
+	SetHeaders    map[string]string `json:"setHeaders,omitempty"`
+	RemoveHeaders []string          `json:"removeHeaders,omitempty"`
+}
+
+// Edit changes a letter durably. It keeps its id and its place.
+func (s *Service) Edit(ctx context.Context, edit DeadLetterEdit) (DeadLetter, error) {
+	if edit.Body == nil && len(edit.SetHeaders)+len(edit.RemoveHeaders) == 0 {
+		return DeadLetter{}, invalid("nothing to change: give a body, or headers to set or remove")
+	}
+	name, q, err := s.find(edit.Queue)
+	if err != nil {
+		return DeadLetter{}, err
+	}
+	r, err := rewrite(name, q)
+	if err != nil {
+		return DeadLetter{}, err
+	}
+	defer r.Close()
+	l, index, err := s.findLetter(ctx, r.Snapshot, edit.Queue, edit.ID)
+	if err != nil {
+		return DeadLetter{}, err
+	}
+	if l.Code == deadletter.CodeDamaged {
+		return DeadLetter{}, invalid("letter %s is a damaged line, not an event; it can only be shown and purged", l.ID)
+	}
+	if edit.Body != nil {
+		l.Body = *edit.Body
+	}
+	for _, key := range edit.RemoveHeaders {
+		l.DeleteHeader(key)
+	}
+	for key, value := range edit.SetHeaders {
+		l.SetHeader(key, []byte(value))
+	}
+	l.Edited = time.Now()
+	r.Replace(index, l)
+	return show(&l, 0), r.Commit()
+}

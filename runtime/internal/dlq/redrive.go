@@ -1,0 +1,189 @@
+package dlq
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/persistence/deadletter"
+)
+
+// DeadLetterRedrive asks for letters to be sent again.
+type DeadLetterRedrive struct {
+	DeadLetterSelection
+	All        bool    `json:"all,omitempty"`
+	DryRun     bool    `json:"dryRun,omitempty"`
+	Topic      string  `json:"topic,omitempty"`
+	Unredacted bool    `json:"unredacted,omitempty"`
+	Rate       float64 `json:"rate,omitempty"`
+}
+
+// Dial makes a Kafka client with the permissions of whoever asked for a redrive.
+type Dial func(...kgo.Opt) (*kgo.Client, error)
+
+const (
+	batchLetters = 500
+	batchBytes   = 256 << 10
+	rateMin      = 0.01
+	// stopGrace is how long the batch on its way may still take when a redrive is stopped.
+	stopGrace = 3 * time.Second
+)
+
+// Redrive starts to send letters again. Each leaves its queue only after its target has
+// acknowledged it, so a crash can repeat an event and cannot lose one.
+func (s *Service) Redrive(ctx context.Context, request DeadLetterRedrive, dial Dial) (DeadLetterJob, error) {
+	if request.Rate != 0 && request.Rate < rateMin {
+		return DeadLetterJob{}, invalid("rate %g is too low: give at least %g letters per second, or 0 for no limit", request.Rate, rateMin)
+	}
+	w, err := s.beginSweep(request.DeadLetterSelection, request.All, request.DryRun)
+	if err != nil {
+		return DeadLetterJob{}, err
+	}
+	to, err := s.target(ctx, w.name, request, dial)
+	if err != nil {
+		w.rewrite.Close()
+		return DeadLetterJob{}, err
+	}
+	r := &redrive{sweep: w, target: to, rate: request.Rate, batchMax: min(batchLetters, to.batchMax())}
+	if r.rate > 0 {
+		r.batchMax = int(min(float64(r.batchMax), math.Ceil(r.rate/10)))
+	}
+	status := w.status("redrive")
+	status.Target = to.String()
+	j, err := s.start(status, r.run)
+	if err != nil {
+		r.close()
+		return DeadLetterJob{}, err
+	}
+	return j.await(answerWait), nil
+}
+
+// redrive is the state of one job.
+type redrive struct {
+	*sweep
+	job      *job
+	target   target
+	rate     float64
+	batchMax int
+
+	letters  []deadletter.Letter // of the next batch
+	indexes  []int
+	bytes    int
+	nextSend time.Time
+}
+
+func (r *redrive) close() {
+	r.target.close()
+	r.rewrite.Close()
+}
+
+func (r *redrive) run(ctx context.Context, j *job) error {
+	defer r.close()
+	r.job = j
+	if !r.dryRun {
+		r.rewrite.MakeRoom()
+	}
+	// A batch that is abandoned on its way may be delivered and also stay in the queue.
+	sending, abandon := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer abandon(nil)
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(stopGrace, func() { abandon(context.Cause(ctx)) }) })()
+	flush := func() error { return r.flush(ctx, sending) }
+	err := r.each(ctx, j, func(index int, l deadletter.Letter) error {
+		if l.Code == deadletter.CodeDamaged {
+			r.skip(l.ID, errors.New("it is a damaged line"))
+			return nil
+		}
+		if len(r.letters) > 0 && (r.bytes+len(l.Body) > batchBytes || !sameWay(&r.letters[0], &l)) {
+			if err := flush(); err != nil {
+				return err
+			}
+		}
+		r.letters, r.indexes, r.bytes = append(r.letters, l), append(r.indexes, index), r.bytes+len(l.Body)
+		if len(r.letters) >= r.batchMax {
+			return flush()
+		}
+		return nil
+	})
+	if err == nil {
+		err = flush()
+	}
+	if err != nil && sending.Err() != nil {
+		err = context.Cause(sending)
+	}
+	if failure := r.commit(); failure != nil {
+		return fmt.Errorf("%d redriven letters are still in the queue: %w", r.uncommitted.redriven, failure)
+	}
+	return err
+}
+
+// sameWay reports whether two letters can be in one batch.
+func sameWay(a, b *deadletter.Letter) bool {
+	return a.Origin == b.Origin && slices.Equal(a.Passed, b.Passed) && (a.Passed == nil) == (b.Passed == nil)
+}
+
+// flush sends the batch when the rate allows it.
+func (r *redrive) flush(ctx, sending context.Context) error {
+	letters, indexes := r.letters, r.indexes
+	r.letters, r.indexes, r.bytes = nil, nil, 0
+	if r.dryRun || len(letters) == 0 {
+		r.job.update(func(status *DeadLetterJob) { status.Done += int64(len(letters)) })
+		return nil
+	}
+	if r.rate > 0 {
+		select {
+		case <-time.After(time.Until(r.nextSend)):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+		r.nextSend = time.Now().Add(time.Duration(float64(len(letters)) / r.rate * float64(time.Second)))
+	}
+	r.job.setSending(time.Now())
+	err := r.send(sending, letters, indexes)
+	r.job.setSending(time.Time{})
+	if err == nil && time.Now().After(r.nextCommit) {
+		err = r.commit()
+	}
+	return err
+}
+
+// send removes the letters that the target acknowledges. What it refuses is sent again in halves.
+func (r *redrive) send(ctx context.Context, letters []deadletter.Letter, indexes []int) error {
+	failed, err := r.target.send(ctx, letters)
+	var left []deadletter.Letter
+	var leftIndexes []int
+	for i := range letters {
+		if err != nil && (failed == nil || failed[i]) {
+			left, leftIndexes = append(left, letters[i]), append(leftIndexes, indexes[i])
+		} else {
+			r.rewrite.Remove(indexes[i])
+		}
+	}
+	sent := int64(len(letters) - len(left))
+	r.uncommitted.redriven += sent
+	r.job.update(func(status *DeadLetterJob) { status.Done += sent })
+	switch {
+	case !isRefusal(err):
+		return err
+	case len(letters) == 1:
+		r.skip(letters[0].ID, err)
+		return nil
+	}
+	half := (len(left) + 1) / 2
+	if err := r.send(ctx, left[:half], leftIndexes[:half]); err != nil || half == len(left) {
+		return err
+	}
+	return r.send(ctx, left[half:], leftIndexes[half:])
+}
+
+func (r *redrive) skip(id string, why error) {
+	r.job.update(func(status *DeadLetterJob) {
+		if status.Skipped++; status.Skipped == 1 {
+			status.SkipReason = fmt.Sprintf("letter %s: %v", id, why)
+		}
+	})
+}

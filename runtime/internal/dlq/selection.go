@@ -1,0 +1,82 @@
+package dlq
+
+import (
+	"errors"
+	"strings"
+
+	"github.com/sluicehq/sluice/actors/filter"
+	"github.com/sluicehq/sluice/persistence/deadletter"
+)
+
+// idsMax bounds the ids of one request.
+const idsMax = 10_000
+
+// DeadLetterSelection chooses the letters of a queue that meet all of its conditions.
+type DeadLetterSelection struct {
+	Queue string   `json:"queue"`
+	IDs   []string `json:"ids,omitempty"`
+	Code  string   `json:"code,omitempty"`
+	Where string   `json:"where,omitempty"`
+}
+
+// IsAll reports whether there is no condition.
+func (s DeadLetterSelection) IsAll() bool {
+	return len(s.IDs) == 0 && s.Code == "" && strings.TrimSpace(s.Where) == ""
+}
+
+// matcher is a compiled selection.
+type matcher struct {
+	ids    map[string]bool // nil: any
+	code   string
+	filter *filter.Filter
+
+	// The letters on which the filter failed, which do not match, and why the first did.
+	misfits int64
+	misfit  string
+}
+
+func (s DeadLetterSelection) compile() (*matcher, error) {
+	if len(s.IDs) > idsMax {
+		return nil, invalid("%d ids are too many: the limit is %d; select by code or with a filter", len(s.IDs), idsMax)
+	}
+	f, err := filter.Compile(s.Where)
+	if err != nil {
+		return nil, invalid("%w", err)
+	}
+	m := &matcher{code: s.Code, filter: f}
+	if len(s.IDs) > 0 {
+		m.ids = map[string]bool{}
+		for _, id := range s.IDs {
+			m.ids[id] = true
+		}
+	}
+	return m, nil
+}
+
+// match decodes e if it is selected. An error ends the scan.
+func (m *matcher) match(e deadletter.Entry) (l deadletter.Letter, ok bool, err error) {
+	if m.ids != nil && !m.ids[e.ID()] {
+		return l, false, nil
+	}
+	l = e.Letter()
+	if m.code != "" && l.Code != m.code {
+		return l, false, nil
+	}
+	if m.filter == nil {
+		return l, true, nil
+	}
+	r := filter.Record{Value: l.Body, Timestamp: l.Time.UnixMilli()}
+	for key := range l.Headers {
+		r.Headers = append(r.Headers, filter.Header{Key: key, Value: l.Header(key)})
+	}
+	ok, err = m.filter.Match(&r)
+	if errors.Is(err, filter.ErrLimit) {
+		return l, false, invalid("letter %s: %w", l.ID, err)
+	}
+	if err != nil {
+		if m.misfits++; m.misfits == 1 {
+			m.misfit = err.Error()
+		}
+	}
+	return l, ok, nil
+}

@@ -1,0 +1,161 @@
+// Package dlq lists, edits, redrives and purges the dead letters of one node for the admin API.
+package dlq
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/persistence/deadletter"
+)
+
+// The kinds of errors that are the caller's.
+var (
+	ErrNotFound = errors.New("not found")
+	ErrInvalid  = errors.New("invalid request")
+)
+
+type requestError struct {
+	error
+	kind error
+}
+
+func (e requestError) Unwrap() []error { return []error{e.error, e.kind} }
+
+func notFound(format string, args ...any) error {
+	return requestError{fmt.Errorf(format, args...), ErrNotFound}
+}
+
+func invalid(format string, args ...any) error {
+	return requestError{fmt.Errorf(format, args...), ErrInvalid}
+}
+
+// Service is the dead letters of a node. It is safe for concurrent use.
+type Service struct {
+	node   string
+	store  *deadletter.Store
+	agents func(name string) (*agent.Agent, bool)
+	log    *slog.Logger
+
+	closing context.Context
+	close   context.CancelCauseFunc
+	running sync.WaitGroup
+
+	mu      sync.Mutex
+	jobs    []*job // oldest first
+	removed map[string]removals
+}
+
+// removals counts what jobs have taken out of a queue since the node started.
+type removals struct{ redriven, purged int64 }
+
+// New returns the service of the node called node. agents finds an agent that it runs.
+func New(node string, store *deadletter.Store, agents func(name string) (*agent.Agent, bool), log *slog.Logger) *Service {
+	s := &Service{node: node, store: store, agents: agents, log: log, removed: map[string]removals{}}
+	store.RemoveLeftovers()
+	s.closing, s.close = context.WithCancelCause(context.Background())
+	return s
+}
+
+// Store is the node's queues, for its agents.
+func (s *Service) Store() *deadletter.Store { return s.store }
+
+// Close stops the running jobs, and returns when their queues are up to date.
+func (s *Service) Close() {
+	s.mu.Lock()
+	s.close(errors.New("the node is stopping"))
+	s.mu.Unlock()
+	s.running.Wait()
+}
+
+// DeadLetterQueue describes a queue without showing any event.
+type DeadLetterQueue struct {
+	Node      string    `json:"node"`
+	Name      string    `json:"name"`
+	Agent     string    `json:"agent"`
+	Component string    `json:"component"`
+	Category  string    `json:"category"` // "source" or "sink"
+	Letters   int64     `json:"letters"`
+	Bytes     int64     `json:"bytes"`
+	MaxBytes  int64     `json:"maxBytes"`
+	Full      bool      `json:"full"`
+	Discards  bool      `json:"discards"`
+	Modified  time.Time `json:"modified,omitzero"`
+	Error     string    `json:"error,omitempty"`
+
+	Redriven  int64 `json:"redriven"`
+	Purged    int64 `json:"purged"`
+	Discarded int64 `json:"discarded"`
+
+	Job *DeadLetterJob `json:"job,omitempty"`
+}
+
+// Problem says what is wrong with the queue; "" if nothing is.
+func (q DeadLetterQueue) Problem() string {
+	effect := "it blocks the flow at the next dead letter"
+	switch {
+	case q.Error != "":
+		return fmt.Sprintf("cannot read dead-letter queue %s: %s", q.Name, q.Error)
+	case !q.Full:
+		return ""
+	case q.Discards:
+		effect = fmt.Sprintf("new dead letters are discarded (%d so far)", q.Discarded)
+	}
+	return fmt.Sprintf("dead-letter queue %s is full: %s; run sluice dlq redrive or sluice dlq purge, or raise deadLetter.maxBytes", q.Name, effect)
+}
+
+// Queues describes the queues that have a file, in order of name.
+func (s *Service) Queues() []DeadLetterQueue {
+	list := []DeadLetterQueue{}
+	for _, name := range s.store.Names() {
+		stats, err := s.store.Queue(name).Stats()
+		q := DeadLetterQueue{
+			Node: s.node, Name: name.String(), Agent: name.Agent, Component: name.Component, Category: "sink",
+			Letters: stats.Letters, Bytes: stats.Bytes, MaxBytes: stats.MaxBytes, Full: stats.Full, Discards: stats.Discard,
+			Modified: stats.Modified, Discarded: stats.Discarded,
+		}
+		if name.Source {
+			q.Category = "source"
+		}
+		if err != nil {
+			q.Error = err.Error()
+		}
+		s.addJobs(&q)
+		list = append(list, q)
+	}
+	return list
+}
+
+func (s *Service) addJobs(q *DeadLetterQueue) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	q.Redriven, q.Purged = s.removed[q.Name].redriven, s.removed[q.Name].purged
+	for _, j := range s.jobs {
+		if status := j.status(); status.Queue == q.Name && !status.DryRun {
+			q.Job = &status
+		}
+	}
+}
+
+// find looks a name up among the files, so that no request can name another path.
+func (s *Service) find(queue string) (deadletter.Name, *deadletter.Queue, error) {
+	for _, name := range s.store.Names() {
+		if name.String() == queue {
+			return name, s.store.Queue(name), nil
+		}
+	}
+	return deadletter.Name{}, nil, notFound("node %s has no dead-letter queue %.200q; sluice dlq list shows the queues", s.node, queue)
+}
+
+// rewrite begins to change a queue.
+func rewrite(name deadletter.Name, q *deadletter.Queue) (*deadletter.Rewrite, error) {
+	r, err := q.Rewrite()
+	if errors.Is(err, deadletter.ErrBusy) {
+		return nil, invalid("%s: %w; wait for it, or stop it with sluice dlq cancel %[1]s", name, err)
+	}
+	return r, err
+}
