@@ -20,7 +20,8 @@ agent from an ordinary flume.conf tails it through a file channel into a topic w
 partitions, and a group of three Kafka consumers reads the topic.
 
 Press k to kill a source, channel, sink or partition and watch it restart, and q to quit. At
-the end the demo checks that every line is in the topic exactly once.
+the end the demo checks that every line is in the topic exactly once. Open the console,
+whose URL it prints, to watch.
 
 With --nodes 3 the topic has three replicas on three separate processes, and k kills a whole
 node with kill -9.`,
@@ -35,7 +36,7 @@ node with kill -9.`,
 	l.Float64Var(&f.KillEvery, "kill-every", 0, "kill a component or node every this many seconds (default: only on k)")
 	l.IntVar(&f.Rate, "rate", 1000, "log lines to write per second")
 	l.BoolVar(&f.Keep, "keep", false, "keep the work directory even if the demo succeeds")
-	l.StringVar(&f.HTTP, "http", "127.0.0.1:0", "listen address of the HTTP API and metrics; empty disables them")
+	l.StringVar(&f.HTTP, "http", "127.0.0.1:0", "listen address of the console, HTTP API and metrics; empty disables them")
 	l.StringVar(&f.Kafka, "kafka", "127.0.0.1:0", "listen address for Kafka clients; port 0 picks a free port")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		switch {

@@ -81,7 +81,7 @@ func (p progress) ready(status admin.Status, advertised string, https bool, took
 		if https {
 			scheme = "https"
 		}
-		p.say("API and metrics on %s://%s/", scheme, a)
+		p.say("console, API and metrics on %s://%s/", scheme, a)
 	}
 	if a := status.Addresses["flume"]; a != "" {
 		p.say("Flume's counters on http://%s/", a)

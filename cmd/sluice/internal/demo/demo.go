@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"os/signal"
 	"path/filepath"
@@ -123,11 +124,15 @@ func (d *demo) start(cmd *cobra.Command) error {
 			return err
 		}
 		flags["kafka"] = ""
+		maps.Copy(flags, d.cluster.joinFlags())
 	}
 	cfg, _, err := config.Read(config.Input{Flags: flags})
 	if err != nil {
 		return err
 	}
+	// This process joins the cluster but takes no replicas: its console shows the agent
+	// and the topic together, and outlives every kill.
+	cfg.Cluster.ControllerOnly = d.cluster != nil
 	log, err := os.Create(filepath.Join(d.dir, "sluice.log"))
 	if err != nil {
 		return err
@@ -187,7 +192,8 @@ func (d *demo) head() {
 			d.topic.seeds[0], demoTopic, d.topic.seeds[0])
 	}
 	if a := d.daemon.Status().Addresses["http"]; a != "" {
-		d.out.line("  API and metrics                     http://%s/metrics   sluice topology describe --server http://%s", a, a)
+		d.out.line("  API and metrics                     http://%s/metrics   sluice top --server http://%s", a, a)
+		d.out.line("  console                             http://%s/   <- open this", a)
 	}
 	if d.out.keys != nil {
 		d.out.line("  try:  k = kill a %s   q = quit and verify every line", d.victim())
@@ -219,7 +225,7 @@ func (d *demo) run(ctx context.Context) error {
 			d.load.ended <- err
 			return err
 		case <-kill.C:
-			d.kill()
+			d.kill(backAfter)
 		case <-look.C:
 			d.lookForVictim()
 		case <-tick.C:
@@ -227,7 +233,7 @@ func (d *demo) run(ctx context.Context) error {
 		case key := <-d.out.keys:
 			switch key {
 			case 'k':
-				d.kill()
+				d.kill(backAfterKey)
 			case 'q', 3: // 3 is Ctrl-C, while keys are read one by one
 				return nil
 			}

@@ -75,7 +75,7 @@ func startCluster(ctx context.Context, dir string, count int) (*demoCluster, err
 	for _, n := range c.nodes {
 		n.args = []string{self, "serve", "--node", n.name, "--data", n.data, "--kafka", n.kafka, "--http", n.http, "--cluster", n.cluster,
 			"--routes", strings.Join(slices.DeleteFunc(slices.Clone(routes), func(r string) bool { return r == "nats://"+n.cluster }), ","),
-			"--bootstrap", strings.Join(names, ","), "--ready-json", "--drain", "5s", "--auto-create-topics"}
+			"--bootstrap", strings.Join(names, ","), "--ready-json", "--drain", "5s", "--auto-create-topics", "--allow-chaos"}
 		if err := n.start(); err != nil {
 			c.end()
 			return nil, err
@@ -144,6 +144,15 @@ func (n *demoNode) lastWords() string {
 	return strings.Join(lines[max(0, len(lines)-5):], "; ")
 }
 
+// joinFlags are the settings with which a further node joins.
+func (c *demoCluster) joinFlags() map[string]string {
+	var routes []string
+	for _, n := range c.nodes {
+		routes = append(routes, "nats://"+n.cluster)
+	}
+	return map[string]string{"cluster": "127.0.0.1:0", "routes": strings.Join(routes, ","), "broker-id": fmt.Sprint(len(c.nodes) + 1)}
+}
+
 // seeds are where clients connect to.
 func (c *demoCluster) seeds() (addrs []string) {
 	for _, n := range c.nodes {
@@ -156,9 +165,12 @@ func (c *demoCluster) seeds() (addrs []string) {
 // that the others do without it.
 const backAfter = time.Second
 
+// backAfterKey is the same after k, when somebody may be watching the console.
+const backAfterKey = 8 * time.Second
+
 // kill ends the next node by kill -9, and starts it again when others lead what
 // it led. It says no when one is away already.
-func (c *demoCluster) kill(admin *kadm.Client, back func()) (killed string, ok bool) {
+func (c *demoCluster) kill(admin *kadm.Client, away time.Duration, back func()) (killed string, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.under {
@@ -177,13 +189,13 @@ func (c *demoCluster) kill(admin *kadm.Client, back func()) (killed string, ok b
 			c.under = false
 			c.mu.Unlock()
 		}()
-		c.watch(admin, n, at, back)
+		c.watch(admin, n, at, away, back)
 	})
 	return fmt.Sprintf("node %s (kill -9); it led %s of %s", n.name, cli.Plural(led, "partition"), demoTopic), true
 }
 
 // watch sees a killed node through until it serves again.
-func (c *demoCluster) watch(admin *kadm.Client, n *demoNode, at time.Time, back func()) {
+func (c *demoCluster) watch(admin *kadm.Client, n *demoNode, at time.Time, away time.Duration, back func()) {
 	look := time.NewTicker(20 * time.Millisecond)
 	defer look.Stop()
 	for led := -1; led != demoPartitions; {
@@ -202,7 +214,7 @@ func (c *demoCluster) watch(admin *kadm.Client, n *demoNode, at time.Time, back 
 	}
 	c.tell("every partition has a leader without %s after %d ms", n.name, time.Since(at).Milliseconds())
 	select {
-	case <-time.After(time.Until(at.Add(backAfter))):
+	case <-time.After(time.Until(at.Add(away))):
 	case <-c.over.Done():
 		return
 	}

@@ -16,10 +16,10 @@ type victim struct {
 }
 
 // kill makes the next of the parts fail: one of the agent's, one of the topic's,
-// in turn.
-func (d *demo) kill() {
+// in turn. A node stays away for at least so long.
+func (d *demo) kill(away time.Duration) {
 	if d.cluster != nil {
-		if what, ok := d.cluster.kill(d.topic.admin, func() { d.backs.Add(1) }); ok {
+		if what, ok := d.cluster.kill(d.topic.admin, away, func() { d.backs.Add(1) }); ok {
 			d.kills++
 			d.out.line("  killed %s", what)
 		}
