@@ -2,6 +2,8 @@ module github.com/sluicehq/sluice
 
 go 1.26.0
 
+ignore ./e2e/console/node_modules
+
 require (
 	github.com/apache/thrift v0.25.0
 	github.com/asynkron/protoactor-go v0.0.0-20240822202345-3c0e61ca19c9
