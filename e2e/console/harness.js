@@ -16,8 +16,9 @@ let shared;
 export function setUp() {
   return shared ??= Promise.all([Cluster.start(), launch()]).then(([cluster, browser]) => ({
     cluster, browser,
-    /** A tab at a hash, logged in as `user` (null: nobody) on `node`. Further options: theme, width, height. */
-    async open(hash = '', { user = 'admin', node = 'n1', ...options } = {}) {
+    /** A tab at a hash, logged in as `user` (null: nobody) on `node`, or at another `url` without a login. Further options: theme, width, height. */
+    async open(hash = '', { user = 'admin', node = 'n1', url: other, ...options } = {}) {
+      if (other) return openTab(browser, other + hash, options);
       const { url } = cluster.node(node);
       return openTab(browser, `${url}/${hash}`, { session: user && await logIn(url, user), ...options });
     },

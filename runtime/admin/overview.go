@@ -130,7 +130,7 @@ func (s *Server) overview(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	limitWrite(w)
-	answer(w, http.StatusOK, snapshot.Overview(OverviewQuery{Limit: limit, Filter: r.URL.Query().Get("filter")}))
+	answer(w, http.StatusOK, snapshot.Overview(OverviewQuery{Limit: limit, Filter: r.URL.Query().Get("filter"), Related: r.URL.Query().Has("related")}))
 }
 
 // numberParameter reads a query parameter from 0 to most, or refuses the request.
@@ -149,5 +149,9 @@ func numberParameter(w http.ResponseWriter, r *http.Request, name string, otherw
 
 // Overview is the whole cluster with its rates, whichever node is asked.
 func (c *Client) Overview(ctx context.Context, q OverviewQuery) (Overview, error) {
-	return get[Overview](ctx, c, "/api/v1/overview?"+url.Values{"limit": {strconv.Itoa(q.Limit)}, "filter": {q.Filter}}.Encode())
+	query := url.Values{"limit": {strconv.Itoa(q.Limit)}, "filter": {q.Filter}}
+	if q.Related {
+		query.Set("related", "true")
+	}
+	return get[Overview](ctx, c, "/api/v1/overview?"+query.Encode())
 }

@@ -6,7 +6,8 @@ var _ = describe(map[string]routeDoc{
 			"Rates are per second, over the last 5 to 10 s. A node that does not report within 1 s is marked, and not waited for again until it is quick. " +
 			"Callers share a snapshot for about a second; with more than 10,000 partitions and committed offsets, for a second per 10,000.",
 		query: "`limit`: how many topics and how many groups to list, 30 by default and 10000 at most; those that agents use come first, then failing and busy ones; " +
-			"`filter`: only topics and groups with this in their name, and the groups of those topics",
+			"`filter`: only topics and groups with this in their name, and the groups of those topics; " +
+			"`related`: also the topics of the groups, agents and components that match `filter`",
 		response: Overview{}, errors: "400 `limit` is out of range",
 	},
 	"GET /api/v1/actors/list": {

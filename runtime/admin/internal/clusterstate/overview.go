@@ -55,6 +55,8 @@ type ClusterTotals struct {
 type Query struct {
 	Limit  int    // for each of the two; 0 lists none
 	Filter string // a part of the name, in any case; a group also matches by its topics
+	// Related also lists the topics of the groups, agents and components that match Filter.
+	Related bool
 }
 
 // Overview lists all nodes and agents, and the topics and groups that matter most: those that
@@ -68,8 +70,9 @@ func (s *Snapshot) Overview(q Query) Overview {
 	if q.Limit > 0 {
 		used := s.usedByAgents()
 		matches := func(name string) bool { return strings.Contains(strings.ToLower(name), strings.ToLower(q.Filter)) }
-		o.Topics = s.chooseTopics(q.Limit, used, matches)
-		o.Groups = s.chooseGroups(q.Limit, used, matches, o.Topics)
+		related := s.related(q, matches)
+		o.Topics = s.chooseTopics(q.Limit, used, func(name string) bool { return matches(name) || related.topics[name] })
+		o.Groups = s.chooseGroups(q.Limit, used, func(name string) bool { return matches(name) || related.ofAgents[name] }, o.Topics)
 	}
 	o.Edges = s.edges(&o)
 	return o
@@ -130,7 +133,7 @@ func (s *Snapshot) usedByAgents() map[string]bool {
 // steps, so that the choice does not flicker.
 type candidate struct {
 	index int // in the snapshot, which is by name
-	rank  [4]int
+	rank  [6]int
 }
 
 // best returns the indexes of the limit best candidates, in order.
@@ -167,7 +170,7 @@ func (s *Snapshot) chooseTopics(limit int, used map[string]bool, matches func(st
 	var list []candidate
 	for i := range s.Topics {
 		if t := &s.Topics[i]; (!t.Internal || t.Offline > 0) && matches(t.Name) {
-			list = append(list, candidate{i, [4]int{one(used[t.ID]), one(t.Health == Error), magnitude(t.Rate), t.Health.rank()}})
+			list = append(list, candidate{i, [6]int{one(used[t.ID]), one(t.Health == Error), magnitude(t.Rate), t.Health.rank()}})
 		}
 	}
 	chosen := []TopicState{}
@@ -185,7 +188,9 @@ func (s *Snapshot) chooseGroups(limit int, used map[string]bool, matches func(st
 	var list []candidate
 	for i := range s.Groups {
 		if g := &s.Groups[i]; matches(g.Name) || slices.ContainsFunc(g.Topics, matches) {
-			rank := [4]int{one(used[g.ID]), one(slices.ContainsFunc(g.Topics, shown)), one(g.Members > 0), magnitude(float64(g.Lag))}
+			rank := [6]int{
+				one(used[g.ID]), one(slices.ContainsFunc(g.Topics, shown)), g.Health.rank(), one(g.Members > 0), magnitude(float64(g.Lag)), magnitude(g.Rate),
+			}
 			list = append(list, candidate{i, rank})
 		}
 	}

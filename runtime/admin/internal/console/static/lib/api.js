@@ -74,12 +74,18 @@ export async function request(method, path, { signal, query, body, timeout } = {
   throw new ApiError(problem?.error ?? `The node answered ${response.status} ${response.statusText}.`, response.status, problem);
 }
 
-/** @param {string} path @param {Query} [query] @param {Options} [options] @returns {Promise<any>} */
+/**
+ * @template {keyof API.Get} P
+ * @param {P} path @param {Query} [query] @param {Options} [options] @returns {Promise<API.Get[P]>}
+ */
 export async function get(path, query, options) {
   return (await request('GET', path, { ...options, query })).json();
 }
 
-/** @param {string} path @param {unknown} body @param {Options} [options] @returns {Promise<any>} */
+/**
+ * @template {keyof API.Post} P
+ * @param {P} path @param {API.Post[P]['request']} body @param {Options} [options] @returns {Promise<API.Post[P]['response']>}
+ */
 export async function post(path, body, options) {
   return (await request('POST', path, { ...options, body })).json();
 }

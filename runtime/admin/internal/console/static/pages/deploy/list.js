@@ -73,8 +73,7 @@ export function stateOf(t) {
 
 /** @param {API.NodeTopology[]} deployed */
 async function startNew(deployed) {
-  /** @type {API.File[]} */
-  const examples = await get('/api/v1/topology/examples');
+  const examples = (await get('/api/v1/topology/examples')) ?? [];
   const choices = [{ name: 'empty.yaml', text: 'version: 1\n' }, { name: 'empty.conf', text: '' }, ...examples];
   let name = '';
   const created = await formDialog({

@@ -65,7 +65,7 @@ export function mountConfigs({ page, topic, root, signal }) {
   }
 
   const poller = poll(async (polling) => {
-    configs = await get('/api/v1/topic/configs', { topic }, { signal: polling });
+    configs = (await get('/api/v1/topic/configs', { topic }, { signal: polling })) ?? [];
     error = undefined;
     draw();
   }, { signal, every: 15_000, onError: (e) => { error = e; draw(); } });

@@ -1,0 +1,108 @@
+// Turns the overview into what the picture shows: cards, and the edges between them.
+import { bytes, compact, count, duration, percent, plural } from '../../lib/format.js';
+import { href } from '../../lib/router.js';
+
+/**
+ * A source, channel, sink, topic or group.
+ * @typedef {object} Card
+ * @property {string} id
+ * @property {string} category
+ * @property {string} name
+ * @property {string} tag its type or state, beside the name
+ * @property {string} figure its main figure
+ * @property {string} [aside] a lesser one
+ * @property {string} href
+ * @property {string} health
+ * @property {string} reason
+ * @property {number} rate
+ * @property {API.AgentState} [agent]
+ * @property {API.ComponentState} [component]
+ * @property {API.TopicState} [topic]
+ * @property {API.GroupState} [group]
+ * @property {Edge[]} inputs
+ * @property {Edge[]} outputs
+ */
+/** @typedef {{id: string, from: Card, to: Card, rate: number, topic?: string, lag?: number}} Edge */
+/** @typedef {{state: API.AgentState, cards: Card[]}} Agent */
+/** @typedef {{agents: Agent[], topics: Card[], groups: Card[], edges: Edge[], matchingAgents: number}} Graph */
+
+/** A group has an edge from each of its topics; only the busiest are drawn. */
+const groupEdgesMax = 8;
+
+/** @param {API.Overview} overview @param {{filter: string, limit: number}} view @returns {Graph} */
+export function buildGraph(overview, { filter, limit }) {
+  const matching = (overview.agents ?? []).filter((a) => agentMatches(a, filter, overview.edges ?? []))
+    .map((state) => ({ state, cards: (state.components ?? []).map((c) => componentCard(state, c)) }));
+  const agents = ranked(matching, (a) => [a.state.health, Math.max(0, ...a.cards.map((c) => c.rate))]).slice(0, limit);
+  const topics = ranked((overview.topics ?? []).map(topicCard), (c) => [c.health, c.rate]);
+  const groups = ranked((overview.groups ?? []).map(groupCard), (c) => [c.health, c.rate]);
+  const cards = new Map([...agents.flatMap((a) => a.cards), ...topics, ...groups].map((c) => [c.id, c]));
+
+  /** @type {Edge[]} */
+  const edges = [];
+  for (const e of ranked(overview.edges ?? [], (e) => ['ok', e.rate])) {
+    const from = cards.get(e.from), to = cards.get(e.to);
+    if (!from || !to || (to.group && to.inputs.length >= groupEdgesMax)) continue;
+    const edge = { ...e, id: `${e.from}>${e.to}`, from, to };
+    from.outputs.push(edge);
+    to.inputs.push(edge);
+    edges.push(edge);
+  }
+  return { agents, topics, groups, edges, matchingAgents: matching.length };
+}
+
+/** An agent also matches by the topics and groups that it uses. @param {API.AgentState} agent @param {string} filter @param {API.FlowEdge[]} edges */
+function agentMatches(agent, filter, edges) {
+  const components = agent.components ?? [];
+  const names = [agent.name, ...components.flatMap((c) => [c.name, c.group ?? '', ...(c.topics ?? [])])];
+  return names.some((name) => name.toLowerCase().includes(filter.toLowerCase())) ||
+    edges.some((e) => e.topic && components.some((c) => c.id === e.from || c.id === e.to));
+}
+
+/**
+ * Failing first, then busy. Rates count by their power of ten, so that cards do not swap places every second.
+ * @template T @param {readonly T[]} list @param {(item: T) => [string, number]} measure its health and rate
+ */
+function ranked(list, measure) {
+  /** @param {T} item */
+  function rank(item) {
+    const [health, rate] = measure(item);
+    return (health === 'error' ? 100 : 0) + (rate > 0.01 ? Math.ceil(Math.log10(rate)) + 3 : 0) + (health === 'warning' ? 0.5 : 0);
+  }
+  return list.map((item) => ({ item, rank: rank(item) })).sort((a, b) => b.rank - a.rank).map((r) => r.item);
+}
+
+/** @param {{id: string, name: string, health: string, reason?: string}} of */
+const base = (of) => ({ id: of.id, name: of.name, health: of.health, reason: of.reason ?? '', inputs: [], outputs: [] });
+
+/** @param {API.AgentState} agent @param {API.ComponentState} c @returns {Card} */
+function componentCard(agent, c) {
+  const card = {
+    ...base(c), category: c.category, agent, component: c, rate: c.category === 'sink' ? c.outRate : c.inRate,
+    tag: ['STOPPED', 'DONE'].includes(c.state) ? c.state.toLowerCase() : c.kind.split('.').at(-1) ?? '',
+    href: href('actors', { node: agent.node, path: c.path }),
+  };
+  if (c.category === 'channel') {
+    const age = c.size > 0 && c.oldestSeconds >= 2 ? ` · ${duration(c.oldestSeconds)}` : '';
+    return { ...card, figure: `${compact(c.size)}${c.capacity > 0 ? ` of ${compact(c.capacity)}` : ' held'}`, aside: `${percent(c.fill)}${age}` };
+  }
+  const aside = c.deadLetters ? `${compact(c.deadLetters)} dead` : c.dropped ? `${compact(c.dropped)} dropped` : c.restarts ? plural(c.restarts, 'restart') : '';
+  return { ...card, figure: c.category === 'source' ? `${compact(c.in)} in` : `${compact(c.out)} out`, aside };
+}
+
+/** @param {API.TopicState} t @returns {Card} */
+function topicCard(t) {
+  return {
+    ...base(t), category: 'topic', topic: t, rate: t.rate, href: href(['topics', t.name]),
+    tag: `${count(t.partitions)} × ${t.replicas}`, figure: `${compact(t.records)} ${t.records === 1 ? 'record' : 'records'}`, aside: bytes(t.bytes),
+  };
+}
+
+/** @param {API.GroupState} g @returns {Card} */
+function groupCard(g) {
+  return {
+    ...base(g), category: 'group', group: g, rate: g.rate, href: href(['groups', g.name]),
+    tag: /^(stable|empty)$/i.test(g.state) ? plural(g.members, 'member') : /rebalanc|assign|reconcil/i.test(g.state) ? 'rebalancing' : g.state.toLowerCase(),
+    figure: `lag ${compact(g.lag)}`, aside: g.lag > 0 && g.lagSeconds > 0 ? duration(g.lagSeconds) : '',
+  };
+}
