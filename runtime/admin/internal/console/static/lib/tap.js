@@ -102,7 +102,7 @@ export function openTap({ node, agent, component, side = '', where = '', onChang
   drawer.signal.addEventListener('abort', close);
 
   function draw() {
-    const labels = sideLabels[known?.category ?? ''] ?? {}, sides = known?.sides ?? [];
+    const labels = sideLabels[known?.category ?? ''] ?? {}, sides = known?.sides?.toSorted() ?? [];
     render(drawer.body,
       h('form', {
         class: 'tap-filter',
@@ -114,9 +114,9 @@ export function openTap({ node, agent, component, side = '', where = '', onChang
       h('button', { type: 'submit', class: 'button' }, 'Apply')),
       h('div', { class: 'row' },
         sides.length > 1 && segmented('Side', sides.map((id) => ({ id, label: labels[id] })), side, (id) => retarget({ side: id })),
-        h('span', { class: 'grow' }),
-        paused ? badge('paused', 'warn') : page?.running && !ended && !error && badge('live', 'ok'),
-        button(paused ? 'Resume' : 'Pause', togglePause, { disabled: ended })),
+        h('span', { class: 'row' },
+          button(paused ? 'Resume' : 'Pause', togglePause, { disabled: ended }),
+          paused ? badge('paused', 'warn') : page?.running && !ended && !error && badge('live', 'ok'))),
       errorState(error),
       page?.error && notice('bad', `The tap has ended: ${page.error}.`),
       page && !page.running && notice('warn', `This component is not running on ${node} any more. The tap continues if it returns.`),

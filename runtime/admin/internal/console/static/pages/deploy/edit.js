@@ -9,7 +9,7 @@ import { badge, button, emptyState, errorState, loading, notice, pageHeader, pan
 import { diffView } from './diff.js';
 import { drafts } from './drafts.js';
 import { createEditor } from './editor.js';
-import { faultList, pastedMasks, planView, worstFirst } from './outcome.js';
+import { faultList, faultsOf, pastedMasks, planView, worstFirst } from './outcome.js';
 import { findTopology, howToChange, loadSource, unlessMissing } from './source.js';
 
 /** @typedef {import('../../lib/router.js').Page} Page */
@@ -93,6 +93,7 @@ function edit(page, draft, deployed, error) {
   async function refresh() {
     if (deployed || draft.revision !== 'none' || await findTopology(name, undefined, page.signal)) deployed = await loadSource(name, page).catch(unlessMissing);
     deployedIsKnown = true;
+    if (overtaken() && !changed()) rebase(); // an apply whose answer was lost
   }
 
   /** Runs one request at a time, and shows what the node found. @param {string} doing @param {() => Promise<void>} request */
@@ -103,7 +104,7 @@ function edit(page, draft, deployed, error) {
     try {
       await request();
     } catch (e) {
-      [plan, faults] = [undefined, e instanceof ApiError ? worstFirst(e.faults) : []];
+      [plan, faults] = [undefined, faultsOf(e, files)];
       if (e instanceof ApiError && e.kind === 'conflict') await refresh().catch(() => {});
       error = overtaken() || (faults.length && /** @type {Error} */ (e).message === '') ? undefined : e;
     }
@@ -167,7 +168,7 @@ function edit(page, draft, deployed, error) {
     return [
       checkedEdits !== edits && h('p', { class: 'muted' }, 'The text has changed since. Plan again.'),
       faults.length > 0 && faultList(faults, goTo),
-      plan && planView(plan),
+      plan && planView(plan.changes),
     ];
   }
 

@@ -1,4 +1,5 @@
 // What the node says about a definition: its errors and warnings, and the plan.
+import { ApiError } from '../../lib/api.js';
 import { h } from '../../lib/dom.js';
 import { count } from '../../lib/format.js';
 import { table } from '../../lib/table.js';
@@ -16,6 +17,16 @@ const tones = { error: 'bad', warning: 'warn', start: 'ok', restart: 'warn', adj
 /** @param {API.Fault[]} faults */
 export function worstFirst(faults) {
   return faults.toSorted((a, b) => severities.indexOf(a.severity) - severities.indexOf(b.severity));
+}
+
+/** The faults of a refusal. What the cluster refuses, such as fewer partitions, has its place only in the text. @param {unknown} error @param {API.File[]} files */
+export function faultsOf(error, files) {
+  if (!(error instanceof ApiError)) return [];
+  const placed = files.flatMap(({ name }) => {
+    const [, line, column, message] = /^(\d+)(?::(\d+))?: (.*)/s.exec(error.message.split(`${name}:`)[1] ?? '') ?? [];
+    return line ? [{ code: '', severity: 'error', file: name, line: Number(line), column: Number(column ?? 1), message }] : [];
+  });
+  return worstFirst([...placed, ...error.faults]);
 }
 
 /**
@@ -43,12 +54,15 @@ export function faultList(faults, goTo) {
     faults.length > shownMax && h('li', { class: 'muted' }, `and ${count(faults.length - shownMax)} more`));
 }
 
-/** @param {API.Plan} plan */
+/** @param {API.Change[] | null | undefined} plan */
 export function planView(plan) {
-  const changes = (plan.changes ?? []).filter((c) => c.action !== 'keep');
-  const counts = Object.entries({ 'to start': plan.start, 'to restart': plan.restart, 'to adjust': plan.adjust, 'to stop': plan.stop, unchanged: plan.keep });
+  const changes = (plan ?? []).filter((c) => c.action !== 'keep');
+  const counts = ['start', 'restart', 'adjust', 'stop', 'keep'].flatMap((action) => {
+    const n = plan?.filter((c) => c.action === action).length;
+    return n ? [`${count(n)} to ${action}`] : [];
+  });
   return [
-    h('p', { role: 'status' }, changes.length ? `${counts.filter(([, n]) => n).map(([what, n]) => `${count(n)} ${what}`).join(', ')}.` : 'No component changes.'),
+    h('p', { role: 'status' }, changes.length ? `${counts.join(', ')}.` : 'No component changes.'),
     changes.length > 0 && table({
       label: 'Planned changes', rows: changes,
       columns: [

@@ -12,7 +12,7 @@ import { badge, button, emptyState, errorState, facts, loading, notice, pageHead
 import { diffView, fileView } from './diff.js';
 import { drafts } from './drafts.js';
 import { stateOf } from './list.js';
-import { planView } from './outcome.js';
+import { planView, worstFirst } from './outcome.js';
 import { findTopology, howToChange, loadSource, nodesOf, ownerOf, unlessMissing } from './source.js';
 
 /** @typedef {import('./source.js').Source} Source */
@@ -54,13 +54,16 @@ export function mountTopology(page, name) {
     const topology = state?.topology;
     const [current, target] = await Promise.all([topology && source(topology, topology.version), source(topology, version)]);
     if (!target) return;
-    /** @type {API.Outcome} */
-    const { plan } = await post('/api/v1/plan', target.definition).catch((e) => {
-      throw new Error(`Version ${version} cannot run: ${e.message || e.faults?.[0]?.message}`);
-    });
+    // A rollback leaves topics alone, so it may succeed where deploying the same files would not.
+    const plan = await post('/api/v1/plan', target.definition).then(
+      (/** @type {API.Outcome} */ outcome) => planView(outcome.plan.changes?.filter((c) => c.category !== 'topic')),
+      (e) => notice('warn', `There is no plan, because a deployment of these files would be refused: ${e.message || worstFirst(e.faults).at(0)?.message}`));
     await formDialog({
       title: `Roll ${name} back to version ${version}`, submit: 'Roll back', danger: true, wide: true,
-      fields: [h('div', { class: 'stack' }, planView(plan)), h('div', { class: 'stack' }, diffView(current?.files ?? [], target.files, masked))],
+      fields: [
+        h('p', { class: 'muted' }, 'Agents change; topics stay as they are.'), h('div', { class: 'stack' }, plan),
+        h('div', { class: 'stack' }, diffView(current?.files ?? [], target.files, masked)),
+      ],
       async onSubmit() {
         if ((await findTopology(name, undefined, page.signal))?.version !== topology?.version) {
           throw new Error(`Someone has changed ${name} meanwhile. Cancel, and look at its history again.`);
