@@ -14,10 +14,12 @@ import (
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
+const tapsMax = 8 // on a node
+
+// How many events a tap shows a second.
 const (
-	tapsMax     = 8 // on a node
-	rateDefault = 100
-	rateMax     = 1000 // events shown a second
+	RateDefault = 100
+	RateMax     = 1000
 )
 
 // Errors that callers tell apart. Any other from Open is a bad request.
@@ -90,7 +92,7 @@ func (h *Hub) Open(ctx context.Context, q Request) (Opened, error) {
 	if err != nil {
 		return Opened{}, err
 	}
-	rate := cmp.Or(q.Rate, rateDefault)
+	rate := cmp.Or(q.Rate, RateDefault)
 	copied := rate
 	if where != nil {
 		copied = examineRate
@@ -117,8 +119,8 @@ func (h *Hub) Open(ctx context.Context, q Request) (Opened, error) {
 
 func (h *Hub) resolve(q Request) (Component, Side, error) {
 	switch {
-	case q.Rate < 0 || q.Rate > rateMax:
-		return Component{}, "", fmt.Errorf("rate %d: want 1 to %d events a second", q.Rate, rateMax)
+	case q.Rate < 0 || q.Rate > RateMax:
+		return Component{}, "", fmt.Errorf("rate %d: want 1 to %d events a second", q.Rate, RateMax)
 	case q.Limit < 0:
 		return Component{}, "", fmt.Errorf("limit %d: want a number of events, or 0 for no limit", q.Limit)
 	}

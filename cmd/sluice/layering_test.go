@@ -88,7 +88,7 @@ var layers = [][]string{
 	{"cmd/sluice/internal/remoteconf"},
 	{"cmd/sluice/internal/kafkaclient", "cmd/sluice/internal/datadir", "cmd/sluice/internal/inspect", "cmd/sluice/internal/flumeng", "cmd/sluice/internal/validate"},
 	{"cmd/sluice/internal/acls", "cmd/sluice/internal/securityinit"},
-	{"cmd/sluice/internal/users", "cmd/sluice/internal/top"},
+	{"cmd/sluice/internal/tapcmd", "cmd/sluice/internal/users", "cmd/sluice/internal/top"},
 	{"cmd/sluice/internal/kafkatools", "cmd/sluice/internal/avroclient", "cmd/sluice/internal/bench", "cmd/sluice/internal/cluster"},
 	{"cmd/sluice/internal/capacity", "cmd/sluice/internal/demo", "cmd/sluice/internal/explain"},
 	{"cmd/sluice"},
