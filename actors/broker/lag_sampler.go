@@ -22,6 +22,9 @@ type GroupLag struct {
 // have deleted the batch whose timestamp it knows.
 const lagRefresh = 20
 
+// lagQueryMax bounds the positions in one message to a leader.
+const lagQueryMax = 2500
+
 // LagSampler measures, again and again, the lag of the groups that a node coordinates. It asks
 // only coordinators whose log has grown, and looks up only timestamps of offsets that have
 // moved, so on an idle cluster a sample reads nothing but high watermarks. The zero value is
@@ -71,7 +74,12 @@ func (s *LagSampler) Sample(ctx context.Context, b *Broker) []GroupLag {
 			}
 		}
 	}
-	ends := b.ends(ctx, ids, from)
+	var ends EndsAt
+	for start := 0; start < len(ids); start += lagQueryMax {
+		end := min(start+lagQueryMax, len(ids))
+		part := b.ends(ctx, ids[start:end], from[start:end])
+		ends.Offsets, ends.Times = append(ends.Offsets, part.Offsets...), append(ends.Times, part.Times...)
+	}
 
 	lags := make([]GroupLag, 0, len(groups))
 	times := make(map[position]int64, len(s.times))

@@ -1,6 +1,6 @@
-// Package kafkaadmin holds the rules that the commands and the admin API share: how a
-// group is described, how its lag is counted, where a reset puts its offsets, and which
-// operations an ACL may name. It uses only Kafka's protocol.
+// Package kafkaadmin holds what the commands and the admin API share: how a group is
+// described, where a reset puts its offsets, and which operations an ACL may name. It
+// uses only Kafka's protocol.
 package kafkaadmin
 
 import (

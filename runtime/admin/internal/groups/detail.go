@@ -7,6 +7,7 @@ import (
 	"maps"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -117,7 +118,7 @@ func Describe(ctx context.Context, c *kadm.Client, s *clusterstate.Snapshot, tim
 	}
 	members := make([]GroupMember, len(live.Members))
 	for i, m := range live.Members {
-		members[i] = GroupMember{m.ID, m.Instance, m.Client, m.Host, m.Assigned}
+		members[i] = GroupMember{m.ID, m.Instance, m.Client, strings.TrimPrefix(m.Host, "/"), m.Assigned} // the slash is Java's
 	}
 	slices.SortFunc(members, func(a, b GroupMember) int { return cmp.Or(cmp.Compare(a.Client, b.Client), cmp.Compare(a.ID, b.ID)) })
 

@@ -193,7 +193,7 @@ func resettable(ctx context.Context, c *kadm.Client, name string) (kadm.OffsetRe
 		return nil, localclient.Invalid("%q is a share group, which has no committed offsets", name)
 	case len(g.Members) > 0:
 		m := g.Members[0]
-		return nil, localclient.Reword(kerr.NonEmptyGroup, "group %q has members (%d, among them client %q on %s); stop its consumers first", name, len(g.Members), m.Client, m.Host)
+		return nil, localclient.Reword(kerr.NonEmptyGroup, "group %q has members (%d, among them client %q on %s); stop its consumers first", name, len(g.Members), m.Client, strings.TrimPrefix(m.Host, "/"))
 	}
 	committed, err := c.FetchOffsets(ctx, name)
 	return committed, explain(name, err, "Describe")

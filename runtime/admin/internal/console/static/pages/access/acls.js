@@ -34,7 +34,7 @@ export function mountACLs(page, root) {
     const { q, type, sort, offset } = query(), types = resourceTypes ?? [];
     return [
       h('div', { class: 'toolbar' },
-        searchBox('Filter by principal or resource', q, (text) => page.setQuery({ q: text, offset: '' })),
+        searchBox('Filter ACLs', q, (text) => page.setQuery({ q: text, offset: '' })),
         h('select', { 'aria-label': 'Filter by resource type', value: type, onchange: (event) => page.setQuery({ type: valueOf(event), offset: '' }) },
           h('option', { value: '' }, 'All types'), types.map((t) => h('option', { value: t.type }, word(t.type)))),
         h('span', { class: 'grow' }),

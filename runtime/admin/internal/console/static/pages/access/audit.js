@@ -80,6 +80,7 @@ export function mountAudit(page, root) {
       (next || param('cursor')) && h('div', { class: 'dialog-actions' },
         button('Newest', () => filter({}), { small: true, disabled: !param('cursor') }),
         button('Older', () => page.setQuery({ cursor: next }, { push: true }), { small: true, disabled: !next })),
+      nodes.length > 1 && h('p', { class: 'muted' }, 'Each node logs only the requests that it serves.'),
     ];
   }
 
@@ -115,7 +116,7 @@ function lineTable(rows, empty) {
       { label: 'Line', numeric: true, wide: true, cell: (l) => h('span', { class: 'muted' }, l.seq || '') },
       { label: 'Time', class: 'access-time', cell: (l) => [dateTime(l.time), h('div', { class: 'access-narrow' }, eventBadge(l))] },
       { label: 'Event', wide: true, class: 'nowrap', cell: eventBadge },
-      { label: 'Who', wide: true, class: 'access-who', cell: (l) => [l.principal, h('div', { class: 'muted' }, [l.host, l.listener, l.mechanism].filter(Boolean).join(' · '))] },
+      { label: 'Who', wide: true, class: 'access-who', cell: (l) => [l.principal, h('div', { class: 'muted' }, [l.host, l.listener, l.mechanism].filter(Boolean).join(' · ') || (l.type === 'change' && 'the node'))] },
       {
         label: 'What', class: 'break',
         cell: (l) => [h('div', { class: 'access-narrow' }, h('strong', null, l.principal)), [l.request, l.operation, l.resource, l.count && `× ${count(l.count)}`].filter(Boolean).join(' · '), l.detail && detail(l.detail)],

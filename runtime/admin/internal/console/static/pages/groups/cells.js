@@ -15,8 +15,8 @@ export const known = (n) => count(n < 0 ? undefined : n);
 /** Offsets come as strings, because they may pass 2^53. @param {string} text */
 export const offset = (text) => (text.startsWith('-') ? count(undefined) : count(BigInt(text)));
 
-/** @param {number} seconds @param {number} lag */
-export const age = (seconds, lag) => duration(lag < 0 ? undefined : seconds);
+/** With lag, an age of 0 means that it is not known. @param {number} seconds @param {number} lag */
+export const age = (seconds, lag) => duration(lag < 0 || (lag > 0 && !seconds) ? undefined : seconds);
 
 /** @param {string} topic */
 export const topicLink = (topic) => h('a', { href: href(['topics', topic]) }, topic);

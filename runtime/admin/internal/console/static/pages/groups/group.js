@@ -32,7 +32,7 @@ export function mountGroup(page, name) {
   function draw() {
     const gone = error instanceof ApiError && error.status === 404;
     render(page.root,
-      pageHeader(shownName(name), { crumbs: [{ label: 'Groups', href: href('groups') }], summary: group && !gone && stateBadge(group.state), actions: group && !gone && actions(group) }),
+      pageHeader(shownName(name), { crumbs: [{ label: 'Groups', href: href('groups') }], summary: group && !gone && summary(group), actions: group && !gone && actions(group) }),
       gone ? emptyState('No such group', 'It was deleted, its offsets have expired, or no consumer has joined it yet.', h('a', { href: href('groups') }, 'See all groups'))
         : [errorState(error, poller.refresh), group ? body(group) : !error && loading()]);
   }
@@ -54,8 +54,6 @@ export function mountGroup(page, name) {
         { label: 'Lag', value: known(g.lag), hint: 'Records between the committed offsets and the ends of the partitions' },
         { label: 'Behind by', value: age(g.lagSeconds, g.lag), hint: 'Age of the oldest unread record' },
         { label: 'Members', value: count(g.memberCount) },
-        { label: 'Type', value: g.type },
-        g.assignor ? { label: 'Assignor', value: g.assignor } : null,
         { label: 'Coordinator', value: nodeChip(g.coordinator, g.coordinatorId) },
       ]),
       g.warning && notice('warn', `This may be out of date: ${g.warning}.`),
@@ -118,6 +116,9 @@ export function mountGroup(page, name) {
   page.setTitle(shownName(name));
   draw();
 }
+
+/** @param {API.GroupDetail} g */
+const summary = (g) => [stateBadge(g.state), ` ${g.type} group`, g.assignor && `, assignor ${shownName(g.assignor)}`];
 
 /** @param {Record<string, number[] | null>} assigned */
 function assignment(assigned) {

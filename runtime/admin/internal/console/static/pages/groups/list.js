@@ -55,7 +55,7 @@ export function mountList(page) {
     list = await get('/api/v1/groups', query(), { signal });
     error = undefined;
     draw();
-  }, { signal: page.signal, every: 3000, onError(e) { error = e; draw(); } });
+  }, { signal: page.signal, every: 5000, onError(e) { error = e; draw(); } });
   page.onQuery(() => { draw(); poller.refresh(); });
   draw();
 }

@@ -40,11 +40,11 @@ function summary(partitions) {
     else skipped += d;
   }
   const effects = [
-    again > 0n && `The group will read ${plural(Number(again), 'record')} again.`,
-    skipped > 0n && `It will skip ${plural(Number(skipped), 'unread record')}.`,
-    first > 0 && `It gets its first offset in ${plural(first, 'partition')}.`,
+    again > 0n && `read ${plural(Number(again), 'record')} again`,
+    skipped > 0n && `skip ${plural(Number(skipped), 'unread record')}`,
+    first > 0 && `get its first offset in ${plural(first, 'partition')}`,
   ].filter(Boolean);
-  return notice(skipped > 0n ? 'warn' : 'info', effects.join(' ') || 'No offset changes.');
+  return notice(skipped > 0n ? 'warn' : 'info', effects.length ? `The group will ${effects.join(', and ')}.` : 'No offset changes.');
 }
 
 /** @param {API.GroupDetail} group @param {() => void} onDone */
