@@ -68,8 +68,7 @@ func (r *reference) schema(t reflect.Type, omitted bool) jsonObject {
 
 const schemaPath = "#/components/schemas/"
 
-// objectSchema leaves responses open to fields that later releases add. Requests refuse
-// unknown fields and require none.
+// objectSchema leaves objects open to fields that later releases add. Requests require no field.
 func (r *reference) objectSchema(t reflect.Type) jsonObject {
 	properties, required := jsonObject{}, []string{}
 	for _, f := range r.jsonFields(t) {
@@ -151,6 +150,9 @@ func (r *reference) operation(to route, doc routeDoc) jsonObject {
 	for _, p := range doc.parameters() {
 		parameters = append(parameters, jsonObject{"name": p.name, "in": "query", "description": withoutLinks(p.meaning), "schema": jsonObject{"type": "string"}})
 	}
+	if to.role != httpauth.Open && path != backupPath && !strings.HasPrefix(path, "/debug/") && !strings.Contains(doc.query, "`node`:") {
+		parameters = append(parameters, jsonObject{"$ref": "#/components/parameters/node"})
+	}
 	if parameters != nil {
 		op["parameters"] = parameters
 	}
@@ -187,6 +189,9 @@ func (r *reference) openAPI(table []route) string {
 		"paths":    paths,
 		"components": jsonObject{
 			"schemas":   schemas,
+			"parameters": jsonObject{"node": jsonObject{
+				"name": "node", "in": "query", "description": "the name or id of another node of the cluster, which then answers", "schema": jsonObject{"type": "string"},
+			}},
 			"responses": jsonObject{"Problem": jsonObject{"description": "An error.", "content": jsonContent(r.schema(reflect.TypeFor[Problem](), false))}},
 			"securitySchemes": jsonObject{
 				"basic": jsonObject{"type": "http", "scheme": "basic"}, "bearer": jsonObject{"type": "http", "scheme": "bearer"},

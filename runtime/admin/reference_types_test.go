@@ -50,7 +50,7 @@ func (r *reference) register(t reflect.Type) string {
 	if generic {
 		name = capitalized(strings.Trim(argument[strings.LastIndex(argument, ".")+1:], "[]")) + name
 	}
-	if r.byName[name] != nil {
+	if r.byName[name] != nil || slices.Contains([]string{"RunState", "Get", "Post", "Input"}, name) { // those four are in api.d.ts
 		name = capitalized(path.Base(t.PkgPath())) + name
 	}
 	if known := r.byName[name]; known != nil {

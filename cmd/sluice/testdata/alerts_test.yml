@@ -31,9 +31,10 @@ tests:
       - {series: 'sluice_group_lag_seconds{job="s", node="n1", group="close", topic="t", partition="0"}', values: 0+1x60}
       - {series: 'sluice_channel_fill_ratio{component="c1"}', values: 0.9x60}
       - {series: 'sluice_channel_fill_ratio{component="ok"}', values: 0.7x60}
-      - {series: 'sluice_dead_letters_total{component="k1"}', values: 0x55 3x4}
-      - {series: 'sluice_dead_letters_total{component="first-count"}', values: _x55 3x5}
-      - {series: 'sluice_dead_letters_total{component="long-ago"}', values: 0x5 3x54}
+      - {series: 'sluice_dead_letter_queue_events{component="k1"}', values: 0x55 3x4}
+      - {series: 'sluice_dead_letter_queue_events{component="redriven"}', values: 3x55 0x4}
+      - {series: 'sluice_dead_letter_queue_full{component="k1"}', values: 0x59 1}
+      - {series: 'sluice_dead_letter_queue_full{component="ok"}', values: 0x60}
       - {series: 'sluice_ledger_unaccounted_events{agent="a1", component=""}', values: -2x60}
       - {series: 'sluice_ledger_unaccounted_events{agent="ok", component=""}', values: 0x60}
       - {series: 'sluice_actor_restarts_total{kind="sink"}', values: 0x55 1x4}
@@ -60,7 +61,7 @@ tests:
           - {value: 1, labels: '{alertname="SluiceGroupFallingBehind", group="billing", topic="t"}'}
           - {value: 1, labels: '{alertname="SluiceChannelFillingUp", component="c1"}'}
           - {value: 1, labels: '{alertname="SluiceDeadLetters", component="k1"}'}
-          - {value: 1, labels: '{alertname="SluiceDeadLetters", component="first-count"}'}
+          - {value: 1, labels: '{alertname="SluiceDeadLetterQueueFull", component="k1"}'}
           - {value: 1, labels: '{alertname="SluiceEventsUnaccounted", agent="a1"}'}
           - {value: 1, labels: '{alertname="SluiceActorRestarted", kind="sink"}'}
           - {value: 1, labels: '{alertname="SluiceReloadRejected", topology="shop"}'}

@@ -83,7 +83,7 @@ func Definitions(deployments *deploy.Deployments) ([]deploy.Definition, error) {
 		}
 		m := deploy.Definition{Name: deployed.Name, Agent: d.Agent, Lenient: d.Lenient, Compat: d.Compat, Properties: maskValues(d.Properties)}
 		for _, f := range d.Files {
-			m.Files = append(m.Files, deploy.File{Name: topologies.Redact(f.Name), Text: topologies.RedactFile(f.Text)})
+			m.Files = append(m.Files, deploy.File{Name: topologies.Redact(f.Name), Text: topologies.MaskFile(f.Text)})
 		}
 		masked = append(masked, m)
 	}

@@ -41,8 +41,10 @@ var alerts = []alert{
 		"Group {group} is over 5 minutes behind on {topic}, and the lag grows.", "`sluice group describe {group}` shows its members. Start or add consumers before retention overtakes them."},
 	{"SluiceChannelFillingUp", warning, "sluice_channel_fill_ratio > 0.8", "5m",
 		"Channel {agent}/{component} on {node} is over 80 % full; its sources will block.", "`sluice topology describe` shows which sink is slow or down."},
-	{"SluiceDeadLetters", warning, deadLettersExpr, "",
-		"{agent}/{component} on {node} has dead-lettered events.", "`sluice dlq list` shows why. Fix the cause, then `sluice dlq redrive`."},
+	{"SluiceDeadLetters", warning, "sluice_dead_letter_queue_events > 0", "",
+		"{agent}/{component} on {node} has dead letters.", "`sluice dlq list` shows why. Fix the cause, then redrive or purge them (docs/dead-letters.md)."},
+	{"SluiceDeadLetterQueueFull", critical, "sluice_dead_letter_queue_full == 1", "",
+		"The dead-letter queue of {agent}/{component} on {node} is full, and blocks or discards.", "Redrive or purge with `sluice dlq`, or raise `deadLetter.maxBytes`."},
 	{"SluiceEventsUnaccounted", critical, "sluice_ledger_unaccounted_events != 0", "1m",
 		"The ledger of agent {agent} on {node} does not balance; events may be lost.", "See the ledger in `sluice topology describe` and the log, and report it with `sluice debug bundle`."},
 	{"SluiceActorRestarted", warning, "increase(sluice_actor_restarts_total[10m]) > 0", "",
@@ -54,9 +56,6 @@ var alerts = []alert{
 	{"SluiceAuditLogFailing", warning, "sluice_audit_writable == 0", "1m",
 		"Node {node} cannot write its audit log.", "`sluice health` has the error. Check the file's space and permissions."},
 }
-
-// deadLettersExpr also catches a series that appears with its first count, which increase misses.
-const deadLettersExpr = "increase(sluice_dead_letters_total[10m]) > 0 or (sluice_dead_letters_total > 0 unless last_over_time(sluice_dead_letters_total[1h] offset 10m))"
 
 var placeholder = regexp.MustCompile(`\{(\w+)\}`)
 

@@ -48,9 +48,8 @@ var sections = []section{
 		graph("Failures", "cps", "Failed deliveries are retried.",
 			query{"sum by (agent, component) (rate(sluice_sink_events_failed_total{@}~))", "sink {{agent}}/{{component}}"},
 			query{"sum by (agent, component) (rate(sluice_source_failed_total{@}~))", "source {{agent}}/{{component}}"}),
-		graph("Dead-lettered and dropped", "cps", "Interceptors and selectors drop events as configured.",
-			query{"sum by (agent, reason) (rate(sluice_dead_letters_total{@}~))", "dead letters {{agent}}: {{reason}}"},
-			query{"sum by (agent, reason) (rate(sluice_events_dropped_total{@}~))", "dropped {{agent}}: {{reason}}"}),
+		graph("Dead letters", "short", "Events that wait for sluice dlq redrive or purge.",
+			query{"sum by (agent, component) (sluice_dead_letter_queue_events{@})", "{{agent}}/{{component}}"}),
 	}},
 	{"Topics and consumer groups", []panel{
 		graph("Records in", "cps", "Growth of the high watermark, for the 20 busiest topics.",

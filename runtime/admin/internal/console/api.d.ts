@@ -22,6 +22,10 @@ export interface Get {
   '/api/v1/actors': ActorNode;
   '/api/v1/actors/list': ActorPage;
   '/api/v1/actor': ActorNode;
+  '/api/v1/dlq': DeadLetterQueues;
+  '/api/v1/dlq/letters': DeadLetterPage;
+  '/api/v1/dlq/letter': DeadLetter;
+  '/api/v1/dlq/job': DeadLetterJob;
   '/api/v1/acl/check': ACLDecision;
   '/api/v1/cluster': ClusterStatus;
   '/api/v1/debug/settings': NodeSettings;
@@ -56,6 +60,10 @@ export interface Post {
   '/api/v1/reload': { request: Input<Named>; response: Outcome };
   '/api/v1/actor/restart': { request: Input<Named>; response: { [key: string]: never } };
   '/api/v1/actor/kill': { request: Input<Named>; response: { [key: string]: never } };
+  '/api/v1/dlq/edit': { request: Input<DeadLetterEdit>; response: DeadLetter };
+  '/api/v1/dlq/redrive': { request: Input<DeadLetterRedrive>; response: DeadLetterJob };
+  '/api/v1/dlq/purge': { request: Input<DeadLetterPurge>; response: DeadLetterJob };
+  '/api/v1/dlq/cancel': { request: Input<DeadLetterCancel>; response: DeadLetterJob };
   '/api/v1/cluster/drain': { request: Input<DrainNode>; response: { [key: string]: never } };
   '/api/v1/cluster/move': { request: Input<Move[] | null>; response: { [key: string]: never } };
   '/api/v1/cluster/balance': { request: Input<Balancing>; response: Move[] | null };
@@ -150,6 +158,8 @@ export interface Status {
   kafka?: KafkaStatus;
   /** Absent on a node without an audit log. */
   audit?: AuditStatus;
+  /** Those of this node that have a file. */
+  deadLetterQueues?: DeadLetterQueue[];
   warnings?: Reason[];
 }
 
@@ -362,6 +372,125 @@ export interface ActorPage {
   rows: ActorRow[] | null;
   /** the actor at `path`, without its children */
   selected?: ActorNode;
+}
+
+export interface DeadLetterQueues {
+  queues: DeadLetterQueue[] | null;
+  /** By node, why its queues are missing. */
+  unreachable?: { [key: string]: string };
+}
+
+export interface DeadLetterPage {
+  letters: DeadLetter[] | null;
+  /** The `cursor` of the next page; absent on the last. */
+  next?: string;
+  scanned: number;
+  /** Letters on which the filter failed, and which so do not match. */
+  filterErrors: number;
+  /** Why the first of them did. */
+  filterError?: string;
+}
+
+export interface DeadLetter {
+  id: string;
+  /** When the event was set aside; absent for a damaged line. */
+  time?: string;
+  sink?: string;
+  source?: string;
+  interceptor?: string;
+  code: string;
+  reason: string;
+  /** How often it was redriven and came back. */
+  redrives: number;
+  edited?: string;
+  headers?: { [key: string]: string };
+  /** The exact values of those `headers` that are not UTF-8. */
+  binaryHeaders?: { [key: string]: string | null };
+  body?: string;
+  /** The size of the whole body. */
+  bodyBytes: number;
+}
+
+export interface DeadLetterEdit {
+  /** The queue's name. */
+  queue: string;
+  /** The letter. */
+  id: string;
+  /** The new body; without it the body stays. */
+  body?: string | null;
+  /** Headers to add or replace. */
+  setHeaders?: { [key: string]: string };
+  /** Headers to remove. */
+  removeHeaders?: string[];
+}
+
+export interface DeadLetterRedrive {
+  /** The queue's name. */
+  queue: string;
+  /** Only these letters; at most 10,000. */
+  ids?: string[];
+  /** Only letters with this code. */
+  code?: string;
+  /** Only letters that match this filter. */
+  where?: string;
+  /** Must be true if there is no `ids`, `code` or `where`, and only then. */
+  all?: boolean;
+  /** Only count the letters. */
+  dryRun?: boolean;
+  /** Produce to this topic, with the caller's ACLs, instead of going back to the component. */
+  topic?: string;
+  /** Allows `topic` for a source that has a `redact` interceptor or does not run. */
+  unredacted?: boolean;
+  /** Letters per second; 0 is no limit. */
+  rate?: number;
+}
+
+export interface DeadLetterJob {
+  id: string;
+  node: string;
+  queue: string;
+  /** `redrive` or `purge`. */
+  action: string;
+  target?: string;
+  dryRun: boolean;
+  /** `running`, `done`, `cancelled` or `failed`. */
+  state: string;
+  error?: string;
+  /** A batch has waited for over 2 s, for room in a channel or for its delivery. */
+  waiting: boolean;
+  started: string;
+  finished?: string;
+  /** The letters in the queue when the job began. */
+  total: number;
+  scanned: number;
+  /** The letters redriven or purged; in a dry run, those that would be. */
+  done: number;
+  /** Selected letters that cannot be redriven, and stay. */
+  skipped: number;
+  /** Why the first of them cannot. */
+  skipReason?: string;
+  /** Letters on which the filter failed, and which so do not match. */
+  filterErrors: number;
+}
+
+export interface DeadLetterPurge {
+  /** The queue's name. */
+  queue: string;
+  /** Only these letters; at most 10,000. */
+  ids?: string[];
+  /** Only letters with this code. */
+  code?: string;
+  /** Only letters that match this filter. */
+  where?: string;
+  /** Must be true if there is no `ids`, `code` or `where`, and only then. */
+  all?: boolean;
+  /** Only count the letters. */
+  dryRun?: boolean;
+}
+
+export interface DeadLetterCancel {
+  /** The job. */
+  id: string;
 }
 
 export interface ACLDecision {
@@ -794,6 +923,32 @@ export interface AuditStatus {
   failure?: string;
 }
 
+export interface DeadLetterQueue {
+  node: string;
+  /** `AGENT/SINK` or `AGENT/SOURCE.source`. */
+  name: string;
+  agent: string;
+  component: string;
+  /** `source` or `sink`. */
+  category: string;
+  letters: number;
+  bytes: number;
+  /** 0 is no limit, as for a component that has not run since the node started. */
+  maxBytes: number;
+  full: boolean;
+  /** Whether `deadLetter.whenFull` is `discard`. */
+  discards: boolean;
+  modified?: string;
+  /** Why the file cannot be read. */
+  error?: string;
+  /** Since the node started, like `purged` and `discarded`. */
+  redriven: number;
+  purged: number;
+  discarded: number;
+  /** The latest redrive or purge. */
+  job?: DeadLetterJob;
+}
+
 export interface ClusterTotals {
   /** without internal ones, like `partitions`, `bytes` and `writeRate` */
   topics: number;
@@ -1067,6 +1222,17 @@ export interface ActorRow {
   /** the latest, such as a panic */
   failure?: string;
   failedAt?: string;
+}
+
+export interface DeadLetterSelection {
+  /** The queue's name. */
+  queue: string;
+  /** Only these letters; at most 10,000. */
+  ids?: string[];
+  /** Only letters with this code. */
+  code?: string;
+  /** Only letters that match this filter. */
+  where?: string;
 }
 
 export interface ClusterNode {
