@@ -18,9 +18,9 @@ const (
 var _ = describe(map[string]routeDoc{
 	"GET /api/v1/topics": {
 		summary: "A page of the cluster's topics, with their sizes and rates.",
-		query: "`search`: a part of the name, in any case; `sort`: name, health, partitions, replicas, records, bytes, rate or groups, with a leading minus for descending; " +
+		query: "`q`: a part of the name, in any case; `sort`: name, health, partitions, replicas, records, bytes, rate or groups, with a leading minus for descending; " +
 			"`internal`: true includes the cluster's own topics; `offset`: how many topics to skip; `limit`: how many to list, 50 by default and 1,000 at most",
-		response: topics.TopicList{}, errors: "404 the node has no broker; 422 unknown `sort`",
+		response: topics.TopicList{}, errors: "400 a bad parameter; 404 the node has no broker",
 	},
 	"GET /api/v1/topic": {
 		summary:  "A topic with a page of its partitions, and up to 50 of the groups that read it.",

@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"net/http"
-	"net/url"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -19,8 +17,8 @@ import (
 
 func (s *Server) topicRoutes() []route {
 	return append([]route{
-		{"GET /api/v1/topics", httpauth.Reader, s.withTopicPage(listTopics)},
-		{"GET /api/v1/topic", httpauth.Reader, s.withTopicPage(describeTopic)},
+		{"GET /api/v1/topics", httpauth.Reader, s.topicsFromSnapshot(listTopics)},
+		{"GET /api/v1/topic", httpauth.Reader, s.topicsFromSnapshot(describeTopic)},
 		{"GET /api/v1/topic/configs", httpauth.Reader, s.topicConfigs},
 		{"POST /api/v1/topic/configs", httpauth.Admin, toItsEnd(s.alterTopicConfigs)},
 		{"POST /api/v1/topic/create", httpauth.Admin, toItsEnd(s.createTopic)},
@@ -29,48 +27,31 @@ func (s *Server) topicRoutes() []route {
 	}, s.recordRoutes()...)
 }
 
-// The size of a page of topics or partitions.
-const (
-	topicPageDefault = 50
-	topicPageMax     = 1000
-)
-
-func (s *Server) withTopicPage(fn func(now *clusterstate.Snapshot, q url.Values, offset, limit int) (any, error)) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		offset, ok := numberParameter(w, r, "offset", 0, math.MaxInt32)
-		if !ok {
-			return
-		}
-		limit, ok := numberParameter(w, r, "limit", topicPageDefault, topicPageMax)
-		if !ok {
-			return
-		}
+// topicsFromSnapshot answers from the cluster's shared state, to which ACLs do not apply.
+func (s *Server) topicsFromSnapshot(fn func(*clusterstate.Snapshot, topics.Query) (any, error)) http.HandlerFunc {
+	return withQuery(topics.ParseQuery, func(w http.ResponseWriter, r *http.Request, q topics.Query) {
 		var page any
 		now, err := s.state.Snapshot(r.Context())
 		switch {
 		case s.o.Kafka == nil:
 			err = localclient.ErrNoBroker
 		case err == nil:
-			page, err = fn(now, r.URL.Query(), offset, limit)
+			page, err = fn(now, q)
 		}
 		concludeKafka(w, page, err)
-	}
+	})
 }
 
-func listTopics(now *clusterstate.Snapshot, q url.Values, offset, limit int) (any, error) {
-	list, err := topics.List(now, topics.Query{Search: q.Get("search"), Sort: q.Get("sort"), Internal: q.Get("internal") == "true", Offset: offset, Limit: limit})
-	if err != nil {
-		return nil, &remoteError{err.Error(), ErrBadConfig}
-	}
-	return list, nil
+func listTopics(now *clusterstate.Snapshot, q topics.Query) (any, error) {
+	return topics.List(now, q), nil
 }
 
-func describeTopic(now *clusterstate.Snapshot, q url.Values, offset, limit int) (any, error) {
-	t, ok := now.Topic(q.Get("topic"))
+func describeTopic(now *clusterstate.Snapshot, q topics.Query) (any, error) {
+	t, ok := now.Topic(q.Topic)
 	if !ok {
-		return nil, noTopic(q.Get("topic"))
+		return nil, noTopic(q.Topic)
 	}
-	return topics.Describe(now, t, offset, limit), nil
+	return topics.Describe(now, t, q), nil
 }
 
 func noTopic(name string) error {

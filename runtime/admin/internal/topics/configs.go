@@ -59,14 +59,11 @@ func configOf(c *kmsg.DescribeConfigsResponseResourceConfig) TopicConfig {
 	return to
 }
 
-// inherited is the strongest value that a broker's config gives, in the unit of the topic's.
-func inherited(c *configs.Config, given []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym) string {
-	for _, g := range given {
-		if g.Source == kmsg.ConfigSourceDynamicTopicConfig || g.Source == kmsg.ConfigSourceDefaultConfig {
-			continue
-		}
-		if at := slices.IndexFunc(c.Synonyms, func(s configs.Synonym) bool { return s.Name == g.Name }); at >= 0 {
-			return c.Synonyms[at].Value(text(g.Value))
+// inherited is the strongest value that a config of brokers gives.
+func inherited(c *configs.Config, synonyms []kmsg.DescribeConfigsResponseResourceConfigConfigSynonym) string {
+	for _, s := range synonyms {
+		if s.Source != kmsg.ConfigSourceDynamicTopicConfig && s.Source != kmsg.ConfigSourceDefaultConfig {
+			return text(s.Value)
 		}
 	}
 	return c.Default

@@ -2,27 +2,43 @@ package topics
 
 import (
 	"cmp"
-	"fmt"
-	"maps"
+	"net/url"
 	"slices"
-	"strings"
 
 	"github.com/sluicehq/sluice/runtime/admin/internal/clusterstate"
+	"github.com/sluicehq/sluice/runtime/admin/internal/paging"
 )
 
-// Query selects a page of topics.
+// Query selects a page of the topics, or of one topic's partitions.
 type Query struct {
-	Search        string // a part of the name, in any case
-	Sort          string // a key of sortKeys; a leading minus reverses it
-	Internal      bool
-	Offset, Limit int
+	paging.Query
+	Topic    string
+	Internal bool
+}
+
+// ParseQuery reads the parameters of paging.Parse, topic and internal.
+func ParseQuery(v url.Values) (Query, error) {
+	page, err := paging.Parse(v, orders)
+	return Query{page, v.Get("topic"), v.Get("internal") == "true"}, err
+}
+
+type state = clusterstate.TopicState
+
+var orders = paging.Orders[state]{
+	"name":       func(a, b state) int { return cmp.Compare(a.Name, b.Name) },
+	"partitions": func(a, b state) int { return cmp.Compare(a.PartitionCount, b.PartitionCount) },
+	"replicas":   func(a, b state) int { return cmp.Compare(a.Replicas, b.Replicas) },
+	"records":    func(a, b state) int { return cmp.Compare(a.Records, b.Records) },
+	"bytes":      func(a, b state) int { return cmp.Compare(a.Bytes, b.Bytes) },
+	"rate":       func(a, b state) int { return cmp.Compare(a.Rate, b.Rate) },
+	"groups":     func(a, b state) int { return cmp.Compare(a.Groups, b.Groups) },
+	// The worst first.
+	"health": func(a, b state) int { return cmp.Or(b.Offline-a.Offline, b.UnderReplicated-a.UnderReplicated) },
 }
 
 // TopicList is a page of topics.
 type TopicList struct {
-	Topics []clusterstate.TopicState `json:"topics"`
-	// Total is how many match the query.
-	Total   int                        `json:"total"`
+	paging.Page[clusterstate.TopicState]
 	Totals  clusterstate.ClusterTotals `json:"totals"`
 	Brokers []TopicBroker              `json:"brokers"`
 }
@@ -34,51 +50,14 @@ type TopicBroker struct {
 	Address string `json:"address,omitempty"`
 }
 
-var sortKeys = map[string]func(*clusterstate.TopicState) float64{
-	"name":       func(*clusterstate.TopicState) float64 { return 0 }, // the snapshot's order
-	"partitions": func(t *clusterstate.TopicState) float64 { return float64(t.PartitionCount) },
-	"replicas":   func(t *clusterstate.TopicState) float64 { return float64(t.Replicas) },
-	"records":    func(t *clusterstate.TopicState) float64 { return float64(t.Records) },
-	"bytes":      func(t *clusterstate.TopicState) float64 { return float64(t.Bytes) },
-	"rate":       func(t *clusterstate.TopicState) float64 { return t.Rate },
-	"groups":     func(t *clusterstate.TopicState) float64 { return float64(t.Groups) },
-	// The worst first.
-	"health": func(t *clusterstate.TopicState) float64 { return -float64(t.Offline)*1e6 - float64(t.UnderReplicated) },
-}
-
-// List fails only for an unknown Sort.
-func List(s *clusterstate.Snapshot, q Query) (TopicList, error) {
-	name, descending := strings.CutPrefix(cmp.Or(q.Sort, "name"), "-")
-	key, ok := sortKeys[name]
-	if !ok {
-		return TopicList{}, fmt.Errorf("sort=%.32q: want one of %s", q.Sort, strings.Join(slices.Sorted(maps.Keys(sortKeys)), ", "))
-	}
-	var matching []*clusterstate.TopicState
-	search := strings.ToLower(q.Search)
+// List returns q's page of the topics.
+func List(s *clusterstate.Snapshot, q Query) TopicList {
+	all := make([]state, len(s.Topics))
 	for i := range s.Topics {
-		if t := &s.Topics[i].TopicState; (q.Internal || !t.Internal) && strings.Contains(strings.ToLower(t.Name), search) {
-			matching = append(matching, t)
-		}
+		all[i] = s.Topics[i].TopicState
 	}
-	if descending && name == "name" {
-		slices.Reverse(matching)
-	}
-	slices.SortStableFunc(matching, func(a, b *clusterstate.TopicState) int {
-		if descending {
-			a, b = b, a
-		}
-		return cmp.Compare(key(a), key(b))
-	})
-	list := TopicList{Topics: []clusterstate.TopicState{}, Total: len(matching), Totals: s.Overview(clusterstate.Query{}).Totals, Brokers: brokersOf(s)}
-	for _, t := range pageOf(matching, q.Offset, q.Limit) {
-		list.Topics = append(list.Topics, *t)
-	}
-	return list, nil
-}
-
-func pageOf[T any](all []T, offset, limit int) []T {
-	rest := all[min(offset, len(all)):]
-	return rest[:min(limit, len(rest))]
+	page := paging.Select(all, q.Query, func(t state) bool { return (q.Internal || !t.Internal) && q.Matches(t.Name) }, orders)
+	return TopicList{page, s.Overview(clusterstate.Query{}).Totals, brokersOf(s)}
 }
 
 func brokersOf(s *clusterstate.Snapshot) []TopicBroker {
@@ -118,14 +97,14 @@ type TopicPartition struct {
 // groupsMax bounds the groups of a TopicDetail.
 const groupsMax = 50
 
-// Describe returns t with limit partitions from offset on.
-func Describe(s *clusterstate.Snapshot, t *clusterstate.Topic, offset, limit int) TopicDetail {
+// Describe returns t with q's page of its partitions.
+func Describe(s *clusterstate.Snapshot, t *clusterstate.Topic, q Query) TopicDetail {
 	d := TopicDetail{
 		Topic: t.TopicState, UUID: t.UUID, Ordered: t.Configs["scale"] == "ordered", Brokers: brokersOf(s),
 		Partitions: []TopicPartition{}, Groups: []clusterstate.GroupState{},
 	}
-	page := pageOf(t.Partitions, offset, limit)
-	for i := range page {
+	page := t.Partitions[min(q.Offset, len(t.Partitions)):]
+	for i := range min(q.Limit, len(page)) {
 		p := &page[i]
 		d.Partitions = append(d.Partitions, TopicPartition{p.Index, p.Leader, p.LeaderEpoch, p.Replicas, p.InSync, p.Target, p.Start, p.End, p.Bytes, p.Rate})
 	}

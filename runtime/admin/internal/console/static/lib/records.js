@@ -37,7 +37,7 @@ export function recordTable({ rows, link, view, selected, onTouch, footer }) {
     return h('tr', { key: recordId(r), class: ['records-row', recordId(r) === selected && 'selected'], onclick: openRow },
       h('td', { class: 'records-time muted nowrap' }, when(r.timestamp)),
       h('td', { class: 'records-place nowrap' },
-        h('a', { href: link(r), 'aria-label': `Partition ${r.partition}, offset ${r.offset}` }, h('span', { class: 'muted' }, `${r.partition} / `), r.offset)),
+        h('a', { href: link(r), title: `Partition ${r.partition}, offset ${r.offset}` }, h('span', { class: 'muted' }, `${r.partition} / `), r.offset)),
       h('td', { class: 'records-key mono' }, r.key ? preview(r.key, view === 'hex' ? view : undefined) : h('span', { class: 'muted' }, 'null')),
       h('td', { class: 'records-value mono' }, r.value ? preview(r.value, view) : badge('tombstone', 'warn', 'The value is null')),
       h('td', { class: 'records-size num muted' },

@@ -24,7 +24,7 @@ export function mountList(page) {
   function topics(shown) {
     const search = page.query.get('q');
     return table({
-      label: 'Topics', rows: shown.topics, key: (t) => t.name, rowClass: (t) => t.offline > 0 && 'bad',
+      label: 'Topics', rows: shown.items, key: (t) => t.name, rowClass: (t) => t.offline > 0 && 'bad',
       sort: page.query.get('sort') ?? 'name', onSort: (sort) => page.setQuery({ sort, offset: '' }),
       paging: { offset: offsetIn(page), limit, total: shown.total, onPage: (offset) => page.setQuery({ offset: offset || '' }) },
       empty: search || shown.total ? emptyState('No topic matches', 'Search for a part of the name, or include the internal topics.')
@@ -60,7 +60,7 @@ export function mountList(page) {
 
   const poller = poll(async (signal) => {
     const { query } = page;
-    list = await get('/api/v1/topics', { search: query.get('q'), sort: query.get('sort'), internal: query.has('internal'), offset: offsetIn(page), limit }, { signal });
+    list = await get('/api/v1/topics', { q: query.get('q'), sort: query.get('sort'), internal: query.has('internal'), offset: offsetIn(page), limit }, { signal });
     error = undefined;
     draw();
   }, { signal: page.signal, onError: (e) => { error = e; draw(); } });
