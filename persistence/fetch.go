@@ -20,6 +20,7 @@ type run struct {
 	entries []Entry
 	places  []segment.Place
 	bytes   int
+	files   *FileBatches // nil: all batches are copied
 }
 
 var runs = sync.Pool{New: func() any { return new(run) }}
@@ -34,8 +35,7 @@ func (r *run) read(l *Log, buf []byte) ([]byte, error) {
 	if len(r.places) == 0 {
 		return buf, nil
 	}
-	// All of them lie in the same folder.
-	out, bad, err := l.segsOf(r.places[0].Segment).ReadAll(r.places, buf)
+	out, bad, err := r.collect(l, buf)
 	if err != nil {
 		e := r.entries[bad]
 		if e.Last < l.Start() {
@@ -53,13 +53,13 @@ func (r *run) read(l *Log, buf []byte) ([]byte, error) {
 // would grow by more than max bytes; but the first batch is whole however large
 // it is. When an error comes with bytes, they are good.
 func (l *Log) ReadBatches(from, to record.Offset, max int, buf []byte) ([]byte, error) {
-	return l.readBatches(from, to, max, buf, nil)
+	return l.readBatches(from, to, max, buf, nil, nil)
 }
 
 // ReadEntries is ReadBatches for who wants to know each batch: data is those of
 // entries, one behind the other, Entry.Bytes of each. It gives both or an error.
 func (l *Log) ReadEntries(from, to record.Offset, max int) (entries []Entry, data []byte, err error) {
-	if data, err = l.readBatches(from, to, max, nil, &entries); err != nil {
+	if data, err = l.readBatches(from, to, max, nil, &entries, nil); err != nil {
 		return nil, nil, err
 	}
 	return entries, data, nil
@@ -67,31 +67,33 @@ func (l *Log) ReadEntries(from, to record.Offset, max int) (entries []Entry, dat
 
 // readBatches is ReadBatches, and notes in entries what it has read; nil: nobody
 // wants to know.
-func (l *Log) readBatches(from, to record.Offset, max int, buf []byte, entries *[]Entry) ([]byte, error) {
-	before := len(buf)
+func (l *Log) readBatches(from, to record.Offset, max int, buf []byte, entries *[]Entry, files *FileBatches) ([]byte, error) {
+	before, filesBefore := len(buf), files.Len()
 	for {
 		g, cut, inlined := l.gen.Load(), l.cuts.number.Load(), l.release.inlined.Load()
-		out, err := l.readOnce(from, to, max, buf, entries)
+		out, err := l.readOnce(from, to, max, buf, entries, files)
 		if err == nil || g == l.gen.Load() && !l.cutSince(cut) && inlined == l.release.inlined.Load() || errors.Is(err, ErrCut) {
 			return out, l.lasting(err)
 		}
 		buf = out[:before] // a rewriting, a cut or a move into Badger was finished meanwhile
+		files.Truncate(filesBefore)
 		if entries != nil {
 			*entries = (*entries)[:0]
 		}
 	}
 }
 
-func (l *Log) readOnce(from, to record.Offset, max int, buf []byte, entries *[]Entry) ([]byte, error) {
+func (l *Log) readOnce(from, to record.Offset, max int, buf []byte, entries *[]Entry, files *FileBatches) ([]byte, error) {
 	if from < l.Start() {
 		return buf, fmt.Errorf("read %s at %d: %w", l.name, from, ErrTrimmed)
 	}
 	r := runs.Get().(*run)
 	defer runs.Put(r)
-	before := len(buf)
+	r.files = files
+	before := len(buf) + files.Bytes()
 	full := false
 	fits := func(e Entry) bool {
-		grown := len(buf) - before + r.bytes
+		grown := len(buf) + files.Bytes() - before + r.bytes
 		full = e.Last >= to || grown > 0 && grown+e.Bytes > max
 		if !full && entries != nil {
 			*entries = append(*entries, e)

@@ -146,7 +146,7 @@ func (t *tender) punch(l *Log, pin segment.Place) (nextStep, error) {
 	}
 	r.punched = time.Now()
 	switch err := l.segs.Punch(pin); {
-	case errors.Is(err, segment.ErrLinked):
+	case errors.Is(err, segment.ErrLinked), errors.Is(err, segment.ErrSending):
 		return lookAgain, nil
 	case errors.Is(err, errors.ErrUnsupported):
 		return nothingMore, nil

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/internal/serial"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -72,6 +73,8 @@ type Fetch struct {
 	full   [][]byte
 	buffer []byte
 	found  bool // there were records already
+	// files is what Read has left in segment files; nil: it copies everything.
+	files *persistence.FileBatches
 
 	post  func(event) // to the owner, from any goroutine
 	woken atomic.Bool // a changed event is on its way, or none is wanted any more

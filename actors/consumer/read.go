@@ -2,6 +2,7 @@ package consumer
 
 import (
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -12,6 +13,8 @@ type Result struct {
 	// Records are whole batches, the first of which holds From or comes after
 	// it. They are valid until Free.
 	Records []byte
+	// Files are further batches, after ZeroCopy; each belongs before Records[At].
+	Files []persistence.FileBatch
 	// The places in the log, as they were before Records were read; -1 where
 	// they are not known.
 	HighWatermark, LastStable, LogStart record.Offset
@@ -61,6 +64,10 @@ func (f *Fetch) Read() []Result {
 	for i := range f.wants {
 		left -= f.one(&f.wants[i], &results[i], left)
 	}
+	if f.files != nil && len(f.buffer) == 0 {
+		record.PutBuffer(f.buffer)
+		f.buffer = nil
+	}
 	return results
 }
 
@@ -81,21 +88,23 @@ func (f *Fetch) one(w *Want, r *Result, left int) int {
 		return 0
 	}
 	f.reserve(w, end, want)
-	before := len(f.buffer)
-	buf, err := w.Ref.Read(w.From, end, max(want, 0), f.buffer)
+	before, filesBefore, fileBytes := len(f.buffer), f.files.Len(), f.files.Bytes()
+	buf, err := w.Ref.ReadZeroCopy(w.From, end, max(want, 0), f.buffer, f.files)
 	if cap(buf) != cap(f.buffer) { // it had to grow
 		f.full = append(f.full, f.buffer)
 	}
 	if err != nil {
 		f.buffer = buf[:before]
+		f.files.Truncate(filesBefore)
 		*r = Result{Err: err, HighWatermark: -1, LastStable: -1, LogStart: -1}
 		return 0
 	}
 	f.buffer = buf
-	n := len(buf) - before
+	n := len(buf) - before + f.files.Bytes() - fileBytes
 	if n > want && f.found {
 		// The batch comes whole with another fetch, which begins with it.
 		f.buffer = buf[:before]
+		f.files.Truncate(filesBefore)
 		if n > left {
 			return left // no more fits
 		}
@@ -105,9 +114,12 @@ func (f *Fetch) one(w *Want, r *Result, left int) int {
 		return 0
 	}
 	f.found = true
-	r.Records = buf[before:len(buf):len(buf)]
+	r.Records, r.Files = buf[before:len(buf):len(buf)], f.files.From(filesBefore)
+	for i := range r.Files {
+		r.Files[i].At -= before
+	}
 	if f.o.Committed {
-		r.Aborted = w.Ref.Aborted(w.From, lastOffset(r.Records)+1)
+		r.Aborted = w.Ref.Aborted(w.From, r.last()+1)
 	}
 	return n
 }
@@ -130,8 +142,10 @@ func (f *Fetch) reserve(w *Want, end record.Offset, want int) {
 	if cap(f.buffer)-len(f.buffer) >= guess {
 		return
 	}
-	if f.buffer != nil {
+	if len(f.buffer) > 0 {
 		f.full = append(f.full, f.buffer)
+	} else {
+		record.PutBuffer(f.buffer)
 	}
 	f.buffer = record.GetBuffer(min(max(guess, bufferMin), bufferMax))
 }
@@ -151,7 +165,7 @@ func lastOffset(batches []byte) record.Offset {
 
 // Held is the memory that Read has taken, in bytes.
 func (f *Fetch) Held() int {
-	n := cap(f.buffer)
+	n := cap(f.buffer) + f.files.Held()
 	for _, b := range f.full {
 		n += cap(b)
 	}
@@ -166,4 +180,5 @@ func (f *Fetch) Free() {
 	}
 	record.PutBuffer(f.buffer)
 	f.buffer, f.full = nil, nil
+	f.files.Truncate(0)
 }

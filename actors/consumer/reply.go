@@ -12,6 +12,7 @@ func (r *Reply) Read() []Result {
 	r.context.settle(results)
 	for i := range results {
 		r.read.add(results[i].Records)
+		r.read.addFiles(results[i].Files)
 	}
 	return results
 }

@@ -295,7 +295,7 @@ func (n *session) want(topic *Topic, q *kmsg.FetchRequestTopicPartition) {
 func (c *fetchContext) settle(results []Result) {
 	for i, p := range c.parts {
 		p.Told = p.news(&results[i]) || c.full
-		p.served = len(results[i].Records) > 0
+		p.served = results[i].Size() > 0
 	}
 }
 
@@ -308,7 +308,7 @@ func (p *Part) news(r *Result) bool {
 		p.highWatermark = -1 // so that its recovery is news
 		return true
 	}
-	changed := len(r.Records) > 0 || r.Diverging != nil || r.HighWatermark != p.highWatermark || r.LogStart != p.logStart
+	changed := r.Size() > 0 || r.Diverging != nil || r.HighWatermark != p.highWatermark || r.LogStart != p.logStart
 	p.highWatermark, p.logStart = r.HighWatermark, r.LogStart
 	return changed
 }

@@ -82,6 +82,11 @@ func (r Ref) Config() Config { return *r.p.config.Load() }
 // marker right before to gets readers past it, as that of a transaction does. It
 // reads the log itself and may wait for the disk.
 func (r Ref) Read(from, to record.Offset, max int, buf []byte) ([]byte, error) {
+	return r.ReadZeroCopy(from, to, max, buf, nil)
+}
+
+// ReadZeroCopy is Read, but adds large batches to files instead of copying them to buf.
+func (r Ref) ReadZeroCopy(from, to record.Offset, limit int, buf []byte, files *persistence.FileBatches) ([]byte, error) {
 	p := r.p
 	log := p.log.Load()
 	if log == nil || !p.serving.Load() {
@@ -97,9 +102,11 @@ func (r Ref) Read(from, to record.Offset, max int, buf []byte) ([]byte, error) {
 	if to = min(to, hw); from >= to {
 		return buf, nil
 	}
-	out, err := log.ReadBatches(from, to, max, buf)
+	before := files.Len()
+	out, err := log.ReadZeroCopy(from, to, limit, buf, files)
+	found := len(out) > len(buf) || files.Len() > before
 	if errors.Is(err, persistence.ErrTrimmed) {
-		if len(out) > len(buf) {
+		if found {
 			return out, nil // what was read before is good
 		}
 		return buf, fmt.Errorf("read %s at %d: %w: the log start offset is %d", p.ID, from, ErrOffsetOutOfRange, r.LogStart())
@@ -108,7 +115,7 @@ func (r Ref) Read(from, to record.Offset, max int, buf []byte) ([]byte, error) {
 		r.report(err)
 		return out, fmt.Errorf("read %s at %d: %w", p.ID, from, err)
 	}
-	if len(out) == len(buf) && log.Void(from, to) {
+	if !found && log.Void(from, to) {
 		out = partitionlog.AppendMarker(out, -1, -1, partitionlog.Marker{Commit: true}, -1)
 		record.SetBaseOffset(out[len(buf):], to-1)
 	}

@@ -72,7 +72,7 @@ rejected with its errors, and the previous configuration keeps running.`,
 		"http-tls", "http-admins", "http-readers", "http-trust-owner", "audit-log", "audit-log-size",
 		"tls-cert", "tls-key", "tls-client-auth", "tls-ca",
 		"kafka", "kafka-advertise", "auto-create-topics", "flush", "drain",
-		"store-value-threshold", "store-min-free", "encryption-key-file", "memory-limit", "memory-budget", "validate-batches", "allow-exec", "allow-chaos", "insecure-public", "log-level")
+		"store-value-threshold", "store-min-free", "encryption-key-file", "memory-limit", "memory-budget", "validate-batches", "zero-copy-fetch", "scrub-interval", "scrub-rate", "allow-exec", "allow-chaos", "insecure-public", "log-level")
 	cli.WithJVM(cmd)
 	return cmd
 }

@@ -67,7 +67,7 @@ var layers = [][]string{
 	{"actors/agent", "actors/broker", "actors/source/sourcetest", "actors/sink/sinktest", "actors"},
 	{"actors/source/internal/kindtest", "actors/sink/internal/kindtest", "actors/sink/internal/file/backendtest"},
 	{"runtime/internal/inprocess", "runtime/internal/tunnel", "runtime/internal/acl", "runtime/internal/certs", "runtime/internal/certs/certstest", "runtime/internal/audit"},
-	{"runtime/internal/oauth"},
+	{"runtime/internal/oauth", "runtime/internal/scrub", "runtime/kafka/internal/sendfile"},
 	{"runtime/internal/denial", "runtime/internal/sasl", "runtime/internal/httpauth"},
 	{"runtime/internal/localclient"},
 	{"runtime/internal/peerhttp"},

@@ -135,6 +135,9 @@ func (l *Log) writev(vec [][]byte, direct bool) error {
 	}
 	defer l.files.release(f)
 	at := l.end.Offset
+	if l.zeroCopy() && f.view.beforeWrite(f.File, vec) {
+		defer func(from int64) { f.view.afterWrite(f.File, from, at) }(at)
+	}
 	for len(vec) > 0 {
 		n, err := unix.Pwritev(int(f.Fd()), vec[:min(len(vec), iovMax)], at)
 		if err == unix.EINTR {

@@ -40,6 +40,9 @@ type Files struct {
 	made time.Time
 	// cachedOnly: the system has refused a direct write.
 	cachedOnly atomic.Bool
+	zeroCopy   atomic.Bool
+	readahead  readahead
+	verified   atomic.Int64 // bytes, by Pin
 
 	mu   sync.Mutex
 	open map[fileKey]*file
@@ -57,6 +60,7 @@ type file struct {
 	refs    int
 	place   *list.Element
 	dropped bool // deleted: close when the last user is done
+	view    view
 }
 
 // NewFiles keeps at most max files open, more only while more are in use.

@@ -54,6 +54,9 @@ type Log struct {
 	direct      uint32       // the segment of the last write, if that passed the page cache by
 	cachedUntil atomic.Int64 // ns since files were made: so long readers are expected
 
+	// sent is the newest segment of which a socket may hold pages, also an earlier process's.
+	sent atomic.Uint32
+
 	mu    sync.Mutex
 	segs  []Info // ascending
 	bytes int64  // of all segs
@@ -93,6 +96,7 @@ func OpenFolder(files *Files, dir string, gid uint32, opt Options) (*Log, error)
 		l.segs = append(l.segs, l.newInfo(id))
 	}
 	l.measureFiles()
+	l.sent.Store(l.Last())
 	return l, nil
 }
 

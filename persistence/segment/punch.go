@@ -44,6 +44,9 @@ func (l *Log) Punch(live Place) error {
 	if err != nil || from == 0 || to <= from {
 		return err
 	}
+	if err := l.awaitSends(f, from, to); err != nil {
+		return err
+	}
 	if err := l.before(OpPunch, live.Segment); err != nil {
 		return err
 	}

@@ -73,6 +73,7 @@ func (l *Log) readRun(places []Place, buf []byte, g *gather) ([]byte, error) {
 	if l.opt.Cipher != nil {
 		return l.readEncrypted(f, places, buf)
 	}
+	f.view.beforeRead(f.File, places[0].Offset, places[len(places)-1].end())
 	defer func() { clear(g.vec) }()
 	start, at := len(buf), places[0].Offset
 	g.vec = g.vec[:0]

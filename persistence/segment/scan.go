@@ -104,6 +104,7 @@ func (l *Log) Read(p Place, buf []byte) ([]byte, error) {
 	if l.opt.Cipher != nil {
 		return l.readEncrypted(f, []Place{p}, buf)
 	}
+	f.view.beforeRead(f.File, p.Offset, p.end())
 	buf = buf[:n+int(p.Bytes)]
 	if _, err := f.ReadAt(buf[n:], p.Offset); err != nil {
 		return buf[:n], fmt.Errorf("read %s at %d: %w", l.path(p.Segment), p.Offset, err)

@@ -9,6 +9,11 @@ type MemoryUse struct {
 	Evictions int64 `json:"evictions"`
 	// InvalidBatches counts produced batches that validation refused.
 	InvalidBatches int64 `json:"invalid_batches"`
+	// FetchedBytes counts the batches in Fetch responses, ZeroCopyBytes what sendfile sent of
+	// them, and VerifiedBytes what had to be checksummed for that.
+	FetchedBytes  int64 `json:"fetched_bytes"`
+	ZeroCopyBytes int64 `json:"zero_copy_bytes"`
+	VerifiedBytes int64 `json:"zero_copy_verified_bytes"`
 }
 
 // MemoryPool is one part of the budget.
@@ -27,6 +32,9 @@ var (
 	memorySpills    = desc("sluice_memory_spills_total", "Responses to slow consumers whose records were dropped from memory, to be read again.", "node")
 	memoryEvictions = desc("sluice_memory_evictions_total", "Connections closed for stalling while others waited for their memory.", "node")
 	invalidBatches  = desc("sluice_kafka_invalid_batches_total", "Produced batches that validation refused.", "node")
+	fetchedBytes    = desc("sluice_kafka_fetch_bytes_total", "Bytes of batches in Fetch responses.", "node")
+	zeroCopyBytes   = desc("sluice_kafka_fetch_zero_copy_bytes_total", "Bytes of batches that sendfile sent from the page cache.", "node")
+	verifiedBytes   = desc("sluice_kafka_fetch_zero_copy_verified_bytes_total", "Bytes checksummed before sendfile because they were not recently written or verified.", "node")
 )
 
 func (m meter) memory(node string, use *MemoryUse) {
@@ -42,4 +50,7 @@ func (m meter) memory(node string, use *MemoryUse) {
 	m.counter(memorySpills, use.Spills, node)
 	m.counter(memoryEvictions, use.Evictions, node)
 	m.counter(invalidBatches, use.InvalidBatches, node)
+	m.counter(fetchedBytes, use.FetchedBytes, node)
+	m.counter(zeroCopyBytes, use.ZeroCopyBytes, node)
+	m.counter(verifiedBytes, use.VerifiedBytes, node)
 }

@@ -171,6 +171,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 
 func (m meter) traffic(node string, t Traffic) {
 	m.memory(node, t.Memory)
+	m.scrub(node, t.Scrub)
 	m.logins(node, t.Logins)
 	m.denials(node, t.Denials)
 	m.certificates(node, t.TLS)

@@ -127,6 +127,7 @@ type Traffic struct {
 	// Refused counts frames and connections of other nodes, by reason.
 	Refused map[string]uint64 `json:"refused,omitempty"`
 	Memory  *MemoryUse        `json:"memory,omitempty"`
+	Scrub   *ScrubStatus      `json:"scrub,omitempty"` // nil if it is off
 	Logins  *Logins           `json:"logins,omitempty"`
 	Denials *int64            `json:"acl_denials,omitempty"` // nil without ACLs
 	TLS     []TLSStatus       `json:"tls,omitempty"`

@@ -27,6 +27,7 @@ type Node struct {
 	InsecurePublic bool
 	LogLevel       string
 	Memory         Memory
+	Scrub          Scrub
 	HTTPHosts      []string // further host names under which the admin API answers
 	InitialUsers   string   // a file of SCRAM verifiers, see AddInitialUser
 	HTTPAccess     HTTPAccess
@@ -59,6 +60,8 @@ type Kafka struct {
 	OffsetsPartitions, TransactionsPartitions int64
 	// SkipValidation stores produced batches without reading their records.
 	SkipValidation bool
+	// NoZeroCopy copies all fetched records to the socket, also where sendfile could send them.
+	NoZeroCopy bool
 	// Configs are configs of brokers, by Kafka's names.
 	Configs map[string]string
 }
@@ -130,6 +133,9 @@ var settings = []setting{
 	{"memory-limit", "0", "memory that the process may use, such as 2GiB; 0: the cgroup's limit, else the machine's memory", memoryLimit},
 	{"memory-budget", "0", "memory for clients' requests, responses and decompression; 0: a quarter of memory-limit, at most 512MiB", memoryBudget},
 	{"validate-batches", "true", "read the records of each produced batch and refuse a broken one, as Kafka does", validateBatches},
+	{"zero-copy-fetch", "true", "send large batches to plaintext consumers straight from the page cache, by sendfile (Linux)", zeroCopyFetch},
+	{"scrub-interval", "168h", "how often all stored batches are read back and verified in the background; 0: never", scrubInterval},
+	{"scrub-rate", "8MiB", "bytes a second that the scrub reads at most", scrubRate},
 	{"drain", "30s", "how long a stopping node waits for its sinks", duration(func(n *Node) *time.Duration { return &n.Drain })},
 	{"allow-exec", "false", "let configurations run commands (exec sources) and Java plugins", truth(func(n *Node) *bool { return &n.AllowExec })},
 	{"allow-chaos", "false", "allow sluice actor kill and sluice actor restart", truth(func(n *Node) *bool { return &n.AllowChaos })},

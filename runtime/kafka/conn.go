@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicehq/sluice/persistence/membudget"
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/kafka/internal/sendfile"
 )
 
 // conn is one client's connection. Its reader goroutine owns what stands before
@@ -32,6 +33,8 @@ type conn struct {
 	writable writableTopics
 	// session is nil on a listener without SASL.
 	session *session
+	// zeroCopy and deepQueue are nil where records are copied to the socket.
+	zeroCopy, deepQueue *sendfile.Socket
 
 	gone chan struct{} // closed when the connection is given up
 	// unsent is what the writer holds beside the answers' own memory.
@@ -59,6 +62,8 @@ func newConn(s *Server, socket net.Conn, host string) *conn {
 	limitUnsent(socket, s.memory.limit)
 	if s.o.TLS != nil {
 		c.startTLS(s.o.TLS)
+	} else {
+		c.zeroCopy, c.deepQueue = s.memory.sockets.Wrap(socket), s.memory.deepSockets.Wrap(socket)
 	}
 	return c
 }

@@ -63,6 +63,7 @@ type fetch struct {
 	request   *request
 	rack      string
 	committed bool
+	zeroCopy  bool // the connection's sendfile.Socket is acquired
 	reply     *consumer.Reply
 	charged   int64
 	moved     []int32 // leaders that the answer names
@@ -136,6 +137,7 @@ func (f *fetch) write(out *output) {
 	began := time.Now()
 	if f.reply.Code == 0 {
 		results = f.read()
+		out.held = f.reply.Held()
 	}
 	throttle := r.throttle(use{quota: consumerRate, bytes: f.charged, time: time.Since(began)})
 	b := binary.BigEndian.AppendUint32(out.small, uint32(throttle))
@@ -153,17 +155,21 @@ func (f *fetch) write(out *output) {
 }
 
 func (f *fetch) read() []consumer.Result {
+	if f.zeroCopy = f.request.conn.zeroCopy.Acquire(); f.zeroCopy {
+		f.reply.ZeroCopy()
+	}
 	results := f.reply.Read()
 	f.checked = nil // an ACL may have been revoked while the fetch was parked
 	for i := range results {
-		if len(results[i].Records) == 0 {
+		if results[i].Size() == 0 {
 			continue
 		}
 		if err := f.authorize(f.reply.Parts[i].Topic); err != nil {
 			results[i] = consumer.Result{Err: err, HighWatermark: -1, LastStable: -1, LogStart: -1}
 		}
-		f.charged += int64(len(results[i].Records))
+		f.charged += int64(results[i].Size())
 	}
+	f.server.memory.fetchedBytes.Add(f.charged)
 	f.request.reserved.Resize(int64(f.reply.Held()))
 	return results
 }
@@ -207,7 +213,7 @@ func (f *fetch) topics(out *output, results []consumer.Result, flexible bool) {
 }
 
 func (f *fetch) partition(out *output, p *consumer.Part, res *consumer.Result, log partition.Ref, flexible bool) {
-	version, records := f.request.version, res.Records
+	version := f.request.version
 	code := codeOf(res.Err)
 	b := binary.BigEndian.AppendUint32(out.small, uint32(p.Index))
 	b = binary.BigEndian.AppendUint16(b, uint16(code))
@@ -229,8 +235,8 @@ func (f *fetch) partition(out *output, p *consumer.Part, res *consumer.Result, l
 	if version >= 11 {
 		b = binary.BigEndian.AppendUint32(b, uint32(p.Preferred))
 	}
-	out.small = appendArray(b, len(records), flexible)
-	out.takeRecords(records, log)
+	out.small = appendArray(b, res.Size(), flexible)
+	out.takeResult(res, log)
 	if flexible {
 		out.small = f.partitionTags(out.small, p, res, code)
 	}
@@ -257,6 +263,9 @@ func (f *fetch) partitionTags(b []byte, p *consumer.Part, res *consumer.Result, 
 func (f *fetch) free() {
 	f.reply.Free()
 	f.reply = nil
+	if f.zeroCopy {
+		f.request.conn.zeroCopy.Release()
+	}
 }
 
 // toldRun counts the partitions of the first topic in parts that are answered

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluicehq/sluice/persistence/membudget"
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/kafka/internal/sendfile"
 )
 
 // Memory is the budget for what clients make a node allocate. The servers of a
@@ -28,6 +29,9 @@ type Memory struct {
 	spills      atomic.Int64
 	evicted     events
 	invalid     events
+
+	sockets, deepSockets        *sendfile.Limiter
+	fetchedBytes, zeroCopyBytes atomic.Int64
 }
 
 const (
@@ -53,6 +57,7 @@ func newMemory(bytes int64) *Memory {
 	pool := func(thirtySeconds int64) *membudget.Pool { return membudget.NewPool(bytes / 32 * thirtySeconds) }
 	return &Memory{
 		limit: bytes, produce: pool(10), requests: pool(5), recompressed: pool(2), responses: pool(3), fetch: pool(6), sessions: pool(2),
+		sockets: sendfile.NewLimiter(int(bytes / budgetPerSocket)), deepSockets: sendfile.NewLimiter(int(bytes / budgetPerDeepSocket)),
 	}
 }
 
@@ -65,6 +70,8 @@ type MemoryStats struct {
 	Evictions int64
 	// InvalidBatches counts batches that validation refused.
 	InvalidBatches int64
+	// FetchedBytes counts the batches in Fetch responses, ZeroCopyBytes what sendfile sent of them.
+	FetchedBytes, ZeroCopyBytes int64
 }
 
 // Stats returns the current state.
@@ -76,6 +83,7 @@ func (m *Memory) Stats() MemoryStats {
 			"decompression": record.DecompressionPool().Stats(),
 		},
 		Spills: m.spills.Load(), Evictions: m.evicted.count.Load(), InvalidBatches: m.invalid.count.Load(),
+		FetchedBytes: m.fetchedBytes.Load(), ZeroCopyBytes: m.zeroCopyBytes.Load(),
 	}
 }
 

@@ -33,13 +33,18 @@ var errBlocked = errors.New("the client is not reading its response")
 // push writes v, and leaves in it what is unwritten. With spillable set it gives
 // up with errBlocked when v's memory is better used elsewhere.
 func (c *conn) push(v *net.Buffers, t *transfer, spillable bool) error {
+	return c.pushWith(func() (int64, error) { return c.writeBuffers(v) }, t, spillable, spillable)
+}
+
+// pushWith is push for whatever write writes. frees: a spill would free fetch memory.
+func (c *conn) pushWith(write func() (int64, error), t *transfer, spillable, frees bool) error {
 	for progress := time.Now(); ; {
 		due := t.due()
 		if tick := time.Now().Add(spillTick); spillable && tick.Before(due) {
 			due = tick
 		}
 		_ = c.socket.SetWriteDeadline(due)
-		n, err := c.writeBuffers(v)
+		n, err := write()
 		if err == nil || !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.moved += n
 			return err
@@ -48,7 +53,7 @@ func (c *conn) push(v *net.Buffers, t *transfer, spillable bool) error {
 			progress = time.Now()
 		}
 		if spillable {
-			if pool := c.server.memory.fetch.Stats(); pool.Used > pool.Limit/2 || time.Since(progress) >= spillIdle {
+			if pool := c.server.memory.fetch.Stats(); frees && pool.Used > pool.Limit/2 || time.Since(progress) >= spillIdle {
 				return errBlocked
 			}
 		}
@@ -79,7 +84,8 @@ type chunk struct {
 	from, to record.Offset
 	size     int    // of the batches; 0: there are none
 	sent     int    // bytes of them that are written, or in kept
-	digest   uint32 // of their headers
+	digest   uint32 // of their headers, or with ofFiles of their checksums
+	ofFiles  bool
 }
 
 // spill returns the unwritten rest of o in a form that refers to none of o's
@@ -87,7 +93,11 @@ type chunk struct {
 func (o *output) spill() []chunk {
 	var chunks []chunk
 	var kept []byte
-	for i, p := range o.pieces[len(o.pieces)-len(o.vector):] {
+	for i, p := range o.unwritten() {
+		if p.file != nil {
+			chunks, kept, o.fileSent = spillFile(chunks, kept, p.log, p.file, o.fileSent), nil, 0
+			continue
+		}
 		unsent := o.vector[i]
 		if p.log == (partition.Ref{}) {
 			kept = append(kept, unsent...)
@@ -160,7 +170,7 @@ func (c *conn) sendAgain(k *chunk, t *transfer) error {
 	buf, err := k.log.Read(k.from, k.to, k.size, record.GetBuffer(k.size))
 	defer record.PutBuffer(buf)
 	t.excuse(time.Since(began))
-	if err == nil && (len(buf) != k.size || firstChunk(k.log, buf).digest != k.digest) {
+	if err == nil && (len(buf) != k.size || k.digestOf(buf) != k.digest) {
 		err = errors.New("they were compacted")
 	}
 	if err != nil { // the frame cannot be completed; the client fetches again

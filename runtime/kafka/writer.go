@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -169,7 +170,7 @@ func (c *conn) send(out *output, r *request) error {
 	}
 	t := newTransfer(c.server.limits.allowance(size))
 	out.gather()
-	if err := c.push(&out.vector, &t, out.spillable); !errors.Is(err, errBlocked) {
+	if err := c.pushOutput(out, &t); !errors.Is(err, errBlocked) {
 		return err
 	}
 	chunks := out.spill()
@@ -194,13 +195,17 @@ type output struct {
 	vector net.Buffers // what is left to write of bytes
 	// spillable: some pieces can be read from a log again.
 	spillable bool
+	// fileBytes is the size of the pieces in files, fileSent what is written of the next one.
+	fileBytes, fileSent int
+	held                int // fetch memory of the response that they are part of
 }
 
-// piece is small[from:to], or large.
+// piece is small[from:to], large, or file.
 type piece struct {
 	from, to int
 	large    []byte
 	log      partition.Ref // where large can be read again, if anywhere
+	file     *persistence.FileBatch
 }
 
 var outputs = sync.Pool{New: func() any { return new(output) }}
@@ -224,7 +229,7 @@ func (o *output) take(b []byte) {
 func (o *output) cut() {
 	from := 0
 	for i := len(o.pieces) - 1; i >= 0; i-- {
-		if o.pieces[i].large == nil {
+		if o.pieces[i].large == nil && o.pieces[i].file == nil {
 			from = o.pieces[i].to
 			break
 		}
@@ -235,7 +240,7 @@ func (o *output) cut() {
 }
 
 func (o *output) size() int {
-	n := len(o.small)
+	n := len(o.small) + o.fileBytes
 	for _, p := range o.pieces {
 		n += len(p.large)
 	}
@@ -269,7 +274,7 @@ func (o *output) gather() {
 func (o *output) reset() {
 	clear(o.pieces)
 	clear(o.bytes)
-	o.spillable = false
+	o.spillable, o.fileBytes, o.fileSent = false, 0, 0
 	o.small, o.pieces, o.bytes, o.vector = o.small[:0], o.pieces[:0], o.bytes[:0], nil
 	if cap(o.small) > outputKept {
 		o.small = nil

@@ -33,6 +33,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/runtime/internal/sasl"
+	"github.com/sluicehq/sluice/runtime/internal/scrub"
 	"github.com/sluicehq/sluice/runtime/kafka"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -74,6 +75,7 @@ type Node struct {
 
 	afterRestore afterRestore
 	deadLetters  *dlq.Service
+	scrub        atomic.Pointer[scrub.Scrubber] // nil while there is none
 
 	certs *certs.Watcher
 	taps  *tap.Hub
@@ -162,6 +164,9 @@ func Open(o Options) (*Node, error) {
 	n.tree = supervise.NewTree(system, o.Log)
 	n.topics, n.quotas = &topics{n: n}, kafka.NewQuotas()
 	n.memory = kafka.NewMemory(o.Config.Memory.WithDefaults().Budget)
+	if n.servesTopics() && !o.Config.Kafka.NoZeroCopy {
+		store.EnableZeroCopy(o.Config.Memory.WithDefaults().Budget)
+	}
 	if n.servesTopics() {
 		n.awaits("the node is starting")
 	}
@@ -203,6 +208,7 @@ func (n *Node) Serve(ctx context.Context) error {
 	}
 	n.waiting.Store(nil)
 	n.afterRestore.start(n)
+	n.startScrub()
 	n.recordOwner()
 	return nil
 }

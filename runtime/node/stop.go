@@ -24,6 +24,7 @@ func (n *Node) Stop(ctx context.Context) error {
 	n.mu.Unlock()
 	n.deadLetters.Close()
 	n.afterRestore.stop()
+	n.stopScrub()
 	n.certs.Close()
 	n.stopAgents(ctx, agents)
 	n.recordOwner()

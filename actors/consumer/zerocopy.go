@@ -1,0 +1,35 @@
+package consumer
+
+import (
+	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// ZeroCopy lets the Read that follows leave large batches in their segment files, as
+// Result.Files. They are valid until Free.
+func (r *Reply) ZeroCopy() { r.fetch.files = new(persistence.FileBatches) }
+
+// Size is the number of bytes in Records and Files.
+func (r *Result) Size() int {
+	n := len(r.Records)
+	for i := range r.Files {
+		n += r.Files[i].Size()
+	}
+	return n
+}
+
+// last is the last offset in Records and Files.
+func (r *Result) last() record.Offset {
+	last := lastOffset(r.Records)
+	if n := len(r.Files); n > 0 {
+		return max(last, r.Files[n-1].Last)
+	}
+	return last
+}
+
+func (t *traffic) addFiles(batches []persistence.FileBatch) {
+	for i := range batches {
+		t.records += int64(batches[i].Records)
+		t.bytes += int64(batches[i].Size())
+	}
+}

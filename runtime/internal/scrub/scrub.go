@@ -1,0 +1,242 @@
+// Package scrub reads all logs of a store in the background, at a bounded rate, so that
+// damage is found while a replica or a backup still has the data.
+package scrub
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// Each delay is cut to the interval, if that is shorter.
+const (
+	firstPassDelay = 10 * time.Minute // of a store that was never scrubbed
+	resumeDelay    = 10 * time.Second // leaves the disk to a starting node
+	recheckEvery   = time.Minute      // for known damage
+	saveEvery      = 30 * time.Second
+)
+
+const (
+	// A step reads a quarter of a second's bytes, within these bounds. The least is also
+	// what it counts for, so that many empty logs are throttled too.
+	stepMin, stepMax = 16 << 10, 1 << 20
+	// damageMax bounds the ranges that are remembered, and those logged per log and pass.
+	damageMax = 100
+)
+
+// Options are what a Scrubber needs.
+type Options struct {
+	Store *persistence.Store
+	Log   *slog.Logger
+	// Interval is the time from the start of one pass to that of the next.
+	Interval time.Duration
+	// Rate is in bytes a second.
+	Rate int64
+	// Repair is given a damaged log's name, again and again while the damage lasts.
+	Repair func(log string, err error)
+}
+
+// Stats are a Scrubber's counters since Start, and its stored progress.
+type Stats struct {
+	Bytes, Passes, Found, Errors int64
+	Running                      bool
+	Completed                    time.Time // zero: never
+	Damaged                      int       // ranges that are still damaged
+}
+
+// Scrubber is the scrub of one store.
+type Scrubber struct {
+	o      Options
+	cancel context.CancelFunc
+	done   chan struct{}
+
+	// These belong to run.
+	progress         progress
+	saved, rechecked time.Time
+
+	mu    sync.Mutex
+	stats Stats
+}
+
+// Start scrubs until Stop. Interval and Rate must be above zero.
+func Start(o Options) *Scrubber {
+	ctx, cancel := context.WithCancel(context.Background())
+	s := &Scrubber{o: o, cancel: cancel, done: make(chan struct{})}
+	s.load()
+	s.count(func(*Stats) {})
+	go s.run(ctx)
+	return s
+}
+
+// Stop stores the progress, and returns when the store is not used any more.
+func (s *Scrubber) Stop() {
+	s.cancel()
+	<-s.done
+}
+
+// Stats returns the current state.
+func (s *Scrubber) Stats() Stats {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.stats
+}
+
+// count changes the counters, and publishes the progress.
+func (s *Scrubber) count(change func(*Stats)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change(&s.stats)
+	s.stats.Running, s.stats.Completed, s.stats.Damaged = s.progress.Log != "", s.progress.Completed, len(s.progress.Damaged)
+}
+
+func (s *Scrubber) run(ctx context.Context) {
+	defer close(s.done)
+	delay := resumeDelay
+	if s.progress.Started.IsZero() {
+		delay = firstPassDelay
+	}
+	s.rechecked = time.Now()
+	for s.sleep(ctx, min(max(delay, s.untilDue()), s.o.Interval)) {
+		s.pass(ctx)
+		s.save()
+		delay = time.Second // also between passes that take longer than the interval
+	}
+}
+
+func (s *Scrubber) untilDue() time.Duration {
+	if s.progress.Log != "" {
+		return 0
+	}
+	return time.Until(s.progress.Started.Add(s.o.Interval))
+}
+
+// sleep waits for d, and looks after known damage meanwhile. It reports false after Stop.
+func (s *Scrubber) sleep(ctx context.Context, d time.Duration) bool {
+	for end := time.Now().Add(d); ; {
+		wait := time.Until(end)
+		if len(s.progress.Damaged) > 0 {
+			every := min(recheckEvery, s.o.Interval)
+			if time.Since(s.rechecked) >= every {
+				end = end.Add(s.recheck())
+			}
+			wait = min(time.Until(end), every-time.Since(s.rechecked))
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(wait):
+		}
+		if !time.Now().Before(end) {
+			return true
+		}
+	}
+}
+
+// pass scrubs the logs in the order of their names, from where the last pass was stopped.
+func (s *Scrubber) pass(ctx context.Context) {
+	p := &s.progress
+	if p.Log == "" {
+		p.Started = time.Now()
+	}
+	s.saved = time.Now()
+	names := s.o.Store.Logs()
+	slices.Sort(names)
+	first, _ := slices.BinarySearch(names, p.Log)
+	for _, name := range names[first:] {
+		if name != p.Log {
+			p.Log, p.Offset = name, 0
+		}
+		if l := s.o.Store.FindLog(name); l != nil && !s.scrubLog(ctx, l) {
+			return
+		}
+	}
+	p.Log, p.Offset, p.Completed = "", 0, time.Now()
+	s.count(func(st *Stats) { st.Passes++ })
+	s.o.Log.Debug("scrub completed", "took", p.Completed.Sub(p.Started), "damaged_ranges", len(p.Damaged))
+}
+
+// scrubLog reports false after Stop. What is appended meanwhile waits for the next pass.
+func (s *Scrubber) scrubLog(ctx context.Context, l *persistence.Log) bool {
+	p, limit := &s.progress, int(min(max(s.o.Rate/4, stepMin), stepMax))
+	for end, found := l.Next(), 0; p.Offset < end; {
+		next, bytes, err := step(l, p.Offset, end, limit)
+		var d *persistence.ErrDamaged
+		switch {
+		case errors.As(err, &d):
+			found++
+			s.damaged(l.Name(), d, found <= damageMax)
+		case err != nil:
+			s.o.Log.Warn("scrub cannot read a log, and skips it until the next pass", "log", l.Name(), "offset", p.Offset, "err", err)
+			s.count(func(st *Stats) { st.Errors++ })
+			next = end
+		}
+		p.Offset = next
+		s.count(func(st *Stats) { st.Bytes += int64(bytes) })
+		if time.Since(s.saved) >= saveEvery {
+			s.save()
+		}
+		if !s.sleep(ctx, s.pause(bytes)) {
+			return false
+		}
+	}
+	return ctx.Err() == nil
+}
+
+// pause is how long a step of so many bytes takes at the rate.
+func (s *Scrubber) pause(bytes int) time.Duration {
+	return time.Duration(max(bytes, stepMin)) * time.Second / time.Duration(s.o.Rate)
+}
+
+// step is Log.Scrub. Badger may panic on a damaged table, which must not end the node.
+func step(l *persistence.Log, from, to record.Offset, limit int) (next record.Offset, bytes int, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("panic: %v", p)
+		}
+	}()
+	return l.Scrub(from, to, limit)
+}
+
+// damaged reports what a pass has found.
+func (s *Scrubber) damaged(log string, err *persistence.ErrDamaged, logged bool) {
+	if logged {
+		s.o.Log.Error("scrub found damage", "err", err)
+	}
+	known := damage{Log: log, First: err.Doubts[0].First, Next: err.Doubts[0].Next}
+	if p := &s.progress; len(p.Damaged) < damageMax && !slices.Contains(p.Damaged, known) {
+		p.Damaged = append(p.Damaged, known)
+	}
+	s.count(func(st *Stats) { st.Found++ })
+	s.o.Repair(log, err)
+}
+
+// recheck forgets the damage that was repaired or deleted, and asks again for the repair
+// of the rest. It returns the pause that its reads have earned.
+func (s *Scrubber) recheck() (pause time.Duration) {
+	before := len(s.progress.Damaged)
+	s.progress.Damaged = slices.DeleteFunc(s.progress.Damaged, func(d damage) bool {
+		l := s.o.Store.FindLog(d.Log)
+		if l == nil {
+			return true
+		}
+		_, bytes, err := step(l, d.First, d.Next, 1)
+		pause += s.pause(bytes)
+		if errors.As(err, new(*persistence.ErrDamaged)) {
+			s.o.Repair(d.Log, err)
+		}
+		return err == nil
+	})
+	s.rechecked = time.Now()
+	if len(s.progress.Damaged) < before {
+		s.count(func(*Stats) {})
+		s.save()
+	}
+	return min(pause, min(recheckEvery, s.o.Interval)/2) // a pass must get on
+}

@@ -1,0 +1,18 @@
+//go:build !linux
+
+package sendfile
+
+import "errors"
+
+const supported = false
+
+// Cork does nothing: there is no Socket on this system.
+func (*Socket) Cork(bool) {}
+
+// LimitUnsent does nothing either.
+func (*Socket) LimitUnsent(int) {}
+
+// Write fails: there is no Socket on this system.
+func Write(uintptr, []byte) (int, error) { return 0, errors.ErrUnsupported }
+
+func (*Socket) queued() bool { return false }
