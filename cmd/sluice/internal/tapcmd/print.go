@@ -42,7 +42,7 @@ func (p *printer) page(page page) error {
 			return err
 		}
 	}
-	if page.FilterError != "" && !p.warned {
+	if page.FilterError != "" && page.Error == "" && !p.warned {
 		p.warned = true
 		p.note("the filter failed on an event: %s (further failures are only counted)", page.FilterError)
 	}

@@ -121,7 +121,7 @@ export function openTap({ node, agent, component, side = '', where = '', onChang
       page?.error && notice('bad', `The tap has ended: ${page.error}.`),
       page && !page.running && notice('warn', `This component is not running on ${node} any more. The tap continues if it returns.`),
       page && counts(page.counts, where),
-      page?.filterError && notice('warn', `The filter failed on an event: ${page.filterError}`),
+      page?.filterError && !page.error && notice('warn', `The filter failed on an event: ${page.filterError}`),
       events.length ? h('ol', { class: 'tap-events', 'aria-label': 'Events, newest first' }, events.map(item)) : nothing());
   }
 
