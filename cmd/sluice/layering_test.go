@@ -84,7 +84,7 @@ var layers = [][]string{
 	{"runtime/admin"},
 	{"runtime/node"},
 	{"runtime/daemon"},
-	{"cmd/sluice/internal/cli"},
+	{"cmd/sluice/internal/cli", "cmd/sluice/internal/tuning"},
 	{"cmd/sluice/internal/bundle", "cmd/sluice/internal/monitoring"},
 	{"cmd/sluice/internal/remoteconf"},
 	{"cmd/sluice/internal/kafkaclient", "cmd/sluice/internal/datadir", "cmd/sluice/internal/deadletters", "cmd/sluice/internal/inspect", "cmd/sluice/internal/flumeng", "cmd/sluice/internal/validate"},

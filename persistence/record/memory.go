@@ -121,6 +121,17 @@ func LimitIdleBuffers(bytes int64) {
 	large.forgone = int(max(0, keptMax-bytes))
 }
 
+// SweepIdleBuffers drops the unused buffers that nobody has needed since the last sweep, and
+// returns their size. Without it buffers are swept only as others come back.
+func SweepIdleBuffers() (bytes int64) {
+	large.mu.Lock()
+	defer large.mu.Unlock()
+	before := large.bytes
+	large.sweep()
+	large.swept = time.Now()
+	return int64(before - large.bytes)
+}
+
 func (k *kept) get(class int) []byte {
 	k.mu.Lock()
 	defer k.mu.Unlock()

@@ -24,6 +24,9 @@ const (
 var stages struct {
 	sync.Mutex
 	free [][]byte
+	maps [][]byte
+	lent int
+	idle int // calls of ReleaseIdleStages since one was taken
 }
 
 // takeStage returns stageBytes that begin with a block, or [errors.ErrUnsupported].
@@ -39,11 +42,13 @@ func takeStage() ([]byte, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", errors.ErrUnsupported, err)
 		}
+		stages.maps = append(stages.maps, page)
 		stages.free = slices.AppendSeq(stages.free, slices.Chunk(page, stageBytes))
 	}
 	last := len(stages.free) - 1
 	stage := stages.free[last]
 	stages.free = stages.free[:last]
+	stages.lent, stages.idle = stages.lent+1, 0
 	return stage, nil
 }
 
@@ -51,6 +56,22 @@ func returnStage(stage []byte) {
 	stages.Lock()
 	defer stages.Unlock()
 	stages.free = append(stages.free, stage)
+	stages.lent--
+}
+
+// ReleaseIdleStages returns the buffers of direct writes to the system, if there was none
+// since the last call. They get fresh pages when they are used again.
+func ReleaseIdleStages() {
+	stages.Lock()
+	defer stages.Unlock()
+	if stages.lent > 0 {
+		return
+	}
+	if stages.idle++; stages.idle == 2 {
+		for _, page := range stages.maps {
+			_ = syscall.Madvise(page, syscall.MADV_DONTNEED)
+		}
+	}
 }
 
 // mapHugePage returns memory that the kernel makes a huge page of, if it has one. It is never unmapped.
