@@ -148,7 +148,7 @@ func (in *inspector) inspectBadger(from string, r Report, w testimony) (Report, 
 	if err = in.kv.open(copied); err != nil {
 		return r, in.dir.broken(err)
 	}
-	defer in.kv.db.Close()
+	defer in.kv.close()
 	return in.inspectLogs(r, w)
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/dgraph-io/badger/v4"
 
@@ -55,6 +56,7 @@ type committer struct {
 	mu       sync.Mutex
 	ready    sync.Cond
 	queue    []item
+	arrived  time.Time // of the last item
 	stopping bool
 }
 
@@ -84,7 +86,7 @@ func (c *committer) stop() {
 // add puts items behind all that waits.
 func (c *committer) add(items []item) {
 	c.mu.Lock()
-	c.queue = append(c.queue, items...)
+	c.queue, c.arrived = append(c.queue, items...), time.Now()
 	c.mu.Unlock()
 	c.ready.Signal()
 }
@@ -92,6 +94,7 @@ func (c *committer) add(items []item) {
 func (c *committer) run() {
 	defer close(c.done)
 	var work []item
+	var delay commitDelay
 	txn := &txn{c: c}
 	for {
 		c.mu.Lock()
@@ -101,6 +104,12 @@ func (c *committer) run() {
 		if len(c.queue) == 0 {
 			c.mu.Unlock()
 			return
+		}
+		if wait := delay.before(time.Now(), len(work) > 1); wait > 0 {
+			c.mu.Unlock()
+			time.Sleep(wait)
+			c.mu.Lock()
+			delay.after(time.Now(), c.arrived)
 		}
 		work, c.queue = c.queue, work[:0]
 		c.mu.Unlock()
@@ -144,6 +153,7 @@ type txn struct {
 	used    int
 	losers  [][]byte // keys of entries that go with the next transaction
 	err     error
+	bytes   int // at most what the transaction adds to the write-ahead log
 }
 
 // run commits what items change.
@@ -162,7 +172,7 @@ func (t *txn) run(items []item) error {
 	if err := segment.Before(t.c.opt.Faults, OpCommit, t.c.dir.path); err != nil {
 		return fmt.Errorf("commit: %w", err)
 	}
-	t.db = t.c.kv.db.NewTransaction(true)
+	t.db = t.c.kv.versions.write()
 	defer t.db.Discard()
 	for _, k := range t.losers {
 		t.delete(k)
@@ -195,9 +205,10 @@ func (t *txn) commit() error {
 	if t.err != nil {
 		return t.err
 	}
-	if err := t.db.Commit(); err != nil {
+	if err := t.c.kv.commit(t.db, t.bytes+walKeyBytes); err != nil {
 		return err
 	}
+	t.bytes = 0
 	t.c.sequence.Store(seq)
 	t.c.witness.touch()
 	return nil
@@ -318,10 +329,12 @@ func (t *txn) set(key, value []byte) {
 	t.used++
 	*e = badger.Entry{Key: key, Value: value}
 	t.err = t.db.SetEntry(e)
+	t.bytes += len(key) + len(value) + walKeyBytes
 }
 
 func (t *txn) delete(key []byte) {
 	if t.err == nil {
 		t.err = t.db.Delete(key)
+		t.bytes += len(key) + walKeyBytes
 	}
 }

@@ -205,7 +205,7 @@ func (t *txn) shorten(end []loser) error {
 	if err := segment.Before(t.c.opt.Faults, OpCommit, t.c.dir.path); err != nil {
 		return err
 	}
-	t.db = t.c.kv.db.NewTransaction(true)
+	t.db = t.c.kv.versions.write()
 	defer t.db.Discard()
 	for _, x := range end {
 		t.delete(x.key)

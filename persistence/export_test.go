@@ -86,7 +86,10 @@ func (s *Store) GarbageForTest() int64 {
 func (s *Store) ForgetGarbageForTest() error { return s.Do(&Write{Deletes: [][]byte{keyGarbage}}) }
 
 // HoldSnapshotForTest opens a read transaction, as a slow reader would.
-func (s *Store) HoldSnapshotForTest() (release func()) { return s.kv.db.NewTransaction(false).Discard }
+func (s *Store) HoldSnapshotForTest() (release func()) {
+	txn := s.kv.versions.read()
+	return txn.close
+}
 
 // CrowdForTest has Badger count as full until it is measured again.
 func (s *Store) CrowdForTest() { s.tender.purger.crowded.Store(true) }

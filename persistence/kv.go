@@ -14,18 +14,56 @@ type kvStore struct {
 	health *health
 	logger badgerLog
 	db     *badger.DB // nil until open
+	// versions and wal are set with db.
+	versions *versions
+	wal      *wal
 }
 
 // open opens the Badger in dir, which is a copy when the store is only checked.
 func (s *kvStore) open(dir string) (err error) {
 	key, _ := s.dir.badgerKey(dir)
-	s.db, err = openBadger(dir, key, s.logger)
-	return err
+	o, err := badgerOptions(dir, key, s.logger)
+	if err != nil {
+		return err
+	}
+	db, err := badger.OpenManaged(o.WithSyncWrites(!fsyncCoversMaps))
+	if err != nil {
+		return err
+	}
+	if s.wal, err = openWAL(dir); err != nil {
+		return errors.Join(err, db.Close())
+	}
+	s.db, s.versions = db, newVersions(db)
+	return nil
 }
 
-// openBadger opens Badger with the options that make it a store to rely on;
-// each of them answers a hazard that was measured. key is nil without encryption.
+func (s *kvStore) close() error {
+	s.wal.close()
+	return s.db.Close()
+}
+
+// commit makes txn durable, and then visible. It adds at most so many bytes to the write-ahead log.
+func (s *kvStore) commit(txn *badger.Txn, bytes int) error {
+	return s.versions.commit(txn, func() error {
+		if !fsyncCoversMaps {
+			return nil
+		}
+		return s.wal.sync(bytes)
+	})
+}
+
+// openBadger opens a Badger that numbers and syncs its own transactions, outside a store.
 func openBadger(dir string, key []byte, logger badgerLog) (*badger.DB, error) {
+	o, err := badgerOptions(dir, key, logger)
+	if err != nil {
+		return nil, err
+	}
+	return badger.Open(o)
+}
+
+// badgerOptions are those that make Badger a store to rely on;
+// each of them answers a hazard that was measured. key is nil without encryption.
+func badgerOptions(dir string, key []byte, logger badgerLog) (badger.Options, error) {
 	o := badger.DefaultOptions(dir).
 		WithSyncWrites(true).
 		WithMemTableSize(memtableBytes).
@@ -46,18 +84,14 @@ func openBadger(dir string, key []byte, logger badgerLog) (*badger.DB, error) {
 		WithLogger(logger)
 	o, err := withEncryption(o, key)
 	if err != nil {
-		return nil, err
+		return o, err
 	}
-	db, err := badger.Open(deferCompaction(o))
-	if err != nil {
-		return nil, err
-	}
-	return db, nil
+	return deferCompaction(o), nil
 }
 
 func (s *kvStore) get(key []byte) (value []byte, ok bool, err error) {
-	txn := s.db.NewTransaction(false)
-	defer txn.Discard()
+	txn := s.versions.read()
+	defer txn.close()
 	item, err := txn.Get(key)
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		return nil, false, nil
@@ -73,8 +107,8 @@ func (s *kvStore) get(key []byte) (value []byte, ok bool, err error) {
 
 // scan begins at from, which has the prefix.
 func (s *kvStore) scan(prefix, from []byte, fn func(key, value []byte) error) error {
-	txn := s.db.NewTransaction(false)
-	defer txn.Discard()
+	txn := s.versions.read()
+	defer txn.close()
 	it := txn.NewIterator(badger.IteratorOptions{Prefix: prefix})
 	defer it.Close()
 	var item *badger.Item
@@ -90,8 +124,8 @@ func (s *kvStore) scan(prefix, from []byte, fn func(key, value []byte) error) er
 
 // find gives fn the value of key k.
 func (s *kvStore) find(k []byte, fn func(k, v []byte) error) error {
-	txn := s.db.NewTransaction(false)
-	defer txn.Discard()
+	txn := s.versions.read()
+	defer txn.close()
 	item, err := txn.Get(k)
 	if err != nil {
 		return err
@@ -107,8 +141,8 @@ func (s *kvStore) lastKey(prefix []byte) (key, value []byte, err error) {
 
 // lastKeyTo finds the greatest key with the prefix that is not above to.
 func (s *kvStore) lastKeyTo(prefix, to []byte) (key, value []byte, err error) {
-	txn := s.db.NewTransaction(false)
-	defer txn.Discard()
+	txn := s.versions.read()
+	defer txn.close()
 	it := txn.NewIterator(badger.IteratorOptions{Reverse: true})
 	defer it.Close()
 	it.Seek(to)

@@ -131,7 +131,7 @@ func (rc *recovery) stamp() error {
 func (rc *recovery) abandon() {
 	rc.committer.stop()
 	if rc.kv.db != nil {
-		rc.kv.db.Close()
+		rc.kv.close()
 	}
 	if rc.witness.f != nil {
 		rc.witness.stop(false)

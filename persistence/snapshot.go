@@ -42,7 +42,7 @@ type Snapshot struct {
 	checked  time.Time         // when checkSpace last looked at the volume
 
 	mu     sync.Mutex // held while Badger is in use, so that the store can close safely
-	txn    *badger.Txn
+	txn    readTxn
 	closed bool
 }
 
@@ -152,7 +152,7 @@ func (p *Snapshot) begin() (logs []*Log, err error) {
 	s.catalogue.openMu.Lock()
 	defer s.catalogue.openMu.Unlock()
 	err = s.queue.whileFlushed(func() {
-		p.txn = s.kv.db.NewTransaction(false)
+		p.txn = s.kv.versions.read()
 		logs = s.catalogue.sortedLogs()
 		p.Info = SnapshotInfo{
 			Format: s.dir.format(), ID: s.dir.id, Taken: time.Now().UTC(), High: s.queue.high.Load(), NextGID: s.catalogue.unusedGID(), Logs: len(logs),
@@ -163,7 +163,7 @@ func (p *Snapshot) begin() (logs []*Log, err error) {
 }
 
 // get reads one key of the snapshot; nil means that it is not there.
-func (p *Snapshot) get(key []byte) ([]byte, error) { return getFrom(p.txn, key) }
+func (p *Snapshot) get(key []byte) ([]byte, error) { return getFrom(p.txn.Txn, key) }
 
 // getFrom returns nil for a key that is not there.
 func getFrom(txn *badger.Txn, key []byte) ([]byte, error) {
@@ -201,7 +201,7 @@ func (p *Snapshot) Keys(fn func([]KV) error) error {
 		}
 	}
 	return p.use(func() error {
-		p.txn.Discard() // Badger may drop old versions again
+		p.txn.close() // Badger may drop old versions again
 		// An iterator skips a damaged block without an error.
 		if err := verifyTables(p.s.kv.db); err != nil {
 			return &ErrDamaged{Dir: p.s.dir.path, Doubts: []Doubt{{What: err.Error()}}}
@@ -243,9 +243,7 @@ func (p *Snapshot) Close() {
 		return
 	}
 	p.closed = true
-	if p.txn != nil {
-		p.txn.Discard()
-	}
+	p.txn.close()
 	if err := p.s.dir.removeSnapshotLinks(); err != nil {
 		p.s.log.Warn("cannot remove the hard links of a backup", "err", err)
 	}

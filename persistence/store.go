@@ -111,7 +111,7 @@ func (s *Store) shut(failed error) error {
 	}
 	err := s.kv.roomToClose(s.space) // without room the write-ahead log stays, as after a kill
 	if err == nil {
-		err = s.kv.db.Close()
+		err = s.kv.close()
 	}
 	clean := err == nil && failed == nil && !s.health.doubted.Load()
 	if clean {

@@ -1,0 +1,102 @@
+package persistence
+
+import (
+	"errors"
+	"log/slog"
+	"testing"
+	"time"
+)
+
+func commitPathStore(t *testing.T) *kvStore {
+	t.Helper()
+	s := &kvStore{dir: &dataDir{opt: &Options{}}, logger: badgerLog{log: slog.New(slog.DiscardHandler)}}
+	if err := s.open(t.TempDir()); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = s.close() })
+	return s
+}
+
+func commitPathSet(t *testing.T, s *kvStore, value string, sync func() error) error {
+	t.Helper()
+	txn := s.versions.write()
+	defer txn.Discard()
+	if err := txn.Set([]byte("k"), []byte(value)); err != nil {
+		t.Fatal(err)
+	}
+	if sync == nil {
+		return s.commit(txn, len(value))
+	}
+	return s.versions.commit(txn, sync)
+}
+
+func TestReadersSeeOnlyWhatIsSyncedAndDoNotWaitForIt(t *testing.T) {
+	s := commitPathStore(t)
+	want := func(when, value string) {
+		t.Helper()
+		if got, _, err := s.get([]byte("k")); err != nil || string(got) != value {
+			t.Errorf("%s: read %q, %v; want %q", when, got, err, value)
+		}
+	}
+	err := commitPathSet(t, s, "one", func() error { want("during the sync", ""); return nil })
+	if err != nil {
+		t.Fatal(err)
+	}
+	want("after the sync", "one")
+	failure := errors.New("EIO")
+	if err := commitPathSet(t, s, "two", func() error { return failure }); !errors.Is(err, failure) {
+		t.Fatalf("the commit ended with %v", err)
+	}
+	want("after a failed sync", "one")
+}
+
+func TestTheSyncFollowsBadgerToItsNextLog(t *testing.T) {
+	if !fsyncCoversMaps {
+		t.Skip("Badger syncs its own log on this system")
+	}
+	s := commitPathStore(t)
+	first, value := s.wal.id, string(make([]byte, txnBytes*9/10))
+	for range 2*memtableBytes/len(value) + 4 {
+		if err := commitPathSet(t, s, value, nil); err != nil {
+			t.Fatal(err)
+		}
+		if _, newest, err := memtables(s.wal.dir); err != nil || s.wal.file.Name() != s.wal.path(newest) {
+			t.Fatalf("synced %s, but Badger writes log %d (%v)", s.wal.file.Name(), newest, err)
+		}
+	}
+	if s.wal.id != first+2 {
+		t.Errorf("went from log %d to %d, want two further", first, s.wal.id)
+	}
+}
+
+func TestACommitIsDelayedOnlyWhereThatGathersWrites(t *testing.T) {
+	const commits, fsync = 5000, 200 * time.Microsecond
+	for _, c := range []struct {
+		name           string
+		shared, stream bool
+		fsync          time.Duration
+		least, most    int
+	}{
+		{"a steady stream", true, true, fsync, commits - 1, commits},
+		{"one writer", false, false, fsync, 0, 0},
+		{"writers that wait for their acknowledgements", true, false, fsync, 1, 20},
+		{"a slow disk", true, true, 2 * commitInterval, 0, 0},
+	} {
+		var d commitDelay
+		now, delays := time.Unix(1, 0), 0
+		for range commits {
+			if wait := d.before(now, c.shared); wait > 0 {
+				arrived := now.Add(wait / 10)
+				if now = now.Add(wait); c.stream {
+					arrived = now.Add(-wait / 10)
+				}
+				d.after(now, arrived)
+				delays++
+			}
+			now = now.Add(c.fsync)
+		}
+		if delays < c.least || delays > c.most {
+			t.Errorf("%s: %d of %d commits were delayed, want %d to %d", c.name, delays, commits, c.least, c.most)
+		}
+	}
+}

@@ -1,0 +1,79 @@
+package persistence
+
+import (
+	"sync"
+
+	"github.com/dgraph-io/badger/v4"
+)
+
+// versions numbers the transactions of a Badger in managed mode. Readers see the newest one
+// that is durable. Left to Badger, each reader would wait for the commit that is being synced.
+type versions struct {
+	db *badger.DB
+
+	mu      sync.Mutex
+	durable uint64
+	readers map[uint64]int // how many read at each version
+}
+
+func newVersions(db *badger.DB) *versions {
+	v := &versions{db: db, durable: db.MaxVersion(), readers: map[uint64]int{}}
+	db.SetDiscardTs(v.durable)
+	return v
+}
+
+// readTxn sees one version until it is closed.
+type readTxn struct {
+	*badger.Txn
+	versions *versions // nil once closed
+}
+
+func (v *versions) read() readTxn {
+	v.mu.Lock()
+	at := v.durable
+	v.readers[at]++
+	v.mu.Unlock()
+	return readTxn{v.db.NewTransactionAt(at, false), v}
+}
+
+// close lets compactions drop what only t could see. It may be called more than once.
+func (t *readTxn) close() {
+	v := t.versions
+	if v == nil {
+		return
+	}
+	t.versions = nil
+	t.Discard()
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	if v.readers[t.ReadTs()]--; v.readers[t.ReadTs()] == 0 {
+		delete(v.readers, t.ReadTs())
+	}
+}
+
+// write begins a transaction. There is one at a time.
+func (v *versions) write() *badger.Txn {
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	return v.db.NewTransactionAt(v.durable, true)
+}
+
+// commit gives txn to Badger, and shows it to readers once sync has succeeded.
+func (v *versions) commit(txn *badger.Txn, sync func() error) error {
+	version := txn.ReadTs() + 1
+	if err := txn.CommitAt(version, nil); err != nil {
+		return err
+	}
+	if err := sync(); err != nil {
+		return err
+	}
+	v.mu.Lock()
+	defer v.mu.Unlock()
+	v.durable = version
+	oldest := version
+	for at := range v.readers {
+		oldest = min(oldest, at)
+	}
+	v.db.SetDiscardTs(oldest)
+	return nil
+}

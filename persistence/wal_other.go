@@ -1,0 +1,10 @@
+//go:build !linux
+
+package persistence
+
+import "os"
+
+// fsyncCoversMaps is false because POSIX does not promise it. Badger syncs its log itself.
+const fsyncCoversMaps = false
+
+func adviseWillNeed(*os.File, int64, int64) {}
