@@ -204,7 +204,9 @@ func (e *external) publish(lane Lane, to int32, data []byte) error {
 	return l.publish(lane, to, data)
 }
 
-func (e *external) frameMax() int {
+func (e *external) flush(Lane) {}
+
+func (e *external) frameMax(Lane) int {
 	if l := e.link.Load(); l != nil {
 		return l.max
 	}
