@@ -34,15 +34,15 @@ text{font:12px system-ui,sans-serif;fill:var(--text)}.muted{fill:var(--muted)}.h
 type canvas struct{ strings.Builder }
 
 func (c *canvas) text(x, y float64, class, anchor, text string) {
-	fmt.Fprintf(c, `<text x="%.0f" y="%.0f" class="%s" text-anchor="%s">%s</text>`+"\n", x, y+4, class, anchor, html.EscapeString(text))
+	fmt.Fprintf(&c.Builder, `<text x="%.0f" y="%.0f" class="%s" text-anchor="%s">%s</text>`+"\n", x, y+4, class, anchor, html.EscapeString(text))
 }
 
 func (c *canvas) line(x1, y1, x2, y2 float64, class string) {
-	fmt.Fprintf(c, `<line x1="%.1f" y1="%.1f" x2="%.1f" y2="%.1f" class="%s"/>`+"\n", x1, y1, x2, y2, class)
+	fmt.Fprintf(&c.Builder, `<line x1="%.1f" y1="%.1f" x2="%.1f" y2="%.1f" class="%s"/>`+"\n", x1, y1, x2, y2, class)
 }
 
 func (c *canvas) bar(x1, x2, y float64, class string) {
-	fmt.Fprintf(c, `<rect x="%.1f" y="%.0f" width="%.1f" height="12" class="%s"/>`+"\n", min(x1, x2), y-6, math.Abs(x2-x1), class)
+	fmt.Fprintf(&c.Builder, `<rect x="%.1f" y="%.0f" width="%.1f" height="12" class="%s"/>`+"\n", min(x1, x2), y-6, math.Abs(x2-x1), class)
 }
 
 // chart draws the summary's ratios as bars that point right where sluice is better, whatever the measure's direction.
