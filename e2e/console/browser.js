@@ -32,6 +32,7 @@ export async function openTab(browser, url, { session, theme = 'light', width = 
   });
   if (session) {
     await page.addInitScript((token) => {
+      if (location.origin === 'null') return; // about:blank has no storage
       if (!sessionStorage.getItem('test.opened')) sessionStorage.setItem('sluice.session', token);
       sessionStorage.setItem('test.opened', 'true');
     }, session);

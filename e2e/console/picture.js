@@ -1,13 +1,13 @@
 // Makes docs/console.png, the README's picture, from the tests' cluster with a few more flows.
 import fs from 'node:fs';
 import path from 'node:path';
-import { loaded, shoot } from './browser.js';
+import { loaded } from './browser.js';
 import { freePort, root } from './cluster.js';
 import { setUp } from './harness.js';
 
 const { cluster, open } = await setUp();
 const { dir } = cluster;
-const tail = (name) => `{type: taildir, filegroups: f, filegroups.f: ${dir}/${name}.log, positionFile: ${dir}/${name}.json, batchSize: 1000, channels: [CHANNELS]}`;
+const tail = (name, channels) => `{type: taildir, filegroups: f, filegroups.f: ${dir}/${name}.log, positionFile: ${dir}/${name}.json, batchSize: 1000, channels: [${channels}]}`;
 const kafka = (topic, channel) => `{type: kafka, channel: ${channel}, kafka: {bootstrap.servers: "this-node:9092", topic: ${topic}}}`;
 
 fs.mkdirSync(path.join(dir, 'archive'));
@@ -19,8 +19,8 @@ agents:
   edge:
     placement: node=n2
     sources:
-      nginx: ${tail('nginx').replace('CHANNELS', 'main, copy')}
-      cdn: ${tail('cdn').replace('CHANNELS', 'main')}
+      nginx: ${tail('nginx', 'main, copy')}
+      cdn: ${tail('cdn', 'main')}
     channels:
       main: {type: file, capacity: 1000000}
       copy: {type: file, capacity: 200000}
@@ -41,9 +41,7 @@ setInterval(() => {
 
 const page = await open('#/flow', { width: 1280, height: 500 });
 await loaded(page);
-await page.waitForTimeout(Number(process.env.WAIT ?? 45_000)); // until the trends span their cards
+await page.waitForTimeout(40_000); // for the curves
 await page.screenshot({ path: path.join(root, 'docs/console.png'), fullPage: true });
-if (process.argv[2]) await shoot(page, process.argv[2]);
-console.log(page.problems());
 await page.context().browser().close();
 process.exit();

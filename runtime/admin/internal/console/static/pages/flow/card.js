@@ -35,7 +35,7 @@ export function drawCard(card, { x, y, w, h }, scene, attrs) {
   const tag = fit(scene.stacked ? `${card.category} · ${card.tag}` : card.tag, inner * 0.55, fonts.small);
   // A long name is worth more than its tag.
   const crowded = widthOf(card.name, fonts.name) + widthOf(tag, fonts.small) + 8 > inner;
-  const aside = card.aside && widthOf(card.figure + card.aside, fonts.small) + 8 <= inner ? card.aside : '';
+  const lesser = card.aside || (crowded ? tag : ''), aside = widthOf(card.figure + lesser, fonts.small) + 8 <= inner ? lesser : '';
   const summary = [`${card.category} ${card.name}`, card.tag, card.figure, card.aside, card.reason].filter(Boolean).join(', ');
   return svg('a', { key: card.id, class: ['flow-card', card.health], href: card.href, 'data-category': card.category, ...attrs },
     svg('title', null, summary),

@@ -5,6 +5,7 @@ import { searchBox } from '../../lib/form.js';
 import { poll } from '../../lib/poll.js';
 import { href } from '../../lib/router.js';
 import { button, emptyState, errorState, loading, pageHeader } from '../../lib/ui.js';
+import { showClients } from './clients.js';
 import { eventDrawer } from './events.js';
 import { buildGraph } from './graph.js';
 import { leftOut, picture } from './picture.js';
@@ -13,6 +14,8 @@ import { failureList, firstSteps, ledger, nodeLegend } from './summary.js';
 /** How many agents, topics and groups are drawn: at first, and after each "Show more". */
 const limits = [10, 40, 150];
 const trendLength = 40; // polls
+/** Moving dashes cost the browser more than all else, so they rest this long after the pointer has. */
+const animateFor = 20_000;
 
 /** @param {import('../../lib/router.js').Page} page */
 export function mount(page) {
@@ -24,7 +27,7 @@ export function mount(page) {
   let error;
   /** @type {Map<string, number[]>} */
   let trends = new Map();
-  let pointed = '', paused = false, width = 0, shown = wanted();
+  let pointed = '', paused = false, width = 0, shown = wanted(), touched = Date.now();
   const showEvents = eventDrawer(page);
   const canvas = h('div', { class: 'flow-canvas' });
 
@@ -44,13 +47,14 @@ export function mount(page) {
         actions: !empty && [
           searchBox('Filter by name', page.query.get('q'), (q) => page.setQuery({ q })),
           button('Pause', togglePause, { pressed: paused, title: 'Hold the picture still' }),
+          overview?.nodes?.some((n) => n.kafka) && button('Connect a client', () => overview && showClients(overview)),
         ],
       }),
       errorState(error, poller.refresh),
       !overview ? !error && loading() : [
         failureList(overview),
         empty ? [emptyState('Nothing flows yet', 'Sources, channels, sinks, topics and groups appear here as soon as they exist.'), firstSteps(overview)]
-          : h('div', { class: ['flow panel', (paused || Boolean(error)) && 'still'] }, keep(canvas), more(), Boolean(overview.agents?.length) && ledger(overview.ledger)),
+          : h('div', { class: ['flow panel', (paused || Boolean(error) || Date.now() - touched > animateFor) && 'still'] }, keep(canvas), more(), Boolean(overview.agents?.length) && ledger(overview.ledger)),
       ]);
     drawPicture();
     showEvents(graph?.edges ?? []);
@@ -103,6 +107,7 @@ export function mount(page) {
   const resized = new ResizeObserver(() => canvas.clientWidth === width || requestAnimationFrame(drawPicture));
   resized.observe(canvas);
   page.signal.addEventListener('abort', () => resized.disconnect());
+  addEventListener('pointermove', () => { touched = Date.now(); }, { signal: page.signal, passive: true });
   page.onQuery(() => {
     if (changed()) poller.refresh();
     draw();

@@ -80,7 +80,7 @@ function columnsOf(graph, width, lanes) {
   /** @param {string} category */
   const share = (category) => (category === 'topic' ? 1.15 : 1);
   const room = width - left - right, gaps = shown.length - 1, shares = sum(shown.map(share));
-  const unit = Math.min(340, (room - gaps * Math.max(74, (room * 0.33) / gaps)) / shares), gap = (room - unit * shares) / gaps;
+  const unit = Math.min(400, (room - gaps * Math.max(74, (room * 0.33) / gaps)) / shares), gap = (room - unit * shares) / gaps;
   return shown.map((category, i) => ({ category, x: Math.round(left + unit * sum(shown.slice(0, i).map(share)) + gap * i), w: Math.round(unit * share(category)) }));
 }
 

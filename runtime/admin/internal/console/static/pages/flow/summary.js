@@ -17,7 +17,13 @@ function subjectLink({ subject, node, path }) {
   const [, kind, name] = /^(topic|group|node):(.*)$/s.exec(subject) ?? [];
   if (kind === 'topic' || kind === 'group') return h('a', { href: href([`${kind}s`, name]) }, `${kind} ${clip(name, 80)}`);
   if (path?.startsWith('agent/')) return h('a', { href: href('actors', { node, path }) }, `${clip(path.replace(/^agent\//, '').replaceAll('/', ' '), 80)} on ${node}`);
-  return h('a', { href: href('nodes') }, kind ? `node ${name}${path ? ` ${clip(path, 80)}` : ''}` : subject);
+  return h('a', { href: href('nodes') }, kind ? `node ${name}${path && path !== 'node' ? ` ${clip(path, 80)}` : ''}` : subject);
+}
+
+/** Without the subject, which stands before it. @param {API.Failure} failure */
+function reasonOf({ subject, reason = '' }) {
+  const named = `${subject.replace(':', ' ')} `;
+  return clip(reason.startsWith(named) ? reason.slice(named.length) : reason, 400);
 }
 
 /** @param {API.Overview} overview */
@@ -26,7 +32,7 @@ export function failureList({ failures, totals }) {
   /** @param {API.Failure[]} some */
   const list = (some) => h('ul', null, some.map((f) => h('li', null,
     badge(f.health, f.health === 'error' ? 'bad' : 'warn'),
-    h('span', null, subjectLink(f), ' ', clip(f.reason ?? '', 400), f.since && h('span', { class: 'muted nowrap' }, ` · began ${ago(f.since)}`)))));
+    h('span', null, subjectLink(f), ' ', reasonOf(f), f.since && h('span', { class: 'muted nowrap' }, ` · began ${ago(f.since)}`)))));
   return h('section', { class: ['flow-failures notice', failures[0].health === 'error' ? 'bad' : 'warn'], 'aria-label': 'Needs attention' },
     list(failures.slice(0, failuresShown)),
     failures.length > failuresShown && h('details', null, h('summary', null, plural(totals.failures - failuresShown, 'more problem')), list(failures.slice(failuresShown))));

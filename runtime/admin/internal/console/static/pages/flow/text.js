@@ -6,10 +6,20 @@ const family = getComputedStyle(document.body).fontFamily;
 /** The sizes of flow.css. */
 export const fonts = { name: '600 13px', small: '11.5px' };
 
-/** Digits are measured as zeros, since they are drawn with one width. @param {string} text @param {string} font */
+/** @type {Map<string, number>} */
+const measured = new Map();
+const measuredMax = 5000;
+
+/** Digits are measured as zeros, which are the widest. @param {string} text @param {string} font */
 export function widthOf(text, font) {
-  context.font = `${font} ${family}`;
-  return context.measureText(text.replace(/\d/g, '0')).width;
+  const shape = text.replace(/\d/g, '0'), key = font + shape;
+  let width = measured.get(key);
+  if (width === undefined) {
+    if (measured.size >= measuredMax) measured.clear();
+    context.font = `${font} ${family}`;
+    measured.set(key, width = context.measureText(shape).width);
+  }
+  return width;
 }
 
 /** How many characters of `text` fit. @param {string} text @param {number} width @param {string} font */
