@@ -74,11 +74,11 @@ scenario('a topic is created, tailed, scaled, configured and deleted', async ({ 
   await rows.filter({ hasText: 'the first' }).waitFor();
 
   await page.getByRole('button', { name: 'Pause' }).click();
-  await cluster.sluice('topic', 'produce', 'returns', { input: Array.from({ length: 70 }, (_, n) => `paused ${n}\n`).join('') });
+  await cluster.sluice('topic', 'produce', 'returns', { input: Array.from({ length: 120 }, (_, n) => `paused ${n}\n`).join('') });
   assert.equal(await rows.count(), 1);
   await page.getByRole('button', { name: 'Resume' }).click();
   await page.getByText('20 offsets skipped').waitFor();
-  assert.match(await rows.first().innerText(), /paused 69/);
+  assert.match(await rows.first().innerText(), /paused 119/);
   await page.getByRole('link', { name: 'Show them' }).click();
   await page.getByText('21 records').waitFor();
   assert.match(await rows.first().innerText(), /paused 19/);

@@ -29,7 +29,11 @@ func readRecords[T any](s *Server, fn func(context.Context, *kgo.Client, url.Val
 		defer cancel()
 		defer context.AfterFunc(s.closing, cancel)() // a waiting tail must not hold up the node's stop
 		s.withTopic(w, r.URL.Query().Get("topic"), "READ", func(client *kgo.Client) (any, error) {
-			return fn(ctx, client, r.URL.Query())
+			v, err := fn(ctx, client, r.URL.Query())
+			if err != nil && s.closing.Err() != nil {
+				err = ErrDraining
+			}
+			return v, err
 		})
 	}
 }

@@ -95,6 +95,8 @@ func (r *NewRecord) Produce(ctx context.Context, client *kgo.Client) (*ProducedR
 		return &ProducedRecord{out.Partition, out.Offset}, nil
 	case errors.Is(err, kerr.MessageTooLarge):
 		return nil, invalid("the record is larger than the topic's max.message.bytes; raise that, or send less")
+	case errors.Is(err, kerr.InvalidRecord) && r.Key == nil:
+		return nil, invalid("the topic refused the record; a compacted topic needs a key")
 	case errors.Is(err, context.DeadlineExceeded):
 		return nil, fmt.Errorf("no acknowledgement after %v; the record may still be written: %w", produceTimeout, err)
 	default:

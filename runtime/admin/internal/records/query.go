@@ -17,12 +17,15 @@ import (
 	"github.com/sluicehq/sluice/actors/filter"
 )
 
-// ErrInvalid is wrapped by the errors of a request that cannot succeed as it is.
+// ErrInvalid matches the errors of a request that cannot succeed as it is.
 var ErrInvalid = errors.New("invalid request")
 
-func invalid(format string, args ...any) error {
-	return fmt.Errorf("%w: %s", ErrInvalid, fmt.Sprintf(format, args...))
-}
+// invalidError is an ErrInvalid whose text says all.
+type invalidError struct{ error }
+
+func (invalidError) Is(target error) bool { return target == ErrInvalid }
+
+func invalid(format string, args ...any) error { return invalidError{fmt.Errorf(format, args...)} }
 
 // The limits of a query.
 const (
@@ -87,7 +90,7 @@ func parseQuery(v url.Values, limitMax int) (*query, error) {
 	}
 	q.text = newTextSearch(v.Get("text"))
 	if q.filter, err = filter.Compile(v.Get("filter")); err != nil {
-		return nil, invalid("%v", err)
+		return nil, invalid("%w", err)
 	}
 	return q, q.parseStart(v)
 }

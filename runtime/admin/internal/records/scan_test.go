@@ -251,3 +251,23 @@ func TestCSVKeepsFormulasAsText(t *testing.T) {
 		}
 	}
 }
+
+func BenchmarkScanWithoutAMatch(b *testing.B) {
+	m, values := newMemoryTopic(1), make([]string, 1000)
+	for i := range values {
+		values[i] = fmt.Sprintf(`{"id":%d,"customer":"c-%d","country":"DE","note":%q}`, i, i%400, strings.Repeat("x", 140))
+	}
+	for range 100 {
+		m.logs[0].append(record.None, 1, values...)
+	}
+	m.perFetch = 5
+	for _, params := range []string{"text=needle", "filter=key+==+'needle'", "filter=json.id+<+0"} {
+		b.Run(params, func(b *testing.B) {
+			var scanned int64
+			for b.Loop() {
+				scanned += m.page(b, params).Scanned
+			}
+			b.ReportMetric(float64(scanned)/b.Elapsed().Seconds(), "records/s")
+		})
+	}
+}

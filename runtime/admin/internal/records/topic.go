@@ -51,6 +51,9 @@ func describe(ctx context.Context, client *kgo.Client, name string) (*kmsg.Metad
 	if err != nil {
 		return nil, fmt.Errorf("find topic %s: %w", name, err)
 	}
+	if resp.Topics[0].ErrorCode == kerr.InvalidTopicException.Code {
+		return nil, kerr.UnknownTopicOrPartition
+	}
 	return &resp.Topics[0], kerr.ErrorForCode(resp.Topics[0].ErrorCode)
 }
 

@@ -14,7 +14,7 @@ export function preview(data, view) {
   if (!data.size) return h('span', { class: 'muted' }, 'empty');
   if (view === 'json' && isJSON(data)) return h('pre', null, indented(data.text ?? ''), data.truncated && '…');
   const asHex = view === 'hex' || (data.base64 && view !== 'text');
-  const text = asHex ? hex(bytesOf(data).subarray(0, lineMax / 2)) : textOf(data).replaceAll('\n', '␊');
+  const text = asHex ? hex(bytesOf(data).subarray(0, lineMax / 2)) : textOf(data).replaceAll('\n', '\\n');
   return h('span', { class: 'records-text' }, data.base64 && [badge('binary'), ' '], clip(text, lineMax));
 }
 

@@ -8,7 +8,8 @@ import { recordId, recordTable, scanWarnings } from './records.js';
 import { href } from './router.js';
 import { button, emptyState, errorState, loading } from './ui.js';
 
-const rowsMax = 200;
+const pageSize = 100;
+const rowsMax = 300;
 const waitSeconds = 10;
 
 /** Keeps the pages of a tail. Its cursor survives a pause, so each offset is either scanned or reported as a gap. */
@@ -54,7 +55,7 @@ export class Tail {
   #start() {
     poll(async (signal) => {
       const wait = this.error ? 0 : waitSeconds;
-      this.#add(await get('/api/v1/records', { ...this.#query, direction: 'tail', cursor: this.latest?.newer, wait }, { signal }));
+      this.#add(await get('/api/v1/records', { ...this.#query, direction: 'tail', cursor: this.latest?.newer, limit: pageSize, wait }, { signal }));
     }, {
       signal: AbortSignal.any([this.#signal, this.#running.signal]), every: 1000,
       onError: (error) => {
@@ -70,7 +71,7 @@ export class Tail {
   #add(page) {
     if (!this.latest || page.records?.length || page.skipped || page.expired) this.pages.unshift(page);
     let rows = 0;
-    this.pages = this.pages.filter((p) => (rows += (p.records?.length ?? 0) + 1) <= rowsMax + 4);
+    this.pages = this.pages.filter((p) => (rows += (p.records?.length ?? 0) + 1) <= rowsMax);
     this.latest = page;
     this.error = undefined;
     this.unreadable += page.unreadable ?? 0;
@@ -114,7 +115,7 @@ export class Tail {
 /** Opens a drawer with the records that arrive in a topic. @param {{topic: string}} what */
 export function openTail({ topic }) {
   const drawer = openDrawer(`Records of ${topic}`);
-  const tail = new Tail({ topic, limit: 20 }, drawer.signal, draw);
+  const tail = new Tail({ topic }, drawer.signal, draw);
   /** @param {import('./api.js').Query} [query] */
   const browser = (query) => href(['topics', topic], query);
 

@@ -68,11 +68,11 @@ export function mountTopic(page, topic) {
         pageHeader(topic, { crumbs, summary: health(t), actions: actions(detail, poller.refresh) }),
         errorState(error, poller.refresh),
         t.reason && notice(t.health === 'error' ? 'bad' : 'warn', t.reason),
-        stats([
+        h('div', { class: tab() !== 'partitions' && 'wide' }, stats([
           { label: 'Partitions', value: count(t.partitions) }, { label: 'Replicas', value: t.replicas },
           { label: 'Records', value: compact(t.records), hint: 'Offsets from start to end: compacted records and transaction markers count' },
           { label: 'Size', value: bytes(t.bytes), hint: 'Of one replica' }, { label: 'Written', value: rate(t.rate) }, { label: 'Throughput', value: `${bytes(t.byteRate)}/s` },
-        ]),
+        ])),
         tabs(sections, tab()), content(tab(), detail));
     }
   }
