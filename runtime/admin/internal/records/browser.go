@@ -230,7 +230,7 @@ func (s *scan) readerAt(p *partition, place int64) *reader {
 func reasonOf(err error) string {
 	switch {
 	case errors.Is(err, kerr.LeaderNotAvailable), errors.Is(err, kerr.NotLeaderForPartition):
-		return "a leader is being elected"
+		return "there is no leader"
 	case errors.Is(err, kerr.OffsetOutOfRange):
 		return "records were deleted while they were read"
 	}
