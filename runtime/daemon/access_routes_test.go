@@ -3,6 +3,7 @@ package daemon_test
 import (
 	"bytes"
 	"os"
+	"runtime"
 	"strings"
 	"testing"
 
@@ -37,6 +38,9 @@ func TestAccessRoutesNeedTheRoleAndTheACLAndAreAudited(t *testing.T) {
 	n.call("ops", "users", "", 200, `"bob".*"role":"reader".*"carol","mechanisms":\["SCRAM-SHA-256","SCRAM-SHA-512"\],"superUser":false.*"root".*"role":"admin","superUser":true`)
 	n.call("ops", "user/password", `{"name":"bob","password":"another secret"}`, 200, ``)
 	n.call("bob:another secret", "groups", "", 200, ``)
+	if runtime.GOOS == "linux" { // elsewhere the node cannot tell its owner over TCP
+		n.call("", "user/password", `{"name":"root","password":"first"}`, 200, ``)
+	}
 	n.call("ops", "user/delete", `{"name":"carol"}`, 200, ``)
 	n.call("ops", "users?q=carol", "", 200, `"total":0`)
 	n.call("ops", "acl/delete", rule, 200, ``)
