@@ -23,7 +23,7 @@ export function details(data, path, { close, changed }) {
   const action = (verb, effect) => button(`${verb}…`, () => confirmDialog({
     title: `${verb} ${a.path} on ${data.node}`, message: `${effect} ${after}`, confirm: verb,
     async action() {
-      await post(`/api/v1/actor/${verb.toLowerCase()}`, { name: a.path }, { query: { node: data.node } });
+      await post(verb === 'Kill' ? '/api/v1/actor/kill' : '/api/v1/actor/restart', { name: a.path }, { query: { node: data.node } });
       toast(`${verb === 'Kill' ? 'Killed' : 'Restarted'} ${a.path}`);
       changed();
     },

@@ -35,7 +35,8 @@ export function drawCard(card, { x, y, w, h }, scene, attrs) {
   const tag = fit(scene.stacked ? `${card.category} · ${card.tag}` : card.tag, inner * 0.55, fonts.small);
   // A long name is worth more than its tag.
   const crowded = widthOf(card.name, fonts.name) + widthOf(tag, fonts.small) + 8 > inner;
-  const lesser = card.aside || (crowded ? tag : ''), aside = widthOf(card.figure + lesser, fonts.small) + 8 <= inner ? lesser : '';
+  const lesser = card.aside || (crowded ? tag : '');
+  const aside = [lesser, lesser.split(' · ')[0]].find((text) => widthOf(card.figure + text, fonts.small) + 8 <= inner);
   const summary = [`${card.category} ${card.name}`, card.tag, card.figure, card.aside, card.reason].filter(Boolean).join(', ');
   return svg('a', { key: card.id, class: ['flow-card', card.health], href: card.href, 'data-category': card.category, ...attrs },
     svg('title', null, summary),

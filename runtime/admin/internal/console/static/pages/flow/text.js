@@ -50,7 +50,7 @@ export function wrap(text, width, linesMax) {
   for (let rest = text.replace(/\s+/g, ' ').trim(); rest;) {
     const n = Math.max(1, fitting(rest, width, fonts.small)), space = rest.lastIndexOf(' ', n);
     if (n < rest.length && lines.length === linesMax - 1) return [...lines, `…${ending(rest, width - 12, fonts.small).replace(/^\S{0,8} /, ' ')}`];
-    const cut = n < rest.length && space > n / 2 ? space : n;
+    const cut = n < rest.length && space > n / 4 ? space : n;
     lines.push(rest.slice(0, cut));
     rest = rest.slice(cut).trimStart();
   }

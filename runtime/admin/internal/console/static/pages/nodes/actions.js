@@ -14,8 +14,7 @@ export function balanceButton(nodes, changed) {
   /** @param {number[] | null | undefined} ids */
   const names = (ids) => (ids ?? []).map((id) => nodes.find((n) => n.number === id)?.name ?? id).join(', ');
   return button('Balance…', async () => {
-    /** @type {API.Move[]} */
-    const moves = await post('/api/v1/cluster/balance', { dryRun: true });
+    const moves = (await post('/api/v1/cluster/balance', { dryRun: true })) ?? [];
     if (moves.length === 0) return toast('Replicas and preferred leaders are spread evenly; nothing would move.');
     await formDialog({
       title: 'Balance the cluster', submit: `Move ${plural(moves.length, 'partition')}`,
