@@ -574,8 +574,7 @@ export interface RecentLog {
 }
 
 export interface TopicList {
-  topics: TopicState[] | null;
-  /** How many topics match, on all pages. */
+  items: TopicState[] | null;
   total: number;
   /** Of the whole cluster. */
   totals: ClusterTotals;
@@ -1277,6 +1276,11 @@ export interface Build {
   modules: { [key: string]: string } | null;
 }
 
+export interface TopicStatePage {
+  items: TopicState[] | null;
+  total: number;
+}
+
 export interface TopicBroker {
   number: number;
   name: string;
@@ -1619,7 +1623,7 @@ export interface GroupSummary {
   topics: string[] | null;
   /** Records, summed over the partitions with a committed offset; -1 while one of them has no leader. */
   lag: number;
-  /** The age of the oldest unread record. With thousands of lagging partitions it may be estimated from their rates. */
+  /** The age of the oldest unread record. With thousands of lagging partitions it may be estimated from their rates, or 0. */
   lagSeconds: number;
 }
 
