@@ -23,12 +23,14 @@ type Limit struct {
 	Discard bool
 }
 
-// Stats describes a queue at one moment. Discarded counts since the process started.
+// Stats describes a queue at one moment. Discarded, and Returned (letters that came back from a
+// redrive), count since the process started.
 type Stats struct {
 	Letters, Bytes int64
 	Limit
 	Full      bool
 	Discarded int64
+	Returned  int64
 	Modified  time.Time
 }
 
@@ -49,6 +51,7 @@ type Queue struct {
 	limit      Limit
 	headroom   int64 // added to the limit: see Rewrite.MakeRoom
 	discarded  int64
+	returned   int64
 }
 
 // Open returns the queue at path, which is created on first use. cipher may be nil. A process
@@ -72,7 +75,7 @@ func (q *Queue) Stats() (Stats, error) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	err := q.refresh()
-	s := Stats{Letters: q.letters, Bytes: q.size(), Limit: q.limit, Full: q.full(), Discarded: q.discarded}
+	s := Stats{Letters: q.letters, Bytes: q.size(), Limit: q.limit, Full: q.full(), Discarded: q.discarded, Returned: q.returned}
 	if q.known != nil {
 		s.Modified = q.known.ModTime()
 	}
@@ -117,6 +120,7 @@ func (q *Queue) Add(letters []Letter) (discarded int, err error) {
 		return 0, err
 	}
 	var text []byte
+	returned := 0
 	if q.torn {
 		text = append(text, '\n')
 	}
@@ -125,6 +129,7 @@ func (q *Queue) Add(letters []Letter) (discarded int, err error) {
 			discarded++
 			continue
 		}
+		returned += min(1, letters[i].Redrives)
 		text = append(text, q.cipher.SealLine(letters[i].Line())...)
 	}
 	if discarded < len(letters) {
@@ -134,6 +139,7 @@ func (q *Queue) Add(letters []Letter) (discarded int, err error) {
 	}
 	q.letters += int64(len(letters) - discarded)
 	q.discarded += int64(discarded)
+	q.returned += int64(returned)
 	return discarded, nil
 }
 

@@ -166,7 +166,9 @@ func TestDLQASourcesLettersResumeAtTheirInterceptorAndAreRedacted(t *testing.T) 
 	const queue = "a/r.source"
 	n.edit(queue, n.letters(queue, 3)[0].ID, `{"to":"ann@example.com"}`)
 	request := admin.DeadLetterRedrive{DeadLetterSelection: admin.DeadLetterSelection{Queue: queue}, All: true}
-	n.await(n.api.RedriveDeadLetters(ctx, "", request))
+	if job := n.await(n.api.RedriveDeadLetters(ctx, "", request)); job.Done != 3 || job.Returned != 2 {
+		t.Errorf("got %+v", job)
+	}
 	expect(t, n.events, `{"to":"***"}`)
 	back := n.letters(queue, 2)[0]
 	if string(back.Body) != "[still broken]" || back.Redrives != 1 {

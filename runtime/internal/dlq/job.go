@@ -37,6 +37,7 @@ type DeadLetterJob struct {
 	Total        int64  `json:"total"`
 	Scanned      int64  `json:"scanned"`
 	Done         int64  `json:"done"`
+	Returned     int64  `json:"returned"`
 	Skipped      int64  `json:"skipped"`
 	SkipReason   string `json:"skipReason,omitempty"`
 	FilterErrors int64  `json:"filterErrors"`

@@ -87,6 +87,11 @@ func (r *redrive) run(ctx context.Context, j *job) error {
 	r.job = j
 	if !r.dryRun {
 		r.rewrite.MakeRoom()
+		before := r.returned()
+		defer func() {
+			returned := r.returned() - before
+			j.update(func(status *DeadLetterJob) { status.Returned = min(returned, status.Done) })
+		}()
 	}
 	// A batch that is abandoned on its way may be delivered and also stay in the queue.
 	sending, abandon := context.WithCancelCause(context.WithoutCancel(ctx))
@@ -119,6 +124,11 @@ func (r *redrive) run(ctx context.Context, j *job) error {
 		return fmt.Errorf("%d redriven letters are still in the queue: %w", r.uncommitted.redriven, failure)
 	}
 	return err
+}
+
+func (r *redrive) returned() int64 {
+	stats, _ := r.service.store.Queue(r.name).Stats() // the count does not depend on the file
+	return stats.Returned
 }
 
 // sameWay reports whether two letters can be in one batch.

@@ -191,6 +191,9 @@ func (s *session) report(jobs []admin.DeadLetterJob) error {
 		if job.Target != "" {
 			line += " into " + job.Target
 		}
+		if job.Returned > 0 {
+			line += fmt.Sprintf("; %d failed again and came back", job.Returned)
+		}
 		if job.State != "done" {
 			line += " (" + job.State + ")"
 		}

@@ -124,7 +124,7 @@ export function mountQueue(page, node, name) {
         empty: filtered ? emptyState('No letter matches', 'Change or clear the filter.') : emptyState(param('cursor') ? 'No further letters' : 'The queue is empty'),
         columns: [
           { label: 'Select', hideLabel: true, class: 'dlq-fit', cell: tick },
-          { label: 'Letter', class: 'dlq-fit mono', cell: (l) => h('a', { href: withQuery({ letter: l.id }), 'aria-label': `Letter ${l.id}` }, l.id.slice(0, 8)) },
+          { label: 'Letter', class: 'dlq-fit mono', cell: (l) => h('a', { href: withQuery({ letter: l.id }), 'aria-label': `Letter ${l.id.slice(0, 8)}` }, l.id.slice(0, 8)) },
           { label: 'Time', wide: true, class: 'dlq-fit muted', cell: (l) => dateTime(l.time) },
           {
             label: 'Code', wide: true, class: 'dlq-fit',
@@ -190,8 +190,9 @@ function jobNotice(job, refresh) {
         job.waiting && ' Waiting for room or delivery: is the sink failing?'),
       button('Stop', stop, { small: true, disabled: needsAdmin() })));
   }
-  return notice(job.error ? 'bad' : job.skipped || job.state !== 'done' ? 'warn' : 'ok',
+  return notice(job.error ? 'bad' : job.skipped || job.returned || job.state !== 'done' ? 'warn' : 'ok',
     `${job.action === 'purge' ? 'Purged' : 'Redrove'} ${plural(job.done, 'letter')}${into}, ${ago(job.finished)}.`,
+    job.returned > 0 && ` ${count(job.returned)} failed again and came back.`,
     job.state === 'cancelled' && ' It was stopped.', job.error && ` Then it failed: ${job.error}.`,
     job.skipped > 0 && ` ${count(job.skipped)} could not be sent and stayed; the first is ${job.skipReason}.`);
 }
