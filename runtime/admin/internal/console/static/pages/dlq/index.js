@@ -52,7 +52,7 @@ function queues(page, all) {
       columns: [
         { label: 'Queue', sort: 'name', cell: (q) => h('a', { href: href(['dead-letters', q.node, ...q.name.split('/')]) }, q.name) },
         { label: 'Node', sort: 'node', cell: (q) => q.node },
-        { label: 'Of a', wide: true, cell: (q) => q.category },
+        { label: 'Category', wide: true, cell: (q) => q.category },
         { label: 'Letters', sort: 'letters', numeric: true, cell: (q) => count(q.letters) },
         { label: 'Size', sort: 'bytes', numeric: true, wide: true, cell: (q) => bytes(q.bytes) },
         { label: 'Limit', wide: true, class: 'nowrap', cell: (q) => (q.maxBytes ? [meter(q.bytes / q.maxBytes, 'Used'), ' ', bytes(q.maxBytes)] : 'none') },

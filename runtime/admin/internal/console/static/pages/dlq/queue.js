@@ -102,7 +102,7 @@ export function mountQueue(page, node, name) {
   },
   h('input', {
     type: 'search', name: 'where', class: 'grow mono', 'aria-label': 'Filter', value: param('where'), autocomplete: 'off', spellcheck: 'false',
-    placeholder: 'body contains "order" && headers.host == "web1"',
+    placeholder: 'Filter, as in body contains "order"',
   }),
   h('button', { type: 'submit', class: 'button' }, 'Filter'),
   param('code') && button(`code: ${visible(param('code'))} ×`, () => page.setQuery({ code: '', cursor: '' }), { label: 'Show all codes' }));
