@@ -50,14 +50,15 @@ export function picture(graph, overview, view) {
 
 /** A column's title, with the total of the whole cluster. @param {{category: string, x: number, w: number}} column @param {API.Overview} overview */
 function heading({ category, x, w }, { totals, ledger }) {
-  const [title, figure, unit] = /** @type {Record<string, string[]>} */ ({
+  const [title, figure, unit, aside] = /** @type {Record<string, string[]>} */ ({
     source: ['Sources', rate(totals.receiveRate), 'received'],
     channel: ['Channels', compact(ledger.held), 'held'],
     sink: ['Sinks', rate(totals.deliverRate), 'delivered'],
-    topic: ['Topics', rate(totals.writeRate), `written · ${bytes(totals.bytes)}`],
-    group: ['Groups', rate(totals.readRate), `read · lag ${compact(totals.lag)}`],
+    topic: ['Topics', rate(totals.writeRate), 'written', bytes(totals.bytes)],
+    group: ['Groups', rate(totals.readRate), 'read', `lag ${compact(totals.lag)}`],
   })[category];
-  return h('div', { key: category, style: { left: `${x}px`, width: `${w}px` } }, h('h2', null, title), h('p', { class: 'truncate' }, h('strong', null, figure), ` ${unit}`));
+  return h('div', { key: category, style: { left: `${x}px`, width: `${w}px` } },
+    h('div', { class: 'row' }, h('h2', null, title), aside), h('p', { class: 'truncate' }, h('strong', null, figure), ` ${unit}`));
 }
 
 /** The ground behind an agent's components. @param {API.AgentState} agent @param {import('./layout.js').Box} box @param {API.NodeState} [node] */
