@@ -172,6 +172,13 @@ func monitoringTargets(t *testing.T, dir string) []string {
 		nodes = regexp.MustCompile(`--server http://(\S+)`).FindAllStringSubmatch(lastLines(output, 1000), -1)
 		return len(nodes) >= 4
 	})
+	// The demo's sink writes in process, so Produce requests need a client.
+	kafka := regexp.MustCompile(`--bootstrap-server (\S+)`).FindStringSubmatch(lastLines(output, 1000))[1]
+	for _, verb := range []string{"create", "produce"} {
+		if _, stderr, code := callWith(t, "record\n", "topic", verb, "clients", "--bootstrap-server", kafka); code != 0 {
+			t.Fatalf("topic %s: %s", verb, stderr)
+		}
+	}
 	return []string{secured.http, nodes[0][1], nodes[1][1], nodes[2][1], nodes[3][1]}
 }
 

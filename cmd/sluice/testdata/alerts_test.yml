@@ -55,6 +55,7 @@ tests:
           - {value: 1, labels: '{alertname="SluiceNodeNotReady", node="n1"}'}
           - {value: 1, labels: '{alertname="SluiceStoreNotWritable", node="n1"}'}
           - {value: 1, labels: '{alertname="SluiceDiskFillingUp", node="n1"}'}
+          - {value: 1, labels: '{alertname="SluiceDataDamaged", node="n1"}'}
           - {value: 1, labels: '{alertname="SluicePeerDown", node="n1", peer="n2"}'}
           - {value: 1, labels: '{alertname="SluicePartitionOffline", topic="t", partition="0"}'}
           - {value: 1, labels: '{alertname="SluicePartitionUnderReplicated", topic="t"}'}

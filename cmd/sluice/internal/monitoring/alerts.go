@@ -31,6 +31,8 @@ var alerts = []alert{
 		"Node {node} refuses records.", "Make room: trim or delete a topic, or grow the volume (docs/full-disk.md)."},
 	{"SluiceDiskFillingUp", warning, "predict_linear(sluice_store_free_bytes[1h], 6 * 3600) < 0", "30m",
 		"The disk of {node} will be full within 6 hours.", "Lower retention, or add space."},
+	{"SluiceDataDamaged", critical, "sluice_scrub_damaged_ranges > 0", "15m",
+		"The scrub has found damage on {node} that no replica has repaired.", "The log names the offsets. Start missing replicas, or restore a backup (docs/scrub.md)."},
 	{"SluicePeerDown", warning, "sluice_peer_up == 0", "1m",
 		"Node {node} does not hear from {peer}.", "`sluice cluster health` shows which node is down or cut off."},
 	{"SluicePartitionOffline", critical, "max by (job, topic, partition) (sluice_topic_partition_leader) == -1", "1m",

@@ -75,6 +75,11 @@ var sections = []section{
 			query{"sluice_memory_used_bytes{@} / sluice_memory_budget_bytes{@}", "{{node}} {{pool}}"}),
 		graph("Traffic between nodes", "Bps", "Bytes sent, mostly for replication.",
 			query{"sum by (node, peer) (rate(sluice_peer_sent_bytes_total{@}~))", "{{node}} to {{peer}}"}),
+		graph("Fetched bytes", "Bps", "TLS, encryption at rest and small batches are copied instead of sent by sendfile.",
+			query{"sum(rate(sluice_kafka_fetch_bytes_total{@}~))", "all"},
+			query{"sum(rate(sluice_kafka_fetch_zero_copy_bytes_total{@}~))", "zero-copy"}),
+		graph("Scrub", "Bps", "Stored bytes verified in the background.", query{"rate(sluice_scrub_bytes_total{@}~)", "{{node}}"}),
+		graph("Damaged ranges", "short", "Offset ranges that the scrub has found and that are still damaged.", query{"sluice_scrub_damaged_ranges{@}", "{{node}}"}),
 	}},
 	{"Actors", []panel{
 		graph("Restarts", "short", "Restarts after a failure.", query{"sum by (kind) (increase(sluice_actor_restarts_total{@}~))", "{{kind}}"}),
