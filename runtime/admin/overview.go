@@ -50,17 +50,21 @@ type NodeDetails struct {
 
 // detailed is a runtime/node. Of any other Node the overview shows only the Status.
 type detailed interface {
+	BriefStatus() Status
 	Details() NodeDetails
 	Broker() *broker.Broker
 }
 
 func newCollector(s *Server) *clusterstate.Collector {
 	o := clusterstate.Options{Peers: s.peers, Broker: func() *broker.Broker { return nil }}
-	details := func() NodeDetails { return NodeDetails{} }
+	o.Local = func() clusterstate.Local { return localState(s.snapshot(), NodeDetails{}) }
 	if n, ok := s.o.Node.(detailed); ok {
-		o.Broker, details = n.Broker, n.Details
+		o.Broker, o.Local = n.Broker, func() clusterstate.Local {
+			status := n.BriefStatus()
+			status.Deployed = s.o.Deployments.List()
+			return localState(status, n.Details())
+		}
 	}
-	o.Local = func() clusterstate.Local { return localState(s.snapshot(), details()) }
 	return clusterstate.NewCollector(o)
 }
 
@@ -73,14 +77,19 @@ func localState(s Status, d NodeDetails) clusterstate.Local {
 	}}
 	if s.Kafka != nil {
 		local.Node.Connections = s.Kafka.Connections
-		kafka := *s.Kafka
-		kafka.Starting, s.Kafka = 0, &kafka // the overview reports leaderless partitions once, not for each node
 	}
 	reasons := s.Reasons()
 	for _, a := range d.FailingActors[:min(len(d.FailingActors), failingActorsMax)] {
 		reasons = append(reasons, Reason{Part: a.Path, State: a.State, Reason: a.Reason, Since: a.Since})
 	}
+	full := map[string]bool{}
 	for _, r := range reasons {
+		if strings.HasPrefix(r.Reason, "full") { // a channel says so by its size, and again when sources wait
+			if full[r.Part] {
+				continue
+			}
+			full[r.Part] = true
+		}
 		f := clusterstate.Failure{Condition: Condition{Health: clusterstate.Warning, Reason: r.Reason}, Path: r.Part, Since: r.Since}
 		if isError(r) {
 			f.Health = clusterstate.Error

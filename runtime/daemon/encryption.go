@@ -136,8 +136,11 @@ type keyedNode struct {
 	keys *keyFollower // may be nil
 }
 
-func (n keyedNode) Status() admin.Status {
-	s := n.Node.Status()
+func (n keyedNode) Status() admin.Status { return n.withWarning(n.Node.Status()) }
+
+func (n keyedNode) BriefStatus() admin.Status { return n.withWarning(n.Node.BriefStatus()) }
+
+func (n keyedNode) withWarning(s admin.Status) admin.Status {
 	if n.keys != nil {
 		if failure := n.keys.failure.Load(); failure != nil {
 			s.Warnings = append(s.Warnings, *failure)

@@ -337,7 +337,9 @@ func (n *Node) Undeploy(ctx context.Context, name string) error {
 }
 
 // Status is how the node is now.
-func (n *Node) Status() admin.Status {
+func (n *Node) Status() admin.Status { return n.statusWith(n.kafkaStatus()) }
+
+func (n *Node) statusWith(kafka *admin.KafkaStatus) admin.Status {
 	n.mu.Lock()
 	agents := make([]*agent.Agent, 0, len(n.agents))
 	for _, a := range n.agents {
@@ -367,7 +369,7 @@ func (n *Node) Status() admin.Status {
 	}
 	s.Store.FreeBytes, s.Store.Badger = figures.Free, admin.Badger(figures.Badger)
 	s.Waiting, s.Fenced, s.Failed = n.waitsFor(), n.fencedOff(), n.failedBrokerActor()
-	s.Kafka, s.Audit = n.kafkaStatus(), n.auditStatus()
+	s.Kafka, s.Audit = kafka, n.auditStatus()
 	s.DeadLetterQueues = n.deadLetters.Queues()
 	s.Warnings = append(n.accessWarnings(), deadLetterWarnings(s.DeadLetterQueues)...)
 	return s

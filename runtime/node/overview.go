@@ -17,6 +17,19 @@ func (n *Node) Details() admin.NodeDetails {
 	return d
 }
 
+// BriefStatus is Status without topics and partitions, which are most of its cost.
+func (n *Node) BriefStatus() admin.Status {
+	s := n.served.Load()
+	if s == nil {
+		return n.statusWith(nil)
+	}
+	kafka := &admin.KafkaStatus{Cluster: n.ClusterID(), Broker: s.broker.Node(), Address: s.addr, MissingACLs: n.topics.access.missingACLs()}
+	for _, server := range s.kafka {
+		kafka.Connections += server.Figures().Connections
+	}
+	return n.statusWith(kafka)
+}
+
 // ownCluster says whether an agent with these bootstrap servers uses this node's cluster.
 func (n *Node) ownCluster(servers string) bool {
 	return n.Broker() != nil && (servers == "" || n.topics.Here(servers))

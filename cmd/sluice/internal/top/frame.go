@@ -107,7 +107,7 @@ func (s section) table(first, n, screenWidth int) []line {
 	grid := [][]string{nil}
 	for i, c := range s.columns {
 		if screenWidth > 0 && i == s.order.column {
-			c.title += map[bool]string{true: "v", false: "^"}[c.numeric != s.order.reversed]
+			c.title += map[bool]string{true: "↓", false: "↑"}[c.numeric != s.order.reversed]
 		}
 		grid[0] = append(grid[0], c.title)
 	}

@@ -104,6 +104,7 @@ func (n *node) sum() {
 
 // compareNames puts 2 before 10, and orders-2 before orders-10.
 func compareNames(a, b string) int {
+	a, b = strings.TrimSuffix(a, "-*"), strings.TrimSuffix(b, "-*")
 	stemA, stemB := strings.TrimRight(a, digits), strings.TrimRight(b, digits)
 	return cmp.Or(strings.Compare(stemA, stemB), cmp.Compare(len(a), len(b)), strings.Compare(a, b))
 }

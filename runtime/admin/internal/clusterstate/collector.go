@@ -2,6 +2,8 @@ package clusterstate
 
 import (
 	"context"
+	"fmt"
+	"runtime/debug"
 	"slices"
 	"sync"
 	"time"
@@ -63,6 +65,7 @@ type refresh struct {
 	changes int
 	done    chan struct{}
 	result  *Snapshot
+	err     error
 }
 
 // NewCollector returns a collector. It does nothing until it is asked.
@@ -71,8 +74,8 @@ func NewCollector(o Options) *Collector {
 }
 
 // Snapshot returns the cluster's state of about a second ago at most, or of a few seconds ago
-// with many thousands of partitions. Nodes that do not answer are marked in it: it fails only
-// when ctx ends.
+// with many thousands of partitions. Nodes that do not answer are marked in it, and
+// are no error.
 func (c *Collector) Snapshot(ctx context.Context) (*Snapshot, error) {
 	c.mu.Lock()
 	wanted := c.changes
@@ -93,7 +96,7 @@ func (c *Collector) Snapshot(ctx context.Context) (*Snapshot, error) {
 			return nil, ctx.Err()
 		}
 		if r.changes >= wanted {
-			return r.result, nil
+			return r.result, r.err
 		}
 		c.mu.Lock()
 	}
@@ -108,27 +111,41 @@ func (c *Collector) Invalidate() {
 }
 
 func (c *Collector) refresh(r *refresh, previous *Snapshot) {
-	if previous == nil || time.Since(previous.At) > baselineMaxAge {
-		previous = new(Snapshot)
-		c.older, c.newer = previous, previous
-		if c.gatherInto(r, previous); r.result.hasCounters() {
-			c.older, c.newer, previous = r.result, r.result, r.result
-			time.Sleep(firstWindow - time.Since(previous.At))
-			c.gatherInto(r, previous)
-		}
-	} else {
-		c.gatherInto(r, previous)
-	}
+	r.result, r.err = recovering(func() (*Snapshot, error) { return c.next(previous), nil })
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.current, c.running = r.result, nil
-	if r.changes == c.changes {
+	if r.err == nil && r.changes == c.changes {
 		c.expires = r.result.At.Add(min(max(minAge, time.Duration(r.result.items())*agePerItem), maxAge))
 	}
 	close(r.done)
 }
 
-func (c *Collector) gatherInto(r *refresh, previous *Snapshot) {
+// recovering does for a goroutine what net/http does for a handler: looking at a node must not end it.
+func recovering[T any](fn func() (T, error)) (_ T, err error) {
+	defer func() {
+		if p := recover(); p != nil {
+			err = fmt.Errorf("internal error, please report it: %v\n%s", p, debug.Stack())
+		}
+	}()
+	return fn()
+}
+
+// next returns the snapshot after previous, which may be nil.
+func (c *Collector) next(previous *Snapshot) *Snapshot {
+	if previous != nil && time.Since(previous.At) <= baselineMaxAge {
+		return c.gather(previous)
+	}
+	first := c.gather(new(Snapshot))
+	c.older, c.newer = first, first
+	if !first.hasCounters() {
+		return first
+	}
+	time.Sleep(firstWindow - time.Since(first.At))
+	return c.gather(first)
+}
+
+func (c *Collector) gather(previous *Snapshot) *Snapshot {
 	now := time.Now()
 	switch {
 	case now.Sub(previous.At) >= rateWindow:
@@ -136,15 +153,12 @@ func (c *Collector) gatherInto(r *refresh, previous *Snapshot) {
 	case now.Sub(c.newer.At) >= rateWindow:
 		c.older, c.newer = c.newer, previous
 	}
-	if c.older.At.IsZero() {
-		c.older = previous
-	}
 	j := &join{s: &Snapshot{At: now}, previous: previous, baseline: c.older, answers: c.ask()}
 	if b := c.o.Broker(); b != nil {
 		j.broker, j.image = b, b.Controller().Image()
 	}
 	j.run(&c.lagTimes)
-	r.result = j.s
+	return j.s
 }
 
 // answer is a node with its report, or the reason why there is none.

@@ -52,7 +52,7 @@ func (f *fetcher) run(m peerhttp.Member, fetch fetchFunc) {
 	ctx, cancel := context.WithTimeout(context.Background(), reportTimeout)
 	defer cancel()
 	asked := clock()
-	r, err := fetch(ctx, m)
+	r, err := recovering(func() (*report, error) { return fetch(ctx, m) })
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.latest, f.err = nil, err; err == nil {

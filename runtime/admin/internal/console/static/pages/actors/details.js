@@ -2,7 +2,7 @@
 import { post } from '../../lib/api.js';
 import { confirmDialog } from '../../lib/dialog.js';
 import { h } from '../../lib/dom.js';
-import { ago, bytes, count, dateTime, duration, rate } from '../../lib/format.js';
+import { bytes, count, dateTime, duration, rate } from '../../lib/format.js';
 import { needsAdmin } from '../../lib/session.js';
 import { badge, button, facts, notice, panel, toast } from '../../lib/ui.js';
 
@@ -31,7 +31,7 @@ export function details(data, path, { close, changed }) {
 
   return panel(a.path, options,
     facts([
-      ['State', [stateBadge(a.state), ' ', h('span', { class: 'muted', title: dateTime(a.since) }, `since ${ago(a.since)}`)]],
+      ['State', [stateBadge(a.state), ' ', h('span', { class: 'muted', title: dateTime(a.since) }, `for ${duration(Math.max(0, Math.round((Date.now() - Date.parse(a.since)) / 1000)))}`)]],
       a.reason && a.reason !== a.failure ? ['Reason', a.reason] : null,
       a.retryAt ? ['Next attempt', `in ${duration(Math.max(0, Date.parse(a.retryAt) - Date.now()) / 1000)}`] : null,
       ['Kind', a.kind],

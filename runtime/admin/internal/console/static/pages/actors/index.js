@@ -72,12 +72,12 @@ export function mount(page) {
 
 /** @param {API.ActorRow} sum */
 function headline(sum) {
-  return stats([
+  return h('div', { class: 'actors-stats' }, stats([
     { label: 'Actors', value: count(sum.below) },
     { label: 'Failing', value: count(sum.failing), tone: sum.failing ? 'bad' : undefined },
     { label: 'Restarts', value: count(sum.restarts), tone: sum.restarts ? 'warn' : undefined },
-    { label: 'In mailboxes', value: count(sum.mailbox) },
-  ]);
+    { label: 'Queued', value: count(sum.mailbox), hint: 'Messages in all mailboxes' },
+  ]));
 }
 
 /** @param {import('../../lib/router.js').Page} page @param {API.ActorPage} data */

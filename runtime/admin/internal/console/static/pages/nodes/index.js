@@ -135,7 +135,7 @@ function moves(o, nodes) {
   const replicas = (ids) => h('span', { class: 'row' }, (ids ?? []).map((id) => nodeChip(nodes.find((n) => n.number === id)?.name ?? String(id), id)));
   return panel('Moves in progress', { actions: list.length < o.totals.moves && h('span', { class: 'muted' }, `the first ${list.length} of ${count(o.totals.moves)}`) }, table({
     label: 'Moves in progress', rows: list, key: (m) => `${m.topic}/${m.partition}`,
-    empty: 'No partition is moving. Balance, sluice cluster move and sluice scale start moves.',
+    empty: 'No partition is moving. A move appears here with its progress after Balance or sluice cluster move.',
     columns: [
       { label: 'Partition', cell: (m) => [h('a', { href: href(['topics', m.topic]) }, m.topic), `-${m.partition}`] },
       { label: 'From', wide: true, cell: (m) => replicas(m.from) },
