@@ -29,7 +29,7 @@ const headerTimeout = 90 * time.Second
 // Why a node gave no answer.
 var (
 	ErrUnknownNode = errors.New("no such node")
-	ErrUnreachable = errors.New("node is unreachable")
+	ErrUnreachable = errors.New("unreachable")
 )
 
 // Member is a node of the cluster.

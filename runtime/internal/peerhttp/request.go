@@ -45,7 +45,7 @@ func (e *StatusError) Error() string { return e.Text }
 // It fails at once for a node that is down.
 func (n *Network) Do(ctx context.Context, to Member, q Request) (*http.Response, error) {
 	if !to.Up {
-		return nil, fmt.Errorf("%w: no contact with %s", ErrUnreachable, to.Name)
+		return nil, fmt.Errorf("node %s is %w: it is down, or cut off from this node", to.Name, ErrUnreachable)
 	}
 	r, err := http.NewRequestWithContext(context.WithValue(ctx, memberKey{}, to), q.Method, "http://localhost"+q.Path, bytes.NewReader(q.Body))
 	if err != nil {
@@ -71,9 +71,9 @@ func explain(to Member, err error) error {
 	case errors.Is(err, context.Canceled):
 		return err
 	case errors.As(err, &timeout) && timeout.Timeout():
-		return fmt.Errorf("%w: %s did not answer in time", ErrUnreachable, to.Name)
+		return fmt.Errorf("node %s is %w: it did not answer in time", to.Name, ErrUnreachable)
 	}
-	return fmt.Errorf("%w: %s closed the connection; it is starting or stopping, or runs an older version", ErrUnreachable, to.Name)
+	return fmt.Errorf("node %s is %w: the connection ended; it hangs, is starting or stopping, or runs an older version", to.Name, ErrUnreachable)
 }
 
 func decodeCaller(header string) (c httpauth.Caller, err error) {

@@ -214,3 +214,37 @@ func TestStateByteRateSurvivesRetention(t *testing.T) {
 		t.Errorf("got %v records and %v bytes a second, want 100 and 1000", is.Rate, is.ByteRate)
 	}
 }
+
+func TestStateAMoveIsAsFarAsItsSlowestNewReplica(t *testing.T) {
+	copied := func(node int32, end int64) answer {
+		return answer{Member: peerhttp.Member{ID: node}, report: &report{Topics: []topicReport{{Name: "t", Incoming: []partitionReport{{End: end}}}}}}
+	}
+	j := join{answers: []answer{copied(2, 100), copied(3, 175), copied(4, 150)}}
+	topic, p := &Topic{TopicState: TopicState{Name: "t"}}, &Partition{Leader: 1, Replicas: []int32{1, 2}, Target: []int32{2, 3, 4}, Start: 100, End: 200}
+	if got := j.progress(topic, p); got != 0.5 {
+		t.Errorf("got %v, want 0.5", got)
+	}
+	j.answers[1].report = nil
+	if got := j.progress(topic, p); got != 0 {
+		t.Errorf("got %v while a new replica's node is silent, want 0", got)
+	}
+}
+
+func TestStateLagLookupsAreBoundedAndReachEveryGroup(t *testing.T) {
+	led, hung := &Partition{Leader: 1}, &Partition{Leader: 2}
+	j := &join{s: &Snapshot{}, answers: []answer{{Member: peerhttp.Member{ID: 1}, timely: true}, {Member: peerhttp.Member{ID: 2}}}}
+	for range 10 {
+		j.s.Groups = append(j.s.Groups, Group{Offsets: []GroupOffset{{Lag: 1, partition: led}, {Lag: 5, partition: led}, {Lag: 9, partition: hung}}})
+	}
+	timer, seen := lagTimer{tokens: 5}, map[*GroupOffset]bool{}
+	for range 2 {
+		for _, o := range timer.choose(j) {
+			if seen[o] = true; o.Lag != 5 {
+				t.Errorf("chose the lag %d, want the greatest whose leader answers", o.Lag)
+			}
+		}
+	}
+	if len(seen) != 10 {
+		t.Errorf("two rounds of 5 lookups reached %d groups", len(seen))
+	}
+}

@@ -2,6 +2,7 @@ package clusterstate
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
 
 // join builds one snapshot from the nodes' reports and this node's metadata.
@@ -76,6 +78,9 @@ func (j *join) describeBroker(n *NodeState) {
 
 // silence explains a missing report.
 func (j *join) silence(a answer) Condition {
+	if a.Up && errors.Is(a.err, peerhttp.ErrUnreachable) {
+		return Condition{Warning, a.err.Error()}
+	}
 	if a.Up {
 		return Condition{Warning, fmt.Sprintf("no figures from node %s: %v", a.Name, a.err)}
 	}
