@@ -123,11 +123,11 @@ export function mountQueue(page, node, name) {
         label: 'Letters', rows, key: (l) => l.key, rowClass: (l) => selected.has(l.id) && 'selected',
         empty: filtered ? emptyState('No letter matches', 'Change or clear the filter.') : emptyState(param('cursor') ? 'No further letters' : 'The queue is empty'),
         columns: [
-          { label: 'Select', hideLabel: true, class: 'dlq-fit', cell: tick },
-          { label: 'Letter', class: 'dlq-fit mono', cell: (l) => h('a', { href: withQuery({ letter: l.id }), 'aria-label': `Letter ${l.id.slice(0, 8)}` }, l.id.slice(0, 8)) },
-          { label: 'Time', wide: true, class: 'dlq-fit muted', cell: (l) => dateTime(l.time) },
+          { label: 'Select', hideLabel: true, class: 'dlq-fit nowrap', cell: tick },
+          { label: 'Letter', class: 'dlq-fit nowrap mono', cell: (l) => h('a', { href: withQuery({ letter: l.id }), 'aria-label': `Letter ${l.id.slice(0, 8)}` }, l.id.slice(0, 8)) },
+          { label: 'Time', wide: true, class: 'dlq-fit nowrap muted', cell: (l) => dateTime(l.time) },
           {
-            label: 'Code', wide: true, class: 'dlq-fit',
+            label: 'Code', wide: true, class: 'dlq-fit nowrap',
             cell: (l) => [h('a', { href: withQuery({ code: l.code, cursor: '' }), title: 'Show only this code' }, clip(visible(l.code), 40)),
               l.redrives > 0 && [' ', badge(`redriven ${l.redrives}×`, 'warn')], l.edited && [' ', badge('edited', 'info')]],
           },
