@@ -186,7 +186,7 @@ function jobNotice(job, refresh) {
     const stop = () => post('/api/v1/dlq/cancel', { id: job.id }, { query: { node: job.node } }).then(refresh);
     return notice(job.waiting ? 'warn' : 'info', h('div', { class: 'row' },
       meter(job.scanned / job.total, 'Progress', 'info'),
-      h('span', { class: 'grow' }, `${job.action === 'purge' ? 'Purging' : 'Redriving'}${into}: ${count(job.scanned)} of ${plural(job.total, 'letter')} read.`,
+      h('span', { class: 'grow' }, `${job.action === 'purge' ? 'Purging' : 'Redriving'}${into}: ${count(job.scanned)} of ${plural(job.total, 'letter')} read${job.action === 'purge' ? '' : `, ${count(job.done)} done`}.`,
         job.waiting && ' Waiting for room or delivery: is the sink failing?'),
       button('Stop', stop, { small: true, disabled: needsAdmin() })));
   }
