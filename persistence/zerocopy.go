@@ -1,6 +1,7 @@
 package persistence
 
 import (
+	"runtime"
 	"slices"
 	"unsafe"
 
@@ -104,7 +105,11 @@ func (s *Store) VerifiedBytes() int64 { return s.dir.files.Verified() }
 
 // EnableZeroCopy lets ReadZeroCopy leave batches in their files, on Linux and without
 // encryption. readahead bounds the page cache that it fills ahead of its readers.
-func (s *Store) EnableZeroCopy(readahead int64) { s.dir.files.EnableZeroCopy(readahead) }
+func (s *Store) EnableZeroCopy(readahead int64) {
+	if err := s.dir.files.EnableZeroCopy(readahead); err != nil && runtime.GOOS == "linux" {
+		s.opt.Log.Warn("zero-copy fetch is off, which costs CPU; under systemd add SystemCallFilter=mincore to the unit", "err", err)
+	}
+}
 
 // collect is segment.Log.ReadAll for the batches of r, but leaves in their files those
 // for which that pays.

@@ -16,7 +16,7 @@ func TestTheSystemdUnitIsOneThatSystemdTakesAndKeepsClosed(t *testing.T) {
 	for _, line := range []string{
 		"Type=notify", "RestartPreventExitStatus=2 78", "UMask=0077", "LimitNOFILE=1048576", "CapabilityBoundingSet=", "NoNewPrivileges=yes",
 		"ProtectSystem=strict", "ReadWritePaths=/var/lib/sluice", "PrivateTmp=yes", "PrivateDevices=yes", "MemoryDenyWriteExecute=yes",
-		"RestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX AF_NETLINK", "SystemCallFilter=@system-service",
+		"RestrictAddressFamilies=AF_INET AF_INET6 AF_UNIX AF_NETLINK", "SystemCallFilter=@system-service", "SystemCallFilter=mincore",
 	} {
 		if !strings.Contains(systemdUnit, "\n"+line+"\n") {
 			t.Errorf("the unit has no line %q", line)

@@ -23,14 +23,18 @@ type readahead struct {
 	swept time.Time
 }
 
-// EnableZeroCopy allows Pin where the system does. Beyond the kernel's ordinary readahead,
+// EnableZeroCopy allows Pin, or says why it cannot. Beyond the kernel's ordinary readahead,
 // it fills at most so many bytes of the page cache ahead of its readers.
-func (s *Files) EnableZeroCopy(bytes int64) {
-	s.zeroCopy.Store(canZeroCopy)
+func (s *Files) EnableZeroCopy(bytes int64) error {
+	if err := canZeroCopy(); err != nil {
+		return err
+	}
+	s.zeroCopy.Store(true)
 	r := &s.readahead
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.limit, r.logs = int(bytes/readaheadBytes), map[uint32]time.Time{}
+	return nil
 }
 
 // admit reports whether log gid may be read in huge pages.

@@ -145,7 +145,7 @@ func (l *Log) awaitSends(f *file, from, to int64) error {
 	if f.view.retire(to) {
 		return ErrSending
 	}
-	if f.key.segment <= l.sent.Load() && (!evict(f.File, from) || !evict(f.File, to-1)) {
+	if l.zeroCopy() && f.key.segment <= l.sent.Load() && (!evict(f.File, from) || !evict(f.File, to-1)) {
 		return ErrSending
 	}
 	return nil

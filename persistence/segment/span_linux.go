@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"math/bits"
 	"os"
 	"runtime/debug"
 	"unsafe"
@@ -12,8 +11,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// canZeroCopy needs the address space to map every open segment.
-const canZeroCopy = bits.UintSize == 64
+// canZeroCopy asks for mincore, which system call filters often refuse.
+func canZeroCopy() error {
+	if _, _, errno := unix.RawSyscall(unix.SYS_MINCORE, 0, 0, 0); errno == unix.EPERM || errno == unix.ENOSYS || errno == unix.EACCES {
+		return os.NewSyscallError("mincore", errno)
+	}
+	return nil
+}
 
 // sendMax keeps a call of sendfile, which cannot be preempted, well below a millisecond.
 const sendMax = 1 << 20

@@ -8,7 +8,7 @@ import (
 )
 
 // Only Linux sends from the page cache.
-const canZeroCopy = false
+func canZeroCopy() error { return errors.ErrUnsupported }
 
 func stampOf(*os.File) (stamp, error)                 { return stamp{}, errors.ErrUnsupported }
 func mmap(*os.File, int64, int64) ([]byte, error)     { return nil, errors.ErrUnsupported }
