@@ -104,9 +104,9 @@ func (l *Log) ReadZeroCopy(from, to record.Offset, limit int, buf []byte, files 
 func (s *Store) VerifiedBytes() int64 { return s.dir.files.Verified() }
 
 // EnableZeroCopy lets ReadZeroCopy leave batches in their files, on Linux and without
-// encryption. readahead bounds the page cache that it fills ahead of its readers.
-func (s *Store) EnableZeroCopy(readahead int64) {
-	if err := s.dir.files.EnableZeroCopy(readahead); err != nil && runtime.GOOS == "linux" {
+// encryption.
+func (s *Store) EnableZeroCopy() {
+	if err := s.dir.files.EnableZeroCopy(); err != nil && runtime.GOOS == "linux" {
 		s.opt.Log.Warn("zero-copy fetch is off, which costs CPU; under systemd add SystemCallFilter=mincore to the unit", "err", err)
 	}
 }

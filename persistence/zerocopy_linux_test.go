@@ -22,7 +22,7 @@ func zeroCopyLog(t *testing.T, dir string, sizes ...int) (*raftLog, string) {
 	needsPlaintext(t)
 	s := open(t, dir)
 	t.Cleanup(func() { closeStore(t, s) })
-	s.EnableZeroCopy(64 << 20)
+	s.EnableZeroCopy()
 	r := openRaft(t, s, persistence.Always)
 	r.lead()
 	for _, size := range sizes {

@@ -41,7 +41,6 @@ type Files struct {
 	// cachedOnly: the system has refused a direct write.
 	cachedOnly atomic.Bool
 	zeroCopy   atomic.Bool
-	readahead  readahead
 	verified   atomic.Int64 // bytes, by Pin
 
 	mu   sync.Mutex

@@ -13,8 +13,9 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// scrubBytes is what a scrub reads with one call; an append to the file waits for it.
-const scrubBytes = 256 << 10
+// verifyBytes is the buffer that payloads are checked in. It stays in the CPU's cache, and an
+// append waits for no more than one direct read of it.
+const verifyBytes = 256 << 10
 
 // Scrub checks the payloads at places, which are Adjacent, as they are on the disk: it
 // neither uses nor fills the page cache where the file system allows that. It returns how
@@ -41,14 +42,18 @@ func (l *Log) scrub(path string, flags int, places []Place) (int, error) {
 		return 0, err
 	}
 	defer func() { _ = f.Close() }()
-	buf := record.GetBuffer(scrubBytes + blockBytes)
-	defer record.PutBuffer(buf)
-	buf = buf[:scrubBytes+blockBytes]
-	last := places[len(places)-1]
-	r := blockReader{file: f, end: last.end(), buf: buf[-uintptr(unsafe.Pointer(&buf[0]))%blockBytes:][:scrubBytes]}
 	if flags == 0 {
-		defer dropCached(f, places[0].Offset, r.end)
+		defer dropCached(f, places[0].Offset, places[len(places)-1].end())
 	}
+	return l.verifyPlaces(f, places)
+}
+
+// verifyPlaces returns how many of the adjacent payloads in f are intact, and why the next is not.
+func (l *Log) verifyPlaces(f *os.File, places []Place) (int, error) {
+	buf := record.GetBuffer(verifyBytes)[:verifyBytes]
+	defer record.PutBuffer(buf)
+	aligned := buf[-uintptr(unsafe.Pointer(&buf[0]))%blockBytes:][:verifyBytes-blockBytes]
+	r := blockReader{file: f, end: places[len(places)-1].end(), buf: aligned}
 	for i, p := range places {
 		p = l.storedPlace(p)
 		sum, err := r.checksum(p.Offset, p.end())

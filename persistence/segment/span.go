@@ -31,6 +31,13 @@ type Span struct {
 	checked  time.Time
 }
 
+// EnableZeroCopy allows Pin, or says why it cannot.
+func (s *Files) EnableZeroCopy() error {
+	err := canZeroCopy()
+	s.zeroCopy.Store(err == nil)
+	return err
+}
+
 func (l *Log) zeroCopy() bool { return l.opt.Cipher == nil && l.files.zeroCopy.Load() }
 
 func (p Place) end() int64 { return p.Offset + int64(p.Bytes) }
@@ -44,7 +51,7 @@ func Adjacent(places []Place) int {
 	return n
 }
 
-// Pin verifies the payloads at places, which are Adjacent, without copying them. With
+// Pin verifies the payloads at places, which are Adjacent, and keeps no copy. With
 // trust it skips those that were written or verified recently; see view. After an error
 // ReadAll must decide: only that tells damage from a file that cannot be mapped.
 func (l *Log) Pin(places []Place, trust bool) (*Span, error) {
@@ -80,9 +87,8 @@ func (s *Span) verify(places []Place, trust bool) error {
 	if err != nil {
 		return err
 	}
-	warm := resident(v.data, s.from, s.to)
 	switch {
-	case !warm:
+	case !resident(v.data, s.from, s.to):
 		v.forget() // readahead is about to bring more than these bytes back from the disk
 	case trust:
 		places = places[trusted:]
@@ -90,8 +96,7 @@ func (s *Span) verify(places []Place, trust bool) error {
 	if len(places) == 0 {
 		return nil
 	}
-	v.advise(s.log.files.readahead.admit(s.log.gid, s.made))
-	if err := verifyMapped(v.data, places, warm); err != nil {
+	if _, err := s.log.verifyPlaces(s.file.File, places); err != nil {
 		v.forget()
 		return err
 	}

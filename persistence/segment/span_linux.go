@@ -2,10 +2,7 @@ package segment
 
 import (
 	"errors"
-	"fmt"
-	"hash/crc32"
 	"os"
-	"runtime/debug"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -40,27 +37,10 @@ func mmap(f *os.File, at, size int64) ([]byte, error) {
 
 func munmap(data []byte) { _ = unix.Munmap(data) } // fails only for what is no mapping
 
-// aligned is data[from:to], widened to multiples of unit.
-func aligned(data []byte, from, to, unit int64) []byte {
-	return data[from-from%unit : min((to+unit-1)/unit*unit, int64(len(data)))]
-}
-
-// advise chooses how the kernel reads ahead. Both are hints, which it may refuse.
-func (v *view) advise(huge bool) {
-	advice := int32(unix.MADV_NOHUGEPAGE)
-	if huge {
-		advice = unix.MADV_HUGEPAGE
-	}
-	if v.advice.Swap(advice) != advice {
-		_ = unix.Madvise(v.data, unix.MADV_SEQUENTIAL)
-		_ = unix.Madvise(v.data, int(advice))
-	}
-}
-
 // resident reports whether all of data[from:to] is in the page cache.
 func resident(data []byte, from, to int64) bool {
 	var pages [512]byte
-	for rest := aligned(data, from, to, pageBytes); len(rest) > 0; {
+	for rest := data[from-from%pageBytes : to]; len(rest) > 0; {
 		n := min(int64(len(rest)), int64(len(pages))*pageBytes)
 		_, _, errno := unix.RawSyscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&rest[0])), uintptr(n), uintptr(unsafe.Pointer(&pages[0])))
 		if errno != 0 {
@@ -81,46 +61,6 @@ func cached(f *os.File, from, to int64) bool {
 	var st unix.Cachestat_t
 	err := unix.Cachestat(uint(f.Fd()), &unix.CachestatRange{Off: uint64(from), Len: uint64(to - from)}, &st, 0)
 	return err == nil && int64(st.Cache) > (to-1)/pageBytes-from/pageBytes
-}
-
-// populate maps data[from:to] in a system call. A page fault that waits for the disk would
-// keep its processor from other goroutines, and hold up the garbage collector.
-func populate(data []byte, from, to int64, warm bool) error {
-	pages := aligned(data, from, to, pageBytes)
-	if warm {
-		err := unix.Madvise(pages, unix.MADV_POPULATE_READ)
-		if errors.Is(err, unix.EINVAL) { // before Linux 5.14
-			return nil
-		}
-		return err
-	}
-	if _, errno := blocking(unix.SYS_MADVISE, uintptr(unsafe.Pointer(&pages[0])), uintptr(len(pages)), unix.MADV_POPULATE_READ, 0); errno != 0 {
-		return errno
-	}
-	return nil
-}
-
-// verifyMapped checks the payloads at places where they lie in the page cache.
-func verifyMapped(data []byte, places []Place, warm bool) (err error) {
-	last := places[len(places)-1]
-	from, to := places[0].Offset, last.end()
-	defer debug.SetPanicOnFault(debug.SetPanicOnFault(true))
-	defer func() {
-		// Mapped pages would count as the process's memory, and could not be evicted by Punch.
-		_ = unix.Madvise(aligned(data, from, to, folioBytes), unix.MADV_DONTNEED)
-		if fault := recover(); fault != nil { // the file was truncated, or the disk failed
-			err = fmt.Errorf("read a mapped segment: %v", fault)
-		}
-	}()
-	if err := populate(data, from, to, warm); err != nil {
-		return err
-	}
-	for _, p := range places {
-		if crc32.Checksum(data[p.Offset:][:p.Bytes], Table) != p.CRC {
-			return ErrFrame
-		}
-	}
-	return nil
 }
 
 // sendfile does not tell Go's scheduler of the call, which waits for neither the socket nor,

@@ -12,7 +12,7 @@ func TestSpansAndTrustExpire(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		files := NewFiles(4)
 		defer files.Close()
-		if err := files.EnableZeroCopy(0); err != nil {
+		if err := files.EnableZeroCopy(); err != nil {
 			t.Fatal(err)
 		}
 		l, err := Open(files, t.TempDir(), 1, Options{Bytes: 1 << 20, State: func() ([]byte, uint64) { return nil, 0 }})

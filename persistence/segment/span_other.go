@@ -13,9 +13,7 @@ func canZeroCopy() error { return errors.ErrUnsupported }
 func stampOf(*os.File) (stamp, error)                 { return stamp{}, errors.ErrUnsupported }
 func mmap(*os.File, int64, int64) ([]byte, error)     { return nil, errors.ErrUnsupported }
 func munmap([]byte)                                   {}
-func (*view) advise(bool)                             {}
 func resident([]byte, int64, int64) bool              { return false }
-func verifyMapped([]byte, []Place, bool) error        { return errors.ErrUnsupported }
 func sendfile(int, *os.File, int64, int) (int, error) { return 0, errors.ErrUnsupported }
 func evict(*os.File, int64) bool                      { return true }
 func cached(*os.File, int64, int64) bool              { return false }

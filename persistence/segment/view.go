@@ -25,10 +25,9 @@ const (
 // else has changed the file. Direct writes earn no trust: their bytes come from the disk.
 type view struct {
 	mapping sync.RWMutex // read-locked while data or the descriptor is in use
-	data    []byte
+	data    []byte       // never read: mincore needs a mapping
 	closed  bool
 	mapped  atomic.Bool
-	advice  atomic.Int32 // the last readahead advice
 
 	mu      sync.Mutex
 	stamp   stamp  // after this process's last write

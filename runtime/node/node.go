@@ -165,7 +165,7 @@ func Open(o Options) (*Node, error) {
 	n.topics, n.quotas = &topics{n: n}, kafka.NewQuotas()
 	n.memory = kafka.NewMemory(o.Config.Memory.WithDefaults().Budget)
 	if n.servesTopics() && !o.Config.Kafka.NoZeroCopy {
-		store.EnableZeroCopy(o.Config.Memory.WithDefaults().Budget)
+		store.EnableZeroCopy()
 	}
 	if n.servesTopics() {
 		n.awaits("the node is starting")

@@ -31,7 +31,7 @@ func Start(t testing.TB) *broker.Broker {
 	if err != nil {
 		t.Fatal(err)
 	}
-	store.EnableZeroCopy(64 << 20)
+	store.EnableZeroCopy()
 	system := actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return quiet }))
 	ctx, cancel := context.WithTimeout(context.Background(), startMax)
 	defer cancel()

@@ -104,7 +104,7 @@ func (c *Cluster) Start(n int32) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
-	is.store.EnableZeroCopy(64 << 20)
+	is.store.EnableZeroCopy()
 	is.system = actor.NewActorSystem(actor.WithLoggerFactory(func(*actor.ActorSystem) *slog.Logger { return c.log }))
 	is.transport, err = c.Net.Start(transport.Options{Node: n, Name: "n" + strconv.Itoa(int(n)), Cluster: func() string { return "" }, System: is.system, Log: c.log})
 	if err != nil {
