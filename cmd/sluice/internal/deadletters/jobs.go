@@ -29,8 +29,8 @@ source's through its interceptors, or either into --topic. A letter leaves the q
 durable or delivered, so a crash loses none. One that fails again comes back with the same id.
 
 The node does the work, one node after the other. An interrupt stops it; a lost connection does not.`,
-		Example: `  sluice dlq redrive a1/k1 --code 'http 400' --rate 500/s
-  sluice dlq redrive a1/r1.source --topic rejected --where 'body contains "order"' --dry-run`,
+		Example: `  sluice dlq redrive a1/k1 --code delivery_failed --rate 500/s
+  sluice dlq redrive a1/r1.source --topic rejected --where 'json.type=="order"' --dry-run`,
 		Args: cobra.MinimumNArgs(1),
 	}
 	selection := withSelection(cmd)

@@ -36,7 +36,7 @@ func newList() *cobra.Command {
 		Long: `Without QUEUE, lists the queues. With it, lists its letters, oldest first and node by node.
 -o json then prints a whole letter per line, with the body in base64, and -o name only the ids.`,
 		Example: `  sluice dlq list
-  sluice dlq list a1/k1 --where 'headers.host == "web1"' --limit 0 -o json`,
+  sluice dlq list a1/k1 --where 'headers.host=="web1"' --limit 0 -o json`,
 		Args: cobra.MaximumNArgs(1),
 	}
 	selection := withSelection(cmd)
