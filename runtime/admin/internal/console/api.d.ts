@@ -465,6 +465,8 @@ export interface DeadLetterJob {
   scanned: number;
   /** The letters redriven or purged; in a dry run, those that would be. */
   done: number;
+  /** Of those redriven, how many had failed again when the job ended. From a durable channel more can follow. */
+  returned: number;
   /** Selected letters that cannot be redriven, and stay. */
   skipped: number;
   /** Why the first of them cannot. */

@@ -47,8 +47,15 @@ export function renderHeader(shown, onUserChange) {
       button(icon(svg('circle', { cx: 8, cy: 8, r: 6 }), svg('path', { d: 'M8 2a6 6 0 0 1 0 12z', fill: 'currentColor' })), toggleTheme,
         { kind: 'quiet', label: 'Switch theme', title: 'Switch between light and dark' }),
       h('span', { class: 'wide' }, button('?', showHelp, { kind: 'quiet', label: 'Keyboard shortcuts', title: 'Keyboard shortcuts' }))));
-  top.querySelector('[aria-current]')?.scrollIntoView({ block: 'nearest', inline: 'nearest' });
+  revealCurrentPage();
 }
+
+/** On a narrow screen the navigation scrolls. */
+function revealCurrentPage() {
+  const link = document.querySelector('#top [aria-current]'), nav = link?.parentElement;
+  if (link && nav) nav.scrollLeft += link.getBoundingClientRect().left - nav.clientWidth / 2;
+}
+matchMedia('(max-width: 720px)').addEventListener('change', revealCurrentPage);
 
 /** The hash belongs to the router. @param {Event} event */
 function skipToContent(event) {

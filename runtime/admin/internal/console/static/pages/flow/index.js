@@ -5,7 +5,6 @@ import { searchBox } from '../../lib/form.js';
 import { poll } from '../../lib/poll.js';
 import { href } from '../../lib/router.js';
 import { button, emptyState, errorState, loading, pageHeader } from '../../lib/ui.js';
-import { showClients } from './clients.js';
 import { eventDrawer } from './events.js';
 import { buildGraph } from './graph.js';
 import { leftOut, picture } from './picture.js';
@@ -41,13 +40,14 @@ export function mount(page) {
 
   function draw() {
     const empty = overview && !overview.agents?.length && !overview.totals.topics && !overview.totals.groups;
+    const topic = graph?.topics.find((card) => !card.topic?.internal);
     render(page.root,
       pageHeader('Flow', {
         summary: overview && nodeLegend(overview),
         actions: !empty && [
           searchBox('Filter by name', page.query.get('q'), (q) => page.setQuery({ q })),
           button('Pause', togglePause, { pressed: paused, title: 'Hold the picture still' }),
-          overview?.nodes?.some((n) => n.kafka) && button('Connect a client', () => overview && showClients(overview)),
+          topic && h('a', { class: 'button', href: href(['topics', topic.name], { tab: 'connect' }) }, 'Connect a client'),
         ],
       }),
       errorState(error, poller.refresh),
