@@ -1,6 +1,6 @@
 // Measures the console on a large cluster: each page's time until it shows data, and the nodes' CPU time while it is open.
 //
-//   node size.js [--topics 1000] [--replicas 3] [--seconds 30] [--profiles DIR] [HASH...]
+//   node size.js [--topics 1000] [--replicas 3] [--seconds 20] [--profiles DIR] [HASH...]
 //
 // Each topic has ten partitions with records, and a group that is behind in all of them. 50 records a second arrive all over them.
 // It reads /proc, so it needs Linux.
@@ -16,7 +16,7 @@ import { eventually, passwords, setUp } from './harness.js';
 const { values, positionals } = parseArgs({
   allowPositionals: true,
   options: {
-    topics: { type: 'string', default: '1000' }, replicas: { type: 'string', default: '3' }, seconds: { type: 'string', default: '30' }, profiles: { type: 'string' },
+    topics: { type: 'string', default: '1000' }, replicas: { type: 'string', default: '3' }, seconds: { type: 'string', default: '20' }, profiles: { type: 'string' },
   },
 });
 const seconds = Number(values.seconds), partitions = 10;
@@ -91,17 +91,21 @@ console.log(`${size.topics} topics, ${size.partitions} partitions with ${values.
 const print = (name, usable, loads) => console.log(name.padEnd(24) + [usable, ...loads].map((cell) => cell.padStart(11)).join(''));
 print('', 'usable in', cluster.nodes.map((n) => `${n.name} CPU`));
 await sleep(seconds * 1000); // the work of the start fades
-const closed = await load('closed');
-print('no console', '', closed.map((percent) => `${percent.toFixed(1)} %`));
+// The nodes' own load drifts, so each page is compared with the periods without a console before and after it.
+let before = await load('closed');
+print('no console', '', before.map((percent) => `${percent.toFixed(1)} %`));
 for (const hash of hashes) {
   const page = await open(hash); // a new browser context: nothing is cached
   await loaded(page);
   const usable = await page.evaluate(() => performance.now());
-  const more = (await load(hash)).map((percent, i) => percent - closed[i]);
-  print(hash, `${Math.round(usable)} ms`, more.map((percent) => `${percent < 0 ? '' : '+'}${percent.toFixed(1)} %`));
+  const during = await load(hash);
   for (const problem of page.problems()) console.error(problem);
   await page.context().close();
+  const after = await load('closed');
+  const more = during.map((percent, i) => percent - (before[i] + after[i]) / 2);
+  print(hash, `${Math.round(usable)} ms`, more.map((percent) => `${percent < 0 ? '' : '+'}${percent.toFixed(1)} %`));
+  print('no console', '', after.map((percent) => `${percent.toFixed(1)} %`));
+  before = after;
 }
-print('no console, again', '', (await load('closed-again')).map((percent) => `${percent.toFixed(1)} %`));
 await browser.close();
 process.exit();
