@@ -38,14 +38,14 @@ const unpolled = "There is no backoff: the source continues as soon as there are
 var sinkCommon = []Property{
 	{Name: "type", Type: String, Required: true, Meaning: "The sink type: an alias or a Java class name."},
 	{Name: "channel", Type: String, Required: true, Meaning: "The channel that the sink takes its events from."},
-	{Name: "deadLetter.afterFailures", Type: Int, Default: "0", Min: 0, Max: maxInt, Meaning: "How often an event may fail on its own before it becomes a dead letter; 0 retries forever, as Flume does."},
+	{Name: "deadLetter.afterFailures", Type: Int, Default: "0", Min: 0, Max: maxInt, Meaning: "How often an event may fail on its own before it becomes a dead letter; 0 retries forever, as Flume does.", Support: Noted, Note: "sluice only"},
 	deadLetterMaxBytes, deadLetterWhenFull,
 }
 
 // The bound of a source's or sink's dead-letter queue.
 var (
-	deadLetterMaxBytes = Property{Name: "deadLetter.maxBytes", Type: Long, Unit: "bytes", Default: "1073741824", Min: 0, Max: maxLong, Meaning: "The size at which the dead-letter queue is full; 0 is no limit."}
-	deadLetterWhenFull = Property{Name: "deadLetter.whenFull", Type: Enum, Values: []string{"block", "discard"}, Default: "block", Meaning: "Whether a full dead-letter queue holds up the flow, or discards and counts new letters."}
+	deadLetterMaxBytes = Property{Name: "deadLetter.maxBytes", Type: Long, Unit: "bytes", Default: "1073741824", Min: 0, Max: maxLong, Meaning: "The size at which the dead-letter queue is full; 0 is no limit.", Support: Noted, Note: "sluice only"}
+	deadLetterWhenFull = Property{Name: "deadLetter.whenFull", Type: Enum, Values: []string{"block", "discard"}, Default: "block", Meaning: "Whether a full dead-letter queue holds up the flow, or discards and counts new letters.", Support: Noted, Note: "sluice only"}
 )
 
 var channelCommon = []Property{
