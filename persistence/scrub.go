@@ -17,7 +17,7 @@ func (s *Store) FindLog(name string) *Log { return s.catalogue.byName(name) }
 // It stops after damage, which it returns as a read would; next is then behind it.
 func (l *Log) Scrub(from, to record.Offset, limit int) (next record.Offset, bytes int, err error) {
 	for {
-		g, cut, inlined, start := l.gen.Load(), l.cuts.number.Load(), l.release.inlined.Load(), l.Start()
+		g, cut, inlined, start := l.gen.Load(), l.number.Load(), l.release.inlined.Load(), l.Start()
 		next, bytes, err = l.scrubOnce(max(from, start), to, limit)
 		switch {
 		case err == nil:
@@ -38,7 +38,7 @@ func (l *Log) Scrub(from, to record.Offset, limit int) (next record.Offset, byte
 }
 
 func (l *Log) scrubOnce(from, to record.Offset, limit int) (next record.Offset, bytes int, err error) {
-	cut := l.cuts.number.Load()
+	cut := l.number.Load()
 	end := min(to, l.Next())
 	if memory := l.memoryFrom(0, 1); len(memory) > 0 { // not on the disk yet
 		end = min(end, memory[0].Base)

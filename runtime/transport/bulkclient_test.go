@@ -62,7 +62,9 @@ func TestBulkClientCarriesEverySizeAnswersPingsAndReconnects(t *testing.T) {
 	}
 
 	_ = (<-conns).Close()
-	<-troubles
+	if <-troubles == nil {
+		t.Error("the lost connection was reported without a cause")
+	}
 	for arrived := false; !arrived; {
 		_ = from.publish("to", []byte("again"))
 		from.flush()

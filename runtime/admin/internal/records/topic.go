@@ -117,7 +117,7 @@ func (t *topic) listOffsets(ctx context.Context, at int64, set func(*partition, 
 			req.IsolationLevel, req.Topics = t.isolation, []kmsg.ListOffsetsRequestTopic{{Topic: t.name, Partitions: partitions}}
 			resp, err := req.RequestWith(ctx, t.client.Broker(int(leader)))
 			if err != nil {
-				t.unreachable(leader, err)
+				_ = t.unreachable(leader, err)
 				return
 			}
 			for _, answer := range resp.Topics[0].Partitions {
