@@ -544,8 +544,8 @@ func TestTheLogHearsOfDeadLettersAtMostOnceAMinute(t *testing.T) {
 		if len(told) != 2 || !strings.Contains(told[0], "events=1 file="+file) || !strings.Contains(told[1], "events=61 file="+file) {
 			t.Errorf("the log says %q, want 1 event and a minute later 61, with the file", told)
 		}
-		if got := s.part("sink/k1").Remark; !strings.HasPrefix(got, "90 events") || !strings.Contains(got, file) {
-			t.Errorf("the part says %q, want 90 events and the file", got)
+		if got := s.part("sink/k1").Remark; !strings.HasPrefix(got, "90 events") || !strings.Contains(got, file) || strings.Contains(got, "does not fit") {
+			t.Errorf("the part says %q, want 90 events and the file, and no reason, which may quote an event", got)
 		}
 	})
 }

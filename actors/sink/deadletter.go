@@ -32,7 +32,8 @@ func (d *drain) setAside(o *outlet) error {
 		return err
 	}
 	o.pending.dead += len(o.letters)
-	now, why := time.Now(), o.letters[len(o.letters)-1].Reason
+	last := &o.letters[len(o.letters)-1]
+	now, why := time.Now(), last.Reason
 	if discarded > 0 && now.Sub(d.aside.toldLost) >= tellEvery {
 		d.aside.toldLost = now
 		d.Log.Error("the dead-letter queue is full; undeliverable events are discarded", "sink", o.Name, "file", d.DeadLetters, "err", why)
@@ -42,7 +43,8 @@ func (d *drain) setAside(o *outlet) error {
 	}
 	d.aside.records += len(o.letters) - discarded
 	d.checkRoom = true
-	d.Tree.Remark(d.self, fmt.Sprintf("%d events could not be delivered and were written to the dead-letter file %s: %s", d.aside.records, d.DeadLetters, why))
+	// Readers of the admin API see remarks, and a reason may quote the event.
+	d.Tree.Remark(d.self, fmt.Sprintf("%d events could not be delivered and were written to the dead-letter file %s: %s", d.aside.records, d.DeadLetters, last.Code))
 	if now.Sub(d.aside.told) >= tellEvery {
 		d.aside.told = now
 		d.Log.Warn("undeliverable events are written to the dead-letter file",
