@@ -40,10 +40,10 @@ func (s *Server) accessRoutes() []route {
 		})},
 		{"GET /api/v1/acls", httpauth.Reader, withQuery(aclQuery, a.acls)},
 		{"POST /api/v1/acl/create", httpauth.Admin, kafkaChange(s, func(ctx context.Context, c *kgo.Client, rule ACL) error {
-			return access.ACL(rule).Create(ctx, c.SeedBrokers()[0])
+			return access.CreateACL(ctx, c.SeedBrokers()[0], rule)
 		})},
 		{"POST /api/v1/acl/delete", httpauth.Admin, kafkaChange(s, func(ctx context.Context, c *kgo.Client, rule ACL) error {
-			return access.ACL(rule).Delete(ctx, c.SeedBrokers()[0])
+			return access.DeleteACL(ctx, c.SeedBrokers()[0], rule)
 		})},
 		{access.AuditRoute, httpauth.Admin, withQuery(access.ParseAuditQuery, a.audit)},
 		{access.AuditRoute + "/verify", httpauth.Admin, a.verifyAudit},
@@ -77,7 +77,6 @@ func (a accessAPI) audit(w http.ResponseWriter, r *http.Request, q audit.Query) 
 			page.Node = m.Name
 		}
 	}
-	limitWrite(w)
 	conclude(w, page, err)
 }
 
@@ -86,6 +85,5 @@ func (a accessAPI) verifyAudit(w http.ResponseWriter, r *http.Request) {
 	if errors.Is(err, access.ErrNoAuditFile) {
 		err = &remoteError{err.Error(), ErrNotFound}
 	}
-	limitWrite(w)
 	conclude(w, chain, err)
 }

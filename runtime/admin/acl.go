@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/runtime/admin/internal/access"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 )
@@ -24,15 +25,7 @@ type ACLDecision struct {
 }
 
 // ACL is one rule, with Kafka's names.
-type ACL struct {
-	Type       string `json:"type"`
-	Name       string `json:"name"`
-	Pattern    string `json:"pattern"`
-	Principal  string `json:"principal"`
-	Host       string `json:"host"`
-	Operation  string `json:"operation"`
-	Permission string `json:"permission"`
-}
+type ACL = access.ACL
 
 func (s *Server) checkACL(w http.ResponseWriter, r *http.Request) {
 	q := r.URL.Query()

@@ -122,6 +122,5 @@ func (s *Server) actorList(w http.ResponseWriter, r *http.Request) {
 	for _, row := range rows[offset:min(offset+limit, len(rows))] {
 		page.Rows = append(page.Rows, *row)
 	}
-	limitWrite(w)
 	answer(w, http.StatusOK, page)
 }

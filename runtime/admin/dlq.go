@@ -3,13 +3,14 @@ package admin
 import (
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"net/url"
-	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/runtime/admin/internal/paging"
 	"github.com/sluicehq/sluice/runtime/internal/dlq"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
@@ -57,7 +58,6 @@ func (s *Server) withDeadLetters(w http.ResponseWriter, fn func(*dlq.Service) (a
 		return
 	}
 	v, err := fn(n.DeadLetters())
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(relayTimeout)) // an embedder's writer may have none
 	switch {
 	case errors.Is(err, dlq.ErrNotFound):
 		conclude(w, nil, &remoteError{err.Error(), ErrNotFound})
@@ -94,14 +94,11 @@ func (s *Server) dlqQueues(w http.ResponseWriter, r *http.Request) {
 
 // dlqCount reads an optional number of a query.
 func dlqCount(query url.Values, name string) (int, error) {
-	if query.Get(name) == "" {
-		return 0, nil
-	}
-	n, err := strconv.ParseUint(query.Get(name), 10, 31)
+	n, err := paging.Number(query, name, 0, 0, math.MaxInt32)
 	if err != nil {
-		return 0, fmt.Errorf("%w: %s is %.32q, want a number of 0 or more", dlq.ErrInvalid, name, query.Get(name))
+		return 0, fmt.Errorf("%w: %w", dlq.ErrInvalid, err)
 	}
-	return int(n), nil
+	return n, nil
 }
 
 func (s *Server) dlqLetters(w http.ResponseWriter, r *http.Request) {

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -36,7 +37,7 @@ type forwarding struct {
 
 // forwardable has the node that ?node= names answer a route. The caller's role is checked
 // here first, and both nodes audit the request.
-func forwardable(peers *peerhttp.Network, to route) route {
+func forwardable(closing context.Context, peers *peerhttp.Network, to route) route {
 	if to.role == httpauth.Open {
 		return to
 	}
@@ -57,13 +58,13 @@ func forwardable(peers *peerhttp.Network, to route) route {
 		case onlyHere:
 			refuse(w, http.StatusBadRequest, fmt.Errorf("backups and profiles are not forwarded: ask node %s itself", member.Name))
 		default:
-			forward(w, r, peers, member)
+			forward(closing, w, r, peers, member)
 		}
 	}
 	return to
 }
 
-func forward(w http.ResponseWriter, r *http.Request, peers *peerhttp.Network, to peerhttp.Member) {
+func forward(closing context.Context, w http.ResponseWriter, r *http.Request, peers *peerhttp.Network, to peerhttp.Member) {
 	if w, ok := w.(*response); ok {
 		w.request = forwarding{to.Name}
 	}
@@ -76,8 +77,16 @@ func forward(w http.ResponseWriter, r *http.Request, peers *peerhttp.Network, to
 		refuse(w, status, fmt.Errorf("request body: %w", err))
 		return
 	}
-	answer, err := peers.Do(r.Context(), to, peerhttp.Request{Caller: callerOf(w), Method: r.Method, Path: r.URL.RequestURI(), Body: body})
+	ctx, cancel := context.WithCancel(r.Context())
+	defer cancel()
+	if r.Method != http.MethodPost { // a long poll must not hold up the node's stop
+		defer context.AfterFunc(closing, cancel)()
+	}
+	answer, err := peers.Do(ctx, to, peerhttp.Request{Caller: callerOf(w), Method: r.Method, Path: r.URL.RequestURI(), Body: body})
 	if err != nil {
+		if ctx.Err() != nil && closing.Err() != nil {
+			err = ErrDraining
+		}
 		conclude(w, nil, err)
 		return
 	}

@@ -28,7 +28,7 @@ func (s *Server) withKafka(w http.ResponseWriter, fn func(*kgo.Client) (any, err
 
 // concludeKafka is conclude for errors that may wrap one of Kafka's.
 func concludeKafka(w http.ResponseWriter, v any, err error) {
-	limitWrite(w)
+	err = localclient.Explain(err)
 	is := func(targets ...error) bool {
 		return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 	}
@@ -39,7 +39,7 @@ func concludeKafka(w http.ResponseWriter, v any, err error) {
 		err = &remoteError{err.Error(), ErrForbidden}
 	case is(localclient.ErrNoBroker, kerr.UnknownTopicOrPartition, kerr.UnknownTopicID, kerr.GroupIDNotFound):
 		err = &remoteError{err.Error(), ErrNotFound}
-	case isKafka && code.Retriable, is(context.DeadlineExceeded, net.ErrClosed):
+	case isKafka && code.Retriable, is(context.DeadlineExceeded, net.ErrClosed, localclient.ErrRefused):
 		refuse(w, http.StatusServiceUnavailable, err)
 		return
 	case isKafka && !is(kerr.UnknownServerError):

@@ -11,6 +11,7 @@ import (
 var openAPI []byte
 
 func serveOpenAPI(w http.ResponseWriter, _ *http.Request) {
+	limitWrite(w)
 	w.Header().Set("Content-Type", "application/json")
 	_, _ = w.Write(openAPI) // an error means that the client has gone
 }

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -11,6 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/runtime/admin/internal/clusterstate"
+	"github.com/sluicehq/sluice/runtime/admin/internal/paging"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -138,22 +138,16 @@ func (s *Server) overview(w http.ResponseWriter, r *http.Request) {
 		conclude(w, nil, err)
 		return
 	}
-	limitWrite(w)
 	answer(w, http.StatusOK, snapshot.Overview(OverviewQuery{Limit: limit, Filter: r.URL.Query().Get("filter"), Related: r.URL.Query().Has("related")}))
 }
 
 // numberParameter reads a query parameter from 0 to most, or refuses the request.
 func numberParameter(w http.ResponseWriter, r *http.Request, name string, otherwise, most int) (int, bool) {
-	text := r.URL.Query().Get(name)
-	if text == "" {
-		return otherwise, true
+	n, err := paging.Number(r.URL.Query(), name, otherwise, 0, most)
+	if err != nil {
+		refuse(w, http.StatusBadRequest, err)
 	}
-	n, err := strconv.Atoi(text)
-	if err != nil || n < 0 || n > most {
-		refuse(w, http.StatusBadRequest, fmt.Errorf("%s=%.32q: want a number from 0 to %d", name, text, most))
-		return 0, false
-	}
-	return n, true
+	return n, err == nil
 }
 
 // Overview is the whole cluster with its rates, whichever node is asked.

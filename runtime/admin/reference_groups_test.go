@@ -1,8 +1,6 @@
 package admin
 
 import (
-	"reflect"
-
 	"github.com/sluicehq/sluice/runtime/admin/internal/access"
 	"github.com/sluicehq/sluice/runtime/admin/internal/groups"
 )
@@ -15,7 +13,6 @@ const (
 )
 
 var _ = func() bool {
-	standIns[reflect.TypeFor[access.ACL]()] = reflect.TypeFor[ACL]()
 	return true
 }()
 

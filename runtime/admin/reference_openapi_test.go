@@ -188,7 +188,7 @@ func (r *reference) openAPI(table []route) string {
 		"security": []any{jsonObject{}, jsonObject{"basic": []any{}}, jsonObject{"bearer": []any{}}, jsonObject{"certificate": []any{}}},
 		"paths":    paths,
 		"components": jsonObject{
-			"schemas":   schemas,
+			"schemas": schemas,
 			"parameters": jsonObject{"node": jsonObject{
 				"name": "node", "in": "query", "description": "the name or id of another node of the cluster, which then answers", "schema": jsonObject{"type": "string"},
 			}},

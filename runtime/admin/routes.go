@@ -78,7 +78,7 @@ func (s *Server) table() []route {
 func (s *Server) routes() http.Handler {
 	mux := http.NewServeMux()
 	for _, r := range s.table() {
-		mux.Handle(r.pattern, s.checked(invalidating(forwardable(s.peers, r), s.state.Invalidate, s.actorCache.invalidate)))
+		mux.Handle(r.pattern, s.checked(invalidating(forwardable(s.closing, s.peers, r), s.state.Invalidate, s.actorCache.invalidate)))
 	}
 	mux.Handle("/", console.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusNotFound, fmt.Errorf("%s %s: %w", r.Method, r.URL.Path, ErrNotFound))

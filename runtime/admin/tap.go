@@ -71,7 +71,6 @@ func (h tapHandlers) events(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusBadRequest, errors.New("cursor is a number from the previous answer, and wait a duration such as 2s"))
 		return
 	}
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(tap.WaitMax + relayTimeout)) // an embedder's writer may have none
 	page, err := h.hub.Read(r.Context(), query.Get("id"), cursor, wait)
 	concludeTap(w, page, err)
 }

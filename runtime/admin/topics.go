@@ -55,7 +55,7 @@ func describeTopic(now *clusterstate.Snapshot, q topics.Query) (any, error) {
 }
 
 func noTopic(name string) error {
-	return &remoteError{fmt.Sprintf("there is no topic %q", name), ErrNotFound}
+	return &remoteError{fmt.Sprintf("there is no topic %.250q", name), ErrNotFound}
 }
 
 func (s *Server) topicConfigs(w http.ResponseWriter, r *http.Request) {

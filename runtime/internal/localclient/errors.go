@@ -1,9 +1,13 @@
 package localclient
 
 import (
+	"errors"
 	"fmt"
+	"strings"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 type reworded struct {
@@ -22,3 +26,19 @@ func Reword(cause error, format string, args ...any) error {
 
 // Invalid returns the error of a request that cannot succeed as it is.
 func Invalid(format string, args ...any) error { return Reword(kerr.InvalidRequest, format, args...) }
+
+// ErrRefused is a connection that another node closed before it answered anything.
+var ErrRefused = errors.New("a node closed the connection: it is starting or stopping, or runs an older version")
+
+// Explain replaces the client library's guess that TLS or SASL is missing, which these
+// connections never use, with ErrRefused.
+func Explain(err error) error {
+	cause := err
+	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(shards.Errs) > 0 {
+		cause = shards.Errs[0].Err
+	}
+	if guess, ok := errors.AsType[*kgo.ErrFirstReadEOF](cause); ok {
+		return Reword(ErrRefused, "%s", strings.Replace(err.Error(), guess.Error(), ErrRefused.Error(), 1))
+	}
+	return err
+}

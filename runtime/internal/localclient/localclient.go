@@ -41,11 +41,14 @@ type Factory struct {
 // ForCaller returns a client with the caller's principal and host, which the handler
 // closes. The node's owner can read the data directory, so no ACLs apply to them.
 func (f *Factory) ForCaller(c httpauth.Caller, opts ...kgo.Opt) (*kgo.Client, error) {
+	anonymous := c.Principal == security.Anonymous && c.Role < httpauth.Admin
 	switch {
 	case f == nil:
 		return nil, ErrNoBroker
-	case c.Principal == "", c.Principal == security.Anonymous && c.Role < httpauth.Admin && !f.servesAnonymous(c.Host):
+	case c.Principal == "", anonymous && !f.servesAnonymous(c.Host):
 		return nil, ErrAnonymous
+	case anonymous && c.Via != "": // the node that the caller can reach may have other listeners
+		return nil, Reword(ErrAnonymous, "log in first, or ask without node=: any node serves all topics and groups")
 	}
 	owner := c.Role == httpauth.Admin && strings.HasPrefix(string(c.Principal), "Unix:")
 	return f.client(inprocess.Identity{Node: owner, Caller: c.Principal, Host: c.Host}, opts)
@@ -70,6 +73,7 @@ func (f *Factory) client(id inprocess.Identity, opts []kgo.Opt) (*kgo.Client, er
 	return kgo.NewClient(append([]kgo.Opt{
 		kgo.SeedBrokers(f.Seed), kgo.ClientID("sluice-admin-api"), kgo.DisableClientMetrics(),
 		kgo.MetadataMinAge(100 * time.Millisecond), kgo.RetryTimeout(retryTimeout),
+		kgo.AlwaysRetryEOF(), // see ErrRefused; another node may be able to answer
 		kgo.Dialer(func(_ context.Context, _, address string) (net.Conn, error) { return f.Dial(address, id) }),
 	}, opts...)...)
 }

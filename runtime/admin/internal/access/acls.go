@@ -18,7 +18,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/kafkaadmin"
 )
 
-// ACL is one rule, with Kafka's names. It converts to and from admin.ACL.
+// ACL is one rule, with Kafka's names. It is exported as admin.ACL.
 type ACL struct {
 	Type       string `json:"type"`
 	Name       string `json:"name"`
@@ -122,8 +122,8 @@ func checkEffect(r acl.Rule) error {
 	return nil
 }
 
-// Create adds the ACL. One that exists stays as it is.
-func (a ACL) Create(ctx context.Context, broker kmsg.Requestor) error {
+// CreateACL adds an ACL. One that exists stays as it is.
+func CreateACL(ctx context.Context, broker kmsg.Requestor, a ACL) error {
 	r, err := a.rule()
 	if err := cmp.Or(err, checkEffect(r)); err != nil {
 		return err
@@ -139,8 +139,8 @@ func (a ACL) Create(ctx context.Context, broker kmsg.Requestor) error {
 	return explainCode("add the ACL", resp.Results[0].ErrorCode, resp.Results[0].ErrorMessage, "Alter")
 }
 
-// Delete removes exactly this ACL.
-func (a ACL) Delete(ctx context.Context, broker kmsg.Requestor) error {
+// DeleteACL removes exactly this ACL.
+func DeleteACL(ctx context.Context, broker kmsg.Requestor, a ACL) error {
 	r, err := a.rule()
 	if err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math"
 	"net/url"
 	"slices"
 	"strings"
@@ -136,6 +137,9 @@ func Describe(ctx context.Context, c *kadm.Client, s *clusterstate.Snapshot, tim
 }
 
 func describe(ctx context.Context, c *kadm.Client, name string) (kafkaadmin.Group, error) {
+	if len(name) > math.MaxInt16 { // a request cannot hold it
+		return kafkaadmin.Group{}, kerr.GroupIDNotFound
+	}
 	described, failed := kafkaadmin.DescribeGroups(ctx, c, []string{name}, true)
 	if len(described) == 0 {
 		return kafkaadmin.Group{}, failed[name]

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net/url"
 	"slices"
 	"strconv"
@@ -207,6 +208,9 @@ func committedIn(committed kadm.OffsetResponses, topic string, p int32) int64 {
 }
 
 func boundsOf(ctx context.Context, c *kadm.Client, topics []string, to kafkaadmin.Target) (b kafkaadmin.Bounds, err error) {
+	if at := slices.IndexFunc(topics, func(t string) bool { return t == "" || len(t) > math.MaxInt16 }); at >= 0 {
+		return b, localclient.Reword(kerr.UnknownTopicOrPartition, "there is no topic %.250q", topics[at])
+	}
 	if b.Starts, err = c.ListStartOffsets(ctx, topics...); err == nil {
 		b.Ends, err = c.ListEndOffsets(ctx, topics...)
 	}

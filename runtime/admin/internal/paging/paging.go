@@ -4,6 +4,7 @@ package paging
 import (
 	"fmt"
 	"maps"
+	"math"
 	"net/url"
 	"slices"
 	"strconv"
@@ -44,24 +45,24 @@ func Parse[T any](v url.Values, orders Orders[T]) (q Query, err error) {
 	if q.Offset, err = Offset(v, "offset"); err != nil {
 		return q, err
 	}
-	if q.Limit = limitDefault; v.Get("limit") != "" {
-		if q.Limit, err = strconv.Atoi(v.Get("limit")); err != nil || q.Limit < 1 || q.Limit > limitMax {
-			return q, fmt.Errorf("limit=%.32q: want a number from 1 to %d", v.Get("limit"), limitMax)
-		}
-	}
-	return q, nil
+	q.Limit, err = Number(v, "limit", limitDefault, 1, limitMax)
+	return q, err
 }
 
 // Offset reads a parameter that says how many items to skip.
-func Offset(v url.Values, name string) (int, error) {
-	if v.Get(name) == "" {
-		return 0, nil
+func Offset(v url.Values, name string) (int, error) { return Number(v, name, 0, 0, math.MaxInt) }
+
+// Number reads an optional parameter that lies between least and most.
+func Number[N int | int64](v url.Values, name string, otherwise, least, most N) (N, error) {
+	text := v.Get(name)
+	if text == "" {
+		return otherwise, nil
 	}
-	n, err := strconv.Atoi(v.Get(name))
-	if err != nil || n < 0 {
-		return 0, fmt.Errorf("%s=%.32q: want a number from 0", name, v.Get(name))
+	n, err := strconv.ParseInt(text, 10, 64)
+	if err != nil || n < int64(least) || n > int64(most) {
+		return 0, fmt.Errorf("%s=%.32q: want a number from %d to %d", name, text, least, most)
 	}
-	return n, nil
+	return N(n), nil
 }
 
 // Matches reports whether one of texts contains q.Text, in any case.
@@ -83,6 +84,11 @@ func Select[T any](items []T, q Query, match func(T) bool, orders Orders[T]) Pag
 	} else if key != "" {
 		slices.SortStableFunc(found, orders[key])
 	}
-	page := found[min(q.Offset, len(found)):]
-	return Page[T]{Items: page[:min(q.Limit, len(page))], Total: len(found)}
+	return Page[T]{Items: Window(found, q), Total: len(found)}
+}
+
+// Window returns the items at q's offset and limit, without a copy.
+func Window[T any](items []T, q Query) []T {
+	items = items[min(q.Offset, len(items)):]
+	return items[:min(q.Limit, len(items))]
 }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/runtime/internal/localclient"
 )
 
 const (
@@ -81,7 +83,8 @@ func (r *NewRecord) Produce(ctx context.Context, client *kgo.Client) (*ProducedR
 	}
 	ctx, cancel := context.WithTimeout(ctx, produceTimeout)
 	defer cancel()
-	found, err := describe(ctx, client, r.Topic)
+	// Past the client, which would learn of the other nodes and ask any of them next.
+	found, err := describe(ctx, client.SeedBrokers()[0], r.Topic)
 	if err != nil {
 		return nil, err
 	}
@@ -99,6 +102,9 @@ func (r *NewRecord) Produce(ctx context.Context, client *kgo.Client) (*ProducedR
 		return nil, invalid("the topic refused the record; a compacted topic needs a key")
 	case errors.Is(err, context.DeadlineExceeded):
 		return nil, fmt.Errorf("no acknowledgement after %v; the record may still be written: %w", produceTimeout, err)
+	case errors.Is(err, kgo.ErrRecordRetries):
+		return nil, localclient.Reword(kerr.LeaderNotAvailable,
+			"the leader of partition %d did not acknowledge the record, which may still be written: it is down, has just changed, or runs an older version", out.Partition)
 	default:
 		return nil, err
 	}

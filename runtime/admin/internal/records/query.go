@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/filter"
+	"github.com/sluicehq/sluice/runtime/admin/internal/paging"
 )
 
 // ErrInvalid matches the errors of a request that cannot succeed as it is.
@@ -117,13 +118,9 @@ func (q *query) parseStart(v url.Values) (err error) {
 }
 
 func number(v url.Values, name string, byDefault, least, most int64) (int64, error) {
-	text := v.Get(name)
-	if text == "" {
-		return byDefault, nil
-	}
-	n, err := strconv.ParseInt(text, 10, 64)
-	if err != nil || n < least || n > most {
-		return 0, invalid("%s %q: want a whole number from %d to %d", name, text, least, most)
+	n, err := paging.Number(v, name, byDefault, least, most)
+	if err != nil {
+		return 0, invalidError{err}
 	}
 	return n, nil
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/runtime/internal/localclient"
 )
 
 // How long a leader may take before its partitions count as unavailable.
@@ -19,6 +21,9 @@ const (
 	offsetsTimeout = 3 * time.Second
 	fetchTimeout   = 10 * time.Second
 )
+
+// topicNameMax is Kafka's limit.
+const topicNameMax = 249
 
 // ListOffsets' times for the two ends of a log.
 const (
@@ -43,7 +48,10 @@ type topic struct {
 }
 
 // describe returns a topic's metadata, and never creates it.
-func describe(ctx context.Context, client *kgo.Client, name string) (*kmsg.MetadataResponseTopic, error) {
+func describe(ctx context.Context, client kmsg.Requestor, name string) (*kmsg.MetadataResponseTopic, error) {
+	if len(name) > topicNameMax {
+		return nil, kerr.UnknownTopicOrPartition
+	}
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics, req.AllowAutoTopicCreation = []kmsg.MetadataRequestTopic{{Topic: &name}}, false
 	req.IncludeTopicAuthorizedOperations = true
@@ -133,7 +141,7 @@ func (t *topic) listOffsets(ctx context.Context, at int64, set func(*partition, 
 
 // unreachable fails all partitions of a leader, so that a request waits for it only once.
 func (t *topic) unreachable(leader int32, why error) error {
-	err := fmt.Errorf("its leader, node %d, does not answer: %w", leader, why)
+	err := fmt.Errorf("its leader, node %d, does not answer: %w", leader, localclient.Explain(why))
 	for _, p := range t.partitions {
 		if p.leader == leader {
 			p.err = err

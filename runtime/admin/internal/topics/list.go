@@ -103,8 +103,8 @@ func Describe(s *clusterstate.Snapshot, t *clusterstate.Topic, q Query) TopicDet
 		Topic: t.TopicState, UUID: t.UUID, Ordered: t.Configs["scale"] == "ordered", Brokers: brokersOf(s),
 		Partitions: []TopicPartition{}, Groups: []clusterstate.GroupState{},
 	}
-	page := t.Partitions[min(q.Offset, len(t.Partitions)):]
-	for i := range min(q.Limit, len(page)) {
+	page := paging.Window(t.Partitions, q.Query)
+	for i := range page {
 		p := &page[i]
 		d.Partitions = append(d.Partitions, TopicPartition{p.Index, p.Leader, p.LeaderEpoch, p.Replicas, p.InSync, p.Target, p.Start, p.End, p.Bytes, p.Rate})
 	}
