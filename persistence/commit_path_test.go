@@ -50,11 +50,18 @@ func TestReadersSeeOnlyWhatIsSyncedAndDoNotWaitForIt(t *testing.T) {
 	want("after a failed sync", "one")
 }
 
+// commitPathSteps counts the steps that it is told of.
+type commitPathSteps int
+
+func (n *commitPathSteps) Before(string, string) error { *n++; return nil }
+
 func TestTheSyncFollowsBadgerToItsNextLog(t *testing.T) {
 	if !fsyncCoversMaps {
 		t.Skip("Badger syncs its own log on this system")
 	}
 	s := commitPathStore(t)
+	var dirSyncs commitPathSteps
+	s.wal.faults = &dirSyncs
 	first, value := s.wal.id, string(make([]byte, txnBytes*9/10))
 	for range 2*memtableBytes/len(value) + 4 {
 		if err := commitPathSet(t, s, value, nil); err != nil {
@@ -62,6 +69,9 @@ func TestTheSyncFollowsBadgerToItsNextLog(t *testing.T) {
 		}
 		if _, newest, err := memtables(s.wal.dir); err != nil || s.wal.file.Name() != s.wal.path(newest) {
 			t.Fatalf("synced %s, but Badger writes log %d (%v)", s.wal.file.Name(), newest, err)
+		}
+		if int(dirSyncs) != s.wal.id-first {
+			t.Fatalf("the directory was synced %d times for %d new logs", dirSyncs, s.wal.id-first)
 		}
 	}
 	if s.wal.id != first+2 {

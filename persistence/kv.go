@@ -30,7 +30,7 @@ func (s *kvStore) open(dir string) (err error) {
 	if err != nil {
 		return err
 	}
-	if s.wal, err = openWAL(dir); err != nil {
+	if s.wal, err = openWAL(dir, s.dir.opt.Faults); err != nil {
 		return errors.Join(err, db.Close())
 	}
 	s.db, s.versions = db, newVersions(db)

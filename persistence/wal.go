@@ -25,22 +25,23 @@ const (
 // The store syncs the log itself: Badger would also flush the device for its value log, which
 // is empty here, and its msync keeps a Go processor from other goroutines.
 type wal struct {
-	dir  string
-	id   int
-	file *os.File
-	next string // the path of the log that Badger begins when this memtable is full
+	dir    string
+	faults segment.Faults
+	id     int
+	file   *os.File
+	next   string // the path of the log that Badger begins when this memtable is full
 
 	written    int64 // an upper bound of the log's length
 	prefetched int64
 }
 
 // openWAL opens the newest log of the open Badger in dir.
-func openWAL(dir string) (*wal, error) {
+func openWAL(dir string, faults segment.Faults) (*wal, error) {
 	_, newest, err := memtables(dir)
 	if err != nil {
 		return nil, err
 	}
-	w := &wal{dir: dir}
+	w := &wal{dir: dir, faults: faults}
 	return w, w.open(newest)
 }
 
@@ -52,7 +53,7 @@ func (w *wal) open(id int) error {
 		return err
 	}
 	w.close()
-	*w = wal{dir: w.dir, id: id, file: f, next: w.path(id + 1)}
+	*w = wal{dir: w.dir, faults: w.faults, id: id, file: f, next: w.path(id + 1)}
 	return nil
 }
 
@@ -61,7 +62,10 @@ func (w *wal) open(id int) error {
 func (w *wal) sync(bytes int) error {
 	_, err := os.Lstat(w.next)
 	if err == nil {
-		err = w.open(w.id + 1)
+		// Badger does not sync the name of a new log.
+		if err = w.open(w.id + 1); err == nil {
+			err = segment.SyncDir(w.faults, w.dir)
+		}
 	} else if errors.Is(err, fs.ErrNotExist) {
 		err = nil
 	}
