@@ -233,3 +233,35 @@ func TestAPinKeepsCommitsOut(t *testing.T) {
 	check(t, err)
 	unlock()
 }
+
+func TestADamagedLineIsFoundByTheIDThatIsListed(t *testing.T) {
+	l := Decode([]byte(releasedLine))
+	line := l.Line()
+	var text []byte
+	for i := range len(line) - 1 {
+		damaged := bytes.Clone(line)
+		damaged[i] ^= 0x80
+		text = append(text, damaged...)
+	}
+	q := NewStore(t.TempDir(), nil).Queue(k1)
+	write(t, q, text)
+	if letters := read(t, q); letters[0].Code != CodeDamaged || letters[0].ID != l.ID {
+		t.Errorf("the first line is %+v, want it damaged with id %s", letters[0], l.ID)
+	}
+}
+
+func TestHeaderKeysThatAreNotUTF8StayExact(t *testing.T) {
+	want := map[string]string{"\xff": "one", "\xfe": "\x80", "\ufffd": "three"}
+	l := Decode([]byte(releasedLine))
+	l.DeleteHeader("k")
+	for key, value := range want {
+		l.SetHeader(key, []byte(value))
+	}
+	for _, got := range []Letter{Decode(l.Line()), l} {
+		for key, value := range want {
+			if string(got.Header(key)) != value || len(got.Headers) != len(want) {
+				t.Errorf("header %q is %q among %q, want %q", key, got.Header(key), got.Headers, value)
+			}
+		}
+	}
+}

@@ -11,6 +11,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
+	"maps"
 	"regexp"
 	"strconv"
 	"time"
@@ -133,9 +134,32 @@ func Batch(letters []Letter) *record.Slab {
 	return batch
 }
 
+// storedLetter is a Letter as its line has it.
+type storedLetter struct {
+	// BinaryKeys are the headers whose keys are not UTF-8, which a JSON object cannot hold.
+	BinaryKeys []binaryHeader `json:"binaryKeys,omitempty"`
+	Letter
+}
+
+type binaryHeader struct {
+	Key   []byte `json:"key"`
+	Value []byte `json:"value"`
+}
+
 // Line encodes l, with its line feed.
 func (l *Letter) Line() []byte {
-	text, err := json.Marshal(l)
+	stored := storedLetter{Letter: *l}
+	for key := range l.Headers {
+		if utf8.ValidString(key) {
+			continue
+		}
+		if stored.BinaryKeys == nil {
+			stored.Headers, stored.BinaryHeaders = maps.Clone(l.Headers), maps.Clone(l.BinaryHeaders)
+		}
+		stored.BinaryKeys = append(stored.BinaryKeys, binaryHeader{[]byte(key), l.Header(key)})
+		stored.DeleteHeader(key)
+	}
+	text, err := json.Marshal(&stored)
 	if err != nil {
 		panic(err) // only a year beyond 9999 fails, and no such time is decoded
 	}
@@ -145,16 +169,35 @@ func (l *Letter) Line() []byte {
 // Decode is the inverse of Line. A line without an id gets one from its content, so it is the
 // same after every restart, rewrite and restore. What is no letter gets CodeDamaged.
 func Decode(line []byte) Letter {
-	var l Letter
-	if err := json.Unmarshal(line, &l); err != nil || l.Time.IsZero() {
+	var stored storedLetter
+	err := json.Unmarshal(line, &stored)
+	l := stored.Letter
+	for _, h := range stored.BinaryKeys {
+		l.SetHeader(string(h.Key), h.Value)
+	}
+	if err != nil || l.Time.IsZero() {
 		l = Letter{
 			Code: CodeDamaged, Reason: "the line is damaged, was cut off by a crash, or is of another data directory",
 			Body: bytes.Clone(bytes.TrimSpace(line)),
 		}
+	}
+	if id := trailingID(line); id != "" { // also of a damaged line, as Entry.ID has it
+		l.ID = id
 	}
 	if l.ID == "" {
 		sum := sha256.Sum256(bytes.TrimSpace(line))
 		l.ID = hex.EncodeToString(sum[:idBytes])
 	}
 	return l
+}
+
+// trailingID returns the id with which Line ends a line, or "".
+func trailingID(line []byte) string {
+	const before, after = `,"id":"`, `"}`
+	rest, ok := bytes.CutSuffix(bytes.TrimSpace(line), []byte(after))
+	at := len(rest) - 2*idBytes
+	if !ok || at < 0 || !bytes.HasSuffix(rest[:at], []byte(before)) || len(bytes.Trim(rest[at:], "0123456789abcdef")) > 0 {
+		return ""
+	}
+	return string(rest[at:])
 }

@@ -55,10 +55,9 @@ func (e Entry) Letter() Letter { return Decode(e.plaintext()) }
 
 // ID is Letter().ID, and usually much cheaper.
 func (e Entry) ID() string {
-	const before, after = `,"id":"`, "\"}\n"
 	line := e.plaintext()
-	if at := len(line) - len(before) - 2*idBytes - len(after); at > 0 && bytes.HasPrefix(line[at:], []byte(before)) && bytes.HasSuffix(line, []byte(after)) {
-		return string(line[at+len(before) : len(line)-len(after)])
+	if id := trailingID(line); id != "" {
+		return id
 	}
 	return Decode(line).ID
 }
