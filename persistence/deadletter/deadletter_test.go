@@ -2,14 +2,16 @@ package deadletter
 
 import (
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -94,7 +96,7 @@ func TestReleasedLinesKeepTheirIDsThroughRewritesAndEncryption(t *testing.T) {
 		edited := before[2]
 		edited.Body = []byte("edited")
 		r.Replace(2, edited)
-		check(t, r.Commit())
+		check(t, r.Commit(t.Context()))
 		r.Close()
 
 		q = NewStore(dir, cipher).Queue(k1)
@@ -154,11 +156,11 @@ func TestARewriteKeepsWhatIsAppendedMeanwhile(t *testing.T) {
 	}
 	add(t, q, "d")
 	r.Remove(0)
-	check(t, r.Commit())
+	check(t, r.Commit(t.Context()))
 	wantBodies(t, q, long, "c", "d")
 	add(t, q, "e")
 	r.Remove(2)
-	check(t, r.Commit())
+	check(t, r.Commit(t.Context()))
 	r.Remove(1) // not committed
 	r.Close()
 	wantBodies(t, q, long, "d", "e")
@@ -173,7 +175,7 @@ func TestALineThatACrashCutOffSpoilsNoOther(t *testing.T) {
 	add(t, q, "next")
 	wantBodies(t, q, "old", `{"time":`, "next")
 	r.Remove(0)
-	check(t, r.Commit())
+	check(t, r.Commit(t.Context()))
 	add(t, q, "last")
 	wantBodies(t, q, `{"time":`, "next", "last")
 	if code := read(t, q)[0].Code; code != CodeDamaged {
@@ -190,7 +192,7 @@ func TestAFileThatAnotherProgramRemovesIsNotBroughtBack(t *testing.T) {
 	check(t, os.Remove(q.Path()))
 	add(t, q, "c")
 	r.Remove(0)
-	if err := r.Commit(); err == nil {
+	if err := r.Commit(t.Context()); err == nil {
 		t.Error("the rewrite replaced a file that it had not read")
 	}
 	wantBodies(t, q, "c")
@@ -220,18 +222,27 @@ func TestAFullQueueDiscardsOnlyWhenToldAndNeverARedrivenLetter(t *testing.T) {
 	}
 }
 
-func TestAPinKeepsCommitsOut(t *testing.T) {
-	dir := t.TempDir()
-	add(t, NewStore(dir, nil).Queue(k1), "a")
-	unpin, err := Pin(dir)
-	check(t, err)
-	if _, err := lockDir(filepath.Join(dir, Dir), syscall.LOCK_EX|syscall.LOCK_NB); !errors.Is(err, syscall.EWOULDBLOCK) {
-		t.Errorf("while pinned: %v", err)
-	}
-	unpin()
-	unlock, err := lockDir(filepath.Join(dir, Dir), syscall.LOCK_EX|syscall.LOCK_NB)
-	check(t, err)
-	unlock()
+func TestAPinKeepsCommitsOutButNotFromStopping(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		q := NewStore(dir, nil).Queue(k1)
+		add(t, q, "a", "b")
+		unpin, err := Pin(dir)
+		check(t, err)
+		r, err := q.Rewrite()
+		check(t, err)
+		defer r.Close()
+		r.Remove(0)
+		ctx, cancel := context.WithTimeout(t.Context(), 2*lockGrace)
+		defer cancel()
+		if err := r.Commit(ctx); !errors.Is(err, ErrPinned) || ctx.Err() == nil {
+			t.Errorf("while pinned: %v, and the context: %v", err, ctx.Err())
+		}
+		wantBodies(t, q, "a", "b")
+		time.AfterFunc(lockGrace/2, unpin)
+		check(t, r.Commit(ctx))
+		wantBodies(t, q, "b")
+	})
 }
 
 func TestADamagedLineIsFoundByTheIDThatIsListed(t *testing.T) {

@@ -3,13 +3,13 @@ package deadletter
 import (
 	"bufio"
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
-	"syscall"
 
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -78,15 +78,15 @@ func (r *Rewrite) Remove(index int) {
 func (r *Rewrite) Replace(index int, l Letter) { r.replaced[index], r.changed = l, true }
 
 // Commit makes the changes so far durable, all or none. It copies the letters that stay, and may
-// be called again after further changes.
-func (r *Rewrite) Commit() error {
+// be called again after further changes. It waits for a Pin until ctx ends, and then returns ErrPinned.
+func (r *Rewrite) Commit(ctx context.Context) error {
 	if !r.changed {
 		return nil
 	}
 	temp := r.queue.path + TempSuffix
 	f, err := os.OpenFile(temp, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err == nil {
-		err = errors.Join(r.commit(f), f.Close())
+		err = errors.Join(r.commit(ctx, f), f.Close())
 	}
 	if err != nil {
 		_ = os.Remove(temp) // gone already if the rename succeeded
@@ -96,7 +96,7 @@ func (r *Rewrite) Commit() error {
 	return nil
 }
 
-func (r *Rewrite) commit(next *os.File) error {
+func (r *Rewrite) commit(ctx context.Context, next *os.File) error {
 	head, letters, err := r.writeHead(next)
 	if err == nil {
 		err = next.Sync() // so that the sync under the lock has little to do
@@ -106,7 +106,7 @@ func (r *Rewrite) commit(next *os.File) error {
 	}
 	q := r.queue
 	dir := filepath.Dir(q.path)
-	unlock, err := lockDir(filepath.Dir(dir), syscall.LOCK_EX)
+	unlock, err := lockUnpinned(ctx, filepath.Dir(dir))
 	if err != nil {
 		return err
 	}

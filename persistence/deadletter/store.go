@@ -1,6 +1,7 @@
 package deadletter
 
 import (
+	"context"
 	"errors"
 	"io/fs"
 	"os"
@@ -8,6 +9,7 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+	"time"
 
 	"github.com/sluicehq/sluice/persistence/encryption"
 )
@@ -86,6 +88,29 @@ func Pin(dataDir string) (unpin func(), err error) {
 		return func() {}, nil
 	}
 	return unpin, err
+}
+
+// ErrPinned says that a Commit has stopped waiting for a Pin.
+var ErrPinned = errors.New("stopped while waiting for a backup to end")
+
+const (
+	lockPoll = 10 * time.Millisecond
+	// lockGrace lets a commit whose context has ended still wait for that of another queue.
+	lockGrace = time.Second
+)
+
+// lockUnpinned takes the exclusive lock. It polls because flock cannot be interrupted, and a
+// backup may hold the lock for as long as its client reads.
+func lockUnpinned(ctx context.Context, dir string) (unlock func(), err error) {
+	for began := time.Now(); ; time.Sleep(lockPoll) {
+		unlock, err = lockDir(dir, syscall.LOCK_EX|syscall.LOCK_NB)
+		if !errors.Is(err, syscall.EWOULDBLOCK) {
+			return unlock, err
+		}
+		if ctx.Err() != nil && time.Since(began) >= lockGrace {
+			return nil, ErrPinned
+		}
+	}
 }
 
 func lockDir(dir string, how int) (unlock func(), err error) {

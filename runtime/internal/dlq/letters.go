@@ -223,5 +223,5 @@ func (s *Service) Edit(ctx context.Context, edit DeadLetterEdit) (DeadLetter, er
 	}
 	l.Edited = time.Now()
 	r.Replace(index, l)
-	return show(&l, 0), r.Commit()
+	return show(&l, 0), r.Commit(ctx)
 }

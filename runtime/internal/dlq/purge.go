@@ -73,9 +73,9 @@ const (
 	commitShare = 10
 )
 
-func (w *sweep) commit() error {
+func (w *sweep) commit(ctx context.Context) error {
 	began := time.Now()
-	if err := w.rewrite.Commit(); err != nil {
+	if err := w.rewrite.Commit(ctx); err != nil {
 		return err
 	}
 	w.nextCommit = time.Now().Add(max(commitEvery, commitShare*time.Since(began)))
@@ -111,7 +111,7 @@ func (w *sweep) purge(ctx context.Context, j *job) error {
 	})
 	purged := w.uncommitted.purged
 	if err == nil && !w.dryRun {
-		err = w.commit()
+		err = w.commit(ctx)
 	}
 	if err == nil {
 		j.update(func(status *DeadLetterJob) { status.Done = purged })

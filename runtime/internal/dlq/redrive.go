@@ -120,7 +120,7 @@ func (r *redrive) run(ctx context.Context, j *job) error {
 	if err != nil && sending.Err() != nil {
 		err = context.Cause(sending)
 	}
-	if failure := r.commit(); failure != nil {
+	if failure := r.commit(ctx); failure != nil {
 		return fmt.Errorf("%d redriven letters are still in the queue: %w", r.uncommitted.redriven, failure)
 	}
 	return err
@@ -156,7 +156,7 @@ func (r *redrive) flush(ctx, sending context.Context) error {
 	err := r.send(sending, letters, indexes)
 	r.job.setSending(time.Time{})
 	if err == nil && time.Now().After(r.nextCommit) {
-		err = r.commit()
+		err = r.commit(ctx)
 	}
 	return err
 }
