@@ -215,6 +215,21 @@ func TestStateByteRateSurvivesRetention(t *testing.T) {
 	}
 }
 
+func TestStateAFirstCommitCountsInTheGroupsRate(t *testing.T) {
+	topics := func(end, at int64) []Topic {
+		return []Topic{{TopicState: TopicState{Name: "t"}, Partitions: []Partition{{End: end, at: at}}}}
+	}
+	const later = 1 + int64(time.Second)
+	before := &Snapshot{Topics: topics(1000, 1)}
+	j := join{s: &Snapshot{Topics: topics(1200, later)}, previous: before, baseline: before}
+	for committed, want := range map[int64]float64{1150: 150, 900: 0} {
+		g := Group{Offsets: []GroupOffset{{Topic: "t", Committed: committed}}, at: later}
+		if j.addLag(&g); g.Rate != want {
+			t.Errorf("first commit at %d: got %v a second, want %v", committed, g.Rate, want)
+		}
+	}
+}
+
 func TestStateAMoveIsAsFarAsItsSlowestNewReplica(t *testing.T) {
 	copied := func(node int32, end int64) answer {
 		return answer{Member: peerhttp.Member{ID: node}, report: &report{Topics: []topicReport{{Name: "t", Incoming: []partitionReport{{End: end}}}}}}

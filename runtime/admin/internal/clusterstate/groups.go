@@ -108,12 +108,25 @@ func (j *join) addLag(g *Group) {
 		o.Lag = max(0, o.End-o.Committed-int64(o.done))
 		if was := baseline.offset(o, i); was != nil {
 			o.Rate = rate(was.Committed, o.Committed, baseline.at, g.at)
+		} else {
+			o.Rate = j.firstCommitRate(o, g.at)
 		}
 		if was := last.offset(o, i); was != nil && was.Committed == o.Committed && was.End <= o.End {
 			o.written = was.written
 		}
 		g.Lag, g.Rate = g.Lag+o.Lag, g.Rate+o.Rate
 	}
+}
+
+// firstCommitRate is a lower bound for a partition that had no committed offset in the baseline:
+// it counts the records that were both written and committed since then.
+func (j *join) firstCommitRate(o *GroupOffset, at int64) float64 {
+	topic, ok := j.baseline.Topic(o.Topic)
+	if !ok || int(o.Partition) >= len(topic.Partitions) {
+		return 0
+	}
+	was := &topic.Partitions[o.Partition]
+	return rate(was.End, o.Committed, was.at, at)
 }
 
 // offset returns g's offset in the partition of like, which is mostly at hint. g may be nil.
