@@ -72,11 +72,11 @@ func (s *session) listQueues() error {
 	for _, q := range s.queues {
 		limit := "-"
 		if q.MaxBytes > 0 {
-			limit = fmt.Sprint(q.MaxBytes)
+			limit = cli.BinarySize(q.MaxBytes)
 		}
-		rows = append(rows, []string{q.Name, q.Node, fmt.Sprint(q.Letters), fmt.Sprint(q.Bytes), limit, cli.Ago(q.Modified), state(q)})
+		rows = append(rows, []string{q.Name, q.Node, fmt.Sprint(q.Letters), cli.BinarySize(q.Bytes), limit, cli.Ago(q.Modified), state(q)})
 	}
-	return cli.Table(out, "QUEUE NODE LETTERS BYTES LIMIT CHANGED STATE", rows)
+	return cli.Table(out, "QUEUE NODE LETTERS SIZE LIMIT CHANGED STATE", rows)
 }
 
 func state(q admin.DeadLetterQueue) string {

@@ -98,7 +98,7 @@ func (s section) sort() {
 }
 
 // table lays out at most n rows from first on, with a last line for those after them.
-// A screen's width shortens the first column and marks the sorted one; 0 is no screen.
+// A screen's width shortens the first column, leaves out minor ones and marks the sorted one; 0 is no screen.
 func (s section) table(first, n, screenWidth int) []line {
 	if len(s.rows) == 0 {
 		return []line{{s.empty, faint}}
@@ -121,7 +121,7 @@ func (s section) table(first, n, screenWidth int) []line {
 		}
 		grid = append(grid, texts)
 	}
-	lines := s.align(grid)
+	lines := s.align(grid, screenWidth)
 	lines[0].style = heading
 	for i, r := range shown {
 		lines[i+1].style = r.style
@@ -132,17 +132,21 @@ func (s section) table(first, n, screenWidth int) []line {
 	return lines
 }
 
-func (s section) align(grid [][]string) []line {
+func (s section) align(grid [][]string, screenWidth int) []line {
 	widths := make([]int, len(s.columns))
 	for _, texts := range grid {
 		for i, text := range texts {
 			widths[i] = max(widths[i], displayWidth(text))
 		}
 	}
+	s.dropMinor(widths, screenWidth)
 	lines := make([]line, len(grid))
 	for k, texts := range grid {
 		var b strings.Builder
 		for i, text := range texts {
+			if widths[i] == 0 {
+				continue
+			}
 			if pad := strings.Repeat(" ", widths[i]-displayWidth(text)); s.columns[i].numeric {
 				b.WriteString(pad + text + "  ")
 			} else {
@@ -152,6 +156,20 @@ func (s section) align(grid [][]string) []line {
 		lines[k].text = strings.TrimRight(b.String(), " ")
 	}
 	return lines
+}
+
+// dropMinor sets the widths of minor columns to 0, from the right, until the table fits the
+// screen. The sorted column stays.
+func (s section) dropMinor(widths []int, screenWidth int) {
+	total := -2
+	for _, w := range widths {
+		total += w + 2
+	}
+	for i := len(widths) - 1; i >= 0 && screenWidth > 0 && total > screenWidth; i-- {
+		if s.columns[i].minor && i != s.order.column {
+			total, widths[i] = total-widths[i]-2, 0
+		}
+	}
 }
 
 func runeWidth(r rune) int {

@@ -85,6 +85,21 @@ func TestTopFitsAnyScreen(t *testing.T) {
 	}
 }
 
+func TestTopLeavesOutMinorColumnsOnANarrowScreen(t *testing.T) {
+	o, s := topOverview(0), topSelection(t, "nodes")
+	titles := func(width int) string { return sections(&o, s)[0].table(0, 1, width)[0].text }
+	if got := titles(70); !strings.HasSuffix(got, "CLIENTS") {
+		t.Errorf("70 columns: %q", got)
+	}
+	if got := titles(0); !strings.HasSuffix(got, "VERSION") {
+		t.Errorf("no screen: %q", got)
+	}
+	s.orders[s.tab-1].column = len(views[s.tab-1].columns) - 1
+	if got := titles(70); !strings.Contains(got, "VERSION") || displayWidth(got) > 70 {
+		t.Errorf("70 columns, sorted by version: %q", got)
+	}
+}
+
 func TestTopPrintsNamesAsText(t *testing.T) {
 	o := topOverview(1)
 	o.Groups[0].Name = "a\x1b[2J\u009b\nb\u202e"

@@ -23,6 +23,7 @@ type view struct {
 type column struct {
 	title   string
 	numeric bool // aligned right, and sorted with the greatest first
+	minor   bool // left out on a screen that is too narrow
 }
 
 type row struct {
@@ -36,11 +37,12 @@ type cell struct {
 	value float64
 }
 
-// columns reads titles; a leading > marks a number.
+// columns reads titles; a leading > marks a number, and a trailing ? a minor column.
 func columns(titles string) (list []column) {
 	for title := range strings.FieldsSeq(titles) {
 		name, numeric := strings.CutPrefix(title, ">")
-		list = append(list, column{name, numeric})
+		name, minor := strings.CutSuffix(name, "?")
+		list = append(list, column{name, numeric, minor})
 	}
 	return list
 }
@@ -48,10 +50,10 @@ func columns(titles string) (list []column) {
 const failuresView = "failures"
 
 var views = []view{
-	{"flows", columns("COMPONENT NODE TYPE STATE >IN/S >OUT/S >HELD >FILL >DEAD >RESTARTS TO"), "", "no agents", flowRows},
-	{"topics", columns("TOPIC >PARTITIONS >REPLICAS >IN/S >BYTES/S >RECORDS >SIZE >GROUPS HEALTH"), "IN/S", "no topics", topicRows},
+	{"flows", columns("COMPONENT NODE TYPE? STATE >IN/S >OUT/S >HELD >FILL >DEAD >RESTARTS? TO?"), "", "no agents", flowRows},
+	{"topics", columns("TOPIC >PARTITIONS >REPLICAS? >IN/S >BYTES/S >RECORDS? >SIZE >GROUPS? HEALTH"), "IN/S", "no topics", topicRows},
 	{"groups", columns("GROUP STATE >MEMBERS >OUT/S >LAG >BEHIND TOPICS"), "LAG", "no groups", groupRows},
-	{"nodes", columns("NODE STATE >LEADERS >REPLICAS >IN/S >SIZE >FREE >DISK >CLIENTS >AGENTS VERSION"), "", "no nodes", nodeRows},
+	{"nodes", columns("NODE STATE >LEADERS >REPLICAS >IN/S >SIZE? >FREE >DISK >CLIENTS? >AGENTS? VERSION?"), "", "no nodes", nodeRows},
 	{failuresView, columns("SEVERITY WHERE REASON"), "", "nothing is failing", failureRows},
 }
 
