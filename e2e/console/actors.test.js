@@ -11,7 +11,7 @@ scenario('an actor of another node is found, killed and restarted', async ({ clu
   await page.getByRole('button', { name: 'Actors in broker/partition/orders-*' }).click();
   await page.getByRole('link', { name: 'orders-2', exact: true }).click();
 
-  await page.getByRole('button', { name: 'Kill…' }).click();
+  await page.getByRole('button', { name: 'Kill' }).click();
   await page.getByRole('dialog', { name: `Kill ${path} on n2` }).getByRole('button', { name: 'Kill', exact: true }).click();
   await page.locator('.notice').getByText('killed on purpose').waitFor();
   await page.locator('.facts').getByText('running').waitFor();
@@ -26,6 +26,6 @@ scenario('an actor of another node is found, killed and restarted', async ({ clu
 scenario('a reader sees the actors of another node, and may not kill them', async ({ cluster, open }) => {
   const page = await open('#/actors?node=n2&path=broker/partition/orders-0', { user: 'reader' });
   await page.locator('tr.selected').getByText('orders-0').waitFor();
-  assert.equal(await page.getByRole('button', { name: 'Kill…' }).getAttribute('aria-disabled'), 'true');
+  assert.equal(await page.getByRole('button', { name: 'Kill' }).getAttribute('aria-disabled'), 'true');
   await assert.rejects(cluster.api('/api/v1/actor/kill?node=n2', { name: 'broker/partition/orders-0' }, 'reader'), { status: 403 });
 });

@@ -36,19 +36,19 @@ scenario('a dead letter on another node is repaired, redriven and delivered', as
   await page.keyboard.press('Enter');
   await page.getByText('<img src=x').waitFor({ state: 'detached' });
   await page.getByRole('link', { name: /^Letter / }).click();
-  await page.getByRole('button', { name: 'Edit…' }).click();
+  await page.getByRole('button', { name: 'Edit' }).click();
   await page.getByRole('textbox', { name: 'Body' }).fill('{"order":2}');
   await page.getByRole('button', { name: 'Save' }).click();
   await page.getByRole('group', { name: 'Body', exact: true }).getByText('"order": 2').waitFor();
-  await page.getByRole('button', { name: 'Redrive…' }).click();
-  await page.getByRole('button', { name: 'Redrive', exact: true }).click();
+  await page.getByRole('dialog', { name: /^Letter/ }).getByRole('button', { name: 'Redrive', exact: true }).click();
+  await page.getByRole('dialog', { name: 'Redrive 1 letter' }).getByRole('button', { name: 'Redrive', exact: true }).click();
   await page.getByText('Redrove 1 letter').waitFor();
   assert.equal(delivered(), '{"order":1}\n{"order":2}\n');
 
   await page.getByRole('searchbox', { name: 'Filter' }).fill('');
   await page.keyboard.press('Enter');
   await page.getByRole('checkbox').check();
-  await page.getByRole('button', { name: 'Purge 1 selected…' }).click();
+  await page.getByRole('button', { name: 'Purge 1 selected' }).click();
   await page.getByRole('button', { name: 'Purge', exact: true }).click();
   await page.getByText('The queue is empty').waitFor();
   await eventually('the ledger balances', async () => {

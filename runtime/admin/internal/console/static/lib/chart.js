@@ -6,14 +6,15 @@ import { compact, time } from './format.js';
 
 /** @param {readonly (readonly [number, number] | null)[]} points */
 function outline(points) {
-  let line = '', area = '';
+  let line = '', area = '', dots = '';
   points.forEach((p, i) => {
     if (!p) return;
     const [x, y] = p.map((n) => n.toFixed(2));
-    line += points[i - 1] ? `L${x} ${y}` : `M${x} ${y}h0`;
+    line += `${points[i - 1] ? 'L' : 'M'}${x} ${y}`;
+    if (!points[i - 1] && !points[i + 1]) dots += `M${x} ${y}h0`;
     area += `${points[i - 1] ? '' : `M${x} 100`}L${x} ${y}${points[i + 1] ? '' : 'V100Z'}`;
   });
-  return [svg('path', { class: 'chart-area', d: area }), svg('path', { class: 'chart-line', d: line })];
+  return [svg('path', { class: 'chart-area', d: area }), svg('path', { class: 'chart-line', d: line }), dots && svg('path', { class: 'chart-line chart-dots', d: dots })];
 }
 
 /** A word-sized trend. @param {readonly number[]} values @param {string} label */

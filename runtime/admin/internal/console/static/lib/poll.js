@@ -39,6 +39,22 @@ export function poll(load, { signal, every = 2000, onError }) {
   return { refresh: () => round.abort() };
 }
 
+/**
+ * Polls for what a page shows, and calls `draw` after each answer or failure. `data` stays through a failure.
+ * @template T
+ * @param {(signal: AbortSignal) => Promise<T>} load
+ * @param {{signal: AbortSignal, every?: number, draw: () => void}} options
+ */
+export function watch(load, { signal, every, draw }) {
+  /** @type {{data?: T, error?: unknown, refresh: () => void}} */
+  const state = poll(async (round) => {
+    state.data = await load(round);
+    state.error = undefined;
+    draw();
+  }, { signal, every, onError(error) { state.error = error; draw(); } });
+  return state;
+}
+
 /** Waits until `signal` aborts, or for `ms`. @param {AbortSignal} signal @param {number} [ms] @returns {Promise<void>} */
 export function pause(signal, ms) {
   return new Promise((resolve) => {

@@ -57,6 +57,21 @@ function openRow(event) {
   /** @type {Element} */ (event.currentTarget).querySelector('a')?.click();
 }
 
+/** What a tail and a search keep of their failures. */
+export class Scan {
+  /** @type {unknown} of the last request */
+  error;
+  unreadable = 0;
+  /** Why the first record was unreadable. */
+  problem = '';
+
+  /** @param {API.RecordPage} page */
+  countUnreadable(page) {
+    this.unreadable += page.unreadable ?? 0;
+    this.problem ||= page.problem ?? '';
+  }
+}
+
 /** What a scan could not read. @param {Pick<API.RecordPage, 'unavailable' | 'unreadable' | 'problem'>} scan */
 export function scanWarnings({ unavailable = [], unreadable, problem }) {
   const names = unavailable.slice(0, 10).map((p) => p.partition).join(', ') + (unavailable.length > 10 ? ` and ${unavailable.length - 10} more` : '');

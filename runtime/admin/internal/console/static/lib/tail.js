@@ -4,7 +4,7 @@ import { openDrawer } from './dialog.js';
 import { h, render } from './dom.js';
 import { plural } from './format.js';
 import { poll } from './poll.js';
-import { recordId, recordTable, scanWarnings } from './records.js';
+import { recordId, recordTable, Scan, scanWarnings } from './records.js';
 import { href } from './router.js';
 import { button, emptyState, errorState, loading } from './ui.js';
 
@@ -13,15 +13,11 @@ const rowsMax = 300;
 const waitSeconds = 10;
 
 /** Keeps the pages of a tail. Its cursor survives a pause, so each offset is either scanned or reported as a gap. */
-export class Tail {
+export class Tail extends Scan {
   /** @type {API.RecordPage[]} newest first, without those that have nothing to show */
   pages = [];
   /** @type {API.RecordPage | undefined} */
   latest;
-  /** @type {unknown} */
-  error;
-  unreadable = 0;
-  problem = '';
   #running = new AbortController();
   #query;
   #signal;
@@ -29,6 +25,7 @@ export class Tail {
 
   /** @param {import('./api.js').Query} query of GET /api/v1/records @param {AbortSignal} signal @param {() => void} onChange */
   constructor(query, signal, onChange) {
+    super();
     this.#query = query;
     this.#signal = signal;
     this.#onChange = onChange;
@@ -74,8 +71,7 @@ export class Tail {
     this.pages = this.pages.filter((p) => (rows += (p.records?.length ?? 0) + 1) <= rowsMax);
     this.latest = page;
     this.error = undefined;
-    this.unreadable += page.unreadable ?? 0;
-    this.problem ||= page.problem ?? '';
+    this.countUnreadable(page);
     this.#onChange();
   }
 

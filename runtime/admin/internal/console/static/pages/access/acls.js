@@ -2,7 +2,7 @@ import { get, post } from '../../lib/api.js';
 import { confirmDialog } from '../../lib/dialog.js';
 import { h, render, valueOf } from '../../lib/dom.js';
 import { searchBox } from '../../lib/form.js';
-import { poll } from '../../lib/poll.js';
+import { watch } from '../../lib/poll.js';
 import { needsAdmin } from '../../lib/session.js';
 import { table } from '../../lib/table.js';
 import { badge, button, emptyState, errorState, loading, snippet, toast } from '../../lib/ui.js';
@@ -13,10 +13,6 @@ const limit = 50;
 
 /** @param {import('../../lib/router.js').Page} page @param {HTMLElement} root */
 export function mountACLs(page, root) {
-  /** @type {API.ACLList | undefined} */
-  let list;
-  /** @type {unknown} */
-  let error;
   const query = () => ({ q: page.query.get('q'), type: page.query.get('type') ?? '', sort: page.query.get('sort') ?? 'resource', offset: Number(page.query.get('offset')) || 0, limit });
 
   /** @param {API.ACL} acl */
@@ -56,16 +52,13 @@ export function mountACLs(page, root) {
   }
 
   function draw() {
+    const { data: list, error } = poller;
     render(root, errorState(error, poller.refresh), !list ? !error && loading() : list.authorizer ? body(list)
       : emptyState('This node checks no ACLs', 'Every client that can connect may read, write and delete every topic. To restrict that, start all nodes with an authorizer and a super user:',
         snippet('sluice serve --acls --super-users User:admin')));
   }
 
-  const poller = poll(async (signal) => {
-    list = await get('/api/v1/acls', query(), { signal });
-    error = undefined;
-    draw();
-  }, { signal: page.signal, every: 5000, onError(e) { error = e; draw(); } });
+  const poller = watch((signal) => get('/api/v1/acls', query(), { signal }), { signal: page.signal, every: 5000, draw });
   page.onQuery(poller.refresh);
   draw();
 }

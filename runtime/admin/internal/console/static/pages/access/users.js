@@ -2,7 +2,7 @@ import { get, post } from '../../lib/api.js';
 import { confirmDialog, formDialog } from '../../lib/dialog.js';
 import { h, render } from '../../lib/dom.js';
 import { searchBox, selectField, textField } from '../../lib/form.js';
-import { poll } from '../../lib/poll.js';
+import { watch } from '../../lib/poll.js';
 import { href } from '../../lib/router.js';
 import { needsAdmin, session } from '../../lib/session.js';
 import { table } from '../../lib/table.js';
@@ -12,10 +12,6 @@ const limit = 50;
 
 /** @param {import('../../lib/router.js').Page} page @param {HTMLElement} root */
 export function mountUsers(page, root) {
-  /** @type {API.UserList | undefined} */
-  let list;
-  /** @type {unknown} */
-  let error;
   const query = () => ({ q: page.query.get('q'), offset: Number(page.query.get('offset')) || 0, limit });
   /** @param {Promise<boolean>} dialog @param {string} message */
   async function after(dialog, message) {
@@ -24,6 +20,7 @@ export function mountUsers(page, root) {
   }
 
   function draw() {
+    const { data: list, error } = poller;
     const { q, offset } = query();
     render(root,
       h('div', { class: 'toolbar' },
@@ -51,11 +48,7 @@ export function mountUsers(page, root) {
       list?.items?.length ? h('p', { class: 'muted' }, `Roles are settings of node ${session.node}: --http-admins, --http-readers and super.users.`) : null);
   }
 
-  const poller = poll(async (signal) => {
-    list = await get('/api/v1/users', query(), { signal });
-    error = undefined;
-    draw();
-  }, { signal: page.signal, every: 5000, onError(e) { error = e; draw(); } });
+  const poller = watch((signal) => get('/api/v1/users', query(), { signal }), { signal: page.signal, every: 5000, draw });
   page.onQuery(poller.refresh);
   draw();
 }

@@ -20,7 +20,7 @@ export function details(data, path, { close, changed }) {
   const after = a.client ? 'Its connection is closed, and the client reconnects.' : 'Its children restart with it, and it resumes from what it has stored.';
 
   /** @param {'Restart' | 'Kill'} verb @param {string} effect */
-  const action = (verb, effect) => button(`${verb}…`, () => confirmDialog({
+  const action = (verb, effect) => button(verb, () => confirmDialog({
     title: `${verb} ${a.path} on ${data.node}`, message: `${effect} ${after}`, confirm: verb,
     async action() {
       await post(verb === 'Kill' ? '/api/v1/actor/kill' : '/api/v1/actor/restart', { name: a.path }, { query: { node: data.node } });

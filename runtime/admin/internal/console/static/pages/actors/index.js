@@ -118,7 +118,7 @@ function actorTable(page, data) {
     columns: [
       { label: 'Actor', cell: name },
       { label: 'State', cell: state },
-      { label: 'Mailbox', sort: 'mailbox', numeric: true, wide: true, cell: (row) => quiet(row.mailbox) },
+      { label: 'Mailbox', sort: 'mailbox', numeric: true, cell: (row) => quiet(row.mailbox) },
       { label: 'Restarts', sort: 'restarts', numeric: true, class: 'actors-restarts', cell: (row) => quiet(row.restarts) },
       { label: 'Messages', sort: 'messages', numeric: true, wide: true, cell: (row) => compact(row.messages) },
       detailed && { label: 'Busy', sort: 'busy', numeric: true, wide: true, cell: (row) => duration(row.busySeconds) },

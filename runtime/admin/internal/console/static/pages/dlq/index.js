@@ -2,7 +2,7 @@
 import { get } from '../../lib/api.js';
 import { h, render } from '../../lib/dom.js';
 import { ago, bytes, count } from '../../lib/format.js';
-import { poll } from '../../lib/poll.js';
+import { watch } from '../../lib/poll.js';
 import { href } from '../../lib/router.js';
 import { sorted, table } from '../../lib/table.js';
 import { badge, emptyState, errorState, loading, meter, notice, pageHeader, stats } from '../../lib/ui.js';
@@ -14,19 +14,11 @@ const pageSize = 100;
 export function mount(page) {
   const [node, ...name] = page.path;
   if (name.length) return mountQueue(page, node, name.join('/'));
-  /** @type {API.DeadLetterQueues | undefined} */
-  let all;
-  /** @type {unknown} */
-  let error;
   const draw = () => render(page.root,
     pageHeader('Dead letters', { summary: 'Events that a sink could not deliver or an interceptor rejected' }),
-    errorState(error, poller.refresh),
-    all ? queues(page, all) : !error && loading());
-  const poller = poll(async (signal) => {
-    all = await get('/api/v1/dlq', {}, { signal });
-    error = undefined;
-    draw();
-  }, { signal: page.signal, onError: (e) => { error = e; draw(); } });
+    errorState(poller.error, poller.refresh),
+    poller.data ? queues(page, poller.data) : !poller.error && loading());
+  const poller = watch((signal) => get('/api/v1/dlq', {}, { signal }), { signal: page.signal, draw });
   page.onQuery(draw);
   draw();
 }
@@ -48,7 +40,7 @@ function queues(page, all) {
       label: 'Queues', rows: rows.slice(offset, offset + pageSize), key: (q) => `${q.node}/${q.name}`,
       sort, onSort: (by) => page.setQuery({ sort: by, offset: '' }),
       paging: { offset, limit: pageSize, total: rows.length, onPage: (at) => page.setQuery({ offset: at || '' }) },
-      empty: emptyState('No dead letters', 'An event that a sink can never write, or that an interceptor rejects, waits here to be repaired and sent again.'),
+      empty: emptyState('No dead letters', 'They wait here to be repaired and sent again. To make a sink give up on an event that keeps failing, set its deadLetter.afterFailures.'),
       columns: [
         { label: 'Queue', sort: 'name', cell: (q) => h('a', { href: href(['dead-letters', q.node, ...q.name.split('/')]) }, q.name) },
         { label: 'Node', sort: 'node', cell: (q) => q.node },

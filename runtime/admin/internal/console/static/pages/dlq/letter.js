@@ -52,9 +52,9 @@ export function openLetter(queue, id, onChange) {
     const tooLarge = (body.truncated || JSON.stringify(headers).length > bodyMax) && `It is larger than ${bytes(bodyMax)}: use sluice dlq edit.`;
     render(drawer.body,
       h('div', { class: 'row' },
-        button('Redrive…', () => remove(redrive), { kind: 'primary', disabled: damaged }),
-        button('Edit…', async () => { if (await edit(queue, letter)) { onChange(); await load(); } }, { disabled: damaged || tooLarge }),
-        button('Purge…', () => remove(purge), { kind: 'danger' })),
+        button('Redrive', () => remove(redrive), { kind: 'primary', disabled: damaged }),
+        button('Edit', async () => { if (await edit(queue, letter)) { onChange(); await load(); } }, { disabled: damaged || tooLarge }),
+        button('Purge', () => remove(purge), { kind: 'danger' })),
       facts([
         ['Time', dateTime(letter.time, { ms: true })],
         letter.sink ? ['Sink', letter.sink] : ['Interceptor', letter.interceptor ?? '–'],

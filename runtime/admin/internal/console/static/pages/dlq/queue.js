@@ -88,8 +88,8 @@ export function mountQueue(page, node, name) {
     const scope = selected.size ? `${count(selected.size)} selected` : param('where') || param('code') ? 'matching' : 'all';
     const disabled = needsAdmin() || (q.job?.state === 'running' && `A ${q.job.action} is running.`) || (!q.letters && 'The queue is empty.');
     return [
-      button(`Redrive ${scope}…`, () => redrive(q, selection).then(reload), { kind: 'primary', disabled }),
-      button(`Purge ${scope}…`, () => purge(q, selection).then(reload), { kind: 'danger', disabled }),
+      button(`Redrive ${scope}`, () => redrive(q, selection).then(reload), { kind: 'primary', disabled }),
+      button(`Purge ${scope}`, () => purge(q, selection).then(reload), { kind: 'danger', disabled }),
     ];
   }
 
@@ -124,7 +124,7 @@ export function mountQueue(page, node, name) {
         empty: filtered ? emptyState('No letter matches', 'Change or clear the filter.') : emptyState(param('cursor') ? 'No further letters' : 'The queue is empty'),
         columns: [
           { label: 'Select', hideLabel: true, class: 'dlq-fit nowrap', cell: tick },
-          { label: 'Letter', class: 'dlq-fit nowrap mono', cell: (l) => h('a', { href: withQuery({ letter: l.id }), 'aria-label': `Letter ${l.id.slice(0, 8)}` }, l.id.slice(0, 8)) },
+          { label: 'Letter', class: 'dlq-fit nowrap mono', cell: (l) => h('a', { href: withQuery({ letter: l.id }), 'aria-label': `Letter ${l.id}` }, l.id.slice(0, 8), h('span', { class: 'wide' }, l.id.slice(8))) },
           { label: 'Time', wide: true, class: 'dlq-fit nowrap muted', cell: (l) => dateTime(l.time) },
           {
             label: 'Code', wide: true, class: 'dlq-fit nowrap',

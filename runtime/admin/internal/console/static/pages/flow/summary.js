@@ -26,13 +26,18 @@ function reasonOf({ subject, reason = '' }) {
   return clip(reason.startsWith(named) ? reason.slice(named.length) : reason, 400);
 }
 
+/** @param {API.Failure} failure */
+function lettersLink({ reason = '' }) {
+  return reason.includes('dead-letter') && [' · ', h('a', { href: href('dead-letters'), class: 'nowrap' }, 'see the letters')];
+}
+
 /** @param {API.Overview} overview */
 export function failureList({ failures, totals }) {
   if (!failures?.length) return null;
   /** @param {API.Failure[]} some */
   const list = (some) => h('ul', null, some.map((f) => h('li', null,
     badge(f.health, f.health === 'error' ? 'bad' : 'warn'),
-    h('span', null, subjectLink(f), ' ', reasonOf(f), f.since && h('span', { class: 'muted nowrap' }, ` · began ${ago(f.since)}`)))));
+    h('span', null, subjectLink(f), ' ', reasonOf(f), lettersLink(f), f.since && h('span', { class: 'muted nowrap' }, ` · began ${ago(f.since)}`)))));
   return h('section', { class: ['flow-failures notice', failures[0].health === 'error' ? 'bad' : 'warn'], 'aria-label': 'Needs attention' },
     list(failures.slice(0, failuresShown)),
     failures.length > failuresShown && h('details', null, h('summary', null, plural(totals.failures - failuresShown, 'more problem')), list(failures.slice(failuresShown))));

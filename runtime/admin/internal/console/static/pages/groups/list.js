@@ -2,7 +2,7 @@ import { get } from '../../lib/api.js';
 import { h, render } from '../../lib/dom.js';
 import { searchBox } from '../../lib/form.js';
 import { count, plural } from '../../lib/format.js';
-import { poll } from '../../lib/poll.js';
+import { watch } from '../../lib/poll.js';
 import { href } from '../../lib/router.js';
 import { table } from '../../lib/table.js';
 import { emptyState, errorState, loading, notice, pageHeader, segmented, snippet } from '../../lib/ui.js';
@@ -13,13 +13,10 @@ const filters = [{ id: '', label: 'All' }, { id: 'active', label: 'Active' }, { 
 
 /** @param {import('../../lib/router.js').Page} page */
 export function mountList(page) {
-  /** @type {API.GroupList | undefined} */
-  let list;
-  /** @type {unknown} */
-  let error;
   const query = () => ({ q: page.query.get('q') ?? '', only: page.query.get('only') ?? '', sort: page.query.get('sort') ?? 'name', offset: Number(page.query.get('offset')) || 0, limit });
 
   function draw() {
+    const { data: list, error } = poller;
     const { q, only } = query();
     render(page.root,
       pageHeader('Groups', {
@@ -51,11 +48,7 @@ export function mountList(page) {
     });
   }
 
-  const poller = poll(async (signal) => {
-    list = await get('/api/v1/groups', query(), { signal });
-    error = undefined;
-    draw();
-  }, { signal: page.signal, every: 5000, onError(e) { error = e; draw(); } });
+  const poller = watch((signal) => get('/api/v1/groups', query(), { signal }), { signal: page.signal, every: 5000, draw });
   page.onQuery(() => { draw(); poller.refresh(); });
   draw();
 }

@@ -13,7 +13,7 @@ const previewMax = 100;
 export function balanceButton(nodes, changed) {
   /** @param {number[] | null | undefined} ids */
   const names = (ids) => (ids ?? []).map((id) => nodes.find((n) => n.number === id)?.name ?? id).join(', ');
-  return button('Balance…', async () => {
+  return button('Balance', async () => {
     const moves = (await post('/api/v1/cluster/balance', { dryRun: true })) ?? [];
     if (moves.length === 0) return toast('Replicas and preferred leaders are spread evenly; nothing would move.');
     await formDialog({
@@ -37,7 +37,7 @@ export function drainButton({ name, state, leaving }, changed) {
   if (state === 'draining' || leaving) {
     return button('Resume', () => post('/api/v1/cluster/drain', { node: name, off: true }).then(changed), { ...options, label: `Resume ${name}` });
   }
-  return button('Drain…', () => confirmDialog({
+  return button('Drain', () => confirmDialog({
     title: `Drain ${name}`, confirm: 'Drain',
     message: `${name} transfers the leadership of its partitions and its movable agents to other nodes. It keeps its replicas. Resume undoes this.`,
     action: () => post('/api/v1/cluster/drain', { node: name }).then(changed),

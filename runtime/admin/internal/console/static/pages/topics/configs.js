@@ -49,7 +49,7 @@ export function mountConfigs({ page, topic, root, signal }) {
     const search = page.query.get('config') ?? '';
     const rank = (/** @type {API.TopicConfig} */ c) => (c.source === 'topic' ? 0 : c.noEffect || c.readOnly ? 2 : 1);
     render(root,
-      h('div', { class: 'toolbar' }, searchBox('Search configs', search, (config) => page.setQuery({ config }))),
+      h('div', { class: 'toolbar' }, searchBox('Filter by name', search, (config) => page.setQuery({ config }))),
       errorState(error, poller.refresh),
       !configs ? !error && loading() : table({
         label: 'Configs', key: (c) => c.name, empty: 'No config has that in its name.',

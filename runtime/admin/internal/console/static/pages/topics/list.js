@@ -2,7 +2,7 @@ import { ApiError, get } from '../../lib/api.js';
 import { h, render } from '../../lib/dom.js';
 import { checkbox, searchBox } from '../../lib/form.js';
 import { bytes, compact, count, plural, rate } from '../../lib/format.js';
-import { poll } from '../../lib/poll.js';
+import { watch } from '../../lib/poll.js';
 import { href } from '../../lib/router.js';
 import { needsAdmin } from '../../lib/session.js';
 import { table } from '../../lib/table.js';
@@ -14,11 +14,8 @@ const limit = 50;
 
 /** @param {import('../../lib/router.js').Page} page */
 export function mountList(page) {
-  /** @type {API.TopicList | undefined} */
-  let list;
-  /** @type {unknown} */
-  let error;
-  const create = () => button('Create topic', () => createTopic(list?.brokers?.length ?? 1), { kind: 'primary', disabled: needsAdmin() });
+  const query = () => ({ q: page.query.get('q'), sort: page.query.get('sort'), internal: page.query.has('internal'), offset: offsetIn(page), limit });
+  const create = () => button('Create topic', () => createTopic(poller.data?.brokers?.length ?? 1), { kind: 'primary', disabled: needsAdmin() });
 
   /** @param {API.TopicList} shown */
   function topics(shown) {
@@ -27,10 +24,10 @@ export function mountList(page) {
       label: 'Topics', rows: shown.items, key: (t) => t.name, rowClass: (t) => t.offline > 0 && 'bad',
       sort: page.query.get('sort') ?? 'name', onSort: (sort) => page.setQuery({ sort, offset: '' }),
       paging: { offset: offsetIn(page), limit, total: shown.total, onPage: (offset) => page.setQuery({ offset: offset || '' }) },
-      empty: search || shown.total ? emptyState('No topic matches', 'Search for a part of the name, or include the internal topics.')
+      empty: search || shown.total ? emptyState('No topic matches', 'Filter by a part of the name, or include the internal topics.')
         : emptyState('No topics yet', 'Create one here or in a terminal, or name one in a Kafka sink of a topology.', snippet('sluice topic create orders --partitions 6')),
       columns: [
-        { label: 'Name', sort: 'name', cell: (t) => h('a', { href: href(['topics', t.name]) }, t.name) },
+        { label: 'Topic', sort: 'name', cell: (t) => h('a', { href: href(['topics', t.name]) }, t.name) },
         { label: 'Health', sort: 'health', cell: health },
         { label: 'Leaders', wide: true, cell: (t) => leaderLanes(t, shown.brokers ?? []) },
         { label: 'Partitions', sort: 'partitions', numeric: true, wide: true, cell: (t) => count(t.partitions) },
@@ -44,26 +41,26 @@ export function mountList(page) {
   }
 
   function draw() {
+    const { data: list, error } = poller;
     if (error instanceof ApiError && error.status === 404) {
       render(page.root, pageHeader('Topics'), emptyState('This node serves no topics', 'It runs only agents. Start it with --kafka, or use sluice serve.'));
       return;
     }
     const totals = list?.totals;
     render(page.root,
-      pageHeader('Topics', { summary: totals && `${plural(totals.topics, 'topic')} · ${plural(totals.partitions, 'partition')} · ${bytes(totals.bytes)}`, actions: create() }),
-      h('div', { class: 'toolbar' },
-        searchBox('Search topics', page.query.get('q'), (q) => page.setQuery({ q, offset: '' })),
-        checkbox('Internal topics', { checked: page.query.has('internal'), onchange: () => page.setQuery({ internal: !page.query.has('internal'), offset: '' }) })),
+      pageHeader('Topics', {
+        summary: totals && `${plural(totals.topics, 'topic')} · ${plural(totals.partitions, 'partition')} · ${bytes(totals.bytes)}`,
+        actions: [
+          checkbox('Internal', { checked: page.query.has('internal'), onchange: () => page.setQuery({ internal: !page.query.has('internal'), offset: '' }) }),
+          searchBox('Filter by name', page.query.get('q'), (q) => page.setQuery({ q, offset: '' })),
+          create(),
+        ],
+      }),
       errorState(error, poller.refresh),
       list ? topics(list) : !error && loading());
   }
 
-  const poller = poll(async (signal) => {
-    const { query } = page;
-    list = await get('/api/v1/topics', { q: query.get('q'), sort: query.get('sort'), internal: query.has('internal'), offset: offsetIn(page), limit }, { signal });
-    error = undefined;
-    draw();
-  }, { signal: page.signal, onError: (e) => { error = e; draw(); } });
+  const poller = watch((signal) => get('/api/v1/topics', query(), { signal }), { signal: page.signal, draw });
   page.onQuery(poller.refresh);
   draw();
 }

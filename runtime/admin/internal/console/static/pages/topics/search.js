@@ -1,22 +1,19 @@
 import { aborted, get } from '../../lib/api.js';
+import { Scan } from '../../lib/records.js';
 
 const pageSize = 50;
 /** The node scans for a second in each request. After so many the user decides whether to go on. */
 const requestsMax = 10;
 
 /** Fills one page of the message browser, with as many requests as the filter needs. */
-export class Search {
+export class Search extends Scan {
   /** @type {API.Record[]} in the order of the scan */
   records = [];
   /** @type {API.RecordPage | undefined} */
   first;
   /** @type {API.RecordPage | undefined} */
   last;
-  /** @type {unknown} */
-  error;
   scanned = 0;
-  unreadable = 0;
-  problem = '';
   running = false;
   #stopped = new AbortController();
   #query;
@@ -25,6 +22,7 @@ export class Search {
 
   /** @param {import('../../lib/api.js').Query} query of GET /api/v1/records @param {AbortSignal} signal @param {() => void} onChange */
   constructor(query, signal, onChange) {
+    super();
     this.#query = query;
     this.#signal = signal;
     this.#onChange = onChange;
@@ -73,8 +71,7 @@ export class Search {
       this.last = page;
       this.records.push(...page.records ?? []);
       this.scanned += page.scanned;
-      this.unreadable += page.unreadable ?? 0;
-      this.problem ||= page.problem ?? '';
+      this.countUnreadable(page);
       if (!page.scanned) return;
     }
   }
