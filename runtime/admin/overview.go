@@ -4,6 +4,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -96,7 +97,25 @@ func localState(s Status, d NodeDetails) clusterstate.Local {
 		}
 		local.Failures = append(local.Failures, f)
 	}
+	local.Failures = appendWaitingLetters(local.Failures, s.DeadLetterQueues)
 	return local
+}
+
+// appendWaitingLetters warns of letters that their component does not mention, as after a restart.
+func appendWaitingLetters(failures []clusterstate.Failure, queues []DeadLetterQueue) []clusterstate.Failure {
+	for _, q := range queues {
+		path := "agent/" + q.Agent + "/" + q.Category + "/" + q.Component
+		mentions := func(f clusterstate.Failure) bool { return f.Path == path && strings.Contains(f.Reason, "dead-letter") }
+		if q.Letters == 0 || slices.ContainsFunc(failures, mentions) {
+			continue
+		}
+		reason := "1 event waits in the dead-letter queue"
+		if q.Letters > 1 {
+			reason = strconv.FormatInt(q.Letters, 10) + " events wait in the dead-letter queue"
+		}
+		failures = append(failures, clusterstate.Failure{Condition: Condition{Health: clusterstate.Warning, Reason: reason}, Path: path})
+	}
+	return failures
 }
 
 func isError(r Reason) bool {
