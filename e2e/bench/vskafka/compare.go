@@ -86,7 +86,10 @@ func (c *comparison) row(ctx context.Context, r row) error {
 			w := r.load
 			w.SyncEachBatch = kind.kafka && r.durability == bothSync
 			if round == 0 {
-				w.Span, w.Idle = 1500*time.Millisecond, 0
+				w.Span = 1500 * time.Millisecond
+			}
+			if round < c.rounds { // a server that was idle starts its next round cold
+				w.Idle = 0
 			}
 			if err := c.record(r, round, c.running[kind], w); err != nil {
 				return err

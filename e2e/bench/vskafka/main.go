@@ -92,7 +92,7 @@ func (s *settings) flags() *flag.FlagSet {
 	f.IntVar(&s.port, "port", 19100, "servers listen on the free loopback ports from this one up")
 	f.DurationVar(&s.latency, "latency", 3*time.Second, "length of a latency run")
 	f.DurationVar(&s.warm, "warm", 50*time.Second, "longest warm-up of one node; three nodes get twice that")
-	f.DurationVar(&s.idle, "idle", 5*time.Second, "rows d and e1 also read the memory after this long without load; 0 skips that")
+	f.DurationVar(&s.idle, "idle", 25*time.Second, "after their last round, rows d and e1 read the memory again after this long without load; 0 skips that")
 	f.BoolVar(&s.smoke, "smoke", false, "one tiny round without warm-up, which shows only that everything works")
 	f.Usage = func() {
 		fmt.Fprint(os.Stderr, "usage: go run ./e2e/bench/vskafka [flags] [ROW...]\n\nRows (all by default; r, e and f select their numbered rows):\n")
