@@ -105,7 +105,7 @@ func (c *committer) run() {
 			c.mu.Unlock()
 			return
 		}
-		if wait := delay.before(time.Now(), len(work) > 1); wait > 0 {
+		if wait := delay.before(time.Now()); wait > 0 {
 			c.mu.Unlock()
 			time.Sleep(wait)
 			c.mu.Lock()
@@ -127,6 +127,7 @@ func (c *committer) run() {
 			c.finish(rest[:n], failed)
 			rest = rest[n:]
 		}
+		delay.committed(time.Now(), len(work))
 		clear(work)
 	}
 }
