@@ -42,7 +42,7 @@ type Build struct {
 func Describe(version string, origins []config.Origin, brokerConfigs map[string]string) NodeSettings {
 	s := NodeSettings{Settings: origins, BrokerConfigs: maskValues(brokerConfigs)}
 	for name := range brokerConfigs {
-		if c, _ := configs.Broker.Find(name); c.Sensitive {
+		if c, known := configs.Broker.Find(name); known && c.Sensitive {
 			s.BrokerConfigs[name] = mask
 		}
 	}
