@@ -35,7 +35,7 @@ func pace(most int) {
 // arm has p called after the next collection.
 func (p *pacer) arm() {
 	runtime.AddCleanup(new(*pacer), func(p *pacer) {
-		if percent, changed := p.next(readUsage()); changed {
+		if percent, changed := p.next(readUsage(), time.Now()); changed {
 			debug.SetGCPercent(percent)
 		}
 		p.arm()

@@ -4,23 +4,25 @@ import (
 	"runtime"
 	"slices"
 	"testing"
+	"time"
 )
 
 const mb = 1 << 20
 
 func TestHeadroomFollowsPointersAndNotBuffers(t *testing.T) {
 	for _, c := range []struct {
-		name          string
-		live, scanned int64
-		want          int
+		name                     string
+		live, scanned, perSecond int64
+		want                     int
 	}{
-		{"an idle node", 10 * mb, 5 * mb, 200},
-		{"some buffers", 48 * mb, 8 * mb, 50},
-		{"many buffers", 400 * mb, 8 * mb, percentMin},
-		{"many partitions", 400 * mb, 380 * mb, 200},
+		{"an idle node", 10 * mb, 5 * mb, 0, 200},
+		{"some buffers", 48 * mb, 8 * mb, 0, 50},
+		{"many buffers", 400 * mb, 8 * mb, 0, percentMin},
+		{"much garbage", 100 * mb, 8 * mb, 400 * mb, 100},
+		{"many partitions", 400 * mb, 380 * mb, 0, 200},
 	} {
-		p := pacer{most: 200, percent: 200}
-		if got, changed := p.next(usage{live: c.live, scanned: c.scanned}); got != c.want || changed != (c.want != 200) {
+		p := pacer{most: 200, percent: 200, at: time.Unix(1, 0)}
+		if got, changed := p.next(usage{live: c.live, scanned: c.scanned, allocated: c.perSecond}, time.Unix(2, 0)); got != c.want || changed != (c.want != 200) {
 			t.Errorf("%s: GOGC %d, changed %t; want %d", c.name, got, changed, c.want)
 		}
 	}

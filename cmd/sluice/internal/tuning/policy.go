@@ -6,6 +6,9 @@ const (
 	// headroomMin is how far the heap may always grow between two collections, GOGC permitting.
 	headroomMin = 24 << 20
 	percentMin  = 25
+	// collectEvery is the least time between two collections that the headroom should allow.
+	// Each one also empties the buffer pools of NATS.
+	collectEvery = 250 * time.Millisecond
 
 	// idleAfter is how often the load is looked at. Bursts that are closer keep their memory:
 	// to fault it in again costs more CPU than the records do.
@@ -21,11 +24,18 @@ const (
 
 // pacer chooses GOGC. A collection costs by the bytes that hold pointers, while a fixed GOGC
 // grants headroom by all live bytes. Under load most of those are buffers of records.
-type pacer struct{ most, percent int }
+type pacer struct {
+	most, percent int
+	// at the last collection
+	allocated int64
+	at        time.Time
+}
 
 // next returns the GOGC for u. Setting it stops the world, so small changes are left out.
-func (p *pacer) next(u usage) (percent int, changed bool) {
-	headroom := max(headroomMin, u.scanned*int64(p.most)/100)
+func (p *pacer) next(u usage, now time.Time) (percent int, changed bool) {
+	garbage := int64(float64(u.allocated-p.allocated) * collectEvery.Seconds() / max(now.Sub(p.at), time.Millisecond).Seconds())
+	p.allocated, p.at = u.allocated, now
+	headroom := max(headroomMin, u.scanned*int64(p.most)/100, garbage)
 	percent = int(min(max(100*headroom/max(u.live, 1), percentMin), int64(p.most)))
 	if 4*percent > 3*p.percent && 3*percent < 4*p.percent {
 		return p.percent, false
