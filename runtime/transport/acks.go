@@ -15,7 +15,7 @@ func (t *Transport) acknowledge(p *peer) {
 	for l := range p.in {
 		b = binary.LittleEndian.AppendUint64(b, p.in[l].read.Load())
 	}
-	t.out[Control].put(parcel{to: p.node, data: t.stamp(p, b, ack, 0)})
+	t.out[Control].put(parcel{p.node, t.stamp(p, b, ack, 0), nil})
 }
 
 // acknowledged takes an ack. What it says of bytes that were never sent is

@@ -1,7 +1,6 @@
 package transport
 
 import (
-	"bytes"
 	"cmp"
 	"crypto/hmac"
 	"crypto/rand"
@@ -49,7 +48,6 @@ func embed(o Options, t *Transport, arrive arrival) (carrier, error) {
 		names    []string
 		users    []*server.NkeyUser
 		login    [lanes]nats.Option
-		keys     [lanes]nkeys.KeyPair
 	)
 	for l := range Lane(lanes) {
 		key, err := nkeys.CreateUser()
@@ -63,7 +61,7 @@ func embed(o Options, t *Transport, arrive arrival) (carrier, error) {
 		account := server.NewAccount(l.String())
 		accounts, names = append(accounts, account), append(names, l.String())
 		users = append(users, &server.NkeyUser{Nkey: public, Account: account})
-		login[l], keys[l] = nats.Nkey(public, key.Sign), key
+		login[l] = nats.Nkey(public, key.Sign)
 	}
 	options, err := o.serverOptions()
 	if err != nil {
@@ -82,22 +80,9 @@ func embed(o Options, t *Transport, arrive arrival) (carrier, error) {
 		w.close()
 		return nil, fmt.Errorf("listen on %s: %w", o.Listen, err)
 	}
-	bulk := &bulkClient{
-		dial: s.InProcessConn, key: keys[Bulk], subject: fmt.Sprintf("%s.%s.%d", o.Subject, Bulk, o.Node),
-		trouble: func(err error) { t.trouble(Bulk, err) },
-		receive: func(data []byte) {
-			if r, _, err := split(data); err != nil || r.kind != part || o.Fault != nil {
-				data = bytes.Clone(data)
-			}
-			arrive(Bulk, data)
-		},
-	}
-	if err = bulk.start(); err == nil {
-		w.bulk = bulk
-		err = w.connect(o, t, arrive, "", func(l Lane) []nats.Option {
-			return []nats.Option{nats.InProcessServer(s), login[l]}
-		})
-	}
+	err = w.connect(o, t, arrive, "", func(l Lane) []nats.Option {
+		return []nats.Option{nats.InProcessServer(s), login[l]}
+	})
 	if err != nil {
 		w.close()
 		return nil, fmt.Errorf("connect to this node's NATS server: %w", err)

@@ -204,9 +204,7 @@ func (e *external) publish(lane Lane, to int32, data []byte) error {
 	return l.publish(lane, to, data)
 }
 
-func (e *external) flush(Lane) {}
-
-func (e *external) frameMax(Lane) int {
+func (e *external) frameMax() int {
 	if l := e.link.Load(); l != nil {
 		return l.max
 	}

@@ -147,11 +147,7 @@ func (j *joint) add(b []byte) (payload []byte, ok bool) {
 	p := piece{binary.LittleEndian.Uint32(b[n:]), binary.LittleEndian.Uint32(b[n+4:]), binary.LittleEndian.Uint32(b[n+8:])}
 	b = b[:n]
 	if p.at == 0 { // room comes with the bytes, not with what they promise
-		room := 4 * n
-		if n > bulkFrameMax/2 {
-			room = max(room, 2*bufferMax) // a usual batch is not copied as it grows
-		}
-		j.id, j.total, j.buf = p.id, p.total, make([]byte, 0, min(int(p.total), room))
+		j.id, j.total, j.buf = p.id, p.total, make([]byte, 0, min(int(p.total), 4*n))
 	}
 	if p.total > frameMax || p.id != j.id || p.total != j.total || int(p.at) != len(j.buf) || len(j.buf)+n > int(p.total) {
 		*j = joint{}

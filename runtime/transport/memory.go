@@ -155,10 +155,9 @@ func (m *memory) publish(lane Lane, to int32, data []byte) error {
 	return nil
 }
 
-func (m *memory) flush(Lane)        {}
-func (m *memory) frameMax(Lane) int { return m.net.max }
-func (m *memory) copies() bool      { return false }
-func (m *memory) addr() string      { return "" }
+func (m *memory) frameMax() int { return m.net.max }
+func (m *memory) copies() bool  { return false }
+func (m *memory) addr() string  { return "" }
 
 func (m *memory) close() {
 	m.net.mu.Lock()

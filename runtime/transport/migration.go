@@ -109,11 +109,6 @@ func (m *migrating) publish(lane Lane, to int32, data []byte) error {
 	return err
 }
 
-func (m *migrating) flush(lane Lane) {
-	m.previous.flush(lane)
-	m.wired.flush(lane)
-}
-
 func (m *migrating) close() {
 	m.previous.close()
 	m.wired.close()

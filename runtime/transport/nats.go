@@ -75,8 +75,7 @@ func Start(o Options) (*Transport, error) {
 type alone struct{}
 
 func (alone) publish(Lane, int32, []byte) error { return nil }
-func (alone) flush(Lane)                        {}
-func (alone) frameMax(Lane) int                 { return 1 << 20 }
+func (alone) frameMax() int                     { return 1 << 20 }
 func (alone) copies() bool                      { return true }
 func (alone) addr() string                      { return "" }
 func (alone) close()                            {}
@@ -86,7 +85,6 @@ func (alone) close()                            {}
 type wired struct {
 	server *server.Server // nil: not ours
 	conns  [lanes]*nats.Conn
-	bulk   *bulkClient // in place of that lane's connection; nil with a server that is not ours
 	max    int
 	prefix [lanes]string // of subjects
 	all    string        // the subject of hellos
@@ -104,9 +102,6 @@ func (w *wired) connect(o Options, t *Transport, arrive arrival, url string, mor
 	w.all = o.Subject + ".all"
 	for l := range Lane(lanes) {
 		w.prefix[l] = fmt.Sprintf("%s.%s.", o.Subject, l)
-		if l == Bulk && w.bulk != nil {
-			continue
-		}
 		options := append([]nats.Option{
 			nats.Name(fmt.Sprintf("sluice node %d, %s", o.Node, l)), nats.NoEcho(),
 			nats.MaxReconnects(-1), nats.ReconnectWait(reconnectWait), nats.ReconnectJitter(reconnectWait, reconnectWait),
@@ -167,26 +162,11 @@ func (w *wired) publish(lane Lane, to int32, data []byte) error {
 	if to != 0 {
 		subject = w.prefix[lane] + strconv.Itoa(int(to))
 	}
-	if lane == Bulk && w.bulk != nil {
-		return w.bulk.publish(subject, data)
-	}
 	return w.conns[lane].Publish(subject, data)
 }
 
-func (w *wired) flush(lane Lane) {
-	if lane == Bulk && w.bulk != nil {
-		w.bulk.flush()
-	}
-}
-
-func (w *wired) frameMax(lane Lane) int {
-	if lane == Bulk && w.bulk != nil {
-		return bulkFrameMax
-	}
-	return w.max
-}
-
-func (w *wired) copies() bool { return true }
+func (w *wired) frameMax() int { return w.max }
+func (w *wired) copies() bool  { return true }
 
 func (w *wired) addr() string {
 	if w.server == nil || w.server.ClusterAddr() == nil {
@@ -196,9 +176,6 @@ func (w *wired) addr() string {
 }
 
 func (w *wired) close() {
-	if w.bulk != nil {
-		w.bulk.close()
-	}
 	for _, c := range w.conns {
 		if c == nil {
 			continue

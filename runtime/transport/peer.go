@@ -128,7 +128,7 @@ func (t *Transport) post(p *peer, lane Lane, payload []byte, pooled *[]byte) err
 	if cap(payload) > bufferMax {
 		pooled = nil
 	}
-	room := t.carrier.frameMax(lane) - trailerBytes
+	room := t.carrier.frameMax() - trailerBytes
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	// A large one need not wait until nothing else is on its way.
@@ -159,22 +159,17 @@ func (t *Transport) post(p *peer, lane Lane, payload []byte, pooled *[]byte) err
 			record.PutBuffer(own)
 		}
 		o.sent += uint64(len(payload)) + trailerBytes
-		t.out[lane].put(parcel{to: p.node, data: t.stamp(p, payload, whole, o.sent), pooled: pooled})
+		t.out[lane].put(parcel{p.node, t.stamp(p, payload, whole, o.sent), pooled})
 		return nil
 	}
 	o.next++
 	room -= partBytes
-	const tail = partBytes + trailerBytes
-	tails := make([]byte, tail*((len(payload)+room-1)/room))
 	for at := 0; at < len(payload); at += room {
-		c := parcel{to: p.node, body: payload[at:min(len(payload), at+room)]}
-		o.sent += uint64(len(c.body)) + tail
-		c.data = t.stamp(p, piece{o.next, uint32(len(payload)), uint32(at)}.append(tails[:0:tail]), part, o.sent)
-		tails = tails[tail:]
-		if at+room >= len(payload) && lane == Bulk && t.carrier.copies() {
-			c.payload = payload
-		}
-		t.out[lane].put(c)
+		b := payload[at:min(len(payload), at+room)]
+		data := append(make([]byte, 0, len(b)+partBytes+trailerBytes), b...)
+		data = piece{o.next, uint32(len(payload)), uint32(at)}.append(data)
+		o.sent += uint64(len(data)) + trailerBytes
+		t.out[lane].put(parcel{p.node, t.stamp(p, data, part, o.sent), nil})
 	}
 	return nil
 }
@@ -205,7 +200,7 @@ func (t *Transport) probeLocked(p *peer, lane Lane) {
 		l.put(nil, t.stamp(p, nil, probe, o.sent))
 		return
 	}
-	t.out[lane].put(parcel{to: p.node, data: t.stamp(p, nil, probe, o.sent)})
+	t.out[lane].put(parcel{p.node, t.stamp(p, nil, probe, o.sent), nil})
 }
 
 // watchLine gives a line up on which nothing gets through any more, while the node is

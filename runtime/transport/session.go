@@ -103,7 +103,7 @@ func (t *Transport) greet(leaving bool) {
 	t.greeted++
 	r := trailer{cluster: t.cluster.Load(), incarnation: t.o.Incarnation, position: t.greeted, from: t.o.Node, kind: hello}
 	said := g.append(nil)
-	t.out[Control].put(parcel{data: r.append(append(said, t.code(r, said)...))})
+	t.out[Control].put(parcel{0, r.append(append(said, t.code(r, said)...)), nil})
 	for _, p := range *t.peers.Load() {
 		if p.theirs.Load() == 0 || leaving {
 			continue

@@ -120,17 +120,14 @@ type carrier interface {
 	// publish sends data, which belongs to the carrier from now on unless
 	// copies says that it does not. To node 0 it goes to all. It may block.
 	publish(lane Lane, to int32, data []byte) error
-	// flush sends what publish has only buffered.
-	flush(lane Lane)
 	// frameMax is how large data may be.
-	frameMax(lane Lane) int
+	frameMax() int
 	copies() bool
 	addr() string
 	close()
 }
 
-// arrival is called for each frame, for those of one lane one after the other. It keeps
-// data, unless that is a part and no fault filter is set.
+// arrival is called for each frame, for those of one lane one after the other.
 type arrival func(lane Lane, data []byte)
 
 // parcel is a frame on its way out.
@@ -138,10 +135,6 @@ type parcel struct {
 	to     int32
 	data   []byte
 	pooled *[]byte // data's memory, to be used again
-	// Of a part, data is only the end. It begins with body, which lies in the payload.
-	body []byte
-	// payload comes with its last part, to be used again.
-	payload []byte
 }
 
 // start runs a transport over what open opens.
@@ -205,18 +198,9 @@ func start(o Options, open func(o Options, t *Transport, arrive arrival) (carrie
 // write sends what waits for a lane.
 func (t *Transport) write(lane Lane) {
 	failing := false
-	var joined []byte
 	for parcels := range t.out[lane].all() {
 		for _, p := range parcels {
-			data := p.data
-			if p.body != nil {
-				if !t.carrier.copies() {
-					joined = nil
-				}
-				joined = append(append(joined[:0], p.body...), p.data...)
-				data = joined
-			}
-			err := t.carrier.publish(lane, p.to, data)
+			err := t.carrier.publish(lane, p.to, p.data)
 			if err != nil {
 				t.figures.unsent[lane].Add(1)
 				if !failing {
@@ -227,8 +211,6 @@ func (t *Transport) write(lane Lane) {
 			}
 			failing = err != nil
 			switch {
-			case p.body != nil:
-				record.PutBuffer(p.payload)
 			case !t.carrier.copies():
 			case p.pooled != nil:
 				*p.pooled = p.data[:0]
@@ -237,7 +219,6 @@ func (t *Transport) write(lane Lane) {
 				record.PutBuffer(p.data)
 			}
 		}
-		t.carrier.flush(lane)
 	}
 }
 
