@@ -34,7 +34,7 @@ func withoutSecrets(o Origin, given map[string]string) (string, error) {
 	secrets := false
 	for _, name := range slices.Sorted(maps.Keys(given)) {
 		value := given[name]
-		if c, _ := configs.Broker.Find(name); c.Sensitive {
+		if c, known := configs.Broker.Find(name); known && c.Sensitive {
 			if o.From == "flag" && isSecret(name, value) {
 				return "", fmt.Errorf("%s is a secret, and other users can see flags: set it in %s or in the settings file", name, Variable(o.Name))
 			}
