@@ -43,7 +43,10 @@ func (s *Server) checkACL(w http.ResponseWriter, r *http.Request) {
 	}
 	decision := ACLDecision{Allowed: d.Allowed, Reason: string(d.Reason)}
 	if a := d.Rule; a != nil {
-		decision.ACL = &ACL{a.Type.String(), a.Name, a.Pattern.String(), a.Principal, a.Host, a.Operation.String(), a.Permission.String()}
+		decision.ACL = &ACL{
+			Type: a.Type.String(), Name: a.Name, Pattern: a.Pattern.String(), Principal: a.Principal, Host: a.Host,
+			Operation: a.Operation.String(), Permission: a.Permission.String(),
+		}
 	}
 	answer(w, http.StatusOK, decision)
 }
