@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -74,7 +75,13 @@ func TestANodeOnAVolumeWithNoByteLeftCanBeEmptied(t *testing.T) {
 
 			commit()
 			mustContain(t, m.do("topic", "consume", "small", "-g", "first-group", "-n", "1"), "in a transaction")
-			offsets, err := c.admin().FetchOffsets(t.Context(), "first-group")
+			// A new client: the cluster's may still hold a connection from before the restart.
+			client, err := kgo.NewClient(kgo.SeedBrokers(c.seeds()...), kgo.RequestRetries(0))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer client.Close()
+			offsets, err := kadm.NewClient(client).FetchOffsets(t.Context(), "first-group")
 			if o, _ := offsets.Lookup("small", 0); err != nil || o.At != 1 {
 				t.Errorf("committed offset %d, %v; want 1", o.At, err)
 			}
