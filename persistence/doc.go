@@ -21,6 +21,7 @@
 //	health       health.go     says whether the store is closed or has failed
 //
 // encrypt.go and encrypt_badger.go keep the data keys of an encrypted store.
+// kvStore syncs the write-ahead log (wal.go) before readers see a transaction (versions.go).
 //
 // Others exist only for a while: recovery (open.go) during Open, inspector during
 // Check, repair during Repair, and loader (recover.go) for all three.

@@ -61,7 +61,7 @@ func openBadger(dir string, key []byte, logger badgerLog) (*badger.DB, error) {
 	return badger.Open(o)
 }
 
-// badgerOptions are those that make Badger a store to rely on;
+// badgerOptions are those that make Badger a store to rely on (kvStore.open takes over the sync);
 // each of them answers a hazard that was measured. key is nil without encryption.
 func badgerOptions(dir string, key []byte, logger badgerLog) (badger.Options, error) {
 	o := badger.DefaultOptions(dir).
