@@ -30,6 +30,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/audit"
 	"github.com/sluicehq/sluice/runtime/internal/certs"
 	"github.com/sluicehq/sluice/runtime/internal/dlq"
+	"github.com/sluicehq/sluice/runtime/internal/faults"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/runtime/internal/sasl"
@@ -79,6 +80,8 @@ type Node struct {
 
 	certs *certs.Watcher
 	taps  *tap.Hub
+
+	faults *faults.Registry
 
 	audit  *audit.Log // may be nil
 	access *httpauth.Guard
@@ -162,6 +165,7 @@ func Open(o Options) (*Node, error) {
 		return nil, errors.Join(err, store.Close(), n.closeAudit())
 	}
 	n.tree = supervise.NewTree(system, o.Log)
+	n.faults = newFaults(n)
 	n.topics, n.quotas = &topics{n: n}, kafka.NewQuotas()
 	n.memory = kafka.NewMemory(o.Config.Memory.WithDefaults().Budget)
 	if n.servesTopics() && !o.Config.Kafka.NoZeroCopy {

@@ -13,6 +13,7 @@ import (
 // Stop ends the node: sources first, then the sinks deliver what they can until
 // ctx ends, then clients have their answers, then the store is closed.
 func (n *Node) Stop(ctx context.Context) error {
+	n.faults.Close() // a paused actor could not stop, nor a failing sink drain
 	n.changing.Lock()
 	defer n.changing.Unlock()
 	n.mu.Lock()

@@ -1,0 +1,155 @@
+// Package chaos describes the faults that can be injected into a running node or cluster.
+// The admin API, sluice chaos and test files share this vocabulary.
+package chaos
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// Kind is a type of fault.
+type Kind string
+
+// The kinds of faults.
+const (
+	KillActor  Kind = "kill-actor"
+	PauseActor Kind = "pause-actor"
+	KillNode   Kind = "kill-node"
+	PauseNode  Kind = "pause-node"
+	Partition  Kind = "partition"
+	Delay      Kind = "delay"
+	Drop       Kind = "drop"
+	SlowDisk   Kind = "slow-disk"
+	FillDisk   Kind = "fill-disk"
+	FailSink   Kind = "fail-sink"
+	ShiftClock Kind = "shift-clock"
+)
+
+// Kinds lists every kind.
+func Kinds() []Kind {
+	return []Kind{KillActor, PauseActor, KillNode, PauseNode, Partition, Delay, Drop, SlowDisk, FillDisk, FailSink, ShiftClock}
+}
+
+// TargetsActor reports whether faults of this kind name an actor.
+func (k Kind) TargetsActor() bool { return k == KillActor || k == PauseActor || k == FailSink }
+
+// TargetsNetwork reports whether faults of this kind act on the messages between nodes,
+// and so need a cluster.
+func (k Kind) TargetsNetwork() bool { return k == Partition || k == Delay || k == Drop }
+
+// StopsNode reports whether a node cannot answer while it has a fault of this kind.
+func (k Kind) StopsNode() bool { return k == KillNode || k == PauseNode }
+
+// Defaults of the fields that a fault leaves at zero.
+const (
+	DefaultFor     = 10 * time.Second
+	DefaultDelay   = 200 * time.Millisecond
+	DefaultPercent = 10
+)
+
+// Limits of a fault, and of the number of faults.
+const (
+	MinFor    = 10 * time.Millisecond
+	MaxFor    = time.Hour
+	MaxDelay  = 10 * time.Second // also of Jitter
+	MaxOffset = 366 * 24 * time.Hour
+	MaxNodes  = 64  // names in one fault
+	MaxName   = 512 // bytes in a node's name or an actor's path
+	MaxActive = 64  // faults at one time
+)
+
+// Fault is one fault to inject. Only the fields of its kind may be set.
+type Fault struct {
+	Kind Kind `json:"kind"`
+	// For is how long the fault lasts before it heals by itself.
+	For Duration `json:"for,omitempty"`
+	// Nodes are the names or ids of the nodes to disturb. Without any, an actor's fault goes to
+	// every node that runs the actor, delay and drop go to all nodes, and the other kinds are
+	// accepted only where there is a single node. A partition has Groups instead.
+	Nodes []string `json:"nodes,omitempty"`
+	// Actor is a path such as agent/a1/sink/k1 (kill-actor, pause-actor, fail-sink).
+	Actor string `json:"actor,omitempty"`
+	// Groups are the sides of a partition. A single group is cut off from all other nodes;
+	// with more, a node in no group still reaches everybody.
+	Groups [][]string `json:"groups,omitempty"`
+	// OneWay loses only what the first group sends; it still receives (partition).
+	OneWay bool `json:"oneWay,omitempty"`
+	// From limits delay and drop, which act on what Nodes receive, to these senders.
+	From []string `json:"from,omitempty"`
+	// Delay is added to each message (delay) or each disk commit (slow-disk).
+	Delay Duration `json:"delay,omitempty"`
+	// Jitter is the most that is added to Delay at random, which reorders messages (delay).
+	Jitter Duration `json:"jitter,omitempty"`
+	// Percent is the share of messages that are lost (drop).
+	Percent float64 `json:"percent,omitempty"`
+	// Offset is added to the wall clock, and may be negative (shift-clock).
+	Offset Duration `json:"offset,omitempty"`
+}
+
+// WithDefaults returns f with the defaults of its kind filled in.
+func (f Fault) WithDefaults() Fault {
+	if f.For == 0 {
+		f.For = Duration(DefaultFor)
+	}
+	if f.Delay == 0 && (f.Kind == Delay || f.Kind == SlowDisk) {
+		f.Delay = Duration(DefaultDelay)
+	}
+	if f.Percent == 0 && f.Kind == Drop {
+		f.Percent = DefaultPercent
+	}
+	return f
+}
+
+// String describes the fault without its duration, as in "drop 10% from n1 on n2".
+func (f Fault) String() string {
+	words := []string{string(f.Kind)}
+	add := func(when bool, format string, args ...any) {
+		if when {
+			words = append(words, fmt.Sprintf(format, args...))
+		}
+	}
+	sides := make([]string, len(f.Groups))
+	for i, group := range f.Groups {
+		sides[i] = strings.Join(group, ",")
+	}
+	add(f.Actor != "", "%s", f.Actor)
+	add(len(sides) > 0, "%s", strings.Join(sides, " | "))
+	add(f.OneWay, "(one-way)")
+	add(f.Delay != 0, "%v", f.Delay)
+	add(f.Jitter != 0, "+ up to %v", f.Jitter)
+	add(f.Percent != 0, "%g%%", f.Percent)
+	add(f.Offset != 0, "by %v", f.Offset)
+	add(len(f.From) > 0, "from %s", strings.Join(f.From, ","))
+	add(len(f.Nodes) > 0 && !f.Kind.StopsNode(), "on")
+	add(len(f.Nodes) > 0, "%s", strings.Join(f.Nodes, ","))
+	return strings.Join(words, " ")
+}
+
+// Duration is a time.Duration that is written as text, such as "1m30s".
+type Duration time.Duration
+
+// String omits trailing zero units: "1h", not "1h0m0s".
+func (d Duration) String() string {
+	s := time.Duration(d).String()
+	if strings.HasSuffix(s, "m0s") {
+		s = strings.TrimSuffix(s, "0s")
+	}
+	if strings.HasSuffix(s, "h0m") {
+		s = strings.TrimSuffix(s, "0m")
+	}
+	return s
+}
+
+// MarshalText implements encoding.TextMarshaler.
+func (d Duration) MarshalText() ([]byte, error) { return []byte(d.String()), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (d *Duration) UnmarshalText(text []byte) error {
+	parsed, err := time.ParseDuration(string(text))
+	if err != nil {
+		return fmt.Errorf("%.40q is not a duration; write it like 500ms, 30s or 5m", text)
+	}
+	*d = Duration(parsed)
+	return nil
+}
