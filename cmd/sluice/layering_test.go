@@ -85,6 +85,8 @@ var layers = [][]string{
 	{"runtime/admin"},
 	{"runtime/node"},
 	{"runtime/daemon"},
+	{"cmd/sluice/internal/topotest/testfile"},
+	{"cmd/sluice/internal/topotest/match"},
 	{"cmd/sluice/internal/cli", "cmd/sluice/internal/tuning"},
 	{"cmd/sluice/internal/bundle", "cmd/sluice/internal/monitoring", "cmd/sluice/internal/topotest/report"},
 	{"cmd/sluice/internal/remoteconf"},
