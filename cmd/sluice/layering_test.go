@@ -85,6 +85,7 @@ var layers = [][]string{
 	{"runtime/admin"},
 	{"runtime/node"},
 	{"runtime/daemon"},
+	{"cmd/sluice/internal/topotest/standin"},
 	{"cmd/sluice/internal/topotest/testfile"},
 	{"cmd/sluice/internal/topotest/match"},
 	{"cmd/sluice/internal/cli", "cmd/sluice/internal/tuning"},

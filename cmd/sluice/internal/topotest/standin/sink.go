@@ -1,0 +1,36 @@
+package standin
+
+import "time"
+
+// Arrival is an event as a sink delivered it. Fields that the sink has no use for are empty.
+type Arrival struct {
+	Time    time.Time // when the stand-in first saw it
+	Body    string
+	Headers map[string]string // nil if the sink's format has none; see Options.Headers
+	// Path is the file as production would name it once closed, or the URL of an HTTP sink.
+	Path       string
+	Topic, Key string // Kafka
+	Index      string // Elasticsearch
+	Table      string // HBase
+}
+
+// Sink collects what one sink, with all its instances, delivers. A Kafka channel without a
+// sink counts as a sink.
+type Sink struct {
+	Ref
+	Kind string // in the user's file: "hdfs"
+	// Next are the sources of this topology that read what the sink writes.
+	Next []*Source
+
+	collector collector
+}
+
+// collector is the far end of one sink.
+type collector interface {
+	arrivals() ([]Arrival, error)
+}
+
+// Arrivals returns all that has arrived, in order. The caller must not change it. A later
+// result need not begin with an earlier one: after a crash, a file sink takes back what it
+// had written and not committed.
+func (s *Sink) Arrivals() ([]Arrival, error) { return s.collector.arrivals() }

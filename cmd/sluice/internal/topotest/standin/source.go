@@ -1,0 +1,72 @@
+package standin
+
+import (
+	"context"
+	"sync"
+)
+
+// Event is what a test gives to a source.
+type Event struct {
+	Body    string
+	Headers map[string]string
+}
+
+// Outcome is what the sender knows about an event.
+type Outcome int
+
+// The outcomes.
+const (
+	// Refused events were not taken: there was no connection, or the source said no.
+	Refused Outcome = iota
+	// Unknown events got no answer, so they may arrive. Sending one again may duplicate it.
+	Unknown
+	// Sent events went out by a protocol without acknowledgements, such as syslog.
+	Sent
+	// Acknowledged events were confirmed by the source, or are in the file or topic it reads.
+	Acknowledged
+)
+
+// Source feeds one source. A topic channel, and a Kafka channel without a source, count as sources.
+type Source struct {
+	Ref
+	Kind string // in the user's file: "syslogtcp"
+	// Acknowledges is false if the best outcome is Sent.
+	Acknowledges bool
+	// Rereads is true if the source reads again what was lost in a crash (files, topics).
+	Rereads bool
+	// Sinks are those at which its events can end, across the agents of the topology.
+	Sinks []*Sink
+
+	mu     sync.Mutex
+	feeder feeder
+}
+
+// feeder speaks the protocol of one source.
+type feeder interface {
+	// check says why the protocol cannot carry e.
+	check(e Event) error
+	// send sets the outcomes, which begin as Refused.
+	send(ctx context.Context, events []Event, outcomes []Outcome) error
+	close() error
+}
+
+// Check says why the source's protocol cannot carry e, such as headers for netcat.
+func (s *Source) Check(e Event) error { return s.feeder.check(e) }
+
+// Send sends events once and in order, connecting first if need be. It returns an outcome
+// for each, and an error if any is Refused or Unknown; the caller may send those again, as
+// it must while the source is starting. Calls for one source take turns.
+func (s *Source) Send(ctx context.Context, events []Event) ([]Outcome, error) {
+	outcomes := make([]Outcome, len(events))
+	for _, e := range events {
+		if err := s.Check(e); err != nil {
+			return outcomes, err
+		}
+	}
+	if len(events) == 0 {
+		return outcomes, nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return outcomes, s.feeder.send(ctx, events, outcomes)
+}
