@@ -50,6 +50,8 @@ type space struct {
 	needs   int64 // pending then; measured only inside the reserve
 	handed  int64 // bytes taken since
 	shut    bool  // records are refused until much more than min is free
+
+	simulateFull bool // see Store.SimulateFullDisk
 }
 
 const (
@@ -210,6 +212,7 @@ func (g *space) read() error {
 	if err != nil {
 		return err
 	}
+	free = g.visible(free)
 	g.free, g.needs, g.handed, g.checked = free, 0, 0, time.Now()
 	if free < g.min {
 		g.needs = g.pending()

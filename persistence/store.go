@@ -205,7 +205,10 @@ func (s *Store) Disk() (DiskStatus, error) { return s.space.disk() }
 
 // Figures are read from the volume; a file that goes away meanwhile counts for
 // nothing.
-func (s *Store) Figures() (Figures, error) { return s.dir.Figures() }
+func (s *Store) Figures() (Figures, error) {
+	f, err := s.dir.Figures()
+	return s.space.withVisibleFree(f), err
+}
 
 // ID is the name of the store: 32 hexadecimal digits, drawn when its directory
 // was made, and kept with it.

@@ -49,6 +49,9 @@ func (b *Broker) reconcile(in *incarnation) {
 		case <-ctx.Done():
 			return
 		}
+		if !b.follow.proceed(ctx) {
+			return
+		}
 		image := newest.Load()
 		if wait := b.holdBack(image, started); wait > 0 {
 			again.Reset(wait)

@@ -98,7 +98,7 @@ func (b *Broker) keepRegistered(in *incarnation) {
 		b.announceRegistered() // the last incarnation may not have got to it
 	}
 	failures, warned := 0, false
-	for ctx.Err() == nil {
+	for r.proceed(ctx) {
 		version, pending := r.pending()
 		if !pending {
 			select {

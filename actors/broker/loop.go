@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"runtime/debug"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/sluicehq/sluice/actors/faultpoint"
 	"github.com/sluicehq/sluice/actors/supervise"
 )
 
@@ -22,6 +24,8 @@ type loop struct {
 	name string // below broker/
 	run  func(*incarnation)
 	wake bell // outlives incarnations, so that no wake-up is lost
+
+	faults atomic.Pointer[faultpoint.Set]
 
 	mu      sync.Mutex
 	cancel  context.CancelFunc // ends all incarnations; nil before start
@@ -39,7 +43,7 @@ func (l *loop) nudge() { l.wake.ring() }
 func (l *loop) every(ctx context.Context, interval time.Duration, pass func()) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
-	for ctx.Err() == nil {
+	for l.proceed(ctx) {
 		pass()
 		select {
 		case <-l.wake:
@@ -49,11 +53,20 @@ func (l *loop) every(ctx context.Context, interval time.Duration, pass func()) {
 	}
 }
 
+// proceed waits while the loop is paused, and reports whether ctx is still alive.
+func (l *loop) proceed(ctx context.Context) bool {
+	if faults := l.faults.Load(); faults != nil {
+		_ = faults.AwaitResume(ctx, "broker/"+l.name) // fails only with ctx
+	}
+	return ctx.Err() == nil
+}
+
 // start spawns the loop's actor under the broker.
 func (l *loop) start(b *Broker) error {
 	life, cancel := context.WithCancel(context.Background())
 	l.mu.Lock()
 	l.cancel = cancel
+	l.faults.Store(b.env.Tree.Faults())
 	l.mu.Unlock()
 	props := b.env.Tree.Props(l.name, supervise.Default, func() actor.Actor { return &loopActor{loop: l, life: life} })
 	if _, err := b.under.SpawnNamed(props.Configure(actor.WithReceiverMiddleware(l.cancelOnKill)), l.name); err != nil {

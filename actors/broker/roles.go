@@ -48,7 +48,7 @@ func (b *Broker) GroupPartition(groupID string) (partition.ID, error) {
 
 func (b *Broker) startGroups(_ int32, log partition.Ref) (group.Ref, error) {
 	return group.Start(b.under, group.Env{
-		Tree: b.env.Tree, Logger: b.env.Log, Log: log, Config: b.env.Settings.Groups.OrDefaults(),
+		Tree: b.env.Tree, Logger: b.env.Log, Log: log, Wall: b.env.Tree.Faults().Now, Config: b.env.Settings.Groups.OrDefaults(),
 		World: func() group.World { return group.OfImage(b.image()) },
 	})
 }
@@ -61,7 +61,7 @@ func (b *Broker) Txns() []txn.Ref { return b.txns.here() }
 
 func (b *Broker) startTxns(_ int32, log partition.Ref) (txn.Ref, error) {
 	return txn.Start(b.under, txn.Env{
-		Tree: b.env.Tree, Logger: b.env.Log, Log: log,
+		Tree: b.env.Tree, Logger: b.env.Log, Log: log, Wall: b.env.Tree.Faults().Now,
 		Config: txn.Config{
 			MaxTimeout: b.millis("transaction.max.timeout.ms"), Expiration: b.millis("transactional.id.expiration.ms"),
 			MinProducerID: int64(b.restored.Incarnation),

@@ -47,6 +47,8 @@ func (c *coordinator) readOnce(life int, epoch int32) (loaded, error) {
 	world := c.World()
 	state := NewState(c.Config, world, freshID)
 	_, state.ahead = c.clock.Read()
+	// An injected clock shift must not age the committed offsets until they expire.
+	state.ahead -= max(0, c.Tree.Faults().ClockOffset().Milliseconds())
 	state.firstEpoch = epoch == 0
 	began := time.Now()
 	next, end := c.Log.LogStart(), c.Log.LogEnd()

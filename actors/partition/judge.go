@@ -38,7 +38,7 @@ func (p *part) judge(a *Append) error {
 	if p.Exchange != nil && len(b) > replicatedMax {
 		return fmt.Errorf("%w: %d bytes, the limit for replication is %d", ErrTooLarge, len(b), replicatedMax)
 	}
-	now := time.Now()
+	now := p.Tree.Faults().Now()
 	late := error(nil)
 	if !c.LogAppendTime {
 		late = c.checkTimes(b, now)

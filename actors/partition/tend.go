@@ -21,7 +21,8 @@ func (a *Actor) tend() {
 	}
 	a.core.now = now.UnixMilli()
 	a.expire()
-	a.retain(now)
+	// An injected clock shift may postpone deletions, but must never cause one.
+	a.retain(now.Add(min(0, a.Tree.Faults().ClockOffset())))
 	a.compact(now)
 }
 

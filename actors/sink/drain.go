@@ -86,7 +86,7 @@ func (d *drain) run(ctx context.Context) (err error) {
 // turn lets sink i deliver one batch, or waits until there is one.
 func (d *drain) turn(ctx context.Context, i int) error {
 	o := d.members[i]
-	if !d.ready(ctx, i, o) {
+	if !d.awaitResume(ctx, o) || !d.ready(ctx, i, o) {
 		return nil
 	}
 	if sink, ok := o.sink.(*java.Sink); ok {
@@ -110,16 +110,14 @@ func (d *drain) turn(ctx context.Context, i int) error {
 		o.batch.First = -1
 	}
 	o.letters = o.letters[:0]
-	err := o.sink.Deliver(ctx, &o.batch)
+	err := o.injectedError()
+	if err == nil {
+		err = o.sink.Deliver(ctx, &o.batch)
+	}
 	o.batch = Batch{}
 	l.Release()
 	if err != nil {
-		o.taker.Rollback(l)
-		if ctx.Err() == nil {
-			o.Counters.EventWriteFail.Add(1)
-			o.isolation.failed(l, l.Records, err)
-			d.failed(i, err)
-		}
+		d.rollBack(ctx, i, l, err)
 		return nil
 	}
 	// The sink has taken the batch, so that the run is over when this fails.
@@ -130,6 +128,17 @@ func (d *drain) turn(ctx context.Context, i int) error {
 	d.delivered(o, l)
 	o.hand()
 	return nil
+}
+
+// rollBack returns a lease that sink i did not deliver because of err.
+func (d *drain) rollBack(ctx context.Context, i int, l *channel.Lease, err error) {
+	o := d.members[i]
+	o.taker.Rollback(l)
+	if ctx.Err() == nil {
+		o.Counters.EventWriteFail.Add(1)
+		o.isolation.failed(l, l.Records, err)
+		d.failed(i, err)
+	}
 }
 
 // take returns a lease for sink i. Without one it has dealt with the failure, or waited.

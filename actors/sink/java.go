@@ -41,6 +41,11 @@ func (d *drain) javaTurn(ctx context.Context, i int, sink *java.Sink) error {
 	if gaveUp, err := d.giveUp(o, l); gaveUp {
 		return err
 	}
+	if err := o.injectedError(); err != nil {
+		l.Release()
+		d.rollBack(ctx, i, l, err)
+		return nil
+	}
 	out := &offered{outlet: o}
 	err = out.run(ctx, turn, l)
 	if topic, ok := o.taker.(*topicSupply); ok && err != nil && len(topic.passed) > 0 {
@@ -114,7 +119,7 @@ func (f *offered) offer(turn *java.Turn, l *channel.Lease) (java.Progress, error
 
 // more takes another lease, or nil. A channel that fails counts as empty, until the next turn's take.
 func (f *offered) more(ctx context.Context, patient bool) *channel.Lease {
-	if f.isolation.suspects > 0 {
+	if f.isolation.suspects > 0 || f.disturbed() {
 		return nil
 	}
 	if patient {

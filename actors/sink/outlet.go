@@ -123,6 +123,7 @@ func (o *outlet) make(ctx context.Context) error {
 		StagingDir: o.d.stagingDir(o.Name), AdmitStaging: o.d.admitStaging, StagingCipher: o.d.cipher(),
 		OnPanic: func(value any, stack []byte) { o.d.end(&crash{value, stack}) },
 		Keep:    o.taker.keep,
+		Faults:  o.d.Tree.Faults(),
 		DeadLetter: func(batch *record.Slab, i int, code, reason string) {
 			o.letters = append(o.letters, deadletter.NewLetter(deadletter.Origin{Sink: o.Name}, batch, i, code, reason))
 		},

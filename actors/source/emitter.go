@@ -45,6 +45,9 @@ type emitter struct {
 
 // Emit is for sources that can read again: it never gives up.
 func (e *emitter) Emit(ctx context.Context, batch *record.Slab, at Checkpoint) error {
+	if err := e.awaitResume(ctx, batch); err != nil {
+		return err
+	}
 	e.emitting.Lock()
 	defer e.emitting.Unlock()
 	e.TapIn.Offer(batch)

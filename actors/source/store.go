@@ -13,6 +13,9 @@ import (
 // Store is for sources that cannot read again: it returns when every required
 // channel has the batch, or with the reason why none has.
 func (e *emitter) Store(ctx context.Context, batch *record.Slab) error {
+	if err := e.awaitResume(ctx, batch); err != nil {
+		return err
+	}
 	e.TapIn.Offer(batch)
 	records := batch.Len()
 	e.ledger.begin(records)

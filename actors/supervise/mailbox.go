@@ -32,6 +32,7 @@ type mailbox struct {
 	users   line
 	systems line
 	started bool
+	held    bool // by a fault: user messages wait
 	working bool // a goroutine runs receive, or is about to
 }
 
@@ -39,7 +40,7 @@ type mailbox struct {
 func newMailbox(m *meter) actor.MailboxProducer {
 	return func() actor.Mailbox {
 		b := &mailbox{meter: m}
-		b.work = b.receive
+		b.work, m.mailbox = b.receive, b
 		return b
 	}
 }
@@ -144,7 +145,7 @@ func (b *mailbox) some() (more bool) {
 // goroutine. For a busy one it is PostUserMessage.
 func (b *mailbox) deliverOrPost(msg any) {
 	b.mu.Lock()
-	if !b.started || b.working || b.suspended {
+	if !b.started || b.working || b.suspended || b.held {
 		b.mu.Unlock()
 		b.PostUserMessage(msg)
 		return
@@ -195,7 +196,7 @@ func (b *mailbox) next() (msg any, system, ok bool) {
 	switch {
 	case b.systems.n > 0:
 		return b.systems.pop(), true, true
-	case (!b.suspended || b.undelivered != nil) && b.users.n > 0:
+	case (!b.suspended && !b.held || b.undelivered != nil) && b.users.n > 0:
 		return b.users.pop(), false, true
 	}
 	b.working = false

@@ -70,15 +70,25 @@ type guarded struct {
 	tree  *Tree
 	kind  string
 	meter *meter
+	// unstarted: the actor was kept down, and inner has not had its Started.
+	unstarted bool
 }
 
 // Receive passes every message on to the inner actor.
 func (g *guarded) Receive(ctx actor.Context) {
 	defer g.meter.worked(time.Now())
 	defer g.keepStack()
+	if g.unstarted {
+		g.unstarted = false
+		g.inner.Receive(lateStart{ctx})
+	}
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
-		g.tree.started(ctx.Self(), g.kind, g.meter)
+		if g.unstarted = g.tree.started(ctx.Self(), g.kind, g.meter); g.unstarted {
+			return
+		}
+	case revived:
+		return
 	case *actor.Stopped:
 		g.inner.Receive(ctx)
 		g.tree.stopped(ctx.Self())

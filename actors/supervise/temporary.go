@@ -56,6 +56,7 @@ type Temporary struct {
 func (t *Tree) NewTemporary() *Temporary {
 	c := &Temporary{tree: t, number: t.temporaries.Add(1), reason: ErrStopped}
 	c.mailbox.meter, c.mailbox.work = &c.meter, c.mailbox.receive
+	c.meter.mailbox = &c.mailbox
 	return c
 }
 
@@ -135,6 +136,7 @@ func (t *Tree) startedTemporary(pid *actor.PID, c *Temporary) {
 		Part: Part{Path: pid.Id, Kind: c.kind, State: Running, Since: time.Now()},
 		pid:  pid, meter: &c.meter, gone: make(chan struct{}), client: c.inner.Client,
 	}
+	t.holdMailbox(t.parts[pid.Id])
 }
 
 func (t *Tree) failedTemporary(pid *actor.PID, reason error) {

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/sluicehq/sluice/actors/faultpoint"
 )
 
 // State is how a part is.
@@ -57,6 +59,9 @@ type Tree struct {
 	ended  map[string]Part // by kind; see Snapshot
 
 	temporaries atomic.Uint64 // how many there have been
+
+	faults    *faultpoint.Set      // nil unless EnableFaults was called
+	downUntil map[string]time.Time // by path; see KeepDown
 }
 
 type part struct {
@@ -66,6 +71,7 @@ type part struct {
 	row     int       // failures in a row
 	started time.Time // of this run
 	gone    chan struct{}
+	down    bool          // see KeepDown
 	client  func() Client // of a temporary actor
 
 	// Of a part that has failed:
@@ -82,7 +88,7 @@ func NewTree(system *actor.ActorSystem, log *slog.Logger) *Tree {
 // System is the actor system whose parts the tree knows.
 func (t *Tree) System() *actor.ActorSystem { return t.system }
 
-func (t *Tree) started(pid *actor.PID, kind string, m *meter) {
+func (t *Tree) started(pid *actor.PID, kind string, m *meter) (down bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	now := time.Now()
@@ -95,6 +101,7 @@ func (t *Tree) started(pid *actor.PID, kind string, m *meter) {
 	}
 	p.pid, p.meter, p.started, p.again = pid, m, now, nil
 	p.State, p.Since, p.RetryAt = Running, now, time.Time{}
+	return t.applyFaults(p)
 }
 
 func (t *Tree) stopped(pid *actor.PID) {
@@ -189,7 +196,7 @@ func (t *Tree) Note(pid *actor.PID, state State, reason string, retry time.Durat
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p := t.parts[pid.Id]
-	if p == nil {
+	if p == nil || p.down {
 		return
 	}
 	now := time.Now()
@@ -231,6 +238,9 @@ func (t *Tree) list(path string) []Part {
 			view.Busy = time.Duration(p.meter.busy.Load())
 			if p.client != nil {
 				view.Client = new(p.client())
+			}
+			if t.faults.Paused(id) {
+				view.Remark = PausedRemark
 			}
 			list = append(list, view)
 		}
@@ -296,7 +306,10 @@ func (t *Tree) find(path string) (*part, error) {
 }
 
 // meter counts what goes through a mailbox.
-type meter struct{ waiting, received, busy atomic.Int64 }
+type meter struct {
+	waiting, received, busy atomic.Int64
+	mailbox                 *mailbox
+}
 
 func (m *meter) worked(since time.Time) { m.busy.Add(int64(time.Since(since))) }
 

@@ -77,11 +77,11 @@ type Fault struct {
 	OneWay bool `json:"oneWay,omitempty"`
 	// From limits delay and drop, which act on what Nodes receive, to these senders.
 	From []string `json:"from,omitempty"`
-	// Delay is added to each message (delay) or each disk commit (slow-disk).
+	// Delay is added to each message (delay) or each write and fsync (slow-disk).
 	Delay Duration `json:"delay,omitempty"`
 	// Jitter is the most that is added to Delay at random, which reorders messages (delay).
 	Jitter Duration `json:"jitter,omitempty"`
-	// Percent is the share of messages that are lost (drop).
+	// Percent is the share of messages that are lost (drop), or of deliveries that fail (fail-sink).
 	Percent float64 `json:"percent,omitempty"`
 	// Offset is added to the wall clock, and may be negative (shift-clock).
 	Offset Duration `json:"offset,omitempty"`
@@ -97,6 +97,9 @@ func (f Fault) WithDefaults() Fault {
 	}
 	if f.Percent == 0 && f.Kind == Drop {
 		f.Percent = DefaultPercent
+	}
+	if f.Percent == 0 && f.Kind == FailSink {
+		f.Percent = 100
 	}
 	return f
 }

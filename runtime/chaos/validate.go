@@ -77,7 +77,7 @@ func (m *mistakes) checkFields(f Fault) {
 		{"from", len(f.From) > 0, f.Kind == Delay || f.Kind == Drop},
 		{"delay", f.Delay != 0, f.Kind == Delay || f.Kind == SlowDisk},
 		{"jitter", f.Jitter != 0, f.Kind == Delay},
-		{"percent", f.Percent != 0, f.Kind == Drop},
+		{"percent", f.Percent != 0, f.Kind == Drop || f.Kind == FailSink},
 		{"offset", f.Offset != 0, f.Kind == ShiftClock},
 	} {
 		if field.set && !field.applies {

@@ -8,6 +8,7 @@ func newFaults(n *Node) *faults.Registry {
 	if !n.opt.Config.AllowChaos {
 		return r
 	}
+	registerLocalFaults(r, n)
 	return r
 }
 

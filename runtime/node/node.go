@@ -81,7 +81,8 @@ type Node struct {
 	certs *certs.Watcher
 	taps  *tap.Hub
 
-	faults *faults.Registry
+	faults   *faults.Registry
+	slowDisk *faults.SlowDisk
 
 	audit  *audit.Log // may be nil
 	access *httpauth.Guard
@@ -135,8 +136,10 @@ func Open(o Options) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	slowDisk := new(faults.SlowDisk)
 	store, err := openOwned(o.Config, persistence.Options{
 		Flush: flush, Threshold: int(o.Config.ValueThreshold), MinFree: o.Config.MinFree, Log: o.Log, Fatal: o.Fatal, Keys: keys,
+		Faults: storeFaults(o.Config, slowDisk),
 	})
 	if err != nil {
 		return nil, err
@@ -147,7 +150,7 @@ func Open(o Options) (*Node, error) {
 	)
 	started := time.Now()
 	n := &Node{
-		opt: o, store: store, started: started, incarnation: nextIncarnation(store, started, o.Log),
+		opt: o, store: store, slowDisk: slowDisk, started: started, incarnation: nextIncarnation(store, started, o.Log),
 		agents: map[string]*agent.Agent{}, deployed: map[string]*topologies.Topology{}, certs: certs.NewWatcher(o.Log),
 	}
 	n.peers = newPeers(n)

@@ -12,6 +12,7 @@ import (
 	"log/slog"
 	"sync/atomic"
 
+	"github.com/sluicehq/sluice/actors/faultpoint"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -138,6 +139,8 @@ type Env struct {
 	// and must create, recover and clean up nothing: another instance may be running.
 	// A custom kind gets ValidateOnly with it, and looks at VerifyOnly first.
 	VerifyOnly bool
+	// Faults.Now is the node's wall time, which sluice chaos can shift. It works on nil.
+	Faults *faultpoint.Set
 	// OnPanic receives what [Env.Recover] catches. The node sets it, or a test.
 	OnPanic func(value any, stack []byte)
 }

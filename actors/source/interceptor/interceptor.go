@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 
+	"github.com/sluicehq/sluice/actors/faultpoint"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/javaclass"
@@ -26,6 +27,8 @@ type Env struct {
 	Log    *slog.Logger
 	// DeadLetters is nil while a configuration is validated.
 	DeadLetters DeadLetters
+	// Faults.Now is the node's wall time, which sluice chaos can shift. It works on nil.
+	Faults *faultpoint.Set
 }
 
 // DeadLetters takes the events that an interceptor rejects.

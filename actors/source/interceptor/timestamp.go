@@ -2,8 +2,8 @@ package interceptor
 
 import (
 	"strconv"
-	"time"
 
+	"github.com/sluicehq/sluice/actors/faultpoint"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -12,15 +12,16 @@ import (
 type timestamp struct {
 	header   string
 	preserve bool
+	faults   *faultpoint.Set
 	text     []byte // scratch
 }
 
-func newTimestamp(s topologies.Settings, _ Env) (Interceptor, error) {
-	return &timestamp{header: s.String("headerName"), preserve: s.Bool("preserveExisting")}, s.Err()
+func newTimestamp(s topologies.Settings, env Env) (Interceptor, error) {
+	return &timestamp{header: s.String("headerName"), preserve: s.Bool("preserveExisting"), faults: env.Faults}, s.Err()
 }
 
 func (t *timestamp) Intercept(batch *record.Slab) error {
-	t.text = strconv.AppendInt(t.text[:0], time.Now().UnixMilli(), 10)
+	t.text = strconv.AppendInt(t.text[:0], t.faults.Now().UnixMilli(), 10)
 	stamp(batch, t.header, t.text, t.preserve)
 	return nil
 }

@@ -38,6 +38,7 @@ type hdfs struct {
 	touched  []*bucket // by the batch being delivered
 	last     *bucket   // of the record before
 	key      []byte
+	wall     time.Time        // the local time of the escapes, for the batch being delivered
 	hopeless []hopelessRecord // of the batch being delivered
 
 	generation generation // with env.Portable
@@ -160,6 +161,7 @@ func (h *hdfs) Deliver(ctx context.Context, batch *api.Batch) error {
 
 func (h *hdfs) stage(batch *api.Batch) error {
 	now := time.Now()
+	h.wall = now.Add(h.env.Faults.ClockOffset())
 	for _, v := range batch.Views {
 		for i := v.First; i < v.First+v.Count; i++ {
 			if err := h.append(v.Slab, i, now); err != nil {
@@ -220,7 +222,7 @@ func (b *bucket) full(h *hdfsSettings) bool {
 
 // bucketOf is the bucket of record i.
 func (h *hdfs) bucketOf(s *record.Slab, i int, now time.Time) (*bucket, error) {
-	err := h.expand(h.path, h.prefix, s, i, now)
+	err := h.expand(h.path, h.prefix, s, i, h.wall)
 	if err != nil && isTimestampError(err) && !h.env.Compat {
 		h.env.Counters.TimestampMissing.Add(1)
 		if !h.warned {

@@ -6,8 +6,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"time"
 
+	"github.com/sluicehq/sluice/actors/faultpoint"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/producer"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -196,14 +196,14 @@ func (f *feed) drop() {
 
 // allowed says why the topic would refuse an event, and with it the others of
 // its batch.
-func allowed(c *partition.Config, e *kafkaEvent) error {
+func allowed(c *partition.Config, e *kafkaEvent, faults *faultpoint.Set) error {
 	if c.Compact && e.key == nil {
 		return &undeliverable{"key", "the topic is compacted and needs a key, but the event has no header named key"}
 	}
 	if c.LogAppendTime || c.TimestampBefore < 0 && c.TimestampAfter < 0 {
 		return nil
 	}
-	now := time.Now()
+	now := faults.Now()
 	if after := c.TimestampAfter; after >= 0 && e.time > now.Add(after).UnixMilli() {
 		return &undeliverable{"timestamp", fmt.Sprintf("timestamp %d is more than %v in the future (message.timestamp.after.max.ms)", e.time, after)}
 	}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"strings"
 	"sync"
-	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/producer"
@@ -93,7 +92,7 @@ func (k *kafkaHere) Most(batch int) int {
 // it is, also when ctx ends: the next delivery may be cut otherwise.
 func (k *kafkaHere) Deliver(ctx context.Context, batch *api.Batch) error {
 	k.delivery++
-	k.route.sendTime = time.Now().UnixMilli()
+	k.route.sendTime = k.env.Faults.Now().UnixMilli()
 	err := k.begin(ctx, batch)
 	for n := range batch.Views {
 		if err != nil {
@@ -224,7 +223,7 @@ func (k *kafkaHere) add(ctx context.Context, s *record.Slab, i int, at int64) er
 // topic it goes first.
 func (k *kafkaHere) pack(f *feed, e *kafkaEvent, value []byte, at int64) error {
 	config := f.ref.Config()
-	if err := allowed(&config, e); err != nil {
+	if err := allowed(&config, e, k.env.Faults); err != nil {
 		return err
 	}
 	need, limit := f.packer.Need(e.key, value, k.headers), min(config.MaxMessageBytes, batchBytesMax)
