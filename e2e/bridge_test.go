@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/e2e/totals"
 )
 
 // bridge is an agent that writes the lines of a log into a topic of its own
@@ -124,6 +126,7 @@ func (b *bridge) mustBeOnce(n *node) {
 				twice = append(twice, id)
 			}
 		}
+		totals.Records(b.feed.next, len(lost))
 		if len(lost)+len(twice) > 0 {
 			b.t.Errorf("%s: of %d lines %d are lost, %d more than once\nlost: %s\ntwice: %s", name, b.feed.next, len(lost), len(twice), ranges(lost), ranges(twice))
 		}

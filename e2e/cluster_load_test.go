@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/e2e/check"
+	"github.com/sluicehq/sluice/e2e/totals"
 )
 
 // trial is a topic of a cluster with a load on it. What the load wrote is judged
@@ -108,6 +109,7 @@ func (tr *trial) judge() {
 		t.Fatalf("read everything: %v", err)
 	}
 	report := check.Judge(h, reads)
+	countRecords(h, report)
 	if !report.OK() {
 		t.Errorf("promises were broken:\n%s", report)
 	}
@@ -117,6 +119,19 @@ func (tr *trial) judge() {
 	t.Logf("%d records: %d acknowledged, %d unknown, %d visible, in %v", report.Records, report.Committed, report.Unknown, report.Visible,
 		time.Since(tr.began).Round(time.Millisecond))
 	tr.alike(ctx, reads)
+}
+
+// countRecords adds the records of a judged history to the totals of the run.
+func countRecords(h *check.History, r *check.Report) {
+	acknowledged := 0
+	for _, w := range h.Writers {
+		for _, s := range w.Sent {
+			if s.Offset >= 0 {
+				acknowledged++
+			}
+		}
+	}
+	totals.Records(acknowledged, r.Found["C1"])
 }
 
 // alike checks that each replica of each partition has the same bytes.

@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/sluicehq/sluice/e2e/totals"
 )
 
 // exitDisk is the exit code of everything that the disk is to blame for.
@@ -57,7 +59,9 @@ func (l *life) goOnWith(n *node, what string) (refused bool) {
 	}
 	if why == "" {
 		n.stop()
-		if v := judge(l.t, l.feed.next, l.outs()...); !v.clean() {
+		v := judge(l.t, l.feed.next, l.outs()...)
+		totals.Records(v.sent, len(v.lost))
+		if !v.clean() {
 			l.t.Errorf("%s: the agent started as if nothing were wrong, but %v\n%s", what, v, n.messages())
 		}
 		return false
@@ -149,12 +153,16 @@ func (l *life) account(what string, doubts []doubt) {
 				named += d.Next - d.First
 			}
 		}
+		totals.Records(v.sent, max(0, len(v.lost)-named))
+		totals.AllowedLoss(min(len(v.lost), named))
 		if len(v.lost) > named {
 			l.t.Errorf("%s: %d lines are lost, %d events were named: %v", what, len(v.lost), named, doubts)
 		}
 		return
 	}
 	unnamed := slices.DeleteFunc(v.lost, func(id int) bool { return covers(doubts, id) })
+	totals.Records(v.sent, len(unnamed))
+	totals.AllowedLoss(len(v.lost) - len(unnamed))
 	if len(unnamed) > 0 {
 		l.t.Errorf("%s: lost without being named: %s; named: %v", what, ranges(unnamed), doubts)
 	}
@@ -259,6 +267,7 @@ func harm(t *testing.T, rnd *rand.Rand, path string, h int) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	totals.Add(totals.Corruptions, 1)
 }
 
 // filesIn lists the files below dir that hold something, by kind.
@@ -290,6 +299,7 @@ func (l *life) restoredOrFlipped(older string) (what string) {
 	badger := filepath.Join(l.data(), "badger")
 	if older != "" {
 		replaceDir(l.t, badger, older)
+		totals.Add(totals.Corruptions, 1)
 		return "an older copy of Badger"
 	}
 	kinds := filesIn(l.t, badger)
@@ -424,7 +434,7 @@ func TestDamageAtRestIsHarmlessOrNamed(t *testing.T) {
 				t.Logf("kinds of files: %v", names)
 				refused, harmless := 0, 0
 				every := len(names) * len(harms)
-				for i := range times(3, 8, 2*every) {
+				for i := range max(times(3, 8, 2*every), times(0, 0, 1)*every) {
 					r.reset()
 					kind, h := names[rnd.IntN(len(names))], rnd.IntN(len(harms))
 					switch {

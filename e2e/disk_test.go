@@ -10,6 +10,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluicehq/sluice/e2e/totals"
 )
 
 // failing lets the next call of a running node fail with EIO, once.
@@ -89,6 +91,7 @@ func (l *life) flip(path string) {
 	if _, err := f.WriteAt([]byte{used[at] ^ 1<<l.rnd.IntN(8)}, int64(at)); err != nil {
 		l.t.Fatal(err)
 	}
+	totals.Add(totals.Corruptions, 1)
 }
 
 // What the channel holds is damaged under the running agent: each event comes,

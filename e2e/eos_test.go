@@ -108,6 +108,7 @@ func transact(t *testing.T, ctx context.Context, w check.Workload, calm func(), 
 		t.Fatalf("%v\n%s", err, messages())
 	}
 	r := check.Judge(h, reads)
+	countRecords(h, r)
 	t.Logf("%v: %s%s", took.Round(time.Millisecond), r, faults())
 	if !r.OK() {
 		t.Errorf("promises were broken\n%s", messages())

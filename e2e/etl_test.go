@@ -39,7 +39,10 @@ func TestChainsOfGroupsLoseAndRepeatNothingWhileTheNodeIsKilled(t *testing.T) {
 			for total < kills || clean == 0 {
 				rounds++
 				l := k.killLoop(max(kills-total, 1), func() time.Duration {
-					least := time.Duration(times(1, 1, 5)) * time.Second
+					least := time.Second
+					if kills > 5 {
+						least = 5 * time.Second
+					}
 					return least + time.Duration(rnd.Int64N(int64(3*time.Second)))
 				})
 				v := runSuite(t, door, c.pattern, times(10_000, 20_000, 500_000), time.Duration(times(5, 8, 25))*time.Minute)

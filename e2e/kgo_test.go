@@ -32,7 +32,7 @@ const suitePackage = "github.com/twmb/franz-go/pkg/kgo"
 func kgoSuite(t *testing.T) string {
 	t.Helper()
 	suite.once.Do(func() {
-		suite.path = filepath.Join(filepath.Dir(binary), "kgo.test")
+		suite.path = filepath.Join(suiteDir, "kgo.test")
 		build := exec.Command("go", "test", "-c", "-o", suite.path, suitePackage)
 		if out, err := build.CombinedOutput(); err != nil {
 			suite.err = fmt.Errorf("build %s: %w\n%s", suitePackage, err, out)

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/sluicehq/sluice/e2e/totals"
 )
 
 // life is one agent with its store, from the first start to the last count:
@@ -195,6 +197,7 @@ func (l *life) awaitQuiet(n *node, enough func(sum int64) bool) {
 func (l *life) mustBeWhole(v verdict) {
 	l.t.Helper()
 	l.t.Logf("%d kills in %v: %v", l.kills, time.Since(l.began).Round(time.Millisecond), v)
+	totals.Records(v.sent, len(v.lost))
 	if !v.clean() {
 		l.t.Errorf("%v\n%s", v, lastLines(filepath.Join(l.dir, "stderr"), 60))
 	}

@@ -85,11 +85,11 @@ func available() []string {
 }
 
 // times is how often something is done: in the README's test command, in CI,
-// and at full counts.
-func times(sample, ci, full int) int {
+// and at most; see tier.Count.
+func times(sample, ci, largest int) int {
 	switch {
 	case os.Getenv("SLUICE_FULL") == "1":
-		return full
+		return tier.Count(ci, largest)
 	case os.Getenv("CI") == "true":
 		return ci
 	}

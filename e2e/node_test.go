@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/sluicehq/sluice/e2e/totals"
 )
 
 // Bounds of waiting. They only ever pass when something is wrong.
@@ -128,8 +130,11 @@ func (n *node) mustBeReady() {
 
 // kill ends the node at once: kill -9.
 func (n *node) kill() {
-	n.cmd.Process.Kill()
+	running := n.cmd.Process.Kill() == nil
 	<-n.exited
+	if running && n.t.Context().Err() == nil { // a kill in a cleanup tests nothing
+		totals.Add(totals.Kills, 1)
+	}
 }
 
 // stop has the node end in order, and fails the test unless it does.

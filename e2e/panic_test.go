@@ -23,7 +23,7 @@ const bombVariable = "SLUICE_E2E_BOMB"
 
 // armed builds the binary with the bombs.
 var armed = sync.OnceValues(func() (string, error) {
-	dir := filepath.Dir(binary)
+	dir := suiteDir
 	overlay := map[string]map[string]string{"Replace": {}}
 	for _, b := range bombs {
 		file, err := filepath.Abs(filepath.Join("..", b.file))

@@ -9,6 +9,8 @@ import (
 	"testing"
 	"time"
 	"unsafe"
+
+	"github.com/sluicehq/sluice/e2e/totals"
 )
 
 // volume is an ext4 of its own, whose plug can be pulled.
@@ -66,6 +68,7 @@ func (v *volume) pull() {
 	if _, _, errno := syscall.Syscall(syscall.SYS_IOCTL, d.Fd(), 0x8004587D, uintptr(unsafe.Pointer(&flags))); errno != 0 {
 		v.t.Fatalf("pull the plug: %v", errno)
 	}
+	totals.Add(totals.PowerCuts, 1)
 }
 
 func (v *volume) plugIn() {

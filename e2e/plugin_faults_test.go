@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/e2e/totals"
 )
 
 // injectFault sends lines, at one of which the plugin misbehaves until clearFault.
@@ -47,6 +48,7 @@ func killJVMs(t *testing.T, n *node, delay time.Duration) {
 	for _, pid := range pids {
 		if err := syscall.Kill(pid, syscall.SIGKILL); !errors.Is(err, syscall.ESRCH) {
 			mustSucceed(t, err)
+			totals.Add(totals.Kills, 1)
 		}
 	}
 }

@@ -21,7 +21,7 @@ var releasedBinary = sync.OnceValues(func() (string, error) {
 		return "", err
 	}
 	defer func() { _ = os.RemoveAll(source) }()
-	path := filepath.Join(filepath.Dir(binary), "sluice-released")
+	path := filepath.Join(suiteDir, "sluice-released")
 	build := exec.Command("sh", "-ec", `git archive "$(cat .ci/released)" | tar -x -C "$1"; cd "$1"; go build -buildvcs=false -o "$2" ./cmd/sluice`, "sh", source, path)
 	build.Dir = ".."
 	if out, err := build.CombinedOutput(); err != nil {

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/e2e/totals"
 )
 
 const scrubTopic = "scrubbed"
@@ -88,6 +90,7 @@ func scrubFlip(t *testing.T, data string, offset, n int) {
 	if _, err := f.WriteAt([]byte{scrubValue(offset, n+1)[n] ^ 1<<(n%8)}, int64(at+n)); err != nil {
 		t.Fatal(err)
 	}
+	totals.Add(totals.Corruptions, 1)
 }
 
 func scrubNeedsPlaintext(t *testing.T) {
@@ -102,7 +105,7 @@ func TestScrubReportsDamageOnOneNodeExactly(t *testing.T) {
 	scrubNeedsPlaintext(t)
 	t.Parallel()
 	k := newKafkaNode(t, "--scrub-interval", "1s")
-	defer k.kill()
+	t.Cleanup(k.kill)
 	k.createTopic(scrubTopic, 1)
 	scrubProduce(t, []string{k.addr}, 8, framedValue)
 	scrubFlip(t, k.data(), 2, 1000)

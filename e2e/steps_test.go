@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/sluicehq/sluice/e2e/totals"
 )
 
 // whyNoStrace says why processes cannot be killed at a system call here.
@@ -68,6 +70,7 @@ func (l *life) killAt(calls string, nth int) (hit bool) {
 	n := l.start()
 	l.wrap = nil
 	l.kills++
+	defer totals.Add(totals.Kills, 1) // at the call, or else below
 	select {
 	case <-n.exited:
 		return true

@@ -69,7 +69,8 @@ func TestStoreHDFSGetsEachLineOnceUnderKills(t *testing.T) {
 func TestStoreHDFSGetsEachLineOnceUnderKillsAndFailover(t *testing.T) {
 	tier.Full(t)
 	h := peers.StartHDFSHA(t)
-	testStore(t, storeInHDFS(h, h.URL), 50, clusterFaults(t, h, 50))
+	kills := tier.Count(10, 50)
+	testStore(t, storeInHDFS(h, h.URL), kills, clusterFaults(t, h, kills))
 }
 
 func TestStoreWebHDFSGetsEachLineOnceUnderKillsAndFailover(t *testing.T) {

@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/sluicehq/sluice/e2e/totals"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -206,11 +207,22 @@ func startWriter(t testing.TB, c childSettings, seen func(acks int, p *os.Proces
 	if err != nil && !strings.Contains(err.Error(), "killed") && !strings.Contains(err.Error(), "status 74") {
 		t.Fatalf("writer: %v: %s", err, says.String())
 	}
+	if err != nil && strings.Contains(err.Error(), "killed") {
+		totals.Add(totals.Kills, 1)
+	}
 	return acks, err != nil
 }
 
+// recordsIn is how many records the acknowledged batches hold.
+func recordsIn(acks []ack) (records int) {
+	for _, a := range acks {
+		records += 1 + a.n%3
+	}
+	return records
+}
+
 // verify compares a store with everything that was ever acknowledged.
-func verify(t testing.TB, s *persistence.Store, acks []ack) {
+func verify(t testing.TB, s *persistence.Store, acks []ack) (lostRecords int) {
 	t.Helper()
 	at := map[string]map[int]int64{} // log, seed: base
 	newest := map[string]int{}
@@ -250,6 +262,7 @@ func verify(t testing.TB, s *persistence.Store, acks []ack) {
 			continue // given back
 		}
 		if base, ok := at[a.log][a.n]; !ok || base != a.base {
+			lostRecords += recordsIn([]ack{a})
 			if lost++; lost <= 5 {
 				t.Errorf("log %s: batch %d was acknowledged at %d and is not there (%d, %t)", a.log, a.n, a.base, base, ok)
 			}
@@ -266,4 +279,5 @@ func verify(t testing.TB, s *persistence.Store, acks []ack) {
 			}
 		}
 	}
+	return lostRecords
 }

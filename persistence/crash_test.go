@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/e2e/totals"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -20,7 +21,7 @@ func full() bool { return os.Getenv("SLUICE_FULL") == "1" }
 func count(sample, all int) int {
 	switch {
 	case full():
-		return all
+		return tier.Count(sample, all)
 	case tier.Sample():
 		return (sample + 1) / 2
 	}
@@ -60,7 +61,7 @@ func TestNothingAcknowledgedIsLostWhenTheProcessIsKilledAtAnyMoment(t *testing.T
 		}
 		all = append(all, acks...)
 		s := open(t, dir)
-		verify(t, s, all)
+		totals.Records(recordsIn(acks), verify(t, s, all))
 		closeStore(t, s)
 		if t.Failed() {
 			t.Fatalf("round %d, killed after %d acknowledgements", round, after)
@@ -93,7 +94,7 @@ func TestNothingAcknowledgedIsLostWhenTheProcessIsKilledAtAnyStep(t *testing.T) 
 				kills += btoi(crashed)
 				all = append(all, acks...)
 				s := open(t, dir)
-				verify(t, s, all)
+				totals.Records(recordsIn(acks), verify(t, s, all))
 				closeStore(t, s)
 				if t.Failed() {
 					t.Fatalf("round %d, killed before %s number %d", round, op, n)

@@ -16,6 +16,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/e2e/totals"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -367,6 +368,7 @@ func damageOnce(t *testing.T, from, rel string, acks []ack, what string, harm fu
 	if err := harm(filepath.Join(dir, rel)); err != nil {
 		t.Fatal(err)
 	}
+	totals.Add(totals.Corruptions, 1)
 	before, err := persistence.Check(dir, persistence.Options{Keys: suiteKeys, Log: quiet})
 	if err != nil {
 		t.Errorf("%s: check: %v", what, err)

@@ -9,6 +9,8 @@ import (
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/sluicehq/sluice/e2e/totals"
 )
 
 // shutdownNow makes the file system forget everything that was not synced, as
@@ -90,12 +92,13 @@ func TestNothingAcknowledgedIsLostWhenThePlugIsPulled(t *testing.T) {
 		if !pulled {
 			t.Fatal("the writer was done before the plug was pulled")
 		}
+		totals.Add(totals.PowerCuts, 1)
 		remount()
 		// What was heard after the plug may have been acknowledged by a disk
 		// that was gone already: the file system refuses, so there is none.
 		all = append(all, acks...)
 		s := open(t, store)
-		verify(t, s, all)
+		totals.Records(recordsIn(acks), verify(t, s, all))
 		closeStore(t, s)
 		if t.Failed() {
 			t.Fatalf("round %d, plug pulled after %d acknowledgements", round, after)

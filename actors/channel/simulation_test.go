@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sim"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/e2e/totals"
 	"github.com/sluicehq/sluice/persistence/channelstate"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -233,7 +234,7 @@ func (n *node) check() {
 func TestNothingIsLostOrRepeatedInAnyWorld(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		system := newSystem()
-		first, count, trace := sim.Seeds(t, 50, 200, 10_000)
+		first, count, trace := sim.Seeds(t, 50, 200, uint64(tier.Count(200, 10_000)))
 		records, lives := 0, 0
 		for seed := first; seed < first+count; seed++ {
 			n := simulate(system, seed, sound, trace)
@@ -245,6 +246,7 @@ func TestNothingIsLostOrRepeatedInAnyWorld(t *testing.T) {
 				records += s.next
 			}
 		}
+		totals.Add(totals.Seeds, int(count))
 		t.Logf("%d worlds: %d records, %d processes", count, records, lives)
 		if records < 500*int(count) {
 			t.Errorf("%d records in %d worlds: nothing was tried", records, count)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sim"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/e2e/totals"
 )
 
 // simulate lets members of two groups, one of each protocol, come, sleep and go
@@ -77,7 +78,7 @@ func (s *cluster) settled() bool {
 }
 
 func TestGroupsKeepTheirPromisesInEveryWorld(t *testing.T) {
-	first, count, trace := sim.Seeds(t, 20, 100, 10_000)
+	first, count, trace := sim.Seeds(t, 20, 100, uint64(tier.Count(100, 10_000)))
 	commits, lives := 0, 0
 	for seed := first; seed < first+count; seed++ {
 		s := simulate(seed, sound, trace)
@@ -86,6 +87,7 @@ func TestGroupsKeepTheirPromisesInEveryWorld(t *testing.T) {
 		}
 		commits, lives = commits+s.commits, lives+s.life
 	}
+	totals.Add(totals.Seeds, int(count))
 	t.Logf("%d worlds: %d commits acknowledged, %d coordinators", count, commits, lives)
 	if commits < 100*int(count) {
 		t.Errorf("%d commits in %d worlds: nothing was tried", commits, count)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/e2e/totals"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
@@ -149,7 +150,7 @@ func TestNothingAcknowledgedIsLostWhenTheProcessIsKilledAtAnyStep(t *testing.T) 
 	rounds := 2
 	switch {
 	case os.Getenv("SLUICE_FULL") == "1":
-		rounds = 25
+		rounds = tier.Count(rounds, 25)
 	case tier.Sample():
 		rounds = 1
 	}
@@ -167,7 +168,9 @@ func TestNothingAcknowledgedIsLostWhenTheProcessIsKilledAtAnyStep(t *testing.T) 
 					}
 					if killed {
 						kills++
+						totals.Add(totals.Kills, 1)
 					}
+					totals.Records(len(more), 0) // verifyWriter reports the lost ones
 					next = verifyWriter(t, dir, acks, flush)
 				}
 				if kills == 0 && flush == "always" {
@@ -195,8 +198,12 @@ func verifyWriter(t *testing.T, dir string, acks map[int]record.Offset, flush st
 	}
 	for seq, base := range acks {
 		if seq >= len(all) || record.Offset(seq) != base {
-			t.Fatalf("sequence %d was acknowledged at %d, and is lost: the log ends at %d", seq, base, len(all))
+			totals.Records(0, 1)
+			t.Errorf("sequence %d was acknowledged at %d, and is lost: the log ends at %d", seq, base, len(all))
 		}
+	}
+	if t.Failed() {
+		t.FailNow()
 	}
 	for seq := max(0, len(all)-5); seq < len(all); seq++ {
 		if got := mustProduce(t, r, by(batch(valueOf(seq)), writerID, 0, int32(seq))); got != record.Offset(seq) {

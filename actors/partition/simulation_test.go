@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sim"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/e2e/totals"
 )
 
 // simulate runs a world for a while and answers with what went wrong, if
@@ -153,7 +154,7 @@ func (w *world) clean() bool {
 }
 
 func TestReplicasKeepTheirPromisesInEveryWorld(t *testing.T) {
-	first, count, trace := sim.Seeds(t, 5, 60, 10_000)
+	first, count, trace := sim.Seeds(t, 5, 60, uint64(tier.Count(60, 10_000)))
 	total := truth{}
 	for seed := first; seed < first+count; seed++ {
 		w := simulate(t, seed, sound, trace)
@@ -167,6 +168,7 @@ func TestReplicasKeepTheirPromisesInEveryWorld(t *testing.T) {
 		total.count.snapshots += w.truth.count.snapshots
 		total.count.compactions += w.truth.count.compactions
 	}
+	totals.Add(totals.Seeds, int(count))
 	t.Logf("seeds %d to %d: %+v", first, first+count-1, total.count)
 	if total.count.acks < 10*int(count) {
 		t.Errorf("only %d batches were acknowledged in %d worlds: nothing was tried", total.count.acks, count)

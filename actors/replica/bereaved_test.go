@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/e2e/totals"
 )
 
 // Most disks of a group are gone for good. An operator says so to those that are
@@ -134,6 +135,7 @@ func TestThoseThatAreLeftGoOnWhenAnOperatorGivesTheOthersUp(t *testing.T) {
 		if x.fault != "" {
 			t.Fatalf("seed %d: %s", seed, x.fault)
 		}
+		totals.Add(totals.Seeds, 1)
 		losses += x.losses
 		if *simSeed != 0 {
 			break

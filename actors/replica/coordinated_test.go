@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/actors/sim"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/e2e/totals"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -325,7 +326,7 @@ type coordination func(t testing.TB, seed uint64, p plant, trace func(string, ..
 
 // inEveryWorld fails at the first world with a violation.
 func inEveryWorld(t *testing.T, live coordination) (all tally) {
-	first, count, trace := sim.Seeds(t, 4, 32, 10_000)
+	first, count, trace := sim.Seeds(t, 4, 32, uint64(tier.Count(32, 10_000)))
 	switch {
 	case *simSeed != 0:
 		first, count, trace = *simSeed, 1, t.Logf
@@ -345,6 +346,7 @@ func inEveryWorld(t *testing.T, live coordination) (all tally) {
 		all.deposed += x.seen.deposed
 		all.acknowledged += x.seen.acknowledged
 	}
+	totals.Add(totals.Seeds, int(count))
 	d := time.Since(began)
 	t.Logf("%d worlds from seed %d in %v, %.0f a minute: %d coordinators, %d requests to one that had a successor",
 		count, first, d.Round(time.Millisecond), float64(count)/d.Minutes(), all.coordinators, all.deposed)

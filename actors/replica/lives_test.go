@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/e2e/totals"
 )
 
 // Some plights chance does not bring about: these lives lead into them. What comes
@@ -246,6 +247,7 @@ func TestAGroupThatGrewFromOneLosesNothing(t *testing.T) {
 			t.Fatalf("seed %d: %s", seed, x.fault)
 		}
 	}
+	totals.Add(totals.Seeds, int(worlds()))
 }
 
 // Who founded such a group, and fills an empty disk again, is the only member by what it
@@ -354,6 +356,7 @@ func TestAnOldCopyOfAFounderUndoesNothing(t *testing.T) {
 			t.Fatalf("seed %d: not noticed: %s", seed, x.fault)
 		}
 	}
+	totals.Add(totals.Seeds, int(worlds()))
 }
 
 // An old copy has gone on alone into the very term in which another member leads.

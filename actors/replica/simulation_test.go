@@ -13,11 +13,12 @@ import (
 
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/e2e/totals"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
 var (
-	simSeeds = flag.Int("sim.seeds", 0, "worlds to simulate; 0: 20, 300 if SLUICE_LONG=1, 10,000 if SLUICE_FULL=1")
+	simSeeds = flag.Int("sim.seeds", 0, "worlds to simulate; 0: 20, 300 if SLUICE_LONG=1, up to 10,000 if SLUICE_FULL=1")
 	simBugs  = flag.Int("sim.bugs", 8000, "worlds in which a planted bug must be noticed")
 	simFirst = flag.Uint64("sim.first", 0, "the first of them; 0: 1, or any if SLUICE_FULL=1")
 	simSeed  = flag.Uint64("sim.seed", 0, "the one world to simulate, with its trace")
@@ -29,7 +30,7 @@ func worlds() uint64 {
 	case *simSeeds > 0:
 		return uint64(*simSeeds)
 	case os.Getenv("SLUICE_FULL") == "1":
-		return 10_000
+		return uint64(tier.Count(300, 10_000))
 	case tier.Sample():
 		return 20
 	}
@@ -299,6 +300,7 @@ func TestSimulation(t *testing.T) {
 		}
 		events, entries, losses = events+x.agenda.Count(), entries+len(x.chain), losses+x.losses
 	}
+	totals.Add(totals.Seeds, int(worlds()))
 	d := time.Since(began)
 	t.Logf("%d worlds from seed %d in %v, %.0f a minute: %d events, %d entries committed, %d losses reported", worlds(), first, d.Round(time.Millisecond), float64(worlds())/d.Minutes(), events, entries, losses)
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sim"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/e2e/totals"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -116,7 +117,7 @@ func committed(marker record.Batch) bool {
 }
 
 func TestTransactionsAreWholeInEveryWorld(t *testing.T) {
-	first, count, trace := sim.Seeds(t, 30, 300, 10_000)
+	first, count, trace := sim.Seeds(t, 30, 300, uint64(tier.Count(300, 10_000)))
 	done, lives := 0, 0
 	for seed := first; seed < first+count; seed++ {
 		s := simulate(seed, sound, trace)
@@ -130,6 +131,7 @@ func TestTransactionsAreWholeInEveryWorld(t *testing.T) {
 			}
 		}
 	}
+	totals.Add(totals.Seeds, int(count))
 	t.Logf("%d worlds: %d transactions came to an end that their client knows, %d coordinators", count, done, lives)
 	if done < 20*int(count) {
 		t.Errorf("%d transactions in %d worlds: nothing was tried", done, count)

@@ -5,7 +5,9 @@
 package tier
 
 import (
+	"fmt"
 	"os"
+	"strconv"
 	"testing"
 )
 
@@ -28,4 +30,20 @@ func Full(t testing.TB) {
 	if os.Getenv("SLUICE_FULL") != "1" {
 		t.Skip("skipped: it takes long, and SLUICE_FULL is not 1; see .ci/full")
 	}
+}
+
+// defaultPercent keeps .ci/full within its time on two cores.
+const defaultPercent = 5
+
+// Count is how often a test repeats something at full counts: SLUICE_FULL_PERCENT of the way
+// from its count in CI to its largest, rounded up.
+func Count(ci, largest int) int {
+	percent := defaultPercent
+	if s := os.Getenv("SLUICE_FULL_PERCENT"); s != "" {
+		var err error
+		if percent, err = strconv.Atoi(s); err != nil || percent < 1 || percent > 100 {
+			panic(fmt.Sprintf("SLUICE_FULL_PERCENT is %q; want a number from 1 to 100", s))
+		}
+	}
+	return ci + ((largest-ci)*percent+99)/100
 }
