@@ -80,7 +80,7 @@ func expand(path string) ([]string, error) {
 	var out []string
 	for _, e := range entries {
 		known := slices.Contains([]string{".yaml", ".yml", ".conf", ".properties"}, strings.ToLower(filepath.Ext(e.Name())))
-		if known && !strings.HasPrefix(e.Name(), ".") && !e.IsDir() {
+		if known && !strings.HasPrefix(e.Name(), ".") && !e.IsDir() && !isTestFile(filepath.Join(path, e.Name())) {
 			out = append(out, filepath.Join(path, e.Name()))
 		}
 	}

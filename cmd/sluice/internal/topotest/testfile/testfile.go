@@ -23,7 +23,9 @@ type File struct {
 	// Env and Sys are what ${env:…} and ${sys:…} see. The environment of the
 	// process is not visible, so that a test means the same everywhere.
 	Env, Sys map[string]string
-	Tests    []Test
+	// Lenient and Compat are --lenient and --compat flume.
+	Lenient, Compat bool
+	Tests           []Test
 }
 
 // Test is a behaviour test (Given and Expect are set) or a fault test (Load and
@@ -99,8 +101,11 @@ type Event struct {
 // Output is all that must arrive at a sink, topic or dead-letter queue. With no
 // Events, nothing may arrive.
 type Output struct {
-	Pos      topologies.Pos
-	At       Endpoint
+	Pos topologies.Pos
+	At  Endpoint
+	// Or are further sinks that share the events with At, as under load balancing.
+	// What arrives at all of them is compared together, in any order.
+	Or       []Endpoint
 	Events   []Expected
 	AnyOrder bool
 }
