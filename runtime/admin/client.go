@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/runtime/internal/socketpath"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -62,7 +63,7 @@ func NewClient(server string) (*Client, error) {
 		if info, err := os.Stat(path); err == nil && info.IsDir() { // a starting node creates it
 			socket = filepath.Join(path, SocketName)
 		}
-		short, done, err := shortPath(socket)
+		short, done, err := socketpath.Short(socket)
 		if err != nil {
 			return nil, err
 		}

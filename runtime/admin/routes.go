@@ -72,7 +72,7 @@ func (s *Server) table() []route {
 		{"GET /debug/pprof/profile", httpauth.Admin, loopbackOnly(pprof.Profile)},
 		{"GET /debug/pprof/symbol", httpauth.Admin, loopbackOnly(pprof.Symbol)},
 		{"GET /debug/pprof/trace", httpauth.Admin, loopbackOnly(pprof.Trace)},
-	}, s.topicRoutes(), s.groupRoutes(), s.accessRoutes())
+	}, s.topicRoutes(), s.groupRoutes(), s.accessRoutes(), s.chaos.routes())
 }
 
 func (s *Server) routes() http.Handler {

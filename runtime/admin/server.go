@@ -12,8 +12,6 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
-	"runtime"
-	"strconv"
 	"sync"
 	"time"
 
@@ -25,6 +23,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+	"github.com/sluicehq/sluice/runtime/internal/socketpath"
 )
 
 // SocketName is the API's socket in a node's data directory.
@@ -59,6 +58,7 @@ type Server struct {
 	o       Options
 	handler http.Handler
 	peers   *peerhttp.Network
+	chaos   chaosAPI
 	// state is the whole cluster, for all routes that list its topics, groups or nodes.
 	state      *clusterstate.Collector
 	actorCache actorCache
@@ -79,7 +79,7 @@ func New(o Options) *Server {
 		o.Access = &httpauth.Guard{}
 	}
 	s := &Server{o: o, addrs: map[string]string{}}
-	s.peers = peersOf(o.Node)
+	s.peers, s.chaos = peersOf(o.Node), chaosOf(o.Node)
 	s.state = newCollector(s)
 	s.closing, s.beginClose = context.WithCancel(context.Background())
 	if o.Kafka != nil {
@@ -87,6 +87,7 @@ func New(o Options) *Server {
 	}
 	s.handler = s.guard(s.routes())
 	s.peers.Serve(forPeers(s.handler, s.state), cmp.Or(o.Log, slog.Default()))
+	s.chaos.servePeers(s.checked, cmp.Or(o.Log, slog.Default()))
 	return s
 }
 
@@ -159,7 +160,7 @@ func (s *Server) ListenUnix(dir string) error {
 	}
 	defer os.RemoveAll(private)
 	made := filepath.Join(private, SocketName)
-	short, done, err := shortPath(made)
+	short, done, err := socketpath.Short(made)
 	if err != nil {
 		return fmt.Errorf("admin socket: %w", err)
 	}
@@ -201,7 +202,7 @@ func (s *Server) serve(l net.Listener, mark func(context.Context, net.Conn) cont
 // Close ends all listeners; requests on their way end until ctx does.
 func (s *Server) Close(ctx context.Context) error {
 	s.beginClose()
-	errs := []error{s.peers.Close()}
+	errs := []error{s.peers.Close(), s.chaos.cluster.Peers.Close()}
 	for _, h := range s.servers {
 		if err := h.Shutdown(ctx); err != nil {
 			errs = append(errs, err, h.Close())
@@ -213,24 +214,4 @@ func (s *Server) Close(ctx context.Context) error {
 		}
 	}
 	return errors.Join(errs...)
-}
-
-// socketPathMax is below what every Unix takes for a socket's path.
-const socketPathMax = 100
-
-// shortPath is another name of path that fits a socket address. done is to be
-// called after it was used.
-func shortPath(path string) (short string, done func(), err error) {
-	if len(path) <= socketPathMax {
-		return path, func() {}, nil
-	}
-	if runtime.GOOS != "linux" {
-		return "", nil, fmt.Errorf("%s: a socket's path has at most %d bytes here", path, socketPathMax)
-	}
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return "", nil, err
-	}
-	short = "/proc/self/fd/" + strconv.Itoa(int(dir.Fd())) + "/" + filepath.Base(path)
-	return short, func() { dir.Close() }, nil
 }

@@ -39,6 +39,8 @@ type HealRequest struct {
 // HealResult is the outcome of a HealRequest.
 type HealResult struct {
 	Healed []Active `json:"healed"`
-	// Remaining are faults on nodes that could not be reached. They end when their time is up.
+	// Remaining are killed or paused nodes that could not be reached. They end when their time is up.
 	Remaining []Active `json:"remaining,omitempty"`
+	// Unreachable are further nodes that did not answer, and may still have faults.
+	Unreachable []string `json:"unreachable,omitempty"`
 }

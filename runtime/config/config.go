@@ -138,7 +138,7 @@ var settings = []setting{
 	{"scrub-rate", "8MiB", "bytes a second that the scrub reads at most", scrubRate},
 	{"drain", "30s", "how long a stopping node waits for its sinks", duration(func(n *Node) *time.Duration { return &n.Drain })},
 	{"allow-exec", "false", "let configurations run commands (exec sources) and Java plugins", truth(func(n *Node) *bool { return &n.AllowExec })},
-	{"allow-chaos", "false", "allow sluice actor kill and sluice actor restart", truth(func(n *Node) *bool { return &n.AllowChaos })},
+	{"allow-chaos", "false", "allow sluice chaos, sluice actor kill and sluice actor restart", truth(func(n *Node) *bool { return &n.AllowChaos })},
 	{"insecure-public", "false", "allow unauthenticated listeners on addresses other than loopback",
 		truth(func(n *Node) *bool { return &n.InsecurePublic })},
 	{"log-level", "info", "debug, info, warn or error", level},

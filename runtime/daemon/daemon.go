@@ -150,6 +150,7 @@ func open(o Options) (*Daemon, error) {
 	if d.node, err = node.Open(options); err != nil {
 		return nil, portTaken(err, "--cluster")
 	}
+	d.allowNodeFaults()
 	dir := ""
 	if !d.o.Ephemeral {
 		dir = filepath.Join(c.Dir, "deployed")

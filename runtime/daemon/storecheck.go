@@ -4,6 +4,7 @@ import (
 	"runtime/debug"
 
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/runtime/internal/faults/process"
 )
 
 // This is the only code in sluice that acts before main. The child process that checks
@@ -16,6 +17,7 @@ func enableStoreCheck() bool {
 		return false
 	}
 	persistence.MaybeStoreCheck()
+	process.Intercept() // likewise for the runs that kill-node and pause-node start
 	return true
 }
 

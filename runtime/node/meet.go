@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/certs"
+	"github.com/sluicehq/sluice/runtime/internal/faults"
 	"github.com/sluicehq/sluice/runtime/transport"
 )
 
@@ -26,6 +27,7 @@ const tickEvery = 100 * time.Millisecond
 type meeting struct {
 	transport *transport.Transport
 	exchange  *replica.Exchange
+	network   *faults.Network
 	unwatch   func()
 	ticks     chan struct{} // closed: no further tick
 	ticked    chan struct{}
@@ -63,12 +65,16 @@ func (n *Node) meet(system *actor.ActorSystem) (*meeting, error) {
 	if o.Previous, err = previousCluster(c); err != nil {
 		return nil, err
 	}
+	network := new(faults.Network)
+	if n.opt.Config.AllowChaos {
+		o.Fault = network.Filter
+	}
 	t, err := transport.Start(o)
 	if err != nil {
 		return nil, err
 	}
 	m := &meeting{
-		transport: t, exchange: replica.NewExchange(uint64(o.Node), t, n.opt.Log), ticks: make(chan struct{}), ticked: make(chan struct{}),
+		transport: t, network: network, exchange: replica.NewExchange(uint64(o.Node), t, n.opt.Log), ticks: make(chan struct{}), ticked: make(chan struct{}),
 	}
 	t.Deliver(func(from uint64, _ replica.Lane, frame []byte) { m.exchange.Receive(from, frame) }, m.exchange.Room)
 	m.unwatch = t.Watch(func(p transport.Peer) {

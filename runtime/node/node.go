@@ -82,6 +82,7 @@ type Node struct {
 	taps  *tap.Hub
 
 	faults   *faults.Registry
+	chaos    *faults.Cluster
 	slowDisk *faults.SlowDisk
 
 	audit  *audit.Log // may be nil
@@ -169,6 +170,7 @@ func Open(o Options) (*Node, error) {
 	}
 	n.tree = supervise.NewTree(system, o.Log)
 	n.faults = newFaults(n)
+	n.chaos = newChaos(n)
 	n.topics, n.quotas = &topics{n: n}, kafka.NewQuotas()
 	n.memory = kafka.NewMemory(o.Config.Memory.WithDefaults().Budget)
 	if n.servesTopics() && !o.Config.Kafka.NoZeroCopy {

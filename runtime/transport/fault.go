@@ -24,21 +24,13 @@ type Fate struct {
 // it.
 type Filter func(Frame) Fate
 
-func (f Fate) apply(payload []byte, accept func([]byte)) {
+func (f Fate) apply(delayed *delayQueue, payload []byte, accept func([]byte)) {
 	if f.Drop {
 		return
 	}
 	for range f.Again {
 		again := bytes.Clone(payload)
-		f.later(func() { accept(again) })
+		delayed.after(f.Delay, func() { accept(again) })
 	}
-	f.later(func() { accept(payload) })
-}
-
-func (f Fate) later(do func()) {
-	if f.Delay > 0 {
-		time.AfterFunc(f.Delay, do)
-	} else {
-		do()
-	}
+	delayed.after(f.Delay, func() { accept(payload) })
 }

@@ -42,11 +42,12 @@ func (l Lane) String() string {
 type kind uint8
 
 const (
-	hello kind = 1 + iota // who this is and whom it hears; to all
-	probe                 // nothing: a lane is open, and all before has arrived or is lost
-	ack                   // how far each lane has been read
-	whole                 // something of the lane's users
-	part                  // a part of such
+	hello     kind = 1 + iota // who this is and whom it hears; to all
+	probe                     // nothing: a lane is open, and all before has arrived or is lost
+	ack                       // how far each lane has been read
+	whole                     // something of the lane's users
+	part                      // a part of such
+	outOfBand                 // a message of OutOfBand
 )
 
 // trailer stands at the end of each frame, so that a payload stays where its
@@ -113,7 +114,7 @@ func split(b []byte) (trailer, []byte, error) {
 	switch {
 	case binary.LittleEndian.Uint16(e[46:]) == 0 || e[45] != 0 || t.from < 1:
 		return trailer{}, nil, errMalformed
-	case t.kind < hello || t.kind > part:
+	case t.kind < hello || t.kind > outOfBand:
 		return trailer{}, nil, fmt.Errorf("%w: kind %d", errMalformed, t.kind)
 	}
 	return t, b[:n:n], nil

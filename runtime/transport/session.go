@@ -265,12 +265,19 @@ func (t *Transport) arrive(lane Lane, data []byte) {
 	if r.from == t.o.Node && r.incarnation == t.o.Incarnation {
 		return // a hello of its own
 	}
+	switch r.kind {
+	case outOfBand:
+		t.outOfBand.accept(r, payload)
+		return
+	case hello:
+		t.outOfBand.observe(r, payload)
+	}
 	if t.o.Fault == nil {
 		t.accept(lane, r, payload)
 		return
 	}
 	fate := t.o.Fault(Frame{r.from, t.o.Node, lane, len(data)})
-	fate.apply(payload, func(b []byte) { t.accept(lane, r, b) })
+	fate.apply(&t.delayed[lane], payload, func(b []byte) { t.accept(lane, r, b) })
 }
 
 // accept takes a frame that has come through.

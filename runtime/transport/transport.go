@@ -94,6 +94,8 @@ type Transport struct {
 	figures   figures
 
 	foreigners foreigners
+	outOfBand  OutOfBand
+	delayed    [lanes]delayQueue
 
 	peers atomic.Pointer[map[int32]*peer] // changed under mu, never in place
 
@@ -160,6 +162,7 @@ func start(o Options, open func(o Options, t *Transport, arrive arrival) (carrie
 		news: newQueue[func()](), soon: make(chan struct{}, 1), done: make(chan struct{}),
 	}
 	t.session.Store(rand.Uint32N(1 << 30)) // of another start no number comes again soon
+	t.outOfBand.t, t.outOfBand.peers = t, map[int32]*outOfBandPeer{}
 	t.learn()
 	t.peers.Store(&map[int32]*peer{})
 	for l := range t.out {

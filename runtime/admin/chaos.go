@@ -1,0 +1,98 @@
+package admin
+
+import (
+	"log/slog"
+	"net/http"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/sluicehq/sluice/runtime/chaos"
+	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/runtime/internal/faults"
+	"github.com/sluicehq/sluice/runtime/internal/httpauth"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+)
+
+// chaosAPI serves a cluster's injected faults.
+type chaosAPI struct{ cluster *faults.Cluster }
+
+// chaosOf returns the faults of a runtime/node. Any other Node allows none.
+func chaosOf(n Node) chaosAPI {
+	if n, ok := n.(interface{ Chaos() *faults.Cluster }); ok {
+		return chaosAPI{n.Chaos()}
+	}
+	return chaosAPI{&faults.Cluster{Local: faults.NewNode(faults.NewRegistry("", slog.Default()), false), Peers: peersOf(n)}}
+}
+
+func (c chaosAPI) routes() []route {
+	return []route{
+		{"GET " + chaosPath, httpauth.Reader, c.status},
+		{"POST " + chaosPath + "/inject", httpauth.Admin, toItsEnd(c.inject)},
+		{"POST " + chaosPath + "/heal", httpauth.Admin, toItsEnd(c.heal)},
+	}
+}
+
+func (c chaosAPI) status(w http.ResponseWriter, r *http.Request) {
+	answer(w, http.StatusOK, c.cluster.Status(r.Context(), callerOf(w)))
+}
+
+func (c chaosAPI) inject(w http.ResponseWriter, r *http.Request) {
+	serveChaos(func(f chaos.Fault) (chaos.Active, error) { return c.cluster.Inject(r.Context(), callerOf(w), f) })(w, r)
+}
+
+func (c chaosAPI) heal(w http.ResponseWriter, r *http.Request) {
+	serveChaos(func(h chaos.HealRequest) (chaos.HealResult, error) {
+		return c.cluster.Heal(r.Context(), callerOf(w), h.ID)
+	})(w, r)
+}
+
+// servePeers answers the other nodes, with the roles and the auditing that checked adds.
+func (c chaosAPI) servePeers(checked func(route) http.HandlerFunc, log *slog.Logger) {
+	mux, local := http.NewServeMux(), c.cluster.Local
+	for _, r := range []route{
+		{"POST " + faults.ListPath, httpauth.Reader, serveChaos(local.List)},
+		{"POST " + faults.CheckPath, httpauth.Reader, serveChaos(local.Check)},
+		{"POST " + faults.InjectPath, httpauth.Admin, serveChaos(local.Inject)},
+		{"POST " + faults.HealPath, httpauth.Admin, serveChaos(local.Heal)},
+	} {
+		mux.Handle(r.pattern, checked(r))
+	}
+	c.cluster.Peers.Serve(http.MaxBytesHandler(mux, bodyMax), log)
+}
+
+var chaosProblems = map[int]error{
+	http.StatusForbidden: ErrNoChaos, http.StatusNotFound: ErrNotFound, http.StatusConflict: deploy.ErrConflict, http.StatusBadGateway: peerhttp.ErrUnreachable,
+}
+
+func serveChaos[Request, Response any](do func(Request) (Response, error)) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		var request Request
+		if !read(w, r, &request) {
+			return
+		}
+		response, err := do(request)
+		if err != nil {
+			status := faults.HTTPStatus(err)
+			refuse(w, status, &remoteError{err.Error(), chaosProblems[status]})
+			return
+		}
+		answer(w, http.StatusOK, response)
+	}
+}
+
+var faultsActive = desc("sluice_chaos_faults_active", "Faults of `sluice chaos` that are in effect on the node; absent while there are none.", "node", "kind")
+
+// Describe sends nothing, as the series come and go.
+func (chaosAPI) Describe(chan<- *prometheus.Desc) {}
+
+// Collect counts this node's faults.
+func (c chaosAPI) Collect(to chan<- prometheus.Metric) {
+	report, _ := c.cluster.Local.List(struct{}{}) // it cannot fail
+	counts := map[chaos.Kind]float64{}
+	for _, a := range report.Own {
+		counts[a.Fault.Kind]++
+	}
+	for kind, count := range counts {
+		meter{to: to}.gauge(faultsActive, count, report.Own[0].Nodes[0], string(kind))
+	}
+}

@@ -1,0 +1,210 @@
+package faults
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/sluicehq/sluice/runtime/chaos"
+)
+
+// ErrNotAllowed is a node that runs without --allow-chaos.
+var ErrNotAllowed = errors.New("chaos is not allowed")
+
+// stopGrace lets a node answer and audit the request that kills or pauses it.
+const stopGrace = 100 * time.Millisecond
+
+// Process kills and pauses the node's process; see package process.
+type Process interface {
+	WakeSocket() string
+	Check(chaos.Kind) error
+	Stop(context.Context, chaos.Active) error
+}
+
+// Node is one node's part in the faults of its cluster.
+type Node struct {
+	registry *Registry
+	allowed  bool
+
+	mu      sync.Mutex
+	process Process // nil if the node does not own its process
+	// stopped has the faults of killed and paused nodes, by node. Every node keeps them,
+	// because those that they concern cannot report them.
+	stopped map[string]*entry
+}
+
+// NewNode returns a node that refuses all faults unless allowed is set.
+func NewNode(r *Registry, allowed bool) *Node {
+	return &Node{registry: r, allowed: allowed, stopped: map[string]*entry{}}
+}
+
+// OwnProcess makes kill-node and pause-node available.
+func (n *Node) OwnProcess(p Process) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.process = p
+}
+
+// Readiness is a node's answer to Check.
+type Readiness struct {
+	WakeSocket string `json:"wakeSocket,omitempty"`
+}
+
+// Check reports whether the node would refuse a fault, as far as it can tell without starting it.
+func (n *Node) Check(f chaos.Fault) (Readiness, error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.check(f)
+}
+
+func (n *Node) check(f chaos.Fault) (Readiness, error) {
+	name := n.registry.node
+	switch own := n.stopped[name]; {
+	case !n.allowed:
+		return Readiness{}, n.notAllowed()
+	case !f.Kind.StopsNode():
+		return Readiness{}, nil
+	case n.process == nil:
+		return Readiness{}, fmt.Errorf("%w: node %s shares its process with the program that embeds it; %s needs sluice serve, sluice agent or Options.Standalone", ErrInvalid, name, f.Kind)
+	case own != nil:
+		return Readiness{}, fmt.Errorf("%w: %s is still active; end it with sluice chaos heal %s", ErrConflict, own.active.Summary, own.active.ID)
+	}
+	if err := n.process.Check(f.Kind); err != nil {
+		return Readiness{}, fmt.Errorf("%w: %s on %s: %w", ErrInvalid, f.Kind, name, err)
+	}
+	return Readiness{WakeSocket: n.process.WakeSocket()}, nil
+}
+
+func (n *Node) notAllowed() error {
+	return fmt.Errorf("%w: node %s was started without --allow-chaos; restart it with that flag", ErrNotAllowed, n.registry.node)
+}
+
+// Inject starts a fault that Cluster has planned. Of a kill-node or pause-node for other
+// nodes it only takes note.
+func (n *Node) Inject(a chaos.Active) (struct{}, error) {
+	if err := a.Fault.Validate(); err != nil {
+		return struct{}{}, fmt.Errorf("%w: %w", ErrInvalid, err)
+	}
+	if a.Fault.Kind.StopsNode() {
+		return struct{}{}, n.stop(a)
+	}
+	_, err := n.Check(a.Fault)
+	if err == nil {
+		_, err = n.registry.Inject(a.ID, a.Fault)
+	}
+	return struct{}{}, err
+}
+
+func (n *Node) stop(a chaos.Active) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if slices.Contains(a.Nodes, n.registry.node) {
+		if _, err := n.check(a.Fault); err != nil {
+			return err
+		}
+	}
+	for _, name := range a.Nodes {
+		e := &entry{active: onNodes(a, name), ends: time.Now().Add(stopGrace + time.Duration(a.Fault.For))}
+		n.stopped[name] = e
+		if name == n.registry.node {
+			var ctx context.Context
+			ctx, e.heal = context.WithCancel(context.Background())
+			go n.stopProcess(ctx, n.process, e)
+		}
+	}
+	return nil
+}
+
+func (n *Node) stopProcess(ctx context.Context, p Process, e *entry) {
+	defer e.heal()
+	a, log := e.active, n.registry.log
+	log.Warn("fault injected", "id", a.ID, "fault", a.Summary, "for", a.Fault.For.String())
+	reason := "healed"
+	select {
+	case <-ctx.Done():
+	case <-time.After(stopGrace):
+		if err := p.Stop(ctx, a); err != nil {
+			log.Error("cannot inject the fault", "id", a.ID, "fault", a.Summary, "err", err)
+			reason = "failed"
+		} else if time.Now().After(e.ends) {
+			reason = "expired"
+		}
+	}
+	log.Info("fault ended", "id", a.ID, "fault", a.Summary, "reason", reason)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.stopped[n.registry.node] == e {
+		delete(n.stopped, n.registry.node)
+	}
+}
+
+// Report is what one node knows. Each fault in it names a single node.
+type Report struct {
+	// Own are the node's own faults. In the answer to Heal they are those that it ended.
+	Own []chaos.Active `json:"own"`
+	// Others have killed or paused another node, which may be back already.
+	Others []chaos.Active `json:"others"`
+}
+
+// List returns the active faults.
+func (n *Node) List(struct{}) (Report, error) {
+	report := Report{Own: n.registry.List()}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if own := n.stopped[n.registry.node]; own != nil {
+		report.Own = append(report.Own, own.snapshot())
+	}
+	report.Others = n.others()
+	return report, nil
+}
+
+func (n *Node) others() (list []chaos.Active) {
+	for name, e := range n.stopped {
+		if name != n.registry.node && time.Now().Before(e.ends) {
+			list = append(list, e.snapshot())
+		}
+	}
+	return list
+}
+
+// Healing asks a node to heal its faults.
+type Healing struct {
+	ID string `json:"id,omitempty"` // "" is all
+	// Back are nodes that are no longer killed or paused.
+	Back []string `json:"back,omitempty"`
+}
+
+// Heal ends the node's own faults.
+func (n *Node) Heal(h Healing) (Report, error) {
+	report := Report{Own: n.registry.Heal(h.ID)}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for name, e := range n.stopped {
+		switch own := name == n.registry.node; {
+		case h.ID != "" && h.ID != e.active.ID:
+		case own:
+			e.heal()
+			report.Own = append(report.Own, e.snapshot())
+			delete(n.stopped, name)
+		case slices.Contains(h.Back, name):
+			delete(n.stopped, name)
+		}
+	}
+	report.Others = n.others()
+	return report, nil
+}
+
+// onNodes is a restricted to some of its nodes.
+func onNodes(a chaos.Active, nodes ...string) chaos.Active {
+	sockets := a.WakeSockets
+	a.Nodes, a.WakeSockets = nodes, map[string]string{}
+	for _, name := range nodes {
+		if socket := sockets[name]; socket != "" {
+			a.WakeSockets[name] = socket
+		}
+	}
+	return a
+}
