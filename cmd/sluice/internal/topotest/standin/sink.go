@@ -1,6 +1,10 @@
 package standin
 
-import "time"
+import (
+	"slices"
+	"sync"
+	"time"
+)
 
 // Arrival is an event as a sink delivered it. Fields that the sink has no use for are empty.
 type Arrival struct {
@@ -32,5 +36,29 @@ type collector interface {
 
 // Arrivals returns all that has arrived, in order. The caller must not change it. A later
 // result need not begin with an earlier one: after a crash, a file sink takes back what it
-// had written and not committed.
+// had written and not committed. Between files of different directories, or partitions,
+// the order is only that in which they were read. A sink that sends straight to a source of
+// the topology has no arrivals, but an error that names where to look.
 func (s *Sink) Arrivals() ([]Arrival, error) { return s.collector.arrivals() }
+
+// inbox is the collector of a server that is handed the events.
+type inbox struct {
+	mu  sync.Mutex
+	all []Arrival
+}
+
+func (b *inbox) add(arrivals ...Arrival) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	now := time.Now()
+	for _, a := range arrivals {
+		a.Time = now
+		b.all = append(b.all, a)
+	}
+}
+
+func (b *inbox) arrivals() ([]Arrival, error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return slices.Clip(b.all), nil
+}

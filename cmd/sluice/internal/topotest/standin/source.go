@@ -1,6 +1,7 @@
 package standin
 
 import (
+	"cmp"
 	"context"
 	"sync"
 )
@@ -18,7 +19,8 @@ type Outcome int
 const (
 	// Refused events were not taken: there was no connection, or the source said no.
 	Refused Outcome = iota
-	// Unknown events got no answer, so they may arrive. Sending one again may duplicate it.
+	// Unknown events got no answer, or an error that leaves open whether they arrive.
+	// Sending one again may duplicate it.
 	Unknown
 	// Sent events went out by a protocol without acknowledgements, such as syslog.
 	Sent
@@ -39,6 +41,7 @@ type Source struct {
 
 	mu     sync.Mutex
 	feeder feeder
+	batch  int // the most events of one call to the feeder; 0 is no limit
 }
 
 // feeder speaks the protocol of one source.
@@ -63,10 +66,35 @@ func (s *Source) Send(ctx context.Context, events []Event) ([]Outcome, error) {
 			return outcomes, err
 		}
 	}
-	if len(events) == 0 {
-		return outcomes, nil
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return outcomes, s.feeder.send(ctx, events, outcomes)
+	size := cmp.Or(s.batch, len(events))
+	for start := 0; start < len(events); start += size {
+		end := min(start+size, len(events))
+		if err := s.feeder.send(ctx, events[start:end], outcomes[start:end]); err != nil {
+			return outcomes, err
+		}
+	}
+	return outcomes, nil
+}
+
+// eachRun calls send for each run of events with the same target, until one fails.
+func eachRun(events []Event, outcomes []Outcome, target func(Event) string, send func(string, []Event, []Outcome) error) error {
+	for len(events) > 0 {
+		n := 1
+		for n < len(events) && target(events[n]) == target(events[0]) {
+			n++
+		}
+		if err := send(target(events[0]), events[:n], outcomes[:n]); err != nil {
+			return err
+		}
+		events, outcomes = events[n:], outcomes[n:]
+	}
+	return nil
+}
+
+func fill(outcomes []Outcome, with Outcome) {
+	for i := range outcomes {
+		outcomes[i] = with
+	}
 }
