@@ -183,7 +183,7 @@ func (d *demo) head() {
 		demoTopic, demoPartitions, demoGroup, demoConsumers, time.Since(d.began).Milliseconds())
 	if d.cluster != nil {
 		for _, n := range d.cluster.nodes {
-			d.out.line("  node %s                             Kafka API %s   sluice cluster info --server http://%s", n.name, n.kafka, n.http)
+			d.out.line("  node %s                             Kafka API %s   sluice cluster info --server http://%s", n.Name, n.Kafka, n.HTTP)
 		}
 		d.out.line("  each partition on %d nodes           sluice topic consume %s --offset -5 --bootstrap-server %s",
 			demoReplicas(d.f.Nodes), demoTopic, d.topic.seeds[0])
