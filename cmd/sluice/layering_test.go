@@ -87,15 +87,16 @@ var layers = [][]string{
 	{"runtime/daemon"},
 	{"cmd/sluice/internal/topotest/standin"},
 	{"cmd/sluice/internal/topotest/testfile"},
-	{"cmd/sluice/internal/topotest/match"},
+	{"cmd/sluice/internal/topotest/match", "cmd/sluice/internal/topotest/schedule", "cmd/sluice/internal/localnode"},
 	{"cmd/sluice/internal/cli", "cmd/sluice/internal/tuning"},
 	{"cmd/sluice/internal/bundle", "cmd/sluice/internal/monitoring", "cmd/sluice/internal/topotest/report"},
+	{"cmd/sluice/internal/topotest/harness", "cmd/sluice/internal/topotest/verdict"},
 	{"cmd/sluice/internal/remoteconf"},
 	{"cmd/sluice/internal/kafkaclient", "cmd/sluice/internal/datadir", "cmd/sluice/internal/deadletters", "cmd/sluice/internal/inspect", "cmd/sluice/internal/flumeng", "cmd/sluice/internal/validate"},
 	{"cmd/sluice/internal/acls", "cmd/sluice/internal/securityinit", "cmd/sluice/internal/verify"},
 	{"cmd/sluice/internal/chaoscmd", "cmd/sluice/internal/tapcmd", "cmd/sluice/internal/users", "cmd/sluice/internal/top"},
 	{"cmd/sluice/internal/kafkatools", "cmd/sluice/internal/avroclient", "cmd/sluice/internal/bench", "cmd/sluice/internal/cluster"},
-	{"cmd/sluice/internal/capacity", "cmd/sluice/internal/demo", "cmd/sluice/internal/explain"},
+	{"cmd/sluice/internal/capacity", "cmd/sluice/internal/demo", "cmd/sluice/internal/explain", "cmd/sluice/internal/topotest"},
 	{"cmd/sluice"},
 }
 

@@ -1,0 +1,264 @@
+package topotest
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/harness"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/report"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/schedule"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/standin"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/testfile"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/verdict"
+	"github.com/sluicehq/sluice/runtime/chaos"
+	"github.com/sluicehq/sluice/topologies/kinds"
+)
+
+// loadTail is how long the load goes on at least after the last fault, to show a recovery.
+const loadTail = 200 * time.Millisecond
+
+// faultRun is one run of a fault test.
+type faultRun struct {
+	*harness.Harness
+	test     *testfile.Test
+	progress *progress
+	entry    *harness.Entry
+	sender   *sender
+	history  verdict.History
+
+	// up are the times at which all sources and channels were seen running.
+	up []time.Duration
+	// hosts are the nodes on which the route's agents have been seen.
+	hosts map[string]bool
+}
+
+func runFaults(ctx context.Context, h *harness.Harness, test *testfile.Test, result *report.Test, p *progress) error {
+	entry, err := h.Entry(test.Load.To)
+	if err != nil {
+		return harness.Problems{{Pos: test.Load.Pos, Message: err.Error()}}
+	}
+	r := &faultRun{Harness: h, test: test, progress: p, entry: entry, hosts: map[string]bool{}}
+	r.history = verdict.History{Route: r.route(), Acknowledges: entry.Acknowledges, Keys: test.Load.Keys}
+	if len(r.history.Route.Destinations) == 0 {
+		return harness.Problems{{Pos: test.Load.Pos, Message: fmt.Sprintf("no sink gets the events of %s", test.Load.To), Hint: "add a sink to its channel"}}
+	}
+	steps, err := schedule.Expand(test.Faults, test.Load.Duration, *result.Seed, r.targets())
+	if err != nil {
+		return err
+	}
+	p.set("trial run without faults")
+	if err := r.trial(ctx); err != nil {
+		return err
+	}
+	stuck, err := r.run(ctx, steps)
+	if err != nil {
+		return err
+	}
+	observed, err := r.observe(ctx, stuck == "")
+	if err != nil {
+		return err
+	}
+	verdict.Judge(result, &r.history, observed, test.Guarantees, stuck)
+	result.Notes = append(result.Notes, r.missedAgents(steps)...)
+	return nil
+}
+
+func (r *faultRun) route() *verdict.Route {
+	only := r.test.Load.Arrives
+	if len(r.entry.Sources) == 0 && len(only) == 0 { // a topic that no agent reads
+		only = []testfile.Endpoint{r.test.Load.To}
+	}
+	return verdict.NewRoute(r.Topology, r.entry.Sources, only)
+}
+
+func (r *faultRun) targets() schedule.Targets {
+	t := schedule.Targets{Nodes: r.NodeNames()}
+	for _, stage := range r.history.Route.Stages() {
+		if t.Actors = append(t.Actors, stage.Actor()); stage.Kind.Category == kinds.Sink {
+			t.Sinks = append(t.Sinks, stage.Actor())
+		}
+	}
+	return t
+}
+
+// run sends the load under the faults, and drains the topology. If that fails, stuck says why.
+func (r *faultRun) run(ctx context.Context, steps []schedule.Step) (stuck string, err error) {
+	r.history.Start = time.Now()
+	r.sender = &sender{load: r.test.Load, entry: r.entry, start: r.history.Start}
+	sending, stopSending := context.WithCancel(ctx)
+	sent := make(chan struct{})
+	go func() {
+		defer close(sent)
+		r.sender.run(sending)
+	}()
+	stop := func() {
+		stopSending()
+		<-sent
+		r.history.Events = r.sender.events
+	}
+	defer stop()
+
+	if err := r.inject(ctx, steps); err != nil {
+		return "", err
+	}
+	// The load goes on until the topology runs again, or no recovery could be seen.
+	state, up, err := r.watch(ctx, r.test.Timeout, (*harness.State).Up)
+	if err != nil {
+		return "", err
+	}
+	r.sender.finish(loadTail)
+	if up {
+		rest := max(time.Until(r.history.Start.Add(r.test.Load.Duration)), loadTail) + time.Second
+		if state, up, err = r.watch(ctx, rest+r.test.Timeout, func(*harness.State) bool { return isClosed(sent) }); err != nil {
+			return "", err
+		}
+	}
+	stop()
+	r.dateRecoveries()
+	if !up {
+		stuck = fmt.Sprintf("%s has taken %d of %d events; %s", r.test.Load.To, r.sender.sent.Load(), r.sender.total.Load(), state.Describe())
+		if r.sender.refusal != nil {
+			stuck += "; the sender's last error: " + r.sender.refusal.Error()
+		}
+		return stuck, nil
+	}
+	return r.drain(ctx)
+}
+
+func isClosed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}
+
+// inject runs the schedule, and watches the nodes meanwhile.
+func (r *faultRun) inject(ctx context.Context, steps []schedule.Step) error {
+	group, ctx := errgroup.WithContext(ctx)
+	r.history.Faults = make([]verdict.Fault, len(steps))
+	var faults sync.WaitGroup
+	for i, step := range steps {
+		faults.Add(1)
+		group.Go(func() error {
+			defer faults.Done()
+			return r.injectOne(ctx, step, &r.history.Faults[i])
+		})
+	}
+	healed := make(chan struct{})
+	go func() {
+		faults.Wait()
+		close(healed)
+	}()
+	group.Go(func() error {
+		// Each fault is bounded, so this needs no limit of its own.
+		_, _, err := r.watch(ctx, 1<<60, func(*harness.State) bool { return isClosed(healed) })
+		return err
+	})
+	return group.Wait()
+}
+
+func (r *faultRun) injectOne(ctx context.Context, step schedule.Step, record *verdict.Fault) error {
+	if err := harness.Sleep(ctx, time.Until(r.history.Start.Add(step.At))); err != nil {
+		return err
+	}
+	r.progress.fault(step.Fault.String(), 1)
+	defer r.progress.fault(step.Fault.String(), -1)
+	done, err := r.Inject(ctx, step.Fault)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if err != nil {
+		return harness.Problems{{Pos: step.Pos, Message: fmt.Sprintf("%s at %s could not be injected: %v", step.Fault, step.At, err)}}
+	}
+	*record = verdict.Fault{Fault: step.Fault, Start: done.Start.Sub(r.history.Start), End: done.End.Sub(r.history.Start), Killed: map[string]int64{}}
+	for _, c := range done.Before.Components() {
+		actor := fmt.Sprintf("agent/%s/%s/%s", c.Agent, c.Category, c.Name)
+		onNode := len(step.Fault.Nodes) == 0 || slices.Contains(step.Fault.Nodes, c.Node)
+		if onNode && (step.Fault.Kind == chaos.KillNode || strings.HasPrefix(actor+"/", step.Fault.Actor+"/")) {
+			record.Killed[actor] += c.Held
+		}
+	}
+	return nil
+}
+
+// watch is Wait that also keeps the evidence for the verdict, and shows progress.
+func (r *faultRun) watch(ctx context.Context, timeout time.Duration, done func(*harness.State) bool) (*harness.State, bool, error) {
+	stages := r.history.Route.Stages()
+	return r.Wait(ctx, timeout, func(s *harness.State) bool {
+		now := time.Since(r.history.Start)
+		if s.Up() {
+			r.up = append(r.up, now)
+		}
+		var discarded, held int64
+		for _, c := range s.Components() {
+			discarded, held = discarded+c.Discarded, held+c.Held
+			if slices.ContainsFunc(stages, func(s verdict.Stage) bool { return s.Agent == c.Agent }) {
+				r.hosts[c.Node] = true
+			}
+		}
+		r.history.Discarded = max(r.history.Discarded, discarded)
+		r.progress.set(fmt.Sprintf("%s of %s, %d sent, %d in channels", now.Truncate(time.Second), r.test.Load.Duration, r.sender.sent.Load(), held))
+		return done(s)
+	})
+}
+
+// dateRecoveries orders the faults as they happened, and notes when each was over.
+func (r *faultRun) dateRecoveries() {
+	slices.SortStableFunc(r.history.Faults, func(a, b verdict.Fault) int { return cmp.Compare(a.Start, b.Start) })
+	for i := range r.history.Faults {
+		f := &r.history.Faults[i]
+		if f.Up = f.End; f.Kind == chaos.KillNode || f.Kind == chaos.KillActor {
+			if next, _ := slices.BinarySearch(r.up, f.End); next < len(r.up) {
+				f.Up = r.up[next]
+			}
+		}
+	}
+}
+
+// observe collects what has arrived. Dead letters need all nodes to answer.
+func (r *faultRun) observe(ctx context.Context, deadLetters bool) (*verdict.Observed, error) {
+	o := &verdict.Observed{Arrivals: map[testfile.Endpoint][]standin.Arrival{}, DeadLetters: map[string][]standin.Arrival{}}
+	for _, d := range r.history.Route.Destinations {
+		for _, end := range d.Ends {
+			var err error
+			if o.Arrivals[end], err = r.Arrivals(end); err != nil {
+				return nil, fmt.Errorf("read what arrived at %s: %w", end, err)
+			}
+		}
+	}
+	if !deadLetters {
+		return o, nil
+	}
+	queues, err := r.DeadLetters(ctx)
+	for queue, letters := range queues {
+		for _, l := range letters {
+			o.DeadLetters[queue] = append(o.DeadLetters[queue], standin.Arrival{Time: l.Time, Body: string(l.Body), Headers: l.Headers})
+		}
+	}
+	return o, err
+}
+
+// missedAgents warns of a schedule whose faults all hit nodes on which no agent ran.
+func (r *faultRun) missedAgents(steps []schedule.Step) []string {
+	var hosts []string
+	for _, name := range r.NodeNames() {
+		if r.hosts[name] {
+			hosts = append(hosts, name)
+		}
+	}
+	if len(steps) == 0 || len(hosts) == 0 || slices.ContainsFunc(steps, func(s schedule.Step) bool {
+		return len(s.Fault.Nodes) == 0 || slices.ContainsFunc(s.Fault.Nodes, func(n string) bool { return r.hosts[n] })
+	}) {
+		return nil
+	}
+	return []string{fmt.Sprintf("no fault hit a node that ran the agents; to test that, give a fault node: %s", hosts[0])}
+}

@@ -1,0 +1,31 @@
+package harness
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/sluicehq/sluice/runtime/admin"
+)
+
+// DeadLetters reads the queues of all nodes, by name: "a1/k1" or "a1/r1.source".
+func (h *Harness) DeadLetters(ctx context.Context) (map[string][]admin.DeadLetter, error) {
+	letters := map[string][]admin.DeadLetter{}
+	for _, n := range h.nodes {
+		all, err := n.client.DeadLetterQueues(ctx, n.Name)
+		if err != nil {
+			return nil, fmt.Errorf("list the dead letters of %s: %w", n.Name, err)
+		}
+		for _, queue := range all.Queues {
+			query := admin.DeadLetterQuery{Limit: 1000}
+			query.Queue = queue.Name
+			for more := queue.Letters > 0; more; more = query.Cursor != "" {
+				page, err := n.client.DeadLetters(ctx, n.Name, query)
+				if err != nil {
+					return nil, fmt.Errorf("read the dead letters of %s: %w", queue.Name, err)
+				}
+				letters[queue.Name], query.Cursor = append(letters[queue.Name], page.Letters...), page.Next
+			}
+		}
+	}
+	return letters, nil
+}

@@ -1,0 +1,129 @@
+package harness
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"syscall"
+	"time"
+
+	"github.com/sluicehq/sluice/runtime/chaos"
+)
+
+// injectMax is how long a fault waits for a node that can take it, such as one that restarts.
+const injectMax = 30 * time.Second
+
+// Injected is a fault as it happened.
+type Injected struct {
+	// Start and End are when it began and healed. A killed node is started again at End.
+	Start, End time.Time
+	// Before is what its nodes last said before a kill; other faults have none.
+	Before State
+}
+
+// Inject runs one fault until it has healed. If ctx ends first, Close ends the fault.
+func (h *Harness) Inject(ctx context.Context, f chaos.Fault) (Injected, error) {
+	if f.Kind.StopsNode() {
+		return h.stopNodes(ctx, f)
+	}
+	var done Injected
+	var refusal error
+	_, ok, err := h.Wait(ctx, injectMax, func(s *State) bool {
+		if f.Kind == chaos.KillActor {
+			done.Before = *s
+		}
+		done.Start = time.Now()
+		refusal = h.askFor(ctx, f, s)
+		return refusal == nil
+	})
+	if err != nil {
+		return done, err
+	}
+	if !ok {
+		return done, refusal
+	}
+	err = Sleep(ctx, time.Duration(f.For))
+	done.End = time.Now()
+	return done, err
+}
+
+// askFor sends f to a node that answers: to one of its targets if possible, because a
+// partition may keep the others from reaching it.
+func (h *Harness) askFor(ctx context.Context, f chaos.Fault, s *State) error {
+	if len(s.Nodes) == 0 {
+		return fmt.Errorf("no node answers")
+	}
+	name := s.Nodes[0].Node
+	for _, n := range s.Nodes {
+		if slices.Contains(f.Nodes, n.Node) {
+			name = n.Node
+		}
+	}
+	_, err := h.nodes[slices.Index(h.NodeNames(), name)].client.InjectFault(ctx, f)
+	return err
+}
+
+// stopNodes kills or pauses nodes with real signals.
+func (h *Harness) stopNodes(ctx context.Context, f chaos.Fault) (done Injected, err error) {
+	var victims []*node
+	for _, n := range h.nodes {
+		if slices.Contains(f.Nodes, n.Name) {
+			n.fault.Lock()
+			defer n.fault.Unlock()
+			victims = append(victims, n)
+		}
+	}
+	if len(victims) != len(f.Nodes) {
+		return done, fmt.Errorf("the test's nodes are %v", h.NodeNames())
+	}
+	for _, n := range victims {
+		if f.Kind == chaos.KillNode {
+			n.status(ctx) // as fresh as can be; a node that is starting has none
+		}
+	}
+	if err := ctx.Err(); err != nil {
+		return done, err
+	}
+	done.Start = time.Now()
+	for _, n := range victims {
+		if err := n.stop(f.Kind, &done.Before); err != nil {
+			return done, err
+		}
+	}
+	if err := Sleep(ctx, time.Duration(f.For)); err != nil {
+		return done, err
+	}
+	done.End = time.Now()
+	for _, n := range victims {
+		if err := n.revive(f.Kind); err != nil {
+			return done, err
+		}
+	}
+	return done, nil
+}
+
+func (n *node) stop(kind chaos.Kind, before *State) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if !n.Running() {
+		return fmt.Errorf("node %s exited by itself: %s", n.Name, n.LogTail())
+	}
+	n.stopped = true
+	if kind == chaos.PauseNode {
+		return n.Signal(syscall.SIGSTOP)
+	}
+	n.Kill()
+	before.Nodes = append(before.Nodes, n.last)
+	n.last.Agents = nil
+	return nil
+}
+
+func (n *node) revive(kind chaos.Kind) error {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.stopped = false
+	if kind == chaos.PauseNode {
+		return n.Signal(syscall.SIGCONT)
+	}
+	return n.Start()
+}

@@ -1,0 +1,98 @@
+package topotest
+
+import (
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"golang.org/x/term"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+)
+
+// How often progress is shown: on a terminal in place, and in a log as a new line.
+const (
+	progressTerminal = 200 * time.Millisecond
+	progressLog      = 10 * time.Second
+)
+
+// progress shows what one test is doing.
+type progress struct {
+	w           io.Writer
+	name        string
+	stop, ended chan struct{}
+
+	mu     sync.Mutex
+	text   string
+	faults map[string]int // in effect
+}
+
+func startProgress(w io.Writer, name string) *progress {
+	p := &progress{w: w, name: name, stop: make(chan struct{}), ended: make(chan struct{}), text: "starting", faults: map[string]int{}}
+	go p.show()
+	return p
+}
+
+func (p *progress) set(text string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.text = text
+}
+
+func (p *progress) fault(name string, change int) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.faults[name] += change; p.faults[name] == 0 {
+		delete(p.faults, name)
+	}
+}
+
+func (p *progress) line() string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	parts := append([]string{p.text}, slices.Sorted(maps.Keys(p.faults))...)
+	return terminal.Escape(fmt.Sprintf("  ...    %.40s: %s", p.name, strings.Join(parts, ", ")))
+}
+
+func (p *progress) show() {
+	defer close(p.ended)
+	interval, inPlace := progressLog, cli.IsTerminal(p.w)
+	if inPlace {
+		interval = progressTerminal
+		defer func() { _, _ = io.WriteString(p.w, "\r\x1b[K") }()
+	}
+	tick := time.NewTicker(interval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-p.stop:
+			return
+		case <-tick.C:
+		}
+		if inPlace {
+			_, _ = fmt.Fprintf(p.w, "\r\x1b[K%.*s", p.columns()-1, p.line())
+		} else {
+			_, _ = fmt.Fprintln(p.w, p.line())
+		}
+	}
+}
+
+func (p *progress) columns() int {
+	if f, ok := p.w.(*os.File); ok {
+		if columns, _, err := term.GetSize(int(f.Fd())); err == nil && columns > 0 {
+			return columns
+		}
+	}
+	return 80
+}
+
+func (p *progress) end() {
+	close(p.stop)
+	<-p.ended
+}

@@ -1,0 +1,179 @@
+package topotest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/harness"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/report"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/testfile"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// runner runs test files, one test at a time, each on nodes of its own.
+type runner struct {
+	only      *regexp.Regexp
+	seed      *uint64 // overrides the files' seeds
+	keep      bool
+	verbose   bool
+	javaFlags []string // for the nodes and for a replay
+	timelines *timelines
+	// text gets each result as it comes; it is io.Discard for other formats.
+	text, progress io.Writer
+}
+
+// loaded is a test file with either its tests or its errors.
+type loaded struct {
+	path   string
+	file   *testfile.File
+	errors []testfile.Error
+}
+
+func (r *runner) run(ctx context.Context, files []loaded) *report.Run {
+	run := &report.Run{Started: time.Now()}
+	for _, f := range files {
+		run.Files = append(run.Files, r.runFile(ctx, f))
+	}
+	run.Duration, run.Interrupted = time.Since(run.Started), ctx.Err() != nil
+	return run
+}
+
+// runFile ignores errors of r.text, which ends the run by itself when it cannot be written.
+func (r *runner) runFile(ctx context.Context, l loaded) report.File {
+	began := time.Now()
+	result := report.File{Path: l.path}
+	for _, e := range l.errors {
+		result.Errors = append(result.Errors, failureAt(e.Pos, e.Message, e.Hint))
+	}
+	if l.file == nil {
+		_ = report.WriteFileText(r.text, &result)
+		return result
+	}
+	result.Topology = l.file.TopologyPath
+	_ = report.WriteFileText(r.text, &result)
+	for i := range l.file.Tests {
+		if test := &l.file.Tests[i]; r.only.MatchString(test.Name) {
+			t := r.runTest(ctx, l.file, test)
+			_ = report.WriteTestText(r.text, &t)
+			result.Tests = append(result.Tests, t)
+		}
+	}
+	result.Duration = time.Since(began)
+	return result
+}
+
+func (r *runner) runTest(ctx context.Context, file *testfile.File, test *testfile.Test) report.Test {
+	result := report.Test{Name: test.Name, Line: test.Pos.Line, Status: report.Skipped}
+	if ctx.Err() != nil {
+		return result
+	}
+	if test.Load != nil {
+		result.Seed = r.seedFor(test)
+		result.Replay = r.replay(file, test, *result.Seed)
+	}
+	began := time.Now()
+	p := startProgress(r.progress, test.Name)
+	err := r.execute(ctx, file, test, &result, p)
+	p.end()
+	result.Duration = time.Since(began)
+	if err == nil {
+		err = r.timelines.write(file, &result)
+	}
+	if err != nil {
+		if ctx.Err() != nil {
+			err = errors.New("interrupted")
+		}
+		result.Status, result.Failures = report.Errored, append(result.Failures, failuresOf(err, test.Pos)...)
+	}
+	redact(&result)
+	return result
+}
+
+func (r *runner) execute(ctx context.Context, file *testfile.File, test *testfile.Test, result *report.Test, p *progress) (err error) {
+	janitor := []string{"test", "--" + janitorFlag, fmt.Sprintf("--keep=%t", r.keep)}
+	h, err := harness.New(janitor)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, h.Close()) }()
+	if r.keep {
+		result.Notes = append(result.Notes, "logs, stores and stand-ins are kept in "+h.Dir)
+	}
+	options := harness.Options{File: file, Nodes: test.Nodes, Headers: headerSinks(test)}
+	if len(r.javaFlags) > 0 {
+		options.JavaArgs = append([]string{"--allow-exec"}, r.javaFlags[1:]...)
+	}
+	if err := h.Start(ctx, options); err != nil {
+		return err
+	}
+	for _, replacement := range h.Replacements {
+		if replacement.Untested || r.verbose {
+			result.Notes = append(result.Notes, "stand-in for "+replacement.String())
+		}
+	}
+	if test.Load != nil {
+		return runFaults(ctx, h, test, result, p)
+	}
+	p.set("waiting for events")
+	return runBehaviour(ctx, h, test, result)
+}
+
+func (r *runner) seedFor(test *testfile.Test) *uint64 {
+	switch {
+	case r.seed != nil:
+		return r.seed
+	case test.Seed != nil:
+		return test.Seed
+	}
+	return new(rand.Uint64N(1e9)) // short enough to type, and exact in any JSON reader
+}
+
+func (r *runner) replay(file *testfile.File, test *testfile.Test, seed uint64) string {
+	path := file.Path
+	if strings.HasPrefix(path, "-") {
+		path = "./" + path
+	}
+	words := append([]string{"sluice", "test", path, "--run", "^" + regexp.QuoteMeta(test.Name) + "$", "--seed", fmt.Sprint(seed)}, r.javaFlags...)
+	for i, word := range words {
+		if !plainWord.MatchString(word) {
+			words[i] = "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+		}
+	}
+	return strings.Join(words, " ")
+}
+
+var plainWord = regexp.MustCompile(`^[\w./=:-]+$`)
+
+func failureAt(pos topologies.Pos, message, hint string) report.Failure {
+	return report.Failure{File: pos.File, Line: pos.Line, Message: message, Fix: hint}
+}
+
+// failuresOf gives each error its own place, or else that of the test.
+func failuresOf(err error, test topologies.Pos) (failures []report.Failure) {
+	problems, ok := errors.AsType[harness.Problems](err)
+	if !ok {
+		message, more, _ := strings.Cut(err.Error(), "\n")
+		return []report.Failure{{File: test.File, Line: test.Line, Message: message, Why: more}}
+	}
+	for _, p := range problems {
+		if p.Pos.File == "" {
+			p.Pos = test
+		}
+		failures = append(failures, failureAt(p.Pos, p.Message, p.Hint))
+	}
+	return failures
+}
+
+// redact masks secrets in what nodes and stand-ins have said.
+func redact(t *report.Test) {
+	for i := range t.Failures {
+		f := &t.Failures[i]
+		f.Message, f.Why = topologies.Redact(f.Message), topologies.Redact(f.Why)
+	}
+}
