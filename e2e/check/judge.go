@@ -1,5 +1,7 @@
 package check
 
+import "fmt"
+
 // Judge compares what was read with what was done. It looks at every record once.
 func Judge(h *History, reads Reads) *Report {
 	r := &Report{}
@@ -22,6 +24,7 @@ type judge struct {
 	h              *History
 	r              *Report
 	all, committed seen
+	short          bool // messages name a record by its number alone
 }
 
 // seen is where each record of each writer was read; -1: nowhere.
@@ -82,26 +85,48 @@ func (j *judge) records(p int32, list []Entry, at seen) {
 		if e.Control {
 			continue
 		}
-		s := j.sent(e)
-		switch {
-		case e.Bad:
-			j.r.add("C2", "partition %d offset %d: bytes that nobody sent", p, e.Offset)
-			continue
-		case s == nil:
-			j.r.add("C2", "partition %d offset %d: nobody sent %+v", p, e.Offset, e.Stamp)
-			continue
-		case s.Partition != p:
-			j.r.add("C2", "partition %d offset %d: %+v was sent to partition %d", p, e.Offset, e.Stamp, s.Partition)
-			continue
-		case s.Offset >= 0 && s.Offset != e.Offset:
-			j.r.add("C1", "partition %d offset %d: %+v was acknowledged at %d", p, e.Offset, e.Stamp, s.Offset)
-		}
-		if before := at[e.Stamp.Writer][e.Stamp.Seq]; before >= 0 {
-			j.r.add("C3", "partition %d offset %d: %+v was at %d already", p, e.Offset, e.Stamp, before)
+		s := j.genuine(p, e)
+		if s == nil {
 			continue
 		}
-		at[e.Stamp.Writer][e.Stamp.Seq] = e.Offset
+		if s.Offset >= 0 && s.Offset != e.Offset {
+			j.r.add("C1", "partition %d offset %d: %s was acknowledged at %d", p, e.Offset, j.name(e.Stamp), s.Offset)
+		}
+		j.once(p, e, at)
 	}
+}
+
+// genuine checks that e was sent, to this partition. It returns nil if not.
+func (j *judge) genuine(p int32, e *Entry) *Sent {
+	switch s := j.sent(e); {
+	case e.Bad:
+		j.r.add("C2", "partition %d offset %d: bytes that nobody sent", p, e.Offset)
+	case s == nil:
+		j.r.add("C2", "partition %d offset %d: nobody sent %s", p, e.Offset, j.name(e.Stamp))
+	case s.Partition != p:
+		j.r.add("C2", "partition %d offset %d: %s was sent to partition %d", p, e.Offset, j.name(e.Stamp), s.Partition)
+	default:
+		return s
+	}
+	return nil
+}
+
+// once checks that e is the first copy of its record, and notes where it is.
+func (j *judge) once(p int32, e *Entry, at seen) bool {
+	if before := at[e.Stamp.Writer][e.Stamp.Seq]; before >= 0 {
+		j.r.add("C3", "partition %d offset %d: %s was at %d already", p, e.Offset, j.name(e.Stamp), before)
+		return false
+	}
+	at[e.Stamp.Writer][e.Stamp.Seq] = e.Offset
+	return true
+}
+
+// name is a record in a message.
+func (j *judge) name(s Stamp) string {
+	if j.short {
+		return fmt.Sprintf("record %d", s.Seq)
+	}
+	return fmt.Sprintf("%+v", s)
 }
 
 // same checks that an offset has the same bytes for every reader.
@@ -130,12 +155,21 @@ func (j *judge) order(reads Reads) {
 			if e.Control || e.Bad || j.sent(e) == nil {
 				continue
 			}
-			if before, ok := last[e.Stamp.Writer]; ok && e.Stamp.Seq < before {
-				j.r.add("C4", "partition %d offset %d: writer %d's record %d stands behind its %d", p, e.Offset, e.Stamp.Writer, e.Stamp.Seq, before)
-			}
-			last[e.Stamp.Writer] = max(last[e.Stamp.Writer], e.Stamp.Seq)
+			j.inOrder(int32(p), e, last)
 		}
 	}
+}
+
+// inOrder checks e against last, the highest number of each writer in the partition so far.
+func (j *judge) inOrder(p int32, e *Entry, last map[uint32]uint64) {
+	if before, ok := last[e.Stamp.Writer]; ok && e.Stamp.Seq < before {
+		what := fmt.Sprintf("writer %d's record %d stands behind its %d", e.Stamp.Writer, e.Stamp.Seq, before)
+		if j.short {
+			what = fmt.Sprintf("record %d comes after the later record %d", e.Stamp.Seq, before)
+		}
+		j.r.add("C4", "partition %d offset %d: %s", p, e.Offset, what)
+	}
+	last[e.Stamp.Writer] = max(last[e.Stamp.Writer], e.Stamp.Seq)
 }
 
 // transactions checks that of each transaction all is visible or nothing, as it

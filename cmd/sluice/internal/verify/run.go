@@ -1,0 +1,125 @@
+package verify
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dustin/go-humanize"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/topologies/clientprops"
+)
+
+const (
+	// graceMax is how long an answer that a lagging broker could give must persist to be believed.
+	graceMax = 10 * time.Second
+	// interruptedFlushMax is how long outstanding acknowledgements are awaited after Ctrl-C.
+	interruptedFlushMax = 5 * time.Second
+	retryEvery          = 100 * time.Millisecond
+	watchEvery          = 250 * time.Millisecond
+)
+
+// run is one verification.
+type run struct {
+	options
+	client   *clientprops.Client
+	progress *progress
+	grace    time.Duration
+}
+
+// do prepares the topic, writes, reads back and compares. Writing ends early with stop.
+func (r *run) do(ctx, stop context.Context) (*result, error) {
+	// Short timeouts let the clients leave a hung broker within a short run.
+	clientOptions := slices.Concat([]kgo.Opt{
+		kgo.ClientID("sluice-verify"), kgo.ProduceRequestTimeout(5 * time.Second), kgo.RequestTimeoutOverhead(requestMax),
+		kgo.RetryBackoffFn(func(tries int) time.Duration { return min(time.Duration(tries)*retryEvery, time.Second) }),
+	}, r.client.Options)
+	client, err := kafkaclient.Dial(stop, r.client.Servers, clientOptions...)
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	t := &topic{client: client, name: r.topic}
+	initial, retention, err := r.prepare(stop, t)
+	if err != nil {
+		return nil, err
+	}
+	w, err := newWriter(r.options, len(initial.partitions), clientOptions)
+	if err != nil {
+		return nil, err
+	}
+	defer w.close()
+	r.progress.say("writing %s records/s for %v to topic %s (%s, %s)", humanize.Comma(int64(r.rate)), r.duration(), r.topic,
+		cli.Plural(len(initial.partitions), "partition"), cli.Plural(initial.replicas, "replica"))
+	defer context.AfterFunc(stop, func() { r.progress.say("interrupted: verifying what was written; Ctrl-C again quits") })()
+	watch := newWatcher(t, initial, w.acknowledgedEnd, r.grace)
+	r.write(ctx, stop, w, watch)
+	interrupted := stop.Err() != nil
+	written := w.close()
+
+	read := newReader(watch, written, r.timeout)
+	if written.acknowledged > 0 {
+		r.progress.show(read.status)
+		read.all(ctx)
+	}
+	if slices.ContainsFunc(read.partitions, func(p cursor) bool { return len(p.deleted) > 0 }) {
+		retention = retention.tightest(t.retention(ctx)) // it may have been altered during the run
+	}
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	res := newResult(read, retention)
+	res.Interrupted = interrupted
+	return res, nil
+}
+
+// write runs the writer beside the watcher, and waits for the last acknowledgements.
+func (r *run) write(ctx, stop context.Context, w *writer, watch *watcher) {
+	// There is no point in writing to a topic that is gone.
+	present, gone := context.WithCancel(ctx)
+	var watching sync.WaitGroup
+	watching.Go(func() {
+		defer gone()
+		for !watch.replaced && pause(present, watchEvery) {
+			watch.poll(present)
+		}
+	})
+	defer watching.Wait()
+	defer gone()
+
+	r.progress.show(w.status)
+	writing, cancel := context.WithCancel(present)
+	defer cancel()
+	defer context.AfterFunc(stop, cancel)()
+	w.send(writing)
+
+	flushing, giveUp := context.WithTimeout(present, r.timeout)
+	defer giveUp()
+	defer context.AfterFunc(stop, func() {
+		pause(flushing, interruptedFlushMax)
+		giveUp()
+	})()
+	w.flush(flushing)
+}
+
+// pause waits for d, and reports whether ctx is still alive.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+// records is a count for people: "1,204 records".
+func records(n int64) string {
+	if n == 1 {
+		return "1 record"
+	}
+	return fmt.Sprintf("%s records", humanize.Comma(n))
+}
