@@ -44,7 +44,11 @@ func newClusterInfo() *cobra.Command {
 		if *form == "json" {
 			return cli.WriteJSON(cmd.OutOrStdout(), s)
 		}
-		return cluster.Write(cmd.OutOrStdout(), s)
+		if err := cluster.Write(cmd.OutOrStdout(), s); err != nil {
+			return err
+		}
+		cluster.WriteFaults(cmd.Context(), cmd.OutOrStdout(), c)
+		return nil
 	}
 	return cmd
 }

@@ -1,10 +1,14 @@
 package node
 
 import (
+	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/chaos"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/faults"
@@ -38,4 +42,17 @@ func registerLocalFaults(r *faults.Registry, n *Node) {
 	r.Register(chaos.SlowDisk, n.slowDisk.Inject)
 	r.Register(chaos.FillDisk, faults.FillDisk(n.store))
 	r.Register(chaos.ShiftClock, clock.Shift)
+}
+
+// faultWarnings puts the injected faults into the node's status, and so into sluice health and top.
+// They include killed and paused nodes, which cannot report themselves.
+func faultWarnings(local *faults.Node) (warnings []admin.Reason) {
+	report, _ := local.List(struct{}{}) // it cannot fail
+	for _, a := range slices.Concat(report.Own, report.Others) {
+		warnings = append(warnings, admin.Reason{
+			Part: cmp.Or(a.Fault.Actor, "node"), State: agent.Running, Since: a.Started,
+			Reason: fmt.Sprintf("injected fault: %s (%v left; sluice chaos heal %s)", a.Summary, chaos.Duration(a.Left().Round(time.Second)), a.ID),
+		})
+	}
+	return warnings
 }

@@ -76,6 +76,9 @@ func TestLocalFaultsStopAPipelineAndLoseNothing(t *testing.T) {
 			if got := n.Status().Store.Writable; got != (f.Kind != chaos.FillDisk) {
 				t.Errorf("the store is writable: %v", got)
 			}
+			if w := n.Status().Warnings; len(w) != 1 || !strings.HasPrefix(w[0].Reason, "injected fault: "+f.WithDefaults().String()) {
+				t.Errorf("the warnings are %+v, want the fault", w)
+			}
 			n.Faults().Heal("")
 			until(t, "the rest is delivered", func() bool { return len(output(t, dir)) >= 200 })
 			eachOnce(t, dir, 200)

@@ -380,7 +380,7 @@ func (n *Node) statusWith(kafka *admin.KafkaStatus) admin.Status {
 	s.Waiting, s.Fenced, s.Failed = n.waitsFor(), n.fencedOff(), n.failedBrokerActor()
 	s.Kafka, s.Audit = kafka, n.auditStatus()
 	s.DeadLetterQueues = n.deadLetters.Queues()
-	s.Warnings = append(n.accessWarnings(), deadLetterWarnings(s.DeadLetterQueues)...)
+	s.Warnings = slices.Concat(faultWarnings(n.chaos.Local), n.accessWarnings(), deadLetterWarnings(s.DeadLetterQueues))
 	return s
 }
 

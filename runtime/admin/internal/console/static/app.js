@@ -1,4 +1,5 @@
 // Starts the console: finds out who the user is, and mounts the page that the URL names.
+import { watchFaults } from './faults.js';
 import { renderHeader, watchConnection } from './header.js';
 import { listenForKeys } from './keys.js';
 import { aborted, connection } from './lib/api.js';
@@ -28,6 +29,7 @@ async function mount() {
   const root = h('div', { class: 'page' });
   main.replaceChildren(root);
   renderHeader(entry, mount);
+  watchFaults();
   if (session.role === 'open') {
     setTitle('Log in');
     return loginPage(root, mount);
