@@ -241,6 +241,6 @@ func kafkaSink(c *component) {
 		}
 	}
 	c.consume(c.useBroker(), flumeFormat, func(topic string) bool {
-		return topic == own || !others[topic] && !strings.HasPrefix(topic, "__")
+		return topic == own || !others[topic] && !strings.HasPrefix(topic, "sluice.") // a channel's own
 	})
 }

@@ -8,22 +8,29 @@ import (
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
-var storeURL = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9+.-]*):(//(?:[^/@:]*:[^@]*@|[^/]*@)?([^/]*))?(/.*|)$`)
+var (
+	storeURL = regexp.MustCompile(`^([A-Za-z][A-Za-z0-9+.-]*):(?://(?:[^/]*@)?([^/]*))?(/.*|)$`)
+	// s3Keys may hold a slash that nobody has escaped.
+	s3Keys = regexp.MustCompile(`^((?i:s3[an]?)://)[^/@:]*:[^@]*@`)
+)
 
 // splitStore cuts a Hadoop path into its store, without credentials, and the path there.
 func splitStore(text string) (store, dir string) {
-	text = strings.TrimSpace(text)
+	text = s3Keys.ReplaceAllString(strings.TrimSpace(text), "$1")
 	m := storeURL.FindStringSubmatch(text)
 	if m == nil {
 		return "", text
 	}
-	return strings.ToLower(m[1]) + "://" + m[3], m[4]
+	return strings.ToLower(m[1]) + "://" + m[2], m[3]
 }
 
 func fileRollSink(c *component) {
 	dir, production := c.dir("out"), c.Settings.String("sink.directory")
 	c.values["sink.directory"] = dir
 	c.moved("sink.directory", "a scratch directory")
+	if c.part(kinds.Serializer, "sink.serializer") == "parquet" && !c.Settings.Has("sink.pathManager.extension") {
+		c.values["sink.pathManager.extension"] = "parquet"
+	}
 	c.watch(&fileWatcher{root: dir, decode: c.serializer("sink.serializer"),
 		final: func(name string) string { return name },
 		shown: func(name string) string { return path.Join(production, name) }})
