@@ -6,7 +6,7 @@ package e2e
 //	                  directory with sluice on the PATH; every command must succeed
 //	properties, yaml  saved under the name in their first line ("# flume.conf") and given to
 //	                  sluice validate, unless a command reads them as settings; a mapping file
-//	                  is validated with the configuration after it
+//	                  is validated with the configuration after it, and a test file by running it
 //	text              after <!-- output -->: each line is part of what the last sh block printed
 //	json              must parse
 //	go                is quoted from a test file with an Example; "// ..." leaves lines out
@@ -71,7 +71,7 @@ func (p docPage) script() string {
 			end := b.line + 1 + len(b.lines)
 			lines[end] = "END_OF_BLOCK"
 			asSettings := regexp.MustCompile(`(--settings|config)[ =](\./)?` + regexp.QuoteMeta(name))
-			if !asSettings.MatchString(commands.String()) && !strings.HasSuffix(name, ".mapping") {
+			if !asSettings.MatchString(commands.String()) && !strings.HasSuffix(name, ".mapping") && !strings.HasSuffix(name, "_test.yaml") {
 				lines[b.line] += "; sluice validate " + name
 			}
 		default:

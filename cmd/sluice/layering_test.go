@@ -90,7 +90,7 @@ var layers = [][]string{
 	{"cmd/sluice/internal/topotest/match", "cmd/sluice/internal/topotest/schedule", "cmd/sluice/internal/localnode"},
 	{"cmd/sluice/internal/cli", "cmd/sluice/internal/tuning"},
 	{"cmd/sluice/internal/bundle", "cmd/sluice/internal/monitoring", "cmd/sluice/internal/topotest/report"},
-	{"cmd/sluice/internal/topotest/harness", "cmd/sluice/internal/topotest/verdict"},
+	{"cmd/sluice/internal/topotest/harness", "cmd/sluice/internal/topotest/scaffold", "cmd/sluice/internal/topotest/verdict"},
 	{"cmd/sluice/internal/remoteconf"},
 	{"cmd/sluice/internal/kafkaclient", "cmd/sluice/internal/datadir", "cmd/sluice/internal/deadletters", "cmd/sluice/internal/inspect", "cmd/sluice/internal/flumeng", "cmd/sluice/internal/validate"},
 	{"cmd/sluice/internal/acls", "cmd/sluice/internal/securityinit", "cmd/sluice/internal/verify"},

@@ -80,9 +80,13 @@ func give(ctx context.Context, h *harness.Harness, test *testfile.Test) (map[*st
 
 func compare(ctx context.Context, h *harness.Harness, test *testfile.Test) (failures []report.Failure, err error) {
 	for _, want := range test.Expect {
-		got, err := arrivedAt(ctx, h, want.At)
-		if err != nil {
-			return nil, err
+		var got []match.Event
+		for _, at := range want.Places() {
+			events, err := arrivedAt(ctx, h, at)
+			if err != nil {
+				return nil, err
+			}
+			got = append(got, events...)
 		}
 		if m := match.Compare(want, got); m != nil {
 			failures = append(failures, report.Failure{File: want.Pos.File, Line: want.Pos.Line, Message: m.Message, Diff: m.Diff, Fix: m.Fix})
@@ -115,7 +119,9 @@ func headerSinks(test *testfile.Test) (names []string) {
 	for _, output := range test.Expect {
 		for _, e := range output.Events {
 			if output.At.Kind == testfile.Sink && len(e.Headers)+len(e.Absent) > 0 {
-				names = append(names, output.At.Agent+"."+output.At.Name)
+				for _, at := range output.Places() {
+					names = append(names, at.Agent+"."+at.Name)
+				}
 				break
 			}
 		}

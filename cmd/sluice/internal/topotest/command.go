@@ -31,6 +31,7 @@ type flags struct {
 	seed                         uint64
 	keep, verbose, java, janitor bool
 	initialize                   bool
+	agent                        string
 }
 
 // Command is sluice test.
@@ -52,6 +53,7 @@ Exits with 0 if all tests pass, 1 if one fails or has no verdict, and 78 if a te
 	f := &flags{form: cli.WithOutput(cmd, "text", "json", "junit")}
 	l := cmd.Flags()
 	l.BoolVar(&f.initialize, "init", false, "write a first test file beside each topology given, and run nothing")
+	l.StringVarP(&f.agent, "name", "n", "", "with --init, test only this agent")
 	l.StringVar(&f.run, "run", "", "run only the tests whose names match this regular expression")
 	l.Uint64Var(&f.seed, "seed", 0, "seed of the fault schedules (default: the test's own, or else a random one)")
 	l.StringVar(&f.timelines, "timelines", "", "write an SVG of throughput and faults for each fault test into this directory")
@@ -63,6 +65,12 @@ Exits with 0 if all tests pass, 1 if one fails or has no verdict, and 78 if a te
 	l.BoolVar(&f.janitor, janitorFlag, false, "")
 	l.Lookup(janitorFlag).Hidden = true
 	cmd.Args = func(_ *cobra.Command, args []string) error {
+		if f.agent != "" && !f.initialize {
+			return errors.New(`-n needs --init; a test file names its agent under "agent"`)
+		}
+		if len(args) == 0 && f.initialize {
+			return errors.New("give the topology to write a test for, as in sluice test --init flume.conf")
+		}
 		if len(args) == 0 && !f.janitor {
 			return errors.New("give a test file or a directory; sluice test --init flume.conf writes a first test")
 		}
@@ -73,7 +81,7 @@ Exits with 0 if all tests pass, 1 if one fails or has no verdict, and 78 if a te
 		case f.janitor:
 			return localnode.RunJanitor(cmd.InOrStdin(), cmd.OutOrStdout(), "sluice-test-", f.keep)
 		case f.initialize:
-			return initialize(cmd, *f.form, args)
+			return initialize(cmd, f, args)
 		}
 		return runTests(cmd, f, args)
 	}

@@ -82,7 +82,7 @@ func (h *Harness) plan(o Options) error {
 		return err
 	}
 	with := standin.Options{
-		Input: standin.Input{Paths: []string{o.File.TopologyPath}, Agent: o.File.Agent, Env: o.File.Env, Sys: o.File.Sys},
+		Input: o.File.Input(),
 		Dir:   filepath.Join(h.Dir, "standins"), Headers: o.Headers, AllowJava: len(o.JavaArgs) > 0,
 	}
 	for _, n := range nodes {

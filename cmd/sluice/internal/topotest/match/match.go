@@ -56,7 +56,7 @@ func Compare(want testfile.Output, got []Event) *Mismatch {
 	}
 	if sameSet {
 		return &Mismatch{
-			Message: fmt.Sprintf("%s: the expected events arrived in another order", want.At),
+			Message: fmt.Sprintf("%s: the expected events arrived in another order", place(want)),
 			Diff:    diff(rows, want.Events, got, 0),
 			Fix:     `if their order does not matter, add "order: any"`,
 		}
@@ -74,17 +74,25 @@ func summary(want testfile.Output, rows []row, arrived int) string {
 	}
 	switch {
 	case expected == 0:
-		return fmt.Sprintf("%s: expected nothing, got %s", want.At, events(arrived))
+		return fmt.Sprintf("%s: expected nothing, got %s", place(want), events(arrived))
 	case arrived == 0:
-		return fmt.Sprintf("%s: expected %s, got none", want.At, events(expected))
+		return fmt.Sprintf("%s: expected %s, got none", place(want), events(expected))
 	case arrived != expected:
-		return fmt.Sprintf("%s: expected %s, got %d", want.At, events(expected), arrived)
+		return fmt.Sprintf("%s: expected %s, got %d", place(want), events(expected), arrived)
 	case wrong == 1:
-		return fmt.Sprintf("%s: 1 of %s differs", want.At, events(expected))
+		return fmt.Sprintf("%s: 1 of %s differs", place(want), events(expected))
 	case wrong > 1:
-		return fmt.Sprintf("%s: %d of %s differ", want.At, wrong, events(expected))
+		return fmt.Sprintf("%s: %d of %s differ", place(want), wrong, events(expected))
 	}
-	return fmt.Sprintf("%s: expected %s, got others", want.At, events(expected))
+	return fmt.Sprintf("%s: expected %s, got others", place(want), events(expected))
+}
+
+func place(want testfile.Output) string {
+	name := want.At.String()
+	for _, other := range want.Or {
+		name += " or " + other.ID()
+	}
+	return name
 }
 
 func events(n int) string {

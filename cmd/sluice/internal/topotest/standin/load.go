@@ -26,18 +26,26 @@ func Load(in Input) (*topologies.Topology, error) {
 	return read(files, in)
 }
 
-func read(files []flume.File, in Input) (*topologies.Topology, error) {
+// Read is Load for texts that are at hand. It returns the errors and warnings as they are.
+func Read(files []flume.File, in Input) (*topologies.Topology, []topologies.Fault, error) {
 	t, faults, err := load.Read(files, load.Options{
 		Options: flume.Options{Agent: in.Agent, Env: in.Env, Sys: in.Sys, Lenient: in.Lenient, Compat: in.Compat,
 			Kinds: (*kinds.Set)(nil).WithResolver(anyClass{})},
 		File: func(string) ([]byte, error) { return []byte(placeholder), nil },
 	})
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	other := func(agent string) bool { return in.Agent != "" && agent != "" && agent != in.Agent }
 	t.Agents = slices.DeleteFunc(t.Agents, func(a topologies.Agent) bool { return other(a.Name) })
-	faults = slices.DeleteFunc(faults, func(f topologies.Fault) bool { return other(f.Agent) })
+	return t, slices.DeleteFunc(faults, func(f topologies.Fault) bool { return other(f.Agent) }), nil
+}
+
+func read(files []flume.File, in Input) (*topologies.Topology, error) {
+	t, faults, err := Read(files, in)
+	if err != nil {
+		return nil, err
+	}
 	unresolved := slices.ContainsFunc(faults, func(f topologies.Fault) bool { return f.Code == "SL0130" || f.Code == "SL0151" })
 	if faults = slices.DeleteFunc(faults, func(f topologies.Fault) bool { return f.Severity != topologies.Error }); len(faults) == 0 {
 		return t, nil

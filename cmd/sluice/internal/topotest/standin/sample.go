@@ -71,3 +71,6 @@ func (s *sampler) writeOneOf(ranges []rune) {
 		}
 	}
 }
+
+// Sample makes a text that pattern matches, for the events of sluice test --init.
+func Sample(pattern, filler string) (string, bool) { return sample(pattern, filler) }

@@ -15,8 +15,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/standin"
 	"github.com/sluicehq/sluice/topologies"
-	"github.com/sluicehq/sluice/topologies/flume"
 	"github.com/sluicehq/sluice/topologies/load"
 	"github.com/sluicehq/sluice/topologies/textfile"
 )
@@ -202,25 +202,18 @@ func (f *File) loadTopology() (faults []topologies.Fault, err error) {
 	if f.TopologyFiles, err = load.Files([]string{f.TopologyPath}); err != nil {
 		return nil, err
 	}
-	f.Topology, faults, err = load.Read(f.TopologyFiles, load.Options{
-		Options: flume.Options{Agent: f.Agent, Env: f.Env, Sys: f.Sys, Lenient: f.Lenient, Compat: f.Compat},
-		// A test must not need production's secrets, nor read them.
-		File: func(string) ([]byte, error) { return []byte("stand-in"), nil },
-	})
-	if err != nil {
-		return nil, err
-	}
-	if f.Agent != "" {
-		f.Topology.Agents = slices.DeleteFunc(f.Topology.Agents, func(a topologies.Agent) bool { return a.Name != f.Agent })
-	}
-	return slices.DeleteFunc(faults, func(fault topologies.Fault) bool {
-		return !topologies.Failed([]topologies.Fault{fault}, f.Agent)
-	}), nil
+	f.Topology, faults, err = standin.Read(f.TopologyFiles, f.Input())
+	return slices.DeleteFunc(faults, func(fault topologies.Fault) bool { return fault.Severity != topologies.Error }), err
+}
+
+// Input names the file's topology for the stand-ins.
+func (f *File) Input() standin.Input {
+	return standin.Input{Paths: []string{f.TopologyPath}, Agent: f.Agent, Env: f.Env, Sys: f.Sys, Lenient: f.Lenient, Compat: f.Compat}
 }
 
 func topologyError(f topologies.Fault) Error {
 	hint := cmp.Or(f.Hint, "see sluice explain "+f.Code)
-	if strings.Contains(f.Message, "${") || strings.Contains(f.Hint, "-D") || strings.Contains(f.Message, "environment") {
+	if f.Code == "SL0151" || strings.Contains(f.Message, "${") {
 		hint = `a test does not see the shell's variables; give values in the test file, under "env" or "sys"`
 	}
 	return Error{f.Pos, topologies.Redact(f.Message) + " [" + f.Code + "]", topologies.Redact(hint)}

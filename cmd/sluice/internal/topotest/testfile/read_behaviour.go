@@ -38,7 +38,7 @@ func (r *reader) behaviourTest(t *Test, o *object) {
 	lines := map[Endpoint]int{}
 	for _, n := range r.list(o.get("expect"), "expectations", endpointsMax) {
 		out := r.output(n)
-		for _, at := range append([]Endpoint{out.At}, out.Or...) {
+		for _, at := range out.Places() {
 			if first, twice := lines[at]; twice && at.Name != "" {
 				r.fail(n, "list all of its events in one place", "%s is already expected in line %d", at, first)
 			}

@@ -110,6 +110,9 @@ type Output struct {
 	AnyOrder bool
 }
 
+// Places are At and Or.
+func (o Output) Places() []Endpoint { return append([]Endpoint{o.At}, o.Or...) }
+
 // Expected describes one event. A nil field matches anything.
 type Expected struct {
 	Pos  topologies.Pos
