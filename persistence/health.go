@@ -1,9 +1,13 @@
 package persistence
 
 import (
+	"errors"
 	"fmt"
 	"sync/atomic"
 )
+
+// ErrStopped is why a store refuses writes after a disk error.
+var ErrStopped = errors.New("the store stopped")
 
 // health says whether the store can be used. Every component may read it or fail it,
 // whatever locks it holds.
@@ -22,7 +26,7 @@ type health struct {
 // fail stops the store for good. What the disk has refused once
 // is not tried again.
 func (h *health) fail(err error) {
-	stopped := fmt.Errorf("the store stopped: %w", err)
+	stopped := fmt.Errorf("%w: %w", ErrStopped, err)
 	if h.failed.CompareAndSwap(nil, &stopped) {
 		go h.fatal(err)
 	}

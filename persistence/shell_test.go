@@ -45,6 +45,9 @@ func TestTheFirstErrorOfTheDiskIsTheLast(t *testing.T) {
 			if err := try(s, appendOf(l, 2, 80<<10, 1)); !errors.Is(err, boom) {
 				t.Fatalf("a write after the error: %v", err)
 			}
+			if err := s.Admit(1); !errors.Is(err, persistence.ErrStopped) {
+				t.Fatalf("admission after the error: got %v, want %v", err, persistence.ErrStopped)
+			}
 			if steps := g.only(segment.OpWrite, segment.OpSync, segment.OpDir, persistence.OpCommit); len(steps) > 0 {
 				t.Fatalf("%v after the error", steps)
 			}

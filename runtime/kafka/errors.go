@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/producer"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -37,6 +38,7 @@ var codes = []struct {
 	{partition.ErrInvalidRecord, kerr.InvalidRecord},
 	{partition.ErrRetired, kerr.UnknownTopicOrPartition},
 	{partition.ErrNoSpace, kerr.KafkaStorageError},
+	{persistence.ErrStopped, kerr.KafkaStorageError},
 	{partition.ErrTooFew, kerr.NotEnoughReplicas},
 	{partition.ErrInterrupted, kerr.NotEnoughReplicasAfterAppend},
 	{partitionlog.ErrOutOfOrder, kerr.OutOfOrderSequenceNumber},
