@@ -1,6 +1,27 @@
 package admin
 
-import "github.com/sluicehq/sluice/runtime/chaos"
+import (
+	"maps"
+	"reflect"
+
+	"github.com/sluicehq/sluice/runtime/chaos"
+)
+
+// The API has a Fault and a Status already.
+type (
+	chaosFault  chaos.Fault
+	chaosStatus chaos.Status
+	activeFault chaos.Active
+)
+
+var _ = func() bool {
+	maps.Copy(standIns, map[reflect.Type]reflect.Type{
+		reflect.TypeFor[chaos.Fault]():  reflect.TypeFor[chaosFault](),
+		reflect.TypeFor[chaos.Status](): reflect.TypeFor[chaosStatus](),
+		reflect.TypeFor[chaos.Active](): reflect.TypeFor[activeFault](),
+	})
+	return true
+}()
 
 const chaosRefused = "403 a node was started without `--allow-chaos`"
 

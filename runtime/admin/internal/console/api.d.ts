@@ -44,6 +44,7 @@ export interface Get {
   '/api/v1/acls': ACLList;
   '/api/v1/audit': AuditPage;
   '/api/v1/audit/verify': AuditChain;
+  '/api/v1/chaos': ChaosStatus;
 }
 
 /** The body and the answer of each POST route. */
@@ -80,6 +81,8 @@ export interface Post {
   '/api/v1/user/delete': { request: Input<Named>; response: { [key: string]: never } };
   '/api/v1/acl/create': { request: Input<ACL>; response: { [key: string]: never } };
   '/api/v1/acl/delete': { request: Input<ACL>; response: { [key: string]: never } };
+  '/api/v1/chaos/inject': { request: Input<ChaosFault>; response: ActiveFault };
+  '/api/v1/chaos/heal': { request: Input<HealRequest>; response: HealResult };
 }
 
 export type RunState = 'STARTING' | 'RUNNING' | 'BACKOFF' | 'FAILED' | 'STOPPING' | 'STOPPED' | 'DONE';
@@ -825,6 +828,61 @@ export interface AuditChain {
   intact: boolean;
   /** The first line that is wrong, and how. */
   problem?: string;
+}
+
+export interface ChaosStatus {
+  faults: ActiveFault[] | null;
+  unreachable?: string[];
+}
+
+export interface ChaosFault {
+  /** `kill-actor`, `pause-actor`, `kill-node`, `pause-node`, `partition`, `delay`, `drop`, `slow-disk`, `fill-disk`, `fail-sink` or `shift-clock` */
+  kind: string;
+  /** how long it lasts, from `10ms` to `1h`; `10s` by default */
+  for?: string;
+  /** names or ids of the nodes to disturb; the default depends on the kind */
+  nodes?: string[];
+  /** the actor's whole path, for `kill-actor`, `pause-actor` and `fail-sink` */
+  actor?: string;
+  /** the sides of a `partition`; a single group is cut off from all other nodes */
+  groups?: (string[] | null)[];
+  /** a `partition` loses only what the first group sends */
+  oneWay?: boolean;
+  /** `delay` and `drop` act only on the messages of these nodes */
+  from?: string[];
+  /** for `delay` and `slow-disk`: at most `10s`, `200ms` by default */
+  delay?: string;
+  /** the most that `delay` adds at random, up to `10s` */
+  jitter?: string;
+  /** the share of messages lost by `drop` (10 by default), or of deliveries failed by `fail-sink` (100) */
+  percent?: number;
+  /** what `shift-clock` adds to the wall clock; it may be negative */
+  offset?: string;
+}
+
+export interface ActiveFault {
+  id: string;
+  fault: ChaosFault;
+  summary: string;
+  /** where it is in effect */
+  nodes: string[] | null;
+  started: string;
+  secondsLeft: number;
+  /** by node, the Unix socket that ends a `kill-node` or `pause-node` early */
+  wakeSockets?: { [key: string]: string };
+}
+
+export interface HealRequest {
+  /** the fault; without it, all */
+  id?: string;
+}
+
+export interface HealResult {
+  healed: ActiveFault[] | null;
+  /** killed or paused nodes that could not be reached; they come back when the time is up */
+  remaining?: ActiveFault[];
+  /** further nodes that did not answer */
+  unreachable?: string[];
 }
 
 export interface Fault {
