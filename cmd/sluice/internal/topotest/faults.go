@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -53,7 +54,6 @@ func runFaults(ctx context.Context, h *harness.Harness, test *testfile.Test, res
 	if err != nil {
 		return err
 	}
-	p.set("trial run without faults")
 	if err := r.trial(ctx); err != nil {
 		return err
 	}
@@ -185,6 +185,7 @@ func (r *faultRun) injectOne(ctx context.Context, step schedule.Step, record *ve
 		onNode := len(step.Fault.Nodes) == 0 || slices.Contains(step.Fault.Nodes, c.Node)
 		if onNode && (step.Fault.Kind == chaos.KillNode || strings.HasPrefix(actor+"/", step.Fault.Actor+"/")) {
 			record.Killed[actor] += c.Held
+			record.Full = record.Full || c.Full
 		}
 	}
 	return nil
@@ -216,6 +217,13 @@ func (r *faultRun) dateRecoveries() {
 	slices.SortStableFunc(r.history.Faults, func(a, b verdict.Fault) int { return cmp.Compare(a.Start, b.Start) })
 	for i := range r.history.Faults {
 		f := &r.history.Faults[i]
+		for _, kill := range r.history.Faults[i+1:] {
+			// A node keeps its faults in memory.
+			only := len(r.NodeNames()) == 1 || len(f.Nodes) == 1 && slices.Contains(kill.Nodes, f.Nodes[0])
+			if kill.Kind == chaos.KillNode && !f.Kind.StopsNode() && only {
+				f.End = min(f.End, kill.Start)
+			}
+		}
 		if f.Up = f.End; f.Kind == chaos.KillNode || f.Kind == chaos.KillActor {
 			if next, _ := slices.BinarySearch(r.up, f.End); next < len(r.up) {
 				f.Up = r.up[next]
@@ -247,18 +255,17 @@ func (r *faultRun) observe(ctx context.Context, deadLetters bool) (*verdict.Obse
 	return o, err
 }
 
-// missedAgents warns of a schedule whose faults all hit nodes on which no agent ran.
+// missedAgents warns if all faults of single nodes hit nodes on which no agent ran.
 func (r *faultRun) missedAgents(steps []schedule.Step) []string {
-	var hosts []string
-	for _, name := range r.NodeNames() {
-		if r.hosts[name] {
-			hosts = append(hosts, name)
+	var hit []string
+	for _, s := range steps {
+		if !s.Fault.Kind.TargetsActor() && !s.Fault.Kind.TargetsNetwork() {
+			hit = append(hit, s.Fault.Nodes...)
 		}
 	}
-	if len(steps) == 0 || len(hosts) == 0 || slices.ContainsFunc(steps, func(s schedule.Step) bool {
-		return len(s.Fault.Nodes) == 0 || slices.ContainsFunc(s.Fault.Nodes, func(n string) bool { return r.hosts[n] })
-	}) {
+	if len(hit) == 0 || len(r.hosts) == 0 || slices.ContainsFunc(hit, func(n string) bool { return r.hosts[n] }) {
 		return nil
 	}
-	return []string{fmt.Sprintf("no fault hit a node that ran the agents; to test that, give a fault node: %s", hosts[0])}
+	host := slices.Min(slices.Collect(maps.Keys(r.hosts)))
+	return []string{fmt.Sprintf("the load passed through an agent on %s, which no node or disk fault hit; to test that, add node: %[1]s to one", host)}
 }

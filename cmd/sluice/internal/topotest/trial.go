@@ -61,7 +61,10 @@ func (r *faultRun) sendTrial(ctx context.Context, events []testfile.Event) (*har
 		return nil, err
 	}
 	sent := map[*standin.Source]int64{}
+	done := 0
 	for batch := range slices.Chunk(events, r.entry.Batch) {
+		r.progress.set(fmt.Sprintf("trial run without faults, %d of %d sent", done, len(events)))
+		done += len(batch)
 		if err := r.entry.SendAll(ctx, batch, r.test.Timeout); err != nil {
 			return nil, err
 		}

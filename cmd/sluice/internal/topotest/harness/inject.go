@@ -2,6 +2,7 @@ package harness
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"syscall"
@@ -10,8 +11,12 @@ import (
 	"github.com/sluicehq/sluice/runtime/chaos"
 )
 
-// injectMax is how long a fault waits for a node that can take it, such as one that restarts.
-const injectMax = 30 * time.Second
+const (
+	// injectMax is how long a fault waits for a node that can take it, such as one that restarts.
+	injectMax = 30 * time.Second
+	// refusalsMax is how often a topology that is up may refuse it.
+	refusalsMax = 40
+)
 
 // Injected is a fault as it happened.
 type Injected struct {
@@ -28,18 +33,21 @@ func (h *Harness) Inject(ctx context.Context, f chaos.Fault) (Injected, error) {
 	}
 	var done Injected
 	var refusal error
-	_, ok, err := h.Wait(ctx, injectMax, func(s *State) bool {
+	refusals := 0
+	_, _, err := h.Wait(ctx, injectMax, func(s *State) bool {
 		if f.Kind == chaos.KillActor {
 			done.Before = *s
 		}
 		done.Start = time.Now()
-		refusal = h.askFor(ctx, f, s)
-		return refusal == nil
+		if refusal = h.askFor(ctx, f, s); refusal != nil && s.Up() {
+			refusals++
+		}
+		return refusal == nil || refusals == refusalsMax
 	})
 	if err != nil {
 		return done, err
 	}
-	if !ok {
+	if refusal != nil {
 		return done, refusal
 	}
 	err = Sleep(ctx, time.Duration(f.For))
@@ -51,7 +59,7 @@ func (h *Harness) Inject(ctx context.Context, f chaos.Fault) (Injected, error) {
 // partition may keep the others from reaching it.
 func (h *Harness) askFor(ctx context.Context, f chaos.Fault, s *State) error {
 	if len(s.Nodes) == 0 {
-		return fmt.Errorf("no node answers")
+		return errors.New("no node answers")
 	}
 	name := s.Nodes[0].Node
 	for _, n := range s.Nodes {

@@ -38,6 +38,7 @@ type Component struct {
 	In, Out int64
 	// Held is what a channel that has a sink still holds, or a source has not yet put.
 	Held int64
+	Full bool // a channel that takes no more
 	// Discarded are events that a source could not put and could not refuse.
 	Discarded int64
 }
@@ -75,7 +76,7 @@ func (s *State) Components() []Component {
 				if !slices.ContainsFunc(a.Sinks, func(k agent.SinkStatus) bool { return k.Channel == c.Name }) {
 					c.Size = 0
 				}
-				add("channel", Component{Part: c.Part, In: c.PutSuccess, Out: c.TakeSuccess, Held: c.Size})
+				add("channel", Component{Part: c.Part, In: c.PutSuccess, Out: c.TakeSuccess, Held: c.Size, Full: c.Capacity > 0 && c.Size >= c.Capacity || strings.HasPrefix(c.Reason, "full")})
 			}
 			for _, c := range a.Sinks {
 				add("sink", Component{Part: c.Part, In: c.Counts.EventDrainAttempt, Out: c.Counts.EventDrainSuccess})

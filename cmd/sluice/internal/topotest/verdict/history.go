@@ -46,6 +46,7 @@ type Fault struct {
 	Up time.Duration
 	// Killed has the actors that a kill ended, by path, with the events that each held.
 	Killed map[string]int64
+	Full   bool // one of them was a full channel
 }
 
 func (f *Fault) String() string { return fmt.Sprintf("%s at %s", f.Fault, seconds(f.Start)) }

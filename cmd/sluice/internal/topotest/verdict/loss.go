@@ -148,7 +148,11 @@ func (j *judge) describe(c cause, l *loss) string {
 		}
 		return fmt.Sprintf("in memory %s, which held %s just before %s", join(l.channels), events(int(held)), list(l.faults))
 	case inFlight:
-		return fmt.Sprintf("in flight at %s: sent, but not yet in a channel, and %s has no acknowledgements", list(l.faults), j.Route.Sources[0].Kind)
+		where := "not yet in a channel"
+		if slices.ContainsFunc(l.faults, func(f *Fault) bool { return f.Full }) {
+			where = "kept out by a full channel"
+		}
+		return fmt.Sprintf("in flight at %s: sent, but %s, and %s has no acknowledgements", list(l.faults), where, j.Route.Sources[0].Kind)
 	case whileDown:
 		return fmt.Sprintf("sent while source %s was down after %s: %s has no acknowledgements, so nothing is sent again",
 			j.Route.Sources[0].Ref, list(l.faults), j.Route.Sources[0].Kind)
@@ -184,10 +188,10 @@ func (j *judge) replaceSource(afterChannel bool) []string {
 	source := stages[0]
 	lead := ""
 	if afterChannel {
-		lead = "that alone saves only the events in the channel; for the others, "
+		lead = "that alone saves only what has reached the channel; for the rest, "
 	}
 	fix := []string{
-		lead + "have the sender append to a file and tail it, with filegroups in place of " + ownProperties(source) + change(source, "TAILDIR"),
+		lead + "have the sender append to a file, and tail it" + change(source, "TAILDIR") + "\n  with filegroups in place of " + ownProperties(source),
 		"or send by avro or http with a client that retries",
 	}
 	for _, d := range j.Route.Destinations {
