@@ -3,7 +3,9 @@ package standin
 import (
 	"path"
 	"regexp"
+	"slices"
 	"strings"
+	"time"
 
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -45,6 +47,7 @@ func hdfsSink(c *component) {
 		with += ", where events count before their file is closed"
 	}
 	c.moved("hdfs.path", with)
+	c.commitSoon()
 
 	prefix, suffix := c.Settings.String("hdfs.inUsePrefix"), c.Settings.String("hdfs.inUseSuffix")
 	if c.Settings.Bool("hdfs.emptyInUseSuffix") {
@@ -67,6 +70,18 @@ func hdfsSink(c *component) {
 			}
 			return store + "/" + name
 		}})
+}
+
+// commitSoon closes the files of a topic channel's sink every second. That channel commits only
+// with closed files, and a test ends only when all is committed.
+func (c *component) commitSoon() {
+	fromTopic := slices.ContainsFunc(c.r.components, func(other *component) bool {
+		return other.agent == c.agent && other.is("topic") && slices.Contains(c.Channels, other.Name)
+	})
+	if fromTopic && c.Settings.Duration("hdfs.rollInterval") != time.Second {
+		c.values["hdfs.rollInterval"] = "1"
+		c.changed("hdfs.rollInterval", "1, since a topic channel commits only closed files")
+	}
 }
 
 // codecExtensions are the file name extensions of Hadoop's codecs, by the start of their names.
