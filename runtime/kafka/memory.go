@@ -31,6 +31,7 @@ type Memory struct {
 	invalid     events
 
 	sockets, deepSockets        *sendfile.Limiter
+	allRemote                   bool // for tests, whose clients are all local
 	fetchedBytes, zeroCopyBytes atomic.Int64
 }
 

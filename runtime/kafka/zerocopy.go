@@ -25,6 +25,9 @@ const (
 	// budgetPerDeepSocket allows one of them to queue deepUnsent bytes instead, so that its
 	// writer is woken less often.
 	budgetPerDeepSocket, deepUnsent = 32 << 20, 4 << 20
+	// localUnsent is the queue for a client on this machine. No network holds its bytes back,
+	// and with a backlog BBR paces them, at the cost of a timer for each packet.
+	localUnsent = 32 << 10
 	// heldMin is the fetch memory up to which a response with file batches is not spilled
 	// just because that memory is short.
 	heldMin = 64 << 10
@@ -53,10 +56,13 @@ func (c *conn) pushOutput(out *output, t *transfer) error {
 	if out.fileBytes == 0 {
 		return c.push(&out.vector, t, out.spillable)
 	}
-	// Without the cork every batch would end a packet.
-	c.zeroCopy.Cork(true)
-	defer c.zeroCopy.Cork(false)
-	if usual := unsentLimit(c.server.memory.limit); out.fileBytes > 2*usual && c.deepQueue.Acquire() {
+	// No TCP_CORK: a corked partial packet can exceed the unsent limit, and stalls the writer for 200 ms.
+	switch usual := unsentLimit(c.server.memory.limit); {
+	case out.fileBytes <= 2*usual:
+	case c.zeroCopy.Local() && !c.server.memory.allRemote:
+		c.zeroCopy.LimitUnsent(min(localUnsent, usual))
+		defer c.zeroCopy.LimitUnsent(usual)
+	case c.deepQueue.Acquire():
 		defer c.deepQueue.Release()
 		c.deepQueue.LimitUnsent(deepUnsent)
 		defer c.deepQueue.LimitUnsent(usual)

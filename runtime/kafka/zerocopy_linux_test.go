@@ -41,12 +41,6 @@ func zeroCopyFrame(t *testing.T, c *asker, version int16, req *kmsg.FetchRequest
 	return frame
 }
 
-// zeroCopyShallow keeps the kernel from taking a whole response.
-func zeroCopyShallow(o *Options) {
-	o.Memory = newMemory(512 << 20)
-	o.Memory.deepSockets = sendfile.NewLimiter(0)
-}
-
 // zeroCopyNarrow is a client that takes little before it reads.
 func zeroCopyNarrow(t *testing.T, w *whole) *asker {
 	c := w.client()
@@ -77,8 +71,25 @@ func TestZeroCopyResponsesEqualCopiedOnes(t *testing.T) {
 	}
 }
 
+func TestZeroCopyQueuesALargeResponseForARemoteClient(t *testing.T) {
+	w := startWhole(t, func(o *Options) {
+		o.Memory = newMemory(512 << 20)
+		o.Memory.allRemote = true
+	})
+	req, large := zeroCopyBacklog(w)
+	want := zeroCopyFrame(t, piped(t, w.Server), 12, req)
+	c := zeroCopyNarrow(t, w)
+	c.write(12, req)
+	if !within(func() bool { return w.memory.zeroCopyBytes.Load() > large/2 }) {
+		t.Errorf("before the client reads: %+v", w.memory.Stats())
+	}
+	if got, err := c.frame(); err != nil || !bytes.Equal(got, want) {
+		t.Errorf("the response differs: %v", err)
+	}
+}
+
 func TestZeroCopyResponseIsReadAgainWhenItsFileChanges(t *testing.T) {
-	w := startWhole(t, zeroCopyShallow)
+	w := startWhole(t)
 	req, _ := zeroCopyBacklog(w)
 	want := zeroCopyFrame(t, piped(t, w.Server), 12, req)
 	segments, err := filepath.Glob(filepath.Join(filepath.Dir(t.TempDir()), "*", "segments", "*", "*.seg"))
@@ -107,7 +118,7 @@ func TestZeroCopyResponseIsReadAgainWhenItsFileChanges(t *testing.T) {
 
 func TestZeroCopyStalledConsumerKeepsNoDeletedFile(t *testing.T) {
 	tier.Long(t)
-	w := startWhole(t, zeroCopyShallow)
+	w := startWhole(t)
 	req, _ := zeroCopyBacklog(w)
 	want := zeroCopyFrame(t, piped(t, w.Server), 12, req)
 	spills, c := w.memory.spills.Load(), zeroCopyNarrow(t, w)

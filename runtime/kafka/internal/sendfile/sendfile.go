@@ -33,6 +33,7 @@ func NewLimiter(sockets int) *Limiter {
 type Socket struct {
 	syscall.RawConn
 	limiter *Limiter
+	local   bool
 }
 
 // Wrap returns nil unless conn is a TCP connection on Linux.
@@ -45,8 +46,12 @@ func (l *Limiter) Wrap(conn net.Conn) *Socket {
 	if err != nil {
 		return nil
 	}
-	return &Socket{RawConn: raw, limiter: l}
+	peer, ok := conn.RemoteAddr().(*net.TCPAddr)
+	return &Socket{RawConn: raw, limiter: l, local: ok && peer.IP.IsLoopback()}
 }
+
+// Local reports whether the peer has a loopback address.
+func (s *Socket) Local() bool { return s.local }
 
 // Acquire reports whether files may be sent to s until Release. It never waits, and is
 // false for a nil Socket.

@@ -8,21 +8,10 @@ import (
 
 const supported = true
 
-// Cork holds partial packets back while it is on.
-func (s *Socket) Cork(on bool) {
-	value := 0
-	if on {
-		value = 1
-	}
-	s.set(unix.TCP_CORK, value)
-}
-
 // LimitUnsent sets how many bytes the kernel queues beyond those in flight.
-func (s *Socket) LimitUnsent(bytes int) { s.set(unix.TCP_NOTSENT_LOWAT, bytes) }
-
-func (s *Socket) set(option, value int) {
+func (s *Socket) LimitUnsent(bytes int) {
 	_ = s.Control(func(fd uintptr) { // best effort; the write reports a closed socket
-		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, option, value)
+		_ = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_NOTSENT_LOWAT, bytes)
 	})
 }
 

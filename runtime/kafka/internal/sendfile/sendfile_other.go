@@ -6,10 +6,7 @@ import "errors"
 
 const supported = false
 
-// Cork does nothing: there is no Socket on this system.
-func (*Socket) Cork(bool) {}
-
-// LimitUnsent does nothing either.
+// LimitUnsent does nothing: there is no Socket on this system.
 func (*Socket) LimitUnsent(int) {}
 
 // Write fails: there is no Socket on this system.
