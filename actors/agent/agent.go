@@ -61,6 +61,8 @@ type Agent struct {
 	sinks    map[string]sinkPart // by sink or group
 	sources  map[string]sourcePart
 	gone     []ChannelStatus // do not run any more; what they held has a place in the ledger
+
+	lastSnapshots map[string]channel.Snapshot // by path, under mu; see snapshot
 }
 
 type channelPart struct {

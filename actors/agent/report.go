@@ -42,7 +42,8 @@ func (g *Agent) Status() Status {
 	arrived, complete := int64(0), true
 	for name, p := range g.channels {
 		path := base + "channel/" + name
-		st, snap, ok := channelStatus(p, parts[path], g.env.Tree.Suspended(path))
+		snap, ok := g.snapshot(path, p)
+		st := channelStatus(p, parts[path], snap)
 		complete = complete && ok
 		arrived += snap.Put
 		s.Channels = append(s.Channels, st)
@@ -138,14 +139,7 @@ func (p channelPart) inspect() (channel.Snapshot, error) {
 	return p.ref.Inspect(ctx)
 }
 
-// channelStatus does not ask a suspended channel: each would delay the status by inspectMax.
-func channelStatus(p channelPart, tree supervise.Part, suspended bool) (ChannelStatus, channel.Snapshot, bool) {
-	s, answered := channel.Snapshot{}, false
-	if !suspended {
-		var err error
-		s, err = p.inspect()
-		answered = err == nil
-	}
+func channelStatus(p channelPart, tree supervise.Part, s channel.Snapshot) ChannelStatus {
 	st := ChannelStatus{
 		Part: partOf(p.ref.Name(), p.kind, tree), Durable: p.ref.Durable(),
 		Size: s.Size, Capacity: int64(s.Capacity), Bytes: s.Bytes, ByteCapacity: int64(s.ByteCapacity),
@@ -161,7 +155,7 @@ func channelStatus(p channelPart, tree supervise.Part, suspended bool) (ChannelS
 	}
 	st.Ledger = Ledger{Received: s.Put, Carried: s.Carried, Delivered: s.Delivered, Held: s.Held, DeadLettered: s.Dead}
 	st.Ledger.Settle()
-	return st, s, answered
+	return st
 }
 
 func sinkStatus(p sinkPart, m *sink.Member, kind string, tree supervise.Part) SinkStatus {

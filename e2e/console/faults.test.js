@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { checkAccessibility, scenario } from './harness.js';
+import { checkAccessibility, loaded, scenario } from './harness.js';
 
 const bannerOf = (page) => page.getByRole('region', { name: 'Injected faults' });
 const inject = (cluster, fault) => cluster.api('/api/v1/chaos/inject', { for: '5m', ...fault });
@@ -20,8 +20,10 @@ scenario('an injected fault shows on every page of every node until an admin hea
   await bannerOf(reader).getByText('pause-actor agent/shop on n1').waitFor();
   assert.ok(await bannerOf(reader).getByRole('button', { name: 'Heal all' }).isDisabled());
 
-  const admin = await open('#/topics');
+  const admin = await open('#/nodes');
   await bannerOf(admin).waitFor();
+  await loaded(admin);
+  assert.equal(await admin.getByText('slow-disk').count(), 1, 'the page does not repeat the banner');
   await checkAccessibility(admin);
   await admin.getByRole('button', { name: 'Heal pause-actor agent/shop' }).click();
   await bannerOf(reader).getByText('1 injected fault', { exact: true }).waitFor();

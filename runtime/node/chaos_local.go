@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
@@ -30,6 +31,12 @@ func registerLocalFaults(r *faults.Registry, n *Node) {
 		a, ok := n.agent(agent)
 		return ok && slices.ContainsFunc(a.Definition().Sinks, func(c topologies.Component) bool { return c.Name == sink })
 	}}
+	actors.BeforeSuspend = func(path string) {
+		name, _, _ := strings.Cut(strings.TrimPrefix(path, "agent/"), "/")
+		if a, ok := n.agent(name); ok {
+			a.Status() // the agent keeps its channels' counts for the time of the fault
+		}
+	}
 	clock := faults.Clock{Points: n.tree.Faults(), Retention: func() (time.Duration, string) {
 		if b := n.Broker(); b != nil {
 			return b.ShortestRetention()
@@ -45,7 +52,8 @@ func registerLocalFaults(r *faults.Registry, n *Node) {
 }
 
 // faultWarnings puts the injected faults into the node's status, and so into sluice health and top.
-// They include killed and paused nodes, which cannot report themselves.
+// They include killed and paused nodes, which cannot report themselves. The console
+// knows them by their prefix.
 func faultWarnings(local *faults.Node) (warnings []admin.Reason) {
 	report, _ := local.List(struct{}{}) // it cannot fail
 	for _, a := range slices.Concat(report.Own, report.Others) {

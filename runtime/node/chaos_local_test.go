@@ -73,6 +73,9 @@ func TestLocalFaultsStopAPipelineAndLoseNothing(t *testing.T) {
 			if got := len(output(t, dir)); got != 100 {
 				t.Errorf("%d lines in the output during the fault, want the first 100", got)
 			}
+			if got := n.Status().Ledger.Delivered; got != 100 {
+				t.Errorf("the ledger has %d delivered during the fault, want 100", got)
+			}
 			if got := n.Status().Store.Writable; got != (f.Kind != chaos.FillDisk) {
 				t.Errorf("the store is writable: %v", got)
 			}

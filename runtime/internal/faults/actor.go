@@ -16,6 +16,8 @@ type Actors struct {
 	// HasSink reports whether an agent on this node has the sink. The members of a sink
 	// group are not in the tree.
 	HasSink func(agent, sink string) bool
+	// BeforeSuspend is called just before the actor at path stops answering.
+	BeforeSuspend func(path string)
 }
 
 // Kill is the Injector of kill-actor.
@@ -25,12 +27,14 @@ func (a Actors) Kill(f chaos.Fault) (heal func(), err error) {
 			return nil, fmt.Errorf("%w: %s is paused and cannot be killed; end the pause with sluice chaos heal", ErrConflict, f.Actor)
 		}
 	}
+	a.BeforeSuspend(f.Actor)
 	heal, err = a.Tree.KeepDown(f.Actor, time.Now().Add(time.Duration(f.For)))
 	return heal, targetError(f, err)
 }
 
 // Pause is the Injector of pause-actor.
 func (a Actors) Pause(f chaos.Fault) (heal func(), err error) {
+	a.BeforeSuspend(f.Actor)
 	heal, err = a.Tree.Pause(f.Actor)
 	return heal, targetError(f, err)
 }

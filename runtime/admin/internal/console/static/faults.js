@@ -14,6 +14,9 @@ let faults = /** @type {{id: string, kind: string, what: string, nodes: string[]
 let expanded = false;
 let watching = { user: '', ended: new AbortController(), refresh() {} };
 
+/** Whether a failure of the overview only repeats the banner. @param {{reason?: string}} failure */
+export const inBanner = (failure) => failure.reason?.startsWith('injected fault: ');
+
 /** Keeps the banner current for the user of the session. Call it whenever that may have changed. */
 export function watchFaults() {
   const user = `${session.role} ${session.principal}`;

@@ -1,4 +1,5 @@
 // What stands around the picture: nodes, failures, the ledger, and the first steps on an empty node.
+import { inBanner } from '../../faults.js';
 import { h } from '../../lib/dom.js';
 import { ago, clip, count, plural } from '../../lib/format.js';
 import { href } from '../../lib/router.js';
@@ -32,15 +33,17 @@ function lettersLink({ reason = '' }) {
 }
 
 /** @param {API.Overview} overview */
-export function failureList({ failures, totals }) {
-  if (!failures?.length) return null;
+export function failureList(overview) {
+  const all = overview.failures ?? [], failures = all.filter((f) => !inBanner(f));
+  if (!failures.length) return null;
+  const total = overview.totals.failures - (all.length - failures.length);
   /** @param {API.Failure[]} some */
   const list = (some) => h('ul', null, some.map((f) => h('li', null,
     badge(f.health, f.health === 'error' ? 'bad' : 'warn'),
     h('span', null, subjectLink(f), ' ', reasonOf(f), lettersLink(f), f.since && h('span', { class: 'muted nowrap' }, ` · began ${ago(f.since)}`)))));
   return h('section', { class: ['flow-failures notice', failures[0].health === 'error' ? 'bad' : 'warn'], 'aria-label': 'Needs attention' },
     list(failures.slice(0, failuresShown)),
-    failures.length > failuresShown && h('details', null, h('summary', null, plural(totals.failures - failuresShown, 'more problem')), list(failures.slice(failuresShown))));
+    failures.length > failuresShown && h('details', null, h('summary', null, plural(total - failuresShown, 'more problem')), list(failures.slice(failuresShown))));
 }
 
 /** Every event that came in is somewhere. @param {API.Ledger} l */

@@ -1,4 +1,5 @@
 // The Nodes page: every node with its disk and its share of the partitions, and the moves between them.
+import { inBanner } from '../../faults.js';
 import { get } from '../../lib/api.js';
 import { h, render } from '../../lib/dom.js';
 import { bytes, count, duration, percent, plural, rate } from '../../lib/format.js';
@@ -42,7 +43,7 @@ export function mount(page) {
 
 /** Those of nodes and of the cluster; agents' failures are on the Flow page. @param {API.Overview} o */
 function failures(o) {
-  const list = (o.failures ?? []).filter((f) => f.subject === 'cluster' || f.subject.startsWith('node:'));
+  const list = (o.failures ?? []).filter((f) => (f.subject === 'cluster' || f.subject.startsWith('node:')) && !inBanner(f));
   return list.length > 0 && h('div', { class: 'nodes-failures', key: 'failures' }, list.slice(0, 20).map((f) =>
     notice(f.health === 'error' ? 'bad' : 'warn', f.path && h('strong', null, f.path === 'node' ? `${f.node}: ` : `${f.node} ${f.path}: `), f.reason)));
 }
