@@ -66,6 +66,8 @@ func (r *run) open(ctx context.Context, t *topic) (s snapshot, created bool, err
 		}
 		refusal := kafkaclient.Refusal(what, err, "")
 		switch {
+		case errors.Is(err, kerr.InvalidTopicException):
+			return s, created, fmt.Errorf("%w\na topic's name has at most 249 letters, digits, dots, underscores and hyphens", refusal)
 		case isFinal(err):
 			return s, created, refusal
 		case time.Now().After(deadline):

@@ -1,0 +1,142 @@
+package e2e
+
+import (
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/sluicehq/sluice/e2e/totals"
+)
+
+// verifyRun is sluice verify in the background, writing to the topic "verify".
+type verifyRun struct {
+	t      *testing.T
+	cmd    *exec.Cmd
+	stdout strings.Builder
+	stderr string // file
+	admin  *kadm.Client
+}
+
+type verifyResult struct {
+	Verdict                                           string
+	Acknowledged, Found, Lost, Duplicated, OutOfOrder int
+	Shrunk, Interrupted                               bool
+	SlowestAckSeconds                                 float64
+}
+
+// startVerify returns when the run has written to every partition. It goes on until interrupt.
+func startVerify(t *testing.T, admin *kadm.Client, args ...string) *verifyRun {
+	t.Helper()
+	v := &verifyRun{t: t, admin: admin, stderr: filepath.Join(t.TempDir(), "stderr")}
+	v.cmd = command(nil, slices.Concat([]string{"verify", "--topic", "verify", "--seconds", "3600", "--rate", "500", "-o", "json"}, args)...)
+	log, err := os.Create(v.stderr)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = log.Close() }()
+	v.cmd.Stdout, v.cmd.Stderr = &v.stdout, log
+	if err := v.cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		_ = v.cmd.Process.Kill()
+		_ = v.cmd.Wait()
+		t.Logf("sluice verify:\n%s\n%s", lastLines(v.stderr, 20), &v.stdout)
+	})
+	until(t, "sluice verify writes", func() bool { return strings.Contains(lastLines(v.stderr, 20), "writing ") })
+	v.awaitWrites()
+	return v
+}
+
+// awaitWrites waits until each partition has grown by more than one batch in flight.
+func (v *verifyRun) awaitWrites() {
+	v.t.Helper()
+	for range 3 {
+		var before kadm.ListedOffsets
+		until(v.t, "every partition grows", func() bool {
+			now, err := v.admin.ListEndOffsets(v.t.Context(), "verify")
+			if err != nil || now.Error() != nil || len(now["verify"]) == 0 {
+				return false
+			}
+			if before == nil {
+				before = now
+			}
+			grown := true
+			now.Each(func(o kadm.ListedOffset) { grown = grown && o.Offset > before["verify"][o.Partition].Offset })
+			return grown
+		})
+	}
+}
+
+// interrupt presses Ctrl-C, and returns the result and the exit code.
+func (v *verifyRun) interrupt() (r verifyResult, code int) {
+	v.t.Helper()
+	if err := v.cmd.Process.Signal(os.Interrupt); err != nil {
+		v.t.Fatal(err)
+	}
+	_ = v.cmd.Wait() // the exit code is returned
+	if err := json.Unmarshal([]byte(v.stdout.String()), &r); err != nil {
+		v.t.Fatalf("%v: %v", v.cmd.ProcessState, err)
+	}
+	return r, v.cmd.ProcessState.ExitCode()
+}
+
+// mustPassAfterAnOutage ends the run. It must have felt an outage, and found nothing wrong.
+func (v *verifyRun) mustPassAfterAnOutage() verifyResult {
+	v.t.Helper()
+	v.awaitWrites()
+	r, code := v.interrupt()
+	if code != 0 || r.Verdict != "passed" || !r.Interrupted || r.Acknowledged == 0 || r.Found != r.Acknowledged || r.SlowestAckSeconds < 0.3 {
+		v.t.Errorf("exit code %d: %+v", code, r)
+	}
+	return r
+}
+
+func TestVerifyPassesOnThreeNodesUnderChaos(t *testing.T) {
+	long(t)
+	c := newCluster(t, clusterSettings{})
+	c.create("verify", 3, 3)
+	v := startVerify(t, c.admin(), "--bootstrap-server", strings.Join(c.seeds(), ","))
+	// CI has time for the first two. Each hits a leader.
+	faults := []string{
+		"kill-node NODE --for 1s", "partition NODE --for 2s",
+		"pause-node NODE --for 4s", "drop NODE --percent 30 --for 3s", "delay NODE --delay 300ms --jitter 100ms --for 3s",
+		"slow-disk NODE --delay 200ms --for 3s", "fill-disk NODE --for 3s", "shift-clock NODE --offset 1h --for 3s",
+	}
+	for i, fault := range faults[:times(2, 2, len(faults))] {
+		victim := c.leader("verify", int32(i%3))
+		c.others(victim)[0].do(strings.Fields("chaos " + strings.Replace(fault, "NODE", victim.name(), 1))...)
+		c.awaitInSync("verify", 3, 3)
+		v.awaitWrites()
+	}
+	r := v.mustPassAfterAnOutage()
+	totals.Records(r.Acknowledged, r.Lost)
+}
+
+// A node that is restored from an older copy of its disk has dropped acknowledged records.
+func TestVerifyCatchesANodeThatWentBackToAnOlderDisk(t *testing.T) {
+	onlyAtFullCounts(t)
+	c := newCluster(t, clusterSettings{nodes: 1})
+	n := c.nodes[1]
+	v := startVerify(t, c.admin(), "--bootstrap-server", n.kafka)
+	n.stop()
+	older := n.data + ".older"
+	if err := os.CopyFS(older, os.DirFS(n.data)); err != nil {
+		t.Fatal(err)
+	}
+	n.start()
+	v.awaitWrites()
+	n.stop()
+	n.data = older
+	n.start()
+	v.awaitWrites()
+	if r, code := v.interrupt(); code != 1 || r.Verdict != "failed" || r.Lost == 0 || r.Found+r.Lost != r.Acknowledged {
+		t.Errorf("exit code %d: %+v", code, r)
+	}
+}
