@@ -100,16 +100,22 @@ func (v *verifyRun) mustPassAfterAnOutage() verifyResult {
 
 func TestVerifyPassesOnThreeNodesUnderChaos(t *testing.T) {
 	long(t)
+	verifyUnderChaos(t, "kill-node NODE --for 1s", "partition NODE --for 2s")
+}
+
+func TestVerifyPassesUnderEveryOtherFaultOfANode(t *testing.T) {
+	onlyAtFullCounts(t)
+	verifyUnderChaos(t, "pause-node NODE --for 4s", "drop NODE --percent 30 --for 3s", "delay NODE --delay 300ms --jitter 100ms --for 3s",
+		"slow-disk NODE --delay 200ms --for 3s", "fill-disk NODE --for 3s", "shift-clock NODE --offset 1h --for 3s",
+		"partition NODE --one-way --for 3s", "kill-node n1 n2 n3 --for 1s")
+}
+
+// verifyUnderChaos injects the faults one after another. NODE is the leader of a partition.
+func verifyUnderChaos(t *testing.T, faults ...string) {
 	c := newCluster(t, clusterSettings{})
 	c.create("verify", 3, 3)
 	v := startVerify(t, c.admin(), "--bootstrap-server", strings.Join(c.seeds(), ","))
-	// CI has time for the first two. Each hits a leader.
-	faults := []string{
-		"kill-node NODE --for 1s", "partition NODE --for 2s",
-		"pause-node NODE --for 4s", "drop NODE --percent 30 --for 3s", "delay NODE --delay 300ms --jitter 100ms --for 3s",
-		"slow-disk NODE --delay 200ms --for 3s", "fill-disk NODE --for 3s", "shift-clock NODE --offset 1h --for 3s",
-	}
-	for i, fault := range faults[:times(2, 2, len(faults))] {
+	for i, fault := range faults {
 		victim := c.leader("verify", int32(i%3))
 		c.others(victim)[0].do(strings.Fields("chaos " + strings.Replace(fault, "NODE", victim.name(), 1))...)
 		c.awaitInSync("verify", 3, 3)
