@@ -207,7 +207,11 @@ func (r *faultRun) watch(ctx context.Context, timeout time.Duration, done func(*
 			}
 		}
 		r.history.Discarded = max(r.history.Discarded, discarded)
-		r.progress.set(fmt.Sprintf("%s of %s, %d sent, %d in channels", now.Truncate(time.Second), r.test.Load.Duration, r.sender.sent.Load(), held))
+		phase := fmt.Sprintf("%s of %s", now.Truncate(time.Second), r.test.Load.Duration)
+		if now > r.test.Load.Duration {
+			phase = fmt.Sprintf("%s, waiting for the last events", now.Truncate(time.Second))
+		}
+		r.progress.set(fmt.Sprintf("%s, %d sent, %d in channels", phase, r.sender.sent.Load(), held))
 		return done(s)
 	})
 }

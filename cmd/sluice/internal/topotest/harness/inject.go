@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
 	"github.com/sluicehq/sluice/runtime/chaos"
+	"github.com/sluicehq/sluice/topologies"
 )
 
 const (
@@ -30,6 +32,9 @@ type Injected struct {
 func (h *Harness) Inject(ctx context.Context, f chaos.Fault) (Injected, error) {
 	if f.Kind.StopsNode() {
 		return h.stopNodes(ctx, f)
+	}
+	if f.Kind == chaos.KillActor || f.Kind == chaos.PauseActor {
+		f.Actor = h.actorOf(f.Actor)
 	}
 	var done Injected
 	var refusal error
@@ -53,6 +58,24 @@ func (h *Harness) Inject(ctx context.Context, f chaos.Fault) (Injected, error) {
 	err = Sleep(ctx, time.Duration(f.For))
 	done.End = time.Now()
 	return done, err
+}
+
+// actorOf replaces the path of a sink in a group by that of the group, whose actor runs it.
+func (h *Harness) actorOf(path string) string {
+	for _, a := range h.Original.Agents {
+		prefix := "agent/" + a.Name + "/sink/"
+		sink, ok := strings.CutPrefix(path, prefix)
+		for _, g := range a.Groups {
+			if !ok || !slices.Contains(g.Sinks, sink) {
+				continue
+			}
+			if !slices.Contains(g.Sinks, g.Name) && slices.ContainsFunc(a.Sinks, func(c topologies.Component) bool { return c.Name == g.Name }) {
+				return prefix + g.Name + ".group"
+			}
+			return prefix + g.Name
+		}
+	}
+	return path
 }
 
 // askFor sends f to a node that answers: to one of its targets if possible, because a

@@ -141,6 +141,8 @@ func (j *judge) notes(want testfile.Guarantees) (notes []string) {
 	add(j.skippedOptional, "missing behind an optional channel, which is no loss")
 	if want.Lost == nil {
 		add(len(j.lost), `lost, which the test does not check; add "lost: 0"`)
+	} else if j.counts.Delivered+int64(j.filtered+j.dead) >= j.counts.Sent {
+		notes = append(notes, j.luck()...)
 	}
 	for _, d := range j.Route.Destinations {
 		if want.OrderPerKey && len(d.Ends) > 1 {

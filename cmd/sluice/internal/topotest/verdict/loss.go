@@ -167,7 +167,8 @@ func (j *judge) describe(c cause, l *loss) string {
 	return "acknowledged" + j.during(l.events) + ", and no kill of a memory channel explains their loss"
 }
 
-// during names the faults that were in effect while some of the events were under way.
+// during names the faults that were in effect while some of the events were being sent.
+// If there are kills among them, it names only those.
 func (j *judge) during(numbers []int) string {
 	var faults []*Fault
 	for i := range j.Faults {
@@ -179,7 +180,24 @@ func (j *judge) during(numbers []int) string {
 	if len(faults) == 0 {
 		return " while no fault was in effect"
 	}
+	if kills := slices.DeleteFunc(slices.Clone(faults), func(f *Fault) bool { return !isKill(*f) }); len(kills) > 0 {
+		faults = kills
+	}
 	return " during " + list(faults)
+}
+
+// luck warns of a kill that cost nothing only because a memory channel had nothing to lose.
+func (j *judge) luck() (notes []string) {
+	for n, d := range j.Route.Destinations {
+		if slices.ContainsFunc(j.Classes, func(c Class) bool { return c[n].Copies > 0 && !c[n].Optional }) {
+			for i := range j.Faults {
+				if channels, _ := heldAt(&j.Faults[i], j.volatileChannels(d)); len(channels) > 0 && j.Faults[i].Kind == chaos.KillNode {
+					notes = append(notes, "memory "+join(channels)+" had nothing to lose at the kill; put a fail-sink before it to see what it can lose")
+				}
+			}
+		}
+	}
+	return distinct(notes)
 }
 
 // replaceSource advises a source that loses nothing in place of one without acknowledgements.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/report"
 	"github.com/sluicehq/sluice/runtime/chaos"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // recovery is how long a destination got nothing after a fault had healed.
@@ -77,6 +78,11 @@ func (j *judge) explainRecovery(limit time.Duration) report.Failure {
 	if r.fault.Kind == chaos.FailSink && sink >= 0 && len(r.destination.Ends) == 1 {
 		f.Why += "\na sink that has failed waits before it tries again, and longer after each failure"
 		f.Fix = fmt.Sprintf("put %s into a failover group with a second sink, which delivers meanwhile; or ", stages[sink])
+	}
+	reader := slices.IndexFunc(stages, func(s Stage) bool { return s.is(kinds.Source, "kafka") || s.is(kinds.Channel, "kafka") })
+	if r.fault.Kind == chaos.KillNode && reader >= 0 && r.took-start > time.Second {
+		f.Why += fmt.Sprintf("\n%s gets its partitions back only when its group has timed out the killed member", stages[reader])
+		f.Fix = "lower kafka.consumer.session.timeout.ms; or "
 	}
 	f.Fix += fmt.Sprintf("expect recovery: %s", (r.took*2).Truncate(time.Second)+time.Second)
 	return f

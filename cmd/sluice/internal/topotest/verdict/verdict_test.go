@@ -117,6 +117,7 @@ func TestVerdictCountsAndExplains(t *testing.T) {
 		{name: "not drained", trial: both, arrived: "k1:012 k3:" + all, stuck: "c1 holds 7", want: "error 0 0 0", says: []string{"no verdict on loss", "c1 holds 7"}},
 		{name: "acknowledged into memory", kill: true, trial: both, arrived: "k1:01236789 k3:" + all, want: "failed 2 0 0",
 			says: []string{"2 events in memory channel a.c1", "(f.conf:7):\n  a.channels.c1.type = file"}},
+		{name: "nothing lost by luck", kill: true, trial: both, arrived: "k1:" + all + " k3:" + all, want: "passed 0 0 0", says: []string{"a.c1 had nothing to lose"}},
 		{name: "syslog", syslog: true, kill: true, trial: both, arrived: "k1:012789 k3:01234789", want: "failed 4 0 0",
 			says: []string{"2 events in memory channel a.c1", "1 event in flight", "1 event sent while source a.r was down", "a.sources.r.type = TAILDIR"}},
 		{name: "slow recovery", syslog: true, kill: true, trial: both, arrived: "k1:0123459 k3:" + all, want: "failed 3 0 0", says: []string{"recovery took 2.5s"}},
