@@ -15,6 +15,9 @@ import (
 // ownCluster stands for the test's nodes among the clusters of a kafkaPlan.
 const ownCluster = "\x00own"
 
+// defaultListener is where sluice serve listens for Kafka clients unless told otherwise.
+const defaultListener = loopback + ":9092"
+
 // kafkaPlan says which broker takes the place of which cluster. Components that name the
 // topology's own topics use the test's nodes; all others get a broker in this process.
 type kafkaPlan struct {
@@ -65,11 +68,18 @@ func planKafka(r *rewriter) *kafkaPlan {
 }
 
 // ownServers guesses how the file names the cluster that it is deployed to: by the servers of
-// a component that uses one of its topics. Loopback wins, then a sink.
+// a component that uses one of its topics. Loopback wins, then a sink. Without any such
+// component it is the default listener.
 func (p *kafkaPlan) ownServers() (servers string) {
 	best := 0
 	for _, c := range p.users {
-		if !c.is("kafka") || !slices.ContainsFunc(c.topics(), func(topic string) bool { return p.ownTopics[topic] }) {
+		if !c.is("kafka") {
+			continue
+		}
+		if !slices.ContainsFunc(c.topics(), func(topic string) bool { return p.ownTopics[topic] }) {
+			if best == 0 && p.cluster[c] == defaultListener {
+				servers = defaultListener
+			}
 			continue
 		}
 		rank := 1
@@ -141,7 +151,7 @@ func (c *component) useBroker() []string {
 	p := c.r.kafka
 	cluster, with := p.cluster[c], "a Kafka broker in memory, which faults do not reach"
 	if cluster == ownCluster {
-		with = "the test's own nodes"
+		with = "the test's own nodes, as if sluice served that address"
 	} else if p.brokers[cluster] == nil {
 		broker, err := p.startBroker(cluster)
 		if !c.ok(err) {
@@ -154,7 +164,8 @@ func (c *component) useBroker() []string {
 		})
 	}
 	c.values["kafka.bootstrap.servers"] = strings.Join(p.brokers[cluster], ",")
-	c.moved(c.serversProperty(), with)
+	guessed := cluster == ownCluster && len(c.r.out.Original.Topics) == 0
+	c.note(c.pos(c.serversProperty()), c.shown(c.serversProperty()), with, guessed)
 	return p.brokers[cluster]
 }
 

@@ -143,9 +143,9 @@ var rules = map[kinds.Category]map[string]rule{
 			drop: kafkaClients, apply: kafkaSink},
 		"logger":     {swapped: true, apply: swapForCollector},
 		"null":       {swapped: true, apply: swapForCollector},
-		"hbase":      {swapped: true, apply: swapForCollector},
-		"hbase2":     {swapped: true, apply: swapForCollector},
-		"asynchbase": {swapped: true, apply: swapForCollector},
+		"hbase":      {swapped: true, apply: hbaseSink},
+		"hbase2":     {swapped: true, apply: hbaseSink},
+		"asynchbase": {swapped: true, apply: hbaseSink},
 	},
 	kinds.Selector: {
 		"replicating":    {keep: "optional"},

@@ -84,13 +84,25 @@ func otlpSink(c *component) {
 // same index and id is not a second one.
 type bulkReceiver struct {
 	inbox
-	ids sync.Map
+	ids   sync.Map
+	table string // of the HBase sink that it stands in for
 }
 
 func elasticsearchSink(c *component) {
-	r := &bulkReceiver{}
-	c.values["hostNames"] = c.serveHTTP(`{"version":{"number":"8.0.0"}}`, r.bulk)
 	c.moved("hostNames", "a bulk API on loopback that accepts every document")
+	c.receiveBulk(&bulkReceiver{})
+}
+
+// hbaseSink swaps in the sink with the same guarantee: both derive a key from the event's
+// position in its channel, so that a retry overwrites.
+func hbaseSink(c *component) {
+	c.values["type"], c.values["indexNameBuilder"], c.values["batchSize"] = "elasticsearch", "simple", c.swappedBatchSize()
+	c.changed("type", "an elasticsearch sink to a receiver on loopback")
+	c.receiveBulk(&bulkReceiver{table: c.Settings.String("table")})
+}
+
+func (c *component) receiveBulk(r *bulkReceiver) {
+	c.values["hostNames"] = c.serveHTTP(`{"version":{"number":"8.0.0"}}`, r.bulk)
 	c.collect(r)
 }
 
@@ -109,7 +121,9 @@ func (r *bulkReceiver) bulk(body []byte) (string, error) {
 		for _, at := range action {
 			if _, again := r.ids.LoadOrStore(at, true); !again {
 				a := documentArrival(document)
-				a.Index = at.Index
+				if a.Table = r.table; a.Table == "" {
+					a.Index = at.Index
+				}
 				r.add(a)
 			}
 		}

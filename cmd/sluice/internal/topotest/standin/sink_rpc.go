@@ -40,7 +40,7 @@ func swapForCollector(c *component) {
 	c.values["type"], c.values["batch-size"] = "avro", c.swappedBatchSize()
 	// These two do nothing with an event that a test could miss.
 	c.note(c.pos("type"), c.shown("type"), "an avro sink to a receiver on loopback", !c.is("logger") && !c.is("null"))
-	c.receive(&rpcReceiver{table: c.Settings.String("table")})
+	c.receive(&rpcReceiver{})
 }
 
 // nextHop finds the source of this topology that an avro or thrift sink sends to, or nil.
@@ -88,7 +88,6 @@ func (c connected) arrivals() ([]Arrival, error) {
 type rpcReceiver struct {
 	inbox
 	thrift, deflate bool
-	table           string
 	avro            avrorpc.Server
 }
 
@@ -178,7 +177,6 @@ func (r *rpcReceiver) keep(batch *record.Slab) {
 	all := make([]Arrival, batch.Len())
 	for i := range all {
 		all[i] = arrivalOf(batch, i)
-		all[i].Table = r.table
 	}
 	r.add(all...)
 }

@@ -187,11 +187,11 @@ func (r *rewriter) placement(a *topologies.Agent) string {
 	return "node=" + r.Nodes[0]
 }
 
-// topics are those of the file, and those that its topic channels read.
+// topics are those of the file, and the others that it uses on its own cluster.
 func (r *rewriter) topics() object {
 	out := object{}
 	for name := range r.kafka.ownTopics {
-		out[name] = nil
+		out[name] = object{"partitions": 1} // which keeps their order
 	}
 	for _, t := range r.out.Original.Topics {
 		values := map[string]string{"partitions": t.Partitions.Text, "replicas": t.Replicas.Text, "scale": t.Scale.Text}

@@ -192,6 +192,16 @@ func TestStandinConnectsTiersWithoutLoops(t *testing.T) {
 	}
 }
 
+func TestStandinTellsOwnClusterFromOthers(t *testing.T) {
+	own := standinListener(t).Addr().String()
+	for servers, want := range map[string]bool{"localhost:9092": true, "localhost:9093": false, "far.invalid:9092": false} {
+		top := standinMustStart(t, "a.conf", standinAgent("a", "type = seq", "type = kafka; kafka.bootstrap.servers = "+servers), Options{Brokers: []string{own}})
+		if text := standinFile(t, top); strings.Contains(text, own) != want || strings.Contains(text, ":9092") {
+			t.Errorf("%s:\n%s", servers, text)
+		}
+	}
+}
+
 func TestStandinFeederTellsWhatTheSenderKnows(t *testing.T) {
 	top := standinMustStart(t, "a.conf", standinAgent("a", "type = netcat; bind = 0.0.0.0; port = 1", "type = logger"), Options{})
 	source, events := top.Sources[0], []Event{{Body: "a"}, {Body: "b"}, {Body: "c"}}
