@@ -101,5 +101,5 @@ func TestJavaToolsThrottleAReassignmentAndAreToldWhatIsRefused(t *testing.T) {
 	if err == nil {
 		t.Error("ssl.client.auth was accepted")
 	}
-	j.has("the refusal", out+errs, "have no TLS")
+	j.has("the refusal", out+errs, "cannot be changed while the node runs", "--broker-configs")
 }

@@ -109,6 +109,10 @@ var (
 	rdkafkaSubtests = regexp.MustCompile(`\[ ([\w]+):\d+.*: (PASS|SKIP)`)
 )
 
+// rdkafkaDeniedEarly matches a race in test 0115, which assumes that its client fetches no metadata between
+// a denying ACL and the next produce. If it does, the broker rightly denies the topic there.
+var rdkafkaDeniedEarly = regexp.MustCompile(`do_test_producer.*"!err": produce\(\) failed: Broker: Topic authorization failed`)
+
 // runRdkafka runs librdkafka's tests of these numbers ("0081,0135") over a protocol. conf has
 // more of its properties. It returns how often each subtest has passed.
 func (b securedBrokers) runRdkafka(numbers, protocol string, conf []string, env ...string) map[string]int {
@@ -122,14 +126,21 @@ func (b securedBrokers) runRdkafka(numbers, protocol string, conf []string, env 
 	ctx, cancel := context.WithTimeout(t.Context(), suiteMax)
 	defer cancel()
 	dir := filepath.Join(peers.Home(t, "librdkafka"), "source", "tests")
-	c := exec.CommandContext(ctx, filepath.Join(dir, "test-runner"), "-p1")
-	c.Dir, c.SysProcAttr = dir, withTheTest()
-	c.Env = append([]string{
+	env = append([]string{
 		"PATH=" + os.Getenv("PATH"), "HOME=" + b.dir, "TESTS=" + numbers, "TEST_KAFKA_VERSION=4.2.0", "KAFKA_PATH=" + b.dir, "BROKERS=" + b.values["plaintext"],
 		"RDKAFKA_TEST_CONF=" + b.file("test.conf", []byte(strings.Join(conf, "\n")+"\n")), "TEST_REPORT=" + filepath.Join(b.dir, "report.json"),
 		"CI=true", // its assertions about speed become warnings
 	}, env...)
-	raw, err := c.CombinedOutput()
+	run := func() ([]byte, error) {
+		c := exec.CommandContext(ctx, filepath.Join(dir, "test-runner"), "-p1")
+		c.Dir, c.SysProcAttr, c.Env = dir, withTheTest(), env
+		return c.CombinedOutput()
+	}
+	raw, err := run()
+	for tries := 1; tries < 3 && rdkafkaDeniedEarly.Match(raw); tries++ {
+		t.Log("0115 was denied earlier than it expects, and runs again")
+		raw, err = run()
+	}
 	out := rdkafkaChatter.ReplaceAllString(terminalColor.ReplaceAllString(string(raw), ""), "")
 	log := b.file("librdkafka.log", []byte(out))
 	for number := range strings.SplitSeq(numbers, ",") {
@@ -197,24 +208,29 @@ func TestLibrdkafkasOwnSecurityTestsPass(t *testing.T) {
 		}
 	}
 	t.Run("denied topics", func(t *testing.T) { // they skip themselves over any other protocol
+		t.Parallel()
 		serve(t, 1).runRdkafka("0109,0115,0119", "plaintext", nil)
 	})
 	t.Run("administration", func(t *testing.T) {
+		t.Parallel()
 		want(t, serve(t, 3).runRdkafka("0081", "sasl_ssl", rdkafkaLogin("SCRAM-SHA-512")), "do_test_CreateAcls", "do_test_DescribeAcls", "do_test_DeleteAcls",
 			"do_test_UserScramCredentials", "do_test_DescribeTopics", "do_test_DescribeCluster", "do_test_DescribeConsumerGroups_with_authorized_ops")
 	})
 	t.Run("credentials", func(t *testing.T) {
+		t.Parallel()
 		b := serve(t, 3)
 		for _, mechanism := range []string{"PLAIN", "SCRAM-SHA-256"} {
 			want(t, b.runRdkafka("0064,0135", "sasl_ssl", rdkafkaLogin(mechanism)), "do_test")
 		}
 	})
 	t.Run("re-authentication", func(t *testing.T) {
+		t.Parallel()
 		want(t, serve(t, 3, sessionLifetime).runRdkafka("0142", "sasl_ssl", rdkafkaLogin("SCRAM-SHA-256")),
 			"do_test_consumer", "do_test_share_consumer", "do_test_producer", "do_test_txn_producer", "do_test_reauth_failure", "do_test_share_reauth_failure")
 	})
 	for clientAuth, version := range map[string]string{"requested": "TLSv1.3", "required": "TLSv1.2"} {
 		t.Run("client certificates are "+clientAuth, func(t *testing.T) {
+			t.Parallel()
 			b := serve(t, 1, "ssl.client.auth="+clientAuth, "ssl.enabled.protocols="+version)
 			// librdkafka reports a failed handshake under another code if the answer is there at its first read.
 			b.values["ssl"] = slowToConnect(t, b.values["ssl"])
@@ -225,6 +241,7 @@ func TestLibrdkafkasOwnSecurityTestsPass(t *testing.T) {
 		})
 	}
 	t.Run("OIDC", func(t *testing.T) {
+		t.Parallel()
 		key := idp.NewKey("first")
 		provider := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			w.Header().Set("Content-Type", "application/json")

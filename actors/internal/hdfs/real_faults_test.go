@@ -150,7 +150,7 @@ func TestWritesGoOnAfterANameNodeFailover(t *testing.T) {
 	}
 	c := cluster.Client(t, smallBlocks)
 	t.Run("killed", func(t *testing.T) {
-		defer restart(t, cluster, "nn1", "Safe mode is OFF")
+		defer peers.AsHDFS(cluster.Servers.(*peers.Peer)).RestartNameNode(t, "nn1")
 		writeThrough(t, cluster, c, hdfstest.NewDir(), func() {
 			cluster.Kill(t, "nn1")
 			activate("nn2")
