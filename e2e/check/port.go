@@ -13,10 +13,15 @@ import (
 // between its choice and its use, or while its process is down.
 const firstPort, endPort = 20_000, 32_000
 
+// A process hands out ports only from blocks that it has reserved, by binding the first
+// port of each until it ends. So no other takes the port of a server that is down.
+const blockPorts = 50
+
 var ports = struct {
 	sync.Mutex
-	next int
-}{next: firstPort + rand.IntN(endPort-firstPort)} // another process begins elsewhere
+	next     int
+	reserved map[int]net.PacketConn // by the block's first port
+}{next: firstPort + rand.IntN(endPort-firstPort), reserved: map[int]net.PacketConn{}}
 
 // FreePort is a port of 127.0.0.1 on which nobody listens, by TCP or UDP, and
 // which a process finds free again after a restart. No two calls of a process
@@ -29,7 +34,7 @@ func FreePort() (int, error) {
 		if ports.next++; ports.next == endPort {
 			ports.next = firstPort
 		}
-		if isFree(fmt.Sprintf("127.0.0.1:%d", port)) {
+		if reserveBlockOf(port) && isFree(fmt.Sprintf("127.0.0.1:%d", port)) {
 			return port, nil
 		}
 	}
@@ -40,6 +45,19 @@ func FreePort() (int, error) {
 func FreeAddr() (string, error) {
 	port, err := FreePort()
 	return fmt.Sprintf("127.0.0.1:%d", port), err
+}
+
+// reserveBlockOf reports whether this process has the port's block. The caller holds the lock.
+func reserveBlockOf(port int) bool {
+	first := port - port%blockPorts
+	if ports.reserved[first] == nil {
+		conn, err := net.ListenPacket("udp", fmt.Sprintf("127.0.0.1:%d", first))
+		if err != nil {
+			return false
+		}
+		ports.reserved[first] = conn
+	}
+	return true
 }
 
 func isFree(addr string) bool {

@@ -28,3 +28,19 @@ func TestAPortInUseIsNotHandedOut(t *testing.T) {
 		l.Close()
 	}
 }
+
+func TestABlockOfAnotherProcessIsPassedOver(t *testing.T) {
+	last, err := FreePort()
+	if err != nil {
+		t.Fatal(err)
+	}
+	block := last - last%blockPorts + blockPorts
+	if other, err := net.ListenPacket("udp", fmt.Sprintf("127.0.0.1:%d", block)); err == nil { // else one has it indeed
+		defer other.Close()
+	}
+	for range 2 * blockPorts {
+		if port, err := FreePort(); err != nil || port >= block && port < block+blockPorts {
+			t.Fatalf("got port %d, %v; another process has reserved %d to %d", port, err, block, block+blockPorts-1)
+		}
+	}
+}
