@@ -45,6 +45,12 @@ func (m *member) chaosSees(other *member, up int) {
 	m.chaosAwait(fmt.Sprintf(`sluice_peer_up\{.*peer="%s".*\} %d`, other.name(), up))
 }
 
+// chaosStopped reports whether the node in a data directory is killed or paused.
+func chaosStopped(data string) bool {
+	_, err := os.Stat(filepath.Join(data, "chaos.sock"))
+	return err == nil
+}
+
 func TestChaosNetworkFaultsTakeEffectAndEnd(t *testing.T) {
 	long(t)
 	t.Parallel()
@@ -98,6 +104,7 @@ func TestChaosKilledAndPausedNodesComeBack(t *testing.T) {
 	other.do("chaos", "kill-node", victim.name(), "--for", "1h", "--detach")
 	totals.Add(totals.Kills, 1)
 	other.chaosSees(victim, 0)
+	until(t, "the node waits", func() bool { return chaosStopped(victim.data) })
 	if got := victim.is().get("/livez"); !strings.Contains(got, "connection refused") {
 		t.Errorf("the killed node answers: %s", got)
 	}
@@ -168,7 +175,7 @@ a1.channels.c1.type = memory
 		})
 		return started
 	}
-	down := func() bool { _, err := os.Stat(filepath.Join(data, "chaos.sock")); return err == nil }
+	down := func() bool { return chaosStopped(data) }
 
 	first, _ := strconv.Atoi(commands(1)[0])
 	chaos("ended", "kill-node", "--for", "50ms")

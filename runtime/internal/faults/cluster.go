@@ -83,7 +83,7 @@ func (c *Cluster) start(ctx context.Context, as httpauth.Caller, a chaos.Active,
 		}
 	}
 	if len(started) == 0 {
-		return chaos.Active{}, skipped
+		return chaos.Active{}, fmt.Errorf("%w on %s; sluice actor tree lists a node's actors", skipped, strings.Join(a.Nodes, ", "))
 	}
 	return onNodes(a, started...), nil
 }

@@ -143,6 +143,6 @@ func (r *Registry) end(id, reason string) (ended []chaos.Active) {
 
 func (e *entry) snapshot() chaos.Active {
 	a := e.active
-	a.SecondsLeft = max(0, time.Until(e.ends).Round(time.Millisecond).Seconds())
+	a.SecondsLeft = max(0, min(time.Until(e.ends).Round(time.Millisecond), time.Duration(a.Fault.For))).Seconds()
 	return a
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/chaos"
 )
 
@@ -80,7 +81,11 @@ the data directory as --server. A fault that remains makes the command exit with
 		if err != nil {
 			return err
 		}
-		result, err := heal(cmd.Context(), n, strings.Join(args, ""))
+		var result chaos.HealResult
+		retryWhileStopping(func() bool {
+			result, err = heal(cmd.Context(), n, strings.Join(args, ""), cmd.ErrOrStderr())
+			return n.dir == "" || !errors.Is(err, admin.ErrUnreachable)
+		})
 		if err != nil {
 			return err
 		}
@@ -92,11 +97,12 @@ the data directory as --server. A fault that remains makes the command exit with
 	return cmd
 }
 
-func heal(ctx context.Context, n node, id string) (chaos.HealResult, error) {
+func heal(ctx context.Context, n node, id string, notes io.Writer) (chaos.HealResult, error) {
 	var woken []chaos.Active
 	if a, ok := n.stopped(ctx); ok && (id == "" || id == a.ID) {
 		// A killed node has lost its other faults, and cannot be asked before it has started.
 		if woken = wake(ctx, a).Healed; len(woken) > 0 && a.Fault.Kind == chaos.KillNode {
+			say(notes, "%s is starting; if other nodes have faults, run this command again once it answers", nodesOf(a))
 			return chaos.HealResult{Healed: woken}, nil
 		}
 	}

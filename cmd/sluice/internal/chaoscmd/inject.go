@@ -147,7 +147,13 @@ func poll(ctx context.Context, n node, a chaos.Active, ends time.Time) bool {
 // interrupt heals a fault after Ctrl-C.
 func interrupt(ctx context.Context, n node, a chaos.Active, out io.Writer) error {
 	signal.Reset(os.Interrupt) // another one ends the command
-	result := wake(ctx, a)     // first, as the node to ask may be among them
+	result := chaos.HealResult{Remaining: []chaos.Active{a}}
+	if a.Fault.Kind.StopsNode() { // first, as the node to ask may be among them
+		retryWhileStopping(func() bool {
+			result = wake(ctx, result.Remaining[0])
+			return len(result.Remaining) == 0
+		})
+	}
 	healed, err := request(ctx, n, func(ctx context.Context) (chaos.HealResult, error) { return n.client.HealFaults(ctx, a.ID) })
 	switch {
 	case len(result.Remaining) == 0 || errors.Is(err, admin.ErrNotFound):

@@ -58,6 +58,14 @@ func (n node) stopped(ctx context.Context) (chaos.Active, bool) {
 	return a, err == nil
 }
 
+// retryWhileStopping calls done until it returns true, for as long as a node may take between
+// accepting a kill or a pause and opening its wake socket.
+func retryWhileStopping(done func() bool) {
+	for limit := time.Now().Add(2 * time.Second); !done() && time.Now().Before(limit); {
+		time.Sleep(50 * time.Millisecond)
+	}
+}
+
 // request calls the node, and explains its silence.
 func request[T any](ctx context.Context, n node, call func(context.Context) (T, error)) (answer T, err error) {
 	if a, ok := n.stopped(ctx); ok {
