@@ -98,9 +98,26 @@ func parseYAML(path string, text []byte) (*yaml.Node, *Error) {
 	case !load.IsYAML(path) && bytes.Contains(text, []byte(".channels")), fault == nil:
 		return nil, notATest(path)
 	case fault.Code == "SL0153":
-		return nil, &Error{fault.Pos, "invalid YAML: " + topologies.Redact(fault.Message), `check the indentation (spaces only), and put text with any of : { [ # \ in single quotes`}
+		return nil, &Error{fault.Pos, "invalid YAML: " + topologies.Redact(fault.Message), syntaxHint(string(text), fault.Pos.Line)}
 	}
 	return nil, &Error{fault.Pos, fault.Message, `a test file is one YAML document with "topology" and "tests"`}
+}
+
+// syntaxHint looks for what pasting leaves behind, in or beside the line that the parser names.
+func syntaxHint(text string, line int) string {
+	n := 0
+	for row := range strings.Lines(text) {
+		if n++; n < line-1 || n > line+1 {
+			continue
+		}
+		if at, name := textfile.Invisible(row); at >= 0 {
+			return fmt.Sprintf("line %d has the invisible character %s; retype it", n, name)
+		}
+		if strings.HasPrefix(row, "```") {
+			return "remove the Markdown fences"
+		}
+	}
+	return `check the indentation (spaces only), and put text with any of : { [ # \ in single quotes`
 }
 
 func notATest(path string) *Error {
