@@ -177,3 +177,9 @@ func TestTimelinesOfAnySizeAreDrawn(t *testing.T) {
 		t.Error("a test without a timeline was drawn")
 	}
 }
+
+func TestALongActorPathKeepsItsEnd(t *testing.T) {
+	if got, want := (lane{name: "fail-sink agent/a1/sink/k1 100%"}).label(), "fail-sink …/k1 100%"; got != want {
+		t.Errorf("got %q, want %q", got, want)
+	}
+}

@@ -209,6 +209,16 @@ type lane struct {
 	faults []FaultSpan
 }
 
+// label is the name as markup that fits beside the plot. Of an actor's path, the end tells most.
+func (l lane) label() string {
+	const limit = 23
+	kind, target, _ := strings.Cut(l.name, " ")
+	if i := strings.LastIndexByte(target, '/'); i >= 0 && len(l.name) > limit {
+		return svgText(kind+" …"+target[i:], limit)
+	}
+	return svgText(l.name, limit)
+}
+
 func faultLanes(faults []FaultSpan) []lane {
 	var lanes []lane
 	for _, f := range faults {
@@ -230,7 +240,7 @@ func (c *chart) faults(lanes []lane) {
 	for i, l := range lanes {
 		top := lanesTop + i*laneHeight
 		c.printf(`<path class="grid" d="M%d %dH%d"/>`, plotLeft, top+7, plotRight)
-		c.text(plotLeft-8, float64(top+11), "end", svgText(l.name, 23))
+		c.text(plotLeft-8, float64(top+11), "end", l.label())
 		for _, f := range l.faults {
 			x := c.x(f.Start)
 			width := max(c.x(f.End)-x, 2) // an instant must show too
