@@ -99,7 +99,8 @@ func (w *writer) send(ctx context.Context) {
 	began, total := w.history.began, w.options.records()
 	for turns := 0; pause(ctx, sendEvery); {
 		elapsed := time.Since(began)
-		due := min(total, int(elapsed.Seconds()*float64(w.options.rate))+1)
+		// A round is bounded, so that a rate beyond this machine does not prolong the run.
+		due := min(total, int(elapsed.Seconds()*float64(w.options.rate))+1, turns+pendingMax)
 		for ; turns < due && ctx.Err() == nil; turns++ {
 			if !w.sendOne() {
 				turns = due // what falls due during an outage is skipped, not sent in a burst afterwards
