@@ -5,7 +5,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -42,18 +41,24 @@ func hdfsSink(c *component) {
 	root := c.dir("out")
 	store, pattern := splitStore(c.Settings.String("hdfs.path"))
 	c.values["hdfs.path"] = "file://" + below(root, pattern)
-	with := "a scratch directory"
-	if strings.HasPrefix(store, "s3") {
-		with += ", where events count before their file is closed"
-	}
-	c.moved("hdfs.path", with)
-	c.commitSoon()
+	c.moved("hdfs.path", "a scratch directory")
 
 	prefix, suffix := c.Settings.String("hdfs.inUsePrefix"), c.Settings.String("hdfs.inUseSuffix")
 	if c.Settings.Bool("hdfs.emptyInUseSuffix") {
 		suffix = ""
 	}
-	c.watch(&fileWatcher{root: root, decode: c.hdfsFormat(),
+	// Behind a topic channel only closed files are committed; open ones are discarded after a crash.
+	closedOnly := slices.ContainsFunc(c.r.components, func(other *component) bool { return other.is("topic") && other.feeds(c) })
+	if closedOnly {
+		if prefix+suffix == "" {
+			suffix = ".tmp" // as the sink does
+		}
+		if c.Settings.Int64("hdfs.rollInterval") != 1 {
+			c.values["hdfs.rollInterval"] = "1"
+			c.changed("hdfs.rollInterval", "1, because a topic channel commits only closed files")
+		}
+	}
+	c.watch(&fileWatcher{root: root, decode: c.hdfsFormat(), closedOnly: closedOnly,
 		final: func(name string) string {
 			dir, base := path.Split(name)
 			if strings.HasPrefix(base, prefix) && strings.HasSuffix(base[len(prefix):], suffix) {
@@ -70,18 +75,6 @@ func hdfsSink(c *component) {
 			}
 			return store + "/" + name
 		}})
-}
-
-// commitSoon closes the files of a topic channel's sink every second. That channel commits only
-// with closed files, and a test ends only when all is committed.
-func (c *component) commitSoon() {
-	fromTopic := slices.ContainsFunc(c.r.components, func(other *component) bool {
-		return other.agent == c.agent && other.is("topic") && slices.Contains(c.Channels, other.Name)
-	})
-	if fromTopic && c.Settings.Duration("hdfs.rollInterval") != time.Second {
-		c.values["hdfs.rollInterval"] = "1"
-		c.changed("hdfs.rollInterval", "1, since a topic channel commits only closed files")
-	}
 }
 
 // codecExtensions are the file name extensions of Hadoop's codecs, by the start of their names.

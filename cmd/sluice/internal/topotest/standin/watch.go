@@ -21,10 +21,11 @@ const pollInterval = 50 * time.Millisecond
 // fileWatcher collects the events in the files below a directory. A file that changed is read
 // again whole, because a sink truncates its files after a crash.
 type fileWatcher struct {
-	root   string
-	decode decoder
-	final  func(name string) string // the name that an open file will have
-	shown  func(name string) string // its path in production
+	root       string
+	decode     decoder
+	final      func(name string) string // the name that an open file will have
+	shown      func(name string) string // its path in production
+	closedOnly bool                     // open files do not count
 
 	mu     sync.Mutex
 	files  map[string]*watchedFile // by final name
@@ -105,7 +106,7 @@ func (w *fileWatcher) update() error {
 func (w *fileWatcher) scan(seen map[string]bool) error {
 	now := time.Now()
 	return fs.WalkDir(os.DirFS(w.root), ".", func(name string, entry fs.DirEntry, err error) error {
-		if err == nil && entry.Type().IsRegular() {
+		if err == nil && entry.Type().IsRegular() && (!w.closedOnly || w.final(name) == name) {
 			if err = w.read(name, entry, now); err == nil {
 				seen[w.final(name)] = true
 			}
