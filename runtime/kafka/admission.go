@@ -137,8 +137,8 @@ const descriptorLimit = "open files: raise the hard limit (ulimit -Hn, or LimitN
 
 // usesReservedDescriptor reports whether socket has one of the last file
 // descriptors of the process. Those are kept for the store, where a failed open
-// stops the node. The kernel hands out the lowest free number, so a high number
-// means that all below it are in use.
+// stops the node; the admin API may take half of them. The kernel hands out the
+// lowest free number, so a high number means that all below it are in use.
 func usesReservedDescriptor(socket net.Conn) bool {
 	conn, ok := socket.(syscall.Conn)
 	if !ok {
@@ -152,7 +152,7 @@ func usesReservedDescriptor(socket net.Conn) bool {
 	reserved := false
 	_ = raw.Control(func(fd uintptr) { // a closed socket fails at its first read
 		most := uint64(limit.Cur)
-		reserved = uint64(fd) >= most-min(most/8, 1024)
+		reserved = uint64(fd) >= most-min(most/4, 2048)
 	})
 	return reserved
 }
