@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"fmt"
 	"maps"
 	"os"
 	"os/exec"
@@ -9,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -28,8 +30,27 @@ func catalogueVolumes(c *cluster) map[*member]*volume {
 	return volumes
 }
 
+// catalogueHalt stops a node before its power is cut. While ext4 shuts down, an fsync can succeed
+// for data that is then dropped, and a running node would acknowledge it. Once one thread has
+// stopped, none returns from the kernel, so an fsync may still be under way.
+func catalogueHalt(n *node) {
+	n.t.Helper()
+	mustSucceed(n.t, n.cmd.Process.Signal(syscall.SIGSTOP))
+	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", n.cmd.Process.Pid))
+	mustSucceed(n.t, err)
+	until(n.t, "the node has stopped", func() bool {
+		return slices.ContainsFunc(threads, func(path string) bool {
+			stat, _ := os.ReadFile(path) // threads come and go
+			return strings.Contains(string(stat), ") T ")
+		})
+	})
+}
+
 // cataloguePowerCut ends the nodes together and drops all that they had not synced.
 func cataloguePowerCut(volumes map[*member]*volume, nodes ...*member) {
+	for _, m := range nodes {
+		catalogueHalt(m.is())
+	}
 	for _, m := range nodes {
 		volumes[m].pull()
 	}

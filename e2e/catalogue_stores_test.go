@@ -56,6 +56,7 @@ func TestCatalogueS3FreezesAndTheStagingVolumeLosesPower(t *testing.T) {
 			a.add(1 + rnd.IntN(60))
 			time.Sleep(20 * time.Millisecond)
 		}
+		catalogueHalt(n)
 		v.pull()
 		n.kill()
 		v.plugIn()

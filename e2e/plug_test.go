@@ -164,6 +164,7 @@ func TestNothingIsLostOrRepeatedWhenThePlugIsPulled(t *testing.T) {
 			}
 		}()
 		time.Sleep(time.Duration(200+rnd.IntN(800)) * time.Millisecond)
+		catalogueHalt(n)
 		v.pull()
 		n.kill()
 		l.kills++

@@ -94,8 +94,9 @@ func TestNothingAcknowledgedIsLostWhenThePlugIsPulled(t *testing.T) {
 		}
 		totals.Add(totals.PowerCuts, 1)
 		remount()
-		// What was heard after the plug may have been acknowledged by a disk
-		// that was gone already: the file system refuses, so there is none.
+		// While ext4 shuts down, an fsync can succeed for data that is then dropped,
+		// so only what was heard before counts.
+		acks = acks[:after]
 		all = append(all, acks...)
 		s := open(t, store)
 		totals.Records(recordsIn(acks), verify(t, s, all))
