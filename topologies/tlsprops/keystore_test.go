@@ -79,7 +79,8 @@ func TestTruststoresOfKeytoolAndOpenSSLOpen(t *testing.T) {
 			continue
 		}
 		var got []string
-		for _, raw := range pool.Subjects() { //nolint:staticcheck // deprecated for the system's pool only
+		//lint:ignore SA1019 deprecated for the system's pool only
+		for _, raw := range pool.Subjects() { //nolint:staticcheck // as above
 			var rdns pkix.RDNSequence
 			if _, err := asn1.Unmarshal(raw, &rdns); err != nil {
 				t.Fatal(err)
