@@ -79,6 +79,8 @@ func summary(want testfile.Output, rows []row, arrived int) string {
 		return fmt.Sprintf("%s: expected %s, got none", place(want), events(expected))
 	case arrived != expected:
 		return fmt.Sprintf("%s: expected %s, got %d", place(want), events(expected), arrived)
+	case expected == 1:
+		return place(want) + ": the event differs"
 	case wrong == 1:
 		return fmt.Sprintf("%s: 1 of %s differs", place(want), events(expected))
 	case wrong > 1:

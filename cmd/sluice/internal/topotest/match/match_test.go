@@ -45,6 +45,7 @@ func TestOnlyTheExpectedEventsPass(t *testing.T) {
 		{"a b", "", true, "expected 2 events, got none"},
 		{"a", "a a", true, "expected 1 event, got 2"},
 		{"a a b", "a b b", true, "1 of 3 events differs"},
+		{"a", "b", false, "the event differs"},
 		{"a b", "ab bb", false, "2 of 2 events differ"},
 	} {
 		want := expect(strings.Fields(c.want)...)
