@@ -167,6 +167,7 @@ func (j *joint) add(b []byte) (payload []byte, ok bool) {
 type greeting struct {
 	name, cluster string
 	leaving       bool
+	outOfBand     bool   // it takes out-of-band frames, which older releases refuse as malformed
 	lines         string // how to call the node, see line.go; "": by NATS only
 	store         string // the id of its data directory
 	hears         []heard
@@ -181,6 +182,12 @@ type heard struct {
 	lanes         uint8 // on which frames have come; outcast: it is refused
 }
 
+// The states in a hello. Older releases take any but stateLeaving for a running node.
+const (
+	stateLeaving   = 1
+	stateOutOfBand = 2
+)
+
 // outcast is said to a node that was given up.
 const outcast = 0xff
 
@@ -194,11 +201,14 @@ func (g *greeting) append(b []byte) []byte {
 		s = s[:min(len(s), nameMax)]
 		b = append(append(b, byte(len(s))), s...)
 	}
-	leaving := byte(0)
-	if g.leaving {
-		leaving = 1
+	state := byte(0)
+	switch {
+	case g.leaving:
+		state = stateLeaving
+	case g.outOfBand:
+		state = stateOutOfBand
 	}
-	b = append(b, leaving)
+	b = append(b, state)
 	b = binary.LittleEndian.AppendUint16(b, uint16(len(g.hears)))
 	for _, h := range g.hears {
 		b = binary.LittleEndian.AppendUint32(b, uint32(h.node))
@@ -224,7 +234,7 @@ func readGreeting(b []byte) (g greeting, err error) {
 	if err != nil || len(b) < 3 {
 		return g, errMalformed
 	}
-	g.leaving = b[0] == 1
+	g.leaving, g.outOfBand = b[0] == stateLeaving, b[0] == stateOutOfBand
 	n := int(binary.LittleEndian.Uint16(b[1:]))
 	b = b[3:]
 	const each = 21

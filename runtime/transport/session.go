@@ -91,7 +91,7 @@ func (t *Transport) greet(leaving bool) {
 	if t.closed {
 		return
 	}
-	g := greeting{name: t.o.Name, cluster: *t.clusterID.Load(), leaving: leaving, lines: t.lines.invitation(), store: t.o.Store}
+	g := greeting{name: t.o.Name, cluster: *t.clusterID.Load(), leaving: leaving, outOfBand: true, lines: t.lines.invitation(), store: t.o.Store}
 	for _, p := range *t.peers.Load() {
 		if p.last.Load() != 0 {
 			g.hears = append(g.hears, heard{p.node, p.incarnation, p.session, p.theirs.Load(), uint8(p.open.Load())})

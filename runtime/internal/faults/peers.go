@@ -39,9 +39,12 @@ func OutOfBandPeers(self int32, channel *transport.OutOfBand, registered func() 
 	return peers
 }
 
-// withHeard counts as up whoever is heard, and adds those that the metadata lacks: a node that
-// restarts behind a partition has none.
+// withHeard counts as up only whoever is heard, so that no request waits for an older release.
+// It adds those that the metadata lacks: a node that restarts behind a partition has none.
 func withHeard(members []peerhttp.Member, heard []transport.Peer) []peerhttp.Member {
+	for i := range members {
+		members[i].Up = members[i].Self
+	}
 	for _, p := range heard {
 		if at := slices.IndexFunc(members, func(m peerhttp.Member) bool { return m.ID == p.Node }); at >= 0 {
 			members[at].Up = p.Up
