@@ -106,13 +106,13 @@ func (c *Cluster) inject(ctx context.Context, as httpauth.Caller, nodes []peerht
 	return method[chaos.Active, struct{}]{InjectPath, c.Local.Inject}.call(ctx, c.Peers, as, nodes, a)
 }
 
-func (c *Cluster) heal(ctx context.Context, as httpauth.Caller, nodes []peerhttp.Member, h Healing) survey {
-	return surveyOf(method[Healing, Report]{HealPath, c.Local.Heal}.call(ctx, c.Peers, as, nodes, h))
+func (c *Cluster) heal(ctx context.Context, as httpauth.Caller, nodes []peerhttp.Member, h Healing) summary {
+	return summarize(method[Healing, Report]{HealPath, c.Local.Heal}.call(ctx, c.Peers, as, nodes, h))
 }
 
 // Status lists the faults of all nodes.
 func (c *Cluster) Status(ctx context.Context, as httpauth.Caller) chaos.Status {
-	s := surveyOf(method[struct{}, Report]{ListPath, c.Local.List}.call(ctx, c.Peers, as, c.Peers.Members(), struct{}{}))
+	s := summarize(method[struct{}, Report]{ListPath, c.Local.List}.call(ctx, c.Peers, as, c.Peers.Members(), struct{}{}))
 	return chaos.Status{Faults: merge(slices.Concat(s.own, s.stopped)), Unreachable: s.silent}
 }
 
@@ -138,7 +138,7 @@ func (c *Cluster) Heal(ctx context.Context, as httpauth.Caller, id string) (chao
 			}
 		}
 	}
-	healed = append(healed, c.welcomeBack(ctx, as, id, healed)...)
+	healed = append(healed, c.announceResumed(ctx, as, id, healed)...)
 	silent := slices.DeleteFunc(s.silent, func(name string) bool {
 		return slices.ContainsFunc(slices.Concat(healed, remaining), func(a chaos.Active) bool { return a.Nodes[0] == name })
 	})
@@ -148,9 +148,9 @@ func (c *Cluster) Heal(ctx context.Context, as httpauth.Caller, id string) (chao
 	return chaos.HealResult{Healed: merge(healed), Remaining: merge(remaining), Unreachable: silent}, nil
 }
 
-// welcomeBack tells the others of the nodes that run again, and heals the further faults of
+// announceResumed tells the others of the nodes that run again, and heals the further faults of
 // those that were paused. It returns these faults.
-func (c *Cluster) welcomeBack(ctx context.Context, as httpauth.Caller, id string, healed []chaos.Active) []chaos.Active {
+func (c *Cluster) announceResumed(ctx context.Context, as httpauth.Caller, id string, healed []chaos.Active) []chaos.Active {
 	h, members := Healing{ID: id}, c.Peers.Members()
 	for i, m := range members {
 		for _, a := range healed {
@@ -166,14 +166,14 @@ func (c *Cluster) welcomeBack(ctx context.Context, as httpauth.Caller, id string
 	return c.heal(ctx, as, members, h).own
 }
 
-// survey sums up the reports of all nodes.
-type survey struct {
+// summary sums up the reports of all nodes.
+type summary struct {
 	own     []chaos.Active
 	stopped []chaos.Active // of silent nodes; one that answers knows better
 	silent  []string
 }
 
-func surveyOf(replies []peerhttp.Reply[Report]) (s survey) {
+func summarize(replies []peerhttp.Reply[Report]) (s summary) {
 	answered := map[string]bool{}
 	for _, r := range replies {
 		if answered[r.Node.Name] = r.Err == nil; r.Err != nil {

@@ -1,11 +1,13 @@
 package faults
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"log/slog"
 	"math"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -144,4 +146,43 @@ func TestRegistryHealsEachFaultOnce(t *testing.T) {
 			t.Errorf("the log:\n%s", &log)
 		}
 	})
+}
+
+// countingProcess counts the kills and pauses that it is asked for.
+type countingProcess struct{ stops atomic.Int32 }
+
+func (*countingProcess) WakeSocket() string     { return "" }
+func (*countingProcess) Check(chaos.Kind) error { return nil }
+
+func (p *countingProcess) Stop(context.Context, chaos.Active) error {
+	p.stops.Add(1)
+	return nil
+}
+
+func TestAStoppingNodeIsNotKilled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, p := NewRegistry("n1", slog.New(slog.DiscardHandler)), &countingProcess{}
+		n := NewNode(r, true)
+		n.OwnProcess(p)
+		kill := chaos.Active{ID: "x", Nodes: []string{"n1"}, Fault: chaos.Fault{Kind: chaos.KillNode}.WithDefaults()}
+		for _, stops := range []bool{false, true} {
+			if _, err := n.Inject(kill); err != nil {
+				t.Fatal(err)
+			}
+			if stops {
+				r.Close() // after the answer, before the kill
+			}
+			time.Sleep(time.Second)
+		}
+		if _, err := n.Inject(kill); !errors.Is(err, ErrConflict) || p.stops.Load() != 1 {
+			t.Errorf("%d kills, want only the one before the stop; during the stop: %v", p.stops.Load(), err)
+		}
+	})
+}
+
+func TestANodeWithoutTheOutOfBandChannelIsNotAsked(t *testing.T) {
+	registered := []peerhttp.Member{{ID: 1, Self: true, Up: true}, {ID: 2, Up: true}, {ID: 3}}
+	if got := withHeard(registered, []transport.Peer{{Node: 3, Up: true}}); !got[0].Up || got[1].Up || !got[2].Up {
+		t.Errorf("members: %+v, want 1 and 3 up", got)
+	}
 }

@@ -67,6 +67,8 @@ func (n *Node) check(f chaos.Fault) (Readiness, error) {
 		return Readiness{}, n.notAllowed()
 	case !f.Kind.StopsNode():
 		return Readiness{}, nil
+	case n.registry.closed.Load(): // a kill would cut the drain short, and start the node again
+		return Readiness{}, n.registry.errStopping()
 	case n.process == nil:
 		return Readiness{}, fmt.Errorf("%w: node %s shares its process with the program that embeds it; %s needs sluice serve, sluice agent or Options.Standalone", ErrInvalid, name, f.Kind)
 	case own != nil:
@@ -126,7 +128,9 @@ func (n *Node) stopProcess(ctx context.Context, p Process, e *entry) {
 	select {
 	case <-ctx.Done():
 	case <-time.After(stopGrace):
-		if err := p.Stop(ctx, a); err != nil {
+		if n.registry.closed.Load() {
+			reason = "node is stopping"
+		} else if err := p.Stop(ctx, a); err != nil {
 			log.Error("cannot inject the fault", "id", a.ID, "fault", a.Summary, "err", err)
 			reason = "failed"
 		} else if time.Now().After(e.ends) {

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicehq/sluice/runtime/chaos"
@@ -32,13 +33,13 @@ var (
 
 // Registry holds a node's active faults. It is safe for concurrent use.
 type Registry struct {
-	node string
-	log  *slog.Logger
+	node   string
+	log    *slog.Logger
+	closed atomic.Bool
 
 	mu        sync.Mutex
 	injectors map[chaos.Kind]Injector
 	entries   []*entry // oldest first
-	closed    bool
 }
 
 type entry struct {
@@ -88,8 +89,8 @@ func (r *Registry) Inject(id string, f chaos.Fault) (chaos.Active, error) {
 
 func (r *Registry) admit(f chaos.Fault) error {
 	switch {
-	case r.closed:
-		return fmt.Errorf("%w: node %s is stopping", ErrConflict, r.node)
+	case r.closed.Load():
+		return r.errStopping()
 	case r.injectors[f.Kind] == nil:
 		return fmt.Errorf("%w: node %s does not support %s", ErrInvalid, r.node, f.Kind)
 	case len(r.entries) >= chaos.MaxActive:
@@ -101,6 +102,10 @@ func (r *Registry) admit(f chaos.Fault) error {
 		}
 	}
 	return nil
+}
+
+func (r *Registry) errStopping() error {
+	return fmt.Errorf("%w: node %s is stopping", ErrConflict, r.node)
 }
 
 // List returns the active faults, oldest first.
@@ -119,9 +124,7 @@ func (r *Registry) Heal(id string) []chaos.Active { return r.end(id, "healed") }
 
 // Close heals all faults and refuses new ones.
 func (r *Registry) Close() {
-	r.mu.Lock()
-	r.closed = true
-	r.mu.Unlock()
+	r.closed.Store(true)
 	r.end("", "node is stopping")
 }
 

@@ -109,9 +109,9 @@ func (w *writer) send(ctx context.Context) {
 		}
 		w.mu.Lock()
 		w.history.elapsed = time.Since(began)
-		hopeless := w.history.acknowledged == 0 && w.history.refused >= refusedMax
+		allRefused := w.history.acknowledged == 0 && w.history.refused >= refusedMax
 		w.mu.Unlock()
-		if hopeless || elapsed >= w.options.duration() {
+		if allRefused || elapsed >= w.options.duration() {
 			return
 		}
 	}
