@@ -8,6 +8,7 @@ import (
 )
 
 // DeadLetters reads the queues of all nodes, by name: "a1/k1" or "a1/r1.source".
+// Those of a sink include its instances'.
 func (h *Harness) DeadLetters(ctx context.Context) (map[string][]admin.DeadLetter, error) {
 	letters := map[string][]admin.DeadLetter{}
 	for _, n := range h.nodes {
@@ -24,6 +25,15 @@ func (h *Harness) DeadLetters(ctx context.Context) (map[string][]admin.DeadLette
 					return nil, fmt.Errorf("read the dead letters of %s: %w", queue.Name, err)
 				}
 				letters[queue.Name], query.Cursor = append(letters[queue.Name], page.Letters...), page.Next
+			}
+		}
+	}
+	for _, sink := range h.Sinks {
+		queue := sink.Agent + "/" + sink.Name
+		for _, name := range sink.Instances {
+			if more := letters[sink.Agent+"/"+name]; len(more) > 0 {
+				letters[queue] = append(letters[queue], more...)
+				delete(letters, sink.Agent+"/"+name)
 			}
 		}
 	}

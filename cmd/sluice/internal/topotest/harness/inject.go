@@ -9,6 +9,9 @@ import (
 	"syscall"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
+	"github.com/sluicehq/sluice/actors/faultpoint"
 	"github.com/sluicehq/sluice/runtime/chaos"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -36,6 +39,31 @@ func (h *Harness) Inject(ctx context.Context, f chaos.Fault) (Injected, error) {
 	if f.Kind == chaos.KillActor || f.Kind == chaos.PauseActor {
 		f.Actor = h.actorOf(f.Actor)
 	}
+	group, ctx := errgroup.WithContext(ctx)
+	for _, sink := range h.Sinks {
+		if f.Kind != chaos.FailSink || f.Actor != faultpoint.SinkPath(sink.Agent, sink.Name) {
+			continue
+		}
+		for _, name := range sink.Instances { // they share the destination that fails
+			further := f
+			further.Actor = faultpoint.SinkPath(sink.Agent, name)
+			group.Go(func() error {
+				_, err := h.injectOnNodes(ctx, further)
+				return err
+			})
+		}
+	}
+	var done Injected
+	group.Go(func() (err error) {
+		done, err = h.injectOnNodes(ctx, f)
+		return err
+	})
+	err := group.Wait()
+	return done, err
+}
+
+// injectOnNodes runs a fault that the nodes inject and heal themselves.
+func (h *Harness) injectOnNodes(ctx context.Context, f chaos.Fault) (Injected, error) {
 	var done Injected
 	var refusal error
 	refusals := 0

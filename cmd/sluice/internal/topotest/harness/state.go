@@ -120,9 +120,7 @@ func (s *State) Taken(source *standin.Source) int64 {
 // Delivered is how many events a sink, with its instances, has committed.
 func (s *State) Delivered(sink *standin.Sink) (n int64) {
 	for _, c := range s.Components() {
-		number, numbered := strings.CutPrefix(c.Name, sink.Name+"-")
-		instance := numbered && strings.Trim(number, "0123456789") == ""
-		if c.Category == "sink" && c.Agent == sink.Agent && (c.Name == sink.Name || instance) {
+		if c.Category == "sink" && c.Agent == sink.Agent && (c.Name == sink.Name || slices.Contains(sink.Instances, c.Name)) {
 			n += c.Out
 		}
 	}

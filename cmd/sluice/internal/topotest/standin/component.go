@@ -65,6 +65,9 @@ func (c *component) rewrite() {
 
 var commonName = regexp.MustCompile(`^(interceptors$|interceptors\.|selector\.|deadLetter\.)`)
 
+// fileNamePart matches the properties that are joined to a directory.
+var fileNamePart = regexp.MustCompile(`(?i)(prefix|suffix|extension)$`)
+
 // copy takes over the values that rule allows, and those of the parts by their own rules.
 func (c *component) copy(kind *kinds.Kind, rule rule, prefix string, values map[string]topologies.Value) {
 	for _, part := range topologies.Parts(kind, values) {
@@ -80,6 +83,9 @@ func (c *component) copy(kind *kinds.Kind, rule rule, prefix string, values map[
 	for _, name := range slices.Sorted(maps.Keys(values)) {
 		switch v := values[name]; rule.action(kind, name) {
 		case keep:
+			if kind.Category != kinds.Interceptor && fileNamePart.MatchString(name) && slices.Contains(strings.Split(v.Text, "/"), "..") {
+				c.fail(prefix+name, `%s has "..", which could lead out of the test's directory; name that directory in the path instead`, prefix+name)
+			}
 			if c.values[prefix+name] = v.Text; strings.Contains(v.Text, placeholder) {
 				c.note(v.Key, prefix+name, "a placeholder for ${file:...}", true)
 			}
@@ -116,7 +122,7 @@ func (c *component) copyPart(kind *kinds.Kind, prefix string, values map[string]
 	}
 	if !c.r.AllowJava {
 		c.fail(prefix+"type", "the %s %s is your own code, and sluice test cannot keep it away from production; "+
-			"run it as it is with --allow-exec, or replace it with a built-in one", kind.Category, kind.Name)
+			"run it as it is with --allow-java, or replace it with a built-in one", kind.Category, kind.Name)
 		return false
 	}
 	for name, v := range values {
@@ -276,6 +282,11 @@ func (c *component) feed(f feeder, batch int, acknowledges, rereads bool) {
 
 func (c *component) collect(from collector) {
 	c.sink = &Sink{Ref: c.ref(), Kind: c.Kind.Name, collector: from}
+	for _, other := range c.agent.Sinks {
+		if c.category == kinds.Sink && other.Of == c.Name {
+			c.sink.Instances = append(c.sink.Instances, other.Name)
+		}
+	}
 }
 
 func (c *component) wantsHeaders() bool { return slices.ContainsFunc(c.r.Headers, c.ref().is) }

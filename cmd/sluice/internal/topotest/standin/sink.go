@@ -23,6 +23,8 @@ type Arrival struct {
 type Sink struct {
 	Ref
 	Kind string // in the user's file: "hdfs"
+	// Instances are the names of its further instances. Each has its own actor and dead letters.
+	Instances []string
 	// Next are the sources of this topology that read what the sink writes.
 	Next []*Source
 

@@ -160,7 +160,9 @@ func TestStandinUsesNoSecrets(t *testing.T) {
 func TestStandinRefusesWithPlaceAndNextStep(t *testing.T) {
 	java := standinAgent("a", "type = seq; interceptors = i; interceptors.i.type = com.example.Lookup$Builder; interceptors.i.db = orders", "type = logger")
 	for _, c := range []struct{ text, want string }{
-		{java, `a.conf:\d+:\d+: source a.r: the interceptor com.example.Lookup\$Builder is your own code.*--allow-exec`},
+		{java, `a.conf:\d+:\d+: source a.r: the interceptor com.example.Lookup\$Builder is your own code.*--allow-java`},
+		{standinAgent("a", "type = seq", "type = hdfs; hdfs.path = /logs; hdfs.filePrefix = ../../x"), `a.conf:\d+:\d+: sink a.k: hdfs.filePrefix has "\.\."`},
+		{standinAgent("a", "type = seq", "type = file_roll; sink.directory = /logs; sink.pathManager.prefix = ../x"), `sink.pathManager.prefix has "\.\."`},
 		{strings.Replace(standinAgent("a", "type = seq", "type = logger"), "= memory", "= com.example.Channel", 1), `a.conf:4:\d+: channel a.c: .*no stand-in`},
 		{standinAgent("a", "type = seq", "type = org.apache.flume.sink.kafka.KafkaSnk"), `did you mean`},
 		{standinAgent("a", "type = netcat; bind = 0.0.0.0; port = ${env:PORT}", "type = logger"), `under env: in the test file`},
@@ -173,6 +175,19 @@ func TestStandinRefusesWithPlaceAndNextStep(t *testing.T) {
 	said := slices.ContainsFunc(top.Replacements, func(r Replacement) bool { return strings.Contains(r.With, "your own code") })
 	if !said || !strings.Contains(standinFile(t, top), "interceptors.i.db: orders") {
 		t.Errorf("with AllowJava: %v\n%s", top.Replacements, standinFile(t, top))
+	}
+}
+
+func TestStandinNamesTheInstancesOfASink(t *testing.T) {
+	top := standinMustStart(t, "a.yaml", `version: 1
+agents:
+  a:
+    sources: {r: {type: seq, channels: [c]}}
+    channels: {c: {type: memory}}
+    sinks: {k: {type: logger, channel: c, instances: 3}}
+`, Options{})
+	if len(top.Sinks) != 1 || !slices.Equal(top.Sinks[0].Instances, []string{"k-2", "k-3"}) {
+		t.Errorf("%d sinks, the first with the instances %v", len(top.Sinks), top.Sinks[0].Instances)
 	}
 }
 

@@ -144,7 +144,10 @@ func (j *judge) notes(want testfile.Guarantees) (notes []string) {
 	} else if j.counts.Delivered+int64(j.filtered+j.dead) >= j.counts.Sent {
 		notes = append(notes, j.luck()...)
 	}
-	for _, d := range j.Route.Destinations {
+	for i, d := range j.Route.Destinations {
+		if !slices.ContainsFunc(j.Classes, func(c Class) bool { return c[i].Copies > 0 }) {
+			notes = append(notes, fmt.Sprintf(`%s gets none of the load, so it is not tested; give the load a "body" and "headers" that lead there`, d))
+		}
 		if want.OrderPerKey && len(d.Ends) > 1 {
 			notes = append(notes, fmt.Sprintf("order is checked within %s, not across them", d))
 		}

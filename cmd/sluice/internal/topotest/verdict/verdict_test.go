@@ -108,6 +108,7 @@ func TestVerdictCountsAndExplains(t *testing.T) {
 		{name: "multiplexing to the wrong sink", conf: verdictMultiplexing, trial: "k1:0123 k3:13", arrived: "k1:0246 k3:135789", want: "failed 1 0 0"},
 		{name: "load balancing selector", conf: "a.sources.r.selector.type = load_balancing\n", trial: "k1:02 k3:13", arrived: "k1:0134 k3:256789", want: "passed 0 0 0"},
 		{name: "filter", trial: "k1:02 k3:02", arrived: "k1:02468 k3:02468", want: "passed 0 0 0", says: []string{"drops them: 5 events"}},
+		{name: "branch without load", trial: "k3:0123", arrived: "k3:" + all, want: "passed 0 0 0", says: []string{"a.k2 gets none of the load"}},
 		{name: "dead letter", trial: both, arrived: "k1:012345678 dead-k1:9 k3:" + all, want: "passed 0 0 0", says: []string{"no loss: 1 event"}},
 		{name: "dead letter of another branch", trial: both, arrived: "k1:012345678 dead-k1:9 k3:012345678", want: "failed 1 0 0"},
 		{name: "only dead letters", trial: both, arrived: "dead-r.source:" + all, want: "error 0 0 0", says: []string{"proves nothing"}},
