@@ -110,6 +110,7 @@ func (r *runner) execute(ctx context.Context, file *testfile.File, test *testfil
 		options.JavaArgs = append([]string{"--allow-exec"}, r.javaFlags[1:]...)
 	}
 	if err := h.Start(ctx, options); err != nil {
+		result.Seed, result.Replay = nil, "" // no schedule has run
 		return err
 	}
 	for _, replacement := range h.Replacements {

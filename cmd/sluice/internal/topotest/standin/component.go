@@ -122,7 +122,7 @@ func (c *component) copyPart(kind *kinds.Kind, prefix string, values map[string]
 	}
 	if !c.r.AllowJava {
 		c.fail(prefix+"type", "the %s %s is your own code, and sluice test cannot keep it away from production; "+
-			"run it as it is with --allow-java, or replace it with a built-in one", kind.Category, kind.Name)
+			"run it as it is with --allow-java and --classpath, or replace it with a built-in one (for an interceptor, a mapping file does that: docs/interceptors.md)", kind.Category, kind.Name)
 		return false
 	}
 	for name, v := range values {
