@@ -48,6 +48,9 @@ func (r *faultRun) trial(ctx context.Context) error {
 	case errors.Is(err, verdict.ErrNothingArrives):
 		return harness.Problems{{Pos: l.Pos, Message: err.Error() + ": " + whereabouts(state, observed),
 			Hint: `give the load a "body" and "headers" like those of real events, with {{id}} in a part that the topology keeps`}}
+	case errors.Is(err, verdict.ErrMissed):
+		return harness.Problems{{Pos: l.Pos, Message: err.Error(),
+			Hint: `give the load a "body" and "headers" that your interceptors and selectors send there, or take it out of "sinks" or "topics"`}}
 	case err != nil:
 		return harness.Problems{{Pos: l.Pos, Message: err.Error(),
 			Hint: "let the way of an event depend only on {{key}}, {{seq}} and constant text in the load's body and headers"}}

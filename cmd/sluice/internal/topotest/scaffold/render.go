@@ -24,6 +24,9 @@ func (p *firstTest) notes() (notes []string) {
 	case !p.outcome.usable():
 		notes = append(notes, "the made-up event does not arrive with its {{id}}; replace each body with a real one, and put {{id}} in a part that the topology keeps")
 	}
+	if others := p.graph.otherSources(p.entry); len(others) > 0 {
+		notes = append(notes, fmt.Sprintf("the tests send only to %s %s; copy them for %s", p.entry.key, p.entry.name, strings.Join(others, ", ")))
+	}
 	if p.outcome.java {
 		notes = append(notes, "the events pass through Java classes; run the test with --allow-java and --classpath, and give it bodies that they accept")
 	}
@@ -166,7 +169,7 @@ func (p *firstTest) load(w *page) {
 func (p *firstTest) killTest(w *page) {
 	w.line("")
 	if source := p.entry.source; source != nil && !source.Acknowledges {
-		w.line("  # This can fail: a sender cannot tell which events a %s source has stored.", source.Kind)
+		w.line("  # This can fail: a sender cannot tell which events the %s source has stored.", source.Kind)
 	}
 	if source := p.entry.source; source != nil && !source.Rereads && len(p.outcome.volatile) > 0 {
 		w.line("  # This can fail: channel %s keeps its events in memory.", p.outcome.volatile[0])

@@ -103,6 +103,14 @@ func TestItSaysWhatTheUserMustSupply(t *testing.T) {
 	}
 }
 
+func TestItNamesTheSourcesThatGetNoEvents(t *testing.T) {
+	two := strings.Replace(agent("selector.type = replicating"), "a.sources = r1", "a.sources = r1 r2", 1)
+	_, result := initialize(t, "flume.conf", two+"\na.sources.r2.type = seq\na.sources.r2.channels = c1")
+	if notes := strings.Join(result.Notes, "\n"); !strings.Contains(notes, "only to source r1; copy them for source r2") {
+		t.Errorf("notes: %s", notes)
+	}
+}
+
 func TestAFileIsNeverOverwritten(t *testing.T) {
 	path := save(t, "flume.conf", agent("selector.type = replicating"))
 	mine := filepath.Join(filepath.Dir(path), "flume_test.yaml")

@@ -129,7 +129,7 @@ func Learn(r *Route, o *Observed, trial []testfile.Event, classes int, everywher
 			share := Share{copies, !everywhere && d.optional(trial[n].Headers)}
 			delivered = delivered || !share.Optional && !t.first[n].IsZero()
 			if everywhere && copies == 0 {
-				return nil, fmt.Errorf("even without faults, %s does not get the event %.200q", d, trial[n].Body)
+				return nil, fmt.Errorf("even without faults, %s %w %.200q", d, ErrMissed, trial[n].Body)
 			}
 			if n < classes {
 				all[n] = append(all[n], share)
@@ -151,6 +151,9 @@ func Learn(r *Route, o *Observed, trial []testfile.Event, classes int, everywher
 
 // ErrNothingArrives is Learn's error for a trial run of which no event reached a required sink.
 var ErrNothingArrives = errors.New("even without faults, no generated event reaches a sink")
+
+// ErrMissed is part of Learn's error for an event that misses a destination which the test names.
+var ErrMissed = errors.New("does not get the event")
 
 // owed reports whether the topology must deliver event n to destination d.
 func (h *History) owed(n, d int) bool {
