@@ -27,10 +27,11 @@ func stayDown(o order) {
 		select {
 		case <-w.over.Done():
 		case s := <-signals:
-			if s == os.Interrupt {
+			switch s {
+			case os.Interrupt:
 				w.close()
 				os.Exit(130)
-			} else if s == syscall.SIGTERM {
+			case syscall.SIGTERM:
 				w.close()
 				os.Exit(0)
 			}

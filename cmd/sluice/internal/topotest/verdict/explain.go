@@ -64,7 +64,7 @@ func (j *judge) explainOrder() report.Failure {
 	d := j.late[late[0]]
 	f := report.Failure{Why: "no stage on their way should reorder events", Fix: "run it again with --keep, and report it as a bug"}
 	switch stage, ok := reorders(d); {
-	case ok && stage.Instances.Text != "":
+	case ok && severalInstances(stage):
 		f.Why, f.Fix = fmt.Sprintf("the instances of %s take batches from one channel in parallel", stage), "run one instance"
 	case ok && stage.is(kinds.Source) && !stage.is(kinds.Source, "kafka"):
 		f.Why, f.Fix = fmt.Sprintf("the selector of %s spreads a key over several channels", stage), "use a multiplexing selector on a header that holds the key"
@@ -80,16 +80,23 @@ func (j *judge) explainOrder() report.Failure {
 	return f
 }
 
-// reorders finds a stage that runs events of one key in parallel.
+// reorders finds a stage that runs events of one key in parallel. A topic comes last, since
+// it may have only one partition.
 func reorders(d *Destination) (Stage, bool) {
-	for _, s := range d.stages() {
-		parallel := s.Instances.Text != "" && s.Instances.Text != "1" || s.is(kinds.Source) && selectorOf(s.Settings.Afresh()) == "load_balancing"
-		if parallel || slices.Contains([]string{"kafka", "log", "topic"}, s.Kind.Name) {
-			return s, true
-		}
+	stages := d.stages()
+	i := slices.IndexFunc(stages, func(s Stage) bool {
+		return severalInstances(s) || s.is(kinds.Source) && selectorOf(s.Settings.Afresh()) == "load_balancing"
+	})
+	if i < 0 {
+		i = slices.IndexFunc(stages, func(s Stage) bool { return slices.Contains([]string{"kafka", "log", "topic"}, s.Kind.Name) })
 	}
-	return Stage{}, false
+	if i < 0 {
+		return Stage{}, false
+	}
+	return stages[i], true
 }
+
+func severalInstances(s Stage) bool { return s.Instances.Text != "" && s.Instances.Text != "1" }
 
 // change shows the line that gives a component another type, in the form of the user's file.
 func change(s Stage, kind string) string {

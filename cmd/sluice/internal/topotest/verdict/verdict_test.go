@@ -47,6 +47,7 @@ type verdictCase struct {
 	name, conf, trial, arrived string
 	syslog, kill               bool // the kill is from 5.5 s to 6.5 s, with 2 events in c1
 	stuck                      string
+	instances                  string // of k3
 	want                       string // status, lost, duplicated, out of order
 	says                       []string
 }
@@ -74,6 +75,7 @@ func (c verdictCase) history(t *testing.T) (*verdict.History, error) {
 	if err != nil || len(original.Agents) != 1 {
 		t.Fatal(err, faults)
 	}
+	original.Agents[0].Sinks[2].Instances.Text = c.instances
 	topology := &standin.Topology{Original: original, Sources: []*standin.Source{{Ref: standin.Ref{Agent: "a", Name: "r"}, Kind: "syslogtcp"}}}
 	for _, name := range []string{"k1", "k2", "k3"} {
 		topology.Sinks = append(topology.Sinks, &standin.Sink{Ref: standin.Ref{Agent: "a", Name: name}})
@@ -115,6 +117,8 @@ func TestVerdictCountsAndExplains(t *testing.T) {
 		{name: "duplicate across sinks", trial: both, arrived: "k1:012345 k2:456789 k3:" + all, want: "failed 0 2 0", says: []string{"events 4 to 5", "at least once"}},
 		{name: "keys may overtake each other", trial: both, arrived: "k1:0246813579 k3:" + all, want: "passed 0 0 0"},
 		{name: "order within a key", trial: both, arrived: "k1:2103456789 k3:" + all, want: "failed 0 0 1"},
+		{name: "parallel sinks behind a topic", conf: "a.channels.c2.type = kafka\na.channels.c2.kafka.bootstrap.servers = localhost:9092\n", instances: "2",
+			trial: both, arrived: "k1:" + all + " k3:2103456789", want: "failed 0 0 1", says: []string{"run one instance"}},
 		{name: "not drained", trial: both, arrived: "k1:012 k3:" + all, stuck: "c1 holds 7", want: "error 0 0 0", says: []string{"no verdict on loss", "c1 holds 7"}},
 		{name: "acknowledged into memory", kill: true, trial: both, arrived: "k1:01236789 k3:" + all, want: "failed 2 0 0",
 			says: []string{"2 events in memory channel a.c1", "(f.conf:7):\n  a.channels.c1.type = file"}},
