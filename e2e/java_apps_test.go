@@ -246,9 +246,14 @@ func TestJavaMirrorMakerCopiesTopicsAndGroups(t *testing.T) {
 		p[kept+".replication.factor"] = fmt.Sprint(j.nodes)
 	}
 	j.app("apps", "org.apache.kafka.connect.mirror.MirrorMaker", j.properties("mirror.properties", p))
-	until(t, "the topic is there", func() bool {
+	const mirrorPoll = time.Second // each look starts a process, and takes CPU from the JVM
+	topics := 0 // MirrorMaker first creates its own, one by one
+	untilStill(t, "the topic is there", func() (done, moved bool) {
+		time.Sleep(mirrorPoll)
 		out, _ := command(nil, "topic", "list", "--bootstrap-server", to.addr).Output()
-		return strings.Contains(string(out), "east.lines")
+		before := topics
+		topics = max(topics, strings.Count(string(out), "\n"))
+		return strings.Contains(string(out), "east.lines"), topics > before
 	})
 	copied := map[string]int{}
 	j.read(j.client(to.addr, kgo.ConsumeTopics("east.lines")), "all records are copied", func(r *kgo.Record) { copied[string(r.Value)]++ }, func() bool { return len(copied) == want })
@@ -258,6 +263,7 @@ func TestJavaMirrorMakerCopiesTopicsAndGroups(t *testing.T) {
 		}
 	}
 	until(t, "the group is there", func() bool {
+		time.Sleep(mirrorPoll)
 		out, _ := command(nil, "group", "describe", "billing", "--bootstrap-server", to.addr).Output()
 		return strings.Contains(string(out), "east.lines")
 	})
