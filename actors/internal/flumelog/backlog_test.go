@@ -280,11 +280,14 @@ func FuzzImport(f *testing.F) {
 			data = data[:offset+n]
 		}
 		must(t, os.WriteFile(path, data, 0o600))
+		// Flume's checksum is an optional field, which a patch removes by changing its tag.
+		const checksumTag = 2<<3 | 1
+		unchecked := len(patch) >= 8 || bytes.IndexByte(original[offset:min(offset+len(patch), len(original))], checksumTag) >= 0
 		channels[i].Drained()
 		for _, o := range []Options{{}, {AcceptLoss: true}} {
 			events, _, _ := readAll(t, channels[i], o)
 			for _, e := range events {
-				if !strings.Contains(e, "} event 00") && len(patch) < 8 { // a longer one could remove the checksum too
+				if !strings.Contains(e, "} event 00") && !unchecked {
 					t.Errorf("read %q", e)
 				}
 			}
