@@ -54,7 +54,8 @@ func TestASyncThatFailsEndsTheNodeAndNothingIsLost(t *testing.T) {
 				if code := n.exitCode(); code != exitDisk {
 					t.Errorf("%s failed and the node ended with %v, want exit code %d\n%s", call, n.err, exitDisk, n.messages())
 				}
-				if !strings.Contains(n.messages(), "input/output error") {
+				// Badger drops the cause of a compaction's failure.
+				if said := n.messages(); !strings.Contains(said, "input/output error") && !strings.Contains(said, "could not write a table") {
 					t.Errorf("%s failed, and the messages do not say so:\n%s", call, n.messages())
 				}
 				n = l.start()

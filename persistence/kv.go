@@ -6,6 +6,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
+	"github.com/sluicehq/sluice/persistence/internal/compactguard"
 )
 
 // kvStore opens and reads Badger. It sees only what is committed; the committer writes.
@@ -39,6 +40,7 @@ func (s *kvStore) open(dir string) (err error) {
 
 func (s *kvStore) close() error {
 	s.wal.close()
+	defer compactguard.Forget(s.db.Opts().Dir)
 	return s.db.Close()
 }
 
@@ -64,6 +66,10 @@ func openBadger(dir string, key []byte, logger badgerLog) (*badger.DB, error) {
 // badgerOptions are those that make Badger a store to rely on (kvStore.open takes over the sync);
 // each of them answers a hazard that was measured. key is nil without encryption.
 func badgerOptions(dir string, key []byte, logger badgerLog) (badger.Options, error) {
+	guard, err := compactguard.Watch(dir, logger)
+	if err != nil {
+		return badger.Options{}, err
+	}
 	o := badger.DefaultOptions(dir).
 		WithSyncWrites(true).
 		WithMemTableSize(memtableBytes).
@@ -81,8 +87,8 @@ func badgerOptions(dir string, key []byte, logger badgerLog) (badger.Options, er
 		WithNumVersionsToKeep(1).
 		WithChecksumVerificationMode(options.OnTableAndBlockRead).
 		WithVerifyValueChecksum(true).
-		WithLogger(logger)
-	o, err := withEncryption(o, key)
+		WithLogger(guard)
+	o, err = withEncryption(o, key)
 	if err != nil {
 		return o, err
 	}

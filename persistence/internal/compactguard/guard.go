@@ -1,0 +1,160 @@
+// Package compactguard keeps a failed compaction of Badger from losing data.
+//
+// Badger 4.9.6 drops the error of writing a compaction's output table (levels.go, subcompact),
+// records the compaction in its MANIFEST without that table, and deletes the inputs. If instead
+// the MANIFEST's fsync fails, after a compaction or a flush, it deletes new tables
+// that the MANIFEST names.
+//
+// A Guard counts the tables that a compaction begins, by Badger's debug log, and checks the
+// MANIFEST between its write and its fsync. After either failure it appends a record that undoes
+// the change, and returns an error, on which Badger keeps the inputs. Both hooks are internals
+// of Badger: this package's tests fail if an upgrade changes them.
+package compactguard
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	_ "unsafe" // for go:linkname
+
+	badger "github.com/dgraph-io/badger/v4"
+)
+
+// tableFilled begins what a subcompaction logs before it writes a table. The second
+// argument is the number of keys; without keys there is no table.
+const tableFilled = "[%d] LOG Compact. Added %d keys."
+
+const compactionFailed = "[Compactor: %d] LOG Compact FAILED with error: %+v"
+
+// ErrLostTable says that a compaction could not write one of its tables.
+var ErrLostTable = errors.New("a compaction could not write a table and was undone; check the disk, its free inodes and the limit of open files")
+
+// syncManifest is what Badger calls after each change of a MANIFEST, with that file locked.
+//
+//go:linkname syncManifest github.com/dgraph-io/badger/v4.syncFunc
+var syncManifest func(*os.File) error
+
+var guards sync.Map // the path of a MANIFEST → *Guard
+
+func init() {
+	unguarded := syncManifest
+	syncManifest = func(f *os.File) error {
+		if g, ok := guards.Load(f.Name()); ok {
+			return g.(*Guard).commit(f)
+		}
+		return unguarded(f)
+	}
+}
+
+// Guard watches the compactions in one directory. It is that Badger's logger.
+type Guard struct {
+	badger.Logger
+	path  string
+	fsync func(*os.File) error
+
+	mu    sync.Mutex
+	begun map[string]int // tables, by the goroutine of their compaction
+
+	// The MANIFEST's lock covers the rest.
+	good     tables // after the last change that was accepted
+	rejected tables // created by changes that were undone
+	err      error  // refuses all further compactions: Badger's copy of the MANIFEST in memory is wrong
+}
+
+// Watch guards the Badger that is about to be opened in dir, with the Guard as its logger.
+// Messages are passed on to logger.
+func Watch(dir string, logger badger.Logger) (*Guard, error) {
+	g := &Guard{
+		Logger: logger, path: filepath.Join(dir, badger.ManifestFilename), fsync: (*os.File).Sync,
+		begun: map[string]int{}, good: tables{}, rejected: tables{},
+	}
+	f, err := os.Open(g.path)
+	if err == nil {
+		g.good, err = readTables(f)
+		err = errors.Join(err, f.Close())
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	guards.Store(g.path, g)
+	return g, nil
+}
+
+// Forget frees the Guard of dir, whose Badger is closed.
+func Forget(dir string) { guards.Delete(filepath.Join(dir, badger.ManifestFilename)) }
+
+// Debugf counts the tables of compactions.
+func (g *Guard) Debugf(format string, args ...any) {
+	if strings.HasPrefix(format, tableFilled) {
+		_, compaction := goroutines()
+		n := 0
+		if keys, _ := args[1].(uint64); keys > 0 {
+			n = 1
+		}
+		g.mu.Lock()
+		g.begun[compaction] += n
+		g.mu.Unlock()
+	}
+	g.Logger.Debugf(format, args...)
+}
+
+// Warningf leaves out the pages of internal state that follow a compaction's error.
+func (g *Guard) Warningf(format string, args ...any) {
+	if strings.HasPrefix(format, compactionFailed) {
+		format, args = compactionFailed, args[:2]
+	}
+	g.Logger.Warningf(format, args...)
+}
+
+// takeBegun returns how many tables the caller's compaction has begun; ok is false for a flush.
+func (g *Guard) takeBegun() (n int, ok bool) {
+	self, _ := goroutines()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	n, ok = g.begun[self]
+	delete(g.begun, self)
+	return n, ok
+}
+
+// commit makes the change that was just written to f durable, or undoes it.
+func (g *Guard) commit(f *os.File) error {
+	begun, compaction := g.takeBegun()
+	now, err := readTables(f)
+	if err != nil {
+		return fmt.Errorf("read %s: %w", g.path, err)
+	}
+	added := now.without(g.good).without(g.rejected)
+	want := now
+	switch {
+	case !compaction:
+		want = maps.Clone(g.good)
+		maps.Copy(want, added)
+	case g.err != nil:
+		err = g.err
+	case len(added) < begun:
+		err = ErrLostTable
+	}
+	if err == nil {
+		if err = g.change(f, now, want); err == nil {
+			g.good = want
+			return nil
+		}
+		now = want
+	}
+	g.err = err
+	maps.Copy(g.rejected, added)
+	return errors.Join(err, g.change(f, now, g.good))
+}
+
+// change has f, which lists the tables now, list those of want, and syncs it.
+func (g *Guard) change(f *os.File, now, want tables) error {
+	if err := appendChanges(f, now.without(want), want.without(now)); err != nil {
+		return err
+	}
+	return g.fsync(f)
+}

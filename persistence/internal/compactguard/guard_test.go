@@ -1,0 +1,123 @@
+package compactguard
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"syscall"
+	"testing"
+
+	badger "github.com/dgraph-io/badger/v4"
+	"github.com/dgraph-io/badger/v4/table"
+	"github.com/sluicehq/sluice/e2e/tier"
+)
+
+type silent struct{}
+
+func (silent) Errorf(string, ...any)   {}
+func (silent) Warningf(string, ...any) {}
+func (silent) Infof(string, ...any)    {}
+func (silent) Debugf(string, ...any)   {}
+
+func open(t *testing.T, dir string) (*badger.DB, *Guard) {
+	t.Helper()
+	g, err := Watch(dir, silent{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	// Without compactors only Flatten compacts.
+	db, err := badger.Open(badger.DefaultOptions(dir).WithLogger(g).WithNumCompactors(0).WithNumLevelZeroTables(1).
+		WithMemTableSize(8 << 20).WithValueLogFileSize(1 << 20).WithBlockCacheSize(1 << 20).WithEncryptionKey(make([]byte, 16)).WithIndexCacheSize(1 << 20))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return db, g
+}
+
+func key(n int) []byte { return fmt.Append(nil, "key", n) }
+
+// putAndClose flushes a table with key n, which overlaps the others.
+func putAndClose(t *testing.T, db *badger.DB, n int) {
+	t.Helper()
+	if err := errors.Join(db.Update(func(txn *badger.Txn) error { return errors.Join(txn.Set(key(n), nil), txn.Set(key(0), nil)) }), db.Close()); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// blockTable takes the name of the next table.
+func blockTable(t *testing.T, db *badger.DB, _ *Guard) {
+	last := uint64(0)
+	for _, info := range db.Tables() {
+		last = max(last, info.ID)
+	}
+	if err := os.WriteFile(table.NewFilename(last+1, db.Opts().Dir), []byte("taken"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func failOneFsync(_ *testing.T, _ *badger.DB, g *Guard) {
+	g.fsync = func(*os.File) error {
+		g.fsync = (*os.File).Sync
+		return syscall.EIO
+	}
+}
+
+func TestAFailedCompactionLosesNoKey(t *testing.T) {
+	for name, c := range map[string]struct {
+		fault  func(*testing.T, *badger.DB, *Guard)
+		want   error
+		tables int
+	}{
+		"no fault":                        {func(*testing.T, *badger.DB, *Guard) {}, nil, 2},
+		"its table cannot be created":     {blockTable, ErrLostTable, 4},
+		"the fsync of the MANIFEST fails": {failOneFsync, syscall.EIO, 4},
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			defer Forget(dir)
+			for n := range 3 {
+				db, _ := open(t, dir)
+				putAndClose(t, db, n)
+			}
+			db, g := open(t, dir)
+			c.fault(t, db, g)
+			for range 2 { // a failure is final
+				if err := db.Flatten(1); !errors.Is(err, c.want) {
+					t.Errorf("the compaction ends with %v, want %v", err, c.want)
+				}
+			}
+			putAndClose(t, db, 3)
+
+			db, _ = open(t, dir)
+			if n := len(db.Tables()); n != c.tables {
+				t.Errorf("%d tables, want %d", n, c.tables)
+			}
+			if err := db.Flatten(1); err != nil {
+				t.Errorf("a compaction after the restart: %v", err)
+			}
+			txn := db.NewTransaction(false)
+			for n := range 4 {
+				if _, err := txn.Get(key(n)); err != nil {
+					t.Errorf("%s: %v", key(n), err)
+				}
+			}
+			txn.Discard()
+			if err := db.Close(); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+}
+
+func TestAFlushWhoseFsyncFailsLeavesNoMissingTable(t *testing.T) {
+	tier.Long(t) // Badger waits a second before it flushes again
+	dir := t.TempDir()
+	defer Forget(dir)
+	db, g := open(t, dir)
+	failOneFsync(t, db, g)
+	putAndClose(t, db, 1)
+	db, _ = open(t, dir)
+	if err := errors.Join(db.View(func(txn *badger.Txn) error { _, err := txn.Get(key(1)); return err }), db.Close()); err != nil {
+		t.Error(err)
+	}
+}
