@@ -18,7 +18,7 @@ func TestHeadroomFollowsPointersAndNotBuffers(t *testing.T) {
 		{"an idle node", 10 * mb, 5 * mb, 0, 200},
 		{"some buffers", 48 * mb, 8 * mb, 0, 50},
 		{"many buffers", 400 * mb, 8 * mb, 0, percentMin},
-		{"much garbage", 100 * mb, 8 * mb, 400 * mb, 100},
+		{"much garbage", 100 * mb, 8 * mb, 1250 * mb, 100},
 		{"many partitions", 400 * mb, 380 * mb, 0, 200},
 	} {
 		p := pacer{most: 200, percent: 200, at: time.Unix(1, 0)}

@@ -8,7 +8,7 @@ const (
 	percentMin  = 25
 	// collectEvery is the least time between two collections that the headroom should allow.
 	// Each one also empties the buffer pools of NATS.
-	collectEvery = 250 * time.Millisecond
+	collectEvery = 80 * time.Millisecond
 
 	// idleAfter is how often the load is looked at. Bursts that are closer keep their memory:
 	// to fault it in again costs more CPU than the records do.
