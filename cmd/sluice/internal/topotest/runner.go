@@ -60,12 +60,27 @@ func (r *runner) runFile(ctx context.Context, l loaded) report.File {
 	for i := range l.file.Tests {
 		if test := &l.file.Tests[i]; r.only.MatchString(test.Name) {
 			t := r.runTest(ctx, l.file, test)
+			if len(result.Tests) == 0 {
+				t.Notes = append(t.Notes, warningNotes(l.file.Warnings)...)
+			}
 			_ = report.WriteTestText(r.text, &t)
 			result.Tests = append(result.Tests, t)
 		}
 	}
 	result.Duration = time.Since(began)
 	return result
+}
+
+// warningNotes shows the first of a topology's warnings.
+func warningNotes(warnings []topologies.Fault) (notes []string) {
+	const shown = 5
+	for _, w := range warnings[:min(len(warnings), shown)] {
+		notes = append(notes, w.String())
+	}
+	if len(warnings) > shown {
+		notes = append(notes, fmt.Sprintf("the topology has %d warnings; sluice validate lists them", len(warnings)))
+	}
+	return notes
 }
 
 func (r *runner) runTest(ctx context.Context, file *testfile.File, test *testfile.Test) report.Test {

@@ -220,6 +220,7 @@ func (f *File) loadTopology() (faults []topologies.Fault, err error) {
 		return nil, err
 	}
 	f.Topology, faults, err = standin.Read(f.TopologyFiles, f.Input())
+	f.Warnings = slices.DeleteFunc(slices.Clone(faults), func(fault topologies.Fault) bool { return fault.Severity != topologies.Warning })
 	return slices.DeleteFunc(faults, func(fault topologies.Fault) bool { return fault.Severity != topologies.Error }), err
 }
 

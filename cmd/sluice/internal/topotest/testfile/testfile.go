@@ -19,6 +19,8 @@ type File struct {
 	TopologyFiles []flume.File
 	// Topology is what they define. If Agent is set, it has no other agent.
 	Topology *topologies.Topology
+	// Warnings are those of its validation, such as a misspelt property.
+	Warnings []topologies.Fault
 	Agent    string
 	// Env and Sys are what ${env:…} and ${sys:…} see. The environment of the
 	// process is not visible, so that a test means the same everywhere.
