@@ -247,7 +247,7 @@ func TestJavaMirrorMakerCopiesTopicsAndGroups(t *testing.T) {
 	}
 	j.app("apps", "org.apache.kafka.connect.mirror.MirrorMaker", j.properties("mirror.properties", p))
 	const mirrorPoll = time.Second // each look starts a process, and takes CPU from the JVM
-	topics := 0 // MirrorMaker first creates its own, one by one
+	topics := 0                    // MirrorMaker first creates its own, one by one
 	untilStill(t, "the topic is there", func() (done, moved bool) {
 		time.Sleep(mirrorPoll)
 		out, _ := command(nil, "topic", "list", "--bootstrap-server", to.addr).Output()
