@@ -196,7 +196,7 @@ func (d *Daemon) configure() (err error) {
 		return err
 	}
 	if d.o.Standalone {
-		c.Memory = limitMemory(c.Memory)
+		c.Memory = limitMemory(c.Memory, c.Cluster.On())
 	}
 	return nil
 }

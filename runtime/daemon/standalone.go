@@ -12,12 +12,20 @@ import (
 	"github.com/sluicehq/sluice/runtime/config"
 )
 
+// clusterIdleBuffers bounds the unused buffers of a cluster node. Its replication queues
+// peak briefly, and what the pool keeps of those peaks was a third of its memory.
+const clusterIdleBuffers = 16 << 20
+
 // limitMemory fits the Go runtime to the node's memory, and returns m with its
 // defaults. These are settings of the process, so the node leaves them to its
 // program.
-func limitMemory(m config.Memory) config.Memory {
+func limitMemory(m config.Memory, clustered bool) config.Memory {
 	m = m.WithDefaults()
-	record.LimitIdleBuffers(m.Budget / 4)
+	idle := m.Budget / 4
+	if clustered {
+		idle = min(idle, clusterIdleBuffers)
+	}
+	record.LimitIdleBuffers(idle)
 	if m.Limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
 		// The rest is for what Go does not count: mapped files, sockets, page cache.
 		debug.SetMemoryLimit(m.Limit / 4 * 3)
