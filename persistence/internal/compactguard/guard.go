@@ -41,7 +41,7 @@ var syncManifest func(*os.File) error
 
 var guards sync.Map // the path of a MANIFEST → *Guard
 
-func init() {
+var installHook = sync.OnceFunc(func() {
 	unguarded := syncManifest
 	syncManifest = func(f *os.File) error {
 		if g, ok := guards.Load(f.Name()); ok {
@@ -49,7 +49,7 @@ func init() {
 		}
 		return unguarded(f)
 	}
-}
+})
 
 // Guard watches the compactions in one directory. It is that Badger's logger.
 type Guard struct {
@@ -81,6 +81,7 @@ func Watch(dir string, logger badger.Logger) (*Guard, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
+	installHook()
 	guards.Store(g.path, g)
 	return g, nil
 }
