@@ -92,6 +92,7 @@ type file struct {
 	givenUp   bool // has bytes that will not be committed and come again
 	offered   bool // with env.Portable: a commit of it may have succeeded
 	broken    bool // has bytes that do not count: only the next start may close it
+	late      bool // of an earlier run, and not there yet: see LateCreator
 	leftOpen  bool // the store was unavailable when it was closed
 	committed int64
 	holds     int // Pendings not yet committed that have it

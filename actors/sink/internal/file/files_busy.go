@@ -18,12 +18,16 @@ const (
 func (s *files) nextTry() time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	wait := s.RetryInterval
 	for _, f := range s.ready {
-		if f.busy {
+		switch {
+		case f.busy:
 			return busyRetry
+		case f.late:
+			wait = min(wait, max(time.Until(f.notBefore), time.Second))
 		}
 	}
-	return s.RetryInterval
+	return wait
 }
 
 // closeBusy gives the files that were busy a little time before the sink ends. Under closing.

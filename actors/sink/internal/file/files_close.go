@@ -129,10 +129,10 @@ func (s *files) closed(f *file, published bool, err error) {
 	}
 }
 
-// unused says that nothing is in f, a file of this run: it gets no final name,
-// but goes.
+// unused says that nothing counts in f, a file of this run or a late one: it gets no
+// final name, but goes.
 func (f *file) unused() bool {
-	return f.name != nil && f.committed == 0 && f.size == 0 && !f.broken && !f.renaming && f.rec.Path != f.rec.Final
+	return f.late || f.name != nil && f.committed == 0 && f.size == 0 && !f.broken && !f.renaming && f.rec.Path != f.rec.Final
 }
 
 func (s *files) closeWriter(f *file) {

@@ -3,7 +3,15 @@ package file
 import (
 	"fmt"
 	"slices"
+	"time"
 )
+
+// LateCreator is a Backend whose store may carry out a killed run's request to create a
+// file after the next run has looked for it. The sink discards such a file after a wait.
+type LateCreator interface {
+	// CreateWindow is how long after the recovery the file may still appear.
+	CreateWindow() time.Duration
+}
 
 // recover brings the files of an earlier run to what was committed of them and
 // hands those that are still in use to the closer.
@@ -77,6 +85,10 @@ func (s *files) recoverFile(key string, rec Record, found Recovered) (err error)
 	case err != nil:
 		return err
 	case found.Path == "":
+		if late, ok := s.backend.(LateCreator); ok && rec.Length == 0 && !rec.Renaming && rec.Output == nil && rec.Store == s.stores.at.Store() {
+			s.ready = append(s.ready, &file{set: s, key: key, rec: rec, finished: true, late: true, notBefore: time.Now().Add(late.CreateWindow())})
+			return nil
+		}
 		if rec.Length > 0 && !rec.Renaming {
 			log.Error("file with committed events is missing or was replaced; those events are not delivered again")
 		}

@@ -267,3 +267,46 @@ func TestABusyFileIsPublishedSoonWhateverTheRetrySettings(t *testing.T) {
 		})
 	}
 }
+
+// lateBackend finds no file at the recovery, as if its creation were still on its way.
+type lateBackend struct{ file.Backend }
+
+func (lateBackend) Recover(file.Record) (file.Recovered, error) { return file.Recovered{}, nil }
+func (lateBackend) CreateWindow() time.Duration                 { return 30 * time.Second }
+
+func TestAFileThatIsCreatedAfterItsRecoveryIsRemoved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, dir := &world{}, t.TempDir()
+		start := func() api.Sink {
+			s, err := sinkAt(func(at file.Location) (file.Backend, error) {
+				b, err := local.Open(at)
+				return lateBackend{b}, err
+			}, w.env(true).API(), "file://"+dir)
+			if err != nil {
+				t.Fatal(err)
+			}
+			return s
+		}
+		expectFilesAfter := func(wait time.Duration, want int) {
+			t.Helper()
+			time.Sleep(wait)
+			synctest.Wait()
+			if names, _ := filepath.Glob(dir + "/*"); len(names) != want {
+				t.Fatalf("files %q, want %d", names, want)
+			}
+		}
+		s := start()
+		deliver(t, s, "not committed")
+		s.(api.Abandoner).Abandon()
+
+		s = start() // killed in its turn, before the wait is over
+		expectFilesAfter(29*time.Second, 1)
+		s.(api.Abandoner).Abandon()
+
+		s = start()
+		expectFilesAfter(31*time.Second, 0)
+		if err := s.Close(); err != nil || len(w.state) > 0 {
+			t.Errorf("state %q is left: %v", w.state, err)
+		}
+	})
+}

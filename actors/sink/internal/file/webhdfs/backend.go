@@ -16,6 +16,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/sluicehq/sluice/actors/internal/kerberos"
 	"github.com/sluicehq/sluice/actors/internal/webhdfs"
@@ -62,6 +63,9 @@ func (b *backend) Close() {
 
 // Concurrency implements file.Concurrent. Each call takes a thread of a server.
 func (b *backend) Concurrency() int { return 8 }
+
+// CreateWindow implements file.LateCreator: a DataNode serves a request whose client has died.
+func (b *backend) CreateWindow() time.Duration { return 30 * time.Second }
 
 // SyncNames has nothing to do: a NameNode syncs its edit log before it replies.
 func (b *backend) SyncNames() error { return nil }
