@@ -286,6 +286,10 @@ func TestJavaKafkaComponentsShareTheirGroupsWithFlume(t *testing.T) {
 	r.startAgent()
 	share("Flume leads", 2)
 	r.must(flume.Process.Signal(os.Interrupt))
+	// A JVM that lingers in its shutdown keeps sending heartbeats.
+	lingers := time.AfterFunc(30*time.Second, func() { _ = flume.Process.Kill() })
+	_, _ = flume.Process.Wait()
+	lingers.Stop()
 	share("Flume has left", 1)
 	r.must(r.with(func(ctx context.Context, c *kgo.Client) error {
 		ends, err := kadm.NewClient(c).ListEndOffsets(ctx, "out")
