@@ -242,7 +242,7 @@ func TestAvroFilesThatAreDamagedAreMovedAside(t *testing.T) {
 		"no container":  "just text\n",
 		"cut in header": text[:20],
 		"cut in block":  text[:len(text)-20],
-		"other marker":  text[:len(text)-1] + "\x00",
+		"other marker":  text[:len(text)-1] + string([]byte{^text[len(text)-1]}), // the marker is random
 		"huge block":    text + "\x02\xfe\xff\xff\xff\xff\xff\xff\xff\xff\x01",
 		"negative":      text + "\x01\x01",
 	} {
