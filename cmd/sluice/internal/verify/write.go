@@ -179,7 +179,7 @@ func (w *writer) flush(ctx context.Context) {
 	_ = w.client.Flush(ctx) // what is left counts as unacknowledged
 }
 
-// close gives up the outstanding records and returns the history.
+// close stops waiting for the outstanding records and returns the history.
 func (w *writer) close() *history {
 	w.mu.Lock()
 	closed := w.closed

@@ -17,7 +17,7 @@ import (
 const (
 	// startMax bounds each step of a start: forming the cluster, and starting the components.
 	startMax = 60 * time.Second
-	// startAttempts is how often a component may fail before the start is given up.
+	// startAttempts is how many restarts of a component make the deployment fail.
 	startAttempts = 5
 )
 

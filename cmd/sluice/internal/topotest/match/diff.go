@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/testfile"
 	"github.com/sluicehq/sluice/topologies"
@@ -27,7 +28,7 @@ func diff(rows []row, want []testfile.Expected, got []Event, ignored int) string
 	shown, matching := 0, 0
 	flush := func() {
 		if matching > 0 {
-			fmt.Fprintf(&b, "  %s as expected\n", events(matching))
+			fmt.Fprintf(&b, "  %s as expected\n", cli.Plural(matching, "event"))
 		}
 		matching = 0
 	}

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/testfile"
 )
 
@@ -74,19 +75,19 @@ func summary(want testfile.Output, rows []row, arrived int) string {
 	}
 	switch {
 	case expected == 0:
-		return fmt.Sprintf("%s: expected nothing, got %s", place(want), events(arrived))
+		return fmt.Sprintf("%s: expected nothing, got %s", place(want), cli.Plural(arrived, "event"))
 	case arrived == 0:
-		return fmt.Sprintf("%s: expected %s, got none", place(want), events(expected))
+		return fmt.Sprintf("%s: expected %s, got none", place(want), cli.Plural(expected, "event"))
 	case arrived != expected:
-		return fmt.Sprintf("%s: expected %s, got %d", place(want), events(expected), arrived)
+		return fmt.Sprintf("%s: expected %s, got %d", place(want), cli.Plural(expected, "event"), arrived)
 	case expected == 1:
 		return place(want) + ": the event differs"
 	case wrong == 1:
-		return fmt.Sprintf("%s: 1 of %s differs", place(want), events(expected))
+		return fmt.Sprintf("%s: 1 of %s differs", place(want), cli.Plural(expected, "event"))
 	case wrong > 1:
-		return fmt.Sprintf("%s: %d of %s differ", place(want), wrong, events(expected))
+		return fmt.Sprintf("%s: %d of %s differ", place(want), wrong, cli.Plural(expected, "event"))
 	}
-	return fmt.Sprintf("%s: expected %s, got others", place(want), events(expected))
+	return fmt.Sprintf("%s: expected %s, got others", place(want), cli.Plural(expected, "event"))
 }
 
 func place(want testfile.Output) string {
@@ -95,13 +96,6 @@ func place(want testfile.Output) string {
 		name += " or " + other.ID()
 	}
 	return name
-}
-
-func events(n int) string {
-	if n == 1 {
-		return "1 event"
-	}
-	return fmt.Sprintf("%d events", n)
 }
 
 // field is one thing that is expected of an event, beside what the event has.

@@ -123,7 +123,7 @@ func (c *component) topics() []string {
 	case c.category != kinds.Source:
 		return []string{strings.TrimSpace(c.Settings.String("kafka.topic"))}
 	case pattern != "":
-		name, _ := sample(pattern, "test")
+		name, _ := Sample(pattern, "test")
 		return []string{name}
 	}
 	if list := commaList(c.Settings.String("kafka.topics")); len(list) > 0 {

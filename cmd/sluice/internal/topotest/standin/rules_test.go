@@ -56,8 +56,8 @@ func TestStandinSampleNamesMatchTheirPatterns(t *testing.T) {
 		`.*\.log`: "test.log", `app.log`: "app.log", `^.*$`: "test", `access-\d{4}(\.log|\.txt)`: "access-1111.log",
 		`[^_]+_[0-9]+\.csv`: "test_1.csv", `(?!tmp).*`: "", ``: "",
 	} {
-		if got, _ := sample(pattern, "test"); got != want {
-			t.Errorf("sample(%q) = %q, want %q", pattern, got, want)
+		if got, _ := Sample(pattern, "test"); got != want {
+			t.Errorf("Sample(%q) = %q, want %q", pattern, got, want)
 		}
 	}
 }

@@ -7,9 +7,9 @@ import (
 	"strings"
 )
 
-// sample makes a name that pattern matches, with filler for its first repetition if that
+// Sample makes a name that pattern matches, with filler for its first repetition if that
 // fits. It fails for what only Java's patterns have, such as lookahead.
-func sample(pattern, filler string) (string, bool) {
+func Sample(pattern, filler string) (string, bool) {
 	re, err := syntax.Parse(pattern, syntax.Perl)
 	if err != nil {
 		return "", false
@@ -71,6 +71,3 @@ func (s *sampler) writeOneOf(ranges []rune) {
 		}
 	}
 }
-
-// Sample makes a text that pattern matches, for the events of sluice test --init.
-func Sample(pattern, filler string) (string, bool) { return sample(pattern, filler) }

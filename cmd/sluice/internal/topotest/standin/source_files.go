@@ -32,7 +32,7 @@ func taildirSource(c *component) {
 			continue
 		}
 		dir, pattern := path.Split(c.Settings.String(property))
-		name, ok := sample(pattern, "test")
+		name, ok := Sample(pattern, "test")
 		if !ok || !filepath.IsLocal(name) || strings.Contains(name, "/") {
 			name, pattern = "test.log", `.*`
 			c.changed(property, "all files of a scratch directory")
@@ -141,7 +141,7 @@ func spooldirSource(c *component) {
 
 // name sorts by n, which decides between files of the same age.
 func (f *spoolFeeder) name(n int) string {
-	name, _ := sample(f.pattern, fmt.Sprintf("%08d", n))
+	name, _ := Sample(f.pattern, fmt.Sprintf("%08d", n))
 	return name
 }
 
