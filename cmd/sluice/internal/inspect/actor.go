@@ -70,9 +70,18 @@ func actorPath(tree admin.ActorNode, name string) (string, error) {
 	case 1:
 		return meant[0], nil
 	case 0:
-		return "", fmt.Errorf("actor %s: %w; known actors: %s", name, admin.ErrNotFound, cli.OrDash(strings.Join(all, ", ")))
+		return "", fmt.Errorf("actor %s: %w; known actors: %s", name, admin.ErrNotFound, cli.OrDash(listPaths(all)))
 	}
-	return "", &cli.UsageError{Err: fmt.Errorf("actor name %s is ambiguous; it matches %s", name, strings.Join(meant, ", "))}
+	return "", &cli.UsageError{Err: fmt.Errorf("actor name %s is ambiguous; it matches %s", name, listPaths(meant))}
+}
+
+// listPaths is bounded because a broker may have thousands of partitions.
+func listPaths(paths []string) string {
+	const shown = 20
+	if len(paths) <= shown {
+		return strings.Join(paths, ", ")
+	}
+	return fmt.Sprintf("%s and %d more; see `sluice actor tree`", strings.Join(paths[:shown], ", "), len(paths)-shown)
 }
 
 func isCalled(path, name string) bool {

@@ -1,6 +1,7 @@
 package inspect
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -35,6 +36,18 @@ func TestAnActorIsNamedAsShortlyAsIsClear(t *testing.T) {
 	} {
 		if got, err := actorPath(tree, name); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %q, %v; want an error with %q", name, got, err, want)
+		}
+	}
+}
+
+func TestAnErrorListsAtMostTwentyActors(t *testing.T) {
+	var tree admin.ActorNode
+	for i := range 1000 {
+		tree.Children = append(tree.Children, admin.ActorNode{Path: fmt.Sprintf("broker/topic/t%d/0", i)})
+	}
+	for _, name := range []string{"k9", "0"} {
+		if _, err := actorPath(tree, name); err == nil || !strings.Contains(err.Error(), "t19/0 and 980 more") {
+			t.Errorf("%s: got %v", name, err)
 		}
 	}
 }
