@@ -136,6 +136,9 @@ func (r *runner) execute(ctx context.Context, file *testfile.File, test *testfil
 	if test.Load != nil {
 		return runFaults(ctx, h, test, result, p)
 	}
+	for _, output := range file.UncheckedTopics(test) {
+		result.Notes = append(result.Notes, fmt.Sprintf("line %d: the topology does not name %s; check its spelling, as events: [] holds for any unused topic", output.Pos.Line, output.At))
+	}
 	p.set("waiting for events")
 	return runBehaviour(ctx, h, test, result)
 }

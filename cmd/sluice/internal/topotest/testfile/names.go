@@ -167,6 +167,15 @@ func (r *reader) topic(n *yaml.Node, arrives bool) Endpoint {
 	return Endpoint{Kind: Topic, Name: name}
 }
 
+// UncheckedTopics lists where test expects nothing at a topic that the topology does not name.
+// A header or an escape may choose such a topic, so it is no error; but a misspelt one passes too.
+func (f *File) UncheckedTopics(test *Test) []Output {
+	names := topicsOf(f.Topology).names
+	return slices.DeleteFunc(slices.Clone(test.Expect), func(o Output) bool {
+		return o.At.Kind != Topic || len(o.Events) > 0 || slices.Contains(names, o.At.Name)
+	})
+}
+
 // topicUse is what a topology says about topics.
 type topicUse struct {
 	names []string // declared, read or written; sorted

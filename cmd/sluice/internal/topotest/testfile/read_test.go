@@ -196,6 +196,17 @@ func TestEachMistakeGetsOneError(t *testing.T) {
 	}
 }
 
+func TestExpectingNothingAtAnUnnamedTopicIsPointedOut(t *testing.T) {
+	f := mustParse(t, `topology: kafka.conf
+tests:
+  - name: a
+    given: [{source: log, events: [a]}]
+    expect: [{topic: orders, events: []}, {topic: audit, events: []}, {topic: billing, events: [a]}, {sink: files, events: []}]`)
+	if got := f.UncheckedTopics(&f.Tests[0]); len(got) != 1 || got[0].At.Name != "audit" {
+		t.Errorf("got %+v, want topic audit", got)
+	}
+}
+
 func TestAliasesCannotBlowAFileUp(t *testing.T) {
 	text := "topology: netcat.conf\ntests:\n  - &t {name: a, expect: [{sink: k1, events: []}], given: [&g {source: r1, events: [" +
 		strings.Repeat("a,", 1000) + "]}" + strings.Repeat(", *g", 99) + "]}\n" + strings.Repeat("  - *t\n", 199)
