@@ -72,6 +72,9 @@ func TestJavaMirrorMakerSyncsTopicConfigsFromKafka(t *testing.T) {
 		"sync.topic.configs.interval.seconds": "1", "sync.topic.acls.enabled": "false", "plugin.discovery": "service_load",
 		"emit.heartbeats.enabled": "false", "emit.checkpoints.enabled": "false", "replication.factor": "1",
 		"offset.storage.partitions": "1", "status.storage.partitions": "1",
+		// It syncs only the topics that it has listed, and may first ask a node that has not yet
+		// heard of the one it created. By default it lists them again after ten minutes.
+		"refresh.topics.interval.seconds": "1",
 	}
 	for _, kept := range []string{"checkpoints.topic", "heartbeats.topic", "offset-syncs.topic", "offset.storage", "status.storage", "config.storage"} {
 		p[kept+".replication.factor"] = "1"
