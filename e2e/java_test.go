@@ -53,6 +53,7 @@ func javaJars(t *testing.T) string {
 // command is a program with the jars of a set, until ctx ends.
 func (j *java) command(ctx context.Context, set, program string, args ...string) *exec.Cmd {
 	c := exec.CommandContext(ctx, "java", append([]string{"-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Xmx512m",
+		"-Djava.io.tmpdir=" + j.dir, // a killed JVM leaves the native libraries that it unpacked
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=error", "-cp", filepath.Join(j.jars, set, "*"), program}, args...)...)
 	c.SysProcAttr = withTheTest()
 	return c

@@ -163,7 +163,7 @@ func TestJavaClientsLogInAndReauthenticate(t *testing.T) {
 		t.Skip("skipped: SLUICE_JAVA names no directory that e2e/java/get.sh has filled")
 	}
 	m := startSASLCluster(t, 1, "--broker-configs", "connections.max.reauth.ms=4000").nodes[1]
-	j := &java{served: served{addr: m.kafka}, t: t, jars: jars}
+	j := &java{served: served{addr: m.kafka, dir: workDir(t)}, t: t, jars: jars}
 	login := func(mechanism, module, user, password string) string {
 		path := filepath.Join(t.TempDir(), "client.properties")
 		text := fmt.Sprintf("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=%s\nsasl.jaas.config=org.apache.kafka.common.security.%s required username=%q password=%q;\n",

@@ -26,7 +26,7 @@ func securedNode(t *testing.T) (*node, string) {
 
 func TestJavaToolsTakeTheClientPropertiesOfSecurityInit(t *testing.T) {
 	onlyAtFullCounts(t)
-	j := &java{t: t, jars: os.Getenv("SLUICE_JAVA")}
+	j := &java{served: served{dir: workDir(t)}, t: t, jars: os.Getenv("SLUICE_JAVA")}
 	if j.jars == "" {
 		t.Skip("skipped: SLUICE_JAVA names no directory that e2e/java/get.sh has filled")
 	}
