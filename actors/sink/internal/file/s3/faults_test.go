@@ -74,16 +74,25 @@ func TestAFailingStoreIsNamedAndHoldsTheEventsBack(t *testing.T) {
 		} {
 			t.Run(name, func(t *testing.T) {
 				r := newRig(t, b)
-				r.properties["hdfs.callTimeout"], r.properties["hdfs.closeTries"] = "1000", "1"
-				r.start().write("one")
+				if r.properties["hdfs.closeTries"] = "1"; name == "silent" {
+					r.properties["hdfs.callTimeout"] = "1000"
+				}
+				r.start().until("it delivers", func() bool { return r.try("d", "one") == nil })
 				b.setFault(test.fault)
-				r.write("two") // closes the first file
+				// This closes the first file, and is refused if that upload fails before the next file is begun.
+				refused := r.try("d", "two")
+				if refused != nil && !errors.Is(refused, api.ErrUnavailable) {
+					t.Fatal(refused)
+				}
 				r.until("the problem is "+test.want, func() bool { return strings.Contains(r.problem(), test.want) })
 				r.until("the upload has failed", func() bool { return r.logged("upload to S3 failed") })
 				if err := r.try("d", "three"); !errors.Is(err, api.ErrUnavailable) {
 					t.Errorf("Deliver = %v, want ErrUnavailable", err)
 				}
 				b.setFault(nil)
+				if refused != nil {
+					r.until("it takes the refused event", func() bool { return r.try("d", "two") == nil })
+				}
 				r.until("it delivers again", func() bool { return r.try("d", "three") == nil })
 				r.until("the problem is gone", func() bool { return r.problem() == "" })
 				r.close()
