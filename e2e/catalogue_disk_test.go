@@ -1,8 +1,10 @@
 package e2e
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -236,6 +238,25 @@ func TestCatalogueSlowAndHungFsync(t *testing.T) {
 	c.stopAll()
 }
 
+// fileToHarm is the largest segment of a data directory, or else a file of a random kind.
+// The files that a repair has set aside are no longer in use.
+func fileToHarm(t *testing.T, rnd *rand.Rand, data string, segment bool) string {
+	t.Helper()
+	kinds := filesIn(t, data)
+	for kind, files := range kinds {
+		if kinds[kind] = slices.DeleteFunc(files, func(file string) bool { return strings.Contains(file, ".damaged-") }); len(kinds[kind]) == 0 {
+			delete(kinds, kind)
+		}
+	}
+	if segment {
+		return slices.MaxFunc(kinds[".seg"], func(a, b string) int {
+			return cmp.Compare(bytesIn(filepath.Join(data, a)), bytesIn(filepath.Join(data, b)))
+		})
+	}
+	files := kinds[slices.Sorted(maps.Keys(kinds))[rnd.IntN(len(kinds))]]
+	return files[rnd.IntN(len(files))]
+}
+
 // Each kind of harm hits a segment and one other file of a stopped node. It is always the same
 // node, because the promise covers a minority of the replicas.
 func TestCatalogueCorruptReplicaIsRefilled(t *testing.T) {
@@ -245,21 +266,22 @@ func TestCatalogueCorruptReplicaIsRefilled(t *testing.T) {
 	rnd := choices(t, 2705)
 	tr := c.begin(rnd, "orders", 3, 3)
 	m := c.nodes[1+rnd.IntN(3)]
+	detected := 0
 	for round := range 2 * len(harms) {
 		until(t, "the node has a segment", func() bool { return bytesIn(filepath.Join(m.data, "segments")) > 100_000 })
 		m.stop()
-		kinds, kind, h := filesIn(t, m.data), ".seg", round/2
-		if names := slices.Sorted(maps.Keys(kinds)); round%2 == 1 {
-			kind = names[rnd.IntN(len(names))]
-		}
-		file := kinds[kind][rnd.IntN(len(kinds[kind]))]
+		segment, h := round%2 == 0, round/2
+		file := fileToHarm(t, rnd, m.data, segment)
 		harm(t, rnd, filepath.Join(m.data, file), h)
 		_, _, checked := call(t, "check", m.data)
-		if kind == ".seg" && checked != exitDisk {
-			t.Errorf("%s: %s: sluice check exited with %d, want %d", file, harms[h].name, checked, exitDisk)
-		}
 		n := m.begin()
 		started := n.isReady()
+		// Damage may miss every live record: it may hit padding, or a segment that a refill has replaced.
+		if segment && checked == exitDisk {
+			detected++
+		} else if segment && (checked != 0 || !started) {
+			t.Errorf("%s: %s: sluice check exited with %d, want %d", file, harms[h].name, checked, exitDisk)
+		}
 		t.Logf("%s: %s: check exits with %d; the node starts: %t", file, harms[h].name, checked, started)
 		if !started {
 			catalogueMustBlameDisk(n, "damaged")
@@ -267,6 +289,9 @@ func TestCatalogueCorruptReplicaIsRefilled(t *testing.T) {
 			m.start()
 		}
 		c.awaitInSync("orders", 3, 3)
+	}
+	if detected == 0 {
+		t.Error("sluice check found none of the damaged segments")
 	}
 	other := c.others(m)[rnd.IntN(2)]
 	other.kill() // every acknowledgement needs the repaired node

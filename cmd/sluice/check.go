@@ -10,7 +10,7 @@ import (
 func newCheck() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "check DIR",
-		Short: "Verify every checksum in a stopped node's data directory",
+		Short: "Verify every record in a stopped node's data directory",
 		Long: `Reads every batch in the data directory DIR and verifies its checksum. It changes nothing.
 The node must be stopped.
 
