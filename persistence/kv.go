@@ -23,6 +23,7 @@ type kvStore struct {
 // open opens the Badger in dir, which is a copy when the store is only checked.
 func (s *kvStore) open(dir string) (err error) {
 	key, _ := s.dir.badgerKey(dir)
+	s.logger.flushErrors = make(chan string, 1)
 	o, err := badgerOptions(dir, key, s.logger)
 	if err != nil {
 		return err
@@ -38,10 +39,26 @@ func (s *kvStore) open(dir string) (err error) {
 	return nil
 }
 
+// close does not wait for a flush that fails, which Badger retries for ever. The write-ahead
+// log then stays, as after a kill.
 func (s *kvStore) close() error {
 	s.wal.close()
-	defer compactguard.Forget(s.db.Opts().Dir)
-	return s.db.Close()
+	select {
+	case <-s.logger.flushErrors: // an earlier failure may have passed
+	default:
+	}
+	closed := make(chan error, 1)
+	go func(db *badger.DB) {
+		err := db.Close()
+		compactguard.Forget(db.Opts().Dir)
+		closed <- err
+	}(s.db)
+	select {
+	case err := <-closed:
+		return err
+	case text := <-s.logger.flushErrors:
+		return errors.New("badger: " + text)
+	}
 }
 
 // commit makes txn durable, and then visible. It adds at most so many bytes to the write-ahead log.

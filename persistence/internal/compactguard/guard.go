@@ -127,7 +127,13 @@ func (g *Guard) commit(f *os.File) error {
 	begun, compaction := g.takeBegun()
 	now, err := readTables(f)
 	if err != nil {
-		return fmt.Errorf("read %s: %w", g.path, err)
+		err = fmt.Errorf("read %s: %w", g.path, err)
+		if compaction {
+			return err
+		}
+		// Badger would retry a refused flush for ever. The next start reports the damage.
+		g.err = err
+		return g.fsync(f)
 	}
 	added := now.without(g.good).without(g.rejected)
 	want := now

@@ -121,3 +121,18 @@ func TestAFlushWhoseFsyncFailsLeavesNoMissingTable(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestAFlushIsNotRefusedForADamagedManifest(t *testing.T) {
+	db, g := open(t, t.TempDir())
+	manifest, err := os.ReadFile(g.path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	manifest[len(manifest)-1] ^= 1
+	if err := os.WriteFile(g.path, manifest, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if putAndClose(t, db, 1); g.err == nil {
+		t.Error("compactions are still allowed")
+	}
+}
