@@ -64,6 +64,7 @@ type Consumer struct {
 	ended   <-chan struct{} // of Run's context
 	commits committer
 	health  health
+	session *sessionErrors // of the current client; only Run's goroutine uses the field
 
 	mu           sync.Mutex
 	subscription subscription
@@ -138,7 +139,8 @@ func (c *Consumer) skipped(s fetchguard.Skipped) {
 func (c *Consumer) runClient(ctx context.Context, limit int, handle func(Batch) error) error {
 	alive, abort := context.WithCancel(context.Background())
 	defer abort()
-	options := append(slices.Clone(c.cfg.Options), kgo.WithContext(alive), kgo.ConsumerGroup(c.cfg.Group),
+	c.session = &sessionErrors{group: c.cfg.Group, health: &c.health}
+	options := append(slices.Clone(c.cfg.Options), kgo.WithContext(alive), kgo.ConsumerGroup(c.cfg.Group), kgo.WithHooks(c.session),
 		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
 		kgo.ConsumeStartOffset(kgo.NewOffset().AtStart()), kgo.ConsumeResetOffset(kgo.NoResetOffset()), // see resume and reset
 		kgo.AdjustFetchOffsetsFn(c.resume), kgo.OnPartitionsAssigned(c.assigned), kgo.OnPartitionsRevoked(c.revoked), kgo.OnPartitionsLost(c.lost))

@@ -303,3 +303,23 @@ func TestAMonitorReportsOutagesAndStalledWrites(t *testing.T) {
 		wantProblem(t, m.Problem(), "")
 	})
 }
+
+func TestAnOutageThatEndedWhileABatchWasHandledLeavesNoProblem(t *testing.T) {
+	scenario(t, func(t *testing.T, c *cluster) {
+		consumer, release := kafkaclient.NewConsumer(c.config("auto.offset.reset=earliest")), make(chan struct{})
+		ctx, cancel := context.WithCancel(t.Context())
+		done := make(chan error, 1)
+		c.produce("t", 0, "a")
+		go func() { done <- consumer.Run(ctx, 100, func(kafkaclient.Batch) error { <-release; return nil }) }()
+		advance(quiet)
+		c.Close()
+		advance(3 * time.Minute)
+		c.start()
+		advance(time.Minute)
+		close(release)
+		advance(quiet)
+		wantProblem(t, consumer.Problem(), "")
+		cancel()
+		c.must(<-done)
+	})
+}

@@ -19,7 +19,7 @@ func (c *Consumer) handleErrors(ctx context.Context, client *kgo.Client, fetches
 		var loss *kgo.ErrDataLoss
 		switch partition := (Partition{topic, index}); {
 		case errors.As(err, &session):
-			c.health.fail(wholeGroup, fmt.Errorf("cannot join group %s: %w%s", c.cfg.Group, explain(session.Err), joinHint(session.Err)))
+			c.session.polled(session.Err)
 		case errors.Is(err, context.Canceled):
 			return
 		case errors.As(err, &loss):
@@ -42,18 +42,6 @@ func (c *Consumer) handleErrors(ctx context.Context, client *kgo.Client, fetches
 	for topic, indexes := range outOfRange {
 		c.reset(ctx, client, topic, indexes)
 	}
-}
-
-func joinHint(err error) string {
-	switch {
-	case errors.Is(err, kerr.InconsistentGroupProtocol):
-		return " Set partition.assignment.strategy to an assignor that the other members have."
-	case errors.Is(err, kerr.InvalidSessionTimeout):
-		return " Change session.timeout.ms."
-	case errors.Is(err, kerr.FencedInstanceID):
-		return " Give every agent its own group.instance.id."
-	}
-	return ""
 }
 
 // truncated follows franz-go to where a partition's log diverges from what was read.
