@@ -87,8 +87,12 @@ func history(t testing.TB, clean bool) (dir string, acks []ack) {
 // copyTree copies a store; long zeros at the end of files stay holes.
 func copyTree(t testing.TB, from, to string) {
 	t.Helper()
+	// An open store goes on committing and deleting. As after a crash, the witness must not be ahead of Badger.
+	witness, _ := os.ReadFile(filepath.Join(from, "witness"))
 	err := filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
-		if err != nil {
+		if path != from && errors.Is(err, fs.ErrNotExist) {
+			return nil
+		} else if err != nil {
 			return err
 		}
 		rel, _ := filepath.Rel(from, path)
@@ -97,8 +101,13 @@ func copyTree(t testing.TB, from, to string) {
 			return os.MkdirAll(dst, 0o700)
 		}
 		b, err := os.ReadFile(path)
-		if err != nil {
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil
+		} else if err != nil {
 			return err
+		}
+		if rel == "witness" {
+			b = witness
 		}
 		if err := os.WriteFile(dst, trimZeros(b), 0o600); err != nil {
 			return err
