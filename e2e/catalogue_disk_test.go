@@ -239,7 +239,7 @@ func TestCatalogueSlowAndHungFsync(t *testing.T) {
 }
 
 // fileToHarm is the largest segment of a data directory, or else a file of a random kind.
-// The files that a repair has set aside are no longer in use.
+// It leaves out the files that a repair has set aside.
 func fileToHarm(t *testing.T, rnd *rand.Rand, data string, segment bool) string {
 	t.Helper()
 	kinds := filesIn(t, data)

@@ -84,12 +84,18 @@ func history(t testing.TB, clean bool) (dir string, acks []ack) {
 	return to, acks
 }
 
-// copyTree copies a store; long zeros at the end of files stay holes.
 func copyTree(t testing.TB, from, to string) {
 	t.Helper()
+	if err := copyStore(from, to); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// copyStore copies a store; long zeros at the end of files stay holes.
+func copyStore(from, to string) error {
 	// An open store goes on committing and deleting. As after a crash, the witness must not be ahead of Badger.
 	witness, _ := os.ReadFile(filepath.Join(from, "witness"))
-	err := filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
+	return filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
 		if path != from && errors.Is(err, fs.ErrNotExist) {
 			return nil
 		} else if err != nil {
@@ -114,9 +120,6 @@ func copyTree(t testing.TB, from, to string) {
 		}
 		return os.Truncate(dst, int64(len(b)))
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // trimZeros is bytes.TrimRight for very many zeros.

@@ -1,10 +1,6 @@
 package persistence
 
 import (
-	"io/fs"
-	"os"
-	"path/filepath"
-	"strings"
 	"time"
 )
 
@@ -49,28 +45,6 @@ func (s *Store) ReclaimForTest() error {
 		}
 	}
 	return nil
-}
-
-// CopyForTest copies a running store as kill -9 would leave it; holes stay holes.
-func CopyForTest(from, to string) error {
-	witness, err := os.ReadFile(filepath.Join(from, "witness")) // first: it must not be ahead
-	if err != nil {
-		return err
-	}
-	err = filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		target := filepath.Join(to, strings.TrimPrefix(path, from))
-		if d.IsDir() {
-			return os.MkdirAll(target, 0o700)
-		}
-		return copyFile(path, target)
-	})
-	if err != nil {
-		return err
-	}
-	return os.WriteFile(filepath.Join(to, "witness"), witness, 0o600)
 }
 
 // PurgeForTest purges Badger now.

@@ -77,9 +77,7 @@ func wantSegmentsBelow(t testing.TB, dir string, limit int64) {
 func copyOf(t testing.TB, dir string) string {
 	t.Helper()
 	to := t.TempDir()
-	if err := persistence.CopyForTest(dir, to); err != nil {
-		t.Fatal(err)
-	}
+	copyTree(t, dir, to)
 	return to
 }
 
@@ -331,7 +329,7 @@ func (c *stepCopies) Before(op, _ string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	to := c.t.TempDir()
-	if err := persistence.CopyForTest(c.dir, to); err != nil {
+	if err := copyStore(c.dir, to); err != nil {
 		c.t.Error(err)
 	}
 	c.dirs[fmt.Sprintf("%02d %s", len(c.dirs), op)] = to
