@@ -18,6 +18,7 @@ import (
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/e2e/totals"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/storetest"
 )
 
 // tap reports every step of one name.
@@ -86,49 +87,9 @@ func history(t testing.TB, clean bool) (dir string, acks []ack) {
 
 func copyTree(t testing.TB, from, to string) {
 	t.Helper()
-	if err := copyStore(from, to); err != nil {
+	if err := storetest.Copy(from, to); err != nil {
 		t.Fatal(err)
 	}
-}
-
-// copyStore copies a store; long zeros at the end of files stay holes.
-func copyStore(from, to string) error {
-	// An open store goes on committing and deleting. As after a crash, the witness must not be ahead of Badger.
-	witness, _ := os.ReadFile(filepath.Join(from, "witness"))
-	return filepath.WalkDir(from, func(path string, d fs.DirEntry, err error) error {
-		if path != from && errors.Is(err, fs.ErrNotExist) {
-			return nil
-		} else if err != nil {
-			return err
-		}
-		rel, _ := filepath.Rel(from, path)
-		dst := filepath.Join(to, rel)
-		if d.IsDir() {
-			return os.MkdirAll(dst, 0o700)
-		}
-		b, err := os.ReadFile(path)
-		if errors.Is(err, fs.ErrNotExist) {
-			return nil
-		} else if err != nil {
-			return err
-		}
-		if rel == "witness" {
-			b = witness
-		}
-		if err := os.WriteFile(dst, trimZeros(b), 0o600); err != nil {
-			return err
-		}
-		return os.Truncate(dst, int64(len(b)))
-	})
-}
-
-// trimZeros is bytes.TrimRight for very many zeros.
-func trimZeros(b []byte) []byte {
-	zeros := make([]byte, 4<<10)
-	for len(b) > len(zeros) && bytes.Equal(b[len(b)-len(zeros):], zeros) {
-		b = b[:len(b)-len(zeros)]
-	}
-	return bytes.TrimRight(b, "\x00")
 }
 
 // filesOf lists the files of a store by kind.
@@ -174,7 +135,7 @@ func rewrite(path string, change func([]byte) []byte) error {
 	if err != nil {
 		return err
 	}
-	used := trimZeros(b)
+	used := storetest.TrimZeros(b)
 	if len(used) == 0 {
 		return nil
 	}

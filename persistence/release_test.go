@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
+	"github.com/sluicehq/sluice/persistence/storetest"
 )
 
 const (
@@ -329,7 +330,7 @@ func (c *stepCopies) Before(op, _ string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	to := c.t.TempDir()
-	if err := copyStore(c.dir, to); err != nil {
+	if err := storetest.Copy(c.dir, to); err != nil {
 		c.t.Error(err)
 	}
 	c.dirs[fmt.Sprintf("%02d %s", len(c.dirs), op)] = to

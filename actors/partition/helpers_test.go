@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/persistence/storetest"
 )
 
 func TestMain(m *testing.M) {
@@ -126,7 +127,7 @@ func (n *node) reopen() {
 func (n *node) crash() *node {
 	n.t.Helper()
 	dir := n.t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS(n.dir)); err != nil {
+	if err := storetest.Copy(n.dir, dir); err != nil {
 		n.t.Fatal(err)
 	}
 	return newNode(n.t, dir, n.change...)

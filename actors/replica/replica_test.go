@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/persistence/storetest"
 )
 
 func TestMain(m *testing.M) {
@@ -354,7 +355,7 @@ func TestAVoteIsOnDiskBeforeItIsAnswered(t *testing.T) {
 		t.Fatalf("sent %v, want a vote", o.sent)
 	}
 	dir := t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS(o.dir)); err != nil { // killed now
+	if err := storetest.Copy(o.dir, dir); err != nil { // killed now
 		t.Fatal(err)
 	}
 	again := newOwner(t, 1, dir, persistence.Interval(time.Hour), 1, 2, 3)

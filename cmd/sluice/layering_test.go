@@ -22,7 +22,7 @@ var layers = [][]string{
 	{"cmd/sluice/internal/terminal", "topologies/internal/redact", "runtime/internal/peeruid", "runtime/internal/socketpath", "runtime/internal/security", "topologies/jaas", "topologies/javalocale", "topologies/javazone"},
 	{"actors/internal/hadoopconf", "actors/internal/kerberos", "actors/internal/pb", "actors/internal/puterr", "actors/internal/servertext", "actors/internal/zookeeper/zktest", "runtime/internal/ganglia"},
 	{"actors/internal/flumelog", "actors/internal/hadoopsasl", "actors/gssapi"},
-	{"actors/backoff", "actors/faultpoint", "persistence/binread", "persistence/encryption", "persistence/internal/compactguard", "persistence/membudget", "runtime/internal/memlimit"},
+	{"actors/backoff", "actors/faultpoint", "persistence/binread", "persistence/encryption", "persistence/internal/compactguard", "persistence/membudget", "persistence/storetest", "runtime/internal/memlimit"},
 	{"actors/internal/jceks", "persistence/record", "topologies/kinds", "topologies/configs"},
 	{"topologies/javaclass"},
 	{"actors/internal/zookeeper"},

@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/raftstate"
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/persistence/storetest"
 )
 
 // heard has a message whenever the witness is about to be written.
@@ -60,7 +61,7 @@ func TestABlankBatchTakesOthersOverWhatWasGivenUp(t *testing.T) {
 		<-witness
 	}
 	crashed := t.TempDir()
-	if err := errors.Join(os.CopyFS(crashed, os.DirFS(dir)), s.Close()); err != nil {
+	if err := errors.Join(storetest.Copy(dir, crashed), s.Close()); err != nil {
 		t.Fatal(err)
 	}
 	options.BootID = "second"

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
-	"os"
 	"strconv"
 	"testing"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/storetest"
 	"github.com/sluicehq/sluice/runtime/transport"
 )
 
@@ -194,7 +194,7 @@ func (c *Cluster) Kill(n int32) {
 func (c *Cluster) Copy(n int32) (dir string) {
 	c.t.Helper()
 	dir = c.t.TempDir()
-	if err := os.CopyFS(dir, os.DirFS(c.Nodes[n].dir)); err != nil {
+	if err := storetest.Copy(c.Nodes[n].dir, dir); err != nil {
 		c.t.Fatal(err)
 	}
 	return dir
