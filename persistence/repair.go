@@ -106,7 +106,8 @@ func (r *repair) replaceBadger() error {
 	if err := r.dir.setAside(); err != nil {
 		return err
 	}
-	if err := r.dir.tryBadger(r.dir.badgerDir()); err == nil && r.kv.db == nil && hasManifest(r.dir.badgerDir()) {
+	// The MANIFEST is looked for first: the trial would create one.
+	if r.kv.db == nil && hasManifest(r.dir.badgerDir()) && r.dir.tryBadger(r.dir.badgerDir()) == nil {
 		return nil // damage that it can live with; what is missing will show
 	}
 	kept := damagedName(r.dir.badgerDir())
@@ -131,18 +132,19 @@ func (r *repair) mend(w testimony) error {
 	if err != nil {
 		return err
 	}
-	surveys := map[uint32]*survey{}
+	surveys, readopted := map[uint32]*survey{}, map[uint32]bool{}
 	for _, v := range all {
 		surveys[v.gid] = v
 		if r.catalogue.byGID(v.gid) == nil && v.known && !r.tender.forgets(v.gid) {
 			if err := r.readopt(v); err != nil {
 				return fmt.Errorf("log %s: %w", v.reg.name, err)
 			}
+			readopted[v.gid] = true
 		}
 		r.catalogue.reserveBelow(v.gid + 1)
 		r.queue.resumeAfter(v.last.Write)
 	}
-	if err := r.restoreState(all); err != nil {
+	if err := r.restoreState(all, readopted); err != nil {
 		return err
 	}
 	for _, l := range r.catalogue.sortedLogs() {
@@ -170,18 +172,20 @@ func (r *repair) readopt(v *survey) error {
 	return r.queue.Do(&Write{Sets: []KV{{registryKey(v.gid), v.reg.encode()}, {logKey(v.gid, 'f'), appendOffset(nil, v.start)}}})
 }
 
-// restoreState sets what the segments know of the state of the logs: all of
-// it if Badger is new, else what frames behind the last transaction set.
-func (r *repair) restoreState(all []*survey) error {
-	if !r.fresh {
-		for _, v := range all {
-			var pos segment.Position
-			if l := r.catalogue.byGID(v.gid); l != nil {
-				pos, _ = r.kv.position(l) // of one that cannot be read, all frames count
-			}
-			v.states = nil
-			v.metas = slices.DeleteFunc(v.metas, func(m indexed) bool { return m.index <= pos.Index })
+// restoreState sets what the segments know of the state of the logs: all of it for
+// those that Badger has lost, else what frames behind the last transaction set.
+// Without its membership, a replica would be repaired as if it were the only one.
+func (r *repair) restoreState(all []*survey, readopted map[uint32]bool) error {
+	for _, v := range all {
+		if r.fresh || readopted[v.gid] {
+			continue
 		}
+		var pos segment.Position
+		if l := r.catalogue.byGID(v.gid); l != nil {
+			pos, _ = r.kv.position(l) // of one that cannot be read, all frames count
+		}
+		v.states = nil
+		v.metas = slices.DeleteFunc(v.metas, func(m indexed) bool { return m.index <= pos.Index })
 	}
 	state, err := stateOf(all)
 	if err != nil {

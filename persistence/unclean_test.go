@@ -244,6 +244,38 @@ func TestARepairedLogOfSeveralEndsBeforeItsGap(t *testing.T) {
 	}
 }
 
+// Taken for the only member, a replica would skip to an index that its leader
+// reads as an acknowledgement of everything.
+func TestARepairThatLosesBadgerKeepsTheMembership(t *testing.T) {
+	const manifestHeader = 8
+	for name, harm := range map[string]func(path string) error{
+		"MANIFEST deleted":         os.Remove,
+		"MANIFEST names no tables": func(path string) error { return os.Truncate(path, manifestHeader) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := t.TempDir()
+			s := open(t, dir)
+			r := openRaft(t, s, persistence.Always)
+			r.members(1, 2, 3)
+			r.lead()
+			r.put(small, 20<<10)
+			closeStore(t, s)
+			if err := harm(filepath.Join(dir, "badger", "MANIFEST")); err != nil {
+				t.Fatal(err)
+			}
+			if _, err := persistence.Repair(dir, true, persistence.Options{Keys: suiteKeys, Log: quiet, MinFree: 1 << 20}); err != nil {
+				t.Fatal(err)
+			}
+			s = open(t, dir)
+			defer closeStore(t, s)
+			r = openRaft(t, s, persistence.Always)
+			if why, err := r.l.Unclean(); err != nil || why == "" || r.index != 0 || r.l.Next() != 0 {
+				t.Errorf("the log ends at entry %d and offset %d, unclean: %q, %v; want it empty and unclean", r.index, r.l.Next(), why, err)
+			}
+		})
+	}
+}
+
 // A replica that finds its log damaged while it runs begins another: what it
 // promised to the group is kept, whenever it is stopped.
 func TestARenewedLogKeepsItsPromisesAndNothingElse(t *testing.T) {
