@@ -128,6 +128,11 @@ func hasManifest(dir string) bool {
 
 // mend makes every log whole: the union of what Badger and the segments hold.
 func (r *repair) mend(w testimony) error {
+	if r.behind {
+		if err := r.queue.Do(&Write{Sets: []KV{{RepairedKey(), []byte{1}}}}); err != nil {
+			return err
+		}
+	}
 	all, err := r.dir.surveyAll()
 	if err != nil {
 		return err

@@ -239,3 +239,7 @@ func (s *Store) Restored() (r Restored, err error) { return s.kv.Restored() }
 // cluster expects on this node. Those created after the snapshot are made here as stale
 // replicas: as new ones they would vote, and could elect a leader without the data.
 func (s *Store) AdoptLogs(names []string) error { return s.catalogue.AdoptLogs(names) }
+
+// RecreateLogs completes the repair of a cluster member; see RepairedKey. Of the named raft
+// logs, those that are missing or empty become unclean replicas whose loss is accepted.
+func (s *Store) RecreateLogs(names []string) error { return s.catalogue.RecreateLogs(names) }

@@ -115,6 +115,7 @@ type Broker struct {
 	// decidedAlone: when the metadata was started nobody else had a say in it.
 	decidedAlone bool
 	restored     persistence.Restored // the last restore of the store, if any
+	repaired     atomic.Bool          // logs may be missing; see persistence.RepairedKey
 
 	// Of messages to other nodes and from them.
 	unwatch func()
@@ -156,7 +157,12 @@ func Start(ctx context.Context, env Env) (*Broker, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start the broker: %w", err)
 	}
+	_, repaired, err := env.Store.Get(persistence.RepairedKey())
+	if err != nil {
+		return nil, fmt.Errorf("start the broker: %w", err)
+	}
 	b := &Broker{env: env, run: rand.Uint64(), restored: restored}
+	b.repaired.Store(repaired)
 	b.topics.Store(&map[string]*running{})
 	b.registrar.loop = newLoop("registration", b.keepRegistered)
 	b.follow.loop = newLoop("metadata-reconciler", b.reconcile)
@@ -244,6 +250,9 @@ func (b *Broker) startMetadata(ctx context.Context, founders []int32) error {
 		return err
 	}
 	lost := b.env.Exchange != nil && len(known) > 0 && slices.Contains(founders, b.env.Settings.Node) && b.anew()
+	if err := b.recreateMetadataLog(founders); err != nil {
+		return err
+	}
 	stale := b.registrar.stale.Load()
 	metadata, err := partition.Start(b.under, partition.Env{
 		Store: b.env.Store, Tree: b.env.Tree, Log: b.env.Log, Node: uint64(b.env.Settings.Node),

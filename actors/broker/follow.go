@@ -59,6 +59,9 @@ func (b *Broker) reconcile(in *incarnation) {
 		}
 		current := b.current(image)
 		err := b.adoptRestored(image)
+		if err == nil {
+			err = b.recreatePartitionLogs(image)
+		}
 		if err == nil && r.last == nil {
 			err = r.stopOrphans(ctx)
 		}
@@ -89,7 +92,7 @@ func (b *Broker) holdBack(image *controller.Image, since time.Time) time.Duratio
 	if b.current(image) {
 		return 0
 	}
-	if me, known := image.Broker(b.env.Settings.Node); !known || me.Store != b.env.StoreID || b.restored.Adopting {
+	if me, known := image.Broker(b.env.Settings.Node); !known || me.Store != b.env.StoreID || b.restored.Adopting || b.repaired.Load() {
 		return aloneAfter // whose image is it?
 	}
 	return max(0, aloneAfter-time.Since(since))

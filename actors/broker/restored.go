@@ -13,7 +13,15 @@ func (b *Broker) adoptRestored(image *controller.Image) error {
 	if !b.restored.Adopting {
 		return nil
 	}
-	var names []string
+	if err := b.env.Store.AdoptLogs(b.expectedLogs(image)); err != nil {
+		return fmt.Errorf("prepare the replicas of a restored node: %w", err)
+	}
+	b.restored.Adopting = false
+	return nil
+}
+
+// expectedLogs names the logs of the replicas that image places on this node.
+func (b *Broker) expectedLogs(image *controller.Image) (names []string) {
 	for _, t := range image.Topics() {
 		for n := range t.Partitions {
 			if b.belongs(&t.Partitions[n]) {
@@ -21,9 +29,5 @@ func (b *Broker) adoptRestored(image *controller.Image) error {
 			}
 		}
 	}
-	if err := b.env.Store.AdoptLogs(names); err != nil {
-		return fmt.Errorf("prepare the replicas of a restored node: %w", err)
-	}
-	b.restored.Adopting = false
-	return nil
+	return names
 }
