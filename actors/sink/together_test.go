@@ -252,7 +252,7 @@ func TestBehindASinkThatHangsTheOthersStopInTheEnd(t *testing.T) {
 	tier.Long(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		hangs := make(chan bool)
-		first := true
+		var hung atomic.Bool
 		e := s.ensemble(chance(t), []string{"k1", "k2"}, func(name string) func(*rand.Rand) (time.Duration, error) {
 			return func(*rand.Rand) (time.Duration, error) { return 0, nil }
 		})
@@ -261,8 +261,7 @@ func TestBehindASinkThatHangsTheOthersStopInTheEnd(t *testing.T) {
 			made, err := inner(env)
 			if env.Name == "k2" {
 				return &stuck{made, func() {
-					if first {
-						first = false
+					if !hung.Swap(true) {
 						<-hangs
 					}
 				}}, err
@@ -270,7 +269,10 @@ func TestBehindASinkThatHangsTheOthersStopInTheEnd(t *testing.T) {
 			return made, err
 		}
 		e.send(20)
-		refs := e.play()
+		// k2 starts alone, or k1 might take the first records, and rightly keep them.
+		refs := []sink.Ref{s.start(e.c, "default", nil, "k2")}
+		s.Until("k2 hangs with the first records", hung.Load)
+		refs = append(refs, s.start(e.c, "default", nil, "k1"))
 		s.Until("a record is delivered", func() bool { return len(e.tapes["k1"].all()) > 0 })
 		go func() {
 			for e.all() < 100_000 {
