@@ -6,11 +6,17 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 
 	"github.com/sluicehq/sluice/e2e/gen"
 	"github.com/sluicehq/sluice/e2e/tier"
+)
+
+var (
+	channelBytes = regexp.MustCompile(`(?m)^channel/.* (\d+)$`)
+	lostOffsets  = regexp.MustCompile(`(?m)offsets (\d+) to (\d+): permanently lost$`)
 )
 
 // A backlog grows under each codec in turn, with a kill after each. Then it must survive every
@@ -27,50 +33,74 @@ func TestACompressedBacklogSurvivesKillsToolsAndADowngrade(t *testing.T) {
 		mustSucceed(t, os.WriteFile(data+".conf", []byte(conf), 0o600))
 		n := start(t, data+".stderr", command(wrap, append([]string{"agent", "-n", "a", "-f", data + ".conf", "--data", data, "--http", "127.0.0.1:0", "--ready-json"}, flags...)...))
 		n.mustBeReady()
-		want := regexp.MustCompile(fmt.Sprintf(`sluice_ledger_events\{account="held",[^}]*\} %d\n`, held))
+		// Not the ledger's "held", which includes events that a kill would send back to the source.
+		want := regexp.MustCompile(fmt.Sprintf(`sluice_channel_events\{[^}]*\} %d\n`, held))
 		until(t, fmt.Sprint("the channel holds ", held), func() bool { return want.MatchString(n.get("/metrics")) })
 		return n
 	}
-	mustCall := func(t *testing.T, args ...string) {
-		if out, errs, code := call(t, args...); code != 0 {
+	mustCall := func(t *testing.T, args ...string) string {
+		out, errs, code := call(t, args...)
+		if code != 0 {
 			t.Fatalf("%v: exit %d\n%s%s", args, code, out, errs)
 		}
+		return out
 	}
 
 	var text []byte
-	lines, grown := gen.New(gen.Seed), map[string]int64{}
+	lines, grown, stored := gen.New(gen.Seed), map[string]int{}, 0
 	for i, codec := range []string{"zstd", "none", "lz4"} {
 		for range linesPerCodec {
 			text = lines.Next(text)
 		}
 		mustSucceed(t, os.WriteFile(filepath.Join(dir, "in"), text, 0o600))
-		before := bytesIn(filepath.Join(data, "segments"))
 		run(t, nil, data, "a.channels.c.compression = "+codec+"\n", (i+1)*linesPerCodec).kill()
-		grown[codec] = bytesIn(filepath.Join(data, "segments")) - before
+		// Files overstate the size, as recovery copies the frames that it replays. check counts each
+		// batch once, but only in a recovered store: the backup recovers a copy.
+		probe := filepath.Join(dir, codec)
+		copyDir(t, data, probe)
+		mustCall(t, "backup", probe, probe+".backup")
+		report := mustCall(t, "check", probe)
+		found := channelBytes.FindStringSubmatch(report)
+		if found == nil {
+			t.Fatalf("check lists no channel:\n%s", report)
+		}
+		size, _ := strconv.Atoi(found[1]) // only digits match
+		grown[codec], stored = size-stored, size
 	}
-	if grown["zstd"] > grown["none"]/2 || grown["lz4"] > grown["none"]*3/4 {
-		t.Errorf("bytes in segments: %v", grown)
+	if grown["zstd"] <= 0 || grown["zstd"] > grown["none"]/2 || grown["lz4"] > grown["none"]*3/4 {
+		t.Errorf("bytes stored: %v", grown)
 	}
 	mustCall(t, "check", data)
 	mustCall(t, "backup", data, filepath.Join(dir, "backup"))
 	key := filepath.Join(dir, "key")
 	mustCall(t, "encryption", "init", key)
 
-	deliver := func(t *testing.T, wrap []string, data string, flags ...string) {
+	all := slices.Collect(strings.Lines(string(text)))
+	deliver := func(t *testing.T, want, wrap []string, data string, flags ...string) {
 		out := t.TempDir()
 		run(t, wrap, data, "a.sinks = k\na.sinks.k.type = file_roll\na.sinks.k.channel = c\na.sinks.k.sink.rollInterval = 0\na.sinks.k.sink.directory = "+out+"\n", 0, flags...).stop()
 		files, _ := filepath.Glob(filepath.Join(out, "*"))
-		mustDeliver(t, linesOfFiles(t, files...), slices.Collect(strings.Lines(string(text))))
+		mustDeliver(t, linesOfFiles(t, files...), want)
 	}
 	t.Run("restored with encryption", func(t *testing.T) {
 		mustCall(t, "restore", filepath.Join(dir, "backup"), data+".restored", "--encrypt", "--encryption-key-file", key)
-		deliver(t, nil, data+".restored", "--encryption-key-file", key)
+		deliver(t, all, nil, data+".restored", "--encryption-key-file", key)
 	})
 	t.Run("repaired without Badger", func(t *testing.T) {
 		copyDir(t, data, data+".repaired")
 		mustSucceed(t, os.RemoveAll(filepath.Join(data+".repaired", "badger")))
-		mustCall(t, "repair", "--accept-loss", data+".repaired")
-		deliver(t, nil, data+".repaired")
+		report := mustCall(t, "repair", "--accept-loss", data+".repaired")
+		// Small batches may be stored in Badger alone. The repair must name those.
+		want := slices.Clone(all)
+		for _, lost := range slices.Backward(lostOffsets.FindAllStringSubmatch(report, -1)) {
+			first, _ := strconv.Atoi(lost[1]) // only digits match
+			last, _ := strconv.Atoi(lost[2])
+			want = slices.Delete(want, first, last+1)
+		}
+		if len(want) < len(all)*9/10 {
+			t.Fatalf("the repair keeps %d of %d events:\n%s", len(want), len(all), report)
+		}
+		deliver(t, want, nil, data+".repaired")
 	})
-	t.Run("read by the last release", func(t *testing.T) { deliver(t, asReleased(t), data) })
+	t.Run("read by the last release", func(t *testing.T) { deliver(t, all, asReleased(t), data) })
 }
