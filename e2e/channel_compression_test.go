@@ -1,12 +1,12 @@
 package e2e
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -14,10 +14,20 @@ import (
 	"github.com/sluicehq/sluice/e2e/tier"
 )
 
-var (
-	channelBytes = regexp.MustCompile(`(?m)^channel/.* (\d+)$`)
-	lostOffsets  = regexp.MustCompile(`(?m)offsets (\d+) to (\d+): permanently lost$`)
-)
+// storeReport is what check and repair say about a store.
+type storeReport struct {
+	Logs   []struct{ Bytes int }
+	Doubts []doubt
+}
+
+func mustReport(t *testing.T, args ...string) (report storeReport) {
+	t.Helper()
+	out, errs, code := call(t, append(args, "-o", "json")...)
+	if err := json.Unmarshal([]byte(out), &report); err != nil || code != 0 {
+		t.Fatalf("%v: exit %d, %v\n%s%s", args, code, err, out, errs)
+	}
+	return report
+}
 
 // A backlog grows under each codec in turn, with a kill after each. Then it must survive every
 // tool that handles a store, and the last release must read it.
@@ -38,13 +48,6 @@ func TestACompressedBacklogSurvivesKillsToolsAndADowngrade(t *testing.T) {
 		until(t, fmt.Sprint("the channel holds ", held), func() bool { return want.MatchString(n.get("/metrics")) })
 		return n
 	}
-	mustCall := func(t *testing.T, args ...string) string {
-		out, errs, code := call(t, args...)
-		if code != 0 {
-			t.Fatalf("%v: exit %d\n%s%s", args, code, out, errs)
-		}
-		return out
-	}
 
 	var text []byte
 	lines, grown, stored := gen.New(gen.Seed), map[string]int{}, 0
@@ -58,22 +61,20 @@ func TestACompressedBacklogSurvivesKillsToolsAndADowngrade(t *testing.T) {
 		// batch once, but only in a recovered store: the backup recovers a copy.
 		probe := filepath.Join(dir, codec)
 		copyDir(t, data, probe)
-		mustCall(t, "backup", probe, probe+".backup")
-		report := mustCall(t, "check", probe)
-		found := channelBytes.FindStringSubmatch(report)
-		if found == nil {
-			t.Fatalf("check lists no channel:\n%s", report)
+		expectExit(t, 0, "", "backup", probe, probe+".backup")
+		logs := mustReport(t, "check", probe).Logs
+		if len(logs) != 1 {
+			t.Fatalf("check lists %d logs, want the channel's alone", len(logs))
 		}
-		size, _ := strconv.Atoi(found[1]) // only digits match
-		grown[codec], stored = size-stored, size
+		grown[codec], stored = logs[0].Bytes-stored, logs[0].Bytes
 	}
 	if grown["zstd"] <= 0 || grown["zstd"] > grown["none"]/2 || grown["lz4"] > grown["none"]*3/4 {
 		t.Errorf("bytes stored: %v", grown)
 	}
-	mustCall(t, "check", data)
-	mustCall(t, "backup", data, filepath.Join(dir, "backup"))
+	expectExit(t, 0, "", "check", data)
+	expectExit(t, 0, "", "backup", data, filepath.Join(dir, "backup"))
 	key := filepath.Join(dir, "key")
-	mustCall(t, "encryption", "init", key)
+	expectExit(t, 0, "", "encryption", "init", key)
 
 	all := slices.Collect(strings.Lines(string(text)))
 	deliver := func(t *testing.T, want, wrap []string, data string, flags ...string) {
@@ -83,22 +84,22 @@ func TestACompressedBacklogSurvivesKillsToolsAndADowngrade(t *testing.T) {
 		mustDeliver(t, linesOfFiles(t, files...), want)
 	}
 	t.Run("restored with encryption", func(t *testing.T) {
-		mustCall(t, "restore", filepath.Join(dir, "backup"), data+".restored", "--encrypt", "--encryption-key-file", key)
+		expectExit(t, 0, "", "restore", filepath.Join(dir, "backup"), data+".restored", "--encrypt", "--encryption-key-file", key)
 		deliver(t, all, nil, data+".restored", "--encryption-key-file", key)
 	})
 	t.Run("repaired without Badger", func(t *testing.T) {
 		copyDir(t, data, data+".repaired")
 		mustSucceed(t, os.RemoveAll(filepath.Join(data+".repaired", "badger")))
-		report := mustCall(t, "repair", "--accept-loss", data+".repaired")
+		report := mustReport(t, "repair", "--accept-loss", data+".repaired")
 		// Small batches may be stored in Badger alone. The repair must name those.
 		want := slices.Clone(all)
-		for _, lost := range slices.Backward(lostOffsets.FindAllStringSubmatch(report, -1)) {
-			first, _ := strconv.Atoi(lost[1]) // only digits match
-			last, _ := strconv.Atoi(lost[2])
-			want = slices.Delete(want, first, last+1)
+		for _, d := range slices.Backward(report.Doubts) {
+			if d.What == "permanently lost" {
+				want = slices.Delete(want, d.First, d.Next)
+			}
 		}
 		if len(want) < len(all)*9/10 {
-			t.Fatalf("the repair keeps %d of %d events:\n%s", len(want), len(all), report)
+			t.Fatalf("the repair keeps %d of %d events: %v", len(want), len(all), report.Doubts)
 		}
 		deliver(t, want, nil, data+".repaired")
 	})
