@@ -19,6 +19,8 @@ func (d Doubt) String() string {
 	switch {
 	case d.Log == "":
 		return d.What
+	case d.First == d.Next && d.First > 0: // the end is unknown
+		return fmt.Sprintf("log %s, offsets from %d on: %s", d.Log, d.First, d.What)
 	case d.First == d.Next:
 		return fmt.Sprintf("log %s: %s", d.Log, d.What)
 	}

@@ -404,3 +404,16 @@ func damageOnce(t *testing.T, from, rel string, acks []ack, what string, harm fu
 	}
 	return "refused"
 }
+
+func TestADoubtNamesTheOffsetsThatAreKnown(t *testing.T) {
+	for want, d := range map[string]persistence.Doubt{
+		"lost":                            {What: "lost"},
+		"log a: lost":                     {Log: "a", What: "lost"},
+		"log a, offsets 12 to 19: lost":   {Log: "a", First: 12, Next: 20, What: "lost"},
+		"log a, offsets from 12 on: lost": {Log: "a", First: 12, Next: 12, What: "lost"},
+	} {
+		if got := d.String(); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
