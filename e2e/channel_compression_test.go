@@ -77,15 +77,15 @@ func TestACompressedBacklogSurvivesKillsToolsAndADowngrade(t *testing.T) {
 	expectExit(t, 0, "", "encryption", "init", key)
 
 	all := slices.Collect(strings.Lines(string(text)))
-	deliver := func(t *testing.T, want, wrap []string, data string, flags ...string) {
+	deliver := func(t *testing.T, want, wrap []string, data, more string, flags ...string) {
 		out := t.TempDir()
-		run(t, wrap, data, "a.sinks = k\na.sinks.k.type = file_roll\na.sinks.k.channel = c\na.sinks.k.sink.rollInterval = 0\na.sinks.k.sink.directory = "+out+"\n", 0, flags...).stop()
+		run(t, wrap, data, "a.sinks = k\na.sinks.k.type = file_roll\na.sinks.k.channel = c\na.sinks.k.sink.rollInterval = 0\na.sinks.k.sink.directory = "+out+"\n"+more, 0, flags...).stop()
 		files, _ := filepath.Glob(filepath.Join(out, "*"))
 		mustDeliver(t, linesOfFiles(t, files...), want)
 	}
 	t.Run("restored with encryption", func(t *testing.T) {
 		expectExit(t, 0, "", "restore", filepath.Join(dir, "backup"), data+".restored", "--encrypt", "--encryption-key-file", key)
-		deliver(t, all, nil, data+".restored", "--encryption-key-file", key)
+		deliver(t, all, nil, data+".restored", "", "--encryption-key-file", key)
 	})
 	t.Run("repaired without Badger", func(t *testing.T) {
 		copyDir(t, data, data+".repaired")
@@ -94,14 +94,18 @@ func TestACompressedBacklogSurvivesKillsToolsAndADowngrade(t *testing.T) {
 		// Small batches may be stored in Badger alone. The repair must name those.
 		want := slices.Clone(all)
 		for _, d := range slices.Backward(report.Doubts) {
-			if d.What == "permanently lost" {
+			switch {
+			case d.What == "permanently lost":
 				want = slices.Delete(want, d.First, d.Next)
+			case strings.Contains(d.What, "assigned"): // the tail
+				want = want[:min(d.First, len(want))]
 			}
 		}
 		if len(want) < len(all)*9/10 {
 			t.Fatalf("the repair keeps %d of %d events: %v", len(want), len(all), report.Doubts)
 		}
-		deliver(t, want, nil, data+".repaired")
+		// Without the source, which would read a lost tail again or not, depending on its position file.
+		deliver(t, want, nil, data+".repaired", "a.sources =\n")
 	})
-	t.Run("read by the last release", func(t *testing.T) { deliver(t, all, asReleased(t), data) })
+	t.Run("read by the last release", func(t *testing.T) { deliver(t, all, asReleased(t), data, "") })
 }
