@@ -37,8 +37,6 @@ func (a *Actor) Receive(ctx actor.Context) {
 		ctx.Respond(Spawned{pid, err})
 	case listChildren:
 		ctx.Respond(children(slices.Clone(ctx.Children()))) // it is the actor's own slice
-	case crashed:
-		panic(m.failure)
 	}
 }
 
@@ -80,7 +78,5 @@ func (p *Peer) Receive(ctx actor.Context) {
 		p.b.leaders.tellAll(m.Node)
 	case ForgetShare:
 		p.b.Share().Forget(m.Group)
-	case crashed:
-		panic(m.failure)
 	}
 }

@@ -43,19 +43,14 @@ func (b *Broker) PanicIn(name, reason string) bool {
 	if !b.Works(name) {
 		return false
 	}
-	l := b.loop(name)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.current.Go(func() { parallel([]func(){func() { panic(reason) }}) })
+	b.loop(name).Current().Start(func() { parallel([]func(){func() { panic(reason) }}) })
 	return true
 }
 
 // Works says whether a loop has an incarnation that was not cancelled.
 func (b *Broker) Works(name string) bool {
-	l := b.loop(name)
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.current != nil && l.current.ctx.Err() == nil
+	run := b.loop(name).Current()
+	return run != nil && run.Ctx.Err() == nil
 }
 
 // InterruptedPass is a pass of the held reconciler that is cancelled after its first topic.

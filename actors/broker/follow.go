@@ -350,7 +350,7 @@ func (b *reconciler) end(ctx context.Context, refs []partition.Ref) error {
 		names = append(names, partition.LogName(r.TopicID(), r.ID().Index))
 	}
 	if len(names) > 0 {
-		b.in.Go(func() { b.deleteLogs(ctx, names) })
+		b.in.Start(func() { b.deleteLogs(ctx, names) })
 	}
 	return nil
 }
@@ -408,6 +408,6 @@ func (b *reconciler) sweep(ctx context.Context, image *controller.Image) {
 	}
 	b.deleteLogs(ctx, left)
 	if len(names) > 0 {
-		b.in.Go(func() { b.deleteLogs(ctx, names) })
+		b.in.Start(func() { b.deleteLogs(ctx, names) })
 	}
 }

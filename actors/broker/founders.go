@@ -125,9 +125,9 @@ const knockAfter = 3 * time.Second
 // The controller says only once that a store is stale, so a restart of the actor must not
 // abandon the request.
 func (b *Broker) register(in *incarnation) (stale bool, err error) {
-	ctx, cancel := context.WithCancel(in.life)
+	ctx, cancel := context.WithCancel(in.Life)
 	defer cancel()
-	in.Go(func() {
+	in.Start(func() {
 		select {
 		case <-time.After(knockAfter):
 		case <-ctx.Done():

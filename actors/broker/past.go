@@ -44,13 +44,13 @@ func (b *Broker) identify() {
 // starts anew, and waits for the others.
 func (b *Broker) outdated() {
 	b.registrar.outdated()
-	go func() {
+	b.goFor("broker", func() {
 		b.starting.Lock()
 		defer b.starting.Unlock()
 		if b.decidedAlone {
 			b.under.system.Root.Send(b.under.broker, supervise.Restart{})
 		}
-	}()
+	})
 }
 
 // untoldAfter is for how long others may still tell of their replicas: those of a

@@ -162,7 +162,7 @@ func (b *Broker) appendFor(m Append, done func(Appended)) {
 		answer(partition.Appended{Base: -1, LogAppendTime: -1, LogStart: -1, Err: err})
 		return
 	}
-	appendSurely(ref, partition.Append{
+	b.appendSurely(ref, partition.Append{
 		Batch: m.Batch, Origin: m.Origin, All: m.CoordinatorEpoch == epochAcksAll, LeaderEpoch: m.Epoch, MarkerCoordinatorEpoch: m.CoordinatorEpoch, Done: answer,
 	})
 }
@@ -171,10 +171,13 @@ func (b *Broker) appendFor(m Append, done func(Appended)) {
 // acks=all. Older nodes refuse a longer message, and ignore any negative epoch.
 const epochAcksAll = -2
 
+// interrupted answers an append whose outcome is unknown.
+var interrupted = partition.Appended{Base: -1, LogAppendTime: -1, LogStart: -1, Err: partition.ErrInterrupted}
+
 // appendSurely appends a batch. A marker that is refused because there is a newer
 // one, or one like it, is refused when that one is committed: it is on its way
 // perhaps, and nothing that is on its way counts.
-func appendSurely(ref partition.Ref, a partition.Append) {
+func (b *Broker) appendSurely(ref partition.Ref, a partition.Append) {
 	done := a.Done
 	a.Done = func(r partition.Appended) {
 		if !errors.Is(r.Err, partitionlog.ErrFenced) && !errors.Is(r.Err, partitionlog.ErrCoordinatorFenced) {
@@ -182,14 +185,14 @@ func appendSurely(ref partition.Ref, a partition.Append) {
 			return
 		}
 		end := ref.LogEnd()
-		go func() {
+		answerLater(b, interrupted, done, func() partition.Appended {
 			ctx, cancel := context.WithTimeout(context.Background(), peerMax)
 			defer cancel()
 			if err := awaitCommit(ctx, ref, a.LeaderEpoch, end); err != nil {
 				r.Err = err
 			}
-			done(r)
-		}()
+			return r
+		})
 	}
 	ref.Append(a)
 }
@@ -238,7 +241,7 @@ func (b *Broker) appendAt(node, epoch int32, id partition.ID, a partition.Append
 			return
 		}
 		a.LeaderEpoch = epoch
-		appendSurely(ref, a)
+		b.appendSurely(ref, a)
 		return
 	}
 	if a.All && a.MarkerCoordinatorEpoch < 0 {
@@ -248,7 +251,7 @@ func (b *Broker) appendAt(node, epoch int32, id partition.ID, a partition.Append
 	if a.Origin == partition.Coordinator {
 		again = askAgain // such a marker is not written twice
 	}
-	go func() {
+	answerLater(b, interrupted, a.Done, func() partition.Appended {
 		m, err := askInOrder[Appended](context.Background(), b, node, again, func(o Order) any {
 			return Append{Order: o, ID: id, Epoch: epoch, Origin: a.Origin, CoordinatorEpoch: a.MarkerCoordinatorEpoch, Batch: a.Batch}
 		})
@@ -258,8 +261,8 @@ func (b *Broker) appendAt(node, epoch int32, id partition.ID, a partition.Append
 			m = Appended{-1, -1, -1, Failure{}}
 			err = fmt.Errorf("append to %s on node %d: %w: %w", id, node, partition.ErrInterrupted, err)
 		}
-		a.Done(partition.Appended{Base: record.Offset(m.Base), LogAppendTime: m.LogAppendTime, LogStart: record.Offset(m.LogStart), Err: err})
-	}()
+		return partition.Appended{Base: record.Offset(m.Base), LogAppendTime: m.LogAppendTime, LogStart: record.Offset(m.LogStart), Err: err}
+	})
 }
 
 // Target is a partition for a sink, whichever node leads it.
@@ -314,12 +317,12 @@ func (b *Broker) fedFor(m Fed, done func(FedTo)) {
 		done(FedTo{-1, failureOf(err)})
 		return
 	}
-	go func() {
+	answerLater(b, FedTo{-1, failureOf(partition.ErrInterrupted)}, done, func() FedTo {
 		ctx, cancel := context.WithTimeout(context.Background(), peerMax)
 		defer cancel()
 		last, err := producer.Local(ref).Fed(ctx, m.Feeder)
-		done(FedTo{last, failureOf(err)})
-	}()
+		return FedTo{last, failureOf(err)}
+	})
 }
 
 // AddToTxn asks the coordinator of a transactional id, on whichever node it is.
@@ -334,15 +337,16 @@ func (b *Broker) AddToTxn(a txn.Add) {
 		a.Done(codes(len(a.Partitions), coordinatorCode(err)))
 		return
 	}
-	go func() {
+	unavailable := codes(len(a.Partitions), kerr.CoordinatorNotAvailable.Code)
+	answerLater(b, unavailable, a.Done, func() []int16 {
 		m, err := askPeer[AddedToTxn](context.Background(), b, away.Node, AddToTxn{
 			a.TransactionalID, a.ProducerID, a.Epoch, a.Version, a.VerifyOnly, a.Wait, a.Partitions,
 		})
 		if err != nil || len(m.Codes) != len(a.Partitions) {
-			m.Codes = codes(len(a.Partitions), kerr.CoordinatorNotAvailable.Code)
+			return unavailable
 		}
-		a.Done(m.Codes)
-	}()
+		return m.Codes
+	})
 }
 
 func (b *Broker) addFor(m AddToTxn, done func(AddedToTxn)) {
@@ -389,15 +393,15 @@ func (b *Broker) Coordinate(id string, body kmsg.Request, done func(kmsg.Respons
 		return
 	}
 	m := Coordinate{id, body.Key(), body.GetVersion(), body.AppendTo(nil)}
-	b.goFor(peerPath, func() {
-		result := group.Refuse(body, kerr.CoordinatorNotAvailable.Code)
-		defer func() { done(result) }() // also after a panic
+	unavailable := group.Refuse(body, kerr.CoordinatorNotAvailable.Code)
+	answerLater(b, unavailable, done, func() kmsg.Response {
 		answer, err := askPeer[Coordinated](context.Background(), b, away.Node, m)
 		resp := body.ResponseKind()
 		resp.SetVersion(m.Version)
-		if err == nil && resp.ReadFrom(answer.Body) == nil {
-			result = resp
+		if err != nil || resp.ReadFrom(answer.Body) != nil {
+			return unavailable
 		}
+		return resp
 	})
 }
 

@@ -112,10 +112,10 @@ func (s *shepherd) look(ctx context.Context) {
 		}
 	}
 	if len(settled) > 0 {
-		s.in.Go(func() { s.tell(ctx, settled) })
+		s.in.Start(func() { s.tell(ctx, settled) })
 	}
 	if len(unbriefed) > 0 && s.briefing.CompareAndSwap(false, true) {
-		s.in.Go(func() { s.brief(ctx, unbriefed) })
+		s.in.Start(func() { s.brief(ctx, unbriefed) })
 	}
 }
 

@@ -3,10 +3,10 @@ package controller
 import (
 	"context"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/ask"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // The metadata takes seconds to fence a dead node, and a new partition without a live
@@ -55,14 +55,15 @@ func (a *Actor) probe(q asked) bool {
 	}
 	a.probing++
 	life, system, at, tell := a.life, a.system, a.at, a.tell
-	go func() {
+	task.Go(a.env.Tree.Owner(a.self.Id), func() {
+		defer func() { tell(probed{life, q}) }() // also after a panic: q must be answered
 		ctx, cancel := context.WithTimeout(context.Background(), probeMax)
 		defer cancel()
 		errs := make([]error, len(targets))
-		var all sync.WaitGroup
+		var all task.Group
 		for i, node := range targets {
 			// An empty request changes nothing, and every version answers it.
-			all.Go(func() { _, errs[i] = ask.For[Changed](ctx, system, at(node), MoveReplicas{}) })
+			all.Start(func() { _, errs[i] = ask.For[Changed](ctx, system, at(node), MoveReplicas{}) })
 		}
 		all.Wait()
 		for i, err := range errs {
@@ -70,8 +71,7 @@ func (a *Actor) probe(q asked) bool {
 				q.silent = append(q.silent, targets[i])
 			}
 		}
-		tell(probed{life, q})
-	}()
+	})
 	return true
 }
 

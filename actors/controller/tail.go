@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -84,10 +85,10 @@ func (a *Actor) read() {
 	}
 	a.reading, a.again = true, false
 	r, metadata, tell, life := a.reader, a.env.Metadata, a.tell, a.life
-	go func() {
+	task.Go(a.env.Tree.Owner(a.self.Id), func() {
 		image, err := r.read(metadata)
 		tell(tailed{life, image, r.replay.since, r.replay.size, err})
-	}()
+	})
 }
 
 // retryAfter is how long a log that cannot be read is left alone.

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -136,7 +137,7 @@ func (a *Actor) follow() {
 // load reads the log in a goroutine of its own.
 func (a *Actor) load() {
 	life, epoch, c := a.life, a.epoch, a.coordinator
-	go func() { c.put(c.read(life, epoch)) }()
+	task.Go(c.Tree.Owner(c.self.Load().Id), func() { c.put(c.read(life, epoch)) })
 }
 
 // rest lets go of what belongs to this life.

@@ -31,7 +31,7 @@ func (a *Actor) compact(now time.Time) {
 	}
 	a.compacting = true
 	p, ref, stable := a.part, Ref{a.part}, a.core.view.stable
-	p.background.Go(func() {
+	p.inBackground(func() {
 		pass, err := p.preparePass(c.compaction(), stable, now.UnixMilli())
 		ref.call(call{
 			do:   func(a *Actor) { a.prepared(pass, err) },
@@ -105,7 +105,7 @@ func (a *Actor) prepared(pass *partitionlog.Pass, err error) {
 		}
 		a.pass = nil
 		if err != nil {
-			a.background.Go(func() { a.dropPass(pass) })
+			a.inBackground(func() { a.dropPass(pass) })
 			a.compacting = false
 			return
 		}
@@ -116,13 +116,13 @@ func (a *Actor) prepared(pass *partitionlog.Pass, err error) {
 // finishPass makes the rewritten log the one that counts.
 func (a *Actor) finishPass(pass *partitionlog.Pass) {
 	p, ref := a.part, Ref{a.part}
-	p.background.Go(func() {
+	p.inBackground(func() {
+		defer func() { <-compactions }()
 		err := pass.Finish()
 		p.backlog.Store(nil)
 		if err == nil {
 			err = p.index.Load().Recount(p.log.Load(), pass.From, pass.To)
 		}
-		<-compactions
 		ref.call(call{do: func(a *Actor) { a.compacted(pass, err) }, fail: func(error) {}})
 	})
 }
@@ -142,16 +142,16 @@ func (p *part) dropPass(pass *partitionlog.Pass) {
 	if pass == nil {
 		return
 	}
+	defer func() { <-compactions }()
 	if err := pass.Cancel(); err != nil {
 		p.Log.Warn("compaction aborted", "partition", p.ID.String(), "err", fmt.Errorf("cancel: %w", err))
 	}
-	<-compactions
 }
 
 // abandonPass gives up what an earlier life of the actor was about to finish.
 func (a *Actor) abandonPass() {
 	if pass := a.pass; pass != nil {
 		a.pass = nil
-		a.background.Go(func() { a.dropPass(pass) })
+		a.inBackground(func() { a.dropPass(pass) })
 	}
 }

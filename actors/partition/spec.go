@@ -14,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/clock"
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 )
@@ -137,6 +138,12 @@ func Start(ctx Spawner, env Env) (Ref, error) {
 	}
 	return Ref{p}, nil
 }
+
+// inBackground runs fn in a goroutine that the partition's stop waits for.
+func (p *part) inBackground(fn func()) { p.background.Go(task.Guard(p.crashed, fn)) }
+
+// crashed fails the actor with the panic of one of its goroutines.
+func (p *part) crashed(err error) { p.Tree.Owner(p.pid.Load().Id)(err) }
 
 // group of the partition's replicas.
 func (p *part) group() replica.Group { return replica.GroupOf(p.TopicID, p.ID.Index) }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -53,7 +54,7 @@ func (a *Actor) retain(now time.Time) {
 	}
 	a.tending = true
 	ref := Ref{a.part}
-	a.background.Go(func() {
+	a.inBackground(func() {
 		to, err := index.Retain(log, r, hw, now.UnixMilli())
 		ref.call(call{do: func(a *Actor) { a.retained(to, err) }, fail: func(error) {}})
 	})
@@ -73,10 +74,10 @@ func (a *Actor) retained(to record.Offset, err error) {
 
 // flushBy has the log go by another flush policy.
 func (a *Actor) flushBy(policy persistence.Policy) {
-	go func() { // waits for the disk
+	task.Go(a.crashed, func() { // waits for the disk
 		_, err := a.Store.OpenLog(a.log.Load().Name(), persistence.LogOptions{Flush: policy, Raft: true})
 		if err != nil {
 			a.Log.Warn("cannot change the flush policy", "partition", a.ID.String(), "err", err)
 		}
-	}()
+	})
 }

@@ -11,6 +11,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -263,7 +264,7 @@ func (x *Exchange) peer(id uint64) *peer {
 	if p = x.peers[id]; p == nil && !x.closed {
 		p = &peer{x: x, id: id, wake: make(chan struct{}, 1)}
 		x.peers[id] = p
-		x.pumps.Go(p.pump)
+		x.pumps.Go(func() { task.Retry(x.stop, task.Logged(x.log, "Raft message sender"), p.pump) })
 	}
 	return p
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -244,7 +245,7 @@ func (a *Actor) read(f *fetch, from []*part) {
 	f.reading = true
 	bytes, records, s := min(int(f.asked.MaxBytes), readMax), f.wanted(), a.shares
 	committed := a.config(f.session.id.group, "share.isolation.level") == "read_committed"
-	go func() {
+	task.Go(s.crashed, func() {
 		out := read{fetch: f}
 		any := false
 		batch := 0
@@ -268,7 +269,7 @@ func (a *Actor) read(f *fetch, from []*part) {
 			out.found = append(out.found, one)
 		}
 		s.put(out)
-	}()
+	})
 }
 
 func (f *fetch) reserve(bytes int) bool { return f.request.Reserve == nil || f.request.Reserve(bytes) }

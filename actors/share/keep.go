@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -142,7 +143,7 @@ func (a *Actor) begin(p *part) {
 	switch {
 	case byTime:
 		age, err := duration(text)
-		go func() {
+		task.Go(s.crashed, func() {
 			start := p.ref.HighWatermark()
 			if err == nil {
 				var o record.Offset
@@ -151,7 +152,7 @@ func (a *Actor) begin(p *part) {
 				}
 			}
 			s.put(begun{p, int64(start), err})
-		}()
+		})
 	case reset == "earliest":
 		a.begun(begun{part: p, start: int64(p.ref.LogStart())})
 	default:

@@ -53,6 +53,9 @@ func Start(parent partition.Spawner, env Env) (Ref, error) {
 	return Ref{s}, nil
 }
 
+// crashed fails the actor with the panic of one of its goroutines.
+func (s *shares) crashed(err error) { s.Tree.Owner(s.self.Load().Id)(err) }
+
 // Handle has a ShareFetch or a ShareAcknowledge dealt with. Its Done is called
 // once, in any case. gone says that nobody waits for the answer any more, or that
 // the connection on which a session was opened has ended since: what the member

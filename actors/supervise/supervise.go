@@ -5,7 +5,6 @@
 package supervise
 
 import (
-	"fmt"
 	"math/rand/v2"
 	"runtime/debug"
 	"sync"
@@ -14,6 +13,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/backoff"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // Policy says when a failed actor runs again.
@@ -36,12 +36,7 @@ func (p Policy) Wait(n int) time.Duration {
 }
 
 // Failure is what an actor of ours panics with: the reason and where it was.
-type Failure struct {
-	Reason any
-	Stack  []byte
-}
-
-func (f *Failure) Error() string { return fmt.Sprint(f.Reason) }
+type Failure = task.Failure
 
 // Kill makes the actor that receives it fail, on purpose. For faults from outside.
 type Kill struct{ Why string }
@@ -84,6 +79,7 @@ func (g *guarded) Receive(ctx actor.Context) {
 	}
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
+		g.meter.lives.Add(1)
 		if g.unstarted = g.tree.started(ctx.Self(), g.kind, g.meter); g.unstarted {
 			return
 		}
@@ -95,6 +91,12 @@ func (g *guarded) Receive(ctx actor.Context) {
 		return
 	case Kill:
 		panic(&Failure{Reason: m.Why}) // no stack: it would show only this line
+	case crashed:
+		if m.life == g.meter.lives.Load() {
+			panic(m.failure)
+		}
+		task.Logged(g.tree.log, ctx.Self().Id)(m.failure) // it has restarted since
+		return
 	case Restart:
 		panic(restartWanted{})
 	}

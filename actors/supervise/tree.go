@@ -308,6 +308,7 @@ func (t *Tree) find(path string) (*part, error) {
 // meter counts what goes through a mailbox.
 type meter struct {
 	waiting, received, busy atomic.Int64
+	lives                   atomic.Int64 // incarnations
 	mailbox                 *mailbox
 }
 

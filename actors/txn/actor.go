@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -151,10 +152,10 @@ func (a *Actor) maybeRead() {
 	}
 	a.loaded.Store(a.Log.LeaderEpoch())
 	life := a.life
-	go func() {
+	task.Go(a.crashed, func() {
 		values, err := readLog(a.ctx, a.Log)
 		a.put(read{life, values, err})
-	}()
+	})
 }
 
 // load takes up what the log holds.
@@ -299,7 +300,7 @@ func (a *Actor) mark(m Marker) {
 				done(r.Err)
 				return
 			}
-			go func() { done(a.orGone(m.Partition, r.Err)) }()
+			task.Go(a.crashed, func() { done(a.orGone(m.Partition, r.Err)) })
 		},
 	})
 }
@@ -324,12 +325,12 @@ const reserveMax = 10 * time.Second
 
 func (a *Actor) reserve() {
 	life := a.life
-	go func() {
+	task.Go(a.crashed, func() {
 		ctx, cancel := context.WithTimeout(a.ctx, reserveMax)
 		defer cancel()
 		first, n, err := a.ProducerIDs(ctx)
 		a.put(reserved{life, first, n, err})
-	}()
+	})
 }
 
 // interrupted answers those who wait: what this life knew is lost, but for the log.

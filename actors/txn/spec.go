@@ -117,6 +117,9 @@ func (c *coordinator) put(x any) bool {
 // arrived is the message that is sent most; made once.
 var arrived any = Arrived{}
 
+// crashed fails the actor with the panic of one of its goroutines.
+func (c *coordinator) crashed(err error) { c.Tree.Owner(c.pid.Load().Id)(err) }
+
 // PID of its actor, for its parent.
 func (r Ref) PID() *actor.PID { return r.c.pid.Load() }
 

@@ -17,7 +17,7 @@ import (
 // from the lines above its own, and nothing else of ours. A new package gets a
 // place here; choosing it is choosing what the package may know.
 var layers = [][]string{
-	{"topologies/charsets"},
+	{"internal/task", "topologies/charsets"},
 	{"topologies/textfile", "topologies/textfile/textfiletest"},
 	{"cmd/sluice/internal/terminal", "topologies/internal/redact", "runtime/internal/peeruid", "runtime/internal/socketpath", "runtime/internal/security", "topologies/jaas", "topologies/javalocale", "topologies/javazone"},
 	{"actors/internal/hadoopconf", "actors/internal/kerberos", "actors/internal/pb", "actors/internal/puterr", "actors/internal/servertext", "actors/internal/zookeeper/zktest", "runtime/internal/ganglia"},
@@ -40,7 +40,7 @@ var layers = [][]string{
 	{"actors/internal/jvm"},
 	{"actors/internal/hdfs/hdfstest", "actors/internal/s3/s3test"},
 	{"actors/ask", "actors/calls", "actors/clock", "actors/fifo", "actors/inbox", "actors/sim", "actors/supervise"},
-	{"actors/replica", "actors/avrorpc", "actors/thriftrpc"},
+	{"internal/service", "actors/replica", "actors/avrorpc", "actors/thriftrpc"},
 	{"actors/partition"},
 	{"actors/controller", "actors/partition/partitiontest"},
 	{"actors/group", "actors/txn"},
@@ -274,7 +274,7 @@ func TestNoTestSleepsOutsideABubble(t *testing.T) {
 // Protoactor is frozen and has traps, so few packages know it.
 func TestOnlyActorsKnowProtoactor(t *testing.T) {
 	sources(t, func(path string, file *ast.File, at func(ast.Node) token.Position) {
-		for _, may := range []string{"actors/", "runtime/transport/", "runtime/node/"} {
+		for _, may := range []string{"actors/", "internal/service/", "runtime/transport/", "runtime/node/"} {
 			if strings.HasPrefix(path, may) {
 				return
 			}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
@@ -70,7 +71,7 @@ func newAgentAccess(n *Node, system *actor.ActorSystem) *agentAccess {
 	}
 	a.unwatch = n.meeting.transport.Watch(func(p transport.Peer) {
 		if !p.Up {
-			go a.tunnel.Drop(p.Node) // it sends, which a watcher must not
+			task.Go(task.Logged(n.opt.Log, "tunnel"), func() { a.tunnel.Drop(p.Node) }) // it sends, which a watcher must not
 		}
 	})
 	return a

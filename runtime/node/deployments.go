@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -201,10 +201,11 @@ func (d deployments) Watch(fn func()) (stop func()) {
 		return unwatch
 	}
 	end, ended := make(chan struct{}), make(chan struct{})
-	go func() {
+	owner := task.Logged(d.n.opt.Log, "lease watcher")
+	task.Go(owner, func() {
 		defer close(ended)
-		d.watchLease(end, fn)
-	}()
+		task.Retry(end, owner, func() { d.watchLease(end, fn) })
+	})
 	return func() {
 		unwatch()
 		close(end)
@@ -291,7 +292,7 @@ func (d deployments) Yield(ctx context.Context) (stopped []string) {
 	defer n.changing.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, stopMax)
 	defer cancel()
-	var wait sync.WaitGroup
+	var wait task.Group
 	defer wait.Wait()
 	for _, kept := range d.control().Image().Deployments() {
 		n.mu.Lock()
@@ -307,7 +308,7 @@ func (d deployments) Yield(ctx context.Context) (stopped []string) {
 				here.Agents = append(here.Agents, a)
 				continue
 			}
-			wait.Go(func() { n.remove(ctx, a.Name) })
+			wait.Start(func() { n.remove(ctx, a.Name) })
 		}
 		if len(here.Agents) < len(old.Agents) {
 			n.runs(&here)
@@ -324,13 +325,13 @@ func (n *Node) whileLeased(ctx context.Context) (context.Context, context.Cancel
 	if n.meeting == nil || n.Broker() == nil || !d.leased() {
 		return context.WithCancel(ctx)
 	}
-	return while(ctx, d.leased)
+	return n.while(ctx, d.leased)
 }
 
 // while is ctx until so does not hold any more, which is looked at every leaseEvery.
-func while(ctx context.Context, so func() bool) (context.Context, context.CancelFunc) {
+func (n *Node) while(ctx context.Context, so func() bool) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
-	go func() {
+	task.Go(task.Logged(n.opt.Log, "condition watcher"), func() {
 		defer cancel()
 		look := time.NewTicker(leaseEvery)
 		defer look.Stop()
@@ -341,7 +342,7 @@ func while(ctx context.Context, so func() bool) (context.Context, context.Cancel
 				return
 			}
 		}
-	}()
+	})
 	return ctx, cancel
 }
 

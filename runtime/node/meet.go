@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/certs"
 	"github.com/sluicehq/sluice/runtime/internal/faults"
@@ -84,7 +85,11 @@ func (n *Node) meet(system *actor.ActorSystem) (*meeting, error) {
 			m.exchange.Down(uint64(p.Node))
 		}
 	})
-	go m.tick()
+	owner := task.Logged(n.opt.Log, "Raft ticker")
+	task.Go(owner, func() {
+		defer close(m.ticked)
+		task.Retry(m.ticks, owner, m.tick)
+	})
 	return m, nil
 }
 
@@ -134,7 +139,6 @@ const keyLeast = 16
 
 // tick lets time pass for all replicas of the node.
 func (m *meeting) tick() {
-	defer close(m.ticked)
 	tick := time.NewTicker(tickEvery)
 	defer tick.Stop()
 	for {

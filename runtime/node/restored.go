@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/backup"
 	"github.com/sluicehq/sluice/runtime/internal/inprocess"
@@ -40,11 +41,11 @@ func (a *afterRestore) start(n *Node) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	a.cancel = cancel
-	a.work.Go(func() {
+	a.work.Go(task.Guard(task.Logged(n.opt.Log, "check for hanging transactions"), func() {
 		if err := checkTransactions(ctx, n); err != nil && !errors.Is(err, context.Canceled) {
 			n.opt.Log.Warn("cannot check for hanging transactions after the restore; the next start tries again", "err", err)
 		}
-	})
+	}))
 }
 
 func (a *afterRestore) stop() {

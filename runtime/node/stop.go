@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // Stop ends the node: sources first, then the sinks deliver what they can until
@@ -49,14 +50,15 @@ func (n *Node) stopAgents(ctx context.Context, agents []*agent.Agent) {
 		running.Store(a.Name(), a)
 	}
 	var wait sync.WaitGroup
-	wait.Go(func() { n.handOver(ctx) })
-	wait.Go(func() { n.release(ctx, &running) })
+	owner := task.Logged(n.opt.Log, "shutdown") // the store must still be closed
+	wait.Go(task.Guard(owner, func() { n.handOver(ctx) }))
+	wait.Go(task.Guard(owner, func() { n.release(ctx, &running) }))
 	for _, a := range agents {
-		wait.Go(func() {
+		wait.Go(task.Guard(owner, func() {
 			a.Stop(ctx)
 			running.Delete(a.Name())
 			n.release(ctx, &running)
-		})
+		}))
 	}
 	wait.Wait()
 }

@@ -5,6 +5,8 @@ import (
 	"sort"
 	"sync"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // delayQueue holds back the frames of a lane that a Filter delays. Frames with the same delay
@@ -32,7 +34,7 @@ func (q *delayQueue) after(delay time.Duration, accept func()) {
 	due := time.Now().Add(delay)
 	at := sort.Search(len(q.frames), func(i int) bool { return q.frames[i].due.After(due) })
 	q.frames = slices.Insert(q.frames, at, delayedFrame{due, accept})
-	time.AfterFunc(delay, q.releaseFirst)
+	time.AfterFunc(delay, task.Guard(task.Logged(nil, "delayed frame"), q.releaseFirst))
 }
 
 // releaseFirst runs once for each frame. Whichever timer has fired, the first frame is due.

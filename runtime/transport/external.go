@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 const (
@@ -52,7 +54,14 @@ func dial(o Options, t *Transport, arrive arrival) (carrier, error) {
 	e := &external{o: o, t: t, arrive: arrive, login: login, stop: stop, stopped: make(chan struct{})}
 	e.failure.Store(&errConnecting)
 	first := make(chan error, 1)
-	go e.run(ctx, first)
+	task.Go(t.crashed, func() {
+		defer close(e.stopped)
+		tell := first
+		task.Retry(ctx.Done(), t.crashed, func() {
+			defer func() { tell = nil }()
+			e.run(ctx, tell)
+		})
+	})
 	select {
 	case err = <-first:
 	case <-time.After(firstAttemptMax):
@@ -84,7 +93,6 @@ func loginOptions(o NATS) (login []nats.Option, err error) {
 // run keeps a link until ctx ends. first gets the outcome of the first attempt: an error
 // only if the settings are wrong.
 func (e *external) run(ctx context.Context, first chan<- error) {
-	defer close(e.stopped)
 	var logged time.Time
 	for backoff := reconnectWait; ; backoff = min(2*backoff, redialMax) {
 		l := newLink()

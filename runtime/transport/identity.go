@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // A number belongs to one node. Where two processes run under it with two
@@ -25,7 +27,7 @@ func (t *Transport) twin(r trailer, g greeting) {
 	case earlier && g.store != t.o.Store:
 		t.refuse(SameNumber, r.from, "name", g.name, "err", "another process has this node id and a different data directory")
 		if t.twins.Add(1) == twinsMost && t.o.Taken != nil {
-			go t.o.Taken(fmt.Errorf("node %d is already running as %s with a different data directory: choose another number in --node, or stop the other process first", r.from, g.name))
+			t.taken(fmt.Errorf("node %d is already running as %s with a different data directory: choose another number in --node, or stop the other process first", r.from, g.name))
 		}
 	case earlier:
 		t.refuse(OldIncarnation, r.from, "name", g.name, "err", "an earlier process still runs as this node")
@@ -45,7 +47,7 @@ func (t *Transport) expelled(r trailer, g greeting) bool {
 	}
 	t.refuse(GivenUp, r.from, "name", g.name, "err", "the peer reports that this node was declared lost by cluster recover")
 	if t.o.Taken != nil {
-		go t.o.Taken(fmt.Errorf("this node's data directory was declared lost by sluice cluster recover (reported by %s) and cannot rejoin; start the node with an empty one", g.name))
+		t.taken(fmt.Errorf("this node's data directory was declared lost by sluice cluster recover (reported by %s) and cannot rejoin; start the node with an empty one", g.name))
 	}
 	return true
 }
@@ -82,3 +84,6 @@ func (t *Transport) proven(r trailer, g greeting) bool {
 	t.refuse(WrongKey, r.from, "name", g.name, "err", why)
 	return false
 }
+
+// taken tells the node that it must end. That closes the transport, so it cannot wait here.
+func (t *Transport) taken(err error) { task.Go(t.crashed, func() { t.o.Taken(err) }) }

@@ -18,6 +18,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -91,7 +92,7 @@ func openLines(o *Options, t *Transport) (*lines, error) {
 	if l.places, err = places(listener.Addr().(*net.TCPAddr), o.Advertise); err != nil {
 		t.log.Warn("no address to advertise for direct connections, so peers replicate to this node over NATS; set --cluster-advertise", "err", err)
 	}
-	l.tasks.Go(l.accept)
+	l.tasks.Go(func() { task.Retry(t.done, t.crashed, l.accept) })
 	return l, nil
 }
 
@@ -152,7 +153,7 @@ func (l *lines) accept() {
 			return
 		}
 		l.conns[conn] = struct{}{}
-		l.tasks.Go(func() { l.take(conn) })
+		l.tasks.Go(task.Guard(l.t.crashed, func() { l.take(conn) }))
 		l.mu.Unlock()
 	}
 }
@@ -248,14 +249,14 @@ func (l *line) put(payload, trailer []byte) { l.frames.put(lineFrame{payload, tr
 func (t *Transport) call(p *peer, invitation string) {
 	ctx, end := context.WithCancel(context.Background())
 	defer end()
-	t.tasks.Go(func() {
+	t.tasks.Go(task.Guard(t.crashed, func() {
 		defer end()
 		select {
 		case <-p.over:
 		case <-t.done:
 		case <-ctx.Done():
 		}
-	})
+	}))
 	for told := false; ctx.Err() == nil; {
 		pause, err := linePause, errors.New("the peer advertises no address")
 		secret, places, ok := strings.Cut(invitation, " ")
@@ -342,7 +343,7 @@ func introduce(conn net.Conn, secret []byte) error {
 // speak sends what is for p by l, until one of them ends.
 func (t *Transport) speak(p *peer, l *line) {
 	ended := make(chan struct{})
-	t.tasks.Go(func() { // a write may hang
+	t.tasks.Go(task.Guard(t.crashed, func() { // a write may hang
 		select {
 		case <-p.over:
 		case <-t.done:
@@ -351,7 +352,7 @@ func (t *Transport) speak(p *peer, l *line) {
 		p.line.CompareAndSwap(l, nil)
 		l.frames.close()
 		l.conn.Close()
-	})
+	}))
 	p.line.Store(l)
 	defer close(ended)
 	heads := make([]byte, 0, 4*writesMax)

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // MemoryNet joins transports in one process without NATS. It keeps the same
@@ -45,17 +47,17 @@ func (n *MemoryNet) Start(o Options) (*Transport, error) {
 		more := inner(f)
 		return Fate{more.Drop, fate.Again + more.Again, fate.Delay + more.Delay}
 	}
-	return start(o, func(o Options, _ *Transport, arrive arrival) (carrier, error) {
+	return start(o, func(o Options, t *Transport, arrive arrival) (carrier, error) {
 		m := &memory{net: n, node: o.Node}
 		for l := range m.lanes {
 			m.lanes[l] = newQueue[[]byte]()
-			m.tasks.Go(func() {
+			m.tasks.Go(task.Guard(t.crashed, func() {
 				for frames := range m.lanes[l].all() {
 					for _, b := range frames {
 						arrive(Lane(l), b)
 					}
 				}
-			})
+			}))
 		}
 		n.mu.Lock()
 		defer n.mu.Unlock()

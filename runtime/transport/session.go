@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // beats says hello several times a second, and looks for nodes that say it no
@@ -26,14 +28,9 @@ func (t *Transport) beats() {
 		if due {
 			t.learn()
 		}
-		t.mu.Lock()
-		t.expire()
+		t.beat(due)
 		if due {
-			t.greet(false)
 			greeted = now
-		}
-		t.mu.Unlock()
-		if due {
 			if n++; n%25 == 0 {
 				t.renew()
 			}
@@ -46,6 +43,15 @@ func (t *Transport) beats() {
 			time.Sleep(hurry - time.Since(greeted))
 			greeted = time.Time{}
 		}
+	}
+}
+
+func (t *Transport) beat(greet bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.expire()
+	if greet {
+		t.greet(false)
 	}
 }
 
@@ -218,7 +224,7 @@ func (t *Transport) agree(p *peer, h heard) {
 		t.tell(p.peer(true))
 		t.hasten()
 		if invitation := p.invitation; invitation != "" && t.lines != nil {
-			t.tasks.Go(func() { t.call(p, invitation) })
+			t.keep(func() { t.call(p, invitation) })
 		}
 	}
 }
@@ -257,6 +263,7 @@ func (t *Transport) lose(p *peer, why string) {
 
 // arrive takes a frame.
 func (t *Transport) arrive(lane Lane, data []byte) {
+	defer task.Recover(t.crashed) // this is a goroutine of the NATS client
 	r, payload, err := split(data)
 	if err != nil {
 		t.strange(err)
@@ -277,7 +284,10 @@ func (t *Transport) arrive(lane Lane, data []byte) {
 		return
 	}
 	fate := t.o.Fault(Frame{r.from, t.o.Node, lane, len(data)})
-	fate.apply(&t.delayed[lane], payload, func(b []byte) { t.accept(lane, r, b) })
+	fate.apply(&t.delayed[lane], payload, func(b []byte) {
+		defer task.Recover(t.crashed)
+		t.accept(lane, r, b)
+	})
 }
 
 // accept takes a frame that has come through.

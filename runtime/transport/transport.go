@@ -30,6 +30,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -185,18 +186,24 @@ func start(o Options, open func(o Options, t *Transport, arrive arrival) (carrie
 	}
 	close(ready)
 	for l := range Lane(lanes) {
-		t.tasks.Go(func() { t.write(l) })
+		t.keep(func() { t.write(l) })
 	}
-	t.tasks.Go(t.beats)
-	t.tasks.Go(func() {
+	t.keep(t.beats)
+	t.keep(func() {
 		for calls := range t.news.all() {
 			for _, call := range calls {
-				call()
+				task.Guard(t.crashed, call)() // the other watchers must still be told
 			}
 		}
 	})
 	return t, nil
 }
+
+// keep runs a loop that Close waits for, and starts it over after a panic.
+func (t *Transport) keep(loop func()) { t.tasks.Go(func() { task.Retry(t.done, t.crashed, loop) }) }
+
+// crashed owns the transport's goroutines. A panic loses frames, as the network may.
+func (t *Transport) crashed(err error) { task.Logged(t.log, "cluster transport")(err) }
 
 // write sends what waits for a lane.
 func (t *Transport) write(lane Lane) {

@@ -1,0 +1,154 @@
+// Package service puts a background loop that blocks into the actor tree, where it is
+// listed, killed, paused and restarted like any other actor.
+package service
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/task"
+)
+
+// Spawner is the parent of a service.
+type Spawner interface {
+	SpawnNamed(props *actor.Props, name string) (*actor.PID, error)
+}
+
+// Service is an actor whose work runs in goroutines. Each start and restart is a Run. A
+// panic in one fails the actor, and the supervisor restarts it with backoff.
+//
+// Runs never overlap: one starts when all goroutines of the last have returned.
+type Service struct {
+	name string
+	work func(*Run)
+
+	mu      sync.Mutex
+	cancel  context.CancelFunc // ends all runs; nil before Start
+	current *Run
+}
+
+// New returns a service that calls work in each run. name is also its kind in the tree.
+func New(name string, work func(*Run)) *Service { return &Service{name: name, work: work} }
+
+// Start spawns the service's actor: at the top of the tree if parent is nil.
+func (s *Service) Start(tree *supervise.Tree, parent Spawner) error {
+	life, cancel := context.WithCancel(context.Background())
+	s.mu.Lock()
+	s.cancel = cancel
+	s.mu.Unlock()
+	if parent == nil {
+		parent = tree.System().Root.Copy().WithGuardian(tree.Guardian())
+	}
+	props := tree.Props(s.name, supervise.Default, func() actor.Actor { return &runner{service: s, tree: tree, life: life} })
+	if _, err := parent.SpawnNamed(props.Configure(actor.WithReceiverMiddleware(s.cancelOnKill)), s.name); err != nil {
+		return fmt.Errorf("start %s: %w", s.name, err)
+	}
+	return nil
+}
+
+// Stop ends the work for good and waits for its goroutines. The actor stops with its parent.
+func (s *Service) Stop() {
+	s.mu.Lock()
+	if s.cancel != nil {
+		s.cancel()
+	}
+	last := s.current
+	s.mu.Unlock()
+	if last != nil {
+		last.tasks.Wait()
+	}
+}
+
+// Current is the latest run, which may have ended; nil before the first.
+func (s *Service) Current() *Run {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.current
+}
+
+// cancelOnKill ends the work when the actor is killed. The actor itself is told only
+// when its backoff is over.
+func (s *Service) cancelOnKill(next actor.ReceiverFunc) actor.ReceiverFunc {
+	return func(ctx actor.ReceiverContext, envelope *actor.MessageEnvelope) {
+		if _, killed := envelope.Message.(supervise.Kill); killed {
+			if r := s.Current(); r != nil {
+				r.cancel()
+			}
+		}
+		next(ctx, envelope)
+	}
+}
+
+// launch starts r after the previous run, unless the service was stopped.
+func (s *Service) launch(r *Run) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if r.Life.Err() != nil {
+		return
+	}
+	previous := s.current
+	s.current = r
+	r.Start(func() {
+		if previous != nil {
+			previous.tasks.Wait()
+		}
+		if r.Ctx.Err() == nil {
+			s.work(r)
+		}
+	})
+}
+
+// Run is one incarnation of a service, from a start or restart to the next.
+type Run struct {
+	Ctx  context.Context // ends with the run
+	Life context.Context // ends only with Stop
+
+	tree   *supervise.Tree
+	path   string
+	cancel context.CancelFunc
+	owner  task.Owner
+	tasks  sync.WaitGroup
+}
+
+// Start runs fn in a goroutine of the run. Only the run's own goroutines may call it.
+func (r *Run) Start(fn func()) {
+	r.tasks.Go(task.Guard(func(err error) {
+		r.cancel()
+		r.owner(err)
+	}, fn))
+}
+
+// Proceed waits while the actor is paused, and reports whether the run goes on.
+func (r *Run) Proceed() bool {
+	if faults := r.tree.Faults(); faults != nil {
+		_ = faults.AwaitResume(r.Ctx, r.path) // fails only with Ctx
+	}
+	return r.Ctx.Err() == nil
+}
+
+// runner is the actor of one run.
+type runner struct {
+	service *Service
+	tree    *supervise.Tree
+	life    context.Context
+	run     *Run
+}
+
+// Receive starts and ends the run.
+func (a *runner) Receive(ctx actor.Context) {
+	switch ctx.Message().(type) {
+	case *actor.Started:
+		path := ctx.Self().Id
+		a.run = &Run{Life: a.life, tree: a.tree, path: path, owner: a.tree.Owner(path)}
+		a.run.Ctx, a.run.cancel = context.WithCancel(a.life)
+		a.service.launch(a.run)
+	case *actor.Restarting, *actor.Stopping:
+		if a.run != nil {
+			a.run.cancel()
+		}
+	}
+}

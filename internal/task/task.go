@@ -1,0 +1,122 @@
+// Package task starts goroutines whose panics do not end the process. Each has an
+// Owner: the actor, request or connection that fails in its place.
+// TestEveryGoroutineHasAnOwner refuses any other way to start one.
+package task
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"runtime/debug"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// Failure is a recovered panic.
+type Failure struct {
+	Reason any
+	Stack  []byte
+}
+
+func (f *Failure) Error() string { return fmt.Sprint(f.Reason) }
+
+// Owner is given the *Failure of a goroutine that panicked, on that goroutine, after
+// its deferred calls have run. The owner of an actor's goroutines is supervise.Tree.Owner.
+type Owner func(error)
+
+// Logged is the owner of work that belongs to no actor. It logs the panic with its stack,
+// and then calls each of fail, which end the request or connection that was being served.
+func Logged(log *slog.Logger, what string, fail ...func(error)) Owner {
+	return func(err error) {
+		var stack []byte
+		if f, ok := errors.AsType[*Failure](err); ok {
+			stack = f.Stack
+		}
+		logger := log
+		if logger == nil {
+			logger = slog.Default()
+		}
+		logger.Error("goroutine panicked", "task", what, "panic", err.Error(), "stack", string(stack))
+		for _, fn := range fail {
+			fn(fmt.Errorf("%s: internal error: %w", what, err))
+		}
+	}
+}
+
+// Go runs fn in a goroutine.
+func Go(owner Owner, fn func()) {
+	go func() {
+		defer Recover(owner)
+		fn()
+	}()
+}
+
+// Guard wraps fn for time.AfterFunc, context.AfterFunc and WaitGroup.Go.
+func Guard(owner Owner, fn func()) func() {
+	return func() {
+		defer Recover(owner)
+		fn()
+	}
+}
+
+// Recover is deferred by a function that a library calls on a goroutine of its own.
+func Recover(owner Owner) {
+	switch reason := recover().(type) {
+	case nil:
+	case *Failure: // raised again, and has the stack of where it began
+		owner(reason)
+	default:
+		owner(&Failure{Reason: reason, Stack: debug.Stack()})
+	}
+}
+
+// Try returns fn's error, or its panic as a *Failure.
+func Try(fn func() error) (err error) {
+	defer Recover(func(failure error) { err = failure })
+	return fn()
+}
+
+// The backoff of Retry. A run that lasts retryMax resets it.
+const retryMin, retryMax = 100 * time.Millisecond, 30 * time.Second
+
+// Retry calls fn until it returns without a panic, or done is closed. It is for a loop
+// that can start over and has no actor to restart it.
+func Retry(done <-chan struct{}, owner Owner, fn func()) {
+	for wait := retryMin; ; wait = min(2*wait, retryMax) {
+		began := time.Now()
+		err := Try(func() error { fn(); return nil })
+		if err == nil {
+			return
+		}
+		owner(err)
+		if time.Since(began) >= retryMax {
+			wait = retryMin
+		}
+		select {
+		case <-done:
+			return
+		case <-time.After(wait):
+		}
+	}
+}
+
+// Group is a sync.WaitGroup whose goroutines belong to the caller of Wait. They must not
+// depend on each other to end. The zero value is ready.
+type Group struct {
+	running sync.WaitGroup
+	failure atomic.Pointer[error]
+}
+
+// Start runs fn in a goroutine.
+func (g *Group) Start(fn func()) {
+	g.running.Go(Guard(func(err error) { g.failure.CompareAndSwap(nil, &err) }, fn))
+}
+
+// Wait waits for all goroutines, and then panics if one of them did.
+func (g *Group) Wait() {
+	g.running.Wait()
+	if failure := g.failure.Swap(nil); failure != nil {
+		panic(*failure)
+	}
+}
