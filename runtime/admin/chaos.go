@@ -52,6 +52,7 @@ func (c chaosAPI) servePeers(checked func(route) http.HandlerFunc, log *slog.Log
 	for _, r := range []route{
 		{"POST " + faults.ListPath, httpauth.Reader, serveChaos(local.List)},
 		{"POST " + faults.CheckPath, httpauth.Reader, serveChaos(local.Check)},
+		{"POST " + faults.CopyPath, httpauth.Reader, serveChaos(local.Copy)},
 		{"POST " + faults.InjectPath, httpauth.Admin, serveChaos(local.Inject)},
 		{"POST " + faults.HealPath, httpauth.Admin, serveChaos(local.Heal)},
 	} {

@@ -10,6 +10,7 @@ import (
 // The API has a Fault and a Status already.
 type (
 	chaosFault  chaos.Fault
+	chaosRecord chaos.Record
 	chaosStatus chaos.Status
 	activeFault chaos.Active
 )
@@ -17,6 +18,7 @@ type (
 var _ = func() bool {
 	maps.Copy(standIns, map[reflect.Type]reflect.Type{
 		reflect.TypeFor[chaos.Fault]():  reflect.TypeFor[chaosFault](),
+		reflect.TypeFor[chaos.Record](): reflect.TypeFor[chaosRecord](),
 		reflect.TypeFor[chaos.Status](): reflect.TypeFor[chaosStatus](),
 		reflect.TypeFor[chaos.Active](): reflect.TypeFor[activeFault](),
 	})
@@ -33,7 +35,7 @@ var _ = describe(map[string]routeDoc{
 	"POST /api/v1/chaos/inject": {
 		summary: "Starts a fault on all the nodes that it concerns, or on none. It heals by itself when its time is up.",
 		request: chaos.Fault{}, response: chaos.Active{},
-		errors: "400 the fault is invalid; " + chaosRefused + "; 404 no such actor; 409 the same fault is active already",
+		errors: "400 the fault is invalid; " + chaosRefused + "; 404 no such actor; 409 the same fault is active already, or `corrupt-record` would destroy the last copy",
 	},
 	"POST /api/v1/chaos/heal": {
 		summary: "Ends one fault, or all. It reaches a killed or paused node only on the machine of the node that is asked.",

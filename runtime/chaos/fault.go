@@ -24,11 +24,14 @@ const (
 	FillDisk   Kind = "fill-disk"
 	FailSink   Kind = "fail-sink"
 	ShiftClock Kind = "shift-clock"
+
+	StallDisk     Kind = "stall-disk"
+	CorruptRecord Kind = "corrupt-record"
 )
 
 // Kinds lists every kind.
 func Kinds() []Kind {
-	return []Kind{KillActor, PauseActor, KillNode, PauseNode, Partition, Delay, Drop, SlowDisk, FillDisk, FailSink, ShiftClock}
+	return []Kind{KillActor, PauseActor, KillNode, PauseNode, Partition, Delay, Drop, SlowDisk, StallDisk, FillDisk, CorruptRecord, FailSink, ShiftClock}
 }
 
 // TargetsActor reports whether faults of this kind name an actor.
@@ -40,6 +43,10 @@ func (k Kind) TargetsNetwork() bool { return k == Partition || k == Delay || k =
 
 // StopsNode reports whether a node cannot answer while it has a fault of this kind.
 func (k Kind) StopsNode() bool { return k == KillNode || k == PauseNode }
+
+// Instant reports whether a fault of this kind happens once. It has no duration, is never
+// listed as active, and cannot be healed.
+func (k Kind) Instant() bool { return k == CorruptRecord }
 
 // Defaults of the fields that a fault leaves at zero.
 const (
@@ -65,8 +72,9 @@ type Fault struct {
 	// For is how long the fault lasts before it heals by itself.
 	For Duration `json:"for,omitempty"`
 	// Nodes are the names or ids of the nodes to disturb. Without any, an actor's fault goes to
-	// every node that runs the actor, delay and drop go to all nodes, and the other kinds are
-	// accepted only where there is a single node. A partition has Groups instead.
+	// every node that runs the actor, delay and drop go to all nodes, corrupt-record goes to the
+	// partition's leader, and the other kinds are accepted only where there is a single node.
+	// A partition has Groups instead.
 	Nodes []string `json:"nodes,omitempty"`
 	// Actor is a path such as agent/a1/sink/k1 (kill-actor, pause-actor, fail-sink).
 	Actor string `json:"actor,omitempty"`
@@ -85,11 +93,31 @@ type Fault struct {
 	Percent float64 `json:"percent,omitempty"`
 	// Offset is added to the wall clock, and may be negative (shift-clock).
 	Offset Duration `json:"offset,omitempty"`
+	// Record is the one whose batch is damaged (corrupt-record).
+	Record *Record `json:"record,omitempty"`
+	// AcceptLoss allows corrupt-record to destroy the last intact copy.
+	AcceptLoss bool `json:"acceptLoss,omitempty"`
+}
+
+// Record names a record of a topic.
+type Record struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition,omitempty"`
+	// Offset is nil for the newest committed record.
+	Offset *int64 `json:"offset,omitempty"`
+}
+
+// String is like "orders-0 offset 7".
+func (r Record) String() string {
+	if r.Offset == nil {
+		return fmt.Sprintf("%s-%d", r.Topic, r.Partition)
+	}
+	return fmt.Sprintf("%s-%d offset %d", r.Topic, r.Partition, *r.Offset)
 }
 
 // WithDefaults returns f with the defaults of its kind filled in.
 func (f Fault) WithDefaults() Fault {
-	if f.For == 0 {
+	if f.For == 0 && !f.Kind.Instant() {
 		f.For = Duration(DefaultFor)
 	}
 	if f.Delay == 0 && (f.Kind == Delay || f.Kind == SlowDisk) {
@@ -117,6 +145,7 @@ func (f Fault) String() string {
 		sides[i] = strings.Join(group, ",")
 	}
 	add(f.Actor != "", "%s", f.Actor)
+	add(f.Record != nil, "%v", f.Record)
 	add(len(sides) > 0, "%s", strings.Join(sides, " | "))
 	add(f.OneWay, "(one-way)")
 	add(f.Delay != 0, "%v", f.Delay)

@@ -35,7 +35,12 @@ func (f Fault) Mistakes() []FieldError {
 	f = f.WithDefaults()
 	var m mistakes
 	m.checkFields(f)
-	m.checkRange("for", f.For, MinFor, MaxFor)
+	if !f.Kind.Instant() {
+		m.checkRange("for", f.For, MinFor, MaxFor)
+	}
+	if f.Kind == CorruptRecord {
+		m.checkRecord(f.Record)
+	}
 	m.checkRange("delay", f.Delay, 0, MaxDelay)
 	m.checkRange("jitter", f.Jitter, 0, MaxDelay)
 	m.checkRange("offset", f.Offset, -MaxOffset, MaxOffset)
@@ -70,6 +75,9 @@ func (m *mistakes) checkFields(f Fault) {
 		name         string
 		set, applies bool
 	}{
+		{"for", f.For != 0, !f.Kind.Instant()},
+		{"record", f.Record != nil, f.Kind == CorruptRecord},
+		{"acceptLoss", f.AcceptLoss, f.Kind == CorruptRecord},
 		{"nodes", len(f.Nodes) > 0, f.Kind != Partition},
 		{"actor", f.Actor != "", f.Kind.TargetsActor()},
 		{"groups", len(f.Groups) > 0, f.Kind == Partition},
@@ -83,6 +91,17 @@ func (m *mistakes) checkFields(f Fault) {
 		if field.set && !field.applies {
 			m.add(field.name, "does not apply to %s; remove it", f.Kind)
 		}
+	}
+}
+
+func (m *mistakes) checkRecord(r *Record) {
+	switch {
+	case r == nil || !isName(r.Topic):
+		m.add("topic", "corrupt-record needs the topic of a record")
+	case r.Partition < 0:
+		m.add("partition", "%d is out of range; use 0 or more", r.Partition)
+	case r.Offset != nil && *r.Offset < 0:
+		m.add("offset", "%d is out of range; use 0 or more, or leave it out for the newest record", *r.Offset)
 	}
 }
 

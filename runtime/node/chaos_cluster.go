@@ -10,6 +10,7 @@ func (n *Node) Chaos() *faults.Cluster { return n.chaos }
 
 func newChaos(n *Node) *faults.Cluster {
 	c := &faults.Cluster{Local: faults.NewNode(n.faults, n.opt.Config.AllowChaos)}
+	c.Local.Records = storedRecords(n)
 	registered := func() []peerhttp.Member { return members(n) }
 	if n.meeting == nil {
 		c.Peers = peerhttp.New(peerhttp.Options{Members: registered})

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/chaos"
@@ -47,8 +49,19 @@ func registerLocalFaults(r *faults.Registry, n *Node) {
 	r.Register(chaos.PauseActor, actors.Pause)
 	r.Register(chaos.FailSink, actors.FailSink)
 	r.Register(chaos.SlowDisk, n.slowDisk.Inject)
+	r.Register(chaos.StallDisk, n.slowDisk.Stall)
+	r.Register(chaos.CorruptRecord, storedRecords(n).Corrupt)
 	r.Register(chaos.FillDisk, faults.FillDisk(n.store))
 	r.Register(chaos.ShiftClock, clock.Shift)
+}
+
+func storedRecords(n *Node) *faults.Records {
+	return &faults.Records{Store: n.store, Disk: n.slowDisk, Replica: func(id partition.ID) (partition.Ref, error) {
+		if b := n.Broker(); b != nil {
+			return b.Partition(id)
+		}
+		return partition.Ref{}, broker.ErrUnknownPartition
+	}}
 }
 
 // faultWarnings puts the injected faults into the node's status, and so into sluice health and top.

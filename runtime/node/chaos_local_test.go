@@ -57,6 +57,7 @@ func TestLocalFaultsStopAPipelineAndLoseNothing(t *testing.T) {
 	all := []chaos.Fault{
 		{Kind: chaos.FailSink, Actor: "agent/a1/sink/k1"},
 		{Kind: chaos.FillDisk},
+		{Kind: chaos.StallDisk},
 		{Kind: chaos.SlowDisk, Delay: chaos.Duration(chaos.MaxDelay)},
 	}
 	for _, actor := range []string{"agent/a1", "agent/a1/source/r1", "agent/a1/channel/c1", "agent/a1/sink/k1"} {
@@ -98,6 +99,7 @@ func TestLocalFaultsDoNotKeepANodeFromDraining(t *testing.T) {
 	localFaultInject(t, n, chaos.Fault{Kind: chaos.KillActor, Actor: "agent/a1/source/r1"})
 	localFaultInject(t, n, chaos.Fault{Kind: chaos.PauseActor, Actor: "agent/a1"})
 	localFaultInject(t, n, chaos.Fault{Kind: chaos.SlowDisk, Delay: chaos.Duration(chaos.MaxDelay)})
+	localFaultInject(t, n, chaos.Fault{Kind: chaos.StallDisk})
 	stop(t, n)
 	eachOnce(t, dir, 200)
 }
@@ -174,7 +176,7 @@ func localFaultRead(t *testing.T, n *node.Node, count int) (records []*kgo.Recor
 func TestLocalFaultsHoldUpAProducerAndLoseNothing(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	all := []chaos.Fault{{Kind: chaos.FillDisk}, {Kind: chaos.SlowDisk, Delay: chaos.Duration(chaos.MaxDelay)}}
+	all := []chaos.Fault{{Kind: chaos.FillDisk}, {Kind: chaos.StallDisk}, {Kind: chaos.SlowDisk, Delay: chaos.Duration(chaos.MaxDelay)}}
 	for _, actor := range []string{"broker", "broker/partition/orders-0"} {
 		all = append(all, chaos.Fault{Kind: chaos.PauseActor, Actor: actor}, chaos.Fault{Kind: chaos.KillActor, Actor: actor})
 	}

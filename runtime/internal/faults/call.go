@@ -16,6 +16,7 @@ import (
 const (
 	ListPath   = "/peer/chaos/list"
 	CheckPath  = "/peer/chaos/check"
+	CopyPath   = "/peer/chaos/copy"
 	InjectPath = "/peer/chaos/inject"
 	HealPath   = "/peer/chaos/heal"
 )

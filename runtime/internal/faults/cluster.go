@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/sluicehq/sluice/runtime/chaos"
@@ -26,12 +27,23 @@ type Cluster struct {
 	Local *Node
 	// Peers reaches the Node of the others.
 	Peers *peerhttp.Network
+
+	// corrupting keeps two faults from each counting on the copy that the other destroys.
+	corrupting sync.Mutex
 }
 
 // Inject starts f on all the nodes that it concerns, or on none.
 func (c *Cluster) Inject(ctx context.Context, as httpauth.Caller, f chaos.Fault) (chaos.Active, error) {
 	if !c.Local.allowed {
 		return chaos.Active{}, c.Local.notAllowed()
+	}
+	if f.Kind == chaos.CorruptRecord {
+		c.corrupting.Lock()
+		defer c.corrupting.Unlock()
+		var err error
+		if f, err = c.aim(ctx, as, f); err != nil {
+			return chaos.Active{}, err
+		}
 	}
 	f, targets, err := plan(f, c.Peers)
 	if err != nil {
@@ -71,12 +83,15 @@ func skips(f chaos.Fault, err error) bool {
 func (c *Cluster) start(ctx context.Context, as httpauth.Caller, a chaos.Active, nodes []peerhttp.Member) (chaos.Active, error) {
 	var started []string
 	var skipped error
-	for _, r := range c.inject(ctx, as, nodes, a) {
+	replies := c.inject(ctx, as, nodes, a)
+	for _, r := range replies {
 		switch {
 		case r.Err == nil:
 			started = append(started, r.Node.Name)
 		case HTTPStatus(r.Err) == http.StatusNotFound && skips(a.Fault, r.Err):
 			skipped = r.Err
+		case a.Fault.Kind.Instant():
+			return chaos.Active{}, notUndone(r.Err, replies)
 		default:
 			c.heal(ctx, as, nodes, Healing{ID: a.ID})
 			return chaos.Active{}, r.Err
@@ -86,6 +101,16 @@ func (c *Cluster) start(ctx context.Context, as httpauth.Caller, a chaos.Active,
 		return chaos.Active{}, fmt.Errorf("%w on %s; sluice actor tree lists a node's actors", skipped, strings.Join(a.Nodes, ", "))
 	}
 	return onNodes(a, started...), nil
+}
+
+// notUndone adds to the error of an instant fault the nodes on which it has happened.
+func notUndone(err error, replies []peerhttp.Reply[struct{}]) error {
+	for _, r := range replies {
+		if r.Err == nil {
+			err = fmt.Errorf("%w; on %s it was injected, and cannot be undone", err, r.Node.Name)
+		}
+	}
+	return err
 }
 
 // stop tells every node of a kill-node or pause-node. This one is last, as it may be stopped itself.

@@ -50,6 +50,9 @@ func TestPlanNamesTheTargetsOrTheMistake(t *testing.T) {
 		`{"kind":"drop","percent":101}`:                 "percent: 101 is out of range",
 		`{"kind":"pause-actor"}`:                        "needs an actor's path",
 		`{"kind":"shift-clock"}`:                        "needs an offset",
+		`{"kind":"corrupt-record"}`:                     "needs the topic",
+		`{"kind":"corrupt-record","for":"1s"}`:          "for: does not apply",
+		`{"kind":"stall-disk","acceptLoss":true}`:       "acceptLoss: does not apply",
 		`{"kind":"explode"}`:                            `unknown fault "explode"`,
 	} {
 		f, targets, err := plan(parseFault(t, text), threeNodes())

@@ -26,6 +26,9 @@ type Process interface {
 
 // Node is one node's part in the faults of its cluster.
 type Node struct {
+	// Records is set before the node is used; nil if it has no store.
+	Records *Records
+
 	registry *Registry
 	allowed  bool
 
@@ -78,6 +81,15 @@ func (n *Node) check(f chaos.Fault) (Readiness, error) {
 		return Readiness{}, fmt.Errorf("%w: %s on %s: %w", ErrInvalid, f.Kind, name, err)
 	}
 	return Readiness{WakeSocket: n.process.WakeSocket()}, nil
+}
+
+// Copy reports what the node holds of a record. It changes nothing, so it needs no --allow-chaos.
+func (n *Node) Copy(want chaos.Record) (Copy, error) {
+	if n.Records == nil {
+		return Copy{}, fmt.Errorf("%w: node %s stores no records", ErrInvalid, n.registry.node)
+	}
+	c, _ := n.Records.find(want)
+	return c, nil
 }
 
 func (n *Node) notAllowed() error {

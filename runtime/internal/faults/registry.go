@@ -17,6 +17,7 @@ import (
 // Injector starts one kind of fault on this node and returns the function that ends it.
 // The fault is valid and has its defaults. heal is called exactly once: when the time is up,
 // on request, or before the node stops. Neither may block for long or call the Registry.
+// The Injector of an instant kind may block, and returns no heal.
 //
 // Except for the network's kinds, two faults of one kind never overlap on the same actor or node.
 type Injector func(f chaos.Fault) (heal func(), err error)
@@ -67,6 +68,9 @@ func (r *Registry) Inject(id string, f chaos.Fault) (chaos.Active, error) {
 		return chaos.Active{}, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
 	f = f.WithDefaults()
+	if f.Kind.Instant() {
+		return r.injectInstant(id, f)
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if err := r.admit(f); err != nil {
@@ -85,6 +89,21 @@ func (r *Registry) Inject(id string, f chaos.Fault) (chaos.Active, error) {
 	r.entries = append(r.entries, e)
 	r.log.Warn("fault injected", "id", id, "fault", e.active.Summary, "for", f.For.String())
 	return e.snapshot(), nil
+}
+
+// injectInstant runs the Injector without the lock, which healing a stalled disk needs.
+func (r *Registry) injectInstant(id string, f chaos.Fault) (chaos.Active, error) {
+	r.mu.Lock()
+	inject, err := r.injectors[f.Kind], r.admit(f)
+	r.mu.Unlock()
+	if err == nil {
+		_, err = inject(f)
+	}
+	if err != nil {
+		return chaos.Active{}, err
+	}
+	r.log.Warn("fault injected", "id", id, "fault", f.String())
+	return chaos.Active{ID: id, Fault: f, Summary: f.String(), Nodes: []string{r.node}, Started: time.Now()}, nil
 }
 
 func (r *Registry) admit(f chaos.Fault) error {

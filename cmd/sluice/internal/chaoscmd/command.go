@@ -2,7 +2,9 @@
 package chaoscmd
 
 import (
+	"errors"
 	"fmt"
+	"strconv"
 	"strings"
 	"time"
 
@@ -19,8 +21,8 @@ func Command() *cobra.Command {
 		Long: `Chaos breaks a running node or cluster on purpose. It needs the admin role, and nodes that
 were started with --allow-chaos. Any node takes the command for the whole cluster.
 
-Every fault heals by itself when its time (--for) is up. The command waits until then, and
-Ctrl-C heals the fault early; with --detach it returns at once.`,
+Every fault but corrupt-record heals by itself when its time (--for) is up. The command waits
+until then, and Ctrl-C heals the fault early; with --detach it returns at once.`,
 		Example: `  sluice chaos kill-node n2 --for 5s
   sluice chaos partition n1 --for 1m --detach`,
 	}
@@ -102,6 +104,31 @@ Connections of Kafka clients are not affected.`,
 			withDuration(cmd, &f.Delay, "delay", chaos.DefaultDelay, chaos.MaxDelay, "time added to each write and fsync")
 		},
 	}, {
+		kind: chaos.StallDisk, args: nodeArgs, short: "Make a node's disk writes hang",
+		long:     "Holds every write and fsync of the node's store until the fault ends. Reads go on." + aboutNode,
+		examples: [2]string{"--for 30s", "n2 --for 1m --detach"},
+	}, {
+		kind: chaos.CorruptRecord, args: nodeArgs, short: "Flip a bit of a stored record",
+		long: `Flips one bit on disk in the batch that holds a record. The node is not told: it finds the
+damage when it next reads that batch. This cannot be undone, so it is refused unless another
+node has an intact copy, or --accept-loss is given.
+
+Without NODE it acts on the partition's leader.`,
+		examples: [2]string{"--topic orders", "n2 --topic orders --partition 3 --offset 1500"},
+		flags: func(cmd *cobra.Command, f *chaos.Fault) {
+			f.Record = &chaos.Record{}
+			cmd.Flags().StringVar(&f.Record.Topic, "topic", "", "the record's topic")
+			cmd.Flags().Int32Var(&f.Record.Partition, "partition", 0, "the record's partition (default 0)")
+			cmd.Flags().Func("offset", "the record's `offset` (default: the newest committed record)", func(text string) error {
+				offset, err := strconv.ParseInt(text, 10, 64)
+				if f.Record.Offset = &offset; err != nil {
+					return errors.New("use a whole number")
+				}
+				return nil
+			})
+			cmd.Flags().BoolVar(&f.AcceptLoss, "accept-loss", false, "destroy the batch even if no other node has an intact copy")
+		},
+	}, {
 		kind: chaos.FillDisk, args: nodeArgs, short: "Make a node's disk look full",
 		long:     "Makes the node's store see a full disk. Nothing is written to the volume." + aboutNode,
 		examples: [2]string{"--for 30s", "n2 --detach"},
@@ -128,7 +155,11 @@ func (k kindCommand) command() *cobra.Command {
 		Example: fmt.Sprintf("  sluice chaos %[1]s %[2]s\n  sluice chaos %[1]s %[3]s", k.kind, k.examples[0], k.examples[1]),
 	}
 	f := &chaos.Fault{Kind: k.kind}
-	withDuration(cmd, &f.For, "for", chaos.DefaultFor, chaos.MaxFor, "how long the fault lasts")
+	detach := new(bool)
+	if !k.kind.Instant() {
+		withDuration(cmd, &f.For, "for", chaos.DefaultFor, chaos.MaxFor, "how long the fault lasts")
+		cmd.Flags().BoolVarP(detach, "detach", "d", false, "return at once; the fault still ends when its time is up")
+	}
 	if k.flags != nil {
 		k.flags(cmd, f)
 	}
@@ -139,7 +170,7 @@ func (k kindCommand) command() *cobra.Command {
 	case groupArgs:
 		cmd.Args = cobra.MinimumNArgs(1)
 	}
-	inject := withInjection(cmd)
+	inject := withInjection(cmd, detach)
 	cmd.RunE = func(_ *cobra.Command, args []string) error {
 		for _, arg := range args {
 			switch k.args {

@@ -25,9 +25,8 @@ import (
 const returnTimeout = 2 * time.Minute
 
 // withInjection gives cmd the flags that all faults share, and returns its action.
-func withInjection(cmd *cobra.Command) func(chaos.Fault) error {
+func withInjection(cmd *cobra.Command, detach *bool) func(chaos.Fault) error {
 	form, connect := cli.WithOutput(cmd), withNode(cmd)
-	detach := cmd.Flags().BoolP("detach", "d", false, "return at once; the fault still ends when its time is up")
 	return func(f chaos.Fault) error {
 		if err := checkFault(cmd, f); err != nil {
 			return &cli.UsageError{Err: fmt.Errorf("%w\n%s", err, cli.Hint(cmd))}
@@ -46,6 +45,10 @@ func withInjection(cmd *cobra.Command) func(chaos.Fault) error {
 		out := cmd.OutOrStdout()
 		if *form == "json" {
 			err, out = cli.WriteJSON(out, a), io.Discard
+		}
+		if f.Kind.Instant() {
+			say(out, "%s: injected %s", a.ID, describe(a))
+			return err
 		}
 		say(out, "%s: injected %s for %v", a.ID, describe(a), a.Fault.For)
 		if *detach || err != nil {

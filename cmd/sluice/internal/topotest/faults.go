@@ -3,6 +3,7 @@ package topotest
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -176,6 +177,12 @@ func (r *faultRun) injectOne(ctx context.Context, step schedule.Step, record *ve
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
+	if errors.Is(err, harness.ErrUnreadable) {
+		return harness.Problems{{Pos: step.Pos, Message: err.Error()}}
+	}
+	if step.Fault.Kind == chaos.CorruptRecord && err == nil {
+		step.Fault = done.Fault
+	}
 	if err != nil {
 		return harness.Problems{{Pos: step.Pos, Message: fmt.Sprintf("%s at %s could not be injected: %v", step.Fault, step.At, err)}}
 	}
@@ -263,7 +270,7 @@ func (r *faultRun) observe(ctx context.Context, deadLetters bool) (*verdict.Obse
 func (r *faultRun) missedAgents(steps []schedule.Step) []string {
 	var hit []string
 	for _, s := range steps {
-		if !s.Fault.Kind.TargetsActor() && !s.Fault.Kind.TargetsNetwork() {
+		if !s.Fault.Kind.TargetsActor() && !s.Fault.Kind.TargetsNetwork() && s.Fault.Kind != chaos.CorruptRecord {
 			hit = append(hit, s.Fault.Nodes...)
 		}
 	}

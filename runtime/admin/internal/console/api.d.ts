@@ -836,9 +836,9 @@ export interface ChaosStatus {
 }
 
 export interface ChaosFault {
-  /** `kill-actor`, `pause-actor`, `kill-node`, `pause-node`, `partition`, `delay`, `drop`, `slow-disk`, `fill-disk`, `fail-sink` or `shift-clock` */
+  /** `kill-actor`, `pause-actor`, `kill-node`, `pause-node`, `partition`, `delay`, `drop`, `slow-disk`, `stall-disk`, `fill-disk`, `corrupt-record`, `fail-sink` or `shift-clock` */
   kind: string;
-  /** how long it lasts, from `10ms` to `1h`; `10s` by default */
+  /** how long it lasts, from `10ms` to `1h`; `10s` by default. `corrupt-record` has none */
   for?: string;
   /** names or ids of the nodes to disturb; the default depends on the kind */
   nodes?: string[];
@@ -858,6 +858,10 @@ export interface ChaosFault {
   percent?: number;
   /** what `shift-clock` adds to the wall clock; it may be negative */
   offset?: string;
+  /** the record whose batch `corrupt-record` damages */
+  record?: ChaosRecord;
+  /** `corrupt-record` may destroy the last intact copy */
+  acceptLoss?: boolean;
 }
 
 export interface ActiveFault {
@@ -1489,6 +1493,15 @@ export interface Report {
   lastSeq: number;
   hash: string;
   gaps: number;
+}
+
+export interface ChaosRecord {
+  /** the topic's name */
+  topic: string;
+  /** 0 by default */
+  partition?: number;
+  /** without it, the newest committed record */
+  offset?: number;
 }
 
 export interface Related {

@@ -27,6 +27,9 @@ const (
 type Injected struct {
 	// Start and End are when it began and healed. A killed node is started again at End.
 	Start, End time.Time
+	// Fault is what the nodes have injected, with the targets that they chose. Kills and pauses
+	// of nodes have none.
+	Fault chaos.Fault
 	// Before is what its nodes last said before a kill; other faults have none.
 	Before State
 }
@@ -65,6 +68,7 @@ func (h *Harness) Inject(ctx context.Context, f chaos.Fault) (Injected, error) {
 // injectOnNodes runs a fault that the nodes inject and heal themselves.
 func (h *Harness) injectOnNodes(ctx context.Context, f chaos.Fault) (Injected, error) {
 	var done Injected
+	var active chaos.Active
 	var refusal error
 	refusals := 0
 	_, _, err := h.Wait(ctx, injectMax, func(s *State) bool {
@@ -72,7 +76,7 @@ func (h *Harness) injectOnNodes(ctx context.Context, f chaos.Fault) (Injected, e
 			done.Before = *s
 		}
 		done.Start = time.Now()
-		if refusal = h.askFor(ctx, f, s); refusal != nil && s.Up() {
+		if active, refusal = h.askFor(ctx, f, s); refusal != nil && s.Up() {
 			refusals++
 		}
 		return refusal == nil || refusals == refusalsMax
@@ -84,7 +88,10 @@ func (h *Harness) injectOnNodes(ctx context.Context, f chaos.Fault) (Injected, e
 		return done, refusal
 	}
 	err = Sleep(ctx, time.Duration(f.For))
-	done.End = time.Now()
+	if r := active.Fault.Record; r != nil && !f.AcceptLoss {
+		err = h.topics.reread(ctx, *r)
+	}
+	done.End, done.Fault = time.Now(), active.Fault
 	return done, err
 }
 
@@ -108,9 +115,9 @@ func (h *Harness) actorOf(path string) string {
 
 // askFor sends f to a node that answers: to one of its targets if possible, because a
 // partition may keep the others from reaching it.
-func (h *Harness) askFor(ctx context.Context, f chaos.Fault, s *State) error {
+func (h *Harness) askFor(ctx context.Context, f chaos.Fault, s *State) (chaos.Active, error) {
 	if len(s.Nodes) == 0 {
-		return errors.New("no node answers")
+		return chaos.Active{}, errors.New("no node answers")
 	}
 	name := s.Nodes[0].Node
 	for _, n := range s.Nodes {
@@ -118,8 +125,7 @@ func (h *Harness) askFor(ctx context.Context, f chaos.Fault, s *State) error {
 			name = n.Node
 		}
 	}
-	_, err := h.nodes[slices.Index(h.NodeNames(), name)].client.InjectFault(ctx, f)
-	return err
+	return h.nodes[slices.Index(h.NodeNames(), name)].client.InjectFault(ctx, f)
 }
 
 // stopNodes kills or pauses nodes with real signals.

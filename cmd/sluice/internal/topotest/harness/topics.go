@@ -29,16 +29,19 @@ type topicLog struct {
 	next     map[int32]int64 // by partition
 }
 
+func (t *topics) options(more ...kgo.Opt) []kgo.Opt {
+	return append(more, kgo.SeedBrokers(t.brokers...), kgo.DisableClientMetrics(), kgo.KeepControlRecords(), kgo.FetchMaxWait(200*time.Millisecond),
+		kgo.MetadataMinAge(100*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }))
+}
+
 func (t *topics) connect() (*kgo.Client, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.client != nil {
 		return t.client, nil
 	}
-	client, err := kgo.NewClient(kgo.SeedBrokers(t.brokers...), kgo.AllowAutoTopicCreation(), kgo.ProducerLinger(0),
-		kgo.MetadataMinAge(100*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond }),
-		kgo.AllowIdempotentProduceCancellation(), kgo.DisableClientMetrics(),
-		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.FetchMaxWait(200*time.Millisecond))
+	client, err := kgo.NewClient(t.options(kgo.AllowAutoTopicCreation(), kgo.ProducerLinger(0),
+		kgo.AllowIdempotentProduceCancellation(), kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
 	if err != nil {
 		return nil, err
 	}

@@ -78,6 +78,7 @@ func aim(f chaos.Fault, t Targets, random *rand.PCG) (chaos.Fault, error) {
 		if len(f.Groups) == 0 {
 			f.Groups = [][]string{{t.Nodes[below(len(t.Nodes), random)]}}
 		}
+	case f.Kind == chaos.CorruptRecord: // the leader, unless the test names a node
 	case len(f.Nodes) == 0:
 		f.Nodes = []string{t.Nodes[below(len(t.Nodes), random)]}
 	}

@@ -142,7 +142,7 @@ func (r *reader) guarantees(t *Test, test *object) {
 
 func (r *reader) fault(n *yaml.Node, t *Test) Fault {
 	o := r.object(n, "a fault", "fault", "at", "every", "for", "source", "channel", "sink", "actor",
-		"node", "nodes", "groups", "oneWay", "from", "delay", "jitter", "percent", "offset")
+		"node", "nodes", "groups", "oneWay", "from", "delay", "jitter", "percent", "offset", "topic", "partition", "acceptLoss")
 	if o == nil {
 		return Fault{}
 	}
@@ -163,6 +163,9 @@ func (r *reader) fault(n *yaml.Node, t *Test) Fault {
 	if kind != "" && len(r.errors) == before {
 		r.checkSpec(f.Spec, o, keys)
 	}
+	if kind == chaos.CorruptRecord && len(r.errors) == before && !f.Spec.AcceptLoss && max(1, len(f.Spec.Nodes)) == t.Nodes {
+		r.fail(o.get("fault"), "use nodes: 3 and spare one of them, or add acceptLoss: true", "corrupt-record would destroy every copy of the record")
+	}
 	f.Spec = f.Spec.WithDefaults()
 	return f
 }
@@ -179,7 +182,7 @@ func (r *reader) schedule(f *Fault, o *object, load time.Duration) {
 		f.At = f.Every
 	}
 	lasts, given := r.duration(o.get("for"), "for", chaos.MinFor, chaos.MaxFor)
-	if !given {
+	if !given && !f.Spec.Kind.Instant() {
 		if lasts = max(chaos.MinFor, min(defaultFor, load-f.At)); f.Every > 0 {
 			lasts = min(lasts, f.Every/2)
 		}
@@ -280,7 +283,18 @@ func (r *reader) parameters(spec *chaos.Fault, o *object) {
 		}
 		return chaos.Duration(v)
 	}
-	spec.Delay, spec.Jitter, spec.Offset = duration("delay"), duration("jitter"), duration("offset")
+	spec.Delay, spec.Jitter = duration("delay"), duration("jitter")
+	if spec.Kind == chaos.CorruptRecord {
+		spec.Record = r.record(o)
+	} else {
+		spec.Offset = duration("offset")
+		for _, key := range []string{"topic", "partition"} {
+			if o.has(key) {
+				r.fail(o.at(key), "remove it", "%s: applies only to corrupt-record", key)
+			}
+		}
+	}
+	spec.AcceptLoss = r.boolean(o.get("acceptLoss"), "acceptLoss")
 	spec.OneWay = r.boolean(o.get("oneWay"), "oneWay")
 	if s, ok := r.text(o.get("percent"), "percent"); ok {
 		var err error
@@ -288,6 +302,18 @@ func (r *reader) parameters(spec *chaos.Fault, o *object) {
 			r.fail(o.get("percent"), "use a number above 0 and at most 100", "percent cannot be %s", quoted(s))
 		}
 	}
+}
+
+// record reads the target of corrupt-record.
+func (r *reader) record(o *object) *chaos.Record {
+	record := &chaos.Record{
+		Topic:     r.topic(r.require(o, "the fault", "topic", "orders"), true).Name,
+		Partition: int32(r.integer(o.get("partition"), "partition", 0, math.MaxInt32, 0)),
+	}
+	if o.has("offset") {
+		record.Offset = new(int64(r.integer(o.get("offset"), "offset", 0, math.MaxInt32, 0)))
+	}
+	return record
 }
 
 // checkSpec reports what chaos would refuse, except for a target that the seed will choose.

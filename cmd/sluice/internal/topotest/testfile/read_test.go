@@ -185,6 +185,8 @@ func TestEachMistakeGetsOneError(t *testing.T) {
 		"starts again every 1s":                fault("every: 1s, for: 2s, fault: kill-node"),
 		"this test has only n1":                fault("at: 1s, fault: kill-node, node: n2"),
 		"sink: does not apply to kill-node":    fault("at: 1s, fault: kill-node, sink: files"),
+		"would destroy every copy":             fault("at: 1s, fault: corrupt-record, topic: orders"),
+		"applies only to corrupt-record":       fault("at: 1s, fault: stall-disk, partition: 1"),
 		"needs an offset":                      fault("at: 1s, fault: shift-clock"),
 		"fail-sink takes a sink":               fault("at: 1s, fault: fail-sink, source: log"),
 		`did you mean "agent/a1/sink/files"`:   fault("at: 1s, fault: kill-actor, actor: agent/a1/sink/file"),
