@@ -14,6 +14,8 @@ import (
 type edit struct {
 	image *Image
 	own   struct{ topics, configs, quotas, features, deployed, sinks, acls, users bool }
+	// ownPartitions has the first element of each list of partitions that is this edit's own.
+	ownPartitions map[*Partition]bool
 	// at is the offset of the change that is applied. What is decided and not
 	// yet in the log has none: it is applied anew from there.
 	at record.Offset
@@ -227,7 +229,13 @@ func (e *edit) changePartition(id TopicID, index int32, change func(*Partition))
 	if !ok || index < 0 || int(index) >= len(t.Partitions) {
 		return
 	}
-	t.Partitions = slices.Clone(t.Partitions)
+	if !e.ownPartitions[&t.Partitions[0]] {
+		t.Partitions = slices.Clone(t.Partitions)
+		if e.ownPartitions == nil {
+			e.ownPartitions = map[*Partition]bool{}
+		}
+		e.ownPartitions[&t.Partitions[0]] = true
+	}
 	change(&t.Partitions[index])
 	e.put(t)
 }

@@ -12,11 +12,14 @@ type move struct {
 	replicas []int32
 }
 
-// balancing spreads what is there already evenly, with as few moves as that
-// takes. Partitions that are on their way stay as they are.
+// balancing spreads existing partitions evenly. It has five goals, and never gives up an
+// earlier one for a later one: each partition in as many racks as possible, the replicas
+// of each topic even, all replicas even, the leaders of each topic even, all leaders even.
+// Partitions that are being moved stay as they are.
 type balancing struct {
 	*spread
-	parts []*place // that may move
+	parts   []*place // that may move
+	byTopic [][]*place
 }
 
 // place is where a partition is to be.
@@ -24,11 +27,9 @@ type place struct {
 	topic    *Topic
 	index    int32
 	replicas []int32
-	moved    bool
 }
 
-// balance is what has to move: first replicas within each topic, then replicas
-// of all topics, then who leads.
+// balance is what has to move so that no further move improves on any goal.
 func (s *spread) balance() []move {
 	b := &balancing{spread: s}
 	for _, t := range s.image.sorted {
@@ -38,13 +39,18 @@ func (s *spread) balance() []move {
 				b.parts = append(b.parts, &place{topic: t, index: p.Index, replicas: p.Replicas})
 			}
 		}
-		b.topic(t, b.parts[from:])
+		b.byTopic = append(b.byTopic, b.parts[from:])
 	}
-	b.replicasOfAll()
-	b.leadersOfAll()
+	// A leader changes places with a follower for free; its data is copied only where that is not enough.
+	for changed := true; changed; changed = b.levelLeaders(b.mayLeadOrMove) {
+		for b.levelReplicas() {
+		}
+		for b.levelLeaders(b.mayLead) {
+		}
+	}
 	var list []move
 	for _, p := range b.parts {
-		if p.moved {
+		if !slices.Equal(p.replicas, p.topic.Partitions[p.index].Replicas) {
 			list = append(list, move{p.topic, p.index, p.replicas})
 		}
 	}
@@ -62,170 +68,115 @@ func (s *spread) allLive(replicas []int32) bool {
 	return true
 }
 
-// extremes are the nodes with the most and the least of something.
-func (s *spread) extremes(of map[int32]int) (most, least int32) {
-	byLoad := func(a, b spot) int { return cmp.Compare(of[a.node], of[b.node]) }
-	return slices.MaxFunc(s.nodes, byLoad).node, slices.MinFunc(s.nodes, byLoad).node
-}
-
-// topic evens out one topic.
-func (b *balancing) topic(t *Topic, parts []*place) {
-	if len(b.nodes) == 0 {
-		return
-	}
-	sh := b.share(t.ID)
-	for {
-		from, to := b.extremes(sh.load)
-		if sh.load[from]-sh.load[to] <= 1 || !b.moveOne(parts, from, to) {
-			break
+func (b *balancing) levelReplicas() (changed bool) {
+	for _, p := range b.parts {
+		for b.addRack(p) {
+			changed = true
 		}
 	}
-	b.evenLeaders(parts, sh.leaders)
+	l := leveler{nodes: b.nodes, counted: func(p *place) []int32 { return p.replicas }, allowed: b.mayMove, pass: b.moveReplica}
+	return b.levelTopicsThenAll(l, func(sh *share) map[int32]int { return sh.load }, b.total) || changed
 }
 
-// replicasOfAll evens out the sums over all topics, where a topic has one more
-// on the fuller node.
-func (b *balancing) replicasOfAll() {
-	for len(b.nodes) > 0 {
-		from, to := b.extremes(b.total)
-		fuller := b.among(func(sh *share) bool { return sh.load[from] > sh.load[to] })
-		if b.total[from]-b.total[to] <= 1 || !b.moveOne(fuller, from, to) {
-			return
+func (b *balancing) levelLeaders(allowed func(p *place, from, to int32) bool) bool {
+	l := leveler{nodes: b.nodes, counted: leaderOf, allowed: allowed, pass: b.moveLeader}
+	return b.levelTopicsThenAll(l, func(sh *share) map[int32]int { return sh.leaders }, b.leaders)
+}
+
+// levelTopicsThenAll levels a count within each topic, and then its sum over all topics
+// by steps that leave their topic as even as it is.
+func (b *balancing) levelTopicsThenAll(l leveler, of func(*share) map[int32]int, sum map[int32]int) (changed bool) {
+	for _, parts := range b.byTopic {
+		if len(parts) > 0 {
+			l.parts, l.load = parts, of(b.share(parts[0].topic.ID))
+			changed = l.level() || changed
 		}
 	}
-}
-
-// leadersOfAll evens out who leads over all topics, where that leaves a topic as
-// even as it is.
-func (b *balancing) leadersOfAll() {
-	for len(b.nodes) > 0 {
-		from, to := b.extremes(b.leaders)
-		fuller := b.among(func(sh *share) bool { return sh.leaders[from] > sh.leaders[to] })
-		if b.leaders[from]-b.leaders[to] <= 1 || !b.leadOne(fuller, from, to) {
-			return
-		}
+	allowed := l.allowed
+	l.parts, l.load = b.parts, sum
+	l.allowed = func(p *place, from, to int32) bool {
+		load := of(b.share(p.topic.ID))
+		return load[from] > load[to] && allowed(p, from, to)
 	}
+	return l.level() || changed
 }
 
-// evenLeaders evens out who leads parts, by leaders. Where the node that leads
-// most has none to give to the one that leads least, others stand between them.
+// evenLeaders evens out who leads parts, by leaders, without moving a replica.
 func (s *spread) evenLeaders(parts []*place, leaders map[int32]int) {
-	for range parts {
-		if len(s.nodes) == 0 || !s.shiftLead(parts, leaders) {
-			return
-		}
-	}
+	leveler{nodes: s.nodes, parts: parts, load: leaders, counted: leaderOf, allowed: s.mayLead, pass: s.moveLeader}.level()
 }
 
-// shiftLead finds the shortest way from the node that leads most to one that
-// leads two fewer, and has each node on it give one partition to the next.
-func (s *spread) shiftLead(parts []*place, leaders map[int32]int) bool {
-	most, _ := s.extremes(leaders)
-	gives := map[int32]map[int32]*place{} // what a node can give to another
-	for _, p := range parts {
-		for _, node := range p.replicas[1:] {
-			from := gives[p.replicas[0]]
-			if from == nil {
-				from = map[int32]*place{}
-				gives[p.replicas[0]] = from
-			}
-			if from[node] == nil {
-				from[node] = p
-			}
+func leaderOf(p *place) []int32 { return p.replicas[:1] }
+
+// addRack moves one of two replicas that share a rack to a rack without any, if it can.
+func (b *balancing) addRack(p *place) bool {
+	var sources, targets []int32
+	for _, node := range p.replicas {
+		if b.sharesRack(p.replicas, node, node) {
+			sources = append(sources, node)
 		}
 	}
-	came := map[int32]int32{most: 0}
-	for queue := []int32{most}; len(queue) > 0; queue = queue[1:] {
-		at := queue[0]
-		if leaders[most]-leaders[at] >= 2 {
-			for at != most {
-				from := came[at]
-				s.lead(gives[from][at], at)
-				at = from
-			}
-			return true
-		}
-		for _, spot := range s.nodes {
-			if _, seen := came[spot.node]; !seen && gives[at][spot.node] != nil {
-				came[spot.node] = at
-				queue = append(queue, spot.node)
-			}
+	if len(sources) == 0 {
+		return false
+	}
+	load := b.share(p.topic.ID).load
+	byLoad := func(x, y int32) int {
+		return cmp.Or(cmp.Compare(load[x], load[y]), cmp.Compare(b.total[x], b.total[y]))
+	}
+	from := slices.MaxFunc(sources, byLoad)
+	for _, at := range b.nodes {
+		if !contains(p.replicas, at.node) && !b.sharesRack(p.replicas, from, at.node) && b.mayMove(p, from, at.node) {
+			targets = append(targets, at.node)
 		}
 	}
-	return false
+	if len(targets) > 0 {
+		b.moveReplica(p, from, slices.MinFunc(targets, byLoad))
+	}
+	return len(targets) > 0
 }
 
-// lead has node lead a partition of which it has a replica.
-func (s *spread) lead(p *place, node int32) {
+// mayMove says whether p stays in as many racks with to in place of from.
+func (s *spread) mayMove(p *place, from, to int32) bool {
+	return !s.sharesRack(p.replicas, from, to) || s.sharesRack(p.replicas, from, from)
+}
+
+func (s *spread) mayLead(p *place, _, to int32) bool { return contains(p.replicas, to) }
+
+// mayLeadOrMove also lets the leader's replica move, where replicas stay as even as they are.
+func (s *spread) mayLeadOrMove(p *place, from, to int32) bool {
+	if contains(p.replicas, to) {
+		return s.mayLead(p, from, to)
+	}
+	load := s.share(p.topic.ID).load
+	return load[from] > load[to] && s.total[from] > s.total[to] && s.mayMove(p, from, to)
+}
+
+func (s *spread) moveReplica(p *place, from, to int32) {
 	next := slices.Clone(p.replicas)
-	at := slices.Index(next, node)
-	next[0], next[at] = next[at], next[0]
+	next[slices.Index(next, from)] = to
 	s.become(p, next)
 }
 
-// among are the partitions of topics that fit.
-func (b *balancing) among(fits func(*share) bool) []*place {
-	var list []*place
-	for _, p := range b.parts {
-		if fits(b.share(p.topic.ID)) {
-			list = append(list, p)
-		}
+// moveLeader has to lead in place of from, which follows if to did.
+func (s *spread) moveLeader(p *place, from, to int32) {
+	next := slices.Clone(p.replicas)
+	if at := slices.Index(next, to); at >= 0 {
+		next[at] = from
 	}
-	return list
-}
-
-// moveOne moves the replica that has to in its order most, if there is one that
-// may go.
-func (b *balancing) moveOne(parts []*place, from, to int32) bool {
-	var best *place
-	for _, p := range parts {
-		if contains(p.replicas, from) && !contains(p.replicas, to) && b.racksStay(p.replicas, from, to) &&
-			(best == nil || weight(p.topic.ID, p.index, to) > weight(best.topic.ID, best.index, to)) {
-			best = p
-		}
-	}
-	if best == nil {
-		return false
-	}
-	next := slices.Clone(best.replicas)
-	next[slices.Index(next, from)] = to
-	b.become(best, next)
-	return true
-}
-
-// leadOne has to lead a partition that from leads, if there is one.
-func (b *balancing) leadOne(parts []*place, from, to int32) bool {
-	for _, p := range parts {
-		if p.replicas[0] == from && contains(p.replicas, to) {
-			b.lead(p, to)
-			return true
-		}
-	}
-	return false
+	next[0] = to
+	s.become(p, next)
 }
 
 func (s *spread) become(p *place, replicas []int32) {
 	sh := s.share(p.topic.ID)
 	s.count(sh, p.replicas, -1)
 	s.count(sh, replicas, 1)
-	p.replicas, p.moved = replicas, true
+	p.replicas = replicas
 }
 
-// racksStay says whether replicas are in as many racks with to in place of from.
-func (b *balancing) racksStay(replicas []int32, from, to int32) bool {
-	next := slices.Clone(replicas)
-	next[slices.Index(next, from)] = to
-	return b.racks(next) >= b.racks(replicas)
-}
-
-func (b *balancing) racks(replicas []int32) int {
-	seen, none := map[string]bool{}, 0
-	for _, node := range replicas {
-		if known, _ := b.image.Broker(node); known.Rack != "" {
-			seen[known.Rack] = true
-		} else {
-			none++
-		}
-	}
-	return len(seen) + none
+// sharesRack says whether one of replicas, other than except, is in the rack of node.
+// A node without a rack is in one of its own.
+func (s *spread) sharesRack(replicas []int32, except, node int32) bool {
+	rack := s.rackOf[node]
+	return rack != "" && slices.ContainsFunc(replicas, func(r int32) bool { return r != except && s.rackOf[r] == rack })
 }

@@ -19,6 +19,7 @@ type spread struct {
 	// total and leaders are of all topics, wanted of nodes that are alive.
 	total, leaders map[int32]int
 	topics         map[TopicID]*share
+	rackOf         map[int32]string
 }
 
 // spot is a node that may get replicas.
@@ -31,8 +32,9 @@ type spot struct {
 type share struct{ load, leaders map[int32]int }
 
 func newSpread(image *Image) *spread {
-	s := &spread{image: image, total: map[int32]int{}, leaders: map[int32]int{}, topics: map[TopicID]*share{}}
+	s := &spread{image: image, total: map[int32]int{}, leaders: map[int32]int{}, topics: map[TopicID]*share{}, rackOf: map[int32]string{}}
 	for _, b := range image.Brokers {
+		s.rackOf[b.Node] = b.Rack
 		if b.Live() {
 			s.nodes = append(s.nodes, spot{b.Node, b.Rack})
 		}
@@ -153,7 +155,7 @@ func (c *choice) next() bool {
 // better says whether a is a better place than b.
 func (c *choice) better(a, b spot) bool {
 	return cmp.Or(
-		first(!c.rackTaken(a.rack), !c.rackTaken(b.rack)),
+		first(!c.s.sharesRack(c.chosen, a.node, a.node), !c.s.sharesRack(c.chosen, b.node, b.node)),
 		cmp.Compare(c.sh.load[a.node], c.sh.load[b.node]),
 		first(c.s.total[a.node] < c.bound, c.s.total[b.node] < c.bound),
 		-cmp.Compare(weight(c.id, c.index, a.node), weight(c.id, c.index, b.node)),
@@ -170,20 +172,6 @@ func first(a, b bool) int {
 		return -1
 	}
 	return 1
-}
-
-// rackTaken says whether a replica is in the rack already. What is not known to
-// be in a rack is in one of its own.
-func (c *choice) rackTaken(rack string) bool {
-	if rack == "" {
-		return false
-	}
-	for _, node := range c.chosen {
-		if b, ok := c.s.image.Broker(node); ok && b.Rack == rack {
-			return true
-		}
-	}
-	return false
 }
 
 // resize is where a partition goes to have factor replicas. Those that are on
@@ -231,12 +219,7 @@ func (s *spread) filled(t *Topic, index int32, replicas []int32, factor int) []i
 func (s *spread) leastWanted(sh *share, replicas []int32) int {
 	worst := -1
 	rank := func(n int) (down, together bool, load int) {
-		b, _ := s.image.Broker(replicas[n])
-		for k, node := range replicas {
-			other, _ := s.image.Broker(node)
-			together = together || k != n && b.Rack != "" && other.Rack == b.Rack
-		}
-		return !s.usable(replicas[n]), together, sh.load[replicas[n]]
+		return !s.usable(replicas[n]), s.sharesRack(replicas, replicas[n], replicas[n]), sh.load[replicas[n]]
 	}
 	for n := range replicas {
 		down, together, load := rank(n)

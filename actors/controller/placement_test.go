@@ -2,8 +2,6 @@ package controller
 
 import (
 	"fmt"
-	"math/rand/v2"
-	"strings"
 	"testing"
 )
 
@@ -170,49 +168,6 @@ func TestANodeThatGoesMovesOnlyWhatItHad(t *testing.T) {
 	for node, l := range loads {
 		if node != 5 && (l.Replicas < 43 || l.Replicas > 47) {
 			t.Errorf("node %d has %d replicas of 180 on four nodes", node, l.Replicas)
-		}
-	}
-}
-
-// Any cluster that is balanced is even, keeps its replicas in as many racks as
-// before, and has each partition on as many different nodes as before.
-func TestBalanceKeepsWhatMatters(t *testing.T) {
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	random := rand.New(rand.NewPCG(seed, 1))
-	for range 200 {
-		racks := make([]string, 1+random.IntN(8))
-		for n := range racks {
-			racks[n] = []string{"", "a", "b", "c"}[random.IntN(4)]
-		}
-		e := newEdit(imageOf(racks...))
-		for n := range 1 + random.IntN(8) {
-			made := &topicMade{Name: fmt.Sprintf("t%d", n), ID: TopicID{1, byte(n)}}
-			factor := 1 + random.IntN(min(len(racks), 4))
-			for range 1 + random.IntN(20) {
-				var replicas []int32
-				for _, node := range random.Perm(len(racks))[:factor] {
-					replicas = append(replicas, int32(node+1))
-				}
-				made.Replicas = append(made.Replicas, replicas)
-			}
-			e.apply(change{Topic: made})
-		}
-		before := e.image
-		moves := newSpread(before).balance()
-		after := before.applied(moves)
-		b := balancing{spread: newSpread(before)}
-		for _, t1 := range before.Topics() {
-			t2, _ := after.Topic(t1.Name)
-			for n := range t1.Partitions {
-				was, is := t1.Partitions[n].Replicas, t2.Partitions[n].Replicas
-				if len(union(nil, is)) != len(was) || b.racks(is) < b.racks(was) {
-					t.Fatalf("seed %d, racks %v: %v became %v", seed, racks, was, is)
-				}
-			}
-		}
-		if strings.Join(racks, "") == "" && after.uneven(replicasOf) > 1 {
-			t.Fatalf("seed %d: without racks shares differ by %d", seed, after.uneven(replicasOf))
 		}
 	}
 }

@@ -249,8 +249,8 @@ func (n *Node) Balance(ctx context.Context, dryRun bool) ([]admin.Move, error) {
 			if to == nil {
 				to = p.Replicas
 			}
-			if i < len(was.Partitions) && !slices.Equal(to, was.Partitions[i].Replicas) {
-				moves = append(moves, admin.Move{Topic: r.Topic.Name, Partition: p.Index, From: was.Partitions[i].Replicas, To: to})
+			if int(p.Index) < len(was.Partitions) {
+				moves = append(moves, admin.Move{Topic: r.Topic.Name, Partition: p.Index, From: was.Partitions[p.Index].Replicas, To: to})
 			}
 		}
 	}
