@@ -167,6 +167,7 @@ func (t *txn) run(items []item) error {
 	if !work {
 		return nil
 	}
+	defer t.c.health.latency.end(t.c.health.latency.begin())
 	if err := t.cut(&items[0]); err != nil {
 		return fmt.Errorf("commit: %w", err)
 	}

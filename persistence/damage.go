@@ -49,8 +49,7 @@ func (e *ErrDamaged) Error() string {
 }
 
 func (l *Log) damaged(first, next record.Offset, what string) error {
-	l.health.doubted.Store(true)
-	return l.lacks(first, next, what)
+	return l.lasting(l.lacks(first, next, what))
 }
 
 // lacks is damage if it is still so when it is read again.
@@ -63,6 +62,9 @@ func (l *Log) lasting(err error) error {
 	var d *ErrDamaged
 	if errors.As(err, &d) {
 		l.health.doubted.Store(true)
+		if fn := l.onDamage.Load(); fn != nil {
+			(*fn)(d)
+		}
 	}
 	return err
 }

@@ -21,6 +21,7 @@ type health struct {
 	// clean, so that the next start looks at everything.
 	doubted atomic.Bool
 	failed  atomic.Pointer[error]
+	latency latency
 }
 
 // fail stops the store for good. What the disk has refused once

@@ -191,7 +191,9 @@ func (g *group) syncBeside(q *writeQueue) {
 	unsynced, bundle, flushed := l.segs.Unsynced(), l.takeBundles(), g.flushed
 	g.flushed = nil
 	q.pool.beside(func() {
+		began := q.health.latency.begin()
 		err := unsynced.Sync()
+		q.health.latency.end(began)
 		q.mu.Lock()
 		defer q.dispatch()
 		if err != nil {

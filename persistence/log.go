@@ -38,8 +38,9 @@ type Log struct {
 	lastIndex, lastTerm atomic.Uint64
 	lost                atomic.Pointer[voids] // as read last
 	// flight is the bytes handed over and not yet answered.
-	flight atomic.Int64
-	fresh  bool // made since the store was opened
+	flight   atomic.Int64
+	fresh    bool // made since the store was opened
+	onDamage atomic.Pointer[func(*ErrDamaged)]
 	cuts
 
 	// Under queue.mu.

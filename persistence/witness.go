@@ -237,6 +237,7 @@ func (w *witness) stop(clean bool) error {
 }
 
 func (w *witness) write(clean bool) error {
+	defer w.health.latency.end(w.health.latency.begin())
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	at := w.progress()

@@ -83,6 +83,7 @@ func (g *group) gather() {
 
 // store writes and syncs; no lock is held.
 func (g *group) store(q *writeQueue) error {
+	defer q.health.latency.end(q.health.latency.begin())
 	l := g.log
 	if err := g.write(q); err != nil {
 		return err

@@ -57,12 +57,16 @@ func (a *Actor) start() {
 	if err != nil {
 		panic(fmt.Errorf("open %s: %w", a.ID, err))
 	}
+	a.watchLog(log)
 	a.log.Store(log)
 	a.limitSegments()
 	a.core, err = openCore(&a.shared, begin{
 		host: a, log: log, several: a.Exchange != nil, now: a.clock.Wall().UnixMilli(), founders: a.Founders, unclean: a.Unclean, member: a.openMember,
 		needsSpace: a.moveNeedsSpace,
 	})
+	if errors.Is(err, errCorruptState) {
+		a.unreadable(err)
+	}
 	if err != nil {
 		panic(fmt.Errorf("open %s: %w", a.ID, err))
 	}
@@ -88,7 +92,7 @@ func (a *Actor) openMember(c *core, applied uint64) (*replica.Member, error) {
 	return replica.Open(replica.Config{
 		ID: a.Node, Group: a.group(), Founders: a.Founders, Log: log, Applied: applied, Records: records,
 		Snapshot: c.snapshot, Unclean: a.Unclean, AcceptLoss: accepted || log.Lazy() && !a.Unclean, Only: a.only, Unused: log.Unused, First: a.Founders[0] == a.Node, Logger: a.Log,
-		Paused: a.paused,
+		Paused: a.paused, Unfit: a.unfit.Load, Unreadable: a.unreadable,
 	})
 }
 
@@ -143,6 +147,9 @@ func (a *Actor) abandon(w *work, why error) {
 
 // turn does all that waits in the inbox.
 func (a *Actor) turn() {
+	if a.down.Load() && a.down.Swap(false) {
+		a.watch.wake()
+	}
 	a.taken = a.inbox.take(a.taken)
 	w := &a.taken
 	now := a.clock.Wall().UnixMilli()
@@ -204,7 +211,10 @@ func (a *Actor) rest() {
 // the log is stored, so that the next start reads little.
 func (a *Actor) stop() {
 	a.timer.Stop()
+	a.ending.Lock()
 	a.endLife()
+	a.ending.Unlock()
+	a.wakeFollowers()
 	left := a.inbox.close(fmt.Errorf("%w: the partition has stopped", ErrNotLeader))
 	a.leave()
 	a.abandonPass()

@@ -5,37 +5,9 @@ import (
 	"fmt"
 
 	"github.com/sluicehq/sluice/actors/replica"
-	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/raftstate"
 )
-
-// A replica that finds its log damaged while it runs gives it up, if there are
-// others that have what was in it: it hands leadership over, begins a new log
-// that keeps what it has promised to the group, and comes back as one that
-// neither votes nor serves until a leader has brought it up to date.
-
-// report tells the actor of damage that a reader has found.
-func (r Ref) report(err error) {
-	var d *persistence.ErrDamaged
-	if !errors.As(err, &d) || !r.p.damaged.CompareAndSwap(false, true) {
-		return
-	}
-	r.p.Log.Error("partition damaged", "partition", r.p.ID.String(), "err", err)
-	r.call(call{do: (*Actor).giveUp, fail: func(error) {}})
-}
-
-// giveUp begins the log anew when others have it.
-func (a *Actor) giveUp() {
-	if a.core.member.Alone() || a.Exchange == nil {
-		return // it is all there is
-	}
-	a.serving.Store(false)
-	a.core.yield()
-	a.drive()
-	a.refill = true
-	a.system.Root.Send(a.pid.Load(), supervise.Restart{})
-}
 
 // misplaced sees to it that the next life begins the log anew if err says that it
 // ends elsewhere than the leader's: what lies in one of the two at some offset is
@@ -45,7 +17,7 @@ func (a *Actor) misplaced(err error) {
 	if (a.elsewhere || errors.Is(err, raftstate.ErrMisplaced)) && a.Exchange != nil && !a.core.member.Leading() {
 		a.Log.Error("partition damaged", "partition", a.ID.String(), "err", err)
 		a.serving.Store(false)
-		a.refill = true
+		a.discard.Store(a.log.Load())
 	}
 }
 
@@ -55,13 +27,13 @@ func (a *Actor) misplaced(err error) {
 func (a *Actor) openLog() (*persistence.Log, error) {
 	name, options := LogName(a.TopicID, a.ID.Index), persistence.LogOptions{Flush: a.config.Load().Flush, Raft: true, Unclean: a.Unclean}
 	log, err := a.Store.OpenLog(name, options)
-	if err != nil || !a.refill {
+	if err != nil || a.discard.Load() != log {
 		return log, err
 	}
+	a.serving.Store(false)
 	if log, err = a.Store.RenewLog(name, options, !a.elsewhere, "corrupt replica discarded; it is copied again from the leader"); err != nil {
 		return nil, fmt.Errorf("discard the corrupt replica: %w", err)
 	}
-	a.refill, a.elsewhere, a.Unclean, a.refilled = false, false, true, true
-	a.damaged.Store(false)
+	a.elsewhere, a.Unclean, a.refilled = false, true, true
 	return log, nil
 }

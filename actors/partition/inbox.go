@@ -125,6 +125,14 @@ func (b *inbox) take(before work) work {
 	return w
 }
 
+// takeAppends takes the batches that wait away from an actor that is down.
+func (b *inbox) takeAppends() (list []*pending) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	list, b.work.appends = b.work.appends, nil
+	return list
+}
+
 // returned notes that the store has given back a write that is not raft's, and
 // has the actor go on with it.
 func (b *inbox) returned(c call) (wake bool) {

@@ -44,17 +44,26 @@ func (c *core) beganAlone(b *begin) (bool, error) {
 	if _, marked, err := c.log.Get(persistence.UncleanKey(c.log)); err != nil || marked || b.unclean {
 		return false, err
 	}
-	conf := &raftpb.ConfState{Voters: b.founders}
-	v, ok, err := c.log.Get(c.log.StateKey(persistence.KeyConfState))
+	conf, err := storedMembers(c.log, b.founders)
+	if err != nil {
+		return false, err
+	}
+	others := len(conf.GetLearners()) + len(conf.GetVotersOutgoing())
+	return others == 0 && len(conf.GetVoters()) == 1 && conf.GetVoters()[0] == c.node, nil
+}
+
+// storedMembers are the members of the group as log has them.
+func storedMembers(log journal, founders []uint64) (*raftpb.ConfState, error) {
+	conf := &raftpb.ConfState{Voters: founders}
+	v, ok, err := log.Get(log.StateKey(persistence.KeyConfState))
 	if err == nil && ok {
 		conf.Reset()
 		err = proto.Unmarshal(v, conf)
 	}
 	if err != nil {
-		return false, fmt.Errorf("members: %w", err)
+		return nil, fmt.Errorf("members: %w", err)
 	}
-	others := len(conf.GetLearners()) + len(conf.GetVotersOutgoing())
-	return others == 0 && len(conf.GetVoters()) == 1 && conf.GetVoters()[0] == c.node, nil
+	return conf, nil
 }
 
 // restore reads what is known beside the log, and the batches that came later as
@@ -267,7 +276,7 @@ func load[T any](c *core, family byte, decode func([]byte) (*T, error), begin fu
 		return begin(), err
 	}
 	if len(v) < headBytes || v[0] != keepVersion {
-		return nil, fmt.Errorf("snapshot %c: invalid header of %d bytes", family, len(v))
+		return nil, fmt.Errorf("%w: snapshot %c: invalid header of %d bytes", errCorruptState, family, len(v))
 	}
 	generation, parts := binary.BigEndian.Uint32(v[1:]), binary.BigEndian.Uint16(v[5:])
 	c.kept.generations[family], c.kept.chunks[family] = generation, parts
@@ -278,13 +287,13 @@ func load[T any](c *core, family byte, decode func([]byte) (*T, error), begin fu
 			return nil, err
 		}
 		if !ok {
-			return nil, fmt.Errorf("snapshot %c: part %d of %d is missing", family, i, parts)
+			return nil, fmt.Errorf("%w: snapshot %c: part %d of %d is missing", errCorruptState, family, i, parts)
 		}
 		b = append(b, part...)
 	}
 	x, err := decode(b)
 	if err != nil {
-		return nil, fmt.Errorf("snapshot %c: %w", family, err)
+		return nil, fmt.Errorf("%w: snapshot %c: %w", errCorruptState, family, err)
 	}
 	return x, nil
 }

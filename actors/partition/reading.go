@@ -35,6 +35,10 @@ func (r Ref) Confirm(done func(hw record.Offset, err error)) {
 		done(r.HighWatermark(), nil)
 		return
 	}
+	if r.p.down.Load() {
+		done(-1, fmt.Errorf("confirm %s: %w", r.p.id, errDown))
+		return
+	}
 	r.call(call{
 		do:   func(a *Actor) { a.core.confirm(done) },
 		fail: func(err error) { done(-1, fmt.Errorf("confirm %s: %w", r.p.id, err)) },

@@ -28,6 +28,10 @@ func (r Ref) PID() *actor.PID { return r.p.pid.Load() }
 func (r Ref) Append(a Append) {
 	p, x := r.p, pendings.Get().(*pending)
 	x.Append = a
+	if p.down.Load() {
+		p.refuse(x, errDown)
+		return
+	}
 	if err := p.judge(&x.Append); err != nil {
 		p.refuse(x, err)
 		return
@@ -67,7 +71,7 @@ func (r Ref) LogEnd() record.Offset { return record.Offset(r.p.logEnd.Load()) }
 func (r Ref) LeaderEpoch() int32 { return r.p.epoch.Load() }
 
 // Leading says whether this node leads the partition.
-func (r Ref) Leading() bool { return r.p.leading.Load() }
+func (r Ref) Leading() bool { return r.p.leading.Load() && !r.p.down.Load() }
 
 // Size is the number of bytes of its batches.
 func (r Ref) Size() int64 { return r.p.index.Load().Size() }
@@ -112,7 +116,6 @@ func (r Ref) ReadZeroCopy(from, to record.Offset, limit int, buf []byte, files *
 		return buf, fmt.Errorf("read %s at %d: %w: the log start offset is %d", p.ID, from, ErrOffsetOutOfRange, r.LogStart())
 	}
 	if err != nil {
-		r.report(err)
 		return out, fmt.Errorf("read %s at %d: %w", p.ID, from, err)
 	}
 	if !found && log.Void(from, to) {
@@ -175,7 +178,6 @@ func (r Ref) find(look func(*persistence.Log, *partitionlog.Index, record.Offset
 	f, ok, err := look(log, r.p.index.Load(), r.HighWatermark())
 	switch {
 	case err != nil:
-		r.report(err)
 		return -1, -1, -1, fmt.Errorf("look up an offset in %s: %w", r.p.ID, err)
 	case !ok:
 		return -1, -1, -1, nil

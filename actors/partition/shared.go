@@ -27,6 +27,7 @@ type shared struct {
 	leading                                     atomic.Bool
 	alone                                       atomic.Bool // it leads, and nobody else could
 	serving                                     atomic.Bool // it may be read
+	down                                        atomic.Bool // see Checkup; the watchdog sets it
 	leader                                      atomic.Pointer[leadership]
 	status                                      atomic.Pointer[Status]
 
@@ -149,7 +150,7 @@ func (s *shared) checkEpoch(current int32) error {
 		return fmt.Errorf("%s with epoch %d, now %d: %w", s.id, current, epoch, ErrFencedLeaderEpoch)
 	case current >= 0 && current > epoch:
 		return fmt.Errorf("%s with epoch %d, now %d: %w", s.id, current, epoch, ErrUnknownLeaderEpoch)
-	case !s.leading.Load():
+	case !s.leading.Load() || s.down.Load():
 		return fmt.Errorf("%s: %w", s.id, ErrNotLeader)
 	}
 	return nil

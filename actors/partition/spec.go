@@ -77,21 +77,26 @@ type part struct {
 
 	log     atomic.Pointer[persistence.Log]
 	backlog atomic.Pointer[partitionlog.Backlog] // of compaction; nil: to be read from the log
-	damaged atomic.Bool                          // that was found while running, and is being seen to
+	damage  atomic.Pointer[damage]               // of log
+	discard atomic.Pointer[persistence.Log]      // is replaced at the next start by a copy of the leader's
+	peers   repairPeers
+
+	unfit      atomic.Bool // see Checkup
+	downChecks int         // belongs to Check
 
 	// background is the work on the log outside of the actor; life ends with the
 	// partition.
 	background sync.WaitGroup
 	life       context.Context
 	endLife    context.CancelFunc
-	leave      func() // the exchange
+	ending     sync.Mutex // orders endLife and whileAlive
+	leave      func()     // the exchange
 
 	// The actor's own, over its lives.
 	ahead   int64 // the wall time, of an even one, at the last look for silent producers
 	taken   work  // being worked on
 	pass    *partitionlog.Pass
 	resting bool // the exchange has been told that no ticks are needed
-	refill  bool // the log is to be made anew, from what others have
 	// elsewhere: with who the members are, see replica.ErrElsewhere.
 	elsewhere bool
 	refilled  bool // the log was made anew, and no leader has brought it up to date yet
@@ -142,6 +147,18 @@ func Start(ctx Spawner, env Env) (Ref, error) {
 // inBackground runs fn in a goroutine that the partition's stop waits for.
 func (p *part) inBackground(fn func()) { p.background.Go(task.Guard(p.crashed, fn)) }
 
+// whileAlive is inBackground for goroutines other than the actor's. It reports false, and does
+// nothing, once the partition stops.
+func (p *part) whileAlive(fn func()) bool {
+	p.ending.Lock()
+	defer p.ending.Unlock()
+	if p.life.Err() != nil {
+		return false
+	}
+	p.inBackground(fn)
+	return true
+}
+
 // crashed fails the actor with the panic of one of its goroutines.
 func (p *part) crashed(err error) { p.Tree.Owner(p.pid.Load().Id)(err) }
 
@@ -164,9 +181,12 @@ func (p *part) joinExchange() {
 
 // deliver puts what another member says into the inbox.
 func (p *part) deliver(m *raftpb.Message) {
-	if replica.IsTick(m) {
+	switch {
+	case replica.IsTick(m):
 		p.wake(p.inbox.tick())
-	} else {
+	case m.GetType() == replica.MsgRepair:
+		p.receiveRepair(m)
+	default:
 		p.wake(p.inbox.message(m))
 	}
 }

@@ -1,6 +1,9 @@
 package replica
 
 import (
+	"errors"
+	"fmt"
+
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
@@ -14,10 +17,29 @@ const catchUpEntries = 1024
 // Entries implements raft.Storage. Raft takes it for a full window when there are none for
 // a message, and asks again with the member's next answer.
 func (s storage) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
-	if forMessage := maxSize == messageBytes; forMessage && lo <= s.m.applied && s.m.sated(lo) {
+	forMessage := maxSize == messageBytes
+	if forMessage && lo <= s.m.applied && s.m.sated(lo) {
 		return nil, nil
 	}
-	return s.State.Entries(lo, hi, maxSize)
+	entries, err := s.State.Entries(lo, hi, maxSize)
+	if err == nil || errors.Is(err, raft.ErrCompacted) {
+		return entries, err
+	}
+	// Raft panics on any other error.
+	s.m.unreadable(err)
+	if forMessage {
+		return nil, nil // this follower waits for the repair; the others go on
+	}
+	// The entry is to be applied, so the member cannot go on. Turn fails, and nobody sees the placeholder.
+	s.m.failed = fmt.Errorf("%s: read committed entry %d: %w", s.m.conf.Log.Name(), lo, err)
+	term, _ := s.Term(lo)
+	return []*raftpb.Entry{{Index: &lo, Term: &term}}, nil
+}
+
+func (m *Member) unreadable(err error) {
+	if m.conf.Unreadable != nil {
+		m.conf.Unreadable(err)
+	}
 }
 
 // sated says that all whose next entry is index have enough on their way.

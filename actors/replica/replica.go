@@ -70,6 +70,12 @@ type Config struct {
 	// Paused says that another member refuses records for now, so a leader does not
 	// send it its backlog; nil: none does. It must not block.
 	Paused func(id uint64) bool
+	// Unfit says that this member should not lead while another can: its disk is slow, or
+	// its owner keeps failing; nil: never. It must not block. See GiveWay.
+	Unfit func() bool
+	// Unreadable is told why the log could not be read; it may be nil. The follower that needs
+	// the entry waits until the log is repaired. If the member needs it itself, Turn fails.
+	Unreadable func(error)
 	// First: the member stands as soon as it hears another one of a group that has
 	// never had a leader; else the first election takes as long as one in which a
 	// leader is missed. It is for one member of each group.
@@ -134,6 +140,7 @@ type Member struct {
 	foreign  reign // it is not listened to, see agrees
 	rival    reign // it was told of, see usurps
 	still    stillness
+	fitness  fitness
 	stuck    map[uint64]int // how long a member has been waiting for a snapshot
 	// silent are the members that have not answered since their node was gone: what
 	// they had once may not be there any more.
@@ -413,7 +420,7 @@ func (m *Member) Tick() {
 		m.tickAsked()
 		return
 	}
-	m.node.Tick()
+	m.tickRaft()
 	if m.conf.First && m.term == 0 {
 		m.greeting.all = true // who was not there yet has not heard the last hello
 	}

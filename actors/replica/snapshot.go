@@ -37,7 +37,10 @@ func (m *Member) storage() raft.Storage { return storage{m.state, m} }
 func (s storage) Snapshot() (*raftpb.Snapshot, error) {
 	out, err := s.State.Snapshot()
 	if err != nil {
-		return nil, err
+		if !errors.Is(err, raft.ErrSnapshotTemporarilyUnavailable) {
+			s.m.unreadable(err)
+		}
+		return nil, raft.ErrSnapshotTemporarilyUnavailable // raft panics on any other error
 	}
 	start, end := s.State.Begin()
 	b := make([]byte, 1, snapshotHead)

@@ -74,11 +74,15 @@ func (m *Member) mayStand() bool {
 
 func (m *Member) ready() error {
 	for m.node.HasReady() {
-		if err := m.take(m.node.Ready()); err != nil {
+		rd := m.node.Ready()
+		if m.failed != nil { // see storage.Entries
+			break
+		}
+		if err := m.take(rd); err != nil {
 			return err
 		}
 	}
-	return nil
+	return m.failed
 }
 
 // Sent forgets the messages of the last turn.
@@ -133,7 +137,9 @@ func (m *Member) take(rd raft.Ready) error {
 				return err
 			}
 		default:
-			m.out.Messages = append(m.out.Messages, msg)
+			if !m.defersTo(msg) {
+				m.out.Messages = append(m.out.Messages, msg)
+			}
 		}
 	}
 	if m.skip > 0 && m.begun > 0 {

@@ -32,6 +32,9 @@ const (
 	msgWelcome                                  // see hello.go
 	msgQuiet                                    // see quiet.go
 	msgWake                                     // see quiet.go
+	// MsgRepair is between the owners of members, who repair each other's logs with it. It has
+	// any fields, and is not for Member.Step.
+	MsgRepair
 )
 
 // crosses says whether other nodes may send messages of a kind, and whether
@@ -51,7 +54,7 @@ func crosses(kind raftpb.MessageType) (ok, term bool) {
 // laneOf is the lane that m takes. An append without entries stays behind those with some:
 // a follower that got it first would refuse it, and be sent all of them once more.
 func laneOf(m *raftpb.Message) Lane {
-	if m.GetType() == raftpb.MsgSnap || m.GetType() == raftpb.MsgApp {
+	if m.GetType() == raftpb.MsgSnap || m.GetType() == raftpb.MsgApp || m.GetType() == MsgRepair && len(m.GetEntries()) > 0 {
 		return Bulk
 	}
 	return Control
@@ -116,6 +119,9 @@ const (
 	hasSnapshot
 	hasEntries
 	isReject
+	// isRepair makes a msgWake a MsgRepair. Earlier releases ignore the flag, whereas an unknown
+	// kind would make them drop the rest of the frame.
+	isRepair
 )
 
 // sizeOf is the most that m takes in a frame.
@@ -136,8 +142,12 @@ func appendMessage(b []byte, g Group, m *raftpb.Message) []byte {
 	// The length is written when it is known; four bytes of a uvarint hold 256 MiB.
 	at := len(b)
 	b = append(b, 0, 0, 0, 0)
-	b = append(b, byte(m.GetType()))
-	fields, bits := uint16(0), len(b)
+	kind, fields := m.GetType(), uint16(0)
+	if kind == MsgRepair {
+		kind, fields = msgWake, isRepair
+	}
+	b = append(b, byte(kind))
+	bits := len(b)
 	b = append(b, 0, 0)
 	for i, v := range [...]uint64{m.GetTerm(), m.GetLogTerm(), m.GetIndex(), m.GetCommit(), m.GetRejectHint()} {
 		if v != 0 {
@@ -211,6 +221,9 @@ func readMessage(from, self uint64, b []byte) (g Group, m *raftpb.Message, rest 
 	ok, term := crosses(l.kind)
 	if !ok {
 		return g, nil, nil, fmt.Errorf("%w: a message of kind %d", errFrame, l.kind)
+	}
+	if l.kind == msgWake && fields&isRepair != 0 {
+		l.kind = MsgRepair
 	}
 	for i, to := range [...]*uint64{&l.term, &l.logTerm, &l.index, &l.commit, &l.hint} {
 		if fields&(1<<i) != 0 {

@@ -100,6 +100,7 @@ func (t *Tree) revive(path string) {
 func (t *Tree) applyFaults(p *part) (down bool) {
 	until, down := t.downUntil[p.Path]
 	if p.down = down; down {
+		p.health.failed(p.Since)
 		p.State, p.Reason, p.Stack, p.FailedAt, p.RetryAt = Backoff, downReason, "", p.Since, until
 	}
 	t.holdMailbox(p)

@@ -73,6 +73,7 @@ type part struct {
 	gone    chan struct{}
 	down    bool          // see KeepDown
 	client  func() Client // of a temporary actor
+	health  health
 
 	// Of a part that has failed:
 	policy Policy
@@ -158,6 +159,7 @@ func (t *Tree) failed(pid *actor.PID, policy Policy, reason any, again func()) {
 func (t *Tree) count(p *part, reason any) {
 	now := time.Now()
 	p.row++
+	p.health.failed(now)
 	p.FailedAt, p.Reason, p.Stack = now, fmt.Sprint(reason), ""
 	if f, ok := reason.(*Failure); ok {
 		p.Stack = string(f.Stack)

@@ -252,6 +252,9 @@ func (s *State) readEntries(lo, hi, maxSize uint64) (out []*raftpb.Entry, err er
 	size := uint64(0)
 	for index := lo; index < hi; {
 		e, err := s.entry(index)
+		if err != nil && len(out) > 0 {
+			return out, nil // the next call begins with this entry, and fails
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -1,0 +1,69 @@
+package partition
+
+import (
+	"fmt"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/sluicehq/sluice/actors/replica"
+)
+
+// wakeUps is how many checkups in a row wake the followers of a leader that is down. One
+// would do, but messages get lost.
+const wakeUps = 10
+
+// Checkup is what the node's watchdog has found out about a replica.
+type Checkup struct {
+	// Down says that the actor does not run, or does not get to its messages.
+	Down bool
+	// Unfit says that it runs, but should not lead while a Fit node can.
+	Unfit bool
+	// Fit says whether another node may take over. It must not block.
+	Fit func(id ID, node uint64) bool
+}
+
+// Check has a replica that is down, unfit or damaged give up leadership. It returns why the
+// replica's damage cannot be repaired, or "". One goroutine calls it, about once a second; it
+// needs neither the actor nor the disk.
+func (r Ref) Check(c Checkup) (damage string) {
+	p := r.p
+	damage = p.damage.Load().lasting()
+	unfit := c.Unfit || c.Down || damage != ""
+	p.unfit.Store(unfit)
+	// Where nobody could take over, appends wait for the actor.
+	if down := c.Down && len(p.status.Load().Voters) > 1; p.down.Swap(down) != down {
+		p.downChecks = 0
+		p.watch.wake()
+	}
+	switch {
+	case p.down.Load():
+		for _, x := range p.inbox.takeAppends() {
+			p.refuse(x, errDown)
+		}
+		if p.downChecks++; p.downChecks <= wakeUps {
+			p.wakeFollowers()
+		}
+	case unfit && r.Leading() && slices.ContainsFunc(r.InSync(), func(n uint64) bool { return n != p.Node && c.Fit(p.ID, n) }):
+		r.call(call{
+			do:   func(a *Actor) { a.core.member.GiveWay(func(n uint64) bool { return c.Fit(p.ID, n) }) },
+			fail: func(error) {},
+		})
+	}
+	return damage
+}
+
+var errDown = fmt.Errorf("%w: its replica is down", ErrNotLeader)
+
+// wakeFollowers has the others elect a leader, if this replica was it: a quiescent group does
+// not miss it otherwise.
+func (p *part) wakeFollowers() {
+	if p.Exchange == nil || p.leader.Load().node != p.Node {
+		return
+	}
+	var list []*raftpb.Message
+	for _, node := range without(p.status.Load().Voters, []uint64{p.Node}) {
+		list = append(list, replica.WakeUp(node))
+	}
+	p.Exchange.Send(p.group(), list)
+}

@@ -1,0 +1,213 @@
+package partition_test
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// damageCase is a partition of three replicas that all have the same six batches.
+type damageCase struct {
+	*cluster
+	want []string
+}
+
+func newDamageCase(t *testing.T, batchBytes int) *damageCase {
+	c := &damageCase{cluster: newCluster(t, 3)}
+	for _, m := range c.nodes {
+		c.begin(m, false)
+	}
+	for i := range 6 {
+		v := strings.Repeat(string(rune('a'+i)), batchBytes)
+		c.want = append(c.want, stringOf(c.produce(orders, batch(v)), v))
+	}
+	for _, m := range c.nodes {
+		c.until("every replica has every batch", func() bool { return c.ref(m).HighWatermark() == 6 })
+	}
+	return c
+}
+
+func (c *damageCase) begin(m *member, unclean bool) {
+	m.begin(orders, func(e *partition.Env) {
+		e.Node, e.Exchange, e.Founders, e.Unclean = m.id, m.exchange, []uint64{1, 2, 3}, unclean
+		e.Config.MaxMessageBytes = 4 << 20
+	})
+}
+
+func (c *damageCase) ref(m *member) partition.Ref {
+	r, _ := m.replica(orders)
+	return r
+}
+
+func (c *damageCase) log(m *member) *persistence.Log {
+	return m.store.FindLog(partition.LogName(c.ref(m).TopicID(), orders.Index))
+}
+
+func (c *damageCase) corrupt(m *member, offset record.Offset) {
+	c.t.Helper()
+	if err := c.log(m).Corrupt(offset); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// checkups stands in for the watchdogs of the running nodes, and returns the damage that they report.
+func (c *damageCase) checkups() (damage []string) {
+	for _, m := range c.nodes {
+		if r, ok := m.replica(orders); ok && m.stop != nil {
+			damage = append(damage, r.Check(partition.Checkup{Fit: func(partition.ID, uint64) bool { return true }}))
+		}
+	}
+	return slices.DeleteFunc(damage, func(s string) bool { return s == "" })
+}
+
+// healed waits until every replica reads and scrubs whole, and checks what it has.
+func (c *damageCase) healed() {
+	c.t.Helper()
+	c.until("every replica is whole", func() bool {
+		whole := len(c.checkups()) == 0
+		for _, m := range c.nodes {
+			_, read := c.ref(m).Read(0, 6, 64<<20, nil)
+			_, _, scrub := c.log(m).Scrub(0, 6, 64<<20)
+			whole = whole && read == nil && scrub == nil && c.ref(m).HighWatermark() >= 6
+		}
+		return whole
+	})
+	for _, m := range c.nodes {
+		if got := values(c.t, c.ref(m)); !slices.Equal(got[:6], c.want) {
+			c.t.Errorf("node %d has other records than were produced", m.id)
+		}
+	}
+}
+
+// followers are the nodes that do not lead.
+func (c *damageCase) followers() (lead *member, others []*member) {
+	lead, _ = c.leader(orders)
+	return lead, slices.DeleteFunc(slices.Clone(c.nodes), func(m *member) bool { return m == lead })
+}
+
+func TestDamageOnEveryReplicaIsRepairedWhileEachBatchIsIntactSomewhere(t *testing.T) {
+	for _, bytes := range []int{100, 20 << 10} { // in Badger, and in a segment
+		t.Run(fmt.Sprint(bytes, " bytes"), func(t *testing.T) {
+			t.Parallel()
+			c := newDamageCase(t, bytes)
+			var logs []*persistence.Log
+			for i, m := range c.nodes {
+				c.corrupt(m, record.Offset(i))
+				c.corrupt(m, record.Offset(i+1)%3) // each of the first three is intact on one replica only
+				logs = append(logs, c.log(m))
+			}
+			c.healed()
+			for i, m := range c.nodes {
+				if c.log(m) != logs[i] {
+					t.Errorf("node %d discarded its log for two damaged batches", m.id)
+				}
+			}
+		})
+	}
+}
+
+func TestALeaderThatMeetsDamageWhileItRefillsAFollowerGoesOn(t *testing.T) {
+	t.Parallel()
+	c := newDamageCase(t, 20<<10)
+	lead, others := c.followers()
+	c.kill(others[0])
+	if err := os.RemoveAll(others[0].dir); err != nil {
+		t.Fatal(err)
+	}
+	c.corrupt(lead, 2)
+	c.corrupt(others[1], 4)
+	c.revive(others[0])
+	c.begin(others[0], true)
+	c.until("the follower is refilled", func() bool { return c.ref(others[0]).HighWatermark() == 6 })
+	if part, err := lead.tree.Get(c.ref(lead).PID().Id); err != nil || part.Restarts > 0 {
+		t.Errorf("the leader's actor restarted %d times (%s), %v", part.Restarts, part.Reason, err)
+	}
+	c.healed()
+}
+
+// A replica applies its newest entries again when it starts.
+func TestReplicasThatCannotStartForDamageRepairEachOther(t *testing.T) {
+	t.Parallel()
+	c := newDamageCase(t, 20<<10)
+	for i, m := range c.nodes {
+		c.corrupt(m, record.Offset(i))
+	}
+	for _, m := range c.nodes {
+		if err := m.tree.Kill(c.ref(m).PID().Id, "test"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, m := range c.nodes {
+		c.until("the actor restarts", func() bool {
+			part, _ := m.tree.Get(c.ref(m).PID().Id)
+			return part.Restarts > 0
+		})
+	}
+	if o := c.produce(orders, batch("more")); o != 6 {
+		t.Errorf("the next record is at %d, want 6", o)
+	}
+	c.healed()
+}
+
+func TestReplicasThatLostTheirSegmentsAreCopiedAgainWithoutLosingTheLastGoodBatch(t *testing.T) {
+	t.Parallel()
+	c := newDamageCase(t, 20<<10)
+	lead, others := c.followers()
+	before := c.log(lead)
+	for _, m := range others { // the leader, whose segment is cut short, has the only copy
+		c.corrupt(m, 0)
+	}
+	paths, _ := filepath.Glob(filepath.Join(lead.dir, "segments", "*", "*.seg"))
+	if err := os.Truncate(paths[0], 50<<10); err != nil {
+		t.Fatal(err)
+	}
+	_, _, _ = before.Scrub(0, 6, 64<<20)
+	c.until("the replica is copied again", func() bool { return len(c.checkups()) == 0 && c.log(lead) != before })
+	c.healed()
+}
+
+func TestABatchTooLargeForBadgerIsRepaired(t *testing.T) {
+	t.Parallel()
+	c := newDamageCase(t, 1100<<10)
+	for i, m := range c.nodes {
+		c.corrupt(m, record.Offset(i))
+	}
+	for _, m := range c.nodes {
+		c.until("the batch is repaired", func() bool {
+			_, _, err := c.log(m).Scrub(0, 6, 64<<20)
+			return err == nil
+		})
+	}
+}
+
+func TestABatchThatIsDamagedEverywhereIsReportedAndCostsNothingElse(t *testing.T) {
+	t.Parallel()
+	c := newDamageCase(t, 20<<10)
+	var logs []*persistence.Log
+	for _, m := range c.nodes {
+		logs = append(logs, c.log(m))
+		c.corrupt(m, 1)
+	}
+	_, lead := c.leader(orders)
+	if _, err := lead.Read(1, 2, 1<<20, nil); !errors.As(err, new(*persistence.ErrDamaged)) {
+		t.Fatalf("read of the damaged batch: %v", err)
+	}
+	c.until("every replica reports the damage", func() bool { return len(c.checkups()) == 3 })
+	if got := c.checkups()[0]; !strings.Contains(got, "offsets 1 to 1") {
+		t.Errorf("the report is %q; want it to name the offsets", got)
+	}
+	c.produce(orders, batch("more"))
+	for i, m := range c.nodes {
+		if _, err := c.log(m).ReadBatches(2, 6, 1<<20, nil); err != nil || c.log(m) != logs[i] {
+			t.Errorf("node %d has discarded its log, or cannot read the intact batches: %v", m.id, err)
+		}
+	}
+}
