@@ -361,7 +361,7 @@ func (c *Coordinator) wake(now int64, t *transaction) {
 	if t.pending == nil && now >= t.notTill {
 		switch {
 		case t.state == Ongoing && now >= t.started+int64(t.timeout):
-			c.fence(now, t, nil)
+			c.fence(now, t, true, nil)
 		case t.state.Deciding():
 			c.mark(now, t)
 		case t.state.idle() && now >= t.updated+c.config.Expiration.Milliseconds():

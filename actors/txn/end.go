@@ -54,6 +54,8 @@ func (c *Coordinator) endBumping(now int64, q *Request, m *kmsg.EndTxnRequest, t
 		c.ended(q, m, &t.value, 0)
 	case again && t.state == opposite:
 		c.refuse(q, kerr.InvalidTxnState.Code)
+	case t.epoch == epochEnd && t.last != noEpoch && t.last == m.ProducerEpoch && !m.Commit:
+		c.renew(q, m, t)
 	case !same:
 		c.refuse(q, kerr.ProducerFenced.Code)
 	case t.state != Ongoing && m.Commit:
@@ -61,6 +63,18 @@ func (c *Coordinator) endBumping(now int64, q *Request, m *kmsg.EndTxnRequest, t
 	default: // an abort may come where nothing was added
 		c.decide(now, q, m, t, versionBumps)
 	}
+}
+
+// renew answers the abort of a transaction whose timeout took the last epoch of its
+// producer id: the producer goes on with a new id.
+func (c *Coordinator) renew(q *Request, m *kmsg.EndTxnRequest, t *transaction) {
+	id, ok := c.newID(q)
+	if !ok {
+		return
+	}
+	next := t.value
+	next.previous, next.producer, next.epoch = t.producer, id, 0
+	c.write(t, next, func(v *value, code int16) { c.ended(q, m, v, code) })
 }
 
 // endPlain ends a transaction of a producer that keeps its epoch.

@@ -65,7 +65,7 @@ func (c *Coordinator) init(now int64, q *Request, m *kmsg.InitProducerIDRequest)
 	case !t.mayInit(m):
 		c.refuse(q, kerr.ProducerFenced.Code)
 	case t.state == Ongoing:
-		c.fence(now, t, func(_ *value, code int16) {
+		c.fence(now, t, m.ProducerID == t.producer && m.ProducerEpoch == t.epoch, func(_ *value, code int16) {
 			if code == 0 {
 				code = kerr.ConcurrentTransactions.Code
 			}
@@ -104,6 +104,7 @@ const restoreJump = 1_000_000
 func (c *Coordinator) bump(now int64, q *Request, m *kmsg.InitProducerIDRequest, t *transaction) {
 	next := t.value
 	known := m.ProducerEpoch != noEpoch
+	again := known && m.ProducerEpoch == t.last // mayInit has checked the id
 	renewed := t.producer
 	if !known && t.producer < c.config.MinProducerID {
 		id, ok := c.newID(q)
@@ -119,10 +120,9 @@ func (c *Coordinator) bump(now int64, q *Request, m *kmsg.InitProducerIDRequest,
 	switch {
 	case renewed != t.producer:
 		next.previous, next.producer, next.epoch, next.last = noProducer, renewed, 0, noEpoch
-	case known && m.ProducerID == t.producer && m.ProducerEpoch == t.last,
-		known && m.ProducerID == t.previous && m.ProducerEpoch == t.last:
+	case again && t.epoch != epochEnd:
 		// The bump was made. Nobody else had a turn since: that would have set last to -1.
-	case known && m.ProducerEpoch != t.epoch:
+	case known && !again && m.ProducerEpoch != t.epoch:
 		c.refuse(q, kerr.ProducerFenced.Code)
 		return
 	case exhausted(t.epoch):
@@ -130,10 +130,7 @@ func (c *Coordinator) bump(now int64, q *Request, m *kmsg.InitProducerIDRequest,
 		if !ok {
 			return
 		}
-		next.previous, next.producer, next.epoch, next.last = t.producer, id, 0, noEpoch
-		if known {
-			next.last = t.epoch
-		}
+		next.previous, next.producer, next.epoch, next.last = t.producer, id, 0, m.ProducerEpoch
 	default:
 		next.epoch, next.last = t.epoch+1, noEpoch
 		if known {
@@ -160,10 +157,14 @@ func (c *Coordinator) give(now int64, q *Request, m *kmsg.InitProducerIDRequest,
 }
 
 // fence aborts the transaction of t under an epoch that its producer does not
-// have: another producer takes over, or the time is up.
-func (c *Coordinator) fence(now int64, t *transaction, reply func(*value, int16)) {
+// have. With resumes that producer may ask for the new epoch: its transaction
+// timed out, or it is the one that asks. Otherwise another producer takes over.
+func (c *Coordinator) fence(now int64, t *transaction, resumes bool, reply func(*value, int16)) {
 	next := t.value
 	next.epoch, next.last = t.epoch+1, noEpoch
+	if resumes {
+		next.last = t.epoch
+	}
 	next.state, next.updated = PrepareAbort, now
 	next.version = versionBumps // the marker's epoch is newer, whatever the client can do
 	next.partitions = slices.Clip(t.partitions)
