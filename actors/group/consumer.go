@@ -58,6 +58,8 @@ type consumerMember struct {
 	Assigned   partitionSet `json:"assigned,omitempty"`
 	Revoking   partitionSet `json:"revoking,omitempty"`
 	Target     partitionSet `json:"target,omitempty"`
+	// Since tells at which earlier epochs it got partitions of Assigned and Revoking.
+	Since assignmentEpochs `json:"since,omitempty"`
 	// Left is when a static member left for a while, the wall time in ms. Its
 	// session goes on over a crash: nobody hears of it that could begin it anew.
 	Left int64 `json:"left,omitempty"`
@@ -401,12 +403,8 @@ func (c *consumer) mayCommit(from committer) int16 {
 		return kerr.UnknownMemberID.Code
 	case m.Classic == nil && !from.txn && from.version < 9:
 		return kerr.UnsupportedVersion.Code
-	case from.generation == m.Epoch:
-		return 0
-	case m.Classic != nil:
-		return kerr.IllegalGeneration.Code
 	}
-	return kerr.StaleMemberEpoch.Code
+	return m.mayCommit(from)
 }
 
 // mayFetch says why a member may not fetch offsets. Whoever is no member may.

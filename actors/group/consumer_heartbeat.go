@@ -178,7 +178,7 @@ func (c *consumer) findStatic(h beat, id string) (*consumerMember, *refusal) {
 func (c *consumer) inherit(old *consumerMember, id string) *consumerMember {
 	m := *old // the sets of a member never change in place
 	m.ID, m.Epoch, m.Previous, m.Classic, m.Left = id, joining, joining, nil, 0
-	m.State, m.Revoking = memberStable, nil
+	m.State, m.Revoking, m.Since = memberStable, nil, nil
 	epoch := c.epoch
 	c.drop(old)
 	c.epoch = epoch // the group is the same

@@ -110,6 +110,7 @@ func (c *consumer) advance(m *consumerMember, told bool, owned partitionSet) {
 		return
 	}
 	c.s.cancel(revokeTimer, c.g, m.ID)
+	m.Since = m.Since.keeping(keep, m.Epoch, c.targetEpoch)
 	m.Assigned, m.Revoking, m.State = keep.plus(free), nil, memberStable
 	if !wanted.within(free) {
 		m.State = unreleased

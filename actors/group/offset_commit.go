@@ -1,6 +1,8 @@
 package group
 
 import (
+	"iter"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -12,6 +14,7 @@ type committer struct {
 	generation int32 // or the member epoch
 	version    int16
 	txn        bool
+	partitions iter.Seq2[TopicID, int32] // those of the request that could be committed
 }
 
 // forCommit is the group to commit to. One that is not there is made for a
@@ -81,7 +84,16 @@ func (s *State) target(name string, id TopicID, partition int32, metadata *strin
 }
 
 func (s *State) offsetCommit(r *Request, b *kmsg.OffsetCommitRequest) {
-	from := committer{b.MemberID, b.InstanceID, b.Generation, b.Version, false}
+	from := committer{member: b.MemberID, instance: b.InstanceID, generation: b.Generation, version: b.Version}
+	from.partitions = func(yield func(TopicID, int32) bool) {
+		for _, t := range b.Topics {
+			for _, p := range t.Partitions {
+				if _, id, code := s.target(t.Topic, t.TopicID, p.Partition, p.Metadata); code == 0 && !yield(id, p.Partition) {
+					return
+				}
+			}
+		}
+	}
 	if b.Version == 0 {
 		from.generation = -1
 	}
@@ -127,7 +139,16 @@ func (s *State) offsetCommit(r *Request, b *kmsg.OffsetCommitRequest) {
 // to a producer that is fenced; so they are taken over by Replay, once they
 // are in it, and count when the transaction's marker comes.
 func (s *State) txnOffsetCommit(r *Request, b *kmsg.TxnOffsetCommitRequest) {
-	from := committer{b.MemberID, b.InstanceID, b.Generation, b.Version, true}
+	from := committer{member: b.MemberID, instance: b.InstanceID, generation: b.Generation, version: b.Version, txn: true}
+	from.partitions = func(yield func(TopicID, int32) bool) {
+		for _, t := range b.Topics {
+			for _, p := range t.Partitions {
+				if _, id, code := s.target(t.Topic, t.TopicID, p.Partition, p.Metadata); code == 0 && !yield(id, p.Partition) {
+					return
+				}
+			}
+		}
+	}
 	if b.Version < 3 {
 		from.generation = -1
 	}
