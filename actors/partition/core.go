@@ -54,6 +54,7 @@ type core struct {
 	contactsIn int32
 
 	needsSpace func(voters []uint64) bool // see begin
+	retention  retentionLimit
 }
 
 // host is what a core is driven by.

@@ -90,8 +90,26 @@ func (c *core) deleteRecords(to record.Offset, done func(record.Offset, error)) 
 	}
 }
 
+// retentionLimit keeps retention from deleting what read_committed consumers could not read yet.
+type retentionLimit struct {
+	held bool          // an open transaction held the last check back
+	at   record.Offset // the last stable offset then
+}
+
+// apply returns to, or the last stable offset if that is lower. What a transaction has held
+// back stays for one more check after its end, so that waiting consumers get all of it.
+func (l *retentionLimit) apply(to, stable record.Offset) record.Offset {
+	limit := stable
+	if l.held {
+		limit = min(limit, l.at)
+	}
+	l.held, l.at = to > stable, stable
+	return min(to, limit)
+}
+
 // retained hears from retention where the log should begin.
 func (c *core) retained(to record.Offset, size, gone int64) {
+	to = c.retention.apply(to, c.view.stable)
 	if to <= c.view.start || !c.view.leading {
 		return
 	}

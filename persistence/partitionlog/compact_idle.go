@@ -50,7 +50,8 @@ func (b *Backlog) note(kept record.Batch, now int64) {
 // PlanWith is Plan, and also finds the passes that are due without new records.
 func (c Compaction) PlanWith(b Backlog, l Reader, x *Index, dirty, stable, end record.Offset, now int64) (Range, bool, error) {
 	r, ok, err := c.Plan(l, x, dirty, stable, end, now)
-	if err != nil || r.To <= r.From {
+	// After a restart the last stable offset may lie below what earlier passes reached.
+	if err != nil || r.To <= r.From || r.To > stable {
 		return r, false, err
 	}
 	ok = ok || dirty > r.From && b.Horizon < now
