@@ -37,6 +37,8 @@ func TestFinalizedFeaturesAreAdvertised(t *testing.T) {
 	for v := int16(0); v <= 2; v++ {
 		wantCode(t, "a level that is not served", update(v, "transaction.version", 3, 1), kerr.InvalidUpdateVersion)
 		wantCode(t, "a feature that is not there", update(v, "none.version", 1, 1), kerr.InvalidUpdateVersion)
+		wantCode(t, "the metadata version that it has", update(v, "metadata.version", 33, 1), nil)
+		wantCode(t, "another metadata version", update(v, "metadata.version", 30, 2), kerr.InvalidUpdateVersion)
 		wantCode(t, "down without saying so", update(v, "transaction.version", 1, 1), kerr.InvalidUpdateVersion)
 		wantCode(t, "down", update(v, "transaction.version", 1, 2), nil)
 		if got := level(); got != 1 {
@@ -45,6 +47,20 @@ func TestFinalizedFeaturesAreAdvertised(t *testing.T) {
 		wantCode(t, "up", update(v, "transaction.version", 2, 1), nil)
 	}
 	wantCode(t, "neither up nor down", update(2, "transaction.version", 1, 7), kerr.InvalidRequest)
+}
+
+func TestTheMetadataVersionIsThatOfKafka44(t *testing.T) {
+	w := startWhole(t)
+	for v := int16(3); v <= 4; v++ {
+		resp := ask[*kmsg.ApiVersionsResponse](w, v, versions(v))
+		if !slices.ContainsFunc(resp.SupportedFeatures, func(f kmsg.ApiVersionsResponseSupportedFeature) bool {
+			return f.Name == "metadata.version" && f.MinVersion > 0 && f.MaxVersion == 33
+		}) || !slices.ContainsFunc(resp.FinalizedFeatures, func(f kmsg.ApiVersionsResponseFinalizedFeature) bool {
+			return f.Name == "metadata.version" && f.MaxVersionLevel == 33
+		}) {
+			t.Errorf("v%d: supported %+v and finalized %+v, want metadata.version 33 in both", v, resp.SupportedFeatures, resp.FinalizedFeatures)
+		}
+	}
 }
 
 // describe are the configs of a resource by name.

@@ -20,7 +20,7 @@ import (
 //   - From version 3 on clients say what they are (KIP-511). The names end up in
 //     metrics and in descriptions of groups, so they must be harmless.
 //   - The finalized features make clients use transactions as KIP-890 has them
-//     and the newer groups.
+//     and the newer groups. From metadata.version tools read the release of Kafka.
 func (s *Server) apiVersions(r *request) {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	req, known := r.body.(*kmsg.ApiVersionsRequest)
@@ -62,6 +62,8 @@ func (s *Server) fillVersions(resp *kmsg.ApiVersionsResponse, version int16) {
 	}
 	levels, epoch := s.finalized()
 	resp.FinalizedFeaturesEpoch = epoch
+	resp.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{{Name: metadataVersion, MinVersion: metadataLevel, MaxVersion: metadataLevel}}
+	resp.FinalizedFeatures = []kmsg.ApiVersionsResponseFinalizedFeature{{Name: metadataVersion, MinVersionLevel: metadataLevel, MaxVersionLevel: metadataLevel}}
 	supported := controller.SupportedFeatures()
 	for _, name := range slices.Sorted(maps.Keys(supported)) {
 		if !s.serves(name) {
@@ -80,6 +82,13 @@ func (s *Server) fillVersions(resp *kmsg.ApiVersionsResponse, version int16) {
 		}
 	}
 }
+
+// The feature metadata.version names the release of Kafka whose behaviour a node follows. It
+// governs nothing here, so it has one level and is not in the cluster's metadata.
+const (
+	metadataVersion = "metadata.version"
+	metadataLevel   = 33 // 4.4-IV2
+)
 
 // finalized are the features that are in force, and since when.
 func (s *Server) finalized() (levels map[string]int16, epoch int64) {

@@ -2,6 +2,8 @@ package kafka
 
 import (
 	"cmp"
+	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -29,6 +31,9 @@ func (s *Server) updateFeatures(r *request) {
 	for i := range req.FeatureUpdates {
 		q := &req.FeatureUpdates[i]
 		levels[i] = controller.FeatureLevel{Name: q.Feature, Level: q.MaxVersionLevel, Down: q.AllowDowngrade}
+		if q.Feature == metadataVersion && q.MaxVersionLevel != metadataLevel {
+			bad = &controller.Refusal{Code: kerr.InvalidUpdateVersion, Why: fmt.Sprintf("feature %s has only level %d, not %d", metadataVersion, metadataLevel, q.MaxVersionLevel)}
+		}
 		if r.version == 0 {
 			continue
 		}
@@ -41,7 +46,8 @@ func (s *Server) updateFeatures(r *request) {
 	var results []controller.Result
 	err := bad
 	if bad == nil {
-		results, err = s.broker.Controller().UpdateFeatures(ctx, levels, req.ValidateOnly)
+		stored := slices.DeleteFunc(slices.Clone(levels), func(f controller.FeatureLevel) bool { return f.Name == metadataVersion })
+		results, err = s.broker.Controller().UpdateFeatures(ctx, stored, req.ValidateOnly)
 	}
 	for i := range results {
 		err = cmp.Or(err, results[i].Err)
