@@ -48,6 +48,7 @@ func (n *Node) meet(system *actor.ActorSystem) (*meeting, error) {
 		GivenUp: func(node int32, store string) bool { return broker.GivenUp(n.store, node, store) }, System: system, Log: n.opt.Log,
 		NATS: transport.NATS{Listen: c.Listen, Advertise: c.Advertise, Lines: c.Lines, Routes: c.Routes, URL: c.URL, Credentials: c.Credentials},
 	}
+	o.Addresses, o.Remember, o.Removed = readAddresses(n.opt.Config), n.saveAddresses, n.removed
 	if o.TLS, err = n.clusterTLS(c); err != nil {
 		return nil, err
 	}

@@ -68,13 +68,14 @@ func embed(o Options, t *Transport, arrive arrival) (carrier, error) {
 		return nil, err
 	}
 	options.Accounts, options.Nkeys, options.Cluster.PinnedAccounts = accounts, users, names
+	w := &wired{options: options.Clone()} // the server changes its own
 	s, err := server.NewServer(options)
 	if err != nil {
 		return nil, fmt.Errorf("NATS server: %w", err)
 	}
 	log := &serverLog{t: t, fatal: make(chan string, 1), said: map[string]time.Time{}}
 	s.SetLoggerV2(log, false, false, false)
-	w := &wired{server: s}
+	w.server = s
 	s.Start()
 	if err := log.ready(s); err != nil {
 		w.close()
@@ -107,11 +108,9 @@ func (o *Options) serverOptions() (*server.Options, error) {
 	if n == 0 {
 		cluster.Port = server.RANDOM_PORT
 	}
-	var login *url.Userinfo
-	if o.Key != "" {
-		cluster.Username, cluster.Password = "sluice", routePassword(o.Key)
-		login = url.UserPassword(cluster.Username, cluster.Password)
-	}
+	login := o.routeLogin()
+	cluster.Username = login.Username()
+	cluster.Password, _ = login.Password()
 	if o.TLS != nil {
 		cluster.TLSConfig, cluster.TLSTimeout = o.TLS.Clone(), 5
 	}
@@ -140,22 +139,42 @@ func (o *Options) serverOptions() (*server.Options, error) {
 	}, nil
 }
 
+// routeLogin is nil without a key.
+func (o *Options) routeLogin() *url.Userinfo {
+	if o.Key == "" {
+		return nil
+	}
+	return url.UserPassword("sluice", routePassword(o.Key))
+}
+
+// routesByNode lists the connections of s to the servers of other nodes.
+func routesByNode(s *server.Server) map[int32][]*server.RouteInfo {
+	all, err := s.Routez(nil)
+	if err != nil {
+		return nil
+	}
+	routes := map[int32][]*server.RouteInfo{}
+	for _, r := range all.Routes {
+		number, _, _ := strings.Cut(strings.TrimPrefix(r.RemoteName, serverPrefix), "-")
+		if node, err := strconv.ParseInt(number, 10, 32); err == nil {
+			routes[int32(node)] = append(routes[int32(node)], r)
+		}
+	}
+	return routes
+}
+
 // roundTrips are those between this server and those of other nodes, by node.
 func (w *wired) roundTrips() map[int32]time.Duration {
 	if w.server == nil {
 		return nil
 	}
-	all, err := w.server.Routez(nil)
-	if err != nil {
-		return nil
-	}
 	trips := map[int32]time.Duration{}
-	for _, r := range all.Routes {
-		number, _, _ := strings.Cut(strings.TrimPrefix(r.RemoteName, serverPrefix), "-")
-		node, err := strconv.ParseInt(number, 10, 32)
-		took, errTook := time.ParseDuration(r.RTT)
-		if was, ok := trips[int32(node)]; err == nil && errTook == nil && (!ok || took < was) {
-			trips[int32(node)] = took
+	for node, routes := range routesByNode(w.server) {
+		for _, r := range routes {
+			took, err := time.ParseDuration(r.RTT)
+			if was, ok := trips[node]; err == nil && (!ok || took < was) {
+				trips[node] = took
+			}
 		}
 	}
 	return trips

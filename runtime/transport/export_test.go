@@ -2,6 +2,7 @@ package transport
 
 import (
 	"net"
+	"slices"
 	"testing"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -48,4 +49,10 @@ func Addresses(t testing.TB, say func() ([]net.Addr, error)) {
 	was := addresses
 	addresses = say
 	t.Cleanup(func() { addresses = was })
+}
+
+// Dials reports whether address is a configured route of the embedded server.
+func (t *Transport) Dials(address string) bool {
+	v, err := t.Server().Varz(nil)
+	return err == nil && slices.Contains(v.Cluster.URLs, address)
 }

@@ -19,6 +19,11 @@ type NATS struct {
 	// of a cluster is enough, the rest is learned from it.
 	Listen string
 	Routes []string
+	// Addresses are the HOST:PORT of other nodes, as Remember was last told. A node that is
+	// not connected is dialed there until Removed reports it. Each may be nil.
+	Addresses map[int32]string
+	Remember  func(addresses map[int32]string)
+	Removed   func(node int32) bool
 	// Advertise is HOST:PORT that other servers are told of this one, where they
 	// do not reach it at Listen; "" leaves that to what they see.
 	Advertise string
@@ -83,11 +88,12 @@ func (alone) close()                            {}
 // wired is a carrier over NATS: each lane has a connection of its own, so that
 // none waits for another.
 type wired struct {
-	server *server.Server // nil: not ours
-	conns  [lanes]*nats.Conn
-	max    int
-	prefix [lanes]string // of subjects
-	all    string        // the subject of hellos
+	server  *server.Server  // nil: not ours
+	options *server.Options // of server
+	conns   [lanes]*nats.Conn
+	max     int
+	prefix  [lanes]string // of subjects
+	all     string        // the subject of hellos
 }
 
 const (

@@ -185,6 +185,10 @@ func start(o Options, open func(o Options, t *Transport, arrive arrival) (carrie
 		return nil, fmt.Errorf("transport: --cluster-lines: %w", err)
 	}
 	close(ready)
+	if err := t.startRedialer(); err != nil {
+		t.end()
+		return nil, fmt.Errorf("transport: %w", err)
+	}
 	for l := range Lane(lanes) {
 		t.keep(func() { t.write(l) })
 	}
