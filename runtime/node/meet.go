@@ -14,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/certs"
 	"github.com/sluicehq/sluice/runtime/internal/faults"
@@ -44,10 +45,11 @@ func (n *Node) meet(system *actor.ActorSystem) (*meeting, error) {
 	}
 	cluster := func() string { return cmp.Or(n.ClusterID(), was) } // from the first hello on
 	o := transport.Options{
-		Node: n.opt.Config.BrokerID(), Name: n.opt.Config.Name, Cluster: cluster, Incarnation: n.incarnation, Store: n.store.ID(), Taken: n.opt.Fatal,
+		Node: n.opt.Config.BrokerID(), Name: n.opt.Config.Name, Cluster: cluster, Incarnation: n.incarnation, Store: n.store.ID(), Taken: func(err error) { n.opt.Fatal(refusedProcess{err}) },
 		GivenUp: func(node int32, store string) bool { return broker.GivenUp(n.store, node, store) }, System: system, Log: n.opt.Log,
 		NATS: transport.NATS{Listen: c.Listen, Advertise: c.Advertise, Lines: c.Lines, Routes: c.Routes, URL: c.URL, Credentials: c.Credentials},
 	}
+	o.Registered = n.registeredIncarnation
 	o.Addresses, o.Remember, o.Removed = readAddresses(n.opt.Config), n.saveAddresses, n.removed
 	if o.TLS, err = n.clusterTLS(c); err != nil {
 		return nil, err
@@ -92,6 +94,21 @@ func (n *Node) meet(system *actor.ActorSystem) (*meeting, error) {
 		task.Retry(m.ticks, owner, m.tick)
 	})
 	return m, nil
+}
+
+// refusedProcess is why the cluster refuses this process. It is a configuration error: restarted
+// by a service manager, a copy would take the original's place at that one's next restart.
+type refusedProcess struct{ error }
+
+func (refusedProcess) Is(target error) bool { return target == admin.ErrBadConfig }
+
+func (n *Node) registeredIncarnation(node int32) uint64 {
+	b := n.Broker()
+	if b == nil {
+		return 0
+	}
+	member, _ := b.Controller().Image().Broker(node)
+	return member.Incarnation
 }
 
 // clusterTLS is how this node proves itself to others and they to it.

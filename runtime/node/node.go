@@ -225,6 +225,9 @@ func (n *Node) Serve(ctx context.Context) error {
 // exit ends the process: a store that failed to write is never asked to go on.
 func exit(err error) {
 	fmt.Fprintf(os.Stderr, "sluice: %v: the node stops; acknowledged data is on disk\n", err)
+	if errors.Is(err, admin.ErrBadConfig) {
+		os.Exit(78)
+	}
 	os.Exit(74)
 }
 

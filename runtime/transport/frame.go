@@ -188,8 +188,11 @@ const (
 	stateOutOfBand = 2
 )
 
-// outcast is said to a node that was given up.
-const outcast = 0xff
+// What heard.lanes says to a process that is refused.
+const (
+	outcast  = 0xff // its node was given up
+	replaced = 0xfe // a newer process has registered as its node
+)
 
 const (
 	nameMax  = 255

@@ -7,47 +7,85 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/sluicehq/sluice/internal/task"
 )
 
-// A number belongs to one node. Where two processes run under it with two
-// directories, the one that came later is wrong: the others refuse it while they
-// hear the first, and it ends when it hears that one itself. A process with the
-// directory of the former is that node, started anew.
+// A node id belongs to one process, whatever its data directory: a copy has the original's
+// store id and a higher incarnation, exactly as the original has after a restart. So peers
+// keep the process that they hear, and take another only once that one is silent. Of two that
+// hear each other the later one ends. A process that was replaced while it was cut off is
+// told so by its peers, and ends.
 
-// twinsMost is how many hellos a node takes from a twin before it ends: the last
-// ones of a process that has just ended may still be on their way.
-const twinsMost = 3
+// twinFor is how long a process hears an earlier one with its id before it ends: the last
+// hellos of one that has just ended may still be on their way.
+const twinFor = 3 * beat
 
-// twin is told of a node with this one's number.
+// twins is what a transport has heard of an earlier process with its node id.
+type twins struct {
+	mu          sync.Mutex
+	first, last time.Time // of an unbroken series of its hellos
+}
+
+// heard notes a hello, and returns for how long they have been coming.
+func (w *twins) heard() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if time.Since(w.last) >= silence {
+		w.first = time.Now()
+	}
+	w.last = time.Now()
+	return w.last.Sub(w.first)
+}
+
+func (w *twins) present() bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return time.Since(w.last) < silence
+}
+
+// twin takes a hello of another process with this node's id.
 func (t *Transport) twin(r trailer, g greeting) {
-	earlier := r.incarnation < t.o.Incarnation
-	switch {
-	case earlier && g.store != t.o.Store:
-		t.refuse(SameNumber, r.from, "name", g.name, "err", "another process has this node id and a different data directory")
-		if t.twins.Add(1) == twinsMost && t.o.Taken != nil {
-			t.taken(fmt.Errorf("node %d is already running as %s with a different data directory: choose another number in --node, or stop the other process first", r.from, g.name))
-		}
-	case earlier:
-		t.refuse(OldIncarnation, r.from, "name", g.name, "err", "an earlier process still runs as this node")
-	case g.store != t.o.Store:
-		t.refuse(SameNumber, r.from, "name", g.name, "err", "refusing a newer process with this node id and a different data directory")
-	default:
-		t.refuse(OldIncarnation, r.from, "name", g.name, "err", "a newer process has this node id, so peers ignore this one; stop it")
+	reason, directory := OldIncarnation, "the original or a copy of this data directory"
+	if g.store != t.o.Store {
+		reason, directory = SameNumber, "a different data directory"
+	}
+	t.refuse(reason, r.from, "name", g.name, "err", "another process runs as this node, with "+directory)
+	if r.incarnation > t.o.Incarnation || g.leaving {
+		return
+	}
+	if slices.ContainsFunc(t.Peers(), func(p Peer) bool { return p.Up }) && !slices.ContainsFunc(g.hears, heard.connected) {
+		return // this one has replaced it
+	}
+	if t.twins.heard() >= twinFor {
+		t.taken(fmt.Errorf("node %d is already running as %s with %s: stop that process first, or choose another number in --node for a new node", r.from, g.name, directory))
 	}
 }
 
-// expelled says whether a hello tells that this node was given up: then it ends.
+func (h heard) connected() bool { return h.lanes == lanesOpen && h.echo != 0 }
+
+// listening reports whether a copy still keeps silent. Peers of older releases take any
+// newer process at its first hello.
+func (t *Transport) listening() bool {
+	return t.o.Copy && (time.Since(t.started) < silence || t.twins.present())
+}
+
+// expelled reports whether a hello tells this process that it is refused for good; it ends then.
 func (t *Transport) expelled(r trailer, g greeting) bool {
-	if !slices.ContainsFunc(g.hears, func(h heard) bool {
-		return h.node == t.o.Node && h.incarnation == t.o.Incarnation && h.lanes == outcast
-	}) {
+	at := slices.IndexFunc(g.hears, func(h heard) bool {
+		return h.node == t.o.Node && h.incarnation == t.o.Incarnation && (h.lanes == outcast || h.lanes == replaced)
+	})
+	switch {
+	case at < 0:
 		return false
-	}
-	t.refuse(GivenUp, r.from, "name", g.name, "err", "the peer reports that this node was declared lost by cluster recover")
-	if t.o.Taken != nil {
+	case g.hears[at].lanes == outcast:
+		t.refuse(GivenUp, r.from, "name", g.name, "err", "the peer reports that this node was declared lost by cluster recover")
 		t.taken(fmt.Errorf("this node's data directory was declared lost by sluice cluster recover (reported by %s) and cannot rejoin; start the node with an empty one", g.name))
+	default:
+		t.refuse(OldIncarnation, r.from, "name", g.name, "err", "the peer reports that a newer process has registered as this node")
+		t.taken(fmt.Errorf("a newer process has registered as node %d (reported by %s): keep one of the two and start it again; if there is no other, this machine's clock is behind", t.o.Node, g.name))
 	}
 	return true
 }
@@ -86,4 +124,8 @@ func (t *Transport) proven(r trailer, g greeting) bool {
 }
 
 // taken tells the node that it must end. That closes the transport, so it cannot wait here.
-func (t *Transport) taken(err error) { task.Go(t.crashed, func() { t.o.Taken(err) }) }
+func (t *Transport) taken(err error) {
+	if t.o.Taken != nil && !t.ending.Swap(true) {
+		task.Go(t.crashed, func() { t.o.Taken(err) })
+	}
+}

@@ -2,7 +2,10 @@ package transport_test
 
 import (
 	"strings"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/transport"
@@ -35,6 +38,58 @@ func TestANumberBelongsToTheNodeThatHasIt(t *testing.T) {
 		case err := <-never:
 			t.Errorf("a node that was alone with its number has to end: %v", err)
 		default:
+		}
+	})
+}
+
+func TestACopyNeverDisplacesTheRunningNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := memoryWorld{transport.NewMemory()}
+		var registered atomic.Uint64
+		a := join(t, w, 1, func(o *transport.Options) { o.Registered = func(int32) uint64 { return registered.Load() } })
+		start := func(incarnation uint64, known bool) (*node, chan error) {
+			ended := make(chan error, 1)
+			return join(t, w, 2, func(o *transport.Options) {
+				o.Store, o.Incarnation, o.Copy, o.Taken = "same", incarnation, known, func(err error) { ended <- err }
+			}), ended
+		}
+		_, originalEnded := start(1, false)
+		original := a.see(t, 2, true)
+		registered.Store(1)
+		for i, known := range []bool{false, true} {
+			refused := a.Figures().Refused[transport.SameNumber]
+			second, ended := start(uint64(2+i), known)
+			if err := want(t, ended, "the copy to end"); !strings.Contains(err.Error(), "already running") {
+				t.Errorf("the copy ends with %v", err)
+			}
+			transport.Kill(second.Transport)
+			time.Sleep(2 * time.Second)
+			if p := a.Peers()[0]; p != original || len(a.peers)+len(originalEnded) > 0 {
+				t.Fatalf("node 2 is %+v, want %+v without a break", p, original)
+			}
+			if known && a.Figures().Refused[transport.SameNumber] != refused {
+				t.Error("a process that knows itself for a copy sent hellos, which an older release would accept")
+			}
+		}
+
+		registered.Store(4) // while the original was cut off
+		if err := want(t, originalEnded, "the replaced process to end"); !strings.Contains(err.Error(), "a newer process") {
+			t.Errorf("the replaced process ends with %v", err)
+		}
+	})
+}
+
+// A peer that restarts may hear the copy first.
+func TestTheOriginalIsHeardAgainWhenACopyHasEnded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := memoryWorld{transport.NewMemory()}
+		a := join(t, w, 1)
+		second := join(t, w, 2, func(o *transport.Options) { o.Incarnation = 2 })
+		a.see(t, 2, true)
+		join(t, w, 2, func(o *transport.Options) { o.Incarnation = 1 })
+		transport.Kill(second.Transport)
+		if p := a.see(t, 2, true); p.Incarnation != 1 {
+			t.Errorf("node 2 is %+v, want the original", p)
 		}
 	})
 }

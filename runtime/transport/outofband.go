@@ -81,7 +81,7 @@ func (o *OutOfBand) observe(r trailer, payload []byte) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	p := o.peers[r.from]
-	if p == nil || r.incarnation > p.Incarnation {
+	if p == nil || r.incarnation != p.Incarnation && time.Since(p.heard) >= silence {
 		p = &outOfBandPeer{Peer: Peer{Node: r.from, Name: g.name, Incarnation: r.incarnation}}
 		o.peers[r.from] = p
 	}

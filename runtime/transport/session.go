@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"maps"
+	"slices"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -94,7 +95,7 @@ func (t *Transport) hasten() {
 // greet says hello to all, and probes the lanes of which the other side has
 // not said that they are open, or read to the end; under mu.
 func (t *Transport) greet(leaving bool) {
-	if t.closed {
+	if t.closed || t.listening() {
 		return
 	}
 	g := greeting{name: t.o.Name, cluster: *t.clusterID.Load(), leaving: leaving, outOfBand: true, lines: t.lines.invitation(), store: t.o.Store}
@@ -103,9 +104,7 @@ func (t *Transport) greet(leaving bool) {
 			g.hears = append(g.hears, heard{p.node, p.incarnation, p.session, p.theirs.Load(), uint8(p.open.Load())})
 		}
 	}
-	for node, incarnation := range t.outcasts {
-		g.hears = append(g.hears, heard{node: node, incarnation: incarnation, lanes: outcast})
-	}
+	g.hears = slices.AppendSeq(g.hears, maps.Values(t.outcasts))
 	t.greeted++
 	r := trailer{cluster: t.cluster.Load(), incarnation: t.o.Incarnation, position: t.greeted, from: t.o.Node, kind: hello}
 	said := g.append(nil)
@@ -149,28 +148,39 @@ func (t *Transport) hello(r trailer, b []byte) {
 		return
 	}
 	givenUp := t.o.GivenUp != nil && t.o.GivenUp(r.from, g.store)
+	superseded := t.o.Registered != nil && r.incarnation < t.o.Registered(r.from)
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed || t.expelled(r, g) {
 		return
 	}
 	if givenUp {
-		t.outcasts[r.from] = r.incarnation
+		t.outcasts[r.from] = heard{node: r.from, incarnation: r.incarnation, lanes: outcast}
 		t.refuse(GivenUp, r.from, "name", g.name, "err", "the peer's data directory was declared lost by cluster recover; it needs an empty one to rejoin")
 		return
 	}
-	delete(t.outcasts, r.from)
 	p := (*t.peers.Load())[r.from]
+	if superseded {
+		t.outcasts[r.from] = heard{node: r.from, incarnation: r.incarnation, lanes: replaced}
+		t.refuse(OldIncarnation, r.from, "name", g.name, "incarnation", r.incarnation, "err", "a newer process has registered as this node")
+		if p != nil && p.incarnation == r.incarnation && p.last.Load() != 0 {
+			t.lose(p, "peer was replaced")
+		}
+		return
+	}
+	delete(t.outcasts, r.from)
 	switch {
 	case p == nil:
 		p = t.meet(r.from, r.incarnation, g.name, g.store)
-	case r.incarnation != p.incarnation && g.store != p.store && p.last.Load() != 0:
-		t.refuse(SameNumber, r.from, "name", g.name, "err", "node "+p.name+" is already running with this id and a different data directory")
-		return
-	case r.incarnation < p.incarnation:
+	case r.incarnation < p.incarnation && p.last.Load() != 0:
 		t.refuse(OldIncarnation, r.from, "name", g.name, "incarnation", r.incarnation, "newer", p.incarnation)
 		return
-	case r.incarnation > p.incarnation:
+	case r.incarnation > p.incarnation && p.last.Load() != 0:
+		if t.now()-p.last.Load() < int64(beat) { // otherwise it has just crashed, and this is its restart
+			t.refuse(SameNumber, r.from, "name", g.name, "err", "node "+p.name+" is already running with this id")
+		}
+		return
+	case r.incarnation != p.incarnation:
 		t.lose(p, "peer restarted")
 		p = t.meet(r.from, r.incarnation, g.name, g.store)
 	case r.position <= p.hello:

@@ -52,11 +52,16 @@ type Options struct {
 	// Incarnation grows from start to start of the node: what was meant for an
 	// earlier one is refused. 0 takes the time.
 	Incarnation uint64
-	// Store is the id of the node's data directory. Where another node has the same
-	// number with another one, Taken is told why this node has to end; nil: it goes
-	// on, and the others refuse it.
+	// Store is the id of the node's data directory. Where another process runs as this
+	// node, Taken is told why this one has to end; nil: it goes on, and the others
+	// refuse it.
 	Store string
 	Taken func(error)
+	// Copy says that the data directory is a copy, whose original may be running.
+	Copy bool
+	// Registered returns the incarnation with which a node has last registered in the
+	// cluster, or 0. Earlier ones are refused. It may be nil, and must not block.
+	Registered func(node int32) uint64
 	// GivenUp says whether a node was given up while it had that data directory: it
 	// is refused, and told so; nil: none was.
 	GivenUp func(node int32, store string) bool
@@ -89,11 +94,12 @@ type Transport struct {
 	cluster   atomic.Uint64 // hash of the id
 	clusterID atomic.Pointer[string]
 	session   atomic.Uint32 // the last one given
-	twins     atomic.Uint32 // hellos of another node with this one's number
+	ending    atomic.Bool   // Taken was called
 	deliver   atomic.Pointer[func(from uint64, lane replica.Lane, frame []byte)]
 	room      atomic.Pointer[func(to uint64)]
 	figures   figures
 
+	twins      twins
 	foreigners foreigners
 	outOfBand  OutOfBand
 	delayed    [lanes]delayQueue
@@ -102,8 +108,8 @@ type Transport struct {
 
 	mu       sync.Mutex
 	closed   bool
-	greeted  uint64           // hellos sent
-	outcasts map[int32]uint64 // incarnations of nodes that were given up
+	greeted  uint64          // hellos sent
+	outcasts map[int32]heard // processes that are refused for good
 	tallies  map[int32]*tally
 	watchers map[*func(Peer)]struct{}
 
@@ -159,7 +165,7 @@ func start(o Options, open func(o Options, t *Transport, arrive arrival) (carrie
 	}
 	t := &Transport{
 		o: o, log: o.Log.With("node", o.Node), system: o.System, codecs: newCodecs(wire), started: time.Now(),
-		tallies: map[int32]*tally{}, outcasts: map[int32]uint64{}, watchers: map[*func(Peer)]struct{}{}, told: map[refusal]time.Time{},
+		tallies: map[int32]*tally{}, outcasts: map[int32]heard{}, watchers: map[*func(Peer)]struct{}{}, told: map[refusal]time.Time{},
 		news: newQueue[func()](), soon: make(chan struct{}, 1), done: make(chan struct{}),
 	}
 	t.session.Store(rand.Uint32N(1 << 30)) // of another start no number comes again soon
