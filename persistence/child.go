@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // checkVariable tells a process that it is a child which only opens Badger.
@@ -42,10 +44,10 @@ func MaybeStoreCheck() {
 			os.Exit(1)
 		}
 	}
-	go func() { // the other end closes when the parent ends, however it ends
+	task.Go(stopNode, func() { // the other end closes when the parent ends, however it ends
 		io.Copy(io.Discard, os.Stdin)
 		os.Exit(1)
-	}()
+	})
 	_, _ = io.WriteString(os.Stdout, childBegun)
 	db, err := openBadger(dir, key, badgerLog{log: slog.New(slog.NewTextHandler(os.Stderr, nil))})
 	if err == nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -68,7 +69,7 @@ func newCommitter(opt *Options, dir *dataDir, kv *kvStore, h *health, w *witness
 
 func (c *committer) start() {
 	c.done = make(chan struct{})
-	go c.run()
+	task.Go(stopNode, c.run)
 }
 
 // stop returns when everything queued is finished. It does nothing before start.

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // ErrStopped is why a store refuses writes after a disk error.
@@ -29,8 +31,14 @@ type health struct {
 func (h *health) fail(err error) {
 	stopped := fmt.Errorf("%w: %w", ErrStopped, err)
 	if h.failed.CompareAndSwap(nil, &stopped) {
-		go h.fatal(err)
+		task.Go(stopNode, func() { h.fatal(err) })
 	}
+}
+
+// stopNode owns the store's goroutines, and ends the process. Writes in flight could be neither
+// completed nor refused, and the next start recovers as after a kill.
+func stopNode(err error) {
+	panic(fmt.Sprintf("sluice: internal error in the store: %v; the node stops, and acknowledged data is on disk: start it again", err))
 }
 
 // failure returns the error that stopped the store, or nil.

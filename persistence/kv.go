@@ -6,6 +6,7 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/internal/compactguard"
 )
 
@@ -48,11 +49,12 @@ func (s *kvStore) close() error {
 	default:
 	}
 	closed := make(chan error, 1)
-	go func(db *badger.DB) {
+	db := s.db
+	task.Go(func(err error) { closed <- fmt.Errorf("close Badger: panic: %w", err) }, func() {
 		err := db.Close()
 		compactguard.Forget(db.Opts().Dir)
 		closed <- err
-	}(s.db)
+	})
 	select {
 	case err := <-closed:
 		return err

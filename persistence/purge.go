@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // Deleting a key from Badger writes a tombstone; the value stays in the write-ahead
@@ -80,7 +82,11 @@ func (p *purger) start(hasDeleted bool) {
 	case hasDeleted:
 		p.add(p.tableBytes()/10 + 1)
 	}
-	go p.run()
+	owner := task.Logged(p.opt.Log, "purge of deleted records")
+	task.Go(owner, func() {
+		defer close(p.done)
+		task.Retry(p.quit, owner, p.run)
+	})
 }
 
 // add changes the count of garbage; p.mu is held.
@@ -123,7 +129,6 @@ func (p *purger) pending() (garbage int64, settled bool) {
 }
 
 func (p *purger) run() {
-	defer close(p.done)
 	last, failing := time.Now().Add(-2*purgeEvery), false
 	for {
 		if garbage, _ := p.pending(); garbage == 0 {

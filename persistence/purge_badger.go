@@ -10,6 +10,8 @@ import (
 
 	badger "github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/y"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // The steps of a purge. Badger has no call that flushes or compacts and lets reads
@@ -134,12 +136,9 @@ func (p *purger) flatten() (err error) {
 		}
 		return err == nil
 	}
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		err = p.kv.db.Flatten(1)
-	}()
-	<-done
+	var flattening task.Group
+	flattening.Start(func() { err = p.kv.db.Flatten(1) })
+	flattening.Wait()
 	return err
 }
 

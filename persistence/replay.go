@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"os"
 	"slices"
-	"sync"
 	"sync/atomic"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -55,13 +55,13 @@ const copiesAtOnce = 4
 func copyTails(tails []*tail) error {
 	errs := make([]error, len(tails))
 	slots := make(chan struct{}, copiesAtOnce)
-	var wg sync.WaitGroup
+	var wg task.Group
 	var failed atomic.Bool
 	for i, t := range tails {
 		if slots <- struct{}{}; failed.Load() {
 			break
 		}
-		wg.Go(func() {
+		wg.Start(func() {
 			defer func() { <-slots }()
 			if err := copyTail(t); err != nil {
 				errs[i] = fmt.Errorf("log %s: %w", t.log.name, err)

@@ -1,6 +1,10 @@
 package persistence
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/sluicehq/sluice/internal/task"
+)
 
 // syncPool runs the goroutines that write and fsync segments. It starts them on demand, up
 // to a limit, and serves logs in the order in which they were added.
@@ -35,7 +39,7 @@ func (p *syncPool) add(l *Log) {
 	p.last = l
 	if p.idle == 0 && p.workers < p.limit {
 		p.workers++
-		p.wg.Go(p.worker)
+		p.wg.Go(task.Guard(stopNode, p.worker))
 	}
 	p.ready.Signal()
 }
@@ -68,7 +72,7 @@ func (p *syncPool) next() *Log {
 }
 
 // beside lets a worker run an fsync in the background, outside the limit.
-func (p *syncPool) beside(fsync func()) { p.wg.Go(fsync) }
+func (p *syncPool) beside(fsync func()) { p.wg.Go(task.Guard(stopNode, fsync)) }
 
 // stop returns when all work is done, including what that work adds.
 func (p *syncPool) stop() {

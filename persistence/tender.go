@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -57,7 +58,7 @@ func (t *tender) start(logs []*Log) {
 		}
 	}
 	t.purger.start(t.pending())
-	go t.run()
+	task.Go(stopNode, t.run)
 }
 
 func (t *tender) stop() {

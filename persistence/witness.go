@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -174,7 +175,7 @@ func (w *witness) start(from testimony) error {
 		w.f = nil
 		return err
 	}
-	go w.run()
+	task.Go(stopNode, w.run)
 	return nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
@@ -246,7 +247,7 @@ func (l *Log) arm(q *writeQueue) {
 	}
 	l.armed = true
 	half := max(l.flush.every/2, 1)
-	time.AfterFunc(half-time.Duration(time.Now().UnixNano())%half, func() {
+	time.AfterFunc(half-time.Duration(time.Now().UnixNano())%half, task.Guard(stopNode, func() {
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		l.armed = false
@@ -254,5 +255,5 @@ func (l *Log) arm(q *writeQueue) {
 			l.flushDue = true
 			q.schedule(l)
 		}
-	})
+	}))
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/tap"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/topologies"
@@ -74,15 +75,15 @@ type channelPart struct {
 // awaitRemote returns when a Kafka channel that has ended has left its group, or
 // when ctx ends: it goes on leaving then, and who cannot be reached is not waited
 // for.
-func (p channelPart) awaitRemote(ctx context.Context) {
+func (p channelPart) awaitRemote(ctx context.Context, log *slog.Logger) {
 	if p.spec.Remote == nil {
 		return
 	}
 	left := make(chan struct{})
-	go func() {
+	task.Go(task.Logged(log, "channel shutdown"), func() {
 		defer close(left)
 		p.spec.Remote.AwaitEnd()
-	}()
+	})
 	select {
 	case <-left:
 	case <-ctx.Done():
@@ -114,7 +115,7 @@ func Start(ctx context.Context, env Env, a *topologies.Agent) (*Agent, error) {
 	}
 	lives := new(int)
 	props := env.Tree.Props("agent", supervise.Default, func() actor.Actor {
-		return &Actor{lives: lives, rebuild: func() { go g.rebuild() }}
+		return &Actor{lives: lives, rebuild: func() { task.Go(env.Tree.Owner("agent/"+a.Name), g.rebuild) }}
 	})
 	system := env.Tree.System()
 	pid, err := system.Root.WithGuardian(env.Tree.Guardian()).SpawnNamed(props, "agent/"+a.Name)
@@ -280,7 +281,7 @@ func (g *Agent) haltParts(ctx context.Context, fate map[kinds.Category]map[strin
 			if err := g.end(ctx, nil, p.ref.PID()); err != nil {
 				return fmt.Errorf("stop channel %s: %w", name, err)
 			}
-			p.awaitRemote(ctx)
+			p.awaitRemote(ctx, g.env.Log)
 			g.mu.Lock()
 			g.lost(name, events)
 			delete(g.channels, name)
@@ -397,20 +398,20 @@ func (g *Agent) stop(ctx context.Context, drain func(context.Context, map[string
 	g.halted = true
 	sources, sinks, channels := g.sources, g.sinks, g.channels
 	g.mu.Unlock()
-	var wait sync.WaitGroup
+	var wait task.Group
 	for _, p := range sources {
-		wait.Go(func() { _ = g.end(ctx, p.ref.Halt, p.ref.PID()) })
+		wait.Start(func() { _ = g.end(ctx, p.ref.Halt, p.ref.PID()) })
 	}
 	wait.Wait()
 	drain(ctx, channels, sinks)
 	for _, p := range sinks {
-		wait.Go(func() { _ = g.end(ctx, p.ref.Halt, p.ref.PID()) })
+		wait.Start(func() { _ = g.end(ctx, p.ref.Halt, p.ref.PID()) })
 	}
 	wait.Wait()
 	for name, p := range channels {
 		g.loses(name, p)
 		_ = g.end(ctx, nil, p.ref.PID())
-		p.awaitRemote(ctx)
+		p.awaitRemote(ctx, g.env.Log)
 	}
 	_ = g.end(ctx, nil, g.pid)
 }

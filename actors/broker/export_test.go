@@ -87,3 +87,8 @@ func Known() func(*controller.Topic) time.Duration {
 	s := scaler{grown: map[controller.TopicID]grown{}}
 	return s.known
 }
+
+// AppendAt forwards an append to another node.
+func (b *Broker) AppendAt(node int32, a partition.Append) {
+	b.appendAt(node, 0, partition.ID{Topic: "orders"}, a)
+}

@@ -35,6 +35,18 @@ func announce(t *testing.T, b *broker.Broker, topics ...controller.NewTopic) {
 	}
 }
 
+func TestAPanicWhileARequestIsForwardedRestartsOnlyThePeerActor(t *testing.T) {
+	t.Parallel()
+	n := start(t, t.TempDir())
+	n.AppendAt(2, partition.Append{Origin: partition.Sink, Done: func(partition.Appended) { panic("planted") }})
+	eventually(t, "broker/peer has restarted", func() bool {
+		part, _ := n.tree.Get("broker/peer")
+		return part.Restarts == 1 && part.Reason == "planted"
+	})
+	create(t, n, newTopic("orders", 1))
+	write(t, n, "orders", 0, "a")
+}
+
 func TestALoopThatPanicsOrIsKilledRestartsAlone(t *testing.T) {
 	t.Parallel()
 	n := start(t, t.TempDir())

@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
@@ -190,7 +191,7 @@ func (k *Remote) record(s *record.Slab, i int) (*kgo.Record, error) {
 func (k *Remote) take() { k.want.Do(func() { close(k.wanted) }) }
 
 // run reads the topic into the channel until ctx ends, once a sink wants it.
-func (k *Remote) run(ctx context.Context, to Ref) {
+func (k *Remote) run(ctx context.Context, to Ref, owner task.Owner) {
 	k.running <- struct{}{}
 	defer func() { <-k.running }()
 	defer k.closeProducer()
@@ -199,7 +200,8 @@ func (k *Remote) run(ctx context.Context, to Ref) {
 	case <-ctx.Done():
 		return
 	}
-	k.read(ctx, to)
+	// The run outlives restarts of the actor. A new consumer begins at the committed offsets.
+	task.Retry(ctx.Done(), owner, func() { k.read(ctx, to) })
 	<-ctx.Done() // sources may still put
 }
 

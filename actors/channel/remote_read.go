@@ -3,13 +3,13 @@ package channel
 import (
 	"context"
 	"maps"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -35,10 +35,15 @@ func (k *Remote) read(ctx context.Context, to Ref) {
 	r := &remoteReader{Remote: k, to: to, asker: ask.NewAsker(to.system)}
 	defer r.asker.Close()
 	r.consumer = kafkaclient.NewConsumer(k.consuming)
+	var deleting task.Group
+	defer deleting.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	if k.own != nil {
-		var deleting sync.WaitGroup
-		deleting.Go(func() { r.deleteSettled(ctx) })
-		defer deleting.Wait()
+		deleting.Start(func() {
+			defer cancel()
+			r.deleteSettled(ctx)
+		})
 	}
 	k.health.consumer.Store(r.consumer)
 	defer k.health.consumer.Store(nil)

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/topicreader"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/tap"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/channelstate"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -91,7 +92,8 @@ func Spawn(ctx Spawner, tree *supervise.Tree, spec *Spec) (Ref, error) {
 	}
 	ref := Ref{ctx.ActorSystem(), pid, spec}
 	if spec.Remote != nil {
-		go spec.Remote.run(spec.Remote.begin(), ref)
+		life, owner := spec.Remote.begin(), tree.Owner(pid.Id)
+		task.Go(owner, func() { spec.Remote.run(life, ref, owner) })
 	}
 	return ref, nil
 }

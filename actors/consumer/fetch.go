@@ -3,12 +3,12 @@ package consumer
 import (
 	"errors"
 	"fmt"
-	"runtime/debug"
 	"sync/atomic"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/internal/serial"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -159,20 +159,16 @@ func (f *Fetch) wake() {
 		f.again = true
 	default:
 		f.trying, f.again = true, false
-		go f.try(f.o)
+		f.try()
 	}
 }
 
-// try reads what there is, which may block, and tells the owner if it is enough.
-func (f *Fetch) try(o Options) {
-	result := measured{fetch: f}
-	defer func() {
-		if r := recover(); r != nil {
-			result.panicked = fmt.Errorf("%v\n%s", r, debug.Stack())
-		}
-		f.post(result)
-	}()
-	result.enough = (&Fetch{wants: f.wants, o: o}).measure()
+// try reads what there is in a goroutine, and tells the owner if it is enough.
+func (f *Fetch) try() {
+	trial := &Fetch{wants: f.wants, o: f.o}
+	task.Go(func(err error) { f.post(measured{fetch: f, panicked: err}) }, func() {
+		f.post(measured{fetch: f, enough: trial.measure()})
+	})
 }
 
 // measuring and measuredMax bound the memory of all measure calls of a process.

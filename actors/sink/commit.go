@@ -8,6 +8,7 @@ import (
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // commitAll commits what it is handed, in order, until there is no more.
@@ -24,11 +25,7 @@ func (o *outlet) commitAll() {
 
 // guarded does a part of a commit. When that fails, or panics, the run ends.
 func (o *outlet) guarded(do func() error) {
-	defer func() {
-		if r := recover(); r != nil {
-			o.fail(newCrash(r))
-		}
-	}()
+	defer task.Recover(o.crashed)
 	if err := do(); err != nil {
 		o.fail(fmt.Errorf("commit of sink %s: %w", o.Name, err))
 	}
@@ -88,6 +85,9 @@ func (o *outlet) commit(asker *ask.Asker, p uncommitted) error {
 	return nil
 }
 
+// crashed owns the goroutines of an outlet: their panics restart its sink.
+func (o *outlet) crashed(err error) { o.fail(newCrash(err)) }
+
 // fly begins a commit that may have to wait for other sinks. This one goes on:
 // it may have to deliver what another one could not, before which nothing of
 // what it has done can be written.
@@ -97,7 +97,7 @@ func (o *outlet) fly(c *channel.Commit, p uncommitted) {
 	o.last = last
 	o.out.Add(1)
 	o.Channel.BeginCommit(asker, c)
-	go func() {
+	task.Go(o.crashed, func() {
 		defer close(last)
 		defer o.out.Add(-1)
 		defer asker.Close()
@@ -116,7 +116,7 @@ func (o *outlet) fly(c *channel.Commit, p uncommitted) {
 			o.committed(p)
 			return nil
 		})
-	}()
+	})
 }
 
 // committed tells the sink that a part of what it has done counts.

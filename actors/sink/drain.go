@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -15,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/runloop"
 	"github.com/sluicehq/sluice/actors/sink/internal/java"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // drain is one run of a sink or group: it takes leases, delivers them, and
@@ -256,9 +256,9 @@ func (d *drain) await(ctx context.Context) {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var all sync.WaitGroup
+	var all task.Group
 	for _, o := range d.dry {
-		all.Go(func() {
+		all.Start(func() {
 			defer cancel()
 			_ = o.taker.Await(ctx)
 		})

@@ -10,6 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/deadletter"
 	"github.com/sluicehq/sluice/actors/internal/topicreader"
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -90,10 +91,10 @@ func (d *drain) open(m *Member) *outlet {
 	o.isolation.after = m.DeadLetterAfter
 	o.flying, o.ground = context.WithCancel(o.taker.Alive())
 	o.done.Add(1)
-	go func() {
+	task.Go(o.crashed, func() {
 		defer o.done.Done()
 		o.commitAll()
-	}()
+	})
 	return o
 }
 

@@ -61,6 +61,7 @@ func (e *emitter) startPipeline(run context.Context) (finish func()) {
 	}
 	q.ctx, q.abort = context.WithCancel(context.WithoutCancel(run))
 	unbind := context.AfterFunc(run, func() {
+		defer api.Recover(run)
 		flush := pipelineFlush
 		if q.onlyCopy.Load() {
 			flush = onlyCopyFlush

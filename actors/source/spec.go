@@ -18,6 +18,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/tap"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/topologies"
@@ -192,11 +193,11 @@ func (s *Spec) open() { s.opening.Do(func() { close(s.opened) }) }
 // openWhenUp tells the actor when src has started. The answer ends the wait.
 func (s *Spec) openWhenUp(ctx context.Context, src Source, self *actor.PID) (end func()) {
 	ctx, end = context.WithCancel(ctx)
-	go func() {
+	task.Go(s.Tree.Owner(self.Id), func() {
 		if awaitUp(ctx, src) {
 			s.Tree.System().Root.Send(self, opened{src})
 		}
-	}()
+	})
 	return end
 }
 

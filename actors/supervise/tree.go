@@ -14,6 +14,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/faultpoint"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // State is how a part is.
@@ -182,13 +183,13 @@ func (t *Tree) While(ctx context.Context, path string) (alive context.Context, c
 		return context.WithCancel(ctx)
 	}
 	alive, end := context.WithCancelCause(ctx)
-	go func() {
+	task.Go(t.Owner(path), func() {
 		select {
 		case <-p.gone:
 			end(fmt.Errorf("%w: %s has stopped", ErrNoPart, path))
 		case <-alive.Done():
 		}
-	}()
+	})
 	return alive, func() { end(context.Canceled) }
 }
 

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/filter"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
@@ -110,10 +111,10 @@ func (h *Hub) Open(ctx context.Context, q Request) (Opened, error) {
 	ctx, t.cancel = context.WithCancel(ctx)
 	h.taps[id] = t
 	t.point.attach(t.sampler)
-	go func() {
+	task.Go(task.Logged(nil, "tap"), func() {
 		defer h.Close(id)
 		t.run(ctx, h.cpu)
-	}()
+	})
 	return Opened{id, c, side}, nil
 }
 

@@ -40,7 +40,7 @@ var layers = [][]string{
 	{"actors/internal/jvm"},
 	{"actors/internal/hdfs/hdfstest", "actors/internal/s3/s3test"},
 	{"actors/ask", "actors/calls", "actors/clock", "actors/fifo", "actors/inbox", "actors/sim", "actors/supervise"},
-	{"internal/service", "actors/replica", "actors/avrorpc", "actors/thriftrpc"},
+	{"internal/service", "internal/service/servicetest", "actors/replica", "actors/avrorpc", "actors/thriftrpc"},
 	{"actors/partition"},
 	{"actors/controller", "actors/partition/partitiontest"},
 	{"actors/group", "actors/txn"},

@@ -40,25 +40,42 @@ func (s *Service) Start(tree *supervise.Tree, parent Spawner) error {
 	s.mu.Lock()
 	s.cancel = cancel
 	s.mu.Unlock()
-	if parent == nil {
+	top := parent == nil
+	if top {
 		parent = tree.System().Root.Copy().WithGuardian(tree.Guardian())
 	}
 	props := tree.Props(s.name, supervise.Default, func() actor.Actor { return &runner{service: s, tree: tree, life: life} })
-	if _, err := parent.SpawnNamed(props.Configure(actor.WithReceiverMiddleware(s.cancelOnKill)), s.name); err != nil {
+	pid, err := parent.SpawnNamed(props.Configure(actor.WithReceiverMiddleware(s.cancelOnKill)), s.name)
+	if err != nil {
 		return fmt.Errorf("start %s: %w", s.name, err)
+	}
+	if top {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.cancel = sync.OnceFunc(func() {
+			cancel()
+			tree.System().Root.Stop(pid)
+			_ = tree.AwaitGone(context.Background(), pid.Id) // its Receive never blocks
+		})
 	}
 	return nil
 }
 
-// Stop ends the work for good and waits for its goroutines. The actor stops with its parent.
-func (s *Service) Stop() {
+// Cancel ends the work for good. An actor at the top of the tree stops too, any other
+// with its parent.
+func (s *Service) Cancel() {
 	s.mu.Lock()
-	if s.cancel != nil {
-		s.cancel()
-	}
-	last := s.current
+	cancel := s.cancel
 	s.mu.Unlock()
-	if last != nil {
+	if cancel != nil {
+		cancel()
+	}
+}
+
+// Stop is Cancel that waits for the goroutines.
+func (s *Service) Stop() {
+	s.Cancel()
+	if last := s.Current(); last != nil {
 		last.tasks.Wait()
 	}
 }

@@ -4,6 +4,7 @@
 package task
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -27,17 +28,14 @@ type Owner func(error)
 
 // Logged is the owner of work that belongs to no actor. It logs the panic with its stack,
 // and then calls each of fail, which end the request or connection that was being served.
+// A nil log is the default logger.
 func Logged(log *slog.Logger, what string, fail ...func(error)) Owner {
 	return func(err error) {
 		var stack []byte
 		if f, ok := errors.AsType[*Failure](err); ok {
 			stack = f.Stack
 		}
-		logger := log
-		if logger == nil {
-			logger = slog.Default()
-		}
-		logger.Error("goroutine panicked", "task", what, "panic", err.Error(), "stack", string(stack))
+		cmp.Or(log, slog.Default()).Error("goroutine panicked", "task", what, "panic", err.Error(), "stack", string(stack))
 		for _, fn := range fail {
 			fn(fmt.Errorf("%s: internal error: %w", what, err))
 		}
@@ -77,6 +75,15 @@ func Try(fn func() error) (err error) {
 	return fn()
 }
 
+// Try is the package's Try that also tells o of a panic.
+func (o Owner) Try(fn func() error) (err error) {
+	defer Recover(func(failure error) {
+		o(failure)
+		err = fmt.Errorf("internal error: %w", failure)
+	})
+	return fn()
+}
+
 // The backoff of Retry. A run that lasts retryMax resets it.
 const retryMin, retryMax = 100 * time.Millisecond, 30 * time.Second
 
@@ -100,6 +107,9 @@ func Retry(done <-chan struct{}, owner Owner, fn func()) {
 		}
 	}
 }
+
+// Keep is Retry in a goroutine.
+func Keep(done <-chan struct{}, owner Owner, fn func()) { go Retry(done, owner, fn) }
 
 // Group is a sync.WaitGroup whose goroutines belong to the caller of Wait. They must not
 // depend on each other to end. The zero value is ready.

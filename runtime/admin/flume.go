@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 )
 
@@ -43,11 +44,11 @@ func ListenFlume(addr, typ string, status func() Status, log *slog.Logger) (*Flu
 		Handler: h, ReadHeaderTimeout: 5 * time.Second, ReadTimeout: 10 * time.Second,
 		ErrorLog: slog.NewLogLogger(log.Handler(), slog.LevelDebug),
 	}}
-	go func() {
+	task.Go(task.Logged(log, "Flume monitoring listener"), func() {
 		if err := m.server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 			log.Error("Flume monitoring listener failed", "addr", addr, "err", err)
 		}
-	}()
+	})
 	return m, nil
 }
 

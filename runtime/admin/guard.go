@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"mime"
 	"net"
@@ -11,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 )
 
@@ -55,6 +57,7 @@ func (s *Server) mayBePublic() bool {
 // can make.
 func (s *Server) guard(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		defer task.Recover(s.abortRequest)
 		// A rebound name is not in the node's certificate, so TLS needs no list of names.
 		if !isLocal(r) && !httpauth.RemoteTLS(r) && !s.hostAllowed(r.Host) && !s.probeAllowed(r) {
 			refuse(w, http.StatusForbidden, fmt.Errorf("host %q is not one this node answers to; add it with --http-hosts", r.Host))
@@ -117,4 +120,13 @@ func (s *Server) probeAllowed(r *http.Request) bool {
 func sameHost(origin, host string) bool {
 	u, err := url.Parse(origin)
 	return err == nil && strings.EqualFold(u.Host, host)
+}
+
+// abortRequest ends the connection of a handler that panicked. net/http would do that too,
+// but its log is shown only at debug level.
+func (s *Server) abortRequest(err error) {
+	if f, ok := errors.AsType[*task.Failure](err); !ok || f.Reason != http.ErrAbortHandler {
+		task.Logged(s.o.Log, "admin API request")(err)
+	}
+	panic(http.ErrAbortHandler)
 }

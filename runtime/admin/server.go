@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/tap"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin/internal/clusterstate"
 	"github.com/sluicehq/sluice/runtime/admin/internal/groups"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
@@ -83,7 +84,7 @@ func New(o Options) *Server {
 	s.state = newCollector(s)
 	s.closing, s.beginClose = context.WithCancel(context.Background())
 	if o.Kafka != nil {
-		go recordLag(s.closing, &s.lags, o.Node)
+		task.Keep(s.closing.Done(), task.Logged(o.Log, "lag history"), func() { recordLag(s.closing, &s.lags, o.Node) })
 	}
 	s.handler = s.guard(s.routes())
 	s.peers.Serve(forPeers(s.handler, s.state), cmp.Or(o.Log, slog.Default()))
@@ -192,11 +193,11 @@ func (s *Server) serve(l net.Listener, mark func(context.Context, net.Conn) cont
 		ErrorLog:          slog.NewLogLogger(s.o.Log.Handler(), slog.LevelDebug),
 	}
 	s.servers = append(s.servers, h)
-	go func() {
+	task.Go(task.Logged(s.o.Log, "admin API listener"), func() {
 		if err := h.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 			s.o.Log.Error("admin API listener failed", "addr", l.Addr().String(), "err", err)
 		}
-	}()
+	})
 }
 
 // Close ends all listeners; requests on their way end until ctx does.

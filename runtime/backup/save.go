@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -36,10 +37,12 @@ func OpenStopped(dir string, h Header, o persistence.Options) (io.ReadCloser, er
 	}
 	r, w := io.Pipe()
 	s := stopped{r, make(chan error, 1)}
-	go func() {
+	task.Go(task.Logged(o.Log, "backup", func(err error) {
+		s.closed <- errors.Join(err, w.CloseWithError(err), store.Close())
+	}), func() {
 		_ = Write(w, store, dir, h) // the stream says what failed
 		s.closed <- errors.Join(w.Close(), store.Close())
-	}()
+	})
 	return s, nil
 }
 
@@ -76,10 +79,10 @@ func Copy(ctx context.Context, w io.Writer, from io.Reader, progress Progress) (
 		err error
 	}
 	done := make(chan result, 1)
-	go func() {
+	task.Go(task.Logged(nil, "backup verification", func(err error) { done <- result{err: err} }), func() {
 		s, err := Verify(ctx, io.TeeReader(from, w), progress)
 		done <- result{s, err}
-	}()
+	})
 	select {
 	case r := <-done:
 		return r.s, r.err

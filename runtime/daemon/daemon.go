@@ -17,6 +17,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/internal/diagnostics"
@@ -100,7 +101,7 @@ func (d *Daemon) Stop(ctx context.Context) error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(d.failed, cancel)()
-		d.stopErr = d.stop(ctx)
+		d.stopErr = task.Logged(d.o.Log, "shutdown").Try(func() error { return d.stop(ctx) })
 		if cause := context.Cause(d.failed); cause != nil && !errors.Is(d.stopErr, cause) {
 			d.stopErr = errors.Join(cause, d.stopErr)
 		}
@@ -245,16 +246,19 @@ func (d *Daemon) ready() {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{})
 	d.stopWatching, d.watcherDone = cancel, done
-	go func() {
+	owner := task.Logged(d.o.Log, "configuration watcher")
+	task.Go(owner, func() {
 		defer close(done)
 		var reporting sync.WaitGroup
 		defer reporting.Wait()
-		reporting.Go(func() { d.reportToGanglia(ctx) })
+		reporting.Go(func() {
+			task.Retry(ctx.Done(), task.Logged(d.o.Log, "Ganglia reporter"), func() { d.reportToGanglia(ctx) })
+		})
 		if d.o.PollInterval > 0 {
-			d.deploys.Watch(ctx, d.o.PollInterval)
+			task.Retry(ctx.Done(), owner, func() { d.deploys.Watch(ctx, d.o.PollInterval) })
 		}
-	}()
-	context.AfterFunc(d.failed, func() { _ = d.Stop(d.failed) }) // the owner's Stop returns the error
+	})
+	context.AfterFunc(d.failed, task.Guard(task.Logged(d.o.Log, "shutdown"), func() { _ = d.Stop(d.failed) })) // the owner's Stop returns the error
 	if d.o.OnReady != nil {
 		d.o.OnReady(d)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/deploy"
@@ -81,7 +82,8 @@ func (d *Daemon) followKeys() *keyFollower {
 	d.o.Log.Info("encryption at rest is on", "key", d.node.Cipher().Wrapped().KeyID)
 	ctx, cancel := context.WithCancel(context.Background())
 	f := &keyFollower{deployed: make(chan struct{}, 1), cancel: cancel, done: make(chan struct{})}
-	go func() {
+	owner := task.Logged(d.o.Log, "key watcher")
+	task.Go(owner, func() {
 		defer close(f.done)
 		ticker := time.NewTicker(keyPollInterval)
 		defer ticker.Stop()
@@ -95,10 +97,13 @@ func (d *Daemon) followKeys() *keyFollower {
 			case <-ticker.C:
 			case <-f.deployed:
 			}
-			keys, err := d.currentKeys()
-			if err == nil {
-				err = d.node.RotateKey(keys)
-			}
+			err := owner.Try(func() error {
+				keys, err := d.currentKeys()
+				if err != nil {
+					return err
+				}
+				return d.node.RotateKey(keys)
+			})
 			if err == nil {
 				logged = ""
 				f.failure.Store(nil)
@@ -109,7 +114,7 @@ func (d *Daemon) followKeys() *keyFollower {
 					Reason: "the encryption keys are unusable, so the node may not start again; restore them before it stops: " + topologies.Redact(logged)})
 			}
 		}
-	}()
+	})
 	return f
 }
 

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/node"
@@ -56,7 +57,7 @@ const waitingTold = 2 * time.Second
 // serveKafka waits until the node serves, and reports meanwhile what it waits for.
 func (d *Daemon) serveKafka(ctx context.Context) error {
 	served := make(chan error, 1)
-	go func() { served <- d.node.Serve(ctx) }()
+	task.Go(task.Logged(d.o.Log, "start", func(err error) { served <- err }), func() { served <- d.node.Serve(ctx) })
 	tell := time.NewTicker(waitingTold)
 	defer tell.Stop()
 	for told := ""; ; {

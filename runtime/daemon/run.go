@@ -7,6 +7,8 @@ import (
 	"os/signal"
 	"syscall"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // ErrInterrupted is what a Standalone Run returns after SIGINT, or after a second
@@ -100,7 +102,7 @@ func (r runner) drain(why os.Signal, asked time.Time) error {
 	ctx, force := context.WithCancel(context.Background())
 	defer force()
 	timedOut := make(chan bool, 1)
-	go func() { timedOut <- r.stopAfterReload(ctx) }()
+	task.Go(task.Logged(r.o.Log, "shutdown"), func() { timedOut <- r.stopAfterReload(ctx) })
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	var giveUp <-chan time.Time

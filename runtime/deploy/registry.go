@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/backoff"
+	"github.com/sluicehq/sluice/internal/service"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -108,13 +110,52 @@ const settleMax = 30 * time.Second
 // until Close.
 func (d *Deployments) follow(ctx context.Context) error {
 	d.wake = make(chan struct{}, 1)
-	stop := d.registry.Watch(d.look)
+	changed := make(chan struct{}, 1)
+	stop := d.registry.Watch(func() {
+		d.look()
+		select {
+		case changed <- struct{}{}:
+		default:
+		}
+	})
 	err := d.adopt(ctx)
-	go func() {
+	ctx = context.WithoutCancel(ctx)
+	reconciler := service.New("deploy-reconciler", func(r *service.Run) { d.keepUp(ctx, r.Ctx.Done(), r.Proceed) })
+	owner := task.Logged(d.log, "deploy reconciler")
+	if node, ok := d.registry.(supervisor); !ok || node.Supervise(reconciler) != nil {
+		task.Keep(d.closed, owner, func() { d.keepUp(ctx, nil, func() bool { return true }) })
+	}
+	task.Go(owner, func() {
 		defer stop()
-		d.keepUp(context.WithoutCancel(ctx))
-	}()
+		defer reconciler.Cancel()
+		task.Retry(d.closed, owner, func() { d.fence(ctx, changed) })
+	})
 	return err
+}
+
+// supervisor is a Registry whose node has an actor tree.
+type supervisor interface {
+	Supervise(*service.Service) error
+}
+
+// fence stops movable agents when the node loses its lease, until Close. It is not left to
+// the reconciler, which may be paused or waiting for its restart while other nodes start them.
+func (d *Deployments) fence(ctx context.Context, changed <-chan struct{}) {
+	yield := func() bool {
+		d.changing.Lock()
+		defer d.changing.Unlock()
+		return d.yield(ctx)
+	}
+	for {
+		select {
+		case <-changed:
+		case <-d.closed:
+			return
+		}
+		if yield() {
+			d.look()
+		}
+	}
 }
 
 // look has it looked soon whether this node runs what it should.
@@ -132,8 +173,9 @@ var retry = backoff.Policy{Min: time.Second, Max: 30 * time.Second}
 // then, a node that loses its lease must still stop its agents.
 func (d *Deployments) Close() { d.closing.Do(func() { close(d.closed) }) }
 
-// keepUp runs until Close.
-func (d *Deployments) keepUp(ctx context.Context) {
+// keepUp runs until Close, or until ended is closed. proceed waits while it is paused.
+func (d *Deployments) keepUp(ctx context.Context, ended <-chan struct{}, proceed func() bool) {
+	defer d.look() // the next incarnation repeats a pass that this one has not finished
 	attempt := 0
 	for {
 		var again <-chan time.Time
@@ -149,10 +191,16 @@ func (d *Deployments) keepUp(ctx context.Context) {
 		select {
 		case <-d.wake:
 		case <-again:
+		case <-ended:
+			return
 		case <-d.closed:
 			return
 		}
+		if !proceed() {
+			return
+		}
 		if err := d.adopt(ctx); errors.Is(err, ErrDraining) {
+			d.Close()
 			return
 		}
 	}

@@ -8,7 +8,11 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/service"
+	"github.com/sluicehq/sluice/internal/service/servicetest"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
@@ -184,6 +188,78 @@ func TestATopologyOfAFileRunsOnWhenItCannotBeGivenToTheCluster(t *testing.T) {
 		}
 		if all := d.List(); len(all) != 1 || all[0].Version != 0 || !strings.Contains(all[0].ReloadError, "port 44444") {
 			t.Errorf("got %+v, want the topology of the file, with the refusal told", all)
+		}
+	})
+}
+
+// supervised is a registry whose node has an actor tree.
+type supervised struct {
+	*registry
+	tree *supervise.Tree
+}
+
+func (s supervised) Supervise(reconciler *service.Service) error {
+	return reconciler.Start(s.tree, nil)
+}
+
+type supervisedNode struct {
+	*node
+	registry supervised
+}
+
+func (n supervisedNode) Registry() deploy.Registry { return n.registry }
+
+func followSupervised(t *testing.T) supervised {
+	t.Helper()
+	r := supervised{&registry{run: func(string) error { return nil }}, servicetest.Tree()}
+	r.tree.EnableFaults()
+	r.keep("a", 1)
+	d := deploy.NewDeployments(supervisedNode{healthy(), r}, load, "", quiet)
+	if err := d.Restore(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(d.Close)
+	synctest.Wait()
+	r.did = nil
+	return r
+}
+
+func TestAReconcilerThatPanicsIsRestartedAndRepeatsItsPass(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := followSupervised(t)
+		r.run = func(string) error {
+			if len(r.did) == 1 {
+				panic("planted")
+			}
+			return nil
+		}
+		r.keep("a", 2)
+		r.changed()
+		time.Sleep(time.Second)
+		synctest.Wait()
+		actor, err := r.tree.Get("deploy-reconciler")
+		if want := []string{"run a", "run a"}; err != nil || actor.Restarts != 1 || actor.Reason != "planted" || !slices.Equal(r.did, want) {
+			t.Errorf("got %q and %+v, %v; want %q and one restart", r.did, actor, err, want)
+		}
+	})
+}
+
+func TestANodeThatIsCutOffStopsWhatMovesWhileItsReconcilerIsDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := followSupervised(t)
+		revive, err := r.tree.KeepDown("deploy-reconciler", time.Time{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		r.lost = true
+		r.changed()
+		if synctest.Wait(); !slices.Equal(r.did, []string{"yield"}) {
+			t.Errorf("got %q, want the agents stopped", r.did)
+		}
+		revive()
+		if synctest.Wait(); !slices.Equal(r.did, []string{"yield", "run a"}) {
+			t.Errorf("got %q, want them started again", r.did)
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -43,12 +44,16 @@ func (d *Deployments) RemoteFiles(name string) []File {
 	return nil
 }
 
-// followRemotes follows the remote definitions of what runs now, until ctx ends.
-func (d *Deployments) followRemotes(ctx context.Context, every time.Duration) (wait func()) {
+// followRemotes follows the remote definitions of what runs now, until ctx ends or stop is called.
+func (d *Deployments) followRemotes(ctx context.Context, every time.Duration) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
 	var all sync.WaitGroup
+	keep := func(follow func()) {
+		all.Go(func() { task.Retry(ctx.Done(), task.Logged(d.log, "remote configuration watcher"), follow) })
+	}
 	for _, def := range d.remotes() {
 		changed := make(chan struct{}, 1)
-		all.Go(func() {
+		keep(func() {
 			def.Remote.Watch(ctx, func() {
 				select {
 				case changed <- struct{}{}:
@@ -56,9 +61,12 @@ func (d *Deployments) followRemotes(ctx context.Context, every time.Duration) (w
 				}
 			})
 		})
-		all.Go(func() { d.followRemote(ctx, def, changed, every) })
+		keep(func() { d.followRemote(ctx, def, changed, every) })
 	}
-	return all.Wait
+	return func() {
+		cancel()
+		all.Wait()
+	}
 }
 
 // followRemote deploys each new form of def once. While the server is down, what runs goes on.

@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 
@@ -56,7 +57,8 @@ func (a *admission) set(to Connecting, log *slog.Logger) {
 		if ip, err := netip.ParseAddr(host); err == nil {
 			a.overrides[ip.Unmap().String()] = count
 		} else {
-			go a.resolve(host, count, a.overrides, log)
+			into := a.overrides
+			task.Go(task.Logged(log, "host lookup"), func() { a.resolve(host, count, into, log) })
 		}
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/membudget"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/kafka/internal/sendfile"
@@ -111,7 +112,7 @@ func (c *conn) requests() error {
 		case !c.reserveResponse(r):
 			r.silence()
 		case r.api.waits:
-			go c.handle(r)
+			r.background(func() { c.server.serve(r) })
 		default:
 			c.handle(r)
 			if r.key == joinGroupKey || r.key == syncGroupKey {
@@ -121,6 +122,12 @@ func (c *conn) requests() error {
 			}
 		}
 	}
+}
+
+// crashed owns the goroutines of a connection: a panic costs the connection, not the node.
+func (c *conn) crashed(err error) {
+	c.server.panics.Add(1)
+	task.Logged(c.server.log, "Kafka connection", c.fail)(err)
 }
 
 // guard calls fn, a part of the handler of r. One that panics costs its
@@ -138,7 +145,7 @@ func (c *conn) guard(r *request, fn func()) {
 }
 
 func (c *conn) handle(r *request) {
-	if r.api.waits || c.server.bounded() == nil {
+	if c.server.bounded() == nil {
 		c.guard(r, func() { c.server.serve(r) })
 		return
 	}

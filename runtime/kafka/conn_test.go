@@ -303,6 +303,26 @@ func TestAClientThatDoesNotReadIsNotReadFurther(t *testing.T) {
 	}
 }
 
+type panickingReply struct{}
+
+func (panickingReply) write(*output) { panic("on purpose") }
+func (panickingReply) free()         {}
+
+func TestAResponseThatPanicsWhileItIsWrittenCostsItsConnectionOnly(t *testing.T) {
+	s, addr := start(t, Options{}, api{key: 12, max: 4, name: "Heartbeat", maxBytes: sizeSmall,
+		handle: func(_ *Server, r *request) { r.answerLate(panickingReply{}) }})
+	p, other := dial(t, addr), dial(t, addr)
+	p.ask(1, kmsg.NewPtrHeartbeatRequest())
+	p.wantClosed()
+	other.ask(2, versions(0))
+	if got, _ := other.answer(); got != 2 {
+		t.Fatalf("got the answer to %d", got)
+	}
+	if n := s.Figures().Panics; n != 1 || !allReleased(s) {
+		t.Errorf("%d panics are counted, %d bytes are still charged", n, s.limits.Memory-s.memory.free())
+	}
+}
+
 func TestAHandlerThatPanicsCostsItsConnectionOnly(t *testing.T) {
 	for _, waits := range []bool{false, true} {
 		s, addr := start(t, Options{}, api{key: 12, max: 4, name: "Heartbeat", maxBytes: sizeSmall, waits: waits,

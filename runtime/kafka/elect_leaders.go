@@ -3,13 +3,13 @@ package kafka
 import (
 	"context"
 	"slices"
-	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // ElectLeaders (43), versions 0 to 2: gives partitions to their first replica,
@@ -69,17 +69,17 @@ const electionsMax = 32
 
 // elections holds the elections that resp names, several at a time.
 func (s *Server) elections(ctx context.Context, image *controller.Image, resp *kmsg.ElectLeadersResponse, kind int8) {
-	var wait sync.WaitGroup
+	var wait task.Group
 	room := make(chan struct{}, electionsMax)
 	for i := range resp.Topics {
 		t, _ := image.Topic(resp.Topics[i].Topic)
 		for j := range resp.Topics[i].Partitions {
 			p := &resp.Topics[i].Partitions[j]
 			room <- struct{}{}
-			wait.Go(func() {
+			wait.Start(func() {
+				defer func() { <-room }()
 				err := s.election(ctx, image, t, p.Partition, kind)
 				p.ErrorCode, p.ErrorMessage = codeOf(err), explain(err)
-				<-room
 			})
 		}
 	}

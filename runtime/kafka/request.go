@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/membudget"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/audit"
@@ -106,7 +107,7 @@ func (r *request) answerLate(rep reply) { r.conn.answered(r, nil, rep) }
 func (r *request) silence() { r.conn.answered(r, nil, nil) }
 
 // background runs fn in a goroutine, for the part of a handler that may block.
-func (r *request) background(fn func()) { go r.conn.guard(r, fn) }
+func (r *request) background(fn func()) { task.Go(r.conn.crashed, func() { r.conn.guard(r, fn) }) }
 
 // refuse ends a request, and the connection with it, where the protocol knows
 // no answer.

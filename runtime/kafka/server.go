@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/backoff"
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/consumer"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/audit"
 	"github.com/sluicehq/sluice/runtime/internal/denial"
@@ -162,7 +163,7 @@ func (s *Server) Listen(addr string) (net.Addr, error) {
 		return nil, errors.New("kafka: the server is already listening")
 	}
 	s.listeners = append(s.listeners, l)
-	go s.accept(l)
+	task.Keep(s.stopping, task.Logged(s.log, "Kafka listener"), func() { s.accept(l) })
 	return l.Addr(), nil
 }
 
@@ -227,7 +228,7 @@ func (s *Server) admit(socket net.Conn, host string) bool {
 	}
 	s.accepted.Add(1)
 	s.socket.setBuffers(socket)
-	go c.read()
+	task.Go(c.crashed, c.read)
 	return true
 }
 
@@ -339,11 +340,11 @@ func (s *Server) Close(ctx context.Context) error {
 	for _, c := range conns {
 		c.stopReading()
 	}
-	stop := context.AfterFunc(ctx, func() {
+	stop := context.AfterFunc(ctx, task.Guard(task.Logged(s.log, "Kafka shutdown"), func() {
 		for _, c := range conns {
 			c.fail(context.Cause(ctx))
 		}
-	})
+	}))
 	defer stop()
 	s.mu.Lock()
 	for len(s.conns) > 0 {

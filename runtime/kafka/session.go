@@ -8,6 +8,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/audit"
 	"github.com/sluicehq/sluice/runtime/internal/sasl"
 )
@@ -70,7 +71,7 @@ func (c *conn) startSession() {
 	}
 	s := &session{conn: c, listener: l, opened: time.Now()}
 	s.ctx, s.cancel = context.WithCancelCause(sasl.WithHost(context.Background(), c.client.host))
-	s.deadline = time.AfterFunc(l.Timeout, func() { c.server.pending.drop(s, errLoginTimeout) })
+	s.deadline = time.AfterFunc(l.Timeout, task.Guard(c.crashed, func() { c.server.pending.drop(s, errLoginTimeout) }))
 	c.session = s
 	c.server.pending.add(s)
 }

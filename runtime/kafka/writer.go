@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -28,7 +29,7 @@ func (c *conn) answered(r *request, encoded []byte, late reply) {
 		} else {
 			// Whoever answers may hold what is to be freed: a partition tells a fetch
 			// of its news, and the fetch takes its watcher off the partition.
-			go c.release(r)
+			task.Go(c.crashed, func() { c.release(r) })
 		}
 		return
 	}
@@ -44,7 +45,10 @@ func (c *conn) answered(r *request, encoded []byte, late reply) {
 	}
 	c.mu.Unlock()
 	if start {
-		go c.write()
+		go func() { // not task.Go, which would allocate twice more for each response
+			defer task.Recover(c.writerCrashed)
+			c.write()
+		}()
 	}
 }
 
@@ -56,11 +60,11 @@ const (
 // write sends the answers whose turn has come, until there is none.
 func (c *conn) write() {
 	out := outputs.Get().(*output)
-	defer outputs.Put(out)
 	var turn []*request
 	for {
 		turn = c.turn(turn)
 		if len(turn) == 0 {
+			outputs.Put(out) // not after a panic: it would hold part of a response
 			return
 		}
 		for _, r := range turn {
@@ -82,6 +86,13 @@ func (c *conn) write() {
 			c.fail(err)
 		}
 	}
+}
+
+// writerCrashed closes the connection, and frees the answers that the writer leaves behind.
+func (c *conn) writerCrashed(err error) {
+	c.crashed(err)
+	defer task.Recover(c.crashed) // freeing may be what panicked
+	c.turn(nil)
 }
 
 // turn takes the answers that were just written off the queue and returns the

@@ -178,7 +178,5 @@ func (n *Node) secureAdminAPI() (err error) {
 	if n.access.TLS != nil {
 		n.certs.Add(httpauth.Listener, n.access.TLS)
 	}
-	n.audit, err = openAudit(n.opt)
-	n.access.Audit = n.audit
-	return err
+	return nil
 }

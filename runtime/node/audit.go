@@ -7,6 +7,7 @@ import (
 	"maps"
 	"os"
 
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/audit"
@@ -14,9 +15,9 @@ import (
 )
 
 // openAudit returns the node's audit log, which is nil if it has none, and records the start.
-func openAudit(o Options) (*audit.Log, error) {
+func openAudit(o Options, tree *supervise.Tree) (*audit.Log, error) {
 	c := o.Config
-	options := audit.Options{Path: c.Audit.Log, MaxBytes: c.Audit.MaxBytes, Node: c.Name, Log: o.Log}
+	options := audit.Options{Path: c.Audit.Log, MaxBytes: c.Audit.MaxBytes, Node: c.Name, Log: o.Log, Tree: tree}
 	switch {
 	case c.Audit.Log == "off", c.Audit.Log == "" && !hasUsers(c):
 		return nil, nil

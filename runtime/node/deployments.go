@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"log/slog"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/service"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/topologies"
@@ -26,6 +28,9 @@ func (n *Node) Registry() admin.Registry {
 	}
 	return deployments{n}
 }
+
+// Supervise puts the deploy reconciler into the node's tree.
+func (d deployments) Supervise(s *service.Service) error { return s.Start(d.n.tree, nil) }
 
 func (d deployments) control() controller.Ref { return d.n.Broker().Controller() }
 
@@ -325,13 +330,13 @@ func (n *Node) whileLeased(ctx context.Context) (context.Context, context.Cancel
 	if n.meeting == nil || n.Broker() == nil || !d.leased() {
 		return context.WithCancel(ctx)
 	}
-	return n.while(ctx, d.leased)
+	return while(ctx, n.opt.Log, d.leased)
 }
 
 // while is ctx until so does not hold any more, which is looked at every leaseEvery.
-func (n *Node) while(ctx context.Context, so func() bool) (context.Context, context.CancelFunc) {
+func while(ctx context.Context, log *slog.Logger, so func() bool) (context.Context, context.CancelFunc) {
 	ctx, cancel := context.WithCancel(ctx)
-	task.Go(task.Logged(n.opt.Log, "condition watcher"), func() {
+	task.Go(task.Logged(log, "condition watcher"), func() {
 		defer cancel()
 		look := time.NewTicker(leaseEvery)
 		defer look.Stop()

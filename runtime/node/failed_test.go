@@ -1,19 +1,38 @@
 package node_test
 
 import (
+	"time"
+	"log/slog"
 	"strings"
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/node"
 )
 
-func TestANodeIsNotReadyWhileALoopOfItsBrokerIsFailed(t *testing.T) {
-	const path = "broker/metadata-reconciler"
-	n := withKafka(t, t.TempDir(), func(c *config.Node) { c.AllowChaos = true })
+func TestANodeIsNotReadyWhileOneOfItsServicesIsFailed(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	n := withKafka(t, dir, func(c *config.Node) {
+		c.AllowChaos, c.Audit.Log, c.Scrub.Interval = true, config.AuditPath(dir), time.Hour
+	})
 	defer stop(t, n)
+	d := admin.NewDeployments(n, nil, "", slog.New(slog.DiscardHandler))
+	if err := d.Restore(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	defer d.Close()
 	until(t, "the node is ready", func() bool { return n.Status().Ready() })
-	until(t, "the supervisor gives up", func() bool {
+	for _, path := range []string{"broker/metadata-reconciler", "deploy-reconciler", "audit-writer", "scrub"} {
+		failAndRestart(t, n, path)
+	}
+}
+
+func failAndRestart(t *testing.T, n *node.Node, path string) {
+	t.Helper()
+	until(t, "the supervisor gives up on "+path, func() bool {
 		_ = n.KillActor(path) // refused once it is FAILED
 		actor, _ := n.ActorTree().Find(path)
 		return actor.State == agent.Failed

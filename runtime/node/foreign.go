@@ -51,7 +51,7 @@ func (n *Node) startInOwnCluster(ctx context.Context) error {
 		}
 		return n.startBroker(ctx)
 	}
-	ctx, cancel := n.while(ctx, func() bool { return n.foreignCluster(2) == nil })
+	ctx, cancel := while(ctx, n.opt.Log, func() bool { return n.foreignCluster(2) == nil })
 	defer cancel()
 	err := n.startBroker(ctx)
 	if foreign := n.foreignCluster(1); err != nil && foreign != nil {
@@ -67,7 +67,7 @@ func (n *Node) awaitNATS(ctx context.Context) {
 	if id, err := broker.ClusterOf(n.store); id != "" || err != nil {
 		return
 	}
-	away, cancel := n.while(ctx, func() bool { return n.meeting.transport.Unreachable() != nil })
+	away, cancel := while(ctx, n.opt.Log, func() bool { return n.meeting.transport.Unreachable() != nil })
 	defer cancel()
 	<-away.Done()
 }

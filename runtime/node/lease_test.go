@@ -13,7 +13,7 @@ func TestAChangeOfAgentsIsCutShortWhenTheLeaseIsOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var leased atomic.Bool
 		leased.Store(true)
-		ctx, cancel := node.While(t.Context(), leased.Load)
+		ctx, cancel := node.While(t.Context(), nil, leased.Load)
 		defer cancel()
 		time.Sleep(time.Minute)
 		if ctx.Err() != nil {

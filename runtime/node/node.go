@@ -164,12 +164,19 @@ func Open(o Options) (*Node, error) {
 	if err = n.secureAdminAPI(); err == nil && o.Config.Cluster.On() {
 		n.meeting, err = n.meet(system)
 	}
+	if err == nil {
+		n.tree = supervise.NewTree(system, o.Log)
+		n.faults = newFaults(n)
+		n.audit, err = openAudit(o, n.tree)
+	}
 	if err != nil {
 		n.certs.Close()
-		return nil, errors.Join(err, store.Close(), n.closeAudit())
+		if n.meeting != nil {
+			err = errors.Join(err, n.meeting.leave(context.Background()))
+		}
+		return nil, errors.Join(err, store.Close())
 	}
-	n.tree = supervise.NewTree(system, o.Log)
-	n.faults = newFaults(n)
+	n.access.Audit = n.audit
 	n.chaos = newChaos(n)
 	n.topics, n.quotas = &topics{n: n}, kafka.NewQuotas()
 	n.memory = kafka.NewMemory(o.Config.Memory.WithDefaults().Budget)

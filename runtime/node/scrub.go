@@ -14,7 +14,7 @@ func (n *Node) startScrub() {
 		return
 	}
 	n.scrub.Store(scrub.Start(scrub.Options{
-		Store: n.store, Log: n.opt.Log, Interval: c.Interval, Rate: c.Rate,
+		Store: n.store, Log: n.opt.Log, Tree: n.tree, Interval: c.Interval, Rate: c.Rate,
 		Repair: func(log string, err error) {
 			if b := n.Broker(); b != nil {
 				b.RepairLog(log, err)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/internal/pb"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 const (
@@ -102,12 +103,12 @@ func (c *Client) readmit(b block) {
 		return
 	}
 	for _, node := range c.excluded.list() {
-		go func() {
+		task.Go(task.Logged(c.cfg.Log, "DataNode probe"), func() {
 			if c.probe(c.alive, node, &b) == nil && c.alive.Err() == nil {
 				c.excluded.remove(node)
 				c.cfg.Log.Info("DataNode answers again", "datanode", node.String())
 			}
-		}()
+		})
 	}
 }
 
@@ -148,9 +149,9 @@ func (c *Client) findDead(ctx context.Context, b *block) *nodeError {
 		return &nodeError{b.nodes[i], errSilent, true}
 	}
 	errs := make([]error, len(b.nodes))
-	var probes sync.WaitGroup
+	var probes task.Group
 	for i, node := range b.nodes {
-		probes.Go(func() { errs[i] = c.probe(ctx, node, b) })
+		probes.Start(func() { errs[i] = c.probe(ctx, node, b) })
 	}
 	probes.Wait()
 	for i, err := range errs {
@@ -170,7 +171,7 @@ func (c *Client) watch(b *block, fail func(error)) (stop func()) {
 	if c.excluded.firstDead(b.nodes) >= 0 {
 		first = 0
 	}
-	timer := time.AfterFunc(first, func() {
+	timer := time.AfterFunc(first, task.Guard(task.Logged(c.cfg.Log, "DataNode watch", fail), func() {
 		for ctx.Err() == nil {
 			dead := c.findDead(ctx, b)
 			switch {
@@ -188,6 +189,6 @@ func (c *Client) watch(b *block, fail func(error)) (stop func()) {
 			case <-time.After(suspectAfter):
 			}
 		}
-	})
+	}))
 	return func() { timer.Stop(); cancel() }
 }

@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/backoff"
 	"github.com/sluicehq/sluice/actors/internal/pb"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 const (
@@ -36,7 +37,7 @@ func (l *lease) add(w *Writer) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.timer == nil {
-		l.open, l.timer = map[*Writer]bool{}, time.AfterFunc(renewEvery, l.tick)
+		l.open, l.timer = map[*Writer]bool{}, time.AfterFunc(renewEvery, task.Guard(task.Logged(w.client.cfg.Log, "HDFS lease renewal"), l.tick))
 	}
 	l.open[w] = true
 }

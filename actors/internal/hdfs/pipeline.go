@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/sluicehq/sluice/actors/internal/pb"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // The stages in which a pipeline is set up.
@@ -82,7 +83,7 @@ func (p *pipeline) send(ctx context.Context, pk packet) {
 	failed := p.err != nil
 	if !failed && !p.reading {
 		p.reading = true
-		go p.readAcks()
+		task.Go(task.Logged(p.client.cfg.Log, "HDFS pipeline", p.fail), p.readAcks)
 	}
 	p.mu.Unlock()
 	if failed {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/backoff"
 	"github.com/sluicehq/sluice/actors/internal/pb"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // inode names a file to the NameNode. The id wins, so writing survives a rename.
@@ -167,7 +168,7 @@ func (w *Writer) ensureBlock(ctx context.Context) error {
 	}
 	w.last, w.reported = next, time.Time{}
 	if w.keepAlive == nil {
-		w.keepAlive = time.AfterFunc(w.heartbeatInterval(), w.heartbeat)
+		w.keepAlive = time.AfterFunc(w.heartbeatInterval(), task.Guard(task.Logged(w.client.cfg.Log, "HDFS heartbeat", w.crashed), w.heartbeat))
 	}
 	return nil
 }
@@ -365,4 +366,11 @@ func (w *Writer) release(err error) {
 	w.client.buffers.release(w.pending)
 	w.pending, w.partial = nil, nil
 	w.client.lease.remove(w)
+}
+
+// crashed fails the file with the panic of its heartbeat.
+func (w *Writer) crashed(err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.do(context.Background(), func(context.Context) error { return err })
 }

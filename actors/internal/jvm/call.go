@@ -7,6 +7,7 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -100,7 +101,7 @@ func (p *Process) limit(timeout time.Duration) (stop func() bool) {
 	if timeout == 0 {
 		return func() bool { return true }
 	}
-	return time.AfterFunc(timeout, func() { p.hung("it has not answered", timeout) }).Stop
+	return time.AfterFunc(timeout, task.Guard(p.crashed, func() { p.hung("it has not answered", timeout) })).Stop
 }
 
 func (p *Process) begin(object uint32, op byte, args func(*Encoder)) *Pending {

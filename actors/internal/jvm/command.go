@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/javaclass"
 )
@@ -64,7 +65,7 @@ func startChild(java string, args []string) (*child, error) {
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = theirs[0], theirs[1], theirs[2], theirs[3:]
 	cmd.SysProcAttr = processAttributes()
 	started := make(chan error)
-	go func() {
+	task.Go(task.Logged(nil, "Java process"), func() {
 		// Linux sends the parent-death signal when the thread that forked ends.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
@@ -75,7 +76,7 @@ func startChild(java string, args []string) (*child, error) {
 			c.state = cmd.ProcessState
 			close(c.exited)
 		}
-	}()
+	})
 	if err := <-started; err != nil {
 		c.closePipes()
 		if java == "" || errors.Is(err, exec.ErrNotFound) || errors.Is(err, os.ErrNotExist) {

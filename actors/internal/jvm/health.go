@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // thrownFor is how long an exception counts as a problem when nothing follows it. A source
@@ -69,7 +71,7 @@ func (h *health) threw(err error) {
 	defer h.mu.Unlock()
 	if h.retryAt.IsZero() {
 		h.set(err, 0)
-		h.expiry = time.AfterFunc(thrownFor, h.succeeded)
+		h.expiry = time.AfterFunc(thrownFor, task.Guard(task.Logged(nil, "Java plugin health"), h.succeeded))
 	}
 }
 

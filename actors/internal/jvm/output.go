@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -91,7 +92,7 @@ func (o *output) admit(size int) bool {
 	}
 	if o.lines >= outputLines || o.bytes >= outputBytes {
 		if o.omitted++; o.omitted == 1 {
-			time.AfterFunc(outputWindow-time.Since(o.since), o.flush)
+			time.AfterFunc(outputWindow-time.Since(o.since), task.Guard(task.Logged(o.log, "Java output"), o.flush))
 		}
 		return false
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/backoff"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // restarts spaces the restarts of a JVM. One that has run for longer than Max resets it.
@@ -60,13 +61,18 @@ func Supervise(ctx context.Context, spec Spec) (*Plugin, error) {
 		return nil, err
 	}
 	p.object = object
+	owner := task.Logged(spec.Log, "Java plugin supervisor")
 	var life context.Context
 	life, p.stop = context.WithCancel(context.Background())
-	p.unbind = context.AfterFunc(ctx, func() {
+	p.unbind = context.AfterFunc(ctx, task.Guard(owner, func() {
 		await(p.done, stopMax)
 		p.stop()
+	}))
+	task.Go(owner, func() {
+		defer close(p.done)
+		defer p.health.close()
+		p.supervise(life, object, owner)
 	})
-	go p.supervise(life, object)
 	return p, nil
 }
 
@@ -155,14 +161,13 @@ func (p *Plugin) set(object *Object, err error) {
 }
 
 // supervise restarts the JVM until ctx ends.
-func (p *Plugin) supervise(ctx context.Context, object *Object) {
-	defer close(p.done)
-	defer p.health.close()
+func (p *Plugin) supervise(ctx context.Context, object *Object, owner task.Owner) {
 	var err error
 	for failures := 0; ; failures++ {
 		if object != nil {
 			began := time.Now()
-			err = p.watch(ctx, object)
+			err = owner.Try(func() error { return p.watch(ctx, object) })
+			object.process.Kill() // after a panic it still runs
 			if time.Since(began) > restarts.Max {
 				failures = 0
 			}
@@ -179,7 +184,8 @@ func (p *Plugin) supervise(ctx context.Context, object *Object) {
 		if await(ctx.Done(), wait); ctx.Err() != nil {
 			return
 		}
-		if object, err = p.start(ctx); err == nil {
+		object = nil
+		if err = owner.Try(func() (err error) { object, err = p.start(ctx); return err }); err == nil {
 			p.health.up()
 		}
 		p.set(object, err)
@@ -223,10 +229,10 @@ func (p *Plugin) checkRunner(ctx context.Context, object *Object) {
 }
 
 func (p *Plugin) shutDown(object *Object) {
-	overdue := time.AfterFunc(stopMax, func() {
+	overdue := time.AfterFunc(stopMax, task.Guard(object.process.crashed, func() {
 		p.spec.Log.Warn("Java plugin has not stopped in time; killing its JVM", "waited", stopMax)
 		object.process.Kill()
-	})
+	}))
 	err := object.Close(context.Background())
 	if overdue.Stop() && err != nil {
 		p.spec.Log.Warn("Java plugin failed while stopping", "err", err, "stack", stackOf(err))

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -72,7 +73,7 @@ func Start(ctx context.Context, config Config) (*Process, error) {
 		done: make(chan struct{}), calls: map[uint32]chan frame{}, handlers: map[uint32]Handler{},
 	}
 	p.failing, p.fail = context.WithCancelCause(context.Background())
-	go p.run()
+	task.Go(p.crashed, p.run)
 
 	level := slog.LevelDebug
 	for level < slog.LevelError && !config.Log.Enabled(ctx, level) {
@@ -129,12 +130,16 @@ func (p *Process) Kill() {
 	<-p.done
 }
 
+// crashed owns the goroutines that serve the JVM: a panic ends it, and its plugin starts another.
+func (p *Process) crashed(err error) { task.Logged(p.config.Log, "Java plugin", p.fail)(err) }
+
 // run lasts as long as the JVM, and finds out why it ended.
 func (p *Process) run() {
+	defer close(p.done)
 	var readers sync.WaitGroup
-	readers.Go(func() { p.output.copyLines("stdout", p.child.stdout) })
-	readers.Go(func() { p.output.copyLines("stderr", p.child.stderr) })
-	readers.Go(func() { p.fail(p.receive()) })
+	readers.Go(task.Guard(p.crashed, func() { p.output.copyLines("stdout", p.child.stdout) }))
+	readers.Go(task.Guard(p.crashed, func() { p.output.copyLines("stderr", p.child.stderr) }))
+	readers.Go(task.Guard(p.crashed, func() { p.fail(p.receive()) }))
 	select {
 	case <-p.child.exited:
 	case <-p.failing.Done():
@@ -152,7 +157,6 @@ func (p *Process) run() {
 	if p.err = context.Cause(p.failing); errors.Is(p.err, errExited) {
 		p.err = p.exitError()
 	}
-	close(p.done)
 }
 
 func await(done <-chan struct{}, limit time.Duration) {
@@ -196,7 +200,7 @@ func (p *Process) receive() error {
 			p.deliver(f)
 			continue
 		case frameCall:
-			go p.serve(f)
+			task.Go(p.crashed, func() { p.serve(f) })
 			continue
 		case frameLog:
 			p.output.write(slog.Level(d.Int()), "slf4j", d.Text())

@@ -3,6 +3,7 @@ package kafkaclient
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 	"strings"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 	"github.com/sluicehq/sluice/topologies/fetchguard"
 )
@@ -139,11 +141,25 @@ func (c *Consumer) skipped(s fetchguard.Skipped) {
 func (c *Consumer) runClient(ctx context.Context, limit int, handle func(Batch) error) error {
 	alive, abort := context.WithCancel(context.Background())
 	defer abort()
+	// A panic on another goroutine, franz-go's too, ends the client and is raised in the caller.
+	ctx, crashed := context.WithCancelCause(ctx)
+	defer crashed(nil)
+	owner := task.Owner(crashed)
+	guard := func(callback func(context.Context, *kgo.Client, map[string][]int32)) func(context.Context, *kgo.Client, map[string][]int32) {
+		return func(ctx context.Context, client *kgo.Client, partitions map[string][]int32) {
+			defer task.Recover(owner)
+			callback(ctx, client, partitions)
+		}
+	}
+	resume := func(ctx context.Context, offsets map[string]map[int32]kgo.Offset) (map[string]map[int32]kgo.Offset, error) {
+		defer task.Recover(owner)
+		return c.resume(ctx, offsets)
+	}
 	c.session = &sessionErrors{group: c.cfg.Group, health: &c.health}
 	options := append(slices.Clone(c.cfg.Options), kgo.WithContext(alive), kgo.ConsumerGroup(c.cfg.Group), kgo.WithHooks(c.session),
 		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
 		kgo.ConsumeStartOffset(kgo.NewOffset().AtStart()), kgo.ConsumeResetOffset(kgo.NoResetOffset()), // see resume and reset
-		kgo.AdjustFetchOffsetsFn(c.resume), kgo.OnPartitionsAssigned(c.assigned), kgo.OnPartitionsRevoked(c.revoked), kgo.OnPartitionsLost(c.lost))
+		kgo.AdjustFetchOffsetsFn(resume), kgo.OnPartitionsAssigned(guard(c.assigned)), kgo.OnPartitionsRevoked(guard(c.revoked)), kgo.OnPartitionsLost(guard(c.lost)))
 	if c.cfg.AutoCreate && c.cfg.Match == nil {
 		options = append(options, kgo.AllowAutoTopicCreation())
 	}
@@ -151,10 +167,12 @@ func (c *Consumer) runClient(ctx context.Context, limit int, handle func(Batch) 
 	if err != nil {
 		return err
 	}
+	defer client.CloseAllowingRebalance()
+	defer abort() // first, so that closing does not wait for a broker
 	c.subscribe(client)
 	committing, stopCommitting := context.WithCancel(alive)
 	var wait sync.WaitGroup
-	wait.Go(func() { c.commitLoop(committing, client) })
+	wait.Go(task.Guard(owner, func() { c.commitLoop(committing, client) }))
 	err = c.poll(ctx, client, limit, handle)
 
 	c.unsubscribe()
@@ -165,8 +183,9 @@ func (c *Consumer) runClient(ctx context.Context, limit int, handle func(Batch) 
 	stopCommitting()
 	wait.Wait()
 	_ = client.LeaveGroupContext(alive) // otherwise the session times out
-	abort()
-	client.CloseAllowingRebalance()
+	if failure, ok := errors.AsType[*task.Failure](context.Cause(ctx)); ok {
+		panic(failure)
+	}
 	return err
 }
 

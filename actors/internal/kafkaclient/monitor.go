@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -102,13 +103,14 @@ func newMonitor(options []kgo.Opt, log *slog.Logger) (*Monitor, error) {
 func (m *Monitor) start(probe func(context.Context) error) {
 	ctx, stop := context.WithCancel(context.Background())
 	m.stop = stop
-	go func() {
+	owner := task.Logged(m.log, "Kafka probe")
+	task.Go(owner, func() {
 		defer close(m.done)
 		probed := sync.OnceFunc(func() { close(m.probed) })
 		defer probed()
 		failures := 1 // one lost probe is forgiven, except the first
 		for {
-			err := probe(ctx)
+			err := owner.Try(func() error { return probe(ctx) })
 			if ctx.Err() != nil {
 				return
 			}
@@ -128,7 +130,7 @@ func (m *Monitor) start(probe func(context.Context) error) {
 				return
 			}
 		}
-	}()
+	})
 }
 
 // note records the result of a probe, and logs the start and the end of an outage.

@@ -14,6 +14,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // refreshRetry is the pause after a failed refresh while the old ticket is still valid.
@@ -152,9 +154,9 @@ func (c *Client) scheduleRenewal() {
 		c.renewal.Stop()
 	}
 	wait := max(c.tgt.refreshAt().Sub(c.now()), c.retryAt.Sub(c.now())) + 10*time.Millisecond
-	c.renewal = time.AfterFunc(wait, func() {
+	c.renewal = time.AfterFunc(wait, task.Guard(task.Logged(nil, "Kerberos ticket renewal"), func() {
 		if c.closed.Err() == nil {
 			_, _ = c.Login(c.closed) // the next caller gets the error
 		}
-	})
+	}))
 }

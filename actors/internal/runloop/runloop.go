@@ -7,13 +7,13 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"runtime/debug"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/backoff"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // ErrHalted is the cause of a run's context when the run was ended on purpose.
@@ -82,7 +82,7 @@ func (l *Loop) Start(ctx actor.Context) bool {
 	previous, done := l.History.last, make(chan struct{})
 	l.current, l.retry, l.History.last = r, nil, done
 	fn, root, self := l.Run, ctx.ActorSystem().Root, ctx.Self()
-	go func() {
+	task.Go(l.Tree.Owner(self.Id), func() {
 		if previous != nil {
 			<-previous // the run of a crashed incarnation may still hold files and ports
 		}
@@ -90,17 +90,15 @@ func (l *Loop) Start(ctx actor.Context) bool {
 		err := fn.call(runCtx, cancel, self)
 		close(done)
 		root.Send(self, Ended{Err: err, run: r, ranFor: time.Since(start)})
-	}()
+	})
 	return true
 }
 
 func (fn Func) call(ctx context.Context, cancel context.CancelCauseFunc, self *actor.PID) (err error) {
-	defer func() {
-		if r := recover(); r != nil {
-			err = &supervise.Failure{Reason: r, Stack: debug.Stack()}
-			cancel(err)
-		}
-	}()
+	defer task.Recover(func(failure error) {
+		err = failure
+		cancel(err)
+	})
 	return fn(ctx, cancel, self)
 }
 

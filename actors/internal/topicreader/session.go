@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // Session is one owner's turn at a Reader. Any failed commit ends it, as its outcome may
@@ -63,7 +65,7 @@ func (r *Reader) Open(ctx, lifetime context.Context) (*Session, error) {
 		s.Close()
 		return nil, err
 	}
-	s.watching.Go(s.watch)
+	s.watching.Go(task.Guard(task.Logged(r.cfg.Log, "topic watcher", s.end), s.watch))
 	return s, nil
 }
 

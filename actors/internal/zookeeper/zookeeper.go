@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/go-zookeeper/zk"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 const (
@@ -108,14 +110,15 @@ func withSession(ctx context.Context, server string, timeout time.Duration, use 
 		return err
 	}
 	ended := make(chan struct{})
-	go func() {
+	owner := task.Logged(nil, "ZooKeeper session", func(error) { cancel() })
+	task.Go(owner, func() {
 		defer close(ended)
 		for e := range events { // until the session's goroutines have ended
 			if e.State == zk.StateDisconnected {
-				go session.Close() // which ends its watches; go-zookeeper would reconnect instead
+				task.Go(owner, session.Close) // which ends its watches; go-zookeeper would reconnect instead
 			}
 		}
-	}()
+	})
 	err = use(session)
 	if errors.Is(err, zk.ErrNoServer) || errors.Is(err, zk.ErrClosing) || errors.Is(err, zk.ErrConnectionClosed) {
 		err = cmp.Or(context.Cause(ctx), errors.New("it closed the connection: it has no quorum, or is not ZooKeeper"))

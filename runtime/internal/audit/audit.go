@@ -4,12 +4,17 @@ package audit
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/service"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 const (
@@ -38,6 +43,8 @@ type Options struct {
 	Node string
 	// Log is told of failures, and receives the changes that cannot be written.
 	Log *slog.Logger
+	// Tree gets the actor "audit-writer".
+	Tree *supervise.Tree
 }
 
 // Stats count a log's events since it was opened.
@@ -61,7 +68,9 @@ type Log struct {
 	log  *slog.Logger
 
 	// These are nil in a log from New, which has no goroutine.
-	wake, stop, stopped chan struct{}
+	wake, stopped chan struct{}
+	writer        *service.Service
+	closing       sync.Once
 
 	mu         sync.Mutex
 	limiter    *limiter
@@ -87,9 +96,12 @@ func Open(o Options) (*Log, error) {
 	}
 	l := &Log{
 		out: out, node: o.Node, log: log, limiter: newLimiter(time.Now()), written: make(chan struct{}),
-		wake: make(chan struct{}, 1), stop: make(chan struct{}), stopped: make(chan struct{}),
+		wake: make(chan struct{}, 1), stopped: make(chan struct{}),
 	}
-	go l.run()
+	l.writer = service.New("audit-writer", l.run)
+	if err := l.writer.Start(o.Tree, nil); err != nil {
+		return nil, errors.Join(err, out.close())
+	}
 	return l, nil
 }
 
@@ -182,25 +194,31 @@ func (l *Log) divert(e entry) {
 		"request", e.Request, "resource", e.Resource, "detail", e.Detail)
 }
 
-func (l *Log) run() {
-	defer close(l.stopped)
+// run is one incarnation of the writer. It begins with what an earlier one has left.
+func (l *Log) run(r *service.Run) {
 	window := time.NewTicker(summaryWindow)
 	defer window.Stop()
-	var retry <-chan time.Time
-	for last := false; !last; {
-		summarize := false
+	for summarize := false; r.Proceed(); {
+		var retry <-chan time.Time
+		if !l.flush(summarize, false) {
+			retry = time.After(retryInterval)
+		}
+		summarize = false
 		select {
 		case <-l.wake:
 		case <-retry:
 		case <-window.C:
 			summarize = true
-		case <-l.stop:
-			summarize, last = true, true
-		}
-		if retry = nil; !l.flush(summarize, last) {
-			retry = time.After(retryInterval)
+		case <-r.Ctx.Done():
 		}
 	}
+}
+
+// finish writes the rest, also if the writer is waiting for its restart.
+func (l *Log) finish() {
+	defer close(l.stopped)
+	l.writer.Stop()
+	l.flush(true, true)
 	if err := l.out.close(); err != nil {
 		l.log.Error("cannot close the audit log", "err", err)
 	}
@@ -233,7 +251,7 @@ func (l *Log) flush(summarize, last bool) bool {
 	for i := range batch {
 		batch[i].Node = l.node
 	}
-	err := l.out.append(batch, sync)
+	err := task.Try(func() error { return l.out.append(batch, sync) })
 
 	l.mu.Lock()
 	wasFailing := l.stats.Failure != ""
@@ -258,6 +276,9 @@ func (l *Log) flush(summarize, last bool) bool {
 			l.divert(e)
 		}
 	}
+	if failure, ok := errors.AsType[*task.Failure](err); ok {
+		panic(failure) // only now, when the batch is accounted for
+	}
 	return err == nil
 }
 
@@ -273,18 +294,11 @@ func (l *Log) Close() error {
 	if l == nil || l.wake == nil {
 		return nil
 	}
-	timeout := time.NewTimer(closeWait)
-	defer timeout.Stop()
+	l.closing.Do(func() { task.Go(task.Logged(l.log, "audit log"), l.finish) })
 	select {
 	case <-l.stopped:
 		return nil
-	case l.stop <- struct{}{}:
-		select {
-		case <-l.stopped:
-			return nil
-		case <-timeout.C:
-		}
-	case <-timeout.C:
+	case <-time.After(closeWait):
 	}
 	return fmt.Errorf("the audit log has not been written within %s; its last events may be missing", closeWait)
 }

@@ -2,6 +2,7 @@ package audit
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"log/slog"
@@ -14,6 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/service/servicetest"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 )
 
@@ -71,6 +73,7 @@ func open(t *testing.T, o Options) *Log {
 	if o.Log == nil {
 		o.Log = slog.New(slog.DiscardHandler)
 	}
+	o.Tree = cmp.Or(o.Tree, servicetest.Tree())
 	l, err := Open(o)
 	must(t, err)
 	t.Cleanup(func() { must(t, l.Close()) })

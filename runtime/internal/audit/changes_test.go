@@ -3,9 +3,12 @@ package audit
 import (
 	"log/slog"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/service/servicetest"
 )
 
 func TestFailedChangesAreLimitedLikeDenials(t *testing.T) {
@@ -39,6 +42,54 @@ func TestTheChangesOfARequestShareOneWaitAndAllFitTheQueue(t *testing.T) {
 		start := time.Now()
 		if open(t, Options{Stream: &stalled}).Record(changes[:3*batchMax]...); time.Since(start) != changeWait {
 			t.Errorf("a stalled disk held the request for %s, want %s", time.Since(start), changeWait)
+		}
+	})
+}
+
+// panicsOnce is a disk whose first write panics.
+type panicsOnce struct {
+	disk
+	once sync.Once
+}
+
+func (d *panicsOnce) Write(b []byte) (int, error) {
+	d.once.Do(func() { panic("planted") })
+	return d.disk.Write(b)
+}
+
+func TestAWriterThatPanicsIsRestartedAndReportsTheGap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var d panicsOnce
+		var log disk
+		tree := servicetest.Tree()
+		l := open(t, Options{Stream: &d, Tree: tree, Log: slog.New(slog.NewTextHandler(&log, nil))})
+		l.Record(change(1))
+		l.Record(change(2))
+		got := entries(t, d.String())
+		if len(got) != 2 || got[0].Type != Gap || got[1].Resource != "Topic:t2" || !strings.Contains(log.String(), "Topic:t1") {
+			t.Errorf("got %+v and the log %q; want a gap, the second change, and the first in the log", got, &log)
+		}
+		if actor, err := tree.Get("audit-writer"); err != nil || actor.Restarts != 1 || actor.Reason != "planted" {
+			t.Errorf("got %+v, %v; want one restart", actor, err)
+		}
+	})
+}
+
+func TestCloseWritesWhatIsQueuedWhileTheWriterIsDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var d disk
+		tree := servicetest.Tree()
+		l := open(t, Options{Stream: &d, Tree: tree})
+		synctest.Wait()
+		must(t, tree.Kill("audit-writer", "on purpose"))
+		synctest.Wait()
+		l.Record(Event{Type: Login})
+		if synctest.Wait(); d.String() != "" {
+			t.Fatalf("a killed writer wrote %q", &d)
+		}
+		must(t, l.Close())
+		if got := entries(t, d.String()); len(got) != 1 {
+			t.Errorf("got %+v, want the login", got)
 		}
 	})
 }

@@ -4,6 +4,8 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // pollInterval is how often the files are read. A change takes effect within two polls.
@@ -54,7 +56,7 @@ func (w *Watcher) Add(name string, e Endpoint) {
 		s.warnOfExpiry(time.Now(), log)
 	}
 	if w.endpoints = append(w.endpoints, watched{e, name, log}); len(w.endpoints) == 1 {
-		w.done.Go(w.poll)
+		w.done.Go(func() { task.Retry(w.stop, task.Logged(w.log, "certificate watcher"), w.poll) })
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -108,11 +109,12 @@ func (s *Service) start(status DeadLetterJob, run func(context.Context, *job) er
 		}
 	}
 	s.jobs = append(s.jobs, j)
-	s.running.Go(func() {
+	owner := task.Logged(s.log, "dead-letter "+status.Action)
+	s.running.Go(task.Guard(owner, func() {
 		defer close(j.ended)
 		defer stop(nil)
-		s.finish(j, run(ctx, j))
-	})
+		s.finish(j, owner.Try(func() error { return run(ctx, j) }))
+	}))
 	return j, nil
 }
 

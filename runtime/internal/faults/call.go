@@ -5,9 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"net/http"
-	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
@@ -54,11 +54,11 @@ func (m method[Request, Response]) call(ctx context.Context, peers *peerhttp.Net
 	defer cancel()
 	body, _ := json.Marshal(request) // plain data
 	replies := make([]peerhttp.Reply[Response], len(nodes))
-	var wg sync.WaitGroup
+	var wg task.Group
 	for i, node := range nodes {
 		r := &replies[i]
 		r.Node = node
-		wg.Go(func() {
+		wg.Start(func() {
 			if node.Self {
 				r.Value, r.Err = m.local(request)
 				return

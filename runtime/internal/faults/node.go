@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/chaos"
 )
 
@@ -126,7 +127,8 @@ func (n *Node) stop(a chaos.Active) error {
 		if name == n.registry.node {
 			var ctx context.Context
 			ctx, e.heal = context.WithCancel(context.Background())
-			go n.stopProcess(ctx, n.process, e)
+			process := n.process
+			task.Go(task.Logged(n.registry.log, "fault "+a.ID), func() { n.stopProcess(ctx, process, e) })
 		}
 	}
 	return nil

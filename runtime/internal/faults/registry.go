@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/chaos"
 )
 
@@ -85,7 +86,7 @@ func (r *Registry) Inject(id string, f chaos.Fault) (chaos.Active, error) {
 		active: chaos.Active{ID: id, Fault: f, Summary: f.String(), Nodes: []string{r.node}, Started: now},
 		ends:   now.Add(time.Duration(f.For)), heal: heal,
 	}
-	e.timer = time.AfterFunc(time.Duration(f.For), func() { r.end(id, "expired") })
+	e.timer = time.AfterFunc(time.Duration(f.For), task.Guard(task.Logged(r.log, "fault "+id), func() { r.end(id, "expired") }))
 	r.entries = append(r.entries, e)
 	r.log.Warn("fault injected", "id", id, "fault", e.active.Summary, "for", f.For.String())
 	return e.snapshot(), nil

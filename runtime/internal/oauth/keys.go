@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 const (
@@ -54,7 +56,7 @@ func (s *keySet) find(ctx context.Context, id string) ([]jose.JSONWebKey, error)
 	due := time.Since(s.fetched) >= pause
 	if due && s.fetching == nil {
 		s.fetching = make(chan struct{})
-		go func() { _ = s.load() }()
+		task.Go(task.Logged(s.log, "JWKS fetch"), func() { _ = s.load() })
 	}
 	// Stale keys wait for the fetch, since one may be revoked. During an outage they do not.
 	if done := s.fetching; due && (!known || s.failure == nil) {
@@ -87,10 +89,13 @@ func (s *keySet) load() error {
 	ctx, cancel := context.WithTimeout(context.Background(), fetchTimeout)
 	defer cancel()
 	var keys []jose.JSONWebKey
-	text, err := s.fetch(ctx)
-	if err == nil {
-		keys, err = parseKeys(text)
-	}
+	err := task.Logged(s.log, "JWKS fetch").Try(func() error {
+		text, err := s.fetch(ctx)
+		if err == nil {
+			keys, err = parseKeys(text)
+		}
+		return err
+	})
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	switch {

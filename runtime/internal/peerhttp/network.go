@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 )
 
@@ -120,13 +121,13 @@ func (n *Network) Accept() net.Conn {
 		return nil
 	}
 	client, end := net.Pipe()
-	go func() {
+	task.Go(task.Logged(nil, "peer connection", func(error) { _ = end.Close() }), func() {
 		l := &oneConn{conn: end}
 		_ = server.Serve(l) // it ends at the second Accept; the connection lives on
 		if conn, err := l.Accept(); err == nil {
 			_ = conn.Close() // the server was closed first
 		}
-	}()
+	})
 	return client
 }
 

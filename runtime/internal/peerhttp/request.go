@@ -10,9 +10,9 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 )
 
@@ -124,9 +124,9 @@ func AskAll[T any](ctx context.Context, n *Network, limit time.Duration, q Reque
 	defer cancel()
 	members := n.Members()
 	replies := make([]Reply[T], len(members))
-	var wg sync.WaitGroup
+	var wg task.Group
 	for i, m := range members {
-		wg.Go(func() {
+		wg.Start(func() {
 			reply := &replies[i]
 			body, err := n.Read(ctx, m, q)
 			if err == nil {

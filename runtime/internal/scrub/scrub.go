@@ -11,6 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/service"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -35,6 +37,7 @@ const (
 type Options struct {
 	Store *persistence.Store
 	Log   *slog.Logger
+	Tree  *supervise.Tree
 	// Interval is the time from the start of one pass to that of the next.
 	Interval time.Duration
 	// Rate is in bytes a second.
@@ -53,9 +56,8 @@ type Stats struct {
 
 // Scrubber is the scrub of one store.
 type Scrubber struct {
-	o      Options
-	cancel context.CancelFunc
-	done   chan struct{}
+	o       Options
+	service *service.Service
 
 	// These belong to run.
 	progress         progress
@@ -65,21 +67,20 @@ type Scrubber struct {
 	stats Stats
 }
 
-// Start scrubs until Stop. Interval and Rate must be above zero.
+// Start scrubs, as the actor "scrub", until Stop. Interval and Rate must be above zero.
 func Start(o Options) *Scrubber {
-	ctx, cancel := context.WithCancel(context.Background())
-	s := &Scrubber{o: o, cancel: cancel, done: make(chan struct{})}
+	s := &Scrubber{o: o}
+	s.service = service.New("scrub", func(r *service.Run) { s.run(r.Ctx) })
 	s.load()
 	s.count(func(*Stats) {})
-	go s.run(ctx)
+	if err := s.service.Start(o.Tree, nil); err != nil {
+		panic(err) // a node has one scrub
+	}
 	return s
 }
 
 // Stop stores the progress, and returns when the store is not used any more.
-func (s *Scrubber) Stop() {
-	s.cancel()
-	<-s.done
-}
+func (s *Scrubber) Stop() { s.service.Stop() }
 
 // Stats returns the current state.
 func (s *Scrubber) Stats() Stats {
@@ -97,7 +98,6 @@ func (s *Scrubber) count(change func(*Stats)) {
 }
 
 func (s *Scrubber) run(ctx context.Context) {
-	defer close(s.done)
 	delay := resumeDelay
 	if s.progress.Started.IsZero() {
 		delay = firstPassDelay
@@ -132,6 +132,9 @@ func (s *Scrubber) sleep(ctx context.Context, d time.Duration) bool {
 		case <-ctx.Done():
 			return false
 		case <-time.After(wait):
+		}
+		if !s.service.Current().Proceed() {
+			return false
 		}
 		if !time.Now().Before(end) {
 			return true

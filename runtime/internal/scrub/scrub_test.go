@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/service/servicetest"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/internal/scrub"
@@ -49,7 +50,7 @@ func filled(t *testing.T, dir string, keys *encryption.Keyring, logs ...string) 
 
 // options read one batch a second.
 func options(s *persistence.Store, repair func(string, error)) scrub.Options {
-	return scrub.Options{Store: s, Log: quiet, Interval: interval, Rate: batchBytes, Repair: repair}
+	return scrub.Options{Store: s, Log: quiet, Tree: servicetest.Tree(), Interval: interval, Rate: batchBytes, Repair: repair}
 }
 
 func TestScrubKeepsItsRateAndResumes(t *testing.T) {
@@ -130,6 +131,21 @@ func TestScrubLeavesAnEmptyStoreAlone(t *testing.T) {
 		time.Sleep(2*interval + time.Second)
 		if s.Stop(); s.Stats().Passes != 2 || store.Sequence() != before {
 			t.Errorf("%d transactions: %+v", store.Sequence()-before, s.Stats())
+		}
+	})
+}
+
+func TestAKilledScrubIsRestartedAndCompletesItsPass(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		o := options(filled(t, t.TempDir(), nil, "a"), nil)
+		s := scrub.Start(o)
+		defer s.Stop()
+		time.Sleep(interval + 2500*time.Millisecond)
+		must(t, o.Tree.Kill("scrub", "on purpose"))
+		time.Sleep(interval - 3*time.Second)
+		actor, err := o.Tree.Get("scrub")
+		if st := s.Stats(); err != nil || actor.Restarts != 1 || st.Passes != 1 || st.Bytes != 8*batchBytes+100 {
+			t.Errorf("got %+v and %+v, %v; want one restart, and each byte read once", st, actor, err)
 		}
 	})
 }

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // stream is one end of a connection through the tunnel.
@@ -117,4 +119,11 @@ func (s *stream) end() {
 		_ = s.conn.Close()
 		s.post(kindReset, 0, nil)
 	})
+}
+
+// start copies in both directions. A panic ends the stream, as any other end of either does.
+func (s *stream) start(greeting func() []byte) {
+	owner := task.Logged(nil, "tunnel stream")
+	task.Go(owner, func() { s.sendAll(greeting) })
+	task.Go(owner, s.deliverAll)
 }

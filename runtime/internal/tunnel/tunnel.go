@@ -54,8 +54,7 @@ func New(o Options) *Tunnel { return &Tunnel{o: o, streams: map[streamID]*stream
 // ends; then it closes conn. greeting is called when conn has sent its first bytes.
 func (t *Tunnel) Join(conn net.Conn, peer int32, greeting func() []byte) {
 	if s := t.add(streamID{peer, rand.Uint64()}, conn); s != nil {
-		go s.sendAll(greeting)
-		go s.deliverAll()
+		s.start(greeting)
 	}
 }
 
@@ -106,8 +105,7 @@ func (t *Tunnel) accept(id streamID, greeting []byte) *stream {
 	if s != nil {
 		s.wanted = 1 // behind the open
 		s.delivered.Store(1)
-		go s.sendAll(nil)
-		go s.deliverAll()
+		s.start(nil)
 	}
 	return s
 }

@@ -34,8 +34,8 @@ func newBackground(env api.Env) *Background {
 // Context ends when the sink is closed or abandoned.
 func (b *Background) Context() context.Context { return b.ctx }
 
-// Go runs fn, which must return soon after Context ends. A panic restarts the sink.
-func (b *Background) Go(fn func()) {
+// Start runs fn, which must return soon after Context ends. A panic restarts the sink.
+func (b *Background) Start(fn func()) {
 	b.running.Go(func() {
 		defer b.env.Recover()
 		fn()

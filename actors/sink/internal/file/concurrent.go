@@ -1,10 +1,9 @@
 package file
 
 import (
-	"fmt"
-	"runtime/debug"
-	"sync"
 	"sync/atomic"
+
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // Concurrent is a Backend whose calls mostly wait for a network. The sink stages, syncs,
@@ -46,20 +45,9 @@ func each(n, limit int, do func(i int) error) error {
 }
 
 func inParallel(count int, work func()) {
-	var workers sync.WaitGroup
-	crashes := make(chan string, count)
+	var workers task.Group
 	for range count {
-		workers.Go(func() {
-			defer func() {
-				if r := recover(); r != nil {
-					crashes <- fmt.Sprintf("%v\n%s", r, debug.Stack())
-				}
-			}()
-			work()
-		})
+		workers.Start(work)
 	}
 	workers.Wait()
-	if len(crashes) > 0 {
-		panic(<-crashes)
-	}
 }

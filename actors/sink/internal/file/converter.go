@@ -46,7 +46,7 @@ func (c *converter) add(f *file) {
 	c.queue, c.queued = append(c.queue, f), c.queued+f.size
 	if c.workers < conversionsAtOnce {
 		c.workers++
-		go c.work()
+		go func() { defer c.set.env.Recover(); c.work() }()
 	}
 }
 

@@ -75,7 +75,7 @@ func newFileRoll(open Open, s topologies.Settings, env api.Env) (api.Sink, error
 	f.Check = f.files.check
 	ctx, stop := context.WithCancel(context.Background())
 	f.stop = stop
-	go f.roller(ctx, interval)
+	go func() { defer env.Recover(); f.roller(ctx, interval) }()
 	return f, nil
 }
 
@@ -215,7 +215,6 @@ func (f *fileRoll) end() {
 
 // roller begins the first file and ends each after its time.
 func (f *fileRoll) roller(ctx context.Context, interval time.Duration) {
-	defer f.env.Recover()
 	defer close(f.over)
 	f.first(ctx)
 	if interval <= 0 {

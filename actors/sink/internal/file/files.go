@@ -147,7 +147,7 @@ func openFiles(open Open, env api.Env, at Location, o filesOptions) (*files, err
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	s.stop = stop
-	go s.closer(ctx)
+	go func() { defer env.Recover(); s.closer(ctx) }()
 	return s, nil
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/producer"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // producerSpawner is what the Topics of a node offer beyond the interface. With
@@ -76,7 +77,9 @@ func (p *producerActor) append(id partition.ID, to producer.Target, a partition.
 		ID: id, Target: to, Batch: a.Batch, Origin: a.Origin, All: a.All, LeaderEpoch: a.LeaderEpoch,
 		Done: func(result partition.Appended) {
 			if resends > 0 && errors.Is(result.Err, supervise.ErrStopped) {
-				go p.append(id, to, a, resends-1)
+				task.Go(task.Logged(nil, "Kafka sink resend", func(err error) {
+					a.Done(partition.Appended{Base: -1, LogAppendTime: -1, LogStart: -1, Err: err})
+				}), func() { p.append(id, to, a, resends-1) })
 				return
 			}
 			a.Done(result)

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 const (
@@ -52,10 +53,10 @@ func (p *Probe) start() <-chan struct{} {
 		p.last = &api.Problem{Reason: p.Pending, Since: time.Now()}
 	}
 	done := make(chan struct{})
-	go func() {
+	task.Go(task.Logged(nil, "sink probe", p.finish), func() {
 		defer close(done)
 		p.finish(p.Check())
-	}()
+	})
 	return done
 }
 

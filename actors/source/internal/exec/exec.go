@@ -136,6 +136,7 @@ func (s *execSource) runOnce(ctx context.Context, out api.Out) error {
 	s.log.Info("command started", "command", s.argv[0], "pid", cmd.Process.Pid)
 	settled := make(chan struct{})
 	probation := time.AfterFunc(execProbation, func() {
+		defer api.Recover(ctx)
 		defer close(settled)
 		s.Report("command", nil)
 		s.SetReady()

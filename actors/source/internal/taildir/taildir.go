@@ -174,12 +174,14 @@ func (t *taildir) Run(ctx context.Context, out api.Out) error {
 	defer t.closeAll()
 	stop, done := make(chan struct{}), make(chan struct{}, 2)
 	beside := func(do func()) {
-		defer api.Recover(ctx)
-		defer func() { done <- struct{}{} }()
-		do()
+		go func() {
+			defer api.Recover(ctx)
+			defer func() { done <- struct{}{} }()
+			do()
+		}()
 	}
-	go beside(func() { t.emitAll(ctx, out) })
-	go beside(func() { t.book.run(stop) })
+	beside(func() { t.emitAll(ctx, out) })
+	beside(func() { t.book.run(stop) })
 	err := t.follow(ctx)
 	close(t.emits)
 	close(stop)

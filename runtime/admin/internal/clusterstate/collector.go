@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -86,7 +87,8 @@ func (c *Collector) Snapshot(ctx context.Context) (*Snapshot, error) {
 		}
 		if c.running == nil {
 			c.running = &refresh{changes: c.changes, done: make(chan struct{})}
-			go c.refresh(c.running, c.current)
+			running, previous := c.running, c.current
+			task.Go(task.Logged(nil, "cluster state"), func() { c.refresh(running, previous) })
 		}
 		r := c.running
 		c.mu.Unlock()

@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
 
@@ -37,7 +38,7 @@ func (f *fetcher) start(m peerhttp.Member, fetch fetchFunc) <-chan struct{} {
 	defer f.mu.Unlock()
 	if f.pending == nil {
 		f.pending = make(chan struct{})
-		go f.run(m, fetch)
+		task.Go(task.Logged(nil, "cluster state"), func() { f.run(m, fetch) })
 		if f.latest != nil && !f.recent() { // it did answer, but long ago: it gets a new chance
 			f.slow = false
 		}

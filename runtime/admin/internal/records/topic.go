@@ -6,13 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
 )
 
@@ -118,9 +118,9 @@ func (t *topic) listOffsets(ctx context.Context, at int64, set func(*partition, 
 			wanted[p.leader] = append(wanted[p.leader], kmsg.ListOffsetsRequestTopicPartition{Partition: p.index, CurrentLeaderEpoch: -1, Timestamp: at})
 		}
 	}
-	var asking sync.WaitGroup
+	var asking task.Group
 	for leader, partitions := range wanted {
-		asking.Go(func() {
+		asking.Start(func() {
 			req := kmsg.NewPtrListOffsetsRequest()
 			req.IsolationLevel, req.Topics = t.isolation, []kmsg.ListOffsetsRequestTopic{{Topic: t.name, Partitions: partitions}}
 			resp, err := req.RequestWith(ctx, t.client.Broker(int(leader)))

@@ -12,6 +12,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/chaos"
 	"github.com/sluicehq/sluice/runtime/internal/socketpath"
 )
@@ -64,10 +65,10 @@ func pauseParent(o order) int {
 	defer stop()
 	w := startWaiting(o)
 	defer w.close()
-	go func() {
+	task.Go(w.crashed, func() {
 		_, _ = io.Copy(io.Discard, os.Stdin)
 		w.end()
-	}()
+	})
 	send := func(s syscall.Signal) error {
 		if os.Getppid() != o.Node { // it has died, and its pid may be another's
 			return nil
@@ -107,15 +108,15 @@ func startWaiting(o order) *waiter {
 		stderrLog().Warn("this fault cannot be healed early", "id", o.Fault.ID, "err", err)
 		return w
 	}
-	go func() {
+	task.Go(w.crashed, func() {
 		for {
 			conn, err := w.listener.Accept()
 			if err != nil {
 				return
 			}
-			go w.serve(conn)
+			task.Go(w.crashed, func() { w.serve(conn) })
 		}
-	}()
+	})
 	return w
 }
 
@@ -154,4 +155,10 @@ func (w *waiter) close() {
 		_ = os.Remove(w.Socket)
 	}
 	close(w.closed)
+}
+
+// crashed ends the fault early: a helper that died would leave its node stopped for good.
+func (w *waiter) crashed(err error) {
+	task.Logged(stderrLog(), "fault "+w.Fault.ID)(err)
+	w.end()
 }

@@ -97,7 +97,7 @@ func (q *uploadQueue) add(rec file.Record) {
 	if q.workers < filesAtOnce && q.ctx.Err() == nil {
 		q.workers++
 		q.running.Add(1)
-		q.background.Go(func() {
+		q.background.Start(func() {
 			defer q.running.Done()
 			q.work()
 		})

@@ -7,12 +7,14 @@ import (
 	"io"
 	"io/fs"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/sluicehq/sluice/actors/internal/s3"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 const (
@@ -157,6 +159,7 @@ func (w uploader) uploadParts(ctx context.Context, u *upload, key string, body *
 		}
 		u.multipart, u.parts = multipart, make([]s3.Part, (body.Size()+partSize-1)/partSize)
 	}
+	var crashed atomic.Pointer[error]
 	group, ctx := errgroup.WithContext(ctx)
 	group.SetLimit(partsAtOnce)
 	for i := range u.parts {
@@ -165,6 +168,7 @@ func (w uploader) uploadParts(ctx context.Context, u *upload, key string, body *
 		}
 		offset := int64(i) * partSize
 		group.Go(func() (err error) {
+			defer task.Recover(func(failure error) { err = failure; crashed.Store(&failure) })
 			if ctx.Err() != nil {
 				return ctx.Err()
 			}
@@ -173,7 +177,11 @@ func (w uploader) uploadParts(ctx context.Context, u *upload, key string, body *
 			return err
 		})
 	}
-	return group.Wait()
+	err := group.Wait()
+	if failure := crashed.Load(); failure != nil {
+		panic(*failure) // restarts the sink
+	}
+	return err
 }
 
 // abortLeftovers removes unfinished uploads of a file. They are found by key, since a
