@@ -277,7 +277,7 @@ func (b *Broker) startMetadata(ctx context.Context, founders []int32) error {
 	control, err := controller.Spawn(b.under, controller.Env{
 		Tree: b.env.Tree, Log: b.env.Log, Metadata: metadataLog{metadata, b.env.Settings.Node, &b.gate}, Node: b.env.Settings.Node, Settings: settings,
 		Store: b.env.StoreID, Incarnation: b.env.Incarnation, Sequence: b.env.Sequence, Before: b.Controller(),
-		DiskFull: b.disks.isFull,
+		DiskFull: b.disks.isFull, DiskUsage: b.disks.usage,
 	})
 	if err != nil {
 		return err

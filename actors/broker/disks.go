@@ -73,6 +73,20 @@ func (d *diskMonitor) poll() (full bool) {
 	return disk.Full
 }
 
+// usage is what the controller needs to know before it moves replicas.
+func (d *diskMonitor) usage() (controller.DiskUsage, error) {
+	u := controller.DiskUsage{Replicas: map[controller.TopicID]map[int32]controller.ReplicaSize{}}
+	d.b.Partitions(func(r partition.Ref) {
+		if u.Replicas[r.TopicID()] == nil {
+			u.Replicas[r.TopicID()] = map[int32]controller.ReplicaSize{}
+		}
+		u.Replicas[r.TopicID()][r.ID().Index] = controller.ReplicaSize{Bytes: r.Size(), Filling: r.Status().Unclean}
+	})
+	disk, err := d.b.env.Store.Disk() // last: what arrives meanwhile then counts twice, and not never
+	u.FreeBytes = disk.Free - disk.ResumeAt
+	return u, err
+}
+
 // transferController hands the metadata to a node with space, if there is one.
 func (d *diskMonitor) transferController() bool {
 	r := d.b.metadata.Load()

@@ -230,11 +230,17 @@ func withFullNode(t *testing.T, replicas ...int32) (*brokertest.Cluster, partiti
 	return c, id
 }
 
-func TestAMoveToAFullNodeWaitsForSpace(t *testing.T) {
+func TestAMoveToAFullNodeIsRefusedAndOneUnderWayWaitsForSpace(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	c, id := withFullNode(t, 1)
+	results, err := c.Nodes[1].Controller().MoveReplicas(within(t), []controller.Placement{{Topic: id.Topic, Replicas: []int32{3}}})
+	if err != nil || results[0].Err == nil || !strings.Contains(results[0].Err.Error(), "node n3 has no room for partition orders-0") {
+		t.Fatalf("a move to the full node: %v, %v", results, err)
+	}
+	c.Stop(3) // now it cannot be measured
 	send(t, c, id.Topic, 3)
+	restartWithReserve(t, c, hugeReserve, 3)
 	awaitReplica(t, c.Nodes[1], id, "the full node follows", func(r partition.Ref) bool {
 		peers := r.Status().Peers
 		return len(peers) == 1 && peers[0].Match > 0

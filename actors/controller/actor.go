@@ -58,6 +58,8 @@ type Env struct {
 	Sequence    func() uint64
 	// DiskFull says whether a node refuses records; nil: none does. It must not block.
 	DiskFull func(node int32) bool
+	// DiskUsage measures this node's disk; nil: moves are not checked for space. It may block.
+	DiskUsage func() (DiskUsage, error)
 	// Before is the controller whose place this one takes: those who watch that
 	// one see the images of this one.
 	Before Ref
@@ -112,6 +114,10 @@ func (a *Actor) Receive(ctx actor.Context) {
 		a.membered(m)
 	case probed:
 		a.probed(m)
+	case measured:
+		m.term.disks = measurement{usage: m.usage, at: time.Now()}
+	case MeasureDisk:
+		a.reportDisk(ctx.Sender())
 	case CreateTopics:
 		a.ask(m, ctx.Sender())
 	case DeleteTopics:
@@ -238,6 +244,7 @@ type asked struct {
 	sender  *actor.PID
 	probed  bool
 	silent  []int32 // nodes that did not answer the probe
+	usage   map[int32]DiskUsage
 }
 
 // waitingMax is how many requests may wait.

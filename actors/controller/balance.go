@@ -135,9 +135,10 @@ func (b *balancing) addRack(p *place) bool {
 	return len(targets) > 0
 }
 
-// mayMove says whether p stays in as many racks with to in place of from.
+// mayMove says whether p fits on to, and stays in as many racks with to in place of from.
 func (s *spread) mayMove(p *place, from, to int32) bool {
-	return !s.sharesRack(p.replicas, from, to) || s.sharesRack(p.replicas, from, from)
+	racksStay := !s.sharesRack(p.replicas, from, to) || s.sharesRack(p.replicas, from, from)
+	return racksStay && s.room.fits(p.topic.ID, &p.topic.Partitions[p.index], to)
 }
 
 func (s *spread) mayLead(p *place, _, to int32) bool { return contains(p.replicas, to) }
@@ -171,6 +172,10 @@ func (s *spread) become(p *place, replicas []int32) {
 	sh := s.share(p.topic.ID)
 	s.count(sh, p.replicas, -1)
 	s.count(sh, replicas, 1)
+	if s.room != nil { // a new partition has none, and is not in its topic yet
+		s.room.reserve(p.topic.ID, &p.topic.Partitions[p.index], p.replicas, -1)
+		s.room.reserve(p.topic.ID, &p.topic.Partitions[p.index], replicas, 1)
+	}
 	p.replicas = replicas
 }
 

@@ -87,7 +87,7 @@ func (c candidates) place(image *Image, id TopicID, from, count, factor int) (re
 		for n, has := range replicas {
 			if len(has) < factor {
 				s.count(s.share(id), has, -1)
-				replicas[n] = s.filled(&Topic{ID: id}, int32(from+n), slices.Clone(has), factor)
+				replicas[n] = s.filled(&Topic{ID: id}, &Partition{Index: int32(from + n)}, slices.Clone(has), factor)
 				s.count(s.share(id), replicas[n], 1)
 			}
 		}
@@ -98,6 +98,12 @@ func (c candidates) place(image *Image, id TopicID, from, count, factor int) (re
 // only restricts the spread to nodes; it treats the others as down.
 func (s *spread) only(nodes []int32) *spread {
 	s.nodes = slices.DeleteFunc(s.nodes, func(at spot) bool { return !contains(nodes, at.node) })
+	return s
+}
+
+// within has the spread put replicas only where they fit on these disks.
+func (s *spread) within(usage map[int32]DiskUsage) *spread {
+	s.room = newRoom(s.image, usage)
 	return s
 }
 

@@ -108,6 +108,9 @@ func (m *machine) drainNode(q Drain, in Input) error {
 		if err := m.checkRemoval(b, q.Abandon); err != nil {
 			return err
 		}
+		if err := m.checkRoomWithout(b, in); err != nil {
+			return err
+		}
 		b.Remove, b.Abandon = true, q.Abandon
 		fallthrough
 	default:
@@ -145,6 +148,28 @@ func (m *machine) checkRemoval(b Broker, abandon bool) error {
 			return refuse(kerr.InvalidRequest, "agent %s is pinned to node %d: deploy it with another placement first", a.Agent, node)
 		case agent.Pinned && b.State == Fenced && !abandon:
 			return refuse(kerr.InvalidRequest, "agent %s may hold events on the disk of node %d, which is unreachable: start the node to deliver them, or leave them behind with --abandon", a.Agent, node)
+		}
+	}
+	return nil
+}
+
+// checkRoomWithout says why the other nodes cannot store the replicas of one that is to be removed.
+func (m *machine) checkRoomWithout(b Broker, in Input) error {
+	if b.Remove {
+		return nil // it was checked then
+	}
+	leaves := func(node int32) bool {
+		other, _ := m.now().Broker(node)
+		return node == b.Node || other.Remove
+	}
+	s := newSpread(m.now()).only(slices.DeleteFunc(m.now().Live(), leaves)).within(in.usage)
+	for _, t := range m.now().sorted {
+		for n := range t.Partitions {
+			if p := &t.Partitions[n]; slices.ContainsFunc(wantedReplicas(p), leaves) {
+				if _, ok := s.replace(t, p, leaves); !ok && s.noRoom != nil {
+					return s.noRoom
+				}
+			}
 		}
 	}
 	return nil
@@ -201,10 +226,15 @@ func (m *machine) scale(c ReplicaCount, in Input) (*Topic, error) {
 	if c.Factor < 1 || int(c.Factor) > len(live) {
 		return nil, refuse(kerr.InvalidReplicationFactor, "%d replicas need as many nodes, and %d are alive", c.Factor, len(live))
 	}
-	s := newSpread(m.now()).only(in.withSpace(in.responsive(live, int(c.Factor)), int(c.Factor)))
-	for n := range t.Partitions {
-		p := &t.Partitions[n]
-		if next := s.resize(t, p, int(c.Factor)); !slices.Equal(next, wantedReplicas(p)) {
+	s := newSpread(m.now()).only(in.withSpace(in.responsive(live, int(c.Factor)), int(c.Factor))).within(in.usage)
+	plan := make([][]int32, len(t.Partitions))
+	for n := range plan {
+		if plan[n] = s.resize(t, &t.Partitions[n], int(c.Factor)); s.noRoom != nil {
+			return nil, s.noRoom
+		}
+	}
+	for n, next := range plan {
+		if !slices.Equal(next, wantedReplicas(&t.Partitions[n])) {
 			m.send(t, int32(n), next)
 		}
 	}
@@ -238,15 +268,25 @@ func sameSet(a, b []int32) bool {
 }
 
 func (m *machine) balance(q Balance, in Input) []Result {
-	var results []Result
-	for _, move := range newSpread(m.now()).only(in.withSpace(m.now().Live(), 1)).balance() {
-		if !q.ValidateOnly {
-			m.send(move.topic, move.index, move.replicas)
+	nodes := in.withSpace(m.now().Live(), 1)
+	s := newSpread(m.now()).only(nodes).within(in.usage)
+	plan := s.balance()
+	if len(plan) == 0 && s.room != nil {
+		for _, move := range newSpread(m.now()).only(nodes).balance() {
+			if err := s.room.check(move.topic, &move.topic.Partitions[move.index], move.replicas); err != nil {
+				return []Result{{Err: err}}
+			}
 		}
+	}
+	var results []Result
+	for _, move := range plan {
 		moved := *move.topic
 		moved.Partitions = []Partition{move.topic.Partitions[move.index]}
 		moved.Partitions[0].Target = move.replicas
 		results = append(results, Result{Topic: &moved})
+		if !q.ValidateOnly {
+			m.send(move.topic, move.index, move.replicas)
+		}
 	}
 	return results
 }

@@ -60,7 +60,7 @@ func (a *Actor) heartbeat() {
 	}
 	b.count++
 	b.sent, b.asked[b.count] = now, now
-	m := BrokerAlive{Node: a.env.Node, Incarnation: a.env.Incarnation, Store: a.env.Store, Count: b.count}
+	m := BrokerAlive{Node: a.env.Node, Incarnation: a.env.Incarnation, Store: a.env.Store, Count: b.count, Measures: a.env.DiskUsage != nil}
 	if a.env.Sequence != nil {
 		m.Sequence = a.env.Sequence()
 	}
@@ -139,6 +139,7 @@ func (a *Actor) alive(m BrokerAlive, sender *actor.PID) {
 		now := time.Now()
 		s := a.term.watch.node(m.Node)
 		a.term.watch.heard(m.Node, m.Sequence, now)
+		s.cannotMeasure = !m.Measures
 		if s.incarnation != m.Incarnation || now.Sub(s.granted) > leaseFor {
 			// What it ran may be elsewhere, or be on its way there right now: then it
 			// has no answer, and asks again.

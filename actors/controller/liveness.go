@@ -24,6 +24,7 @@ func (a *Actor) input() Input {
 	in := Input{NewID: newID, Now: time.Now().UnixMilli(), full: a.env.DiskFull}
 	if t := a.term; t != nil {
 		now := time.Now()
+		in.recentUsage = a.recentUsage
 		in.Up = func(node int32) bool { return node == a.env.Node || t.watch.answers(node, a.peers[node], now) }
 		in.Expired = func(node int32) bool { return node != a.env.Node && t.watch.expired(node, now) }
 	}
@@ -53,6 +54,8 @@ type seen struct {
 	// flaps is how often it came back since calm, when it began to be counted.
 	flaps int
 	calm  time.Time
+	// cannotMeasure: see BrokerAlive.Measures.
+	cannotMeasure bool
 }
 
 func newLiveness(now time.Time) *liveness { return &liveness{now, map[int32]*seen{}} }

@@ -51,6 +51,9 @@ type Input struct {
 
 	full   func(node int32) bool // Env.DiskFull
 	silent []int32               // nodes that did not answer the probe for this request
+	usage  map[int32]DiskUsage   // measured for this request
+	// recentUsage is for the scheduler, which waits while ok is false; nil: it does not check for space.
+	recentUsage func() (usage map[int32]DiskUsage, ok bool)
 }
 
 func (in Input) up(node int32) bool { return in.Up != nil && in.Up(node) }
@@ -108,7 +111,7 @@ func (m *machine) decide(request any, in Input) []Result {
 	case CreatePartitions:
 		return m.createPartitions(q, in)
 	case MoveReplicas:
-		return m.moveReplicas(q)
+		return m.moveReplicas(q, in)
 	case AlterConfigs:
 		return m.alterConfigs(q)
 	case AlterQuotas:

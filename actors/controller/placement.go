@@ -20,6 +20,9 @@ type spread struct {
 	total, leaders map[int32]int
 	topics         map[TopicID]*share
 	rackOf         map[int32]string
+	room           *room
+	// noRoom says why a partition got too few replicas, if that was for lack of space.
+	noRoom error
 }
 
 // spot is a node that may get replicas.
@@ -135,13 +138,15 @@ type choice struct {
 	index  int32
 	bound  int
 	chosen []int32
+	part   *Partition // as it is now; nil for a new one
 }
 
 // next chooses one more replica, if there is a node for it.
 func (c *choice) next() bool {
 	best := -1
 	for n := range c.s.nodes {
-		if !contains(c.chosen, c.s.nodes[n].node) && (best < 0 || c.better(c.s.nodes[n], c.s.nodes[best])) {
+		at := c.s.nodes[n]
+		if !contains(c.chosen, at.node) && (best < 0 || c.better(at, c.s.nodes[best])) && c.s.room.fits(c.id, c.part, at.node) {
 			best = n
 		}
 	}
@@ -184,7 +189,8 @@ func (s *spread) resize(t *Topic, p *Partition, factor int) []int32 {
 		at := s.leastWanted(sh, next)
 		next = slices.Delete(next, at, at+1)
 	}
-	next = s.filled(t, p.Index, next, factor)
+	next = s.filled(t, p, next, factor)
+	s.room.reserve(t.ID, p, next, 1)
 	s.count(sh, next, 1)
 	return next
 }
@@ -195,20 +201,26 @@ func (s *spread) replace(t *Topic, p *Partition, lost func(int32) bool) (next []
 	wanted, sh := wantedReplicas(p), s.share(t.ID)
 	s.count(sh, wanted, -1)
 	next = slices.DeleteFunc(slices.Clone(wanted), lost)
-	next = s.filled(t, p.Index, next, len(wanted))
+	next = s.filled(t, p, next, len(wanted))
 	if ok = len(next) == len(wanted); !ok {
 		next = wanted
 	}
+	s.room.reserve(t.ID, p, next, 1)
 	s.count(sh, next, 1)
 	return next, ok
 }
 
 // filled is replicas with more of them, up to factor or as many as there are
 // nodes for.
-func (s *spread) filled(t *Topic, index int32, replicas []int32, factor int) []int32 {
+func (s *spread) filled(t *Topic, p *Partition, replicas []int32, factor int) []int32 {
 	sh := s.share(t.ID)
-	c := choice{s: s, sh: sh, id: t.ID, index: index, chosen: replicas, bound: s.bound(factor)}
+	c := choice{s: s, sh: sh, id: t.ID, index: p.Index, part: p, chosen: replicas, bound: s.bound(factor)}
 	for len(c.chosen) < factor && c.next() {
+	}
+	for _, at := range s.nodes {
+		if len(c.chosen) < factor && s.noRoom == nil && !contains(c.chosen, at.node) {
+			s.noRoom = s.room.check(t, p, []int32{at.node})
+		}
 	}
 	return c.chosen
 }

@@ -35,10 +35,10 @@ func places(request any) bool {
 	return false
 }
 
-// probe finds out which nodes are unresponsive, and then queues q. It returns false if q
-// needs no probe. Other requests are decided meanwhile.
+// probe finds out which nodes are unresponsive or how full they are, and then queues q. It
+// returns false if q needs no probe. Other requests are decided meanwhile.
 func (a *Actor) probe(q asked) bool {
-	if q.probed || !places(q.request) || a.image == nil || len(a.image.Brokers) < 2 {
+	if q.probed || !places(q.request) && !moves(q.request) || a.image == nil || len(a.image.Brokers) < 2 {
 		return false
 	}
 	q.probed = true
@@ -46,7 +46,7 @@ func (a *Actor) probe(q asked) bool {
 	up := a.input().Up
 	for _, b := range a.image.Brokers {
 		switch {
-		case b.Node == a.env.Node || b.State == Gone:
+		case b.Node == a.env.Node || b.State == Gone || !places(q.request):
 		case up(b.Node):
 			targets = append(targets, b.Node)
 		default:
@@ -54,6 +54,7 @@ func (a *Actor) probe(q asked) bool {
 		}
 	}
 	a.probing++
+	measure := a.measurer()
 	life, system, at, tell := a.life, a.system, a.at, a.tell
 	task.Go(a.env.Tree.Owner(a.self.Id), func() {
 		defer func() { tell(probed{life, q}) }() // also after a panic: q must be answered
@@ -61,6 +62,9 @@ func (a *Actor) probe(q asked) bool {
 		defer cancel()
 		errs := make([]error, len(targets))
 		var all task.Group
+		if moves(q.request) {
+			all.Start(func() { q.usage = measure(ctx) })
+		}
 		for i, node := range targets {
 			// An empty request changes nothing, and every version answers it.
 			all.Start(func() { _, errs[i] = ask.For[Changed](ctx, system, at(node), MoveReplicas{}) })

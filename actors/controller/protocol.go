@@ -51,7 +51,7 @@ type Changed struct {
 // Result is what became of one part of a request.
 type Result struct {
 	// Topic is the topic made, changed or deleted; also where it was only
-	// checked whether it could be.
+	// checked whether it could be. Of the moves of one topic, the last has it.
 	Topic *Topic
 	First int64 // the first of the producer ids handed out
 	Count int   // how many they are
@@ -256,6 +256,8 @@ type BrokerAlive struct {
 	Store       string
 	Sequence    uint64 // that its store has reached
 	Count       uint64 // is in the answer
+	// Measures says that the node answers MeasureDisk. Those of older versions do not.
+	Measures bool `json:",omitempty"`
 }
 
 // BrokerLeased answers BrokerAlive.
@@ -268,6 +270,23 @@ type BrokerLeased struct {
 	// Epoch is how far the node must have read the metadata before it may believe
 	// that: what it ran may have been given to others.
 	Epoch record.Offset
+}
+
+// MeasureDisk asks a node for its free space and the sizes of its replicas.
+// From controller. Answered by DiskUsage.
+type MeasureDisk struct{}
+
+// DiskUsage answers MeasureDisk.
+type DiskUsage struct {
+	// FreeBytes is what the node can store and still accept records; negative when it is full.
+	FreeBytes int64
+	Replicas  map[TopicID]map[int32]ReplicaSize // by topic and partition
+}
+
+// ReplicaSize is what a node has of a partition.
+type ReplicaSize struct {
+	Bytes   int64 `json:"b,omitempty"`
+	Filling bool  `json:"f,omitempty"` // it is being copied from the leader
 }
 
 // Peer says whether this node hears of another one. A controller that leads
@@ -313,7 +332,8 @@ type ReplicaCount struct {
 }
 
 // Balance spreads replicas and leaders evenly over the nodes that are alive.
-// Its results are the partitions that move; with ValidateOnly they stay.
+// Its results are the partitions that move; with ValidateOnly they stay. If only a
+// lack of disk space keeps all from moving, the one result is that error.
 // From broker. Answered by Changed.
 type Balance struct{ ValidateOnly bool }
 
@@ -398,6 +418,12 @@ type vouched struct {
 	term  *term
 	group *group
 	err   error
+}
+
+// measured is the disk usage of the nodes that answered.
+type measured struct {
+	term  *term
+	usage map[int32]DiskUsage
 }
 
 // confirmed says that a majority had this node lead at a time.

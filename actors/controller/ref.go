@@ -312,7 +312,11 @@ func (r Ref) ScaleReplicas(ctx context.Context, topics []ReplicaCount) ([]Result
 
 // Balance spreads replicas and leaders evenly. The results are what moves.
 func (r Ref) Balance(ctx context.Context, validateOnly bool) ([]Result, error) {
-	return r.ask(ctx, Balance{validateOnly})
+	results, err := r.ask(ctx, Balance{validateOnly})
+	if len(results) == 1 && results[0].Err != nil {
+		return nil, results[0].Err
+	}
+	return results, err
 }
 
 // PartitionSealed tells where a generation of an ordered topic ends in a partition.

@@ -10,9 +10,12 @@ import (
 type schedule struct {
 	// lost is since when nodes are known to be fenced, or missed, in this term.
 	lost map[int32]time.Time
+	// noRoom is why the last step left replicas where they are; warned is when that was logged.
+	noRoom error
+	warned time.Time
 }
 
-func newSchedule() *schedule { return &schedule{map[int32]time.Time{}} }
+func newSchedule() *schedule { return &schedule{lost: map[int32]time.Time{}} }
 
 // step stages moves of replicas and agents, and removals that are done. voters decide
 // about the metadata.
@@ -25,6 +28,15 @@ func (s *schedule) step(m *machine, now time.Time, in Input, voters []int32) {
 	if len(m.now().deployed) > 0 || len(m.now().assigned) > 0 {
 		m.assign(in)
 	}
+}
+
+// warning returns noRoom, once a minute.
+func (s *schedule) warning(now time.Time) error {
+	if s.noRoom == nil || now.Sub(s.warned) < time.Minute {
+		return nil
+	}
+	s.warned = now
+	return s.noRoom
 }
 
 // note remembers since when nodes are fenced.
@@ -58,11 +70,12 @@ type endangered struct {
 // replicas sends partitions away from nodes that are lost or leave, those with
 // the fewest replicas left first, and a bounded number at a time.
 func (s *schedule) replicas(m *machine, lost func(int32) bool, in Input) {
+	s.noRoom = nil
 	if !slices.ContainsFunc(m.now().Brokers, func(b Broker) bool { return lost(b.Node) }) {
 		return
 	}
 	var list []endangered
-	moving := 0
+	moving, targets := 0, in.withSpace(m.now().Live(), 1)
 	for _, t := range m.now().sorted {
 		for n := range t.Partitions {
 			p := &t.Partitions[n]
@@ -75,13 +88,23 @@ func (s *schedule) replicas(m *machine, lost func(int32) bool, in Input) {
 					e.live++
 				}
 			}
-			if e.live < len(wantedReplicas(p)) {
+			spare := func(node int32) bool { return !contains(wantedReplicas(p), node) }
+			if e.live < len(wantedReplicas(p)) && slices.ContainsFunc(targets, spare) {
 				list = append(list, e)
 			}
 		}
 	}
+	if len(list) == 0 {
+		return
+	}
+	if in.recentUsage != nil {
+		var ok bool
+		if in.usage, ok = in.recentUsage(); !ok {
+			return
+		}
+	}
 	slices.SortStableFunc(list, func(a, b endangered) int { return cmp.Compare(a.live, b.live) })
-	spread := newSpread(m.now()).only(in.withSpace(m.now().Live(), 1))
+	spread := newSpread(m.now()).only(targets).within(in.usage)
 	for _, e := range list {
 		p := &m.now().byID[e.topic.ID].Partitions[e.index]
 		if p.Target == nil && moving >= m.settings.movesMax() {
@@ -96,6 +119,7 @@ func (s *schedule) replicas(m *machine, lost func(int32) bool, in Input) {
 		}
 		m.send(e.topic, e.index, next)
 	}
+	s.noRoom = spread.noRoom
 }
 
 // internal gives the topics of coordinators more replicas when there are more

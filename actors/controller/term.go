@@ -2,6 +2,7 @@ package controller
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/sluicehq/sluice/persistence/record"
@@ -26,6 +27,7 @@ type term struct {
 
 	watch    *liveness
 	schedule *schedule
+	disks    measurement
 }
 
 // group are the requests that one batch answers.
@@ -122,7 +124,7 @@ func (a *Actor) next() {
 	in := a.input()
 	for _, q := range g.asked {
 		a.hear(q.request)
-		in.silent = q.silent
+		in.silent, in.usage = q.silent, q.usage
 		g.results = append(g.results, a.term.machine.decide(q.request, in))
 	}
 	a.commit(g)
@@ -252,6 +254,10 @@ func (a *Actor) lost(m committed, current bool) {
 func (a *Actor) conclude(g *group) {
 	image := a.shared.image.Load()
 	for n, q := range g.asked {
+		switch q.request.(type) {
+		case MoveReplicas, ReplicasSettled:
+			keepTopicsOnce(g.results[n])
+		}
 		for i := range g.results[n] {
 			// As it was decided it did not know its place in the log yet.
 			if r := &g.results[n][i]; r.Topic != nil && g.end > 0 {
@@ -261,6 +267,20 @@ func (a *Actor) conclude(g *group) {
 			}
 		}
 		a.answer(q, Changed{Results: g.results[n], Epoch: max(g.end, a.epoch())})
+	}
+}
+
+// keepTopicsOnce leaves each topic in its last result only. With the whole topic for each
+// of its partitions, an answer to another node would grow with their square.
+func keepTopicsOnce(results []Result) {
+	seen := map[TopicID]bool{}
+	for n, r := range slices.Backward(results) {
+		if r.Topic != nil {
+			if seen[r.Topic.ID] {
+				results[n].Topic = nil
+			}
+			seen[r.Topic.ID] = true
+		}
 	}
 }
 
@@ -334,6 +354,9 @@ func (a *Actor) step() {
 	a.term.watch.step(m, a.env.Node, a.peers, now)
 	voters, _ := a.env.Metadata.Members()
 	a.term.schedule.step(m, now, a.input(), voters)
+	if err := a.term.schedule.warning(now); err != nil {
+		a.env.Log.Warn("replicas of a lost or leaving node wait for disk space", "err", err)
+	}
 	if len(m.staged) > 0 {
 		a.commit(&group{})
 	}

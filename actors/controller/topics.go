@@ -344,15 +344,15 @@ func (m *machine) grow(q MorePartitions, again bool, room *int, in Input) (*Topi
 	return m.now().topics[t.Name], nil
 }
 
-func (m *machine) moveReplicas(q MoveReplicas) []Result {
-	results := make([]Result, len(q.Partitions))
+func (m *machine) moveReplicas(q MoveReplicas, in Input) []Result {
+	results, room := make([]Result, len(q.Partitions)), newRoom(m.now(), in.usage)
 	for n, p := range q.Partitions {
-		results[n].Topic, results[n].Err = m.move(p)
+		results[n].Topic, results[n].Err = m.move(p, room)
 	}
 	return results
 }
 
-func (m *machine) move(p Placement) (*Topic, error) {
+func (m *machine) move(p Placement, room *room) (*Topic, error) {
 	t, err := m.topic(p.Topic)
 	if err != nil {
 		return nil, err
@@ -366,6 +366,10 @@ func (m *machine) move(p Placement) (*Topic, error) {
 	if err := m.checkReplicas(p.Replicas, len(p.Replicas)); err != nil {
 		return nil, err
 	}
+	if err := room.check(t, &t.Partitions[p.Index], p.Replicas); err != nil {
+		return nil, err
+	}
+	room.reserve(t.ID, &t.Partitions[p.Index], p.Replicas, 1)
 	m.send(t, p.Index, p.Replicas)
 	return m.now().topics[t.Name], nil
 }

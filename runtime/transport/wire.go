@@ -60,6 +60,8 @@ var wire = []codec{
 	plain[controller.Joined](123),
 	plain[controller.AlterACLs](130),
 	plain[controller.AlterUsers](131),
+	plain[controller.MeasureDisk](140),
+	plain[controller.DiskUsage](141),
 
 	packed[broker.Append](200),
 	packed[broker.Appended](201),

@@ -216,11 +216,11 @@ func Balance(cmd *cobra.Command, c *admin.Client, form string, wait time.Duratio
 		}
 		return cli.Table(cmd.OutOrStdout(), "PARTITION FROM TO", rows)
 	}
-	err = awaitMoves(cmd, c, wait, "balance", func(s admin.ClusterStatus) (int, bool) { return len(s.Moves), len(s.Moves) == 0 })
+	moved, err := awaitBalance(cmd, c, wait, len(moves))
 	if err != nil || wait == 0 {
 		return err
 	}
 	o := cli.Outcomes(cmd, form)
-	o.Did(map[string]any{"moved": len(moves)}, "%s: %s moved", done, cli.Plural(len(moves), "partition"))
+	o.Did(map[string]any{"moved": moved}, "%s: %s moved", done, cli.Plural(moved, "partition"))
 	return o.End()
 }
