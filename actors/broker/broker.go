@@ -17,6 +17,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/sluicehq/sluice/actors/broker/internal/throttle"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/group"
 	"github.com/sluicehq/sluice/actors/partition"
@@ -108,6 +109,7 @@ type Broker struct {
 	scaler    *loop
 	registrar registrar
 	disks     diskMonitor
+	throttle  *throttle.Throttle
 	news      broadcast // of whatever AwaitTopics waits for
 
 	starting sync.Mutex         // held while the parts are started, and stopped
@@ -172,6 +174,7 @@ func Start(ctx context.Context, env Env) (*Broker, error) {
 	b.disks.loop = newLoop("disk-monitor", b.disks.monitor)
 	b.leaders.prepare(b)
 	b.disks.prepare(b)
+	b.throttle = throttle.New(throttle.Env{Node: b.Node(), Configs: env.Settings.Configs, Image: b.image, Leadership: b.Leadership})
 	b.groups.prepare(b, groupTopic, env.Settings.OffsetsPartitions, offsetsConfigs, b.startGroups)
 	b.txns.prepare(b, txn.Topic, env.Settings.TransactionsPartitions, transactionsConfigs, b.startTxns)
 	system := env.Tree.System()
@@ -325,6 +328,9 @@ func (b *Broker) FreeBytes() int64 {
 	}
 	return figures.Free
 }
+
+// ThrottledBytes counts what this node has sent to each other one under a replication throttle.
+func (b *Broker) ThrottledBytes() map[int32]int64 { return b.throttle.SentBytes() }
 
 // image is the metadata as it is known here now; nothing before there is any.
 func (b *Broker) image() *controller.Image {

@@ -62,7 +62,7 @@ func (a *Actor) start() {
 	a.limitSegments()
 	a.core, err = openCore(&a.shared, begin{
 		host: a, log: log, several: a.Exchange != nil, now: a.clock.Wall().UnixMilli(), founders: a.Founders, unclean: a.Unclean, member: a.openMember,
-		needsSpace: a.moveNeedsSpace,
+		needsSpace: a.moveNeedsSpace, throttle: a.Throttle,
 	})
 	if errors.Is(err, errCorruptState) {
 		a.unreadable(err)
@@ -92,7 +92,7 @@ func (a *Actor) openMember(c *core, applied uint64) (*replica.Member, error) {
 	return replica.Open(replica.Config{
 		ID: a.Node, Group: a.group(), Founders: a.Founders, Log: log, Applied: applied, Records: records,
 		Snapshot: c.snapshot, Unclean: a.Unclean, AcceptLoss: accepted || log.Lazy() && !a.Unclean, Only: a.only, Unused: log.Unused, First: a.Founders[0] == a.Node, Logger: a.Log,
-		Paused: a.paused, Unfit: a.unfit.Load, Unreadable: a.unreadable,
+		Paused: func(id uint64) bool { return a.paused(id) || c.holdsBack(id) }, Unfit: a.unfit.Load, Unreadable: a.unreadable,
 	})
 }
 

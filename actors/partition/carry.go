@@ -33,6 +33,9 @@ type wish struct {
 	voters   []uint64
 	learners []uint64 // that stay so; none of voters
 	done     func(error)
+	// backlog is the last entry when the wish was made. A new voter has it: nearBy alone
+	// may be all of a log of large batches.
+	backlog uint64
 	// proposed: a change is on its way, since a tick.
 	proposed bool
 	since    int
@@ -111,7 +114,7 @@ func (c *core) retarget(voters, learners []uint64, done func(error)) {
 		done(fmt.Errorf("replicas of %s: %w: this node is not in a cluster", c.id, ErrInvalid))
 		return
 	}
-	w := &wish{voters: voters, learners: without(learners, voters), done: done}
+	w := &wish{voters: voters, learners: without(learners, voters), done: done, backlog: max(c.applied, 1)}
 	if before := c.wish; before != nil { // what it has proposed comes about all the same
 		w.proposed, w.since = before.proposed, before.since
 	}
@@ -154,7 +157,7 @@ func (c *core) carry() {
 		return
 	}
 	for _, p := range s.Progress {
-		if p.Learner && slices.Contains(w.voters, p.ID) && (!p.Active || p.Match == 0 || p.Match+nearBy < s.Commit) {
+		if p.Learner && slices.Contains(w.voters, p.ID) && (!p.Active || p.Match < w.backlog || p.Match+nearBy < s.Commit || c.throttled(p.ID)) {
 			return // it has to catch up first
 		}
 	}

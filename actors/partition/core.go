@@ -55,6 +55,7 @@ type core struct {
 
 	needsSpace func(voters []uint64) bool // see begin
 	retention  retentionLimit
+	throttle   throttling
 }
 
 // host is what a core is driven by.
@@ -90,11 +91,13 @@ type begin struct {
 	member func(c *core, applied uint64) (*replica.Member, error)
 	// needsSpace says that a change to these voters has to wait for disk space; nil: never.
 	needsSpace func(voters []uint64) bool
+	throttle   Throttle // see Env
 }
 
 // openCore takes a replica up from its log.
 func openCore(s *shared, b begin) (*core, error) {
 	c := &core{shared: s, host: b.host, log: b.log, several: b.several, now: b.now, contacts: map[uint64]contact{}, contactsIn: -1, keepEvery: b.keepBatches, needsSpace: b.needsSpace}
+	c.throttle.Throttle = b.throttle
 	if c.keepEvery == 0 {
 		c.keepEvery = keepBatches
 	}
@@ -263,6 +266,7 @@ func (c *core) drive() error {
 		for _, w := range out.Writes {
 			c.tail.note(w, c.applied)
 		}
+		c.charge(out.Messages)
 		c.host.send(out.Messages)
 		c.member.Sent()
 	}
@@ -303,6 +307,7 @@ func (c *core) heed() error {
 	if leads == c.leads && term == c.term && lead == c.lead {
 		return nil
 	}
+	c.leaderChanges(lead)
 	if c.leads && (!leads || term != c.term) {
 		c.depose()
 	}

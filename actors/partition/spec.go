@@ -41,6 +41,8 @@ type Env struct {
 	Leads func(r Ref, leader uint64, epoch int32)
 	// Disks tells which other nodes are full; nil: none is known to be.
 	Disks Disks
+	// Throttle limits what is sent to followers that are not in sync; nil: nothing does.
+	Throttle Throttle
 	// Priority says how much of the disk reserve the partition's records may use.
 	Priority persistence.Priority
 

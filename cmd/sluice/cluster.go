@@ -19,7 +19,7 @@ func newCluster() *cobra.Command {
 		Example: `  sluice cluster info
   sluice cluster drain n2 --server http://127.0.0.1:8485`,
 	}
-	cmd.AddCommand(newClusterInfo(), newClusterHealth(), newClusterDrain(), newClusterRemove(), newClusterAdd(), newClusterMove(), newClusterBalance(), newClusterRecover())
+	cmd.AddCommand(newClusterInfo(), newClusterHealth(), newClusterDrain(), newClusterRemove(), newClusterAdd(), newClusterMove(), newClusterBalance(), newClusterThrottle(), newClusterRecover())
 	return cmd
 }
 
@@ -80,6 +80,33 @@ func withWait(cmd *cobra.Command) *time.Duration {
 	return cmd.Flags().Duration("wait", 10*time.Minute, "how long to wait for completion; the operation continues in the background afterwards (0: do not wait)")
 }
 
+// withThrottle gives cmd the flag --throttle.
+func withThrottle(cmd *cobra.Command) *string {
+	return cmd.Flags().String("throttle", "", "limit reassignments to this `RATE` for each node, such as 50MiB (a second), until they are done")
+}
+
+func newClusterThrottle() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "throttle RATE|off",
+		Short: "Limit the rate at which reassignments copy records",
+		Long: `Limits the bytes a second that each node sends to, and receives for, the replicas that
+reassignments add. It applies at once, also to those under way and to the replacement of a
+lost node, and stays until it is changed. Replicas that are in sync are never throttled.`,
+		Example: `  sluice cluster throttle 50MiB
+  sluice cluster throttle off`,
+		Args: cobra.ExactArgs(1),
+	}
+	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		c, err := client()
+		if err != nil {
+			return err
+		}
+		return cluster.Throttle(cmd, c, *form, args[0])
+	}
+	return cmd
+}
+
 func newClusterDrain() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "drain NODE",
@@ -116,13 +143,13 @@ without --bootstrap. If it has not joined yet, this prints the command that star
 		Args: cobra.ExactArgs(1),
 	}
 	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
-	wait := withWait(cmd)
+	wait, throttle := withWait(cmd), withThrottle(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := client()
 		if err != nil {
 			return err
 		}
-		return cluster.Add(cmd, c, *form, args[0], *wait)
+		return cluster.Throttled(cmd, c, *throttle, func() error { return cluster.Add(cmd, c, *form, args[0], *wait) })
 	}
 	return cmd
 }
@@ -136,14 +163,15 @@ func newClusterBalance() *cobra.Command {
 		Args: cobra.NoArgs,
 	}
 	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
-	wait := withWait(cmd)
+	wait, throttle := withWait(cmd), withThrottle(cmd)
 	dry := cmd.Flags().Bool("dry-run", false, "show the reassignments without starting them")
+	cmd.MarkFlagsMutuallyExclusive("dry-run", "throttle")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		c, err := client()
 		if err != nil {
 			return err
 		}
-		return cluster.Balance(cmd, c, *form, *wait, *dry, "balanced")
+		return cluster.Throttled(cmd, c, *throttle, func() error { return cluster.Balance(cmd, c, *form, *wait, *dry, "balanced") })
 	}
 	return cmd
 }
@@ -163,7 +191,7 @@ replication factor, with a warning. --cancel cancels a reassignment in progress.
 		Args: cobra.MinimumNArgs(1),
 	}
 	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
-	wait := withWait(cmd)
+	wait, throttle := withWait(cmd), withThrottle(cmd)
 	to := cmd.Flags().StringSlice("to", nil, "target nodes, by name or number; the first is the preferred leader")
 	cancel := cmd.Flags().Bool("cancel", false, "cancel reassignments in progress")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -174,7 +202,7 @@ replication factor, with a warning. --cancel cancels a reassignment in progress.
 		if err != nil {
 			return err
 		}
-		return cluster.Move(cmd, c, *form, args, *wait, *to, *cancel)
+		return cluster.Throttled(cmd, c, *throttle, func() error { return cluster.Move(cmd, c, *form, args, *wait, *to, *cancel) })
 	}
 	return cmd
 }
@@ -228,7 +256,7 @@ are delivered only if the node is started again with that agent.`,
 		Args: cobra.ExactArgs(1),
 	}
 	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
-	wait := withWait(cmd)
+	wait, throttle := withWait(cmd), withThrottle(cmd)
 	off := cmd.Flags().Bool("off", false, "cancel the removal")
 	abandon := cmd.Flags().Bool("abandon", false, "do not wait for file channels to drain; their events stay on the node's disk")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -236,7 +264,7 @@ are delivered only if the node is started again with that agent.`,
 		if err != nil {
 			return err
 		}
-		return cluster.Remove(cmd, c, *form, args[0], *wait, *off, *abandon)
+		return cluster.Throttled(cmd, c, *throttle, func() error { return cluster.Remove(cmd, c, *form, args[0], *wait, *off, *abandon) })
 	}
 	return cmd
 }

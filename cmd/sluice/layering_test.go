@@ -43,7 +43,7 @@ var layers = [][]string{
 	{"internal/service", "internal/service/servicetest", "actors/replica", "actors/avrorpc", "actors/thriftrpc"},
 	{"actors/partition"},
 	{"actors/controller", "actors/partition/partitiontest"},
-	{"actors/group", "actors/txn"},
+	{"actors/group", "actors/txn", "actors/broker/internal/throttle"},
 	{"actors/share", "actors/internal/clientstats", "actors/internal/serial"},
 	{"actors/producer", "actors/consumer"},
 	{"actors/internal/kafkaclient", "actors/internal/topicreader", "actors/internal/runloop"},

@@ -39,7 +39,7 @@ ones are removed.
 		Args: cobra.ExactArgs(1),
 	}
 	broker, form := kafkaclient.WithBroker(cmd), cli.WithOutput(cmd)
-	client, wait := cli.WithServer(cmd), withWait(cmd)
+	client, wait, throttle := cli.WithServer(cmd), withWait(cmd), withThrottle(cmd)
 	replicas := cmd.Flags().Int("replicas", 0, "new replication factor")
 	partitions := cmd.Flags().Int("partitions", 0, "new number of partitions")
 	dry := cmd.Flags().Bool("dry-run", false, "validate the change without applying it")
@@ -54,7 +54,9 @@ ones are removed.
 			if err != nil {
 				return err
 			}
-			return cluster.ScaleReplicas(cmd, c, *form, args[0], *replicas, *wait)
+			return cluster.Throttled(cmd, c, *throttle, func() error { return cluster.ScaleReplicas(cmd, c, *form, args[0], *replicas, *wait) })
+		case set("throttle"):
+			return &cli.UsageError{Err: errors.New("--throttle goes with --replicas: new partitions copy nothing")}
 		case *partitions <= 0:
 			return &cli.UsageError{Err: errors.New("--partitions must be at least 1")}
 		}

@@ -49,6 +49,8 @@ type ClusterStatus struct {
 	Leaderless []string `json:"leaderless"`
 	Behind     []string `json:"behind"`
 	Moves      []Move   `json:"moves"`
+	// ThrottleBytesPerSecond is the Throttle of reassignments; 0: none.
+	ThrottleBytesPerSecond int64 `json:"throttleBytesPerSecond,omitempty"`
 }
 
 // ClusterNode is a node of a cluster.

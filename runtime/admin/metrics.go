@@ -115,6 +115,7 @@ var (
 	peerUp      = desc("sluice_peer_up", "1 while heartbeats arrive from the peer.", "node", "peer")
 	peerLine    = desc("sluice_peer_line", "1 when records go to the peer over a direct connection instead of NATS.", "node", "peer")
 	peerTrip    = desc("sluice_nats_route_rtt_seconds", "Round-trip time of the NATS route to the peer.", "node", "peer")
+	peerLimited = desc("sluice_peer_throttled_bytes_total", "Bytes of records sent to the peer under a replication throttle.", "node", "peer")
 	laneSent    = desc("sluice_peer_sent_bytes_total", "Bytes sent to the peer.", onLane...)
 	laneTaken   = desc("sluice_peer_received_bytes_total", "Bytes received from the peer.", onLane...)
 	laneDropped = desc("sluice_peer_dropped_total", "Frames dropped because the send window was full; Raft and requests retry.", onLane...)
@@ -190,6 +191,7 @@ func (m meter) traffic(node string, t Traffic) {
 	for _, p := range t.Peers {
 		m.gauge(peerUp, truth(p.Up), node, p.Node)
 		m.gauge(peerLine, truth(p.Line), node, p.Node)
+		m.counter(peerLimited, p.ThrottledBytes, node, p.Node)
 		if p.RoundTripSeconds > 0 {
 			m.gauge(peerTrip, p.RoundTripSeconds, node, p.Node)
 		}

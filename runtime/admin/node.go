@@ -157,6 +157,7 @@ type PeerTraffic struct {
 	Line             bool          `json:"line"` // records go there without NATS in between
 	RoundTripSeconds float64       `json:"roundTripSeconds,omitempty"`
 	Lanes            []LaneTraffic `json:"lanes"`
+	ThrottledBytes   int64         `json:"throttledBytes,omitempty"` // sent under a replication throttle
 }
 
 // LaneTraffic is that of one of the ways to a node.

@@ -87,6 +87,7 @@ var routeDocs = map[string]routeDoc{
 	"POST /api/v1/cluster/balance": {
 		summary: "Spreads replicas and leaders evenly, and lists the reassignments.", request: balancing{}, response: []Move{}, errors: changeErrors,
 	},
+	"POST /api/v1/cluster/throttle": {summary: "Limits the rate of all reassignments, or lifts the limit.", request: Throttle{}, response: struct{}{}, errors: changeErrors},
 	"POST /api/v1/scale/replicas": {
 		summary: "Changes the replication factor of a topic.", request: ScaleReplicas{}, response: struct{}{}, errors: changeErrors,
 	},

@@ -41,7 +41,7 @@ func (n *Node) Cluster() (admin.ClusterStatus, error) {
 	s := admin.ClusterStatus{
 		ID: image.ClusterID, Asked: n.opt.Config.Name, Controller: b.ControllerNode(), Headless: n.headless(), Epoch: int64(image.Epoch),
 		Topics: len(image.Topics()), Partitions: image.Partitions(), Leaderless: []string{}, Behind: []string{}, Moves: []admin.Move{},
-		Failed: n.failedBrokerActor(),
+		Failed: n.failedBrokerActor(), ThrottleBytesPerSecond: throttleOf(image),
 	}
 	for _, founder := range image.Founders {
 		if _, came := image.Broker(founder); !came {

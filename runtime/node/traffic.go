@@ -66,7 +66,7 @@ func (n *Node) peerTraffic(figures []transport.PeerFigures) (all []admin.PeerTra
 	if b == nil {
 		return nil
 	}
-	heard := map[int32]transport.PeerFigures{}
+	heard, throttled := map[int32]transport.PeerFigures{}, b.ThrottledBytes()
 	for _, p := range figures {
 		heard[p.Node] = p
 	}
@@ -75,7 +75,7 @@ func (n *Node) peerTraffic(figures []transport.PeerFigures) (all []admin.PeerTra
 			continue
 		}
 		p := heard[member.Node]
-		peer := admin.PeerTraffic{Node: nameOf(member), Up: p.Up, Line: p.Line, RoundTripSeconds: p.RoundTrip.Seconds()}
+		peer := admin.PeerTraffic{Node: nameOf(member), Up: p.Up, Line: p.Line, RoundTripSeconds: p.RoundTrip.Seconds(), ThrottledBytes: throttled[member.Node]}
 		for l, lane := range p.Lanes {
 			peer.Lanes = append(peer.Lanes, admin.LaneTraffic{
 				Lane: transport.Lane(l).String(), Sent: lane.BytesOut, Received: lane.BytesIn, Dropped: lane.Dropped, InFlight: lane.InFlight,

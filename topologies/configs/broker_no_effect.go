@@ -72,12 +72,12 @@ var brokerNoEffect = join(
 		{Name: "group.share.max.assignment.interval.ms", Type: Int, Default: "15000", Max: math.MaxInt32, ReadOnly: true, AtStart: true},
 		{Name: "group.share.min.assignment.interval.ms", Type: Int, Default: "0", Max: math.MaxInt32, ReadOnly: true, AtStart: true},
 	}),
-	noEffect(noThrottle, Table{
+	noEffect("a node has one log directory", Table{
 		{Name: "alter.log.dirs.replication.quota.window.num", Type: Int, Default: "11", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true},
 		{Name: "alter.log.dirs.replication.quota.window.size.seconds", Type: Int, Default: "1", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true},
-		{Name: "follower.replication.throttled.rate", Type: Long, Default: longMax, Max: math.MaxInt64},
-		{Name: "leader.replication.throttled.rate", Type: Long, Default: longMax, Max: math.MaxInt64},
 		{Name: "replica.alter.log.dirs.io.max.bytes.per.second", Type: Long, Default: longMax, Max: math.MaxInt64},
+	}),
+	noEffect("replication throttles are token buckets that hold half a second", Table{
 		{Name: "replication.quota.window.num", Type: Int, Default: "11", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true},
 		{Name: "replication.quota.window.size.seconds", Type: Int, Default: "1", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true},
 	}),

@@ -288,13 +288,15 @@ func (c *Config) checkList(value, shown string) error {
 	if len(members) == 0 && !c.Empty {
 		return fmt.Errorf("%s has at least one of %s", c.Name, strings.Join(c.Values, ", "))
 	}
-	for i, m := range members {
+	seen := map[string]bool{}
+	for _, m := range members {
 		if len(c.Values) > 0 && !slices.Contains(c.Values, m) {
 			return fmt.Errorf("%s is a list of %s; %q is none of them (%q)", c.Name, strings.Join(c.Values, ", "), m, shown)
 		}
-		if slices.Contains(members[:i], m) {
+		if seen[m] {
 			return fmt.Errorf("%s has %q twice", c.Name, m)
 		}
+		seen[m] = true
 	}
 	return nil
 }

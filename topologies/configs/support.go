@@ -20,7 +20,6 @@ const (
 	noRemoteStorage      = "there is no remote storage"
 	noStreamsGroups      = "the streams group protocol is not served; Kafka Streams works with group.protocol=classic"
 	onlyInFile           = "it counts only together with --server-properties"
-	noThrottle           = "there are no replication quotas; a replica catches up as fast as it can"
 )
 
 // join merges tables into one that is sorted by name.

@@ -13,7 +13,7 @@ const (
 )
 
 // Topic is the table of the configs of topics.
-var Topic = join(topicHonoured, topicNoEffect, topicRefused)
+var Topic = join(topicHonoured, topicThrottles, topicNoEffect, topicRefused)
 
 var topicHonoured = Table{
 	{Name: "cleanup.policy", Type: List, Default: "delete", Values: []string{"compact", "delete"}, Empty: true,
@@ -86,10 +86,6 @@ var topicNoEffect = join(
 	}),
 	noEffect(noPreallocation, Table{
 		{Name: "preallocate", Type: Boolean, Default: "false", Synonyms: from("log.preallocate")},
-	}),
-	noEffect(noThrottle, Table{
-		{Name: "follower.replication.throttled.replicas", Type: List, Empty: true},
-		{Name: "leader.replication.throttled.replicas", Type: List, Empty: true},
 	}),
 	noEffect(noDeadLetterQueue, Table{
 		{Name: "errors.deadletterqueue.group.enable", Type: Boolean, Default: "false"},

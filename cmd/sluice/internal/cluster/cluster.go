@@ -48,6 +48,9 @@ func Write(w io.Writer, s admin.ClusterStatus) error {
 			return err
 		}
 	}
+	if s.ThrottleBytesPerSecond > 0 {
+		_, _ = fmt.Fprintf(w, "\n%s\n", throttleText(s.ThrottleBytesPerSecond))
+	}
 	for _, n := range s.Nodes {
 		if n.Leaving && len(n.Pinned) > 0 {
 			_, _ = fmt.Fprintf(w, "\n%s is removed once these agents have drained their channels: %s\n", n.Name, pinnedList(n.Pinned))

@@ -68,6 +68,7 @@ export interface Post {
   '/api/v1/cluster/drain': { request: Input<DrainNode>; response: { [key: string]: never } };
   '/api/v1/cluster/move': { request: Input<Move[] | null>; response: { [key: string]: never } };
   '/api/v1/cluster/balance': { request: Input<Balancing>; response: Move[] | null };
+  '/api/v1/cluster/throttle': { request: Input<Throttle>; response: { [key: string]: never } };
   '/api/v1/scale/replicas': { request: Input<ScaleReplicas>; response: { [key: string]: never } };
   '/api/v1/topic/configs': { request: Input<AlterTopicConfigs>; response: { [key: string]: never } };
   '/api/v1/topic/create': { request: Input<NewTopic>; response: { [key: string]: never } };
@@ -527,6 +528,8 @@ export interface ClusterStatus {
   behind: string[] | null;
   /** Reassignments in progress. */
   moves: Move[] | null;
+  /** The limit on reassignments for each node; absent without one. */
+  throttleBytesPerSecond?: number;
 }
 
 export interface DrainNode {
@@ -554,6 +557,11 @@ export interface Move {
 export interface Balancing {
   /** Only list the reassignments. */
   dryRun?: boolean;
+}
+
+export interface Throttle {
+  /** What each node may send to, and receive for, the replicas that reassignments add; 0 for no limit. */
+  bytesPerSecond: number;
 }
 
 export interface ScaleReplicas {

@@ -1,0 +1,78 @@
+package cluster
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/runtime/admin"
+)
+
+// balancer is a node whose balance requests each start the next number of moves in passes.
+type balancer struct {
+	mu     sync.Mutex
+	status admin.ClusterStatus
+	passes []int // -1 is a refusal
+	rates  []int64
+}
+
+func (b *balancer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	var answer any = b.status
+	switch r.URL.Path {
+	case "/api/v1/cluster/throttle":
+		var t admin.Throttle
+		_ = json.NewDecoder(r.Body).Decode(&t) // rates shows a failure
+		b.status.ThrottleBytesPerSecond, b.rates = t.BytesPerSecond, append(b.rates, t.BytesPerSecond)
+	case "/api/v1/cluster/balance":
+		if b.passes[0] < 0 {
+			http.Error(w, `{"error":"node n4 has no room"}`, http.StatusBadRequest)
+			return
+		}
+		answer, b.passes = make([]admin.Move, b.passes[0]), b.passes[1:]
+	}
+	_ = json.NewEncoder(w).Encode(answer) // the client reports a failure
+}
+
+func TestAThrottledBalanceSaysHowItEndedAndRestoresTheRate(t *testing.T) {
+	full := []admin.ClusterNode{{Name: "n2", State: "alive", DiskFull: &admin.FullDisk{}}}
+	for name, c := range map[string]struct {
+		node        *balancer
+		wait        time.Duration
+		says, rates string
+	}{
+		"two passes":   {&balancer{passes: []int{3, 1, 0}, status: admin.ClusterStatus{ThrottleBytesPerSecond: 7}}, time.Minute, "balanced: 4 partitions moved", "[2048 7]"},
+		"no room":      {&balancer{passes: []int{3, -1}}, time.Minute, "incomplete after 3 partitions moved: node n4 has no room", "[2048 0]"},
+		"a full node":  {&balancer{passes: []int{0, 0}, status: admin.ClusterStatus{Nodes: full}}, time.Minute, "node n2 was left out", "[2048 0]"},
+		"still moving": {&balancer{passes: []int{1}, status: admin.ClusterStatus{Moves: make([]admin.Move, 1)}}, 0, "until: sluice cluster throttle off", "[2048]"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			node := httptest.NewServer(c.node)
+			defer node.Close()
+			client, err := admin.NewClient(node.URL)
+			if err != nil {
+				t.Fatal(err)
+			}
+			var out strings.Builder
+			cmd := &cobra.Command{}
+			cmd.SetContext(t.Context())
+			cmd.SetOut(&out)
+			cmd.SetErr(&out)
+			err = Throttled(cmd, client, "2KiB/s", func() error { return Balance(cmd, client, "", c.wait, false, "balanced") })
+			if got := fmt.Sprint(out.String(), err); !strings.Contains(got, c.says) {
+				t.Errorf("got %q, want %q", got, c.says)
+			}
+			if got := fmt.Sprint(c.node.rates); got != c.rates {
+				t.Errorf("the throttle was set to %s, want %s", got, c.rates)
+			}
+		})
+	}
+}
