@@ -12,21 +12,16 @@ type badgerLog struct {
 	log        *slog.Logger
 	health     *health // nil where Badger is opened without a store
 	beforeStep func()  // of a purge; nil likewise
-	// flushErrors gets the failures to flush a memtable, if it has room; it may be nil.
-	flushErrors chan string
+	// errors gets the text of each error, if it has room; it may be nil.
+	errors chan string
 }
-
-// flushFailed begins what Badger logs before each retry of a flush.
-const flushFailed = "error flushing memtable to disk"
 
 func (b badgerLog) Errorf(format string, args ...any) {
 	text := strings.TrimSpace(fmt.Sprintf(format, args...))
 	b.log.Error("badger", "says", text)
-	if strings.HasPrefix(format, flushFailed) {
-		select {
-		case b.flushErrors <- strings.TrimSuffix(text, ", retrying"):
-		default:
-		}
+	select {
+	case b.errors <- strings.TrimSuffix(text, ", retrying"):
+	default:
 	}
 	if b.health != nil && b.health.live.Load() { // Open and Close return their errors
 		b.health.fail(fmt.Errorf("badger: %s", text))

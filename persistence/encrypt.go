@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/sluicehq/sluice/persistence/encryption"
+	"github.com/sluicehq/sluice/persistence/internal/compactguard"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
@@ -83,6 +84,10 @@ func (dd *dataDir) loadKeys() error {
 
 // lockWithKeys takes the lock, which writes a file, only if the key is right.
 func (dd *dataDir) lockWithKeys() (err error) {
+	// Before anything else: a Badger that does not open is taken for damaged.
+	if err := compactguard.CheckBadger(); err != nil {
+		return err
+	}
 	if err := dd.loadKeys(); err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package persistence
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
@@ -24,7 +25,7 @@ type kvStore struct {
 // open opens the Badger in dir, which is a copy when the store is only checked.
 func (s *kvStore) open(dir string) (err error) {
 	key, _ := s.dir.badgerKey(dir)
-	s.logger.flushErrors = make(chan string, 1)
+	s.logger.errors = make(chan string, 1)
 	o, err := badgerOptions(dir, key, s.logger)
 	if err != nil {
 		return err
@@ -40,12 +41,16 @@ func (s *kvStore) open(dir string) (err error) {
 	return nil
 }
 
+// closeGrace is how long Badger may take to close after it has logged an error. It retries a
+// flush after a second.
+const closeGrace = 250 * time.Millisecond
+
 // close does not wait for a flush that fails, which Badger retries for ever. The write-ahead
 // log then stays, as after a kill.
 func (s *kvStore) close() error {
 	s.wal.close()
 	select {
-	case <-s.logger.flushErrors: // an earlier failure may have passed
+	case <-s.logger.errors: // an earlier failure may have passed
 	default:
 	}
 	closed := make(chan error, 1)
@@ -58,8 +63,13 @@ func (s *kvStore) close() error {
 	select {
 	case err := <-closed:
 		return err
-	case text := <-s.logger.flushErrors:
-		return errors.New("badger: " + text)
+	case text := <-s.logger.errors:
+		select {
+		case err := <-closed:
+			return err
+		case <-time.After(closeGrace):
+			return errors.New("badger: " + text)
+		}
 	}
 }
 

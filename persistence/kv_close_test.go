@@ -26,7 +26,7 @@ func TestClosingReportsAFlushThatFails(t *testing.T) {
 	if err := os.WriteFile(table.NewFilename(1, dir), nil, 0o600); err != nil { // takes the first table's name
 		t.Fatal(err)
 	}
-	if err := s.close(); err == nil || !strings.Contains(err.Error(), flushFailed) {
+	if err := s.close(); err == nil || !strings.Contains(err.Error(), "flushing memtable") {
 		t.Fatalf("close = %v, want the error of the flush", err)
 	}
 

@@ -17,6 +17,7 @@ import (
 
 	"github.com/sluicehq/sluice/persistence/binread"
 	"github.com/sluicehq/sluice/persistence/encryption"
+	"github.com/sluicehq/sluice/persistence/internal/compactguard"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
@@ -64,6 +65,9 @@ type Restore struct {
 // BeginRestore starts a restore into dir, which must be missing, empty, or hold only what
 // an interrupted restore left.
 func BeginRestore(dir string, info SnapshotInfo, o RestoreOptions) (*Restore, error) {
+	if err := compactguard.CheckBadger(); err != nil {
+		return nil, err
+	}
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return nil, err

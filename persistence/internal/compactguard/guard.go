@@ -5,34 +5,34 @@
 // the MANIFEST's fsync fails, after a compaction or a flush, it deletes new tables
 // that the MANIFEST names.
 //
-// A Guard counts the tables that a compaction begins, by Badger's debug log, and checks the
-// MANIFEST between its write and its fsync. After either failure it appends a record that undoes
-// the change, and returns an error, on which Badger keeps the inputs. Both hooks are internals
-// of Badger: this package's tests fail if an upgrade changes them.
+// A Guard checks the MANIFEST between its write and its fsync. A change that deletes tables is a
+// compaction, and must add as many as it began, which Badger's debug log tells. After either
+// failure, or without that count, the Guard appends a record that undoes the change and returns an
+// error, on which Badger keeps the inputs. Both hooks are internals of Badger: see CheckBadger.
 package compactguard
 
 import (
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
 	"strings"
 	"sync"
+	"time"
 	_ "unsafe" // for go:linkname
 
 	badger "github.com/dgraph-io/badger/v4"
 )
 
-// tableFilled begins what a subcompaction logs before it writes a table. The second
-// argument is the number of keys; without keys there is no table.
-const tableFilled = "[%d] LOG Compact. Added %d keys."
-
 const compactionFailed = "[Compactor: %d] LOG Compact FAILED with error: %+v"
 
 // ErrLostTable says that a compaction could not write one of its tables.
 var ErrLostTable = errors.New("a compaction could not write a table and was undone; check the disk, its free inodes and the limit of open files")
+
+var errUncounted = errors.New("a compaction did not report its tables and was undone; run sluice check, as its input may be damaged")
 
 // syncManifest is what Badger calls after each change of a MANIFEST, with that file locked.
 //
@@ -41,7 +41,8 @@ var syncManifest func(*os.File) error
 
 var guards sync.Map // the path of a MANIFEST → *Guard
 
-var installHook = sync.OnceFunc(func() {
+// installHook reports false if Badger has no such variable, which the linker does not mind.
+var installHook = sync.OnceValue(func() bool {
 	unguarded := syncManifest
 	syncManifest = func(f *os.File) error {
 		if g, ok := guards.Load(f.Name()); ok {
@@ -49,6 +50,7 @@ var installHook = sync.OnceFunc(func() {
 		}
 		return unguarded(f)
 	}
+	return unguarded != nil
 })
 
 // Guard watches the compactions in one directory. It is that Badger's logger.
@@ -75,7 +77,7 @@ func Watch(dir string, logger badger.Logger) (*Guard, error) {
 	}
 	f, err := os.Open(g.path)
 	if err == nil {
-		g.good, err = readTables(f)
+		g.good, _, err = readTables(f) // Badger truncates a torn record
 		err = errors.Join(err, f.Close())
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -91,10 +93,10 @@ func Forget(dir string) { guards.Delete(filepath.Join(dir, badger.ManifestFilena
 
 // Debugf counts the tables of compactions.
 func (g *Guard) Debugf(format string, args ...any) {
-	if strings.HasPrefix(format, tableFilled) {
+	if keys, ok := tableFilled(args); ok {
 		_, compaction := goroutines()
 		n := 0
-		if keys, _ := args[1].(uint64); keys > 0 {
+		if keys > 0 {
 			n = 1
 		}
 		g.mu.Lock()
@@ -104,15 +106,27 @@ func (g *Guard) Debugf(format string, args ...any) {
 	g.Logger.Debugf(format, args...)
 }
 
+// tableFilled recognises, by its arguments and not its words, what a subcompaction logs before it
+// writes a table: the compactor, keys added, keys skipped and time taken. Without keys there is no table.
+func tableFilled(args []any) (keys uint64, ok bool) {
+	if len(args) != 4 {
+		return 0, false
+	}
+	keys, added := args[1].(uint64)
+	_, skipped := args[2].(uint64)
+	_, timed := args[3].(time.Duration)
+	return keys, added && skipped && timed
+}
+
 // Warningf leaves out the pages of internal state that follow a compaction's error.
 func (g *Guard) Warningf(format string, args ...any) {
-	if strings.HasPrefix(format, compactionFailed) {
+	if strings.HasPrefix(format, compactionFailed) && len(args) > 2 {
 		format, args = compactionFailed, args[:2]
 	}
 	g.Logger.Warningf(format, args...)
 }
 
-// takeBegun returns how many tables the caller's compaction has begun; ok is false for a flush.
+// takeBegun returns how many tables the caller's compaction has begun; ok is false if it has not said.
 func (g *Guard) takeBegun() (n int, ok bool) {
 	self, _ := goroutines()
 	g.mu.Lock()
@@ -124,25 +138,30 @@ func (g *Guard) takeBegun() (n int, ok bool) {
 
 // commit makes the change that was just written to f durable, or undoes it.
 func (g *Guard) commit(f *os.File) error {
-	begun, compaction := g.takeBegun()
-	now, err := readTables(f)
+	begun, counted := g.takeBegun()
+	now, whole, err := readTables(f)
+	if err == nil && !whole {
+		err = io.ErrUnexpectedEOF
+	}
 	if err != nil {
 		err = fmt.Errorf("read %s: %w", g.path, err)
-		if compaction {
-			return err
+		if !endsWithFlush(f) {
+			return g.refused(err)
 		}
 		// Badger would retry a refused flush for ever. The next start reports the damage.
 		g.err = err
 		return g.fsync(f)
 	}
 	added := now.without(g.good).without(g.rejected)
+	compaction := len(g.good.without(now)) > 0
 	want := now
 	switch {
 	case !compaction:
-		want = maps.Clone(g.good)
-		maps.Copy(want, added)
+		want = now.without(g.rejected)
 	case g.err != nil:
 		err = g.err
+	case !counted:
+		err = errUncounted
 	case len(added) < begun:
 		err = ErrLostTable
 	}
@@ -155,7 +174,16 @@ func (g *Guard) commit(f *os.File) error {
 	}
 	g.err = err
 	maps.Copy(g.rejected, added)
-	return errors.Join(err, g.change(f, now, g.good))
+	if err = errors.Join(err, g.change(f, now, g.good)); compaction {
+		return g.refused(err)
+	}
+	return err
+}
+
+// refused logs the error of a compaction, for which Badger itself has only a warning.
+func (g *Guard) refused(err error) error {
+	g.Errorf("compaction failed: %v", err)
+	return err
 }
 
 // change has f, which lists the tables now, list those of want, and syncs it.

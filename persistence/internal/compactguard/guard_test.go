@@ -19,14 +19,34 @@ func (silent) Warningf(string, ...any) {}
 func (silent) Infof(string, ...any)    {}
 func (silent) Debugf(string, ...any)   {}
 
+// otherBadger passes debug lines on as another version of Badger might write them.
+type otherBadger struct {
+	*Guard
+	debugf func(g *Guard, args ...any)
+}
+
+func (b otherBadger) Debugf(_ string, args ...any) { b.debugf(b.Guard, args...) }
+
+func reworded(g *Guard, args ...any) { g.Debugf("in other words", args...) }
+func removed(*Guard, ...any)         {}
+
 func open(t *testing.T, dir string) (*badger.DB, *Guard) {
+	t.Helper()
+	return openWith(t, dir, nil)
+}
+
+func openWith(t *testing.T, dir string, debugf func(*Guard, ...any)) (*badger.DB, *Guard) {
 	t.Helper()
 	g, err := Watch(dir, silent{})
 	if err != nil {
 		t.Fatal(err)
 	}
+	var logger badger.Logger = g
+	if debugf != nil {
+		logger = otherBadger{g, debugf}
+	}
 	// Without compactors only Flatten compacts.
-	db, err := badger.Open(badger.DefaultOptions(dir).WithLogger(g).WithNumCompactors(0).WithNumLevelZeroTables(1).
+	db, err := badger.Open(badger.DefaultOptions(dir).WithLogger(logger).WithNumCompactors(0).WithNumLevelZeroTables(1).
 		WithMemTableSize(8 << 20).WithValueLogFileSize(1 << 20).WithBlockCacheSize(1 << 20).WithEncryptionKey(make([]byte, 16)).WithIndexCacheSize(1 << 20))
 	if err != nil {
 		t.Fatal(err)
@@ -43,6 +63,8 @@ func putAndClose(t *testing.T, db *badger.DB, n int) {
 		t.Fatal(err)
 	}
 }
+
+func noFault(*testing.T, *badger.DB, *Guard) {}
 
 // blockTable takes the name of the next table.
 func blockTable(t *testing.T, db *badger.DB, _ *Guard) {
@@ -67,19 +89,25 @@ func TestAFailedCompactionLosesNoKey(t *testing.T) {
 		fault  func(*testing.T, *badger.DB, *Guard)
 		want   error
 		tables int
+		debugf func(*Guard, ...any)
 	}{
-		"no fault":                        {func(*testing.T, *badger.DB, *Guard) {}, nil, 2},
-		"its table cannot be created":     {blockTable, ErrLostTable, 4},
-		"the fsync of the MANIFEST fails": {failOneFsync, syscall.EIO, 4},
+		"no fault":                        {noFault, nil, 2, nil},
+		"its table cannot be created":     {blockTable, ErrLostTable, 4, nil},
+		"the fsync of the MANIFEST fails": {failOneFsync, syscall.EIO, 4, nil},
+		"no fault, a reworded log":        {noFault, nil, 2, reworded},
+		"a lost table, a reworded log":    {blockTable, ErrLostTable, 4, reworded},
+		"no fault, no log":                {noFault, errUncounted, 4, removed},
+		"a lost table, no log":            {blockTable, errUncounted, 4, removed},
 	} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			dir := t.TempDir()
 			defer Forget(dir)
 			for n := range 3 {
 				db, _ := open(t, dir)
 				putAndClose(t, db, n)
 			}
-			db, g := open(t, dir)
+			db, g := openWith(t, dir, c.debugf)
 			c.fault(t, db, g)
 			for range 2 { // a failure is final
 				if err := db.Flatten(1); !errors.Is(err, c.want) {
@@ -122,17 +150,26 @@ func TestAFlushWhoseFsyncFailsLeavesNoMissingTable(t *testing.T) {
 	}
 }
 
-func TestAFlushIsNotRefusedForADamagedManifest(t *testing.T) {
-	db, g := open(t, t.TempDir())
-	manifest, err := os.ReadFile(g.path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	manifest[len(manifest)-1] ^= 1
-	if err := os.WriteFile(g.path, manifest, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if putAndClose(t, db, 1); g.err == nil {
-		t.Error("compactions are still allowed")
+func TestADamagedManifestRefusesACompactionButNoFlush(t *testing.T) {
+	for name, at := range map[string]int{"checksum": 12, "length": 11} { // of the first record
+		dir := t.TempDir()
+		for n := range 2 {
+			db, _ := open(t, dir)
+			putAndClose(t, db, n)
+		}
+		db, g := open(t, dir)
+		manifest, err := os.ReadFile(g.path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		manifest[at] ^= 1
+		if err := os.WriteFile(g.path, manifest, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		if err := db.Flatten(1); err == nil || len(db.Tables()) != 2 {
+			t.Errorf("%s: the compaction ends with %v and %d tables, want it refused", name, err, len(db.Tables()))
+		}
+		putAndClose(t, db, 2)
+		Forget(dir)
 	}
 }

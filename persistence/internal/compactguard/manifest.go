@@ -26,14 +26,36 @@ func (t tables) without(other tables) tables {
 }
 
 // readTables replays f, and leaves its position at the end. It opens no file: there may be
-// no descriptor left.
-func readTables(f *os.File) (tables, error) {
+// no descriptor left. whole is false if the last record seems torn.
+func readTables(f *os.File) (_ tables, whole bool, err error) {
 	if _, err := f.Seek(0, io.SeekStart); err != nil {
-		return nil, err
+		return nil, false, err
 	}
-	m, _, err := badger.ReplayManifestFile(f, 0, badger.Options{})
-	_, seekErr := f.Seek(0, io.SeekEnd)
-	return m.Tables, errors.Join(err, seekErr)
+	m, replayed, err := badger.ReplayManifestFile(f, 0, badger.Options{})
+	size, seekErr := f.Seek(0, io.SeekEnd)
+	return m.Tables, replayed == size, errors.Join(err, seekErr)
+}
+
+// endsWithFlush reports whether the last record of f only creates a table. It is for a
+// MANIFEST that cannot be replayed, and so looks for that record from the end.
+func endsWithFlush(f *os.File) bool {
+	const headBytes, flushBytesMax = 8, 64
+	size, err := f.Seek(0, io.SeekEnd)
+	if err != nil {
+		return false
+	}
+	tail := make([]byte, min(size, headBytes+flushBytesMax))
+	if _, err := f.ReadAt(tail, size-int64(len(tail))); err != nil {
+		return false
+	}
+	for ; len(tail) > headBytes; tail = tail[1:] {
+		body := tail[headBytes:]
+		if binary.BigEndian.Uint32(tail) == uint32(len(body)) && binary.BigEndian.Uint32(tail[4:]) == crc32.Checksum(body, y.CastagnoliCrcTable) {
+			var set pb.ManifestChangeSet
+			return proto.Unmarshal(body, &set) == nil && len(set.Changes) == 1 && set.Changes[0].Op == pb.ManifestChange_CREATE
+		}
+	}
+	return false
 }
 
 // appendChanges writes one record of a MANIFEST: length, CRC-32C and change set.
