@@ -107,5 +107,5 @@ func TestACompressedBacklogSurvivesKillsToolsAndADowngrade(t *testing.T) {
 		// Without the source, which would read a lost tail again or not, depending on its position file.
 		deliver(t, want, nil, data+".repaired", "a.sources =\n")
 	})
-	t.Run("read by the last release", func(t *testing.T) { deliver(t, all, asReleased(t), data, "") })
+	t.Run("read by the first release", func(t *testing.T) { deliver(t, all, asReleased(t), data, "") })
 }

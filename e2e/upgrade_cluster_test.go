@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -10,25 +11,38 @@ import (
 	"github.com/sluicehq/sluice/e2e/check"
 )
 
-// Three nodes of the release are upgraded one at a time, under producers and a consumer
+// Three nodes of a release are upgraded one at a time, under producers and a consumer
 // group. At each stage the mixed cluster is administered and runs transactions.
 func TestARollingUpgradeFromTheReleaseLosesNothing(t *testing.T) {
 	long(t)
 	t.Parallel()
-	released := asReleased(t)
+	forEachRelease(t, rollingUpgrade)
+}
+
+func rollingUpgrade(t *testing.T, from release) {
+	released := from.wrap(t)
 	c := prepareCluster(t, clusterSettings{})
 	describes.Store(t.Name(), c.describe)
 	for _, m := range c.nodes[1:] {
 		m.wrap = released
 	}
-	c.startAll()
 	rnd := choices(t, 1500)
+	order := rnd.Perm(3)
+	if !from.first {
+		for _, m := range c.nodes[1:] {
+			newKeyFile(t, m.data+".keys")
+			m.args = append(m.args, "--encryption-key-file", m.data+".keys")
+		}
+		last := c.nodes[1+order[2]]
+		last.args = append(last.args, "--cluster-lines", "any")
+	}
+	c.startAll()
 	tr := c.begin(rnd, "orders", 6, 3)
 	group := newBilling(c)
 	leave := group.joins("reader")
 	defer leave()
 
-	for stage, i := range rnd.Perm(3) {
+	for stage, i := range order {
 		m := c.nodes[1+i]
 		topic := fmt.Sprintf("stage%d", stage)
 		c.create(topic, 3, 3)
@@ -65,10 +79,10 @@ func TestARollingUpgradeFromTheReleaseLosesNothing(t *testing.T) {
 		m.start()
 		<-done
 		c.awaitInSync("orders", 6, 3)
-		// The release connects directly by default, and so only to a node that opts in.
+		// The last old node offers direct connections, which only a node that opts in takes up.
 		if stage == 1 {
 			until(t, "the old and the new node are connected directly", func() bool { return m.directPeers() == 1 })
-		} else {
+		} else if !slices.Contains(m.args, "--cluster-lines") {
 			m.listensOn(m.kafka, m.http, m.listen)
 		}
 

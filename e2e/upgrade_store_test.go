@@ -15,45 +15,96 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// The release fills a data directory and stops or is killed. This tree must find
-// everything in it, go on from there, and find it all again after a kill of its own.
+// A release fills a data directory, and stops, is killed, or leaves only a backup. This tree
+// must find everything in it, go on from there, and find it all again after a kill of its own.
 func TestADataDirectoryOfTheReleaseOpensWhole(t *testing.T) {
 	long(t)
 	t.Parallel()
-	released := asReleased(t)
-	for name, end := range map[string]func(*node){"clean stop": (*node).stop, "kill -9": (*node).kill} {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			u := &upgradedNode{t: t, dir: workDir(t), kafka: freeAddr(t), want: map[string][]string{}}
-			u.logLines(upgradeLines)
-			n := u.serve(released, "")
-			open := u.fillTopics()
-			until(t, "one file channel holds the backlog and the other is delivered", func() bool {
-				return u.holds(n, "backlog", upgradeLines) && u.holds(n, "flowing", 0) && len(u.delivered("flowing")) == upgradeLines
+	forEachRelease(t, func(t *testing.T, from release) {
+		released := from.wrap(t)
+		for _, c := range []struct {
+			name              string
+			kill              bool
+			encrypted, backup bool
+		}{
+			{name: "clean stop"},
+			{name: "kill -9", kill: true},
+			{name: "encrypted, clean stop", encrypted: true},
+			{name: "encrypted, kill -9", encrypted: true, kill: true},
+			{name: "backup", backup: true, kill: true},
+			{name: "encrypted backup", encrypted: true, backup: true, kill: true},
+		} {
+			if from.first && (c.encrypted || c.backup) {
+				continue
+			}
+			t.Run(c.name, func(t *testing.T) {
+				t.Parallel()
+				u := &upgradedNode{t: t, dir: workDir(t), kafka: freeAddr(t), want: map[string][]string{}}
+				if c.encrypted {
+					keys := filepath.Join(u.dir, "keys")
+					u.run(released, "encryption", "init", keys)
+					u.flags = []string{"--encryption-key-file", keys}
+				}
+				n, open := u.fill(released)
+				backup := filepath.Join(u.dir, "backup")
+				if c.backup {
+					u.run(released, "backup", u.data(), backup)
+				}
+				if c.kill {
+					n.kill()
+				} else {
+					n.stop()
+				}
+				if c.backup {
+					u.must(os.RemoveAll(u.data()))
+					u.run(nil, "restore", backup, u.data())
+				}
+				u.goOn(open)
 			})
-			u.checkTopics()
-			end(n)
+		}
+	})
+}
 
-			u.logLines(100)
-			n = u.serve(nil, "backlog")
-			u.checkTopics()
-			if err := open.EndTransaction(u.deadline(), kgo.TryCommit); err != nil {
-				t.Fatalf("commit the transaction that the release began: %v", err)
-			}
-			u.want["txn"] = append(u.want["txn"], "open")
-			u.produce(u.client(), "small", "after the upgrade")
-			u.checkTopics()
-			u.checkSinks(n)
-			n.kill()
+// fill has the release write to channels and topics, and returns a producer whose transaction is open.
+func (u *upgradedNode) fill(released []string) (n *node, open *kgo.Client) {
+	u.logLines(upgradeLines)
+	n = u.serve(released, "")
+	open = u.fillTopics()
+	until(u.t, "one file channel holds the backlog and the other is delivered", func() bool {
+		return u.holds(n, "backlog", upgradeLines) && u.holds(n, "flowing", 0) && len(u.delivered("flowing")) == upgradeLines
+	})
+	u.checkTopics()
+	return n, open
+}
 
-			n = u.serve(nil, "backlog")
-			u.checkTopics()
-			u.checkSinks(n)
-			n.stop()
-			if out, errs, code := call(t, "check", filepath.Join(u.dir, "data")); code != 0 {
-				t.Errorf("sluice check: exit %d\n%s%s", code, out, errs)
-			}
-		})
+// goOn runs this tree on the directory.
+func (u *upgradedNode) goOn(open *kgo.Client) {
+	u.logLines(100)
+	n := u.serve(nil, "backlog")
+	u.checkTopics()
+	if err := open.EndTransaction(u.deadline(), kgo.TryCommit); err != nil {
+		u.t.Fatalf("commit the transaction that the release began: %v", err)
+	}
+	u.want["txn"] = append(u.want["txn"], "open")
+	u.produce(u.client(), "small", "after the upgrade")
+	u.checkTopics()
+	u.checkSinks(n)
+	n.kill()
+
+	n = u.serve(nil, "backlog")
+	u.checkTopics()
+	u.checkSinks(n)
+	n.stop()
+	u.run(nil, "check", u.data())
+}
+
+func (u *upgradedNode) data() string { return filepath.Join(u.dir, "data") }
+
+// run runs a command that must succeed.
+func (u *upgradedNode) run(wrap []string, args ...string) {
+	u.t.Helper()
+	if out, err := command(wrap, append(args, u.flags...)...).CombinedOutput(); err != nil {
+		u.t.Fatalf("sluice %s: %v\n%s", strings.Join(args, " "), err, out)
 	}
 }
 
@@ -64,6 +115,7 @@ type upgradedNode struct {
 	t     *testing.T
 	dir   string
 	kafka string
+	flags []string            // of every command
 	lines []string            // written to the tailed log
 	want  map[string][]string // committed values by topic
 }
@@ -115,8 +167,8 @@ a.sources.r.filegroups.f = %[1]s/app.log
 	}
 	path := filepath.Join(u.dir, "flume.conf")
 	u.must(os.WriteFile(path, []byte(conf), 0o600))
-	n := start(u.t, filepath.Join(u.dir, "stderr"), command(wrap, "serve", "--data", filepath.Join(u.dir, "data"),
-		"--kafka", u.kafka, "--http", "127.0.0.1:0", "--drain", "1s", "--ready-json", path))
+	args := []string{"serve", "--data", u.data(), "--kafka", u.kafka, "--http", "127.0.0.1:0", "--drain", "1s", "--ready-json", path}
+	n := start(u.t, filepath.Join(u.dir, "stderr"), command(wrap, append(args, u.flags...)...))
 	n.mustBeReady()
 	return n
 }
