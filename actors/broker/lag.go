@@ -5,9 +5,6 @@ import (
 	"context"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"github.com/sluicehq/sluice/actors/group"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -23,20 +20,21 @@ type Lag struct {
 }
 
 // Lags are those of the groups that this node coordinates, in all partitions of
-// which they have committed something, ordered by group and partition. What
+// which they have an offset, ordered by group and partition. What
 // cannot be found out now is left out. It blocks, and asks each node that leads one
 // of the partitions once.
 func (b *Broker) Lags(ctx context.Context) (lags []Lag) {
 	var ids []partition.ID
-	var from []int64
+	var from, done []int64
 	for _, ref := range b.Groups() {
-		for _, g := range committed(ctx, ref) {
+		groups, _ := ref.Summaries(ctx)
+		for _, g := range groups {
 			for _, t := range g.Topics {
-				for _, p := range t.Partitions {
-					if p.Offset >= 0 && p.ErrorCode == 0 {
+				for _, p := range t.Offsets {
+					if p.Offset >= 0 {
 						id := partition.ID{Topic: t.Topic, Index: p.Partition}
-						lags = append(lags, Lag{Group: g.Group, ID: id})
-						ids, from = append(ids, id), append(from, p.Offset)
+						lags = append(lags, Lag{Group: g.ID, ID: id})
+						ids, from, done = append(ids, id), append(from, p.Offset), append(done, int64(p.Done))
 					}
 				}
 			}
@@ -48,7 +46,7 @@ func (b *Broker) Lags(ctx context.Context) (lags []Lag) {
 		if at.Offsets[i] < 0 {
 			continue
 		}
-		if l.Records = max(0, at.Offsets[i]-from[i]); l.Records > 0 {
+		if l.Records = max(0, at.Offsets[i]-from[i]-done[i]); l.Records > 0 {
 			l.Since = max(0, at.Times[i])
 		}
 		known = append(known, l)
@@ -57,34 +55,6 @@ func (b *Broker) Lags(ctx context.Context) (lags []Lag) {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.ID.Topic, b.ID.Topic), cmp.Compare(a.ID.Index, b.ID.Index))
 	})
 	return known
-}
-
-// committed is what the groups of a coordinator have committed.
-func committed(ctx context.Context, ref group.Ref) []kmsg.OffsetFetchResponseGroup {
-	list := kmsg.NewPtrListGroupsRequest()
-	list.SetVersion(4)
-	all, ok := asked[*kmsg.ListGroupsResponse](ctx, ref, list)
-	if !ok || len(all.Groups) == 0 {
-		return nil
-	}
-	q := kmsg.NewPtrOffsetFetchRequest()
-	q.SetVersion(9)
-	for _, g := range all.Groups {
-		one := kmsg.NewOffsetFetchRequestGroup()
-		one.Group, one.MemberEpoch = g.Group, -1
-		q.Groups = append(q.Groups, one) // no topics: all of them
-	}
-	offsets, ok := asked[*kmsg.OffsetFetchResponse](ctx, ref, q)
-	if !ok {
-		return nil
-	}
-	return offsets.Groups
-}
-
-func asked[R kmsg.Response](ctx context.Context, ref group.Ref, body kmsg.Request) (R, bool) {
-	done := make(chan kmsg.Response, 1)
-	ref.Handle(group.Request{Client: group.Client{ID: "lag"}, Body: body, Done: func(r kmsg.Response) { done <- r }})
-	return awaited[R](ctx, done)
 }
 
 // Ends are the high watermarks of partitions, whichever nodes lead them; -1 where

@@ -110,6 +110,7 @@ func (b *Broker) startShare() error {
 		Tree: b.env.Tree, Logger: b.env.Log, Config: b.env.Settings.Groups.OrDefaults(),
 		World:     func() group.World { return group.OfImage(b.image()) },
 		Partition: b.Partition, Coordinate: b.Coordinate,
+		DeadLetterPartition: deadLetterTopics{b}.partition, Append: b.AppendTo,
 	})
 	b.share.Store(&r)
 	return err

@@ -211,16 +211,50 @@ func (s *State) describeShareOffsets(r *Request, b *kmsg.DescribeShareGroupOffse
 
 func (c *share) allOffsets() []kmsg.DescribeShareGroupOffsetsResponseGroupTopic {
 	var topics []kmsg.DescribeShareGroupOffsetsResponseGroupTopic
-	lists := partitionSet{}
-	for p := range c.states {
-		lists.add(p.topic, p.partition)
-	}
-	for _, id := range lists.ids() {
-		if t, known := c.s.world.TopicByID(id); known {
-			topics = append(topics, c.topicOffsets(t.Name, lists[id]))
+	for _, t := range c.topics() {
+		all := make([]int32, t.Partitions)
+		for i := range all {
+			all[i] = int32(i)
 		}
+		topics = append(topics, c.topicOffsets(t.Name, all))
 	}
 	return topics
+}
+
+// topics are those that the group has a state in or a member for, in the order of their ids.
+func (c *share) topics() []Topic {
+	set := map[TopicID]Topic{}
+	for p := range c.states {
+		if t, known := c.s.world.TopicByID(p.topic); known {
+			set[t.ID] = t
+		}
+	}
+	for _, name := range c.g.namedTopics() {
+		if t, known := c.s.world.Topic(name); known {
+			set[t.ID] = t
+		}
+	}
+	return slices.SortedFunc(maps.Values(set), func(a, b Topic) int { return bytes.Compare(a.ID[:], b.ID[:]) })
+}
+
+// offsets are the start offsets in all partitions that t has now; -1 where the group's
+// settings will decide. See beginning.
+func (c *share) offsets(t Topic) []Offset {
+	list, added := make([]Offset, t.Partitions), t.Partitions
+	for i := range t.Partitions {
+		if st := c.states[sharePartition{t.ID, i}]; st != nil && st.Partitions > 0 {
+			added = min(added, st.Partitions)
+		}
+	}
+	for i := range t.Partitions {
+		list[i] = Offset{Partition: i, Offset: -1}
+		if st := c.states[sharePartition{t.ID, i}]; st != nil {
+			list[i].Offset, list[i].Done = st.Start, st.Done
+		} else if i >= added {
+			list[i].Offset = 0
+		}
+	}
+	return list
 }
 
 func (c *share) topicOffsets(topic string, list []int32) kmsg.DescribeShareGroupOffsetsResponseGroupTopic {
@@ -228,15 +262,18 @@ func (c *share) topicOffsets(topic string, list []int32) kmsg.DescribeShareGroup
 	rt.Topic = topic
 	t, known := c.s.world.Topic(topic)
 	rt.TopicID = t.ID
+	offsets := c.offsets(t)
 	for _, p := range list {
 		rp := kmsg.NewDescribeShareGroupOffsetsResponseGroupTopicPartition()
 		rp.Partition, rp.StartOffset = p, -1
 		st := c.states[sharePartition{t.ID, p}]
 		switch {
-		case !known || p >= t.Partitions:
+		case !known || p < 0 || p >= t.Partitions:
 			rp.ErrorCode, rp.ErrorMessage = kerr.UnknownTopicOrPartition.Code, ptr(kerr.UnknownTopicOrPartition.Description)
 		case st != nil:
 			rp.StartOffset, rp.LeaderEpoch, rp.Lag = st.Start, st.LeaderEpoch, int64(st.Done)
+		default:
+			rp.StartOffset, rp.Lag = offsets[p].Offset, 0
 		}
 		rt.Partitions = append(rt.Partitions, rp)
 	}
@@ -331,12 +368,17 @@ func (s *State) deleteShareOffsets(r *Request, b *kmsg.DeleteShareGroupOffsetsRe
 	s.answer(r, resp)
 }
 
-// dropGone forgets the share partitions of topics that are gone.
+// dropGone forgets the share partitions that are gone, with their topic or because it has
+// shrunk. If it grows again, the group begins at 0 there as in any added partition.
 func (c *share) dropGone() {
 	for _, p := range c.partitions() {
-		if _, exists := c.s.world.TopicByID(p.topic); !exists {
+		t, exists := c.s.world.TopicByID(p.topic)
+		if st := c.states[p]; !exists || p.partition >= t.Partitions {
 			c.s.write(Record{Key: p.key(c.g.id)})
 			delete(c.states, p)
+		} else if st.Partitions > t.Partitions {
+			st.Partitions = t.Partitions
+			c.keep(p, st)
 		}
 	}
 }

@@ -82,11 +82,8 @@ func (g *Group) summary() Summary {
 		t.Offsets = append(t.Offsets, Offset{Partition: tp.partition, Offset: c.offset})
 	}
 	if g.share != nil {
-		for p, state := range g.share.states {
-			if known, ok := g.s.world.TopicByID(p.topic); ok {
-				t := topic(known.Name)
-				t.Offsets = append(t.Offsets, Offset{Partition: p.partition, Offset: state.Start, Done: state.Done})
-			}
+		for _, t := range g.share.topics() {
+			topic(t.Name).Offsets = slices.DeleteFunc(g.share.offsets(t), func(o Offset) bool { return o.Offset < 0 })
 		}
 	}
 	for _, name := range g.namedTopics() {

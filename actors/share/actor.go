@@ -47,8 +47,7 @@ func (a *Actor) start() {
 
 func (a *Actor) rest() {
 	for _, p := range a.parts {
-		p.gone = true
-		p.ref.Unwatch(p.watcher)
+		a.abandon(p)
 	}
 	if a.timer != nil {
 		a.timer.Stop()
@@ -101,6 +100,11 @@ func (a *Actor) work() {
 			a.again(item.part)
 		case begun:
 			a.begun(item)
+		case lettersWritten:
+			a.lettersWritten(item)
+		case lettersDue:
+			item.part.sending = false
+			a.writeLetters(item.part)
 		case moved:
 			if a.leads(item.part) {
 				a.wake(item.part)
@@ -108,6 +112,7 @@ func (a *Actor) work() {
 		case deserted:
 			a.desert(item.request)
 		case forget:
+			a.tally.forget(item.group) // first: a waiting fetch loads its partition again
 			for _, p := range a.of(item.group) {
 				a.drop(p, kerr.FencedStateEpoch.Code)
 			}
@@ -160,7 +165,9 @@ func (a *Actor) passTime() {
 		if p.state == nil {
 			continue
 		}
-		if p.state.Expire(now) {
+		if at, held := p.state.NextExpiry(); held && at <= now {
+			a.configure(p)
+			p.state.Expire(now)
 			a.changed(p, nil)
 		}
 		if at, any := p.state.NextExpiry(); any {
@@ -170,8 +177,10 @@ func (a *Actor) passTime() {
 	for _, f := range a.inOrder(a.parked) {
 		if f.until <= now {
 			a.answer(f)
-		} else {
-			want(f.until)
+			continue
+		}
+		if want(f.until); f.isolated { // its member may have let go of records in any partition
+			a.attempt(f)
 		}
 	}
 	if next == 0 || a.timerAt != 0 && a.timerAt <= next {

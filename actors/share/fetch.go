@@ -1,6 +1,8 @@
 package share
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -19,7 +21,9 @@ type fetch struct {
 	closes  bool
 	reading bool
 	done    bool
-	waits   []*part
+	// isolated: there are records, and it waits for a last attempt or for its member to be free for one.
+	isolated bool
+	waits    []*part
 
 	said   []place // whose acknowledgements came with it, in their order
 	codes  map[place]int16
@@ -121,6 +125,9 @@ func (a *Actor) acknowledge(f *fetch, acks map[place][]Ack) {
 	f.pending = 1
 	for _, at := range f.said {
 		p := a.parts[key{id.group, at.topic, at.partition}]
+		if p != nil && p.state != nil {
+			a.configure(p)
+		}
 		_, known := a.World().TopicByID(at.topic)
 		switch denied := f.request.topicCode(at.topic); {
 		case denied != 0:
@@ -194,6 +201,10 @@ func (a *Actor) attempt(f *fetch) {
 		}
 	}
 	f.session.turn++
+	if f.isolated = false; len(from) > 0 {
+		from = f.isolate(from)
+		f.isolated = len(from) == 0
+	}
 	switch {
 	case len(from) > 0:
 		a.read(f, from)
@@ -214,7 +225,7 @@ func (a *Actor) unpark(f *fetch) {
 
 // readable says whether there is something that could be handed out.
 func (a *Actor) readable(p *part) bool {
-	p.state.DeliveryMax, p.state.LocksMax = a.deliveryMax(p.group), a.locksMax(p.group) // whatever they are now
+	a.configure(p)
 	if p.state.Trim(int64(p.ref.LogStart())) {
 		a.changed(p, nil)
 	}
@@ -244,6 +255,9 @@ func (a *Actor) read(f *fetch, from []*part) {
 	}
 	f.reading = true
 	bytes, records, s := min(int(f.asked.MaxBytes), readMax), f.wanted(), a.shares
+	if from[0].state.lastAttemptIsNext() {
+		records = 1
+	}
 	committed := a.config(f.session.id.group, "share.isolation.level") == "read_committed"
 	task.Go(s.crashed, func() {
 		out := read{fetch: f}
@@ -361,6 +375,14 @@ func (a *Actor) readDone(m read) {
 		left = 0
 	}
 	strict := f.asked.ShareAcquireMode == 1
+	var ready []*part
+	for _, one := range m.found {
+		// What came back during the read goes first: isolate judges by the next record.
+		if next, _ := one.part.state.Next(); next >= one.from {
+			ready = append(ready, one.part)
+		}
+	}
+	ready = f.isolate(ready)
 	for _, one := range m.found {
 		p := one.part
 		p.busy = false
@@ -369,8 +391,12 @@ func (a *Actor) readDone(m read) {
 		case p.gone || p.state == nil || f.done:
 		case one.err != nil:
 			f.errors[at] = kerr.KafkaStorageError.Code
-		case left > 0 && one.to > one.from:
+		case left > 0 && one.to > one.from && slices.Contains(ready, p):
+			untouched := p.state.end
 			runs := p.state.Acquire(a.now()+a.lock(p.group), f.session.id.member, one.from, one.to, one.ranges, left, strict)
+			for _, r := range one.unreadable {
+				a.tally.add(p, ArchiveStats{Unreadable: max(0, min(r.Last+1, p.state.end)-max(r.First, untouched))})
+			}
 			left -= int(size(runs))
 			if len(runs) > 0 {
 				f.got = append(f.got, acquired{at, runs, one.cut(runs)})

@@ -1,6 +1,7 @@
 package share
 
 import (
+	"slices"
 	"strings"
 	"time"
 
@@ -30,7 +31,7 @@ func (a *Actor) part(k key) (*part, int16) {
 	if err != nil || !ref.Leading() {
 		return nil, kerr.NotLeaderForPartition.Code
 	}
-	p := &part{key: k, ref: ref, leader: ref.LeaderEpoch(), waiting: map[*fetch]bool{}}
+	p := &part{key: k, ref: ref, leader: ref.LeaderEpoch(), waiting: map[*fetch]bool{}, stats: a.tally.entry(k.group, t.Name)}
 	s := a.shares
 	p.watcher = &partition.Watcher{Wake: func() { s.put(moved{p}) }}
 	a.parts[k] = p
@@ -55,14 +56,21 @@ func (a *Actor) drop(p *part, code int16) {
 	if p.gone {
 		return
 	}
-	p.gone = true
-	p.ref.Unwatch(p.watcher)
+	a.abandon(p)
 	delete(a.parts, p.key)
 	for _, done := range append(p.now, p.next...) {
 		done(code)
 	}
 	p.now, p.next = nil, nil
 	a.wake(p)
+}
+
+// abandon ends the work on a partition. Whoever loads it next finds its archiving records.
+func (a *Actor) abandon(p *part) {
+	p.gone = true
+	p.ref.Unwatch(p.watcher)
+	a.tally.pending(p, -size(p.letters))
+	p.letters = nil
 }
 
 func (a *Actor) load(p *part) {
@@ -124,6 +132,7 @@ func (a *Actor) loaded(m loaded) {
 		p.epoch = m.epoch
 		p.state = NewPartition(m.start, a.deliveryMax(p.group), a.locksMax(p.group))
 		p.state.Restore(m.runs)
+		a.givenUp(p, slices.DeleteFunc(slices.Clone(p.state.runs), func(r Run) bool { return r.State != archiving }))
 		a.wake(p)
 	default:
 		p.epoch = m.epoch
@@ -175,6 +184,14 @@ func (a *Actor) begun(m begun) {
 // changed has the state of a partition kept. done is told when it is.
 func (a *Actor) changed(p *part, done func(code int16)) {
 	p.dirty = true
+	if runs := p.state.givenUp; len(runs) > 0 {
+		p.state.givenUp = nil
+		p.next = append(p.next, func(code int16) {
+			if code == 0 {
+				a.givenUp(p, runs)
+			}
+		})
+	}
 	if done != nil {
 		p.next = append(p.next, done)
 	}

@@ -12,6 +12,7 @@ const (
 	Available    Delivery = 0 // to be handed to somebody
 	Acquired     Delivery = 1 // a member has it, for a time
 	Acknowledged Delivery = 2 // done with
+	archiving    Delivery = 3 // given up, and waiting for its dead letter
 	Archived     Delivery = 4 // given up
 )
 
@@ -22,6 +23,10 @@ type Run struct {
 	Count       int16  // deliveries so far
 	Member      string // of Acquired: who has it
 	Until       int64  // ms; of Acquired: for how long
+
+	span     int64 // the length of the run that this is a part of, when that was first narrowed
+	final    bool  // of Acquired: this is the last attempt
+	rejected bool  // of what is given up: by a member, not for its deliveries
 }
 
 // Partition is what a share group has done with a partition: from start on, up
@@ -34,6 +39,10 @@ type Partition struct {
 	// LocksMax how far the last record in hand may lie behind the first.
 	DeliveryMax int16
 	LocksMax    int64
+
+	deadLetters bool  // what is given up becomes archiving
+	givenUp     []Run // since the actor last took them
+	logStart    int64 // only archiving records hold start below it
 }
 
 // NewPartition begins at an offset.
@@ -49,6 +58,7 @@ func (p *Partition) Restore(runs []Run) {
 			continue
 		}
 		r.First = max(r.First, p.end)
+		r.rejected = r.State == archiving && r.Count < p.DeliveryMax // the cause is not stored
 		if r.First > p.end {
 			p.runs = append(p.runs, Run{First: p.end, Last: r.First - 1})
 		}
@@ -77,7 +87,7 @@ func (p *Partition) Keep() []Run {
 		if r.State == Acquired {
 			r.State = Available
 		}
-		r.Member, r.Until = "", 0
+		r = Run{First: r.First, Last: r.Last, State: r.State, Count: r.Count}
 		if r.State == Available && r.Count == 0 {
 			continue
 		}
@@ -99,12 +109,17 @@ func (p *Partition) Next() (int64, bool) {
 
 // Trim forgets what the log does not hold any more.
 func (p *Partition) Trim(logStart int64) (changed bool) {
-	if logStart <= p.start {
+	if logStart <= max(p.start, p.logStart) {
 		return false
 	}
+	p.logStart = logStart
 	p.cut(logStart)
-	p.runs = slices.DeleteFunc(p.runs, func(r Run) bool { return r.Last < logStart })
-	p.start, p.end = logStart, max(p.end, logStart)
+	for i := range p.runs {
+		if r := &p.runs[i]; r.Last < logStart && r.State != archiving {
+			r.free(Archived)
+		}
+	}
+	p.skip(p.end, logStart-1)
 	p.tidy()
 	return true
 }
@@ -128,16 +143,25 @@ type Range struct{ First, Last int64 }
 // Acquire hands what is available in the batches to a member: about limit
 // records, in whole batches, or no more than limit where strict. The batches are
 // all that the log holds for readers from an offset on up to another one: what
-// lies between them does not exist, and is done with.
+// lies between them does not exist, and is done with. Records that have come back
+// often are handed out in smaller parts.
 func (p *Partition) Acquire(until int64, member string, from, to int64, batches []Range, limit int, strict bool) (got []Run) {
 	left := int64(limit)
-	for _, b := range batches {
+	var horizon int64
+	for i, b := range batches {
+		if i == 0 {
+			horizon = p.horizon(min(from, b.First))
+		}
 		if left <= 0 || !p.reach(b) {
 			to = from // the rest was not looked at
 			break
 		}
 		p.skip(from, b.First-1)
-		got = append(got, p.take(until, member, b, left, strict)...)
+		if b.First > horizon {
+			to = from
+			break
+		}
+		got = append(got, p.take(until, member, Range{b.First, min(b.Last, horizon)}, left, strict)...)
 		left = int64(limit) - size(got)
 		from = b.Last + 1
 	}
@@ -162,6 +186,7 @@ func (p *Partition) take(until int64, member string, b Range, left int64, strict
 		p.cut(last + 1)
 		taken := &p.runs[i]
 		taken.State, taken.Member, taken.Until, taken.Count = Acquired, member, until, r.Count+1
+		taken.final = taken.Count >= p.DeliveryMax
 		got = append(got, *taken)
 	}
 	return got
@@ -245,10 +270,10 @@ func (p *Partition) Acknowledge(until int64, member string, acks []Ack) bool {
 	if !sound(acks) {
 		return false
 	}
-	before := slices.Clone(p.runs)
+	before, givenUp := slices.Clone(p.runs), p.givenUp
 	for _, a := range acks {
 		if !p.acknowledge(until, member, a) {
-			p.runs = before
+			p.runs, p.givenUp = before, givenUp
 			return false
 		}
 	}
@@ -260,7 +285,8 @@ func (p *Partition) acknowledge(until int64, member string, a Ack) bool {
 	if a.Last >= p.end {
 		return false
 	}
-	if a.Last < p.start {
+	start := max(p.start, p.logStart)
+	if a.Last < start {
 		return true // trimmed away meanwhile
 	}
 	for from := a.First; from <= a.Last; {
@@ -271,7 +297,7 @@ func (p *Partition) acknowledge(until int64, member string, a Ack) bool {
 				to++
 			}
 		}
-		if !p.decide(until, member, max(from, p.start), to, kind) {
+		if !p.decide(until, member, max(from, start), to, kind) {
 			return false
 		}
 		from = to + 1
@@ -280,6 +306,9 @@ func (p *Partition) acknowledge(until int64, member string, a Ack) bool {
 }
 
 func (p *Partition) decide(until int64, member string, first, last int64, kind int8) bool {
+	if first > last {
+		return true // trimmed
+	}
 	p.cut(first)
 	p.cut(last + 1)
 	for i := range p.runs {
@@ -293,8 +322,10 @@ func (p *Partition) decide(until int64, member string, first, last int64, kind i
 		switch kind {
 		case ackAccept:
 			r.free(Acknowledged)
-		case ackGap, ackReject:
+		case ackGap:
 			r.free(Archived)
+		case ackReject:
+			p.giveUp(r, true)
 		case ackRelease:
 			p.giveBack(r)
 		case ackRenew:
@@ -304,15 +335,36 @@ func (p *Partition) decide(until int64, member string, first, last int64, kind i
 	return true
 }
 
-func (r *Run) free(state Delivery) { r.State, r.Member, r.Until = state, "", 0 }
+func (r *Run) free(state Delivery) { r.State, r.Member, r.Until, r.final = state, "", 0, false }
 
-// giveBack offers records again, or gives them up after too many deliveries.
+// giveBack offers records again, or gives them up after too many deliveries. If the
+// limit was lowered meanwhile, they still get an attempt on their own.
 func (p *Partition) giveBack(r *Run) {
-	if r.Count >= p.DeliveryMax {
-		r.free(Archived)
+	if r.final && r.Count >= p.DeliveryMax {
+		p.giveUp(r, false)
 		return
 	}
 	r.free(Available)
+}
+
+func (p *Partition) giveUp(r *Run, rejected bool) {
+	r.free(Archived)
+	if r.rejected = rejected; p.deadLetters {
+		r.State = archiving
+	}
+	p.givenUp = append(p.givenUp, *r)
+}
+
+// archive is done with archiving records.
+func (p *Partition) archive(first, last int64) {
+	p.cut(first)
+	p.cut(last + 1)
+	for i := range p.runs {
+		if r := &p.runs[i]; r.First >= first && r.Last <= last {
+			r.free(Archived)
+		}
+	}
+	p.tidy()
 }
 
 // Release gives back all that a member has.
@@ -376,5 +428,5 @@ func (r Run) alike(o Run) bool {
 	if r.State == Acknowledged || r.State == Archived {
 		return r.State == o.State
 	}
-	return r.State == o.State && r.Count == o.Count && r.Member == o.Member && r.Until == o.Until
+	return r.State == o.State && r.Count == o.Count && r.Member == o.Member && r.Until == o.Until && r.final == o.final
 }

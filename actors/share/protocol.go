@@ -63,6 +63,15 @@ type (
 		fetch *fetch
 		found []found
 	}
+	// lettersWritten says that the first count of a partition's dead letters are in topic.
+	lettersWritten struct {
+		part  *part
+		topic string
+		count int64
+		err   error
+	}
+	// lettersDue ends the backoff after they could not be written.
+	lettersDue struct{ part *part }
 	// moved says that there may be more in the log of a partition.
 	moved struct{ part *part }
 	// due says that time has passed.
@@ -83,6 +92,8 @@ type found struct {
 	ranges   []Range
 	ends     []int // of each batch in batches
 	err      error
+	// unreadable are the batches that were left out as corrupt.
+	unreadable []Range
 }
 
 // key names a partition of a group.
@@ -108,4 +119,9 @@ type part struct {
 	// What has changed is written at once, and what changes meanwhile after that.
 	dirty, writing bool
 	next, now      []func(code int16) // wait for the next write, and for this one
+
+	stats    *tallyEntry
+	letters  []Run // stored as archiving, in the order in which their dead letters are written
+	sending  bool  // some are being written, or wait for a retry
+	failures int   // of those writes, in a row
 }

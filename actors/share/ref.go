@@ -1,6 +1,7 @@
 package share
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"strconv"
@@ -27,6 +28,12 @@ type Env struct {
 	Partition func(partition.ID) (partition.Ref, error)
 	// Coordinate asks the coordinator of a group, on whichever node it is.
 	Coordinate func(id string, body kmsg.Request, done func(kmsg.Response))
+	// DeadLetterPartition returns the partition of a dead-letter topic that takes those of
+	// the source partition, and its largest batch. It may block. Without it groups have no
+	// dead-letter topics.
+	DeadLetterPartition func(ctx context.Context, topic string, source int32) (id partition.ID, maxBytes int, err error)
+	// Append appends dead letters, on whichever node leads the partition.
+	Append func(partition.ID, partition.Append)
 }
 
 // Ref is the address of a node's share partitions: of those that it leads.
@@ -39,6 +46,7 @@ type shares struct {
 	clock  *clock.Clock
 	self   atomic.Pointer[actor.PID]
 	inbox  inbox.Inbox
+	tally  tally
 	// open are the requests that have no answer. Only the actor looks at them.
 	open map[*Request]bool
 }
@@ -46,6 +54,7 @@ type shares struct {
 // Start starts the actor below parent.
 func Start(parent partition.Spawner, env Env) (Ref, error) {
 	s := &shares{Env: env, system: parent.ActorSystem(), clock: clock.New(nil), open: map[*Request]bool{}}
+	s.tally.entries = map[[2]string]*tallyEntry{}
 	props := env.Tree.Props("share", supervise.Default, func() actor.Actor { return &Actor{shares: s} })
 	if _, err := parent.SpawnNamed(props, "share/"+"groups"); err != nil {
 		return Ref{}, fmt.Errorf("start the share partitions: %w", err)
@@ -111,6 +120,12 @@ func (s *shares) number(groupID, name string, all int64) int64 {
 // lock is how long a member has a record, in ms.
 func (s *shares) lock(groupID string) int64 {
 	return s.number(groupID, "share.record.lock.duration.ms", s.Config.ShareRecordLock.Milliseconds())
+}
+
+// configure gives a partition's state the configs that its group has now.
+func (s *shares) configure(p *part) {
+	p.state.DeliveryMax, p.state.LocksMax = s.deliveryMax(p.group), s.locksMax(p.group)
+	p.state.deadLetters = s.deadLetterTopic(p.group) != ""
 }
 
 func (s *shares) deliveryMax(groupID string) int16 {

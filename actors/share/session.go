@@ -110,7 +110,7 @@ func (a *Actor) leave(group string) {
 }
 
 func (a *Actor) dropLeft(p *part) {
-	if p.left && !p.writing {
+	if p.left && !p.writing && len(p.letters) == 0 {
 		a.drop(p, 0)
 	}
 }
@@ -121,7 +121,10 @@ func (a *Actor) ended(f *fetch) bool { return a.sessions[f.session.id] != f.sess
 // release gives back what a member has.
 func (a *Actor) release(id sessionID) {
 	for _, p := range a.of(id.group) {
-		if p.state != nil && p.state.Release(id.member) {
+		if p.state == nil {
+			continue
+		}
+		if a.configure(p); p.state.Release(id.member) {
 			a.changed(p, nil)
 		}
 	}

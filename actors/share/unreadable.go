@@ -19,6 +19,7 @@ func (f *found) dropUnreadable(log *slog.Logger) {
 		if _, err := b.Scan(nil); err != nil {
 			log.Warn("share group skips a corrupt batch", "group", f.part.group, "partition", f.part.ref.ID(),
 				"first_offset", int64(b.BaseOffset()), "last_offset", int64(b.LastOffset()), "err", err)
+			f.unreadable = append(f.unreadable, f.ranges[i])
 			continue
 		}
 		if kept < i {

@@ -108,7 +108,7 @@ var (
 	tlsFailures = desc("sluice_tls_handshake_failures_total", "Failed TLS handshakes of Kafka clients, by reason.", "node", "listener", "reason")
 
 	onGroup    = []string{"node", "group", "topic", "partition"}
-	lagRecords = desc("sluice_group_lag_records", "Records that the group has not committed yet; reported by the group's coordinator.", onGroup...)
+	lagRecords = desc("sluice_group_lag_records", "Records that the group has not committed yet, or a share group has not finished; reported by the group's coordinator.", onGroup...)
 	lagSeconds = desc("sluice_group_lag_seconds", "Age of the oldest record that the group has not committed.", onGroup...)
 
 	onLane      = []string{"node", "peer", "lane"}
@@ -171,20 +171,26 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	m.traffic(st.Node, c.traffic(ctx))
 }
 
+// groupLabel quotes a name that is not printable: clients choose it.
+func groupLabel(name string) string {
+	if !utf8.ValidString(name) || strings.ContainsFunc(name, unicode.IsControl) {
+		return strconv.Quote(name)
+	}
+	return name
+}
+
 func (m meter) traffic(node string, t Traffic) {
 	m.memory(node, t.Memory)
 	m.scrub(node, t.Scrub)
 	m.logins(node, t.Logins)
 	m.denials(node, t.Denials)
+	m.shareGroups(node, t.Shares)
 	m.certificates(node, t.TLS)
 	for _, r := range t.Requests {
 		m.to <- prometheus.MustNewConstHistogram(kafkaTimes, r.Count, r.Seconds, r.Within, node, r.API)
 	}
 	for _, l := range t.Lags {
-		if !utf8.ValidString(l.Group) || strings.ContainsFunc(l.Group, unicode.IsControl) { // clients choose it
-			l.Group = strconv.Quote(l.Group)
-		}
-		on := []string{node, l.Group, l.Topic, strconv.Itoa(int(l.Partition))}
+		on := []string{node, groupLabel(l.Group), l.Topic, strconv.Itoa(int(l.Partition))}
 		m.gauge(lagRecords, float64(l.Records), on...)
 		m.gauge(lagSeconds, l.Seconds, on...)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/actors/share"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -131,6 +132,8 @@ type Traffic struct {
 	Logins  *Logins           `json:"logins,omitempty"`
 	Denials *int64            `json:"acl_denials,omitempty"` // nil without ACLs
 	TLS     []TLSStatus       `json:"tls,omitempty"`
+	// Shares are for the metrics only.
+	Shares []share.ArchiveStats `json:"-"`
 }
 
 // RequestTimes are how long Kafka's requests of one kind took.

@@ -19,6 +19,7 @@ func (n *Node) Traffic(ctx context.Context) (t admin.Traffic) {
 		if n.authorizer != nil {
 			t.Denials = new(n.topics.access.denials.Count())
 		}
+		t.Shares = s.broker.Share().ArchiveStats()
 		now := time.Now()
 		for _, l := range s.broker.Lags(ctx) {
 			lag := admin.GroupLag{Group: l.Group, Topic: l.ID.Topic, Partition: l.ID.Index, Records: l.Records}

@@ -20,6 +20,8 @@ var brokerHonoured = Table{
 	{Name: "controlled.shutdown.enable", Type: Boolean, Default: "true", ReadOnly: true, AtStart: true, Only: "true", Why: "a stopping node always transfers its leaderships first", Doc: "A stopping node always transfers its leaderships first."},
 	{Name: "default.replication.factor", Type: Int, Default: "1", Min: 1, Max: math.MaxInt16, Shared: true, Flag: "--default-replication-factor", Doc: "The default replication factor. In a cluster it is the number of bootstrap voters, up to three, unless --default-replication-factor is given."},
 	{Name: "delete.topic.enable", Type: Boolean, Default: "true", ReadOnly: true, AtStart: true, Doc: "Whether this node serves DeleteTopics."},
+	{Name: "errors.deadletterqueue.auto.create.topics.enable", Type: Boolean, Default: "false", Doc: "Whether a share group's dead-letter topic is created when it is first needed."},
+	{Name: "errors.deadletterqueue.topic.name.prefix", Type: String, Default: "dlq.", Doc: "What the name of a share group's dead-letter topic must begin with. Empty: anything."},
 	{Name: "fetch.max.bytes", Type: Int, Default: "16777216", Min: 1024, Max: math.MaxInt32, ReadOnly: true, AtStart: true, Doc: "Maximum bytes of records in one fetch response. The first batch is always whole."},
 	{Name: "group.consumer.assignors", Type: List, Default: "uniform,range", ReadOnly: true, AtStart: true, Values: []string{"uniform", "range"}, Doc: "The assignors that consumer groups may use; the first is the default."},
 	{Name: "group.consumer.heartbeat.interval.ms", Type: Int, Default: "5000", ReadOnly: true, AtStart: true, Doc: "The heartbeat interval of a consumer group's members, unless the group overrides it."},

@@ -58,10 +58,6 @@ var brokerNoEffect = join(
 		{Name: "group.streams.session.timeout.ms", Type: Int, Default: "45000", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true},
 		{Name: "group.streams.task.offset.interval.ms", Type: Int, Default: "60000", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true, Hidden: true},
 	}),
-	noEffect(noDeadLetterQueue, Table{
-		{Name: "errors.deadletterqueue.auto.create.topics.enable", Type: Boolean, Default: "false"},
-		{Name: "errors.deadletterqueue.topic.name.prefix", Type: String, Default: "dlq."},
-	}),
 	noEffect(noAssignmentInterval, Table{
 		{Name: "group.consumer.assignment.interval.ms", Type: Int, Default: "1000", Max: math.MaxInt32},
 		{Name: "group.consumer.assignor.offload.enable", Type: Boolean, Default: "true", Hidden: true},

@@ -3,6 +3,7 @@ package configs
 import (
 	"math"
 	"regexp"
+	"strings"
 )
 
 // shareBack is a length of time as ISO 8601 writes it.
@@ -16,14 +17,24 @@ func shareStart(value string) bool {
 	return shareBack.MatchString(value) && value[len(value)-1] != 'P' && value[len(value)-1] != 'T'
 }
 
+var topicNameOrEmpty = regexp.MustCompile(`^[a-zA-Z0-9._-]{0,249}$`)
+
+func deadLetterTopic(value string) bool {
+	return topicNameOrEmpty.MatchString(value) && !strings.HasPrefix(value, "__")
+}
+
 // Group is the table of the configs of consumer and share groups.
-var Group = join(groupHonoured, groupNoEffect, groupRefused)
+var Group = join(groupHonoured, groupNoEffect)
 
 var groupHonoured = Table{
 	{Name: "consumer.heartbeat.interval.ms", Type: Int, Default: "5000", Min: 1, Max: math.MaxInt32,
 		Doc: "The heartbeat interval of a consumer group's members.", Synonyms: from("group.consumer.heartbeat.interval.ms")},
 	{Name: "consumer.session.timeout.ms", Type: Int, Default: "45000", Min: 1, Max: math.MaxInt32,
 		Doc: "The session timeout of a consumer group's members.", Synonyms: from("group.consumer.session.timeout.ms")},
+	{Name: "errors.deadletterqueue.copy.record.enable", Type: Boolean, Default: "false",
+		Doc: "Whether a share group's dead letter has the record's key and value, or only headers that say where it is."},
+	{Name: "errors.deadletterqueue.topic.name", Type: String, Form: &Form{deadLetterTopic, "a topic name that does not begin with __"},
+		Doc: "The topic that gets a dead letter for each record that a share group gives up. Empty: none."},
 	{Name: "share.auto.offset.reset", Type: String, Default: "latest", Form: &Form{shareStart, "earliest, latest or by_duration:PnDTnHnMn.nS"},
 		Doc: "Where a share group begins: earliest, latest or by_duration: and an ISO duration."},
 	{Name: "share.delivery.count.limit", Type: Int, Default: "5", Min: 2, Max: 25,
@@ -62,11 +73,4 @@ var groupNoEffect = join(
 		{Name: "streams.session.timeout.ms", Type: Int, Default: "45000", Min: 1, Max: math.MaxInt32},
 		{Name: "streams.task.offset.interval.ms", Type: Int, Default: "60000", Min: 1, Max: math.MaxInt32, Hidden: true},
 	}),
-	noEffect(noDeadLetterQueue, Table{
-		{Name: "errors.deadletterqueue.copy.record.enable", Type: Boolean, Default: "false"},
-	}),
 )
-
-var groupRefused = refused("share groups have no dead-letter queue: a record past its delivery limit is skipped", Table{
-	{Name: "errors.deadletterqueue.topic.name", Type: String},
-})

@@ -13,7 +13,6 @@ import (
 // Reasons that several tables share.
 const (
 	noAssignmentInterval = "assignments are computed at once, by the coordinator itself"
-	noDeadLetterQueue    = "share groups have no dead-letter queue"
 	noIndexFiles         = "there are no index files; the store indexes every batch"
 	noDeleteDelay        = "files are unlinked at once; a read that is under way keeps its file open"
 	noPreallocation      = "the store decides how its files are allocated"

@@ -29,6 +29,7 @@ var topicHonoured = Table{
 		Doc: "The level at which the broker recompresses for compression.type=zstd.", Synonyms: from("compression.zstd.level")},
 	{Name: "delete.retention.ms", Type: Long, Default: "86400000", Max: math.MaxInt64,
 		Doc: "How long a compacted topic keeps a tombstone.", Synonyms: from("log.cleaner.delete.retention.ms")},
+	{Name: "errors.deadletterqueue.group.enable", Type: Boolean, Default: "false", Doc: "Whether share groups may write their dead letters to the topic."},
 	{Name: "flush", Type: String, Form: &Form{flushPolicy, "always, os or interval:D such as interval:10ms"},
 		Doc: "When a batch is acknowledged: always (it is on disk), interval:D or os (sooner; a power failure may lose the newest). Empty: the node's policy. Kafka has no such config."},
 	{Name: "flush.messages", Type: Long, Default: longMax, Min: 1, Max: math.MaxInt64,
@@ -86,9 +87,6 @@ var topicNoEffect = join(
 	}),
 	noEffect(noPreallocation, Table{
 		{Name: "preallocate", Type: Boolean, Default: "false", Synonyms: from("log.preallocate")},
-	}),
-	noEffect(noDeadLetterQueue, Table{
-		{Name: "errors.deadletterqueue.group.enable", Type: Boolean, Default: "false"},
 	}),
 	noEffect(noRemoteStorage, Table{
 		{Name: "local.retention.bytes", Type: Long, Default: "-2", Min: -2, Max: math.MaxInt64, Synonyms: from("log.local.retention.bytes")},
