@@ -24,7 +24,7 @@ type Cleaner struct {
 	newest  *offsetMap
 	retain  time.Duration
 	now     int64
-	last    map[int64]Producer
+	last    func(id int64) (Producer, bool)
 	aborted []Aborted // by their first offsets
 	txns    txnWalk
 	keep    []bool
@@ -39,13 +39,22 @@ type Cleaner struct {
 // the aborted transactions that overlap the range, producers those of the
 // State; tombstones are kept for deleteRetention, or Unlimited. now is in ms since the epoch.
 func NewCleaner(mapBytes int, producers []Producer, aborted []Aborted, deleteRetention time.Duration, now int64) *Cleaner {
-	c := &Cleaner{
-		newest: newOffsetMap(mapBytes), retain: deleteRetention, now: now,
-		last: make(map[int64]Producer, len(producers)), aborted: slices.Clone(aborted),
-	}
+	return newCleaner(mapBytes, lookupIn(producers), aborted, deleteRetention, now)
+}
+
+func lookupIn(producers []Producer) func(int64) (Producer, bool) {
+	byID := make(map[int64]Producer, len(producers))
 	for _, p := range producers {
-		c.last[p.ID] = p
+		byID[p.ID] = p
 	}
+	return func(id int64) (Producer, bool) {
+		p, ok := byID[id]
+		return p, ok
+	}
+}
+
+func newCleaner(mapBytes int, producer func(int64) (Producer, bool), aborted []Aborted, deleteRetention time.Duration, now int64) *Cleaner {
+	c := &Cleaner{newest: newOffsetMap(mapBytes), retain: deleteRetention, now: now, last: producer, aborted: slices.Clone(aborted)}
 	slices.SortFunc(c.aborted, func(a, b Aborted) int { return cmp.Compare(a.First, b.First) })
 	return c
 }
@@ -129,8 +138,11 @@ func (c *Cleaner) horizon() int64 {
 // lastOfProducer says whether b carries the last sequence of its producer, or
 // where that has sent no batch with this epoch, the marker that began it.
 func (c *Cleaner) lastOfProducer(b record.Batch) bool {
-	p, ok := c.last[b.ProducerID()]
-	if !ok || b.ProducerID() < 0 {
+	if b.ProducerID() < 0 {
+		return false
+	}
+	p, ok := c.last(b.ProducerID())
+	if !ok {
 		return false
 	}
 	if n := len(p.Batches); n > 0 {

@@ -173,11 +173,16 @@ type Pass struct {
 // not wanted any more, because the partition stops, gets Cancel. A fetch reads
 // its batches first and asks for the aborted transactions then.
 func (c Compaction) Prepare(ctx context.Context, l *persistence.Log, r Range, producers []Producer, aborted []Aborted, now int64) (*Pass, error) {
+	return c.PrepareWith(ctx, l, r, lookupIn(producers), aborted, now)
+}
+
+// PrepareWith is Prepare without a copy of all producers: it looks them up as State.Producer does.
+func (c Compaction) PrepareWith(ctx context.Context, l *persistence.Log, r Range, producer func(id int64) (Producer, bool), aborted []Aborted, now int64) (*Pass, error) {
 	bytes := c.MapBytes
 	if bytes == 0 {
 		bytes = mapBytesNormal
 	}
-	cleaner := NewCleaner(bytes, producers, aborted, c.DeleteRetention, now)
+	cleaner := newCleaner(bytes, producer, aborted, c.DeleteRetention, now)
 	if err := learn(ctx, cleaner, l, &r); err != nil {
 		return nil, err
 	}

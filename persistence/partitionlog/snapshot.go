@@ -24,6 +24,8 @@ const (
 	producerBytesMin = 7 // every number takes one byte at least
 	epochBytesMin    = 2
 	abortedBytesMin  = 4
+
+	producerBytesUsual = 28 // of one that sent one batch
 )
 
 // Append appends a snapshot of what is committed to b; FORMAT.md describes it.
@@ -39,15 +41,9 @@ func (s *State) Append(b []byte) []byte {
 	b = append(b, snapshotVersion, flags)
 	b = binary.AppendVarint(b, int64(s.start))
 	b = binary.AppendVarint(b, int64(s.next))
-	ids := make([]int64, 0, len(s.producers))
-	for id := range s.producers {
-		ids = append(ids, id)
-	}
-	slices.Sort(ids)
-	b = binary.AppendUvarint(b, uint64(len(ids)))
-	for _, id := range ids {
-		b = s.producers[id].append(b)
-	}
+	b = binary.AppendUvarint(b, uint64(s.ProducerCount()))
+	b = slices.Grow(b, s.ProducerCount()*producerBytesUsual)
+	s.eachProducer(func(p *producer) { b = p.append(b) })
 	b = binary.AppendUvarint(b, uint64(len(s.epochs)))
 	for _, e := range s.epochs {
 		b = binary.AppendVarint(b, int64(e.Epoch))
@@ -91,11 +87,11 @@ func Decode(b []byte) (*State, error) {
 	var open []*producer
 	for n := r.count(producerBytesMin); n > 0 && !r.Failed(); n-- {
 		p := r.producer()
-		if s.producers[p.id] != nil {
+		if s.committed(p.id) != nil {
 			r.Fail()
 			break
 		}
-		s.producers[p.id] = p
+		s.add(p)
 		if p.txnFirst >= 0 {
 			open = append(open, p)
 		}

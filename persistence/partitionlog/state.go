@@ -1,7 +1,6 @@
 package partitionlog
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -35,7 +34,9 @@ type Guard int64
 // State is what one partition knows beside its batches. It belongs to one
 // goroutine.
 type State struct {
-	producers map[int64]*producer // committed
+	producers map[int64]*producer // committed, but for those in packed
+	packed    packedProducers
+	packable  int                 // about how many of producers could be packed
 	proposed  map[int64]*proposal // of producers with batches on their way
 	spare     []*proposal
 	// The committed producers with open transactions, in the order in which
@@ -73,7 +74,7 @@ func (s *State) newest(id int64) *producer {
 	if p := s.proposed[id]; p != nil {
 		return &p.producer
 	}
-	return s.producers[id]
+	return s.committed(id)
 }
 
 // Check judges a batch that wants to be appended, against all that is
@@ -195,7 +196,7 @@ func (s *State) Propose(base record.Offset, b record.Batch, now int64) {
 	p := s.proposed[d.id]
 	if p == nil {
 		p = s.spareProposal()
-		if known := s.producers[d.id]; known != nil {
+		if known := s.committed(d.id); known != nil {
 			p.producer = *known
 			p.before, p.after = nil, nil
 		} else {
@@ -231,9 +232,10 @@ func (s *State) Commit(base record.Offset, b record.Batch, now int64) {
 	}
 	p := s.producers[d.id]
 	if p == nil {
-		fresh := newProducer(d.id, d.epoch)
-		p = &fresh
-		s.producers[d.id] = p
+		if p = s.packed.take(d.id); p == nil {
+			p = new(newProducer(d.id, d.epoch))
+		}
+		s.add(p)
 	}
 	first := p.txnFirst
 	p.apply(&d)
@@ -319,18 +321,11 @@ func (s *State) Guard(id int64) Guard {
 }
 
 // Producers are the committed producers, by their ids.
-func (s *State) Producers() []Producer {
-	all := make([]Producer, 0, len(s.producers))
-	for _, p := range s.producers {
-		all = append(all, p.export())
-	}
-	slices.SortFunc(all, func(a, b Producer) int { return cmp.Compare(a.ID, b.ID) })
-	return all
-}
+func (s *State) Producers() []Producer { return s.NewestProducers(s.ProducerCount()) }
 
 // Producer is what is committed of one producer.
 func (s *State) Producer(id int64) (Producer, bool) {
-	p := s.producers[id]
+	p := s.committed(id)
 	if p == nil {
 		return Producer{}, false
 	}
@@ -342,14 +337,25 @@ func (s *State) Producer(id int64) (Producer, bool) {
 // batches on their way, and no feeder: its channel may stand still for months.
 // It answers how many; now is in ms since the epoch.
 func (s *State) Expire(now int64, after time.Duration) (dropped int) {
+	before := s.ProducerCount()
+	expired := func(p *producer) bool { return now-p.lastTime > after.Milliseconds() && !s.inUse(p) }
+	s.packable = 0
 	for id, p := range s.producers {
-		if p.txnFirst >= 0 || s.proposed[id] != nil || IsFeeder(id) || now-p.lastTime <= after.Milliseconds() {
-			continue
+		if expired(p) {
+			delete(s.producers, id)
+		} else if !s.inUse(p) {
+			s.packable++
 		}
-		delete(s.producers, id)
-		s.forgot = true
-		dropped++
 	}
+	for i := len(s.packed.blocks) - 1; i >= 0; i-- {
+		if now-s.packed.blocks[i].oldest > after.Milliseconds() {
+			s.packed.rewrite(i, func(list []producer) []producer {
+				return slices.DeleteFunc(list, func(p producer) bool { return expired(&p) })
+			})
+		}
+	}
+	dropped = before - s.ProducerCount()
+	s.forgot = s.forgot || dropped > 0
 	return dropped
 }
 
@@ -357,6 +363,14 @@ func (s *State) Expire(now int64, after time.Duration) (dropped int) {
 func (s *State) Pardon(now int64) {
 	for _, p := range s.producers {
 		p.lastTime = now
+	}
+	for i := range s.packed.blocks {
+		s.packed.rewrite(i, func(list []producer) []producer {
+			for n := range list {
+				list[n].lastTime = now
+			}
+			return list
+		})
 	}
 }
 
