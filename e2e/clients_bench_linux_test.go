@@ -29,8 +29,8 @@ type benchNode struct {
 }
 
 // startBenchNode runs a node, with interval fsync, that has the topic "t".
-func startBenchNode(b *testing.B) *benchNode {
-	cmd := command(nil, "serve", "--data", b.TempDir(), "--kafka", "127.0.0.1:0", "--http", "127.0.0.1:0", "--ready-json", "--flush", "os")
+func startBenchNode(b *testing.B, flags ...string) *benchNode {
+	cmd := command(nil, append([]string{"serve", "--data", b.TempDir(), "--kafka", "127.0.0.1:0", "--http", "127.0.0.1:0", "--ready-json", "--flush", "os"}, flags...)...)
 	n := &benchNode{b: b}
 	out, err := cmd.StdoutPipe()
 	n.must(err)

@@ -26,6 +26,7 @@ import (
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/txn"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/membudget"
 )
 
 var (
@@ -62,6 +63,8 @@ type Env struct {
 	Tree     *supervise.Tree
 	Log      *slog.Logger
 	Settings Settings
+	// Memory bounds the state of producers, groups and transactions; zero: nothing does.
+	Memory membudget.State
 
 	// What follows is for a node of a cluster.
 

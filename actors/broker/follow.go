@@ -304,7 +304,7 @@ func (b *Broker) startPartition(image *controller.Image, t *controller.Topic, in
 		Store: b.env.Store, Tree: b.env.Tree, Log: b.env.Log, Node: uint64(b.env.Settings.Node),
 		ID: partition.ID{Topic: t.Name, Index: index}, TopicID: t.ID, Config: config,
 		Exchange: b.env.Exchange, Founders: raftIDs(p.Founders), Leads: b.leaders.leads,
-		Disks: &b.disks, Throttle: b.throttle, Priority: priorityOf(t.Name),
+		Disks: &b.disks, Throttle: b.throttle, Priority: priorityOf(t.Name), ProducerMemory: b.env.Memory.Producers,
 	}
 	// What this node has promised in another directory is lost with that one, and
 	// what it promised before the partition moved away with the log. Two that came

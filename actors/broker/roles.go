@@ -49,7 +49,7 @@ func (b *Broker) GroupPartition(groupID string) (partition.ID, error) {
 func (b *Broker) startGroups(_ int32, log partition.Ref) (group.Ref, error) {
 	return group.Start(b.under, group.Env{
 		Tree: b.env.Tree, Logger: b.env.Log, Log: log, Wall: b.env.Tree.Faults().Now, Config: b.env.Settings.Groups.OrDefaults(),
-		World: func() group.World { return group.OfImage(b.image()) },
+		World: func() group.World { return group.OfImage(b.image()) }, Memory: b.env.Memory.Groups,
 	})
 }
 
@@ -66,7 +66,7 @@ func (b *Broker) startTxns(_ int32, log partition.Ref) (txn.Ref, error) {
 			MaxTimeout: b.millis("transaction.max.timeout.ms"), Expiration: b.millis("transactional.id.expiration.ms"),
 			MinProducerID: int64(b.restored.Incarnation),
 		},
-		Append: b.AppendTo, Gone: b.gone, ProducerIDs: b.Controller().AllocateProducerIDs,
+		Append: b.AppendTo, Gone: b.gone, ProducerIDs: b.Controller().AllocateProducerIDs, Memory: b.env.Memory.Transactions,
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/persistence/membudget"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -38,6 +39,7 @@ type Actor struct {
 	watcher      *partition.Watcher
 	timer        *time.Timer
 	timerAt      int64
+	meter        *membudget.Meter // of state
 }
 
 // waiting are answers that go out when everything handed to the log before
@@ -84,6 +86,8 @@ type (
 	moved struct{}
 	due   struct{ life int }
 	late  struct{ life int }
+	// resized says that the state is to be measured.
+	resized struct{}
 )
 
 // batch is one that was handed to the log.
@@ -95,10 +99,11 @@ type batch struct {
 }
 
 func (a *Actor) start() {
+	c := a.coordinator
+	a.meter = membudget.NewMeter(a.Memory, func() int64 { return a.state.bytes() }, func() { c.put(resized{}) })
 	a.epoch = -1
 	a.refuseOpen(kerr.CoordinatorNotAvailable.Code) // of the life before
 	a.begin()
-	c := a.coordinator
 	a.watcher = &partition.Watcher{Wake: func() { c.put(moved{}) }}
 	a.Log.Watch(a.watcher)
 	a.follow()
@@ -109,6 +114,7 @@ func (a *Actor) start() {
 func (a *Actor) begin() {
 	a.lives++
 	a.life = a.lives
+	a.meter.Release()
 	a.state, a.lost, a.waiting, a.early, a.handed, a.back = nil, false, nil, nil, 0, 0
 	if a.timer != nil {
 		a.timer.Stop()
@@ -142,6 +148,7 @@ func (a *Actor) load() {
 
 // rest lets go of what belongs to this life.
 func (a *Actor) rest() {
+	a.meter.Release()
 	a.Log.Unwatch(a.watcher)
 	if a.timer != nil {
 		a.timer.Stop()
@@ -198,6 +205,10 @@ func (a *Actor) work() {
 			if item.life == a.life {
 				a.timerAt = 0
 			}
+		case resized:
+			if a.state != nil {
+				a.meter.Measure()
+			}
 		case late:
 			if item.life == a.life {
 				a.refuseEarly()
@@ -229,7 +240,14 @@ func (a *Actor) request(r *Request) {
 	if _, fetch := r.Body.(*kmsg.OffsetFetchRequest); fetch {
 		a.catchUp() // a marker that is committed counts
 	}
+	need := a.state.growthOf(r)
+	if !a.admit(r, need) {
+		return
+	}
 	a.step(r)
+	if g := a.state.group(need.group); need.assigns && g != nil {
+		a.meter.Charge(int64(g.bytes()))
+	}
 }
 
 // earlyMax is how long a request waits for the log to be read.
@@ -262,6 +280,9 @@ func (a *Actor) now() (now int64) {
 // step gives the state an input and carries out what follows.
 func (a *Actor) step(in any) {
 	out := a.state.Step(a.now(), in)
+	if _, tick := in.(Tick); tick || len(out.Records) > 0 {
+		a.meter.Changed()
+	}
 	if out.Txn != nil {
 		a.append(&batch{records: out.Records, txn: out.Txn, answers: out.Answers})
 		return
@@ -414,6 +435,7 @@ func (a *Actor) loaded(m loaded) {
 	}
 	a.state, a.world, a.applied = m.state, m.world, m.offset
 	a.state.Loaded(a.now())
+	a.meter.Measure()
 	a.step(a.world)
 	a.catchUp()
 	early := a.early
@@ -441,6 +463,7 @@ func (a *Actor) readTo(to record.Offset) {
 			panic(fmt.Errorf("read %s at %d: %w", a.Log.ID(), a.applied, err))
 		}
 		a.applied = next
+		a.meter.Changed()
 	}
 }
 

@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition/partitiontest"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/membudget"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -33,6 +34,8 @@ type node struct {
 	log   partition.Ref
 	group group.Ref
 	ahead atomic.Int64 // the wall time, of that which passes
+
+	memory *membudget.Pool
 }
 
 func newNode(t *testing.T) *node {
@@ -48,7 +51,7 @@ func (n *node) start() {
 	n.t.Helper()
 	var err error
 	n.group, err = group.Start(n, group.Env{
-		Tree: n.Tree, Logger: partitiontest.Quiet, Config: config(), Log: n.log,
+		Tree: n.Tree, Logger: partitiontest.Quiet, Config: config(), Log: n.log, Memory: n.memory,
 		World: func() group.World { return orders{} },
 		Wall:  func() time.Time { return time.Now().Add(time.Duration(n.ahead.Load())) },
 	})

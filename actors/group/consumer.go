@@ -161,6 +161,9 @@ func (c *consumer) pattern(expr string) *regexp.Regexp {
 	if err != nil {
 		return nil // was checked when it came
 	}
+	if len(c.patterns) > len(c.members) {
+		clear(c.patterns) // some are nobody's any more
+	}
 	c.patterns[expr] = p
 	return p
 }
@@ -233,6 +236,8 @@ func (c *consumer) drop(m *consumerMember) {
 	c.s.write(Record{Key: ownKey(consumerMemberKeyVersion, c.g.id, m.ID)})
 	c.epoch++
 	if len(c.members) == 0 {
+		clear(c.owner)
+		clear(c.patterns)
 		c.g.retention(c.s.now + c.s.config.RetentionCheck.Milliseconds())
 	}
 }

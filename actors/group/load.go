@@ -64,9 +64,20 @@ func (c *coordinator) readOnce(life int, epoch int32) (loaded, error) {
 			return loaded{}, fmt.Errorf("missing batch at offset %d, below the log end offset %d", next, end)
 		}
 		next = after
+		state.dropDeleted()
 	}
 	c.Logger.Debug("groups read", "partition", c.Log.ID(), "groups", len(state.groups), "records", end, "took", time.Since(began))
 	return loaded{life, state, world, next}, nil
+}
+
+// dropDeleted forgets what replayed tombstones have left of groups, so that reading a log
+// takes memory for the groups that exist and not for all that it names.
+func (s *State) dropDeleted() {
+	for _, g := range s.groups {
+		if g.classic != nil {
+			s.settle(g)
+		}
+	}
 }
 
 // awaitCommit returns when the log is committed up to an offset, or with an error

@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/inbox"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/persistence/membudget"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -29,6 +30,8 @@ type Env struct {
 	Log    partition.Ref // the coordinator's own partition of __consumer_offsets
 	// Wall tells the wall time; nil: the machine does.
 	Wall func() time.Time
+	// Memory is the node's pool for the state of groups; nil: there is no limit.
+	Memory *membudget.Pool
 }
 
 // Ref is the address of a coordinator on this node. It is small and may be

@@ -1,6 +1,9 @@
 package group
 
-import "container/heap"
+import (
+	"container/heap"
+	"maps"
+)
 
 // timerKind says what happens when a timer is due.
 type timerKind uint8
@@ -53,7 +56,20 @@ func (t *timers) atMost(key timerKey, at int64) {
 	}
 }
 
-func (t *timers) cancel(key timerKey) { delete(t.due, key) }
+// cancel leaves the entry in the heap, until most are such: they could stay for days.
+func (t *timers) cancel(key timerKey) {
+	delete(t.due, key)
+	if len(t.heap) <= 2*len(t.due)+cancelledMax {
+		return
+	}
+	t.queued, t.heap = maps.Clone(t.due), make(timerHeap, 0, len(t.due))
+	for key, at := range t.due {
+		t.heap = append(t.heap, timerEntry{at, key})
+	}
+	heap.Init(&t.heap)
+}
+
+const cancelledMax = 64
 
 // settle drops entries from the front of the heap that nobody waits for.
 func (t *timers) settle() {

@@ -210,6 +210,7 @@ func (a *Actor) rest() {
 // stop ends the partition: whoever waits is answered, and what is known beside
 // the log is stored, so that the next start reads little.
 func (a *Actor) stop() {
+	defer a.memory.lease.Release()
 	a.timer.Stop()
 	a.ending.Lock()
 	a.endLife()

@@ -74,9 +74,14 @@ func (p *part) preparePass(c partitionlog.Compaction, stable record.Offset, now 
 		return nil, err
 	}
 	p.stateMu.RLock()
-	producers, aborted := p.state.Producers(), p.state.Aborted(r.From, r.To)
+	aborted := p.state.Aborted(r.From, r.To)
 	p.stateMu.RUnlock()
-	return c.Prepare(p.life, log, r, producers, aborted, now)
+	producer := func(id int64) (partitionlog.Producer, bool) {
+		p.stateMu.RLock()
+		defer p.stateMu.RUnlock()
+		return p.state.Producer(id)
+	}
+	return c.PrepareWith(p.life, log, r, producer, aborted, now)
 }
 
 // prepared goes on with a pass. The state forgets the transactions whose

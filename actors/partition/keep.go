@@ -20,10 +20,12 @@ import (
 const (
 	keepBatches = 4096
 	keepBytes   = 32 << 20
-	keepInline  = 64 << 10
-	keepChunk   = 256 << 10
-	keepVersion = 1
-	readChunk   = 1 << 20
+	// keepScaleMax bounds what a start reads to so many times keepBytes.
+	keepScaleMax = 8
+	keepInline   = 64 << 10
+	keepChunk    = 256 << 10
+	keepVersion  = 1
+	readChunk    = 1 << 20
 )
 
 // kept says what came since the last snapshot.
@@ -152,9 +154,11 @@ func (c *core) replay(state *partitionlog.State, end record.Offset) error {
 	return nil
 }
 
-// keep stores a snapshot when enough has come since the last.
+// keep stores a snapshot when enough has come since the last. A larger one is stored less
+// often, or n producers would cost n² bytes.
 func (c *core) keep() {
-	if c.kept.writing == 0 && (c.kept.batches >= c.keepEvery || c.kept.bytes >= keepBytes) {
+	scale := 1 + c.state.ProducerCount()/keepBatches
+	if c.kept.writing == 0 && (c.kept.batches >= scale*c.keepEvery || c.kept.bytes >= min(scale, keepScaleMax)*keepBytes) {
 		c.keepNow()
 	}
 }

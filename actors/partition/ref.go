@@ -206,10 +206,11 @@ func (r Ref) EpochEnd(current, asked int32) (epoch int32, end record.Offset, err
 // the client takes for the current one; -1: it does not say.
 func (r Ref) CheckEpoch(current int32) error { return r.p.checkEpoch(current) }
 
-// Producers lists what is known of the partition's producers.
+// Producers lists what is known of the partition's 10,000 newest producers, and of all with
+// an open transaction.
 func (r Ref) Producers(done func([]partitionlog.Producer)) {
 	r.p.stateMu.RLock()
-	list := r.p.state.Producers()
+	list := r.p.state.NewestProducers(describedMax)
 	r.p.stateMu.RUnlock()
 	done(list)
 }

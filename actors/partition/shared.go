@@ -34,6 +34,7 @@ type shared struct {
 	// state is changed by the core only, and by it without a lock read.
 	stateMu sync.RWMutex
 	state   *partitionlog.State
+	memory  producerMemory
 
 	watch watchers
 

@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/membudget"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 )
 
@@ -45,6 +46,8 @@ type Env struct {
 	Throttle Throttle
 	// Priority says how much of the disk reserve the partition's records may use.
 	Priority persistence.Priority
+	// ProducerMemory is the node's pool for the state of producers; nil: there is none.
+	ProducerMemory *membudget.Pool
 
 	ID      ID
 	TopicID [16]byte
@@ -131,6 +134,7 @@ func Start(ctx Spawner, env Env) (Ref, error) {
 	if env.Leads != nil {
 		p.shared.tell = func(at leadership) { env.Leads(Ref{p}, at.node, at.epoch) }
 	}
+	p.memory = producerMemory{pool: env.ProducerMemory, lease: env.ProducerMemory.Lease()}
 	p.inbox.init()
 	p.life, p.endLife = context.WithCancel(context.Background())
 	name := "partition/" + env.ID.String()

@@ -26,6 +26,11 @@ func (s *shared) checkAndPropose(b record.Batch, o Origin, g partitionlog.Guard,
 	case found != nil:
 		return found.Base, nil
 	}
+	if o == Client {
+		if err := s.admitProducer(b, now); err != nil {
+			return none, err
+		}
+	}
 	s.state.Propose(base, b, now)
 	return none, nil
 }
@@ -101,6 +106,9 @@ func (c *core) commit(entries []*raftpb.Entry) (changed bool, cut record.Offset)
 		}
 	}
 	c.view.stable = c.state.LastStable(c.view.hw)
+	if c.state.ProducerBytes() != c.memory.bytes {
+		c.accountProducers()
+	}
 	return changed, cut
 }
 
@@ -110,6 +118,7 @@ func (s *shared) restored(state *partitionlog.State, index *partitionlog.Index) 
 	defer s.stateMu.Unlock()
 	s.state = state
 	s.index.Store(index)
+	s.accountProducers()
 }
 
 // forget drops what lies below start.

@@ -193,6 +193,7 @@ func (c *core) expire(after time.Duration) {
 	c.stateMu.Lock()
 	defer c.stateMu.Unlock()
 	c.state.Expire(c.now, after)
+	c.accountProducers()
 }
 
 // pardon takes all producers for heard now.

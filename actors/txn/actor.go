@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/persistence/membudget"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -20,6 +21,7 @@ import (
 type Actor struct {
 	*coordinator
 	logic *Coordinator
+	meter *membudget.Meter // of logic
 	timer *time.Timer
 	at    int64 // when the timer goes off, ms since the epoch; 0: it does not
 
@@ -54,6 +56,7 @@ func (a *Actor) now() (now int64) {
 
 func (a *Actor) start() {
 	a.logic = NewCoordinator(a.Config)
+	a.meter = membudget.NewMeter(a.Memory, a.logic.bytes, func() { a.put(resized{}) })
 	a.life++
 	a.loaded.Store(-1)
 	if a.life == 1 {
@@ -80,13 +83,23 @@ func (a *Actor) handle(x any) {
 			x.Done(Refusal(x.Body, kerr.NotCoordinator.Code))
 			return
 		}
+		if !a.admitRequest(x) {
+			x.Done(Refusal(x.Body, kerr.ThrottlingQuotaExceeded.Code))
+			return
+		}
 		a.logic.Handle(a.now(), x)
 	case *Add:
 		if a.idle() {
 			x.refuse(kerr.NotCoordinator.Code)
 			return
 		}
+		if !a.admitAdd(x) {
+			x.refuse(kerr.CoordinatorNotAvailable.Code)
+			return
+		}
 		a.logic.Add(a.now(), x)
+	case resized:
+		a.meter.Measure()
 	case written:
 		a.written(x)
 	case marked:
@@ -129,6 +142,7 @@ func (a *Actor) follow() {
 // drop forgets everything; whoever waits is told code.
 func (a *Actor) drop(code int16) {
 	a.logic.Drop(code)
+	a.meter.Release()
 	a.life++
 	a.loaded.Store(-1)
 	a.wanted = false
@@ -175,6 +189,7 @@ func (a *Actor) load(r read) {
 		}
 	}
 	a.logic.Loaded(now)
+	a.meter.Measure()
 	a.Logger.Debug("transactions loaded", "partition", a.Log.ID().String(), "epoch", a.loaded.Load(), "ids", len(r.values))
 }
 
@@ -186,6 +201,7 @@ func (a *Actor) written(w written) {
 	case w.life != a.life:
 	case w.err == nil:
 		a.logic.Written(a.now(), w.id, 0)
+		a.meter.Changed()
 	case errors.Is(w.err, partition.ErrNoSpace), errors.Is(w.err, partition.ErrTooLarge):
 		a.Logger.Warn("cannot write transaction state", "id", w.id, "err", w.err)
 		a.logic.Written(a.now(), w.id, kerr.CoordinatorNotAvailable.Code)
@@ -259,8 +275,9 @@ func (a *Actor) wind() {
 	a.at = at
 }
 
-// still stops the timer for good.
+// still stops the timer for good, and gives the memory back.
 func (a *Actor) still() {
+	a.meter.Release()
 	if a.timer != nil {
 		a.timer.Stop()
 	}

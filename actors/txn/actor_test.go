@@ -49,7 +49,7 @@ type node struct {
 	ahead atomic.Int64 // the wall time, of that which passes
 }
 
-func start(t *testing.T, dir string, firstID int64) *node {
+func start(t *testing.T, dir string, firstID int64, change ...func(*txn.Env)) *node {
 	t.Helper()
 	n := &node{t: t, dir: dir, parts: map[partition.ID]partition.Ref{}, absent: map[partition.ID]bool{}, nextID: firstID}
 	n.asked.L = &n.mu
@@ -70,7 +70,7 @@ func start(t *testing.T, dir string, firstID int64) *node {
 		id := partition.ID{Topic: "orders", Index: i}
 		n.parts[id] = n.part(id)
 	}
-	n.txns, err = txn.Start(partitiontest.Under(n.tree), txn.Env{
+	env := txn.Env{
 		Tree: n.tree, Logger: slog.New(slog.DiscardHandler), Log: n.own,
 		Append: func(id partition.ID, a partition.Append) {
 			r, err := n.find(id)
@@ -88,7 +88,11 @@ func start(t *testing.T, dir string, firstID int64) *node {
 		},
 		ProducerIDs: n.reserve,
 		Wall:        func() time.Time { return time.Now().Add(time.Duration(n.ahead.Load())) },
-	})
+	}
+	for _, c := range change {
+		c(&env)
+	}
+	n.txns, err = txn.Start(partitiontest.Under(n.tree), env)
 	if err != nil {
 		t.Fatal(err)
 	}

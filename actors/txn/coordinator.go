@@ -57,6 +57,8 @@ type Coordinator struct {
 	// ahead is how far the wall time is ahead of that which comes with inputs. The
 	// log and clients have the wall time.
 	ahead int64
+	// expireAt is when ids may expire early again.
+	expireAt int64
 
 	firstID, endID int64 // producer ids at hand
 	starved        []*Request
@@ -365,12 +367,17 @@ func (c *Coordinator) wake(now int64, t *transaction) {
 		case t.state.Deciding():
 			c.mark(now, t)
 		case t.state.idle() && now >= t.updated+c.config.Expiration.Milliseconds():
-			next := t.value
-			next.state = Dead
-			c.write(t, next, nil)
+			c.expire(t)
 		}
 	}
 	c.schedule(t)
+}
+
+// expire forgets an idle id.
+func (c *Coordinator) expire(t *transaction) {
+	next := t.value
+	next.state = Dead
+	c.write(t, next, nil)
 }
 
 // schedule puts t where it belongs in the timers.

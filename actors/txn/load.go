@@ -70,7 +70,11 @@ func take(values map[string][]byte, batches []byte) (next record.Offset, err err
 		}
 		it := record.Iterate(payload, b.Count())
 		for it.Next() {
-			values[string(it.Key())] = append([]byte(nil), it.Value()...)
+			if it.Value() == nil {
+				delete(values, string(it.Key()))
+			} else {
+				values[string(it.Key())] = append([]byte(nil), it.Value()...)
+			}
 		}
 		if err := it.Err(); err != nil {
 			return 0, fmt.Errorf("batch at %d: %w", b.BaseOffset(), err)

@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/actors/inbox"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/persistence/membudget"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -40,6 +41,8 @@ type Env struct {
 	ProducerIDs func(ctx context.Context) (first int64, n int, err error)
 	// Wall tells the wall time; nil: the machine does.
 	Wall func() time.Time
+	// Memory is the node's pool for transactional ids; nil: there is no limit.
+	Memory *membudget.Pool
 }
 
 // Spawner is what Start needs of its caller: an actor, or the root.

@@ -25,6 +25,9 @@ type Pool struct {
 	waiting   []*claim
 	waits     int64
 	smallest  bool // the smallest claim gets the next overdraft
+
+	refusals      int64
+	refusalLogged time.Time
 }
 
 type claim struct {
@@ -56,13 +59,14 @@ type Stats struct {
 	Limit, Used int64 // bytes
 	Waiting     int   // claims that wait now
 	Waits       int64 // claims that have had to wait
+	Refusals    int64 // see Refused
 }
 
 // Stats returns the current state.
 func (p *Pool) Stats() Stats {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	s := Stats{Limit: p.limit, Used: p.used, Waiting: len(p.waiting), Waits: p.waits}
+	s := Stats{Limit: p.limit, Used: p.used, Waiting: len(p.waiting), Waits: p.waits, Refusals: p.refusals}
 	if p.overdraft != nil {
 		s.Used += p.overdraft.bytes
 	}
@@ -127,7 +131,7 @@ func (p *Pool) grantIf(chosen func(*claim) bool) {
 }
 
 // Lease is the bytes that one owner holds of a pool. Its methods may be called
-// from any goroutine. The zero Lease belongs to no pool; it can only be released
+// from any goroutine. The zero Lease belongs to no pool; it can only be resized, released
 // and asked whether it starves others.
 type Lease struct {
 	pool  *Pool
@@ -176,6 +180,9 @@ func (l *Lease) Wait(n int64, cancel <-chan struct{}) bool {
 // accounts for memory that is already allocated.
 func (l *Lease) Resize(n int64) {
 	p := l.pool
+	if p == nil {
+		return
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.overdraft != l {
@@ -189,11 +196,7 @@ func (l *Lease) Resize(n int64) {
 }
 
 // Release gives everything back. The lease can be used again.
-func (l *Lease) Release() {
-	if l.pool != nil {
-		l.Resize(0)
-	}
-}
+func (l *Lease) Release() { l.Resize(0) }
 
 // Starves reports whether the lease holds bytes of a pool in which a claim has
 // been waiting for half a second or more.

@@ -22,6 +22,8 @@ type MemoryPool struct {
 	Used    int64 `json:"used_bytes"`
 	Waiting int   `json:"waiting"`
 	Waits   int64 `json:"waits"`
+	// Refusals counts requests that were refused because their state did not fit.
+	Refusals int64 `json:"refusals"`
 }
 
 var (
@@ -29,6 +31,7 @@ var (
 	memoryUsed      = desc("sluice_memory_used_bytes", "Bytes of the pool in use.", "node", "pool")
 	memoryWaiting   = desc("sluice_memory_waiting", "Requests that wait for the pool now.", "node", "pool")
 	memoryWaits     = desc("sluice_memory_waits_total", "Requests that have had to wait for the pool.", "node", "pool")
+	memoryRefusals  = desc("sluice_memory_refusals_total", "Requests refused because the pool had no room for a producer, group, member, offset or transactional id.", "node", "pool")
 	memorySpills    = desc("sluice_memory_spills_total", "Responses to slow consumers whose records were dropped from memory, to be read again.", "node")
 	memoryEvictions = desc("sluice_memory_evictions_total", "Connections closed for stalling while others waited for their memory.", "node")
 	invalidBatches  = desc("sluice_kafka_invalid_batches_total", "Produced batches that validation refused.", "node")
@@ -46,6 +49,7 @@ func (m meter) memory(node string, use *MemoryUse) {
 		m.gauge(memoryUsed, float64(p.Used), node, name)
 		m.gauge(memoryWaiting, float64(p.Waiting), node, name)
 		m.counter(memoryWaits, p.Waits, node, name)
+		m.counter(memoryRefusals, p.Refusals, node, name)
 	}
 	m.counter(memorySpills, use.Spills, node)
 	m.counter(memoryEvictions, use.Evictions, node)

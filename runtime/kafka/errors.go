@@ -38,6 +38,7 @@ var codes = []struct {
 	{partition.ErrInvalidRecord, kerr.InvalidRecord},
 	{partition.ErrRetired, kerr.UnknownTopicOrPartition},
 	{partition.ErrNoSpace, kerr.KafkaStorageError},
+	{partition.ErrTooManyProducers, kerr.ThrottlingQuotaExceeded},
 	{persistence.ErrStopped, kerr.KafkaStorageError},
 	{partition.ErrTooFew, kerr.NotEnoughReplicas},
 	{partition.ErrInterrupted, kerr.NotEnoughReplicasAfterAppend},

@@ -24,6 +24,7 @@ type Memory struct {
 	responses    *membudget.Pool // encoded responses without records
 	fetch        *membudget.Pool // Fetch and ShareFetch responses
 	sessions     *membudget.Pool // fetch sessions; never waited for
+	state        membudget.State
 
 	connections atomic.Int64
 	spills      atomic.Int64
@@ -47,20 +48,24 @@ const (
 	connectionBudget = "memory budget: raise --memory-budget"
 )
 
-// NewMemory splits a budget of so many bytes. An eighth of it becomes the limit
+// NewMemory splits a budget of so many bytes. A part of it becomes the limit
 // of the process's decompression pool.
 func NewMemory(bytes int64) *Memory {
-	record.DecompressionPool().SetLimit(bytes / 8)
+	record.DecompressionPool().SetLimit(bytes / 64 * 6)
 	return newMemory(bytes)
 }
 
 func newMemory(bytes int64) *Memory {
-	pool := func(thirtySeconds int64) *membudget.Pool { return membudget.NewPool(bytes / 32 * thirtySeconds) }
+	pool := func(sixtyFourths int64) *membudget.Pool { return membudget.NewPool(bytes / 64 * sixtyFourths) }
 	return &Memory{
-		limit: bytes, produce: pool(10), requests: pool(5), recompressed: pool(2), responses: pool(3), fetch: pool(6), sessions: pool(2),
+		limit: bytes, produce: pool(15), requests: pool(7), recompressed: pool(2), responses: pool(4), fetch: pool(9), sessions: pool(3),
+		state:   membudget.State{Producers: pool(10), Groups: pool(6), Transactions: pool(2)},
 		sockets: sendfile.NewLimiter(int(bytes / budgetPerSocket)), deepSockets: sendfile.NewLimiter(int(bytes / budgetPerDeepSocket)),
 	}
 }
+
+// State returns the pools for the broker's state.
+func (m *Memory) State() membudget.State { return m.state }
 
 // MemoryStats is the state of a Memory.
 type MemoryStats struct {
@@ -82,6 +87,7 @@ func (m *Memory) Stats() MemoryStats {
 			"produce": m.produce.Stats(), "requests": m.requests.Stats(), "recompressed": m.recompressed.Stats(),
 			"responses": m.responses.Stats(), "fetch": m.fetch.Stats(), "sessions": m.sessions.Stats(),
 			"decompression": record.DecompressionPool().Stats(),
+			"producers":     m.state.Producers.Stats(), "groups": m.state.Groups.Stats(), "transactions": m.state.Transactions.Stats(),
 		},
 		Spills: m.spills.Load(), Evictions: m.evicted.count.Load(), InvalidBatches: m.invalid.count.Load(),
 		FetchedBytes: m.fetchedBytes.Load(), ZeroCopyBytes: m.zeroCopyBytes.Load(),

@@ -91,7 +91,7 @@ func (n *Node) startBroker(ctx context.Context) error {
 
 // startAlone starts the broker with what is on this node.
 func (n *Node) startAlone(ctx context.Context) (*broker.Broker, error) {
-	env := broker.Env{Store: n.store, Tree: n.tree, Log: n.opt.Log, Settings: n.brokerSettings()}
+	env := broker.Env{Store: n.store, Tree: n.tree, Log: n.opt.Log, Settings: n.brokerSettings(), Memory: n.memory.State()}
 	if n.meeting == nil {
 		alone, cancel := context.WithTimeout(ctx, brokerMax)
 		defer cancel()

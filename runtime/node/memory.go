@@ -7,7 +7,7 @@ func (n *Node) memoryUse() *admin.MemoryUse {
 	use := &admin.MemoryUse{Pools: map[string]admin.MemoryPool{}, Spills: stats.Spills, Evictions: stats.Evictions, InvalidBatches: stats.InvalidBatches}
 	use.FetchedBytes, use.ZeroCopyBytes, use.VerifiedBytes = stats.FetchedBytes, stats.ZeroCopyBytes, n.store.VerifiedBytes()
 	for name, p := range stats.Pools {
-		use.Pools[name] = admin.MemoryPool{Limit: p.Limit, Used: p.Used, Waiting: p.Waiting, Waits: p.Waits}
+		use.Pools[name] = admin.MemoryPool{Limit: p.Limit, Used: p.Used, Waiting: p.Waiting, Waits: p.Waits, Refusals: p.Refusals}
 	}
 	return use
 }
