@@ -74,6 +74,8 @@ func (p *Peer) Receive(ctx actor.Context) {
 		p.b.leaders.hear(m)
 	case DiskReport:
 		p.b.disks.hear(m)
+	case HealthReport:
+		p.b.watchdog.hear(m)
 	case WantNews:
 		p.b.leaders.tellAll(m.Node)
 	case ForgetShare:

@@ -113,6 +113,7 @@ type Broker struct {
 	registrar registrar
 	disks     diskMonitor
 	throttle  *throttle.Throttle
+	watchdog  watchdog
 	news      broadcast // of whatever AwaitTopics waits for
 
 	starting sync.Mutex         // held while the parts are started, and stopped
@@ -178,6 +179,7 @@ func Start(ctx context.Context, env Env) (*Broker, error) {
 	b.leaders.prepare(b)
 	b.disks.prepare(b)
 	b.throttle = throttle.New(throttle.Env{Node: b.Node(), Configs: env.Settings.Configs, Image: b.image, Leadership: b.Leadership})
+	b.watchdog.prepare(b)
 	b.groups.prepare(b, groupTopic, env.Settings.OffsetsPartitions, offsetsConfigs, b.startGroups)
 	b.txns.prepare(b, txn.Topic, env.Settings.TransactionsPartitions, transactionsConfigs, b.startTxns)
 	system := env.Tree.System()
@@ -195,6 +197,9 @@ func Start(ctx context.Context, env Env) (*Broker, error) {
 	b.starting.Lock()
 	err = b.startParts(ctx)
 	b.starting.Unlock()
+	if err == nil {
+		err = b.watchdog.start()
+	}
 	if err != nil {
 		b.Stop() // what has been started reads the store
 		return nil, err
@@ -425,10 +430,11 @@ func (b *Broker) Stop() {
 		b.unwatch()
 	}
 	b.stopFollowing()
-	b.under.system.Root.Stop(b.under.broker)
 	ctx, cancel := context.WithTimeout(context.Background(), stopMax)
 	defer cancel()
-	if err := b.env.Tree.AwaitGone(ctx, b.under.broker.Id); err != nil {
+	err := b.watchdog.stop(ctx)
+	b.under.system.Root.Stop(b.under.broker)
+	if err = errors.Join(err, b.env.Tree.AwaitGone(ctx, b.under.broker.Id)); err != nil {
 		b.env.Log.Error("timed out waiting for the broker to stop", "err", err)
 	}
 	b.gate.close()

@@ -146,11 +146,11 @@ func (b *Broker) FullDisk(node int32) (disk persistence.DiskStatus, full bool) {
 }
 
 // wantedLeader is who should lead a partition that this node leads: the preferred
-// replica, unless a full disk is involved. Then it is the first in-sync replica
-// with space. Without one the leader stays, so that reads and trims go on.
+// replica, unless a full disk or a sick node is involved. Then it is the first healthy
+// in-sync replica. Without one the leader stays, so that reads and trims go on.
 func (b *Broker) wantedLeader(image *controller.Image, ref partition.Ref, p *controller.Partition) int32 {
 	preferred := image.Preferred(p)
-	if !b.disks.isFull(preferred) && !b.disks.isFull(b.Node()) {
+	if !b.watchdog.avoids(ref.ID(), preferred) && !b.disks.isFull(b.Node()) {
 		return preferred
 	}
 	me, _ := image.Broker(b.Node())
@@ -161,7 +161,7 @@ func (b *Broker) wantedLeader(image *controller.Image, ref partition.Ref, p *con
 		}
 		eligible := node == b.Node() && me.Live() || b.stays(image, node) && slices.Contains(inSync, uint64(node))
 		switch {
-		case eligible && !b.disks.isFull(node):
+		case eligible && !b.watchdog.avoids(ref.ID(), node):
 			return node
 		case eligible && !me.Live() && fallback == b.Node():
 			fallback = node

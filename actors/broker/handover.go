@@ -124,13 +124,13 @@ func (b *Broker) Release(ctx context.Context, runs func(agent string) bool) erro
 }
 
 // heir is a node that could lead a partition in the place of this one; 0: none.
-// One with a full disk is the last choice.
+// One that is sick or has a full disk is the last choice.
 func (b *Broker) heir(r partition.Ref) (heir uint64) {
 	voters, _ := r.Members()
 	image := b.image()
 	for _, n := range r.InSync() {
 		if slices.Contains(voters, n) && b.stays(image, int32(n)) {
-			if heir = n; !b.disks.isFull(int32(n)) {
+			if heir = n; b.watchdog.fit(r.ID(), n) {
 				break
 			}
 		}

@@ -464,6 +464,8 @@ func (b *Broker) electFor(m Elect, done func(Elected)) {
 	ref, err := b.here(m.ID, m.Epoch)
 	if err == nil && m.To != b.Node() && b.disks.isFull(m.To) {
 		err = fmt.Errorf("node %d cannot lead %s: %w", m.To, m.ID, errDiskFull)
+	} else if err == nil && m.To != b.Node() && !b.watchdog.fit(m.ID, uint64(m.To)) {
+		err = fmt.Errorf("node %d cannot lead %s: it is unhealthy; see sluice cluster health", m.To, m.ID)
 	}
 	if err != nil {
 		done(Elected{failureOf(err)})

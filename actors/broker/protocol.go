@@ -176,6 +176,27 @@ type DiskReport struct {
 	Disk persistence.DiskStatus
 }
 
+// HealthReport says what is wrong with a node that runs. It is repeated each second while
+// anything is, and like DiskReport needs no write.
+// From broker. Not answered.
+type HealthReport struct {
+	Node        int32
+	DiskLatency time.Duration
+	// Unfit says that the node should lead nothing, and UnfitFor not these partitions.
+	Unfit    bool
+	UnfitFor []partition.ID
+	// Probation says that its disk was slow lately: it leads only in place of a sick node.
+	Probation bool
+	Problems  []Problem
+}
+
+// Problem is one thing that keeps a node from leading.
+type Problem struct {
+	Cause, Text string
+	More        int  // others of this cause, which are not named
+	Unready     bool // it fails the node's readiness probe
+}
+
 // ForgetShare says that what is kept of a share group was changed by an operator.
 // From broker. Not answered.
 type ForgetShare struct{ Group string }

@@ -159,7 +159,7 @@ func (d *disk) hand(w *replica.Write, done func()) {
 		d.overtakes(o)
 	}
 	*queue = append(*queue, o)
-	*at = max(*at, d.w.now+d.w.diskDelay())
+	*at = max(*at, d.w.now+d.w.diskDelay()+d.host.slow)
 	d.w.at(*at, func() {
 		if d.host.life != life {
 			return
@@ -374,12 +374,23 @@ func (d *disk) Before(to record.Offset) (persistence.Entry, bool, error) {
 
 var errGone = errors.New("no such entry")
 
-func (d *disk) Read(e persistence.Entry, buf []byte) ([]byte, error) {
-	at := sort.Search(len(d.seen.entries), func(k int) bool { return d.seen.entries[k].Index >= e.Index })
-	if at == len(d.seen.entries) || d.seen.entries[at].Index != e.Index || d.seen.entries[at].Term != e.Term {
+func (d *disk) find(id persistence.EntryID) (*entry, error) {
+	at := sort.Search(len(d.seen.entries), func(k int) bool { return d.seen.entries[k].Index >= id.Index })
+	if at == len(d.seen.entries) || d.seen.entries[at].Index != id.Index || d.seen.entries[at].Term != id.Term {
 		return nil, errGone
 	}
-	return append(buf, d.seen.entries[at].data...), nil
+	return &d.seen.entries[at], nil
+}
+
+func (d *disk) Read(e persistence.Entry, buf []byte) ([]byte, error) {
+	found, err := d.find(persistence.EntryID{Index: e.Index, Term: e.Term})
+	if err == nil {
+		err = d.host.checksum(e)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return append(buf, found.data...), nil
 }
 
 func (d *disk) ReadEntries(from, to record.Offset, max int) (entries []persistence.Entry, data []byte, err error) {
@@ -389,6 +400,9 @@ func (d *disk) ReadEntries(from, to record.Offset, max int) (entries []persisten
 		case e.Last >= to || len(data) > 0 && len(data)+len(e.data) > max:
 			return entries, data, nil
 		default:
+			if err := d.host.checksum(e.Entry); err != nil {
+				return nil, nil, err
+			}
 			entries, data = append(entries, e.Entry), append(data, e.data...)
 		}
 	}

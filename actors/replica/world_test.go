@@ -221,6 +221,7 @@ type host struct {
 	life     int
 	member   *replica.Member // nil: it does not run
 	leading  uint64          // term that it led last
+	sickness
 
 	// Of the owner.
 	applied uint64
@@ -263,6 +264,7 @@ func (h *host) start() {
 	m, err := replica.OpenWith(replica.Config{
 		ID: h.id, Founders: h.founders, Log: h.disk, Applied: h.applied, Records: replica.RecordsOfBatch,
 		Snapshot: h.snapshot, Unclean: h.disk.unclean, AcceptLoss: h.w.lazy && !h.astray, Only: func() bool { return h.only }, Unused: h.unused, First: h.first, Seed: h.w.rand.Uint64() | 1, Logger: quiet,
+		Unfit: h.unfit,
 	}, h.w.bug)
 	if err != nil {
 		h.w.violate("node %d does not start: %v", h.id, err)
@@ -284,7 +286,7 @@ func (h *host) start() {
 	var beat func()
 	beat = func() {
 		if h.life == life && h.member != nil {
-			if !h.member.Quiet() {
+			if !h.member.Quiet() && !h.stuck {
 				h.do(h.member.Tick)
 			}
 			h.w.at(h.w.now+tick, beat)
@@ -345,7 +347,7 @@ func (h *host) stop(how string) {
 	case "damage":
 		h.disk.damage()
 	case "wipe":
-		h.disk = newDisk(h.w, h, h.w.lazy)
+		h.disk, h.corrupt = newDisk(h.w, h, h.w.lazy), nil
 		h.disk.unclean = true
 	case "another disk": // of which the others tell it
 		h.disk, h.high, h.robbed = newDisk(h.w, h, h.w.lazy), 0, true
@@ -361,6 +363,10 @@ func (h *host) stop(how string) {
 // do has the member do something, and carries out what it wants.
 func (h *host) do(what func()) {
 	if h.w.fault != "" || h.member == nil {
+		return
+	}
+	if h.stuck {
+		h.waiting = append(h.waiting, what)
 		return
 	}
 	defer func() {
@@ -379,6 +385,9 @@ func (h *host) turn() {
 	if errors.Is(err, replica.ErrElsewhere) && (h.w.losses > 0 || h.astray) {
 		h.astray, h.only = false, false // it has heard from others
 		h.renew()
+		return
+	}
+	if h.failsOn(err) {
 		return
 	}
 	if err != nil {

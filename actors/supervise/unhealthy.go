@@ -49,7 +49,7 @@ func (t *Tree) Unhealthy(path string) (list []Unhealthy) {
 		h, received := &p.health, p.meter.received.Load()
 		down := p.down || p.again != nil
 		// The first message is the start, which may take long.
-		if stuck := received > 0 && received == h.received && p.meter.waiting.Load() > 0; down || stuck {
+		if stuck := received > 0 && received == h.received && p.meter.waiting.Load() > 0 || t.faults.Paused(id); down || stuck {
 			h.checks++
 		} else {
 			h.checks = 0

@@ -70,6 +70,8 @@ type ClusterNode struct {
 	Pinned []PinnedAgent `json:"pinned,omitempty"`
 	// DiskFull is set while the node refuses records for lack of disk space.
 	DiskFull *FullDisk `json:"diskFull,omitempty"`
+	// Problems keep the node from leading partitions, although it runs.
+	Problems []NodeProblem `json:"problems,omitempty"`
 	// ControllerOnly is set for a node that serves no clients and holds no replicas.
 	ControllerOnly bool `json:"controllerOnly,omitempty"`
 }
@@ -152,6 +154,9 @@ func (s ClusterStatus) Problems() (list []string) {
 	for _, n := range s.Nodes {
 		if n.DiskFull != nil {
 			list = append(list, fmt.Sprintf("the disk of node %s is full: %s", n.Name, n.DiskFull))
+		}
+		for _, p := range n.Problems {
+			list = append(list, fmt.Sprintf("on node %s, %s", n.Name, p.Text))
 		}
 	}
 	some := func(one, many string, names []string) {

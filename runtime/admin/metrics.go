@@ -142,6 +142,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	m := meter{to: to}
 	m.gauge(buildInfo, 1, st.Version, runtime.Version())
 	m.gauge(up, truth(st.Ready()), st.Node)
+	m.problems(st.Node, st.Problems)
 	m.gauge(insecure, truth(st.Insecure), st.Node)
 	m.access(st.Node, c.access, st.Audit)
 	m.gauge(writable, truth(st.Store.Writable), st.Node)

@@ -76,6 +76,9 @@ type Status struct {
 
 	DeadLetterQueues []DeadLetterQueue `json:"deadLetterQueues,omitempty"`
 
+	// Problems keep the node from leading partitions.
+	Problems []NodeProblem `json:"problems,omitempty"`
+
 	// Warnings are further Reasons, none of which blocks.
 	Warnings []Reason `json:"warnings,omitempty"`
 }
@@ -287,6 +290,9 @@ func (s Status) Reasons() []Reason {
 	}
 	if s.Failed != "" {
 		out = append(out, Reason{Part: "broker", State: agent.Failed, Reason: s.Failed, Blocks: true})
+	}
+	for _, p := range s.Problems {
+		out = append(out, p.reason())
 	}
 	if !s.Store.Writable {
 		out = append(out, Reason{Part: "store", State: agent.Failed, Reason: s.Store.Reason, Blocks: true})

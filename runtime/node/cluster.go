@@ -85,7 +85,7 @@ func (n *Node) Cluster() (admin.ClusterStatus, error) {
 		s.Nodes = append(s.Nodes, admin.ClusterNode{
 			Number: peer.Node, Name: nameOf(peer), Kafka: net.JoinHostPort(peer.Host, strconv.Itoa(int(peer.Port))), Rack: peer.Rack,
 			State: peer.State.String(), Reached: b.Reachable(image, peer.Node), Leaving: peer.Remove, Leaders: leads[peer.Node], Replicas: l.Replicas, Agents: l.Agents, Pinned: pinned,
-			DiskFull: fullDisk(b, peer.Node), ControllerOnly: peer.ControllerOnly,
+			DiskFull: fullDisk(b, peer.Node), Problems: problemsOf(b, peer.Node), ControllerOnly: peer.ControllerOnly,
 		})
 	}
 	return s, nil

@@ -388,6 +388,9 @@ func (n *Node) statusWith(kafka *admin.KafkaStatus) admin.Status {
 	}
 	s.Store.FreeBytes, s.Store.Badger = figures.Free, admin.Badger(figures.Badger)
 	s.Waiting, s.Fenced, s.Failed = n.waitsFor(), n.fencedOff(), n.failedBrokerActor()
+	if b := n.Broker(); b != nil {
+		s.Problems = problemsOf(b, b.Node())
+	}
 	s.Kafka, s.Audit = kafka, n.auditStatus()
 	s.DeadLetterQueues = n.deadLetters.Queues()
 	s.Warnings = slices.Concat(faultWarnings(n.chaos.Local), n.accessWarnings(), deadLetterWarnings(s.DeadLetterQueues))

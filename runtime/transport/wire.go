@@ -81,6 +81,7 @@ var wire = []codec{
 	packed[broker.Quorum](215),
 	packed[broker.QuorumIs](216),
 	plain[broker.DiskReport](230),
+	plain[broker.HealthReport](240),
 
 	packed[tunnel.Segment](500),
 }

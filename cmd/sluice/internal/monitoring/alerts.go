@@ -27,6 +27,8 @@ var alerts = []alert{
 		"Prometheus cannot scrape {instance}.", "Start the node. If it runs, see the error on Prometheus' targets page."},
 	{"SluiceNodeNotReady", warning, "sluice_ready == 0", "5m",
 		"Node {node} or one of its components cannot work.", "`sluice health` names the cause. A restart does not help a sink whose destination is down."},
+	{"SluiceNodeUnhealthy", critical, "sluice_node_unhealthy == 1", "1m",
+		"Node {node} runs, but cannot lead partitions: {cause}.", "`sluice cluster health` names the disk, actor or replica (docs/node-failures.md)."},
 	{"SluiceStoreNotWritable", critical, "sluice_store_writable == 0", "",
 		"Node {node} refuses records.", "Make room: trim or delete a topic, or grow the volume (docs/full-disk.md)."},
 	{"SluiceDiskFillingUp", warning, "predict_linear(sluice_store_free_bytes[1h], 6 * 3600) < 0", "30m",

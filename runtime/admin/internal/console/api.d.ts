@@ -164,6 +164,7 @@ export interface Status {
   audit?: AuditStatus;
   /** Those of this node that have a file. */
   deadLetterQueues?: DeadLetterQueue[];
+  problems?: NodeProblem[];
   warnings?: Reason[];
 }
 
@@ -1020,6 +1021,12 @@ export interface DeadLetterQueue {
   job?: DeadLetterJob;
 }
 
+export interface NodeProblem {
+  cause: string;
+  text: string;
+  blocks: boolean;
+}
+
 export interface ClusterTotals {
   /** without internal ones, like `partitions`, `bytes` and `writeRate` */
   topics: number;
@@ -1327,6 +1334,7 @@ export interface ClusterNode {
   pinned?: PinnedAgent[];
   /** Present while it refuses records for lack of space. */
   diskFull?: FullDisk;
+  problems?: NodeProblem[];
   /** It serves no clients and holds no replicas. */
   controllerOnly?: boolean;
 }

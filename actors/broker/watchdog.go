@@ -1,0 +1,225 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/backoff"
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/actors/txn"
+)
+
+// The causes of a Problem.
+const (
+	causeDisk   = "slow_disk"
+	causeDown   = "actor_down"
+	causeLoop   = "actor_crash_loop"
+	causeDamage = "damaged_replica"
+)
+
+const (
+	checkEvery = time.Second
+	// reportedLatency is the disk latency below which a healthy node reports nothing.
+	reportedLatency = slowLatency / slowRatio
+	// problemsMax bounds the problems of one cause that are named, and unfitMax the replicas in a
+	// report. With more of those the whole node counts as unfit.
+	problemsMax, unfitMax = 3, 1000
+	// probationResets is after how long a node's disk is forgiven.
+	probationResets = time.Hour
+)
+
+// probation is how long a node gets no leadership back after its disk has recovered: longer each
+// time, so that a disk which comes and goes does not move the leaders to and fro.
+var probation = backoff.Policy{Min: 10 * time.Second, Max: 10 * time.Minute}
+
+// watchdog takes leadership away from what is sick on this node, and knows what is on the others.
+// It uses no disk and no actor of this node, and so runs beside the broker in the tree.
+type watchdog struct {
+	*loop
+	b *Broker
+
+	// These belong to the loop.
+	disk      slowDisk
+	slowTimes int
+	lastSlow  time.Time
+
+	mu      sync.RWMutex
+	reports map[int32]heardHealth // also this node's own; a healthy node has none
+}
+
+type heardHealth struct {
+	HealthReport
+	at time.Time
+}
+
+func (w *watchdog) prepare(b *Broker) {
+	w.b, w.reports, w.loop = b, map[int32]heardHealth{}, newLoop("watchdog", func(in *incarnation) { w.every(in.ctx, checkEvery, w.check) })
+}
+
+func (w *watchdog) start() error { return w.Start(w.b.env.Tree, nil) }
+
+func (w *watchdog) stop(ctx context.Context) error {
+	w.Stop()
+	system := w.b.env.Tree.System()
+	system.Root.Stop(system.NewLocalPID(w.name))
+	return w.b.env.Tree.AwaitGone(ctx, w.name)
+}
+
+// check is one round. It acts and tells the others before it logs: the log may be on the stalled disk.
+func (w *watchdog) check() {
+	peers := w.b.leaders.peers()
+	report := HealthReport{Node: w.b.Node(), DiskLatency: w.b.env.Store.SampleLatency(len(peers) > 0)}
+	giveWay := w.checkDisk(&report, peers)
+	w.checkReplicas(&report, giveWay)
+	before := w.report(report.Node)
+	w.hear(report)
+	if report.notable() || before.notable() {
+		for _, node := range peers {
+			w.b.tell(node, report)
+		}
+	}
+	for _, p := range report.Problems {
+		if !slices.ContainsFunc(before.Problems, func(was Problem) bool { return was.Cause == p.Cause }) {
+			w.b.env.Log.Warn("node unhealthy", "cause", p.Cause, "problem", p.Text)
+		}
+	}
+	if len(report.Problems) == 0 && len(before.Problems) > 0 {
+		w.b.env.Log.Info("node healthy again")
+	}
+}
+
+func (w *watchdog) checkDisk(report *HealthReport, peers []int32) (giveWay bool) {
+	var others []time.Duration
+	for _, node := range peers {
+		others = append(others, w.report(node).DiskLatency)
+	}
+	was := w.disk.slow
+	giveWay, problem := w.disk.sample(report.DiskLatency, others)
+	if problem != "" {
+		report.add(causeDisk, problem)
+	}
+	if w.disk.slow && !was {
+		if w.slowTimes++; time.Since(w.lastSlow) > probationResets {
+			w.slowTimes = 0
+		}
+	}
+	if w.disk.slow {
+		w.lastSlow = time.Now()
+	}
+	report.Unfit, report.Probation = w.disk.slow, time.Since(w.lastSlow) < probation.Delay(w.slowTimes)
+	return giveWay
+}
+
+// checkReplicas has each replica give way whose disk, actor, coordinator or log is sick.
+func (w *watchdog) checkReplicas(report *HealthReport, slow bool) {
+	sick := map[string]supervise.Unhealthy{}
+	for _, a := range w.b.env.Tree.Unhealthy("broker") {
+		if !leadsPartitions(a.Path) {
+			continue
+		}
+		sick[a.Path] = a
+		cause := causeLoop
+		if a.Down {
+			cause = causeDown
+		}
+		report.add(cause, a.Path+" "+a.Why)
+	}
+	_, all := sick["broker"]
+	fit := w.fit
+	if latency := report.DiskLatency; slow {
+		fit = func(id partition.ID, node uint64) bool {
+			return w.fit(id, node) && slowRatio*w.report(int32(node)).DiskLatency <= latency
+		}
+	}
+	w.b.replicas(func(r partition.Ref) {
+		own, unfit := sick[r.PID().Id]
+		if len(sick) > 0 {
+			unfit = unfit || slices.ContainsFunc(actorsOn(r.ID()), func(path string) bool { return sick[path].Path != "" })
+		}
+		if damage := r.Check(partition.Checkup{Down: own.Down, Unfit: unfit || all || slow, Fit: fit}); damage != "" {
+			unfit = true
+			report.add(causeDamage, fmt.Sprintf("the replica of %s is damaged: %s", r.ID(), damage))
+		}
+		if unfit {
+			report.UnfitFor = append(report.UnfitFor, r.ID())
+		}
+	})
+	if all || len(report.UnfitFor) > unfitMax {
+		report.Unfit, report.UnfitFor = true, nil
+	}
+}
+
+// leadsPartitions says whether the leader of some partition needs the actor at path.
+func leadsPartitions(path string) bool {
+	kind, _, _ := strings.Cut(strings.TrimPrefix(path, "broker/"), "/")
+	return slices.Contains([]string{"broker", "partition", "controller", "group", "share", "txn"}, kind)
+}
+
+// actorsOn are the actors, besides its own, that work for the leader of a partition.
+func actorsOn(id partition.ID) []string {
+	switch id.Topic {
+	case metadataID.Topic:
+		return []string{"broker/controller"}
+	case groupTopic:
+		return []string{fmt.Sprint("broker/group/", id.Index), "broker/share/groups"}
+	case txn.Topic:
+		return []string{fmt.Sprint("broker/txn/", id.Index)}
+	}
+	return nil
+}
+
+func (w *watchdog) hear(m HealthReport) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if delete(w.reports, m.Node); m.notable() {
+		w.reports[m.Node] = heardHealth{m, time.Now()}
+	}
+}
+
+// report is the latest that a node has said. Another node's expires, in case the all-clear was lost.
+func (w *watchdog) report(node int32) HealthReport {
+	w.mu.RLock()
+	defer w.mu.RUnlock()
+	if r, ok := w.reports[node]; ok && (node == w.b.Node() || time.Since(r.at) < diskReportTTL) {
+		return r.HealthReport
+	}
+	return HealthReport{}
+}
+
+// fit says that nothing keeps node from taking over a partition from a sick leader.
+func (w *watchdog) fit(id partition.ID, node uint64) bool {
+	r := w.report(int32(node))
+	return !r.Unfit && !slices.Contains(r.UnfitFor, id) && !w.b.disks.isFull(int32(node))
+}
+
+// avoids says that node should not get a partition's leadership from a leader that works.
+func (w *watchdog) avoids(id partition.ID, node int32) bool {
+	return !w.fit(id, uint64(node)) || w.report(node).Probation
+}
+
+// Problems are what a node of the cluster, which may be this one, reports as wrong with itself.
+func (b *Broker) Problems(node int32) []Problem { return b.watchdog.report(node).Problems }
+
+func (r *HealthReport) notable() bool {
+	return r.DiskLatency >= reportedLatency || r.Probation || r.Unfit || len(r.Problems) > 0
+}
+
+// add names a problem, or counts it with the last one of its cause.
+func (r *HealthReport) add(cause, text string) {
+	named, last := 0, 0
+	for i, p := range r.Problems {
+		if p.Cause == cause {
+			named, last = named+1, i
+		}
+	}
+	if named == problemsMax {
+		r.Problems[last].More++
+		return
+	}
+	r.Problems = append(r.Problems, Problem{Cause: cause, Text: text, Unready: cause == causeDisk || cause == causeDown})
+}
