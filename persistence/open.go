@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
+	"strings"
 
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -266,6 +268,9 @@ func (ld *loader) examine(w testimony) error {
 			if err != nil {
 				return err
 			}
+			if several, _ := l.several(); several && ld.starting { // the node repairs these as it runs
+				more = slices.DeleteFunc(more, func(d Doubt) bool { return strings.HasSuffix(d.What, segmentMissing) })
+			}
 			doubts = append(doubts, more...)
 			if isRaft(l.gid, l.state) {
 				if more, err = l.examineIndexes(); err != nil {
@@ -280,6 +285,8 @@ func (ld *loader) examine(w testimony) error {
 	}
 	return nil
 }
+
+const segmentMissing = " is missing or truncated"
 
 // examine walks over all entries of l and says which are missing or point to
 // nothing; each is given to fn, which may be nil.
@@ -298,7 +305,7 @@ func (l *Log) examine(fn func(Entry)) (doubts []Doubt, err error) {
 	for from, end := l.Start(), l.Next(); from < end; {
 		_, err := l.entries(from, end, func(e Entry) bool {
 			if e.at.Segment != 0 && sizeOf(e.at.Segment) < e.at.Offset+int64(e.at.Bytes) {
-				doubts = append(doubts, Doubt{Log: l.name, First: e.Base, Next: e.Last + 1, What: l.segsOf(e.at.Segment).Path(e.at.Segment) + " is missing or truncated"})
+				doubts = append(doubts, Doubt{Log: l.name, First: e.Base, Next: e.Last + 1, What: l.segsOf(e.at.Segment).Path(e.at.Segment) + segmentMissing})
 			} else if fn != nil {
 				fn(e)
 			}

@@ -33,6 +33,10 @@ type Options struct {
 	// write is never asked to go on.
 	Fatal  func(error)
 	Faults Faults // nil in production
+	// KeepReplicated has Repair leave unreadable batches in a log that has other replicas, for
+	// the running node to replace. Otherwise such a log is truncated at the first of them, and the
+	// batches behind it may be the last good copies.
+	KeepReplicated bool
 	// SkipChild opens Badger in this process even after an unclean stop.
 	SkipChild bool
 	// BootID names the run of the machine; empty: the kernel's.

@@ -20,6 +20,7 @@ type loader struct {
 	committer *committer
 	tender    *tender
 	repairing bool
+	starting  bool // the store is being opened, not checked
 }
 
 // loadSequence finds the number of the newest transaction.

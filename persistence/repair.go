@@ -223,7 +223,11 @@ func (r *repair) mendLog(l *Log, v *survey, w testimony) error {
 	if err := r.adoptGeneration(l, v); err != nil {
 		return err
 	}
-	good, err := r.dropBad(l)
+	several, err := l.several()
+	if err != nil {
+		return err
+	}
+	good, err := r.dropBad(l, several && r.opt.KeepReplicated)
 	if err != nil {
 		return err
 	}
@@ -257,10 +261,7 @@ func (r *repair) mendLog(l *Log, v *survey, w testimony) error {
 		}
 	}
 	l.setEnd(end)
-	several, err := l.several()
 	switch {
-	case err != nil:
-		return err
 	case several:
 		err = r.mendSeveral(l)
 	case isRaft(l.gid, l.state):
@@ -274,6 +275,11 @@ func (r *repair) mendLog(l *Log, v *survey, w testimony) error {
 	}
 	if v.last.Segment == 0 {
 		v.last = pos
+	}
+	for _, e := range good { // the number of a missing segment is not used again
+		if !rewrittenSegment(e.at.Segment) {
+			v.last.Segment = max(v.last.Segment, e.at.Segment)
+		}
 	}
 	l.segs.Continue(v.last, true)
 	if err := l.segs.Begin(); err != nil {
@@ -372,12 +378,14 @@ func (n *renumbering) set(e Entry, inline []byte) error {
 }
 
 // dropBad deletes the entries whose batch cannot be read, and returns the
-// others.
-func (r *repair) dropBad(l *Log) (good []Entry, err error) {
+// others. With keep, only an entry that is itself damaged is deleted.
+func (r *repair) dropBad(l *Log, keep bool) (good []Entry, err error) {
 	var bad [][]byte
+	kept := Doubt{Log: l.name, What: "damaged batches are kept: the node replaces them from the other replicas once it runs"}
 	var buf []byte
 	err = l.scanStored(l.gen.Load(), 0, func(k, v []byte) error {
 		e, inline, err := decodeEntry(k, v)
+		replaceable := keep && err == nil
 		if err == nil && inline != nil && !whole(v) {
 			err = errors.New("checksum")
 		}
@@ -387,15 +395,25 @@ func (r *repair) dropBad(l *Log) (good []Entry, err error) {
 				buf = out
 			}
 		}
-		if err != nil {
+		switch {
+		case err == nil:
+		case !replaceable:
 			bad = append(bad, slices.Clone(k))
 			return nil
+		case e.Last < l.Start():
+		case kept.Next == 0:
+			kept.First, kept.Next = e.Base, e.Last+1
+		default:
+			kept.Next = e.Last + 1
 		}
 		good = append(good, e)
 		return nil
 	})
 	if err != nil {
 		return nil, err
+	}
+	if kept.Next > 0 {
+		r.doubts = append(r.doubts, kept)
 	}
 	for part := range slices.Chunk(bad, tendKeys) {
 		if err := r.queue.Do(&Write{Deletes: part}); err != nil {

@@ -78,7 +78,7 @@ func (s *Store) open(r *repair) error {
 		opt: s.opt, dir: s.dir, kv: s.kv, health: s.health, space: s.space, catalogue: s.catalogue, queue: s.queue,
 		committer: s.committer, witness: s.witness, tender: s.tender, loader: s.newLoader(), repair: r,
 	}
-	rc.loader.repairing = r != nil
+	rc.loader.repairing, rc.loader.starting = r != nil, true
 	err := rc.open()
 	s.openedAt, s.doubts = rc.openedAt, rc.doubts
 	return err

@@ -13,7 +13,10 @@ func newRepair() *cobra.Command {
 		Short: "Repair a damaged data directory, discarding what is lost",
 		Long: `Lists the records in the data directory DIR that may be lost. With --accept-loss it rebuilds
 the store from what is readable, so that the node can start again, and keeps the replaced
-files. An undamaged store is not changed. The node must be stopped.`,
+files. An undamaged store is not changed. The node must be stopped.
+
+Damaged batches of a partition that has other replicas are kept, and the node replaces them
+from those once it runs. If no replica has them intact, --truncate-replicas gives them up.`,
 		Example: `  sluice repair /var/lib/sluice
   sluice repair /var/lib/sluice --accept-loss`,
 		Args: cobra.ExactArgs(1),
@@ -21,8 +24,9 @@ files. An undamaged store is not changed. The node must be stopped.`,
 	form := cli.WithOutput(cmd)
 	datadir.WithKeyFile(cmd)
 	accept := cmd.Flags().Bool("accept-loss", false, "repair the store, discarding the records that are possibly lost")
+	truncate := cmd.Flags().Bool("truncate-replicas", false, "also truncate replicated partitions at their first damaged batch")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return datadir.Repair(cmd, *form, args[0], *accept)
+		return datadir.Repair(cmd, *form, args[0], *accept, *truncate)
 	}
 	return cmd
 }

@@ -30,6 +30,7 @@ func Check(cmd *cobra.Command, form, dir string) error {
 	}
 	if len(r.Doubts) > 0 {
 		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), copyHint)
+		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "on a cluster member, try to start the node first: it repairs damaged batches from the other replicas")
 		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "to continue with the remaining data: sluice repair %s --accept-loss\n", dir)
 		return &cli.ExitError{Code: cli.ExitDisk, Err: nil}
 	}

@@ -10,11 +10,12 @@ import (
 )
 
 // Repair reports the damage in dir and, if accept, rebuilds the store from what is left.
-func Repair(cmd *cobra.Command, form, dir string, accept bool) error {
+func Repair(cmd *cobra.Command, form, dir string, accept, truncate bool) error {
 	o, err := storeOptions(cmd, dir)
 	if err != nil {
 		return err
 	}
+	o.KeepReplicated = !truncate
 	r, err := persistence.Repair(dir, accept, o)
 	if err != nil && len(r.Doubts) == 0 {
 		return err
