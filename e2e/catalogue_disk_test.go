@@ -14,7 +14,6 @@ import (
 	"sync"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/sluicehq/sluice/e2e/tier"
 )
@@ -228,12 +227,7 @@ func TestCatalogueSlowAndHungFsync(t *testing.T) {
 	servesDespite(c.others(c.leader("orders", 0))[0], "500ms")
 	servesDespite(c.others(c.leader("orders", 0))[1], hung)
 	servesDespite(c.leader("orders", 0), "200ms")
-
-	// A leader keeps its partitions while its disk hangs, so they wait for the disk.
-	end := delay(c.leader("orders", 0), hung)
-	time.Sleep(3 * time.Second)
-	end()
-	tr.heals()
+	servesDespite(c.leader("orders", 0), hung)
 	tr.judge()
 	c.stopAll()
 }

@@ -132,10 +132,8 @@ func TestScrubRepairsDamageThatNobodyReads(t *testing.T) {
 	repaired := func(m *member) {
 		t.Helper()
 		until(t, m.name()+" is repaired", func() bool {
-			return sumOfMetric(m.is(), "sluice_scrub_damage_found_total{") > 0 && has(m, hit) && has(m, count-1) &&
-				sumOfMetric(m.is(), "sluice_scrub_damaged_ranges{") == 0
+			return sumOfMetric(m.is(), "sluice_scrub_damage_found_total{") > 0 && sumOfMetric(m.is(), "sluice_scrub_damaged_ranges{") == 0
 		})
-		c.awaitInSync(scrubTopic, 1, 3)
 	}
 	leader := c.leader(scrubTopic, 0)
 	follower, other := c.others(leader)[0], c.others(leader)[1]
@@ -143,17 +141,17 @@ func TestScrubRepairsDamageThatNobodyReads(t *testing.T) {
 	scrubFlip(t, leader.data, hit, 5000)
 	repaired(leader)
 
-	// While a replica is away, the damaged one is kept.
-	if times(0, 0, 1) > 0 {
-		other.stop()
-		until(t, "it is out of sync", func() bool {
-			topic, err := c.topic(c.admin(), scrubTopic)
-			return err == nil && len(topic.Partitions[0].ISR) == 2
-		})
-		scrubFlip(t, follower.data, hit, 5000)
-		until(t, "three passes have met the damage", func() bool { return sumOfMetric(follower.is(), "sluice_scrub_damage_found_total{") >= 3 })
-		other.start()
-		repaired(follower)
+	// While a replica is away, each of the others has the only good copy of a batch.
+	other.stop()
+	scrubFlip(t, follower.data, hit, 5000)
+	scrubFlip(t, leader.data, hit+1, 5000)
+	repaired(follower)
+	until(t, "the leader has met the second damage", func() bool { return sumOfMetric(leader.is(), "sluice_scrub_damage_found_total{") > 1 })
+	repaired(leader)
+	for _, m := range []*member{leader, follower} {
+		m.stop()
+		expectExit(t, 0, "", "check", m.data)
 	}
+	c.startAll()
 	scrubConsume(t, c.seeds(), count, framedValue)
 }

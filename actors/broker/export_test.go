@@ -19,7 +19,9 @@ func (b *Broker) StopFollowing() { b.follow.stop() }
 func (b *Broker) HoldMoves() (resume func()) { return b.Hold("reassignment") }
 
 // LookAtMoves does once what HoldMoves has stopped.
-func (b *Broker) LookAtMoves(ctx context.Context) { newShepherd(b, &incarnation{}).look(ctx) }
+func (b *Broker) LookAtMoves(ctx context.Context) {
+	newShepherd(b, &incarnation{Run: b.shepherd.Current()}).look(ctx)
+}
 
 func (b *Broker) loop(name string) *loop {
 	all := []*loop{b.registrar.loop, b.follow.loop, b.shepherd, b.scaler, b.leaders.loop, b.disks.loop}

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/txn"
+	"github.com/sluicehq/sluice/internal/service"
 )
 
 // The causes of a Problem.
@@ -23,7 +24,8 @@ const (
 )
 
 const (
-	checkEvery = time.Second
+	watchdogPath = "watchdog"
+	checkEvery   = time.Second
 	// reportedLatency is the disk latency below which a healthy node reports nothing.
 	reportedLatency = slowLatency / slowRatio
 	// problemsMax bounds the problems of one cause that are named, and unfitMax the replicas in a
@@ -40,10 +42,10 @@ var probation = backoff.Policy{Min: 10 * time.Second, Max: 10 * time.Minute}
 // watchdog takes leadership away from what is sick on this node, and knows what is on the others.
 // It uses no disk and no actor of this node, and so runs beside the broker in the tree.
 type watchdog struct {
-	*loop
-	b *Broker
+	service *service.Service
+	b       *Broker
 
-	// These belong to the loop.
+	// These belong to the service.
 	disk      slowDisk
 	slowTimes int
 	lastSlow  time.Time
@@ -58,16 +60,26 @@ type heardHealth struct {
 }
 
 func (w *watchdog) prepare(b *Broker) {
-	w.b, w.reports, w.loop = b, map[int32]heardHealth{}, newLoop("watchdog", func(in *incarnation) { w.every(in.ctx, checkEvery, w.check) })
+	w.b, w.reports, w.service = b, map[int32]heardHealth{}, service.New(watchdogPath, w.run)
 }
 
-func (w *watchdog) start() error { return w.Start(w.b.env.Tree, nil) }
+func (w *watchdog) start() error { return w.service.Start(w.b.env.Tree, nil) }
 
 func (w *watchdog) stop(ctx context.Context) error {
-	w.Stop()
+	w.service.Stop()
 	system := w.b.env.Tree.System()
-	system.Root.Stop(system.NewLocalPID(w.name))
-	return w.b.env.Tree.AwaitGone(ctx, w.name)
+	system.Root.Stop(system.NewLocalPID(watchdogPath))
+	return w.b.env.Tree.AwaitGone(ctx, watchdogPath)
+}
+
+func (w *watchdog) run(r *service.Run) {
+	for r.Proceed() {
+		w.check()
+		select {
+		case <-time.After(checkEvery): // a ticker would make up for a late check with an early one
+		case <-r.Ctx.Done():
+		}
+	}
 }
 
 // check is one round. It acts and tells the others before it logs: the log may be on the stalled disk.

@@ -15,11 +15,6 @@ func (n *Node) startScrub() {
 	}
 	n.scrub.Store(scrub.Start(scrub.Options{
 		Store: n.store, Log: n.opt.Log, Tree: n.tree, Interval: c.Interval, Rate: c.Rate,
-		Repair: func(log string, err error) {
-			if b := n.Broker(); b != nil {
-				b.RepairLog(log, err)
-			}
-		},
 	}))
 }
 

@@ -42,8 +42,6 @@ type Options struct {
 	Interval time.Duration
 	// Rate is in bytes a second.
 	Rate int64
-	// Repair is given a damaged log's name, again and again while the damage lasts.
-	Repair func(log string, err error)
 }
 
 // Stats are a Scrubber's counters since Start, and its stored progress.
@@ -217,11 +215,10 @@ func (s *Scrubber) damaged(log string, err *persistence.ErrDamaged, logged bool)
 		p.Damaged = append(p.Damaged, known)
 	}
 	s.count(func(st *Stats) { st.Found++ })
-	s.o.Repair(log, err)
 }
 
-// recheck forgets the damage that was repaired or deleted, and asks again for the repair
-// of the rest. It returns the pause that its reads have earned.
+// recheck forgets the damage that was repaired or deleted. The log reports the rest to
+// its partition again, as it does for every read. It returns the pause that its reads have earned.
 func (s *Scrubber) recheck() (pause time.Duration) {
 	before := len(s.progress.Damaged)
 	s.progress.Damaged = slices.DeleteFunc(s.progress.Damaged, func(d damage) bool {
@@ -231,9 +228,6 @@ func (s *Scrubber) recheck() (pause time.Duration) {
 		}
 		_, bytes, err := step(l, d.First, d.Next, 1)
 		pause += s.pause(bytes)
-		if errors.As(err, new(*persistence.ErrDamaged)) {
-			s.o.Repair(d.Log, err)
-		}
 		return err == nil
 	})
 	s.rechecked = time.Now()

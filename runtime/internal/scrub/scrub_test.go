@@ -2,7 +2,6 @@ package scrub_test
 
 import (
 	"bytes"
-	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
@@ -49,13 +48,13 @@ func filled(t *testing.T, dir string, keys *encryption.Keyring, logs ...string) 
 }
 
 // options read one batch a second.
-func options(s *persistence.Store, repair func(string, error)) scrub.Options {
-	return scrub.Options{Store: s, Log: quiet, Tree: servicetest.Tree(), Interval: interval, Rate: batchBytes, Repair: repair}
+func options(s *persistence.Store) scrub.Options {
+	return scrub.Options{Store: s, Log: quiet, Tree: servicetest.Tree(), Interval: interval, Rate: batchBytes}
 }
 
 func TestScrubKeepsItsRateAndResumes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := options(filled(t, t.TempDir(), nil, "a", "b"), func(log string, err error) { t.Errorf("%s: %v", log, err) })
+		o := options(filled(t, t.TempDir(), nil, "a", "b"))
 		o.Interval = 2 * interval
 		s := scrub.Start(o)
 		time.Sleep(o.Interval + 10700*time.Millisecond)
@@ -67,7 +66,7 @@ func TestScrubKeepsItsRateAndResumes(t *testing.T) {
 		s = scrub.Start(o)
 		defer s.Stop()
 		time.Sleep(interval)
-		if after := s.Stats(); before.Bytes+after.Bytes != 2*(8*batchBytes+100) || after.Passes != 1 || after.Running || after.Completed.IsZero() {
+		if after := s.Stats(); before.Bytes+after.Bytes != 2*(8*batchBytes+100) || before.Found+after.Found > 0 || after.Passes != 1 || after.Running || after.Completed.IsZero() {
 			t.Errorf("before the restart %+v, after it %+v", before, after)
 		}
 	})
@@ -95,12 +94,8 @@ func scrubDamage(t *testing.T, keys *encryption.Keyring) {
 
 	var mu sync.Mutex
 	var found [][2]int
-	o := options(store, func(log string, err error) {
-		var d *persistence.ErrDamaged
-		if !errors.As(err, &d) || log != "channel/a1/c1" {
-			t.Errorf("%s: %v", log, err)
-			return
-		}
+	o := options(store)
+	store.FindLog("channel/a1/c1").OnDamage(func(d *persistence.ErrDamaged) {
 		mu.Lock()
 		defer mu.Unlock()
 		if r := [2]int{int(d.Doubts[0].First), int(d.Doubts[0].Next)}; !slices.Contains(found, r) {
@@ -127,7 +122,7 @@ func scrubDamage(t *testing.T, keys *encryption.Keyring) {
 func TestScrubLeavesAnEmptyStoreAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		store := filled(t, t.TempDir(), nil)
-		before, s := store.Sequence(), scrub.Start(options(store, nil))
+		before, s := store.Sequence(), scrub.Start(options(store))
 		time.Sleep(2*interval + time.Second)
 		if s.Stop(); s.Stats().Passes != 2 || store.Sequence() != before {
 			t.Errorf("%d transactions: %+v", store.Sequence()-before, s.Stats())
@@ -137,7 +132,7 @@ func TestScrubLeavesAnEmptyStoreAlone(t *testing.T) {
 
 func TestAKilledScrubIsRestartedAndCompletesItsPass(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := options(filled(t, t.TempDir(), nil, "a"), nil)
+		o := options(filled(t, t.TempDir(), nil, "a"))
 		s := scrub.Start(o)
 		defer s.Stop()
 		time.Sleep(interval + 2500*time.Millisecond)
