@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -339,4 +340,42 @@ func TestAKafkaChannelWithoutAClusterEndsInOrder(t *testing.T) {
 	taker.Close()
 	n.Stop(ref.PID())
 	spec.Remote.AwaitEnd()
+}
+
+// panicsOnce is a log whose first line with a text panics.
+type panicsOnce struct {
+	text string
+	once sync.Once
+}
+
+func (p *panicsOnce) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), p.text) {
+		p.once.Do(func() { panic("planted") })
+	}
+	return len(line), nil
+}
+
+func TestAPanicWhileATopicIsReadRestartsTheChannelAndLosesNothing(t *testing.T) {
+	tier.Long(t)
+	t.Parallel() // it waits for the first consumer's session to time out
+	c := newCluster(t)
+	if err := c.client().ProduceSync(t.Context(), &kgo.Record{Topic: "flume-channel", Value: []byte("no Flume event")}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	n := channeltest.Open(t, t.TempDir())
+	defer n.Close()
+	settings := topologies.SettingsOf(kinds.Channel, "kafka", map[string]string{"kafka.bootstrap.servers": c.servers})
+	remote, err := channel.NewRemote(settings, nil, slog.New(slog.NewTextHandler(&panicsOnce{text: "offset="}, nil)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	ref := n.Spawn(&channel.Spec{Agent: "a1", Name: "c1", Capacity: channel.RemoteCapacity, Remote: remote})
+	k := take(t, n, ref)
+	defer k.close()
+	if body, _ := k.one(false); body != "no Flume event" {
+		t.Errorf("took %q", body)
+	}
+	if p, err := n.Tree.Get(ref.PID().Id); err != nil || p.Reason != "planted" {
+		t.Errorf("got %+v, %v; want the channel restarted for the panic", p, err)
+	}
 }

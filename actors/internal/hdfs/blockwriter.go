@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/sluicehq/sluice/actors/internal/pb"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // blockWriter writes one block, through as many pipelines as that takes. The lock of its
@@ -102,6 +103,9 @@ func (w *blockWriter) recover(ctx context.Context, stage uint64, retried *bool) 
 // dropCulprit takes the DataNode that broke the pipeline out of the block. If all are alive
 // and none is blamed, as after a dropped connection, they get one more try.
 func (w *blockWriter) dropCulprit(ctx context.Context, cause error, retried *bool) error {
+	if _, panicked := errors.AsType[*task.Failure](cause); panicked {
+		return cause // no DataNode is to blame
+	}
 	culprit := w.client.culprit(ctx, &w.block, cause)
 	if culprit == nil {
 		if !*retried {

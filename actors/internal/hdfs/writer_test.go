@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/internal/pb"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // fakeCluster holds one file. The first DataNode of a pipeline acts for all of them.
@@ -280,5 +281,22 @@ func TestRewindDropsOnlyUnsentBytes(t *testing.T) {
 	}
 	if err := errors.Join(err, w.Close(ctx)); err != nil || string(f.durable()) != "sent,kept," {
 		t.Errorf("got %q, %v", f.durable(), err)
+	}
+}
+
+func TestAPanicWhileReadingAcksFailsTheFileAndBlamesNoDataNode(t *testing.T) {
+	_, c := startCluster(t)
+	ctx := t.Context()
+	w, err := c.Create(ctx, "/f")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := errors.Join(w.Write(ctx, []byte("synced")), w.Sync(ctx, 6)); err != nil {
+		t.Fatal(err)
+	}
+	w.last.pipe.conn.in = nil
+	err = errors.Join(w.Write(ctx, []byte("lost")), w.Sync(ctx, 10))
+	if _, panicked := errors.AsType[*task.Failure](err); !panicked || c.Excluded() != 0 {
+		t.Errorf("got %v with %d DataNodes excluded, want the panic and none", err, c.Excluded())
 	}
 }

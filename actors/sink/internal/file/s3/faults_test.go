@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"io"
 	"maps"
 	"net/http"
@@ -345,4 +346,22 @@ func TestAShorterCopyOfAFileDoesNotPassForIt(t *testing.T) {
 	r.write("two")
 	r.close()
 	r.expect("one", "one", "two")
+}
+
+func TestAPanicInTheUploadOfAPartIsTheSinks(t *testing.T) {
+	r := newRig(t, fakeBucket(t))
+	panics := make(chan any, 1)
+	r.onPanic = func(reason any, _ []byte) { panics <- reason }
+	r.wrap = func(next http.RoundTripper) http.RoundTripper {
+		return roundTripper(func(q *http.Request) (*http.Response, error) {
+			if q.URL.Query().Has("partNumber") {
+				panic("planted")
+			}
+			return next.RoundTrip(q)
+		})
+	}
+	r.start().write(large(), "rolls the file")
+	if reason := <-panics; fmt.Sprint(reason) != "planted" {
+		t.Errorf("the sink is restarted for %v, want the planted panic", reason)
+	}
 }

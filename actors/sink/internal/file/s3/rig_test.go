@@ -33,6 +33,7 @@ type rig struct {
 	unconditional   bool
 	wrap            func(http.RoundTripper) http.RoundTripper
 	admit           func(int) error
+	onPanic         func(any, []byte)
 	cipher          *encryption.Cipher // of the staging files
 	sink            api.Durable
 
@@ -86,7 +87,7 @@ func (r *rig) startAs(verifyOnly bool) *rig {
 	r.t.Helper()
 	s, err := file.HDFS(r.open)(topologies.SettingsOf(kinds.Sink, "hdfs", r.properties), api.Env{
 		Log: slog.New(slog.NewTextHandler(r, nil)), State: maps.Clone(r.state), Keep: r.keep, Replays: true, Counters: &api.Counters{},
-		StagingDir: r.staging, StagingCipher: r.cipher, AdmitStaging: r.admit, VerifyOnly: verifyOnly,
+		StagingDir: r.staging, StagingCipher: r.cipher, AdmitStaging: r.admit, VerifyOnly: verifyOnly, OnPanic: r.onPanic,
 	})
 	if err != nil {
 		r.t.Fatal(err)
