@@ -30,6 +30,8 @@ type Actor struct {
 
 // Receive is the table of contents of the actor.
 func (a *Actor) Receive(ctx actor.Context) {
+	a.receiving.Lock()
+	defer a.receiving.Unlock()
 	switch ctx.Message().(type) {
 	case *actor.Started:
 		a.pid.Store(ctx.Self())

@@ -41,6 +41,7 @@ func (r Ref) Check(c Checkup) (damage string) {
 		for _, x := range p.inbox.takeAppends() {
 			p.refuse(x, errDown)
 		}
+		p.releaseProducers()
 		if p.downChecks++; p.downChecks <= wakeUps {
 			p.wakeFollowers()
 		}
@@ -54,6 +55,22 @@ func (r Ref) Check(c Checkup) (damage string) {
 }
 
 var errDown = fmt.Errorf("%w: its replica is down", ErrNotLeader)
+
+// releaseProducers answers the appends that an actor had proposed when it went down, so that their
+// producers turn to the next leader. They stay in their lists, which the actor may come back to.
+func (p *part) releaseProducers() {
+	if !p.receiving.TryLock() {
+		return // it is stuck in the middle of a turn
+	}
+	defer p.receiving.Unlock()
+	for _, x := range slices.Concat(p.pending, p.repeats, p.doubted, p.open, p.taken.appends) {
+		if x != nil && x.Done != nil && !x.released {
+			waiting := &pending{Append: x.Append}
+			x.Batch, x.Done, x.released = slices.Clone(x.Batch), func(Appended) {}, true
+			p.refuse(waiting, ErrInterrupted)
+		}
+	}
+}
 
 // wakeFollowers has the others elect a leader, if this replica was it: a quiescent group does
 // not miss it otherwise.

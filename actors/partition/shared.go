@@ -62,6 +62,7 @@ type pending struct {
 	base, end record.Offset
 	epoch     int32
 	index     uint64 // of its entry, once it is open; 0: not known
+	released  bool   // it was answered while the actor was down
 	opened    int    // the tick at which its term ended
 }
 
