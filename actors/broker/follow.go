@@ -313,6 +313,13 @@ func (b *Broker) startPartition(image *controller.Image, t *controller.Topic, in
 	lost := b.env.Exchange != nil && (me.Since > p.Created || p.Moved) && !logs()[partition.LogName(t.ID, index)]
 	env.Unclean = lost || b.registrar.stale.Load() && b.registrar.had(image, b.env.Settings.Node, b.env.Incarnation, p.Created)
 	env.Only = func() bool { return b.only(env.ID) }
+	id := env.ID
+	env.Assigned = func() []uint64 {
+		if _, p := b.described(id); p != nil {
+			return raftIDs(p.Nodes())
+		}
+		return nil
+	}
 	return partition.Start(b.under, env)
 }
 

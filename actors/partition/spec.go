@@ -37,6 +37,9 @@ type Env struct {
 	// Only says whether no other node has a replica, whatever the log says; nil: one
 	// may. It must not block.
 	Only func() bool
+	// Assigned lists the nodes that have a replica or are getting one, by the metadata. It
+	// may be nil, and must not block.
+	Assigned func() []uint64
 	// Leads is told of each change of the leader or its epoch; 0: none is known.
 	// It must not block.
 	Leads func(r Ref, leader uint64, epoch int32)

@@ -173,7 +173,7 @@ func (m *Member) hellos() {
 		return
 	}
 	g.all = false
-	for _, id := range m.others() {
+	for _, id := range m.contacts() {
 		m.sayHello(id, hello{echo: g.heard[id].session})
 	}
 	m.weigh() // a voter may be the only one

@@ -228,7 +228,7 @@ func (m *Member) inTurn() (turn int, ok bool) {
 // reachable notes that a node is there again, perhaps another life of it.
 func (m *Member) reachable(id uint64) {
 	delete(m.still.down, id)
-	if slices.Contains(m.others(), id) {
+	if slices.Contains(m.contacts(), id) {
 		m.wake()
 		m.sayHello(id, hello{echo: m.greeting.heard[id].session})
 	}

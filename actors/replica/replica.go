@@ -67,6 +67,9 @@ type Config struct {
 	// Only says whether nobody else has a replica, whatever the log says; nil: others
 	// may. It is asked whenever that matters, and does not block.
 	Only func() bool
+	// Assigned lists the nodes that should have a replica, whatever the log says; nil: only
+	// the log knows. It must not block.
+	Assigned func() []uint64
 	// Paused says that another member refuses records for now, so a leader does not
 	// send it its backlog; nil: none does. It must not block.
 	Paused func(id uint64) bool
@@ -421,6 +424,7 @@ func (m *Member) Tick() {
 		return
 	}
 	m.tickRaft()
+	m.tickSeek()
 	if m.conf.First && m.term == 0 {
 		m.greeting.all = true // who was not there yet has not heard the last hello
 	}
