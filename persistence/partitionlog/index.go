@@ -28,6 +28,8 @@ type Index struct {
 	start record.Offset
 	bytes int64
 	rough bool // a trim has cut the first line
+	// oldest is the batch at which Retain stopped last; zero: it is not known.
+	oldest oldest
 }
 
 // line tells of the batches in [base, next).
@@ -141,6 +143,7 @@ func (x *Index) Recount(l Reader, from, to record.Offset) error {
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	x.oldest = oldest{}
 	for _, f := range fresh {
 		i := slices.IndexFunc(x.lines, func(l line) bool { return l.base == f.base && l.next == f.next })
 		if i >= 0 { // else it was trimmed or grew meanwhile

@@ -50,6 +50,9 @@ func (x *Index) Retain(l Reader, r Retention, hw record.Offset, now int64) (reco
 		err := l.Entries(max(start, at.base), func(e persistence.Entry) bool {
 			gone := r.expired(e.MaxTime, at.added, now) || int64(e.Bytes) <= excess
 			if e.Last >= min(at.next, hw) || !gone {
+				x.mu.Lock()
+				x.oldest = oldest{start, int64(e.Bytes), e.MaxTime}
+				x.mu.Unlock()
 				return false
 			}
 			start = e.Last + 1
@@ -61,6 +64,23 @@ func (x *Index) Retain(l Reader, r Retention, hw record.Offset, now int64) (reco
 		}
 	}
 	return start, nil
+}
+
+// oldest is the first batch of a log that starts at start.
+type oldest struct {
+	start          record.Offset
+	bytes, maxTime int64
+}
+
+// Due says, without reading, whether Retain could move the start of the log.
+func (x *Index) Due(r Retention, start record.Offset, now int64) bool {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	o := x.oldest
+	if len(x.lines) == 0 || o.bytes == 0 || o.start != start || x.rough {
+		return true
+	}
+	return r.expired(o.maxTime, x.lines[0].added, now) || r.Bytes >= 0 && o.bytes <= x.bytes-r.Bytes
 }
 
 func (r Retention) expired(maxTime, added, now int64) bool {

@@ -98,9 +98,16 @@ func (w *world) retain(set map[string]string) error {
 			return err
 		}
 	}
+	was := w.log.Start()
+	due := w.index.Due(r, was, w.now)
 	start, err := w.index.Retain(&w.log, r, hw, w.now)
-	if err != nil {
+	switch {
+	case err != nil:
 		return err
+	case start > was && !due:
+		return fmt.Errorf("retention was not due, and moves the start from %d to %d", was, start)
+	case start == was && hw == w.log.next && w.index.Size() > 0 && w.index.Due(r, was, w.now):
+		return fmt.Errorf("retention keeps the start at %d, and is due again at once", was)
 	}
 	w.trim(start)
 	w.say("begins at %d", start)
