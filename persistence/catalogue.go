@@ -18,7 +18,8 @@ type catalogue struct {
 
 	// openMu: one log is opened or deleted at a time. The policy and the state prefixes of
 	// a log change only under it.
-	openMu sync.Mutex
+	openMu    sync.Mutex
+	creations creations
 
 	mu      sync.Mutex // no other lock is taken under it
 	logs    map[string]*Log
@@ -35,40 +36,28 @@ func (c *catalogue) OpenLog(name string, o LogOptions) (*Log, error) {
 	if o.Flush == (Policy{}) {
 		o.Flush = c.opt.Flush
 	}
+	x := &creation{name: name, options: o}
+	c.creations.add(x)
 	c.openMu.Lock()
 	defer c.openMu.Unlock()
-	l, gid := c.byName(name), c.unusedGID()
-	if l != nil {
-		gid = l.gid
+	if !x.served {
+		c.create(c.creations.take(x))
 	}
-	state := o.statePrefixes(gid)
-	same := l != nil && l.flush == o.Flush && slices.EqualFunc(l.state, state, bytes.Equal)
-	if same {
+	l := c.byName(name)
+	if l == nil && x.err == nil { // deleted meanwhile, or a request for the same name failed
+		c.create([]*creation{x})
+		l = c.byName(name)
+	}
+	if x.err != nil {
+		return nil, x.err
+	}
+	state := o.statePrefixes(l.gid)
+	if l.flush == o.Flush && slices.EqualFunc(l.state, state, bytes.Equal) {
 		return l, nil
 	}
-	r := registration{name: name, flush: o.Flush, state: state}
-	if l != nil {
-		if err := c.queue.change(l, r); err != nil {
-			return nil, fmt.Errorf("open log %s: %w", name, err)
-		}
-		return l, nil
-	}
-	l, err := c.newLog(gid, r, !o.Raft)
-	if err != nil {
-		return nil, fmt.Errorf("create log %s: %w", name, err)
-	}
-	l.fresh = true
-	w := &Write{Sets: []KV{{registryKey(gid), r.encode()}}}
-	if o.Unclean {
-		w.Sets = append(w.Sets, KV{l.uncleanKey(), []byte("the replica was recreated empty and has lost its entries")})
-	}
-	if p := l.segs.End(); p.Segment != 0 {
-		w.Sets = append(w.Sets, KV{logKey(gid, 'p'), appendPosition(nil, p)})
-	}
-	if err := c.queue.Do(w); err != nil {
+	if err := c.queue.change(l, registration{name: name, flush: o.Flush, state: state}); err != nil {
 		return nil, fmt.Errorf("open log %s: %w", name, err)
 	}
-	c.add(l)
 	return l, nil
 }
 

@@ -78,3 +78,10 @@ func (s *Store) FlattenWhileClosingForTest() error {
 }
 
 var PurgeDueForTest = purgeDue
+
+// CreationsForTest counts the calls of OpenLog that wait for their turn.
+func (s *Store) CreationsForTest() int {
+	s.catalogue.creations.mu.Lock()
+	defer s.catalogue.creations.mu.Unlock()
+	return len(s.catalogue.creations.waiting)
+}

@@ -77,6 +77,7 @@ func (l *Log) keep(p *part) {
 	b := l.bundleLast
 	if b == nil || b.bytes+w.size > lazyBytes || len(b.entries) > txnKeys/2 || w.cuts() {
 		l.bundles++
+		l.queue.unflushed.add(l)
 		b = &bundle{log: l, number: l.bundles}
 		if l.bundleLast == nil {
 			l.bundleFirst = b
@@ -140,7 +141,9 @@ func (l *Log) indexed(b *bundle) {
 	}
 	l.lazyMu.Lock()
 	defer l.lazyMu.Unlock()
-	l.indexedUpTo = max(l.indexedUpTo, b.number)
+	if l.indexedUpTo = max(l.indexedUpTo, b.number); l.indexedUpTo >= l.bundles {
+		l.queue.unflushed.remove(l)
+	}
 	n, _ := slices.BinarySearch(l.unsyncedOf, b.number+1)
 	if n > 0 {
 		l.unsynced = append(l.unsynced[:0:0], l.unsynced[n:]...)
@@ -227,7 +230,7 @@ func (l *Log) awaitSync(q *writeQueue) {
 func (q *writeQueue) flushLazy() error {
 	q.mu.Lock()
 	var waits []chan error
-	for _, l := range q.lazies {
+	for _, l := range q.unflushed.list() {
 		if l.waits() && q.health.refusal() == nil {
 			done := make(chan error, 1)
 			waits = append(waits, done)

@@ -22,10 +22,12 @@ type writeQueue struct {
 	// highBefore is high as it was when the store was opened.
 	highBefore int64
 
+	unflushed unflushedSet
+
 	// mu also guards the queue in each Log.
 	mu     sync.Mutex
 	inTime sync.Cond // a log's late count is less; its lock is mu
-	lazies []*Log
+	lazies lazySet
 	writes uint64 // handed over so far, in all runs
 	outbox []item // for the committer; empty whenever mu is free
 }
@@ -60,7 +62,7 @@ func (q *writeQueue) close() bool {
 		q.mu.Unlock()
 		return false
 	}
-	for _, l := range q.lazies {
+	for _, l := range q.lazies.all {
 		l.flushDue = true
 		q.schedule(l)
 	}
@@ -160,7 +162,7 @@ func (q *writeQueue) refuse(l *Log) {
 func (q *writeQueue) unregister(l *Log) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.dropLazy(l)
+	q.lazies.remove(l)
 }
 
 // change has l go by another flush policy and other prefixes of state, while it may
@@ -191,6 +193,9 @@ func (q *writeQueue) change(l *Log, to registration) error {
 		l.flush = was
 	} else {
 		l.flush, l.state = to.flush, to.state
+		if q.lazies.byGID[l.gid] == l {
+			q.lazies.add(l)
+		}
 	}
 	l.leaving = !l.flush.lazy()
 	q.settle(l)
@@ -202,27 +207,22 @@ func (q *writeQueue) change(l *Log, to registration) error {
 func (q *writeQueue) settle(l *Log) {
 	if l.leaving && l.first == nil {
 		l.leaving = false
-		q.dropLazy(l)
+		q.lazies.remove(l)
 	}
 }
 
 // addLazy lists l if its policy is lazy; q.mu is held.
 func (q *writeQueue) addLazy(l *Log) {
-	q.dropLazy(l)
 	if l.flush.lazy() {
-		q.lazies = append(q.lazies, l)
+		q.lazies.add(l)
 	}
-}
-
-func (q *writeQueue) dropLazy(l *Log) {
-	q.lazies = slices.DeleteFunc(q.lazies, func(o *Log) bool { return o == l })
 }
 
 // lazyEnds returns the next offsets of as many lazy logs as the witness has room for.
 func (q *writeQueue) lazyEnds() (ends []logEnd) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for _, l := range q.lazies[:min(len(q.lazies), endsMax)] {
+	for _, l := range q.lazies.all[:min(len(q.lazies.all), endsMax)] {
 		ends = append(ends, logEnd{l.gid, l.handed})
 	}
 	return ends
@@ -236,7 +236,7 @@ func (q *writeQueue) whileFlushed(fn func()) error {
 		q.mu.Unlock()
 		return err
 	}
-	lazies := slices.Clone(q.lazies)
+	lazies := slices.Clone(q.lazies.all)
 	flushed := make(chan error, len(lazies))
 	for _, l := range lazies {
 		l.strict++

@@ -313,7 +313,7 @@ func (q *writeQueue) joinLogs(w *Write) {
 		join(w.behind)
 		w.segs = true
 	}
-	if len(q.lazies) == 0 {
+	if len(q.lazies.all) == 0 {
 		return
 	}
 	for _, t := range w.Trims {
@@ -321,11 +321,7 @@ func (q *writeQueue) joinLogs(w *Write) {
 			join(t.Log)
 		}
 	}
-	for _, l := range q.lazies {
-		if l.ownsAny(w) {
-			join(l)
-		}
-	}
+	q.lazies.owners(w, join)
 	w.segs = len(w.parts) > 0 && (w.segs || len(w.Appends) == 0)
 }
 
