@@ -72,6 +72,9 @@ func (a *Actor) start() {
 	if err != nil {
 		panic(fmt.Errorf("open %s: %w", a.ID, err))
 	}
+	if a.Exchange != nil {
+		a.Exchange.Remind(a.group())
+	}
 	a.watch.wake()
 	a.abandon(&a.taken, ErrInterrupted)
 }
@@ -95,7 +98,7 @@ func (a *Actor) openMember(c *core, applied uint64) (*replica.Member, error) {
 		ID: a.Node, Group: a.group(), Founders: a.Founders, Log: log, Applied: applied, Records: records,
 		Snapshot: c.snapshot, Unclean: a.Unclean, AcceptLoss: accepted || log.Lazy() && !a.Unclean, Only: a.only, Unused: log.Unused, First: a.Founders[0] == a.Node, Logger: a.Log,
 		Paused: func(id uint64) bool { return a.paused(id) || c.holdsBack(id) }, Unfit: a.unfit.Load, Unreadable: a.unreadable,
-		Assigned: a.Assigned,
+		Assigned: a.Assigned, Crowded: a.Exchange.Crowded,
 	})
 }
 
@@ -203,7 +206,14 @@ func (a *Actor) drive() {
 
 // rest has the exchange send no ticks while there is nobody to wait for.
 func (a *Actor) rest() {
-	if a.Exchange == nil || a.resting == !a.core.wantsTime() {
+	if a.Exchange == nil {
+		return
+	}
+	if following := a.core.lead != 0 && !a.core.leads; following != a.following {
+		a.following = following
+		a.Exchange.Follows(a.group(), following)
+	}
+	if a.resting == !a.core.wantsTime() {
 		return
 	}
 	a.resting = !a.resting

@@ -93,7 +93,9 @@ func (c *core) note() {
 	} else {
 		clear(c.contacts)
 	}
-	c.status.Store(n)
+	if was := c.status.Swap(n); c.leads && c.isrChanged != nil && !slices.Equal(was.isr(), n.isr()) {
+		c.isrChanged()
+	}
 	if c.unclean && !s.Unclean {
 		c.slog.Info("replica caught up with the leader", "partition", c.id.String())
 	}

@@ -18,6 +18,8 @@ type shared struct {
 	slog *slog.Logger
 	// tell is told of each change of the leader; nil: nobody wants to know.
 	tell func(leadership)
+	// isrChanged is told of each change of a leader's ISR; it may be nil, too.
+	isrChanged func()
 
 	config atomic.Pointer[Config]
 	index  atomic.Pointer[partitionlog.Index]

@@ -43,6 +43,8 @@ type Env struct {
 	// Leads is told of each change of the leader or its epoch; 0: none is known.
 	// It must not block.
 	Leads func(r Ref, leader uint64, epoch int32)
+	// ISRChanged is told when the ISR of a replica that leads has changed. It must not block.
+	ISRChanged func(Ref)
 	// Disks tells which other nodes are full; nil: none is known to be.
 	Disks Disks
 	// Throttle limits what is sent to followers that are not in sync; nil: nothing does.
@@ -108,6 +110,7 @@ type part struct {
 	resting bool // the exchange has been told that no ticks are needed
 	// elsewhere: with who the members are, see replica.ErrElsewhere.
 	elsewhere bool
+	following bool // the exchange has been told that another node leads
 	refilled  bool // the log was made anew, and no leader has brought it up to date yet
 }
 
@@ -139,6 +142,9 @@ func Start(ctx Spawner, env Env) (Ref, error) {
 		p.shared.tell = func(at leadership) { env.Leads(Ref{p}, at.node, at.epoch) }
 	}
 	p.memory = producerMemory{pool: env.ProducerMemory, lease: env.ProducerMemory.Lease()}
+	if env.ISRChanged != nil {
+		p.isrChanged = func() { env.ISRChanged(Ref{p}) }
+	}
 	p.inbox.init()
 	p.life, p.endLife = context.WithCancel(context.Background())
 	name := "partition/" + env.ID.String()
@@ -179,8 +185,10 @@ func (p *part) group() replica.Group { return replica.GroupOf(p.TopicID, p.ID.In
 func (p *part) joinExchange() {
 	leave := p.Exchange.Join(p.group(), p.deliver)
 	joined := func(*Actor) {
-		p.leave, p.resting = leave, false
+		p.leave, p.resting, p.following = leave, false, false
 		p.Exchange.Rest(p.group(), false) // a turn may have come between
+		p.Exchange.Follows(p.group(), false)
+		p.Exchange.Remind(p.group())
 	}
 	if wake, err := p.inbox.call(call{do: joined, fail: func(error) { leave() }}); err == nil {
 		p.wake(wake)

@@ -14,7 +14,7 @@ import (
 // forgotten, what retention does not want is given back, and what was superseded
 // is left out.
 func (a *Actor) tend() {
-	a.timer.Reset(a.tendEvery())
+	a.timer.Reset(aligned(a.tendEvery()))
 	now := a.clock.Wall()
 	if a.full != nil {
 		_ = a.admit(a.Priority, 0) // restarts the replica if there is room
@@ -25,6 +25,12 @@ func (a *Actor) tend() {
 	// An injected clock shift may postpone deletions, but must never cause one.
 	a.retain(now.Add(min(0, a.Tree.Faults().ClockOffset())))
 	a.compact(now)
+}
+
+// aligned shortens every by up to a fortieth, so that the timers of many partitions fire together.
+// Waking a thread for each costs an idle node more than the checks do.
+func aligned(every time.Duration) time.Duration {
+	return every - time.Duration(time.Now().Add(every).UnixNano())%max(every/40, 1)
 }
 
 // setMin is by how much the clock must have been set to matter for producers.
@@ -49,7 +55,7 @@ func (a *Actor) retain(now time.Time) {
 	r := a.config.Load().retention()
 	index, log, hw := a.index.Load(), a.log.Load(), a.core.view.hw
 	unlimited := r.Bytes == partitionlog.Unlimited && r.Age == partitionlog.Unlimited
-	if a.tending || unlimited || index.Size() == 0 || !a.core.view.leading {
+	if a.tending || unlimited || index.Size() == 0 || !a.core.view.leading || !index.Due(r, log.Start(), now.UnixMilli()) {
 		return
 	}
 	a.tending = true

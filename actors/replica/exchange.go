@@ -39,17 +39,16 @@ type Exchange struct {
 	pumps   sync.WaitGroup
 	stop    chan struct{}
 	ticks   atomic.Int64
+	ticker  ticker
+
+	// linkMu orders what members are told of peers that come and go. It is taken before mu.
+	linkMu sync.Mutex
+	down   map[uint64]bool // by peer; empty until Up or Down is called
 
 	lineage lineage
 	figures struct {
 		frames, messages, dropped, refused, stale atomic.Int64
 	}
-}
-
-// joined is a member that takes messages.
-type joined struct {
-	deliver func(*raftpb.Message)
-	resting atomic.Bool
 }
 
 // Figures are what an exchange has counted.
@@ -67,7 +66,7 @@ func NewExchange(self uint64, n Network, log *slog.Logger) *Exchange {
 	}
 	return &Exchange{
 		self: self, net: n, log: log, session: rand.Uint64() | 1,
-		members: map[Group]*joined{}, peers: map[uint64]*peer{}, stop: make(chan struct{}),
+		members: map[Group]*joined{}, peers: map[uint64]*peer{}, down: map[uint64]bool{}, stop: make(chan struct{}),
 	}
 }
 
@@ -91,10 +90,12 @@ func (x *Exchange) Figures() Figures {
 // Join has messages for this node's member of g delivered, which must not block.
 // What is for a group that nobody has joined is dropped: raft repeats it.
 func (x *Exchange) Join(g Group, deliver func(*raftpb.Message)) (leave func()) {
-	j := &joined{deliver: deliver}
+	j := &joined{deliver: deliver, phase: rand.Uint32N(followerEvery)}
 	x.mu.Lock()
 	defer x.mu.Unlock()
+	x.ticker.awake.set(x.members[g], false)
 	x.members[g] = j
+	x.ticker.awake.set(j, true)
 	if x.missed(g) {
 		deliver(&raftpb.Message{Type: msgStale.Enum(), To: &x.self})
 	}
@@ -103,6 +104,7 @@ func (x *Exchange) Join(g Group, deliver func(*raftpb.Message)) (leave func()) {
 		defer x.mu.Unlock()
 		if x.members[g] == j {
 			delete(x.members, g)
+			x.ticker.awake.set(j, false)
 		}
 	}
 }
@@ -111,19 +113,22 @@ func (x *Exchange) Join(g Group, deliver func(*raftpb.Message)) (leave func()) {
 // the time after which a leader is missed. One that has not come to it before
 // the next may take both for one.
 func (x *Exchange) Tick() {
+	x.ticker.tick()
+	nod := x.ticks.Add(1)%nodTicks == 0
 	x.mu.RLock()
 	defer x.mu.RUnlock()
-	for _, j := range x.members {
-		if !j.resting.Load() {
-			j.deliver(tick)
-		}
-	}
-	if x.ticks.Add(1)%nodTicks == 0 {
-		for _, p := range x.peers {
+	for _, p := range x.peers {
+		if p.reconnect.tick(&x.ticker.awake); nod {
 			p.nod()
 		}
 	}
 }
+
+// Crowded is for Config.Crowded; x may be nil.
+func (x *Exchange) Crowded() bool { return x != nil && x.ticker.crowded.Load() }
+
+// Overloaded says that the node cannot keep up with the members that are awake.
+func (x *Exchange) Overloaded() bool { return x.ticker.overloaded.Load() }
 
 // nodTicks is how often others hear of this node's store, whether or not a member has
 // something to say: they may be the only ones who know that it is an old copy.
@@ -141,7 +146,16 @@ func (x *Exchange) Rest(g Group, resting bool) {
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 	if j := x.members[g]; j != nil {
-		j.resting.Store(resting)
+		x.ticker.awake.set(j, !resting)
+	}
+}
+
+// Follows says whether the member of g knows a leader on another node.
+func (x *Exchange) Follows(g Group, following bool) {
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	if j := x.members[g]; j != nil {
+		j.following.Store(following)
 	}
 }
 
@@ -156,6 +170,9 @@ func (x *Exchange) Send(g Group, msgs []*raftpb.Message) {
 		if p == nil || p.id != m.GetTo() {
 			if p = x.peer(m.GetTo()); p == nil {
 				return
+			}
+			if !p.linked.Load() {
+				x.neverSeen(p)
 			}
 		}
 		if p.put(g, m) {
@@ -208,6 +225,7 @@ func (x *Exchange) Receive(from uint64, frame []byte) {
 		j := x.members[g]
 		x.mu.RUnlock()
 		if j != nil {
+			p.reconnect.heard(j)
 			j.deliver(m)
 		}
 	}
@@ -228,27 +246,75 @@ func (x *Exchange) Room(id uint64) {
 }
 
 // Down tells the members that node id cannot be reached.
-func (x *Exchange) Down(id uint64) {
-	if p := x.peer(id); p != nil {
-		p.forget(false)
+func (x *Exchange) Down(id uint64) { x.link(id, false) }
+
+// Up tells the members that node id can be reached; many are told over time, see reconnect.
+func (x *Exchange) Up(id uint64) { x.link(id, true) }
+
+func (x *Exchange) link(id uint64, up bool) {
+	p := x.peer(id)
+	if p == nil {
+		return
 	}
+	x.linkMu.Lock()
+	defer x.linkMu.Unlock()
+	x.down[id] = !up
+	p.linked.Store(true)
+	p.forget(up)
+	if up {
+		p.reconnect.begin(x.notice(msgReachable, id), x.everyone())
+		return
+	}
+	p.reconnect.begin(nil, nil)
 	x.tell(raftpb.MsgUnreachable, id)
 }
 
-// Up tells the members that node id can be reached.
-func (x *Exchange) Up(id uint64) {
-	if p := x.peer(id); p != nil {
-		p.forget(true)
+// neverSeen takes a peer for down that has not been up since this node started, while others
+// have. No Down comes for it, and its groups would wait for it and never become quiescent.
+func (x *Exchange) neverSeen(p *peer) {
+	x.linkMu.Lock()
+	defer x.linkMu.Unlock()
+	if len(x.down) > 0 && !p.linked.Swap(true) {
+		x.down[p.id] = true
+		x.tell(raftpb.MsgUnreachable, p.id)
 	}
-	x.tell(msgReachable, id)
+}
+
+// Remind tells the member of g which nodes are down. Its owner calls it when it has joined, and
+// when it has opened the member again.
+func (x *Exchange) Remind(g Group) {
+	x.linkMu.Lock()
+	defer x.linkMu.Unlock()
+	x.mu.RLock()
+	j := x.members[g]
+	x.mu.RUnlock()
+	for id, down := range x.down {
+		if down && j != nil {
+			j.deliver(x.notice(raftpb.MsgUnreachable, id))
+		}
+	}
 }
 
 func (x *Exchange) tell(kind raftpb.MessageType, from uint64) {
+	fanOut(x.everyone(), x.notice(kind, from))
+}
+
+func (x *Exchange) notice(kind raftpb.MessageType, from uint64) *raftpb.Message {
+	return &raftpb.Message{Type: &kind, From: &from, To: &x.self}
+}
+
+// everyone lists the members, beginning with the one that all others depend on.
+func (x *Exchange) everyone() []*joined {
+	id := x.lineage.id.Load()
 	x.mu.RLock()
 	defer x.mu.RUnlock()
-	for _, j := range x.members {
-		j.deliver(&raftpb.Message{Type: &kind, From: &from, To: &x.self})
+	all := make([]*joined, 0, len(x.members))
+	for g, j := range x.members {
+		if all = append(all, j); id != nil && g == id.First {
+			all[0], all[len(all)-1] = j, all[0]
+		}
 	}
+	return all
 }
 
 // peer is the other node with id; nil once the exchange is closed.
@@ -274,6 +340,9 @@ type peer struct {
 	x    *Exchange
 	id   uint64
 	wake chan struct{}
+
+	linked    atomic.Bool // it is in Exchange.down
+	reconnect reconnect
 
 	mu    sync.Mutex
 	lanes [2]outbox

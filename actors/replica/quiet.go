@@ -24,6 +24,7 @@ type stillness struct {
 	// campaign is the number of ticks until the member campaigns, because the
 	// leader's node is gone; 0: it does not. More are the times it tries again.
 	campaign, more int
+	campaignIn     uint64 // the term in which it was planned
 	// asked are the reads that are to be confirmed without an end of the quiet, and
 	// waited the ticks since.
 	asked, waited int
@@ -32,12 +33,13 @@ type stillness struct {
 }
 
 const (
-	quietTicks = 3*electionTicks + 1 // odd: heartbeats, which are even, are answered by then
-	standTicks = 3                   // between one candidate and the next
-	standTimes = 3
-	stuckTicks = 3 // of electionTicks each
-	askedTicks = 2 // after which an answer has got lost
-	missTicks  = 2*heartbeatTick + 1
+	quietTicks   = 3*electionTicks + 1
+	crowdedTicks = 2*heartbeatTick + 1 // in place of quietTicks, see Config.Crowded
+	standTicks   = 3                   // between one candidate and the next
+	standTimes   = 3
+	stuckTicks   = 3 // of electionTicks each
+	askedTicks   = 2 // after which an answer has got lost
+	missTicks    = 2*heartbeatTick + 1
 )
 
 // Quiet says that the member needs no ticks until it has something to do.
@@ -85,16 +87,13 @@ func (m *Member) stir(msg *raftpb.Message) {
 // tickStill is a tick of a member that is awake.
 func (m *Member) tickStill() {
 	s := &m.still
-	if s.campaign > 0 {
-		if s.campaign--; s.campaign == 0 && m.lead == raft.None {
-			m.node.Campaign()
-			if s.more--; s.more > 0 {
-				s.campaign = standTicks
-			}
-		}
-	}
+	m.tickCampaign()
 	if !m.Leading() {
 		m.tickMissed()
+		// Without a quorum no campaign succeeds. A peer that returns wakes the member.
+		if m.lead == raft.None && s.missed > 2*electionTicks && m.Idle() && !m.canCommit() {
+			s.on = true
+		}
 		return
 	}
 	m.urge()
@@ -102,7 +101,15 @@ func (m *Member) tickStill() {
 	if s.ticks%electionTicks == 0 {
 		m.unstick()
 	}
-	if s.calm++; s.calm < quietTicks || s.calm%2 == 0 {
+	if s.calm++; s.calm < crowdedTicks || s.calm < quietTicks && (m.conf.Crowded == nil || !m.conf.Crowded()) {
+		return
+	}
+	// A heartbeat that arrives after msgQuiet wakes the followers again. So one that is due
+	// gets a tick's head start, or at least goes first.
+	if s.calm%2 == 1 && m.node.HasReady() {
+		return
+	}
+	if m.collect(); m.failed != nil || !m.Leading() {
 		return
 	}
 	if at, ok := m.settled(); ok {
@@ -112,6 +119,25 @@ func (m *Member) tickStill() {
 			}
 		}
 		s.on = true
+	}
+}
+
+// tickCampaign campaigns when it is the member's turn. An election that has begun since gets
+// more time: on a busy node it takes longer than a turn, and a new campaign would undo it.
+func (m *Member) tickCampaign() {
+	s := &m.still
+	if s.campaign == 0 {
+		return
+	}
+	switch s.campaign--; {
+	case s.campaign > 0 || m.lead != raft.None:
+	case s.campaignIn != m.term || !m.Idle():
+		s.campaign, s.campaignIn = standTicks+m.rand.IntN(standTicks), m.term
+	default:
+		m.node.Campaign()
+		if s.more--; s.more > 0 {
+			s.campaign = standTicks
+		}
 	}
 }
 
@@ -190,7 +216,7 @@ func (m *Member) unreachable(id uint64) {
 	m.wake()
 	m.node.ForgetLeader()
 	if turn, ok := m.inTurn(); ok {
-		m.still.campaign, m.still.more = 1+turn*standTicks+m.rand.IntN(2), standTimes
+		m.still.campaign, m.still.more, m.still.campaignIn = 1+turn*standTicks+m.rand.IntN(2), standTimes, m.term
 	}
 }
 

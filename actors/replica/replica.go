@@ -79,6 +79,9 @@ type Config struct {
 	// Unreadable is told why the log could not be read; it may be nil. The follower that needs
 	// the entry waits until the log is repaired. If the member needs it itself, Turn fails.
 	Unreadable func(error)
+	// Crowded says that many groups are awake on this node, so that an idle one should become
+	// quiescent sooner; nil: never. It must not block.
+	Crowded func() bool
 	// First: the member stands as soon as it hears another one of a group that has
 	// never had a leader; else the first election takes as long as one in which a
 	// leader is missed. It is for one member of each group.

@@ -52,6 +52,7 @@ func newHistory(t testing.TB, seed uint64, b replica.Bug) *history {
 	}
 	x := &history{world: newWorld(t, seed, size, lazy, b), size: size}
 	x.damaged = seed/8%2 == 1
+	x.crowded = seed%3 == 0
 	if x.chance(0.7) {
 		x.fates = fates{drop: x.rand.Float64() * 0.1, repeat: x.rand.Float64() * 0.1, slow: x.rand.Float64() * 0.1, stall: x.rand.Float64() * 0.03}
 	}

@@ -40,6 +40,8 @@ type fates struct {
 }
 
 type world struct {
+	crowded bool // groups become quiescent sooner
+
 	rand   *rand.Rand
 	now    int64
 	agenda sim.Agenda
@@ -262,7 +264,8 @@ func (h *host) start() {
 	h.tail, h.last = h.disk.seen.end, h.disk.seen.last.Index
 	h.reads = map[string]uint64{}
 	m, err := replica.OpenWith(replica.Config{
-		ID: h.id, Founders: h.founders, Log: h.disk, Applied: h.applied, Records: replica.RecordsOfBatch,
+		Crowded: func() bool { return h.w.crowded },
+		ID:      h.id, Founders: h.founders, Log: h.disk, Applied: h.applied, Records: replica.RecordsOfBatch,
 		Snapshot: h.snapshot, Unclean: h.disk.unclean, AcceptLoss: h.w.lazy && !h.astray, Only: func() bool { return h.only }, Unused: h.unused, First: h.first, Seed: h.w.rand.Uint64() | 1, Logger: quiet,
 		Unfit: h.unfit,
 	}, h.w.bug)
