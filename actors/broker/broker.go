@@ -268,7 +268,7 @@ func (b *Broker) startMetadata(ctx context.Context, founders []int32) error {
 	metadata, err := partition.Start(b.under, partition.Env{
 		Store: b.env.Store, Tree: b.env.Tree, Log: b.env.Log, Node: uint64(b.env.Settings.Node),
 		ID: metadataID, TopicID: metadataTopicID, Config: config,
-		Founders: raftIDs(founders), Exchange: b.env.Exchange, Leads: b.leaders.leads, Unclean: lost || stale,
+		Founders: raftIDs(founders), Exchange: b.env.Exchange, Leads: b.leaders.leads, ISRChanged: b.leaders.touch, Unclean: lost || stale,
 		Priority: persistence.PriorityCritical,
 	})
 	if err != nil {

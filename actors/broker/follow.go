@@ -146,9 +146,10 @@ func (b *Broker) AwaitTopics(ctx context.Context, names ...string) error {
 
 // awaitTopics is AwaitTopics without the partitions that skip, if not nil, names.
 func (b *Broker) awaitTopics(ctx context.Context, names []string, skip func(*controller.Image, *controller.Partition) bool) error {
+	from := 0
 	for {
 		next := b.news.next()
-		waits := b.waitsFor(names, skip)
+		waits := b.waitsFor(&names, &from, skip)
 		if waits == "" {
 			return b.follow.await(ctx, b.image().Epoch)
 		}
@@ -160,17 +161,18 @@ func (b *Broker) awaitTopics(ctx context.Context, names []string, skip func(*con
 	}
 }
 
-// waitsFor is what is missing of topics, "" when nothing is.
-func (b *Broker) waitsFor(names []string, skip func(*controller.Image, *controller.Partition) bool) string {
+// waitsFor is what is missing of topics, "" when nothing is. It moves names and from, an
+// index in the first of them, past the partitions that have a leader.
+func (b *Broker) waitsFor(names *[]string, from *int, skip func(*controller.Image, *controller.Partition) bool) string {
 	image := b.image()
-	for _, name := range names {
-		t, ok := image.Topic(name)
+	for ; len(*names) > 0; *names, *from = (*names)[1:], 0 {
+		t, ok := image.Topic((*names)[0])
 		if !ok {
-			return "topic " + name
+			return "topic " + (*names)[0]
 		}
-		for n := range t.Partitions {
-			id := partition.ID{Topic: name, Index: int32(n)}
-			if _, _, ok := b.Leader(id); !ok && (skip == nil || !skip(image, &t.Partitions[n])) {
+		for ; *from < len(t.Partitions); *from++ {
+			id := partition.ID{Topic: t.Name, Index: int32(*from)}
+			if _, _, ok := b.Leader(id); !ok && (skip == nil || !skip(image, &t.Partitions[*from])) {
 				return "partition " + id.String()
 			}
 		}
@@ -228,7 +230,9 @@ func (b *reconciler) become(ctx context.Context, image *controller.Image, sweep 
 	if err := b.leave(ctx, leaving); err != nil && failed == nil {
 		failed = err
 	}
-	b.leaders.forget(image)
+	if len(gone)+len(leaving) > 0 || sweep {
+		b.leaders.forget(image)
+	}
 	if sweep {
 		b.sweep(ctx, image)
 	}
@@ -283,6 +287,7 @@ func (b *reconciler) topic(image *controller.Image, t *controller.Topic, was *ru
 			continue
 		}
 		config.Retired = t.Retired(int32(n))
+		b.paceStarts()
 		ref, startErr := b.startPartition(image, t, int32(n), config, logs)
 		if startErr != nil {
 			err, is.whole = startErr, false
@@ -291,6 +296,16 @@ func (b *reconciler) topic(image *controller.Image, t *controller.Topic, was *ru
 		is.refs[n] = ref
 	}
 	return is, left, err
+}
+
+// startGap is the time between the starts of two replicas on an overloaded node. Each one
+// ticks until it has a leader and has caught up.
+const startGap = 10 * time.Millisecond
+
+func (b *reconciler) paceStarts() {
+	if x := b.env.Exchange; x != nil && x.Overloaded() {
+		pause(b.in.ctx, startGap)
+	}
 }
 
 // belongs says whether this node has a replica of p, or is about to.
@@ -303,7 +318,7 @@ func (b *Broker) startPartition(image *controller.Image, t *controller.Topic, in
 	env := partition.Env{
 		Store: b.env.Store, Tree: b.env.Tree, Log: b.env.Log, Node: uint64(b.env.Settings.Node),
 		ID: partition.ID{Topic: t.Name, Index: index}, TopicID: t.ID, Config: config,
-		Exchange: b.env.Exchange, Founders: raftIDs(p.Founders), Leads: b.leaders.leads,
+		Exchange: b.env.Exchange, Founders: raftIDs(p.Founders), Leads: b.leaders.leads, ISRChanged: b.leaders.touch,
 		Disks: &b.disks, Throttle: b.throttle, Priority: priorityOf(t.Name), ProducerMemory: b.env.Memory.Producers,
 	}
 	// What this node has promised in another directory is lost with that one, and

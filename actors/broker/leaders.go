@@ -25,6 +25,8 @@ type leaders struct {
 	// What this node tells the others.
 	told    map[place]Lead // that it leads, as they know
 	version uint64
+	// changed are the replicas here whose leader or ISR has changed since they were looked at.
+	changed map[place]partition.Ref
 }
 
 // place is a partition by the id of its topic, as a topic that was deleted must
@@ -55,21 +57,29 @@ func (l *leaders) prepare(b *Broker) {
 	l.b, l.known, l.nodes, l.told = b, map[place]leading{}, map[int32]*heard{}, map[place]Lead{}
 }
 
-// lookEvery is how often it is looked whether replicas have come into sync or
-// fallen behind; leaders are told at once.
-const lookEvery = time.Second
-
 // announce is an incarnation of broker/leader-updates: it tells the others what changes.
 func (l *leaders) announce(in *incarnation) {
 	// The last incarnation may have recorded news as told without sending it.
 	for _, node := range l.peers() {
 		l.tellAll(node)
 	}
-	l.every(in.ctx, lookEvery, func() {
-		if l.b.env.Exchange != nil {
-			l.tell()
-		}
-	})
+	l.b.replicas(l.touch)
+	l.every(in.ctx, time.Minute, l.tell)
+}
+
+// touch has the others told of a replica here, if it leads and there is news. It is for
+// partition.Env.
+func (l *leaders) touch(r partition.Ref) {
+	if l.b.env.Exchange == nil {
+		return
+	}
+	l.mu.Lock()
+	if l.changed == nil {
+		l.changed = map[place]partition.Ref{}
+	}
+	l.changed[place{r.TopicID(), r.ID().Index}] = r
+	l.mu.Unlock()
+	l.nudge()
 }
 
 // note takes note of a leadership, unless a newer one is known. Of one epoch
@@ -96,7 +106,7 @@ func (l *leaders) note(at place, is leading) (news bool) {
 func (l *leaders) leads(r partition.Ref, leader uint64, epoch int32) {
 	l.note(place{r.TopicID(), r.ID().Index}, leading{node: int32(leader), epoch: epoch})
 	l.b.led()
-	l.nudge()
+	l.touch(r)
 }
 
 // of is the leadership of a partition; false: none is known. A leader that is not
@@ -137,43 +147,39 @@ func (l *leaders) forget(image *controller.Image) {
 	}
 }
 
-// mine are the partitions that this node leads.
-func (l *leaders) mine() map[place]Lead {
-	all := map[place]Lead{}
-	l.b.replicas(func(r partition.Ref) {
-		if !r.Leading() {
-			return
-		}
-		lead := Lead{Topic: r.TopicID(), Index: r.ID().Index, Epoch: r.LeaderEpoch()}
-		for _, n := range r.InSync() {
-			lead.InSync = append(lead.InSync, int32(n))
-		}
-		all[place{lead.Topic, lead.Index}] = lead
-	})
-	return all
-}
-
 func same(a, b Lead) bool { return a.Epoch == b.Epoch && slices.Equal(a.InSync, b.InSync) }
 
 // tell tells the others what they do not know yet.
 func (l *leaders) tell() {
-	now := l.mine()
-	var news []Lead
-	for at, lead := range now {
-		if was, known := l.told[at]; !known || !same(was, lead) {
-			news = append(news, lead)
-		}
-		l.note(at, leading{l.b.env.Settings.Node, lead.Epoch, lead.InSync})
-	}
+	self := l.b.env.Settings.Node
 	l.mu.Lock()
-	l.told = now
+	changed := l.changed
+	l.changed = nil
+	var news []Lead
+	for at, r := range changed {
+		if !r.Leading() {
+			delete(l.told, at)
+			continue
+		}
+		lead := Lead{Topic: at.topic, Index: at.index, Epoch: r.LeaderEpoch()}
+		for _, n := range r.InSync() {
+			lead.InSync = append(lead.InSync, int32(n))
+		}
+		// A replica that was deposed meanwhile has the next leader's epoch; it is touched again.
+		if was, known := l.told[at]; (!known || !same(was, lead)) && r.Leading() {
+			l.told[at], news = lead, append(news, lead)
+		}
+	}
 	if len(news) == 0 {
 		l.mu.Unlock()
 		return
 	}
 	l.version++
-	m := LeaderNews{Node: l.b.env.Settings.Node, Run: l.b.run, Version: l.version, Leads: news}
+	m := LeaderNews{Node: self, Run: l.b.run, Version: l.version, Leads: news}
 	l.mu.Unlock()
+	for _, lead := range news {
+		l.note(place{lead.Topic, lead.Index}, leading{self, lead.Epoch, lead.InSync})
+	}
 	for _, node := range l.peers() {
 		l.b.tell(node, m)
 	}
@@ -257,7 +263,6 @@ func (b *Broker) peer(node int32, up bool) {
 			b.tell(other, WantNews{b.env.Settings.Node})
 		}
 	}
-	l.nudge()
 	if c := b.control.Load(); c != nil {
 		c.Peer(node, up)
 	}

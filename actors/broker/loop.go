@@ -35,16 +35,36 @@ func (l *loop) stop() { l.Stop() }
 func (l *loop) nudge() { l.wake.ring() }
 
 // every calls pass at once, then at each interval and after each nudge, until ctx ends.
+// A long pass is followed by a pause: one that looks at every partition would otherwise run
+// without end while thousands of them nudge it.
 func (l *loop) every(ctx context.Context, interval time.Duration, pass func()) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for l.proceed(ctx) {
+		began := time.Now()
 		pass()
+		if took := time.Since(began); took > longPass {
+			pause(ctx, min(pausePerPass*took, pauseMax))
+		}
 		select {
 		case <-l.wake:
 		case <-tick.C:
 		case <-ctx.Done():
 		}
+	}
+}
+
+const (
+	longPass     = 200 * time.Microsecond
+	pausePerPass = 20
+	pauseMax     = 100 * time.Millisecond
+)
+
+// pause sleeps for d, or until ctx ends.
+func pause(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
 	}
 }
 

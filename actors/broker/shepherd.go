@@ -26,6 +26,8 @@ type shepherd struct {
 	// briefed are leaderships since whose beginning the node has caught up with the metadata.
 	briefed  map[place]briefing
 	briefing atomic.Bool
+	// transfers are the leadership transfers in progress.
+	transfers atomic.Int32
 }
 
 // way is a change of replicas that a partition was told of.
@@ -82,7 +84,6 @@ func (s *shepherd) look(ctx context.Context) {
 	image := s.b.image()
 	var settled []controller.Settled
 	unbriefed := map[place]int32{}
-	transfers := 0
 	for _, t := range *s.b.topics.Load() {
 		now, ok := image.TopicByID(t.topic.ID)
 		if !ok {
@@ -106,9 +107,7 @@ func (s *shepherd) look(ctx context.Context) {
 			case s.send(at, ref, epoch, p):
 				settled = append(settled, controller.Settled{Topic: now.ID, Index: int32(n), Replicas: p.Target, At: p.TargetAt})
 			}
-			if transfers < transfersMax && s.prefer(image, at, ref, p) {
-				transfers++
-			}
+			s.prefer(image, at, ref, p)
 		}
 	}
 	if len(settled) > 0 {
@@ -233,11 +232,9 @@ func (s *shepherd) done(at place, w way, err error) {
 
 // there says whether the members of a group are these nodes and no others.
 func there(ref partition.Ref, nodes []int32) bool {
-	voters, learners := ref.Members()
-	want := raftIDs(nodes)
-	slices.Sort(want)
-	slices.Sort(voters)
-	return len(learners) == 0 && slices.Equal(voters, want) && !ref.Status().Joint()
+	s := ref.Status()
+	missing := func(node int32) bool { return !slices.Contains(s.Voters, uint64(node)) }
+	return len(s.Learners) == 0 && len(s.Voters) == len(nodes) && !slices.ContainsFunc(nodes, missing) && !s.Joint()
 }
 
 // tell tells the metadata of partitions that are where they were sent.
@@ -261,7 +258,7 @@ func (s *shepherd) tell(ctx context.Context, settled []controller.Settled) {
 }
 
 // prefer hands the leadership of a partition to the node that should have it.
-func (s *shepherd) prefer(image *controller.Image, at place, ref partition.Ref, p *controller.Partition) bool {
+func (s *shepherd) prefer(image *controller.Image, at place, ref partition.Ref, p *controller.Partition) {
 	self := s.b.env.Settings.Node
 	want := s.b.wantedLeader(image, ref, p)
 	able := want != self && want > 0 && slices.Contains(ref.InSync(), uint64(want)) && s.b.leaders.reachable(want)
@@ -269,7 +266,7 @@ func (s *shepherd) prefer(image *controller.Image, at place, ref partition.Ref, 
 	defer s.mu.Unlock()
 	if !able {
 		delete(s.since, at)
-		return false
+		return
 	}
 	since, waits := s.since[at]
 	if !waits {
@@ -278,14 +275,18 @@ func (s *shepherd) prefer(image *controller.Image, at place, ref partition.Ref, 
 	}
 	me, _ := image.Broker(self)
 	if leaves := !me.Live() || s.b.disks.isFull(self); waits && since.After(time.Now()) || !leaves && time.Since(since) < s.b.rebalanceDelay() {
-		return false
+		return
 	}
+	if s.transfers.Load() >= transfersMax {
+		return
+	}
+	s.transfers.Add(1)
 	s.since[at] = time.Now().Add(transferPause) // not again at once where it does not work
 	ref.Transfer(uint64(want), func(err error) {
+		s.transfers.Add(-1)
 		s.nudge() // others may have waited
 		if err != nil {
 			s.b.env.Log.Debug("leadership transfer failed", "partition", ref.ID(), "to", want, "err", err)
 		}
 	})
-	return true
 }
