@@ -22,7 +22,7 @@ import (
 // metrics serves the node's status in Prometheus' format, with the process' own.
 func (s *Server) metrics() http.Handler {
 	r := prometheus.NewRegistry()
-	r.MustRegister(collector{s.snapshot, s.o.Node.ActorTree, s.o.Node.Traffic, s.o.Access},
+	r.MustRegister(collector{s.snapshot, s.o.Node.ActorTree, s.o.Node.Traffic, s.o.Access, s.o.PartitionMetrics},
 		s.chaos,
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
@@ -38,6 +38,8 @@ type collector struct {
 	tree    func() ActorNode
 	traffic func(context.Context) Traffic
 	access  *httpauth.Guard
+
+	partitions string // see Options.PartitionMetrics
 }
 
 const (
@@ -163,13 +165,16 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 		m.agent(st.Node, a)
 	}
 	m.deadLetterQueues(st.DeadLetterQueues)
+	labels := newTopicLabels(c.partitions, st.Kafka)
 	if st.Kafka != nil {
-		m.topics(st.Node, st.Kafka)
+		m.topics(st.Node, st.Kafka, labels)
 	}
 	m.actors(st.Node, c.tree())
 	ctx, cancel := context.WithTimeout(context.Background(), trafficMax)
 	defer cancel()
-	m.traffic(st.Node, c.traffic(ctx))
+	traffic := c.traffic(ctx)
+	m.traffic(st.Node, traffic)
+	m.lags(st.Node, traffic.Lags, labels)
 }
 
 // groupLabel quotes a name that is not printable: clients choose it.
@@ -190,11 +195,6 @@ func (m meter) traffic(node string, t Traffic) {
 	for _, r := range t.Requests {
 		m.to <- prometheus.MustNewConstHistogram(kafkaTimes, r.Count, r.Seconds, r.Within, node, r.API)
 	}
-	for _, l := range t.Lags {
-		on := []string{node, groupLabel(l.Group), l.Topic, strconv.Itoa(int(l.Partition))}
-		m.gauge(lagRecords, float64(l.Records), on...)
-		m.gauge(lagSeconds, l.Seconds, on...)
-	}
 	for _, p := range t.Peers {
 		m.gauge(peerUp, truth(p.Up), node, p.Node)
 		m.gauge(peerLine, truth(p.Line), node, p.Node)
@@ -212,26 +212,6 @@ func (m meter) traffic(node string, t Traffic) {
 	}
 	for reason, n := range t.Refused {
 		m.counter(refusals, int64(n), node, reason)
-	}
-}
-
-func (m meter) topics(node string, k *KafkaStatus) {
-	m.gauge(kafkaClients, float64(k.Connections), node)
-	for _, t := range k.Topics {
-		for _, p := range t.Partitions {
-			on := []string{node, t.Name, strconv.Itoa(int(p.Index))}
-			m.gauge(topicHW, float64(p.HighWatermark), on...)
-			m.gauge(topicStart, float64(p.LogStart), on...)
-			m.gauge(topicStable, float64(p.LastStable), on...)
-			m.gauge(topicSize, float64(p.Size), on...)
-			m.gauge(topicLeader, float64(p.Leader), on...)
-			m.gauge(topicEpoch, float64(p.LeaderEpoch), on...)
-			m.gauge(topicCopies, float64(p.Replicas), on...)
-			m.gauge(topicInSync, float64(p.InSync), on...)
-			if p.Here {
-				m.gauge(topicServes, truth(p.Serves), on...)
-			}
-		}
 	}
 }
 

@@ -52,6 +52,8 @@ type Options struct {
 	Kafka *localclient.Factory
 	// Taps samples the events of Node's agents; nil offers none.
 	Taps *tap.Hub
+	// PartitionMetrics says whether /metrics has series for each partition: on, off, or else in small clusters.
+	PartitionMetrics string
 }
 
 // Server answers the admin API.

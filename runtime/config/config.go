@@ -37,6 +37,8 @@ type Node struct {
 
 	// EncryptionKeyFile has the keys that encrypt Dir; "": it is not encrypted.
 	EncryptionKeyFile string
+	// PartitionMetrics is on, off or auto; "" is auto.
+	PartitionMetrics string
 }
 
 // Kafka is how a node serves topics.
@@ -134,6 +136,7 @@ var settings = []setting{
 	{"memory-budget", "0", "memory for clients' requests, responses and decompression; 0: a quarter of memory-limit, at most 512MiB", memoryBudget},
 	{"validate-batches", "true", "read the records of each produced batch and refuse a broken one, as Kafka does", validateBatches},
 	{"zero-copy-fetch", "true", "send large batches to plaintext consumers straight from the page cache, by sendfile (Linux)", zeroCopyFetch},
+	{"partition-metrics", "auto", "whether /metrics has series for each partition: on, off, or auto (on up to 1000 partitions in the cluster)", partitionMetrics},
 	{"scrub-interval", "168h", "how often all stored batches are read back and verified in the background; 0: never", scrubInterval},
 	{"scrub-rate", "8MiB", "bytes a second that the scrub reads at most", scrubRate},
 	{"drain", "30s", "how long a stopping node waits for its sinks", duration(func(n *Node) *time.Duration { return &n.Drain })},

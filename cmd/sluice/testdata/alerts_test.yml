@@ -26,6 +26,11 @@ tests:
       - {series: 'sluice_topic_partition_in_sync_replicas{job="s", node="n1", topic="t", partition="0"}', values: 2x60}
       - {series: 'sluice_topic_partition_replicas{job="s", node="n1", topic="ok", partition="0"}', values: 1x60}
       - {series: 'sluice_topic_partition_in_sync_replicas{job="s", node="n1", topic="ok", partition="0"}', values: 1x60}
+      - {series: 'sluice_topic_offline_partitions{job="s", node="n1", topic="t"}', values: 1x60}
+      - {series: 'sluice_topic_offline_partitions{job="s", node="n1", topic="large"}', values: 4x60}
+      - {series: 'sluice_topic_offline_partitions{job="s", node="cut-off", topic="ok"}', values: 1x60}
+      - {series: 'sluice_topic_offline_partitions{job="s", node="n2", topic="ok"}', values: 0x60}
+      - {series: 'sluice_topic_under_replicated_partitions{job="s", node="n1", topic="large"}', values: 4x60}
       - {series: 'sluice_group_lag_seconds{job="s", node="n1", group="billing", topic="t", partition="0"}', values: 0+60x60}
       - {series: 'sluice_group_lag_seconds{job="s", node="n1", group="catching-up", topic="t", partition="0"}', values: 9000-60x60}
       - {series: 'sluice_group_lag_seconds{job="s", node="n1", group="close", topic="t", partition="0"}', values: 0+1x60}
@@ -58,7 +63,9 @@ tests:
           - {value: 1, labels: '{alertname="SluiceDataDamaged", node="n1"}'}
           - {value: 1, labels: '{alertname="SluicePeerDown", node="n1", peer="n2"}'}
           - {value: 1, labels: '{alertname="SluicePartitionOffline", topic="t", partition="0"}'}
+          - {value: 1, labels: '{alertname="SluicePartitionOffline", topic="large"}'}
           - {value: 1, labels: '{alertname="SluicePartitionUnderReplicated", topic="t"}'}
+          - {value: 1, labels: '{alertname="SluicePartitionUnderReplicated", topic="large"}'}
           - {value: 1, labels: '{alertname="SluiceGroupFallingBehind", group="billing", topic="t"}'}
           - {value: 1, labels: '{alertname="SluiceChannelFillingUp", component="c1"}'}
           - {value: 1, labels: '{alertname="SluiceDeadLetters", component="k1"}'}

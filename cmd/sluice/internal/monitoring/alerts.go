@@ -21,7 +21,8 @@ type alert struct {
 	name, severity, expr, pending, summary, runbook string
 }
 
-// Every node reports every partition, so those rules aggregate over the nodes.
+// Every node reports every partition, so those rules aggregate over the nodes. They fall
+// back on the series by topic where there are none by partition.
 var alerts = []alert{
 	{"SluiceNodeDown", critical, "up == 0 and on (job, instance) last_over_time(sluice_build_info[1d])", "2m",
 		"Prometheus cannot scrape {instance}.", "Start the node. If it runs, see the error on Prometheus' targets page."},
@@ -37,9 +38,9 @@ var alerts = []alert{
 		"The scrub has found damage on {node} that no replica has repaired.", "The log names the offsets. Start missing replicas, or restore a backup (docs/scrub.md)."},
 	{"SluicePeerDown", warning, "sluice_peer_up == 0", "1m",
 		"Node {node} does not hear from {peer}.", "`sluice cluster health` shows which node is down or cut off."},
-	{"SluicePartitionOffline", critical, "max by (job, topic, partition) (sluice_topic_partition_leader) == -1", "1m",
-		"Partition {topic}/{partition} has no leader.", "Start the missing nodes; a majority of its replicas must run."},
-	{"SluicePartitionUnderReplicated", warning, "max by (job, topic) (sluice_topic_partition_replicas - sluice_topic_partition_in_sync_replicas) > 0", "10m",
+	{"SluicePartitionOffline", critical, "max by (job, topic, partition) (sluice_topic_partition_leader) == -1 or on (job, topic) min by (job, topic) (sluice_topic_offline_partitions) > 0", "1m",
+		"A partition of topic {topic} has no leader.", "Start the missing nodes; a majority of its replicas must run."},
+	{"SluicePartitionUnderReplicated", warning, "max by (job, topic) (sluice_topic_partition_replicas - sluice_topic_partition_in_sync_replicas) > 0 or max by (job, topic) (sluice_topic_under_replicated_partitions) > 0", "10m",
 		"A replica of topic {topic} lags or is down.", "`sluice topic describe {topic}` shows the replicas that are in sync."},
 	{"SluiceGroupFallingBehind", warning, "max by (job, group, topic) (sluice_group_lag_seconds) > 300 and max by (job, group, topic) (delta(sluice_group_lag_seconds[10m])) > 0", "10m",
 		"Group {group} is over 5 minutes behind on {topic}, and the lag grows.", "`sluice group describe {group}` shows its members. Start or add consumers before retention overtakes them."},

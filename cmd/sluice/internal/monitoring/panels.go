@@ -24,15 +24,15 @@ func alarm(title, description, expr string) panel {
 	return panel{title: title, unit: "none", description: description, queries: []query{{expr: expr}}, alarm: true}
 }
 
-// Every node reports every partition, so partitions are first reduced with max. Panels by
+// Every node reports every topic, so topics are first reduced over the nodes. Panels by
 // topic or group show the largest 20.
 var sections = []section{
 	{"Health", []panel{
 		alarm("Nodes not scraped", "Targets of the job that Prometheus cannot reach.", `sum(1 - up{job="$job"})`),
 		alarm("Nodes not ready", "sluice health names the cause.", "sum(1 - sluice_ready{@})"),
-		alarm("Offline partitions", "Partitions without a leader.", "sum(max by (topic, partition) (sluice_topic_partition_leader{@}) == bool -1)"),
+		alarm("Offline partitions", "Partitions without a leader.", "sum(min by (topic) (sluice_topic_offline_partitions{@}))"),
 		alarm("Under-replicated", "Partitions with a replica that is not in sync.",
-			"sum(max by (topic, partition) (sluice_topic_partition_replicas{@} - sluice_topic_partition_in_sync_replicas{@}) > bool 0)"),
+			"sum(max by (topic) (sluice_topic_under_replicated_partitions{@}))"),
 		alarm("Components down", "Sources, channels and sinks that do not run.", "sum(1 - sluice_component_up{@})"),
 		alarm("Unaccounted events", "Must be 0: events that the ledger cannot explain.", `sum(abs(sluice_ledger_unaccounted_events{@, component=""}))`),
 	}},
@@ -53,13 +53,14 @@ var sections = []section{
 	}},
 	{"Topics and consumer groups", []panel{
 		graph("Records in", "cps", "Growth of the high watermark, for the 20 busiest topics.",
-			query{"topk(20, sum by (topic) (max by (topic, partition) (clamp_min(deriv(sluice_topic_partition_high_watermark_offset{@}~), 0))))", "{{topic}}"}),
+			query{"topk(20, sum by (topic) (max by (topic, partition) (clamp_min(deriv(sluice_topic_partition_high_watermark_offset{@}~), 0))) or " +
+				"sum by (topic) (clamp_min(deriv(sluice_topic_high_watermark_offsets{@}~), 0)) * max by (topic) (sluice_topic_partitions{@}) / sum by (topic) (sluice_topic_local_replicas{@} > 0))", "{{topic}}"}),
 		graph("Lag in time", "s", "Age of the oldest record that a group has not committed, for the 20 furthest behind.",
 			query{"topk(20, max by (group, topic) (sluice_group_lag_seconds{@}))", "{{group}} on {{topic}}"}),
 		graph("Lag in records", "short", "Records that a group has not committed, for the 20 furthest behind.",
 			query{"topk(20, sum by (group, topic) (max by (group, topic, partition) (sluice_group_lag_records{@})))", "{{group}} on {{topic}}"}),
 		graph("Size on disk", "bytes", "All replicas together, for the 20 largest topics.",
-			query{"topk(20, sum by (topic) (sluice_topic_partition_size_bytes{@}))", "{{topic}}"}),
+			query{"topk(20, sum by (topic) (sluice_topic_size_bytes{@}))", "{{topic}}"}),
 		graph("Requests", "reqps", "Kafka requests by API.",
 			query{"sum by (api) (rate(sluice_kafka_request_duration_seconds_count{@}~))", "{{api}}"}),
 		graph("Produce latency", "s", "From reading the request to writing the response, with fsync and replication.",
