@@ -23,7 +23,7 @@ import (
 const benchPartitions = 12
 
 type benchNode struct {
-	b    *testing.B
+	b    testing.TB
 	pid  int
 	addr string
 }
@@ -65,6 +65,13 @@ func (n *benchNode) residentMiB() float64 {
 	var kib float64
 	n.proc("status", "VmRSS:", &kib)
 	return kib / 1024
+}
+
+// anonymousKB leaves out mapped files, which the kernel can drop.
+func (n *benchNode) anonymousKB() float64 {
+	var kib float64
+	n.proc("status", "RssAnon:", &kib)
+	return kib * 1.024
 }
 
 func (n *benchNode) cpuSeconds() float64 {
@@ -177,14 +184,14 @@ func BenchmarkConnections(b *testing.B) {
 
 // BenchmarkRequests is the node's CPU time for requests of one connection.
 func BenchmarkRequests(b *testing.B) {
-	measure := func(n *benchNode, request func() (bytes int)) {
+	measure := func(b *testing.B, n *benchNode, request func() (bytes int)) {
 		total, before := 0, n.cpuSeconds()
-		for n.b.Loop() {
+		for b.Loop() {
 			total += request()
 		}
 		used := n.cpuSeconds() - before
-		n.b.ReportMetric(used*1e6/float64(n.b.N), "cpu-µs/op")
-		n.b.ReportMetric(used*1e9/float64(total), "cpu-s/GB")
+		b.ReportMetric(used*1e6/float64(b.N), "cpu-µs/op")
+		b.ReportMetric(used*1e9/float64(total), "cpu-s/GB")
 	}
 	for _, shape := range []struct {
 		name          string
@@ -194,18 +201,18 @@ func BenchmarkRequests(b *testing.B) {
 		produce := produceFrame(shape.partitions, shape.records, shape.size)
 		b.Run("produce/"+shape.name, func(b *testing.B) {
 			c := startBenchNode(b).connect()
-			measure(c.node, func() int { c.produce(produce); return len(produce) })
+			measure(b, c.node, func() int { c.produce(produce); return len(produce) })
 		})
 		b.Run("fetch/"+shape.name, func(b *testing.B) {
 			c, fetch := startBenchNode(b).connect(), fetchFrame(shape.partitions, 0, -1, 0)
 			c.produce(produce)
-			measure(c.node, func() int { c.send(fetch); return c.receive() })
+			measure(b, c.node, func() int { c.send(fetch); return c.receive() })
 		})
 	}
 	b.Run("longpoll/1x100B", func(b *testing.B) {
 		n := startBenchNode(b)
 		writer, reader, produce, offset := n.connect(), n.connect(), produceFrame(1, 1, 100), int64(0)
-		measure(n, func() int {
+		measure(b, n, func() int {
 			reader.send(fetchFrame(1, offset, -1, time.Minute))
 			writer.produce(produce)
 			offset++
