@@ -26,11 +26,17 @@ func (f *Failure) Error() string { return fmt.Sprint(f.Reason) }
 // its deferred calls have run. The owner of an actor's goroutines is supervise.Tree.Owner.
 type Owner func(error)
 
+var logged atomic.Int64
+
+// LoggedPanics counts the panics that Logged owners have had in this process.
+func LoggedPanics() int64 { return logged.Load() }
+
 // Logged is the owner of work that belongs to no actor. It logs the panic with its stack,
 // and then calls each of fail, which end the request or connection that was being served.
 // A nil log is the default logger.
 func Logged(log *slog.Logger, what string, fail ...func(error)) Owner {
 	return func(err error) {
+		logged.Add(1)
 		var stack []byte
 		if f, ok := errors.AsType[*Failure](err); ok {
 			stack = f.Stack

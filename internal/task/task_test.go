@@ -22,9 +22,12 @@ func expectPlanted(t *testing.T, err error) {
 
 func TestAPanicIsLoggedAndFailsWhatWasServed(t *testing.T) {
 	var log bytes.Buffer
-	failed := make(chan error)
+	failed, before := make(chan error), LoggedPanics()
 	Go(Logged(slog.New(slog.NewTextHandler(&log, nil)), "upload", func(err error) { failed <- err }), planted)
 	expectPlanted(t, <-failed)
+	if n := LoggedPanics() - before; n != 1 {
+		t.Errorf("%d panics are counted, want 1", n)
+	}
 	if !strings.Contains(log.String(), "task=upload") || !strings.Contains(log.String(), "task.planted") {
 		t.Errorf("got the log %q, want the task and the stack", &log)
 	}

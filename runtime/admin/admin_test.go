@@ -610,6 +610,7 @@ func TestMetricsHaveTheirNamesAndValues(t *testing.T) {
 		`sluice_sink_events_delivered_total{` + fmt.Sprintf(on, "k1", "file_roll") + `} 8`,
 		`sluice_ledger_unaccounted_events{agent="a1",component="",node="n1"} 0`,
 		`sluice_actor_restarts_total{kind="sink",node="n1"} 3`,
+		`sluice_actor_restarts_total{kind="goroutine",node="n1"} `,
 		`sluice_actor_mailbox_depth{kind="sink",node="n1"} 2`,
 		`sluice_config_reload_success{node="n1",topology="shop"} 1`,
 		`sluice_sink_events_failed_total{` + fmt.Sprintf(on, "k1", "file_roll") + `,reason="delivery"} `,

@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 )
 
@@ -128,7 +129,7 @@ var (
 	unaccounted   = desc("sluice_ledger_unaccounted_events", "Must be 0: events that no account explains.", "node", "agent", "component")
 	actorMailbox  = desc("sluice_actor_mailbox_depth", "Messages waiting, by kind of actor.", "node", "kind")
 	actorTime     = desc("sluice_actor_processing_seconds", "Time spent processing messages, and their count, by kind of actor.", "node", "kind")
-	actorRestarts = desc("sluice_actor_restarts_total", "Restarts after failures, by kind of actor.", "node", "kind")
+	actorRestarts = desc("sluice_actor_restarts_total", "Restarts after failures, by kind of actor. The kind goroutine counts panics outside any actor.", "node", "kind")
 )
 
 func desc(name, help string, labels ...string) *prometheus.Desc {
@@ -245,6 +246,7 @@ func (m meter) actors(node string, tree ActorNode) {
 		m.counter(actorRestarts, sum.Restarts, node, kind)
 		m.to <- prometheus.MustNewConstSummary(actorTime, uint64(sum.Messages), sum.BusySeconds, nil, node, kind)
 	}
+	m.counter(actorRestarts, task.LoggedPanics(), node, "goroutine")
 }
 
 // byReason counts by reason. The usual ones are there from the start, with 0: a

@@ -61,7 +61,9 @@ func newAgentAccess(n *Node, system *actor.ActorSystem) *agentAccess {
 			}
 		},
 	})
+	owner := task.Logged(n.opt.Log, "tunnel")
 	_, err := system.Root.SpawnNamed(actor.PropsFromFunc(func(ctx actor.Context) {
+		defer task.Recover(owner) // protoactor would stop it for good after ten panics
 		if s, ok := ctx.Message().(tunnel.Segment); ok {
 			a.tunnel.Receive(s)
 		}
@@ -71,7 +73,7 @@ func newAgentAccess(n *Node, system *actor.ActorSystem) *agentAccess {
 	}
 	a.unwatch = n.meeting.transport.Watch(func(p transport.Peer) {
 		if !p.Up {
-			task.Go(task.Logged(n.opt.Log, "tunnel"), func() { a.tunnel.Drop(p.Node) }) // it sends, which a watcher must not
+			task.Go(owner, func() { a.tunnel.Drop(p.Node) }) // it sends, which a watcher must not
 		}
 	})
 	return a

@@ -1,10 +1,10 @@
 package node_test
 
 import (
-	"time"
 	"log/slog"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/runtime/admin"

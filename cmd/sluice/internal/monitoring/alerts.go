@@ -57,7 +57,7 @@ var alerts = []alert{
 	{"SluiceEventsUnaccounted", critical, "sluice_ledger_unaccounted_events != 0", "1m",
 		"The ledger of agent {agent} on {node} does not balance; events may be lost.", "See the ledger in `sluice topology describe` and the log, and report it with `sluice debug bundle`."},
 	{"SluiceActorRestarted", warning, "increase(sluice_actor_restarts_total[10m]) > 0", "",
-		"An actor of kind {kind} crashed on {node}.", "`sluice actor tree` shows which, and `sluice actor inspect PATH` its stack."},
+		"An actor of kind {kind} crashed on {node}.", "`sluice actor tree` shows which, and `sluice actor inspect PATH` its stack. For the kind `goroutine`, search the log for `goroutine panicked`."},
 	{"SluiceReloadRejected", warning, "sluice_config_reload_success == 0", "5m",
 		"Node {node} refused a change to topology {topology}.", "`sluice topology list` shows the error. Fix the file."},
 	{"SluiceCertificateExpiring", warning, "sluice_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400", "",
