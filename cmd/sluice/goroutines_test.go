@@ -19,7 +19,7 @@ var clientPackages = []string{
 // signals are the calls that a timer may make without an owner: they only post a message,
 // cancel a context or interrupt I/O.
 var signals = []string{
-	"Send", "put", "tell", "again", "Broadcast", "Remove",
+	"Send", "put", "tell", "again", "remind", "Broadcast", "Remove",
 	"cancel", "Cancel", "stop", "end", "abort", "abandon", "fail",
 	"Close", "closeClient", "closePipes", "setSocket", "SetDeadline", "SetWriteDeadline",
 }
