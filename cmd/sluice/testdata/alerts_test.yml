@@ -42,6 +42,8 @@ tests:
       - {series: 'sluice_dead_letter_queue_full{component="ok"}', values: 0x60}
       - {series: 'sluice_ledger_unaccounted_events{agent="a1", component=""}', values: -2x60}
       - {series: 'sluice_ledger_unaccounted_events{agent="ok", component=""}', values: 0x60}
+      - {series: 'sluice_memory_refusals_total{node="n1",pool="groups"}', values: 0x55 1x4}
+      - {series: 'sluice_memory_refusals_total{node="n1",pool="long-ago"}', values: 0x5 1x54}
       - {series: 'sluice_actor_restarts_total{kind="sink"}', values: 0x55 1x4}
       - {series: 'sluice_actor_restarts_total{kind="long-ago"}', values: 0x5 1x54}
       - {series: 'sluice_config_reload_success{topology="shop"}', values: 0x60}
@@ -61,6 +63,7 @@ tests:
           - {value: 1, labels: '{alertname="SluiceStoreNotWritable", node="n1"}'}
           - {value: 1, labels: '{alertname="SluiceDiskFillingUp", node="n1"}'}
           - {value: 1, labels: '{alertname="SluiceDataDamaged", node="n1"}'}
+          - {value: 1, labels: '{alertname="SluiceStateRefused", node="n1", pool="groups"}'}
           - {value: 1, labels: '{alertname="SluicePeerDown", node="n1", peer="n2"}'}
           - {value: 1, labels: '{alertname="SluicePartitionOffline", topic="t", partition="0"}'}
           - {value: 1, labels: '{alertname="SluicePartitionOffline", topic="large"}'}

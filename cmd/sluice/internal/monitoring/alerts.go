@@ -36,6 +36,8 @@ var alerts = []alert{
 		"The disk of {node} will be full within 6 hours.", "Lower retention, or add space."},
 	{"SluiceDataDamaged", critical, "sluice_scrub_damaged_ranges > 0", "15m",
 		"The scrub has found damage on {node} that no replica has repaired.", "The log names the offsets. Start missing replicas, or restore a backup (docs/scrub.md)."},
+	{"SluiceStateRefused", warning, "increase(sluice_memory_refusals_total[10m]) > 0", "",
+		"Node {node} has no memory for more {pool}, and refuses new ones.", "Find the client that creates them, shorten their expiry or raise `--memory-budget` (docs/memory.md)."},
 	{"SluicePeerDown", warning, "sluice_peer_up == 0", "1m",
 		"Node {node} does not hear from {peer}.", "`sluice cluster health` shows which node is down or cut off."},
 	{"SluicePartitionOffline", critical, "max by (job, topic, partition) (sluice_topic_partition_leader) == -1 or on (job, topic) min by (job, topic) (sluice_topic_offline_partitions) > 0", "1m",
