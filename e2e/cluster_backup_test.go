@@ -131,7 +131,7 @@ func TestAClusterComesBackFromSomeOfItsBackups(t *testing.T) {
 			c.create("orders", 3, 3)
 			produceTo(t, c.newClient(), "orders", 3, "first")
 			c.mustAgree("orders")
-			restored, empty := c.nodes[1:1+kept], c.nodes[1+kept:]
+			restored := c.nodes[1 : 1+kept]
 			for _, m := range restored {
 				m.backUp()
 			}
@@ -142,14 +142,7 @@ func TestAClusterComesBackFromSomeOfItsBackups(t *testing.T) {
 				m.restore()
 				m.do("cluster", "recover", m.data, "--lost", lost, "--accept-loss")
 			}
-			if kept == 1 {
-				restored[0].start()
-				for _, m := range empty {
-					m.start()
-				}
-			} else {
-				c.startAll()
-			}
+			c.startAll()
 			produceTo(t, c.newClient(), "orders", 3, "new")
 			if got := strings.Join(c.readCommitted("orders", 3, "new"), ","); got != "first new,first new,first new" {
 				t.Errorf("the partitions hold %q", got)

@@ -32,6 +32,9 @@ var (
 	adoptingKey = NodeKey("restored/adopting")
 )
 
+// CopiedKey is set by a restore, and deleted by whoever has checked the store against its cluster.
+func CopiedKey() []byte { return NodeKey("copied") }
+
 // incarnation is how a restored store differs from its snapshot.
 type incarnation struct {
 	number    uint64 // microseconds since the Unix epoch, at least
@@ -64,7 +67,7 @@ func newIncarnation(info SnapshotInfo, keepOffsets bool) incarnation {
 
 // start changes the logs of a store that was just restored.
 func (n incarnation) start(logs []*Log, q *writeQueue) error {
-	sets := []KV{{restoredKey, binary.BigEndian.AppendUint64(nil, n.number)}}
+	sets := []KV{{restoredKey, binary.BigEndian.AppendUint64(nil, n.number)}, {CopiedKey(), []byte{1}}}
 	if n.clustered {
 		sets = append(sets, KV{adoptingKey, binary.BigEndian.AppendUint64(nil, n.termJump)})
 	}

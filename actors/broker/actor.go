@@ -70,6 +70,8 @@ func (p *Peer) Receive(ctx actor.Context) {
 			defer cancel()
 			reply(p.b.endsFor(ctx, m))
 		})
+	case AskLogs:
+		answerLater(p.b, LogsAre{}, func(r LogsAre) { reply(r) }, func() LogsAre { return p.b.held.describe(m) })
 	case LeaderNews:
 		p.b.leaders.hear(m)
 	case DiskReport:

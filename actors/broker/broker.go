@@ -122,6 +122,8 @@ type Broker struct {
 	decidedAlone bool
 	restored     persistence.Restored // the last restore of the store, if any
 	repaired     atomic.Bool          // logs may be missing; see persistence.RepairedKey
+	copyWaits    bool                 // see guardCopiedMetadata
+	held         heldLogs
 
 	// Of messages to other nodes and from them.
 	unwatch func()
@@ -176,6 +178,15 @@ func Start(ctx context.Context, env Env) (*Broker, error) {
 	b.scaler = newLoop("scaler", b.scale)
 	b.leaders.loop = newLoop("leader-updates", b.leaders.announce)
 	b.disks.loop = newLoop("disk-monitor", b.disks.monitor)
+	if err = b.held.prepare(b); err == nil {
+		b.copyWaits, err = b.guardCopiedMetadata()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("start the broker: %w", err)
+	}
+	if b.copyWaits {
+		env.Log.Warn(copyWaits)
+	}
 	b.leaders.prepare(b)
 	b.disks.prepare(b)
 	b.throttle = throttle.New(throttle.Env{Node: b.Node(), Configs: env.Settings.Configs, Image: b.image, Leadership: b.Leadership})
@@ -238,7 +249,7 @@ func (b *Broker) startParts(ctx context.Context) error {
 		return err
 	}
 	b.follow.reached(-1) // nothing runs yet
-	for _, l := range []*loop{b.leaders.loop, b.shepherd, b.scaler, b.follow.loop, b.disks.loop} {
+	for _, l := range []*loop{b.leaders.loop, b.shepherd, b.scaler, b.follow.loop, b.held.loop, b.disks.loop} {
 		if err := l.start(b); err != nil {
 			return err
 		}
@@ -278,7 +289,7 @@ func (b *Broker) startMetadata(ctx context.Context, founders []int32) error {
 		return err
 	}
 	status := metadata.Status()
-	b.decidedAlone = !stale && len(status.Learners) == 0 && slices.Equal(status.Voters, raftIDs([]int32{b.env.Settings.Node}))
+	b.decidedAlone = !stale && !status.Unclean && len(status.Learners) == 0 && slices.Equal(status.Voters, raftIDs([]int32{b.env.Settings.Node}))
 	if stale {
 		b.Controller().Forget()
 	}
@@ -411,6 +422,7 @@ func (b *Broker) rebuild(life context.Context) {
 func (b *Broker) stopFollowing() {
 	b.disks.stop()
 	b.follow.stop()
+	b.held.stop()
 	b.shepherd.stop()
 	b.scaler.stop()
 	b.registrar.stop()

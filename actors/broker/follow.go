@@ -62,6 +62,9 @@ func (b *Broker) reconcile(in *incarnation) {
 		if err == nil {
 			err = b.recreatePartitionLogs(image)
 		}
+		if err == nil && current {
+			err = b.held.reconcile(image)
+		}
 		if err == nil && r.last == nil {
 			err = r.stopOrphans(ctx)
 		}
@@ -92,7 +95,7 @@ func (b *Broker) holdBack(image *controller.Image, since time.Time) time.Duratio
 	if b.current(image) {
 		return 0
 	}
-	if me, known := image.Broker(b.env.Settings.Node); !known || me.Store != b.env.StoreID || b.restored.Adopting || b.repaired.Load() {
+	if me, known := image.Broker(b.env.Settings.Node); !known || me.Store != b.env.StoreID || b.restored.Adopting || b.repaired.Load() || b.held.pending() {
 		return aloneAfter // whose image is it?
 	}
 	return max(0, aloneAfter-time.Since(since))
@@ -282,7 +285,7 @@ func (b *reconciler) topic(image *controller.Image, t *controller.Topic, was *ru
 			continue
 		case runs || !belongs:
 			continue
-		case !b.current(image) && !b.alone(partition.ID{Topic: t.Name, Index: int32(n)}):
+		case b.held.holds(place{t.ID, int32(n)}), !b.current(image) && !b.alone(partition.ID{Topic: t.Name, Index: int32(n)}):
 			is.whole = false // see holdBack
 			continue
 		}
@@ -327,6 +330,9 @@ func (b *Broker) startPartition(image *controller.Image, t *controller.Topic, in
 	me, _ := image.Broker(b.env.Settings.Node)
 	lost := b.env.Exchange != nil && (me.Since > p.Created || p.Moved) && !logs()[partition.LogName(t.ID, index)]
 	env.Unclean = lost || b.registrar.stale.Load() && b.registrar.had(image, b.env.Settings.Node, b.env.Incarnation, p.Created)
+	if lost && b.only(env.ID) {
+		b.env.Log.Error("the only replica of the partition was lost with this node's data directory; it starts empty", "partition", env.ID)
+	}
 	env.Only = func() bool { return b.only(env.ID) }
 	id := env.ID
 	env.Assigned = func() []uint64 {
@@ -415,7 +421,7 @@ func (b *reconciler) sweep(ctx context.Context, image *controller.Image) {
 	known := map[string]bool{partition.LogName(metadataTopicID, 0): true}
 	for _, t := range image.Topics() {
 		for n := range t.Partitions {
-			known[partition.LogName(t.ID, int32(n))] = b.belongs(&t.Partitions[n])
+			known[partition.LogName(t.ID, int32(n))] = b.belongs(&t.Partitions[n]) || b.held.holds(place{t.ID, int32(n)})
 		}
 	}
 	var names, left []string

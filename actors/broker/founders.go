@@ -34,6 +34,8 @@ func (b *Broker) foundersOf(ctx context.Context) ([]int32, error) {
 	founders := b.env.Founders
 	var err error
 	switch {
+	case b.copyWaits && b.anew(): // a repair has lost the metadata of a cluster that exists
+		founders, err = b.join(ctx)
 	case b.env.Others && slices.Equal(founders, []int32{b.env.Settings.Node}) && b.anew():
 		founders, err = b.foundOnce(ctx, founders)
 	case len(founders) > 0:

@@ -1,11 +1,22 @@
 package replica
 
-import "slices"
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
+
+	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/raftstate"
+)
 
 // acceptedByRestore is the value of acceptedKey in a log that was restored from a backup.
 const acceptedByRestore = 2
 
-// learnerTicks is how long restored voters wait to hear from the learners.
+// learnerTicks is how long restored voters wait to hear from the learners. A sole voter waits
+// without limit: a learner may have become a voter since, and the group gone on without it.
 const learnerTicks = 100
 
 // learnerObjects reports whether restored voters must not elect best, because a learner that
@@ -19,7 +30,7 @@ func (m *Member) learnerObjects(best hello) bool {
 	return slices.ContainsFunc(m.members().GetLearners(), func(id uint64) bool {
 		h, heard := g.heard[id]
 		if !heard {
-			return id != m.conf.ID && g.ticks < learnerTicks
+			return id != m.conf.ID && (g.ticks < learnerTicks || soleVoter(m.members(), m.conf.ID))
 		}
 		ahead := !h.unclean && (h.logTerm > best.logTerm || h.logTerm == best.logTerm && h.last > best.last)
 		if ahead && !g.objected {
@@ -30,4 +41,60 @@ func (m *Member) learnerObjects(best hello) bool {
 		}
 		return ahead
 	})
+}
+
+// Stored is what a log holds, as far as its keys tell.
+type Stored struct {
+	Term, Index uint64 // of the last entry
+	Voters      []uint64
+	// Complete means that the member is a voter and is not being filled from another replica.
+	Complete bool
+	// Restored means that the log is a copy, and has not had a leader since.
+	Restored bool
+}
+
+func memberKey(log raftstate.Log, suffix ...byte) []byte {
+	return log.StateKey(persistence.KeyConfState, suffix...)
+}
+
+// The suffixes of Member.acceptedKey and Member.anewKey.
+const acceptedSuffix, anewSuffix = 'a', 'n'
+
+// Inspect reads the log of the member self, which may be running.
+func Inspect(log raftstate.Log, self uint64) (Stored, error) {
+	var conf raftpb.ConfState
+	v, _, confErr := log.Get(memberKey(log))
+	accepted, _, acceptedErr := log.Get(memberKey(log, acceptedSuffix))
+	_, anew, anewErr := log.Get(memberKey(log, anewSuffix))
+	if err := errors.Join(confErr, acceptedErr, anewErr, proto.Unmarshal(v, &conf)); err != nil {
+		return Stored{}, fmt.Errorf("raft state of %s: %w", log.Name(), err)
+	}
+	last, voters := log.LastEntry(), slices.Concat(conf.GetVoters(), conf.GetVotersOutgoing())
+	slices.Sort(voters)
+	return Stored{
+		Term: last.Term, Index: last.Index, Voters: slices.Compact(voters),
+		Complete: last.Index > 0 && !anew && isVoter(&conf, self), Restored: slices.Equal(accepted, []byte{acceptedByRestore}),
+	}, nil
+}
+
+// MarkRestored returns the write that makes a closed member behave as one restored from a backup.
+func MarkRestored(log raftstate.Log) *persistence.Write {
+	return &persistence.Write{Sets: []persistence.KV{
+		{Key: persistence.UncleanKey(log), Value: []byte("the data directory was restored, repaired or copied")},
+		{Key: memberKey(log, acceptedSuffix), Value: []byte{acceptedByRestore}},
+	}}
+}
+
+// Unmark returns the write that makes a closed member clean.
+func Unmark(log raftstate.Log) *persistence.Write {
+	return &persistence.Write{Deletes: [][]byte{persistence.UncleanKey(log), memberKey(log, acceptedSuffix), memberKey(log, anewSuffix)}}
+}
+
+// TakeOver returns the write after which the closed member self is the only voter, as if
+// others had been declared lost. Unlike with GiveUp, it need not have been a member.
+func TakeOver(log raftstate.Log, self uint64, others []uint64) (*persistence.Write, error) {
+	conf, err := proto.Marshal(&raftpb.ConfState{Voters: []uint64{self}})
+	w := MarkRestored(log)
+	w.Sets = append(w.Sets, persistence.KV{Key: memberKey(log), Value: conf}, persistence.KV{Key: givenUpKey(log), Value: encodeGivenUp(without, others)})
+	return w, err
 }

@@ -24,20 +24,33 @@ consumers may remember offsets that were assigned after the backup.
 If a whole cluster is lost, restore every node from its own backup and start them all. A
 single node that is restored into a running cluster catches up with the others.
 
+--check takes one backup of each node, and names the partitions that none of them holds, as
+when one moved between two backups. It exits with 1 if something is missing.
+
 An encrypted backup needs its key file, and the new directory is encrypted with that file's
 active key. --encrypt and --decrypt convert between plain and encrypted data.`,
 		Example: `  sluice restore /backups/n1.backup /var/lib/sluice
-  sluice restore /backups/n1.backup --dry-run`,
-		Args: cobra.RangeArgs(1, 2),
+  sluice restore /backups/n1.backup --dry-run
+  sluice restore --check /backups/n1.backup /backups/n2.backup /backups/n3.backup`,
 	}
 	form := cli.WithOutput(cmd)
 	datadir.WithKeyFile(cmd)
 	dryRun := cmd.Flags().Bool("dry-run", false, "only verify the backup's checksums; DIR is not needed")
+	check := cmd.Flags().Bool("check", false, "take the arguments as the backups of all nodes of a cluster, and name what they lack")
+	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if *check {
+			return cobra.MinimumNArgs(1)(cmd, args)
+		}
+		return cobra.RangeArgs(1, 2)(cmd, args)
+	}
 	var o backup.RestoreOptions
 	cmd.Flags().BoolVar(&o.Encrypt, "encrypt", false, "restore a plain backup into an encrypted data directory")
 	cmd.Flags().BoolVar(&o.Decrypt, "decrypt", false, "restore into a plain data directory although a key file is given")
 	cmd.Flags().BoolVar(&o.KeepOffsets, "keep-offsets", false, "leave no offset gap; only for a standalone node that accepted no writes after the backup")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *check {
+			return datadir.CheckBackups(cmd, *form, args)
+		}
 		dir := ""
 		if !*dryRun {
 			if len(args) < 2 || args[1] == "" {

@@ -102,6 +102,9 @@ type restoring struct{ *persistence.Restore }
 // has moved on since the backup, and would pass for one written by Flume and be believed:
 // the source would skip the lines that were lost with the data directory.
 func (r restoring) File(name string, content io.Reader) error {
+	if name == inventoryFile {
+		return discard{}.File(name, content)
+	}
 	if hashes, _ := path.Match("agents/*/*/*.sha256", name); hashes {
 		if _, err := io.Copy(io.Discard, content); err != nil {
 			return err

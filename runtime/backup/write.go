@@ -9,6 +9,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/persistence/encryption"
@@ -70,6 +71,7 @@ func (c *copier) node(store *persistence.Store, dir string, h Header) error {
 		return err
 	}
 	defer unpin()
+	before, _ := broker.TakeInventory(store) // see inventory
 	snapshot, err := takeSnapshot(store)
 	if err != nil {
 		return err
@@ -81,6 +83,9 @@ func (c *copier) node(store *persistence.Store, dir string, h Header) error {
 		sealing = sealing.Frozen()
 	}
 	if err := c.out.header(h, sealing); err != nil {
+		return err
+	}
+	if err := c.inventory(store, before); err != nil {
 		return err
 	}
 	// Dead letters are synced before their events count as done, so files that are read

@@ -41,7 +41,7 @@ func readAddresses(c config.Node) map[int32]string {
 func (n *Node) saveAddresses(nodes map[int32]string) {
 	text, err := json.Marshal(storedAddresses{routesHash(n.opt.Config), nodes})
 	if err == nil {
-		err = replaceFile(filepath.Join(n.opt.Config.Dir, addressesFile), text)
+		err = replaceFile(filepath.Join(n.opt.Config.Dir, addressesFile), func(string) []byte { return text })
 	}
 	if err != nil {
 		n.opt.Log.Warn("cannot store the addresses of the other nodes; the next start relies on --routes", "err", err)

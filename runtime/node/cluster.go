@@ -128,6 +128,9 @@ func (n *Node) waitsFor() string {
 	if err := cmp.Or(n.meeting.transport.Unreachable(), n.foreignCluster(1)); err != nil {
 		return err.Error()
 	}
+	if b := n.Broker(); b != nil && b.CopyWaits() != "" {
+		return b.CopyWaits()
+	}
 	if obstacle := n.headless(); obstacle != "" {
 		return obstacle
 	}

@@ -45,6 +45,7 @@ func (n *Node) startInOwnCluster(ctx context.Context) error {
 	if n.meeting == nil {
 		return n.startBroker(ctx)
 	}
+	n.awaitFounders(ctx)
 	if n.opt.Config.Cluster.URL != "" {
 		if n.awaitNATS(ctx); ctx.Err() != nil {
 			return ctx.Err()
@@ -70,4 +71,25 @@ func (n *Node) awaitNATS(ctx context.Context) {
 	away, cancel := while(ctx, n.opt.Log, func() bool { return n.meeting.transport.Unreachable() != nil })
 	defer cancel()
 	<-away.Done()
+}
+
+// foundersWait is how long a new bootstrap voter waits for all the others.
+const foundersWait = 3 * time.Second
+
+// awaitFounders keeps a majority of empty directories from creating a second cluster while a
+// minority with the real one is starting. Once connected, that tells them what they have lost.
+func (n *Node) awaitFounders(ctx context.Context) {
+	if len(n.store.RaftLogs()) > 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, foundersWait)
+	defer cancel()
+	waiting, done := while(ctx, n.opt.Log, func() bool {
+		peers := n.meeting.transport.Peers()
+		return slices.ContainsFunc(n.opt.Config.Cluster.Founders(), func(id int32) bool {
+			return id != n.opt.Config.BrokerID() && !slices.ContainsFunc(peers, func(p transport.Peer) bool { return p.Node == id && p.Up })
+		})
+	})
+	defer done()
+	<-waiting.Done()
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -45,11 +46,11 @@ func (n *Node) meet(system *actor.ActorSystem) (*meeting, error) {
 	}
 	cluster := func() string { return cmp.Or(n.ClusterID(), was) } // from the first hello on
 	o := transport.Options{
-		Node: n.opt.Config.BrokerID(), Name: n.opt.Config.Name, Cluster: cluster, Incarnation: n.incarnation, Store: n.store.ID(), Taken: func(err error) { n.opt.Fatal(refusedProcess{err}) },
+		Node: n.opt.Config.BrokerID(), Name: n.opt.Config.Name, Cluster: cluster, Incarnation: n.incarnation, Store: n.store.ID(), Taken: n.refused,
 		GivenUp: func(node int32, store string) bool { return broker.GivenUp(n.store, node, store) }, System: system, Log: n.opt.Log,
 		NATS: transport.NATS{Listen: c.Listen, Advertise: c.Advertise, Lines: c.Lines, Routes: c.Routes, URL: c.URL, Credentials: c.Credentials},
 	}
-	o.Registered = n.registeredIncarnation
+	o.Registered, o.Copy = n.registeredIncarnation, broker.IsCopy(n.store)
 	o.Addresses, o.Remember, o.Removed = readAddresses(n.opt.Config), n.saveAddresses, n.removed
 	if o.TLS, err = n.clusterTLS(c); err != nil {
 		return nil, err
@@ -96,11 +97,14 @@ func (n *Node) meet(system *actor.ActorSystem) (*meeting, error) {
 	return m, nil
 }
 
-// refusedProcess is why the cluster refuses this process. It is a configuration error: restarted
+// refused ends a process that the cluster refuses. A duplicate is a configuration error: restarted
 // by a service manager, a copy would take the original's place at that one's next restart.
-type refusedProcess struct{ error }
-
-func (refusedProcess) Is(target error) bool { return target == admin.ErrBadConfig }
+func (n *Node) refused(err error) {
+	if errors.Is(err, transport.ErrDuplicateNode) {
+		err = fmt.Errorf("%w: %w", admin.ErrBadConfig, err)
+	}
+	n.opt.Fatal(err)
+}
 
 func (n *Node) registeredIncarnation(node int32) uint64 {
 	b := n.Broker()

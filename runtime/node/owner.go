@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -23,6 +24,8 @@ type owner struct {
 	Peers []string `json:"peers,omitempty"`
 	// Standalone means that the node last ran without cluster settings.
 	Standalone bool `json:"standalone,omitempty"`
+	// File identifies the owner file itself, so that a copy of it shows; see fileID.
+	File string `json:"file,omitempty"`
 	// solo means that no other node ever joined. It is not stored: a join would outdate it.
 	solo bool
 }
@@ -125,6 +128,7 @@ func openOwned(c config.Node, o persistence.Options) (*persistence.Store, error)
 	if err != nil {
 		return nil, err
 	}
+	copied := is.File != "" && is.File != fileID(filepath.Join(c.Dir, ownerFile)) || repairedMember(store, is, c)
 	if image, clustered, err := broker.StoredMetadata(store); err != nil {
 		o.Log.Warn("cannot check the data directory's owner against the metadata", "err", err) // peers may repair the log
 	} else {
@@ -135,7 +139,10 @@ func openOwned(c config.Node, o persistence.Options) (*persistence.Store, error)
 			is = is.in(image)
 		}
 	}
-	if err := is.check(c); err != nil {
+	if err = is.check(c); err == nil && copied {
+		err = broker.MarkCopied(store)
+	}
+	if err != nil {
 		if closeErr := store.Close(); closeErr != nil {
 			o.Log.Warn("closing the store failed", "err", closeErr)
 		}
@@ -144,9 +151,16 @@ func openOwned(c config.Node, o persistence.Options) (*persistence.Store, error)
 	// A used directory of unknown owner is claimed only once the node serves.
 	if runsBroker(c) && (fresh || is.ID != 0) {
 		is.Name, is.ID, is.Standalone = c.Name, c.BrokerID(), !c.Cluster.On()
-		is.save(c.Dir, o.Log)
+		is.save(c.Dir, true, o.Log)
 	}
 	return store, nil
+}
+
+// repairedMember reports whether a repair may have taken from store that it has peers.
+func repairedMember(store *persistence.Store, is owner, c config.Node) bool {
+	_, repaired, _ := store.Get(persistence.RepairedKey()) // the broker reports the error
+	_, err := os.Stat(filepath.Join(c.Dir, addressesFile))
+	return repaired && (len(is.Peers) > 0 || err == nil || len(c.Cluster.Routes) > 0 || c.Cluster.URL != "")
 }
 
 // runsBroker reports whether a node with the settings c serves topics.
@@ -156,6 +170,6 @@ func runsBroker(c config.Node) bool { return c.Kafka.Listen != "" || c.Kafka.Alw
 func (n *Node) recordOwner() {
 	if b := n.Broker(); b != nil && n.waiting.Load() == nil {
 		c := n.opt.Config
-		owner{Name: c.Name, ID: b.Node(), Standalone: !c.Cluster.On()}.in(b.Controller().Image()).save(c.Dir, n.opt.Log)
+		owner{Name: c.Name, ID: b.Node(), Standalone: !c.Cluster.On()}.in(b.Controller().Image()).save(c.Dir, false, n.opt.Log)
 	}
 }

@@ -11,6 +11,8 @@ import (
 	"os"
 	"path/filepath"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
@@ -42,28 +44,31 @@ func readOwner(dir string) (owner, error) {
 	return o, nil
 }
 
-// save writes the owner file. A failure is only logged: a node must start on a full
+// save writes the owner file if it has changed, or to renew its identity: an older copy that
+// is written over it then shows too. A failure is only logged: a node must start on a full
 // disk, and the metadata names the owner too.
-func (o owner) save(dir string, log *slog.Logger) {
-	body, err := json.Marshal(o)
-	if err == nil {
-		err = replaceFile(filepath.Join(dir, ownerFile), ownerLine(body))
+func (o owner) save(dir string, renew bool, log *slog.Logger) {
+	path := filepath.Join(dir, ownerFile)
+	content := func(path string) []byte {
+		o.File = fileID(path)
+		body, _ := json.Marshal(o) // strings and numbers
+		return ownerLine(body)
 	}
-	if err != nil {
+	if old, err := os.ReadFile(path); err == nil && !renew && bytes.Equal(old, content(path)) {
+		return
+	}
+	if err := replaceFile(path, content); err != nil {
 		log.Warn("cannot record the data directory's owner", "err", err)
 	}
 }
 
-// replaceFile atomically and durably gives path the content, unless it has it already.
-func replaceFile(path string, content []byte) error {
-	if old, err := os.ReadFile(path); err == nil && bytes.Equal(old, content) {
-		return nil
-	}
+// replaceFile atomically and durably replaces path. content is given the new file's temporary name.
+func replaceFile(path string, content func(path string) []byte) error {
 	f, err := os.OpenFile(path+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(content)
+	_, err = f.Write(content(f.Name()))
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}
@@ -71,4 +76,17 @@ func replaceFile(path string, content []byte) error {
 		return err
 	}
 	return segment.SyncDir(nil, filepath.Dir(path))
+}
+
+// fileID is what a file keeps through a rename, chown or reboot, and a copy of it lacks: its
+// creation time where the system tells that, as inode numbers are reused; else its inode.
+func fileID(path string) string {
+	if created, ok := creationTime(path); ok {
+		return created
+	}
+	var stat unix.Stat_t
+	if unix.Stat(path, &stat) != nil {
+		return ""
+	}
+	return fmt.Sprint(stat.Ino)
 }

@@ -12,8 +12,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/backup"
 	"github.com/sluicehq/sluice/runtime/internal/inprocess"
 )
@@ -81,4 +83,14 @@ func checkTransactions(ctx context.Context, n *Node) error {
 		return err
 	}
 	return n.store.Do(&persistence.Write{Sets: []persistence.KV{{Key: transactionsCheckedKey, Value: incarnation}}})
+}
+
+// heldPartitions are the partitions that stay offline after a restore.
+func (n *Node) heldPartitions() (reasons []admin.Reason) {
+	if b := n.Broker(); b != nil {
+		for _, why := range b.HeldPartitions() {
+			reasons = append(reasons, admin.Reason{Part: "store", State: agent.Backoff, Reason: why})
+		}
+	}
+	return reasons
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -18,6 +19,9 @@ import (
 // keep the process that they hear, and take another only once that one is silent. Of two that
 // hear each other the later one ends. A process that was replaced while it was cut off is
 // told so by its peers, and ends.
+
+// ErrDuplicateNode is in what Options.Taken is told if another process runs as this node.
+var ErrDuplicateNode = errors.New("duplicate node")
 
 // twinFor is how long a process hears an earlier one with its id before it ends: the last
 // hellos of one that has just ended may still be on their way.
@@ -60,7 +64,7 @@ func (t *Transport) twin(r trailer, g greeting) {
 		return // this one has replaced it
 	}
 	if t.twins.heard() >= twinFor {
-		t.taken(fmt.Errorf("node %d is already running as %s with %s: stop that process first, or choose another number in --node for a new node", r.from, g.name, directory))
+		t.taken(fmt.Errorf("%w: node %d is already running as %s with %s: stop that process first, or choose another number in --node for a new node", ErrDuplicateNode, r.from, g.name, directory))
 	}
 }
 
@@ -85,7 +89,7 @@ func (t *Transport) expelled(r trailer, g greeting) bool {
 		t.taken(fmt.Errorf("this node's data directory was declared lost by sluice cluster recover (reported by %s) and cannot rejoin; start the node with an empty one", g.name))
 	default:
 		t.refuse(OldIncarnation, r.from, "name", g.name, "err", "the peer reports that a newer process has registered as this node")
-		t.taken(fmt.Errorf("a newer process has registered as node %d (reported by %s): keep one of the two and start it again; if there is no other, this machine's clock is behind", t.o.Node, g.name))
+		t.taken(fmt.Errorf("%w: a newer process has registered as node %d (reported by %s): keep one of the two and start it again; if there is no other, this machine's clock is behind", ErrDuplicateNode, t.o.Node, g.name))
 	}
 	return true
 }

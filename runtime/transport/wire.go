@@ -80,6 +80,8 @@ var wire = []codec{
 	packed[broker.ForgetShare](214),
 	packed[broker.Quorum](215),
 	packed[broker.QuorumIs](216),
+	plain[broker.AskLogs](220),
+	plain[broker.LogsAre](221),
 	plain[broker.DiskReport](230),
 	plain[broker.HealthReport](240),
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"slices"
 	"strconv"
 	"testing"
 	"time"
@@ -110,6 +111,7 @@ func (c *Cluster) Start(n int32) {
 	if err != nil {
 		c.t.Fatal(err)
 	}
+	c.awaitHeard(is)
 	exchange := replica.NewExchange(uint64(n), is.transport, c.log)
 	is.exchange, is.ticks = exchange, make(chan struct{})
 	is.transport.Deliver(func(from uint64, _ replica.Lane, frame []byte) { exchange.Receive(from, frame) }, exchange.Room)
@@ -143,6 +145,22 @@ func (c *Cluster) Start(n int32) {
 		c.t.Fatalf("node %d: %v", n, err)
 	}
 	is.up = true
+}
+
+// awaitHeard waits until the running nodes take is for its node. After a restart they do once
+// its last process has been silent for a second.
+func (c *Cluster) awaitHeard(is *Node) {
+	c.t.Helper()
+	late := time.After(startMax)
+	for n, other := range c.Nodes {
+		for other.up && !slices.ContainsFunc(is.transport.Peers(), func(p transport.Peer) bool { return p.Node == n && p.Up }) {
+			select {
+			case <-time.After(5 * time.Millisecond):
+			case <-late:
+				c.t.Fatalf("node %d does not connect to the node that starts", n)
+			}
+		}
+	}
 }
 
 // tickEvery is a tenth of the time after which a replica misses its leader.

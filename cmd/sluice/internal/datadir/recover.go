@@ -17,7 +17,11 @@ import (
 )
 
 // RecoverCluster lets the stopped node in dir continue without the lost nodes, if accept.
-func RecoverCluster(cmd *cobra.Command, form, dir string, lost []string, accept bool) (err error) {
+// With asIs it also stops waiting for what a restore, repair or copy has left out.
+func RecoverCluster(cmd *cobra.Command, form, dir string, lost []string, asIs, accept bool) (err error) {
+	if len(lost) == 0 && !asIs {
+		return &cli.UsageError{Err: errors.New("--lost is required: name the permanently lost nodes, for example --lost n2,n3; or see --as-is")}
+	}
 	nodes, err := numbersOf(lost)
 	if err != nil {
 		return err
@@ -38,16 +42,21 @@ func RecoverCluster(cmd *cobra.Command, form, dir string, lost []string, accept 
 	if err != nil {
 		return fmt.Errorf("recover %s: %w", dir, err)
 	}
-	if accept && len(found.Groups) > 0 {
-		if err := broker.GiveUp(store, nodes); err != nil {
+	needed := len(found.Groups) > 0 || asIs || broker.IsCopy(store)
+	if accept && needed {
+		if err := errors.Join(broker.GiveUp(store, nodes), broker.Vouch(store, asIs)); err != nil {
 			return fmt.Errorf("recover %s: %w", dir, err)
 		}
 	}
-	if err := writeBereft(cmd.OutOrStdout(), form, found, accept); err != nil {
-		return err
+	if len(lost) > 0 || form == "json" {
+		if err := writeBereft(cmd.OutOrStdout(), form, found, accept); err != nil {
+			return err
+		}
 	}
 	switch {
-	case len(found.Groups) == 0:
+	case len(lost) == 0 && accept:
+		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "now start the node; it goes on with what this directory holds. If its cluster has nodes that it does not know, never let them meet: it would lose what it accepts from now on")
+	case !needed:
 		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "nothing to recover: the surviving nodes have a quorum; remove the lost nodes with sluice cluster remove NODE")
 	case !accept:
 		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "nothing was changed; run again with --accept-loss to discard the data that only the lost nodes had")
@@ -66,9 +75,6 @@ func numbersOf(names []string) (numbers []int32, err error) {
 			return nil, &cli.UsageError{Err: fmt.Errorf("--lost: %q: a node's name ends with its number, as in n2", name)}
 		}
 		numbers = append(numbers, n)
-	}
-	if len(numbers) == 0 {
-		return nil, &cli.UsageError{Err: errors.New("--lost is required: name the permanently lost nodes, for example --lost n2,n3")}
 	}
 	return numbers, nil
 }

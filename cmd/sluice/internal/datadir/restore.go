@@ -69,7 +69,8 @@ func writeRestored(stdout, stderr io.Writer, r backupJSON, encrypt bool) error {
 	}
 	switch {
 	case r.Clustered:
-		next += "; it catches up with a running cluster, or waits until all nodes of a restored one are started"
+		next += "; it catches up with a running cluster, or waits until all nodes of a restored one are started. " +
+			"Before you restore a whole cluster, sluice restore --check FILE... names what its backups lack"
 	case r.OffsetGap > 0:
 		next += fmt.Sprintf("; new records follow a gap of %d offsets, so that none is used twice (see --keep-offsets)", r.OffsetGap)
 	}

@@ -1,0 +1,286 @@
+package broker
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/persistence"
+)
+
+// Nodes are backed up at different moments, and partitions move in between. So a restored
+// node may lack a log that the metadata places on it, have one that belongs elsewhere, or have
+// one whose voters are other nodes. Such a log is held: neither started nor deleted, until the
+// other nodes have said what they have (salvage.go). Then one of three things happens:
+//
+//   - The partition can elect a leader without it. The replica starts, or the log is deleted.
+//   - It cannot, and a node has a complete log. The node with the longest takes over: it
+//     becomes the only replica, and then moves the partition to where it belongs.
+//   - No node has a complete log. The partition stays offline until an operator accepts that.
+
+// heldLogs are the logs that this node holds back. The reconciler acts on them, and
+// broker/salvage decides.
+type heldLogs struct {
+	*loop
+	b *Broker
+
+	mu       sync.Mutex
+	reviewed bool
+	state    copyState
+	logs     map[place]heldLog
+	// takeovers are the replicas that partitions go to once this node has led them alone.
+	takeovers map[place][]int32
+}
+
+type heldLog struct {
+	verdict verdict
+	why     string // what it waits for
+}
+
+type verdict int
+
+const (
+	undecided  verdict = iota
+	rejoin             // other replicas carry the partition
+	startEmpty         // it has never moved, and no node has an entry of it
+	takeOver
+)
+
+func (at place) logName() string { return partition.LogName(at.topic, at.index) }
+
+func (at place) takeoverKey() []byte { return persistence.NodeKey("takeover/" + at.logName()) }
+
+// in finds the partition; p is nil if it was deleted.
+func (at place) in(image *controller.Image) (id partition.ID, p *controller.Partition) {
+	t, ok := image.TopicByID(at.topic)
+	if !ok || int(at.index) >= len(t.Partitions) || at.index < 0 {
+		return id, nil
+	}
+	return partition.ID{Topic: t.Name, Index: at.index}, &t.Partitions[at.index]
+}
+
+func (h *heldLogs) prepare(b *Broker) (err error) {
+	h.b, h.loop = b, newLoop("salvage", h.salvage)
+	h.logs, h.takeovers = map[place]heldLog{}, map[place][]int32{}
+	var set copyState
+	if b.restored.Adopting { // an earlier release has restored it
+		set = copied
+	}
+	h.state, err = changeCopyState(b.env.Store, 0, set)
+	return err
+}
+
+// holds reports whether the log must be left alone.
+func (h *heldLogs) holds(at place) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	_, held := h.logs[at]
+	return held
+}
+
+// pending reports that no partition may start, as it is not known yet which ones are held.
+func (h *heldLogs) pending() bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.state&copied != 0 && !h.reviewed
+}
+
+// reconcile runs before each pass of the reconciler, with a current image.
+func (h *heldLogs) reconcile(image *controller.Image) error {
+	h.mu.Lock()
+	reviewed, held, busy := h.reviewed, maps.Clone(h.logs), len(h.logs)+len(h.takeovers) > 0
+	state := h.state
+	h.mu.Unlock()
+	if !reviewed {
+		return h.review(image, state)
+	}
+	if !busy {
+		if state == 0 {
+			return nil
+		}
+		return h.setState(^copyState(0), 0)
+	}
+	logs := raftLogs(h.b.env.Store)
+	for at, log := range held {
+		id, p := at.in(image)
+		if p != nil && log.verdict == undecided {
+			continue
+		}
+		released, err := h.carryOut(image, at, log.verdict, logs[at.logName()])
+		if err != nil {
+			return fmt.Errorf("restored replica of %s: %w", id, err)
+		}
+		if released {
+			h.mu.Lock()
+			delete(h.logs, at)
+			h.mu.Unlock()
+			h.b.follow.nudge() // it may have been the last
+		}
+	}
+	return nil
+}
+
+func (h *heldLogs) setState(unset, set copyState) error {
+	state, err := changeCopyState(h.b.env.Store, unset, set)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.state = state
+	return err
+}
+
+// review finds the logs to hold, once in each run of the node.
+func (h *heldLogs) review(image *controller.Image, state copyState) error {
+	held, takeovers := map[place]heldLog{}, map[place][]int32{}
+	logs := raftLogs(h.b.env.Store)
+	for _, t := range image.Topics() {
+		for n := range t.Partitions {
+			at, p := place{t.ID, int32(n)}, &t.Partitions[n]
+			log := logs[at.logName()]
+			if h.b.env.Exchange == nil || log != nil && state&copied == 0 {
+				continue
+			}
+			hold, to, err := h.inspect(at, p, log)
+			if err != nil {
+				return fmt.Errorf("check the replica of %s-%d: %w", t.Name, n, err)
+			}
+			if hold {
+				held[at] = heldLog{why: "the other nodes are being asked for it"}
+			}
+			if to != nil {
+				takeovers[at] = to
+			}
+		}
+	}
+	unset, set := ^copyState(0), copyState(0)
+	if len(held)+len(takeovers) > 0 {
+		unset, set = vouched, copied|reviewed
+	}
+	if err := h.setState(unset, set); err != nil {
+		return err
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.logs, h.takeovers, h.reviewed = held, takeovers, true
+	h.nudge()
+	return nil
+}
+
+// inspect reports whether log, which may be nil, is held, and the target of its takeover.
+func (h *heldLogs) inspect(at place, p *controller.Partition, log *persistence.Log) (hold bool, to []int32, err error) {
+	store, self := h.b.env.Store, h.b.Node()
+	onlyHere := slices.Equal(p.Nodes(), []int32{self})
+	if log == nil {
+		// The only replica was lost with a disk. An empty one knows only the first voters.
+		if !onlyHere || !p.Moved || slices.Equal(p.Founders, p.Nodes()) {
+			return false, nil, nil
+		}
+		if err := h.setState(0, copied|reviewed); err != nil {
+			return false, nil, err
+		}
+		if log, err = store.OpenLog(at.logName(), persistence.LogOptions{Raft: true, Unclean: true}); err != nil {
+			return false, nil, err
+		}
+		return true, nil, store.Do(replica.MarkRestored(log))
+	}
+	has, err := replica.Inspect(log, uint64(self))
+	if err != nil {
+		return false, nil, err
+	}
+	if v, begun, err := store.Get(at.takeoverKey()); err != nil || begun {
+		if err == nil {
+			err = json.Unmarshal(v, &to)
+		}
+		return has.Restored, to, err
+	}
+	if h.b.belongs(p) && !onlyHere && slices.Equal(has.Voters, []uint64{uint64(self)}) {
+		return true, nil, store.Do(replica.MarkRestored(log)) // it would acknowledge alone
+	}
+	foreign := func(voter uint64) bool { return !slices.Contains(p.Nodes(), int32(voter)) }
+	return has.Restored && (!has.Complete || slices.ContainsFunc(has.Voters, foreign)), nil, nil
+}
+
+// carryOut acts on a verdict, and reports whether the log is not held any more.
+func (h *heldLogs) carryOut(image *controller.Image, at place, v verdict, log *persistence.Log) (released bool, err error) {
+	store, self := h.b.env.Store, h.b.Node()
+	id, p := at.in(image)
+	switch {
+	case log == nil:
+		return true, nil
+	case p == nil, v != takeOver && !h.b.belongs(p):
+		return true, store.DeleteLog(log.Name())
+	case v == takeOver:
+		return slices.Equal(wanted(p), []int32{self}), h.beginTakeover(image, at, p, log)
+	case v == startEmpty:
+		h.b.env.Log.Warn("partition is in no backup, and starts empty", "partition", id)
+		return true, nil
+	}
+	has, err := replica.Inspect(log, uint64(self))
+	// Such a log names voters that could elect each other beside the real ones.
+	if err == nil && p.Moved && (!has.Complete || slices.Equal(has.Voters, []uint64{uint64(self)})) {
+		_, err = store.RenewLog(log.Name(), persistence.LogOptions{Raft: true}, false, "the restored replica was outdated; it is copied again from the leader")
+	}
+	return err == nil, err
+}
+
+// beginTakeover makes this node the only voter in log, unless it has done so.
+func (h *heldLogs) beginTakeover(image *controller.Image, at place, p *controller.Partition, log *persistence.Log) error {
+	h.mu.Lock()
+	_, begun := h.takeovers[at]
+	h.mu.Unlock()
+	if begun {
+		return nil
+	}
+	var others []uint64
+	for _, member := range image.Brokers {
+		if member.Node != h.b.Node() {
+			others = append(others, uint64(member.Node))
+		}
+	}
+	w, err := replica.TakeOver(log, uint64(h.b.Node()), others)
+	if err != nil {
+		return err
+	}
+	to, _ := json.Marshal(wanted(p)) // numbers
+	w.Sets = append(w.Sets, persistence.KV{Key: at.takeoverKey(), Value: to})
+	if err := h.b.env.Store.Do(w); err != nil {
+		return err
+	}
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.takeovers[at] = wanted(p)
+	h.nudge()
+	return nil
+}
+
+// wanted are the replicas that p has, or is moving to.
+func wanted(p *controller.Partition) []int32 {
+	if p.Target != nil {
+		return p.Target
+	}
+	return p.Replicas
+}
+
+// heldListMax is how many partitions HeldPartitions names.
+const heldListMax = 20
+
+// HeldPartitions says of each replica that is held back after a restore what it waits for.
+func (b *Broker) HeldPartitions() (list []string) {
+	h, image := &b.held, b.image()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for at, log := range h.logs {
+		if id, p := at.in(image); p != nil && log.verdict == undecided {
+			list = append(list, fmt.Sprintf("partition %s is offline: %s", id, log.why))
+		}
+	}
+	slices.Sort(list)
+	if more := len(list) - heldListMax; more > 0 {
+		list = append(list[:heldListMax], fmt.Sprintf("%d more partitions are offline; the log names them", more))
+	}
+	return list
+}

@@ -1,0 +1,292 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/ask"
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/persistence"
+)
+
+const (
+	salvageEvery = time.Second
+	// olderReleaseAfter is for how long a connected node must refuse AskLogs to be taken for
+	// one of a release that does not know it. A node that is starting refuses it too.
+	olderReleaseAfter = 30 * time.Second
+)
+
+// AskLogs asks a node what it has of some partitions. The answer is LogsAre.
+type AskLogs struct{ Logs []LogID }
+
+// LogID names a partition.
+type LogID struct {
+	Topic controller.TopicID
+	Index int32
+}
+
+// LogsAre has an entry for each of AskLogs.Logs, or none if the node cannot tell yet.
+type LogsAre struct {
+	Logs []LogIs
+	AsIs bool // an operator has accepted that records are missing
+}
+
+// LogIs is what a node has of a partition.
+type LogIs struct {
+	Term, Index uint64 // of the last entry
+	Complete    bool   // see replica.Stored
+	Held        bool
+	Runs        bool // as a replica that takes part in elections
+	TakingOver  bool
+}
+
+// describe answers AskLogs.
+func (h *heldLogs) describe(q AskLogs) LogsAre {
+	h.mu.Lock()
+	reviewed, held, takeovers, answer := h.reviewed, maps.Clone(h.logs), maps.Clone(h.takeovers), LogsAre{AsIs: h.state&asIs != 0}
+	h.mu.Unlock()
+	if !reviewed {
+		return LogsAre{}
+	}
+	image, logs := h.b.image(), raftLogs(h.b.env.Store)
+	for _, id := range q.Logs {
+		at := place{id.Topic, id.Index}
+		var has replica.Stored
+		if log := logs[at.logName()]; log != nil {
+			var err error
+			if has, err = replica.Inspect(log, uint64(h.b.Node())); err != nil {
+				h.b.env.Log.Warn("cannot tell a restored node what this one has of a partition", "log", log.Name(), "err", err)
+				return LogsAre{}
+			}
+		}
+		is := LogIs{Term: has.Term, Index: has.Index, Complete: has.Complete, TakingOver: takeovers[at] != nil}
+		_, is.Held = held[at]
+		_, p := at.in(image)
+		is.Runs = !is.Held && p != nil && h.b.belongs(p)
+		answer.Logs = append(answer.Logs, is)
+	}
+	return answer
+}
+
+// salvage is an incarnation of broker/salvage. It sleeps unless logs are held.
+func (h *heldLogs) salvage(in *incarnation) {
+	refusing := map[int32]time.Time{}
+	for h.proceed(in.ctx) {
+		h.mu.Lock()
+		held, takeovers := maps.Clone(h.logs), maps.Clone(h.takeovers)
+		h.mu.Unlock()
+		var again <-chan time.Time
+		if len(held)+len(takeovers) > 0 {
+			h.decideAll(in.ctx, held, takeovers, refusing)
+			h.advance(in.ctx, held, takeovers)
+			h.b.follow.nudge()
+			again = time.After(salvageEvery)
+		}
+		select {
+		case <-h.wake:
+		case <-again:
+		case <-in.ctx.Done():
+		}
+	}
+}
+
+// decideAll asks every node about the undecided logs, and records the verdicts.
+func (h *heldLogs) decideAll(ctx context.Context, held map[place]heldLog, takeovers map[place][]int32, refusing map[int32]time.Time) {
+	var q AskLogs
+	for at, log := range held {
+		if log.verdict == undecided {
+			q.Logs = append(q.Logs, LogID{at.topic, at.index})
+		}
+	}
+	if len(q.Logs) == 0 {
+		return
+	}
+	image := h.b.image()
+	nodes := h.askAll(ctx, image, q, refusing)
+	for i, log := range q.Logs {
+		at := place{log.Topic, log.Index}
+		id, p := at.in(image)
+		if p == nil {
+			continue
+		}
+		next := heldLog{verdict: rejoin}
+		if takeovers[at] != nil {
+			next.verdict = takeOver
+		} else if _, _, led := h.b.Leader(id); !led {
+			next = decide(h.b.Node(), p, nodes, i)
+		}
+		switch {
+		case next == held[at]:
+			continue
+		case next.verdict == takeOver:
+			h.b.env.Log.Warn("no replica of the partition can lead it; it continues from this node's copy, and is then moved to its replicas", "partition", id, "note", next.why)
+		case next.why == missing:
+			h.b.env.Log.Error("partition is offline: "+next.why, "partition", id)
+		case next.verdict == undecided:
+			h.b.env.Log.Info("partition is offline: "+next.why, "partition", id)
+		}
+		h.mu.Lock()
+		if _, still := h.logs[at]; still {
+			h.logs[at] = next
+		}
+		h.mu.Unlock()
+	}
+}
+
+// nodeLogs is a node's answer. Logs is nil if it gave none.
+type nodeLogs struct {
+	controller.Broker
+	LogsAre
+	olderRelease bool
+}
+
+// askAll asks the members, except those that an operator has declared lost.
+func (h *heldLogs) askAll(ctx context.Context, image *controller.Image, q AskLogs, refusing map[int32]time.Time) (nodes []nodeLogs) {
+	b := h.b
+	for _, member := range image.Brokers {
+		if member.State == controller.Gone || member.ControllerOnly || GivenUp(b.env.Store, member.Node, member.Store) {
+			continue
+		}
+		n := nodeLogs{Broker: member}
+		var err error
+		if member.Node == b.Node() {
+			n.LogsAre = h.describe(q)
+		} else if b.leaders.reachable(member.Node) {
+			n.LogsAre, err = askPeer[LogsAre](ctx, b, member.Node, q)
+		}
+		if len(n.Logs) != len(q.Logs) {
+			n.Logs = nil
+		}
+		if !errors.Is(err, ask.ErrGone) {
+			delete(refusing, member.Node)
+		} else if since, ok := refusing[member.Node]; ok {
+			n.olderRelease = time.Since(since) >= olderReleaseAfter
+		} else {
+			refusing[member.Node] = time.Now()
+		}
+		nodes = append(nodes, n)
+	}
+	return nodes
+}
+
+const missing = "no node has a complete copy of its records, as it moved between the nodes' backups or its disk was lost. " +
+	"Restore a backup that has it (see sluice restore --check), or delete the topic. " +
+	"To go on with what is left, stop this node and run: sluice cluster recover DIR --as-is --accept-loss"
+
+// decide says what self does with its held log of p, which has no known leader and is entry i
+// of the answers. Held logs do not change, so all nodes choose the same one to take over.
+func decide(self int32, p *controller.Partition, nodes []nodeLogs, i int) heldLog {
+	accepted := slices.ContainsFunc(nodes, func(n nodeLogs) bool { return n.AsIs })
+	var waits string
+	var holders []nodeLogs
+	ordinary, complete := false, false
+	for _, n := range nodes {
+		assigned, name := slices.Contains(p.Nodes(), n.Node), cmp.Or(n.Name, strconv.Itoa(int(n.Node)))
+		switch {
+		case n.olderRelease:
+			ordinary = ordinary || assigned
+		case n.Logs == nil:
+			if assigned || n.Up() || p.Moved && !accepted {
+				waits = "waiting to hear what " + name + " has of it"
+			}
+		case n.Logs[i].TakingOver:
+			return heldLog{why: "it is being recovered from the copy on " + name}
+		default:
+			is := n.Logs[i]
+			ordinary = ordinary || is.Runs && (is.Complete || len(p.Nodes()) == 1)
+			complete = complete || is.Complete
+			if is.Held || is.Runs && !accepted {
+				holders = append(holders, n)
+			}
+		}
+	}
+	switch {
+	case ordinary:
+		return heldLog{verdict: rejoin}
+	case waits != "" || len(holders) == 0:
+		return heldLog{why: cmp.Or(waits, "the other nodes are being asked for it")}
+	}
+	best := slices.MaxFunc(holders, func(a, b nodeLogs) int { // the first of equals
+		return cmp.Or(cmp.Compare(a.Logs[i].Term, b.Logs[i].Term), cmp.Compare(a.Logs[i].Index, b.Logs[i].Index))
+	})
+	name := cmp.Or(best.Name, strconv.Itoa(int(best.Node)))
+	switch {
+	case best.Logs[i].Index == 0 && !p.Moved:
+		return heldLog{verdict: startEmpty}
+	case !complete && !accepted:
+		return heldLog{why: missing}
+	case !best.Logs[i].Held:
+		return heldLog{why: fmt.Sprintf("%s has newer records than the restored replicas, and no vote. Keep them with sluice cluster recover --lost on %[1]s, "+
+			"or discard them with sluice cluster recover --as-is on this node", name)}
+	case best.Node != self:
+		return heldLog{why: "it is being recovered from the copy on " + name}
+	case !complete:
+		return heldLog{takeOver, "records are missing, as an operator has accepted"}
+	}
+	return heldLog{takeOver, "records written after this node's backup are lost"}
+}
+
+// advance moves each partition that is being taken over to this node alone, and once that has
+// led it, to its replicas.
+func (h *heldLogs) advance(ctx context.Context, held map[place]heldLog, takeovers map[place][]int32) {
+	image, alone := h.b.image(), []int32{h.b.Node()}
+	for at, to := range takeovers {
+		id, p := at.in(image)
+		_, waiting := held[at]
+		var target []int32
+		switch {
+		case p == nil, !waiting && !slices.Equal(wanted(p), alone): // deleted, or moved on
+		case waiting:
+			target = alone
+		case p.Target != nil || !h.recovered(at):
+			continue
+		default:
+			target = to
+		}
+		var err error
+		if target != nil && !slices.Equal(target, wanted(p)) {
+			err = h.move(ctx, controller.Placement{Topic: id.Topic, Index: id.Index, Replicas: target})
+		}
+		if err == nil && (!waiting || p == nil) {
+			if err = h.b.env.Store.Do(&persistence.Write{Deletes: [][]byte{at.takeoverKey()}}); err == nil {
+				h.mu.Lock()
+				delete(h.takeovers, at)
+				h.mu.Unlock()
+			}
+		}
+		if err != nil && ctx.Err() == nil {
+			h.b.env.Log.Warn("cannot move a partition that is being recovered; retrying", "partition", id, "to", target, "err", err)
+		}
+	}
+}
+
+// recovered reports whether this node leads the partition, and its log is an ordinary one again.
+func (h *heldLogs) recovered(at place) bool {
+	id, _ := at.in(h.b.image())
+	if ref, err := h.b.Partition(id); err != nil || !ref.Leading() {
+		return false
+	}
+	log := raftLogs(h.b.env.Store)[at.logName()]
+	if log == nil {
+		return false
+	}
+	has, err := replica.Inspect(log, uint64(h.b.Node()))
+	return err == nil && !has.Restored
+}
+
+func (h *heldLogs) move(ctx context.Context, to controller.Placement) error {
+	ctx, cancel := context.WithTimeout(ctx, peerMax)
+	defer cancel()
+	results, err := h.b.Controller().MoveReplicas(ctx, []controller.Placement{to})
+	if err != nil || len(results) == 0 {
+		return err
+	}
+	return results[0].Err
+}

@@ -1,0 +1,5 @@
+//go:build !linux
+
+package node
+
+func creationTime(string) (string, bool) { return "", false }
