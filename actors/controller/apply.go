@@ -119,7 +119,19 @@ func (e *edit) ownTopics() {
 	e.own.topics = true
 	i := e.image
 	i.topics, i.byID, i.alike = cloned(i.topics), cloned(i.byID), cloned(i.alike)
-	i.sorted = slices.Clone(i.sorted)
+	i.sorted, i.replicas, i.leaders = slices.Clone(i.sorted), cloned(i.replicas), cloned(i.leaders)
+}
+
+// tally adds the partitions n times to the image's counts by node.
+func (e *edit) tally(partitions []Partition, n int) {
+	e.ownTopics()
+	for p := range partitions {
+		for at, node := range wantedReplicas(&partitions[p]) {
+			if e.image.replicas[node] += n; at == 0 {
+				e.image.leaders[node] += n
+			}
+		}
+	}
 }
 
 // cloned is a copy that can be written to.
@@ -166,6 +178,7 @@ func (e *edit) topic(c *topicMade) {
 		}
 		p.Moved = slices.Contains(c.Moved, int32(n))
 	}
+	e.tally(t.Partitions, 1)
 	e.put(t)
 }
 
@@ -191,7 +204,7 @@ func (e *edit) gone(c *topicGone) {
 	if !ok {
 		return
 	}
-	e.ownTopics()
+	e.tally(t.Partitions, -1)
 	i := e.image
 	delete(i.topics, t.Name)
 	delete(i.byID, t.ID)
@@ -217,6 +230,7 @@ func (e *edit) partitions(c *partitionsAdded) {
 		return
 	}
 	t.Partitions = partitionsOf(t.Partitions, c.Replicas, e.at)
+	e.tally(t.Partitions[c.From:], 1)
 	if !t.KeepsOrder() {
 		t.Generations = nil // what was known of its keys is not so any more
 	}
@@ -236,7 +250,9 @@ func (e *edit) changePartition(id TopicID, index int32, change func(*Partition))
 		}
 		e.ownPartitions[&t.Partitions[0]] = true
 	}
+	e.tally(t.Partitions[index:index+1], -1)
 	change(&t.Partitions[index])
+	e.tally(t.Partitions[index:index+1], 1)
 	e.put(t)
 }
 

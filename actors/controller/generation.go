@@ -227,6 +227,7 @@ func (e *edit) shrunk(c *topicShrunk) {
 	if !ok || c.Partitions < 1 || int(c.Partitions) >= len(t.Partitions) {
 		return
 	}
+	e.tally(t.Partitions[c.Partitions:], -1)
 	t.Partitions = slices.Clone(t.Partitions[:c.Partitions])
 	from := len(t.Generations)
 	for from > 0 && t.Generations[from-1].Partitions <= c.Partitions {

@@ -32,10 +32,14 @@ type Image struct {
 	// Brokers are in the order of their nodes.
 	Brokers []Broker
 
-	topics    map[string]*Topic
-	byID      map[TopicID]*Topic
-	sorted    []*Topic          // by name
-	alike     map[string]string // names by their form with "_" for "."
+	topics map[string]*Topic
+	byID   map[TopicID]*Topic
+	sorted []*Topic          // by name
+	alike  map[string]string // names by their form with "_" for "."
+	// replicas and leaders count by node what is wanted there, so that placing a new topic
+	// need not look at all others.
+	replicas, leaders map[int32]int
+
 	configs   map[Resource]map[string]string
 	quotas    map[string]Quota
 	features  map[string]int16

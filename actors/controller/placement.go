@@ -35,17 +35,11 @@ type spot struct {
 type share struct{ load, leaders map[int32]int }
 
 func newSpread(image *Image) *spread {
-	s := &spread{image: image, total: map[int32]int{}, leaders: map[int32]int{}, topics: map[TopicID]*share{}, rackOf: map[int32]string{}}
+	s := &spread{image: image, total: cloned(image.replicas), leaders: cloned(image.leaders), topics: map[TopicID]*share{}, rackOf: map[int32]string{}}
 	for _, b := range image.Brokers {
 		s.rackOf[b.Node] = b.Rack
 		if b.Live() {
 			s.nodes = append(s.nodes, spot{b.Node, b.Rack})
-		}
-	}
-	for _, t := range image.sorted {
-		sh := s.share(t.ID)
-		for n := range t.Partitions {
-			s.count(sh, wantedReplicas(&t.Partitions[n]), 1)
 		}
 	}
 	return s
@@ -56,6 +50,15 @@ func (s *spread) share(id TopicID) *share {
 	if sh == nil {
 		sh = &share{map[int32]int{}, map[int32]int{}}
 		s.topics[id] = sh
+		if t, ok := s.image.byID[id]; ok {
+			for n := range t.Partitions {
+				for at, node := range wantedReplicas(&t.Partitions[n]) {
+					if sh.load[node]++; at == 0 {
+						sh.leaders[node]++
+					}
+				}
+			}
+		}
 	}
 	return sh
 }

@@ -213,6 +213,20 @@ func (s *scene) append(t *testing.T, staged []change) {
 	record.SetBaseOffset(batch, s.end)
 	s.end += record.Offset(len(staged))
 	s.log = append(s.log, batch)
+	checkTally(t, s.machine.now())
+}
+
+// checkTally compares the image's running counts by node with its partitions.
+func checkTally(t *testing.T, i *Image) {
+	recount := newEdit(emptyImage())
+	for _, topic := range i.sorted {
+		recount.tally(topic.Partitions, 1)
+	}
+	for _, b := range i.Brokers {
+		if want := recount.image; i.replicas[b.Node] != want.replicas[b.Node] || i.leaders[b.Node] != want.leaders[b.Node] {
+			t.Fatalf("replicas %v and leaders %v are counted, want %v and %v", i.replicas, i.leaders, want.replicas, want.leaders)
+		}
+	}
 }
 
 // restart replays the log and says whether it comes to the same.
