@@ -90,8 +90,7 @@ func (m *Member) tickStill() {
 	m.tickCampaign()
 	if !m.Leading() {
 		m.tickMissed()
-		// Without a quorum no campaign succeeds. A peer that returns wakes the member.
-		if m.lead == raft.None && s.missed > 2*electionTicks && m.Idle() && !m.canCommit() {
+		if m.lead == raft.None && s.missed > 2*electionTicks && m.Idle() && m.stranded() {
 			s.on = true
 		}
 		return
@@ -228,6 +227,13 @@ func (m *Member) canCommit() bool {
 		up[id] = !m.still.down[id]
 	}
 	return elects(conf, up)
+}
+
+// stranded says that no leader can be elected or found until a peer returns, which wakes the member.
+func (m *Member) stranded() bool {
+	conf := m.members()
+	mayKnowLeader := func(id uint64) bool { return !m.still.down[id] && (!isVoter(conf, id) || !isVoter(conf, m.conf.ID)) }
+	return !m.canCommit() && !slices.ContainsFunc(m.contacts(), mayKnowLeader)
 }
 
 // inTurn is the member's place among the voters that can be reached.
