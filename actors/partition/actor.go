@@ -41,7 +41,6 @@ func (a *Actor) Receive(ctx actor.Context) {
 		a.turn()
 	case tend:
 		a.tend()
-		a.drive()
 	case *actor.Restarting:
 		a.interrupt()
 	case *actor.Stopping:
@@ -166,6 +165,7 @@ func (a *Actor) turn() {
 		case a.full != nil:
 		case errors.Is(x.Err, persistence.ErrNoSpace):
 			a.full = x.Err
+			a.scheduleTend()
 			a.core.yield()
 		case x.Err != nil:
 			panic(fmt.Errorf("write to %s: %w", a.ID, x.Err))
@@ -212,6 +212,9 @@ func (a *Actor) rest() {
 	if following := a.core.lead != 0 && !a.core.leads; following != a.following {
 		a.following = following
 		a.Exchange.Follows(a.group(), following)
+		if !following {
+			a.scheduleTend()
+		}
 	}
 	if a.resting == !a.core.wantsTime() {
 		return

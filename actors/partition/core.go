@@ -481,7 +481,7 @@ func (c *core) tick(now int64) {
 
 // wantsTime says whether ticks are needed.
 func (c *core) wantsTime() bool {
-	return !c.member.Alone() && !c.member.Quiet() || c.wish != nil || len(c.open)+len(c.reads)+len(c.held) > 0
+	return !c.member.Alone() && !c.member.Quiet() || c.wish != nil || c.handover != nil || len(c.open)+len(c.reads)+len(c.held) > 0
 }
 
 // close ends the replica: whoever waits is answered. No write is on its way.

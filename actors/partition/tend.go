@@ -14,7 +14,7 @@ import (
 // forgotten, what retention does not want is given back, and what was superseded
 // is left out.
 func (a *Actor) tend() {
-	a.timer.Reset(aligned(a.tendEvery()))
+	a.scheduleTend()
 	now := a.clock.Wall()
 	if a.full != nil {
 		_ = a.admit(a.Priority, 0) // restarts the replica if there is room
@@ -25,6 +25,16 @@ func (a *Actor) tend() {
 	// An injected clock shift may postpone deletions, but must never cause one.
 	a.retain(now.Add(min(0, a.Tree.Faults().ClockOffset())))
 	a.compact(now)
+}
+
+// scheduleTend sets the timer. A follower that does not compact has only producers to expire,
+// and looks less often.
+func (a *Actor) scheduleTend() {
+	every := a.tendEvery()
+	if a.following && a.full == nil && !a.config.Load().Compact {
+		every *= 4
+	}
+	a.timer.Reset(aligned(every))
 }
 
 // aligned shortens every by up to a fortieth, so that the timers of many partitions fire together.
