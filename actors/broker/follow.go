@@ -290,25 +290,15 @@ func (b *reconciler) topic(image *controller.Image, t *controller.Topic, was *ru
 			continue
 		}
 		config.Retired = t.Retired(int32(n))
-		b.paceStarts()
 		ref, startErr := b.startPartition(image, t, int32(n), config, logs)
 		if startErr != nil {
 			err, is.whole = startErr, false
 			continue
 		}
 		is.refs[n] = ref
+		b.starts.after(b.in.Ctx, ref, b.env.Exchange)
 	}
 	return is, left, err
-}
-
-// startGap is the time between the starts of two replicas on an overloaded node. Each one
-// ticks until it has a leader and has caught up.
-const startGap = 10 * time.Millisecond
-
-func (b *reconciler) paceStarts() {
-	if x := b.env.Exchange; x != nil && x.Overloaded() {
-		pause(b.in.ctx, startGap)
-	}
 }
 
 // belongs says whether this node has a replica of p, or is about to.

@@ -19,6 +19,8 @@ type reconciler struct {
 	*Broker
 	in   *incarnation
 	last *controller.Image // applied by the last full pass; nil before the first
+
+	starts startPacer
 }
 
 // reconciledPrefixes are the paths of the actors that the reconciler starts and stops.

@@ -59,7 +59,7 @@ const (
 	// transferPause is how long a leadership that was not handed over stays.
 	transferPause = 2 * time.Second
 	// transfersMax bounds how many leaderships are on their way at a time.
-	transfersMax = 64
+	transfersMax = 128
 )
 
 func newShepherd(b *Broker, in *incarnation) *shepherd {
