@@ -18,20 +18,20 @@ import (
 const (
 	partitionsPerTopic = 100
 	// settleFor lets groups become quiescent and the runtime return the memory of a burst.
-	settleFor = 30 * time.Second
-	idleFor   = 30 * time.Second
+	settleFor = 45 * time.Second
+	idleFor   = 60 * time.Second
 )
 
-// This is also the benchmark of a large cluster: with -v it prints the figures of
-// docs/benchmarks.md. SLUICE_PARTITIONS sets the size, and SLUICE_BINARY another build.
+// This is also the benchmark of a large cluster: with SLUICE_PARTITIONS set to a size it
+// measures idle nodes too, and -v prints the figures of docs/benchmarks.md.
 func TestANodeReturnsToManyPartitions(t *testing.T) {
-	partitions := 10_000
-	if text := os.Getenv("SLUICE_PARTITIONS"); text == "" {
+	partitions, text := 10_000, os.Getenv("SLUICE_PARTITIONS")
+	if text == "" {
 		onlyAtFullCounts(t)
 	} else if partitions, _ = strconv.Atoi(text); partitions <= 0 || partitions%partitionsPerTopic != 0 {
 		t.Fatalf("SLUICE_PARTITIONS is %q; want a multiple of %d", text, partitionsPerTopic)
 	}
-	c := &largeCluster{cluster: newCluster(t, clusterSettings{}), partitions: partitions}
+	c := &largeCluster{cluster: newCluster(t, clusterSettings{}), partitions: partitions, benchmark: text != ""}
 	empty := c.each((*benchNode).anonymousKB)
 
 	c.measure("create", func() {
@@ -88,6 +88,7 @@ type largeCluster struct {
 	*cluster
 	partitions int
 	topics     []string
+	benchmark  bool
 }
 
 // each reads a figure of every node; 0 for one that does not run.
@@ -117,6 +118,10 @@ func (c *largeCluster) measure(what string, do func()) {
 }
 
 func (c *largeCluster) idle(what string, emptyKB []float64) {
+	if !c.benchmark {
+		time.Sleep(5 * time.Second) // until the groups are quiescent
+		return
+	}
 	time.Sleep(settleFor)
 	cpu := c.each((*benchNode).cpuSeconds)
 	time.Sleep(idleFor)
