@@ -12,6 +12,14 @@ tests:
       - {series: 'up{job="not-sluice", instance="gone"}', values: 0x60}
       - {series: 'sluice_ready{node="n1"}', values: 0x60}
       - {series: 'sluice_ready{node="starting"}', values: 1x57 0 0 0}
+      - {series: 'sluice_node_unhealthy{node="n1"}', values: 1x60}
+      - {series: 'sluice_node_unhealthy{node="just-now"}', values: _x60 1}
+      - {series: 'sluice_share_archived_records_total{group="jobs", topic="t", reason="delivery_limit"}', values: 0x55 1x4}
+      - {series: 'sluice_share_archived_records_total{group="ok", topic="t", reason="rejected"}', values: 0x55 1x4}
+      - {series: 'sluice_share_dead_letters_pending{group="jobs"}', values: 1x60}
+      - {series: 'sluice_share_dead_letters_total{group="jobs"}', values: 5x60}
+      - {series: 'sluice_share_dead_letters_pending{group="ok"}', values: 1x60}
+      - {series: 'sluice_share_dead_letters_total{group="ok"}', values: 0+1x60}
       - {series: 'sluice_store_writable{node="n1"}', values: 1x59 0}
       - {series: 'sluice_store_writable{node="ok"}', values: 1x60}
       - {series: 'sluice_store_free_bytes{node="n1"}', values: 3000-10x60}
@@ -60,6 +68,9 @@ tests:
         exp_samples:
           - {value: 1, labels: '{alertname="SluiceNodeDown", instance="gone"}'}
           - {value: 1, labels: '{alertname="SluiceNodeNotReady", node="n1"}'}
+          - {value: 1, labels: '{alertname="SluiceNodeUnhealthy", node="n1"}'}
+          - {value: 1, labels: '{alertname="SluiceShareRecordsArchived", group="jobs", topic="t"}'}
+          - {value: 1, labels: '{alertname="SluiceShareDeadLettersStuck", group="jobs"}'}
           - {value: 1, labels: '{alertname="SluiceStoreNotWritable", node="n1"}'}
           - {value: 1, labels: '{alertname="SluiceDiskFillingUp", node="n1"}'}
           - {value: 1, labels: '{alertname="SluiceDataDamaged", node="n1"}'}
