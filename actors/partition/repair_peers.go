@@ -85,7 +85,12 @@ func (p *part) askPeers(log *persistence.Log, request *raftpb.Message, good func
 	if err != nil {
 		return nil, err
 	}
-	peers := without(slices.Concat(conf.GetVoters(), conf.GetLearners(), conf.GetVotersOutgoing()), []uint64{p.Node})
+	peers := slices.Concat(conf.GetVoters(), conf.GetLearners(), conf.GetVotersOutgoing())
+	if p.Assigned != nil { // a log that is behind may name only former members
+		peers = append(peers, p.Assigned()...)
+	}
+	slices.Sort(peers)
+	peers = without(slices.Compact(peers), []uint64{p.Node})
 	if len(peers) == 0 || p.Exchange == nil {
 		return nil, errNoPeers
 	}
