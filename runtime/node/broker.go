@@ -100,7 +100,8 @@ func (n *Node) startAlone(ctx context.Context) (*broker.Broker, error) {
 	env.Exchange, env.Peers = n.meeting.exchange, n.meeting.watchPeers
 	env.Founders, env.Name = n.opt.Config.Cluster.Founders(), n.opt.Config.Name
 	env.Unled = n.unled.Store
-	env.Others = len(n.opt.Config.Cluster.Routes) > 0 || n.opt.Config.Cluster.URL != ""
+	c := n.opt.Config.Cluster
+	env.Others = len(c.Routes) > 0 || c.URL != "" || !strings.HasSuffix(c.Listen, ":0") // others may dial a fixed port
 	env.StoreID, env.Incarnation, env.Sequence = n.store.ID(), n.incarnation, n.store.Sequence
 	return broker.Start(ctx, env)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/node"
@@ -22,6 +23,28 @@ func changeStore(t *testing.T, dir string, change func(*persistence.Store) error
 	}
 	if err := errors.Join(change(store), store.Close()); err != nil {
 		t.Fatal(err)
+	}
+}
+
+// The other nodes dial the first, so it needs no --routes.
+func TestAFounderWithoutRoutesOnAnEmptyDirectoryCreatesNoSecondCluster(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	one := member(t, "n1", t.TempDir())
+	address := one.ClusterAddr()
+	defer stop(t, member(t, "n2", t.TempDir(), "nats://"+address))
+	stop(t, one)
+	n, err := node.Open(node.Options{Config: config.Node{
+		Name: "n1", Dir: t.TempDir(), Flush: "always", Cluster: config.Cluster{Listen: address, Bootstrap: []string{"n1"}},
+	}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer stop(t, n)
+	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
+	defer cancel()
+	if n.Serve(ctx) == nil {
+		t.Errorf("it serves as cluster %s", n.ClusterID())
 	}
 }
 

@@ -57,10 +57,14 @@ type announcement struct {
 	Peers map[int32]string `json:"peers,omitempty"`
 }
 
-// startRedialer does nothing unless the carrier is a single embedded server.
+// startRedialer does nothing without an embedded server.
 func (t *Transport) startRedialer() error {
 	w, ok := t.carrier.(*wired)
-	if !ok || w.server == nil {
+	stored := t.o.Addresses
+	if m, migrates := t.carrier.(*migrating); migrates {
+		w, ok, stored = m.wired, true, nil // they may be those of the previous servers
+	}
+	if !ok {
 		return nil
 	}
 	subject, conn := t.o.Subject+".addresses", w.conns[Control]
@@ -68,7 +72,7 @@ func (t *Transport) startRedialer() error {
 		t: t, server: w.server, options: w.options, publish: func(b []byte) error { return conn.Publish(subject, b) },
 		heard: map[int32]announcement{}, addresses: map[int32]string{}, resolved: map[int32]string{},
 	}
-	maps.Copy(r.addresses, t.o.Addresses)
+	maps.Copy(r.addresses, stored)
 	if _, err := conn.Subscribe(subject, func(m *nats.Msg) {
 		defer task.Recover(t.crashed)
 		r.hear(m.Data)

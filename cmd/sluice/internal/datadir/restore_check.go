@@ -1,6 +1,7 @@
 package datadir
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -44,8 +45,7 @@ func CheckBackups(cmd *cobra.Command, form string, files []string) error {
 	if err != nil || complete {
 		return err
 	}
-	return fmt.Errorf("the backups lack %s and %s: back up the nodes named above again, or use other backups of them",
-		cli.Plural(len(nodes), "node"), cli.Plural(len(partitions), "partition"))
+	return errors.New("the backups are incomplete: back up the nodes named above again, or use other backups of them")
 }
 
 func addBackup(cmd *cobra.Command, set *backup.Set, file string, keys *encryption.Keyring) error {
