@@ -35,14 +35,14 @@ func TestAThrottledMoveWaitsWhileTheISRGoesOn(t *testing.T) {
 	for range 8 {
 		appendTo(t, c.Nodes[1], id, largeRecord)
 	}
-	throttleAll(t, c, id.Topic, "1")
+	throttleAll(t, c, id.Topic, "100")
 	send(t, c, id.Topic, 1, 3)
 	awaitHighWatermark(t, c.Nodes[3], id, 1) // the message that overdraws the rate
 	for range 20 {
 		appendTo(t, c.Nodes[1], id, "meanwhile")
 	}
 	if ref, _ := c.Nodes[3].Partition(id); ref.LogEnd() > 4 || !moving(c.Nodes[1], id.Topic) {
-		t.Fatalf("at one byte a second the new replica got %d records, or the move ended", ref.LogEnd())
+		t.Fatalf("at 100 bytes a second the new replica got %d records, or the move ended", ref.LogEnd())
 	}
 	throttleAll(t, c, id.Topic, "100000000")
 	arrives(t, c, id.Topic, 1, 3)
@@ -57,7 +57,7 @@ func TestAReplicaThatTheQuorumNeedsIsNotThrottled(t *testing.T) {
 	c := brokertest.StartCluster(t, "", "", "")
 	id := partition.ID{Topic: "orders"}
 	makeTopic(t, c, id.Topic, 1)
-	throttleAll(t, c, id.Topic, "1")
+	throttleAll(t, c, id.Topic, "100")
 	c.Stop(3)
 	for range 8 {
 		appendTo(t, c.Nodes[1], id, largeRecord)
