@@ -57,10 +57,13 @@ func (b *Broker) scale(in *incarnation) {
 }
 
 func (s *scaler) look(ctx context.Context) {
-	image := s.b.image()
-	for _, t := range *s.b.topics.Load() {
-		now, ok := image.TopicByID(t.topic.ID)
-		if !ok || len(now.Generations) < 2 || !now.KeepsOrder() {
+	topics := *s.b.topics.Load()
+	for _, now := range s.b.image().Topics() {
+		if len(now.Generations) < 2 || !now.KeepsOrder() {
+			continue
+		}
+		t := topics[now.Name]
+		if t == nil || t.topic.ID != now.ID {
 			continue
 		}
 		settled := s.known(now) >= settle(t.configs) // also where others lead: that may change
