@@ -209,7 +209,7 @@ func (b *reconciler) become(ctx context.Context, image *controller.Image, sweep 
 			gone = append(gone, was.refs...)
 			was = nil
 		}
-		is, left, err := b.topic(image, t, was, same, logs)
+		is, left, err := b.topic(ctx, image, t, was, same, logs)
 		leaving = append(leaving, left...)
 		if err != nil && failed == nil {
 			failed = err
@@ -253,7 +253,7 @@ func (b *Broker) logs() map[string]bool {
 
 // topic is t with its partitions on this node; those that run already go on, and
 // left are those that do not belong here any more.
-func (b *reconciler) topic(image *controller.Image, t *controller.Topic, was *running, sameDefaults bool, logs func() map[string]bool) (is *running, left []partition.Ref, err error) {
+func (b *reconciler) topic(ctx context.Context, image *controller.Image, t *controller.Topic, was *running, sameDefaults bool, logs func() map[string]bool) (is *running, left []partition.Ref, err error) {
 	if was != nil && was.topic == t && was.whole && sameDefaults {
 		return was, nil, nil
 	}
@@ -296,7 +296,7 @@ func (b *reconciler) topic(image *controller.Image, t *controller.Topic, was *ru
 			continue
 		}
 		is.refs[n] = ref
-		b.starts.after(b.in.Ctx, ref, b.env.Exchange)
+		b.starts.after(ctx, ref, b.env.Exchange)
 	}
 	return is, left, err
 }
