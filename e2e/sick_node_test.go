@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/runtime/admin"
@@ -71,6 +72,10 @@ func TestANodeWithAStalledDiskGivesWayAndIsNamed(t *testing.T) {
 	sick.isNamed("slow_disk", "the disk is stalled")
 	if _, _, code := call(t, "health", "--server", "http://"+sick.http); code == 0 {
 		t.Error("the node is ready while its disk is stalled")
+	}
+	// Clients ask any broker for a producer id.
+	if answer, err := kmsg.NewPtrInitProducerIDRequest().RequestWith(t.Context(), c.client().Broker(int(sick.number))); err != nil || answer.ErrorCode != 0 {
+		t.Errorf("InitProducerId on the stalled node: %+v, %v", answer, err)
 	}
 	healthy.do("topic", "create", "later", "--partitions", "3", "--replicas", "3")
 

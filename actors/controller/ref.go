@@ -272,11 +272,13 @@ func (r Ref) UpdateFeatures(ctx context.Context, features []FeatureLevel, valida
 // AllocateProducerIDs hands out a block of producer ids that nobody else gets,
 // not even after a crash.
 func (r Ref) AllocateProducerIDs(ctx context.Context) (first int64, n int, err error) {
-	results, err := r.ask(ctx, AllocateProducers{})
+	ctx, cancel := context.WithTimeout(ctx, askMax)
+	defer cancel()
+	c, err := r.change(ctx, AllocateProducers{}) // ask would also wait for this node's disk, which may be stalled
 	if err != nil {
-		return 0, 0, err
+		return 0, 0, fmt.Errorf("allocate producer ids: %w", err)
 	}
-	return results[0].First, results[0].Count, nil
+	return c.Results[0].First, c.Results[0].Count, nil
 }
 
 // RegisterBroker tells that a node is there. stale: its store is an old copy of
