@@ -285,7 +285,7 @@ func (b *reconciler) topic(ctx context.Context, image *controller.Image, t *cont
 			continue
 		case runs || !belongs:
 			continue
-		case b.held.holds(place{t.ID, int32(n)}), !b.current(image) && !b.alone(partition.ID{Topic: t.Name, Index: int32(n)}):
+		case b.held.blocks(place{t.ID, int32(n)}, &t.Partitions[n], logs), !b.current(image) && !b.alone(partition.ID{Topic: t.Name, Index: int32(n)}):
 			is.whole = false // see holdBack
 			continue
 		}

@@ -83,6 +83,15 @@ func (h *heldLogs) holds(at place) bool {
 	return held
 }
 
+// blocks reports whether the replica must not start: it is held, or the review may yet hold it.
+func (h *heldLogs) blocks(at place, p *controller.Partition, logs func() map[string]bool) bool {
+	h.mu.Lock()
+	_, held := h.logs[at]
+	reviewed := h.reviewed
+	h.mu.Unlock()
+	return held || !reviewed && p.Moved && !logs()[at.logName()]
+}
+
 // pending reports that no partition may start, as it is not known yet which ones are held.
 func (h *heldLogs) pending() bool {
 	h.mu.Lock()

@@ -136,6 +136,29 @@ func TestBackupsAcrossMovesComeBackOrAreNamed(t *testing.T) {
 	}
 }
 
+func TestAMovedPartitionThatLostItsOnlyDiskIsNamedAndCanGoOn(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := brokertest.StartCluster(t, "", "", "")
+	id := createOrdersOn(t, c, 2)
+	moveAndSettle(t, c, id, 3)
+	appendTo(t, c.Nodes[1], id, "lost")
+	c.Stop(3)
+	dir := t.TempDir()
+	c.Restore(3, dir)
+	c.Start(3)
+	eventually(t, "the partition is named", func() bool {
+		return strings.Contains(strings.Join(c.Nodes[3].HeldPartitions(), ""), "orders-0 is offline: no node has")
+	})
+	if _, err := c.Nodes[3].Partition(id); err == nil {
+		t.Error("an empty replica runs")
+	}
+	c.Stop(3)
+	vouchFor(t, dir)
+	c.Start(3)
+	appendTo(t, c.Nodes[1], id, "new")
+}
+
 func vouchFor(t *testing.T, dir string) {
 	t.Helper()
 	store, err := persistence.Open(dir, quietStore)
