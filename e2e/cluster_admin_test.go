@@ -24,16 +24,16 @@ func (c *cluster) controllerAndOther() (controller, other *member) {
 }
 
 // readAsShareGroup writes to topic until a new share group has read from it.
-func (c *cluster) readAsShareGroup(topic string) {
-	client, err := kgo.NewClient(append(patient(), kgo.SeedBrokers(c.seeds()...), kgo.RequestTimeoutOverhead(time.Second), kgo.ShareGroup("shared"), kgo.ConsumeTopics(topic))...)
+func readAsShareGroup(t *testing.T, seeds []string, topic string) {
+	client, err := kgo.NewClient(append(patient(), kgo.SeedBrokers(seeds...), kgo.RequestTimeoutOverhead(time.Second), kgo.ShareGroup("shared"), kgo.ConsumeTopics(topic))...)
 	if err != nil {
-		c.t.Fatal(err)
+		t.Fatal(err)
 	}
 	defer client.Close()
-	until(c.t, "a share group reads "+topic, func() bool {
-		ctx, cancel := context.WithTimeout(c.t.Context(), 200*time.Millisecond)
+	until(t, "a share group reads "+topic, func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 		defer cancel()
-		client.Produce(c.t.Context(), &kgo.Record{Topic: topic}, nil)
+		client.Produce(t.Context(), &kgo.Record{Topic: topic}, nil)
 		return client.PollFetches(ctx).NumRecords() > 0
 	})
 }
@@ -82,7 +82,7 @@ func TestAdministrationGoesOnRightAfterTheControllerFails(t *testing.T) {
 				})
 			}
 			all.Wait()
-			c.readAsShareGroup("r3")
+			readAsShareGroup(t, c.seeds(), "r3")
 			until(t, "every new partition has a leader", func() bool {
 				var info struct{ Leaderless []string }
 				other.ask(&info, "cluster", "info")

@@ -179,6 +179,7 @@ func monitoringTargets(t *testing.T, dir string) []string {
 			t.Fatalf("topic %s: %s", verb, stderr)
 		}
 	}
+	readAsShareGroup(t, []string{kafka}, "clients")
 	return []string{secured.http, nodes[0][1], nodes[1][1], nodes[2][1], nodes[3][1]}
 }
 

@@ -365,7 +365,9 @@ func TestTheFounderOfTwoNodesUndoesNothingWithAnOldCopy(t *testing.T) {
 			appendTo(t, c.Nodes[1], id, "second")
 			c.Stop(1)
 			c.Restore(1, old)
+			c.ReadFirst = true // metadata that is known to be old is not read, and then no partition starts
 			c.Start(1)
+			eventually(t, "the copy is found out", func() bool { return c.Nodes[1].Metadata().Status().Unclean })
 			appendTo(t, c.Nodes[1], id, "again")
 			eventually(t, "what is left of the records goes on", func() bool {
 				r, err := c.Nodes[1].Partition(id)

@@ -7,6 +7,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/ask"
+	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/persistence"
 )
@@ -195,6 +196,31 @@ type Problem struct {
 	Cause, Text string
 	More        int  // others of this cause, which are not named
 	Unready     bool // it fails the node's readiness probe
+}
+
+// AskLogs asks a node what it has of some partitions.
+// From broker. Answered by LogsAre.
+type AskLogs struct{ Logs []LogID }
+
+// LogID names a partition.
+type LogID struct {
+	Topic controller.TopicID
+	Index int32
+}
+
+// LogsAre has an entry for each of AskLogs.Logs, or none if the node cannot tell yet.
+type LogsAre struct {
+	Logs []LogIs
+	AsIs bool // an operator has accepted that records are missing
+}
+
+// LogIs is what a node has of a partition.
+type LogIs struct {
+	Term, Index uint64 // of the last entry
+	Complete    bool   // see replica.Stored
+	Held        bool
+	Runs        bool // as a replica that takes part in elections
+	TakingOver  bool
 }
 
 // ForgetShare says that what is kept of a share group was changed by an operator.

@@ -23,30 +23,6 @@ const (
 	olderReleaseAfter = 30 * time.Second
 )
 
-// AskLogs asks a node what it has of some partitions. The answer is LogsAre.
-type AskLogs struct{ Logs []LogID }
-
-// LogID names a partition.
-type LogID struct {
-	Topic controller.TopicID
-	Index int32
-}
-
-// LogsAre has an entry for each of AskLogs.Logs, or none if the node cannot tell yet.
-type LogsAre struct {
-	Logs []LogIs
-	AsIs bool // an operator has accepted that records are missing
-}
-
-// LogIs is what a node has of a partition.
-type LogIs struct {
-	Term, Index uint64 // of the last entry
-	Complete    bool   // see replica.Stored
-	Held        bool
-	Runs        bool // as a replica that takes part in elections
-	TakingOver  bool
-}
-
 // describe answers AskLogs.
 func (h *heldLogs) describe(q AskLogs) LogsAre {
 	h.mu.Lock()

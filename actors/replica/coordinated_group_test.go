@@ -174,12 +174,22 @@ func (g *groupLogic) commit(member string, generation, p int32, offset int64) {
 		if r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode != 0 {
 			return
 		}
-		if generation < latest {
+		if generation < latest && (!c.newer || c.changedHands(p, member, generation, latest)) {
 			c.violate("%s of generation %d commits partition %d, which was assigned in %d", member, generation, p, latest)
 		}
 		c.seen.acknowledged++
 		g.told(p, number, offset)
 	})
+}
+
+// changedHands says whether another member had p after generation. If not, the earlier epoch may commit (KIP-1251).
+func (c *logChannel) changedHands(p int32, member string, generation, latest int32) bool {
+	for ; latest > generation; latest-- {
+		if holder, ok := c.holders[[2]int32{p, latest}]; ok && holder != member {
+			return true
+		}
+	}
+	return false
 }
 
 func (g *groupLogic) told(p int32, commit int, offset int64) {

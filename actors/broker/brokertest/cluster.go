@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"slices"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -32,6 +33,8 @@ type Cluster struct {
 	Boot  string
 	// MinFree is the disk reserve of stores that are opened from now on; 0: 1 MiB.
 	MinFree int64
+	// ReadFirst has nodes that start from now on read their metadata before they hear of other replicas.
+	ReadFirst bool
 
 	t        testing.TB
 	founders []int32
@@ -114,7 +117,13 @@ func (c *Cluster) Start(n int32) {
 	c.awaitHeard(is)
 	exchange := replica.NewExchange(uint64(n), is.transport, c.log)
 	is.exchange, is.ticks = exchange, make(chan struct{})
-	is.transport.Deliver(func(from uint64, _ replica.Lane, frame []byte) { exchange.Receive(from, frame) }, exchange.Room)
+	var deaf atomic.Bool
+	deaf.Store(c.ReadFirst)
+	is.transport.Deliver(func(from uint64, _ replica.Lane, frame []byte) {
+		if !deaf.Load() {
+			exchange.Receive(from, frame)
+		}
+	}, exchange.Room)
 	is.unwatch = is.transport.Watch(func(p transport.Peer) {
 		if p.Up {
 			exchange.Up(uint64(p.Node))
@@ -145,6 +154,10 @@ func (c *Cluster) Start(n int32) {
 		c.t.Fatalf("node %d: %v", n, err)
 	}
 	is.up = true
+	for deaf.Load() && ctx.Err() == nil {
+		deaf.Store(len(is.Controller().Image().Topics()) == 0)
+		<-time.After(time.Millisecond)
+	}
 }
 
 // awaitHeard waits until the running nodes take is for its node. After a restart they do once

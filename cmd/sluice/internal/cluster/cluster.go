@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -101,13 +102,14 @@ func Health(cmd *cobra.Command, c *admin.Client, form string, wait time.Duration
 		return err
 	}
 	problems := s.Problems()
+	members := len(slices.DeleteFunc(s.Nodes, func(n admin.ClusterNode) bool { return n.State == "gone" }))
 	if form == "json" {
 		if problems == nil {
 			problems = []string{}
 		}
-		err = cli.WriteJSON(cmd.OutOrStdout(), map[string]any{"healthy": len(problems) == 0, "problems": problems, "nodes": len(s.Nodes)})
+		err = cli.WriteJSON(cmd.OutOrStdout(), map[string]any{"healthy": len(problems) == 0, "problems": problems, "nodes": members})
 	} else if len(problems) == 0 {
-		_, err = fmt.Fprintf(cmd.OutOrStdout(), "healthy: %s, %s, every replica in sync\n", cli.Plural(len(s.Nodes), "node"), cli.Plural(s.Partitions, "partition"))
+		_, err = fmt.Fprintf(cmd.OutOrStdout(), "healthy: %s, %s, every replica in sync\n", cli.Plural(members, "node"), cli.Plural(s.Partitions, "partition"))
 	} else {
 		for _, p := range problems {
 			_, _ = fmt.Fprintln(cmd.OutOrStdout(), p)
