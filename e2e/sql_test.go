@@ -77,7 +77,7 @@ func sqlLife(t *testing.T, p *peers.Peer, db *sql.DB, channel, setting string) {
 	for _, line := range []string{
 		"type = org.keedio.flume.source.SQLSource", "hibernate.connection.url = " + p.Values["url"], "hibernate.connection.user = " + p.Values["user"],
 		"hibernate.connection.password = " + p.Values["password"], "table = " + table, "columns.to.select = line", "enclose.by.quotes = false",
-		"status.file.path = " + l.dir, "status.file.name = status", "run.query.delay = 20", "max.rows = 20", "batch.size = 4", setting,
+		"status.file.path = " + l.dir, "status.file.name = status", "run.query.delay = 20", "commit.delay = 0", "max.rows = 20", "batch.size = 4", setting,
 	} {
 		l.configure("a1.sources.r1." + line)
 	}

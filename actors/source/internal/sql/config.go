@@ -33,7 +33,8 @@ type config struct {
 	statusPath                   string // "" without a status file
 	batchSize, maxRows, maxBytes int
 	pollDelay, timeout           time.Duration
-	readOnly                     bool
+	commitDelay                  time.Duration
+	readOnly, awaitCommits       bool
 }
 
 func readConfig(s topologies.Settings) (config, error) {
@@ -41,7 +42,7 @@ func readConfig(s topologies.Settings) (config, error) {
 		urlText:   strings.TrimSpace(s.String(urlProperty)),
 		batchSize: max(1, s.Int("batch.size")), maxRows: cmp.Or(s.Int("max.rows"), math.MaxInt32), maxBytes: s.Int("max.bytes"),
 		pollDelay: max(pollDelayMin, s.Duration("run.query.delay")), timeout: s.Duration("query.timeout"), readOnly: s.Bool("read.only"),
-		format: readFormat(s),
+		commitDelay: s.Duration("commit.delay"), awaitCommits: s.Bool("wait.for.transactions"), format: readFormat(s),
 	}
 	if name := strings.TrimSpace(s.String("status.file.name")); name != "" {
 		c.statusPath = filepath.Join(s.Path("status.file.path"), name)
@@ -55,6 +56,9 @@ func readConfig(s topologies.Settings) (config, error) {
 	}
 	if c.query = readQuery(s, c.server.postgres); s.Err() != nil {
 		return c, s.Err()
+	}
+	if size := c.query.clauses.pageSize; size > 0 {
+		c.maxRows = min(c.maxRows, size)
 	}
 	switch from := strings.TrimSpace(s.String("start.from")); {
 	case c.query.custom != nil || c.query.mode == byOffset:
@@ -120,6 +124,9 @@ func readQuery(s topologies.Settings, postgres bool) query {
 		q.mode, q.column = byCount, ""
 	default:
 		q.mode = byColumn
+		if q.clauses, err = findClauses(q.custom.tokens); err != nil {
+			s.Fail("custom.query", err.Error())
+		}
 	}
 	return q
 }

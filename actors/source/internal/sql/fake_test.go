@@ -1,6 +1,7 @@
 package sql_test
 
 import (
+	"cmp"
 	"context"
 	"database/sql/driver"
 	"errors"
@@ -8,6 +9,7 @@ import (
 	"regexp"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 
 	"github.com/sluicehq/sluice/actors/source"
@@ -16,11 +18,12 @@ import (
 )
 
 // table stands in for a database with one table (id, line). It is its own connection and
-// transaction, and understands "> N", LIMIT and OFFSET.
+// transaction, and understands comparisons, ORDER BY in capitals, LIMIT and OFFSET.
 type table struct {
-	mu   sync.Mutex
-	rows [][]driver.Value
-	down bool
+	mu          sync.Mutex
+	rows        [][]driver.Value
+	open        []driver.Value // the lines that are not committed
+	down, dirty bool
 }
 
 func (tb *table) serve(src source.Source) source.Source {
@@ -43,7 +46,21 @@ func (tb *table) setDown(down bool) {
 	tb.down = down
 }
 
-var clause = regexp.MustCompile(`(>=?|LIMIT|OFFSET) '?(\d+)`)
+// begin inserts a row that only READ UNCOMMITTED sees until commit is called.
+func (tb *table) begin(id int) (commit func()) {
+	tb.add(id)
+	tb.mu.Lock()
+	defer tb.mu.Unlock()
+	line := tb.rows[len(tb.rows)-1][1]
+	tb.open = append(tb.open, line)
+	return func() {
+		tb.mu.Lock()
+		defer tb.mu.Unlock()
+		tb.open = slices.DeleteFunc(tb.open, func(v driver.Value) bool { return v == line })
+	}
+}
+
+var clause = regexp.MustCompile(`(?i)(>=?|=|LIMIT|OFFSET) '?(\d+)`)
 
 func (tb *table) QueryContext(_ context.Context, query string, _ []driver.NamedValue) (driver.Rows, error) {
 	tb.mu.Lock()
@@ -51,32 +68,60 @@ func (tb *table) QueryContext(_ context.Context, query string, _ []driver.NamedV
 	if tb.down {
 		return nil, errors.New("connection\x1b reset")
 	}
-	n := map[string]int{">": -1}
-	for _, m := range clause.FindAllStringSubmatch(query, -1) {
-		n[m[1]], _ = strconv.Atoi(m[2])
+	if strings.Contains(query, "pg_") { // PostgreSQL's views
+		r := &result{columns: 1}
+		for _, line := range tb.open {
+			if strings.Contains(query, "pg_locks") {
+				r.rows = append(r.rows, []driver.Value{nil, line})
+			}
+		}
+		return r, nil
 	}
-	rows := slices.DeleteFunc(slices.Clone(tb.rows), func(r []driver.Value) bool { return r[0].(int64) < int64(max(n[">"]+1, n[">="])) })
-	rows = rows[min(n["OFFSET"], len(rows)):]
-	return &result{rows: rows[:min(n["LIMIT"], len(rows))]}, nil
+	n := map[string]int64{">": -1}
+	for _, m := range clause.FindAllStringSubmatch(query, -1) {
+		n[strings.ToUpper(m[1])], _ = strconv.ParseInt(m[2], 10, 64)
+	}
+	rows := slices.DeleteFunc(slices.Clone(tb.rows), func(r []driver.Value) bool {
+		equal, tied := n["="]
+		return r[0].(int64) < max(n[">"]+1, n[">="]) || tied && r[0] != equal || !tb.dirty && slices.Contains(tb.open, r[1])
+	})
+	if strings.Contains(query, "ORDER BY") {
+		slices.SortStableFunc(rows, func(a, b []driver.Value) int { return cmp.Compare(a[0].(int64), b[0].(int64)) })
+	}
+	if strings.Contains(query, "DESC") {
+		slices.Reverse(rows)
+	}
+	rows = rows[min(int(n["OFFSET"]), len(rows)):]
+	return &result{columns: 2, rows: rows[:min(int(n["LIMIT"]), len(rows))]}, nil
 }
 
-func (tb *table) BeginTx(context.Context, driver.TxOptions) (driver.Tx, error) { return tb, nil }
-func (tb *table) Begin() (driver.Tx, error)                                    { return tb, nil }
-func (tb *table) Prepare(string) (driver.Stmt, error)                          { return nil, errors.ErrUnsupported }
-func (tb *table) Commit() error                                                { return nil }
-func (tb *table) Rollback() error                                              { return nil }
-func (tb *table) Close() error                                                 { return nil }
+func (tb *table) BeginTx(_ context.Context, o driver.TxOptions) (driver.Tx, error) {
+	tb.mu.Lock()
+	defer tb.mu.Unlock()
+	tb.dirty = o.Isolation != 0
+	return tb, nil
+}
+
+func (tb *table) Begin() (driver.Tx, error)           { return tb, nil }
+func (tb *table) Prepare(string) (driver.Stmt, error) { return nil, errors.ErrUnsupported }
+func (tb *table) Commit() error                       { return nil }
+func (tb *table) Rollback() error                     { return nil }
+func (tb *table) Close() error                        { return nil }
 
 // result has the id last, where the query of a table has its incremental column.
-type result struct{ rows [][]driver.Value }
+type result struct {
+	rows    [][]driver.Value
+	columns int
+}
 
-func (r *result) Columns() []string { return []string{"line", "id"} }
+func (r *result) Columns() []string { return []string{"line", "id"}[:r.columns] }
 func (r *result) Close() error      { return nil }
 
 func (r *result) Next(dest []driver.Value) error {
 	if len(r.rows) == 0 {
 		return io.EOF
 	}
-	dest[0], dest[1], r.rows = r.rows[0][1], r.rows[0][0], r.rows[1:]
+	copy(dest, []driver.Value{r.rows[0][1], r.rows[0][0]})
+	r.rows = r.rows[1:]
 	return nil
 }

@@ -25,8 +25,15 @@ const (
 type page struct {
 	text []byte
 	rows []row
+	sent int  // how many rows the server sent
 	cut  bool // max.bytes ended it
+
+	cutKey  string // of the row that did not fit
+	keyType string
 }
+
+// full reports whether more rows may follow those of a query for limit.
+func (p *page) full(limit int) bool { return p.cut || p.sent >= limit }
 
 type row struct {
 	end int    // of its body in text
@@ -74,7 +81,7 @@ func (p *page) keyBoundary(from, to int) int {
 func (p *page) slab(from, to int) *record.Slab {
 	batch := record.NewSlab(p.start(to) - p.start(from) + batching.Headroom)
 	for i := from; i < to; i++ {
-		batch.Append(p.text[p.start(i):p.rows[i].end])
+		batch.Append(p.body(i))
 	}
 	return batch
 }
@@ -88,13 +95,13 @@ type pageReader struct {
 	// after is the key of the last row emitted, if there is one. Rows with that key, which
 	// a query with >= returns again, are skipped.
 	after *string
+	tied  bool // the reverse: only rows with that key are read
 }
 
-// read also returns how many rows the server sent.
-func (r pageReader) read(rows *sql.Rows) (p page, sent int, err error) {
+func (r pageReader) read(rows *sql.Rows) (p page, err error) {
 	columns, err := rows.ColumnTypes()
 	if err != nil {
-		return p, 0, err
+		return p, err
 	}
 	values, targets, types := make([]any, len(columns)), make([]any, len(columns)), make([]string, len(columns))
 	for i, c := range columns {
@@ -105,29 +112,32 @@ func (r pageReader) read(rows *sql.Rows) (p page, sent int, err error) {
 		r.key, body = len(values)-1, values[:len(values)-1]
 	}
 	if r.key >= len(values) {
-		return p, 0, resultError("the query's columns have changed")
+		return p, resultError("the query's columns have changed")
 	}
-	for ; rows.Next(); sent++ {
+	for ; rows.Next(); p.sent++ {
 		if err := rows.Scan(targets...); err != nil {
-			return p, sent, err
+			return p, err
 		}
 		var key string
 		if r.key >= 0 {
-			if key, err = r.nextKey(previous, values[r.key], types[r.key]); err != nil {
-				return p, sent, resultError(fmt.Sprintf("the incremental column %q %v", servertext.OneLine(columns[r.key].Name()), err))
+			if p.keyType = types[r.key]; r.tied {
+				previous = nil
 			}
-			if previous = &key; r.after != nil && key == *r.after {
+			if key, err = r.nextKey(previous, values[r.key], types[r.key]); err != nil {
+				return p, resultError(fmt.Sprintf("the incremental column %q %v", servertext.OneLine(columns[r.key].Name()), err))
+			}
+			if previous = &key; r.after != nil && (r.tied && !mayTie(key, *r.after) || !r.tied && key == *r.after) {
 				continue
 			}
 		}
 		p.text = r.format.appendRow(p.text, body, types)
 		if size += rowOverhead + len(key); size+len(p.text) > r.maxBytes {
-			p.cut = true
+			p.cut, p.cutKey = true, key
 			break
 		}
 		p.rows = append(p.rows, row{len(p.text), key})
 	}
-	return p, sent, nil
+	return p, nil
 }
 
 // nextKey checks that the rows are in order; otherwise a position would skip some.
@@ -170,9 +180,18 @@ func keyText(value any, typ string) string {
 	return fmt.Sprint(value)
 }
 
+func isText(typ string) bool {
+	return strings.Contains(typ, "CHAR") || strings.Contains(typ, "TEXT") || typ == "ENUM"
+}
+
+// ordered reports whether falls can compare keys like this one.
+func ordered(key, typ string) bool {
+	return !isText(typ) && (isNumber.MatchString(key) || isTime.MatchString(key))
+}
+
 // falls compares numbers and times. The order of text is the server's collation.
 func falls(from, to, typ string) bool {
-	if strings.Contains(typ, "CHAR") || strings.Contains(typ, "TEXT") || typ == "ENUM" {
+	if isText(typ) {
 		return false
 	}
 	if a, err := strconv.ParseInt(from, 10, 64); err == nil {

@@ -30,7 +30,7 @@ func startDatabase(t *testing.T, name string) *database {
 	d := &database{Peer: p, url: p.Values["url"]}
 	d.settings = map[string]string{
 		"hibernate.connection.url": d.url, "hibernate.connection.user": p.Values["user"], "hibernate.connection.password": p.Values["password"],
-		"run.query.delay": "0", "enclose.by.quotes": "false",
+		"run.query.delay": "0", "commit.delay": "0", "enclose.by.quotes": "false",
 	}
 	u, err := url.Parse(strings.TrimPrefix(d.url, "jdbc:"))
 	if err != nil {
@@ -80,6 +80,8 @@ func TestSQLAgainstRealDatabases(t *testing.T) {
 			d := startDatabase(t, name)
 			t.Run("bodies", d.bodies)
 			t.Run("positions", d.positions)
+			t.Run("writers", d.writers)
+			t.Run("ties", d.ties)
 			t.Run("verify", d.verifies)
 			t.Run("timeout", d.timesOut)
 			t.Run("restart", d.restarts)

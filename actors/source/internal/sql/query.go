@@ -35,26 +35,39 @@ type query struct {
 	column         string // incremental.column.name
 	text           string // custom.query as written
 	custom         *template
+	clauses        clauses // of custom, in byColumn
 	postgres       bool
 }
 
-// at selects limit rows from p on. key is the index of the incremental column in the
+// selection is which rows a statement asks for. Only byColumn has others than nextRows.
+type selection int
+
+const (
+	nextRows selection = iota // after the position
+	tiedRows                  // at the position
+	topRow                    // the last of those after the position
+)
+
+// findsTies reports whether tiedRows can be selected.
+func (q *query) findsTies() bool { return q.custom == nil || len(q.clauses.comparisons) > 0 }
+
+// at selects limit rows relative to p. key is the index of the incremental column in the
 // result of a custom query, or -1 while it is unknown.
-func (q *query) at(p position, key, limit int) (st statement, err error) {
+func (q *query) at(p position, want selection, key, limit int) (st statement, err error) {
 	if q.custom == nil {
-		return q.tableAt(p, limit)
+		return q.tableAt(p, want, limit)
 	}
-	if st.text, st.args, err = q.custom.render(q.index(p)); err != nil || q.custom.limited || q.custom.counted {
-		return st, err
+	t := *q.custom
+	if q.mode == byColumn {
+		t.tokens = q.clauses.rewrite(t.tokens, want, key, limit)
+	} else if !t.limited && !t.counted {
+		t.tokens = append(slices.Clip(t.tokens), fmt.Sprintf(" LIMIT %d", limit))
 	}
-	if q.mode == byColumn && key >= 0 && !q.custom.ordered {
-		st.text += fmt.Sprintf(" ORDER BY %d", key+1)
-	}
-	st.text += fmt.Sprintf(" LIMIT %d", limit)
-	return st, nil
+	st.text, st.args, err = t.render(q.index(p))
+	return st, err
 }
 
-func (q *query) tableAt(p position, limit int) (st statement, err error) {
+func (q *query) tableAt(p position, want selection, limit int) (st statement, err error) {
 	if q.mode == byOffset {
 		if q.postgres {
 			st.prelude = stableScans
@@ -64,12 +77,21 @@ func (q *query) tableAt(p position, limit int) (st statement, err error) {
 	}
 	// The column comes last once more, since columns may lack it. The alias keeps ORDER BY unambiguous.
 	from := fmt.Sprintf("SELECT %s, %s AS sluice_position FROM %s WHERE %[2]s", q.columns, q.column, q.table)
+	operator, order := " > ", fmt.Sprintf(" ORDER BY sluice_position LIMIT %d", limit)
+	switch {
+	case want == tiedRows:
+		operator = " = "
+	case want == topRow:
+		order = " ORDER BY sluice_position DESC LIMIT 1"
+	case p.Value == nil:
+		order += fmt.Sprintf(" OFFSET %d", min(p.Rows, math.MaxInt64))
+	}
 	if p.Value == nil {
-		st.text = fmt.Sprintf("%s IS NOT NULL ORDER BY sluice_position LIMIT %d OFFSET %d", from, limit, min(p.Rows, math.MaxInt64))
+		st.text = from + " IS NOT NULL" + order
 		return st, nil
 	}
 	// Quoted, so that the server reads it as the column's type.
-	t := template{postgres: q.postgres, tokens: []string{from + " > ", "'$@$'", fmt.Sprintf(" ORDER BY sluice_position LIMIT %d", limit)}}
+	t := template{postgres: q.postgres, tokens: []string{from + operator, "'$@$'", order}}
 	st.text, st.args, err = t.render(*p.Value)
 	return st, err
 }

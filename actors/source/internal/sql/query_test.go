@@ -28,14 +28,17 @@ func TestSQLPositionIsValidatedOrBound(t *testing.T) {
 		{pg, "select * from t where n > 'it''s $@$' or m > '$@$'", quote, "select * from t where n > $1 or m > $2 ORDER BY 1 LIMIT 5 [it's " + quote + " " + quote + "]"},
 		{pg, "select * from t where at > timestamp '$@$'", "2026-01-02 03:04:05.5", "select * from t where at > timestamp '2026-01-02 03:04:05.5' ORDER BY 1 LIMIT 5 []"},
 		{pg, "select * from (select * from t order by 2 limit 9) s where id > $@$", "1", "select * from (select * from t order by 2 limit 9) s where id > 1 ORDER BY 1 LIMIT 5 []"},
-		{pg, "select * from t where id > $@$ order by id limit 3", "1", "select * from t where id > 1 order by id limit 3 []"},
+		{pg, "select * from t where id > $@$ order by id limit 3", "1", "select * from t where id > 1 order by id limit 5 []"},
+		{my, "select * from t where id > $@$ limit 0, 3 for update", "1", "select * from t where id > 1  ORDER BY 1 limit 0, 5 for update []"},
+		{pg, "select * from t where id > $@$ order by id fetch first row only", "1", "select * from t where id > 1 order by id fetch first 5 ROWS only []"},
+		{pg, "select (select 1 limit 1) from (select * from t where id > $@$ limit 3) s", "1", "select (select 1 limit 1) from (select * from t where id > 1 limit 5) s ORDER BY 1 LIMIT 5 []"},
 		{my, "select * from t limit $@$, 3", "6", "select * from t limit 6, 3 []"},
 	} {
 		config, err := configOf(urlProperty, c.url, "custom.query", c.query)
 		if err != nil {
 			t.Fatal(err)
 		}
-		st, err := config.query.at(position{Value: &c.position}, 0, 5)
+		st, err := config.query.at(position{Value: &c.position}, nextRows, 0, 5)
 		got := fmt.Sprint(st.text, " ", st.args)
 		if err != nil {
 			got = err.Error()
@@ -62,6 +65,7 @@ func TestSQLRefusesBadSettingsWithoutShowingPasswords(t *testing.T) {
 		{"custom.query", "select 1; drop table t", "more than one statement"},
 		{"custom.query", "select * from t where n > '$@$", "not closed"},
 		{"custom.query", "select `$@$` from t", "must stand alone"},
+		{"custom.query", "select * from t where id > $@$ limit 5 offset 5", "OFFSET would skip"},
 		{"delimiter.entry", `"`, "one character"},
 	} {
 		_, err := configOf(c.name, c.value)

@@ -30,8 +30,10 @@ type cursor struct {
 // cursorData is a checkpoint's Data. It has Start because a channel that has got nothing
 // yet is given position 0 with the Data of another channel.
 type cursorData struct {
-	Start position `json:"start"`
-	Last  *string  `json:"last,omitempty"` // the key of the last row
+	Start position  `json:"start"`
+	Last  *string   `json:"last,omitempty"` // the key of the last row
+	Seen  rowHashes `json:"seen,omitempty"` // the rows emitted with that key
+	Ties  int       `json:"ties,omitempty"` // their number, stored in place of more than storedHashesMax
 }
 
 func (c *cursor) position() position {
@@ -43,7 +45,11 @@ func (c *cursor) position() position {
 }
 
 func (c *cursor) checkpoint() api.Checkpoint {
-	data, _ := json.Marshal(c.cursorData) // numbers and strings
+	stored := c.cursorData
+	if n := len(c.Seen) / hashBytes; n > storedHashesMax {
+		stored.Seen, stored.Ties = nil, n
+	}
+	data, _ := json.Marshal(stored) // numbers and strings
 	return api.Checkpoint{Stream: c.stream, Pos: c.read, Data: data}
 }
 
@@ -52,8 +58,11 @@ func cursorAt(at api.Checkpoint) (cursor, error) {
 	if err := json.Unmarshal(at.Data, &c.cursorData); err != nil {
 		return c, fmt.Errorf("read the stored position: %w", err)
 	}
+	if c.Ties > 0 { // hashes that match no row: if the number has changed, all are emitted again
+		c.Seen, c.Ties = make(rowHashes, c.Ties*hashBytes), 0
+	}
 	if c.read == 0 {
-		c.Last = nil
+		c.Last, c.Seen = nil, nil
 	}
 	return c, nil
 }

@@ -131,6 +131,7 @@ type statement struct {
 	text     string
 	args     []any
 	readOnly bool
+	dirty    bool // READ UNCOMMITTED
 	timeout  time.Duration
 }
 
@@ -152,7 +153,11 @@ func (s *session) query(ctx context.Context, st statement, read func(*sql.Rows) 
 }
 
 func (s *session) transact(ctx context.Context, st statement, read func(*sql.Rows) error) error {
-	tx, err := s.db.BeginTx(ctx, &sql.TxOptions{ReadOnly: st.readOnly})
+	options := sql.TxOptions{ReadOnly: st.readOnly}
+	if st.dirty {
+		options.Isolation = sql.LevelReadUncommitted
+	}
+	tx, err := s.db.BeginTx(ctx, &options)
 	if err != nil {
 		return err
 	}

@@ -35,6 +35,7 @@ type source struct {
 	session *session // nil after an error
 	key     int      // the incremental column of a custom query, or -1
 	limit   int      // of the next query
+	horizon horizon
 
 	copier statusCopier
 }
@@ -46,6 +47,7 @@ func New(settings topologies.Settings, env api.Env) (api.Source, error) {
 		return nil, err
 	}
 	s := &source{config: c, env: env, limit: c.maxRows}
+	s.horizon.problems = &s.Problems
 	s.copier = statusCopier{write: s.copyToStatus, wake: make(chan struct{}, 1)}
 	return s, nil
 }
@@ -105,6 +107,9 @@ func (s *source) begin(ctx context.Context, out api.Out) error {
 	if len(s.ignored) > 0 {
 		s.env.Log.Info("these connection parameters have no effect", "parameters", strings.Join(s.ignored, " "))
 	}
+	if s.query.mode == byColumn && !s.query.findsTies() {
+		s.env.Log.Warn("a row that comes late with the last value of the incremental column will be skipped; write the condition of custom.query as column > $@$")
+	}
 	if s.query.mode == whole {
 		s.cursor.Start = s.start
 		return nil
@@ -139,9 +144,9 @@ func (s *source) shownPosition() string {
 
 // connect opens a session, and runs the query for its columns.
 func (s *source) connect(ctx context.Context) error {
-	s.session, s.key = newSession(s.server), -1
+	s.session, s.key, s.horizon.bound = newSession(s.server), -1, nil // it may be another server
 	s.env.Counters.OpenConnections.Store(1)
-	return s.selectRows(ctx, 0, func(rows *sql.Rows) error {
+	return s.selectRows(ctx, nextRows, 0, false, func(rows *sql.Rows) error {
 		names, err := rows.Columns()
 		if err == nil && s.query.custom != nil && s.query.mode == byColumn {
 			s.key, err = s.query.keyAmong(names)
@@ -158,58 +163,82 @@ func (s *source) disconnect() {
 	}
 }
 
-func (s *source) selectRows(ctx context.Context, limit int, read func(*sql.Rows) error) error {
-	st, err := s.query.at(s.cursor.position(), s.key, limit)
+func (s *source) selectRows(ctx context.Context, want selection, limit int, dirty bool, read func(*sql.Rows) error) error {
+	st, err := s.query.at(s.cursor.position(), want, s.key, limit)
 	if err != nil {
 		return err
 	}
-	st.readOnly, st.timeout = s.readOnly, s.timeout
+	st.readOnly, st.dirty, st.timeout = s.readOnly, dirty, s.timeout
 	return s.session.query(ctx, st, read)
 }
 
-// poll emits the rows of one query, and reports whether more are waiting.
+func (s *source) readPage(ctx context.Context, want selection, limit int, dirty bool) (p page, err error) {
+	reader := pageReader{
+		format: &s.format, maxBytes: s.maxBytes, key: s.key, keyLast: s.query.mode == byColumn && s.query.custom == nil,
+		after: s.cursor.Last, tied: want == tiedRows,
+	}
+	err = s.selectRows(ctx, want, limit, dirty, func(rows *sql.Rows) (err error) {
+		p, err = reader.read(rows)
+		return err
+	})
+	return p, err
+}
+
+// poll emits the next rows, and reports whether more are waiting.
 func (s *source) poll(ctx context.Context, out api.Out) (more bool, err error) {
 	if s.session == nil {
 		if err := s.connect(ctx); err != nil {
 			return false, err
 		}
 	}
-	keyed, q := s.query.mode == byColumn, s.query.custom
-	reader := pageReader{format: &s.format, maxBytes: s.maxBytes, key: s.key, keyLast: keyed && q == nil, after: s.cursor.Last}
-	var p page
-	var sent int
-	if err := s.selectRows(ctx, s.limit, func(rows *sql.Rows) (err error) {
-		p, sent, err = reader.read(rows)
-		return err
-	}); err != nil {
+	if s.query.mode == byColumn {
+		return s.pollByColumn(ctx, out)
+	}
+	p, err := s.readPage(ctx, nextRows, s.limit, false)
+	if err != nil {
 		return false, err
 	}
 	s.Report("database", nil)
-	more = p.cut || sent >= s.limit && (q == nil || !q.limited && !q.counted)
-	if more && keyed {
-		p.dropLastKey()
+	q := s.query.custom
+	more = p.cut || p.full(s.limit) && (q == nil || !q.limited && !q.counted)
+	if s.query.mode == whole && len(p.rows) > 0 {
+		if more {
+			err = fmt.Errorf("only the first %d rows of the result are read; raise max.rows or max.bytes, or use $@$", len(p.rows))
+			s.env.Log.Warn("the result may be incomplete: it has reached max.rows or max.bytes", "rows", len(p.rows))
+		}
+		s.Report("result", err)
+		return false, s.emit(ctx, out, &p)
 	}
+	if err := s.resize(&p); err != nil {
+		return false, err
+	}
+	return more, s.emit(ctx, out, &p)
+}
+
+// resize sets the limit of the query after the one that returned p.
+func (s *source) resize(p *page) error {
 	switch {
 	case p.cut && len(p.rows) == 0:
-		return false, fmt.Errorf("the next row, or the rows with the next value of the incremental column, exceed max.bytes (%d); "+
-			"raise it, select fewer columns, or choose a unique column", s.maxBytes)
-	case more && s.query.mode == whole:
-		s.env.Log.Warn("the result may be incomplete: it has reached max.rows or max.bytes", "rows", len(p.rows))
-		more = false
+		return s.tooLarge()
 	case p.cut:
-		s.limit = sent + 1 // the server need not send what will not fit
-	case more && len(p.rows) == 0: // one key fills the result
+		s.limit = p.sent + 1 // the server need not send what will not fit
+	case p.full(s.limit) && len(p.rows) == 0: // one key fills the result
 		s.limit = int(min(2*int64(s.limit), math.MaxInt32))
 	default:
 		s.limit = int(min(2*int64(s.limit), int64(s.maxRows)))
 	}
-	return more, s.emit(ctx, out, &p)
+	return nil
+}
+
+func (c *config) tooLarge() error {
+	return fmt.Errorf("a row, or the rows with one value of the incremental column, exceed max.bytes (%d); "+
+		"raise it, select fewer columns, or choose a unique column", c.maxBytes)
 }
 
 func (s *source) emit(ctx context.Context, out api.Out, p *page) error {
 	c, keyed := &s.cursor, s.query.mode == byColumn
 	if keyed && len(p.rows) > 0 { // before any row is emitted with a position that cannot be used
-		if _, err := s.query.at(position{Value: &p.rows[len(p.rows)-1].key}, s.key, 0); err != nil {
+		if _, err := s.query.at(position{Value: &p.rows[len(p.rows)-1].key}, nextRows, s.key, 0); err != nil {
 			return err
 		}
 	}
@@ -218,22 +247,26 @@ func (s *source) emit(ctx context.Context, out api.Out, p *page) error {
 		if keyed {
 			to = p.keyBoundary(from, to)
 			key := p.rows[to-1].key
-			c.Last = &key
+			c.Last, c.Seen = &key, p.lastHashes(from, to)
 		}
-		c.read += uint64(to - from)
-		var at api.Checkpoint
-		if s.query.mode != whole {
-			at = c.checkpoint()
-		}
-		batch, now := p.slab(from, to), time.Now().UnixMilli()
-		batch.SetTime(now)
-		batch.SetCommon("timestamp", strconv.AppendInt(nil, now, 10))
-		if err := out.Emit(ctx, batch, at); err != nil {
+		if err := s.emitBatch(ctx, out, p, from, to); err != nil {
 			return err
 		}
 		from = to
 	}
 	return nil
+}
+
+func (s *source) emitBatch(ctx context.Context, out api.Out, p *page, from, to int) error {
+	s.cursor.read += uint64(to - from)
+	var at api.Checkpoint
+	if s.query.mode != whole {
+		at = s.cursor.checkpoint()
+	}
+	batch, now := p.slab(from, to), time.Now().UnixMilli()
+	batch.SetTime(now)
+	batch.SetCommon("timestamp", strconv.AppendInt(nil, now, 10))
+	return out.Emit(ctx, batch, at)
 }
 
 // Settled has the status file follow the channels.

@@ -32,7 +32,7 @@ func with(settings map[string]string, pairs ...string) map[string]string {
 
 var fakeSettings = map[string]string{
 	"hibernate.connection.url": fakeURL, "hibernate.connection.user": "u", "table": "t",
-	"enclose.by.quotes": "false", "batch.size": "10", "max.rows": "64", "run.query.delay": "0",
+	"enclose.by.quotes": "false", "batch.size": "10", "max.rows": "64", "run.query.delay": "0", "commit.delay": "0",
 }
 
 func TestSQLKeepsWhatEverySourcePromises(t *testing.T) {
@@ -119,10 +119,11 @@ func TestSQLFindsTheNextRows(t *testing.T) {
 		"from a value":            {ids: []int{1, 5, 9}, pairs: []string{"incremental.column.name", "id", "start.from", "4"}, want: "1 2 |"},
 		"equal keys are together": {ids: []int{1, 2, 2, 2, 2, 2, 3, 4, 4}, pairs: []string{"custom.query", query, "max.rows", "3", "batch.size", "2"}, want: "0 | 1 2 3 4 5 | 6 | 7 8 |"},
 		">= repeats nothing":      {ids: []int{0, 1, 2, 3}, pairs: []string{"custom.query", "select * from t where t.id >= $@$", "max.rows", "2"}, want: "0 | 1 2 | 3 |"},
+		"own LIMIT":               {ids: []int{1, 1, 1, 2, 2, 3}, pairs: []string{"custom.query", query + " limit 2"}, want: "0 1 2 | 3 4 5 |"},
 		"by count":                {ids: []int{1, 2, 3}, pairs: []string{"custom.query", query, "custom.query.position", "count", "max.rows", "2"}, want: "0 1 | 2 |"},
 		"max.bytes":               {ids: []int{1, 2, 3}, pairs: []string{"max.bytes", "100"}, want: "0 1 | 2 |"},
 		"a row above max.bytes":   {ids: []int{1}, pairs: []string{"max.bytes", "10"}, problem: "exceed max.bytes"},
-		"out of order":            {ids: []int{2, 10, 9}, pairs: []string{"custom.query", query}, problem: `"id" falls from 10 to 9`},
+		"out of order":            {ids: []int{2, 10, 9}, pairs: []string{"custom.query", query + " order by line"}, problem: `"id" falls from 10 to 9`},
 		"text in place of an id":  {ids: []int{1}, pairs: []string{"custom.query", "select * from t where (id) > $@$"}, problem: "is not a number"},
 		"no such column":          {pairs: []string{"custom.query", query, "incremental.column.name", "t.n"}, problem: `no column "n"`},
 	} {

@@ -17,16 +17,15 @@ const placeholder = "$@$"
 type template struct {
 	postgres bool
 	tokens   []string
-	// ordered and limited say that the outermost query has ORDER BY, and a clause such as
-	// LIMIT after which nothing can be added.
-	ordered, limited bool
-	positioned       bool   // it has a placeholder
-	counted          bool   // a placeholder is the operand of LIMIT or OFFSET
-	compared         string // the column in "column > $@$", if any
+	// limited says that the outermost query has a clause such as LIMIT, after which nothing can be added.
+	limited    bool
+	positioned bool   // it has a placeholder
+	counted    bool   // a placeholder is the operand of LIMIT or OFFSET
+	compared   string // the column in "column > $@$", if any
 }
 
 const (
-	commonTokens = `\$@\$|/\*.*?\*/|[\pL\pN_]+|>=|\s+|.`
+	commonTokens = `\$@\$|/\*.*?\*/|[\pL\pN_]+|->>?|>=|<[=>]|\s+|.`
 	number       = `-?\d+(\.\d+)?([eE][+-]?\d+)?`
 )
 
@@ -65,8 +64,6 @@ func parseTemplate(text string, postgres bool) (*template, error) {
 			depth++
 		case token == ")":
 			depth--
-		case depth == 0 && word == "BY" && strings.EqualFold(previous[0], "ORDER"):
-			t.ordered = true
 		case depth == 0 && previous[0] != "." && endsQuery(strings.ToUpper(previous[0]), word):
 			t.limited = true
 		case strings.Contains(token, placeholder):

@@ -1,0 +1,109 @@
+package sql
+
+import (
+	"context"
+	"math"
+
+	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/actors/source/internal/wait"
+)
+
+// pollByColumn is poll for an incremental column: it emits the rows that have come late at
+// the position, and then those between it and the horizon.
+func (s *source) pollByColumn(ctx context.Context, out api.Out) (more bool, err error) {
+	h := &s.horizon
+	if h.bound == nil {
+		if err := s.raiseHorizon(ctx); err != nil {
+			return false, err
+		}
+	}
+	var dirtyTies, dirty page
+	checked := h.bound != nil && s.awaitCommits && !s.server.postgres
+	if checked {
+		if dirtyTies, dirty, err = s.readAround(ctx, true); err != nil {
+			return false, err
+		}
+	}
+	ties, p, err := s.readAround(ctx, false)
+	if err != nil {
+		return false, err
+	}
+	s.Report("database", nil)
+	if err := s.emitLate(ctx, out, &ties); err != nil || h.bound == nil {
+		return false, err
+	}
+	full, dirtyFull := p.full(s.limit), dirty.full(s.limit)
+	if full {
+		p.dropLastKey()
+	}
+	if err := s.resize(&p); err != nil || full && len(p.rows) == 0 {
+		return true, err
+	}
+	n, reached := h.within(&p, full)
+	committed := n
+	switch {
+	case len(dirtyTies.rows) > len(ties.rows):
+		committed = 0
+	case checked:
+		committed = min(n, committedPrefix(&p, &dirty, dirtyFull))
+	}
+	if committed == 0 && n > 0 {
+		h.held("an uncommitted row after " + s.shownPosition())
+		return false, nil
+	}
+	if h.held(""); reached && committed == n {
+		h.bound = nil
+	}
+	p.rows = p.rows[:committed]
+	return h.bound != nil, s.emit(ctx, out, &p)
+}
+
+// raiseHorizon sets the bound to the highest key, if there are new rows.
+func (s *source) raiseHorizon(ctx context.Context) error {
+	top, err := s.readPage(ctx, topRow, s.limit, false)
+	if err == nil && top.cut {
+		top.rows = []row{{key: top.cutKey}} // its size is an error only when its turn comes
+	}
+	if err != nil || len(top.rows) == 0 {
+		return err
+	}
+	s.Report("database", nil)
+	if s.commitDelay > 0 && !wait.Sleep(ctx, s.commitDelay) {
+		return ctx.Err()
+	}
+	key := top.rows[0].key
+	if s.awaitCommits && s.server.postgres {
+		if err := s.horizon.awaitPostgres(ctx, s.session, key, s.timeout); err != nil {
+			return err
+		}
+	}
+	s.horizon.bound, s.horizon.boundType = &key, top.keyType
+	return nil
+}
+
+// readAround reads the rows at the position and, if there is a bound, those after it.
+func (s *source) readAround(ctx context.Context, dirty bool) (ties, next page, err error) {
+	if s.cursor.Last != nil && s.query.findsTies() {
+		if ties, err = s.readPage(ctx, tiedRows, math.MaxInt32, dirty); err == nil && ties.cut {
+			return ties, next, s.tooLarge()
+		}
+	}
+	if err == nil && s.horizon.bound != nil {
+		next, err = s.readPage(ctx, nextRows, s.limit, dirty)
+	}
+	if dirty {
+		ties.text, next.text = nil, nil // only keys are compared
+	}
+	return ties, next, err
+}
+
+// emitLate emits the rows at the position that were not there before. They are one batch, so
+// that its checkpoint covers them all.
+func (s *source) emitLate(ctx context.Context, out api.Out, ties *page) error {
+	c := &s.cursor
+	var late page
+	if late, c.Seen = c.Seen.added(ties); len(late.rows) == 0 {
+		return nil
+	}
+	return s.emitBatch(ctx, out, &late, 0, len(late.rows))
+}
