@@ -160,10 +160,10 @@ func mustDeliver(t *testing.T, got, want []string) {
 func (c *importCase) flumeState() map[string]string {
 	state := map[string]string{}
 	mustSucceed(c.t, filepath.Walk(c.dir, func(path string, info fs.FileInfo, err error) error {
-		if err == nil && info.Name() == "sluice" {
+		if err == nil && info.Name() == "checkpoint.sluice" {
 			return filepath.SkipDir
 		}
-		if err == nil && !info.IsDir() {
+		if err == nil && !info.IsDir() && info.Name() != "sluice" {
 			var data []byte
 			data, err = os.ReadFile(path)
 			state[path] = fmt.Sprint(sha256.Sum256(data), info.ModTime())
@@ -187,7 +187,7 @@ func TestImportTakesABacklogOnceAndEndsTheWarning(t *testing.T) {
 	c.data = ""
 	before, want := c.flumeState(), c.flumeDelivered()
 	c.mustImport(len(want), 0, "--dry-run")
-	if _, err := os.Stat(filepath.Join(c.dir, "checkpoint", "sluice")); err == nil {
+	if _, err := os.Stat(filepath.Join(c.dir, "checkpoint.sluice")); err == nil {
 		t.Error("a dry run has created the store")
 	}
 	c.mustWarn(true)

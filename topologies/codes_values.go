@@ -167,6 +167,15 @@ Stop Flume and the agent, and run "sluice import flume-channel" with the agent's
 with the import, or when the files are deleted. If the agent runs with --data, give
 validate the same.`,
 
+	"SL0551": `
+The agent's store is in a checkpointDir, where Flume can delete it.
+
+Flume empties that directory when its checkpoint is unusable or capacity has changed.
+The store is there because --data says so, or because sluice has no other place for it:
+checkpointDir is a mount point or its parent is not writable, and there is no writable
+dataDirs. If Flume may run again with this configuration, stop the agent, move the store
+to a lasting directory outside, and name that with --data.`,
+
 	"SL0340": `
 An hdfs sink writes to the local disk, as its path names no file system.
 

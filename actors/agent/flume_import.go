@@ -182,9 +182,6 @@ func (im *importer) run(ctx context.Context, c *topologies.Component) (ImportRes
 	for _, damage := range backlog.Damage {
 		r.note("skipped: %v", damage)
 	}
-	if dir, err := filepath.Abs(files.CheckpointDir); err == nil && dir == filepath.Dir(im.Dir) && r.Events > 0 {
-		r.note("the store is in checkpointDir, which Flume empties if its checkpoint is unusable: do not start Flume again before the events are delivered")
-	}
 	if im.DryRun || fingerprint == "" || files.Drained() {
 		return r, nil
 	}

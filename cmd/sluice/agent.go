@@ -4,9 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
-	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
@@ -45,7 +42,7 @@ func newAgent() *cobra.Command {
 of -c unless --allow-exec=false. The configuration is in files, at URIs or in ZooKeeper.
 
 Its data directory is where the configuration
-already keeps state: in the first file channel's checkpointDir, else beside the TAILDIR
+already keeps state: beside the first file channel's checkpointDir, else beside the TAILDIR
 position file, else in ~/.flume/sluice/NAME. It prints which. An existing
 store in any of these places is reused; if there are several, choose one with --data.
 
@@ -156,15 +153,16 @@ func runAgent(cmd *cobra.Command, f *agentFlags) error {
 		return &deploy.ConfigError{Faults: faults}
 	}
 	flumeng.WarnLocale(t, properties, cmd.ErrOrStderr())
-	why, home, err := findStore(&cfg, &t.Agents[0])
+	store, err := findStore(cfg.Dir, &t.Agents[0], f.dryRun, cli.NewLogger(cmd.ErrOrStderr(), cfg.LogLevel))
 	if err != nil {
 		return err
 	}
+	cfg.Dir = store.dir
 	if !f.node.given("node") {
 		cfg.Name = f.name
 	}
 	cfg.Kafka.Always = needsOwnBroker(t)
-	fmt.Fprintf(cmd.ErrOrStderr(), "store: %s (%s)\n", cfg.Dir, why)
+	fmt.Fprintf(cmd.ErrOrStderr(), "store: %s (%s)\n", cfg.Dir, store.why)
 	if f.dryRun {
 		return dryRun(cmd.OutOrStdout(), t, validate.Result{File: strings.Join(def.Paths, " "), Agents: []string{f.name}, Faults: faults, Def: def})
 	}
@@ -174,38 +172,12 @@ func runAgent(cmd *cobra.Command, f *agentFlags) error {
 	if !f.noReload {
 		o.PollInterval = time.Duration(f.interval) * time.Second
 	}
-	if home != "" {
-		log := cli.NewLogger(cmd.ErrOrStderr(), cfg.LogLevel)
-		o.OnDeploy = func(t *topologies.Topology) { linkStore(t, f.name, home, cfg.Dir, log) }
+	o.OnDeploy = func(t *topologies.Topology) {
+		if a, ok := t.Agent(f.name); ok {
+			store.link(a)
+		}
 	}
 	return runDaemon(cmd, o, f.readyJSON)
-}
-
-// findStore makes cfg.Dir the absolute path of a's store. home is empty if --data named it.
-func findStore(cfg *config.Node, a *topologies.Agent) (why, home string, err error) {
-	why = "--data"
-	if cfg.Dir == "" {
-		if home, err = os.UserHomeDir(); err != nil {
-			return "", "", fmt.Errorf("no --data, and no home directory: %w", err)
-		}
-		if cfg.Dir, why, err = config.AgentDir(a, home); err != nil {
-			return "", "", &cli.ExitError{Code: cli.ExitConfig, Err: err}
-		}
-	}
-	cfg.Dir, err = filepath.Abs(cfg.Dir)
-	return why, home, err
-}
-
-// linkStore lets the next start find the store of the agent called name, though its
-// configuration changes.
-func linkStore(t *topologies.Topology, name, home, dir string, log *slog.Logger) {
-	a, ok := t.Agent(name)
-	if !ok {
-		return
-	}
-	if err := config.LinkStore(a, home, dir); err != nil {
-		log.Warn("cannot link to the data directory; pass --data if you remove the channel whose checkpointDir holds it", "store", dir, "err", err)
-	}
 }
 
 // dryRun says what would run: what flows where, and all that there is to say

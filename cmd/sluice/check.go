@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/datadir"
+	"github.com/sluicehq/sluice/internal/storeplace"
 )
 
 func newCheck() *cobra.Command {
@@ -25,7 +26,7 @@ in the dead-letter queues.`,
 	form := cli.WithOutput(cmd)
 	datadir.WithKeyFile(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return datadir.Check(cmd, *form, args[0])
+		return datadir.Check(cmd, *form, storeplace.Follow(args[0]))
 	}
 	return cmd
 }

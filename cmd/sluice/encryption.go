@@ -9,6 +9,7 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/datadir"
+	"github.com/sluicehq/sluice/internal/storeplace"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/daemon"
 	"github.com/sluicehq/sluice/runtime/deploy"
@@ -137,7 +138,9 @@ skipped, and the exit code is then 74.`,
 		Example: `  sluice encryption dead-letters /var/lib/sluice --encryption-key-file /etc/sluice/keys
   sluice encryption dead-letters data data/dead-letters/a1/k1.jsonl --encryption-key-file keys`,
 		Args: cobra.MinimumNArgs(1),
-		RunE: func(cmd *cobra.Command, args []string) error { return datadir.PrintDeadLetters(cmd, args[0], args[1:]) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return datadir.PrintDeadLetters(cmd, storeplace.Follow(args[0]), args[1:])
+		},
 	}
 	cli.WithOutput(cmd, "json") // dead letters are JSON lines
 	datadir.WithKeyFile(cmd)

@@ -63,7 +63,7 @@ offset, imports nothing of that channel, and exits with 74.`,
 }
 
 func runImport(cmd *cobra.Command, f *agentFlags, o agent.ImportOptions, form string) error {
-	t, cfg, err := loadForImport(cmd, f)
+	t, cfg, err := loadForImport(cmd, f, o.DryRun)
 	if err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func runImport(cmd *cobra.Command, f *agentFlags, o agent.ImportOptions, form st
 }
 
 // loadForImport reads the configuration and finds the store as runAgent does.
-func loadForImport(cmd *cobra.Command, f *agentFlags) (*topologies.Topology, config.Node, error) {
+func loadForImport(cmd *cobra.Command, f *agentFlags, dryRun bool) (*topologies.Topology, config.Node, error) {
 	properties, cfg, err := f.setUp(cmd)
 	if err != nil {
 		return nil, cfg, err
@@ -106,9 +106,10 @@ func loadForImport(cmd *cobra.Command, f *agentFlags) (*topologies.Topology, con
 	if t == nil || len(t.Agents) == 0 || !f.lenient && !f.compat && topologies.Failed(faults, f.name) {
 		return nil, cfg, &deploy.ConfigError{Faults: faults}
 	}
-	why, _, err := findStore(&cfg, &t.Agents[0])
+	store, err := findStore(cfg.Dir, &t.Agents[0], dryRun, cli.NewLogger(cmd.ErrOrStderr(), "warn"))
 	if err == nil {
-		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "store: %s (%s)\n", terminal.Escape(cfg.Dir), why)
+		cfg.Dir = store.dir
+		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "store: %s (%s)\n", terminal.Escape(cfg.Dir), terminal.Escape(store.why))
 	}
 	return t, cfg, err
 }

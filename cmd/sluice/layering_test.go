@@ -29,7 +29,7 @@ var layers = [][]string{
 	{"actors/znode"},
 	{"persistence/segment", "topologies"},
 	{"persistence", "topologies/flume", "topologies/tlsprops"},
-	{"topologies/oauthprops", "actors/internal/thriftsasl"},
+	{"internal/storeplace", "topologies/oauthprops", "actors/internal/thriftsasl"},
 	{"persistence/deadletter", "persistence/partitionlog", "persistence/channelstate", "persistence/offsets", "topologies/load", "topologies/clientprops", "topologies/fetchguard"},
 	{"persistence/raftstate", "runtime/internal/serverprops", "topologies/examples"},
 	{"actors/internal/s3", "actors/internal/webhdfs", "actors/internal/hdfs"},

@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/storeplace"
 	"github.com/sluicehq/sluice/runtime/config"
 )
 
@@ -57,7 +58,7 @@ func (f *nodeFlags) read() (config.Node, error) {
 		f.cmd.PrintErrln("warning:", warning)
 	}
 	n, origins, err := config.Read(in)
-	f.origins = origins
+	f.origins, n.Dir = origins, storeplace.Follow(n.Dir)
 	if err != nil {
 		return n, &cli.ExitError{Code: cli.ExitConfig, Err: err}
 	}

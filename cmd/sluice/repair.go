@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/datadir"
+	"github.com/sluicehq/sluice/internal/storeplace"
 )
 
 func newRepair() *cobra.Command {
@@ -26,7 +27,7 @@ from those once it runs. If no replica has them intact, --truncate-replicas give
 	accept := cmd.Flags().Bool("accept-loss", false, "repair the store, discarding the records that are possibly lost")
 	truncate := cmd.Flags().Bool("truncate-replicas", false, "also truncate replicated partitions at their first damaged batch")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return datadir.Repair(cmd, *form, args[0], *accept, *truncate)
+		return datadir.Repair(cmd, *form, storeplace.Follow(args[0]), *accept, *truncate)
 	}
 	return cmd
 }

@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/storeplace"
 	"github.com/sluicehq/sluice/runtime/internal/socketpath"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -59,9 +60,12 @@ func NewClient(server string) (*Client, error) {
 	}
 	c.base, c.socket = "http://localhost", true
 	c.http.Transport = &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		socket := path
-		if info, err := os.Stat(path); err == nil && info.IsDir() { // a starting node creates it
-			socket = filepath.Join(path, SocketName)
+		socket := storeplace.Follow(path)
+		if filepath.Base(path) == SocketName {
+			socket = filepath.Join(storeplace.Follow(filepath.Dir(path)), SocketName)
+		}
+		if info, err := os.Stat(socket); err == nil && info.IsDir() { // a starting node creates it
+			socket = filepath.Join(socket, SocketName)
 		}
 		short, done, err := socketpath.Short(socket)
 		if err != nil {

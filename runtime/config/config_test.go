@@ -97,7 +97,7 @@ func TestAnAgentsStoreLiesWhereItsConfigurationKeepsState(t *testing.T) {
 		agent topologies.Agent
 		want  string
 	}{
-		{"file channel", topologies.Agent{Name: "a1", Channels: []topologies.Component{memory, file}, Sources: []topologies.Component{tail}}, "/home/u/cp/sluice"},
+		{"file channel", topologies.Agent{Name: "a1", Channels: []topologies.Component{memory, file}, Sources: []topologies.Component{tail}}, "/home/u/cp.sluice"},
 		{"position file", topologies.Agent{Name: "a1", Channels: []topologies.Component{memory}, Sources: []topologies.Component{tail}}, "/var/pos/sluice-a1"},
 		{"neither", topologies.Agent{Name: "a1", Channels: []topologies.Component{memory}}, "/home/u/.flume/sluice/a1"},
 	} {

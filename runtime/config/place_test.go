@@ -61,7 +61,7 @@ func TestAnAgentWithAPlaceOfItsOwnTakesNoStoreOfANamesake(t *testing.T) {
 	makeStore(t, filepath.Join(home, ".flume", "sluice", "a1"))
 	a := agentOf(home, "c1")
 	a.Sources = append(a.Sources, component(kinds.Source, "r1", "TAILDIR", map[string]string{"positionFile": filepath.Join(home, "r1.json")}))
-	want := filepath.Join(home, "c1", "sluice")
+	want := filepath.Join(home, "c1.sluice")
 	if got, why, err := config.AgentDir(a, home); err != nil || got != want {
 		t.Errorf("got %q (%s), %v; want %s", got, why, err, want)
 	}
@@ -104,7 +104,7 @@ func TestAChannelThatBecomesAnotherAgentsDoesNotBringTheStoreAlong(t *testing.T)
 	}
 	other := agentOf(home, "c1")
 	other.Name = "a2"
-	want := filepath.Join(home, "c1", "sluice")
+	want := filepath.Join(home, "c1.sluice")
 	if got, why, err := config.AgentDir(other, home); err != nil || got != want {
 		t.Errorf("got %q (%s), %v; want %s", got, why, err, want)
 	}

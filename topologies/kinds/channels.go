@@ -52,7 +52,7 @@ const oneTransaction = "Batch sizes of sources and sinks are compared with it wh
 // channel has too.
 var fileStore = []Property{
 	{Name: "transactionCapacity", Type: Int, Unit: "events", Default: "10000", Min: 1, Max: maxInt, Meaning: "Maximum events per put or take.", Support: Noted, Note: oneTransaction},
-	{Name: "checkpointDir", Type: Path, Default: "~/.flume/file-channel/checkpoint", Meaning: "Flume's directory for checkpoints.", Support: Noted, Note: "sluice agent without --data keeps its store below it; checkpoints themselves are not needed."},
+	{Name: "checkpointDir", Type: Path, Default: "~/.flume/file-channel/checkpoint", Meaning: "Flume's directory for checkpoints.", Support: Noted, Note: "sluice agent without --data keeps its store beside it; checkpoints themselves are not needed."},
 	{Name: "dataDirs", Type: String, Default: "~/.flume/file-channel/data", Meaning: "Flume's directories for its log files, separated by commas.", Support: Ignored, Note: "Events are stored in sluice's own store; sluice import flume-channel copies those that Flume left there."},
 	{Name: "checkpointInterval", Type: Duration, Unit: "ms", Default: "30000", Min: 1, Max: maxLong, Meaning: "How often Flume writes a checkpoint.", Support: Ignored, Note: "There are no checkpoints: a position is written with each commit."},
 	{Name: "maxFileSize", Type: Long, Unit: "bytes", Default: "1623195647", Min: 1, Max: maxLong, Meaning: "The size of Flume's log files.", Support: Ignored, Note: "The segments of sluice's store have a size of their own."},

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/internal/storeplace"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/chaos"
 )
@@ -37,6 +38,7 @@ func withNode(cmd *cobra.Command) func() (node, error) {
 		if filepath.Base(path) == admin.SocketName {
 			path = filepath.Dir(path)
 		}
+		path = storeplace.Follow(path)
 		if info, err := os.Stat(path); err == nil && info.IsDir() {
 			n.dir = path
 		}
