@@ -52,9 +52,9 @@ Shift_JIS, windows-31j, EUC-JP, EUC-KR and MS949. Convert others, such as EBCDIC
 and ISO-2022, beforehand, for instance with iconv.`,
 
 	"SL0308": `
-The path of a taildir file group is invalid or probably not what was meant.
+The path of a taildir file group is probably not what was meant.
 
-It is an absolute directory, a slash, and then a regular expression that the whole
+It is a directory, a slash, and then a regular expression that the whole
 file name has to match: /var/log/app/.*\.log. In the file name, * is not a wildcard.
 In the directory it is, as are ? and **, and the rest is literal text.`,
 

@@ -37,7 +37,7 @@ func TestValidateNamesEachMistake(t *testing.T) {
 		"source r1 batchSize=99999999999999999999":       "error SL0303",
 		"source r1 batchsize=7":                          "warning SL0104",
 		"source r1 fileHeader=yes":                       "warning SL0304",
-		"source r1 filegroups.f1=log/a.log":              "error SL0308",
+		"source r1 filegroups.f1=log/a.log":              "",
 		"source r1 filegroups.f1=/var/.*/a.log":          "warning SL0308",
 		"source r1 filegroups.f1=/var/*/**/a.log":        "",
 		"source r1 multilinePattern=^x":                  "warning SL0560",

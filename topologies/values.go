@@ -243,11 +243,6 @@ func (v *validator) filegroup(who, name string, value Value) {
 	if text == "" {
 		return
 	}
-	if !path.IsAbs(text) {
-		v.atValue("SL0308", Error, value, "%s: %s = %s is not an absolute path", who, name, quoted(value)).
-			Hint = "write an absolute path; the part after the last / is a pattern for file names"
-		return
-	}
 	dir, pattern := path.Split(text)
 	v.regex(who, name, Value{Text: pattern, Pos: value.Pos, Secret: value.Secret}, pattern)
 	if strings.Contains(dir, "[") || strings.Contains(dir, ".*") {

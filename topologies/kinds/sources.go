@@ -45,7 +45,7 @@ var sources = []*Kind{
 		Note:          "A renamed file is followed, where Flume would read it again from its beginning.",
 		Properties: withTailing(sourceCommon,
 			Property{Name: "filegroups", Type: List, Required: true, Meaning: "The names of the groups of files."},
-			Property{Name: "filegroups.<group>", Type: Path, Required: true, Meaning: "An absolute directory, which may have the wildcards *, ? and **, and a regular expression for the file name in it; one group has to have it."},
+			Property{Name: "filegroups.<group>", Type: Path, Required: true, Meaning: "A directory, which may have the wildcards *, ? and **, and a regular expression for the file name in it; one group has to have it."},
 			Property{Name: "positionFile", Type: Path, Default: "~/.flume/taildir_position.json", Meaning: "The JSON file with the position in each file.", Support: Noted, Note: "Positions move in one transaction with the channel; the file is kept up to date as a copy, so that Flume can take over again."},
 			Property{Name: "headers.<group>.*", Type: String, Meaning: "A header with a fixed value for all events of the group."},
 			Property{Name: "batchSize", Type: Int, Unit: "events", Default: "100", Min: 1, Max: maxInt, Meaning: "Maximum lines per batch."},

@@ -31,7 +31,7 @@ func withTailing(common []Property, own ...Property) []Property {
 		dropBOM,
 		Property{Name: "copyTruncate", Type: Bool, Default: "false", Meaning: "Whether a copy made by rotation is read from where its original was left."},
 		Property{Name: "gzipFiles", Type: Enum, Values: []string{"raw", "skip", "read"}, Default: "raw",
-			Meaning: "What is done with matching files that end in .gz: their bytes are read as in Flume, they are skipped, or they are decompressed."},
+			Meaning: "What is done with matching files that are compressed: their bytes are read as in Flume, they are skipped, or they are decompressed."},
 	)...)
 }
 

@@ -19,6 +19,9 @@ func WriteEndlessLine(t *testing.T, path string) {
 		t.Fatal(err)
 	}
 	_, err = f.WriteAt([]byte("\n"+strings.Repeat("x", 2<<20)+"\n"), batching.LineMax+2<<20+5)
+	if err == nil { // NULs at the very start would be skipped
+		_, err = f.WriteAt([]byte("x"), 0)
+	}
 	if err = errors.Join(err, f.Close()); err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,7 @@
 package multiline
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 	"time"
@@ -79,6 +80,11 @@ func (j *Joiner) Add(line []byte) bool {
 func (j *Joiner) joins(line []byte) bool {
 	found, err := j.pattern.Match(line)
 	return err == nil && found == j.matched
+}
+
+// Resume makes body, an incomplete event from Take, the pending one.
+func (j *Joiner) Resume(body []byte) {
+	j.body, j.lines = append(j.body[:0], body...), 1+bytes.Count(body, []byte("\n"))
 }
 
 // Pending reports whether there is an event to take.

@@ -1,6 +1,7 @@
 package taildir
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -25,10 +26,6 @@ import (
 type copyFinder struct {
 	plain  bool // copies that are not compressed count too
 	urgent bool // a copy was found and has its turn before anything waits
-
-	byStem  map[string][]*tailFile
-	indexed time.Time // the listing that byStem is of
-	files   int       // and how many it had
 }
 
 func newCopyFinder(settings topologies.Settings) *copyFinder {
@@ -73,7 +70,10 @@ func (f *tailFile) asStored() *storedStream {
 		}
 	}
 	s := newStoredStream(f.stream, at)
-	s.left = time.Now()
+	s.left, s.lost = time.Now(), time.Now()
+	if !f.listed {
+		s.lost = f.unlisted
+	}
 	return s
 }
 
@@ -84,17 +84,6 @@ func stem(path string) string {
 		return name[:1+dot]
 	}
 	return name
-}
-
-// stemsOf lists the stems that the original of a file may have.
-func stemsOf(path string) (stems []string) {
-	name := filepath.Base(path)
-	for i, r := range name {
-		if isSeparator(r) {
-			stems = append(stems, name[:i])
-		}
-	}
-	return stems
 }
 
 // namedAfter reports whether rotation may have made the name of later from that of
@@ -118,25 +107,6 @@ func (f *tailFile) origin() string {
 	return f.path
 }
 
-// originalsOf lists the followed files that c may be a copy of, by name.
-func (t *taildir) originalsOf(c *tailFile) (originals []*tailFile) {
-	x := t.copies
-	if !x.indexed.Equal(t.lastLook) || x.files != len(t.order) {
-		x.byStem, x.indexed, x.files = map[string][]*tailFile{}, t.lastLook, len(t.order)
-		for _, f := range t.order {
-			x.byStem[stem(f.origin())] = append(x.byStem[stem(f.origin())], f)
-		}
-	}
-	for _, stem := range stemsOf(c.path) {
-		for _, f := range x.byStem[stem] {
-			if f != c && !t.hasLeft(f) && namedAfter(c.path, f.origin()) {
-				originals = append(originals, f)
-			}
-		}
-	}
-	return originals
-}
-
 // identifyCopy gives f its stream if it is a copy. It is also true, without a stream,
 // while f must wait for its original.
 func (t *taildir) identifyCopy(ctx context.Context, f *tailFile) (isCopy bool, err error) {
@@ -149,13 +119,24 @@ func (t *taildir) identifyCopy(ctx context.Context, f *tailFile) (isCopy bool, e
 	if own, err := newestHeld(append(t.storedOf(f), t.renumbered(f)...), f); own != nil || err != nil {
 		return false, err
 	}
-	head := make([]byte, f.print.n)
-	if n, err := f.content().ReadAt(head, 0); n < len(head) {
+	head := &fileHead{bytes: make([]byte, f.print.n)}
+	if n, err := f.content().ReadAt(head.bytes, 0); n < f.print.n {
 		return true, ignoreEOF(err)
 	}
-	for _, original := range t.originalsOf(f) {
-		if wait, err := t.waitsFor(f, head, original); wait || err != nil {
+	name := filepath.Base(f.path)
+	for _, original := range t.order {
+		origin := original.origin()
+		named := origin != "" && origin[strings.LastIndexByte(origin, '/')+1] == name[0] && namedAfter(f.path, origin)
+		if !named && (original.stream == "" || !head.has(original.sent.print)) || original == f || original.gzip != nil || t.hasLeft(original) {
+			continue
+		}
+		if wait, err := t.waitsFor(f, head, original, named); wait || err != nil {
 			return true, err
+		}
+	}
+	for _, s := range t.stored.byName {
+		if head.has(s.print) && s.id != f.id && t.heldByOwnFile(s) {
+			return true, nil // until that file has had its turn
 		}
 	}
 	s, err := t.streamCopiedTo(f, head)
@@ -167,7 +148,7 @@ func (t *taildir) identifyCopy(ctx context.Context, f *tailFile) (isCopy bool, e
 
 // waitsFor reports whether c, which begins with head, has to wait: the original still has
 // all that c has, or it has lost its content and its stream has not ended yet.
-func (t *taildir) waitsFor(c *tailFile, head []byte, original *tailFile) (wait bool, err error) {
+func (t *taildir) waitsFor(c *tailFile, head *fileHead, original *tailFile, named bool) (wait bool, err error) {
 	if original.stream == "" && original.looked.IsZero() {
 		original.peek(func() { _ = original.lookAhead() }) // its turn reports errors
 	}
@@ -175,13 +156,15 @@ func (t *taildir) waitsFor(c *tailFile, head []byte, original *tailFile) (wait b
 	if original.stream != "" {
 		print = original.sent.print
 	}
-	alike := print.n > len(head) || print.n > 0 && printOfBytes(head[:print.n]) == print
+	alike := print.n > len(head.bytes) || head.has(print)
 	if !alike && c.mtime.Before(original.looked.Add(-clockSlack)) {
 		return false, nil // nor can c have what was written to the original since
 	}
-	if c.ends[1].From+c.ends[1].Len != c.size { // kept, since a compressed file takes a pass
-		if c.ends[0], err = fileio.ChecksumOf(c.content(), 0, min(c.size, fileio.WindowBytes)); err == nil {
-			c.ends[1], err = fileio.ChecksumBefore(c.content(), c.size)
+	ends := &c.suspect.ends
+	if ends[1].From+ends[1].Len != c.size { // kept, since a compressed file takes a pass
+		c.suspect.since, c.suspect.changed = cmp.Or(c.suspect.since, time.Now()), time.Now()
+		if ends[0], err = fileio.ChecksumOf(c.content(), 0, min(c.size, fileio.WindowBytes)); err == nil {
+			ends[1], err = fileio.ChecksumBefore(c.content(), c.size)
 		}
 		if err != nil {
 			return true, ignoreEOF(err)
@@ -189,7 +172,7 @@ func (t *taildir) waitsFor(c *tailFile, head []byte, original *tailFile) (wait b
 	}
 	covered, intact := false, original.stream == "" || !alike
 	original.peek(func() {
-		covered = holdsAll(original.f, c.ends[:])
+		covered = holdsAll(original.f, ends[:])
 		if !intact { // second, so that a truncation in between is seen
 			intact, _ = original.asStored().heldBy(original)
 		}
@@ -197,6 +180,9 @@ func (t *taildir) waitsFor(c *tailFile, head []byte, original *tailFile) (wait b
 			t.schedule.wake(original)
 		}
 	})
+	if !named && original.listed && c.suspect.expired() {
+		return !intact && !original.failing, nil
+	}
 	return covered || !intact, nil
 }
 
@@ -224,6 +210,9 @@ func (f *tailFile) peek(do func()) {
 
 // lookAhead is look before the turn of a file without a stream.
 func (f *tailFile) lookAhead() error {
+	if codecOf(f.f, f.path) != nil {
+		return errUnfinished // its content is unknown until then
+	}
 	rewritten, err := f.look(time.Now())
 	if rewritten {
 		f.mtime = time.Time{} // so that its turn notices too
@@ -239,19 +228,17 @@ const (
 )
 
 // streamCopiedTo finds the ended stream that was read furthest of those whose content f has.
-func (t *taildir) streamCopiedTo(f *tailFile, head []byte) (*storedStream, error) {
+func (t *taildir) streamCopiedTo(f *tailFile, head *fileHead) (*storedStream, error) {
 	var exact, longer *storedStream
 	for _, s := range t.stored.byName {
-		if !namedAfter(f.path, s.path) || s.print.n > len(head) || printOfBytes(head[:s.print.n]) != s.print || t.heldByOwnFile(s) {
+		if !head.has(s.print) || s.path == f.path || t.heldByOwnFile(s) {
 			continue
 		}
 		if s.at[len(s.at)-1].Pos > uint64(f.size) {
-			// Lines written between the copy and the truncation may have been read. The
-			// checksum of those is of no use, so the times have to agree.
-			if age := time.Unix(0, s.mtime).Sub(f.mtime); age >= 0 && age < copyAgeMax && (longer == nil || s.mtime < longer.mtime) {
+			if mayBeShortCopy(f, s) && (longer == nil || s.mtime < longer.mtime) {
 				longer = s
 			}
-		} else if exact == nil || s.at[0].Pos > exact.at[0].Pos {
+		} else if (exact == nil || s.at[0].Pos > exact.at[0].Pos) && t.mayBeCopy(f, s) {
 			held, err := s.heldBy(f)
 			if err != nil {
 				return nil, err
@@ -284,8 +271,9 @@ func (t *taildir) heldByOwnFile(s *storedStream) (held bool) {
 func (t *taildir) takeOver(ctx context.Context, f *tailFile, s *storedStream) error {
 	pos, bounds := batching.Resume(s.at)
 	f.pos, f.bounds = min(int64(pos), f.size), bounds
-	f.scanned = f.pos
+	f.scanned, f.holeEnd, f.fresh = f.pos, f.pos, false
 	for ahead := int64(s.at[len(s.at)-1].Pos); f.pos < ahead; {
+		_ = t.text.skipHole(f) // reading meets the same error
 		from := f.pos
 		batch, _, err := t.text.next(f, t.batchSize, true, true)
 		if err != nil {
@@ -310,5 +298,6 @@ func (t *taildir) takeOver(ctx context.Context, f *tailFile, s *storedStream) er
 	t.log.Info("file is a rotated copy; continuing where its original was left", "file", f.path, "original", s.path, "at", f.pos)
 	f.bounds = nil
 	t.attach(f, nil, f.pos, 0, tail) // the original's batches may still be on their way
+	f.firstPath, f.fresh = s.path, false
 	return t.sendPosition(ctx, f)
 }

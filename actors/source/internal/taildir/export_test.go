@@ -1,6 +1,9 @@
 package taildir
 
-import "os"
+import (
+	"os"
+	"time"
+)
 
 // Birth shows tests when a file was made.
 func Birth(f *os.File) int64 { return birth(f) }
@@ -12,3 +15,6 @@ func GiveBirths(born func() int64) (undo func()) {
 	birth = func(*os.File) int64 { return born() }
 	return func() { birth = before }
 }
+
+// A copy and a truncation follow each other at once in tests, or never.
+func init() { twinWait = 300 * time.Millisecond }

@@ -75,7 +75,10 @@ type tailFile struct {
 	window     fileio.ReadWindow
 	before     fileio.Checksum // of what precedes the last batch
 	sent       sentState
-	ends       [2]fileio.Checksum // of its first and last bytes, while it may be a copy
+	suspect    suspicion
+	firstPath  string // under which its content was written, before any rotation
+	fresh      bool   // its stream began at its start
+	holeEnd    int64  // where it was attached, or the end of the NULs there
 
 	pos     int64 // everything before is emitted
 	scanned int64 // there is no newline in [pos, scanned)

@@ -1,7 +1,11 @@
 package taildir
 
 import (
+	"errors"
+	"io/fs"
+	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 )
@@ -90,4 +94,44 @@ func (g *tailGroup) descends(dir string, link bool) bool {
 		return g.recursive && !link
 	}
 	return len(g.folders.reached(dir[len(g.dir):], link)) > 0
+}
+
+// plainName is the file name that a regular expression spells out, or "". A dot counts as itself.
+func plainName(pattern string) string {
+	name := strings.TrimSuffix(strings.TrimPrefix(pattern, "^"), "$")
+	name = strings.NewReplacer(`\.`, ".", "[.]", ".", `\-`, "-").Replace(name)
+	if strings.ContainsAny(name, `\[](){}*+?|^$`) {
+		return ""
+	}
+	return name
+}
+
+// probe stands in for listing a directory that may only be entered: it looks up the names
+// that the pattern spells out, as a shell does. If a wildcard needs the listing, the error
+// stays denied.
+func (g *tailGroup) probe(dir string, denied error) (entries []fs.DirEntry, err error) {
+	var names []string
+	if g.holds(dir) {
+		names = append(names, g.fileName)
+	}
+	if g.folders != nil {
+		for _, s := range g.folders.reached(dir[len(g.dir):], false) {
+			if s < len(g.folders.elements) {
+				names = append(names, strings.NewReplacer(`\[`, `[`, `\\`, `\`).Replace(g.folders.elements[s]))
+			}
+		}
+	} else if g.recursive {
+		return nil, denied
+	}
+	for _, name := range names {
+		if name == "" || strings.ContainsAny(name, "*?") {
+			return nil, denied
+		}
+		if info, err := os.Lstat(filepath.Join(dir, name)); err == nil {
+			entries = append(entries, fs.FileInfoToDirEntry(info))
+		} else if !errors.Is(err, fs.ErrNotExist) {
+			return nil, denied
+		}
+	}
+	return entries, nil
 }

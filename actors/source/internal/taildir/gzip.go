@@ -1,20 +1,16 @@
 package taildir
 
 import (
-	"bufio"
 	"context"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
-	"math"
 	"os"
 	"slices"
 	"strings"
 	"time"
-
-	"github.com/klauspost/compress/gzip"
 
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
 )
@@ -31,6 +27,7 @@ func isGzip(name string) bool { return strings.HasSuffix(name, ".gz") }
 // gzipContent is the decompressed content of a file. Positions, fingerprints and
 // checksums all refer to it, so they are those of the file before it was compressed.
 type gzipContent struct {
+	codec  *codec
 	window fileio.Window
 	head   []byte // compared often, and going back to it would restart the window
 
@@ -42,15 +39,18 @@ type gzipContent struct {
 	again  time.Time // there is no other pass before
 }
 
-func newGzipContent(ctx context.Context, f *tailFile) *gzipContent {
-	return &gzipContent{window: fileio.Window{Open: func(offset int64) (io.ReadCloser, error) {
-		z, err := gzip.NewReader(bufio.NewReaderSize(io.NewSectionReader(f.f, 0, math.MaxInt64), 64<<10))
+func newGzipContent(ctx context.Context, f *tailFile, c *codec) *gzipContent {
+	return &gzipContent{codec: c, window: fileio.Window{Open: func(offset int64) (io.ReadCloser, error) {
+		z, err := c.reader(f.f)
 		if err != nil {
 			return nil, err
 		}
 		plain := fileio.Interruptible(ctx, z)
 		_, err = io.CopyN(io.Discard, plain, offset)
-		return io.NopCloser(plain), err
+		return struct {
+			io.Reader
+			io.Closer
+		}{plain, z}, err
 	}}}
 }
 
@@ -93,7 +93,7 @@ func (g *gzipContent) measure(file *os.File) error {
 	case time.Since(g.mtime) < gzipPatience:
 		return errUnfinished
 	}
-	return fmt.Errorf("%s is not a complete gzip file (%w); replace or remove it", file.Name(), g.err)
+	return fmt.Errorf("%s is not a complete %s file, or cannot be decompressed (%w); replace or remove it", file.Name(), g.codec.name, g.err)
 }
 
 // release frees the buffers until the next read.
@@ -114,14 +114,17 @@ func (f *tailFile) content() io.ReaderAt {
 
 // decompress prepares the open file f for a look, if it is a compressed one.
 func (t *taildir) decompress(ctx context.Context, f *tailFile) error {
-	if t.copies != nil && isGzip(f.path) != (f.gzip != nil) {
+	if t.copies == nil {
+		return nil
+	}
+	if c := codecOf(f.f, f.path); (c != nil) != (f.gzip != nil) || c != nil && c != f.gzip.codec {
 		if f.print.n > 0 { // it was renamed, or its inode holds another file
 			if err := t.restart(ctx, f); err != nil {
 				return err
 			}
 		}
-		if f.gzip = nil; isGzip(f.path) {
-			f.gzip = newGzipContent(ctx, f)
+		if f.gzip = nil; c != nil {
+			f.gzip = newGzipContent(ctx, f, c)
 			t.resumeFinished(f)
 		}
 	}
@@ -154,17 +157,9 @@ func (t *taildir) resumeFinished(f *tailFile) {
 	}
 }
 
-// gzipMayHaveMore says, without decompressing all of it, whether a compressed file begins
-// like the stream s and may go beyond its position.
+// gzipMayHaveMore says, without decompressing it, whether a gzip file may go beyond the position of s.
 func gzipMayHaveMore(file *os.File, packed int64, s *storedStream) bool {
-	z, err := gzip.NewReader(io.NewSectionReader(file, 0, packed))
-	if err != nil {
-		return false
-	}
-	head, trailer := make([]byte, s.print.n), make([]byte, 4)
-	if _, err := io.ReadFull(z, head); err != nil || printOfBytes(head) != s.print {
-		return false
-	}
+	trailer := make([]byte, 4)
 	if _, err := file.ReadAt(trailer, packed-4); err != nil {
 		return false
 	}

@@ -17,8 +17,8 @@ type inodeIndex map[string]*dirInodes
 type dirInodes struct {
 	dev   uint64
 	files map[uint64]found
-	stems map[string][]found // by each prefix of a name that a separator follows; see withStem
-	err   error              // files may be incomplete
+	heads map[uint64]*fileHead // as far as they were needed
+	err   error                // files may be incomplete
 }
 
 // find looks for a regular file in dir. The device is not compared, because its
@@ -28,18 +28,14 @@ func (x inodeIndex) find(dir string, inode uint64) (found, bool) {
 	return m, ok
 }
 
-// withStem lists the files of dir whose names begin with stem and a separator.
-func (x inodeIndex) withStem(dir, stem string) []found {
+// head reads the first bytes of a file of dir, once.
+func (x inodeIndex) head(dir string, m found) (h *fileHead, err error) {
 	d := x.read(dir)
-	if d.stems == nil {
-		d.stems = map[string][]found{}
-		for _, m := range d.files {
-			for _, stem := range stemsOf(m.path) {
-				d.stems[stem] = append(d.stems[stem], m)
-			}
-		}
+	if h = d.heads[m.id.Inode]; h == nil {
+		h, err = readHead(m)
+		d.heads[m.id.Inode] = h
 	}
-	return d.stems[stem]
+	return h, err
 }
 
 // deleted reports whether dir is there without the file. If dir cannot be read, or
@@ -53,7 +49,7 @@ func (x inodeIndex) deleted(dir string, id fileio.FileID) bool {
 func (x inodeIndex) read(dir string) *dirInodes {
 	d := x[dir]
 	if d == nil {
-		d = &dirInodes{files: map[uint64]found{}}
+		d = &dirInodes{files: map[uint64]found{}, heads: map[uint64]*fileHead{}}
 		d.err = d.fill(dir)
 		x[dir] = d
 	}

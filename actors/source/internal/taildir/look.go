@@ -178,7 +178,7 @@ func (t *taildir) find(cached, starting bool) ([]found, error) {
 // discover begins to follow a file. At the start of the source a file nothing
 // is known of may be taken from its end.
 func (t *taildir) discover(m found, starting bool) *tailFile {
-	f := &tailFile{id: m.id, path: m.path, group: m.group, average: 200, grew: time.Now(), listed: true, opened: &t.opened}
+	f := &tailFile{id: m.id, path: m.path, firstPath: m.path, group: m.group, average: 200, grew: time.Now(), listed: true, opened: &t.opened}
 	t.files[m.id] = f
 	if starting && t.skipToEnd && m.size > 0 && !t.known(f) {
 		f.pos, f.scanned = m.size, m.size

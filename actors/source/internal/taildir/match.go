@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/api"
@@ -27,6 +28,8 @@ type tailGroup struct {
 	name      string
 	dir       string         // up to the first wildcard
 	folders   *folderPattern // the rest; nil without wildcards
+	spelled   string         // dir as written, if it has . or .. in it
+	fileName  string         // the name that match stands for, if it is a plain one
 	match     interceptor.Matcher
 	recursive bool
 	skipGzip  bool
@@ -71,8 +74,11 @@ func newTailGroup(settings topologies.Settings, name string, env api.Env) (*tail
 	property := "filegroups." + name
 	pattern := settings.String(property)
 	if !filepath.IsAbs(pattern) {
-		settings.Fail(property, fmt.Sprintf("%q is not an absolute path", pattern))
-		return nil, settings.Err()
+		cwd, err := syscall.Getwd() // as in Java, not $PWD
+		if err != nil {
+			return nil, fmt.Errorf("%s: %s is relative, and the working directory is unknown: %w", settings.Name(), property, err)
+		}
+		pattern = cwd + "/" + pattern
 	}
 	// Only the last element is a pattern; a slash inside it is none.
 	cut := strings.LastIndexByte(pattern, '/')
@@ -93,6 +99,9 @@ func newTailGroup(settings topologies.Settings, name string, env api.Env) (*tail
 		problems:  new(api.Problems),
 	}
 	g.dir, g.folders = splitFolders(filepath.Clean(pattern[:cut+1]), g.recursive, settings.Int("maxDirectoryDepth"))
+	if g.fileName = plainName(pattern[cut+1:]); g.folders == nil && strings.Contains(pattern[:cut+1], "./") {
+		g.spelled = "/" + strings.Join(strings.FieldsFunc(pattern[:cut], func(r rune) bool { return r == '/' }), "/")
+	}
 	if strings.ContainsAny(g.dir, "*?") {
 		g.log.Info("a directory has this very name, so * and ? are not wildcards", "directory", g.dir, "group", name)
 	}
@@ -100,6 +109,17 @@ func newTailGroup(settings topologies.Settings, name string, env api.Env) (*tail
 		g.headers = append(g.headers, header{key, settings.String("headers." + name + "." + key)})
 	}
 	return g, nil
+}
+
+// asFlumeSpells is path with the . and .. of its group's directory. Flume compares the paths
+// in its position file as text.
+func asFlumeSpells(path string, groups []*tailGroup) string {
+	for _, g := range groups {
+		if g.spelled != "" && filepath.Dir(path) == g.dir {
+			return g.spelled + "/" + filepath.Base(path)
+		}
+	}
+	return path
 }
 
 // list appends the files that match now. With cached, a directory whose time
@@ -179,6 +199,9 @@ func (g *tailGroup) read(dir string, cached bool) (*listing, error) {
 	}
 	l := &listing{mtime: info.ModTime(), read: time.Now()}
 	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrPermission) {
+		entries, err = g.probe(dir, err)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -22,18 +22,28 @@ func (t *taildir) ready(ctx context.Context, f *tailFile) (bool, error) {
 		}
 		return false, nil
 	}
+	if f.group.skipGzip && codecOf(f.f, f.path) != nil {
+		if _, err := f.look(time.Now()); err == nil {
+			f.pos, f.scanned = f.size, f.size // so that only a change gives it another turn
+		}
+		return false, nil
+	}
 	if err := t.decompress(ctx, f); err != nil {
 		if ctx.Err() == nil && f.listed && !errors.Is(err, errUnfinished) {
 			t.failed(f, "decompress", err)
 		}
 		return false, ctx.Err()
 	}
+	sizeBefore := f.size
 	rewritten, err := f.look(time.Now())
 	if err != nil {
 		t.failed(f, "read", err)
 		return false, nil
 	}
 	if rewritten {
+		if t.copies == nil && f.stream != "" && sizeBefore > f.scanned {
+			t.log.Warn("file was truncated before it was read to its end; set copyTruncate = true to read the rest from its copy", "file", f.path, "unread", sizeBefore-f.pos)
+		}
 		if err := t.restart(ctx, f); err != nil {
 			return false, err
 		}
@@ -72,7 +82,7 @@ func (t *taildir) begin(f *tailFile) {
 	f.print, f.data, f.mtime = fingerprint{}, nil, time.Time{}
 	f.generation, f.split = f.generation+1, false
 	t.book.forget(f.emptyName())
-	f.ends = [2]fileio.Checksum{}
+	f.suspect, f.firstPath = suspicion{}, f.path
 	if old == "" {
 		return
 	}

@@ -110,6 +110,7 @@ type positionBook struct {
 	interval time.Duration
 	wrote    *fileio.OwnWrites
 	log      *slog.Logger
+	groups   []*tailGroup // only their directories are read
 
 	writing sync.Mutex // taken before mu
 	text    []byte     // as last written
@@ -262,6 +263,9 @@ func (b *positionBook) write() bool {
 		}
 	}
 	b.mu.Unlock()
+	for i := range all {
+		all[i].Path = asFlumeSpells(all[i].Path, b.groups)
+	}
 	slices.SortFunc(all, func(x, y position) int { return strings.Compare(x.Path, y.Path) })
 	b.replace(appendPositions(nil, all))
 	b.mu.Lock()

@@ -3,6 +3,8 @@ package taildir
 import (
 	"cmp"
 	"context"
+	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
@@ -12,20 +14,20 @@ import (
 // restart ends the stream of a file that was truncated or replaced, and reads the file
 // from its start.
 func (t *taildir) restart(ctx context.Context, f *tailFile) error {
-	err := t.endStream(ctx, f)
+	err := t.endStream(ctx, f, t.keepWaiting)
 	t.begin(f)
 	return err
 }
 
 // endStream saves what is left of a stream whose file no longer has the content: in a
 // copy, or else the multiline event that was waiting.
-func (t *taildir) endStream(ctx context.Context, f *tailFile) error {
+func (t *taildir) endStream(ctx context.Context, f *tailFile, save func(context.Context, *tailFile) error) error {
 	defer delete(t.text.waiting.events, f)
 	if f.stream == "" {
 		return nil
 	}
 	if t.copies == nil || !t.followCopy(ctx, f.asStored(), f.group) {
-		if err := t.flushWaiting(ctx, f); err != nil {
+		if err := save(ctx, f); err != nil {
 			return err
 		}
 	}
@@ -44,7 +46,7 @@ func (t *taildir) followCopies(ctx context.Context) {
 		return
 	}
 	for _, s := range t.stored.byName {
-		if g := t.groupOf(filepath.Dir(s.path)); g != nil && ctx.Err() == nil {
+		if g := t.groupOf(filepath.Dir(s.path)); g != nil && ctx.Err() == nil && !t.heldByOwnFile(s) {
 			t.followCopy(ctx, s, g)
 		}
 	}
@@ -66,8 +68,8 @@ func (t *taildir) followCopy(ctx context.Context, s *storedStream, g *tailGroup)
 		if !s.left.IsZero() { // it has just ended; at a start one listing serves all streams
 			delete(t.inodes, dir)
 		}
-		vanished := false
-		for _, m := range t.laterFiles(dir, s) {
+		files, vanished := t.laterFiles(dir, s)
+		for _, m := range files {
 			more, err := t.hasMore(ctx, m, s)
 			vanished = vanished || err != nil
 			if !more || t.heldByOwnFile(s) {
@@ -93,25 +95,28 @@ func (t *taildir) followCopy(ctx context.Context, s *storedStream, g *tailGroup)
 	return false
 }
 
-// laterFiles lists the files of dir that by name and time may be copies of s, the
+// laterFiles lists the files of dir that by their first bytes and time may be copies of s, the
 // uncompressed first: beside one of those, a compressed file may be half-written.
-func (t *taildir) laterFiles(dir string, s *storedStream) (files []found) {
+func (t *taildir) laterFiles(dir string, s *storedStream) (files []found, vanished bool) {
 	since := time.Unix(0, s.mtime).Add(-clockSlack)
-	for _, m := range t.inodes.withStem(dir, stem(s.path)) {
-		if namedAfter(m.path, s.path) && m.mtime.After(since) && (t.copies.plain || isGzip(m.path)) {
+	var packed []found
+	for _, m := range t.inodes.read(dir).files {
+		if !m.mtime.After(since) || m.path == s.path || !namedAfter(m.path, s.path) && !t.timesAgree(s, m.mtime) {
+			continue
+		}
+		head, err := t.inodes.head(dir, m)
+		switch vanished = vanished || errors.Is(err, fs.ErrNotExist) || errors.Is(err, errReplaced); {
+		case !head.has(s.print):
+		case head.packed:
+			packed = append(packed, m)
+		case t.copies.plain:
 			files = append(files, m)
 		}
 	}
-	slices.SortFunc(files, func(x, y found) int {
-		if isGzip(x.path) != isGzip(y.path) {
-			if isGzip(x.path) {
-				return 1
-			}
-			return -1
-		}
-		return cmp.Or(x.mtime.Compare(y.mtime), cmp.Compare(x.path, y.path))
-	})
-	return files
+	byTime := func(x, y found) int { return cmp.Or(x.mtime.Compare(y.mtime), cmp.Compare(x.path, y.path)) }
+	slices.SortFunc(files, byTime)
+	slices.SortFunc(packed, byTime)
+	return append(files, packed...), vanished
 }
 
 // hasMore reports whether m has the content of s and more. The error is that of opening it.
@@ -128,11 +133,12 @@ func (t *taildir) hasMore(ctx context.Context, m found, s *storedStream) (bool, 
 	if err != nil {
 		return false, err
 	}
-	if f.size = info.Size(); isGzip(m.path) {
-		if t.finished(f, info) || !gzipMayHaveMore(f.f, f.size, s) {
+	f.size = info.Size()
+	if c := codecOf(f.f, f.path); c != nil {
+		if t.finished(f, info) || c == gzipCodec && !gzipMayHaveMore(f.f, f.size, s) {
 			return false, nil
 		}
-		if f.gzip = newGzipContent(ctx, f); f.gzip.measure(f.f) != nil {
+		if f.gzip = newGzipContent(ctx, f, c); f.gzip.measure(f.f) != nil {
 			return false, nil
 		}
 		f.size = f.gzip.size

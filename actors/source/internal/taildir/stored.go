@@ -1,6 +1,7 @@
 package taildir
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"path/filepath"
@@ -29,6 +30,7 @@ type storedStream struct {
 	print         fingerprint
 	born          int64     // see birth; 0 also where an older version stored it
 	left          time.Time // when the file went away; zero: in an earlier run
+	lost          time.Time // when its file was seen to have lost the content; zero: in an earlier run
 	ended         bool      // in this run its file was truncated or deleted
 	mtime, packed int64     // see tailData
 }
@@ -157,7 +159,9 @@ func (t *taildir) sendPosition(ctx context.Context, f *tailFile) error {
 func (t *taildir) attach(f *tailFile, s *storedStream, pos, settled int64, tail fileio.Checksum) {
 	delete(t.listed, f.id.Inode)
 	f.pos, f.scanned, f.window = pos, pos, fileio.NewReadWindow(tail)
+	f.holeEnd, f.fresh = pos, pos == 0
 	if s != nil {
+		f.firstPath = cmp.Or(s.path, f.path)
 		t.stored.remove(s)
 		f.stream, f.generation = s.name, s.generation
 		_, f.bounds = batching.Resume(s.at)
@@ -291,7 +295,7 @@ func (t *taildir) leave(ctx context.Context, f *tailFile) error {
 	t.book.forget(f.stream)
 	if f.born == 0 || f.deleted(t.inodes) {
 		f.close() // a deleted file takes up the disk while it is open, and the channel may be full
-		if err := t.endStream(ctx, f); err != nil || t.copies != nil {
+		if err := t.endStream(ctx, f, t.flushWaiting); err != nil || t.copies != nil {
 			return err
 		}
 		return t.forgetStream(ctx, f.stream)

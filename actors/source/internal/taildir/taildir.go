@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/api"
@@ -152,6 +154,8 @@ func (t *taildir) load(env api.Env) {
 		if id, generation, ok := parseStream(stream); ok && len(at) > 0 {
 			t.stored.add(newStoredStream(stream, at))
 			t.lives[id.Inode] = max(t.lives[id.Inode], generation+1)
+		} else if strings.HasPrefix(stream, keptPrefix) && len(at) > 0 {
+			t.awaitKept(at[0], nil)
 		}
 	}
 	wrote := fileio.OpenOwnWrites(env.Dir, "taildir-position.sha256")
@@ -161,9 +165,11 @@ func (t *taildir) load(env api.Env) {
 	t.foreign = foreign && (wrote.Known || len(t.stored.byName) == 0)
 	t.listed = map[uint64][]position{}
 	for _, p := range entries {
+		p.Path = filepath.Clean(p.Path)
 		t.listed[p.Inode] = append(t.listed[p.Inode], p)
 	}
 	t.book = newPositionBook(t.positionFile, t.writeEvery, wrote, t.log)
+	t.book.groups = t.groups
 }
 
 func (t *taildir) Settled(at api.Checkpoint) { t.book.settle(at) }
@@ -293,7 +299,9 @@ func (t *taildir) send(ctx context.Context, batch *record.Slab, at api.Checkpoin
 // turn reads f until its end or until the next file has its turn, and says how
 // many records there were. With flush a last line without newline counts.
 func (t *taildir) turn(ctx context.Context, f *tailFile, flush bool) (read int, err error) {
-	f.dirty = false
+	if f.dirty = false; f.kept() {
+		return 0, t.flushWaiting(ctx, f)
+	}
 	defer func() {
 		t.schedule.rested(f)
 		if !f.dirty {
@@ -312,6 +320,10 @@ func (t *taildir) turn(ctx context.Context, f *tailFile, flush bool) (read int, 
 			t.schedule.wake(f)
 			return read, nil
 		}
+		if err := t.text.skipHole(f); err != nil {
+			t.failed(f, "read", err)
+			return read, nil
+		}
 		from := f.pos
 		batch, cut, err := t.text.next(f, t.batchSize, flush, timedOut)
 		if err != nil {
@@ -322,7 +334,7 @@ func (t *taildir) turn(ctx context.Context, f *tailFile, flush bool) (read int, 
 		if batch == nil {
 			return read, nil
 		}
-		if f.outgrown() {
+		if f.outgrown() || t.text.holeGrew(f, from) {
 			batch.Release()
 			f.distrust() // the next look begins it anew
 			t.schedule.wake(f)
@@ -336,7 +348,7 @@ func (t *taildir) turn(ctx context.Context, f *tailFile, flush bool) (read int, 
 		batch.SetTime(f.grew.UnixMilli())
 		t.dress(batch, f, from)
 		read += batch.Len()
-		if err := t.send(ctx, batch, f.markSent()); err != nil {
+		if err := t.sendRead(ctx, batch, f); err != nil {
 			return read, err
 		}
 		if t.lookDue(false) {
@@ -345,6 +357,21 @@ func (t *taildir) turn(ctx context.Context, f *tailFile, flush bool) (read int, 
 			}
 		}
 	}
+}
+
+// sendRead sends the batch that was just read from f, and ends what waited before it.
+func (t *taildir) sendRead(ctx context.Context, batch *record.Slab, f *tailFile) error {
+	old, continued := t.text.predecessor, t.text.continued
+	if old != nil && !continued && old.kept() {
+		if err := t.flushWaiting(ctx, old); err != nil {
+			batch.Release()
+			return err
+		}
+	}
+	if err := t.send(ctx, batch, f.markSent()); err != nil || !continued {
+		return err
+	}
+	return t.endCarried(ctx, old)
 }
 
 // dress gives the records their headers.

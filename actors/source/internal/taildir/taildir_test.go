@@ -673,11 +673,10 @@ func TestTaildirGoesOnWithoutAGroupWhoseDirectoryVanishes(t *testing.T) {
 
 func TestTaildirRefusesSettingsItCannotUse(t *testing.T) {
 	for name, c := range map[string]struct{ key, value, want string }{
-		"no groups":     {"filegroups", "", "no file group has a path"},
-		"no pattern":    {"filegroups", "h", "set filegroups.<name>"},
-		"relative path": {"filegroups.g", "logs/.*", "not an absolute path"},
-		"bad pattern":   {"filegroups.g", "/tmp/(", "file name pattern"},
-		"no number":     {"batchSize", "many", "not a whole number"},
+		"no groups":   {"filegroups", "", "no file group has a path"},
+		"no pattern":  {"filegroups", "h", "set filegroups.<name>"},
+		"bad pattern": {"filegroups.g", "/tmp/(", "file name pattern"},
+		"no number":   {"batchSize", "many", "not a whole number"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			tl := newTail(t, ".*log", c.key, c.value)

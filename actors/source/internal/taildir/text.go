@@ -21,6 +21,10 @@ type textReader struct {
 	waiting  waitingEvents
 	counters *api.Counters
 	decoded  []byte
+	// After next has returned a batch: the predecessor of its file, and whether the first
+	// event continues that one's.
+	predecessor *tailFile
+	continued   bool
 }
 
 func newTextReader(settings topologies.Settings, counters *api.Counters) *textReader {
@@ -36,6 +40,9 @@ func newTextReader(settings topologies.Settings, counters *api.Counters) *textRe
 // next is tailFile.next with the reader's options. With flushEvent, the last whole line
 // of the file ends an event.
 func (r *textReader) next(f *tailFile, batchSize int, flush, flushEvent bool) (batch *record.Slab, cut bool, err error) {
+	if r.predecessor, r.continued = nil, false; r.joiner != nil {
+		r.predecessor = r.waiting.predecessor(f)
+	}
 	if r.charset.UTF8() && !r.dropBOM && r.joiner == nil && f.gzip == nil {
 		return f.next(batchSize, flush)
 	}
@@ -68,7 +75,9 @@ func (r *textReader) next(f *tailFile, batchSize int, flush, flushEvent bool) (b
 			cut, f.split = b.cut && !f.split, b.cut
 		} else if last {
 			f.scanned = end
-			r.waiting.note(f, b.rest, f.pos+int64(b.at))
+			if r.waiting.note(f, b.rest, f.pos+int64(b.at)); r.continued {
+				r.waiting.carried(r.predecessor, f)
+			}
 		}
 		record.PutBuffer(raw)
 		if b.used > 0 {
@@ -145,6 +154,12 @@ func (b *textBlock) cutEvents(batchSize int, endsLine, endsEvent bool) {
 		text, valid := b.decode(line)
 		if !cut {
 			text = bytes.TrimSuffix(text, []byte("\r"))
+		}
+		if b.predecessor != nil && !cut && b.used == 0 && !j.Pending() {
+			j.Resume(b.waiting.events[b.predecessor].body)
+			if b.continued = !j.EndsBefore(text); !b.continued {
+				j.Take() // it stays with its own file
+			}
 		}
 		if j != nil && (cut && j.Pending() || j.EndsBefore(text)) {
 			if b.emit(j.Take()); b.batch.Len() == batchSize {

@@ -98,7 +98,8 @@ func TestTaildirHoldsAnEventBackUntilItEnds(t *testing.T) {
 	tl.write("b.log", "x\ny\n") // by its turn, a.log was read to its end
 	tl.wants("a", "b\n 1\n 2", "x")
 	tl.do(os.Truncate(tl.path("a.log"), 0))
-	tl.wants("a", "b\n 1\n 2", "x", "c")
+	tl.write("a.log", "d\ne\n")
+	tl.wants("a", "b\n 1\n 2", "x", "c", "d")
 }
 
 func TestTaildirEndsAnEventWhenItsFileIsIdle(t *testing.T) {

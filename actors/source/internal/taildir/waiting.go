@@ -20,6 +20,7 @@ type waitingEvent struct {
 	body     []byte // kept in case the file is truncated
 	end      int64
 	deadline time.Time
+	from     *tailFile // the rotated log in which it began, if any
 }
 
 // note records the event, if body is not nil, that waits in f and ends at end.
@@ -74,8 +75,14 @@ func (t *taildir) flushWaiting(ctx context.Context, f *tailFile) error {
 	batch.Append(e.body)
 	batch.SetTime(time.Now().UnixMilli())
 	f.starts = append(f.starts[:0], 0)
-	t.dress(batch, f, int64(f.sent.at.Pos))
+	t.dress(batch, f, f.pos)
 	f.sent.at = api.Checkpoint{Stream: f.stream, Pos: uint64(e.end), Data: f.sent.at.Data}
 	f.pos = e.end
-	return t.send(ctx, batch, f.sent.at)
+	if err := t.send(ctx, batch, f.sent.at); err != nil {
+		return err
+	}
+	if f.kept() {
+		return t.forgetStream(ctx, f.stream)
+	}
+	return t.endCarried(ctx, e.from)
 }

@@ -2,6 +2,8 @@ package taildir
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"log/slog"
 	"time"
 
@@ -35,7 +37,9 @@ func (w *tailWatch) add(path string) {
 		return
 	}
 	if err := w.watcher.Add(path); err != nil {
-		w.failed(err)
+		if !errors.Is(err, fs.ErrPermission) { // a directory that cannot be listed is polled
+			w.failed(err)
+		}
 		return
 	}
 	w.paths[path] = true

@@ -1,0 +1,69 @@
+package taildir
+
+import (
+	"bufio"
+	"compress/bzip2"
+	"errors"
+	"io"
+	"math"
+	"os"
+	"regexp"
+
+	"github.com/klauspost/compress/gzip"
+	"github.com/klauspost/compress/zstd"
+	"github.com/pierrec/lz4/v4"
+)
+
+// zstdWindowMax is that of zstd --long.
+const zstdWindowMax = 128 << 20
+
+// codec is a format of compressed files, known by their first bytes.
+type codec struct {
+	name  string
+	magic string
+	open  func(io.Reader) (io.ReadCloser, error)
+}
+
+func notRead(io.Reader) (io.ReadCloser, error) {
+	return nil, errors.New("only gzip, bzip2, zstd and lz4 are read")
+}
+
+var (
+	gzipCodec = &codec{"gzip", "\x1f\x8b\x08", func(r io.Reader) (io.ReadCloser, error) { return gzip.NewReader(r) }}
+	codecs    = []*codec{
+		gzipCodec,
+		{"bzip2", "BZh", func(r io.Reader) (io.ReadCloser, error) { return io.NopCloser(bzip2.NewReader(r)), nil }},
+		{"lz4", "\x04\x22\x4d\x18", func(r io.Reader) (io.ReadCloser, error) { return io.NopCloser(lz4.NewReader(r)), nil }},
+		{"zstd", "\x28\xb5\x2f\xfd", func(r io.Reader) (io.ReadCloser, error) {
+			d, err := zstd.NewReader(r, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(zstdWindowMax))
+			if err != nil {
+				return nil, err
+			}
+			return d.IOReadCloser(), nil
+		}},
+		{"xz", "\xfd7zXZ\x00", notRead},
+		{"zip", "PK\x03\x04", notRead},
+	}
+	// bzip2Start has the number of the first block too, or of the end: a log may begin with BZh.
+	bzip2Start = regexp.MustCompile(`^BZh[1-9](1AY&SY|\x17rE8P)`)
+)
+
+// codecOf returns how an open file is compressed, or nil. One that ends in .gz and begins
+// otherwise is a damaged or half-written gzip file.
+func codecOf(file *os.File, name string) *codec {
+	var head [10]byte
+	n, _ := file.ReadAt(head[:], 0) // the next read reports errors
+	for _, c := range codecs {
+		if n >= len(c.magic) && string(head[:len(c.magic)]) == c.magic && (c.name != "bzip2" || bzip2Start.Match(head[:n])) {
+			return c
+		}
+	}
+	if isGzip(name) {
+		return gzipCodec
+	}
+	return nil
+}
+
+func (c *codec) reader(file *os.File) (io.ReadCloser, error) {
+	return c.open(bufio.NewReaderSize(io.NewSectionReader(file, 0, math.MaxInt64), 64<<10))
+}
