@@ -68,7 +68,7 @@ func (tb *table) QueryContext(_ context.Context, query string, _ []driver.NamedV
 	if tb.down {
 		return nil, errors.New("connection\x1b reset")
 	}
-	if strings.Contains(query, "pg_") { // PostgreSQL's views
+	if strings.Contains(query, "pg_") || strings.Contains(query, "IS NULL") {
 		r := &result{columns: 1}
 		for _, line := range tb.open {
 			if strings.Contains(query, "pg_locks") {

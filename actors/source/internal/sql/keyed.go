@@ -2,6 +2,8 @@ package sql
 
 import (
 	"context"
+	"database/sql"
+	"fmt"
 	"math"
 
 	"github.com/sluicehq/sluice/actors/source/api"
@@ -11,6 +13,9 @@ import (
 // pollByColumn is poll for an incremental column: it emits the rows that have come late at
 // the position, and then those between it and the horizon.
 func (s *source) pollByColumn(ctx context.Context, out api.Out) (more bool, err error) {
+	if err := s.warnOfNulls(ctx); err != nil {
+		return false, err
+	}
 	h := &s.horizon
 	if h.bound == nil {
 		if err := s.raiseHorizon(ctx); err != nil {
@@ -56,6 +61,20 @@ func (s *source) pollByColumn(ctx context.Context, out api.Out) (more bool, err 
 	}
 	p.rows = p.rows[:committed]
 	return h.bound != nil, s.emit(ctx, out, &p)
+}
+
+// warnOfNulls says once per run that a table has rows which no position reaches.
+func (s *source) warnOfNulls(ctx context.Context) error {
+	if s.nullsChecked || s.query.custom != nil {
+		return nil
+	}
+	text := fmt.Sprintf("SELECT 1 FROM %s WHERE %s IS NULL LIMIT 1", s.query.table, s.query.column)
+	return s.session.query(ctx, statement{text: text, readOnly: s.readOnly, timeout: s.timeout}, func(rows *sql.Rows) error {
+		if s.nullsChecked = true; rows.Next() {
+			s.env.Log.Warn("rows whose incremental column is NULL are not read until it has a value", "column", s.query.column)
+		}
+		return nil
+	})
 }
 
 // raiseHorizon sets the bound to the highest key, if there are new rows.

@@ -37,6 +37,8 @@ type source struct {
 	limit   int      // of the next query
 	horizon horizon
 
+	nullsChecked bool
+
 	copier statusCopier
 }
 
