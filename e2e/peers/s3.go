@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// S3 is the peer s3, whose one server is also called s3. Its methods use rclone, which
+// S3 is the peer s3 or minio, whose one server is also called s3. Its methods use rclone, which
 // shares no code with sluice's client. Paths are keys or directories within Bucket.
 type S3 struct {
 	*Peer
@@ -25,7 +25,16 @@ type S3 struct {
 // StartS3 starts a store with an empty bucket.
 func StartS3(t testing.TB) *S3 {
 	t.Helper()
-	p := Start(t, "s3")
+	return s3Of(Start(t, "s3"))
+}
+
+// StartMinIO is StartS3 with another implementation of the store.
+func StartMinIO(t testing.TB) *S3 {
+	t.Helper()
+	return s3Of(Start(t, "minio"))
+}
+
+func s3Of(p *Peer) *S3 {
 	return &S3{p, p.Values["endpoint"], p.Values["bucket"], p.Values["access_key"], p.Values["secret_key"]}
 }
 
@@ -112,7 +121,8 @@ func (s *S3) Put(t testing.TB, key string, content []byte) {
 	s.Rclone(t, "copyto", local, s.Remote(key))
 }
 
-// Uploads returns the keys of the unfinished multipart uploads below dir.
+// Uploads returns the keys of the unfinished multipart uploads below dir, without the empty
+// ones by which a sink probes a name.
 func (s *S3) Uploads(t testing.TB, dir string) (keys []string) {
 	t.Helper()
 	var byBucket map[string][]struct{ Key string }
@@ -120,7 +130,7 @@ func (s *S3) Uploads(t testing.TB, dir string) (keys []string) {
 		t.Fatal(err)
 	}
 	for _, u := range byBucket[s.Bucket] {
-		if strings.HasPrefix(u.Key, strings.TrimPrefix(dir, "/")) {
+		if strings.HasPrefix(u.Key, strings.TrimPrefix(dir, "/")) && !strings.Contains(u.Key, ".sluice-probe") {
 			keys = append(keys, u.Key)
 		}
 	}
