@@ -44,7 +44,7 @@ func TestCatalogueS3FreezesAndTheStagingVolumeLosesPower(t *testing.T) {
 
 	a.add(250)
 	n := a.start(data)
-	a.untilDelivered(n, 250)
+	n.untilReason("holds 50 events that are staged")
 	thaw := catalogueFreeze(t, a.store.Peer, "s3")
 	a.add(300)
 	n.untilReason("503", "sink/k")

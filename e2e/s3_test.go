@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -78,13 +77,6 @@ func (a *s3Agent) add(lines int) {
 	}
 }
 
-func (a *s3Agent) untilDelivered(n *node, events int) {
-	until(a.t, fmt.Sprint(events, " events are delivered"), func() bool {
-		m := deliveredEvents.FindStringSubmatch(n.get("/metrics"))
-		return m != nil && m[1] == strconv.Itoa(events)
-	})
-}
-
 func (a *s3Agent) expectEachLineOnce(data string) {
 	seen := map[string]int{}
 	for _, content := range a.store.Files(a.t, a.prefix) {
@@ -110,7 +102,7 @@ func TestS3SinkWaitsForAStoreThatWasKilledOrRefusesIt(t *testing.T) {
 	n.stop()
 	n = a.start("data", "AWS_ACCESS_KEY_ID="+a.store.Values["readonly_access_key"], "AWS_SECRET_ACCESS_KEY="+a.store.Values["readonly_secret_key"])
 	n.untilReason("PutObject", "AccessDenied")
-	n.stop()
+	n.kill() // a stop would wait for the uploads
 	n = a.start("data")
 	until(t, "the staged files are uploaded", func() bool { return len(a.store.List(t, a.prefix)) >= 3 })
 	n.stop()
@@ -163,7 +155,7 @@ func TestABackupHoldsWhatIsStagedForS3(t *testing.T) {
 	a := newS3Agent(t, 0)
 	a.add(100)
 	n := a.start("data")
-	a.untilDelivered(n, 100)
+	n.untilReason("holds 100 events that are staged")
 	for _, args := range [][]string{{"backup", a.dir + "/data", a.dir + "/backup"}, {"restore", a.dir + "/backup", a.dir + "/restored"}} {
 		if _, stderr, code := call(t, args...); code != 0 {
 			t.Fatalf("%s: %s", args[0], stderr)

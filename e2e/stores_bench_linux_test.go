@@ -110,7 +110,7 @@ func sluiceToStore(b *testing.B, store remoteStore, in storeInput, path string, 
 		if sumOfSamples(fetchText("http://"+addr+"/metrics"), "sluice_sink_events_delivered_total{") < float64(in.lines) {
 			return false
 		}
-		// A stopping agent leaves long uploads and conversions to its next start.
+		// A stopping agent leaves long conversions to its next start.
 		if store.staged {
 			return bytesIn(dir+"/data/staging") == 0
 		}

@@ -63,6 +63,9 @@ type Agent struct {
 	sources  map[string]sourcePart
 	gone     []ChannelStatus // do not run any more; what they held has a place in the ledger
 
+	carried    int64 // events that were staged for S3 when the agent started
+	leftBehind error // by its stop
+
 	lastSnapshots map[string]channel.Snapshot // by path, under mu; see snapshot
 }
 
@@ -91,10 +94,11 @@ func (p channelPart) awaitRemote(ctx context.Context, log *slog.Logger) {
 }
 
 type sinkPart struct {
-	ref   sink.Ref
-	spec  *sink.Spec
-	group string // "" for a sink of its own
-	kinds []string
+	ref     sink.Ref
+	spec    *sink.Spec
+	group   string // "" for a sink of its own
+	kinds   []string
+	uploads []uploadCount // by member, under Agent.mu
 }
 
 type sourcePart struct {
@@ -113,6 +117,7 @@ func Start(ctx context.Context, env Env, a *topologies.Agent) (*Agent, error) {
 		env: env, name: a.Name, started: time.Now(), now: &topologies.Agent{Name: a.Name, Compat: a.Compat},
 		channels: map[string]channelPart{}, sinks: map[string]sinkPart{}, sources: map[string]sourcePart{},
 	}
+	g.carried = g.stagedOrWarn().total()
 	lives := new(int)
 	props := env.Tree.Props("agent", supervise.Default, func() actor.Actor {
 		return &Actor{lives: lives, rebuild: func() { task.Go(env.Tree.Owner("agent/"+a.Name), g.rebuild) }}
@@ -388,7 +393,7 @@ func (g *Agent) respawn() error {
 }
 
 // Stop ends the agent: sources first, then the sinks deliver what memory
-// channels hold, for as long as ctx allows, then the rest.
+// channels hold and upload what is staged, for as long as ctx allows, then the rest.
 func (g *Agent) Stop(ctx context.Context) { g.stop(ctx, g.drainMemory) }
 
 func (g *Agent) stop(ctx context.Context, drain func(context.Context, map[string]channelPart, map[string]sinkPart)) {
@@ -405,15 +410,27 @@ func (g *Agent) stop(ctx context.Context, drain func(context.Context, map[string
 	wait.Wait()
 	drain(ctx, channels, sinks)
 	for _, p := range sinks {
-		wait.Start(func() { _ = g.end(ctx, p.ref.Halt, p.ref.PID()) })
+		wait.Start(func() {
+			halt := p.ref.Halt
+			if g.drainUploads(ctx, p) {
+				halt = nil
+			}
+			_ = g.end(ctx, halt, p.ref.PID())
+		})
 	}
 	wait.Wait()
+	left := g.leftStaged()
 	for name, p := range channels {
-		g.loses(name, p)
+		if events := g.loses(name, p); events > 0 {
+			left = errors.Join(left, fmt.Errorf("%d events in memory channel %s.%s are lost; use a file channel, or raise --drain", events, g.name, name))
+		}
 		_ = g.end(ctx, nil, p.ref.PID())
 		p.awaitRemote(ctx, g.env.Log)
 	}
 	_ = g.end(ctx, nil, g.pid)
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.leftBehind = left
 }
 
 // drainMemory waits until the memory channels that have sinks are empty.

@@ -293,6 +293,7 @@ func (p *sinkPart) add(g *Agent, next *topologies.Agent, c *topologies.Component
 		batch = max(1, c.Settings.Int(c.Kind.BatchProperty))
 	}
 	p.kinds = append(p.kinds, c.Kind.Name)
+	p.uploads = append(p.uploads, uploadCount{carried: g.stagedOrWarn()[c.Name]})
 	from := g.channels[c.Channels[0]].ref
 	p.spec.Members = append(p.spec.Members, &sink.Member{
 		Name: c.Name, Settings: c.Settings, Channel: from, Batch: batch, DeadLetterAfter: c.Settings.Int("deadLetter.afterFailures"),

@@ -134,11 +134,19 @@ func (g *Agent) Remove(ctx context.Context) {
 }
 
 // Held is how many events the agent has yet to deliver, also those of file
-// channels that it does not run any more. With none of those, it fails while
-// files staged for S3 cannot be uploaded.
+// channels that it does not run any more, and those staged for S3.
 func (g *Agent) Held() (events int64, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
+	if events, err = g.inChannels(); err != nil {
+		return 0, err
+	}
+	staged, err := g.staged() // second, since events move there from the channels
+	return events + staged.total(), err
+}
+
+// inChannels is the part of Held that is in channels. Under mu.
+func (g *Agent) inChannels() (events int64, err error) {
 	for name, p := range g.channels {
 		if p.ref.Topic() != nil {
 			continue // nothing of it is on this node, and producers may never stop
@@ -151,9 +159,6 @@ func (g *Agent) Held() (events int64, err error) {
 	}
 	for _, c := range g.gone {
 		events += c.Size
-	}
-	if events == 0 {
-		return 0, g.checkUploads()
 	}
 	return events, nil
 }

@@ -60,6 +60,7 @@ func (g *Agent) Status() Status {
 			s.Sinks = append(s.Sinks, sinkStatus(p, m, p.kinds[i], parts[base+"sink/"+name]))
 		}
 	}
+	g.holdStaged(&s)
 	sortParts(&s)
 	redactParts(&s)
 	s.Ledger.Unaccounted = 0

@@ -1,11 +1,15 @@
 package agent
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
+	"time"
 
 	"github.com/sluicehq/sluice/actors/sink"
 )
@@ -14,23 +18,42 @@ import (
 // yet uploaded to S3. Their events are in no channel any more.
 func (g *Agent) stagingDir() string { return filepath.Join(g.env.Dir, "staging", g.name) }
 
-// stagedFiles counts those files by sink. Empty directories are left out.
-func (g *Agent) stagedFiles() (map[string]int, error) {
+// stagedEvents counts the events in those files, by sink.
+type stagedEvents map[string]int64
+
+func (s stagedEvents) total() (events int64) {
+	for _, n := range s {
+		events += n
+	}
+	return events
+}
+
+// staged leaves out the sinks that have no staged events.
+func (g *Agent) staged() (stagedEvents, error) {
 	dirs, err := os.ReadDir(g.stagingDir())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
-	counts := map[string]int{}
+	counts := stagedEvents{}
 	for _, dir := range dirs {
 		if !dir.IsDir() {
 			continue
 		}
-		files, readErr := os.ReadDir(filepath.Join(g.stagingDir(), dir.Name()))
-		if err = errors.Join(err, readErr); len(files) > 0 {
-			counts[dir.Name()] = len(files)
+		events, readErr := sink.StagedEvents(g.env.Store, g.name, dir.Name(), filepath.Join(g.stagingDir(), dir.Name()))
+		if err = errors.Join(err, readErr); events > 0 {
+			counts[dir.Name()] = events
 		}
 	}
 	return counts, err
+}
+
+// stagedOrWarn is staged for callers that go on with what could be counted.
+func (g *Agent) stagedOrWarn() stagedEvents {
+	counts, err := g.staged()
+	if err != nil {
+		g.env.Log.Warn("cannot count the events staged for S3", "agent", g.name, "err", err)
+	}
+	return counts
 }
 
 // uploader is the running sink that will upload the files staged under name, or nil. Behind
@@ -48,26 +71,110 @@ func (g *Agent) uploader(name string) *sink.Member {
 
 // warnOfStrandedFiles logs the staged files that no sink will upload. Under mu.
 func (g *Agent) warnOfStrandedFiles() {
-	counts, err := g.stagedFiles()
-	if err != nil {
-		g.env.Log.Warn("cannot count the files staged for S3", "agent", g.name, "err", err)
-	}
-	for name, files := range counts {
+	for name, events := range g.stagedOrWarn() {
 		if g.halted || g.uploader(name) == nil {
 			g.env.Log.Warn("a removed or changed sink left files that are not uploaded to S3; run it again with its name, type and channel to upload them",
-				"agent", g.name, "sink", name, "files", files, "staging", filepath.Join(g.stagingDir(), name))
+				"agent", g.name, "sink", name, "events", events, "staging", filepath.Join(g.stagingDir(), name))
 		}
 	}
 }
 
-// checkUploads fails if stopping the agent could not upload its staged files. Files of a
-// healthy sink do not count: an open one may close only when the sink stops. Under mu.
-func (g *Agent) checkUploads() error {
-	counts, err := g.stagedFiles()
-	for name, files := range counts {
-		if m := g.uploader(name); m == nil || m.Trouble() != nil {
-			return fmt.Errorf("sink %s cannot upload its %d staged files", name, files)
+// uploadCount is what turns a sink's committed events into those that are in its store.
+type uploadCount struct {
+	carried  int64 // staged when the sink started
+	uploaded int64 // as last reported
+}
+
+// holdStaged moves the events that are not in S3 yet from delivered to held. It reads after
+// the counters in s were read, so it can understate what is delivered, but not overstate it.
+// Under mu.
+func (g *Agent) holdStaged(s *Status) {
+	staged, _ := g.staged() // Held and Stop report the error
+	held := staged.total()
+	for _, p := range g.sinks {
+		for i, m := range p.spec.Members {
+			own := m.Unpublished()
+			if held += own; g.uploader(m.Name) != nil {
+				own = staged[m.Name]
+				delete(staged, m.Name)
+			}
+			at := slices.IndexFunc(s.Sinks, func(k SinkStatus) bool { return k.Name == m.Name })
+			p.uploads[i].hold(&s.Sinks[at], own)
 		}
 	}
+	for name, events := range staged {
+		c := stopped(name+" (staged)", "file")
+		c.Durable, c.Size, c.Ledger = true, events, Ledger{Carried: events, Held: events}
+		c.Reason = fmt.Sprintf("%d events are staged for S3, and wait until there is an hdfs sink %s again", events, name)
+		s.Channels = append(s.Channels, c)
+	}
+	s.Ledger.holdDelivered(g.carried, held)
+}
+
+func (u *uploadCount) hold(k *SinkStatus, held int64) {
+	k.Ledger.holdDelivered(u.carried, held)
+	u.uploaded = max(u.uploaded, k.Ledger.Delivered) // a counter never falls
+	k.Counts.EventDrainSuccess = u.uploaded
+	if held > 0 && k.Reason == "" {
+		k.Reason = fmt.Sprintf("holds %d events that are staged and not in S3 yet", held)
+	}
+}
+
+// holdDelivered keeps the balance: carried events come in, and held ones are not delivered.
+func (l *Ledger) holdDelivered(carried, held int64) {
+	carried = max(carried, held-l.Delivered)
+	l.Carried, l.Held, l.Delivered = l.Carried+carried, l.Held+held, l.Delivered+carried-held
+}
+
+// UploadNow has the sinks close their open files for S3, if the channels are empty.
+func (g *Agent) UploadNow() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if events, err := g.inChannels(); err != nil || events > 0 {
+		return
+	}
+	for name := range g.stagedOrWarn() {
+		if m := g.uploader(name); m != nil {
+			m.CloseFiles()
+		}
+	}
+}
+
+// uploadGrace is how long a sink has after the drain to abort its uploads and store its state.
+const uploadGrace = 3 * time.Second
+
+// drainUploads halts a sink that stages files, and lets it upload them until the deadline
+// of ctx. It does nothing for another sink.
+func (g *Agent) drainUploads(ctx context.Context, p sinkPart) (halted bool) {
+	_, bounded := ctx.Deadline()
+	if !bounded || !slices.ContainsFunc(p.spec.Members, func(m *sink.Member) bool {
+		_, err := os.Stat(filepath.Join(g.stagingDir(), m.Name))
+		return err == nil && m.Channel.Topic() == nil // another node can finish a topic's files
+	}) {
+		return false
+	}
+	p.ref.Drain(ctx)
+	if p.ref.Halt(ctx) != nil {
+		grace, cancel := context.WithTimeout(context.WithoutCancel(ctx), uploadGrace)
+		defer cancel()
+		_ = p.ref.Halt(grace) // LeftBehind tells what it could not upload
+	}
+	return true
+}
+
+// leftStaged describes the events that are staged after a stop.
+func (g *Agent) leftStaged() error {
+	staged, err := g.staged()
+	for _, name := range slices.Sorted(maps.Keys(staged)) {
+		err = errors.Join(err, fmt.Errorf("%d events of sink %s.%s are not in S3; keep %s, and run the sink again to upload them",
+			staged[name], g.name, name, filepath.Join(g.stagingDir(), name)))
+	}
 	return err
+}
+
+// LeftBehind says which events Stop has lost with a memory channel, or left staged for S3.
+func (g *Agent) LeftBehind() error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	return g.leftBehind
 }

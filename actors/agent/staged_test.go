@@ -1,69 +1,105 @@
 package agent_test
 
 import (
-	"bytes"
-	"log/slog"
+	"context"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
+	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
 	"github.com/sluicehq/sluice/actors/internal/s3/s3test"
-	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/topologies"
 )
 
-func TestStagedFilesThatCannotBeUploadedAreReportedAndHeld(t *testing.T) {
-	tier.Long(t)
+func stagingAgent(t *testing.T, sink, bucket string) *topologies.Agent {
+	a := defined(t, t.TempDir(), `a1.sources.r1.maxTotalEvents = 30
+a1.sinks.k1.type = hdfs
+a1.sinks.k1.hdfs.path = s3a://`+bucket+`/logs
+a1.sinks.k1.hdfs.rollCount = 0
+a1.sinks.k1.hdfs.rollSize = 0
+a1.sinks.k1.hdfs.rollInterval = 0`)
+	a.Sinks[0].Name = sink
+	return a
+}
+
+func refusingPuts(w http.ResponseWriter, r *http.Request, next http.Handler) {
+	if r.Method == http.MethodPut {
+		w.WriteHeader(http.StatusForbidden)
+		return
+	}
+	next.ServeHTTP(w, r)
+}
+
+func TestStagedEventsAreHeldUntilTheirObjectExists(t *testing.T) {
 	server := s3test.Start(t)
 	server.Use(t)
-	server.SetFault(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
-		if r.Method == http.MethodPut {
-			w.WriteHeader(http.StatusForbidden)
-			return
-		}
-		next.ServeHTTP(w, r)
-	})
-	withSink := func(name string) *topologies.Agent {
-		a := defined(t, t.TempDir(), `a1.sources.r1.maxTotalEvents = 1
-a1.sinks.k1.type = hdfs
-a1.sinks.k1.hdfs.path = s3a://lake/logs
-a1.sinks.k1.hdfs.rollInterval = 1`)
-		a.Sinks[0].Name = name
-		return a
-	}
+	server.SetFault(refusingPuts)
 	n := channeltest.Open(t, t.TempDir())
 	defer n.Close()
-	log := new(bytes.Buffer)
-	n.Log = slog.New(slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelWarn}))
-	g := start(t, n, withSink("k1"))
+	g := start(t, n, stagingAgent(t, "k1", "lake"))
 	defer func() { stop(g) }()
-	held := func() bool {
-		_, err := g.Held()
-		return err != nil && strings.Contains(err.Error(), "sink k1 cannot upload its 1 staged files")
+	shows := func(what string, held, delivered int64, reason string) {
+		t.Helper()
+		n.Until(what, func() bool {
+			s := g.Status()
+			all, err := g.Held()
+			return err == nil && all == held && s.Ledger.Held == held && s.Ledger.Delivered == delivered && s.Ledger.Unaccounted == 0 &&
+				s.Sinks[0].Counts.EventDrainSuccess == delivered && strings.Contains(s.Sinks[0].Reason+s.Channels[len(s.Channels)-1].Reason, reason)
+		})
 	}
-	n.Until("the failing upload holds the agent", held)
+	apply := func(sink, bucket string) {
+		t.Helper()
+		if err := g.Apply(t.Context(), stagingAgent(t, sink, bucket)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	shows("the open file is held", 30, 0, "holds 30 events")
+	apply("k2", "lake")
+	shows("a renamed sink's file is held", 30, 0, "until there is an hdfs sink k1 again")
 
-	if err := g.Apply(t.Context(), withSink("k2")); err != nil {
-		t.Fatal(err)
+	ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	defer cancel()
+	if g.Stop(ctx); g.LeftBehind() == nil || !strings.Contains(g.LeftBehind().Error(), "30 events of sink a1.k1 are not in S3") {
+		t.Errorf("the stop reports %v", g.LeftBehind())
 	}
-	if !held() {
-		t.Error("the file of the renamed sink does not hold the agent")
-	}
-	g.Remove(t.Context())
-	if strings.Count(log.String(), `to upload them" agent=a1 sink=k1 files=1`) != 2 {
-		t.Errorf("want a warning about k1 at the reload and at the removal:\n%s", log)
-	}
-
+	local := defined(t, t.TempDir(), "a1.sources.r1.maxTotalEvents = 0\na1.sinks.k1.type = hdfs\na1.sinks.k1.hdfs.path = file://"+t.TempDir())
+	local.Sources = nil
+	g = start(t, n, local)
+	shows("the file of an earlier path is held", 30, 0, "earlier hdfs.path")
 	server.SetFault(nil)
-	g = start(t, n, withSink("k1"))
-	n.Until("the sink is back and uploads", func() bool {
-		files, err := os.ReadDir(filepath.Join(n.Dir, "staging", "a1", "k1"))
-		return err == nil && len(files) == 0
-	})
-	if _, err := g.Held(); err != nil {
-		t.Error(err)
+	shows("it is delivered", 0, 30, "")
+}
+
+func TestAnAgentThatEndsUploadsItsOpenFile(t *testing.T) {
+	for name, end := range map[string]func(*agent.Agent){"stop": stop, "removal of the node": (*agent.Agent).UploadNow} {
+		t.Run(name, func(t *testing.T) {
+			server := s3test.Start(t)
+			server.Use(t)
+			var puts atomic.Int64
+			server.SetFault(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+				if r.Method == http.MethodPut && puts.Add(1) == 1 { // only a drain waits for a retry
+					refusingPuts(w, r, next)
+					return
+				}
+				next.ServeHTTP(w, r)
+			})
+			n := channeltest.Open(t, t.TempDir())
+			defer n.Close()
+			g := start(t, n, stagingAgent(t, "k1", "lake"))
+			n.Until("all is staged", func() bool { return g.Status().Channels[0].Ledger.Delivered == 30 })
+			n.Until("the object exists", func() bool {
+				end(g) // a removal asks again and again
+				return name == "stop" || len(server.Objects("logs/")) == 1
+			})
+			if name != "stop" {
+				stop(g)
+			}
+			if err := g.LeftBehind(); err != nil || len(server.Objects("logs/")) != 1 {
+				t.Errorf("the stop reports %v, with %d objects", err, len(server.Objects("logs/")))
+			}
+		})
 	}
 }

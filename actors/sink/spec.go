@@ -50,6 +50,7 @@ type Spec struct {
 	aside   aside
 	opened  chan struct{} // closed when the first run has tried to make its sinks
 	opening sync.Once
+	drain   atomic.Pointer[context.Context] // see Ref.Drain
 }
 
 // Member is one sink.

@@ -7,6 +7,7 @@ import (
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/internal/topicreader"
+	"github.com/sluicehq/sluice/actors/sink/internal/rewrite"
 )
 
 // topicSupply is the supply of a channel of type topic. A run has one session, and ends
@@ -29,9 +30,12 @@ type topicSupply struct {
 // errRewind ends a run whose session has advanced past records that are to be offered again.
 var errRewind = errors.New("reading the topic again from the last commit")
 
+// errLostFiles ends a run, so that the next one moves the position back.
+var errLostFiles = errors.New("reading the records of expired or conflicting uploads from the topic again")
+
 func (t *topicSupply) state(ctx context.Context) (State, error) {
 	if t.session == nil {
-		session, err := t.reader.Open(ctx, t.Alive())
+		session, err := t.open(ctx)
 		if err != nil {
 			return nil, err
 		}
@@ -39,6 +43,30 @@ func (t *topicSupply) state(ctx context.Context) (State, error) {
 		t.unwatch = context.AfterFunc(session.Context(), func() { t.end(context.Cause(session.Context())) })
 	}
 	return t.session.State(), nil
+}
+
+// open begins a session, at an earlier position if the sink has lost files.
+func (t *topicSupply) open(ctx context.Context) (*topicreader.Session, error) {
+	session, err := t.reader.Open(ctx, t.Alive())
+	if err != nil {
+		return nil, err
+	}
+	at := session.Position()
+	changes, to, err := rewrite.Rewind(session.State(), session.Origin(), at)
+	if err == nil && len(changes) > 0 {
+		var again int64 // these count as delivered when they have been read once more
+		for partition, offset := range to {
+			again += max(0, at[partition]-offset)
+		}
+		err = session.Commit(topicreader.Commit{Position: to, State: changes, Delivered: -int(min(again, t.reader.Stats().Delivered))})
+	}
+	if err == nil && len(to) == 0 {
+		return session, nil
+	}
+	if session.Close(); err != nil {
+		return nil, err
+	}
+	return t.reader.Open(ctx, t.Alive())
 }
 
 func (t *topicSupply) Take(limit int) (*channel.Lease, error) {
@@ -88,7 +116,11 @@ func (t *topicSupply) keep(ctx context.Context, state State) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	return t.session.Commit(topicreader.Commit{State: state})
+	err := t.session.Commit(topicreader.Commit{State: state})
+	if err == nil && rewrite.AnyLost(state) {
+		t.end(errLostFiles)
+	}
+	return err
 }
 
 func (t *topicSupply) delivered(l *channel.Lease, pending *uncommitted) {

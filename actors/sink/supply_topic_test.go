@@ -33,6 +33,10 @@ type lake struct {
 
 func newLake(t *testing.T) *lake {
 	t.Parallel()
+	return newSerialLake(t)
+}
+
+func newSerialLake(t *testing.T) *lake {
 	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(2, "orders"), kfake.SeedTopics(1, "sluice.state.a1.c1"))
 	if err != nil {
 		t.Fatal(err)
@@ -84,6 +88,7 @@ func (l *lake) start(rolling ...string) lakeNode {
 	spec := &sink.Spec{
 		Agent: "a1", Name: "k1", Members: []*sink.Member{m}, Processor: "default", Settings: topologies.SettingsOf(kinds.Processor, "default", nil),
 		Store: n.Store, Tree: n.Tree, Log: n.Log, Fatal: func(err error) { l.t.Error(err) }, DeadLetters: filepath.Join(n.Dir, "dead.jsonl"),
+		Staging: filepath.Join(n.Dir, "staging"),
 	}
 	ref, err := sink.Spawn(n.Root(), spec)
 	if err != nil {

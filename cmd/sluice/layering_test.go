@@ -58,7 +58,7 @@ var layers = [][]string{
 	// The kinds of sources share one layer, so none can import another.
 	{"actors/source/internal/exec", "actors/source/internal/generate", "actors/source/internal/http", "actors/source/internal/java", "actors/source/internal/kafka", "actors/source/internal/netcat",
 		"actors/source/internal/otlp", "actors/source/internal/remotedir", "actors/source/internal/rpc", "actors/source/internal/spooldir", "actors/source/internal/sql", "actors/source/internal/syslog", "actors/source/internal/taildir"},
-	{"actors/sink/internal/escape", "actors/sink/internal/fixture", "actors/sink/internal/parquet", "actors/sink/internal/parquet/parquettest", "actors/sink/internal/probe"},
+	{"actors/sink/internal/escape", "actors/sink/internal/fixture", "actors/sink/internal/parquet", "actors/sink/internal/parquet/parquettest", "actors/sink/internal/probe", "actors/sink/internal/rewrite"},
 	{"actors/sink/internal/format"},
 	// So do the kinds of sinks.
 	{"actors/sink/internal/elasticsearch", "actors/sink/internal/file", "actors/sink/internal/hbase", "actors/sink/internal/http", "actors/sink/internal/java", "actors/sink/internal/kafka", "actors/sink/internal/logger", "actors/sink/internal/null", "actors/sink/internal/otlp", "actors/sink/internal/rpc"},

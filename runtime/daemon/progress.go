@@ -99,6 +99,12 @@ func backlog(status admin.Status) string {
 				where = append(where, c.Name)
 			}
 		}
+		for _, k := range a.Sinks {
+			if k.Ledger.Held > 0 {
+				n += k.Ledger.Held
+				where = append(where, k.Name)
+			}
+		}
 	}
 	if n == 0 {
 		return "no events held"

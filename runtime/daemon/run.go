@@ -24,7 +24,8 @@ const (
 )
 
 // Run starts a daemon, runs it until ctx ends or a fatal error occurs, and stops it,
-// draining for at most Config.Drain. It returns nil after a clean stop.
+// draining for at most Config.Drain. It returns nil after a clean stop: one that lost no
+// events with a memory channel, and left none staged for S3.
 //
 // With Options.Standalone, SIGTERM and SIGINT stop it too, a second signal stops it
 // without draining, and SIGHUP reloads the topology files and the certificates.
@@ -110,8 +111,15 @@ func (r runner) drain(why os.Signal, asked time.Time) error {
 		select {
 		case late := <-timedOut:
 			r.stopped(asked, late)
+			left := r.node.LeftBehind()
 			if giveUp != nil || why == os.Interrupt {
-				return errors.Join(ErrInterrupted, r.stopErr)
+				if left != nil { // the command prints no error of an interrupted stop
+					r.out.warn("%v", left)
+				}
+				return errors.Join(ErrInterrupted, r.stopErr, left)
+			}
+			if left != nil {
+				return errors.Join(r.stopErr, left)
 			}
 			return r.stopErr
 		case <-giveUp:

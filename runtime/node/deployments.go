@@ -388,6 +388,7 @@ func (n *Node) emptied(agent string) bool {
 	if !runs || len(a.Definition().Sources) > 0 {
 		return false
 	}
+	a.UploadNow()
 	held, err := a.Held()
 	return err == nil && held == 0
 }

@@ -3,6 +3,8 @@ package node
 import (
 	"context"
 	"errors"
+	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -40,6 +42,16 @@ func (n *Node) Stop(ctx context.Context) error {
 	}
 	n.tree.System().Shutdown()
 	return errors.Join(closed, n.store.Close(), n.closeAudit())
+}
+
+// LeftBehind says which events Stop has lost with memory channels, or left staged for S3.
+func (n *Node) LeftBehind() (err error) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, name := range slices.Sorted(maps.Keys(n.agents)) {
+		err = errors.Join(err, n.agents[name].LeftBehind())
+	}
+	return err
 }
 
 // stopAgents ends agents, some of which are clients of this node. Others take over

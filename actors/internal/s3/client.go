@@ -10,7 +10,9 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -29,6 +31,10 @@ type Client struct {
 	Config
 	core      *minio.Core
 	transport *http.Transport
+	keys      *credentials.Credentials
+	silence   *silenceWatch
+	// unconditional is set once the store has rejected If-None-Match and accepted a write without it.
+	unconditional atomic.Bool
 }
 
 // New returns a client. It opens no connection.
@@ -41,15 +47,16 @@ func New(c Config) (*Client, error) {
 	if c.WrapTransport != nil {
 		wrapped = c.WrapTransport(transport)
 	}
+	keys, silence := credentials.New(namedProvider{c.credentials, c.CredentialSource}), &silenceWatch{next: wrapped}
 	core, err := minio.NewCore(c.Endpoint.Host, &minio.Options{
-		Creds: credentials.New(namedProvider{c.credentials, c.CredentialSource}), Secure: c.Endpoint.Scheme == "https",
-		Transport: wrapped, Region: c.Region, BucketLookup: c.lookup, MaxRetries: requestAttempts,
+		Creds: keys, Secure: c.Endpoint.Scheme == "https",
+		Transport: silence, Region: c.Region, BucketLookup: c.lookup, MaxRetries: requestAttempts,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("S3 endpoint %s: %w", c.Endpoint, err)
 	}
 	core.SetS3EnableDualstack(false) // as Hadoop and the AWS tools do
-	return &Client{c, core, transport}, nil
+	return &Client{Config: c, core: core, transport: transport, keys: keys, silence: silence}, nil
 }
 
 // Close closes the idle connections.
@@ -94,11 +101,27 @@ func (c *Client) Put(ctx context.Context, key, owner string, body *io.SectionRea
 	if err != nil {
 		return err
 	}
+	return c.put(ctx, key, owner, body, sum)
+}
+
+func (c *Client) put(ctx context.Context, key, owner string, body *io.SectionReader, sum string) error {
 	options := c.createOptions(owner)
 	options.DisableContentSha256 = true // the signed Content-MD5 covers the body
-	c.forbidOverwrite(&options)
-	_, err = c.core.PutObject(ctx, c.Bucket, key, io.NewSectionReader(body, 0, body.Size()), body.Size(), sum, "", options)
-	return c.wrap("PutObject", key, err)
+	return c.wrap("PutObject", key, c.withoutOverwrite(options, func(options minio.PutObjectOptions) error {
+		_, err := c.core.PutObject(ctx, c.Bucket, key, io.NewSectionReader(body, 0, body.Size()), body.Size(), sum, "", options)
+		return err
+	}))
+}
+
+// TryPut makes the request of Put with a wrong checksum. A store that would accept the
+// object then rejects it for that reason alone, so nothing is created. created is true
+// if the store does not verify checksums.
+func (c *Client) TryPut(ctx context.Context, key string) (created bool, err error) {
+	err = c.put(ctx, key, "", io.NewSectionReader(strings.NewReader("\n"), 0, 1), base64.StdEncoding.EncodeToString(make([]byte, md5.Size)))
+	if hasCode(err, "BadDigest", "InvalidDigest") {
+		return false, nil
+	}
+	return err == nil, err
 }
 
 // Delete removes an object. A missing one is no error.
@@ -117,10 +140,31 @@ func (c *Client) createOptions(owner string) minio.PutObjectOptions {
 	return minio.PutObjectOptions{UserMetadata: metadata, ServerSideEncryption: c.encryption, StorageClass: c.storageClass}
 }
 
-func (c *Client) forbidOverwrite(options *minio.PutObjectOptions) {
-	if c.Conditional {
-		options.SetMatchETagExcept("*")
+// ConditionalWrites says whether writes carry If-None-Match.
+func (c *Client) ConditionalWrites() bool { return c.Conditional && !c.unconditional.Load() }
+
+// withoutOverwrite makes a write with If-None-Match, and again without if the store does
+// not implement that.
+func (c *Client) withoutOverwrite(options minio.PutObjectOptions, write func(minio.PutObjectOptions) error) error {
+	if c.ConditionalWrites() {
+		conditional := options
+		conditional.SetMatchETagExcept("*")
+		if err := write(conditional); !notImplemented(err) {
+			return err
+		}
 	}
+	err := write(options)
+	if status := minio.ToErrorResponse(err).StatusCode; err == nil || status == http.StatusBadRequest && !notImplemented(err) {
+		c.unconditional.Store(true) // else another header may be the cause
+	}
+	return err
+}
+
+// notImplemented also knows the stores that answer 400, or name the header in another error.
+func notImplemented(err error) bool {
+	r := minio.ToErrorResponse(err)
+	return r.StatusCode == http.StatusNotImplemented || r.Code == "NotImplemented" ||
+		r.StatusCode == http.StatusBadRequest && strings.Contains(strings.ToLower(r.Message), "if-none-match")
 }
 
 var hashBuffers = sync.Pool{New: func() any { return new([64 << 10]byte) }}

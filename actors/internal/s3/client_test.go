@@ -163,7 +163,8 @@ func TestSettingsReachBothKindsOfUpload(t *testing.T) {
 		"X-Amz-Storage-Class: INTELLIGENT_TIERING":                {"fs.s3a.create.storage.class": "intelligent_tiering"},
 		"X-Amz-Acl: bucket-owner-full-control":                    {"fs.s3a.acl.default": "BucketOwnerFullControl"},
 		"X-Amz-Security-Token: token":                             {"AWS_SESSION_TOKEN": "token"},
-		"If-None-Match: ":                                         {"fs.s3a.create.conditional.enabled": "false"},
+		"X-Amz-Server-Side-Encryption-Context: eyJhIjoiYiJ9":      {"fs.s3a.encryption.algorithm": "SSE-KMS", "fs.s3a.encryption.context": "a = b"},
+		"If-None-Match: ": {"fs.s3a.create.conditional.enabled": "false"},
 	} {
 		server := s3test.Start(t)
 		c := s.with("AWS_ACCESS_KEY_ID", s3test.AccessKey, "AWS_SECRET_ACCESS_KEY", "s").client(t, server.URL)

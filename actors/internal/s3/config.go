@@ -80,6 +80,7 @@ func Configure(location *url.URL, hadoop Properties, timeout time.Duration) (Con
 	c.encryption, c.acl = s.encryption(), s.acl()
 	c.storageClass = strings.ToUpper(s.get("create.storage.class"))
 	c.proxy = s.proxy()
+	s.refuseUnsupported(&c)
 	c.caBundle = cmp.Or(os.Getenv("AWS_CA_BUNDLE"), s.profiles.get("ca_bundle"))
 	if s.err != nil {
 		return c, s.err

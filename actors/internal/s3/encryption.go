@@ -1,7 +1,9 @@
 package s3
 
 import (
+	"cmp"
 	"encoding/base64"
+	"encoding/json"
 	"net/http"
 	"strings"
 
@@ -11,16 +13,17 @@ import (
 // encryption reads the server-side encryption. An algorithm that is not supported is an
 // error, so that nothing is stored less protected than configured.
 func (s *settings) encryption() encrypt.ServerSide {
-	key := s.get("encryption.key", "server-side-encryption.key")
-	switch strings.ToUpper(s.get("encryption.algorithm", "server-side-encryption-algorithm")) {
+	key := s.get("encryption.key", "server-side-encryption.key", "server-side-encryption-key")
+	older, _ := s.lookup("fs.s3n.server-side-encryption-algorithm")
+	switch strings.ToUpper(cmp.Or(s.get("encryption.algorithm", "server-side-encryption-algorithm"), older)) {
 	case "":
 		return nil
 	case "AES256", "SSE-S3":
 		return encrypt.NewSSE()
 	case "SSE-KMS":
-		return kms{"aws:kms", key}
+		return s.kms("aws:kms", key)
 	case "DSSE-KMS":
-		return kms{"aws:kms:dsse", key}
+		return s.kms("aws:kms:dsse", key)
 	case "SSE-C":
 		raw, err := base64.StdEncoding.DecodeString(key)
 		if err == nil {
@@ -36,7 +39,30 @@ func (s *settings) encryption() encrypt.ServerSide {
 }
 
 // kms encrypts with a KMS key, or the account's default one if keyID is empty.
-type kms struct{ algorithm, keyID string }
+type kms struct {
+	algorithm, keyID string
+	context          string // JSON in base64
+}
+
+func (s *settings) kms(algorithm, keyID string) kms {
+	if store, _ := s.lookup("hadoop.security.credential.provider.path"); store != "" && keyID == "" {
+		s.fail("encryption.key", "is not set, and hadoop.security.credential.provider.path is not read; set it, to alias/aws/s3 for the default key")
+	}
+	k, context := kms{algorithm: algorithm, keyID: keyID}, map[string]string{}
+	for pair := range strings.FieldsFuncSeq(s.get("encryption.context"), func(r rune) bool { return r == ',' || r == '\n' }) {
+		name, value, _ := strings.Cut(pair, "=")
+		if name, value = strings.TrimSpace(name), strings.TrimSpace(value); name != "" && value != "" {
+			context[name] = value
+		} else if name+value != "" {
+			s.fail("encryption.context", "must be NAME=VALUE pairs, separated by commas")
+		}
+	}
+	if len(context) > 0 {
+		text, _ := json.Marshal(context) // strings only
+		k.context = base64.StdEncoding.EncodeToString(text)
+	}
+	return k
+}
 
 func (kms) Type() encrypt.Type { return encrypt.KMS }
 
@@ -44,6 +70,9 @@ func (k kms) Marshal(h http.Header) {
 	h.Set(encrypt.SseGenericHeader, k.algorithm)
 	if k.keyID != "" {
 		h.Set(encrypt.SseKmsKeyID, k.keyID)
+	}
+	if k.context != "" {
+		h.Set(encrypt.SseEncryptionContext, k.context)
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -45,6 +46,34 @@ func (e *Error) Is(target error) bool {
 	return false
 }
 
+func hasCode(err error, codes ...string) bool {
+	var e *Error
+	return errors.As(err, &e) && slices.Contains(codes, e.Code)
+}
+
+// MustStartOver says that err rules out completing a multipart upload, however often that
+// is tried. AWS asks for a new upload also after a conflict with another write.
+func MustStartOver(err error) bool {
+	return hasCode(err, "NoSuchUpload", "InvalidPart", "InvalidPartOrder", "EntityTooSmall", "ConditionalRequestConflict", "Conflict")
+}
+
+// MayRefuseKey says that err may be due to the key: a name that the store does not take, or
+// a policy for its prefix. Only another key that works shows that it is.
+func MayRefuseKey(err error) bool {
+	var e *Error
+	if !errors.As(err, &e) {
+		return false
+	}
+	switch e.Code {
+	case "AccessDenied", "Forbidden", "InvalidArgument", "InvalidURI", "BadRequest", "400 Bad Request",
+		"KeyTooLong", "KeyTooLongError", "InvalidObjectName", "InvalidKey", "InvalidName",
+		"XMinioInvalidObjectName", "XMinioInvalidResourceName", "XMinioParentIsObject", "XMinioObjectExistsAsDirectory",
+		"ExistingObjectIsFile", "ExistingObjectIsDirectory":
+		return true
+	}
+	return e.Status == http.StatusRequestURITooLong
+}
+
 // maxMessage bounds what is repeated of a server's message.
 const maxMessage = 200
 
@@ -60,6 +89,9 @@ func (c *Client) wrap(op, key string, err error) error {
 		e.Status, e.Code = response.StatusCode, response.Code
 		cause = fmt.Sprintf("%s (HTTP %d): %s", printable(response.Code), response.StatusCode, printable(response.Message))
 		advice = c.adviceFor(response)
+		if e.Code == "ExpiredToken" || e.Code == "TokenRefreshRequired" || e.Code == "InvalidToken" {
+			c.keys.Expire() // the next request fetches new ones
+		}
 	} else {
 		if request := (*url.Error)(nil); errors.As(err, &request) && request.Err != nil {
 			err = request.Err
@@ -95,7 +127,9 @@ func (c *Client) adviceFor(r minio.ErrorResponse) string {
 		return "check the credentials from " + c.CredentialSource + " and their permissions (docs/s3.md)"
 	case "RequestTimeTooSkewed":
 		return "correct this machine's clock"
-	case "PermanentRedirect", "AuthorizationHeaderMalformed", "InvalidRegion", "IllegalLocationConstraintException":
+	case "EntityTooLarge":
+		return "lower fs.s3a.multipart.size"
+	case "PermanentRedirect", "TemporaryRedirect", "AuthorizationHeaderMalformed", "InvalidRegion", "IllegalLocationConstraintException":
 		return "set fs.s3a.endpoint.region or AWS_REGION to the bucket's region " + printable(r.Region)
 	case "QuotaExceeded", "XMinioStorageFull", "XMinioAdminBucketQuotaExceeded", "InsufficientCapacity":
 		return "free space in the store, or raise the quota"
@@ -103,8 +137,8 @@ func (c *Client) adviceFor(r minio.ErrorResponse) string {
 	switch {
 	case r.StatusCode == http.StatusInsufficientStorage:
 		return "free space in the store, or raise the quota"
-	case r.StatusCode == http.StatusNotImplemented && c.Conditional:
-		return "if the store lacks If-None-Match, set fs.s3a.create.conditional.enabled to false"
+	case r.StatusCode == http.StatusNotImplemented:
+		return "check that the store supports the encryption, ACL and storage class in fs.s3a.*"
 	case r.StatusCode >= 500:
 		return "check the store's health and load"
 	}

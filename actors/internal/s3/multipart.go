@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"strings"
 
 	"github.com/minio/minio-go/v7"
 )
@@ -71,9 +72,19 @@ func (c *Client) Complete(ctx context.Context, u Upload, parts []Part) error {
 		list[i] = minio.CompletePart{PartNumber: p.Number, ETag: p.ETag}
 	}
 	options := minio.PutObjectOptions{ServerSideEncryption: c.customerKey()}
-	c.forbidOverwrite(&options)
-	_, err := c.core.CompleteMultipartUpload(ctx, c.Bucket, u.Key, u.ID, list, options)
-	return c.wrap("PutObject (complete upload)", u.Key, err)
+	return c.wrap("PutObject (complete upload)", u.Key, c.withoutOverwrite(options, func(options minio.PutObjectOptions) error {
+		_, err := c.core.CompleteMultipartUpload(ctx, c.Bucket, u.Key, u.ID, list, options)
+		return err
+	}))
+}
+
+// TryComplete is to Complete what TryPut is to Put: it names a part with a wrong ETag.
+func (c *Client) TryComplete(ctx context.Context, u Upload) (created bool, err error) {
+	err = c.Complete(ctx, u, []Part{{Number: 1, ETag: strings.Repeat("0", 32)}})
+	if hasCode(err, "InvalidPart") {
+		return false, nil
+	}
+	return err == nil, err
 }
 
 // Abort removes an upload and its parts. One that is gone is no error.

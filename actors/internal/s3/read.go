@@ -89,10 +89,11 @@ func (c *Client) copy(ctx context.Context, source Object, to, owner string) erro
 	if source.Size > copyPartSize {
 		return errors.Join(c.copyParts(ctx, source, to, owner, flatten(headers)), c.AbortUploads(ctx, to))
 	}
-	options := c.createOptions(owner)
-	c.forbidOverwrite(&options)
 	headers.Set("X-Amz-Metadata-Directive", "REPLACE")
-	_, err := c.core.CopyObject(ctx, c.Bucket, source.Key, c.Bucket, to, flatten(headers, options.Header()), minio.CopySrcOptions{}, minio.PutObjectOptions{})
+	err := c.withoutOverwrite(c.createOptions(owner), func(options minio.PutObjectOptions) error {
+		_, err := c.core.CopyObject(ctx, c.Bucket, source.Key, c.Bucket, to, flatten(headers, options.Header()), minio.CopySrcOptions{}, minio.PutObjectOptions{})
+		return err
+	})
 	if err != nil {
 		return c.wrap("PutObject (copy)", to, err)
 	}

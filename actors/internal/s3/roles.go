@@ -15,6 +15,7 @@ import (
 // role is an IAM role whose temporary keys come from STS.
 type role struct {
 	arn, session, externalID string
+	policy                   string // JSON that narrows the role's permissions
 	region                   string
 	endpoint                 string // of STS; "" for the variables' or the region's
 }
@@ -49,7 +50,7 @@ func (r role) assumedWith(parent credentials.Provider) credentials.Provider {
 		}
 		return (&credentials.STSAssumeRole{STSEndpoint: endpoint, Options: credentials.STSAssumeRoleOptions{
 			AccessKey: keys.AccessKeyID, SecretKey: keys.SecretAccessKey, SessionToken: keys.SessionToken, Location: cmp.Or(r.region, "us-east-1"),
-			RoleARN: r.arn, RoleSessionName: cmp.Or(r.session, "sluice"), ExternalID: r.externalID,
+			RoleARN: r.arn, RoleSessionName: cmp.Or(r.session, "sluice"), ExternalID: r.externalID, Policy: r.policy,
 		}}).RetrieveWithCredContext(cc)
 	}}
 }
@@ -57,6 +58,7 @@ func (r role) assumedWith(parent credentials.Provider) credentials.Provider {
 func (s *settings) hadoopRole() (source, error) {
 	r := role{
 		arn: s.get("assumed.role.arn"), session: s.get("assumed.role.session.name"), externalID: s.get("assumed.role.external.id"),
+		policy:   s.get("assumed.role.policy"),
 		endpoint: s.get("assumed.role.sts.endpoint"), region: cmp.Or(s.get("assumed.role.sts.endpoint.region"), s.region),
 	}
 	if r.arn == "" {

@@ -62,6 +62,11 @@ func place(r *kgo.Record) record.Offset {
 	return record.Offset(int64(r.Partition)<<offsetBits | r.Offset)
 }
 
+// Locate is the partition and offset of a record at a Batch's place.
+func Locate(place record.Offset) (partition int32, offset int64) {
+	return int32(place >> offsetBits), int64(place) & (1<<offsetBits - 1)
+}
+
 // Peek appends up to limit records to b without waiting. Until Advance it returns the
 // same ones again.
 func (s *Session) Peek(b *Batch, limit int) {

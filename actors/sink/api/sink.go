@@ -131,6 +131,9 @@ type Env struct {
 	// StagingCipher is nil unless the node encrypts its data directory. Open the files in
 	// StagingDir with its OpenFile method, which also works on nil.
 	StagingCipher *encryption.Cipher
+	// Draining, unless nil, returns a context while the node stops, if StagingDir exists, and
+	// otherwise nil. Close may go on sending the files in it until that context ends.
+	Draining func() context.Context
 	// ValidateOnly is true when only the settings are checked. The Factory must
 	// open and start nothing, and the Sink that it returns is ignored. Only Log,
 	// Compat and Counters are set.

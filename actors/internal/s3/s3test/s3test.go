@@ -126,12 +126,12 @@ func (s *Server) Header(key string) http.Header {
 	return s.objects[key].header
 }
 
-// Uploads returns the keys of the unfinished uploads below prefix.
+// Uploads returns the keys of the unfinished uploads below prefix, without a sink's empty probes.
 func (s *Server) Uploads(prefix string) (keys []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, u := range s.uploads {
-		if strings.HasPrefix(u.key, prefix) {
+		if strings.HasPrefix(u.key, prefix) && !strings.Contains(u.key, ".sluice-probe") {
 			keys = append(keys, u.key)
 		}
 	}

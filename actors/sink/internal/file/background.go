@@ -13,7 +13,7 @@ import (
 // ErrInProgress is wrapped by the error of a Publish that goes on in the background. It
 // is no failed try: the sink keeps the record, and calls Publish again after
 // Background.Wake. A sink that closes waits for it, unless the error also wraps
-// api.ErrUnavailable.
+// api.ErrUnavailable and the node is not draining.
 var ErrInProgress = errors.New("file is being published")
 
 // Background runs a backend's goroutines for as long as its sink runs.
@@ -55,14 +55,26 @@ func (b *Background) stop() {
 	b.running.Wait()
 }
 
-// publishWait is how long after its start Close still waits for files in progress. An
-// agent has 15 seconds to stop.
+// publishWait is how long after its start Close still waits for files in progress, unless
+// the node is draining. A reload gives a sink 15 seconds to stop.
 const publishWait = 8 * time.Second
+
+// closeContext ends when Close must stop waiting: with the node's drain, if there is one.
+func (s *files) closeContext(otherwise time.Duration) (_ context.Context, _ context.CancelFunc, draining bool) {
+	if s.env.Draining != nil {
+		if drain := s.env.Draining(); drain != nil {
+			return drain, func() {}, true
+		}
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), otherwise)
+	return ctx, cancel, false
+}
 
 // inProgress keeps f ready if err says that it is still being published.
 func (s *files) inProgress(f *file, err error) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.countUnpublished(f, errors.Is(err, ErrInProgress))
 	f.uploading, f.stalled = errors.Is(err, ErrInProgress), errors.Is(err, api.ErrUnavailable)
 	if f.uploading {
 		f.busy = false
@@ -71,23 +83,23 @@ func (s *files) inProgress(f *file, err error) bool {
 	return f.uploading
 }
 
-// awaitPublished returns when no file is in progress, or at the deadline. Under closing,
-// after the closer has ended.
-func (s *files) awaitPublished(deadline <-chan time.Time) {
-	for s.anyProgressing() {
+// awaitPublished returns when no file is in progress, or ctx ends. Only a drain waits for a
+// store that fails. Under closing, after the closer has ended.
+func (s *files) awaitPublished(ctx context.Context, draining bool) {
+	for s.anyProgressing(draining) {
 		select {
 		case <-s.wake:
 			s.closeUploading()
-		case <-deadline:
+		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-func (s *files) anyProgressing() bool {
+func (s *files) anyProgressing(orStalled bool) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.ContainsFunc(s.ready, func(f *file) bool { return f.uploading && !f.stalled })
+	return slices.ContainsFunc(s.ready, func(f *file) bool { return f.uploading && (orStalled || !f.stalled) })
 }
 
 // closeUploading is closeReady for the files in progress alone.

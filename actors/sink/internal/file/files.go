@@ -3,11 +3,13 @@
 package file
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
@@ -44,6 +46,8 @@ type files struct {
 	background *Background
 	converter  *converter // of row files, which an earlier configuration may have left too
 
+	unpublished atomic.Int64 // see hdfs.Unpublished
+
 	// Of the sink's goroutine:
 	touched []*file
 
@@ -54,6 +58,7 @@ type files struct {
 	live    map[*file]struct{} // all that are made and not yet ready
 	dirty   []*file            // written since the last Pending
 	ready   []*file            // finished and committed: to be closed
+	lost    []*file            // whose records are to be written again
 	gone    []string           // keys that the next state removes
 	renamed []string           // the same, but only once names are synced
 }
@@ -77,6 +82,9 @@ type file struct {
 	rec  Record
 	name func() (path, final string) // of a file that is not made yet
 
+	bucket  *bucket // of an hdfs sink
+	refusal error   // why it was cancelled: see Screener
+
 	w    Writer // nil before it is made and after it is closed
 	out  []byte // staged
 	size int64  // bytes in the file
@@ -95,7 +103,9 @@ type file struct {
 	late      bool // of an earlier run, and not there yet: see LateCreator
 	leftOpen  bool // the store was unavailable when it was closed
 	committed int64
-	holds     int // Pendings not yet committed that have it
+	staged    int64 // events of the staged batch
+	counted   int64 // events in the committed bytes
+	holds     int   // Pendings not yet committed that have it
 	tries     int
 	busy      bool      // the last try met ErrBusy
 	uploading bool      // the last try met ErrInProgress
@@ -156,7 +166,7 @@ func (s *files) check() error {
 	if err := s.backend.Check(); err != nil {
 		return err
 	}
-	return s.converter.problem()
+	return cmp.Or(s.converter.problem(), s.stores.earlierProblem())
 }
 
 // begin stages a new file. It is made by the next write, under the first of

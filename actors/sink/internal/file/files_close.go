@@ -46,6 +46,7 @@ func (s *files) closeSome(ctx context.Context) bool {
 		return false
 	}
 	s.closeReady()
+	s.reportLost(ctx)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.ready) == 0
@@ -95,7 +96,7 @@ func (s *files) close(f *file) {
 
 // closed forgets f, or has it tried again after an error.
 func (s *files) closed(f *file, published bool, err error) {
-	if s.inProgress(f, err) {
+	if s.inProgress(f, err) || s.settleUpload(f, err) {
 		return
 	}
 	log := s.env.Log.With("file", f.rec.location())
@@ -187,7 +188,8 @@ func (s *files) Close() error {
 	s.mu.Unlock()
 	ctx, cancel := context.WithTimeout(context.Background(), closeWait)
 	defer cancel()
-	uploadsEnd := time.After(publishWait)
+	uploads, endUploads, draining := s.closeContext(publishWait)
+	defer endUploads()
 	err := s.commit(ctx, api.State{})
 	if err == nil {
 		s.closeReady()
@@ -195,7 +197,7 @@ func (s *files) Close() error {
 	}
 	s.finishConversions()
 	if err == nil {
-		s.awaitPublished(uploadsEnd)
+		s.awaitPublished(uploads, draining)
 	}
 	s.background.stop()
 	if err == nil {
@@ -212,11 +214,11 @@ func (s *files) Close() error {
 	return err
 }
 
-// finishConversions waits for closeWait at most. Under closing, which it releases meanwhile.
+// finishConversions waits for as long as closeContext allows. Under closing, which it releases meanwhile.
 func (s *files) finishConversions() {
 	s.closing.Unlock()
 	defer s.closing.Lock()
-	ctx, cancel := context.WithTimeout(context.Background(), closeWait)
+	ctx, cancel, _ := s.closeContext(closeWait)
 	defer cancel()
 	if s.converter.awaitIdle(ctx) != nil {
 		s.env.Log.Warn("stopping before all row files are converted; the next start converts them")
@@ -236,7 +238,7 @@ func (s *files) cutBack(f *file) {
 		return
 	}
 	log.Info("truncated file to its committed length")
-	f.size, f.queued = f.committed, false
+	f.size, f.rec.Events, f.queued = f.committed, f.counted, false
 	s.dirty = slices.DeleteFunc(s.dirty, func(o *file) bool { return o == f })
 }
 

@@ -54,7 +54,7 @@ func asUnavailable(err error) error {
 func (f *pendingFile) sealConverted(rows Sealer) error {
 	s, size := f.file.set, f.rec.Length
 	ctx := s.converter.ctx
-	out := Record{Store: f.rec.Store, Dir: f.rec.Dir}
+	out := Record{Store: f.rec.Store, Dir: f.rec.Dir, Events: f.rec.Events, Span: f.rec.Span}
 	out.Path, out.Final = outputNames(f.rec)
 	w, err := s.backend.Stage(ctx, &out)
 	if err != nil {

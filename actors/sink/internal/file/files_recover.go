@@ -46,6 +46,9 @@ func (s *files) recover() error {
 			return fmt.Errorf("recover file %s: %w", rec.location(), err)
 		default: // that store may be gone for good, and must not block the new one
 			failed[rec.Store] = true
+			if rec.inS3() && rec.Length > 0 {
+				s.stores.stranded = err
+			}
 			s.env.Log.Error("cannot recover in-use files of an earlier hdfs.path; will retry at the next start", "file", rec.location(), "err", err)
 		}
 	}

@@ -76,7 +76,7 @@ func (p *pendingFiles) Committed() {
 	for _, c := range p.files {
 		f := c.file
 		f.holds--
-		f.committed = max(f.committed, c.rec.Length)
+		f.committed, f.counted = max(f.committed, c.rec.Length), max(f.counted, c.rec.Events)
 		f.renaming = f.renaming || c.rec.Renaming
 		if s.settle(f) && !f.renaming {
 			s.poke() // finished since the Pending was taken

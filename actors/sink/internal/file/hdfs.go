@@ -40,6 +40,8 @@ type hdfs struct {
 	key      []byte
 	wall     time.Time        // the local time of the escapes, for the batch being delivered
 	hopeless []hopelessRecord // of the batch being delivered
+	placed   []*file          // for each record of that batch; nil if it is in none
+	rewriter rewriter
 
 	generation generation // with env.Portable
 
@@ -83,6 +85,9 @@ func startHDFS(open Open, settings hdfsSettings, s topologies.Settings, env api.
 		settings.nameForFailover()
 	}
 	h := &hdfs{hdfsSettings: settings, env: env, buckets: map[string]*bucket{}, started: time.Now()}
+	if h.rewriter, err = newRewriter(&h.hdfsSettings, env); err != nil {
+		return nil, err
+	}
 	if err := h.java.Start(); err != nil {
 		return nil, err
 	}
@@ -131,15 +136,22 @@ func (h *hdfs) Deliver(ctx context.Context, batch *api.Batch) error {
 		err = h.java.Err()
 	}
 	if err == nil {
+		err = h.screen(ctx)
+	}
+	if err == nil {
 		err = h.files.write(ctx)
 	} else {
 		h.files.undo()
 	}
 	if err == nil {
+		h.deadLetterRefused(batch)
+		h.noteSpans(batch)
 		for _, r := range h.hopeless {
 			h.env.DeadLetter(r.slab, r.i, "serialize", r.err.Error())
 		}
 	}
+	clear(h.placed)
+	h.placed = h.placed[:0]
 	clear(h.hopeless)
 	h.hopeless = h.hopeless[:0]
 	for _, b := range h.touched {
@@ -162,8 +174,12 @@ func (h *hdfs) Deliver(ctx context.Context, batch *api.Batch) error {
 func (h *hdfs) stage(batch *api.Batch) error {
 	now := time.Now()
 	h.wall = now.Add(h.env.Faults.ClockOffset())
-	for _, v := range batch.Views {
+	for view, v := range batch.Views {
 		for i := v.First; i < v.First+v.Count; i++ {
+			h.placed = append(h.placed, nil)
+			if h.rewriter.plan != nil && h.skipPublished(batch, view, i, now) {
+				continue
+			}
 			if err := h.append(v.Slab, i, now); err != nil {
 				return err
 			}
@@ -211,6 +227,8 @@ func (h *hdfs) appendTo(b *bucket, s *record.Slab, i int) error {
 		return err
 	}
 	b.records++
+	h.placed[len(h.placed)-1] = b.file
+	b.file.staged++
 	b.bytes += int64(len(s.Body(i)))
 	return nil
 }
@@ -329,7 +347,7 @@ func (h *hdfs) open(b *bucket) error {
 		b.out = made
 	}
 	b.file = h.files.begin(func() (string, string) { return h.nextName(b) })
-	b.records, b.bytes = 0, 0
+	b.file.bucket, b.records, b.bytes = b, 0, 0
 	if h.java != nil {
 		b.file.endWith(b.out)
 	}

@@ -9,8 +9,9 @@ import "time"
 
 // generation is what was delivered since the last Pending of a portable sink.
 type generation struct {
-	began time.Time
-	due   bool // a file is full or finished
+	began  time.Time
+	due    bool // a file is full or finished
+	ranges int  // in the spans of its files
 }
 
 // uniquePart makes a name one that no other file has had or will have: a portable sink

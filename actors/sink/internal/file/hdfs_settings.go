@@ -79,6 +79,7 @@ func readHDFSSettings(s topologies.Settings, env api.Env) (hdfsSettings, error) 
 		s.Fail("hdfs.fileSuffix", "together with hdfs.inUsePrefix and hdfs.inUseSuffix it is too long for a file name (255 bytes)")
 	}
 	h.at, h.below = readLocation(s, env)
+	h.at.Varies = h.below != "" || strings.Contains(h.filePrefix, "%")
 	for _, property := range []string{"hdfs.filePrefix", "hdfs.fileSuffix", "hdfs.inUsePrefix", "hdfs.inUseSuffix"} {
 		checkNamePart(s, property)
 	}

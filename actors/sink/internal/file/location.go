@@ -18,7 +18,9 @@ type Location struct {
 	Dir string // absolute slash path in the store: the root of all new files
 	// MakeDir allows the backend to create Dir. Otherwise a missing Dir is an error:
 	// it may be a volume that is not mounted.
-	MakeDir  bool
+	MakeDir bool
+	// Varies says that events or the time choose the directory or the prefix of a file.
+	Varies   bool
 	Replays  bool // see api.Env
 	Portable bool // see api.Env and Sealer
 	Log      *slog.Logger

@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"hash/crc32"
 	"strings"
+
+	"github.com/sluicehq/sluice/actors/sink/internal/rewrite"
 )
 
 // Record is what is committed about a file under its key. Paths are below Dir. Its JSON
@@ -20,7 +22,12 @@ type Record struct {
 	Head     Head   `json:"head,omitzero"`
 	ID       string `json:"id,omitempty"` // how another backend recognizes it
 
+	// Events is how many events the Length bytes hold; 0 in records of older versions.
+	Events int64 `json:"events,omitempty"`
+
 	Upload *Upload `json:"upload,omitempty"` // of a sealed file: see Sealer
+	// Span is where in its topic the records of a sealed file are.
+	Span *rewrite.Span `json:"span,omitempty"`
 
 	// Rows marks a row file, and Output is the file it is being converted to: see rows.go.
 	Rows   bool    `json:"rows,omitempty"`

@@ -52,6 +52,7 @@ type stores struct {
 	open     Open
 	at       Location
 	backends map[string]Backend // by Record.Store
+	stranded error              // why the files in an earlier store were not recovered
 }
 
 func openStores(open Open, at Location) (*stores, error) {
@@ -96,6 +97,26 @@ func (s *stores) earlier(rec Record) (at Location, err error) {
 		at.URL.User = s.at.URL.User
 	}
 	return at, err
+}
+
+// Uploader is a Backend whose Publish goes on in the background.
+type Uploader interface {
+	// UploadProblem is why a Publish in progress fails, or nil.
+	UploadProblem() error
+}
+
+// earlierProblem is why files that were staged for an earlier store do not get there.
+func (s *stores) earlierProblem() error {
+	err := s.stranded
+	for store, b := range s.backends {
+		if u, ok := b.(Uploader); ok && err == nil && store != s.at.Store() {
+			err = u.UploadProblem()
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("files staged for an earlier hdfs.path: %w", err)
+	}
+	return nil
 }
 
 // syncNames does not let an unavailable store hide a failed fsync in another.

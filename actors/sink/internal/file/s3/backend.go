@@ -23,10 +23,12 @@ type backend struct {
 	client  *s3.Client
 	staging *staging
 	store   *storeHealth
+	screen  *screen
 	uploads *uploadQueue
+	caveats []string // of the last Verify
 }
 
-// Open is a file.Open. It opens no connection, and neither does Recover.
+// Open is a file.Open. It waits for no connection, and neither does Recover.
 func Open(at file.Location) (file.Backend, error) {
 	config, err := s3.Configure(at.URL, at.Hadoop, at.Timeout)
 	if err != nil {
@@ -40,7 +42,8 @@ func open(at file.Location, config s3.Config, limit backlog) (file.Backend, erro
 	if err != nil {
 		return nil, err
 	}
-	b := &backend{Location: at, client: client, store: &storeHealth{client: client, prefix: keyPrefix(at.Dir)}}
+	b := &backend{Location: at, client: client, store: &storeHealth{client: client, prefix: keyPrefix(at.Dir), pinged: make(chan struct{})}}
+	b.screen = &screen{client: client, health: b.store, verdicts: map[string]verdict{}, stuck: map[string]*stuckDir{}}
 	if !at.VerifyOnly {
 		if b.staging, err = openStaging(at.StagingDir, at.StagingCipher); err != nil {
 			return nil, err
@@ -48,26 +51,35 @@ func open(at file.Location, config s3.Config, limit backlog) (file.Backend, erro
 		at.Log.Info("S3 bucket configured", "bucket", config.Bucket, "endpoint", config.Endpoint.String(), "region", config.Region,
 			"credentials", config.CredentialSource, "staging", at.StagingDir)
 	}
+	var opened file.Backend = b
+	attempt := uploader{client, b.staging, at.Log}.publish
 	if at.Portable {
-		portable := portableBackend{b}
-		b.uploads = newUploadQueue(at.Background, at.Log, limit, config.Timeout, portable.complete)
-		return portable, nil
+		opened, attempt = portableBackend{b}, portableBackend{b}.complete
 	}
-	b.uploads = newUploadQueue(at.Background, at.Log, limit, config.Timeout, uploader{client, b.staging, at.Log}.publish)
-	return b, nil
+	b.uploads = newUploadQueue(at.Background, at.Log, limit, config.Timeout, func(ctx context.Context, u *upload) error {
+		err := attempt(ctx, u)
+		b.screen.observe(objectKey(u.rec), err)
+		return err
+	})
+	b.uploads.keysVary = at.Varies
+	if !at.VerifyOnly {
+		b.uploads.start(func() { b.store.watch(b.uploads.ctx) })
+	}
+	return opened, nil
 }
+
+func (b *backend) UploadProblem() error { return b.uploads.problem() }
 
 func (b *backend) Check() error {
 	if err := b.uploads.problem(); err != nil {
 		return err
 	}
-	return b.store.check(b.uploads.ctx)
+	return b.store.problem(b.uploads.ctx)
 }
 
-// Stage begins no file while the store fails, so that the channel holds the events. It
-// does not ask whether the name is free: only the upload can tell.
-func (b *backend) Stage(ctx context.Context, rec *file.Record) (file.Writer, error) {
-	err := b.uploads.problem()
+// admit allows no new file while the store fails, so that the channel holds the events.
+func (b *backend) admit(ctx context.Context) error {
+	err := b.uploads.outage()
 	if err == nil {
 		err = b.store.ready(ctx)
 	}
@@ -75,7 +87,15 @@ func (b *backend) Stage(ctx context.Context, rec *file.Record) (file.Writer, err
 		err = b.uploads.awaitRoom(ctx)
 	}
 	if err != nil {
-		return nil, refused{unavailable{err}}
+		return refused{unavailable{err}}
+	}
+	return nil
+}
+
+// Stage does not ask whether the name is free: only the upload can tell.
+func (b *backend) Stage(ctx context.Context, rec *file.Record) (file.Writer, error) {
+	if err := b.admit(ctx); err != nil {
+		return nil, err
 	}
 	rec.ID = rand.Text()
 	if rec.Path == rec.Final {

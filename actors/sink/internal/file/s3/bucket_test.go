@@ -23,6 +23,7 @@ type bucket struct {
 func onBothStores(t *testing.T, test func(*testing.T, bucket)) {
 	t.Run("fake", func(t *testing.T) { test(t, fakeBucket(t)) })
 	t.Run("SeaweedFS", func(t *testing.T) { test(t, realBucket(t)) })
+	t.Run("MinIO", func(t *testing.T) { test(t, minioBucket(t)) })
 }
 
 func fakeBucket(t *testing.T) bucket {
@@ -36,8 +37,9 @@ func fakeBucket(t *testing.T) bucket {
 	}
 }
 
-func usePeer(t testing.TB) *peers.S3 {
-	peer := peers.StartS3(t)
+func usePeer(t testing.TB) *peers.S3 { return use(t, peers.StartS3(t)) }
+
+func use(t testing.TB, peer *peers.S3) *peers.S3 {
 	s3test.Isolate(t, peer.Endpoint)
 	for _, variable := range peer.Env() {
 		name, value, _ := strings.Cut(variable, "=")
@@ -46,10 +48,19 @@ func usePeer(t testing.TB) *peers.S3 {
 	return peer
 }
 
-// realBucket is SeaweedFS behind a proxy that injects the faults.
 func realBucket(t *testing.T) bucket {
 	tier.Full(t)
-	peer, front := usePeer(t), s3test.Start(t)
+	return proxied(t, usePeer(t))
+}
+
+func minioBucket(t *testing.T) bucket {
+	tier.Full(t)
+	return proxied(t, use(t, peers.StartMinIO(t)))
+}
+
+// proxied is a real store behind a proxy that injects the faults.
+func proxied(t *testing.T, peer *peers.S3) bucket {
+	front := s3test.Start(t)
 	t.Setenv("AWS_ENDPOINT_URL_S3", front.URL)
 	proxy := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: strings.TrimPrefix(peer.Endpoint, "http://")})
 	proxy.Transport = &http.Transport{DisableKeepAlives: true} // the suite looks for leaked goroutines

@@ -50,6 +50,8 @@ func when(match func(*http.Request) bool, fault s3test.Fault) s3test.Fault {
 
 func isPut(r *http.Request) bool { return r.Method == http.MethodPut }
 
+func writes(r *http.Request) bool { return isPut(r) || r.Method == http.MethodPost }
+
 // creates is true of the request that makes an object appear.
 func creates(r *http.Request) bool {
 	return r.Method == http.MethodPost && r.URL.Query().Has("uploadId") || isPut(r) && !r.URL.Query().Has("uploadId")
@@ -64,14 +66,15 @@ func TestAFailingStoreIsNamedAndHoldsTheEventsBack(t *testing.T) {
 			fault s3test.Fault
 			want  string
 		}{
-			"down":             {hangingUp, "check that the store is up"},
-			"silent":           {silent, "timeout: no response within 1s"},
-			"500":              {refusing(500, "InternalError"), "HTTP 500"},
-			"503":              {refusing(503, "SlowDown"), "HTTP 503"},
-			"full":             {when(isPut, refusing(507, "XMinioStorageFull")), "free space in the store"},
-			"over quota":       {when(isPut, refusing(403, "QuotaExceeded")), "raise the quota"},
-			"read-only":        {when(isPut, refusing(403, "AccessDenied")), "AccessDenied"},
-			"no If-None-Match": {when(isPut, refusing(501, "NotImplemented")), "fs.s3a.create.conditional.enabled"},
+			"down":            {hangingUp, "check that the store is up"},
+			"silent":          {silent, "timeout: no response within 1s"},
+			"500":             {refusing(500, "InternalError"), "HTTP 500"},
+			"503":             {refusing(503, "SlowDown"), "HTTP 503"},
+			"full":            {when(isPut, refusing(507, "XMinioStorageFull")), "free space in the store"},
+			"over quota":      {when(isPut, refusing(403, "QuotaExceeded")), "raise the quota"},
+			"read-only":       {when(writes, refusing(403, "AccessDenied")), "AccessDenied"},
+			"revoked":         {refusing(403, "AccessDenied"), "AccessDenied"},
+			"no such feature": {when(isPut, refusing(501, "NotImplemented")), "check that the store supports"},
 		} {
 			t.Run(name, func(t *testing.T) {
 				r := newRig(t, b)
@@ -97,7 +100,9 @@ func TestAFailingStoreIsNamedAndHoldsTheEventsBack(t *testing.T) {
 				r.until("it delivers again", func() bool { return r.try("d", "three") == nil })
 				r.until("the problem is gone", func() bool { return r.problem() == "" })
 				r.close()
-				r.expect("one", "two", "three")
+				if r.expect("one", "two", "three"); len(r.dead) > 0 {
+					t.Errorf("an outage made dead letters of %q", r.dead)
+				}
 			})
 		}
 	})
@@ -181,6 +186,7 @@ func TestACrashAtAnyRequestLeavesNoMultipartUpload(t *testing.T) {
 		for step, crashed := int64(3), true; crashed; step++ { // two steps are the ping
 			var steps atomic.Int64
 			r := newRig(t, b)
+			r.properties["hdfs.path"] = "s3a://lake/" + r.prefix // which is not probed
 			r.wrap = crashing(func() error {
 				if steps.Add(1) >= step {
 					return errNoRetry

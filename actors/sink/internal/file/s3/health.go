@@ -2,80 +2,107 @@ package s3
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
-	"io"
+	"fmt"
 	"io/fs"
-	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/internal/s3"
 )
 
-// How long the result of a ping holds. Requests cost money, and status is polled.
+// A frozen store shows within pingEvery plus pingSilence, or within requestSilence if it
+// still answers pings. Neither ends the request: hdfs.callTimeout does.
 const (
-	successHolds = 10 * time.Second
-	failureHolds = time.Second
+	pingEvery      = 10 * time.Second // requests cost money
+	pingAfterError = time.Second
+	pingSilence    = 7 * time.Second
+	requestSilence = 15 * time.Second
 )
 
-// storeHealth remembers whether the store answered its last ping.
+// storeHealth pings the store in the background, so that asking for the result never waits.
 type storeHealth struct {
-	client *s3.Client
-	prefix string
+	client   *s3.Client
+	prefix   string
+	pinged   chan struct{} // closed after the first ping
+	writable atomic.Bool   // the store has accepted a write, or the start of one
 
-	mu      sync.Mutex
-	pinged  time.Time
-	lastErr error
+	mu       sync.Mutex
+	asked    time.Time // of the ping in flight
+	lastErr  error
+	noAccess error // the keys may not list, and were refused a write
 }
 
-// ready pings only a store that has not answered yet or has failed.
+func (h *storeHealth) watch(ctx context.Context) {
+	for first := true; ctx.Err() == nil; first = false {
+		h.mu.Lock()
+		h.asked = time.Now()
+		h.mu.Unlock()
+		noAccess, err := h.ping(ctx)
+		if ctx.Err() != nil {
+			return
+		}
+		h.mu.Lock()
+		h.asked, h.lastErr, h.noAccess = time.Time{}, err, noAccess
+		h.mu.Unlock()
+		if first {
+			close(h.pinged)
+		}
+		wait := pingEvery
+		if err != nil {
+			wait = pingAfterError
+		}
+		select {
+		case <-time.After(wait):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// ping takes a denied listing for an answer, since keys may be allowed nothing but PutObject.
+func (h *storeHealth) ping(ctx context.Context) (noAccess, err error) {
+	if err = h.client.Ping(ctx, h.prefix); !errors.Is(err, fs.ErrPermission) {
+		return nil, err
+	}
+	if h.writable.Load() {
+		return nil, nil
+	}
+	if noAccess = probe(ctx, h.client, h.prefix+probeName); noAccess == nil {
+		h.writable.Store(true)
+	}
+	return noAccess, nil
+}
+
+// ready is the result of the last ping, for which it waits at first. It does not count
+// noAccess: a policy may allow only the directories that events choose.
 func (h *storeHealth) ready(ctx context.Context) error {
-	h.mu.Lock()
-	good := !h.pinged.IsZero() && h.lastErr == nil
-	h.mu.Unlock()
-	if good {
-		return nil
-	}
-	return errors.Join(h.check(ctx), ctx.Err())
-}
-
-// check pings unless the last result still holds. It finds nothing once ctx has ended.
-func (h *storeHealth) check(ctx context.Context) error {
-	h.mu.Lock()
-	age, err := time.Since(h.pinged), h.lastErr
-	h.mu.Unlock()
-	if age < failureHolds || err == nil && age < successHolds {
-		return err
-	}
-	if err = h.client.Ping(ctx, h.prefix); ctx.Err() != nil {
-		return nil
+	select {
+	case <-h.pinged:
+	case <-ctx.Done():
+		return ctx.Err()
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.pinged, h.lastErr = time.Now(), err
-	return err
+	return h.lastErr
 }
 
-// Verify uses every permission that the sink needs. It aborts its upload, so no object
-// appears, no notification fires, and nothing has to be deleted.
-func (b *backend) Verify(ctx context.Context) error {
-	key := b.store.prefix + ".sluice-verify-" + rand.Text()
-	if err := b.client.Ping(ctx, b.store.prefix); err != nil {
-		return err
-	}
-	if _, err := b.client.Stat(ctx, key); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	if _, err := b.client.Uploads(ctx, key); err != nil {
-		return err
-	}
-	u, err := b.client.CreateUpload(ctx, key, "")
-	if err != nil {
-		return err
-	}
-	_, err = b.client.UploadPart(ctx, u, 1, io.NewSectionReader(strings.NewReader("\n"), 0, 1))
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), abortWait)
+// problem is why the store is not healthy, or nil.
+func (h *storeHealth) problem(ctx context.Context) error {
+	first, cancel := context.WithTimeout(ctx, pingSilence)
 	defer cancel()
-	return errors.Join(err, b.client.AbortUploads(ctx, key))
+	_ = h.ready(first) // read below
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	switch {
+	case ctx.Err() != nil:
+		return nil
+	case h.lastErr != nil:
+		return h.lastErr
+	case !h.asked.IsZero() && time.Since(h.asked) >= pingSilence, h.client.Silence() >= requestSilence:
+		return fmt.Errorf("s3://%s at %s does not answer; check the store and the network", h.client.Bucket, h.client.Endpoint.Host)
+	case !h.writable.Load():
+		return h.noAccess
+	}
+	return nil
 }

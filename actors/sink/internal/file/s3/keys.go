@@ -1,6 +1,8 @@
 package s3
 
 import (
+	"crypto/sha256"
+	"encoding/base32"
 	"fmt"
 	"hash/crc32"
 	"path"
@@ -35,11 +37,20 @@ var fileNumber = regexp.MustCompile(`^.*\.\d{10,}`)
 
 // alternativeKey is where a file goes whose key is taken. It keeps the extension, by
 // which readers choose a codec.
-func alternativeKey(rec file.Record) string {
+func alternativeKey(rec file.Record) string { return keyWith(rec, rec.ID) }
+
+// uniqueKey is where a file goes if the sink cannot make sure that a key is free. Nothing but
+// these very bytes has it, not even the shorter copy of the file in a restored backup.
+func uniqueKey(rec file.Record) string {
+	sum := sha256.Sum256(fmt.Append(nil, rec.ID, " ", rec.Length))
+	return keyWith(rec, base32.StdEncoding.EncodeToString(sum[:]))
+}
+
+func keyWith(rec file.Record, id string) string {
 	dir, name := path.Split(objectKey(rec))
 	stem := fileNumber.FindString(name)
 	if stem == "" {
 		stem = name
 	}
-	return dir + stem + "-" + strings.ToLower(rec.ID[:min(len(rec.ID), idInName)]) + name[len(stem):]
+	return dir + stem + "-" + strings.ToLower(id[:min(len(id), idInName)]) + name[len(stem):]
 }

@@ -50,7 +50,7 @@ func (b portableBackend) SyncNames() error { return nil }
 func (b portableBackend) abortUploads(ctx context.Context, key string) error {
 	err := b.client.AbortUploads(ctx, key)
 	if errors.Is(err, fs.ErrPermission) {
-		b.Log.Warn("cannot remove unfinished multipart uploads", "key", key, "err", err)
+		b.Log.Debug("cannot remove unfinished multipart uploads", "key", key, "err", err)
 		return nil
 	}
 	return err
@@ -67,23 +67,37 @@ func (b portableBackend) complete(ctx context.Context, u *upload) error {
 		parts[i] = s3.Part{Number: i + 1, ETag: etag}
 	}
 	err := b.client.Complete(ctx, s3.Upload{Key: key, ID: sealed.ID}, parts)
-	if gone := errors.Is(err, s3.ErrNoUpload); gone || errors.Is(err, fs.ErrExist) {
-		switch found, findErr := (uploader{client: b.client}).find(ctx, key, u.rec.ID, u.rec.Length); {
-		case findErr != nil:
-			return findErr
-		case found == ours:
-			err = nil
-		case found == taken:
-			return fmt.Errorf("s3://%s/%s is taken by another object; move that away", b.client.Bucket, key)
-		case gone:
-			b.Log.Warn("neither the upload nor the object exists; unless the object was moved or deleted after it was published, committed events are lost", "key", key)
-			err = nil
-		}
+	if s3.MustStartOver(err) || errors.Is(err, fs.ErrExist) {
+		err = b.settle(ctx, u.rec, err)
 	}
 	if err != nil {
 		return err
 	}
 	return b.abortUploads(ctx, key) // of lost responses
+}
+
+// settle finds out whether an upload that cannot be completed was completed before. If it
+// was not, or nothing shows it, the file is lost and its records are written again.
+func (b portableBackend) settle(ctx context.Context, rec file.Record, cause error) error {
+	key := objectKey(rec)
+	// After the abort and a pause, no other node's request can make the object appear.
+	if err := b.client.Abort(ctx, s3.Upload{Key: key, ID: rec.Upload.ID}); err != nil && !errors.Is(err, fs.ErrPermission) {
+		return err
+	}
+	if err := retry.Wait(ctx, 0); err != nil {
+		return err
+	}
+	switch found, err := (uploader{client: b.client}).find(ctx, key, rec.ID, rec.Length); {
+	case err != nil:
+		return err
+	case found == ours, found == hidden && errors.Is(cause, fs.ErrExist):
+		return nil
+	case found == hidden: // HEAD is denied also while the keys are revoked
+		if err := probe(ctx, b.client, key); err != nil {
+			return err
+		}
+	}
+	return fmt.Errorf("%w: %v", file.ErrLost, cause)
 }
 
 // sealer is a file.Sealer.

@@ -2,12 +2,14 @@ package s3
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/backoff"
+	"github.com/sluicehq/sluice/actors/internal/s3"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
 )
 
@@ -15,6 +17,9 @@ import (
 const filesAtOnce = 8
 
 var retry = backoff.Policy{Min: 200 * time.Millisecond, Max: 10 * time.Second}
+
+// retryRefused is slower: such files can be many, and stay for long.
+var retryRefused = backoff.Policy{Min: 200 * time.Millisecond, Max: time.Minute}
 
 // backlog measures closed files that wait for their upload.
 type backlog struct {
@@ -30,9 +35,11 @@ type job struct {
 	upload // belongs to the worker that has the job
 
 	// Under the queue's lock:
-	unsent int64
-	done   bool
-	err    error // of the last attempt
+	unsent   int64
+	done     bool
+	result   error // once done: nil or file.ErrLost
+	err      error // of the last attempt
+	refusals int   // attempts in a row in which the store may have refused just this key
 }
 
 // uploadQueue publishes files in the background, and retries until it is closed.
@@ -42,6 +49,7 @@ type uploadQueue struct {
 	limit      backlog
 	patience   time.Duration // of awaitRoom, without any progress
 	attempt    func(context.Context, *upload) error
+	keysVary   bool // so a refused key is no outage
 	ctx        context.Context
 	cancel     context.CancelFunc
 	running    sync.WaitGroup
@@ -53,6 +61,7 @@ type uploadQueue struct {
 	workers   int
 	backlog   backlog
 	failing   int   // jobs whose last attempt failed
+	refused   int   // those of them that have refusals
 	lastErr   error // of the latest of those attempts
 	changed   chan struct{}
 }
@@ -79,9 +88,11 @@ func (q *uploadQueue) publish(rec file.Record) error {
 		q.add(rec)
 	case j.done:
 		delete(q.jobs, rec.ID)
-		return nil
+		return j.result
+	case j.refusals > 0:
+		return unavailable{file.ErrInProgress}
 	}
-	if q.failing > 0 && q.failing >= q.workers {
+	if failing := q.failing - q.refused; failing > 0 && failing >= q.workers {
 		return unavailable{file.ErrInProgress}
 	}
 	return file.ErrInProgress
@@ -91,21 +102,32 @@ func (q *uploadQueue) add(rec file.Record) {
 	j := &job{unsent: rec.Length}
 	j.upload = upload{rec: rec, repeated: q.recovered[rec.ID], sent: func(n int64) { q.sent(j, n) }}
 	delete(q.recovered, rec.ID)
-	q.jobs[rec.ID], q.waiting = j, append(q.waiting, j)
+	q.jobs[rec.ID] = j
 	q.backlog.files++
 	q.backlog.bytes += j.unsent
+	q.enqueue(j)
+}
+
+// enqueue is called under mu.
+func (q *uploadQueue) enqueue(j *job) {
+	q.waiting = append(q.waiting, j)
 	if q.workers < filesAtOnce && q.ctx.Err() == nil {
 		q.workers++
-		q.running.Add(1)
-		q.background.Start(func() {
-			defer q.running.Done()
-			q.work()
-		})
+		q.start(q.work)
 	}
 }
 
-// work uploads until nothing waits. A failed job goes to the back, so that one which
-// the store refuses for good does not hold up the others.
+// start runs fn, for which close waits.
+func (q *uploadQueue) start(fn func()) {
+	q.running.Add(1)
+	q.background.Start(func() {
+		defer q.running.Done()
+		fn()
+	})
+}
+
+// work uploads until nothing waits. A job whose key is refused waits without a worker, so
+// that it does not hold up the others.
 func (q *uploadQueue) work() {
 	failures := 0
 	for j := q.next(); j != nil; j = q.next() {
@@ -113,9 +135,18 @@ func (q *uploadQueue) work() {
 		if err != nil && q.ctx.Err() != nil {
 			return
 		}
-		q.finish(j, err)
-		if err == nil {
+		done, refusals := q.finish(j, err)
+		if done {
 			failures = 0
+			continue
+		}
+		if refusals > 0 {
+			q.start(func() {
+				_ = retryRefused.Wait(q.ctx, refusals-1) // enqueue notices the end
+				q.mu.Lock()
+				defer q.mu.Unlock()
+				q.enqueue(j)
+			})
 			continue
 		}
 		_ = retry.Wait(q.ctx, failures) // next notices the end
@@ -140,9 +171,17 @@ func (q *uploadQueue) next() (j *job) {
 	return j
 }
 
-func (q *uploadQueue) finish(j *job, err error) {
+func (q *uploadQueue) finish(j *job, err error) (done bool, refusals int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	if errors.Is(err, file.ErrLost) {
+		j.result, err = err, nil
+	}
+	q.refused -= min(j.refusals, 1)
+	if j.refusals++; !q.keysVary || !s3.MayRefuseKey(err) {
+		j.refusals = 0
+	}
+	q.refused += min(j.refusals, 1)
 	switch {
 	case err != nil && j.err == nil:
 		if q.failing++; q.failing == 1 {
@@ -161,6 +200,7 @@ func (q *uploadQueue) finish(j *job, err error) {
 	}
 	q.signal()
 	q.background.Wake()
+	return j.done, j.refusals
 }
 
 // sent takes an uploaded part off the backlog, so that one large file does not keep the
@@ -189,6 +229,17 @@ func (q *uploadQueue) problem() error {
 	return fmt.Errorf("upload failed (files waiting: %d): %w", q.backlog.files, q.lastErr)
 }
 
+// outage is problem, unless all that fails may be due to its key.
+func (q *uploadQueue) outage() error {
+	q.mu.Lock()
+	keysOnly := q.failing == q.refused
+	q.mu.Unlock()
+	if keysOnly {
+		return nil
+	}
+	return q.problem()
+}
+
 // awaitRoom returns when the backlog is below its limit. It waits while uploads make
 // progress, because an error makes the sink close its files early.
 func (q *uploadQueue) awaitRoom(ctx context.Context) error {
@@ -199,7 +250,7 @@ func (q *uploadQueue) awaitRoom(ctx context.Context) error {
 		if now.files < q.limit.files && now.bytes < q.limit.bytes {
 			return nil
 		}
-		if err := q.problem(); err != nil {
+		if err := q.outage(); err != nil {
 			return err
 		}
 		select {
@@ -207,6 +258,9 @@ func (q *uploadQueue) awaitRoom(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-time.After(q.patience):
+			if err := q.problem(); err != nil {
+				return err
+			}
 			return fmt.Errorf("S3 is too slow: %d closed files (%d MiB) wait for their upload, and no part finished within %v; check the store and the network",
 				now.files, now.bytes>>20, q.patience)
 		}

@@ -40,6 +40,7 @@ type rig struct {
 	mu    sync.Mutex
 	state api.State
 	log   bytes.Buffer
+	dead  []string // bodies
 }
 
 func newRig(t *testing.T, b bucket) *rig {
@@ -88,6 +89,7 @@ func (r *rig) startAs(verifyOnly bool) *rig {
 	s, err := file.HDFS(r.open)(topologies.SettingsOf(kinds.Sink, "hdfs", r.properties), api.Env{
 		Log: slog.New(slog.NewTextHandler(r, nil)), State: maps.Clone(r.state), Keep: r.keep, Replays: true, Counters: &api.Counters{},
 		StagingDir: r.staging, StagingCipher: r.cipher, AdmitStaging: r.admit, VerifyOnly: verifyOnly, OnPanic: r.onPanic,
+		DeadLetter: func(s *record.Slab, i int, _, _ string) { r.dead = append(r.dead, string(s.Body(i))) },
 	})
 	if err != nil {
 		r.t.Fatal(err)
@@ -123,6 +125,9 @@ func (r *rig) try(dir string, bodies ...string) error {
 		return err
 	}
 	pending := r.sink.Pending()
+	if pending == nil { // only dead letters
+		return nil
+	}
 	state, err := pending.Sync()
 	if err != nil {
 		r.t.Fatal(err)

@@ -70,29 +70,37 @@ func (w uploader) publish(ctx context.Context, u *upload) error {
 // store makes sure that the object exists, and returns the keys that uploads of it may
 // have been begun for.
 func (w uploader) store(ctx context.Context, u *upload, body *io.SectionReader) ([]string, error) {
-	keys := []string{objectKey(u.rec), alternativeKey(u.rec)}
-	if u.repeated { // whatever took the first key may be gone by now
-		if found, err := w.find(ctx, keys[1], u.rec.ID, body.Size()); err != nil || found == ours {
-			return keys, err
+	first, unique := objectKey(u.rec), uniqueKey(u.rec)
+	keys := []string{first, alternativeKey(u.rec), unique}
+	if u.repeated { // whatever took the first key may be gone by now, and permissions change
+		for _, key := range keys[1:] {
+			if found, err := w.find(ctx, key, u.rec.ID, body.Size()); err != nil || found == ours {
+				return keys, err
+			}
 		}
 	}
 	for i, key := range keys {
 		found, err := w.find(ctx, key, u.rec.ID, body.Size())
-		if err == nil && found == free {
-			found, err = w.create(ctx, u, key, body)
+		switch {
+		case err != nil, found == ours, found == taken:
+		case key != unique && (found == hidden || !w.client.ConditionalWrites()):
+			continue // a write could replace another's object, or repeat ours
+		default:
+			found, err = w.create(ctx, u, key, body, found == hidden)
 		}
 		switch {
 		case err != nil:
 			return nil, err
 		case found == taken:
-			w.log.Info("object name is taken; using another", "key", key, "instead", keys[1])
+			w.log.Info("object name is taken; using another", "key", key)
+		case found == hidden && key != unique: // HEAD was allowed a moment ago
 		case u.repeated:
 			return keys, nil
 		default:
 			return keys[:i+1], nil
 		}
 	}
-	return nil, fmt.Errorf("s3://%s/%s and %s are both taken; move one of them away", w.client.Bucket, keys[0], keys[1])
+	return nil, fmt.Errorf("s3://%s/%s and its alternatives are taken; move %s away", w.client.Bucket, first, unique)
 }
 
 // occupancy is what a key holds.
@@ -102,6 +110,7 @@ const (
 	free occupancy = iota
 	ours
 	taken
+	hidden // the keys may not ask
 )
 
 // find does not count a shorter object as ours: a node restored from a backup may have
@@ -110,6 +119,8 @@ func (w uploader) find(ctx context.Context, key, id string, size int64) (occupan
 	switch object, err := w.client.Stat(ctx, key); {
 	case errors.Is(err, fs.ErrNotExist):
 		return free, nil
+	case errors.Is(err, fs.ErrPermission):
+		return hidden, nil
 	case err != nil:
 		return free, err
 	case object.Owner == id && object.Size >= size:
@@ -118,9 +129,12 @@ func (w uploader) find(ctx context.Context, key, id string, size int64) (occupan
 	return taken, nil
 }
 
-// create writes the object under a key that was free a moment ago.
-func (w uploader) create(ctx context.Context, u *upload, key string, body *io.SectionReader) (_ occupancy, err error) {
+// create writes the object under a key that was free a moment ago, or, if blind, is unique.
+func (w uploader) create(ctx context.Context, u *upload, key string, body *io.SectionReader, blind bool) (_ occupancy, err error) {
 	switch size := body.Size(); {
+	case size == 0 && blind: // it is removed after its upload, for which only HEAD would be proof
+		w.log.Warn("staging file is gone, and the keys may not check that it was uploaded", "key", key)
+		return ours, nil
 	case size == 0: // the staging file is gone
 	case size <= w.client.PartSize:
 		err = w.client.Put(ctx, key, u.rec.ID, body)
@@ -128,12 +142,13 @@ func (w uploader) create(ctx context.Context, u *upload, key string, body *io.Se
 		if err = w.uploadParts(ctx, u, key, body); err == nil {
 			err = w.client.Complete(ctx, u.multipart, u.parts)
 		}
-		if e := (*s3.Error)(nil); errors.As(err, &e) && (e.Is(s3.ErrNoUpload) || e.Code == "InvalidPart") {
-			u.multipart = s3.Upload{} // completed, aborted or damaged: another attempt starts over
+		if s3.MustStartOver(err) || errors.Is(err, fs.ErrExist) {
+			_ = w.client.Abort(ctx, u.multipart) // abortLeftovers tries again, if it may list
+			u.multipart = s3.Upload{}
 		}
 	}
 	if errors.Is(err, fs.ErrExist) || errors.Is(err, s3.ErrNoUpload) { // perhaps a response was lost
-		if found, findErr := w.find(ctx, key, u.rec.ID, body.Size()); findErr == nil && found != free {
+		if found, findErr := w.find(ctx, key, u.rec.ID, body.Size()); findErr == nil && found != free && (found != hidden || errors.Is(err, fs.ErrExist)) {
 			return found, nil
 		}
 	}
@@ -192,7 +207,7 @@ func (w uploader) abortLeftovers(ctx context.Context, u *upload, keys ...string)
 	}
 	for _, key := range keys {
 		if err := w.client.AbortUploads(ctx, key); errors.Is(err, fs.ErrPermission) {
-			w.log.Warn("cannot check for unfinished multipart uploads", "err", err)
+			w.log.Debug("cannot check for unfinished multipart uploads", "err", err)
 		} else if err != nil {
 			return err
 		}

@@ -1,0 +1,68 @@
+package file
+
+import (
+	"context"
+
+	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// Screener is a Backend that learns only at Publish that its store refuses a name, when the
+// events are no longer there to be dead letters. So the sink asks before it stages a file.
+type Screener interface {
+	// Screen returns for each name below Location.Dir why the store refuses it for good, or
+	// nil. An error says that nothing can be written now.
+	Screen(ctx context.Context, names []string) (refusals []error, err error)
+}
+
+// ProbeName stands for the number in the names that are screened.
+const ProbeName = ".sluice-probe"
+
+// screen cancels the new files of the staged batch whose names the store refuses.
+func (h *hdfs) screen(ctx context.Context) error {
+	screener, ok := h.files.backend.(Screener)
+	if !ok || !h.at.Varies {
+		return nil
+	}
+	var fresh []*file
+	var names []string
+	for _, f := range h.files.touched {
+		if f.w == nil {
+			fresh = append(fresh, f)
+		}
+	}
+	if len(fresh) == 0 {
+		return nil
+	}
+	index := map[*bucket]int{}
+	for _, f := range fresh {
+		if _, listed := index[f.bucket]; !listed {
+			index[f.bucket], names = len(names), append(names, below(f.bucket.folder, f.bucket.prefix+ProbeName+h.suffix))
+		}
+	}
+	refusals, err := screener.Screen(ctx, names)
+	if err != nil {
+		return err
+	}
+	for _, f := range fresh {
+		if f.refusal = refusals[index[f.bucket]]; f.refusal == nil {
+			continue
+		}
+		if f.cancel(); f.bucket.file == f {
+			h.drop(f.bucket)
+		}
+	}
+	return nil
+}
+
+// deadLetterRefused sets aside the records of the files that screen has cancelled.
+func (h *hdfs) deadLetterRefused(batch *api.Batch) {
+	n := 0
+	_ = batch.Each(func(s *record.Slab, i int) error {
+		if f := h.placed[n]; f != nil && f.refusal != nil {
+			h.env.DeadLetter(s, i, "refused", f.refusal.Error())
+		}
+		n++
+		return nil
+	})
+}

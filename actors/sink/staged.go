@@ -1,0 +1,68 @@
+package sink
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+
+	"github.com/sluicehq/sluice/actors/sink/internal/file"
+	"github.com/sluicehq/sluice/persistence"
+)
+
+// StagedEvents counts the events that a sink has committed to files in its staging directory.
+// They are in no channel any more, and not in S3 yet. The sink need not be running.
+func StagedEvents(store *persistence.Store, agent, sink, dir string) (int64, error) {
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, nil
+	}
+	if len(entries) == 0 {
+		return 0, err
+	}
+	names := make(map[string]bool, len(entries))
+	for _, e := range entries {
+		names[e.Name()] = true
+	}
+	state, err := (&Spec{Agent: agent, Store: store}).state(sink)
+	return file.StagedEvents(state, names), err
+}
+
+// uploader is a sink that commits events before they are in its store.
+type uploader interface {
+	Unpublished() int64
+	CloseFiles()
+}
+
+func (m *Member) uploader() (u uploader, ok bool) {
+	if w := m.watched.Load(); w != nil {
+		u, ok = (*w).(uploader)
+	}
+	return u, ok
+}
+
+// Unpublished counts the events of a topic channel that are committed, and whose objects
+// do not exist yet.
+func (m *Member) Unpublished() int64 {
+	if u, ok := m.uploader(); ok {
+		return u.Unpublished()
+	}
+	return 0
+}
+
+// CloseFiles has the sink close its open files now, so that they are uploaded.
+func (m *Member) CloseFiles() {
+	if u, ok := m.uploader(); ok {
+		u.CloseFiles()
+	}
+}
+
+// Drain lets the next Halt upload staged files until ctx ends.
+func (r Ref) Drain(ctx context.Context) { r.spec.drain.Store(&ctx) }
+
+func (s *Spec) draining() context.Context {
+	if ctx := s.drain.Load(); ctx != nil {
+		return *ctx
+	}
+	return nil
+}

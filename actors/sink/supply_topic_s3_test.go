@@ -1,0 +1,57 @@
+package sink_test
+
+import (
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/sluicehq/sluice/actors/internal/s3/s3test"
+)
+
+// Of each commit, one directory's file is lost and the others are published. The directories
+// share their partitions, and the node that finds out is not the one that wrote the file.
+func TestTheRecordsOfALostUploadAreWrittenAgainAndNoOthers(t *testing.T) {
+	for code, status := range map[string]int{"NoSuchUpload": 404, "ConditionalRequestConflict": 409} {
+		t.Run(code, func(t *testing.T) {
+			server := s3test.Start(t)
+			server.Use(t)
+			completes := func(r *http.Request) bool { return r.Method == http.MethodPost && r.URL.Query().Has("uploadId") }
+			failing := func(lost []string, status int, code string) {
+				server.SetFault(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+					if completes(r) && slices.ContainsFunc(lost, func(key string) bool { return strings.Contains(r.URL.Path, key) }) {
+						s3test.Refuse(w, status, code)
+						return
+					}
+					next.ServeHTTP(w, r)
+				})
+			}
+			stored := func() (lines []string) {
+				for _, content := range server.Objects("") {
+					lines = append(lines, strings.Fields(string(content))...)
+				}
+				return slices.Sorted(slices.Values(lines))
+			}
+			l := newSerialLake(t)
+			l.produce(6)
+			settings := []string{"hdfs.path", "s3a://lake/%{offset}"}
+			failing([]string{"/1/"}, 400, "Unavailable")
+			n := l.start(settings...)
+			l.written(n, 6)
+			l.halt(n)
+			lost := server.Uploads("")
+			if held := n.Unpublished(); len(lost) != 1 || held != 2 {
+				t.Fatalf("the uploads %q are left, with %d events held; want one with 2", lost, held)
+			}
+
+			failing(lost, status, code)
+			l.produce(2)
+			n = l.start(append(settings, "hdfs.rollCount", "1")...)
+			l.until("all records are in the store", func() bool { return len(slices.Compact(stored())) == len(l.produced) })
+			l.halt(n)
+			if got := stored(); !slices.Equal(got, l.produced) || len(server.Uploads("")) > 0 {
+				t.Errorf("the store has %q and the uploads %q, want %q", got, server.Uploads(""), l.produced)
+			}
+		})
+	}
+}
