@@ -42,6 +42,8 @@ func (v *validator) advice(a *Agent) {
 		case c.Kind == nil:
 		case c.Kind.Name == "hdfs":
 			v.hdfs(a, c)
+		case c.Kind.Name == "hbase", c.Kind.Name == "hbase2", c.Kind.Name == "asynchbase":
+			v.hbase(a, c)
 		case c.Kind.Name == "elasticsearch":
 			v.elasticsearch(c)
 		case c.Kind.Name == "kafka":

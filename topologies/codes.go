@@ -19,6 +19,7 @@ func Explain(code string) (string, bool) {
 var allExplanations = []map[string]string{
 	explanations,
 	valueExplanations,
+	hbaseExplanations,
 	serverExplanations,
 	tailingExplanations,
 	javaExplanations, sqlExplanations,
