@@ -92,7 +92,7 @@ func (s *sink) sendHalves(ctx context.Context, events []event) error {
 }
 
 // notePartial handles a partial success, which must not be retried, and does not say
-// which records were rejected.
+// which records were rejected. Only keeping them all loses none.
 func (s *sink) notePartial(events []event, p otlp.Partial) {
 	reason := servertext.OneLine(p.Message)
 	switch {
@@ -100,7 +100,7 @@ func (s *sink) notePartial(events []event, p otlp.Partial) {
 		s.deadLetters(events, "rejected", reason)
 	case p.Rejected > 0:
 		s.env.Counters.EventWriteFail.Add(p.Rejected)
-		s.env.Log.Error("the receiver has rejected some log records, which are lost", "rejected", p.Rejected, "of", len(events), "reason", reason)
+		s.deadLetters(events, "partly_rejected", fmt.Sprintf("%d of the %d records of its request were rejected: %s", p.Rejected, len(events), reason))
 	case reason != "":
 		s.env.Log.Warn("the receiver has accepted the log records with a warning", "warning", reason)
 	}

@@ -140,7 +140,8 @@ func TestTheResponseSaysWhatBecomesOfABatch(t *testing.T) {
 		holdsOff     bool
 	}{
 		{answer: answer{status: 202}},
-		{answer: answer{status: 200, body: `{"partialSuccess":{"rejectedLogRecords":1}}`}},
+		{answer: answer{status: 200, body: `{"partialSuccess":{"rejectedLogRecords":1,"errorMessage":"old"}}`},
+			letters: "a: partly_rejected: 1 of the 2 records of its request were rejected: old, b: partly_rejected: 1 of the 2 records of its request were rejected: old"},
 		{answer: answer{status: 200, body: `{"partialSuccess":{"rejectedLogRecords":"2","errorMessage":"old"}}`}, letters: "a: rejected: old, b: rejected: old"},
 		{answer: answer{status: 400, contentType: "application/x-protobuf", body: "\x12\x04no\x1b!"}, letters: "a: http 400: no !, b: http 400: no !"},
 		{answer: answer{status: 400, contentType: "text/plain", body: "Client sent an HTTP request to an HTTPS server."}, err: "HTTPS server"},
