@@ -44,4 +44,13 @@ regex_extractor serializer, a path manager, a Hadoop codec or write format, or a
 class for the Kafka client. The same holds for an hdfs.path with a file system that
 only Hadoop has. The component then delivers at least once, as it did under Flume,
 and needs the same jars. Without that property, sluice's own runs again.`,
+
+	"SL0507": `
+A channel is a Java class, so its events are as safe as that class makes them.
+
+A source saves its position, or answers its client, once the class has committed
+the put. If the class keeps events in memory, a crash of the agent or of the JVM
+loses them, as under Flume. So does a stop before the sinks have taken them all.
+sluice's own memory channel loses nothing behind taildir or spooldir, and its file
+channel nothing behind any source.`,
 }

@@ -228,7 +228,7 @@ func groupChange(a, b *Group) string {
 		return fmt.Sprintf("it joins group %s", b.Name)
 	case b == nil:
 		return fmt.Sprintf("it leaves group %s", a.Name)
-	case a.Name != b.Name || a.Processor != b.Processor || !slices.Equal(a.Sinks, b.Sinks):
+	case a.Name != b.Name || !sameKind(a.Processor, b.Processor) || !slices.Equal(a.Sinks, b.Sinks):
 		return fmt.Sprintf("its group %s changed", b.Name)
 	}
 	if changed := changedProperties(nil, a.Settings, b.Settings); len(changed) > 0 && !slices.Equal(changed, []string{"sinks"}) {

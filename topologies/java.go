@@ -17,9 +17,6 @@ func ClassRefusal(set *kinds.Set, category kinds.Category, typ string) *kinds.Re
 		return why
 	}
 	if why == nil {
-		why = javaclass.Unsupported(set, category, typ)
-	}
-	if why == nil {
 		why = &kinds.Refusal{Code: "SL0125", Message: "sluice does not know the class " + typ, Hint: "see: sluice explain SL0125"}
 	}
 	hinted := *why
@@ -74,6 +71,10 @@ func (v *validator) java(who string, kind *kinds.Kind, typ Value, values map[str
 	}
 	v.atValue("SL0504", Note, typ, "%s: the %s %s runs in a JVM, from %s", who, kind.Category, class.Name, class.Origin)
 	v.delegated(who, kind, values)
+	if kind.Category == kinds.Channel && !class.Durable {
+		v.atValue("SL0507", Warning, typ, "%s: sources count an event as stored once %s has it, so what that class keeps only in memory is lost when its JVM ends", who, class.Name).
+			Hint = "unless the class stores events durably, use a file channel"
+	}
 	if len(class.Damaged) > 0 {
 		v.atValue("SL0505", Warning, typ, "%s: Java will skip part of the class path: %s", who, strings.Join(class.Damaged, "; ")).
 			Hint = "copy these files again, or remove them"

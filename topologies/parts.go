@@ -26,7 +26,7 @@ func Parts(k *kinds.Kind, values map[string]Value) []Part {
 	var out []Part
 	for i := range k.Properties {
 		p := &k.Properties[i]
-		if p.Type != kinds.Class {
+		if p.Type != kinds.Class && !namesClass(k.Set(), p, values[p.Name].Text) {
 			continue
 		}
 		list, rest, ok := strings.Cut(p.Name, ".<")
@@ -43,6 +43,27 @@ func Parts(k *kinds.Kind, values map[string]Value) []Part {
 	}
 	share(out, values)
 	return out
+}
+
+// namesClass reports whether text, as the value of an Enum that also takes Java classes, is such a
+// class or is meant as one. A typo of one of the Values is not.
+func namesClass(set *kinds.Set, p *kinds.Property, text string) bool {
+	text = strings.TrimSpace(text)
+	if p.Type != kinds.Enum || p.Category == "" || text == "" || slices.ContainsFunc(p.Values, func(v string) bool { return strings.EqualFold(v, text) }) {
+		return false
+	}
+	_, found := set.Lookup(p.Category, text)
+	return found || strings.ContainsAny(text, ".$") || set.Refusal(p.Category, text) != nil
+}
+
+// ClassPart returns the settings of the Java class that the Enum property of s names, if it names one.
+func ClassPart(s Settings, property string) (Settings, bool) {
+	p := s.property(property)
+	if p == nil || !namesClass(s.kind.Set(), p, s.String(property)) {
+		return Settings{}, false
+	}
+	kind, found := s.kind.Set().Lookup(p.Category, s.String(property))
+	return s.Sub(property+".", kind), found
 }
 
 // listed are the names in a list, each once.

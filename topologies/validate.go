@@ -343,7 +343,7 @@ func (v *validator) groups(a *Agent) {
 		case known == 0:
 			v.add("SL0122", Error, g.Pos, len(g.Name), "%s has no sink", who)
 		case g.Processor == nil && g.Settings.Has("processor.type"):
-			if typ, _ := g.Settings.Value("processor.type"); !v.refusedClass(who, nil, kinds.Processor, typ) {
+			if typ, _ := g.Settings.Value("processor.type"); !v.refusedClass(who, a.Sinks[0].Kind.Set(), kinds.Processor, typ) {
 				v.atValue("SL0125", Error, typ, "%s: there is no processor %q", who, typ.Shown()).Hint = nearestKind(nil, kinds.Processor, typ.Text)
 			}
 		case g.Processor == nil:
@@ -387,6 +387,7 @@ func (v *validator) processor(g *Group, who string) {
 			f.Hint = fmt.Sprintf("did you mean %q?", "processor."+u.Near)
 		}
 	}
+	v.java(who, g.Processor, own["type"], own)
 	v.values(who, nil, g.Processor, own)
 	taken := map[string]string{}
 	for _, sink := range g.Sinks {

@@ -23,7 +23,7 @@ func (v *validator) values(who string, c *Component, kind *kinds.Kind, values ma
 	v.required(who, c, kind, values)
 	for name, value := range values {
 		switch p, ok := kind.Property(name); {
-		case !ok:
+		case !ok, namesClass(kind.Set(), p, value.Text):
 		case p.Needs != "" && !strings.EqualFold(strings.TrimSpace(values[p.Needs].Text), "true"):
 			v.add("SL0320", Note, value.Key, len(name), "%s: %s has no effect", who, name).Hint = "it needs " + p.Needs + " = true"
 		default:

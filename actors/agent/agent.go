@@ -236,7 +236,7 @@ func check(a *topologies.Agent) error {
 		}
 	}
 	for _, c := range a.Channels {
-		if c.Kind == nil || channelMakers[c.Kind.Name] == nil {
+		if channelMaker(c.Kind) == nil {
 			refuse(c, "channel")
 		}
 	}
@@ -442,7 +442,7 @@ func (g *Agent) drainMemory(ctx context.Context, channels map[string]channelPart
 		}
 	}
 	for name, c := range channels {
-		for drained[name] && !c.ref.Durable() {
+		for drained[name] && c.ref.Volatile() {
 			s, err := c.ref.Inspect(ctx)
 			if err != nil {
 				g.env.Log.Warn("channel not drained", "channel", name, "err", err)

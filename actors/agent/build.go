@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/javaclass"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
@@ -32,6 +33,17 @@ var channelMakers = map[string]func(*Agent, *topologies.Component, *channel.Spec
 	"PseudoTxnMemoryChannel": (*Agent).pseudoTxnChannel,
 }
 
+// channelMaker returns the maker of a built-in kind or Java class, or nil.
+func channelMaker(kind *kinds.Kind) func(*Agent, *topologies.Component, *channel.Spec) error {
+	if _, ok := javaclass.Of(kind); ok {
+		return (*Agent).javaChannel
+	}
+	if kind == nil {
+		return nil
+	}
+	return channelMakers[kind.Name]
+}
+
 // heap stands for the JVM heap of which Flume's byteCapacity is 80 %.
 const heap = 512 << 20
 
@@ -46,7 +58,7 @@ func (g *Agent) channelSpecs(next *topologies.Agent, fate map[string]topologies.
 		}
 		spec := &channel.Spec{Agent: g.name, Name: c.Name, Store: g.env.Store}
 		spec.TapIn, spec.TapOut = g.tapPoint(kinds.Channel, c, tap.In), g.tapPoint(kinds.Channel, c, tap.Out)
-		if err := channelMakers[c.Kind.Name](g, c, spec); err != nil {
+		if err := channelMaker(c.Kind)(g, c, spec); err != nil {
 			return nil, fmt.Errorf("%s: channel %s: %w", c.Pos, c.Name, err)
 		}
 		if err := c.Settings.Err(); err != nil {
@@ -116,6 +128,13 @@ func (g *Agent) spillableChannel(c *topologies.Component, spec *channel.Spec) er
 func (g *Agent) kafkaChannel(c *topologies.Component, spec *channel.Spec) (err error) {
 	spec.Capacity, spec.ByteCapacity = channel.RemoteCapacity, heap/8
 	spec.Remote, err = channel.NewRemote(c.Settings, g.insideFor("channel", c.Name), g.env.Log.With("agent", g.name, "channel", c.Name))
+	return err
+}
+
+// javaChannel holds its events in a Java class. One transaction of them waits in memory for the sinks.
+func (g *Agent) javaChannel(c *topologies.Component, spec *channel.Spec) (err error) {
+	spec.Capacity, spec.KeepAlive = channel.RemoteCapacity, time.Second // not 0: the class does the waiting, and then refuses
+	spec.Remote, err = channel.NewJava(c.Name, c.Settings, g.env.Log.With("agent", g.name, "channel", c.Name))
 	return err
 }
 
@@ -202,8 +221,8 @@ func (g *Agent) startParts(next *topologies.Agent, fate map[kinds.Category]map[s
 // replays says whether what was taken from the channel called name comes again
 // after a crash: the channel keeps it, or all of its sources read it again.
 func (g *Agent) replays(next *topologies.Agent, name string) bool {
-	if g.channels[name].ref.Durable() {
-		return true
+	if ref := g.channels[name].ref; ref.Durable() {
+		return !ref.Volatile()
 	}
 	for i := range next.Sources {
 		if s := &next.Sources[i]; slices.Contains(s.Channels, name) && !readsAgain(s.Settings, next.Compat) {

@@ -51,9 +51,9 @@ func Check(t *topologies.Topology, known []topologies.Fault) []topologies.Fault 
 func (c *checker) checkChannels() {
 	dry := &Agent{name: c.agent.Name, env: Env{Log: slog.New(slog.DiscardHandler), Cluster: "127.0.0.1:9092"}}
 	for _, ch := range c.agent.Channels {
-		if ch.Kind != nil && channelMakers[ch.Kind.Name] != nil && !isKafka(&ch) {
+		if channelMaker(ch.Kind) != nil && !isKafka(&ch) {
 			ch.Settings = ch.Settings.Afresh()
-			c.note(ch.Pos, ch.Settings, channelMakers[ch.Kind.Name](dry, &ch, &channel.Spec{Name: ch.Name}))
+			c.note(ch.Pos, ch.Settings, channelMaker(ch.Kind)(dry, &ch, &channel.Spec{Name: ch.Name}))
 		}
 	}
 }

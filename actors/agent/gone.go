@@ -24,7 +24,7 @@ func (g *Agent) Holds(name string) string {
 	switch {
 	case err != nil || held == 0:
 		return ""
-	case p.ref.Durable():
+	case !p.ref.Volatile():
 		return fmt.Sprintf("holds %d events, which are kept", held)
 	case g.replays(g.now, name):
 		return fmt.Sprintf("holds %d events: what is not delivered within %s is read again", held, haltMax)
@@ -39,7 +39,7 @@ func (p channelPart) held() (int64, error) {
 
 // loses says how many events are lost with a channel that stops now.
 func (g *Agent) loses(name string, p channelPart) int64 {
-	if p.ref.Durable() {
+	if !p.ref.Volatile() {
 		return 0
 	}
 	held, err := p.held()
@@ -51,7 +51,9 @@ func (g *Agent) loses(name string, p channelPart) int64 {
 		g.env.Log.Info("memory channel stopped with events in it: they are read again", "agent", g.name, "channel", name, "events", held)
 		return 0
 	}
-	if held > 0 {
+	if held > 0 && p.ref.Java() {
+		g.env.Log.Warn("Java channel stopped with events in it: they are lost unless its class stores them", "agent", g.name, "channel", name, "events", held)
+	} else if held > 0 {
 		g.env.Log.Warn("memory channel stopped with events in it: they are lost", "agent", g.name, "channel", name, "events", held)
 	}
 	return held

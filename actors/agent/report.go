@@ -124,6 +124,7 @@ func sourceStatus(p sourcePart, tree supervise.Part) (SourceStatus, source.Tally
 		ChannelWriteFail: c.ChannelWriteFail.Load(), GenericProcessingFail: c.GenericProcessingFail.Load(),
 		Malformed: c.Malformed.Load(), Truncated: c.Truncated.Load(), Lost: c.Lost.Load(),
 	}}
+	st.JavaCounters = p.spec.JavaCounters()
 	st.troubled(p.ref.Trouble())
 	if st.DeadLetters = p.ref.DeadLetters(); len(st.DeadLetters) > 0 && st.Reason == "" && holdsLetters(p.spec.DeadLetterQueue) {
 		st.Reason = tree.Remark
@@ -155,6 +156,12 @@ func channelStatus(p channelPart, tree supervise.Part, s channel.Snapshot) Chann
 		st.Reason = "full since " + s.Full.Format(time.TimeOnly) + ": sources wait for its sinks"
 	}
 	st.Ledger = Ledger{Received: s.Put, Carried: s.Carried, Delivered: s.Delivered, Held: s.Held, DeadLettered: s.Dead}
+	if p.ref.Java() {
+		st.Durable, st.Ledger.Carried, st.Ledger.Dropped = !p.ref.Volatile(), max(0, s.Carried), max(0, -s.Carried)
+		if groups := p.ref.JavaCounters(); groups != nil {
+			st.JavaCounters = &groups
+		}
+	}
 	st.Ledger.Settle()
 	return st
 }
@@ -170,6 +177,7 @@ func sinkStatus(p sinkPart, m *sink.Member, kind string, tree supervise.Part) Si
 		EventWriteFail: c.EventWriteFail.Load(), ChannelReadFail: c.ChannelReadFail.Load(), BytesWrote: c.BytesWrote.Load(),
 		TimestampMissing: c.TimestampMissing.Load(),
 	}}
+	st.JavaCounters = c.Java.Groups()
 	// The tree knows one actor; each of a group's sinks has troubles of its own.
 	if t := m.Trouble(); t != nil && (st.State == Running || st.State == Backoff) {
 		if st.State == Running {

@@ -54,6 +54,8 @@ type SourceStatus struct {
 	Dropped map[string]int64 `json:"dropped,omitempty"`
 	// DeadLetters are the records in the source's dead-letter file, by interceptor.
 	DeadLetters map[string]int64 `json:"deadLetters,omitempty"`
+	// JavaCounters are what its Java plugins count themselves, by group and name.
+	JavaCounters map[string]map[string]string `json:"javaCounters,omitempty"`
 }
 
 // SourceCounts are source.Counters at one moment.
@@ -89,6 +91,9 @@ type ChannelStatus struct {
 	TakeAttempt int64 `json:"takeAttempt"`
 	TakeSuccess int64 `json:"takeSuccess"` // events committed by sinks
 	TakeError   int64 `json:"takeError"`   // transactions rolled back
+
+	// JavaCounters are what a Java class counts itself, by group and name. The pointer keeps the struct comparable.
+	JavaCounters *map[string]map[string]string `json:"javaCounters,omitempty"`
 }
 
 // SinkStatus is a sink with its counters.
@@ -101,6 +106,8 @@ type SinkStatus struct {
 	// both by reason.
 	Failed      map[string]int64 `json:"failed,omitempty"`
 	DeadLetters map[string]int64 `json:"deadLetters,omitempty"`
+	// JavaCounters are what its Java plugins count themselves, by group and name.
+	JavaCounters map[string]map[string]string `json:"javaCounters,omitempty"`
 }
 
 // SinkCounts are sink.Counters at one moment.

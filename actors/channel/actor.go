@@ -195,7 +195,7 @@ func (a *Actor) store(m arrival) {
 	if m.passed > 0 { // out of this node's hands
 		a.count.PutAttempt += int64(m.passed)
 		a.count.Put += int64(m.passed)
-		if a.Remote.own == nil {
+		if a.Remote.own == nil && a.java() == nil {
 			a.count.Delivered += int64(m.passed)
 		}
 		return
@@ -272,6 +272,12 @@ func (a *Actor) inspect() Snapshot {
 		// What was not put here was put before, or by another instance.
 		s.Held += a.Remote.own.left.events()
 		s.Carried = s.Held + s.Delivered + s.Dead - s.Put
+	}
+	if j := a.java(); j != nil {
+		inside := j.held()
+		s.Held, s.Size = s.Held+inside, s.Size+inside
+		s.PutAttempt = s.Put                              // without what was taken from the class
+		s.Carried = s.Held + s.Delivered + s.Dead - s.Put // negative if the class has dropped events
 	}
 	s.Capacity, s.ByteCapacity = a.Capacity, a.ByteCapacity
 	s.Bytes, s.MemoryBytes = int64(a.bytes), int64(a.memory)

@@ -53,7 +53,7 @@ func Put(ctx context.Context, a *ask.Asker, store *persistence.Store, shares []S
 // putShares is Put. With strict, done waits for the fsync under every flush policy.
 func putShares(ctx context.Context, a *ask.Asker, store *persistence.Store, shares []Share, wait time.Duration, strict bool, done func(error)) error {
 	p := newPut()
-	p.shares, p.done, p.write.Strict = append(p.shares, shares...), done, strict
+	p.shares, p.done, p.write.Strict, p.patient = append(p.shares, shares...), done, strict, wait == 0
 	// In one order for all who put, so that two of them never wait for each other.
 	slices.SortFunc(p.shares, func(a, b Share) int { return strings.Compare(a.To.Name(), b.To.Name()) })
 	for i, s := range p.shares {
@@ -105,6 +105,7 @@ type put struct {
 	write   persistence.Write
 	done    func(error)
 	want    *Reserve // used again
+	patient bool     // it waits for room for ever
 }
 
 // reservation is what a channel is asked with. One that waits for so long only is
@@ -155,10 +156,14 @@ func (p *put) add(s Share) error {
 // are in a topic. They come first, since a topic takes no part in a write.
 func (p *put) produce(ctx context.Context) error {
 	for _, s := range p.shares {
-		if k := s.To.spec.Remote; k != nil {
-			if err := k.put(ctx, s.Batch); err != nil {
-				return fmt.Errorf("channel %s: %w", s.To.Name(), err)
-			}
+		var err error
+		if j := s.To.spec.java(); j != nil {
+			err = j.put(ctx, s.Batch, p.patient)
+		} else if k := s.To.spec.Remote; k != nil {
+			err = k.put(ctx, s.Batch)
+		}
+		if err != nil {
+			return fmt.Errorf("channel %s: %w", s.To.Name(), err)
 		}
 	}
 	return nil

@@ -57,6 +57,9 @@ func (r Ref) Adjust(spec *Spec) {
 // sinks have committed is on disk, also what they have given up waiting for; or
 // when ctx ends.
 func (r Ref) AwaitStart(ctx context.Context) error {
+	if j := r.spec.java(); j != nil && j.awaitStart(ctx) != nil {
+		return ctx.Err()
+	}
 	for {
 		once, cancel := context.WithTimeout(ctx, time.Second)
 		_, err := r.Inspect(once)

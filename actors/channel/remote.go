@@ -37,7 +37,8 @@ type Remote struct {
 	consuming kafkaclient.Config
 	health    remoteHealth
 	partial   partialPut
-	own       *ownTopic // of a log channel; nil: the topic is somebody else's
+	java      *javaChannel // in the place of the topic; may be nil
+	own       *ownTopic    // of a log channel; nil: the topic is somebody else's
 
 	want   sync.Once
 	wanted chan struct{} // closed when a sink takes
@@ -194,6 +195,10 @@ func (k *Remote) take() { k.want.Do(func() { close(k.wanted) }) }
 func (k *Remote) run(ctx context.Context, to Ref, owner task.Owner) {
 	k.running <- struct{}{}
 	defer func() { <-k.running }()
+	if k.java != nil {
+		task.Retry(ctx.Done(), owner, func() { k.java.run(ctx, k, to) })
+		return
+	}
 	defer k.closeProducer()
 	select {
 	case <-k.wanted:

@@ -64,7 +64,7 @@ func (r Ref) Trouble() (reason string, since time.Time) {
 // could write; one that only has sinks need not have a producer's settings.
 func (r Ref) ExpectPuts() {
 	k := r.spec.Remote
-	if k == nil || k.own != nil || k.zooKeeper.FindsBrokers() { // then the first put finds them
+	if k == nil || k.own != nil || k.java != nil || k.zooKeeper.FindsBrokers() { // then the first put finds them
 		return
 	}
 	k.mu.Lock()

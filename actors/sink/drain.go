@@ -46,6 +46,11 @@ func (d *drain) run(ctx context.Context) (err error) {
 	if d.proc, err = newProcessor(d.Processor, d.Settings, names, d.Compat); err != nil {
 		return err
 	}
+	stop, err := d.startProcessor(ctx)
+	if err != nil {
+		return err
+	}
+	defer stop()
 	for _, m := range d.Members {
 		// What an earlier run has taken is given up first: its commits are then either
 		// before the write that is waited for, or refused.

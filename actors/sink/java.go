@@ -21,7 +21,21 @@ func (o *outlet) startJava(ctx context.Context) error {
 	if !ok {
 		return nil
 	}
+	ctx = jvm.WithCounters(ctx, &o.Counters.Java)
 	return sink.Start(jvm.WithObserver(ctx, supervise.ChildObserver{Tree: o.d.Tree, PID: o.d.self, Optional: len(o.d.Members) > 1}))
+}
+
+// startProcessor starts the JVM of the group's processor, if it needs one.
+func (d *drain) startProcessor(ctx context.Context) (stop func(), err error) {
+	j, ok := d.proc.(*javaProcessor)
+	if !ok {
+		return func() {}, nil
+	}
+	ctx = jvm.WithObserver(jvm.WithCounters(ctx, &d.Members[0].Counters.Java), supervise.ChildObserver{Tree: d.Tree, PID: d.self})
+	if err := j.start(ctx, d.Members, d.Log.With("group", d.Name)); err != nil {
+		return nil, err
+	}
+	return j.plugin.Close, nil
 }
 
 // javaTurn is turn for a Java sink, whose transactions need not match the leases.

@@ -40,6 +40,9 @@ func newProcessor(kind string, settings topologies.Settings, sinks []string, com
 	if len(sinks) == 0 {
 		return nil, fmt.Errorf("%s: the group has no sinks", settings.Name())
 	}
+	if java, err := newJavaProcessor(settings, len(sinks)); java != nil {
+		return java, err
+	}
 	switch strings.ToLower(kind) {
 	case "default":
 		if len(sinks) != 1 {

@@ -54,6 +54,7 @@ type Spec struct {
 	earlier []*flights // see Follow
 	dropped sync.Map   // rule → *atomic.Int64
 	dead    deadCounts
+	java    jvm.Counters
 	runs    runloop.History
 	opened  chan struct{} // closed when the first run listens, or needs not, or has ended
 	opening sync.Once
@@ -80,6 +81,9 @@ func Spawn(ctx Spawner, spec *Spec) (Ref, error) {
 	}
 	return Ref{ctx.ActorSystem(), pid, spec}, nil
 }
+
+// JavaCounters are what the source and its parts count themselves if they are Java classes, by group and name.
+func (s *Spec) JavaCounters() map[string]map[string]string { return s.java.Groups() }
 
 // Known says whether there is a source of the kind.
 func Known(kind string) bool { return makers[kind] != nil }
@@ -108,6 +112,7 @@ func (s *Spec) Follow(before *Spec) {
 // run is one run of a source. It begins once all that the one before read is settled.
 func (s *Spec) run(ctx context.Context, end context.CancelCauseFunc, self *actor.PID) error {
 	ctx = jvm.WithObserver(withCrashes(ctx, end), supervise.ChildObserver{Tree: s.Tree, PID: self})
+	ctx = jvm.WithCounters(ctx, &s.java)
 	err := s.once(ctx, end, self)
 	if poison := crashOf(ctx); poison != nil {
 		return &supervise.Failure{Reason: poison.reason, Stack: poison.stack}

@@ -86,7 +86,7 @@ func writeFlumeJSON(w io.Writer, st Status) error {
 		for _, n := range c.counts {
 			values[n.name] = n.text
 		}
-		all[c.category+"."+c.name] = values
+		all[c.key()] = values
 	}
 	return json.NewEncoder(w).Encode(all)
 }
@@ -194,7 +194,7 @@ func flumeComponents(a agent.Status) []flumeComponent {
 			number("EventWriteFail", n.EventWriteFail),
 			number("ChannelReadFail", n.ChannelReadFail))})
 	}
-	return out
+	return withJavaCounters(out, a)
 }
 
 func channelCounts(c agent.ChannelStatus) []flumeCount {

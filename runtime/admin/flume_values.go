@@ -4,7 +4,7 @@ package admin
 func FlumeValues(st Status) map[string]string {
 	values := map[string]string{}
 	for _, c := range allFlumeComponents(st) {
-		prefix := c.category + "." + c.name + "."
+		prefix := c.key() + "."
 		values[prefix+"Type"] = c.category
 		for _, n := range c.counts {
 			values[prefix+n.name] = n.text

@@ -290,6 +290,7 @@ func (m meter) agent(node string, a agent.Status) {
 
 func (m meter) source(on []string, s agent.SourceStatus) {
 	n := s.Counts
+	m.java(on, s.JavaCounters)
 	m.counter(sourceReceived, n.EventReceived, on...)
 	m.counter(sourceAccepted, n.EventAccepted, on...)
 	m.counter(sourceMalformed, n.Malformed, on...)
@@ -304,6 +305,9 @@ func (m meter) source(on []string, s agent.SourceStatus) {
 }
 
 func (m meter) channel(on []string, c agent.ChannelStatus) {
+	if c.JavaCounters != nil {
+		m.java(on, *c.JavaCounters)
+	}
 	m.gauge(channelEvents, float64(c.Size), on...)
 	m.gauge(channelBytes, float64(c.Bytes), on...)
 	if c.Capacity > 0 {
@@ -316,6 +320,7 @@ func (m meter) channel(on []string, c agent.ChannelStatus) {
 }
 
 func (m meter) sink(on []string, k agent.SinkStatus) {
+	m.java(on, k.JavaCounters)
 	m.counter(sinkDelivered, k.Counts.EventDrainSuccess, on...)
 	m.counter(sinkAttempted, k.Counts.EventDrainAttempt, on...)
 	m.counter(sinkBytes, k.Counts.BytesWrote, on...)

@@ -69,13 +69,19 @@ func customKinds(t *topologies.Topology) []string {
 		}
 	}
 	for _, a := range t.Agents {
-		for _, c := range slices.Concat(a.Sources, a.Sinks) {
+		for _, c := range slices.Concat(a.Sources, a.Channels, a.Sinks) {
 			if c.Kind == nil {
 				continue
 			}
 			add(c.Kind)
 			for _, part := range topologies.Parts(c.Kind, c.Settings.Values()) {
 				add(part.Kind)
+			}
+		}
+		for _, g := range a.Groups {
+			add(g.Processor)
+			if selector, ok := topologies.ClassPart(g.Settings.Sub("processor.", g.Processor), "selector"); ok {
+				add(selector.Kind())
 			}
 		}
 	}

@@ -112,7 +112,12 @@ func (b *builder) group(g *survivor) {
 	out.Processor = kind
 	values := g.values()
 	out.Settings = topologies.NewSettings(nil, fmt.Sprintf("sink group %s.%s", b.a.name, g.name), values)
-	b.unknownOfGroup(g, kind, values)
+	own := out.Settings.Sub("processor.", kind)
+	if !b.parts(g.component, kind, own.Values(), "processor.") {
+		b.lose(out.Sinks)
+		return
+	}
+	b.unknownOfGroup(g, own)
 	b.priorities(g, out)
 	b.out.Groups = append(b.out.Groups, out)
 }
@@ -163,9 +168,11 @@ func (b *builder) noProcessor(g *survivor, sinks int, lost string) (*kinds.Kind,
 }
 
 // unknownOfGroup remarks on properties of a group that nothing reads.
-func (b *builder) unknownOfGroup(g *survivor, kind *kinds.Kind, values map[string]topologies.Value) {
+func (b *builder) unknownOfGroup(g *survivor, processor topologies.Settings) {
+	kind := processor.Kind()
+	_, javaSelector := topologies.ClassPart(processor, "selector")
 	for _, s := range g.order {
-		if s.name == "sinks" {
+		if s.name == "sinks" || javaSelector && strings.HasPrefix(s.name, "processor.selector.") {
 			continue
 		}
 		rest, ok := strings.CutPrefix(s.name, "processor.")

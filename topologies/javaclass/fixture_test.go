@@ -113,7 +113,7 @@ func inBothForms(t *testing.T, set *kinds.Set, properties string, check func(t *
 	t.Helper()
 	text := "a.sources=r\na.channels=c\na.sinks=k\na.sources.r.type=seq\na.sources.r.channels=c\na.channels.c.type=memory\na.sinks.k.type=null\na.sinks.k.channel=c\n"
 	for _, line := range strings.Fields(properties) {
-		text += map[byte]string{'r': "a.sources.", 'c': "a.channels.", 'k': "a.sinks."}[line[0]] + line + "\n"
+		text += map[byte]string{'r': "a.sources.", 'c': "a.channels.", 'k': "a.sinks.", 'g': "a.sinkgroups.", 's': "a."}[line[0]] + line + "\n"
 	}
 	o := load.Options{Options: flume.Options{Kinds: set}}
 	conf := flume.File{Name: "f.conf", Data: []byte(text)}

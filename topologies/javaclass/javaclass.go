@@ -29,6 +29,8 @@ type Class struct {
 	Origin string
 	// Damaged lists the jars of the class path that cannot be read, each with the reason.
 	Damaged []string
+	// Durable says that the class extends one of the channels of Flume that store every event.
+	Durable bool
 }
 
 // Of returns the class of a Java kind. It is false for any other kind, and for nil.

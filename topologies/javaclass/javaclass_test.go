@@ -75,12 +75,19 @@ func TestWhatIsSaidOfAClass(t *testing.T) {
 		"org.apache.flume.source.jms.JMSSource "+sourceInterface, "org.apache.kudu.flume.sink.KuduSink "+sinkInterface,
 		"org.apache.flume.sink.hbase2.HBase2Sink "+sinkInterface, "org.apache.flume.sink.hdfs.HDFSEventSink "+sinkInterface,
 		"org.apache.flume.sink.kafka.KafkaSink "+sinkInterface, "org.apache.flume.interceptor.RegexExtractorInterceptor$Builder "+builderInterface,
+		"x.Processor org.apache.flume.SinkProcessor", "x.Order org.apache.flume.sink.LoadBalancingSinkProcessor$SinkSelector",
+		"org.apache.flume.channel.file.FileChannel org.apache.flume.Channel",
+		"x.Channel org.apache.flume.Channel", "x.Document org.apache.flume.sink.elasticsearch.ElasticSearchEventSerializer",
+		"x.Requests org.apache.flume.sink.elasticsearch.ElasticSearchIndexRequestBuilderFactory",
+		"org.apache.flume.sink.elasticsearch.ElasticSearchEventSerializer", "org.apache.flume.sink.elasticsearch.ElasticSearchIndexRequestBuilderFactory",
 		"org.keedio.flume.source.SQLSource "+sourceInterface, "x.Upper org.apache.flume.interceptor.RegexExtractorInterceptorSerializer")
 	write(t, home+"/conf/x/Torn.class", []byte("\xca\xfe\xba\xbe\x00\x00\x00\x34\x00\x09\x01"))
 	t.Setenv("FLUME_CONF_DIR", home+"/conf")
 	const (
 		interceptor = "r.interceptors=i r.interceptors.i.type="
 		hbase       = " k.table=t k.columnFamily=f k.serializer="
+		es          = "k.type=elasticsearch k.hostNames=h k.serializer="
+		group       = "sinks=k\\tl sinks.l.type=null sinks.l.channel=c sinkgroups=g g.sinks=k\\tl g.processor.type="
 		looked      = "looked in ~/conf, ~/lib/* (1 jar), ~/plugins.d/p/lib/* (1 jar)"
 	)
 	for _, c := range []struct{ properties, want, not string }{
@@ -101,7 +108,19 @@ func TestWhatIsSaidOfAClass(t *testing.T) {
 		{"r.type=x.Sink", "it is a Flume sink", ""},
 		{"k.type=x.Torn", `error[SL0501]: sink "k": cannot read the class x.Torn in ~/conf: not a valid class file`, ""},
 		{"k.type=../x/Torn", "SL0125", "cannot read"},
-		{"c.type=y.MemoryChannel", "sluice cannot run a Java class as a channel: y.MemoryChannel; use one of: ", "did you mean"},
+		{"c.type=y.MemoryChannel", "class y.MemoryChannel not found", "did you mean"},
+		{"c.type=x.Channel c.any=1", `warning[SL0507]: channel "c": sources count an event as stored once x.Channel has it`, "SL0104"},
+		{"c.type=java:org.apache.flume.channel.file.FileChannel", "FileChannel runs in a JVM", "SL0507"},
+		{group + "x.Processor g.processor.any=1", "the processor x.Processor runs in a JVM", "SL0104"},
+		{group + "y.Gone", "class y.Gone not found", ""},
+		{group + "load_balance g.processor.selector=x.Order g.processor.selector.any=1", "the sink selector x.Order runs in a JVM", "SL0104"},
+		{group + "load_balance g.processor.selector=y.Gone", "class y.Gone not found", "SL0305"},
+		{group + "load_balance g.processor.selector=rondom", `did you mean "random"?`, ""},
+		{es + "x.Document k.serializer.any=1", "the Elasticsearch serializer x.Document runs in a JVM", "SL0104"},
+		{es + "x.Requests", "needs the transport client that Elasticsearch 8 removed; implement ElasticSearchEventSerializer", ""},
+		{es + "y.Gone", "class y.Gone not found", "SL0305"},
+		{es + "dynamik", `did you mean "dynamic"?`, "class"},
+		{es + "dynamic k.indexNameBuilder=x.Document", "does not implement org.apache.flume.sink.elasticsearch.IndexNameBuilder", ""},
 		{"k.type=hbase2" + hbase + "x.Plain", "Flume's own hbase2 sink runs in place of sluice's, because serializer needs Java", "error"},
 		{"k.type=hbase2" + hbase + "y.Gone", "class y.Gone not found", "SL0506"},
 		{"k.type=hbase" + hbase + "x.Plain", "its class org.apache.flume.sink.hbase.HBaseSink was not found", ""},

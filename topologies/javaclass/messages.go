@@ -68,17 +68,7 @@ func (s *survey) hintForMissing(set *kinds.Set, c kinds.Category, name string) s
 	return s.howToAdd()
 }
 
-// Unsupported refuses a class of a category that cannot run in a JVM. It is nil for the others.
-func Unsupported(set *kinds.Set, c kinds.Category, name string) *kinds.Refusal {
-	if interfaces[c] != "" {
-		return nil
-	}
-	var names []string
-	for _, k := range set.All(c) {
-		if k.Support != kinds.Missing {
-			names = append(names, k.Name)
-		}
-	}
-	return &kinds.Refusal{Code: "SL0125", Message: fmt.Sprintf("sluice cannot run a Java class as a %s: %s", c, name),
-		Hint: "use one of: " + strings.Join(names, " ")}
-}
+// Unsupported returns nil.
+//
+// Deprecated: a Java class can run in every category.
+func Unsupported(*kinds.Set, kinds.Category, string) *kinds.Refusal { return nil }

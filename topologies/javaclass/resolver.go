@@ -23,6 +23,12 @@ var interfaces = map[kinds.Category]string{
 	kinds.ConfigFilter: "org.apache.flume.configfilter.ConfigFilter",
 	kinds.Extractor:    "org.apache.flume.interceptor.RegexExtractorInterceptorSerializer",
 	kinds.PathManager:  "org.apache.flume.formatter.output.PathManager$Builder",
+	kinds.Channel:      "org.apache.flume.Channel",
+	kinds.Processor:    "org.apache.flume.SinkProcessor",
+	kinds.SinkSelector: "org.apache.flume.sink.LoadBalancingSinkProcessor$SinkSelector",
+
+	kinds.DocumentSerializer: esPackage + "ElasticSearchEventSerializer",
+	kinds.IndexNameBuilder:   esPackage + "IndexNameBuilder",
 
 	kinds.HBaseSerializer: object, // each of the three sinks has its own interface
 	anyClass:              object,
@@ -30,6 +36,8 @@ var interfaces = map[kinds.Category]string{
 
 // anyClass is the category in which Present looks.
 const anyClass kinds.Category = "class"
+
+const esPackage = "org.apache.flume.sink.elasticsearch."
 
 const object = "java.lang.Object"
 
@@ -101,7 +109,7 @@ func (r *resolver) resolve(set *kinds.Set, c kinds.Category, typ string, refused
 		if why := cmp.Or(s.checkCore(name), s.checkClass(c, name, file), r.checkRuns(s, name)); why != nil {
 			return nil, why
 		}
-		kind := Kind(set, c, Class{Name: name, Runtime: s.runtime, Origin: origin, Damaged: s.damaged})
+		kind := Kind(set, c, Class{Name: name, Runtime: s.runtime, Origin: origin, Damaged: s.damaged, Durable: s.durable(file)})
 		if refused != nil {
 			kind.BatchProperty = refused.BatchProperty
 		}
@@ -158,6 +166,11 @@ func (s *survey) checkClass(c kinds.Category, name string, file classFile) *kind
 	if s.mayImplement(file, interfaces[c]) {
 		why.Message = fmt.Sprintf("the class %s is abstract", name)
 	}
+	if c == kinds.DocumentSerializer && s.mayImplement(file, esPackage+"ElasticSearchIndexRequestBuilderFactory") {
+		why.Message = fmt.Sprintf("the class %s is an ElasticSearchIndexRequestBuilderFactory, which needs the transport client that Elasticsearch 8 removed", name)
+		why.Hint = "implement ElasticSearchEventSerializer instead, and IndexNameBuilder for the index"
+		return why
+	}
 	for _, nested := range slices.Concat(file.nested, []string{name + "$Builder", name + "Builder"}) {
 		if s.hasFitting(c, nested) {
 			why.Hint = fmt.Sprintf("name its builder: %s", nested)
@@ -170,6 +183,21 @@ func (s *survey) checkClass(c kinds.Category, name string, file classFile) *kind
 		}
 	}
 	return why
+}
+
+// durable reports whether the nearest of Flume's own classes above file is a channel that stores every event.
+func (s *survey) durable(file classFile) bool {
+	for range maxAncestors {
+		if name, ok := strings.CutPrefix(file.name, "org.apache.flume.channel."); ok {
+			return name == "file.FileChannel" || name == "kafka.KafkaChannel" || name == "jdbc.JdbcChannel"
+		}
+		parent, origin, err := s.find(file.parents[0])
+		if origin == "" || err != nil {
+			break
+		}
+		file = parent
+	}
+	return false
 }
 
 func (s *survey) fits(c kinds.Category, file classFile) bool {

@@ -26,6 +26,11 @@ const (
 	Extractor    Category = "extractor" // a serializer of regex_extractor
 
 	HBaseSerializer Category = "hbaseserializer" // a serializer of the HBase sinks
+
+	// These have no kinds. They are the Java classes that an Enum takes beside its Values.
+	SinkSelector       Category = "sink selector"
+	DocumentSerializer Category = "Elasticsearch serializer"
+	IndexNameBuilder   Category = "index name builder"
 )
 
 // Type is how a property's text is read.
@@ -69,7 +74,7 @@ type Property struct {
 	Unit     string   // "ms", "s", "bytes", "events", …
 	Min, Max int64    // bounds of numbers; both 0: none
 	Values   []string // of an Enum
-	Category Category // of a Class
+	Category Category // of a Class, or of the Java classes that an Enum also takes
 	// Lenient is true where a number that cannot be read, or is out of range,
 	// means the default, as Flume has it for this property.
 	Lenient bool

@@ -49,7 +49,7 @@ var processors = []*Kind{
 		Category: Processor, Name: "load_balance", Class: "org.apache.flume.sink.LoadBalancingSinkProcessor",
 		Meaning: "Gives each batch to another sink of the group.",
 		Properties: with(typeOnly,
-			Property{Name: "selector", Type: Enum, Values: []string{"round_robin", "random"}, Default: "round_robin", Meaning: "How the sink is chosen."},
+			Property{Name: "selector", Type: Enum, Values: []string{"round_robin", "random"}, Default: "round_robin", Category: SinkSelector, Meaning: "How the sink is chosen; also a Java class."},
 			Property{Name: "backoff", Type: Bool, Default: "false", Meaning: "Whether a failed sink is skipped, with exponential backoff."},
 			Property{Name: "selector.maxTimeOut", Type: Duration, Unit: "ms", Default: "30000", Min: 0, Max: maxLong, Meaning: "Maximum backoff for a failed sink."},
 		),
@@ -165,6 +165,7 @@ var serializers = []*Kind{
 	},
 	{
 		Category: Serializer, Name: "avro_event", Class: "org.apache.flume.serialization.FlumeEventAvroEventSerializer$Builder",
+		Aliases:    []string{"org.apache.flume.rpc.avro.serialization.FlumeEventAvroEventSerializer$Builder"},
 		Meaning:    "Writes an Avro file of events with headers and body.",
 		Properties: avroFile,
 	},
@@ -210,6 +211,7 @@ var deserializers = []*Kind{
 	},
 	{
 		Category: Deserializer, Name: "avro", Class: "org.apache.flume.serialization.AvroEventDeserializer$Builder",
+		Aliases: []string{"org.apache.flume.rpc.avro.serialization.AvroEventDeserializer$Builder"},
 		Meaning: "Makes an event of each record of an Avro file.",
 		Properties: []Property{
 			{Name: "schemaType", Type: Enum, Values: []string{"HASH", "LITERAL"}, Default: "HASH", Meaning: "Whether a header holds the schema's hash or the schema."},

@@ -19,7 +19,7 @@ type Refusal struct {
 // WithResolver returns the kinds of s, and those that r supplies. s may be nil.
 func (s *Set) WithResolver(r Resolver) *Set {
 	out := &Set{byCategory: map[Category][]*Kind{}, resolver: r}
-	for category := range common {
+	for _, category := range []Category{Source, Sink, Interceptor, Processor} { // those whose parts it may supply
 		for _, k := range s.All(category) {
 			out.byCategory[category] = append(out.byCategory[category], out.adopt(*k))
 		}

@@ -47,6 +47,7 @@ var sinks = []*Kind{
 	},
 	{
 		Category: Sink, Name: "avro", Class: "org.apache.flume.sink.AvroSink",
+		Aliases:       []string{"org.apache.flume.rpc.avro.sink.AvroSink"},
 		Meaning:       "Sends events by Avro RPC to the avro source of another agent.",
 		BatchProperty: "batch-size",
 		Properties: with(with(toAgent, callLimits(true)...),
@@ -57,6 +58,7 @@ var sinks = []*Kind{
 	},
 	{
 		Category: Sink, Name: "thrift", Class: "org.apache.flume.sink.ThriftSink",
+		Aliases:       []string{"org.apache.flume.rpc.thrift.sink.ThriftSink"},
 		Meaning:       "Sends events by Thrift RPC to the thrift source of another agent.",
 		BatchProperty: "batch-size",
 		Properties: with(with(toAgent, callLimits(false)...),

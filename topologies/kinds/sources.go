@@ -20,6 +20,7 @@ var sources = []*Kind{
 	},
 	{
 		Category: Source, Name: "netcat", Class: "org.apache.flume.source.NetcatSource",
+		Aliases: []string{"org.apache.flume.source.netcat.NetcatSource"},
 		Meaning: "Listens on a TCP port and makes an event of each line.",
 		Properties: with(sourceCommon,
 			Property{Name: "bind", Type: String, Required: true, Meaning: "The host name or address to listen on."},
@@ -64,6 +65,7 @@ var sources = []*Kind{
 	},
 	{
 		Category: Source, Name: "spooldir", Class: "org.apache.flume.source.SpoolDirectorySource",
+		Aliases:       []string{"org.apache.flume.rpc.avro.source.SpoolDirectorySource"},
 		Meaning:       "Takes finished files out of a directory, one at a time, and makes events of them.",
 		BatchProperty: "batchSize",
 		Properties: with(sourceCommon,
@@ -96,6 +98,7 @@ var sources = []*Kind{
 	},
 	{
 		Category: Source, Name: "avro", Class: "org.apache.flume.source.AvroSource",
+		Aliases: []string{"org.apache.flume.rpc.avro.source.AvroSource"},
 		Meaning: "Takes events by Avro RPC from other agents, log4j appenders and Flume's SDK; those of one call are stored together or not at all.",
 		Properties: with(with(sourceCommon, serverTLS...),
 			Property{Name: "bind", Type: String, Required: true, Meaning: "The host name or address to listen on."},
@@ -108,6 +111,7 @@ var sources = []*Kind{
 	},
 	{
 		Category: Source, Name: "thrift", Class: "org.apache.flume.source.ThriftSource",
+		Aliases: []string{"org.apache.flume.rpc.thrift.source.ThriftSource"},
 		Meaning: "Takes events by Thrift RPC from agents and from clients in any language; those of one call are stored together or not at all.",
 		Properties: with(with(sourceCommon, serverTLS...),
 			Property{Name: "bind", Type: String, Required: true, Meaning: "The host name or address to listen on."},
@@ -140,6 +144,7 @@ var sources = []*Kind{
 	},
 	{
 		Category: Source, Name: "syslogtcp", Class: "org.apache.flume.source.SyslogTcpSource",
+		Aliases: []string{"org.apache.flume.source.syslog.SyslogTcpSource"},
 		Meaning: "Listens on a TCP port for syslog messages, one a line.",
 		Note:    "Octet counting (RFC 6587) is understood as well.",
 		Properties: with(with(syslogCommon, serverTLS...),
@@ -149,6 +154,7 @@ var sources = []*Kind{
 	},
 	{
 		Category: Source, Name: "multiport_syslogtcp", Class: "org.apache.flume.source.MultiportSyslogTCPSource",
+		Aliases:       []string{"org.apache.flume.source.syslog.MultiportSyslogTCPSource"},
 		Meaning:       "Listens on several TCP ports for syslog messages, one a line.",
 		BatchProperty: "batchSize",
 		Properties: with(with(with(sourceCommon, serverTLS...), syslogFields...),
@@ -167,6 +173,7 @@ var sources = []*Kind{
 	},
 	{
 		Category: Source, Name: "netcatudp", Class: "org.apache.flume.source.NetcatUdpSource",
+		Aliases: []string{"org.apache.flume.source.netcat.NetcatUdpSource"},
 		Meaning: "Makes an event of each UDP datagram, up to its first end of line.",
 		Properties: with(sourceCommon,
 			Property{Name: "bind", Type: String, Meaning: "The host name or address to listen on; without it all addresses."},
@@ -176,6 +183,7 @@ var sources = []*Kind{
 	},
 	{
 		Category: Source, Name: "syslogudp", Class: "org.apache.flume.source.SyslogUDPSource",
+		Aliases:    []string{"org.apache.flume.source.syslog.SyslogUDPSource"},
 		Meaning:    "Listens on a UDP port for syslog messages, one a datagram.",
 		Properties: syslogCommon,
 	},

@@ -90,7 +90,7 @@ func TestEveryDefaultCanBeReadAsItsType(t *testing.T) {
 			if p.Type == kinds.Enum && len(p.Values) == 0 {
 				t.Errorf("%s is an enum without values", p.Name)
 			}
-			if (p.Type == kinds.Class) != (p.Category != "") {
+			if (p.Type == kinds.Class) != (p.Category != "") && p.Type != kinds.Enum {
 				t.Errorf("%s: type %s and category %q do not go together", p.Name, p.Type, p.Category)
 			}
 			if p.Type == kinds.Duration && p.Unit != "ms" && p.Unit != "s" {

@@ -327,6 +327,9 @@ func propertySchema(p *kinds.Property) object {
 			}
 		}
 		out["anyOf"] = []any{object{"enum": values}, reference}
+		if p.Category != "" { // or a Java class
+			out["anyOf"] = []any{object{"enum": values}, object{"type": "string", "pattern": `[.$]|^[A-Z]`}}
+		}
 		text(out, p)
 	case kinds.List:
 		out = textsSchema(out["description"].(string))

@@ -350,7 +350,7 @@ func (r *yamlReader) groups(a *topologies.Agent, n *yaml.Node) {
 		}
 		g := topologies.Group{Name: key.Value, Pos: r.pos(key)}
 		values := r.properties(fmt.Sprintf("sink group %q", key.Value), value, func(values map[string]topologies.Value) *kinds.Kind {
-			g.Processor, _ = kinds.Lookup(kinds.Processor, values["processor.type"].Text)
+			g.Processor, _ = r.o.Kinds.Lookup(kinds.Processor, values["processor.type"].Text)
 			return nil
 		})
 		g.Sinks = strings.Fields(values["sinks"].Text)

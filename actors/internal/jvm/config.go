@@ -32,6 +32,8 @@ type Config struct {
 	Timeout time.Duration
 	// Secrets are masked in what the JVM prints, logs and throws.
 	Secrets []string
+
+	counters func(*Decoder) // may be nil
 }
 
 // ConfigFor checks the settings of a Java kind and returns the Config of its JVM. It starts nothing.

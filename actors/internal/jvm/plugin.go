@@ -56,6 +56,9 @@ type Plugin struct {
 func Supervise(ctx context.Context, spec Spec) (*Plugin, error) {
 	p := &Plugin{spec: spec, done: make(chan struct{}), started: make(chan struct{})}
 	p.health.observer, _ = ctx.Value(observerKey{}).(Observer)
+	if counters, ok := ctx.Value(countersKey{}).(*Counters); ok {
+		p.spec.counters = func(d *Decoder) { counters.read(spec.Adapter+" "+spec.Name, d) }
+	}
 	object, err := p.start(ctx)
 	if err != nil {
 		return nil, err

@@ -208,6 +208,10 @@ func (p *Process) receive() error {
 			fatal := p.readError(d)
 			fatal.Fatal = true
 			p.fail(fatal)
+		case frameCounters:
+			if p.config.counters != nil {
+				p.config.counters(d)
+			}
 		case frameThreads:
 			select {
 			case p.threads <- d.Text():

@@ -26,12 +26,13 @@ const (
 
 // The kinds of frames.
 const (
-	frameCall    = 1
-	frameReply   = 2
-	frameFailure = 3 // in the place of a reply
-	frameLog     = 4
-	frameFatal   = 5 // the JVM cannot go on
-	frameThreads = 6 // the answer to a byte on standard input
+	frameCall     = 1
+	frameReply    = 2
+	frameFailure  = 3 // in the place of a reply
+	frameLog      = 4
+	frameFatal    = 5 // the JVM cannot go on
+	frameThreads  = 6 // the answer to a byte on standard input
+	frameCounters = 7 // sent each second in which one has changed
 )
 
 // The operations of object 0, the host itself.
@@ -60,7 +61,7 @@ func readFrame(r io.Reader, header *[headerSize]byte) (frame, error) {
 	}
 	size := binary.BigEndian.Uint32(header[:])
 	f := frame{kind: header[4], op: header[5], id: binary.BigEndian.Uint32(header[6:]), object: binary.BigEndian.Uint32(header[10:])}
-	if size > FrameMax || f.kind < frameCall || f.kind > frameThreads {
+	if size > FrameMax || f.kind < frameCall || f.kind > frameCounters {
 		return frame{}, errMalformed
 	}
 	f.payload = record.GetBuffer(int(size))[:size]

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 
 	"github.com/sluicehq/sluice/actors/faultpoint"
+	"github.com/sluicehq/sluice/actors/internal/jvm"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -211,4 +212,6 @@ type Counters struct {
 	// TimestampMissing counts records whose path needs a time that they do not
 	// carry; the time at which they were read was taken.
 	TimestampMissing atomic.Int64
+	// Java is for sluice: what the sink and its parts count themselves if they are Java classes.
+	Java jvm.Counters
 }

@@ -177,4 +177,73 @@ public class Plugins {
       }
     }
   }
+
+  /** Counts a failed write, in a SinkCounter. */
+  public static class Counting extends Writer {
+    public void start() {
+      org.apache.flume.instrumentation.SinkCounter counter = new org.apache.flume.instrumentation.SinkCounter(getName());
+      counter.start();
+      counter.incrementEventWriteFail();
+      super.start();
+    }
+  }
+
+  /** Tries the sinks from the last to the first. */
+  public static class Backwards extends org.apache.flume.sink.AbstractSinkSelector {
+    private String notes;
+
+    public void configure(Context context) { notes = context.getString("notes"); }
+    public void informSinkFailed(Sink sink) { append(notes, sink.getName()); }
+
+    public Iterator<Sink> createSinkIterator() {
+      List<Sink> sinks = new ArrayList<>(getSinks());
+      Collections.reverse(sinks);
+      return sinks.iterator();
+    }
+  }
+
+  /** Uses only the sink that its property names. */
+  public static class Picker extends org.apache.flume.sink.AbstractSinkProcessor {
+    private Context context;
+    private int calls;
+
+    public void configure(Context context) { this.context = context; }
+
+    public Sink.Status process() throws EventDeliveryException {
+      if (++calls == 3 && new File(context.getString("faultFile")).delete()) misbehave(context.getString("fault"), context);
+      for (Sink sink : getSinks()) if (sink.getName().equals(context.getString("pick"))) return sink.process();
+      throw new EventDeliveryException("no such sink");
+    }
+  }
+
+  /** Drops the event whose body its property names. */
+  public static class Sieve extends org.apache.flume.channel.MemoryChannel {
+    private String drop;
+
+    public void configure(Context context) {
+      drop = context.getString("drop");
+      super.configure(context);
+    }
+
+    public void put(Event event) {
+      if (!text(event).equals(drop)) super.put(event);
+    }
+  }
+
+  /** Has the methods of an Elasticsearch serializer, of what that returns, and of an index name builder. */
+  public static class Document implements Configurable {
+    private Context context;
+    private String json;
+
+    public void configure(Context context) { this.context = context; }
+    public Document bytes() { return this; }
+    public String toUtf8() { return json; }
+    public String getIndexName(Event event) { return context.getString("indexName") + "-N" + text(event); }
+
+    public Document getContentBuilder(Event event) {
+      if (text(event).equals("1")) misbehave("throw", context);
+      json = text(event).equals("2") ? "{" : "{\n\"" + context.getString("field") + "\": " + text(event) + "}";
+      return this;
+    }
+  }
 }

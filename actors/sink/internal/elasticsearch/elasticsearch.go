@@ -66,6 +66,11 @@ func New(s topologies.Settings, env api.Env) (api.Sink, error) {
 	if err != nil || env.ValidateOnly {
 		return nil, err
 	}
+	if !env.VerifyOnly {
+		if err := settings.startJava(env); err != nil {
+			return nil, err
+		}
+	}
 	k := &sink{settings: settings, env: env, client: newClient(settings.connection), ids: newIDMaker(env.Agent),
 		requestBytes: requestBytesMax, written: map[docID]struct{}{}}
 	k.probing, k.endProbes = context.WithCancel(context.Background())
@@ -86,6 +91,9 @@ func (k *sink) Problem() *api.Problem {
 func (k *sink) Deliver(ctx context.Context, batch *api.Batch) error {
 	k.endProbes()
 	defer k.forgetBatch()
+	if err := k.askJava(ctx, batch); err != nil {
+		return err
+	}
 	k.prepare(batch)
 	err := k.send(ctx)
 	if err == nil {
@@ -119,27 +127,37 @@ func (k *sink) prepare(batch *api.Batch) {
 			it := item{slab: v.Slab, i: i, id: k.ids.next(v.Slab, i)}
 			if _, ok := k.written[it.id]; ok {
 				it.state = accepted
-			} else if err := k.render(&it); err != nil {
-				it.state, it.problem = rejected, problem{Type: "index_name", Reason: err.Error()}
+			} else if code, err := k.render(&it, len(k.items)); err != nil {
+				it.state, it.problem = rejected, problem{Type: code, Reason: err.Error()}
 			}
 			k.items = append(k.items, it)
 		}
 	}
 }
 
-func (k *sink) render(it *item) (err error) {
+// render writes the index and document of item n. code is that of its dead letter after an error.
+func (k *sink) render(it *item, n int) (code string, err error) {
 	at, stamped := eventTime(it.slab, it.i)
-	if !stamped && k.index.timed {
+	if !stamped && k.index.timed && k.javaIndex == nil {
 		k.env.Counters.TimestampMissing.Add(1)
 	}
 	start := len(k.text)
-	if k.text, err = k.index.append(k.text, it.slab, it.i, at); err != nil {
-		return err
+	if k.javaIndex != nil {
+		k.text, err = k.javaIndex.appendIndex(k.text, k.index, n)
+	} else {
+		k.text, err = k.index.append(k.text, it.slab, it.i, at)
+	}
+	if err != nil {
+		return "index_name", err
 	}
 	it.index = span{start, len(k.text)}
-	k.text = k.serialize(k.text, it.slab, it.i, at)
+	if k.javaSerializer != nil {
+		k.text, err = k.javaSerializer.appendDocument(k.text, n)
+	} else {
+		k.text = k.serialize(k.text, it.slab, it.i, at)
+	}
 	it.doc = span{it.index.end, len(k.text)}
-	return nil
+	return "java_exception", err
 }
 
 // send posts the pending items in requests of at most requestBytes. It stops after a
@@ -233,5 +251,6 @@ func (k *sink) Abandon() { _ = k.Close() }
 func (k *sink) Close() error {
 	k.endProbes()
 	k.client.close()
+	k.closeJava()
 	return nil
 }

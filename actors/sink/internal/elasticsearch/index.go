@@ -59,8 +59,12 @@ func (n *indexNamer) append(dst []byte, s *record.Slab, i int, at time.Time) (_ 
 	if n.date != nil {
 		n.raw = n.date.Append(append(n.raw, '-'), at)
 	}
+	return n.appendName(dst, n.raw)
+}
+
+func (n *indexNamer) appendName(dst, raw []byte) ([]byte, error) {
 	start := len(dst)
-	for _, r := range string(n.raw) {
+	for _, r := range string(raw) {
 		if forbidden(r) {
 			r = '_'
 		}

@@ -29,7 +29,9 @@ type settings struct {
 	connection
 	index     *indexNamer
 	serialize serializer
-	create    bool // the bulk operation is create, not index
+	// These take the place of serialize and index, unless they are nil.
+	javaSerializer, javaIndex *javaPart
+	create                    bool // the bulk operation is create, not index
 }
 
 func readSettings(s topologies.Settings, env api.Env) (settings, error) {
@@ -43,6 +45,7 @@ func readSettings(s topologies.Settings, env api.Env) (settings, error) {
 	if chooses(s, "serializer", "dynamic") {
 		c.serialize = dynamic
 	}
+	c.readJava(s, env)
 	var err error
 	if c.tls, err = readTLS(s); err != nil {
 		return c, err

@@ -45,7 +45,9 @@ func (k *sink) Verify(ctx context.Context) error {
 	if k.authorization != "" {
 		v.checked = append(v.checked, "credentials not refused")
 	}
-	if err := v.run(ctx); err != nil {
+	if k.javaIndex != nil {
+		v.unchecked = append(v.unchecked, "the indexes, which a Java class names")
+	} else if err := v.run(ctx); err != nil {
 		return err
 	}
 	k.checked, k.unchecked = strings.Join(v.checked, ", "), strings.Join(v.unchecked, ", ")

@@ -63,7 +63,7 @@ func newFileRoll(open Open, s topologies.Settings, env api.Env) (api.Sink, error
 	if f.dir, err = filepath.Abs(s.String("sink.directory")); err != nil {
 		return nil, err
 	}
-	if err := f.java.Start(); err != nil {
+	if err := f.java.Start(env); err != nil {
 		return nil, err
 	}
 	f.lazy = f.lazy || f.java != nil || len(f.serializer.Begin(nil)) > 0

@@ -88,7 +88,7 @@ func startHDFS(open Open, settings hdfsSettings, s topologies.Settings, env api.
 	if h.rewriter, err = newRewriter(&h.hdfsSettings, env); err != nil {
 		return nil, err
 	}
-	if err := h.java.Start(); err != nil {
+	if err := h.java.Start(env); err != nil {
 		return nil, err
 	}
 	if h.files, err = openFiles(open, env, h.at, settings.files); err != nil {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/internal/jvm"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/javaclass"
@@ -55,9 +56,9 @@ func NewJava(sink topologies.Settings, property string, log *slog.Logger) (*Java
 }
 
 // Start starts the JVM.
-func (j *Java) Start() (err error) {
+func (j *Java) Start(env api.Env) (err error) {
 	if j != nil {
-		j.plugin, err = jvm.Supervise(context.Background(), j.spec)
+		j.plugin, err = jvm.Supervise(jvm.WithCounters(context.Background(), &env.Counters.Java), j.spec)
 	}
 	return err
 }

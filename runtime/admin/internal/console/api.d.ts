@@ -1558,6 +1558,7 @@ export interface SourceStatus {
   dropped?: { [key: string]: number };
   /** Events that interceptors wrote to the dead-letter file, by interceptor. */
   deadLetters?: { [key: string]: number };
+  javaCounters?: { [key: string]: { [key: string]: string } | null };
 }
 
 export interface ChannelStatus {
@@ -1595,6 +1596,7 @@ export interface ChannelStatus {
   takeSuccess: number;
   /** Transactions rolled back. */
   takeError: number;
+  javaCounters?: { [key: string]: { [key: string]: string } | null } | null;
 }
 
 export interface SinkStatus {
@@ -1622,6 +1624,7 @@ export interface SinkStatus {
   failed?: { [key: string]: number };
   /** Undeliverable events, by reason. */
   deadLetters?: { [key: string]: number };
+  javaCounters?: { [key: string]: { [key: string]: string } | null };
 }
 
 export interface TopicStatus {

@@ -69,7 +69,8 @@ type anyClass struct{}
 // Resolve implements kinds.Resolver.
 func (anyClass) Resolve(set *kinds.Set, c kinds.Category, typ string, refused *kinds.Kind) (*kinds.Kind, *kinds.Refusal) {
 	class, forced := strings.CutPrefix(strings.TrimSpace(typ), javaclass.Prefix)
-	if !slices.Contains(kinds.Categories(), c) || refused == nil && !forced && !isClass(c, class) {
+	categories := append(kinds.Categories(), kinds.SinkSelector, kinds.DocumentSerializer, kinds.IndexNameBuilder)
+	if !slices.Contains(categories, c) || refused == nil && !forced && !isClass(c, class) {
 		return nil, nil
 	}
 	kind := javaclass.Kind(set, c, javaclass.Class{Name: class, Origin: "the class path"})

@@ -27,6 +27,7 @@ final class Link {
   static final int LOG = 4;
   static final int FATAL = 5;
   static final int THREADS = 6;
+  static final int COUNTERS = 7;
 
   /** How long a reply may be held back for the following ones: waking sluice for each costs more than the calls. */
   private static final long HOLD_NS = 3_000_000;

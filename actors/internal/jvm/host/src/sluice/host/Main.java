@@ -31,6 +31,7 @@ public final class Main {
     Link link = new Link();
     Log.link = link;
     Guard.install(link);
+    Counters.install(link);
     try {
       new Main(link).serve();
     } catch (IOException sluiceIsGone) {

@@ -5,7 +5,6 @@ import java.util.List;
 import org.apache.flume.Channel;
 import org.apache.flume.ChannelSelector;
 import org.apache.flume.Event;
-import org.apache.flume.channel.AbstractChannel;
 import org.apache.flume.conf.Configurables;
 
 /** Runs the ChannelSelector of a source, over channels that have only their names. */
@@ -13,28 +12,10 @@ final class Selector implements Adapter {
   private final List<Channel> channels = new ArrayList<>();
   private final ChannelSelector selector;
 
-  private static final class Named extends AbstractChannel {
-    final int index;
-
-    Named(int index) {
-      this.index = index;
-    }
-
-    @Override public void put(Event event) { throw unsupported(); }
-    @Override public Event take() { throw unsupported(); }
-    @Override public org.apache.flume.Transaction getTransaction() { throw unsupported(); }
-
-    private static RuntimeException unsupported() {
-      return new UnsupportedOperationException("under sluice a selector can only choose channels, not use them");
-    }
-  }
-
   Selector(Peer peer, Decoder in) throws Exception {
     Component component = new Component(in);
     for (int n = in.getInt(); n > 0; n--) {
-      Channel channel = new Named(channels.size());
-      channel.setName(in.getString());
-      channels.add(channel);
+      channels.add(new NamedChannel(channels.size(), in.getString()));
     }
     selector = component.create(ChannelSelector.class);
     selector.setChannels(channels);
@@ -58,12 +39,12 @@ final class Selector implements Adapter {
   }
 
   private static void write(Encoder out, List<Channel> chosen) {
-    if (chosen == null || !chosen.stream().allMatch(channel -> channel instanceof Named)) {
+    if (chosen == null || !chosen.stream().allMatch(channel -> channel instanceof NamedChannel)) {
       throw new Failure.Misuse("the selector returned null, or a channel that is not one of its source's");
     }
     out.putInt(chosen.size());
     for (Channel channel : chosen) {
-      out.putInt(((Named) channel).index);
+      out.putInt(((NamedChannel) channel).index);
     }
   }
 
