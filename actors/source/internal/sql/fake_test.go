@@ -12,6 +12,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/lib/pq"
+
 	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/source/internal/sql"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
@@ -20,10 +22,10 @@ import (
 // table stands in for a database with one table (id, line). It is its own connection and
 // transaction, and understands comparisons, ORDER BY in capitals, LIMIT and OFFSET.
 type table struct {
-	mu          sync.Mutex
-	rows        [][]driver.Value
-	open        []driver.Value // the lines that are not committed
-	down, dirty bool
+	mu                   sync.Mutex
+	rows                 [][]driver.Value
+	open                 []driver.Value // the lines that are not committed
+	down, dirty, standby bool
 }
 
 func (tb *table) serve(src source.Source) source.Source {
@@ -98,6 +100,9 @@ func (tb *table) QueryContext(_ context.Context, query string, _ []driver.NamedV
 func (tb *table) BeginTx(_ context.Context, o driver.TxOptions) (driver.Tx, error) {
 	tb.mu.Lock()
 	defer tb.mu.Unlock()
+	if tb.standby && !o.ReadOnly {
+		return nil, &pq.Error{Code: "0A000"}
+	}
 	tb.dirty = o.Isolation != 0
 	return tb, nil
 }

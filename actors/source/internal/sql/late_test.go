@@ -87,6 +87,14 @@ func TestSQLKeepsTheCheckpointOfManyEqualValuesSmall(t *testing.T) {
 	})
 }
 
+func TestSQLReadsFromAStandby(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		tb := &table{standby: true}
+		tb.add(1)
+		tb.run(t, with(fakeSettings, "hibernate.connection.url", "jdbc:postgresql://127.0.0.1:1/shop", "incremental.column.name", "id"), nil).want(t, "0 |")
+	})
+}
+
 // writers has transactions commit out of order, while one stays open throughout a round.
 func (d *database) writers(t *testing.T) {
 	columns := d.pick("id bigserial, at timestamptz DEFAULT now()", "id serial, at datetime(6) DEFAULT now(6)")

@@ -45,8 +45,9 @@ func (d dialer) DialTimeout(network, address string, timeout time.Duration) (net
 
 // session is one connection. It is closed after any error.
 type session struct {
-	server *server
-	db     *sql.DB
+	server  *server
+	db      *sql.DB
+	standby bool // it refuses transactions that may write
 
 	mu      sync.Mutex
 	socket  net.Conn
@@ -157,7 +158,12 @@ func (s *session) transact(ctx context.Context, st statement, read func(*sql.Row
 	if st.dirty {
 		options.Isolation = sql.LevelReadUncommitted
 	}
+	options.ReadOnly = options.ReadOnly || s.standby
 	tx, err := s.db.BeginTx(ctx, &options)
+	if e, ok := errors.AsType[*pq.Error](err); ok && e.Code == "0A000" && !options.ReadOnly { // pq has asked for READ WRITE
+		s.standby = true
+		return s.transact(ctx, st, read)
+	}
 	if err != nil {
 		return err
 	}
