@@ -19,8 +19,9 @@ const deadLetterLogInterval = time.Minute
 
 // rejected holds the dead letters of one batch until they are on disk.
 type rejected struct {
-	letters []deadletter.Letter
-	written bool
+	letters  []deadletter.Letter
+	written  bool
+	redacted int // of the letters
 }
 
 // deadLetters is the interceptor.DeadLetters of one run of a source. emitter.mu guards it.
@@ -64,6 +65,9 @@ func (d *deadLetters) write(r *rejected) error {
 		l := &r.letters[i]
 		l.Passed = d.names[:d.groupStart(max(0, slices.Index(d.names, l.Interceptor)))]
 	}
+	for ; r.redacted < len(r.letters); r.redacted++ {
+		d.redact(&r.letters[r.redacted])
+	}
 	discarded, err := file.Add(r.letters)
 	if err == nil && discarded < len(r.letters) {
 		err = file.Sync()
@@ -85,6 +89,15 @@ func (d *deadLetters) write(r *rejected) error {
 			"interceptor", last.Interceptor, "events", total, "file", d.spec.DeadLetters, "code", last.Code)
 	}
 	return nil
+}
+
+// redact applies the redact interceptors that l has not passed.
+func (d *deadLetters) redact(l *deadletter.Letter) {
+	for _, in := range d.chain[len(l.Passed):] {
+		if r, ok := in.(interface{ RedactLetter(*deadletter.Letter) }); ok {
+			r.RedactLetter(l)
+		}
+	}
 }
 
 func (d *deadLetters) logFull(message string, args ...any) {

@@ -1,6 +1,7 @@
 package source_test
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"os"
@@ -72,6 +73,46 @@ func TestABatchWaitsForItsDeadLetters(t *testing.T) {
 		}
 		if dead, dropped := r.DeadLetters(), r.Dropped(); len(dead) != 1 || dead["interceptor check"] != 1 || len(dropped) != 1 || dropped["interceptor mark"] != 1 {
 			t.Errorf("dead letters %v, dropped %v", dead, dropped)
+		}
+	})
+}
+
+func TestDeadLettersPassThroughRedact(t *testing.T) {
+	onStage(t, func(t *testing.T, s *stage) {
+		s.conf = map[string]string{
+			"interceptors":            "check hide",
+			"interceptors.check.type": "expr", "interceptors.check.filter": `not (body contains "pin") or int(json.pin) > 0`,
+			"interceptors.hide.type": "redact", "interceptors.hide.find": "email card", "interceptors.hide.fields": "pin user.password",
+		}
+		bodies := [][2]string{
+			{`{"pin":"secret","to":"ann@example.com"}`, `{"pin":"***","to":"***"}`},
+			{`{"card":"4111111111111111","Password":"cut secret`, `{"card":"***","Password":"***`},
+			{`{"password":"a \"secret\"","n":1,"password":7,"m":`, `{"password":"***","n":1,"password":***,"m":`},
+			{`log: {"password":{"old":"secret"},"n":1}`, `log: {"password":***`},
+			{`password=my secret`, `password=***`},
+		}
+		s.play.run = func(ctx context.Context, _ source.Env, out source.Out) error {
+			for _, body := range bodies {
+				if err := out.Store(ctx, channeltest.Batch(body[0])); err != nil {
+					return err
+				}
+			}
+			return untilEnd(ctx)
+		}
+		file := filepath.Join(s.Dir, "dead-letters", "r1.source.jsonl")
+		r := s.start([]channel.Ref{s.fileChannel("c1", 10)}, func(spec *source.Spec) { spec.DeadLetters = file })
+		synctest.Wait()
+		s.halt(r)
+		text, err := os.ReadFile(file)
+		lines := slices.Collect(bytes.Lines(text))
+		if err != nil || len(lines) != len(bodies) || bytes.Contains(text, []byte("secret")) {
+			t.Fatalf("dead letters: %s, %v", text, err)
+		}
+		for i, line := range lines {
+			var letter struct{ Body []byte }
+			if err := json.Unmarshal(line, &letter); err != nil || string(letter.Body) != bodies[i][1] {
+				t.Errorf("got %s, %v; want %s", letter.Body, err, bodies[i][1])
+			}
 		}
 	})
 }

@@ -6,6 +6,7 @@ package redaction
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"unicode"
 
@@ -24,6 +25,7 @@ type Interceptor struct {
 	headers   []string
 	onInvalid reject.Policy
 	out       []byte
+	fieldName *regexp.Regexp // made for the first dead letter that is not JSON
 }
 
 // New checks the settings and returns the interceptor. It reads the key file, if there is one.
@@ -122,7 +124,7 @@ func (in *Interceptor) event(batch *record.Slab, i int) (keep bool) {
 	}
 	for _, name := range in.headers {
 		if value, ok := batch.Header(i, name); ok {
-			in.out = in.search.replace.append(in.out[:0], value, verbatim)
+			in.out = in.search.replace.append(in.out[:0], value, named)
 			batch.SetHeader(i, name, in.out)
 		}
 	}

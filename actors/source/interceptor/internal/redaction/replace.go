@@ -10,6 +10,7 @@ import (
 	"hash"
 	"net/netip"
 	"os"
+	"regexp"
 	"strings"
 	"unicode"
 
@@ -33,6 +34,7 @@ const (
 	lowerCase
 	digitsOnly
 	ipAddress
+	named // verbatim, as the value of a field or header
 )
 
 // replacer makes the text that takes a value's place. That text needs no escaping in JSON.
@@ -40,7 +42,14 @@ type replacer struct {
 	mask    string
 	mac     hash.Hash // nil: mask
 	scratch []byte
+	marking bool // while a dead letter is redacted
 }
+
+// hashedMark precedes the hash of a named value in a dead letter, so that a redrive does not
+// hash the hash.
+const hashedMark = "hashed:"
+
+var markedHash = regexp.MustCompile(fmt.Sprintf("^%s[0-9a-f]{%d}$", hashedMark, 2*hashBytes))
 
 func newReplacer(s topologies.Settings) (*replacer, error) {
 	r := &replacer{mask: s.String("mask")}
@@ -88,6 +97,12 @@ func (r *replacer) append(dst, value []byte, as form) []byte {
 	if r.mac == nil {
 		return append(dst, r.mask...)
 	}
+	if as == named && r.marking {
+		dst = append(dst, hashedMark...)
+	}
+	if as == named && len(value) == len(hashedMark)+2*hashBytes && markedHash.Match(value) {
+		return append(dst, value[len(hashedMark):]...)
+	}
 	r.scratch = normalise(r.scratch[:0], value, as)
 	r.mac.Reset()
 	r.mac.Write(r.scratch)
@@ -113,7 +128,7 @@ func normalise(dst, value []byte, as form) []byte {
 		if addr, err := netip.ParseAddr(string(value)); err == nil {
 			return addr.Unmap().AppendTo(dst)
 		}
-	case verbatim:
+	case verbatim, named:
 	}
 	return append(dst, value...)
 }

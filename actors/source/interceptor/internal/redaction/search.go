@@ -158,9 +158,9 @@ func (l *level) hide(value jsonscan.Span) {
 	case 'n':
 	case '"':
 		l.decoded = jsonscan.Unescape(l.decoded[:0], raw[1:len(raw)-1])
-		l.add(value.Start+1, value.End-1, l.decoded, verbatim, false)
+		l.add(value.Start+1, value.End-1, l.decoded, named, false)
 	default:
-		l.add(value.Start, value.End, raw, verbatim, true)
+		l.add(value.Start, value.End, raw, named, true)
 	}
 }
 

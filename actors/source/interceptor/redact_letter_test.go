@@ -1,0 +1,20 @@
+package interceptor_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/sluicehq/sluice/persistence/deadletter"
+)
+
+func TestARedrivenLetterGetsTheHashesOfItsEvent(t *testing.T) {
+	one, _ := newRejecting(t, "redact", "find", "email", "fields", "user", "headers", "ip", "mode", "hash", "hash.secret", "0123456789abcdef")
+	const event = `ip=10.1.2.3|{"user":"ann","to":"ann@example.com"}`
+	letter := deadletter.New(deadletter.Origin{}, batchOf(event), 0, "missing_field", "")
+	one.(interface{ RedactLetter(*deadletter.Letter) }).RedactLetter(&letter)
+	stored := "ip=" + letter.Headers["ip"] + "|" + string(letter.Body)
+	if strings.Contains(stored, "ann") || strings.Contains(stored, "10.1") {
+		t.Errorf("the letter holds %s", stored)
+	}
+	check(t, intercept(t, one, batchOf(stored)), intercept(t, one, batchOf(event))...)
+}
