@@ -49,7 +49,7 @@ var layers = [][]string{
 	{"actors/internal/kafkaclient", "actors/internal/topicreader", "actors/internal/runloop"},
 	{"actors/channel", "actors/internal/hbaseclient", "actors/internal/hbaseclient/hbasetest"},
 	{"actors/source/api", "actors/sink/api", "actors/internal/otlp"},
-	{"actors/internal/deadletter", "actors/source/interceptor/internal/eventtime", "actors/source/interceptor/internal/reject"},
+	{"actors/internal/deadletter", "actors/internal/eventtime", "actors/source/interceptor/internal/reject"},
 	{"actors/source/interceptor/internal/expression", "actors/source/interceptor/internal/jsonheaders", "actors/source/interceptor/internal/redaction"},
 	{"actors/source/interceptor", "actors/channel/channeltest"},
 	{"actors/source/internal/batching", "actors/source/internal/fileio", "actors/source/internal/hadoopfile", "actors/source/internal/wait"},

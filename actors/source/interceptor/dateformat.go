@@ -30,6 +30,8 @@ type datePart struct {
 	count  int
 	text   string
 	joined bool // digits follow at once: no more than count belong to this one
+	// fraction makes S a fraction of a second, also for SimpleDateFormat.
+	fraction bool
 }
 
 const jodaLetters = "GCYyxwDdMeEaKhHkmsSzZ"
@@ -158,7 +160,7 @@ func (p *datePart) append(dst []byte, t time.Time, d Dialect) []byte {
 	case 'a':
 		return append(dst, "AMPM"[t.Hour()/12*2:][:2]...)
 	case 'S':
-		if d == SimpleDate {
+		if d == SimpleDate && !p.fraction {
 			return pad(dst, t.Nanosecond()/1e6, p.count)
 		}
 		return appendFraction(dst, t.Nanosecond(), p.count)

@@ -18,8 +18,8 @@ func (f *DateFormat) Parse(text string) (time.Time, error) {
 	if !ok || f.dialect == Joda && n != len(text) {
 		return time.Time{}, fmt.Errorf("%q %w %s", text, ErrDate, f.pattern)
 	}
-	t, ok := d.time(f)
-	if !ok {
+	t, exact := d.time(f)
+	if !exact && f.dialect == Joda { // to SimpleDateFormat, 25:00 is 1:00 of the next day
 		return time.Time{}, fmt.Errorf("%q %w %s: date or time is out of range", text, ErrDate, f.pattern)
 	}
 	return t, nil
@@ -169,16 +169,16 @@ func twoDigitYear(n int) int {
 }
 
 // readFraction reads digits after the second: a fraction for Joda, a number of
-// milliseconds for SimpleDateFormat.
+// milliseconds for SimpleDateFormat. More than three are always a fraction: Java
+// would add up to 12 days.
 func (p *datePart) readFraction(d *date, s string, dialect Dialect) (string, bool) {
 	most := 9
 	if p.joined {
 		most = p.count
 	}
 	n, digits, rest := readNumber(s, most, dialect)
-	if dialect == SimpleDate {
-		d.seconds += n / 1000
-		d.nanos = n % 1000 * 1e6
+	if dialect == SimpleDate && !p.fraction && digits <= 3 {
+		d.nanos = n * 1e6
 		return rest, digits > 0
 	}
 	d.nanos = n
@@ -274,7 +274,7 @@ func twoDigits(s string) (n int, rest string, ok bool) {
 	return int(s[0]-'0')*10 + int(s[1]-'0'), s[2:], true
 }
 
-// time is the instant that d names, if there is one.
+// time is the instant that d names, and whether all its parts are within their ranges.
 func (d *date) time(f *DateFormat) (time.Time, bool) {
 	year, month, day := d.year, d.month, d.day
 	if year < 0 {
@@ -301,10 +301,7 @@ func (d *date) time(f *DateFormat) (time.Time, bool) {
 	}
 	t := time.Date(year, time.Month(month), day, hour, d.minute, d.seconds, d.nanos, zone)
 	shift := -time.Duration(d.offset) * time.Second
-	if f.dialect == SimpleDate {
-		return t.Add(shift), true // lenient: 25:00 is 1:00 of the next day
-	}
-	exact := d.minute < 60 && d.seconds < 60 && month >= 1 && month <= 12 &&
+	exact := hour < 24 && d.minute < 60 && d.seconds < 60 && (f.dialect == Joda || d.month < 0 || int(t.Month()) == d.month) && month >= 1 && month <= 12 &&
 		(d.yearDay >= 0 && d.yearDay <= 366 && t.Year() == year || d.yearDay < 0 && t.Day() == day && int(t.Month()) == month)
 	return t.Add(shift), exact
 }

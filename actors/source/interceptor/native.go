@@ -3,7 +3,7 @@ package interceptor
 import (
 	"time"
 
-	"github.com/sluicehq/sluice/actors/source/interceptor/internal/eventtime"
+	"github.com/sluicehq/sluice/actors/internal/eventtime"
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/expression"
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/jsonheaders"
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/redaction"
@@ -25,5 +25,5 @@ func newRedact(s topologies.Settings, env Env) (Interceptor, error) {
 }
 
 func simpleDateFormat(pattern string, zone *time.Location) (eventtime.Pattern, error) {
-	return ParseDateFormat(pattern, SimpleDate, zone)
+	return newStrictDate(pattern, zone)
 }

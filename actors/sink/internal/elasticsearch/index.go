@@ -9,6 +9,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/sluicehq/sluice/actors/internal/eventtime"
 	"github.com/sluicehq/sluice/actors/sink/internal/escape"
 	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -37,12 +38,7 @@ func eventTime(s *record.Slab, i int) (at time.Time, stamped bool) {
 		if len(text) == 0 {
 			continue
 		}
-		ms, ok := escape.ParseMillis(text)
-		if !ok {
-			t, err := time.Parse(time.RFC3339, string(text))
-			ms, ok = t.UnixMilli(), err == nil
-		}
-		if ok && ms >= 0 && ms <= lastMilli {
+		if ms, ok := eventtime.Header(text, time.Local); ok && ms >= 0 && ms <= lastMilli {
 			return time.UnixMilli(ms), true
 		}
 	}

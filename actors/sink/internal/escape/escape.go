@@ -8,11 +8,15 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/internal/eventtime"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // TimestampHeader holds when an event happened, in ms since the epoch.
 const TimestampHeader = "timestamp"
+
+// millisDigits is the length of such a time between 2001 and 2286.
+const millisDigits = 13
 
 // EscapeOptions say how the escapes of a path are read.
 type EscapeOptions struct {
@@ -26,6 +30,8 @@ type EscapeOptions struct {
 	Clean bool
 	// AllowSlash lets a cleaned value still name folders below.
 	AllowSlash bool
+	// Hive escapes a cleaned value in a folder NAME=VALUE as Hive does.
+	Hive bool
 	// hostName answers for %[localhost], %[ip] and %[fqdn]; nil: ask the system.
 	hostName func(which string) (string, error)
 }
@@ -68,6 +74,8 @@ type escapePiece struct {
 	// The place of a fixed piece in escaper.text.
 	start, end int
 	header     string // of headerPiece
+	// partition says that the header is in the value of a Hive-style folder; whole, that it is all of it.
+	partition, whole bool
 }
 
 type pieceKind uint8
@@ -107,6 +115,9 @@ func NewEscaper(pattern string, o EscapeOptions) (*Escaper, error) {
 	}
 	e.step = min(e.step, 24*60*60)
 	e.fill = o.Clean && e.climbsWhenEmpty()
+	if o.Hive {
+		e.findPartitions()
+	}
 	return e, nil
 }
 
@@ -236,7 +247,11 @@ func (e *Escaper) Expand(dst []byte, s *record.Slab, i int, now time.Time) ([]by
 			dst = append(dst, e.text[piece.start:piece.end]...)
 		case headerPiece:
 			value, _ := s.Header(i, piece.header)
-			dst = e.appendHeader(dst, value, len(dst) == start)
+			if piece.partition {
+				dst = e.appendPartition(dst, value, piece.whole)
+			} else {
+				dst = e.appendHeader(dst, value, len(dst) == start)
+			}
 		case stampPiece:
 			dst = e.appendStamp(dst, s, i, ms)
 		}
@@ -260,6 +275,9 @@ func (e *Escaper) appendStamp(dst []byte, s *record.Slab, i int, ms int64) []byt
 		return strconv.AppendInt(dst, ms, 10)
 	}
 	value, _ := s.Header(i, TimestampHeader)
+	if written, ok := ParseMillis(value); !ok || written != ms { // it is in another form
+		return strconv.AppendInt(dst, ms, 10)
+	}
 	return append(dst, value...)
 }
 
@@ -272,6 +290,9 @@ func (e *Escaper) timeOf(s *record.Slab, i int, now time.Time) (int64, error) {
 		return 0, &TimestampError{escape: e.timed, missing: true}
 	}
 	ms, ok := ParseMillis(value)
+	if !e.Compat && (!ok || len(value) != millisDigits) {
+		ms, ok = eventtime.Header(value, e.Location)
+	}
 	if !ok {
 		return 0, &TimestampError{escape: e.timed, value: string(value)}
 	}

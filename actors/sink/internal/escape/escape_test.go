@@ -72,7 +72,7 @@ func TestATimeEscapeWithoutATimestampIsAnErrorOfItsOwn(t *testing.T) {
 }
 
 func TestATimestampThatIsNoNumberIsAnError(t *testing.T) {
-	for _, text := range []string{"", "-", "12x", " 1", "9223372036854775808", "-9223372036854775809", "1e3", "99999999999999999999999"} {
+	for _, text := range []string{"", "-", "12x", " 1", "9223372036854775807", "9223372036854775808", "-9223372036854775809", "1e3", "99999999999999999999999"} {
 		e, _ := NewEscaper("%Y", EscapeOptions{})
 		_, err := e.Expand(nil, fixture.OneRecord(t, "timestamp", text), 0, time.Now())
 		var bad *TimestampError
@@ -80,7 +80,7 @@ func TestATimestampThatIsNoNumberIsAnError(t *testing.T) {
 			t.Errorf("timestamp %q: got %v, want a timestampError", text, err)
 		}
 	}
-	for text, want := range map[string]string{"+0": "1970", "-1": "1969", "9223372036854775807": "292278994", "0000000000000000000000": "1970"} {
+	for text, want := range map[string]string{"+0": "1970", "-1": "1969", "0000000000000000000000": "1970"} {
 		e, _ := NewEscaper("%Y", EscapeOptions{Location: time.UTC})
 		got, err := e.Expand(nil, fixture.OneRecord(t, "timestamp", text), 0, time.Now())
 		if err != nil || string(got) != want {

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math"
 	"time"
+
+	"github.com/sluicehq/sluice/actors/internal/eventtime"
 )
 
 const day = 24 * time.Hour
@@ -38,12 +40,8 @@ var clocks = map[string]*clock{
 
 // parse returns the count of units that text stands for. Finer digits are dropped.
 func (c *clock) parse(text []byte) (int64, error) {
-	value := string(text)
-	if at := len(layoutDate); len(value) > at && value[at] == ' ' { // as SQL writes it
-		value = value[:at] + "T" + value[at+1:]
-	}
-	t, err := time.Parse(c.layout, value)
-	if err != nil {
+	t, ok := c.read(string(text))
+	if !ok {
 		example := time.Date(2026, 1, 31, 23, 59, 59, 0, time.UTC).Format(c.layout)
 		return 0, fmt.Errorf("want a number or a time such as %q, got %s", example, quote(text))
 	}
@@ -57,6 +55,27 @@ func (c *clock) parse(text []byte) (int64, error) {
 		return 0, fmt.Errorf("%s is outside the years 1677 to 2262, which nanoseconds can hold", quote(text))
 	}
 	return t.Unix()*int64(time.Second/c.unit) + int64(t.Nanosecond())/int64(c.unit), nil
+}
+
+// noZone marks a time whose text has no offset.
+var noZone = time.FixedZone("none", 0)
+
+// read takes an offset where the type is an instant, and nowhere else.
+func (c *clock) read(text string) (time.Time, bool) {
+	if c.layout == layoutTime {
+		t, err := time.Parse(layoutTime, text)
+		return t, err == nil
+	}
+	t, ok := eventtime.ISO(text, noZone)
+	return t, ok && (t.Location() != noZone) == (c.layout == layoutInstant) && (len(text) <= len(layoutDate)) == (c.layout == layoutDate)
+}
+
+// checkUnit refuses a number in JSON that would be stored as a wrong time.
+func (c *clock) checkUnit(count int64) error {
+	if c != nil && c.layout != layoutDate && c.layout != layoutTime && eventtime.WrongUnit(count, c.unit) {
+		return fmt.Errorf("%d does not look like a count of %v since 1970: check its unit, or write the time as a string", count, c.unit)
+	}
+	return nil
 }
 
 // check refuses a count that a reader would fail on.

@@ -159,7 +159,7 @@ func appendNumber(dst []byte, n *node, number []byte) ([]byte, error) {
 		if !ok {
 			return dst, mismatch(n, number)
 		}
-		return binary.AppendVarint(dst, v), nil
+		return binary.AppendVarint(dst, v), n.clock.checkUnit(v)
 	case n.kind == kindFloat:
 		if v, err := strconv.ParseFloat(string(number), 32); err == nil {
 			return binary.LittleEndian.AppendUint32(dst, math.Float32bits(float32(v))), nil

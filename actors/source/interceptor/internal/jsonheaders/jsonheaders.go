@@ -8,8 +8,8 @@ import (
 	"strings"
 	"unsafe"
 
+	"github.com/sluicehq/sluice/actors/internal/eventtime"
 	"github.com/sluicehq/sluice/actors/internal/jsonscan"
-	"github.com/sluicehq/sluice/actors/source/interceptor/internal/eventtime"
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/reject"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"

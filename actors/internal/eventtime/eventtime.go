@@ -75,8 +75,11 @@ func (f *Format) Parse(text string) (t time.Time, ok bool) {
 	case f.unit != 0:
 		t, ok = parseEpoch(text, f.unit)
 	default:
-		if t, ok = parseISO(text, f.zone); !ok && f.auto {
+		if extended, compact := expand(text); compact {
+			t, ok = parseISO(extended, f.zone)
+		} else if t, ok = parseISO(text, f.zone); !ok && f.auto {
 			t, ok = parseEpoch(text, 0)
+			ok = ok && t.Unix() < 1e10 // after 2286: not a count at all
 		}
 	}
 	return t, ok && earliest <= t.Unix() && t.Unix() <= latest
@@ -104,7 +107,7 @@ func (f *Format) Append(dst []byte, t time.Time) ([]byte, bool) {
 // the year 5138, which is right for all times since March 1973.
 func parseEpoch(text string, unit time.Duration) (time.Time, bool) {
 	whole, billionths, ok := parseDecimal(text)
-	if !ok {
+	if !ok || unit != 0 && WrongUnit(whole, unit) {
 		return time.Time{}, false
 	}
 	if unit == 0 {
