@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 	"unicode"
 
@@ -58,21 +59,27 @@ type result struct {
 }
 
 // serverSide are reasons of status 400 that lie in the cluster's state, not in the document.
-var serverSide = []string{"shards open", "no write index", "pipeline with id", "no ingest nodes"}
+var serverSide = []string{"shards open", "no ingest nodes"}
 
-// state classifies a result. Only what is wrong with the document itself is rejected:
-// everything else can be repaired on the server while the channel holds the events.
+// state classifies a result. What lies neither in the document nor in its index is pending:
+// it can be repaired on the server while the channel holds the events.
 func (r result) state(create bool) itemState {
 	switch {
 	case r.Status/100 == 2, r.Status == http.StatusConflict && create:
 		return accepted
 	case r.Status == http.StatusRequestEntityTooLarge:
 		return rejected
+	case r.Status == http.StatusTooManyRequests:
+		return pending
+	case r.Error.isIndexState(), r.Error.Type == "index_not_found_exception",
+		r.Status == http.StatusForbidden && r.Error.Type == "security_exception",
+		r.Error.Type == "illegal_argument_exception" && strings.Contains(r.Error.Reason, "pipeline with id"):
+		return refused
 	case r.Status != http.StatusBadRequest:
 		return pending
 	}
 	switch r.Error.Type {
-	case "index_closed_exception", "cluster_block_exception", "validation_exception":
+	case "cluster_block_exception", "validation_exception":
 		return pending
 	case "illegal_argument_exception":
 		for _, reason := range serverSide {
@@ -104,6 +111,20 @@ type problem struct {
 	Cause        *problem `json:"caused_by"`
 	status       int
 }
+
+// isIndexState reports whether somebody has closed the index to writes. The blocks are 4 (closed),
+// 5 (read_only) and 8 (write); others are the cluster's, or end when there is disk space.
+func (p problem) isIndexState() bool {
+	switch p.Type {
+	case "cluster_block_exception":
+		return indexBlock.MatchString(p.Reason)
+	case "illegal_argument_exception":
+		return strings.Contains(p.Reason, "no write index")
+	}
+	return p.Type == "index_closed_exception"
+}
+
+var indexBlock = regexp.MustCompile(`FORBIDDEN/[458]/`)
 
 // reasonBytesMax bounds the server's text in an error or a dead letter.
 const reasonBytesMax = 1024

@@ -28,6 +28,7 @@ type sink struct {
 	// written holds the documents of a failed batch that the server did accept. The retry
 	// skips them, so an overloaded server sees less each time.
 	written map[docID]struct{}
+	samples []sample // of the indexes that headers have chosen; oldest first
 
 	items []item // of the batch being delivered
 	text  []byte // their indexes and documents
@@ -58,6 +59,7 @@ const (
 	pending  itemState = iota
 	accepted           // the server has it
 	rejected           // no retry can help: a dead letter
+	refused            // by its index: see settleRefusals
 )
 
 // New makes an elasticsearch sink. It opens no connection.
@@ -95,8 +97,9 @@ func (k *sink) Deliver(ctx context.Context, batch *api.Batch) error {
 		return err
 	}
 	k.prepare(batch)
-	err := k.send(ctx)
+	anyAccepted, err := k.send(ctx)
 	if err == nil {
+		k.settleRefusals(ctx, anyAccepted)
 		err = k.deferredError()
 	}
 	clear(k.written)
@@ -162,11 +165,11 @@ func (k *sink) render(it *item, n int) (code string, err error) {
 
 // send posts the pending items in requests of at most requestBytes. It stops after a
 // request of which the server has deferred an item.
-func (k *sink) send(ctx context.Context) error {
+func (k *sink) send(ctx context.Context) (anyAccepted bool, _ error) {
 	for from := 0; ; {
 		body, sent, next := k.request(from)
 		if len(sent) == 0 {
-			return nil
+			return anyAccepted, nil
 		}
 		results, err := k.client.bulk(ctx, body, len(sent))
 		switch tooLarge := hasStatus(err, http.StatusRequestEntityTooLarge); {
@@ -179,15 +182,17 @@ func (k *sink) send(ctx context.Context) error {
 			sent[0].problem = problem{Type: "too_large", Reason: fmt.Sprintf("the server refuses a request of %d bytes (HTTP 413); see its http.max_content_length", len(body))}
 		case err != nil:
 			k.env.Counters.ConnectionFailed.Add(1)
-			return err
+			return anyAccepted, err
 		case !k.create && slices.ContainsFunc(results, result.wantsCreate):
 			k.create = true
 			k.env.Log.Info("the index is a data stream; using opType create")
 			continue
 		default:
 			k.env.Counters.BytesWrote.Add(int64(len(body)))
-			if !k.settle(sent, results) {
-				return nil
+			all := k.settle(sent, results)
+			anyAccepted = anyAccepted || slices.ContainsFunc(sent, func(it *item) bool { return it.state == accepted })
+			if !all {
+				return anyAccepted, nil
 			}
 		}
 		from = next
@@ -220,9 +225,15 @@ func (k *sink) request(from int) (body []byte, sent []*item, next int) {
 // settle applies the server's answers, and reports whether none of the items needs a retry.
 func (k *sink) settle(sent []*item, results []result) bool {
 	all := true
+	var last *item
 	for n, it := range sent {
 		it.state, it.problem = results[n].state(k.create), results[n].problem()
-		all = all && it.state != pending
+		if all = all && it.state != pending; it.state == accepted {
+			last = it
+		}
+	}
+	if last != nil {
+		k.remember(last)
 	}
 	return all
 }

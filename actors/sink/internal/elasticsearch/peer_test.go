@@ -173,6 +173,16 @@ func (s *server) tryFaults() {
 	k.mustNotVerify("is closed")
 	s.do("POST", "/"+index+"/_open", "")
 
+	daily := newSink(t, s.url, s.trust, s.admin, props{"indexName": index})
+	late := eventOf(t, "late", "timestamp", "1577934245000")
+	daily.mustDeliver(late)
+	s.do("PUT", "/"+index+"-2020-01-02/_settings", `{"index.blocks.write":true}`)
+	daily.mustDeliver(late)
+	mustContain(t, daily.dead, "late: cluster_block_exception")
+	s.mustCount(index+"-*", 1) // the probe is no document
+	s.do("PUT", "/"+index+"-*/_settings", `{"index.blocks.write":true}`)
+	daily.mustFail(late, "remove the block")
+
 	other, _ := s.sink()
 	setting("cluster.max_shards_per_node", "1")
 	other.mustFail(batch, "shards open")
