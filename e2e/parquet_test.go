@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"bytes"
+	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -37,9 +38,10 @@ a.sinks.CODEC.serializer.schemaFile = testdata/parquet/all.avsc
 a.sinks.CODEC.serializer.compression = CODEC
 `
 
-func TestDuckDBAndPyarrowReadEveryParquetRowOnceAfterKills(t *testing.T) {
+func TestDuckDBPyarrowAndJavaReadEveryParquetRowOnceAfterKills(t *testing.T) {
 	tier.Full(t)
 	peers.Home(t, "parquet-readers")
+	peers.Home(t, "parquet-java")
 	t.Run("local", func(t *testing.T) {
 		dir := workDir(t)
 		testParquet(t, dir, "file://"+dir+"/out", nil, func(string) {})
@@ -79,5 +81,16 @@ func testParquet(t *testing.T, dir, store string, env []string, download func(to
 	for _, sink := range sinks {
 		mustHaveNoRowFiles(t, filepath.Join(dir, "out", sink))
 		t.Logf("%s", python("check", strconv.Itoa(rows), filepath.Join(dir, "out", sink)))
+
+		var stderr bytes.Buffer
+		java := exec.Command("java", "-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", peers.Home(t, "parquet-java")+"/jars/*",
+			"testdata/parquet/JavaRows.java", filepath.Join(dir, "out", sink))
+		java.Stderr = &stderr
+		out, err := java.Output()
+		printed := filepath.Join(dir, sink+".jsonl")
+		if err = errors.Join(err, os.WriteFile(printed, out, 0o600)); err != nil {
+			t.Fatalf("parquet-java: %v\n%s", err, &stderr)
+		}
+		python("java", strconv.Itoa(rows), printed)
 	}
 }

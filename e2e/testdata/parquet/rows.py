@@ -2,6 +2,7 @@
 
 rows.py print COUNT       prints them as JSON lines
 rows.py check COUNT DIR   reads DIR with pyarrow and DuckDB, and expects each row once
+rows.py java COUNT FILE   expects the same of the output of JavaRows.java
 """
 import base64, datetime as dt, decimal, glob, json, sys
 
@@ -71,7 +72,25 @@ def check(count, folder):
     print(len(files), "files,", sum(f.num_row_groups for f in files), "row groups,", {f.row_group(0).column(0).compression for f in files})
 
 
-if sys.argv[1] == "check":
+def stored(name, v):
+    """The value without its logical type."""
+    if isinstance(v, decimal.Decimal):
+        n = int(v.scaleb(-v.as_tuple().exponent))
+        return text(n.to_bytes(16, "big", signed=True)) if name == "d38" else n
+    if isinstance(v, dt.time):
+        v = dt.datetime.combine(dt.date(1970, 1, 1), v)
+    if isinstance(v, dt.datetime):
+        micros = (v - dt.datetime(1970, 1, 1, tzinfo=v.tzinfo and dt.timezone.utc)) // dt.timedelta(microseconds=1)
+        return micros * 1000 if name == "ns" else micros if name in ("us", "closes") else micros // 1000
+    if isinstance(v, dt.date):
+        return (v - dt.date(1970, 1, 1)).days
+    return text(v) if isinstance(v, bytes) else v
+
+
+if sys.argv[1] == "java":
+    rows = sorted(map(json.loads, open(sys.argv[3], "rb")), key=lambda r: r["id"])
+    compare("parquet-java", [""], "", rows, [{k: stored(k, v) for k, v in row(i).items()} for i in range(int(sys.argv[2]))])
+elif sys.argv[1] == "check":
     check(int(sys.argv[2]), sys.argv[3])
 else:
     for i in range(int(sys.argv[2])):
