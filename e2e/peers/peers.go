@@ -42,7 +42,7 @@ func Home(t testing.TB, name string) string {
 func Start(t testing.TB, name string, env ...string) *Peer {
 	t.Helper()
 	p := &Peer{Name: name, Home: Home(t, name), script: findScript(t)}
-	p.Dir = os.Getenv("SLUICE_PEER_" + strings.ToUpper(strings.ReplaceAll(name, "-", "_")))
+	p.Dir = os.Getenv("SLUICE_PEER_" + strings.ToUpper(strings.NewReplacer("-", "_", ".", "_").Replace(name)))
 	if p.Dir == "" {
 		p.run(t, env)
 	}

@@ -8,8 +8,8 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/servertext"
 )
 
-// Errors that callers can test for with errors.Is, beside fs.ErrNotExist, fs.ErrExist
-// and fs.ErrPermission.
+// Errors that callers can test for with errors.Is, beside fs.ErrNotExist, fs.ErrExist,
+// fs.ErrPermission and fs.ErrInvalid.
 var (
 	ErrNoNameNode   = errors.New("no NameNode is available")
 	ErrSafeMode     = errors.New("the NameNode is in safe mode")
@@ -36,7 +36,7 @@ func (e *RemoteError) Error() string {
 		return "the NameNode requires Kerberos; set hdfs.kerberosPrincipal and hdfs.kerberosKeytab, and put the cluster's XML files into HADOOP_CONF_DIR"
 	}
 	switch cause := e.Unwrap(); cause {
-	case nil, fs.ErrNotExist, fs.ErrExist, fs.ErrPermission:
+	case nil, fs.ErrNotExist, fs.ErrExist, fs.ErrPermission, fs.ErrInvalid:
 		return e.Message + " (" + e.Class + ")"
 	case ErrEncrypted:
 		return cause.Error()
@@ -54,6 +54,8 @@ func (e *RemoteError) Unwrap() error {
 		return fs.ErrExist
 	case "AccessControlException", "AuthorizationException":
 		return fs.ErrPermission
+	case "InvalidPathException", "ParentNotDirectoryException":
+		return fs.ErrInvalid
 	case "SafeModeException":
 		return ErrSafeMode
 	case "NSQuotaExceededException", "DSQuotaExceededException", "QuotaByStorageTypeExceededException",
@@ -62,6 +64,9 @@ func (e *RemoteError) Unwrap() error {
 	case "UnknownCryptoProtocolVersionException":
 		return ErrEncrypted
 	case "LeaseExpiredException":
+		if strings.Contains(e.Message, "File does not exist") { // Hadoop 2
+			return fs.ErrNotExist
+		}
 		return errLeaseLost
 	case "RetriableException":
 		if strings.Contains(e.Message, "safe mode") {

@@ -93,9 +93,13 @@ func (c *Client) RecoverLease(ctx context.Context, name string) error {
 	}
 }
 
-// Truncate shortens a closed file, and waits until the DataNodes have done so.
+// Truncate shortens a closed file, and waits until the DataNodes have done so. Before
+// Hadoop 2.7 the file gets a new ID, or is removed if size is 0.
 func (c *Client) Truncate(ctx context.Context, name string, size int64) error {
 	reply, err := c.truncate(ctx, name, size)
+	if noSuchMethod(err) {
+		return c.truncateByCopy(ctx, name, size)
+	}
 	if err != nil || reply.Bool(1) {
 		return err
 	}
@@ -150,14 +154,22 @@ const (
 // asking for an impossible length reveals the holder and cannot change the data.
 func (c *Client) HolderOf(ctx context.Context, name string) (Holder, error) {
 	_, err := c.truncate(ctx, name, math.MaxInt64)
+	if noSuchMethod(err) {
+		return c.holderByCreate(ctx, name)
+	}
+	return holderIn(err)
+}
+
+// holderIn reads the refusal of a call that needs the lease.
+func holderIn(err error) (Holder, error) {
 	switch remote := thrown(err); {
-	case remote.Class == "HadoopIllegalArgumentException", remote.Class == "RecoveryInProgressException":
+	case remote.Class == "HadoopIllegalArgumentException", remote.Class == "FileAlreadyExistsException", remote.Class == "RecoveryInProgressException":
 		return Nobody, nil
 	case remote.Class != "AlreadyBeingCreatedException":
 		return OtherProgram, fmt.Errorf("find the lease holder: %w", err)
-	case strings.Contains(remote.Message, "already the current lease holder"):
+	case strings.Contains(remote.Message, "already the current lease holder"), strings.Contains(remote.Message, "trying to recreate file"):
 		return ThisClient, nil
-	case strings.Contains(remote.Message, "owned by "+holderPrefix):
+	case strings.Contains(remote.Message, "owned by "+holderPrefix), strings.Contains(remote.Message, "being created by ["+holderPrefix):
 		return OtherSluice, nil
 	}
 	return OtherProgram, nil

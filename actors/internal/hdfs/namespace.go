@@ -3,6 +3,7 @@ package hdfs
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io/fs"
 	"path"
 	"time"
@@ -121,7 +122,7 @@ func (c *Client) CheckWritable(ctx context.Context, dir string) error {
 	case err != nil:
 		return err
 	case info.Type != fs.ModeDir:
-		return pathError("write to", dir, errors.New("not a directory"))
+		return pathError("write to", dir, fmt.Errorf("%w: not a directory", fs.ErrInvalid))
 	case info.Encrypted:
 		return pathError("write to", dir, ErrEncrypted)
 	}

@@ -90,7 +90,21 @@ func (b *backend) isFile(ctx context.Context, name string, rec file.Record) (boo
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
 	}
-	return err == nil && (knownByName(rec) || formatID(info.ID) == rec.ID), err
+	if err != nil || knownByName(rec) || formatID(info.ID) == rec.ID {
+		return err == nil, err
+	}
+	// Before Hadoop 2.7 a truncated file is a copy, which is known by its length and first bytes.
+	if name != inUsePath(rec) || info.Size != rec.Length || rec.Head.Len == 0 || int64(rec.Head.Len) > info.Size {
+		return false, nil
+	}
+	r, err := b.client.Open(ctx, name, 0)
+	if err != nil {
+		return false, err
+	}
+	defer func() { _ = r.Close() }()
+	first := make([]byte, rec.Head.Len)
+	_, err = io.ReadFull(r, first)
+	return err == nil && file.HeadOf(first) == rec.Head, err
 }
 
 // settle closes a file, whoever has it open, and truncates it to at most limit bytes.

@@ -84,10 +84,16 @@ func (s store) expect(t *testing.T, want map[string]string) {
 	}
 }
 
-func TestWithRealHDFS(t *testing.T) {
+func TestWithRealHDFS(t *testing.T) { testWithPeer(t, "hdfs", "SLUICE_PEER_HDFS") }
+
+func TestWithHadoopThatCannotTruncate(t *testing.T) {
+	testWithPeer(t, "hdfs-2.6", "SLUICE_PEER_HDFS_2_6")
+}
+
+func testWithPeer(t *testing.T, name, variable string) {
 	tier.Full(t)
-	peer := peers.Start(t, "hdfs")
-	t.Setenv("SLUICE_PEER_HDFS", peer.Dir) // for the suite's child processes
+	peer := peers.Start(t, name)
+	t.Setenv(variable, peer.Dir) // for the suite's child processes
 	cluster := hdfstest.Connect(t, peer, peer.Values)
 	for _, test := range []struct {
 		name string
@@ -95,6 +101,8 @@ func TestWithRealHDFS(t *testing.T) {
 	}{
 		{"taken names are left alone", takenNames},
 		{"undone bytes are not published", undoneBytes},
+		{"a recovery can be repeated", repeatedRecovery},
+		{"refused folders are told from an outage", refusedFolders},
 		{"a quota fails the first write", quota},
 		{"a deleted file is noticed", deletedFile},
 		{"Verify leaves nothing behind", verify},
@@ -297,4 +305,43 @@ func orphans(t *testing.T, s store) {
 	s.expect(t, map[string]string{
 		"day/open": "was open", "closed": "was closed", "foreign.part": "not of this sink", "live.tmp": "being written still", "own.tmp": "ours",
 	})
+}
+
+func repeatedRecovery(t *testing.T, s store) {
+	killed := s.open(t)
+	rec, w := s.stage(t, killed, "a.tmp", "a", "committed\n")
+	rec.Head = file.HeadOf([]byte("committed\n"))
+	write(t, w, "not committed\n")
+	must(t, w.Sync(24))
+	killed.Close()
+	for _, dropped := range []int64{14, 0} {
+		got, err := s.open(t).Recover(rec)
+		if want := (file.Recovered{Path: "a.tmp", Size: 10, Dropped: dropped}); err != nil || got != want {
+			t.Fatalf("Recover = %+v, %v; want %+v", got, err, want)
+		}
+	}
+	must(t, s.open(t).Publish(rec))
+	s.expect(t, map[string]string{"a": "committed\n"})
+}
+
+func refusedFolders(t *testing.T, s store) {
+	must(t, s.client.MkdirAll(t.Context(), s.dir+"/closed"))
+	_, w := s.stage(t, s.open(t), "file", "file", "")
+	must(t, w.Close())
+	at := s.locate(file.Location{Dir: s.dir, Log: slog.New(slog.DiscardHandler)})
+	at.Auth.User = "alice"
+	b, err := hdfs.Open(at)
+	must(t, err)
+	defer b.Close()
+	screener, names := b.(interface {
+		Screen(context.Context, []string) ([]error, error)
+	}), []string{"closed/x/f", "file/f", "file/x/f", "a:b/f"}
+	if _, err := screener.Screen(t.Context(), names); !errors.Is(err, fs.ErrPermission) {
+		t.Errorf("a user who may write nowhere: got %v, want an outage", err)
+	}
+	s.Hadoop(t, "dfs", "-chown", "alice", s.dir)
+	got, err := screener.Screen(t.Context(), names)
+	if err != nil || slices.Index(got, nil) != 3 {
+		t.Errorf("Screen = %v, %v; want all refused but the last", got, err)
+	}
 }

@@ -71,22 +71,24 @@ func (b *backend) CreateWindow() time.Duration { return 30 * time.Second }
 func (b *backend) SyncNames() error { return nil }
 
 func (b *backend) Check() error {
-	dir, err := b.nearestDir(b.ctx)
+	dir, err := b.nearestDir(b.ctx, b.Dir)
 	if err != nil {
 		return err
 	}
 	return b.client.CheckAccess(b.ctx, dir)
 }
 
-// nearestDir is Dir, or the directory in which it would be created.
-func (b *backend) nearestDir(ctx context.Context) (string, error) {
-	for dir := b.Dir; ; dir = path.Dir(dir) {
+var errNotDir = errors.New("is not a directory")
+
+// nearestDir is dir, or the directory in which it would be created.
+func (b *backend) nearestDir(ctx context.Context, dir string) (string, error) {
+	for ; ; dir = path.Dir(dir) {
 		status, err := b.client.Stat(ctx, dir)
 		switch {
 		case errors.Is(err, fs.ErrNotExist) && dir != "/":
 			continue
 		case err == nil && !status.IsDir():
-			err = fmt.Errorf("%s%s is not a directory", b.Store(), dir)
+			err = fmt.Errorf("%s%s %w", b.Store(), dir, errNotDir)
 		}
 		return dir, err
 	}
@@ -94,7 +96,7 @@ func (b *backend) nearestDir(ctx context.Context) (string, error) {
 
 // Verify implements file.Verifier. It writes a hidden file through a DataNode and removes it.
 func (b *backend) Verify(ctx context.Context) error {
-	dir, err := b.nearestDir(ctx)
+	dir, err := b.nearestDir(ctx, b.Dir)
 	if err != nil {
 		return err
 	}
