@@ -113,6 +113,7 @@ func (h *hdfsSettings) compile(s topologies.Settings) {
 	late := h.escapes
 	late.UseLocalTime = true
 	compile := func(property, pattern string, o escape.EscapeOptions) *escape.Escaper {
+		o.Hive = property == "hdfs.path" && !o.Compat
 		e, err := escape.NewEscaper(pattern, o)
 		if err != nil {
 			s.Fail(property, err.Error())
