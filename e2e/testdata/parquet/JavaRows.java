@@ -20,7 +20,7 @@ public class JavaRows {
         var json = new ObjectMapper();
         var conf = new Configuration();
         conf.setBoolean("parquet.avro.add-list-element-records", false);
-        for (Path file : Files.walk(Path.of(args[0])).filter(Files::isRegularFile).toList()) {
+        for (Path file : Files.walk(Path.of(args[0])).filter(f -> f.toString().endsWith(".parquet")).toList()) {
             try (var rows = AvroParquetReader.<GenericRecord>builder(new LocalInputFile(file))
                     .withDataModel(GenericData.get()).withConf(conf).usePageChecksumVerification().build()) {
                 for (GenericRecord row; (row = rows.read()) != null; ) {

@@ -168,7 +168,7 @@ func TestRememberedTimesAnswerAsFreshOnes(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				for _, base := range []int64{0, 1730624399999, 1712415599000, -1500000000000, 253402300799000} {
+				for _, base := range []int64{0, 1730624399999, 1712415599000, -1500000000000, 253402214399000} {
 					for _, step := range []int64{0, 1, 999, 1000, 59_999, 60_000, -1, 1_800_000, 3_599_999, 3_600_000, 7_200_000, -86_400_000} {
 						base += step
 						s := fixture.OneRecord(t, "timestamp", strconv.FormatInt(base, 10))

@@ -2,6 +2,7 @@ package file
 
 import (
 	"context"
+	"strings"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -44,6 +45,11 @@ func (h *hdfs) screen(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	for b, i := range index {
+		if refusals[i] != nil && h.takesAllNewEvents(b) {
+			return refusals[i]
+		}
+	}
 	for _, f := range fresh {
 		if f.refusal = refusals[index[f.bucket]]; f.refusal == nil {
 			continue
@@ -53,6 +59,15 @@ func (h *hdfs) screen(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// takesAllNewEvents reports whether only the time chooses folders, and b's is that of the present.
+// Its refusal is an outage: no other events would flow.
+func (h *hdfs) takesAllNewEvents(b *bucket) bool {
+	if strings.Contains(h.below+h.filePrefix, "%{") {
+		return false
+	}
+	return h.expand(h.latePath, h.latePrefix, nil, 0, h.wall) == nil && strings.HasPrefix(string(h.key), b.folder+"\x00")
 }
 
 // deadLetterRefused sets aside the records of the files that screen has cancelled.

@@ -618,7 +618,10 @@ func TestHDFSHeadersCannotLeadOutOfThePath(t *testing.T) {
 		dir := filepath.Join(parent, "below")
 		texts := hdfsTexts(dir+"/%{h}", "DataStream", "", "", "")
 		texts["hdfs.filePrefix"], texts["pathHeaderAllowSlash"] = "%{p}", slash
-		s := hdfsSink(t, w.env(true), texts)
+		var reasons string
+		env := w.env(true)
+		env.DeadLetter = func(_ *record.Slab, _ int, _, reason string) { reasons += reason }
+		s := hdfsSink(t, env, texts)
 		evil := []string{"../../up", "/etc", "..", "a/../../..", "\x00", strings.Repeat("x/", 3000), "."}
 		for _, h := range evil {
 			for _, p := range evil {
@@ -639,8 +642,8 @@ func TestHDFSHeadersCannotLeadOutOfThePath(t *testing.T) {
 		slab.Append([]byte("x"))
 		slab.SetCommon("h", []byte("link"))
 		err := s.Deliver(t.Context(), &sink.Batch{Views: []record.View{slab.View()}})
-		if err == nil || !strings.Contains(err.Error(), "link is a symbolic link that points outside "+dir+" and is not followed") {
-			t.Fatalf("slash %s: behind a symbolic link that leads out of the path: %v", slash, err)
+		if err != nil || !strings.Contains(reasons, "link is a symbolic link that points outside "+dir+" and is not followed") {
+			t.Fatalf("slash %s: behind a symbolic link that leads out of the path: %v, dead letters: %s", slash, err, reasons)
 		}
 	}
 }

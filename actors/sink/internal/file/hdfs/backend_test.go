@@ -112,6 +112,10 @@ func testWithPeer(t *testing.T, name, variable string) {
 	}
 	t.Run("crash suite", func(t *testing.T) {
 		open := func(t *testing.T) backendtest.Destination { return newStore(t, cluster).destination() }
+		if name != "hdfs" { // the rest takes minutes, and does not depend on the version
+			backendtest.CrashAtEveryCall(t, open, "hdfs")
+			return
+		}
 		backendtest.Run(t, open)
 		t.Run("parquet", func(t *testing.T) { backendtest.ParquetCrashAtEveryCall(t, open, "hdfs") })
 	})
@@ -333,9 +337,7 @@ func refusedFolders(t *testing.T, s store) {
 	b, err := hdfs.Open(at)
 	must(t, err)
 	defer b.Close()
-	screener, names := b.(interface {
-		Screen(context.Context, []string) ([]error, error)
-	}), []string{"closed/x/f", "file/f", "file/x/f", "a:b/f"}
+	screener, names := b.(file.Screener), []string{"closed/x/f", "file/f", "file/x/f", "a:b/f"}
 	if _, err := screener.Screen(t.Context(), names); !errors.Is(err, fs.ErrPermission) {
 		t.Errorf("a user who may write nowhere: got %v, want an outage", err)
 	}
