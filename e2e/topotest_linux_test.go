@@ -20,7 +20,7 @@ a.sources.r.port = 5140
 a.sources.r.channels = c
 a.channels.c.type = memory
 a.channels.c.capacity = 10000
-a.sinks.k.type = null
+a.sinks.k.type = logger
 a.sinks.k.channel = c
 `
 

@@ -29,6 +29,13 @@ func runBehaviour(ctx context.Context, h *harness.Harness, test *testfile.Test, 
 	if result.Failures, err = compare(ctx, h, test); err != nil {
 		return err
 	}
+	discards, err := h.Discards(ctx)
+	if err != nil {
+		return err
+	}
+	for _, text := range discards { // or they would satisfy any events: []
+		result.Failures = append(result.Failures, report.Failure{File: test.Pos.File, Line: test.Pos.Line, Message: text, Fix: discardHint})
+	}
 	switch {
 	case len(result.Failures) > 0:
 		if result.Status = report.Failed; !settled {

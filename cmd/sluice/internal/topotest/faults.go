@@ -68,7 +68,14 @@ func runFaults(ctx context.Context, h *harness.Harness, test *testfile.Test, res
 	}
 	verdict.Judge(result, &r.history, observed, test.Guarantees, stuck)
 	result.Notes = append(result.Notes, r.missedAgents(steps)...)
-	return nil
+	if stuck != "" {
+		return nil
+	}
+	discards, err := r.Discards(ctx)
+	for _, text := range discards {
+		result.Notes = append(result.Notes, text+", which count as lost; "+discardHint)
+	}
+	return err
 }
 
 func (r *faultRun) route() *verdict.Route {

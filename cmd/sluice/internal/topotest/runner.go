@@ -111,6 +111,9 @@ func (r *runner) runTest(ctx context.Context, file *testfile.File, test *testfil
 }
 
 func (r *runner) execute(ctx context.Context, file *testfile.File, test *testfile.Test, result *report.Test, p *progress) (err error) {
+	if problems := vacuous(file, test); len(problems) > 0 {
+		return problems
+	}
 	janitor := []string{"test", "--" + janitorFlag, fmt.Sprintf("--keep=%t", r.keep)}
 	h, err := harness.New(janitor)
 	if err != nil {
@@ -135,9 +138,6 @@ func (r *runner) execute(ctx context.Context, file *testfile.File, test *testfil
 	}
 	if test.Load != nil {
 		return runFaults(ctx, h, test, result, p)
-	}
-	for _, output := range file.UncheckedTopics(test) {
-		result.Notes = append(result.Notes, fmt.Sprintf("line %d: the topology does not name %s; check its spelling, as events: [] holds for any unused topic", output.Pos.Line, output.At))
 	}
 	p.set("waiting for events")
 	return runBehaviour(ctx, h, test, result)

@@ -43,8 +43,14 @@ func (r *faultRun) trial(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if err := r.noneDiscarded(ctx); err != nil {
+		return err
+	}
 	r.history.Classes, err = verdict.Learn(r.history.Route, observed, events, classes, len(l.Arrives) > 0)
-	switch {
+	switch null := r.history.Route.NullSinks(); {
+	case len(null) > 0 && (errors.Is(err, verdict.ErrNothingArrives) || errors.Is(err, verdict.ErrMissed)):
+		return harness.Problems{{Pos: l.Pos, Message: fmt.Sprintf("%v; what null %s takes is not delivered", err, null[0]),
+			Hint: "test with the sink that production has, and a load that reaches it"}}
 	case errors.Is(err, verdict.ErrNothingArrives):
 		return harness.Problems{{Pos: l.Pos, Message: err.Error() + ": " + whereabouts(state, observed),
 			Hint: `give the load a "body" and "headers" like those of real events, with {{id}} in a part that the topology keeps`}}
@@ -57,6 +63,17 @@ func (r *faultRun) trial(ctx context.Context) error {
 	}
 	return nil
 }
+
+// noneDiscarded refuses a trial run in which discarded dead letters would pass for filtered events.
+func (r *faultRun) noneDiscarded(ctx context.Context) error {
+	discards, err := r.Discards(ctx)
+	if err != nil || len(discards) == 0 {
+		return err
+	}
+	return harness.Problems{{Pos: r.test.Load.Pos, Message: "even without faults, " + strings.Join(discards, "; "), Hint: discardHint}}
+}
+
+const discardHint = "raise deadLetter.maxBytes, or set deadLetter.whenFull = block"
 
 // sendTrial returns when the events have passed through the topology.
 func (r *faultRun) sendTrial(ctx context.Context, events []testfile.Event) (*harness.State, error) {

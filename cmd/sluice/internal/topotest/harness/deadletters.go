@@ -39,3 +39,19 @@ func (h *Harness) DeadLetters(ctx context.Context) (map[string][]admin.DeadLette
 	}
 	return letters, nil
 }
+
+// Discards says which full queues have discarded dead letters since their nodes started.
+func (h *Harness) Discards(ctx context.Context) (discards []string, err error) {
+	for _, n := range h.nodes {
+		all, err := n.client.DeadLetterQueues(ctx, n.Name)
+		if err != nil {
+			return nil, fmt.Errorf("list the dead letters of %s: %w", n.Name, err)
+		}
+		for _, queue := range all.Queues {
+			if queue.Discarded > 0 {
+				discards = append(discards, fmt.Sprintf("the full dead-letter queue %s discarded %d events", queue.Name, queue.Discarded))
+			}
+		}
+	}
+	return discards, nil
+}

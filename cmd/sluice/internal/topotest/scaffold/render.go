@@ -27,10 +27,20 @@ func (p *firstTest) notes() (notes []string) {
 	if others := p.graph.otherSources(p.entry); len(others) > 0 {
 		notes = append(notes, fmt.Sprintf("the tests send only to %s %s; copy them for %s", p.entry.key, p.entry.name, strings.Join(others, ", ")))
 	}
+	if p.onlyDiscarded() {
+		notes = append(notes, "there is no fault test: the events reach only null sinks, which deliver nothing")
+	}
 	if p.outcome.java {
 		notes = append(notes, "the events pass through Java classes; run the test with --allow-java and --classpath, and give it bodies that they accept")
 	}
 	return notes
+}
+
+// onlyDiscarded reports whether the event arrives at null sinks and nowhere else.
+func (p *firstTest) onlyDiscarded() bool {
+	return len(p.outcome.arrivals) > 0 && !slices.ContainsFunc(p.outcome.arrivals, func(a arrival) bool {
+		return len(a.sinks) == 0 || slices.ContainsFunc(a.sinks, func(c component) bool { return c.Kind.Name != "null" })
+	})
 }
 
 // page is a YAML text in the making.
@@ -66,6 +76,9 @@ func (p *firstTest) render(path, relative string) []byte {
 	w.line("")
 	w.line("tests:")
 	p.behaviourTest(&w)
+	if p.onlyDiscarded() {
+		return w.Bytes()
+	}
 	if len(p.outcome.arrivals) > 0 && len(p.outcome.arrivals[0].sinks) > 0 {
 		w.line("")
 		w.line("  # A fault test sends generated events while faults are injected, and counts what arrives.")

@@ -62,7 +62,8 @@ func TestEveryExampleGetsATestWhoseEventArrives(t *testing.T) {
 			t.Fatal(err)
 		}
 		f, result := initialize(t, e.Name(), string(text))
-		if len(f.Tests[0].Expect) == 0 || f.Tests[len(f.Tests)-1].Faults == nil || strings.Contains(strings.Join(result.Notes, ""), "made-up event") {
+		onlyNullSinks := e.Name() == "stress.conf" || e.Name() == "legacy-channels.conf" // no fault test could pass
+		if len(f.Tests[0].Expect) == 0 || (f.Tests[len(f.Tests)-1].Faults == nil) != onlyNullSinks || strings.Contains(strings.Join(result.Notes, ""), "made-up event") {
 			t.Errorf("%s: %q, %+v", e.Name(), result.Notes, f.Tests)
 		}
 	}

@@ -1,6 +1,7 @@
 package testfile
 
 import (
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -167,18 +168,47 @@ func (r *reader) topic(n *yaml.Node, arrives bool) Endpoint {
 	return Endpoint{Kind: Topic, Name: name}
 }
 
-// UncheckedTopics lists where test expects nothing at a topic that the topology does not name.
-// A header or an escape may choose such a topic, so it is no error; but a misspelt one passes too.
-func (f *File) UncheckedTopics(test *Test) []Output {
-	names := topicsOf(f.Topology).names
+// UnnamedTopics lists where test expects nothing at a topic that neither the topology nor an
+// event of the file names. A header or an escape may choose any topic, so a misspelt one would pass.
+func (f *File) UnnamedTopics(test *Test) []Output {
+	use := topicsOf(f.Topology)
+	names, values := use.names, []string{""}
+	for _, c := range components(f.Topology, kinds.Source) {
+		for name, v := range c.Settings.Values() {
+			if strings.HasSuffix(name, ".value") || strings.Contains(name, "headers.") {
+				values = append(values, v.Text)
+			}
+		}
+	}
+	for _, t := range f.Tests {
+		for _, o := range t.Expect {
+			if o.At.Kind == Topic && len(o.Events) > 0 {
+				names = append(names, o.At.Name)
+			}
+		}
+		for _, in := range t.Given {
+			for _, e := range in.Events {
+				values = slices.AppendSeq(values, maps.Values(e.Headers))
+			}
+		}
+	}
+	for _, v := range values {
+		names = append(names, v)
+		for _, pattern := range use.patterns {
+			names = append(names, headerEscape.ReplaceAllLiteralString(pattern, v))
+		}
+	}
 	return slices.DeleteFunc(slices.Clone(test.Expect), func(o Output) bool {
 		return o.At.Kind != Topic || len(o.Events) > 0 || slices.Contains(names, o.At.Name)
 	})
 }
 
+var headerEscape = regexp.MustCompile(`%\{[^}]*\}`)
+
 // topicUse is what a topology says about topics.
 type topicUse struct {
-	names []string // declared, read or written; sorted
+	names    []string // declared, read or written; sorted
+	patterns []string // the sinks' topics with escapes
 	// It may use other topics too: by a regular expression, by an escape in a sink's
 	// topic, or by a header that overrides a sink's topic.
 	readsPattern, writesPattern, writesByHeader bool
@@ -199,7 +229,7 @@ func topicsOf(t *topologies.Topology) topicUse {
 		case c.Kind.Category == kinds.Channel:
 			use.names = append(use.names, channelTopic(c))
 		case strings.Contains(s.String("kafka.topic"), "%"):
-			use.writesPattern = true
+			use.writesPattern, use.patterns = true, append(use.patterns, s.String("kafka.topic"))
 		default:
 			use.writesByHeader = use.writesByHeader || s.Bool("allowTopicOverride")
 			use.names = append(use.names, s.String("kafka.topic"))

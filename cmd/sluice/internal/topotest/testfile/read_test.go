@@ -198,13 +198,13 @@ func TestEachMistakeGetsOneError(t *testing.T) {
 	}
 }
 
-func TestExpectingNothingAtAnUnnamedTopicIsPointedOut(t *testing.T) {
+func TestExpectingNothingAtAnUnnamedTopicIsFound(t *testing.T) {
 	f := mustParse(t, `topology: kafka.conf
 tests:
   - name: a
-    given: [{source: log, events: [a]}]
-    expect: [{topic: orders, events: []}, {topic: audit, events: []}, {topic: billing, events: [a]}, {sink: files, events: []}]`)
-	if got := f.UncheckedTopics(&f.Tests[0]); len(got) != 1 || got[0].At.Name != "audit" {
+    given: [{source: log, events: [a, {body: b, headers: {topic: returns}}]}]
+    expect: [{topic: orders, events: []}, {topic: returns, events: []}, {topic: audit, events: []}, {topic: billing, events: [a]}, {sink: files, events: []}]`)
+	if got := f.UnnamedTopics(&f.Tests[0]); len(got) != 1 || got[0].At.Name != "audit" {
 		t.Errorf("got %+v, want topic audit", got)
 	}
 }

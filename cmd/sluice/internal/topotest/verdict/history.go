@@ -74,6 +74,8 @@ type tally struct {
 	copies []int32     // dead letters included
 	first  []time.Time // zero if it reached no sink
 	late   []bool      // it first arrived after a later event of its key
+	// taken: a null sink took it in the place of a real one. dropped: a selector sent it to one.
+	taken, dropped []bool
 }
 
 // stream is a sequence of arrivals whose order means something.
@@ -84,12 +86,18 @@ type stream struct {
 }
 
 func (o *Observed) tally(d *Destination, series Series, events, keys int) tally {
-	t := tally{make([]int32, events), make([]time.Time, events), make([]bool, events)}
+	t := tally{make([]int32, events), make([]time.Time, events), make([]bool, events), make([]bool, events), make([]bool, events)}
 	latest := map[stream]int{}
 	for _, end := range d.Ends {
+		way, discards := d.nullSink(end)
+		competes := discards && d.competes(way)
 		for _, a := range o.Arrivals[end] {
 			for _, n := range series.In(a.Body, a.Headers) {
 				if n >= events {
+					continue
+				}
+				if discards {
+					t.taken[n], t.dropped[n] = t.taken[n] || competes, t.dropped[n] || !competes
 					continue
 				}
 				if t.copies[n]++; t.first[n].IsZero() || a.Time.Before(t.first[n]) {
@@ -126,8 +134,9 @@ func Learn(r *Route, o *Observed, trial []testfile.Event, classes int, everywher
 	for _, d := range r.Destinations {
 		t := o.tally(d, Trial, len(trial), 1)
 		for n, copies := range t.copies {
+			copies = max(copies, int32(one(t.taken[n]))) // the real sink is owed it
 			share := Share{copies, !everywhere && d.optional(trial[n].Headers)}
-			delivered = delivered || !share.Optional && !t.first[n].IsZero()
+			delivered = delivered || !share.Optional && (!t.first[n].IsZero() || t.taken[n])
 			if everywhere && copies == 0 {
 				return nil, fmt.Errorf("even without faults, %s %w %.200q", d, ErrMissed, trial[n].Body)
 			}
@@ -161,7 +170,7 @@ func (h *History) owed(n, d int) bool {
 	return share.Copies > 0 && !share.Optional && (!h.Acknowledges || h.Events[n].Outcome == standin.Acknowledged)
 }
 
-// Complete reports whether every event that is owed has arrived.
+// Complete reports whether every event that is owed has arrived, or was discarded.
 func (h *History) Complete(o *Observed) bool {
 	for i, d := range h.Route.Destinations {
 		if len(h.missing(i, o.tally(d, Load, len(h.Events), h.Keys))) > 0 {
@@ -180,7 +189,7 @@ func (h *History) ReadToTheEnd(o *Observed) bool {
 			if !h.owed(n, i) {
 				continue
 			}
-			if t.copies[n] == 0 {
+			if t.copies[n] == 0 && !t.taken[n] {
 				return false
 			}
 			break
@@ -191,7 +200,7 @@ func (h *History) ReadToTheEnd(o *Observed) bool {
 
 func (h *History) missing(d int, t tally) (events []int) {
 	for n, copies := range t.copies {
-		if copies == 0 && h.owed(n, d) {
+		if copies == 0 && !t.taken[n] && h.owed(n, d) {
 			events = append(events, n)
 		}
 	}

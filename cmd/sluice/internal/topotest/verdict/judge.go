@@ -22,9 +22,9 @@ type judge struct {
 	lost, duplicated map[int]*Destination
 	late             map[int]*Destination
 
-	counts                          report.Counts
-	filtered, dead, skippedOptional int
-	slowest                         recovery
+	counts                                   report.Counts
+	filtered, dead, skippedOptional, dropped int
+	slowest                                  recovery
 }
 
 // Judge sets the status, counts, failures and timeline of t. If the topology was not
@@ -64,13 +64,14 @@ func (j *judge) count(n int) {
 		j.counts.Acknowledged++
 	}
 	var extra int32
-	var expected, delivered, dead, skipped bool
+	var expected, delivered, dead, skipped, dropped bool
 	for i, d := range slices.Backward(j.Route.Destinations) {
 		share, t := j.Classes[n%len(j.Classes)][i], &j.tallies[i]
 		expected = expected || share.Copies > 0
 		delivered = delivered || !t.first[n].IsZero()
 		dead = dead || t.copies[n] > 0 && t.first[n].IsZero()
 		skipped = skipped || share.Optional && share.Copies > 0 && t.copies[n] == 0
+		dropped = dropped || t.dropped[n]
 		if t.copies[n] == 0 && j.owed(n, i) {
 			j.lost[n] = d
 		}
@@ -85,6 +86,7 @@ func (j *judge) count(n int) {
 	j.counts.Delivered += int64(one(delivered && j.lost[n] == nil))
 	j.filtered += one(!expected && !delivered)
 	j.dead += one(dead)
+	j.dropped += one(dropped)
 	j.skippedOptional += one(skipped)
 }
 
@@ -137,6 +139,7 @@ func (j *judge) notes(want testfile.Guarantees) (notes []string) {
 		}
 	}
 	add(j.filtered, "not expected at a sink, because an interceptor or selector sends them elsewhere or drops them")
+	add(j.dropped, "sent to a null sink, which is no delivery")
 	add(j.dead, "kept as dead letters, which is no loss")
 	add(j.skippedOptional, "missing behind an optional channel, which is no loss")
 	if want.Lost == nil {
@@ -145,7 +148,7 @@ func (j *judge) notes(want testfile.Guarantees) (notes []string) {
 		notes = append(notes, j.luck()...)
 	}
 	for i, d := range j.Route.Destinations {
-		if !slices.ContainsFunc(j.Classes, func(c Class) bool { return c[i].Copies > 0 }) {
+		if !slices.ContainsFunc(j.Classes, func(c Class) bool { return c[i].Copies > 0 }) && !slices.Contains(j.tallies[i].dropped, true) {
 			notes = append(notes, fmt.Sprintf(`%s gets none of the load, so it is not tested; give the load a "body" and "headers" that lead there`, d))
 		}
 		if want.OrderPerKey && len(d.Ends) > 1 {

@@ -20,6 +20,7 @@ const (
 	inFlight               // sent without acknowledgement, and not yet in a channel at a kill
 	whileDown              // sent without acknowledgement while the source was not running
 	notTaken               // sent without acknowledgement, with no kill to explain it
+	discarded              // taken by a null sink
 	unexplained
 )
 
@@ -48,6 +49,9 @@ func (j *judge) explainLoss() report.Failure {
 	} else if !j.Acknowledges && len(fix) > 0 {
 		fix = append(fix, "that is not enough for a source without acknowledgements, which also misses what is sent while it is down")
 	}
+	if losses[discarded] != nil {
+		fix = append(fix, "remove the null sink, or give it a channel of its own")
+	}
 	if losses[unexplained] != nil {
 		fix = append(fix, "run it again with --keep: the nodes' logs, their stores and the sinks' output then stay for a bug report")
 	}
@@ -72,6 +76,8 @@ func (j *judge) classify() map[cause]*loss {
 		channels, held := heldAt(kill, volatile[d])
 		c := unexplained
 		switch {
+		case j.tallies[slices.Index(j.Route.Destinations, d)].taken[n]:
+			c = discarded
 		case j.Acknowledges && len(channels) > 0:
 			c = inChannel
 		case j.Acknowledges:
@@ -147,6 +153,8 @@ func (j *judge) describe(c cause, l *loss) string {
 			held += n
 		}
 		return fmt.Sprintf("in memory %s, which held %s just before %s", join(l.channels), events(int(held)), list(l.faults))
+	case discarded:
+		return "discarded by null " + join(j.Route.NullSinks())
 	case inFlight:
 		where := "not yet in a channel"
 		if slices.ContainsFunc(l.faults, func(f *Fault) bool { return f.Full }) {

@@ -26,11 +26,11 @@ a.sources.r.port = 5514
 a.sources.r.channels = c1 c2
 a.channels.c1.type = memory
 a.channels.c2.type = file
-a.sinks.k1.type = null
+a.sinks.k1.type = logger
 a.sinks.k1.channel = c1
-a.sinks.k2.type = null
+a.sinks.k2.type = logger
 a.sinks.k2.channel = c1
-a.sinks.k3.type = null
+a.sinks.k3.type = logger
 a.sinks.k3.channel = c2
 `
 
@@ -102,6 +102,11 @@ func TestVerdictCountsAndExplains(t *testing.T) {
 	const both, all = "k1:0123 k3:0123", "0123456789"
 	for _, c := range []verdictCase{
 		{name: "sinks share a channel", trial: both, arrived: "k1:01234 k2:56789 k3:" + all, want: "passed 0 0 0"},
+		{name: "a null sink shares the channel", conf: "a.sinks.k2.type = null\n", trial: "k2:0123 k3:0123", arrived: "k1:01234 k2:56789 k3:" + all, want: "failed 5 0 0",
+			says: []string{"5 events discarded by null sink a.k2"}},
+		{name: "a selector drops through a null sink", conf: verdictMultiplexing + "a.sinks.k3.type = null\n", trial: "k1:02 k3:13", arrived: "k1:02468 k3:13579", want: "passed 0 0 0",
+			says: []string{"no delivery: 5 events"}},
+		{name: "load balancing into a null sink", conf: "a.sources.r.selector.type = load_balancing\na.sinks.k3.type = null\n", trial: "k1:02 k3:13", arrived: "k1:0123456 k3:789", want: "failed 3 0 0"},
 		{name: "one replica is missing", trial: both, arrived: "k1:" + all + " k3:012456789", want: "failed 1 0 0",
 			says: []string{"event 3, created at 3.00s, for sink a.k3", "no kill of a memory channel explains"}},
 		{name: "optional channel", conf: "a.sources.r.selector.optional = c1\n", trial: both, arrived: "k1:01 k3:" + all, want: "passed 0 0 0",
