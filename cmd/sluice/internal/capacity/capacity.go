@@ -37,6 +37,7 @@ type capacityReport struct {
 	Asked    capacityAsked  `json:"asked"`
 	Stages   []capacityPart `json:"stages"`
 	Paths    []capacityPath `json:"paths"`
+	Limits   []limit        `json:"limits"`
 	Needs    []need         `json:"needs"`
 	Absent   []string       `json:"absent"` // what FILE does not have, or nobody could measure
 	baseline capacityPart   // of the neighbours alone
@@ -105,6 +106,11 @@ func Run(cmd *cobra.Command, f *Flags, form string, t *topologies.Topology, file
 		return err
 	}
 	report.conclude(ways, k, done)
+	limits, jobs := r.limitJobs(ways, done)
+	if done, err = measureAll(cmd.Context(), cmd.ErrOrStderr(), jobs); err != nil {
+		return err
+	}
+	report.Limits = confirmed(limits, done)
 	if len(report.Stages) > 0 && !report.anything() {
 		err = &cli.ExitError{Code: cli.ExitFailed, Err: errors.New("nothing could be measured; the reasons are above")}
 	}

@@ -45,6 +45,12 @@ func (r *capacityReport) write(w io.Writer) error {
 			return err
 		}
 	}
+	if len(r.Limits) > 0 {
+		fmt.Fprintln(w, "\nchange these settings before you add nodes; the needs below are for the file as it is:")
+	}
+	for _, l := range r.Limits {
+		fmt.Fprintln(w, " ", l)
+	}
 	if err := r.writeNeeds(w); err != nil {
 		return err
 	}
