@@ -59,7 +59,7 @@ agents:
 	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 		c.t.Fatal(err)
 	}
-	if out, errs, code := call(c.t, "deploy", file, "--server", "http://"+c.nodes[1].http); code != 0 {
+	if out, errs, code := call(c.t, "deploy", "--no-wait", file, "--server", "http://"+c.nodes[1].http); code != 0 {
 		c.t.Fatalf("deploy: exit code %d: %s%s", code, out, errs)
 	}
 	return r

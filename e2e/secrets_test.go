@@ -316,7 +316,7 @@ func TestARunningNodeShowsNoSecret(t *testing.T) {
 
 	change("plan", "a.conf")
 	h.run(strings.Fields("validate a.conf --connect --connect-timeout 300ms " + canaryDefines)...)
-	if out := change("deploy", "a.conf"); strings.Contains(out, "error") {
+	if out := change("deploy --no-wait", "a.conf"); strings.Contains(out, "error") {
 		t.Fatalf("the topology does not run: %s", out)
 	}
 	until(t, "the HTTP sinks have failed", func() bool {

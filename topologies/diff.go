@@ -29,6 +29,8 @@ type Change struct {
 	Name     string         `json:"name"`
 	Action   Action         `json:"action"`
 	Why      string         `json:"why,omitempty"`
+	// Warning says which data the change deletes, or what is amiss after it.
+	Warning string `json:"warning,omitempty"`
 }
 
 // Part is the component's place among the actors: "agent/a1/source/r1".
@@ -44,6 +46,7 @@ func (c Change) Part() string {
 // those that go.
 type Plan struct {
 	Changes []Change
+	Edits   []Edit // the values behind the changes
 }
 
 // Count is how many components have one of these actions.
@@ -79,7 +82,8 @@ func (p Plan) MarshalJSON() ([]byte, error) {
 		Stop    int      `json:"stop"`
 		Keep    int      `json:"keep"`
 		Changes []Change `json:"changes"`
-	}{p.Count(Start), p.Count(Restart), p.Count(Adjust), p.Count(Stop), p.Count(Keep), changes})
+		Edits   []Edit   `json:"edits,omitempty"`
+	}{p.Count(Start), p.Count(Restart), p.Count(Adjust), p.Count(Stop), p.Count(Keep), changes, p.Edits})
 }
 
 // Diff says which components start, stop, run anew or stay on the way from old
@@ -124,7 +128,12 @@ func (p *Plan) agent(old, new *Agent) {
 		if action, why := endChange(a, b, all, moved); action != Keep {
 			return action, why
 		}
-		if why := groupChange(old.groupOf(a.Name), new.groupOf(b.Name)); why != "" {
+		before, after := old.groupOf(a.Name), new.groupOf(b.Name)
+		if why := groupChange(before, after); why != "" {
+			if before != nil && after != nil {
+				part := Change{Agent: new.Name, Category: kinds.Sink, Name: b.Name}.Part()
+				p.Edits = append(p.Edits, settingEdits(part, nil, before.Settings, after.Settings)...)
+			}
 			return Restart, why
 		}
 		return Keep, ""
@@ -136,7 +145,7 @@ func (p *Plan) agent(old, new *Agent) {
 func (p *Plan) components(agent string, category kinds.Category, old, new []Component, compare func(a, b *Component) (Action, string)) map[string]bool {
 	moved := map[string]bool{}
 	add := func(name string, action Action, why string) {
-		p.Changes = append(p.Changes, Change{agent, category, name, action, why})
+		p.Changes = append(p.Changes, Change{Agent: agent, Category: category, Name: name, Action: action, Why: why})
 		if action != Keep && action != Adjust {
 			moved[name] = true
 		}
@@ -150,6 +159,9 @@ func (p *Plan) components(agent string, category kinds.Category, old, new []Comp
 		if before := was[c.Name]; before != nil {
 			action, why := compare(before, c)
 			add(c.Name, action, why)
+			if change := &p.Changes[len(p.Changes)-1]; action != Keep {
+				change.Warning, p.Edits = deletes(before, c), append(p.Edits, componentEdits(change.Part(), before, c)...)
+			}
 			delete(was, c.Name)
 		} else {
 			add(c.Name, Start, "")
@@ -191,6 +203,9 @@ func endChange(a, b *Component, all string, moved map[string]bool) (Action, stri
 	}
 	if changed := changedProperties(a.Kind, a.Settings, b.Settings); len(changed) > 0 {
 		return Restart, strings.Join(changed, ", ") + " changed"
+	}
+	if changed := changedFiles(a, b); len(changed) > 0 {
+		return Restart, "the file of " + strings.Join(changed, ", ") + " changed"
 	}
 	if !slices.Equal(a.Channels, b.Channels) {
 		return Restart, "its channels changed"

@@ -38,6 +38,8 @@ type Component struct {
 	// one is a further instance of, "" for the first.
 	Instances Value
 	Of        string
+
+	files map[string][32]byte // SHA-256 by property; see DigestFiles
 }
 
 // Group is a sink group: its sinks take turns under a processor.

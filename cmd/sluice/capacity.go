@@ -29,6 +29,7 @@ For each path it prints:
     the service time
   - the rules of thumb channel x sink / source and partitions x broker / producer, and why
     they mislead
+  - the settings that limit a stage which is too slow for --rate, such as a small batch size
   - how many partitions, sinks and nodes are needed for --rate records per second`,
 		Example: `  sluice capacity flume.conf
   sluice capacity --rate 50000 --size 1024 --replicas 3 orders.yaml -o json`,

@@ -11,6 +11,8 @@ func newPlan() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "plan FILE...",
 		Short: "Show which components a deploy would start, stop, restart or keep",
+		Long: `Shows what sluice deploy would change, with old and new values, and warns where that deletes
+data. A component also restarts when its schema, key or certificate file has changed.`,
 		Example: `  sluice plan flume.conf
   sluice plan -n a1 --server http://10.0.0.5:8484 base.conf local.conf`,
 		Args: cobra.MinimumNArgs(1),

@@ -86,25 +86,25 @@ func newTopologyRollback() *cobra.Command {
 		Use:   "rollback NAME",
 		Short: "Redeploy an earlier version of a topology",
 		Long: `Redeploys an earlier version of a topology as its newest version; by default the previous
-one. Events in its channels are kept.`,
+one. It restores the configs of its topics, and names what it cannot restore, such as
+partitions that were added. It waits for the components as sluice deploy does.`,
 		Example: `  sluice topology rollback shop
   sluice topology rollback shop --to 3`,
 		Args: cobra.ExactArgs(1),
 	}
 	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
 	to := cmd.Flags().Int("to", 0, "version to redeploy (default: the previous one)")
+	wait := withRolloutWait(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := client()
 		if err != nil {
 			return err
 		}
-		v, err := c.Rollback(cmd.Context(), admin.Back{Name: args[0], Version: *to})
+		v, err := c.RollbackAndWait(cmd.Context(), admin.Back{Name: args[0], Version: *to}, wait())
 		if err != nil {
 			return err
 		}
-		o := cli.Outcomes(cmd, *form)
-		o.Did(map[string]any{"name": args[0], "version": v.Version}, "%s is at version %d", args[0], v.Version)
-		return o.End()
+		return inspect.ShowRollback(cmd, *form, args[0], v)
 	}
 	return cmd
 }

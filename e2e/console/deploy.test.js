@@ -44,6 +44,7 @@ scenario('a change is corrected at its line, deployed and rolled back', async ({
   await editor.fill(conf('edited', 900));
   await editor.press('Control+Enter');
   await page.getByRole('row', { name: /adjust edited\/channel\/c1/ }).waitFor();
+  await page.getByText('capacity: 500 → 900').waitFor();
   await press(page, 'Apply');
   await page.getByRole('link', { name: 'v2' }).click();
   assert.equal(await deployed(cluster, 'edited'), conf('edited', 900));
@@ -60,6 +61,14 @@ scenario('a change is corrected at its line, deployed and rolled back', async ({
   await page.getByLabel('Type edited to confirm').fill('edited');
   await page.keyboard.press('Enter');
   await page.getByRole('row', { name: /v4.*undeployed/ }).waitFor();
+});
+
+scenario('a component that does not run is shown', async ({ cluster, open }) => {
+  const text = `${conf('failing', 500).replace('type = null', 'type = file_roll')}failing.sinks.k1.sink.directory = /dev/null/missing\n`;
+  await cluster.sluice('deploy', '--no-wait', cluster.file('failing.conf', text));
+  const page = await open('#/deploy/failing');
+  await page.getByText('agent/failing/sink/k1 on').waitFor();
+  await cluster.sluice('undeploy', 'failing');
 });
 
 scenario('an apply over a newer version is noticed, and a reader gets no files', async ({ cluster, open }) => {

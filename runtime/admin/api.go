@@ -16,6 +16,7 @@ func (s *Server) snapshot() Status {
 	st := s.o.Node.Status()
 	st.Deployed = s.o.Deployments.List()
 	st.Addresses = s.Addresses()
+	noteNotRunning(&st)
 	return st
 }
 
@@ -24,7 +25,7 @@ func (s *Server) status(w http.ResponseWriter, _ *http.Request) {
 }
 
 func (s *Server) topologies(w http.ResponseWriter, _ *http.Request) {
-	answer(w, http.StatusOK, s.o.Deployments.List())
+	answer(w, http.StatusOK, s.snapshot().Deployed)
 }
 
 // Outcome is the answer to plan, deploy and reload.
@@ -47,13 +48,10 @@ func (s *Server) deploy(w http.ResponseWriter, r *http.Request) {
 	if !read(w, r, &d) {
 		return
 	}
-	if revision := r.URL.Query().Get("ifRevision"); revision != "" {
-		plan, faults, err := s.o.Deployments.DeployOver(r.Context(), d, revision)
+	if o, ok := deployOptions(w, r, s.peers); ok {
+		plan, faults, err := s.o.Deployments.Apply(r.Context(), d, o)
 		conclude(w, Outcome{plan, faults}, err)
-		return
 	}
-	plan, faults, err := s.o.Deployments.Deploy(r.Context(), d, FromAPI)
-	conclude(w, Outcome{plan, faults}, err)
 }
 
 // named is a request that concerns one thing.
@@ -90,9 +88,12 @@ type Back struct {
 
 func (s *Server) rollback(w http.ResponseWriter, r *http.Request) {
 	var b Back
-	if read(w, r, &b) {
-		as, err := s.o.Deployments.Rollback(r.Context(), b.Name, b.Version)
-		conclude(w, Version{Version: as, Back: b.Version}, err)
+	if !read(w, r, &b) {
+		return
+	}
+	if o, ok := deployOptions(w, r, s.peers); ok {
+		back, err := s.o.Deployments.Revert(r.Context(), b.Name, b.Version, o)
+		conclude(w, back, err)
 	}
 }
 

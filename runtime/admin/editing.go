@@ -52,9 +52,11 @@ func (h editingHandlers) list(w http.ResponseWriter, r *http.Request) {
 		for _, d := range reply.Value {
 			t := NodeTopology{reply.Node.Name, d}
 			if at, seen := stored[d.Name]; seen && d.Version > 0 {
-				if was := list.Topologies[at]; was.ReloadError == "" && (d.ReloadError != "" || d.Version > was.Version) {
+				was := list.Topologies[at]
+				if was.ReloadError == "" && (d.ReloadError != "" || d.Version > was.Version) {
 					list.Topologies[at] = t
 				}
+				list.Topologies[at].NotRunning = slices.Concat(was.NotRunning, d.NotRunning)
 				continue
 			}
 			if d.Version > 0 {
@@ -83,6 +85,14 @@ func (h editingHandlers) definition(w http.ResponseWriter, r *http.Request) {
 		source.Masked = append(source.Masked, topologies.MaskFile(f.Text))
 	}
 	conclude(w, source, err)
+}
+
+func (h editingHandlers) planRollback(w http.ResponseWriter, r *http.Request) {
+	var b Back
+	if read(w, r, &b) {
+		back, err := h.deployments.PlanRollback(b.Name, b.Version)
+		conclude(w, back, err)
+	}
 }
 
 func serveExamples(w http.ResponseWriter, _ *http.Request) {

@@ -34,9 +34,9 @@ var routeDocs = map[string]routeDoc{
 		request: deploy.Definition{}, response: Outcome{}, errors: definitionErrors,
 	},
 	"POST /api/v1/deploy": {
-		summary: "Deploys a definition, or a new version of it, to the cluster. Returns when this node runs its share, waiting 30 s at most. " +
-			"If this node cannot, the previous version is restored.",
-		query:   "`ifRevision`: deploy only over this revision of the topology, or only if it is new with none",
+		summary: "Deploys a definition, or a new version of it, to the cluster. Without `wait`, it returns when this node has applied its share, after 30 s at most. " +
+			"If it fails, the previous version is restored.",
+		query:   "`ifRevision`: deploy only over this revision of the topology, or only if it is new with none; " + waitQuery,
 		request: deploy.Definition{}, response: Outcome{}, errors: "409 another revision is deployed; " + definitionErrors + "; 503 the node is starting or stopping",
 	},
 	"POST /api/v1/undeploy": {
@@ -48,8 +48,12 @@ var routeDocs = map[string]routeDoc{
 		errors: "404 no such agent; 500 the sink cannot be scaled, or its topology was not deployed over the API",
 	},
 	"POST /api/v1/topology/rollback": {
-		summary: "Redeploys an earlier version of a topology as its newest. The answer has `version` and `back` only.",
-		request: Back{}, response: deploy.Version{}, errors: "404 no such topology; 422 that version cannot run; 500 there is no such version",
+		summary: "Redeploys an earlier version of a topology as its newest, and restores its topics' configs.", query: waitQuery,
+		request: Back{}, response: deploy.RolledBack{}, errors: "404 no such topology; 422 that version cannot run; 500 there is no such version",
+	},
+	"POST /api/v1/topology/rollback/plan": {
+		summary: "Says what that rollback would change, and what it cannot restore. Changes nothing.",
+		request: Back{}, response: deploy.RolledBack{}, errors: "404 no such topology; 422 that version cannot run; 500 there is no such version",
 	},
 	"GET /api/v1/topology/history": {
 		summary: "The recent versions of a topology, oldest first.", query: "`name`: the topology",
@@ -103,3 +107,5 @@ var routeDocs = map[string]routeDoc{
 	"GET /debug/pprof/symbol":  {summary: "Function names for program counters.", query: "addresses joined by `+`", response: "text", errors: profileErrors},
 	"GET /debug/pprof/trace":   {summary: "An execution trace.", query: "`seconds`: its length, 1 by default", response: "a Go trace", errors: profileErrors},
 }
+
+const waitQuery = "`wait`: how long the new components may take to run on all nodes, such as 30s and at most 10m, or 0 to return at once"

@@ -47,6 +47,7 @@ type (
 		Stop    int                 `json:"stop"`
 		Keep    int                 `json:"keep"`
 		Changes []topologies.Change `json:"changes"`
+		Edits   []topologies.Edit   `json:"edits,omitempty"`
 	}
 	agentStatus agent.Status // only for a name of its own
 )

@@ -35,6 +35,7 @@ func (s *Server) table() []route {
 		{"POST /api/v1/undeploy", httpauth.Admin, toItsEnd(s.undeploy)},
 		{"POST /api/v1/scale/sink", httpauth.Admin, toItsEnd(s.scaleSink)},
 		{"POST /api/v1/topology/rollback", httpauth.Admin, toItsEnd(s.rollback)},
+		{"POST /api/v1/topology/rollback/plan", httpauth.Admin, s.editing().planRollback},
 		{"GET /api/v1/topology/history", httpauth.Reader, s.history},
 		{"GET /api/v1/topology/list", httpauth.Reader, s.editing().list},
 		// Not for readers, even masked: a secret under an unusual name would get through.

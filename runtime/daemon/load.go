@@ -61,6 +61,7 @@ func (l loader) load(d deploy.Definition) (*topologies.Topology, []topologies.Fa
 	tlsprops.AddSystem(t, d.Properties)
 	clientprops.AddSystem(t, d.Properties)
 	addUserHome(t, d.Properties)
+	t.DigestFiles()
 	faults = agent.Reconsider(t, append(faults, agent.Check(t, faults)...))
 	topologies.SortFaults(faults)
 	if !l.inspect {

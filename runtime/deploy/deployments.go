@@ -118,6 +118,9 @@ type Deployed struct {
 	// Down: there is none before. The cluster keeps the definition, and this node does
 	// not run its part of it; ReloadError is why.
 	Down bool `json:"down,omitempty"`
+	// NotRunning are its components that do not run, each with its node and the reason.
+	// The admin API fills it.
+	NotRunning []string `json:"notRunning,omitempty"`
 }
 
 // Deployments are the definitions that run on a node. Those that came over the
@@ -194,6 +197,8 @@ func (d *Deployments) Plan(def Definition) (topologies.Plan, []topologies.Fault,
 	if err != nil {
 		return topologies.Plan{}, faults, err
 	}
+	previous, _ := d.get(t.Name)
+	faults = newRemarks(faults, def, previous.def)
 	if d.registry != nil {
 		_, old := d.before(t.Name)
 		plan, err := d.registry.Plan(old, t)
@@ -256,31 +261,28 @@ const (
 
 // Deploy runs def: all of it or nothing. On an error what ran before runs on.
 func (d *Deployments) Deploy(ctx context.Context, def Definition, how How) (topologies.Plan, []topologies.Fault, error) {
-	if how == FromAPI && d.registry != nil {
-		plan, faults, err := d.commit(ctx, def)
-		if err != nil {
-			d.refused(def.Name, err)
-		}
-		return plan, faults, err
+	if how == FromAPI {
+		return d.Apply(ctx, def, Options{})
 	}
 	d.changing.Lock()
 	defer d.changing.Unlock()
-	plan, faults, err := d.deploy(ctx, def, how)
-	if how != FromAPI { // the API records its caller too
-		d.recordLoad(def, "from "+strings.Join(def.Paths, " "), err)
-	}
+	plan, faults, err := d.deploy(ctx, def, how, Options{})
+	d.recordLoad(def, "from "+strings.Join(def.Paths, " "), err) // the API records its own, with the caller
 	if err != nil {
 		d.refused(def.Name, err)
 	}
 	return plan, faults, err
 }
 
-func (d *Deployments) deploy(ctx context.Context, def Definition, how How) (topologies.Plan, []topologies.Fault, error) {
+func (d *Deployments) deploy(ctx context.Context, def Definition, how How, o Options) (topologies.Plan, []topologies.Fault, error) {
 	t, faults, err := d.read(def)
 	if err != nil {
 		return topologies.Plan{}, faults, err
 	}
 	plan, err := d.node.Deploy(ctx, t)
+	if err == nil {
+		err = d.confirmLocal(ctx, t, plan, o)
+	}
 	if err != nil {
 		return plan, faults, fmt.Errorf("deploy %s: %w", t.Name, err)
 	}

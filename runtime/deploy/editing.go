@@ -53,6 +53,11 @@ func (d *Deployments) Definition(name string, version int) (def Definition, is i
 // DeployOver deploys def from the API, but only if the Digest of the deployed definition is
 // still revision, or there still is none for NoRevision.
 func (d *Deployments) DeployOver(ctx context.Context, def Definition, revision string) (topologies.Plan, []topologies.Fault, error) {
+	return d.deployOver(ctx, def, Options{IfRevision: revision})
+}
+
+func (d *Deployments) deployOver(ctx context.Context, def Definition, o Options) (topologies.Plan, []topologies.Fault, error) {
+	revision := o.IfRevision
 	if def.Name == "" {
 		return topologies.Plan{}, nil, &ConfigError{Why: "a conditional deployment needs the topology's name"}
 	}
@@ -72,13 +77,13 @@ func (d *Deployments) DeployOver(ctx context.Context, def Definition, revision s
 	}
 	switch versions, ok := d.registry.(versionedRegistry); {
 	case ok: // the controller compares again, as this node's metadata may be behind
-		return d.commitWith(ctx, def, func(ctx context.Context, t *topologies.Topology, text string) (int, error) {
+		return d.commit(ctx, def, func(ctx context.Context, t *topologies.Topology, text string) (int, error) {
 			return versions.CommitOver(ctx, t, text, base)
-		})
+		}, o)
 	case d.registry != nil:
-		return d.commit(ctx, def)
+		return d.commit(ctx, def, d.registry.Commit, o)
 	}
-	return d.deploy(ctx, def, FromAPI)
+	return d.deploy(ctx, def, FromAPI, o)
 }
 
 func originOf(def Definition, how How) string {

@@ -314,7 +314,7 @@ func (d *Deployments) took(s *Share, err error) {
 	d.committed[s.Name] = &committed{*s, err, time.Now()}
 	if r := d.running[s.Name]; r != nil {
 		if r.shared {
-			r.Version, r.Nodes = s.Version, s.Nodes
+			r.Nodes = s.Nodes
 		}
 		r.ReloadError, r.ReloadFailed = "", time.Time{}
 		if err != nil {
@@ -380,52 +380,9 @@ func (d *Deployments) run(ctx context.Context, s *Share) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	r := newRunning(def, t, s.Since)
-	r.shared, r.Origin = true, OriginAPI
+	r.shared, r.Origin, r.Version, r.Nodes = true, OriginAPI, s.Version, s.Nodes
 	d.running[s.Name] = r
 	return nil
-}
-
-// commit has the cluster keep def, and returns when this node runs its part of
-// it. When it cannot, the version before is kept anew.
-func (d *Deployments) commit(ctx context.Context, def Definition) (topologies.Plan, []topologies.Fault, error) {
-	return d.commitWith(ctx, def, d.registry.Commit)
-}
-
-type commitFunc func(ctx context.Context, t *topologies.Topology, text string) (version int, err error)
-
-func (d *Deployments) commitWith(ctx context.Context, def Definition, commit commitFunc) (topologies.Plan, []topologies.Fault, error) {
-	t, faults, err := d.read(def)
-	if err != nil {
-		return topologies.Plan{}, faults, err
-	}
-	def.Name = t.Name
-	was, old := d.before(t.Name)
-	plan, err := d.registry.Plan(old, t)
-	if err == nil {
-		err = d.registry.MakeTopics(ctx, old, t)
-	}
-	var text []byte
-	if err == nil {
-		text, err = encodeStored(def, t)
-	}
-	version := 0
-	if err == nil {
-		version, err = commit(ctx, t, string(text))
-	}
-	if err != nil {
-		return topologies.Plan{}, faults, fmt.Errorf("deploy %s: %w", t.Name, err)
-	}
-	if err := d.await(ctx, t.Name, version); err != nil {
-		back := context.WithoutCancel(ctx)
-		var undo error
-		if was > 0 {
-			_, undo = d.registry.Rollback(back, t.Name, was)
-		} else {
-			undo = d.registry.Forget(back, t.Name)
-		}
-		return topologies.Plan{}, faults, fmt.Errorf("deploy %s: %w", t.Name, errors.Join(err, undo))
-	}
-	return plan, faults, nil
 }
 
 // before is the version of a definition that runs, 0 for none, and what it says.
@@ -461,32 +418,6 @@ func (d *Deployments) await(ctx context.Context, name string, version int) error
 		}
 		d.settled.Wait()
 	}
-}
-
-// Rollback deploys an earlier version of a definition anew; 0 is the one before
-// the current one.
-func (d *Deployments) Rollback(ctx context.Context, name string, version int) (as int, err error) {
-	if d.registry == nil {
-		return 0, errNoCluster
-	}
-	versions := d.registry.Versions(name)
-	if len(versions) == 0 {
-		return 0, fmt.Errorf("topology %q: %w", name, ErrNotFound)
-	}
-	if version == 0 {
-		for i := len(versions) - 2; i >= 0 && version == 0; i-- {
-			if !versions[i].Gone {
-				version = versions[i].Version
-			}
-		}
-		if version == 0 {
-			return 0, fmt.Errorf("topology %q has no earlier version", name)
-		}
-	}
-	if as, err = d.registry.Rollback(ctx, name, version); err != nil {
-		return 0, fmt.Errorf("roll %s back to %d: %w", name, version, err)
-	}
-	return as, d.await(ctx, name, as)
 }
 
 // History are the last versions of a definition, the oldest first.
@@ -580,7 +511,7 @@ func (d *Deployments) handOver(ctx context.Context) error {
 			err = json.Unmarshal(text, &def)
 		}
 		if err == nil {
-			_, _, err = d.commit(ctx, def)
+			_, _, err = d.commit(ctx, def, d.registry.Commit, Options{})
 		}
 		if err == nil {
 			err = os.Remove(path)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/javaclass"
@@ -17,10 +18,42 @@ type stored struct {
 	// CustomKinds are those that it used when it was deployed. A node that lacks one
 	// must not run the rest, as it would of a lenient definition with an unknown type.
 	CustomKinds []string `json:"customKinds,omitempty"`
+	// Replaced lets a rollback restore topic configs that no earlier version declares.
+	Replaced replaced `json:"replacedConfigs,omitempty"`
+	// Reread makes the text differ from the previous one, so that each node looks at the
+	// files that its components read.
+	Reread int64 `json:"reread,omitempty"`
 }
 
-func encodeStored(def Definition, t *topologies.Topology) ([]byte, error) {
-	return json.Marshal(stored{def, customKinds(t)})
+// encodeStored returns the text of the version that plan leads to. The cluster makes no new
+// version of the text that it has, so that is returned if there is nothing to do.
+func (d *Deployments) encodeStored(def Definition, t *topologies.Topology, plan topologies.Plan) ([]byte, error) {
+	s := stored{Definition: def, CustomKinds: customKinds(t), Replaced: replacedBy(plan)}
+	if t.ReadsFiles() && (!plan.Empty() || d.runsElsewhere(t.Name)) {
+		s.Reread = time.Now().UnixNano()
+	} else if texts, ok := d.registry.(versionedRegistry); ok && len(s.Replaced) == 0 {
+		text, _ := texts.Text(t.Name, 0)
+		same := s
+		var current stored
+		if json.Unmarshal([]byte(text), &current) == nil {
+			same.Replaced, same.Reread = current.Replaced, current.Reread
+		}
+		if again, err := json.Marshal(same); err == nil && string(again) == text {
+			return again, nil
+		}
+	}
+	return json.Marshal(s)
+}
+
+// runsElsewhere says whether other nodes, with files of their own, run agents of a topology.
+func (d *Deployments) runsElsewhere(name string) bool {
+	return d.some(func(c *committed) bool {
+		instances := 0
+		for _, hosts := range c.share.Nodes {
+			instances += len(hosts)
+		}
+		return c.share.Name == name && instances > len(c.share.Agents)
+	})
 }
 
 // loadStored reads what encodeStored wrote, on any node.

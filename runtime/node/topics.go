@@ -49,7 +49,8 @@ func (n *Node) plan(old, t *topologies.Topology) (topologies.Plan, error) {
 		if err := fitting(wanted, is); err != nil {
 			return topologies.Plan{}, fmt.Errorf("%w: %w", admin.ErrBadConfig, err)
 		}
-		*c = topicChange(*c, wanted, is, old)
+		change, edits := topicChange(wanted, is, old, n.topicDefaults(image))
+		*c, p.Edits = change, append(p.Edits, edits...)
 	}
 	return p, nil
 }
@@ -64,26 +65,11 @@ func (n *Node) tellHeld(p topologies.Plan) {
 		}
 		if held := a.Holds(c.Name); held != "" {
 			c.Why = strings.TrimPrefix(c.Why+"; "+held, "; ")
+			if strings.HasSuffix(held, " is lost") {
+				c.Warning = "the events in this memory channel are lost unless its sinks deliver them in time"
+			}
 		}
 	}
-}
-
-// topicChange is what becomes of a topic that is there.
-func topicChange(c topologies.Change, wanted *topologies.Topic, is *controller.Topic, old *topologies.Topology) topologies.Change {
-	more := wanted.Count(wanted.Partitions) - len(is.Partitions)
-	ops := configOps(wanted, is, old)
-	c.Action, c.Why = topologies.Keep, ""
-	if more > 0 {
-		c.Action, c.Why = topologies.Adjust, fmt.Sprintf("%d partitions become %d", len(is.Partitions), len(is.Partitions)+more)
-	}
-	for _, op := range ops {
-		c.Action = topologies.Adjust
-		if c.Why != "" {
-			c.Why += ", "
-		}
-		c.Why += op.Name + " changes"
-	}
-	return c
 }
 
 // fitting says why a topic cannot become what is wanted.

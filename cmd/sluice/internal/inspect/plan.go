@@ -1,13 +1,17 @@
 package inspect
 
 import (
+	"cmp"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -23,15 +27,52 @@ func ShowOutcome(cmd *cobra.Command, form string, d admin.Definition, o admin.Ou
 	return writePlan(cmd.OutOrStdout(), d.Name, o.Plan)
 }
 
+// ShowRollback writes what a rollback of the topology name has changed, and what it has not.
+func ShowRollback(cmd *cobra.Command, form, name string, b deploy.RolledBack) error {
+	if form != "json" && len(b.Plan.Changes) > 0 {
+		if err := writePlan(cmd.OutOrStdout(), name, b.Plan); err != nil {
+			return err
+		}
+	}
+	o := cli.Outcomes(cmd, form)
+	o.Did(map[string]any{"name": name, "version": b.Version.Version, "plan": b.Plan, "notRestored": append([]string{}, b.NotRestored...)},
+		"%s is at version %d", name, b.Version.Version)
+	for _, what := range b.NotRestored {
+		if form != "json" {
+			_, _ = fmt.Fprintln(cmd.OutOrStdout(), "not restored:", terminal.Escape(what))
+		}
+	}
+	return o.End()
+}
+
 func writePlan(w io.Writer, name string, p topologies.Plan) error {
 	marks := map[topologies.Action]string{topologies.Start: "+", topologies.Stop: "-", topologies.Restart: "~", topologies.Adjust: "~", topologies.Keep: "="}
 	var rows [][]string
+	var warnings strings.Builder
 	for _, c := range p.Changes {
 		rows = append(rows, []string{marks[c.Action] + " " + string(c.Action), c.Part(), c.Why})
+		for _, e := range p.Edits {
+			if e.Part == c.Part() {
+				rows = append(rows, []string{"", "", fmt.Sprintf("  %s: %s -> %s", e.Property, value(e.Old, e.OldIsDefault), value(e.New, e.NewIsDefault))})
+			}
+		}
+		if c.Warning != "" {
+			warnings.WriteString(terminal.Escape("warning: "+c.Part()+": "+c.Warning) + "\n")
+		}
 	}
 	if err := cli.Table(w, "ACTION COMPONENT REASON", rows); err != nil {
 		return err
 	}
-	_, err := fmt.Fprintf(w, "%s: %s\n", name, p)
+	_, err := fmt.Fprintf(w, "%s%s: %s\n", &warnings, name, p)
 	return err
+}
+
+func value(text string, isDefault bool) string {
+	switch {
+	case isDefault && text == "":
+		return "(not set)"
+	case isDefault:
+		return text + " (default)"
+	}
+	return cmp.Or(text, `""`)
 }

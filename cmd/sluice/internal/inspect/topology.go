@@ -30,7 +30,13 @@ func PrintTopologyList(cmd *cobra.Command, c *admin.Client, form string) error {
 	for _, d := range st.Deployed {
 		rows = append(rows, []string{d.Name, strings.Join(d.Agents, ","), cli.OrDash(nodesOf(d, st.Node)), cli.Ago(d.Since), strings.Join(d.Files, ","), cli.OrDash(d.ReloadError)})
 	}
-	return cli.Table(cmd.OutOrStdout(), "NAME AGENTS NODES SINCE FILES REFUSED", rows)
+	err = cli.Table(cmd.OutOrStdout(), "NAME AGENTS NODES SINCE FILES REFUSED", rows)
+	for _, d := range st.Deployed {
+		for _, why := range d.NotRunning {
+			_, _ = fmt.Fprintln(cmd.ErrOrStderr(), terminal.Escape(d.Name+": not running: "+why))
+		}
+	}
+	return err
 }
 
 // nodesOf says where the agents of a topology run: "web:n3 log:n1,n2(fenced)".

@@ -55,7 +55,8 @@ export interface Post {
   '/api/v1/deploy': { request: Input<Definition>; response: Outcome };
   '/api/v1/undeploy': { request: Input<Named>; response: { [key: string]: never } };
   '/api/v1/scale/sink': { request: Input<Sinks>; response: { [key: string]: never } };
-  '/api/v1/topology/rollback': { request: Input<Back>; response: Version };
+  '/api/v1/topology/rollback': { request: Input<Back>; response: RolledBack };
+  '/api/v1/topology/rollback/plan': { request: Input<Back>; response: RolledBack };
   '/api/v1/tap/open': { request: Input<TapRequest>; response: TapOpened };
   '/api/v1/tap/close': { request: Input<TapID>; response: { [key: string]: never } };
   '/api/v1/reload': { request: Input<Named>; response: Outcome };
@@ -212,6 +213,7 @@ export interface Deployed {
   reloadFailed?: string;
   /** The cluster has the topology, and this node cannot run its share. */
   down?: boolean;
+  notRunning?: string[];
 }
 
 export interface Definition {
@@ -256,6 +258,20 @@ export interface Back {
   name: string;
   /** The version to redeploy; 0 is the previous one. */
   version: number;
+}
+
+export interface RolledBack {
+  version: number;
+  at: string;
+  /** The node that deployed it. */
+  by?: string;
+  /** The version that it rolled back to. */
+  back?: number;
+  /** This entry is an undeploy. */
+  gone?: boolean;
+  agents?: string[];
+  plan: Plan;
+  notRestored?: string[];
 }
 
 export interface Version {
@@ -1206,6 +1222,7 @@ export interface Plan {
   stop: number;
   keep: number;
   changes: Change[] | null;
+  edits?: Edit[];
 }
 
 export interface NodeTopology {
@@ -1227,6 +1244,7 @@ export interface NodeTopology {
   reloadFailed?: string;
   /** The cluster has the topology, and this node cannot run its share. */
   down?: boolean;
+  notRunning?: string[];
   node: string;
 }
 
@@ -1688,6 +1706,16 @@ export interface Change {
   /** `start`, `restart`, `adjust`, `stop` or `keep`. */
   action: string;
   why?: string;
+  warning?: string;
+}
+
+export interface Edit {
+  part: string;
+  property: string;
+  old: string;
+  new: string;
+  oldIsDefault?: boolean;
+  newIsDefault?: boolean;
 }
 
 export interface PinnedAgent {

@@ -9,7 +9,7 @@ import { badge, button, emptyState, errorState, loading, notice, pageHeader, pan
 import { diffView } from './diff.js';
 import { drafts } from './drafts.js';
 import { createEditor } from './editor.js';
-import { faultList, faultsOf, pastedMasks, planView, worstFirst } from './outcome.js';
+import { faultList, faultsOf, pastedMasks, planView, rolloutWait, worstFirst } from './outcome.js';
 import { findTopology, howToChange, loadSource, unlessMissing } from './source.js';
 
 /** @typedef {import('../../lib/router.js').Page} Page */
@@ -127,9 +127,9 @@ function edit(page, draft, deployed, error) {
   }
 
   function apply() {
-    return attempt('Applying… Components that restart finish their batches first.', async () => {
+    return attempt('Applying… If the new components do not run, the previous version is restored.', async () => {
       const sent = edits;
-      await post('/api/v1/deploy', draft.definition, { query: { ifRevision: draft.revision } });
+      await post('/api/v1/deploy', draft.definition, { query: { ifRevision: draft.revision, wait: rolloutWait } });
       toast(`Deployed ${name}`, 'ok');
       if (sent !== edits) { // typed meanwhile: that is a draft of the new version
         deployed = await loadSource(name, {});
@@ -168,7 +168,7 @@ function edit(page, draft, deployed, error) {
     return [
       checkedEdits !== edits && h('p', { class: 'muted' }, 'The text has changed since. Plan again.'),
       faults.length > 0 && faultList(faults, goTo),
-      plan && planView(plan.changes),
+      plan && planView(plan),
     ];
   }
 

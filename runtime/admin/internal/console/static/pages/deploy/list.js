@@ -38,7 +38,7 @@ export function mountList(page) {
       editing.length > 0 && notice('info', 'Drafts in this tab: ', editing.map((name, i) => [i > 0 && ', ', h('a', { href: href(['deploy', name, 'edit']) }, name)])),
       !list ? !error && loading() : table({
         label: 'Topologies', rows: rows.slice(offset, offset + pageSize), key: (t) => `${ownerOf(t)}/${t.name}`,
-        rowClass: (t) => (t.down ? 'bad' : t.reloadError && 'warn'),
+        rowClass: (t) => (t.down || t.notRunning ? 'bad' : t.reloadError && 'warn'),
         paging: rows.length > pageSize || offset ? { offset, limit: pageSize, total: rows.length, onPage: (to) => page.setQuery({ offset: to || '' }) } : undefined,
         empty: all.length ? 'No topology matches.' : emptyState('Nothing is deployed',
           'A topology is a flume.conf or a YAML file with agents and topics. Start from an example with New topology, or run sluice deploy FILE.'),
@@ -68,6 +68,7 @@ const names = (list) => clip(list?.join(', ') || '–', 80);
 /** @param {API.NodeTopology} t */
 export function stateOf(t) {
   if (t.down) return badge('not running', 'bad', t.reloadError);
+  if (t.notRunning) return badge('failing', 'bad', t.notRunning.join('\n'));
   return t.reloadError ? badge('change rejected', 'warn', t.reloadError) : badge('deployed', 'ok');
 }
 

@@ -3,7 +3,7 @@ import { ApiError } from '../../lib/api.js';
 import { h } from '../../lib/dom.js';
 import { count } from '../../lib/format.js';
 import { table } from '../../lib/table.js';
-import { badge } from '../../lib/ui.js';
+import { badge, notice } from '../../lib/ui.js';
 import { linesOf } from './diff.js';
 import { baseName } from './source.js';
 
@@ -54,8 +54,20 @@ export function faultList(faults, goTo) {
     faults.length > shownMax && h('li', { class: 'muted' }, `and ${count(faults.length - shownMax)} more`));
 }
 
-/** @param {API.Change[] | null | undefined} plan */
-export function planView(plan) {
+/** How long an apply or a rollback waits for the new components. */
+export const rolloutWait = '30s';
+
+/** @param {API.Change} c */
+const partOf = (c) => (c.agent ? `agent/${c.agent}/${c.category}/${c.name}` : `${c.category}/${c.name}`);
+
+/** @param {string} text @param {boolean | undefined} isDefault */
+const value = (text, isDefault) => (!isDefault ? text || '""' : text ? `${text} (default)` : '(not set)');
+
+/** @param {API.Plan} whole */
+export function planView({ changes: plan, edits }) {
+  /** @param {API.Change} c */
+  const values = (c) => edits?.filter((e) => e.part === partOf(c))
+    .map((e) => h('div', null, h('code', null, `${e.property}: ${value(e.old, e.oldIsDefault)} → ${value(e.new, e.newIsDefault)}`)));
   const changes = (plan ?? []).filter((c) => c.action !== 'keep');
   const counts = ['start', 'restart', 'adjust', 'stop', 'keep'].flatMap((action) => {
     const n = plan?.filter((c) => c.action === action).length;
@@ -63,12 +75,13 @@ export function planView(plan) {
   });
   return [
     h('p', { role: 'status' }, changes.length ? `${counts.join(', ')}.` : 'No component changes.'),
+    changes.filter((c) => c.warning).map((c) => notice('warn', `${partOf(c)}: ${c.warning}`)),
     changes.length > 0 && table({
       label: 'Planned changes', rows: changes,
       columns: [
         { label: 'Action', class: 'nowrap', cell: (c) => badge(c.action, tones[c.action]) },
         { label: 'Component', class: 'break', cell: (c) => [c.agent, c.category, c.name].filter(Boolean).join('/') },
-        { label: 'Why', class: 'break', cell: (c) => c.why },
+        { label: 'Why', class: 'break', cell: (c) => [c.why, values(c)] },
       ],
     }),
   ];

@@ -12,7 +12,7 @@ import { badge, button, emptyState, errorState, facts, loading, notice, pageHead
 import { diffView, fileView } from './diff.js';
 import { drafts } from './drafts.js';
 import { stateOf } from './list.js';
-import { planView, worstFirst } from './outcome.js';
+import { planView, rolloutWait, worstFirst } from './outcome.js';
 import { findTopology, howToChange, loadSource, nodesOf, ownerOf, unlessMissing } from './source.js';
 
 /** @typedef {import('./source.js').Source} Source */
@@ -40,7 +40,7 @@ export function mountTopology(page, name) {
     /** @type {API.Version[]} */
     const versions = ownerOf(topology) ? [] : (await get('/api/v1/topology/history', { name }, { signal }).catch(unlessMissing) ?? []).reverse();
     const wanted = (/** @type {string} */ key) => versions.find((v) => !v.gone && String(v.version) === page.query.get(key))?.version;
-    const version = wanted('version') ?? versions.find((v) => !v.gone)?.version, base = wanted('base');
+    const version = wanted('version') ?? (versions.find((v) => v.version === topology?.version) ?? versions.find((v) => !v.gone))?.version, base = wanted('base');
     const readable = !needsAdmin() && (topology || version);
     state = { topology, versions, shown: readable ? await source(topology, version) : undefined, base: readable && base ? await source(topology, base) : undefined };
     error = undefined;
@@ -54,21 +54,20 @@ export function mountTopology(page, name) {
     const topology = state?.topology;
     const [current, target] = await Promise.all([topology && source(topology, topology.version), source(topology, version)]);
     if (!target) return;
-    // A rollback leaves topics alone, so it may succeed where deploying the same files would not.
-    const plan = await post('/api/v1/plan', target.definition).then(
-      (/** @type {API.Outcome} */ outcome) => planView(outcome.plan.changes?.filter((c) => c.category !== 'topic')),
-      (e) => notice('warn', `There is no plan, because a deployment of these files would be refused: ${e.message || worstFirst(e.faults).at(0)?.message}`));
+    const plan = await post('/api/v1/topology/rollback/plan', { name, version }).then(
+      (/** @type {API.RolledBack} */ back) => [planView(back.plan), back.notRestored?.map((what) => notice('warn', `Not restored: ${what}`))],
+      (e) => notice('warn', `This rollback would be refused: ${e.message || worstFirst(e.faults).at(0)?.message}`));
     await formDialog({
       title: `Roll ${name} back to version ${version}`, submit: 'Roll back', danger: true, wide: true,
       fields: [
-        h('p', { class: 'muted' }, 'Agents change; topics stay as they are.'), h('div', { class: 'stack' }, plan),
+        h('div', { class: 'stack' }, plan),
         h('div', { class: 'stack' }, diffView(current?.files ?? [], target.files, masked)),
       ],
       async onSubmit() {
         if ((await findTopology(name, undefined, page.signal))?.version !== topology?.version) {
           throw new Error(`Someone has changed ${name} meanwhile. Cancel, and look at its history again.`);
         }
-        await post('/api/v1/topology/rollback', { name, version });
+        await post('/api/v1/topology/rollback', { name, version }, { query: { wait: rolloutWait } });
         toast(`Rolled ${name} back to version ${version}`, 'ok');
         page.setQuery({ version: '', base: '' });
       },
@@ -112,6 +111,12 @@ export function mountTopology(page, name) {
     ];
   }
 
+  /** The newest version is what was asked for, which a node may have rejected. @param {API.Version} v */
+  function newestBadge(v) {
+    const t = state?.topology;
+    return t && (t.down || t.version !== v.version) ? badge(`not running on ${t.node}`, 'warn') : badge('current', t?.notRunning ? 'bad' : 'ok');
+  }
+
   /** @param {API.Version[]} versions newest first @param {number | undefined} selected */
   function history(versions, selected) {
     const previous = (/** @type {API.Version} */ v) => versions.find((o) => !o.gone && o.version < v.version)?.version;
@@ -131,7 +136,7 @@ export function mountTopology(page, name) {
         },
         {
           label: 'Actions', hideLabel: true, numeric: true,
-          cell: (v) => !v.gone && (v === versions[0] ? badge('current', 'ok')
+          cell: (v) => !v.gone && (v === versions[0] ? newestBadge(v)
             : button('Roll back', () => rollBack(v.version), { small: true, disabled: needsAdmin(), label: `Roll back to version ${v.version}` })),
         },
       ],
@@ -162,6 +167,7 @@ export function mountTopology(page, name) {
       errorState(error, poller.refresh),
       t?.reloadError && notice(t.down ? 'bad' : 'warn',
         h('strong', null, t.down ? `It does not run on ${t.node}.` : `${t.node} rejected a change; the version before it is still running.`), h('pre', null, t.reloadError)),
+      t?.notRunning && notice('bad', h('strong', null, 'These components do not run:'), h('pre', null, t.notRunning.join('\n'))),
       t && howToChange(t),
       !state ? !error && loading()
         : !t && !state.versions.length ? emptyState(`${name} is not deployed`, h('a', { href: href('deploy') }, 'See what is'))

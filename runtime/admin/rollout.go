@@ -1,0 +1,244 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+const (
+	// DeployWaitMax is the longest that a deployment may wait for its components.
+	DeployWaitMax = 10 * time.Minute
+	// rolloutSteady is how long new components must run, so that one which fails at once is seen.
+	rolloutSteady = time.Second
+	rolloutPoll   = 250 * time.Millisecond
+)
+
+// deployOptions reads the query of a deployment or a rollback, or refuses the request.
+func deployOptions(w http.ResponseWriter, r *http.Request, peers *peerhttp.Network) (deploy.Options, bool) {
+	o := deploy.Options{IfRevision: r.URL.Query().Get("ifRevision")}
+	if !r.URL.Query().Has("wait") {
+		return o, true
+	}
+	wait, err := time.ParseDuration(r.URL.Query().Get("wait"))
+	if err != nil || wait < 0 || wait > DeployWaitMax {
+		refuse(w, http.StatusBadRequest, fmt.Errorf("wait is a duration from 0 to %s, such as 30s", DeployWaitMax))
+		return o, false
+	}
+	if o.NoWait = wait == 0; !o.NoWait {
+		q := peerhttp.Request{Caller: callerOf(w), Path: "/api/v1/status"}
+		o.Confirm = rolloutWatch{wait, func(ctx context.Context) (nodes []Status) {
+			for _, reply := range peerhttp.AskAll[Status](ctx, peers, askNodesMax, q) {
+				if reply.Err == nil {
+					nodes = append(nodes, reply.Value)
+				}
+			}
+			return nodes
+		}}.confirm
+	}
+	return o, true
+}
+
+// rolloutWatch waits until the components that a deployment starts run on all their nodes.
+type rolloutWatch struct {
+	limit time.Duration
+	nodes func(context.Context) []Status // of those that answer
+}
+
+// confirm gives up early on a component that keeps failing: what it replaced is stopped meanwhile.
+func (w rolloutWatch) confirm(ctx context.Context, r deploy.Rollout) error {
+	start := time.Now()
+	lastProblem, lastHope := start, start
+	for {
+		p := progress{Rollout: r, start: start}
+		p.look(w.nodes(ctx))
+		now := time.Now()
+		if len(p.problems) > 0 {
+			lastProblem = now
+		}
+		if !p.failing {
+			lastHope = now
+		}
+		switch {
+		case p.superseded:
+			return fmt.Errorf("%w while this deployment waited; see sluice topology history", deploy.ErrConflict)
+		case len(p.problems) == 0 && (!p.fresh || now.Sub(lastProblem) >= rolloutSteady):
+			p.warn()
+			return nil
+		case len(p.problems) > 0 && (p.failed || now.Sub(lastHope) >= w.limit/3 || now.Sub(start) >= w.limit):
+			lines := slices.Concat([]string{fmt.Sprintf("not running after %s:", now.Sub(start).Round(time.Second))}, p.problems, p.held)
+			return notRunning{errors.New(strings.Join(lines, "\n  "))}
+		}
+		select {
+		case <-time.After(rolloutPoll):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// notRunning is an ErrBadConfig whose text does not say so: the cause may be a port or a peer.
+type notRunning struct{ error }
+
+func (notRunning) Unwrap() error { return ErrBadConfig }
+
+// progress is how far a rollout is at one moment.
+type progress struct {
+	deploy.Rollout
+	start time.Time
+
+	problems []string          // why it is not done
+	held     []string          // the events that undoing it would leave behind
+	warnings map[string]string // by part; they do not hold it up
+	// fresh: some component is new. failing: one waits for a retry. failed: one is not retried.
+	fresh, failing, failed, superseded bool
+}
+
+func (p *progress) look(nodes []Status) {
+	p.warnings = map[string]string{}
+	if p.Version == 0 && len(nodes) == 1 {
+		for _, a := range nodes[0].Agents {
+			p.components(nodes[0], a, false)
+		}
+		return
+	}
+	var newest Deployed
+	for _, n := range nodes {
+		if d := p.on(n); d.Version > newest.Version {
+			newest = d
+		}
+	}
+	if p.superseded = newest.Version > p.Version; newest.Version < p.Version || len(nodes) == 0 {
+		p.problems = append(p.problems, "no node that has this version answers")
+		return
+	}
+	for _, name := range newest.Agents {
+		hosts := slices.DeleteFunc(slices.Clone(newest.Nodes[name]), func(h Host) bool { return h.State == "fenced" || h.State == "gone" })
+		for _, c := range p.Plan.Changes {
+			switch {
+			case c.Agent != name || !begins(c):
+			case len(hosts) == 0:
+				p.problems = append(p.problems, c.Part()+": no node that may run it is up")
+			case len(hosts) < len(newest.Nodes[name]):
+				p.warnings[c.Part()] = "not running on the nodes that are down"
+			}
+		}
+		for _, h := range hosts {
+			p.host(name, h, nodes)
+		}
+	}
+}
+
+// on is the topology as a node reports it.
+func (p *progress) on(n Status) Deployed {
+	if i := slices.IndexFunc(n.Deployed, func(d Deployed) bool { return d.Name == p.Name }); i >= 0 {
+		return n.Deployed[i]
+	}
+	return Deployed{}
+}
+
+// host looks at one instance of the agent called name.
+func (p *progress) host(name string, h Host, nodes []Status) {
+	problem := func(why string) {
+		p.problems = append(p.problems, fmt.Sprintf("agent/%s on %s: %s", name, h.Name, why))
+	}
+	at := slices.IndexFunc(nodes, func(n Status) bool { return n.Kafka != nil && n.Kafka.Broker == h.Node })
+	if at < 0 {
+		problem("the node does not answer")
+		return
+	}
+	n := nodes[at]
+	d, i := p.on(n), slices.IndexFunc(n.Agents, func(a agent.Status) bool { return a.Name == name })
+	switch {
+	case d.ReloadError != "" && (d.Down || d.ReloadFailed.After(p.start)):
+		p.failing = true
+		problem(d.ReloadError)
+	case d.Version < p.Version || i < 0:
+		problem(cmp.Or(d.ReloadError, "the node has not started this version yet"))
+	default:
+		moved := len(p.Plan.Changes) > 0 && len(p.Before[name]) > 0 && !slices.ContainsFunc(p.Before[name], func(was Host) bool { return was.Node == h.Node })
+		p.components(n, n.Agents[i], moved)
+	}
+}
+
+// components looks at those of a that the plan starts, or at all if a has moved to n.
+func (p *progress) components(n Status, a agent.Status, moved bool) {
+	reasons := n.Reasons()
+	for _, c := range p.Plan.Changes {
+		if c.Agent != a.Name || c.Action == topologies.Stop {
+			continue
+		}
+		isNew := moved || begins(c)
+		p.fresh = p.fresh || isNew
+		switch i := slices.IndexFunc(reasons, func(r Reason) bool { return r.Blocks && r.Part == c.Part() }); {
+		case i >= 0 && isNew:
+			p.problems = append(p.problems, fmt.Sprintf("%s on %s: %s", c.Part(), n.Node, reasons[i].Reason))
+			p.failing, p.failed = p.failing || reasons[i].State == agent.Backoff, p.failed || reasons[i].State == agent.Failed
+		case i >= 0:
+			p.warnings[c.Part()] = fmt.Sprintf("unchanged, and not running on %s: %s", n.Node, reasons[i].Reason)
+		}
+		for _, ch := range a.Channels {
+			if !isNew || c.Category != "channel" || ch.Name != c.Name || ch.Size == 0 {
+				continue
+			}
+			fate := "what its sinks do not deliver now is lost, unless the source is replayable"
+			if ch.Durable {
+				fate = "they are kept, and delivered whenever a channel of that name runs"
+			}
+			p.held = append(p.held, fmt.Sprintf("%s on %s holds %d events: %s", c.Part(), n.Node, ch.Size, fate))
+		}
+	}
+}
+
+func (p *progress) warn() {
+	for i := range p.Plan.Changes {
+		if c := &p.Plan.Changes[i]; p.warnings[c.Part()] != "" {
+			c.Warning = strings.TrimPrefix(c.Warning+"; "+p.warnings[c.Part()], "; ")
+		}
+	}
+}
+
+func begins(c topologies.Change) bool {
+	return c.Action == topologies.Start || c.Action == topologies.Restart
+}
+
+// noteNotRunning tells each deployed topology of s which of its components keep the node from being ready.
+func noteNotRunning(s *Status) {
+	for _, r := range s.Reasons() {
+		for i := range s.Deployed {
+			d := &s.Deployed[i]
+			if r.Blocks && slices.ContainsFunc(d.Agents, func(a string) bool { return strings.HasPrefix(r.Part+"/", "agent/"+a+"/") }) {
+				d.NotRunning = append(d.NotRunning, fmt.Sprintf("%s on %s: %s", r.Part, s.Node, r.Reason))
+			}
+		}
+	}
+}
+
+// DeployAndWait is Deploy that also waits, for at most wait, until the new components run, and
+// else restores the previous version. With 0 it returns once the cluster has stored d.
+func (c *Client) DeployAndWait(ctx context.Context, d Definition, wait time.Duration) (Outcome, error) {
+	return post[Outcome](ctx, c.waiting(wait), "/api/v1/deploy?wait="+wait.String(), d)
+}
+
+// RollbackAndWait is Rollback that waits as DeployAndWait does, and says what it has changed.
+func (c *Client) RollbackAndWait(ctx context.Context, b Back, wait time.Duration) (deploy.RolledBack, error) {
+	return post[deploy.RolledBack](ctx, c.waiting(wait), "/api/v1/topology/rollback?wait="+wait.String(), b)
+}
+
+// waiting is c with the time for a change and for undoing it.
+func (c *Client) waiting(wait time.Duration) *Client {
+	patient, client := *c, *c.http
+	client.Timeout = 2 * (client.Timeout + wait)
+	patient.http = &client
+	return &patient
+}

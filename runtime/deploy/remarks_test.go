@@ -1,0 +1,24 @@
+package deploy
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/sluicehq/sluice/topologies"
+)
+
+func TestRemarksOnFlumeAreForNewLinesOfAFlumeConfAndComeOnce(t *testing.T) {
+	for file, want := range map[string][]int{"a.conf": {2}, "a.yaml": nil} {
+		var faults []topologies.Fault
+		for i, message := range []string{"sink a: x differs", "sink a: y differs", "sink b: y differs"} {
+			faults = append(faults, topologies.Fault{Code: unlikeFlume, Severity: topologies.Note, Message: message, Pos: topologies.Pos{File: file, Line: i + 1}})
+		}
+		var got []int
+		for _, f := range newRemarks(faults, Definition{Files: []File{{file, "a.x = 1\na.y = 1\nb.y = 1"}}}, Definition{Files: []File{{file, "#\r\na.x=1\r\n"}}}) {
+			got = append(got, f.Pos.Line)
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: got remarks at lines %v, want %v", file, got, want)
+		}
+	}
+}
