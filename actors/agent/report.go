@@ -149,6 +149,9 @@ func channelStatus(p channelPart, tree supervise.Part, s channel.Snapshot) Chann
 		TakeAttempt: s.TakeAttempt, TakeSuccess: s.Delivered + s.Dead, TakeError: s.TakeErr,
 	}
 	st.troubled(p.ref.Trouble())
+	if topic := p.ref.Topic(); topic != nil && st.Reason == "" {
+		st.Reason = topic.Stats().Skipped
+	}
 	if s.Oldest > 0 {
 		st.OldestMs = max(1, time.Now().UnixMilli()-s.Oldest)
 	}

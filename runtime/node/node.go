@@ -393,7 +393,7 @@ func (n *Node) statusWith(kafka *admin.KafkaStatus) admin.Status {
 	}
 	s.Kafka, s.Audit = kafka, n.auditStatus()
 	s.DeadLetterQueues = n.deadLetters.Queues()
-	s.Warnings = slices.Concat(faultWarnings(n.chaos.Local), n.accessWarnings(), n.heldPartitions(), deadLetterWarnings(s.DeadLetterQueues))
+	s.Warnings = slices.Concat(faultWarnings(n.chaos.Local), n.accessWarnings(), n.heldPartitions(), deadLetterWarnings(s.DeadLetterQueues), stagedWarnings(s.Dir, s.Agents))
 	return s
 }
 

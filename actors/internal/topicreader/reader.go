@@ -9,6 +9,7 @@
 package topicreader
 
 import (
+	"fmt"
 	"log/slog"
 	"sync"
 	"time"
@@ -46,6 +47,7 @@ type Stats struct {
 	Delivered, Dead int64 // committed records
 	Problem         string
 	ProblemSince    time.Time
+	Skipped         string // the latest records that were deleted before they were delivered
 }
 
 // New prepares a Reader. It does not connect.
@@ -56,6 +58,15 @@ func (r *Reader) Stats() Stats {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.stats
+}
+
+// NoteDeleted reports offsets that retention has deleted before they were delivered.
+func (r *Reader) NoteDeleted(partition int32, from, to int64) {
+	r.cfg.Log.Error("records were deleted before they were delivered; raise the topic's retention",
+		"topic", r.cfg.Topic, "partition", partition, "from", from, "to", to)
+	r.update(func(s *Stats) {
+		s.Skipped = fmt.Sprintf("offsets %d to %d of partition %d were deleted before they were delivered; raise the retention of topic %s", from, to-1, partition, r.cfg.Topic)
+	})
 }
 
 func (r *Reader) update(change func(*Stats)) {

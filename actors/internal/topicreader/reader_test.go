@@ -284,8 +284,8 @@ func TestRecordsLostToRetentionAreReported(t *testing.T) {
 	r := c.node()
 	r.cfg.Log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelError}))
 	c.deliver(c.open(r), "a2")
-	if !strings.Contains(log.String(), "partition=0 from=1 to=2") {
-		t.Errorf("log: %s", &log)
+	if !strings.Contains(log.String(), "partition=0 from=1 to=2") || !strings.Contains(r.Stats().Skipped, "offsets 1 to 1 of partition 0") {
+		t.Errorf("skipped: %q; log: %s", r.Stats().Skipped, &log)
 	}
 }
 

@@ -142,8 +142,7 @@ func (s *Session) resume(ctx context.Context, topic kadm.TopicDetail) (Position,
 		}
 		if start, ok := starts.Lookup(cfg.Topic, partition); ok && start.Err == nil && start.Offset > at {
 			if at > 0 {
-				cfg.Log.Error("records were deleted before they were delivered; raise the topic's retention",
-					"topic", cfg.Topic, "partition", partition, "from", at, "to", start.Offset)
+				s.reader.NoteDeleted(partition, at, start.Offset)
 			}
 			at = start.Offset
 		}
