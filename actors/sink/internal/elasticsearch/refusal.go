@@ -30,7 +30,7 @@ func (k *sink) settleRefusals(ctx context.Context, anyAccepted bool) {
 		if it.state != refused {
 			continue
 		}
-		if index := k.indexOf(it); !k.index.byHeader() && index == k.indexToday(nil) {
+		if index := k.indexOf(it); !k.eventsChoose() && index == k.indexToday(nil) {
 			it.state = pending // all new events need this one
 		} else if !slices.Contains(indexes, index) {
 			indexes = append(indexes, index)
@@ -40,7 +40,7 @@ func (k *sink) settleRefusals(ctx context.Context, anyAccepted bool) {
 		return
 	}
 	othersWork := anyAccepted || k.anotherWorks(ctx, indexes)
-	noneKnown := k.index.byHeader() && len(k.samples) == 0
+	noneKnown := k.eventsChoose() && len(k.samples) == 0
 	for n := range k.items {
 		switch it := &k.items[n]; {
 		case it.state != refused:
@@ -51,6 +51,9 @@ func (k *sink) settleRefusals(ctx context.Context, anyAccepted bool) {
 		}
 	}
 }
+
+// eventsChoose reports whether more than its time may choose the index of an event.
+func (k *sink) eventsChoose() bool { return k.index.byHeader() || k.javaIndex != nil }
 
 func (k *sink) indexOf(it *item) string { return string(k.text[it.index.start:it.index.end]) }
 
@@ -69,7 +72,7 @@ func (k *sink) indexToday(headers [][2]string) string {
 // remember takes a sample of an accepted item, unless its index has one.
 func (k *sink) remember(it *item) {
 	index := k.text[it.index.start:it.index.end]
-	if !k.index.byHeader() || slices.ContainsFunc(k.samples, func(s sample) bool { return s.index == string(index) }) {
+	if !k.eventsChoose() || slices.ContainsFunc(k.samples, func(s sample) bool { return s.index == string(index) }) {
 		return
 	}
 	taken := sample{index: string(index)}
@@ -83,13 +86,17 @@ func (k *sink) remember(it *item) {
 // so rejects it, only after privileges and blocks have let it pass.
 func (k *sink) anotherWorks(ctx context.Context, except []string) bool {
 	samples := k.samples
-	if !k.index.byHeader() {
+	if !k.eventsChoose() {
 		samples = []sample{{}}
 	}
 	var body []byte
 	count := 0
 	for _, s := range samples {
-		if index := k.indexToday(s.headers); index != "" && !slices.Contains(except, index) {
+		index := s.index
+		if k.javaIndex == nil {
+			index = k.indexToday(s.headers)
+		}
+		if index != "" && !slices.Contains(except, index) {
 			body, count = append(appendAction(body, true, []byte(index), docID{}), "[]\n"...), count+1
 		}
 	}
