@@ -231,7 +231,6 @@ complete copy go on with what is left.
 
 Without --accept-loss it only shows what would be recovered.`,
 		Example: `  sluice cluster recover /var/lib/sluice --lost n2,n3
-  sluice cluster recover /var/lib/sluice --lost n2,n3 --accept-loss
   sluice cluster recover /var/lib/sluice --as-is --accept-loss`,
 		Args: cobra.ExactArgs(1),
 	}

@@ -30,7 +30,6 @@ when one moved between two backups. It exits with 1 if something is missing.
 An encrypted backup needs its key file, and the new directory is encrypted with that file's
 active key. --encrypt and --decrypt convert between plain and encrypted data.`,
 		Example: `  sluice restore /backups/n1.backup /var/lib/sluice
-  sluice restore /backups/n1.backup --dry-run
   sluice restore --check /backups/n1.backup /backups/n2.backup /backups/n3.backup`,
 	}
 	form := cli.WithOutput(cmd)
