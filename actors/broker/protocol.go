@@ -183,12 +183,15 @@ type DiskReport struct {
 type HealthReport struct {
 	Node        int32
 	DiskLatency time.Duration
-	// Unfit says that the node should lead nothing, and UnfitFor not these partitions.
-	Unfit    bool
-	UnfitFor []partition.ID
-	// Probation says that its disk was slow lately: it leads only in place of a sick node.
-	Probation bool
-	Problems  []Problem
+	// Unfit says that the node should lead nothing. UnfitFor are the partitions whose actors
+	// fail on it, and Damaged those whose damage lasts.
+	Unfit             bool
+	UnfitFor, Damaged []partition.ID
+	// Probation says that its disk was slow lately, and ProbationFor that these were unfit: the
+	// node leads them only in place of a sick one.
+	Probation    bool
+	ProbationFor []partition.ID
+	Problems     []Problem
 }
 
 // Problem is one thing that keeps a node from leading.

@@ -3,16 +3,18 @@ package broker
 import (
 	"context"
 	"fmt"
+	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/backoff"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/txn"
 	"github.com/sluicehq/sluice/internal/service"
+	"github.com/sluicehq/sluice/internal/task"
 )
 
 // The causes of a Problem.
@@ -31,13 +33,7 @@ const (
 	// problemsMax bounds the problems of one cause that are named, and unfitMax the replicas in a
 	// report. With more of those the whole node counts as unfit.
 	problemsMax, unfitMax = 3, 1000
-	// probationResets is after how long a node's disk is forgiven.
-	probationResets = time.Hour
 )
-
-// probation is how long a node gets no leadership back after its disk has recovered: longer each
-// time, so that a disk which comes and goes does not move the leaders to and fro.
-var probation = backoff.Policy{Min: 10 * time.Second, Max: 10 * time.Minute}
 
 // watchdog takes leadership away from what is sick on this node, and knows what is on the others.
 // It uses no disk and no actor of this node, and so runs beside the broker in the tree.
@@ -46,12 +42,12 @@ type watchdog struct {
 	b       *Broker
 
 	// These belong to the service.
-	disk      slowDisk
-	slowTimes int
-	lastSlow  time.Time
+	disk          slowDisk
+	diskProbation probation
+	probations    map[partition.ID]*probation // of replicas that were unfit lately
 
 	mu      sync.RWMutex
-	reports map[int32]heardHealth // also this node's own; a healthy node has none
+	reports map[int32]heardHealth // also this node's own
 }
 
 type heardHealth struct {
@@ -60,6 +56,7 @@ type heardHealth struct {
 }
 
 func (w *watchdog) prepare(b *Broker) {
+	w.probations = map[partition.ID]*probation{}
 	w.b, w.reports, w.service = b, map[int32]heardHealth{}, service.New(watchdogPath, w.run)
 }
 
@@ -82,14 +79,14 @@ func (w *watchdog) run(r *service.Run) {
 	}
 }
 
-// check is one round. It acts and tells the others before it logs: the log may be on the stalled disk.
+// check is one round.
 func (w *watchdog) check() {
 	peers := w.b.leaders.peers()
 	report := HealthReport{Node: w.b.Node(), DiskLatency: w.b.env.Store.SampleLatency(len(peers) > 0)}
 	giveWay := w.checkDisk(&report, peers)
 	w.checkReplicas(&report, giveWay)
 	before := w.report(report.Node)
-	w.hear(report)
+	w.keep(report)
 	if report.notable() || before.notable() {
 		for _, node := range peers {
 			w.b.tell(node, report)
@@ -97,33 +94,32 @@ func (w *watchdog) check() {
 	}
 	for _, p := range report.Problems {
 		if !slices.ContainsFunc(before.Problems, func(was Problem) bool { return was.Cause == p.Cause }) {
-			w.b.env.Log.Warn("node unhealthy", "cause", p.Cause, "problem", p.Text)
+			w.log(slog.LevelWarn, "node unhealthy", "cause", p.Cause, "problem", p.Text)
 		}
 	}
 	if len(report.Problems) == 0 && len(before.Problems) > 0 {
-		w.b.env.Log.Info("node healthy again")
+		w.log(slog.LevelInfo, "node healthy again")
 	}
+}
+
+// log does not wait: the log may be on the stalled disk.
+func (w *watchdog) log(level slog.Level, text string, args ...any) {
+	task.Go(w.b.env.Tree.Owner(watchdogPath), func() { w.b.env.Log.Log(context.Background(), level, text, args...) })
 }
 
 func (w *watchdog) checkDisk(report *HealthReport, peers []int32) (giveWay bool) {
 	var others []time.Duration
 	for _, node := range peers {
-		others = append(others, w.report(node).DiskLatency)
+		// A node of an earlier release does not tell its latency. It is presumed to beat a stall.
+		if r := w.report(node); r.Node == node || report.DiskLatency >= stalledLatency {
+			others = append(others, r.DiskLatency)
+		}
 	}
-	was := w.disk.slow
 	giveWay, problem := w.disk.sample(report.DiskLatency, others)
 	if problem != "" {
 		report.add(causeDisk, problem)
 	}
-	if w.disk.slow && !was {
-		if w.slowTimes++; time.Since(w.lastSlow) > probationResets {
-			w.slowTimes = 0
-		}
-	}
-	if w.disk.slow {
-		w.lastSlow = time.Now()
-	}
-	report.Unfit, report.Probation = w.disk.slow, time.Since(w.lastSlow) < probation.Delay(w.slowTimes)
+	report.Unfit, report.Probation = w.disk.slow, w.diskProbation.update(w.disk.slow)
 	return giveWay
 }
 
@@ -142,7 +138,7 @@ func (w *watchdog) checkReplicas(report *HealthReport, slow bool) {
 		report.add(cause, a.Path+" "+a.Why)
 	}
 	_, all := sick["broker"]
-	fit := w.fit
+	fit, works := w.fit, w.works
 	if latency := report.DiskLatency; slow {
 		fit = func(id partition.ID, node uint64) bool {
 			return w.fit(id, node) && slowRatio*w.report(int32(node)).DiskLatency <= latency
@@ -153,17 +149,26 @@ func (w *watchdog) checkReplicas(report *HealthReport, slow bool) {
 		if len(sick) > 0 {
 			unfit = unfit || slices.ContainsFunc(actorsOn(r.ID()), func(path string) bool { return sick[path].Path != "" })
 		}
-		if damage := r.Check(partition.Checkup{Down: own.Down, Unfit: unfit || all || slow, Fit: fit}); damage != "" {
-			unfit = true
-			report.add(causeDamage, fmt.Sprintf("the replica of %s is damaged: %s", r.ID(), damage))
-		}
 		if unfit {
 			report.UnfitFor = append(report.UnfitFor, r.ID())
+			if w.probations[r.ID()] == nil {
+				w.probations[r.ID()] = &probation{}
+			}
+		}
+		if damage := r.Check(partition.Checkup{Down: own.Down, Unfit: unfit || all || slow, Fit: fit, Works: works}); damage != "" {
+			report.Damaged = append(report.Damaged, r.ID())
+			report.add(causeDamage, fmt.Sprintf("the replica of %s is damaged: %s", r.ID(), damage))
 		}
 	})
-	if all || len(report.UnfitFor) > unfitMax {
-		report.Unfit, report.UnfitFor = true, nil
+	if all || len(report.UnfitFor)+len(report.Damaged) > unfitMax {
+		report.Unfit, report.UnfitFor, report.Damaged = true, nil, nil
 	}
+	for id, p := range w.probations {
+		if p.update(report.Unfit || slices.Contains(report.UnfitFor, id)) && len(report.ProbationFor) < unfitMax {
+			report.ProbationFor = append(report.ProbationFor, id)
+		}
+	}
+	maps.DeleteFunc(w.probations, func(_ partition.ID, p *probation) bool { return p.forgiven() })
 }
 
 // leadsPartitions says whether the leader of some partition needs the actor at path.
@@ -185,12 +190,19 @@ func actorsOn(id partition.ID) []string {
 	return nil
 }
 
+// hear takes another node's report. A healthy node answers one of a slow disk with its own
+// latency, which it does not tell otherwise.
 func (w *watchdog) hear(m HealthReport) {
+	w.keep(m)
+	if own := w.report(w.b.Node()); m.DiskLatency >= reportedLatency && own.Node != 0 && !own.notable() {
+		w.b.tell(m.Node, own)
+	}
+}
+
+func (w *watchdog) keep(m HealthReport) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if delete(w.reports, m.Node); m.notable() {
-		w.reports[m.Node] = heardHealth{m, time.Now()}
-	}
+	w.reports[m.Node] = heardHealth{m, time.Now()}
 }
 
 // report is the latest that a node has said. Another node's expires, in case the all-clear was lost.
@@ -203,22 +215,28 @@ func (w *watchdog) report(node int32) HealthReport {
 	return HealthReport{}
 }
 
-// fit says that nothing keeps node from taking over a partition from a sick leader.
-func (w *watchdog) fit(id partition.ID, node uint64) bool {
+// works says that node's replica of a partition stores what it is sent.
+func (w *watchdog) works(id partition.ID, node uint64) bool {
 	r := w.report(int32(node))
 	return !r.Unfit && !slices.Contains(r.UnfitFor, id) && !w.b.disks.isFull(int32(node))
 }
 
+// fit says that nothing keeps node from taking over a partition from a sick leader.
+func (w *watchdog) fit(id partition.ID, node uint64) bool {
+	return w.works(id, node) && !slices.Contains(w.report(int32(node)).Damaged, id)
+}
+
 // avoids says that node should not get a partition's leadership from a leader that works.
 func (w *watchdog) avoids(id partition.ID, node int32) bool {
-	return !w.fit(id, uint64(node)) || w.report(node).Probation
+	r := w.report(node)
+	return !w.fit(id, uint64(node)) || r.Probation || slices.Contains(r.ProbationFor, id)
 }
 
 // Problems are what a node of the cluster, which may be this one, reports as wrong with itself.
 func (b *Broker) Problems(node int32) []Problem { return b.watchdog.report(node).Problems }
 
 func (r *HealthReport) notable() bool {
-	return r.DiskLatency >= reportedLatency || r.Probation || r.Unfit || len(r.Problems) > 0
+	return r.DiskLatency >= reportedLatency || r.Probation || r.Unfit || len(r.Problems)+len(r.ProbationFor) > 0
 }
 
 // add names a problem, or counts it with the last one of its cause.

@@ -19,8 +19,9 @@ type Checkup struct {
 	Down bool
 	// Unfit says that it runs, but should not lead while a Fit node can.
 	Unfit bool
-	// Fit says whether another node may take over. It must not block.
-	Fit func(id ID, node uint64) bool
+	// Fit says whether another node may take over, and Works whether its replica stores what it
+	// is sent; a nil Works says yes. They must not block.
+	Fit, Works func(id ID, node uint64) bool
 }
 
 // Check has a replica that is down, unfit or damaged give up leadership. It returns why the
@@ -31,6 +32,9 @@ func (r Ref) Check(c Checkup) (damage string) {
 	damage = p.damage.Load().lasting()
 	unfit := c.Unfit || c.Down || damage != ""
 	p.unfit.Store(unfit)
+	p.peers.mu.Lock()
+	p.peers.works = c.Works
+	p.peers.mu.Unlock()
 	// Where nobody could take over, appends wait for the actor.
 	if down := c.Down && len(p.status.Load().Voters) > 1; p.down.Swap(down) != down {
 		p.downChecks = 0

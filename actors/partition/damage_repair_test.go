@@ -8,8 +8,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -17,7 +19,8 @@ import (
 // damageCase is a partition of three replicas that all have the same six batches.
 type damageCase struct {
 	*cluster
-	want []string
+	want    []string
+	stalled uint64 // the node that the watchdogs report as not working
 }
 
 func newDamageCase(t *testing.T, batchBytes int) *damageCase {
@@ -60,9 +63,11 @@ func (c *damageCase) corrupt(m *member, offset record.Offset) {
 
 // checkups stands in for the watchdogs of the running nodes, and returns the damage that they report.
 func (c *damageCase) checkups() (damage []string) {
+	stalled := c.stalled
+	works := func(_ partition.ID, node uint64) bool { return node != stalled }
 	for _, m := range c.nodes {
 		if r, ok := m.replica(orders); ok && m.stop != nil {
-			damage = append(damage, r.Check(partition.Checkup{Fit: func(partition.ID, uint64) bool { return true }}))
+			damage = append(damage, r.Check(partition.Checkup{Fit: works, Works: works}))
 		}
 	}
 	return slices.DeleteFunc(damage, func(s string) bool { return s == "" })
@@ -158,6 +163,7 @@ func TestReplicasThatCannotStartForDamageRepairEachOther(t *testing.T) {
 }
 
 func TestReplicasThatLostTheirSegmentsAreCopiedAgainWithoutLosingTheLastGoodBatch(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	c := newDamageCase(t, 20<<10)
 	lead, others := c.followers()
@@ -172,6 +178,25 @@ func TestReplicasThatLostTheirSegmentsAreCopiedAgainWithoutLosingTheLastGoodBatc
 	_, _, _ = before.Scrub(0, 6, 64<<20)
 	c.until("the replica is copied again", func() bool { return len(c.checkups()) == 0 && c.log(lead) != before })
 	c.healed()
+}
+
+func TestAReplicaIsNotDiscardedWhileTheQuorumNeedsIt(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := newDamageCase(t, 1100<<10) // damage to such a batch calls for a new copy
+	_, others := c.followers()
+	c.stalled = others[1].id
+	c.checkups()
+	before := c.log(others[0])
+	c.corrupt(others[0], 0)
+	_, _, _ = before.Scrub(0, 6, 64<<20)
+	c.until("the damage is reported", func() bool { return len(c.checkups()) > 0 })
+	<-time.After(4 * time.Second) // two more requests for consent
+	if c.log(others[0]) != before {
+		t.Fatal("the replica was discarded while the other follower was stalled")
+	}
+	c.stalled = 0
+	c.until("it is copied again", func() bool { return len(c.checkups()) == 0 && c.log(others[0]) != before })
 }
 
 func TestABatchTooLargeForBadgerIsRepaired(t *testing.T) {

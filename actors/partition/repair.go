@@ -119,8 +119,8 @@ func (p *part) repair(d *damage, first error) {
 		if err == nil {
 			continue // more was reported meanwhile
 		}
-		refused := p.askToRecopy(d.log)
-		if refused == nil {
+		p.discard.CompareAndSwap(d.log, nil) // an earlier consent has expired
+		if refused := p.askToRecopy(d.log); refused == nil {
 			p.discard.Store(d.log)
 			_ = p.Tree.Restart(p.pid.Load().Id) // fails only if the partition has stopped
 		} else if d.fail(fmt.Sprintf("%v; %v", err, refused)) {

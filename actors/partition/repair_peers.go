@@ -50,6 +50,7 @@ type repairPeers struct {
 	answers chan *raftpb.Message // of the request that waits; nil: none does
 
 	// Of a leader.
+	works       func(id ID, node uint64) bool // see Checkup
 	verifying   bool
 	verifiedAt  time.Time
 	consentedTo uint64
@@ -184,14 +185,17 @@ func readEntry(log *persistence.Log, m *raftpb.Message) []*raftpb.Entry {
 // consents says whether this leader lets node discard its log: the leader has just read all of
 // its own, and the other voters can do without that one. Otherwise it may begin that read.
 func (p *part) consents(log *persistence.Log, s *Status, node uint64) bool {
-	others, inSync := without(s.Voters, []uint64{node}), without(s.isr(), []uint64{node})
-	if s.Joint() || len(inSync) < len(others) && len(inSync) <= len(s.Voters)/2 || !p.damage.Load().readable() {
+	if s.Joint() || !p.damage.Load().readable() {
 		return false
 	}
 	r := &p.peers
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	// A sick replica stays in the ISR for a while, and in that of an idle partition for good.
+	working := slices.DeleteFunc(s.isr(), func(n uint64) bool { return n == node || r.works != nil && !r.works(p.ID, n) })
 	switch {
+	case len(working) < len(without(s.Voters, []uint64{node})) && len(working) <= len(s.Voters)/2:
+		return false
 	case time.Since(r.verifiedAt) > verifiedFor:
 		r.verifying = r.verifying || p.whileAlive(func() { p.verify(log) })
 		return false

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"testing"
 
+	"go.etcd.io/raft/v3/raftpb"
+
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/e2e/totals"
 	"github.com/sluicehq/sluice/persistence"
@@ -164,6 +166,20 @@ func TestSimulationOfSickNodes(t *testing.T) {
 		t.Error("no world has met a read error")
 	}
 	totals.Add(totals.Seeds, int(count))
+}
+
+func TestAQuiescentLeaderGivesWayAfterATransferThatFailed(t *testing.T) {
+	c := newClinic(t, 0)
+	c.write(30 * second)
+	sick := c.leader()
+	c.crowded = true // idle groups become quiescent within the pause between two attempts
+	c.spoil = func(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgTimeoutNow }
+	sick.slow = 18 * second
+	c.run(8 * second)
+	c.spoil = nil
+	if c.run(livenessBound); c.leader() == sick || c.fault != "" {
+		t.Errorf("the stalled node still leads: %s %s", c.fault, c.state())
+	}
 }
 
 func TestALeaderIsElectedWhenEveryDiskIsSlowerThanTheElectionTimeout(t *testing.T) {

@@ -151,6 +151,7 @@ func (m *Member) take(rd raft.Ready) error {
 // led takes note of another leader, or of none.
 func (m *Member) led() {
 	m.begun, m.uncommitted, m.changeAt = 0, 0, 0
+	m.fitness.pause = 0
 	clear(m.stuck)
 	if m.lead != raft.None {
 		m.still.campaign = 0

@@ -47,7 +47,11 @@ func (m *Member) defersTo(msg *raftpb.Message) bool {
 // up. That needs no write on this node. The owner calls it again and again while it is unfit.
 // Turn has to be called next.
 func (m *Member) GiveWay(fit func(id uint64) bool) {
-	if m.node == nil || !m.Leading() || m.fitness.pause > 0 {
+	if m.node == nil || !m.Leading() {
+		return
+	}
+	if m.fitness.pause > 0 {
+		m.wake() // only ticks end the pause
 		return
 	}
 	best, match := uint64(raft.None), uint64(0)

@@ -1,0 +1,35 @@
+package broker
+
+import (
+	"time"
+
+	"github.com/sluicehq/sluice/actors/backoff"
+)
+
+// probationResets is after how long without a fault the earlier ones are forgiven.
+const probationResets = time.Hour
+
+var probationBackoff = backoff.Policy{Min: 10 * time.Second, Max: 10 * time.Minute}
+
+// probation keeps leadership from returning to a disk or replica that has recovered: longer after
+// each relapse, so that a fault which comes and goes does not move leaders to and fro.
+type probation struct {
+	relapses int
+	sick     bool
+	lastSick time.Time
+}
+
+// update takes the result of one check, and reports whether the probation lasts.
+func (p *probation) update(sick bool) bool {
+	if sick && !p.sick {
+		if p.relapses++; p.forgiven() {
+			p.relapses = 0
+		}
+	}
+	if p.sick = sick; sick {
+		p.lastSick = time.Now()
+	}
+	return time.Since(p.lastSick) < probationBackoff.Delay(p.relapses)
+}
+
+func (p *probation) forgiven() bool { return time.Since(p.lastSick) > probationResets }
