@@ -48,7 +48,7 @@ func WrongUnit(count int64, unit time.Duration) bool {
 			return true
 		}
 	}
-	for _, scale := range [...]int64{1, 1e6, 1e9} { // a day, with seconds, with milliseconds
+	for _, scale := range [...]int64{1, 1e4, 1e6, 1e9} { // a day, with minutes, with seconds, with milliseconds
 		if day := count / scale; 1900_00_00 < day && day < 2100_00_00 {
 			_, ok := ISO(strconv.FormatInt(count, 10), time.UTC)
 			return ok

@@ -91,6 +91,17 @@ func TestAnyEventBecomesAValidLogRecord(t *testing.T) {
 	}
 }
 
+func TestATimestampInAnotherFormIsTheRecordsTime(t *testing.T) {
+	for _, stamp := range []string{"1772409000", "1772409000000000", "2026-03-01T23:50:00Z"} {
+		slab := record.NewSlab(0)
+		slab.Append(nil)
+		slab.SetHeader(0, timestampHeader, []byte(stamp))
+		if got := entryOf(slab, 0).record.Time; got != 1772409000e9 {
+			t.Errorf("timestamp %s: got %d", stamp, got)
+		}
+	}
+}
+
 func jsonRequest(records string) []byte {
 	return []byte(`{"resourceLogs":[{"scopeLogs":[{"logRecords":[` + records + `]}]}]}`)
 }

@@ -9,7 +9,9 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
+	"github.com/sluicehq/sluice/actors/internal/eventtime"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -72,9 +74,9 @@ func entryOf(slab *record.Slab, i int) *entry {
 	_, exact := slab.Header(i, timeHeader)
 	for name, text := range slab.Headers(i) {
 		if name == timestampHeader {
-			if ms, err := strconv.ParseUint(string(text), 10, 64); err == nil && ms <= math.MaxUint64/1_000_000 {
+			if ms, ok := eventtime.Header(text, time.Local); ok && ms >= 0 && ms <= math.MaxUint64/1_000_000 {
 				if !exact {
-					e.record.Time = nanos(ms * 1e6)
+					e.record.Time = nanos(ms) * 1e6
 				}
 				continue
 			}

@@ -44,7 +44,7 @@ func TestValuesInHiveFoldersAreEscapedAsHiveDoes(t *testing.T) {
 }
 
 func TestATimestampInAnotherFormGivesItsOwnDay(t *testing.T) {
-	for _, stamp := range []string{"1772409000000", "1772409000", "1772409000000000", "20260301235000", "2026-03-01T23:50:00.000000+0000"} {
+	for _, stamp := range []string{"1772409000000", "1772409000", "1772409000000000", "202603012350", "20260301235000", "2026-03-01T23:50:00.000000+0000"} {
 		if got := expandWith(t, "%Y-%m-%d/%t", EscapeOptions{Location: time.UTC}, TimestampHeader, stamp); got != "2026-03-01/1772409000000" {
 			t.Errorf("timestamp %s: got %s", stamp, got)
 		}

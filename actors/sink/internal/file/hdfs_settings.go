@@ -194,6 +194,9 @@ func (h *hdfsSettings) readSequenceFormat(s topologies.Settings) error {
 		s.Fail("hdfs.writeFormat", fmt.Sprintf("unknown write format %q: use Writable or Text", format))
 	}
 	codec := h.codec
-	h.serializer = func(odd func()) (format.Serializer, error) { return format.NewSequenceFile(text, codec, odd), nil }
+	zone, _ := escape.TimeZone(s.String("hdfs.timeZone")) // readHDFSSettings reports the error
+	h.serializer = func(odd func()) (format.Serializer, error) {
+		return format.NewSequenceFile(text, codec, zone, odd), nil
+	}
 	return s.Err()
 }

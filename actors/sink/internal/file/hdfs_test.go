@@ -451,7 +451,7 @@ func TestHDFSKeysOfASequenceFileAreTheRecordsTimes(t *testing.T) {
 		w, dir := &world{}, t.TempDir()
 		s := hdfsSink(t, w.env(true), hdfsTexts(dir, "SequenceFile", codec, "", ""))
 		before := time.Now().UnixMilli()
-		env := stamped("12345", "", "no number")
+		env := stamped("12345", "", "no number", "1772409000")
 		deliverAndCommit(t, w, s, env)
 		if err := s.Close(); err != nil {
 			t.Fatal(err)
@@ -459,7 +459,7 @@ func TestHDFSKeysOfASequenceFileAreTheRecordsTimes(t *testing.T) {
 		class := map[string]string{"": "", "gzip": "GzipCodec"}[codec]
 		paths, contents := hdfsFiles(t, dir)
 		got := readSequence(t, contents[paths[0]], "BytesWritable", class, gunzip)
-		if len(got) != 3 || got[0] != (sequenceRecord{12345, "event 0"}) || got[1].key < before || got[2].key < before {
+		if len(got) != 4 || got[3].key != 1772409000000 || got[0] != (sequenceRecord{12345, "event 0"}) || got[1].key < before || got[2].key < before {
 			t.Fatalf("records %v", got)
 		}
 	}

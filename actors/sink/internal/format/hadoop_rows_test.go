@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/avro/ocf"
 	"pgregory.net/rapid"
@@ -172,7 +173,7 @@ func TestDeferredCodecsCompressWellAlthoughEveryEventIsFlushed(t *testing.T) {
 		if got := decode(stream); !bytes.Equal(got, want) || len(stream) > len(want)/3 {
 			t.Errorf("%s: %d bytes became %d, and came back as %d", name, len(want), len(stream), len(got))
 		}
-		sequence := converted(t, flushEach(t, NewSequenceFile(true, codec, nil), bodies...))
+		sequence := converted(t, flushEach(t, NewSequenceFile(true, codec, time.UTC, nil), bodies...))
 		if !bytes.HasPrefix(sequence, []byte(sequenceFileVersion)) || !bytes.Contains(sequence[:150], []byte(codec.fullClass())) || len(sequence) > len(want)/3 {
 			t.Errorf("%s: %d bytes became a SequenceFile of %d: %.150q", name, len(want), len(sequence), sequence)
 		}

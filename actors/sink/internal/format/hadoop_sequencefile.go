@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/internal/eventtime"
 	"github.com/sluicehq/sluice/actors/sink/internal/escape"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -17,7 +18,8 @@ import (
 type sequenceFile struct {
 	text  bool
 	codec *HadoopCodec // nil: not compressed
-	// odd counts records whose timestamp header is no number.
+	zone  *time.Location
+	// odd counts records whose timestamp header is no time.
 	odd func()
 
 	sync     [16]byte
@@ -37,9 +39,9 @@ const (
 )
 
 // NewSequenceFile writes Text values, or else BytesWritable. codec may be nil. odd is
-// called for each record whose timestamp header is no number.
-func NewSequenceFile(text bool, codec *HadoopCodec, odd func()) Serializer {
-	f := &sequenceFile{text: text, codec: codec, odd: odd}
+// called for each record whose timestamp header is no time. zone is for a time without an offset.
+func NewSequenceFile(text bool, codec *HadoopCodec, zone *time.Location, odd func()) Serializer {
+	f := &sequenceFile{text: text, codec: codec, zone: zone, odd: odd}
 	if codec.Deferred() {
 		return newSequenceRows(f)
 	}
@@ -129,7 +131,7 @@ func (f *sequenceFile) appendValue(dst, body []byte) []byte {
 func (f *sequenceFile) keyOf(s *record.Slab, i int) uint64 {
 	value, ok := s.Header(i, escape.TimestampHeader)
 	if ok {
-		if ms, ok := escape.ParseMillis(value); ok {
+		if ms, ok := eventtime.Header(value, f.zone); ok {
 			return uint64(ms)
 		}
 		f.odd()

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 	"testing/iotest"
+	"time"
 
 	"github.com/twmb/avro/ocf"
 
@@ -86,7 +87,7 @@ func FuzzRowFile(f *testing.F) {
 	file, _ := rowFileOf(f, "one", "two")
 	f.Add(file)
 	lzop, _ := LookupCodec("lzop")
-	for _, s := range []Serializer{NewSequenceFile(true, lzop, nil), NewCompressedStream(&textSerializer{}, lzop)} {
+	for _, s := range []Serializer{NewSequenceFile(true, lzop, time.UTC, nil), NewCompressedStream(&textSerializer{}, lzop)} {
 		f.Add(flushEach(f, s, []byte("one"), []byte("two")))
 	}
 	f.Fuzz(func(t *testing.T, file []byte) {

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/internal/eventtime"
 	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/escape"
@@ -253,13 +254,12 @@ func (k *kafkaRoute) headerTime(s *record.Slab, i int) (ms int64, ok bool) {
 	if !ok {
 		return 0, false
 	}
-	ms, err := strconv.ParseInt(string(text), 10, 64)
-	if err == nil && ms >= 0 {
+	if ms, ok := eventtime.Header(text, time.Local); ok && ms >= 0 {
 		return ms, true
 	}
 	if !k.untimed {
 		k.untimed = true
-		k.log.Warn("timestamp header is not in epoch milliseconds; using the send time for such events", "header", k.timestampHeader, "value", string(text))
+		k.log.Warn("timestamp header is not a time since 1970; using the send time for such events", "header", k.timestampHeader, "value", string(text))
 	}
 	return 0, false
 }
