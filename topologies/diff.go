@@ -165,6 +165,7 @@ func (p *Plan) components(agent string, category kinds.Category, old, new []Comp
 			delete(was, c.Name)
 		} else {
 			add(c.Name, Start, "")
+			p.Changes[len(p.Changes)-1].Warning = deletes(nil, c)
 		}
 	}
 	for i := range old {

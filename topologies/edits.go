@@ -2,6 +2,7 @@ package topologies
 
 import (
 	"crypto/sha256"
+	"encoding/hex"
 	"maps"
 	"regexp"
 	"slices"
@@ -58,17 +59,21 @@ func shownSetting(s Settings, name string) (text string, isDefault bool) {
 	return v.Shown(), false
 }
 
-// deletes says how b, which replaces a, deletes data that a kept; "" if it does not.
+// deletes says how b deletes data that a, which it replaces, kept; "" if it does not.
+// a is nil for a new component.
 func deletes(a, b *Component) string {
-	if a.Kind == nil || b.Kind == nil {
+	if b.Kind == nil {
 		return ""
 	}
+	// What a did to another channel or directory is no precedent.
+	fresh := a == nil || !sameKind(a.Kind, b.Kind) || b.Kind.Name == "null" && !slices.Equal(a.Channels, b.Channels) ||
+		b.Kind.Name == "spooldir" && a.Settings.String("spoolDir") != b.Settings.String("spoolDir")
 	becomes := func(name, value string) bool {
 		is := func(c *Component) bool { return strings.EqualFold(strings.TrimSpace(c.Settings.String(name)), value) }
-		return is(b) && !is(a)
+		return is(b) && (fresh || !is(a))
 	}
 	switch {
-	case b.Kind.Name == "null" && a.Kind.Name != "null":
+	case b.Kind.Name == "null" && fresh:
 		return "a null sink discards all events of its channel, those that wait there too"
 	case b.Kind.Name == "spooldir" && becomes("deletePolicy", "immediate"):
 		return "files are deleted once they are read"
@@ -94,6 +99,21 @@ func (t *Topology) DigestFiles() {
 			}
 		}
 	}
+}
+
+// FileDigests has what DigestFiles found, in hex, by "keystore of agent/a1/source/r1".
+func (t *Topology) FileDigests() map[string]string {
+	all := map[string]string{}
+	for _, a := range t.Agents {
+		for category, components := range map[kinds.Category][]Component{kinds.Source: a.Sources, kinds.Sink: a.Sinks} {
+			for _, c := range components {
+				for name, sum := range c.files {
+					all[name+" of "+Change{Agent: a.Name, Category: category, Name: c.Name}.Part()] = hex.EncodeToString(sum[:])
+				}
+			}
+		}
+	}
+	return all
 }
 
 // ReadsFiles says whether t names a file that DigestFiles looks for.

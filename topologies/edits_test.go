@@ -27,6 +27,34 @@ func TestAPlanHasTheValuesButNoSecret(t *testing.T) {
 	}
 }
 
+func TestAPlanWarnsOfEveryComponentThatBeginsToDelete(t *testing.T) {
+	null := func(name, channel string) *topologies.Topology {
+		top := oneSink("null", nil)
+		k := &top.Agents[0].Sinks[0]
+		k.Name, k.Channels = name, []string{channel}
+		return top
+	}
+	spool := func(dir, policy string) *topologies.Topology {
+		s := topologies.SettingsOf(kinds.Source, "spooldir", map[string]string{"spoolDir": dir, "deletePolicy": policy})
+		return &topologies.Topology{Agents: []topologies.Agent{{Name: "a", Sources: []topologies.Component{{Name: "r", Kind: s.Kind(), Settings: s}}}}}
+	}
+	for name, c := range map[string]struct {
+		old, new *topologies.Topology
+		warns    bool
+	}{
+		"a null sink replaces another": {oneSink("avro", nil), null("drop", "c"), true},
+		"a null sink changes channels": {null("k", "c"), null("k", "d"), true},
+		"a null sink stays":            {null("k", "c"), null("k", "c"), false},
+		"a new spooldir deletes":       {nil, spool("in", "immediate"), true},
+		"a new spooldir keeps":         {nil, spool("in", "never"), false},
+		"a deleting spooldir moves":    {spool("in", "immediate"), spool("archive", "immediate"), true},
+	} {
+		if got := topologies.Diff(c.old, c.new).Changes[0]; (got.Warning != "") != c.warns {
+			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}
+
 func TestAChangedSchemaFileRestartsItsSink(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "s.avsc")
 	with := func(schema string) *topologies.Topology {

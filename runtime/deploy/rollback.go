@@ -1,6 +1,7 @@
 package deploy
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -20,7 +21,7 @@ type RolledBack struct {
 }
 
 // Rollback deploys an earlier version of a definition anew; 0 is the one before
-// the current one.
+// the current one, not counting failed deployments.
 func (d *Deployments) Rollback(ctx context.Context, name string, version int) (as int, err error) {
 	back, err := d.Revert(ctx, name, version, Options{})
 	return back.Version.Version, err
@@ -51,13 +52,8 @@ func (d *Deployments) planRollback(name string, version int) (back RolledBack, o
 	if err != nil {
 		return back, nil, nil, err
 	}
-	for i := len(history) - 2; i >= 0 && version == 0; i-- {
-		if !history[i].Gone {
-			version = history[i].Version
-		}
-	}
-	if version == 0 {
-		return back, nil, nil, fmt.Errorf("topology %q has no earlier version", name)
+	if version = cmp.Or(version, previousVersion(history)); version == 0 {
+		return back, nil, nil, fmt.Errorf("topology %q has no earlier version that ran; see sluice topology history", name)
 	}
 	back.Back = version
 	texts, ok := d.registry.(versionedRegistry)
@@ -72,6 +68,7 @@ func (d *Deployments) planRollback(name string, version int) (back RolledBack, o
 		return back, nil, nil, fmt.Errorf("roll %s back to %d: %w", name, version, err)
 	}
 	t.Name = name
+	back.NotRestored = changedFiles(text, t, version)
 	_, old = d.before(name)
 	old = withTopics(old, nil)
 	if r, runs := d.get(name); runs {
@@ -103,6 +100,36 @@ func (d *Deployments) planRollback(name string, version int) (back RolledBack, o
 		}
 	}
 	return back, old, t, nil
+}
+
+// previousVersion is the one that ran before the current one; 0 if there is none.
+func previousVersion(history []Version) int {
+	var ran []Version
+	for _, v := range history {
+		if strings.HasSuffix(v.By, undoMark) { // it follows the failed one, and stands for the one that it restores
+			ran = slices.DeleteFunc(ran, func(r Version) bool { return r.Version == v.Version-1 || r.Version == v.Back })
+		}
+		ran = append(ran, v)
+	}
+	for i := len(ran) - 2; i >= 0; i-- {
+		if !ran[i].Gone {
+			return ran[i].Version
+		}
+	}
+	return 0
+}
+
+// changedFiles names the files that t reads and that differ from when its text was stored.
+func changedFiles(text string, t *topologies.Topology, version int) (notes []string) {
+	var s stored
+	_ = json.Unmarshal([]byte(text), &s) // t was loaded from it
+	now := t.FileDigests()
+	for _, file := range slices.Sorted(maps.Keys(s.Digests)) {
+		if now[file] != s.Digests[file] {
+			notes = append(notes, fmt.Sprintf("the file of %s is not the one that version %d was deployed with; put that back and deploy again", file, version))
+		}
+	}
+	return notes
 }
 
 // fit takes out of topic what a rollback of the topology name cannot restore, and names it.

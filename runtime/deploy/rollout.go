@@ -121,7 +121,7 @@ func (d *Deployments) rollOut(ctx context.Context, old, t *topologies.Topology, 
 // undo brings back version was, or else what this node ran from its files.
 func (d *Deployments) undo(ctx context.Context, name string, was int, previous running, o Options) error {
 	if was == 0 {
-		err := d.registry.Forget(ctx, name)
+		_, err := d.storeUndo(ctx, name, 0)
 		if err == nil {
 			err = d.await(ctx, name, 0)
 		}
@@ -130,7 +130,7 @@ func (d *Deployments) undo(ctx context.Context, name string, was int, previous r
 		}
 		return err
 	}
-	version, err := d.registry.Rollback(ctx, name, was)
+	version, err := d.storeUndo(ctx, name, was)
 	if err == nil {
 		err = d.await(ctx, name, version)
 	}
@@ -138,6 +138,25 @@ func (d *Deployments) undo(ctx context.Context, name string, was int, previous r
 		err = o.Confirm(ctx, Rollout{Name: name, Version: version, Before: previous.Nodes})
 	}
 	return err
+}
+
+// undoMark ends the By of a version that undoes a failed one. Nodes of every release keep that field.
+const undoMark = " (undo)"
+
+// undoer is a Registry that can mark such a version.
+type undoer interface {
+	Undo(ctx context.Context, name string, version int, mark string) (as int, err error)
+}
+
+// storeUndo makes version was the newest; 0 undeploys.
+func (d *Deployments) storeUndo(ctx context.Context, name string, was int) (int, error) {
+	if r, ok := d.registry.(undoer); ok {
+		return r.Undo(ctx, name, was, undoMark)
+	}
+	if was == 0 {
+		return 0, d.registry.Forget(ctx, name)
+	}
+	return d.registry.Rollback(ctx, name, was)
 }
 
 // confirmLocal is the confirmation on a node without a broker, which has just deployed t.

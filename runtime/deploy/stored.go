@@ -23,12 +23,14 @@ type stored struct {
 	// Reread makes the text differ from the previous one, so that each node looks at the
 	// files that its components read.
 	Reread int64 `json:"reread,omitempty"`
+	// Digests let a rollback name the files that have changed since.
+	Digests map[string]string `json:"fileDigests,omitempty"`
 }
 
 // encodeStored returns the text of the version that plan leads to. The cluster makes no new
 // version of the text that it has, so that is returned if there is nothing to do.
 func (d *Deployments) encodeStored(def Definition, t *topologies.Topology, plan topologies.Plan) ([]byte, error) {
-	s := stored{Definition: def, CustomKinds: customKinds(t), Replaced: replacedBy(plan)}
+	s := stored{Definition: def, CustomKinds: customKinds(t), Replaced: replacedBy(plan), Digests: t.FileDigests()}
 	if t.ReadsFiles() && (!plan.Empty() || d.runsElsewhere(t.Name)) {
 		s.Reread = time.Now().UnixNano()
 	} else if texts, ok := d.registry.(versionedRegistry); ok && len(s.Replaced) == 0 {
@@ -36,7 +38,7 @@ func (d *Deployments) encodeStored(def Definition, t *topologies.Topology, plan 
 		same := s
 		var current stored
 		if json.Unmarshal([]byte(text), &current) == nil {
-			same.Replaced, same.Reread = current.Replaced, current.Reread
+			same.Replaced, same.Reread, same.Digests = current.Replaced, current.Reread, current.Digests
 		}
 		if again, err := json.Marshal(same); err == nil && string(again) == text {
 			return again, nil

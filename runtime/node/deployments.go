@@ -113,7 +113,12 @@ func (d deployments) Forget(ctx context.Context, name string) error {
 }
 
 func (d deployments) Rollback(ctx context.Context, name string, version int) (int, error) {
-	kept, err := d.control().Rollback(ctx, controller.Deployment{Name: name, At: time.Now().UnixMilli(), By: d.n.opt.Config.Name}, version)
+	return d.Undo(ctx, name, version, "")
+}
+
+// Undo is Rollback, or Forget for version 0, with mark after the author's name.
+func (d deployments) Undo(ctx context.Context, name string, version int, mark string) (int, error) {
+	kept, err := d.control().Rollback(ctx, controller.Deployment{Name: name, At: time.Now().UnixMilli(), By: d.n.opt.Config.Name + mark}, version)
 	if err != nil {
 		return 0, err
 	}
