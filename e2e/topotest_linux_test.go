@@ -132,6 +132,31 @@ func TestTopotestAdviceMakesTheTestPass(t *testing.T) {
 	}
 }
 
+func TestTopotestFailsWhenADeadLetterQueueDiscards(t *testing.T) {
+	long(t)
+	// A queue is full only after a batch, so there must be several.
+	const conf = topotestConf + `a.channels.c.transactionCapacity = 10
+a.sinks.k.batchSize = 10
+a.sources.r.interceptors = i
+a.sources.r.interceptors.i.type = json
+a.sources.r.deadLetter.maxBytes = 1
+a.sources.r.deadLetter.whenFull = discard
+`
+	for name, test := range map[string]string{
+		"behaviour": "given: [{events: [kept]}, {events: [discarded]}], expect: [{sink: k, events: []}]",
+		"faults":    "load: {duration: 1s}, faults: [], expect: {lost: 0}",
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			const want = "the full dead-letter queue a/r.source discarded"
+			run, _ := topotestCommand(t, conf, "- {name: t, "+test+"}")
+			if out, _ := run.Output(); run.ProcessState.ExitCode() != 1 || !strings.Contains(string(out), want) {
+				t.Errorf("got %v, want exit code 1 and %q:\n%s", run.ProcessState, want, out)
+			}
+		})
+	}
+}
+
 func TestTopotestDoesNotPassWithoutEvidence(t *testing.T) {
 	long(t)
 	const interceptor = "a.sources.r.interceptors = i\na.sources.r.interceptors.i.type = "
