@@ -66,15 +66,7 @@ func (t *topicSupply) open(ctx context.Context) (*topicreader.Session, error) {
 	if session.Close(); err != nil {
 		return nil, err
 	}
-	if session, err = t.reader.Open(ctx, t.Alive()); err != nil {
-		return nil, err
-	}
-	for partition, start := range session.Position() {
-		if from, moved := to[partition]; moved && from == 0 && start > 0 { // Open takes 0 for a first read
-			t.reader.NoteDeleted(partition, from, start)
-		}
-	}
-	return session, nil
+	return t.reader.Open(ctx, t.Alive())
 }
 
 func (t *topicSupply) Take(limit int) (*channel.Lease, error) {

@@ -32,8 +32,9 @@ type fetcher struct {
 	peeked   int // of waiting, in the last Batch
 }
 
-func (f *fetcher) start(cfg *Config, from Position) error {
-	options, err := fetchguard.New(func(s fetchguard.Skipped) { s.Log(cfg.Log) }).Options(cfg.Options)
+func (f *fetcher) start(r *Reader, from Position) error {
+	cfg := &r.cfg
+	options, err := fetchguard.New(r.noteBroken).Options(cfg.Options)
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/topologies/fetchguard"
 )
 
 // Config describes a Reader.
@@ -47,7 +49,7 @@ type Stats struct {
 	Delivered, Dead int64 // committed records
 	Problem         string
 	ProblemSince    time.Time
-	Skipped         string // the latest records that were deleted before they were delivered
+	Skipped         string // the latest records that were deleted or broken, and so not delivered
 }
 
 // New prepares a Reader. It does not connect.
@@ -60,13 +62,19 @@ func (r *Reader) Stats() Stats {
 	return r.stats
 }
 
-// NoteDeleted reports offsets that retention has deleted before they were delivered.
-func (r *Reader) NoteDeleted(partition int32, from, to int64) {
+// noteDeleted reports offsets that retention has deleted before they were delivered.
+func (r *Reader) noteDeleted(partition int32, from, to int64) {
 	r.cfg.Log.Error("records were deleted before they were delivered; raise the topic's retention",
 		"topic", r.cfg.Topic, "partition", partition, "from", from, "to", to)
 	r.update(func(s *Stats) {
 		s.Skipped = fmt.Sprintf("offsets %d to %d of partition %d were deleted before they were delivered; raise the retention of topic %s", from, to-1, partition, r.cfg.Topic)
 	})
+}
+
+// noteBroken reports a batch that cannot be decoded.
+func (r *Reader) noteBroken(batch fetchguard.Skipped) {
+	batch.Log(r.cfg.Log)
+	r.update(func(s *Stats) { s.Skipped = batch.String() })
 }
 
 func (r *Reader) update(change func(*Stats)) {

@@ -289,6 +289,48 @@ func TestRecordsLostToRetentionAreReported(t *testing.T) {
 	}
 }
 
+func TestRetentionBeforeTheFirstCommitIsReported(t *testing.T) {
+	for _, start := range []int64{0, 1} {
+		t.Run(fmt.Sprint("log start ", start), func(t *testing.T) {
+			c := newCluster(t)
+			c.produce(0, "a0", "a1", "a2")
+			c.check(c.trim("orders", start))
+			r := c.node()
+			c.open(r).Close()
+			if c.open(r).Close(); r.Stats().Skipped != "" {
+				t.Errorf("false alarm: %s", r.Stats().Skipped)
+			}
+			c.check(c.trim("orders", 2))
+			r = c.node()
+			c.deliver(c.open(r), "a2")
+			if got := r.Stats().Skipped; !strings.Contains(got, fmt.Sprintf("offsets %d to 1 of partition 0", start)) {
+				t.Errorf("skipped: %q", got)
+			}
+		})
+	}
+}
+
+// junk claims to be gzip.
+type junk struct{}
+
+func (junk) Compress(*bytes.Buffer, []byte, ...kgo.CompressFlag) ([]byte, kgo.CompressionCodecType) {
+	return []byte("junk"), kgo.CodecGzip
+}
+
+func TestABrokenBatchIsReported(t *testing.T) {
+	c := newCluster(t)
+	good := c.client
+	c.client = c.connect(kgo.WithCompressor(junk{}))
+	c.produce(0, "broken")
+	c.client = good
+	c.produce(0, "a1")
+	r := c.node()
+	c.deliver(c.open(r), "a1")
+	if got := r.Stats().Skipped; !strings.Contains(got, `broken batch of "orders", partition 0, offsets 0 to 0`) {
+		t.Errorf("skipped: %q", got)
+	}
+}
+
 func TestARecreatedTopicIsReadFromItsStart(t *testing.T) {
 	c := newCluster(t)
 	c.produce(0, "old")

@@ -88,7 +88,7 @@ func (s *Session) open(ctx context.Context) (err error) {
 	}
 	s.progress.init(position)
 	cfg.Log.Info("reading topic", "topic", cfg.Topic, "partitions", len(position), "epoch", s.journal.epoch)
-	return s.start(cfg, position)
+	return s.start(s.reader, position)
 }
 
 // partitionsMax is how many partitions fit into a record's place: see place.
@@ -112,18 +112,21 @@ func (s *Session) describe(ctx context.Context) (kadm.TopicDetail, error) {
 }
 
 // resume returns where to read on in each partition. A partition without a leader
-// holds up only itself, except when the ends are wanted.
+// holds up only itself, except in a topic that the channel has never read.
 func (s *Session) resume(ctx context.Context, topic kadm.TopicDetail) (Position, error) {
 	cfg, admin := &s.reader.cfg, kadm.NewClient(s.client)
 	if _, known := s.journal.values[s.offsetKey(0)]; !known {
-		first := Position{0: 0}
+		// Committed at once, so that whatever is deleted from here on shows as skipped.
+		list := admin.ListStartOffsets
 		if cfg.Latest {
-			ends, err := admin.ListCommittedOffsets(ctx, cfg.Topic)
-			if err = errors.Join(err, ends.Error()); err != nil {
-				return nil, fmt.Errorf("find the end of topic %s: %w", cfg.Topic, err)
-			}
-			ends.Each(func(o kadm.ListedOffset) { first[o.Partition] = o.Offset })
+			list = admin.ListCommittedOffsets
 		}
+		listed, err := list(ctx, cfg.Topic)
+		if err = errors.Join(err, listed.Error()); err != nil {
+			return nil, fmt.Errorf("find where to start in topic %s: %w", cfg.Topic, err)
+		}
+		first := Position{0: 0}
+		listed.Each(func(o kadm.ListedOffset) { first[o.Partition] = o.Offset })
 		if err := s.journal.commit(ctx, s.changes(first, nil)); err != nil {
 			return nil, err
 		}
@@ -141,9 +144,7 @@ func (s *Session) resume(ctx context.Context, topic kadm.TopicDetail) (Position,
 			}
 		}
 		if start, ok := starts.Lookup(cfg.Topic, partition); ok && start.Err == nil && start.Offset > at {
-			if at > 0 {
-				s.reader.NoteDeleted(partition, at, start.Offset)
-			}
+			s.reader.noteDeleted(partition, at, start.Offset)
 			at = start.Offset
 		}
 		position[partition] = at
