@@ -65,6 +65,7 @@ type Agent struct {
 
 	carried    int64 // events that were staged for S3 when the agent started
 	leftBehind error // by its stop
+	losses     stagingLosses
 
 	lastSnapshots map[string]channel.Snapshot // by path, under mu; see snapshot
 }

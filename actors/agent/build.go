@@ -312,13 +312,15 @@ func (p *sinkPart) add(g *Agent, next *topologies.Agent, c *topologies.Component
 		batch = max(1, c.Settings.Int(c.Kind.BatchProperty))
 	}
 	p.kinds = append(p.kinds, c.Kind.Name)
-	p.uploads = append(p.uploads, uploadCount{carried: g.stagedOrWarn()[c.Name]})
+	lost := g.losses.of(c.Name)
+	p.uploads = append(p.uploads, uploadCount{carried: g.stagedOrWarn()[c.Name], lostBefore: lost.Events()})
 	from := g.channels[c.Channels[0]].ref
 	p.spec.Members = append(p.spec.Members, &sink.Member{
 		Name: c.Name, Settings: c.Settings, Channel: from, Batch: batch, DeadLetterAfter: c.Settings.Int("deadLetter.afterFailures"),
-		Tap:     g.tapPoint(kinds.Sink, c, tap.In),
-		Replays: g.replays(next, c.Channels[0]),
-		Sole:    sole(next, c) && from.Placed() && from.Topic() == nil, // partitions interleave differently each time
+		Counters: sink.Counters{Lost: lost},
+		Tap:      g.tapPoint(kinds.Sink, c, tap.In),
+		Replays:  g.replays(next, c.Channels[0]),
+		Sole:     sole(next, c) && from.Placed() && from.Topic() == nil, // partitions interleave differently each time
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink"
@@ -81,8 +82,9 @@ func (g *Agent) warnOfStrandedFiles() {
 
 // uploadCount is what turns a sink's committed events into those that are in its store.
 type uploadCount struct {
-	carried  int64 // staged when the sink started
-	uploaded int64 // as last reported
+	carried    int64 // staged when the sink started
+	uploaded   int64 // as last reported
+	lostBefore int64 // by earlier sinks of its name
 }
 
 // holdStaged moves the events that are not in S3 yet from delivered to held. It reads after
@@ -99,7 +101,7 @@ func (g *Agent) holdStaged(s *Status) {
 				delete(staged, m.Name)
 			}
 			at := slices.IndexFunc(s.Sinks, func(k SinkStatus) bool { return k.Name == m.Name })
-			p.uploads[i].hold(&s.Sinks[at], own)
+			p.uploads[i].hold(&s.Sinks[at], own, m.Counters.Lost.Events())
 		}
 	}
 	for name, events := range staged {
@@ -108,22 +110,27 @@ func (g *Agent) holdStaged(s *Status) {
 		c.Reason = fmt.Sprintf("%d events are staged for S3, and wait until there is an hdfs sink %s again", events, name)
 		s.Channels = append(s.Channels, c)
 	}
-	s.Ledger.holdDelivered(g.carried, held)
+	s.Ledger.holdDelivered(g.carried, held, g.losses.counts().total())
 }
 
-func (u *uploadCount) hold(k *SinkStatus, held int64) {
-	k.Ledger.holdDelivered(u.carried, held)
+func (u *uploadCount) hold(k *SinkStatus, held, lost int64) {
+	k.Ledger.holdDelivered(u.carried, held, max(0, lost-u.lostBefore))
 	u.uploaded = max(u.uploaded, k.Ledger.Delivered) // a counter never falls
 	k.Counts.EventDrainSuccess = u.uploaded
+	if lost > 0 {
+		k.Reason = strings.TrimSuffix(describeLoss(lost)+"; "+k.Reason, "; ")
+	}
 	if held > 0 && k.Reason == "" {
 		k.Reason = fmt.Sprintf("holds %d events that are staged and not in S3 yet", held)
 	}
 }
 
-// holdDelivered keeps the balance: carried events come in, and held ones are not delivered.
-func (l *Ledger) holdDelivered(carried, held int64) {
-	carried = max(carried, held-l.Delivered)
-	l.Carried, l.Held, l.Delivered = l.Carried+carried, l.Held+held, l.Delivered+carried-held
+// holdDelivered takes held and lost events out of delivered. Carried ones come in, and only
+// the lost ones upset the balance.
+func (l *Ledger) holdDelivered(carried, held, lost int64) {
+	carried = max(carried, held+lost-l.Delivered)
+	l.Carried, l.Held, l.Delivered = l.Carried+carried, l.Held+held, l.Delivered+carried-held-lost
+	l.Unaccounted += lost
 }
 
 // UploadNow has the sinks close their open files for S3, if the channels are empty.
@@ -162,17 +169,21 @@ func (g *Agent) drainUploads(ctx context.Context, p sinkPart) (halted bool) {
 	return true
 }
 
-// leftStaged describes the events that are staged after a stop.
+// leftStaged describes the events that are staged after a stop, or were lost there.
 func (g *Agent) leftStaged() error {
 	staged, err := g.staged()
 	for _, name := range slices.Sorted(maps.Keys(staged)) {
 		err = errors.Join(err, fmt.Errorf("%d events of sink %s.%s are not in S3; keep %s, and run the sink again to upload them",
 			staged[name], g.name, name, filepath.Join(g.stagingDir(), name)))
 	}
+	lost := g.losses.counts()
+	for _, name := range slices.Sorted(maps.Keys(lost)) {
+		err = errors.Join(err, fmt.Errorf("sink %s.%s: %s", g.name, name, describeLoss(lost[name])))
+	}
 	return err
 }
 
-// LeftBehind says which events Stop has lost with a memory channel, or left staged for S3.
+// LeftBehind says which events were lost with a memory channel or a staging file, or are left staged for S3.
 func (g *Agent) LeftBehind() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()

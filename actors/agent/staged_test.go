@@ -3,7 +3,10 @@ package agent_test
 import (
 	"context"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -11,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
 	"github.com/sluicehq/sluice/actors/internal/s3/s3test"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -99,6 +103,67 @@ func TestAnAgentThatEndsUploadsItsOpenFile(t *testing.T) {
 			}
 			if err := g.LeftBehind(); err != nil || len(server.Objects("logs/")) != 1 {
 				t.Errorf("the stop reports %v, with %d objects", err, len(server.Objects("logs/")))
+			}
+		})
+	}
+}
+
+func TestEventsOfADamagedStagingFileAreLostAndNotDelivered(t *testing.T) {
+	cut := func(path string) error { return os.Truncate(path, 10) }
+	for name, c := range map[string]struct {
+		damage          func(string) error
+		stopped, outage bool
+	}{
+		"deleted":               {damage: os.Remove},
+		"cut short":             {damage: cut},
+		"deleted in an outage":  {damage: os.Remove, outage: true},
+		"deleted while stopped": {damage: os.Remove, stopped: true},
+		"cut while stopped":     {damage: cut, stopped: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			if name != "deleted" {
+				tier.Long(t)
+			}
+			server := s3test.Start(t)
+			server.Use(t)
+			dir := t.TempDir()
+			n := channeltest.Open(t, dir)
+			defer n.Close()
+			a := stagingAgent(t, "k1", "lake")
+			g := start(t, n, a)
+			end := sync.OnceFunc(func() { stop(g) })
+			defer end()
+			n.Until("all is staged", func() bool {
+				s := g.Status()
+				return s.Channels[0].Ledger.Delivered == 30 && s.Sinks[0].Ledger.Held == 30
+			})
+			if c.stopped || c.outage {
+				server.SetFault(func(w http.ResponseWriter, _ *http.Request, _ http.Handler) { w.WriteHeader(http.StatusBadRequest) })
+			}
+			if c.stopped {
+				ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+				defer cancel()
+				g.Stop(ctx)
+				server.SetFault(nil)
+			}
+			files, _ := filepath.Glob(filepath.Join(dir, "staging", "a1", "k1", "*"))
+			if len(files) != 1 || c.damage(files[0]) != nil {
+				t.Fatalf("cannot damage %q", files)
+			}
+			if c.stopped {
+				a.Sources = nil
+				g = start(t, n, a)
+			} else if l := g.Status().Ledger; l.Delivered != 0 {
+				t.Errorf("before the file is closed, the ledger is %+v", l)
+			}
+			n.Until("the loss shows", func() bool {
+				g.UploadNow()
+				s := g.Status()
+				return s.Ledger.Unaccounted == 30 && s.Ledger.Delivered == 0 && s.Ledger.Held == 0 && strings.Contains(s.Sinks[0].Reason, "30 events count as lost")
+			})
+			server.SetFault(nil)
+			if end(); g.LeftBehind() == nil || !strings.Contains(g.LeftBehind().Error(), "sink a1.k1: 30 events count as lost") {
+				t.Errorf("the stop reports %v", g.LeftBehind())
 			}
 		})
 	}

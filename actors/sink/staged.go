@@ -17,7 +17,7 @@ func StagedEvents(store *persistence.Store, agent, sink, dir string) (int64, err
 	if errors.Is(err, fs.ErrNotExist) {
 		return 0, nil
 	}
-	if len(entries) == 0 {
+	if err != nil {
 		return 0, err
 	}
 	names := make(map[string]bool, len(entries))

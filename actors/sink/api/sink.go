@@ -214,4 +214,6 @@ type Counters struct {
 	TimestampMissing atomic.Int64
 	// Java is for sluice: what the sink and its parts count themselves if they are Java classes.
 	Java jvm.Counters
+	// Lost is for sluice, which sets it before the sink starts. It may be nil.
+	Lost *Losses
 }

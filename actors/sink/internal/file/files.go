@@ -135,7 +135,7 @@ func (s *files) full() bool {
 // left.
 func openFiles(open Open, env api.Env, at Location, o filesOptions) (*files, error) {
 	at.Replays, at.VerifyOnly, at.Log = env.Replays, env.VerifyOnly, env.Log
-	at.Portable, at.StagingCipher = env.Portable, env.StagingCipher
+	at.Portable, at.StagingCipher, at.Lost = env.Portable, env.StagingCipher, env.Counters.Lost
 	at.StagingDir, at.AdmitStaging, at.Background = env.StagingDir, env.AdmitStaging, newBackground(env)
 	stores, err := openStores(open, at)
 	if err != nil {

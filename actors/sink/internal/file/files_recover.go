@@ -84,6 +84,9 @@ func (s *files) recoverFile(key string, rec Record, found Recovered) (err error)
 			return err
 		}
 	}
+	if err == nil && rec.inS3() && found.Size < rec.Length {
+		s.env.Counters.Lost.Note(rec.ID, rec.Events)
+	}
 	switch {
 	case err != nil:
 		return err

@@ -109,6 +109,7 @@ func (s *files) settleUpload(f *file, err error) bool {
 		s.lost = append(s.lost, f)
 		return true
 	case lost:
+		s.env.Counters.Lost.Note(f.rec.ID, f.rec.Events)
 		s.env.Log.Error("an older version's upload is gone, and so is its object; unless that was moved after it was published, its records are lost", "file", f.rec.location())
 	}
 	// At once: if the object is moved while its record remains, a crash would repeat it.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/internal/hadoopconf"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/persistence/encryption"
 )
 
@@ -38,6 +39,7 @@ type Location struct {
 	StagingCipher *encryption.Cipher
 	AdmitStaging  func(bytes int) error
 	Background    *Background
+	Lost          *api.Losses // of staging files
 }
 
 // Store names the store without credentials, as in "hdfs://nn:8020". The local file

@@ -127,7 +127,7 @@ func (s *files) writeOutput(ctx context.Context, f *file) error {
 	if err != nil {
 		return err
 	}
-	out := &Record{Store: s.stores.at.Store(), Dir: s.stores.at.Dir}
+	out := &Record{Store: s.stores.at.Store(), Dir: s.stores.at.Dir, Events: rows.Events}
 	out.Path, out.Final = outputNames(rows)
 	w, err := s.backend.Stage(ctx, out)
 	if err != nil {

@@ -12,7 +12,9 @@ func StagedEvents(state map[string][]byte, names map[string]bool) (events int64)
 			continue
 		}
 		rec, err := decodeFileRecord(value) // the sink reports a damaged record
-		if err == nil && rec.Length > 0 && (names[rec.ID] || rec.Output != nil && names[rec.Output.ID]) {
+		// No upload has begun of an open file. If that is gone, it is held until the sink reports the loss.
+		open := rec.inS3() && !rec.Renaming
+		if err == nil && rec.Length > 0 && (open || names[rec.ID] || rec.Output != nil && names[rec.Output.ID]) {
 			events += max(rec.Events, 1)
 		}
 	}

@@ -52,7 +52,7 @@ func open(at file.Location, config s3.Config, limit backlog) (file.Backend, erro
 			"credentials", config.CredentialSource, "staging", at.StagingDir)
 	}
 	var opened file.Backend = b
-	attempt := uploader{client, b.staging, at.Log}.publish
+	attempt := uploader{client, b.staging, at.Log, at.Lost}.publish
 	if at.Portable {
 		opened, attempt = portableBackend{b}, portableBackend{b}.complete
 	}

@@ -114,7 +114,7 @@ func (w sealer) Seal(rec *file.Record) (err error) {
 	b, ctx := w.backend, w.backend.uploads.ctx
 	u := &upload{rec: *rec, sent: func(int64) {}}
 	for try := range sealTries {
-		err = uploader{b.client, b.staging, b.Log}.uploadParts(ctx, u, objectKey(*rec), io.NewSectionReader(w, 0, rec.Length))
+		err = uploader{client: b.client, log: b.Log}.uploadParts(ctx, u, objectKey(*rec), io.NewSectionReader(w, 0, rec.Length))
 		if err == nil || try == sealTries-1 || errors.Is(err, s3.ErrNoUpload) || retry.Wait(ctx, try) != nil {
 			break
 		}

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/sluicehq/sluice/actors/internal/s3"
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
 	"github.com/sluicehq/sluice/internal/task"
 )
@@ -29,6 +30,9 @@ type upload struct {
 	repeated bool          // an earlier attempt or run may have reached the store
 	sent     func(n int64) // reports the size of each uploaded part
 
+	seen   bool // this run has read the staging file
+	absent bool // the staging file is gone, and no object shows that it was uploaded
+
 	multipart s3.Upload // zero until one is created
 	parts     []s3.Part // one with Number 0 is not uploaded yet
 }
@@ -38,6 +42,7 @@ type uploader struct {
 	client  *s3.Client
 	staging *staging
 	log     *slog.Logger
+	lost    *api.Losses
 }
 
 // publish is one attempt to turn a staging file into exactly one object. It can be
@@ -49,14 +54,20 @@ func (w uploader) publish(ctx context.Context, u *upload) error {
 	case err == nil:
 		defer func() { _ = f.Close() }() // read only
 		body = io.NewSectionReader(content, 0, min(content.Size(), u.rec.Length))
+		u.seen = true
 	case !errors.Is(err, fs.ErrNotExist):
 		return err
+	case u.rec.Length > 0 && (u.seen || !u.repeated): // no earlier run has removed it, so do not wait for the store's answer
+		w.lost.Note(u.rec.ID, u.rec.Events)
 	}
 	keys, err := w.store(ctx, u, body)
 	if err == nil {
 		err = w.abortLeftovers(ctx, u, keys...)
 	}
 	if err == nil {
+		if body.Size() == 0 && !u.absent { // a response was lost
+			w.lost.Retract(u.rec.ID)
+		}
 		return w.staging.remove(u.rec.ID)
 	}
 	if ctx.Err() != nil && u.multipart.ID != "" {
@@ -131,6 +142,10 @@ func (w uploader) find(ctx context.Context, key, id string, size int64) (occupan
 
 // create writes the object under a key that was free a moment ago, or, if blind, is unique.
 func (w uploader) create(ctx context.Context, u *upload, key string, body *io.SectionReader, blind bool) (_ occupancy, err error) {
+	u.absent = body.Size() == 0
+	if body.Size() < u.rec.Length && (!u.absent || !blind || u.seen) {
+		w.lost.Note(u.rec.ID, u.rec.Events)
+	}
 	switch size := body.Size(); {
 	case size == 0 && blind: // it is removed after its upload, for which only HEAD would be proof
 		w.log.Warn("staging file is gone, and the keys may not check that it was uploaded", "key", key)

@@ -1,0 +1,34 @@
+package agent
+
+import (
+	"fmt"
+	"sync"
+
+	"github.com/sluicehq/sluice/actors/sink/api"
+)
+
+// stagingLosses keeps what each sink has lost on the way to S3, also after the sink is
+// changed or removed.
+type stagingLosses struct {
+	bySink sync.Map // name → *api.Losses
+}
+
+func (s *stagingLosses) of(sink string) *api.Losses {
+	losses, _ := s.bySink.LoadOrStore(sink, new(api.Losses))
+	return losses.(*api.Losses)
+}
+
+// counts leaves out the sinks that have lost nothing.
+func (s *stagingLosses) counts() stagedEvents {
+	counts := stagedEvents{}
+	for sink, losses := range s.bySink.Range {
+		if events := losses.(*api.Losses).Events(); events > 0 {
+			counts[sink.(string)] = events
+		}
+	}
+	return counts
+}
+
+func describeLoss(events int64) string {
+	return fmt.Sprintf("%d events count as lost: their files were deleted or cut short before they reached S3; the log has the details", events)
+}
