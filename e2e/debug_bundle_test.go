@@ -81,8 +81,8 @@ func TestDebugBundleHasEveryPartAndNoSecretOrEvent(t *testing.T) {
 	c.Dir, c.Env = h.dir, h.env
 	n := start(t, filepath.Join(h.dir, "log"), c)
 	n.mustBeReady()
-	h.run(strings.Fields("deploy failing.conf " + canaryDefines)...)
-	h.run(strings.Fields("deploy faulty.conf -n c --lenient " + canaryDefines)...)
+	h.run(strings.Fields("deploy failing.conf --no-wait " + canaryDefines)...)
+	h.run(strings.Fields("deploy faulty.conf -n c --lenient --no-wait " + canaryDefines)...)
 	until(t, "the node has logged the event and the failures", func() bool {
 		return n.said("CNRYbody") > 0 && n.said("CNRYstderr") > 0 && strings.Contains(n.get("/readyz?verbose"), `sink/url","state":"BACKOFF`)
 	})

@@ -111,10 +111,10 @@ func TestTopotestAdviceMakesTheTestPass(t *testing.T) {
   load: {duration: 1s}
   faults: [{at: 100ms, fault: fail-sink, for: 900ms}, {at: 800ms, fault: kill-node, for: 100ms}]
   expect: {lost: 0}`
-	c, _ := topotestCommand(t, topotestConf+"a.sinks.k.batchsize = 5\n", tests, "--timelines", "svg", "--junit", "junit.xml")
+	c, _ := topotestCommand(t, topotestConf+"a.sinks.k.maxbytestolog = 5\n", tests, "--timelines", "svg", "--junit", "junit.xml")
 	out, _ := c.Output()
 	const advice = "a.channels.c.type = file"
-	for _, want := range []string{"in memory channel a.c", "(f.conf:7)", `did you mean "batchSize"`, advice, "sluice test f_test.yaml --run '^kill$' --seed "} {
+	for _, want := range []string{"in memory channel a.c", "(f.conf:7)", `did you mean "maxBytesToLog"`, advice, "sluice test f_test.yaml --run '^kill$' --seed "} {
 		if c.ProcessState.ExitCode() != 1 || !strings.Contains(string(out), want) {
 			t.Fatalf("got %v, want exit code 1 and %q:\n%s", c.ProcessState, want, out)
 		}
