@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
@@ -222,8 +224,8 @@ func TestABatchThatIsDamagedEverywhereIsReportedAndCostsNothingElse(t *testing.T
 		c.corrupt(m, 1)
 	}
 	_, lead := c.leader(orders)
-	if _, err := lead.Read(1, 2, 1<<20, nil); !errors.As(err, new(*persistence.ErrDamaged)) {
-		t.Fatalf("read of the damaged batch: %v", err)
+	if _, err := lead.Read(1, 2, 1<<20, nil); !errors.As(err, new(*persistence.ErrDamaged)) || !kerr.IsRetriable(err) {
+		t.Fatalf("read of the damaged batch: %v; want damage that clients retry", err)
 	}
 	c.until("every replica reports the damage", func() bool { return len(c.checkups()) == 3 })
 	if got := c.checkups()[0]; !strings.Contains(got, "offsets 1 to 1") {

@@ -116,7 +116,7 @@ func (r Ref) ReadZeroCopy(from, to record.Offset, limit int, buf []byte, files *
 		return buf, fmt.Errorf("read %s at %d: %w: the log start offset is %d", p.ID, from, ErrOffsetOutOfRange, r.LogStart())
 	}
 	if err != nil {
-		return out, fmt.Errorf("read %s at %d: %w", p.ID, from, err)
+		return out, fmt.Errorf("read %s at %d: %w", p.ID, from, p.retriable(err))
 	}
 	if !found && log.Void(from, to) {
 		out = partitionlog.AppendMarker(out, -1, -1, partitionlog.Marker{Commit: true}, -1)
@@ -178,7 +178,7 @@ func (r Ref) find(look func(*persistence.Log, *partitionlog.Index, record.Offset
 	f, ok, err := look(log, r.p.index.Load(), r.HighWatermark())
 	switch {
 	case err != nil:
-		return -1, -1, -1, fmt.Errorf("look up an offset in %s: %w", r.p.ID, err)
+		return -1, -1, -1, fmt.Errorf("look up an offset in %s: %w", r.p.ID, r.p.retriable(err))
 	case !ok:
 		return -1, -1, -1, nil
 	case f.Unreadable != nil:

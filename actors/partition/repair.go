@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/sluicehq/sluice/actors/backoff"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/persistence"
@@ -61,6 +63,14 @@ func (r Ref) ReportDamage(err error) {
 	if errors.As(err, new(*persistence.ErrDamaged)) {
 		r.p.unreadable(err)
 	}
+}
+
+// retriable makes damage that other replicas can repair an error that Kafka's clients retry.
+func (p *part) retriable(err error) error {
+	if errors.As(err, new(*persistence.ErrDamaged)) && len(p.status.Load().Voters) > 1 {
+		return fmt.Errorf("%w: %w", err, kerr.KafkaStorageError)
+	}
+	return err
 }
 
 // watchLog begins to repair the damage that readers of log meet.

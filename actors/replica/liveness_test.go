@@ -151,7 +151,7 @@ func TestSimulationOfSickNodes(t *testing.T) {
 	for seed := first; seed < first+count; seed++ {
 		c := newClinic(t, seed)
 		if *simSeed != 0 {
-			c.world.trace = func(format string, args ...any) {
+			c.trace = func(format string, args ...any) {
 				t.Logf("%9.3f "+format, append([]any{float64(c.now) / float64(second)}, args...)...)
 			}
 		}
