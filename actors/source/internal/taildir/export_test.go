@@ -2,6 +2,7 @@ package taildir
 
 import (
 	"os"
+	"testing"
 	"time"
 )
 
@@ -16,5 +17,7 @@ func GiveBirths(born func() int64) (undo func()) {
 	return func() { birth = before }
 }
 
-// A copy and a truncation follow each other at once in tests, or never.
-func init() { twinWait = 300 * time.Millisecond }
+func TestMain(m *testing.M) {
+	twinWait = 300 * time.Millisecond // a copy and a truncation follow each other at once in tests, or never
+	m.Run()
+}

@@ -312,11 +312,16 @@ func TestTaildirGoesOnWhereItWasInAFileThatComesBack(t *testing.T) {
 		tl.wants("one", "two")
 		tl.do(os.Rename(tl.path("a.log"), tl.path("a.old")))
 		tl.do(os.Remove(tl.path("b.log")))
-		tl.waitForgotten(1) // b.log; a.old has been idle for as long
+		tl.waitForgotten(1)
+		// One look may have seen a.log still there and b.log gone. A file that goes later outlasts a.old.
+		tl.write("d.log", "later\n")
+		tl.wants("one", "two", "later")
+		tl.do(os.Remove(tl.path("d.log")))
+		tl.waitForgotten(2)
 		born.Store(c.back)
 		tl.do(os.Rename(tl.path("a.old"), tl.path(c.name)))
 		tl.write(c.name, "three\n")
-		tl.wants(append([]string{"one", "two"}, c.want...)...)
+		tl.wants(append([]string{"one", "two", "later"}, c.want...)...)
 		tl.out.Settle(tl.src, -1)
 		tl.run.Stop()
 		if _, got := tl.positions(); len(got) != 1 || got[0].Pos != 10 || got[0].File != tl.path(c.name) {
