@@ -92,6 +92,13 @@ func (p *part) unreadable(err error) {
 }
 
 func (p *part) noteDamage(d *damage, err error) {
+	if p.startRepair(d, err) { // logged before the reader answers its client
+		p.Log.Error("partition damaged", "partition", p.ID.String(), "err", err)
+	}
+}
+
+// startRepair adds err to the known damage, and reports whether a repair has begun for it.
+func (p *part) startRepair(d *damage, err error) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	var at offsetRange
@@ -104,14 +111,15 @@ func (p *part) noteDamage(d *damage, err error) {
 	case len(d.ranges) < damagedMax && !slices.Contains(d.ranges, at):
 		d.ranges = append(d.ranges, at)
 	}
-	if !d.running {
-		d.running = p.whileAlive(func() { p.repair(d, err) })
+	if d.running {
+		return false
 	}
+	d.running = p.whileAlive(func() { p.repair(d) })
+	return d.running
 }
 
 // repair runs until the log has no known damage, or is replaced.
-func (p *part) repair(d *damage, first error) {
-	p.Log.Error("partition damaged", "partition", p.ID.String(), "err", first)
+func (p *part) repair(d *damage) {
 	done := false
 	defer func() {
 		if !done { // the next report starts another
