@@ -36,7 +36,7 @@ scenario('a failing sink stands out with its reason, behind a Kafka source that 
     cluster.sluice('acl', 'allow', 'User:agent-relay', 'read', '--topic', 'orders'),
     cluster.sluice('acl', 'allow', 'User:agent-relay', 'read', '--group', 'relay'),
   ]);
-  await cluster.sluice('deploy', cluster.file('relay.yaml', `version: 1
+  await cluster.sluice('deploy', '--no-wait', cluster.file('relay.yaml', `version: 1
 agents:
   relay:
     sources:

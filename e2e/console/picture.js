@@ -12,7 +12,7 @@ const kafka = (topic, channel) => `{type: kafka, channel: ${channel}, kafka: {bo
 
 fs.mkdirSync(path.join(dir, 'archive'));
 await cluster.sluice('acl', 'allow', 'User:agent-edge', 'write', '--topic', 'clicks');
-await cluster.sluice('deploy', cluster.file('edge.yaml', `version: 1
+await cluster.sluice('deploy', '--no-wait', cluster.file('edge.yaml', `version: 1
 topics:
   clicks: {partitions: 6, replicas: 3}
 agents:
