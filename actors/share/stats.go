@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// ArchiveStats count the records of a topic that a share group has given up on this node.
+// ArchiveStats count the records of a topic that a share group has archived on this node.
 type ArchiveStats struct {
 	// Group and Topic are "" in the sum of those beyond the limit on their number.
 	Group, Topic string

@@ -47,7 +47,7 @@ var alerts = []alert{
 	{"SluiceGroupFallingBehind", warning, "max by (job, group, topic) (sluice_group_lag_seconds) > 300 and max by (job, group, topic) (delta(sluice_group_lag_seconds[10m])) > 0", "10m",
 		"Group {group} is over 5 minutes behind on {topic}, and the lag grows.", "`sluice group describe {group}` shows its members. Start or add consumers before retention overtakes them."},
 	{"SluiceShareRecordsArchived", warning, `sum by (job, group, topic) (increase(sluice_share_archived_records_total{reason!="rejected"}[10m])) > 0`, "",
-		"Share group {group} has given up records of {topic} that no member could process.", "The log of the partition's leader has their offsets, and so has the group's dead-letter topic (docs/share-groups.md)."},
+		"Share group {group} has archived records of {topic} that no member could process.", "The log of the partition's leader has their offsets, and so has the group's dead-letter topic (docs/share-groups.md)."},
 	{"SluiceShareDeadLettersStuck", critical, "sluice_share_dead_letters_pending > 0 and increase(sluice_share_dead_letters_total[2m]) == 0", "2m",
 		"Share group {group} cannot write the dead letters of {topic} on {node}, and will stall.", "The node's log says why. Fix the dead-letter topic or its configs (docs/share-groups.md)."},
 	{"SluiceChannelFillingUp", warning, "sluice_channel_fill_ratio > 0.8", "5m",
