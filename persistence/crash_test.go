@@ -71,6 +71,7 @@ func TestNothingAcknowledgedIsLostWhenTheProcessIsKilledAtAnyMoment(t *testing.T
 }
 
 func TestNothingAcknowledgedIsLostWhenTheProcessIsKilledAtAnyStep(t *testing.T) {
+	tier.Slow(t)
 	rnd := random(t)
 	ops := []string{segment.OpWrite, segment.OpSync, segment.OpCreate, segment.OpDir, segment.OpUnlink, persistence.OpCommit, persistence.OpWitness}
 	for _, op := range ops {

@@ -46,6 +46,7 @@ func (r *raftLog) anew(index uint64, next record.Offset) error {
 // Rule 8: what lost is gone with the entry that takes its place, and offsets go
 // on where it began; a start knows nothing else.
 func TestASuffixThatLostGivesWayToItsSuccessor(t *testing.T) {
+	tier.Slow(t)
 	for _, flush := range raftPolicies {
 		for _, end := range []string{"closed", "killed"} {
 			t.Run(flush.String()+" "+end, func(t *testing.T) {
@@ -239,6 +240,7 @@ func TestALogIsTheOldOrTheNewOneWhereverItsCutIsKilled(t *testing.T) {
 // Of what has lost he gets all, or an error that says so; and nobody takes it
 // for damage.
 func TestReadersDoNotTakeACutForDamage(t *testing.T) {
+	tier.Slow(t)
 	for _, flush := range []persistence.Policy{persistence.Always, persistence.Interval(5 * time.Millisecond)} {
 		t.Run(flush.String(), func(t *testing.T) {
 			dir := t.TempDir()

@@ -292,6 +292,7 @@ func TestATornNameDoesNotCostTheNextOne(t *testing.T) {
 }
 
 func TestDamageIsNeverSilent(t *testing.T) {
+	tier.Slow(t)
 	rnd := random(t)
 	outcomes := map[string]int{}
 	defer func() {

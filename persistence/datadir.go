@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -32,22 +33,6 @@ func (dd *dataDir) segmentDir() string { return filepath.Join(dd.path, "segments
 // writeFile replaces a small file: the old content or the new, never a mix.
 func (dd *dataDir) writeFile(name string, content []byte) error {
 	path := filepath.Join(dd.path, name)
-	f, err := os.OpenFile(path+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(content)
-	if err == nil {
-		err = f.Sync()
-	}
-	if e := f.Close(); err == nil {
-		err = e
-	}
-	if err == nil {
-		err = os.Rename(path+".new", path)
-	}
-	if err == nil {
-		err = segment.SyncDir(dd.opt.Faults, dd.path)
-	}
-	return err
+	syncDir := func(dir string) error { return segment.SyncDir(dd.opt.Faults, dir) }
+	return durable.File{Path: path, Temp: path + ".new", SyncDir: syncDir}.Replace(content)
 }

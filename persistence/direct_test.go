@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -42,6 +43,7 @@ func TestWhatComesDuringADirectWriteSharesItsSync(t *testing.T) {
 
 // Rule 9, with padding between the frames.
 func TestDirectWritesThatNoTransactionKnowsAreReplayed(t *testing.T) {
+	tier.Slow(t)
 	g := newGate()
 	dir, crashed := t.TempDir(), t.TempDir()
 	s := open(t, dir, withFaults(g))

@@ -124,6 +124,7 @@ func TestALazyLogOfAKilledProcessIsNotInDoubt(t *testing.T) {
 // Rule 15: offsets that were acknowledged and lost with the machine are known
 // to cursors and receivers; new records must not get them.
 func TestALazyLogSkipsWhatTheMachineMayHaveLost(t *testing.T) {
+	tier.Slow(t)
 	dir := stopped(t, 2)
 	kept := []int{0, 1}
 	next := record.Offset(50)

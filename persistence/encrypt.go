@@ -75,7 +75,7 @@ func (dd *dataDir) loadKeys() error {
 		}
 	case dd.opt.Keys != nil && Exists(dd.path):
 		return encryption.KeyErrorf("encryption is configured, but this store was created without it. To convert it, run "+
-			"sluice backup %s - | sluice restore - NEWDIR --encrypt --encryption-key-file FILE, and put NEWDIR in its place; see docs/encryption.md", dd.path)
+			"sluice backup %s - | sluice restore - NEWDIR --encrypt --encryption-key-file FILE, and put NEWDIR in its place; see docs/secure/encryption.md", dd.path)
 	case dd.opt.Keys != nil:
 		dd.cipher, err = encryption.NewCipher(dd.opt.Keys)
 	}

@@ -8,9 +8,12 @@ import (
 	"time"
 
 	"github.com/dgraph-io/badger/v4/table"
+
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 func TestClosingReportsAFlushThatFails(t *testing.T) {
+	tier.Slow(t)
 	dir := t.TempDir()
 	s := &kvStore{dir: &dataDir{opt: &Options{}}, logger: badgerLog{log: slog.New(slog.DiscardHandler)}}
 	if err := s.open(dir); err != nil {

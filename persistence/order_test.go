@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
@@ -140,6 +141,7 @@ func TestNothingOvertakesWhatAnotherPolicyHasAcknowledged(t *testing.T) {
 // Whoever writes meanwhile does not notice that the policy changes: answers come in
 // order, and a process that is killed at any moment loses nothing.
 func TestThePolicyChangesWhileALogIsWrittenTo(t *testing.T) {
+	tier.Slow(t)
 	dir := t.TempDir()
 	s := open(t, dir)
 	key := []byte{0x30, 'a', 1}
@@ -434,6 +436,7 @@ func TestWhatIsAcknowledgedDuringASyncIsStoredWhenTheStoreIsClosed(t *testing.T)
 
 // What was acknowledged moves from memory to Badger while it is read.
 func TestWhoReadsAlongMissesNothing(t *testing.T) {
+	tier.Slow(t)
 	for _, flush := range []persistence.Policy{persistence.Always, persistence.Interval(time.Millisecond)} {
 		t.Run(flush.String(), func(t *testing.T) {
 			s := open(t, t.TempDir())

@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/e2e/totals"
 )
 
@@ -73,6 +74,7 @@ func mounted(t *testing.T) (dir string, remount func()) {
 }
 
 func TestNothingAcknowledgedIsLostWhenThePlugIsPulled(t *testing.T) {
+	tier.Slow(t)
 	dir, remount := mounted(t)
 	rnd := random(t)
 	store := filepath.Join(dir, "store")

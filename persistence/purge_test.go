@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -58,6 +59,7 @@ func wantPurged(t testing.TB, s *persistence.Store, dir string) {
 }
 
 func TestSmallBatchesLeaveTheFilesOfAnIdleStore(t *testing.T) {
+	tier.Slow(t)
 	needsPlaintext(t)
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
@@ -101,6 +103,7 @@ func TestSmallBatchesLeaveTheFilesOfAnIdleStore(t *testing.T) {
 }
 
 func TestWhatAReaderKeptFromAPurgeGoesWithTheNext(t *testing.T) {
+	tier.Slow(t)
 	dir := t.TempDir()
 	s := open(t, dir)
 	defer closeStore(t, s)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -78,6 +79,7 @@ func listing(t testing.TB, l *persistence.Log) (all []string) {
 var raftPolicies = []persistence.Policy{persistence.Always, persistence.Interval(time.Hour)}
 
 func TestARaftLogKeepsIndexesAndTermsAndEntriesWithoutRecords(t *testing.T) {
+	tier.Slow(t)
 	for _, flush := range raftPolicies {
 		for _, end := range []string{"closed", "killed"} {
 			t.Run(flush.String()+" "+end, func(t *testing.T) {

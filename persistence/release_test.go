@@ -13,6 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
@@ -198,6 +199,7 @@ func TestJitterShortensTheAgeOfSegments(t *testing.T) {
 
 // A killed process leaves a segment without footer, so its last offset is unknown.
 func TestSegmentsAreReleasedAfterAKill(t *testing.T) {
+	tier.Slow(t)
 	first := t.TempDir()
 	s := open(t, first)
 	defer closeStore(t, s)
@@ -338,6 +340,7 @@ func (c *stepCopies) Before(op, _ string) error {
 }
 
 func TestAKillAtAnyStepOfAReleaseLosesNothingAndTheNextStartFinishesIt(t *testing.T) {
+	tier.Slow(t)
 	dir := t.TempDir()
 	steps := &stepCopies{t: t, dir: dir, dirs: map[string]string{}}
 	s := open(t, dir, func(o *persistence.Options) { o.Faults = steps })
@@ -365,6 +368,7 @@ func TestAKillAtAnyStepOfAReleaseLosesNothingAndTheNextStartFinishesIt(t *testin
 }
 
 func TestReleasingBesideWritersAndReadersLosesNothing(t *testing.T) {
+	tier.Slow(t)
 	size := func(n int) int { return []int{100, framedSize, 3 * framedSize, 100, framedSize}[n%5] }
 	for _, flush := range []persistence.Policy{persistence.Always, persistence.Interval(time.Millisecond)} {
 		t.Run(flush.String(), func(t *testing.T) {

@@ -15,7 +15,8 @@ import (
 	badger "github.com/dgraph-io/badger/v4"
 	"golang.org/x/sys/unix"
 
-	"github.com/sluicehq/sluice/persistence/binread"
+	"github.com/sluicehq/sluice/internal/binread"
+	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/internal/compactguard"
 	"github.com/sluicehq/sluice/persistence/segment"
@@ -160,7 +161,7 @@ func (r *Restore) prepare() (err error) {
 	if _, err := r.marker.WriteString("sluice restore has not finished here. Run it again.\n"); err != nil {
 		return err
 	}
-	if err := errors.Join(r.marker.Sync(), segment.SyncDir(nil, r.dir.path), segment.SyncDir(nil, filepath.Dir(r.dir.path))); err != nil {
+	if err := errors.Join(r.marker.Sync(), durable.SyncDir(r.dir.path), durable.SyncDir(filepath.Dir(r.dir.path))); err != nil {
 		return err
 	}
 	if err := r.clear(); err != nil {
@@ -187,7 +188,7 @@ func (r *Restore) clear() error {
 			return err
 		}
 	}
-	return segment.SyncDir(nil, r.dir.path)
+	return durable.SyncDir(r.dir.path)
 }
 
 // FreeBytes returns the free space of the volume that holds path.
@@ -308,7 +309,7 @@ func (r *Restore) Finish() (offsetGap int64, err error) {
 	if err := os.Remove(r.marker.Name()); err != nil {
 		return 0, err
 	}
-	return next.offsetGap, errors.Join(segment.SyncDir(nil, r.dir.path), r.marker.Close())
+	return next.offsetGap, errors.Join(durable.SyncDir(r.dir.path), r.marker.Close())
 }
 
 // seal closes Badger and writes the store's small files. The witness records an unclean
@@ -323,7 +324,7 @@ func (r *Restore) seal(next incarnation) error {
 		return err
 	}
 	for dir := range r.folders {
-		if err := segment.SyncDir(nil, dir); err != nil {
+		if err := durable.SyncDir(dir); err != nil {
 			return err
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -14,6 +15,7 @@ import (
 // Rule 16, and what a repair for another reason must not give up: what was
 // rewritten is found in the segments of its generation.
 func TestWhatWasRewrittenSurvivesARepair(t *testing.T) {
+	tier.Slow(t)
 	for name, harm := range map[string]func(t *testing.T, dir string){
 		"Badger is lost": func(t *testing.T, dir string) {
 			if err := os.RemoveAll(filepath.Join(dir, "badger")); err != nil {

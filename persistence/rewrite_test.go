@@ -11,6 +11,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
@@ -131,6 +132,7 @@ func smallSegments(o *persistence.Options) {
 // Compaction replaces batches; the others, those behind, and all of them after a
 // restart must be what they were.
 func TestARewrittenLogReadsAsItWasRewritten(t *testing.T) {
+	tier.Slow(t)
 	for name, policy := range policies {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -244,6 +246,7 @@ func (c *copier) Before(op, path string) error {
 // Rule 24: killed at any step, the log is what it was before or what it is
 // after, and nothing else; and it can be rewritten then.
 func TestALogKilledWhileItIsRewrittenIsTheOldOneOrTheNewOne(t *testing.T) {
+	tier.Slow(t)
 	c := &copier{t: t, from: t.TempDir(), root: t.TempDir()}
 	s := open(t, c.from, smallSegments, withFaults(c))
 	l := openLog(t, s, "a", persistence.LogOptions{})
@@ -310,6 +313,7 @@ func TestALogKilledWhileItIsRewrittenIsTheOldOneOrTheNewOne(t *testing.T) {
 
 // A reader sees one generation or the other, never a hole.
 func TestReadersNeverSeeAHoleWhileALogIsRewritten(t *testing.T) {
+	tier.Slow(t)
 	s := open(t, t.TempDir(), smallSegments)
 	defer closeStore(t, s)
 	l := openLog(t, s, "a", persistence.LogOptions{})

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -103,6 +104,7 @@ func TestSnapshotSurvivesTrimCompactionAndDeletion(t *testing.T) {
 // The writer stores a key only after the lazy log has acknowledged the matching batch, as a
 // transaction commits only after its records.
 func TestSnapshotOfLazyLogHoldsAllThatWasAcknowledged(t *testing.T) {
+	tier.Slow(t)
 	s := open(t, t.TempDir(), tinySegments)
 	defer closeStore(t, s)
 	lazy := persistence.LogOptions{Flush: persistence.Interval(time.Hour)}

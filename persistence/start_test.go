@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
@@ -16,6 +17,7 @@ import (
 // Rules 5 and 9: a crash between the syncs of two logs leaves a share without
 // its partner. It must not appear, now or at any later start.
 func TestAShareWithoutItsPartnerNeverAppears(t *testing.T) {
+	tier.Slow(t)
 	g := newGate()
 	dir := t.TempDir()
 	s := open(t, dir, withFaults(g))
@@ -69,6 +71,7 @@ func TestAShareWithoutItsPartnerNeverAppears(t *testing.T) {
 // An older copy of Badger is found out even if the process was killed right
 // after its start, before the witness had to hear of any write.
 func TestABadgerFromBeforeTheLastOpeningIsRefused(t *testing.T) {
+	tier.Slow(t)
 	dir, _ := history(t, false)
 	g := newGate()
 	s := open(t, dir, withFaults(g))
@@ -131,6 +134,7 @@ func TestAnEndThatBadgerHasLostIsDamageAlsoAfterACleanStop(t *testing.T) {
 
 // A stop does not declare whole what was damaged while the store was open.
 func TestATableThatIsDamagedInUseIsRefusedAtTheNextStart(t *testing.T) {
+	tier.Slow(t)
 	dir, acks := history(t, true)
 	tables := filesOf(t, dir)[".sst"]
 	if len(tables) == 0 {
@@ -170,6 +174,7 @@ func TestATableThatIsDamagedInUseIsRefusedAtTheNextStart(t *testing.T) {
 // in use is replaced by an older one then, check says what open says, and a
 // repair loses nothing.
 func TestARepairPutsAWholeBadgerBackThatWasSetAside(t *testing.T) {
+	tier.Slow(t)
 	dir, acks := history(t, false)
 	older := t.TempDir()
 	s := open(t, dir)
@@ -342,6 +347,7 @@ func TestAMissingNewestSegmentIsDamageAlsoWhenItHeldNoBatch(t *testing.T) {
 // A lost middle can hide behind a newest end: Badger cuts each memtable's log
 // by itself. Rule 10: the numbers of the transactions show it.
 func TestAGapInTheTransactionsIsDamage(t *testing.T) {
+	tier.Slow(t)
 	dir, _ := history(t, false)
 	s, err := tryOpen(t, dir)
 	if err != nil {

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/sluicehq/sluice/persistence/binread"
+	"github.com/sluicehq/sluice/internal/binread"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -139,6 +140,7 @@ func TestAHardStateIsOnDiskBeforeItIsAnsweredFor(t *testing.T) {
 
 // Rule 14: an older copy of a store is known by the number of its transactions.
 func TestACopyThatWasPutBackIsStale(t *testing.T) {
+	tier.Slow(t)
 	dir := t.TempDir()
 	s := open(t, dir)
 	r := openRaft(t, s, persistence.Always)

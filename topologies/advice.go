@@ -40,7 +40,7 @@ func (v *validator) advice(a *Agent) {
 	for i := range a.Sinks {
 		switch c := &a.Sinks[i]; {
 		case c.Kind == nil:
-		case c.Kind.Name == "hdfs":
+		case c.Kind.Has(kinds.NeedsHadoop):
 			v.hdfs(a, c)
 		case c.Kind.Name == "hbase", c.Kind.Name == "hbase2", c.Kind.Name == "asynchbase":
 			v.hbase(a, c)
@@ -60,7 +60,7 @@ func (v *validator) shared(a *Agent, sink int) {
 		return
 	}
 	channel, ok := a.Channel(c.Channels[0])
-	if !ok || channel.Kind == nil || !slices.Contains(keepsNode, channel.Kind.Name) {
+	if !ok || !channel.Kind.Has(kinds.PinsAgent) {
 		return // at least once in any case
 	}
 	for i := range a.Sinks {
@@ -75,17 +75,14 @@ func (v *validator) shared(a *Agent, sink int) {
 	}
 }
 
-// pushed are the sources that cannot read again what was lost.
-var pushed = []string{"exec", "netcat", "http", "syslogtcp", "syslogudp", "otlp"}
-
 // lossy warns of channels that lose what cannot be read again.
 func (v *validator) lossy(c *Component) {
-	if !slices.Contains(pushed, c.Kind.Name) {
+	if !c.Kind.Has(kinds.Pushed) {
 		return
 	}
 	for _, name := range c.Channels {
 		channel, ok := v.a.Channel(name)
-		if !ok || channel.Kind == nil || !slices.Contains(inMemory, channel.Kind.Name) {
+		if !ok || !channel.Kind.Has(kinds.InMemory) {
 			continue
 		}
 		f := v.add("SL0331", Warning, channel.place("type"), 0, "a crash loses what channel %q holds, since source %q cannot replay it", name, c.Name)
@@ -202,10 +199,7 @@ func stamped(a *Agent, sink *Component) bool {
 }
 
 func stamps(s *Component) bool {
-	if s.Kind.Name == "syslogtcp" || s.Kind.Name == "syslogudp" || s.Kind.Name == "http" {
-		return true // from the message or its sender
-	}
-	if s.Kind.Name == "sql" || s.Kind.Name == "otlp" {
+	if s.Kind.Has(kinds.SetsTimestamp) {
 		return true
 	}
 	if s.Kind.Factory != nil {

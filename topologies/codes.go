@@ -237,7 +237,7 @@ A component has an unknown type.
 A type is an alias such as netcat, memory or hdfs, or the full name of one of
 Flume's classes; case is ignored. Any other name is a Java class, in exact case.
 sluice looks for it where Flume does: in $FLUME_HOME/lib, -C, FLUME_CLASSPATH and
-the plugins.d directories. The message lists them; see docs/java-plugins.md.
+the plugins.d directories. The message lists them; see docs/pipelines/java-plugins.md.
 
 Flume throws the whole configuration away for one unknown class of a source,
 channel or sink and exits with code 0. sluice exits with 78. For an unknown
@@ -295,7 +295,7 @@ A config filter cannot be used, or does not know a key.
 sluice has the filters env and external. external runs its command with the key
 as last argument and takes the first line that it prints; validate does not run
 commands. A key that is not found stays in the value as it is, as in Flume. The
-hadoop filter and your own classes run in a JVM; see docs/java-plugins.md.`,
+hadoop filter and your own classes run in a JVM; see docs/pipelines/java-plugins.md.`,
 
 	"SL0134": `
 The file is not UTF-8, so it is read as ISO-8859-1.
@@ -328,7 +328,7 @@ The block style:
     agent.sinks(sink1).channels(channel1)
 
 The components of a block need no list. Flume itself does not read this form;
-"sluice convert" turns it into one that Flume reads.`,
+"sluice convert" turns it into YAML.`,
 
 	"SL0138": `
 In a block-style configuration a sink says "channels".

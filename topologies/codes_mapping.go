@@ -7,7 +7,7 @@ A mapping file replaces an interceptor's Java class with native interceptors.
 
 The mapping file of flume.conf is flume.conf.mapping. The class is not loaded, so it
 needs neither Java nor its jar. Its properties have no effect unless the mapping
-refers to them as ${this.NAME}. See docs/interceptors.md.`,
+refers to them as ${this.NAME}. See docs/pipelines/interceptors.md.`,
 
 	"SL0521": `
 An entry of a mapping file is incomplete or malformed.

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/textfile"
 	"github.com/sluicehq/sluice/topologies/internal/redact"
 	"github.com/sluicehq/sluice/topologies/kinds"
-	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // Edit is the old and the new value of a property or topic config, with secrets masked.

@@ -14,7 +14,7 @@ import (
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
-// componentSections has, for each heading of docs/flume-components.md, sluice's category and
+// componentSections has, for each heading of docs/reference/flume-components.md, sluice's category and
 // the enum of Flume's aliases, below org.apache.flume.
 var componentSections = map[string]struct {
 	category kinds.Category
@@ -41,7 +41,7 @@ type componentRow struct{ typ, runs, notes string }
 // componentRows returns the page's rows by heading.
 func componentRows(t *testing.T) map[string][]componentRow {
 	t.Helper()
-	page, err := os.ReadFile("../docs/flume-components.md")
+	page, err := os.ReadFile("../docs/reference/flume-components.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -44,7 +44,7 @@ func needsFlume(k *kinds.Kind, values map[string]Value) string {
 			return name
 		}
 	}
-	if k.Category == kinds.Channel || k.Name != "hdfs" && k.Name != "kafka" {
+	if k.Category == kinds.Channel || !k.Has(kinds.NeedsHadoop|kinds.KafkaClient) {
 		return ""
 	}
 	for _, name := range slices.Sorted(maps.Keys(values)) {

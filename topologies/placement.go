@@ -51,18 +51,11 @@ func countOf(v Value) int {
 	return min(n, instancesMax)
 }
 
-// keepsNode are the kinds of channels whose content lies on one node: an agent
-// that has one stays where that is.
-var keepsNode = []string{"file", "spillablememory", "jdbc"}
-
-// inMemory are the kinds of channels whose content ends with the process.
-var inMemory = []string{"memory", "PseudoTxnMemoryChannel"}
-
 // Pinned is the channel because of which the agent cannot leave the node that
 // it has run on, or whose sink keeps it there; false where it can.
 func (a *Agent) Pinned() (channel string, pinned bool) {
 	for _, c := range a.Channels {
-		if c.Kind != nil && slices.Contains(keepsNode, c.Kind.Name) {
+		if c.Kind.Has(kinds.PinsAgent) {
 			return c.Name, true
 		}
 	}
@@ -106,7 +99,7 @@ func (t *Topology) Expand(scaled Scaled) {
 func (c Component) instance(number int) Component {
 	c.Of, c.Name = c.Name, instanceName(c.Name, number)
 	values := c.Settings.Values()
-	if name := fileNames[c.Kind.Name]; name != "" {
+	if name := c.Kind.FilePrefixProperty; name != "" {
 		v := values[name]
 		if v.Text == "" {
 			if p, ok := c.Kind.Property(name); ok {
@@ -127,9 +120,6 @@ func (c Component) instance(number int) Component {
 }
 
 func instanceName(sink string, number int) string { return fmt.Sprintf("%s-%d", sink, number) }
-
-// fileNames are the properties of sinks that their files' names begin with.
-var fileNames = map[string]string{"hdfs": "hdfs.filePrefix", "file_roll": "sink.pathManager.prefix"}
 
 // Scalable says why a sink of the agent can have only one instance; nil: it can
 // have several.

@@ -7,8 +7,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/sluicehq/sluice/internal/textfile"
 	"github.com/sluicehq/sluice/topologies/internal/redact"
-	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // snippetMax bounds a line shown in a snippet; a longer one is cut around the

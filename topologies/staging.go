@@ -11,7 +11,7 @@ import (
 // its node can then make: the bytes for S3 are on its disk, and its state lists the rows
 // for Parquet, bzip2 and LZO. Behind a topic channel any node can.
 func (a *Agent) stages(sink *Component) bool {
-	if !sink.is("hdfs") || len(sink.Channels) == 0 || a.drains(sink, "topic") {
+	if !sink.Kind.Has(kinds.StagesLocally) || len(sink.Channels) == 0 || a.drains(sink, "topic") {
 		return false
 	}
 	settings := sink.Settings.Afresh()

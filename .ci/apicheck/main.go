@@ -84,7 +84,23 @@ func undoMoves(old, current *types.Package) {
 			continue
 		}
 		if moved, ok := types.Unalias(is.Type()).(*types.Named); ok && moved.Obj().Pkg() != current {
-			*moved.Obj() = *types.NewTypeName(moved.Obj().Pos(), current, name, moved)
+			origin := moved.Origin()
+			*origin.Obj() = *types.NewTypeName(origin.Obj().Pos(), current, name, origin)
+			if passesParameters(is.Type().(*types.Alias), moved) {
+				*is = *origin.Obj() // apidiff would compare a generic type with an instance
+			}
 		}
 	}
+}
+
+// passesParameters reports whether alias is generic and has the form A[P, Q] = T[P, Q], with T's constraints.
+func passesParameters(alias *types.Alias, instance *types.Named) bool {
+	params := alias.TypeParams()
+	for i := range params.Len() {
+		if i >= instance.TypeArgs().Len() || instance.TypeArgs().At(i) != params.At(i) ||
+			!types.Identical(params.At(i).Constraint(), instance.TypeParams().At(i).Constraint()) {
+			return false
+		}
+	}
+	return params.Len() > 0 && params.Len() == instance.TypeArgs().Len()
 }

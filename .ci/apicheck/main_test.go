@@ -30,8 +30,8 @@ func module(t *testing.T, a, api string) string {
 
 func TestAMovedTypeIsComparedAsIfItHadStayed(t *testing.T) {
 	const (
-		types   = "type T struct{ F int }\nfunc (T) M() {}\ntype U struct{ F int }\ntype I interface{ M() }\n"
-		aliases = "import \"m/api\"\ntype T = api.T\ntype U = api.U\ntype I = api.I\n"
+		types   = "type T struct{ F int }\nfunc (T) M() {}\ntype U struct{ F int }\ntype I interface{ M() }\ntype G[P any] struct{ V P }\n"
+		aliases = "import \"m/api\"\ntype T = api.T\ntype U = api.U\ntype I = api.I\ntype G[P any] = api.G[P]\n"
 	)
 	old := module(t, types, "")
 	for name, c := range map[string]struct{ a, api, want string }{
@@ -39,6 +39,8 @@ func TestAMovedTypeIsComparedAsIfItHadStayed(t *testing.T) {
 		"field changed":   {aliases, strings.Replace(types, "F int", "F string", 1), "T.F: changed"},
 		"method removed":  {aliases, strings.Replace(types, "func (T) M() {}", "", 1), "T.M: removed"},
 		"interface grown": {aliases, strings.Replace(types, "{ M() }", "{ M(); N() }", 1), "I.N: added"},
+		"generic changed": {aliases, strings.Replace(types, "V P", "V []P", 1), ".V: changed"},
+		"generic limited": {strings.Replace(aliases, "G[P any]", "G[P comparable]", 1), types, "G: changed"},
 		"alias missing":   {strings.Replace(aliases, "type U = api.U", "", 1), types, "U: removed"},
 	} {
 		broken, err := incompatible(old, module(t, c.a, c.api))

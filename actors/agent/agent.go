@@ -98,7 +98,7 @@ type sinkPart struct {
 	ref     sink.Ref
 	spec    *sink.Spec
 	group   string // "" for a sink of its own
-	kinds   []string
+	kinds   []*kinds.Kind
 	uploads []uploadCount // by member, under Agent.mu
 }
 

@@ -22,7 +22,8 @@ import (
 func TestMain(m *testing.M) {
 	persistence.MaybeStoreCheck()
 	peers.Isolate()
-	os.Exit(m.Run())
+	m.Run()
+	_ = os.RemoveAll(classes.dir)
 }
 
 // defined is an agent whose stress source fills a memory channel for a
@@ -237,6 +238,7 @@ a1.sinks.k2.channel = c2
 
 // What lies in memory is delivered before the agent is gone.
 func TestStopDrainsMemoryChannels(t *testing.T) {
+	tier.Slow(t)
 	dir := t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "out"), 0o755); err != nil {
 		t.Fatal(err)

@@ -311,7 +311,7 @@ func (p *sinkPart) add(g *Agent, next *topologies.Agent, c *topologies.Component
 	if c.Kind.BatchProperty != "" {
 		batch = max(1, c.Settings.Int(c.Kind.BatchProperty))
 	}
-	p.kinds = append(p.kinds, c.Kind.Name)
+	p.kinds = append(p.kinds, c.Kind)
 	lost := g.losses.of(c.Name)
 	p.uploads = append(p.uploads, uploadCount{carried: g.stagedOrWarn()[c.Name], lostBefore: lost.Events()})
 	from := g.channels[c.Channels[0]].ref
@@ -341,7 +341,7 @@ func (g *Agent) sourceSpec(next *topologies.Agent, c *topologies.Component) *sou
 		Dir: filepath.Join(g.env.Dir, "agents", g.name, c.Name),
 		// A request or call has one answer, and netcat tries a refused batch again line
 		// by line: none may be stored in part. A custom kind is promised the same.
-		Whole: c.Kind.Factory != nil || slices.Contains([]string{"avro", "http", "netcat", "thrift"}, c.Kind.Name),
+		Whole: c.Kind.Factory != nil || c.Kind.Has(kinds.AtomicPuts),
 		Store: g.env.Store, Tree: g.env.Tree,
 		Log: g.env.Log.With("agent", g.name, "source", c.Name),
 

@@ -1,8 +1,13 @@
 package agent_test
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/sluicehq/sluice/e2e/tier"
+)
 
 func TestTheRareChannelsRunAsTheCommonOnes(t *testing.T) {
+	tier.Slow(t)
 	w := newWalk(t)
 	for channel, durable := range map[string]bool{
 		"type=jdbc maximum.capacity=7 db.type=DERBY":                      true,

@@ -7,6 +7,7 @@ import (
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // checkKafka checks the agent's Kafka channels, and warns of client settings that any
@@ -29,7 +30,7 @@ func (c *checker) checkKafka() {
 	}
 }
 
-func isKafka(c *topologies.Component) bool { return c.Kind != nil && c.Kind.Name == "kafka" }
+func isKafka(c *topologies.Component) bool { return c.Kind.Has(kinds.KafkaClient) }
 
 // remarkOn adds a warning for each remark on a component's client settings.
 func (c *checker) remarkOn(component *topologies.Component, side clientprops.Side) {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/actors/internal/jceks"
+	"github.com/sluicehq/sluice/internal/client/jceks"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -60,7 +60,7 @@ func (g *Agent) checkEncryption(c *topologies.Component) error {
 		return addChannelKeys(encryption.NewKeyring(""), c.Settings, false)
 	case g.env.Store.Cipher() == nil:
 		return encryption.KeyErrorf("it has encryption.* properties, and this node's store is not encrypted: " +
-			"start a node on a new data directory with this file or with --encryption-key-file; docs/encryption.md says how to convert a store")
+			"start a node on a new data directory with this file or with --encryption-key-file; docs/secure/encryption.md says how to convert a store")
 	}
 	return nil
 }

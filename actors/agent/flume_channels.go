@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/internal/flumelog"
-	"github.com/sluicehq/sluice/actors/internal/jceks"
+	"github.com/sluicehq/sluice/internal/client/jceks"
 	"github.com/sluicehq/sluice/topologies"
 )
 

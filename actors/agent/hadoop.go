@@ -6,8 +6,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/actors/internal/hadoopconf"
+	"github.com/sluicehq/sluice/internal/client/hadoopconf"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // Reconsider corrects the faults that were found in the text of t by this machine's
@@ -17,7 +18,7 @@ func Reconsider(t *topologies.Topology, faults []topologies.Fault) []topologies.
 	for _, a := range t.Agents {
 		for _, sink := range a.Sinks {
 			value, ok := sink.Settings.Value("hdfs.path")
-			if !ok || sink.Kind == nil || sink.Kind.Name != "hdfs" {
+			if !ok || !sink.Kind.Has(kinds.NeedsHadoop) {
 				continue
 			}
 			usesHadoop = true

@@ -4,8 +4,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/actors/internal/hadoopconf"
+	"github.com/sluicehq/sluice/internal/client/hadoopconf"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // Pinned says whether a holds events on its node's disk, and so must not fail over. Beyond
@@ -15,7 +16,7 @@ func Pinned(a *topologies.Agent) bool {
 		return true
 	}
 	return slices.ContainsFunc(a.Sinks, func(c topologies.Component) bool {
-		if c.Kind == nil || c.Kind.Name != "hdfs" || len(c.Channels) == 0 {
+		if !c.Kind.Has(kinds.NeedsHadoop) || len(c.Channels) == 0 {
 			return false
 		}
 		from, ok := a.Channel(c.Channels[0])

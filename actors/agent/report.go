@@ -57,7 +57,7 @@ func (g *Agent) Status() Status {
 	}
 	for name, p := range g.sinks {
 		for i, m := range p.spec.Members {
-			s.Sinks = append(s.Sinks, sinkStatus(p, m, p.kinds[i], parts[base+"sink/"+name]))
+			s.Sinks = append(s.Sinks, sinkStatus(p, m, p.kinds[i].Name, parts[base+"sink/"+name]))
 		}
 	}
 	g.holdStaged(&s)

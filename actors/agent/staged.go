@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // stagingDir has a directory for each sink with the files that it has committed but not
@@ -62,7 +63,7 @@ func (g *Agent) stagedOrWarn() stagedEvents {
 func (g *Agent) uploader(name string) *sink.Member {
 	for _, p := range g.sinks {
 		for i, m := range p.spec.Members {
-			if m.Name == name && p.kinds[i] == "hdfs" && m.Channel.Topic() == nil {
+			if m.Name == name && p.kinds[i].Has(kinds.StagesLocally) && m.Channel.Topic() == nil {
 				return m
 			}
 		}

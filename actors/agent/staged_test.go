@@ -13,8 +13,8 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
-	"github.com/sluicehq/sluice/actors/internal/s3/s3test"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/client/s3/s3test"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -38,6 +38,7 @@ func refusingPuts(w http.ResponseWriter, r *http.Request, next http.Handler) {
 }
 
 func TestStagedEventsAreHeldUntilTheirObjectExists(t *testing.T) {
+	tier.Slow(t)
 	server := s3test.Start(t)
 	server.Use(t)
 	server.SetFault(refusingPuts)
@@ -78,6 +79,7 @@ func TestStagedEventsAreHeldUntilTheirObjectExists(t *testing.T) {
 }
 
 func TestAnAgentThatEndsUploadsItsOpenFile(t *testing.T) {
+	tier.Slow(t)
 	for name, end := range map[string]func(*agent.Agent){"stop": stop, "removal of the node": (*agent.Agent).UploadNow} {
 		t.Run(name, func(t *testing.T) {
 			server := s3test.Start(t)
@@ -109,6 +111,7 @@ func TestAnAgentThatEndsUploadsItsOpenFile(t *testing.T) {
 }
 
 func TestEventsOfADamagedStagingFileAreLostAndNotDelivered(t *testing.T) {
+	tier.Slow(t)
 	cut := func(path string) error { return os.Truncate(path, 10) }
 	for name, c := range map[string]struct {
 		damage          func(string) error

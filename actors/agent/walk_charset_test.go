@@ -6,13 +6,14 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/topologies/charsets"
+	"github.com/sluicehq/sluice/internal/charsets"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // Validation, which also builds each component, takes every character set wherever one
 // can be named, and nothing else.
 func TestEveryCharsetPropertyTakesEverySet(t *testing.T) {
+	tier.Slow(t)
 	names := []string{"GBK", "cp936", "gb2312", "csBig5", "MS932", "ksc_5601", "ansi-1251", "ISO_8859-2:1987", "866", "UnicodeLittle"}
 	if !tier.Sample() {
 		names = append(names, charsets.Names()...)

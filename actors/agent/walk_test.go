@@ -18,8 +18,8 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
-	"github.com/sluicehq/sluice/actors/internal/hbaseclient/hbasetest"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/client/hbase/hbasetest"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -153,6 +153,10 @@ func TestWhatValidatesStartsForEveryKindAndProperty(t *testing.T) {
 				continue
 			}
 			place, name := walkPlaces[category], string(category)+" "+kind.Name
+			if category == kinds.Sink && !kind.Has(kinds.Local) && walkNeeds[name] == "" {
+				t.Logf("%s is not tried: walkNeeds has no peer for it", name)
+				continue
+			}
 			conf := map[string]string{}
 			setAll(conf, "", walkBase)
 			setAll(conf, "", place.around)

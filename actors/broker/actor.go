@@ -53,25 +53,25 @@ func (p *Peer) Receive(ctx actor.Context) {
 	}
 	switch m := ctx.Message().(type) {
 	case Append:
-		p.b.appendFor(m, func(r Appended) { reply(r) })
+		p.b.appender.appendFor(m, func(r Appended) { reply(r) })
 	case Fed:
-		p.b.fedFor(m, func(r FedTo) { reply(r) })
+		p.b.appender.fedFor(m, func(r FedTo) { reply(r) })
 	case AddToTxn:
-		p.b.addFor(m, func(r AddedToTxn) { reply(r) })
+		p.b.coordination.addFor(m, func(r AddedToTxn) { reply(r) })
 	case Coordinate:
-		p.b.coordinateFor(m, func(r Coordinated) { reply(r) })
+		p.b.coordination.coordinateFor(m, func(r Coordinated) { reply(r) })
 	case Elect:
-		p.b.electFor(m, func(r Elected) { reply(r) })
+		p.b.balancer.electFor(m, func(r Elected) { reply(r) })
 	case Quorum:
-		p.b.quorumFor(func(r QuorumIs) { reply(r) })
+		p.b.leaders.quorumFor(func(r QuorumIs) { reply(r) })
 	case Ends:
 		p.b.goFor(peerPath, func() { // others do not wait for the disk
 			ctx, cancel := context.WithTimeout(context.Background(), peerMax)
 			defer cancel()
-			reply(p.b.endsFor(ctx, m))
+			reply(p.b.lagReader.endsFor(ctx, m))
 		})
 	case AskLogs:
-		answerLater(p.b, LogsAre{}, func(r LogsAre) { reply(r) }, func() LogsAre { return p.b.held.describe(m) })
+		answerLater(p.b.nodeEnv, LogsAre{}, func(r LogsAre) { reply(r) }, func() LogsAre { return p.b.heldLogs.describe(m) })
 	case LeaderNews:
 		p.b.leaders.hear(m)
 	case DiskReport:

@@ -2,21 +2,87 @@ package broker
 
 import (
 	"context"
+	"fmt"
+	"sync/atomic"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/persistence/record"
 )
+
+// progress is how far this node has applied the metadata, for those who wait for topics.
+type progress struct {
+	*catalog
+	leaders  *leaders
+	applied  atomic.Int64 // the epoch that the broker looks like
+	advanced broadcast
+}
+
+// reached wakes those who wait for the broker to look like some image.
+func (g *progress) reached(epoch record.Offset) {
+	g.applied.Store(int64(epoch))
+	g.advanced.wake()
+}
+
+// AwaitTopics returns when the partitions of these topics have a leader, on
+// whichever node, and this node is as the metadata of now has it; or when ctx
+// ends.
+func (g *progress) AwaitTopics(ctx context.Context, names ...string) error {
+	return g.awaitTopics(ctx, names, nil)
+}
+
+// awaitTopics is AwaitTopics without the partitions that skip, if not nil, names.
+func (g *progress) awaitTopics(ctx context.Context, names []string, skip func(*controller.Image, *controller.Partition) bool) error {
+	from, waits := 0, ""
+	if err := g.leaders.news.until(ctx, func() bool {
+		waits = g.waitsFor(&names, &from, skip)
+		return waits == ""
+	}); err != nil {
+		return fmt.Errorf("%s: %w", waits, err)
+	}
+	epoch := int64(g.image().Epoch)
+	return g.advanced.until(ctx, func() bool { return g.applied.Load() >= epoch })
+}
+
+// waitsFor is what is missing of topics, "" when nothing is. It moves names and from, an
+// index in the first of them, past the partitions that have a leader.
+func (g *progress) waitsFor(names *[]string, from *int, skip func(*controller.Image, *controller.Partition) bool) string {
+	image := g.image()
+	for ; len(*names) > 0; *names, *from = (*names)[1:], 0 {
+		t, ok := image.Topic((*names)[0])
+		if !ok {
+			return "topic " + (*names)[0]
+		}
+		for ; *from < len(t.Partitions); *from++ {
+			id := partition.ID{Topic: t.Name, Index: int32(*from)}
+			if _, _, ok := g.leaders.Leader(id); !ok && (skip == nil || !skip(image, &t.Partitions[*from])) {
+				return "partition " + id.String()
+			}
+		}
+	}
+	return ""
+}
+
+// AwaitAll returns when every partition has a leader, or ctx ends.
+func (g *progress) AwaitAll(ctx context.Context) error {
+	var names []string
+	for _, t := range g.image().Topics() {
+		names = append(names, t.Name)
+	}
+	return g.AwaitTopics(ctx, names...)
+}
 
 // AwaitLeaders is AwaitTopics without the partitions that cannot elect a leader, because
 // half of their replicas or more are on nodes known to be down.
-func (b *Broker) AwaitLeaders(ctx context.Context, names ...string) error {
-	return b.awaitTopics(ctx, names, b.lacksQuorum)
+func (g *progress) AwaitLeaders(ctx context.Context, names ...string) error {
+	return g.awaitTopics(ctx, names, g.lacksQuorum)
 }
 
-func (b *Broker) lacksQuorum(image *controller.Image, p *controller.Partition) bool {
+func (g *progress) lacksQuorum(image *controller.Image, p *controller.Partition) bool {
 	down := 0
 	for _, node := range p.Replicas {
 		// A node that has just started has met nobody yet, which says nothing about the others.
-		if is, _ := image.Broker(node); !b.Reachable(image, node) && (is.State == controller.Fenced || b.leaders.met(node)) {
+		if is, _ := image.Broker(node); !g.leaders.Reachable(image, node) && (is.State == controller.Fenced || g.leaders.met(node)) {
 			down++
 		}
 	}

@@ -1,5 +1,10 @@
 package broker
 
+import (
+	"context"
+	"sync"
+)
+
 // bell wakes a goroutine. It is made once, with the broker: others ring it before
 // the goroutine has begun, and while it ends and begins anew.
 type bell chan struct{}
@@ -12,4 +17,41 @@ func (b bell) ring() {
 	case b <- struct{}{}:
 	default: // it will look anyway
 	}
+}
+
+// broadcast wakes all who wait, again and again.
+type broadcast struct {
+	mu sync.Mutex
+	ch chan struct{}
+}
+
+// next is closed by the next wake.
+func (b *broadcast) next() <-chan struct{} {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.ch == nil {
+		b.ch = make(chan struct{})
+	}
+	return b.ch
+}
+
+func (b *broadcast) wake() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.ch != nil {
+		close(b.ch)
+		b.ch = nil
+	}
+}
+
+// until returns when done is true, which it asks after each wake; or the error of ctx.
+func (b *broadcast) until(ctx context.Context, done func() bool) error {
+	for next := b.next(); !done(); next = b.next() {
+		select {
+		case <-next:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
 }

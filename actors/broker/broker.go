@@ -9,24 +9,22 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/broker/internal/throttle"
+	"github.com/sluicehq/sluice/actors/consumer"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/group"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/actors/producer"
 	"github.com/sluicehq/sluice/actors/replica"
-	"github.com/sluicehq/sluice/actors/share"
 	"github.com/sluicehq/sluice/actors/supervise"
-	"github.com/sluicehq/sluice/actors/txn"
+	"github.com/sluicehq/sluice/internal/membudget"
 	"github.com/sluicehq/sluice/persistence"
-	"github.com/sluicehq/sluice/persistence/membudget"
 )
 
 var (
@@ -91,56 +89,33 @@ type Env struct {
 	Sequence    func() uint64 // nil: it is not told
 }
 
-// Broker starts the parts of a node's broker and stops them. Its methods are
-// for all goroutines; those with a context block.
+// Broker starts the parts of a node's broker and stops them. Its methods, most of which
+// are those of the embedded parts, are for all goroutines; those with a context block.
 type Broker struct {
-	env      Env
-	under    spawner
-	control  atomic.Pointer[controller.Ref]
-	metadata atomic.Pointer[partition.Ref]
-
-	// topics are the partitions that run, by topic; never changed in place.
-	topics atomic.Pointer[map[string]*running]
-
-	follow follower
-	groups coordinators[group.Ref]
-	share  atomic.Pointer[share.Ref]
-	txns   coordinators[txn.Ref]
-
-	leaders   leaders
-	shepherd  *loop
-	scaler    *loop
-	registrar registrar
-	disks     diskMonitor
-	throttle  *throttle.Throttle
-	watchdog  watchdog
-	news      broadcast // of whatever AwaitTopics waits for
+	*catalog
+	*leaders
+	*registrar
+	*progress
+	*appender
+	*coordination
+	*lagReader
+	*watchdog
+	*balancer
+	*handover
+	*heldLogs
+	recovery     *recovery
+	disks        *diskMonitor
+	throttle     *throttle.Throttle
+	placement    *placement
+	reassignment *reassignment
+	scaler       *scaler
 
 	starting sync.Mutex         // held while the parts are started, and stopped
 	done     context.CancelFunc // nothing is started any more
 	// decidedAlone: when the metadata was started nobody else had a say in it.
 	decidedAlone bool
-	restored     persistence.Restored // the last restore of the store, if any
-	repaired     atomic.Bool          // logs may be missing; see persistence.RepairedKey
-	copyWaits    bool                 // see guardCopiedMetadata
-	held         heldLogs
-
-	// Of messages to other nodes and from them.
-	unwatch func()
-	gate    gate
-	run     uint64 // of this broker, from start to end
-	sending sync.Mutex
-	sent    uint64
-	orders  orders
-}
-
-// running is a topic with its partitions on this node.
-type running struct {
-	topic *controller.Topic
-	refs  []partition.Ref // by index; the zero Ref where it runs elsewhere
-	whole bool            // all that belong here have been started
-	// configs are those that the partitions go by.
-	configs map[string]string
+	unwatch      func() // ends Env.Peers
+	gate         gate
 }
 
 // metadataID is the partition that holds the metadata. Its topic's id is Kafka's.
@@ -169,30 +144,21 @@ func Start(ctx context.Context, env Env) (*Broker, error) {
 	if err != nil {
 		return nil, fmt.Errorf("start the broker: %w", err)
 	}
-	b := &Broker{env: env, run: rand.Uint64(), restored: restored}
-	b.repaired.Store(repaired)
-	b.topics.Store(&map[string]*running{})
-	b.registrar.loop = newLoop("registration", b.keepRegistered)
-	b.follow.loop = newLoop("metadata-reconciler", b.reconcile)
-	b.shepherd = newLoop("reassignment", b.reassign)
-	b.scaler = newLoop("scaler", b.scale)
-	b.leaders.loop = newLoop("leader-updates", b.leaders.announce)
-	b.disks.loop = newLoop("disk-monitor", b.disks.monitor)
-	if err = b.held.prepare(b); err == nil {
-		b.copyWaits, err = b.guardCopiedMetadata()
+	b := assemble(env, restored)
+	b.recovery.repaired.Store(repaired)
+	var set copyState
+	if restored.Adopting { // an earlier release has restored it
+		set = copied
+	}
+	if err = b.heldLogs.setState(0, set); err == nil {
+		b.registrar.copyWaits, err = b.guardCopiedMetadata()
 	}
 	if err != nil {
 		return nil, fmt.Errorf("start the broker: %w", err)
 	}
-	if b.copyWaits {
+	if b.registrar.copyWaits {
 		env.Log.Warn(copyWaits)
 	}
-	b.leaders.prepare(b)
-	b.disks.prepare(b)
-	b.throttle = throttle.New(throttle.Env{Node: b.Node(), Configs: env.Settings.Configs, Image: b.image, Leadership: b.Leadership})
-	b.watchdog.prepare(b)
-	b.groups.prepare(b, groupTopic, env.Settings.OffsetsPartitions, offsetsConfigs, b.startGroups)
-	b.txns.prepare(b, txn.Topic, env.Settings.TransactionsPartitions, transactionsConfigs, b.startTxns)
 	system := env.Tree.System()
 	lives := new(int)
 	life, done := context.WithCancel(context.Background())
@@ -225,9 +191,9 @@ func (b *Broker) startParts(ctx context.Context) error {
 	}
 	b.identify()
 	if b.env.Peers != nil && b.unwatch == nil {
-		b.unwatch = b.env.Peers(b.peer)
+		b.unwatch = b.env.Peers(b.leaders.peer)
 	}
-	founders, err := b.foundersOf(ctx)
+	founders, err := b.registrar.foundersOf(ctx)
 	if err != nil {
 		return err
 	}
@@ -237,7 +203,7 @@ func (b *Broker) startParts(ctx context.Context) error {
 		return err
 	}
 	b.registrar.renew()
-	if err := b.registrar.start(b); err != nil {
+	if err := b.registrar.start(b.nodeEnv); err != nil {
 		return err
 	}
 	if b.env.Exchange == nil {
@@ -245,12 +211,12 @@ func (b *Broker) startParts(ctx context.Context) error {
 			return err
 		}
 	}
-	if err := b.startShare(); err != nil {
+	if err := b.coordination.startShare(); err != nil {
 		return err
 	}
-	b.follow.reached(-1) // nothing runs yet
-	for _, l := range []*loop{b.leaders.loop, b.shepherd, b.scaler, b.follow.loop, b.held.loop, b.disks.loop} {
-		if err := l.start(b); err != nil {
+	b.progress.reached(-1) // nothing runs yet
+	for _, l := range []*loop{b.leaders.loop, b.reassignment.loop, b.scaler.loop, b.placement.loop, b.heldLogs.loop, b.disks.loop} {
+		if err := l.start(b.nodeEnv); err != nil {
 			return err
 		}
 	}
@@ -267,12 +233,12 @@ func (b *Broker) startMetadata(ctx context.Context, founders []int32) error {
 	config.Flush = persistence.Always
 	// Who has joined a cluster that began with this node has lost what it knew then, and
 	// would take itself for the only one again.
-	known, err := b.remembered()
+	known, err := b.registrar.remembered()
 	if err != nil {
 		return err
 	}
 	lost := b.env.Exchange != nil && len(known) > 0 && slices.Contains(founders, b.env.Settings.Node) && b.anew()
-	if err := b.recreateMetadataLog(founders); err != nil {
+	if err := b.recovery.recreateMetadataLog(founders); err != nil {
 		return err
 	}
 	stale := b.registrar.stale.Load()
@@ -295,7 +261,7 @@ func (b *Broker) startMetadata(ctx context.Context, founders []int32) error {
 	}
 	settings := b.env.Settings.Settings
 	settings.Founders = founders // those who join later are told of them
-	settings.MinProducerID = int64(b.restored.Incarnation)
+	settings.MinProducerID = int64(b.recovery.restored.Incarnation)
 	control, err := controller.Spawn(b.under, controller.Env{
 		Tree: b.env.Tree, Log: b.env.Log, Metadata: metadataLog{metadata, b.env.Settings.Node, &b.gate}, Node: b.env.Settings.Node, Settings: settings,
 		Store: b.env.StoreID, Incarnation: b.env.Incarnation, Sequence: b.env.Sequence, Before: b.Controller(),
@@ -317,88 +283,13 @@ func raftIDs(nodes []int32) (ids []uint64) {
 	return ids
 }
 
-// Register tells the cluster how clients reach this node, and returns when it
-// knows. Where ctx ends before that, the broker goes on trying.
-func (b *Broker) Register(ctx context.Context, host string, port int32) error {
-	return b.RegisterListeners(ctx, host, port, "")
-}
-
-// RegisterListeners is Register with further listeners; see controller.Broker.
-func (b *Broker) RegisterListeners(ctx context.Context, host string, port int32, listeners string) error {
-	b.registrar.place(host, port, listeners)
-	return b.registrar.await(ctx)
-}
-
-// AwaitCluster returns when the cluster knows of this node, in this run of it.
-func (b *Broker) AwaitCluster(ctx context.Context) error { return b.registrar.await(ctx) }
-
-// Node is the number of this node.
-func (b *Broker) Node() int32 { return b.env.Settings.Node }
-
-// Settings are what the broker was started with.
-func (b *Broker) Settings() Settings { return b.env.Settings }
-
-// FreeBytes is what the volume of the node's directory has left; 0 where that is
-// not known.
-func (b *Broker) FreeBytes() int64 {
-	figures, err := b.env.Store.Figures()
-	if err != nil {
-		return 0
-	}
-	return figures.Free
+// FullDisk is the disk of a node of the cluster, if it is known to be full.
+func (b *Broker) FullDisk(node int32) (disk persistence.DiskStatus, full bool) {
+	return b.disks.fullDisk(node)
 }
 
 // ThrottledBytes counts what this node has sent to each other one under a replication throttle.
 func (b *Broker) ThrottledBytes() map[int32]int64 { return b.throttle.SentBytes() }
-
-// image is the metadata as it is known here now; nothing before there is any.
-func (b *Broker) image() *controller.Image {
-	if c := b.control.Load(); c != nil {
-		return c.Image()
-	}
-	return new(controller.Image)
-}
-
-// Controller is who changes the metadata.
-func (b *Broker) Controller() controller.Ref {
-	if c := b.control.Load(); c != nil {
-		return *c
-	}
-	return controller.Ref{}
-}
-
-// Partition finds the replica of a partition on this node, which may lead it or
-// follow. That of an earlier topic of this name is none: it is about to be deleted. It
-// takes no lock.
-func (b *Broker) Partition(id partition.ID) (partition.Ref, error) {
-	t, ok := (*b.topics.Load())[id.Topic]
-	if !ok || id.Index < 0 || int(id.Index) >= len(t.refs) || t.refs[id.Index] == (partition.Ref{}) {
-		return partition.Ref{}, ErrUnknownPartition
-	}
-	if now, ok := b.image().Topic(id.Topic); ok && now.ID != t.topic.ID {
-		return partition.Ref{}, ErrUnknownPartition
-	}
-	return t.refs[id.Index], nil
-}
-
-// Partitions calls fn for every partition that runs on this node.
-func (b *Broker) Partitions(fn func(partition.Ref)) {
-	for _, t := range *b.topics.Load() {
-		for _, r := range t.refs {
-			if r != (partition.Ref{}) {
-				fn(r)
-			}
-		}
-	}
-}
-
-// replicas is Partitions with that of the metadata.
-func (b *Broker) replicas(fn func(partition.Ref)) {
-	if r := b.metadata.Load(); r != nil {
-		fn(*r)
-	}
-	b.Partitions(fn)
-}
 
 // rebuild starts everything anew after the supervisor itself has failed, unless the
 // broker's life has ended.
@@ -411,8 +302,8 @@ func (b *Broker) rebuild(life context.Context) {
 	b.stopFollowing()
 	b.registrar.lives = 0
 	b.topics.Store(&map[string]*running{})
-	b.groups.forget()
-	b.txns.forget()
+	b.coordination.groups.forget()
+	b.coordination.txns.forget()
 	if err := b.startParts(life); err != nil && life.Err() == nil {
 		b.env.Log.Error("cannot restart the broker; restart the node", "err", err)
 	}
@@ -420,13 +311,9 @@ func (b *Broker) rebuild(life context.Context) {
 
 // stopFollowing ends the goroutines of the broker. What runs runs on.
 func (b *Broker) stopFollowing() {
-	b.disks.stop()
-	b.follow.stop()
-	b.held.stop()
-	b.shepherd.stop()
-	b.scaler.stop()
-	b.registrar.stop()
-	b.leaders.stop()
+	for _, l := range []*loop{b.disks.loop, b.placement.loop, b.heldLogs.loop, b.reassignment.loop, b.scaler.loop, b.registrar.loop, b.leaders.loop} {
+		l.stop()
+	}
 }
 
 // stopMax bounds how long the parts may take to end.
@@ -450,4 +337,26 @@ func (b *Broker) Stop() {
 		b.env.Log.Error("timed out waiting for the broker to stop", "err", err)
 	}
 	b.gate.close()
+}
+
+// SpawnProducer starts the producer actor of one client below the broker. It
+// blocks while the broker's own actor waits to be restarted.
+func (b *Broker) SpawnProducer(spec producer.Spec) (producer.Ref, error) {
+	return producer.Spawn(b.under, b.env.Tree, producer.Env{Partition: b.Partition, Add: b.AddToTxn}, spec)
+}
+
+// SpawnConsumer is SpawnProducer for a client that fetches.
+func (b *Broker) SpawnConsumer(spec consumer.Spec) (consumer.Ref, error) {
+	return consumer.Spawn(b.under, b.env.Tree, consumer.Env{Share: b.Share, TopicName: b.topicName}, spec)
+}
+
+// RepairLog has damage in the store's log called name repaired, if that is a partition's.
+//
+// Deprecated: a partition learns of damage from its log, whoever has read it.
+func (b *Broker) RepairLog(name string, err error) {
+	b.replicas(func(r partition.Ref) {
+		if partition.LogName(r.TopicID(), r.ID().Index) == name {
+			r.ReportDamage(err)
+		}
+	})
 }

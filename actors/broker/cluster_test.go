@@ -152,6 +152,7 @@ func TestAControllerThatIsCutOffDoesNotSayThatATopicExists(t *testing.T) {
 
 // A question that got lost is asked again before whoever waits gives up.
 func TestAQuestionToAnotherNodeMayGetLost(t *testing.T) {
+	tier.Slow(t)
 	c := brokertest.StartCluster(t, "", "", "")
 	makeTopic(t, c, "orders", 1)
 	id := partition.ID{Topic: "orders"}
@@ -202,6 +203,7 @@ func TestANodeOnANewDiskUndoesNothing(t *testing.T) {
 }
 
 func TestAPartitionMovesToANodeThatJoins(t *testing.T) {
+	tier.Slow(t)
 	c := brokertest.StartCluster(t, "", "", "")
 	makeTopic(t, c, "orders", 1)
 	id := partition.ID{Topic: "orders"}
@@ -443,6 +445,7 @@ func TestANodeOnAnOldCopySaysWhoHasToBeStarted(t *testing.T) {
 // What is on such a node alone goes on, and offsets that were given out since are not
 // used again.
 func TestAPartitionThatIsOnANodeWithAnOldCopyAloneGoesOn(t *testing.T) {
+	tier.Slow(t)
 	c := brokertest.StartCluster(t, "", "", "")
 	id := partition.ID{Topic: "orders"}
 	made, err := c.Nodes[1].Controller().CreateTopics(within(t), []controller.NewTopic{{Name: "orders", Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: {1}}}}, false)

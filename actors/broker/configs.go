@@ -10,18 +10,37 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/txn"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/topologies/configs"
 )
 
 // timingConfigs are the broker configs that partitions go by and that no topic can override.
 var timingConfigs = []string{"producer.id.expiration.ms", "replica.lag.time.max.ms", "log.retention.check.interval.ms", "log.cleaner.backoff.ms"}
 
+// configs are all configs that a topic's partitions go by, with the defaults.
+func (e *nodeEnv) configs(image *controller.Image, t *controller.Topic) map[string]string {
+	values := make(map[string]string, len(configs.Topic))
+	effective := image.Effective(t, e.env.Settings.Node, e.env.Settings.Configs)
+	for n := range configs.Topic {
+		c := &configs.Topic[n]
+		if c.Passive {
+			continue
+		}
+		values[c.Name] = c.Default
+		if v, ok := effective[c.Name]; ok {
+			values[c.Name] = v
+		}
+	}
+	e.addNodeConfigs(image, values)
+	return values
+}
+
 // addNodeConfigs completes the configs of a topic with what depends on this node.
-func (b *Broker) addNodeConfigs(image *controller.Image, values map[string]string) {
-	values["flush"] = flushOf(values, b.env.Store.FlushPolicy())
+func (e *nodeEnv) addNodeConfigs(image *controller.Image, values map[string]string) {
+	values["flush"] = flushOf(values, e.env.Store.FlushPolicy())
 	for _, name := range timingConfigs {
-		value, set := image.BrokerConfig(b.Node(), name)
+		value, set := image.BrokerConfig(e.Node(), name)
 		if !set {
-			value, set = b.env.Settings.Configs[name]
+			value, set = e.env.Settings.Configs[name]
 		}
 		if set {
 			values[name] = value
@@ -57,9 +76,9 @@ func flushOf(values map[string]string, node persistence.Policy) string {
 
 // rebalanceDelay is how long the preferred replica must be in sync before leadership
 // returns to it.
-func (b *Broker) rebalanceDelay() time.Duration {
+func (e *nodeEnv) rebalanceDelay() time.Duration {
 	const never = time.Duration(math.MaxInt64)
-	given := b.env.Settings.Configs
+	given := e.env.Settings.Configs
 	if given["auto.leader.rebalance.enable"] == "false" {
 		return never
 	}
@@ -74,15 +93,15 @@ var internalPrefixes = map[string]string{groupTopic: "offsets.topic.", txn.Topic
 
 // asConfigured is an internal topic with the segment size and the replication factor
 // that the node was started with. The factor is capped at the node count.
-func (b *Broker) asConfigured(t controller.NewTopic) controller.NewTopic {
-	given, prefix := b.env.Settings.Configs, internalPrefixes[t.Name]
+func (c *catalog) asConfigured(t controller.NewTopic) controller.NewTopic {
+	given, prefix := c.env.Settings.Configs, internalPrefixes[t.Name]
 	if bytes, ok := given[prefix+"segment.bytes"]; ok {
 		t.Configs = maps.Clone(t.Configs)
 		t.Configs["segment.bytes"] = &bytes
 	}
 	if factor, err := strconv.Atoi(given[prefix+"replication.factor"]); err == nil {
 		nodes := 0
-		for _, node := range b.image().Brokers {
+		for _, node := range c.image().Brokers {
 			if node.State != controller.Gone && !node.Remove && !node.ControllerOnly {
 				nodes++
 			}
@@ -90,4 +109,13 @@ func (b *Broker) asConfigured(t controller.NewTopic) controller.NewTopic {
 		t.Factor = int16(min(factor, max(nodes, 1)))
 	}
 	return t
+}
+
+// millis is a config that the node was started with; 0: it was not.
+func (e *nodeEnv) millis(name string) time.Duration {
+	ms, err := strconv.ParseInt(e.env.Settings.Configs[name], 10, 64)
+	if err != nil {
+		return 0
+	}
+	return time.Duration(ms) * time.Millisecond
 }

@@ -18,11 +18,12 @@ import (
 // partition, and read their log anew with each leadership; so they need not come
 // and go with it. R is how they are reached.
 type coordinators[R coordinator] struct {
-	b      *Broker
-	topic  controller.NewTopic
-	start  func(index int32, log partition.Ref) (R, error)
-	all    atomic.Pointer[[]coordinating[R]] // by partition
-	making atomic.Bool
+	*catalog
+	leaders *leaders
+	topic   controller.NewTopic
+	start   func(index int32, log partition.Ref) (R, error)
+	all     atomic.Pointer[[]coordinating[R]] // by partition
+	making  atomic.Bool
 }
 
 type coordinator interface {
@@ -47,19 +48,11 @@ func (e *NotCoordinatorError) Error() string {
 // Is makes it ErrNotCoordinator.
 func (e *NotCoordinatorError) Is(target error) bool { return target == ErrNotCoordinator }
 
-// The configs that the topics of coordinators are made with: the latest value of
-// each key is all that counts.
-var (
-	offsetsConfigs      = map[string]string{"cleanup.policy": "compact", "segment.bytes": "104857600"}
-	transactionsConfigs = map[string]string{"cleanup.policy": "compact", "segment.bytes": "104857600"}
-)
-
-func (c *coordinators[R]) prepare(b *Broker, topic string, partitions int32, values map[string]string, start func(int32, partition.Ref) (R, error)) {
-	c.b, c.start = b, start
-	c.topic = controller.NewTopic{Name: topic, Partitions: partitions, Factor: -1, Configs: map[string]*string{}}
-	for name, v := range values {
-		c.topic.Configs[name] = &v
-	}
+func (c *coordinators[R]) prepare(l *leaders, topic string, partitions int32, start func(int32, partition.Ref) (R, error)) {
+	c.catalog, c.leaders, c.start = l.catalog, l, start
+	// The latest value of each key is all that counts.
+	configs := map[string]*string{"cleanup.policy": new("compact"), "segment.bytes": new("104857600")}
+	c.topic = controller.NewTopic{Name: topic, Partitions: partitions, Factor: -1, Configs: configs}
 }
 
 // find is the coordinator of id, if it is on this node. The topic is made when it
@@ -75,13 +68,13 @@ func (c *coordinators[R]) find(id string) (R, error) {
 
 // made says whether the topic is there.
 func (c *coordinators[R]) made() bool {
-	_, there := c.b.image().Topic(c.topic.Name)
+	_, there := c.image().Topic(c.topic.Name)
 	return there
 }
 
 // slot is the partition that coordinates id.
 func (c *coordinators[R]) slot(id string) (int32, error) {
-	t, there := c.b.image().Topic(c.topic.Name)
+	t, there := c.image().Topic(c.topic.Name)
 	if !there {
 		c.make()
 		return 0, ErrCoordinatorLoading
@@ -93,11 +86,11 @@ func (c *coordinators[R]) slot(id string) (int32, error) {
 func (c *coordinators[R]) at(index int32) (R, error) {
 	var none R
 	id := partition.ID{Topic: c.topic.Name, Index: index}
-	node, _, ok := c.b.Leader(id)
+	node, _, ok := c.leaders.Leader(id)
 	switch {
-	case ok && node != c.b.env.Settings.Node:
+	case ok && node != c.env.Settings.Node:
 		return none, &NotCoordinatorError{node}
-	case !ok && c.b.alone(id):
+	case !ok && c.alone(id):
 		return none, ErrCoordinatorLoading
 	case !ok:
 		return none, ErrNoCoordinator
@@ -116,7 +109,7 @@ func (c *coordinators[R]) here() (list []R) {
 		return nil
 	}
 	for _, x := range *all {
-		if x.ref != none && (x.log.Leading() || c.b.alone(x.log.ID())) {
+		if x.ref != none && (x.log.Leading() || c.alone(x.log.ID())) {
 			list = append(list, x.ref)
 		}
 	}
@@ -128,23 +121,23 @@ const makeMax = 30 * time.Second
 
 // make makes the topic, in a goroutine of its own; nobody waits for it.
 func (c *coordinators[R]) make() {
-	control := c.b.control.Load()
+	control := c.control.Load()
 	if control == nil { // this node has hardly begun, and another one asks it already
 		return
 	}
-	if _, there := c.b.image().Topic(c.topic.Name); there || !c.making.CompareAndSwap(false, true) {
+	if _, there := c.image().Topic(c.topic.Name); there || !c.making.CompareAndSwap(false, true) {
 		return
 	}
-	c.b.goFor(peerPath, func() {
+	c.goFor(peerPath, func() {
 		defer c.making.Store(false)
 		ctx, cancel := context.WithTimeout(context.Background(), makeMax)
 		defer cancel()
-		results, err := control.CreateTopics(ctx, []controller.NewTopic{c.b.asConfigured(c.topic)}, false)
+		results, err := control.CreateTopics(ctx, []controller.NewTopic{c.asConfigured(c.topic)}, false)
 		if err == nil && results[0].Err != nil {
 			err = results[0].Err
 		}
-		if _, there := c.b.image().Topic(c.topic.Name); err != nil && !there {
-			c.b.env.Log.Error("cannot create internal topic", "topic", c.topic.Name, "err", err)
+		if _, there := c.image().Topic(c.topic.Name); err != nil && !there {
+			c.env.Log.Error("cannot create internal topic", "topic", c.topic.Name, "err", err)
 		}
 	})
 }
@@ -163,13 +156,13 @@ func (c *coordinators[R]) follow(ctx context.Context, image *controller.Image) e
 	var failed error
 	for n := range next {
 		x := &next[n]
-		log, err := c.b.Partition(partition.ID{Topic: c.topic.Name, Index: int32(n)})
+		log, err := c.Partition(partition.ID{Topic: c.topic.Name, Index: int32(n)})
 		if err != nil {
 			log = partition.Ref{} // it is not on this node, or not started
 		}
 		if *x != (coordinating[R]{}) && x.log != log {
-			c.b.under.system.Root.Stop(x.ref.PID())
-			if err := c.b.env.Tree.AwaitGone(ctx, x.ref.PID().Id); err != nil {
+			c.under.system.Root.Stop(x.ref.PID())
+			if err := c.env.Tree.AwaitGone(ctx, x.ref.PID().Id); err != nil {
 				return fmt.Errorf("stop the coordinator of %s-%d: %w", c.topic.Name, n, err)
 			}
 			*x = coordinating[R]{}

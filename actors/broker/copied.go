@@ -88,14 +88,14 @@ const copyWaits = "this data directory was restored, repaired or copied, and the
 
 // guardCopiedMetadata runs before the metadata starts. It reports whether this node takes
 // itself for the only voter, and must not act on that.
-func (b *Broker) guardCopiedMetadata() (waits bool, err error) {
-	store, self := b.env.Store, uint64(b.Node())
+func (e *nodeEnv) guardCopiedMetadata() (waits bool, err error) {
+	store, self := e.env.Store, uint64(e.Node())
 	state, err := readCopyState(store)
 	if err != nil || !state.unverified() {
 		return false, err
 	}
-	waits = b.env.Exchange != nil && state&vouched == 0
-	soleFounder := slices.Equal(b.env.Founders, []int32{b.Node()})
+	waits = e.env.Exchange != nil && state&vouched == 0
+	soleFounder := slices.Equal(e.env.Founders, []int32{e.Node()})
 	log := raftLogs(store)[partition.LogName(metadataTopicID, 0)]
 	if log == nil {
 		return waits && soleFounder, nil
@@ -113,8 +113,8 @@ func (b *Broker) guardCopiedMetadata() (waits bool, err error) {
 }
 
 // CopyWaits says why a node on a copied data directory does not serve yet, or returns "".
-func (b *Broker) CopyWaits() string {
-	if !b.copyWaits || b.registrar.registered() || b.registrar.stale.Load() {
+func (r *registrar) CopyWaits() string {
+	if !r.copyWaits || r.registered() || r.stale.Load() {
 		return ""
 	}
 	return copyWaits

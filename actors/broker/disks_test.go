@@ -186,6 +186,7 @@ func TestAFullNodeGivesUpLeadershipIsTrimmedAndRejoins(t *testing.T) {
 // The leader has a record that no follower has stored. Nothing behind it can be
 // committed until a full follower takes it.
 func TestAFullFollowerThatIsNeededForAQuorumTakesTheUncommittedTail(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := brokertest.StartCluster(t, "", "", "")
 	makeTopic(t, c, "orders", 1)
@@ -254,6 +255,7 @@ func TestAMoveToAFullNodeIsRefusedAndOneUnderWayWaitsForSpace(t *testing.T) {
 }
 
 func TestAFullLeaderDoesNotHandOverToAReplicaThatLeaves(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c, id := withFullNode(t, 1, 3)
 	send(t, c, id.Topic, 3)
@@ -264,6 +266,7 @@ func TestAFullLeaderDoesNotHandOverToAReplicaThatLeaves(t *testing.T) {
 }
 
 func TestAFullNodeThatCannotApplyMetadataNamesTheDisk(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c, _ := withFullNode(t, 1)
 	defer c.Nodes[3].HoldMetadata()()

@@ -13,18 +13,18 @@ import (
 )
 
 // StopFollowing lets the metadata change without anything following it.
-func (b *Broker) StopFollowing() { b.follow.stop() }
+func (b *Broker) StopFollowing() { b.placement.stop() }
 
 // HoldMoves leaves what this node leads where it is, until resume.
 func (b *Broker) HoldMoves() (resume func()) { return b.Hold("reassignment") }
 
 // LookAtMoves does once what HoldMoves has stopped.
 func (b *Broker) LookAtMoves(ctx context.Context) {
-	newShepherd(b, &incarnation{Run: b.shepherd.Current()}).look(ctx)
+	newShepherd(b.reassignment, &incarnation{Run: b.reassignment.service.Current()}).look(ctx)
 }
 
 func (b *Broker) loop(name string) *loop {
-	all := []*loop{b.registrar.loop, b.follow.loop, b.shepherd, b.scaler, b.leaders.loop, b.disks.loop}
+	all := []*loop{b.registrar.loop, b.placement.loop, b.reassignment.loop, b.scaler.loop, b.leaders.loop, b.disks.loop}
 	return all[slices.IndexFunc(all, func(l *loop) bool { return l.name == name })]
 }
 
@@ -34,7 +34,7 @@ func (b *Broker) Hold(name string) (resume func()) {
 	l.stop()
 	_ = b.under.system.Root.StopFuture(b.under.system.NewLocalPID("broker/" + name)).Wait()
 	return func() {
-		if err := l.start(b); err != nil {
+		if err := l.start(b.nodeEnv); err != nil {
 			panic(err)
 		}
 	}
@@ -45,13 +45,13 @@ func (b *Broker) PanicIn(name, reason string) bool {
 	if !b.Works(name) {
 		return false
 	}
-	b.loop(name).Current().Start(func() { parallel([]func(){func() { panic(reason) }}) })
+	b.loop(name).service.Current().Start(func() { parallel([]func(){func() { panic(reason) }}) })
 	return true
 }
 
 // Works says whether a loop has an incarnation that was not cancelled.
 func (b *Broker) Works(name string) bool {
-	run := b.loop(name).Current()
+	run := b.loop(name).service.Current()
 	return run != nil && run.Ctx.Err() == nil
 }
 
@@ -59,7 +59,8 @@ func (b *Broker) Works(name string) bool {
 func (b *Broker) InterruptedPass() {
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
-	_ = (&reconciler{Broker: b}).become(ctx, b.image(), false)
+	b.placement.last = nil
+	_ = b.placement.become(ctx, b.image(), false)
 }
 
 // PanicAfterCoordinatorStart makes the held reconciler panic once, when it has just

@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // The log of the metadata is taken up from what nodes it began with. Those nodes
@@ -19,42 +20,33 @@ import (
 // its own disk says so. It may decide about the metadata itself by then, and after
 // a stop of the whole cluster the others may be waiting for its vote.
 
-// founders are the nodes that the metadata began with, as far as this node was
-// told: by its settings, or when it joined.
-func (b *Broker) founders() []int32 {
-	if f := b.registrar.founders.Load(); f != nil {
-		return *f
-	}
-	return []int32{b.env.Settings.Node}
-}
-
 // foundersOf finds out what nodes the metadata began with. A node that joins a
 // cluster asks whoever can be reached, until ctx ends.
-func (b *Broker) foundersOf(ctx context.Context) ([]int32, error) {
-	founders := b.env.Founders
+func (r *registrar) foundersOf(ctx context.Context) ([]int32, error) {
+	founders := r.env.Founders
 	var err error
 	switch {
-	case b.copyWaits && b.anew(): // a repair has lost the metadata of a cluster that exists
-		founders, err = b.join(ctx)
-	case b.env.Others && slices.Equal(founders, []int32{b.env.Settings.Node}) && b.anew():
-		founders, err = b.foundOnce(ctx, founders)
+	case r.copyWaits && r.anew(): // a repair has lost the metadata of a cluster that exists
+		founders, err = r.join(ctx)
+	case r.env.Others && slices.Equal(founders, []int32{r.env.Settings.Node}) && r.anew():
+		founders, err = r.foundOnce(ctx, founders)
 	case len(founders) > 0:
-	case b.env.Exchange == nil:
-		founders = []int32{b.env.Settings.Node}
+	case r.env.Exchange == nil:
+		founders = []int32{r.env.Settings.Node}
 	default:
-		if founders, err = b.remembered(); err == nil && len(founders) == 0 {
-			founders, err = b.join(ctx)
+		if founders, err = r.remembered(); err == nil && len(founders) == 0 {
+			founders, err = r.join(ctx)
 		}
 	}
 	if err != nil {
 		return nil, err
 	}
-	b.registrar.founders.Store(&founders)
+	r.founders.Store(&founders)
 	return founders, nil
 }
 
 // anew says whether this node's disk knows nothing of the metadata.
-func (b *Broker) anew() bool { return !b.logs()[partition.LogName(metadataTopicID, 0)] }
+func (e *nodeEnv) anew() bool { return !e.logs()[partition.LogName(metadataTopicID, 0)] }
 
 // foundWait is for how long the only founder looks for the cluster that it may have
 // begun already.
@@ -62,17 +54,17 @@ const foundWait = 2 * time.Second
 
 // foundOnce has the only founder begin the cluster, unless it did with another
 // directory: those that have joined since are the cluster then.
-func (b *Broker) foundOnce(ctx context.Context, founders []int32) ([]int32, error) {
+func (r *registrar) foundOnce(ctx context.Context, founders []int32) ([]int32, error) {
 	look, cancel := context.WithTimeout(ctx, foundWait)
 	defer cancel()
-	joined, err := controller.AskToJoin(look, b.under.system, controllerPath, b.leaders.peers, b.registrar.broker(b))
+	joined, err := controller.AskToJoin(look, r.under.system, controllerPath, r.leaders.peers, r.broker())
 	switch {
 	case err == nil:
-		b.env.Log.Warn("this node bootstrapped the cluster with another data directory; joining the existing cluster", "founders", joined.Founders)
-		return b.joined(joined)
+		r.env.Log.Warn("this node bootstrapped the cluster with another data directory; joining the existing cluster", "founders", joined.Founders)
+		return r.joined(joined)
 	case look.Err() == nil, errors.Is(err, controller.ErrNotController): // it has begun, but does not take this node in yet
-		b.env.Log.Warn("this node bootstrapped the cluster with another data directory, and is waiting to rejoin. If the other nodes cannot elect a controller, start it with that directory, or see sluice cluster recover", "err", err)
-		return b.join(ctx)
+		r.env.Log.Warn("this node bootstrapped the cluster with another data directory, and is waiting to rejoin. If the other nodes cannot elect a controller, start it with that directory, or see sluice cluster recover", "err", err)
+		return r.join(ctx)
 	}
 	return founders, ctx.Err()
 }
@@ -89,32 +81,30 @@ const controllerPath = "broker/controller"
 
 // join asks whoever can be reached, again and again: who refuses may not have
 // noticed yet that an earlier run of this node is over.
-func (b *Broker) join(ctx context.Context) ([]int32, error) {
+func (r *registrar) join(ctx context.Context) ([]int32, error) {
 	for {
 		asked, cancel := context.WithTimeout(ctx, joinMax)
-		joined, err := controller.AskToJoin(asked, b.under.system, controllerPath, b.leaders.peers, b.registrar.broker(b))
+		joined, err := controller.AskToJoin(asked, r.under.system, controllerPath, r.leaders.peers, r.broker())
 		cancel()
-		if b.env.Unled != nil {
-			b.env.Unled(errors.Is(err, controller.ErrNotController))
+		if r.env.Unled != nil {
+			r.env.Unled(errors.Is(err, controller.ErrNotController))
 		}
 		if err == nil {
-			return b.joined(joined)
+			return r.joined(joined)
 		}
 		if ctx.Err() == nil {
-			b.env.Log.Warn("cannot join the cluster; retrying", "err", err, "retry_in", joinPause)
+			r.env.Log.Warn("cannot join the cluster; retrying", "err", err, "retry_in", joinPause)
 		}
-		select {
-		case <-time.After(joinPause):
-		case <-ctx.Done():
+		if pause(ctx, joinPause); ctx.Err() != nil {
 			return nil, err
 		}
 	}
 }
 
 // joined takes note of what the cluster says to a node that has joined.
-func (b *Broker) joined(j controller.Joined) (founders []int32, err error) {
-	b.registrar.stale.Store(j.Stale)
-	return j.Founders, b.keepFounders(j.Founders)
+func (r *registrar) joined(j controller.Joined) (founders []int32, err error) {
+	r.stale.Store(j.Stale)
+	return j.Founders, r.keepFounders(j.Founders)
 }
 
 // knockAfter is how long nobody may be known to lead the metadata before a node
@@ -126,7 +116,7 @@ const knockAfter = 3 * time.Second
 //
 // The controller says only once that a store is stale, so a restart of the actor must not
 // abandon the request.
-func (b *Broker) register(in *incarnation) (stale bool, err error) {
+func (r *registrar) register(in *incarnation) (stale bool, err error) {
 	ctx, cancel := context.WithCancel(in.Life)
 	defer cancel()
 	in.Start(func() {
@@ -135,32 +125,32 @@ func (b *Broker) register(in *incarnation) (stale bool, err error) {
 		case <-ctx.Done():
 			return
 		}
-		if node, _ := b.metadata.Load().Leader(); node != 0 || b.env.Exchange == nil {
+		if node, _ := r.metadata.Load().Leader(); node != 0 || r.env.Exchange == nil {
 			return
 		}
-		if _, err := controller.AskToJoin(ctx, b.under.system, controllerPath, b.companions, b.registrar.broker(b)); err != nil && ctx.Err() == nil {
-			b.env.Log.Warn("cannot join the cluster; retrying", "err", err)
+		if _, err := controller.AskToJoin(ctx, r.under.system, controllerPath, r.companions, r.broker()); err != nil && ctx.Err() == nil {
+			r.env.Log.Warn("cannot join the cluster; retrying", "err", err)
 		}
 	})
-	return b.Controller().RegisterBroker(ctx, b.registrar.broker(b))
+	return r.Controller().RegisterBroker(ctx, r.broker())
 }
 
 // companions are the other nodes of this node's cluster that can be reached. Before
 // it has been in one those are the founders.
-func (b *Broker) companions() []int32 {
-	peers := b.leaders.peers()
-	if known, err := b.remembered(); err == nil && len(known) > 0 {
+func (r *registrar) companions() []int32 {
+	peers := r.leaders.peers()
+	if known, err := r.remembered(); err == nil && len(known) > 0 {
 		return peers
 	}
-	return slices.DeleteFunc(peers, func(n int32) bool { return !slices.Contains(b.founders(), n) })
+	return slices.DeleteFunc(peers, func(n int32) bool { return !slices.Contains(*r.founders.Load(), n) })
 }
 
 var foundersKey = persistence.NodeKey("founders")
 
 // remembered are the founders as this node's disk knows them; none before the
 // cluster has known the node.
-func (b *Broker) remembered() (founders []int32, err error) {
-	v, _, err := b.env.Store.Get(foundersKey)
+func (r *registrar) remembered() (founders []int32, err error) {
+	v, _, err := r.env.Store.Get(foundersKey)
 	if err == nil && len(v)%4 != 0 {
 		err = errShort
 	}
@@ -174,25 +164,25 @@ func (b *Broker) remembered() (founders []int32, err error) {
 }
 
 // remember keeps the founders for a start without settings that name them.
-func (b *Broker) remember(founders []int32) {
-	if b.env.Exchange == nil || len(founders) == 0 {
+func (r *registrar) remember(founders []int32) {
+	if r.env.Exchange == nil || len(founders) == 0 {
 		return
 	}
-	known, err := b.remembered()
+	known, err := r.remembered()
 	if err == nil && !slices.Equal(known, founders) {
-		err = b.keepFounders(founders)
+		err = r.keepFounders(founders)
 	}
 	if err != nil {
-		b.env.Log.Warn("cannot store the bootstrap voters; the next start asks the cluster for them", "err", err)
+		r.env.Log.Warn("cannot store the bootstrap voters; the next start asks the cluster for them", "err", err)
 	}
 }
 
-func (b *Broker) keepFounders(founders []int32) error {
+func (r *registrar) keepFounders(founders []int32) error {
 	var v []byte
 	for _, n := range founders {
 		v = binary.BigEndian.AppendUint32(v, uint32(n))
 	}
-	if err := b.env.Store.Do(&persistence.Write{Sets: []persistence.KV{{Key: foundersKey, Value: v}}}); err != nil {
+	if err := r.env.Store.Do(&persistence.Write{Sets: []persistence.KV{{Key: foundersKey, Value: v}}}); err != nil {
 		return fmt.Errorf("store the bootstrap voters: %w", err)
 	}
 	return nil
@@ -202,12 +192,10 @@ func (b *Broker) keepFounders(founders []int32) error {
 // What one of several founders has there does not count before the cluster has known
 // the node: the others may have begun without it.
 func ClusterOf(store *persistence.Store) (string, error) {
-	logs := store.RaftLogs()
-	i := slices.IndexFunc(logs, func(l *persistence.Log) bool { return l.Name() == partition.LogName(metadataTopicID, 0) })
-	if i < 0 {
+	log := raftLogs(store)[partition.LogName(metadataTopicID, 0)]
+	if log == nil {
 		return "", nil
 	}
-	log := logs[i]
 	voters, _, _, err := replica.Needs(log, nil)
 	if err != nil {
 		return "", err
@@ -215,18 +203,12 @@ func ClusterOf(store *persistence.Store) (string, error) {
 	if _, known, err := store.Get(foundersKey); err != nil || !known && len(voters) != 1 {
 		return "", err
 	}
-	for at := log.Start(); ; {
-		e, there, err := log.Find(at)
-		if err != nil || !there {
-			return "", err
+	var id string
+	eachBatch(log, func(b record.Batch, failed error) bool {
+		if err = failed; err == nil {
+			id, err = controller.ClusterIn(b)
 		}
-		b, err := log.Read(e, nil)
-		if err != nil {
-			return "", err
-		}
-		if id, err := controller.ClusterIn(b); err != nil || id != "" { // the first batch says it
-			return id, err
-		}
-		at = e.Last + 1
-	}
+		return err == nil && id == "" // the first batch says it
+	})
+	return id, err
 }

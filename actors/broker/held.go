@@ -27,7 +27,9 @@ import (
 // broker/salvage decides.
 type heldLogs struct {
 	*loop
-	b *Broker
+	*catalog
+	leaders       *leaders
+	placementWake bell
 
 	mu       sync.Mutex
 	reviewed bool
@@ -62,17 +64,6 @@ func (at place) in(image *controller.Image) (id partition.ID, p *controller.Part
 		return id, nil
 	}
 	return partition.ID{Topic: t.Name, Index: at.index}, &t.Partitions[at.index]
-}
-
-func (h *heldLogs) prepare(b *Broker) (err error) {
-	h.b, h.loop = b, newLoop("salvage", h.salvage)
-	h.logs, h.takeovers = map[place]heldLog{}, map[place][]int32{}
-	var set copyState
-	if b.restored.Adopting { // an earlier release has restored it
-		set = copied
-	}
-	h.state, err = changeCopyState(b.env.Store, 0, set)
-	return err
 }
 
 // holds reports whether the log must be left alone.
@@ -114,7 +105,7 @@ func (h *heldLogs) reconcile(image *controller.Image) error {
 		}
 		return h.setState(^copyState(0), 0)
 	}
-	logs := raftLogs(h.b.env.Store)
+	logs := raftLogs(h.env.Store)
 	for at, log := range held {
 		id, p := at.in(image)
 		if p != nil && log.verdict == undecided {
@@ -128,14 +119,14 @@ func (h *heldLogs) reconcile(image *controller.Image) error {
 			h.mu.Lock()
 			delete(h.logs, at)
 			h.mu.Unlock()
-			h.b.follow.nudge() // it may have been the last
+			h.placementWake.ring() // it may have been the last
 		}
 	}
 	return nil
 }
 
 func (h *heldLogs) setState(unset, set copyState) error {
-	state, err := changeCopyState(h.b.env.Store, unset, set)
+	state, err := changeCopyState(h.env.Store, unset, set)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.state = state
@@ -145,12 +136,12 @@ func (h *heldLogs) setState(unset, set copyState) error {
 // review finds the logs to hold, once in each run of the node.
 func (h *heldLogs) review(image *controller.Image, state copyState) error {
 	held, takeovers := map[place]heldLog{}, map[place][]int32{}
-	logs := raftLogs(h.b.env.Store)
+	logs := raftLogs(h.env.Store)
 	for _, t := range image.Topics() {
 		for n := range t.Partitions {
 			at, p := place{t.ID, int32(n)}, &t.Partitions[n]
 			log := logs[at.logName()]
-			if h.b.env.Exchange == nil || log != nil && state&copied == 0 {
+			if h.env.Exchange == nil || log != nil && state&copied == 0 {
 				continue
 			}
 			hold, to, err := h.inspect(at, p, log)
@@ -181,7 +172,7 @@ func (h *heldLogs) review(image *controller.Image, state copyState) error {
 
 // inspect reports whether log, which may be nil, is held, and the target of its takeover.
 func (h *heldLogs) inspect(at place, p *controller.Partition, log *persistence.Log) (hold bool, to []int32, err error) {
-	store, self := h.b.env.Store, h.b.Node()
+	store, self := h.env.Store, h.Node()
 	onlyHere := slices.Equal(p.Nodes(), []int32{self})
 	if log == nil {
 		// The only replica was lost with a disk. An empty one knows only the first voters.
@@ -206,7 +197,7 @@ func (h *heldLogs) inspect(at place, p *controller.Partition, log *persistence.L
 		}
 		return has.Restored, to, err
 	}
-	if h.b.belongs(p) && !onlyHere && slices.Equal(has.Voters, []uint64{uint64(self)}) {
+	if h.belongs(p) && !onlyHere && slices.Equal(has.Voters, []uint64{uint64(self)}) {
 		return true, nil, store.Do(replica.MarkRestored(log)) // it would acknowledge alone
 	}
 	foreign := func(voter uint64) bool { return !slices.Contains(p.Nodes(), int32(voter)) }
@@ -215,17 +206,17 @@ func (h *heldLogs) inspect(at place, p *controller.Partition, log *persistence.L
 
 // carryOut acts on a verdict, and reports whether the log is not held any more.
 func (h *heldLogs) carryOut(image *controller.Image, at place, v verdict, log *persistence.Log) (released bool, err error) {
-	store, self := h.b.env.Store, h.b.Node()
+	store, self := h.env.Store, h.Node()
 	id, p := at.in(image)
 	switch {
 	case log == nil:
 		return true, nil
-	case p == nil, v != takeOver && !h.b.belongs(p):
+	case p == nil, v != takeOver && !h.belongs(p):
 		return true, store.DeleteLog(log.Name())
 	case v == takeOver:
 		return slices.Equal(wanted(p), []int32{self}), h.beginTakeover(image, at, p, log)
 	case v == startEmpty:
-		h.b.env.Log.Warn("partition is in no backup, and starts empty", "partition", id)
+		h.env.Log.Warn("partition is in no backup, and starts empty", "partition", id)
 		return true, nil
 	}
 	has, err := replica.Inspect(log, uint64(self))
@@ -246,17 +237,17 @@ func (h *heldLogs) beginTakeover(image *controller.Image, at place, p *controlle
 	}
 	var others []uint64
 	for _, member := range image.Brokers {
-		if member.Node != h.b.Node() {
+		if member.Node != h.Node() {
 			others = append(others, uint64(member.Node))
 		}
 	}
-	w, err := replica.TakeOver(log, uint64(h.b.Node()), others)
+	w, err := replica.TakeOver(log, uint64(h.Node()), others)
 	if err != nil {
 		return err
 	}
 	to, _ := json.Marshal(wanted(p)) // numbers
 	w.Sets = append(w.Sets, persistence.KV{Key: at.takeoverKey(), Value: to})
-	if err := h.b.env.Store.Do(w); err != nil {
+	if err := h.env.Store.Do(w); err != nil {
 		return err
 	}
 	h.mu.Lock()
@@ -278,8 +269,8 @@ func wanted(p *controller.Partition) []int32 {
 const heldListMax = 20
 
 // HeldPartitions says of each replica that is held back after a restore what it waits for.
-func (b *Broker) HeldPartitions() (list []string) {
-	h, image := &b.held, b.image()
+func (h *heldLogs) HeldPartitions() (list []string) {
+	image := h.image()
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for at, log := range h.logs {

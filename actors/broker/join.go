@@ -7,45 +7,26 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/backoff"
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/persistence/record"
 )
-
-// broadcast wakes all who wait, again and again.
-type broadcast struct {
-	mu sync.Mutex
-	ch chan struct{}
-}
-
-// next is closed by the next wake.
-func (b *broadcast) next() <-chan struct{} {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.ch == nil {
-		b.ch = make(chan struct{})
-	}
-	return b.ch
-}
-
-func (b *broadcast) wake() {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	if b.ch != nil {
-		close(b.ch)
-		b.ch = nil
-	}
-}
 
 // registrar has the cluster know of this node.
 type registrar struct {
 	*loop
-	founders atomic.Pointer[[]int32]
+	*catalog
+	leaders       *leaders
+	placementWake bell
+	copyWaits     bool // see guardCopiedMetadata
+
+	founders atomic.Pointer[[]int32] // set by foundersOf, before the loop starts
 	// stale: the store is an old copy of what it once was; nothing in it counts
 	// before a leader has brought it up.
 	stale atomic.Bool
 	// lives is an offset of the metadata behind which this life of the node has
-	// begun; 0: not known yet. The follower's alone.
+	// begun; 0: not known yet. Only placement uses it.
 	lives record.Offset
 
 	mu   sync.Mutex
@@ -61,15 +42,15 @@ type registrar struct {
 }
 
 // broker is this node as the metadata has it.
-func (r *registrar) broker(b *Broker) controller.Broker {
+func (r *registrar) broker() controller.Broker {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	is := controller.Broker{
-		Node: b.env.Settings.Node, Name: b.env.Name, Host: r.host, Port: r.port, Listeners: r.listeners, Rack: b.env.Settings.Rack,
-		Store: b.env.StoreID, Incarnation: b.env.Incarnation, ControllerOnly: b.env.Settings.ControllerOnly,
+		Node: r.env.Settings.Node, Name: r.env.Name, Host: r.host, Port: r.port, Listeners: r.listeners, Rack: r.env.Settings.Rack,
+		Store: r.env.StoreID, Incarnation: r.env.Incarnation, ControllerOnly: r.env.Settings.ControllerOnly,
 	}
-	if b.env.Sequence != nil {
-		is.Sequence = b.env.Store.OpenedAt() // an old copy would soon have reached what it once was
+	if r.env.Sequence != nil {
+		is.Sequence = r.env.Store.OpenedAt() // an old copy would soon have reached what it once was
 	}
 	return is
 }
@@ -92,10 +73,10 @@ var registerBackoff = backoff.Policy{Min: 100 * time.Millisecond, Max: 2 * time.
 
 // keepRegistered is an incarnation of broker/registration: it registers the node, and
 // again with each change.
-func (b *Broker) keepRegistered(in *incarnation) {
-	r, ctx := &b.registrar, in.ctx
+func (r *registrar) keepRegistered(in *incarnation) {
+	ctx := in.ctx
 	if r.registered() {
-		b.announceRegistered() // the last incarnation may not have got to it
+		r.announceRegistered() // the last incarnation may not have got to it
 	}
 	failures, warned := 0, false
 	for r.proceed(ctx) {
@@ -107,12 +88,12 @@ func (b *Broker) keepRegistered(in *incarnation) {
 			}
 			continue
 		}
-		stale, err := b.register(in)
+		stale, err := r.register(in)
 		if err != nil {
-			b.env.Log.Debug("broker registration failed; retrying", "err", err, "retry_in", registerBackoff.Delay(failures))
-			if !warned && b.forsaken() {
+			r.env.Log.Debug("broker registration failed; retrying", "err", err, "retry_in", registerBackoff.Delay(failures))
+			if !warned && r.forsaken() {
 				warned = true
-				b.env.Log.Error(b.Obstacle())
+				r.env.Log.Error(r.Obstacle())
 			}
 			_ = registerBackoff.Wait(ctx, failures) // the loop checks ctx
 			failures++
@@ -125,22 +106,14 @@ func (b *Broker) keepRegistered(in *incarnation) {
 		r.mu.Lock()
 		r.known = version
 		r.mu.Unlock()
-		b.announceRegistered()
+		r.announceRegistered()
 	}
 }
 
-func (b *Broker) announceRegistered() {
-	b.registrar.told.wake()
-	b.follow.nudge() // partitions wait for it
-	b.remember(b.image().Founders)
-}
-
-func (r *registrar) place(host string, port int32, listeners string) {
-	r.mu.Lock()
-	r.host, r.port, r.listeners = host, port, listeners
-	r.version++
-	r.mu.Unlock()
-	r.wake.ring()
+func (r *registrar) announceRegistered() {
+	r.told.wake()
+	r.placementWake.ring() // partitions wait for it
+	r.remember(r.image().Founders)
 }
 
 // registered says whether the cluster knows of this run of the node.
@@ -169,21 +142,51 @@ func (r *registrar) outdatedAt() time.Time {
 }
 
 func (r *registrar) await(ctx context.Context) error {
-	r.mu.Lock()
-	want := r.version
-	r.mu.Unlock()
-	for {
-		next := r.told.next()
+	want, _ := r.pending()
+	if err := r.told.until(ctx, func() bool {
 		r.mu.Lock()
-		known := r.known
-		r.mu.Unlock()
-		if known >= want {
-			return nil
-		}
-		select {
-		case <-next:
-		case <-ctx.Done():
-			return fmt.Errorf("this node is not registered with the controller yet: %w", ctx.Err())
-		}
+		defer r.mu.Unlock()
+		return r.known >= want
+	}); err != nil {
+		return fmt.Errorf("this node is not registered with the controller yet: %w", err)
 	}
+	return nil
+}
+
+// Register tells the cluster how clients reach this node, and returns when it
+// knows. Where ctx ends before that, the broker goes on trying.
+func (r *registrar) Register(ctx context.Context, host string, port int32) error {
+	return r.RegisterListeners(ctx, host, port, "")
+}
+
+// RegisterListeners is Register with further listeners; see controller.Broker.
+func (r *registrar) RegisterListeners(ctx context.Context, host string, port int32, listeners string) error {
+	r.mu.Lock()
+	r.host, r.port, r.listeners = host, port, listeners
+	r.version++
+	r.mu.Unlock()
+	r.nudge()
+	return r.await(ctx)
+}
+
+// AwaitCluster returns when the cluster knows of this node, in this run of it.
+func (r *registrar) AwaitCluster(ctx context.Context) error { return r.await(ctx) }
+
+// current says whether image has this run of the node. An earlier one may lack topics
+// whose records are here: what a node has last heard is not always on its disk. One that
+// is alone has read all there is.
+func (r *registrar) current(image *controller.Image) bool {
+	me, known := image.Broker(r.env.Settings.Node)
+	known = known && me.Store == r.env.StoreID && me.Incarnation >= r.env.Incarnation
+	return r.registered() && (known || r.env.Exchange == nil)
+}
+
+// only says whether no other node has a replica of a partition, or is about to. An old
+// copy of the metadata does not know that, and waits for the cluster to tell.
+func (r *registrar) only(id partition.ID) bool {
+	if r.stale.Load() && !r.registered() && !r.untold() {
+		return false
+	}
+	_, p := r.described(id)
+	return r.alone(id) && p != nil && len(p.Target) == 0
 }

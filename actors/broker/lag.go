@@ -19,14 +19,21 @@ type Lag struct {
 	Since int64
 }
 
+// lagReader finds out where partitions end, and how far groups are behind.
+type lagReader struct {
+	*catalog
+	leaders      *leaders
+	coordination *coordination
+}
+
 // Lags are those of the groups that this node coordinates, in all partitions of
 // which they have an offset, ordered by group and partition. What
 // cannot be found out now is left out. It blocks, and asks each node that leads one
 // of the partitions once.
-func (b *Broker) Lags(ctx context.Context) (lags []Lag) {
+func (lr *lagReader) Lags(ctx context.Context) (lags []Lag) {
 	var ids []partition.ID
 	var from, done []int64
-	for _, ref := range b.Groups() {
+	for _, ref := range lr.coordination.Groups() {
 		groups, _ := ref.Summaries(ctx)
 		for _, g := range groups {
 			for _, t := range g.Topics {
@@ -40,7 +47,7 @@ func (b *Broker) Lags(ctx context.Context) (lags []Lag) {
 			}
 		}
 	}
-	at := b.ends(ctx, ids, from)
+	at := lr.ends(ctx, ids, from)
 	known := lags[:0]
 	for i, l := range lags {
 		if at.Offsets[i] < 0 {
@@ -59,8 +66,8 @@ func (b *Broker) Lags(ctx context.Context) (lags []Lag) {
 
 // Ends are the high watermarks of partitions, whichever nodes lead them; -1 where
 // that cannot be found out now. It blocks.
-func (b *Broker) Ends(ctx context.Context, ids []partition.ID) []record.Offset {
-	at := b.ends(ctx, ids, nil)
+func (lr *lagReader) Ends(ctx context.Context, ids []partition.ID) []record.Offset {
+	at := lr.ends(ctx, ids, nil)
 	out := make([]record.Offset, len(ids))
 	for i, o := range at.Offsets {
 		out[i] = record.Offset(o)
@@ -70,12 +77,12 @@ func (b *Broker) Ends(ctx context.Context, ids []partition.ID) []record.Offset {
 
 // ends asks the nodes that lead the partitions, each once. See Ends and EndsAt,
 // the messages.
-func (b *Broker) ends(ctx context.Context, ids []partition.ID, from []int64) EndsAt {
+func (lr *lagReader) ends(ctx context.Context, ids []partition.ID, from []int64) EndsAt {
 	out := EndsAt{make([]int64, len(ids)), make([]int64, len(ids))}
 	places := map[int32][]int{}
 	for i, id := range ids {
 		out.Offsets[i], out.Times[i] = -1, -1
-		if node, _, ok := b.Leader(id); ok {
+		if node, _, ok := lr.leaders.Leader(id); ok {
 			places[node] = append(places[node], i)
 		}
 	}
@@ -90,10 +97,10 @@ func (b *Broker) ends(ctx context.Context, ids []partition.ID, from []int64) End
 				}
 			}
 			var m EndsAt
-			if node == b.env.Settings.Node {
-				m = b.endsFor(ctx, q)
+			if node == lr.env.Settings.Node {
+				m = lr.endsFor(ctx, q)
 			} else {
-				m, _ = askPeer[EndsAt](ctx, b, node, q)
+				m, _ = askPeer[EndsAt](ctx, lr.nodeEnv, node, q)
 			}
 			if len(m.Offsets) != len(places) || len(m.Times) != len(places) {
 				return
@@ -108,11 +115,11 @@ func (b *Broker) ends(ctx context.Context, ids []partition.ID, from []int64) End
 }
 
 // endsFor may wait for the disk. What it has not found out when ctx ends is -1.
-func (b *Broker) endsFor(ctx context.Context, m Ends) EndsAt {
+func (lr *lagReader) endsFor(ctx context.Context, m Ends) EndsAt {
 	at := EndsAt{make([]int64, len(m.IDs)), make([]int64, len(m.IDs))}
 	for i, id := range m.IDs {
 		at.Offsets[i], at.Times[i] = -1, -1
-		ref, err := b.here(id, -1)
+		ref, err := lr.here(id, -1)
 		if err != nil || ctx.Err() != nil {
 			continue
 		}

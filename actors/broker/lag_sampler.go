@@ -158,6 +158,6 @@ func (s *LagSampler) fetch(ctx context.Context, ref group.Ref) (groups []groupCo
 
 // TimesAt returns the timestamp, in ms since the epoch, of the first batch at or after from[i]
 // in each partition; -1 where there is none or no leader answers. It blocks.
-func (b *Broker) TimesAt(ctx context.Context, ids []partition.ID, from []int64) []int64 {
-	return b.ends(ctx, ids, from).Times
+func (lr *lagReader) TimesAt(ctx context.Context, ids []partition.ID, from []int64) []int64 {
+	return lr.ends(ctx, ids, from).Times
 }

@@ -16,7 +16,10 @@ import (
 // does not matter which of two such sayings comes first.
 type leaders struct {
 	*loop
-	b *Broker
+	*catalog
+	run   uint64    // of this broker, from start to end
+	news  broadcast // of whatever AwaitTopics waits for
+	wakes []bell    // of the loops that look at what this node leads
 
 	mu    sync.RWMutex
 	known map[place]leading
@@ -53,24 +56,20 @@ type heard struct {
 	doubted map[int32]bool
 }
 
-func (l *leaders) prepare(b *Broker) {
-	l.b, l.known, l.nodes, l.told = b, map[place]leading{}, map[int32]*heard{}, map[place]Lead{}
-}
-
 // announce is an incarnation of broker/leader-updates: it tells the others what changes.
 func (l *leaders) announce(in *incarnation) {
 	// The last incarnation may have recorded news as told without sending it.
 	for _, node := range l.peers() {
 		l.tellAll(node)
 	}
-	l.b.replicas(l.touch)
+	l.replicas(l.touch)
 	l.every(in.ctx, time.Minute, l.tell)
 }
 
 // touch has the others told of a replica here, if it leads and there is news. It is for
 // partition.Env.
 func (l *leaders) touch(r partition.Ref) {
-	if l.b.env.Exchange == nil {
+	if l.env.Exchange == nil {
 		return
 	}
 	l.mu.Lock()
@@ -105,7 +104,7 @@ func (l *leaders) note(at place, is leading) (news bool) {
 // leads is for partition.Env: a partition of this node has another leader.
 func (l *leaders) leads(r partition.Ref, leader uint64, epoch int32) {
 	l.note(place{r.TopicID(), r.ID().Index}, leading{node: int32(leader), epoch: epoch})
-	l.b.led()
+	l.led()
 	l.touch(r)
 }
 
@@ -118,7 +117,7 @@ func (l *leaders) of(at place) (leading, bool) {
 	if !ok {
 		return leading{epoch: -1}, false
 	}
-	if is.node == 0 || is.node != l.b.env.Settings.Node && !l.up(is.node) {
+	if is.node == 0 || is.node != l.env.Settings.Node && !l.up(is.node) {
 		return leading{epoch: is.epoch}, false
 	}
 	return is, true
@@ -151,7 +150,7 @@ func same(a, b Lead) bool { return a.Epoch == b.Epoch && slices.Equal(a.InSync, 
 
 // tell tells the others what they do not know yet.
 func (l *leaders) tell() {
-	self := l.b.env.Settings.Node
+	self := l.env.Settings.Node
 	l.mu.Lock()
 	changed := l.changed
 	l.changed = nil
@@ -175,13 +174,13 @@ func (l *leaders) tell() {
 		return
 	}
 	l.version++
-	m := LeaderNews{Node: self, Run: l.b.run, Version: l.version, Leads: news}
+	m := LeaderNews{Node: self, Run: l.run, Version: l.version, Leads: news}
 	l.mu.Unlock()
 	for _, lead := range news {
 		l.note(place{lead.Topic, lead.Index}, leading{self, lead.Epoch, lead.InSync})
 	}
 	for _, node := range l.peers() {
-		l.b.tell(node, m)
+		l.tellPeer(node, m)
 	}
 }
 
@@ -200,23 +199,27 @@ func (l *leaders) peers() (nodes []int32) {
 // tellAll tells one node all.
 func (l *leaders) tellAll(node int32) {
 	l.mu.Lock()
-	m := LeaderNews{Node: l.b.env.Settings.Node, Run: l.b.run, Version: l.version, All: true}
+	m := LeaderNews{Node: l.env.Settings.Node, Run: l.run, Version: l.version, All: true}
 	for _, lead := range l.told {
 		m.Leads = append(m.Leads, lead)
 	}
 	l.mu.Unlock()
-	l.b.tell(node, m)
+	l.tellPeer(node, m)
+}
+
+// heardFrom is the entry of a node, which it adds if need be. The lock is held.
+func (l *leaders) heardFrom(node int32) *heard {
+	if l.nodes[node] == nil {
+		l.nodes[node] = &heard{}
+	}
+	return l.nodes[node]
 }
 
 // hear takes note of what another node tells. Where news was missed it is asked
 // for all.
 func (l *leaders) hear(m LeaderNews) {
 	l.mu.Lock()
-	h := l.nodes[m.Node]
-	if h == nil {
-		h = &heard{}
-		l.nodes[m.Node] = h
-	}
+	h := l.heardFrom(m.Node)
 	missed := !m.All && (h.run != m.Run || m.Version > h.version+1)
 	if m.All || !missed {
 		if h.run != m.Run {
@@ -234,22 +237,17 @@ func (l *leaders) hear(m LeaderNews) {
 		}
 	}
 	if moved {
-		l.b.moved()
+		l.news.wake()
 	}
 	if missed {
-		l.b.tell(m.Node, WantNews{l.b.env.Settings.Node})
+		l.tellPeer(m.Node, WantNews{l.env.Settings.Node})
 	}
 }
 
 // peer takes note that another node can be reached, or cannot.
-func (b *Broker) peer(node int32, up bool) {
-	l := &b.leaders
+func (l *leaders) peer(node int32, up bool) {
 	l.mu.Lock()
-	h := l.nodes[node]
-	if h == nil {
-		h = &heard{}
-		l.nodes[node] = h
-	}
+	h := l.heardFrom(node)
 	h.up, h.met = up, true
 	again := h.doubted
 	if h.doubted = nil; !up {
@@ -258,15 +256,15 @@ func (b *Broker) peer(node int32, up bool) {
 	l.mu.Unlock()
 	if up {
 		l.tellAll(node)
-		b.tell(node, WantNews{b.env.Settings.Node})
+		l.tellPeer(node, WantNews{l.env.Settings.Node})
 		for other := range again {
-			b.tell(other, WantNews{b.env.Settings.Node})
+			l.tellPeer(other, WantNews{l.env.Settings.Node})
 		}
 	}
-	if c := b.control.Load(); c != nil {
+	if c := l.control.Load(); c != nil {
 		c.Peer(node, up)
 	}
-	b.moved()
+	l.news.wake()
 }
 
 // doubt takes back that a node is in sync: it may come back with less than it had.
@@ -274,7 +272,7 @@ func (b *Broker) peer(node int32, up bool) {
 func (l *leaders) doubt(node int32) map[int32]bool {
 	said := map[int32]bool{}
 	for at, is := range l.known {
-		if i := slices.Index(is.inSync, node); i >= 0 && is.node != node && is.node != l.b.env.Settings.Node {
+		if i := slices.Index(is.inSync, node); i >= 0 && is.node != node && is.node != l.env.Settings.Node {
 			is.inSync = slices.Concat(is.inSync[:i], is.inSync[i+1:])
 			l.known[at] = is
 			said[is.node] = true
@@ -283,69 +281,56 @@ func (l *leaders) doubt(node int32) map[int32]bool {
 	return said
 }
 
-// moved wakes those who wait for leaders.
-func (b *Broker) moved() { b.news.wake() }
-
 // led says that a partition of this node has another leader.
-func (b *Broker) led() {
-	b.moved()
-	b.shepherd.nudge()
-	b.scaler.nudge()
+func (l *leaders) led() {
+	l.news.wake()
+	for _, w := range l.wakes {
+		w.ring()
+	}
 }
 
 // Leader is the node that leads a partition, and the epoch that it leads with;
 // not ok: nobody is known to, and the epoch is the last that was known.
-func (b *Broker) Leader(id partition.ID) (node, epoch int32, ok bool) {
-	node, epoch, _, ok = b.Leadership(id)
+func (l *leaders) Leader(id partition.ID) (node, epoch int32, ok bool) {
+	node, epoch, _, ok = l.Leadership(id)
 	return node, epoch, ok
 }
 
 // Leadership is Leader with the replicas that have what is committed.
-func (b *Broker) Leadership(id partition.ID) (node, epoch int32, inSync []int32, ok bool) {
-	if ref, err := b.replica(id); err == nil && ref.Leading() {
+func (l *leaders) Leadership(id partition.ID) (node, epoch int32, inSync []int32, ok bool) {
+	if ref, err := l.replica(id); err == nil && ref.Leading() {
 		for _, n := range ref.InSync() {
 			inSync = append(inSync, int32(n))
 		}
-		return b.env.Settings.Node, ref.LeaderEpoch(), inSync, true
+		return l.env.Settings.Node, ref.LeaderEpoch(), inSync, true
 	}
-	at, known := b.place(id)
+	at, known := l.place(id)
 	if !known {
 		return -1, -1, nil, false
 	}
-	is, ok := b.leaders.of(at)
-	if !ok || is.node == b.env.Settings.Node { // it has just ceased to
+	is, ok := l.of(at)
+	if !ok || is.node == l.env.Settings.Node { // it has just ceased to
 		return -1, is.epoch, nil, false
 	}
 	return is.node, is.epoch, is.inSync, true
 }
 
-// replica is Partition, also for that of the metadata.
-func (b *Broker) replica(id partition.ID) (partition.Ref, error) {
-	if r := b.metadata.Load(); id == metadataID && r != nil {
-		return *r, nil
-	}
-	return b.Partition(id)
-}
-
 // ControllerNode is the node that changes the metadata, -1 while there is none.
-func (b *Broker) ControllerNode() int32 {
-	node, _, ok := b.Leader(metadataID)
-	if !ok {
-		return -1
-	}
+func (l *leaders) ControllerNode() int32 {
+	node, _, _ := l.Leader(metadataID)
 	return node
 }
 
 // Nearest is the replica in a rack that a reader in it is better served by than by
 // this node, which leads; -1: none.
-func (b *Broker) Nearest(ref partition.Ref, rack string) int32 {
-	if b.env.Settings.Rack == rack {
+func (l *leaders) Nearest(ref partition.Ref, rack string) int32 {
+	if l.env.Settings.Rack == rack {
 		return -1
 	}
-	image := b.image()
+	image := l.image()
 	var near []int32
 	for _, n := range ref.InSync() {
-		if at, ok := image.Broker(int32(n)); ok && at.Rack == rack && at.Host != "" && b.Reachable(image, at.Node) {
+		if at, ok := image.Broker(int32(n)); ok && at.Rack == rack && at.Host != "" && l.Reachable(image, at.Node) {
 			near = append(near, at.Node)
 		}
 	}
@@ -353,41 +338,4 @@ func (b *Broker) Nearest(ref partition.Ref, rack string) int32 {
 		return -1
 	}
 	return near[int(ref.ID().Index)%len(near)]
-}
-
-// alone says whether a partition has this node as its only replica.
-func (b *Broker) alone(id partition.ID) bool {
-	_, p := b.described(id)
-	return p != nil && len(p.Replicas) == 1 && p.Replicas[0] == b.env.Settings.Node
-}
-
-// only says whether no other node has a replica of a partition, or is about to. An old
-// copy of the metadata does not know that, and waits for the cluster to tell.
-func (b *Broker) only(id partition.ID) bool {
-	if b.registrar.stale.Load() && !b.registrar.registered() && !b.untold() {
-		return false
-	}
-	_, p := b.described(id)
-	return b.alone(id) && p != nil && len(p.Target) == 0
-}
-
-// described is a partition as the metadata has it; nil where they have none.
-func (b *Broker) described(id partition.ID) (*controller.Topic, *controller.Partition) {
-	t, ok := b.image().Topic(id.Topic)
-	if !ok || id.Index < 0 || int(id.Index) >= len(t.Partitions) {
-		return nil, nil
-	}
-	return t, &t.Partitions[id.Index]
-}
-
-// place is where the table has a partition.
-func (b *Broker) place(id partition.ID) (place, bool) {
-	if id == metadataID {
-		return place{metadataTopicID, 0}, true
-	}
-	t, p := b.described(id)
-	if p == nil {
-		return place{}, false
-	}
-	return place{t.ID, id.Index}, true
 }

@@ -4,15 +4,15 @@ import (
 	"context"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/service"
+	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
 // loop is a service below the broker. Each incarnation builds its state from the applied metadata.
 type loop struct {
-	*service.Service
-	name string
-	wake bell // outlives incarnations, so that no wake-up is lost
+	service *service.Service
+	name    string
+	wake    bell // outlives incarnations, so that no wake-up is lost
 }
 
 // incarnation is one run of a loop, from a start or restart to the next.
@@ -26,10 +26,10 @@ func newLoop(name string, run func(*incarnation)) *loop {
 }
 
 // start spawns the loop's actor under the broker.
-func (l *loop) start(b *Broker) error { return l.Start(b.env.Tree, b.under) }
+func (l *loop) start(e *nodeEnv) error { return l.service.Start(e.env.Tree, e.under) }
 
 // stop cancels the loop and waits for its goroutines. The actor stops with the broker's.
-func (l *loop) stop() { l.Stop() }
+func (l *loop) stop() { l.service.Stop() }
 
 // nudge makes the loop do another pass.
 func (l *loop) nudge() { l.wake.ring() }
@@ -69,7 +69,21 @@ func pause(ctx context.Context, d time.Duration) {
 }
 
 // proceed waits while the loop is paused, and reports whether ctx is still alive.
-func (l *loop) proceed(ctx context.Context) bool { return l.Current().Proceed() && ctx.Err() == nil }
+func (l *loop) proceed(ctx context.Context) bool {
+	return l.service.Current().Proceed() && ctx.Err() == nil
+}
+
+// awaitReply returns what call hands to its callback, or the error of ctx.
+func awaitReply[A any](ctx context.Context, call func(done func(A))) (answer A, err error) {
+	done := make(chan A, 1)
+	call(func(a A) { done <- a })
+	select {
+	case answer = <-done:
+		return answer, nil
+	case <-ctx.Done():
+		return answer, ctx.Err()
+	}
+}
 
 // parallel runs tasks concurrently and waits for them. A panic in one is raised in the caller.
 func parallel(tasks []func()) {
@@ -81,12 +95,12 @@ func parallel(tasks []func()) {
 }
 
 // goFor runs a short task in a goroutine. If it panics, the actor at path fails.
-func (b *Broker) goFor(path string, fn func()) { task.Go(b.env.Tree.Owner(path), fn) }
+func (e *nodeEnv) goFor(path string, fn func()) { task.Go(e.env.Tree.Owner(path), fn) }
 
 // answerLater calls done with the result of ask, which runs in a goroutine of the peer
 // actor; or with failed, if ask panics.
-func answerLater[A any](b *Broker, failed A, done func(A), ask func() A) {
-	b.goFor(peerPath, func() {
+func answerLater[A any](e *nodeEnv, failed A, done func(A), ask func() A) {
+	e.goFor(peerPath, func() {
 		answer := failed
 		defer func() { done(answer) }()
 		answer = ask()

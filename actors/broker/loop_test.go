@@ -148,6 +148,7 @@ func TestTheScalerSealsAGenerationAfterAPanic(t *testing.T) {
 }
 
 func TestTheDiskMonitorReportsAFullDiskAfterAPanic(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := brokertest.StartCluster(t, "", "", "")
 	restartWithReserve(t, c, hugeReserve, 3)
@@ -162,6 +163,7 @@ func TestTheDiskMonitorReportsAFullDiskAfterAPanic(t *testing.T) {
 
 // Each step is under way when all loops of all nodes fail.
 func TestAClusterFinishesItsWorkThoughItsLoopsFail(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := brokertest.StartCluster(t, "", "", "")
 	failures := 0

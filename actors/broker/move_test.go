@@ -7,6 +7,7 @@ import (
 	"github.com/sluicehq/sluice/actors/broker/brokertest"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // send has the first partition of a topic go to nodes; to none: back to where it was.
@@ -32,6 +33,7 @@ func arrives(t *testing.T, c *brokertest.Cluster, topic string, nodes ...int32) 
 }
 
 func TestAMoveThatIsGivenUpHalfWayLosesNothing(t *testing.T) {
+	tier.Slow(t)
 	for name, way := range map[string]struct {
 		instead []int32
 		end     int32
@@ -73,6 +75,7 @@ func moving(n *brokertest.Node, topic string) bool {
 }
 
 func TestANewLeaderThatIsBehindDoesNotResumeACancelledMove(t *testing.T) {
+	tier.Slow(t)
 	c := brokertest.StartCluster(t, "", "", "")
 	id := partition.ID{Topic: "orders"}
 	makeTopic(t, c, id.Topic, 1)

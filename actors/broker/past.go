@@ -59,33 +59,33 @@ const untoldAfter = aloneAfter + 5*time.Second
 
 // forsaken says that this node's store is an old copy, and that nobody leads the metadata
 // who could tell it what they are.
-func (b *Broker) forsaken() bool {
-	r, since := b.metadata.Load(), b.registrar.outdatedAt()
-	if r == nil || since.IsZero() || time.Since(since) < untoldAfter {
+func (r *registrar) forsaken() bool {
+	metadata, since := r.metadata.Load(), r.outdatedAt()
+	if metadata == nil || since.IsZero() || time.Since(since) < untoldAfter {
 		return false
 	}
-	leader, _ := r.Leader()
+	leader, _ := metadata.Leader()
 	return leader == 0
 }
 
 // untold says that this will stay so: others follow the metadata, and only this node
 // could lead them.
-func (b *Broker) untold() bool {
-	if !b.forsaken() {
+func (r *registrar) untold() bool {
+	if !r.forsaken() {
 		return false
 	}
-	s := b.metadata.Load().Status()
-	return len(s.Learners) > 0 && slices.Equal(s.Voters, raftIDs([]int32{b.env.Settings.Node}))
+	s := r.metadata.Load().Status()
+	return len(s.Learners) > 0 && slices.Equal(s.Voters, raftIDs([]int32{r.env.Settings.Node}))
 }
 
 // electors are the other nodes that decide who leads the metadata, by name.
-func (b *Broker) electors(voters []uint64) (here, away []string) {
+func (r *registrar) electors(voters []uint64) (here, away []string) {
 	for _, id := range voters {
 		node := int32(id)
-		is, _ := b.image().Broker(node)
+		is, _ := r.image().Broker(node)
 		switch name := cmp.Or(is.Name, strconv.Itoa(int(node))); {
-		case node == b.env.Settings.Node:
-		case b.leaders.reachable(node):
+		case node == r.env.Settings.Node:
+		case r.leaders.reachable(node):
 			here = append(here, name)
 		default:
 			away = append(away, name)
@@ -97,22 +97,22 @@ func (b *Broker) electors(voters []uint64) (here, away []string) {
 // Obstacle says what an operator has to do where this node has heard of nobody who leads
 // the metadata for a while; "" where it could lead them itself, or who could is not here.
 // To give a node up is advice for where nobody else has a vote.
-func (b *Broker) Obstacle() string {
-	r := b.metadata.Load()
-	if r == nil {
+func (r *registrar) Obstacle() string {
+	metadata := r.metadata.Load()
+	if metadata == nil {
 		return ""
 	}
-	voters := r.Status().Voters
-	here, away := b.electors(voters)
+	voters := metadata.Status().Voters
+	here, away := r.electors(voters)
 	const old = "no controller is elected, and this node cannot be one: its data directory is an old copy. "
-	switch votes, forsaken := len(here)+len(away) < len(voters), b.forsaken(); {
+	switch votes, forsaken := len(here)+len(away) < len(voters), r.forsaken(); {
 	case forsaken && len(away) > 0:
 		return old + "The other voters need a quorum: start " + strings.Join(away, ", ")
 	case forsaken && votes && len(here) > 0:
 		return old + "Start it with the newest one"
 	case forsaken && votes:
 		return fmt.Sprintf(old+"Start it with the newest one. "+
-			"If that is permanently lost, run on each other node's directory: sluice cluster recover DIR --lost %s", b.env.Name)
+			"If that is permanently lost, run on each other node's directory: sluice cluster recover DIR --lost %s", r.env.Name)
 	case votes || len(away) > 0:
 		return ""
 	}
@@ -124,8 +124,8 @@ func heardKey(node uint64) []byte {
 }
 
 // heard is what was heard of another node's store.
-func (b *Broker) heard(node uint64) (h replica.Heard) {
-	v, _, err := b.env.Store.Get(heardKey(node))
+func (e *nodeEnv) heard(node uint64) (h replica.Heard) {
+	v, _, err := e.env.Store.Get(heardKey(node))
 	if err != nil {
 		return h
 	}
@@ -139,14 +139,14 @@ func heardOf(v []byte) (h replica.Heard) {
 	return replica.Heard{Store: binary.BigEndian.Uint64(v), Sequence: binary.BigEndian.Uint64(v[8:]), Session: binary.BigEndian.Uint64(v[16:])}
 }
 
-func (b *Broker) rememberHeard(node uint64, h replica.Heard) {
+func (e *nodeEnv) rememberHeard(node uint64, h replica.Heard) {
 	var v []byte
 	for _, n := range []uint64{h.Store, h.Sequence, h.Session} {
 		v = binary.BigEndian.AppendUint64(v, n)
 	}
-	b.env.Store.Submit(&persistence.Write{Sets: []persistence.KV{{Key: heardKey(node), Value: v}}, Done: func(err error) {
+	e.env.Store.Submit(&persistence.Write{Sets: []persistence.KV{{Key: heardKey(node), Value: v}}, Done: func(err error) {
 		if err != nil {
-			b.env.Log.Debug("cannot record a peer's store sequence", "node", node, "err", err)
+			e.env.Log.Debug("cannot record a peer's store sequence", "node", node, "err", err)
 		}
 	}})
 }

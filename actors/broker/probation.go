@@ -3,7 +3,7 @@ package broker
 import (
 	"time"
 
-	"github.com/sluicehq/sluice/actors/backoff"
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 // probationResets is after how long without a fault the earlier ones are forgiven.

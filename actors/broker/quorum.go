@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -12,30 +13,17 @@ import (
 
 // Quorum is who decides about the metadata, and how far everyone is who has it:
 // whoever leads it is asked. It blocks.
-func (b *Broker) Quorum(ctx context.Context) (QuorumIs, error) {
-	node, _, ok := b.Leader(metadataID)
+func (l *leaders) Quorum(ctx context.Context) (QuorumIs, error) {
+	node, _, ok := l.Leader(metadataID)
 	if !ok {
 		return QuorumIs{}, fmt.Errorf("%s: %w: no leader is known", metadataID, partition.ErrNotLeader)
 	}
-	if node != b.env.Settings.Node {
-		q, err := askPeer[QuorumIs](ctx, b, node, Quorum{})
-		if err == nil {
-			err = q.Failure.error()
-		}
-		return q, err
-	}
-	done := make(chan QuorumIs, 1)
-	b.quorumFor(func(q QuorumIs) { done <- q })
-	select {
-	case q := <-done:
-		return q, q.Failure.error()
-	case <-ctx.Done():
-		return QuorumIs{}, ctx.Err()
-	}
+	q, err := askNode(ctx, l.nodeEnv, node, Quorum{}, l.quorumFor)
+	return q, cmp.Or(err, q.Failure.error())
 }
 
-func (b *Broker) quorumFor(done func(QuorumIs)) {
-	metadata := b.metadata.Load()
+func (l *leaders) quorumFor(done func(QuorumIs)) {
+	metadata := l.metadata.Load()
 	if metadata == nil {
 		done(QuorumIs{Failure: failureOf(fmt.Errorf("%s: %w: the node is starting", metadataID, partition.ErrNotLeader))})
 		return

@@ -1,37 +1,39 @@
 package broker
 
-import "github.com/sluicehq/sluice/actors/controller"
+import (
+	"github.com/sluicehq/sluice/actors/controller"
+)
 
 // Named says of each node whether clients are told of it: this one, and the others
 // that can be reached. Where this node cannot judge that, the metadata does: of nodes
 // that it has yet to meet, which may take a second after its start, and of all when it is
 // cut off itself. Clients that knew of no other would ask it for ever.
-func (b *Broker) Named(image *controller.Image) func(controller.Broker) bool {
-	cut := b.cutOff(image)
+func (l *leaders) Named(image *controller.Image) func(controller.Broker) bool {
+	cut := l.cutOff(image)
 	return func(at controller.Broker) bool {
-		return b.Reachable(image, at.Node) || at.Up() && (cut || !b.leaders.met(at.Node))
+		return l.Reachable(image, at.Node) || at.Up() && (cut || !l.met(at.Node))
 	}
 }
 
 // Reachable says whether clients can be sent to a node.
-func (b *Broker) Reachable(image *controller.Image, node int32) bool {
-	if node == b.env.Settings.Node {
+func (l *leaders) Reachable(image *controller.Image, node int32) bool {
+	if node == l.env.Settings.Node {
 		return true
 	}
 	at, ok := image.Broker(node)
-	return ok && at.State != controller.Gone && b.leaders.reachable(node)
+	return ok && at.State != controller.Gone && l.reachable(node)
 }
 
 // cutOff says whether this node hears of so few others that it is rather itself
 // that cannot be reached.
-func (b *Broker) cutOff(image *controller.Image) bool {
+func (l *leaders) cutOff(image *controller.Image) bool {
 	up, heard := 0, 0
 	for _, at := range image.Brokers {
 		if !at.Up() {
 			continue
 		}
 		up++
-		if b.Reachable(image, at.Node) {
+		if l.Reachable(image, at.Node) {
 			heard++
 		}
 	}
@@ -44,4 +46,11 @@ func (l *leaders) met(node int32) bool {
 	defer l.mu.RUnlock()
 	h := l.nodes[node]
 	return h != nil && h.met
+}
+
+// stays says whether node is another one, which can be reached and does not leave too:
+// where all stop together nobody waits for anybody.
+func (l *leaders) stays(image *controller.Image, node int32) bool {
+	at, known := image.Broker(node)
+	return known && at.State == controller.Alive && !at.Remove && node != l.Node() && l.reachable(node)
 }

@@ -5,10 +5,12 @@ import (
 
 	"github.com/sluicehq/sluice/actors/broker/brokertest"
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // Two nodes may both be known to the cluster, and ready, before they have met.
 func TestClientsAreToldOfANodeUntilItIsKnownToBeGone(t *testing.T) {
+	tier.Slow(t)
 	c := brokertest.StartCluster(t, "", "", "")
 	makeTopic(t, c, "orders", 1)
 	image := c.Nodes[1].Controller().Image()

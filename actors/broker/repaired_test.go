@@ -93,6 +93,7 @@ func TestARepairedNodeDoesNotElectALeaderThatLacksRecords(t *testing.T) {
 }
 
 func TestAPartitionThatARepairLostWithItsOnlyReplicaReusesNoOffset(t *testing.T) {
+	tier.Slow(t)
 	c := brokertest.StartCluster(t, "", "", "")
 	id := createOrdersOn(t, c, 2)
 	appendTo(t, c.Nodes[2], id, "lost")

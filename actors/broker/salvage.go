@@ -31,21 +31,21 @@ func (h *heldLogs) describe(q AskLogs) LogsAre {
 	if !reviewed {
 		return LogsAre{}
 	}
-	image, logs := h.b.image(), raftLogs(h.b.env.Store)
+	image, logs := h.image(), raftLogs(h.env.Store)
 	for _, id := range q.Logs {
 		at := place{id.Topic, id.Index}
 		var has replica.Stored
 		if log := logs[at.logName()]; log != nil {
 			var err error
-			if has, err = replica.Inspect(log, uint64(h.b.Node())); err != nil {
-				h.b.env.Log.Warn("cannot tell a restored node what this one has of a partition", "log", log.Name(), "err", err)
+			if has, err = replica.Inspect(log, uint64(h.Node())); err != nil {
+				h.env.Log.Warn("cannot tell a restored node what this one has of a partition", "log", log.Name(), "err", err)
 				return LogsAre{}
 			}
 		}
 		is := LogIs{Term: has.Term, Index: has.Index, Complete: has.Complete, TakingOver: takeovers[at] != nil}
 		_, is.Held = held[at]
 		_, p := at.in(image)
-		is.Runs = !is.Held && p != nil && h.b.belongs(p)
+		is.Runs = !is.Held && p != nil && h.belongs(p)
 		answer.Logs = append(answer.Logs, is)
 	}
 	return answer
@@ -62,7 +62,7 @@ func (h *heldLogs) salvage(in *incarnation) {
 		if len(held)+len(takeovers) > 0 {
 			h.decideAll(in.ctx, held, takeovers, refusing)
 			h.advance(in.ctx, held, takeovers)
-			h.b.follow.nudge()
+			h.placementWake.ring()
 			again = time.After(salvageEvery)
 		}
 		select {
@@ -84,7 +84,7 @@ func (h *heldLogs) decideAll(ctx context.Context, held map[place]heldLog, takeov
 	if len(q.Logs) == 0 {
 		return
 	}
-	image := h.b.image()
+	image := h.image()
 	nodes := h.askAll(ctx, image, q, refusing)
 	for i, log := range q.Logs {
 		at := place{log.Topic, log.Index}
@@ -95,18 +95,18 @@ func (h *heldLogs) decideAll(ctx context.Context, held map[place]heldLog, takeov
 		next := heldLog{verdict: rejoin}
 		if takeovers[at] != nil {
 			next.verdict = takeOver
-		} else if _, _, led := h.b.Leader(id); !led {
-			next = decide(h.b.Node(), p, nodes, i)
+		} else if _, _, led := h.leaders.Leader(id); !led {
+			next = decide(h.Node(), p, nodes, i)
 		}
 		switch {
 		case next == held[at]:
 			continue
 		case next.verdict == takeOver:
-			h.b.env.Log.Warn("no replica of the partition can lead it; it continues from this node's copy, and is then moved to its replicas", "partition", id, "note", next.why)
+			h.env.Log.Warn("no replica of the partition can lead it; it continues from this node's copy, and is then moved to its replicas", "partition", id, "note", next.why)
 		case next.why == missing:
-			h.b.env.Log.Error("partition is offline: "+next.why, "partition", id)
+			h.env.Log.Error("partition is offline: "+next.why, "partition", id)
 		case next.verdict == undecided:
-			h.b.env.Log.Info("partition is offline: "+next.why, "partition", id)
+			h.env.Log.Info("partition is offline: "+next.why, "partition", id)
 		}
 		h.mu.Lock()
 		if _, still := h.logs[at]; still {
@@ -125,17 +125,16 @@ type nodeLogs struct {
 
 // askAll asks the members, except those that an operator has declared lost.
 func (h *heldLogs) askAll(ctx context.Context, image *controller.Image, q AskLogs, refusing map[int32]time.Time) (nodes []nodeLogs) {
-	b := h.b
 	for _, member := range image.Brokers {
-		if member.State == controller.Gone || member.ControllerOnly || GivenUp(b.env.Store, member.Node, member.Store) {
+		if member.State == controller.Gone || member.ControllerOnly || GivenUp(h.env.Store, member.Node, member.Store) {
 			continue
 		}
 		n := nodeLogs{Broker: member}
 		var err error
-		if member.Node == b.Node() {
+		if member.Node == h.Node() {
 			n.LogsAre = h.describe(q)
-		} else if b.leaders.reachable(member.Node) {
-			n.LogsAre, err = askPeer[LogsAre](ctx, b, member.Node, q)
+		} else if h.leaders.reachable(member.Node) {
+			n.LogsAre, err = askPeer[LogsAre](ctx, h.nodeEnv, member.Node, q)
 		}
 		if len(n.Logs) != len(q.Logs) {
 			n.Logs = nil
@@ -212,7 +211,7 @@ func decide(self int32, p *controller.Partition, nodes []nodeLogs, i int) heldLo
 // advance moves each partition that is being taken over to this node alone, and once that has
 // led it, to its replicas.
 func (h *heldLogs) advance(ctx context.Context, held map[place]heldLog, takeovers map[place][]int32) {
-	image, alone := h.b.image(), []int32{h.b.Node()}
+	image, alone := h.image(), []int32{h.Node()}
 	for at, to := range takeovers {
 		id, p := at.in(image)
 		_, waiting := held[at]
@@ -231,36 +230,36 @@ func (h *heldLogs) advance(ctx context.Context, held map[place]heldLog, takeover
 			err = h.move(ctx, controller.Placement{Topic: id.Topic, Index: id.Index, Replicas: target})
 		}
 		if err == nil && (!waiting || p == nil) {
-			if err = h.b.env.Store.Do(&persistence.Write{Deletes: [][]byte{at.takeoverKey()}}); err == nil {
+			if err = h.env.Store.Do(&persistence.Write{Deletes: [][]byte{at.takeoverKey()}}); err == nil {
 				h.mu.Lock()
 				delete(h.takeovers, at)
 				h.mu.Unlock()
 			}
 		}
 		if err != nil && ctx.Err() == nil {
-			h.b.env.Log.Warn("cannot move a partition that is being recovered; retrying", "partition", id, "to", target, "err", err)
+			h.env.Log.Warn("cannot move a partition that is being recovered; retrying", "partition", id, "to", target, "err", err)
 		}
 	}
 }
 
 // recovered reports whether this node leads the partition, and its log is an ordinary one again.
 func (h *heldLogs) recovered(at place) bool {
-	id, _ := at.in(h.b.image())
-	if ref, err := h.b.Partition(id); err != nil || !ref.Leading() {
+	id, _ := at.in(h.image())
+	if ref, err := h.Partition(id); err != nil || !ref.Leading() {
 		return false
 	}
-	log := raftLogs(h.b.env.Store)[at.logName()]
+	log := raftLogs(h.env.Store)[at.logName()]
 	if log == nil {
 		return false
 	}
-	has, err := replica.Inspect(log, uint64(h.b.Node()))
+	has, err := replica.Inspect(log, uint64(h.Node()))
 	return err == nil && !has.Restored
 }
 
 func (h *heldLogs) move(ctx context.Context, to controller.Placement) error {
 	ctx, cancel := context.WithTimeout(ctx, peerMax)
 	defer cancel()
-	results, err := h.b.Controller().MoveReplicas(ctx, []controller.Placement{to})
+	results, err := h.Controller().MoveReplicas(ctx, []controller.Placement{to})
 	if err != nil || len(results) == 0 {
 		return err
 	}

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strconv"
@@ -17,7 +18,12 @@ import (
 // partitions has changed, of the partitions that this node leads. It remembers
 // only what it saw of those that are to go.
 type scaler struct {
-	b     *Broker
+	*loop
+	*catalog
+	coordination *coordination
+	lagReader    *lagReader
+
+	// The state of one incarnation.
 	grown map[controller.TopicID]grown
 	still map[place]still             // of partitions that are to go
 	ready map[controller.TopicID]bool // those that are to go took no more records at the last look
@@ -51,14 +57,14 @@ type still struct {
 const stillFor = 5 * time.Second
 
 // scale is an incarnation of broker/scaler. Its waits start over, which only delays a seal.
-func (b *Broker) scale(in *incarnation) {
-	s := scaler{b, map[controller.TopicID]grown{}, map[place]still{}, map[controller.TopicID]bool{}}
-	b.scaler.every(in.ctx, shepherdEvery, func() { s.look(in.ctx) })
+func (s *scaler) scale(in *incarnation) {
+	s.grown, s.still, s.ready = map[controller.TopicID]grown{}, map[place]still{}, map[controller.TopicID]bool{}
+	s.every(in.ctx, shepherdEvery, func() { s.look(in.ctx) })
 }
 
 func (s *scaler) look(ctx context.Context) {
-	topics := *s.b.topics.Load()
-	for _, now := range s.b.image().Topics() {
+	topics := *s.topics.Load()
+	for _, now := range s.image().Topics() {
 		if len(now.Generations) < 2 || !now.KeepsOrder() {
 			continue
 		}
@@ -103,7 +109,7 @@ func (s *scaler) seal(ctx context.Context, t *controller.Topic, ref partition.Re
 		}
 		to, err := ref.GivenTo()
 		if err != nil {
-			s.b.env.Log.Warn("cannot find the end offset to seal after scaling; retrying", "partition", ref.ID(), "err", err)
+			s.env.Log.Warn("cannot find the end offset to seal after scaling; retrying", "partition", ref.ID(), "err", err)
 			return
 		}
 		s.tell(ctx, t, g, index, to)
@@ -154,19 +160,19 @@ func (s *scaler) finish(ctx context.Context, t *controller.Topic) {
 	for n := t.Lasting(); n < len(t.Partitions); n++ {
 		ids = append(ids, partition.ID{Topic: t.Name, Index: int32(n)})
 	}
-	if !slices.Equal(s.b.Ends(ctx, ids), seals[t.Lasting():]) {
+	if !slices.Equal(s.lagReader.Ends(ctx, ids), seals[t.Lasting():]) {
 		return
 	}
-	if err := s.b.Controller().PartitionsRead(ctx, t.ID); err != nil {
-		s.b.env.Log.Warn("cannot remove consumed partitions after scaling down; retrying", "topic", t.Name, "err", err)
+	if err := s.Controller().PartitionsRead(ctx, t.ID); err != nil {
+		s.env.Log.Warn("cannot remove consumed partitions after scaling down; retrying", "topic", t.Name, "err", err)
 	}
 }
 
 func (s *scaler) tell(ctx context.Context, t *controller.Topic, g, index int32, at record.Offset) {
 	ctx, cancel := context.WithTimeout(ctx, peerMax)
 	defer cancel()
-	if err := s.b.Controller().PartitionSealed(ctx, controller.PartitionSealed{Topic: t.ID, Generation: g, Index: index, Offset: at}); err != nil {
-		s.b.env.Log.Debug("cannot report a sealed partition to the controller; retrying", "topic", t.Name, "partition", index, "err", err)
+	if err := s.Controller().PartitionSealed(ctx, controller.PartitionSealed{Topic: t.ID, Generation: g, Index: index, Offset: at}); err != nil {
+		s.env.Log.Debug("cannot report a sealed partition to the controller; retrying", "topic", t.Name, "partition", index, "err", err)
 	}
 }
 
@@ -176,27 +182,23 @@ func confirmed(ctx context.Context, ref partition.Ref) (record.Offset, error) {
 		hw  record.Offset
 		err error
 	}
-	done := make(chan answer, 1)
-	ref.Confirm(func(hw record.Offset, err error) { done <- answer{hw, err} })
-	select {
-	case a := <-done:
-		return a.hw, a.err
-	case <-ctx.Done():
-		return 0, ctx.Err()
-	}
+	a, err := awaitReply(ctx, func(done func(answer)) {
+		ref.Confirm(func(hw record.Offset, err error) { done(answer{hw, err}) })
+	})
+	return a.hw, cmp.Or(err, a.err)
 }
 
 // read says whether every group that reads a topic has read partition id up to
 // end. It asks all coordinators.
 func (s *scaler) read(ctx context.Context, id partition.ID, end record.Offset) bool {
-	t, any := s.b.image().Topic(groupTopic)
+	t, any := s.image().Topic(groupTopic)
 	if !any {
 		return true
 	}
 	for n := range t.Partitions {
 		q := kmsg.NewPtrListGroupsRequest()
 		q.SetVersion(5) // that tells of types
-		list, ok := coordinate[*kmsg.ListGroupsResponse](ctx, s.b, coordinatedIn(n, len(t.Partitions)), q)
+		list, ok := coordinate[*kmsg.ListGroupsResponse](ctx, s.coordination, coordinatedIn(n, len(t.Partitions)), q)
 		if !ok || list.ErrorCode != 0 {
 			return false
 		}
@@ -216,7 +218,7 @@ func (s *scaler) reached(ctx context.Context, g kmsg.ListGroupsResponseGroup, id
 		q, of := kmsg.NewPtrDescribeShareGroupOffsetsRequest(), kmsg.NewDescribeShareGroupOffsetsRequestGroup()
 		of.GroupID, of.Topics = g.Group, nil // all of them
 		q.Groups = append(q.Groups, of)
-		got, ok := coordinate[*kmsg.DescribeShareGroupOffsetsResponse](ctx, s.b, g.Group, q)
+		got, ok := coordinate[*kmsg.DescribeShareGroupOffsetsResponse](ctx, s.coordination, g.Group, q)
 		if !ok || len(got.Groups) != 1 || got.Groups[0].ErrorCode != 0 {
 			return -1, true
 		}
@@ -232,7 +234,7 @@ func (s *scaler) reached(ctx context.Context, g kmsg.ListGroupsResponseGroup, id
 	q := kmsg.NewPtrOffsetFetchRequest()
 	q.Group, q.Topics = g.Group, nil // all of them
 	q.SetVersion(7)
-	got, ok := coordinate[*kmsg.OffsetFetchResponse](ctx, s.b, g.Group, q)
+	got, ok := coordinate[*kmsg.OffsetFetchResponse](ctx, s.coordination, g.Group, q)
 	if !ok || got.ErrorCode != 0 {
 		return -1, true
 	}
@@ -257,20 +259,8 @@ func coordinatedIn(index, partitions int) string {
 }
 
 // coordinate asks the coordinator of a group, on whichever node it is.
-func coordinate[R kmsg.Response](ctx context.Context, b *Broker, group string, body kmsg.Request) (R, bool) {
-	done := make(chan kmsg.Response, 1)
-	b.Coordinate(group, body, func(r kmsg.Response) { done <- r })
-	return awaited[R](ctx, done)
-}
-
-// awaited is the answer, unless ctx ends before it.
-func awaited[R kmsg.Response](ctx context.Context, done <-chan kmsg.Response) (R, bool) {
-	select {
-	case r := <-done:
-		got, ok := r.(R)
-		return got, ok
-	case <-ctx.Done():
-		var none R
-		return none, false
-	}
+func coordinate[R kmsg.Response](ctx context.Context, c *coordination, group string, body kmsg.Request) (R, bool) {
+	resp, _ := awaitReply(ctx, func(done func(kmsg.Response)) { c.Coordinate(group, body, done) })
+	got, ok := resp.(R) // nil if ctx has ended
+	return got, ok
 }

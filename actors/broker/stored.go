@@ -15,10 +15,8 @@ import (
 func StoredMetadata(store *persistence.Store) (image *controller.Image, clustered bool, err error) {
 	if _, clustered, err = store.Get(foundersKey); err == nil {
 		image, err = controller.Replay(func(yield func(record.Batch, error) bool) {
-			for _, log := range store.RaftLogs() {
-				if log.Name() == partition.LogName(metadataTopicID, 0) {
-					eachBatch(log, yield)
-				}
+			if log := raftLogs(store)[partition.LogName(metadataTopicID, 0)]; log != nil {
+				eachBatch(log, yield)
 			}
 		})
 	}

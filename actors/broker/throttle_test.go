@@ -26,6 +26,7 @@ func throttleAll(t *testing.T, c *brokertest.Cluster, topic, rate string) {
 var largeRecord = strings.Repeat("x", 300<<10)
 
 func TestAThrottledMoveWaitsWhileTheISRGoesOn(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := brokertest.StartCluster(t, "", "", "")
 	id := partition.ID{Topic: "orders"}

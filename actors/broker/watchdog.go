@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/txn"
-	"github.com/sluicehq/sluice/internal/service"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
@@ -38,8 +38,10 @@ const (
 // watchdog takes leadership away from what is sick on this node, and knows what is on the others.
 // It uses no disk and no actor of this node, and so runs beside the broker in the tree.
 type watchdog struct {
+	*catalog
 	service *service.Service
-	b       *Broker
+	leaders *leaders
+	disks   *diskMonitor
 
 	// These belong to the service.
 	disk          slowDisk
@@ -55,18 +57,13 @@ type heardHealth struct {
 	at time.Time
 }
 
-func (w *watchdog) prepare(b *Broker) {
-	w.probations = map[partition.ID]*probation{}
-	w.b, w.reports, w.service = b, map[int32]heardHealth{}, service.New(watchdogPath, w.run)
-}
-
-func (w *watchdog) start() error { return w.service.Start(w.b.env.Tree, nil) }
+func (w *watchdog) start() error { return w.service.Start(w.env.Tree, nil) }
 
 func (w *watchdog) stop(ctx context.Context) error {
 	w.service.Stop()
-	system := w.b.env.Tree.System()
+	system := w.env.Tree.System()
 	system.Root.Stop(system.NewLocalPID(watchdogPath))
-	return w.b.env.Tree.AwaitGone(ctx, watchdogPath)
+	return w.env.Tree.AwaitGone(ctx, watchdogPath)
 }
 
 func (w *watchdog) run(r *service.Run) {
@@ -81,15 +78,15 @@ func (w *watchdog) run(r *service.Run) {
 
 // check is one round.
 func (w *watchdog) check() {
-	peers := w.b.leaders.peers()
-	report := HealthReport{Node: w.b.Node(), DiskLatency: w.b.env.Store.SampleLatency(len(peers) > 0)}
+	peers := w.leaders.peers()
+	report := HealthReport{Node: w.Node(), DiskLatency: w.env.Store.SampleLatency(len(peers) > 0)}
 	giveWay := w.checkDisk(&report, peers)
 	w.checkReplicas(&report, giveWay)
 	before := w.report(report.Node)
 	w.keep(report)
 	if report.notable() || before.notable() {
 		for _, node := range peers {
-			w.b.tell(node, report)
+			w.tellPeer(node, report)
 		}
 	}
 	for _, p := range report.Problems {
@@ -104,7 +101,7 @@ func (w *watchdog) check() {
 
 // log does not wait: the log may be on the stalled disk.
 func (w *watchdog) log(level slog.Level, text string, args ...any) {
-	task.Go(w.b.env.Tree.Owner(watchdogPath), func() { w.b.env.Log.Log(context.Background(), level, text, args...) })
+	task.Go(w.env.Tree.Owner(watchdogPath), func() { w.env.Log.Log(context.Background(), level, text, args...) })
 }
 
 func (w *watchdog) checkDisk(report *HealthReport, peers []int32) (giveWay bool) {
@@ -126,7 +123,7 @@ func (w *watchdog) checkDisk(report *HealthReport, peers []int32) (giveWay bool)
 // checkReplicas has each replica give way whose disk, actor, coordinator or log is sick.
 func (w *watchdog) checkReplicas(report *HealthReport, slow bool) {
 	sick := map[string]supervise.Unhealthy{}
-	for _, a := range w.b.env.Tree.Unhealthy("broker") {
+	for _, a := range w.env.Tree.Unhealthy("broker") {
 		if !leadsPartitions(a.Path) {
 			continue
 		}
@@ -144,7 +141,7 @@ func (w *watchdog) checkReplicas(report *HealthReport, slow bool) {
 			return w.fit(id, node) && slowRatio*w.report(int32(node)).DiskLatency <= latency
 		}
 	}
-	w.b.replicas(func(r partition.Ref) {
+	w.replicas(func(r partition.Ref) {
 		own, unfit := sick[r.PID().Id]
 		if len(sick) > 0 {
 			unfit = unfit || slices.ContainsFunc(actorsOn(r.ID()), func(path string) bool { return sick[path].Path != "" })
@@ -194,8 +191,8 @@ func actorsOn(id partition.ID) []string {
 // latency, which it does not tell otherwise.
 func (w *watchdog) hear(m HealthReport) {
 	w.keep(m)
-	if own := w.report(w.b.Node()); m.DiskLatency >= reportedLatency && own.Node != 0 && !own.notable() {
-		w.b.tell(m.Node, own)
+	if own := w.report(w.Node()); m.DiskLatency >= reportedLatency && own.Node != 0 && !own.notable() {
+		w.tellPeer(m.Node, own)
 	}
 }
 
@@ -209,7 +206,7 @@ func (w *watchdog) keep(m HealthReport) {
 func (w *watchdog) report(node int32) HealthReport {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
-	if r, ok := w.reports[node]; ok && (node == w.b.Node() || time.Since(r.at) < diskReportTTL) {
+	if r, ok := w.reports[node]; ok && (node == w.Node() || time.Since(r.at) < diskReportTTL) {
 		return r.HealthReport
 	}
 	return HealthReport{}
@@ -218,7 +215,7 @@ func (w *watchdog) report(node int32) HealthReport {
 // works says that node's replica of a partition stores what it is sent.
 func (w *watchdog) works(id partition.ID, node uint64) bool {
 	r := w.report(int32(node))
-	return !r.Unfit && !slices.Contains(r.UnfitFor, id) && !w.b.disks.isFull(int32(node))
+	return !r.Unfit && !slices.Contains(r.UnfitFor, id) && !w.disks.isFull(int32(node))
 }
 
 // fit says that nothing keeps node from taking over a partition from a sick leader.
@@ -233,7 +230,7 @@ func (w *watchdog) avoids(id partition.ID, node int32) bool {
 }
 
 // Problems are what a node of the cluster, which may be this one, reports as wrong with itself.
-func (b *Broker) Problems(node int32) []Problem { return b.watchdog.report(node).Problems }
+func (w *watchdog) Problems(node int32) []Problem { return w.report(node).Problems }
 
 func (r *HealthReport) notable() bool {
 	return r.DiskLatency >= reportedLatency || r.Probation || r.Unfit || len(r.Problems)+len(r.ProbationFor) > 0

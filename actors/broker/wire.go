@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/persistence/binread"
+	"github.com/sluicehq/sluice/internal/binread"
 )
 
 // How the messages of protocol.go look between nodes: numbers big-endian in their
@@ -48,12 +48,8 @@ func (r *reader) end(what string) error {
 	return nil
 }
 
-func appendBytes(b, data []byte) []byte {
+func appendBytes[T string | []byte](b []byte, data T) []byte {
 	return append(binary.BigEndian.AppendUint32(b, uint32(len(data))), data...)
-}
-
-func appendText(b []byte, s string) []byte {
-	return append(binary.BigEndian.AppendUint32(b, uint32(len(s))), s...)
 }
 
 func appendBool(b []byte, is bool) []byte {
@@ -64,7 +60,7 @@ func appendBool(b []byte, is bool) []byte {
 }
 
 func appendID(b []byte, id partition.ID) []byte {
-	return binary.BigEndian.AppendUint32(appendText(b, id.Topic), uint32(id.Index))
+	return binary.BigEndian.AppendUint32(appendBytes(b, id.Topic), uint32(id.Index))
 }
 
 func appendIDs(b []byte, ids []partition.ID) []byte {
@@ -103,7 +99,7 @@ func appendOrder(b []byte, o Order) []byte {
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(b, o.Run), o.Number)
 }
 
-func appendFailure(b []byte, f Failure) []byte { return appendText(append(b, f.Kind), f.Text) }
+func appendFailure(b []byte, f Failure) []byte { return appendBytes(append(b, f.Kind), f.Text) }
 
 // AppendBinary is for the transport, as all that follows.
 func (m Append) AppendBinary(b []byte) ([]byte, error) {
@@ -156,7 +152,7 @@ func (m *FedTo) UnmarshalBinary(b []byte) error {
 }
 
 func (m AddToTxn) AppendBinary(b []byte) ([]byte, error) {
-	b = appendText(b, m.TransactionalID)
+	b = appendBytes(b, m.TransactionalID)
 	b = binary.BigEndian.AppendUint64(b, uint64(m.ProducerID))
 	b = binary.BigEndian.AppendUint16(b, uint16(m.ProducerEpoch))
 	b = binary.BigEndian.AppendUint16(b, uint16(m.Version))
@@ -187,7 +183,7 @@ func (m *AddedToTxn) UnmarshalBinary(b []byte) error {
 }
 
 func (m Coordinate) AppendBinary(b []byte) ([]byte, error) {
-	b = appendText(b, m.Group)
+	b = appendBytes(b, m.Group)
 	b = binary.BigEndian.AppendUint16(b, uint16(m.Key))
 	b = binary.BigEndian.AppendUint16(b, uint16(m.Version))
 	return appendBytes(b, m.Body), nil
@@ -291,7 +287,7 @@ func (m *WantNews) UnmarshalBinary(b []byte) error {
 	return r.end("leader update request")
 }
 
-func (m ForgetShare) AppendBinary(b []byte) ([]byte, error) { return appendText(b, m.Group), nil }
+func (m ForgetShare) AppendBinary(b []byte) ([]byte, error) { return appendBytes(b, m.Group), nil }
 
 func (m *ForgetShare) UnmarshalBinary(b []byte) error {
 	r := newReader(b)

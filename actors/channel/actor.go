@@ -15,7 +15,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/sluicehq/sluice/actors/fifo"
+	"github.com/sluicehq/sluice/internal/fifo"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/channelstate"
 	"github.com/sluicehq/sluice/persistence/record"

@@ -165,6 +165,7 @@ func TestPutsIntoTheSameChannelsNeverWaitForEachOther(t *testing.T) {
 
 // A spillablememory channel is a log under the lazy policy.
 func TestTheSpillableMemoryChannelKeepsItsPromises(t *testing.T) {
+	tier.Slow(t)
 	channeltest.Run(t, channeltest.Subject{Durable: true, Spec: func(n *channeltest.Node, name string, capacity int) *channel.Spec {
 		return &channel.Spec{Agent: "a1", Name: name, Capacity: capacity, Log: n.OpenLog(name, persistence.Interval(time.Second))}
 	}})

@@ -9,7 +9,8 @@ import (
 
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
-	"github.com/sluicehq/sluice/e2e/gen"
+	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/gen"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -53,6 +54,7 @@ func TestABatchIsCompressedOnlyWhereThatIsSafeAndSaves(t *testing.T) {
 }
 
 func TestTheCodecChangesWithEventsInTheChannel(t *testing.T) {
+	tier.Slow(t)
 	n := channeltest.Open(t, t.TempDir())
 	defer n.Close()
 	lines, size := logLines(300), map[record.Codec]int{}

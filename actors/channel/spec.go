@@ -7,10 +7,10 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/sluicehq/sluice/actors/fifo"
 	"github.com/sluicehq/sluice/actors/internal/topicreader"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/tap"
+	"github.com/sluicehq/sluice/internal/fifo"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/channelstate"

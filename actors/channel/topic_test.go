@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/group"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/kafka"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
@@ -41,6 +42,7 @@ func serveTopics(n *channeltest.Node) clientprops.Inside {
 }
 
 func TestTheKafkaChannelKeepsItsPromises(t *testing.T) {
+	tier.Slow(t)
 	served := map[*channeltest.Node]clientprops.Inside{}
 	channeltest.Run(t, channeltest.Subject{Topic: true, Durable: true, Spec: func(n *channeltest.Node, name string, capacity int) *channel.Spec {
 		if served[n] == nil {

@@ -13,7 +13,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/partition/partitiontest"
 	"github.com/sluicehq/sluice/actors/supervise"
-	"github.com/sluicehq/sluice/persistence/membudget"
+	"github.com/sluicehq/sluice/internal/membudget"
 )
 
 // stage is a node with one partition, and room for two fetch sessions.

@@ -4,7 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicehq/sluice/persistence/membudget"
+	"github.com/sluicehq/sluice/internal/membudget"
 )
 
 // SessionBudget bounds the fetch sessions of many consumer actors, in number and

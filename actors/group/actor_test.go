@@ -16,8 +16,8 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/partition/partitiontest"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/membudget"
 	"github.com/sluicehq/sluice/persistence"
-	"github.com/sluicehq/sluice/persistence/membudget"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"github.com/sluicehq/sluice/persistence/membudget"
+	"github.com/sluicehq/sluice/internal/membudget"
 )
 
 func (n *node) restartWith(pool *membudget.Pool) {

@@ -6,9 +6,11 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 func TestALeaderWhoseActorIsDownReleasesItsProducersAndIsReplaced(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	for _, m := range c.nodes {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -254,6 +255,7 @@ func stringOf(o record.Offset, v string) string { return slog.Int64Value(int64(o
 // The producer repeats what it got no answer for; nothing acknowledged is lost,
 // and nothing is there twice.
 func TestKillingLeadersLosesAndRepeatsNothing(t *testing.T) {
+	tier.Slow(t)
 	c := newCluster(t, 3)
 	c.start(orders, c.nodes)
 	acked := map[int]record.Offset{}

@@ -14,6 +14,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -167,6 +168,7 @@ func TestATransactionIsForgottenWithItsMarker(t *testing.T) {
 // Stopping must not wait for a pass to end, nor leave one that works on a store
 // that is closed.
 func TestAPartitionStopsWhileItIsBeingCompacted(t *testing.T) {
+	tier.Slow(t)
 	n := newNode(t, t.TempDir())
 	id := partition.ID{Topic: "table", Index: 0}
 	r, _ := compacted(t, n, id, nil)

@@ -146,6 +146,7 @@ func writer(t *testing.T, dir, op string, at, first int, flush string) (acks map
 }
 
 func TestNothingAcknowledgedIsLostWhenTheProcessIsKilledAtAnyStep(t *testing.T) {
+	tier.Slow(t)
 	rnd := random(t)
 	rounds := 2
 	switch {

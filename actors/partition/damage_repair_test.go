@@ -101,6 +101,7 @@ func (c *damageCase) followers() (lead *member, others []*member) {
 }
 
 func TestDamageOnEveryReplicaIsRepairedWhileEachBatchIsIntactSomewhere(t *testing.T) {
+	tier.Slow(t)
 	for _, bytes := range []int{100, 20 << 10} { // in Badger, and in a segment
 		t.Run(fmt.Sprint(bytes, " bytes"), func(t *testing.T) {
 			t.Parallel()
@@ -142,6 +143,7 @@ func TestALeaderThatMeetsDamageWhileItRefillsAFollowerGoesOn(t *testing.T) {
 
 // A replica applies its newest entries again when it starts.
 func TestReplicasThatCannotStartForDamageRepairEachOther(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := newDamageCase(t, 20<<10)
 	for i, m := range c.nodes {

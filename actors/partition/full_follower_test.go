@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // thirdIsFull reports node 3 as full until it is cleared.
@@ -21,6 +22,7 @@ func (d *thirdIsFull) Full() []uint64 {
 func (*thirdIsFull) Reachable(uint64) bool { return true }
 
 func TestALeaderKeepsItsBacklogFromAFullFollowerUntilItHasSpace(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	c := newCluster(t, 3)
 	disks := new(thirdIsFull)

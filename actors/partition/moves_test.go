@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -50,6 +51,7 @@ func (c *cluster) target(id partition.ID, ids ...uint64) {
 // A partition moves from the only node that has it to three others while it is
 // written to; what was deleted stays so.
 func TestAPartitionMovesToOtherNodesWithAllThatIsInIt(t *testing.T) {
+	tier.Slow(t)
 	c := newCluster(t, 4)
 	c.start(orders, c.nodes[:1])
 	seq := 0
@@ -100,6 +102,7 @@ func TestAPartitionMovesToOtherNodesWithAllThatIsInIt(t *testing.T) {
 // The first replica of a partition that has others by now comes back with nothing.
 // Its log begins where it was the only one, and it must not take that for the truth.
 func TestTheFirstReplicaDoesNotLeadWhenItComesBackWithNothing(t *testing.T) {
+	tier.Slow(t)
 	c := newCluster(t, 3)
 	unclean := func(e *partition.Env) { e.Unclean = true }
 	c.start(orders, c.nodes[:1])
@@ -258,6 +261,7 @@ func leaderCutOff(t *testing.T) (*cluster, *member, partition.Ref) {
 
 // A leader that is cut off confirms nothing: others may have acknowledged more.
 func TestALeaderThatIsCutOffConfirmsNothing(t *testing.T) {
+	tier.Slow(t)
 	c, _, r := leaderCutOff(t)
 	done := make(chan error, 1)
 	r.Confirm(func(_ record.Offset, err error) { done <- err })
@@ -271,6 +275,7 @@ func TestALeaderThatIsCutOffConfirmsNothing(t *testing.T) {
 }
 
 func TestThoseWhoWaitForALeaderAreAnsweredWhenItRestarts(t *testing.T) {
+	tier.Slow(t)
 	c, lead, r := leaderCutOff(t)
 	answers, taken := make(chan error, 3), make(chan error, 1)
 	r.Confirm(func(_ record.Offset, err error) { answers <- err })

@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/sluicehq/sluice/persistence/membudget"
+	"github.com/sluicehq/sluice/internal/membudget"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

@@ -7,11 +7,13 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/membudget"
 	"github.com/sluicehq/sluice/persistence"
-	"github.com/sluicehq/sluice/persistence/membudget"
 )
 
 func TestWithoutMemoryNewProducersAreRefusedAndNoneIsForgotten(t *testing.T) {
+	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		n, pool := newNode(t, t.TempDir(), func(o *persistence.Options) { o.SkipChild = true }), membudget.NewPool(4000)
 		limited := func(e *partition.Env) {

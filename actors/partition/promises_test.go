@@ -188,6 +188,7 @@ func TestAppendsAreRefusedWhileTheVolumeIsNearlyFullAndReadsGoOn(t *testing.T) {
 }
 
 func TestRecordsAreDeletedForGood(t *testing.T) {
+	tier.Slow(t)
 	n := newNode(t, t.TempDir())
 	r := n.start(orders)
 	for i := range 5 {

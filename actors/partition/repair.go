@@ -10,8 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"github.com/sluicehq/sluice/actors/backoff"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )

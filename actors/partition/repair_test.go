@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -13,6 +14,7 @@ import (
 // What a repair gives up at the end of a log takes offsets, and nothing lies there.
 // Whoever reads up to the end must get there.
 func TestReadersGetPastWhatARepairGaveUp(t *testing.T) {
+	tier.Slow(t)
 	n := newNode(t, t.TempDir())
 	mustProduce(t, n.start(orders), batch("a"))
 	n.close()

@@ -14,9 +14,9 @@ import (
 	"github.com/sluicehq/sluice/actors/clock"
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/membudget"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
-	"github.com/sluicehq/sluice/persistence/membudget"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 )
 

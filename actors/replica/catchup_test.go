@@ -7,10 +7,12 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 )
 
 func TestAMemberCatchesUpOnSmallBatchesAFewThousandAtATime(t *testing.T) {
+	tier.Slow(t)
 	const missed, aMessage = 12_000, 4000 // entries
 	g := newGroup(t, persistence.Always)
 	lead := g.leader()

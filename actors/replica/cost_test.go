@@ -48,7 +48,7 @@ func costOf(t *testing.T, batches int64) (c cost) {
 	return cost{c.messages / span, c.bytes / span}
 }
 
-// The tables of docs/replication.md are what the simulation says: an idle partition is silent,
+// The tables of docs/internals/replication.md are what the simulation says: an idle partition is silent,
 // however many there are.
 func TestWhatReplicationCostsIsAsTheReadmeSays(t *testing.T) {
 	if tier.Sample() {
@@ -74,7 +74,7 @@ func TestWhatReplicationCostsIsAsTheReadmeSays(t *testing.T) {
 		}
 		fmt.Fprintf(&b, "| %.0f | %.0f | 0, 0 | %s | %s |\n", nodes, 3*partitions/nodes, each(0.01), each(1))
 	}
-	text, err := os.ReadFile("../../docs/replication.md")
+	text, err := os.ReadFile("../../docs/internals/replication.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -83,12 +83,12 @@ func TestWhatReplicationCostsIsAsTheReadmeSays(t *testing.T) {
 	is, after, ok := strings.Cut(rest, end)
 	switch {
 	case !ok:
-		t.Fatal("docs/replication.md has no place for the tables")
+		t.Fatal("docs/internals/replication.md has no place for the tables")
 	case is == b.String():
 	case os.Getenv("UPDATE_README") == "":
 		t.Errorf("the tables of README.md are not what is so (UPDATE_README=1 writes them):\n%s", b.String())
 	default:
-		if err := os.WriteFile("../../docs/replication.md", []byte(before+begin+b.String()+end+after), 0o644); err != nil {
+		if err := os.WriteFile("../../docs/internals/replication.md", []byte(before+begin+b.String()+end+after), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}

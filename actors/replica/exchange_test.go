@@ -13,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // wires are a network that keeps the frames.
@@ -168,6 +169,7 @@ func TestMessagesComeAsTheyWere(t *testing.T) {
 // A follower that takes nothing must not fill the memory of its leader; one that
 // takes, takes all.
 func TestBytesThatWaitAreBounded(t *testing.T) {
+	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		net := &wires{most: 8}
 		x, y := replica.NewExchange(1, net, quiet), replica.NewExchange(2, &wires{}, quiet)

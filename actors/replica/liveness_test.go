@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/e2e/totals"
 	"github.com/sluicehq/sluice/persistence"
 )
@@ -144,6 +145,7 @@ func (c *clinic) corruptEntries() {
 
 // While a majority is healthy and connected, writes are acknowledged within a bound.
 func TestSimulationOfSickNodes(t *testing.T) {
+	tier.Slow(t)
 	first, count, repairs := uint64(1), max(8, worlds()/5), 0
 	if *simSeed != 0 {
 		first, count = *simSeed, 1

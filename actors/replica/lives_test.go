@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/e2e/totals"
 )
 
@@ -399,6 +400,7 @@ func TestTheLastMemberGoesOnWhenTheOthersHaveForgottenTheGroup(t *testing.T) {
 // What two have committed and lost is told and its offsets are not used again, also
 // where the third one is elected, which has lost nothing.
 func TestWhatTheOthersHaveLostIsToldByACleanLeader(t *testing.T) {
+	tier.Slow(t)
 	losses := 0
 	for seed := uint64(1); seed <= 30; seed++ {
 		x := leftBehind(t, seed, replica.NoBug)

@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"github.com/sluicehq/sluice/persistence/binread"
+	"github.com/sluicehq/sluice/internal/binread"
 )
 
 // A frame is a head and messages of any groups:

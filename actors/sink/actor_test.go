@@ -22,6 +22,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -313,6 +314,7 @@ func TestASinkThatPanicsStartsAnewAlone(t *testing.T) {
 // Nobody knows what is on a disk whose sync failed: the node ends, and nothing
 // is tried again before.
 func TestAFailedSyncEndsTheNode(t *testing.T) {
+	tier.Slow(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		f := &tape{sync: func() error { return errors.New("input/output error") }}
 		s.make = func(env api.Env) (sink.Sink, error) { return f.open(env), nil }
@@ -479,6 +481,7 @@ func TestASinkThatIsFullGetsNothingBeforeThatIsHandedOver(t *testing.T) {
 // What was delivered is committed, and the sinks are closed, before a halt is
 // answered.
 func TestAHaltCommitsWhatIsDelivered(t *testing.T) {
+	tier.Slow(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		f := &tape{}
 		s.make = func(env api.Env) (sink.Sink, error) { return f.open(env), nil }
@@ -528,6 +531,7 @@ func TestDeadLettersAreOnDiskBeforeTheirRecordsAreDone(t *testing.T) {
 }
 
 func TestTheLogHearsOfDeadLettersAtMostOnceAMinute(t *testing.T) {
+	tier.Slow(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		var log bytes.Buffer
 		s.Log = slog.New(slog.NewTextHandler(&log, nil))
@@ -651,6 +655,7 @@ func TestALoadBalancingGroupSharesItsBatches(t *testing.T) {
 // Also where a sink is down: it is tried again though the others have nothing to
 // do.
 func TestALoadBalancingGroupOverSeveralChannelsDrainsThemAll(t *testing.T) {
+	tier.Slow(t)
 	for _, backOff := range []string{"false", "true"} {
 		onStage(t, func(t *testing.T, s *stage) {
 			var down atomic.Bool

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -52,6 +53,7 @@ func dlqLetters(q *deadletter.Queue) (letters []deadletter.Letter) {
 }
 
 func TestDLQOnlyTheFailingEventsOfABatchAreGivenUp(t *testing.T) {
+	tier.Slow(t)
 	for _, kind := range []string{"memory", "file"} {
 		onStage(t, func(t *testing.T, s *stage) {
 			bad := []string{"000003", "000004", "000019"}

@@ -6,12 +6,14 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicehq/sluice/actors/internal/s3/s3test"
+	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/client/s3/s3test"
 )
 
 // Of each commit, one directory's file is lost and the others are published. The directories
 // share their partitions, and the node that finds out is not the one that wrote the file.
 func TestTheRecordsOfALostUploadAreWrittenAgainAndNoOthers(t *testing.T) {
+	tier.Slow(t)
 	for code, status := range map[string]int{"NoSuchUpload": 404, "ConditionalRequestConflict": 409} {
 		t.Run(code, func(t *testing.T) {
 			server := s3test.Start(t)

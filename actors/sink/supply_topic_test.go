@@ -150,6 +150,7 @@ func (l *lake) wantAllOnce(files string) {
 
 // More than a memory channel would hold uncommitted goes into one file for each year.
 func TestATopicIsCommittedOnlyWithClosedFiles(t *testing.T) {
+	tier.Slow(t)
 	l := newLake(t)
 	l.produce(12_000)
 	n := l.start()
@@ -168,6 +169,7 @@ func TestATopicIsCommittedOnlyWithClosedFiles(t *testing.T) {
 }
 
 func TestEachRollingRuleCommitsATopic(t *testing.T) {
+	tier.Slow(t)
 	for rule, value := range map[string]string{"hdfs.rollInterval": "1", "hdfs.idleTimeout": "1", "hdfs.rollCount": "1", "hdfs.rollSize": "1"} {
 		t.Run(rule, func(t *testing.T) {
 			l := newLake(t)

@@ -191,6 +191,7 @@ func TestSinksOfOneMemoryChannelKeepTogetherWhatTheSourceForgets(t *testing.T) {
 // Sinks that write side by side without end have done, of themselves, hardly ever
 // everything up to one place. The checkpoint moves on all the same.
 func TestTheCheckpointFollowsTheSinksOfAMemoryChannelUnderLoad(t *testing.T) {
+	tier.Slow(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		e := s.ensemble(chance(t), []string{"k1", "k2", "k3"}, func(string) func(*rand.Rand) (time.Duration, error) {
 			return func(rnd *rand.Rand) (time.Duration, error) {

@@ -4,19 +4,16 @@ import (
 	"context"
 	"errors"
 	"log/slog"
-	"slices"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
-
-// localKinds have no remote destination, and do not know api.Env.VerifyOnly.
-var localKinds = []string{"file_roll", "logger", "null"}
 
 // Verify tries the destination of a sink (see api.Verifier), and says what that has shown
 // and what it has not. The error is errors.ErrUnsupported if there is nothing to try.
 func Verify(ctx context.Context, agent string, c *topologies.Component, compat bool) (checked, unchecked string, err error) {
-	if makerOf(c.Kind) == nil || slices.Contains(localKinds, c.Kind.Name) {
+	if makerOf(c.Kind) == nil || c.Kind.Has(kinds.Local) { // those do not know api.Env.VerifyOnly
 		return "", "", errors.ErrUnsupported
 	}
 	made, err := build(c.Settings.Afresh(), api.Env{

@@ -4,7 +4,7 @@ import (
 	"context"
 	"sync"
 
-	"github.com/sluicehq/sluice/actors/fifo"
+	"github.com/sluicehq/sluice/internal/fifo"
 )
 
 // flights are the batches of a source that are on their way: emitted and not

@@ -6,7 +6,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/sluicehq/sluice/actors/faultpoint"
+	"github.com/sluicehq/sluice/internal/faultpoint"
 )
 
 // PausedRemark is the Remark of an actor while it is paused.

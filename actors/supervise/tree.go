@@ -13,7 +13,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/sluicehq/sluice/actors/faultpoint"
+	"github.com/sluicehq/sluice/internal/faultpoint"
 	"github.com/sluicehq/sluice/internal/task"
 )
 

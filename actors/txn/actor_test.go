@@ -19,6 +19,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition/partitiontest"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/txn"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -334,6 +335,7 @@ func TestWhatWasDecidedIsFinishedAfterTheNodeStartsAgain(t *testing.T) {
 }
 
 func TestAKilledCoordinatorFinishesWhatItHadDecided(t *testing.T) {
+	tier.Slow(t)
 	n := start(t, t.TempDir(), 1000)
 	id, epoch := n.init("a")
 	missing := partition.ID{Topic: "orders", Index: 1}

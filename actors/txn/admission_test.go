@@ -10,10 +10,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/txn"
-	"github.com/sluicehq/sluice/persistence/membudget"
+	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/membudget"
 )
 
 func TestWithoutMemoryNewIDsWaitAndOnlyLongIdleOnesExpire(t *testing.T) {
+	tier.Slow(t)
 	synctest.Test(t, func(t *testing.T) {
 		pool := membudget.NewPool(4000)
 		n := start(t, t.TempDir(), 1000, func(e *txn.Env) { e.Memory, e.Config.MaxTimeout = pool, 24*time.Hour })

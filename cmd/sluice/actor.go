@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/inspect"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -34,7 +35,7 @@ func newActorTree() *cobra.Command {
   sluice actor tree --server /var/lib/sluice -o json`,
 		Args: cobra.NoArgs,
 	}
-	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
+	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
 	all := cmd.Flags().Bool("all", false, "list every producer and consumer, not only the 10 busiest of each (JSON always has all)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		c, err := client()
@@ -62,7 +63,7 @@ func newActorInspect() *cobra.Command {
   sluice actor inspect agent/a1 -o json`,
 		Args: cobra.ExactArgs(1),
 	}
-	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
+	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := client()
 		if err != nil {
@@ -92,7 +93,7 @@ func newDisturb(verb, short string, do func(*admin.Client, context.Context, stri
   sluice actor %s agent/a1/channel/c1 --server /var/lib/sluice`, verb, verb),
 		Args: cobra.ExactArgs(1),
 	}
-	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
+	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := client()
 		if err != nil {

@@ -67,7 +67,7 @@ rejected with its errors, and the previous configuration keeps running.`,
 	cli.WithCompat(cmd, &f.compat)
 	f.node = withNodeFlags(cmd, map[string]string{"allow-exec": "true"}, "data", "http", "http-hosts",
 		"http-tls", "http-admins", "http-readers", "http-trust-owner", "audit-log", "audit-log-size",
-		"tls-cert", "tls-key", "tls-client-auth", "tls-ca",
+		"tls-cert", "tls-key", "tls-client-auth", "tls-ca", "tls-crl",
 		"kafka", "kafka-advertise", "auto-create-topics", "flush", "drain",
 		"store-value-threshold", "store-min-free", "encryption-key-file", "memory-limit", "memory-budget", "validate-batches", "zero-copy-fetch", "scrub-interval", "scrub-rate", "allow-exec", "allow-chaos", "insecure-public", "log-level")
 	cli.WithJVM(cmd)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/sluicehq/sluice/runtime/kafka"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // needsOwnBroker reports whether t uses topics of the node that runs it.
@@ -22,8 +23,8 @@ func usesOwnBroker(c topologies.Component) bool {
 	if c.Kind == nil {
 		return false
 	}
-	if c.Kind.Name == "kafka" {
+	if c.Kind.Has(kinds.KafkaClient) {
 		return strings.Contains(c.Settings.Afresh().String("kafka.bootstrap.servers"), kafka.InsideAddr)
 	}
-	return c.Kind.Name == "log" || c.Kind.Name == "topic"
+	return c.Kind.Has(kinds.NeedsBroker)
 }

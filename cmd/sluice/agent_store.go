@@ -8,8 +8,8 @@ import (
 	"path/filepath"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/internal/storeplace"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/runtime/storeplace"
 	"github.com/sluicehq/sluice/topologies"
 )
 

@@ -5,7 +5,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/datadir"
-	"github.com/sluicehq/sluice/internal/storeplace"
+	"github.com/sluicehq/sluice/runtime/storeplace"
 )
 
 func newBackup() *cobra.Command {
@@ -27,7 +27,7 @@ The backup of an encrypted node is encrypted. The key file is needed only if the
 	form := cli.WithOutput(cmd)
 	datadir.WithKeyFile(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		return datadir.Backup(cmd, *form, storeplace.Follow(args[0]), args[1], version)
+		return datadir.Backup(cmd, *form, storeplace.Follow(args[0]), args[1], thisBuild().Version)
 	}
 	return cmd
 }

@@ -9,7 +9,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/bench"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
-	"github.com/sluicehq/sluice/e2e/gen"
+	"github.com/sluicehq/sluice/internal/gen"
 )
 
 func newBench() *cobra.Command {

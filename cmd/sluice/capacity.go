@@ -7,13 +7,14 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/capacity"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/validate"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/topologies"
 )
 
 func newCapacity() *cobra.Command {
-	f := &capacity.Flags{Version: version}
+	f := &capacity.Flags{Version: thisBuild().Version}
 	cmd := &cobra.Command{
 		Use:   "capacity FILE",
 		Short: "Benchmark a topology on this machine and size it for a load",
@@ -35,7 +36,7 @@ For each path it prints:
   sluice capacity --rate 50000 --size 1024 --replicas 3 orders.yaml -o json`,
 		Args: cobra.ExactArgs(1),
 	}
-	form, def := cli.WithOutput(cmd), cli.WithDefinition(cmd)
+	form, def := cli.WithOutput(cmd), nodeflags.WithDefinition(cmd)
 	l := cmd.Flags()
 	l.Float64Var(&f.Seconds, "seconds", 1.5, "how many seconds to measure each stage")
 	l.Float64Var(&f.Rate, "rate", 0, "records per second to size for (default: the rate limit in FILE, else 100000)")

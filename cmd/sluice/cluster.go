@@ -9,6 +9,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cluster"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/datadir"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
 )
 
 func newCluster() *cobra.Command {
@@ -31,7 +32,7 @@ func newClusterInfo() *cobra.Command {
   sluice cluster info --server /var/lib/sluice -o json`,
 		Args: cobra.NoArgs,
 	}
-	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
+	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		c, err := client()
 		if err != nil {
@@ -63,7 +64,7 @@ Otherwise it prints one line per problem and exits with 1.`,
   sluice cluster health --wait 60s`,
 		Args: cobra.NoArgs,
 	}
-	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
+	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
 	wait := cmd.Flags().Duration("wait", 0, "how long to wait for the cluster to become healthy")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		c, err := client()
@@ -96,7 +97,7 @@ lost node, and stays until it is changed. Replicas that are in sync are never th
   sluice cluster throttle off`,
 		Args: cobra.ExactArgs(1),
 	}
-	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
+	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := client()
 		if err != nil {
@@ -118,7 +119,7 @@ replicas stay, as followers. Agents that keep no state on its disk move to other
   sluice cluster drain n2 --off`,
 		Args: cobra.ExactArgs(1),
 	}
-	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
+	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
 	wait := withWait(cmd)
 	off := cmd.Flags().Bool("off", false, "end the drain: the node can lead partitions again")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -142,7 +143,7 @@ without --bootstrap. If it has not joined yet, this prints the command that star
   sluice cluster add n4 --wait 1h --server http://10.0.0.1:8484`,
 		Args: cobra.ExactArgs(1),
 	}
-	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
+	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
 	wait, throttle := withWait(cmd), withThrottle(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := client()
@@ -162,7 +163,7 @@ func newClusterBalance() *cobra.Command {
   sluice cluster balance --wait 1h`,
 		Args: cobra.NoArgs,
 	}
-	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
+	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
 	wait, throttle := withWait(cmd), withThrottle(cmd)
 	dry := cmd.Flags().Bool("dry-run", false, "show the reassignments without starting them")
 	cmd.MarkFlagsMutuallyExclusive("dry-run", "throttle")
@@ -190,7 +191,7 @@ replication factor, with a warning. --cancel cancels a reassignment in progress.
   sluice cluster move orders/3 --cancel`,
 		Args: cobra.MinimumNArgs(1),
 	}
-	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
+	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
 	wait, throttle := withWait(cmd), withThrottle(cmd)
 	to := cmd.Flags().StringSlice("to", nil, "target nodes, by name or number; the first is the preferred leader")
 	cancel := cmd.Flags().Bool("cancel", false, "cancel reassignments in progress")
@@ -260,7 +261,7 @@ are delivered only if the node is started again with that agent.`,
   sluice cluster remove n1 --wait 2h`,
 		Args: cobra.ExactArgs(1),
 	}
-	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
+	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
 	wait, throttle := withWait(cmd), withThrottle(cmd)
 	off := cmd.Flags().Bool("off", false, "cancel the removal")
 	abandon := cmd.Flags().Bool("abandon", false, "do not wait for file channels to drain; their events stay on the node's disk")

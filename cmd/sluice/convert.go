@@ -1,12 +1,15 @@
 package main
 
 import (
+	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/javaclass"
 	"github.com/sluicehq/sluice/topologies/load"
@@ -15,20 +18,29 @@ import (
 func newConvert() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "convert FILE...",
-		Short: "Convert a flume.conf to YAML, keeping its comments",
+		Short: "Convert a flume.conf to YAML, or ZooKeeper-era server.properties to a cluster's",
 		Long: `Converts Flume configuration files to one YAML topology on stdout. Comments and references
-such as ${env:HOME} are preserved. Warnings go to stderr. Later files override earlier ones.`,
+such as ${env:HOME} are preserved. Warnings go to stderr. Later files override earlier ones.
+
+Given the server.properties of all brokers of a Kafka cluster with ZooKeeper, it writes files
+with which they form a sluice cluster, and lists the changes on stderr. Several need --out.`,
 		Example: `  sluice convert flume.conf > flume.yaml
-  sluice convert -Ddir=/data base.conf local.conf`,
+  sluice convert --out cluster kafka1.properties kafka2.properties kafka3.properties`,
 		Args: cobra.MinimumNArgs(1),
 	}
 	var properties []string
 	cli.WithProperties(cmd, &properties)
 	cli.WithClasspath(cmd)
+	out := cmd.Flags().String("out", "", "directory for converted server.properties files, one for each node")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		sys, err := cli.ParseProperties(properties)
 		if err != nil {
 			return err
+		}
+		if slices.ContainsFunc(args, config.IsServerProperties) {
+			return convertBrokers(cmd, args, *out)
+		} else if *out != "" {
+			return &cli.UsageError{Err: errors.New("--out is for server.properties files; a topology goes to stdout")}
 		}
 		for _, path := range args {
 			if load.IsYAML(path) {

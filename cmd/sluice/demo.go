@@ -11,7 +11,7 @@ import (
 )
 
 func newDemo() *cobra.Command {
-	f := &demo.Flags{Version: version}
+	f := &demo.Flags{Version: thisBuild().Version}
 	cmd := &cobra.Command{
 		Use:   "demo",
 		Short: "Run an end-to-end demo on this machine, with no setup",

@@ -7,14 +7,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/e2e/check"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/freeport"
 )
 
 func TestClientsMayTryTopicsOfTheirOwnWithTheDemo(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	addr, err := check.FreeAddr()
+	addr, err := freeport.Addr()
 	if err != nil {
 		t.Fatal(err)
 	}

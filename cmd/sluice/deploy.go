@@ -7,6 +7,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/inspect"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
 )
 
 func newDeploy() *cobra.Command {
@@ -20,7 +21,7 @@ the previous version and exits non-zero. To preview a deployment, use sluice pla
   sluice deploy --as shop -n a1 --server /var/lib/sluice flume.conf`,
 		Args: cobra.MinimumNArgs(1),
 	}
-	form, client, def := cli.WithOutput(cmd), cli.WithServer(cmd), cli.WithDefinition(cmd)
+	form, client, def := cli.WithOutput(cmd), nodeflags.WithServer(cmd), nodeflags.WithDefinition(cmd)
 	wait := withRolloutWait(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := client()

@@ -9,10 +9,10 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/datadir"
-	"github.com/sluicehq/sluice/internal/storeplace"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/daemon"
 	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/runtime/storeplace"
 )
 
 func newEncryption() *cobra.Command {

@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/failure"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
@@ -55,7 +56,7 @@ func TestExitCodesAreThoseThatScriptsRelyOn(t *testing.T) {
 		{fmt.Errorf("x: %w", &persistence.ErrDamaged{}), 74},
 		{&cli.ExitError{Code: cli.ExitInterrupted, Err: nil}, 130},
 	} {
-		if got := cli.ExitCode(c.err); got != c.want {
+		if got := failure.ExitCode(c.err); got != c.want {
 			t.Errorf("%v: exit %d, want %d", c.err, got, c.want)
 		}
 	}

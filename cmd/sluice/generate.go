@@ -51,6 +51,7 @@ directory only. The comment at the top of the unit explains how to install it.`,
 			return err
 		},
 	})
+	cmd.AddCommand(newGenerateMan())
 	return cmd
 }
 

@@ -7,8 +7,8 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/internal/storeplace"
 	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/storeplace"
 )
 
 // nodeFlags are the settings of runtime/config as flags of a command.
@@ -54,6 +54,9 @@ func (f *nodeFlags) read() (config.Node, error) {
 			in.Flags[l.Name] = l.Value.String()
 		}
 	})
+	if f.cmd.Flags().Lookup("kafka-env") == nil {
+		in.Flags["kafka-env"] = "false" // the image sets it for every command, but an agent's KAFKA_* are its clients'
+	}
 	for _, warning := range config.FileWarnings(f.file) {
 		f.cmd.PrintErrln("warning:", warning)
 	}

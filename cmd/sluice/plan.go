@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/inspect"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
 )
 
 func newPlan() *cobra.Command {
@@ -17,7 +18,7 @@ data. A component also restarts when its schema, key or certificate file has cha
   sluice plan -n a1 --server http://10.0.0.5:8484 base.conf local.conf`,
 		Args: cobra.MinimumNArgs(1),
 	}
-	form, client, def := cli.WithOutput(cmd), cli.WithServer(cmd), cli.WithDefinition(cmd)
+	form, client, def := cli.WithOutput(cmd), nodeflags.WithServer(cmd), nodeflags.WithDefinition(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := client()
 		if err != nil {

@@ -16,7 +16,7 @@ import (
 
 // runDaemon hands the process to a daemon until a signal stops it.
 func runDaemon(cmd *cobra.Command, o daemon.Options, readyJSON bool) error {
-	o.Standalone, o.Version = true, version
+	o.Standalone, o.Version = true, thisBuild().Version
 	o.Progress, o.Log = cmd.ErrOrStderr(), cli.NewLogger(cmd.ErrOrStderr(), o.Config.LogLevel)
 	if readyJSON {
 		o.OnReady = func(d *daemon.Daemon) { _ = cli.WriteJSONLine(cmd.OutOrStdout(), readyLine(d)) }

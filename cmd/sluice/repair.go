@@ -5,7 +5,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/datadir"
-	"github.com/sluicehq/sluice/internal/storeplace"
+	"github.com/sluicehq/sluice/runtime/storeplace"
 )
 
 func newRepair() *cobra.Command {

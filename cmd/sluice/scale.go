@@ -8,6 +8,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cluster"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
 )
 
 func newScale() *cobra.Command {
@@ -39,7 +40,7 @@ ones are removed.
 		Args: cobra.ExactArgs(1),
 	}
 	broker, form := kafkaclient.WithBroker(cmd), cli.WithOutput(cmd)
-	client, wait, throttle := cli.WithServer(cmd), withWait(cmd), withThrottle(cmd)
+	client, wait, throttle := nodeflags.WithServer(cmd), withWait(cmd), withThrottle(cmd)
 	replicas := cmd.Flags().Int("replicas", 0, "new replication factor")
 	partitions := cmd.Flags().Int("partitions", 0, "new number of partitions")
 	dry := cmd.Flags().Bool("dry-run", false, "validate the change without applying it")

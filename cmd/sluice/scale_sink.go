@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -21,7 +22,7 @@ instance number. --instances 0 returns to the configured number.`,
   sluice scale sink a1/k1 --instances 0`,
 		Args: cobra.ExactArgs(1),
 	}
-	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
+	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
 	instances := cmd.Flags().Int("instances", -1, "number of instances; 0 returns to the configured number")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		agent, sink, ok := strings.Cut(args[0], "/")

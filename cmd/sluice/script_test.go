@@ -309,7 +309,7 @@ func checkExample(t *testing.T, where, line string) {
 }
 
 func TestACommandThatPrintsDataTakesTheFormOfIt(t *testing.T) {
-	without := map[string]bool{"agent": true, "avro-client": true, "serve": true, "completion": true, "schema": true, "convert": true, "install-links": true, "generate": true}
+	without := map[string]bool{"agent": true, "avro-client": true, "serve": true, "completion": true, "schema": true, "convert": true, "install-links": true, "generate": true, "kubernetes": true}
 	for _, c := range newRoot().Commands() {
 		leaves := c.Commands()
 		if len(leaves) == 0 {

@@ -8,11 +8,12 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/container"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/flumeng"
+	"github.com/sluicehq/sluice/internal/jaas"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/daemon"
 	"github.com/sluicehq/sluice/runtime/deploy"
-	"github.com/sluicehq/sluice/topologies/jaas"
 )
 
 func newServe() *cobra.Command {
@@ -24,7 +25,8 @@ func newServe() *cobra.Command {
 Each FILE is deployed as its own topology, on this node only, and reloaded when it changes.
 To run a topology across a cluster, use sluice deploy; such deployments survive a restart.
 
-With --server-properties the node takes its settings from an Apache Kafka node's file.
+With --server-properties the node takes its settings from an Apache Kafka node's file, and
+with --kafka-env from the KAFKA_* variables of Kafka's container images.
 
 Listeners are on loopback by default. An unauthenticated listener on any other address is
 refused unless --insecure-public is given.
@@ -34,17 +36,18 @@ if that file exists and --settings is not given.`,
 		Example: `  sluice serve --data /var/lib/sluice flume.conf
   sluice serve --node n1 --data ./data --http 127.0.0.1:0 --kafka 127.0.0.1:0 --ready-json`,
 	}
-	var readyJSON, lenient, compat bool
+	var readyJSON, lenient, compat, inContainer bool
 	var properties []string
 	cmd.Flags().BoolVar(&readyJSON, "ready-json", false, "print one JSON line with the listeners' addresses on stdout when the node is ready")
 	cmd.Flags().BoolVar(&lenient, "lenient", false, "drop faulty components and run the rest, as Flume does")
+	cmd.Flags().BoolVar(&inContainer, "container", false, "the image's default: unless listeners, a cluster or security are configured, serve Kafka clients on 0.0.0.0:9092 without authentication, advertised as localhost:9092")
 	cli.WithCompat(cmd, &compat)
 	cli.WithProperties(cmd, &properties)
 	cli.WithJVM(cmd)
-	flags := withNodeFlags(cmd, map[string]string{"http": "127.0.0.1:8484", "kafka": "127.0.0.1:9092"}, "server-properties", "node", "data", "http", "http-hosts",
+	flags := withNodeFlags(cmd, map[string]string{"http": "127.0.0.1:8484", "kafka": "127.0.0.1:9092"}, "server-properties", "kafka-env", "node", "data", "http", "http-hosts",
 		"http-tls", "http-admins", "http-readers", "http-trust-owner", "audit-log", "audit-log-size",
-		"kafka", "kafka-advertise", "cluster", "cluster-advertise", "cluster-lines", "cluster-lost-after", "routes", "bootstrap", "nats-url", "nats-credentials", "cluster-key", "cluster-cert", "cluster-cert-key", "cluster-ca",
-		"cluster-previous", "cluster-previous-routes", "cluster-previous-key", "tls-cert", "tls-key", "tls-client-auth", "tls-ca",
+		"kafka", "kafka-advertise", "cluster", "cluster-advertise", "cluster-lines", "cluster-lost-after", "routes", "bootstrap", "nats-url", "nats-credentials", "cluster-key", "cluster-cert", "cluster-cert-key", "cluster-ca", "cluster-crl",
+		"cluster-previous", "cluster-previous-routes", "cluster-previous-key", "tls-cert", "tls-key", "tls-client-auth", "tls-ca", "tls-crl",
 		"broker-id", "rack", "auto-create-topics", "num-partitions", "default-replication-factor", "replication-factor-clamp",
 		"group-initial-rebalance-delay", "offsets-topic-num-partitions", "transaction-state-log-num-partitions", "broker-configs", "sasl-mechanisms", "initial-users", "acls", "super-users", "flush", "drain",
 		"store-value-threshold", "store-min-free", "encryption-key-file", "memory-limit", "memory-budget", "validate-batches", "zero-copy-fetch", "partition-metrics", "scrub-interval", "scrub-rate", "allow-exec", "allow-chaos", "insecure-public", "log-level")
@@ -69,6 +72,9 @@ if that file exists and --settings is not given.`,
 		}
 		if err != nil {
 			return err
+		}
+		if inContainer && container.OpenListener(&cfg, flags.origins) {
+			cmd.PrintErrln("warning:", container.Warning)
 		}
 		if cfg.Dir == "" {
 			home, err := os.UserHomeDir()

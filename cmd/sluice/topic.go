@@ -133,6 +133,7 @@ func newTopicConsume() *cobra.Command {
 		Use:   "consume NAME...",
 		Short: "Print the records of topics",
 		Long: `Prints records, one per line, and waits for more unless --exit or --num is given.
+On a terminal, control characters are escaped; a pipe or a file gets the bytes as they are.
 
 --offset is start, end, an offset, -N (the last N records of each partition), or @TIME
 (RFC 3339, or ms since the epoch).

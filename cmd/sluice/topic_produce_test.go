@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/failure"
 )
 
 func TestAProducerThatIsToldToStopSendsWhatItHasRead(t *testing.T) {
@@ -42,7 +43,7 @@ func TestAProducerThatIsToldToStopSendsWhatItHasRead(t *testing.T) {
 		}
 		select {
 		case err := <-ended:
-			if cli.ExitCode(err) != c.code {
+			if failure.ExitCode(err) != c.code {
 				t.Errorf("%s: %v, want exit code %d", c.line, err, c.code)
 			}
 		case <-time.After(30 * time.Second):

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/inspect"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -28,7 +29,7 @@ func newTopologyList() *cobra.Command {
   sluice topology list --server /var/lib/sluice -o json`,
 		Args: cobra.NoArgs,
 	}
-	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
+	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		c, err := client()
 		if err != nil {
@@ -49,7 +50,7 @@ event received: delivered, held in a channel, dropped or dead-lettered.`,
   sluice topology describe flume --server /var/lib/sluice -o json`,
 		Args: cobra.MaximumNArgs(1),
 	}
-	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
+	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := client()
 		if err != nil {
@@ -70,7 +71,7 @@ node each was deployed. The history is replicated, so any node of a cluster can 
   sluice topology history shop -o json`,
 		Args: cobra.ExactArgs(1),
 	}
-	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
+	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := client()
 		if err != nil {
@@ -92,7 +93,7 @@ partitions that were added. It waits for the components as sluice deploy does.`,
   sluice topology rollback shop --to 3`,
 		Args: cobra.ExactArgs(1),
 	}
-	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
+	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
 	to := cmd.Flags().Int("to", 0, "version to redeploy (default: the previous one)")
 	wait := withRolloutWait(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {

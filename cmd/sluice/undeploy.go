@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/inspect"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -21,7 +22,7 @@ close. Events left in a durable channel stay on disk.`,
   sluice undeploy shop --server /var/lib/sluice -o json`,
 		Args: cobra.ExactArgs(1),
 	}
-	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
+	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := client()
 		if err != nil {

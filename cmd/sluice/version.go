@@ -1,17 +1,26 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
+	"regexp"
 	"runtime"
 	"runtime/debug"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 )
 
-// version is what the next release will be called; -ldflags may say otherwise.
-var version = "0.1.0-dev"
+// devVersion is that of a build before the first tag, or without Git's history.
+const devVersion = "0.1.0-dev"
+
+// Set with -ldflags "-X main.version=... -X main.commit=...". They override what Go has recorded.
+var version, commit string
+
+// pseudoVersion ends the version that Go gives to a commit without a tag.
+var pseudoVersion = regexp.MustCompile(`[-.]\d{14}-([0-9a-f]{12})$`)
 
 // build tells the binary apart from others.
 type build struct {
@@ -27,10 +36,21 @@ func (b build) String() string {
 }
 
 func thisBuild() build {
-	b := build{Version: version, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
 	info, ok := debug.ReadBuildInfo()
 	if !ok {
-		return b
+		info = &debug.BuildInfo{}
+	}
+	return describeBuild(info, version, commit)
+}
+
+func describeBuild(info *debug.BuildInfo, version, commit string) build {
+	b := build{Version: devVersion, Go: runtime.Version(), Platform: runtime.GOOS + "/" + runtime.GOARCH}
+	module := strings.TrimSuffix(info.Main.Version, "+dirty")
+	if number, ok := strings.CutPrefix(module, "v"); ok && !strings.HasPrefix(number, "0.0.0-") {
+		b.Version = number
+	}
+	if m := pseudoVersion.FindStringSubmatch(module); m != nil { // all that go install MODULE@COMMIT records
+		b.Revision = m[1]
 	}
 	for _, s := range info.Settings {
 		switch s.Key {
@@ -40,6 +60,7 @@ func thisBuild() build {
 			b.Modified = s.Value == "true"
 		}
 	}
+	b.Version, b.Revision = cmp.Or(version, b.Version), cmp.Or(commit, b.Revision)
 	return b
 }
 

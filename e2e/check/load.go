@@ -157,7 +157,7 @@ const askEvery = 200 * time.Millisecond
 func (l *Load) watchEnds(ctx context.Context) []Violation {
 	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(l.w.Seeds...), kgo.ClientID("check-ends")}, l.w.Options...)...)
 	if err != nil {
-		return []Violation{{"C6", fmt.Sprintf("nobody asks for the ends: %v", err)}}
+		return []Violation{{Rule: "C6", What: fmt.Sprintf("nobody asks for the ends: %v", err)}}
 	}
 	defer client.Close()
 	for {
@@ -170,7 +170,7 @@ func (l *Load) watchEnds(ctx context.Context) []Violation {
 		told, _ := kadm.NewClient(client).ListEndOffsets(ctx, l.w.Topic) // to refuse is allowed
 		for partition, end := range acked {
 			if o, ok := told.Lookup(l.w.Topic, partition); ok && o.Err == nil && o.Offset < end {
-				return []Violation{{"C6", fmt.Sprintf("partition %d is said to end at %d, after %d was acknowledged", partition, o.Offset, end-1)}}
+				return []Violation{{Rule: "C6", What: fmt.Sprintf("partition %d is said to end at %d, after %d was acknowledged", partition, o.Offset, end-1)}}
 			}
 		}
 	}

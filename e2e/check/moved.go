@@ -13,17 +13,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 )
 
-// Moved is an offset that a transaction commits for a group of its writer's own, as
-// if it had consumed records: it moves with the transaction, or not at all.
-type Moved struct {
-	Partition int32
-	Offset    int64
-	// Seen is what the group had when the transaction had ended, where Looked; -1:
-	// nothing.
-	Seen   int64
-	Looked bool
-}
-
 func (s *scribe) id() string    { return fmt.Sprintf("check-%s-%d", s.w.Topic, s.n) }
 func (s *scribe) group() string { return s.id() }
 

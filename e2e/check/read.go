@@ -4,12 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/internal/checker"
 )
 
 // Settle waits until no transaction is under way any more: each partition is
@@ -166,7 +167,7 @@ func readAll(ctx context.Context, w Workload, reads Reads, level kgo.IsolationLe
 			for _, r := range f.Records {
 				list := into(p)
 				if !committed || !r.Attrs.IsControl() {
-					*list = append(*list, entryOf(r))
+					*list = append(*list, checker.EntryOf(r))
 				}
 				if r.Offset == end(p)-1 {
 					left--
@@ -175,14 +176,4 @@ func readAll(ctx context.Context, w Workload, reads Reads, level kgo.IsolationLe
 		})
 	}
 	return nil
-}
-
-func entryOf(r *kgo.Record) Entry {
-	e := Entry{Offset: r.Offset, Control: r.Attrs.IsControl(), Sum: crc32.Checksum(r.Value, castagnoli)}
-	if !e.Control {
-		var err error
-		e.Stamp, err = ParseStamp(r.Value)
-		e.Bad = err != nil
-	}
-	return e
 }

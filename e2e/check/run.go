@@ -1,3 +1,9 @@
+// Package check finds out whether a Kafka broker keeps its promises about
+// transactions while things are done to it. Run writes stamped records in
+// transactions, some of them aborted, and notes what the broker said of each;
+// Read reads the topic, once with everything in it and once as read_committed;
+// checker.Judge compares. It knows any broker only by its protocol, so what it says of
+// one can be held against what it says of another.
 package check
 
 import (
@@ -11,6 +17,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/internal/checker"
 )
 
 // Workload says what Run does.
@@ -193,14 +201,14 @@ func follow(ctx context.Context, w Workload, level kgo.IsolationLevel) (found []
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{w.Topic: from}), kgo.FetchMaxWait(500 * time.Millisecond),
 	}, w.Options...)...)
 	if err != nil {
-		return []Violation{{"C6", fmt.Sprintf("the reader did not start: %v", err)}}
+		return []Violation{{Rule: "C6", What: fmt.Sprintf("the reader did not start: %v", err)}}
 	}
 	defer client.Close()
 	type marks struct{ next, high, stable int64 }
 	last := make([]marks, w.Partitions)
 	back := func(p int32, what string, from, to int64) {
-		if len(found) < examplesMax {
-			found = append(found, Violation{"C6", fmt.Sprintf("partition %d: %s went back from %d to %d", p, what, from, to)})
+		if len(found) < checker.ExamplesMax {
+			found = append(found, Violation{Rule: "C6", What: fmt.Sprintf("partition %d: %s went back from %d to %d", p, what, from, to)})
 		}
 	}
 	for ctx.Err() == nil {

@@ -1,4 +1,4 @@
-// Makes docs/console.png, the README's picture, from the tests' cluster with a few more flows.
+// Makes docs/images/console.png, the README's picture, from the tests' cluster with a few more flows.
 import fs from 'node:fs';
 import path from 'node:path';
 import { loaded } from './browser.js';
@@ -42,6 +42,6 @@ setInterval(() => {
 const page = await open('#/flow', { width: 1280, height: 500 });
 await loaded(page);
 await page.waitForTimeout(40_000); // for the curves
-await page.screenshot({ path: path.join(root, 'docs/console.png'), fullPage: true });
+await page.screenshot({ path: path.join(root, 'docs/images/console.png'), fullPage: true });
 await page.context().browser().close();
 process.exit();

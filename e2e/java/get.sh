@@ -3,7 +3,7 @@
 # is installed. The versions are those of pom.xml.
 #
 #   e2e/java/get.sh DIR
-#   SLUICE_JAVA=DIR go test ./e2e -run Java
+#   SLUICE_JAVA=DIR go test ./e2e/... -run Java
 #
 # With SLUICE_NODES=3 they run against three nodes. It needs mvn; the tests need a
 # JDK (java and javac) of 17 or later.

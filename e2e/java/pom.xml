@@ -1,5 +1,5 @@
 <!-- Kafka's own clients and tools, one client of long ago, and Flume: get.sh says how.
-     The versions stand here only; a test holds docs/kafka-clients.md to them. -->
+     The versions stand here only; a test holds docs/kafka/clients.md to them. -->
 <project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
   <groupId>clients</groupId>

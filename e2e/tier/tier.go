@@ -22,6 +22,14 @@ func Long(t testing.TB) {
 	}
 }
 
+// Slow is Long for a test that the race detector of .ci/full runs as well.
+func Slow(t testing.TB) {
+	t.Helper()
+	if os.Getenv("SLUICE_RACE") == "" {
+		Long(t)
+	}
+}
+
 func longWanted() bool { return os.Getenv("SLUICE_LONG") == "1" || os.Getenv("SLUICE_FULL") == "1" }
 
 // Full skips a test for which only .ci/full has time.

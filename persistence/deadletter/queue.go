@@ -10,8 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/persistence/encryption"
-	"github.com/sluicehq/sluice/persistence/segment"
 )
 
 // Limit bounds a queue. The zero Limit does not.
@@ -178,7 +178,7 @@ func (q *Queue) Sync() error {
 	dir := q.path
 	for range 3 {
 		dir = filepath.Dir(dir)
-		if err := segment.SyncDir(nil, dir); err != nil {
+		if err := durable.SyncDir(dir); err != nil {
 			return fmt.Errorf("sync the directory of %s: %w", q.path, err)
 		}
 	}

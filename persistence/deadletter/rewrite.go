@@ -11,7 +11,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/sluicehq/sluice/persistence/segment"
+	"github.com/sluicehq/sluice/internal/durable"
 )
 
 // TempSuffix ends the name of a queue's next file while a Rewrite writes it.
@@ -132,7 +132,7 @@ func (r *Rewrite) commit(ctx context.Context, next *os.File) error {
 	q.torn = q.torn && info.Size() > head
 	q.known, q.letters, q.generation, q.durable = info, q.letters-r.headLetters+letters, rand.Uint32(), false
 	r.head, r.headLetters, r.generation = head, letters, q.generation
-	return segment.SyncDir(nil, dir)
+	return durable.SyncDir(dir)
 }
 
 // writeHead writes what stays of the snapshot.

@@ -150,9 +150,26 @@ func TestAKeyFileIsPrivateNeverOverwrittenAndLosesNoConcurrentRotation(t *testin
 	if _, err := ReadKeyFile(path + ".fifo"); !errors.Is(err, ErrKey) || !strings.Contains(err.Error(), "not a regular file") {
 		t.Errorf("a FIFO: got %v", err)
 	}
-	check(t, os.Chmod(path, 0o640))
-	if _, err := ReadKeyFile(path); !errors.Is(err, ErrKey) || !strings.Contains(err.Error(), "chmod 600") {
-		t.Errorf("mode 640: got %v", err)
+	for _, mode := range []os.FileMode{0o644, 0o660} {
+		check(t, os.Chmod(path, mode))
+		if _, err := ReadKeyFile(path); !errors.Is(err, ErrKey) || !strings.Contains(err.Error(), "chmod 600") {
+			t.Errorf("mode %o: got %v", mode, err)
+		}
+	}
+}
+
+func TestAKeyFileMayBeReadableByTheNodesGroup(t *testing.T) {
+	path := filepath.Join(t.TempDir(), "keys")
+	check(t, os.WriteFile(path, []byte("key a AAAAAAAAAAAAAAAAAAAAAA==\nactive a\n"), 0o600))
+	check(t, errors.Join(os.Chown(path, -1, os.Getegid()), os.Chmod(path, 0o440)))
+	check(t, EditKeyFile(path, func(*Keyring) error { return nil }))
+	if info, err := os.Stat(path); err != nil || info.Mode() != 0o440 {
+		t.Errorf("after a rotation the group cannot read the file: %v, %v", info, err)
+	}
+	if os.Chown(path, -1, 54321) == nil { // only root can
+		if _, err := ReadKeyFile(path); !errors.Is(err, ErrKey) {
+			t.Errorf("readable by another group: got %v", err)
+		}
 	}
 }
 

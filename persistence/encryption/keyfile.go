@@ -11,7 +11,9 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/sluicehq/sluice/topologies/textfile"
+	"github.com/sluicehq/sluice/internal/durable"
+	"github.com/sluicehq/sluice/internal/keyfile"
+	"github.com/sluicehq/sluice/internal/textfile"
 )
 
 const (
@@ -19,7 +21,7 @@ const (
 	keyFileHead     = "# Keys for sluice's encryption at rest. Keep a copy: without them the data cannot be read.\n"
 )
 
-// ReadKeyFile reads a key file, and refuses one that other users can read or write. Its
+// ReadKeyFile reads a key file, and refuses one that is open to more than the node's group. Its
 // errors match ErrKey and quote nothing of the file.
 func ReadKeyFile(path string) (*Keyring, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0) // a FIFO would block
@@ -35,10 +37,12 @@ func ReadKeyFile(path string) (*Keyring, error) {
 		return nil, KeyErrorf("encryption key file: %w", err)
 	case !info.Mode().IsRegular():
 		return nil, KeyErrorf("the encryption key file %s is not a regular file; a node reads it again to follow rotations", path)
-	case info.Mode().Perm()&0o077 != 0:
-		return nil, KeyErrorf("other users can access the encryption key file %s (mode %04o): run chmod 600 %[1]s", path, info.Mode().Perm())
 	case info.Size() > maxKeyFileBytes:
 		return nil, KeyErrorf("%s is not a key file: it has more than %d bytes", path, maxKeyFileBytes)
+	default:
+		if err := keyfile.CheckPrivate(path, info); err != nil {
+			return nil, KeyErrorf("encryption key file: %w", err)
+		}
 	}
 	text, err := io.ReadAll(io.LimitReader(f, maxKeyFileBytes))
 	if err != nil {
@@ -90,7 +94,7 @@ func CreateKeyFile(path string, r *Keyring) error {
 		if _, err := os.Lstat(path); err == nil {
 			return KeyErrorf("%s exists, and a key file is never overwritten; to add a key to it, run sluice encryption rotate", path)
 		}
-		return replaceFile(path, r.marshal(), nil)
+		return replaceFile(path, r.marshal())
 	})
 }
 
@@ -104,19 +108,14 @@ func EditKeyFile(path string, edit func(*Keyring) error) error {
 		if err != nil {
 			return err
 		}
-		info, err := os.Stat(path)
-		if err != nil {
-			return err
-		}
 		if err := edit(r); err != nil {
 			return err
 		}
-		owner, _ := info.Sys().(*syscall.Stat_t)
-		return replaceFile(path, r.marshal(), owner)
+		return replaceFile(path, r.marshal())
 	})
 }
 
-// inLockedDir runs change and then syncs the directory of path. Without the lock one of
+// inLockedDir runs change under a lock on the directory of path. Without it one of
 // two concurrent rotations would lose a key that a node may already use.
 func inLockedDir(path string, change func() error) error {
 	dir, err := os.Open(filepath.Dir(path))
@@ -127,26 +126,15 @@ func inLockedDir(path string, change func() error) error {
 	if err := syscall.Flock(int(dir.Fd()), syscall.LOCK_EX); err != nil {
 		return fmt.Errorf("lock %s: %w", dir.Name(), err)
 	}
-	if err := change(); err != nil {
-		return err
-	}
-	return dir.Sync()
+	return change()
 }
 
 // replaceFile keeps the owner, so that a node can still read a file that root has edited.
-func replaceFile(path string, content []byte, owner *syscall.Stat_t) error {
+func replaceFile(path string, content []byte) error {
 	temp := filepath.Join(filepath.Dir(path), "."+filepath.Base(path)+".new")
-	_ = os.Remove(temp) // left by a crash
-	f, err := os.OpenFile(temp, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
+	file := durable.File{Path: path, Temp: temp, KeepOwner: true}
+	if info, err := os.Stat(path); err == nil {
+		file.Mode = info.Mode().Perm() // the node may read it through its group
 	}
-	defer func() { _ = os.Remove(temp) }() // gone after the rename
-	if _, err = f.Write(content); err == nil && owner != nil && int(owner.Uid) != os.Geteuid() {
-		err = f.Chown(int(owner.Uid), int(owner.Gid))
-	}
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	return os.Rename(temp, path)
+	return file.Replace(content)
 }

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 
-	"github.com/sluicehq/sluice/persistence/binread"
+	"github.com/sluicehq/sluice/internal/binread"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

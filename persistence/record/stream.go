@@ -12,7 +12,7 @@ import (
 	"github.com/klauspost/compress/zstd"
 	"github.com/pierrec/lz4/v4"
 
-	"github.com/sluicehq/sluice/persistence/membudget"
+	"github.com/sluicehq/sluice/internal/membudget"
 )
 
 // decompression is process-wide, like the buffer pools: batches are opened by

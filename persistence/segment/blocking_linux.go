@@ -15,7 +15,7 @@ import (
 // system call keeps its processor until a monitor has seen it there twice, and that looks only
 // every 10 ms once it has found nothing for a while. Syncs are shorter, so as many of them as
 // there are cores can keep the connections from reading the next batches. On two cores that
-// cost a synced produce 8 to 15 % (docs/benchmarks.md).
+// cost a synced produce 8 to 15 % (docs/internals/performance.md).
 //
 // Between the two calls of the runtime the stack must not grow.
 //

@@ -22,7 +22,7 @@ func TestEveryRouteDeclaresARoleThatIsEnforced(t *testing.T) {
 			continue
 		case method != http.MethodGet && to.role != httpauth.Admin:
 			t.Errorf("%s needs the role %s, but only a GET may need less than admin", to.pattern, to.role)
-		case path == "/livez" || path == "/readyz":
+		case path == "/livez" || path == "/readyz" || path == "/readyz/broker":
 			continue
 		}
 		w, r := httptest.NewRecorder(), httptest.NewRequest(method, "http://localhost"+path, strings.NewReader("{}"))

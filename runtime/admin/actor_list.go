@@ -46,13 +46,13 @@ type actorView struct {
 	allowChaos bool
 }
 
-func (c *actorCache) get(n Node) *actorView {
+func (c *actorCache) get(n Node, details detailer) *actorView {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if time.Now().Before(c.expires) {
 		return c.view
 	}
-	view := &actorView{root: n.ActorTree()}
+	view := &actorView{root: n.ActorTree(), allowChaos: details.Details().AllowChaos}
 	var rows []actortree.ActorRow
 	view.root.Walk(func(a ActorNode, depth int) {
 		if depth > 0 {
@@ -63,9 +63,6 @@ func (c *actorCache) get(n Node) *actorView {
 		}
 	})
 	view.tree = actortree.New(rows)
-	if n, ok := n.(detailed); ok {
-		view.allowChaos = n.Details().AllowChaos
-	}
 	c.view, c.expires = view, time.Now().Add(max(actorsMinAge, time.Duration(len(rows))*actorsAgeEach))
 	return view
 }
@@ -95,7 +92,7 @@ func (s *Server) actorList(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusBadRequest, fmt.Errorf("path: want at most %d bytes", actorPathMax))
 		return
 	}
-	view := s.actorCache.get(s.o.Node)
+	view := s.actorCache.get(s.o.Node, s.node.details)
 	open := q["open"]
 	if open == nil {
 		open = view.tree.FirstOpen(q.Get("path"))

@@ -12,7 +12,7 @@ type TLSStatus struct {
 
 // TLSStore is the state of a keystore or a truststore.
 type TLSStore struct {
-	Kind string `json:"kind"` // keystore or truststore
+	Kind string `json:"kind"` // keystore, truststore or crl
 	// Expires is when the first of the certificates in use expires.
 	Expires time.Time `json:"expires"`
 	// ReloadError says why the present files are not in use.

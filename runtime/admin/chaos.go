@@ -16,14 +16,6 @@ import (
 // chaosAPI serves a cluster's injected faults.
 type chaosAPI struct{ cluster *faults.Cluster }
 
-// chaosOf returns the faults of a runtime/node. Any other Node allows none.
-func chaosOf(n Node) chaosAPI {
-	if n, ok := n.(interface{ Chaos() *faults.Cluster }); ok {
-		return chaosAPI{n.Chaos()}
-	}
-	return chaosAPI{&faults.Cluster{Local: faults.NewNode(faults.NewRegistry("", slog.Default()), false), Peers: peersOf(n)}}
-}
-
 func (c chaosAPI) routes() []route {
 	return []route{
 		{"GET " + chaosPath, httpauth.Reader, c.status},

@@ -9,6 +9,8 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+
+	"github.com/sluicehq/sluice/internal/trust"
 )
 
 // Credentials are what a Client needs for a secured node.
@@ -29,7 +31,7 @@ func (c *Client) LogIn(with Credentials) {
 	if c.socket {
 		return
 	}
-	base := &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: with.TLS}
+	base := trust.Transport(&http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: with.TLS})
 	c.http.Transport = loginTransport{base: base, authorization: with.Authorization, upgrade: with.TLS != nil && !c.hasScheme, noScheme: !c.hasScheme}
 	// The transport would send the credentials to wherever a redirect points.
 	c.http.CheckRedirect = func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }

@@ -49,6 +49,8 @@ type ClusterStatus struct {
 	Leaderless []string `json:"leaderless"`
 	Behind     []string `json:"behind"`
 	Moves      []Move   `json:"moves"`
+	// CatchingUp are the partitions whose replica on the answering node is not in sync yet.
+	CatchingUp []string `json:"catchingUp,omitempty"`
 	// ThrottleBytesPerSecond is the Throttle of reassignments; 0: none.
 	ThrottleBytesPerSecond int64 `json:"throttleBytesPerSecond,omitempty"`
 }

@@ -52,12 +52,12 @@ const (
 
 // withDeadLetters answers a request with what fn does with the node's dead letters.
 func (s *Server) withDeadLetters(w http.ResponseWriter, fn func(*dlq.Service) (any, error)) {
-	n, ok := s.o.Node.(interface{ DeadLetters() *dlq.Service })
-	if !ok {
+	service := s.node.DeadLetters()
+	if service == nil {
 		conclude(w, nil, fmt.Errorf("%w: this node keeps no dead letters", ErrNotFound))
 		return
 	}
-	v, err := fn(n.DeadLetters())
+	v, err := fn(service)
 	switch {
 	case errors.Is(err, dlq.ErrNotFound):
 		conclude(w, nil, &remoteError{err.Error(), ErrNotFound})

@@ -20,16 +20,6 @@ var ErrNodeUnreachable = peerhttp.ErrUnreachable
 // relayTimeout is how long a client may take for each piece of an answer.
 const relayTimeout = 30 * time.Second
 
-// peersOf returns the network of a runtime/node. Any other Node is a cluster of one.
-func peersOf(n Node) *peerhttp.Network {
-	if n, ok := n.(interface{ Peers() *peerhttp.Network }); ok {
-		return n.Peers()
-	}
-	return peerhttp.New(peerhttp.Options{Members: func() []peerhttp.Member {
-		return []peerhttp.Member{{Name: n.Status().Node, Self: true, Up: true}}
-	}})
-}
-
 // forwarding is the audit log's detail on the node that passed a request on.
 type forwarding struct {
 	To string `json:"forwardedTo"`

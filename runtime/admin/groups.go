@@ -64,19 +64,11 @@ func kafkaChange[B any](s *Server, apply func(context.Context, *kgo.Client, B) e
 	}
 }
 
-// brokerOf returns nil while n has no broker.
-func brokerOf(n Node) *broker.Broker {
-	if n, ok := n.(interface{ Broker() *broker.Broker }); ok {
-		return n.Broker()
-	}
-	return nil
-}
-
 // recordLag fills h with the lag of the groups that n coordinates, until ctx ends.
-func recordLag(ctx context.Context, h *groups.History, n Node) {
+func recordLag(ctx context.Context, h *groups.History, n brokerHost) {
 	var sampler broker.LagSampler
 	h.Run(ctx, func(ctx context.Context) []broker.GroupLag {
-		if b := brokerOf(n); b != nil {
+		if b := n.Broker(); b != nil {
 			return sampler.Sample(ctx, b)
 		}
 		return nil
@@ -101,7 +93,7 @@ func (a groupAPI) describe(w http.ResponseWriter, r *http.Request, q groups.Deta
 		return
 	}
 	defer client.Close()
-	b := brokerOf(a.o.Node)
+	b := a.node.Broker()
 	if b == nil {
 		conclude(w, nil, ErrStarting)
 		return

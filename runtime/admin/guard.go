@@ -113,7 +113,7 @@ func (s *Server) hostAllowed(hostport string) bool {
 // so the rest of the API needs an exact match.
 func (s *Server) probeAllowed(r *http.Request) bool {
 	short, _, _ := strings.Cut(r.Host, ".")
-	return s.mayBePublic() && r.Method == http.MethodGet && slices.Contains([]string{"/metrics", "/livez", "/readyz"}, r.URL.Path) &&
+	return s.mayBePublic() && r.Method == http.MethodGet && slices.Contains([]string{"/metrics", "/livez", "/readyz", "/readyz/broker"}, r.URL.Path) &&
 		slices.ContainsFunc(s.o.Hosts, func(h string) bool { return strings.EqualFold(h, short) })
 }
 

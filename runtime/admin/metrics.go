@@ -55,7 +55,7 @@ var (
 
 	buildInfo = desc("sluice_build_info", "Always 1; the labels hold the version.", "version", "goversion")
 	up        = desc("sluice_ready", "1 when the node is ready: every deployed component runs.", "node")
-	insecure  = desc("sluice_insecure", "1 when the node was started with --insecure-public.", "node")
+	insecure  = desc("sluice_insecure", "1 when the node was started with --insecure-public, or KAFKA_* variables declare a public listener without protection.", "node")
 	writable  = desc("sluice_store_writable", "0 when the store refuses writes.", "node")
 	encrypted = desc("sluice_store_encrypted", "1 when the data directory is encrypted.", "node")
 	freeBytes = desc("sluice_store_free_bytes", "Free space on the data volume.", "node")
@@ -106,7 +106,7 @@ var (
 	kafkaClients = desc("sluice_kafka_connections", "Open Kafka client connections.", "node")
 	kafkaTimes   = desc("sluice_kafka_request_duration_seconds", "Time from reading a request to writing its response, long polls included.", "node", "api")
 
-	tlsExpiry   = desc("sluice_tls_certificate_expiry_timestamp_seconds", "Unix time at which the first certificate of a keystore or truststore expires.", "node", "listener", "store")
+	tlsExpiry   = desc("sluice_tls_certificate_expiry_timestamp_seconds", "Unix time at which the first certificate of a keystore or truststore expires, or a revocation list (crl) is due.", "node", "listener", "store")
 	tlsReloaded = desc("sluice_tls_reload_success", "0 when a store's files have changed and cannot be used; the previous certificates stay in use.", "node", "listener", "store")
 	tlsFailures = desc("sluice_tls_handshake_failures_total", "Failed TLS handshakes of Kafka clients, by reason.", "node", "listener", "reason")
 

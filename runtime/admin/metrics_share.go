@@ -4,7 +4,7 @@ import "github.com/sluicehq/sluice/actors/share"
 
 var (
 	shareArchived = desc("sluice_share_archived_records_total",
-		"Records that a [share group](../share-groups.md) has archived, by reason: `delivery_limit`, `rejected` or `unreadable`. Reported by the partitions' leaders.",
+		"Records that a [share group](../kafka/share-groups.md) has archived, by reason: `delivery_limit`, `rejected` or `unreadable`. Reported by the partitions' leaders.",
 		"node", "group", "topic", "reason")
 	shareLetters        = desc("sluice_share_dead_letters_total", "Records of the topic that have been written to the share group's dead-letter topic.", "node", "group", "topic")
 	shareLettersPending = desc("sluice_share_dead_letters_pending", "Records of the topic that wait for their dead letter to be written.", "node", "group", "topic")

@@ -298,7 +298,7 @@ func (s Status) Reasons() []Reason {
 		out = append(out, Reason{Part: "store", State: agent.Failed, Reason: s.Store.Reason, Blocks: true})
 	}
 	if s.Insecure {
-		out = append(out, Reason{Part: "node", State: agent.Running, Reason: "started with --insecure-public: listeners without authentication may be open to other machines"})
+		out = append(out, Reason{Part: "node", State: agent.Running, Reason: "started with --insecure-public or KAFKA_* variables: listeners without authentication may be open to other machines"})
 	}
 	if s.Audit != nil && s.Audit.Failure != "" {
 		out = append(out, Reason{Part: "node", State: agent.Running, Reason: "cannot write the audit log: " + s.Audit.Failure})

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/agent"
-	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/runtime/admin/internal/clusterstate"
 	"github.com/sluicehq/sluice/runtime/admin/internal/paging"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
@@ -49,24 +48,13 @@ type NodeDetails struct {
 	OwnCluster func(servers string) bool
 }
 
-// detailed is a runtime/node. Of any other Node the overview shows only the Status.
-type detailed interface {
-	BriefStatus() Status
-	Details() NodeDetails
-	Broker() *broker.Broker
-}
-
 func newCollector(s *Server) *clusterstate.Collector {
-	o := clusterstate.Options{Peers: s.peers, Broker: func() *broker.Broker { return nil }}
-	o.Local = func() clusterstate.Local { return localState(s.snapshot(), NodeDetails{}) }
-	if n, ok := s.o.Node.(detailed); ok {
-		o.Broker, o.Local = n.Broker, func() clusterstate.Local {
-			status := n.BriefStatus()
-			status.Deployed = s.o.Deployments.List()
-			return localState(status, n.Details())
-		}
-	}
-	return clusterstate.NewCollector(o)
+	n := s.node.details
+	return clusterstate.NewCollector(clusterstate.Options{Peers: s.peers, Broker: n.Broker, Local: func() clusterstate.Local {
+		status := n.BriefStatus()
+		status.Deployed = s.o.Deployments.List()
+		return localState(status, n.Details())
+	}})
 }
 
 // failingActorsMax bounds the broker's actors that are reported one by one.

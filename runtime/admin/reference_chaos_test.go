@@ -29,7 +29,7 @@ const chaosRefused = "403 a node was started without `--allow-chaos`"
 
 var _ = describe(map[string]routeDoc{
 	"GET /api/v1/chaos": {
-		summary:  "The [injected faults](../chaos.md) that are in effect in the cluster. It works across a partition that is one of them.",
+		summary:  "The [injected faults](../operate/chaos.md) that are in effect in the cluster. It works across a partition that is one of them.",
 		response: chaos.Status{},
 	},
 	"POST /api/v1/chaos/inject": {

@@ -15,7 +15,7 @@ var _ = describe(map[string]routeDoc{
 		summary: "The files of the topologies that this node runs, secrets masked.", response: []deploy.Definition{},
 	},
 	"GET /api/v1/debug/log": {
-		summary:  "The last 1 MiB of the node's log, without events. See [debug bundles](../monitoring.md#debug-bundles).",
+		summary:  "The last 1 MiB of the node's log, without events. See [debug bundles](../operate/monitoring.md#debug-bundles).",
 		response: diagnostics.RecentLog{}, errors: diagnosticsErrors,
 	},
 })

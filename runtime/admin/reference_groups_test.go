@@ -9,7 +9,7 @@ const (
 	groupsPaging      = "`offset`: how many to skip; `limit`: 50 by default, 1,000 at most"
 	groupsResetErrors = "403 the caller's ACLs do not allow it; 404 no such group or topic; 422 the group has members or is a share group"
 	accessErrors      = "403 the caller's ACLs do not allow it; 404 the node has no broker"
-	accessUserErrors  = "403 the caller's ACLs, or the [rule for users with a role](../admin-access.md#passwords-of-users-with-a-role), do not allow it; 404 the node has no broker"
+	accessUserErrors  = "403 the caller's ACLs, or the [rule for users with a role](../secure/admin-access.md#passwords-of-users-with-a-role), do not allow it; 404 the node has no broker"
 )
 
 var _ = func() bool {
@@ -80,7 +80,7 @@ var _ = describe(map[string]routeDoc{
 		request: ACL{}, response: struct{}{}, errors: accessErrors + "; 422 no such ACL, or the node has no authorizer",
 	},
 	access.AuditRoute: {
-		summary: "Lines of the node's [audit log](../audit.md), newest first. One request searches 16 MiB at most, so a page may be short or empty and still have `next`.",
+		summary: "Lines of the node's [audit log](../secure/audit.md), newest first. One request searches 16 MiB at most, so a page may be short or empty and still have `next`.",
 		query: "`q`: a part of any text of a line; `type`: login, denial, change, gap, or failed for all that is not ok; " +
 			"`reads`: true to include the reads of the log itself; `cursor`: the previous page's next; `limit`: 50 by default, 1,000 at most",
 		response: access.AuditPage{}, errors: "400 the cursor's file has been rotated out",

@@ -22,9 +22,13 @@ const (
 var routeDocs = map[string]routeDoc{
 	"GET /livez": {summary: "Liveness probe: answers while the process runs.", response: "`ok` as text"},
 	"GET /readyz": {
-		summary:  "Readiness probe: whether the node serves and everything deployed runs. See [readiness](../readiness.md).",
+		summary:  "Readiness probe: whether the node serves and everything deployed runs. See [readiness](../pipelines/readiness.md).",
 		query:    "`verbose`: answer with the JSON below; without it the answer is one line of text",
 		response: Readiness{}, errors: "503 not ready, with the same kind of body",
+	},
+	"GET /readyz/broker": {
+		summary:  "Readiness probe for rolling restarts: whether the node serves Kafka clients, and its replicas have caught up since it started. Agents and a full disk do not count.",
+		response: "`ok` as text", errors: "503 not ready; a reader is told why",
 	},
 	"GET /metrics":           {summary: "The node's [metrics](metrics.md).", response: "Prometheus text format"},
 	"GET /api/v1/status":     {summary: "A snapshot of the node: store, topologies, agents with their counters, and topics.", response: Status{}},
@@ -78,7 +82,7 @@ var routeDocs = map[string]routeDoc{
 		request: named{}, response: struct{}{}, errors: chaosErrors,
 	},
 	"GET /api/v1/acl/check": {
-		summary:  "How this node would decide a Kafka request, and by which [ACL](../acls.md).",
+		summary:  "How this node would decide a Kafka request, and by which [ACL](../secure/acls.md).",
 		query:    "`principal`, `host`, `operation` (`READ`), `type` (`TOPIC`) and `name`",
 		response: ACLDecision{}, errors: "400 a parameter is missing or unknown; 503 the node is starting",
 	},
@@ -96,7 +100,7 @@ var routeDocs = map[string]routeDoc{
 		summary: "Changes the replication factor of a topic.", request: ScaleReplicas{}, response: struct{}{}, errors: changeErrors,
 	},
 	"GET /api/v1/backup": {
-		summary:  "Streams a [backup](../backup.md). A failure after the first byte is recorded in the stream. A client that stalls for a minute is cut off.",
+		summary:  "Streams a [backup](../operate/backup.md). A failure after the first byte is recorded in the stream. A client that stalls for a minute is cut off.",
 		response: "`application/octet-stream`", errors: "403 the request did not come over the Unix socket",
 	},
 	"GET /debug/pprof/": {

@@ -35,7 +35,7 @@ var _ = describe(map[string]routeDoc{
 		summary: "The sources, channels and sinks that can be tapped: of all nodes, or of the one that `node` names.", response: TapComponents{},
 	},
 	"POST /api/v1/tap/open": {
-		summary: "Opens a [tap](../live.md#tap) on a component of this node. It ends 15 s after its last poll began.",
+		summary: "Opens a [tap](../operate/live.md#tap) on a component of this node. It ends 15 s after its last poll began.",
 		request: tap.Request{}, response: tap.Opened{},
 		errors: "400 the filter, side, rate or limit is invalid, or the name is ambiguous; 404 no such component; 429 the node has 8 open taps",
 	},

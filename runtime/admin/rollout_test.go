@@ -54,3 +54,11 @@ func TestARolloutIsConfirmedOnlyWhenItsComponentsRunOnTheirNodes(t *testing.T) {
 		t.Errorf("the topology lists %q as not running, want its source", got)
 	}
 }
+
+func TestATopologyThatIsDownIsTheReasonWhyANodeIsNotReady(t *testing.T) {
+	st := Status{Store: StoreStatus{Writable: true}, Deployed: []Deployed{{Name: "a", Down: true, ReloadError: "commands are not allowed"}}}
+	reasons := st.Reasons()
+	if st.Ready() || len(reasons) != 1 || reasons[0].Part != "topology/a" || !strings.Contains(reasons[0].Reason, "commands are not allowed") {
+		t.Errorf("got ready %v, %+v; want it not ready because of topology/a", st.Ready(), reasons)
+	}
+}

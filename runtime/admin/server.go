@@ -32,6 +32,7 @@ const SocketName = "admin.sock"
 
 // Options are what a Server needs.
 type Options struct {
+	// Node is what the server shows. Some routes need a FullNode.
 	Node Node
 	// Deployments are the definitions that run on Node.
 	Deployments *Deployments
@@ -59,6 +60,7 @@ type Options struct {
 // Server answers the admin API.
 type Server struct {
 	o       Options
+	node    nodeParts
 	handler http.Handler
 	peers   *peerhttp.Network
 	chaos   chaosAPI
@@ -82,11 +84,12 @@ func New(o Options) *Server {
 		o.Access = &httpauth.Guard{}
 	}
 	s := &Server{o: o, addrs: map[string]string{}}
-	s.peers, s.chaos = peersOf(o.Node), chaosOf(o.Node)
+	s.node = partsOf(o.Node, s.snapshot)
+	s.peers, s.chaos = s.node.Peers(), chaosAPI{s.node.Chaos()}
 	s.state = newCollector(s)
 	s.closing, s.beginClose = context.WithCancel(context.Background())
 	if o.Kafka != nil {
-		task.Keep(s.closing.Done(), task.Logged(o.Log, "lag history"), func() { recordLag(s.closing, &s.lags, o.Node) })
+		task.Keep(s.closing.Done(), task.Logged(o.Log, "lag history"), func() { recordLag(s.closing, &s.lags, s.node) })
 	}
 	s.handler = s.guard(s.routes())
 	s.peers.Serve(forPeers(s.handler, s.state), cmp.Or(o.Log, slog.Default()))

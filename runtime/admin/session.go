@@ -27,10 +27,7 @@ func (s *Server) session(w http.ResponseWriter, _ *http.Request) {
 	out := session{Principal: string(caller.Principal), Role: caller.Role.String(), PasswordLogin: guard.Password != nil, TokenLogin: guard.Token != nil}
 	if caller.Role >= httpauth.Reader {
 		status := s.o.Node.Status()
-		out.Node, out.Version = status.Node, status.Version
-		if n, ok := s.o.Node.(interface{ AllowsChaos() bool }); ok {
-			out.AllowChaos = n.AllowsChaos()
-		}
+		out.Node, out.Version, out.AllowChaos = status.Node, status.Version, s.node.AllowsChaos()
 	}
 	answer(w, http.StatusOK, out)
 }
@@ -83,6 +80,9 @@ func (s *Server) deny(w http.ResponseWriter, r *http.Request, refused *httpauth.
 		if r.Header.Get("X-Requested-With") != "" {
 			w.Header().Set("Www-Authenticate", `Session realm="sluice"`)
 		}
+	}
+	if refused.Status == http.StatusServiceUnavailable {
+		kind = ErrStarting
 	}
 	refuse(w, refused.Status, &remoteError{refused.Error(), kind})
 }

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 )
 
@@ -11,20 +10,12 @@ type Throttle struct {
 	BytesPerSecond int64 `json:"bytesPerSecond"` // 0: no limit
 }
 
-type throttler interface {
-	Throttle(context.Context, Throttle) error
-}
-
 func (s *Server) clusterThrottle(w http.ResponseWriter, r *http.Request) {
 	var t Throttle
 	if !read(w, r, &t) {
 		return
 	}
-	err := fmt.Errorf("%w: this node cannot throttle reassignments", ErrNotFound)
-	if n, ok := s.o.Node.(throttler); ok {
-		err = n.Throttle(r.Context(), t)
-	}
-	conclude(w, struct{}{}, err)
+	conclude(w, struct{}{}, s.node.Throttle(r.Context(), t))
 }
 
 // Throttle sets the rate of all reassignments, also of those under way.

@@ -1,5 +1,5 @@
 // Package backup copies a node's data directory into one checksummed stream, and restores a
-// directory from it. docs/backup.md describes the commands and the format.
+// directory from it. docs/operate/backup.md describes the commands, persistence/FORMAT.md the format.
 package backup
 
 import (

@@ -14,9 +14,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
-	"github.com/sluicehq/sluice/persistence/segment"
 )
 
 // OpenStopped returns the backup of a data directory whose node is not running. It opens
@@ -156,5 +156,5 @@ func Save(ctx context.Context, path, dir string, from io.Reader, progress Progre
 			return Summary{}, err
 		}
 	}
-	return s, segment.SyncDir(nil, filepath.Dir(path))
+	return s, durable.SyncDir(filepath.Dir(path))
 }

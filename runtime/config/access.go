@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// HTTPAccess says who may use the admin API over TCP. See docs/admin-access.md.
+// HTTPAccess says who may use the admin API over TCP. See docs/secure/admin-access.md.
 type HTTPAccess struct {
 	// TLS serves HTTPS with the node's certificate.
 	TLS bool
@@ -16,7 +16,7 @@ type HTTPAccess struct {
 	DistrustOwner bool
 }
 
-// Audit says where the audit log goes. See docs/audit.md.
+// Audit says where the audit log goes. See docs/secure/audit.md.
 type Audit struct {
 	// Log is a path, "stderr" or "off". Empty means a file in the data directory if the
 	// node has authentication or an authorizer.

@@ -29,6 +29,8 @@ type Cluster struct {
 	// CertFile, CertKeyFile and CAFile are for TLS between nodes, both sides with
 	// a certificate; all of them or none.
 	CertFile, CertKeyFile, CAFile string
+	// CRLFile has revocation lists for the certificates of other nodes; it may be empty.
+	CRLFile string
 	// LostAfter is how long a node may be away before its replicas are made anew on
 	// others. That of the node which leads the metadata counts.
 	LostAfter time.Duration
@@ -168,7 +170,7 @@ func (n Node) check() error {
 		return fmt.Errorf("node %q: a cluster node needs a broker id: end its name with one, as n1 does, or set broker-id", n.Name)
 	case numbered && n.Kafka.Node > 0 && n.Kafka.Node != number && slices.Contains(c.Bootstrap, n.Name):
 		return fmt.Errorf("node %s is node %d of the cluster by its name in bootstrap, and %d by broker-id", n.Name, number, n.Kafka.Node)
-	case len(c.Bootstrap) == 1 && len(c.Routes) > 0 && c.Bootstrap[0] != n.Name:
+	case len(c.Bootstrap) == 1 && len(c.Routes) > 0 && c.Founders()[0] != n.BrokerID():
 		return fmt.Errorf("bootstrap names only %s: list all initial nodes, or none to join an existing cluster", c.Bootstrap[0])
 	}
 	return nil

@@ -32,8 +32,10 @@ type Node struct {
 	InitialUsers   string   // a file of SCRAM verifiers, see AddInitialUser
 	HTTPAccess     HTTPAccess
 	Audit          Audit
-	// ServerProperties is nil unless Read was given such a file.
+	// ServerProperties is nil unless Read was given such a file, or the variables of Kafka's images.
 	ServerProperties *ServerProperties
+	// InitialPasswords are further initial users, by name.
+	InitialPasswords map[string]string
 
 	// EncryptionKeyFile has the keys that encrypt Dir; "": it is not encrypted.
 	EncryptionKeyFile string
@@ -49,6 +51,8 @@ type Kafka struct {
 	Advertise string // what clients are told, in the form of Listen; "" is Listen
 	Node      int32  // the broker's number; 0: that at the end of the node's name, else 1
 	Rack      string
+	// AllowPublic is InsecurePublic for these listeners only.
+	AllowPublic bool
 	// AutoCreateTopics makes topics when clients first ask for them.
 	AutoCreateTopics  bool
 	NumPartitions     int64 // of topics that do not say
@@ -77,6 +81,7 @@ type setting struct {
 
 var settings = []setting{
 	{"server-properties", "", "an Apache Kafka node's server.properties to take the settings from; flags, the environment and --settings override it", func(*Node, string) error { return nil }},
+	{"kafka-env", "false", "take the settings from KAFKA_* and KAFKA_CFG_* variables, if there are any, as the Kafka images of Apache, Confluent and Bitnami do; the image turns this on", truth(func(*Node) *bool { return new(bool) })},
 	{"node", "n1", "the node's name", text(func(n *Node) *string { return &n.Name })},
 	{"data", "", "the node's data directory", text(func(n *Node) *string { return &n.Dir })},
 	{"http", "", "HOST:PORT of the admin API (port 0: any free one); empty: only the socket in the data directory",
@@ -92,7 +97,7 @@ var settings = []setting{
 		text(func(n *Node) *string { return &n.Kafka.Listen })},
 	{"kafka-advertise", "", "HOST:PORT that Kafka clients are told to connect to, by listener where there are several; empty: where the node listens", advertise},
 	{"cluster", "", "HOST:PORT of the embedded NATS server for other nodes (port 0: any free one); empty: a standalone node", text(func(n *Node) *string { return &n.Cluster.Listen })},
-	{"cluster-advertise", "", "HOST:PORT that other nodes are told to connect to; empty: where the node listens", clusterAdvertise},
+	{"cluster-advertise", "", "HOST:PORT that other nodes are told to connect to (port 0: the one it listens on); empty: where the node listens", clusterAdvertise},
 	{"cluster-lines", "", "replicate over direct connections, which cost less CPU than NATS: a port on the host of --cluster, or any for a free one; empty or off: everything travels over NATS", clusterLines},
 	{"cluster-lost-after", "10m", "how long a node may be down before its replicas are reassigned; set the same on every node", lostAfter},
 	{"routes", "", "where other nodes of the cluster listen: nats://HOST:PORT,nats://HOST:PORT", routes},
@@ -103,6 +108,7 @@ var settings = []setting{
 	{"cluster-cert", "", "file with this node's certificate for TLS between nodes", text(func(n *Node) *string { return &n.Cluster.CertFile })},
 	{"cluster-cert-key", "", "file with the key of that certificate", text(func(n *Node) *string { return &n.Cluster.CertKeyFile })},
 	{"cluster-ca", "", "file with the CA certificates that verify other nodes", text(func(n *Node) *string { return &n.Cluster.CAFile })},
+	{"cluster-crl", "", "file with certificate revocation lists for other nodes; reloaded when it changes", text(func(n *Node) *string { return &n.Cluster.CRLFile })},
 	{"cluster-previous", "", "during the rolling restart that secures a cluster: the node's former --cluster, which stays open without TLS", text(func(n *Node) *string { return &n.Cluster.Previous.Listen })},
 	{"cluster-previous-routes", "", "with cluster-previous: the node's former --routes", previousRoutes},
 	{"cluster-previous-key", "", "with cluster-previous: the node's former --cluster-key, if it had one", text(func(n *Node) *string { return &n.Cluster.Previous.KeyFile })},
@@ -126,6 +132,7 @@ var settings = []setting{
 	{"tls-key", "", "PEM file with the key of that certificate; empty: it is in the same file", tlsKey},
 	{"tls-client-auth", "", "whether clients of TLS listeners present a certificate: none, requested or required; empty: as ssl.client.auth says", tlsClientAuth},
 	{"tls-ca", "", "file with the CA certificates that verify clients", tlsCA},
+	{"tls-crl", "", "file with certificate revocation lists for clients; reloaded when it changes", tlsCRL},
 	{"flush", "always", "fsync policy: always (before each acknowledgement), interval:D (at most D later), or os (interval:1s)", flush},
 	{"store-value-threshold", "16384", "batches above this many bytes are stored in value segments instead of Badger",
 		number(func(n *Node) *int64 { return &n.ValueThreshold })},
@@ -230,6 +237,9 @@ func advertise(n *Node, v string) error {
 func clusterAdvertise(n *Node, v string) error {
 	n.Cluster.Advertise = v
 	if v == "" {
+		return nil
+	}
+	if host, ownPort := strings.CutSuffix(v, ":0"); ownPort && reachable(host+":1") == nil {
 		return nil
 	}
 	return reachable(v)

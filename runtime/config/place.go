@@ -1,7 +1,7 @@
 package config
 
 import (
-	"github.com/sluicehq/sluice/internal/storeplace"
+	"github.com/sluicehq/sluice/runtime/storeplace"
 	"github.com/sluicehq/sluice/topologies"
 )
 

@@ -12,9 +12,9 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/sluicehq/sluice/internal/textfile"
 	"github.com/sluicehq/sluice/runtime/internal/serverprops"
 	"github.com/sluicehq/sluice/topologies"
-	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // Origin says where a setting's value came from.
@@ -62,7 +62,7 @@ func Read(in Input) (Node, []Origin, error) {
 	if err != nil {
 		return Node{}, nil, err
 	}
-	n, origins, err := in.apply(given, kafkas, environ)
+	n, origins, err := in.apply(given, kafkas)
 	if err != nil && kafkas.Report != nil {
 		kafkas.Fail(err, "")
 		err = kafkas.Err()
@@ -71,7 +71,7 @@ func Read(in Input) (Node, []Origin, error) {
 }
 
 // apply sets each setting from the strongest place that has it.
-func (in Input) apply(given map[string][]Origin, kafkas *serverprops.Result, environ map[string]string) (n Node, origins []Origin, err error) {
+func (in Input) apply(given map[string][]Origin, kafkas *serverprops.Result) (n Node, origins []Origin, err error) {
 	for _, s := range settings {
 		o := Origin{s.name, s.standard, "default"}
 		if v, ok := in.Standard[s.name]; ok {
@@ -102,7 +102,10 @@ func (in Input) apply(given map[string][]Origin, kafkas *serverprops.Result, env
 	if err := n.check(); err != nil {
 		return Node{}, nil, err
 	}
-	if err := n.fillJAAS(kafkas.Login, in.Properties, environ); err != nil {
+	if err := n.checkRevocation(kafkas.System); err != nil {
+		return Node{}, nil, err
+	}
+	if err := n.fillJAAS(kafkas); err != nil {
 		return Node{}, nil, err
 	}
 	return n, origins, nil

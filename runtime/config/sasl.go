@@ -32,6 +32,8 @@ type InitialUser struct {
 	Name, Password string
 	Mechanisms     []string // nil: SCRAM-SHA-256 and SCRAM-SHA-512
 	Iterations     int32    // 0: 4096
+	// SaltSeed, if set, decides the salts, so that each node of a cluster can write the same file.
+	SaltSeed string
 }
 
 // AddInitialUser appends a user's SCRAM verifiers, not its password, to the file at path.
@@ -51,5 +53,5 @@ func AddInitialUser(path string, u InitialUser) error {
 	if u.Iterations == 0 {
 		u.Iterations = sasl.MinIterations
 	}
-	return sasl.AddInitialUser(path, u.Name, u.Password, kinds, u.Iterations)
+	return sasl.AddInitialUser(path, u.Name, u.Password, kinds, u.Iterations, u.SaltSeed)
 }

@@ -3,11 +3,11 @@ package config
 import (
 	"cmp"
 	"maps"
+	"strconv"
 
 	"github.com/sluicehq/sluice/runtime/internal/security"
 	"github.com/sluicehq/sluice/runtime/internal/serverprops"
 	"github.com/sluicehq/sluice/topologies/configs"
-	"github.com/sluicehq/sluice/topologies/jaas"
 )
 
 // ServerProperties says what became of each line of the Apache Kafka file that the
@@ -17,18 +17,28 @@ type ServerProperties = serverprops.Report
 // IsServerProperties reports whether the file at path is a Kafka node's, not a topology.
 func IsServerProperties(path string) bool { return serverprops.Recognize(path) }
 
-// readServerProperties translates the file that given names. It returns an empty result,
-// without a report, if there is none.
+// readServerProperties translates the file that given names, and the variables of Kafka's
+// images. It returns a result without a report if there is neither.
 func readServerProperties(in Input, given map[string][]Origin, environ map[string]string) (*serverprops.Result, error) {
 	values := map[string]string{}
 	for name, places := range given {
 		values[name] = places[0].Value
 	}
-	path := cmp.Or(values["server-properties"], in.Standard["server-properties"])
-	if path == "" {
-		return &serverprops.Result{}, nil
+	kafkas := serverprops.Input{
+		Path: cmp.Or(values["server-properties"], in.Standard["server-properties"]), Environ: environ, Given: values, HTTP: in.Standard["http"], Properties: in.Properties,
 	}
-	return serverprops.Read(serverprops.Input{Path: path, Environ: environ, Given: values, HTTP: in.Standard["http"]})
+	kafkas.Variables, _ = strconv.ParseBool(cmp.Or(values["kafka-env"], in.Standard["kafka-env"])) // its own setting reports an error
+	switch data := given["data"]; {
+	case !kafkas.ReadsVariables():
+		if kafkas.Path == "" {
+			return &serverprops.Result{System: serverprops.SystemProperties(environ, in.Properties)}, nil
+		}
+	case len(data) == 1 && data[0].From == Variable("data") && data[0].Value == serverprops.ImageData:
+		// That is the image's choice, not the user's: a volume at one of Kafka's paths comes first.
+		delete(given, "data")
+		delete(values, "data")
+	}
+	return serverprops.Read(kafkas)
 }
 
 // adopt takes what the file says and no setting can. Configs that are set already win.
@@ -39,16 +49,17 @@ func (n *Node) adopt(file *serverprops.Result) {
 	all := maps.Clone(file.Configs)
 	maps.Copy(all, n.Kafka.Configs)
 	n.ServerProperties, n.Kafka.Configs = file.Report, all
+	n.Kafka.AllowPublic, n.InitialPasswords = file.Consent.Clients, file.Users
 	n.Cluster.ControllerOnly, n.Cluster.KeystoreOf, n.Cluster.PasswordOf = file.ControllerOnly, file.Keystore, file.Login.Key()
 }
 
 // fillJAAS takes the entries that SASL listeners lack from Java's login configuration file.
-func (n *Node) fillJAAS(betweenNodes serverprops.Login, defined, environ map[string]string) error {
+func (n *Node) fillJAAS(kafkas *serverprops.Result) error {
 	listeners, err := n.Kafka.Listeners()
 	if err != nil {
 		return err
 	}
-	logins := []serverprops.Login{betweenNodes}
+	logins := []serverprops.Login{kafkas.Login}
 	for _, l := range listeners {
 		if !l.Protocol.SASL() {
 			continue
@@ -58,7 +69,14 @@ func (n *Node) fillJAAS(betweenNodes serverprops.Login, defined, environ map[str
 			logins = append(logins, serverprops.Login{Listener: p.Listener, Mechanism: mechanism})
 		}
 	}
-	system := jaas.FromEnvironment(func(name string) string { return environ[name] })
-	maps.Copy(system, defined)
-	return serverprops.FillJAAS(n.Kafka.Configs, logins, system)
+	return serverprops.FillJAAS(n.Kafka.Configs, logins, kafkas.System)
+}
+
+// ConvertedProperties is one node's file, as ConvertServerProperties has rewritten it.
+type ConvertedProperties = serverprops.Converted
+
+// ConvertServerProperties rewrites the files of all brokers of a Kafka cluster with ZooKeeper,
+// so that they form a sluice cluster.
+func ConvertServerProperties(paths []string) ([]ConvertedProperties, error) {
+	return serverprops.Convert(paths)
 }

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/internal/jaas"
 	"github.com/sluicehq/sluice/runtime/config"
-	"github.com/sluicehq/sluice/topologies/jaas"
 )
 
 type words = map[string]string
@@ -76,7 +76,7 @@ func TestAServerPropertiesBecomesSettings(t *testing.T) {
 		"the others join":     {combined + plain + "node.id=6\ncontroller.quorum.bootstrap.servers=b.example:9093,a.example:9093\nadvertised.listeners=C://b.example:9093", nil, words{"bootstrap": ""}},
 		"unlisted nodes join": {combined + plain + "node.id=6\ncontroller.quorum.bootstrap.servers=a.example:9093", nil, words{"bootstrap": "", "routes": "nats://a.example:9093"}},
 		"a broker":            {onlyB + plain + "controller.quorum.voters=1@a.example:9093", nil, words{"bootstrap": "", "cluster": "d:9093", "routes": "nats://a.example:9093"}},
-		"beside a voter":      {onlyB + plain + "controller.quorum.voters=1@d:9093", nil, words{"cluster": "d:0", "http": "127.0.0.1:0"}},
+		"beside a voter":      {onlyB + plain + "controller.quorum.voters=1@d:9093", nil, words{"cluster": "d:0", "cluster-advertise": "d:0", "http": "127.0.0.1:0"}},
 	} {
 		_, got, err := readProperties(t, c.text, nil, c.flags...)
 		if err != nil {

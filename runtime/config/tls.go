@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/trust"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 )
 
@@ -65,6 +66,17 @@ func tlsCA(n *Node, path string) error {
 		return errors.New("verifies clients' certificates, so it needs --tls-client-auth required or requested")
 	}
 	n.Kafka.set("ssl.truststore.location", path)
+	return nil
+}
+
+func tlsCRL(n *Node, path string) error {
+	if path == "" {
+		return nil
+	}
+	if !n.hasConfig("ssl.client.auth") {
+		return errors.New("revokes clients' certificates, so it needs --tls-client-auth required or requested")
+	}
+	n.Kafka.set(trust.CRLSetting, path)
 	return nil
 }
 

@@ -7,11 +7,13 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/daemon"
 )
 
 func TestAccessRoutesNeedTheRoleAndTheACLAndAreAudited(t *testing.T) {
+	tier.Slow(t)
 	var logPath string
 	n := groupsStart(t, func(o *daemon.Options) { logPath = config.AuditPath(o.Config.Dir) })
 	const rule = `{"type":"CLUSTER","name":"kafka-cluster","pattern":"LITERAL","principal":"User:ops","host":"*","operation":"ALTER","permission":"ALLOW"}`

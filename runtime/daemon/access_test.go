@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/e2e/idp"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/daemon"
@@ -117,6 +118,7 @@ func TestASecuredAgentServesEachCallerByRoleAndAuditsIt(t *testing.T) {
 }
 
 func TestKafkaClientPropertiesLogInByPasswordOrToken(t *testing.T) {
+	tier.Slow(t)
 	ca, key := certstest.NewCA(t), idp.NewKey("k")
 	o := securedAgent(t, ca)
 	for name, value := range map[string]string{

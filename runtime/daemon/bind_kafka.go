@@ -15,7 +15,7 @@ import (
 // authenticates its clients without exposing their passwords.
 func checkKafkaBinds(c config.Node) error {
 	listeners, err := c.Kafka.Listeners()
-	if err != nil || c.InsecurePublic {
+	if err != nil || c.InsecurePublic || c.Kafka.AllowPublic {
 		return err
 	}
 	for _, l := range listeners {

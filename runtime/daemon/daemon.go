@@ -1,6 +1,6 @@
 // Package daemon runs a complete node inside a Go program, as sluice serve does: the
 // store, the broker, the agents, the admin API, watched topology files, and a graceful
-// stop. See docs/embedding.md.
+// stop. See docs/pipelines/embedding.md.
 //
 // After an unclean stop the store is first opened in a child process, because some
 // damage crashes Badger in a way that cannot be recovered from. The child is the
@@ -48,6 +48,8 @@ type Daemon struct {
 	monitor *admin.FlumeMonitor // nil unless flume.monitoring.type needs a port
 	ganglia *ganglia.Reporter   // nil unless it is ganglia
 
+	leaveZooKeeper func()
+
 	// failed ends with the first fatal error as its cause.
 	failed context.Context
 	fail   context.CancelCauseFunc
@@ -64,7 +66,7 @@ type Daemon struct {
 // waits for a quorum. ctx bounds only the start; the caller must call Stop. An error in
 // the options or in a topology matches [deploy.ErrBadConfig].
 func Start(ctx context.Context, o Options) (*Daemon, error) {
-	d, err := open(o)
+	d, err := open(ctx, o)
 	if err != nil {
 		return nil, err
 	}
@@ -114,6 +116,7 @@ func (d *Daemon) stop(ctx context.Context) error {
 	d.stopWatching()
 	d.keys.stop()
 	errs := []error{d.node.Stop(ctx)}
+	d.leaveZooKeeper()
 	d.deploys.Close()
 	if d.watcherDone != nil {
 		<-d.watcherDone
@@ -127,7 +130,7 @@ func (d *Daemon) stop(ctx context.Context) error {
 }
 
 // open checks the options and opens the store. Nothing listens for clients yet.
-func open(o Options) (*Daemon, error) {
+func open(ctx context.Context, o Options) (_ *Daemon, err error) {
 	debug := &diagnostics.Node{Settings: diagnostics.Describe(o.Version, o.Origins, o.Config.Kafka.Configs)}
 	d := &Daemon{o: o.withDefaults(&debug.Log), started: time.Now(), stopWatching: func() {}, done: make(chan struct{})}
 	d.out = progress{d.o.Progress, d.o.Log}
@@ -140,6 +143,14 @@ func open(o Options) (*Daemon, error) {
 		return nil, badConfig{err}
 	}
 	c := d.o.Config
+	if d.leaveZooKeeper, err = c.ServerProperties.ClaimZooKeeper(ctx, c.BrokerID(), d.out.warn); err != nil {
+		return nil, badConfig{err}
+	}
+	defer func() {
+		if err != nil {
+			d.leaveZooKeeper()
+		}
+	}()
 	if err := os.MkdirAll(c.Dir, 0o700); err != nil {
 		return nil, fmt.Errorf("--data: %w", err)
 	}
@@ -148,6 +159,7 @@ func open(o Options) (*Daemon, error) {
 	if !d.o.Standalone { // the node's default exits
 		options.Fatal = d.fatal
 	}
+	options.Config.InsecurePublic = c.InsecurePublic || len(exposures(c)) > 0 // for its health and metrics
 	if d.node, err = node.Open(options); err != nil {
 		return nil, portTaken(err, "--cluster")
 	}
@@ -264,6 +276,7 @@ func (d *Daemon) ready() {
 		d.o.OnReady(d)
 	}
 	d.out.ready(d.Status(), d.node.AdvertisedAddr(), d.o.Config.HTTPAccess.TLS, time.Since(d.started))
+	d.sayStarted()
 }
 
 // abort undoes a start that failed with err.

@@ -13,6 +13,7 @@ import (
 	"go.uber.org/goleak"
 
 	sinkapi "github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/daemon"
 	"github.com/sluicehq/sluice/runtime/deploy"
@@ -94,6 +95,7 @@ func (unsyncable) Sync() (sinkapi.State, error)                  { return nil, e
 func (unsyncable) Committed()                                    {}
 
 func TestAFailedFsyncEndsRunWithItsErrorAndLosesNothing(t *testing.T) {
+	tier.Slow(t)
 	o := options(t)
 	o.Definitions = []deploy.Definition{inline("f.yaml", yamlConf)}
 	o.Kinds = []kinds.Kind{wordsKind, upperKind, daemon.SinkKind(kinds.Kind{Name: "chan"},

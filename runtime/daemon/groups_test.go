@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/daemon"
 )
@@ -83,6 +84,7 @@ func (n groupsNode) client(opts ...kgo.Opt) *kgo.Client {
 }
 
 func TestGroupsAreShownToReadersAndResetAsPreviewed(t *testing.T) {
+	tier.Slow(t)
 	n := groupsStart(t, nil)
 	client := n.client(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
 	adm := kadm.NewClient(client)

@@ -26,7 +26,7 @@ func checkBinds(c config.Node) error {
 	if err := checkKafkaBinds(c); err != nil {
 		return err
 	}
-	if c.Cluster.Listen != "" && !c.Cluster.Authenticated() {
+	if c.Cluster.Listen != "" && !c.Cluster.Authenticated() && (!readsVariables(c) || !c.ServerProperties.Consent.Nodes) {
 		if err := admin.CheckBind("--cluster", c.Cluster.Listen, c.InsecurePublic); err != nil {
 			return fmt.Errorf("%w; or authenticate the nodes with --cluster-key, or --cluster-cert, --cluster-cert-key and --cluster-ca", err)
 		}

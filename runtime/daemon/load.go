@@ -63,6 +63,7 @@ func (l loader) load(d deploy.Definition) (*topologies.Topology, []topologies.Fa
 	addUserHome(t, d.Properties)
 	t.DigestFiles()
 	faults = agent.Reconsider(t, append(faults, agent.Check(t, faults)...))
+	faults = append(faults, uncheckedServers(t, d.Properties)...)
 	topologies.SortFaults(faults)
 	if !l.inspect {
 		faults = l.judgeCommands(faults)

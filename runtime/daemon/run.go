@@ -42,7 +42,7 @@ func Run(ctx context.Context, o Options) error {
 		defer started()
 	}
 	var err error
-	if r.Daemon, err = open(o); err != nil {
+	if r.Daemon, err = open(starting, o); err != nil {
 		return err
 	}
 	err = r.start(starting)

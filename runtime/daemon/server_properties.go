@@ -3,6 +3,7 @@ package daemon
 import (
 	"errors"
 	"io/fs"
+	"slices"
 
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/serverprops"
@@ -60,10 +61,11 @@ func checkDataDirectory(c config.Node) error {
 
 // announce tells at each start how the settings differ from what they may suggest.
 func (d *Daemon) announce() {
-	for _, line := range append(d.o.Config.ServerProperties.Remarks(), securityWarnings(d.o.Config)...) {
+	c := d.o.Config
+	for _, line := range slices.Concat(c.ServerProperties.Remarks(), d.unreadVariables(), exposures(c), securityWarnings(c)) {
 		d.out.warn("%s", line)
 	}
-	if d.o.Config.InsecurePublic {
+	if c.InsecurePublic {
 		d.o.Log.Warn("--insecure-public: listeners without authentication may be open to other machines")
 	}
 }

@@ -152,6 +152,7 @@ func TestTopicRoutesObeyTheCallersACLsOnAnotherNode(t *testing.T) {
 }
 
 func TestTopicRoutesNeedALoginWhereTheListenerDoesEvenWithoutACLs(t *testing.T) {
+	tier.Slow(t)
 	d := start(t, topicsSecured(t, false))
 	topicsCaller{t, d, "ann"}.expect("topic/create", `{"topic":"orders","partitions":1}`, 200, "")
 	topicsCaller{t, d, "ann"}.expect("record/produce", topicsSecret, 200, "")
@@ -161,6 +162,7 @@ func TestTopicRoutesNeedALoginWhereTheListenerDoesEvenWithoutACLs(t *testing.T) 
 }
 
 func TestTopicRoutesServeTheOwnerWithoutACLs(t *testing.T) {
+	tier.Slow(t)
 	o := options(t)
 	o.Config.HTTP, o.Config.Kafka.Listen = "127.0.0.1:0", "127.0.0.1:0"
 	o.Config.Kafka.Configs = map[string]string{"authorizer.class.name": acl.StandardAuthorizer, "log.retention.hours": "2"}

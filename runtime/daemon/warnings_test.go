@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/daemon"
 )
@@ -37,6 +38,7 @@ func startAndStop(t *testing.T, o daemon.Options, meanwhile func(*daemon.Daemon)
 }
 
 func TestSettingsThatDoNotMatchTheStoredUsersAndACLsAreWarnedOf(t *testing.T) {
+	tier.Slow(t)
 	o := options(t)
 	bare := o
 	bare.Config.Kafka.Listen = "127.0.0.1:0"
@@ -103,6 +105,7 @@ func TestAListenerWithJAASUsersNeedsNoStoredUser(t *testing.T) {
 }
 
 func TestALostKeyFileIsAWarningUntilItIsBack(t *testing.T) {
+	tier.Slow(t)
 	o := options(t)
 	path := writeFile(t, "node.keys", "key k1 "+strings.Repeat("A", 32)+"\nactive k1\n")
 	o.Config.EncryptionKeyFile = path

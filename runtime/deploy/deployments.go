@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/internal/audit"
 	"github.com/sluicehq/sluice/topologies"
@@ -354,7 +355,7 @@ func (d *Deployments) Undeploy(ctx context.Context, name string) error {
 	} else if err != nil {
 		return err
 	}
-	return syncDir(d.dir)
+	return durable.SyncDir(d.dir)
 }
 
 // kept says whether the cluster keeps a definition.
@@ -447,25 +448,5 @@ func (d *Deployments) keep(def Definition) error {
 	if err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(d.dir, ".new-")
-	if err != nil {
-		return err
-	}
-	defer os.Remove(f.Name())
-	_, err = f.Write(d.cipher.SealLine(text))
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(f.Name(), d.path(def.Name)); err != nil {
-		return err
-	}
-	return syncDir(d.dir)
-}
-
-func syncDir(dir string) error {
-	f, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
+	return durable.File{Path: d.path(def.Name)}.Replace(d.cipher.SealLine(text))
 }

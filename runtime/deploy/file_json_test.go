@@ -4,8 +4,8 @@ import (
 	"encoding/json"
 	"testing"
 
+	"github.com/sluicehq/sluice/internal/textfile/textfiletest"
 	"github.com/sluicehq/sluice/runtime/deploy"
-	"github.com/sluicehq/sluice/topologies/textfile/textfiletest"
 )
 
 func TestAFileThatIsNotUTF8KeepsItsMeaningInJSON(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/backoff"
-	"github.com/sluicehq/sluice/internal/service"
+	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies"
 )

@@ -10,10 +10,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/service/servicetest"
 	"github.com/sluicehq/sluice/actors/supervise"
-	"github.com/sluicehq/sluice/internal/service"
-	"github.com/sluicehq/sluice/internal/service/servicetest"
-	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -118,7 +117,7 @@ func TestANodeThatIsCutOffStopsWhatMovesBeforeAnythingElse(t *testing.T) {
 	})
 }
 
-func TestAKeptTopologyThatDoesNotRunIsTheReasonWhyANodeIsNotReadyAndCanBeUndeployed(t *testing.T) {
+func TestAKeptTopologyThatDoesNotRunIsDownAndCanBeUndeployed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &registry{run: func(string) error { return errors.New("commands are not allowed") }}
 		r.keep("a", 1)
@@ -127,10 +126,8 @@ func TestAKeptTopologyThatDoesNotRunIsTheReasonWhyANodeIsNotReadyAndCanBeUndeplo
 		if err := d.Restore(t.Context()); err == nil {
 			t.Fatal("the topology runs")
 		}
-		st := admin.Status{Store: admin.StoreStatus{Writable: true}, Deployed: d.List()}
-		reasons := st.Reasons()
-		if st.Ready() || len(reasons) != 1 || reasons[0].Part != "topology/a" || !strings.Contains(reasons[0].Reason, "commands are not allowed") {
-			t.Errorf("got ready %v, %+v; want it not ready because of topology/a", st.Ready(), reasons)
+		if all := d.List(); len(all) != 1 || all[0].Name != "a" || !all[0].Down || !strings.Contains(all[0].ReloadError, "commands are not allowed") {
+			t.Errorf("got %+v; want a to be down, with the reason", all)
 		}
 		r.run = func(string) error { return nil }
 		if err := d.Undeploy(t.Context(), "a"); err != nil {

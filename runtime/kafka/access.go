@@ -1,7 +1,6 @@
 package kafka
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -10,9 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/runtime/internal/acl"
-	"github.com/sluicehq/sluice/runtime/internal/denial"
-	"github.com/sluicehq/sluice/runtime/internal/inprocess"
-	"github.com/sluicehq/sluice/runtime/internal/security"
 )
 
 // ACLs are enforced by the needs column of apis.go, before a handler runs. A check
@@ -42,33 +38,6 @@ func (c check) noted(note string) check {
 	return c
 }
 
-// serve authorizes r and runs its handler.
-func (s *Server) serve(r *request) {
-	if s.o.Authorizer != nil && !r.authorize() {
-		return
-	}
-	if s.o.Audit != nil && r.api.audit != nil {
-		r.onAnswer(r.auditChanges)
-	}
-	r.api.handle(s, r)
-}
-
-// authorize reports whether anything is left for the handler. If not, r is answered.
-func (r *request) authorize() bool {
-	if len(r.api.needs) == 0 {
-		r.refuse(fmt.Errorf("%s declares no ACL check", r.api.name))
-		return false
-	}
-	for i := range r.api.needs {
-		c := &r.api.needs[i]
-		if resp := c.enforce(r, c.op); resp != nil {
-			r.answer(resp)
-			return false
-		}
-	}
-	return true
-}
-
 // onAnswer has fn see and edit the response before it is encoded. The last one
 // registered runs first, so each sees the response to the request as it left it.
 func (r *request) onAnswer(fn func(kmsg.Response)) {
@@ -85,17 +54,10 @@ func amend[R kmsg.Response](r *request, fn func(R)) {
 	r.onAnswer(func(resp kmsg.Response) { fn(resp.(R)) })
 }
 
-func (c *client) aclClient() acl.Client {
-	return acl.Client{Principal: security.Principal(c.principal), Host: c.host}
-}
-
 // may reports whether the client may do op on a resource. It leaves no trace: it is for
 // filtering, and for the first of two alternatives.
 func (r *request) may(op acl.Operation, on acl.ResourceType, name string) bool {
-	if id := r.client.inProcess; id != nil && (id.Node || name != "" && (on == acl.Topic && name == id.Topic || on == acl.Group && name == id.Group)) {
-		return true
-	}
-	return r.conn.server.o.Authorizer.Allowed(r.client.aclClient(), op, acl.Resource{Type: on, Name: name})
+	return r.conn.authorizer.may(&r.client, op, on, name)
 }
 
 // require returns 0 if the client may do op on a resource. Otherwise it records the
@@ -109,46 +71,20 @@ func (r *request) require(op acl.Operation, on acl.ResourceType, name string) in
 
 // deny records a denial and returns its error code.
 func (r *request) deny(op acl.Operation, on acl.ResourceType, name string) int16 {
-	s := r.conn.server
-	s.o.Denials.Record(denial.Denial{
-		Client: r.client.aclClient(), InProcess: r.client.inProcess, Listener: s.listenerName(), Request: r.api.name,
-		Operation: op, Resource: acl.Resource{Type: on, Name: name},
-	})
-	switch on {
-	case acl.Topic:
-		return kerr.TopicAuthorizationFailed.Code
-	case acl.Group:
-		return kerr.GroupAuthorizationFailed.Code
-	case acl.TransactionalID:
-		return kerr.TransactionalIDAuthorizationFailed.Code
-	}
-	return kerr.ClusterAuthorizationFailed.Code
+	return r.conn.authorizer.deny(&r.client, r.api.name, op, on, name)
 }
 
 // requireTopic is require for a topic that is given by id, or else by name. An unknown
 // id is refused here, because it may be known by the time the handler looks.
 func (r *request) requireTopic(op acl.Operation, name string, id [16]byte) int16 {
 	if id != ([16]byte{}) {
-		t, ok := r.conn.server.image().TopicByID(id)
+		t, ok := r.conn.authorizer.cluster.image().TopicByID(id)
 		if !ok {
 			return kerr.UnknownTopicID.Code
 		}
 		name = t.Name
 	}
 	return r.require(op, acl.Topic, name)
-}
-
-// listenerName is the listener as the audit log names it.
-func (s *Server) listenerName() string {
-	switch {
-	case s.o.Inside:
-		return inprocess.Listener
-	case s.o.SASL != nil:
-		return s.o.SASL.Name
-	case s.o.TLS != nil:
-		return s.o.TLS.Listener
-	}
-	return cmp.Or(s.o.Listener, string(security.Plaintext))
 }
 
 // refuseIf returns the response that refuses all of r, or nil for code 0.

@@ -45,11 +45,11 @@ func withRules(t testing.TB, b *broker.Broker, n int) *acl.Authorizer {
 
 func TestTheChecksOfProduceAndFetchDoNotAllocate(t *testing.T) {
 	w := startWhole(t, func(o *Options) { o.Authorizer = withRules(t, o.Broker, 10) })
-	c := &conn{server: w.Server}
+	c := &conn{authorizer: w.authorizer}
 	for _, body := range []kmsg.Request{kmsg.NewPtrProduceRequest(), kmsg.NewPtrFetchRequest()} {
 		r := &request{conn: c, api: w.apis[body.Key()], body: body, client: client{principal: string(security.Anonymous), host: "127.0.0.1"}}
 		allocs := testing.AllocsPerRun(10, func() {
-			if !r.authorize() || r.topicError(benchTopic) != nil || r.producedTopicError(benchTopic) != nil {
+			if !w.authorizer.authorize(r) || r.topicError(benchTopic) != nil || r.producedTopicError(benchTopic) != nil {
 				t.Fatal("denied")
 			}
 		})
@@ -67,7 +67,7 @@ func BenchmarkProduceWithACLs(b *testing.B) {
 		b.Run(fmt.Sprint(size, "B"), func(b *testing.B) {
 			w := startWhole(b)
 			id := w.topic(benchTopic, 1, "flush", "os", "retention.bytes", "100000000") // an fsync would hide the check
-			checked := New(Options{Broker: w.broker, Authorizer: withRules(b, w.broker, 10_000)})
+			checked := New(Options{Broker: w.o.Broker, Authorizer: withRules(b, w.o.Broker, 10_000)})
 			addr, err := checked.Listen("127.0.0.1:0")
 			if err != nil {
 				b.Fatal(err)
@@ -124,12 +124,12 @@ func burst(b *testing.B, addr string, frames []byte, answers int) func() time.Du
 // BenchmarkProduceCheck is all that 10,000 ACLs add to a Produce request for one topic.
 func BenchmarkProduceCheck(b *testing.B) {
 	w := startWhole(b, func(o *Options) { o.Authorizer = withRules(b, o.Broker, 10_000) })
-	r := &request{conn: &conn{server: w.Server}, api: w.apis[produceKey], client: client{principal: string(security.Anonymous), host: "127.0.0.1"}}
+	r := &request{conn: &conn{authorizer: w.authorizer}, api: w.apis[produceKey], client: client{principal: string(security.Anonymous), host: "127.0.0.1"}}
 	for name, check := range map[string]func(string) error{"first": r.topicError, "repeated": r.producedTopicError} {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				if !r.authorize() || check(benchTopic) != nil {
+				if !w.authorizer.authorize(r) || check(benchTopic) != nil {
 					b.Fatal("denied")
 				}
 			}

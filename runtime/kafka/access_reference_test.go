@@ -19,9 +19,9 @@ const aclReferenceHead = `# ACLs by request
 
 <!-- Generated from runtime/kafka/apis.go: SLUICE_ACCEPT=1 go test ./runtime/kafka -run Reference -->
 
-What each Kafka request needs when [ACLs](../acls.md) are on. The operations and error codes are those of Apache Kafka 4.4.
+What each Kafka request needs when [ACLs](../secure/acls.md) are on. The operations and error codes are those of Apache Kafka 4.4.
 A request needs all of its lines that apply. One that names several topics, groups or transactional ids is served for the
-allowed ones, except AddPartitionsToTxn and the heartbeats. The last column marks the changes in the [audit log](../audit.md).
+allowed ones, except AddPartitionsToTxn and the heartbeats. The last column marks the changes in the [audit log](../secure/audit.md).
 
 | request | needs | audited |
 |---|---|---|
@@ -44,7 +44,7 @@ A denied topic that is asked for by name gets TOPIC_AUTHORIZATION_FAILED whether
 func TestTheACLReferenceIsWhatIsEnforced(t *testing.T) {
 	var page strings.Builder
 	page.WriteString(aclReferenceHead)
-	for _, a := range slices.SortedFunc(slices.Values(served()), func(a, b api) int { return cmp.Compare(a.name, b.name) }) {
+	for _, a := range slices.SortedFunc(slices.Values(served(handlers{})), func(a, b api) int { return cmp.Compare(a.name, b.name) }) {
 		needs := mapped(a.needs, func(c check) string {
 			switch {
 			case c.op == 0:

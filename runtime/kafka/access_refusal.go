@@ -49,7 +49,7 @@ func refusal(body kmsg.Request, code int16) kmsg.Response {
 		}
 		return refuseAdd(b, code)
 	case *kmsg.WriteTxnMarkersRequest:
-		return refuseMarkers(b, code)
+		return markersResponse(b, code)
 	}
 	return refuseAdmin(body, code)
 }
@@ -143,7 +143,7 @@ func alteredUsers(req *kmsg.AlterUserSCRAMCredentialsRequest) (users []string) {
 	return slices.Compact(users)
 }
 
-func refuseMarkers(req *kmsg.WriteTxnMarkersRequest, code int16) kmsg.Response {
+func markersResponse(req *kmsg.WriteTxnMarkersRequest, code int16) *kmsg.WriteTxnMarkersResponse {
 	resp := kmsg.NewPtrWriteTxnMarkersResponse()
 	for _, m := range req.Markers {
 		marker := kmsg.WriteTxnMarkersResponseMarker{ProducerID: m.ProducerID}

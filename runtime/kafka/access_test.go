@@ -26,7 +26,7 @@ func aclCases() []aclCase {
 }
 
 func TestEveryAPIDeclaresItsCheckAndHasACase(t *testing.T) {
-	for _, a := range served() {
+	for _, a := range served(handlers{}) {
 		if len(a.needs) == 0 {
 			t.Errorf("%s declares no check in apis.go: give it needs, or noACL", a.name)
 		}
@@ -84,7 +84,7 @@ func startWithACLs(t *testing.T) *aclBroker {
 	}
 	w := startWhole(t, func(o *Options) { o.Authorizer = authorizer(o, security.Anonymous) })
 	b := &aclBroker{principal: string(security.Anonymous), audit: &auditBuffer{}}
-	o := Options{Broker: w.broker, AutoCreateTopics: true, Audit: audit.New(b.audit)}
+	o := Options{Broker: w.o.Broker, AutoCreateTopics: true, Audit: audit.New(b.audit)}
 	o.Authorizer = authorizer(&o, "User:admin")
 	b.server = New(o)
 	addr, err := b.server.Listen("127.0.0.1:0")
@@ -127,7 +127,7 @@ func (b *auditBuffer) take() (events []audit.Event) {
 
 func (b *aclBroker) run(t *testing.T) {
 	theirs := on[*kmsg.ApiVersionsResponse](b.dialAdmin(t), 3, versions(3)).ApiKeys
-	ours := newAPIs(served())
+	ours := newAPIs(served(handlers{}))
 	// common are the versions of an API that both sluice and the broker serve.
 	common := func(key int16) (from, to int16) {
 		at := slices.IndexFunc(theirs, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == key })

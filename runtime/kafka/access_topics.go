@@ -125,7 +125,7 @@ func (r *request) checkCreatePartitions(b *kmsg.CreatePartitionsRequest, op acl.
 // its id stands for.
 func (r *request) checkDeleteTopics(b *kmsg.DeleteTopicsRequest, op acl.Operation) kmsg.Response {
 	type result = kmsg.DeleteTopicsResponseTopic
-	image := r.conn.server.image()
+	image := r.conn.authorizer.cluster.image()
 	byName := func(name *string) int16 {
 		if !r.may(acl.Describe, acl.Topic, *name) {
 			return r.deny(op, acl.Topic, *name)
@@ -207,7 +207,7 @@ func autoCreation(op acl.Operation) check {
 	return check{op, acl.Topic, "only to create a missing topic", func(r *request, op acl.Operation) kmsg.Response {
 		b := r.body.(*kmsg.MetadataRequest)
 		missing := map[string]bool{}
-		for _, name := range r.conn.server.toCreate(b, r.version) {
+		for _, name := range r.conn.authorizer.toCreate(b, r.version) {
 			missing[name] = true
 		}
 		r.withholdMetadata(b, func(q *kmsg.MetadataRequestTopic) int16 {
@@ -235,7 +235,7 @@ func (r *request) checkDescribeTopicPartitions(b *kmsg.DescribeTopicPartitionsRe
 	type result = kmsg.DescribeTopicPartitionsResponseTopic
 	listing := len(b.Topics) == 0
 	if listing {
-		for _, t := range r.conn.server.image().Topics() {
+		for _, t := range r.conn.authorizer.cluster.image().Topics() {
 			if r.may(op, acl.Topic, t.Name) {
 				b.Topics = append(b.Topics, kmsg.DescribeTopicPartitionsRequestTopic{Topic: t.Name})
 			}

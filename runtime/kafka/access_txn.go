@@ -45,7 +45,7 @@ func transactionalIDOf(body kmsg.Request) string {
 func idempotentProducer(op acl.Operation) check {
 	return check{op, acl.Topic, "on any topic, without a transactional id", func(r *request, op acl.Operation) kmsg.Response {
 		agent := r.client.inProcess != nil && r.client.inProcess.Agent != "" // its denied write names the topic; this would not
-		if transactional(r) || agent || r.conn.server.o.Authorizer.AllowedAny(r.client.aclClient(), op, acl.Topic) {
+		if transactional(r) || agent || r.conn.authorizer.acls.AllowedAny(r.client.aclClient(), op, acl.Topic) {
 			return nil
 		}
 		return r.refuseIf(r.deny(acl.IdempotentWrite, acl.Cluster, acl.ClusterName))
@@ -54,9 +54,9 @@ func idempotentProducer(op acl.Operation) check {
 
 // checkAddPartitions adds all partitions or none. Nobody may add an internal topic.
 func (r *request) checkAddPartitions(b *kmsg.AddPartitionsToTxnRequest, op acl.Operation) kmsg.Response {
-	s, denied := r.conn.server, map[string]bool{}
+	cluster, denied := r.conn.authorizer.cluster, map[string]bool{}
 	for _, q := range b.Topics {
-		if t, ok := s.image().Topic(q.Topic); ok && t.Internal || !r.may(op, acl.Topic, q.Topic) {
+		if t, ok := cluster.image().Topic(q.Topic); ok && t.Internal || !r.may(op, acl.Topic, q.Topic) {
 			r.deny(op, acl.Topic, q.Topic)
 			denied[q.Topic] = true
 		}
@@ -68,7 +68,7 @@ func (r *request) checkAddPartitions(b *kmsg.AddPartitionsToTxnRequest, op acl.O
 		switch {
 		case denied[topic]:
 			return kerr.TopicAuthorizationFailed.Code
-		case !s.exists(topic, index):
+		case !cluster.exists(topic, index):
 			return kerr.UnknownTopicOrPartition.Code
 		}
 		return kerr.OperationNotAttempted.Code

@@ -23,7 +23,7 @@ var (
 )
 
 // DescribeAcls (29): the ACLs that match a filter, grouped by resource pattern.
-func (s *Server) describeACLs(r *request) {
+func (h *securityHandler) describeACLs(r *request) {
 	req := r.body.(*kmsg.DescribeACLsRequest)
 	resp := kmsg.NewPtrDescribeACLsResponse()
 	filter := acl.Filter{
@@ -31,12 +31,12 @@ func (s *Server) describeACLs(r *request) {
 		Principal: req.Principal, Host: req.Host, Operation: req.Operation, Permission: req.PermissionType,
 	}
 	switch {
-	case s.o.Authorizer == nil:
+	case !h.hasACLs:
 		resp.ErrorCode, resp.ErrorMessage = codeOf(errNoAuthorizer), explain(errNoAuthorizer)
 	case !filter.Valid():
 		resp.ErrorCode, resp.ErrorMessage = codeOf(errACLFilter), explain(errACLFilter)
 	default:
-		resp.Resources = describedACLs(filter.Select(s.image().ACLs().All()))
+		resp.Resources = describedACLs(filter.Select(h.image().ACLs().All()))
 	}
 	r.answer(resp)
 }
@@ -55,7 +55,7 @@ func describedACLs(rules []acl.Rule) []kmsg.DescribeACLsResponseResource {
 }
 
 // CreateAcls (30): each ACL has a result of its own.
-func (s *Server) createACLs(r *request) {
+func (h *securityHandler) createACLs(r *request) {
 	req := r.body.(*kmsg.CreateACLsRequest)
 	rules := make([]acl.Rule, len(req.Creations))
 	for i, c := range req.Creations {
@@ -65,7 +65,7 @@ func (s *Server) createACLs(r *request) {
 		}
 	}
 	resp := kmsg.NewPtrCreateACLsResponse()
-	for _, failed := range s.createValid(rules) {
+	for _, failed := range h.createValid(rules) {
 		resp.Results = append(resp.Results, kmsg.CreateACLsResponseResult{ErrorCode: codeOf(failed), ErrorMessage: explain(failed)})
 	}
 	r.answer(resp)
@@ -73,8 +73,8 @@ func (s *Server) createACLs(r *request) {
 
 // createValid returns why each rule was not created. It checks them here, because JSON
 // on the way to the controller would turn a name that is not UTF-8 into another name.
-func (s *Server) createValid(rules []acl.Rule) []error {
-	if s.o.Authorizer == nil {
+func (h *securityHandler) createValid(rules []acl.Rule) []error {
+	if !h.hasACLs {
 		return slices.Repeat([]error{errNoAuthorizer}, len(rules))
 	}
 	failed := make([]error, len(rules))
@@ -87,7 +87,7 @@ func (s *Server) createValid(rules []acl.Rule) []error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), changeMax)
 	defer cancel()
-	results, err := s.broker.Controller().AlterACLs(ctx, controller.AlterACLs{Create: valid})
+	results, err := h.broker.Controller().AlterACLs(ctx, controller.AlterACLs{Create: valid})
 	for n, i := range positions {
 		failed[i] = resultOf(results, err, n)
 	}
@@ -95,7 +95,7 @@ func (s *Server) createValid(rules []acl.Rule) []error {
 }
 
 // DeleteAcls (31): deletes what the filters match, all of it or nothing, and lists it by filter.
-func (s *Server) deleteACLs(r *request) {
+func (h *securityHandler) deleteACLs(r *request) {
 	req := r.body.(*kmsg.DeleteACLsRequest)
 	filters := make([]acl.Filter, len(req.Filters))
 	for i, f := range req.Filters {
@@ -104,7 +104,7 @@ func (s *Server) deleteACLs(r *request) {
 			Principal: f.Principal, Host: f.Host, Operation: f.Operation, Permission: f.PermissionType,
 		}
 	}
-	deleted, err := s.deleteMatching(filters)
+	deleted, err := h.deleteMatching(filters)
 	resp := kmsg.NewPtrDeleteACLsResponse()
 	resp.Results = make([]kmsg.DeleteACLsResponseResult, len(filters))
 	for i := range resp.Results {
@@ -127,16 +127,16 @@ func (s *Server) deleteACLs(r *request) {
 
 // deleteMatching returns what it deleted for each filter. The controller gets the ACLs
 // themselves, so a retry after a failover cannot delete more than the answer lists.
-func (s *Server) deleteMatching(filters []acl.Filter) ([][]acl.Rule, error) {
-	if s.o.Authorizer == nil {
+func (h *securityHandler) deleteMatching(filters []acl.Filter) ([][]acl.Rule, error) {
+	if !h.hasACLs {
 		return nil, errNoAuthorizer
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), changeMax)
 	defer cancel()
-	if err := s.broker.Controller().CatchUp(ctx); err != nil { // with ACLs just created through another node
+	if err := h.broker.Controller().CatchUp(ctx); err != nil { // with ACLs just created through another node
 		return nil, err
 	}
-	existing := s.image().ACLs().All()
+	existing := h.image().ACLs().All()
 	matched := make([][]acl.Rule, len(filters))
 	var all []acl.Rule
 	for i, f := range filters {
@@ -147,6 +147,6 @@ func (s *Server) deleteMatching(filters []acl.Filter) ([][]acl.Rule, error) {
 			return nil, &controller.Refusal{Code: kerr.InvalidRequest, Why: fmt.Sprintf("the filters match more than %d ACLs; delete them in several requests", maxACLsDeleted)}
 		}
 	}
-	_, err := s.broker.Controller().AlterACLs(ctx, controller.AlterACLs{Delete: all})
+	_, err := h.broker.Controller().AlterACLs(ctx, controller.AlterACLs{Delete: all})
 	return matched, err
 }

@@ -10,7 +10,7 @@ import (
 // offsets becomes part of a transaction, so that a TxnOffsetCommit may follow.
 // Clients with an epoch per transaction leave it out (KIP-890). Before version 2
 // a fenced producer is told INVALID_PRODUCER_EPOCH.
-func (s *Server) addOffsetsToTxn(r *request) {
+func (h *txnHandler) addOffsetsToTxn(r *request) {
 	req := r.body.(*kmsg.AddOffsetsToTxnRequest)
 	done := func(code int16) {
 		resp := req.ResponseKind().(*kmsg.AddOffsetsToTxnResponse)
@@ -18,12 +18,12 @@ func (s *Server) addOffsetsToTxn(r *request) {
 		forOldTxnClients(resp, r.version)
 		r.answer(resp)
 	}
-	offsets, err := s.broker.GroupPartition(req.Group)
+	offsets, err := h.broker.GroupPartition(req.Group)
 	if err != nil {
 		done(codeOf(err))
 		return
 	}
-	s.addToTxn(txn.Add{
+	h.addToTxn(txn.Add{
 		TransactionalID: req.TransactionalID, ProducerID: req.ProducerID, Epoch: req.ProducerEpoch,
 	}, offsets, done)
 }

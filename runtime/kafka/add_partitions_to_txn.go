@@ -1,8 +1,6 @@
 package kafka
 
 import (
-	"sync/atomic"
-
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -14,67 +12,47 @@ import (
 // are added or none. From version 4 on brokers ask for several transactions at
 // once, to add (KIP-890) or only to verify. Before version 2 a fenced producer is
 // told INVALID_PRODUCER_EPOCH.
-func (s *Server) addPartitionsToTxn(r *request) {
+func (h *txnHandler) addPartitionsToTxn(r *request) {
 	req := r.body.(*kmsg.AddPartitionsToTxnRequest)
 	if r.version < addPartitionsBatched {
-		if resp := s.unknownInTxn(req); resp != nil {
-			r.answer(resp)
-			return
-		}
-		ref, err := s.broker.Txn(req.TransactionalID)
-		if err != nil {
-			r.answer(refuseAdd(req, codeOf(err)))
-			return
-		}
-		ref.Handle(txn.Request{Client: r.txnClient(), Body: req, Done: func(resp kmsg.Response) {
+		h.addPartitions(r, req.TransactionalID, req, func(resp kmsg.Response) {
 			forOldTxnClients(resp, r.version)
 			r.answer(resp)
-		}})
+		})
 		return
 	}
 	resp := req.ResponseKind().(*kmsg.AddPartitionsToTxnResponse)
 	resp.Transactions = make([]kmsg.AddPartitionsToTxnResponseTransaction, len(req.Transactions))
-	var left atomic.Int64
-	left.Store(int64(len(req.Transactions)))
-	if len(req.Transactions) == 0 {
-		r.answer(resp)
-		return
-	}
+	answered := countdown(len(req.Transactions), func() { r.answer(resp) })
 	for i := range req.Transactions {
-		s.addOneToTxn(r, &req.Transactions[i], func(t kmsg.AddPartitionsToTxnResponseTransaction) {
-			resp.Transactions[i] = t
-			if left.Add(-1) == 0 {
-				r.answer(resp)
-			}
+		one := &kmsg.AddPartitionsToTxnRequest{Version: r.version, Transactions: req.Transactions[i : i+1]}
+		h.addPartitions(r, one.Transactions[0].TransactionalID, one, func(of kmsg.Response) {
+			resp.Transactions[i] = of.(*kmsg.AddPartitionsToTxnResponse).Transactions[0]
+			answered()
 		})
 	}
 }
 
-// addOneToTxn deals with one transaction of a request of brokers.
-func (s *Server) addOneToTxn(r *request, t *kmsg.AddPartitionsToTxnRequestTransaction, done func(kmsg.AddPartitionsToTxnResponseTransaction)) {
-	one := kmsg.NewPtrAddPartitionsToTxnRequest()
-	one.Version = r.version
-	one.Transactions = []kmsg.AddPartitionsToTxnRequestTransaction{*t}
-	if resp := s.unknownInTxn(one); resp != nil {
-		done(resp.Transactions[0])
+// addPartitions passes req, which is about the one transaction id, to its coordinator.
+func (h *txnHandler) addPartitions(r *request, id string, req *kmsg.AddPartitionsToTxnRequest, done func(kmsg.Response)) {
+	if resp := h.unknownInTxn(req); resp != nil {
+		done(resp)
 		return
 	}
-	ref, err := s.broker.Txn(t.TransactionalID)
+	ref, err := h.broker.Txn(id)
 	if err != nil {
-		done(refuseAdd(one, codeOf(err)).Transactions[0])
+		done(refuseAdd(req, codeOf(err)))
 		return
 	}
-	ref.Handle(txn.Request{Client: r.txnClient(), Body: one, Done: func(resp kmsg.Response) {
-		done(resp.(*kmsg.AddPartitionsToTxnResponse).Transactions[0])
-	}})
+	ref.Handle(txn.Request{Client: r.txnClient(), Body: req, Done: done})
 }
 
 // unknownInTxn is the answer to req when it names partitions that do not exist;
 // nil when all do. The others are not added then.
-func (s *Server) unknownInTxn(req *kmsg.AddPartitionsToTxnRequest) *kmsg.AddPartitionsToTxnResponse {
+func (h *txnHandler) unknownInTxn(req *kmsg.AddPartitionsToTxnRequest) *kmsg.AddPartitionsToTxnResponse {
 	unknown := false
 	resp := answerAdd(req, func(topic string, index int32) int16 {
-		if s.exists(topic, index) {
+		if h.exists(topic, index) {
 			return kerr.OperationNotAttempted.Code
 		}
 		unknown = true

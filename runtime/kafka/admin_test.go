@@ -46,7 +46,7 @@ func TestCreateTopicsInEveryVersion(t *testing.T) {
 		resp := ask[*kmsg.CreateTopicsResponse](w, v, req)
 		to := resp.Topics[0]
 		wantCode(t, fmt.Sprintf("v%d", v), to.ErrorCode, nil)
-		known, ok := w.image().Topic(name)
+		known, ok := w.cluster.image().Topic(name)
 		if !ok || len(known.Partitions) != 3 || known.Configs["retention.ms"] != "1234" {
 			t.Fatalf("v%d: the topic is %+v", v, known)
 		}
@@ -125,13 +125,13 @@ func TestCreateTopicsRefusesWhatKafkaRefuses(t *testing.T) {
 	wantCode(t, "a name twice", twin.Topics[0].ErrorCode, kerr.InvalidRequest)
 	wantCode(t, "a name twice", twin.Topics[1].ErrorCode, kerr.InvalidRequest)
 	wantCode(t, "beside it", twin.Topics[2].ErrorCode, nil)
-	if d, _ := w.image().Topic("defaults"); len(d.Partitions) != 4 {
+	if d, _ := w.cluster.image().Topic("defaults"); len(d.Partitions) != 4 {
 		t.Errorf("by default a topic has %d partitions", len(d.Partitions))
 	}
 	check := newTopicRequest("checked")
 	check.ValidateOnly = true
 	wantCode(t, "validate only", ask[*kmsg.CreateTopicsResponse](w, 7, check).Topics[0].ErrorCode, nil)
-	if _, made := w.image().Topic("checked"); made {
+	if _, made := w.cluster.image().Topic("checked"); made {
 		t.Error("what was to be checked was made")
 	}
 }
@@ -228,7 +228,7 @@ func TestCreatePartitionsWithAndWithoutReplicas(t *testing.T) {
 	check := growRequest("orders", 20)
 	check.ValidateOnly = true
 	wantCode(t, "validate only", ask[*kmsg.CreatePartitionsResponse](w, 3, check).Topics[0].ErrorCode, nil)
-	if topic, _ := w.image().Topic("orders"); len(topic.Partitions) != 7 {
+	if topic, _ := w.cluster.image().Topic("orders"); len(topic.Partitions) != 7 {
 		t.Errorf("there are %d partitions", len(topic.Partitions))
 	}
 }

@@ -14,7 +14,7 @@ import (
 // AlterConfigs (33), versions 0 to 2: all configs of a resource. What is not
 // named goes back to its default, which surprises everybody: newer clients use
 // IncrementalAlterConfigs.
-func (s *Server) alterConfigs(r *request) {
+func (h *configHandler) alterConfigs(r *request) {
 	req := r.body.(*kmsg.AlterConfigsRequest)
 	list := make([]alteration, len(req.Resources))
 	for i := range req.Resources {
@@ -24,7 +24,7 @@ func (s *Server) alterConfigs(r *request) {
 			list[i].ops = append(list[i].ops, controller.ConfigOp{Name: c.Name, Op: controller.Set, Value: c.Value})
 		}
 	}
-	failed := s.alter(list, req.ValidateOnly)
+	failed := h.alter(list, req.ValidateOnly)
 	resp := kmsg.NewPtrAlterConfigsResponse()
 	for i, a := range list {
 		to := kmsg.NewAlterConfigsResponseResource()
@@ -45,7 +45,7 @@ type alteration struct {
 
 // alter changes configs, and waits until partitions go by them. It answers why
 // each could not be changed.
-func (s *Server) alter(list []alteration, validateOnly bool) []error {
+func (h *configHandler) alter(list []alteration, validateOnly bool) []error {
 	ctx, cancel := context.WithTimeout(context.Background(), changeMax)
 	defer cancel()
 	failed := make([]error, len(list))
@@ -56,20 +56,23 @@ func (s *Server) alter(list []alteration, validateOnly bool) []error {
 			kind = controller.ResourceKind(fmt.Sprintf("type %d", a.kind))
 		}
 		resources[i] = controller.Alteration{Resource: controller.Resource{Kind: kind, Name: a.name}, Full: a.full, Ops: a.ops}
-		if failed[i] = s.checkGroupBounds(resources[i]); failed[i] != nil {
+		if resources[i].Ops, failed[i] = h.reloadStores(resources[i]); failed[i] == nil {
+			failed[i] = h.checkGroupBounds(resources[i])
+		}
+		if failed[i] != nil {
 			resources[i].Full, resources[i].Ops = false, nil
 		}
 	}
-	results, err := s.broker.Controller().AlterConfigs(ctx, resources, validateOnly)
+	results, err := h.broker.Controller().AlterConfigs(ctx, resources, validateOnly)
 	for i, a := range resources {
 		failed[i] = cmp.Or(failed[i], resultOf(results, err, i))
 		for _, op := range a.Ops {
 			if failed[i] == nil && !validateOnly && op.Op != controller.Delete {
-				s.logNoEffect(a.Resource, op.Name)
+				logNoEffect(h.log, a.Resource, op.Name)
 			}
 		}
 	}
-	if !validateOnly && s.broker.AwaitTopics(ctx) != nil {
+	if !validateOnly && h.broker.AwaitTopics(ctx) != nil {
 		for i := range failed {
 			if failed[i] == nil {
 				failed[i] = kerr.RequestTimedOut

@@ -8,10 +8,10 @@ import (
 // AlterReplicaLogDirs (34), versions 0 to 2: moves partitions between the
 // directories of a node. A node has one, so a partition is where it shall be, or
 // there is no such place.
-func (s *Server) alterReplicaLogDirs(r *request) {
+func (h *partitionHandler) alterReplicaLogDirs(r *request) {
 	req := r.body.(*kmsg.AlterReplicaLogDirsRequest)
 	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
-	image := s.image()
+	image := h.image()
 	for i := range req.Dirs {
 		d := &req.Dirs[i]
 		for j := range d.Topics {
@@ -21,9 +21,9 @@ func (s *Server) alterReplicaLogDirs(r *request) {
 			for _, index := range d.Topics[j].Partitions {
 				p := kmsg.NewAlterReplicaLogDirsResponseTopicPartition()
 				p.Partition = index
-				_, err := s.partition(t, index)
+				_, err := h.partition(t, index)
 				p.ErrorCode = codeOf(err)
-				if err == nil && d.Dir != s.dir() {
+				if err == nil && d.Dir != h.dir() {
 					p.ErrorCode = kerr.LogDirNotFound.Code
 				}
 				to.Partitions = append(to.Partitions, p)

@@ -8,15 +8,17 @@ import (
 
 // AlterShareGroupOffsets (91), version 0: move a share group that has no members. A group that nobody
 // knows is made.
-func (s *Server) alterShareGroupOffsets(r *request) {
-	b := r.body.(*kmsg.AlterShareGroupOffsetsRequest)
-	ref, err := s.broker.Group(b.GroupID)
+func (h *groupHandler) alterShareGroupOffsets(r *request) { h.changeShareOffsets(r) }
+
+func (h *groupHandler) changeShareOffsets(r *request) {
+	id := groupOf(r.body)
+	ref, err := h.broker.Group(id)
 	if err != nil {
-		r.answer(group.Refuse(b, codeOf(err)))
+		r.answer(group.Refuse(r.body, codeOf(err)))
 		return
 	}
-	ref.Handle(r.ofGroup(b, func(resp kmsg.Response) {
-		s.broker.ForgetShare(b.GroupID) // whoever still works by the old state
+	ref.Handle(r.ofGroup(r.body, func(resp kmsg.Response) {
+		h.broker.ForgetShare(id) // whoever still works by the old state
 		r.answer(resp)
 	}))
 }

@@ -21,8 +21,8 @@ import (
 //     metrics and in descriptions of groups, so they must be harmless.
 //   - The finalized features make clients use transactions as KIP-890 has them
 //     and the newer groups. From metadata.version tools read the release of Kafka.
-func (s *Server) apiVersions(r *request) {
-	resp := kmsg.NewPtrApiVersionsResponse()
+func apiVersions(r *request) {
+	s, resp := r.conn.server, kmsg.NewPtrApiVersionsResponse()
 	req, known := r.body.(*kmsg.ApiVersionsRequest)
 	switch {
 	case !known:
@@ -36,7 +36,7 @@ func (s *Server) apiVersions(r *request) {
 			// The handler runs where the connection reads.
 			r.conn.client.software, r.conn.client.softwareVersion = req.ClientSoftwareName, req.ClientSoftwareVersion
 		}
-		s.fillVersions(resp, r.version)
+		s.apis.fillVersions(resp, r.version, s.cluster)
 	}
 	r.answer(resp)
 }
@@ -51,22 +51,22 @@ func toldMin(a *api) int16 {
 	return a.min
 }
 
-func (s *Server) fillVersions(resp *kmsg.ApiVersionsResponse, version int16) {
-	for _, a := range s.apis {
-		if a != nil {
-			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: a.key, MinVersion: toldMin(a), MaxVersion: a.max})
+func (a apis) fillVersions(resp *kmsg.ApiVersionsResponse, version int16, cluster *clusterView) {
+	for _, row := range a {
+		if row != nil {
+			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: row.key, MinVersion: toldMin(row), MaxVersion: row.max})
 		}
 	}
 	if version < 3 {
 		return
 	}
-	levels, epoch := s.finalized()
+	levels, epoch := cluster.finalized()
 	resp.FinalizedFeaturesEpoch = epoch
 	resp.SupportedFeatures = []kmsg.ApiVersionsResponseSupportedFeature{{Name: metadataVersion, MinVersion: metadataLevel, MaxVersion: metadataLevel}}
 	resp.FinalizedFeatures = []kmsg.ApiVersionsResponseFinalizedFeature{{Name: metadataVersion, MinVersionLevel: metadataLevel, MaxVersionLevel: metadataLevel}}
 	supported := controller.SupportedFeatures()
 	for _, name := range slices.Sorted(maps.Keys(supported)) {
-		if !s.serves(name) {
+		if !a.serves(name) {
 			continue
 		}
 		// Clients of version 3 fail on a level of 0 (KIP-1022).
@@ -91,18 +91,18 @@ const (
 )
 
 // finalized are the features that are in force, and since when.
-func (s *Server) finalized() (levels map[string]int16, epoch int64) {
-	if s.broker == nil {
+func (v *clusterView) finalized() (levels map[string]int16, epoch int64) {
+	if v.broker == nil {
 		return nil, 0
 	}
-	image := s.image()
+	image := v.image()
 	return image.Features(), int64(image.Epoch)
 }
 
 // serves says whether the requests of a feature are served.
-func (s *Server) serves(feature string) bool {
+func (a apis) serves(feature string) bool {
 	key, ok := featureKeys[feature]
-	return !ok || key < len(s.apis) && s.apis[key] != nil
+	return !ok || key < len(a) && a[key] != nil
 }
 
 // featureKeys are the features that need a request of their own.

@@ -55,11 +55,11 @@ func appendNoTags(b []byte, flexible bool) []byte {
 
 // appendEndpoints appends the tagged fields of an answer: how the nodes that it
 // names as leaders are reached, if it names any.
-func (s *Server) appendEndpoints(b []byte, nodes []int32) []byte {
+func (v *clusterView) appendEndpoints(b []byte, nodes []int32) []byte {
 	slices.Sort(nodes)
 	nodes = slices.Compact(nodes)
 	var list []controller.Broker
-	image := s.image()
+	image := v.image()
 	for _, n := range nodes {
 		if at, ok := image.Broker(n); ok && at.Host != "" {
 			list = append(list, at)

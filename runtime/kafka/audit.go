@@ -63,9 +63,8 @@ func (r *request) change(resource, detail string, code int16) audit.Event {
 	if code != 0 {
 		detail = strings.TrimPrefix(detail+": "+kerr.TypedErrorForCode(code).Message, ": ")
 	}
-	s := r.conn.server
 	return audit.Event{
-		Type: audit.Change, OK: code == 0, Principal: r.client.aclClient().Principal, Host: r.client.host, Listener: s.listenerName(),
+		Type: audit.Change, OK: code == 0, Principal: r.client.aclClient().Principal, Host: r.client.host, Listener: r.conn.authorizer.listener,
 		Request: r.api.name, Resource: resource, Detail: detail,
 	}
 }

@@ -32,11 +32,11 @@ func (a clientActors) stop() {
 
 // producer returns the producer actor of r's connection. If that cannot be spawned
 // it closes the connection. Only the reader calls it.
-func (r *request) producer() (_ producer.Ref, ok bool) {
+func (h *produceHandler) producer(r *request) (_ producer.Ref, ok bool) {
 	c := r.conn
 	if actors := c.actors; actors.producer == (producer.Ref{}) {
 		var err error
-		actors.producer, err = c.server.broker.SpawnProducer(producer.Spec{Peer: peerOf(c.socket), Ended: c.actorEnded})
+		actors.producer, err = h.broker.SpawnProducer(producer.Spec{Peer: peerOf(c.socket), Ended: c.actorEnded})
 		ok := c.adopt(actors, err)
 		return actors.producer, ok
 	}
@@ -44,11 +44,11 @@ func (r *request) producer() (_ producer.Ref, ok bool) {
 }
 
 // consumer is like producer.
-func (r *request) consumer() (_ consumer.Ref, ok bool) {
+func (h *fetchHandler) consumer(r *request) (_ consumer.Ref, ok bool) {
 	c := r.conn
 	if actors := c.actors; actors.consumer == (consumer.Ref{}) {
 		var err error
-		actors.consumer, err = c.server.broker.SpawnConsumer(consumer.Spec{Peer: peerOf(c.socket), Sessions: c.server.sessions, Ended: c.actorEnded})
+		actors.consumer, err = h.broker.SpawnConsumer(consumer.Spec{Peer: peerOf(c.socket), Sessions: h.sessions, Ended: c.actorEnded})
 		ok := c.adopt(actors, err)
 		return actors.consumer, ok
 	}

@@ -16,7 +16,7 @@ import (
 // DescribeClientQuotas (48), versions 0 and 1: the quotas of clients that fit
 // all components of the request. A component names a client, the default, or any
 // of a type; a strict request wants nothing else in the quota.
-func (s *Server) describeClientQuotas(r *request) {
+func (h *configHandler) describeClientQuotas(r *request) {
 	req := r.body.(*kmsg.DescribeClientQuotasRequest)
 	resp := kmsg.NewPtrDescribeClientQuotasResponse()
 	if err := checkComponents(req.Components); err != nil {
@@ -25,7 +25,7 @@ func (s *Server) describeClientQuotas(r *request) {
 		return
 	}
 	resp.Entries = []kmsg.DescribeClientQuotasResponseEntry{}
-	for _, q := range s.image().Quotas() {
+	for _, q := range h.image().Quotas() {
 		if fits(q, req) {
 			resp.Entries = append(resp.Entries, describedQuota(q))
 		}
@@ -98,7 +98,7 @@ func byQuotaOrder(a, b string) int {
 // AlterClientQuotas (49), versions 0 and 1: sets and removes what clients may
 // use. A client without a name is the default of its type. Each entry has a
 // result of its own.
-func (s *Server) alterClientQuotas(r *request) {
+func (h *configHandler) alterClientQuotas(r *request) {
 	req := r.body.(*kmsg.AlterClientQuotasRequest)
 	ctx, cancel := context.WithTimeout(context.Background(), changeMax)
 	defer cancel()
@@ -106,7 +106,7 @@ func (s *Server) alterClientQuotas(r *request) {
 	for i := range req.Entries {
 		list[i] = quotaAlteration(&req.Entries[i])
 	}
-	results, err := s.broker.Controller().AlterQuotas(ctx, list, req.ValidateOnly)
+	results, err := h.broker.Controller().AlterQuotas(ctx, list, req.ValidateOnly)
 	resp := kmsg.NewPtrAlterClientQuotasResponse()
 	for i := range req.Entries {
 		to := kmsg.NewAlterClientQuotasResponseEntry()

@@ -313,6 +313,7 @@ func (f *fetches) OnBrokerRead(m kgo.BrokerMetadata, key int16, bytes int, _, _ 
 }
 
 func TestReadersAreServedByTheReplicaInTheirRack(t *testing.T) {
+	tier.Slow(t)
 	c := startNodes(t, "a", "b", "c")
 	c.topic("orders", 1, 3)
 	leader := c.leader("orders", 0)
@@ -391,6 +392,7 @@ func TestAPartitionMovesUnderItsClients(t *testing.T) {
 }
 
 func TestTheFirstReplicaLeadsWhereItIsElected(t *testing.T) {
+	tier.Slow(t)
 	c := startNodes(t, "", "", "")
 	c.topic("orders", 3, 3)
 	admin := c.admin()
@@ -424,7 +426,7 @@ func TestWhoAsksTheWrongNodeIsToldTheRightOne(t *testing.T) {
 	wrong := leader%3 + 1
 	c.eventually("the other node knows the leader", func() bool {
 		topic, _ := c.Nodes[wrong].Controller().Image().Topic("orders")
-		return topic != nil && c.servers[wrong].stateOf(c.servers[wrong].image(), topic, &topic.Partitions[0]).leader == leader
+		return topic != nil && c.servers[wrong].cluster.stateOf(c.servers[wrong].cluster.image(), topic, &topic.Partitions[0]).leader == leader
 	})
 	topic, _ := c.Nodes[1].Controller().Image().Topic("orders")
 	for version := int16(10); version <= 13; version++ {
@@ -455,6 +457,7 @@ func (c *nodes) rack(n int32) string { return string('a' + rune(n-1)) }
 
 // A consumer of before version 11 knows nothing of replicas that follow.
 func TestReplicasThatFollowAreReadByWhoeverKnowsOfThem(t *testing.T) {
+	tier.Slow(t)
 	c := startNodes(t, "", "", "")
 	c.topic("orders", 1, 3)
 	producer := c.kgo(kgo.DefaultProduceTopic("orders"))
@@ -474,6 +477,7 @@ func TestReplicasThatFollowAreReadByWhoeverKnowsOfThem(t *testing.T) {
 // What a member has accepted is not handed out again by the next leader; what it
 // only had is.
 func TestAShareGroupSurvivesTheLossOfALeader(t *testing.T) {
+	tier.Slow(t)
 	c := startNodes(t, "", "", "")
 	c.topic("orders", 1, 3)
 	topic, _ := c.Nodes[1].Controller().Image().Topic("orders")
@@ -490,7 +494,7 @@ func TestAShareGroupSurvivesTheLossOfALeader(t *testing.T) {
 	whole := &whole{c.servers[coordinator], t, c.addrs[coordinator]}
 	whole.shareFromStart("g")
 	c.eventually("the leader knows where the group begins", func() bool {
-		_, set := c.servers[leader].image().GroupConfig("g", "share.auto.offset.reset")
+		_, set := c.servers[leader].cluster.image().GroupConfig("g", "share.auto.offset.reset")
 		return set
 	})
 	producer := c.kgo(kgo.DefaultProduceTopic("orders"))
@@ -623,6 +627,7 @@ func TestWhatIsReadAndWrittenInTransactionsIsThereOnce(t *testing.T) {
 // Who wants all replicas in sync is refused before anything is written; who does
 // not ask for it goes on.
 func TestAcksAllWantsMinInsyncReplicas(t *testing.T) {
+	tier.Slow(t)
 	c := startNodes(t, "", "", "")
 	three := "3"
 	if _, err := c.admin().CreateTopic(c.within(), 1, 3, map[string]*string{"min.insync.replicas": &three}, "orders"); err != nil {

@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"cmp"
+	"log/slog"
 	"maps"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,21 +13,21 @@ import (
 
 // logNoEffect warns if name, which was just set for r, has no effect. Kafka's protocol
 // has no place for a warning in a successful response.
-func (s *Server) logNoEffect(r controller.Resource, name string) {
+func logNoEffect(log *slog.Logger, r controller.Resource, name string) {
 	if remark := controller.TableOf(r.Kind).Remark(name); remark != "" {
-		s.log.Warn(remark, "resource", r.Kind, "name", r.Name)
+		log.Warn(remark, "resource", r.Kind, "name", r.Name)
 	}
 }
 
 // checkGroupBounds holds the new configs of a group to those that this node was started
 // with, which the controller does not know.
-func (s *Server) checkGroupBounds(a controller.Alteration) error {
+func (h *configHandler) checkGroupBounds(a controller.Alteration) error {
 	if a.Kind != controller.GroupResource {
 		return nil
 	}
-	given, next := s.broker.Settings().Configs, map[string]string{}
+	given, next := h.broker.Settings().Configs, map[string]string{}
 	if !a.Full {
-		maps.Copy(next, s.image().Configs(a.Resource))
+		maps.Copy(next, h.image().Configs(a.Resource))
 	}
 	var err error
 	for _, op := range a.Ops {

@@ -25,9 +25,9 @@ type confirmation struct {
 }
 
 // ask has the leadership of a partition confirmed, if it is on this node.
-func (c *confirmation) ask(s *Server, topic string, index int32) {
-	t, _ := s.image().Topic(topic)
-	ref, err := s.partition(t, index)
+func (c *confirmation) ask(v *clusterView, topic string, index int32) {
+	t, _ := v.image().Topic(topic)
+	ref, err := v.partition(t, index)
 	if err != nil {
 		return // whoever answers finds that, too
 	}

@@ -7,11 +7,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // A leader that is cut off does not know it at once. Others may have
 // acknowledged more by then, so it says nothing of where the log ends.
 func TestALeaderThatIsCutOffSaysNothingOfTheEnd(t *testing.T) {
+	tier.Slow(t)
 	c := startNodes(t, "", "", "")
 	c.topic("orders", 1, 3)
 	producer := c.kgo(kgo.DefaultProduceTopic("orders"))
@@ -49,6 +52,7 @@ func TestALeaderThatIsCutOffSaysNothingOfTheEnd(t *testing.T) {
 // The same holds for a coordinator: another may have taken later offsets, members
 // and transactions.
 func TestACoordinatorThatIsCutOffSaysNothingOfItsGroups(t *testing.T) {
+	tier.Slow(t)
 	c := startNodes(t, "", "", "")
 	at := c.coordinator(groupCoordinator, "billing")
 	offsets, members := c.at(at), c.at(at)
@@ -68,6 +72,7 @@ func TestACoordinatorThatIsCutOffSaysNothingOfItsGroups(t *testing.T) {
 }
 
 func TestACoordinatorThatIsCutOffSaysNothingOfItsTransactions(t *testing.T) {
+	tier.Slow(t)
 	c := startNodes(t, "", "", "")
 	c.topic("orders", 1, 3)
 	at := c.coordinator(txnCoordinator, "tx")
@@ -117,6 +122,7 @@ func TestEveryReplicaSaysWhatItKnowsOfProducers(t *testing.T) {
 // Clients go where a node sends them. One that is cut off must not be the only node
 // that they know of from then on.
 func TestANodeThatIsCutOffStillNamesTheOthers(t *testing.T) {
+	tier.Slow(t)
 	c := startNodes(t, "", "", "")
 	client := c.at(2)
 	named := func() int {

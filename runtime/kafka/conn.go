@@ -13,8 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/membudget"
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/persistence/membudget"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/kafka/internal/sendfile"
 )
@@ -22,12 +22,13 @@ import (
 // conn is one client's connection. Its reader goroutine owns what stands before
 // the lock; the rest is shared with whoever answers.
 type conn struct {
-	server *Server
-	socket net.Conn
-	tls    *tlsStream // nil on a plaintext listener
-	in     *bufio.Reader
-	client client // of the requests to come
-	step   int    // the largest frame so far: that much is believed at once
+	server     *Server
+	authorizer *authorizer
+	socket     net.Conn
+	tls        *tlsStream // nil on a plaintext listener
+	in         *bufio.Reader
+	client     client // of the requests to come
+	step       int    // the largest frame so far: that much is believed at once
 	// large is closed when the memory of the last large frame is free; nil: there was none.
 	large    <-chan struct{}
 	body     frameReader
@@ -55,7 +56,7 @@ type conn struct {
 
 func newConn(s *Server, socket net.Conn, host string) *conn {
 	c := &conn{
-		server: s, socket: socket, in: bufio.NewReaderSize(socket, inputSize), gone: make(chan struct{}),
+		server: s, authorizer: s.authorizer, socket: socket, in: bufio.NewReaderSize(socket, inputSize), gone: make(chan struct{}),
 		client: client{host: host, principal: "User:ANONYMOUS"},
 	}
 	c.room.L = &c.mu
@@ -145,7 +146,7 @@ func (c *conn) guard(r *request, fn func()) {
 }
 
 func (c *conn) handle(r *request) {
-	if c.server.bounded() == nil {
+	if c.server.throttler.bounded() == nil {
 		c.guard(r, func() { c.server.serve(r) })
 		return
 	}

@@ -21,7 +21,7 @@ import (
 func start(t *testing.T, o Options, rows ...api) (*Server, string) {
 	t.Helper()
 	s := New(o)
-	s.apis = newAPIs(append(served(), rows...))
+	s.apis = newAPIs(append(served(s.handlers), rows...))
 	addr, err := s.Listen("127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -123,8 +123,8 @@ func TestApiVersionsIsAnsweredInEveryVersionWithAnOldHeader(t *testing.T) {
 			}
 			n++
 		}
-		if n != len(served()) {
-			t.Errorf("v%d: %d keys, want %d", v, n, len(served()))
+		if n != len(served(handlers{})) {
+			t.Errorf("v%d: %d keys, want %d", v, n, len(served(handlers{})))
 		}
 	}
 }
@@ -210,7 +210,7 @@ func TestWhatIsNoRequestEndsTheConnection(t *testing.T) {
 
 // held is an API (Heartbeat's key) whose requests are answered by the test.
 func held(requests chan *request) api {
-	return api{key: 12, min: 0, max: 4, name: "Heartbeat", maxBytes: sizeSmall, handle: func(_ *Server, r *request) { requests <- r }}
+	return api{key: 12, min: 0, max: 4, name: "Heartbeat", maxBytes: sizeSmall, handle: func(r *request) { requests <- r }}
 }
 
 func TestAnswersGoOutInTheOrderOfTheRequests(t *testing.T) {
@@ -310,7 +310,7 @@ func (panickingReply) free()         {}
 
 func TestAResponseThatPanicsWhileItIsWrittenCostsItsConnectionOnly(t *testing.T) {
 	s, addr := start(t, Options{}, api{key: 12, max: 4, name: "Heartbeat", maxBytes: sizeSmall,
-		handle: func(_ *Server, r *request) { r.answerLate(panickingReply{}) }})
+		handle: func(r *request) { r.answerLate(panickingReply{}) }})
 	p, other := dial(t, addr), dial(t, addr)
 	p.ask(1, kmsg.NewPtrHeartbeatRequest())
 	p.wantClosed()
@@ -326,7 +326,7 @@ func TestAResponseThatPanicsWhileItIsWrittenCostsItsConnectionOnly(t *testing.T)
 func TestAHandlerThatPanicsCostsItsConnectionOnly(t *testing.T) {
 	for _, waits := range []bool{false, true} {
 		s, addr := start(t, Options{}, api{key: 12, max: 4, name: "Heartbeat", maxBytes: sizeSmall, waits: waits,
-			handle: func(*Server, *request) { panic("on purpose") }})
+			handle: func(*request) { panic("on purpose") }})
 		p, other := dial(t, addr), dial(t, addr)
 		p.ask(1, kmsg.NewPtrHeartbeatRequest())
 		p.wantClosed()

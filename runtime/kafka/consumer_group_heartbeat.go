@@ -1,7 +1,5 @@
 package kafka
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // ConsumerGroupHeartbeat (68), versions 0 and 1: all that a member of a consumer
 // group (KIP-848) says. It joins with epoch 0, leaves with -1 (for a while, with an
 // instance id: -2), tells what it reads and what it owns, and hears what it should
@@ -13,7 +11,4 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 //   - A classic group that a member of this protocol joins becomes a consumer group
 //     with its members still in it, and a classic one again when the last of the
 //     newer members has left.
-func (s *Server) consumerGroupHeartbeat(r *request) {
-	b := r.body.(*kmsg.ConsumerGroupHeartbeatRequest)
-	s.toGroup(r, b.Group)
-}
+func (h *groupHandler) consumerGroupHeartbeat(r *request) { h.toGroup(r, groupOf(r.body)) }

@@ -11,7 +11,7 @@ import (
 // is. Records stay where they are; the new partitions begin empty and take
 // records when the answer comes. Replicas that are given are checked. Who has used
 // up controller_mutation_rate is refused from version 3 on.
-func (s *Server) createPartitions(r *request) {
+func (h *topicHandler) createPartitions(r *request) {
 	req := r.body.(*kmsg.CreatePartitionsRequest)
 	ctx, cancel := changing(req.TimeoutMillis)
 	defer cancel()
@@ -25,14 +25,14 @@ func (s *Server) createPartitions(r *request) {
 	}
 	refused, more := make([]error, len(topics)), make([]int, len(topics))
 	for i := range topics {
-		if t, ok := s.image().Topic(topics[i].Name); ok && !req.ValidateOnly {
+		if t, ok := h.image().Topic(topics[i].Name); ok && !req.ValidateOnly {
 			more[i] = max(0, int(topics[i].Count)-len(t.Partitions))
-			if refused[i] = r.mutates(more[i], 3); refused[i] != nil {
+			if refused[i] = h.throttler.mutates(r, more[i], 3); refused[i] != nil {
 				topics[i].Name = "" // no topic has this name
 			}
 		}
 	}
-	results, err := s.broker.Controller().CreatePartitions(ctx, topics, req.ValidateOnly)
+	results, err := h.broker.Controller().CreatePartitions(ctx, topics, req.ValidateOnly)
 	resp := kmsg.NewPtrCreatePartitionsResponse()
 	var grown []string
 	for i := range req.Topics {
@@ -42,7 +42,7 @@ func (s *Server) createPartitions(r *request) {
 		if refused[i] != nil {
 			failed = refused[i]
 		} else if failed != nil {
-			r.spared(more[i])
+			h.throttler.spared(r, more[i])
 		}
 		t.ErrorCode, t.ErrorMessage = codeOf(failed), explain(failed)
 		if failed == nil {
@@ -51,7 +51,7 @@ func (s *Server) createPartitions(r *request) {
 		resp.Topics = append(resp.Topics, t)
 	}
 	if !req.ValidateOnly {
-		_ = s.broker.AwaitLeaders(ctx, grown...)
+		_ = h.broker.AwaitLeaders(ctx, grown...)
 	}
 	r.answer(resp)
 }

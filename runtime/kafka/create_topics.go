@@ -16,7 +16,7 @@ import (
 //   - Who has used up controller_mutation_rate is refused from version 6 on.
 //   - From version 5 on the answer has the configs that the topic goes by, from 7
 //     on its id. To validate only changes nothing.
-func (s *Server) newTopics(r *request) {
+func (h *topicHandler) newTopics(r *request) {
 	req := r.body.(*kmsg.CreateTopicsRequest)
 	ctx, cancel := changing(req.TimeoutMillis)
 	defer cancel()
@@ -24,15 +24,15 @@ func (s *Server) newTopics(r *request) {
 	bad, charged := make([]error, len(req.Topics)), make([]int, len(req.Topics))
 	for i := range req.Topics {
 		topics[i], bad[i] = newTopic(&req.Topics[i])
-		_, exists := s.image().Topic(topics[i].Name)
+		_, exists := h.image().Topic(topics[i].Name)
 		if bad[i] == nil && !req.ValidateOnly && !exists {
-			charged[i] = s.partitionsOf(&topics[i])
-			if bad[i] = r.mutates(charged[i], 6); bad[i] != nil {
+			charged[i] = h.partitionsOf(&topics[i])
+			if bad[i] = h.throttler.mutates(r, charged[i], 6); bad[i] != nil {
 				topics[i].Name = "" // no topic has this name
 			}
 		}
 	}
-	results, err := s.broker.Controller().CreateTopics(ctx, topics, req.ValidateOnly)
+	results, err := h.broker.Controller().CreateTopics(ctx, topics, req.ValidateOnly)
 	var made []string
 	resp := kmsg.NewPtrCreateTopicsResponse()
 	for i := range req.Topics {
@@ -44,34 +44,34 @@ func (s *Server) newTopics(r *request) {
 		}
 		t.ErrorCode, t.ErrorMessage = codeOf(failed), explain(failed)
 		if failed != nil && bad[i] == nil {
-			r.spared(charged[i])
+			h.throttler.spared(r, charged[i])
 		}
 		if failed == nil {
 			made = append(made, t.Topic)
 			for name := range topics[i].Configs {
 				if !req.ValidateOnly {
-					s.logNoEffect(controller.Resource{Kind: controller.TopicResource, Name: t.Topic}, name)
+					logNoEffect(h.log, controller.Resource{Kind: controller.TopicResource, Name: t.Topic}, name)
 				}
 			}
-			s.describeNew(&t, results[i].Topic, req.ValidateOnly)
+			h.describeNew(&t, results[i].Topic, req.ValidateOnly)
 		}
 		resp.Topics = append(resp.Topics, t)
 	}
 	if !req.ValidateOnly {
-		_ = s.broker.AwaitLeaders(ctx, made...) // they are made, also when their leaders are slow
+		_ = h.broker.AwaitLeaders(ctx, made...) // they are made, also when their leaders are slow
 	}
 	r.answer(resp)
 }
 
 // partitionsOf is how many partitions a new topic is to have.
-func (s *Server) partitionsOf(t *controller.NewTopic) int {
+func (h *topicHandler) partitionsOf(t *controller.NewTopic) int {
 	switch {
 	case len(t.Replicas) > 0:
 		return len(t.Replicas)
 	case t.Partitions > 0:
 		return int(t.Partitions)
 	}
-	return int(s.image().Shared("num.partitions", int64(s.broker.Settings().NumPartitions)))
+	return int(h.image().Shared("num.partitions", int64(h.broker.Settings().NumPartitions)))
 }
 
 // newTopic is a topic as the controller is asked for it. One that is wrong in
@@ -104,18 +104,18 @@ func newTopic(q *kmsg.CreateTopicsRequestTopic) (controller.NewTopic, error) {
 }
 
 // describeNew fills in what a new topic is.
-func (s *Server) describeNew(to *kmsg.CreateTopicsResponseTopic, t *controller.Topic, onlyChecked bool) {
+func (h *topicHandler) describeNew(to *kmsg.CreateTopicsResponseTopic, t *controller.Topic, onlyChecked bool) {
 	if !onlyChecked {
 		to.TopicID = t.ID
 	}
 	to.NumPartitions, to.ReplicationFactor = int32(len(t.Partitions)), t.ReplicationFactor()
-	image := s.image()
+	image := h.image()
 	for n := range configs.Topic {
 		c := &configs.Topic[n]
 		v, source := c.Default, controller.FromTable
 		if text, own := t.Configs[c.Name]; own {
 			v, source = text, controller.FromTopic
-		} else if values := image.Values(controller.Resource{Kind: controller.TopicResource}, c, s.broker.Node(), s.broker.Settings().Configs); len(values) > 0 {
+		} else if values := image.Values(controller.Resource{Kind: controller.TopicResource}, c, h.broker.Node(), h.broker.Settings().Configs); len(values) > 0 {
 			v, source = values[0].Text, values[0].Source
 		}
 		if c.Hidden && source == controller.FromTable {

@@ -4,22 +4,18 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 
 // DeleteGroups (42), versions 0 to 2: forget groups that have no members, of any
 // type, with their offsets.
-func (s *Server) deleteGroups(r *request) {
+func (h *groupHandler) deleteGroups(r *request) {
 	b := r.body.(*kmsg.DeleteGroupsRequest)
-	spread(s, r, b.Groups,
+	spread(h, r, b.Groups,
 		func(places []int) kmsg.Request {
 			q := kmsg.NewPtrDeleteGroupsRequest()
 			q.Groups = pick(b.Groups, places)
 			return q
 		},
-		func(resp kmsg.Response) []kmsg.DeleteGroupsResponseGroup {
-			return resp.(*kmsg.DeleteGroupsResponse).Groups
-		},
-		func(all []kmsg.DeleteGroupsResponseGroup) {
-			resp := kmsg.NewPtrDeleteGroupsResponse()
-			resp.Groups = all
-			for _, g := range all {
-				s.broker.ForgetShare(g.Group) // no share partition works by a state that is gone
+		func(resp *kmsg.DeleteGroupsResponse) *[]kmsg.DeleteGroupsResponseGroup { return &resp.Groups },
+		func(resp kmsg.Response) {
+			for _, g := range resp.(*kmsg.DeleteGroupsResponse).Groups {
+				h.broker.ForgetShare(g.Group) // no share partition works by a state that is gone
 			}
 			r.answer(resp)
 		})

@@ -19,7 +19,7 @@ import (
 //   - The answer has the first offset that is left, and comes when that is on
 //     disk: a restart does not bring records back.
 //   - Topics that are only compacted, and internal ones, keep their records.
-func (s *Server) deleteRecords(r *request) {
+func (h *partitionHandler) deleteRecords(r *request) {
 	req := r.body.(*kmsg.DeleteRecordsRequest)
 	ctx, cancel := changing(req.TimeoutMillis)
 	defer cancel()
@@ -33,7 +33,7 @@ func (s *Server) deleteRecords(r *request) {
 			p := kmsg.NewDeleteRecordsResponseTopicPartition()
 			p.Partition, p.LowWatermark = q.Partitions[j].Partition, -1
 			t.Partitions = append(t.Partitions, p)
-			all = append(all, cutting{i, j, s.cutBelow(q.Topic, &q.Partitions[j])})
+			all = append(all, cutting{i, j, h.cutBelow(q.Topic, &q.Partitions[j])})
 		}
 		resp.Topics = append(resp.Topics, t)
 	}
@@ -69,9 +69,9 @@ func (c cutting) wait(ctx context.Context) (low int64, code int16) {
 }
 
 // cutBelow begins to delete the records of one partition.
-func (s *Server) cutBelow(topic string, q *kmsg.DeleteRecordsRequestTopicPartition) chan cut {
+func (h *partitionHandler) cutBelow(topic string, q *kmsg.DeleteRecordsRequestTopicPartition) chan cut {
 	done := make(chan cut, 1)
-	ref, err := s.cuttable(topic, q)
+	ref, err := h.cuttable(topic, q)
 	if err != nil {
 		done <- cut{-1, err}
 		return done
@@ -81,15 +81,15 @@ func (s *Server) cutBelow(topic string, q *kmsg.DeleteRecordsRequestTopicPartiti
 }
 
 // cuttable is the partition, if its records may be deleted.
-func (s *Server) cuttable(topic string, q *kmsg.DeleteRecordsRequestTopicPartition) (partition.Ref, error) {
-	t, ok := s.image().Topic(topic)
+func (h *partitionHandler) cuttable(topic string, q *kmsg.DeleteRecordsRequestTopicPartition) (partition.Ref, error) {
+	t, ok := h.image().Topic(topic)
 	switch {
 	case !ok:
 		return partition.Ref{}, unknownTopic(topic)
 	case t.Internal:
 		return partition.Ref{}, kerr.InvalidTopicException
 	}
-	ref, err := s.partition(t, q.Partition)
+	ref, err := h.partition(t, q.Partition)
 	switch {
 	case err != nil:
 		return ref, err

@@ -11,7 +11,7 @@ import (
 // from version 6 on, by id. Each has a result of its own. The topic is gone when
 // the answer comes; its space is given back after that. Who has used up
 // controller_mutation_rate is refused from version 5 on.
-func (s *Server) deleteTopics(r *request) {
+func (h *topicHandler) deleteTopics(r *request) {
 	req := r.body.(*kmsg.DeleteTopicsRequest)
 	ctx, cancel := changing(req.TimeoutMillis)
 	defer cancel()
@@ -38,24 +38,24 @@ func (s *Server) deleteTopics(r *request) {
 	}
 	refused, sizes := make([]error, len(refs)), make([]int, len(refs))
 	for i, ref := range refs {
-		if s.broker.Settings().Configs["delete.topic.enable"] == "false" {
+		if h.broker.Settings().Configs["delete.topic.enable"] == "false" {
 			refused[i], refs[i] = deletionDisabled(r.version), controller.TopicRef{}
 			continue
 		}
-		if t, ok := s.topicOf(ref); ok {
+		if t, ok := h.topicOf(ref); ok {
 			sizes[i] = len(t.Partitions)
-			if refused[i] = r.mutates(sizes[i], 5); refused[i] != nil {
+			if refused[i] = h.throttler.mutates(r, sizes[i], 5); refused[i] != nil {
 				refs[i] = controller.TopicRef{} // no topic
 			}
 		}
 	}
-	results, err := s.broker.Controller().DeleteTopics(ctx, refs)
+	results, err := h.broker.Controller().DeleteTopics(ctx, refs)
 	for i := range resp.Topics {
 		t, failed := &resp.Topics[i], resultOf(results, err, i)
 		if refused[i] != nil {
 			failed = refused[i]
 		} else if failed != nil {
-			r.spared(sizes[i])
+			h.throttler.spared(r, sizes[i])
 		}
 		t.ErrorCode, t.ErrorMessage = codeOf(failed), explain(failed)
 		if failed != nil {
@@ -65,10 +65,10 @@ func (s *Server) deleteTopics(r *request) {
 			t.Topic, t.TopicID = &gone.Name, gone.ID
 		}
 		if t.Topic != nil {
-			s.deleted.add(*t.Topic)
+			h.deleted.add(*t.Topic)
 		}
 	}
-	_ = s.broker.AwaitTopics(ctx) // their partitions have ended
+	_ = h.broker.AwaitTopics(ctx) // their partitions have ended
 	r.answer(resp)
 }
 
@@ -82,9 +82,9 @@ func deletionDisabled(version int16) error {
 	return &controller.Refusal{Code: code, Why: "topic deletion is disabled: the node runs with delete.topic.enable=false"}
 }
 
-func (s *Server) topicOf(ref controller.TopicRef) (*controller.Topic, bool) {
+func (h *topicHandler) topicOf(ref controller.TopicRef) (*controller.Topic, bool) {
 	if ref.Name != "" {
-		return s.image().Topic(ref.Name)
+		return h.image().Topic(ref.Name)
 	}
-	return s.image().TopicByID(ref.ID)
+	return h.image().TopicByID(ref.ID)
 }

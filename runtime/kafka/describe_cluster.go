@@ -1,6 +1,8 @@
 package kafka
 
 import (
+	"cmp"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -9,10 +11,10 @@ import (
 // version 1 on clients say whether they want brokers or the controllers, which
 // answer elsewhere in Kafka and nowhere here. Brokers that cannot be reached are
 // fenced, and are told from version 2 on to who wants that.
-func (s *Server) describeCluster(r *request) {
+func (h *clusterHandler) describeCluster(r *request) {
 	req := r.body.(*kmsg.DescribeClusterRequest)
-	resp, image := kmsg.NewPtrDescribeClusterResponse(), s.image()
-	resp.ClusterID, resp.ControllerID, resp.EndpointType = image.ClusterID, s.controllerNode(), endpointBrokers
+	resp, image := kmsg.NewPtrDescribeClusterResponse(), h.image()
+	resp.ClusterID, resp.ControllerID, resp.EndpointType = cmp.Or(h.clusterID, image.ClusterID), h.controllerNode(), endpointBrokers
 	if r.version >= 1 && req.EndpointType != endpointBrokers {
 		err := kerr.UnsupportedEndpointType
 		if req.EndpointType == endpointControllers {
@@ -23,7 +25,7 @@ func (s *Server) describeCluster(r *request) {
 		r.answer(resp)
 		return
 	}
-	named := s.broker.Named(image)
+	named := h.broker.Named(image)
 	for _, b := range image.Brokers {
 		up := named(b)
 		if b.Host == "" || !up && (r.version < 2 || !req.IncludeFencedBrokers) {

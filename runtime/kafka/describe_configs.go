@@ -19,18 +19,18 @@ import (
 // place that gives a value, the strongest first; from 3 on types and what each
 // config means. A broker without a name is all of them: only what was set for all
 // at run time.
-func (s *Server) describeConfigs(r *request) {
+func (h *configHandler) describeConfigs(r *request) {
 	req := r.body.(*kmsg.DescribeConfigsRequest)
 	resp := kmsg.NewPtrDescribeConfigsResponse()
-	image := s.image()
+	image := h.image()
 	for i := range req.Resources {
 		q := &req.Resources[i]
 		to := kmsg.NewDescribeConfigsResponseResource()
 		to.ResourceType, to.ResourceName = q.ResourceType, q.ResourceName
-		if err := s.describable(image, q); err != nil {
+		if err := h.describable(image, q); err != nil {
 			to.ErrorCode, to.ErrorMessage = codeOf(err), explain(err)
 		} else {
-			to.Configs = s.configsOf(image, q, req)
+			to.Configs = h.configsOf(image, q, req)
 		}
 		resp.Resources = append(resp.Resources, to)
 	}
@@ -38,7 +38,7 @@ func (s *Server) describeConfigs(r *request) {
 }
 
 // describable says why there are no configs of a resource to be seen.
-func (s *Server) describable(image *controller.Image, q *kmsg.DescribeConfigsRequestResource) error {
+func (h *configHandler) describable(image *controller.Image, q *kmsg.DescribeConfigsRequestResource) error {
 	switch q.ResourceType {
 	case kmsg.ConfigResourceTypeTopic:
 		if err := controller.CheckName(q.ResourceName); err != nil {
@@ -49,7 +49,7 @@ func (s *Server) describable(image *controller.Image, q *kmsg.DescribeConfigsReq
 		}
 		return nil
 	case kmsg.ConfigResourceTypeBroker:
-		own := strconv.Itoa(int(s.broker.Node()))
+		own := strconv.Itoa(int(h.broker.Node()))
 		if q.ResourceName != "" && q.ResourceName != own {
 			return &controller.Refusal{Code: kerr.InvalidRequest, Why: fmt.Sprintf("this is broker %s, not %q", own, q.ResourceName)}
 		}
@@ -63,11 +63,11 @@ func (s *Server) describable(image *controller.Image, q *kmsg.DescribeConfigsReq
 	return &controller.Refusal{Code: kerr.InvalidRequest, Why: fmt.Sprintf("unsupported config resource type %d", q.ResourceType)}
 }
 
-func (s *Server) configsOf(image *controller.Image, q *kmsg.DescribeConfigsRequestResource, req *kmsg.DescribeConfigsRequest) []kmsg.DescribeConfigsResponseResourceConfig {
+func (h *configHandler) configsOf(image *controller.Image, q *kmsg.DescribeConfigsRequestResource, req *kmsg.DescribeConfigsRequest) []kmsg.DescribeConfigsResponseResourceConfig {
 	kind := resourceKinds[q.ResourceType]
-	table, settings := controller.TableOf(kind), s.settings(image)
+	table, settings := controller.TableOf(kind), h.settings(image)
 	if kind == controller.BrokerResource {
-		table = s.withListenerConfigs(table, image, settings)
+		table = h.withListenerConfigs(table, image, settings)
 	}
 	list := []kmsg.DescribeConfigsResponseResourceConfig{}
 	for n := range table {
@@ -75,7 +75,7 @@ func (s *Server) configsOf(image *controller.Image, q *kmsg.DescribeConfigsReque
 		if !asked(q.ConfigNames, c.Name) {
 			continue
 		}
-		values := image.Values(controller.Resource{Kind: kind, Name: q.ResourceName}, c, s.broker.Node(), settings)
+		values := image.Values(controller.Resource{Kind: kind, Name: q.ResourceName}, c, h.broker.Node(), settings)
 		if len(values) == 0 {
 			continue // nothing is set for all brokers
 		}
@@ -91,9 +91,9 @@ func (s *Server) configsOf(image *controller.Image, q *kmsg.DescribeConfigsReque
 }
 
 // withListenerConfigs is table and those listener.name.* configs that are set.
-func (s *Server) withListenerConfigs(table configs.Table, image *controller.Image, settings map[string]string) configs.Table {
+func (h *configHandler) withListenerConfigs(table configs.Table, image *controller.Image, settings map[string]string) configs.Table {
 	set := maps.Clone(settings)
-	for _, broker := range []string{"", strconv.Itoa(int(s.broker.Node()))} {
+	for _, broker := range []string{"", strconv.Itoa(int(h.broker.Node()))} {
 		maps.Copy(set, image.Configs(controller.Resource{Kind: controller.BrokerResource, Name: broker}))
 	}
 	all := slices.Clip(table)
@@ -111,12 +111,12 @@ var generations = configs.Config{Name: "scale.generations", Type: configs.String
 
 // settings are the configs that the node was started with, and what follows from the
 // cluster where it was not told.
-func (s *Server) settings(image *controller.Image) map[string]string {
+func (h *configHandler) settings(image *controller.Image) map[string]string {
 	with := map[string]string{"default.replication.factor": strconv.Itoa(int(image.UsualFactor()))}
-	if self, ok := image.Broker(s.broker.Node()); ok && self.Host != "" {
+	if self, ok := image.Broker(h.broker.Node()); ok && self.Host != "" {
 		with["advertised.listeners"] = fmt.Sprintf("PLAINTEXT://%s:%d", self.Host, self.Port)
 	}
-	maps.Copy(with, s.broker.Settings().Configs)
+	maps.Copy(with, h.broker.Settings().Configs)
 	return with
 }
 

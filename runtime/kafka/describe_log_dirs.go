@@ -10,22 +10,22 @@ import (
 // DescribeLogDirs (35), versions 0 to 5: how much the partitions of this node
 // take on its disk. There is one directory, and it is in the answer also where
 // no partition is asked for that lies in it. Without topics all are meant.
-func (s *Server) describeLogDirs(r *request) {
+func (h *partitionHandler) describeLogDirs(r *request) {
 	req := r.body.(*kmsg.DescribeLogDirsRequest)
 	dir := kmsg.NewDescribeLogDirsResponseDir()
-	dir.Dir = s.dir()
-	if total := s.broker.VolumeBytes(); total > 0 {
-		dir.TotalBytes, dir.UsableBytes = total, s.broker.FreeBytes()
+	dir.Dir = h.dir()
+	if total := h.broker.VolumeBytes(); total > 0 {
+		dir.TotalBytes, dir.UsableBytes = total, h.broker.FreeBytes()
 	}
-	image := s.image()
+	image := h.image()
 	if req.Topics == nil {
 		for _, t := range image.Topics() {
-			dir.Topics = s.sizes(dir.Topics, t, nil)
+			dir.Topics = h.sizes(dir.Topics, t, nil)
 		}
 	}
 	for i := range req.Topics {
 		if t, ok := image.Topic(req.Topics[i].Topic); ok {
-			dir.Topics = s.sizes(dir.Topics, t, req.Topics[i].Partitions)
+			dir.Topics = h.sizes(dir.Topics, t, req.Topics[i].Partitions)
 		}
 	}
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
@@ -34,15 +34,15 @@ func (s *Server) describeLogDirs(r *request) {
 }
 
 // dir is the node's directory.
-func (s *Server) dir() string { return s.broker.Settings().Configs["log.dirs"] }
+func (h *partitionHandler) dir() string { return h.broker.Settings().Configs["log.dirs"] }
 
 // sizes adds the partitions of t that lie here, those with the indexes given or
 // all.
-func (s *Server) sizes(to []kmsg.DescribeLogDirsResponseDirTopic, t *controller.Topic, indexes []int32) []kmsg.DescribeLogDirsResponseDirTopic {
+func (h *partitionHandler) sizes(to []kmsg.DescribeLogDirsResponseDirTopic, t *controller.Topic, indexes []int32) []kmsg.DescribeLogDirsResponseDirTopic {
 	topic := kmsg.NewDescribeLogDirsResponseDirTopic()
 	topic.Topic = t.Name
 	for n := range t.Partitions {
-		ref, err := s.broker.Partition(partition.ID{Topic: t.Name, Index: int32(n)})
+		ref, err := h.broker.Partition(partition.ID{Topic: t.Name, Index: int32(n)})
 		if err != nil || !asked(indexes, int32(n)) {
 			continue
 		}

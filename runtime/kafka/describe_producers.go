@@ -9,26 +9,26 @@ import (
 // DescribeProducers (61), version 0: what partitions know of their producers,
 // and where their open transactions begin. As in Kafka every replica answers, with
 // what it has: find-hanging asks a broker about all that it holds.
-func (s *Server) describeProducers(r *request) {
+func (h *partitionHandler) describeProducers(r *request) {
 	req, c := r.body.(*kmsg.DescribeProducersRequest), &confirmation{}
 	for _, t := range req.Topics {
 		for _, index := range t.Partitions {
-			c.ask(s, t.Topic, index)
+			c.ask(h.clusterView, t.Topic, index)
 		}
 	}
-	c.answer(r, func() { r.answer(s.producers(req, c)) })
+	c.answer(r, func() { r.answer(h.producers(req, c)) })
 }
 
-func (s *Server) producers(req *kmsg.DescribeProducersRequest, c *confirmation) *kmsg.DescribeProducersResponse {
+func (h *partitionHandler) producers(req *kmsg.DescribeProducersRequest, c *confirmation) *kmsg.DescribeProducersResponse {
 	resp := req.ResponseKind().(*kmsg.DescribeProducersResponse)
 	for _, t := range req.Topics {
 		out := kmsg.NewDescribeProducersResponseTopic()
 		out.Topic = t.Topic
-		topic, _ := s.image().Topic(t.Topic)
+		topic, _ := h.image().Topic(t.Topic)
 		for _, index := range t.Partitions {
 			p := kmsg.NewDescribeProducersResponseTopicPartition()
 			p.Partition = index
-			ref, err := s.partition(topic, index)
+			ref, err := h.partition(topic, index)
 			// A leader that lost its quorum meanwhile must not answer as a follower.
 			if err == nil && (c.led[ref] || ref.Leading() || !ref.Serves()) {
 				err = c.check(ref, -1)

@@ -21,12 +21,12 @@ import (
 //   - Members have from version 1 on the times at which they were heard and had
 //     all there was, from 2 on their directory's id; nodes are told with the
 //     address for clients, as there is none for controllers alone.
-func (s *Server) describeQuorum(r *request) {
+func (h *clusterHandler) describeQuorum(r *request) {
 	req := r.body.(*kmsg.DescribeQuorumRequest)
-	resp, image := kmsg.NewPtrDescribeQuorumResponse(), s.image()
+	resp, image := kmsg.NewPtrDescribeQuorumResponse(), h.image()
 	ctx, cancel := context.WithTimeout(context.Background(), quorumMax)
 	defer cancel()
-	q, err := s.broker.Quorum(ctx)
+	q, err := h.broker.Quorum(ctx)
 	for i := range req.Topics {
 		topic := kmsg.NewDescribeQuorumResponseTopic()
 		topic.Topic = req.Topics[i].Topic

@@ -6,6 +6,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 func quorumRequest(topic string) *kmsg.DescribeQuorumRequest {
@@ -16,6 +18,7 @@ func quorumRequest(topic string) *kmsg.DescribeQuorumRequest {
 
 // Tools ask any node, and want to know who leads and how far behind others are.
 func TestEveryNodeKnowsWhoDecidesAboutTheMetadata(t *testing.T) {
+	tier.Slow(t)
 	c := startNodes(t, "", "", "")
 	c.Add(4, "")
 	c.listen(4)

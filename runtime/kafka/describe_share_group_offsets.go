@@ -11,27 +11,26 @@ import (
 // DescribeShareGroupOffsets (90), versions 0 and 1: where share groups are: the
 // first offset that is not done with, -1 before the group has looked at the
 // partition; from version 1 on how many records it has to do from there on.
-func (s *Server) describeShareGroupOffsets(r *request) {
+func (h *groupHandler) describeShareGroupOffsets(r *request) {
 	b := r.body.(*kmsg.DescribeShareGroupOffsetsRequest)
 	ids := make([]string, len(b.Groups))
 	for i := range b.Groups {
 		ids[i] = b.Groups[i].GroupID
 	}
-	spread(s, r, ids,
+	spread(h, r, ids,
 		func(places []int) kmsg.Request {
 			q := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 			q.Groups = pick(b.Groups, places)
 			return q
 		},
-		func(resp kmsg.Response) []kmsg.DescribeShareGroupOffsetsResponseGroup {
-			return resp.(*kmsg.DescribeShareGroupOffsetsResponse).Groups
+		func(resp *kmsg.DescribeShareGroupOffsetsResponse) *[]kmsg.DescribeShareGroupOffsetsResponseGroup {
+			return &resp.Groups
 		},
-		func(all []kmsg.DescribeShareGroupOffsetsResponseGroup) {
-			resp := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
-			resp.Groups = all
+		func(resp kmsg.Response) {
+			all := resp.(*kmsg.DescribeShareGroupOffsetsResponse).Groups
 			r.background(func() { // partitions may be on other nodes
 				for i := range all {
-					s.lag(all[i].Topics)
+					h.lag(all[i].Topics)
 				}
 				r.answer(resp)
 			})
@@ -40,14 +39,14 @@ func (s *Server) describeShareGroupOffsets(r *request) {
 
 // lag completes what a coordinator cannot know: where partitions end. It has put
 // there how many records behind the start are done with.
-func (s *Server) lag(topics []kmsg.DescribeShareGroupOffsetsResponseGroupTopic) {
+func (h *groupHandler) lag(topics []kmsg.DescribeShareGroupOffsetsResponseGroupTopic) {
 	var ids []partition.ID
 	for _, t := range topics {
 		for i := range t.Partitions {
 			ids = append(ids, partition.ID{Topic: t.Topic, Index: t.Partitions[i].Partition})
 		}
 	}
-	ends := s.broker.Ends(context.Background(), ids)
+	ends := h.broker.Ends(context.Background(), ids)
 	for _, t := range topics {
 		for i := range t.Partitions {
 			p, end := &t.Partitions[i], int64(ends[0])

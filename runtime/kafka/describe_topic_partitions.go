@@ -10,9 +10,9 @@ import (
 // answer holds at most so many partitions as the client and the server allow;
 // the cursor says where the next one begins. There are no eligible leaders beside
 // the replicas in sync, and their lists are empty: the Java client cannot read null.
-func (s *Server) describeTopicPartitions(r *request) {
+func (h *topicHandler) describeTopicPartitions(r *request) {
 	req := r.body.(*kmsg.DescribeTopicPartitionsRequest)
-	resp, image := kmsg.NewPtrDescribeTopicPartitionsResponse(), s.image()
+	resp, image := kmsg.NewPtrDescribeTopicPartitionsResponse(), h.image()
 	var names []string
 	for i := range req.Topics {
 		names = append(names, req.Topics[i].Topic)
@@ -32,7 +32,7 @@ func (s *Server) describeTopicPartitions(r *request) {
 			from = max(c.Partition, 0)
 		}
 	}
-	left := min(max(int(req.ResponsePartitionLimit), 1), staticInt(s.broker, "max.request.partition.size.limit", describedMax))
+	left := min(max(int(req.ResponsePartitionLimit), 1), staticInt(h.broker, "max.request.partition.size.limit", describedMax))
 	for _, name := range names {
 		topic := kmsg.NewDescribeTopicPartitionsResponseTopic()
 		topic.Topic = &name
@@ -43,21 +43,17 @@ func (s *Server) describeTopicPartitions(r *request) {
 			continue
 		}
 		if left == 0 {
-			next := kmsg.NewDescribeTopicPartitionsResponseNextCursor()
-			next.Topic, next.Partition = name, from
-			resp.NextCursor = &next
+			resp.NextCursor = &kmsg.DescribeTopicPartitionsResponseNextCursor{Topic: name, Partition: from}
 			break
 		}
 		topic.TopicID, topic.IsInternal, topic.AuthorizedOperations = t.ID, t.Internal, topicOperations
 		for _, p := range t.Partitions[min(int(from), len(t.Partitions)):] {
 			if left == 0 {
-				next := kmsg.NewDescribeTopicPartitionsResponseNextCursor()
-				next.Topic, next.Partition = name, p.Index
-				resp.NextCursor = &next
+				resp.NextCursor = &kmsg.DescribeTopicPartitionsResponseNextCursor{Topic: name, Partition: p.Index}
 				break
 			}
 			q := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
-			is := s.stateOf(image, t, &p)
+			is := h.stateOf(image, t, &p)
 			q.Partition, q.LeaderID, q.LeaderEpoch, q.ErrorCode = p.Index, is.leader, is.epoch, is.code
 			q.Replicas, q.ISR, q.OfflineReplicas = is.replicas, is.inSync, is.offline
 			q.EligibleLeaderReplicas, q.LastKnownELR = []int32{}, []int32{}

@@ -2,6 +2,9 @@
 // file per API. apis.go is the table of what is served in which versions, and
 // what is not in it is not advertised.
 //
+// Server listens and dispatches. A request passes the authorizer (authorizer.go), goes to
+// the handler of its subject (handlers.go) and is charged to its quotas (throttler.go).
+//
 // A connection has a goroutine that reads requests and calls their handlers.
 // Produce and Fetch go on to the connection's own actors (client_actors.go).
 // Answers may come from any goroutine and in any order; they go out in the

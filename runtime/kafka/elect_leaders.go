@@ -17,7 +17,7 @@ import (
 // needs no election, and is told so only where it was asked for by name. An
 // unclean election (type 1) would make a replica leader that lacks acknowledged
 // records; there is none, and none is needed where there is a leader.
-func (s *Server) electLeaders(r *request) {
+func (h *partitionHandler) electLeaders(r *request) {
 	req := r.body.(*kmsg.ElectLeadersRequest)
 	resp := kmsg.NewPtrElectLeadersResponse()
 	if req.ElectionType != 0 && req.ElectionType != 1 {
@@ -27,31 +27,23 @@ func (s *Server) electLeaders(r *request) {
 	}
 	ctx, cancel := changing(req.TimeoutMillis)
 	defer cancel()
-	image := s.image()
-	all := req.Topics == nil
+	image := h.image()
+	topics, all := req.Topics, req.Topics == nil
 	if all {
 		for _, t := range image.Topics() {
-			to := kmsg.NewElectLeadersResponseTopic()
-			to.Topic = t.Name
-			for n := range t.Partitions {
-				p := kmsg.NewElectLeadersResponseTopicPartition()
-				p.Partition = int32(n)
-				to.Partitions = append(to.Partitions, p)
-			}
-			resp.Topics = append(resp.Topics, to)
+			indexes := mapped(t.Partitions, func(p controller.Partition) int32 { return p.Index })
+			topics = append(topics, kmsg.ElectLeadersRequestTopic{Topic: t.Name, Partitions: indexes})
 		}
 	}
-	for i := range req.Topics {
+	for _, t := range topics {
 		to := kmsg.NewElectLeadersResponseTopic()
-		to.Topic = req.Topics[i].Topic
-		for _, index := range req.Topics[i].Partitions {
-			p := kmsg.NewElectLeadersResponseTopicPartition()
-			p.Partition = index
-			to.Partitions = append(to.Partitions, p)
+		to.Topic = t.Topic
+		for _, index := range t.Partitions {
+			to.Partitions = append(to.Partitions, kmsg.ElectLeadersResponseTopicPartition{Partition: index})
 		}
 		resp.Topics = append(resp.Topics, to)
 	}
-	s.elections(ctx, image, resp, req.ElectionType)
+	h.elections(ctx, image, resp, req.ElectionType)
 	if all { // nothing is to be said of those that need none
 		for i := range resp.Topics {
 			t := &resp.Topics[i]
@@ -68,7 +60,7 @@ func (s *Server) electLeaders(r *request) {
 const electionsMax = 32
 
 // elections holds the elections that resp names, several at a time.
-func (s *Server) elections(ctx context.Context, image *controller.Image, resp *kmsg.ElectLeadersResponse, kind int8) {
+func (h *partitionHandler) elections(ctx context.Context, image *controller.Image, resp *kmsg.ElectLeadersResponse, kind int8) {
 	var wait task.Group
 	room := make(chan struct{}, electionsMax)
 	for i := range resp.Topics {
@@ -78,7 +70,7 @@ func (s *Server) elections(ctx context.Context, image *controller.Image, resp *k
 			room <- struct{}{}
 			wait.Start(func() {
 				defer func() { <-room }()
-				err := s.election(ctx, image, t, p.Partition, kind)
+				err := h.election(ctx, image, t, p.Partition, kind)
 				p.ErrorCode, p.ErrorMessage = codeOf(err), explain(err)
 			})
 		}
@@ -86,12 +78,12 @@ func (s *Server) elections(ctx context.Context, image *controller.Image, resp *k
 	wait.Wait()
 }
 
-func (s *Server) election(ctx context.Context, image *controller.Image, t *controller.Topic, index int32, kind int8) error {
+func (h *partitionHandler) election(ctx context.Context, image *controller.Image, t *controller.Topic, index int32, kind int8) error {
 	if t == nil || index < 0 || int(index) >= len(t.Partitions) {
 		return kerr.UnknownTopicOrPartition
 	}
 	p := &t.Partitions[index]
-	is := s.stateOf(image, t, p)
+	is := h.stateOf(image, t, p)
 	first := p.Replicas[0]
 	switch {
 	case is.leader == first, is.leader >= 0 && kind == 1:
@@ -101,7 +93,7 @@ func (s *Server) election(ctx context.Context, image *controller.Image, t *contr
 	case is.leader < 0 || !slices.Contains(is.inSync, first) || slices.Contains(is.offline, first):
 		return &controller.Refusal{Code: kerr.PreferredLeaderNotAvailable, Why: "the preferred replica is not available"}
 	}
-	if err := s.broker.Elect(ctx, partition.ID{Topic: t.Name, Index: index}, first); err != nil {
+	if err := h.broker.Elect(ctx, partition.ID{Topic: t.Name, Index: index}, first); err != nil {
 		return &controller.Refusal{Code: kerr.PreferredLeaderNotAvailable, Why: err.Error()}
 	}
 	return nil

@@ -7,6 +7,6 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 // on the answer brings the epoch of the next transaction (KIP-890), at times with
 // a new producer id. Before version 2 a fenced producer is told
 // INVALID_PRODUCER_EPOCH.
-func (s *Server) endTxn(r *request) {
-	s.askTxn(r, r.body.(*kmsg.EndTxnRequest).TransactionalID)
+func (h *txnHandler) endTxn(r *request) {
+	h.askTxn(r, r.body.(*kmsg.EndTxnRequest).TransactionalID)
 }

@@ -11,6 +11,15 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 )
 
+// fetchHandler serves Fetch, ShareFetch and ShareAcknowledge.
+type fetchHandler struct {
+	*clusterView
+	throttler *throttler
+	memory    *Memory
+	sessions  *consumer.SessionBudget
+	maxBytes  int // Limits.FetchMax
+}
+
 // Fetch (1), versions 4 to 18: records of many partitions, as they are stored.
 //
 //   - The answer waits for min bytes over all partitions, at most for max wait,
@@ -29,29 +38,19 @@ import (
 //     others get null.
 //   - Batches go out as they were produced, in zstd too: clients that send an old
 //     version may know it all the same.
-func (s *Server) fetch(r *request) {
+func (h *fetchHandler) fetch(r *request) {
 	req := r.body.(*kmsg.FetchRequest)
-	c, ok := r.consumer()
+	c, ok := h.consumer(r)
 	if !ok {
 		r.silence()
 		return
 	}
-	f := &fetch{request: r, server: s, committed: req.IsolationLevel == 1, rack: req.Rack}
+	f := &fetch{request: r, handler: h, committed: req.IsolationLevel == 1, rack: req.Rack}
 	r.body = nil // not kept while the fetch is parked or its answer is unread
 	c.Poll(consumer.Poll{ClientID: r.client.id, Request: req, Handler: f, Options: consumer.Options{
-		MinBytes: int(max(req.MinBytes, 0)), MaxBytes: min(int(max(req.MaxBytes, 0)), s.fetchMax(r)),
+		MinBytes: int(max(req.MinBytes, 0)), MaxBytes: min(int(max(req.MaxBytes, 0)), h.throttler.fetchMax(&r.client, h.maxBytes)),
 		Wait: min(r.pollWait(req.MaxWaitMillis), fetchWaitMax), Committed: f.committed,
 	}})
-}
-
-// fetchMax is how many bytes of records r may get at once.
-func (s *Server) fetchMax(r *request) int {
-	if image := s.bounded(); image != nil {
-		if n, ok := s.quotas.atOnce(image, consumerRate, &r.client); ok {
-			return int(min(n, float64(s.limits.FetchMax)))
-		}
-	}
-	return s.limits.FetchMax
 }
 
 // fetchWaitMax bounds how long a fetch may be parked.
@@ -59,7 +58,7 @@ const fetchWaitMax = 5 * time.Minute
 
 // fetch is one Fetch request on its way.
 type fetch struct {
-	server    *Server
+	handler   *fetchHandler
 	request   *request
 	rack      string
 	committed bool
@@ -83,19 +82,19 @@ func (f *fetch) Locate(p *consumer.Part, w *consumer.Want) {
 	w.Anywhere = f.request.version >= fetchAnywhere
 	w.Ref, w.Err = f.find(p)
 	if w.Err == nil && f.rack != "" && w.Anywhere && w.Ref.Leading() {
-		p.Preferred = f.server.broker.Nearest(w.Ref, f.rack)
+		p.Preferred = f.handler.broker.Nearest(w.Ref, f.rack)
 		w.Elsewhere = p.Preferred >= 0
 	}
 }
 
 func (f *fetch) find(p *consumer.Part) (partition.Ref, error) {
-	image := f.server.image()
+	image := f.handler.image()
 	if f.request.version < 13 {
 		if err := f.authorize(p.Topic); err != nil {
 			return partition.Ref{}, err
 		}
 		t, _ := image.Topic(p.Topic.Name)
-		return f.server.partition(t, p.Index)
+		return f.handler.partition(t, p.Index)
 	}
 	t, ok := image.TopicByID(p.Topic.ID)
 	if !ok {
@@ -105,7 +104,7 @@ func (f *fetch) find(p *consumer.Part) (partition.Ref, error) {
 	if err := f.authorize(p.Topic); err != nil {
 		return partition.Ref{}, err
 	}
-	return f.server.partition(t, p.Index)
+	return f.handler.partition(t, p.Index)
 }
 
 // authorize checks the ACLs once for a run of partitions of one topic. Every request of
@@ -139,7 +138,7 @@ func (f *fetch) write(out *output) {
 		results = f.read()
 		out.held = f.reply.Held()
 	}
-	throttle := r.throttle(use{quota: consumerRate, bytes: f.charged, time: time.Since(began)})
+	throttle := f.handler.throttler.throttle(r, use{quota: consumerRate, bytes: f.charged, time: time.Since(began)})
 	b := binary.BigEndian.AppendUint32(out.small, uint32(throttle))
 	if r.version >= 7 {
 		b = binary.BigEndian.AppendUint16(b, uint16(f.reply.Code))
@@ -148,7 +147,7 @@ func (f *fetch) write(out *output) {
 	out.small = b
 	f.topics(out, results, flexible)
 	if flexible {
-		out.small = f.server.appendEndpoints(out.small, f.moved)
+		out.small = f.handler.appendEndpoints(out.small, f.moved)
 	}
 	out.endFrame(at, size)
 	f.reply.Release() // before the client has the answer, and sends the next request
@@ -169,7 +168,7 @@ func (f *fetch) read() []consumer.Result {
 		}
 		f.charged += int64(results[i].Size())
 	}
-	f.server.memory.fetchedBytes.Add(f.charged)
+	f.handler.memory.fetchedBytes.Add(f.charged)
 	f.request.reserved.Resize(int64(f.reply.Held()))
 	return results
 }
@@ -251,7 +250,7 @@ func (f *fetch) partitionTags(b []byte, p *consumer.Part, res *consumer.Result, 
 		b = binary.BigEndian.AppendUint64(b, uint64(res.Diverging.End))
 		return append(b, 0)
 	case moved && p.Topic.Name != "":
-		leader, epoch := f.server.leader(partition.ID{Topic: p.Topic.Name, Index: p.Index})
+		leader, epoch, _ := f.handler.broker.Leader(partition.ID{Topic: p.Topic.Name, Index: p.Index})
 		if f.request.version >= fetchEndpoints {
 			f.moved = append(f.moved, leader)
 		}

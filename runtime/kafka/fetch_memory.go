@@ -38,8 +38,8 @@ func (f *fetch) reserve() bool {
 			batch = max(batch, w.Ref.FirstBatchBound(w.From))
 		}
 	}
-	pool := f.server.memory.fetch.Stats()
-	limit := max(min(wanted, f.server.limits.FetchMax, int(pool.Limit-pool.Used)/fetchShare), fetchScarce)
+	pool := f.handler.memory.fetch.Stats()
+	limit := max(min(wanted, f.handler.maxBytes, int(pool.Limit-pool.Used)/fetchShare), fetchScarce)
 	f.reply.Limit(limit)
 	if batch == 0 {
 		return true
@@ -56,7 +56,7 @@ func (r *request) reserveShare(bytes int) bool {
 
 // answerShare answers a ShareFetch or a ShareAcknowledge, so that the records in
 // it can be spilled.
-func (s *Server) answerShare(r *request, resp kmsg.Response) {
+func (h *fetchHandler) answerShare(r *request, resp kmsg.Response) {
 	fetched, ok := resp.(*kmsg.ShareFetchResponse)
 	size := int(used(resp).bytes)
 	if !ok || size < takeBelow {
@@ -67,9 +67,9 @@ func (s *Server) answerShare(r *request, resp kmsg.Response) {
 	r.reserved.Resize(int64(cap(reply.encoded)))
 	rest := reply.encoded
 	for _, t := range fetched.Topics {
-		topic, _ := s.image().TopicByID(t.TopicID)
+		topic, _ := h.image().TopicByID(t.TopicID)
 		for _, p := range t.Partitions {
-			log, err := s.partition(topic, p.Partition)
+			log, err := h.partition(topic, p.Partition)
 			at := bytes.Index(rest, p.Records)
 			if err != nil || at < 0 || len(p.Records) == 0 {
 				continue

@@ -17,18 +17,18 @@ import (
 // a coordinator that still reads its log is told too: who asks it will wait. While
 // nobody leads the partition that it has its log in there is none
 // (COORDINATOR_NOT_AVAILABLE).
-func (s *Server) findCoordinator(r *request) {
+func (h *clusterHandler) findCoordinator(r *request) {
 	req := r.body.(*kmsg.FindCoordinatorRequest)
 	keys := req.CoordinatorKeys
 	if r.version < 4 {
 		keys = []string{req.CoordinatorKey}
 	}
-	has, await := s.broker.HasGroups, s.broker.AwaitGroups
+	has, await := h.broker.HasGroups, h.broker.AwaitGroups
 	if req.CoordinatorType == txnCoordinator {
-		has, await = s.broker.HasTxns, s.broker.AwaitTxns
+		has, await = h.broker.HasTxns, h.broker.AwaitTxns
 	}
 	made := has()
-	list, loading := s.coordinatorsOf(req.CoordinatorType, keys)
+	list, loading := h.coordinatorsOf(req.CoordinatorType, keys)
 	if made || !loading {
 		r.answerCoordinators(list)
 		return
@@ -37,7 +37,7 @@ func (s *Server) findCoordinator(r *request) {
 		ctx, cancel := context.WithTimeout(context.Background(), createWait)
 		defer cancel()
 		_ = await(ctx) // else it is told as it is
-		list, _ := s.coordinatorsOf(req.CoordinatorType, keys)
+		list, _ := h.coordinatorsOf(req.CoordinatorType, keys)
 		r.answerCoordinators(list)
 	})
 }
@@ -59,35 +59,35 @@ const (
 )
 
 // coordinatorsOf says who coordinates keys, and whether one of them is only about to.
-func (s *Server) coordinatorsOf(kind int8, keys []string) (list []kmsg.FindCoordinatorResponseCoordinator, loading bool) {
+func (h *clusterHandler) coordinatorsOf(kind int8, keys []string) (list []kmsg.FindCoordinatorResponseCoordinator, loading bool) {
 	for _, key := range keys {
-		c, begins := s.coordinator(kind, key)
+		c, begins := h.coordinator(kind, key)
 		list, loading = append(list, c), loading || begins
 	}
 	return list, loading
 }
 
-func (s *Server) coordinator(kind int8, key string) (c kmsg.FindCoordinatorResponseCoordinator, loading bool) {
+func (h *clusterHandler) coordinator(kind int8, key string) (c kmsg.FindCoordinatorResponseCoordinator, loading bool) {
 	c = kmsg.NewFindCoordinatorResponseCoordinator()
 	c.Key, c.NodeID, c.Port = key, -1, -1
 	var err error
 	switch kind {
 	case groupCoordinator:
-		_, err = s.broker.Group(key)
+		_, err = h.broker.Group(key)
 	case txnCoordinator:
-		_, err = s.broker.Txn(key)
+		_, err = h.broker.Txn(key)
 	default:
 		c.ErrorCode = kerr.InvalidRequest.Code
 		c.ErrorMessage = kmsg.StringPtr("unsupported coordinator type")
 		return c, false
 	}
-	at := s.broker.Node()
+	at := h.broker.Node()
 	var away *broker.NotCoordinatorError
 	if errors.As(err, &away) {
 		at, err = away.Node, nil
 	}
 	loading = errors.Is(err, broker.ErrCoordinatorLoading)
-	node, ok := s.image().Broker(at)
+	node, ok := h.image().Broker(at)
 	if err != nil && !loading || !ok || node.Host == "" {
 		c.ErrorCode = kerr.CoordinatorNotAvailable.Code
 		if err != nil {

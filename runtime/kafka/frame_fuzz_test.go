@@ -25,14 +25,14 @@ func FuzzKafkaFrame(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		s := New(Options{})
 		s.apis = newAPIs([]api{
-			{key: 18, max: 4, name: "ApiVersions", maxBytes: sizeSmall, handle: (*Server).apiVersions},
-			{key: 12, max: 4, name: "Heartbeat", maxBytes: sizeAdmin, handle: func(_ *Server, r *request) {
+			{key: 18, max: 4, name: "ApiVersions", maxBytes: sizeSmall, handle: apiVersions},
+			{key: 12, max: 4, name: "Heartbeat", maxBytes: sizeAdmin, handle: func(r *request) {
 				r.answer(kmsg.NewPtrHeartbeatResponse())
 			}},
-			{key: 11, max: 9, name: "JoinGroup", maxBytes: sizeGroup, waits: true, handle: func(_ *Server, r *request) {
+			{key: 11, max: 9, name: "JoinGroup", maxBytes: sizeGroup, waits: true, handle: func(r *request) {
 				r.answer(kmsg.NewPtrJoinGroupResponse())
 			}},
-			{key: 0, min: 3, max: 13, name: "Produce", maxBytes: sizeMax, pooled: true, handle: func(_ *Server, r *request) {
+			{key: 0, min: 3, max: 13, name: "Produce", maxBytes: sizeMax, pooled: true, handle: func(r *request) {
 				r.freeFrame()
 				r.silence()
 			}},

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/group"
 )
 
@@ -14,9 +15,12 @@ import (
 // request about several groups is cut up by coordinator and its answers are put
 // together again.
 
+// groupHandler serves the APIs of classic, consumer and share groups.
+type groupHandler struct{ broker *broker.Broker }
+
 // toGroup hands a request about one group to its coordinator.
-func (s *Server) toGroup(r *request, id string) {
-	ref, err := s.broker.Group(id)
+func (h *groupHandler) toGroup(r *request, id string) {
+	ref, err := h.broker.Group(id)
 	if err != nil {
 		r.answer(group.Refuse(r.body, codeOf(err)))
 		return
@@ -38,30 +42,26 @@ func (r *request) ofGroup(body kmsg.Request, done func(kmsg.Response)) group.Req
 
 // spread asks the coordinators of several groups. part is the question about
 // some of ids, by their places; entries are what an answer says of each of
-// them, in order; join gets all of it in the order of ids.
-func spread[E any](s *Server, r *request, ids []string, part func(places []int) kmsg.Request,
-	entries func(kmsg.Response) []E, join func([]E)) {
+// them, in order; done gets one answer with all of it in the order of ids.
+func spread[E any, R kmsg.Response](h *groupHandler, r *request, ids []string, part func(places []int) kmsg.Request,
+	entries func(R) *[]E, done func(kmsg.Response)) {
 	places := map[group.Ref][]int{}
 	failed := map[int16][]int{}
 	for i, id := range ids {
-		if ref, err := s.broker.Group(id); err != nil {
+		if ref, err := h.broker.Group(id); err != nil {
 			failed[codeOf(err)] = append(failed[codeOf(err)], i)
 		} else {
 			places[ref] = append(places[ref], i)
 		}
 	}
-	all := make([]E, len(ids))
-	var left atomic.Int64
-	left.Store(int64(len(places) + len(failed) + 1))
+	joined, all := r.body.ResponseKind().(R), make([]E, len(ids))
+	*entries(joined) = all
+	answered := countdown(len(places)+len(failed), func() { done(joined) })
 	take := func(mine []int, resp kmsg.Response) {
-		if resp != nil {
-			for n, e := range entries(resp) {
-				all[mine[n]] = e
-			}
+		for n, e := range *entries(resp.(R)) {
+			all[mine[n]] = e
 		}
-		if left.Add(-1) == 0 {
-			join(all)
-		}
+		answered()
 	}
 	for code, mine := range failed {
 		body := part(mine)
@@ -71,7 +71,20 @@ func spread[E any](s *Server, r *request, ids []string, part func(places []int) 
 	for ref, mine := range places {
 		ref.Handle(r.ofGroup(part(mine), func(resp kmsg.Response) { take(mine, resp) }))
 	}
-	take(nil, nil)
+}
+
+// countdown returns a function for any goroutine, whose nth call calls done. If n is 0,
+// done is called at once.
+func countdown(n int, done func()) func() {
+	if n == 0 {
+		done()
+	}
+	var calls atomic.Int64
+	return func() {
+		if calls.Add(1) == int64(n) {
+			done()
+		}
+	}
 }
 
 // pick are the elements of list at the places.

@@ -9,7 +9,7 @@ import (
 // IncrementalAlterConfigs (44), versions 0 and 1: some configs of a resource are
 // set, go back to their default, or, where they are lists, get or lose members.
 // For each resource all of it happens or none.
-func (s *Server) incrementalAlterConfigs(r *request) {
+func (h *configHandler) incrementalAlterConfigs(r *request) {
 	req := r.body.(*kmsg.IncrementalAlterConfigsRequest)
 	list := make([]alteration, len(req.Resources))
 	for i := range req.Resources {
@@ -19,7 +19,7 @@ func (s *Server) incrementalAlterConfigs(r *request) {
 			list[i].ops = append(list[i].ops, controller.ConfigOp{Name: c.Name, Op: controller.Op(c.Op), Value: c.Value})
 		}
 	}
-	failed := s.alter(list, req.ValidateOnly)
+	failed := h.alter(list, req.ValidateOnly)
 	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 	for i, a := range list {
 		to := kmsg.NewIncrementalAlterConfigsResponseResource()

@@ -15,10 +15,10 @@ import (
 // producer before, and from version 3 on lets one that names its id and epoch go
 // on after an error (KIP-360). Before version 4 a fenced producer is told
 // INVALID_PRODUCER_EPOCH.
-func (s *Server) initProducerID(r *request) {
+func (h *txnHandler) initProducerID(r *request) {
 	req := r.body.(*kmsg.InitProducerIDRequest)
 	if req.TransactionalID != nil {
-		s.askTxn(r, *req.TransactionalID)
+		h.askTxn(r, *req.TransactionalID)
 		return
 	}
 	resp := req.ResponseKind().(*kmsg.InitProducerIDResponse)
@@ -33,14 +33,14 @@ func (s *Server) initProducerID(r *request) {
 		give(-1, kerr.InvalidRequest)
 		return
 	}
-	if id, ok := s.producerIDs.at(); ok {
+	if id, ok := h.producerIDs.at(); ok {
 		give(id, nil)
 		return
 	}
 	r.background(func() {
 		ctx, cancel := context.WithTimeout(context.Background(), idsMax)
 		defer cancel()
-		id, err := s.producerIDs.fetch(ctx, s.broker.Controller().AllocateProducerIDs)
+		id, err := h.producerIDs.fetch(ctx, h.broker.Controller().AllocateProducerIDs)
 		if err != nil {
 			r.log().Warn("cannot allocate a producer id", "err", err)
 			err = kerr.CoordinatorLoadInProgress // which is asked again

@@ -24,7 +24,7 @@ type joint struct {
 
 func startJoint(t testing.TB) *joint {
 	w := startWhole(t)
-	s := New(Options{Broker: w.broker, Inside: true})
+	s := New(Options{Broker: w.o.Broker, Inside: true})
 	t.Cleanup(func() {
 		if err := s.Close(context.Background()); err != nil {
 			t.Error(err)

@@ -1,7 +1,5 @@
 package kafka
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // JoinGroup (11), versions 0 to 9: become a member of a classic group, or say so
 // once more when the group rebalances. The answer comes when all have joined.
 //
@@ -15,7 +13,4 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 //   - The session must lie within group.min.session.timeout.ms and
 //     group.max.session.timeout.ms; before version 1 it is the rebalance's timeout
 //     as well.
-func (s *Server) joinGroup(r *request) {
-	b := r.body.(*kmsg.JoinGroupRequest)
-	s.toGroup(r, b.Group)
-}
+func (h *groupHandler) joinGroup(r *request) { h.toGroup(r, groupOf(r.body)) }

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"math"
 	"time"
 )
@@ -34,31 +35,17 @@ const (
 )
 
 func (l Limits) withDefaults() Limits {
-	def := func(v *int, d int) {
-		if *v == 0 {
-			*v = d
-		}
-	}
-	def64 := func(v *int64, d int64) {
-		if *v == 0 {
-			*v = d
-		}
-	}
-	def(&l.Connections, 10_000)
-	def(&l.PerIP, 8_000)
-	def(&l.CreationRate, math.MaxInt32)
-	def(&l.InFlight, 100)
-	def64(&l.Unread, 5<<20)
-	def64(&l.ConnectionMemory, 64<<20) // a producer's five requests, with a megabyte for each of a dozen partitions
-	def64(&l.Memory, 512<<20)
-	def(&l.FetchMax, 16<<20)
-	def(&l.Sessions, 1_000)
-	if l.Idle == 0 {
-		l.Idle = 10 * time.Minute
-	}
-	if l.Frame == 0 {
-		l.Frame = 30 * time.Second
-	}
+	l.Connections = cmp.Or(l.Connections, 10_000)
+	l.PerIP = cmp.Or(l.PerIP, 8_000)
+	l.CreationRate = cmp.Or(l.CreationRate, math.MaxInt32)
+	l.InFlight = cmp.Or(l.InFlight, 100)
+	l.Unread = cmp.Or(l.Unread, 5<<20)
+	l.ConnectionMemory = cmp.Or(l.ConnectionMemory, 64<<20) // a producer's five requests, with a megabyte for each of a dozen partitions
+	l.Memory = cmp.Or(l.Memory, 512<<20)
+	l.FetchMax = cmp.Or(l.FetchMax, 16<<20)
+	l.Sessions = cmp.Or(l.Sessions, 1_000)
+	l.Idle = cmp.Or(l.Idle, 10*time.Minute)
+	l.Frame = cmp.Or(l.Frame, 30*time.Second)
 	return l
 }
 

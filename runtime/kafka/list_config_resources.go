@@ -20,7 +20,7 @@ var listedKinds = []int8{
 // ListConfigResources (74), versions 0 and 1: what has configs. Version 0 lists
 // the metrics that clients are to send, and none are asked of them. From version
 // 1 on the kinds can be named; without them all are listed.
-func (s *Server) listConfigResources(r *request) {
+func (h *configHandler) listConfigResources(r *request) {
 	req := r.body.(*kmsg.ListConfigResourcesRequest)
 	resp := kmsg.NewPtrListConfigResourcesResponse()
 	kinds := req.ResourceTypes
@@ -30,7 +30,7 @@ func (s *Server) listConfigResources(r *request) {
 	case len(kinds) == 0:
 		kinds = listedKinds
 	}
-	image := s.image()
+	image := h.image()
 	for _, kind := range kinds {
 		if !slices.Contains(listedKinds, kind) {
 			resp.ErrorCode, resp.ConfigResources = kerr.UnsupportedVersion.Code, nil

@@ -1,8 +1,6 @@
 package kafka
 
 import (
-	"sync/atomic"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -10,17 +8,11 @@ import (
 // version 4 on only those in certain states, from version 5 on of certain types,
 // in whatever case they are written. While a coordinator reads its log the answer
 // says so, as it does not know them all.
-func (s *Server) listGroups(r *request) {
+func (h *groupHandler) listGroups(r *request) {
 	b := r.body.(*kmsg.ListGroupsRequest)
-	refs := s.broker.Groups()
+	refs := h.broker.Groups()
 	answers := make([]*kmsg.ListGroupsResponse, len(refs))
-	var left atomic.Int64
-	left.Store(int64(len(refs) + 1))
-	done := func() {
-		if left.Add(-1) == 0 {
-			r.answer(joined(answers))
-		}
-	}
+	done := countdown(len(refs), func() { r.answer(joined(answers)) })
 	for i, ref := range refs {
 		q := kmsg.NewPtrListGroupsRequest()
 		q.StatesFilter, q.TypesFilter = b.StatesFilter, b.TypesFilter
@@ -29,7 +21,6 @@ func (s *Server) listGroups(r *request) {
 			done()
 		}))
 	}
-	done()
 }
 
 // joined is the one answer that several make.

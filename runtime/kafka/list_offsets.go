@@ -19,21 +19,21 @@ import (
 //     -5 (version 9) and -6 (version 11) speak of records that lie elsewhere.
 //   - Offsets come with their leader epoch from version 4 on.
 //   - Nothing that was acknowledged before the request is missing; see confirm.go.
-func (s *Server) listOffsets(r *request) {
+func (h *partitionHandler) listOffsets(r *request) {
 	req, c, looks := r.body.(*kmsg.ListOffsetsRequest), &confirmation{}, false
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {
 			p := &req.Topics[i].Partitions[j]
 			looks = looks || p.Timestamp >= 0 || p.Timestamp == offsetMaxTime
-			c.ask(s, req.Topics[i].Topic, p.Partition)
+			c.ask(h.clusterView, req.Topics[i].Topic, p.Partition)
 		}
 	}
 	c.answer(r, func() {
 		if !looks {
-			r.answer(s.offsets(req, r.version, c))
+			r.answer(h.offsets(req, r.version, c))
 			return
 		}
-		r.background(func() { r.answer(s.offsets(req, r.version, c)) }) // looks into batches
+		r.background(func() { r.answer(h.offsets(req, r.version, c)) }) // looks into batches
 	})
 }
 
@@ -53,8 +53,8 @@ var offsetSince = map[int64]int16{
 	offsetLatest: 1, offsetEarliest: 1, offsetMaxTime: 7, offsetEarliestLocal: 8, offsetLatestTiered: 9, offsetPendingUpload: 11,
 }
 
-func (s *Server) offsets(req *kmsg.ListOffsetsRequest, version int16, c *confirmation) *kmsg.ListOffsetsResponse {
-	resp, image := kmsg.NewPtrListOffsetsResponse(), s.image()
+func (h *partitionHandler) offsets(req *kmsg.ListOffsetsRequest, version int16, c *confirmation) *kmsg.ListOffsetsResponse {
+	resp, image := kmsg.NewPtrListOffsetsResponse(), h.image()
 	seen := map[partition.ID]int{}
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {
@@ -73,7 +73,7 @@ func (s *Server) offsets(req *kmsg.ListOffsetsRequest, version int16, c *confirm
 			err := error(kerr.InvalidRequest)
 			if seen[partition.ID{Topic: q.Topic, Index: want.Partition}] == 1 {
 				var ref partition.Ref
-				if ref, err = s.partition(t, want.Partition); err == nil {
+				if ref, err = h.partition(t, want.Partition); err == nil {
 					err = offsetAt(ref, c, want, req.IsolationLevel == 1, version, &p)
 				}
 			}

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -58,6 +59,7 @@ func backlog(w *whole) *kmsg.FetchRequest {
 }
 
 func TestStalledConsumersHoldNoRecordsAndLoseNone(t *testing.T) {
+	tier.Slow(t)
 	w := startWhole(t, func(o *Options) { o.Limits.Memory = 64 << 20 })
 	req := backlog(w)
 	var logs [3][]byte
@@ -129,7 +131,7 @@ func TestASpilledResponseNeedsItsRecordsInTheLog(t *testing.T) {
 	early, late := piped(t, w.Server), piped(t, w.Server)
 	early.write(12, req)
 	late.write(12, req)
-	ref, err := w.broker.Partition(partition.ID{Topic: "orders"})
+	ref, err := w.o.Broker.Partition(partition.ID{Topic: "orders"})
 	if err != nil || !within(func() bool { return w.memory.spills.Load() == 2 }) {
 		t.Fatalf("not spilled: %v", err)
 	}
@@ -151,13 +153,13 @@ func TestASpilledResponseNeedsItsRecordsInTheLog(t *testing.T) {
 // bubbled is a server without a broker, for a synctest bubble.
 func bubbled(t *testing.T, budget int64, rows ...api) *Server {
 	s := New(Options{Limits: Limits{Memory: budget}, Inside: true, Log: slog.New(slog.NewTextHandler(t.Output(), nil))})
-	s.apis = newAPIs(append(served(), rows...))
+	s.apis = newAPIs(append(served(s.handlers), rows...))
 	t.Cleanup(func() { _ = s.Close(context.Background()) })
 	return s
 }
 
 // swallow is a Produce that answers at once.
-var swallow = api{key: produceKey, min: 3, max: 13, name: "Produce", maxBytes: sizeMax, pooled: true, handle: func(_ *Server, r *request) {
+var swallow = api{key: produceKey, min: 3, max: 13, name: "Produce", maxBytes: sizeMax, pooled: true, handle: func(r *request) {
 	r.freeFrame()
 	r.answer(kmsg.NewPtrProduceResponse())
 }}
@@ -216,8 +218,8 @@ func TestAStalledSenderIsClosedOnlyWhenOthersWait(t *testing.T) {
 func TestUnreadListingsAreBoundedAndDoNotBlockOthersForLong(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		listing := kmsg.ListGroupsResponse{Groups: slices.Repeat([]kmsg.ListGroupsResponseGroup{{Group: strings.Repeat("g", 30_000)}}, 25)}
-		s := bubbled(t, 32<<20, api{key: 16, max: 5, name: "ListGroups", maxBytes: sizeSmall, handle: func(s *Server, r *request) {
-			if pool := s.memory.responses.Stats(); pool.Used > pool.Limit+1<<20 {
+		s := bubbled(t, 32<<20, api{key: 16, max: 5, name: "ListGroups", maxBytes: sizeSmall, handle: func(r *request) {
+			if pool := r.conn.server.memory.responses.Stats(); pool.Used > pool.Limit+1<<20 {
 				t.Errorf("%+v: exceeded by more than one response", pool)
 			}
 			resp := listing

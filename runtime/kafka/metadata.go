@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"math"
 	"time"
@@ -22,30 +23,30 @@ import (
 //     deleted just now: then the client may ask whether it is gone.
 //   - Topics have ids from version 10 on, and may be asked for by id from 12 on.
 //   - An epoch never goes back: clients ignore what is older than what they have.
-func (s *Server) metadata(r *request) {
+func (h *topicHandler) metadata(r *request) {
 	req := r.body.(*kmsg.MetadataRequest)
-	create := r.creatable(s.toCreate(req, r.version))
+	create := r.creatable(h.toCreate(req, r.version))
 	if len(create) == 0 {
-		r.answer(s.metadataFor(req, r.version, nil))
+		r.answer(h.metadataFor(req, r.version, nil))
 		return
 	}
-	gone, others := s.deleted.take(create)
+	gone, others := h.deleted.take(create)
 	r.background(func() {
-		partitions, failed := s.createTopics(r, others)
+		partitions, failed := h.createTopics(r, others)
 		if partitions > 0 {
-			_ = r.mutates(partitions, math.MaxInt16) // no version is refused
+			_ = h.throttler.mutates(r, partitions, math.MaxInt16) // no version is refused
 		}
-		r.answer(s.metadataFor(req, r.version, failed))
-		s.createTopics(r, gone)
+		r.answer(h.metadataFor(req, r.version, failed))
+		h.createTopics(r, gone)
 	})
 }
 
 // toCreate are the topics of req that are to come into being.
-func (s *Server) toCreate(req *kmsg.MetadataRequest, version int16) (names []string) {
-	if !s.autoCreate.Load() || version >= 4 && !req.AllowAutoTopicCreation {
+func (h *topicHandler) toCreate(req *kmsg.MetadataRequest, version int16) (names []string) {
+	if !h.autoCreate.Load() || version >= 4 && !req.AllowAutoTopicCreation {
 		return nil
 	}
-	image := s.image()
+	image := h.image()
 	for i := range req.Topics {
 		name := req.Topics[i].Topic
 		if name == nil {
@@ -64,7 +65,7 @@ const createWait = 10 * time.Second
 // createTopics returns how many partitions were made, and why topics could not be.
 // Those of coordinators are made by them: what is in there must be kept, and has a
 // number of partitions of its own.
-func (s *Server) createTopics(r *request, names []string) (partitions int, failed map[string]error) {
+func (h *topicHandler) createTopics(r *request, names []string) (partitions int, failed map[string]error) {
 	if len(names) == 0 {
 		return 0, nil
 	}
@@ -74,14 +75,14 @@ func (s *Server) createTopics(r *request, names []string) (partitions int, faile
 	for _, name := range names {
 		switch name {
 		case groupTopic:
-			_, _ = s.broker.Group("")
+			_, _ = h.broker.Group("")
 		case txn.Topic:
-			_, _ = s.broker.Txn("")
+			_, _ = h.broker.Txn("")
 		default:
 			topics = append(topics, controller.NewTopic{Name: name, Partitions: -1, Factor: -1})
 		}
 	}
-	results, err := s.broker.Controller().CreateTopics(ctx, topics, false)
+	results, err := h.broker.Controller().CreateTopics(ctx, topics, false)
 	for _, made := range results {
 		if made.Err == nil {
 			partitions += len(made.Topic.Partitions)
@@ -89,7 +90,7 @@ func (s *Server) createTopics(r *request, names []string) (partitions int, faile
 		}
 	}
 	if err == nil {
-		err = s.broker.AwaitTopics(ctx, names...)
+		err = h.broker.AwaitTopics(ctx, names...)
 	}
 	failed = map[string]error{}
 	if err != nil {
@@ -109,12 +110,12 @@ func (s *Server) createTopics(r *request, names []string) (partitions int, faile
 // groupTopic is where the coordinators of groups keep what they know.
 const groupTopic = "__consumer_offsets"
 
-func (s *Server) metadataFor(req *kmsg.MetadataRequest, version int16, failed map[string]error) *kmsg.MetadataResponse {
-	image := s.image()
+func (h *topicHandler) metadataFor(req *kmsg.MetadataRequest, version int16, failed map[string]error) *kmsg.MetadataResponse {
+	image := h.image()
 	resp := kmsg.NewPtrMetadataResponse()
-	resp.ClusterID = kmsg.StringPtr(image.ClusterID)
-	resp.ControllerID = s.controllerNode()
-	for _, b := range s.brokers(image) {
+	resp.ClusterID = kmsg.StringPtr(cmp.Or(h.clusterID, image.ClusterID))
+	resp.ControllerID = h.controllerNode()
+	for _, b := range h.brokers(image) {
 		broker := kmsg.NewMetadataResponseBroker()
 		broker.NodeID, broker.Host, broker.Port, broker.Rack = b.Node, b.Host, b.Port, rack(b)
 		resp.Brokers = append(resp.Brokers, broker)
@@ -124,36 +125,14 @@ func (s *Server) metadataFor(req *kmsg.MetadataRequest, version int16, failed ma
 	}
 	if req.Topics == nil || version == 0 && len(req.Topics) == 0 {
 		for _, t := range image.Topics() {
-			resp.Topics = append(resp.Topics, s.describeTopic(image, t, req))
+			resp.Topics = append(resp.Topics, h.describeTopic(image, t, req))
 		}
 		return resp
 	}
 	for i := range req.Topics {
-		resp.Topics = append(resp.Topics, s.askedTopic(image, &req.Topics[i], req, failed))
+		resp.Topics = append(resp.Topics, h.askedTopic(image, &req.Topics[i], req, failed))
 	}
 	return resp
-}
-
-// controllerNode is the broker that clients send to what is for the controller:
-// the one that changes the metadata, or this one, which passes it on.
-func (s *Server) controllerNode() int32 {
-	if node := s.broker.ControllerNode(); node >= 0 {
-		if b, ok := s.image().Broker(node); ok && b.Host != "" {
-			return node
-		}
-	}
-	return s.broker.Node()
-}
-
-// brokers are those that clients may connect to.
-func (s *Server) brokers(image *controller.Image) (list []controller.Broker) {
-	named := s.broker.Named(image)
-	for _, b := range image.Brokers {
-		if b.Host != "" && named(b) {
-			list = append(list, b)
-		}
-	}
-	return list
 }
 
 // All operations that topics and the cluster have, as Kafka's bits; restrictOperations
@@ -171,7 +150,7 @@ func rack(b controller.Broker) *string {
 }
 
 // askedTopic is one topic as it was asked for: by name, or by id.
-func (s *Server) askedTopic(image *controller.Image, q *kmsg.MetadataRequestTopic, req *kmsg.MetadataRequest, failed map[string]error) kmsg.MetadataResponseTopic {
+func (h *topicHandler) askedTopic(image *controller.Image, q *kmsg.MetadataRequestTopic, req *kmsg.MetadataRequest, failed map[string]error) kmsg.MetadataResponseTopic {
 	var t *controller.Topic
 	missing := kmsg.NewMetadataResponseTopic()
 	missing.Topic, missing.TopicID = q.Topic, q.TopicID
@@ -191,10 +170,10 @@ func (s *Server) askedTopic(image *controller.Image, q *kmsg.MetadataRequestTopi
 	if t == nil {
 		return missing
 	}
-	return s.describeTopic(image, t, req)
+	return h.describeTopic(image, t, req)
 }
 
-func (s *Server) describeTopic(image *controller.Image, t *controller.Topic, req *kmsg.MetadataRequest) kmsg.MetadataResponseTopic {
+func (h *topicHandler) describeTopic(image *controller.Image, t *controller.Topic, req *kmsg.MetadataRequest) kmsg.MetadataResponseTopic {
 	resp := kmsg.NewMetadataResponseTopic()
 	resp.Topic, resp.TopicID, resp.IsInternal = &t.Name, t.ID, t.Internal
 	if req.IncludeTopicAuthorizedOperations {
@@ -204,7 +183,7 @@ func (s *Server) describeTopic(image *controller.Image, t *controller.Topic, req
 	for i := range t.Partitions {
 		p, q := &t.Partitions[i], &resp.Partitions[i]
 		q.Default()
-		is := s.stateOf(image, t, p)
+		is := h.stateOf(image, t, p)
 		q.Partition, q.Leader, q.LeaderEpoch, q.ErrorCode = p.Index, is.leader, is.epoch, is.code
 		q.Replicas, q.ISR, q.OfflineReplicas = is.replicas, is.inSync, is.offline
 	}

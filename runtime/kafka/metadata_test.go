@@ -82,7 +82,7 @@ func TestTopicsComeIntoBeingOnlyWhereBothSidesWantIt(t *testing.T) {
 		resp := ask[*kmsg.MetadataResponse](w, c.version, req)
 		topic := resp.Topics[0]
 		switch {
-		case c.made && (topic.ErrorCode != 0 || len(topic.Partitions) != int(w.broker.Settings().NumPartitions)):
+		case c.made && (topic.ErrorCode != 0 || len(topic.Partitions) != int(w.o.Broker.Settings().NumPartitions)):
 			t.Errorf("%+v: %+v", c, topic)
 		case !c.made && topic.ErrorCode != kerr.UnknownTopicOrPartition.Code:
 			t.Errorf("%+v: %v", c, kerr.ErrorForCode(topic.ErrorCode))
@@ -105,7 +105,7 @@ func TestTheTopicsOfCoordinatorsAreMadeToKeepWhatTheyHold(t *testing.T) {
 		if got[0].ErrorCode != 0 || got[1].ErrorCode != 0 {
 			t.Errorf("asked for %s and another: %+v", name, got)
 		}
-		if made, _ := w.image().Topic(name); made == nil || made.Configs["cleanup.policy"] != "compact" {
+		if made, _ := w.cluster.image().Topic(name); made == nil || made.Configs["cleanup.policy"] != "compact" {
 			t.Errorf("%s is made as %+v, want it compacted", name, made)
 		}
 	}
@@ -122,7 +122,7 @@ func TestATopicThatWasDeletedIsGoneBeforeItComesBack(t *testing.T) {
 		t.Errorf("right after its deletion: %+v", topic)
 	}
 	topic := ask[*kmsg.MetadataResponse](w, 1, metadataRequest("orders")).Topics[0]
-	if topic.ErrorCode != 0 || len(topic.Partitions) != int(w.broker.Settings().NumPartitions) {
+	if topic.ErrorCode != 0 || len(topic.Partitions) != int(w.o.Broker.Settings().NumPartitions) {
 		t.Errorf("asked for once more: %+v", topic)
 	}
 }

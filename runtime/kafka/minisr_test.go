@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // A sink reaches the leader by the nodes' own protocol, which has no field for acks.
 func TestAcksAllOfASinkReachesALeaderOnAnotherNode(t *testing.T) {
+	tier.Slow(t)
 	c := startNodes(t, "", "", "")
 	three := "3"
 	if _, err := c.admin().CreateTopic(c.within(), 1, 3, map[string]*string{"min.insync.replicas": &three}, "orders"); err != nil {

@@ -1,7 +1,5 @@
 package kafka
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // OffsetCommit (8), versions 0 to 10: write down how far a group is.
 //
 //   - A member commits with its generation, or member epoch (version 9); whoever
@@ -11,7 +9,4 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 //   - A topic or partition that does not exist is refused, by its name or, in
 //     version 10, its id; so is metadata above offset.metadata.max.bytes.
 //   - Versions 2 to 4 may say for how long the offset is kept.
-func (s *Server) offsetCommit(r *request) {
-	b := r.body.(*kmsg.OffsetCommitRequest)
-	s.toGroup(r, b.Group)
-}
+func (h *groupHandler) offsetCommit(r *request) { h.toGroup(r, groupOf(r.body)) }

@@ -10,28 +10,22 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 //   - Who wants stable offsets (version 7) is told where a transaction is not
 //     decided yet (UNSTABLE_OFFSET_COMMIT).
 //   - From version 9 on members say their member epoch (STALE_MEMBER_EPOCH).
-func (s *Server) offsetFetch(r *request) {
+func (h *groupHandler) offsetFetch(r *request) {
 	b := r.body.(*kmsg.OffsetFetchRequest)
 	if r.version < offsetFetchBatched {
-		s.toGroup(r, b.Group)
+		h.toGroup(r, b.Group)
 		return
 	}
 	ids := make([]string, len(b.Groups))
 	for i := range b.Groups {
 		ids[i] = b.Groups[i].Group
 	}
-	spread(s, r, ids,
+	spread(h, r, ids,
 		func(places []int) kmsg.Request {
 			q := kmsg.NewPtrOffsetFetchRequest()
 			q.RequireStable, q.Groups = b.RequireStable, pick(b.Groups, places)
 			return q
 		},
-		func(resp kmsg.Response) []kmsg.OffsetFetchResponseGroup {
-			return resp.(*kmsg.OffsetFetchResponse).Groups
-		},
-		func(all []kmsg.OffsetFetchResponseGroup) {
-			resp := kmsg.NewPtrOffsetFetchResponse()
-			resp.Groups = all
-			r.answer(resp)
-		})
+		func(resp *kmsg.OffsetFetchResponse) *[]kmsg.OffsetFetchResponseGroup { return &resp.Groups },
+		r.answer)
 }

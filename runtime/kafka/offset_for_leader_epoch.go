@@ -8,18 +8,18 @@ import (
 // by which clients find out that a log has lost what they have read. The answer
 // is the greatest epoch that is not above the one asked for, and its end. An old
 // end would have them believe in a loss; see confirm.go.
-func (s *Server) offsetForLeaderEpoch(r *request) {
+func (h *partitionHandler) offsetForLeaderEpoch(r *request) {
 	req, c := r.body.(*kmsg.OffsetForLeaderEpochRequest), &confirmation{}
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {
-			c.ask(s, req.Topics[i].Topic, req.Topics[i].Partitions[j].Partition)
+			c.ask(h.clusterView, req.Topics[i].Topic, req.Topics[i].Partitions[j].Partition)
 		}
 	}
-	c.answer(r, func() { r.answer(s.epochEnds(req, c)) })
+	c.answer(r, func() { r.answer(h.epochEnds(req, c)) })
 }
 
-func (s *Server) epochEnds(req *kmsg.OffsetForLeaderEpochRequest, c *confirmation) *kmsg.OffsetForLeaderEpochResponse {
-	resp, image := kmsg.NewPtrOffsetForLeaderEpochResponse(), s.image()
+func (h *partitionHandler) epochEnds(req *kmsg.OffsetForLeaderEpochRequest, c *confirmation) *kmsg.OffsetForLeaderEpochResponse {
+	resp, image := kmsg.NewPtrOffsetForLeaderEpochResponse(), h.image()
 	for i := range req.Topics {
 		q := &req.Topics[i]
 		topic := kmsg.NewOffsetForLeaderEpochResponseTopic()
@@ -29,7 +29,7 @@ func (s *Server) epochEnds(req *kmsg.OffsetForLeaderEpochRequest, c *confirmatio
 			want := &q.Partitions[j]
 			p := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
 			p.Partition, p.LeaderEpoch, p.EndOffset = want.Partition, -1, -1
-			ref, err := s.partition(t, want.Partition)
+			ref, err := h.partition(t, want.Partition)
 			if err == nil {
 				err = c.check(ref, want.CurrentLeaderEpoch)
 			}

@@ -77,7 +77,7 @@ func TestChangesThatTakeTimeAreMadeOneAfterTheOther(t *testing.T) {
 		row := held(requests)
 		row.changes, row.waits = true, true
 		s := New(Options{Inside: true})
-		s.apis = newAPIs(append(served(), row))
+		s.apis = newAPIs(append(served(s.handlers), row))
 		p := newPeer(t, s.Connect())
 		p.ask(1, kmsg.NewPtrHeartbeatRequest())
 		p.ask(2, kmsg.NewPtrHeartbeatRequest())

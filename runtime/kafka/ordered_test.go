@@ -165,7 +165,7 @@ func TestAnOrderedTopicKeepsItsOrderWithOtherPartitions(t *testing.T) {
 	n.scale(3) // nobody writes meanwhile
 	began := time.Now()
 	n.await(func() bool {
-		is, _ := n.w.image().Topic("orders")
+		is, _ := n.w.cluster.image().Topic("orders")
 		return len(is.Partitions) == 3
 	})
 	t.Logf("from 6 to 3 partitions: they were gone after %v", time.Since(began))

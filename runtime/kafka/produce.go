@@ -15,6 +15,14 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
+// produceHandler serves Produce.
+type produceHandler struct {
+	*clusterView
+	throttler      *throttler
+	memory         *Memory
+	skipValidation bool
+}
+
 // Produce (0), versions 3 to 13: one batch for each of many partitions.
 //
 //   - The request is walked by hand: the batches stay where they are in the
@@ -33,9 +41,9 @@ import (
 //   - Up to version 12 topics come by name, from 13 on by id. From 12 on the
 //     partitions become part of the transaction by being produced to (KIP-890);
 //     before, they must be part of it.
-func (s *Server) produce(r *request) {
+func (h *produceHandler) produce(r *request) {
 	p := produces.Get().(*produce)
-	p.request = r
+	p.handler, p.request = h, r
 	if err := p.walk(); err != nil {
 		p.discard()
 		r.refuse(err)
@@ -43,7 +51,7 @@ func (s *Server) produce(r *request) {
 	}
 	p.authorizeTransaction()
 	var ok bool
-	if p.actor, ok = r.producer(); !ok {
+	if p.actor, ok = h.producer(r); !ok {
 		p.discard()
 		r.silence()
 		return
@@ -96,6 +104,7 @@ func refused(err error) partition.Appended {
 
 // produce is one Produce request on its way.
 type produce struct {
+	handler *produceHandler
 	request *request
 	actor   producer.Ref
 	acks    int16
@@ -165,18 +174,17 @@ func (p *produce) walk() error {
 }
 
 func (p *produce) topic(w *walker) {
-	s := p.request.conn.server
 	t := producedTopic{first: len(p.parts)}
 	var topic *controller.Topic
 	var unknown error
 	if p.request.version >= 13 {
 		t.id = w.uuid()
-		if topic, _ = s.image().TopicByID(t.id); topic == nil {
+		if topic, _ = p.handler.image().TopicByID(t.id); topic == nil {
 			unknown = kerr.UnknownTopicID
 		}
 	} else {
 		name, _ := w.text()
-		if topic, _ = s.image().Topic(string(name)); topic == nil {
+		if topic, _ = p.handler.image().Topic(string(name)); topic == nil {
 			t.name = string(name)
 			unknown = unknownTopic(t.name)
 		}
@@ -301,7 +309,7 @@ func (p *produce) settle() {
 			return
 		}
 	}
-	r.throttle(p.used())
+	p.handler.throttler.throttle(r, p.used())
 	p.discard()
 	r.silence()
 }
@@ -332,9 +340,9 @@ func (p *produce) write(out *output) {
 		}
 		b = appendNoTags(b, flexible)
 	}
-	b = binary.BigEndian.AppendUint32(b, uint32(r.throttle(p.used())))
+	b = binary.BigEndian.AppendUint32(b, uint32(p.handler.throttler.throttle(r, p.used())))
 	if flexible {
-		b = r.conn.server.appendEndpoints(b, p.moved)
+		b = p.handler.appendEndpoints(b, p.moved)
 	}
 	out.small = b
 	out.endFrame(at, size)
@@ -363,7 +371,7 @@ func (p *producedPart) append(b []byte, r *request, t *producedTopic) []byte {
 	if r.version < 10 || code != kerr.NotLeaderForPartition.Code {
 		return append(b, 0)
 	}
-	leader, epoch := r.conn.server.leader(partition.ID{Topic: t.name, Index: p.index})
+	leader, epoch, _ := p.of.handler.broker.Leader(partition.ID{Topic: t.name, Index: p.index})
 	p.of.moved = append(p.of.moved, leader)
 	return appendLeaderTag(append(b, 1), 0, leader, epoch)
 }
@@ -396,7 +404,7 @@ func (p *produce) discard() {
 	for _, part := range p.parts {
 		part.answer = partition.Appended{}
 	}
-	p.inTxn = false
+	p.handler, p.inTxn = nil, false
 	p.request, p.txn, p.topics, p.writes, p.parts, p.moved = nil, nil, p.topics[:0], p.writes[:0], p.parts[:0], p.moved[:0]
 	if cap(p.parts) <= keptParts {
 		produces.Put(p)

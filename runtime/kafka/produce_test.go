@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -220,6 +221,7 @@ func TestCountsOfAProduceTakeNoMemory(t *testing.T) {
 
 // A batch may be small and its records large; without validation nobody unpacks them.
 func TestABombIsStoredAsItIs(t *testing.T) {
+	tier.Slow(t)
 	w := startWhole(t, func(o *Options) { o.SkipValidation = true })
 	id := w.topic("orders", 1)
 	var packed bytes.Buffer

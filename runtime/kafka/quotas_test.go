@@ -105,12 +105,12 @@ func TestQuotasAreSharedByThoseTheyName(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := bounded(t, "request_percentage", 50, everyClient)
 		v := 20.0
-		if _, err := w.broker.Controller().AlterQuotas(t.Context(), []controller.QuotaAlteration{{
+		if _, err := w.o.Broker.Controller().AlterQuotas(t.Context(), []controller.QuotaAlteration{{
 			Entity: []controller.QuotaEntity{{Type: "user", Default: true}}, Values: map[string]*float64{"producer_byte_rate": &v},
 		}}, false); err != nil {
 			t.Fatal(err)
 		}
-		q, image, now := NewQuotas(), w.image(), time.Now()
+		q, image, now := NewQuotas(), w.cluster.image(), time.Now()
 		a, b := &client{id: "a", principal: "User:u"}, &client{id: "b", principal: "User:u"}
 		for _, step := range []struct {
 			what   string
@@ -199,7 +199,7 @@ func TestChangesOfPartitionsAreHeldToTheirRate(t *testing.T) {
 		if resp := on[*kmsg.DeleteTopicsResponse](c, 6, gone); resp.Topics[0].ErrorCode != kerr.ThrottlingQuotaExceeded.Code || resp.ThrottleMillis != 2000 {
 			t.Errorf("delete: code %d, wait %d ms", resp.Topics[0].ErrorCode, resp.ThrottleMillis)
 		}
-		if _, there := w.image().Topic("a"); !there {
+		if _, there := w.cluster.image().Topic("a"); !there {
 			t.Error("the topic is gone")
 		}
 		if resp := on[*kmsg.DeleteTopicsResponse](c, 6, gone); resp.Topics[0].ErrorCode != 0 {
@@ -234,7 +234,7 @@ func TestConnectionsOfAnAddressAreHeldToTheirRate(t *testing.T) {
 		w := bounded(t, "connection_creation_rate", 2, controller.QuotaEntity{Type: "ip", Name: "10.0.0.1"}) // 20 at once
 		taken := func(host string) (n int) {
 			for range 100 {
-				if !w.tooFast(host) {
+				if !w.throttler.tooFast(host) {
 					n++
 				}
 			}

@@ -14,7 +14,7 @@ import (
 // brokers. The brokers named must be there. The answer comes when the new place is
 // decided: the leader brings the new replicas up then, and lets go of the others
 // when they are. Null takes back what is under way.
-func (s *Server) alterReassignments(r *request) {
+func (h *partitionHandler) alterReassignments(r *request) {
 	req := r.body.(*kmsg.AlterPartitionAssignmentsRequest)
 	ctx, cancel := changing(req.TimeoutMillis)
 	defer cancel()
@@ -24,7 +24,7 @@ func (s *Server) alterReassignments(r *request) {
 			list = append(list, controller.Placement{Topic: req.Topics[i].Topic, Index: p.Partition, Replicas: p.Replicas})
 		}
 	}
-	failed := s.moveReplicas(ctx, list, r.version == 0 || req.AllowReplicationFactorChange)
+	failed := h.moveReplicas(ctx, list, r.version == 0 || req.AllowReplicationFactorChange)
 	resp := kmsg.NewPtrAlterPartitionAssignmentsResponse()
 	resp.AllowReplicationFactorChange = req.AllowReplicationFactorChange
 	n := 0
@@ -44,11 +44,11 @@ func (s *Server) alterReassignments(r *request) {
 
 // moveReplicas answers why each partition cannot be where it shall be. Unless
 // factor is true it must keep its number of replicas.
-func (s *Server) moveReplicas(ctx context.Context, list []controller.Placement, factor bool) []error {
+func (h *partitionHandler) moveReplicas(ctx context.Context, list []controller.Placement, factor bool) []error {
 	failed := make([]error, len(list))
 	var good []controller.Placement
 	var at []int
-	image := s.image()
+	image := h.image()
 	for n, p := range list {
 		t, ok := image.Topic(p.Topic)
 		if !factor && ok && p.Replicas != nil && len(p.Replicas) != int(t.ReplicationFactor()) {
@@ -57,7 +57,7 @@ func (s *Server) moveReplicas(ctx context.Context, list []controller.Placement, 
 		}
 		good, at = append(good, p), append(at, n)
 	}
-	results, err := s.broker.Controller().MoveReplicas(ctx, good)
+	results, err := h.broker.Controller().MoveReplicas(ctx, good)
 	for k, n := range at {
 		failed[n] = resultOf(results, err, k)
 	}
@@ -66,9 +66,9 @@ func (s *Server) moveReplicas(ctx context.Context, list []controller.Placement, 
 
 // ListPartitionReassignments (46), version 0: the partitions that are on their way
 // to other brokers: all of them, or those that are asked for.
-func (s *Server) listReassignments(r *request) {
+func (h *partitionHandler) listReassignments(r *request) {
 	req := r.body.(*kmsg.ListPartitionReassignmentsRequest)
-	resp, image := kmsg.NewPtrListPartitionReassignmentsResponse(), s.image()
+	resp, image := kmsg.NewPtrListPartitionReassignmentsResponse(), h.image()
 	add := func(t *controller.Topic, indexes []int32) {
 		to := kmsg.NewListPartitionReassignmentsResponseTopic()
 		to.Topic = t.Name

@@ -8,8 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/internal/membudget"
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/persistence/membudget"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/audit"
 	"github.com/sluicehq/sluice/runtime/internal/inprocess"
@@ -92,7 +92,7 @@ func (r *request) encode(resp kmsg.Response, size int) []byte {
 	}
 	resp.SetVersion(r.version)
 	if told, ok := resp.(kmsg.SetThrottleResponse); ok {
-		told.SetThrottle(r.throttle(used(resp)))
+		told.SetThrottle(r.conn.server.throttler.throttle(r, used(resp)))
 	}
 	b := r.begin(record.GetBuffer(size))
 	b = resp.AppendTo(b)

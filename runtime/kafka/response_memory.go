@@ -23,7 +23,7 @@ const (
 // charged already.
 func (c *conn) reserveResponse(r *request) bool {
 	dropRepeats(r.body)
-	n := c.server.expectedResponse(r.body)
+	n := c.server.cluster.expectedResponse(r.body)
 	if n <= smallResponse {
 		return true
 	}
@@ -43,10 +43,10 @@ func (m *Memory) responsesShort() bool {
 	return pool.Used >= pool.Limit
 }
 
-func (s *Server) expectedResponse(body kmsg.Request) int {
+func (v *clusterView) expectedResponse(body kmsg.Request) int {
 	switch b := body.(type) {
 	case *kmsg.MetadataRequest:
-		return s.partitionsDescribed(b) * partitionResponseBytes
+		return v.partitionsDescribed(b) * partitionResponseBytes
 	case *kmsg.DescribeConfigsRequest:
 		return len(b.Resources) * configsResponseBytes
 	case *kmsg.OffsetFetchRequest:
@@ -64,11 +64,11 @@ func (s *Server) expectedResponse(body kmsg.Request) int {
 	return 0
 }
 
-func (s *Server) partitionsDescribed(req *kmsg.MetadataRequest) (n int) {
-	if s.broker == nil {
+func (v *clusterView) partitionsDescribed(req *kmsg.MetadataRequest) (n int) {
+	if v.broker == nil {
 		return 0
 	}
-	image := s.image()
+	image := v.image()
 	if req.Topics == nil || req.Version == 0 && len(req.Topics) == 0 {
 		for _, t := range image.Topics() {
 			n += 1 + len(t.Partitions)

@@ -19,7 +19,7 @@ const saslAuthenticateKey = 36
 // SaslAuthenticate (36), versions 0 to 2: one message of the mechanism. From version 1
 // on the last answer says when the client must log in again. After a failure the
 // connection is closed.
-func (*Server) saslAuthenticate(r *request) {
+func saslAuthenticate(r *request) {
 	resp := kmsg.NewPtrSASLAuthenticateResponse()
 	switch s := r.conn.session; {
 	case s == nil, s.state == authenticated:

@@ -16,7 +16,7 @@ const saslHandshakeKey = 17
 //
 // The SASL handlers block the connection's reader on purpose: what a client has
 // pipelined behind a login is read only once its outcome is known.
-func (*Server) saslHandshake(r *request) {
+func saslHandshake(r *request) {
 	resp := kmsg.NewPtrSASLHandshakeResponse()
 	switch s := r.conn.session; {
 	case s == nil, s.state == authenticated && !s.mayReauthenticate():

@@ -83,7 +83,7 @@ func TestTheSchemasAreThoseOfTheRequests(t *testing.T) {
 }
 
 func TestEverythingServedHasASchema(t *testing.T) {
-	for _, a := range served() {
+	for _, a := range served(handlers{}) {
 		if schemas[a.key] == "" {
 			t.Errorf("%s has none", a.name)
 		}

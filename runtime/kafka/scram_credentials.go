@@ -15,10 +15,10 @@ import (
 
 // DescribeUserScramCredentials (50), version 0: the mechanisms and iterations of the
 // named users, or of all.
-func (s *Server) describeSCRAMCredentials(r *request) {
+func (h *securityHandler) describeSCRAMCredentials(r *request) {
 	req := r.body.(*kmsg.DescribeUserSCRAMCredentialsRequest)
 	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
-	image := s.image()
+	image := h.image()
 	var names []string
 	times := map[string]int{}
 	for _, u := range req.Users {
@@ -55,14 +55,14 @@ func describedUser(image *controller.Image, name string, repeated bool) kmsg.Des
 
 // AlterUserScramCredentials (51), version 0: deletes and sets credentials. Each user has
 // one result and, as in Kafka, may be named only once.
-func (s *Server) alterSCRAMCredentials(r *request) {
+func (h *securityHandler) alterSCRAMCredentials(r *request) {
 	names, changes := userChanges(r.body.(*kmsg.AlterUserSCRAMCredentialsRequest))
 	owner := r.client.inProcess != nil && r.client.inProcess.Node // may write the data directory
 	var valid []*userChange
 	q := controller.AlterUsers{DecoyKey: rand.Text()}
 	for _, name := range names {
 		c := changes[name]
-		if guard := s.o.Credentials; guard != nil && !owner && !guard.MayAlter(r.client.aclClient().Principal, security.User(name)) {
+		if guard := h.credentials; guard != nil && !owner && !guard.MayAlter(r.client.aclClient().Principal, security.User(name)) {
 			c.err = errPrivilegedUser
 		}
 		if c.err == nil {
@@ -72,7 +72,7 @@ func (s *Server) alterSCRAMCredentials(r *request) {
 	if len(valid) > 0 {
 		ctx, cancel := context.WithTimeout(context.Background(), changeMax)
 		defer cancel()
-		results, err := s.broker.Controller().AlterUsers(ctx, q)
+		results, err := h.broker.Controller().AlterUsers(ctx, q)
 		for i, c := range valid {
 			c.err = resultOf(results, err, i)
 		}

@@ -61,7 +61,7 @@ func TestCredentialsAreAlteredAndDescribedAsByKafka(t *testing.T) {
 		"": kerr.UnacceptableCredential, "\xff": kerr.UnacceptableCredential, long: kerr.UnacceptableCredential,
 		"few": kerr.UnacceptableCredential, "many": kerr.UnacceptableCredential, "bland": kerr.UnacceptableCredential,
 	})
-	key := w.image().DecoyKey()
+	key := w.cluster.image().DecoyKey()
 	if got := fmt.Sprint(described()); got != "[alice 0 1:4096 bob 0 2:16384]" {
 		t.Errorf("all users: %s", got)
 	}
@@ -72,7 +72,7 @@ func TestCredentialsAreAlteredAndDescribedAsByKafka(t *testing.T) {
 	if got := fmt.Sprint(described("alice", "bob", "x", "x", "")); got != "[alice 0 1:4096 2:8192 bob 91 x 92  91]" {
 		t.Errorf("named users: %s", got)
 	}
-	if key == "" || w.image().DecoyKey() != key {
+	if key == "" || w.cluster.image().DecoyKey() != key {
 		t.Error("the key of the decoys is not that of the first change")
 	}
 }
@@ -116,7 +116,7 @@ func TestQuotasOfUsersFollowKafkasPrecedence(t *testing.T) {
 		levels := [][]controller.QuotaEntity{{alice, app}, {alice, everyClient}, {alice}, {anyUser, app}, {anyUser, everyClient}, {anyUser}, {app}, {everyClient}}
 		w := bounded(t, producerRate, 1, everyClient)
 		alter := func(level int, rate *float64) {
-			results, err := w.broker.Controller().AlterQuotas(t.Context(), []controller.QuotaAlteration{{Entity: levels[level], Values: map[string]*float64{producerRate: rate}}}, false)
+			results, err := w.o.Broker.Controller().AlterQuotas(t.Context(), []controller.QuotaAlteration{{Entity: levels[level], Values: map[string]*float64{producerRate: rate}}}, false)
 			if err != nil || results[0].Err != nil {
 				t.Fatal(err, results)
 			}
@@ -135,7 +135,7 @@ func TestQuotasOfUsersFollowKafkasPrecedence(t *testing.T) {
 			return on[*kmsg.ProduceResponse](c, 13, produceRequest("orders", id, 0, batchOf(strings.Repeat("x", bytes)))).ThrottleMillis > 0
 		}
 		for level := range levels {
-			got, _ := w.quotas.atOnce(w.image(), producerRate, &client{id: "test", principal: "User:alice"})
+			got, _ := w.o.Quotas.atOnce(w.cluster.image(), producerRate, &client{id: "test", principal: "User:alice"})
 			if want := float64(10*(level+1)) * quotaWindow.Seconds(); got != want {
 				t.Errorf("with %v first, alice may send %v bytes at once, want %v", levels[level], got, want)
 			}

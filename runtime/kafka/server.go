@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,13 +13,14 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/backoff"
 	"github.com/sluicehq/sluice/actors/broker"
-	"github.com/sluicehq/sluice/actors/consumer"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/audit"
+	"github.com/sluicehq/sluice/runtime/internal/certs"
 	"github.com/sluicehq/sluice/runtime/internal/denial"
+	"github.com/sluicehq/sluice/runtime/internal/inprocess"
 	"github.com/sluicehq/sluice/runtime/internal/sasl"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 )
@@ -31,6 +33,9 @@ type Options struct {
 	// AutoCreateTopics makes topics come into being when they are first asked
 	// for; SetAutoCreate changes it while the server runs.
 	AutoCreateTopics bool
+	// ClusterID is what clients are told in place of the cluster's own id; "" is that id.
+	// Nodes go on using the latter, which tells a cluster from one that was recreated.
+	ClusterID string
 	// Listener is the name of the addresses that clients are told; "" is the usual
 	// ones.
 	Listener string
@@ -51,6 +56,8 @@ type Options struct {
 	SkipValidation bool
 	// TLS encrypts the listener's connections; nil: plaintext.
 	TLS *TLS
+	// Certificates reloads the node's keystores when a client asks for that; nil refuses it.
+	Certificates *certs.Watcher
 	// SASL makes clients log in; nil: they are anonymous, or who their certificate says.
 	SASL *sasl.Listener
 	// Authorizer checks each request against the ACLs; nil allows everything.
@@ -63,7 +70,21 @@ type Options struct {
 	Audit *audit.Log
 }
 
-// Server serves Kafka's protocol to clients.
+// listenerName is the listener as the audit log names it.
+func (o *Options) listenerName() string {
+	switch {
+	case o.Inside:
+		return inprocess.Listener
+	case o.SASL != nil:
+		return o.SASL.Name
+	case o.TLS != nil:
+		return o.TLS.Listener
+	}
+	return cmp.Or(o.Listener, string(security.Plaintext))
+}
+
+// Server serves Kafka's protocol to clients. It listens, keeps the connections and
+// dispatches their requests; the authorizer, the throttler and the handlers do the rest.
 type Server struct {
 	o      Options
 	log    *slog.Logger
@@ -71,19 +92,14 @@ type Server struct {
 	socket socketConfigs
 	apis   apis
 	memory *Memory
-	quotas *Quotas
 
-	pending *pendingLogins
+	cluster    *clusterView
+	authorizer *authorizer
+	throttler  *throttler
+	handlers   handlers
 
-	broker   *broker.Broker
-	sessions *consumer.SessionBudget
-	// producerIDs are for idempotent producers without transactions.
-	producerIDs idBlock
-
-	autoCreate atomic.Bool
-	deleted    deleted
-	told       atomic.Pointer[toldImage]
-	stopping   chan struct{} // closed when the server stops: who waits answers
+	pending  *pendingLogins
+	stopping chan struct{} // closed when the server stops: who waits answers
 
 	mu        sync.Mutex
 	bounds    Connecting
@@ -114,20 +130,23 @@ func New(o Options) *Server {
 	if o.Memory == nil {
 		o.Memory = newMemory(l.Memory)
 	}
+	cluster := &clusterView{broker: o.Broker, clusterID: o.ClusterID, listener: o.Listener, inside: o.Inside, tunneled: o.Tunneled}
+	t := &throttler{o.Quotas, o.Broker}
+	h := newHandlers(o, l, cluster, t)
 	s := &Server{
-		o: o, log: o.Log, limits: l, apis: newAPIs(served()), memory: o.Memory, quotas: o.Quotas,
-		broker: o.Broker, sessions: consumer.NewSessionBudget(l.Sessions, o.Memory.sessions),
-		stopping: make(chan struct{}), conns: map[*conn]struct{}{}, pending: newPendingLogins(),
+		o: o, log: o.Log, limits: l, apis: newAPIs(served(h)), memory: o.Memory, cluster: cluster, throttler: t, handlers: h,
+		authorizer: &authorizer{o.Authorizer, o.Denials, o.listenerName(), cluster, h.topics.toCreate},
+		stopping:   make(chan struct{}), conns: map[*conn]struct{}{}, pending: newPendingLogins(),
 	}
 	s.idle.L = &s.mu
 	s.socket = socketConfigsOf(o.Broker)
-	s.autoCreate.Store(o.AutoCreateTopics)
+	s.SetAutoCreate(o.AutoCreateTopics)
 	s.SetConnecting(l.Connecting)
 	return s
 }
 
 // SetAutoCreate says whether topics come into being when they are asked for.
-func (s *Server) SetAutoCreate(on bool) { s.autoCreate.Store(on) }
+func (s *Server) SetAutoCreate(on bool) { s.handlers.topics.autoCreate.Store(on) }
 
 // SetConnecting bounds the connections that come from now on.
 func (s *Server) SetConnecting(to Connecting) {
@@ -135,7 +154,7 @@ func (s *Server) SetConnecting(to Connecting) {
 	defer s.mu.Unlock()
 	s.bounds = to
 	if !s.o.Inside {
-		s.quotas.admission.set(to, s.log)
+		s.o.Quotas.admission.set(to, s.log)
 	}
 }
 
@@ -143,7 +162,7 @@ func (s *Server) SetConnecting(to Connecting) {
 func (s *Server) acceptDelay(now time.Time) time.Duration {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return max(s.pace.delay(now, s.bounds.ListenerCreationRate), s.quotas.admission.delay(now))
+	return max(s.pace.delay(now, s.bounds.ListenerCreationRate), s.o.Quotas.admission.delay(now))
 }
 
 // Listen serves on addr, whose port may be 0, and returns what it took.
@@ -260,16 +279,27 @@ func (s *Server) register(c *conn) (why string) {
 		return descriptorLimit
 	case s.memory.connectionsFull():
 		return connectionBudget
-	case s.tooFast(host):
+	case s.throttler.tooFast(host):
 		return connectionRate
 	default:
-		if limit := s.quotas.admission.enter(host); limit != "" {
+		if limit := s.o.Quotas.admission.enter(host); limit != "" {
 			return limit
 		}
 	}
 	s.conns[c] = struct{}{}
 	s.memory.connections.Add(c.budgetShares())
 	return ""
+}
+
+// serve authorizes r and runs its handler.
+func (s *Server) serve(r *request) {
+	if !s.authorizer.authorize(r) {
+		return
+	}
+	if s.o.Audit != nil && r.api.audit != nil {
+		r.onAnswer(r.auditChanges)
+	}
+	r.api.handle(r)
 }
 
 // count notes that c ends for reason.
@@ -296,7 +326,7 @@ func (s *Server) forget(c *conn) {
 	delete(s.conns, c)
 	s.memory.connections.Add(-c.budgetShares())
 	if !s.o.Inside {
-		s.quotas.admission.leave(c.client.host)
+		s.o.Quotas.admission.leave(c.client.host)
 	}
 	s.idle.Broadcast()
 	s.mu.Unlock()

@@ -63,7 +63,7 @@ func startSASL(t *testing.T, maxSession time.Duration) *saslServer {
 		l.Offers = append(l.Offers, sasl.Offer{Mechanism: saidMechanism{name: name}, MaxSession: maxSession, MaxRequest: 100_000})
 	}
 	s.Server = New(Options{SASL: l, Audit: audit.New(&s.audited), Inside: true})
-	s.apis = newAPIs(append(served(), held(s.requests)))
+	s.apis = newAPIs(append(served(s.handlers), held(s.requests)))
 	t.Cleanup(func() {
 		_ = s.Close(context.Background())
 		synctest.Wait()
@@ -185,7 +185,7 @@ func TestTokensComeBareAfterHandshakeV0(t *testing.T) {
 func TestOnlyApiVersionsAndSASLAreServedBeforeTheLogin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := startSASL(t, 0)
-		for _, a := range served() {
+		for _, a := range served(handlers{}) {
 			if a.key == apiVersionsKey || a.key == saslHandshakeKey || a.key == saslAuthenticateKey {
 				continue
 			}
@@ -400,7 +400,7 @@ func FuzzBeforeLogin(f *testing.F) {
 			s := startSASL(t, time.Second)
 			for key, a := range s.apis { // they would need a broker
 				if a != nil && key != apiVersionsKey && key != saslHandshakeKey && key != saslAuthenticateKey {
-					a.pooled, a.handle = false, func(_ *Server, r *request) {
+					a.pooled, a.handle = false, func(r *request) {
 						if s.stats.Succeeded.Load() == 0 {
 							t.Errorf("%s was served before a login", r.api.name)
 						}

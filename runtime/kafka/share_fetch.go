@@ -23,12 +23,12 @@ import (
 //   - About max records are handed out, in whole batches; exactly so many in
 //     record-limit mode (version 2).
 //   - A record that was handed out too often without being accepted is given up.
-func (s *Server) shareFetch(r *request) { s.toShare(r) }
+func (h *fetchHandler) shareFetch(r *request) { h.toShare(r) }
 
 // toShare hands a request to the share partitions of this node, through the
 // connection's consumer actor.
-func (s *Server) toShare(r *request) {
-	c, ok := r.consumer()
+func (h *fetchHandler) toShare(r *request) {
+	c, ok := h.consumer(r)
 	if !ok {
 		r.silence()
 		return
@@ -39,23 +39,23 @@ func (s *Server) toShare(r *request) {
 	c.Share(consumer.Share{ClientID: r.client.id, Request: share.Request{
 		Body: r.body, Reserve: r.reserveShare, Principal: r.client.principal, CheckTopic: r.shareTopicCheck(),
 		Done: func(resp kmsg.Response) {
-			s.nameLeaders(resp)
-			s.answerShare(r, resp)
+			h.nameLeaders(resp)
+			h.answerShare(r, resp)
 		},
 	}})
 }
 
 // nameLeaders completes an answer about partitions that other nodes lead: with
 // who does, and how that node is reached.
-func (s *Server) nameLeaders(resp kmsg.Response) {
-	image := s.image()
+func (h *fetchHandler) nameLeaders(resp kmsg.Response) {
+	image := h.image()
 	named := map[int32]bool{}
 	leader := func(topic [16]byte, index int32, codes ...int16) (node, epoch int32) {
 		t, ok := image.TopicByID(topic)
 		if !ok || !slices.Contains(codes, kerr.NotLeaderForPartition.Code) {
 			return 0, 0
 		}
-		if node, epoch = s.leader(partition.ID{Topic: t.Name, Index: index}); node >= 0 {
+		if node, epoch, _ = h.broker.Leader(partition.ID{Topic: t.Name, Index: index}); node >= 0 {
 			named[node] = true
 		}
 		return node, epoch
@@ -68,11 +68,9 @@ func (s *Server) nameLeaders(resp kmsg.Response) {
 				p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = leader(resp.Topics[i].TopicID, p.Partition, p.ErrorCode, p.AcknowledgeErrorCode)
 			}
 		}
-		for _, b := range s.brokers(image) {
+		for _, b := range h.brokers(image) {
 			if named[b.Node] {
-				at := kmsg.NewShareFetchResponseNodeEndpoint()
-				at.NodeID, at.Host, at.Port, at.Rack = b.Node, b.Host, b.Port, rack(b)
-				resp.NodeEndpoints = append(resp.NodeEndpoints, at)
+				resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareFetchResponseNodeEndpoint{NodeID: b.Node, Host: b.Host, Port: b.Port, Rack: rack(b)})
 			}
 		}
 	case *kmsg.ShareAcknowledgeResponse:
@@ -82,11 +80,9 @@ func (s *Server) nameLeaders(resp kmsg.Response) {
 				p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch = leader(resp.Topics[i].TopicID, p.Partition, p.ErrorCode)
 			}
 		}
-		for _, b := range s.brokers(image) {
+		for _, b := range h.brokers(image) {
 			if named[b.Node] {
-				at := kmsg.NewShareAcknowledgeResponseNodeEndpoint()
-				at.NodeID, at.Host, at.Port, at.Rack = b.Node, b.Host, b.Port, rack(b)
-				resp.NodeEndpoints = append(resp.NodeEndpoints, at)
+				resp.NodeEndpoints = append(resp.NodeEndpoints, kmsg.ShareAcknowledgeResponseNodeEndpoint{NodeID: b.Node, Host: b.Host, Port: b.Port, Rack: rack(b)})
 			}
 		}
 	}

@@ -8,10 +8,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
 func TestAShareGroupSkipsABrokenBatchAlsoInASpilledResponse(t *testing.T) {
+	tier.Slow(t)
 	w := startWhole(t, func(o *Options) { o.SkipValidation, o.Limits.Memory = true, 1<<20 })
 	id := w.topic("orders", 1)
 	w.shareFromStart("g")

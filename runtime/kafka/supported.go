@@ -12,7 +12,7 @@ type Supported struct {
 // not advertised, and a client that sends it is disconnected.
 func SupportedAPIs() []Supported {
 	var out []Supported
-	for _, a := range served() {
+	for _, a := range served(handlers{}) {
 		out = append(out, Supported{a.key, a.name, a.min, a.max})
 	}
 	return out

@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	readme     = "../../docs/kafka-clients.md"
+	readme     = "../../docs/kafka/clients.md"
 	tableBegin = "<!-- APIs: from runtime/kafka/apis.go; UPDATE_README=1 go test ./runtime/kafka -run Readme -->\n"
 	tableEnd   = "<!-- end of APIs -->\n"
 )
@@ -24,14 +24,14 @@ func TestTheReadmesTableIsWhatIsServed(t *testing.T) {
 	before, rest, ok := strings.Cut(string(text), tableBegin)
 	old, after, closed := strings.Cut(rest, tableEnd)
 	if !ok || !closed {
-		t.Fatal("docs/kafka-clients.md has no place for the table")
+		t.Fatal("docs/kafka/clients.md has no place for the table")
 	}
 	want := supportedTable()
 	if old == want {
 		return
 	}
 	if os.Getenv("UPDATE_README") == "" {
-		t.Fatalf("the table in docs/kafka-clients.md is not that of the code; UPDATE_README=1 writes it:\n%s", want)
+		t.Fatalf("the table in docs/kafka/clients.md is not that of the code; UPDATE_README=1 writes it:\n%s", want)
 	}
 	if err := os.WriteFile(readme, []byte(before+tableBegin+want+tableEnd+after), 0o644); err != nil {
 		t.Fatal(err)

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/internal/audit"
 	"github.com/sluicehq/sluice/runtime/internal/certs"
 	"github.com/sluicehq/sluice/runtime/internal/certs/certstest"
@@ -131,7 +132,7 @@ func TestAResponseOverTLSIsSpilledAtAnyPosition(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := New(Options{Broker: w.broker, TLS: tlsOptions(t, ca.Configs())})
+	s := New(Options{Broker: w.o.Broker, TLS: tlsOptions(t, ca.Configs())})
 	pressure := s.memory.fetch.Lease()
 	pressure.Resize(s.memory.fetch.Stats().Limit/2 + 1)
 	var c *asker
@@ -161,6 +162,7 @@ func TestAResponseOverTLSIsSpilledAtAnyPosition(t *testing.T) {
 }
 
 func TestCertificatesReloadUnderLoadWithoutAFailedRequest(t *testing.T) {
+	tier.Slow(t)
 	ca := certstest.NewCA(t)
 	configs := ca.Configs()
 	o := tlsOptions(t, configs)

@@ -8,14 +8,21 @@ import (
 	"github.com/sluicehq/sluice/actors/txn"
 )
 
+// txnHandler serves the APIs of transactions and producer ids.
+type txnHandler struct {
+	*clusterView
+	// producerIDs are for idempotent producers without transactions.
+	producerIDs idBlock
+}
+
 // askTxn passes a request on to the coordinator of a transactional id, and its
 // answer back.
-func (s *Server) askTxn(r *request, id string) {
+func (h *txnHandler) askTxn(r *request, id string) {
 	done := func(resp kmsg.Response) {
 		forOldTxnClients(resp, r.version)
 		r.answer(resp)
 	}
-	ref, err := s.broker.Txn(id)
+	ref, err := h.broker.Txn(id)
 	if err != nil {
 		done(txn.Refusal(r.body, codeOf(err)))
 		return
@@ -55,14 +62,8 @@ func forOldTxnClients(resp kmsg.Response, version int16) {
 // addToTxn has a coordinator, on whichever node, add one partition to a transaction, or with
 // a.VerifyOnly say whether it is part of it. done is called with Kafka's code,
 // from any goroutine.
-func (s *Server) addToTxn(a txn.Add, id partition.ID, done func(code int16)) {
+func (h *txnHandler) addToTxn(a txn.Add, id partition.ID, done func(code int16)) {
 	a.Partitions = []partition.ID{id}
 	a.Done = func(codes []int16) { done(codes[0]) }
-	s.broker.AddToTxn(a)
-}
-
-// exists says whether the metadata has a partition.
-func (s *Server) exists(topic string, index int32) bool {
-	t, ok := s.image().Topic(topic)
-	return ok && index >= 0 && int(index) < len(t.Partitions)
+	h.broker.AddToTxn(a)
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/actors/group"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/txn"
 )
@@ -11,20 +12,20 @@ import (
 // TxnOffsetCommit (28), versions 0 to 5: offsets that count when their
 // transaction is committed. The partition that keeps them must be part of the
 // transaction; from version 5 on it becomes so by this request (KIP-890).
-func (s *Server) txnOffsetCommit(r *request) {
+func (h *txnHandler) txnOffsetCommit(r *request) {
 	req := r.body.(*kmsg.TxnOffsetCommitRequest)
-	refuse := func(code int16) { r.answer(refuseTxnCommit(req, code)) }
-	coordinator, err := s.broker.Group(req.Group)
+	refuse := func(code int16) { r.answer(group.Refuse(req, code)) }
+	coordinator, err := h.broker.Group(req.Group)
 	if err != nil {
 		refuse(codeOf(err))
 		return
 	}
 	q := r.ofGroup(req, r.answer)
 	commit := func() { coordinator.Handle(q) }
-	id, err := s.broker.GroupPartition(req.Group)
+	id, err := h.broker.GroupPartition(req.Group)
 	var log partition.Ref
 	if err == nil {
-		log, err = s.broker.Partition(id)
+		log, err = h.broker.Partition(id)
 	}
 	const firstImplicit = 5
 	old := r.version < firstImplicit
@@ -42,7 +43,7 @@ func (s *Server) txnOffsetCommit(r *request) {
 		commit()
 		return
 	}
-	s.addToTxn(txn.Add{
+	h.addToTxn(txn.Add{
 		TransactionalID: req.TransactionalID, ProducerID: req.ProducerID, Epoch: req.ProducerEpoch, Version: 2,
 		VerifyOnly: old, Wait: !old,
 	}, id, func(code int16) {
@@ -59,18 +60,4 @@ func (s *Server) txnOffsetCommit(r *request) {
 			refuse(code)
 		}
 	})
-}
-
-// refuseTxnCommit says code for every partition of req.
-func refuseTxnCommit(req *kmsg.TxnOffsetCommitRequest, code int16) *kmsg.TxnOffsetCommitResponse {
-	resp := req.ResponseKind().(*kmsg.TxnOffsetCommitResponse)
-	for _, t := range req.Topics {
-		out := kmsg.NewTxnOffsetCommitResponseTopic()
-		out.Topic = t.Topic
-		for _, p := range t.Partitions {
-			out.Partitions = append(out.Partitions, kmsg.TxnOffsetCommitResponseTopicPartition{Partition: p.Partition, ErrorCode: code})
-		}
-		resp.Topics = append(resp.Topics, out)
-	}
-	return resp
 }

@@ -22,7 +22,7 @@ const (
 // of them or none. Up to version 1 each feature has a result; from 2 on there is
 // one for all. A level that is not served is refused, and so is going down
 // without saying so.
-func (s *Server) updateFeatures(r *request) {
+func (h *clusterHandler) updateFeatures(r *request) {
 	req := r.body.(*kmsg.UpdateFeaturesRequest)
 	ctx, cancel := changing(req.TimeoutMillis)
 	defer cancel()
@@ -47,7 +47,7 @@ func (s *Server) updateFeatures(r *request) {
 	err := bad
 	if bad == nil {
 		stored := slices.DeleteFunc(slices.Clone(levels), func(f controller.FeatureLevel) bool { return f.Name == metadataVersion })
-		results, err = s.broker.Controller().UpdateFeatures(ctx, stored, req.ValidateOnly)
+		results, err = h.broker.Controller().UpdateFeatures(ctx, stored, req.ValidateOnly)
 	}
 	for i := range results {
 		err = cmp.Or(err, results[i].Err)

@@ -25,11 +25,11 @@ func (e *refusedBatch) Unwrap() error { return e.code }
 // prepare validates the batch of w and gives it the topic's compression. flush
 // is called before a wait for memory that the request's earlier batches may hold.
 func (p *produce) prepare(w *producer.Write, flush func()) error {
-	s, b := p.request.conn.server, record.Batch(w.Batch)
+	h, b := p.handler, record.Batch(w.Batch)
 	if err := checkBatch(b, p.request.version); err != nil {
 		return err
 	}
-	ref, err := s.broker.Partition(w.ID)
+	ref, err := h.broker.Partition(w.ID)
 	if err != nil {
 		return fmt.Errorf("produce to %s: %w", w.ID, err)
 	}
@@ -38,12 +38,12 @@ func (p *produce) prepare(w *producer.Write, flush func()) error {
 		return fmt.Errorf("%w: %d bytes, %d are allowed", partition.ErrTooLarge, len(b), config.MaxMessageBytes)
 	}
 	rewrite := config.Compression.Rewrites(b)
-	if s.o.SkipValidation && !rewrite {
+	if h.skipValidation && !rewrite {
 		return nil
 	}
 	sum, err := validate(b, &config)
 	if err != nil {
-		s.noteInvalid(p.request, w.ID, err)
+		h.noteInvalid(p.request, w.ID, err)
 		return err
 	}
 	// Retention, time lookups and the timestamp limits trust the header.
@@ -86,8 +86,8 @@ func validate(b record.Batch, config *partition.Config) (record.Summary, error) 
 }
 
 // noteInvalid counts a refused batch, and logs one now and then.
-func (s *Server) noteInvalid(r *request, id partition.ID, err error) {
-	if s.memory.invalid.note() {
+func (h *produceHandler) noteInvalid(r *request, id partition.ID, err error) {
+	if h.memory.invalid.note() {
 		r.log().Warn("refused an invalid batch", "partition", id.String(), "err", err)
 	}
 }
@@ -98,7 +98,7 @@ func (p *produce) recompress(w *producer.Write, config *partition.Config, plain 
 	c := p.request.conn
 	// No codec grows its input by more than a sixth.
 	room := min(config.MaxMessageBytes, record.HeaderSize+plain+plain/5+256)
-	lease := c.server.memory.recompressed.Lease()
+	lease := p.handler.memory.recompressed.Lease()
 	if !lease.Try(int64(room)) {
 		flush()
 		if !lease.Wait(int64(room), c.gone) {

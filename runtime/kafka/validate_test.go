@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -50,6 +51,7 @@ func storedBatches(w *whole, topic string, id [16]byte) []byte {
 }
 
 func TestABatchWithBrokenRecordsIsRefused(t *testing.T) {
+	tier.Slow(t)
 	w := startWhole(t)
 	id := w.topic("orders", 1, "message.timestamp.after.max.ms", "3600000")
 	future := record.Builder{At: time.Now().Add(48 * time.Hour).UnixMilli()}

@@ -72,12 +72,12 @@ func (w *whole) topic(name string, partitions int32, configs ...string) [16]byte
 	for i := 0; i < len(configs); i += 2 {
 		values[configs[i]] = &configs[i+1]
 	}
-	results, err := w.broker.Controller().CreateTopics(ctx, []controller.NewTopic{{Name: name, Partitions: partitions, Factor: 1, Configs: values}}, false)
+	results, err := w.o.Broker.Controller().CreateTopics(ctx, []controller.NewTopic{{Name: name, Partitions: partitions, Factor: 1, Configs: values}}, false)
 	if err == nil {
 		err = results[0].Err
 	}
 	if err == nil {
-		err = w.broker.AwaitTopics(ctx, name)
+		err = w.o.Broker.AwaitTopics(ctx, name)
 	}
 	if err != nil {
 		w.t.Fatal(err)

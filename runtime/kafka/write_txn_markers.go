@@ -1,10 +1,8 @@
 package kafka
 
 import (
-	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/partition"
@@ -14,46 +12,30 @@ import (
 // WriteTxnMarkers (27), versions 1 and 2: an operator ends a transaction that
 // hangs in some partitions. From version 2 on the request says how its producer
 // counts epochs: where each transaction has its own, the marker's must be newer.
-func (s *Server) writeTxnMarkers(r *request) {
+func (h *txnHandler) writeTxnMarkers(r *request) {
 	req := r.body.(*kmsg.WriteTxnMarkersRequest)
-	resp := req.ResponseKind().(*kmsg.WriteTxnMarkersResponse)
-	var left atomic.Int64
-	left.Store(1)
-	done := func() {
-		if left.Add(-1) == 0 {
-			r.answer(resp)
+	resp, n := markersResponse(req, 0), 0
+	for _, m := range req.Markers {
+		for _, t := range m.Topics {
+			n += len(t.Partitions)
 		}
 	}
-	resp.Markers = make([]kmsg.WriteTxnMarkersResponseMarker, len(req.Markers))
+	written := countdown(n, func() { r.answer(resp) })
 	for i := range req.Markers {
-		m, out := &req.Markers[i], &resp.Markers[i]
-		out.ProducerID = m.ProducerID
-		out.Topics = make([]kmsg.WriteTxnMarkersResponseMarkerTopic, len(m.Topics))
-		for j, t := range m.Topics {
-			of := &out.Topics[j]
-			of.Topic = t.Topic
-			of.Partitions = make([]kmsg.WriteTxnMarkersResponseMarkerTopicPartition, len(t.Partitions))
-			left.Add(int64(len(t.Partitions)))
+		for j, t := range req.Markers[i].Topics {
 			for k, index := range t.Partitions {
-				p := &of.Partitions[k]
-				p.Partition = index
-				s.writeTxnMarker(m, t.Topic, index, func(err error) {
-					p.ErrorCode = codeOf(err)
-					done()
+				h.writeTxnMarker(&req.Markers[i], t.Topic, index, func(err error) {
+					resp.Markers[i].Topics[j].Partitions[k].ErrorCode = codeOf(err)
+					written()
 				})
 			}
 		}
 	}
-	done()
 }
 
-func (s *Server) writeTxnMarker(m *kmsg.WriteTxnMarkersRequestMarker, topic string, index int32, done func(error)) {
-	t, ok := s.image().Topic(topic)
-	if !ok {
-		done(kerr.UnknownTopicOrPartition)
-		return
-	}
-	ref, err := s.partition(t, index)
+func (h *txnHandler) writeTxnMarker(m *kmsg.WriteTxnMarkersRequestMarker, topic string, index int32, done func(error)) {
+	t, _ := h.image().Topic(topic)
+	ref, err := h.partition(t, index)
 	if err != nil {
 		done(err)
 		return

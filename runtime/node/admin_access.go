@@ -21,10 +21,7 @@ import (
 )
 
 // AdminAccess returns the rules for who may use the node's admin API.
-func (n *Node) AdminAccess() *httpauth.Guard { return n.access }
-
-// AllowsChaos reports whether actors may be killed and restarted over the admin API.
-func (n *Node) AllowsChaos() bool { return n.opt.Config.AllowChaos }
+func (sec *nodeSecurity) AdminAccess() *httpauth.Guard { return sec.access }
 
 // CheckAdminAccess finds the mistakes in the admin API's security settings, and reports
 // whether they make it safe on a public address. It creates nothing.
@@ -63,14 +60,18 @@ func newGuard(c config.Node, users sasl.Node) (*httpauth.Guard, error) {
 	if !g.Required || c.HTTP == "" {
 		return g, nil
 	}
-	g.Password = func(ctx context.Context, host, name, password string) error {
-		return users.Users.Check(sasl.WithHost(ctx, host), name, password)
-	}
 	listeners := httpSASLProps(c.Kafka)
 	broker := c.Kafka.Listen != "" || c.Kafka.Always || c.Cluster.On()
 	if !broker && len(listeners) == 0 && (g.TLS == nil || !asksForCertificates(httpTLSProps(c.Kafka))) {
 		return nil, errors.New("nobody could log in to the admin API, since an agent without a broker stores no users: " +
 			"set --http-tls with --tls-client-auth, or sasl.enabled.mechanisms to PLAIN or OAUTHBEARER in broker-configs")
+	}
+	g.Password = func(ctx context.Context, host, name, password string) error {
+		err := users.Users.Check(sasl.WithHost(ctx, host), name, password)
+		if broker && errors.Is(err, sasl.ErrNoMetadata) {
+			return httpauth.ErrUsersUnknown
+		}
+		return err
 	}
 	var bearers []sasl.Mechanism
 	for _, p := range listeners {
@@ -152,7 +153,7 @@ func httpSASLProps(k config.Kafka) (all []security.Props) {
 	}
 	const key = "sasl.enabled.mechanisms"
 	own := security.Props{Configs: k.Configs, Listener: httpauth.Listener}
-	if _, name, given := own.Lookup(key); given && (len(all) == 0 || name != key) {
+	if list, name, _ := own.Lookup(key); strings.TrimSpace(list) != "" && (len(all) == 0 || name != key) {
 		all = append(all, own)
 	}
 	return all
@@ -171,12 +172,12 @@ func checkToken(ctx context.Context, mechanisms []sasl.Mechanism, token string) 
 }
 
 // secureAdminAPI opens the audit log and sets up the admin API's rules.
-func (n *Node) secureAdminAPI() (err error) {
-	if n.access, err = newGuard(n.opt.Config, n.sasl); err != nil {
+func (sec *nodeSecurity) secureAdminAPI() (err error) {
+	if sec.access, err = newGuard(sec.opt.Config, sec.sasl); err != nil {
 		return err
 	}
-	if n.access.TLS != nil {
-		n.certs.Add(httpauth.Listener, n.access.TLS)
+	if sec.access.TLS != nil {
+		sec.certs.Add(httpauth.Listener, sec.access.TLS)
 	}
 	return nil
 }

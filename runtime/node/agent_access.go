@@ -31,7 +31,7 @@ import (
 // topics, and what ACLs deny them. An agent has no password, so in a secured cluster it
 // reaches other nodes through a tunnel, not through their listeners.
 type agentAccess struct {
-	n       *Node
+	kafka   *kafkaService
 	denials denial.Recorder // of all clients
 	agents  *denial.Agents
 	tunnel  *tunnel.Tunnel // nil: the node is alone
@@ -45,23 +45,23 @@ type agentAccess struct {
 
 const tunnelActor = "tunnel"
 
-func newAgentAccess(n *Node, system *actor.ActorSystem) *agentAccess {
-	a := &agentAccess{n: n, agents: denial.NewAgents(n.authorizer, n.opt.Log)}
-	a.denials.Audit, a.denials.OnAgent = n.audit, a.denied
-	if n.meeting == nil {
+func (ks *kafkaService) newAgentAccess(system *actor.ActorSystem) *agentAccess {
+	a := &agentAccess{kafka: ks, agents: denial.NewAgents(ks.security.authorizer, ks.opt.Log)}
+	a.denials.Audit, a.denials.OnAgent = ks.security.audit, a.denied
+	if ks.cluster.meeting == nil {
 		return a
 	}
-	listeners, _ := n.opt.Config.Kafka.Listeners() // listen reports the error
-	a.secured = n.authorizer != nil || slices.ContainsFunc(listeners, func(l config.Listener) bool { return l.Protocol.TLS() || l.Protocol.SASL() })
+	listeners, _ := ks.opt.Config.Kafka.Listeners() // listen reports the error
+	a.secured = ks.security.authorizer != nil || slices.ContainsFunc(listeners, func(l config.Listener) bool { return l.Protocol.TLS() || l.Protocol.SASL() })
 	a.tunnel = tunnel.New(tunnel.Options{
-		Node: n.opt.Config.BrokerID(), Accept: a.accept, Note: a.noted,
+		Node: ks.opt.Config.BrokerID(), Accept: a.accept, Note: a.noted,
 		Send: func(to int32, s tunnel.Segment) {
-			if to != n.opt.Config.BrokerID() { // only the transport copies Data
+			if to != ks.opt.Config.BrokerID() { // only the transport copies Data
 				system.Root.Send(actor.NewPID(strconv.Itoa(int(to)), tunnelActor), s)
 			}
 		},
 	})
-	owner := task.Logged(n.opt.Log, "tunnel")
+	owner := task.Logged(ks.opt.Log, "tunnel")
 	_, err := system.Root.SpawnNamed(actor.PropsFromFunc(func(ctx actor.Context) {
 		defer task.Recover(owner) // protoactor would stop it for good after ten panics
 		if s, ok := ctx.Message().(tunnel.Segment); ok {
@@ -71,7 +71,7 @@ func newAgentAccess(n *Node, system *actor.ActorSystem) *agentAccess {
 	if err != nil {
 		panic(fmt.Sprintf("start the tunnel: %v", err)) // nothing else has this name
 	}
-	a.unwatch = n.meeting.transport.Watch(func(p transport.Peer) {
+	a.unwatch = ks.cluster.meeting.transport.Watch(func(p transport.Peer) {
 		if !p.Up {
 			task.Go(owner, func() { a.tunnel.Drop(p.Node) }) // it sends, which a watcher must not
 		}
@@ -92,7 +92,7 @@ func (a *agentAccess) dial(image *controller.Image, address string) net.Conn {
 		return nil
 	}
 	at := slices.IndexFunc(image.Brokers, func(b controller.Broker) bool { return advertises(b, address) })
-	if at < 0 || image.Brokers[at].Node == a.n.opt.Config.BrokerID() {
+	if at < 0 || image.Brokers[at].Node == a.kafka.opt.Config.BrokerID() {
 		return nil
 	}
 	client, end := inprocess.Pipe()
@@ -107,13 +107,13 @@ func (a *agentAccess) dial(image *controller.Image, address string) net.Conn {
 // accept serves a client in the process of another node, as who that node says it is.
 func (a *agentAccess) accept(from int32, greeting []byte) net.Conn {
 	if string(greeting) == peerhttp.Greeting {
-		return a.n.peers.Accept()
+		return a.kafka.peers.Accept()
 	}
 	id, server := inprocess.Identity{Origin: from}, a.serverForPeers()
 	if server == nil || json.Unmarshal(identityIn(greeting), &id) != nil {
 		return nil
 	}
-	server.SetAutoCreate(a.n.autoCreate.Load())
+	server.SetAutoCreate(a.kafka.autoCreate.Load())
 	return identified(server.Connect(), id)
 }
 
@@ -128,8 +128,8 @@ func identified(conn net.Conn, id inprocess.Identity) net.Conn {
 func (a *agentAccess) serverForPeers() *kafka.Server {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if s := a.n.served.Load(); a.server == nil && !a.closed && s != nil && s.addr != "" {
-		a.server = kafka.New(a.n.serverOptions(s.broker, kafka.Options{Inside: true, Tunneled: true}))
+	if s := a.kafka.served.Load(); a.server == nil && !a.closed && s != nil && s.addr != "" {
+		a.server = kafka.New(a.kafka.serverOptions(s.broker, kafka.Options{Inside: true, Tunneled: true}))
 	}
 	return a.server
 }
@@ -164,10 +164,10 @@ type missingNote struct {
 }
 
 // missingACLs are the reasons for health. A sink reports its denial as its own failure.
-func (a *agentAccess) missingACLs() (reasons []admin.Reason) {
+func (a *agentAccess) missingACLs(running func(name string) (*agent.Agent, bool)) (reasons []admin.Reason) {
 	for _, b := range a.agents.Blocked() {
 		name, _, _ := strings.Cut(strings.TrimPrefix(b.Component, "agent/"), "/")
-		if _, runs := a.n.agent(name); runs {
+		if _, runs := running(name); runs {
 			reasons = append(reasons, admin.Reason{Part: b.Component, State: agent.Backoff, Reason: b.Error(), Since: b.Since})
 		}
 	}
@@ -188,4 +188,17 @@ func (a *agentAccess) close(ctx context.Context) {
 	}
 	a.unwatch()
 	a.tunnel.Close()
+}
+
+// Peers carries admin API requests between this node and the others.
+func (ks *kafkaService) Peers() *peerhttp.Network { return ks.peers }
+
+func (ks *kafkaService) newPeers() *peerhttp.Network {
+	return peerhttp.New(peerhttp.Options{
+		Members: ks.cluster.members,
+		// Only a node with a broker has other members, and by then it has a tunnel.
+		Join: func(conn net.Conn, to int32) {
+			ks.agentAccess.tunnel.Join(conn, to, func() []byte { return []byte(peerhttp.Greeting) })
+		},
+	})
 }

@@ -72,6 +72,7 @@ a1.sinks.files.channel = c2
 `
 
 func TestASinkWaitsForItsACLsAndLosesNothing(t *testing.T) {
+	tier.Slow(t)
 	dir := place(t)
 	in := filepath.Join(dir, "in", "app.log")
 	appendLines(t, in, 0, 10)

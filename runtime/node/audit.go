@@ -47,16 +47,16 @@ func settingsDigest(c config.Node) string {
 	return fmt.Sprintf("sha256:%x", sha256.Sum256(text))
 }
 
-func (n *Node) auditStatus() *admin.AuditStatus {
-	if n.audit == nil {
+func (sec *nodeSecurity) auditStatus() *admin.AuditStatus {
+	if sec.audit == nil {
 		return nil
 	}
-	status := admin.AuditStatus(n.audit.Stats())
+	status := admin.AuditStatus(sec.audit.Stats())
 	return &status
 }
 
 // closeAudit comes last in a stop. A start without a stop before it follows a crash.
-func (n *Node) closeAudit() error {
-	n.audit.Record(audit.Event{Type: audit.Change, OK: true, Request: "stop", Resource: "Node:" + n.opt.Config.Name})
-	return n.audit.Close()
+func (sec *nodeSecurity) closeAudit() error {
+	sec.audit.Record(audit.Event{Type: audit.Change, OK: true, Request: "stop", Resource: "Node:" + sec.opt.Config.Name})
+	return sec.audit.Close()
 }

@@ -6,12 +6,17 @@ import (
 	"crypto/tls"
 	"encoding/hex"
 	"fmt"
+	"maps"
+	"strings"
 
+	"github.com/sluicehq/sluice/internal/jaas"
+	"github.com/sluicehq/sluice/internal/trust"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/certs"
 	"github.com/sluicehq/sluice/runtime/internal/security"
-	"github.com/sluicehq/sluice/topologies/jaas"
+	"github.com/sluicehq/sluice/runtime/transport"
 )
 
 // A server.properties secures the traffic between nodes with what its listeners have.
@@ -37,7 +42,7 @@ func checkBetweenNodes(c config.Node) (err error) {
 // right, and the CA may sign clients' certificates too: with ACLs and without a shared key,
 // only super users get in.
 func peerTLS(c config.Node) (*certs.Peers, *tls.Config, error) {
-	peers, err := certs.NewPeers(security.Props{Configs: c.Kafka.Configs, Listener: c.Cluster.KeystoreOf})
+	peers, err := certs.NewPeers(peerProps(c))
 	if err != nil {
 		return nil, nil, fmt.Errorf("listener %s: %w", c.Cluster.KeystoreOf, err)
 	}
@@ -49,7 +54,7 @@ func peerTLS(c config.Node) (*certs.Peers, *tls.Config, error) {
 	case !shared && !peers.RequiresCertificate():
 		return nil, nil, fmt.Errorf("listener %s has no truststore, so nodes cannot authenticate each other; set ssl.truststore.location, or %s", c.Cluster.KeystoreOf, orClusterKey)
 	case shared || !rules.Enabled:
-		return peers, peers.Between(nil), nil
+		return peers, peers.Between(peerAddresses(c.Cluster), nil), nil
 	}
 	admit := func(p security.Principal) error {
 		if !rules.SuperUsers[p] {
@@ -61,7 +66,20 @@ func peerTLS(c config.Node) (*certs.Peers, *tls.Config, error) {
 	if err == nil {
 		err = admit(self)
 	}
-	return peers, peers.Between(admit), err
+	return peers, peers.Between(peerAddresses(c.Cluster), admit), err
+}
+
+// peerProps are the configs of the listener Cluster.KeystoreOf. --cluster-crl comes before its own lists.
+func peerProps(c config.Node) security.Props {
+	p := security.Props{Configs: maps.Clone(c.Kafka.Configs), Listener: c.Cluster.KeystoreOf}
+	if c.Cluster.CRLFile != "" {
+		p.Configs["listener.name."+strings.ToLower(p.Listener)+"."+trust.CRLSetting] = c.Cluster.CRLFile
+	}
+	return p
+}
+
+func peerAddresses(c config.Cluster) certs.Addresses {
+	return certs.Addresses{Routes: c.Routes, Advertise: c.Advertise}
 }
 
 func peerPassword(c config.Node) (string, error) {
@@ -87,4 +105,25 @@ func peerKey(c config.Node) (string, error) {
 	}
 	key, err := pbkdf2.Key(sha256.New, password, []byte("sluice cluster key"), keyIterations, sha256.Size)
 	return hex.EncodeToString(key), err
+}
+
+// checkPrevious holds the former cluster port to the rule that it had as --cluster.
+func checkPrevious(c config.Node) error {
+	if p := c.Cluster.Previous; p.Listen != "" && p.KeyFile == "" {
+		return admin.CheckBind("--cluster-previous", p.Listen, c.InsecurePublic)
+	}
+	_, err := previousCluster(c.Cluster)
+	return err
+}
+
+// previousCluster is nil except during the rolling restart that secures a cluster.
+func previousCluster(c config.Cluster) (p *transport.Previous, err error) {
+	if c.Previous.Listen == "" {
+		return nil, nil
+	}
+	p = &transport.Previous{Listen: c.Previous.Listen, Advertise: c.PreviousAdvertise(), Routes: c.Previous.Routes}
+	if c.Previous.KeyFile != "" {
+		p.Key, err = clusterKey(c.Previous.KeyFile)
+	}
+	return p, err
 }

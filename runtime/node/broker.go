@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/broker"
@@ -17,6 +18,7 @@ import (
 	"github.com/sluicehq/sluice/actors/group"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 	"github.com/sluicehq/sluice/runtime/kafka"
 )
@@ -30,6 +32,30 @@ const (
 	// answersMax is how long a stopping node waits for what clients have begun.
 	answersMax = 5 * time.Second
 )
+
+// kafkaService starts the broker, and serves Kafka's protocol to clients, agents and other nodes.
+type kafkaService struct {
+	*base
+	cluster  *membership
+	security *nodeSecurity
+	quotas   *kafka.Quotas
+	memory   *kafka.Memory
+	peers    *peerhttp.Network // shares the tunnel of agentAccess
+	// agentAccess is set before the node has a broker, and not used without one.
+	agentAccess *agentAccess
+	// served is nil before Serve, and where the node serves no topics.
+	served atomic.Pointer[serving]
+	// led: there was a moment at which all partitions that should led.
+	led atomic.Bool
+	// autoCreate says whether topics come into being when they are asked for.
+	autoCreate atomic.Bool
+}
+
+func newKafkaService(b *base, cluster *membership, sec *nodeSecurity) *kafkaService {
+	ks := &kafkaService{base: b, cluster: cluster, security: sec, quotas: kafka.NewQuotas(), memory: kafka.NewMemory(b.opt.Config.Memory.WithDefaults().Budget)}
+	ks.peers = ks.newPeers()
+	return ks
+}
 
 // serving is what serves topics on a node. It never changes once it is there.
 type serving struct {
@@ -45,44 +71,46 @@ type serving struct {
 }
 
 // servesTopics says whether the node is to serve topics at all.
-func (n *Node) servesTopics() bool {
-	return n.opt.Config.Kafka.Listen != "" || n.opt.Config.Kafka.Always || n.opt.Config.Cluster.On()
+func (ks *kafkaService) servesTopics() bool {
+	return ks.opt.Config.Kafka.Listen != "" || ks.opt.Config.Kafka.Always || ks.opt.Config.Cluster.On()
 }
 
 // startBroker starts what serves topics, and Kafka's port where there is to be
 // one. A node of a cluster waits for the cluster as long as that takes.
-func (n *Node) startBroker(ctx context.Context) error {
-	n.logNoEffect()
-	b, err := n.startAlone(ctx)
+func (ks *kafkaService) startBroker(ctx context.Context) error {
+	ks.logNoEffect()
+	b, err := ks.startAlone(ctx)
 	if err != nil {
 		return err
 	}
-	n.topics.access = newAgentAccess(n, n.tree.System())
-	s := &serving{broker: b, inside: kafka.New(n.serverOptions(b, kafka.Options{Inside: true}))}
-	n.served.Store(s) // Stop must find it if the rest fails
-	if n.meeting != nil {
+	ks.agentAccess = ks.newAgentAccess(ks.tree.System())
+	s := &serving{broker: b, inside: kafka.New(ks.serverOptions(b, kafka.Options{Inside: true}))}
+	ks.cluster.broker.Store(b)
+	ks.served.Store(s) // Stop must find it if the rest fails
+	if ks.cluster.meeting != nil {
 		if err := b.AwaitCluster(ctx); err != nil {
 			return err
 		}
 	}
-	if err := n.storeInitialUsers(ctx, b.Controller()); err != nil {
+	ks.cluster.caughtUp.Store(true)
+	if err := ks.security.storeInitialUsers(ctx, b.Controller()); err != nil {
 		return err
 	}
-	if n.opt.Config.Kafka.Listen != "" {
-		if s, err = n.listen(ctx, s); err != nil {
+	if ks.opt.Config.Kafka.Listen != "" {
+		if s, err = ks.listen(ctx, s); err != nil {
 			return err
 		}
 	}
 	whole := *s
-	whole.unwatch = n.watchConfigs(s)
-	n.served.Store(&whole)
-	for _, w := range n.accessWarnings() {
-		n.opt.Log.Warn(w.Reason)
+	whole.unwatch = ks.watchConfigs(s)
+	ks.served.Store(&whole)
+	for _, w := range ks.accessWarnings() {
+		ks.opt.Log.Warn(w.Reason)
 	}
 	soon, cancel := context.WithTimeout(ctx, leadersMax)
 	defer cancel()
 	err = b.AwaitAll(soon)
-	n.led.Store(err == nil)
+	ks.led.Store(err == nil)
 	if errors.Is(err, context.DeadlineExceeded) {
 		return nil
 	}
@@ -90,36 +118,36 @@ func (n *Node) startBroker(ctx context.Context) error {
 }
 
 // startAlone starts the broker with what is on this node.
-func (n *Node) startAlone(ctx context.Context) (*broker.Broker, error) {
-	env := broker.Env{Store: n.store, Tree: n.tree, Log: n.opt.Log, Settings: n.brokerSettings(), Memory: n.memory.State()}
-	if n.meeting == nil {
+func (ks *kafkaService) startAlone(ctx context.Context) (*broker.Broker, error) {
+	env := broker.Env{Store: ks.store, Tree: ks.tree, Log: ks.opt.Log, Settings: ks.brokerSettings(), Memory: ks.memory.State()}
+	if ks.cluster.meeting == nil {
 		alone, cancel := context.WithTimeout(ctx, brokerMax)
 		defer cancel()
 		return broker.Start(alone, env)
 	}
-	env.Exchange, env.Peers = n.meeting.exchange, n.meeting.watchPeers
-	env.Founders, env.Name = n.opt.Config.Cluster.Founders(), n.opt.Config.Name
-	env.Unled = n.unled.Store
-	c := n.opt.Config.Cluster
+	env.Exchange, env.Peers = ks.cluster.meeting.exchange, ks.cluster.meeting.watchPeers
+	env.Founders, env.Name = ks.opt.Config.Cluster.Founders(), ks.opt.Config.Name
+	env.Unled = ks.cluster.unled.Store
+	c := ks.opt.Config.Cluster
 	env.Others = len(c.Routes) > 0 || c.URL != "" || !strings.HasSuffix(c.Listen, ":0") // others may dial a fixed port
-	env.StoreID, env.Incarnation, env.Sequence = n.store.ID(), n.incarnation, n.store.Sequence
+	env.StoreID, env.Incarnation, env.Sequence = ks.store.ID(), ks.incarnation, ks.store.Sequence
 	return broker.Start(ctx, env)
 }
 
 // brokerSettings are the node's settings as its broker takes them.
-func (n *Node) brokerSettings() broker.Settings {
-	k := n.opt.Config.Kafka
+func (ks *kafkaService) brokerSettings() broker.Settings {
+	k := ks.opt.Config.Kafka
 	s := broker.Settings{
-		Node: n.opt.Config.BrokerID(), Rack: k.Rack,
-		Settings:          controller.Settings{NumPartitions: int32(max(k.NumPartitions, 1)), Factor: n.opt.Config.Factor(), Clamp: k.Clamp},
+		Node: ks.opt.Config.BrokerID(), Rack: k.Rack,
+		Settings:          controller.Settings{NumPartitions: int32(max(k.NumPartitions, 1)), Factor: ks.opt.Config.Factor(), Clamp: k.Clamp},
 		OffsetsPartitions: int32(max(k.OffsetsPartitions, 1)), TransactionsPartitions: int32(max(k.TransactionsPartitions, 1)),
 	}
-	s.LostAfter, s.ControllerOnly = n.opt.Config.Cluster.LostAfter, n.opt.Config.Cluster.ControllerOnly
+	s.LostAfter, s.ControllerOnly = ks.opt.Config.Cluster.LostAfter, ks.opt.Config.Cluster.ControllerOnly
 	s.Groups = group.Defaults().With(k.Configs)
 	s.Groups.InitialRebalanceDelay = k.RebalanceDelay
 	node := strconv.Itoa(int(s.Node))
 	s.Configs = map[string]string{
-		"broker.id": node, "node.id": node, "broker.rack": k.Rack, "log.dirs": n.opt.Config.Dir,
+		"broker.id": node, "node.id": node, "broker.rack": k.Rack, "log.dirs": ks.opt.Config.Dir,
 		"group.initial.rebalance.delay.ms":     strconv.FormatInt(k.RebalanceDelay.Milliseconds(), 10),
 		"auto.create.topics.enable":            strconv.FormatBool(k.AutoCreateTopics),
 		"num.partitions":                       strconv.Itoa(int(s.NumPartitions)),
@@ -142,8 +170,8 @@ func (n *Node) brokerSettings() broker.Settings {
 }
 
 // listen opens Kafka's ports and tells the cluster how clients reach them.
-func (n *Node) listen(ctx context.Context, s *serving) (*serving, error) {
-	k := n.opt.Config.Kafka
+func (ks *kafkaService) listen(ctx context.Context, s *serving) (*serving, error) {
+	k := ks.opt.Config.Kafka
 	listeners, err := k.Listeners()
 	if err != nil {
 		return nil, err
@@ -153,7 +181,7 @@ func (n *Node) listen(ctx context.Context, s *serving) (*serving, error) {
 	var places, needUsers []string
 	var port int32
 	for i, l := range listeners {
-		o, err := n.listenerOptions(l, n.serverOptions(s.broker, kafka.Options{Listener: l.Name}))
+		o, err := ks.security.listenerOptions(l, ks.serverOptions(s.broker, kafka.Options{Listener: l.Name}))
 		if err != nil {
 			return nil, fmt.Errorf("listener %s: %w", security.ListenerName(l.Name), err)
 		}
@@ -162,7 +190,7 @@ func (n *Node) listen(ctx context.Context, s *serving) (*serving, error) {
 		}
 		server := kafka.New(o)
 		servers = append(servers, server)
-		n.served.Store(&serving{broker: s.broker, inside: s.inside, kafka: slices.Clone(servers)}) // Stop must find it if the rest fails
+		ks.served.Store(&serving{broker: s.broker, inside: s.inside, kafka: slices.Clone(servers)}) // Stop must find it if the rest fails
 		addr, err := server.Listen(l.Listen)
 		if err != nil {
 			return nil, err
@@ -190,23 +218,27 @@ func (n *Node) listen(ctx context.Context, s *serving) (*serving, error) {
 
 // AdvertisedAddr returns the HOST:PORT that clients of the first Kafka listener are told
 // to connect to, or "" without a listener.
-func (n *Node) AdvertisedAddr() string {
-	if s := n.served.Load(); s != nil {
+func (ks *kafkaService) AdvertisedAddr() string {
+	if s := ks.served.Load(); s != nil {
 		return s.advertised
 	}
 	return ""
 }
 
 // serverOptions are o with what all servers of the node have.
-func (n *Node) serverOptions(b *broker.Broker, o kafka.Options) kafka.Options {
-	o.Broker, o.Log, o.AutoCreateTopics = b, n.opt.Log, n.opt.Config.Kafka.AutoCreateTopics
-	o.Quotas, o.Authorizer, o.Audit = n.quotas, n.authorizer, n.audit
-	o.Denials = &n.topics.access.denials
-	o.Memory, o.SkipValidation = n.memory, n.opt.Config.Kafka.SkipValidation
-	users, _ := newPrivileged(n.opt.Config) // secureAdminAPI has reported the error
+func (ks *kafkaService) serverOptions(b *broker.Broker, o kafka.Options) kafka.Options {
+	o.Broker, o.Log, o.AutoCreateTopics = b, ks.opt.Log, ks.opt.Config.Kafka.AutoCreateTopics
+	o.Quotas, o.Authorizer, o.Audit = ks.quotas, ks.security.authorizer, ks.security.audit
+	o.Certificates = ks.security.certs
+	o.Denials = &ks.agentAccess.denials
+	o.Memory, o.SkipValidation = ks.memory, ks.opt.Config.Kafka.SkipValidation
+	users, _ := newPrivileged(ks.opt.Config) // secureAdminAPI has reported the error
 	o.Credentials = &users
+	if kafkas := ks.opt.Config.ServerProperties; kafkas != nil {
+		o.ClusterID = kafkas.ClusterID
+	}
 	if !o.Inside {
-		o.Limits = withStaticLimits(o.Limits, n.opt.Config.Kafka.Configs)
+		o.Limits = withStaticLimits(o.Limits, ks.opt.Config.Kafka.Configs)
 	}
 	return o
 }
@@ -237,8 +269,8 @@ func advertised(wanted, listening string) (host string, port int32, err error) {
 }
 
 // closeKafka lets clients have the answers to what they have begun.
-func (n *Node) closeKafka(ctx context.Context) error {
-	s := n.served.Load()
+func (ks *kafkaService) closeKafka(ctx context.Context) error {
+	s := ks.served.Load()
 	if s == nil {
 		return nil
 	}
@@ -247,7 +279,7 @@ func (n *Node) closeKafka(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, answersMax)
 	defer cancel()
-	n.topics.access.close(ctx)
+	ks.agentAccess.close(ctx)
 	var failed error
 	for _, server := range s.servers() {
 		if err := server.Close(ctx); err != nil && !errors.Is(err, context.DeadlineExceeded) {
@@ -258,40 +290,28 @@ func (n *Node) closeKafka(ctx context.Context) error {
 }
 
 // KafkaAddr is where the node listens for Kafka's protocol; "" where it does not.
-func (n *Node) KafkaAddr() string {
-	if s := n.served.Load(); s != nil {
+func (ks *kafkaService) KafkaAddr() string {
+	if s := ks.served.Load(); s != nil {
 		return s.addr
 	}
 	return ""
 }
 
-// ClusterID is the id of the cluster that the node is in; "" without a broker.
-func (n *Node) ClusterID() string {
-	if b := n.Broker(); b != nil {
-		return b.Controller().Image().ClusterID
-	}
-	return ""
-}
-
-// Broker is what serves topics on this node; nil where nothing does.
-func (n *Node) Broker() *broker.Broker {
-	if s := n.served.Load(); s != nil {
-		return s.broker
-	}
-	return nil
-}
-
 // kafkaStatus is what the node serves of topics.
-func (n *Node) kafkaStatus() *admin.KafkaStatus {
-	s := n.served.Load()
+func (ks *kafkaService) kafkaStatus(withTopics bool) *admin.KafkaStatus {
+	s := ks.served.Load()
 	if s == nil {
 		return nil
 	}
 	image := s.broker.Controller().Image()
-	k := &admin.KafkaStatus{Cluster: image.ClusterID, Broker: s.broker.Node(), Address: s.addr, Topics: []admin.TopicStatus{}}
+	k := &admin.KafkaStatus{Cluster: image.ClusterID, Broker: s.broker.Node(), Address: s.addr}
 	for _, server := range s.kafka {
 		k.Connections += server.Figures().Connections
 	}
+	if !withTopics {
+		return k
+	}
+	k.Topics = []admin.TopicStatus{}
 	for _, t := range image.Topics() {
 		topic := admin.TopicStatus{Name: t.Name, ID: t.ID.String(), Internal: t.Internal, Configs: t.Configs, Partitions: []admin.PartitionStatus{}}
 		for i := range t.Partitions {
@@ -302,9 +322,9 @@ func (n *Node) kafkaStatus() *admin.KafkaStatus {
 		k.Topics = append(k.Topics, topic)
 	}
 	if k.Starting == 0 {
-		n.led.Store(true)
+		ks.led.Store(true)
 	}
-	k.Led, k.MissingACLs = n.led.Load(), n.topics.access.missingACLs()
+	k.Led = ks.led.Load()
 	return k
 }
 

@@ -55,9 +55,9 @@ func (c brokerConfigs) connecting(listener string) kafka.Connecting {
 
 // watchConfigs has the servers follow those configs that are theirs and may change
 // while they run.
-func (n *Node) watchConfigs(s *serving) (unwatch func()) {
-	given := n.brokerSettings().Configs
-	listeners, _ := n.opt.Config.Kafka.Listeners() // they are open: one for each of s.kafka
+func (ks *kafkaService) watchConfigs(s *serving) (unwatch func()) {
+	given := ks.brokerSettings().Configs
+	listeners, _ := ks.opt.Config.Kafka.Listeners() // they are open: one for each of s.kafka
 	return s.broker.Controller().Watch(func(i *controller.Image) {
 		c := brokerConfigs{i, s.broker.Node(), given}
 		on := c.text("auto.create.topics.enable") == "true"
@@ -67,7 +67,7 @@ func (n *Node) watchConfigs(s *serving) (unwatch func()) {
 		for at, server := range s.kafka {
 			server.SetConnecting(c.connecting(listeners[at].Name))
 		}
-		n.autoCreate.Store(on)
+		ks.autoCreate.Store(on)
 	})
 }
 
@@ -91,10 +91,10 @@ func withStaticLimits(l kafka.Limits, given map[string]string) kafka.Limits {
 
 // logNoEffect warns of each config given at start that has no effect. The daemon names
 // those of a server.properties.
-func (n *Node) logNoEffect() {
-	for _, name := range slices.Sorted(maps.Keys(n.opt.Config.Kafka.Configs)) {
-		if remark := configs.Broker.Remark(name); remark != "" && n.opt.Config.ServerProperties.Line(name) == nil {
-			n.opt.Log.Warn(remark, "setting", "broker-configs")
+func (ks *kafkaService) logNoEffect() {
+	for _, name := range slices.Sorted(maps.Keys(ks.opt.Config.Kafka.Configs)) {
+		if remark := configs.Broker.Remark(name); remark != "" && ks.opt.Config.ServerProperties.Line(name) == nil {
+			ks.opt.Log.Warn(remark, "setting", "broker-configs")
 		}
 	}
 }

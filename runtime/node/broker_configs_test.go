@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/node"
@@ -198,6 +199,7 @@ func TestRequestsGoByTheConfigsGivenAtStart(t *testing.T) {
 }
 
 func TestConnectionsGoByTheirConfigs(t *testing.T) {
+	tier.Slow(t)
 	if !startConfigured(t, "connections.max.idle.ms=500").closesAfter(nil) {
 		t.Error("an idle connection stays open")
 	}

@@ -92,6 +92,7 @@ func TestAnOrdinaryClientProducesAndConsumesAcrossARestart(t *testing.T) {
 // A repair gives up offsets at the end of every log, also of those in which the node
 // keeps its topics, groups and transactions.
 func TestClientsGoOnAfterARepair(t *testing.T) {
+	tier.Slow(t)
 	dir := filepath.Join(t.TempDir(), "data")
 	one := withKafka(t, dir)
 	if _, err := kadm.NewClient(client(t, one)).CreateTopic(soon(t), 1, 1, nil, "orders"); err != nil {

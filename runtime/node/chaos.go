@@ -1,16 +1,36 @@
 package node
 
-import "github.com/sluicehq/sluice/runtime/internal/faults"
+import (
+	"github.com/sluicehq/sluice/runtime/internal/faults"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+)
 
-// newFaults returns the node's registry of faults. Without --allow-chaos it has no injectors.
-func newFaults(n *Node) *faults.Registry {
-	r := faults.NewRegistry(n.opt.Config.Name, n.opt.Log)
-	if !n.opt.Config.AllowChaos {
-		return r
+// chaosService injects faults. Without --allow-chaos it has no injectors.
+type chaosService struct {
+	faults *faults.Registry
+	chaos  *faults.Cluster
+}
+
+func newChaosService(b *base, cluster *membership, host *agentHost, slowDisk *faults.SlowDisk) *chaosService {
+	r, allowed := faults.NewRegistry(b.opt.Config.Name, b.opt.Log), b.opt.Config.AllowChaos
+	if allowed {
+		registerLocalFaults(r, host, slowDisk)
 	}
-	registerLocalFaults(r, n)
-	return r
+	c := &faults.Cluster{Local: faults.NewNode(r, allowed)}
+	c.Local.Records = storedRecords(cluster, slowDisk)
+	if cluster.meeting == nil {
+		c.Peers = peerhttp.New(peerhttp.Options{Members: cluster.members})
+		return &chaosService{r, c}
+	}
+	c.Peers = faults.OutOfBandPeers(b.opt.Config.BrokerID(), cluster.meeting.transport.OutOfBand(), cluster.members)
+	if allowed {
+		cluster.meeting.network.Register(r, c.Peers.Find)
+	}
+	return &chaosService{r, c}
 }
 
 // Faults holds the faults that were injected into this node.
-func (n *Node) Faults() *faults.Registry { return n.faults }
+func (c *chaosService) Faults() *faults.Registry { return c.faults }
+
+// Chaos injects and heals the faults of the node's cluster.
+func (c *chaosService) Chaos() *faults.Cluster { return c.chaos }

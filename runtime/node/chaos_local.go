@@ -27,20 +27,20 @@ func storeFaults(c config.Node, slow *faults.SlowDisk) persistence.Faults {
 }
 
 // registerLocalFaults installs the fault points of the actors, the disk and the clock.
-func registerLocalFaults(r *faults.Registry, n *Node) {
-	n.tree.EnableFaults()
-	actors := faults.Actors{Tree: n.tree, HasSink: func(agent, sink string) bool {
-		a, ok := n.agent(agent)
+func registerLocalFaults(r *faults.Registry, h *agentHost, slowDisk *faults.SlowDisk) {
+	h.tree.EnableFaults()
+	actors := faults.Actors{Tree: h.tree, HasSink: func(agent, sink string) bool {
+		a, ok := h.agent(agent)
 		return ok && slices.ContainsFunc(a.Definition().Sinks, func(c topologies.Component) bool { return c.Name == sink })
 	}}
 	actors.BeforeSuspend = func(path string) {
 		name, _, _ := strings.Cut(strings.TrimPrefix(path, "agent/"), "/")
-		if a, ok := n.agent(name); ok {
+		if a, ok := h.agent(name); ok {
 			a.Status() // the agent keeps its channels' counts for the time of the fault
 		}
 	}
-	clock := faults.Clock{Points: n.tree.Faults(), Retention: func() (time.Duration, string) {
-		if b := n.Broker(); b != nil {
+	clock := faults.Clock{Points: h.tree.Faults(), Retention: func() (time.Duration, string) {
+		if b := h.cluster.Broker(); b != nil {
 			return b.ShortestRetention()
 		}
 		return 0, ""
@@ -48,16 +48,16 @@ func registerLocalFaults(r *faults.Registry, n *Node) {
 	r.Register(chaos.KillActor, actors.Kill)
 	r.Register(chaos.PauseActor, actors.Pause)
 	r.Register(chaos.FailSink, actors.FailSink)
-	r.Register(chaos.SlowDisk, n.slowDisk.Inject)
-	r.Register(chaos.StallDisk, n.slowDisk.Stall)
-	r.Register(chaos.CorruptRecord, storedRecords(n).Corrupt)
-	r.Register(chaos.FillDisk, faults.FillDisk(n.store))
+	r.Register(chaos.SlowDisk, slowDisk.Inject)
+	r.Register(chaos.StallDisk, slowDisk.Stall)
+	r.Register(chaos.CorruptRecord, storedRecords(h.cluster, slowDisk).Corrupt)
+	r.Register(chaos.FillDisk, faults.FillDisk(h.store))
 	r.Register(chaos.ShiftClock, clock.Shift)
 }
 
-func storedRecords(n *Node) *faults.Records {
-	return &faults.Records{Store: n.store, Disk: n.slowDisk, Replica: func(id partition.ID) (partition.Ref, error) {
-		if b := n.Broker(); b != nil {
+func storedRecords(m *membership, slowDisk *faults.SlowDisk) *faults.Records {
+	return &faults.Records{Store: m.store, Disk: slowDisk, Replica: func(id partition.ID) (partition.Ref, error) {
+		if b := m.Broker(); b != nil {
 			return b.Partition(id)
 		}
 		return partition.Ref{}, broker.ErrUnknownPartition

@@ -1,14 +1,13 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,29 +18,23 @@ import (
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
-// clustered is the broker, for changes of the cluster.
-func (n *Node) clustered() (*broker.Broker, error) {
-	if why := n.waitsFor(); why != "" {
-		return nil, fmt.Errorf("%w: %s", admin.ErrStarting, why)
-	}
-	b := n.Broker()
-	if b == nil {
-		return nil, fmt.Errorf("%w: this node has no broker", admin.ErrNotFound)
-	}
-	return b, nil
+// clusterAdmin shows and changes the cluster for the admin API.
+type clusterAdmin struct {
+	*base
+	cluster *membership
 }
 
 // Cluster is what this node knows of all nodes.
-func (n *Node) Cluster() (admin.ClusterStatus, error) {
-	b, err := n.clustered()
+func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
+	b, err := ca.cluster.clustered()
 	if err != nil {
 		return admin.ClusterStatus{}, err
 	}
 	image := b.Controller().Image()
 	s := admin.ClusterStatus{
-		ID: image.ClusterID, Asked: n.opt.Config.Name, Controller: b.ControllerNode(), Headless: n.headless(), Epoch: int64(image.Epoch),
+		ID: image.ClusterID, Asked: ca.opt.Config.Name, Controller: b.ControllerNode(), Headless: ca.cluster.headless(), Epoch: int64(image.Epoch),
 		Topics: len(image.Topics()), Partitions: image.Partitions(), Leaderless: []string{}, Behind: []string{}, Moves: []admin.Move{},
-		Failed: n.failedBrokerActor(), ThrottleBytesPerSecond: throttleOf(image),
+		Failed: failedBrokerActor(ca.tree), ThrottleBytesPerSecond: throttleOf(image),
 	}
 	for _, founder := range image.Founders {
 		if _, came := image.Broker(founder); !came {
@@ -63,6 +56,9 @@ func (n *Node) Cluster() (admin.ClusterStatus, error) {
 			default:
 				leads[leader]++
 			}
+			if catchingUp(p.Replicas, inSync, b.Node(), ok, time.Since(ca.started), func(node int32) bool { return b.Reachable(image, node) }) {
+				s.CatchingUp = append(s.CatchingUp, id.String())
+			}
 			if p.Target != nil {
 				s.Moves = append(s.Moves, admin.Move{Topic: t.Name, Partition: p.Index, From: p.Replicas, To: p.Target})
 			}
@@ -71,9 +67,6 @@ func (n *Node) Cluster() (admin.ClusterStatus, error) {
 	loads := image.Load()
 	for _, peer := range image.Brokers {
 		l := loads[peer.Node]
-		if peer.Node == b.Node() {
-			peer.Name = n.opt.Config.Name // a standalone node registers none
-		}
 		var pinned []admin.PinnedAgent
 		for _, a := range image.Pinned(peer.Node) {
 			is := admin.PinnedAgent{Agent: a.Agent}
@@ -83,7 +76,7 @@ func (n *Node) Cluster() (admin.ClusterStatus, error) {
 			pinned = append(pinned, is)
 		}
 		s.Nodes = append(s.Nodes, admin.ClusterNode{
-			Number: peer.Node, Name: nameOf(peer), Kafka: net.JoinHostPort(peer.Host, strconv.Itoa(int(peer.Port))), Rack: peer.Rack,
+			Number: peer.Node, Name: ca.cluster.displayName(peer), Kafka: net.JoinHostPort(peer.Host, strconv.Itoa(int(peer.Port))), Rack: peer.Rack,
 			State: peer.State.String(), Reached: b.Reachable(image, peer.Node), Leaving: peer.Remove, Leaders: leads[peer.Node], Replicas: l.Replicas, Agents: l.Agents, Pinned: pinned,
 			DiskFull: fullDisk(b, peer.Node), Problems: problemsOf(b, peer.Node), ControllerOnly: peer.ControllerOnly,
 		})
@@ -116,88 +109,13 @@ func peer(image *controller.Image, name string) (controller.Broker, error) {
 	return controller.Broker{}, fmt.Errorf("%w: no node %q in the cluster", admin.ErrNotFound, name)
 }
 
-// waitsFor is what the start of the node waits for; "" when it serves.
-func (n *Node) waitsFor() string {
-	why := n.waiting.Load()
-	if why == nil {
-		return ""
-	}
-	if n.meeting == nil {
-		return *why
-	}
-	if err := cmp.Or(n.meeting.transport.Unreachable(), n.foreignCluster(1)); err != nil {
-		return err.Error()
-	}
-	if b := n.Broker(); b != nil && b.CopyWaits() != "" {
-		return b.CopyWaits()
-	}
-	if obstacle := n.headless(); obstacle != "" {
-		return obstacle
-	}
-	here := []string{n.opt.Config.Name}
-	for _, p := range n.meeting.transport.Peers() {
-		if p.Up {
-			here = append(here, p.Name)
-		}
-	}
-	slices.Sort(here)
-	with := strings.Join(here, ", ")
-	founders := n.opt.Config.Cluster.Bootstrap
-	switch missing := slices.ContainsFunc(founders, func(name string) bool { return !slices.Contains(here, name) }); {
-	case missing:
-		return fmt.Sprintf("waiting for a quorum of %s; connected: %s", strings.Join(founders, ", "), with)
-	case (len(founders) > 0 || n.unled.Load()) && time.Since(n.started) >= headlessAfter:
-		return "no active controller, although these nodes are connected: " + with + ". Start any other node of the cluster. " +
-			"A node whose data directory was replaced must be started with its original one; if that is lost, see sluice cluster recover"
-	case len(founders) > 0:
-		return "waiting for a controller election; connected: " + with
-	}
-	return "waiting to join a cluster; connected: " + with
-}
-
-// headlessAfter is after what time a node that has started should have heard of somebody
-// who leads the metadata.
-const headlessAfter = 15 * time.Second
-
-// headless says why nobody leads the metadata where it takes an operator to change that;
-// "" where it does not, or somebody does.
-func (n *Node) headless() string {
-	s := n.served.Load()
-	if s == nil || n.meeting == nil || time.Since(n.started) < headlessAfter || s.broker.Controller().Leased() {
-		return ""
-	}
-	if here, _ := s.broker.Controller().Image().Broker(s.broker.Node()); !here.Up() {
-		return "" // it is this node that the others do without
-	}
-	return s.broker.Obstacle()
-}
-
-// fencedOff says why the cluster does not count on this node now; "" when it does.
-func (n *Node) fencedOff() string {
-	b, err := n.clustered()
-	if err != nil || n.meeting == nil {
-		return ""
-	}
-	if err := n.meeting.transport.Unreachable(); err != nil {
-		return err.Error()
-	}
-	here, _ := b.Controller().Image().Broker(b.Node())
-	switch {
-	case here.State == controller.Fenced:
-		return "the cluster has fenced this node: the controller gets no heartbeat from it"
-	case here.Up() && !b.Controller().Leased(): // cut off, it is not told that it is fenced
-		return cmp.Or(n.headless(), "no controller answers this node: other nodes may take over its partitions and agents")
-	}
-	return ""
-}
-
 // Drain has a node hand over what it leads; see admin.DrainNode.
-func (n *Node) Drain(ctx context.Context, d admin.DrainNode) error {
-	b, err := n.clustered()
+func (ca clusterAdmin) Drain(ctx context.Context, d admin.DrainNode) error {
+	b, err := ca.cluster.clustered()
 	if err != nil {
 		return err
 	}
-	if d.Node == n.opt.Config.Name {
+	if d.Node == ca.opt.Config.Name {
 		d.Node = strconv.Itoa(int(b.Node())) // a standalone node registers no name
 	}
 	of, err := peer(b.Controller().Image(), d.Node)
@@ -208,8 +126,8 @@ func (n *Node) Drain(ctx context.Context, d admin.DrainNode) error {
 }
 
 // Move puts replicas of partitions on other nodes.
-func (n *Node) Move(ctx context.Context, moves []admin.Move) error {
-	b, err := n.clustered()
+func (ca clusterAdmin) Move(ctx context.Context, moves []admin.Move) error {
+	b, err := ca.cluster.clustered()
 	if err != nil {
 		return err
 	}
@@ -227,8 +145,8 @@ func (n *Node) Move(ctx context.Context, moves []admin.Move) error {
 }
 
 // Balance spreads replicas and leaders evenly.
-func (n *Node) Balance(ctx context.Context, dryRun bool) ([]admin.Move, error) {
-	b, err := n.clustered()
+func (ca clusterAdmin) Balance(ctx context.Context, dryRun bool) ([]admin.Move, error) {
+	b, err := ca.cluster.clustered()
 	if err != nil {
 		return nil, err
 	}
@@ -261,8 +179,8 @@ func (n *Node) Balance(ctx context.Context, dryRun bool) ([]admin.Move, error) {
 }
 
 // ScaleReplicas gives all partitions of a topic so many replicas.
-func (n *Node) ScaleReplicas(ctx context.Context, s admin.ScaleReplicas) error {
-	b, err := n.clustered()
+func (ca clusterAdmin) ScaleReplicas(ctx context.Context, s admin.ScaleReplicas) error {
+	b, err := ca.cluster.clustered()
 	if err != nil {
 		return err
 	}
@@ -288,4 +206,56 @@ func told(err error) error {
 		return fmt.Errorf("%w: %w", admin.ErrBadConfig, err)
 	}
 	return err
+}
+
+const reassignmentRate = "reassignment.throttled.rate"
+
+var allBrokers = controller.Resource{Kind: controller.BrokerResource}
+
+// Throttle sets or deletes reassignment.throttled.rate for all nodes.
+func (ca clusterAdmin) Throttle(ctx context.Context, t admin.Throttle) error {
+	b, err := ca.cluster.clustered()
+	if err != nil {
+		return err
+	}
+	op := controller.ConfigOp{Name: reassignmentRate, Op: controller.Delete}
+	if t.BytesPerSecond != 0 {
+		op.Op, op.Value = controller.Set, new(strconv.FormatInt(t.BytesPerSecond, 10))
+	}
+	results, err := b.Controller().AlterConfigs(ctx, []controller.Alteration{{Resource: allBrokers, Ops: []controller.ConfigOp{op}}}, false)
+	if err == nil {
+		err = results[0].Err
+	}
+	return told(err)
+}
+
+// throttleOf is the rate that Throttle has set; 0: none.
+func throttleOf(image *controller.Image) int64 {
+	rate, err := strconv.ParseInt(image.Configs(allBrokers)[reassignmentRate], 10, 64)
+	if err != nil || rate == math.MaxInt64 {
+		return 0
+	}
+	return rate
+}
+
+// electionWait is how long after its start a node waits for partitions that could elect a leader.
+// A damaged one may never do so, and must not keep all its nodes from becoming ready.
+const electionWait = 2 * time.Minute
+
+// catchingUp reports whether node self has a replica of a partition, and can expect it to join the
+// ISR. A partition that lacks a majority waits for other nodes, not for this one.
+func catchingUp(replicas, isr []int32, self int32, hasLeader bool, uptime time.Duration, reachable func(int32) bool) bool {
+	if !slices.Contains(replicas, self) {
+		return false
+	}
+	if hasLeader {
+		return !slices.Contains(isr, self)
+	}
+	up := 0
+	for _, node := range replicas {
+		if node == self || reachable(node) {
+			up++
+		}
+	}
+	return 2*up > len(replicas) && uptime < electionWait
 }

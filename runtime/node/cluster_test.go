@@ -15,6 +15,7 @@ import (
 
 // A node that joins is not told how many have begun the cluster.
 func TestTopicsHaveAsManyReplicasByDefaultWhoeverLeads(t *testing.T) {
+	tier.Slow(t)
 	one := member(t, "n1", t.TempDir())
 	defer stop(t, one)
 	two := withKafka(t, t.TempDir(), func(c *config.Node) {
@@ -58,4 +59,27 @@ func TestANodeThatLostItsDirectorySaysWhatToDoWhereNobodyCanTakeItIn(t *testing.
 	defer stop(t, again)
 	go again.Serve(t.Context()) // it does not
 	until(t, "it says how the cluster goes on", func() bool { return strings.Contains(again.Status().Waiting, "sluice cluster recover") })
+}
+
+// Commands compare the host's name with that of the node that they asked.
+func TestAStandaloneNodeHostsAgentsUnderItsName(t *testing.T) {
+	t.Parallel()
+	n := withKafka(t, t.TempDir())
+	defer stop(t, n)
+	conf := tailToFile(place(t), "memory")
+	for _, placement := range []string{"", "node=n1", "node=1"} {
+		top := topology(t, conf)
+		top.Agents[0].Placement.Text = placement
+		if _, err := n.Registry().Commit(soon(t), top, conf); err != nil {
+			t.Fatalf("placement %q: %v", placement, err)
+		}
+		var hosts []admin.Host
+		until(t, "the agent is assigned", func() bool {
+			hosts = n.Registry().Shares()[0].Nodes["a1"]
+			return len(hosts) > 0
+		})
+		if hosts[0].Name != "n1" {
+			t.Errorf("placement %q: the agent is on %q, want n1", placement, hosts[0].Name)
+		}
+	}
 }

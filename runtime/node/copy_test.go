@@ -50,6 +50,7 @@ func TestAFounderWithoutRoutesOnAnEmptyDirectoryCreatesNoSecondCluster(t *testin
 
 // Neither directory can tell whether the cluster has grown since.
 func TestASoleVoterOnACopiedOrRepairedDirectoryWaitsForAnOperator(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	original, copied := t.TempDir(), t.TempDir()
 	stop(t, member(t, "n1", original))

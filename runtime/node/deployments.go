@@ -3,46 +3,55 @@ package node
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/internal/service"
+	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // deployments are what the controller keeps of them, as this node sees it.
-type deployments struct{ n *Node }
+type deployments struct {
+	*base
+	host    *agentHost
+	cluster *membership
+}
 
 // Registry keeps what is deployed over the API; nil where the node serves no
 // topics.
-func (n *Node) Registry() admin.Registry {
-	if n.Broker() == nil {
+func (h *agentHost) Registry() admin.Registry {
+	if h.cluster.Broker() == nil {
 		return nil
 	}
-	return deployments{n}
+	return deployments{h.base, h, h.cluster}
 }
 
 // Supervise puts the deploy reconciler into the node's tree.
-func (d deployments) Supervise(s *service.Service) error { return s.Start(d.n.tree, nil) }
+func (d deployments) Supervise(s *service.Service) error { return s.Start(d.tree, nil) }
 
-func (d deployments) control() controller.Ref { return d.n.Broker().Controller() }
+func (d deployments) control() controller.Ref { return d.cluster.Broker().Controller() }
 
 func (d deployments) Plan(old, t *topologies.Topology) (topologies.Plan, error) {
-	if _, err := agentsOf(t, d.control().Image()); err != nil {
+	if _, err := d.agentsOf(t); err != nil {
 		return topologies.Plan{}, fmt.Errorf("%w: %w", admin.ErrBadConfig, err)
 	}
-	return d.n.plan(old, t)
+	return d.host.plan(old, t)
 }
 
 func (d deployments) MakeTopics(ctx context.Context, old, t *topologies.Topology) error {
-	return d.n.makeTopics(ctx, old, t)
+	return d.host.makeTopics(ctx, old, t)
 }
 
 func (d deployments) Commit(ctx context.Context, t *topologies.Topology, text string) (int, error) {
@@ -50,12 +59,12 @@ func (d deployments) Commit(ctx context.Context, t *topologies.Topology, text st
 }
 
 func (d deployments) commit(ctx context.Context, t *topologies.Topology, text string, ifVersion int) (int, error) {
-	agents, err := agentsOf(t, d.control().Image())
+	agents, err := d.agentsOf(t)
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", admin.ErrBadConfig, err)
 	}
 	kept, err := d.control().DeployIf(ctx, controller.Deployment{
-		Name: t.Name, Text: text, At: time.Now().UnixMilli(), By: d.n.opt.Config.Name, Agents: agents,
+		Name: t.Name, Text: text, At: time.Now().UnixMilli(), By: d.opt.Config.Name, Agents: agents,
 	}, ifVersion)
 	if err != nil {
 		return 0, err
@@ -64,7 +73,8 @@ func (d deployments) commit(ctx context.Context, t *topologies.Topology, text st
 }
 
 // agentsOf are the agents of a topology as far as it matters where they run.
-func agentsOf(t *topologies.Topology, image *controller.Image) ([]controller.Agent, error) {
+func (d deployments) agentsOf(t *topologies.Topology) ([]controller.Agent, error) {
+	image := d.control().Image()
 	var agents []controller.Agent
 	for i := range t.Agents {
 		a := &t.Agents[i]
@@ -77,7 +87,7 @@ func agentsOf(t *topologies.Topology, image *controller.Image) ([]controller.Age
 		if placed.Node != "" {
 			var names []string
 			for _, b := range image.Brokers {
-				if names = append(names, nameOf(b)); nameOf(b) == placed.Node {
+				if names = append(names, d.cluster.displayName(b)); d.cluster.displayName(b) == placed.Node || nameOf(b) == placed.Node {
 					out.Node = b.Node
 				}
 			}
@@ -93,22 +103,22 @@ func agentsOf(t *topologies.Topology, image *controller.Image) ([]controller.Age
 // tellAlone says of agents that this node was started with, and not the cluster
 // given, what does not come true for them. A file that each node reads when it
 // starts, and in a form of its own perhaps, could not be one topology of all.
-func (n *Node) tellAlone(t *topologies.Topology) {
+func (h *agentHost) tellAlone(t *topologies.Topology) {
 	for i := range t.Agents {
 		a := &t.Agents[i]
 		moves := slices.ContainsFunc(a.Channels, func(c topologies.Component) bool {
-			return c.Kind != nil && (c.Kind.Name == "log" || c.Kind.Name == "topic")
+			return c.Kind.Has(kinds.NeedsBroker)
 		})
-		if n.meeting == nil || a.Placed().Node == n.opt.Config.Name || a.Placement.Text == "" && a.Instances.Text == "" && !moves {
+		if h.cluster.meeting == nil || a.Placed().Node == h.opt.Config.Name || a.Placement.Text == "" && a.Instances.Text == "" && !moves {
 			continue
 		}
-		n.opt.Log.Warn("placement is ignored for an agent from a command-line file; use sluice deploy to place it in the cluster",
+		h.opt.Log.Warn("placement is ignored for an agent from a command-line file; use sluice deploy to place it in the cluster",
 			"agent", a.Name, "placement", cmp.Or(a.Placement.Text, "any"))
 	}
 }
 
 func (d deployments) Forget(ctx context.Context, name string) error {
-	_, err := d.control().Deploy(ctx, controller.Deployment{Name: name, At: time.Now().UnixMilli(), By: d.n.opt.Config.Name})
+	_, err := d.control().Deploy(ctx, controller.Deployment{Name: name, At: time.Now().UnixMilli(), By: d.opt.Config.Name})
 	return err
 }
 
@@ -118,7 +128,7 @@ func (d deployments) Rollback(ctx context.Context, name string, version int) (in
 
 // Undo is Rollback, or Forget for version 0, with mark after the author's name.
 func (d deployments) Undo(ctx context.Context, name string, version int, mark string) (int, error) {
-	kept, err := d.control().Rollback(ctx, controller.Deployment{Name: name, At: time.Now().UnixMilli(), By: d.n.opt.Config.Name + mark}, version)
+	kept, err := d.control().Rollback(ctx, controller.Deployment{Name: name, At: time.Now().UnixMilli(), By: d.opt.Config.Name + mark}, version)
 	if err != nil {
 		return 0, err
 	}
@@ -133,9 +143,9 @@ func (d deployments) ScaleSink(ctx context.Context, agent, sink string, instance
 // node: one node runs one. An agent that may run elsewhere is not this node's
 // without a lease: another one may have begun with it.
 func (d deployments) Shares() []admin.Share {
-	leased := d.leased() // before the image: a lease says that the image is new enough
+	leased := d.cluster.leased() // before the image: a lease says that the image is new enough
 	image := d.control().Image()
-	self := d.n.Broker().Node()
+	self := d.cluster.Broker().Node()
 	var ending []controller.Assignment // they leave when they hold nothing any more
 	if here, _ := image.Broker(self); here.Remove {
 		ending = image.Pinned(self)
@@ -158,10 +168,10 @@ func (d deployments) Shares() []admin.Share {
 				continue
 			}
 			b, _ := image.Broker(a.Node)
-			s.Nodes[a.Agent] = append(s.Nodes[a.Agent], admin.Host{Node: a.Node, Name: nameOf(b), State: b.State.String(), Epoch: int64(a.Epoch), Waits: a.Waits})
+			s.Nodes[a.Agent] = append(s.Nodes[a.Agent], admin.Host{Node: a.Node, Name: d.cluster.displayName(b), State: b.State.String(), Epoch: int64(a.Epoch), Waits: a.Waits})
 			ends := slices.Contains(ending, a)
 			switch {
-			case ends && d.n.emptied(a.Agent):
+			case ends && d.host.emptied(a.Agent):
 				s.Leaving = append(s.Leaving, a.Agent)
 			case ends:
 				s.Agents, s.Ending = append(s.Agents, a.Agent), append(s.Ending, a.Agent)
@@ -188,9 +198,6 @@ func (d deployments) Versions(name string) []admin.Version {
 	return list
 }
 
-// leased says whether this node may run what others could run in its place.
-func (d deployments) leased() bool { return d.n.meeting == nil || d.control().Leased() }
-
 // stays says whether an agent runs on the node that it is on, or nowhere.
 func stays(agents []controller.Agent, name string) bool {
 	return slices.ContainsFunc(agents, func(a controller.Agent) bool {
@@ -207,11 +214,11 @@ const stopMax = 2 * time.Second
 
 func (d deployments) Watch(fn func()) (stop func()) {
 	unwatch := d.control().Watch(func(*controller.Image) { fn() })
-	if d.n.meeting == nil {
+	if d.cluster.meeting == nil {
 		return unwatch
 	}
 	end, ended := make(chan struct{}), make(chan struct{})
-	owner := task.Logged(d.n.opt.Log, "lease watcher")
+	owner := task.Logged(d.opt.Log, "lease watcher")
 	task.Go(owner, func() {
 		defer close(ended)
 		task.Retry(end, owner, func() { d.watchLease(end, fn) })
@@ -227,7 +234,7 @@ func (d deployments) Watch(fn func()) (stop func()) {
 func (d deployments) watchLease(end <-chan struct{}, fn func()) {
 	look := time.NewTicker(leaseEvery)
 	defer look.Stop()
-	had := d.leased()
+	had := d.cluster.leased()
 	if had {
 		fn() // it may have come after the first look at the shares
 	}
@@ -237,12 +244,12 @@ func (d deployments) watchLease(end <-chan struct{}, fn func()) {
 		case <-end:
 			return
 		}
-		if has := d.leased(); has != had {
+		if has := d.cluster.leased(); has != had {
 			had = has
 			if has {
-				d.n.opt.Log.Info("acquired the lease on movable agents", "held", true)
+				d.opt.Log.Info("acquired the lease on movable agents", "held", true)
 			} else {
-				d.n.opt.Log.Warn("lost the lease on movable agents", "held", false, "why", d.n.fencedOff())
+				d.opt.Log.Warn("lost the lease on movable agents", "held", false, "why", d.cluster.fencedOff())
 			}
 			fn()
 		}
@@ -252,62 +259,53 @@ func (d deployments) watchLease(end <-chan struct{}, fn func()) {
 // Run starts, changes and stops agents of a topology until those named run as t
 // says. What ran before runs again when one of them cannot.
 func (d deployments) Run(ctx context.Context, t *topologies.Topology, agents []string) error {
-	n := d.n
-	n.changing.Lock()
-	defer n.changing.Unlock()
+	d.host.changing.Lock()
+	defer d.host.changing.Unlock()
 	here := *t
 	here.Agents = slices.DeleteFunc(slices.Clone(t.Agents), func(a topologies.Agent) bool { return !slices.Contains(agents, a.Name) })
-	n.mu.Lock()
-	draining, old := n.draining, n.deployed[t.Name]
-	n.mu.Unlock()
+	old, draining := d.host.topology(t.Name)
 	if draining {
 		return admin.ErrDraining
 	}
-	if !d.leased() {
+	if !d.cluster.leased() {
 		bounded, cancel := context.WithTimeout(ctx, stopMax)
 		defer cancel()
 		ctx = bounded
 	}
-	ctx, cancel := n.whileLeased(ctx)
+	ctx, cancel := d.cluster.whileLeased(ctx)
 	defer cancel()
-	if err := n.change(ctx, t.Name, old, &here); err != nil {
-		if back := n.change(context.WithoutCancel(ctx), t.Name, &here, old); back != nil {
-			n.opt.Log.Error("cannot restore the previous topology", "topology", t.Name, "err", back)
-		}
-		return fmt.Errorf("%w: %w", admin.ErrBadConfig, err)
+	if err := d.host.changeOrRestore(ctx, old, &here); err != nil {
+		return err
 	}
-	n.runs(&here)
-	n.opt.Log.Info("topology applied", "topology", t.Name, "agents here", agents)
+	d.host.runs(&here)
+	d.opt.Log.Info("topology applied", "topology", t.Name, "agents here", agents)
 	return nil
 }
 
 // runs notes what this node runs of a topology.
-func (n *Node) runs(here *topologies.Topology) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
+func (h *agentHost) runs(here *topologies.Topology) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
 	if len(here.Agents) == 0 {
-		delete(n.deployed, here.Name)
+		delete(h.deployed, here.Name)
 	} else {
-		n.deployed[here.Name] = here
+		h.deployed[here.Name] = here
 	}
 }
 
 // Yield takes no longer than stopMax, however many agents there are.
 func (d deployments) Yield(ctx context.Context) (stopped []string) {
-	if d.leased() {
+	if d.cluster.leased() {
 		return nil
 	}
-	n := d.n
-	n.changing.Lock()
-	defer n.changing.Unlock()
+	d.host.changing.Lock()
+	defer d.host.changing.Unlock()
 	ctx, cancel := context.WithTimeout(ctx, stopMax)
 	defer cancel()
 	var wait task.Group
 	defer wait.Wait()
 	for _, kept := range d.control().Image().Deployments() {
-		n.mu.Lock()
-		draining, old := n.draining, n.deployed[kept.Name]
-		n.mu.Unlock()
+		old, draining := d.host.topology(kept.Name)
 		if draining || old == nil {
 			continue
 		}
@@ -318,10 +316,10 @@ func (d deployments) Yield(ctx context.Context) (stopped []string) {
 				here.Agents = append(here.Agents, a)
 				continue
 			}
-			wait.Start(func() { n.remove(ctx, a.Name) })
+			wait.Start(func() { d.host.remove(ctx, a.Name) })
 		}
 		if len(here.Agents) < len(old.Agents) {
-			n.runs(&here)
+			d.host.runs(&here)
 			stopped = append(stopped, kept.Name)
 		}
 	}
@@ -330,12 +328,11 @@ func (d deployments) Yield(ctx context.Context) (stopped []string) {
 
 // whileLeased is ctx until this node loses its lease: agents that others are about to
 // run wait for no change that takes long.
-func (n *Node) whileLeased(ctx context.Context) (context.Context, context.CancelFunc) {
-	d := deployments{n}
-	if n.meeting == nil || n.Broker() == nil || !d.leased() {
+func (m *membership) whileLeased(ctx context.Context) (context.Context, context.CancelFunc) {
+	if m.meeting == nil || m.Broker() == nil || !m.leased() {
 		return context.WithCancel(ctx)
 	}
-	return while(ctx, n.opt.Log, d.leased)
+	return while(ctx, m.opt.Log, m.leased)
 }
 
 // while is ctx until so does not hold any more, which is looked at every leaseEvery.
@@ -357,14 +354,14 @@ func while(ctx context.Context, log *slog.Logger, so func() bool) (context.Conte
 }
 
 func (d deployments) Released(ctx context.Context, s admin.Share) error {
-	self := d.n.Broker().Node()
+	self := d.cluster.Broker().Node()
 	for _, a := range d.control().Image().Assignments() {
 		if a.Topology != s.Name || a.Waits != self && a.Node != self {
 			continue
 		}
 		is := controller.AgentReleased{Topology: a.Topology, Agent: a.Agent, Instance: a.Instance, Node: self}
 		if slices.Contains(s.Ending, a.Agent) {
-			is.Held, _ = d.n.held(a.Agent)
+			is.Held, _ = d.host.held(a.Agent)
 			if is.Held == 0 || is.Held == a.Held {
 				continue
 			}
@@ -379,8 +376,8 @@ func (d deployments) Released(ctx context.Context, s admin.Share) error {
 }
 
 // held is how many events an agent of this node has yet to deliver.
-func (n *Node) held(agent string) (int64, error) {
-	a, runs := n.agent(agent)
+func (h *agentHost) held(agent string) (int64, error) {
+	a, runs := h.agent(agent)
 	if !runs {
 		return 0, fmt.Errorf("agent %s does not run", agent)
 	}
@@ -388,12 +385,32 @@ func (n *Node) held(agent string) (int64, error) {
 }
 
 // emptied says whether an agent takes nothing new and has delivered all it held.
-func (n *Node) emptied(agent string) bool {
-	a, runs := n.agent(agent)
+func (h *agentHost) emptied(agent string) bool {
+	a, runs := h.agent(agent)
 	if !runs || len(a.Definition().Sources) > 0 {
 		return false
 	}
 	a.UploadNow()
 	held, err := a.Held()
 	return err == nil && held == 0
+}
+
+// Text returns a stored version of a definition; 0 is the deployed one.
+func (d deployments) Text(name string, version int) (text string, is int) {
+	history := d.control().Image().History(name)
+	for i, v := range history {
+		if v.Text != "" && (v.Version == version || version == 0 && i == len(history)-1) {
+			return v.Text, v.Version
+		}
+	}
+	return "", 0
+}
+
+// CommitOver is Commit on the condition that version base is deployed, or none for 0.
+func (d deployments) CommitOver(ctx context.Context, t *topologies.Topology, text string, base int) (int, error) {
+	version, err := d.commit(ctx, t, text, cmp.Or(base, controller.NotDeployed))
+	if refusal, ok := errors.AsType[*controller.Refusal](err); ok && errors.Is(refusal, kerr.InvalidUpdateVersion) {
+		err = fmt.Errorf("%w: %s", deploy.ErrConflict, refusal.Why)
+	}
+	return version, err
 }

@@ -7,12 +7,14 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/node"
 )
 
 func TestANodeIsNotReadyWhileOneOfItsServicesIsFailed(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	dir := t.TempDir()
 	n := withKafka(t, dir, func(c *config.Node) {

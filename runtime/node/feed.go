@@ -24,9 +24,9 @@ import (
 
 // topics are those of the node, for its sinks.
 type topics struct {
-	n *Node
-	// access is set before the node has a broker, and not used without one.
-	access *agentAccess
+	kafka    *kafkaService
+	cluster  *membership
+	security *nodeSecurity
 
 	mu   sync.Mutex
 	next int64 // feeder
@@ -37,18 +37,18 @@ var _ sink.Topics = (*topics)(nil)
 
 // sinkTopics is what the sinks of the node's agents write to; nil where there are
 // no topics.
-func (n *Node) sinkTopics() sink.Topics {
-	if n.Broker() == nil {
+func (h *agentHost) sinkTopics() sink.Topics {
+	if h.cluster.Broker() == nil {
 		return nil
 	}
-	return n.topics
+	return h.topics
 }
 
 // insideAddr is where Kafka clients among the node's agents find its topics; "" where
 // they do not find all of them. Of a cluster without ports they reach only what
 // this node leads.
-func (n *Node) insideAddr() string {
-	if n.Broker() == nil || n.meeting != nil && n.KafkaAddr() == "" {
+func (ks *kafkaService) insideAddr() string {
+	if ks.cluster.Broker() == nil || ks.cluster.meeting != nil && ks.KafkaAddr() == "" {
 		return ""
 	}
 	return kafka.InsideAddr
@@ -56,14 +56,14 @@ func (n *Node) insideAddr() string {
 
 // inside connects the node's agents to its topics where address names this node, and to
 // the other nodes of a secured cluster. Else it returns nil.
-func (n *Node) inside(address string) net.Conn {
-	switch s := n.served.Load(); {
+func (ks *kafkaService) inside(address string) net.Conn {
+	switch s := ks.served.Load(); {
 	case s == nil:
 		return nil
 	case s.reachedAt(address):
 		return s.inside.Connect()
 	default:
-		return n.topics.access.dial(s.broker.Controller().Image(), address)
+		return ks.agentAccess.dial(s.broker.Controller().Image(), address)
 	}
 }
 
@@ -83,7 +83,7 @@ func (t *topics) Here(servers string) bool {
 }
 
 func (t *topics) ofCluster(server string) bool {
-	s := t.n.served.Load()
+	s := t.kafka.served.Load()
 	return s != nil && (s.reachedAt(server) || slices.ContainsFunc(s.broker.Controller().Image().Brokers, func(b controller.Broker) bool {
 		return advertises(b, server)
 	}))
@@ -144,11 +144,11 @@ func (t agentTopics) Topic(ctx context.Context, name string) (sink.Topic, error)
 // authorize checks op on a topic as the Kafka API would. A sink retries after the error.
 func (t *topics) authorize(id inprocess.Identity, op acl.Operation, topic string) error {
 	client, resource := acl.Client{Principal: id.Principal(), Host: inprocess.Host}, acl.Resource{Type: acl.Topic, Name: topic}
-	if t.n.authorizer.Allowed(client, op, resource) ||
-		op == acl.Create && t.n.authorizer.Allowed(client, op, acl.Resource{Type: acl.Cluster, Name: acl.ClusterName}) {
+	if t.security.authorizer.Allowed(client, op, resource) ||
+		op == acl.Create && t.security.authorizer.Allowed(client, op, acl.Resource{Type: acl.Cluster, Name: acl.ClusterName}) {
 		return nil
 	}
-	t.access.denials.Record(denial.Denial{
+	t.kafka.agentAccess.denials.Record(denial.Denial{
 		Client: client, InProcess: &id, Listener: inprocess.Listener, Request: "Produce", Operation: op, Resource: resource,
 	})
 	return denial.Missing{Principal: client.Principal, Operation: op, Resource: resource}
@@ -163,7 +163,7 @@ func (t *topics) topic(ctx context.Context, id inprocess.Identity, name string) 
 	if err := t.authorize(id, acl.Write, name); err != nil {
 		return sink.Topic{}, err
 	}
-	control := t.n.Broker().Controller()
+	control := t.cluster.Broker().Controller()
 	is, ok := control.Image().Topic(name)
 	if !ok {
 		if err := t.make(ctx, id, name); err != nil {
@@ -180,36 +180,38 @@ func (t *topics) topic(ctx context.Context, id inprocess.Identity, name string) 
 }
 
 func (t *topics) make(ctx context.Context, id inprocess.Identity, name string) error {
-	if !t.n.autoCreate.Load() {
+	if !t.kafka.autoCreate.Load() {
 		return fmt.Errorf("it does not exist: run sluice topic create %s, or start the node with --auto-create-topics", name)
 	}
 	if err := t.authorize(id, acl.Create, name); err != nil {
 		return err
 	}
-	partitions := t.n.Broker().Controller().Image().Shared("num.partitions", t.n.opt.Config.Kafka.NumPartitions)
-	results, err := t.n.Broker().Controller().CreateTopics(ctx, []controller.NewTopic{
+	partitions := t.cluster.Broker().Controller().Image().Shared("num.partitions", t.kafka.opt.Config.Kafka.NumPartitions)
+	results, err := t.cluster.Broker().Controller().CreateTopics(ctx, []controller.NewTopic{
 		{Name: name, Partitions: int32(partitions), Factor: -1},
 	}, false)
 	if err != nil {
 		return err
 	}
-	if _, there := t.n.Broker().Controller().Image().Topic(name); results[0].Err != nil && !there {
+	if _, there := t.cluster.Broker().Controller().Image().Topic(name); results[0].Err != nil && !there {
 		return results[0].Err
 	}
 	if results[0].Err == nil {
-		t.n.audit.Record(audit.Event{
+		t.security.audit.Record(audit.Event{
 			Type: audit.Change, OK: true, Principal: id.Principal(), Host: inprocess.Host, Listener: inprocess.Listener,
 			Request: "Produce", Resource: acl.Resource{Type: acl.Topic, Name: name}.String(), Detail: "created automatically",
 		})
 	}
-	return t.n.Broker().AwaitTopics(ctx, name)
+	return t.cluster.Broker().AwaitTopics(ctx, name)
 }
 
-func (t *topics) Target(id partition.ID) (producer.Target, error) { return t.n.Broker().Target(id) }
+func (t *topics) Target(id partition.ID) (producer.Target, error) {
+	return t.cluster.Broker().Target(id)
+}
 
 // SpawnProducer starts the producer actor of a sink.
 func (t *topics) SpawnProducer(spec producer.Spec) (producer.Ref, error) {
-	return t.n.Broker().SpawnProducer(spec)
+	return t.cluster.Broker().SpawnProducer(spec)
 }
 
 // Feeder takes numbers from the blocks of producer ids that the controller hands
@@ -218,7 +220,7 @@ func (t *topics) Feeder(ctx context.Context) (int64, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.left == 0 {
-		first, n, err := t.n.Broker().Controller().AllocateProducerIDs(ctx)
+		first, n, err := t.cluster.Broker().Controller().AllocateProducerIDs(ctx)
 		if err != nil {
 			return 0, err
 		}
@@ -231,4 +233,9 @@ func (t *topics) Feeder(ctx context.Context) (int64, error) {
 	t.next++
 	t.left--
 	return number, nil
+}
+
+// ownCluster says whether an agent with these bootstrap servers uses this node's cluster.
+func (h *agentHost) ownCluster(servers string) bool {
+	return h.cluster.Broker() != nil && (servers == "" || h.topics.Here(servers))
 }

@@ -17,8 +17,8 @@ const foreignAfter = 3 * time.Second
 // foreignCluster returns an error if at least least nodes of one other cluster have been
 // heard for foreignAfter, and no node of this one is there. The transport exchanges nothing
 // with them, so no harm is done meanwhile.
-func (n *Node) foreignCluster(least int) error {
-	t := n.meeting.transport
+func (m *membership) foreignCluster(least int) error {
+	t := m.meeting.transport
 	if slices.ContainsFunc(t.Peers(), func(p transport.Peer) bool { return p.Up }) {
 		return nil
 	}
@@ -34,28 +34,28 @@ func (n *Node) foreignCluster(least int) error {
 	if len(names[largest]) < least {
 		return nil
 	}
-	return &wrongDirectory{n.opt.Config.Dir, fmt.Sprintf("belongs to another cluster than %q (cluster %q): point --data at this node's directory "+
+	return &wrongDirectory{m.opt.Config.Dir, fmt.Sprintf("belongs to another cluster than %q (cluster %q): point --data at this node's directory "+
 		"of that cluster or at an empty one, or correct --routes or --nats-url", strings.Join(names[largest], ", "), largest)}
 }
 
 // startInOwnCluster is startBroker, which it ends when the routes lead to two or more
 // nodes of another cluster: a single one may be the mistake itself. An external NATS
 // server can carry several clusters, so there the node only reports them.
-func (n *Node) startInOwnCluster(ctx context.Context) error {
-	if n.meeting == nil {
-		return n.startBroker(ctx)
+func (m *membership) startInOwnCluster(ctx context.Context, startBroker func(context.Context) error) error {
+	if m.meeting == nil {
+		return startBroker(ctx)
 	}
-	n.awaitFounders(ctx)
-	if n.opt.Config.Cluster.URL != "" {
-		if n.awaitNATS(ctx); ctx.Err() != nil {
+	m.awaitFounders(ctx)
+	if m.opt.Config.Cluster.URL != "" {
+		if m.awaitNATS(ctx); ctx.Err() != nil {
 			return ctx.Err()
 		}
-		return n.startBroker(ctx)
+		return startBroker(ctx)
 	}
-	ctx, cancel := while(ctx, n.opt.Log, func() bool { return n.foreignCluster(2) == nil })
+	ctx, cancel := while(ctx, m.opt.Log, func() bool { return m.foreignCluster(2) == nil })
 	defer cancel()
-	err := n.startBroker(ctx)
-	if foreign := n.foreignCluster(1); err != nil && foreign != nil {
+	err := startBroker(ctx)
+	if foreign := m.foreignCluster(1); err != nil && foreign != nil {
 		return foreign
 	}
 	return err
@@ -64,11 +64,11 @@ func (n *Node) startInOwnCluster(ctx context.Context) error {
 // awaitNATS holds a node that is in no cluster yet until the external server answers or
 // ctx ends. A sole bootstrap voter that lost its directory would otherwise find nobody, and
 // create a second cluster.
-func (n *Node) awaitNATS(ctx context.Context) {
-	if id, err := broker.ClusterOf(n.store); id != "" || err != nil {
+func (m *membership) awaitNATS(ctx context.Context) {
+	if id, err := broker.ClusterOf(m.store); id != "" || err != nil {
 		return
 	}
-	away, cancel := while(ctx, n.opt.Log, func() bool { return n.meeting.transport.Unreachable() != nil })
+	away, cancel := while(ctx, m.opt.Log, func() bool { return m.meeting.transport.Unreachable() != nil })
 	defer cancel()
 	<-away.Done()
 }
@@ -78,16 +78,16 @@ const foundersWait = 3 * time.Second
 
 // awaitFounders keeps a majority of empty directories from creating a second cluster while a
 // minority with the real one is starting. Once connected, that tells them what they have lost.
-func (n *Node) awaitFounders(ctx context.Context) {
-	if len(n.store.RaftLogs()) > 0 {
+func (m *membership) awaitFounders(ctx context.Context) {
+	if len(m.store.RaftLogs()) > 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, foundersWait)
 	defer cancel()
-	waiting, done := while(ctx, n.opt.Log, func() bool {
-		peers := n.meeting.transport.Peers()
-		return slices.ContainsFunc(n.opt.Config.Cluster.Founders(), func(id int32) bool {
-			return id != n.opt.Config.BrokerID() && !slices.ContainsFunc(peers, func(p transport.Peer) bool { return p.Node == id && p.Up })
+	waiting, done := while(ctx, m.opt.Log, func() bool {
+		peers := m.meeting.transport.Peers()
+		return slices.ContainsFunc(m.opt.Config.Cluster.Founders(), func(id int32) bool {
+			return id != m.opt.Config.BrokerID() && !slices.ContainsFunc(peers, func(p transport.Peer) bool { return p.Node == id && p.Up })
 		})
 	})
 	defer done()

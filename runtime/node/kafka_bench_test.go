@@ -11,7 +11,7 @@ import (
 )
 
 // The whole of a broker with a real client in the same process: values of
-// 1 KiB into twelve partitions. e2e/bench/brokers has the figures that count.
+// 1 KiB into twelve partitions. e2e/bench has the figures that count.
 func BenchmarkProduce(b *testing.B) {
 	for _, flush := range []string{"always", "os"} {
 		b.Run("flush="+flush, func(b *testing.B) {

@@ -54,16 +54,16 @@ func checkListener(l config.Listener, p security.Props) error {
 }
 
 // listenerOptions adds to o what secures the listener l.
-func (n *Node) listenerOptions(l config.Listener, o kafka.Options) (kafka.Options, error) {
+func (sec *nodeSecurity) listenerOptions(l config.Listener, o kafka.Options) (kafka.Options, error) {
 	var err error
 	if l.Protocol.TLS() {
-		if o.TLS, err = n.listenerTLS(l); err != nil {
+		if o.TLS, err = sec.listenerTLS(l); err != nil {
 			return o, err
 		}
 	}
 
 	if l.Protocol.SASL() {
-		if o.SASL, err = n.sasl.Listener(listenerProps(n.opt.Config.Kafka, l)); err != nil {
+		if o.SASL, err = sec.sasl.Listener(listenerProps(sec.opt.Config.Kafka, l)); err != nil {
 			return o, err
 		}
 	}

@@ -17,12 +17,12 @@ import (
 )
 
 // LocalClients returns what makes Kafka clients for the admin API; nil without a broker.
-func (n *Node) LocalClients() *localclient.Factory {
-	if !n.servesTopics() {
+func (ks *kafkaService) LocalClients() *localclient.Factory {
+	if !ks.servesTopics() {
 		return nil
 	}
-	f := &localclient.Factory{Seed: kafka.InsideAddr, Dial: n.dialAs}
-	f.AnonymousLocal, f.AnonymousRemote = servesAnonymous(n.opt.Config.Kafka)
+	f := &localclient.Factory{Seed: kafka.InsideAddr, Dial: ks.dialAs}
+	f.AnonymousLocal, f.AnonymousRemote = servesAnonymous(ks.opt.Config.Kafka)
 	return f
 }
 
@@ -48,8 +48,8 @@ const callerGreeting = "caller "
 
 // dialAs reaches other nodes through the tunnel, secured or not: a node may be unable to
 // connect to the address that another advertises to clients.
-func (n *Node) dialAs(address string, id inprocess.Identity) (net.Conn, error) {
-	s := n.served.Load()
+func (ks *kafkaService) dialAs(address string, id inprocess.Identity) (net.Conn, error) {
+	s := ks.served.Load()
 	if s == nil {
 		return nil, errors.New("the broker is still starting")
 	}
@@ -61,7 +61,7 @@ func (n *Node) dialAs(address string, id inprocess.Identity) (net.Conn, error) {
 		}
 		return nil, errors.New("the broker is shutting down")
 	}
-	tunnel := n.topics.access.tunnel
+	tunnel := ks.agentAccess.tunnel
 	if at < 0 || tunnel == nil {
 		return nil, fmt.Errorf("no node of the cluster advertises %s", address)
 	}

@@ -3,17 +3,25 @@ package node
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"crypto/tls"
+	"encoding/hex"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/internal/durable"
+	"github.com/sluicehq/sluice/internal/keyfile"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
@@ -38,28 +46,28 @@ type meeting struct {
 
 // meet starts what joins this node to others. It comes before any actor is
 // spawned, as the transport gives the system its address.
-func (n *Node) meet(system *actor.ActorSystem) (*meeting, error) {
-	c := n.opt.Config.Cluster
-	was, err := broker.ClusterOf(n.store)
+func (m *membership) meet(system *actor.ActorSystem, clusterTLS func(config.Cluster) (*tls.Config, error)) (*meeting, error) {
+	c := m.opt.Config.Cluster
+	was, err := broker.ClusterOf(m.store)
 	if err != nil { // the others may have what it takes to mend that
-		n.opt.Log.Warn("cannot read the cluster id from the store; connecting without it", "err", err)
+		m.opt.Log.Warn("cannot read the cluster id from the store; connecting without it", "err", err)
 	}
-	cluster := func() string { return cmp.Or(n.ClusterID(), was) } // from the first hello on
+	cluster := func() string { return cmp.Or(m.ClusterID(), was) } // from the first hello on
 	o := transport.Options{
-		Node: n.opt.Config.BrokerID(), Name: n.opt.Config.Name, Cluster: cluster, Incarnation: n.incarnation, Store: n.store.ID(), Taken: n.refused,
-		GivenUp: func(node int32, store string) bool { return broker.GivenUp(n.store, node, store) }, System: system, Log: n.opt.Log,
+		Node: m.opt.Config.BrokerID(), Name: m.opt.Config.Name, Cluster: cluster, Incarnation: m.incarnation, Store: m.store.ID(), Taken: m.refused,
+		GivenUp: func(node int32, store string) bool { return broker.GivenUp(m.store, node, store) }, System: system, Log: m.opt.Log,
 		NATS: transport.NATS{Listen: c.Listen, Advertise: c.Advertise, Lines: c.Lines, Routes: c.Routes, URL: c.URL, Credentials: c.Credentials},
 	}
-	o.Registered, o.Copy = n.registeredIncarnation, broker.IsCopy(n.store)
-	o.Addresses, o.Remember, o.Removed = readAddresses(n.opt.Config), n.saveAddresses, n.removed
-	if o.TLS, err = n.clusterTLS(c); err != nil {
+	o.Registered, o.Copy = m.registeredIncarnation, broker.IsCopy(m.store)
+	o.Addresses, o.Remember, o.Removed = readAddresses(m.opt.Config), m.saveAddresses, m.removed
+	if o.TLS, err = clusterTLS(c); err != nil {
 		return nil, err
 	}
 	switch {
 	case c.KeyFile != "" && c.URL != "":
 		o.NKey = c.KeyFile
 	case c.PasswordOf != "":
-		if o.Key, err = peerKey(n.opt.Config); err != nil {
+		if o.Key, err = peerKey(m.opt.Config); err != nil {
 			return nil, err
 		}
 	case c.KeyFile != "":
@@ -71,43 +79,43 @@ func (n *Node) meet(system *actor.ActorSystem) (*meeting, error) {
 		return nil, err
 	}
 	network := new(faults.Network)
-	if n.opt.Config.AllowChaos {
+	if m.opt.Config.AllowChaos {
 		o.Fault = network.Filter
 	}
 	t, err := transport.Start(o)
 	if err != nil {
 		return nil, err
 	}
-	m := &meeting{
-		transport: t, network: network, exchange: replica.NewExchange(uint64(o.Node), t, n.opt.Log), ticks: make(chan struct{}), ticked: make(chan struct{}),
+	met := &meeting{
+		transport: t, network: network, exchange: replica.NewExchange(uint64(o.Node), t, m.opt.Log), ticks: make(chan struct{}), ticked: make(chan struct{}),
 	}
-	t.Deliver(func(from uint64, _ replica.Lane, frame []byte) { m.exchange.Receive(from, frame) }, m.exchange.Room)
-	m.unwatch = t.Watch(func(p transport.Peer) {
+	t.Deliver(func(from uint64, _ replica.Lane, frame []byte) { met.exchange.Receive(from, frame) }, met.exchange.Room)
+	met.unwatch = t.Watch(func(p transport.Peer) {
 		if p.Up {
-			m.exchange.Up(uint64(p.Node))
+			met.exchange.Up(uint64(p.Node))
 		} else {
-			m.exchange.Down(uint64(p.Node))
+			met.exchange.Down(uint64(p.Node))
 		}
 	})
-	owner := task.Logged(n.opt.Log, "Raft ticker")
+	owner := task.Logged(m.opt.Log, "Raft ticker")
 	task.Go(owner, func() {
-		defer close(m.ticked)
-		task.Retry(m.ticks, owner, m.tick)
+		defer close(met.ticked)
+		task.Retry(met.ticks, owner, met.tick)
 	})
-	return m, nil
+	return met, nil
 }
 
 // refused ends a process that the cluster refuses. A duplicate is a configuration error: restarted
 // by a service manager, a copy would take the original's place at that one's next restart.
-func (n *Node) refused(err error) {
+func (m *membership) refused(err error) {
 	if errors.Is(err, transport.ErrDuplicateNode) {
 		err = fmt.Errorf("%w: %w", admin.ErrBadConfig, err)
 	}
-	n.opt.Fatal(err)
+	m.opt.Fatal(err)
 }
 
-func (n *Node) registeredIncarnation(node int32) uint64 {
-	b := n.Broker()
+func (m *membership) registeredIncarnation(node int32) uint64 {
+	b := m.Broker()
 	if b == nil {
 		return 0
 	}
@@ -116,23 +124,23 @@ func (n *Node) registeredIncarnation(node int32) uint64 {
 }
 
 // clusterTLS is how this node proves itself to others and they to it.
-func (n *Node) clusterTLS(c config.Cluster) (*tls.Config, error) {
+func (sec *nodeSecurity) clusterTLS(c config.Cluster) (*tls.Config, error) {
 	if c.KeystoreOf != "" {
-		peers, between, err := peerTLS(n.opt.Config)
+		peers, between, err := peerTLS(sec.opt.Config)
 		if err == nil {
-			n.certs.Add("cluster", peers)
+			sec.certs.Add("cluster", peers)
 		}
 		return between, err
 	}
 	if c.CertFile == "" {
 		return nil, nil
 	}
-	cluster, err := certs.NewCluster(c.CertFile, c.CertKeyFile, c.CAFile)
+	cluster, err := certs.NewCluster(c.CertFile, c.CertKeyFile, c.CAFile, c.CRLFile)
 	if err != nil {
 		return nil, err
 	}
-	n.certs.Add("cluster", cluster)
-	return cluster.Config(), nil
+	sec.certs.Add("cluster", cluster)
+	return cluster.Config(peerAddresses(c)), nil
 }
 
 // clusterKey reads the secret that the nodes share. A file that others can read
@@ -142,8 +150,8 @@ func clusterKey(path string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("cluster-key: %w", err)
 	}
-	if info.Mode().Perm()&0o077 != 0 {
-		return "", fmt.Errorf("cluster-key: %s can be read by others (mode %o): chmod 600", path, info.Mode().Perm())
+	if err := keyfile.CheckPrivate(path, info); err != nil {
+		return "", fmt.Errorf("cluster-key: %w", err)
 	}
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -191,9 +199,55 @@ func (m *meeting) leave(ctx context.Context) error {
 
 // ClusterAddr is where other nodes find this one; "" where it is alone, or meets
 // them at a NATS server outside.
-func (n *Node) ClusterAddr() string {
-	if n.meeting == nil {
+func (m *membership) ClusterAddr() string {
+	if m.meeting == nil {
 		return ""
 	}
-	return n.meeting.transport.Addr()
+	return m.meeting.transport.Addr()
+}
+
+// addressesFile holds the --cluster addresses of the other nodes, so that a node finds them
+// when its --routes lead nowhere any more. It is not in backups, and counts only with the
+// same --routes: a copy that is started for a rehearsal must not dial the real cluster.
+const addressesFile = "addresses"
+
+type storedAddresses struct {
+	Routes string           `json:"routes"` // a hash, as they may hold passwords
+	Nodes  map[int32]string `json:"nodes"`
+}
+
+func routesHash(c config.Node) string {
+	sum := sha256.Sum256([]byte(strings.Join(slices.Sorted(slices.Values(c.Cluster.Routes)), ",")))
+	return hex.EncodeToString(sum[:8])
+}
+
+// readAddresses returns nil if the file is missing or damaged; the peers announce them again.
+func readAddresses(c config.Node) map[int32]string {
+	var stored storedAddresses
+	text, err := os.ReadFile(filepath.Join(c.Dir, addressesFile))
+	if err != nil || json.Unmarshal(text, &stored) != nil || stored.Routes != routesHash(c) {
+		return nil
+	}
+	return stored.Nodes
+}
+
+func (m *membership) saveAddresses(nodes map[int32]string) {
+	text, err := json.Marshal(storedAddresses{routesHash(m.opt.Config), nodes})
+	if err == nil {
+		path := filepath.Join(m.opt.Config.Dir, addressesFile)
+		err = durable.File{Path: path, Temp: path + ".new"}.Replace(text)
+	}
+	if err != nil {
+		m.opt.Log.Warn("cannot store the addresses of the other nodes; the next start relies on --routes", "err", err)
+	}
+}
+
+// removed reports whether node is not a member. Only current metadata can tell.
+func (m *membership) removed(node int32) bool {
+	b := m.Broker()
+	if b == nil || !b.Controller().Leased() {
+		return false
+	}
+	member, known := b.Controller().Image().Broker(node)
+	return !known || member.State == controller.Gone
 }

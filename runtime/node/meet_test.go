@@ -4,6 +4,7 @@ import (
 	"log/slog"
 	"testing"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/node"
 )
@@ -11,6 +12,7 @@ import (
 // Until it is refused a node of another cluster is taken in, and what it is sent does not
 // fit what it has.
 func TestAStoreOfAnotherClusterIsRefusedBeforeItServes(t *testing.T) {
+	tier.Slow(t)
 	one := member(t, "n1", t.TempDir())
 	defer stop(t, one)
 	for _, c := range []struct {

@@ -167,9 +167,9 @@ func repairedMember(store *persistence.Store, is owner, c config.Node) bool {
 func runsBroker(c config.Node) bool { return c.Kafka.Listen != "" || c.Kafka.Always || c.Cluster.On() }
 
 // recordOwner brings the owner file up to date with the metadata of a serving node.
-func (n *Node) recordOwner() {
-	if b := n.Broker(); b != nil && n.waiting.Load() == nil {
-		c := n.opt.Config
-		owner{Name: c.Name, ID: b.Node(), Standalone: !c.Cluster.On()}.in(b.Controller().Image()).save(c.Dir, false, n.opt.Log)
+func (m *membership) recordOwner() {
+	if b := m.Broker(); b != nil && m.waiting.Load() == nil {
+		c := m.opt.Config
+		owner{Name: c.Name, ID: b.Node(), Standalone: !c.Cluster.On()}.in(b.Controller().Image()).save(c.Dir, false, m.opt.Log)
 	}
 }

@@ -13,6 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
@@ -57,25 +58,9 @@ func (o owner) save(dir string, renew bool, log *slog.Logger) {
 	if old, err := os.ReadFile(path); err == nil && !renew && bytes.Equal(old, content(path)) {
 		return
 	}
-	if err := replaceFile(path, content); err != nil {
+	if err := (durable.File{Path: path, Temp: path + ".new"}).ReplaceFunc(content); err != nil {
 		log.Warn("cannot record the data directory's owner", "err", err)
 	}
-}
-
-// replaceFile atomically and durably replaces path. content is given the new file's temporary name.
-func replaceFile(path string, content func(path string) []byte) error {
-	f, err := os.OpenFile(path+".new", os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(content(f.Name()))
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(f.Name(), path); err != nil {
-		return err
-	}
-	return segment.SyncDir(nil, filepath.Dir(path))
 }
 
 // fileID is what a file keeps through a rename, chown or reboot, and a copy of it lacks: its

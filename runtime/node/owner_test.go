@@ -97,6 +97,7 @@ func TestDataDirectoryRefusesAnotherOwner(t *testing.T) {
 }
 
 func TestStandaloneDirectoryCanBeRenamedAndGrown(t *testing.T) {
+	tier.Slow(t)
 	dir := t.TempDir()
 	stop(t, withKafka(t, dir, func(c *config.Node) { c.Name = "edge" }))
 	_, err := node.Open(node.Options{Config: config.Node{Name: "n1", Dir: dir, Flush: "always", Kafka: config.Kafka{Always: true}}})

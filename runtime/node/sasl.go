@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/subtle"
@@ -12,11 +13,11 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/jaas"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/sasl"
 	"github.com/sluicehq/sluice/runtime/internal/security"
-	"github.com/sluicehq/sluice/topologies/jaas"
 )
 
 // initialUsersTimeout bounds the wait for the controller to store the initial users.
@@ -44,21 +45,31 @@ func initialUsers(c config.Node) ([]controller.UserAlteration, error) {
 	return users, nil
 }
 
+// allInitialUsers adds those that are given by their passwords.
+func allInitialUsers(c config.Node, stored *controller.Image) ([]controller.UserAlteration, error) {
+	users, err := initialUsers(c)
+	if err != nil {
+		return nil, err
+	}
+	return sasl.WithPasswords(users, c.InitialPasswords, stored)
+}
+
 // storeInitialUsers adds the initial users to a cluster that has never taken any in.
-func (n *Node) storeInitialUsers(ctx context.Context, ref controller.Ref) error {
-	users, err := initialUsers(n.opt.Config)
+func (sec *nodeSecurity) storeInitialUsers(ctx context.Context, ref controller.Ref) error {
+	log := sec.opt.Log.With("file", cmp.Or(sec.opt.Config.InitialUsers, "KAFKA_CLIENT_USERS"))
+	image := ref.Image()
+	users, err := allInitialUsers(sec.opt.Config, image)
 	if len(users) == 0 {
 		return err
 	}
-	log := n.opt.Log.With("file", n.opt.Config.InitialUsers)
-	if image := ref.Image(); image.UserSeed() != "" {
+	if image.UserSeed() != "" {
 		logIgnoredUsers(log, image, users)
 		return nil
 	}
 	limited, cancel := context.WithTimeout(ctx, initialUsersTimeout)
 	defer cancel()
 	results, err := ref.AlterUsers(limited, controller.AlterUsers{Users: users, Seed: rand.Text(), DecoyKey: rand.Text()})
-	if err != nil && ctx.Err() == nil && n.meeting != nil {
+	if err != nil && ctx.Err() == nil && sec.opt.Config.Cluster.On() {
 		// Refusing to start would stall a rolling upgrade whose controller is of an earlier release.
 		log.Error("cannot store the initial users; the next node that starts with the file tries again", "err", err)
 		return nil
@@ -70,8 +81,10 @@ func (n *Node) storeInitialUsers(ctx context.Context, ref controller.Ref) error 
 		return fmt.Errorf("initial-users: %w", err)
 	}
 	log.Info("the cluster has taken in its initial users", "users", len(users))
-	logIgnoredUsers(log, ref.Image(), users) // those that existed, or another node's file won
-	return nil
+	image = ref.Image()
+	users, err = allInitialUsers(sec.opt.Config, image)
+	logIgnoredUsers(log, image, users) // those that existed, or another node's file won
+	return err
 }
 
 // maxLoggedUsers bounds the names in one log line.
@@ -96,10 +109,10 @@ func logIgnoredUsers(log *slog.Logger, image *controller.Image, users []controll
 }
 
 // loginCounts returns nil unless a listener has SASL.
-func (n *Node) loginCounts() *admin.Logins {
-	listeners, _ := n.opt.Config.Kafka.Listeners() // Check has reported the error
+func (sec *nodeSecurity) loginCounts() *admin.Logins {
+	listeners, _ := sec.opt.Config.Kafka.Listeners() // Check has reported the error
 	for _, l := range listeners {
-		if s := n.sasl.Stats; l.Protocol.SASL() {
+		if s := sec.sasl.Stats; l.Protocol.SASL() {
 			return &admin.Logins{
 				Succeeded: s.Succeeded.Load(), Failed: s.Failed.Load(), Reauthenticated: s.Reauthenticated.Load(),
 				Expired: s.Expired.Load(), Dropped: s.Dropped.Load(), Pending: s.Pending.Load(),

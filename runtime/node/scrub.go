@@ -1,32 +1,30 @@
 package node
 
 import (
+	"sync/atomic"
+
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/scrub"
 )
 
-// startScrub starts the scrub, unless it is off or the node is stopping.
-func (n *Node) startScrub() {
-	c := n.opt.Config.Scrub.WithDefaults()
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	if c.Interval <= 0 || n.draining || n.scrub.Load() != nil {
-		return
-	}
-	n.scrub.Store(scrub.Start(scrub.Options{
-		Store: n.store, Log: n.opt.Log, Tree: n.tree, Interval: c.Interval, Rate: c.Rate,
-	}))
+// scrubService verifies the stored data in the background.
+type scrubService struct {
+	*base
+	running atomic.Pointer[scrub.Scrubber] // nil while there is none
 }
 
-func (n *Node) stopScrub() {
-	if s := n.scrub.Load(); s != nil {
-		s.Stop()
+func (s *scrubService) start() (stop func()) {
+	c := s.opt.Config.Scrub.WithDefaults()
+	if c.Interval <= 0 {
+		return nil
 	}
+	s.running.Store(scrub.Start(scrub.Options{Store: s.store, Log: s.opt.Log, Tree: s.tree, Interval: c.Interval, Rate: c.Rate}))
+	return s.running.Load().Stop
 }
 
-func (n *Node) scrubStatus() *admin.ScrubStatus {
-	if s := n.scrub.Load(); s != nil {
-		return new(admin.ScrubStatus(s.Stats()))
+func (s *scrubService) status() *admin.ScrubStatus {
+	if running := s.running.Load(); running != nil {
+		return new(admin.ScrubStatus(running.Stats()))
 	}
 	return nil
 }

@@ -3,13 +3,9 @@ package node
 import (
 	"context"
 	"errors"
-	"maps"
-	"slices"
 	"sync"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/agent"
-	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
@@ -17,20 +13,12 @@ import (
 // ctx ends, then clients have their answers, then the store is closed.
 func (n *Node) Stop(ctx context.Context) error {
 	n.faults.Close() // a paused actor could not stop, nor a failing sink drain
-	n.changing.Lock()
-	defer n.changing.Unlock()
-	n.mu.Lock()
-	n.draining = true
-	agents := make([]*agent.Agent, 0, len(n.agents))
-	for _, a := range n.agents {
-		agents = append(agents, a)
-	}
-	n.mu.Unlock()
+	unlock := n.refuseChanges()
+	defer unlock()
 	n.deadLetters.Close()
-	n.afterRestore.stop()
-	n.stopScrub()
+	n.background.stop()
 	n.certs.Close()
-	n.stopAgents(ctx, agents)
+	n.stopAgents(ctx)
 	n.recordOwner()
 	b := n.Broker()
 	closed := n.closeKafka(context.WithoutCancel(ctx))
@@ -45,31 +33,31 @@ func (n *Node) Stop(ctx context.Context) error {
 }
 
 // LeftBehind says which events Stop has lost with memory channels, or left staged for S3.
-func (n *Node) LeftBehind() (err error) {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for _, name := range slices.Sorted(maps.Keys(n.agents)) {
-		err = errors.Join(err, n.agents[name].LeftBehind())
+func (h *agentHost) LeftBehind() (err error) {
+	agents, _ := h.running()
+	for _, a := range agents {
+		err = errors.Join(err, a.LeftBehind())
 	}
 	return err
 }
 
 // stopAgents ends agents, some of which are clients of this node. Others take over
 // meanwhile, as one sink that cannot deliver uses up all of ctx.
-func (n *Node) stopAgents(ctx context.Context, agents []*agent.Agent) {
+func (h *agentHost) stopAgents(ctx context.Context) {
+	agents, _ := h.running()
 	var running sync.Map // by name
 	for _, a := range agents {
 		running.Store(a.Name(), a)
 	}
 	var wait sync.WaitGroup
-	owner := task.Logged(n.opt.Log, "shutdown") // the store must still be closed
-	wait.Go(task.Guard(owner, func() { n.handOver(ctx) }))
-	wait.Go(task.Guard(owner, func() { n.release(ctx, &running) }))
+	owner := task.Logged(h.opt.Log, "shutdown") // the store must still be closed
+	wait.Go(task.Guard(owner, func() { h.cluster.handOver(ctx) }))
+	wait.Go(task.Guard(owner, func() { h.cluster.release(ctx, &running) }))
 	for _, a := range agents {
 		wait.Go(task.Guard(owner, func() {
 			a.Stop(ctx)
 			running.Delete(a.Name())
-			n.release(ctx, &running)
+			h.cluster.release(ctx, &running)
 		}))
 	}
 	wait.Wait()
@@ -84,8 +72,8 @@ const (
 
 // handOver has other nodes lead what this one leads, so that clients hardly
 // notice that it stops. What they do not take they elect leaders for.
-func (n *Node) handOver(ctx context.Context) {
-	b := n.withOthers()
+func (m *membership) handOver(ctx context.Context) {
+	b := m.withOthers()
 	if b == nil {
 		return
 	}
@@ -96,15 +84,15 @@ func (n *Node) handOver(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, most)
 	defer cancel()
 	if left, err := b.HandOver(ctx); err != nil {
-		n.opt.Log.Warn("could not transfer all leadership before stopping", "partitions", left, "err", err)
+		m.opt.Log.Warn("could not transfer all leadership before stopping", "partitions", left, "err", err)
 	}
 }
 
 // release has other nodes run the agents that have stopped here, also when ctx is over: a
 // sink may have used it up. What others are not told they find out when this node's lease
 // has ended.
-func (n *Node) release(ctx context.Context, running *sync.Map) {
-	b := n.withOthers()
+func (m *membership) release(ctx context.Context, running *sync.Map) {
+	b := m.withOthers()
 	if b == nil {
 		return
 	}
@@ -113,14 +101,6 @@ func (n *Node) release(ctx context.Context, running *sync.Map) {
 		return runs
 	})
 	if err != nil {
-		n.opt.Log.Warn("cannot release this node's agents; other nodes take them over when its lease expires", "err", err)
+		m.opt.Log.Warn("cannot release this node's agents; other nodes take them over when its lease expires", "err", err)
 	}
-}
-
-// withOthers is the broker of a node that serves with others; nil where it does not.
-func (n *Node) withOthers() *broker.Broker {
-	if n.meeting == nil || n.waiting.Load() != nil {
-		return nil
-	}
-	return n.Broker()
 }

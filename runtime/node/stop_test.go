@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/node"
 )
@@ -47,6 +48,7 @@ func second(t *testing.T, one *node.Node) *node.Node {
 
 // The time of a stop is that of the sinks, and one that cannot deliver uses up all of it.
 func TestOthersTakeOverWhileASinkOfAStoppingNodeCannotDeliver(t *testing.T) {
+	tier.Slow(t)
 	dir := place(t)
 	appendLines(t, filepath.Join(dir, "in", "app.log"), 0, 100)
 	one := member(t, "n1", filepath.Join(dir, "data"))
@@ -93,6 +95,7 @@ func TestOthersTakeOverWhileASinkOfAStoppingNodeCannotDeliver(t *testing.T) {
 
 // Without the first node the second could not elect itself.
 func TestANodeThatIsNotToWaitForItsSinksHandsOverWhatItLeads(t *testing.T) {
+	tier.Slow(t)
 	one := member(t, "n1", t.TempDir())
 	two := second(t, one)
 	defer stop(t, two)

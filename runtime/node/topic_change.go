@@ -7,14 +7,14 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 
 // topicDefaults returns the value that a config has on a topic that does not set it.
-func (n *Node) topicDefaults(image *controller.Image) func(name string) string {
-	b := n.Broker()
+func topicDefaults(b *broker.Broker, image *controller.Image) func(name string) string {
 	return func(name string) string {
 		c, known := configs.Topic.Find(name)
 		if !known {

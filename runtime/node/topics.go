@@ -15,26 +15,24 @@ import (
 )
 
 // Plan says what Deploy would do, or why it would not.
-func (n *Node) Plan(t *topologies.Topology) (topologies.Plan, error) {
-	n.mu.Lock()
-	old := n.deployed[t.Name]
-	n.mu.Unlock()
-	return n.plan(old, t)
+func (h *agentHost) Plan(t *topologies.Topology) (topologies.Plan, error) {
+	old, _ := h.topology(t.Name)
+	return h.plan(old, t)
 }
 
 // plan is the difference of two topologies, with what channels that stop hold,
 // and with what is true of the topics that are there already: nobody may have
 // deployed them.
-func (n *Node) plan(old, t *topologies.Topology) (topologies.Plan, error) {
+func (h *agentHost) plan(old, t *topologies.Topology) (topologies.Plan, error) {
 	p := topologies.Diff(old, t)
-	n.tellHeld(p)
+	h.tellHeld(p)
 	if len(t.Topics) == 0 {
 		return p, nil
 	}
-	if n.Broker() == nil {
+	if h.cluster.Broker() == nil {
 		return topologies.Plan{}, fmt.Errorf("%w: topology %s has topics, and this node has no broker; start it with --kafka", admin.ErrBadConfig, t.Name)
 	}
-	image := n.Broker().Controller().Image()
+	image := h.cluster.Broker().Controller().Image()
 	for i := range p.Changes {
 		c := &p.Changes[i]
 		wanted, ok := t.Topic(c.Name)
@@ -49,17 +47,17 @@ func (n *Node) plan(old, t *topologies.Topology) (topologies.Plan, error) {
 		if err := fitting(wanted, is); err != nil {
 			return topologies.Plan{}, fmt.Errorf("%w: %w", admin.ErrBadConfig, err)
 		}
-		change, edits := topicChange(wanted, is, old, n.topicDefaults(image))
+		change, edits := topicChange(wanted, is, old, topicDefaults(h.cluster.Broker(), image))
 		*c, p.Edits = change, append(p.Edits, edits...)
 	}
 	return p, nil
 }
 
 // tellHeld adds to the changes of channels that stop what these hold.
-func (n *Node) tellHeld(p topologies.Plan) {
+func (h *agentHost) tellHeld(p topologies.Plan) {
 	for i := range p.Changes {
 		c := &p.Changes[i]
-		a, runs := n.agent(c.Agent)
+		a, runs := h.agent(c.Agent)
 		if !runs || c.Category != kinds.Channel || c.Action != topologies.Stop && c.Action != topologies.Restart {
 			continue
 		}
@@ -115,11 +113,11 @@ const topicsMax = 30 * time.Second
 
 // makeTopics makes the topics of t and changes those that are there. What the
 // controller would refuse of any it refuses before one is made.
-func (n *Node) makeTopics(ctx context.Context, old, t *topologies.Topology) error {
+func (h *agentHost) makeTopics(ctx context.Context, old, t *topologies.Topology) error {
 	if len(t.Topics) == 0 {
 		return nil
 	}
-	control := n.Broker().Controller()
+	control := h.cluster.Broker().Controller()
 	image := control.Image()
 	var fresh []controller.NewTopic
 	var grown []controller.MorePartitions
@@ -158,7 +156,7 @@ func (n *Node) makeTopics(ctx context.Context, old, t *topologies.Topology) erro
 		defer cancel()
 		ctx = bounded
 	}
-	return n.Broker().AwaitLeaders(ctx, names...)
+	return h.cluster.Broker().AwaitLeaders(ctx, names...)
 }
 
 // done is the first error of results.

@@ -12,12 +12,12 @@ import (
 
 // Traffic is what the node exchanges with clients and with other nodes.
 func (n *Node) Traffic(ctx context.Context) (t admin.Traffic) {
-	t.Logins, t.Scrub = n.loginCounts(), n.scrubStatus()
+	t.Logins, t.Scrub = n.loginCounts(), n.scrub.status()
 	t.Memory, t.TLS = n.memoryUse(), n.tlsStatus()
 	if s := n.served.Load(); s != nil {
 		t.Requests = requestTimes(s.kafka)
 		if n.authorizer != nil {
-			t.Denials = new(n.topics.access.denials.Count())
+			t.Denials = new(n.agentAccess.denials.Count())
 		}
 		t.Shares = s.broker.Share().ArchiveStats()
 		now := time.Now()
@@ -62,8 +62,8 @@ func requestTimes(servers []*kafka.Server) (all []admin.RequestTimes) {
 
 // peerTraffic is that with the other members of the cluster, also with those that were
 // never heard. A node that was removed is none, whatever was heard of it.
-func (n *Node) peerTraffic(figures []transport.PeerFigures) (all []admin.PeerTraffic) {
-	b := n.Broker()
+func (m *membership) peerTraffic(figures []transport.PeerFigures) (all []admin.PeerTraffic) {
+	b := m.Broker()
 	if b == nil {
 		return nil
 	}
@@ -85,4 +85,14 @@ func (n *Node) peerTraffic(figures []transport.PeerFigures) (all []admin.PeerTra
 		all = append(all, peer)
 	}
 	return all
+}
+
+func (ks *kafkaService) memoryUse() *admin.MemoryUse {
+	stats := ks.memory.Stats()
+	use := &admin.MemoryUse{Pools: map[string]admin.MemoryPool{}, Spills: stats.Spills, Evictions: stats.Evictions, InvalidBatches: stats.InvalidBatches}
+	use.FetchedBytes, use.ZeroCopyBytes, use.VerifiedBytes = stats.FetchedBytes, stats.ZeroCopyBytes, ks.store.VerifiedBytes()
+	for name, p := range stats.Pools {
+		use.Pools[name] = admin.MemoryPool{Limit: p.Limit, Used: p.Used, Waiting: p.Waiting, Waits: p.Waits, Refusals: p.Refusals}
+	}
+	return use
 }

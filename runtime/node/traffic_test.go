@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // An alarm goes by them: one for a node that was removed would never end, and one that
 // was down before this node started would be missed.
 func TestThePeersOfANodeAreTheOtherMembersOfItsCluster(t *testing.T) {
+	tier.Slow(t)
 	one := member(t, "n1", t.TempDir())
 	defer stop(t, one)
 	two := member(t, "n2", t.TempDir(), "nats://"+one.ClusterAddr())

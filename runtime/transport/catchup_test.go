@@ -7,12 +7,14 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/transport"
 )
 
 // Followers that were away are sent all they miss at once, 8 MiB for each partition.
 // What got lost of it would be asked for again, one message after the other.
 func TestNothingIsLostOfWhatManyFollowersMiss(t *testing.T) {
+	tier.Slow(t)
 	everywhere(t, func(t *testing.T, w world) {
 		a, b := pair(t, w)
 		x, y := replica.NewExchange(1, a, nil), replica.NewExchange(2, b, nil)

@@ -29,6 +29,7 @@ func withLines(value string) func(*transport.Options) {
 }
 
 func TestRecordsTravelOverNATSUnlessBothNodesOptOut(t *testing.T) {
+	tier.Slow(t)
 	for name, c := range map[string]struct {
 		a, b   string
 		direct bool

@@ -21,7 +21,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nkeys"
 
-	"github.com/sluicehq/sluice/topologies/textfile"
+	"github.com/sluicehq/sluice/internal/textfile"
 )
 
 const (

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/transport"
 )
 
@@ -76,6 +77,7 @@ func saying(text string) func(net.Conn) {
 }
 
 func TestNodeWaitsForAnExternalServerHoweverItIsAway(t *testing.T) {
+	tier.Slow(t)
 	t.Parallel()
 	for name, outage := range map[string]struct {
 		handle   func(net.Conn)

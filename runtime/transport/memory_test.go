@@ -80,6 +80,7 @@ func TestACutOneWayIsSeenOnBothSides(t *testing.T) {
 // Four hellos in a row must be lost before a node counts as gone: with one in a
 // hundred lost that is once in a year.
 func TestALossyNetworkTakesNobodyDown(t *testing.T) {
+	tier.Slow(t)
 	bubble(t, func(t *testing.T, net *transport.MemoryNet) {
 		a, b := pair(t, memoryWorld{net})
 		net.Fail(transport.Faults{Drop: 0.01, Again: 0.05, Late: 1, Delay: 200 * time.Millisecond, Seed: 1})

@@ -21,6 +21,7 @@ import (
 	"github.com/nats-io/nkeys"
 
 	"github.com/sluicehq/sluice/actors/ask"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/transport"
 )
 
@@ -191,6 +192,7 @@ func TestAnNKeyOpensServersOfOthers(t *testing.T) {
 
 // A server that is restarted, or was not there yet, is found again.
 func TestServersOfOthersMayComeAndGo(t *testing.T) {
+	tier.Slow(t)
 	s := natsServer(t, nil)
 	port := s.Addr().(*net.TCPAddr).Port
 	w := &externalWorld{url: s.ClientURL()}

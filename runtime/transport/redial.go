@@ -203,7 +203,9 @@ func (r *redialer) announce(routes map[int32][]*server.RouteInfo) {
 	}
 	a := announcement{Server: r.server.ID(), Host: r.options.Cluster.Host, Port: strconv.Itoa(listening.Port), Peers: maps.Clone(r.addresses)}
 	if host, port, err := net.SplitHostPort(r.t.o.Advertise); err == nil {
-		a.Host, a.Port = host, port
+		if a.Host = host; port != "0" { // NATS reads 0 as its own port, too
+			a.Port = port
+		}
 	} else if r.t.o.Advertise != "" {
 		a.Host = r.t.o.Advertise
 	}

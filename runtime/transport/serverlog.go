@@ -54,6 +54,9 @@ func (l *serverLog) warn(format string, v []any) {
 			return
 		}
 	}
+	if strings.Contains(text, "solicited routes will not be verified") && l.t.o.TLS.VerifyPeerCertificate != nil {
+		return // they are, by that callback
+	}
 	if strings.Contains(text, "Slow Consumer") {
 		l.t.figures.cut.Add(1)
 	}

@@ -73,6 +73,7 @@ func TestAQuestionToANodeThatDiesIsAnswered(t *testing.T) {
 }
 
 func TestAnAnswerToANodesEarlierLifeReachesNobody(t *testing.T) {
+	tier.Slow(t)
 	everywhere(t, func(t *testing.T, w world) {
 		a, b := pair(t, w)
 		held, release := make(chan *actor.PID, 1), make(chan struct{})
@@ -165,6 +166,7 @@ func TestAnEarlierLifeOfANodeIsRefused(t *testing.T) {
 // A follower whose disk stands still must not keep votes and questions waiting,
 // nor have NATS hold ever more for it.
 func TestBulkThatStandsStillDelaysNothingElse(t *testing.T) {
+	tier.Slow(t)
 	everywhere(t, func(t *testing.T, w world) {
 		a, b := pair(t, w)
 		b.spawn(t, "echo", echo)

@@ -6,9 +6,9 @@ import (
 	"os"
 	"regexp"
 
+	"github.com/sluicehq/sluice/internal/textfile"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
-	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // Side is which of the two clients settings are for.

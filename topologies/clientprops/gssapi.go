@@ -9,8 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sasl"
 
-	"github.com/sluicehq/sluice/actors/gssapi"
-	"github.com/sluicehq/sluice/topologies/jaas"
+	"github.com/sluicehq/sluice/internal/gssapi"
+	"github.com/sluicehq/sluice/internal/jaas"
 )
 
 // kerberosMechanism logs in to each broker as the service NAME/HOST.

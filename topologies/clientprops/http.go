@@ -28,7 +28,7 @@ func ForHTTP(settings []Setting) (config *tls.Config, authorization func(context
 		return nil, nil, err
 	}
 	defer client.Close()
-	config, _ = client.OptValue(kgo.DialTLSConfig).(*tls.Config)
+	config = c.tls
 	built, _ := client.OptValue(kgo.SASL).([]sasl.Mechanism)
 	switch name := mechanismName(c.values["sasl.mechanism"]); {
 	case len(built) == 0 || name == "GSSAPI":

@@ -36,9 +36,12 @@ func (c *Client) Through(inside Inside) {
 	if inside == nil || c.Secured() {
 		return
 	}
-	timeout := dialTimeout
+	c.Options = append(c.Options, inside.Option(c.setupTimeout()))
+}
+
+func (c *Client) setupTimeout() time.Duration {
 	if given, ok := c.Span("socket.connection.setup.timeout.ms"); ok {
-		timeout = given
+		return given
 	}
-	c.Options = append(c.Options, inside.Option(timeout))
+	return dialTimeout
 }

@@ -10,7 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/actors/backoff"
+	"github.com/sluicehq/sluice/internal/backoff"
 )
 
 // bounds is an inclusive range of values.

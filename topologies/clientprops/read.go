@@ -1,6 +1,7 @@
 package clientprops
 
 import (
+	"crypto/tls"
 	"fmt"
 	"slices"
 	"strconv"
@@ -32,10 +33,11 @@ type Client struct {
 	values        map[string]string
 	numbers       map[string]int64 // numeric settings, after clamping
 	places        map[string]topologies.Pos
-	current       string // the setting being applied
-	encrypted     bool   // by TLS
-	authenticated bool   // by SASL
-	inFlight      int    // requests of a producer to a broker; 0: not set
+	current       string      // the setting being applied
+	encrypted     bool        // by TLS
+	tls           *tls.Config // if encrypted
+	authenticated bool        // by SASL
+	inFlight      int         // requests of a producer to a broker; 0: not set
 }
 
 // LookAgain is how soon a client asks again who leads a partition. franz-go's own

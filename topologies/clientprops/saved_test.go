@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/sluicehq/sluice/internal/textfile/textfiletest"
 	"github.com/sluicehq/sluice/topologies/clientprops"
-	"github.com/sluicehq/sluice/topologies/textfile/textfiletest"
 )
 
 func TestPropertiesAreTheSameHoweverTheyWereSaved(t *testing.T) {

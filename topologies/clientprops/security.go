@@ -6,7 +6,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/topologies/jaas"
+	"github.com/sluicehq/sluice/internal/jaas"
+	"github.com/sluicehq/sluice/internal/trust"
 )
 
 // securitySettings are read together by secure, and only if security.protocol asks for them.
@@ -15,7 +16,7 @@ var securitySettings = append([]string{
 	"ssl.truststore.location", "ssl.truststore.password", "ssl.truststore.certificates",
 	"ssl.keystore.location", "ssl.keystore.password", "ssl.key.password", "ssl.keystore.key", "ssl.keystore.certificate.chain",
 	"ssl.endpoint.identification.algorithm", "ssl.disableTLSHostnameVerification", "ssl.enabled.protocols",
-	"ssl.cipher.suites", "ssl.engine.factory.class", "sasl.kerberos.service.name",
+	trust.CRLSetting, "ssl.cipher.suites", "ssl.engine.factory.class", "sasl.kerberos.service.name",
 }, oauthSettings...)
 
 // jvmSecuritySettings tune parts of the JVM that have no counterpart here.

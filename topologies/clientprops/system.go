@@ -7,8 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/jaas"
 	"github.com/sluicehq/sluice/topologies"
-	"github.com/sluicehq/sluice/topologies/jaas"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // storeFallbacks are the system property and then the environment variable that stand
@@ -30,7 +31,7 @@ func AddSystem(t *topologies.Topology, properties map[string]string) {
 		for _, components := range [][]topologies.Component{a.Sources, a.Channels, a.Sinks} {
 			for i := range components {
 				c := &components[i]
-				if c.Kind == nil || c.Kind.Name != "kafka" {
+				if !c.Kind.Has(kinds.KafkaClient) {
 					continue
 				}
 				values := c.Settings.Values()

@@ -3,8 +3,8 @@ package clientprops
 import (
 	"cmp"
 	"crypto/tls"
-	"crypto/x509"
 	"fmt"
+	"net"
 	"os"
 	"regexp"
 	"slices"
@@ -12,8 +12,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/topologies/jaas"
-	"github.com/sluicehq/sluice/topologies/tlsprops"
+	"github.com/sluicehq/sluice/internal/jaas"
+	"github.com/sluicehq/sluice/internal/keystores"
+	"github.com/sluicehq/sluice/internal/trust"
 )
 
 // encrypt sets up TLS.
@@ -23,8 +24,9 @@ func (c *Client) encrypt() []mistake {
 	}
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
 	c.limitVersions(config)
-	wrong := slices.Concat(c.trust(config), c.identify(config), c.limitCiphers(config))
-	c.Options = append(c.Options, kgo.DialTLSConfig(config))
+	wrong := slices.Concat(c.checkRevocation(config), c.trust(config), c.identify(config), c.limitCiphers(config))
+	timeout := c.setupTimeout()
+	c.tls, c.Options = config, append(c.Options, kgo.Dialer(trust.Dialer((&net.Dialer{Timeout: timeout}).DialContext, config, timeout)))
 	return wrong
 }
 
@@ -37,33 +39,25 @@ func (c *Client) storeSetting(name string) string {
 // trust sets which brokers are trusted; by default those that the system trusts.
 func (c *Client) trust(config *tls.Config) []mistake {
 	if pem := c.values["ssl.truststore.certificates"]; pem != "" {
-		config.RootCAs = x509.NewCertPool()
-		if !config.RootCAs.AppendCertsFromPEM(unfoldPEM(pem)) {
-			return invalid("ssl.truststore.certificates", "want certificates in PEM form")
+		trusted, skipped, err := keystores.ParseTruststore(unfoldPEM(pem), "")
+		if err != nil {
+			return invalid("ssl.truststore.certificates", "want certificates in PEM form: the value "+err.Error())
 		}
+		for _, why := range skipped {
+			c.remark("ssl.truststore.certificates", "is used in part: "+why)
+		}
+		config.RootCAs = trust.Pool(trusted)
 	} else if path := c.storeSetting("ssl.truststore.location"); path != "" {
 		var err error
-		if config.RootCAs, err = tlsprops.LoadTruststore(path, c.storeSetting("ssl.truststore.password")); err != nil {
+		if config.RootCAs, err = keystores.LoadTruststore(path, c.storeSetting("ssl.truststore.password")); err != nil {
 			return invalid("ssl.truststore.location", err.Error())
 		}
 	}
 	algorithm, given := c.values["ssl.endpoint.identification.algorithm"]
 	if given && algorithm == "" || strings.EqualFold(c.values["ssl.disableTLSHostnameVerification"], "true") {
-		// crypto/tls can only skip the host name together with the chain.
-		config.InsecureSkipVerify, config.VerifyConnection = true, verifyChain(config.RootCAs)
+		trust.AnyHost(config)
 	}
 	return nil
-}
-
-func verifyChain(roots *x509.CertPool) func(tls.ConnectionState) error {
-	return func(state tls.ConnectionState) error {
-		options := x509.VerifyOptions{Roots: roots, Intermediates: x509.NewCertPool()}
-		for _, certificate := range state.PeerCertificates[1:] {
-			options.Intermediates.AddCert(certificate)
-		}
-		_, err := state.PeerCertificates[0].Verify(options)
-		return err
-	}
 }
 
 // identify sets the client's certificate, if it has one.
@@ -74,13 +68,13 @@ func (c *Client) identify(config *tls.Config) []mistake {
 	var err error
 	switch {
 	case key != "":
-		if certificate, err = tlsprops.ParseKeystore(unfoldPEM(key+chain), password); err != nil {
+		if certificate, err = keystores.ParseKeystore(unfoldPEM(key+chain), password); err != nil {
 			return invalid("ssl.keystore.key", err.Error()+"; want a key in PEM form that matches ssl.keystore.certificate.chain")
 		}
 	case chain != "":
 		return invalid("ssl.keystore.certificate.chain", "needs ssl.keystore.key")
 	case path != "":
-		if certificate, err = tlsprops.LoadKeystore(path, password); err != nil {
+		if certificate, err = keystores.LoadKeystore(path, password); err != nil {
 			return invalid("ssl.keystore.location", err.Error())
 		}
 	default:

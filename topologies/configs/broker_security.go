@@ -23,6 +23,7 @@ var brokerSecurity = atStart(join(
 		{Name: "ssl.allow.san.changes", Type: Boolean, Default: "true", Doc: "Whether a reloaded certificate may lack a former host name."},
 		{Name: "ssl.cipher.suites", Type: List, Empty: true, Doc: "The cipher suites that a listener accepts."},
 		{Name: "ssl.client.auth", Type: String, Default: "none", Form: anyCase("required", "requested", "none"), Doc: "Whether clients must show a certificate."},
+		{Name: "ssl.crl.location", Type: String, Doc: "The file with certificate revocation lists. It is reloaded when it changes. Not in Apache Kafka."},
 		{Name: "ssl.enabled.protocols", Type: List, Default: "TLSv1.2,TLSv1.3", Empty: true, Doc: "The TLS versions that a listener accepts."},
 		{Name: "ssl.endpoint.identification.algorithm", Type: String, Default: "https", Form: anyCase("https", ""), Doc: "Whether a node checks the host name in another node's certificate, where a server.properties secures their traffic; empty turns that off."},
 		{Name: "ssl.engine.factory.class", Type: Class, Form: builtIn(kafkaSecurity + "ssl.DefaultSslEngineFactory"), Doc: "Only Kafka's default."},

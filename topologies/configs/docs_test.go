@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	docsPage   = "../../docs/kafka-configs.md"
+	docsPage   = "../../docs/reference/kafka-configs.md"
 	docsMarker = "<!-- Generated from here on: SLUICE_ACCEPT=1 go test ./topologies/configs -->\n"
 )
 

@@ -62,7 +62,7 @@ var topicHonoured = Table{
 		Doc:      "How long a partition keeps records; -1 is forever.",
 		Synonyms: []Synonym{{Name: "log.retention.ms"}, {"log.retention.minutes", 60_000}, {"log.retention.hours", 3_600_000}}},
 	{Name: "scale", Type: String, Form: &Form{func(v string) bool { return v == "" || v == "ordered" }, "ordered, or nothing"},
-		Doc: "ordered: groups read the records of each key in order while partitions are added, and partitions can be removed. See docs/ordered-scaling.md for the cost. Kafka has no such config."},
+		Doc: "ordered: groups read the records of each key in order while partitions are added, and partitions can be removed. See docs/kafka/ordered-scaling.md for the cost. Kafka has no such config."},
 	{Name: "scale.settle.ms", Type: Long, Default: "420000", Max: math.MaxInt64,
 		Doc: "With scale=ordered, how long a producer may keep using the previous partition count: its metadata.max.age.ms and how long a record may wait in it. Groups read new partitions after that. Kafka has no such config."},
 	{Name: "segment.bytes", Type: Int, Default: "1073741824", Min: 14, Max: math.MaxInt32,

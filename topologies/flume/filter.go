@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/charsets"
 	"github.com/sluicehq/sluice/topologies"
-	"github.com/sluicehq/sluice/topologies/charsets"
 )
 
 // filterWait bounds how long the command of an external filter may run.

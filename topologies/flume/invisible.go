@@ -3,8 +3,8 @@ package flume
 import (
 	"fmt"
 
+	"github.com/sluicehq/sluice/internal/textfile"
 	"github.com/sluicehq/sluice/topologies"
-	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // invisible is the first invisible character of a property. One that is written as a

@@ -9,7 +9,7 @@ import (
 )
 
 // MappingSuffix is appended to the name of a configuration file to name its mapping file,
-// which replaces interceptor classes with native interceptors. See docs/interceptors.md.
+// which replaces interceptor classes with native interceptors. See docs/pipelines/interceptors.md.
 const MappingSuffix = ".mapping"
 
 // IsMapping reports whether the file called name is read as a mapping file.

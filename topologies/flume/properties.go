@@ -8,9 +8,9 @@ import (
 	"unicode/utf16"
 	"unicode/utf8"
 
+	"github.com/sluicehq/sluice/internal/textfile"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/internal/redact"
-	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // Bounds of what is read.

@@ -1,6 +1,6 @@
 // Package flume reads flume.conf files, as Flume 1.11 does and better: every
 // remark has its place, and what Flume gets wrong is repaired unless the user
-// asks for compat=flume. docs/from-flume.md lists the differences.
+// asks for compat=flume. docs/start/from-flume.md lists the differences.
 //
 // properties.go parses by the rules of java.util.Properties, and text.go keeps the
 // position of every byte through escapes and continued lines. blocks.go adds the block

@@ -78,13 +78,13 @@ func TestExamplesHaveNoFaults(t *testing.T) {
 }
 
 func TestTheManualSpeaksOfCodesThatThereAre(t *testing.T) {
-	codes := regexp.MustCompile(`SL\d{4}`).FindAllString(readFile(t, "../../docs/from-flume.md"), -1)
+	codes := regexp.MustCompile(`SL\d{4}`).FindAllString(readFile(t, "../../docs/start/from-flume.md"), -1)
 	for _, code := range codes {
 		if _, ok := topologies.Explain(code); !ok {
-			t.Errorf("docs/from-flume.md speaks of %s, which is no code", code)
+			t.Errorf("docs/start/from-flume.md speaks of %s, which is no code", code)
 		}
 	}
 	if len(codes) < 20 {
-		t.Errorf("docs/from-flume.md speaks of %d codes only", len(codes))
+		t.Errorf("docs/start/from-flume.md speaks of %d codes only", len(codes))
 	}
 }

@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/textfile"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/internal/redact"
 	"github.com/sluicehq/sluice/topologies/kinds"
-	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // remarks looks at every property of an agent for what is read otherwise than

@@ -63,7 +63,7 @@ func (s *survey) hintForMissing(set *kinds.Set, c kinds.Category, name string) s
 		}
 	}
 	if c == kinds.Interceptor {
-		return s.howToAdd() + "; or replace the class in a mapping file (docs/interceptors.md)"
+		return s.howToAdd() + "; or replace the class in a mapping file (docs/pipelines/interceptors.md)"
 	}
 	return s.howToAdd()
 }

@@ -7,8 +7,9 @@ var channels = []*Kind{
 	topicChannel,
 	{
 		Category: Channel, Name: "memory", Class: "org.apache.flume.channel.MemoryChannel",
-		Meaning: "Keeps events in memory: fast, and gone when the process ends.",
-		Note:    "A replayable source (taildir, spooldir, kafka with auto.offset.reset = earliest) advances its position only after the sinks commit, so it loses nothing.",
+		Abilities: InMemory,
+		Meaning:   "Keeps events in memory: fast, and gone when the process ends.",
+		Note:      "A replayable source (docs/start/guarantees.md lists them) advances its position only after the sinks commit, so it loses nothing.",
 		Properties: with(channelCommon,
 			Property{Name: "capacity", Type: Int, Unit: "events", Default: "100", Min: 1, Max: maxInt, Lenient: true, Meaning: "Maximum events in the channel."},
 			Property{Name: "transactionCapacity", Type: Int, Unit: "events", Default: "100", Min: 1, Max: maxInt, Lenient: true, Meaning: "Maximum events per put or take.", Support: Noted, Note: oneTransaction},
@@ -19,8 +20,10 @@ var channels = []*Kind{
 	},
 	{
 		Category: Channel, Name: "file", Class: "org.apache.flume.channel.file.FileChannel",
-		Meaning: "Keeps events on disk: what was acknowledged survives a crash.",
-		Note:    "Events are stored in sluice's own store, not in Flume's log files; there is no replay at start.",
+		Abilities: PinsAgent | ExactlyOnce,
+		StandIn:   StandIn{Name: "scratch store", Set: fileDirs, Drop: "encryption.*"},
+		Meaning:   "Keeps events on disk: what was acknowledged survives a crash.",
+		Note:      "Events are stored in sluice's own store, not in Flume's log files; there is no replay at start.",
 		Properties: with(channelCommon, with(fileStore,
 			Property{Name: "capacity", Type: Int, Unit: "events", Default: "1000000", Min: 1, Max: maxInt, Meaning: "Maximum events in the channel."},
 			Property{Name: "keep-alive", Type: Duration, Unit: "s", Default: "3", Min: 0, Max: maxInt, Meaning: "How long a put waits for room."},
@@ -28,8 +31,10 @@ var channels = []*Kind{
 	},
 	{
 		Category: Channel, Name: "spillablememory", Class: "org.apache.flume.channel.SpillableMemoryChannel",
-		Meaning: "Keeps events in memory and, when that is full, on disk.",
-		Note:    "All events go to the store, with an fsync every second: a process crash loses none, a power failure at most the last second.",
+		Abilities: PinsAgent,
+		StandIn:   StandIn{Name: "scratch store", Set: fileDirs, Drop: "encryption.*"},
+		Meaning:   "Keeps events in memory and, when that is full, on disk.",
+		Note:      "All events go to the store, with an fsync every second: a process crash loses none, a power failure at most the last second.",
 		Properties: with(channelCommon, with(fileStore,
 			Property{Name: "memoryCapacity", Type: Int, Unit: "events", Default: "10000", Min: 0, Max: maxInt, Lenient: true, Meaning: "Maximum events in memory; 0 keeps all on disk.", Support: Noted, Note: "The channel holds memoryCapacity and overflowCapacity events together."},
 			Property{Name: "overflowCapacity", Type: Int, Unit: "events", Default: "100000000", Min: 0, Max: maxInt, Lenient: true, Meaning: "Maximum events on disk; 0 keeps all in memory."},
@@ -80,8 +85,10 @@ var fileStore = []Property{
 // cluster.
 var logChannel = &Kind{
 	Category: Channel, Name: "log",
-	Meaning: "Keeps events in the cluster, replicated, so the agent can fail over to another node.",
-	Note:    "Events are stored in a dedicated topic and deleted once the sinks commit them. Delivery is at least once.",
+	Abilities: NeedsBroker,
+	StandIn:   StandIn{Name: "fewer replicas"},
+	Meaning:   "Keeps events in the cluster, replicated, so the agent can fail over to another node.",
+	Note:      "Events are stored in a dedicated topic and deleted once the sinks commit them. Delivery is at least once.",
 	Properties: with(channelCommon,
 		Property{Name: "replicas", Type: Int, Default: "-1", Min: -1, Max: 1000, Meaning: "Replication factor; -1 is the cluster's default."},
 		Property{Name: "partitions", Type: Int, Default: "1", Min: 1, Max: 10000, Meaning: "How many partitions the events are spread over; with more than one they are unordered."},
@@ -91,8 +98,10 @@ var logChannel = &Kind{
 // topicChannel is sluice's own: it has no source, as producers fill its topic.
 var topicChannel = &Kind{
 	Category: Channel, Name: "topic",
-	Meaning: "Reads a topic of the own cluster for one sink, so the agent can fail over to another node.",
-	Note:    "Its position is committed together with the sink's state in a replicated topic. Delivery to an hdfs sink is exactly once.",
+	Abilities: NeedsBroker | ExactlyOnce,
+	StandIn:   StandIn{Name: "local topic", Keep: "topic group"},
+	Meaning:   "Reads a topic of the own cluster for one sink, so the agent can fail over to another node.",
+	Note:      "Its position is committed together with the sink's state in a replicated topic. Delivery to an hdfs sink is exactly once.",
 	Properties: with(channelCommon,
 		Property{Name: "topic", Type: String, Required: true, Meaning: "The topic to read, with all its partitions."},
 		Property{Name: "start", Type: Enum, Values: []string{"earliest", "latest"}, Default: "earliest", Meaning: "Where to begin in a topic that the channel has never read."},

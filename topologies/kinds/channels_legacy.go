@@ -4,8 +4,9 @@ package kinds
 var legacyChannels = []*Kind{
 	{
 		Category: Channel, Name: "jdbc", Class: "org.apache.flume.channel.jdbc.JdbcChannel",
-		Meaning: "Keeps events on disk, as a file channel does.",
-		Note:    "Events are stored in sluice's own store, not in Derby. Those that Flume left in Derby are not read.",
+		Abilities: PinsAgent,
+		Meaning:   "Keeps events on disk, as a file channel does.",
+		Note:      "Events are stored in sluice's own store, not in Derby. Those that Flume left in Derby are not read.",
 		Properties: append(with(channelCommon,
 			Property{Name: "maximum.capacity", Type: Int, Unit: "events", Default: "0", Min: 0, Max: maxInt, Meaning: "Maximum events in the channel; 0 is no limit."},
 		), derbyProperties("db.type", "db.username", "db.password", "driver.class", "driver.url", "connection.properties.file",
@@ -13,8 +14,9 @@ var legacyChannels = []*Kind{
 	},
 	{
 		Category: Channel, Name: "PseudoTxnMemoryChannel", Class: "org.apache.flume.channel.PseudoTxnMemoryChannel",
-		Meaning: "Keeps events in memory, as a memory channel does.",
-		Note:    "It has transactions: a batch that a sink fails to deliver is retried, where Flume loses it.",
+		Abilities: InMemory,
+		Meaning:   "Keeps events in memory, as a memory channel does.",
+		Note:      "It has transactions: a batch that a sink fails to deliver is retried, where Flume loses it.",
 		Properties: with(channelCommon,
 			Property{Name: "capacity", Type: Int, Unit: "events", Default: "50", Min: 1, Max: maxInt, Meaning: "Maximum events in the channel."},
 			Property{Name: "keep-alive", Type: Duration, Unit: "s", Default: "3", Min: 0, Max: maxInt, Meaning: "How long a put waits for room."},

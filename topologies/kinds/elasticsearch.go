@@ -4,6 +4,13 @@ const esPackage = "org.apache.flume.sink.elasticsearch."
 
 var elasticsearchSink = &Kind{
 	Category: Sink, Name: "elasticsearch", Class: esPackage + "ElasticSearchSink", Aliases: []string{"opensearch"},
+	Abilities: WrapsBody | ExactlyOnce,
+	StandIn: StandIn{
+		Name: "bulk server",
+		Set:  "hostNames",
+		Keep: "indexName indexNameBuilder.dateFormat indexNameBuilder.timeZone",
+		Drop: tlsNames + "username password apiKey",
+	},
 	Meaning:       "Indexes events in Elasticsearch 7 or later, or in OpenSearch, through the bulk API.",
 	Note:          "A document's id comes from the event's position in the channel, so a retry adds no duplicate. A rejected event becomes a dead letter.",
 	BatchProperty: "batchSize",

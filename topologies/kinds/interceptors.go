@@ -7,6 +7,7 @@ var actions = []string{"deadletter", "drop", "keep"}
 var nativeInterceptors = []*Kind{
 	{
 		Category: Interceptor, Name: "json",
+		StandIn: StandIn{Keep: "headers.* defaults.* time.field time.format time.zone time.header time.output"},
 		Meaning: "Checks that the body is JSON, and copies fields to headers.",
 		Properties: with(typeOnly,
 			Property{Name: "headers.*", Type: String, Meaning: "The path of the field that is copied to this header, such as user.id or items[0].sku."},
@@ -24,6 +25,7 @@ var nativeInterceptors = []*Kind{
 	},
 	{
 		Category: Interceptor, Name: "expr",
+		StandIn: StandIn{Keep: "filter headers.* body"},
 		Meaning: "Filters events, sets headers and rewrites the body with expr-lang expressions over body, headers and json.",
 		Properties: with(typeOnly,
 			Property{Name: "filter", Type: String, Meaning: "The condition under which an event is kept."},
@@ -37,6 +39,7 @@ var nativeInterceptors = []*Kind{
 	},
 	{
 		Category: Interceptor, Name: "redact",
+		StandIn: StandIn{Name: "test key", Set: "hash.secret hash.keyFile", Keep: "find fields headers mask"},
 		Meaning: "Masks or hashes personal data in the body and in named headers.",
 		Properties: with(typeOnly,
 			Property{Name: "find", Type: List, Meaning: "What is searched for in the body: email, card, phone, ipv4, ipv6."},

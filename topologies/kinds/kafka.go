@@ -17,6 +17,13 @@ var kafkaTarget = []Property{
 
 var kafkaSource = &Kind{
 	Category: Source, Name: "kafka", Class: "org.apache.flume.source.kafka.KafkaSource",
+	Abilities: KafkaClient,
+	StandIn: StandIn{
+		Name: "producer",
+		Set:  kafkaServers,
+		Keep: "kafka.topics topic groupId topicHeader header.*" + kafkaTuning,
+		Drop: kafkaClients,
+	},
 	Meaning:       "Reads events from Kafka topics as a member of a consumer group.",
 	BatchProperty: "batchSize",
 	Note:          "Offsets move with the channel's commit and are committed to the group afterwards, so a crash repeats nothing into a file channel.",
@@ -41,6 +48,13 @@ var kafkaSource = &Kind{
 
 var kafkaSink = &Kind{
 	Category: Sink, Name: "kafka", Class: "org.apache.flume.sink.kafka.KafkaSink",
+	Abilities: KafkaClient,
+	StandIn: StandIn{
+		Name: "consumer",
+		Set:  kafkaServers,
+		Keep: "kafka.topic topic topicHeader timestampHeader partitionIdHeader header.* requiredAcks" + kafkaTuning,
+		Drop: kafkaClients,
+	},
 	Meaning:       "Writes events to Kafka topics.",
 	BatchProperty: "flumeBatchSize",
 	Note:          "From a file channel into topics of this node every event arrives exactly once; into other clusters at least once.",
@@ -65,6 +79,13 @@ var kafkaSink = &Kind{
 
 var kafkaChannel = &Kind{
 	Category: Channel, Name: "kafka", Class: "org.apache.flume.channel.kafka.KafkaChannel",
+	Abilities: KafkaClient,
+	StandIn: StandIn{
+		Name: "local Kafka topic",
+		Set:  kafkaServers + "readSmallestOffset",
+		Keep: "kafka.topic topic groupId partitionIdHeader" + kafkaTuning,
+		Drop: kafkaClients,
+	},
 	Meaning: "Keeps events in a Kafka topic, where other agents and clients find them, too.",
 	Note:    "At least once. It may have sources alone, or sinks alone. The topic's record format is Flume's.",
 	Properties: with(channelCommon, with(kafkaTarget,

@@ -113,6 +113,10 @@ type Kind struct {
 	// BatchProperty names the property that Flume compares with the channel's
 	// transactionCapacity ("" where it does not).
 	BatchProperty string
+	// FilePrefixProperty names the property that the names of a sink's files begin with.
+	FilePrefixProperty string  `json:"-"`
+	Abilities          Ability `json:"-"`
+	StandIn            StandIn `json:"-"`
 	// Factory is the constructor of a custom kind, and nil for a built-in one. Its
 	// type belongs to the layer above; see runtime/daemon.SourceKind.
 	Factory any `json:"-"`

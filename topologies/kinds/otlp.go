@@ -2,8 +2,10 @@ package kinds
 
 var otlpSource = &Kind{
 	Category: Source, Name: "otlp",
-	Meaning: "Receives OpenTelemetry logs by OTLP/HTTP, as protobuf or JSON, and answers once they are stored.",
-	Note:    "sluice only",
+	Abilities: Pushed | SetsTimestamp,
+	StandIn:   StandIn{Name: "OTLP client", Set: "bind port", Drop: tlsNames + "token"},
+	Meaning:   "Receives OpenTelemetry logs by OTLP/HTTP, as protobuf or JSON, and answers once they are stored.",
+	Note:      "sluice only",
 	Properties: with(with(sourceCommon, serverTLS...),
 		Property{Name: "bind", Type: String, Default: "127.0.0.1", Meaning: "The host name or address to listen on; 0.0.0.0 is all."},
 		Property{Name: "port", Type: Int, Default: "4318", Min: 0, Max: maxPort, Meaning: "The port to listen on; 0 takes a free one."},
@@ -14,6 +16,8 @@ var otlpSource = &Kind{
 
 var otlpSink = &Kind{
 	Category: Sink, Name: "otlp",
+	Abilities:     WrapsBody,
+	StandIn:       StandIn{Name: "OTLP server", Set: "endpoint encoding", Keep: "resource.*", Drop: tlsNames + "token headers.*"},
 	Meaning:       "Sends events as OpenTelemetry log records by OTLP/HTTP.",
 	Note:          "sluice only",
 	BatchProperty: "batchSize",

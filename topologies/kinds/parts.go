@@ -6,6 +6,7 @@ import "slices"
 var selectors = []*Kind{
 	{
 		Category: Selector, Name: "replicating", Class: "org.apache.flume.channel.ReplicatingChannelSelector",
+		StandIn: StandIn{Keep: "optional"},
 		Meaning: "Puts each event into all channels of the source.",
 		Properties: with(typeOnly,
 			Property{Name: "optional", Type: List, Meaning: "The channels that may miss an event when they are full."},
@@ -13,6 +14,7 @@ var selectors = []*Kind{
 	},
 	{
 		Category: Selector, Name: "multiplexing", Class: "org.apache.flume.channel.MultiplexingChannelSelector",
+		StandIn: StandIn{Keep: "header mapping.* default optional.*"},
 		Meaning: "Chooses channels by the value of a header.",
 		Properties: with(typeOnly,
 			Property{Name: "header", Type: String, Default: "flume.selector.header", Meaning: "The name of the header."},
@@ -60,6 +62,7 @@ var processors = []*Kind{
 var interceptors = []*Kind{
 	{
 		Category: Interceptor, Name: "timestamp", Class: "org.apache.flume.interceptor.TimestampInterceptor$Builder",
+		StandIn: StandIn{Keep: "headerName"},
 		Meaning: "Sets a header to the time in milliseconds.",
 		Properties: with(typeOnly,
 			Property{Name: "preserveExisting", Type: Bool, Default: "false", Meaning: "Whether an existing header is kept."},
@@ -68,6 +71,7 @@ var interceptors = []*Kind{
 	},
 	{
 		Category: Interceptor, Name: "host", Class: "org.apache.flume.interceptor.HostInterceptor$Builder",
+		StandIn: StandIn{Keep: "hostHeader"},
 		Meaning: "Sets a header to this machine's address or name.",
 		Properties: with(typeOnly,
 			Property{Name: "preserveExisting", Type: Bool, Default: "false", Meaning: "Whether an existing header is kept."},
@@ -77,6 +81,7 @@ var interceptors = []*Kind{
 	},
 	{
 		Category: Interceptor, Name: "static", Class: "org.apache.flume.interceptor.StaticInterceptor$Builder",
+		StandIn: StandIn{Keep: "key value"},
 		Meaning: "Sets a header to a fixed value.",
 		Properties: with(typeOnly,
 			Property{Name: "preserveExisting", Type: Bool, Default: "true", Meaning: "Whether an existing header is kept."},
@@ -94,6 +99,7 @@ var interceptors = []*Kind{
 	},
 	{
 		Category: Interceptor, Name: "regex_extractor", Class: "org.apache.flume.interceptor.RegexExtractorInterceptor$Builder",
+		StandIn: StandIn{Keep: "serializers"},
 		Meaning: "Sets headers to the groups of the first match in the body.",
 		Note:    "A group that did not take part sets no header; in Flume it sets one without value.",
 		Properties: with(typeOnly,
@@ -104,6 +110,7 @@ var interceptors = []*Kind{
 	},
 	{
 		Category: Interceptor, Name: "search_replace", Class: "org.apache.flume.interceptor.SearchAndReplaceInterceptor$Builder",
+		StandIn: StandIn{Keep: "replaceString"},
 		Meaning: "Replaces every match in the body.",
 		Properties: with(typeOnly,
 			Property{Name: "searchPattern", Type: Regex, Required: true, Meaning: "The pattern to replace."},
@@ -113,6 +120,7 @@ var interceptors = []*Kind{
 	},
 	{
 		Category: Interceptor, Name: "remove_header", Class: "org.apache.flume.interceptor.RemoveHeaderInterceptor$Builder",
+		StandIn: StandIn{Keep: "withName fromList"},
 		Meaning: "Removes headers by name.",
 		Properties: with(typeOnly,
 			Property{Name: "withName", Type: String, Meaning: "The name of a header to remove."},
@@ -123,6 +131,7 @@ var interceptors = []*Kind{
 	},
 	{
 		Category: Interceptor, Name: "uuid", Class: "org.apache.flume.sink.solr.morphline.UUIDInterceptor$Builder",
+		StandIn: StandIn{Keep: "headerName prefix"},
 		Meaning: "Sets a header to a random identifier.",
 		Properties: with(typeOnly,
 			Property{Name: "headerName", Type: String, Default: "id", Meaning: "The name of the header."},
@@ -136,11 +145,13 @@ var interceptors = []*Kind{
 var extractors = []*Kind{
 	{
 		Category: Extractor, Name: "default", Class: "org.apache.flume.interceptor.RegexExtractorInterceptorPassThroughSerializer",
+		StandIn:    StandIn{Keep: "name"},
 		Meaning:    "Takes the text as it is.",
 		Properties: with(typeOnly, extractorName),
 	},
 	{
 		Category: Extractor, Name: "millis", Class: "org.apache.flume.interceptor.RegexExtractorInterceptorMillisSerializer",
+		StandIn: StandIn{Keep: "name pattern"},
 		Meaning: "Reads the text as a time and sets milliseconds.",
 		Note:    "Text that does not parse sets no header; in Flume the whole batch fails forever.",
 		Properties: with(typeOnly, extractorName,
@@ -171,6 +182,7 @@ var serializers = []*Kind{
 	},
 	{
 		Category: Serializer, Name: "AvroEventSerializer", Class: "org.apache.flume.sink.hdfs.AvroEventSerializer$Builder",
+		StandIn: StandIn{Name: "default part"},
 		Meaning: "Writes an Avro file of bodies that are Avro already.",
 		Properties: with(avroFile,
 			Property{Name: "schemaURL", Type: String, Meaning: "The schema's URL, used when no header gives it: a local file, or one in the HDFS that the sink writes to."},
@@ -178,6 +190,7 @@ var serializers = []*Kind{
 	},
 	{
 		Category: Serializer, Name: "parquet",
+		StandIn: StandIn{Name: "default part"},
 		Meaning: "Writes a Parquet file of JSON or Avro bodies. An event that does not fit the schema becomes a dead letter.",
 		Note:    "Flume has no such serializer. It needs no hdfs.fileType, and takes no hdfs.codeC.",
 		Properties: []Property{
@@ -211,6 +224,7 @@ var deserializers = []*Kind{
 	},
 	{
 		Category: Deserializer, Name: "avro", Class: "org.apache.flume.serialization.AvroEventDeserializer$Builder",
+		StandIn: StandIn{Name: "default part"},
 		Aliases: []string{"org.apache.flume.rpc.avro.serialization.AvroEventDeserializer$Builder"},
 		Meaning: "Makes an event of each record of an Avro file.",
 		Properties: []Property{
@@ -234,6 +248,7 @@ var handlers = []*Kind{
 	},
 	{
 		Category: Handler, Name: "blob", Class: "org.apache.flume.source.http.BLOBHandler",
+		StandIn: StandIn{Keep: "mandatoryParameters"},
 		Aliases: []string{"org.apache.flume.sink.solr.morphline.BlobHandler"},
 		Meaning: "Makes one event of the whole request; its query parameters become headers.",
 		Properties: []Property{
@@ -273,11 +288,13 @@ var configFilters = []*Kind{
 var pathManagers = []*Kind{
 	{
 		Category: PathManager, Name: "default", Class: "org.apache.flume.formatter.output.DefaultPathManager",
+		StandIn:    StandIn{Keep: "prefix extension"},
 		Meaning:    "Names files by the milliseconds of the start and a number.",
 		Properties: pathParts,
 	},
 	{
 		Category: PathManager, Name: "rolltime", Class: "org.apache.flume.formatter.output.RollTimePathManager",
+		StandIn:    StandIn{Keep: "prefix extension"},
 		Meaning:    "Names files by the date and time of the roll and a number.",
 		Properties: pathParts,
 	},

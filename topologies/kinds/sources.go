@@ -4,6 +4,8 @@ package kinds
 var sources = []*Kind{
 	{
 		Category: Source, Name: "exec", Class: "org.apache.flume.source.ExecSource",
+		Abilities:     Pushed,
+		StandIn:       StandIn{Name: "netcat source"},
 		Meaning:       "Runs a command and makes an event of each line that it prints.",
 		BatchProperty: "batchSize",
 		Note:          "Needs --allow-exec under serve. While the channel is full the command blocks on its pipe; Flume would lose its lines.",
@@ -20,8 +22,10 @@ var sources = []*Kind{
 	},
 	{
 		Category: Source, Name: "netcat", Class: "org.apache.flume.source.NetcatSource",
-		Aliases: []string{"org.apache.flume.source.netcat.NetcatSource"},
-		Meaning: "Listens on a TCP port and makes an event of each line.",
+		Abilities: Pushed | AtomicPuts,
+		StandIn:   StandIn{Name: "netcat client", Set: "bind port"},
+		Aliases:   []string{"org.apache.flume.source.netcat.NetcatSource"},
+		Meaning:   "Listens on a TCP port and makes an event of each line.",
 		Properties: with(sourceCommon,
 			Property{Name: "bind", Type: String, Required: true, Meaning: "The host name or address to listen on."},
 			Property{Name: "port", Type: Int, Required: true, Min: 0, Max: maxPort, Meaning: "The port to listen on; 0 takes a free one."},
@@ -41,6 +45,7 @@ var sources = []*Kind{
 	},
 	{
 		Category: Source, Name: "taildir", Class: "org.apache.flume.source.taildir.TaildirSource",
+		StandIn:       StandIn{Name: "log files", Set: "filegroups.* positionFile skipToEnd", Keep: "filegroups headers.* fileHeaderKey"},
 		Meaning:       "Follows the files of directories and makes an event of each line that is appended.",
 		BatchProperty: "batchSize",
 		Note:          "A renamed file is followed, where Flume would read it again from its beginning.",
@@ -65,6 +70,12 @@ var sources = []*Kind{
 	},
 	{
 		Category: Source, Name: "spooldir", Class: "org.apache.flume.source.SpoolDirectorySource",
+		StandIn: StandIn{
+			Name: "spool directory",
+			Set:  "spoolDir trackerDir quietPeriod",
+			Keep: "fileSuffix fileHeaderKey basenameHeaderKey",
+			Drop: "kerberosPrincipal kerberosKeytab proxyUser",
+		},
 		Aliases:       []string{"org.apache.flume.rpc.avro.source.SpoolDirectorySource"},
 		Meaning:       "Takes finished files out of a directory, one at a time, and makes events of them.",
 		BatchProperty: "batchSize",
@@ -98,8 +109,10 @@ var sources = []*Kind{
 	},
 	{
 		Category: Source, Name: "avro", Class: "org.apache.flume.source.AvroSource",
-		Aliases: []string{"org.apache.flume.rpc.avro.source.AvroSource"},
-		Meaning: "Takes events by Avro RPC from other agents, log4j appenders and Flume's SDK; those of one call are stored together or not at all.",
+		Abilities: AtomicPuts,
+		StandIn:   StandIn{Name: "RPC client", Set: "bind port", Drop: tlsNames + "ipFilter ipFilterRules"},
+		Aliases:   []string{"org.apache.flume.rpc.avro.source.AvroSource"},
+		Meaning:   "Takes events by Avro RPC from other agents, log4j appenders and Flume's SDK; those of one call are stored together or not at all.",
 		Properties: with(with(sourceCommon, serverTLS...),
 			Property{Name: "bind", Type: String, Required: true, Meaning: "The host name or address to listen on."},
 			Property{Name: "port", Type: Int, Required: true, Min: 0, Max: maxPort, Meaning: "The port to listen on; 0 takes a free one."},
@@ -111,8 +124,10 @@ var sources = []*Kind{
 	},
 	{
 		Category: Source, Name: "thrift", Class: "org.apache.flume.source.ThriftSource",
-		Aliases: []string{"org.apache.flume.rpc.thrift.source.ThriftSource"},
-		Meaning: "Takes events by Thrift RPC from agents and from clients in any language; those of one call are stored together or not at all.",
+		Abilities: AtomicPuts,
+		StandIn:   StandIn{Name: "RPC client", Set: "bind port", Drop: tlsNames + "kerberos agent-principal agent-keytab"},
+		Aliases:   []string{"org.apache.flume.rpc.thrift.source.ThriftSource"},
+		Meaning:   "Takes events by Thrift RPC from agents and from clients in any language; those of one call are stored together or not at all.",
 		Properties: with(with(sourceCommon, serverTLS...),
 			Property{Name: "bind", Type: String, Required: true, Meaning: "The host name or address to listen on."},
 			Property{Name: "port", Type: Int, Required: true, Min: 0, Max: maxPort, Meaning: "The port to listen on; 0 takes a free one."},
@@ -125,7 +140,9 @@ var sources = []*Kind{
 	},
 	{
 		Category: Source, Name: "http", Class: "org.apache.flume.source.http.HTTPSource",
-		Meaning: "Takes events by HTTP POST; the events of one request are stored together or not at all.",
+		Abilities: Pushed | AtomicPuts | SetsTimestamp,
+		StandIn:   StandIn{Name: "HTTP client", Set: "bind port", Drop: tlsNames + "enableSSL keystorePassword excludeProtocols"},
+		Meaning:   "Takes events by HTTP POST; the events of one request are stored together or not at all.",
 		Properties: with(with(sourceCommon, serverTLS...),
 			Property{Name: "port", Type: Int, Required: true, Min: 0, Max: maxPort, Meaning: "The port to listen on; 0 takes a free one."},
 			Property{Name: "bind", Type: String, Default: "0.0.0.0", Meaning: "The host name or address to listen on."},
@@ -144,9 +161,11 @@ var sources = []*Kind{
 	},
 	{
 		Category: Source, Name: "syslogtcp", Class: "org.apache.flume.source.SyslogTcpSource",
-		Aliases: []string{"org.apache.flume.source.syslog.SyslogTcpSource"},
-		Meaning: "Listens on a TCP port for syslog messages, one a line.",
-		Note:    "Octet counting (RFC 6587) is understood as well.",
+		Abilities: Pushed | SetsTimestamp,
+		StandIn:   StandIn{Name: "syslog TCP client", Set: "host port", Keep: syslogNames, Drop: tlsNames},
+		Aliases:   []string{"org.apache.flume.source.syslog.SyslogTcpSource"},
+		Meaning:   "Listens on a TCP port for syslog messages, one a line.",
+		Note:      "Octet counting (RFC 6587) is understood as well.",
 		Properties: with(with(syslogCommon, serverTLS...),
 			Property{Name: "eventSize", Type: Int, Unit: "bytes", Default: "2500", Min: 10, Max: maxInt, Meaning: "The longest message; a longer one is truncated and marked Incomplete."},
 			splitAtNul,
@@ -154,6 +173,7 @@ var sources = []*Kind{
 	},
 	{
 		Category: Source, Name: "multiport_syslogtcp", Class: "org.apache.flume.source.MultiportSyslogTCPSource",
+		StandIn:       StandIn{Name: "syslog multiport client", Set: "host ports charset.port.*", Keep: syslogNames + "portHeader", Drop: tlsNames},
 		Aliases:       []string{"org.apache.flume.source.syslog.MultiportSyslogTCPSource"},
 		Meaning:       "Listens on several TCP ports for syslog messages, one a line.",
 		BatchProperty: "batchSize",
@@ -173,6 +193,7 @@ var sources = []*Kind{
 	},
 	{
 		Category: Source, Name: "netcatudp", Class: "org.apache.flume.source.NetcatUdpSource",
+		StandIn: StandIn{Name: "netcat UDP client", Set: "bind port", Keep: "remoteAddressHeader"},
 		Aliases: []string{"org.apache.flume.source.netcat.NetcatUdpSource"},
 		Meaning: "Makes an event of each UDP datagram, up to its first end of line.",
 		Properties: with(sourceCommon,
@@ -183,6 +204,8 @@ var sources = []*Kind{
 	},
 	{
 		Category: Source, Name: "syslogudp", Class: "org.apache.flume.source.SyslogUDPSource",
+		Abilities:  Pushed | SetsTimestamp,
+		StandIn:    StandIn{Name: "syslog UDP client", Set: "host port", Keep: syslogNames},
 		Aliases:    []string{"org.apache.flume.source.syslog.SyslogUDPSource"},
 		Meaning:    "Listens on a UDP port for syslog messages, one a datagram.",
 		Properties: syslogCommon,

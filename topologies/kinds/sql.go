@@ -2,8 +2,10 @@ package kinds
 
 var sqlSource = &Kind{
 	Category: Source, Name: "sql", Class: "org.keedio.flume.source.SQLSource",
-	Meaning: "Polls PostgreSQL, MySQL or MariaDB, and makes a CSV event of each new row.",
-	Note:    "The position is stored together with the events, so a crash neither loses nor repeats a row.",
+	Abilities: SetsTimestamp,
+	StandIn:   StandIn{Name: "taildir source"},
+	Meaning:   "Polls PostgreSQL, MySQL or MariaDB, and makes a CSV event of each new row.",
+	Note:      "The position is stored together with the events, so a crash neither loses nor repeats a row.",
 	Properties: with(pollableCommon,
 		Property{Name: "hibernate.connection.url", Type: String, Old: []string{"connection.url"}, Meaning: "The JDBC URL, which is required: jdbc:postgresql://, jdbc:mysql:// or jdbc:mariadb://, then host:port/database."},
 		Property{Name: "hibernate.connection.user", Type: String, Old: []string{"hibernate.connection.username", "user"}, Meaning: "The database user, unless the URL names one."},

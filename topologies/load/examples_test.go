@@ -68,7 +68,8 @@ func TestEveryKindHasAnExample(t *testing.T) {
 	}
 	for _, c := range kinds.Categories() {
 		for _, k := range kinds.All(c) {
-			if c != kinds.ConfigFilter && k.Support != kinds.Missing && !used[k] {
+			ownSink := c == kinds.Sink && k.Class == "" // the shared suite runs those
+			if c != kinds.ConfigFilter && !ownSink && k.Support != kinds.Missing && !used[k] {
 				t.Errorf("no example uses %s %s", c, k.Name)
 			}
 		}

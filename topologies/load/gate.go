@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
+	"sort"
 	"strconv"
 	"strings"
 
-	goccy "github.com/goccy/go-yaml"
-	"github.com/goccy/go-yaml/parser"
 	"go.yaml.in/yaml/v3"
 )
 
@@ -20,8 +20,6 @@ const (
 	yamlMax   = 1 << 20 // bytes
 	depthMax  = 64
 	valuesMax = 100_000 // with those that aliases repeat
-	// openersMax bounds what is shown to the parser that only makes messages.
-	openersMax = 500
 )
 
 // refusal is why a YAML text is not read, with its place.
@@ -128,40 +126,38 @@ func indicators(row []byte) int {
 
 var lineNumber = regexp.MustCompile(`^yaml: (?:line (\d+): )?`)
 
-// syntaxError is err with the best place and words for it. The parser with the
-// better ones is asked only where it cannot do harm.
-func syntaxError(text []byte, err error) *refusal {
+// problem is a parser's error without its line, and that line; 1 where it names none.
+func problem(err error) (why string, line int) {
 	m := lineNumber.FindStringSubmatch(err.Error())
-	out := &refusal{code: "SL0153", line: 1, why: err.Error()}
-	if m != nil {
-		out.why = err.Error()[len(m[0]):]
-		if strings.HasPrefix(out.why, "unknown anchor") { // its name may be a password that begins with *
-			out.why = "an alias refers to an unknown anchor; put a value that begins with * in quotes"
-		}
-		if n, err := strconv.Atoi(m[1]); err == nil {
-			out.line = n
-		}
+	if m == nil {
+		return err.Error(), 1
 	}
-	if bytes.Count(text, []byte("["))+bytes.Count(text, []byte("{"))+bytes.Count(text, []byte("? ")) > openersMax || len(text) > 64<<10 {
-		return out
-	}
-	if line, column, why, ok := betterWords(text); ok {
-		out.line, out.column, out.why = line, column, why
-	}
-	return out
+	line, _ = strconv.Atoi(m[1])
+	return err.Error()[len(m[0]):], max(line, 1)
 }
 
-func betterWords(text []byte) (line, column int, why string, ok bool) {
-	defer func() {
-		if recover() != nil {
-			ok = false // the other parser's words will do
+// syntaxError is err with its place. The parser often names the line where the enclosing
+// block begins, so this looks for the first line with which the text has the same problem.
+func syntaxError(text []byte, err error) *refusal {
+	why, named := problem(err)
+	rows := slices.Collect(bytes.Lines(text))
+	first := max(0, min(named, len(rows))-1)
+	at := first + sort.Search(len(rows)-first-1, func(i int) bool {
+		if strings.Contains(why, "escape") { // the named line has the quote, which may be unclosed
+			return true
 		}
-	}()
-	_, err := parser.ParseBytes(text, 0)
-	var bad goccy.Error
-	if !errors.As(err, &bad) || bad.GetToken() == nil || bad.GetToken().Position == nil {
-		return 0, 0, "", false
+		_, _, err := decode(bytes.Join(rows[:first+i+1], nil))
+		if err == nil {
+			return false
+		}
+		same, _ := problem(err)
+		return same == why
+	})
+	out := &refusal{code: "SL0153", line: at + 1, why: why}
+	if strings.HasPrefix(why, "unknown anchor") { // its name may be a password that begins with *
+		out.why = "an alias refers to an unknown anchor; put a value that begins with * in quotes"
+	} else if rest := bytes.TrimLeft(rows[at], " "); bytes.HasPrefix(rest, []byte("\t")) {
+		out.column, out.why = len(rows[at])-len(rest)+1, "a tab indents this line; use spaces"
 	}
-	at := bad.GetToken().Position
-	return at.Line, at.Column, strings.TrimSpace(bad.GetMessage()), true
+	return out
 }

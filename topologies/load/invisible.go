@@ -3,8 +3,8 @@ package load
 import (
 	"go.yaml.in/yaml/v3"
 
+	"github.com/sluicehq/sluice/internal/textfile"
 	"github.com/sluicehq/sluice/topologies"
-	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // warnInvisible warns of the invisible characters in n, which is the value of key.

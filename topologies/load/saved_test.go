@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/internal/textfile/textfiletest"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
 	"github.com/sluicehq/sluice/topologies/load"
-	"github.com/sluicehq/sluice/topologies/textfile/textfiletest"
 )
 
 // withValue are two forms of one topology, whose interceptor sets a header to VALUE.

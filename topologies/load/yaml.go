@@ -8,11 +8,11 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/sluicehq/sluice/internal/textfile"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
 	"github.com/sluicehq/sluice/topologies/internal/redact"
 	"github.com/sluicehq/sluice/topologies/kinds"
-	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // yamlReader reads topologies in YAML.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
 	"github.com/sluicehq/sluice/topologies/load"
@@ -141,7 +142,9 @@ func TestEveryMistakeInYAMLHasItsPlaceAndAHint(t *testing.T) {
 		{"priority: {k1: 10, k2: 5}", "priorty: {k1: 10}", "", "SL0104", "unknown property"},
 		{"type: failover", "type: failove", "", "SL0125", `did you mean "failover"?`},
 		{"batchSize: 500", "\tbatchSize: 500", "9:9", "SL0153", ""},
-		{"batchSize: 500", "batchSize: \"500", "", "SL0153", ""},
+		{"batchSize: 500", "batchSize: \"500", "9:0", "SL0153", ""},
+		{"batchSize: 500", "batchSize: [500", "9:0", "SL0153", "expected ',' or ']'"},
+		{"  batchSize: 500", " batchSize: 500", "9:0", "SL0153", "expected key"},
 		{"batchSize: 500", "batchSize: [[1]]", "9:21", "SL0150", "a list of strings"},
 		{"batchSize: 500", "batchSize: ${env:NO}", "9:20", "SL0151", "write ${env:NO:-default}"},
 		{"batchSize: 500", "batchSize: ${nope}", "9:20", "SL0151", "is not a reference"},
@@ -225,6 +228,7 @@ func TestYAMLTakesReferencesAndNeverShowsThem(t *testing.T) {
 
 // These texts make YAML parsers take gigabytes, or for ever.
 func TestYAMLThatIsMadeToHurtIsRefused(t *testing.T) {
+	tier.Slow(t)
 	bomb := "version: 1\nx0: &x0 {a: 1, b: 1, c: 1, d: 1, e: 1, f: 1, g: 1, h: 1, i: 1}\n"
 	for _, level := range []string{"1", "2", "3", "4", "5", "6", "7", "8", "9"} {
 		before := "*x" + string(level[0]-1)

@@ -19,8 +19,10 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/topologies/textfile"
-	"github.com/sluicehq/sluice/topologies/tlsprops"
+	"github.com/sluicehq/sluice/internal/jaas"
+	"github.com/sluicehq/sluice/internal/keystores"
+	"github.com/sluicehq/sluice/internal/textfile"
+	"github.com/sluicehq/sluice/internal/trust"
 )
 
 const (
@@ -52,7 +54,7 @@ func NewEndpoint(rawURL string, options map[string]string) (*Endpoint, error) {
 		return nil, err
 	}
 	return &Endpoint{url: u, client: &http.Client{
-		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10},
+		Transport: trust.Transport(&http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, DisableKeepAlives: true, MaxResponseHeaderBytes: 64 << 10}),
 		CheckRedirect: func(next *http.Request, via []*http.Request) error {
 			if len(via) > maxRedirects || via[0].Method != http.MethodGet || next.URL.Scheme != u.Scheme {
 				return http.ErrUseLastResponse
@@ -87,17 +89,20 @@ func tlsConfig(options map[string]string) (config *tls.Config, err error) {
 		}
 	}
 	config = &tls.Config{MinVersion: tls.VersionTLS12}
+	if trust.RevocationAsked(jaas.FromEnvironment(os.Getenv)) {
+		config.VerifyConnection = func(tls.ConnectionState) error { return fmt.Errorf("%w; remove the option", trust.ErrNoFetching) }
+	}
 	if pem := options["ssl.truststore.certificates"]; pem != "" {
 		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM([]byte(pem)) {
 			return nil, errors.New(`the JAAS option ssl.truststore.certificates: want certificates in PEM form, with \n between lines`)
 		}
 	} else if path := options["ssl.truststore.location"]; path != "" {
-		if config.RootCAs, err = tlsprops.LoadTruststore(path, options["ssl.truststore.password"]); err != nil {
+		if config.RootCAs, err = keystores.LoadTruststore(path, options["ssl.truststore.password"]); err != nil {
 			return nil, fmt.Errorf("the identity provider's truststore: %w", err)
 		}
 	}
 	if path := options["ssl.keystore.location"]; path != "" {
-		certificate, err := tlsprops.LoadKeystore(path, cmp.Or(options["ssl.key.password"], options["ssl.keystore.password"]))
+		certificate, err := keystores.LoadKeystore(path, cmp.Or(options["ssl.key.password"], options["ssl.keystore.password"]))
 		if err != nil {
 			return nil, fmt.Errorf("the JAAS option ssl.keystore.location: %w", err)
 		}

@@ -9,6 +9,8 @@ import (
 	"log/slog"
 	"sync"
 
+	"github.com/sluicehq/sluice/internal/keystores"
+	"github.com/sluicehq/sluice/internal/trust"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -46,7 +48,7 @@ func truststore(s topologies.Settings) (*x509.CertPool, error) {
 	if path == "" {
 		return nil, nil
 	}
-	trusted, err := loadTruststore(path, firstOf(s, "FLUME_SSL_TRUSTSTORE_PASSWORD", "truststore-password"))
+	trusted, err := keystores.LoadTruststore(path, firstOf(s, "FLUME_SSL_TRUSTSTORE_PASSWORD", "truststore-password"))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s: truststore: %w", s.Name(), err) // it may come
 	}
@@ -65,15 +67,12 @@ func trustOnly(config *tls.Config, trusted *x509.CertPool, named bool, log *slog
 	var tell sync.Once
 	config.InsecureSkipVerify = true // what follows takes its place
 	config.VerifyConnection = func(state tls.ConnectionState) error {
-		first := state.PeerCertificates[0]
-		o := x509.VerifyOptions{Roots: trusted, Intermediates: x509.NewCertPool()}
-		for _, c := range state.PeerCertificates[1:] {
-			o.Intermediates.AddCert(c)
-		}
-		if _, err := first.Verify(o); err != nil {
+		chains, err := trust.Chains(state.PeerCertificates, trusted)
+		if err != nil {
 			return err
 		}
-		err := first.VerifyHostname(host)
+		first := state.PeerCertificates[0]
+		err = trust.Host(chains, host)
 		if named {
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 
+	"github.com/sluicehq/sluice/internal/keystores"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -21,7 +22,7 @@ func MutualHTTPS(s topologies.Settings) (*tls.Config, error) {
 	}
 	config.InsecureSkipVerify = s.Bool("trust-all-certs")
 	if path := s.Path("keystore"); path != "" {
-		certificate, err := LoadKeystore(path, s.String("keystore-password"))
+		certificate, err := keystores.LoadKeystore(path, s.String("keystore-password"))
 		if errors.Is(err, fs.ErrNotExist) { // only a warning in validate: it may exist where the agent runs
 			return nil, fmt.Errorf("%s: keystore: %w", s.Name(), err)
 		}

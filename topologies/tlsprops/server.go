@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/keystores"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -27,7 +28,7 @@ func Server(s topologies.Settings) (*tls.Config, error) {
 		s.Fail("keystore", "is missing: ssl needs a certificate and its private key")
 		return nil, s.Err()
 	}
-	certificate, err := loadKeystore(path, firstOf(s, "FLUME_SSL_KEYSTORE_PASSWORD", "keystore-password", "keystorePassword"))
+	certificate, err := keystores.LoadKeystore(path, firstOf(s, "FLUME_SSL_KEYSTORE_PASSWORD", "keystore-password", "keystorePassword"))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("%s: keystore: %w", s.Name(), err) // it may come
 	}

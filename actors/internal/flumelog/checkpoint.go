@@ -14,7 +14,7 @@ import (
 
 	"github.com/klauspost/compress/snappy"
 
-	"github.com/sluicehq/sluice/actors/internal/pb"
+	"github.com/sluicehq/sluice/internal/pb"
 )
 
 // checkpoint is a channel's state after the record with a write order id.

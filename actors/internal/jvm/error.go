@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/sluicehq/sluice/actors/internal/servertext"
+	"github.com/sluicehq/sluice/internal/servertext"
 )
 
 // Error is a failure of a plugin or of its JVM.

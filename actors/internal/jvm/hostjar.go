@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"github.com/sluicehq/sluice/internal/durable"
 )
 
 //go:generate host/build.sh
@@ -35,16 +37,5 @@ func installHost() (string, error) {
 	if have, err := os.ReadFile(path); err == nil && bytes.Equal(have, hostJar) {
 		return path, nil
 	}
-	tmp, err := os.CreateTemp(dir, "host-*.tmp")
-	if err != nil {
-		return "", err
-	}
-	_, err = tmp.Write(hostJar)
-	if err = errors.Join(err, tmp.Close()); err == nil {
-		err = os.Rename(tmp.Name(), path)
-	}
-	if err != nil {
-		return "", errors.Join(err, os.Remove(tmp.Name()))
-	}
-	return path, nil
+	return path, durable.File{Path: path}.Replace(hostJar)
 }

@@ -48,8 +48,8 @@ func TestHostIsBuiltFromItsSource(t *testing.T) {
 	}
 }
 
-// Describe lists the events of a batch as "body name=value…".
-func Describe(batch *record.Slab) (events []string) {
+// describe lists the events of a batch as "body name=value…".
+func describe(batch *record.Slab) (events []string) {
 	for i := range batch.Len() {
 		event, headers := string(batch.Body(i)), maps.Collect(batch.Headers(i))
 		for _, name := range slices.Sorted(maps.Keys(headers)) {
@@ -80,9 +80,9 @@ func encoded(batch *record.Slab) []byte {
 }
 
 func TestEventsSurviveEncoding(t *testing.T) {
-	want := Describe(sampleBatch())
+	want := describe(sampleBatch())
 	d := &Decoder{buf: encoded(sampleBatch())}
-	if got := Describe(d.Events()); !slices.Equal(got, want) || d.err != nil || len(d.buf) > 0 {
+	if got := describe(d.Events()); !slices.Equal(got, want) || d.err != nil || len(d.buf) > 0 {
 		t.Errorf("got %q, %v, and %d bytes are left; want %q", got, d.err, len(d.buf), want)
 	}
 }
@@ -97,7 +97,7 @@ func FuzzAMalformedReplyLeavesTheBatchAlone(f *testing.F) {
 	f.Fuzz(func(t *testing.T, reply []byte) {
 		batch, d := sampleBatch(), &Decoder{buf: reply}
 		d.ReplaceEvents(batch)
-		if got := Describe(batch); d.err != nil && !slices.Equal(got, Describe(sampleBatch())) {
+		if got := describe(batch); d.err != nil && !slices.Equal(got, describe(sampleBatch())) {
 			t.Errorf("the batch became %q", got)
 		}
 	})

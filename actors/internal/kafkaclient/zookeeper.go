@@ -12,7 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/actors/internal/zookeeper"
+	"github.com/sluicehq/sluice/internal/client/zookeeper"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )

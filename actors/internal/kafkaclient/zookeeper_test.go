@@ -14,7 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
-	"github.com/sluicehq/sluice/actors/internal/zookeeper/zktest"
+	"github.com/sluicehq/sluice/internal/client/zookeeper/zktest"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 	"github.com/sluicehq/sluice/topologies/kinds"

@@ -12,7 +12,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// The headers of an event that stand for fields of a log record; docs/otlp.md has the table.
+// The headers of an event that stand for fields of a log record; docs/pipelines/otlp.md has the table.
 const (
 	timestampHeader = "timestamp" // Flume's, in ms
 	timeHeader      = "otlp.time"

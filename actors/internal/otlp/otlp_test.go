@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/internal/pb"
+	"github.com/sluicehq/sluice/internal/pb"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
-	"github.com/sluicehq/sluice/actors/backoff"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
 )
 

@@ -12,8 +12,8 @@ import (
 	"log/slog"
 	"sync/atomic"
 
-	"github.com/sluicehq/sluice/actors/faultpoint"
 	"github.com/sluicehq/sluice/actors/internal/jvm"
+	"github.com/sluicehq/sluice/internal/faultpoint"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"

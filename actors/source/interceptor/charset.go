@@ -1,6 +1,6 @@
 package interceptor
 
-import "github.com/sluicehq/sluice/topologies/charsets"
+import "github.com/sluicehq/sluice/internal/charsets"
 
 // Charset reads and writes one of Java's character sets. It is safe for use by
 // several goroutines.

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 
-	"github.com/sluicehq/sluice/actors/faultpoint"
+	"github.com/sluicehq/sluice/internal/faultpoint"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/javaclass"

@@ -3,9 +3,9 @@ package interceptor
 import (
 	"log/slog"
 
+	"github.com/sluicehq/sluice/internal/charsets"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
-	"github.com/sluicehq/sluice/topologies/charsets"
 )
 
 // regexFilter keeps or drops the records whose body holds a match. A record

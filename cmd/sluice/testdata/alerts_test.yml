@@ -96,4 +96,4 @@ tests:
           - exp_labels: {severity: warning, job: s, group: billing, topic: t}
             exp_annotations:
               summary: Group billing is over 5 minutes behind on t, and the lag grows.
-              runbook: '`sluice group describe billing` shows its members. Start or add consumers before retention overtakes them.'
+              runbook: '`sluice group describe billing` shows its members. Start or add consumers before retention overtakes them (docs/operate/troubleshooting.md#lag-grows).'

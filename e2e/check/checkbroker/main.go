@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/e2e/check"
+	"github.com/sluicehq/sluice/internal/checker"
 )
 
 func main() {
@@ -72,7 +73,7 @@ func run(w check.Workload) (ok bool, err error) {
 	if err != nil {
 		return false, err
 	}
-	report := check.Judge(h, reads)
+	report := checker.Judge(h, reads)
 	fmt.Print(report)
 	return report.OK(), nil
 }

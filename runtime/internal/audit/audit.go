@@ -1,5 +1,5 @@
 // Package audit records logins, denials and administrative changes as hash-chained JSON
-// lines. See docs/audit.md.
+// lines. See docs/secure/audit.md.
 package audit
 
 import (
@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
-	"github.com/sluicehq/sluice/internal/service"
 	"github.com/sluicehq/sluice/internal/task"
 )
 

@@ -15,7 +15,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/service/servicetest"
+	"github.com/sluicehq/sluice/actors/service/servicetest"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 )
 

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/sluicehq/sluice/internal/service/servicetest"
+	"github.com/sluicehq/sluice/actors/service/servicetest"
 )
 
 func TestFailedChangesAreLimitedLikeDenials(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/sluicehq/sluice/persistence/segment"
+	"github.com/sluicehq/sluice/internal/durable"
 )
 
 // fileCount is the current file and the rotated ones.
@@ -70,7 +70,7 @@ func (f *files) open() (err error) {
 	if err := f.resume(file); err != nil {
 		return err
 	}
-	if err := errors.Join(file.Chmod(0o600), segment.SyncDir(nil, filepath.Dir(f.path))); err != nil {
+	if err := errors.Join(file.Chmod(0o600), durable.SyncDir(filepath.Dir(f.path))); err != nil {
 		return err
 	}
 	f.file = file

@@ -11,13 +11,15 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/topologies/tlsprops"
+	"github.com/sluicehq/sluice/internal/keystores"
+	"github.com/sluicehq/sluice/internal/trust"
 )
 
 // The kinds of stores.
 const (
 	keystoreKind   = "keystore"
 	truststoreKind = "truststore"
+	crlKind        = "crl"
 )
 
 // content is what a store holds. It never changes.
@@ -25,6 +27,8 @@ type content struct {
 	certificates []*x509.Certificate // a keystore's chain, or all that a truststore trusts
 	pair         *tls.Certificate    // of a keystore
 	pool         *x509.CertPool      // of a truststore
+	crls         *trust.CRLs         // of a file of revocation lists, which has no certificates
+	warnings     []string            // for the log
 }
 
 // openKeystore tries each of the passwords: JKS protects a key with the key's, and PKCS #12
@@ -32,17 +36,27 @@ type content struct {
 func openKeystore(from source, passwords ...string) (*store, error) {
 	s := &store{source: from, kind: keystoreKind, accept: notExpired}
 	s.parse = func(text []byte) (*content, error) {
-		pair, err := tlsprops.ParseKeystore(text, passwords[0])
+		pair, err := keystores.ParseKeystore(text, passwords[0])
 		if err != nil && len(passwords) > 1 {
-			if second, failed := tlsprops.ParseKeystore(text, passwords[1]); failed == nil {
+			if second, failed := keystores.ParseKeystore(text, passwords[1]); failed == nil {
 				pair, err = second, nil
 			}
 		}
 		if err != nil {
 			return nil, err
 		}
-		chain, err := x509.ParseCertificates(slices.Concat(pair.Certificate...))
-		return &content{certificates: chain, pair: &pair}, err
+		c := &content{pair: &pair}
+		for _, raw := range pair.Certificate {
+			if parsed, err := x509.ParseCertificate(raw); err == nil {
+				c.certificates = append(c.certificates, parsed)
+			} else {
+				c.warnings = append(c.warnings, "sluice's own clients and nodes cannot parse an intermediate CA's certificate; have it reissued: "+err.Error())
+			}
+		}
+		if weak := trust.WeakSignature(c.certificates); weak != nil {
+			c.warnings = append(c.warnings, "sluice's own clients and many others will refuse this listener: "+weak.Error())
+		}
+		return c, nil
 	}
 	return s, s.open()
 }
@@ -50,8 +64,8 @@ func openKeystore(from source, passwords ...string) (*store, error) {
 func openTruststore(from source, password string) (*store, error) {
 	s := &store{source: from, kind: truststoreKind}
 	s.parse = func(text []byte) (*content, error) {
-		trusted, err := tlsprops.ParseTruststore(text, password)
-		return &content{certificates: trusted, pool: poolOf(trusted)}, err
+		trusted, skipped, err := keystores.ParseTruststore(text, password)
+		return &content{certificates: trusted, pool: trust.Pool(trusted), warnings: skipped}, err
 	}
 	return s, s.open()
 }

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/sluicehq/sluice/internal/trust"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 )
 
@@ -20,6 +21,7 @@ type Reason string
 const (
 	Expired       Reason = "expired"        // the client's certificate, or it is not valid yet
 	Untrusted     Reason = "untrusted"      // not signed by a trusted CA, or not for clients
+	Revoked       Reason = "revoked"        // it is on a revocation list
 	NoCertificate Reason = "no_certificate" // although one is required
 	Unmapped      Reason = "unmapped"       // no principal mapping rule matches
 	Plaintext     Reason = "plaintext"      // the client does not speak TLS
@@ -32,6 +34,7 @@ const (
 var hints = map[Reason]string{
 	Expired:       "renew the client's certificate, or check the clocks",
 	Untrusted:     "the client needs a certificate for client authentication from a CA in the node's truststore",
+	Revoked:       "the client needs a new certificate",
 	NoCertificate: "the client needs a keystore with a certificate from a CA in the node's truststore",
 	Unmapped:      "add a rule, or DEFAULT, to ssl.principal.mapping.rules",
 	Plaintext:     "this port speaks TLS: set the client's security.protocol to SSL or SASL_SSL",
@@ -62,7 +65,7 @@ func (f *Failure) Hint() string { return hints[f.Reason] }
 
 // Refusal reports whether the node refused the client's identity, which is a failed login.
 func (f *Failure) Refusal() bool {
-	return f.Reason == Expired || f.Reason == Untrusted || f.Reason == NoCertificate || f.Reason == Unmapped
+	return f.Reason == Expired || f.Reason == Untrusted || f.Reason == Revoked || f.Reason == NoCertificate || f.Reason == Unmapped
 }
 
 // Handshake runs the handshake of c, within the deadlines that the caller has set, and
@@ -102,6 +105,10 @@ func classify(err error) *Failure {
 		f.Reason, f.Subject = Untrusted, subjectOf(unverified.UnverifiedCertificates)
 		if errors.As(err, &invalid) && invalid.Reason == x509.Expired {
 			f.Reason = Expired
+		} else if errors.Is(err, trust.ErrRevoked) {
+			f.Reason = Revoked
+		} else if weak := trust.WeakSignature(unverified.UnverifiedCertificates); weak != nil {
+			f.err = weak
 		}
 	case errors.As(err, &header) && header.Conn != nil: // set only for the first record
 		f.Reason = Plaintext

@@ -3,10 +3,10 @@ package certs
 import (
 	"crypto/tls"
 	"crypto/x509"
-	"errors"
 	"maps"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/trust"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 )
 
@@ -29,11 +29,13 @@ func NewPeers(p security.Props) (*Peers, error) {
 	if err != nil {
 		return nil, err
 	}
-	if s.trust != nil {
-		s.trust.accept = sameCAs
+	if path, name := lookup(p, trust.CRLSetting); s.trust == nil {
+		if err := s.openCRLs(name, path); err != nil { // for those that it dials
+			return nil, err
+		}
 	}
 	algorithm, _, set := p.Lookup("ssl.endpoint.identification.algorithm")
-	return &Peers{s, !set || strings.TrimSpace(algorithm) != ""}, nil
+	return &Peers{s, !set || strings.TrimSpace(algorithm) != ""}, mutual{files: s.files}.checkOwn()
 }
 
 // Self is the principal of the node's own certificate.
@@ -47,37 +49,17 @@ func (p *Peers) Self() (security.Principal, error) {
 
 // Between returns a configuration for dialing and for accepting. admit, if not nil, decides
 // on the principal of each trusted peer.
-func (p *Peers) Between(admit func(security.Principal) error) *tls.Config {
-	c := p.template.Clone()
-	if p.trust != nil {
-		c.RootCAs, c.ClientAuth = p.trust.current.Load().pool, tls.RequireAnyClientCert
-	}
-	c.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return p.keys.current.Load().pair, nil }
-	c.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return p.keys.current.Load().pair, nil }
-	c.InsecureSkipVerify = !p.checkHost // the chain is verified below in any case
-	roots, checkSuite := c.RootCAs, c.VerifyConnection
-	c.VerifyConnection = func(state tls.ConnectionState) (err error) {
-		if checkSuite != nil {
-			if err := checkSuite(state); err != nil {
+func (p *Peers) Between(a Addresses, admit func(security.Principal) error) *tls.Config {
+	// A broker that logs in with SASL often has a certificate for servers only.
+	m := mutual{files: p.files, anyHost: !p.checkHost, anyUsage: true}
+	if admit != nil {
+		m.admit = func(state tls.ConnectionState) error {
+			principal, err := p.Principal(state)
+			if err != nil {
 				return err
 			}
+			return admit(principal)
 		}
-		if len(state.PeerCertificates) == 0 {
-			if p.trust == nil && admit == nil {
-				return nil
-			}
-			return errors.New("the node showed no certificate")
-		}
-		// A broker that logs in with SASL often has a certificate for servers only.
-		o := x509.VerifyOptions{Roots: roots, Intermediates: poolOf(state.PeerCertificates[1:]), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}}
-		if state.VerifiedChains, err = state.PeerCertificates[0].Verify(o); err != nil || admit == nil {
-			return err
-		}
-		principal, err := p.Principal(state)
-		if err != nil {
-			return err
-		}
-		return admit(principal)
 	}
-	return c
+	return m.config(p.template, a)
 }

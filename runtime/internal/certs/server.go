@@ -5,7 +5,6 @@ package certs
 import (
 	"crypto/tls"
 	"fmt"
-	"slices"
 	"sync"
 
 	"github.com/sluicehq/sluice/runtime/internal/security"
@@ -13,11 +12,11 @@ import (
 
 // Server is the TLS of one listener. Add it to a Watcher to have its files reloaded.
 type Server struct {
-	keys, trust *store      // trust is nil unless clients are asked for certificates
-	template    *tls.Config // all but the certificates
-	config      *tls.Config
-	rules       rules
-	warnings    []string // for the log
+	files
+	template *tls.Config // all but the certificates
+	config   *tls.Config
+	rules    rules
+	warnings []string // for the log
 
 	mu     sync.Mutex
 	failed map[Reason]int64
@@ -40,6 +39,9 @@ func NewServer(p security.Props, protocol security.Protocol) (*Server, error) {
 	if err := s.setClientAuth(p, protocol); err != nil {
 		return nil, err
 	}
+	if err := s.loadCRLs(p); err != nil {
+		return nil, err
+	}
 	s.config = &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: s.configForClient}
 	return s, nil
 }
@@ -52,6 +54,7 @@ func (s *Server) configForClient(*tls.ClientHelloInfo) (*tls.Config, error) {
 	c.Certificates = []tls.Certificate{*s.keys.current.Load().pair}
 	if s.trust != nil {
 		c.ClientCAs = s.trust.current.Load().pool
+		c.VerifyConnection = also(c.VerifyConnection, s.checkRevocation)
 	}
 	return c, nil
 }
@@ -76,8 +79,4 @@ func (s *Server) Principal(state tls.ConnectionState) (security.Principal, error
 		return "", fmt.Errorf("map the certificate's subject to a principal: %w", err)
 	}
 	return security.User(name), nil
-}
-
-func (s *Server) stores() []*store {
-	return slices.DeleteFunc([]*store{s.keys, s.trust}, func(s *store) bool { return s == nil })
 }

@@ -274,9 +274,9 @@ func TestAReloadedTruststoreDecidesTheNextHandshake(t *testing.T) {
 func TestTheCertificateBetweenNodesReloadsAndTheirCADoesNot(t *testing.T) {
 	ca := certstest.NewCA(t)
 	first, second := ca.Issue("first"), ca.Issue("second")
-	cluster, err := NewCluster(first.Keystore, first.Keystore, ca.CertFile)
+	cluster, err := NewCluster(first.Keystore, first.Keystore, ca.CertFile, "")
 	check(t, err)
-	config := cluster.Config().Clone() // as NATS keeps it
+	config := cluster.Config(Addresses{}).Clone() // as NATS keeps it
 	w := NewWatcher(slog.New(slog.DiscardHandler))
 	defer w.Close()
 	w.Add("cluster", cluster)

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/trust"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 )
 
@@ -224,4 +225,15 @@ func (s *Server) setClientAuth(p security.Props, protocol security.Protocol) (er
 	}
 	s.trust, err = openTruststore(from, valueOf(p, "ssl.truststore.password"))
 	return err
+}
+
+func (s *Server) loadCRLs(p security.Props) error {
+	path, name := lookup(p, trust.CRLSetting)
+	if s.trust == nil && path != "" {
+		s.warn("%s has no effect on this listener's clients: it asks them for no certificate", name)
+	}
+	if s.trust == nil {
+		return nil
+	}
+	return s.openCRLs(name, path)
 }

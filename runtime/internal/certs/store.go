@@ -2,7 +2,6 @@ package certs
 
 import (
 	"crypto/sha256"
-	"crypto/x509"
 	"fmt"
 	"io"
 	"log/slog"
@@ -13,7 +12,7 @@ import (
 )
 
 const (
-	// fileMax bounds a keystore or a truststore.
+	// fileMax bounds the file of a store.
 	fileMax = 4 << 20
 	// expiryWarning is how long before a certificate expires the log says so, once a day.
 	expiryWarning = 30 * 24 * time.Hour
@@ -29,6 +28,8 @@ type source struct {
 func (s source) String() string {
 	return strings.TrimSpace(s.key + " " + strings.Join(s.paths, ", "))
 }
+
+func (s source) wrap(err error) error { return fmt.Errorf("%s: %w", s, err) }
 
 func (s source) read() ([]byte, error) {
 	text := s.inline
@@ -63,11 +64,11 @@ func readFile(path string) ([]byte, error) {
 	return content, err
 }
 
-// store is a keystore or a truststore that can be loaded again. The Watcher's lock guards
-// all but current.
+// store is a keystore, a truststore or a file of revocation lists that can be loaded again.
+// The Watcher's lock guards all but current.
 type store struct {
 	source source
-	kind   string // keystore or truststore
+	kind   string // keystore, truststore or crl
 	parse  func(text []byte) (*content, error)
 	// accept may refuse a replacement.
 	accept  func(old, next *content) error
@@ -87,7 +88,7 @@ func (s *store) open() error {
 		c, err = s.parse(text)
 	}
 	if err != nil {
-		return fmt.Errorf("%s: %w", s.source, err)
+		return s.source.wrap(err)
 	}
 	s.current.Store(c)
 	s.seen = sha256.Sum256(text)
@@ -121,25 +122,38 @@ func (s *store) refresh(now bool, log *slog.Logger) {
 	s.current.Store(next)
 	s.warned = time.Time{}
 	log.Info("reloaded the TLS "+s.kind, "from", s.source.String(), "expires", next.expiry().UTC())
+	s.logWarnings(log)
 }
 
-// warnOfExpiry is for keystores: a truststore often holds CAs that nobody uses any more.
+func (s *store) logWarnings(log *slog.Logger) {
+	for _, warning := range s.current.Load().warnings {
+		log.Warn(warning, "from", s.source.String())
+	}
+}
+
+// warnOfExpiry is not for truststores: a truststore often holds CAs that nobody uses any more.
 func (s *store) warnOfExpiry(now time.Time, log *slog.Logger) {
 	c := s.current.Load()
 	expiry := c.expiry()
-	if s.kind != keystoreKind || expiry.Sub(now) > expiryWarning || now.Sub(s.warned) < 24*time.Hour {
+	due := s.kind == keystoreKind && expiry.Sub(now) <= expiryWarning || s.kind == crlKind && now.After(expiry)
+	if !due || now.Sub(s.warned) < 24*time.Hour {
 		return
 	}
 	s.warned = now
-	if now.After(expiry) {
+	if s.kind == crlKind {
+		log.Error("the revocation list is out of date and stays in use; replace the file", "from", s.source.String(), "next_update", expiry.UTC())
+	} else if now.After(expiry) {
 		log.Error("the TLS certificate has expired, so peers refuse it; replace the file", "from", s.source.String(), "expired", expiry.UTC())
 	} else {
 		log.Warn("the TLS certificate expires soon; replace the file", "from", s.source.String(), "expires", expiry.UTC())
 	}
 }
 
-// expiry is when the first of the certificates expires.
+// expiry is when the first of the certificates expires, or the first list is due.
 func (c *content) expiry() time.Time {
+	if c.crls != nil {
+		return c.crls.NextUpdate()
+	}
 	first := c.certificates[0].NotAfter
 	for _, certificate := range c.certificates {
 		if certificate.NotAfter.Before(first) {
@@ -147,12 +161,4 @@ func (c *content) expiry() time.Time {
 		}
 	}
 	return first
-}
-
-func poolOf(certificates []*x509.Certificate) *x509.CertPool {
-	pool := x509.NewCertPool()
-	for _, c := range certificates {
-		pool.AddCert(c)
-	}
-	return pool
 }

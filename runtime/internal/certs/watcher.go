@@ -1,7 +1,10 @@
 package certs
 
 import (
+	"fmt"
 	"log/slog"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -53,6 +56,7 @@ func (w *Watcher) Add(name string, e Endpoint) {
 		}
 	}
 	for _, s := range e.stores() {
+		s.logWarnings(log)
 		s.warnOfExpiry(time.Now(), log)
 	}
 	if w.endpoints = append(w.endpoints, watched{e, name, log}); len(w.endpoints) == 1 {
@@ -75,6 +79,30 @@ func (w *Watcher) poll() {
 
 // Reload loads changed files at once, as SIGHUP asks for.
 func (w *Watcher) Reload() { w.refresh(true) }
+
+// ReloadFile loads the stores that come from path at once, and says why one stays as it was.
+func (w *Watcher) ReloadFile(path string) (err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, e := range w.endpoints {
+		for _, s := range e.stores() {
+			if !slices.Contains(s.source.paths, path) {
+				continue
+			}
+			if s.refresh(true, e.log); s.err != nil && err == nil {
+				err = fmt.Errorf("%s keeps its previous %s: %w", e.name, s.kind, s.source.wrap(s.err))
+			}
+		}
+	}
+	return err
+}
+
+// Watches reports whether an endpoint has that name, in any case.
+func (w *Watcher) Watches(name string) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return slices.ContainsFunc(w.endpoints, func(e watched) bool { return strings.EqualFold(e.name, name) })
+}
 
 func (w *Watcher) refresh(now bool) {
 	w.mu.Lock()
@@ -105,9 +133,9 @@ type Status struct {
 	Failures map[Reason]int64
 }
 
-// StoreStatus is the state of a keystore or a truststore.
+// StoreStatus is the state of a keystore, a truststore or a file of revocation lists.
 type StoreStatus struct {
-	Kind      string    // keystore or truststore
+	Kind      string    // keystore, truststore or crl
 	Expires   time.Time // of the certificate in use that expires first
 	ReloadErr error     // why the present files are not in use
 }

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/faultpoint"
+	"github.com/sluicehq/sluice/internal/faultpoint"
 	"github.com/sluicehq/sluice/runtime/chaos"
 )
 

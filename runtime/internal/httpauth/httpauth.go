@@ -1,5 +1,5 @@
 // Package httpauth finds out who calls the admin API, and with which role. See
-// docs/admin-access.md.
+// docs/secure/admin-access.md.
 package httpauth
 
 import (
@@ -82,7 +82,7 @@ type Caller struct {
 
 // Refusal is why a request is not served. Its text is for the client.
 type Refusal struct {
-	Status int // 401 or 403
+	Status int // 401, 403 or 503
 	text   string
 }
 
@@ -184,8 +184,14 @@ func (g *Guard) login(r *http.Request, p *peer, header string) (security.Princip
 	if errors.Is(err, errClearText) {
 		return security.Anonymous, refusal(http.StatusForbidden, "%v: %s", err, g.useTLS())
 	}
+	if errors.Is(err, ErrUsersUnknown) {
+		return security.Anonymous, refusal(http.StatusServiceUnavailable, "%v; meanwhile, use the node's socket as its user (--server DATA_DIRECTORY)", ErrUsersUnknown)
+	}
 	return security.Anonymous, refusal(http.StatusUnauthorized, "login failed: wrong user name, password or token; the node's audit log says which")
 }
+
+// ErrUsersUnknown is for Guard.Password to return. The client is told, and may try again.
+var ErrUsersUnknown = errors.New("the node is starting, and cannot check passwords until it has reached a quorum")
 
 var errClearText = errors.New("credentials from other machines are not accepted without TLS")
 

@@ -2,11 +2,6 @@ package oauth
 
 import (
 	"context"
-	"crypto/ecdsa"
-	"crypto/ed25519"
-	"crypto/rsa"
-	"encoding/json"
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -36,6 +31,7 @@ type keySet struct {
 
 	mu       sync.Mutex
 	keys     []jose.JSONWebKey
+	skipped  []string      // why the other keys are not among them
 	fetched  time.Time     // when the last fetch ended, well or not
 	failure  error         // of the last fetch; the keys are then those of an earlier one
 	backoff  time.Duration // after that failure
@@ -89,10 +85,11 @@ func (s *keySet) load() error {
 	ctx, cancel := context.WithTimeout(context.Background(), fetchTimeout)
 	defer cancel()
 	var keys []jose.JSONWebKey
+	var skipped []string
 	err := task.Logged(s.log, "JWKS fetch").Try(func() error {
 		text, err := s.fetch(ctx)
 		if err == nil {
-			keys, err = parseKeys(text)
+			keys, skipped, err = parseKeys(text)
 		}
 		return err
 	})
@@ -105,7 +102,12 @@ func (s *keySet) load() error {
 		s.log.Warn("cannot fetch the JWKS; keeping the known keys and retrying with backoff", "keys", len(s.keys), "err", err)
 	}
 	if s.fetched, s.failure = time.Now(), err; err == nil {
-		s.keys, s.backoff = keys, 0
+		for _, why := range skipped {
+			if !slices.Contains(s.skipped, why) {
+				s.log.Warn("skipping a key of the JWKS; tokens signed with it are refused", "reason", why)
+			}
+		}
+		s.keys, s.skipped, s.backoff = keys, skipped, 0
 	} else {
 		s.backoff = min(max(2*s.backoff, s.minBackoff), s.maxBackoff)
 	}
@@ -114,31 +116,4 @@ func (s *keySet) load() error {
 		s.fetching = nil
 	}
 	return err
-}
-
-// parseKeys skips the keys that cannot or must not verify a signature, as RFC 7517 asks.
-func parseKeys(text []byte) ([]jose.JSONWebKey, error) {
-	var set struct{ Keys []json.RawMessage }
-	if json.Unmarshal(text, &set) != nil || set.Keys == nil {
-		return nil, errors.New(`not a JSON Web Key Set: want {"keys": [...]}, which the provider's jwks_uri serves`)
-	}
-	if len(set.Keys) > maxKeys {
-		return nil, fmt.Errorf("the JWKS has %d keys; the limit is %d", len(set.Keys), maxKeys)
-	}
-	var keys []jose.JSONWebKey
-	for _, raw := range set.Keys {
-		var key jose.JSONWebKey
-		if key.UnmarshalJSON(raw) != nil || key.Use != "" && key.Use != "sig" {
-			continue
-		}
-		switch public := key.Key.(type) {
-		case *rsa.PublicKey:
-			if bits := public.N.BitLen(); bits >= minRSABits && bits <= maxRSABits {
-				keys = append(keys, key)
-			}
-		case *ecdsa.PublicKey, ed25519.PublicKey:
-			keys = append(keys, key)
-		}
-	}
-	return keys, nil
 }

@@ -217,7 +217,7 @@ func FuzzValidate(f *testing.F) {
 	f.Add(string(idp.JWKS(key)))
 	f.Add(`{"alg":"ES256","kid":"a","crit":["b64"],"b64":false,"jwk":{"kty":"OKP","crv":"Ed25519","x":"AA"},"x5c":["AA"]}`)
 	f.Fuzz(func(t *testing.T, input string) {
-		_, _ = parseKeys([]byte(input))
+		_, _, _ = parseKeys([]byte(input))
 		for _, token := range []string{input, fmt.Sprintf("%s.e30.AAAA", base64.RawURLEncoding.EncodeToString([]byte(input)))} {
 			if got, err := v.Validate(t.Context(), token); err == nil {
 				t.Fatalf("a token without the key was accepted as %s", got.Principal)

@@ -59,7 +59,8 @@ func New(props security.Props, options map[string]string, log *slog.Logger) (*Va
 			return nil, fmt.Errorf("%s: %w", urlName, err)
 		}
 		if len(v.keys.keys) == 0 {
-			return nil, fmt.Errorf("%s: %s has no public signing key: want RSA of %d to %d bits, EC or Ed25519", urlName, endpoint, minRSABits, maxRSABits)
+			return nil, fmt.Errorf("%s: %s has no public signing key: want RSA of %d to %d bits, EC or Ed25519; skipped: %.500s",
+				urlName, endpoint, minRSABits, maxRSABits, cmp.Or(strings.Join(v.keys.skipped, "; "), "none"))
 		}
 	}
 	return v, nil

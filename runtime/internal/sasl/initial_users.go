@@ -1,11 +1,14 @@
 package sasl
 
 import (
+	"cmp"
 	"crypto/rand"
+	"crypto/sha256"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -14,7 +17,7 @@ import (
 	"unicode"
 
 	"github.com/sluicehq/sluice/actors/controller"
-	"github.com/sluicehq/sluice/topologies/textfile"
+	"github.com/sluicehq/sluice/internal/textfile"
 )
 
 // Limits of a file of initial users.
@@ -108,15 +111,39 @@ func checkInitial(name string, iterations int32) error {
 	return nil
 }
 
+// WithPasswords adds the users in passwords that users lacks. It salts a password as the stored
+// verifier of that user is salted, so that the two can be compared.
+func WithPasswords(users []controller.UserAlteration, passwords map[string]string, stored *controller.Image) ([]controller.UserAlteration, error) {
+	for _, name := range slices.Sorted(maps.Keys(passwords)) {
+		if slices.ContainsFunc(users, func(u controller.UserAlteration) bool { return u.Name == name }) {
+			continue
+		}
+		user := controller.UserAlteration{Name: name, Set: map[string]controller.Credential{}}
+		for _, kind := range SCRAMs {
+			like, ok := stored.Credential(name, kind.Name)
+			if !ok {
+				like.Salt, like.Iterations = []byte(rand.Text()), MinIterations
+			}
+			var err error
+			if user.Set[kind.Name], err = kind.verifierOf(passwords[name], like.Salt, like.Iterations); err != nil {
+				return nil, err
+			}
+		}
+		users = append(users, user)
+	}
+	return users, nil
+}
+
 // AddInitialUser appends a user's verifiers to a file, which it creates with mode 0600.
-func AddInitialUser(path, name, password string, kinds []SCRAM, iterations int32) (err error) {
+// Without a seed the salts are random.
+func AddInitialUser(path, name, password string, kinds []SCRAM, iterations int32, saltSeed string) (err error) {
 	if err := checkInitial(name, iterations); err != nil {
 		return err
 	}
 	if password == "" {
 		return errors.New("the password is empty")
 	}
-	lines, err := initialLines(name, password, kinds, iterations)
+	lines, err := initialLines(name, password, kinds, iterations, cmp.Or(saltSeed, rand.Text()))
 	if err != nil {
 		return err
 	}
@@ -142,11 +169,11 @@ func AddInitialUser(path, name, password string, kinds []SCRAM, iterations int32
 	return f.Sync()
 }
 
-func initialLines(name, password string, kinds []SCRAM, iterations int32) (lines string, err error) {
+func initialLines(name, password string, kinds []SCRAM, iterations int32, saltSeed string) (lines string, err error) {
 	encode := base64.StdEncoding.EncodeToString
 	for _, kind := range kinds {
-		salt := make([]byte, saltBytes)
-		_, _ = rand.Read(salt) // it never fails
+		sum := sha256.Sum256([]byte(saltSeed + "\n" + kind.Name + "\n" + name))
+		salt := sum[:saltBytes]
 		c, err := kind.verifierOf(password, salt, iterations)
 		if err != nil {
 			return "", err

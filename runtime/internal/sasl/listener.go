@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/jaas"
 	"github.com/sluicehq/sluice/runtime/internal/security"
-	"github.com/sluicehq/sluice/topologies/jaas"
 )
 
 // builder makes one mechanism.

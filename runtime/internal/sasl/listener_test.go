@@ -66,7 +66,7 @@ func TestAMechanismsOwnJAASEntryComesFirst(t *testing.T) {
 
 func TestInitialUsersAreWrittenAsVerifiersAndReadBack(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "users")
-	add := func(name string) error { return AddInitialUser(path, name, "hunter2", SCRAMs[:1], MinIterations) }
+	add := func(name string) error { return AddInitialUser(path, name, "hunter2", SCRAMs[:1], MinIterations, "") }
 	for _, name := range []string{"admin", "CN=a b"} {
 		if err := add(name); err != nil {
 			t.Fatal(err)

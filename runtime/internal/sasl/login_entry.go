@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/jaas"
 	"github.com/sluicehq/sluice/runtime/internal/security"
-	"github.com/sluicehq/sluice/topologies/jaas"
 )
 
 // kafkaModules are the login modules whose behaviour is built in.

@@ -16,8 +16,10 @@ import (
 var (
 	errUnknownUser   = errors.New("unknown user")
 	errWrongPassword = errors.New("wrong password")
-	errNoMetadata    = errors.New("the node has not loaded the cluster's users yet")
 )
+
+// ErrNoMetadata is the result for every stored user, known or not, and for a wrong password.
+var ErrNoMetadata = errors.New("the node has not loaded the cluster's users yet")
 
 // maxRemembered bounds the passwords that Users remembers as right.
 const maxRemembered = 10_000
@@ -131,7 +133,7 @@ func (u *Users) remember(c candidate) {
 func (u *Users) verifier(kind SCRAM, name string) (verifier controller.Credential, known bool, err error) {
 	image := u.image()
 	if image == nil {
-		return verifier, false, errNoMetadata
+		return verifier, false, ErrNoMetadata
 	}
 	key := []byte(image.DecoyKey())
 	if len(key) == 0 { // there has never been a user

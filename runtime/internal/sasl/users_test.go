@@ -72,7 +72,7 @@ func TestAPasswordHoldsUntilItIsChangedOrDeleted(t *testing.T) {
 	check("alice", "new", errUnknownUser)
 
 	users = NewUsers(func() *controller.Image { return nil })
-	check("bob", "bobs", errNoMetadata)
+	check("bob", "bobs", ErrNoMetadata)
 }
 
 func TestDecoysAreStableSecretAndLookLikeTheClustersUsers(t *testing.T) {

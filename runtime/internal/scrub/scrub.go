@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
-	"github.com/sluicehq/sluice/internal/service"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )

@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/service/servicetest"
 	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/internal/service/servicetest"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/internal/scrub"

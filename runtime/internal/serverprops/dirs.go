@@ -8,12 +8,33 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
+
+// ImageData is the data directory that sluice's image sets in SLUICE_DATA.
+const ImageData = "/var/lib/sluice"
+
+// volumes are where users of Kafka's images mount their data, each with the log directory in it.
+var volumes = []struct{ mount, dir string }{
+	{"/var/lib/kafka/data", "/var/lib/kafka/data"}, {"/var/lib/kafka", "/var/lib/kafka/data"},
+	{"/bitnami/kafka/data", "/bitnami/kafka/data"}, {"/bitnami/kafka", "/bitnami/kafka/data"}, {"/bitnami", "/bitnami/kafka/data"},
+	{"/tmp/kraft-combined-logs", "/tmp/kraft-combined-logs"}, {"/tmp/kafka-logs", "/tmp/kafka-logs"},
+}
 
 // kafkaFiles are found only in a log directory of Apache Kafka.
 var kafkaFiles = []string{
 	"meta.properties", "bootstrap.checkpoint", "__cluster_metadata-0", "recovery-point-offset-checkpoint", "replication-offset-checkpoint", ".kafka_cleanshutdown",
+}
+
+// kafkaFile is the name of one of Kafka's files in dir, or "".
+func kafkaFile(dir string) string {
+	for _, name := range kafkaFiles {
+		if _, err := os.Lstat(filepath.Join(dir, name)); err == nil {
+			return name
+		}
+	}
+	return ""
 }
 
 // CheckDirectories refuses directories that hold Kafka's own data, unless one of them
@@ -23,11 +44,9 @@ func CheckDirectories(dirs ...string) error {
 		return nil
 	}
 	for _, dir := range dirs {
-		for _, name := range kafkaFiles {
-			if _, err := os.Lstat(filepath.Join(dir, name)); err == nil {
-				return fmt.Errorf("%s holds Apache Kafka's data (%s), which sluice neither reads nor changes; "+
-					"pass --data with an empty directory, and copy the topics with MirrorMaker 2", dir, name)
-			}
+		if name := kafkaFile(dir); name != "" {
+			return fmt.Errorf("%s holds Apache Kafka's data (%s), which sluice neither reads nor changes; "+
+				"pass --data with an empty directory (in a container, mount an empty volume), and copy the topics with MirrorMaker 2", dir, name)
 		}
 	}
 	return nil
@@ -41,18 +60,68 @@ func (t *translation) dataDirectory() {
 	} else {
 		t.noEffect(t.Line("log.dir"), "log.dirs overrides it")
 	}
-	dirs := configs.Members(t.values[key])
+	named := configs.Members(t.values[key])
+	dirs := named
+	if t.Variables {
+		dirs = containerDirectories(t.in, named)
+	}
+	stores := slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool { return !persistence.Exists(dir) })
+	if t.given("data") || len(stores) > 0 { // otherwise CheckDirectories refuses them
+		for _, dir := range dirs {
+			if kafkaFile(dir) != "" {
+				t.add(nil, Noted, codeDiffers, topologies.Warning, dir+" holds Apache Kafka's data, which sluice neither reads nor changes", "")
+			}
+		}
+	}
 	if len(dirs) == 0 || t.overridden("data", key) {
 		return
 	}
 	t.Directories = dirs
-	stores := slices.DeleteFunc(slices.Clone(dirs), func(dir string) bool { return !persistence.Exists(dir) })
 	if len(stores) > 1 {
 		t.fail(key, "several directories hold a sluice store: "+strings.Join(stores, ", "), "choose one with --data")
 	}
 	dir := append(stores, dirs...)[0]
-	if len(dirs) > 1 {
+	switch {
+	case dir != dirs[0] && !slices.Contains(named, dir):
+		t.add(t.Line(key), Noted, codeDiffers, topologies.Warning, fmt.Sprintf("the data stays in %s, which has the node's store, and %s is not used", dir, dirs[0]), "move it while the node is stopped")
+	case len(named) > 0 && !slices.Contains(named, dir):
+		t.note(key, "%s is on no volume, so the data goes to %s", named[0], dir)
+	case len(named) > 1:
 		t.note(key, "a node has one data directory: everything goes to %s, and the others stay unused", dir)
 	}
 	t.set("data", dir, key)
+}
+
+// containerDirectories are the places for data, the best first: those on a volume outlast the container.
+func containerDirectories(in Input, named []string) (dirs []string) {
+	var mounts []string
+	table, _ := os.ReadFile(filepath.Join(in.Root, "/proc/self/mountinfo")) // only Linux has it
+	for line := range strings.Lines(string(table)) {
+		if fields := strings.Fields(line); len(fields) > 4 && fields[4] != "/" {
+			mounts = append(mounts, filepath.Join(in.Root, strings.ReplaceAll(fields[4], `\040`, " ")))
+		}
+	}
+	add := func(dir string) {
+		if dir = filepath.Clean(dir); !slices.Contains(dirs, dir) {
+			dirs = append(dirs, dir)
+		}
+	}
+	for i, dir := range named {
+		named[i] = filepath.Clean(dir)
+		if slices.ContainsFunc(mounts, func(mount string) bool { return strings.HasPrefix(named[i]+"/", mount+"/") }) {
+			add(dir)
+		}
+	}
+	for _, v := range volumes {
+		if slices.Contains(mounts, filepath.Join(in.Root, v.mount)) {
+			add(filepath.Join(in.Root, v.dir))
+		}
+	}
+	if in.Environ["SLUICE_DATA"] == ImageData {
+		add(filepath.Join(in.Root, ImageData))
+	}
+	for _, dir := range named {
+		add(dir)
+	}
+	return dirs
 }

@@ -7,10 +7,10 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/textfile"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/configs"
 	"github.com/sluicehq/sluice/topologies/flume"
-	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // structural keys describe the node's place. They become settings, not broker configs.
@@ -31,7 +31,7 @@ var removed = regexp.MustCompile(`^(zookeeper\..*|password\.encoder\..*|broker\.
 
 // foreign matches security keys that are common in brokers' files, and that no broker reads:
 // a client's, and those from which container images make the real ones.
-var foreign = regexp.MustCompile(`^(security\.protocol|sasl\.mechanism|ssl\.(keystore|truststore|key)\.(filename|credentials))$`)
+var foreign = regexp.MustCompile(`^(listener\.name\.[^.]+\.)?(security\.protocol|sasl\.mechanism|ssl\.(keystore|truststore|key)\.(filename|credentials))$`)
 
 // enforcing matches the keys that restrict clients. One that is not understood stops the
 // start: to ignore it would leave the node more open than the file says.
@@ -58,6 +58,9 @@ func (t *translation) judge(properties []flume.Property) {
 		c, known := configs.Broker.Find(p.Key)
 		own := slices.Contains(structural, p.Key) || strings.HasPrefix(p.Key, "config.providers.")
 		if !known && !own {
+			if p.Key == zooKeeperKey {
+				t.values[p.Key] = text
+			}
 			t.judgeUnknown(l, afterSecret)
 			afterSecret = afterSecret && l.Key == masked || topologies.IsSecret(l.Key) && l.Key != masked
 			continue
@@ -66,7 +69,11 @@ func (t *translation) judge(properties []flume.Property) {
 			l.Shown = text
 		}
 		if winner := last[p.Key].Pos; winner != p.Pos {
-			t.add(l, NoEffect, codeDiffers, topologies.Warning, fmt.Sprintf("%s is set again on line %d, which wins", p.Key, winner.Line), "remove one of them")
+			if winner.Line == 0 {
+				t.noEffect(l, winner.File+" overrides it")
+			} else {
+				t.add(l, NoEffect, codeDiffers, topologies.Warning, fmt.Sprintf("%s is set again on line %d, which wins", p.Key, winner.Line), "remove one of them")
+			}
 			continue
 		}
 		if warning := textfile.Warning(p.Key, text); warning != "" {
@@ -89,21 +96,23 @@ func (t *translation) judge(properties []flume.Property) {
 func (t *translation) judgeUnknown(l *Line, afterSecret bool) {
 	near := configs.Broker.Nearest(l.Key)
 	misspelt := len(l.Key)-len(near) < 3 // rather than a plug-in's key that ends like it
+	// A container's environment also serves its scripts and clients, as with KAFKA_SASL_USERNAME.
+	stray := l.Pos.Line == 0 && !strings.HasPrefix(l.Key, "listener.name.")
 	hint := "remove the line"
 	if near != "" {
 		hint = fmt.Sprintf("did you mean %q?", near)
 	}
 	switch {
-	case l.Key == "zookeeper.connect": // quorum says more
+	case l.Key == zooKeeperKey: // quorum says more
 		l.Verdict = NoEffect
 	case removed.MatchString(l.Key):
 		t.noEffect(l, "it belongs to ZooKeeper or to a Kafka before 4.0")
 	case foreign.MatchString(l.Key):
 		t.add(l, NoEffect, codeDiffers, topologies.Warning, l.Key+" is no broker config; Apache Kafka ignores it too", "listeners and "+protocolMapKey+" say what is secured")
-	case !keyForm.MatchString(l.Key) && (afterSecret || !wordForm.MatchString(l.Key)):
+	case l.Pos.Line > 0 && !keyForm.MatchString(l.Key) && (afterSecret || !wordForm.MatchString(l.Key)):
 		l.Key = masked
 		t.add(l, Unsupported, codeUnknown, topologies.Error, "this line is no broker config", `if it continues the line above, end that one with \; if it is a comment, begin it with #`)
-	case enforcing.MatchString(l.Key) || misspelt && enforcing.MatchString(near):
+	case enforcing.MatchString(l.Key) && !stray || misspelt && enforcing.MatchString(near):
 		t.add(l, Unsupported, codeUnknown, topologies.Error, fmt.Sprintf("unknown security config %q", l.Key), hint)
 	default:
 		t.add(l, Unknown, codeUnknown, topologies.Warning, fmt.Sprintf("unknown config %q; Apache Kafka ignores it too", l.Key), hint)

@@ -144,11 +144,7 @@ func (t *translation) protocols(e *endpoints) bool {
 	if l := t.Line(protocolMapKey); l != nil && l.Verdict == Unsupported {
 		return false
 	}
-	e.protocols = map[string]security.Protocol{}
-	for _, member := range configs.Members(strings.ToUpper(configs.Broker.Default(protocolMapKey) + "," + t.values[protocolMapKey])) {
-		name, protocol, _ := strings.Cut(member, ":")
-		e.protocols[strings.TrimSpace(name)] = security.Protocol(strings.TrimSpace(protocol))
-	}
+	e.protocols = protocolMap(t.values[protocolMapKey])
 	secured := slices.ContainsFunc(e.listen, func(l listener) bool { return e.protocols[l.name].TLS() || e.protocols[l.name].SASL() })
 	if !secured && e.protocols[e.controller] == "" {
 		e.protocols[e.controller] = security.Plaintext
@@ -160,6 +156,16 @@ func (t *translation) protocols(e *endpoints) bool {
 		}
 	}
 	return true
+}
+
+// protocolMap reads a listener.security.protocol.map, and adds Kafka's default to it.
+func protocolMap(text string) map[string]security.Protocol {
+	protocols := map[string]security.Protocol{}
+	for _, member := range configs.Members(strings.ToUpper(configs.Broker.Default(protocolMapKey) + "," + text)) {
+		name, protocol, _ := strings.Cut(member, ":")
+		protocols[strings.TrimSpace(name)] = security.Protocol(strings.TrimSpace(protocol))
+	}
+	return protocols
 }
 
 // firstSet is the first of keys that the file has.
@@ -217,13 +223,19 @@ func (t *translation) unusedOverrides(e endpoints) {
 	}
 }
 
-// unusedProtocols says so where ssl.* or sasl.* suggest a protection that no listener has.
-func (t *translation) unusedProtocols(e endpoints) {
+// uses says whether a listener may need the configs of "ssl", and those of "sasl".
+func (t *translation) uses(e endpoints) map[string]bool {
 	uses := map[string]bool{"ssl": t.given("kafka") || t.given("http-tls"), "sasl": t.given("kafka")}
 	for _, l := range append(slices.Clone(e.listen), listener{name: e.controller}) {
 		uses["ssl"] = uses["ssl"] || e.protocols[l.name].TLS()
 		uses["sasl"] = uses["sasl"] || e.protocols[l.name].SASL()
 	}
+	return uses
+}
+
+// unusedProtocols says so where ssl.* or sasl.* suggest a protection that no listener has.
+func (t *translation) unusedProtocols(e endpoints) {
+	uses := t.uses(e)
 	for _, l := range t.Lines {
 		family, _, _ := strings.Cut(l.Key, ".")
 		if used, secures := uses[family]; secures && !used && l.Verdict == Works {

@@ -3,6 +3,7 @@ package serverprops
 import (
 	"cmp"
 	"fmt"
+	"strconv"
 	"strings"
 
 	"github.com/sluicehq/sluice/runtime/internal/security"
@@ -39,9 +40,22 @@ func (t *translation) secureNodes(m member) {
 		t.add(t.Line(t.firstSet(key, protocolMapKey, m.key)), Unsupported, codeUnsupported, topologies.Error, message, hint)
 	}
 	if !m.isController && (t.Keystore == m.interBroker || t.Login.Listener == m.interBroker) {
-		refuse("inter.broker.listener.name", fmt.Sprintf("replication shares its connections with the controllers, whose listener (%s) is weaker than the inter-broker one (%s)", control, data),
-			"secure the controller listener alike, or pass --cluster-cert, --cluster-cert-key and --cluster-ca to every node")
-		return
+		const key, hint = "inter.broker.listener.name", "secure the controller listener alike, or pass --cluster-cert, --cluster-cert-key and --cluster-ca to every node"
+		message := fmt.Sprintf("replication shares its connections with the controllers, whose listener (%s) is weaker than the inter-broker one (%s)", control, data)
+		if public, _ := strconv.ParseBool(t.in.Given["insecure-public"]); !public && !t.Consent.Nodes {
+			refuse(key, message, hint+", or accept that with --insecure-public")
+			return
+		}
+		t.add(t.Line(t.firstSet(key, protocolMapKey)), Noted, codeDiffers, topologies.Warning, message+", so records travel between nodes as "+string(control), hint)
+		if t.Keystore == m.interBroker {
+			t.Keystore = ""
+		}
+		if t.Login.Listener == m.interBroker {
+			t.Login.Listener = ""
+		}
+	}
+	if !m.isController && control.TLS() && data.TLS() {
+		t.lendKeystore(m.interBroker, m.controller)
 	}
 	if t.Login.Listener != "" {
 		t.Login.Mechanism = strings.ToUpper(cmp.Or(t.values[mechanismKey], "GSSAPI"))
@@ -54,5 +68,18 @@ func (t *translation) secureNodes(m member) {
 	}
 	if t.Keystore != "" {
 		t.note(t.firstSet(protocolMapKey, m.key), "nodes use TLS with the keystore and truststore of listener %s", t.Keystore)
+	}
+}
+
+// lendKeystore gives the listener to the keystore of from, unless it has one. A Kafka broker only
+// dials its controllers and may need none for that; here other brokers connect the same way.
+func (t *translation) lendKeystore(from, to string) {
+	if own := (security.Props{Configs: t.values, Listener: to}); own.Get("ssl.keystore.location")+own.Get("ssl.keystore.key") != "" {
+		return
+	}
+	for key, value := range t.values {
+		if rest, ok := strings.CutPrefix(key, "listener.name."+strings.ToLower(from)+".ssl.key"); ok {
+			t.Configs["listener.name."+strings.ToLower(to)+".ssl.key"+rest] = value
+		}
 	}
 }

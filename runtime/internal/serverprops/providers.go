@@ -9,13 +9,16 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/textfile"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/configs"
 	"github.com/sluicehq/sluice/topologies/flume"
-	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
-const providerPackage = "org.apache.kafka.common.config.provider."
+const (
+	providerPackage = "org.apache.kafka.common.config.provider."
+	strimziPackage  = "io.strimzi.kafka."
+)
 
 // reference is Kafka's ${PROVIDER:[PATH:]KEY}.
 var reference = regexp.MustCompile(`\$\{([^}]*?):(?:([^}]*?):)?([^}]*?)\}`)
@@ -37,13 +40,17 @@ func (t *translation) providers(properties map[string]flume.Property) providers 
 			all[name] = within(allowed, fromProperties)
 		case providerPackage + "DirectoryConfigProvider":
 			all[name] = within(allowed, fromDirectory)
-		case providerPackage + "EnvVarConfigProvider":
+		case strimziPackage + "KubernetesSecretConfigProvider":
+			all[name] = fromKubernetes(t.in, "secrets", cmp.Or(get("param.separator"), "\n"))
+		case strimziPackage + "KubernetesConfigMapConfigProvider":
+			all[name] = fromKubernetes(t.in, "configmaps", cmp.Or(get("param.separator"), "\n"))
+		case providerPackage + "EnvVarConfigProvider", strimziPackage + "EnvVarConfigProvider":
 			pattern, err := regexp.Compile("^(?:" + cmp.Or(get("param.allowlist.pattern"), ".*") + ")$")
 			if err != nil {
 				t.fail(prefix+"param.allowlist.pattern", err.Error(), "")
 				continue
 			}
-			all[name] = fromEnvironment(t.in.Environ, pattern)
+			all[name] = t.fromEnvironment(pattern)
 		case "":
 			t.fail("config.providers", fmt.Sprintf("the provider %q has no class", name), "set "+prefix+"class")
 		default:
@@ -112,9 +119,10 @@ func fromDirectory(path, key string) (string, error) {
 	return string(data), err
 }
 
-func fromEnvironment(environ map[string]string, allowed *regexp.Regexp) provider {
+func (t *translation) fromEnvironment(allowed *regexp.Regexp) provider {
 	return func(path, key string) (string, error) {
-		value, set := environ[key]
+		value, set := t.in.Environ[key]
+		t.referred = append(t.referred, key)
 		switch {
 		case path != "":
 			return "", errors.New("a reference to the environment has no path; write ${PROVIDER:NAME}")

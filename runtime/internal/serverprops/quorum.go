@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/sluicehq/sluice/runtime/internal/security"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
@@ -85,8 +86,8 @@ func (t *translation) quorum(id int32, e endpoints) {
 	case t.given("cluster") && t.in.Given["cluster"] == "" && t.in.Given["nats-url"] == "":
 		t.overridden("cluster", m.key)
 		return
-	case m.isBroker && m.self == 0 && len(m.voters) == 1 && !t.given("bootstrap") && !t.given("cluster") && !t.given("nats-url"):
-		t.note(m.key, "this node is the only voter, so it runs standalone and opens no controller port; to let brokers join, pass --bootstrap %s", t.name(m, id))
+	case m.isBroker && m.self == 0 && len(m.voters) == 1 && !t.given("bootstrap") && !t.given("cluster") && !t.given("nats-url") && !t.awaitsBrokers(m):
+		t.note(m.key, "this node is the only voter, so it runs standalone and opens no controller port; to let brokers join, pass --bootstrap %s (SLUICE_BOOTSTRAP)", t.name(m, id))
 		return
 	}
 	t.bootstrap(m)
@@ -104,6 +105,24 @@ func (t *translation) quorum(id int32, e endpoints) {
 	}
 }
 
+// awaitsBrokers reports whether the only voter opens its controller port for other containers.
+// With TLS or SASL between nodes that takes settings which a lone Kafka broker can do without,
+// so there it needs a sign of other brokers.
+func (t *translation) awaitsBrokers(m member) bool {
+	open := m.protocols[m.controller] == security.Plaintext && m.protocols[m.interBroker] == security.Plaintext
+	return t.Consent.Nodes && !m.voters[0].loopback() && (open || t.replicates() != nil)
+}
+
+// replicates returns a line that makes sense only with several brokers, or nil.
+func (t *translation) replicates() *Line {
+	for _, key := range []string{"offsets.topic.replication.factor", "default.replication.factor", "min.insync.replicas"} {
+		if n, _ := strconv.Atoi(t.values[key]); n > 1 {
+			return t.Line(key)
+		}
+	}
+	return nil
+}
+
 // member reads the node's roles and its quorum. It is false if there is none, or after an error.
 func (t *translation) member(id int32, e endpoints) (member, bool) {
 	roles := configs.Members(t.values["process.roles"])
@@ -114,8 +133,8 @@ func (t *translation) member(id int32, e endpoints) (member, bool) {
 		t.noEffect(t.Line(serversKey), votersKey+" overrides it")
 	}
 	if len(roles) == 0 && t.values[m.key] == "" {
-		if l := t.Line("zookeeper.connect"); l != nil && !t.given("cluster") && !t.given("nats-url") {
-			t.add(l, NoEffect, codeDiffers, topologies.Warning, "ZooKeeper is not used, so this node runs alone", "to form a cluster, pass --cluster, --routes and --bootstrap")
+		if l := t.Line(zooKeeperKey); l != nil && !t.given("cluster") && !t.given("nats-url") {
+			t.withoutZooKeeper(l)
 		}
 		return m, false
 	}
@@ -237,10 +256,16 @@ func (t *translation) routes(m member) {
 		}
 	}
 	t.set("routes", strings.Join(routes, ","), m.key)
+	listen, told := m.nodeAddress()
+	if told.wildcard() && (m.protocols[m.controller].TLS() || m.protocols[m.interBroker].TLS()) {
+		told.host, _ = os.Hostname() // as clients are told; certificates seldom have IP addresses
+	}
 	if t.given("cluster") {
+		if own, ok := parseAddress(t.in.Given["cluster"]); ok && own.wildcard() && !told.wildcard() && !m.isController {
+			t.set("cluster-advertise", address{told.host, own.port}.String(), m.key)
+		}
 		return
 	}
-	listen, told := m.nodeAddress()
 	if listen.wildcard() && !slices.ContainsFunc(m.voters, func(v voter) bool { return !v.loopback() }) {
 		listen.host = "127.0.0.1" // the quorum cannot be reached from elsewhere anyway
 		if told.loopback() && told.host != "localhost" {
@@ -248,7 +273,7 @@ func (t *translation) routes(m member) {
 		}
 	}
 	t.set("cluster", listen.String(), "listeners")
-	if !told.wildcard() && told.port != "0" {
+	if !told.wildcard() {
 		t.set("cluster-advertise", told.String(), m.key)
 	}
 	if !m.isController {

@@ -1,9 +1,11 @@
 // Package serverprops turns the server.properties of an Apache Kafka node into sluice's
-// settings and broker configs, and says what becomes of each line.
+// settings and broker configs, and says what becomes of each line. It reads the variables of
+// Kafka's container images as further lines.
 package serverprops
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"maps"
 	"os"
@@ -11,10 +13,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/jaas"
+	"github.com/sluicehq/sluice/internal/textfile"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/configs"
 	"github.com/sluicehq/sluice/topologies/flume"
-	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // Limits of the file, and of each file that a config provider reads.
@@ -31,6 +34,12 @@ type Input struct {
 	Given map[string]string
 	// HTTP is the default address of the admin API.
 	HTTP string
+	// Variables allows the variables and the mounted files of Kafka's images. Path may then be empty.
+	Variables bool
+	// Properties are the Java system properties given as flags.
+	Properties map[string]string
+	// Root is where the paths of images and pods begin; "" is /.
+	Root string
 }
 
 // Setting is a value for one of sluice's settings.
@@ -50,6 +59,10 @@ type Result struct {
 	Keystore string
 	// Login is the JAAS entry whose password the nodes share.
 	Login Login
+	// System are Java's system properties.
+	System jaas.Properties
+	// Users are the passwords of the SCRAM users that a new cluster begins with, by name.
+	Users map[string]string
 }
 
 // translation is a Result in the making.
@@ -61,25 +74,48 @@ type translation struct {
 
 // Read translates a file. If it has errors, the error is an *Error with all of them.
 func Read(in Input) (*Result, error) {
-	properties, faults, err := readProperties(in.Path)
+	t := &translation{in: in, values: map[string]string{}}
+	t.Result = Result{
+		Report: &Report{File: in.Path, Variables: in.ReadsVariables()}, Settings: map[string]Setting{}, Configs: map[string]string{},
+		System: SystemProperties(in.Environ, in.Properties), Users: map[string]string{},
+	}
+	properties, err := t.properties()
 	if err != nil {
 		return nil, err
 	}
-	t := &translation{in: in, values: map[string]string{}}
-	t.Result = Result{Report: &Report{File: in.Path, Faults: faults}, Settings: map[string]Setting{}, Configs: map[string]string{}}
-	if len(properties) == 0 && len(faults) == 0 {
-		t.fail("", "the file sets nothing", "give a Kafka node's server.properties")
-	}
-	t.judge(properties)
+	options := javaOptions(in.Environ, in.Properties)
+	t.judge(addTruststore(properties, options))
+	t.unusedVariables()
 	overrides, _ := configs.AtStart(in.Given["broker-configs"]) // its own setting reports an error
 	maps.Copy(t.values, overrides)
 	t.plainSettings()
 	t.dataDirectory()
 	id := t.nodeID()
+	t.Consent.Clients, t.Consent.Nodes = t.consents() && !t.given("kafka"), t.consents() && !t.given("cluster")
 	if all, ok := t.listeners(); ok {
 		t.quorum(id, all)
+		t.unusedOptions(options, t.uses(all)["sasl"])
 	}
 	return &t.Result, t.Err()
+}
+
+// properties are those of the file, and then those of the variables.
+func (t *translation) properties() (properties []flume.Property, err error) {
+	if t.Variables {
+		t.File = cmp.Or(t.File, t.in.mountedFile())
+	}
+	if t.File == "" {
+		t.File = environment
+	} else if properties, t.Faults, err = readProperties(t.File); err != nil {
+		return nil, err
+	}
+	switch {
+	case t.Variables:
+		properties = addVariables(&t.Result, t.in, properties)
+	case len(properties) == 0 && len(t.Faults) == 0:
+		t.fail("", "the file sets nothing", "give a Kafka node's server.properties")
+	}
+	return properties, nil
 }
 
 // Recognize reports whether path holds a Kafka node's properties rather than a topology.
@@ -94,7 +130,7 @@ func Recognize(path string) bool {
 			return false
 		}
 		_, known := configs.Broker.Find(p.Key)
-		kafkas = kafkas || known || p.Key == "zookeeper.connect"
+		kafkas = kafkas || known || p.Key == zooKeeperKey
 	}
 	return kafkas
 }

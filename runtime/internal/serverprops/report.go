@@ -33,7 +33,8 @@ const (
 // masked stands for text that may be secret.
 const masked = "***"
 
-// Line is one property of the file. It holds no secret.
+// Line is one property. It holds no secret. That of a variable has the variable's name as its
+// file, and no line number.
 type Line struct {
 	Pos     topologies.Pos
 	Key     string
@@ -47,8 +48,23 @@ type Report struct {
 	File   string
 	Lines  []*Line // in the file's order
 	Faults []topologies.Fault
-	// Directories are those of log.dirs, unless --data overrides them.
+	// Directories are those of log.dirs and a container's volumes, unless --data overrides them.
 	Directories []string
+	// Variables means that the node is configured as one of Kafka's images would be.
+	Variables bool
+	// Consent says which listeners the variables allow to be public without protection.
+	Consent struct{ Clients, Nodes bool }
+	// ClusterID is what Kafka clients are told; "" is the cluster's own id.
+	ClusterID string
+	// ZooKeeper is the connect string of a broker that runs alone in spite of it.
+	ZooKeeper string
+
+	referred []string // the variables that config providers have read
+}
+
+// Refers reports whether a line takes its value from the variable. r may be nil.
+func (r *Report) Refers(variable string) bool {
+	return r != nil && slices.Contains(r.referred, variable)
 }
 
 // Line returns the line that sets key, or nil. r may be nil.
@@ -67,9 +83,13 @@ func (r *Report) Line(key string) *Line {
 func (r *Report) add(l *Line, verdict Verdict, code string, severity topologies.Severity, message, hint string) {
 	f := topologies.Fault{Code: code, Severity: severity, Pos: topologies.Pos{File: r.File}, Message: message, Hint: hint}
 	if l != nil {
-		f.Pos, f.End = l.Pos, l.Pos.Column+len(l.Key)
+		if f.Pos = l.Pos; l.Pos.Line > 0 {
+			f.End = l.Pos.Column + len(l.Key)
+		} else {
+			f.Hint = strings.ReplaceAll(hint, "the line", "the variable")
+		}
 		if l.Verdict != Unsupported {
-			l.Verdict, l.Note = verdict, strings.TrimSuffix(message+"; "+hint, "; ")
+			l.Verdict, l.Note = verdict, topologies.Redact(strings.TrimSuffix(message+"; "+hint, "; "))
 			l.Note = strings.TrimPrefix(l.Note, l.Key+" has no effect here: ")
 		}
 	}
@@ -125,8 +145,16 @@ func (r *Report) blame(err error, fallback string) *Line {
 	return r.Line(fallback)
 }
 
-// Place is FILE:LINE.
-func (l *Line) Place() string { return fmt.Sprintf("%s:%d", l.Pos.File, l.Pos.Line) }
+// Place is FILE:LINE, or a variable's name.
+func (l *Line) Place() string { return topologies.Pos{File: l.Pos.File, Line: l.Pos.Line}.String() }
+
+// origin is what the user wrote: the key, or the variable.
+func (l *Line) origin() string {
+	if l.Pos.Line == 0 {
+		return l.Pos.File
+	}
+	return l.Key
+}
 
 // Source is a copy of the file for snippets: one line for each property, without
 // comments and secrets.
@@ -134,6 +162,9 @@ func (r *Report) Source(string) []byte {
 	var b strings.Builder
 	at := 1
 	for _, l := range r.Lines {
+		if l.Pos.Line == 0 {
+			continue
+		}
 		b.WriteString(strings.Repeat("\n", max(l.Pos.Line-at, 0)) + strings.Repeat(" ", max(l.Pos.Column-1, 0)))
 		b.WriteString(strings.NewReplacer("\n", " ", "\r", " ").Replace(l.Key + "=" + l.Shown))
 		at = l.Pos.Line
@@ -156,11 +187,15 @@ func (r *Report) Remarks() (lines []string) {
 	var idle []string
 	for _, l := range r.Lines {
 		if l.Verdict == NoEffect && !named[l.Pos] {
-			idle = append(idle, l.Key)
+			idle = append(idle, l.origin())
 		}
 	}
 	if len(idle) > 0 {
-		lines = append(lines, fmt.Sprintf("%s: no effect here: %s; sluice explain %[1]s says why", r.File, strings.Join(idle, ", ")))
+		line := fmt.Sprintf("%s: no effect here: %s", r.File, strings.Join(slices.Compact(idle), ", "))
+		if r.File != environment {
+			line += "; sluice explain " + r.File + " says why"
+		}
+		lines = append(lines, line)
 	}
 	return lines
 }
@@ -187,7 +222,7 @@ func (e *Error) Error() string {
 		}
 	}
 	if len(lines) > errorsMax {
-		lines = append(lines[:errorsMax], fmt.Sprintf("and %d more; see sluice validate %s", len(lines)-errorsMax, e.File))
+		lines = append(lines[:errorsMax], fmt.Sprintf("and %d more", len(lines)-errorsMax))
 	}
 	return strings.Join(lines, "\n")
 }

@@ -17,8 +17,17 @@ var secretName = regexp.MustCompile(`(?i)` + secretWords + `|credential|jaas`)
 // likely a secret.
 func IsSecret(name string) bool { return secretName.MatchString(name) }
 
-// value is quoted, also in the output of %q, or ends at a blank. An open quote runs to the end of the line.
-const value = `\\"(?:[^\\\n]|\\[^"\n])*(?:\\")?|"(?:[^"\\\n]|\\.)*"?|'[^'\n]*'?|[^\s"'&;,)]+`
+const (
+	// braced is a value in braces, as in a JDBC or ODBC URL, where }} stands for }.
+	braced = `\$?\{(?:\}\}|[^}\n])*\}?`
+	// enclosed is that, or quoted, also in the output of %q. What stays open runs to the end of the line.
+	enclosed = `\\"(?:[^\\\n]|\\[^"\n])*(?:\\")?|"(?:[^"\\\n]|\\.)*"?|'[^'\n]*'?|` + braced + `[^\s"'&;,)}]*`
+	// value otherwise ends at a blank.
+	value = enclosed + `|[^\s"'&;,)]+`
+	// parameter is the name of a secret in a URL's query.
+	parameter = `[\w.%\[\]-]*(?:(?:` + secretWords + `|credential)[\w.%\[\]-]*|key|sig|signature|auth|pass|jwt|assertion|hmac|ticket|session_?(?:id)?)` +
+		`|code|pw|otp|sas|bearer|delegation`
+)
 
 // inText match the forms of secrets in a message. Group 1 is the secret.
 var inText = []*regexp.Regexp{
@@ -30,12 +39,20 @@ var inText = []*regexp.Regexp{
 	regexp.MustCompile(`(?i)\bjdbc\\?:oracle\\?:[^\s/@]+/(\S+)@`),
 	// NAME:PASSWORD@HOST:PORT without a scheme. The port tells it from a Kerberos principal.
 	regexp.MustCompile(`(?:^|[\s"',=])([\w.-]+:[^\s/@"]+)@[\w.\[\]:-]+:\d`),
-	regexp.MustCompile(`(?i)[?&](?:[\w.-]*(?:key|sig|signature|auth|credential)|code|pass|delegation)=([^\s&"']+)`),
+	// In a query, where only & ends a value. A properties file may escape the =, and JSON the &.
+	regexp.MustCompile(`(?i)(?:[?&]|&amp;|\\u0026)(?:` + parameter + `)\\?=((?:` + braced + `|[^\s&"])+)`),
 	regexp.MustCompile(`(?i)\bauthorization\\?"?\s*[:=]\s*\\?"?(?:basic|bearer|apikey|negotiate|splunk|token) +([^\s"',]+)`),
 	// NAME=VALUE in a query, a flag or a JAAS entry. The name ends in the word: token.endpoint.url is no secret.
-	regexp.MustCompile(`(?i)(?:` + secretWords + `|\buser_[\w.@-]+)=(` + value + `)`),
+	regexp.MustCompile(`(?i)(?:` + secretWords + `|\buser_[\w.@-]+)\\?=(` + value + `)`),
 	regexp.MustCompile(`PRIVATE KEY-----((?:[\s\w+/=:,\\]|-\w)+)`),
 }
+
+var (
+	// braces run from the first of a line to its last, or to its end.
+	braces = regexp.MustCompile(`(?:^|[^$])\{(?:.*\}|.*)`)
+	// member is a secret in braces: in JSON, in YAML's flow style, or in a map that Java has printed.
+	member = regexp.MustCompile(`(?i)[{,;]\s*\\?["']?[\w.-]*(?:` + secretName.String() + `)[\w.-]*\\?["']?\s*[:=]\s*(` + enclosed + `|\[[^\]\n]*\]?|[^\s,;}][^,;}\n]*)`)
+)
 
 // placeholder matches what stands for a secret in advice on how to write one.
 var placeholder = regexp.MustCompile(`^\\?["']?(?:…|\.\.\.|\*\*\*|\$\{|<|(?:PASSWORD|SECRET|TOKEN|VALUE)\b|\\?["']?$)`)
@@ -49,14 +66,20 @@ func Text(text string) string {
 	}
 	text = URLs(text)
 	for _, form := range inText {
-		var out []byte
-		end := 0
-		for _, m := range form.FindAllStringSubmatchIndex(text, -1) {
-			if !placeholder.MatchString(text[m[2]:m[3]]) {
-				out, end = append(append(out, text[end:m[2]]...), Mask...), m[3]
-			}
-		}
-		text = string(out) + text[end:]
+		text = hide(form, text)
 	}
-	return text
+	return braces.ReplaceAllStringFunc(text, func(inside string) string { return hide(member, inside) })
+}
+
+// hide masks group 1 of each match of form.
+func hide(form *regexp.Regexp, text string) string {
+	var out []byte
+	end := 0
+	for _, m := range form.FindAllStringSubmatchIndex(text, -1) {
+		secret := text[m[2]:m[3]]
+		if hasDefault := strings.Contains(secret, ":-"); hasDefault || !placeholder.MatchString(secret) { // as in ${env:X:-default}
+			out, end = append(append(out, text[end:m[2]]...), Mask...), m[3]
+		}
+	}
+	return string(out) + text[end:]
 }

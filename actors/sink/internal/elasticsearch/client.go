@@ -16,6 +16,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/trust"
 )
 
 const (
@@ -48,10 +50,10 @@ type client struct {
 
 func newClient(c connection) *client {
 	return &client{connection: c, failed: map[string]time.Time{}, http: &http.Client{
-		Transport: &http.Transport{
+		Transport: trust.Transport(&http.Transport{
 			DialContext: (&net.Dialer{Timeout: c.connectTimeout}).DialContext, TLSClientConfig: c.tls,
 			TLSHandshakeTimeout: c.connectTimeout, MaxIdleConnsPerHost: 1, IdleConnTimeout: time.Minute,
-		},
+		}),
 		// A redirect would carry events and credentials to a host that is not configured.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}

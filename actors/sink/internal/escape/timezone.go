@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/sluicehq/sluice/topologies/javazone"
+	"github.com/sluicehq/sluice/internal/javazone"
 )
 
 var gmtOffset = regexp.MustCompile(`^(?:GMT|UTC)?([+-])(\d{1,2})(?::?(\d{2}))?$`)

@@ -17,10 +17,12 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/file/backendtest"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/local"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // Remote backends run the suite from their own packages.
 func TestBackendsPassTheCrashSuite(t *testing.T) {
+	tier.Slow(t)
 	for name, open := range map[string]func(*testing.T) backendtest.Destination{"local": localDestination, "object store": objectDestination} {
 		t.Run(name, func(t *testing.T) {
 			backendtest.Run(t, open)

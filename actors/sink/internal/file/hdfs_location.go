@@ -9,10 +9,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/internal/hadoopconf"
-	"github.com/sluicehq/sluice/actors/internal/kerberos"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/escape"
+	"github.com/sluicehq/sluice/internal/client/hadoopconf"
+	"github.com/sluicehq/sluice/internal/client/kerberos"
 	"github.com/sluicehq/sluice/topologies"
 )
 

@@ -9,8 +9,8 @@ import (
 	"path"
 	"strings"
 
-	"github.com/sluicehq/sluice/actors/internal/hadoopconf"
 	"github.com/sluicehq/sluice/actors/sink/internal/format"
+	"github.com/sluicehq/sluice/internal/client/hadoopconf"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )

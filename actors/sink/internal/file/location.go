@@ -6,8 +6,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/internal/hadoopconf"
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/internal/client/hadoopconf"
 	"github.com/sluicehq/sluice/persistence/encryption"
 )
 

@@ -22,12 +22,14 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/file/backendtest"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/local"
 	"github.com/sluicehq/sluice/actors/sink/internal/parquet/parquettest"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 func TestParquetFilesHoldEveryRowOnceAfterACrashAtAnyCall(t *testing.T) {
+	tier.Slow(t)
 	t.Run("local", func(t *testing.T) { backendtest.ParquetCrashAtEveryCall(t, localDestination, "hdfs") })
 	t.Run("object store", func(t *testing.T) { backendtest.ParquetCrashAtEveryCall(t, objectDestination, "hdfs") })
 	t.Run("file_roll", func(t *testing.T) { backendtest.ParquetCrashAtEveryCall(t, objectDestination, "file_roll") })

@@ -9,8 +9,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/sluicehq/sluice/actors/internal/hadoopconf"
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/internal/client/hadoopconf"
 	"github.com/sluicehq/sluice/topologies"
 )
 

@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/sluicehq/sluice/internal/charsets"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
-	"github.com/sluicehq/sluice/topologies/charsets"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 

@@ -7,9 +7,9 @@ import (
 	"encoding/binary"
 	"errors"
 
-	"github.com/sluicehq/sluice/actors/internal/hbaseclient"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/probe"
+	"github.com/sluicehq/sluice/internal/client/hbase"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -23,7 +23,7 @@ const (
 type sink struct {
 	settings
 	env       api.Env
-	client    *hbaseclient.Client
+	client    *hbase.Client
 	ids       identifier
 	rows      rows // of the batch being delivered
 	connected bool // a delivery has succeeded
@@ -40,7 +40,7 @@ func New(s topologies.Settings, env api.Env) (api.Sink, error) {
 	if err != nil {
 		return nil, err
 	}
-	k := &sink{settings: settings, env: env, client: hbaseclient.New(settings.config), ids: identifier{env: env}}
+	k := &sink{settings: settings, env: env, client: hbase.New(settings.config), ids: identifier{env: env}}
 	k.probing, k.endProbe = context.WithCancel(context.Background())
 	k.probe.Pending = "connecting to HBase through ZooKeeper " + settings.config.ZooKeeper.String()
 	k.probe.Check = func() error {
@@ -63,7 +63,7 @@ func (k *sink) Problem() *api.Problem {
 
 // Verify implements api.Verifier. It has a client of its own, so it may run beside Deliver.
 func (k *sink) Verify(ctx context.Context) error {
-	client := hbaseclient.New(k.config)
+	client := hbase.New(k.config)
 	defer client.Close()
 	return client.Verify(ctx)
 }
@@ -112,13 +112,13 @@ func (k *sink) count(ctx context.Context, events []event) error {
 	if len(column) == 0 {
 		return nil
 	}
-	increment := func(nonce hbaseclient.Nonce, amount int) hbaseclient.Mutation {
+	increment := func(nonce hbase.Nonce, amount int) hbase.Mutation {
 		value := binary.BigEndian.AppendUint64(nil, uint64(amount))
-		return hbaseclient.Mutation{Row: row, Cells: []hbaseclient.Cell{{Qualifier: column, Value: value}}, Nonce: nonce | 1}
+		return hbase.Mutation{Row: row, Cells: []hbase.Cell{{Qualifier: column, Value: value}}, Nonce: nonce | 1}
 	}
 	one := increment(0, 1)
 	k.rows.reset()
-	increments, sum := k.rows.puts, hbaseclient.Nonce(0)
+	increments, sum := k.rows.puts, hbase.Nonce(0)
 	for i := range events {
 		if !events[i].dead {
 			one.Nonce = events[i].nonce()

@@ -9,8 +9,8 @@ import (
 	"hash/crc32"
 	"strconv"
 
-	"github.com/sluicehq/sluice/actors/internal/hbaseclient"
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/internal/client/hbase"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -49,9 +49,9 @@ func (id *identity) digest() [sha256.Size]byte {
 	return sha256.Sum256(binary.BigEndian.AppendUint32(b, id.checksum))
 }
 
-func (id *identity) nonce() hbaseclient.Nonce {
+func (id *identity) nonce() hbase.Nonce {
 	digest := id.digest()
-	return hbaseclient.Nonce(binary.BigEndian.Uint64(digest[24:]) | 1) // 0 means none
+	return hbase.Nonce(binary.BigEndian.Uint64(digest[24:]) | 1) // 0 means none
 }
 
 // writerKey is the writerID of a durable channel's events in the sink's state.

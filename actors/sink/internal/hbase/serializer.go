@@ -1,7 +1,7 @@
 package hbase
 
 import (
-	"github.com/sluicehq/sluice/actors/internal/hbaseclient"
+	"github.com/sluicehq/sluice/internal/client/hbase"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -30,9 +30,9 @@ func newSerializer(s topologies.Settings, compat bool) serializer {
 // rows collects the puts of a batch in buffers that the next batch reuses. When a buffer
 // grows, what was cut from it earlier stays valid.
 type rows struct {
-	puts   []hbaseclient.Mutation
+	puts   []hbase.Mutation
 	events []*event // of each put
-	cells  []hbaseclient.Cell
+	cells  []hbase.Cell
 	bytes  []byte
 }
 
@@ -48,12 +48,12 @@ func (r *rows) keep(b []byte) []byte {
 
 // add begins the row of e, with a copy of key.
 func (r *rows) add(e *event, key []byte) {
-	r.puts, r.events = append(r.puts, hbaseclient.Mutation{Row: r.keep(key)}), append(r.events, e)
+	r.puts, r.events = append(r.puts, hbase.Mutation{Row: r.keep(key)}), append(r.events, e)
 }
 
 // set adds a cell to the last row. It does not copy its arguments.
 func (r *rows) set(qualifier, value []byte) {
 	put := &r.puts[len(r.puts)-1]
-	r.cells = append(r.cells, hbaseclient.Cell{Qualifier: qualifier, Value: value})
+	r.cells = append(r.cells, hbase.Cell{Qualifier: qualifier, Value: value})
 	put.Cells = r.cells[len(r.cells)-len(put.Cells)-1:]
 }

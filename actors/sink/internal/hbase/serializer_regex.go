@@ -6,8 +6,8 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/source/interceptor"
+	"github.com/sluicehq/sluice/internal/charsets"
 	"github.com/sluicehq/sluice/topologies"
-	"github.com/sluicehq/sluice/topologies/charsets"
 )
 
 // regexSerializer is Flume's RegexHbaseEventSerializer: a column for each group of a

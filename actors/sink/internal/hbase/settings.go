@@ -8,12 +8,12 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/sluicehq/sluice/actors/internal/hadoopconf"
-	"github.com/sluicehq/sluice/actors/internal/hadoopsasl"
-	"github.com/sluicehq/sluice/actors/internal/hbaseclient"
-	"github.com/sluicehq/sluice/actors/internal/kerberos"
-	"github.com/sluicehq/sluice/actors/internal/zookeeper"
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/internal/client/hadoopconf"
+	"github.com/sluicehq/sluice/internal/client/hadoopsasl"
+	"github.com/sluicehq/sluice/internal/client/hbase"
+	"github.com/sluicehq/sluice/internal/client/kerberos"
+	"github.com/sluicehq/sluice/internal/client/zookeeper"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -24,7 +24,7 @@ const (
 )
 
 type settings struct {
-	config     hbaseclient.Config
+	config     hbase.Config
 	serializer serializer
 	coalesce   bool
 }
@@ -35,7 +35,7 @@ func readSettings(s topologies.Settings, env api.Env) (settings, error) {
 	c := &k.config
 	c.Family, c.SkipWAL, c.User = s.String("columnFamily"), !s.Bool("enableWal"), hadoopconf.User()
 	var err error
-	if c.Table, err = hbaseclient.ParseTable(s.String("table")); err != nil {
+	if c.Table, err = hbase.ParseTable(s.String("table")); err != nil {
 		s.Fail("table", err.Error())
 	}
 	if !isFamily(c.Family) {
@@ -45,7 +45,7 @@ func readSettings(s topologies.Settings, env api.Env) (settings, error) {
 	if err != nil {
 		return k, err
 	}
-	for _, read := range []func(topologies.Settings, hadoopconf.Conf, *hbaseclient.Config) error{readQuorum, readZnodeParent, readLimits, readSecurity} {
+	for _, read := range []func(topologies.Settings, hadoopconf.Conf, *hbase.Config) error{readQuorum, readZnodeParent, readLimits, readSecurity} {
 		if err := read(s, site, c); err != nil {
 			return k, err
 		}
@@ -79,7 +79,7 @@ func written(s topologies.Settings, names ...string) string {
 	return ""
 }
 
-func readQuorum(s topologies.Settings, site hadoopconf.Conf, c *hbaseclient.Config) error {
+func readQuorum(s topologies.Settings, site hadoopconf.Conf, c *hbase.Config) error {
 	const key = "hbase.zookeeper.quorum"
 	port, err := site.Int("hbase.zookeeper.property.clientPort", zookeeper.DefaultPort)
 	if err != nil {
@@ -95,7 +95,7 @@ func readQuorum(s topologies.Settings, site hadoopconf.Conf, c *hbaseclient.Conf
 	return nil
 }
 
-func readZnodeParent(s topologies.Settings, site hadoopconf.Conf, c *hbaseclient.Config) error {
+func readZnodeParent(s topologies.Settings, site hadoopconf.Conf, c *hbase.Config) error {
 	const key, why = "zookeeper.znode.parent", "it must be an absolute path such as /hbase"
 	if name := written(s, "async.hbase.zookeeper.znode.parent", "znodeParent"); name != "" {
 		if c.ZnodeParent = s.String(name); c.ZnodeParent[0] != '/' {
@@ -112,7 +112,7 @@ func readZnodeParent(s topologies.Settings, site hadoopconf.Conf, c *hbaseclient
 	return nil
 }
 
-func readLimits(s topologies.Settings, site hadoopconf.Conf, c *hbaseclient.Config) (err error) {
+func readLimits(s topologies.Settings, site hadoopconf.Conf, c *hbase.Config) (err error) {
 	if s.Has("timeout") {
 		c.Timeout = s.Duration("timeout")
 	} else if c.Timeout, err = site.Duration("hbase.rpc.timeout", 0, time.Millisecond); err != nil {
@@ -126,7 +126,7 @@ func readLimits(s topologies.Settings, site hadoopconf.Conf, c *hbaseclient.Conf
 	return err
 }
 
-func readSecurity(s topologies.Settings, site hadoopconf.Conf, c *hbaseclient.Config) (err error) {
+func readSecurity(s topologies.Settings, site hadoopconf.Conf, c *hbase.Config) (err error) {
 	if key := "hbase.client.netty.tls.enabled"; site.Bool(key, false) {
 		return site.Errorf(key, "sluice cannot use TLS for HBase's RPC")
 	}

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/internal/trust"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/tlsprops"
@@ -115,11 +116,11 @@ func (r statuses) is(status int) bool {
 func New(s topologies.Settings, env api.Env) (api.Sink, error) {
 	settings, err := readHTTPSettings(s, env)
 	return &httpSink{httpSettings: settings, env: env, client: &http.Client{
-		Transport: &http.Transport{
+		Transport: trust.Transport(&http.Transport{
 			TLSClientConfig:     settings.tls,
 			DialContext:         (&net.Dialer{Timeout: settings.connect}).DialContext,
 			TLSHandshakeTimeout: settings.connect, MaxIdleConnsPerHost: 1,
-		},
+		}),
 		// Following would turn a POST into a GET, which carries nothing.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}, err

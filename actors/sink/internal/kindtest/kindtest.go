@@ -1,5 +1,6 @@
 // Package kindtest makes and feeds built-in sinks for their tests, through the
-// table of kinds that a node uses.
+// table of kinds that a node uses. Tests that need nothing more of a kind lie here, because
+// each test binary that has this table links every kind.
 package kindtest
 
 import (

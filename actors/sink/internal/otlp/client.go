@@ -18,7 +18,8 @@ import (
 	"github.com/klauspost/compress/gzip"
 
 	"github.com/sluicehq/sluice/actors/internal/otlp"
-	"github.com/sluicehq/sluice/actors/internal/servertext"
+	"github.com/sluicehq/sluice/internal/servertext"
+	"github.com/sluicehq/sluice/internal/trust"
 )
 
 const (
@@ -34,10 +35,10 @@ type client struct {
 
 func newClient(c settings) *client {
 	return &client{settings: c, zip: gzip.NewWriter(nil), http: &http.Client{
-		Transport: &http.Transport{
+		Transport: trust.Transport(&http.Transport{
 			DialContext: (&net.Dialer{Timeout: c.connectTimeout}).DialContext, TLSClientConfig: c.tls,
 			TLSHandshakeTimeout: c.connectTimeout, MaxIdleConnsPerHost: 1, IdleConnTimeout: time.Minute,
-		},
+		}),
 		// A redirect would carry events and credentials to a host that is not configured.
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
 	}}

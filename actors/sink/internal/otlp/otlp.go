@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/internal/otlp"
-	"github.com/sluicehq/sluice/actors/internal/servertext"
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )

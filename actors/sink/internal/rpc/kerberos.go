@@ -8,9 +8,9 @@ import (
 	"net"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/gssapi"
-	"github.com/sluicehq/sluice/actors/internal/kerberos"
 	"github.com/sluicehq/sluice/actors/internal/thriftsasl"
+	"github.com/sluicehq/sluice/internal/client/kerberos"
+	"github.com/sluicehq/sluice/internal/gssapi"
 	"github.com/sluicehq/sluice/topologies"
 )
 

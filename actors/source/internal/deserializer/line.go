@@ -6,8 +6,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
+	"github.com/sluicehq/sluice/internal/charsets"
 	"github.com/sluicehq/sluice/persistence/record"
-	"github.com/sluicehq/sluice/topologies/charsets"
 )
 
 // lines makes a record of each line. Carriage returns stay, a line longer than

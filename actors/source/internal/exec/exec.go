@@ -19,8 +19,8 @@ import (
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
 	"github.com/sluicehq/sluice/actors/source/internal/multiline"
 	"github.com/sluicehq/sluice/actors/source/internal/wait"
+	"github.com/sluicehq/sluice/internal/charsets"
 	"github.com/sluicehq/sluice/topologies"
-	"github.com/sluicehq/sluice/topologies/charsets"
 )
 
 // execGrace is how long a command may take to end after SIGTERM.

@@ -5,8 +5,8 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
+	"github.com/sluicehq/sluice/internal/charsets"
 	"github.com/sluicehq/sluice/persistence/record"
-	"github.com/sluicehq/sluice/topologies/charsets"
 )
 
 // lineCollector cuts a stream of bytes into lines and keeps them until they

@@ -10,9 +10,9 @@ import (
 	"sync"
 
 	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/internal/charsets"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
-	"github.com/sluicehq/sluice/topologies/charsets"
 )
 
 // httpHandler cuts a request into records. It is used by many goroutines.

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/internal/jvm"
-	"github.com/sluicehq/sluice/actors/internal/servertext"
 	"github.com/sluicehq/sluice/actors/source/api"
+	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )

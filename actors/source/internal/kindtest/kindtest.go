@@ -1,5 +1,6 @@
 // Package kindtest holds the helpers that the tests of several kinds share. The
-// suite that every kind must pass is in sourcetest.
+// suite that every kind must pass is in sourcetest. Tests that make their source through the
+// table of kinds and need nothing more of it lie here, because each such test binary links every kind.
 package kindtest
 
 import (

@@ -8,11 +8,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/internal/hadoopconf"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/interceptor"
 	"github.com/sluicehq/sluice/actors/source/internal/deserializer"
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
+	"github.com/sluicehq/sluice/internal/client/hadoopconf"
 	"github.com/sluicehq/sluice/topologies"
 )
 

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/internal/hadoopconf"
-	"github.com/sluicehq/sluice/actors/internal/kerberos"
+	"github.com/sluicehq/sluice/internal/client/hadoopconf"
+	"github.com/sluicehq/sluice/internal/client/kerberos"
 	"github.com/sluicehq/sluice/topologies"
 )
 

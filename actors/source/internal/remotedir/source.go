@@ -16,10 +16,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/backoff"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
 	"github.com/sluicehq/sluice/actors/source/internal/wait"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

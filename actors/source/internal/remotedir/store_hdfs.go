@@ -7,9 +7,9 @@ import (
 	"path"
 	"strconv"
 
-	"github.com/sluicehq/sluice/actors/internal/hadoopconf"
-	"github.com/sluicehq/sluice/actors/internal/hadoopsasl"
-	"github.com/sluicehq/sluice/actors/internal/hdfs"
+	"github.com/sluicehq/sluice/internal/client/hadoopconf"
+	"github.com/sluicehq/sluice/internal/client/hadoopsasl"
+	"github.com/sluicehq/sluice/internal/client/hdfs"
 )
 
 type hdfsStore struct{ client *hdfs.Client }

@@ -7,7 +7,7 @@ import (
 	"io/fs"
 	"strings"
 
-	"github.com/sluicehq/sluice/actors/internal/s3"
+	"github.com/sluicehq/sluice/internal/client/s3"
 )
 
 // s3Store shows the key "a/b" as the path "/a/b".

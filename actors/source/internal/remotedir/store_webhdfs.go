@@ -6,8 +6,8 @@ import (
 	"path"
 	"strconv"
 
-	"github.com/sluicehq/sluice/actors/internal/hadoopconf"
-	"github.com/sluicehq/sluice/actors/internal/webhdfs"
+	"github.com/sluicehq/sluice/internal/client/hadoopconf"
+	"github.com/sluicehq/sluice/internal/client/webhdfs"
 )
 
 // webStore cannot tell whether a file has a writer: WebHDFS has no call for that.

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/backoff"
-	"github.com/sluicehq/sluice/actors/internal/servertext"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/wait"
+	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/servertext"
 )
 
 // heldMax is how long an open transaction may hold rows back before health shows it.

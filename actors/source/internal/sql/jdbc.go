@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/internal/servertext"
+	"github.com/sluicehq/sluice/internal/servertext"
 )
 
 // jdbcURL is a parsed connection URL.
@@ -127,7 +127,7 @@ func (p params) rest() ([]string, error) {
 	names := slices.Sorted(maps.Keys(p))
 	for i, name := range names {
 		if value := strings.ToLower(p[name]); protective.MatchString(name) && !slices.Contains([]string{"disable", "allow", "prefer"}, value) {
-			return nil, fmt.Errorf("the parameter %s is not supported; remove it, and see docs/sql-source.md for the TLS parameters", name)
+			return nil, fmt.Errorf("the parameter %s is not supported; remove it, and see docs/pipelines/sql-source.md for the TLS parameters", name)
 		}
 		names[i] = servertext.OneLine(name)
 	}

@@ -3,7 +3,6 @@ package sql
 import (
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"database/sql/driver"
 	"errors"
 	"fmt"
@@ -13,7 +12,8 @@ import (
 
 	"github.com/go-sql-driver/mysql"
 
-	"github.com/sluicehq/sluice/topologies/tlsprops"
+	"github.com/sluicehq/sluice/internal/keystores"
+	"github.com/sluicehq/sluice/internal/trust"
 )
 
 // tlsMode is Connector/J's sslMode.
@@ -58,8 +58,9 @@ func newMySQL(u jdbcURL, user, password string) (*server, error) {
 	return &server{hosts: u.hosts, connectTimeout: timeout, connect: func(ctx context.Context, address string, dial dialer) (driver.Conn, error) {
 		c := config.Clone()
 		c.Addr, c.DialFunc, c.AllowFallbackToPlaintext = address, dial, mode == tlsPreferred
-		if c.TLS = secure.Clone(); secure != nil {
-			c.TLS.ServerName, _, _ = net.SplitHostPort(address)
+		if c.TLS = nil; secure != nil {
+			host, _, _ := net.SplitHostPort(address)
+			c.TLS = trust.ForHost(secure, host)
 		}
 		conn, err := connectMySQL(ctx, c)
 		if err != nil && mode == tlsPreferred && strings.Contains(err.Error(), "tls: ") {
@@ -114,26 +115,19 @@ func mysqlTLS(p params, mode tlsMode) (*tls.Config, error) {
 	config := &tls.Config{InsecureSkipVerify: mode != tlsVerifyIdentity}
 	if truststore != "" && mode >= tlsVerifyCA {
 		var err error
-		if config.RootCAs, err = tlsprops.LoadTruststore(truststore, trustPassword); err != nil {
+		if config.RootCAs, err = keystores.LoadTruststore(truststore, trustPassword); err != nil {
 			return nil, fmt.Errorf("truststore: %w", err)
 		}
 	}
 	if keystore != "" {
-		certificate, err := tlsprops.LoadKeystore(keystore, keyPassword)
+		certificate, err := keystores.LoadKeystore(keystore, keyPassword)
 		if err != nil {
 			return nil, fmt.Errorf("keystore: %w", err)
 		}
 		config.Certificates = []tls.Certificate{certificate}
 	}
 	if mode == tlsVerifyCA {
-		config.VerifyConnection = func(state tls.ConnectionState) error {
-			options := x509.VerifyOptions{Roots: config.RootCAs, Intermediates: x509.NewCertPool()}
-			for _, c := range state.PeerCertificates[1:] {
-				options.Intermediates.AddCert(c)
-			}
-			_, err := state.PeerCertificates[0].Verify(options)
-			return err
-		}
+		trust.AnyHost(config)
 	}
 	return config, nil
 }

@@ -9,8 +9,8 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/sluicehq/sluice/actors/internal/servertext"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
+	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

@@ -10,9 +10,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/internal/servertext"
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
+	"github.com/sluicehq/sluice/internal/servertext"
 )
 
 // cursor is the progress in one stream of checkpoints.

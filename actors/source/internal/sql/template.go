@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/sluicehq/sluice/actors/internal/servertext"
+	"github.com/sluicehq/sluice/internal/servertext"
 )
 
 const placeholder = "$@$"

@@ -17,7 +17,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
-	"github.com/sluicehq/sluice/topologies/textfile"
+	"github.com/sluicehq/sluice/internal/textfile"
 )
 
 // position is an entry of Flume's position file.

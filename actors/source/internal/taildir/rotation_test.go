@@ -16,6 +16,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // waitStream waits for a checkpoint whose stream has the prefix.
@@ -57,6 +58,7 @@ func TestTaildirSkipsTheHoleThatATruncationLeaves(t *testing.T) {
 }
 
 func TestTaildirKnowsACopyWhateverItsName(t *testing.T) {
+	tier.Slow(t)
 	compress := map[string]func(*tail, string) string{
 		"plain": func(_ *tail, text string) string { return text },
 		"gzip":  (*tail).gzipped,
@@ -128,6 +130,7 @@ func TestTaildirKnowsCompressedFilesByTheirFirstBytes(t *testing.T) {
 }
 
 func TestTaildirKeepsAnEventWholeOverARotation(t *testing.T) {
+	tier.Slow(t)
 	for _, how := range []string{"rename", "copy", "truncate"} {
 		for _, pattern := range []string{`.*\.log`, `.*\.log.*`} {
 			for _, stopped := range []bool{false, true} {

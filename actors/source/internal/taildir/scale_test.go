@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // allocations counts those of the whole process during do: a measure of work that
@@ -21,6 +22,7 @@ func allocations(do func()) float64 {
 }
 
 func TestTaildirsWorkGrowsNoFasterThanItsFiles(t *testing.T) {
+	tier.Slow(t)
 	work := func(files int) map[string]float64 {
 		tl := newTail(t, `.*\.log`, "maxBackoffSleep", "5000", "backoffSleepIncrement", "1000")
 		each := func(do func(name string)) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/fifo"
+	"github.com/sluicehq/sluice/internal/fifo"
 )
 
 // tailSchedule says which files need work and when, so that a line written to one

@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/source/internal/taildir"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // tail is a taildir source under test and the directory it follows.
@@ -485,6 +486,7 @@ func TestTaildirFollowsMoreThanAThousandFiles(t *testing.T) {
 
 // Sockets and the store need descriptors as well.
 func TestTaildirFollowsMoreFilesThanItMayOpen(t *testing.T) {
+	tier.Slow(t)
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit); err != nil {
 		t.Fatal(err)
@@ -511,6 +513,7 @@ func TestTaildirFollowsMoreFilesThanItMayOpen(t *testing.T) {
 }
 
 func TestTaildirCutsALineThatIsTooLongForARecord(t *testing.T) {
+	tier.Slow(t)
 	tl := newTail(t, ".*log")
 	long := strings.Repeat("x", 64<<20)
 	tl.write("a.log", "first\n"+long+"rest\nlast\n")

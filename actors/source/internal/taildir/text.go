@@ -6,9 +6,9 @@ import (
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
 	"github.com/sluicehq/sluice/actors/source/internal/multiline"
+	"github.com/sluicehq/sluice/internal/charsets"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
-	"github.com/sluicehq/sluice/topologies/charsets"
 )
 
 // textReader reads events that are not simply a file's lines as they stand: it decodes,

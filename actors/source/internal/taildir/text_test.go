@@ -10,7 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 	"github.com/sluicehq/sluice/e2e/tier"
-	"github.com/sluicehq/sluice/topologies/charsets"
+	"github.com/sluicehq/sluice/internal/charsets"
 )
 
 func joining(more ...string) []string {
@@ -36,6 +36,7 @@ func (tl *tail) crash(n int) (kept []string) {
 
 // Each text ends with something incomplete, which must not come.
 func TestTaildirMakesTheSameEventsHoweverBytesArriveAndWhereverItResumes(t *testing.T) {
+	tier.Slow(t)
 	long := strings.Repeat("x", 600<<10)
 	for name, c := range map[string]struct {
 		settings []string

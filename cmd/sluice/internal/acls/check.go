@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
@@ -23,7 +24,7 @@ func newCheck() *cobra.Command {
   sluice acl check alice read --group billing --host 10.0.0.7 -o json`,
 		Args: cobra.ExactArgs(2),
 	}
-	client, form, named := cli.WithServer(cmd), cli.WithOutput(cmd), WithResources(cmd.Flags())
+	client, form, named := nodeflags.WithServer(cmd), cli.WithOutput(cmd), WithResources(cmd.Flags())
 	host := cmd.Flags().String("host", "127.0.0.1", "the client's IP address")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		asked, err := question(named, args, *host)

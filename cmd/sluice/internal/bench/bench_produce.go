@@ -1,14 +1,11 @@
 package bench
 
 import (
+	"cmp"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"math/rand/v2"
-	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -18,6 +15,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/measure"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -36,14 +34,6 @@ type rateRow struct {
 func rate(records, bytes int64, took time.Duration) rateRow {
 	s := took.Seconds()
 	return rateRow{Records: records, Bytes: bytes, Seconds: s, PerSecond: float64(records) / s, MBs: float64(bytes) / 1e6 / s}
-}
-
-// latencies sets the quantiles of sorted times.
-func (r *rateRow) latencies(sorted []time.Duration) {
-	if n := len(sorted); n > 0 {
-		ms := func(d time.Duration) float64 { return float64(d) / 1e6 }
-		r.P50, r.P99, r.Max = ms(sorted[n/2]), ms(sorted[n*99/100]), ms(sorted[n-1])
-	}
 }
 
 func (r rateRow) row() []string {
@@ -124,66 +114,22 @@ func (b *Producer) run(cmd *cobra.Command, c *clientprops.Client) (rateRow, erro
 		return rateRow{}, err
 	}
 	defer cl.Close()
-	ctx, cancel := context.WithCancelCause(cmd.Context())
-	defer cancel(nil)
-	values := RandomValues(b.Size)
 	progress := cli.NewProgress(cmd.ErrOrStderr(), b.Records)
 	defer progress.End()
-	var mu sync.Mutex
-	var took []time.Duration
-	every := max(b.Records/100_000, 1) // as many times as memory is for
+	var took measure.Latencies
+	every := max(int(b.Records)/100_000, 1) // as many times as memory is for
+	load := measure.Producer{Records: int(b.Records), Rate: b.Rate, Values: measure.RandomValues(b.Size), Acked: func(i int, d time.Duration) {
+		if progress.Add(1); i%every == 0 {
+			took = append(took, d)
+		}
+	}}
 	began := time.Now()
-	for i := range b.Records {
-		if b.Rate > 0 {
-			at := began.Add(time.Duration(float64(i) / b.Rate * 1e9))
-			if early := time.Until(at); early > 0 {
-				select {
-				case <-time.After(early):
-				case <-ctx.Done():
-				}
-			}
-		}
-		sent := time.Now()
-		cl.Produce(ctx, &kgo.Record{Value: values[i%int64(len(values))]}, func(r *kgo.Record, err error) {
-			if err != nil {
-				cancel(kafkaclient.Refusal("produce to "+r.Topic, err, ""))
-				return
-			}
-			progress.Add(1)
-			if i%every == 0 {
-				mu.Lock()
-				took = append(took, time.Since(sent))
-				mu.Unlock()
-			}
-		})
-		if ctx.Err() != nil {
-			break
-		}
-	}
-	err = cl.Flush(ctx)
-	if cause := context.Cause(ctx); cause != nil {
-		return rateRow{}, cause
-	}
-	if err != nil {
-		return rateRow{}, err
+	if _, err := load.Run(cmd.Context(), cl); err != nil {
+		return rateRow{}, cmp.Or(context.Cause(cmd.Context()), kafkaclient.Refusal("produce to "+b.Topic, err, ""))
 	}
 	r := rate(b.Records, b.Records*int64(b.Size), time.Since(began))
-	slices.Sort(took)
-	r.latencies(took)
+	r.P50, r.P99, r.Max = took.Millis(50), took.Millis(99), took.Millis(100)
 	return r, nil
-}
-
-// RandomValues are some values that do not compress.
-func RandomValues(size int) [][]byte {
-	source := rand.New(rand.NewPCG(42, 42))
-	out := make([][]byte, 64)
-	for i := range out {
-		out[i] = make([]byte, size)
-		for j := 0; j+8 <= size; j += 8 {
-			binary.LittleEndian.PutUint64(out[i][j:], source.Uint64())
-		}
-	}
-	return out
 }
 
 // Consume measures how fast topic is read, and prints the rate.

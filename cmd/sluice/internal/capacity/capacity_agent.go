@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/internal/measure"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/node"
 	"github.com/sluicehq/sluice/topologies"
@@ -80,7 +81,7 @@ func (r *capacityRun) measure(build builder, broker bool) func(context.Context) 
 			return flow{}, err
 		}
 		a.Name = "capacity"
-		began := seen{at: time.Now(), cpu: processorTime()}
+		began := seen{at: time.Now(), cpu: measure.OwnCPU()}
 		if _, err := n.Deploy(ctx, &topologies.Topology{Name: "capacity", Agents: []topologies.Agent{a}}); err != nil {
 			return flow{}, err
 		}
@@ -114,7 +115,7 @@ func (r *capacityRun) watch(ctx context.Context, n *node.Node, began seen, recor
 		case <-look.C:
 		}
 		st := n.Status()
-		now := seen{time.Now(), processorTime(), st.Ledger.Delivered + st.Ledger.Dropped + st.Ledger.DeadLettered}
+		now := seen{time.Now(), measure.OwnCPU(), st.Ledger.Delivered + st.Ledger.Dropped + st.Ledger.DeadLettered}
 		if first.done == 0 {
 			first = now
 		}
@@ -180,7 +181,7 @@ func (r *capacityRun) wayJobs(w way) []capacityJob {
 		if stage == "source" {
 			p.Why = notFed(c)
 		}
-		jobs = append(jobs, capacityJob{p, r.measure(build, c.Kind.Name == "kafka")})
+		jobs = append(jobs, capacityJob{p, r.measure(build, c.Kind.Has(kinds.KafkaClient))})
 	}
 	for _, s := range w.sources {
 		add("source", s, func(dir, kafka string) (topologies.Agent, int64, error) {
@@ -245,7 +246,7 @@ func (r *capacityRun) whole(w way, dir, kafka string) (topologies.Agent, int64, 
 // kafka says whether any part of the way needs a broker.
 func (w *way) kafka() bool {
 	return slices.ContainsFunc(slices.Concat(w.sources, w.sinks, []topologies.Component{w.channel}), func(c topologies.Component) bool {
-		return c.Kind.Name == "kafka"
+		return c.Kind.Has(kinds.KafkaClient)
 	})
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/measure"
 )
 
 // consume reads a topic from its start, as far as there is something and a
@@ -22,7 +23,7 @@ func (k *kafkaCapacity) consume(ctx context.Context, topic string, records int64
 		return flow{}, err
 	}
 	defer cl.Close()
-	began := seen{at: time.Now(), cpu: processorTime()}
+	began := seen{at: time.Now(), cpu: measure.OwnCPU()}
 	var last arrivals
 	first, cancel := context.WithTimeout(ctx, k.length()+firstMax)
 	defer cancel()
@@ -46,7 +47,7 @@ func (a *arrivals) add(records int64) {
 	if records == 0 {
 		return
 	}
-	a.now = seen{time.Now(), processorTime(), a.now.done + records}
+	a.now = seen{time.Now(), measure.OwnCPU(), a.now.done + records}
 	if a.first.done == 0 {
 		a.first = a.now
 	}
@@ -68,7 +69,7 @@ func (k *kafkaCapacity) both(ctx context.Context) (flow, error) {
 	defer cancel()
 	var arrived flow
 	var readErr error
-	began := seen{at: time.Now(), cpu: processorTime()}
+	began := seen{at: time.Now(), cpu: measure.OwnCPU()}
 	end := make(chan int64, 1) // how many records there are, once that is known
 	read := make(chan struct{})
 	go func() {

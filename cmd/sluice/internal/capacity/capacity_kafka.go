@@ -11,9 +11,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/actors/partition"
-	"github.com/sluicehq/sluice/cmd/sluice/internal/bench"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/internal/measure"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/node"
 )
@@ -42,12 +42,12 @@ const (
 const topicsPath = "topics"
 
 func (k *kafkaCapacity) jobs() []capacityJob {
-	job := func(stage, name, kind string, measure func(context.Context) (flow, error)) capacityJob {
+	job := func(stage, name, kind string, run func(context.Context) (flow, error)) capacityJob {
 		return capacityJob{capacityPart{Path: topicsPath, Stage: stage, Name: name, Kind: kind}, func(ctx context.Context) (flow, error) {
 			if err := k.start(ctx); err != nil {
 				return flow{}, err
 			}
-			return measure(ctx)
+			return run(ctx)
 		}}
 	}
 	all := cli.Plural(k.partitions, "partition")
@@ -114,9 +114,9 @@ const (
 func (k *kafkaCapacity) append(ctx context.Context, topic string, partitions int) (flow, error) {
 	var b record.Builder
 	b.At = time.Now().UnixMilli()
-	values := bench.RandomValues(k.run.asked.Size)
+	values := measure.RandomValues(k.run.asked.Size)
 	for b.Count() == 0 || b.Size()+k.run.asked.Size <= appendBytes {
-		b.Add(nil, values[b.Count()%len(values)])
+		b.Add(nil, values(b.Count()))
 	}
 	var refs []partition.Ref
 	for i := range partitions {
@@ -129,7 +129,7 @@ func (k *kafkaCapacity) append(ctx context.Context, topic string, partitions int
 	each := int64(b.Count())
 	left, done := atomic.Int64{}, atomic.Int64{}
 	left.Store(k.most() / each)
-	began := seen{at: time.Now(), cpu: processorTime()}
+	began := seen{at: time.Now(), cpu: measure.OwnCPU()}
 	until, cancel := context.WithTimeout(ctx, k.length())
 	defer cancel()
 	var failed atomic.Pointer[error]
@@ -165,7 +165,7 @@ func (k *kafkaCapacity) append(ctx context.Context, topic string, partitions int
 }
 
 func (k *kafkaCapacity) since(began seen, records int64) flow {
-	return flow{records, k.run.asked.Size, time.Since(began.at), processorTime() - began.cpu}
+	return flow{records, k.run.asked.Size, time.Since(began.at), measure.OwnCPU() - began.cpu}
 }
 
 // produce writes records for as long as a stage lasts, and until they are
@@ -177,30 +177,17 @@ func (k *kafkaCapacity) produce(ctx context.Context, topic string) (flow, error)
 		return flow{}, err
 	}
 	defer cl.Close()
-	values := bench.RandomValues(k.run.asked.Size)
+	values := measure.RandomValues(k.run.asked.Size)
 	// One record finds out what a client asks for only once.
-	if err := cl.ProduceSync(ctx, &kgo.Record{Value: values[0]}).FirstErr(); err != nil {
+	if err := cl.ProduceSync(ctx, &kgo.Record{Value: values(0)}).FirstErr(); err != nil {
 		return flow{}, kafkaclient.Refusal("produce to "+topic, err, "")
 	}
-	var done atomic.Int64
-	var failed atomic.Pointer[error]
-	began := seen{at: time.Now(), cpu: processorTime()}
+	began := seen{at: time.Now(), cpu: measure.OwnCPU()}
 	until, cancel := context.WithTimeout(ctx, k.length())
 	defer cancel()
-	for i := int64(0); i < k.most() && until.Err() == nil && failed.Load() == nil; i++ {
-		cl.Produce(ctx, &kgo.Record{Value: values[i%int64(len(values))]}, func(_ *kgo.Record, err error) {
-			if err != nil {
-				failed.CompareAndSwap(nil, &err)
-				return
-			}
-			done.Add(1)
-		})
+	sent, err := measure.Producer{Records: int(k.most()), Values: values, More: func(int) bool { return until.Err() == nil }}.Run(ctx, cl)
+	if err != nil {
+		return flow{}, kafkaclient.Refusal("produce to "+topic, err, "")
 	}
-	if err := cl.Flush(ctx); err != nil {
-		return flow{}, err
-	}
-	if err := failed.Load(); err != nil {
-		return flow{}, kafkaclient.Refusal("produce to "+topic, *err, "")
-	}
-	return k.since(began, done.Load()), nil
+	return k.since(began, int64(sent)), nil
 }

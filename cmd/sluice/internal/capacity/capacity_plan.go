@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // capacityAsked is the load to plan for, and where each number came from.
@@ -19,7 +20,7 @@ type capacityAsked struct {
 }
 
 // The load where neither flags nor the file say one. The size is the mean of
-// the lines that e2e/gen makes.
+// the lines that internal/gen makes.
 const (
 	usualRate     = 100_000
 	usualSize     = 208
@@ -176,7 +177,7 @@ func topicsOf(t *topologies.Topology, wanted bool) (partitions int, why string) 
 	}
 	for i := range t.Agents {
 		for _, parts := range [][]topologies.Component{t.Agents[i].Sources, t.Agents[i].Channels, t.Agents[i].Sinks} {
-			wanted = wanted || slices.ContainsFunc(parts, func(c topologies.Component) bool { return c.Kind.Name == "kafka" })
+			wanted = wanted || slices.ContainsFunc(parts, func(c topologies.Component) bool { return c.Kind.Has(kinds.KafkaClient) })
 		}
 	}
 	if partitions == 0 && wanted {

@@ -3,7 +3,6 @@ package capacity
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"io"
 	"net"
 	"net/http"
@@ -12,7 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicehq/sluice/e2e/check"
+	"github.com/sluicehq/sluice/internal/freeport"
+	"github.com/sluicehq/sluice/internal/measure"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -25,10 +25,6 @@ type push struct {
 }
 
 const (
-	// pushSenders is how many send at a time, each on a connection of its own.
-	pushSenders = 4
-	// pushRequest is how many events are in an HTTP request.
-	pushRequest = 100
 	// pushRetry is the pause before a source that does not listen, or has no room,
 	// is tried again.
 	pushRetry = 5 * time.Millisecond
@@ -55,7 +51,7 @@ func notPushed(s topologies.Component) string {
 // pushed is a source of the file on a free port of this machine, with senders for
 // as long as the stage runs.
 func (r *capacityRun) pushed(s topologies.Component) (topologies.Component, error) {
-	addr, err := check.FreeAddr()
+	addr, err := freeport.Addr()
 	if err != nil {
 		return s, err
 	}
@@ -84,7 +80,7 @@ func (r *capacityRun) pushAll() (stop func()) {
 	var senders sync.WaitGroup
 	for _, p := range r.pushes {
 		send := p.sender()
-		for range pushSenders {
+		for range measure.Connections {
 			senders.Go(func() {
 				for ctx.Err() == nil {
 					send(ctx)
@@ -146,37 +142,11 @@ func (p push) datagrams(lines []byte) func(context.Context) {
 }
 
 func (p push) requests(lines []byte) func(context.Context) {
-	type event struct {
-		Headers map[string]string `json:"headers"`
-		Body    string            `json:"body"`
-	}
-	var events []event
-	for line := range bytes.Lines(lines) {
-		if events = append(events, event{map[string]string{}, string(line[:len(line)-1])}); len(events) == pushRequest {
-			break
-		}
-	}
-	body, err := json.Marshal(events)
-	if err != nil {
-		panic(err) // texts always become JSON
-	}
-	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: pushSenders}}
+	body, _ := measure.Forms["flume"].Request(nil, lines, measure.EventsPerRequest)
+	client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: measure.Connections}}
 	return func(ctx context.Context) {
 		defer client.CloseIdleConnections()
-		for {
-			req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+p.addr, bytes.NewReader(body))
-			if err != nil {
-				return
-			}
-			resp, err := client.Do(req)
-			if err != nil {
-				return
-			}
-			_, _ = io.Copy(io.Discard, resp.Body)
-			resp.Body.Close()
-			if resp.StatusCode != http.StatusOK {
-				return // no room: later
-			}
+		for measure.Post(ctx, client, "http://"+p.addr, body) == nil { // until there is no room
 		}
 	}
 }

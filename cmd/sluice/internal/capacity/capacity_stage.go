@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/sluicehq/sluice/e2e/gen"
+	"github.com/sluicehq/sluice/internal/gen"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -108,7 +108,7 @@ func needsFeed(ways []way) bool {
 	})
 }
 
-// writeFeed writes the lines that sources read: e2e/gen's text, cut into lines
+// writeFeed writes the lines that sources read: internal/gen's text, cut into lines
 // of the size asked for.
 func (r *capacityRun) writeFeed() error {
 	dir := filepath.Join(r.dir, "feed")
@@ -193,7 +193,7 @@ func (r *capacityRun) fed(s topologies.Component, dir, kafka, channel string) (t
 // stored is a channel of the file with its files below dir, or its topic in the
 // broker at kafka.
 func stored(c topologies.Component, dir, kafka string) topologies.Component {
-	if c.Kind.Name == "kafka" {
+	if c.Kind.Has(kinds.KafkaClient) {
 		return changed(c, map[string]string{"kafka.bootstrap.servers": kafka, "kafka.topic": "capacity-channel"}, "kafka.producer.", "kafka.consumer.", "brokerList", "topic", "zookeeper")
 	}
 	if !slices.ContainsFunc(c.Kind.Properties, func(p kinds.Property) bool { return p.Name == "checkpointDir" }) {
@@ -207,12 +207,12 @@ func stored(c topologies.Component, dir, kafka string) topologies.Component {
 func written(k topologies.Component, dir, kafka, channel string) topologies.Component {
 	k.Channels = []string{channel}
 	out := filepath.Join(dir, "out")
-	switch k.Kind.Name {
-	case "file_roll":
+	switch {
+	case k.Kind.Name == "file_roll":
 		return changed(k, map[string]string{"sink.directory": out})
-	case "hdfs":
+	case k.Kind.Has(kinds.NeedsHadoop):
 		return changed(k, map[string]string{"hdfs.path": "file://" + out, "hdfs.useLocalTimeStamp": "true"})
-	case "kafka":
+	case k.Kind.Has(kinds.KafkaClient):
 		acks, compression := k.Settings.String("kafka.producer.acks"), k.Settings.String("kafka.producer.compression.type")
 		k = changed(k, map[string]string{"kafka.bootstrap.servers": kafka, "kafka.topic": "capacity"},
 			"kafka.producer.", "brokerList", "topic", "requiredAcks", "defaultPartitionId", "partitionIdHeader")

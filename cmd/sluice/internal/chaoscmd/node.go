@@ -12,10 +12,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/internal/storeplace"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/chaos"
+	"github.com/sluicehq/sluice/runtime/storeplace"
 )
 
 // requestTimeout is short because a paused node accepts connections and never answers.
@@ -28,7 +28,7 @@ type node struct {
 }
 
 func withNode(cmd *cobra.Command) func() (node, error) {
-	connect := cli.WithServer(cmd)
+	connect := nodeflags.WithServer(cmd)
 	return func() (n node, err error) {
 		server := cmd.Flags().Lookup("server").Value.String()
 		if !cmd.Flags().Changed("server") {

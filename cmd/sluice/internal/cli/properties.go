@@ -34,3 +34,15 @@ func ExportKrb5Conf(properties map[string]string) error {
 	}
 	return nil
 }
+
+// WithCompat gives cmd the flag --compat, whose only value is flume.
+func WithCompat(cmd *cobra.Command, to *bool) {
+	compat := cmd.Flags().String("compat", "", "set to flume to reproduce Flume's known bugs")
+	checkFirst(cmd, func() error {
+		if *compat != "" && *compat != "flume" {
+			return &UsageError{fmt.Errorf("--compat %s: the only value is flume", *compat)}
+		}
+		*to = *compat == "flume"
+		return nil
+	})
+}

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/failure"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -94,7 +95,7 @@ func Health(cmd *cobra.Command, c *admin.Client, form string, wait time.Duration
 			s, err = now, nil
 			return len(now.Problems()) == 0
 		})
-		if s.ID == "" && cli.ExitCode(err) != cli.ExitUnreachable {
+		if s.ID == "" && failure.ExitCode(err) != cli.ExitUnreachable {
 			err = notHealthy(wait, err, werr)
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/failure"
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
@@ -22,7 +23,7 @@ func TestAFrozenNodeIsReportedAsUnreachable(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = Status(t.Context(), c)
-	if want := "the node has not answered within 15s; try another node with --server"; cli.ExitCode(err) != cli.ExitUnreachable || err.Error() != want {
+	if want := "the node has not answered within 15s; try another node with --server"; failure.ExitCode(err) != cli.ExitUnreachable || err.Error() != want {
 		t.Errorf("got %v, want %q", err, want)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/failure"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -13,7 +14,7 @@ func TestAPartitionIsNamedByTopicAndNumber(t *testing.T) {
 		t.Errorf("orders.eu/12: got %s %d %v", topic, index, err)
 	}
 	for _, bad := range []string{"orders", "orders/", "/1", "orders/-1", "orders/x", "orders/1/2"} {
-		if _, _, err := partitionArg(bad); err == nil || cli.ExitCode(err) != cli.ExitUsage {
+		if _, _, err := partitionArg(bad); err == nil || failure.ExitCode(err) != cli.ExitUsage {
 			t.Errorf("%q: got %v, want a usage error", bad, err)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
@@ -45,7 +46,7 @@ type session struct {
 
 // withSession gives cmd the common flags. run gets the queues that the first argument names, or all.
 func withSession(cmd *cobra.Command, run func(s *session, args []string) error, forms ...string) {
-	s := &session{cmd: cmd, form: cli.WithOutput(cmd, forms...), connect: cli.WithServer(cmd)}
+	s := &session{cmd: cmd, form: cli.WithOutput(cmd, forms...), connect: nodeflags.WithServer(cmd)}
 	cmd.Flags().StringVar(&s.node, "node", "", "only the queues of this node (default: all nodes)")
 	cmd.RunE = func(_ *cobra.Command, args []string) (err error) {
 		if s.client, err = s.connect(); err != nil {

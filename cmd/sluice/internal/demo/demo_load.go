@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicehq/sluice/e2e/gen"
+	"github.com/sluicehq/sluice/internal/gen"
 )
 
 // appLog appends numbered lines to a log, as an application does.

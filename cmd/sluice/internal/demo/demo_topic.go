@@ -10,7 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/cmd/sluice/internal/bench"
+	"github.com/sluicehq/sluice/internal/checker"
+	"github.com/sluicehq/sluice/internal/gen"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -32,7 +33,21 @@ type shopTopic struct {
 	mu   sync.Mutex
 	next map[int32]int64 // by partition: the first offset that nobody has read
 	read int64           // records, each counted once
-	seen bench.Tally
+	seen lineTally
+}
+
+// lineTally counts the lines of the load by their numbers.
+type lineTally struct {
+	checker.Tally[bool]
+	foreign int // records without a number
+}
+
+func (t *lineTally) count(line []byte) {
+	if n, _, ok := gen.Number(line); ok {
+		t.Add(n, true)
+	} else {
+		t.foreign++
+	}
 }
 
 // openTopic makes the topic and starts the group.
@@ -82,7 +97,7 @@ func (t *shopTopic) note(r *kgo.Record) {
 	}
 	t.next[r.Partition] = r.Offset + 1
 	t.read++
-	t.seen.Count(append(r.Value, '\n'))
+	t.seen.count(r.Value)
 }
 
 // figures are how many records the group has read, how many of the first
@@ -90,7 +105,7 @@ func (t *shopTopic) note(r *kgo.Record) {
 func (t *shopTopic) figures(written int) (read int64, lost, duplicates int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return t.read, t.seen.Lost(written), t.seen.Duplicates()
+	return t.read, len(t.seen.Lost(written, nil)), t.seen.Duplicates()
 }
 
 // stored is how many offsets the topic holds.
@@ -115,7 +130,7 @@ func (t *shopTopic) committed(ctx context.Context) (sum int64, err error) {
 
 // finish waits until the group has read what is stored, ends it, and reads the
 // whole topic once more as somebody else would.
-func (t *shopTopic) finish(ctx context.Context) (*bench.Tally, topicLedger, error) {
+func (t *shopTopic) finish(ctx context.Context) (*lineTally, topicLedger, error) {
 	var l topicLedger
 	var err error
 	if l.Stored, err = t.stored(ctx); err != nil {
@@ -151,19 +166,19 @@ type topicLedger struct {
 	Lag       int64 `json:"lag"`
 }
 
-func (t *shopTopic) readAll(ctx context.Context, total int64) (*bench.Tally, error) {
+func (t *shopTopic) readAll(ctx context.Context, total int64) (*lineTally, error) {
 	c, err := kgo.NewClient(kgo.SeedBrokers(t.seeds...), kgo.ConsumeTopics(demoTopic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
-	all := &bench.Tally{}
+	all := &lineTally{}
 	for read := int64(0); read < total; {
 		fs := c.PollFetches(ctx)
 		if err := fs.Err(); err != nil {
 			return nil, fmt.Errorf("read topic %s: %w", demoTopic, err)
 		}
-		fs.EachRecord(func(r *kgo.Record) { all.Count(append(r.Value, '\n')) })
+		fs.EachRecord(func(r *kgo.Record) { all.count(r.Value) })
 		read += int64(fs.NumRecords())
 	}
 	return all, nil

@@ -86,7 +86,7 @@ waiting:
 	if err := d.daemon.Stop(ctx); err != nil {
 		return verdict{}, err
 	}
-	v = verdict{Nodes: d.f.Nodes, Written: written, Lost: t.Lost(written), Duplicates: t.Duplicates(), Foreign: t.Foreign + max(len(t.Seen)-written, 0),
+	v = verdict{Nodes: d.f.Nodes, Written: written, Lost: len(t.Lost(written, nil)), Duplicates: t.Duplicates(), Foreign: t.foreign + max(len(t.First)-written, 0),
 		Kills: d.kills, Back: d.back, Ledger: l, Topic: topic}
 	v.Balanced = l.Unaccounted == 0 && l.Held == 0 && l.Received == int64(written) && l.Delivered == int64(written) &&
 		topic.Stored == int64(written) && topic.Lag == 0

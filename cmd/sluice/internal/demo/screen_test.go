@@ -53,3 +53,13 @@ func TestTheScreenDrawsOverItsLastLineOnATerminalOnly(t *testing.T) {
 		t.Errorf("on a terminal: got %q, want %q", &live, want)
 	}
 }
+
+func TestARecordWithoutANumberIsForeign(t *testing.T) {
+	var tally lineTally
+	for _, record := range []string{"a seq=000000002 b", "hello", "seq=0001", "seq=000000002"} {
+		tally.count([]byte(record))
+	}
+	if lost := tally.Lost(3, nil); len(lost) != 2 || tally.Duplicates() != 1 || tally.foreign != 2 {
+		t.Errorf("got lost %v, %d duplicates, %d foreign; want 0 and 1 lost, 1, 2", lost, tally.Duplicates(), tally.foreign)
+	}
+}

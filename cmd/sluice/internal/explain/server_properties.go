@@ -21,7 +21,11 @@ func explainServerProperties(w io.Writer, form, path string, system map[string]s
 	for _, l := range report.Lines {
 		e.Properties = append(e.Properties, explained{l.Pos, "broker", l.Key, string(l.Verdict), l.Note})
 		e.Counts[string(l.Verdict)]++
-		rows = append(rows, []string{fmt.Sprint(l.Pos.Line), l.Key, string(l.Verdict), l.Note})
+		place := fmt.Sprint(l.Pos.Line)
+		if l.Pos.Line == 0 {
+			place = l.Place()
+		}
+		rows = append(rows, []string{place, l.Key, string(l.Verdict), l.Note})
 	}
 	if form == "json" {
 		return cli.WriteJSON(w, e)

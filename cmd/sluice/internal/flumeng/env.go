@@ -21,8 +21,8 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/textfile"
 	"github.com/sluicehq/sluice/topologies"
-	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 const (

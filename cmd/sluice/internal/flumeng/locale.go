@@ -7,8 +7,8 @@ import (
 	"regexp"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/javalocale"
 	"github.com/sluicehq/sluice/topologies"
-	"github.com/sluicehq/sluice/topologies/javalocale"
 )
 
 // nameEscape matches the escapes that Flume fills with words of the JVM's language.

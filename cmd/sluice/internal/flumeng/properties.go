@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/topologies/charsets"
-	"github.com/sluicehq/sluice/topologies/jaas"
-	"github.com/sluicehq/sluice/topologies/javazone"
+	"github.com/sluicehq/sluice/internal/charsets"
+	"github.com/sluicehq/sluice/internal/jaas"
+	"github.com/sluicehq/sluice/internal/javazone"
 )
 
 // systemProperties are those that Flume's JVM would have: from JAVA_TOOL_OPTIONS, the

@@ -1,10 +1,13 @@
 package kafkaclient
 
 import (
+	"bufio"
 	"context"
+	"errors"
 	"io"
 	"net"
 	"os"
+	"strings"
 	"syscall"
 	"testing"
 
@@ -24,5 +27,18 @@ func TestAConsumerOutlivesARestartOfItsCoordinator(t *testing.T) {
 		if FetchError(kgo.NewErrFetch(err)) == nil {
 			t.Errorf("%v does not end the consumer", err)
 		}
+	}
+}
+
+func TestARecordCannotControlATerminal(t *testing.T) {
+	print, err := Printer("text", `%k\t%v\n`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	w, r := bufio.NewWriter(&out), &kgo.Record{Key: []byte("\x1b[2J"), Value: []byte("ü\r\x9b")}
+	err = errors.Join(escaping(print)(w, r), print(w, r), w.Flush())
+	if want := `\x1b[2J` + "\t" + `ü\r\x9b` + "\n\x1b[2J\tü\r\x9b\n"; err != nil || out.String() != want {
+		t.Errorf("a terminal and then a pipe get %q, %v; want %q", out.String(), err, want)
 	}
 }

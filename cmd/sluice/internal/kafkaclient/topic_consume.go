@@ -2,6 +2,7 @@ package kafkaclient
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -39,6 +41,20 @@ func Printer(form, format string) (PrintFunc, error) {
 		_, err := w.Write(line)
 		return err
 	}, nil
+}
+
+// escaping keeps what a producer has written from controlling the reader's terminal.
+func escaping(print PrintFunc) PrintFunc {
+	var text bytes.Buffer
+	plain := bufio.NewWriter(&text)
+	return func(w *bufio.Writer, r *kgo.Record) error {
+		text.Reset()
+		if err := errors.Join(print(plain, r), plain.Flush()); err != nil {
+			return err
+		}
+		_, err := w.WriteString(terminal.EscapeLines(text.String()))
+		return err
+	}
 }
 
 // kcatFormat writes what this command promises in franz-go's words.
@@ -142,6 +158,9 @@ func (r Reading) Run(cmd *cobra.Command) (n int64, err error) {
 	defer cl.CloseAllowingRebalance()
 	out := bufio.NewWriterSize(cmd.OutOrStdout(), 64<<10)
 	defer out.Flush()
+	if cli.IsTerminal(cmd.OutOrStdout()) {
+		r.Print = escaping(r.Print)
+	}
 	for {
 		ctx, cancel := cmd.Context(), context.CancelFunc(func() {})
 		if r.Idle > 0 {

@@ -9,7 +9,7 @@ import (
 	"strconv"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
-	"github.com/sluicehq/sluice/topologies/textfile"
+	"github.com/sluicehq/sluice/internal/textfile"
 )
 
 const resetPlanMax = 64 << 20 // bytes

@@ -20,7 +20,7 @@ import (
 // as names under which its binary is called.
 var Names = []string{
 	"kafka-topics", "kafka-console-producer", "kafka-console-consumer", "kafka-consumer-groups", "kafka-configs", "kafka-get-offsets",
-	"kafka-acls",
+	"kafka-acls", "kafka-broker-api-versions",
 }
 
 // CalledAs turns the name under which the binary was called into its first
@@ -44,7 +44,7 @@ func CalledAs(name string, args []string) []string {
 func Commands(version string) []*cobra.Command {
 	all := []*cobra.Command{
 		newKafkaTopics(), newKafkaConsoleProducer(), newKafkaConsoleConsumer(),
-		newKafkaConsumerGroups(), newKafkaConfigs(), newKafkaGetOffsets(), newKafkaACLs(),
+		newKafkaConsumerGroups(), newKafkaConfigs(), newKafkaGetOffsets(), newKafkaACLs(), newKafkaBrokerAPIVersions(),
 	}
 	for _, cmd := range all {
 		cmd.Version = version

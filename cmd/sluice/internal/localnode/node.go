@@ -17,7 +17,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/sluicehq/sluice/e2e/check"
+	"github.com/sluicehq/sluice/internal/freeport"
 )
 
 // readyMax is how long a node may take to be ready.
@@ -59,7 +59,7 @@ func Plan(dir string, count int) ([]*Node, error) {
 		}
 		for _, address := range addresses {
 			var err error
-			if *address, err = check.FreeAddr(); err != nil {
+			if *address, err = freeport.Addr(); err != nil {
 				return nil, err
 			}
 		}

@@ -16,7 +16,7 @@ const (
 	warning  = "warning"
 )
 
-// alert is a rule, and a row of the table in docs/monitoring.md. In its texts, {label} stands for a label's value.
+// alert is a rule, and a row of the table in docs/operate/monitoring.md. In its texts, {label} stands for a label's value.
 type alert struct {
 	name, severity, expr, pending, summary, runbook string
 }
@@ -25,45 +25,45 @@ type alert struct {
 // back on the series by topic where there are none by partition.
 var alerts = []alert{
 	{"SluiceNodeDown", critical, "up == 0 and on (job, instance) last_over_time(sluice_build_info[1d])", "2m",
-		"Prometheus cannot scrape {instance}.", "Start the node. If it runs, see the error on Prometheus' targets page."},
+		"Prometheus cannot scrape {instance}.", "Start the node (docs/operate/troubleshooting.md#a-node-will-not-start). If it runs, see the error on Prometheus' targets page."},
 	{"SluiceNodeNotReady", warning, "sluice_ready == 0", "5m",
-		"Node {node} or one of its components cannot work.", "`sluice health` names the cause. A restart does not help a sink whose destination is down."},
+		"Node {node} or one of its components cannot work.", "`sluice health` names the cause. A restart does not help a sink whose destination is down (docs/operate/troubleshooting.md#a-sink-is-stuck)."},
 	{"SluiceNodeUnhealthy", critical, "sluice_node_unhealthy == 1", "1m",
-		"Node {node} runs, but cannot lead partitions: {cause}.", "`sluice cluster health` names the disk, actor or replica (docs/node-failures.md)."},
+		"Node {node} runs, but cannot lead partitions: {cause}.", "`sluice cluster health` names the disk, actor or replica (docs/operate/node-failures.md#a-sick-node)."},
 	{"SluiceStoreNotWritable", critical, "sluice_store_writable == 0", "",
-		"Node {node} refuses records.", "Make room: trim or delete a topic, or grow the volume (docs/full-disk.md)."},
+		"Node {node} refuses records.", "Make room: trim or delete a topic, or grow the volume (docs/operate/full-disk.md#make-room)."},
 	{"SluiceDiskFillingUp", warning, "predict_linear(sluice_store_free_bytes[1h], 6 * 3600) < 0", "30m",
-		"The disk of {node} will be full within 6 hours.", "Lower retention, or add space."},
+		"The disk of {node} will be full within 6 hours.", "Lower retention, or add space (docs/operate/troubleshooting.md#the-disk-fills)."},
 	{"SluiceDataDamaged", critical, "sluice_scrub_damaged_ranges > 0", "15m",
-		"The scrub has found damage on {node} that no replica has repaired.", "The log names the offsets. Start missing replicas, or restore a backup (docs/scrub.md)."},
+		"The scrub has found damage on {node} that no replica has repaired.", "The log names the offsets. Start missing replicas, or restore a backup (docs/operate/scrub.md#how-a-replica-is-repaired)."},
 	{"SluiceStateRefused", warning, "increase(sluice_memory_refusals_total[10m]) > 0", "",
-		"Node {node} has no memory for more {pool}, and refuses new ones.", "Find the client that creates them, shorten their expiry or raise `--memory-budget` (docs/memory.md)."},
+		"Node {node} has no memory for more {pool}, and refuses new ones.", "Find the client that creates them, shorten their expiry or raise `--memory-budget` (docs/operate/memory.md#state-that-outlives-a-request)."},
 	{"SluicePeerDown", warning, "sluice_peer_up == 0", "1m",
-		"Node {node} does not hear from {peer}.", "`sluice cluster health` shows which node is down or cut off."},
+		"Node {node} does not hear from {peer}.", "`sluice cluster health` shows which node is down or cut off (docs/operate/troubleshooting.md#a-partition-has-no-leader)."},
 	{"SluicePartitionOffline", critical, "max by (job, topic, partition) (sluice_topic_partition_leader) == -1 or on (job, topic) min by (job, topic) (sluice_topic_offline_partitions) > 0", "1m",
-		"A partition of topic {topic} has no leader.", "Start the missing nodes; a majority of its replicas must run."},
+		"A partition of topic {topic} has no leader.", "Start the missing nodes; a majority of its replicas must run (docs/operate/troubleshooting.md#a-partition-has-no-leader)."},
 	{"SluicePartitionUnderReplicated", warning, "max by (job, topic) (sluice_topic_partition_replicas - sluice_topic_partition_in_sync_replicas) > 0 or max by (job, topic) (sluice_topic_under_replicated_partitions) > 0", "10m",
 		"A replica of topic {topic} lags or is down.", "`sluice topic describe {topic}` shows the replicas that are in sync."},
 	{"SluiceGroupFallingBehind", warning, "max by (job, group, topic) (sluice_group_lag_seconds) > 300 and max by (job, group, topic) (delta(sluice_group_lag_seconds[10m])) > 0", "10m",
-		"Group {group} is over 5 minutes behind on {topic}, and the lag grows.", "`sluice group describe {group}` shows its members. Start or add consumers before retention overtakes them."},
+		"Group {group} is over 5 minutes behind on {topic}, and the lag grows.", "`sluice group describe {group}` shows its members. Start or add consumers before retention overtakes them (docs/operate/troubleshooting.md#lag-grows)."},
 	{"SluiceShareRecordsArchived", warning, `sum by (job, group, topic) (increase(sluice_share_archived_records_total{reason!="rejected"}[10m])) > 0`, "",
-		"Share group {group} has archived records of {topic} that no member could process.", "The log of the partition's leader has their offsets, and so has the group's dead-letter topic (docs/share-groups.md)."},
+		"Share group {group} has archived records of {topic} that no member could process.", "The log of the partition's leader has their offsets, and so has the group's dead-letter topic (docs/kafka/share-groups.md#poison-records)."},
 	{"SluiceShareDeadLettersStuck", critical, "sluice_share_dead_letters_pending > 0 and increase(sluice_share_dead_letters_total[2m]) == 0", "2m",
-		"Share group {group} cannot write the dead letters of {topic} on {node}, and will stall.", "The node's log says why. Fix the dead-letter topic or its configs (docs/share-groups.md)."},
+		"Share group {group} cannot write the dead letters of {topic} on {node}, and will stall.", "The node's log says why. Fix the dead-letter topic or its configs (docs/kafka/share-groups.md#when-a-dead-letter-cannot-be-written)."},
 	{"SluiceChannelFillingUp", warning, "sluice_channel_fill_ratio > 0.8", "5m",
-		"Channel {agent}/{component} on {node} is over 80 % full; its sources will block.", "`sluice topology describe` shows which sink is slow or down."},
+		"Channel {agent}/{component} on {node} is over 80 % full; its sources will block.", "`sluice topology describe` shows which sink is slow or down (docs/operate/troubleshooting.md#a-sink-is-stuck)."},
 	{"SluiceDeadLetters", warning, "sluice_dead_letter_queue_events > 0", "",
-		"{agent}/{component} on {node} has dead letters.", "`sluice dlq list` shows why. Fix the cause, then redrive or purge them (docs/dead-letters.md)."},
+		"{agent}/{component} on {node} has dead letters.", "`sluice dlq list` shows why. Fix the cause, then redrive or purge them (docs/pipelines/dead-letters.md)."},
 	{"SluiceDeadLetterQueueFull", critical, "sluice_dead_letter_queue_full == 1", "",
 		"The dead-letter queue of {agent}/{component} on {node} is full, and blocks or discards.", "Redrive or purge with `sluice dlq`, or raise `deadLetter.maxBytes`."},
 	{"SluiceEventsUnaccounted", critical, "sluice_ledger_unaccounted_events != 0", "1m",
-		"The ledger of agent {agent} on {node} does not balance; events may be lost.", "See the ledger in `sluice topology describe` and the log, and report it with `sluice debug bundle`."},
+		"The ledger of agent {agent} on {node} does not balance; events may be lost.", "See the ledger in `sluice topology describe` and the log, and report it with `sluice debug bundle` (docs/operate/troubleshooting.md#events-do-not-arrive)."},
 	{"SluiceActorRestarted", warning, "increase(sluice_actor_restarts_total[10m]) > 0", "",
-		"An actor of kind {kind} crashed on {node}.", "`sluice actor tree` shows which, and `sluice actor inspect PATH` its stack. For the kind `goroutine`, search the log for `goroutine panicked`."},
+		"An actor of kind {kind} crashed on {node}.", "`sluice actor tree` shows which, and `sluice actor inspect PATH` its stack. For the kind `goroutine`, search the log for `goroutine panicked` (docs/operate/troubleshooting.md#an-actor-keeps-crashing)."},
 	{"SluiceReloadRejected", warning, "sluice_config_reload_success == 0", "5m",
 		"Node {node} refused a change to topology {topology}.", "`sluice topology list` shows the error. Fix the file."},
-	{"SluiceCertificateExpiring", warning, "sluice_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400", "",
-		"A certificate in the {store} of listener {listener} on {node} expires within 14 days.", "Replace its file; the node reloads it (docs/tls.md)."},
+	{"SluiceCertificateExpiring", warning, `sluice_tls_certificate_expiry_timestamp_seconds{store!="crl"} - time() < 14 * 86400 or sluice_tls_certificate_expiry_timestamp_seconds < time()`, "",
+		"A certificate in the {store} of listener {listener} on {node} expires within 14 days.", "Replace its file; the node reloads it (docs/secure/tls.md#reloading)."},
 	{"SluiceAuditLogFailing", warning, "sluice_audit_writable == 0", "1m",
 		"Node {node} cannot write its audit log.", "`sluice health` has the error. Check the file's space and permissions."},
 }
@@ -109,10 +109,10 @@ func AlertTable() string {
 		if a.pending == "" {
 			a.pending = "at once"
 		}
-		runbook := docsPage.ReplaceAllString(named(a.runbook), "[$1]($1.md)")
+		runbook := docsPage.ReplaceAllString(named(a.runbook), "[$2](../$1/$2.md$3)")
 		table += fmt.Sprintf("| `%s` | %s | %s | %s | %s |\n", a.name, a.severity, a.pending, named(a.summary), runbook)
 	}
 	return table
 }
 
-var docsPage = regexp.MustCompile(`docs/([\w-]+)\.md`)
+var docsPage = regexp.MustCompile(`docs/(\w+)/([\w-]+)\.md(#[\w-]+)?`)

@@ -12,8 +12,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/persistence/encryption"
-	"github.com/sluicehq/sluice/persistence/segment"
 	"github.com/sluicehq/sluice/runtime/deploy"
 )
 
@@ -76,19 +76,7 @@ func (b *Backup) replace(data []byte) error {
 	if err := os.MkdirAll(b.Dir, 0o700); err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(b.Dir, ".new-")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.Remove(f.Name()) }()
-	_, err = f.Write(data)
-	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(f.Name(), b.path()); err != nil {
-		return err
-	}
-	return segment.SyncDir(nil, b.Dir)
+	return durable.File{Path: b.path()}.Replace(data)
 }
 
 // read returns the backup if it is of the files with these names.

@@ -11,8 +11,8 @@ import (
 	"path"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/backoff"
-	"github.com/sluicehq/sluice/actors/znode"
+	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/client/zookeeper"
 	"github.com/sluicehq/sluice/runtime/deploy"
 )
 
@@ -28,12 +28,12 @@ type source struct {
 	backup *Backup // nil: none is kept
 	log    *slog.Logger
 	places []place
-	znode  *znode.Node // nil for URIs
+	znode  *zookeeper.Node // nil for URIs
 }
 
 // fromZooKeeper returns the configuration in the znode base/agent. An empty base is /flume.
 func fromZooKeeper(connect, base, agent string) (*source, error) {
-	node, err := znode.New(connect, path.Join(cmp.Or(base, "/flume"), agent))
+	node, err := zookeeper.New(connect, path.Join(cmp.Or(base, "/flume"), agent))
 	if err != nil {
 		return nil, fmt.Errorf("-z: %w", err)
 	}

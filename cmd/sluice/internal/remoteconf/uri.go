@@ -15,9 +15,10 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/keystores"
+	"github.com/sluicehq/sluice/internal/trust"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
-	"github.com/sluicehq/sluice/topologies/tlsprops"
 )
 
 const (
@@ -85,7 +86,7 @@ func (l *Location) placeOf(uri string, properties map[string]string) (place, err
 	}
 	return &httpFile{url: u, client: &http.Client{
 		Timeout: requestTimeout, CheckRedirect: checkRedirect,
-		Transport: &http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, DisableKeepAlives: true},
+		Transport: trust.Transport(&http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, DisableKeepAlives: true}),
 	}}, nil
 }
 
@@ -95,15 +96,18 @@ func tlsConfig(properties map[string]string) (*tls.Config, error) {
 		return cmp.Or(properties[property], os.Getenv(variable+"_PATH")), cmp.Or(properties[property+"Password"], os.Getenv(variable+"_PASSWORD"))
 	}
 	config := &tls.Config{MinVersion: tls.VersionTLS12}
+	if trust.RevocationAsked(properties) {
+		config.VerifyConnection = func(tls.ConnectionState) error { return fmt.Errorf("%w; remove the option", trust.ErrNoFetching) }
+	}
 	if path, password := store("javax.net.ssl.trustStore", "FLUME_SSL_TRUSTSTORE"); path != "" {
 		var err error
-		if config.RootCAs, err = tlsprops.LoadTruststore(path, password); err != nil {
+		if config.RootCAs, err = keystores.LoadTruststore(path, password); err != nil {
 			return nil, fmt.Errorf("javax.net.ssl.trustStore: %w", err)
 		}
 	}
 	if path, password := store("javax.net.ssl.keyStore", "FLUME_SSL_KEYSTORE"); path != "" {
 		config.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			certificate, err := tlsprops.LoadKeystore(path, password)
+			certificate, err := keystores.LoadKeystore(path, password)
 			return &certificate, err
 		}
 	}

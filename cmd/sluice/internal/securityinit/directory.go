@@ -9,9 +9,9 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"syscall"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/runtime/config"
 )
 
@@ -98,7 +98,7 @@ func (d *directory) save() error {
 	if err != nil {
 		return err
 	}
-	return replace(filepath.Join(d.path, layoutFile), append(text, '\n'))
+	return durable.File{Path: filepath.Join(d.path, layoutFile), KeepOwner: true}.Replace(append(text, '\n'))
 }
 
 // writeNode writes all that a node needs, and nothing else, into a new directory.
@@ -129,7 +129,7 @@ func (d *directory) renew(n node, days int) (path string, expires time.Time, err
 		return "", expires, err
 	}
 	path = filepath.Join(d.path, n.Name, keystoreFile)
-	return path, expires, replace(path, keystore)
+	return path, expires, durable.File{Path: path, KeepOwner: true}.Replace(keystore)
 }
 
 // writeFiles creates files that do not exist yet. Only the CA's certificate is public.
@@ -150,30 +150,21 @@ func writeFiles(dir string, files map[string][]byte) error {
 	return nil
 }
 
-// replace swaps a file at once, since a running node may be reading it.
-func replace(path string, content []byte) error {
-	f, err := os.CreateTemp(filepath.Dir(path), ".new-")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.Remove(f.Name()) }() // gone after a rename
-	if err := errors.Join(keepOwner(f, path), fill(f, content)); err != nil {
-		return err
-	}
-	return os.Rename(f.Name(), path)
-}
-
-// keepOwner lets the node's user read a file that root has renewed.
-func keepOwner(f *os.File, path string) error {
-	if info, err := os.Stat(path); err == nil && os.Geteuid() == 0 {
-		if stat, ok := info.Sys().(*syscall.Stat_t); ok {
-			return f.Chown(int(stat.Uid), int(stat.Gid))
-		}
-	}
-	return nil
-}
-
 func fill(f *os.File, content []byte) error {
 	_, err := f.Write(content)
 	return errors.Join(err, f.Sync(), f.Close())
+}
+
+// WriteKeystore writes a node's key and certificate into dir. The CA in caDir signs it for as
+// long as it is valid itself.
+func WriteKeystore(dir, caDir, name string, hosts []string) error {
+	ca, err := loadAuthority(caDir)
+	if err != nil {
+		return err
+	}
+	keystore, _, err := ca.issue(name, hosts, authorityDays)
+	if err != nil {
+		return err
+	}
+	return durable.File{Path: filepath.Join(dir, keystoreFile)}.Replace(keystore)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/filter"
 	"github.com/sluicehq/sluice/actors/tap"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
 )
 
 type options struct {
@@ -37,7 +38,7 @@ partition, offset and timestamp.`,
   sluice tap r1 --side in --where 'headers.host=="web1"' -o json`,
 		Args: cobra.ExactArgs(1),
 	}
-	form, client := cli.WithOutput(cmd, "text", "json"), cli.WithServer(cmd)
+	form, client := cli.WithOutput(cmd, "text", "json"), nodeflags.WithServer(cmd)
 	var o options
 	flags := cmd.Flags()
 	flags.StringVar(&o.Where, "where", "", "show only events for which this expression is true")

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -35,7 +36,7 @@ with -o json, one line for each. If the node goes away, top says so and reconnec
 	for _, v := range views {
 		cmd.ValidArgs = append(cmd.ValidArgs, v.name)
 	}
-	form, client := cli.WithOutput(cmd), cli.WithServer(cmd)
+	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
 	flags := cmd.Flags()
 	interval := flags.Duration("interval", time.Second, "time between frames")
 	count := flags.IntP("count", "n", 0, "print this many frames and exit (0: until interrupted)")

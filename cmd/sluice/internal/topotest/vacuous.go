@@ -7,6 +7,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/harness"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/testfile"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // vacuous finds the expectations of test that could hold by accident.
@@ -18,7 +19,7 @@ func vacuous(file *testfile.File, test *testfile.Test) (problems harness.Problem
 	}
 	isNull := func(e testfile.Endpoint) bool {
 		a, ok := file.Topology.Agent(e.Agent)
-		return ok && e.Kind == testfile.Sink && slices.ContainsFunc(a.Sinks, func(c topologies.Component) bool { return c.Name == e.Name && c.Kind.Name == "null" })
+		return ok && e.Kind == testfile.Sink && slices.ContainsFunc(a.Sinks, func(c topologies.Component) bool { return c.Name == e.Name && c.Kind.Has(kinds.Discards) })
 	}
 	for _, o := range test.Expect {
 		places := o.Places()

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/term"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
-	"github.com/sluicehq/sluice/topologies/textfile"
+	"github.com/sluicehq/sluice/internal/textfile"
 )
 
 const maxPasswordBytes = 1024

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/runtime/kafka"
 	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 const (
@@ -81,7 +82,7 @@ type outcome struct {
 
 // verify also returns in time if the component hangs where it has no context, as in its constructor.
 func verify(ctx context.Context, a *topologies.Agent, c *topologies.Component, timeout time.Duration) outcome {
-	if c.Kind.Name == "kafka" && strings.Contains(c.Settings.Afresh().String("kafka.bootstrap.servers"), kafka.InsideAddr) {
+	if c.Kind.Has(kinds.KafkaClient) && strings.Contains(c.Settings.Afresh().String("kafka.bootstrap.servers"), kafka.InsideAddr) {
 		return outcome{unchecked: "the topics (only the node that runs the agent can reach " + kafka.InsideAddr + ")"}
 	}
 	late := fmt.Errorf("no answer within %v", timeout)

@@ -5,8 +5,8 @@ import (
 	"os"
 
 	"github.com/sluicehq/sluice/actors/agent"
-	"github.com/sluicehq/sluice/internal/storeplace"
 	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/storeplace"
 	"github.com/sluicehq/sluice/topologies"
 )
 

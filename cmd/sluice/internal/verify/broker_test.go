@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/failure"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -106,9 +107,9 @@ func (b *verifyBroker) command(args ...string) (output string, code int) {
 	cmd.SetArgs(append([]string{"--bootstrap-server", b.ListenAddrs()[0], "--topic", verifyTopic, "--seconds", "0.02"}, args...))
 	err := cmd.ExecuteContext(b.t.Context())
 	if err != nil && !cli.IsQuiet(err) {
-		cli.Complain(&errs, err)
+		failure.Complain(&errs, err)
 	}
-	return out.String() + errs.String(), cli.ExitCode(err)
+	return out.String() + errs.String(), failure.ExitCode(err)
 }
 
 // dropNextBatch acknowledges a batch without storing it, and returns its number of records.

@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/failure"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
@@ -76,7 +77,7 @@ acknowledged, or records could not be checked); 69 no broker answers.`,
 			return &cli.UsageError{Err: fmt.Errorf("%w\n%s", err, cli.Hint(cmd))}
 		}
 		err := execute(cmd, broker, o, *form)
-		if cli.ExitCode(err) == cli.ExitFailed && !cli.IsQuiet(err) {
+		if failure.ExitCode(err) == cli.ExitFailed && !cli.IsQuiet(err) {
 			return &cli.ExitError{Code: exitInconclusive, Err: err}
 		}
 		return err

@@ -12,7 +12,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"golang.org/x/sync/errgroup"
 
-	"github.com/sluicehq/sluice/e2e/check"
+	"github.com/sluicehq/sluice/internal/checker"
 )
 
 const fetchesMax = 4 // at a time
@@ -25,7 +25,7 @@ type reader struct {
 	partitions []cursor
 
 	mu     sync.Mutex
-	stream *check.Stream
+	stream *checker.Stream
 
 	own, foreign atomic.Int64 // records read
 	unavailable  atomic.Int64 // partitions that the last round left unfinished
@@ -50,7 +50,7 @@ func (c *cursor) wasDeleted(offset int64) bool {
 }
 
 func newReader(w *watcher, h *history, timeout time.Duration) *reader {
-	r := &reader{watcher: w, history: h, timeout: timeout, stream: check.NewStream(&check.History{Writers: []*check.Writer{{Sent: h.sent}}})}
+	r := &reader{watcher: w, history: h, timeout: timeout, stream: checker.NewStream(&checker.History{Writers: []*checker.Writer{{Sent: h.sent}}})}
 	for i, p := range w.initial.partitions {
 		// A log that shrank acknowledges offsets below its initial end.
 		r.partitions = append(r.partitions, cursor{next: min(p.end, h.partitions[i].first), end: -1, done: h.partitions[i].sent == 0})

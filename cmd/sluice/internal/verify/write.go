@@ -16,7 +16,7 @@ import (
 	"github.com/dustin/go-humanize"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/e2e/check"
+	"github.com/sluicehq/sluice/internal/checker"
 )
 
 const (
@@ -28,7 +28,7 @@ const (
 	refusedMax = 100    // a run ends when this many were refused and none acknowledged
 )
 
-// What check.Sent.Offset holds in place of an offset.
+// What checker.Sent.Offset holds in place of an offset.
 const (
 	notAcknowledged = -1
 	offsetUnknown   = -2 // acknowledged as a duplicate that the broker no longer locates
@@ -41,7 +41,7 @@ type history struct {
 	began        time.Time
 	elapsed      time.Duration
 	rate         int
-	sent         []check.Sent
+	sent         []checker.Sent
 	partitions   []partitionHistory
 	acknowledged int64
 	refused      int64
@@ -60,7 +60,7 @@ func (h *history) owns(r *kgo.Record) bool {
 	if bytes.HasPrefix(r.Key, h.keyPrefix) {
 		return true
 	}
-	stamp, err := check.ParseStamp(r.Value)
+	stamp, err := checker.ParseStamp(r.Value)
 	return err == nil && stamp.Txn == h.run
 }
 
@@ -84,7 +84,7 @@ func newWriter(o options, partitions int, clientOptions []kgo.Opt) (*writer, err
 	run := rand.Uint32()
 	w := &writer{options: o, history: history{
 		run: run, keyPrefix: fmt.Appendf(nil, "%s%08x-", keyPrefix, run), began: time.Now(), rate: o.rate,
-		sent: make([]check.Sent, 0, o.records()), partitions: slices.Repeat([]partitionHistory{{first: math.MaxInt64}}, partitions),
+		sent: make([]checker.Sent, 0, o.records()), partitions: slices.Repeat([]partitionHistory{{first: math.MaxInt64}}, partitions),
 	}}
 	var err error
 	w.client, err = kgo.NewClient(slices.Concat(clientOptions, []kgo.Opt{
@@ -128,7 +128,7 @@ func (w *writer) sendOne() bool {
 	w.client.Produce(context.Background(), &kgo.Record{
 		Partition: partition,
 		Key:       strconv.AppendInt(slices.Clip(w.history.keyPrefix), int64(seq), 10),
-		Value:     check.Stamp{Txn: w.history.run, Seq: uint64(seq)}.Append(make([]byte, 0, 224)),
+		Value:     checker.Stamp{Txn: w.history.run, Seq: uint64(seq)}.Append(make([]byte, 0, 224)),
 	}, func(r *kgo.Record, err error) { w.answered(seq, r.Offset, time.Since(sentAt), err) })
 	return true
 }
@@ -142,7 +142,7 @@ func (w *writer) reserve() (seq int, partition int32, ok bool) {
 		if p := &h.partitions[partition]; p.pending < pendingMax/int64(len(h.partitions)) {
 			p.sent++
 			p.pending++
-			h.sent = append(h.sent, check.Sent{Txn: h.run, Partition: partition, Offset: notAcknowledged})
+			h.sent = append(h.sent, checker.Sent{Txn: h.run, Partition: partition, Offset: notAcknowledged})
 			return len(h.sent) - 1, partition, true
 		}
 	}

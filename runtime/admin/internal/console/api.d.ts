@@ -545,6 +545,7 @@ export interface ClusterStatus {
   behind: string[] | null;
   /** Reassignments in progress. */
   moves: Move[] | null;
+  catchingUp?: string[];
   /** The limit on reassignments for each node; absent without one. */
   throttleBytesPerSecond?: number;
 }

@@ -2,6 +2,7 @@
 package certstest
 
 import (
+	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -9,6 +10,7 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"math/big"
 	"net"
 	"os"
 	"path/filepath"
@@ -35,7 +37,7 @@ type CA struct {
 func NewCA(t testing.TB) *CA {
 	t.Helper()
 	template := &x509.Certificate{
-		Subject: pkix.Name{CommonName: "test CA"}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
+		Subject: pkix.Name{CommonName: "test CA"}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign | x509.KeyUsageCRLSign,
 		NotBefore: time.Now().AddDate(-1, 0, 0), NotAfter: time.Now().AddDate(1, 0, 0),
 	}
 	return &CA{sign(t, template, nil), t}
@@ -58,6 +60,23 @@ func (ca *CA) Issue(name string, edits ...func(*x509.Certificate)) Cert {
 
 // Expired is an edit for Issue.
 func Expired(c *x509.Certificate) { c.NotAfter = time.Now().Add(-time.Hour) }
+
+// NoAltNames is an edit for Issue.
+func NoAltNames(c *x509.Certificate) { c.DNSNames, c.IPAddresses = nil, nil }
+
+// CRL returns a revocation list in PEM form.
+func (ca *CA) CRL(revoked ...Cert) []byte {
+	ca.t.Helper()
+	list := &x509.RevocationList{Number: big.NewInt(1), ThisUpdate: time.Now(), NextUpdate: time.Now().AddDate(0, 0, 7)}
+	for _, c := range revoked {
+		list.RevokedCertificateEntries = append(list.RevokedCertificateEntries, x509.RevocationListEntry{SerialNumber: c.TLS.Leaf.SerialNumber, RevocationTime: time.Now()})
+	}
+	der, err := x509.CreateRevocationList(rand.Reader, list, ca.TLS.Leaf, ca.TLS.PrivateKey.(crypto.Signer))
+	if err != nil {
+		ca.t.Fatal(err)
+	}
+	return pem.EncodeToMemory(&pem.Block{Type: "X509 CRL", Bytes: der})
+}
 
 // Configs returns the broker configs of a listener that has a new certificate and trusts ca.
 func (ca *CA) Configs() map[string]string {

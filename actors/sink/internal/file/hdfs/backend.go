@@ -14,10 +14,10 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/sluicehq/sluice/actors/internal/hadoopsasl"
-	"github.com/sluicehq/sluice/actors/internal/hdfs"
-	"github.com/sluicehq/sluice/actors/internal/kerberos"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
+	"github.com/sluicehq/sluice/internal/client/hadoopsasl"
+	"github.com/sluicehq/sluice/internal/client/hdfs"
+	"github.com/sluicehq/sluice/internal/client/kerberos"
 )
 
 type backend struct {

@@ -14,14 +14,14 @@ import (
 	"testing"
 	"time"
 
-	client "github.com/sluicehq/sluice/actors/internal/hdfs"
-	"github.com/sluicehq/sluice/actors/internal/hdfs/hdfstest"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/backendtest"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/hdfs"
 	"github.com/sluicehq/sluice/e2e/peers"
 	"github.com/sluicehq/sluice/e2e/tier"
+	client "github.com/sluicehq/sluice/internal/client/hdfs"
+	"github.com/sluicehq/sluice/internal/client/hdfs/hdfstest"
 )
 
 func must(t testing.TB, err error) {

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/internal/hdfs"
+	"github.com/sluicehq/sluice/internal/client/hdfs"
 )
 
 // maxEntries bounds how many entries below the sink's directory are searched for orphans.

@@ -4,10 +4,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicehq/sluice/actors/internal/hdfs/hdfstest"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/backendtest"
 	"github.com/sluicehq/sluice/e2e/peers"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/client/hdfs/hdfstest"
 )
 
 func TestAnotherNodeContinuesInRealHDFS(t *testing.T) {

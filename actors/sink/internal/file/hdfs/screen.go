@@ -6,8 +6,8 @@ import (
 	"io/fs"
 	"path"
 
-	"github.com/sluicehq/sluice/actors/internal/hdfs"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
+	"github.com/sluicehq/sluice/internal/client/hdfs"
 )
 
 // Screen implements file.Screener.

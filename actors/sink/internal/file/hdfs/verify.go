@@ -9,7 +9,7 @@ import (
 	"path"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/internal/hdfs"
+	"github.com/sluicehq/sluice/internal/client/hdfs"
 )
 
 // checkTimeout is shorter than a call's, so that health soon names a NameNode that is down.

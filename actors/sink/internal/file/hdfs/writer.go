@@ -7,9 +7,9 @@ import (
 	"io/fs"
 	"sync/atomic"
 
-	"github.com/sluicehq/sluice/actors/internal/hdfs"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
+	"github.com/sluicehq/sluice/internal/client/hdfs"
 )
 
 type writer struct {

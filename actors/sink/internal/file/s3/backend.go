@@ -13,9 +13,9 @@ import (
 	"fmt"
 	"io/fs"
 
-	"github.com/sluicehq/sluice/actors/internal/s3"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
+	"github.com/sluicehq/sluice/internal/client/s3"
 )
 
 type backend struct {

@@ -11,13 +11,13 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/sluicehq/sluice/actors/internal/s3"
-	"github.com/sluicehq/sluice/actors/internal/s3/s3test"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/backendtest"
 	backend "github.com/sluicehq/sluice/actors/sink/internal/file/s3"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/client/s3"
+	"github.com/sluicehq/sluice/internal/client/s3/s3test"
 )
 
 type roundTripper func(*http.Request) (*http.Response, error)

@@ -1,8 +1,8 @@
 package s3
 
 import (
-	"github.com/sluicehq/sluice/actors/internal/s3"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
+	"github.com/sluicehq/sluice/internal/client/s3"
 )
 
 // OpenWith is Open with other settings, and with a backlog of so many files unless that is 0.

@@ -18,11 +18,11 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/sluicehq/sluice/actors/internal/s3"
-	"github.com/sluicehq/sluice/actors/internal/s3/s3test"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/fixture"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/client/s3"
+	"github.com/sluicehq/sluice/internal/client/s3/s3test"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 

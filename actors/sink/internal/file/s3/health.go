@@ -9,7 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/internal/s3"
+	"github.com/sluicehq/sluice/internal/client/s3"
 )
 
 // A frozen store shows within pingEvery plus pingSilence, or within requestSilence if it

@@ -8,8 +8,8 @@ import (
 	"io/fs"
 	"os"
 
-	"github.com/sluicehq/sluice/actors/internal/s3"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
+	"github.com/sluicehq/sluice/internal/client/s3"
 )
 
 // portableBackend is the Backend where file.Location.Portable is set. A closed file is

@@ -8,9 +8,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/backoff"
-	"github.com/sluicehq/sluice/actors/internal/s3"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
+	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/client/s3"
 )
 
 // filesAtOnce is how many files of one sink are uploaded concurrently.

@@ -16,10 +16,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/internal/s3/s3test"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/e2e/peers"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/client/s3/s3test"
 )
 
 func inDir(dir string) func(*http.Request) bool {

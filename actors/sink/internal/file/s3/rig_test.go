@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/internal/s3"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
 	backend "github.com/sluicehq/sluice/actors/sink/internal/file/s3"
+	"github.com/sluicehq/sluice/internal/client/s3"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/internal/s3"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
+	"github.com/sluicehq/sluice/internal/client/s3"
 	"github.com/sluicehq/sluice/internal/task"
 )
 

@@ -12,9 +12,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/sluicehq/sluice/actors/internal/s3"
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
+	"github.com/sluicehq/sluice/internal/client/s3"
 	"github.com/sluicehq/sluice/internal/task"
 )
 

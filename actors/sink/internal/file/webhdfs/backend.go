@@ -18,9 +18,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/internal/kerberos"
-	"github.com/sluicehq/sluice/actors/internal/webhdfs"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
+	"github.com/sluicehq/sluice/internal/client/kerberos"
+	"github.com/sluicehq/sluice/internal/client/webhdfs"
 )
 
 type backend struct {

@@ -15,11 +15,11 @@ import (
 	"testing"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/internal/hadoopconf"
-	"github.com/sluicehq/sluice/actors/internal/webhdfs"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
 	"github.com/sluicehq/sluice/e2e/peers"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/client/hadoopconf"
+	"github.com/sluicehq/sluice/internal/client/webhdfs"
 )
 
 // cluster is a real HDFS.

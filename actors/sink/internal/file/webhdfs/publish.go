@@ -6,8 +6,8 @@ import (
 	"io/fs"
 	"path"
 
-	"github.com/sluicehq/sluice/actors/internal/webhdfs"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
+	"github.com/sluicehq/sluice/internal/client/webhdfs"
 )
 
 // maxTakenNames bounds how many existing files a rename passes over.

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/sluicehq/sluice/actors/internal/webhdfs"
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/internal/client/webhdfs"
 )
 
 const (

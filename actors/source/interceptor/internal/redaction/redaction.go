@@ -11,9 +11,9 @@ import (
 	"unicode"
 
 	"github.com/sluicehq/sluice/actors/source/interceptor/internal/reject"
+	"github.com/sluicehq/sluice/internal/textfile"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
-	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 // fieldsMax bounds the named fields of one interceptor.

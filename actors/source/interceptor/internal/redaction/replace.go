@@ -14,8 +14,8 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/sluicehq/sluice/internal/textfile"
 	"github.com/sluicehq/sluice/topologies"
-	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/sluicehq/sluice/actors/faultpoint"
+	"github.com/sluicehq/sluice/internal/faultpoint"
 	"github.com/sluicehq/sluice/runtime/chaos"
 	"github.com/sluicehq/sluice/topologies"
 )

@@ -106,7 +106,7 @@ func (g graph) enter(o *outcome, c component, a arrival, hops int) (ends []arriv
 }
 
 func (g graph) drain(o *outcome, channel component, a arrival, hops int) (ends []arrival) {
-	if slices.Contains([]string{"memory", "PseudoTxnMemoryChannel"}, channel.Kind.Name) {
+	if channel.Kind.Has(kinds.InMemory) {
 		o.volatile = append(o.volatile, g.name(channel))
 	}
 	sinks := sinksOf(channel)
@@ -125,8 +125,7 @@ func (g graph) drain(o *outcome, channel component, a arrival, hops int) (ends [
 		}
 		if len(next) == 0 {
 			end := a
-			// These wrap the body in a document.
-			end.sinks, end.exact = []component{sink}, a.exact && !slices.Contains([]string{"elasticsearch", "otlp"}, sink.Kind.Name)
+			end.sinks, end.exact = []component{sink}, a.exact && !sink.Kind.Has(kinds.WrapsBody)
 			ends = append(ends, end)
 		}
 	}

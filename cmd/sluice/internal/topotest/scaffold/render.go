@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/standin"
+	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
 // notes say what the user must change in the file, or know before running it.
@@ -39,7 +40,7 @@ func (p *firstTest) notes() (notes []string) {
 // onlyDiscarded reports whether the event arrives at null sinks and nowhere else.
 func (p *firstTest) onlyDiscarded() bool {
 	return len(p.outcome.arrivals) > 0 && !slices.ContainsFunc(p.outcome.arrivals, func(a arrival) bool {
-		return len(a.sinks) == 0 || slices.ContainsFunc(a.sinks, func(c component) bool { return c.Kind.Name != "null" })
+		return len(a.sinks) == 0 || slices.ContainsFunc(a.sinks, func(c component) bool { return !c.Kind.Has(kinds.Discards) })
 	})
 }
 
@@ -56,7 +57,7 @@ func (p *firstTest) render(path, relative string) []byte {
 	var w page
 	w.line("# Run it with: sluice test %s", path)
 	w.line("# Each test gets a throwaway node, with local stand-ins for the topology's addresses")
-	w.line("# and paths. docs/testing.md describes every key.")
+	w.line("# and paths. docs/pipelines/testing.md describes every key.")
 	for _, note := range p.notes() {
 		w.line("# Note: %s.", note)
 	}

@@ -55,7 +55,7 @@ func Write(topology, agent string) (Result, error) {
 	}
 	text := p.render(path, relative)
 	if _, errs := testfile.Parse(path, text); errs != nil {
-		return Result{}, fmt.Errorf("cannot write a first test for this topology; write one as in docs/testing.md: %w", errs[0])
+		return Result{}, fmt.Errorf("cannot write a first test for this topology; write one as in docs/pipelines/testing.md: %w", errs[0])
 	}
 	return Result{path, p.notes()}, create(path, text)
 }

@@ -10,8 +10,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/charsets"
 	"github.com/sluicehq/sluice/topologies"
-	"github.com/sluicehq/sluice/topologies/charsets"
 	"github.com/sluicehq/sluice/topologies/javaclass"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -56,7 +56,7 @@ func (c *component) rewrite() {
 		kind = c.Kind.Set().Open(kinds.Kind{Category: c.category})
 		maps.DeleteFunc(values, func(name string, _ topologies.Value) bool { return !commonName.MatchString(name) })
 	}
-	c.copy(kind, rule, "", values)
+	c.copy(kind, "", values)
 	c.values["type"] = c.Kind.Name
 	if rule.apply != nil {
 		rule.apply(c)
@@ -68,8 +68,8 @@ var commonName = regexp.MustCompile(`^(interceptors$|interceptors\.|selector\.|d
 // fileNamePart matches the properties that are joined to a directory.
 var fileNamePart = regexp.MustCompile(`(?i)(prefix|suffix|extension)$`)
 
-// copy takes over the values that rule allows, and those of the parts by their own rules.
-func (c *component) copy(kind *kinds.Kind, rule rule, prefix string, values map[string]topologies.Value) {
+// copy takes over the values that the kind's StandIn allows, and those of the parts by their own.
+func (c *component) copy(kind *kinds.Kind, prefix string, values map[string]topologies.Value) {
 	for _, part := range topologies.Parts(kind, values) {
 		if typ, written := values[part.Name]; c.copyPart(part.Kind, prefix+part.Prefix, part.Values) && written {
 			c.values[prefix+part.Name] = typ.Text
@@ -81,7 +81,7 @@ func (c *component) copy(kind *kinds.Kind, rule rule, prefix string, values map[
 	}
 	var dropped []string
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		switch v := values[name]; rule.action(kind, name) {
+		switch v := values[name]; actionFor(kind, name) {
 		case keep:
 			if kind.Category != kinds.Interceptor && fileNamePart.MatchString(name) && slices.Contains(strings.Split(v.Text, "/"), "..") {
 				c.fail(prefix+name, `%s has "..", which could lead out of the test's directory; name that directory in the path instead`, prefix+name)
@@ -106,7 +106,7 @@ func (c *component) copyPart(kind *kinds.Kind, prefix string, values map[string]
 	}
 	if rule, ok := ruleFor(kind); ok {
 		if !rule.swapped { // or else the rule of its component does it
-			c.copy(kind, rule, prefix, maps.Clone(values))
+			c.copy(kind, prefix, maps.Clone(values))
 			if typ, ok := values["type"]; ok {
 				c.values[prefix+"type"] = typ.Text
 			}
@@ -122,7 +122,7 @@ func (c *component) copyPart(kind *kinds.Kind, prefix string, values map[string]
 	}
 	if !c.r.AllowJava {
 		c.fail(prefix+"type", "the %s %s is your own code, and sluice test cannot keep it away from production; "+
-			"run it as it is with --allow-java and --classpath, or replace it with a built-in one (for an interceptor, a mapping file does that: docs/interceptors.md)", kind.Category, kind.Name)
+			"run it as it is with --allow-java and --classpath, or replace it with a built-in one (for an interceptor, a mapping file does that: docs/pipelines/interceptors.md)", kind.Category, kind.Name)
 		return false
 	}
 	for name, v := range values {

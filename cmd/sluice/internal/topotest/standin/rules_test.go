@@ -2,7 +2,6 @@ package standin
 
 import (
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 
@@ -10,15 +9,17 @@ import (
 )
 
 // TestStandinEveryKindHasARule fails for a new kind or property until somebody has decided
-// in rules.go whether it can reach production.
+// in its StandIn whether it can reach production.
 func TestStandinEveryKindHasARule(t *testing.T) {
 	reaches := regexp.MustCompile(`(?i)(^|[.-])(ports?|host|ssl|enableSSL|kerberos|ipFilter)$|url|address$|servers|zookeeper|keytab|(key|trust)store|password|secret|token`)
+	used := map[string]bool{}
 	for _, category := range kinds.Categories() {
 		if category == kinds.ConfigFilter || category == kinds.HBaseSerializer {
 			continue
 		}
 		for _, kind := range kinds.All(category) {
 			r, ok := ruleFor(kind)
+			used[kind.StandIn.Name] = true
 			switch {
 			case kind.Support == kinds.Missing: // read as a Java class
 				continue
@@ -32,21 +33,21 @@ func TestStandinEveryKindHasARule(t *testing.T) {
 			}
 			for _, p := range kind.Properties {
 				name := regexp.MustCompile(`<\w+>|\*`).ReplaceAllString(p.Name, "x")
-				switch action := r.action(kind, name); {
+				switch action := actionFor(kind, name); {
 				case action == unlisted:
 					t.Errorf("%s %s: %s is in none of keep, drop and set", category, kind.Name, p.Name)
 				case action == keep && (p.Type == kinds.Path || reaches.MatchString(p.Name)):
 					t.Errorf("%s %s: %s is kept, and looks like an address, a path or a credential", category, kind.Name, p.Name)
 				}
 			}
-			if r.action(kind, "some.new.endpoint") != drop {
+			if actionFor(kind, "some.new.endpoint") != drop {
 				t.Errorf("%s %s: an unknown property is not dropped", category, kind.Name)
 			}
 		}
-		for name := range rules[category] {
-			if !slices.ContainsFunc(kinds.All(category), func(k *kinds.Kind) bool { return k.Name == name }) {
-				t.Errorf("there is a rule for %s %s, but no such kind", category, name)
-			}
+	}
+	for name := range standIns {
+		if !used[name] {
+			t.Errorf("no kind names the stand-in %q", name)
 		}
 	}
 }

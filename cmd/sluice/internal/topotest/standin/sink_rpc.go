@@ -38,8 +38,8 @@ func swapForCollector(c *component) {
 		return name != "channel" && name != "instances" && !commonName.MatchString(name)
 	})
 	c.values["type"], c.values["batch-size"] = "avro", c.swappedBatchSize()
-	// These two do nothing with an event that a test could miss.
-	c.note(c.pos("type"), c.shown("type"), "an avro sink to a receiver on loopback", !c.is("logger") && !c.is("null"))
+	// A local sink that is swapped does nothing with an event that a test could miss.
+	c.note(c.pos("type"), c.shown("type"), "an avro sink to a receiver on loopback", !c.Kind.Has(kinds.Local))
 	c.receive(&rpcReceiver{})
 }
 

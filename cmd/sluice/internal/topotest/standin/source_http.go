@@ -119,7 +119,7 @@ func otlpSource(c *component) {
 	c.feed(newHTTPFeeder("http://"+c.listen("bind")+"/v1/logs", true, encodeOTLP), c.batchSize(), true, false)
 }
 
-// encodeOTLP maps headers to fields as docs/otlp.md does, for the most common ones.
+// encodeOTLP maps headers to fields as docs/pipelines/otlp.md does, for the most common ones.
 func encodeOTLP(events []Event) (string, []byte, error) {
 	var request otlpRequest
 	for _, e := range events {

@@ -2,7 +2,7 @@
 // production: every address is on loopback, and every path is in a scratch directory.
 // It feeds the sources by their own protocols, and collects what the sinks deliver.
 //
-// The rewrite works by allow-list (rules.go): a kind or property without a rule never
+// The rewrite works by allow-list (kinds.StandIn): a kind or property without a rule never
 // reaches the node. The stand-in servers run in this process, so they outlive the nodes.
 package standin
 

@@ -16,12 +16,12 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/standin"
+	"github.com/sluicehq/sluice/internal/textfile"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/load"
-	"github.com/sluicehq/sluice/topologies/textfile"
 )
 
-// The limits of a file. docs/testing.md states them.
+// The limits of a file. docs/pipelines/testing.md states them.
 const (
 	fileMax     = 1 << 20 // bytes
 	valuesMax   = 100_000

@@ -2,7 +2,6 @@ package testfile
 
 import (
 	"regexp"
-	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -161,7 +160,8 @@ func (r *reader) expected(n *yaml.Node, at Endpoint, kind string) Expected {
 	}
 	record := at.Kind == Topic || kind == "kafka"
 	e.Body = r.matcher(o.get("body"), "body")
-	e.Path = field("path", slices.Contains([]string{"file_roll", "hdfs", "http"}, kind), "only file_roll, hdfs and http sinks have one")
+	sink, _ := kinds.Lookup(kinds.Sink, kind)
+	e.Path = field("path", sink.Has(kinds.HasPath), "only file_roll, hdfs and http sinks have one")
 	e.Topic = field("topic", record, "only Kafka records have one; a header is headers: {topic: …}")
 	e.Key = field("key", record, "only Kafka records have one; a header is headers: {key: …}")
 	e.Code = field("code", at.Kind == DeadLetters, `only "deadLetters" have one`)

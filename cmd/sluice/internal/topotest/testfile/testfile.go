@@ -1,5 +1,5 @@
 // Package testfile reads the YAML files that `sluice test` runs, and checks them
-// against the topology that they name. docs/testing.md describes the format.
+// against the topology that they name. docs/pipelines/testing.md describes the format.
 package testfile
 
 import (

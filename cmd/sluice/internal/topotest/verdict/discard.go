@@ -10,7 +10,7 @@ import (
 // nullSink returns the way to end, if that is a null sink.
 func (d *Destination) nullSink(end testfile.Endpoint) (path []Stage, ok bool) {
 	for _, path := range d.paths {
-		if s := path[len(path)-1]; s.is(kinds.Sink, "null") && end == (testfile.Endpoint{Kind: testfile.Sink, Agent: s.Agent, Name: s.Name}) {
+		if s := path[len(path)-1]; s.Kind.Has(kinds.Discards) && end == (testfile.Endpoint{Kind: testfile.Sink, Agent: s.Agent, Name: s.Name}) {
 			return path, true
 		}
 	}
@@ -22,7 +22,7 @@ func (d *Destination) nullSink(end testfile.Endpoint) (path []Stage, ok bool) {
 func (d *Destination) competes(path []Stage) bool {
 	for _, s := range slices.Backward(path[:len(path)-1]) {
 		shared := slices.ContainsFunc(d.paths, func(other []Stage) bool {
-			return !other[len(other)-1].is(kinds.Sink, "null") && slices.Contains(other, s)
+			return !other[len(other)-1].Kind.Has(kinds.Discards) && slices.Contains(other, s)
 		})
 		if shared {
 			return s.is(kinds.Channel) || s.is(kinds.Source) && selectorOf(s.Settings.Afresh()) == "load_balancing"
@@ -33,5 +33,5 @@ func (d *Destination) competes(path []Stage) bool {
 
 // NullSinks are the sinks on the route that discard what they take.
 func (r *Route) NullSinks() []Stage {
-	return slices.DeleteFunc(r.Stages(), func(s Stage) bool { return !s.is(kinds.Sink, "null") })
+	return slices.DeleteFunc(r.Stages(), func(s Stage) bool { return !s.Kind.Has(kinds.Discards) })
 }

@@ -37,11 +37,11 @@ func (j *judge) explainDuplicates() report.Failure {
 	return report.Failure{Why: strings.Join(why, "\n"), Fix: strings.Join(fix, "\n")}
 }
 
-// redelivery finds the first stage on the way to d that is only at least once (docs/guarantees.md).
+// redelivery finds the first stage on the way to d that is only at least once (docs/start/guarantees.md).
 func redelivery(d *Destination) (why, fix string) {
 	stages := d.stages()
 	for _, s := range stages {
-		if s.is(kinds.Sink) && !s.is(kinds.Sink, "file_roll", "hdfs", "elasticsearch", "hbase", "hbase2", "asynchbase") {
+		if s.is(kinds.Sink) && !s.Kind.Has(kinds.ExactlyOnce) {
 			why = fmt.Sprintf("%s (%s) is at least once: it repeats a batch that it had sent and not committed", s, s.Kind.Name)
 			fix = fmt.Sprintf("a smaller batch size on %s means fewer duplicates; only file_roll, hdfs, elasticsearch and hbase sinks avoid them", s)
 			if s.is(kinds.Sink, "kafka") {
@@ -51,7 +51,7 @@ func redelivery(d *Destination) (why, fix string) {
 		}
 	}
 	for _, s := range stages {
-		if s.is(kinds.Channel) && !s.is(kinds.Channel, "file", "topic") {
+		if s.is(kinds.Channel) && !s.Kind.Has(kinds.ExactlyOnce) {
 			return fmt.Sprintf("%s (%s) does not store its position together with the sink's, so events are repeated after a restart", s, s.Kind.Name),
 				"use a file channel" + change(s, "file")
 		}
@@ -88,7 +88,7 @@ func reorders(d *Destination) (Stage, bool) {
 		return severalInstances(s) || s.is(kinds.Source) && selectorOf(s.Settings.Afresh()) == "load_balancing"
 	})
 	if i < 0 {
-		i = slices.IndexFunc(stages, func(s Stage) bool { return slices.Contains([]string{"kafka", "log", "topic"}, s.Kind.Name) })
+		i = slices.IndexFunc(stages, func(s Stage) bool { return s.Kind.Has(kinds.KafkaClient | kinds.NeedsBroker) })
 	}
 	if i < 0 {
 		return Stage{}, false

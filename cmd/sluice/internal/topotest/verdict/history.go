@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/standin"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/testfile"
+	"github.com/sluicehq/sluice/internal/checker"
 	"github.com/sluicehq/sluice/runtime/chaos"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -71,9 +72,9 @@ type Share struct {
 
 // tally is what one destination got of each event.
 type tally struct {
-	copies []int32     // dead letters included
-	first  []time.Time // zero if it reached no sink
-	late   []bool      // it first arrived after a later event of its key
+	// Copies include dead letters. First is zero if it reached no sink.
+	*checker.Tally[time.Time]
+	late []bool // it first arrived after a later event of its key
 	// taken: a null sink took it in the place of a real one. dropped: a selector sent it to one.
 	taken, dropped []bool
 }
@@ -86,8 +87,8 @@ type stream struct {
 }
 
 func (o *Observed) tally(d *Destination, series Series, events, keys int) tally {
-	t := tally{make([]int32, events), make([]time.Time, events), make([]bool, events), make([]bool, events), make([]bool, events)}
-	latest := map[stream]int{}
+	t := tally{checker.NewTally(events, time.Time{}), make([]bool, events), make([]bool, events), make([]bool, events)}
+	order := checker.Order[stream]{}
 	for _, end := range d.Ends {
 		way, discards := d.nullSink(end)
 		competes := discards && d.competes(way)
@@ -100,12 +101,10 @@ func (o *Observed) tally(d *Destination, series Series, events, keys int) tally 
 					t.taken[n], t.dropped[n] = t.taken[n] || competes, t.dropped[n] || !competes
 					continue
 				}
-				if t.copies[n]++; t.first[n].IsZero() || a.Time.Before(t.first[n]) {
-					t.first[n] = a.Time
-				}
-				if t.copies[n] == 1 {
-					s := stream{end, path.Dir(a.Path), a.Topic, a.Index + a.Table, n % keys}
-					t.late[n], latest[s] = n < latest[s], max(n, latest[s])
+				if t.Add(n, a.Time) == 1 {
+					_, t.late[n] = order.Add(stream{end, path.Dir(a.Path), a.Topic, a.Index + a.Table, n % keys}, n)
+				} else if a.Time.Before(t.First[n]) {
+					t.First[n] = a.Time
 				}
 			}
 		}
@@ -117,7 +116,7 @@ func (o *Observed) tally(d *Destination, series Series, events, keys int) tally 
 		for _, letter := range o.DeadLetters[stage.queue()] {
 			for _, n := range series.In(letter.Body, letter.Headers) {
 				if n < events {
-					t.copies[n]++
+					t.Add(n, time.Time{})
 				}
 			}
 		}
@@ -133,10 +132,10 @@ func Learn(r *Route, o *Observed, trial []testfile.Event, classes int, everywher
 	delivered := false
 	for _, d := range r.Destinations {
 		t := o.tally(d, Trial, len(trial), 1)
-		for n, copies := range t.copies {
-			copies = max(copies, int32(one(t.taken[n]))) // the real sink is owed it
+		for n := range trial {
+			copies := max(t.Copies(n), int32(one(t.taken[n]))) // the real sink is owed it
 			share := Share{copies, !everywhere && d.optional(trial[n].Headers)}
-			delivered = delivered || !share.Optional && (!t.first[n].IsZero() || t.taken[n])
+			delivered = delivered || !share.Optional && (!t.First[n].IsZero() || t.taken[n])
 			if everywhere && copies == 0 {
 				return nil, fmt.Errorf("even without faults, %s %w %.200q", d, ErrMissed, trial[n].Body)
 			}
@@ -189,7 +188,7 @@ func (h *History) ReadToTheEnd(o *Observed) bool {
 			if !h.owed(n, i) {
 				continue
 			}
-			if t.copies[n] == 0 && !t.taken[n] {
+			if t.Copies(n) == 0 && !t.taken[n] {
 				return false
 			}
 			break
@@ -198,11 +197,6 @@ func (h *History) ReadToTheEnd(o *Observed) bool {
 	return true
 }
 
-func (h *History) missing(d int, t tally) (events []int) {
-	for n, copies := range t.copies {
-		if copies == 0 && !t.taken[n] && h.owed(n, d) {
-			events = append(events, n)
-		}
-	}
-	return events
+func (h *History) missing(d int, t tally) []int {
+	return t.Lost(len(h.Events), func(n int) bool { return !t.taken[n] && h.owed(n, d) })
 }

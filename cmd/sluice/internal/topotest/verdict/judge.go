@@ -68,14 +68,14 @@ func (j *judge) count(n int) {
 	for i, d := range slices.Backward(j.Route.Destinations) {
 		share, t := j.Classes[n%len(j.Classes)][i], &j.tallies[i]
 		expected = expected || share.Copies > 0
-		delivered = delivered || !t.first[n].IsZero()
-		dead = dead || t.copies[n] > 0 && t.first[n].IsZero()
-		skipped = skipped || share.Optional && share.Copies > 0 && t.copies[n] == 0
+		delivered = delivered || !t.First[n].IsZero()
+		dead = dead || t.Copies(n) > 0 && t.First[n].IsZero()
+		skipped = skipped || share.Optional && share.Copies > 0 && t.Copies(n) == 0
 		dropped = dropped || t.dropped[n]
-		if t.copies[n] == 0 && j.owed(n, i) {
+		if t.Copies(n) == 0 && j.owed(n, i) {
 			j.lost[n] = d
 		}
-		if more := t.copies[n] - max(share.Copies, 1); more > 0 {
+		if more := t.Copies(n) - max(share.Copies, 1); more > 0 {
 			extra, j.duplicated[n] = max(extra, more), d
 		}
 		if t.late[n] {
@@ -192,8 +192,8 @@ func (j *judge) timeline() *report.Timeline {
 		}
 		var last time.Time
 		for _, t := range j.tallies {
-			if t.first[n].After(last) {
-				last = t.first[n]
+			if t.First[n].After(last) {
+				last = t.First[n]
 			}
 		}
 		if end = max(end, e.Done); !last.IsZero() {

@@ -108,7 +108,7 @@ func (j *judge) volatileChannels(d *Destination) (channels []Stage) {
 	for _, path := range d.paths {
 		for i, stage := range path {
 			replayed := i == 1 && slices.ContainsFunc(j.Route.Sources, func(s *standin.Source) bool { return s.Rereads })
-			if stage.is(kinds.Channel, "memory", "PseudoTxnMemoryChannel") && !replayed {
+			if stage.Kind.Has(kinds.InMemory) && !replayed {
 				channels = append(channels, stage)
 			}
 		}

@@ -36,7 +36,7 @@ func (j *judge) recoveryOf(f *Fault, d int) recovery {
 	r := recovery{fault: f, destination: j.Route.Destinations[d]}
 	first := time.Duration(-1)
 	for n := sort.Search(len(j.Events), func(n int) bool { return j.Events[n].Created >= f.Start }); n < len(j.Events); n++ {
-		created, arrived := j.Events[n].Created, j.tallies[d].first[n]
+		created, arrived := j.Events[n].Created, j.tallies[d].First[n]
 		if first >= 0 && created > first {
 			break
 		}
@@ -45,7 +45,7 @@ func (j *judge) recoveryOf(f *Fault, d int) recovery {
 		}
 		// A destination that gets few events may have been sent none since.
 		share := j.Classes[n%len(j.Classes)][d]
-		r.never = r.never || share.Copies > 0 && !share.Optional && created >= f.Up && j.tallies[d].copies[n] == 0
+		r.never = r.never || share.Copies > 0 && !share.Optional && created >= f.Up && j.tallies[d].Copies(n) == 0
 	}
 	if first < 0 {
 		return r

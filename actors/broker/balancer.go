@@ -1,0 +1,109 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/partition"
+)
+
+// balancer chooses the leaders of the partitions that this node leads now.
+type balancer struct {
+	*catalog
+	leaders  *leaders
+	disks    *diskMonitor
+	watchdog *watchdog
+}
+
+// wantedLeader is who should lead a partition that this node leads: the preferred
+// replica, unless a full disk or a sick node is involved. Then it is the first healthy
+// in-sync replica. Without one the leader stays, so that reads and trims go on.
+func (b *balancer) wantedLeader(image *controller.Image, ref partition.Ref, p *controller.Partition) int32 {
+	preferred := image.Preferred(p)
+	if !b.watchdog.avoids(ref.ID(), preferred) && !b.disks.isFull(b.Node()) {
+		return preferred
+	}
+	me, _ := image.Broker(b.Node())
+	inSync, fallback := ref.InSync(), b.Node()
+	for _, node := range p.Replicas {
+		if slices.Contains(p.Target, b.Node()) && !slices.Contains(p.Target, node) {
+			continue // a replica that is leaving would hand leadership straight back
+		}
+		eligible := node == b.Node() && me.Live() || b.leaders.stays(image, node) && slices.Contains(inSync, uint64(node))
+		switch {
+		case eligible && !b.watchdog.avoids(ref.ID(), node):
+			return node
+		case eligible && !me.Live() && fallback == b.Node():
+			fallback = node
+		}
+	}
+	return fallback
+}
+
+// heir is a node that could lead a partition in the place of this one; 0: none.
+// One that is sick or has a full disk is the last choice.
+func (b *balancer) heir(r partition.Ref) (heir uint64) {
+	voters, _ := r.Members()
+	image := b.image()
+	for _, n := range r.InSync() {
+		if slices.Contains(voters, n) && b.leaders.stays(image, int32(n)) {
+			if heir = n; b.watchdog.fit(r.ID(), n) {
+				break
+			}
+		}
+	}
+	return heir
+}
+
+// handOverMetadata has another node lead the metadata, if this one does.
+func (b *balancer) handOverMetadata() bool {
+	r := b.metadata.Load()
+	if r == nil || !r.Leading() {
+		return false
+	}
+	to := b.heir(*r)
+	if to == 0 {
+		return false
+	}
+	r.Transfer(to, func(err error) {
+		if err != nil {
+			b.env.Log.Debug("cannot transfer controller leadership", "to", to, "err", err)
+		}
+	})
+	return true
+}
+
+// transferController hands the metadata to a node with space, if there is one.
+func (b *balancer) transferController() bool {
+	r := b.metadata.Load()
+	return r != nil && r.Leading() && !b.disks.isFull(int32(b.heir(*r))) && b.handOverMetadata()
+}
+
+// Elect has a partition led by another of its replicas. It blocks until that
+// replica is about to lead.
+func (b *balancer) Elect(ctx context.Context, id partition.ID, to int32) error {
+	node, epoch, ok := b.leaders.Leader(id)
+	if !ok {
+		return fmt.Errorf("%s: %w: no leader is known", id, partition.ErrNotLeader)
+	}
+	q := Elect{id, epoch, to}
+	m, err := askNode(ctx, b.nodeEnv, node, q, func(done func(Elected)) { b.electFor(q, done) })
+	return cmp.Or(err, m.Failure.error())
+}
+
+func (b *balancer) electFor(m Elect, done func(Elected)) {
+	ref, err := b.here(m.ID, m.Epoch)
+	if err == nil && m.To != b.Node() && b.disks.isFull(m.To) {
+		err = fmt.Errorf("node %d cannot lead %s: %w", m.To, m.ID, errDiskFull)
+	} else if err == nil && m.To != b.Node() && !b.watchdog.fit(m.ID, uint64(m.To)) {
+		err = fmt.Errorf("node %d cannot lead %s: it is unhealthy; see sluice cluster health", m.To, m.ID)
+	}
+	if err != nil {
+		done(Elected{failureOf(err)})
+		return
+	}
+	ref.Transfer(uint64(m.To), func(err error) { done(Elected{failureOf(err)}) })
+}

@@ -1,0 +1,161 @@
+package broker
+
+import (
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/partition"
+)
+
+// catalog is what this node has: its copy of the metadata, and the replicas that run.
+// Reading it takes no lock.
+type catalog struct {
+	*nodeEnv
+	control  atomic.Pointer[controller.Ref]
+	metadata atomic.Pointer[partition.Ref]
+	// topics are the partitions that run, by topic; never changed in place.
+	topics atomic.Pointer[map[string]*running]
+}
+
+// running is a topic with its partitions on this node.
+type running struct {
+	topic *controller.Topic
+	refs  []partition.Ref // by index; the zero Ref where it runs elsewhere
+	whole bool            // all that belong here have been started
+	// configs are those that the partitions go by.
+	configs map[string]string
+}
+
+// image is the metadata as it is known here now; nothing before there is any.
+func (c *catalog) image() *controller.Image {
+	if control := c.control.Load(); control != nil {
+		return control.Image()
+	}
+	return new(controller.Image)
+}
+
+// Controller is who changes the metadata.
+func (c *catalog) Controller() controller.Ref {
+	if control := c.control.Load(); control != nil {
+		return *control
+	}
+	return controller.Ref{}
+}
+
+// Partition finds the replica of a partition on this node, which may lead it or
+// follow. That of an earlier topic of this name is none: it is about to be deleted. It
+// takes no lock.
+func (c *catalog) Partition(id partition.ID) (partition.Ref, error) {
+	t, ok := (*c.topics.Load())[id.Topic]
+	if !ok || id.Index < 0 || int(id.Index) >= len(t.refs) || t.refs[id.Index] == (partition.Ref{}) {
+		return partition.Ref{}, ErrUnknownPartition
+	}
+	if now, ok := c.image().Topic(id.Topic); ok && now.ID != t.topic.ID {
+		return partition.Ref{}, ErrUnknownPartition
+	}
+	return t.refs[id.Index], nil
+}
+
+// Partitions calls fn for every partition that runs on this node.
+func (c *catalog) Partitions(fn func(partition.Ref)) {
+	for _, t := range *c.topics.Load() {
+		for _, r := range t.refs {
+			if r != (partition.Ref{}) {
+				fn(r)
+			}
+		}
+	}
+}
+
+// replicas is Partitions with that of the metadata.
+func (c *catalog) replicas(fn func(partition.Ref)) {
+	if r := c.metadata.Load(); r != nil {
+		fn(*r)
+	}
+	c.Partitions(fn)
+}
+
+// replica is Partition, also for that of the metadata.
+func (c *catalog) replica(id partition.ID) (partition.Ref, error) {
+	if r := c.metadata.Load(); id == metadataID && r != nil {
+		return *r, nil
+	}
+	return c.Partition(id)
+}
+
+// alone says whether a partition has this node as its only replica.
+func (c *catalog) alone(id partition.ID) bool {
+	_, p := c.described(id)
+	return p != nil && len(p.Replicas) == 1 && p.Replicas[0] == c.env.Settings.Node
+}
+
+// described is a partition as the metadata has it; nil where they have none.
+func (c *catalog) described(id partition.ID) (*controller.Topic, *controller.Partition) {
+	t, ok := c.image().Topic(id.Topic)
+	if !ok || id.Index < 0 || int(id.Index) >= len(t.Partitions) {
+		return nil, nil
+	}
+	return t, &t.Partitions[id.Index]
+}
+
+// place is where the table has a partition.
+func (c *catalog) place(id partition.ID) (place, bool) {
+	if id == metadataID {
+		return place{metadataTopicID, 0}, true
+	}
+	t, p := c.described(id)
+	if p == nil {
+		return place{}, false
+	}
+	return place{t.ID, id.Index}, true
+}
+
+// here is a partition that this node leads with epoch.
+func (c *catalog) here(id partition.ID, epoch int32) (partition.Ref, error) {
+	ref, err := c.Partition(id)
+	if err == nil {
+		err = ref.CheckEpoch(epoch)
+	}
+	return ref, err
+}
+
+func (c *catalog) topicName(id [16]byte) (string, bool) {
+	if t, ok := c.image().TopicByID(id); ok {
+		return t.Name, true
+	}
+	return "", false
+}
+
+// gone says whether a partition is not in the metadata. Who leads the metadata is
+// asked: here a topic that was just made may not be known yet.
+func (c *catalog) gone(ctx context.Context, id partition.ID) (bool, error) {
+	there := func() bool {
+		_, p := c.described(id)
+		return p != nil
+	}
+	if there() {
+		return false, nil
+	}
+	// To check whether it could be made changes nothing, and returns when all that
+	// the leader knows has come here.
+	if _, err := c.Controller().CreateTopics(ctx, []controller.NewTopic{{Name: id.Topic, Partitions: 1, Factor: 1}}, true); err != nil {
+		return false, err
+	}
+	return !there(), nil
+}
+
+// ShortestRetention is the least time for which records or committed offsets are kept,
+// and the setting that says so.
+func (c *catalog) ShortestRetention() (shortest time.Duration, setting string) {
+	shortest, setting = c.env.Settings.Groups.OrDefaults().OffsetsRetention, "offsets.retention.minutes"
+	image := c.image()
+	for _, t := range image.Topics() {
+		config, err := partition.ParseConfig(c.configs(image, t))
+		if err == nil && config.Delete && config.Retention.Age > 0 && config.Retention.Age < shortest {
+			shortest, setting = config.Retention.Age, "retention.ms of topic "+t.Name
+		}
+	}
+	return shortest, setting
+}

@@ -1,0 +1,214 @@
+package broker
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/actors/group"
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/actors/share"
+	"github.com/sluicehq/sluice/actors/txn"
+)
+
+// groupTopic is the internal topic that the coordinators of groups keep their
+// logs in.
+const groupTopic = "__consumer_offsets"
+
+// coordination starts this node's coordinators of groups, transactions and share groups,
+// and finds them on whichever node they are.
+type coordination struct {
+	*catalog
+	leaders       *leaders
+	appender      *appender
+	progress      *progress
+	minProducerID int64
+
+	groups coordinators[group.Ref]
+	txns   coordinators[txn.Ref]
+	share  atomic.Pointer[share.Ref]
+}
+
+// Group finds the coordinator of a group on this node. The first question brings
+// the topic of groups into being, and is answered by ErrCoordinatorLoading.
+// A NotCoordinatorError says which node to ask instead.
+func (c *coordination) Group(groupID string) (group.Ref, error) { return c.groups.find(groupID) }
+
+// Groups are all coordinators of groups on this node.
+func (c *coordination) Groups() []group.Ref { return c.groups.here() }
+
+// HasGroups says whether the coordinators of groups have somewhere to be. Their
+// topic is made when Group is first asked, and AwaitGroups waits for that.
+func (c *coordination) HasGroups() bool { return c.groups.made() }
+
+// AwaitGroups returns when the coordinators of groups that belong here run.
+func (c *coordination) AwaitGroups(ctx context.Context) error {
+	return c.progress.AwaitTopics(ctx, c.groups.topic.Name)
+}
+
+// HasTxns is HasGroups for the coordinators of transactions.
+func (c *coordination) HasTxns() bool { return c.txns.made() }
+
+// AwaitTxns is AwaitGroups for the coordinators of transactions.
+func (c *coordination) AwaitTxns(ctx context.Context) error {
+	return c.progress.AwaitTopics(ctx, c.txns.topic.Name)
+}
+
+// GroupPartition is the partition in which the coordinator of a group, wherever it
+// is, keeps what it knows.
+func (c *coordination) GroupPartition(groupID string) (partition.ID, error) {
+	index, err := c.groups.slot(groupID)
+	return partition.ID{Topic: groupTopic, Index: index}, err
+}
+
+func (c *coordination) startGroups(_ int32, log partition.Ref) (group.Ref, error) {
+	return group.Start(c.under, group.Env{
+		Tree: c.env.Tree, Logger: c.env.Log, Log: log, Wall: c.env.Tree.Faults().Now, Config: c.env.Settings.Groups.OrDefaults(),
+		World: func() group.World { return group.OfImage(c.image()) }, Memory: c.env.Memory.Groups,
+	})
+}
+
+// Txn is Group for a transactional id.
+func (c *coordination) Txn(transactionalID string) (txn.Ref, error) {
+	return c.txns.find(transactionalID)
+}
+
+// Txns are all coordinators of transactions on this node.
+func (c *coordination) Txns() []txn.Ref { return c.txns.here() }
+
+func (c *coordination) startTxns(_ int32, log partition.Ref) (txn.Ref, error) {
+	return txn.Start(c.under, txn.Env{
+		Tree: c.env.Tree, Logger: c.env.Log, Log: log, Wall: c.env.Tree.Faults().Now,
+		Config: txn.Config{
+			MaxTimeout: c.millis("transaction.max.timeout.ms"), Expiration: c.millis("transactional.id.expiration.ms"),
+			MinProducerID: c.minProducerID,
+		},
+		Append: c.appender.AppendTo, Gone: c.gone, ProducerIDs: c.Controller().AllocateProducerIDs, Memory: c.env.Memory.Transactions,
+	})
+}
+
+// Share is what hands records to the members of share groups on this node.
+func (c *coordination) Share() share.Ref {
+	if r := c.share.Load(); r != nil {
+		return *r
+	}
+	return share.Ref{}
+}
+
+func (c *coordination) startShare() error {
+	r, err := share.Start(c.under, share.Env{
+		Tree: c.env.Tree, Logger: c.env.Log, Config: c.env.Settings.Groups.OrDefaults(),
+		World:     func() group.World { return group.OfImage(c.image()) },
+		Partition: c.Partition, Coordinate: c.Coordinate,
+		DeadLetterPartition: deadLetterTopics{c.catalog, c.progress}.partition, Append: c.appender.AppendTo,
+	})
+	c.share.Store(&r)
+	return err
+}
+
+// AddToTxn asks the coordinator of a transactional id, on whichever node it is.
+func (c *coordination) AddToTxn(a txn.Add) {
+	ref, err := c.Txn(a.TransactionalID)
+	if err == nil {
+		ref.Add(a)
+		return
+	}
+	var away *NotCoordinatorError
+	if !errors.As(err, &away) {
+		a.Done(slices.Repeat([]int16{coordinatorCode(err)}, len(a.Partitions)))
+		return
+	}
+	unavailable := slices.Repeat([]int16{kerr.CoordinatorNotAvailable.Code}, len(a.Partitions))
+	answerLater(c.nodeEnv, unavailable, a.Done, func() []int16 {
+		m, err := askPeer[AddedToTxn](context.Background(), c.nodeEnv, away.Node, AddToTxn{
+			a.TransactionalID, a.ProducerID, a.Epoch, a.Version, a.VerifyOnly, a.Wait, a.Partitions,
+		})
+		if err != nil || len(m.Codes) != len(a.Partitions) {
+			return unavailable
+		}
+		return m.Codes
+	})
+}
+
+func (c *coordination) addFor(m AddToTxn, done func(AddedToTxn)) {
+	ref, err := c.Txn(m.TransactionalID)
+	if err != nil {
+		done(AddedToTxn{slices.Repeat([]int16{coordinatorCode(err)}, len(m.Partitions))})
+		return
+	}
+	ref.Add(txn.Add{
+		TransactionalID: m.TransactionalID, ProducerID: m.ProducerID, Epoch: m.ProducerEpoch, Partitions: m.Partitions,
+		Version: m.Version, VerifyOnly: m.VerifyOnly, Wait: m.Wait, Done: func(list []int16) { done(AddedToTxn{list}) },
+	})
+}
+
+// coordinatorCode is what a client is told of a coordinator that cannot be asked.
+func coordinatorCode(err error) int16 {
+	switch {
+	case errors.Is(err, ErrNotCoordinator):
+		return kerr.NotCoordinator.Code
+	case errors.Is(err, ErrCoordinatorLoading):
+		return kerr.CoordinatorLoadInProgress.Code
+	}
+	return kerr.CoordinatorNotAvailable.Code
+}
+
+// Coordinate asks the coordinator of a group, on whichever node it is.
+func (c *coordination) Coordinate(id string, body kmsg.Request, done func(kmsg.Response)) {
+	ref, err := c.Group(id)
+	if err == nil {
+		ref.Handle(group.Request{Client: group.Client{ID: "share"}, Body: body, Done: done})
+		return
+	}
+	var away *NotCoordinatorError
+	if !errors.As(err, &away) {
+		done(group.Refuse(body, coordinatorCode(err)))
+		return
+	}
+	m := Coordinate{id, body.Key(), body.GetVersion(), body.AppendTo(nil)}
+	unavailable := group.Refuse(body, kerr.CoordinatorNotAvailable.Code)
+	answerLater(c.nodeEnv, unavailable, done, func() kmsg.Response {
+		answer, err := askPeer[Coordinated](context.Background(), c.nodeEnv, away.Node, m)
+		resp := body.ResponseKind()
+		resp.SetVersion(m.Version)
+		if err != nil || resp.ReadFrom(answer.Body) != nil {
+			return unavailable
+		}
+		return resp
+	})
+}
+
+func (c *coordination) coordinateFor(m Coordinate, done func(Coordinated)) {
+	body := kmsg.RequestForKey(m.Key)
+	if body == nil || m.Version < 0 || m.Version > body.MaxVersion() {
+		done(Coordinated{})
+		return
+	}
+	body.SetVersion(m.Version)
+	if err := body.ReadFrom(m.Body); err != nil {
+		done(Coordinated{})
+		return
+	}
+	answer := func(resp kmsg.Response) {
+		resp.SetVersion(m.Version)
+		done(Coordinated{resp.AppendTo(nil)})
+	}
+	ref, err := c.Group(m.Group)
+	if err != nil {
+		answer(group.Refuse(body, coordinatorCode(err)))
+		return
+	}
+	ref.Handle(group.Request{Client: group.Client{ID: "share"}, Body: body, Done: answer})
+}
+
+// ForgetShare has all nodes read anew what is kept of a share group.
+func (c *coordination) ForgetShare(groupID string) {
+	c.Share().Forget(groupID)
+	for _, node := range c.leaders.peers() {
+		c.tellPeer(node, ForgetShare{groupID})
+	}
+}

@@ -1,0 +1,360 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/sluicehq/sluice/actors/ask"
+	"github.com/sluicehq/sluice/actors/broker/internal/throttle"
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/partition"
+)
+
+// placement makes the replicas and coordinators on this node those of the metadata. One
+// goroutine does it, one image after another; images that come while it works are passed
+// over for the newest.
+type placement struct {
+	*loop
+	*catalog
+	registrar    *registrar
+	recovery     *recovery
+	heldLogs     *heldLogs
+	coordination *coordination
+	progress     *progress
+	// These three are handed to the partitions.
+	leaders  *leaders
+	disks    *diskMonitor
+	throttle *throttle.Throttle
+
+	// The state of one incarnation.
+	in     *incarnation
+	last   *controller.Image // applied by the last full pass; nil before the first
+	starts startPacer
+}
+
+// retryAfter is after what time a partition is tried again that did not start.
+const retryAfter = time.Second
+
+// reconcile is an incarnation of broker/metadata-reconciler.
+func (pl *placement) reconcile(in *incarnation) {
+	pl.in, pl.last, pl.starts = in, nil, startPacer{}
+	ctx := in.ctx
+	var newest atomic.Pointer[controller.Image]
+	defer pl.Controller().Watch(func(i *controller.Image) {
+		newest.Store(i)
+		pl.nudge()
+	})()
+	again := time.NewTimer(0) // the first look, also when nothing has changed
+	defer again.Stop()
+	first, started := true, time.Now()
+	for {
+		select {
+		case <-pl.wake:
+		case <-again.C:
+		case <-ctx.Done():
+			return
+		}
+		if !pl.proceed(ctx) {
+			return
+		}
+		image := newest.Load()
+		if wait := pl.holdBack(image, started); wait > 0 {
+			again.Reset(wait)
+			continue
+		}
+		current := pl.registrar.current(image)
+		err := pl.recovery.adoptRestored(image)
+		if err == nil {
+			err = pl.recovery.recreatePartitionLogs(image)
+		}
+		if err == nil && current {
+			err = pl.heldLogs.reconcile(image)
+		}
+		if err == nil && pl.last == nil {
+			err = pl.stopOrphans(ctx)
+		}
+		if err == nil {
+			err = pl.become(ctx, image, first && current)
+			first = first && !current
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		if err != nil {
+			pl.env.Log.Error("cannot apply metadata to local partitions; retrying", "err", err, "retry_in", retryAfter)
+			again.Reset(retryAfter)
+		}
+		pl.progress.reached(image.Epoch)
+		pl.leaders.led()
+	}
+}
+
+// aloneAfter is how long a node waits for its cluster before it starts what needs
+// nobody else.
+const aloneAfter = 5 * time.Second
+
+// holdBack says for how long nothing is to be started: the cluster may know
+// better what this node has to do, and whether its store is an old copy. A node
+// whose cluster does not answer starts the partitions that are on it alone.
+func (pl *placement) holdBack(image *controller.Image, since time.Time) time.Duration {
+	if pl.registrar.current(image) {
+		return 0
+	}
+	if me, known := image.Broker(pl.env.Settings.Node); !known || me.Store != pl.env.StoreID || pl.recovery.restored.Adopting || pl.recovery.repaired.Load() || pl.heldLogs.pending() {
+		return aloneAfter // whose image is it?
+	}
+	return max(0, aloneAfter-time.Since(since))
+}
+
+// become starts, changes and stops partitions until they are those of image.
+// sweep also deletes the logs of topics that were deleted while the node was
+// down.
+func (pl *placement) become(ctx context.Context, image *controller.Image, sweep bool) error {
+	old := *pl.topics.Load()
+	next := make(map[string]*running, len(old))
+	var failed error
+	var gone, leaving []partition.Ref
+	same := pl.last != nil && image.SameDefaults(pl.last)
+	logs := sync.OnceValue(pl.logs)
+	for _, t := range image.Topics() {
+		was := old[t.Name]
+		if was != nil && was.topic.ID != t.ID {
+			gone = append(gone, was.refs...)
+			was = nil
+		}
+		is, left, err := pl.topic(ctx, image, t, was, same, logs)
+		leaving = append(leaving, left...)
+		failed = cmp.Or(failed, err)
+		next[t.Name] = is
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+	}
+	for name, was := range old {
+		if _, stays := next[name]; !stays {
+			gone = append(gone, was.refs...)
+		}
+	}
+	pl.topics.Store(&next)
+	pl.last = image
+	failed = cmp.Or(failed, pl.coordination.groups.follow(ctx, image), pl.coordination.txns.follow(ctx, image))
+	failed = cmp.Or(failed, pl.end(ctx, gone), pl.leave(ctx, leaving))
+	if len(gone)+len(leaving) > 0 || sweep {
+		pl.leaders.forget(image)
+	}
+	if sweep {
+		pl.sweep(ctx, image)
+	}
+	return failed
+}
+
+// topic is t with its partitions on this node; those that run already go on, and
+// left are those that do not belong here any more.
+func (pl *placement) topic(ctx context.Context, image *controller.Image, t *controller.Topic, was *running, sameDefaults bool, logs func() map[string]bool) (is *running, left []partition.Ref, err error) {
+	if was != nil && was.topic == t && was.whole && sameDefaults {
+		return was, nil, nil
+	}
+	values := pl.configs(image, t)
+	config, err := partition.ParseConfig(values)
+	if err != nil { // the controller has checked them
+		return was, nil, fmt.Errorf("configs of topic %s: %w", t.Name, err)
+	}
+	is = &running{topic: t, whole: true, refs: make([]partition.Ref, len(t.Partitions)), configs: values}
+	if was != nil {
+		copy(is.refs, was.refs)
+		for n, r := range is.refs {
+			// An interrupted pass may have left other configs than was has.
+			if r != (partition.Ref{}) && (pl.last == nil || !maps.Equal(was.configs, values) || t.Retired(int32(n)) != was.topic.Retired(int32(n))) {
+				config.Retired = t.Retired(int32(n))
+				r.Configure(config)
+			}
+		}
+		if len(was.refs) > len(is.refs) {
+			left = append(left, was.refs[len(is.refs):]...)
+		}
+	}
+	for n := range is.refs {
+		belongs := pl.belongs(&t.Partitions[n])
+		switch runs := is.refs[n] != (partition.Ref{}); {
+		case runs && !belongs:
+			left = append(left, is.refs[n])
+			is.refs[n] = partition.Ref{}
+			continue
+		case runs || !belongs:
+			continue
+		case pl.heldLogs.blocks(place{t.ID, int32(n)}, &t.Partitions[n], logs), !pl.registrar.current(image) && !pl.alone(partition.ID{Topic: t.Name, Index: int32(n)}):
+			is.whole = false // see holdBack
+			continue
+		}
+		config.Retired = t.Retired(int32(n))
+		ref, startErr := pl.startPartition(image, t, int32(n), config, logs)
+		if startErr != nil {
+			err, is.whole = startErr, false
+			continue
+		}
+		is.refs[n] = ref
+		pl.starts.after(ctx, ref, pl.env.Exchange)
+	}
+	return is, left, err
+}
+
+func (pl *placement) startPartition(image *controller.Image, t *controller.Topic, index int32, config partition.Config, logs func() map[string]bool) (partition.Ref, error) {
+	p := &t.Partitions[index]
+	env := partition.Env{
+		Store: pl.env.Store, Tree: pl.env.Tree, Log: pl.env.Log, Node: uint64(pl.env.Settings.Node),
+		ID: partition.ID{Topic: t.Name, Index: index}, TopicID: t.ID, Config: config,
+		Exchange: pl.env.Exchange, Founders: raftIDs(p.Founders), Leads: pl.leaders.leads, ISRChanged: pl.leaders.touch,
+		Disks: pl.disks, Throttle: pl.throttle, Priority: priorityOf(t.Name), ProducerMemory: pl.env.Memory.Producers,
+	}
+	// What this node has promised in another directory is lost with that one, and
+	// what it promised before the partition moved away with the log. Two that came
+	// back and have read as far as when they were voters would elect each other.
+	me, _ := image.Broker(pl.env.Settings.Node)
+	lost := pl.env.Exchange != nil && (me.Since > p.Created || p.Moved) && !logs()[partition.LogName(t.ID, index)]
+	env.Unclean = lost || pl.registrar.stale.Load() && pl.registrar.had(image, pl.env.Settings.Node, pl.env.Incarnation, p.Created)
+	if lost && pl.registrar.only(env.ID) {
+		pl.env.Log.Error("the only replica of the partition was lost with this node's data directory; it starts empty", "partition", env.ID)
+	}
+	env.Only = func() bool { return pl.registrar.only(env.ID) }
+	id := env.ID
+	env.Assigned = func() []uint64 {
+		if _, p := pl.described(id); p != nil {
+			return raftIDs(p.Nodes())
+		}
+		return nil
+	}
+	return partition.Start(pl.under, env)
+}
+
+// end stops partitions whose topic is deleted. Their logs are deleted behind its
+// back: each takes a write of the store, and a topic of the same name, whose logs
+// have other names, need not wait for them.
+func (pl *placement) end(ctx context.Context, refs []partition.Ref) error {
+	refs = slices.DeleteFunc(refs, func(r partition.Ref) bool { return r == partition.Ref{} })
+	for _, r := range refs {
+		pl.under.system.Root.Stop(r.PID())
+	}
+	var names []string
+	for _, r := range refs {
+		if err := pl.env.Tree.AwaitGone(ctx, r.PID().Id); err != nil {
+			return fmt.Errorf("delete partition %s: %w", r.ID(), err)
+		}
+		names = append(names, partition.LogName(r.TopicID(), r.ID().Index))
+	}
+	if len(names) > 0 {
+		pl.in.Start(func() { pl.deleteLogs(ctx, names) })
+	}
+	return nil
+}
+
+// leave stops partitions that are on other nodes now, and deletes their logs.
+// They may come back one day, so this is done before anything else is.
+func (pl *placement) leave(ctx context.Context, refs []partition.Ref) error {
+	refs = slices.DeleteFunc(refs, func(r partition.Ref) bool { return r == partition.Ref{} })
+	for _, r := range refs {
+		pl.under.system.Root.Stop(r.PID())
+	}
+	for _, r := range refs {
+		if err := pl.env.Tree.AwaitGone(ctx, r.PID().Id); err != nil {
+			return fmt.Errorf("remove reassigned replica of %s: %w", r.ID(), err)
+		}
+		if err := pl.env.Store.DeleteLog(partition.LogName(r.TopicID(), r.ID().Index)); err != nil {
+			return fmt.Errorf("remove reassigned replica of %s: %w", r.ID(), err)
+		}
+	}
+	return nil
+}
+
+// deleteLogs deletes logs of topics that are gone. What it does not get to, the
+// next start does.
+func (pl *placement) deleteLogs(ctx context.Context, names []string) {
+	for _, name := range names {
+		if ctx.Err() != nil {
+			return
+		}
+		if err := pl.env.Store.DeleteLog(name); err != nil {
+			pl.env.Log.Warn("cannot delete the log of a deleted topic; the next start retries", "log", name, "err", err)
+		}
+	}
+}
+
+// sweep deletes the logs that do not belong here according to the metadata: of
+// topics that are gone, and of partitions that have moved. The node was stopped
+// before it had deleted them.
+func (pl *placement) sweep(ctx context.Context, image *controller.Image) {
+	known := map[string]bool{partition.LogName(metadataTopicID, 0): true}
+	for _, t := range image.Topics() {
+		for n := range t.Partitions {
+			known[partition.LogName(t.ID, int32(n))] = pl.belongs(&t.Partitions[n]) || pl.heldLogs.holds(place{t.ID, int32(n)})
+		}
+	}
+	var names, left []string
+	for _, name := range pl.env.Store.Logs() {
+		switch belongs, known := known[name]; {
+		case !strings.HasPrefix(name, "topic/") || belongs:
+		case known: // it may come back, and is not to meet its deletion
+			left = append(left, name)
+		default:
+			names = append(names, name)
+		}
+	}
+	pl.deleteLogs(ctx, left)
+	if len(names) > 0 {
+		pl.in.Start(func() { pl.deleteLogs(ctx, names) })
+	}
+}
+
+// reconciledPrefixes are the paths of the actors that the reconciler starts and stops.
+var reconciledPrefixes = []string{"broker/partition/", "broker/group/", "broker/txn/"}
+
+// stopOrphans stops the partitions and coordinators that run but are not published: an
+// interrupted pass had just started them, or was about to stop them. The next pass starts
+// those that belong here again, and its sweep deletes the logs of the others.
+func (pl *placement) stopOrphans(ctx context.Context) error {
+	for {
+		orphans, err := pl.orphans(ctx)
+		if err != nil || len(orphans) == 0 {
+			return err
+		}
+		for _, pid := range orphans {
+			pl.under.system.Root.Stop(pid)
+		}
+		for _, pid := range orphans {
+			if err := pl.env.Tree.AwaitGone(ctx, pid.Id); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+func (pl *placement) orphans(ctx context.Context) ([]*actor.PID, error) {
+	ctx, cancel := context.WithTimeout(ctx, spawnMax)
+	defer cancel()
+	all, err := ask.For[children](ctx, pl.under.system, pl.under.broker, listChildren{})
+	if err != nil {
+		return nil, fmt.Errorf("list the broker's actors: %w", err)
+	}
+	published := map[string]bool{}
+	pl.replicas(func(ref partition.Ref) { published[ref.PID().Id] = true })
+	for _, pid := range slices.Concat(pl.coordination.groups.pids(), pl.coordination.txns.pids()) {
+		published[pid.Id] = true
+	}
+	return slices.DeleteFunc(all, func(pid *actor.PID) bool {
+		return published[pid.Id] || !slices.ContainsFunc(reconciledPrefixes, func(p string) bool { return strings.HasPrefix(pid.Id, p) })
+	}), nil
+}
+
+// listChildren asks the broker's actor for its children.
+type listChildren struct{}
+
+// children answers listChildren.
+type children []*actor.PID

@@ -1,0 +1,36 @@
+package kindtest_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
+	"github.com/sluicehq/sluice/actors/source/sourcetest"
+)
+
+func TestNetcatUDP(t *testing.T) {
+	sourcetest.Run(t, sourcetest.Subject{Kind: "netcatudp", Unordered: true, Place: func(*testing.T) sourcetest.Place {
+		return sourcetest.Place{Settings: kindtest.Settings(), Feed: kindtest.FeedUDP(sourcetest.Line)}
+	}})
+}
+
+func TestNetcatUDPTakesADatagramUpToItsEndOfLine(t *testing.T) {
+	var out sourcetest.Out
+	src, env := kindtest.Running(t, "netcatudp", &out, "remoteAddressHeader", "from")
+	conn, err := kindtest.Connect(t.Context(), "udp", src)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	for _, datagram := range []string{"one\nrest\n", "\n", "two"} {
+		fmt.Fprint(conn, datagram)
+	}
+	got := out.WaitRecords(t, 2)
+	if !slices.Equal(out.Bodies(), []string{"one", "two"}) || got[1].Headers["from"] != "/"+conn.LocalAddr().String() {
+		t.Errorf("got %q with %v", out.Bodies(), got[1].Headers)
+	}
+	if env.Counters.Truncated.Load() != 1 {
+		t.Errorf("%d datagrams were cut", env.Counters.Truncated.Load())
+	}
+}

@@ -1,0 +1,133 @@
+package container
+
+import (
+	"context"
+	"crypto/tls"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/config"
+)
+
+// CheckListeners makes r not ready if a Kafka client outside the container would not
+// reach the node. It does not log in, and so needs no credentials.
+func CheckListeners(ctx context.Context, node *admin.Client, r *admin.Readiness) error {
+	problems, err := listenerProblems(ctx, node)
+	for _, problem := range problems {
+		r.Ready, r.Reasons = false, append(r.Reasons, admin.Reason{Part: "kafka", State: agent.Failed, Reason: problem, Blocks: true})
+	}
+	return err
+}
+
+func listenerProblems(ctx context.Context, node *admin.Client) (problems []string, err error) {
+	listeners, err := listenersOf(ctx, node)
+	if err != nil || len(listeners) == 0 {
+		return nil, err
+	}
+	if !slices.ContainsFunc(listeners, func(l config.Listener) bool { return admin.CheckBind("", l.Listen, false) != nil }) {
+		deployed, err := node.Topologies(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if len(deployed) == 0 { // a node that runs topologies may have no use for Kafka clients
+			return []string{"every listener is on loopback, which a published port does not reach; " +
+				"listen on 0.0.0.0, or on the host's network use sluice health without --container"}, nil
+		}
+	}
+	for _, l := range listeners {
+		if _, port, _ := net.SplitHostPort(l.Listen); port == "0" {
+			continue // nobody can have published it
+		}
+		if err := probe(ctx, l); err != nil {
+			problems = append(problems, fmt.Sprintf("the listener on %s does not answer: %v", l.Listen, err))
+		}
+	}
+	return problems, nil
+}
+
+func listenersOf(ctx context.Context, node *admin.Client) ([]config.Listener, error) {
+	body, err := node.Raw(ctx, "/api/v1/debug/settings")
+	if err != nil {
+		return nil, err
+	}
+	var answer struct {
+		Settings      []config.Origin   `json:"settings"`
+		BrokerConfigs map[string]string `json:"brokerConfigs"`
+	}
+	if err := json.Unmarshal(body, &answer); err != nil {
+		return nil, fmt.Errorf("read the node's settings: %w", err)
+	}
+	kafka := config.Kafka{Configs: answer.BrokerConfigs}
+	for _, s := range answer.Settings {
+		if s.Name == "kafka" {
+			kafka.Listen = s.Value
+		}
+	}
+	return kafka.Listeners()
+}
+
+// probe sends what a client sends first, and waits for the start of the answer.
+func probe(ctx context.Context, l config.Listener) error {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", l.Listen) // 0.0.0.0 dials this machine
+	if err != nil {
+		return err
+	}
+	defer func() { _ = conn.Close() }()
+	deadline, _ := ctx.Deadline()
+	if err := conn.SetDeadline(deadline); err != nil {
+		return err
+	}
+	if l.Protocol.TLS() {
+		return helloTLS(conn)
+	}
+	return askVersions(conn)
+}
+
+// askVersions sends ApiVersions, which is allowed before a SASL login.
+func askVersions(conn net.Conn) error {
+	const correlationID = 1
+	request := kmsg.NewRequestFormatter(kmsg.FormatterClientID("sluice-health")).AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), correlationID)
+	if _, err := conn.Write(request); err != nil {
+		return err
+	}
+	var head struct {
+		Length, CorrelationID int32
+		ErrorCode             int16
+	}
+	if err := binary.Read(conn, binary.BigEndian, &head); err != nil {
+		return err
+	}
+	if head.CorrelationID != correlationID || head.ErrorCode != 0 {
+		return errors.New("it sent no valid ApiVersions response")
+	}
+	_, err := io.CopyN(io.Discard, conn, int64(head.Length)-6)
+	return err
+}
+
+// helloTLS stops at the server's hello. To finish the handshake without a client
+// certificate would put a failed login into the audit log at each check.
+func helloTLS(conn net.Conn) error {
+	const handshakeRecord = 22
+	_ = tls.Client(writeOnly{conn}, &tls.Config{ServerName: "localhost"}).Handshake() // fails once the hello is sent
+	var recordType [1]byte
+	if _, err := io.ReadFull(conn, recordType[:]); err != nil {
+		return err
+	}
+	if recordType[0] != handshakeRecord {
+		return errors.New("it refused the TLS handshake")
+	}
+	return nil
+}
+
+type writeOnly struct{ net.Conn }
+
+func (writeOnly) Read([]byte) (int, error) { return 0, io.EOF }

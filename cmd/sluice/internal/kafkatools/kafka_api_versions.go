@@ -1,0 +1,76 @@
+package kafkatools
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+)
+
+func newKafkaBrokerAPIVersions() *cobra.Command {
+	cmd, broker := kafkaCommand("kafka-broker-api-versions", "Print the requests that each broker serves, like kafka-broker-api-versions.sh",
+		`  sluice kafka-broker-api-versions --bootstrap-server localhost:9092
+  sluice kafka-broker-api-versions --bootstrap-server n1:9093 --command-config client.properties`)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		return broker.Asked(cmd, func(ctx context.Context, c *kadm.Client) error {
+			brokers, err := c.ListBrokers(ctx)
+			if err != nil {
+				return err
+			}
+			versions, err := c.ApiVersions(ctx)
+			if err != nil {
+				return err
+			}
+			// Health checks call this, and one broker that is down must not fail them on the others.
+			answered := false
+			for _, b := range brokers {
+				v, asked := versions[b.NodeID]
+				if !asked {
+					continue
+				}
+				answered = answered || v.Err == nil
+				if _, err := io.WriteString(cmd.OutOrStdout(), formatAPIVersions(b, v)); err != nil {
+					return err
+				}
+			}
+			if !answered {
+				return errors.New("no broker answers at its advertised address; check advertised.listeners")
+			}
+			return nil
+		})
+	}
+	return cmd
+}
+
+func formatAPIVersions(b kadm.BrokerDetail, v kadm.BrokerApiVersions) string {
+	rack := "null"
+	if b.Rack != nil {
+		rack = *b.Rack
+	}
+	head := terminal.Escape(fmt.Sprintf("%s (id: %d rack: %s isFenced: false)", net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))), b.NodeID, rack))
+	if v.Err != nil {
+		return fmt.Sprintf("%s -> ERROR: %s\n", head, terminal.Escape(v.Err.Error()))
+	}
+	var lines []string
+	v.EachKeySorted(func(key, oldest, newest int16) {
+		span := fmt.Sprintf("%d to %d", oldest, newest)
+		if oldest == newest {
+			span = fmt.Sprint(newest)
+		}
+		usable := newest
+		if request := kmsg.RequestForKey(key); request != nil {
+			usable = min(usable, request.MaxVersion())
+		}
+		lines = append(lines, fmt.Sprintf("\t%s(%d): %s [usable: %d]", kmsg.NameForKey(key), key, span, usable))
+	})
+	return fmt.Sprintf("%s -> (\n%s\n)\n", head, strings.Join(lines, ",\n"))
+}

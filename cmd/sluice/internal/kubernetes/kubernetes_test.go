@@ -1,0 +1,146 @@
+package kubernetes
+
+import (
+	"context"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/config"
+)
+
+func TestAPodGetsItsIdentityFromItsName(t *testing.T) {
+	for name, want := range map[string]struct {
+		id        int32
+		bootstrap []int32
+		external  string
+	}{
+		"my-sluice-0":  {1, []int32{1, 2, 3}, "[fd00::1]:31090"},
+		"my-sluice-10": {11, nil, "[fd00::1]:31100"},
+	} {
+		dir := t.TempDir()
+		p := pod{name: name, rack: "a", bootstrapNodes: 3, internal: name + ":9092", external: "fd00::1:31090", portPerPod: true}
+		if err := p.write(dir); err != nil {
+			t.Fatal(err)
+		}
+		n, _, err := config.Read(config.Input{File: filepath.Join(dir, "sluice.yaml"),
+			Flags: map[string]string{"kafka": "internal=:9092,external=:9094", "cluster": ":6222", "routes": "my-sluice-0:6222"}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if n.Name != name || n.BrokerID() != want.id || n.Kafka.Rack != "a" || !slices.Equal(n.Cluster.Founders(), want.bootstrap) || !strings.HasSuffix(n.Kafka.Advertise, want.external) {
+			t.Errorf("%s: got %+v, want %+v", name, n, want)
+		}
+	}
+}
+
+func TestEveryStartWritesTheSameInitialUsers(t *testing.T) {
+	p, path := pod{caDir: t.TempDir(), usersDir: t.TempDir()}, filepath.Join(t.TempDir(), "initial-users")
+	written := func(ca string) string {
+		for name, content := range map[string]string{p.caDir + "/ca.crt": ca, p.usersDir + "/admin": "password\r\n", p.usersDir + "/..data": ""} {
+			if err := os.WriteFile(name, []byte(content), 0o600); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if err := p.writeInitialUsers(path); err != nil {
+			t.Fatal(err)
+		}
+		text, _ := os.ReadFile(path)
+		return string(text)
+	}
+	if first, again, other := written("one"), written("one"), written("two"); first != again || first == other {
+		t.Errorf("want the same twice, then other salts for another CA; got\n%s%s%s", first, again, other)
+	}
+}
+
+// fakeCluster has five nodes. One that leaves loses a replica whenever the cluster is asked.
+type fakeCluster struct {
+	nodes       []admin.ClusterNode
+	factor      int
+	refuses     string
+	rejoins     string // once, as soon as it has left
+	mostLeaving int
+}
+
+func newFakeCluster(factor int) *fakeCluster {
+	c := &fakeCluster{factor: factor}
+	for i, name := range []string{"s-0", "s-1", "s-2", "s-3", "s-4"} {
+		c.nodes = append(c.nodes, admin.ClusterNode{Number: int32(i + 1), Name: name, State: "alive", Replicas: 10 - i})
+	}
+	return c
+}
+
+func (c *fakeCluster) Status(context.Context) (admin.Status, error) {
+	return admin.Status{Kafka: &admin.KafkaStatus{Topics: []admin.TopicStatus{{Name: "orders", Partitions: []admin.PartitionStatus{{Replicas: c.factor}}}}}}, nil
+}
+
+func (c *fakeCluster) Cluster(context.Context) (admin.ClusterStatus, error) {
+	leaving := 0
+	for i := range c.nodes {
+		switch n := &c.nodes[i]; {
+		case n.State == "gone" && n.Name == c.rejoins:
+			n.State, c.rejoins = "alive", ""
+		case n.Leaving && n.Replicas == 0:
+			n.State, n.Leaving = "gone", false
+		case n.Leaving:
+			n.Replicas--
+			leaving++
+		}
+	}
+	c.mostLeaving = max(c.mostLeaving, leaving)
+	return admin.ClusterStatus{Controller: 1, Nodes: slices.Clone(c.nodes)}, nil
+}
+
+func (c *fakeCluster) Drain(_ context.Context, d admin.DrainNode) error {
+	if d.Remove && d.Node == c.refuses {
+		return admin.ErrBadConfig
+	}
+	c.nodes[slices.IndexFunc(c.nodes, func(n admin.ClusterNode) bool { return n.Name == d.Node })].Leaving = d.Remove
+	return nil
+}
+
+func (c *fakeCluster) staying() int {
+	return len(slices.DeleteFunc(slices.Clone(c.nodes), func(n admin.ClusterNode) bool { return n.Leaving || n.State == "gone" }))
+}
+
+func TestSurplusNodesLeaveTogetherAndStayAway(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newFakeCluster(3)
+		c.rejoins = "s-4"
+		err := (&scaler{cluster: c, replicas: 3, progress: io.Discard}).shrink(t.Context())
+		if err != nil || c.nodes[3].State != "gone" || c.nodes[4].State != "gone" || c.staying() != 3 || c.mostLeaving != 2 || c.rejoins != "" {
+			t.Errorf("got %v and %+v", err, c)
+		}
+	})
+}
+
+func TestARefusedScaleDownRemovesNoNode(t *testing.T) {
+	pinned := newFakeCluster(3)
+	pinned.refuses = "s-4"
+	for _, c := range []*fakeCluster{newFakeCluster(4), pinned} {
+		synctest.Test(t, func(t *testing.T) {
+			if err := (&scaler{cluster: c, replicas: 3, progress: io.Discard}).shrink(t.Context()); err == nil || c.staying() != 5 {
+				t.Errorf("got %v and %+v", err, c)
+			}
+		})
+	}
+}
+
+func TestAnUpgradeCancelsAnAbandonedScaleDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newFakeCluster(3)
+		c.nodes[4].Leaving = true
+		status, err := (&scaler{cluster: c, replicas: 5, progress: io.Discard}).grow(t.Context(), "s")
+		if err != nil || c.staying() != 5 || hasNewNode(status) {
+			t.Errorf("got %v and %+v", err, c)
+		}
+		if status.Nodes[4].Replicas = 1; !hasNewNode(status) {
+			t.Error("a node with 1 of 35 replicas gets no more")
+		}
+	})
+}

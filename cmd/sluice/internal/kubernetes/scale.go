@@ -1,0 +1,183 @@
+package kubernetes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/runtime/admin"
+)
+
+const (
+	pollInterval = time.Second
+	// readyWait is how long pods may take to become ready after the last one was updated. Then
+	// the rest of a release is applied without them: one lost machine must not hold it up.
+	readyWait = 2 * time.Minute
+)
+
+// members is the part of [admin.Client] that changes who is in a cluster.
+type members interface {
+	Status(context.Context) (admin.Status, error)
+	Cluster(context.Context) (admin.ClusterStatus, error)
+	Drain(context.Context, admin.DrainNode) error
+}
+
+// scaler makes the broker ids 1 to replicas the members of a cluster.
+type scaler struct {
+	cluster  members
+	replicas int32
+	progress io.Writer
+	reported string
+}
+
+// poll calls step until it fails or waits for nothing, and prints what it waits for.
+func (s *scaler) poll(ctx context.Context, step func() (waitsFor string, err error)) error {
+	for {
+		waitsFor, err := step()
+		if err != nil || waitsFor == "" {
+			return err
+		}
+		if waitsFor != s.reported {
+			s.reported = waitsFor
+			_, _ = fmt.Fprintln(s.progress, "waiting:", waitsFor)
+		}
+		if err := pause(ctx, pollInterval); err != nil {
+			return err
+		}
+	}
+}
+
+// pollCluster is poll with the status of a cluster that has a controller.
+func (s *scaler) pollCluster(ctx context.Context, step func(admin.ClusterStatus) (string, error)) error {
+	return s.poll(ctx, func() (string, error) {
+		limited, cancel := context.WithTimeout(ctx, requestTimeout)
+		defer cancel()
+		status, err := s.cluster.Cluster(limited)
+		switch {
+		case err != nil:
+			return err.Error(), nil
+		case status.Controller < 0:
+			return "no active controller", nil
+		}
+		return step(status)
+	})
+}
+
+// awaitRollout waits until all pods have the StatefulSet's current template.
+func (s *scaler) awaitRollout(ctx context.Context, a *api, name string) error {
+	var updated time.Time
+	return s.poll(ctx, func() (string, error) {
+		set, err := a.statefulSet(ctx, name)
+		if err != nil {
+			return "", err
+		}
+		if set.Status.ObservedGeneration < set.Metadata.Generation || set.Status.UpdatedReplicas < s.replicas {
+			return fmt.Sprintf("%d of %d pods are updated", set.Status.UpdatedReplicas, s.replicas), nil
+		}
+		if updated.IsZero() {
+			updated = time.Now()
+		}
+		if set.Status.ReadyReplicas >= s.replicas {
+			return "", nil
+		}
+		ready := fmt.Sprintf("%d of %d pods are ready", set.Status.ReadyReplicas, s.replicas)
+		if time.Since(updated) < readyWait {
+			return ready, nil
+		}
+		_, _ = fmt.Fprintln(s.progress, "warning: going on although only", ready)
+		return "", nil
+	})
+}
+
+// shrink returns when no node above replicas is a member. They leave together, so that
+// none gets the replicas of another, and one that restarts and rejoins is removed again.
+func (s *scaler) shrink(ctx context.Context) error {
+	return s.pollCluster(ctx, func(status admin.ClusterStatus) (string, error) {
+		surplus := slices.DeleteFunc(status.Nodes, func(n admin.ClusterNode) bool { return n.Number <= s.replicas || n.State == "gone" })
+		var left []string
+		for _, n := range surplus {
+			left = append(left, fmt.Sprintf("%s (%s) has %d replicas and %d agents left", n.Name, n.State, n.Replicas, n.Agents))
+			if n.Leaving {
+				continue
+			}
+			switch err := s.remove(ctx, n.Name); {
+			case errors.Is(err, admin.ErrBadConfig):
+				for _, other := range surplus {
+					_ = s.cluster.Drain(ctx, admin.DrainNode{Node: other.Name, Off: true}) // else grow does it
+				}
+				return "", fmt.Errorf("cannot scale down to %d nodes: %w", s.replicas, err)
+			case err != nil:
+				return err.Error(), nil
+			}
+		}
+		return strings.Join(left, "; "), nil
+	})
+}
+
+// remove starts a node's removal, unless a topic would not fit once all surplus nodes have left.
+// The controller checks that for one node at a time, and an empty one is gone at once.
+func (s *scaler) remove(ctx context.Context, node string) error {
+	status, err := s.cluster.Status(ctx)
+	if err != nil {
+		return err
+	}
+	if status.Kafka != nil {
+		for _, t := range status.Kafka.Topics {
+			if slices.ContainsFunc(t.Partitions, func(p admin.PartitionStatus) bool { return p.Replicas > int(s.replicas) }) {
+				return tooManyReplicas{t.Name, s.replicas}
+			}
+		}
+	}
+	return s.cluster.Drain(ctx, admin.DrainNode{Node: node, Remove: true})
+}
+
+type tooManyReplicas struct {
+	topic string
+	nodes int32
+}
+
+func (e tooManyReplicas) Error() string {
+	return fmt.Sprintf("topic %s has more replicas than that; first run sluice scale topic %[1]s --replicas %d", e.topic, e.nodes)
+}
+
+func (tooManyReplicas) Unwrap() error { return admin.ErrBadConfig }
+
+// grow returns when the nodes up to replicas are members. It cancels the removals that an
+// abandoned scale-down has left behind.
+func (s *scaler) grow(ctx context.Context, statefulSet string) (last admin.ClusterStatus, err error) {
+	err = s.pollCluster(ctx, func(status admin.ClusterStatus) (string, error) {
+		last = status
+		for id := int32(1); id <= s.replicas; id++ {
+			pod := fmt.Sprintf("%s-%d", statefulSet, id-1)
+			switch n, known := status.Named(pod); {
+			case !known:
+				return pod + " has not joined", nil
+			case n.State == "gone":
+				return pod + " was removed, and rejoins when it starts; if it has been running since, delete the pod", nil
+			case n.Leaving:
+				if err := s.cluster.Drain(ctx, admin.DrainNode{Node: pod, Off: true}); err != nil {
+					return err.Error(), nil
+				}
+				return "the removal of " + pod + " is being cancelled", nil
+			}
+		}
+		return "", nil
+	})
+	return last, err
+}
+
+// hasNewNode reports whether a running node has less than half its share of the replicas.
+// Other upgrades leave partitions where the operator has put them.
+func hasNewNode(status admin.ClusterStatus) bool {
+	total, nodes := 0, 0
+	for _, n := range status.Nodes {
+		if n.State != "gone" {
+			total, nodes = total+n.Replicas, nodes+1
+		}
+	}
+	return slices.ContainsFunc(status.Nodes, func(n admin.ClusterNode) bool { return n.State == "alive" && 2*n.Replicas*nodes < total })
+}

@@ -1,0 +1,86 @@
+// Package nodeflags has the flags that find a node, and those that read a definition for one.
+// It is apart from cli so that commands without a node do not depend on the server.
+package nodeflags
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/topologies/clientprops"
+)
+
+// WithServer gives cmd the flags --server and --command-config, and returns a way to the node.
+func WithServer(cmd *cobra.Command) func() (*admin.Client, error) {
+	cli.WithCommandConfig(cmd)
+	flag := cmd.Flags().String("server", admin.DefaultServer,
+		"node to connect to: HOST:PORT, an http or https URL, or the path of its socket or data directory (SLUICE_SERVER)")
+	return func() (*admin.Client, error) {
+		server := *flag
+		config, _ := cli.CommandConfig(cmd)
+		if !cmd.Flags().Changed("server") {
+			if config != "" { // the file decides between HTTP and HTTPS
+				server = strings.TrimPrefix(server, "http://")
+			}
+			// Not the flag's default, which help would show: a URL may hold a password.
+			server = cmp.Or(os.Getenv("SLUICE_SERVER"), server)
+		}
+		c, err := admin.NewClient(server)
+		if err != nil {
+			return nil, &cli.UsageError{Err: err}
+		}
+		if config != "" && c.NeedsCredentials() {
+			credentials, err := readCredentials(cmd, config)
+			if err != nil {
+				return nil, &cli.ExitError{Code: cli.ExitConfig, Err: err}
+			}
+			c.LogIn(credentials)
+		}
+		return c, nil
+	}
+}
+
+// readCredentials takes the TLS and SASL settings from a file of Kafka client properties.
+func readCredentials(cmd *cobra.Command, path string) (admin.Credentials, error) {
+	settings, err := cli.ReadClientProperties(cmd, path, clientprops.Producer)
+	if err != nil {
+		return admin.Credentials{}, fmt.Errorf("read client properties: %w", err)
+	}
+	config, authorization, err := clientprops.ForHTTP(settings)
+	return admin.Credentials{TLS: config, Authorization: authorization}, err
+}
+
+// DefinitionFlags are the flags of commands that read a definition.
+type DefinitionFlags struct {
+	agent, name     string
+	Lenient, Compat bool
+	properties      []string
+}
+
+func WithDefinition(cmd *cobra.Command) *DefinitionFlags {
+	f := &DefinitionFlags{}
+	cmd.Flags().StringVarP(&f.agent, "name", "n", "", "use only this agent from the files")
+	cmd.Flags().StringVar(&f.name, "as", "", "topology name (default: the file's base name)")
+	cmd.Flags().BoolVar(&f.Lenient, "lenient", false, "skip invalid components and run the rest, as Flume does")
+	cli.WithCompat(cmd, &f.Compat)
+	cli.WithProperties(cmd, &f.properties)
+	return f
+}
+
+func (f *DefinitionFlags) Read(paths ...string) (admin.Definition, error) {
+	properties, err := cli.ParseProperties(f.properties)
+	if err != nil {
+		return admin.Definition{}, err
+	}
+	d, err := admin.ReadDefinition(admin.Definition{Name: f.name, Agent: f.agent, Lenient: f.Lenient,
+		Compat: f.Compat, Properties: properties}, paths...)
+	if err != nil {
+		return d, &cli.ExitError{Code: cli.ExitConfig, Err: err}
+	}
+	return d, nil
+}

@@ -1,0 +1,138 @@
+package beside
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// durability says which server syncs before it acknowledges.
+type durability int
+
+const (
+	sluiceSyncs durability = iota // default against default
+	neitherSyncs
+	bothSync
+)
+
+func (d durability) String() string {
+	return [...]string{"only sluice fsyncs", "neither fsyncs", "both fsync"}[d]
+}
+
+// row is one comparison.
+type row struct {
+	name, work string
+	peer       string // the divisor of the ratios
+	flags      string // more for sluice serve
+	nodes      int
+	durability durability
+	tls        bool
+	load       workload
+}
+
+func (r row) title() string {
+	if r.peer == flumeName {
+		return r.work
+	}
+	if r.load.Mode == modeReady {
+		return r.work + ", from an empty directory"
+	}
+	return r.work + "; " + r.durability.String()
+}
+
+// rows are in the order that restarts the fewest servers.
+func (s settings) rows() []row {
+	share := func(tenths int) workload {
+		w := s.bulk(s.mb, 8*time.Second)
+		if tenths < 10 {
+			w.MB = s.mb*tenths/10 + 1
+		}
+		return w
+	}
+	ready := workload{Mode: modeReady, Partitions: 1, Fresh: true}
+	steady := s.steady(s.latency)
+	tool := workload{Mode: modeTool, Partitions: partitions, Size: recordSize, Records: s.mb * 300}
+	small, d, e1, lz4, cold, many := share(3), share(10), share(4), share(5), share(5), share(5)
+	small.Size = 100
+	d.Idle, e1.Idle = s.idle, s.idle
+	lz4.Compressed = true
+	cold.Mode, cold.Rate = modeCold, s.rate
+	many.Partitions, many.KeepTopic = 1000, true
+	one := workload{Mode: modeBulk, Partitions: partitions, Size: recordSize, MB: s.mb*134/1000 + 1, Batch: s.batch, Producers: 1, Span: 3 * time.Minute, Fresh: true, Sticky: true}
+	three := one
+	three.Partitions, three.Size, three.Batch, three.MB = 10, 64000, 65536, s.mb*3/10+1
+	rows := []row{
+		{name: "r1", work: "one node", nodes: 1, load: ready},
+		{name: "r3", work: "three nodes", nodes: 3, load: ready},
+		{name: "a", work: "1 KiB records", nodes: 1, durability: neitherSyncs, load: share(10)},
+		{name: "b", work: "100 B records", nodes: 1, durability: neitherSyncs, load: small},
+		{name: "p", work: "kafka-producer-perf-test", nodes: 1, durability: neitherSyncs, load: tool},
+		{name: "f1", work: "fixed rate", nodes: 1, durability: neitherSyncs, load: steady},
+		{name: "c", work: "1 KiB records", nodes: 1, durability: bothSync, load: share(10)},
+		{name: "d", work: "1 KiB records", nodes: 1, load: d},
+		{name: "f2", work: "fixed rate", nodes: 1, durability: bothSync, load: steady},
+		{name: "f3", work: "fixed rate", nodes: 1, load: steady},
+		{name: "lz4", work: "log text in lz4 batches", nodes: 1, load: lz4},
+		{name: "cold", work: "cold read beside a producer", nodes: 1, load: cold},
+		{name: "many", work: "1,000 partitions", nodes: 1, load: many},
+		{name: "tls", work: "TLS 1.3", nodes: 1, durability: neitherSyncs, tls: true, load: share(5)},
+		{name: "e1", work: "three replicas", nodes: 3, load: e1},
+		{name: "f4", work: "three replicas, fixed rate", nodes: 3, load: steady},
+		{name: "e2", work: "three replicas", nodes: 3, durability: neitherSyncs, load: share(4)},
+
+		{name: "kfake1", peer: kfakeName, work: "kfake on disk", nodes: 1, durability: bothSync, load: one},
+		{name: "kfake2", peer: kfakeName, work: "kfake in memory, sluice without zero-copy fetch", flags: "--zero-copy-fetch=false", nodes: 1, durability: neitherSyncs, load: one},
+		{name: "js1", peer: jetStreamName, work: "JetStream", nodes: 1, durability: neitherSyncs, load: one},
+		{name: "js2", peer: jetStreamName, work: "JetStream, three replicas, sluice over NATS", nodes: 3, durability: bothSync, load: three},
+		{name: "js3", peer: jetStreamName, work: "JetStream, three replicas, sluice over direct connections", flags: "--cluster-lines=0", nodes: 3, durability: bothSync, load: three},
+
+		{name: "agent-a", peer: flumeName, work: "TAILDIR, memory channel"},
+		{name: "agent-b", peer: flumeName, work: "TAILDIR, file channel"},
+		{name: "agent-c", peer: flumeName, work: "syslog over TCP, memory channel"},
+		{name: "agent-d", peer: flumeName, work: "HTTP, memory channel"},
+		{name: "agent-e", peer: flumeName, work: "TAILDIR, regex filter and two headers"},
+		{name: "agent-f", peer: flumeName, work: "TAILDIR, JSON interceptor"},
+	}
+	for i := range rows {
+		rows[i].peer = cmp.Or(rows[i].peer, kafkaName)
+	}
+	return rows
+}
+
+const (
+	partitions = 12
+	recordSize = 1024
+)
+
+func (s settings) bulk(mb int, limit time.Duration) workload {
+	return workload{Mode: modeBulk, Partitions: partitions, Size: recordSize, MB: mb, Batch: s.batch, Producers: s.producers, Span: limit}
+}
+
+func (s settings) steady(span time.Duration) workload {
+	return workload{Mode: modeRate, Partitions: partitions, Size: recordSize, Rate: s.rate, Span: span}
+}
+
+// warmUp is one pass of a server's warm-up. It has small batches too: large ones
+// make too few requests for their path to be compiled.
+func (s settings) warmUp() []workload {
+	small, large := s.bulk(s.mb/10+1, 2*time.Second), s.bulk(s.mb/5+1, 2*time.Second)
+	small.Size, small.Batch = 100, 16384
+	return []workload{small, large, s.steady(3 * time.Second)}
+}
+
+// selectRows keeps the rows that are asked for by name, by name without the number, or by peer.
+func selectRows(all []row, asked []string) ([]row, error) {
+	named := func(r row, name string) bool {
+		return name == r.name || name == strings.TrimRight(r.name, "1234") || strings.EqualFold(name, r.peer)
+	}
+	for _, name := range asked {
+		if !slices.ContainsFunc(all, func(r row) bool { return named(r, name) }) {
+			return nil, fmt.Errorf("no row %q; -help lists them, and flags come before rows", name)
+		}
+	}
+	return slices.DeleteFunc(all, func(r row) bool {
+		return !slices.ContainsFunc(asked, func(name string) bool { return named(r, name) })
+	}), nil
+}

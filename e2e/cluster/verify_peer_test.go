@@ -1,0 +1,42 @@
+package cluster
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/e2e/peers"
+	"github.com/sluicehq/sluice/e2e/tier"
+)
+
+func TestVerifyJudgesApacheKafka(t *testing.T) {
+	tier.Full(t)
+	kafka := peers.Start(t, "kafka")
+	client, err := kgo.NewClient(append(harness.Patient(), kgo.SeedBrokers(kafka.Values["plaintext"]))...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	admin := kadm.NewClient(client)
+	login := []string{"--command-config", harness.SecuredBrokers{T: t, Dir: harness.WorkDir(t), Values: kafka.Values}.ClientProperties("admin")}
+
+	// One broker that is killed keeps its page cache, and so loses nothing.
+	v := startVerify(t, admin, login...)
+	kafka.Kill(t, "kafka")
+	kafka.Restart(t, "kafka")
+	v.mustPassAfterAnOutage()
+
+	v = startVerify(t, admin, login...)
+	ends, err := admin.ListEndOffsets(t.Context(), "verify")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if deleted, err := admin.DeleteRecords(t.Context(), ends.Offsets()); err != nil || deleted.Error() != nil {
+		t.Fatalf("delete records: %v, %v", err, deleted.Error())
+	}
+	if r, code := v.interrupt(); code != 1 || !r.Shrunk || r.Lost == 0 {
+		t.Errorf("after records were deleted: exit code %d: %+v", code, r)
+	}
+}

@@ -1,0 +1,245 @@
+package harness
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/sluicehq/sluice/e2e/totals"
+)
+
+// Life is one agent with its store, from the first start to the last count:
+// a log is tailed through a channel into rolled files.
+type Life struct {
+	T     *testing.T
+	Rnd   *rand.Rand
+	Dir   string
+	sinks int
+	Conf  string
+	Feed  *Feed
+	Kills int
+	Began time.Time
+	Wrap  []string // what the agent is run under
+
+	Env    []string // more of it
+	Binary string   // another one than the usual
+}
+
+// LifeSettings is what one life differs from another in.
+type LifeSettings struct {
+	Channel string // its type
+	Codec   string // its compression
+	Sinks   int
+	Rotates bool
+	Batch   int // of the source; 0: any
+	Roll    int // seconds; 0: any
+}
+
+func NewLife(t *testing.T, rnd *rand.Rand, s LifeSettings) *Life {
+	t.Helper()
+	return NewLifeIn(t, WorkDir(t), rnd, s)
+}
+
+func NewLifeIn(t *testing.T, dir string, rnd *rand.Rand, s LifeSettings) *Life {
+	t.Helper()
+	l := &Life{T: t, Rnd: rnd, Dir: dir, sinks: s.Sinks, Began: time.Now()}
+	for _, d := range append([]string{l.in()}, l.Outs()...) {
+		if err := os.MkdirAll(d, 0o700); err != nil {
+			t.Fatal(err)
+		}
+	}
+	l.Conf = filepath.Join(dir, "flume.conf")
+	text := l.flumeConf(s)
+	if err := os.WriteFile(l.Conf, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	l.Feed = &Feed{Dir: l.in(), Rnd: rand.New(rand.NewPCG(rnd.Uint64(), 1)), Rotates: s.Rotates}
+	return l
+}
+
+func (l *Life) in() string   { return filepath.Join(l.Dir, "in") }
+func (l *Life) Data() string { return filepath.Join(l.Dir, "data") }
+
+func (l *Life) Outs() (dirs []string) {
+	for i := range l.sinks {
+		dirs = append(dirs, filepath.Join(l.Dir, fmt.Sprintf("out%d", i+1)))
+	}
+	return dirs
+}
+
+func (l *Life) flumeConf(s LifeSettings) string {
+	var b strings.Builder
+	pick := func(of ...int) int { return of[l.Rnd.IntN(len(of))] }
+	set := func(key string, value any) { fmt.Fprintf(&b, "a1.%s = %v\n", key, value) }
+	set("sources", "r1")
+	set("channels", "c1")
+	set("sources.r1.type", "TAILDIR")
+	set("sources.r1.positionFile", filepath.Join(l.Dir, "positions.json"))
+	set("sources.r1.filegroups", "f1")
+	set("sources.r1.filegroups.f1", filepath.Join(l.in(), "app.*"))
+	if s.Batch == 0 {
+		s.Batch = pick(1, 10, 100, 1000)
+	}
+	set("sources.r1.batchSize", s.Batch)
+	set("sources.r1.channels", "c1")
+	set("channels.c1.type", s.Channel)
+	if s.Codec != "" {
+		set("channels.c1.compression", s.Codec)
+	}
+	set("channels.c1.capacity", 100_000)
+	set("channels.c1.transactionCapacity", 1000)
+	var sinks []string
+	for i, out := range l.Outs() {
+		name := fmt.Sprintf("k%d", i+1)
+		sinks = append(sinks, name)
+		set("sinks."+name+".type", "file_roll")
+		set("sinks."+name+".sink.directory", out)
+		roll := pick(0, 1, 30)
+		if s.Roll > 0 {
+			roll = s.Roll
+		}
+		set("sinks."+name+".sink.rollInterval", roll)
+		set("sinks."+name+".sink.batchSize", pick(10, 100, 1000))
+		set("sinks."+name+".channel", "c1")
+	}
+	set("sinks", strings.Join(sinks, " "))
+	return b.String()
+}
+
+// Start starts the agent.
+func (l *Life) Start(more ...string) *Node {
+	l.T.Helper()
+	args := []string{"agent", "-n", "a1", "-f", l.Conf, "--data", l.Data(), "--http", "127.0.0.1:0", "--ready-json"}
+	c := Command(l.Wrap, append(args, more...)...)
+	if l.Binary != "" {
+		c.Path, c.Args[0] = l.Binary, l.Binary
+	}
+	c.Env = append(os.Environ(), l.Env...)
+	return Start(l.T, filepath.Join(l.Dir, "stderr"), c)
+}
+
+// Configure adds lines to the configuration.
+func (l *Life) Configure(lines ...string) {
+	l.T.Helper()
+	text, err := os.ReadFile(l.Conf)
+	if err != nil {
+		l.T.Fatal(err)
+	}
+	if err := os.WriteFile(l.Conf, append(text, strings.Join(lines, "\n")+"\n"...), 0o600); err != nil {
+		l.T.Fatal(err)
+	}
+}
+
+// RunAndKill starts the agent and kills it at a random moment: one in four
+// times perhaps while it starts, else some time after.
+func (l *Life) RunAndKill() {
+	l.T.Helper()
+	n := l.Start()
+	if l.Rnd.IntN(4) > 0 {
+		n.MustBeReady()
+	}
+	time.Sleep(time.Duration(50+l.Rnd.IntN(750)) * time.Millisecond)
+	select {
+	case <-n.Exited:
+		l.T.Fatalf("the agent ended by itself: %v\n%s", n.Err, n.Messages())
+	default:
+	}
+	n.Kill()
+	l.Kills++
+}
+
+// Finish delivers what is left, stops the agent in order and counts.
+func (l *Life) Finish(n *Node) Verdict {
+	l.T.Helper()
+	n.MustBeReady()
+	l.Await(n)
+	n.Stop()
+	return Judge(l.T, l.Feed.Next, l.Outs()...)
+}
+
+// Await waits until as many bytes have come out as went in.
+func (l *Life) Await(n *Node) {
+	l.T.Helper()
+	l.awaitQuiet(n, func(int64) bool { return l.IsOut() })
+}
+
+// IsOut says that every line is in the output. The size alone does not tell: a
+// file may still have a tail of the life before that is about to be cut.
+func (l *Life) IsOut() bool {
+	return BytesIn(l.Outs()...) >= l.Feed.Bytes && len(Judge(l.T, l.Feed.Next, l.Outs()...).Lost) == 0
+}
+
+// awaitQuiet waits until enough has come out.
+func (l *Life) awaitQuiet(n *Node, enough func(sum int64) bool) {
+	l.T.Helper()
+	last, since := int64(-1), time.Now()
+	for {
+		sum := BytesIn(l.Outs()...)
+		if enough(sum) {
+			return
+		}
+		if sum != last {
+			last, since = sum, time.Now()
+		}
+		if time.Since(since) > StillMax {
+			l.T.Fatalf("%d bytes went in, %d came out, and nothing more for %v\nreadyz: %s\n%s\n%s",
+				l.Feed.Bytes, sum, StillMax, n.Get("/readyz?verbose"), Judge(l.T, l.Feed.Next, l.Outs()...), n.Messages())
+		}
+		time.Sleep(20 * time.Millisecond)
+	}
+}
+
+// MustBeWhole fails the test unless every line came once.
+func (l *Life) MustBeWhole(v Verdict) {
+	l.T.Helper()
+	l.T.Logf("%d kills in %v: %v", l.Kills, time.Since(l.Began).Round(time.Millisecond), v)
+	totals.Records(v.Sent, len(v.Lost))
+	if !v.Clean() {
+		l.T.Errorf("%v\n%s", v, LastLines(filepath.Join(l.Dir, "stderr"), 60))
+	}
+}
+
+// Replace gives a component, such as "sinks.k1", other properties.
+func (l *Life) Replace(component string, properties ...string) {
+	l.T.Helper()
+	text, err := os.ReadFile(l.Conf)
+	if err != nil {
+		l.T.Fatal(err)
+	}
+	var b strings.Builder
+	for line := range strings.Lines(string(text)) {
+		if !strings.HasPrefix(line, "a1."+component+".") {
+			b.WriteString(line)
+		}
+	}
+	for _, p := range properties {
+		fmt.Fprintf(&b, "a1.%s.%s\n", component, p)
+	}
+	if err := os.WriteFile(l.Conf, []byte(b.String()), 0o600); err != nil {
+		l.T.Fatal(err)
+	}
+}
+
+const TailConf = `a.sources = r
+a.channels = SINKS
+a.sinks = SINKS
+a.sources.r.type = TAILDIR
+a.sources.r.filegroups = f
+a.sources.r.filegroups.f = DIR/in
+a.sources.r.positionFile = DIR/position.json
+a.sources.r.channels = SINKS
+`
+
+// Put writes lines in some bursts.
+func (l *Life) Put(lines int) {
+	l.T.Helper()
+	for ; lines > 0; lines -= 50 {
+		if err := l.Feed.Lines(min(50, lines)); err != nil {
+			l.T.Fatal(err)
+		}
+	}
+}

@@ -1,0 +1,93 @@
+package harness
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+)
+
+// Release is a commit that .ci/released lists.
+type Release struct {
+	name string // the commit, shortened
+	// First: it has no encryption and no backups, and its nodes always connect directly.
+	First  bool
+	commit string
+	binary func() (path string, err error)
+}
+
+// releases are oldest first.
+var releases = sync.OnceValues(func() (list []Release, err error) {
+	text, err := os.ReadFile(Root + "/.ci/released")
+	for i, commit := range strings.Fields(string(text)) {
+		r := Release{name: commit[:8], First: i == 0, commit: commit}
+		r.binary = sync.OnceValues(r.build)
+		list = append(list, r)
+	}
+	return list, err
+})
+
+// build builds the release from Git's history. Its source always lies at the same path, so that
+// Go's build cache has the binary for the other folders of tests and for later runs.
+func (r Release) build() (string, error) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	dir, path := filepath.Join(cache, "sluice-releases"), filepath.Join(SuiteDir, "sluice-"+r.name)
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return "", err
+	}
+	return path, locked(dir, func() error {
+		source := filepath.Join(dir, r.commit)
+		defer func() { _ = os.RemoveAll(source) }()
+		unpack := exec.Command("sh", "-ec", `mkdir -p "$1"; git archive "$0" | tar -x -C "$1"`, r.commit, source)
+		unpack.Dir = Root
+		if out, err := unpack.CombinedOutput(); err != nil {
+			return fmt.Errorf("unpack release %s: %w\n%s", r.name, err, out)
+		}
+		return build(source, path, nil, "-buildvcs=false")
+	})
+}
+
+// Wrap returns a wrapper for Command that runs the release in place of the binary under test.
+func (r Release) Wrap(t *testing.T) []string {
+	t.Helper()
+	if exec.Command("git", "cat-file", "-e", r.commit).Run() != nil {
+		t.Skipf("skipped: release %s is not in this clone; run git fetch --unshallow", r.name)
+	}
+	path, err := r.binary()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return []string{"sh", "-c", `shift; exec "$0" "$@"`, path}
+}
+
+func mustListReleases(t *testing.T) []Release {
+	t.Helper()
+	list, err := releases()
+	if err != nil || len(list) == 0 {
+		t.Fatalf("no releases in .ci/released: %v", err)
+	}
+	return list
+}
+
+// ForEachRelease runs test as a parallel subtest for each release.
+func ForEachRelease(t *testing.T, test func(*testing.T, Release)) {
+	t.Helper()
+	for _, r := range mustListReleases(t) {
+		t.Run(r.name, func(t *testing.T) {
+			t.Parallel()
+			test(t, r)
+		})
+	}
+}
+
+// AsReleased is Wrap of the first release, for tests of what that one lacks.
+func AsReleased(t *testing.T) (wrap []string) {
+	t.Helper()
+	return mustListReleases(t)[0].Wrap(t)
+}

@@ -1,0 +1,73 @@
+package s3
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"os"
+	"time"
+
+	"github.com/sluicehq/sluice/internal/textfile"
+	"github.com/sluicehq/sluice/internal/trust"
+)
+
+const maxIdleConnections = 32
+
+func newTransport(c Config) (*http.Transport, error) {
+	t := &http.Transport{
+		Proxy: func(r *http.Request) (*url.URL, error) {
+			if ip, err := netip.ParseAddr(r.URL.Hostname()); err == nil && ip.IsLinkLocalUnicast() {
+				return nil, nil // a role's keys never pass through a proxy
+			}
+			if c.proxy != nil {
+				return c.proxy, nil
+			}
+			return http.ProxyFromEnvironment(r)
+		},
+		DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := (&net.Dialer{Timeout: c.Timeout}).DialContext(ctx, network, address)
+			if err != nil {
+				return nil, err
+			}
+			return stallConn{conn, c.Timeout}, nil
+		},
+		TLSClientConfig:     &tls.Config{MinVersion: tls.VersionTLS12},
+		MaxIdleConnsPerHost: maxIdleConnections,
+		IdleConnTimeout:     c.Timeout / 2,
+		WriteBufferSize:     64 << 10,
+		DisableCompression:  true, // objects are read as they are stored
+	}
+	if c.caBundle != "" {
+		pem, err := os.ReadFile(c.caBundle)
+		if err != nil {
+			return nil, fmt.Errorf("read AWS_CA_BUNDLE: %w", err)
+		}
+		t.TLSClientConfig.RootCAs = x509.NewCertPool()
+		if !t.TLSClientConfig.RootCAs.AppendCertsFromPEM(textfile.Clean(pem)) {
+			return nil, fmt.Errorf("AWS_CA_BUNDLE: %s holds no PEM certificate", c.caBundle)
+		}
+	}
+	return trust.Transport(t), nil
+}
+
+// stallConn fails when nothing moves in either direction for a timeout. A deadline for
+// the whole request would fail a large part on a slow link for ever.
+type stallConn struct {
+	net.Conn
+	timeout time.Duration
+}
+
+func (c stallConn) Read(p []byte) (int, error) {
+	_ = c.SetDeadline(time.Now().Add(c.timeout)) // fails only if Read does
+	return c.Conn.Read(p)
+}
+
+func (c stallConn) Write(p []byte) (int, error) {
+	_ = c.SetDeadline(time.Now().Add(c.timeout)) // also extends the pending Read of the response
+	return c.Conn.Write(p)
+}

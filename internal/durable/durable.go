@@ -1,0 +1,92 @@
+// Package durable replaces and renames files so that the change survives a power cut.
+package durable
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"syscall"
+)
+
+// File is a file that is replaced as a whole: readers and a crash meet the old content or the
+// new one, never a part. Its directory must exist.
+type File struct {
+	Path string
+	Mode fs.FileMode // default 0600; the umask does not apply
+	// Temp is where the content is written first. The default is a new hidden name, which is
+	// safe for several writers. With a fixed one, crashes leave at most one file behind.
+	Temp string
+	// KeepOwner lets the node's user read a file that root has replaced.
+	KeepOwner bool
+	// SyncDir replaces the package's, for fault injection.
+	SyncDir func(dir string) error
+}
+
+// Replace writes content, fsyncs it, renames it to Path and fsyncs the directory.
+func (f File) Replace(content []byte) error {
+	return f.ReplaceFunc(func(string) []byte { return content })
+}
+
+// ReplaceFunc is Replace for content that depends on the new file, whose name it is given.
+func (f File) ReplaceFunc(content func(temp string) []byte) error {
+	temp, err := f.create()
+	if err != nil {
+		return err
+	}
+	return f.commit(temp, content(temp.Name()))
+}
+
+func (f File) create() (*os.File, error) {
+	if f.Temp == "" {
+		return os.CreateTemp(filepath.Dir(f.Path), ".sluice-*.tmp")
+	}
+	_ = os.Remove(f.Temp) // left by a crash; if it stays, opening fails
+	return os.OpenFile(f.Temp, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
+}
+
+func (f File) commit(temp *os.File, content []byte) error {
+	_, err := temp.Write(content)
+	if err = errors.Join(err, f.setAccess(temp), temp.Sync(), temp.Close()); err == nil {
+		err = os.Rename(temp.Name(), f.Path)
+	}
+	if err != nil {
+		_ = os.Remove(temp.Name())
+		return err
+	}
+	if f.SyncDir != nil {
+		return f.SyncDir(filepath.Dir(f.Path))
+	}
+	return SyncDir(filepath.Dir(f.Path))
+}
+
+func (f File) setAccess(temp *os.File) error {
+	if old, err := os.Stat(f.Path); err == nil && f.KeepOwner {
+		if owner, ok := old.Sys().(*syscall.Stat_t); ok && (os.Geteuid() == 0 || int(owner.Uid) != os.Geteuid()) {
+			if err := temp.Chown(int(owner.Uid), int(owner.Gid)); err != nil {
+				return err
+			}
+		}
+	}
+	if f.Mode == 0 {
+		return nil
+	}
+	return temp.Chmod(f.Mode)
+}
+
+// Rename renames a file or directory, and fsyncs both parents.
+func Rename(from, to string) error {
+	if err := os.Rename(from, to); err != nil {
+		return err
+	}
+	return errors.Join(SyncDir(filepath.Dir(to)), SyncDir(filepath.Dir(from)))
+}
+
+// SyncDir makes the names in dir durable.
+func SyncDir(dir string) error {
+	d, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(d.Sync(), d.Close())
+}

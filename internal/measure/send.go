@@ -1,0 +1,157 @@
+package measure
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/sluicehq/sluice/internal/task"
+)
+
+// The load on a source that waits for senders.
+const (
+	Connections      = 4
+	EventsPerRequest = 100
+
+	syslogWrite = 64 << 10        // bytes of one write to a socket
+	closeWait   = 2 * time.Second // for a receiver to end a finished connection
+	giveUp      = 2 * time.Minute // on a request that is refused again and again
+)
+
+// split cuts text into n parts of about the same size, each of whole lines.
+func split(text []byte, n int) [][]byte {
+	var parts [][]byte
+	for left := n; left > 1 && len(text) > 0; left-- {
+		at := len(text) / left
+		end := bytes.IndexByte(text[at:], '\n')
+		if end < 0 {
+			break
+		}
+		parts = append(parts, text[:at+end+1])
+		text = text[at+end+1:]
+	}
+	return append(parts, text)
+}
+
+func inParallel(parts [][]byte, send func(part []byte) error) error {
+	errs := make([]error, len(parts))
+	var senders task.Group
+	for i, part := range parts {
+		senders.Start(func() { errs[i] = send(part) })
+	}
+	senders.Wait()
+	return errors.Join(errs...)
+}
+
+// SendSyslog sends the lines of text over TCP, a consecutive part on each connection.
+func SendSyslog(ctx context.Context, address string, text []byte, connections int) error {
+	return inParallel(split(text, connections), func(part []byte) error {
+		c, err := new(net.Dialer).DialContext(ctx, "tcp", address)
+		if err != nil {
+			return err
+		}
+		defer func() { _ = c.Close() }()
+		defer context.AfterFunc(ctx, func() { _ = c.Close() })()
+		for chunk := range slices.Chunk(part, syslogWrite) {
+			if _, err := c.Write(chunk); err != nil {
+				return err
+			}
+		}
+		// The receiver reads to the end before the connection is torn down.
+		if err := errors.Join(c.(*net.TCPConn).CloseWrite(), c.SetReadDeadline(time.Now().Add(closeWait))); err != nil {
+			return err
+		}
+		if _, err = io.Copy(io.Discard, c); errors.Is(err, os.ErrDeadlineExceeded) {
+			return nil // this receiver keeps connections that were half closed
+		}
+		return err
+	})
+}
+
+// Form is the JSON around a request and around each event in it.
+type Form struct{ open, before, after, close string }
+
+// Forms are those of Flume's HTTP source and of OTLP.
+var Forms = map[string]Form{
+	"flume": {"[", `{"headers":{"h":"a"},"body":`, "}", "]"},
+	"otlp":  {`{"resourceLogs":[{"scopeLogs":[{"logRecords":[`, `{"attributes":[{"key":"h","value":{"stringValue":"a"}}],"body":{"stringValue":`, "}}", "]}]}]}"},
+}
+
+// Request appends a request for the first lines of text to dst, and returns the other lines too.
+func (f Form) Request(dst, text []byte, events int) (body, rest []byte) {
+	dst = append(dst, f.open...)
+	for i := 0; i < events && len(text) > 0; i++ {
+		if i > 0 {
+			dst = append(dst, ',')
+		}
+		var line []byte
+		line, text, _ = bytes.Cut(text, []byte{'\n'})
+		dst = append(appendJSON(append(dst, f.before...), line), f.after...)
+	}
+	return append(dst, f.close...), text
+}
+
+// appendJSON writes text as a JSON string.
+func appendJSON(dst, text []byte) []byte {
+	dst = append(dst, '"')
+	for _, c := range text {
+		switch {
+		case c == '"' || c == '\\':
+			dst = append(dst, '\\', c)
+		case c < ' ':
+			dst = fmt.Appendf(dst, `\u%04x`, c)
+		default:
+			dst = append(dst, c)
+		}
+	}
+	return append(dst, '"')
+}
+
+// SendHTTP posts the lines of text, and retries with backoff what is refused.
+func SendHTTP(ctx context.Context, url string, text []byte, connections, events int, formName string) error {
+	form, ok := Forms[formName]
+	if !ok {
+		return fmt.Errorf("%q is no form of requests; want flume or otlp", formName)
+	}
+	return inParallel(split(text, connections), func(part []byte) error {
+		client := &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 1}, Timeout: giveUp}
+		defer client.CloseIdleConnections()
+		for body := []byte{}; len(part) > 0; {
+			body, part = form.Request(body[:0], part, events)
+			for began, pause := time.Now(), 10*time.Millisecond; ; pause = min(2*pause, time.Second) {
+				if err := Post(ctx, client, url, body); err == nil {
+					break
+				} else if time.Since(began) > giveUp || !sleep(ctx, pause) {
+					return err
+				}
+			}
+		}
+		return nil
+	})
+}
+
+// Post sends one request, and fails unless it is answered with success.
+func Post(ctx context.Context, client *http.Client, url string, body []byte) error {
+	request, err := http.NewRequestWithContext(ctx, http.MethodPost, url, bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	request.Header.Set("Content-Type", "application/json")
+	response, err := client.Do(request)
+	if err != nil {
+		return err
+	}
+	_, _ = io.Copy(io.Discard, response.Body) // so that the connection is used again
+	_ = response.Body.Close()
+	if response.StatusCode/100 != 2 {
+		return fmt.Errorf("post to %s: %s", url, response.Status)
+	}
+	return nil
+}

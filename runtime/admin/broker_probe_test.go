@@ -1,0 +1,40 @@
+package admin
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/sluicehq/sluice/actors/agent"
+)
+
+type probedNode struct {
+	status  Status
+	cluster ClusterStatus
+}
+
+func (n *probedNode) Status() Status                  { return n.status }
+func (n *probedNode) Cluster() (ClusterStatus, error) { return n.cluster, nil }
+
+func TestTheBrokerProbeWaitsForReplicasAndIgnoresAgents(t *testing.T) {
+	n := &probedNode{cluster: ClusterStatus{Asked: "n1", Nodes: []ClusterNode{{Name: "n1", State: "alive"}, {Name: "n2", State: "fenced"}}}}
+	probe := brokerProbe{node: n}
+	for _, step := range []struct {
+		what   string
+		change func()
+		want   string
+	}{
+		{"starting", func() { n.status.Waiting = "waiting for a quorum" }, "quorum"},
+		{"behind", func() { n.status.Waiting, n.cluster.CatchingUp = "", []string{"orders-0"} }, "orders-0"},
+		{"caught up", func() { n.cluster.CatchingUp = nil }, "<nil>"},
+		{"an agent fails", func() { n.status.Agents = []agent.Status{{Name: "a1", State: agent.Failed}} }, "<nil>"},
+		{"lagging later", func() { n.cluster.CatchingUp = []string{"orders-0"} }, "<nil>"},
+		{"removed", func() { n.cluster.Nodes[0].State = "gone" }, "not a member"},
+		{"stopping", func() { n.status.Draining = true }, "stopping"},
+	} {
+		step.change()
+		if got := fmt.Sprint(probe.check()); !strings.Contains(got, step.want) {
+			t.Errorf("%s: got %s, want %s", step.what, got, step.want)
+		}
+	}
+}

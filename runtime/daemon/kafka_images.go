@@ -1,0 +1,65 @@
+package daemon
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/internal/security"
+	"github.com/sluicehq/sluice/runtime/internal/serverprops"
+)
+
+// exposures warns of each public listener without protection. Whoever declares one in the
+// variables of Kafka's images has consented to it.
+func exposures(c config.Node) (warnings []string) {
+	if !readsVariables(c) {
+		return nil
+	}
+	warn := func(what, addr, flaw string) {
+		if flaw != "" && admin.CheckBind("", addr, false) != nil {
+			warnings = append(warnings, fmt.Sprintf("warning: %s on %s can be reached from other machines and %s", what, addr, flaw))
+		}
+	}
+	listeners, _ := c.Kafka.Listeners() // configure reports the error
+	for _, l := range listeners {
+		flaw, _ := weakness(l.Protocol, security.Props{Configs: c.Kafka.Configs, Listener: security.ListenerName(l.Name)})
+		warn("listener "+l.Name, l.Listen, flaw)
+	}
+	if c.Cluster.Listen != "" && !c.Cluster.Authenticated() {
+		warn("the controller listener", c.Cluster.Listen, "has no authentication")
+	}
+	return warnings
+}
+
+// readsVariables reports whether the node is configured as one of Kafka's images would be.
+func readsVariables(c config.Node) bool {
+	return c.ServerProperties != nil && c.ServerProperties.Variables
+}
+
+// unreadVariables warns of variables that would configure a broker in Kafka's images, and do not here.
+func (d *Daemon) unreadVariables() []string {
+	c := d.o.Config
+	if !d.o.Standalone || readsVariables(c) || c.Kafka.Listen == "" && !c.Cluster.On() {
+		return nil
+	}
+	environ := map[string]string{}
+	for _, pair := range os.Environ() {
+		name, value, _ := strings.Cut(pair, "=")
+		environ[name] = value
+	}
+	names := slices.DeleteFunc(serverprops.BrokerVariables(environ), c.ServerProperties.Refers)
+	if len(names) == 0 {
+		return nil
+	}
+	return []string{"warning: the broker ignores " + strings.Join(names, ", ") + "; sluice serve --kafka-env reads them as Kafka's images do"}
+}
+
+// sayStarted prints the words that Testcontainers and similar tools wait for in Kafka's log.
+func (d *Daemon) sayStarted() {
+	if readsVariables(d.o.Config) {
+		d.out.say("[KafkaServer id=%d] started (Kafka Server started; Transitioning from RECOVERY to RUNNING)", d.o.Config.BrokerID())
+	}
+}

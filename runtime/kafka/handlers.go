@@ -1,0 +1,68 @@
+package kafka
+
+import (
+	"log/slog"
+	"sync/atomic"
+
+	"github.com/sluicehq/sluice/actors/consumer"
+	"github.com/sluicehq/sluice/runtime/internal/certs"
+	"github.com/sluicehq/sluice/runtime/internal/security"
+)
+
+// handlers serve the rows of apis.go, each the APIs of one subject.
+type handlers struct {
+	produces   *produceHandler
+	fetches    *fetchHandler
+	groups     *groupHandler
+	txns       *txnHandler
+	topics     *topicHandler
+	partitions *partitionHandler
+	configs    *configHandler
+	security   *securityHandler
+	cluster    *clusterHandler
+}
+
+func newHandlers(o Options, l Limits, v *clusterView, t *throttler) handlers {
+	return handlers{
+		produces:   &produceHandler{v, t, o.Memory, o.SkipValidation},
+		fetches:    &fetchHandler{v, t, o.Memory, consumer.NewSessionBudget(l.Sessions, o.Memory.sessions), l.FetchMax},
+		groups:     &groupHandler{o.Broker},
+		txns:       &txnHandler{clusterView: v},
+		topics:     &topicHandler{clusterView: v, throttler: t, log: o.Log},
+		partitions: &partitionHandler{v},
+		configs:    &configHandler{v, o.Log, o.Certificates},
+		security:   &securityHandler{v, o.Authorizer != nil, o.Credentials},
+		cluster:    &clusterHandler{v},
+	}
+}
+
+// topicHandler describes, creates and deletes topics.
+type topicHandler struct {
+	*clusterView
+	throttler  *throttler
+	log        *slog.Logger
+	autoCreate atomic.Bool
+	deleted    deleted
+}
+
+// partitionHandler serves the APIs about partitions' offsets, leaders and replicas.
+type partitionHandler struct{ *clusterView }
+
+// configHandler describes and alters configs and client quotas.
+type configHandler struct {
+	*clusterView
+	log   *slog.Logger
+	certs *certs.Watcher
+}
+
+// securityHandler describes and alters ACLs and SCRAM credentials.
+type securityHandler struct {
+	*clusterView
+	hasACLs     bool
+	credentials interface { // see Options.Credentials
+		MayAlter(by, user security.Principal) bool
+	}
+}
+
+// clusterHandler serves the APIs about brokers, coordinators and features.
+type clusterHandler struct{ *clusterView }

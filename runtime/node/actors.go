@@ -1,0 +1,114 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// actorView shows and disturbs the supervision tree for the admin API.
+type actorView struct{ *base }
+
+// ActorTree is the supervision tree.
+func (v actorView) ActorTree() admin.ActorNode {
+	root := admin.ActorNode{Name: v.opt.Config.Name, Path: "", Kind: "node", State: agent.Running, Since: v.started}
+	at := map[string]int{}
+	live, ended := v.tree.Snapshot()
+	for _, sum := range ended {
+		root.Ended = append(root.Ended, actorNode(sum))
+	}
+	for _, p := range live {
+		node := actorNode(p)
+		if parent := parentOf(p.Path); parent != "" {
+			if i, ok := at[parent]; ok {
+				root.Children[i].Children = append(root.Children[i].Children, node)
+				continue
+			}
+		}
+		at[p.Path] = len(root.Children)
+		root.Children = append(root.Children, node)
+	}
+	return root
+}
+
+// parentOf is the agent of a part ("agent/a1" of "agent/a1/sink/k1"), or the
+// broker.
+func parentOf(path string) string {
+	if strings.HasPrefix(path, "broker/") {
+		return "broker"
+	}
+	parts := strings.SplitN(path, "/", 3)
+	if len(parts) < 3 {
+		return ""
+	}
+	return parts[0] + "/" + parts[1]
+}
+
+func actorNode(p supervise.Part) admin.ActorNode {
+	node := admin.ActorNode{
+		Name: p.Path[strings.LastIndexByte(p.Path, '/')+1:], Path: p.Path, Kind: p.Kind, State: agent.State(p.State), Reason: p.Remark,
+		Since: p.Since, Restarts: int64(p.Restarts), Failure: p.Reason, FailedAt: p.FailedAt, RetryAt: p.RetryAt,
+		Mailbox: int(p.Mailbox), Messages: p.Messages, BusySeconds: p.Busy.Seconds(), Client: (*admin.ActorClient)(p.Client),
+	}
+	if p.State == supervise.Backoff || p.State == supervise.Failed {
+		node.Reason = p.Reason
+	}
+	node.Reason, node.Failure = topologies.Redact(node.Reason), topologies.Redact(node.Failure)
+	node.Stack = topologies.Redact(p.Stack)
+	return node
+}
+
+// InspectActor is the part of the tree at path.
+func (v actorView) InspectActor(path string) (admin.ActorNode, error) {
+	var found *admin.ActorNode
+	v.ActorTree().Walk(func(node admin.ActorNode, _ int) {
+		if node.Path == path {
+			found = &node
+		}
+	})
+	if found == nil {
+		return admin.ActorNode{}, fmt.Errorf("%w: actor %s", admin.ErrNotFound, path)
+	}
+	return *found, nil
+}
+
+// RestartActor starts the actor at path anew, also one that was given up.
+func (v actorView) RestartActor(path string) error {
+	return v.disturb(func() error { return v.tree.Restart(path) })
+}
+
+// KillActor makes the actor at path fail; its supervisor heals that.
+func (v actorView) KillActor(path string) error {
+	return v.disturb(func() error { return v.tree.Kill(path, "killed on purpose") })
+}
+
+func (v actorView) disturb(do func() error) error {
+	if !v.opt.Config.AllowChaos {
+		return admin.ErrNoChaos
+	}
+	err := do()
+	if errors.Is(err, supervise.ErrNoPart) {
+		return fmt.Errorf("%w: %w", admin.ErrNotFound, err)
+	}
+	return err
+}
+
+// failedBrokerActor describes an actor that the whole node depends on, such as the broker's
+// metadata reconciler or the audit writer, and that its supervisor no longer restarts; "" if there is none.
+func failedBrokerActor(tree *supervise.Tree) string {
+	for _, p := range slices.Concat(tree.Failing("broker"), tree.Failing("watchdog"), tree.Failing("deploy-reconciler"), tree.Failing("audit-writer"), tree.Failing("scrub")) {
+		if p.State == supervise.Failed && strings.Count(p.Path, "/") <= 1 {
+			return fmt.Sprintf("%s failed too often (%s); see sluice actor inspect %[1]s, then restart the node", p.Path, p.Reason)
+		}
+	}
+	return ""
+}
+
+// AllowsChaos reports whether actors may be killed and restarted over the admin API.
+func (v actorView) AllowsChaos() bool { return v.opt.Config.AllowChaos }

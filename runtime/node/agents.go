@@ -1,0 +1,225 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/actors/tap"
+	"github.com/sluicehq/sluice/persistence/deadletter"
+	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/internal/dlq"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// agentHost runs the node's agents, and changes them as deployments say.
+type agentHost struct {
+	*base
+	cluster     *membership
+	kafka       *kafkaService
+	topics      *topics
+	taps        *tap.Hub
+	deadLetters *dlq.Service
+
+	changing sync.Mutex // one deployment at a time
+	mu       sync.Mutex // what is below
+	agents   map[string]*agent.Agent
+	deployed map[string]*topologies.Topology
+	draining bool
+}
+
+func newAgentHost(b *base, cluster *membership, ks *kafkaService) *agentHost {
+	h := &agentHost{
+		base: b, cluster: cluster, kafka: ks, topics: &topics{kafka: ks, cluster: cluster, security: ks.security},
+		agents: map[string]*agent.Agent{}, deployed: map[string]*topologies.Topology{},
+	}
+	h.taps = tap.NewHub(h.tappable)
+	h.deadLetters = dlq.New(b.opt.Config.Name, deadletter.NewStore(b.opt.Config.Dir, b.store.Cipher()), h.agent, b.opt.Log)
+	return h
+}
+
+// running returns the agents, sorted by name, and whether the node is stopping.
+func (h *agentHost) running() (agents []*agent.Agent, draining bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, name := range slices.Sorted(maps.Keys(h.agents)) {
+		agents = append(agents, h.agents[name])
+	}
+	return agents, h.draining
+}
+
+// topology returns what runs of a topology, or nil, and whether the node is stopping.
+func (h *agentHost) topology(name string) (t *topologies.Topology, draining bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.deployed[name], h.draining
+}
+
+// refuseChanges waits for the deployment under way. Further ones wait for unlock, and then fail.
+func (h *agentHost) refuseChanges() (unlock func()) {
+	h.changing.Lock()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.draining = true
+	return h.changing.Unlock
+}
+
+// Deploy makes t the running topology of its name. When an agent of it cannot
+// start, those already changed go back to what they were.
+func (h *agentHost) Deploy(ctx context.Context, t *topologies.Topology) (topologies.Plan, error) {
+	h.changing.Lock()
+	defer h.changing.Unlock()
+	old, draining := h.topology(t.Name)
+	if draining {
+		return topologies.Plan{}, admin.ErrDraining
+	}
+	if why := h.cluster.waitsFor(); why != "" {
+		return topologies.Plan{}, fmt.Errorf("%w: %s", admin.ErrStarting, why)
+	}
+	plan, err := h.plan(old, t)
+	if err != nil {
+		return topologies.Plan{}, err
+	}
+	if err := h.makeTopics(ctx, old, t); err != nil {
+		return topologies.Plan{}, err
+	}
+	if err := h.changeOrRestore(ctx, old, t); err != nil {
+		return topologies.Plan{}, err
+	}
+	h.mu.Lock()
+	h.deployed[t.Name] = t
+	h.mu.Unlock()
+	h.opt.Log.Info("topology deployed", "topology", t.Name, "plan", plan.String())
+	h.tellAlone(t)
+	return plan, nil
+}
+
+// changeOrRestore is change, which goes back to old if it fails.
+func (h *agentHost) changeOrRestore(ctx context.Context, old, next *topologies.Topology) error {
+	err := h.change(ctx, next.Name, old, next)
+	if err == nil {
+		return nil
+	}
+	if back := h.change(context.WithoutCancel(ctx), next.Name, next, old); back != nil {
+		h.opt.Log.Error("cannot restore the previous topology", "topology", next.Name, "err", back)
+	}
+	return fmt.Errorf("%w: %w", admin.ErrBadConfig, err)
+}
+
+// change brings the agents of old to what next says. Either may be nil.
+func (h *agentHost) change(ctx context.Context, name string, old, next *topologies.Topology) error {
+	if old == nil {
+		old = &topologies.Topology{}
+	}
+	if next == nil {
+		next = &topologies.Topology{}
+	}
+	for i := range next.Agents {
+		a := &next.Agents[i]
+		if running, ok := h.agent(a.Name); ok {
+			if err := running.Apply(ctx, a); err != nil {
+				return err
+			}
+			continue
+		}
+		started, err := agent.Start(ctx, h.agentEnv(name), a)
+		if err != nil {
+			return err
+		}
+		h.mu.Lock()
+		h.agents[a.Name] = started
+		h.mu.Unlock()
+	}
+	for i := range old.Agents {
+		a := old.Agents[i].Name
+		if _, stays := next.Agent(a); stays {
+			continue
+		}
+		h.remove(ctx, a)
+	}
+	return nil
+}
+
+// remove ends an agent, if it runs.
+func (h *agentHost) remove(ctx context.Context, name string) {
+	running, ok := h.agent(name)
+	if !ok {
+		return
+	}
+	running.Remove(ctx)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delete(h.agents, name)
+}
+
+func (h *agentHost) agentEnv(topology string) agent.Env {
+	return agent.Env{
+		Topology: topology, Store: h.store, Tree: h.tree, Log: h.opt.Log, Dir: h.opt.Config.Dir,
+		DeadLetters: h.deadLetters.Store(),
+		AllowExec:   h.opt.Config.AllowExec, Fatal: h.opt.Fatal, Topics: h.sinkTopics(), Cluster: h.kafka.insideAddr(), Inside: h.kafka.inside,
+		Taps: h.taps,
+	}
+}
+
+func (h *agentHost) agent(name string) (*agent.Agent, bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	a, ok := h.agents[name]
+	return a, ok
+}
+
+// Undeploy stops and forgets the topology called name. What its durable
+// channels hold stays on disk.
+func (h *agentHost) Undeploy(ctx context.Context, name string) error {
+	h.changing.Lock()
+	defer h.changing.Unlock()
+	old, _ := h.topology(name)
+	if old == nil {
+		return fmt.Errorf("%w: topology %s", admin.ErrNotFound, name)
+	}
+	if err := h.change(ctx, name, old, nil); err != nil {
+		return err
+	}
+	h.mu.Lock()
+	delete(h.deployed, name)
+	h.mu.Unlock()
+	return nil
+}
+
+func (h *agentHost) agentDefinitions() (agents []topologies.Agent) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, t := range h.deployed {
+		agents = append(agents, t.Agents...)
+	}
+	return agents
+}
+
+// Taps samples the events of the node's agents.
+func (h *agentHost) Taps() *tap.Hub { return h.taps }
+
+func (h *agentHost) tappable() []tap.Component {
+	agents, _ := h.running()
+	var list []tap.Component
+	for _, a := range agents {
+		list = append(list, tap.ComponentsOf(h.opt.Config.Name, a.Definition())...)
+	}
+	return list
+}
+
+// DeadLetters is the node's dead-letter queues, for the admin API.
+func (h *agentHost) DeadLetters() *dlq.Service { return h.deadLetters }
+
+// deadLetterWarnings names the queues that are full or unreadable. They do not make the node
+// unready; a component that one holds up does.
+func deadLetterWarnings(queues []admin.DeadLetterQueue) (reasons []admin.Reason) {
+	for _, q := range queues {
+		if problem := q.Problem(); problem != "" {
+			reasons = append(reasons, admin.Reason{Part: "agent/" + q.Agent + "/" + q.Category + "/" + q.Component, State: agent.Running, Reason: problem})
+		}
+	}
+	return reasons
+}

@@ -1,0 +1,184 @@
+package node
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+)
+
+// membership is the node's place in its cluster: the connections to the other nodes, the broker
+// that holds the metadata, and what keeps the node from serving. A standalone node is a cluster of one.
+type membership struct {
+	*base
+	meeting  *meeting // nil: the node is alone
+	broker   atomic.Pointer[broker.Broker]
+	waiting  atomic.Pointer[string] // what Serve waits for; nil when it is done
+	caughtUp atomic.Bool            // the metadata is at least as new as this start of the node
+	unled    atomic.Bool            // those who could take the node in know of nobody who leads
+}
+
+// Broker is what serves topics on this node; nil where nothing does.
+func (m *membership) Broker() *broker.Broker { return m.broker.Load() }
+
+// ClusterID is the id of the cluster that the node is in; "" without a broker.
+func (m *membership) ClusterID() string {
+	if b := m.Broker(); b != nil {
+		return b.Controller().Image().ClusterID
+	}
+	return ""
+}
+
+// metadata returns the cluster's metadata, or nil while the node has no broker.
+func (m *membership) metadata() *controller.Image {
+	if b := m.Broker(); b != nil {
+		return b.Controller().Image()
+	}
+	return nil
+}
+
+// currentMetadata is nil until the node has heard from a quorum: the metadata on its disk may
+// have users that were deleted, and passwords that were changed, while it was down.
+func (m *membership) currentMetadata() *controller.Image {
+	if !m.caughtUp.Load() {
+		return nil
+	}
+	return m.metadata()
+}
+
+// clustered is the broker, for changes of the cluster.
+func (m *membership) clustered() (*broker.Broker, error) {
+	if why := m.waitsFor(); why != "" {
+		return nil, fmt.Errorf("%w: %s", admin.ErrStarting, why)
+	}
+	b := m.Broker()
+	if b == nil {
+		return nil, fmt.Errorf("%w: this node has no broker", admin.ErrNotFound)
+	}
+	return b, nil
+}
+
+// displayName is nameOf, but knows this node's name: a standalone node registers none.
+func (m *membership) displayName(b controller.Broker) string {
+	if b.Node == m.opt.Config.BrokerID() {
+		return m.opt.Config.Name
+	}
+	return nameOf(b)
+}
+
+// waitsFor is what the start of the node waits for; "" when it serves.
+func (m *membership) waitsFor() string {
+	why := m.waiting.Load()
+	if why == nil {
+		return ""
+	}
+	if m.meeting == nil {
+		return *why
+	}
+	if err := cmp.Or(m.meeting.transport.Unreachable(), m.foreignCluster(1)); err != nil {
+		return err.Error()
+	}
+	if b := m.Broker(); b != nil && b.CopyWaits() != "" {
+		return b.CopyWaits()
+	}
+	if obstacle := m.headless(); obstacle != "" {
+		return obstacle
+	}
+	here, ids := []string{m.opt.Config.Name}, []int32{m.opt.Config.BrokerID()}
+	for _, p := range m.meeting.transport.Peers() {
+		if p.Up {
+			here, ids = append(here, p.Name), append(ids, p.Node)
+		}
+	}
+	slices.Sort(here)
+	with := strings.Join(here, ", ")
+	founders := m.opt.Config.Cluster.Bootstrap
+	switch missing := slices.ContainsFunc(m.opt.Config.Cluster.Founders(), func(id int32) bool { return !slices.Contains(ids, id) }); {
+	case missing:
+		return fmt.Sprintf("waiting for a quorum of %s; connected: %s", strings.Join(founders, ", "), with)
+	case (len(founders) > 0 || m.unled.Load()) && time.Since(m.started) >= headlessAfter:
+		return "no active controller, although these nodes are connected: " + with + ". Start any other node of the cluster. " +
+			"A node whose data directory was replaced must be started with its original one; if that is lost, see sluice cluster recover"
+	case len(founders) > 0:
+		return "waiting for a controller election; connected: " + with
+	}
+	return "waiting to join a cluster; connected: " + with
+}
+
+// headlessAfter is after what time a node that has started should have heard of somebody
+// who leads the metadata.
+const headlessAfter = 15 * time.Second
+
+// headless says why nobody leads the metadata where it takes an operator to change that;
+// "" where it does not, or somebody does.
+func (m *membership) headless() string {
+	b := m.Broker()
+	if b == nil || m.meeting == nil || time.Since(m.started) < headlessAfter || b.Controller().Leased() {
+		return ""
+	}
+	if here, _ := b.Controller().Image().Broker(b.Node()); !here.Up() {
+		return "" // it is this node that the others do without
+	}
+	return b.Obstacle()
+}
+
+// fencedOff says why the cluster does not count on this node now; "" when it does.
+func (m *membership) fencedOff() string {
+	b, err := m.clustered()
+	if err != nil || m.meeting == nil {
+		return ""
+	}
+	if err := m.meeting.transport.Unreachable(); err != nil {
+		return err.Error()
+	}
+	here, _ := b.Controller().Image().Broker(b.Node())
+	switch {
+	case here.State == controller.Fenced:
+		return "the cluster has fenced this node: the controller gets no heartbeat from it"
+	case here.Up() && !b.Controller().Leased(): // cut off, it is not told that it is fenced
+		return cmp.Or(m.headless(), "no controller answers this node: other nodes may take over its partitions and agents")
+	}
+	return ""
+}
+
+// withOthers is the broker of a node that serves with others; nil where it does not.
+func (m *membership) withOthers() *broker.Broker {
+	if m.meeting == nil || m.waiting.Load() != nil {
+		return nil
+	}
+	return m.Broker()
+}
+
+// leased says whether this node may run what others could run in its place.
+func (m *membership) leased() bool { return m.meeting == nil || m.Broker().Controller().Leased() }
+
+// members are the nodes in the metadata, and this one even before it has registered.
+func (m *membership) members() []peerhttp.Member {
+	self := peerhttp.Member{ID: m.opt.Config.BrokerID(), Name: m.opt.Config.Name, Self: true, Up: true}
+	b := m.Broker()
+	if b == nil || m.meeting == nil {
+		return []peerhttp.Member{self}
+	}
+	var list []peerhttp.Member
+	registered := false
+	image := b.Controller().Image()
+	for _, member := range image.Brokers {
+		switch {
+		case member.Node == self.ID:
+			list, registered = append(list, self), true
+		case member.State != controller.Gone:
+			list = append(list, peerhttp.Member{ID: member.Node, Name: nameOf(member), Up: b.Reachable(image, member.Node)})
+		}
+	}
+	if !registered {
+		list = append(list, self)
+	}
+	return list
+}

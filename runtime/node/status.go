@@ -1,0 +1,127 @@
+package node
+
+import (
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// Details is what the cluster's overview needs of this node besides its Status.
+func (n *Node) Details() admin.NodeDetails {
+	d := admin.NodeDetails{AllowChaos: n.opt.Config.AllowChaos, OwnCluster: n.ownCluster, Agents: n.agentDefinitions()}
+	if figures, err := n.store.Figures(); err == nil { // Status logs the error
+		d.VolumeBytes = figures.Total
+	}
+	for _, p := range n.tree.Failing("broker") {
+		d.FailingActors = append(d.FailingActors, actorNode(p))
+	}
+	return d
+}
+
+// Status is how the node is now.
+func (n *Node) Status() admin.Status { return n.statusWith(n.kafkaStatus(true)) }
+
+// BriefStatus is Status without topics and partitions, which are most of its cost.
+func (n *Node) BriefStatus() admin.Status { return n.statusWith(n.kafkaStatus(false)) }
+
+func (n *Node) statusWith(kafka *admin.KafkaStatus) admin.Status {
+	agents, draining := n.running()
+	s := admin.Status{
+		Node: n.opt.Config.Name, Version: n.opt.Version, PID: os.Getpid(), Dir: n.opt.Config.Dir,
+		Started: n.started, Draining: draining, Insecure: n.opt.Config.InsecurePublic,
+	}
+	for _, a := range agents {
+		st := a.Status()
+		s.Agents = append(s.Agents, st)
+		s.Ledger.Add(st.Ledger)
+	}
+	s.Store.Writable, s.Store.EncryptionKey = true, n.encryptionKey()
+	if err := n.store.Writable(); err != nil {
+		s.Store.Writable, s.Store.Reason = false, err.Error()
+	}
+	for _, d := range n.store.Doubts() {
+		s.Store.InDoubt = append(s.Store.InDoubt, d.String())
+	}
+	figures, err := n.store.Figures()
+	if err != nil {
+		n.opt.Log.Warn("cannot read the store's size", "err", err)
+	}
+	s.Store.FreeBytes, s.Store.Badger = figures.Free, admin.Badger(figures.Badger)
+	s.Waiting, s.Fenced, s.Failed = n.waitsFor(), n.fencedOff(), failedBrokerActor(n.tree)
+	if b := n.Broker(); b != nil {
+		s.Problems = problemsOf(b, b.Node())
+	}
+	s.Kafka, s.Audit = kafka, n.auditStatus()
+	if s.Kafka != nil {
+		s.Kafka.MissingACLs = n.agentAccess.missingACLs(n.agent)
+	}
+	s.DeadLetterQueues = n.deadLetters.Queues()
+	s.Warnings = slices.Concat(faultWarnings(n.chaos.Local), n.accessWarnings(), n.heldPartitions(), deadLetterWarnings(s.DeadLetterQueues), stagedWarnings(s.Dir, s.Agents))
+	return s
+}
+
+// problemsOf are those that the watchdog of a node reports.
+func problemsOf(b *broker.Broker, node int32) (list []admin.NodeProblem) {
+	for _, p := range b.Problems(node) {
+		text := topologies.Redact(p.Text) // it may quote a panic
+		if p.More > 0 {
+			text += fmt.Sprintf(" (and %d more)", p.More)
+		}
+		list = append(list, admin.NodeProblem{Cause: p.Cause, Text: text, Blocks: p.Unready})
+	}
+	return list
+}
+
+// accessWarnings reports where the node's settings do not match the stored users and ACLs.
+// None makes the node unready: securing a running cluster passes through these states.
+func (ks *kafkaService) accessWarnings() (warnings []admin.Reason) {
+	s, image := ks.served.Load(), ks.cluster.metadata()
+	if s == nil || image == nil {
+		return nil
+	}
+	warn := func(format string, args ...any) {
+		warnings = append(warnings, admin.Reason{Part: "node", State: agent.Running, Reason: fmt.Sprintf(format, args...)})
+	}
+	if s.addr != "" && ks.security.authorizer == nil && image.ACLs().Len() > 0 {
+		warn("ACLs are stored, but this node has no authorizer, so every Kafka client may do everything; restart it with its security settings, or with --acls")
+	}
+	if image.HasUsers() {
+		if !hasUsers(ks.opt.Config) {
+			warn("users are stored, but this node asks nobody to log in; restart it with its security settings or a SASL listener, or remove the users with sluice user delete")
+		}
+		return warnings
+	}
+	next := "run sluice user create NAME --initial-users FILE, and restart with --initial-users FILE"
+	if image.UserSeed() != "" {
+		next = `--initial-users works only once, so see "A lost password" in docs/secure/authentication.md`
+	}
+	for _, listener := range s.needUsers {
+		warn("nobody can log in on listener %s, since no user is stored; %s", listener, next)
+	}
+	return warnings
+}
+
+// stagedWarnings names the agents that do not run, and have left files staged for S3.
+func stagedWarnings(dir string, running []agent.Status) (reasons []admin.Reason) {
+	staging := os.DirFS(filepath.Join(dir, "staging"))
+	agents, _ := fs.ReadDir(staging, ".") // most nodes have none
+	for _, a := range agents {
+		if slices.ContainsFunc(running, func(s agent.Status) bool { return s.Name == a.Name() }) {
+			continue
+		}
+		if files, _ := fs.Glob(os.DirFS(filepath.Join(dir, "staging", a.Name())), "*/*"); len(files) > 0 {
+			sink, _, _ := strings.Cut(files[0], "/")
+			reasons = append(reasons, admin.Reason{Part: "node", State: agent.Running,
+				Reason: fmt.Sprintf("%d files staged for S3 wait until agent %s runs here again, with its sink %s", len(files), a.Name(), sink)})
+		}
+	}
+	return reasons
+}

@@ -1,0 +1,159 @@
+package storeplace
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/sluicehq/sluice/internal/durable"
+	"github.com/sluicehq/sluice/persistence"
+)
+
+// A move to another file system renames in four steps, so that a crash leaves exactly one
+// whole store for Find: NEW.partial to NEW.copied, OLD to OLD.moved, NEW.copied to NEW, and
+// last OLD.moved is deleted.
+const (
+	partialSuffix = ".partial"
+	copiedSuffix  = ".copied"
+	movedSuffix   = ".moved"
+)
+
+// interrupted finds a complete copy whose original is gone.
+func (p *Places) interrupted() []place {
+	for _, c := range slices.Concat(p.own, p.shared) {
+		if persistence.Exists(c.dir + copiedSuffix) {
+			return []place{{dir: c.dir + copiedSuffix, why: c.why}}
+		}
+	}
+	return nil
+}
+
+// Move takes the store that Find has returned out of the directories that Flume empties, and
+// returns where it is then, also after an error. A store that is open stays.
+func (p *Places) Move(dir string) (now string, err error) {
+	if to, ok := strings.CutSuffix(dir, copiedSuffix); ok {
+		return renamed(dir, to)
+	}
+	safe, ok := p.safe()
+	if p.emptiedAround(dir) == "" || !ok || !isDir(dir) {
+		return dir, nil
+	}
+	if persistence.Exists(dir) {
+		lock, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_RDWR|os.O_CREATE, 0o600)
+		if err != nil {
+			return dir, err
+		}
+		defer func() { _ = lock.Close() }()
+		if unix.Flock(int(lock.Fd()), unix.LOCK_EX|unix.LOCK_NB) != nil {
+			return dir, persistence.ErrInUse
+		}
+	}
+	if err := os.MkdirAll(filepath.Dir(safe.dir), 0o700); err != nil {
+		return dir, err
+	}
+	if isLink(dir) {
+		now, err = relink(dir, safe.dir)
+	} else {
+		_ = unix.Rmdir(safe.dir) // os.Rename replaces no directory, even an empty one
+		if now, err = renamed(dir, safe.dir); errors.Is(err, unix.EXDEV) {
+			now, err = moveByCopy(dir, safe.dir)
+		}
+	}
+	if now == dir {
+		return dir, fmt.Errorf("move the store to %s: %w", safe.dir, err)
+	}
+	return now, errors.Join(err, point(dir, now))
+}
+
+// renamed returns the name that the directory has afterwards: the fsync may fail alone.
+func renamed(from, to string) (now string, err error) {
+	if err = durable.Rename(from, to); err != nil && isDir(from) {
+		return from, err
+	}
+	return to, err
+}
+
+// relink leaves a store where the operator's link leads.
+func relink(from, to string) (now string, err error) {
+	target, err := filepath.EvalSymlinks(from)
+	if err == nil && !same(target, to) {
+		err = os.Symlink(target, to)
+	}
+	if err != nil {
+		return from, err
+	}
+	return to, durable.SyncDir(filepath.Dir(to))
+}
+
+func moveByCopy(from, to string) (now string, err error) {
+	partial, copied := to+partialSuffix, to+copiedSuffix
+	for _, step := range []func() error{
+		func() error { return errors.Join(os.RemoveAll(partial), os.RemoveAll(copied)) },
+		func() error { return copyDir(from, partial) },
+		func() error { return durable.Rename(partial, copied) },
+	} {
+		if err := step(); err != nil {
+			return from, errors.Join(err, os.RemoveAll(partial), os.RemoveAll(copied))
+		}
+	}
+	if now, err = renamed(from, from+movedSuffix); now == from {
+		return from, errors.Join(err, os.RemoveAll(copied))
+	}
+	if now, err = renamed(copied, to); err != nil {
+		return now, err
+	}
+	return to, os.RemoveAll(from + movedSuffix)
+}
+
+// copyDir copies with permissions and fsync. Sockets are left out.
+func copyDir(from, to string) error {
+	info, err := os.Stat(from)
+	if err != nil {
+		return err
+	}
+	entries, err := os.ReadDir(from)
+	if err = errors.Join(err, os.Mkdir(to, info.Mode().Perm())); err != nil {
+		return err
+	}
+	for _, e := range entries {
+		source, target := filepath.Join(from, e.Name()), filepath.Join(to, e.Name())
+		switch e.Type() {
+		case fs.ModeDir:
+			err = copyDir(source, target)
+		case 0:
+			err = copyFile(source, target)
+		case fs.ModeSocket:
+		default:
+			err = fmt.Errorf("%s is neither a file nor a directory", source)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return durable.SyncDir(to)
+}
+
+func copyFile(from, to string) error {
+	source, err := os.Open(from)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = source.Close() }()
+	info, err := source.Stat()
+	if err != nil {
+		return err
+	}
+	target, err := os.OpenFile(to, os.O_WRONLY|os.O_CREATE|os.O_EXCL, info.Mode().Perm())
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(target, source)
+	return errors.Join(err, os.Chtimes(to, info.ModTime(), info.ModTime()), target.Sync(), target.Close())
+}

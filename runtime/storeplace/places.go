@@ -1,0 +1,235 @@
+// Package storeplace decides where the store of an agent lies when --data does not say,
+// and keeps it out of the directories that Flume empties.
+//
+// Flume deletes everything in a checkpointDir whose checkpoint it cannot use, and follows
+// symbolic links as it does so. So a store lies beside that directory, and only a
+// pointer, a small file with the store's path, lies in it.
+package storeplace
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/kinds"
+)
+
+// place is a path where a store, or a pointer to it, may lie.
+type place struct {
+	dir string
+	why string // for people; empty for a place that only holds pointers
+	// volume, if set, is a directory whose file system a new store must share: its parent
+	// may be that of a container, which does not last.
+	volume string
+}
+
+// Places are those that an agent's configuration names.
+type Places struct {
+	agent *topologies.Agent
+	home  string
+	own   []place
+	// pointers bear the agent's name, since a checkpointDir may become another agent's; the
+	// dot keeps them apart from stores, as no agent has one in its name.
+	pointers []place
+	// Agents of one name may share the directory of their position files, and the home
+	// directory: these count only where a channel on disk names no checkpointDir, or
+	// nothing else is named.
+	shared         []place
+	checkpointDirs []string // as named by file channels
+	emptied        []string // all that Flume may empty
+}
+
+// Of lists the places of a, whose user has the given home directory.
+func Of(a *topologies.Agent, home string) *Places {
+	p := &Places{agent: a, home: home}
+	inHome, nameless := filepath.Join(home, ".flume", "sluice"), false
+	for _, c := range a.Channels {
+		if c.Kind == nil || c.Kind.Has(kinds.InMemory) {
+			continue
+		}
+		dir := p.path(c.Settings, "checkpointDir")
+		p.emptied = append(p.emptied, dir, p.path(c.Settings, "backupCheckpointDir"))
+		if dir == "" || c.Kind.Name != "file" {
+			dir, nameless = inHome, true
+			p.emptied = append(p.emptied, filepath.Join(home, ".flume", "file-channel", "checkpoint"))
+		} else {
+			p.checkpointDirs = append(p.checkpointDirs, dir)
+			p.own = append(p.own, place{dir + ".sluice", "beside checkpointDir of channel " + c.Name, dir})
+			if data := p.path(c.Settings, "dataDirs"); isDir(data) {
+				p.own = append(p.own, place{dir: filepath.Join(data, "sluice-"+a.Name), why: "in dataDirs of channel " + c.Name})
+			}
+			p.own = append(p.own, place{dir: filepath.Join(dir, "sluice"), why: "in checkpointDir of channel " + c.Name})
+		}
+		p.pointers = append(p.pointers, place{dir: filepath.Join(dir, "sluice."+a.Name)})
+	}
+	if nameless || len(p.own) == 0 {
+		for _, s := range a.Sources {
+			if s.Kind == nil || !strings.EqualFold(s.Kind.Name, "taildir") {
+				continue
+			}
+			if file := p.path(s.Settings, "positionFile"); file != "" {
+				p.shared = append(p.shared, place{dir: filepath.Join(filepath.Dir(file), "sluice-"+a.Name), why: "beside positionFile of source " + s.Name})
+			}
+		}
+		p.shared = append(p.shared, place{dir: filepath.Join(inHome, a.Name), why: "in the home directory"})
+	}
+	return p
+}
+
+// path is the absolute path that a property names, or "". It reads a leading ~ as Flume does.
+func (p *Places) path(s topologies.Settings, property string) string {
+	v, _ := s.Value(property)
+	path := v.Text
+	if property == "dataDirs" {
+		path, _, _ = strings.Cut(path, ",")
+		path = strings.TrimSpace(path)
+	}
+	if path == "~" || strings.HasPrefix(path, "~/") {
+		path = filepath.Join(p.home, path[1:])
+	}
+	if abs, err := filepath.Abs(path); err == nil && path != "" {
+		return abs
+	}
+	return path
+}
+
+// Find returns the store, whatever the order of the components, or the place for a new one.
+// It changes nothing.
+func (p *Places) Find() (dir, why string, err error) {
+	found, err := stores(slices.Concat(p.own, p.pointers))
+	if len(found) == 0 {
+		found = p.interrupted()
+	}
+	if len(found) == 0 && err == nil {
+		found, _ = stores(p.records()) // Flume has deleted the pointers
+	}
+	if len(found) == 0 && err == nil {
+		found, err = stores(p.shared)
+		found = found[:min(len(found), 1)] // others may be another's
+	}
+	switch {
+	case len(found) == 1:
+		return found[0].dir, found[0].why, nil
+	case len(found) == 0 && err != nil:
+		return "", "", fmt.Errorf("agent %s: %w", p.agent.Name, err)
+	case len(found) == 0:
+		first := p.forNew()
+		return first.dir, "new, " + first.why, nil
+	}
+	var list []string
+	for _, f := range found {
+		list = append(list, fmt.Sprintf("%s (%s)", f.dir, f.why))
+	}
+	return "", "", fmt.Errorf("agent %s has %d stores: %s; choose one with --data", p.agent.Name, len(found), strings.Join(list, ", "))
+}
+
+func (p *Places) forNew() place {
+	for _, own := range p.own {
+		if isDir(own.dir) && isLink(own.dir) { // the operator has chosen a disk
+			return own
+		}
+	}
+	if safe, ok := p.safe(); ok {
+		return safe
+	}
+	return p.own[slices.IndexFunc(p.own, func(own place) bool { return p.emptiedAround(own.dir) != "" })]
+}
+
+// safe is the first place that Flume leaves alone and that can hold a store.
+func (p *Places) safe() (place, bool) {
+	for _, c := range slices.Concat(p.own, p.shared) {
+		if p.emptiedAround(c.dir) == "" && (c.volume == "" || c.fitsVolume()) && (len(p.own) == 0 || creatable(c.dir)) {
+			return c, true
+		}
+	}
+	return place{}, false
+}
+
+func (c place) fitsVolume() bool {
+	var inside, beside unix.Stat_t
+	return isDir(c.dir) || unix.Stat(c.volume, &inside) != nil || unix.Stat(filepath.Dir(c.dir), &beside) == nil && inside.Dev == beside.Dev
+}
+
+// creatable reports whether dir, or the nearest directory above it that exists, is writable.
+func creatable(dir string) bool {
+	for !isDir(dir) && dir != filepath.Dir(dir) {
+		dir = filepath.Dir(dir)
+	}
+	return unix.Access(dir, unix.W_OK|unix.X_OK) == nil
+}
+
+// emptiedAround is the directory that Flume may empty and that holds dir, or "".
+func (p *Places) emptiedAround(dir string) string {
+	for ; dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		for _, emptied := range p.emptied {
+			if emptied == dir || same(emptied, dir) {
+				return emptied
+			}
+		}
+	}
+	return ""
+}
+
+// Exposed warns if the store in dir is where Flume may delete it. Unless fixed is set, as by
+// --data, that is only so if Move has no place for it.
+func (p *Places) Exposed(dir string, fixed bool) []topologies.Fault {
+	abs, err := filepath.Abs(dir)
+	emptied := p.emptiedAround(abs)
+	if _, movable := p.safe(); dir == "" || err != nil || emptied == "" || movable && !fixed {
+		return nil
+	}
+	return []topologies.Fault{{
+		Code: "SL0551", Severity: topologies.Warning, Agent: p.agent.Name, Pos: p.agent.Channels[0].Pos,
+		Message: fmt.Sprintf("the store %s is in %s, which Flume empties when it discards its checkpoint", abs, emptied),
+		Hint:    "before Flume runs again, stop sluice, move the store to a lasting directory outside, and name that with --data",
+	}}
+}
+
+// stores are the places where a store is, each once. missing tells of a pointer or link that
+// leads to nothing, as to a disk that is not mounted.
+func stores(places []place) (found []place, missing error) {
+	for _, p := range places {
+		to := Follow(p.dir)
+		pointer := to != p.dir
+		if link, err := os.Readlink(p.dir); err == nil && (p.why == "" || !isDir(p.dir)) {
+			to, pointer = link, true
+			if !filepath.IsAbs(link) {
+				to = filepath.Join(filepath.Dir(p.dir), link)
+			}
+			to = Follow(to)
+		}
+		switch {
+		case !persistence.Exists(to) && pointer:
+			missing = fmt.Errorf("the store %s is missing, and with it any events that were not delivered: restore it, or delete %s to start with an empty store", to, p.dir)
+		case !persistence.Exists(to), slices.ContainsFunc(found, func(f place) bool { return same(f.dir, to) }):
+		case pointer:
+			found = append(found, place{dir: to, why: p.dir + " leads there"})
+		default:
+			found = append(found, p)
+		}
+	}
+	return found, missing
+}
+
+// same says whether both are one directory, by whatever path.
+func same(a, b string) bool {
+	one, err := os.Stat(a)
+	two, err2 := os.Stat(b)
+	return err == nil && err2 == nil && os.SameFile(one, two)
+}
+
+func isDir(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
+}
+
+func isLink(path string) bool {
+	_, err := os.Readlink(path)
+	return err == nil
+}

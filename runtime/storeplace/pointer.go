@@ -1,0 +1,98 @@
+package storeplace
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/sluicehq/sluice/internal/durable"
+	"github.com/sluicehq/sluice/persistence"
+)
+
+const (
+	pointerPrefix   = "sluice store at "
+	pointerBytesMax = 8 << 10
+	pointerHopsMax  = 4
+)
+
+// Follow returns the path in the pointer at path, or path itself if that is no pointer.
+func Follow(path string) string {
+	for range pointerHopsMax {
+		if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() || info.Size() > pointerBytesMax {
+			break
+		}
+		text, _ := os.ReadFile(path) // whoever opens path reports the error
+		to, ok := strings.CutPrefix(strings.TrimSuffix(string(text), "\n"), pointerPrefix)
+		if !ok {
+			break
+		}
+		path = to
+	}
+	return path
+}
+
+// point writes a pointer to store, unless path is a directory or leads to another store. It
+// replaces a symbolic link, through which Flume would delete the store.
+func point(path, store string) error {
+	if to := Follow(path); isLink(path) {
+		if target, err := filepath.EvalSymlinks(path); err == nil && persistence.Exists(target) && !same(target, store) {
+			store = target
+		}
+	} else if to == store || isDir(path) || persistence.Exists(to) {
+		return nil
+	}
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	return durable.File{Path: path, Mode: 0o644}.Replace([]byte(pointerPrefix + store + "\n"))
+}
+
+// Link leaves pointers to store in the checkpointDirs, where it is found once the channel
+// that named its place is gone, and is missed if it vanishes.
+func (p *Places) Link(store string) error {
+	var errs []error
+	for _, pointer := range p.pointers {
+		dir := filepath.Dir(pointer.dir)
+		if dir+".sluice" == store { // scripts name the store by its place in older versions
+			if isLink(pointer.dir) {
+				errs = append(errs, os.Remove(pointer.dir))
+			}
+			pointer.dir = filepath.Join(dir, "sluice")
+		}
+		if !same(dir, filepath.Dir(store)) || len(p.own) == 0 {
+			errs = append(errs, point(pointer.dir, store))
+		}
+	}
+	p.Record(store)
+	return errors.Join(errs...)
+}
+
+// records are pointers in the home directory, one for each checkpointDir. They outlast what
+// Flume deletes.
+func (p *Places) records() (records []place) {
+	for _, dir := range p.checkpointDirs {
+		name := fmt.Sprintf("%s.%.8x", p.agent.Name, sha256.Sum256([]byte(dir)))
+		records = append(records, place{dir: filepath.Join(p.home, ".flume", "sluice", ".stores", name)})
+	}
+	return records
+}
+
+// Record notes store in the home directory, for Vanished.
+func (p *Places) Record(store string) {
+	for _, r := range p.records() {
+		_ = point(r.dir, store) // a service user may have no home to write to
+	}
+}
+
+// Vanished returns a recorded store that is gone with its pointers, if dir holds none, or "".
+func (p *Places) Vanished(dir string) string {
+	for _, r := range p.records() {
+		if to := Follow(r.dir); to != r.dir && !persistence.Exists(to) && !persistence.Exists(dir) {
+			return to
+		}
+	}
+	return ""
+}

@@ -1,0 +1,18 @@
+// Package charsets keeps released names working; the code is in internal/charsets.
+//
+// Deprecated: this is a part of sluice's implementation, not meant for embedders. It gets no new names.
+package charsets
+
+import "github.com/sluicehq/sluice/internal/charsets"
+
+type Charset = charsets.Charset
+
+const Common = charsets.Common
+
+func Default() *Charset { return charsets.Default() }
+
+func SetDefault(c *Charset) { charsets.SetDefault(c) }
+
+func Lookup(name string) (*Charset, error) { return charsets.Lookup(name) }
+
+func Names() []string { return charsets.Names() }
