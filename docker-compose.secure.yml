@@ -30,11 +30,6 @@ x-node: &node
   environment:
     SLUICE_KAFKA: inside=0.0.0.0:9092,outside=0.0.0.0:19092
     SLUICE_BROKER_CONFIGS: listener.security.protocol.map=INSIDE:SASL_SSL,OUTSIDE:SASL_SSL
-  healthcheck:
-    test: ["CMD", "/sluice", "health", "--server", "/var/lib/sluice"]
-    interval: 5s
-    timeout: 5s
-    start_period: 60s
 
 services:
   init:

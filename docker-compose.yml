@@ -32,11 +32,6 @@ x-node: &node
     SLUICE_CLUSTER_LINES: ${SLUICE_CLUSTER_LINES-}
     SLUICE_ROUTES: ${SLUICE_ROUTES-nats://n1:6222,nats://n2:6222,nats://n3:6222}
     SLUICE_NATS_URL: ${SLUICE_NATS_URL-}
-  healthcheck:
-    test: ["CMD", "/sluice", "health", "--server", "/var/lib/sluice"]
-    interval: 5s
-    timeout: 5s
-    start_period: 60s
 
 services:
   n1:

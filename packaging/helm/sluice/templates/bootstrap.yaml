@@ -1,0 +1,10 @@
+# What the volumes were made with. It outlives the release, as they do.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  {{- include "sluice.metadata" (list . "-bootstrap") | nindent 2 }}
+  annotations: {helm.sh/resource-policy: keep}
+immutable: true
+data:
+  nodes: {{ include "sluice.bootstrapNodes" . | quote }}
+  insecure: {{ quote .Values.insecure }}

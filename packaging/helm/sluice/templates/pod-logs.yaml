@@ -1,0 +1,109 @@
+{{- if .Values.podLogs.enabled }}
+{{- $name := include "sluice.name" . }}
+{{- $logs := .Values.podLogs }}
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  {{- include "sluice.metadata" (list . "-pod-logs") | nindent 2 }}
+data:
+  topic.yaml: |
+    version: 1
+    topics:
+      {{ quote $logs.topic }}:
+        partitions: {{ $logs.partitions }}
+        configs: {{ toJson $logs.topicConfigs }}
+  agent.yaml: |
+    version: 1
+    agents:
+      logs:
+        sources:
+          pods:
+            type: taildir
+            format: container
+            channels: [buffer]
+            positionFile: /var/lib/sluice/positions.json
+            interceptors:
+              key: # keeps the lines of a container in one partition, and so in order
+                type: expr
+                headers: {key: 'join([headers.namespace ?? "", headers.pod ?? "", headers.container ?? ""], "/")'}
+            filegroups:
+              pods: {{ printf `/var/log/pods/%s/*/[0-9]+\.log` $logs.pods | squote }}
+        channels:
+          buffer: {type: file, capacity: {{ int $logs.capacity }}}
+        sinks:
+          cluster:
+            type: kafka
+            channel: buffer
+            flumeBatchSize: 1000
+            allowTopicOverride: false
+            timestampHeader: timestamp
+            header: {namespace: namespace, pod: pod, container: container, stream: stream}
+            kafka:
+              bootstrap.servers: {{ include "sluice.service" . }}:9092
+              topic: {{ quote $logs.topic }}
+              producer:
+                acks: all
+                compression.type: zstd
+                {{- if not .Values.insecure }}
+                security.protocol: SASL_SSL
+                sasl.mechanism: SCRAM-SHA-512
+                sasl.jaas.config: org.apache.kafka.common.security.scram.ScramLoginModule required username="pod-logs" password="${file:/etc/sluice/password}";
+                ssl.truststore.type: PEM
+                ssl.truststore.location: /etc/sluice/ca.crt
+                {{- end }}
+---
+apiVersion: apps/v1
+kind: DaemonSet
+metadata:
+  {{- include "sluice.metadata" (list . "-pod-logs") | nindent 2 }}
+spec:
+  selector:
+    matchLabels:
+      {{- include "sluice.labels" . | nindent 6 }}
+      app.kubernetes.io/component: pod-logs
+  template:
+    metadata:
+      labels:
+        {{- include "sluice.labels" . | nindent 8 }}
+        app.kubernetes.io/component: pod-logs
+    spec:
+      {{- include "sluice.pod" . | nindent 6 }}
+      automountServiceAccountToken: false
+      securityContext: # only root may read the logs
+        runAsUser: 0
+        runAsGroup: 0
+        seccompProfile: {type: RuntimeDefault}
+      nodeSelector: {{ toJson $logs.nodeSelector }}
+      tolerations: {{ toJson $logs.tolerations }}
+      containers:
+        # No readiness probe: helm --wait would wait for it before the hook that creates the topic.
+        - name: sluice
+          {{- include "sluice.container" . | nindent 10 }}
+          args: [agent, --name=logs, --conf-file=/etc/sluice/agent.yaml, --allow-exec=false, --drain=10s]
+          env:
+            - {name: SLUICE_DATA, value: /var/lib/sluice/data}
+            - {name: SLUICE_SERVER, value: /var/lib/sluice/data}
+          resources: {{ toJson $logs.resources }}
+          volumeMounts:
+            - {name: config, mountPath: /etc/sluice, readOnly: true}
+            - {name: state, mountPath: /var/lib/sluice}
+            {{- range $i, $path := prepend $logs.extraHostPaths "/var/log/pods" }}
+            - {name: logs-{{ $i }}, mountPath: {{ quote $path }}, readOnly: true}
+            {{- end }}
+      volumes:
+        - name: config
+          projected:
+            defaultMode: 256 # 0400
+            sources:
+              - configMap: {name: {{ $name }}-pod-logs}
+              {{- if not .Values.insecure }}
+              - secret: {name: {{ $name }}-secrets, items: [{key: pod-logs.password, path: password}]}
+              - secret: {name: {{ include "sluice.trustSecret" . }}, items: [{key: ca.crt, path: ca.crt}]}
+              {{- end }}
+        - name: state # positions and unsent lines outlive the pod
+          hostPath: {path: /var/lib/sluice-pod-logs/{{ include "sluice.globalName" . }}, type: DirectoryOrCreate}
+        {{- range $i, $path := prepend $logs.extraHostPaths "/var/log/pods" }}
+        - name: logs-{{ $i }}
+          hostPath: {path: {{ quote $path }}, type: Directory}
+        {{- end }}
+{{- end }}

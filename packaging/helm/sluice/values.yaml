@@ -1,0 +1,119 @@
+# The manual's page is docs/operate/kubernetes.md.
+
+image:
+  # No image is published. This is the name of a local build; push it to your registry and name it here.
+  repository: localhost/sluice
+  tag: latest
+  pullPolicy: IfNotPresent
+  pullSecrets: [] # names of Secrets
+
+# Change it with helm upgrade, which drains nodes before it deletes them, and rebalances onto new ones.
+replicas: 3
+
+# Refuses a kubectl scale to anything but `replicas` or 0. It installs a ValidatingAdmissionPolicy.
+scaleGuard: true
+
+# The label of a Kubernetes node that becomes the rack. It installs a ClusterRole that reads
+# nodes; with "" there are no racks.
+rackLabel: topology.kubernetes.io/zone
+
+storage:
+  size: 20Gi
+  className: "" # "": the default class
+
+# true turns off TLS, logins and ACLs: whoever reaches a pod may do anything. It is fixed at the install.
+insecure: false
+
+secrets:
+  # Generates the Secret NAME-secrets once: a CA, the cluster key, and the passwords of the users
+  # admin, prometheus and pod-logs. Tools that render with helm template would generate it anew
+  # each time, so set false for them, and create it first:
+  #   helm template RELEASE CHART -n NAMESPACE -s templates/secret.yaml | kubectl create -f -
+  create: true
+
+tls:
+  # A Secret with tls.crt, tls.key and ca.crt for Kafka clients and HTTPS, reloaded when it changes.
+  # It must name NAME.NAMESPACE.svc.cluster.local, *.NAME-nodes.NAMESPACE.svc.cluster.local and the
+  # external hosts. "": the generated CA signs a certificate for each pod, as it always does for
+  # traffic between nodes.
+  secretName: ""
+
+users:
+  # A Secret whose keys are users and whose values are their passwords.
+  secretName: ""
+  # Arguments of sluice acl allow, such as "shop write --topic orders".
+  acls: []
+
+# Names of ConfigMaps. The files of each are deployed as one topology of that name.
+topologies: []
+
+# A second listener, with a Service for each pod.
+external:
+  enabled: false
+  type: LoadBalancer # or NodePort
+  # What clients are told to dial. $(POD) is the pod's name, as in $(POD).kafka.example.com, and
+  # $(HOST_IP) the address of its Kubernetes node, which is the default for NodePort.
+  host: ""
+  port: 9094 # of each load balancer
+  firstNodePort: 31090 # of the first pod; the others follow
+  annotations: {}
+
+serviceMonitor:
+  enabled: false
+  interval: 30s
+  labels: {}
+
+# A DaemonSet that sends the container logs of every Kubernetes node to a topic. It runs as root
+# with host paths, so its namespace must allow privileged pods.
+podLogs:
+  enabled: false
+  topic: pod-logs
+  partitions: 6
+  topicConfigs: {retention.ms: 259200000}
+  # Which folders of /var/log/pods, which are called NAMESPACE_POD_UID: "shop_*" is one namespace.
+  pods: "*"
+  # Lines that wait on the host's disk while the cluster is away.
+  capacity: 1000000
+  # Where the files in /var/log/pods link to, such as /var/lib/docker/containers.
+  extraHostPaths: []
+  resources:
+    requests: {cpu: 50m, memory: 128Mi}
+    limits: {memory: 512Mi}
+  nodeSelector: {}
+  tolerations: [{operator: Exists}]
+
+# Flags of sluice serve, such as log-level: debug.
+settings: {}
+# Kafka's broker configs, such as log.retention.hours: 72. $(NAME) reads a variable of extraEnv.
+brokerConfigs: {}
+
+resources:
+  requests: {cpu: 500m, memory: 2Gi}
+  limits: {memory: 2Gi}
+
+# How long a pod must be ready before a rolling update takes the next.
+minReadySeconds: 10
+terminationGracePeriodSeconds: 60 # longer than the setting drain
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile: {type: RuntimeDefault}
+
+clusterDomain: cluster.local
+serviceAccountAnnotations: {}
+podAnnotations: {}
+podLabels: {}
+priorityClassName: ""
+nodeSelector: {}
+tolerations: []
+affinity: {}
+# Empty: spread over zones and machines where that is possible.
+topologySpreadConstraints: []
+# Further ports of the Service, for sources that listen: [{name: syslog, port: 5140}].
+extraPorts: []
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
