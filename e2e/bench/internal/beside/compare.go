@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// self starts this program again.
-const self = "/proc/self/exe"
+// self starts this program again, also through nsenter.
+var self = fmt.Sprintf("/proc/%d/exe", os.Getpid())
 
 // comparison runs rows, and keeps a warm server for as long as the next row can use it.
 type comparison struct {
@@ -67,8 +67,8 @@ func (c *comparison) row(ctx context.Context, r row) error {
 		return c.agents(ctx, r)
 	}
 	pair := []serverKind{
-		{product: r.peer, nodes: r.nodes, tls: r.tls, sync: r.peer != kafkaName && r.durability == bothSync}, // Kafka's is a topic's setting
-		{product: sluiceName, nodes: r.nodes, tls: r.tls, sync: r.durability != neitherSyncs, flags: r.flags},
+		{product: r.peer, nodes: r.nodes, tls: r.tls, shaped: r.shaped, sync: r.peer != kafkaName && r.durability == bothSync}, // Kafka's is a topic's setting
+		{product: sluiceName, nodes: r.nodes, tls: r.tls, shaped: r.shaped, sync: r.durability != neitherSyncs, flags: r.flags},
 	}
 	if r.load.Fresh {
 		return errors.Join(c.stopExcept(), c.fresh(ctx, r, pair))
@@ -180,7 +180,11 @@ func (c *comparison) measure(s *server, w workload) (values, error) {
 		return nil, err
 	}
 	var stderr bytes.Buffer
-	cmd := exec.CommandContext(s.alive, self, clientArg)
+	command := []string{self, clientArg}
+	if s.shaped {
+		command = s.network.client.enter(command...)
+	}
+	cmd := exec.CommandContext(s.alive, command[0], command[1:]...)
 	cmd.Stdin, cmd.Stderr = bytes.NewReader(input), &stderr
 	output, err := cmd.Output()
 	if s.alive.Err() != nil {

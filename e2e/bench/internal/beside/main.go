@@ -26,8 +26,8 @@ type settings struct {
 	sluice, jars, java, heap, properties string
 	work, tools, lines, peers            string
 	rounds, mb, batch, producers, rate   int
-	port                                 int
-	latency, warm, idle                  time.Duration
+	port, linkMbit                       int
+	latency, limit, warm, idle           time.Duration
 	smoke                                bool
 }
 
@@ -70,8 +70,8 @@ func run(ctx context.Context, name string, args, asked []string) error {
 			return err
 		}
 	}
-	if min(s.rounds, s.mb, s.batch, s.producers, s.rate) < 1 || s.latency < time.Second {
-		return errors.New("-rounds, -mb, -batch, -producers and -rate must be at least 1, and -latency at least 1s")
+	if min(s.rounds, s.mb, s.batch, s.producers, s.rate, s.linkMbit) < 1 || min(s.latency, s.limit) < time.Second {
+		return errors.New("-rounds, -mb, -batch, -producers, -rate and -link must be at least 1, and -latency and -limit at least 1s")
 	}
 	if f.NArg() > 0 {
 		asked = f.Args()
@@ -82,6 +82,9 @@ func run(ctx context.Context, name string, args, asked []string) error {
 	rows, err := selectRows(s.rows(), asked)
 	if err != nil {
 		return err
+	}
+	if rows = s.possible(ctx, rows); len(rows) == 0 {
+		return errors.New("no row is left to measure")
 	}
 	dir, err := s.prepare(ctx, rows)
 	if err != nil {
@@ -108,6 +111,8 @@ func (s *settings) flags(name string) *flag.FlagSet {
 	f.IntVar(&s.producers, "producers", 4, "producers of a throughput row")
 	f.IntVar(&s.rate, "rate", 5000, "records a second in a latency row")
 	f.IntVar(&s.port, "port", 19100, "servers listen on the free loopback ports from this one up")
+	f.IntVar(&s.linkMbit, "link", 2000, "Mbit/s of a node's link in row e3, each way")
+	f.DurationVar(&s.limit, "limit", 8*time.Second, "a throughput run beside Kafka stops producing after this long; raise it with -mb")
 	f.DurationVar(&s.latency, "latency", 3*time.Second, "length of a latency run")
 	f.DurationVar(&s.warm, "warm", 50*time.Second, "longest warm-up of one node; three nodes get twice that")
 	f.DurationVar(&s.idle, "idle", 25*time.Second, "after their last round, rows d and e1 read the memory again after this long without load; 0 skips that")
@@ -125,6 +130,20 @@ func (s *settings) flags(name string) *flag.FlagSet {
 		f.PrintDefaults()
 	}
 	return f
+}
+
+// possible names the rows that this machine cannot run, and returns the others.
+func (s settings) possible(ctx context.Context, rows []row) []row {
+	return slices.DeleteFunc(rows, func(r row) bool {
+		if !r.shaped {
+			return false
+		}
+		err := probeNetwork(ctx, s.linkMbit)
+		if err != nil {
+			fmt.Fprintf(os.Stderr, "row %s is left out: %v\n", r.name, err)
+		}
+		return err != nil
+	})
 }
 
 // prepare gets the servers that rows need, and makes the directory of this run with a note of what is measured.
@@ -157,8 +176,8 @@ func (s *settings) prepare(ctx context.Context, rows []row) (dir string, err err
 	if err != nil {
 		return "", fmt.Errorf("-sluice: %w", err)
 	}
-	about += fmt.Sprintf("%s. %d cores, -mb %d -batch %d -producers %d -rate %d -idle %v -lines %s.",
-		firstLine(sluice), runtime.NumCPU(), s.mb, s.batch, s.producers, s.rate, s.idle, s.lines)
+	about += fmt.Sprintf("%s. %d cores, -mb %d -limit %v -link %d -batch %d -producers %d -rate %d -idle %v -lines %s.",
+		firstLine(sluice), runtime.NumCPU(), s.mb, s.limit, s.linkMbit, s.batch, s.producers, s.rate, s.idle, s.lines)
 	if s.properties != "" {
 		about += " Kafka has " + s.properties + "."
 	}

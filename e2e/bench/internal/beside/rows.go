@@ -29,6 +29,7 @@ type row struct {
 	nodes      int
 	durability durability
 	tls        bool
+	shaped     bool // the nodes are in a network of their own
 	load       workload
 }
 
@@ -45,7 +46,7 @@ func (r row) title() string {
 // rows are in the order that restarts the fewest servers.
 func (s settings) rows() []row {
 	share := func(tenths int) workload {
-		w := s.bulk(s.mb, 8*time.Second)
+		w := s.bulk(s.mb, s.limit)
 		if tenths < 10 {
 			w.MB = s.mb*tenths/10 + 1
 		}
@@ -81,6 +82,7 @@ func (s settings) rows() []row {
 		{name: "e1", work: "three replicas", nodes: 3, load: e1},
 		{name: "f4", work: "three replicas, fixed rate", nodes: 3, load: steady},
 		{name: "e2", work: "three replicas", nodes: 3, durability: neitherSyncs, load: share(4)},
+		{name: "e3", work: "three replicas over shaped links", nodes: 3, shaped: true, load: share(4)},
 
 		{name: "kfake1", peer: kfakeName, work: "kfake on disk", nodes: 1, durability: bothSync, load: one},
 		{name: "kfake2", peer: kfakeName, work: "kfake in memory, sluice without zero-copy fetch", flags: "--zero-copy-fetch=false", nodes: 1, durability: neitherSyncs, load: one},

@@ -20,9 +20,9 @@ import (
 
 // serverKind is what distinguishes one running server from another.
 type serverKind struct {
-	product, flags string
-	nodes          int
-	sync, tls      bool
+	product, flags    string
+	nodes             int
+	sync, tls, shaped bool
 }
 
 func (k serverKind) String() string {
@@ -33,6 +33,9 @@ func (k serverKind) String() string {
 	if k.tls {
 		name += "-tls"
 	}
+	if k.shaped {
+		name += "-shaped"
+	}
 	return name
 }
 
@@ -41,6 +44,7 @@ type server struct {
 	serverKind
 	dir, keystore  string
 	clients, peers []string // addresses, by node
+	network        *network // if shaped
 	processes      []*measure.Process
 	pids           measure.Processes
 	started        time.Time
@@ -82,6 +86,11 @@ func (l *launcher) start(ctx context.Context, kind serverKind) (*server, error) 
 		return nil, err
 	}
 	s := &server{serverKind: kind, dir: filepath.Join(l.dataDir(), kind.String()), clients: addrs[:kind.nodes], peers: addrs[kind.nodes:]}
+	if kind.shaped {
+		for i := range kind.nodes {
+			s.clients[i], s.peers[i] = nodeHost(i)+":9092", nodeHost(i)+":9093"
+		}
+	}
 	if err := os.MkdirAll(s.dir, 0o700); err != nil {
 		return nil, err
 	}
@@ -108,6 +117,14 @@ func (l *launcher) start(ctx context.Context, kind serverKind) (*server, error) 
 	if err := syncDisk(s.dir); err != nil {
 		return nil, err
 	}
+	if kind.shaped {
+		if s.network, err = newNetwork(ctx, kind.nodes, l.linkMbit); err != nil {
+			return nil, err
+		}
+		for i, node := range s.network.nodes {
+			commands[i] = node.enter(commands[i]...)
+		}
+	}
 	alive, fail := context.WithCancelCause(ctx)
 	s.alive, s.cancel = alive, fail
 	s.started = time.Now()
@@ -127,6 +144,9 @@ func (s *server) stop() error {
 	s.cancel(nil)
 	for _, p := range s.processes {
 		_ = p.Stop(0) // it says "killed"
+	}
+	if s.shaped {
+		s.network.close()
 	}
 	return os.RemoveAll(s.dir)
 }
@@ -150,6 +170,9 @@ func (l *launcher) sluiceCommand(s *server, i int) []string {
 		command = append(command, "--kafka", "SSL://"+s.clients[i], "--tls-cert", s.keystore)
 	} else {
 		command = append(command, "--kafka", s.clients[i])
+	}
+	if s.shaped { // only the client can reach these addresses
+		command = append(command, "--insecure-public")
 	}
 	if !s.sync {
 		command = append(command, "--flush", "os")
