@@ -23,32 +23,40 @@ import (
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
-// makers lists every sink by the name of its kind in topologies/kinds.
-var makers = map[string]maker{
-	"asynchbase":    plain(hbase.New),
-	"avro":          plain(rpc.NewAvro),
-	"elasticsearch": plain(elasticsearch.New),
-	"file_roll":     plain(file.FileRoll(local.Open)),
-	"hbase":         plain(hbase.New),
-	"hbase2":        plain(hbase.New),
-	"hdfs":          plain(schemes.HDFS),
-	"http":          plain(http.New),
-	"kafka":         kafka.New,
-	"logger":        plain(logger.New),
-	"null":          plain(null.New),
-	"otlp":          plain(otlp.New),
-	"thrift":        plain(rpc.NewThrift),
+// makers lists every sink by the name of its kind in topologies/kinds. It is a function so
+// that a program that makes no sink, as most test binaries, links none.
+func makers() map[string]maker {
+	return map[string]maker{
+		"asynchbase":    plain(hbase.New),
+		"avro":          plain(rpc.NewAvro),
+		"elasticsearch": plain(elasticsearch.New),
+		"file_roll":     plain(file.FileRoll(local.Open)),
+		"hbase":         plain(hbase.New),
+		"hbase2":        plain(hbase.New),
+		"hdfs":          plain(schemes().HDFS),
+		"http":          plain(http.New),
+		"kafka":         kafka.New,
+		"logger":        plain(logger.New),
+		"null":          plain(null.New),
+		"otlp":          plain(otlp.New),
+		"thrift":        plain(rpc.NewThrift),
+	}
 }
 
+// replaced holds the makers that tests put in the place of built-in ones.
+var replaced = map[string]maker{}
+
 // schemes lists the stores of the hdfs sink by the scheme of hdfs.path.
-var schemes = file.Schemes{
-	"file":     local.Open,
-	"hdfs":     hdfs.Open,
-	"s3":       s3.Open,
-	"s3a":      s3.Open,
-	"s3n":      s3.Open,
-	"swebhdfs": webhdfs.Open,
-	"webhdfs":  webhdfs.Open,
+func schemes() file.Schemes {
+	return file.Schemes{
+		"file":     local.Open,
+		"hdfs":     hdfs.Open,
+		"s3":       s3.Open,
+		"s3a":      s3.Open,
+		"s3n":      s3.Open,
+		"swebhdfs": webhdfs.Open,
+		"webhdfs":  webhdfs.Open,
+	}
 }
 
 // maker is an api.Factory that also gets the node's topics, which may be nil.
@@ -83,5 +91,8 @@ func makerOf(kind *kinds.Kind) maker {
 	if _, ok := javaclass.Of(kind); ok {
 		return plain(java.New)
 	}
-	return makers[kind.Name]
+	if m := replaced[kind.Name]; m != nil {
+		return m
+	}
+	return makers()[kind.Name]
 }

@@ -99,7 +99,7 @@ func (m *Member) troubled(err error, now time.Time) {
 }
 
 // Known says whether there is a sink of the kind.
-func Known(kind string) bool { return makers[kind] != nil }
+func Known(kind string) bool { return makers()[kind] != nil }
 
 // Spawn starts the sink or group under the caller.
 func Spawn(ctx channel.Spawner, spec *Spec) (Ref, error) {
