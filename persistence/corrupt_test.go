@@ -4,10 +4,12 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 )
 
 func TestCorruptDamagesOneBatchOnTheDisk(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	for where, size := range map[string]int{"Badger": 200, "segment": 100 << 10} {
 		t.Run(where, func(t *testing.T) {

@@ -125,6 +125,7 @@ func TestAnEntryOfALowerTermMayTakeThePlaceOfALaterOne(t *testing.T) {
 // A change of state that stands alone in its frame has no term. It must not pass
 // for one that falls.
 func TestStateThatIsSetBetweenEntriesDoesNotEndTheReplay(t *testing.T) {
+	tier.Medium(t)
 	dir := t.TempDir()
 	s := open(t, dir)
 	r := openRaft(t, s, persistence.Interval(time.Hour))

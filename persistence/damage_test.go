@@ -200,6 +200,7 @@ func unnamed(at map[string]int, acks []ack, doubts []persistence.Doubt) (lost []
 
 // Badger itself says nothing of damage in some of its files.
 func TestAfterACleanStopEveryFileOfBadgerIsWhatItWas(t *testing.T) {
+	tier.Medium(t)
 	dir, _ := history(t, true)
 	rnd := random(t)
 	files, err := filepath.Glob(filepath.Join(dir, "badger", "*"))
@@ -236,6 +237,7 @@ func TestAfterACleanStopEveryFileOfBadgerIsWhatItWas(t *testing.T) {
 
 // The logs of topics have no segments as long as their batches are small.
 func TestALogThatIsInBadgerAloneIsNamed(t *testing.T) {
+	tier.Medium(t)
 	for _, clean := range []bool{true, false} {
 		heard := &tap{op: persistence.OpWitness, ch: make(chan struct{})}
 		dir := t.TempDir()

@@ -107,6 +107,7 @@ func TestALazyLogNamesWhatTheMachineHasLost(t *testing.T) {
 
 // A killed process leaves its pages to the system: nothing is in doubt.
 func TestALazyLogOfAKilledProcessIsNotInDoubt(t *testing.T) {
+	tier.Medium(t)
 	dir := stopped(t, 5)
 	s := open(t, dir, boot("first"))
 	defer closeStore(t, s)
@@ -180,6 +181,7 @@ func TestALazyLogSkipsWhatTheWitnessHasNotHeardOf(t *testing.T) {
 
 // A start that is itself interrupted leaves the doubt to the next one.
 func TestDoubtOutlivesAnInterruptedStart(t *testing.T) {
+	tier.Medium(t)
 	dir := stopped(t, 3)
 	g := newGate()
 	g.fail[persistence.OpCommit] = os.ErrDeadlineExceeded

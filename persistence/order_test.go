@@ -378,6 +378,7 @@ func TestEntriesBeginWithTheBatchThatHoldsTheOffset(t *testing.T) {
 // acknowledged after it began from being stored.
 // One write takes a part of what waits in a log that is closed; the rest is due as well.
 func TestMuchThatWaitsIsStoredWhenTheStoreIsClosed(t *testing.T) {
+	tier.Medium(t)
 	g := newGate()
 	dir := t.TempDir()
 	s := open(t, dir, withFaults(g))

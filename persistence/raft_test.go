@@ -213,6 +213,7 @@ func flipAt(t *testing.T, path string, at int) {
 // Nothing of raft may go on from entries of which some are missing. What is left is there
 // for members that come later: as entries behind all that were, without a gap.
 func TestARepairedRaftLogBeginsAnewBehindAllItsEntries(t *testing.T) {
+	tier.Medium(t)
 	dir := t.TempDir()
 	s := open(t, dir)
 	r := openRaft(t, s, persistence.Always)
@@ -259,6 +260,7 @@ func TestARepairedRaftLogBeginsAnewBehindAllItsEntries(t *testing.T) {
 }
 
 func TestADeletedLogLeavesNothing(t *testing.T) {
+	tier.Medium(t)
 	dir := t.TempDir()
 	s := open(t, dir)
 	r := openRaft(t, s, persistence.Always)
@@ -298,6 +300,7 @@ func TestADeletedLogLeavesNothing(t *testing.T) {
 
 // A missing key is damage, not absence: also that of an entry without records.
 func TestAMissingEntryOfARaftLogIsFoundAfterAKill(t *testing.T) {
+	tier.Medium(t)
 	dir := t.TempDir()
 	s := open(t, dir)
 	r := openRaft(t, s, persistence.Always)

@@ -171,6 +171,7 @@ func TestARewrittenLogReadsAsItWasRewritten(t *testing.T) {
 
 // What a rewriting has replaced is given back: entries, segments and folders.
 func TestWhatWasRewrittenGivesItsSpaceBack(t *testing.T) {
+	tier.Medium(t)
 	dir := t.TempDir()
 	s := open(t, dir, smallSegments)
 	l := openLog(t, s, "a", persistence.LogOptions{})

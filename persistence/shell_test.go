@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -66,6 +67,7 @@ func TestTheFirstErrorOfTheDiskIsTheLast(t *testing.T) {
 // Rule 23: the successor's state frame is on disk and the entries are gone
 // before a segment is; who reads it goes on.
 func TestASegmentGoesAfterItsEntries(t *testing.T) {
+	tier.Medium(t)
 	g := newGate()
 	dir := t.TempDir()
 	s := open(t, dir, withFaults(g), func(o *persistence.Options) { o.SegmentBytes = 100 << 10 })

@@ -62,6 +62,7 @@ func tinySegments(o *persistence.Options) { o.SegmentBytes, o.Threshold = 64<<10
 func mixedSize(n int) int { return 100 + n%2*20_000 }
 
 func TestSnapshotSurvivesTrimCompactionAndDeletion(t *testing.T) {
+	tier.Medium(t)
 	dir := t.TempDir()
 	s := open(t, dir, tinySegments)
 	defer closeStore(t, s)

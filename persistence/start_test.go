@@ -98,6 +98,7 @@ func TestABadgerFromBeforeTheLastOpeningIsRefused(t *testing.T) {
 // What Badger loses on its way is missed at the next start, though the stop
 // before was clean.
 func TestAnEndThatBadgerHasLostIsDamageAlsoAfterACleanStop(t *testing.T) {
+	tier.Medium(t)
 	dir := t.TempDir()
 	s := open(t, dir)
 	l := openLog(t, s, "a", persistence.LogOptions{})
@@ -214,6 +215,7 @@ func TestARepairPutsAWholeBadgerBackThatWasSetAside(t *testing.T) {
 // Rule 2: a transaction says up to where the frames of its logs are accounted
 // for, so that no start takes them, or the state in them, a second time.
 func TestWhatATransactionHoldsIsNotTakenAgain(t *testing.T) {
+	tier.Medium(t)
 	for name, policy := range policies {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -243,6 +245,7 @@ func TestWhatATransactionHoldsIsNotTakenAgain(t *testing.T) {
 // Rules 2 and 9: frames behind the position are taken once, up to the first
 // that is damaged, and what comes behind that never comes back.
 func TestFramesBehindADamagedOneNeverComeBack(t *testing.T) {
+	tier.Medium(t)
 	dir := t.TempDir()
 	s := open(t, dir)
 	l := openLog(t, s, "a", persistence.LogOptions{Flush: persistence.Interval(time.Hour)})
@@ -321,6 +324,7 @@ func TestWithoutBadgerTheSegmentsTellMost(t *testing.T) {
 // No entry points into a segment that was just begun; without it the next
 // append would end the node.
 func TestAMissingNewestSegmentIsDamageAlsoWhenItHeldNoBatch(t *testing.T) {
+	tier.Medium(t)
 	dir := t.TempDir()
 	s := open(t, dir)
 	openLog(t, s, "a", persistence.LogOptions{})
@@ -368,6 +372,7 @@ func TestAGapInTheTransactionsIsDamage(t *testing.T) {
 
 // What a lazy log has given back may be told to nobody yet when the process is killed.
 func TestALazyLogThatWasTrimmedAndKilledKeepsWhatIsBehind(t *testing.T) {
+	tier.Medium(t)
 	for _, to := range []record.Offset{5, 12} {
 		dir := t.TempDir()
 		s := open(t, dir)

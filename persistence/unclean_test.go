@@ -52,6 +52,7 @@ func segmentOf(log uint32) string {
 // Rule 12: what a lazy log of a group of several may have lost is not skipped,
 // since the others have it. It is marked until its member is up to date.
 func TestALazyLogOfSeveralIsUncleanAfterTheMachineStopped(t *testing.T) {
+	tier.Medium(t)
 	dir := t.TempDir()
 	s := open(t, dir, boot("first"))
 	r := openRaft(t, s, persistence.Interval(time.Hour))
@@ -281,6 +282,7 @@ func TestARepairThatLosesBadgerKeepsTheMembership(t *testing.T) {
 // A replica that finds its log damaged while it runs begins another: what it
 // promised to the group is kept, whenever it is stopped.
 func TestARenewedLogKeepsItsPromisesAndNothingElse(t *testing.T) {
+	tier.Medium(t)
 	for _, flush := range raftPolicies {
 		dir := t.TempDir()
 		s := open(t, dir)

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -204,6 +205,7 @@ func literals(t *testing.T) map[string]string {
 }
 
 func TestEveryCodeInUseIsExplainedAndEveryExplanationIsOfUse(t *testing.T) {
+	tier.Medium(t)
 	used := literals(t)
 	for code, path := range used {
 		if text, ok := topologies.Explain(code); !ok || len(text) < 100 {

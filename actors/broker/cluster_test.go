@@ -97,6 +97,7 @@ func TestEveryNodeKnowsWhoLeadsAndReachesHim(t *testing.T) {
 }
 
 func TestAnotherNodeLeadsWhenOneIsGone(t *testing.T) {
+	tier.Medium(t)
 	c := brokertest.StartCluster(t, "", "", "")
 	makeTopic(t, c, "orders", 3)
 	id := partition.ID{Topic: "orders"}
@@ -126,6 +127,7 @@ func TestAnotherNodeLeadsWhenOneIsGone(t *testing.T) {
 
 // A node that is stopped may take a while, and others would have it lead again.
 func TestANodeThatHandsOverGetsNothingNewAlsoWhereItLeadsNothing(t *testing.T) {
+	tier.Medium(t)
 	c := brokertest.StartCluster(t, "", "", "")
 	control := c.Nodes[1].ControllerNode()
 	leaving := c.Nodes[control%3+1]
@@ -138,6 +140,7 @@ func TestANodeThatHandsOverGetsNothingNewAlsoWhereItLeadsNothing(t *testing.T) {
 }
 
 func TestAControllerThatIsCutOffDoesNotSayThatATopicExists(t *testing.T) {
+	tier.Medium(t)
 	c := brokertest.StartCluster(t, "", "", "")
 	makeTopic(t, c, "orders", 1)
 	control := c.Nodes[1].ControllerNode()

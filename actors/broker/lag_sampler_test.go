@@ -10,9 +10,11 @@ import (
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/broker/brokertest"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 func TestLagSamplerFollowsAppendsAndCommits(t *testing.T) {
+	tier.Medium(t)
 	c := brokertest.StartCluster(t, "", "", "")
 	node := c.Nodes[1]
 	makeTopic(t, c, "orders", 2)

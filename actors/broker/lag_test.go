@@ -8,11 +8,13 @@ import (
 
 	"github.com/sluicehq/sluice/actors/broker/brokertest"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // Whichever node leads a partition, the one that coordinates a group knows how far
 // the group is behind in it.
 func TestHowFarAGroupIsBehind(t *testing.T) {
+	tier.Medium(t)
 	c := brokertest.StartCluster(t, "", "", "")
 	makeTopic(t, c, "orders", 6)
 	before := time.Now().UnixMilli()

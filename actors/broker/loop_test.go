@@ -48,6 +48,7 @@ func TestAPanicWhileARequestIsForwardedRestartsOnlyThePeerActor(t *testing.T) {
 }
 
 func TestALoopThatPanicsOrIsKilledRestartsAlone(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	n := start(t, t.TempDir())
 	create(t, n, newTopic("orders", 1))

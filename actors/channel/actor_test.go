@@ -45,6 +45,7 @@ func TestTheFileChannelKeepsItsPromisesWithoutMemory(t *testing.T) {
 // on its way to the disk then settles its batches all the same: their source
 // reads on only when they are.
 func TestWhatIsWrittenCountsThoughItsChannelIsGone(t *testing.T) {
+	tier.Medium(t)
 	dir := t.TempDir()
 	synctest.Test(t, func(t *testing.T) {
 		n := channeltest.Open(t, dir)

@@ -6,10 +6,14 @@ import (
 
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 )
 
-func TestAnOriginLastsAsLongAsThePositionsOfItsChannel(t *testing.T) { synctest.Test(t, origins) }
+func TestAnOriginLastsAsLongAsThePositionsOfItsChannel(t *testing.T) {
+	tier.Medium(t)
+	synctest.Test(t, origins)
+}
 
 func origins(t *testing.T) {
 	// origin opens a node on dir, and takes one event from a channel.

@@ -234,7 +234,7 @@ func (n *node) check() {
 func TestNothingIsLostOrRepeatedInAnyWorld(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		system := newSystem()
-		first, count, trace := sim.Seeds(t, 50, 200, uint64(tier.Count(200, 10_000)))
+		first, count, trace := sim.Seeds(t, 20, 200, uint64(tier.Count(200, 10_000)))
 		records, lives := 0, 0
 		for seed := first; seed < first+count; seed++ {
 			n := simulate(system, seed, sound, trace)

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // withoutNode3 runs test on three nodes for each way in which node 3 can be missing.
@@ -66,6 +67,7 @@ func topicOf(t *testing.T) func([]controller.Result, error) *controller.Topic {
 }
 
 func TestNewPartitionsAvoidAMissingNode(t *testing.T) {
+	tier.Medium(t)
 	for factor := 1; factor <= 3; factor++ {
 		t.Run(fmt.Sprint("replicas=", factor), func(t *testing.T) {
 			withoutNode3(t, func(t *testing.T, c *cluster) {

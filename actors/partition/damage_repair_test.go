@@ -123,6 +123,7 @@ func TestDamageOnEveryReplicaIsRepairedWhileEachBatchIsIntactSomewhere(t *testin
 }
 
 func TestALeaderThatMeetsDamageWhileItRefillsAFollowerGoesOn(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	c := newDamageCase(t, 20<<10)
 	lead, others := c.followers()
@@ -204,6 +205,7 @@ func TestAReplicaIsNotDiscardedWhileTheQuorumNeedsIt(t *testing.T) {
 }
 
 func TestABatchTooLargeForBadgerIsRepaired(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	c := newDamageCase(t, 1100<<10)
 	for i, m := range c.nodes {
@@ -218,6 +220,7 @@ func TestABatchTooLargeForBadgerIsRepaired(t *testing.T) {
 }
 
 func TestABatchThatIsDamagedEverywhereIsReportedAndCostsNothingElse(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	c := newDamageCase(t, 20<<10)
 	var logs []*persistence.Log

@@ -5,12 +5,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 )
 
 // Under a lazy policy a power cut takes the end of every log, and with it offsets
 // that consumers have committed: they would pass over whatever came there next.
 func TestOffsetsAreNotUsedAgainWhereAllReplicasMayHaveLostSome(t *testing.T) {
+	tier.Medium(t)
 	c := newCluster(t, 3)
 	c.start(orders, c.nodes)
 	for _, v := range []string{"a", "b", "c"} {

@@ -158,6 +158,7 @@ func TestLogAppendTimeIsStampedAndTheBatchStaysWhole(t *testing.T) {
 }
 
 func TestAppendsAreRefusedWhileTheVolumeIsNearlyFullAndReadsGoOn(t *testing.T) {
+	tier.Medium(t)
 	dir := t.TempDir()
 	n := newNode(t, dir)
 	mustProduce(t, n.start(orders), batch("a"))

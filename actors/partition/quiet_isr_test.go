@@ -1,10 +1,15 @@
 package partition
 
-import "testing"
+import (
+	"testing"
+
+	"github.com/sluicehq/sluice/e2e/tier"
+)
 
 // A leader with nothing else to do falls quiet as soon as its last follower has
 // caught up, at whichever tick that is.
 func TestAFollowerThatCatchesUpJustBeforeTheQuietIsInTheISR(t *testing.T) {
+	tier.Medium(t)
 	for ticks := range int64(2 * electionPeriod) {
 		s := &scenario{t: t}
 		s.play("nodes 3 3\nlead 1\nkill 3\nappend 1 a\nrun 20")

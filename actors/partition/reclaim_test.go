@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -28,6 +29,7 @@ func awaitValues(t *testing.T, r partition.Ref, nextPass func(), want ...string)
 }
 
 func TestTombstonesExpireInAnIdlePartitionAlsoAfterARestart(t *testing.T) {
+	tier.Medium(t)
 	n := newNode(t, t.TempDir())
 	id, settings := partition.ID{Topic: "table"}, map[string]string{"delete.retention.ms": "500"}
 	r := n.start(id)

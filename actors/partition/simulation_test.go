@@ -177,6 +177,7 @@ func TestReplicasKeepTheirPromisesInEveryWorld(t *testing.T) {
 
 // Worlds that went wrong once.
 func TestReplicasKeepTheirPromisesWhereTheyDidNotOnce(t *testing.T) {
+	tier.Medium(t)
 	for seed, what := range map[uint64]string{
 		942:  "a leader that was deposed refused what its producer had gone on with",
 		1779: "a replica that stopped while it was filled forgot who had aborted what came later",

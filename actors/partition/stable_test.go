@@ -6,11 +6,13 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 )
 
 func TestNothingIsDeletedPastTheLastStableOffset(t *testing.T) {
+	tier.Medium(t)
 	for name, settings := range map[string]map[string]string{
 		"by time":    {"retention.ms": "60000"},
 		"by size":    {"retention.bytes": "1"},

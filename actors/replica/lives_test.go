@@ -419,6 +419,7 @@ func TestWhatTheOthersHaveLostIsToldByACleanLeader(t *testing.T) {
 // not win over those that had committed in it. The fault that each life is made for
 // is noticed in it.
 func TestWhatWasCommittedStaysSoInRarePlights(t *testing.T) {
+	tier.Medium(t)
 	for name, x := range map[string]struct {
 		life func(testing.TB, uint64, replica.Bug) *history
 		bug  replica.Bug

@@ -319,6 +319,7 @@ func TestWhatTheSimulationFoundStaysMended(t *testing.T) {
 
 // A seed is worth something only if it gives the same world again.
 func TestTheSameSeedGivesTheSameWorld(t *testing.T) {
+	tier.Medium(t)
 	for seed := uint64(1); seed <= 16; seed++ {
 		x := newHistory(t, seed, replica.NoBug)
 		x.live()

@@ -193,6 +193,7 @@ func (g *group) agree(want []string) {
 
 // Who has been away for long may hear of a later term before anything else.
 func TestTheOnlyMemberAnswersAloneAndYieldsToALaterTermOnly(t *testing.T) {
+	tier.Medium(t)
 	o := newOwner(t, 1, t.TempDir(), persistence.Always, 1)
 	o.propose("a")
 	message := func(kind raftpb.MessageType, term uint64) *raftpb.Message {

@@ -14,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/partition/partitiontest"
 	"github.com/sluicehq/sluice/actors/share"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -91,6 +92,7 @@ func begun() kmsg.Response {
 
 // Kafka's Java client ends with an error that it does not expect of a partition.
 func TestMembersWaitForTheCoordinatorOfTheirGroup(t *testing.T) {
+	tier.Medium(t)
 	codes := []int16{kerr.CoordinatorLoadInProgress.Code, kerr.CoordinatorNotAvailable.Code, kerr.NotCoordinator.Code}
 	r := start(t, func(body kmsg.Request) kmsg.Response {
 		if len(codes) > 0 {
@@ -105,6 +107,7 @@ func TestMembersWaitForTheCoordinatorOfTheirGroup(t *testing.T) {
 
 // Else all that members have done by then is handed out again.
 func TestAnAcknowledgementWaitsForTheCoordinatorOfItsGroup(t *testing.T) {
+	tier.Medium(t)
 	codes := []int16{kerr.NotCoordinator.Code, kerr.CoordinatorNotAvailable.Code, kerr.CoordinatorLoadInProgress.Code}
 	var kept atomic.Int64
 	r := start(t, func(body kmsg.Request) kmsg.Response {

@@ -463,6 +463,7 @@ func (b *bounded) Pending() sink.Pending {
 
 // However long the disk takes: what one commit cannot hold is never gathered.
 func TestASinkThatIsFullGetsNothingBeforeThatIsHandedOver(t *testing.T) {
+	tier.Medium(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		f := &tape{sync: func() error { <-time.After(time.Second); return nil }}
 		b := &bounded{}

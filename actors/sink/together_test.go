@@ -218,6 +218,7 @@ func TestTheCheckpointFollowsTheSinksOfAMemoryChannelUnderLoad(t *testing.T) {
 // A sink that is down gives back what it took; the others deliver that, however
 // far on they are, and everything goes on without it.
 func TestASinkThatIsDownHoldsUpNoOther(t *testing.T) {
+	tier.Medium(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		e := s.ensemble(chance(t), []string{"k1", "k2"}, func(name string) func(*rand.Rand) (time.Duration, error) {
 			return func(*rand.Rand) (time.Duration, error) {

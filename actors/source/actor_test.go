@@ -21,6 +21,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -547,6 +548,7 @@ func TestAFinishedStreamIsForgotten(t *testing.T) {
 // What lies in memory is read again after a crash, so its checkpoint stays
 // where the sinks are.
 func TestOverAMemoryChannelTheCheckpointWaitsForTheSink(t *testing.T) {
+	tier.Medium(t)
 	onStage(t, func(t *testing.T, s *stage) {
 		settled := make(chan source.Checkpoint, 9)
 		s.play.settled = func(at source.Checkpoint) { settled <- at }
@@ -682,6 +684,7 @@ func TestAnOptionalChannelHoldsUpNobody(t *testing.T) {
 // Whatever a source does and however full its channels are, every record is
 // somewhere.
 func TestTheLedgerAlwaysBalances(t *testing.T) {
+	tier.Medium(t)
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			onStage(t, func(t *testing.T, s *stage) { randomly(t, s, rand.New(rand.NewPCG(seed, 1))) })
@@ -760,6 +763,7 @@ func randomly(t *testing.T, s *stage, random *rand.Rand) {
 
 // A directory may have thousands of files, and all end in one moment.
 func TestTheCheckpointsOfManyStreamsAreWritten(t *testing.T) {
+	tier.Medium(t)
 	const streams = 6000
 	onStage(t, func(t *testing.T, s *stage) {
 		s.conf["selector.type"] = "load_balancing"

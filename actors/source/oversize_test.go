@@ -34,6 +34,7 @@ func TestWhatIsTooLargeForOneWriteReachesAFileChannelInPieces(t *testing.T) {
 }
 
 func TestASinkTakesOneLargeBatchAtATime(t *testing.T) {
+	tier.Medium(t)
 	onStageRunning(t, func(ctx context.Context, _ source.Env, out source.Out) error {
 		for range 2 {
 			if err := out.Emit(ctx, channeltest.Batch(string(make([]byte, 8<<20))), source.Checkpoint{}); err != nil {

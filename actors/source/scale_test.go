@@ -10,6 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -31,6 +32,7 @@ func emitManyStreams(ctx context.Context, out source.Out) error {
 }
 
 func TestAChannelIsAttachedToASourceOfVeryManyStreams(t *testing.T) {
+	tier.Medium(t)
 	known := make(chan int, 1)
 	onStageRunning(t, func(ctx context.Context, env source.Env, _ source.Out) error {
 		known <- len(env.Checkpoints)

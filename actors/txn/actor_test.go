@@ -401,6 +401,7 @@ func TestAPartitionThatIsDeletedIsNotWaitedFor(t *testing.T) {
 
 // Whoever asks gets one answer, whatever happens to the actor meanwhile.
 func TestEveryRequestIsAnsweredOnceThoughTheActorDies(t *testing.T) {
+	tier.Medium(t)
 	n := start(t, t.TempDir(), 1000)
 	n.init("a")
 	const rounds, each = 3, 200

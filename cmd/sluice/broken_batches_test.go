@@ -13,12 +13,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/node"
 )
 
 func TestCommandsThatReadSkipABrokenBatchAndSaySo(t *testing.T) {
+	tier.Medium(t)
 	n, err := node.Start(node.Options{
 		Config: config.Node{Name: "n1", Dir: t.TempDir(), Flush: "always", Kafka: config.Kafka{Listen: "127.0.0.1:0", SkipValidation: true}},
 		Log:    slog.New(slog.DiscardHandler),

@@ -44,6 +44,7 @@ func runAll(t *testing.T, servers string, lines map[string]string) {
 }
 
 func TestCommandsSkipAHungBootstrapServer(t *testing.T) {
+	tier.Medium(t)
 	c := kfake.MustCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "orders", "grown"))
 	defer c.Close()
 	runAll(t, hungBroker(t).String()+","+c.ListenAddrs()[0], map[string]string{

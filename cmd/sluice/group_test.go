@@ -134,6 +134,7 @@ func (g *grouped) sees(line string, want ...string) string {
 }
 
 func TestGroupsOfEveryTypeAreDescribed(t *testing.T) {
+	tier.Medium(t)
 	g := startGrouped(t)
 	start := kgo.ConsumeResetOffset(kgo.NewOffset().AtStart())
 	newer := context.WithValue(t.Context(), "opt_in_kafka_next_gen_balancer_beta", true) //nolint // how the client wants it
@@ -184,6 +185,7 @@ func TestKafkasToolTellsWhoOfAGroupIsUpgraded(t *testing.T) {
 }
 
 func TestAGroupThatCannotBeDescribedHidesNoOther(t *testing.T) {
+	tier.Medium(t)
 	g := startGrouped(t)
 	g.commit("a", 4)
 	g.commit("c", 10)
@@ -201,6 +203,7 @@ func TestAGroupThatCannotBeDescribedHidesNoOther(t *testing.T) {
 }
 
 func TestKafkasToolListsStatesAndTypes(t *testing.T) {
+	tier.Medium(t)
 	g := startGrouped(t)
 	g.commit("idle", 4)
 	g.member(kgo.ConsumerGroup("busy"), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
@@ -223,6 +226,7 @@ func TestKafkasToolListsStatesAndTypes(t *testing.T) {
 }
 
 func TestOffsetsOfGroupsGoThroughAFile(t *testing.T) {
+	tier.Medium(t)
 	g := startGrouped(t)
 	g.commit("a", 4)
 	g.commit("b", 6)

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // hdfsConf writes a flume.conf with two hdfs sinks at path, and more lines.
@@ -52,6 +54,7 @@ func TestValidateSaysWhereAPathWithoutAHostLeads(t *testing.T) {
 }
 
 func TestNoCommandShowsTheKeysInAURL(t *testing.T) {
+	tier.Medium(t)
 	const url = "s3a://KEYID:SECRET/TAIL@bucket/%Y"
 	for _, conf := range []string{
 		hdfsConf(t, url, ""),

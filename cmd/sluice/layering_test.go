@@ -13,6 +13,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 const (
@@ -23,6 +25,7 @@ const (
 // The image holds nothing but the binary: hdfs.timeZone and TZ would be refused, or
 // silently mean UTC.
 func TestTheBinaryBringsItsOwnTimeZones(t *testing.T) {
+	tier.Medium(t)
 	out, err := exec.Command("go", "list", "-deps", ".").Output()
 	if err != nil {
 		t.Fatal(err)

@@ -42,10 +42,13 @@ func TestTheCommandsDoWhatTheScriptsSay(t *testing.T) {
 			return nil
 		},
 		Condition: func(name string) (bool, error) {
-			if name != "sample" {
-				return false, fmt.Errorf("unknown condition %q", name)
+			switch name {
+			case "sample":
+				return tier.Sample(), nil
+			case "plain":
+				return tier.SkipsMedium(), nil
 			}
-			return tier.Sample(), nil
+			return false, fmt.Errorf("unknown condition %q", name)
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){
 			"ready": ready, "await": await, "get": get, "append": appendTo, "count": count, "refused": refused, "up": up, "runs": running, "settled": settled, "held": held, "draining": draining,
@@ -264,6 +267,7 @@ func appendTo(ts *testscript.TestScript, neg bool, args []string) {
 	ts.Check(f.Close())
 }
 func TestEveryCommandShowsTwoExamplesThatItTakes(t *testing.T) {
+	tier.Medium(t)
 	var visit func(c *cobra.Command)
 	visit = func(c *cobra.Command) {
 		if !c.Hidden {

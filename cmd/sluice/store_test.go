@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/datadir"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -35,6 +36,7 @@ func storeWith(t *testing.T) string {
 }
 
 func TestCheckTellsAWholeStoreFromADamagedOneAndRepairNeedsConsent(t *testing.T) {
+	tier.Medium(t)
 	dir := storeWith(t)
 	var out, errs bytes.Buffer
 	if code := run([]string{"check", dir}, &out, &errs); code != 0 || !strings.Contains(out.String(), "intact") {

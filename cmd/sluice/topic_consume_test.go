@@ -39,6 +39,7 @@ func TestAConsumerEndsWhereTheLastOffsetsHaveNoRecords(t *testing.T) {
 
 // Else the next run would begin at the new end, and pass over what came meanwhile.
 func TestAGroupThatHasNothingToReadNotesWhereItBegins(t *testing.T) {
+	tier.Medium(t)
 	g := startGrouped(t)
 	for i := range 30 {
 		group := fmt.Sprint("g", i)

@@ -117,6 +117,7 @@ func TestOnlyConnectOpensAConnection(t *testing.T) {
 }
 
 func TestOnlyConnectOpensAConnectionToS3(t *testing.T) {
+	tier.Medium(t)
 	address, connected := silent(t)
 	withoutHadoop(t)
 	t.Setenv("AWS_ENDPOINT_URL_S3", "http://"+address)

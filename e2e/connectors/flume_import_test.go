@@ -155,6 +155,7 @@ func (c *importCase) mustWarn(want bool, flags ...string) {
 }
 
 func TestImportTakesABacklogOnceAndEndsTheWarning(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	c := newImportCase(t, unpackFlumeChannel(t, "killed", t.TempDir()), "capacity=10", "transactionCapacity=10", "compression=zstd")
 	c.data = ""

@@ -45,6 +45,7 @@ func TestKcatProducesAndConsumesWithEveryCompression(t *testing.T) {
 }
 
 func TestKcatFindsOffsetsByNumberTailAndTime(t *testing.T) {
+	tier.Medium(t)
 	k := newKcat(t)
 	k.Run(thousand(), "-P", "-t", "t", "-p", "0")
 	k.Want("from an offset", k.Run("", "-C", "-t", "t", "-p", "0", "-o", "499", "-c", "3", "-q", "-f", "%s,"), "500,501,502,")
@@ -75,6 +76,7 @@ func TestKcatProducesOnceAndInTransactions(t *testing.T) {
 }
 
 func TestKcatsMessagesMayBeLargeButNotTooLarge(t *testing.T) {
+	tier.Medium(t)
 	k := newKcat(t)
 	large, huge := filepath.Join(k.Dir, "large"), filepath.Join(k.Dir, "huge")
 	for path, size := range map[string]int{large: 900_000, huge: 3_000_000} {

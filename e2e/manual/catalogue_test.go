@@ -22,7 +22,7 @@ var (
 	// A tier's label holds for the tests after it, to the end of the row.
 	catalogueToken = regexp.MustCompile("\\b(default|long|full):|`(?:([\\w/]+)\\.)?(Test\\w+)`")
 	catalogueFull  = regexp.MustCompile(`(?m)^\ttier\.Full\(t\)`)
-	catalogueLong  = regexp.MustCompile(`(?m)^\ttier\.(Long|Slow)\(t\)`)
+	catalogueLong  = regexp.MustCompile(`(?m)^\ttier\.(Long|Slow|Medium)\(t\)`)
 )
 
 // catalogueTestsIn returns the body of each test of a package, by name.

@@ -9,9 +9,11 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 func TestAnotherLocalUserCannotHaveTheNodeReadItsFiles(t *testing.T) {
+	tier.Medium(t)
 	if os.Getuid() != 0 {
 		t.Skip("skipped: only root can be another user")
 	}

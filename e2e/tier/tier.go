@@ -1,10 +1,11 @@
 // Package tier tells the tests of every package how much time they have.
 //
 // Plain `go test ./...` runs samples, and aims at five minutes on two cores. SLUICE_LONG=1 adds
-// the long tests, as in .ci/run, and SLUICE_FULL=1 runs full counts, as in .ci/full.
+// the medium and long tests, as in .ci/run, and SLUICE_FULL=1 runs full counts, as in .ci/full.
 package tier
 
 import (
+	"flag"
 	"fmt"
 	"os"
 	"strconv"
@@ -28,6 +29,25 @@ func Slow(t testing.TB) {
 	if os.Getenv("SLUICE_RACE") == "" {
 		Long(t)
 	}
+}
+
+// SkipsMedium reports whether Medium skips.
+func SkipsMedium() bool {
+	return !longWanted() && !raceDetector && os.Getenv("SLUICE_RACE") == "" && !selected()
+}
+
+// Medium is for a test of 0.2 to 2 seconds. Only a plain run of a whole package skips it: it runs
+// with the long tests, under the race detector, and when -run selects it.
+func Medium(t testing.TB) {
+	t.Helper()
+	if SkipsMedium() {
+		t.Skip("skipped: a medium test; SLUICE_LONG=1 or -run runs it")
+	}
+}
+
+func selected() bool {
+	run := flag.Lookup("test.run")
+	return run != nil && run.Value.String() != ""
 }
 
 func longWanted() bool { return os.Getenv("SLUICE_LONG") == "1" || os.Getenv("SLUICE_FULL") == "1" }

@@ -9,12 +9,14 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/gen"
 )
 
 var plain = regexp.MustCompile(`^2026-11-22T12:\d\d:\d\d\.\d\d\dZ web(0\d|1[0-5]) (INFO|DEBUG|WARN|ERROR) seq=\d{9} user=\d+ status=[2345]00 path=/api/v1/[a-z]+/\d+ msg=[a-z ]+$`)
 
 func TestLinesHaveTheirFormAndShares(t *testing.T) {
+	tier.Medium(t)
 	const count = 50_000
 	l, counts, total := gen.New(gen.Seed), map[string]int{}, 0
 	for id := range count {

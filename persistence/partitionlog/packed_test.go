@@ -8,12 +8,14 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // Replicas pack at different moments, and must know the same all the same.
 func TestPackingChangesNoAnswerAndNoSnapshot(t *testing.T) {
+	tier.Medium(t)
 	for seed := range uint64(4) {
 		rng := rand.New(rand.NewPCG(seed, 0))
 		plain, packed := partitionlog.New(), partitionlog.New()

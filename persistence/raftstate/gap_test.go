@@ -8,6 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/raftstate"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -124,6 +125,7 @@ func (r *replicaLog) places() map[uint64]string {
 // A member that one leader has filled up to any entry, and that another goes on
 // with, has every batch where the others have it, whatever each has compacted.
 func TestWhoFillsAReplicaDoesNotMatter(t *testing.T) {
+	tier.Medium(t)
 	p := newPair(t, t.TempDir())
 	all := []*raftpb.Entry{
 		p.entry(1, 0, 0), p.entry(1, 3, 10), p.entry(1, 5, 10), p.entry(1, 1, 10), p.entry(1, 4, 10), // 1 to 5

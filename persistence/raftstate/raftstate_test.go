@@ -12,6 +12,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/raftstate"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -168,6 +169,7 @@ func TestAnswersAreThoseOfMemoryStorage(t *testing.T) {
 
 // What is given back is given back from the front, and stays so.
 func TestCompactedEntriesAreGone(t *testing.T) {
+	tier.Medium(t)
 	dir := t.TempDir()
 	p := newPair(t, dir)
 	p.fill()

@@ -13,6 +13,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/raftstate"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -35,6 +36,7 @@ func (h heard) Before(op, _ string) error {
 // After a stop of the machine the log of a lone member goes on behind all offsets of its
 // store, also if these are more than a batch can have.
 func TestABlankBatchTakesOthersOverWhatWasGivenUp(t *testing.T) {
+	tier.Medium(t)
 	dir, witness := t.TempDir(), make(heard)
 	options := persistence.Options{Log: slog.New(slog.DiscardHandler), MinFree: 1 << 20, Flush: persistence.Interval(time.Hour), BootID: "first", Faults: witness}
 	s, err := persistence.Open(dir, options)

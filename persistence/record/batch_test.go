@@ -14,6 +14,7 @@ import (
 
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -367,6 +368,7 @@ func bomb(t *testing.T, codec record.Codec) []byte {
 }
 
 func TestADecompressionBombIsRefusedBeforeItFillsTheMemory(t *testing.T) {
+	tier.Medium(t)
 	for _, codec := range []record.Codec{record.Gzip, record.Zstd} {
 		b := bomb(t, codec)
 		var before, after runtime.MemStats

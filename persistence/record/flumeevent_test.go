@@ -4,6 +4,7 @@ import (
 	"maps"
 	"testing"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -66,6 +67,7 @@ func TestAHeaderThatComesTwiceIsTheLast(t *testing.T) {
 }
 
 func TestWhatTakesMemoryBesideItsBytesIsBounded(t *testing.T) {
+	tier.Medium(t)
 	s := record.NewSlab(100)
 	defer s.Release()
 	events := append([]byte{0x80, 0x80, 0x80, 0x80, 1}, make([]byte, 1<<25)...) // 2^27 / 2 of them

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -150,6 +151,7 @@ func zstdZeros(zeros int, windowLog byte) []byte {
 }
 
 func TestABombIsRefusedWithoutBeingHeld(t *testing.T) {
+	tier.Medium(t)
 	plain := wrapped(record.None, 1, rawRecord(0, make([]byte, 65<<20)))
 	bombs := []record.Batch{wrapped(record.Zstd, 1, zstdZeros(2e9, 21)), wrapped(record.Zstd, 1, zstdZeros(2e9, 27))}
 	for _, codec := range []record.Codec{record.Gzip, record.Snappy, record.LZ4} {

@@ -14,6 +14,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
@@ -63,6 +64,7 @@ func aligned(t *testing.T) (*segment.Log, string) {
 }
 
 func TestDirectWritesOfAnySizeAreReadAndScannedBetweenOthers(t *testing.T) {
+	tier.Medium(t)
 	const segmentBytes = 6 << 20
 	l, dir := newLog(t, segmentBytes)
 	const head = 80 + 12 + len("meta")

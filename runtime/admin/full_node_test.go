@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -17,6 +18,7 @@ func (partialNode) AllowsChaos() bool                              { return true
 func (partialNode) Throttle(context.Context, admin.Throttle) error { return nil }
 
 func TestAnEmbeddersNodeIsServedWithThePartsThatItHas(t *testing.T) {
+	tier.Medium(t)
 	basic, partial := healthy(), partialNode{healthy()}
 	for _, c := range []struct {
 		node               admin.Node

@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 )
 
@@ -39,6 +40,7 @@ func scrapeTopics(setting string, topics, partitions int) string {
 }
 
 func TestMetricsStaySmallWithManyPartitions(t *testing.T) {
+	tier.Medium(t)
 	const byPartition = `sluice_topic_partition_leader{node="n1",partition="0",topic="t00000"} -1`
 	for _, c := range []struct {
 		setting            string

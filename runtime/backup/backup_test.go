@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/runtime/backup"
 )
@@ -170,6 +171,7 @@ type atEOF func()
 func (fn atEOF) Read([]byte) (int, error) { fn(); return 0, io.EOF }
 
 func TestAnInterruptedRestoreDoesNotOpenAndCanBeRepeated(t *testing.T) {
+	tier.Medium(t)
 	good, dir, crashed := backupOf(t, stoppedNode(t)), t.TempDir(), t.TempDir()
 	must(t, restore(t, io.MultiReader(bytes.NewReader(good), atEOF(func() {
 		must(t, os.CopyFS(crashed, os.DirFS(dir)))

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/runtime/backup"
@@ -76,6 +77,7 @@ func joinRecords(start []byte, records [][]byte) []byte {
 }
 
 func TestEncryptedBackups(t *testing.T) {
+	tier.Medium(t)
 	plain := stoppedNode(t)
 	s, err := persistence.Open(plain, quiet)
 	must(t, err)

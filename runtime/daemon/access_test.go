@@ -56,6 +56,7 @@ func loggedIn(t *testing.T, server string, trust *tls.Config, password string) *
 }
 
 func TestASecuredAgentServesEachCallerByRoleAndAuditsIt(t *testing.T) {
+	tier.Medium(t)
 	ca := certstest.NewCA(t)
 	o := securedAgent(t, ca)
 	o.Definitions = []deploy.Definition{inline("a.conf", idleAgent)}

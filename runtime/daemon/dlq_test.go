@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	sinkapi "github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/daemon"
@@ -119,6 +120,7 @@ func (n *dlqNode) edit(queue, id, body string) {
 }
 
 func TestDLQASinksLettersAreRedrivenOutOfAFullQueueOrComeBack(t *testing.T) {
+	tier.Medium(t)
 	for _, channel := range []string{"memory", "file\na.channels.c.fsyncPerTransaction = false"} {
 		n, ctx := dlqStart(t, options(t), "a.sinks.k.deadLetter.maxBytes = 400\na.channels.c.type = "+channel, "bad 1", "good", "bad 2", "bad 3"), t.Context()
 		expect(t, n.events, "good")
@@ -160,6 +162,7 @@ a.sources.r.interceptors.hide.find = email
 `
 
 func TestDLQASourcesLettersResumeAtTheirInterceptorAndAreRedacted(t *testing.T) {
+	tier.Medium(t)
 	o := options(t)
 	o.Config.Kafka.Listen = "127.0.0.1:0"
 	n, ctx := dlqStart(t, o, dlqInterceptors, `"ann@example.com`, "still broken", strings.Repeat("x", 2000)), t.Context()
@@ -200,6 +203,7 @@ func TestDLQASourcesLettersResumeAtTheirInterceptorAndAreRedacted(t *testing.T) 
 }
 
 func TestDLQALetterStaysWhileItsEventIsOnlyInMemory(t *testing.T) {
+	tier.Medium(t)
 	n, ctx := dlqStart(t, options(t), "a.channels.c.type = memory", "bad"), t.Context()
 	n.edit("a/k", n.letters("a/k", 1)[0].ID, "fixed")
 	n.down.Store(true)

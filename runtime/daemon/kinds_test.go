@@ -139,6 +139,7 @@ func TestTwoDaemonsInOneProcessHaveTheirOwnKinds(t *testing.T) {
 }
 
 func TestAChangedFileRestartsOnlyTheCustomComponentThatChanged(t *testing.T) {
+	tier.Medium(t)
 	events := make(chan string)
 	o := options(t)
 	o.Kinds, o.Files = allKinds(events), []string{writeFile(t, "flume.conf", flumeConf)}
@@ -163,6 +164,7 @@ func TestAChangedFileRestartsOnlyTheCustomComponentThatChanged(t *testing.T) {
 // Being lenient must not make a node run the rest, and so consume a channel or skip an
 // interceptor.
 func TestAStoredTopologyWaitsForAMissingKindAndLosesNothing(t *testing.T) {
+	tier.Medium(t)
 	events := make(chan string) // unread at first: the events stay in the channel
 	o := options(t)
 	o.Kinds = allKinds(events)

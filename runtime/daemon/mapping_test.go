@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/daemon"
 	"github.com/sluicehq/sluice/runtime/deploy"
 )
@@ -75,6 +76,7 @@ func TestADeployedDefinitionKeepsItsMapping(t *testing.T) {
 }
 
 func TestAChangedMappingIsReloaded(t *testing.T) {
+	tier.Medium(t)
 	o, conf, logged := mappedOptions(t)
 	o.Files, o.PollInterval = []string{conf}, time.Minute
 	start(t, o)

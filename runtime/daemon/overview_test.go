@@ -38,6 +38,7 @@ func overviewUntil(t *testing.T, d *daemon.Daemon, what string, holds func(admin
 }
 
 func TestOverviewOfAnAgentWithoutABrokerShowsItsFullChannel(t *testing.T) {
+	tier.Medium(t)
 	o := options(t)
 	o.Ephemeral = true
 	o.Definitions = []deploy.Definition{inline("a.conf", "a.sources = r\na.channels = c\na.sources.r.type = seq\na.sources.r.channels = c\n"+

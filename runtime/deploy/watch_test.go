@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -25,6 +26,7 @@ func (d *deployed) Deploy(ctx context.Context, t *topologies.Topology) (topologi
 }
 
 func TestAChangedFileIsDeployedAndABadOneIsNot(t *testing.T) {
+	tier.Medium(t)
 	for _, c := range []struct {
 		name  string
 		every time.Duration

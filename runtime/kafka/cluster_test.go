@@ -420,6 +420,7 @@ func topicsSet(name string, index int32) kadm.TopicsSet {
 }
 
 func TestWhoAsksTheWrongNodeIsToldTheRightOne(t *testing.T) {
+	tier.Medium(t)
 	c := startNodes(t, "a", "b", "c")
 	c.topic("orders", 1, 1)
 	leader := c.leader("orders", 0)

@@ -103,6 +103,7 @@ func TestACoordinatorThatIsCutOffSaysNothingOfItsTransactions(t *testing.T) {
 
 // find-hanging asks a node about all that it holds, also where it only follows.
 func TestEveryReplicaSaysWhatItKnowsOfProducers(t *testing.T) {
+	tier.Medium(t)
 	c := startNodes(t, "", "", "")
 	c.topic("orders", 1, 3)
 	producer := c.kgo(kgo.DefaultProduceTopic("orders"))

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // fill writes n numbered records over the partitions of a topic.
@@ -122,6 +124,7 @@ func TestOffsetsOfATopicThatNobodyIsSubscribedToCanBeDeletedUnderMembers(t *test
 // A member that takes over goes on where the one before it has committed, with
 // the classic protocol and with the newer one.
 func TestAGroupGoesOnWhereItHasCommitted(t *testing.T) {
+	tier.Medium(t)
 	for name, opts := range map[string][]kgo.Opt{
 		"cooperative": nil,
 		"eager":       {kgo.Balancers(kgo.RangeBalancer())},

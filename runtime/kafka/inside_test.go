@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -54,6 +55,7 @@ func (w *joint) within(opts ...kgo.Opt) *kgo.Client {
 // Clients with and without a socket share the partitions of one group, and what
 // one has committed the other does not read again.
 func TestAClientWithinTheProcessIsAMemberLikeAnyOther(t *testing.T) {
+	tier.Medium(t)
 	w := startJoint(t)
 	w.topic("orders", 2)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)

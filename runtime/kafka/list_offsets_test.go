@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -139,6 +140,7 @@ func TestTheEndForReadersOfCommittedRecordsIsTheFirstOpenTransaction(t *testing.
 }
 
 func TestWhereAnEpochEnds(t *testing.T) {
+	tier.Medium(t)
 	w := startWhole(t)
 	id := w.topic("orders", 1)
 	mustProduce(w, "orders", id, 0, "a", "b")

@@ -98,6 +98,7 @@ func TestStalledConsumersHoldNoRecordsAndLoseNone(t *testing.T) {
 }
 
 func TestAResponseIsSpilledAtAnyPosition(t *testing.T) {
+	tier.Medium(t)
 	w := startWhole(t)
 	req := backlog(w)
 	whole := w.client()

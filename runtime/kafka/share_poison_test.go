@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/share"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 const (
@@ -178,6 +179,7 @@ poison topic=orders partition=0 offset=3 group=g delivery.count=2 message=Offset
 }
 
 func TestDeadLettersGoOnlyToATopicThatIsMeantForThem(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	w := startWhole(t)
 	id := w.topic("orders", 1)

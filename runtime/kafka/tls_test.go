@@ -123,6 +123,7 @@ func TestAHandshakeHasADeadlineAndDoesNotDelayAStop(t *testing.T) {
 }
 
 func TestAResponseOverTLSIsSpilledAtAnyPosition(t *testing.T) {
+	tier.Medium(t)
 	ca := certstest.NewCA(t)
 	w := startWhole(t)
 	req := backlog(w)

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // patient asks until the answer is not that a coordinator is busy.
@@ -96,6 +97,7 @@ func TestOldClientsOfTransactionsAreToldInWordsTheyKnow(t *testing.T) {
 }
 
 func TestIdempotentProducersGetIdsOfTheirOwn(t *testing.T) {
+	tier.Medium(t)
 	w := startWhole(t)
 	seen := map[int64]bool{}
 	c := w.client()

@@ -89,6 +89,7 @@ func TestZeroCopyQueuesALargeResponseForARemoteClient(t *testing.T) {
 }
 
 func TestZeroCopyResponseIsReadAgainWhenItsFileChanges(t *testing.T) {
+	tier.Medium(t)
 	w := startWhole(t)
 	req, _ := zeroCopyBacklog(w)
 	want := zeroCopyFrame(t, piped(t, w.Server), 12, req)

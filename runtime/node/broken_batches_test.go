@@ -11,11 +11,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/config"
 )
 
 func TestKafkaSourceAndChannelGetPastABrokenBatch(t *testing.T) {
+	tier.Medium(t)
 	const source = `
 a1.sources = topic
 a1.sources.topic.type = org.apache.flume.source.kafka.KafkaSource

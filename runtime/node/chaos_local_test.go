@@ -91,6 +91,7 @@ func TestLocalFaultsStopAPipelineAndLoseNothing(t *testing.T) {
 }
 
 func TestLocalFaultsDoNotKeepANodeFromDraining(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	n, dir, in := localFaultPipeline(t, "memory")
 	localFaultInject(t, n, chaos.Fault{Kind: chaos.PauseActor, Actor: "agent/a1/sink/k1"})
@@ -268,6 +269,7 @@ func TestLocalFaultsShiftTheLogAppendTime(t *testing.T) {
 }
 
 func TestLocalFaultsShiftTimestampHeadersAndPathEscapes(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	for _, local := range []bool{false, true} {
 		dir := place(t)

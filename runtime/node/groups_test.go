@@ -141,6 +141,7 @@ a1.sources.r1.selector.policy = random
 
 // What an optional channel does not take is counted, and holds up nobody.
 func TestAMultiplexingSelectorServesRequiredChannelsWhateverTheOptionalDo(t *testing.T) {
+	tier.Medium(t)
 	dir := place(t)
 	makeOut(t, dir, "k1", "k3") // none for k2: its channel fills up
 	appendLines(t, filepath.Join(dir, "in", "app.log"), 0, 1000)
@@ -178,6 +179,7 @@ func reasons(n *node.Node, sink string) (all []admin.Reason) {
 }
 
 func TestASinkWithoutItsDirectorySaysSoBeforeTheFirstRecord(t *testing.T) {
+	tier.Medium(t)
 	dir := place(t)
 	n := start(t, filepath.Join(dir, "data"))
 	defer stop(t, n)

@@ -174,6 +174,7 @@ func eachOnce(t *testing.T, dir string, n int) {
 }
 
 func TestLinesArriveOnceOverEveryChannelAndARestart(t *testing.T) {
+	tier.Medium(t)
 	for _, kind := range []string{"memory", "file", "spillablememory"} {
 		t.Run(kind, func(t *testing.T) {
 			dir := place(t)

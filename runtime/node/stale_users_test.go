@@ -7,12 +7,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/runtime/config"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/node"
 )
 
 func TestANodeWithoutAQuorumDoesNotTrustTheUsersOnItsDisk(t *testing.T) {
+	tier.Medium(t)
 	one := withKafka(t, t.TempDir(), func(c *config.Node) { c.Cluster = config.Cluster{Listen: "127.0.0.1:0", Bootstrap: []string{"n1"}} })
 	asks := kadm.NewClient(client(t, one))
 	if _, err := asks.AlterUserSCRAMs(soon(t), nil, []kadm.UpsertSCRAM{{User: "alice", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "secret"}}); err != nil {

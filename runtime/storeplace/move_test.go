@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -64,6 +65,7 @@ func emptyAsFlume(t *testing.T, dir string) {
 }
 
 func TestFlumeCannotDeleteTheStore(t *testing.T) {
+	tier.Medium(t)
 	old := func(t *testing.T, dir string) {
 		must(t, open(t, dir).Close(), os.MkdirAll("c1", 0o700), os.Symlink(abs("c0/sluice"), "c1/sluice.a1"))
 	}

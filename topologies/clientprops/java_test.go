@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -140,6 +141,7 @@ func TestComponentsHaveTheDefaultsOfFlumesClient(t *testing.T) {
 }
 
 func TestAWriterGoesOnWithARecreatedTopic(t *testing.T) {
+	tier.Medium(t)
 	for _, settings := range []string{"acks = all", "acks = 1", "acks = 0"} {
 		b := newBroker(t)
 		w := b.writer(settings)

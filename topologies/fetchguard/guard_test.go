@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies/fetchguard"
 )
@@ -104,6 +105,7 @@ func (r *reader) poll(t *testing.T) []*kgo.Record {
 }
 
 func TestABrokenBatchIsSkippedAndReportedOnce(t *testing.T) {
+	tier.Medium(t)
 	wrongCRC := batchOf(t, record.None, "a", "b")
 	wrongCRC[len(wrongCRC)-2]++
 	bomb := batchOf(t, record.Zstd, string(make([]byte, 65<<20)), "b")
@@ -144,6 +146,7 @@ func TestABrokenBatchIsSkippedAndReportedOnce(t *testing.T) {
 }
 
 func TestAResponseThatExpandsFarArrivesInParts(t *testing.T) {
+	tier.Medium(t)
 	large := batchOf(t, record.Zstd, string(make([]byte, 25<<20)))
 	r := serve(t, large, slices.Clone(large), slices.Clone(large), slices.Clone(large))
 	for next := int64(0); next < 4; {

@@ -12,6 +12,7 @@ import (
 )
 
 func TestAConfigurationHasBounds(t *testing.T) {
+	tier.Medium(t)
 	var keys strings.Builder
 	for i := range 100_001 {
 		fmt.Fprintf(&keys, "a.b%d=c\n", i)

@@ -8,6 +8,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
 	"github.com/sluicehq/sluice/topologies/load"
@@ -42,6 +43,7 @@ func validate(t *testing.T, s *jsonschema.Schema, text []byte) error {
 // Whatever is shipped as an example, and whatever convert writes, an editor with
 // the schema accepts.
 func TestTheSchemaAcceptsExamplesAndWhatConvertWrites(t *testing.T) {
+	tier.Medium(t)
 	s := schema(t)
 	for _, f := range exampleFiles(t) {
 		text := f.Data
@@ -62,6 +64,7 @@ func TestTheSchemaAcceptsExamplesAndWhatConvertWrites(t *testing.T) {
 
 // What the schema refuses, the reader refuses too, and the other way round.
 func TestTheSchemaRefusesWhatTheReaderRefuses(t *testing.T) {
+	tier.Medium(t)
 	s := schema(t)
 	base := strings.Replace(shop, "1_000", "10000", 1)
 	for _, c := range []struct{ old, new string }{

@@ -16,9 +16,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/internal/kafkaclient"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 func TestAnOutageSkipsAndRepeatsNothing(t *testing.T) {
+	tier.Medium(t)
 	for _, outage := range []time.Duration{4 * time.Second, 3 * time.Minute} {
 		scenario(t, func(t *testing.T, c *cluster) {
 			c.produce("t", 0, "before")
@@ -83,6 +85,7 @@ func TestAnOffsetBelowTheLogStartFollowsAutoOffsetReset(t *testing.T) {
 }
 
 func TestARecreatedTopicIsReadFromItsStart(t *testing.T) {
+	tier.Medium(t)
 	for _, protocol := range []string{"classic", "consumer"} {
 		scenario(t, func(t *testing.T, c *cluster) {
 			m := c.join(c.config("group.protocol=" + protocol))

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/pb"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -115,6 +116,7 @@ func TestJSONAsOtherSendersWriteIt(t *testing.T) {
 }
 
 func TestLimitsRejectARecordOrTheRequest(t *testing.T) {
+	tier.Medium(t)
 	nested := func(depth int) string {
 		return `{"body":` + strings.Repeat(`{"arrayValue":{"values":[`, depth) + "{}" + strings.Repeat("]}}", depth) + "}"
 	}

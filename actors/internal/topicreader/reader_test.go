@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -234,6 +235,7 @@ func TestEventsCarryTheirRecordsTimeAndAStablePlace(t *testing.T) {
 }
 
 func TestOnlyCommittedTransactionsAreReadAndTheirMarkersAreNoLag(t *testing.T) {
+	tier.Medium(t)
 	c := newCluster(t)
 	producer := c.connect(kgo.TransactionalID("shop"))
 	for _, outcome := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit} {
@@ -265,6 +267,7 @@ func TestLatestAppliesOnlyToTheFirstSession(t *testing.T) {
 }
 
 func TestPartitionsThatAreAddedAreRead(t *testing.T) {
+	tier.Medium(t)
 	c := newCluster(t)
 	s := c.open(c.node())
 	c.check(must(c.admin.UpdatePartitions(c.ctx, 4, "orders")).Error())
@@ -332,6 +335,7 @@ func TestABrokenBatchIsReported(t *testing.T) {
 }
 
 func TestARecreatedTopicIsReadFromItsStart(t *testing.T) {
+	tier.Medium(t)
 	c := newCluster(t)
 	c.produce(0, "old")
 	r := c.node()

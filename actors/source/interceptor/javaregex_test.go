@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/source/interceptor"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 func compile(t testing.TB, pattern string) interceptor.Matcher {
@@ -127,6 +128,7 @@ func TestABadPatternIsRefusedWithItsPlace(t *testing.T) {
 }
 
 func TestARunawayPatternStopsAtItsTimeLimit(t *testing.T) {
+	tier.Medium(t)
 	m := compile(t, `(?=(a+)+$)\w+\1\1b`)
 	if ok, err := m.Match([]byte(strings.Repeat("a", 60) + "!")); err == nil {
 		t.Fatalf("an exponential match: got %v without error", ok)
@@ -187,6 +189,7 @@ func TestManyMatchesDoNotCostTheSquareOfTheText(t *testing.T) {
 
 // What runs away is stopped, in one match as in the sum of all in a text.
 func TestSlowMatchesEndWithAnError(t *testing.T) {
+	tier.Medium(t)
 	slow := strings.Repeat("a", 18) + "c"
 	for name, text := range map[string]string{"one": strings.Repeat("a", 60), "many": strings.Repeat(slow, 4000)} {
 		t.Run(name, func(t *testing.T) {

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/client/hbase/hbasetest"
 	"github.com/sluicehq/sluice/internal/client/zookeeper"
 	"github.com/sluicehq/sluice/internal/pb"
@@ -115,6 +116,7 @@ func TestALargeWriteGoesInBoundedCalls(t *testing.T) {
 }
 
 func TestAFailureNamesItsCauseAndRejectsNothing(t *testing.T) {
+	tier.Medium(t)
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

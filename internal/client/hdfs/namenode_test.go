@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/client/hadoopconf"
 	"github.com/sluicehq/sluice/internal/pb"
 )
@@ -147,6 +148,7 @@ func TestARetriableExceptionIsRetriedOnTheSameNameNode(t *testing.T) {
 }
 
 func TestAfterATimeoutCallsFailAtOnceAndNameEachNameNode(t *testing.T) {
+	tier.Medium(t)
 	t.Parallel()
 	standby, hung := startNameNode(t, throw("ipc.StandbyException", "not now")), startNameNode(t, staySilent)
 	c := clientOf(t, time.Second, standby, hung)

@@ -185,6 +185,7 @@ func TestSettingsReachBothKindsOfUpload(t *testing.T) {
 }
 
 func TestTLSTrustsTheCABundle(t *testing.T) {
+	tier.Medium(t)
 	server := httptest.NewTLSServer(s3test.Start(t))
 	defer server.Close()
 	bundle := filepath.Join(t.TempDir(), "ca.pem")

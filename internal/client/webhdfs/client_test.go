@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/client/hadoopconf"
 )
 
@@ -66,6 +67,7 @@ func clientOf(t *testing.T, scheme string, timeout time.Duration, nameNodes ...s
 }
 
 func TestCallsWaitForAStandbyToBecomeActive(t *testing.T) {
+	tier.Medium(t)
 	var calls atomic.Int64
 	c := clientOf(t, "webhdfs", 0, deadAddress(), serve(t, func(w http.ResponseWriter, r *http.Request) {
 		if calls.Add(1) == 1 {

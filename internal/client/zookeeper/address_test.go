@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/client/zookeeper"
 	"github.com/sluicehq/sluice/internal/client/zookeeper/zktest"
 )
@@ -19,6 +20,7 @@ func TestParseAddress(t *testing.T) {
 }
 
 func TestAWatchOutlivesItsSession(t *testing.T) {
+	tier.Medium(t)
 	server := zktest.Start(t)
 	address := zookeeper.Address{Servers: []string{server.Addr}, Root: "/site"}
 	ctx, cancel := context.WithCancel(t.Context())

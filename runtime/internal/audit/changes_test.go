@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/service/servicetest"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 func TestFailedChangesAreLimitedLikeDenials(t *testing.T) {
@@ -27,6 +28,7 @@ func TestFailedChangesAreLimitedLikeDenials(t *testing.T) {
 }
 
 func TestTheChangesOfARequestShareOneWaitAndAllFitTheQueue(t *testing.T) {
+	tier.Medium(t)
 	synctest.Test(t, func(t *testing.T) {
 		changes := make([]Event, 2*queueMax+1)
 		for i := range changes {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -42,6 +43,7 @@ func imageWith(t *testing.T, topic map[string]string, brokers map[string]map[str
 }
 
 func TestEachLimitHoldsForItsNodeAndItsReplicas(t *testing.T) {
+	tier.Medium(t)
 	type values = map[string]string
 	const unlimited = 50_000
 	for name, c := range map[string]struct {

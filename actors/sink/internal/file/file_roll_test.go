@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/sink/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -40,6 +41,7 @@ func TestFileRollKeepsThePromisesOfASink(t *testing.T) {
 }
 
 func TestFileRollThatOpensEarlyKeepsThePromisesOfASink(t *testing.T) {
+	tier.Medium(t)
 	sinktest.Run(t, func(t *testing.T) sinktest.Target {
 		return rollTarget(t, map[string]string{"sink.rollInterval": "0"})
 	})

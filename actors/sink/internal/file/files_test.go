@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/sink/internal/file"
 	"github.com/sluicehq/sluice/actors/sink/internal/file/local"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -255,6 +256,7 @@ func TestAStateThatCannotBeReadIsRefused(t *testing.T) {
 // A run can leave as many files in use as may be open; the store does not take
 // the records of all of them at once.
 func TestHoweverManyFilesWereInUseTheNextRunClosesThem(t *testing.T) {
+	tier.Medium(t)
 	w, dir := &world{}, t.TempDir()
 	s, err := file.NewLines(local.Open, w.env(false).API(), dir, ".tmp", 1)
 	if err != nil {

@@ -360,6 +360,7 @@ func TestHDFSHoldsEveryRecordOnceWhateverHappens(t *testing.T) {
 }
 
 func TestHDFSFilesCanBeReadInEveryFormat(t *testing.T) {
+	tier.Medium(t)
 	for _, f := range hdfsFormats {
 		t.Run(f.name, func(t *testing.T) {
 			w, target := &world{}, f.target(t)
@@ -568,6 +569,7 @@ func TestHDFSClosesTheFileNotUsedForLongestBeyondMaxOpenFiles(t *testing.T) {
 
 // A file for each record: what is committed at once must fit a write of the store.
 func TestHDFSHasNoMorePendingThanOneCommitTakes(t *testing.T) {
+	tier.Medium(t)
 	w, dir := &world{}, t.TempDir()
 	texts := hdfsTexts(dir+"/a/folder/with/a/name/of/some/length", "DataStream", "", "", "")
 	texts["hdfs.rollCount"] = "1"
@@ -613,6 +615,7 @@ func TestHDFSTakesTheTimeOfReadingWhereARecordHasNone(t *testing.T) {
 }
 
 func TestHDFSHeadersCannotLeadOutOfThePath(t *testing.T) {
+	tier.Medium(t)
 	for _, slash := range []string{"false", "true"} {
 		w, parent := &world{}, t.TempDir()
 		dir := filepath.Join(parent, "below")

@@ -20,6 +20,7 @@ import (
 	httpsink "github.com/sluicehq/sluice/actors/sink/internal/http"
 	"github.com/sluicehq/sluice/actors/sink/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -57,6 +58,7 @@ func (s *service) answer(status int) {
 }
 
 func TestHTTPKeepsThePromisesOfASink(t *testing.T) {
+	tier.Medium(t)
 	sinktest.Run(t, func(t *testing.T) sinktest.Target {
 		s := newService(t)
 		return sinktest.Target{

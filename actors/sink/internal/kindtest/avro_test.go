@@ -14,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/sink/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -179,6 +180,7 @@ func TestAnAvroSinkFindsTheOrderOfCompressionAndTLS(t *testing.T) {
 }
 
 func TestALargeBatchGoesInSeveralCalls(t *testing.T) {
+	tier.Medium(t)
 	a := newAgent(t)
 	s, err := kindtest.Maker("avro", a.settings())(sink.Env{Log: slog.New(slog.DiscardHandler), Counters: new(sink.Counters)})
 	if err != nil {

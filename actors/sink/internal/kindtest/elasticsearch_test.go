@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 func answering(status int, answer string) rules {
@@ -24,6 +25,7 @@ func answering(status int, answer string) rules {
 }
 
 func TestTheSinkPassesTheSharedSuiteWithoutDuplicates(t *testing.T) {
+	tier.Medium(t)
 	sinktest.Run(t, func(t *testing.T) sinktest.Target {
 		f := newFake(t)
 		return sinktest.Target{

@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/hbase"
 	"github.com/sluicehq/sluice/actors/sink/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/client/hbase/hbasetest"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -33,6 +34,7 @@ func properties(zookeeper string, more ...string) map[string]string {
 }
 
 func TestTheSharedSuite(t *testing.T) {
+	tier.Medium(t)
 	type maker = func(sink.Env) (sink.Sink, error)
 	for name, newSink := range map[string]func(zk string) maker{
 		"hbase": func(zk string) maker { return kindtest.Maker("hbase", properties(zk, "serializer.suffix=nano")) },
@@ -215,6 +217,7 @@ func TestTimestampKeysCollideOnlyWithCompat(t *testing.T) {
 }
 
 func TestTheCounterCountsEachStoredEventOnce(t *testing.T) {
+	tier.Medium(t)
 	for setting, increments := range map[string]int{"coalesceIncrements=false": 3, "coalesceIncrements=true": 1} {
 		b := newBench(t, setting)
 		calls := 0

@@ -185,6 +185,7 @@ func (b *broker) maker(settings map[string]string) func(sink.Env) (sink.Sink, er
 
 // Also stopped at each of its steps, and though it is not a Durable sink.
 func TestKafkaIntoTopicsOfItsNodeKeepsThePromisesOfASink(t *testing.T) {
+	tier.Medium(t)
 	b, n := newBroker(t), 0
 	sinktest.Run(t, func(t *testing.T) sinktest.Target {
 		n++

@@ -158,6 +158,7 @@ func one(t *testing.T, rs []*kgo.Record) *kgo.Record {
 }
 
 func TestAnEventBecomesARecordAsInFlume(t *testing.T) {
+	tier.Medium(t)
 	headers := map[string]string{"key": "k", "part": "3", "ts": "77", "h": "v", "ignored": "x"}
 	rs, _ := send(t, headers, map[string]string{"kafka.topic": "four", "partitionIdHeader": "part", "timestampHeader": "ts", "header.h": "kafka-h"}, "four")
 	r := one(t, rs)
@@ -193,6 +194,7 @@ func TestTheTopicIsChosenAsInFlume(t *testing.T) {
 // An event that names no partition will never be delivered: it does not stop
 // the others.
 func TestAnEventThatCannotBeARecordIsADeadLetter(t *testing.T) {
+	tier.Medium(t)
 	rs, letters := send(t, map[string]string{"part": "x"}, map[string]string{"kafka.topic": "t", "partitionIdHeader": "part"}, "t")
 	if len(rs) != 0 || len(letters) != 1 || !strings.HasPrefix(letters[0], "partition:") {
 		t.Errorf("part=x: %d records, dead letters %q, want partition:", len(rs), letters)

@@ -21,6 +21,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -91,6 +92,7 @@ func serve(t *testing.T) (*receiver, string) {
 }
 
 func TestOTLPKeepsThePromisesOfASink(t *testing.T) {
+	tier.Medium(t)
 	sinktest.Run(t, func(t *testing.T) sinktest.Target {
 		r, url := serve(t)
 		return sinktest.Target{

@@ -39,6 +39,7 @@ func newCommand(t *testing.T, settings ...string) source.Source {
 }
 
 func TestExecKeepsWhatEverySourcePromises(t *testing.T) {
+	tier.Medium(t)
 	sourcetest.Run(t, sourcetest.Subject{
 		Kind: "exec",
 		Place: func(t *testing.T) sourcetest.Place {
@@ -243,6 +244,7 @@ func TestExecReplacesMalformedTextWithFlumesDefects(t *testing.T) {
 }
 
 func TestExecEndsABatchByItsBytes(t *testing.T) {
+	tier.Medium(t)
 	const line = 3 << 20
 	out := new(sourcetest.Out)
 	src := newCommand(t, "shell", "/bin/sh -c", "command", fmt.Sprintf("for i in 1 2 3 4 5; do head -c %d /dev/zero; echo; done", line), "batchTimeout", "600000")

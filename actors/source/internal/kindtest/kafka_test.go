@@ -126,6 +126,7 @@ func (c *cluster) committed() int64 {
 }
 
 func TestKafkaKeepsThePromisesOfASource(t *testing.T) {
+	tier.Medium(t)
 	sourcetest.Run(t, sourcetest.Subject{Kind: "kafka", Replays: true, Place: func(t *testing.T) sourcetest.Place {
 		c := newCluster(t, 1)
 		return sourcetest.Place{Settings: c.settings(), Feed: func(_ context.Context, _ source.Source, first, n int) error {

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/text/encoding/simplifiedchinese"
 
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 func utf16Bytes(text string, big bool) string {
@@ -30,6 +31,7 @@ func utf16Bytes(text string, big bool) string {
 }
 
 func TestLinesOfCharsetsPoliciesAndLengths(t *testing.T) {
+	tier.Medium(t)
 	for name, c := range map[string]struct {
 		text     string
 		settings []string
@@ -107,6 +109,7 @@ func TestLinesThatAreMalformedPutTheirFileAside(t *testing.T) {
 // A restart inside a line of several pieces, or behind a character of several
 // bytes, goes on exactly there.
 func TestLinesGoOnWhereTheyWereSettled(t *testing.T) {
+	tier.Medium(t)
 	text := "äöüäöüäöü\n€uro\n\U0001F600\U0001F600\U0001F600\nlast"
 	gb18030, err := simplifiedchinese.GB18030.NewEncoder().String(text)
 	if err != nil {
@@ -182,6 +185,7 @@ func container(t *testing.T, n int, opts ...ocf.WriterOpt) (text string, datums 
 }
 
 func TestAvroFilesAreCutIntoTheirRecords(t *testing.T) {
+	tier.Medium(t)
 	zstd, err := ocf.ZstdCodec(nil, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -260,6 +264,7 @@ func TestAvroFilesThatAreDamagedAreMovedAside(t *testing.T) {
 }
 
 func TestJoinedLinesResumeAtTheStartOfAnEvent(t *testing.T) {
+	tier.Medium(t)
 	long := "b\n " + strings.Repeat("x", 300<<10)
 	want := []string{"a\n 1\n 2", long, "c", "中\n 3"}
 	for stored := range len(want) {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/source/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/source/internal/spooldir"
+	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // spoolPolicies are all ways to be done with a file, and what they leave of one called a.
@@ -47,6 +48,7 @@ func (sp *spool) pass(name string) {
 }
 
 func TestSpooldirWaitsForAWriterThatPauses(t *testing.T) {
+	tier.Medium(t)
 	if runtime.GOOS != "linux" {
 		t.Skip("only Linux tells of writers")
 	}
@@ -81,6 +83,7 @@ func TestSpooldirWaitsForAWriterThatPauses(t *testing.T) {
 
 // As on NFS: the file seems finished, is done with, and then its writer goes on.
 func TestSpooldirReadsWhatAnUnseenWriterAddsLater(t *testing.T) {
+	tier.Medium(t)
 	for name, policy := range spoolPolicies {
 		t.Run(name, func(t *testing.T) {
 			t.Cleanup(spooldir.DenyLeases())

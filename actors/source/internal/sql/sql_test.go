@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/sql"
 	"github.com/sluicehq/sluice/actors/source/sourcetest"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -36,6 +37,7 @@ var fakeSettings = map[string]string{
 }
 
 func TestSQLKeepsWhatEverySourcePromises(t *testing.T) {
+	tier.Medium(t)
 	var tb *table
 	builtIn, _ := kinds.Lookup(kinds.Source, "sql")
 	kind := *builtIn

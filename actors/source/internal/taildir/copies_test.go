@@ -106,6 +106,7 @@ func TestTaildirWaitsWithACopyUntilItsOriginalIsTruncated(t *testing.T) {
 }
 
 func TestTaildirTakesNoOtherFileForACopy(t *testing.T) {
+	tier.Medium(t)
 	tl := newTail(t, `.*\.log.*`, "copyTruncate", "true")
 	header := strings.Repeat("h", 2000)
 	tl.write("app.log", header+"\na\n")
@@ -139,6 +140,7 @@ func TestTaildirSkipsCompressedFilesIfTold(t *testing.T) {
 }
 
 func TestTaildirReadsACompressedFileOnceItIsComplete(t *testing.T) {
+	tier.Medium(t)
 	tl := newTail(t, `.*\.log.*`, "gzipFiles", "read", "batchSize", "2")
 	packed := tl.gzipped("a\nb\nc\nd\nno newline")
 	for n := range len(packed) {

@@ -61,6 +61,7 @@ func TestTaildirsWorkGrowsNoFasterThanItsFiles(t *testing.T) {
 }
 
 func TestTaildirStaysWithinItsDescriptorsWhenNoFileEndsWithANewline(t *testing.T) {
+	tier.Medium(t)
 	var limit syscall.Rlimit
 	tl := newTail(t, ".*log", "idleTimeout", "300", "maxBatchCount", "1", "batchSize", "1")
 	tl.do(syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit))
@@ -79,6 +80,7 @@ func TestTaildirStaysWithinItsDescriptorsWhenNoFileEndsWithANewline(t *testing.T
 }
 
 func TestTheRestOfAnEndlessLineComesInSmallPieces(t *testing.T) {
+	tier.Medium(t)
 	tl := newTail(t, "a")
 	kindtest.WriteEndlessLine(t, tl.path("a"))
 	tl.start().out.WaitRecords(t, 5)

@@ -289,6 +289,7 @@ func TestAFilesBirthStays(t *testing.T) {
 }
 
 func TestTaildirGoesOnWhereItWasInAFileThatComesBack(t *testing.T) {
+	tier.Medium(t)
 	var born atomic.Int64
 	t.Cleanup(taildir.GiveBirths(born.Load))
 	for _, c := range []struct {
@@ -469,6 +470,7 @@ func TestTaildirGoesOnFromCheckpointsOfOlderVersions(t *testing.T) {
 }
 
 func TestTaildirFollowsMoreThanAThousandFiles(t *testing.T) {
+	tier.Medium(t)
 	tl := newTail(t, ".*log")
 	want := map[string]bool{}
 	for i := range 1200 {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/scaffold"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/testfile"
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/topologies/examples"
 )
 
@@ -52,6 +53,7 @@ a.sources.r1.` + strings.Join(properties, "\na.sources.r1.")
 }
 
 func TestEveryExampleGetsATestWhoseEventArrives(t *testing.T) {
+	tier.Medium(t)
 	entries, err := examples.Files.ReadDir(".")
 	if err != nil || len(entries) == 0 {
 		t.Fatalf("no examples: %v", err)

@@ -207,6 +207,7 @@ func TestACrashAtAnyRequestLeavesNoMultipartUpload(t *testing.T) {
 }
 
 func TestAnotherWritersObjectIsNeverReplaced(t *testing.T) {
+	tier.Medium(t)
 	onBothStores(t, func(t *testing.T, b bucket) {
 		isHead := func(r *http.Request) bool { return r.Method == http.MethodHead }
 		for name, test := range map[string]struct {
@@ -279,6 +280,7 @@ func TestTheSinkWaitsAtItsBacklogLimit(t *testing.T) {
 }
 
 func TestStoppingAbortsTheUploadAndTheNextRunRepeatsIt(t *testing.T) {
+	tier.Medium(t)
 	b, event := fakeBucket(t), large()
 	sending := make(chan struct{}, 2)
 	b.setFault(when(isPut, func(w http.ResponseWriter, r *http.Request, server http.Handler) {

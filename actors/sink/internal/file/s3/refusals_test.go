@@ -101,6 +101,7 @@ func TestAFileRefusedAfterItWasStagedIsKeptAndStopsNoOther(t *testing.T) {
 }
 
 func TestStoresWithLessGetEachEventOnce(t *testing.T) {
+	tier.Medium(t)
 	b := fakeBucket(t)
 	conditional := func(r *http.Request) bool { return r.Header.Get("If-None-Match") != "" }
 	for caveat, fault := range map[string]s3test.Fault{
@@ -145,6 +146,7 @@ func TestVerifyMakesTheRequestsThatCreateObjects(t *testing.T) {
 }
 
 func TestAConflictStartsTheMultipartUploadOver(t *testing.T) {
+	tier.Medium(t)
 	b, event := fakeBucket(t), large()
 	var spoiled atomic.Value
 	b.setFault(when(func(r *http.Request) bool {

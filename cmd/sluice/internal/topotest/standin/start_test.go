@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/topologies/examples"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -77,6 +78,7 @@ func standinListener(t *testing.T) net.Listener {
 }
 
 func TestStandinExamplesNameOnlyLoopbackAndScratch(t *testing.T) {
+	tier.Medium(t)
 	names, err := fs.Glob(examples.Files, "*")
 	if err != nil || len(names) < 30 {
 		t.Fatalf("%d examples, %v", len(names), err)
