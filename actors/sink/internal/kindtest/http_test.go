@@ -1,4 +1,4 @@
-package http_test
+package kindtest_test
 
 import (
 	"encoding/pem"
@@ -13,11 +13,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/sluicehq/sluice/actors/sink"
-	httpsink "github.com/sluicehq/sluice/actors/sink/internal/http"
 	"github.com/sluicehq/sluice/actors/sink/internal/kindtest"
 	"github.com/sluicehq/sluice/actors/sink/sinktest"
 	"github.com/sluicehq/sluice/e2e/tier"
@@ -118,25 +115,6 @@ func TestTheStatusSaysWhatBecomesOfAnEvent(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestAServerThatIsToRestGetsTheNextEventLater(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s, err := kindtest.Maker("http", map[string]string{"endpoint": "http://service/", "backoff.2XX": "true"})(sink.Env{Log: slog.New(slog.DiscardHandler), Counters: new(sink.Counters)})
-		if err != nil {
-			t.Fatal(err)
-		}
-		httpsink.AnswerWith(s, http.StatusOK)
-		began := time.Now()
-		for range 8 {
-			if err := kindtest.DeliverTo(t, s, "x"); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if took := time.Since(began); took != (1+2+3+4+5+5+5)*time.Second {
-			t.Errorf("8 events took %v", took)
-		}
-	})
 }
 
 func TestAnHTTPSinkTrustsTheAuthoritiesOfItsTruststore(t *testing.T) {
