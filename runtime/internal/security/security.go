@@ -2,7 +2,6 @@
 package security
 
 import (
-	"fmt"
 	"strings"
 )
 
@@ -31,15 +30,6 @@ const (
 	SASLPlaintext Protocol = "SASL_PLAINTEXT"
 	SASLSSL       Protocol = "SASL_SSL"
 )
-
-// ParseProtocol reads a protocol's name in any case.
-func ParseProtocol(name string) (Protocol, error) {
-	switch p := Protocol(strings.ToUpper(name)); p {
-	case Plaintext, SSL, SASLPlaintext, SASLSSL:
-		return p, nil
-	}
-	return "", fmt.Errorf("%q is not a security protocol: use PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL", name)
-}
 
 // TLS reports whether connections are encrypted.
 func (p Protocol) TLS() bool { return p == SSL || p == SASLSSL }
