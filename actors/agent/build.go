@@ -21,16 +21,19 @@ import (
 )
 
 // channelMakers lists every channel by the name of its kind.
-var channelMakers = map[string]func(*Agent, *topologies.Component, *channel.Spec) error{
-	"memory":          (*Agent).memoryChannel,
-	"file":            (*Agent).fileChannel,
-	"kafka":           (*Agent).kafkaChannel,
-	"log":             (*Agent).logChannel,
-	"spillablememory": (*Agent).spillableChannel,
-	"topic":           (*Agent).topicChannel,
+// As a variable, it would link them into every program that imports the package.
+func channelMakers() map[string]func(*Agent, *topologies.Component, *channel.Spec) error {
+	return map[string]func(*Agent, *topologies.Component, *channel.Spec) error{
+		"memory":          (*Agent).memoryChannel,
+		"file":            (*Agent).fileChannel,
+		"kafka":           (*Agent).kafkaChannel,
+		"log":             (*Agent).logChannel,
+		"spillablememory": (*Agent).spillableChannel,
+		"topic":           (*Agent).topicChannel,
 
-	"jdbc":                   (*Agent).jdbcChannel,
-	"PseudoTxnMemoryChannel": (*Agent).pseudoTxnChannel,
+		"jdbc":                   (*Agent).jdbcChannel,
+		"PseudoTxnMemoryChannel": (*Agent).pseudoTxnChannel,
+	}
 }
 
 // channelMaker returns the maker of a built-in kind or Java class, or nil.
@@ -41,7 +44,7 @@ func channelMaker(kind *kinds.Kind) func(*Agent, *topologies.Component, *channel
 	if kind == nil {
 		return nil
 	}
-	return channelMakers[kind.Name]
+	return channelMakers()[kind.Name]
 }
 
 // heap stands for the JVM heap of which Flume's byteCapacity is 80 %.

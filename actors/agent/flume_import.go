@@ -213,7 +213,7 @@ func (im *importer) load(ctx context.Context, c *topologies.Component, backlog *
 		g.env.Store = im.store
 	}
 	spec := &channel.Spec{Agent: im.agent, Name: c.Name, Store: g.env.Store}
-	if err := channelMakers[c.Kind.Name](g, c, spec); err != nil {
+	if err := channelMakers()[c.Kind.Name](g, c, spec); err != nil {
 		return err
 	}
 	held := int64(r.Events)

@@ -58,7 +58,7 @@ func New(s topologies.Settings, env api.Env) (api.Source, error) {
 		if err != nil {
 			return nil, fmt.Errorf("spoolDir: %w", err)
 		}
-		return stores[at.Scheme](at)
+		return stores()[at.Scheme](at)
 	}), nil
 }
 

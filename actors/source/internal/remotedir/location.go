@@ -22,8 +22,11 @@ type location struct {
 }
 
 // stores opens a store by its scheme. None of them connects yet.
-var stores = map[string]func(location) (Store, error){
-	"hdfs": openHDFS, "webhdfs": openWebHDFS, "swebhdfs": openWebHDFS, "s3": openS3, "s3a": openS3, "s3n": openS3,
+// As a variable, it would link them into every program that imports the package.
+func stores() map[string]func(location) (Store, error) {
+	return map[string]func(location) (Store, error){
+		"hdfs": openHDFS, "webhdfs": openWebHDFS, "swebhdfs": openWebHDFS, "s3": openS3, "s3a": openS3, "s3n": openS3,
+	}
 }
 
 func locate(s topologies.Settings) (at location, err error) {
@@ -32,7 +35,7 @@ func locate(s topologies.Settings) (at location, err error) {
 	if at.Path, err = hadoopconf.ParsePath(s.Path("spoolDir")); err != nil {
 		return at, err
 	}
-	if stores[at.Scheme] == nil {
+	if stores()[at.Scheme] == nil {
 		return at, fmt.Errorf("cannot read from %s://; use hdfs://, webhdfs://, s3a://, or a local path without a scheme", at.Scheme)
 	}
 	if at.hadoop, err = hadoopconf.Load(); err != nil {
