@@ -29,6 +29,8 @@ func withTailing(common []Property, own ...Property) []Property {
 		Property{Name: "maxDirectoryDepth", Type: Int, Unit: "directories", Default: "8", Min: 0, Max: 64, Meaning: "How many levels of directories ** stands for at most."},
 		Property{Name: "inputCharset", Type: Charset, Default: "UTF-8", Meaning: "The character set of the files; bodies are UTF-8."},
 		dropBOM,
+		Property{Name: "format", Type: Enum, Values: []string{"text", "container"}, Default: "text",
+			Meaning: "With container, lines are in the CRI or Docker format: split ones are joined, and headers name their origin."},
 		Property{Name: "copyTruncate", Type: Bool, Default: "false", Meaning: "Whether a copy made by rotation is read from where its original was left."},
 		Property{Name: "gzipFiles", Type: Enum, Values: []string{"raw", "skip", "read"}, Default: "raw",
 			Meaning: "What is done with matching files that are compressed: their bytes are read as in Flume, they are skipped, or they are decompressed."},

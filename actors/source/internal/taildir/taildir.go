@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
+	"github.com/sluicehq/sluice/actors/source/internal/containerlog"
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -381,6 +382,9 @@ func (t *taildir) dress(batch *record.Slab, f *tailFile, from int64) {
 			t.digits = strconv.AppendInt(t.digits[:0], from+int64(f.starts[i]), 10)
 			batch.SetHeader(i, byteOffsetHeader, t.digits)
 		}
+	}
+	if t.text.container != nil {
+		containerlog.SetOrigin(batch, f.path)
 	}
 	for _, h := range f.group.headers {
 		batch.SetCommon(h.key, []byte(h.value))

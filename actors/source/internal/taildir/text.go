@@ -2,9 +2,12 @@ package taildir
 
 import (
 	"bytes"
+	"fmt"
+	"strings"
 
 	"github.com/sluicehq/sluice/actors/source/api"
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
+	"github.com/sluicehq/sluice/actors/source/internal/containerlog"
 	"github.com/sluicehq/sluice/actors/source/internal/multiline"
 	"github.com/sluicehq/sluice/internal/charsets"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -15,24 +18,48 @@ import (
 // drops a byte order mark and joins lines. A position is always the start of an event,
 // so an incomplete one is read again, after a restart as well.
 type textReader struct {
-	charset  *charsets.Charset
-	dropBOM  bool
-	joiner   *multiline.Joiner // nil: an event is a line
-	waiting  waitingEvents
-	counters *api.Counters
-	decoded  []byte
+	charset   *charsets.Charset
+	dropBOM   bool
+	joiner    joiner               // nil: an event is a line
+	container *containerlog.Joiner // the joiner, with format = container
+	waiting   waitingEvents
+	counters  *api.Counters
+	decoded   []byte
 	// After next has returned a batch: the predecessor of its file, and whether the first
 	// event continues that one's.
 	predecessor *tailFile
 	continued   bool
 }
 
+// joiner has the methods of multiline.Joiner.
+type joiner interface {
+	EndsBefore(line []byte) bool
+	Add(line []byte) bool
+	Resume(body []byte)
+	Pending() bool
+	Take() []byte
+}
+
 func newTextReader(settings topologies.Settings, counters *api.Counters) *textReader {
-	r := &textReader{dropBOM: settings.Bool("dropBOM"), joiner: multiline.New(settings), counters: counters}
+	r := &textReader{dropBOM: settings.Bool("dropBOM"), counters: counters}
 	r.waiting = waitingEvents{timeout: multiline.Timeout(settings), events: map[*tailFile]waitingEvent{}}
 	var err error
 	if r.charset, err = charsets.Lookup(settings.String("inputCharset")); err != nil {
 		settings.Fail("inputCharset", err.Error())
+		return r
+	}
+	if j := multiline.New(settings); j != nil {
+		r.joiner = j
+	}
+	switch format := strings.ToLower(settings.String("format")); {
+	case format == "text":
+	case format != "container":
+		settings.Fail("format", fmt.Sprintf("%q is neither text nor container", format))
+	case r.joiner != nil || !r.charset.UTF8():
+		settings.Fail("format", "container cannot be combined with multiline or inputCharset")
+	default:
+		r.container = &containerlog.Joiner{MaxEvents: settings.Int("batchSize"), MaxBytes: settings.Int("multilineMaxBytes")}
+		r.joiner = r.container
 	}
 	return r
 }
@@ -151,8 +178,12 @@ func (b *textBlock) cutEvents(batchSize int, endsLine, endsEvent bool) {
 		if next == b.at {
 			break
 		}
+		if b.container != nil && b.used > 0 && b.batch.Len()+b.container.Len() >= batchSize {
+			j.Take() // the group may not fit, so it begins the next batch
+			return
+		}
 		text, valid := b.decode(line)
-		if !cut {
+		if !cut && b.container == nil {
 			text = bytes.TrimSuffix(text, []byte("\r"))
 		}
 		if b.predecessor != nil && !cut && b.used == 0 && !j.Pending() {
@@ -162,7 +193,7 @@ func (b *textBlock) cutEvents(batchSize int, endsLine, endsEvent bool) {
 			}
 		}
 		if j != nil && (cut && j.Pending() || j.EndsBefore(text)) {
-			if b.emit(j.Take()); b.batch.Len() == batchSize {
+			if b.emitPending(); b.batch.Len() >= batchSize {
 				return
 			}
 		}
@@ -172,13 +203,13 @@ func (b *textBlock) cutEvents(batchSize int, endsLine, endsEvent bool) {
 		if j == nil || cut {
 			b.emit(text)
 		} else if j.Add(text) {
-			b.emit(j.Take())
+			b.emitPending()
 		}
 	}
 	switch {
 	case j == nil || !j.Pending():
 	case endsEvent:
-		b.emit(j.Take())
+		b.emitPending()
 	default:
 		b.rest = append([]byte{}, j.Take()...)
 	}
@@ -214,6 +245,22 @@ func (b *textBlock) decode(line []byte) (text []byte, valid bool) {
 // emit makes a record of the lines between used and at.
 func (b *textBlock) emit(body []byte) {
 	b.batch.Append(body)
-	b.file.starts = append(b.file.starts, b.used)
+	b.markUsed()
+}
+
+// emitPending is emit for what the joiner holds.
+func (b *textBlock) emitPending() {
+	if b.container == nil {
+		b.emit(b.joiner.Take())
+		return
+	}
+	b.flawed += b.container.TakeInto(b.batch)
+	b.markUsed()
+}
+
+func (b *textBlock) markUsed() {
+	for len(b.file.starts) < b.batch.Len() {
+		b.file.starts = append(b.file.starts, b.used)
+	}
 	b.used, b.malformed = b.at, b.flawed
 }

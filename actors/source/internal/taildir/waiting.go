@@ -72,9 +72,14 @@ func (t *taildir) flushWaiting(ctx context.Context, f *tailFile) error {
 	}
 	delete(t.text.waiting.events, f)
 	batch := record.NewSlab(len(e.body) + batching.Headroom)
-	batch.Append(e.body)
+	if j := t.text.container; j != nil {
+		j.Resume(e.body)
+		t.counters.Malformed.Add(j.TakeInto(batch))
+	} else {
+		batch.Append(e.body)
+	}
 	batch.SetTime(time.Now().UnixMilli())
-	f.starts = append(f.starts[:0], 0)
+	f.starts = make([]int, batch.Len())
 	t.dress(batch, f, f.pos)
 	f.sent.at = api.Checkpoint{Stream: f.stream, Pos: uint64(e.end), Data: f.sent.at.Data}
 	f.pos = e.end

@@ -20,6 +20,8 @@ data:
           pods:
             type: taildir
             format: container
+            gzipFiles: read # what the kubelet rotated while this pod was down
+            multilineMaxBytes: 900000 # a longer line goes in pieces, which the topic accepts
             channels: [buffer]
             positionFile: /var/lib/sluice/positions.json
             interceptors:
@@ -27,7 +29,7 @@ data:
                 type: expr
                 headers: {key: 'join([headers.namespace ?? "", headers.pod ?? "", headers.container ?? ""], "/")'}
             filegroups:
-              pods: {{ printf `/var/log/pods/%s/*/[0-9]+\.log` $logs.pods | squote }}
+              pods: {{ printf `/var/log/pods/%s/*/[0-9]+\.log(\.[0-9-]+(\.gz)?)?` $logs.pods | squote }}
         channels:
           buffer: {type: file, capacity: {{ int $logs.capacity }}}
         sinks:

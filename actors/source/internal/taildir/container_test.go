@@ -1,0 +1,91 @@
+package taildir_test
+
+import (
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+const stamp = "2026-01-02T03:04:05.678901234Z"
+
+func cri(entries ...string) string { return stamp + " " + strings.Join(entries, "\n"+stamp+" ") + "\n" }
+
+func docker(stream, text string) string {
+	return fmt.Sprintf(`{"log":"%s","stream":%q,"attrs":{"a":"b"},"time":%q}`+"\n", text, stream, stamp)
+}
+
+func TestTaildirJoinsTheLinesOfAContainerWhereverItResumes(t *testing.T) {
+	long := strings.Repeat("x", 16<<10)
+	for name, c := range map[string]struct {
+		text string
+		want []string
+	}{
+		"CRI":         {cri("stdout F  a b\r", "stdout F ", "stderr F", "stdout P:x c\r", "stdout P "+long, "stdout F d"), []string{" a b", "", "", "c\r" + long + "d"}},
+		"Docker":      {docker("stdout", `\u003c\"a\r\n`) + docker("stderr", `b\\n`) + docker("stderr", `c\n`), []string{`<"a`, `b\nc`}},
+		"two streams": {cri("stdout F a", "stdout P b", "stderr P 1", "stdout F c", "stderr F 2", "stderr F 3"), []string{"a", "bc", "12", "3"}},
+		"full batch":  {cri("stdout P a", "stderr F 1", "stderr F 2", "stdout F b"), []string{"a", "1", "2", "b"}},
+		"too long":    {cri("stdout P "+long, "stdout P "+long, "stdout F a"), []string{long, long + "a"}},
+		"no format":   {"a stdout F b\n{}\n\n", []string{"a stdout F b", "{}", ""}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			tl := newTail(t, `.*\.log`, "format", "container", "batchSize", "2", "multilineMaxBytes", "20000", "multilineEventTimeoutSeconds", "0", "byteOffsetHeader", "true")
+			tl.write("0.log", c.text+cri("stdout P incomplete"))
+			for want := c.want; len(want) > 0; {
+				tl.start().wants(want...)
+				stored := tl.crash(1)
+				if len(stored) > 2 {
+					t.Fatalf("a batch has %d events, want at most batchSize", len(stored))
+				}
+				want = want[len(stored):]
+			}
+		})
+	}
+}
+
+func TestTaildirNamesTheContainerOfALine(t *testing.T) {
+	for path, text := range map[string]string{
+		"pods/shop_web-0_1f-2e/side-car/3.log.20260102-030405":               cri("stderr F a"),
+		"pods/shop_web-0_1f-2e/side-car/0.log":                               cri("stderr P a"), // its container died
+		"containers/web-0_shop_side-car-" + strings.Repeat("f", 64) + ".log": docker("stderr", `a\n`),
+	} {
+		tl := newTail(t, `**/.*`, "format", "container", "idleTimeout", "20")
+		tl.do(os.MkdirAll(filepath.Dir(tl.path(path)), 0o755))
+		tl.write(path, text)
+		tl.start().wants("a")
+		want := map[string]string{"namespace": "shop", "pod": "web-0", "container": "side-car", "stream": "stderr", "timestamp": "1767323045678"}
+		if got := tl.out.Records()[0].Headers; !maps.Equal(got, want) {
+			t.Errorf("%s: the headers are %v, want %v", path, got, want)
+		}
+	}
+}
+
+func TestTaildirFollowsTheKubeletsRotation(t *testing.T) {
+	tl := newTail(t, `[0-9]+\.log(\.[0-9-]+(\.gz)?)?`, "format", "container", "gzipFiles", "read", "multilineEventTimeoutSeconds", "0")
+	var previous string
+	rotate := func(second int, entries ...string) {
+		if previous != "" {
+			tl.write(previous+".tmp", tl.gzipped(tl.read(previous)))
+			tl.do(os.Rename(tl.path(previous+".tmp"), tl.path(previous+".gz")))
+			tl.do(os.Remove(tl.path(previous)))
+		}
+		previous = fmt.Sprint("0.log.20260102-03040", second)
+		tl.do(os.Rename(tl.path("0.log"), tl.path(previous)))
+		tl.write("0.log", cri(entries...))
+	}
+	tl.write("0.log", cri("stdout F a", "stdout P b"))
+	tl.start().wants("a")
+	rotate(1, "stdout F c")
+	tl.wants("a", "bc")
+	rotate(2, "stdout F d")
+	tl.wants("a", "bc", "d")
+	tl.stop()
+	tl.write("0.log", cri("stdout F e"))
+	rotate(3, "stdout F f")
+	rotate(4, "stdout F g")
+	rotate(5, "stdout F h")
+	tl.start().wants("e", "f", "g", "h")
+}
