@@ -29,6 +29,7 @@ type jsonEvents struct {
 	slab    *record.Slab
 	b       []byte // the slab's buffer, which does not move meanwhile
 	at      int
+	escape  int // the next backslash or the end, unless it lies before at
 	names   map[string]string
 	headers []jsonHeader // of the event being read
 }
@@ -41,7 +42,7 @@ type jsonHeader struct {
 // parse reads the text at [start, end) of slab's buffer. On an error the slab
 // holds some of the events.
 func (j *jsonEvents) parse(slab *record.Slab, start, end int) error {
-	j.slab, j.b, j.at = slab, slab.Buffer()[:end], start
+	j.slab, j.b, j.at, j.escape = slab, slab.Buffer()[:end], start, -1
 	defer func() { j.slab, j.b = nil, nil }()
 	j.skip("\ufeff")
 	if len(j.names) > namesMax || j.names == nil {
@@ -87,6 +88,20 @@ func (j *jsonEvents) finish() error {
 func (j *jsonEvents) errorf(format string, args ...any) error {
 	return fmt.Errorf("at byte %d: %s", j.at, fmt.Sprintf(format, args...))
 }
+
+// take skips c if it stands here. It is inlined, so compact JSON costs no call of next.
+func (j *jsonEvents) take(c byte) bool {
+	if j.at < len(j.b) && j.b[j.at] == c {
+		j.at++
+		return true
+	}
+	return false
+}
+
+// atToken says that next would skip nothing.
+func (j *jsonEvents) atToken() bool { return j.at < len(j.b) && !skippable[j.b[j.at]] }
+
+var skippable = [256]bool{' ': true, '\t': true, '\r': true, '\n': true, '#': true, '/': true}
 
 // next skips white space and comments and answers the character there, 0 at the
 // end.
@@ -190,12 +205,13 @@ func (j *jsonEvents) event() error {
 // object reads { name : value , … }, the values by member.
 func (j *jsonEvents) object(member func(name []byte) error) error {
 	j.at++
-	if j.next() == '}' {
-		j.at++
+	if !j.atToken() {
+		j.next()
+	}
+	if j.take('}') {
 		return nil
 	}
 	for {
-		j.next()
 		name, err := j.text()
 		if err != nil {
 			return err
@@ -203,36 +219,43 @@ func (j *jsonEvents) object(member func(name []byte) error) error {
 		if !name.there() {
 			name = piece{j.at - len("null"), j.at} // null as a name
 		}
-		switch j.next() {
-		case ':':
-			j.at++
-		case '=':
-			j.at++
-			j.skip(">")
-		default:
-			return j.errorf("expected : after a name")
+		if !j.take(':') {
+			switch j.next() {
+			case ':':
+				j.at++
+			case '=':
+				j.at++
+				j.skip(">")
+			default:
+				return j.errorf("expected : after a name")
+			}
 		}
-		j.next()
+		if !j.atToken() {
+			j.next()
+		}
 		if err = member(j.b[name.start:name.end]); err != nil {
 			return err
 		}
-		switch j.next() {
-		case ',', ';':
-			j.at++
-		case '}':
-			j.at++
+		if !j.atToken() {
+			j.next()
+		}
+		if j.take('}') {
 			return nil
-		default:
+		}
+		if !j.take(',') && !j.take(';') {
 			return j.errorf("expected , or } after a value")
+		}
+		if !j.atToken() {
+			j.next()
 		}
 	}
 }
 
 func (j *jsonEvents) readHeaders() error {
-	if j.literalIs("null") {
-		return nil
-	}
 	if j.at >= len(j.b) || j.b[j.at] != '{' {
+		if j.literalIs("null") {
+			return nil
+		}
 		return j.errorf("headers must be an object")
 	}
 	return j.object(func(name []byte) error {
@@ -256,6 +279,10 @@ func (j *jsonEvents) readHeaders() error {
 
 // name is b as a string, the same one each time.
 func (j *jsonEvents) name(b []byte) string {
+	// Most events have the headers of the one before, which still lie behind the end.
+	if before := j.headers[len(j.headers):cap(j.headers)]; len(before) > 0 && before[0].name == string(b) {
+		return before[0].name
+	}
 	name, known := j.names[string(b)]
 	if !known {
 		name = string(b)

@@ -2,6 +2,8 @@ package http
 
 import (
 	"bytes"
+	"encoding/binary"
+	"math/bits"
 	"unicode/utf16"
 	"unicode/utf8"
 )
@@ -14,6 +16,13 @@ func (j *jsonEvents) text() (piece, error) {
 	}
 	if c := j.b[j.at]; c == '"' || c == '\'' {
 		j.at++
+		// Names and many values are too short to pay for a call of IndexByte.
+		if start := j.at; start+8 <= j.escape {
+			if n := indexInWord(j.b[start:], c); n < 8 {
+				j.at += n + 1
+				return piece{start, start + n}, nil
+			}
+		}
 		return j.quoted(c)
 	}
 	if j.literalIs("null") {
@@ -29,6 +38,13 @@ func (j *jsonEvents) text() (piece, error) {
 	return piece{start, j.at}, nil
 }
 
+// indexInWord is the position of c in the first 8 bytes of b, or 8.
+func indexInWord(b []byte, c byte) int {
+	const ones = 0x0101010101010101
+	x := binary.LittleEndian.Uint64(b) ^ ones*uint64(c)
+	return bits.TrailingZeros64((x-ones)&^x&(ones<<7)) / 8
+}
+
 // quoted reads up to the closing quote.
 func (j *jsonEvents) quoted(quote byte) (piece, error) {
 	start := j.at
@@ -36,8 +52,14 @@ func (j *jsonEvents) quoted(quote byte) (piece, error) {
 	if end < 0 {
 		return none, j.errorf("the string is not closed")
 	}
-	if escape := bytes.IndexByte(j.b[start:start+end], '\\'); escape >= 0 {
-		return j.unescape(start, start+escape, quote)
+	if j.escape < start { // one search serves all strings up to the next backslash
+		j.escape = len(j.b)
+		if n := bytes.IndexByte(j.b[start:], '\\'); n >= 0 {
+			j.escape = start + n
+		}
+	}
+	if j.escape < start+end {
+		return j.unescape(start, j.escape, quote)
 	}
 	j.at = start + end + 1
 	return piece{start, start + end}, nil
