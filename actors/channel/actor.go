@@ -49,8 +49,9 @@ type Actor struct {
 
 // taker is a sink that waits for something to take.
 type taker struct {
-	holder string
-	who    *actor.PID
+	holder  string
+	who     *actor.PID
+	records int // that it lingers for
 }
 
 // markAt is a mark and where its batch is.
@@ -79,6 +80,8 @@ func (a *Actor) Receive(ctx actor.Context) {
 		a.arrived(ctx)
 	case Await:
 		a.await(ctx, m)
+	case Linger:
+		a.linger(ctx, m)
 	case *Take:
 		a.take(ctx, m)
 	case Delivered:
@@ -234,15 +237,20 @@ func (a *Actor) store(m arrival) {
 	}
 }
 
-// wake tells every sink that waits; the first to come takes.
+// wake tells every sink that waits for no more; the first to come takes.
 func (a *Actor) wake(ctx actor.Context) {
 	if !a.offers() {
 		return
 	}
+	lingering := a.takers[:0]
 	for _, t := range a.takers {
-		ctx.Send(t.who, Ready{})
+		if a.enoughFor(t) {
+			ctx.Send(t.who, Ready{})
+		} else {
+			lingering = append(lingering, t)
+		}
 	}
-	a.takers = a.takers[:0]
+	a.takers = lingering
 }
 
 func (a *Actor) await(ctx actor.Context, m Await) {
@@ -251,7 +259,7 @@ func (a *Actor) await(ctx actor.Context, m Await) {
 		return
 	}
 	a.takers = slices.DeleteFunc(a.takers, func(t taker) bool { return t.holder == m.Holder })
-	a.takers = append(a.takers, taker{m.Holder, ctx.Sender()})
+	a.takers = append(a.takers, taker{m.Holder, ctx.Sender(), 0})
 }
 
 func (a *Actor) adjust(ctx actor.Context, m Adjust) {

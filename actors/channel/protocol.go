@@ -64,6 +64,13 @@ type Mark struct {
 // From sink. Answered by Ready.
 type Await struct{ Holder string }
 
+// Linger is Await for at least so many records, or for a channel that begins to fill.
+// From sink. Answered by Ready.
+type Linger struct {
+	Holder  string
+	Records int
+}
+
 // Ready says that there may be something to take: others may be faster.
 // A channel that restarts sends it, too: there may be nothing to take then.
 type Ready struct{}

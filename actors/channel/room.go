@@ -48,6 +48,7 @@ func (a *Actor) reserve(ctx actor.Context, m *Reserve) {
 			w.expires = time.AfterFunc(m.Wait, func() { system.Root.Send(self, expired{m}) })
 		}
 		a.waiting = append(a.waiting, w)
+		a.wake(ctx) // those that linger
 	}
 }
 

@@ -132,6 +132,7 @@ func (d *drain) turn(ctx context.Context, i int) error {
 	d.proc.succeeded(i, time.Now())
 	d.delivered(o, l)
 	o.hand()
+	o.linger(ctx, l.Records)
 	return nil
 }
 

@@ -29,7 +29,8 @@ type outlet struct {
 	batch   Batch               // being delivered
 	letters []deadletter.Letter // of that batch
 
-	isolation isolation
+	isolation   isolation
+	deliveredAt time.Time // see linger
 
 	commits chan uncommitted
 	done    sync.WaitGroup // the committing goroutine

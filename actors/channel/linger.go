@@ -1,0 +1,34 @@
+package channel
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/sluicehq/sluice/actors/ask"
+)
+
+// lingerShare is the part of a channel that may fill while a sink lingers: a tenth.
+const lingerShare = 10
+
+// Linger waits until so many records can be taken, for at most wait. It ends early
+// when the channel begins to fill, so that it holds up no source.
+func (t *Taker) Linger(ctx context.Context, records int, wait time.Duration) {
+	if _, err := ask.Within[Ready](ctx, t.asker, wait, t.ref.pid, Linger{t.holder, records}); err != nil {
+		t.asker.GiveUp(nil)
+	}
+}
+
+func (a *Actor) linger(ctx actor.Context, m Linger) {
+	a.takers = slices.DeleteFunc(a.takers, func(t taker) bool { return t.holder == m.Holder })
+	a.takers = append(a.takers, taker{m.Holder, ctx.Sender(), m.Records})
+	a.wake(ctx)
+}
+
+// enoughFor says that t should wait no longer.
+func (a *Actor) enoughFor(t taker) bool {
+	return a.queue.Ready() >= min(t.records, a.Capacity/lingerShare) || len(a.waiting) > 0 ||
+		a.ByteCapacity > 0 && a.bytes >= a.ByteCapacity/lingerShare
+}
