@@ -55,11 +55,8 @@ func (b Batch) CheckRecords(records []byte) error {
 
 func (b Batch) scanCompressed(each func(Scanned)) (sum Summary, err error) {
 	err = b.Codec().stream(b[HeaderSize:], streamChunk, func(r io.Reader) (err error) {
-		s := scanner{r: r}
-		if s.blocks, _ = r.(*lz4Reader); s.blocks == nil {
-			s.buf = GetBuffer(streamChunk)
-			defer PutBuffer(s.buf)
-		}
+		s := scanner{r: r, buf: GetBuffer(streamChunk)}
+		defer PutBuffer(s.buf)
 		sum, err = s.records(b, each)
 		return err
 	})
@@ -68,8 +65,7 @@ func (b Batch) scanCompressed(each func(Scanned)) (sum Summary, err error) {
 
 // scanner reads records through a window. After a failure it yields zeros.
 type scanner struct {
-	r      io.Reader  // nil: buf is everything
-	blocks *lz4Reader // r, if its blocks serve as the window
+	r      io.Reader // nil: buf is everything
 	buf    []byte
 	at     int   // in buf
 	before int   // bytes that came before buf
@@ -85,10 +81,6 @@ func (s *scanner) refill() bool {
 		return false
 	}
 	s.before, s.at = s.before+len(s.buf), 0
-	if s.blocks != nil {
-		s.buf, s.end = s.blocks.next()
-		return s.end == nil
-	}
 	var n int
 	n, s.end = fill(s.r, s.buf[:cap(s.buf)])
 	s.buf = s.buf[:n]

@@ -10,9 +10,9 @@ import (
 	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/snappy"
 	"github.com/klauspost/compress/zstd"
+	"github.com/pierrec/lz4/v4"
 
 	"github.com/sluicehq/sluice/internal/membudget"
-	"github.com/sluicehq/sluice/persistence/record/internal/lz4frame"
 )
 
 // decompression is process-wide, like the buffer pools: batches are opened by
@@ -66,14 +66,16 @@ func (c Codec) stream(src []byte, extra int, use func(io.Reader) error) error {
 		defer PutBuffer(r.buf)
 		return limited(r)
 	case LZ4:
-		frame, err := lz4frame.Open(src)
+		block, err := lz4BlockSize(src)
 		if err != nil {
 			return c.invalid(err)
 		}
-		reserve(frame.BlockSize())
-		r := &lz4Reader{frame: frame, buf: GetBuffer(frame.BlockSize())}
-		defer PutBuffer(r.buf)
-		return use(r)
+		reserve(2 * block)
+		r := lz4Readers.Get().(*lz4.Reader)
+		defer lz4Readers.Put(r)
+		defer r.Reset(nil)
+		r.Reset(bytes.NewReader(src))
+		return limited(r)
 	case Zstd:
 		window, err := zstdWindow(src)
 		if err != nil {
@@ -176,6 +178,45 @@ func (r *snappyReader) Read(p []byte) (int, error) {
 	n := copy(p, r.unread)
 	r.unread = r.unread[n:]
 	return n, nil
+}
+
+// Flags of an LZ4 frame descriptor.
+const (
+	lz4Dictionary      = 1 << 0
+	lz4ContentChecksum = 1 << 2
+	lz4ContentSize     = 1 << 3
+	lz4BlockChecksum   = 1 << 4
+	lz4Independent     = 1 << 5
+)
+
+// lz4BlockSize returns the block size of src, which must be exactly one complete
+// frame of independent blocks. The decoder alone accepts more than Kafka does.
+func lz4BlockSize(src []byte) (int, error) {
+	if len(src) < 7 || string(src[:4]) != "\x04\x22\x4d\x18" {
+		return 0, errors.New("no frame header")
+	}
+	flags, sizeCode := src[4], int(src[5]>>4)
+	if flags>>6 != 1 || flags&lz4Independent == 0 || flags&lz4Dictionary != 0 || sizeCode < 4 || sizeCode > 7 {
+		return 0, fmt.Errorf("unsupported frame descriptor %x: want version 1 with independent blocks", src[4:6])
+	}
+	optional := func(flag byte, n int64) int64 {
+		if flags&flag == 0 {
+			return 0
+		}
+		return n
+	}
+	for at, end := 7+optional(lz4ContentSize, 8), int64(len(src)); at+4 <= end; {
+		size := binary.LittleEndian.Uint32(src[at:])
+		if at += 4; size != 0 {
+			at += int64(size&^(1<<31)) + optional(lz4BlockChecksum, 4)
+			continue
+		}
+		if at+optional(lz4ContentChecksum, 4) != end {
+			return 0, errors.New("the frame does not end with the batch")
+		}
+		return 1 << (8 + 2*sizeCode), nil
+	}
+	return 0, io.ErrUnexpectedEOF
 }
 
 const (
