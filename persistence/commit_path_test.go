@@ -1,9 +1,13 @@
 package persistence
 
 import (
+	"bytes"
 	"errors"
 	"log/slog"
+	"os"
+	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -79,37 +83,45 @@ func TestTheSyncFollowsBadgerToItsNextLog(t *testing.T) {
 	}
 }
 
-func TestACommitIsDelayedOnlyWhereThatGathersWrites(t *testing.T) {
-	const commits, fsync = 5000, 200 * time.Microsecond
-	for _, c := range []struct {
-		name        string
-		writes      int
-		stream      bool
-		fsync       time.Duration
-		least, most int
-	}{
-		{"a steady stream", 3, true, fsync, commits - 1, commits},
-		{"one writer", 1, false, fsync, 0, 0},
-		{"writers that wait for their acknowledgements", 3, false, fsync, 1, 20},
-		{"a clock that stands still", 3, true, 0, 0, 0},
-		{"a slow disk", 3, true, 2 * commitInterval, 0, 0},
-	} {
-		var d commitDelay
-		now, delays := time.Unix(1, 0), 0
-		for range commits {
-			if wait := d.before(now); wait > 0 {
-				arrived := now.Add(wait / 10)
-				if now = now.Add(wait); c.stream {
-					arrived = now.Add(-wait / 10)
-				}
-				d.after(now, arrived)
-				delays++
+func TestAFlushedMemtableIsDeletedByItsPinAndNotByBadgersFlusher(t *testing.T) {
+	if !fsyncCoversMaps {
+		t.Skip("Badger syncs its own log on this system")
+	}
+	synctest.Test(t, func(t *testing.T) {
+		s := commitPathStore(t)
+		first := s.wal.id
+		s.pin.hold(s.versions)
+		for s.wal.id == first {
+			if err := commitPathSet(t, s, string(make([]byte, fillerBytes)), nil); err != nil {
+				t.Fatal(err)
 			}
-			now = now.Add(c.fsync)
-			d.committed(now, c.writes)
 		}
-		if delays < c.least || delays > c.most {
-			t.Errorf("%s: %d of %d commits were delayed, want %d to %d", c.name, delays, commits, c.least, c.most)
+		synctest.Wait()
+		if oldest, _, err := memtables(s.wal.dir); err != nil || oldest != first || len(s.db.Tables()) != 1 {
+			t.Fatalf("after the flush: %d tables, oldest log %d (%v); want 1 and log %d", len(s.db.Tables()), oldest, err, first)
 		}
+		time.Sleep(pinFor)
+		synctest.Wait()
+		if oldest, _, err := memtables(s.wal.dir); err != nil || oldest == first {
+			t.Errorf("log %d is still there after the pin has ended (%v)", first, err)
+		}
+	})
+}
+
+func TestAllocatingAheadChangesNoByteOfTheLog(t *testing.T) {
+	path, want := filepath.Join(t.TempDir(), "00001.mem"), bytes.Repeat([]byte("entry"), walChunk)
+	if err := os.WriteFile(path, want, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	w, err := openWAL(filepath.Dir(path), nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer w.close()
+	for ; w.written < 2*int64(len(want)); w.written += 1000 { // also past the end of the file
+		w.allocate(1000)
+	}
+	if got, err := os.ReadFile(path); err != nil || !bytes.Equal(got, want) || w.allocated == 0 {
+		t.Errorf("after allocating %d bytes: %v; the log is unchanged: %v", w.allocated, err, bytes.Equal(got, want))
 	}
 }

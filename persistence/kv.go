@@ -20,6 +20,7 @@ type kvStore struct {
 	// versions and wal are set with db.
 	versions *versions
 	wal      *wal
+	pin      memtablePin // the committer's own
 }
 
 // open opens the Badger in dir, which is a copy when the store is only checked.
@@ -48,6 +49,7 @@ const closeGrace = 250 * time.Millisecond
 // close does not wait for a flush that fails, which Badger retries for ever. The write-ahead
 // log then stays, as after a kill.
 func (s *kvStore) close() error {
+	s.pin.close()
 	s.wal.close()
 	select {
 	case <-s.logger.errors: // an earlier failure may have passed
@@ -79,7 +81,12 @@ func (s *kvStore) commit(txn *badger.Txn, bytes int) error {
 		if !fsyncCoversMaps {
 			return nil
 		}
-		return s.wal.sync(bytes)
+		before := s.wal.id
+		err := s.wal.sync(bytes)
+		if s.wal.id != before && bytes < fillerBytes { // a purge waits for the log's deletion
+			s.pin.hold(s.versions)
+		}
+		return err
 	})
 }
 

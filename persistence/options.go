@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"os"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/sluicehq/sluice/persistence/encryption"
@@ -18,8 +19,8 @@ type Options struct {
 	// behind twice as much of the same log that is still on its way. 0: 16 KiB.
 	Threshold    int
 	SegmentBytes int64 // 0: 128 MiB
-	SyncWorkers  int   // segments synced at the same time; 0: 16
-	OpenFiles    int   // segments kept open; 0: 256
+	SyncWorkers  int   // segments synced at the same time; 0: 64
+	OpenFiles    int   // segments kept open; 0: a sixteenth of the limit of open files, from 256 to 4,096
 	// MinFree is how much of the volume must stay free for writes to be
 	// taken. 0: 500 MiB as Flume has it, less on a small volume.
 	MinFree int64
@@ -84,10 +85,12 @@ func (o Options) withDefaults() Options {
 		o.SegmentBytes = 128 << 20
 	}
 	if o.SyncWorkers == 0 {
-		o.SyncWorkers = 16
+		o.SyncWorkers = 64
 	}
 	if o.OpenFiles == 0 {
-		o.OpenFiles = 256
+		var limit syscall.Rlimit
+		_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) // 0 gives the least
+		o.OpenFiles = int(min(max(limit.Cur/16, 256), 4096))
 	}
 	if o.Log == nil {
 		o.Log = slog.Default()

@@ -27,7 +27,10 @@ type mark struct {
 
 const lookEvery = 2048 // transactions
 
-// expire returns the range of numbers whose keys may go now, at most 2,000.
+// expireMax spreads the deletions, since acknowledgements wait for their transaction.
+const expireMax = 16
+
+// expire returns the range of numbers whose keys may go now.
 func (q *sequences) expire(dir string, seq uint64) (from, to uint64) {
 	if q.since++; q.since >= lookEvery {
 		q.since = 0
@@ -36,7 +39,7 @@ func (q *sequences) expire(dir string, seq uint64) (from, to uint64) {
 	if len(q.marks) == 0 || q.marks[0].newest >= 0 {
 		return 0, 0
 	}
-	from, to = q.low, min(q.marks[0].seq, q.low+2000)
+	from, to = q.low, min(q.marks[0].seq, q.low+expireMax)
 	q.low = to
 	if to == q.marks[0].seq {
 		q.marks = q.marks[1:]

@@ -33,6 +33,7 @@ type wal struct {
 
 	written    int64 // an upper bound of the log's length
 	prefetched int64
+	allocated  int64
 }
 
 // openWAL opens the newest log of the open Badger in dir.
@@ -77,6 +78,7 @@ func (w *wal) sync(bytes int) error {
 	}
 	w.written += int64(bytes)
 	w.prefetch()
+	w.allocate(bytes)
 	return nil
 }
 
@@ -86,6 +88,20 @@ func (w *wal) sync(bytes int) error {
 func (w *wal) prefetch() {
 	for to := min(w.written, memtableBytes) + walAhead; w.prefetched < to; w.prefetched += walChunk {
 		adviseWillNeed(w.file, w.prefetched, walChunk)
+	}
+}
+
+// allocate has the next fsync write the blocks that the commits after it will use. Badger's log
+// is sparse, and an fsync that allocates a block must also write the file's metadata. Large
+// commits are left to do that: they would write every byte twice to save little.
+func (w *wal) allocate(commitBytes int) {
+	if w.written < max(w.allocated, walChunk) || w.written >= memtableBytes+walAhead || commitBytes > walChunk/8 {
+		return
+	}
+	from := w.written / walChunk * walChunk
+	w.allocated = from + walChunk
+	if _, free, err := statfs(w.dir); err == nil && free >= compactionBytes { // the disk reserve is not for this
+		dirtyPages(w.file, from, walChunk)
 	}
 }
 

@@ -8,3 +8,5 @@ import "os"
 const fsyncCoversMaps = false
 
 func adviseWillNeed(*os.File, int64, int64) {}
+
+func dirtyPages(*os.File, int64, int) {}

@@ -18,6 +18,7 @@ const (
 	directMin = 32 << 10
 	// stageBytes is what goes to the disk with one call.
 	stageBytes = 1 << 20
+	stagesMax  = 16 // in use by one store
 	paddingMax = headerSize + blockBytes - 1
 	// readerReturns is for how long after a read more of them are expected.
 	readerReturns = 10 * time.Minute
@@ -68,6 +69,8 @@ func (l *Log) writeDirect(vec [][]byte) (done bool, err error) {
 }
 
 func (l *Log) stageAndWrite(vec [][]byte) error {
+	l.files.staging <- struct{}{}
+	defer func() { <-l.files.staging }()
 	stage, err := takeStage()
 	if err != nil {
 		return err

@@ -19,7 +19,7 @@ const (
 )
 
 // stages are the memory that the disk takes direct writes from: as many as were needed at one
-// time, so one for each sync worker at most. They lie in huge pages, where a write is one
+// time, so stagesMax for a store at most. They lie in huge pages, where a write is one
 // piece. From scattered pages a virtual disk took a third less, and less than from the page cache.
 var stages struct {
 	sync.Mutex

@@ -43,6 +43,8 @@ type Files struct {
 	zeroCopy   atomic.Bool
 	verified   atomic.Int64 // bytes, by Pin
 
+	staging chan struct{} // a token for each direct write in progress
+
 	mu   sync.Mutex
 	open map[fileKey]*file
 	lru  *list.List // of *file, the least lately used in front
@@ -64,7 +66,7 @@ type file struct {
 
 // NewFiles keeps at most max files open, more only while more are in use.
 func NewFiles(max int) *Files {
-	return &Files{max: max, made: time.Now(), open: map[fileKey]*file{}, lru: list.New()}
+	return &Files{max: max, made: time.Now(), open: map[fileKey]*file{}, lru: list.New(), staging: make(chan struct{}, stagesMax)}
 }
 
 // acquire opens the file or finds it open; the caller gives it back.

@@ -154,7 +154,7 @@ func usesReservedDescriptor(socket net.Conn) bool {
 	reserved := false
 	_ = raw.Control(func(fd uintptr) { // a closed socket fails at its first read
 		most := uint64(limit.Cur)
-		reserved = uint64(fd) >= most-min(most/4, 2048)
+		reserved = uint64(fd) >= most-min(most/4, 6144)
 	})
 	return reserved
 }
