@@ -10,9 +10,8 @@
 # Ports are published on loopback only. Inside the network the nodes listen on all
 # interfaces without authentication, which needs --insecure-public.
 #
-# Everything between the nodes travels over their embedded NATS servers, on port 6222.
-# Set SLUICE_CLUSTER_LINES to a port to replicate over direct connections, which cost
-# less CPU. To use an external NATS server:
+# Everything between the nodes travels over NATS, on port 6222.
+# To use an external NATS server:
 #
 #   SLUICE_CLUSTER= SLUICE_ROUTES= SLUICE_NATS_URL=nats://nats:4222 docker compose --profile nats up --build
 

@@ -131,7 +131,7 @@ func (a *Actor) write(w *persistence.Write, then func(*core, error)) {
 func (a *Actor) send(list []*raftpb.Message) {
 	if len(list) > 0 {
 		a.addHints(list)
-		a.Exchange.Send(a.group(), list)
+		a.Exchange.SendNoCopy(a.group(), list)
 	}
 }
 
@@ -174,9 +174,9 @@ func (a *Actor) turn() {
 		}
 	}
 	for i, m := range w.messages {
-		w.messages[i] = nil
-		if a.takes(m) {
-			a.core.step(m)
+		w.messages[i] = received{}
+		if a.takes(m.Message) {
+			a.core.receive(m)
 		}
 	}
 	for range w.ticks {

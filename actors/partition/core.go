@@ -38,6 +38,7 @@ type core struct {
 	applied   uint64        // index of the last entry applied
 	next      record.Offset // of the next batch
 	tail      tail
+	frames    heldFrames
 	datas     [][]byte // of one turn's proposals
 
 	settled  []outcome // of open appends, to be answered
@@ -65,7 +66,7 @@ type host interface {
 	// write takes another one. When it is done then is called as a step of the
 	// core, or of the one that came after it.
 	write(w *persistence.Write, then func(*core, error))
-	// send takes messages to other members, which may be changed afterwards.
+	// send takes messages to other members, which may be changed afterwards; the data of their entries is not.
 	send(list []*raftpb.Message)
 }
 
@@ -175,6 +176,14 @@ func (c *core) takeOver() {
 // stored takes back a write of the member.
 func (c *core) stored(w *replica.Write) { c.member.Stored(w) }
 
+// receive is step for a message whose frame can be reused.
+func (c *core) receive(m received) {
+	if !c.member.Leading() { // the only member of a group steps its messages later
+		c.frames.hold(m)
+	}
+	c.step(m.Message)
+}
+
 // step takes a message of another member.
 func (c *core) step(m *raftpb.Message) {
 	c.member.Step(m)
@@ -267,6 +276,7 @@ func (c *core) drive() error {
 			c.tail.note(w, c.applied)
 		}
 		c.charge(out.Messages)
+		c.frames.sending(out.Messages)
 		c.host.send(out.Messages)
 		c.member.Sent()
 	}
@@ -424,6 +434,7 @@ func (c *core) apply(entries []*raftpb.Entry) (changed bool, cut record.Offset) 
 	}
 	c.tail.applied(c.applied)
 	c.member.Applied(c.applied)
+	c.frames.release(c.applied)
 	return changed, cut
 }
 

@@ -3,8 +3,6 @@ package partition
 import (
 	"sync"
 
-	"go.etcd.io/raft/v3/raftpb"
-
 	"github.com/sluicehq/sluice/actors/replica"
 )
 
@@ -24,7 +22,7 @@ type inbox struct {
 type work struct {
 	appends  []*pending
 	stored   []*replica.Write
-	messages []*raftpb.Message
+	messages []received
 	ticks    int
 	calls    []call
 }
@@ -65,7 +63,7 @@ func (b *inbox) call(c call) (wake bool, err error) {
 
 // message puts what another member has sent into the inbox. Of one that is
 // closed it is forgotten.
-func (b *inbox) message(m *raftpb.Message) (wake bool) {
+func (b *inbox) message(m received) (wake bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.closed != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/membudget"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/internal/wirebuf"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 )
@@ -183,7 +184,7 @@ func (p *part) group() replica.Group { return replica.GroupOf(p.TopicID, p.ID.In
 
 // joinExchange has messages of other members put into the inbox.
 func (p *part) joinExchange() {
-	leave := p.Exchange.Join(p.group(), p.deliver)
+	leave := p.Exchange.JoinPooled(p.group(), p.deliver, p.enqueue)
 	joined := func(*Actor) {
 		p.leave, p.resting, p.following = leave, false, false
 		p.Exchange.Rest(p.group(), false) // a turn may have come between
@@ -205,8 +206,12 @@ func (p *part) deliver(m *raftpb.Message) {
 	case m.GetType() == replica.MsgRepair:
 		p.receiveRepair(m)
 	default:
-		p.wake(p.inbox.message(m))
+		p.enqueue(m, nil)
 	}
+}
+
+func (p *part) enqueue(m *raftpb.Message, frame *wirebuf.Shared) {
+	p.wake(p.inbox.message(received{m, frame}))
 }
 
 // wake has the actor look into its inbox.

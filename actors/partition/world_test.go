@@ -13,6 +13,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/actors/sim"
+	"github.com/sluicehq/sluice/internal/wirebuf"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -320,11 +321,34 @@ func (n *simNode) send(list []*raftpb.Message) {
 		if n.w.chance(n.w.fates.drop) {
 			continue
 		}
-		n.w.carry(n.id, m.GetTo(), n.w.shorten(proto.CloneOf(m)))
+		n.w.carry(n.id, m.GetTo(), n.w.shorten(spliced(m)))
 		if n.w.chance(n.w.fates.repeat) {
-			n.w.carry(n.id, m.GetTo(), proto.CloneOf(m))
+			n.w.carry(n.id, m.GetTo(), spliced(m))
 		}
 	}
+}
+
+// spliced is m in flight, which refers to the sender's entry data.
+func spliced(m *raftpb.Message) *raftpb.Message {
+	sent := proto.CloneOf(m)
+	for i, e := range m.GetEntries() {
+		sent.Entries[i].Data = e.GetData()
+	}
+	return sent
+}
+
+// framed moves the entries of an append into a pooled buffer. If a node releases that too early,
+// a later append overwrites it, and the logs differ.
+func framed(m *raftpb.Message) received {
+	if m.GetType() != raftpb.MsgApp || len(m.GetEntries()) == 0 {
+		return received{Message: m}
+	}
+	buf := record.GetBuffer(dataBytes(m.GetEntries()))
+	for _, e := range m.GetEntries() {
+		buf = append(buf, e.GetData()...)
+		e.Data = buf[len(buf)-len(e.GetData()):]
+	}
+	return received{m, wirebuf.Share(buf)}
 }
 
 func (w *world) carry(from, to uint64, m *raftpb.Message) {
@@ -338,10 +362,11 @@ func (w *world) carry(from, to uint64, m *raftpb.Message) {
 			return
 		}
 		w.note(from, to, uint64(m.GetType()), m.GetTerm(), m.GetIndex(), m.GetCommit())
+		arrived := framed(m)
 		if w.plant == movesBatches {
 			n.moveBatches(m)
 		}
-		n.do(func() { n.core.step(m) })
+		n.do(func() { n.core.receive(arrived) })
 	})
 }
 

@@ -57,13 +57,3 @@ func (m *Member) sated(index uint64) bool {
 func (m *Member) paused(id, index uint64) bool {
 	return m.conf.Paused != nil && m.conf.Paused(id) && !m.state.Recordless(index)
 }
-
-// owes says that the member leads, and will have to read what it writes now for one that is away or behind.
-func (m *Member) owes() (owes bool) {
-	if m.Leading() {
-		m.node.WithProgress(func(_ uint64, _ raft.ProgressType, p tracker.Progress) {
-			owes = owes || p.State != tracker.StateReplicate || p.MsgAppFlowPaused
-		})
-	}
-	return owes
-}

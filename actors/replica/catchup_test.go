@@ -41,7 +41,7 @@ func TestAMemberCatchesUpOnSmallBatchesAFewThousandAtATime(t *testing.T) {
 	}
 }
 
-func TestALeaderKeepsInThePageCacheWhatAFollowerThatIsAwayWillAskFor(t *testing.T) {
+func TestOnlyFollowersWritePastThePageCache(t *testing.T) {
 	g := newGroup(t, persistence.Always)
 	lead := g.leader()
 	away, stays := lead.id%3+1, (lead.id+1)%3+1
@@ -55,7 +55,7 @@ func TestALeaderKeepsInThePageCacheWhatAFollowerThatIsAwayWillAskFor(t *testing.
 	}
 	lead.propose("a")
 	g.settle()
-	if !direct[lead.id] || !direct[stays] {
+	if direct[lead.id] || !direct[stays] {
 		t.Errorf("while all keep up, these may write past the page cache: %v", direct)
 	}
 	g.members[away] = nil

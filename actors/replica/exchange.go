@@ -4,15 +4,13 @@ import (
 	"encoding/binary"
 	"log/slog"
 	"math/rand/v2"
-	"runtime"
-	"slices"
 	"sync"
 	"sync/atomic"
 
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/internal/wirebuf"
 )
 
 const (
@@ -90,7 +88,12 @@ func (x *Exchange) Figures() Figures {
 // Join has messages for this node's member of g delivered, which must not block.
 // What is for a group that nobody has joined is dropped: raft repeats it.
 func (x *Exchange) Join(g Group, deliver func(*raftpb.Message)) (leave func()) {
-	j := &joined{deliver: deliver, phase: rand.Uint32N(followerEvery)}
+	return x.JoinPooled(g, deliver, func(m *raftpb.Message, _ *wirebuf.Shared) { deliver(m) })
+}
+
+// JoinPooled is Join, but appends with entries go to pooled, with a reference to their frame.
+func (x *Exchange) JoinPooled(g Group, deliver func(*raftpb.Message), pooled func(*raftpb.Message, *wirebuf.Shared)) (leave func()) {
+	j := &joined{deliver: deliver, pooled: pooled, phase: rand.Uint32N(followerEvery)}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.ticker.awake.set(x.members[g], false)
@@ -161,7 +164,12 @@ func (x *Exchange) Follows(g Group, following bool) {
 
 // Send takes messages of a member of g for others. They may be changed when it
 // returns.
-func (x *Exchange) Send(g Group, msgs []*raftpb.Message) {
+func (x *Exchange) Send(g Group, msgs []*raftpb.Message) { x.send(g, msgs, false) }
+
+// SendNoCopy is Send for messages whose entries' data is never changed or reused.
+func (x *Exchange) SendNoCopy(g Group, msgs []*raftpb.Message) { x.send(g, msgs, true) }
+
+func (x *Exchange) send(g Group, msgs []*raftpb.Message, splice bool) {
 	var p *peer
 	for i, m := range msgs {
 		if superseded(m, msgs[i+1:]) {
@@ -175,7 +183,7 @@ func (x *Exchange) Send(g Group, msgs []*raftpb.Message) {
 				x.neverSeen(p)
 			}
 		}
-		if p.put(g, m) {
+		if p.put(g, m, splice) {
 			x.figures.messages.Add(1)
 		} else {
 			x.figures.dropped.Add(1)
@@ -214,6 +222,8 @@ func (x *Exchange) Receive(from uint64, frame []byte) {
 		x.figures.stale.Add(1)
 		return
 	}
+	shared := wirebuf.Share(frame)
+	defer shared.Release()
 	for len(b) > 0 {
 		g, m, rest, err := readMessage(from, x.self, b)
 		if err != nil {
@@ -224,8 +234,17 @@ func (x *Exchange) Receive(from uint64, frame []byte) {
 		x.mu.RLock()
 		j := x.members[g]
 		x.mu.RUnlock()
-		if j != nil {
-			p.reconnect.heard(j)
+		if j == nil {
+			continue
+		}
+		p.reconnect.heard(j)
+		switch {
+		case m.GetType() == raftpb.MsgApp && len(m.GetEntries()) > 0:
+			j.pooled(m, shared.Retain())
+		case len(m.GetEntries())+len(m.GetContext()) > 0:
+			shared.Retain() // nobody tells when these bytes are unused
+			fallthrough
+		default:
 			j.deliver(m)
 		}
 	}
@@ -333,156 +352,6 @@ func (x *Exchange) peer(id uint64) *peer {
 		x.pumps.Go(func() { task.Retry(x.stop, task.Logged(x.log, "Raft message sender"), p.pump) })
 	}
 	return p
-}
-
-// peer is another node. A goroutine sends what has been put meanwhile.
-type peer struct {
-	x    *Exchange
-	id   uint64
-	wake chan struct{}
-
-	linked    atomic.Bool // it is in Exchange.down
-	reconnect reconnect
-
-	mu    sync.Mutex
-	lanes [2]outbox
-	full  bool // the network has not taken the last frame of the bulk lane
-	up    bool
-	known lineageOf
-}
-
-// outbox is what waits in a lane: frames with room for their heads.
-type outbox struct {
-	chunks [][]byte
-	bytes  int
-}
-
-func (p *peer) put(g Group, m *raftpb.Message) bool {
-	lane, size := laneOf(m), sizeOf(m)
-	most, least := controlMax, ctlChunk
-	if lane == Bulk {
-		most, least = bulkMax, bulkChunk
-	}
-	p.mu.Lock()
-	o := &p.lanes[lane]
-	if o.bytes > 0 && o.bytes+size > most {
-		p.mu.Unlock()
-		return false
-	}
-	n := len(o.chunks)
-	if n == 0 || len(o.chunks[n-1])+size > min(cap(o.chunks[n-1]), chunkMax) {
-		o.chunks = append(o.chunks, record.GetBuffer(max(headBytes+size, least))[:headBytes]) // the network gives it back
-		n++
-	}
-	before := len(o.chunks[n-1])
-	o.chunks[n-1] = appendMessage(o.chunks[n-1], g, m)
-	o.bytes += len(o.chunks[n-1]) - before
-	p.mu.Unlock()
-	p.signal()
-	return true
-}
-
-// nod sends a frame without messages, unless one with some is about to go.
-func (p *peer) nod() {
-	p.mu.Lock()
-	o := &p.lanes[Control]
-	if p.up && len(o.chunks) == 0 {
-		o.chunks = append(o.chunks, record.GetBuffer(headBytes)[:headBytes])
-	}
-	p.mu.Unlock()
-	p.signal()
-}
-
-func (p *peer) signal() {
-	select {
-	case p.wake <- struct{}{}:
-	default:
-	}
-}
-
-// pump sends until the exchange is closed. Those who are about to send, too, go
-// first: what they send comes into the same frame.
-func (p *peer) pump() {
-	for {
-		select {
-		case <-p.wake:
-		case <-p.x.stop:
-			return
-		}
-		runtime.Gosched()
-		for p.push() {
-		}
-	}
-}
-
-// push sends a frame, of the control lane if there is one. It reports whether
-// there may be more.
-func (p *peer) push() bool {
-	lane, frame := p.next()
-	if frame == nil {
-		return false
-	}
-	if !p.x.net.Send(p.id, lane, frame) {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.lanes[Bulk].unpop(frame) // the network may have room by now: full tells
-		return true
-	}
-	p.x.figures.frames.Add(1)
-	if lane == Bulk {
-		p.room()
-	}
-	return true
-}
-
-func (p *peer) next() (Lane, []byte) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	lane, frame := Control, p.lanes[Control].pop()
-	if frame == nil && !p.full {
-		if frame = p.lanes[Bulk].pop(); frame != nil {
-			lane, p.full = Bulk, true
-		}
-	}
-	if frame == nil {
-		return lane, nil
-	}
-	h := head{session: p.x.session}
-	p.x.sign(&h)
-	h.put(frame)
-	return lane, frame
-}
-
-// room lets the bulk lane go on.
-func (p *peer) room() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.full = false
-}
-
-func (o *outbox) pop() []byte {
-	if len(o.chunks) == 0 {
-		return nil
-	}
-	b := o.chunks[0]
-	o.bytes -= len(b) - headBytes
-	n := copy(o.chunks, o.chunks[1:])
-	o.chunks[n] = nil
-	o.chunks = o.chunks[:n]
-	return b
-}
-
-// unpop undoes a pop.
-func (o *outbox) unpop(b []byte) {
-	o.bytes += len(b) - headBytes
-	o.chunks = slices.Insert(o.chunks, 0, b)
-}
-
-// forget drops what waits, as the node can or cannot be reached from now on.
-func (p *peer) forget(up bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.lanes, p.full, p.up = [2]outbox{}, false, up
 }
 
 // hash of a store's id, as it is in heads.

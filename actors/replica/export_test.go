@@ -1,5 +1,11 @@
 package replica
 
+import (
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/sluicehq/sluice/internal/wirebuf"
+)
+
 // OpenMachine is Open with raft's machine also for the only member.
 func OpenMachine(c Config) (*Member, error) {
 	c.machine = true
@@ -53,8 +59,12 @@ const (
 
 // AppendMessage and ReadMessage are the format of messages in frames.
 var (
-	AppendMessage = appendMessage
-	ReadMessage   = readMessage
+	AppendMessage = func(b []byte, g Group, m *raftpb.Message) []byte {
+		frame := wirebuf.Vector{Own: b}
+		appendMessage(&frame, g, m, true)
+		return frame.Flatten()
+	}
+	ReadMessage = readMessage
 )
 
 // UncleanKey is the key under which a member notes that it is unclean.

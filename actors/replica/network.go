@@ -3,6 +3,8 @@ package replica
 import (
 	"encoding/binary"
 	"fmt"
+
+	"github.com/sluicehq/sluice/internal/wirebuf"
 )
 
 // Group names a raft group: the id of a topic and the index of a partition.
@@ -42,4 +44,10 @@ type Network interface {
 	// bulk lane: [Exchange.Room] hears when there is. Any other belongs to the network
 	// from now on.
 	Send(to uint64, lane Lane, frame []byte) bool
+}
+
+// VectorNetwork is a Network that sends records from where they lie.
+type VectorNetwork interface {
+	Network
+	SendVector(to uint64, lane Lane, frame wirebuf.Vector) bool
 }

@@ -9,13 +9,16 @@ import (
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/sluicehq/sluice/internal/wirebuf"
 )
 
 // joined is a member that takes messages.
 type joined struct {
 	deliver   func(*raftpb.Message)
-	following atomic.Bool // it knows a leader on another node
-	phase     uint32      // spreads followers over the ticks
+	pooled    func(*raftpb.Message, *wirebuf.Shared) // see Exchange.JoinPooled
+	following atomic.Bool                            // it knows a leader on another node
+	phase     uint32                                 // spreads followers over the ticks
 }
 
 // fanOutBatch is how many members are woken before the scheduler gets to run them.

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/sluicehq/sluice/internal/binread"
+	"github.com/sluicehq/sluice/internal/wirebuf"
 )
 
 // A frame is a head and messages of any groups:
@@ -136,8 +137,23 @@ func sizeOf(m *raftpb.Message) int {
 	return n
 }
 
-// appendMessage adds m, a message of a member of g, to a frame.
-func appendMessage(b []byte, g Group, m *raftpb.Message) []byte {
+// spliceMin is the size from which an entry is cheaper to refer to than to copy.
+const spliceMin = 4 << 10
+
+// splicedBytes is how much of m appendMessage does not copy, if it may splice.
+func splicedBytes(m *raftpb.Message) (n int) {
+	for _, e := range m.GetEntries() {
+		if len(e.GetData()) >= spliceMin {
+			n += len(e.GetData())
+		}
+	}
+	return n
+}
+
+// appendMessage adds m, a message of a member of g, to a frame. With splice the frame refers
+// to the data of large entries.
+func appendMessage(frame *wirebuf.Vector, g Group, m *raftpb.Message, splice bool) {
+	b, before := frame.Own, frame.Len()
 	b = append(b, g[:]...)
 	// The length is written when it is known; four bytes of a uvarint hold 256 MiB.
 	at := len(b)
@@ -171,15 +187,21 @@ func appendMessage(b []byte, g Group, m *raftpb.Message) []byte {
 			b = binary.AppendUvarint(b, e.GetTerm())
 			b = binary.AppendUvarint(b, e.GetIndex())
 			b = append(b, byte(e.GetType()))
-			b = appendBytes(b, e.GetData())
+			b = binary.AppendUvarint(b, uint64(len(e.GetData())))
+			if splice && len(e.GetData()) >= spliceMin {
+				frame.Own = b
+				frame.Splice(e.GetData())
+			} else {
+				b = append(b, e.GetData()...)
+			}
 		}
 	}
 	if m.GetReject() {
 		fields |= isReject
 	}
 	binary.BigEndian.PutUint16(b[bits:], fields)
-	putLength(b[at:at+4], len(b)-at-4)
-	return b
+	frame.Own = b
+	putLength(b[at:at+4], frame.Len()-before-groupBytes-4)
 }
 
 func appendBytes(b, more []byte) []byte {

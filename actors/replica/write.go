@@ -40,7 +40,7 @@ func (m *Member) write(msg *raftpb.Message) error {
 		}
 		w.entries = entries[:n:n]
 		w.Strict = m.beginsTerm(w.entries)
-		w.Direct = !m.alone && !m.owes() // of several copies most are never read
+		w.Direct = !m.alone && !m.Leading() // consumers and lagging followers read from the leader
 		if err := m.state.Append(&w.Write, w.entries, m.records); err != nil {
 			return err
 		}

@@ -56,7 +56,7 @@ func chaosStopped(data string) bool {
 func TestChaosNetworkFaultsTakeEffectAndEnd(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	c := harness.NewCluster(t, harness.ClusterSettings{Args: []string{"--cluster-lines", "any"}})
+	c := harness.NewCluster(t, harness.ClusterSettings{})
 	tr := c.Begin(harness.Choices(t, 2200), "orders", 1, 3)
 	cut := c.Leader("orders", 0)
 	a, b := c.Others(cut)[0], c.Others(cut)[1]

@@ -42,14 +42,12 @@ func TestByDefaultNodesUseThreePortsAndReplicateOverNATS(t *testing.T) {
 
 	natsPorts := harness.PortsOf(c.Nodes[1].Listen, c.Nodes[2].Listen, c.Nodes[3].Listen)
 	for _, m := range c.Nodes[1:] {
+		harness.Until(t, m.Name()+" has two direct connections", func() bool { return m.DirectPeers() == 2 })
 		m.ListensOn(m.Kafka, m.HTTP, m.Listen)
 		for _, s := range m.TcpSockets() {
 			if !slices.Contains(harness.PortsOf(m.Kafka, m.HTTP, m.Listen), s.Local) && !slices.Contains(natsPorts, s.Remote) {
 				t.Errorf("%s has dialed port %d, want NATS ports only", m.Name(), s.Remote)
 			}
-		}
-		if n := m.DirectPeers(); n > 0 {
-			t.Errorf("%s has %d direct connections", m.Name(), n)
 		}
 		if log, err := os.ReadFile(m.Stderr()); err != nil || strings.Contains(string(log), "Slow Consumer") {
 			t.Errorf("%s: NATS found a slow consumer, or the log is unreadable (%v):\n%s", m.Name(), err, harness.LastLines(m.Stderr(), 20))
@@ -63,16 +61,16 @@ func TestNodesWithAndWithoutDirectConnectionsFormOneCluster(t *testing.T) {
 	t.Parallel()
 	c := harness.PrepareCluster(t, harness.ClusterSettings{})
 	fixed, free, plain := c.Nodes[1], c.Nodes[2], c.Nodes[3]
-	direct := harness.FreeAddr(t)
-	fixed.Args = append(fixed.Args, "--cluster-lines", strconv.Itoa(harness.PortsOf(direct)[0]))
+	fixed.Args = append(fixed.Args, "--cluster-lines", "6223")
+	plain.Args = append(plain.Args, "--cluster-lines", "off")
 	free.Wrap = []string{"env", "SLUICE_CLUSTER_LINES=any"}
 	c.StartAll()
 	tr := c.Begin(harness.Choices(t, 1600), "orders", 6, 3)
-	harness.Until(t, "the two nodes that opted in are connected", func() bool { return fixed.DirectPeers() == 1 && free.DirectPeers() == 1 })
-	fixed.ListensOn(fixed.Kafka, fixed.HTTP, fixed.Listen, direct)
+	harness.Until(t, "two nodes are connected directly", func() bool { return fixed.DirectPeers() == 1 && free.DirectPeers() == 1 })
+	fixed.ListensOn(fixed.Kafka, fixed.HTTP, fixed.Listen)
 	plain.ListensOn(plain.Kafka, plain.HTTP, plain.Listen)
 	if n := plain.DirectPeers(); n > 0 {
-		t.Errorf("the node with defaults has %d direct connections", n)
+		t.Errorf("the node that opted out has %d direct connections", n)
 	}
 	free.Kill()
 	tr.Heals()

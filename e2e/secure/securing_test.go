@@ -19,7 +19,7 @@ import (
 func TestTwoRollingRestartsSecureAnOpenClusterAndLoseNothing(t *testing.T) {
 	tier.Full(t)
 	const longestSilence = 10 * time.Second
-	open := harness.NewCluster(t, harness.ClusterSettings{Args: []string{"--cluster-lines", "any"}})
+	open := harness.NewCluster(t, harness.ClusterSettings{})
 	rnd := harness.Choices(t, 1800)
 	dir := filepath.Join(open.Dir, "secure")
 	if _, errs, code := harness.Call(t, "security", "init", dir, "n1", "n2", "n3"); code != 0 {

@@ -2,8 +2,9 @@ package upgrade
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
-	"slices"
+	"path/filepath"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -18,12 +19,23 @@ import (
 func TestARollingUpgradeFromTheReleaseLosesNothing(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
-	harness.ForEachRelease(t, rollingUpgrade)
+	harness.ForEachRelease(t, func(t *testing.T, from harness.Release) { rollingUpgrade(t, from) })
 }
 
-func rollingUpgrade(t *testing.T, from harness.Release) {
+func TestARollingUpgradeWithTLSLosesNothing(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	harness.ForEachRelease(t, func(t *testing.T, from harness.Release) {
+		files := harness.SecuredBrokers{T: t, Dir: harness.WorkDir(t)}
+		files.IssueCertificates("node")
+		rollingUpgrade(t, from, "--cluster-key", files.File("cluster.key", []byte(rand.Text())), "--cluster-ca", filepath.Join(files.Dir, "ca.crt"),
+			"--cluster-cert", filepath.Join(files.Dir, "node.crt"), "--cluster-cert-key", filepath.Join(files.Dir, "node.key"))
+	})
+}
+
+func rollingUpgrade(t *testing.T, from harness.Release, args ...string) {
 	released := from.Wrap(t)
-	c := harness.PrepareCluster(t, harness.ClusterSettings{})
+	c := harness.PrepareCluster(t, harness.ClusterSettings{Args: args})
 	harness.Describes.Store(t.Name(), c.Describe)
 	for _, m := range c.Nodes[1:] {
 		m.Wrap = released
@@ -75,18 +87,12 @@ func rollingUpgrade(t *testing.T, from harness.Release) {
 		m.Stop()
 		tr.Heals()
 		m.Wrap = nil
-		if stage == 1 {
-			m.Args = append(m.Args, "--cluster-lines", "any")
-		}
 		m.Start()
 		<-done
 		c.AwaitInSync("orders", 6, 3)
-		// The last old node offers direct connections, which only a node that opts in takes up.
-		if stage == 1 {
-			harness.Until(t, "the old and the new node are connected directly", func() bool { return m.DirectPeers() == 1 })
-		} else if !slices.Contains(m.Args, "--cluster-lines") {
-			m.ListensOn(m.Kafka, m.HTTP, m.Listen)
-		}
+		// Routes carry the records to old nodes, also to one that offers a second port.
+		harness.Until(t, "the new nodes are connected directly", func() bool { return m.DirectPeers() == stage })
+		m.ListensOn(m.Kafka, m.HTTP, m.Listen)
 
 		// Every node, old or new, must apply what the new one decides or forwards.
 		m.Do("topic", "alter", topic, "--config", "retention.ms=86400000")

@@ -178,7 +178,7 @@ func (s *State) Stored(w *persistence.Write, entries []*raftpb.Entry) {
 		if a.Count == 0 {
 			s.others = append(s.others, persistence.Entry{Base: a.Base, Last: a.Base - 1, Bytes: len(a.Payload), Index: a.Index, Term: a.Term, Type: a.Type})
 			if len(a.Payload) > 0 {
-				s.data[a.Index] = a.Payload
+				s.data[a.Index] = slices.Clone(a.Payload) // its buffer is reused once it is applied
 			}
 		}
 	}

@@ -116,7 +116,7 @@ var (
 
 	onLane      = []string{"node", "peer", "lane"}
 	peerUp      = desc("sluice_peer_up", "1 while heartbeats arrive from the peer.", "node", "peer")
-	peerLine    = desc("sluice_peer_line", "1 when records go to the peer over a direct connection instead of NATS.", "node", "peer")
+	peerLine    = desc("sluice_peer_line", "1 when records go to the peer over a direct connection instead of through NATS servers.", "node", "peer")
 	peerTrip    = desc("sluice_nats_route_rtt_seconds", "Round-trip time of the NATS route to the peer.", "node", "peer")
 	peerLimited = desc("sluice_peer_throttled_bytes_total", "Bytes of records sent to the peer under a replication throttle.", "node", "peer")
 	laneSent    = desc("sluice_peer_sent_bytes_total", "Bytes sent to the peer.", onLane...)

@@ -14,8 +14,7 @@ import (
 type Cluster struct {
 	Listen    string // HOST:PORT of the embedded NATS server's routes; "" opens no port
 	Advertise string // HOST:PORT that other nodes are told; "" is Listen
-	// Lines opts into direct replication connections: a port on Listen's host, or
-	// "any" for a free one. With "" or "off" everything travels over NATS.
+	// Lines set to "off" has NATS routes carry records, in place of direct connections.
 	Lines  string
 	Routes []string // nats://HOST:PORT of other nodes
 	URL    string   // of an external NATS server; "" runs one inside the node

@@ -98,7 +98,7 @@ var settings = []setting{
 	{"kafka-advertise", "", "HOST:PORT that Kafka clients are told to connect to, by listener where there are several; empty: where the node listens", advertise},
 	{"cluster", "", "HOST:PORT of the embedded NATS server for other nodes (port 0: any free one); empty: a standalone node", text(func(n *Node) *string { return &n.Cluster.Listen })},
 	{"cluster-advertise", "", "HOST:PORT that other nodes are told to connect to (port 0: the one it listens on); empty: where the node listens", clusterAdvertise},
-	{"cluster-lines", "", "replicate over direct connections, which cost less CPU than NATS: a port on the host of --cluster, or any for a free one; empty or off: everything travels over NATS", clusterLines},
+	{"cluster-lines", "", "off: send records through the NATS servers, which uses more CPU; otherwise they go over direct connections to the --cluster port, and any or a port number changes nothing", clusterLines},
 	{"cluster-lost-after", "10m", "how long a node may be down before its replicas are reassigned; set the same on every node", lostAfter},
 	{"routes", "", "where other nodes of the cluster listen: nats://HOST:PORT,nats://HOST:PORT", routes},
 	{"bootstrap", "", "the initial nodes of a new cluster, the same on each of them: n1,n2,n3; empty: join an existing cluster", bootstrap},

@@ -3,6 +3,7 @@ package transport_test
 import (
 	"bytes"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 
@@ -28,16 +29,15 @@ func withLines(value string) func(*transport.Options) {
 	return func(o *transport.Options) { o.Lines = value }
 }
 
-func TestRecordsTravelOverNATSUnlessBothNodesOptOut(t *testing.T) {
+func TestRecordsTravelDirectlyUnlessANodeOptsOut(t *testing.T) {
 	tier.Slow(t)
 	for name, c := range map[string]struct {
 		a, b   string
 		direct bool
 	}{
-		"defaults":        {"", "", false},
-		"default and any": {"", transport.AnyLines, false},
-		"off and any":     {transport.NoLines, transport.AnyLines, false},
-		"any and port 0":  {transport.AnyLines, "0", true},
+		"defaults":        {"", "", true},
+		"off and default": {transport.NoLines, "", false},
+		"any and a port":  {transport.AnyLines, "6223", true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -45,8 +45,8 @@ func TestRecordsTravelOverNATSUnlessBothNodesOptOut(t *testing.T) {
 			a, b := join(t, w, 1, withLines(c.a)), join(t, w, 2, withLines(c.b))
 			a.see(t, 2, true)
 			b.see(t, 1, true)
-			if a.ListensForLines() != c.direct {
-				t.Errorf("with %q the node listens for direct connections: %v", c.a, !c.direct)
+			if !c.direct {
+				time.Sleep(3 * time.Second) // announcements take up to two
 			}
 			until(t, "the connections are as configured", func() bool { return lined(a) == c.direct && lined(b) == c.direct })
 			frame := bytes.Repeat([]byte("x"), 2<<20) // more than one NATS message
@@ -65,7 +65,7 @@ func TestRecordsTravelOverNATSUnlessBothNodesOptOut(t *testing.T) {
 func TestAStalledReceiverOfLargeFramesIsNotCutOff(t *testing.T) {
 	tier.Long(t)
 	const frames, size = 12, 24 << 20 // in all more than the server buffers for a connection
-	a, b := pair(t, &embeddedWorld{})
+	a, b := pair(t, &routedWorld{})
 	stalled, got := make(chan struct{}), make(chan int, frames)
 	b.Deliver(func(_ uint64, _ replica.Lane, data []byte) {
 		<-stalled

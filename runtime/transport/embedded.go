@@ -69,6 +69,10 @@ func embed(o Options, t *Transport, arrive arrival) (carrier, error) {
 	}
 	options.Accounts, options.Nkeys, options.Cluster.PinnedAccounts = accounts, users, names
 	w := &wired{options: options.Clone()} // the server changes its own
+	if o.Lines != NoLines {
+		w.acceptor = t.newAcceptor(options.Cluster, arrive)
+		options.CustomRouterAuthentication = w.acceptor
+	}
 	s, err := server.NewServer(options)
 	if err != nil {
 		return nil, fmt.Errorf("NATS server: %w", err)

@@ -3,7 +3,6 @@ package transport
 import (
 	"net"
 	"slices"
-	"testing"
 
 	"github.com/nats-io/nats-server/v2/server"
 )
@@ -29,26 +28,9 @@ var _ = func() bool {
 // Server is the embedded NATS server.
 func (t *Transport) Server() *server.Server { return t.carrier.(*wired).server }
 
-// ListensForLines says whether others could connect directly.
-func (t *Transport) ListensForLines() bool { return t.lines != nil }
-
-// BreakLines ends the connections on which others bring this node records.
-func (t *Transport) BreakLines() {
-	t.lines.mu.Lock()
-	defer t.lines.mu.Unlock()
-	for conn := range t.lines.conns {
-		conn.Close()
-	}
-}
-
-// LinesAt is where others call this node.
-func (t *Transport) LinesAt() string { return t.lines.listener.Addr().String() }
-
-// Addresses has this machine say so of its addresses until the test ends.
-func Addresses(t testing.TB, say func() ([]net.Addr, error)) {
-	was := addresses
-	addresses = say
-	t.Cleanup(func() { addresses = was })
+// BreakDirect ends the direct connection to a node.
+func (t *Transport) BreakDirect(node int32) {
+	(*t.peers.Load())[node].direct.Load().abort(net.ErrClosed)
 }
 
 // Dials reports whether address is a configured route of the embedded server.

@@ -117,7 +117,7 @@ func split(b []byte) (trailer, []byte, error) {
 	case t.kind < hello || t.kind > outOfBand:
 		return trailer{}, nil, fmt.Errorf("%w: kind %d", errMalformed, t.kind)
 	}
-	return t, b[:n:n], nil
+	return t, b[:n], nil // with its capacity, by which the pool knows a buffer
 }
 
 // piece is one part of a payload that does not fit into a frame.
@@ -168,7 +168,7 @@ type greeting struct {
 	name, cluster string
 	leaving       bool
 	outOfBand     bool   // it takes out-of-band frames, which older releases refuse as malformed
-	lines         string // how to call the node, see line.go; "": by NATS only
+	lines         string // where older releases offer a second port for records; unused
 	store         string // the id of its data directory
 	hears         []heard
 	said, code    []byte // as read: all of it, and the proof behind it; see Transport.code

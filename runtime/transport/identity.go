@@ -94,6 +94,8 @@ func (t *Transport) expelled(r trailer, g greeting) bool {
 	return true
 }
 
+const codeBytes = sha256.Size
+
 // code proves that who says a hello knows the key of the cluster; nil where there
 // is none. Servers prove it to those they call and not to those who call them.
 func (t *Transport) code(r trailer, said []byte) []byte { return helloCode(t.o.Key, r, said) }

@@ -73,7 +73,7 @@ type Figures struct {
 // PeerFigures are those of one other node.
 type PeerFigures struct {
 	Peer
-	Line bool // bulk goes there without NATS in between
+	Line bool // bulk goes there over a direct connection
 	// RoundTrip is how long a NATS server there took to answer this node's last; 0:
 	// not known, as with a server of somebody else.
 	RoundTrip time.Duration
@@ -105,7 +105,7 @@ func (t *Transport) Figures() Figures {
 		trips = w.roundTrips()
 	}
 	for _, p := range *t.peers.Load() {
-		pf := PeerFigures{Peer: p.peer(p.up.Load()), Line: p.line.Load() != nil, RoundTrip: trips[p.node]}
+		pf := PeerFigures{Peer: p.peer(p.up.Load()), Line: p.direct.Load() != nil, RoundTrip: trips[p.node]}
 		for l := range pf.Lanes {
 			n, o := &p.tally.lanes[l], &p.out[l]
 			o.mu.Lock()

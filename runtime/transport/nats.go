@@ -10,6 +10,8 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
+
+	"github.com/sluicehq/sluice/runtime/transport/internal/direct"
 )
 
 // NATS says how nodes reach each other. Without Listen and URL a node is alone.
@@ -27,8 +29,8 @@ type NATS struct {
 	// Advertise is HOST:PORT that other servers are told of this one, where they
 	// do not reach it at Listen; "" leaves that to what they see.
 	Advertise string
-	// Lines opts into direct replication connections: a port on Listen's host, or
-	// AnyLines. With "" or NoLines everything travels over NATS.
+	// Lines set to NoLines has routes carry the records too. Otherwise they go over
+	// direct connections to the Listen port of other nodes.
 	Lines string
 	// Key is known to all nodes of the cluster and nobody else; a server that
 	// does not know it is refused. "" asks for none.
@@ -88,12 +90,13 @@ func (alone) close()                            {}
 // wired is a carrier over NATS: each lane has a connection of its own, so that
 // none waits for another.
 type wired struct {
-	server  *server.Server  // nil: not ours
-	options *server.Options // of server
-	conns   [lanes]*nats.Conn
-	max     int
-	prefix  [lanes]string // of subjects
-	all     string        // the subject of hellos
+	server   *server.Server   // nil: not ours
+	options  *server.Options  // of server
+	acceptor *direct.Acceptor // nil: it takes no direct connections
+	conns    [lanes]*nats.Conn
+	max      int
+	prefix   [lanes]string // of subjects
+	all      string        // the subject of hellos
 }
 
 const (
@@ -194,5 +197,8 @@ func (w *wired) close() {
 	if w.server != nil {
 		w.server.Shutdown()
 		w.server.WaitForShutdown()
+	}
+	if w.acceptor != nil {
+		w.acceptor.Close()
 	}
 }

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -8,7 +9,9 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/sluicehq/sluice/internal/wirebuf"
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/transport/internal/direct"
 )
 
 // peer is another node in one session with it; the next session has another
@@ -35,15 +38,11 @@ type peer struct {
 	up     atomic.Bool   // see above
 	last   atomic.Int64  // when something came, in the transport's time; 0: nothing, or it left
 	open   atomic.Uint32 // lanes on which something came, a bit each
-	// invitation is how to call the node, line the connection that came of it; nil:
-	// bulk goes by NATS. over is closed at the session's end.
-	invitation string
-	line       atomic.Pointer[line]
-	over       chan struct{}
-	still      struct { // bulk: since when nothing more was read there
-		read uint64
-		at   int64
-	}
+
+	ctx    context.Context // ends with the session
+	cancel context.CancelFunc
+	target atomic.Pointer[direct.Target]
+	direct atomic.Pointer[directConn] // nil: the carrier takes the bulk lane
 
 	out [lanes]outgoing
 	in  [lanes]incoming
@@ -119,20 +118,20 @@ const bufferMax = 1 << 20 // larger ones are not kept
 
 // post sends a payload to a peer, in parts when it is large. pooled is its
 // memory when that is of buffers.
-func (t *Transport) post(p *peer, lane Lane, payload []byte, pooled *[]byte) error {
-	o, tally := &p.out[lane], &p.tally.lanes[lane]
-	if len(payload) > frameMax {
+func (t *Transport) post(p *peer, lane Lane, frame wirebuf.Vector, pooled *[]byte) error {
+	o, tally, size := &p.out[lane], &p.tally.lanes[lane], frame.Len()
+	if size > frameMax {
 		tally.dropped.Add(1)
 		return errTooLarge
 	}
-	if cap(payload) > bufferMax {
+	if cap(frame.Own) > bufferMax {
 		pooled = nil
 	}
 	room := t.carrier.frameMax() - trailerBytes
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	// A large one need not wait until nothing else is on its way.
-	if flight := o.sent - o.read.Load(); flight > 0 && flight+uint64(min(len(payload), windowMin)) > t.window() {
+	if flight := o.sent - o.read.Load(); flight > 0 && flight+uint64(min(size, windowMin)) > t.window() {
 		if lane == Bulk {
 			o.full = true // it is tried again
 		} else {
@@ -145,12 +144,14 @@ func (t *Transport) post(p *peer, lane Lane, payload []byte, pooled *[]byte) err
 		return errFull
 	}
 	tally.framesOut.Add(1)
-	tally.bytesOut.Add(uint64(len(payload)))
-	if l := p.line.Load(); l != nil && lane == Bulk {
-		o.sent += uint64(len(payload)) + trailerBytes
-		l.put(payload, t.stamp(p, make([]byte, 0, trailerBytes), whole, o.sent))
+	tally.bytesOut.Add(uint64(size))
+	if c := p.direct.Load(); c != nil && lane == Bulk {
+		o.sent += uint64(size) + trailerBytes
+		frame.Own = t.stamp(p, frame.Own, whole, o.sent)
+		c.frames.put(frame)
 		return nil
 	}
+	payload := frame.Flatten()
 	if len(payload) <= room {
 		if cap(payload) < len(payload)+trailerBytes && t.carrier.copies() { // no new memory for the trailer
 			own := payload
@@ -196,23 +197,9 @@ func (t *Transport) probe(p *peer, lane Lane) {
 func (t *Transport) probeLocked(p *peer, lane Lane) {
 	o := &p.out[lane]
 	o.probed = o.sent
-	if l := p.line.Load(); l != nil && lane == Bulk {
-		l.put(nil, t.stamp(p, nil, probe, o.sent))
+	if c := p.direct.Load(); c != nil && lane == Bulk {
+		c.frames.put(wirebuf.Vector{Own: t.stamp(p, nil, probe, o.sent)})
 		return
 	}
 	t.out[lane].put(parcel{p.node, t.stamp(p, nil, probe, o.sent), nil})
-}
-
-// watchLine gives a line up on which nothing gets through any more, while the node is
-// heard by NATS: nobody else would for a quarter of an hour. Under Transport.mu.
-func (t *Transport) watchLine(p *peer, idle bool) {
-	read, now := p.out[Bulk].read.Load(), t.now()
-	l := p.line.Load()
-	if l == nil || idle || read != p.still.read {
-		p.still.read, p.still.at = read, now
-	} else if now-p.still.at > int64(lineStill) {
-		t.log.Warn("closing stalled direct replication connection", "peer", p.node, "idle", lineStill)
-		p.still.at = now
-		l.conn.Close()
-	}
 }

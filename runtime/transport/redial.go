@@ -52,6 +52,8 @@ type announcement struct {
 	Server string `json:"server"` // NATS's id of it
 	Host   string `json:"host"`   // "" if it listens on all addresses
 	Port   string `json:"port"`
+	// Direct says that it takes direct connections.
+	Direct bool `json:"direct,omitempty"`
 	// Peers are the addresses of the nodes that it is connected to. They introduce two nodes
 	// whose first attempt to connect failed.
 	Peers map[int32]string `json:"peers,omitempty"`
@@ -134,6 +136,9 @@ func (r *redialer) learn(routes map[int32][]*server.RouteInfo) {
 		if _, known := r.addresses[node]; at >= 0 && (!known || r.resolved[node] != a.Server) {
 			r.addresses[node], r.resolved[node] = r.asConfigured(cmp.Or(a.Host, routes[node][at].IP), a.Port), a.Server
 		}
+		if at >= 0 && a.Direct {
+			r.t.connectDirect(node, r.addresses[node], a.Server)
+		}
 		for other, address := range a.Peers {
 			_, _, err := net.SplitHostPort(address)
 			if err == nil && other != r.t.o.Node && len(routes[other]) == 0 && len(r.addresses) < addressesMax {
@@ -202,6 +207,7 @@ func (r *redialer) announce(routes map[int32][]*server.RouteInfo) {
 		return // the server is shutting down
 	}
 	a := announcement{Server: r.server.ID(), Host: r.options.Cluster.Host, Port: strconv.Itoa(listening.Port), Peers: maps.Clone(r.addresses)}
+	a.Direct = r.t.o.Lines != NoLines
 	if host, port, err := net.SplitHostPort(r.t.o.Advertise); err == nil {
 		if a.Host = host; port != "0" { // NATS reads 0 as its own port, too
 			a.Port = port

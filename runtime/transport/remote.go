@@ -4,6 +4,8 @@ import (
 	"strconv"
 
 	"github.com/asynkron/protoactor-go/actor"
+
+	"github.com/sluicehq/sluice/internal/wirebuf"
 )
 
 // remote is the process behind all PIDs of another node.
@@ -76,7 +78,7 @@ func (t *Transport) send(p *peer, to, from *actor.PID, msg any, system bool) boo
 		t.log.Error("message not sent", "to", to, "err", err)
 		return false
 	}
-	return t.post(p, Actors, b, pooled) == nil
+	return t.post(p, Actors, wirebuf.Vector{Own: b}, pooled) == nil
 }
 
 // SendSystemMessage sends what protoactor's actors tell each other of their

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/sluicehq/sluice/runtime/transport/internal/direct"
 )
 
 // serverLog is where the embedded server's log goes: what it refuses is
@@ -48,6 +50,9 @@ var refusals = []string{"authentication error", "Authorization Violation", "Auth
 
 func (l *serverLog) warn(format string, v []any) {
 	text := fmt.Sprintf(format, v...)
+	if strings.Contains(text, `authentication error - User "`+direct.User+`"`) && l.t.o.Lines != NoLines {
+		return // see direct.Acceptor.Check
+	}
 	for _, r := range refusals {
 		if strings.Contains(text, r) {
 			l.t.refuse(WrongKey, 0, "err", text)

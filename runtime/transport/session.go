@@ -98,7 +98,7 @@ func (t *Transport) greet(leaving bool) {
 	if t.closed || t.listening() {
 		return
 	}
-	g := greeting{name: t.o.Name, cluster: *t.clusterID.Load(), leaving: leaving, outOfBand: true, lines: t.lines.invitation(), store: t.o.Store}
+	g := greeting{name: t.o.Name, cluster: *t.clusterID.Load(), leaving: leaving, outOfBand: true, store: t.o.Store}
 	for _, p := range *t.peers.Load() {
 		if p.last.Load() != 0 {
 			g.hears = append(g.hears, heard{p.node, p.incarnation, p.session, p.theirs.Load(), uint8(p.open.Load())})
@@ -119,7 +119,7 @@ func (t *Transport) greet(leaving bool) {
 			idle := o.sent == o.read.Load()
 			o.mu.Unlock()
 			if l == Bulk {
-				t.watchLine(p, idle)
+				t.checkDirect(p, idle)
 			}
 			if !p.up.Load() || !idle {
 				t.probe(p, l)
@@ -186,7 +186,7 @@ func (t *Transport) hello(r trailer, b []byte) {
 	case r.position <= p.hello:
 		return // overtaken, or twice
 	}
-	p.hello, p.invitation = r.position, g.lines
+	p.hello = r.position
 	if g.leaving {
 		t.lose(p, "peer is shutting down")
 		return
@@ -233,9 +233,6 @@ func (t *Transport) agree(p *peer, h heard) {
 		t.log.Info("peer connected", "peer", p.node, "name", p.name, "incarnation", p.incarnation)
 		t.tell(p.peer(true))
 		t.hasten()
-		if invitation := p.invitation; invitation != "" && t.lines != nil {
-			t.keep(func() { t.call(p, invitation) })
-		}
 	}
 }
 
@@ -243,8 +240,9 @@ func (t *Transport) agree(p *peer, h heard) {
 func (t *Transport) meet(node int32, incarnation uint64, name, store string) *peer {
 	p := &peer{
 		node: node, name: name, store: store, incarnation: incarnation, session: t.session.Add(1), address: address(node), tally: t.tallyOf(node),
-		over: make(chan struct{}), watched: map[pair]*actor.PID{}, watches: map[pair]*actor.PID{}, asked: map[string]int{},
+		watched: map[pair]*actor.PID{}, watches: map[pair]*actor.PID{}, asked: map[string]int{},
 	}
+	p.ctx, p.cancel = context.WithCancel(context.Background())
 	peers := maps.Clone(*t.peers.Load())
 	peers[node] = p
 	t.peers.Store(&peers)
@@ -255,9 +253,7 @@ func (t *Transport) meet(node int32, incarnation uint64, name, store string) *pe
 func (t *Transport) lose(p *peer, why string) {
 	t.meet(p.node, p.incarnation, p.name, p.store).hello = p.hello
 	up := p.up.Swap(false)
-	if up {
-		close(p.over)
-	}
+	p.cancel()
 	p.last.Store(0)
 	t.hasRoom(p) // for the next session
 	t.bury(p)

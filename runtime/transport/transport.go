@@ -31,6 +31,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/internal/wirebuf"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -89,7 +90,6 @@ type Transport struct {
 	system    *actor.ActorSystem
 	codecs    *codecs
 	carrier   carrier
-	lines     *lines // nil: others do not call this node
 	started   time.Time
 	cluster   atomic.Uint64 // hash of the id
 	clusterID atomic.Pointer[string]
@@ -186,10 +186,6 @@ func start(o Options, open func(o Options, t *Transport, arrive arrival) (carrie
 		return nil, fmt.Errorf("transport: %w", err)
 	}
 	t.carrier = c
-	if t.lines, err = openLines(&o, t); err != nil {
-		c.close()
-		return nil, fmt.Errorf("transport: --cluster-lines: %w", err)
-	}
 	close(ready)
 	if err := t.startRedialer(); err != nil {
 		t.end()
@@ -247,6 +243,11 @@ func (t *Transport) write(lane Lane) {
 // counted. Of the bulk lane it does not take what does not fit beside what is on
 // its way there, and reports false; who called [Transport.Deliver] is told when to try again.
 func (t *Transport) Send(to uint64, lane replica.Lane, frame []byte) bool {
+	return t.SendVector(to, lane, wirebuf.Vector{Own: frame})
+}
+
+// SendVector is Send for a frame that refers to its records.
+func (t *Transport) SendVector(to uint64, lane replica.Lane, frame wirebuf.Vector) bool {
 	p := (*t.peers.Load())[int32(to)]
 	if p == nil || to > 1<<31-1 || !p.heard(t) {
 		t.figures.unheard.Add(1)
@@ -256,7 +257,7 @@ func (t *Transport) Send(to uint64, lane replica.Lane, frame []byte) bool {
 	return err != errFull || lane != replica.Bulk
 }
 
-var _ replica.Network = (*Transport)(nil)
+var _ replica.VectorNetwork = (*Transport)(nil)
 
 // Deliver has fn called with the raft groups' frames of others; they belong to
 // it. The frames of a lane come one after the other: while fn is busy with one
@@ -366,7 +367,6 @@ func (t *Transport) end() {
 	for _, q := range t.out {
 		q.close()
 	}
-	t.lines.close()
 	t.carrier.close()
 	t.news.close()
 	t.tasks.Wait()

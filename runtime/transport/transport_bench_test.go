@@ -1,22 +1,25 @@
 package transport_test
 
 import (
+	"errors"
 	"slices"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
+	"github.com/nats-io/nats.go"
 
 	"github.com/sluicehq/sluice/actors/ask"
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/internal/wirebuf"
+	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/transport"
 )
 
 func overEach(b *testing.B, run func(b *testing.B, w world)) {
 	b.Run("memory", func(b *testing.B) { run(b, memoryWorld{transport.NewMemory()}) })
 	b.Run("embedded", func(b *testing.B) { run(b, &embeddedWorld{}) })
-	b.Run("direct", func(b *testing.B) { run(b, &directWorld{}) })
 	b.Run("external", func(b *testing.B) { run(b, &externalWorld{url: natsServer(b, nil).ClientURL()}) })
 }
 
@@ -43,29 +46,66 @@ func BenchmarkRemoteAsk(b *testing.B) {
 	})
 }
 
-// Frames of 256 KiB with 4 MiB on their way, each answered by a small one, as
-// between a leader and a follower.
+// Batches of 256 KiB with 4 MiB in flight, as between a leader and a follower. The CPU time is that of both ends.
 func BenchmarkBulk(b *testing.B) {
-	overEach(b, func(b *testing.B, w world) {
-		const size, flight = 256 << 10, 4 << 20
-		x, y := pair(b, w)
-		answers := make(chan struct{}, flight/size)
-		y.Deliver(func(uint64, replica.Lane, []byte) { y.Send(1, replica.Control, make([]byte, 20, 100)) }, nil)
-		x.Deliver(func(uint64, replica.Lane, []byte) { answers <- struct{}{} }, nil)
+	const size, flight = 256 << 10, 4 << 20
+	batch, arrived := make([]byte, size), make(chan struct{}, flight/size)
+	measure := func(b *testing.B, send func()) {
 		b.SetBytes(size)
 		b.ReportAllocs()
 		cpu, n := cpuTime(), 0
 		for b.Loop() {
 			if n >= flight/size {
-				want(b, answers, "an answer")
+				want(b, arrived, "a batch")
 			}
-			x.Send(2, replica.Bulk, make([]byte, size, size+100))
+			send()
 			n++
 		}
 		for range min(n, flight/size) {
-			want(b, answers, "an answer")
+			want(b, arrived, "a batch")
 		}
 		b.ReportMetric((cpuTime()-cpu).Seconds()/(float64(n)*size/1e9), "CPU-s/GB")
+	}
+	over := func(b *testing.B, w world, copies bool) {
+		x, y := pair(b, w)
+		if _, direct := w.(*embeddedWorld); direct {
+			until(b, "there is a direct connection", func() bool { return lined(x) })
+		}
+		y.Deliver(func(_ uint64, _ replica.Lane, frame []byte) {
+			if !copies {
+				record.PutBuffer(frame)
+			}
+			arrived <- struct{}{}
+		}, nil)
+		measure(b, func() {
+			frame := wirebuf.Vector{Own: record.GetBuffer(100)[:100]}
+			if frame.Splice(batch); copies {
+				frame.Flatten()
+			}
+			for !x.SendVector(2, replica.Bulk, frame) {
+				time.Sleep(100 * time.Microsecond)
+			}
+		})
+	}
+	b.Run("route", func(b *testing.B) { over(b, &routedWorld{}, true) })
+	b.Run("external", func(b *testing.B) { over(b, &externalWorld{url: natsServer(b, nil).ClientURL()}, true) })
+	b.Run("direct with copies", func(b *testing.B) { over(b, &embeddedWorld{}, true) })
+	b.Run("direct", func(b *testing.B) { over(b, &embeddedWorld{}, false) })
+	b.Run("client of the receiver's server", func(b *testing.B) {
+		s := natsServer(b, nil)
+		sender, senderErr := nats.Connect(s.ClientURL())
+		receiver, receiverErr := nats.Connect("", nats.InProcessServer(s))
+		_, err := receiver.Subscribe("bulk", func(*nats.Msg) { arrived <- struct{}{} })
+		if err = errors.Join(senderErr, receiverErr, err, receiver.Flush()); err != nil {
+			b.Fatal(err)
+		}
+		defer sender.Close()
+		defer receiver.Close()
+		measure(b, func() {
+			if err := sender.Publish("bulk", batch); err != nil {
+				b.Fatal(err)
+			}
+		})
 	})
 }
 

@@ -87,8 +87,8 @@ func (s settings) rows() []row {
 		{name: "kfake1", peer: kfakeName, work: "kfake on disk", nodes: 1, durability: bothSync, load: one},
 		{name: "kfake2", peer: kfakeName, work: "kfake in memory, sluice without zero-copy fetch", flags: "--zero-copy-fetch=false", nodes: 1, durability: neitherSyncs, load: one},
 		{name: "js1", peer: jetStreamName, work: "JetStream", nodes: 1, durability: neitherSyncs, load: one},
-		{name: "js2", peer: jetStreamName, work: "JetStream, three replicas, sluice over NATS", nodes: 3, durability: bothSync, load: three},
-		{name: "js3", peer: jetStreamName, work: "JetStream, three replicas, sluice over direct connections", flags: "--cluster-lines=0", nodes: 3, durability: bothSync, load: three},
+		{name: "js2", peer: jetStreamName, work: "JetStream, three replicas", nodes: 3, durability: bothSync, load: three},
+		{name: "js3", peer: jetStreamName, work: "JetStream, three replicas, sluice through its NATS servers", flags: "--cluster-lines=off", nodes: 3, durability: bothSync, load: three},
 
 		{name: "agent-a", peer: flumeName, work: "TAILDIR, memory channel"},
 		{name: "agent-b", peer: flumeName, work: "TAILDIR, file channel"},

@@ -3,26 +3,24 @@ package transport_test
 import (
 	"bytes"
 	"crypto/tls"
-	"io"
-	"log/slog"
-	"net"
 	"strings"
-	"syscall"
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/wirebuf"
 	"github.com/sluicehq/sluice/runtime/transport"
+	"github.com/sluicehq/sluice/runtime/transport/internal/direct"
 )
 
 // lined says whether n brings others their records without NATS in between.
 func lined(n *node) bool { return n.Figures().Peers[0].Line }
 
-// directWorld is embeddedWorld with direct connections.
-type directWorld struct{ embeddedWorld }
+// routedWorld is embeddedWorld without direct connections.
+type routedWorld struct{ embeddedWorld }
 
-func (w *directWorld) start(o transport.Options) (*transport.Transport, error) {
-	o.Lines = transport.AnyLines
+func (w *routedWorld) start(o transport.Options) (*transport.Transport, error) {
+	o.Lines = transport.NoLines
 	return w.embeddedWorld.start(o)
 }
 
@@ -36,11 +34,12 @@ func crosses(t *testing.T, a, b *node, frame []byte) {
 }
 
 func TestRecordsPassNATSByAsLongAsALineHolds(t *testing.T) {
-	tier.Long(t)
+	tier.Slow(t)
 	for name, secured := range map[string]*tls.Config{"plain": nil, "with TLS": newAuthority(t)} {
 		t.Run(name, func(t *testing.T) {
-			w := &directWorld{}
-			change := func(o *transport.Options) { o.TLS = secured }
+			t.Parallel()
+			w := &embeddedWorld{}
+			change := func(o *transport.Options) { o.TLS, o.Key = secured, "key" }
 			a, b := join(t, w, 1, change), join(t, w, 2, change)
 			a.see(t, 2, true)
 			b.see(t, 1, true)
@@ -48,7 +47,10 @@ func TestRecordsPassNATSByAsLongAsALineHolds(t *testing.T) {
 			for _, size := range []int{1, 70_000, 3 << 20} { // the last is more than NATS takes at once
 				crosses(t, a, b, bytes.Repeat([]byte("x"), size))
 			}
-			b.BreakLines()
+			if refused := b.Figures().Refused[transport.WrongKey]; refused > 0 {
+				t.Errorf("%d refusals are counted, want none", refused)
+			}
+			a.BreakDirect(2)
 			crosses(t, b, a, []byte("the other way"))
 			until(t, "the break is noticed", func() bool { // by who writes
 				a.Send(2, replica.Bulk, []byte("lost, perhaps"))
@@ -65,54 +67,41 @@ func TestRecordsPassNATSByAsLongAsALineHolds(t *testing.T) {
 	}
 }
 
-// A service manager may keep a process from asking for the machine's addresses.
-func TestANodeThatCannotSayWhereItIsTellsWhatThatCosts(t *testing.T) {
-	for name, say := range map[string]func() ([]net.Addr, error){
-		"not told":      func() ([]net.Addr, error) { return nil, syscall.EAFNOSUPPORT },
-		"loopback only": func() ([]net.Addr, error) { return []net.Addr{&net.IPNet{IP: net.IPv4(127, 0, 0, 1)}}, nil },
-	} {
-		t.Run(name, func(t *testing.T) {
-			transport.Addresses(t, say)
-			log := make(logged, 100)
-			join(t, &directWorld{}, 1, func(o *transport.Options) { o.Listen, o.Log = "0.0.0.0:0", slog.New(slog.NewTextHandler(log, nil)) })
-			for !strings.Contains(want(t, log, "a line about cluster-advertise"), "cluster-advertise") {
-			}
-		})
+func TestADirectConnectionNeedsTheKeyOfTheCluster(t *testing.T) {
+	a := join(t, &embeddedWorld{}, 1, keyed("key"))
+	for _, password := range []string{"", "key"} { // the password is derived from the key
+		_, err := direct.Dial(t.Context(), direct.Target{Address: a.Addr(), ServerID: a.Server().ID(), Password: password})
+		if err == nil || !strings.Contains(err.Error(), "Authorization Violation") {
+			t.Errorf("with the password %q: got %v, want a refusal", password, err)
+		}
+	}
+	if n := a.Figures().Refused[transport.WrongKey]; n != 2 {
+		t.Errorf("%d refusals are counted, want 2", n)
 	}
 }
 
-// logged are lines of a log.
-type logged chan string
-
-func (l logged) Write(line []byte) (int, error) {
-	l <- string(line)
-	return len(line), nil
-}
-
-// Who found the port by chance has nothing of it.
-func TestALineNeedsTheSecretOfTheCluster(t *testing.T) {
-	w := &directWorld{}
-	a, b := pair(t, w)
-	conn, err := net.Dial("tcp", a.LinesAt())
+func TestADirectConnectionIsMadeOnlyToTheAnnouncedServer(t *testing.T) {
+	a := join(t, &embeddedWorld{}, 1)
+	if _, err := direct.Dial(t.Context(), direct.Target{Address: a.Addr(), ServerID: "another"}); err == nil || !strings.Contains(err.Error(), "not the peer") {
+		t.Errorf("got %v, want an error about the listener", err)
+	}
+	// This fails if a new version of the NATS server does not let go of the connection.
+	sender, err := direct.Dial(t.Context(), direct.Target{Address: a.Addr(), ServerID: a.Server().ID()})
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer conn.Close()
-	if _, err := conn.Write(make([]byte, 100)); err != nil {
+	defer sender.Close()
+	if err := sender.Write([]wirebuf.Vector{{Own: []byte("no frame")}}); err != nil {
 		t.Fatal(err)
 	}
-	if got, _ := io.ReadAll(conn); len(got) != 16 {
-		t.Errorf("a stranger is told %d bytes, want 16: what it would have to sign", len(got))
-	}
-	until(t, "it is counted", func() bool { return a.Figures().Refused[transport.WrongKey] == 1 })
-	crosses(t, b, a, []byte("x"))
+	until(t, "the frame is refused", func() bool { return a.Figures().Refused[transport.Malformed] == 1 })
 }
 
 // A line whose path has gone dark is given up while the nodes hear each other by
 // NATS; what is sent meanwhile is bounded.
 func TestALineThatBringsNothingOverIsGivenUp(t *testing.T) {
 	tier.Long(t)
-	w := &directWorld{}
+	w := &embeddedWorld{}
 	a, b := pair(t, w)
 	until(t, "there is a line", func() bool { return lined(a) })
 	dark := make(chan struct{})

@@ -1,0 +1,180 @@
+package replica
+
+import (
+	"runtime"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/sluicehq/sluice/internal/wirebuf"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// peer is another node. A goroutine sends what has been put meanwhile.
+type peer struct {
+	x    *Exchange
+	id   uint64
+	wake chan struct{}
+
+	linked    atomic.Bool // it is in Exchange.down
+	reconnect reconnect
+
+	mu    sync.Mutex
+	lanes [2]outbox
+	full  bool // the network has not taken the last frame of the bulk lane
+	up    bool
+	known lineageOf
+}
+
+// outbox is what waits in a lane: frames with room for their heads.
+type outbox struct {
+	chunks []wirebuf.Vector
+	bytes  int
+}
+
+func (p *peer) put(g Group, m *raftpb.Message, splice bool) bool {
+	lane, size := laneOf(m), sizeOf(m)
+	copied := size
+	if splice {
+		copied -= splicedBytes(m)
+	}
+	most, least := controlMax, ctlChunk
+	if lane == Bulk {
+		most, least = bulkMax, bulkChunk
+	}
+	p.mu.Lock()
+	o := &p.lanes[lane]
+	if o.bytes > 0 && o.bytes+size > most {
+		p.mu.Unlock()
+		return false
+	}
+	n := len(o.chunks)
+	if n == 0 || o.chunks[n-1].Len()+size > chunkMax || len(o.chunks[n-1].Own)+copied > cap(o.chunks[n-1].Own) {
+		o.chunks = append(o.chunks, newFrame(max(headBytes+copied, least)))
+		n++
+	}
+	frame := &o.chunks[n-1]
+	before := frame.Len()
+	appendMessage(frame, g, m, splice)
+	o.bytes += frame.Len() - before
+	p.mu.Unlock()
+	p.signal()
+	return true
+}
+
+// newFrame has room for its head. The network returns its buffer to the pool.
+func newFrame(size int) wirebuf.Vector {
+	return wirebuf.Vector{Own: record.GetBuffer(size)[:headBytes]}
+}
+
+// nod sends a frame without messages, unless one with some is about to go.
+func (p *peer) nod() {
+	p.mu.Lock()
+	o := &p.lanes[Control]
+	if p.up && len(o.chunks) == 0 {
+		o.chunks = append(o.chunks, newFrame(headBytes))
+	}
+	p.mu.Unlock()
+	p.signal()
+}
+
+func (p *peer) signal() {
+	select {
+	case p.wake <- struct{}{}:
+	default:
+	}
+}
+
+// pump sends until the exchange is closed. Those who are about to send, too, go
+// first: what they send comes into the same frame.
+func (p *peer) pump() {
+	for {
+		select {
+		case <-p.wake:
+		case <-p.x.stop:
+			return
+		}
+		runtime.Gosched()
+		for p.push() {
+		}
+	}
+}
+
+// push sends a frame, of the control lane if there is one. It reports whether
+// there may be more.
+func (p *peer) push() bool {
+	lane, frame := p.next()
+	if frame.Own == nil {
+		return false
+	}
+	if !p.send(lane, &frame) {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.lanes[Bulk].unpop(frame) // the network may have room by now: full tells
+		return true
+	}
+	p.x.figures.frames.Add(1)
+	if lane == Bulk {
+		p.room()
+	}
+	return true
+}
+
+func (p *peer) send(lane Lane, frame *wirebuf.Vector) bool {
+	if n, ok := p.x.net.(VectorNetwork); ok {
+		return n.SendVector(p.id, lane, *frame)
+	}
+	return p.x.net.Send(p.id, lane, frame.Flatten())
+}
+
+func (p *peer) next() (Lane, wirebuf.Vector) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	lane, frame := Control, p.lanes[Control].pop()
+	if frame.Own == nil && !p.full {
+		if frame = p.lanes[Bulk].pop(); frame.Own != nil {
+			lane, p.full = Bulk, true
+		}
+	}
+	if frame.Own == nil {
+		return lane, frame
+	}
+	h := head{session: p.x.session}
+	p.x.sign(&h)
+	h.put(frame.Own)
+	return lane, frame
+}
+
+// room lets the bulk lane go on.
+func (p *peer) room() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.full = false
+}
+
+func (o *outbox) pop() wirebuf.Vector {
+	if len(o.chunks) == 0 {
+		return wirebuf.Vector{}
+	}
+	b := o.chunks[0]
+	o.bytes -= b.Len() - headBytes
+	n := copy(o.chunks, o.chunks[1:])
+	o.chunks[n] = wirebuf.Vector{}
+	o.chunks = o.chunks[:n]
+	return b
+}
+
+// unpop undoes a pop.
+func (o *outbox) unpop(b wirebuf.Vector) {
+	o.bytes += b.Len() - headBytes
+	o.chunks = slices.Insert(o.chunks, 0, b)
+}
+
+// forget drops what waits, as the node can or cannot be reached from now on.
+func (p *peer) forget(up bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.lanes, p.full, p.up = [2]outbox{}, false, up
+}

@@ -1,0 +1,122 @@
+package transport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/internal/wirebuf"
+	"github.com/sluicehq/sluice/runtime/transport/internal/direct"
+)
+
+// The bulk lane goes over a direct connection to each peer that announces that it takes one.
+// Without that, a route carries it like the other lanes. When a direct connection begins or
+// ends, frames may be lost or overtake each other.
+
+// Values of NATS.Lines.
+const (
+	NoLines  = "off" // no direct connections
+	AnyLines = "any" // the default, as is a port number
+)
+
+// stallTimeout ends a direct connection of which the peer reads nothing.
+const stallTimeout = 3 * time.Second
+
+var directBackoff = backoff.Policy{Min: time.Second, Max: time.Minute}
+
+// directConn is a direct connection to a peer.
+type directConn struct {
+	frames *queue[wirebuf.Vector]
+	abort  context.CancelCauseFunc
+
+	// The peer's position in the lane, and since when; under Transport.mu.
+	read  uint64
+	since int64
+}
+
+// newAcceptor takes direct connections with the login of routes.
+func (t *Transport) newAcceptor(routes server.ClusterOpts, arrive arrival) *direct.Acceptor {
+	return &direct.Acceptor{
+		RouteUser: routes.Username, Password: routes.Password, FrameLimit: frameMax + trailerBytes, Owner: t.crashed,
+		Deliver: func(frame []byte) { arrive(Bulk, frame) },
+		Refused: func(from net.Addr, err error) {
+			reason := Malformed
+			if errors.Is(err, direct.ErrPassword) {
+				reason = WrongKey
+			}
+			t.refuse(reason, 0, "address", from, "err", err)
+		},
+	}
+}
+
+// connectDirect keeps a direct connection to a node's server until the session with it ends.
+// Further calls in that session only update where it is.
+func (t *Transport) connectDirect(node int32, address, serverID string) {
+	p := (*t.peers.Load())[node]
+	if t.o.Lines == NoLines || p == nil || !p.up.Load() {
+		return
+	}
+	password, _ := t.o.routeLogin().Password()
+	if p.target.Swap(&direct.Target{Address: address, ServerID: serverID, Password: password, TLS: t.o.TLS}) != nil {
+		return
+	}
+	t.keep(func() {
+		for failures := 0; ; failures++ {
+			began := time.Now()
+			err := t.sendDirect(p)
+			if time.Since(began) > directBackoff.Max {
+				failures = 0
+			}
+			if directBackoff.Wait(p.ctx, failures) != nil {
+				return
+			}
+			if failures == 1 { // the first may only mean that the peer has stopped
+				t.log.Warn("no direct connection to peer; replicating over the NATS route, which uses more CPU; check its --cluster-advertise and certificate", "peer", node, "err", err)
+			}
+		}
+	})
+}
+
+// sendDirect carries the bulk lane to p over one connection, and returns why that ended.
+func (t *Transport) sendDirect(p *peer) error {
+	ctx, abort := context.WithCancelCause(p.ctx)
+	defer abort(nil)
+	sender, err := direct.Dial(ctx, *p.target.Load())
+	if err != nil {
+		return err
+	}
+	c := &directConn{frames: newQueue[wirebuf.Vector](), abort: abort, since: t.now()}
+	p.direct.Store(c)
+	context.AfterFunc(ctx, task.Guard(t.crashed, func() {
+		p.direct.CompareAndSwap(c, nil)
+		c.frames.close()
+		sender.Close()
+	}))
+	t.keep(func() { abort(sender.Wait()) })
+	for frames := range c.frames.all() {
+		if err := sender.Write(frames); err != nil {
+			abort(err)
+		}
+	}
+	return context.Cause(ctx)
+}
+
+// checkDirect ends a stalled direct connection, which TCP would keep for a quarter of an hour
+// while the peer is heard over the route. Under Transport.mu.
+func (t *Transport) checkDirect(p *peer, idle bool) {
+	c, read, now := p.direct.Load(), p.out[Bulk].read.Load(), t.now()
+	switch {
+	case c == nil:
+	case idle || read != c.read:
+		c.read, c.since = read, now
+	case now-c.since > int64(stallTimeout):
+		t.log.Warn("closing stalled direct replication connection", "peer", p.node, "idle", stallTimeout)
+		c.abort(fmt.Errorf("the peer read nothing for %v", stallTimeout))
+	}
+}
