@@ -179,7 +179,7 @@ func (c *core) stored(w *replica.Write) { c.member.Stored(w) }
 // receive is step for a message whose frame can be reused.
 func (c *core) receive(m received) {
 	if !c.member.Leading() { // the only member of a group steps its messages later
-		c.frames.hold(m)
+		c.frames.hold(m, c.applied)
 	}
 	c.step(m.Message)
 }

@@ -27,10 +27,10 @@ type heldFrame struct {
 	frame *wirebuf.Shared
 }
 
-// hold keeps the frame of an append that Raft has stepped.
-func (h *heldFrames) hold(m received) {
-	if m.frame != nil && len(*h) < heldFramesMax {
-		*h = append(*h, heldFrame{m.GetIndex() + uint64(len(m.GetEntries())), m.frame})
+// hold keeps the frame of an append, unless that repeats applied entries: an idle partition would never release it.
+func (h *heldFrames) hold(m received, applied uint64) {
+	if last := m.GetIndex() + uint64(len(m.GetEntries())); m.frame != nil && last > applied && len(*h) < heldFramesMax {
+		*h = append(*h, heldFrame{last, m.frame})
 	}
 }
 

@@ -1,6 +1,7 @@
 package replica_test
 
 import (
+	"bytes"
 	"slices"
 	"testing"
 
@@ -9,6 +10,7 @@ import (
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 func TestAMemberCatchesUpOnSmallBatchesAFewThousandAtATime(t *testing.T) {
@@ -64,5 +66,29 @@ func TestOnlyFollowersWritePastThePageCache(t *testing.T) {
 	g.settle()
 	if direct[lead.id] || !direct[stays] {
 		t.Errorf("while %d leads and %d is away, these may write past the page cache: %v", lead.id, away, direct)
+	}
+}
+
+// Exchange.SendNoCopy depends on this, and so on the version of the Raft library.
+func TestAProposalsBufferMayBeReusedAtOnce(t *testing.T) {
+	lead := newGroup(t, persistence.Always).leader()
+	next := lead.member.State().Next()
+	batch := record.Blank(next, next+1, 0)
+	if err := lead.member.Propose(batch); err != nil {
+		t.Fatal(err)
+	}
+	copies := 0
+	lead.watch = func(out *replica.Output) {
+		for _, m := range out.Messages {
+			for _, e := range m.GetEntries() {
+				if bytes.Equal(e.GetData(), batch) && &e.GetData()[0] != &batch[0] {
+					copies++
+				}
+			}
+		}
+	}
+	lead.turn()
+	if copies != 2 {
+		t.Errorf("%d appends have a copy of the proposal, want 2", copies)
 	}
 }

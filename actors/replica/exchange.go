@@ -166,7 +166,8 @@ func (x *Exchange) Follows(g Group, following bool) {
 // returns.
 func (x *Exchange) Send(g Group, msgs []*raftpb.Message) { x.send(g, msgs, false) }
 
-// SendNoCopy is Send for messages whose entries' data is never changed or reused.
+// SendNoCopy is Send for messages whose entries' data is never changed or reused. That holds for
+// proposals because Raft copies them.
 func (x *Exchange) SendNoCopy(g Group, msgs []*raftpb.Message) { x.send(g, msgs, true) }
 
 func (x *Exchange) send(g Group, msgs []*raftpb.Message, splice bool) {

@@ -149,6 +149,7 @@ func TestNothingIsLostWhenTheNetworkIsCut(t *testing.T) {
 			for range harness.Times(1, 1, 20) {
 				tr.Load.Mark()
 				victim := c.Leader("orders", rnd.Int32N(3))
+				harness.Until(t, "records go over direct connections", func() bool { return victim.DirectPeers() == 2 })
 				way.break_(c.Links, victim.Number)
 				time.Sleep(2 * time.Second) // until then who leads may not have noticed
 				if way.serving {

@@ -3,7 +3,6 @@ package transport_test
 import (
 	"bytes"
 	"testing"
-	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
 
@@ -42,12 +41,13 @@ func TestRecordsTravelDirectlyUnlessANodeOptsOut(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			w := &embeddedWorld{}
-			a, b := join(t, w, 1, withLines(c.a)), join(t, w, 2, withLines(c.b))
+			announced := make(chan struct{}, 16)
+			listens := func(o *transport.Options) { o.Remember = func(map[int32]string) { announced <- struct{}{} } }
+			a, b := join(t, w, 1, withLines(c.a), listens), join(t, w, 2, withLines(c.b), listens)
 			a.see(t, 2, true)
 			b.see(t, 1, true)
-			if !c.direct {
-				time.Sleep(3 * time.Second) // announcements take up to two
-			}
+			want(t, announced, "an announcement")
+			want(t, announced, "the other node's announcement")
 			until(t, "the connections are as configured", func() bool { return lined(a) == c.direct && lined(b) == c.direct })
 			frame := bytes.Repeat([]byte("x"), 2<<20) // more than one NATS message
 			crosses(t, a, b, frame)

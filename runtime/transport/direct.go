@@ -57,13 +57,13 @@ func (t *Transport) newAcceptor(routes server.ClusterOpts, arrive arrival) *dire
 
 // connectDirect keeps a direct connection to a node's server until the session with it ends.
 // Further calls in that session only update where it is.
-func (t *Transport) connectDirect(node int32, address, serverID string) {
+func (t *Transport) connectDirect(node int32, addresses []string, serverID string) {
 	p := (*t.peers.Load())[node]
 	if t.o.Lines == NoLines || p == nil || !p.up.Load() {
 		return
 	}
 	password, _ := t.o.routeLogin().Password()
-	if p.target.Swap(&direct.Target{Address: address, ServerID: serverID, Password: password, TLS: t.o.TLS}) != nil {
+	if p.target.Swap(&direct.Target{Addresses: addresses, ServerID: serverID, Password: password, TLS: t.o.TLS}) != nil {
 		return
 	}
 	t.keep(func() {

@@ -70,7 +70,7 @@ func TestRecordsPassNATSByAsLongAsALineHolds(t *testing.T) {
 func TestADirectConnectionNeedsTheKeyOfTheCluster(t *testing.T) {
 	a := join(t, &embeddedWorld{}, 1, keyed("key"))
 	for _, password := range []string{"", "key"} { // the password is derived from the key
-		_, err := direct.Dial(t.Context(), direct.Target{Address: a.Addr(), ServerID: a.Server().ID(), Password: password})
+		_, err := direct.Dial(t.Context(), direct.Target{Addresses: []string{a.Addr()}, ServerID: a.Server().ID(), Password: password})
 		if err == nil || !strings.Contains(err.Error(), "Authorization Violation") {
 			t.Errorf("with the password %q: got %v, want a refusal", password, err)
 		}
@@ -82,11 +82,12 @@ func TestADirectConnectionNeedsTheKeyOfTheCluster(t *testing.T) {
 
 func TestADirectConnectionIsMadeOnlyToTheAnnouncedServer(t *testing.T) {
 	a := join(t, &embeddedWorld{}, 1)
-	if _, err := direct.Dial(t.Context(), direct.Target{Address: a.Addr(), ServerID: "another"}); err == nil || !strings.Contains(err.Error(), "not the peer") {
+	if _, err := direct.Dial(t.Context(), direct.Target{Addresses: []string{a.Addr()}, ServerID: "another"}); err == nil || !strings.Contains(err.Error(), "not the peer") {
 		t.Errorf("got %v, want an error about the listener", err)
 	}
 	// This fails if a new version of the NATS server does not let go of the connection.
-	sender, err := direct.Dial(t.Context(), direct.Target{Address: a.Addr(), ServerID: a.Server().ID()})
+	other := join(t, &embeddedWorld{}, 2)
+	sender, err := direct.Dial(t.Context(), direct.Target{Addresses: []string{other.Addr(), a.Addr()}, ServerID: a.Server().ID()})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -76,6 +76,7 @@ type incoming struct {
 	session uint32 // of the peer, for which the rest counts
 	read    atomic.Uint64
 	acked   uint64
+	ackedAt int64 // by Transport.now
 	joint   joint
 }
 

@@ -137,7 +137,7 @@ func (r *redialer) learn(routes map[int32][]*server.RouteInfo) {
 			r.addresses[node], r.resolved[node] = r.asConfigured(cmp.Or(a.Host, routes[node][at].IP), a.Port), a.Server
 		}
 		if at >= 0 && a.Direct {
-			r.t.connectDirect(node, r.addresses[node], a.Server)
+			r.t.connectDirect(node, r.candidates(node), a.Server)
 		}
 		for other, address := range a.Peers {
 			_, _, err := net.SplitHostPort(address)
@@ -147,6 +147,17 @@ func (r *redialer) learn(routes map[int32][]*server.RouteInfo) {
 			}
 		}
 	}
+}
+
+// candidates are where a node may be dialed. Behind NAT or a proxy only a configured route reaches it.
+func (r *redialer) candidates(node int32) []string {
+	all := []string{r.addresses[node]}
+	for _, route := range r.options.Routes {
+		if route.Host != all[0] {
+			all = append(all, route.Host)
+		}
+	}
+	return all
 }
 
 // asConfigured prefers the name by which a configured route reaches host: certificates are

@@ -342,8 +342,9 @@ func (t *Transport) accept(lane Lane, r trailer, payload []byte) {
 	}
 	read := max(in.read.Load(), r.position)
 	in.read.Store(read)
-	if read-in.acked >= t.window()/acksPerWindow || r.kind == probe {
-		in.acked = read
+	overdue := lane == Bulk && t.now()-in.ackedAt > int64(stallTimeout/3) // a slow link must not look stalled
+	if read-in.acked >= t.window()/acksPerWindow || r.kind == probe || overdue {
+		in.acked, in.ackedAt = read, t.now()
 		t.acknowledge(p)
 	}
 }

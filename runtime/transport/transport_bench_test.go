@@ -71,6 +71,8 @@ func BenchmarkBulk(b *testing.B) {
 		if _, direct := w.(*embeddedWorld); direct {
 			until(b, "there is a direct connection", func() bool { return lined(x) })
 		}
+		room := make(chan struct{}, 1024)
+		x.Deliver(func(uint64, replica.Lane, []byte) {}, func(uint64) { room <- struct{}{} })
 		y.Deliver(func(_ uint64, _ replica.Lane, frame []byte) {
 			if !copies {
 				record.PutBuffer(frame)
@@ -83,7 +85,7 @@ func BenchmarkBulk(b *testing.B) {
 				frame.Flatten()
 			}
 			for !x.SendVector(2, replica.Bulk, frame) {
-				time.Sleep(100 * time.Microsecond)
+				want(b, room, "room in the window")
 			}
 		})
 	}

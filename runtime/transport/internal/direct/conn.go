@@ -43,10 +43,10 @@ var ErrProtocol = errors.New("NATS protocol violation")
 
 // Target is a server to connect to.
 type Target struct {
-	Address  string // HOST:PORT
-	ServerID string // that its INFO must have
-	Password string
-	TLS      *tls.Config // nil: none
+	Addresses []string // HOST:PORT, of which one may lead to it
+	ServerID  string   // that its INFO must have
+	Password  string
+	TLS       *tls.Config // nil: none
 }
 
 // Sender is the end that publishes. One goroutine may write.
@@ -57,18 +57,30 @@ type Sender struct {
 	joined       *bufio.Writer // for TLS, which would make a record of each slice
 }
 
-// Dial connects and logs in.
+// Dial logs in at the first address where the server is. If there is none, the error is that of the first.
 func Dial(ctx context.Context, to Target) (*Sender, error) {
+	var first error
+	for _, address := range to.Addresses {
+		s, err := dial(ctx, address, to)
+		if err == nil {
+			return s, nil
+		}
+		first = cmp.Or(first, err)
+	}
+	return nil, first
+}
+
+func dial(ctx context.Context, address string, to Target) (*Sender, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
-	socket, err := new(net.Dialer).DialContext(ctx, "tcp", to.Address)
+	socket, err := new(net.Dialer).DialContext(ctx, "tcp", address)
 	if err != nil {
 		return nil, err
 	}
 	s := &Sender{socket: socket, conn: socket}
 	if to.TLS != nil {
 		config := to.TLS.Clone()
-		host, _, _ := net.SplitHostPort(to.Address) // it was dialed
+		host, _, _ := net.SplitHostPort(address) // it was dialed
 		config.ServerName = cmp.Or(config.ServerName, host)
 		s.conn = tls.Client(socket, config)
 		s.joined = bufio.NewWriterSize(s.conn, bufferBytes)
@@ -79,7 +91,7 @@ func Dial(ctx context.Context, to Target) (*Sender, error) {
 	}
 	if err != nil {
 		s.Close()
-		return nil, fmt.Errorf("log in at %s: %w", to.Address, err)
+		return nil, fmt.Errorf("log in at %s: %w", address, err)
 	}
 	return s, nil
 }
