@@ -167,13 +167,13 @@ func TestABadFileOrNoneLeavesTheOldConfigurationRunning(t *testing.T) {
 	moves("with a bad file")
 
 	write("")
-	n.Cmd.Process.Signal(syscall.SIGHUP)
+	_ = n.Cmd.Process.Signal(syscall.SIGHUP)
 	moves("with an empty file")
 
 	if err := os.Remove(l.Conf); err != nil {
 		t.Fatal(err)
 	}
-	n.Cmd.Process.Signal(syscall.SIGHUP)
+	_ = n.Cmd.Process.Signal(syscall.SIGHUP)
 	moves("without a file")
 
 	// Good ones, one after the other, under load: parts come and go.
@@ -184,7 +184,7 @@ func TestABadFileOrNoneLeavesTheOldConfigurationRunning(t *testing.T) {
 		}
 		before := n.Said("topology deployed")
 		write(text)
-		n.Cmd.Process.Signal(syscall.SIGHUP)
+		_ = n.Cmd.Process.Signal(syscall.SIGHUP)
 		harness.Until(t, "the changed file is deployed", func() bool { return n.Said("topology deployed") > before })
 		reloaded("1")
 		moves("with a changed file")

@@ -86,7 +86,7 @@ func TestJavaConsolesProduceAndConsume(t *testing.T) {
 	kept := 0
 	for _, line := range harness.SortedLines(j.Tool(harness.OffsetsTool, "--topic", "__consumer_offsets")) {
 		n := 0
-		fmt.Sscan(line[strings.LastIndex(line, ":")+1:], &n)
+		_, _ = fmt.Sscan(line[strings.LastIndex(line, ":")+1:], &n)
 		kept += n
 	}
 	j.Has("what coordinators keep, as Kafka's formatter reads it", j.Tool(harness.ReaderTool, "--topic", "__consumer_offsets", "--from-beginning",
@@ -152,7 +152,7 @@ func TestJavaToolsMeasureAndVerify(t *testing.T) {
 		read := 0
 		for _, m := range regexp.MustCompile(`"records_consumed","count":(\d+)`).FindAllStringSubmatch(out, -1) {
 			n := 0
-			fmt.Sscan(m[1], &n)
+			_, _ = fmt.Sscan(m[1], &n)
 			read += n
 		}
 		if read != 500 {

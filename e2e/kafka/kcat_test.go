@@ -85,7 +85,7 @@ func TestKcatsMessagesMayBeLargeButNotTooLarge(t *testing.T) {
 		}
 	}
 	k.Run("", "-P", "-t", "big", "-p", "0", large)
-	k.Try("", "-P", "-t", "big", "-p", "0", "-X", "message.max.bytes=4000000", huge)
+	_, _ = k.Try("", "-P", "-t", "big", "-p", "0", "-X", "message.max.bytes=4000000", huge)
 	k.Want("what is there", k.Run("", "-C", "-t", "big", "-p", "0", "-o", "beginning", "-e", "-q", "-f", "%S\n"), "900000\n")
 }
 
@@ -113,7 +113,7 @@ func TestKcatsGroupsShareAndResume(t *testing.T) {
 		if err := c.Start(); err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { c.Wait() })
+		t.Cleanup(func() { _ = c.Wait() })
 		harness.Until(t, "the member has joined", func() bool { return strings.Contains(errs[i].String(), "rebalanced") })
 	}
 	harness.Until(t, "the first member is told of the second", func() bool { return strings.Count(errs[0].String(), "rebalanced") >= 2 })

@@ -42,7 +42,7 @@ func run(m *testing.M) int {
 		fmt.Fprintln(os.Stderr, err)
 		return 1
 	}
-	defer os.RemoveAll(dir)
+	defer func() { _ = os.RemoveAll(dir) }()
 	SuiteDir = dir
 	if binary, err = findBinary(); err != nil {
 		fmt.Fprintln(os.Stderr, err)

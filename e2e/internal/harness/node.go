@@ -38,7 +38,7 @@ func Start(t *testing.T, stderr string, c *exec.Cmd) *Node {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer log.Close()
+	defer func() { _ = log.Close() }()
 	c.Stderr = log
 	out, err := c.StdoutPipe()
 	if err != nil {
@@ -63,7 +63,7 @@ func Start(t *testing.T, stderr string, c *exec.Cmd) *Node {
 // Confess has a node that still runs write down what each of its goroutines does,
 // and end. SLUICE_KEEP keeps the file.
 func (n *Node) Confess() {
-	n.Cmd.Process.Signal(syscall.SIGQUIT)
+	_ = n.Cmd.Process.Signal(syscall.SIGQUIT)
 	select {
 	case <-n.Exited:
 	case <-time.After(5 * time.Second):
@@ -80,7 +80,7 @@ func (n *Node) watch(out io.Reader) {
 			n.HTTP, n.Kafka = is.HTTP, is.Kafka
 			close(n.ready)
 		}
-		io.Copy(io.Discard, lines)
+		_, _ = io.Copy(io.Discard, lines)
 	}
 	n.Err = n.Cmd.Wait()
 	close(n.Exited)
@@ -124,7 +124,7 @@ func (n *Node) Kill() {
 // Stop has the node end in order, and fails the test unless it does.
 func (n *Node) Stop() {
 	n.T.Helper()
-	n.Cmd.Process.Signal(syscall.SIGTERM)
+	_ = n.Cmd.Process.Signal(syscall.SIGTERM)
 	select {
 	case <-n.Exited:
 	case <-time.After(stopMax):
@@ -150,7 +150,7 @@ func (n *Node) Get(path string) string {
 	if err != nil {
 		return err.Error()
 	}
-	defer resp.Body.Close()
+	defer func() { _ = resp.Body.Close() }()
 	body, err := io.ReadAll(resp.Body)
 	if err != nil {
 		return err.Error()
