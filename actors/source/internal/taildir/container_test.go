@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 )
 
 const stamp = "2026-01-02T03:04:05.678901234Z"
@@ -87,5 +88,6 @@ func TestTaildirFollowsTheKubeletsRotation(t *testing.T) {
 	rotate(3, "stdout F f")
 	rotate(4, "stdout F g")
 	rotate(5, "stdout F h")
+	tl.do(os.Chtimes(tl.path(previous), time.Time{}, time.Now().Add(-time.Minute))) // before the compressions
 	tl.start().wants("e", "f", "g", "h")
 }

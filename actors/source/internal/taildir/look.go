@@ -172,7 +172,22 @@ func (t *taildir) find(cached, starting bool) ([]found, error) {
 		}
 		return strings.Compare(x.path, y.path)
 	})
+	if t.text.container != nil {
+		slices.SortStableFunc(all, func(x, y found) int { return rotationAge(y.path) - rotationAge(x.path) })
+	}
 	return all, nil
+}
+
+// rotationAge orders a container's logs. Their times do not: the kubelet compresses a file
+// after the next one was last written.
+func rotationAge(path string) int {
+	switch {
+	case isGzip(path):
+		return 2
+	case strings.HasSuffix(path, ".log"):
+		return 0
+	}
+	return 1
 }
 
 // discover begins to follow a file. At the start of the source a file nothing
