@@ -221,6 +221,7 @@ func TestAPanickingInterceptorRestartsItsSourceAlone(t *testing.T) {
 		if n := s.part("channel/c1").Restarts; n != 0 {
 			t.Errorf("the channel restarted %d times, too", n)
 		}
+		synctest.Wait() // the sink may take a batch before its source hears that it was put
 		if l := balanced(t, r); l.Received != 1 || l.Put != 1 {
 			t.Errorf("the poisoned batch counts: %+v", l)
 		}
