@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/dgraph-io/badger/v4"
 
@@ -56,6 +57,7 @@ type committer struct {
 	mu       sync.Mutex
 	ready    sync.Cond
 	queue    []item
+	arrived  time.Time // of the last item
 	stopping bool
 }
 
@@ -85,7 +87,7 @@ func (c *committer) stop() {
 // add puts items behind all that waits.
 func (c *committer) add(items []item) {
 	c.mu.Lock()
-	c.queue = append(c.queue, items...)
+	c.queue, c.arrived = append(c.queue, items...), time.Now()
 	c.mu.Unlock()
 	c.ready.Signal()
 }
@@ -93,6 +95,7 @@ func (c *committer) add(items []item) {
 func (c *committer) run() {
 	defer close(c.done)
 	var work []item
+	var delay commitDelay
 	txn := &txn{c: c}
 	for {
 		c.mu.Lock()
@@ -102,6 +105,12 @@ func (c *committer) run() {
 		if len(c.queue) == 0 {
 			c.mu.Unlock()
 			return
+		}
+		if wait := delay.before(time.Now()); wait > 0 {
+			c.mu.Unlock()
+			time.Sleep(wait)
+			c.mu.Lock()
+			delay.after(time.Now(), c.arrived)
 		}
 		work, c.queue = c.queue, work[:0]
 		c.mu.Unlock()
@@ -119,6 +128,7 @@ func (c *committer) run() {
 			c.finish(rest[:n], failed)
 			rest = rest[n:]
 		}
+		delay.committed(time.Now(), len(work))
 		clear(work)
 	}
 }
