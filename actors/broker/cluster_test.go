@@ -438,8 +438,12 @@ func TestANodeOnAnOldCopySaysWhoHasToBeStarted(t *testing.T) {
 	c.Start(1)
 	said := ""
 	eventually(t, "it says what is to be done", func() bool { said = c.Nodes[1].Obstacle(); return said != "" })
-	if !strings.HasSuffix(said, "start n3") || strings.Contains(said, "recover") {
-		t.Errorf("it says %q, want that n3 is to be started", said)
+	want := "start n3"
+	if _, named := c.Nodes[1].Controller().Image().Broker(3); !named { // the copy is from before n3 registered
+		want = "start node 3"
+	}
+	if !strings.HasSuffix(said, want) || strings.Contains(said, "recover") {
+		t.Errorf("it says %q, want %q", said, want)
 	}
 	c.Start(3)
 	eventually(t, "nothing is in the way any more", func() bool { return c.Nodes[1].ControllerNode() > 0 && c.Nodes[1].Obstacle() == "" })

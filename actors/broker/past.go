@@ -83,7 +83,7 @@ func (r *registrar) electors(voters []uint64) (here, away []string) {
 	for _, id := range voters {
 		node := int32(id)
 		is, _ := r.image().Broker(node)
-		switch name := cmp.Or(is.Name, strconv.Itoa(int(node))); {
+		switch name := cmp.Or(is.Name, "node "+strconv.Itoa(int(node))); { // an old copy may lack the name
 		case node == r.env.Settings.Node:
 		case r.leaders.reachable(node):
 			here = append(here, name)
