@@ -134,6 +134,8 @@ func (a *Actor) Receive(ctx actor.Context) {
 		a.ask(m, ctx.Sender())
 	case AlterUsers:
 		a.ask(m, ctx.Sender())
+	case AlterObjects:
+		a.ask(m, ctx.Sender())
 	case UpdateFeatures:
 		a.ask(m, ctx.Sender())
 	case AllocateProducers:
@@ -268,6 +270,7 @@ func (a *Actor) answer(q asked, c Changed) {
 		a.system.Root.Send(q.sender, a.joined(c))
 		return
 	}
+	c.Features = understood
 	a.system.Root.Send(q.sender, c)
 }
 

@@ -16,6 +16,7 @@ type edit struct {
 	own   struct{ topics, configs, quotas, features, deployed, sinks, acls, users bool }
 	// ownPartitions has the first element of each list of partitions that is this edit's own.
 	ownPartitions map[*Partition]bool
+	ownObjects    map[string]bool // by kind
 	// at is the offset of the change that is applied. What is decided and not
 	// yet in the log has none: it is applied anew from there.
 	at record.Offset
@@ -90,6 +91,8 @@ func (e *edit) applyRest(c change) {
 		e.assigned(*c.Assigned)
 	case c.Sink != nil:
 		e.sink(c.Sink)
+	case c.Object != nil:
+		e.object(*c.Object)
 	}
 }
 

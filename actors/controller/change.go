@@ -32,6 +32,7 @@ type change struct {
 	Generation *generationBegun  `json:"generation,omitempty"`
 	Sealed     *partitionSealed  `json:"sealed,omitempty"`
 	Shrunk     *topicShrunk      `json:"shrunk,omitempty"`
+	Object     *Object           `json:"object,omitempty"`
 	// Snapshot stands before the records of one batch of a snapshot.
 	Snapshot *snapshotPart `json:"snapshot,omitempty"`
 }

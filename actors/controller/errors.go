@@ -22,6 +22,7 @@ type farError struct {
 // kinds are the errors with a name.
 var kinds = map[string]error{
 	"not-controller": ErrNotController, "no-controller": ErrNoController, "unknown-outcome": ErrOutcomeUnknown, "busy": errBusy,
+	"object-changed": ErrObjectChanged,
 }
 
 func toFar(err error) *farError {
@@ -92,18 +93,20 @@ type farChanged struct {
 	Err     *farError     `json:"err,omitempty"`
 	Epoch   record.Offset `json:"epoch,omitempty"`
 	Leader  int32         `json:"leader,omitempty"`
+
+	Features []Feature `json:"features,omitempty"`
 }
 
 // MarshalJSON writes the answer for another node.
 func (c Changed) MarshalJSON() ([]byte, error) {
-	return json.Marshal(farChanged{c.Results, toFar(c.Err), c.Epoch, c.Leader})
+	return json.Marshal(farChanged{c.Results, toFar(c.Err), c.Epoch, c.Leader, c.Features})
 }
 
 // UnmarshalJSON reads the answer of another node.
 func (c *Changed) UnmarshalJSON(text []byte) error {
 	var f farChanged
 	err := json.Unmarshal(text, &f)
-	*c = Changed{f.Results, f.Err.near(), f.Epoch, f.Leader}
+	*c = Changed{f.Results, f.Err.near(), f.Epoch, f.Leader, f.Features}
 	return err
 }
 

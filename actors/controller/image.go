@@ -50,6 +50,7 @@ type Image struct {
 	sinks    map[SinkID]int32
 	acls     *ACLSet
 	users    map[string]map[string]string // by name, then by mechanism: a Credential as JSON
+	objects  map[string][]Object          // by kind, sorted by name
 }
 
 // TopicID tells a topic from a later one of the same name.

@@ -120,6 +120,8 @@ func (m *machine) decide(request any, in Input) []Result {
 		return m.alterACLs(q)
 	case AlterUsers:
 		return m.alterUsers(q)
+	case AlterObjects:
+		return []Result{{Err: m.alterObjects(q)}}
 	case UpdateFeatures:
 		return m.updateFeatures(q)
 	case AllocateProducers:

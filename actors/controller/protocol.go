@@ -46,6 +46,8 @@ type Changed struct {
 	// Leader is the node to ask in place of this one, -1 where that is not known;
 	// it stands beside ErrNotController.
 	Leader int32
+	// Features are those that the answering node understands.
+	Features []Feature
 }
 
 // Result is what became of one part of a request.
@@ -195,6 +197,13 @@ type AlterUsers struct {
 	// derive the same made-up salt for a user that does not exist.
 	DecoyKey string
 	Again
+}
+
+// AlterObjects changes objects, all of them or none.
+// From broker. Answered by Changed.
+type AlterObjects struct {
+	Changes []ObjectChange
+	Version int64 // of the objects that it writes
 }
 
 // QuotaAlteration is what changes for one kind of client; nil removes a value.

@@ -55,6 +55,11 @@ func (i *Image) changes() []change {
 	for id, instances := range i.sinks {
 		list = append(list, change{Sink: &sinkScaled{id, instances}})
 	}
+	for _, kind := range slices.Sorted(maps.Keys(i.objects)) {
+		for _, o := range i.objects[kind] {
+			list = append(list, change{Object: &o})
+		}
+	}
 	return list
 }
 

@@ -60,6 +60,7 @@ var wire = []codec{
 	plain[controller.Joined](123),
 	plain[controller.AlterACLs](130),
 	plain[controller.AlterUsers](131),
+	plain[controller.AlterObjects](132),
 	plain[controller.MeasureDisk](140),
 	plain[controller.DiskUsage](141),
 

@@ -1,0 +1,80 @@
+package controller
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/asynkron/protoactor-go/actor"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicehq/sluice/actors/ask"
+	"github.com/sluicehq/sluice/internal/task"
+)
+
+// Feature names a capability whose data older nodes cannot read.
+type Feature string
+
+// The features that a cluster enables at their first use.
+const (
+	FeatureFleet   Feature = "fleet"
+	FeatureLinks   Feature = "links"
+	FeatureTiering Feature = "tiering"
+)
+
+// understood are the features of this version.
+var understood = []Feature{FeatureFleet, FeatureLinks, FeatureTiering}
+
+// featureKind is the kind of the objects that record enabled features.
+const featureKind = "feature"
+
+// Enabled reports whether Enable has succeeded for f, on any node.
+func (i *Image) Enabled(f Feature) bool {
+	_, ok := i.Object(featureKind, string(f))
+	return ok
+}
+
+// Enable permanently records that the cluster uses f. It returns a *Refusal unless every
+// node confirms that it understands f; once f is enabled, it asks nobody.
+func (r Ref) Enable(ctx context.Context, f Feature) error {
+	if r.Image().Enabled(f) {
+		return nil
+	}
+	if err := r.CatchUp(ctx); err != nil || r.Image().Enabled(f) {
+		return err
+	}
+	brokers := r.Image().Brokers
+	obstacles := make([]string, len(brokers))
+	var all task.Group
+	for i, b := range brokers {
+		if b.Node != r.node && b.State != Gone {
+			all.Start(func() { obstacles[i] = r.obstacleTo(ctx, f, b) })
+		}
+	}
+	all.Wait()
+	if obstacles = slices.DeleteFunc(obstacles, func(s string) bool { return s == "" }); len(obstacles) > 0 {
+		return refuse(kerr.PolicyViolation, "every node must support %s before its first use: %s", f, strings.Join(obstacles, "; "))
+	}
+	return r.AlterObjects(ctx, ObjectChange{Kind: featureKind, Name: string(f), Value: json.RawMessage("true")})
+}
+
+// obstacleTo says why b keeps f from being enabled, or "".
+func (r Ref) obstacleTo(ctx context.Context, f Feature, b Broker) string {
+	ctx, cancel := context.WithTimeout(ctx, farMax)
+	defer cancel()
+	node := strconv.Itoa(int(b.Node))
+	// An empty request changes nothing, and every version answers it.
+	answer, err := ask.For[Changed](ctx, r.system, actor.NewPID(node, r.pid.Id), MoveReplicas{})
+	if b.Name != "" {
+		node = b.Name
+	}
+	switch {
+	case err != nil:
+		return "node " + node + " does not answer, so start or remove it"
+	case !slices.Contains(answer.Features, f):
+		return "node " + node + " runs an older version, so upgrade it"
+	}
+	return ""
+}
