@@ -3,6 +3,8 @@ package persistence
 import (
 	"os"
 	"path/filepath"
+	"sync"
+	"sync/atomic"
 
 	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/persistence/encryption"
@@ -11,7 +13,7 @@ import (
 
 // dataDir is the store's directory: its layout, its lock, and the small files beside
 // Badger and the segments. It works whether or not Badger can be opened.
-// Its fields do not change once the store is open.
+// Only its format changes once the store is open.
 type dataDir struct {
 	path      string
 	opt       *Options
@@ -21,6 +23,9 @@ type dataDir struct {
 	id        string
 	boot      [16]byte
 	restoring bool // in Restore.Finish only
+
+	extended  atomic.Bool // see Store.UpgradeFormat
+	upgrading sync.Mutex
 }
 
 func newDataDir(path string, opt *Options) *dataDir {

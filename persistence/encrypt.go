@@ -14,10 +14,6 @@ import (
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
-// encryptedFormat is the version of an encrypted store. Releases that do not know
-// encryption refuse it.
-const encryptedFormat = 2
-
 // keyFiles each hold the wrapped data keys. There are two because one flipped bit in a
 // single copy would lose the whole store.
 var keyFiles = []string{"keys", "keys.copy"}
@@ -33,11 +29,12 @@ func WrappedKeys(dir string) ([]encryption.Wrapped, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
-	if string(format) == formatLine(formatVersion) {
+	version, _ := parseFormat(format)
+	if version.known() && !version.encrypted() {
 		return nil, nil
 	}
 	var copies []encryption.Wrapped
-	encrypted := string(format) == formatLine(encryptedFormat)
+	encrypted := version.encrypted()
 	for _, name := range keyFiles {
 		text, err := os.ReadFile(filepath.Join(dir, name))
 		if errors.Is(err, fs.ErrNotExist) {
@@ -99,14 +96,6 @@ func (dd *dataDir) lockWithKeys() (err error) {
 		return errors.Join(err, dd.lock.Close())
 	}
 	return nil
-}
-
-// format is the version that this store has.
-func (dd *dataDir) format() int {
-	if dd.cipher != nil {
-		return encryptedFormat
-	}
-	return formatVersion
 }
 
 // saveKeys makes w durable in each file that does not hold it yet.

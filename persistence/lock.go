@@ -3,15 +3,12 @@ package persistence
 import (
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
 
-	"github.com/sluicehq/sluice/persistence/encryption"
-	"github.com/sluicehq/sluice/persistence/segment"
 	"golang.org/x/sys/unix"
 )
 
@@ -62,41 +59,4 @@ func ownerIsGone(path string) bool {
 	pid, _ := owner(path)
 	n, err := strconv.Atoi(pid)
 	return err == nil && errors.Is(unix.Kill(n, 0), unix.ESRCH)
-}
-
-// formatVersion is the version of everything FORMAT.md describes, without encryption.
-const formatVersion = 1
-
-// formatLine is what the file format says in version v. The checksum tells
-// another version from this one with a flipped bit: only the first is none of
-// our business.
-func formatLine(v int) string {
-	line := fmt.Sprintf("sluice store %d", v)
-	return fmt.Sprintf("%s %08x\n", line, crc32.Checksum([]byte(line), segment.Table))
-}
-
-// checkFormat reads the version; a new store gets it.
-func (dd *dataDir) checkFormat(exists bool) error {
-	path := filepath.Join(dd.path, "format")
-	b, err := os.ReadFile(path)
-	switch {
-	case !exists && (os.IsNotExist(err) || string(b) == formatLine(formatVersion) && dd.cipher != nil):
-		// Until something is stored, a directory can still become an encrypted one.
-		return dd.writeFile("format", []byte(formatLine(dd.format())))
-	case os.IsNotExist(err):
-		return dd.doubtAll("the \"format\" file is missing")
-	case err != nil:
-		return err
-	}
-	var v int
-	if _, err := fmt.Sscanf(string(b), "sluice store %d", &v); err != nil || string(b) != formatLine(v) {
-		return dd.doubtAll(fmt.Sprintf("the \"format\" file is corrupt: %.40q", b))
-	}
-	switch v {
-	case dd.format():
-		return nil
-	case encryptedFormat: // its first start was interrupted
-		return encryption.KeyErrorf("the store is encrypted, and no key file is given: pass --encryption-key-file")
-	}
-	return fmt.Errorf("the store has format %d, and this program reads %d and %d: run the version that wrote it", v, formatVersion, encryptedFormat)
 }

@@ -52,7 +52,7 @@ func (rc *recovery) open() (err error) {
 		if !rc.repair.accepts(err) {
 			return err
 		}
-		if err := rc.dir.writeFile("format", []byte(formatLine(rc.dir.format()))); err != nil {
+		if err := rc.dir.upgradeFormat(); err != nil { // what the store holds is unknown
 			return err
 		}
 	}

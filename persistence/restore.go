@@ -74,9 +74,9 @@ func BeginRestore(dir string, info SnapshotInfo, o RestoreOptions) (*Restore, er
 		return nil, err
 	}
 	switch id, err := hex.DecodeString(info.ID); {
-	case info.Format != formatVersion && info.Format != encryptedFormat:
-		return nil, fmt.Errorf("the backup holds store format %d, and this program reads %d and %d: restore it with the version that wrote it", info.Format, formatVersion, encryptedFormat)
-	case (info.Format == encryptedFormat) != (o.Source != nil):
+	case !storeFormat(info.Format).known():
+		return nil, fmt.Errorf("the backup holds store format %d, and this program reads 1 to %d: restore it with the version that wrote it", info.Format, newestFormat)
+	case storeFormat(info.Format).encrypted() != (o.Source != nil):
 		return nil, encryption.KeyErrorf("the backup holds store format %d, which does not fit the data keys given for it", info.Format)
 	case err != nil || len(id) != 16:
 		return nil, fmt.Errorf("the backup has an invalid store id %.40q", info.ID)
@@ -330,7 +330,7 @@ func (r *Restore) seal(next incarnation) error {
 	}
 	w := testimony{sequence: next.sequence, high: r.info.High + next.offsetGap, nextGID: r.info.NextGID, boot: r.dir.boot}
 	return errors.Join(
-		r.dir.writeFile("format", []byte(formatLine(r.dir.format()))),
+		r.dir.writeFormat(storeFormat(r.info.Format).extended()),
 		r.dir.writeFile("id", []byte(idLine(r.info.ID))),
 		os.WriteFile(filepath.Join(r.dir.path, "witness"), w.encode(), 0o600), // Open rewrites and syncs it
 	)

@@ -155,7 +155,7 @@ func (p *Snapshot) begin() (logs []*Log, err error) {
 		p.txn = s.kv.versions.read()
 		logs = s.catalogue.sortedLogs()
 		p.Info = SnapshotInfo{
-			Format: s.dir.format(), ID: s.dir.id, Taken: time.Now().UTC(), High: s.queue.high.Load(), NextGID: s.catalogue.unusedGID(), Logs: len(logs),
+			Format: int(s.dir.format(s.dir.extended.Load())), ID: s.dir.id, Taken: time.Now().UTC(), High: s.queue.high.Load(), NextGID: s.catalogue.unusedGID(), Logs: len(logs),
 			Sequence: s.committer.sequence.Load() + 1, // the committer counts a transaction after it is visible
 		}
 	})

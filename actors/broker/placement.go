@@ -86,6 +86,9 @@ func (pl *placement) reconcile(in *incarnation) {
 			err = pl.become(ctx, image, first && current)
 			first = first && !current
 		}
+		if image.AnyEnabled() { // last, so that a full disk does not hold up deletions
+			err = cmp.Or(err, pl.env.Store.UpgradeFormat())
+		}
 		if ctx.Err() != nil {
 			return
 		}

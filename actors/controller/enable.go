@@ -36,6 +36,9 @@ func (i *Image) Enabled(f Feature) bool {
 	return ok
 }
 
+// AnyEnabled reports whether the metadata has objects, which older releases cannot read.
+func (i *Image) AnyEnabled() bool { return len(i.Objects(featureKind)) > 0 }
+
 // Enable permanently records that the cluster uses f. It returns a *Refusal unless every
 // node confirms that it understands f; once f is enabled, it asks nobody.
 func (r Ref) Enable(ctx context.Context, f Feature) error {
