@@ -45,6 +45,9 @@ func (w Wrapped) context() []byte { return fmt.Appendf(nil, "keys %d %s", w.Coun
 
 func wrappingCipher(secret []byte) *Cipher { return newCipher(&dataKeys{secrets: [][]byte{secret}}) }
 
+// CipherOf returns a Cipher with one data key, which the caller keeps. It cannot be wrapped or rotated.
+func CipherOf(dataKey []byte) *Cipher { return wrappingCipher(dataKey) }
+
 func (w Wrapped) open(secret []byte) ([]byte, error) {
 	return wrappingCipher(secret).Open(nil, []byte(w.sealed), w.context())
 }

@@ -38,6 +38,15 @@ func (c *Client) Open(ctx context.Context, name string, offset int64) (*Reader, 
 	return r, nil
 }
 
+// OpenRange is Open for a file that ends at most length bytes after offset.
+func (c *Client) OpenRange(ctx context.Context, name string, offset, length int64) (*Reader, error) {
+	r, err := c.Open(ctx, name, offset)
+	if err == nil {
+		r.size = min(r.size, offset+length)
+	}
+	return r, err
+}
+
 // blockLocations returns a LocatedBlocksProto for one byte of a file.
 func (c *Client) blockLocations(ctx context.Context, name string, offset int64) (pb.Message, error) {
 	reply, err := c.callOn(ctx, "getBlockLocations", name, pb.Builder{}.Int(2, offset).Int(3, 1))
@@ -125,7 +134,7 @@ func (r *Reader) nextReplica() (err error) {
 	}
 	for len(r.block.nodes) > 0 && r.ctx.Err() == nil {
 		node := r.block.nodes[0]
-		if r.replica, err = r.client.openReplica(r.ctx, node, r.block, r.offset-r.block.offset); err == nil {
+		if r.replica, err = r.client.openReplica(r.ctx, node, r.block, r.offset-r.block.offset, min(r.size, r.blockEnd())-r.offset); err == nil {
 			return nil
 		}
 		r.skipReplica(err)

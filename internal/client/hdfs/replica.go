@@ -23,10 +23,10 @@ type replicaReader struct {
 	unread []byte
 }
 
-func (c *Client) openReplica(caller context.Context, node datanode, b *block, offset int64) (*replicaReader, error) {
+func (c *Client) openReplica(caller context.Context, node datanode, b *block, offset, length int64) (*replicaReader, error) {
 	ctx, cancel := context.WithTimeoutCause(caller, min(c.cfg.Timeout, suspectAfter+probeTimeout), errSilent)
 	defer cancel()
-	conn, err := c.startTransfer(ctx, node, b, opReadBlock, pb.Builder{}.Message(1, b.operationHeader(c.name)).Int(2, offset).Int(3, b.size-offset))
+	conn, err := c.startTransfer(ctx, node, b, opReadBlock, pb.Builder{}.Message(1, b.operationHeader(c.name)).Int(2, offset).Int(3, length))
 	if err != nil {
 		if caller.Err() == nil && !errors.Is(err, ErrNoNameNode) {
 			c.excluded.add(node, true)

@@ -49,6 +49,17 @@ func (c *Client) Open(ctx context.Context, key, etag string, offset int64) (io.R
 	if etag != "" {
 		options.Set("If-Match", `"`+etag+`"`)
 	}
+	return c.get(ctx, key, options)
+}
+
+// OpenRange is Open for at most length bytes.
+func (c *Client) OpenRange(ctx context.Context, key string, offset, length int64) (io.ReadCloser, error) {
+	options := minio.GetObjectOptions{ServerSideEncryption: c.customerKey()}
+	options.Set("Range", fmt.Sprintf("bytes=%d-%d", offset, offset+length-1))
+	return c.get(ctx, key, options)
+}
+
+func (c *Client) get(ctx context.Context, key string, options minio.GetObjectOptions) (io.ReadCloser, error) {
 	body, _, _, err := c.core.GetObject(ctx, c.Bucket, key, options)
 	if minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable {
 		return http.NoBody, nil

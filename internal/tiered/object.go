@@ -1,0 +1,169 @@
+package tiered
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"math"
+	"time"
+
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// An object is a frame for each block, one for the footer, and a trailer.
+const (
+	// MaxObjectBytes bounds the batches of an object, unless one is larger. An object is built in
+	// memory; this and blockBytes leave room in the buffer pool's sizes.
+	MaxObjectBytes = 30 << 20
+	blockBytes     = 4<<20 - 4<<10
+
+	objectMagic  = "SLT1"
+	trailerBytes = 8 + len(objectMagic)
+)
+
+// Aborted is an aborted transaction, from its first record to its marker.
+type Aborted struct {
+	Producer int64         `json:"producer"`
+	First    record.Offset `json:"first"`
+	Last     record.Offset `json:"last"`
+}
+
+type footer struct {
+	Blocks  []block   `json:"blocks"`
+	Aborted []Aborted `json:"aborted,omitempty"` // all that overlap the object, by marker
+}
+
+func (f *footer) memory() int64 { return int64(256 + 56*len(f.Blocks) + 24*len(f.Aborted)) }
+
+// block is the unit of reading and caching.
+type block struct {
+	Span
+	At        int64 `json:"at"`
+	Size      int64 `json:"size"`
+	FirstTime int64 `json:"firstTime"` // of its first batch
+}
+
+// batches are the content of a block, in a pooled buffer.
+type batches []byte
+
+func (b batches) memory() int64 { return int64(cap(b)) }
+
+// all yields the batches, which getBlock or the log has checked.
+func (b batches) all(yield func(record.Batch) bool) {
+	for len(b) > 0 {
+		size := record.Batch(b).Size()
+		if !yield(record.Batch(b[:size])) {
+			return
+		}
+		b = b[size:]
+	}
+}
+
+func (f files) objectFramer(id FileID) (framer, error) {
+	in, err := f.tier.incarnation(id.Incarnation)
+	return framer{f.name(id, ""), in.Cipher}, err
+}
+
+// buildObject appends to buf an object with at most limit bytes of the batches in [from, to).
+func (f files) buildObject(buf []byte, id FileID, log Log, from, to record.Offset, limit int64) (_ []byte, o Extent, err error) {
+	o = Extent{ID: id, Span: Span{First: from, End: from, MaxTime: -1}}
+	frames, err := f.objectFramer(id)
+	if err != nil {
+		return buf, o, err
+	}
+	var index footer
+	for o.End < to && o.Bytes < limit {
+		at := len(buf)
+		if buf, err = log.Read(o.End, to, int(min(blockBytes, limit-o.Bytes)), buf); err != nil {
+			return buf, o, err
+		}
+		b := block{Span: Span{First: o.End, Bytes: int64(len(buf) - at), MaxTime: -1}, At: int64(at)}
+		if b.Bytes == 0 || o.Bytes > 0 && o.Bytes+b.Bytes > limit {
+			buf = buf[:at]
+			break
+		}
+		b.FirstTime = record.Batch(buf[at:]).MaxTimestamp()
+		var uncompressed int64
+		for batch := range batches(buf[at:]).all {
+			b.End, b.MaxTime = batch.LastOffset()+1, max(b.MaxTime, batch.MaxTimestamp())
+			if batch.MaxTimestamp() < 0 {
+				o.Age = time.Now().UnixMilli()
+			}
+			if batch.Codec() == record.None {
+				uncompressed += int64(len(batch))
+			}
+		}
+		buf = frames.seal(buf, at, f.tier.o.Compress && uncompressed > b.Bytes/4)
+		b.Size = int64(len(buf) - at)
+		index.Blocks = append(index.Blocks, b)
+		o.add(b.Span)
+	}
+	if o.Bytes == 0 {
+		return buf, o, fmt.Errorf("the log has no batch between offsets %d and %d", from, to)
+	}
+	index.Aborted, o.FooterAt, o.Age = log.Aborted(o.First, o.End), int64(len(buf)), max(o.Age, o.MaxTime)
+	buf, err = frames.appendDocument(buf, index)
+	buf = append(binary.BigEndian.AppendUint64(buf, uint64(o.FooterAt)), objectMagic...)
+	o.Size = int64(len(buf))
+	return buf, o, err
+}
+
+func (f files) getFooter(ctx context.Context, o Extent) (*footer, error) {
+	frames, err := f.objectFramer(o.ID)
+	if err != nil {
+		return nil, err
+	}
+	name, size := f.objectName(o), o.Size-o.FooterAt
+	if size <= int64(trailerBytes) || size > maxDocumentBytes {
+		return nil, fmt.Errorf("%s: %w: a footer of %d bytes", name, ErrDamaged, size)
+	}
+	data, index := make([]byte, size), new(footer)
+	if err := f.tier.readAt(ctx, name, data, o.FooterAt); err != nil {
+		return nil, err
+	}
+	if err := frames.openDocument(data[:len(data)-trailerBytes], o.FooterAt, index); err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	if !index.covers(o) {
+		return nil, fmt.Errorf("%s: %w: its footer does not match the manifest", name, ErrDamaged)
+	}
+	return index, nil
+}
+
+// covers reports whether the blocks make up o without a gap.
+func (f *footer) covers(o Extent) bool {
+	offset, at := o.First, int64(0)
+	for _, b := range f.Blocks {
+		if b.First != offset || b.At != at || min(b.Size, b.Bytes) <= 0 || max(b.Size, b.Bytes) > math.MaxInt32 {
+			return false
+		}
+		offset, at = b.End, at+b.Size
+	}
+	return offset == o.End && at == o.FooterAt
+}
+
+func (f files) getBlock(ctx context.Context, o Extent, b block) (batches, error) {
+	frames, err := f.objectFramer(o.ID)
+	if err == nil {
+		err = throttle(ctx, f.tier.fetchRate, int(b.Size))
+	}
+	if err != nil {
+		return nil, err
+	}
+	name, data := f.objectName(o), record.GetBuffer(int(b.Size))[:b.Size]
+	if err := f.tier.readAt(ctx, name, data, b.At); err != nil {
+		record.PutBuffer(data)
+		return nil, err
+	}
+	if data, err = frames.open(data, b.At, int(b.Bytes)); err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	var last record.Batch
+	for rest := data; len(rest) > 0 && err == nil; {
+		last, rest, err = record.Split(rest)
+	}
+	if last == nil || last.LastOffset()+1 != b.End {
+		return nil, fmt.Errorf("%s: %w: the block at byte %d does not match the footer", name, ErrDamaged, b.At)
+	}
+	return data, nil
+}

@@ -1,0 +1,56 @@
+package stores
+
+import (
+	"bytes"
+	"context"
+	"io"
+	"path"
+	"strings"
+
+	"github.com/sluicehq/sluice/internal/client/hadoopconf"
+	"github.com/sluicehq/sluice/internal/client/s3"
+	"github.com/sluicehq/sluice/internal/tiered"
+)
+
+type bucket struct {
+	client *s3.Client
+	root   string // begins with a slash
+}
+
+func openS3(at hadoopconf.Path, conf hadoopconf.Conf) (tiered.Store, error) {
+	cfg, err := s3.Configure(at.Store(), conf, 0)
+	if err != nil {
+		return nil, err
+	}
+	cfg.Conditional = false // names are unique, and a retry after a lost response should succeed
+	client, err := s3.New(cfg)
+	return bucket{client, at.Path}, err
+}
+
+func (b bucket) key(name string) string { return path.Join(b.root, name)[1:] }
+
+func (b bucket) Put(ctx context.Context, name string, data []byte) error {
+	return b.client.Put(ctx, b.key(name), "", io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data))))
+}
+
+func (b bucket) Open(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
+	return b.client.OpenRange(ctx, b.key(name), offset, length)
+}
+
+func (b bucket) List(ctx context.Context, dir string) (files []tiered.File, err error) {
+	prefix := strings.TrimPrefix(b.key(dir)+"/", "/")
+	err = b.client.List(ctx, prefix, func(o s3.Object) error {
+		// A key may hold what a path cannot.
+		if name, isDir := strings.CutSuffix(strings.TrimPrefix(o.Key, prefix), "/"); strings.Trim(name, ".") != "" {
+			files = append(files, tiered.File{Name: name, Size: o.Size, Dir: isDir})
+		}
+		return nil
+	})
+	return files, err
+}
+
+func (b bucket) Delete(ctx context.Context, name string) error {
+	return b.client.Delete(ctx, b.key(name))
+}
+
+func (b bucket) Close() { b.client.Close() }

@@ -1,0 +1,317 @@
+package tiered
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// Log is the replica that leads a partition.
+type Log interface {
+	// Confirm returns its state once a quorum has confirmed that it leads, and no Head is in flight.
+	Confirm(ctx context.Context) (Leader, error)
+	// Commit makes next the Head if the replica still leads in term. Start never moves back.
+	Commit(ctx context.Context, term uint32, next Head) (Head, error)
+	// Read and Aborted cover the local log.
+	Read(from, to record.Offset, limit int, buf []byte) ([]byte, error)
+	Aborted(from, to record.Offset) []Aborted
+}
+
+// Leader is the state of a Log.
+type Leader struct {
+	Term                      uint32
+	Head                      Head
+	LocalStart, HighWatermark record.Offset
+}
+
+var (
+	// ErrNotProposed matches the errors of Log.Commit after which the Head will never be committed.
+	ErrNotProposed = errors.New("not proposed")
+	// ErrForked says that the cluster runs on an old copy of its disks, and needs a new Incarnation.
+	ErrForked = errors.New("the tier has records that the partition's log lacks")
+)
+
+// cleanupTimeout bounds the deletions of a leader that was deposed.
+const cleanupTimeout = 5 * time.Second
+
+// Writer changes the tier of a partition. A node has at most one for each, and drops it after
+// an error: Sweep on the next one deletes what that has left.
+//
+// Every change is: write new files, commit the Head, delete what it no longer needs.
+type Writer struct {
+	Reader
+	log    Log
+	leader Leader
+	// current is the manifest of head; nil until it is loaded.
+	current *Manifest
+	// checked says that the store has nothing newer than head.
+	checked bool
+}
+
+// Writer returns a Writer that works until ctx ends. It makes no request to the store.
+func (t *Tier) Writer(ctx context.Context, p Partition, log Log) (*Writer, error) {
+	leader, err := log.Confirm(ctx)
+	if err != nil {
+		return nil, err
+	}
+	w := &Writer{Reader: t.Reader(ctx, p, leader.Head, nil), log: log, leader: leader}
+	if w.lineage == 0 { // committed before any upload, so that the next leader knows what to sweep
+		w.lineage, w.checked = newLineage(), true
+		err = w.commit(Head{Lineage: w.lineage})
+	}
+	return w, err
+}
+
+// Head is the last that w has seen.
+func (w *Writer) Head() Head { return w.head }
+
+func (w *Writer) commit(next Head) error {
+	head, err := w.log.Commit(w.ctx, w.leader.Term, next)
+	if err == nil {
+		w.head = head
+	}
+	return err
+}
+
+// load sets current.
+func (w *Writer) load() error {
+	switch {
+	case w.head.Empty():
+		start := max(w.head.Start, w.leader.LocalStart)
+		w.current = &Manifest{Start: start, End: start}
+		return w.checkEmpty()
+	case w.current != nil:
+		return nil
+	}
+	found, err := w.manifestOf(w.ctx, w.head) // not from the cache, which may hide a lost file
+	if err != nil {
+		return w.unavailable(Span{First: w.head.Start, End: w.head.End}, err)
+	}
+	if found.id != w.head.Manifest {
+		return w.adopt(found)
+	}
+	w.current = found.Manifest
+	return nil
+}
+
+// checkEmpty fails if the tier is empty only because the log has lost the entries that filled it.
+func (w *Writer) checkEmpty() error {
+	if w.checked {
+		return nil
+	}
+	found, err := w.newestManifest(w.ctx, w.tier.Settings().Incarnations[0].ID)
+	switch {
+	case err != nil && !lost(err):
+		return err
+	case found.Manifest != nil && (found.Sequence > w.head.Sequence+1 || found.End > w.leader.HighWatermark):
+		return w.forked() // more than an upload that was not committed
+	}
+	w.checked = true
+	return nil
+}
+
+// forked is the error for a store that is ahead of the Head, unless a later leader explains that.
+func (w *Writer) forked() error {
+	now, err := w.log.Confirm(w.ctx)
+	if err == nil && now.Term != w.leader.Term {
+		err = errors.New("the leader has changed")
+	}
+	return cmp.Or(err, ErrForked)
+}
+
+// adopt continues from a successor of the Head's manifest. What that has added is not in this log.
+func (w *Writer) adopt(found located) error {
+	switch local := w.leader.LocalStart; {
+	case found.End > w.head.End && found.id.Incarnation == w.tier.Settings().Incarnations[0].ID:
+		return w.forked()
+	case found.Start > local: // it has deleted all that is not local
+		return w.publish(Manifest{Start: local, End: local})
+	}
+	return w.truncate(*found.Manifest, w.head.End)
+}
+
+// truncate publishes m without the objects that reach beyond end.
+func (w *Writer) truncate(m Manifest, end record.Offset) error {
+	m.End, m.Bytes = end, 0
+	err := w.walk(&m, selection{from: m.Start, to: end}, func(o Extent) error {
+		if o.End > end {
+			m.End = o.First
+		} else {
+			m.Bytes += o.Bytes
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	m.Pages, m.Objects = slices.Clone(within(m.Pages, 0, m.End)), within(m.Objects, 0, m.End)
+	for i := range m.Pages {
+		m.Pages[i].End = min(m.Pages[i].End, m.End)
+	}
+	return w.publish(m)
+}
+
+// remember caches what was just written, so that lookups of recent times need no store.
+func (w *Writer) remember(id FileID, suffix string, value cached) {
+	w.tier.indexes.add(cacheKey{w.TopicID, w.Index, id, 0, suffix}, value)
+}
+
+// publish stores and commits m, and deletes its predecessor. added are the files that only m names.
+func (w *Writer) publish(m Manifest, added ...string) error {
+	id, previous := w.newID(w.leader.Term), w.head.Manifest
+	m.Sequence, m.Written, m.HighWatermark = w.head.Sequence+1, time.Now().UnixMilli(), max(w.leader.HighWatermark, m.End)
+	err := w.putManifest(w.ctx, id, manifestSuffix, &m)
+	if err == nil {
+		if err = w.commit(w.head.with(id, &m)); err != nil && !errors.Is(err, ErrNotProposed) {
+			return err // it may yet be committed
+		}
+	}
+	if err != nil {
+		w.discard(append(w.copies(id, manifestSuffix), added...)...)
+		return err
+	}
+	w.current, w.checked = &m, true
+	w.remember(id, manifestSuffix, located{&m, id, w.lineage})
+	return w.delete(previous, w.copies(previous, manifestSuffix)...)
+}
+
+// discard tries to delete files that no Head will name. The next leader may have swept before they appeared.
+func (w *Writer) discard(names ...string) {
+	ctx, cancel := context.WithTimeout(w.tier.life, cleanupTimeout)
+	defer cancel()
+	for _, name := range names {
+		if w.tier.Delete(ctx, name) != nil {
+			return
+		}
+	}
+}
+
+// delete deletes the files of id, unless they are another cluster's.
+func (w *Writer) delete(id FileID, names ...string) error {
+	if in, _ := w.tier.incarnation(id.Incarnation); !in.Owned {
+		return nil
+	}
+	for _, name := range names {
+		if err := w.tier.Delete(w.ctx, name); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Upload adds one object with at most limit bytes of the batches below to, which is at most the last
+// stable offset. The object is built in buf.
+func (w *Writer) Upload(to record.Offset, limit int64, buf []byte) error {
+	if err := w.load(); err != nil || w.current.End >= to {
+		return err
+	}
+	m := *w.current
+	if m.End < w.leader.LocalStart {
+		return fmt.Errorf("offsets %d to %d are neither tiered nor local; to go on without them, trim the partition to %d", m.End, w.leader.LocalStart-1, w.leader.LocalStart)
+	}
+	data, o, err := w.buildObject(buf[:0], w.newID(w.leader.Term), w.log, m.End, to, limit)
+	if err == nil {
+		err = throttle(w.ctx, w.tier.copyRate, len(data))
+	}
+	if err != nil {
+		return err
+	}
+	added := []string{w.objectName(o)}
+	// The store has checked the bytes as they arrived. The footer shows that the object can be read, to its end.
+	if err = w.tier.put(w.ctx, added[0], data); err == nil {
+		_, err = w.footer(o)
+	}
+	m.End, m.Bytes, m.Objects = o.End, m.Bytes+o.Bytes, append(slices.Clip(m.Objects), o)
+	if err == nil && len(m.Objects) >= pageObjects {
+		page := summarize(m.Objects)
+		page.ID = w.newID(w.leader.Term)
+		added = append(added, w.copies(page.ID, pageSuffix)...)
+		err = w.putManifest(w.ctx, page.ID, pageSuffix, &Manifest{Objects: m.Objects})
+		w.remember(page.ID, pageSuffix, &Manifest{Objects: m.Objects})
+		m.Pages, m.Objects = append(slices.Clip(m.Pages), page), nil
+	}
+	if err != nil {
+		w.discard(added...)
+		return fmt.Errorf("upload offsets %d to %d: %w", o.First, o.End-1, err)
+	}
+	return w.publish(m, added...)
+}
+
+// Retention says which objects have expired.
+type Retention struct {
+	Before int64 // those whose Age is less
+	// Bytes is how many the tier keeps at least; math.MaxInt64: all.
+	Bytes int64
+}
+
+// Expires reports whether the oldest object of a tier with so many bytes is to be deleted.
+func (r Retention) Expires(oldest Extent, bytes int64) bool {
+	return oldest.Bytes > 0 && (oldest.Age < r.Before || bytes-oldest.Bytes >= r.Bytes)
+}
+
+// Trim deletes the objects that have expired or lie below the Head's start, and returns the oldest that is left.
+func (w *Writer) Trim(r Retention) (oldest Extent, err error) {
+	if err := w.load(); err != nil {
+		return oldest, err
+	}
+	was, m := w.current, *w.current
+	if w.head.Empty() {
+		if w.head.Bytes == 0 {
+			return oldest, nil
+		}
+		// Without reading the old manifest, so that this is also the way out when that is lost.
+		if _, err := w.Sweep(); err != nil {
+			return oldest, err
+		}
+		return oldest, w.publish(m)
+	}
+	var dead []Extent
+	m.Start = max(m.Start, w.head.Start)
+	err = w.walk(was, selection{from: was.Start, to: was.End}, func(o Extent) error {
+		if o.End > m.Start && !r.Expires(o, m.Bytes) {
+			oldest = o
+			return errStop
+		}
+		m.Start, m.Bytes, dead = max(m.Start, o.End), m.Bytes-o.Bytes, append(dead, o)
+		return nil
+	})
+	if err != nil && !errors.Is(err, errStop) {
+		return oldest, err
+	}
+	if m.Start == was.Start {
+		return oldest, nil
+	}
+	if next := w.head; next.Start < m.Start {
+		next.Start = m.Start
+		if err := w.commit(next); err != nil {
+			return oldest, err
+		}
+	}
+	m.Pages, m.Objects = within(m.Pages, m.Start, m.End), within(m.Objects, m.Start, m.End)
+	// The start is committed, so the objects go even if a full store refuses the manifest.
+	err = w.publish(m)
+	for _, o := range dead {
+		if err := w.delete(o.ID, w.objectName(o)); err != nil {
+			return oldest, err
+		}
+	}
+	for _, page := range was.Pages[:len(was.Pages)-len(m.Pages)] {
+		if err == nil {
+			err = w.delete(page.ID, w.copies(page.ID, pageSuffix)...)
+		}
+	}
+	return oldest, err
+}
+
+// Clear empties the tier, so that the log starts at its local start. Sweep then deletes the files.
+func (w *Writer) Clear() error {
+	if w.head.Manifest == (FileID{}) {
+		return nil
+	}
+	return w.commit(Head{Lineage: w.lineage})
+}
