@@ -101,6 +101,12 @@ func Start(wants []Want, o Options, ready func(*Fetch)) (f *Fetch, now bool) {
 // start reports true if there is no need to wait.
 func (f *Fetch) start() bool {
 	f.o.MinBytes = min(f.o.MinBytes, f.o.MaxBytes)
+	for i := range f.wants {
+		// Even a client that does not want to wait expects the records that exist.
+		if w := &f.wants[i]; w.Err == nil && !w.Elsewhere && !w.Ref.Prefetch(w.From) {
+			f.o.Wait, f.o.MinBytes = max(f.o.Wait, w.Ref.TierWait(w.From)), max(f.o.MinBytes, 1)
+		}
+	}
 	if f.o.Wait <= 0 || len(f.wants) == 0 || f.answerable() {
 		f.over = true
 		return true
@@ -187,7 +193,7 @@ func (f *Fetch) measure() bool {
 	n := 0
 	for i, r := range g.Read() {
 		held := len(r.Records)
-		if next := max(f.wants[i].From, lastOffset(r.Records)+1); next < f.o.end(&r) {
+		if next := max(f.wants[i].From, lastOffset(r.Records)+1); next < f.o.end(&r) && (held > 0 || f.wants[i].Ref.Prefetch(next)) {
 			held = max(held, f.wants[i].MaxBytes)
 		}
 		if n += held; r.Err != nil || n >= f.o.MinBytes {
@@ -229,7 +235,7 @@ func (f *Fetch) answerable() bool {
 		if w.Err != nil || w.Elsewhere {
 			return true
 		}
-		if end := f.o.limit(w.Ref); w.From < end && f.o.MinBytes <= 1 {
+		if end := f.o.limit(w.Ref); w.From < end && f.o.MinBytes <= 1 && w.Ref.Prefetch(w.From) {
 			return true
 		}
 		if d, err := w.check(); err != nil || d != nil {
@@ -241,7 +247,7 @@ func (f *Fetch) answerable() bool {
 
 func (f *Fetch) anyData() bool {
 	for i := range f.wants {
-		if w := &f.wants[i]; w.From < f.o.limit(w.Ref) {
+		if w := &f.wants[i]; w.From < f.o.limit(w.Ref) && w.Ref.Prefetch(w.From) {
 			return true
 		}
 	}
@@ -279,6 +285,8 @@ func (w *Want) following() error {
 	leader, _ := w.Ref.Leader()
 	switch {
 	case leader == 0, w.Ref.Status().Unclean: // it may be far behind, and who leads may not know it any more
+		return fmt.Errorf("%s: %w", w.Ref.ID(), partition.ErrNotLeader)
+	case w.From < w.Ref.LogStart() && w.Ref.Tier().Enabled() && w.Ref.Tier().Head().Empty(): // it may not have heard of the first upload
 		return fmt.Errorf("%s: %w", w.Ref.ID(), partition.ErrNotLeader)
 	case w.From < w.Ref.LogStart():
 		return partition.ErrOffsetOutOfRange

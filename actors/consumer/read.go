@@ -1,7 +1,10 @@
 package consumer
 
 import (
+	"errors"
+
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -89,7 +92,7 @@ func (f *Fetch) one(w *Want, r *Result, left int) int {
 	}
 	f.reserve(w, end, want)
 	before, filesBefore, fileBytes := len(f.buffer), f.files.Len(), f.files.Bytes()
-	buf, err := w.Ref.ReadZeroCopy(w.From, end, max(want, 0), f.buffer, f.files)
+	buf, err := w.Ref.ReadCached(w.From, end, max(want, 0), f.buffer, f.files)
 	if cap(buf) != cap(f.buffer) { // it had to grow
 		f.full = append(f.full, f.buffer)
 	}
@@ -113,14 +116,21 @@ func (f *Fetch) one(w *Want, r *Result, left int) int {
 	if n == 0 {
 		return 0
 	}
-	f.found = true
 	r.Records, r.Files = buf[before:len(buf):len(buf)], f.files.From(filesBefore)
 	for i := range r.Files {
 		r.Files[i].At -= before
 	}
 	if f.o.Committed {
-		r.Aborted = w.Ref.Aborted(w.From, r.last()+1)
+		if r.Aborted, err = w.Ref.AbortedIn(w.From, r.last()+1, false); err != nil {
+			f.buffer, r.Records, r.Files, r.Aborted = buf[:before], nil, nil, nil
+			f.files.Truncate(filesBefore)
+			if !errors.Is(err, tiered.ErrPending) {
+				r.Err = err
+			}
+			return 0
+		}
 	}
+	f.found = true
 	return n
 }
 
@@ -133,7 +143,7 @@ const (
 // reserve makes room for what a read of w will probably bring.
 func (f *Fetch) reserve(w *Want, end record.Offset, want int) {
 	guess := want
-	if records := w.Ref.LogEnd() - w.Ref.LogStart(); records > 0 {
+	if records := w.Ref.LogEnd() - w.Ref.LocalStart(); records > 0 && w.From >= w.Ref.LocalStart() {
 		each := w.Ref.Size()/int64(records) + 1
 		if n := each*int64(end-w.From)*5/4 + record.HeaderSize; n < int64(guess) {
 			guess = int(n)

@@ -25,6 +25,7 @@ type Actor struct {
 	tending bool // a goroutine looks what is to be given back
 	// compacting: a pass is under way.
 	compacting bool
+	evicting   bool
 	lastAck    lastAck
 }
 
@@ -55,6 +56,9 @@ func (a *Actor) start() {
 	a.inbox.settle()
 	a.abandonPass()
 	log, err := a.openLog()
+	if err == nil {
+		err = a.seed(log)
+	}
 	if err != nil {
 		panic(fmt.Errorf("open %s: %w", a.ID, err))
 	}
@@ -107,6 +111,15 @@ func (a *Actor) only() bool { return a.Only != nil && !a.refilled && a.Only() }
 
 // submit implements host.
 func (a *Actor) submit(list []*replica.Write) {
+	for _, w := range list {
+		head := hasHead(w)
+		w.Strict = w.Strict || head // files in the tier are deleted on the strength of it
+		if head || a.head.Load() != nil {
+			if err := a.Store.UpgradeFormat(); err != nil {
+				panic(fmt.Errorf("write to %s: %w", a.ID, err))
+			}
+		}
+	}
 	a.inbox.handed(len(list))
 	for _, w := range list {
 		if w.Done == nil {
@@ -189,7 +202,7 @@ func (a *Actor) turn() {
 		c.do(a)
 		w.calls[i] = call{}
 	}
-	if len(w.calls) > 0 && a.core.several {
+	if len(w.calls) > 0 && (a.core.several || len(a.core.heads) > 0) {
 		a.drive()
 	}
 	a.Unclean = a.Unclean && a.core.unclean // else the next life would be, too

@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -11,6 +12,9 @@ const batchUsual = 2 << 20
 // FirstBatchBound is the memory to reserve for the batch that a Read at from
 // begins with. It may wait for the disk.
 func (r Ref) FirstBatchBound(from record.Offset) int {
+	if r.remote(from) {
+		return min(r.p.config.Load().MaxMessageBytes, tiered.MaxObjectBytes)
+	}
 	bound := int(min(int64(r.p.config.Load().MaxMessageBytes), r.Size()))
 	if log := r.p.log.Load(); bound > batchUsual && log != nil && r.p.serving.Load() {
 		bound = 0

@@ -250,7 +250,7 @@ func (w *world) reader(stop *bool) {
 		if n.core == nil || !n.shared.serving.Load() {
 			return
 		}
-		start, end := record.Offset(n.shared.logStart.Load()), record.Offset(n.shared.highWatermark.Load())
+		start, end := record.Offset(n.shared.localStart.Load()), record.Offset(n.shared.highWatermark.Load())
 		if w.plant == readsTooMuch {
 			end = n.disk.image.end
 		}
@@ -304,7 +304,11 @@ func (w *world) administrator(stop *bool, moves bool) {
 		switch w.pick(4) {
 		case 0, 1:
 			n.do(func() {
-				to := n.core.view.start + record.Offset(w.pick(int64(n.core.view.hw-n.core.view.start)+1))
+				start := n.core.startOf(n.core.view)
+				to := start + record.Offset(w.pick(int64(n.core.view.hw-start)+1))
+				if w.tier != nil {
+					w.tier.deletable = max(w.tier.deletable, to)
+				}
 				n.core.deleteRecords(to, func(low record.Offset, err error) {
 					if err == nil {
 						w.truth.count.trims++

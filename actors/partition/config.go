@@ -1,6 +1,7 @@
 package partition
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"strconv"
@@ -37,6 +38,8 @@ type Config struct {
 	MaxDecompressedRecord int
 	// Timing comes from the configs of the broker.
 	Timing Timing
+	// Tiering are the remote.* and local.retention.* configs.
+	Tiering Tiering
 }
 
 // Unlimited switches a bound off.
@@ -125,7 +128,7 @@ func (c *Config) set(name, text string) (err error) {
 			c.Flush, err = persistence.ParsePolicy(text)
 		}
 	default:
-		err = c.Timing.set(name, text)
+		err = cmp.Or(c.Timing.set(name, text), c.Tiering.set(name, text))
 	}
 	return err
 }

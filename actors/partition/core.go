@@ -44,6 +44,7 @@ type core struct {
 	settled  []outcome // of open appends, to be answered
 	held     []heldAppend
 	trims    []trim
+	heads    []headProposal
 	reads    []reading
 	readID   uint64
 	wish     *wish
@@ -122,6 +123,9 @@ func openCore(s *shared, b begin) (*core, error) {
 		if start, err = c.startKnown(start); err != nil {
 			return nil, err
 		}
+	}
+	if start, err = c.replayHeads(start); err != nil {
+		return nil, err
 	}
 	c.view = view{start: start, hw: max(hw, start), end: end, epoch: -1}
 	c.view.stable = c.state.LastStable(c.view.hw)
@@ -296,6 +300,7 @@ func (c *core) drive() error {
 	c.view.end, c.view.alone = max(c.next, c.view.hw), c.member.Alone()
 	c.publish(c.view)
 	c.answerCommitted()
+	c.answerHeads()
 	c.keep()
 	if changed {
 		c.changed()
@@ -408,6 +413,7 @@ func (c *core) depose() {
 // dropAsked sends those to the next leader who have asked this one for anything but an append.
 func (c *core) dropAsked() {
 	c.dropHeld()
+	c.dropHeads()
 	c.dropTrims(ErrNotLeader)
 	c.dropReads(ErrNotLeader)
 	c.dropWish(ErrNotLeader)

@@ -35,7 +35,10 @@ func (r Ref) GivenTo() (record.Offset, error) {
 
 // lastGiven is GivenTo of the batches from the one with offset from on.
 func (r Ref) lastGiven(from, end record.Offset) (last record.Offset, err error) {
-	aborted := r.Aborted(from, end)
+	aborted, err := r.AbortedIn(from, end, true)
+	if err != nil {
+		return 0, err
+	}
 	for from < end {
 		buf, err := r.Read(from, end, 1<<20, record.GetBuffer(1<<20))
 		if err == nil && len(buf) == 0 {

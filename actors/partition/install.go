@@ -15,7 +15,7 @@ import (
 
 // install begins the log anew where the snapshot says.
 func (c *core) install(s *replica.Snapshot) error {
-	state, err := partitionlog.Decode(s.Data)
+	state, err := c.decodeSnapshot(s.Data)
 	if err != nil {
 		return fmt.Errorf("snapshot at entry %d: %w", s.Index, err)
 	}

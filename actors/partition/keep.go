@@ -74,7 +74,7 @@ func storedMembers(log journal, founders []uint64) (*raftpb.ConfState, error) {
 // and offset that goes.
 func (c *core) restore(alone bool) (applied uint64, hw record.Offset, err error) {
 	c.kept = kept{generations: map[byte]uint32{}, chunks: map[byte]uint16{}}
-	state, err := load(c, persistence.KeySnapshot, partitionlog.Decode, partitionlog.New)
+	state, err := load(c, persistence.KeySnapshot, c.decodeSnapshot, c.emptyState)
 	if err != nil {
 		return 0, 0, err
 	}

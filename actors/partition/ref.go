@@ -84,13 +84,17 @@ func (r Ref) Config() Config { return *r.p.config.Load() }
 // except that the first one is whole however large it is. At the end there is
 // nothing to read and no error. Where all between from and to was given up, a
 // marker right before to gets readers past it, as that of a transaction does. It
-// reads the log itself and may wait for the disk.
+// reads the log itself and may wait for the disk, or for the tier.
 func (r Ref) Read(from, to record.Offset, max int, buf []byte) ([]byte, error) {
 	return r.ReadZeroCopy(from, to, max, buf, nil)
 }
 
 // ReadZeroCopy is Read, but adds large batches to files instead of copying them to buf.
 func (r Ref) ReadZeroCopy(from, to record.Offset, limit int, buf []byte, files *persistence.FileBatches) ([]byte, error) {
+	return r.read(from, to, limit, buf, files, true)
+}
+
+func (r Ref) read(from, to record.Offset, limit int, buf []byte, files *persistence.FileBatches, waitForTier bool) ([]byte, error) {
 	p := r.p
 	log := p.log.Load()
 	if log == nil || !p.serving.Load() {
@@ -106,6 +110,9 @@ func (r Ref) ReadZeroCopy(from, to record.Offset, limit int, buf []byte, files *
 	if to = min(to, hw); from >= to {
 		return buf, nil
 	}
+	if r.remote(from) {
+		return r.readTier(from, to, limit, buf, waitForTier)
+	}
 	before := files.Len()
 	out, err := log.ReadZeroCopy(from, to, limit, buf, files)
 	found := len(out) > len(buf) || files.Len() > before
@@ -113,19 +120,21 @@ func (r Ref) ReadZeroCopy(from, to record.Offset, limit int, buf []byte, files *
 		if found {
 			return out, nil // what was read before is good
 		}
+		if h := p.tierHead(); !h.Empty() && from >= h.Start { // evicted meanwhile
+			return r.readTier(from, to, limit, buf, waitForTier)
+		}
 		return buf, fmt.Errorf("read %s at %d: %w: the log start offset is %d", p.ID, from, ErrOffsetOutOfRange, r.LogStart())
 	}
 	if err != nil {
 		return out, fmt.Errorf("read %s at %d: %w", p.ID, from, p.retriable(err))
 	}
 	if !found && log.Void(from, to) {
-		out = partitionlog.AppendMarker(out, -1, -1, partitionlog.Marker{Commit: true}, -1)
-		record.SetBaseOffset(out[len(buf):], to-1)
+		out = appendGapMarker(out, to)
 	}
 	return out, nil
 }
 
-// Aborted lists the aborted transactions that overlap [from, to).
+// Aborted lists the aborted transactions of the local log that overlap [from, to); see AbortedIn.
 func (r Ref) Aborted(from, to record.Offset) []partitionlog.Aborted {
 	r.p.stateMu.RLock()
 	defer r.p.stateMu.RUnlock()
@@ -143,7 +152,7 @@ func (r Ref) Unwatch(w *Watcher) { r.p.watch.remove(w) }
 // one o and at are -1. It may wait for the disk.
 func (r Ref) OffsetAt(ts int64) (o record.Offset, at int64, epoch int32, err error) {
 	return r.find(func(log *persistence.Log, x *partitionlog.Index, end record.Offset) (partitionlog.Found, bool, error) {
-		return x.OffsetAt(log, ts, end)
+		return r.findInBothTiers(log, max(ts, -1), func() (partitionlog.Found, bool, error) { return x.OffsetAt(log, ts, end) })
 	})
 }
 
@@ -151,13 +160,16 @@ func (r Ref) OffsetAt(ts int64) (o record.Offset, at int64, epoch int32, err err
 // and ts are -1. It may wait for the disk.
 func (r Ref) MaxTimestamp() (o record.Offset, ts int64, epoch int32, err error) {
 	return r.find(func(log *persistence.Log, x *partitionlog.Index, end record.Offset) (partitionlog.Found, bool, error) {
-		return x.MaxTime(log, end)
+		return r.findInBothTiers(log, maxTimestamp, func() (partitionlog.Found, bool, error) { return x.MaxTime(log, end) })
 	})
 }
 
 // TimeAt is the greatest time in the batch of the first committed record from
 // offset on, in ms since the epoch; -1 where there is none or it cannot be read.
 func (r Ref) TimeAt(from record.Offset) int64 {
+	if r.remote(from) {
+		return r.tierTimeAt(from)
+	}
 	_, ts, _, _ := r.find(func(log *persistence.Log, _ *partitionlog.Index, end record.Offset) (f partitionlog.Found, ok bool, err error) {
 		err = log.Entries(from, func(e persistence.Entry) bool {
 			if e.Records() {

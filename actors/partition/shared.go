@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -23,8 +24,10 @@ type shared struct {
 
 	config atomic.Pointer[Config]
 	index  atomic.Pointer[partitionlog.Index]
+	head   atomic.Pointer[tiered.Head] // nil: never tiered
 
 	logStart, highWatermark, lastStable, logEnd atomic.Int64
+	localStart                                  atomic.Int64
 	epoch                                       atomic.Int32
 	leading                                     atomic.Bool
 	alone                                       atomic.Bool // it leads, and nobody else could
@@ -124,10 +127,11 @@ type leadership struct {
 // watch when something has moved.
 func (s *shared) publish(v view) {
 	moved := false
+	s.localStart.Store(int64(v.start))
 	for _, x := range [...]struct {
 		to  *atomic.Int64
 		now record.Offset
-	}{{&s.logEnd, v.end}, {&s.highWatermark, v.hw}, {&s.lastStable, v.stable}, {&s.logStart, v.start}} {
+	}{{&s.logEnd, v.end}, {&s.highWatermark, v.hw}, {&s.lastStable, v.stable}, {&s.logStart, s.startOf(v)}} {
 		moved = x.to.Swap(int64(x.now)) != int64(x.now) && x.to != &s.logEnd || moved
 	}
 	moved = s.epoch.Swap(v.epoch) != v.epoch || moved

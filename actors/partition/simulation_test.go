@@ -10,7 +10,7 @@ import (
 
 // simulate runs a world for a while and answers with what went wrong, if
 // anything.
-func simulate(t testing.TB, seed uint64, p plant, trace func(string, ...any)) *world {
+func simulate(t testing.TB, seed uint64, p plant, trace func(string, ...any), extras ...func(w *world, stop *bool)) *world {
 	size, founders := 3, 3
 	switch {
 	case seed%6 == 0:
@@ -25,12 +25,15 @@ func simulate(t testing.TB, seed uint64, p plant, trace func(string, ...any)) *w
 	if trace != nil {
 		w.trace = func(f string, args ...any) { trace("%9.3f "+f, append([]any{float64(w.now) / 1e6}, args...)...) }
 	}
+	stop := false
+	for _, extra := range extras {
+		extra(w, &stop)
+	}
 	w.settle(founders)
 	var clients []*client
 	for i, kind := range []clientKind{plain, idempotent, idempotent, transactor, feeder} {
 		clients = append(clients, w.client(kind, int64(i+1)))
 	}
-	stop := false
 	w.reader(&stop)
 	w.confirmer(&stop)
 	w.administrator(&stop, size > founders)

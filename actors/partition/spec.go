@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/membudget"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/internal/wirebuf"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
@@ -54,6 +55,10 @@ type Env struct {
 	Priority persistence.Priority
 	// ProducerMemory is the node's pool for the state of producers; nil: there is none.
 	ProducerMemory *membudget.Pool
+	// Tier reads tiered records; nil: the node has no store.
+	Tier *tiered.Tier
+	// Restored is the tier that a new log continues; zero: it starts empty.
+	Restored tiered.Head
 
 	ID      ID
 	TopicID [16]byte

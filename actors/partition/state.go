@@ -3,6 +3,7 @@ package partition
 import (
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -84,6 +85,8 @@ func (c *core) commit(entries []*raftpb.Entry) (changed bool, cut record.Offset)
 			changed = true
 		case len(data) == 0: // a term begins
 			c.state.BeginEpoch(int32(e.GetTerm())-1, c.view.hw)
+		case tiered.IsHead(data):
+			cut = max(cut, c.applyHead(data))
 		case len(data) < record.HeaderSize:
 			to, err := parseTrim(data)
 			if err != nil {
@@ -141,5 +144,5 @@ func (s *shared) dropAborted(markers []record.Offset) {
 func (s *shared) snapshot() []byte {
 	s.stateMu.RLock()
 	defer s.stateMu.RUnlock()
-	return s.state.Append(nil)
+	return s.state.Append(headPrefix(s.head.Load()))
 }

@@ -24,6 +24,7 @@ func (a *Actor) tend() {
 	a.expire()
 	// An injected clock shift may postpone deletions, but must never cause one.
 	a.retain(now.Add(min(0, a.Tree.Faults().ClockOffset())))
+	a.evict(now)
 	a.compact(now)
 }
 
@@ -62,7 +63,7 @@ func (a *Actor) expire() {
 // retain finds out in a goroutine where the log should begin: that may read. It
 // is the leader's to decide.
 func (a *Actor) retain(now time.Time) {
-	r := a.config.Load().retention()
+	r := a.totalRetention(now)
 	index, log, hw := a.index.Load(), a.log.Load(), a.core.view.hw
 	unlimited := r.Bytes == partitionlog.Unlimited && r.Age == partitionlog.Unlimited
 	if a.tending || unlimited || index.Size() == 0 || !a.core.view.leading || !index.Due(r, log.Start(), now.UnixMilli()) {

@@ -77,13 +77,14 @@ func (c *core) deleteRecords(to record.Offset, done func(record.Offset, error)) 
 		done(-1, fmt.Errorf("delete records of %s: %w", c.id, ErrNotLeader))
 		return
 	}
-	low, err := partitionlog.DeleteTo(to, c.view.start, c.view.hw)
+	start := c.startOf(c.view)
+	low, err := partitionlog.DeleteTo(to, start, c.view.hw)
 	switch {
 	case errors.Is(err, partitionlog.ErrOffsetOutOfRange):
-		done(-1, fmt.Errorf("delete records of %s below %d: %w: the log holds offsets %d to %d", c.id, to, ErrOffsetOutOfRange, c.view.start, c.view.hw))
+		done(-1, fmt.Errorf("delete records of %s below %d: %w: the log holds offsets %d to %d", c.id, to, ErrOffsetOutOfRange, start, c.view.hw))
 	case err != nil:
 		done(-1, fmt.Errorf("delete records of %s: %w", c.id, err))
-	case low == c.view.start:
+	case low == start:
 		done(low, nil)
 	default:
 		c.beginAt(low, done)
@@ -124,8 +125,8 @@ func (c *core) retained(to record.Offset, size, gone int64) {
 	})
 }
 
-// beginAt has the log of every member begin at to.
-func (c *core) beginAt(to record.Offset, done func(record.Offset, error)) {
+// beginLocallyAt has the local log of every member begin at to.
+func (c *core) beginLocallyAt(to record.Offset, done func(record.Offset, error)) {
 	if c.member.Alone() {
 		c.trims = append(c.trims, trim{to, done})
 		c.trimTo(to, (*core).answerTrims)
@@ -147,7 +148,7 @@ func (c *core) trimTo(to record.Offset, then func(*core, error)) {
 		then(c, fmt.Errorf("trim %s: %w", c.id, err))
 		return
 	}
-	if to > c.kept.next {
+	if to > c.kept.next || c.head.Load() != nil { // the entry of the Head may go too
 		c.keepWith(w)
 	}
 	c.host.write(w, func(c *core, err error) {

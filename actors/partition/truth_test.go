@@ -82,7 +82,7 @@ func (x *truth) look(n *simNode) {
 	if hw == n.hw {
 		return
 	}
-	from := max(n.hw, start)
+	from := max(n.hw, record.Offset(s.localStart.Load()))
 	n.hw = hw
 	for _, e := range n.disk.image.entries {
 		if e.count() > 0 && e.Base >= from && e.Last < hw {
@@ -196,7 +196,7 @@ func sorted[V any](m map[string]V) []string {
 
 // checkTransactions reads as a client does that wants what is committed.
 func (x *truth) checkTransactions(n *simNode) {
-	start, stable := record.Offset(n.shared.logStart.Load()), record.Offset(n.shared.lastStable.Load())
+	start, stable := record.Offset(n.shared.localStart.Load()), record.Offset(n.shared.lastStable.Load())
 	aborted := n.shared.state.Aborted(start, stable)
 	slices.SortFunc(aborted, func(a, b partitionlog.Aborted) int { return int(a.First - b.First) })
 	visible, skip := map[string]bool{}, map[int64]bool{}

@@ -35,14 +35,16 @@ type fates struct{ drop, repeat, slow, stall float64 }
 type plant uint8
 
 const (
-	sound          plant = iota
-	forgetsRepeats       // a new leader does not know what is on its way, or was
-	reusesOffsets        // a new leader gives an offset once more
-	readsTooMuch         // readers see what is not committed
-	skipsAborts          // a replica forgets that transactions were aborted
-	acksEarly            // appends are answered before they are committed
-	losesTrims           // deleted records come back with another leader
-	movesBatches         // a batch lies where the log of its replica ends, wherever the leader has it
+	sound            plant = iota
+	forgetsRepeats         // a new leader does not know what is on its way, or was
+	reusesOffsets          // a new leader gives an offset once more
+	readsTooMuch           // readers see what is not committed
+	skipsAborts            // a replica forgets that transactions were aborted
+	acksEarly              // appends are answered before they are committed
+	losesTrims             // deleted records come back with another leader
+	movesBatches           // a batch lies where the log of its replica ends, wherever the leader has it
+	evictsEarly            // local records go before they are tiered
+	sweepsLaterTerms       // a deposed leader deletes its successor's files
 )
 
 type world struct {
@@ -58,8 +60,9 @@ type world struct {
 	trace  func(format string, args ...any)
 	watch  int64 // after which time a node is known to be gone
 	digest uint64
-	table  bool   // the topic is compacted
-	paused uint64 // the node that is sent no backlog
+	table  bool     // the topic is compacted
+	paused uint64   // the node that is sent no backlog
+	tier   *simTier // nil: the topic is not tiered
 	moving
 
 	truth truth
@@ -301,6 +304,9 @@ func (n *simNode) do(what func()) {
 func (n *simNode) look() {
 	n.sabotage()
 	n.w.truth.look(n)
+	if n.w.tier != nil {
+		n.w.tier.look(n)
+	}
 }
 
 // submit implements host.

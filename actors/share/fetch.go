@@ -230,7 +230,7 @@ func (a *Actor) readable(p *part) bool {
 		a.changed(p, nil)
 	}
 	next, may := p.state.Next()
-	return may && next < int64(a.end(p))
+	return may && next < int64(a.end(p)) && p.ref.Prefetch(record.Offset(next))
 }
 
 // end is where readers of a group have to stop.
@@ -300,14 +300,14 @@ func readSome(p *part, from, to record.Offset, bytes, records int, any, committe
 	out := found{part: p, from: int64(from), to: int64(from)}
 	for from < to && bytes > 0 && records > 0 {
 		had := len(out.batches)
-		buf, err := p.ref.Read(from, to, min(bytes, readStep), out.batches)
+		buf, err := p.ref.ReadCached(from, to, min(bytes, readStep), out.batches, nil)
 		if err != nil {
 			out.err = err
 			return out
 		}
 		out.batches = buf
 		if len(buf) == had {
-			return out
+			break
 		}
 		if any && len(buf)-had > bytes {
 			out.batches = buf[:had]
@@ -341,9 +341,8 @@ func (f *found) dropAborted() {
 	if len(f.ranges) == 0 {
 		return
 	}
-	first, last := f.ranges[0].First, f.ranges[len(f.ranges)-1].Last
-	aborted := f.part.ref.Aborted(record.Offset(first), record.Offset(last)+1)
-	if len(aborted) == 0 {
+	aborted, err := f.part.ref.AbortedIn(record.Offset(f.from), record.Offset(f.to), true)
+	if f.err = err; len(aborted) == 0 {
 		return
 	}
 	var kept []byte

@@ -1,6 +1,7 @@
 package share
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"time"
@@ -156,7 +157,7 @@ func (a *Actor) begin(p *part) {
 			start := p.ref.HighWatermark()
 			if err == nil {
 				var o record.Offset
-				if o, _, _, err = p.ref.OffsetAt(time.Now().Add(-age).UnixMilli()); o >= 0 {
+				if o, err = offsetAt(p.ref, time.Now().Add(-age)); o >= 0 {
 					start = o
 				}
 			}
@@ -166,6 +167,20 @@ func (a *Actor) begin(p *part) {
 		a.begun(begun{part: p, start: int64(p.ref.LogStart())})
 	default:
 		a.begun(begun{part: p, start: int64(p.ref.HighWatermark())})
+	}
+}
+
+// offsetAt waits out a failure of the tier: starting at the log end instead would skip records.
+func offsetAt(ref partition.Ref, t time.Time) (record.Offset, error) {
+	for {
+		o, _, _, err := ref.OffsetAt(t.UnixMilli())
+		switch {
+		case !errors.Is(err, partition.ErrTierUnavailable):
+			return o, err
+		case !ref.Leading():
+			return ref.LogStart(), nil
+		}
+		time.Sleep(time.Second)
 	}
 }
 

@@ -100,8 +100,14 @@ func firstAt(l Reader, e persistence.Entry, ts int64, start, end record.Offset) 
 	if err := b.Check(); err != nil {
 		return f, false, fmt.Errorf("look up a time in the batch at %d: %w", e.Base, err)
 	}
+	f, ok = FirstInBatch(b, ts, start)
+	return f, ok && f.Offset < end, nil
+}
+
+// FirstInBatch finds the first record of b from start on whose time is at least ts.
+func FirstInBatch(b record.Batch, ts int64, start record.Offset) (f Found, ok bool) {
 	f.Epoch = b.LeaderEpoch()
-	_, err = b.Scan(func(r record.Scanned) {
+	_, err := b.Scan(func(r record.Scanned) {
 		if b.LogAppendTime() {
 			r.Timestamp = b.MaxTimestamp()
 		}
@@ -110,8 +116,8 @@ func firstAt(l Reader, e persistence.Entry, ts int64, start, end record.Offset) 
 		}
 	})
 	if err != nil {
-		f.Unreadable = fmt.Errorf("batch at offset %d: %w", e.Base, err)
+		f.Unreadable = fmt.Errorf("batch at offset %d: %w", b.BaseOffset(), err)
 		f.Offset, f.Time, ok = max(b.BaseOffset(), start), b.MaxTimestamp(), true
 	}
-	return f, ok && f.Offset < end, nil
+	return f, ok
 }

@@ -66,6 +66,9 @@ func New() *State {
 	return &State{producers: map[int64]*producer{}, proposed: map[int64]*proposal{}}
 }
 
+// Start is the offset below which the state has forgotten aborted transactions.
+func (s *State) Start() record.Offset { return s.start }
+
 // Next is one past the last committed record that the state knows.
 func (s *State) Next() record.Offset { return s.next }
 
