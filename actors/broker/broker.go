@@ -24,6 +24,7 @@ import (
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/membudget"
+	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -63,6 +64,8 @@ type Env struct {
 	Settings Settings
 	// Memory bounds the state of producers, groups and transactions; zero: nothing does.
 	Memory membudget.State
+	// Tier reads tiered records; nil: the node has no store.
+	Tier *tiered.Tier
 
 	// What follows is for a node of a cluster.
 
@@ -261,6 +264,7 @@ func (b *Broker) startMetadata(ctx context.Context, founders []int32) error {
 	}
 	settings := b.env.Settings.Settings
 	settings.Founders = founders // those who join later are told of them
+	settings.HasTier, settings.BrokerConfigs = b.env.Tier != nil, b.env.Settings.Configs
 	settings.MinProducerID = int64(b.recovery.restored.Incarnation)
 	control, err := controller.Spawn(b.under, controller.Env{
 		Tree: b.env.Tree, Log: b.env.Log, Metadata: metadataLog{metadata, b.env.Settings.Node, &b.gate}, Node: b.env.Settings.Node, Settings: settings,

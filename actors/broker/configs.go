@@ -30,6 +30,9 @@ func (e *nodeEnv) configs(image *controller.Image, t *controller.Topic) map[stri
 			values[c.Name] = v
 		}
 	}
+	if _, own := t.Configs["cleanup.policy"]; t.Tiered() && !own && strings.Contains(values["cleanup.policy"], "compact") {
+		values["cleanup.policy"] = "delete" // the brokers' default has changed since the topic was checked
+	}
 	e.addNodeConfigs(image, values)
 	return values
 }

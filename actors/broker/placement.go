@@ -217,6 +217,7 @@ func (pl *placement) startPartition(image *controller.Image, t *controller.Topic
 		ID: partition.ID{Topic: t.Name, Index: index}, TopicID: t.ID, Config: config,
 		Exchange: pl.env.Exchange, Founders: raftIDs(p.Founders), Leads: pl.leaders.leads, ISRChanged: pl.leaders.touch,
 		Disks: pl.disks, Throttle: pl.throttle, Priority: priorityOf(t.Name), ProducerMemory: pl.env.Memory.Producers,
+		Tier: pl.env.Tier, Restored: restoredHead(image, t, index),
 	}
 	// What this node has promised in another directory is lost with that one, and
 	// what it promised before the partition moved away with the log. Two that came

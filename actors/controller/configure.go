@@ -69,10 +69,16 @@ func (m *machine) alter(a Alteration) error {
 	if maps.Equal(old, next) {
 		return nil
 	}
+	if err := m.checkTiering(old, next); err != nil {
+		return err
+	}
 	if len(next) == 0 {
 		next = nil
 	}
 	m.stage(change{Configs: &configsSet{a.Resource, next}})
+	if a.Kind == TopicResource {
+		m.markTiered(a.Name)
+	}
 	return nil
 }
 

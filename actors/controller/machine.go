@@ -28,6 +28,10 @@ type Settings struct {
 	// MinProducerID is the lowest producer id to hand out. After a restore, clients and
 	// partitions know ids that the metadata has forgotten.
 	MinProducerID int64
+	// HasTier says that the node has a store for tiered topics.
+	HasTier bool
+	// BrokerConfigs are those that the node was started with.
+	BrokerConfigs map[string]string
 }
 
 // lostAfter and movesMax are the defaults.
@@ -68,6 +72,7 @@ type machine struct {
 	image    *Image
 	head     *edit
 	staged   []change
+	trying   bool // within trial
 }
 
 func newMachine(s Settings, image *Image) *machine {
@@ -164,7 +169,9 @@ func (m *machine) decideNodes(request any, in Input) []Result {
 func (m *machine) trial(try func()) {
 	kept, staged := m.head, m.staged
 	m.head, m.staged = newEdit(kept.image), nil
+	m.trying = true
 	try()
+	m.trying = false
 	m.head, m.staged = kept, staged
 }
 
@@ -172,7 +179,7 @@ func (m *machine) trial(try func()) {
 const producerBlock = 1000
 
 func (m *machine) allocateProducers() []Result {
-	first := max(m.now().producers, m.settings.MinProducerID)
+	first := max(m.now().producers, m.settings.MinProducerID, m.now().minProducerID())
 	m.stage(change{Producers: &producersGiven{first + producerBlock}})
 	return []Result{{First: first, Count: producerBlock}}
 }

@@ -38,6 +38,7 @@ type shared struct {
 	store                 string
 	incarnation, sequence uint64
 	diskFull              func(node int32) bool // Env.DiskFull
+	hasTier               bool
 
 	mu       sync.Mutex
 	watchers []*watcher
@@ -223,6 +224,9 @@ func (r Ref) CreateTopics(ctx context.Context, topics []NewTopic, validateOnly b
 			topics[n].ID = newID()
 		}
 	}
+	if err := enableTiering(ctx, r, validateOnly, topics, CreateTopics{Topics: topics, ValidateOnly: true}); err != nil {
+		return nil, err
+	}
 	return r.ask(ctx, CreateTopics{Topics: topics, ValidateOnly: validateOnly})
 }
 
@@ -250,6 +254,9 @@ func (r Ref) MoveReplicas(ctx context.Context, partitions []Placement) ([]Result
 
 // AlterConfigs changes configs of topics, brokers and groups.
 func (r Ref) AlterConfigs(ctx context.Context, resources []Alteration, validateOnly bool) ([]Result, error) {
+	if err := enableTiering(ctx, r, validateOnly, resources, AlterConfigs{resources, true}); err != nil {
+		return nil, err
+	}
 	return r.ask(ctx, AlterConfigs{resources, validateOnly})
 }
 

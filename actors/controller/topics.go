@@ -94,8 +94,11 @@ func (m *machine) createTopic(t NewTopic, again bool, room *int, in Input) (*Top
 	if err := configs.Topic.CheckAll(values); err != nil {
 		return nil, refuse(kerr.InvalidConfig, "%s", err)
 	}
+	if err := m.checkTiering(nil, values); err != nil {
+		return nil, err
+	}
 	made := &topicMade{Name: t.Name, ID: t.ID, Configs: values}
-	if _, taken := m.now().byID[t.ID]; taken || t.ID.IsZero() {
+	if _, taken := m.now().byID[t.ID]; taken || t.ID.IsZero() || m.now().wasTiered(t.ID) {
 		made.ID = in.NewID()
 	}
 	var err error
@@ -110,6 +113,7 @@ func (m *machine) createTopic(t NewTopic, again bool, room *int, in Input) (*Top
 		made.Configs = nil
 	}
 	m.stage(change{Topic: made})
+	m.markTiered(t.Name)
 	return m.now().topics[t.Name], nil
 }
 

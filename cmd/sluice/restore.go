@@ -6,14 +6,17 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cluster"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/datadir"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
+	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/backup"
 )
 
 func newRestore() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "restore FILE DIR",
-		Short: "Restore a backup into a new data directory",
+		Use:   "restore {FILE DIR | --from-tier}",
+		Short: "Restore a backup into a new data directory, or topics from the tier",
 		Long: `Restores the backup FILE ("-" for standard input) into DIR, which must be new or empty. A
 truncated or damaged backup is refused with exit code 74. Run it as the node's user, then
 start the node under its old name.
@@ -28,15 +31,30 @@ single node that is restored into a running cluster catches up with the others.
 when one moved between two backups. It exits with 1 if something is missing.
 
 An encrypted backup needs its key file, and the new directory is encrypted with that file's
-active key. --encrypt and --decrypt convert between plain and encrypted data.`,
+active key. --encrypt and --decrypt convert between plain and encrypted data.
+
+--from-tier needs no backup. Start empty nodes with the lost cluster's --tier, and run it
+before any client connects: it creates the topics with their configs, tiered records and group
+offsets, and exits with 1 if the store has lost something. The files of the old cluster are only
+read, until --take-over-tier lets the new one delete them.`,
 		Example: `  sluice restore /backups/n1.backup /var/lib/sluice
-  sluice restore --check /backups/n1.backup /backups/n2.backup /backups/n3.backup`,
+  sluice restore --check /backups/n1.backup /backups/n2.backup /backups/n3.backup
+  sluice restore --from-tier --server n1.example.com:8484`,
 	}
 	form := cli.WithOutput(cmd)
 	datadir.WithKeyFile(cmd)
-	dryRun := cmd.Flags().Bool("dry-run", false, "only verify the backup's checksums; DIR is not needed")
+	dryRun := cmd.Flags().Bool("dry-run", false, "only verify the backup's checksums, without DIR; for the tier, only say what would happen")
 	check := cmd.Flags().Bool("check", false, "take the arguments as the backups of all nodes of a cluster, and name what they lack")
+	fromTier := cmd.Flags().Bool("from-tier", false, "restore topics from the tier of the running node that --server names")
+	source := cmd.Flags().String("source", "", "with --from-tier, the cluster's directory in the store, if there are several")
+	takeOver := cmd.Flags().Bool("take-over-tier", false, "let the restored cluster delete the tiered files that it has inherited; no other cluster may still use them")
+	yes := cmd.Flags().Bool("yes", false, "confirm --take-over-tier")
+	client := nodeflags.WithServer(cmd)
+	cmd.MarkFlagsMutuallyExclusive("from-tier", "take-over-tier", "check")
 	cmd.Args = func(cmd *cobra.Command, args []string) error {
+		if *fromTier || *takeOver {
+			return cobra.ExactArgs(0)(cmd, args)
+		}
 		if *check {
 			return cobra.MinimumNArgs(1)(cmd, args)
 		}
@@ -45,8 +63,18 @@ active key. --encrypt and --decrypt convert between plain and encrypted data.`,
 	var o backup.RestoreOptions
 	cmd.Flags().BoolVar(&o.Encrypt, "encrypt", false, "restore a plain backup into an encrypted data directory")
 	cmd.Flags().BoolVar(&o.Decrypt, "decrypt", false, "restore into a plain data directory although a key file is given")
-	cmd.Flags().BoolVar(&o.KeepOffsets, "keep-offsets", false, "leave no offset gap; only for a standalone node that accepted no writes after the backup")
+	cmd.Flags().BoolVar(&o.KeepOffsets, "keep-offsets", false, "leave no offset gap; only for a standalone node that accepted no writes after the backup, or a tier that has every record")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		if *fromTier || *takeOver {
+			c, err := client()
+			switch {
+			case err != nil:
+				return err
+			case *takeOver:
+				return cluster.TakeOverTier(cmd, c, *form, *yes, *dryRun)
+			}
+			return cluster.RestoreFromTier(cmd, c, *form, admin.TierRestore{Source: *source, DryRun: *dryRun, KeepOffsets: o.KeepOffsets})
+		}
 		if *check {
 			return datadir.CheckBackups(cmd, *form, args)
 		}

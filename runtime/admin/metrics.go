@@ -189,6 +189,7 @@ func groupLabel(name string) string {
 func (m meter) traffic(node string, t Traffic) {
 	m.memory(node, t.Memory)
 	m.scrub(node, t.Scrub)
+	m.tier(node, t.Tier)
 	m.logins(node, t.Logins)
 	m.denials(node, t.Denials)
 	m.shareGroups(node, t.Shares)

@@ -121,6 +121,9 @@ type PartitionStatus struct {
 	HighWatermark int64 `json:"highWatermark"`
 	LogEnd        int64 `json:"logEnd"`
 	Size          int64 `json:"size"` // bytes
+	// Only the leader of a tiered partition reports these.
+	TieredBytes    int64 `json:"tieredBytes,omitempty"`
+	UploadLagBytes int64 `json:"uploadLagBytes,omitempty"`
 }
 
 // Traffic is what a node has to do with clients and with other nodes.
@@ -132,6 +135,7 @@ type Traffic struct {
 	Refused map[string]uint64 `json:"refused,omitempty"`
 	Memory  *MemoryUse        `json:"memory,omitempty"`
 	Scrub   *ScrubStatus      `json:"scrub,omitempty"` // nil if it is off
+	Tier    *TierStatus       `json:"tier,omitempty"`
 	Logins  *Logins           `json:"logins,omitempty"`
 	Denials *int64            `json:"acl_denials,omitempty"` // nil without ACLs
 	TLS     []TLSStatus       `json:"tls,omitempty"`

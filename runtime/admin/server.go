@@ -25,6 +25,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/runtime/internal/socketpath"
+	"github.com/sluicehq/sluice/runtime/internal/tiering"
 )
 
 // SocketName is the API's socket in a node's data directory.
@@ -53,6 +54,8 @@ type Options struct {
 	Kafka *localclient.Factory
 	// Taps samples the events of Node's agents; nil offers none.
 	Taps *tap.Hub
+	// Tier is the node's tiered storage; nil without one.
+	Tier *tiering.Service
 	// PartitionMetrics says whether /metrics has series for each partition: on, off, or else in small clusters.
 	PartitionMetrics string
 }

@@ -54,7 +54,7 @@ func (l topicLabels) topic(name string) string {
 	return name
 }
 
-type topicSums struct{ partitions, offline, behind, local, bytes, offsets float64 }
+type topicSums struct{ partitions, offline, behind, local, bytes, offsets, tiered, uploadLag float64 }
 
 func (s *topicSums) add(p PartitionStatus) {
 	s.partitions++
@@ -62,6 +62,8 @@ func (s *topicSums) add(p PartitionStatus) {
 	s.behind += truth(p.InSync < p.Replicas)
 	s.local += truth(p.Here)
 	s.bytes += float64(p.Size)
+	s.tiered += float64(p.TieredBytes)
+	s.uploadLag += float64(p.UploadLagBytes)
 	s.offsets += float64(p.HighWatermark)
 }
 
@@ -85,6 +87,10 @@ func (m meter) topics(node string, k *KafkaStatus, labels topicLabels) {
 		m.gauge(topicLocal, sum.local, node, topic)
 		m.gauge(topicBytes, sum.bytes, node, topic)
 		m.gauge(topicOffsets, sum.offsets, node, topic)
+		if sum.tiered+sum.uploadLag > 0 {
+			m.gauge(topicTiered, sum.tiered, node, topic)
+			m.gauge(topicUploadLag, sum.uploadLag, node, topic)
+		}
 	}
 }
 

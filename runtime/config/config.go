@@ -28,6 +28,7 @@ type Node struct {
 	LogLevel       string
 	Memory         Memory
 	Scrub          Scrub
+	Tier           Tier
 	HTTPHosts      []string // further host names under which the admin API answers
 	InitialUsers   string   // a file of SCRAM verifiers, see AddInitialUser
 	HTTPAccess     HTTPAccess
@@ -144,6 +145,11 @@ var settings = []setting{
 	{"validate-batches", "true", "read the records of each produced batch and refuse a broken one, as Kafka does", validateBatches},
 	{"zero-copy-fetch", "true", "send large batches to plaintext consumers straight from the page cache, by sendfile (Linux)", zeroCopyFetch},
 	{"partition-metrics", "auto", "whether /metrics has series for each partition: on, off, or auto (on up to 1000 partitions in the cluster)", partitionMetrics},
+	{"tier", "", "where topics with remote.storage.enable keep their older records, the same on every node: s3://BUCKET/PREFIX, hdfs://NAMENODE/DIR or file:///DIR", text(func(n *Node) *string { return &n.Tier.URL })},
+	{"tier-interval", "5m", "how long records wait for their upload to the tier if they do not fill an object", tierInterval},
+	{"tier-compression", "none", "zstd: compress in the tier what producers did not compress", tierCompression},
+	{"tier-principal", "", "Kerberos principal for a tier on HDFS; empty: the ticket cache's", text(func(n *Node) *string { return &n.Tier.Principal })},
+	{"tier-keytab", "", "keytab file of tier-principal", text(func(n *Node) *string { return &n.Tier.Keytab })},
 	{"scrub-interval", "168h", "how often all stored batches are read back and verified in the background; 0: never", scrubInterval},
 	{"scrub-rate", "8MiB", "bytes a second that the scrub reads at most", scrubRate},
 	{"drain", "30s", "how long a stopping node waits for its sinks", duration(func(n *Node) *time.Duration { return &n.Drain })},

@@ -175,7 +175,7 @@ func open(ctx context.Context, o Options) (_ *Daemon, err error) {
 	d.server = admin.New(admin.Options{
 		Node: keyedNode{d.node, d.keys}, Deployments: d.deploys, Log: d.o.Log, Insecure: c.InsecurePublic, Hosts: httpHosts(c), Backup: d.node.Backup,
 		Diagnostics: debug, Authorizer: d.node.Authorizer(), Access: d.node.AdminAccess(), Kafka: d.node.LocalClients(), Taps: d.node.Taps(),
-		PartitionMetrics: c.PartitionMetrics,
+		PartitionMetrics: c.PartitionMetrics, Tier: d.node.Tiering(),
 	})
 	return d, nil
 }

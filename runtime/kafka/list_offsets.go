@@ -1,10 +1,15 @@
 package kafka
 
 import (
+	"encoding/json"
+	"errors"
+	"time"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -13,10 +18,10 @@ import (
 //   - A time is answered with the first record that is as late, which is looked
 //     for inside of its batch; without one with -1 and no error.
 //   - -1 is the end: the high watermark, or the last stable offset for readers
-//     of committed records. -2 is the beginning; so is -4 (version 8), as no
-//     records lie elsewhere. -3 (version 7) is the record with the latest time.
+//     of committed records. -2 is the beginning, and -4 (version 8) that of the
+//     local log. -3 (version 7) is the record with the latest time.
 //     A record behind the end for its reader is none, whichever was asked for.
-//     -5 (version 9) and -6 (version 11) speak of records that lie elsewhere.
+//     -5 (version 9) is the last tiered offset, and -6 (version 11) the one after it.
 //   - Offsets come with their leader epoch from version 4 on.
 //   - Nothing that was acknowledged before the request is missing; see confirm.go.
 func (h *partitionHandler) listOffsets(r *request) {
@@ -55,6 +60,8 @@ var offsetSince = map[int64]int16{
 
 func (h *partitionHandler) offsets(req *kmsg.ListOffsetsRequest, version int16, c *confirmation) *kmsg.ListOffsetsResponse {
 	resp, image := kmsg.NewPtrListOffsetsResponse(), h.image()
+	// Once the tier has kept a lookup waiting in vain, the others that need it fail at once.
+	began, tierDown := time.Now(), false
 	seen := map[partition.ID]int{}
 	for i := range req.Topics {
 		for j := range req.Topics[i].Partitions {
@@ -73,8 +80,11 @@ func (h *partitionHandler) offsets(req *kmsg.ListOffsetsRequest, version int16, 
 			err := error(kerr.InvalidRequest)
 			if seen[partition.ID{Topic: q.Topic, Index: want.Partition}] == 1 {
 				var ref partition.Ref
-				if ref, err = h.partition(t, want.Partition); err == nil {
+				if ref, err = h.partition(t, want.Partition); err == nil && tierDown && ref.LogStart() < ref.LocalStart() {
+					err = partition.ErrTierUnavailable
+				} else if err == nil {
 					err = offsetAt(ref, c, want, req.IsolationLevel == 1, version, &p)
+					tierDown = tierDown || errors.Is(err, partition.ErrTierUnavailable) && time.Since(began) > time.Second
 				}
 			}
 			p.ErrorCode = codeOf(err)
@@ -93,6 +103,12 @@ func offsetAt(ref partition.Ref, c *confirmation, want *kmsg.ListOffsetsRequestT
 	if err := c.check(ref, want.CurrentLeaderEpoch); err != nil {
 		return err
 	}
+	want.UnknownTags.Each(func(tag uint32, _ []byte) {
+		if tag == tiered.UsageTag {
+			usage, _ := json.Marshal(ref.Tier().Usage()) // numbers
+			p.UnknownTags.Set(tag, usage)
+		}
+	})
 	readable := ref.HighWatermark
 	if committed {
 		readable = ref.LastStable
@@ -103,11 +119,21 @@ func offsetAt(ref partition.Ref, c *confirmation, want *kmsg.ListOffsetsRequestT
 	switch want.Timestamp {
 	case offsetLatest:
 		o, p.LeaderEpoch = end, ref.LeaderEpoch()
-	case offsetEarliest, offsetEarliestLocal:
+	case offsetEarliestLocal:
+		o = ref.LocalStart()
+		p.LeaderEpoch = ref.EpochAt(o)
+	case offsetEarliest:
 		o = ref.LogStart()
 		p.LeaderEpoch = ref.EpochAt(o)
 	case offsetLatestTiered, offsetPendingUpload:
-		return nil
+		head := ref.Tier().Head()
+		if head.End == 0 {
+			return nil
+		}
+		if o = ref.Tier().Next(); want.Timestamp == offsetLatestTiered {
+			o = head.End - 1
+		}
+		p.LeaderEpoch = ref.EpochAt(o)
 	default:
 		if want.Timestamp == offsetMaxTime {
 			o, p.Timestamp, p.LeaderEpoch, err = ref.MaxTimestamp()

@@ -20,6 +20,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/runtime/internal/security"
+	"github.com/sluicehq/sluice/runtime/internal/tiering"
 	"github.com/sluicehq/sluice/runtime/kafka"
 )
 
@@ -40,6 +41,7 @@ type kafkaService struct {
 	security *nodeSecurity
 	quotas   *kafka.Quotas
 	memory   *kafka.Memory
+	tiering  *tiering.Service  // nil without a tier
 	peers    *peerhttp.Network // shares the tunnel of agentAccess
 	// agentAccess is set before the node has a broker, and not used without one.
 	agentAccess *agentAccess
@@ -119,7 +121,7 @@ func (ks *kafkaService) startBroker(ctx context.Context) error {
 
 // startAlone starts the broker with what is on this node.
 func (ks *kafkaService) startAlone(ctx context.Context) (*broker.Broker, error) {
-	env := broker.Env{Store: ks.store, Tree: ks.tree, Log: ks.opt.Log, Settings: ks.brokerSettings(), Memory: ks.memory.State()}
+	env := broker.Env{Store: ks.store, Tree: ks.tree, Log: ks.opt.Log, Settings: ks.brokerSettings(), Memory: ks.memory.State(), Tier: ks.tiering.Tier()}
 	if ks.cluster.meeting == nil {
 		alone, cancel := context.WithTimeout(ctx, brokerMax)
 		defer cancel()
@@ -166,6 +168,9 @@ func (ks *kafkaService) brokerSettings() broker.Settings {
 		}
 	}
 	maps.Copy(s.Configs, k.Configs)
+	if ks.tiering != nil {
+		s.Configs["remote.log.storage.system.enable"] = "true"
+	}
 	return s
 }
 
@@ -345,6 +350,10 @@ func partitionStatus(b *broker.Broker, t *controller.Topic, p *controller.Partit
 		return s, 0
 	}
 	s.Here, s.Serves = true, ref.Serves()
+	if ref.Leading() {
+		usage := ref.Tier().Usage()
+		s.TieredBytes, s.UploadLagBytes = usage.TieredBytes, usage.UploadLagBytes
+	}
 	s.LogStart, s.LastStable = int64(ref.LogStart()), int64(ref.LastStable())
 	s.HighWatermark, s.LogEnd, s.Size = int64(ref.HighWatermark()), int64(ref.LogEnd()), ref.DiskBytes()
 	if !ok {

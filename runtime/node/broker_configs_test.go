@@ -137,11 +137,11 @@ const (
 
 func TestAConfigWithoutEffectSaysSo(t *testing.T) {
 	c := startConfigured(t, "num.io.threads=16")
-	c.mustSet(ofTopic, "t", "remote.log.copy.disable", "true")
+	c.mustSet(ofTopic, "t", "preallocate", "true")
 	if _, err := c.admin.CreateTopic(soon(t), 1, 1, map[string]*string{"remote.copy.disable": kadm.StringPtr("true")}, "old"); err != nil {
 		t.Fatal(err)
 	}
-	for _, name := range []string{"num.io.threads", "remote.log.copy.disable", "remote.copy.disable"} {
+	for _, name := range []string{"num.io.threads", "preallocate", "remote.copy.disable"} {
 		if !c.logged(name + " has no effect here") {
 			t.Errorf("the log says nothing of %s", name)
 		}

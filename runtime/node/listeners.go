@@ -25,6 +25,9 @@ func Check(c config.Node) error {
 	if _, err := initialUsers(c); err != nil {
 		return err
 	}
+	if err := checkTier(c); err != nil {
+		return err
+	}
 	if err := checkPrevious(c); err != nil {
 		return err
 	}

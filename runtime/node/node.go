@@ -124,6 +124,9 @@ func Open(o Options) (*Node, error) {
 		n.kafkaService = newKafkaService(b, cluster, n.nodeSecurity)
 		n.agentHost = newAgentHost(b, cluster, n.kafkaService)
 		n.chaosService = newChaosService(b, cluster, n.agentHost, slowDisk)
+		n.tiering, err = newTiering(n.kafkaService)
+	}
+	if err == nil {
 		n.audit, err = openAudit(o, b.tree)
 	}
 	if err != nil {
@@ -134,7 +137,7 @@ func Open(o Options) (*Node, error) {
 		return nil, errors.Join(err, store.Close())
 	}
 	n.access.Audit = n.audit
-	n.background.services = []startFunc{n.startAfterRestore, n.scrub.start}
+	n.background.services = []startFunc{n.startAfterRestore, n.scrub.start, n.tiering.Start}
 	if n.servesTopics() && !o.Config.Kafka.NoZeroCopy {
 		store.EnableZeroCopy()
 	}

@@ -4,7 +4,7 @@ import "math"
 
 // Broker is the table of the configs of brokers. Those which are not ReadOnly
 // can be set while the node runs, for one node or for all.
-var Broker = join(brokerHonoured, brokerThrottles, brokerSecurity, brokerNoEffect, brokerRefused)
+var Broker = join(brokerHonoured, brokerThrottles, brokerTiering, brokerSecurity, brokerNoEffect, brokerRefused)
 
 var brokerHonoured = Table{
 	{Name: "advertised.listeners", Type: String, ReadOnly: true, Flag: "--kafka-advertise", Doc: "How clients reach the node."},
@@ -98,7 +98,6 @@ var brokerHonoured = Table{
 	{Name: "offsets.topic.segment.bytes", Type: Int, Default: "104857600", Min: 14, Max: math.MaxInt32, ReadOnly: true, AtStart: true, Doc: "segment.bytes of __consumer_offsets when it is created."},
 	{Name: "process.roles", Type: List, Default: "broker,controller", ReadOnly: true, AtStart: true, Only: "broker,controller", Why: "every node is a broker and may be the controller", Doc: "Every node is a broker and may be the controller."},
 	{Name: "producer.id.expiration.ms", Type: Int, Default: "86400000", Min: 1, Max: math.MaxInt32, Doc: "How long a partition remembers an idle producer."},
-	{Name: "remote.log.storage.system.enable", Type: Boolean, Default: "false", ReadOnly: true, AtStart: true, Only: "false", Why: "there is no remote storage", Doc: "There is no remote storage."},
 	{Name: "replica.lag.time.max.ms", Type: Long, Default: "16000", ReadOnly: true, AtStart: true, Doc: "How long a follower may lag before it leaves the ISR; less than 1,000 counts as 1,000. An unreachable node leaves at once."},
 	{Name: "replica.selector.class", Type: String, Default: "org.apache.kafka.common.replica.RackAwareReplicaSelector", ReadOnly: true, AtStart: true, Only: "org.apache.kafka.common.replica.RackAwareReplicaSelector", Why: "a consumer with client.rack always reads from an in-sync replica in its rack", Doc: "A consumer with client.rack always reads from an in-sync replica in its rack."},
 	{Name: "security.inter.broker.protocol", Type: String, Default: "PLAINTEXT", ReadOnly: true, AtStart: true, Only: "PLAINTEXT", Why: "nodes do not use the Kafka protocol with each other; secure them with --cluster-key and --cluster-cert", Doc: "Nodes do not use the Kafka protocol with each other; secure them with --cluster-key and --cluster-cert."},

@@ -4,22 +4,14 @@ import "math"
 
 // brokerNoEffect tune something that sluice lacks.
 var brokerNoEffect = join(
-	noEffect(noRemoteStorage, Table{
+	noEffect("tiered storage is built in, and has its own threads, cache and metadata", Table{
 		{Name: "follower.fetch.last.tiered.offset.enable", Type: Boolean, Default: "false"},
-		{Name: "log.local.retention.bytes", Type: Long, Default: "-2", Min: -2, Max: math.MaxInt64},
-		{Name: "log.local.retention.ms", Type: Long, Default: "-2", Min: -2, Max: math.MaxInt64},
-		{Name: "log.remote.copy.lag.bytes", Type: Long, Default: "-1", Min: -1, Max: math.MaxInt64},
-		{Name: "log.remote.copy.lag.ms", Type: Long, Default: "0", Min: -1, Max: math.MaxInt64},
-		{Name: "remote.fetch.max.wait.ms", Type: Int, Default: "500", Min: 1, Max: math.MaxInt32},
-		{Name: "remote.list.offsets.request.timeout.ms", Type: Long, Default: "30000", Min: 1, Max: math.MaxInt64},
 		{Name: "remote.log.index.file.cache.total.size.bytes", Type: Long, Default: "1073741824", Min: 1, Max: math.MaxInt64},
 		{Name: "remote.log.index.file.cache.ttl.ms", Type: Long, Default: "900000", Min: -1, Max: math.MaxInt64, ReadOnly: true, AtStart: true, Hidden: true},
 		{Name: "remote.log.manager.copier.thread.pool.size", Type: Int, Default: "10", Min: 1, Max: math.MaxInt32},
-		{Name: "remote.log.manager.copy.max.bytes.per.second", Type: Long, Default: longMax, Min: 1, Max: math.MaxInt64},
 		{Name: "remote.log.manager.copy.quota.window.num", Type: Int, Default: "11", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true},
 		{Name: "remote.log.manager.copy.quota.window.size.seconds", Type: Int, Default: "1", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true},
 		{Name: "remote.log.manager.expiration.thread.pool.size", Type: Int, Default: "10", Min: 1, Max: math.MaxInt32},
-		{Name: "remote.log.manager.fetch.max.bytes.per.second", Type: Long, Default: longMax, Min: 1, Max: math.MaxInt64},
 		{Name: "remote.log.manager.fetch.quota.window.num", Type: Int, Default: "11", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true},
 		{Name: "remote.log.manager.fetch.quota.window.size.seconds", Type: Int, Default: "1", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true},
 		{Name: "remote.log.manager.follower.thread.pool.size", Type: Int, Default: "2", Min: 1, Max: math.MaxInt32},

@@ -67,7 +67,7 @@ func TestValuesAreCheckedByTheirTypes(t *testing.T) {
 		{"min.cleanable.dirty.ratio", "0.3", ""},
 		{"min.cleanable.dirty.ratio", "1.5", "from 0 to 1"},
 		{"min.cleanable.dirty.ratio", "NaN", "from 0 to 1"},
-		{"remote.storage.enable", "true", "no remote storage"},
+		{"remote.storage.enable", "true", ""},
 		{"remote.storage.enable", " False", ""},
 		{"leader.replication.throttled.replicas", "", ""},
 		{"leader.replication.throttled.replicas", "0:1, 10:2", ""},

@@ -16,7 +16,6 @@ const (
 	noIndexFiles         = "there are no index files; the store indexes every batch"
 	noDeleteDelay        = "files are unlinked at once; a read that is under way keeps its file open"
 	noPreallocation      = "the store decides how its files are allocated"
-	noRemoteStorage      = "there is no remote storage"
 	noStreamsGroups      = "the streams group protocol is not served; Kafka Streams works with group.protocol=classic"
 	onlyInFile           = "it counts only together with --server-properties"
 )

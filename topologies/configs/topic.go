@@ -13,7 +13,7 @@ const (
 )
 
 // Topic is the table of the configs of topics.
-var Topic = join(topicHonoured, topicThrottles, topicNoEffect, topicRefused)
+var Topic = join(topicHonoured, topicThrottles, topicTiering, topicNoEffect, topicRefused)
 
 var topicHonoured = Table{
 	{Name: "cleanup.policy", Type: List, Default: "delete", Values: []string{"compact", "delete"}, Empty: true,
@@ -54,8 +54,6 @@ var topicHonoured = Table{
 		Doc: "How long a record is safe from compaction.", Synonyms: from("log.cleaner.min.compaction.lag.ms")},
 	{Name: "min.insync.replicas", Type: Int, Default: "1", Min: 1, Max: math.MaxInt32,
 		Doc: "How many replicas must have a batch before acks=all is acknowledged, capped at the replica count. A majority always has it, whatever acks and this say.", Synonyms: from("min.insync.replicas")},
-	{Name: "remote.storage.enable", Type: Boolean, Default: "false", Only: "false", Why: "there is no remote storage",
-		Doc: "Remote storage; there is none."},
 	{Name: "retention.bytes", Type: Long, Default: "-1", Min: -1, Max: math.MaxInt64,
 		Doc: "How many bytes a partition keeps; -1 is all.", Synonyms: from("log.retention.bytes")},
 	{Name: "retention.ms", Type: Long, Default: "604800000", Min: -1, Max: math.MaxInt64,
@@ -88,14 +86,8 @@ var topicNoEffect = join(
 	noEffect(noPreallocation, Table{
 		{Name: "preallocate", Type: Boolean, Default: "false", Synonyms: from("log.preallocate")},
 	}),
-	noEffect(noRemoteStorage, Table{
-		{Name: "local.retention.bytes", Type: Long, Default: "-2", Min: -2, Max: math.MaxInt64, Synonyms: from("log.local.retention.bytes")},
-		{Name: "local.retention.ms", Type: Long, Default: "-2", Min: -2, Max: math.MaxInt64, Synonyms: from("log.local.retention.ms")},
+	noEffect("its name is remote.log.copy.disable", Table{
 		{Name: "remote.copy.disable", Type: Boolean, Default: "false", Hidden: true}, // not Kafka's name, but stored metadata has it
-		{Name: "remote.copy.lag.bytes", Type: Long, Default: "-1", Min: -1, Max: math.MaxInt64, Synonyms: from("log.remote.copy.lag.bytes")},
-		{Name: "remote.copy.lag.ms", Type: Long, Default: "0", Min: -1, Max: math.MaxInt64, Synonyms: from("log.remote.copy.lag.ms")},
-		{Name: "remote.log.copy.disable", Type: Boolean, Default: "false"},
-		{Name: "remote.log.delete.on.disable", Type: Boolean, Default: "false"},
 	}),
 	noEffect("Kafka 4.0 removed it, with the message formats before v2; MirrorMaker 2 still sends it from older clusters", Table{
 		{Name: "message.downconversion.enable", Type: Boolean, Hidden: true},

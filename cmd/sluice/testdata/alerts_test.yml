@@ -60,6 +60,11 @@ tests:
       - {series: 'sluice_tls_certificate_expiry_timestamp_seconds{listener="ok"}', values: 2000000x60}
       - {series: 'sluice_audit_writable{node="n1"}', values: 0x60}
       - {series: 'sluice_audit_writable{node="ok"}', values: 1x60}
+      - {series: 'sluice_tier_failing{node="n1"}', values: 1x60}
+      - {series: 'sluice_tier_upload_lag_seconds{node="ok"}', values: 300x60}
+      - {series: 'sluice_topic_upload_lag_bytes{topic="t"}', values: 2000000000+60000000x60}
+      - {series: 'sluice_topic_upload_lag_bytes{topic="ok"}', values: 2000000000x60}
+      - {series: 'sluice_tier_unreadable{node="n1"}', values: 1x60}
       - {series: 'sluice_scrub_damaged_ranges{node="n1"}', values: 1x60}
       - {series: 'sluice_scrub_damaged_ranges{node="repaired"}', values: 1x5 0x54}
     promql_expr_test:
@@ -71,6 +76,9 @@ tests:
           - {value: 1, labels: '{alertname="SluiceNodeUnhealthy", node="n1"}'}
           - {value: 1, labels: '{alertname="SluiceShareRecordsArchived", group="jobs", topic="t"}'}
           - {value: 1, labels: '{alertname="SluiceShareDeadLettersStuck", group="jobs"}'}
+          - {value: 1, labels: '{alertname="SluiceTierUploadsStalled", node="n1"}'}
+          - {value: 1, labels: '{alertname="SluiceTierFallingBehind", topic="t"}'}
+          - {value: 1, labels: '{alertname="SluiceTierUnreadable", node="n1"}'}
           - {value: 1, labels: '{alertname="SluiceStoreNotWritable", node="n1"}'}
           - {value: 1, labels: '{alertname="SluiceDiskFillingUp", node="n1"}'}
           - {value: 1, labels: '{alertname="SluiceDataDamaged", node="n1"}'}

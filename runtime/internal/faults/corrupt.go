@@ -55,7 +55,7 @@ func (r *Records) find(want chaos.Record) (Copy, *persistence.Log) {
 		time.Sleep(10 * time.Millisecond)
 	}
 	c := Copy{Replica: true, Leader: ref.Leading(), Offset: int64(offset)}
-	switch start, end := ref.LogStart(), end(); {
+	switch start, end := ref.LocalStart(), end(); {
 	case start >= end:
 		c.Problem = "its replica has no committed records"
 	case offset < start || offset >= end:

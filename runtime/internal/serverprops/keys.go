@@ -105,6 +105,8 @@ func (t *translation) judgeUnknown(l *Line, afterSecret bool) {
 	switch {
 	case l.Key == zooKeeperKey: // quorum says more
 		l.Verdict = NoEffect
+	case strings.HasPrefix(l.Key, "rsm.config."), strings.HasPrefix(l.Key, "rlmm.config."):
+		t.noEffect(l, "tiered storage needs no plug-in: name the store in --tier")
 	case removed.MatchString(l.Key):
 		t.noEffect(l, "it belongs to ZooKeeper or to a Kafka before 4.0")
 	case foreign.MatchString(l.Key):
@@ -124,6 +126,10 @@ func (t *translation) judgeUnknown(l *Line, afterSecret bool) {
 func (t *translation) judgeConfig(l *Line, c *configs.Config, value string) {
 	err, strict := c.Check(value), enforcing.MatchString(c.Name)
 	switch {
+	case c.Name == "remote.log.storage.system.enable" && strings.EqualFold(value, "true") && t.in.Given["tier"] == "":
+		t.add(l, NoEffect, codeDiffers, topologies.Warning, "tiered storage stays off until the store is named",
+			"add --tier s3://BUCKET/PREFIX or hdfs://NAMENODE/DIR with a new prefix, and keep the topics' configs; Kafka's own objects are not read (docs/kafka/tiered-storage.md#coming-from-kafka)")
+		return
 	case err == nil:
 	case strict && (c.Refused || c.Form != nil && strings.Contains(c.Name, ".class")):
 		t.add(l, Unsupported, codeUnsupported, topologies.Error, err.Error(), "remove the line only if the node may run without what it enforces")

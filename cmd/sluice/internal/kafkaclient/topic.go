@@ -11,9 +11,11 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/tiered"
 )
 
 // CreateTopics creates the named topics, or only validates the request if dry.
@@ -85,6 +87,8 @@ type PartitionRow struct {
 	Start     int64   `json:"start"` // the first offset kept
 	End       int64   `json:"end"`   // one past the last record; -1 is unknown
 	Error     string  `json:"error,omitempty"`
+
+	Tier *tiered.Usage `json:"tier,omitempty"`
 }
 
 // TopicID is an id as Kafka prints it: fit for URLs, and without padding.
@@ -173,13 +177,17 @@ func PrintTopicList(cmd *cobra.Command, broker *BrokerFlags, form string, intern
 
 // PrintTopics prints the partitions and configs of the named topics.
 func PrintTopics(cmd *cobra.Command, broker *BrokerFlags, form string, names []string, everything bool) error {
-	return broker.Asked(cmd, func(ctx context.Context, c *kadm.Client) error {
+	return broker.Requested(cmd, func(ctx context.Context, client *kgo.Client) error {
+		c := kadm.NewClient(client)
 		found, err := Topics(ctx, c, names...)
 		if err != nil {
 			return err
 		}
 		if err := AddConfigs(ctx, c, found, everything); err != nil {
 			return err
+		}
+		for i := range found {
+			addTier(ctx, client, &found[i])
 		}
 		if err := addScaling(ctx, c, found); err != nil {
 			return err
@@ -237,7 +245,10 @@ func writeTopic(w io.Writer, t TopicRow) error {
 		rows = append(rows, []string{fmt.Sprint(p.Partition), fmt.Sprint(p.Leader), fmt.Sprint(p.Epoch), Numbers(p.Replicas), Numbers(p.InSync),
 			fmt.Sprint(p.Start), fmt.Sprint(p.End), cli.OrDash(p.Error)})
 	}
-	return cli.Table(w, "PARTITION LEADER EPOCH REPLICAS IN-SYNC START END ERROR", rows)
+	if err := cli.Table(w, "PARTITION LEADER EPOCH REPLICAS IN-SYNC START END ERROR", rows); err != nil {
+		return err
+	}
+	return writeTier(w, t)
 }
 
 func SortedKeys(m map[string]string) []string {

@@ -79,6 +79,8 @@ var sections = []section{
 		graph("Fetched bytes", "Bps", "TLS, encryption at rest and small batches are copied instead of sent by sendfile.",
 			query{"sum(rate(sluice_kafka_fetch_bytes_total{@}~))", "all"},
 			query{"sum(rate(sluice_kafka_fetch_zero_copy_bytes_total{@}~))", "zero-copy"}),
+		graph("Tiered size", "bytes", "Bytes of each topic in the tier.", query{"sum by (topic) (sluice_topic_tiered_bytes{@})", "{{topic}}"}),
+		graph("Tier upload lag", "bytes", "Bytes of each tiered topic that are only on the nodes' disks.", query{"sum by (topic) (sluice_topic_upload_lag_bytes{@})", "{{topic}}"}),
 		graph("Scrub", "Bps", "Stored bytes verified in the background.", query{"rate(sluice_scrub_bytes_total{@}~)", "{{node}}"}),
 		graph("Damaged ranges", "short", "Offset ranges that the scrub has found and that are still damaged.", query{"sluice_scrub_damaged_ranges{@}", "{{node}}"}),
 	}},

@@ -46,6 +46,7 @@ type topicReport struct {
 type partitionReport struct {
 	Index                        int32
 	Start, End, Bytes, LiveBytes int64
+	Tier                         TierBytes
 }
 
 // report describes this node.
@@ -73,6 +74,9 @@ func (r *report) addPartitions(b *broker.Broker) {
 			switch {
 			case ref.Leading():
 				p.End, p.LiveBytes = int64(ref.HighWatermark()), ref.Size()
+				usage := ref.Tier().Usage()
+				p.Tier = TierBytes{usage.TieredBytes, usage.UploadLagBytes}
+				p.LiveBytes = max(p.LiveBytes, usage.TieredBytes+usage.UploadLagBytes)
 				topic.Led = append(topic.Led, p)
 			case t.Partitions[i].Target != nil:
 				p.End = int64(ref.LogEnd())

@@ -25,6 +25,7 @@ func (j *join) addTopics() {
 			p.Leader, p.LeaderEpoch, p.InSync, _ = j.broker.Leadership(partition.ID{Topic: t.Name, Index: p.Index})
 			if k < len(last) {
 				p.Start, p.End, p.Bytes, p.liveBytes, p.at = last[k].Start, last[k].End, last[k].Bytes, last[k].liveBytes, last[k].at
+				p.TierBytes = last[k].TierBytes
 			}
 		}
 	}
@@ -61,6 +62,7 @@ func (j *join) applyOffsets(node int32, r *report) {
 			// During an election two nodes may claim it: the known leader counts, or who is further.
 			if p := &t.Partitions[led.Index]; node == p.Leader || led.End > p.End {
 				p.Start, p.End, p.Bytes, p.liveBytes, p.at = led.Start, led.End, led.Bytes, led.LiveBytes, r.at
+				p.TierBytes = led.Tier
 			}
 		}
 	}
@@ -78,6 +80,7 @@ func (j *join) sumUp(t *Topic) {
 			p.setRates(&baseline[i])
 		}
 		t.Records, t.Bytes = t.Records+max(0, p.End-p.Start), t.Bytes+p.Bytes
+		t.TieredBytes, t.UploadLagBytes = t.TieredBytes+p.TieredBytes, t.UploadLagBytes+p.UploadLagBytes
 		t.Rate, t.ByteRate = t.Rate+p.Rate, t.ByteRate+p.ByteRate
 		if i < leadersMax {
 			t.Leaders = append(t.Leaders, p.Leader)

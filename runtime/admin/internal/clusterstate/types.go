@@ -131,6 +131,7 @@ type ComponentState struct {
 // TopicState sums up a topic.
 type TopicState struct {
 	Condition
+	TierBytes
 	ID              string  `json:"id"` // topic:NAME
 	Name            string  `json:"name"`
 	Internal        bool    `json:"internal,omitempty"`
@@ -148,6 +149,12 @@ type TopicState struct {
 
 const leadersMax = 32
 
+// TierBytes are those in the tier, and those that wait for their upload.
+type TierBytes struct {
+	TieredBytes    int64 `json:"tieredBytes,omitempty"`
+	UploadLagBytes int64 `json:"uploadLagBytes,omitempty"`
+}
+
 // Topic is a topic with its partitions.
 type Topic struct {
 	TopicState
@@ -164,6 +171,7 @@ type Partition struct {
 	Start, End                 int64   // log start offset and high watermark
 	Bytes                      int64   // on the leader's disk
 	Rate, ByteRate             float64
+	TierBytes
 
 	liveBytes int64 // of the batches from Start to End
 	at        int64 // when End was read, see clock; 0: never

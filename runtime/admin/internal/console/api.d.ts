@@ -45,6 +45,7 @@ export interface Get {
   '/api/v1/audit': AuditPage;
   '/api/v1/audit/verify': AuditChain;
   '/api/v1/chaos': ChaosStatus;
+  '/api/v1/tier': TierStatus;
 }
 
 /** The body and the answer of each POST route. */
@@ -85,6 +86,8 @@ export interface Post {
   '/api/v1/acl/delete': { request: Input<ACL>; response: { [key: string]: never } };
   '/api/v1/chaos/inject': { request: Input<ChaosFault>; response: ActiveFault };
   '/api/v1/chaos/heal': { request: Input<HealRequest>; response: HealResult };
+  '/api/v1/tier/restore': { request: Input<TierRestore>; response: TierRestored };
+  '/api/v1/tier/take-over': { request: Input<TierTakeOver>; response: TierTakenOver };
 }
 
 export type RunState = 'STARTING' | 'RUNNING' | 'BACKOFF' | 'FAILED' | 'STOPPING' | 'STOPPED' | 'DONE';
@@ -915,6 +918,50 @@ export interface HealResult {
   unreachable?: string[];
 }
 
+export interface TierStatus {
+  requests: number;
+  errors: number;
+  uploadedBytes: number;
+  downloadedBytes: number;
+  cachedBytes: number;
+  lagSeconds: number;
+  failing: number;
+  unreadable: boolean;
+  warnings?: string[];
+  restoreDone?: number;
+  restoreTotal?: number;
+}
+
+export interface TierRestore {
+  /** The directory in the store of the cluster to restore; needed only if there are several. */
+  source?: string;
+  /** Only report what the store has. */
+  dryRun?: boolean;
+  /** Leave no offset gap; refused if records are known not to have been uploaded. */
+  keepOffsets?: boolean;
+}
+
+export interface TierRestored {
+  source: string;
+  cluster: string;
+  changed: string;
+  partitions: RestoredPartition[] | null;
+  empty?: string[];
+  existing?: string[];
+  groups?: string[];
+  notes?: string[];
+}
+
+export interface TierTakeOver {
+  /** Make the change; without it the answer only says what it would delete. */
+  confirm?: boolean;
+}
+
+export interface TierTakenOver {
+  sources: string[] | null;
+  unused?: string[];
+}
+
 export interface Fault {
   /** Such as `SL0125`; see error codes. */
   code: string;
@@ -1137,6 +1184,8 @@ export interface TopicState {
   health: string;
   /** why it is not `ok` */
   reason?: string;
+  tieredBytes?: number;
+  uploadLagBytes?: number;
   /** `topic:NAME` */
   id: string;
   name: string;
@@ -1388,6 +1437,8 @@ export interface TopicBroker {
 }
 
 export interface TopicPartition {
+  tieredBytes?: number;
+  uploadLagBytes?: number;
   index: number;
   /** Broker id; -1 for none. */
   leader: number;
@@ -1537,6 +1588,18 @@ export interface ChaosRecord {
   partition?: number;
   /** without it, the newest committed record */
   offset?: number;
+}
+
+export interface RestoredPartition {
+  topic: string;
+  partition: number;
+  start: number;
+  end: number;
+  next: number;
+  bytes: number;
+  maxTime: number;
+  notUploaded: number;
+  problem?: string;
 }
 
 export interface Related {
@@ -1697,6 +1760,11 @@ export interface ComponentState {
   topics?: string[];
   /** its consumer group in this cluster */
   group?: string;
+}
+
+export interface TierBytes {
+  tieredBytes?: number;
+  uploadLagBytes?: number;
 }
 
 export interface Change {
@@ -1865,4 +1933,6 @@ export interface PartitionStatus {
   logEnd: number;
   /** In bytes. */
   size: number;
+  tieredBytes?: number;
+  uploadLagBytes?: number;
 }

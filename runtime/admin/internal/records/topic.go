@@ -161,6 +161,9 @@ func (t *topic) fetch(ctx context.Context, p *partition, offset int64, bytes int
 	want.Partition, want.FetchOffset, want.PartitionMaxBytes = p.index, offset, bytes
 	req := kmsg.NewPtrFetchRequest()
 	req.IsolationLevel, req.MaxBytes = t.isolation, bytes
+	if offset < p.end { // the records exist, but may have to come from the tier
+		req.MinBytes, req.MaxWaitMillis = 1, int32(fetchTimeout.Milliseconds()*4/5)
+	}
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: t.name, TopicID: t.id, Partitions: []kmsg.FetchRequestTopicPartition{want}}}
 	resp, err := req.RequestWith(ctx, t.client.Broker(int(p.leader)))
 	switch {

@@ -92,6 +92,7 @@ type TopicPartition struct {
 	End         int64   `json:"end,string"`
 	Bytes       int64   `json:"bytes"`
 	Rate        float64 `json:"rate"`
+	clusterstate.TierBytes
 }
 
 // groupsMax bounds the groups of a TopicDetail.
@@ -106,7 +107,7 @@ func Describe(s *clusterstate.Snapshot, t *clusterstate.Topic, q Query) TopicDet
 	page := paging.Window(t.Partitions, q.Query)
 	for i := range page {
 		p := &page[i]
-		d.Partitions = append(d.Partitions, TopicPartition{p.Index, p.Leader, p.LeaderEpoch, p.Replicas, p.InSync, p.Target, p.Start, p.End, p.Bytes, p.Rate})
+		d.Partitions = append(d.Partitions, TopicPartition{p.Index, p.Leader, p.LeaderEpoch, p.Replicas, p.InSync, p.Target, p.Start, p.End, p.Bytes, p.Rate, p.TierBytes})
 	}
 	for i := range s.Groups {
 		if g := &s.Groups[i].GroupState; len(d.Groups) < groupsMax && slices.Contains(g.Topics, t.Name) {

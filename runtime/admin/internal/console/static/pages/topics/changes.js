@@ -71,7 +71,7 @@ export function deleteTopic(topic) {
   return confirmDialog({
     title: `Delete ${topic.name}`, confirm: 'Delete topic', typed: topic.name,
     message: h('div', { class: 'stack' },
-      h('p', null, `This deletes ${plural(topic.records, 'record')} (${bytes(topic.bytes)}) in ${plural(topic.partitions, 'partition')}, and cannot be undone.`),
+      h('p', null, `This deletes ${plural(topic.records, 'record')} (${bytes(topic.bytes)}${topic.tieredBytes ? `, and ${bytes(topic.tieredBytes)} in the tier` : ''}) in ${plural(topic.partitions, 'partition')}, and cannot be undone.`),
       topic.groups > 0 && h('p', null, `${plural(topic.groups, 'group')} will lose the offsets in it.`),
       topic.rate > 0 && h('p', null, 'It is being written to. A producer may create it again, if the cluster creates topics on demand.')),
     async action() {

@@ -33,7 +33,7 @@ export function mountList(page) {
         { label: 'Partitions', sort: 'partitions', numeric: true, wide: true, cell: (t) => count(t.partitions) },
         { label: 'Replicas', sort: 'replicas', numeric: true, wide: true, cell: (t) => t.replicas },
         { label: 'Records', sort: 'records', numeric: true, wide: true, cell: (t) => compact(t.records) },
-        { label: 'Size', sort: 'bytes', numeric: true, cell: (t) => bytes(t.bytes) },
+        { label: 'Size', sort: 'bytes', numeric: true, cell: (t) => bytes(t.bytes) + (t.tieredBytes ? ` (${bytes(t.tieredBytes)} tiered)` : '') },
         { label: 'Written', sort: 'rate', numeric: true, cell: (t) => h('span', { class: !t.rate && 'muted' }, rate(t.rate)) },
         { label: 'Groups', sort: 'groups', numeric: true, wide: true, cell: (t) => h('span', { class: !t.groups && 'muted' }, count(t.groups)) },
       ],

@@ -71,7 +71,9 @@ export function mountTopic(page, topic) {
         h('div', { class: tab() !== 'partitions' && 'wide' }, stats([
           { label: 'Partitions', value: count(t.partitions) }, { label: 'Replicas', value: t.replicas },
           { label: 'Records', value: compact(t.records), hint: 'Offsets from start to end: compacted records and transaction markers count' },
-          { label: 'Size', value: bytes(t.bytes), hint: 'Of one replica' }, { label: 'Written', value: rate(t.rate) }, { label: 'Throughput', value: `${bytes(t.byteRate)}/s` },
+          { label: isTiered(t) ? 'Local' : 'Size', value: bytes(t.bytes), hint: 'Of one replica' },
+          ...isTiered(t) ? [{ label: 'Tiered', value: bytes(t.tieredBytes ?? 0) }, { label: 'Upload lag', value: bytes(t.uploadLagBytes ?? 0), hint: 'Not yet in the tier' }] : [],
+          { label: 'Written', value: rate(t.rate) }, { label: 'Throughput', value: `${bytes(t.byteRate)}/s` },
         ])),
         tabs(sections, tab()), content(tab(), detail));
     }
@@ -121,7 +123,8 @@ function partitions(page, detail) {
       { label: 'Epoch', numeric: true, wide: true, cell: (p) => count(p.leaderEpoch < 0 ? undefined : p.leaderEpoch) },
       { label: 'Start', numeric: true, wide: true, cell: (p) => exact(p.start) },
       { label: 'End', numeric: true, cell: (p) => exact(p.end) },
-      { label: 'Size', numeric: true, cell: (p) => bytes(p.bytes) },
+      { label: isTiered(detail.topic) ? 'Local' : 'Size', numeric: true, cell: (p) => bytes(p.bytes) },
+      ...isTiered(detail.topic) ? tierColumns : [],
       { label: 'Written', numeric: true, wide: true, cell: (p) => rate(p.rate) },
     ],
   });
@@ -142,3 +145,13 @@ function groups(detail) {
     ],
   }), more > 0 && h('p', { class: 'muted' }, `${count(more)} more are on the `, h('a', { href: href('groups', { q: detail.topic.name }) }, 'Groups page'), '.')];
 }
+
+/** @param {API.TopicState} topic */
+function isTiered(topic) {
+  return Boolean(topic.tieredBytes ?? topic.uploadLagBytes);
+}
+
+const tierColumns = [
+  { label: 'Tiered', numeric: true, cell: (/** @type {API.TopicPartition} */ p) => bytes(p.tieredBytes ?? 0) },
+  { label: 'Upload lag', numeric: true, wide: true, cell: (/** @type {API.TopicPartition} */ p) => bytes(p.uploadLagBytes ?? 0) },
+];

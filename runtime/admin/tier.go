@@ -1,0 +1,108 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/sluicehq/sluice/persistence/encryption"
+	"github.com/sluicehq/sluice/runtime/internal/httpauth"
+	"github.com/sluicehq/sluice/runtime/internal/tiering"
+)
+
+type (
+	// TierStatus is the state of a node's tiered storage.
+	TierStatus = tiering.TierStatus
+	// TierRestore asks for a restore from the tier.
+	TierRestore = tiering.TierRestore
+	// TierRestored answers TierRestore.
+	TierRestored = tiering.TierRestored
+	// TierTakeOver asks a restored cluster to own what it has inherited.
+	TierTakeOver = tiering.TierTakeOver
+	// TierTakenOver answers TierTakeOver.
+	TierTakenOver = tiering.TierTakenOver
+)
+
+const tierPath = "/api/v1/tier"
+
+func tierRoutes(tier *tiering.Service) []route {
+	return []route{
+		{"GET " + tierPath, httpauth.Reader, func(w http.ResponseWriter, _ *http.Request) {
+			if tier == nil {
+				conclude(w, nil, fmt.Errorf("%w: this node was started without --tier", ErrNotFound))
+				return
+			}
+			conclude(w, tier.Status(), nil)
+		}},
+		{"POST " + tierPath + "/restore", httpauth.Admin, func(w http.ResponseWriter, r *http.Request) {
+			var q TierRestore
+			if read(w, r, &q) {
+				restored, err := tier.Restore(r.Context(), q)
+				concludeTier(w, restored, err)
+			}
+		}},
+		{"POST " + tierPath + "/take-over", httpauth.Admin, func(w http.ResponseWriter, r *http.Request) {
+			var q TierTakeOver
+			if read(w, r, &q) {
+				taken, err := tier.TakeOver(r.Context(), q)
+				concludeTier(w, taken, err)
+			}
+		}},
+	}
+}
+
+func concludeTier(w http.ResponseWriter, v any, err error) {
+	if errors.Is(err, tiering.ErrRefused) || errors.Is(err, encryption.ErrKey) {
+		err = &remoteError{err.Error(), ErrBadConfig}
+	}
+	conclude(w, v, err)
+}
+
+// Tier returns the state of the node's tiered storage.
+func (c *Client) Tier(ctx context.Context) (TierStatus, error) {
+	return get[TierStatus](ctx, c, tierPath)
+}
+
+func (c *Client) withoutTimeout() *Client {
+	patient, unlimited := *c, *c.http
+	patient.http, unlimited.Timeout = &unlimited, 0
+	return &patient
+}
+
+// RestoreFromTier restores topics into the node's cluster, for as long as that takes.
+func (c *Client) RestoreFromTier(ctx context.Context, q TierRestore) (TierRestored, error) {
+	return post[TierRestored](ctx, c.withoutTimeout(), tierPath+"/restore", q)
+}
+
+// TakeOverTier lets a restored cluster delete the files that it has inherited.
+func (c *Client) TakeOverTier(ctx context.Context, q TierTakeOver) (TierTakenOver, error) {
+	return post[TierTakenOver](ctx, c.withoutTimeout(), tierPath+"/take-over", q)
+}
+
+var (
+	tierRequests   = desc("sluice_tier_requests_total", "Requests to the tier's store.", "node")
+	tierErrors     = desc("sluice_tier_errors_total", "Requests to the tier's store that have failed.", "node")
+	tierUploaded   = desc("sluice_tier_uploaded_bytes_total", "Bytes written to the tier.", "node")
+	tierDownloaded = desc("sluice_tier_downloaded_bytes_total", "Bytes read from the tier.", "node")
+	tierCached     = desc("sluice_tier_cache_bytes", "Memory in the tier's read cache.", "node")
+	tierLag        = desc("sluice_tier_upload_lag_seconds", "The longest that a partition led by this node has had records to upload without uploading any.", "node")
+	tierFailing    = desc("sluice_tier_failing", "Partitions, and steps for the whole cluster, whose last change in the tier has failed.", "node")
+	tierUnreadable = desc("sluice_tier_unreadable", "1 if tiered objects are missing, or a read has failed within the last minute.", "node")
+	topicTiered    = desc("sluice_topic_tiered_bytes", "Bytes in the tier, before its compression, of the topic's partitions that this node leads.", "node", "topic")
+	topicUploadLag = desc("sluice_topic_upload_lag_bytes", "Bytes not yet in the tier of the topic's partitions that this node leads.", "node", "topic")
+)
+
+func (m meter) tier(node string, s *TierStatus) {
+	if s == nil {
+		return
+	}
+	m.counter(tierRequests, s.Requests, node)
+	m.counter(tierErrors, s.Errors, node)
+	m.counter(tierUploaded, s.UploadedBytes, node)
+	m.counter(tierDownloaded, s.DownloadedBytes, node)
+	m.gauge(tierCached, float64(s.CachedBytes), node)
+	m.gauge(tierLag, s.LagSeconds, node)
+	m.gauge(tierFailing, float64(s.Failing), node)
+	m.gauge(tierUnreadable, truth(s.Unreadable), node)
+}

@@ -1,0 +1,28 @@
+package config
+
+import (
+	"fmt"
+	"time"
+)
+
+// Tier is where tiered topics keep their older records.
+type Tier struct {
+	URL               string // "": the node has no tier
+	Principal, Keytab string // for HDFS with Kerberos
+	Compress          bool
+	Interval          time.Duration // 0: the default
+}
+
+func tierCompression(n *Node, text string) error {
+	if n.Tier.Compress = text == "zstd"; !n.Tier.Compress && text != "none" {
+		return fmt.Errorf("%q is neither none nor zstd", text)
+	}
+	return nil
+}
+
+func tierInterval(n *Node, text string) (err error) {
+	if n.Tier.Interval, err = time.ParseDuration(text); err != nil || n.Tier.Interval < time.Second {
+		return fmt.Errorf("%q is not a duration of at least 1s, such as 5m", text)
+	}
+	return nil
+}

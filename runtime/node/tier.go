@@ -1,0 +1,77 @@
+package node
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/client/kerberos"
+	"github.com/sluicehq/sluice/internal/tiered"
+	"github.com/sluicehq/sluice/internal/tiered/stores"
+	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/internal/tiering"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+func openTierStore(c config.Tier) (tiered.Store, error) {
+	store, err := stores.Open(c.URL, kerberos.Config{Principal: c.Principal, Keytab: c.Keytab})
+	if err != nil {
+		return nil, fmt.Errorf("tier: %w", err)
+	}
+	return store, nil
+}
+
+// checkTier finds the mistakes that need no request: a node starts while its store is down.
+func checkTier(c config.Node) error {
+	if c.Tier.URL == "" {
+		if strings.EqualFold(c.Kafka.Configs["remote.log.storage.system.enable"], "true") {
+			return errors.New("remote.log.storage.system.enable needs a store: name it in --tier")
+		}
+		return nil
+	}
+	store, err := openTierStore(c.Tier)
+	if err == nil {
+		store.Close()
+	}
+	return err
+}
+
+// newTiering returns nil for a node without a tier.
+func newTiering(ks *kafkaService) (*tiering.Service, error) {
+	c := ks.opt.Config
+	if c.Tier.URL == "" || !ks.servesTopics() {
+		return nil, nil
+	}
+	store, err := openTierStore(c.Tier)
+	if err != nil {
+		return nil, err
+	}
+	budget := c.Memory.WithDefaults().Budget
+	return tiering.New(tiering.Options{
+		Options:  tiered.Options{Store: store, Log: ks.opt.Log, CacheBytes: max(budget/8, 16<<20), Compress: c.Tier.Compress},
+		Interval: max(cmp.Or(c.Tier.Interval, 5*time.Minute), time.Second), UploadBytes: max(budget/4, 4<<20),
+		Disk: ks.store, Tree: ks.tree, Broker: ks.cluster.Broker, Client: ks.LocalClients().ForNode, Keys: ks.opt.keys,
+	}), nil
+}
+
+// Tiering returns the node's tiered storage, or nil.
+func (ks *kafkaService) Tiering() *tiering.Service { return ks.tiering }
+
+func (ks *kafkaService) tierWarnings() (reasons []admin.Reason) {
+	var warnings []string
+	if status := ks.tiering.Status(); status != nil {
+		warnings = status.Warnings
+	} else if image := ks.cluster.metadata(); image != nil && image.Enabled(controller.FeatureTiering) && slices.ContainsFunc(image.Topics(), (*controller.Topic).Tiered) {
+		warnings = []string{"the cluster has tiered topics, which this node can neither upload nor read in full: restart it with --tier"}
+	}
+	for _, text := range warnings {
+		reasons = append(reasons, admin.Reason{Part: "store", State: agent.Running, Reason: topologies.Redact(text)})
+	}
+	return reasons
+}
