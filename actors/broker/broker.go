@@ -54,6 +54,8 @@ type Settings struct {
 	Configs map[string]string
 	// ControllerOnly keeps replicas and agents off the node.
 	ControllerOnly bool
+	// NoListener says that the node will open no Kafka listener, which keeps replicas off it.
+	NoListener bool
 }
 
 // Env is what a broker gets from its node.

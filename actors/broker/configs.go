@@ -105,7 +105,7 @@ func (c *catalog) asConfigured(t controller.NewTopic) controller.NewTopic {
 	if factor, err := strconv.Atoi(given[prefix+"replication.factor"]); err == nil {
 		nodes := 0
 		for _, node := range c.image().Brokers {
-			if node.State != controller.Gone && !node.Remove && !node.ControllerOnly {
+			if node.State != controller.Gone && !node.Remove && c.image().Stores(node) {
 				nodes++
 			}
 		}

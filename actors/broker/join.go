@@ -49,6 +49,9 @@ func (r *registrar) broker() controller.Broker {
 		Node: r.env.Settings.Node, Name: r.env.Name, Host: r.host, Port: r.port, Listeners: r.listeners, Rack: r.env.Settings.Rack,
 		Store: r.env.StoreID, Incarnation: r.env.Incarnation, ControllerOnly: r.env.Settings.ControllerOnly,
 	}
+	if r.env.Settings.NoListener {
+		is.Listeners = controller.NoListeners
+	}
 	if r.env.Sequence != nil {
 		is.Sequence = r.env.Store.OpenedAt() // an old copy would soon have reached what it once was
 	}

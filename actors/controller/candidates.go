@@ -24,7 +24,7 @@ func newCandidates(image *Image, in Input) (c candidates) {
 	for _, b := range image.Brokers {
 		tier := tierLive
 		switch silent := contains(in.silent, b.Node); {
-		case b.State == Gone || b.Remove || b.ControllerOnly:
+		case b.State == Gone || b.Remove || !image.Stores(b):
 			continue
 		case b.State == Fenced && (silent || !in.up(b.Node)):
 			tier = tierDown

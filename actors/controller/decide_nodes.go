@@ -57,7 +57,7 @@ func (m *machine) register(b Broker, in Input) (stale bool, err error) {
 
 // completed is b with what is known of the node where it does not say.
 func completed(b, was Broker) Broker {
-	if b.Host == "" {
+	if b.Host == "" && b.Listeners != NoListeners {
 		b.Host, b.Port, b.Listeners = was.Host, was.Port, was.Listeners
 	}
 	if b.Name == "" {
@@ -128,7 +128,7 @@ func (m *machine) drainNode(q Drain, in Input) error {
 // checkRemoval says why what is on a node would have no other place.
 func (m *machine) checkRemoval(b Broker, abandon bool) error {
 	node := b.Node
-	stay := slices.DeleteFunc(m.now().Live(), func(n int32) bool { return n == node })
+	stay := slices.DeleteFunc(m.now().liveStores(), func(n int32) bool { return n == node })
 	if len(stay) == 0 {
 		return refuse(kerr.InvalidRequest, "node %d is the last live node", node)
 	}
@@ -162,7 +162,7 @@ func (m *machine) checkRoomWithout(b Broker, in Input) error {
 		other, _ := m.now().Broker(node)
 		return node == b.Node || other.Remove
 	}
-	s := newSpread(m.now()).only(slices.DeleteFunc(m.now().Live(), leaves)).within(in.usage)
+	s := newSpread(m.now()).only(slices.DeleteFunc(m.now().liveStores(), leaves)).within(in.usage)
 	for _, t := range m.now().sorted {
 		for n := range t.Partitions {
 			if p := &t.Partitions[n]; slices.ContainsFunc(wantedReplicas(p), leaves) {
@@ -222,7 +222,7 @@ func (m *machine) scale(c ReplicaCount, in Input) (*Topic, error) {
 	if err != nil {
 		return nil, err
 	}
-	live := m.now().Live()
+	live := m.now().liveStores()
 	if c.Factor < 1 || int(c.Factor) > len(live) {
 		return nil, refuse(kerr.InvalidReplicationFactor, "%d replicas need as many nodes, and %d are alive", c.Factor, len(live))
 	}
@@ -268,7 +268,7 @@ func sameSet(a, b []int32) bool {
 }
 
 func (m *machine) balance(q Balance, in Input) []Result {
-	nodes := in.withSpace(m.now().Live(), 1)
+	nodes := in.withSpace(m.now().liveStores(), 1)
 	s := newSpread(m.now()).only(nodes).within(in.usage)
 	plan := s.balance()
 	if len(plan) == 0 && s.room != nil {

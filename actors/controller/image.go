@@ -220,8 +220,8 @@ func (i *Image) Shared(name string, otherwise int64) int64 {
 // whichever node leads.
 func (i *Image) UsualFactor() int16 {
 	nodes := len(i.Founders)
-	if i.dedicatedControllers() { // their number says nothing of the brokers'
-		nodes = len(slices.DeleteFunc(slices.Clone(i.Brokers), func(b Broker) bool { return b.ControllerOnly || b.Remove || b.State == Gone }))
+	if slices.ContainsFunc(i.Brokers, func(b Broker) bool { return !i.Stores(b) }) { // the founders' number says nothing of the brokers'
+		nodes = len(slices.DeleteFunc(slices.Clone(i.Brokers), func(b Broker) bool { return !i.Stores(b) || b.Remove || b.State == Gone }))
 	}
 	return int16(max(1, min(nodes, replicasUsual)))
 }

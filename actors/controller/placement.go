@@ -38,7 +38,7 @@ func newSpread(image *Image) *spread {
 	s := &spread{image: image, total: cloned(image.replicas), leaders: cloned(image.leaders), topics: map[TopicID]*share{}, rackOf: map[int32]string{}}
 	for _, b := range image.Brokers {
 		s.rackOf[b.Node] = b.Rack
-		if b.Live() {
+		if b.Live() && image.Stores(b) {
 			s.nodes = append(s.nodes, spot{b.Node, b.Rack})
 		}
 	}

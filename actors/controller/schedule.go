@@ -75,7 +75,7 @@ func (s *schedule) replicas(m *machine, lost func(int32) bool, in Input) {
 		return
 	}
 	var list []endangered
-	moving, targets := 0, in.withSpace(m.now().Live(), 1)
+	moving, targets := 0, in.withSpace(m.now().liveStores(), 1)
 	for _, t := range m.now().sorted {
 		for n := range t.Partitions {
 			p := &t.Partitions[n]
@@ -125,7 +125,7 @@ func (s *schedule) replicas(m *machine, lost func(int32) bool, in Input) {
 // internal gives the topics of coordinators more replicas when there are more
 // nodes, one partition after the other.
 func (s *schedule) internal(m *machine) {
-	factor := min(internalFactor, len(m.now().Live()))
+	factor := min(internalFactor, len(m.now().liveStores()))
 	for _, t := range m.now().sorted {
 		if !t.Internal {
 			continue

@@ -206,6 +206,8 @@ func (m *machine) checkReplicas(replicas []int32, factor int) error {
 			return refuse(kerr.InvalidReplicaAssignment, "there is no broker %d", node)
 		} else if b.ControllerOnly {
 			return refuse(kerr.InvalidReplicaAssignment, "node %d is only a controller, and holds no replicas", node)
+		} else if !m.now().Stores(b) {
+			return refuse(kerr.InvalidReplicaAssignment, "node %d has no Kafka listener, and gets no replicas", node)
 		}
 	}
 	if len(replicas) != factor {

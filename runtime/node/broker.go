@@ -145,6 +145,7 @@ func (ks *kafkaService) brokerSettings() broker.Settings {
 		OffsetsPartitions: int32(max(k.OffsetsPartitions, 1)), TransactionsPartitions: int32(max(k.TransactionsPartitions, 1)),
 	}
 	s.LostAfter, s.ControllerOnly = ks.opt.Config.Cluster.LostAfter, ks.opt.Config.Cluster.ControllerOnly
+	s.NoListener = k.Listen == "" && ks.opt.Config.Cluster.On()
 	s.Groups = group.Defaults().With(k.Configs)
 	s.Groups.InitialRebalanceDelay = k.RebalanceDelay
 	node := strconv.Itoa(int(s.Node))
