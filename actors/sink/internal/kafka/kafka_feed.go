@@ -160,6 +160,9 @@ func (k *kafkaHere) feed(ctx context.Context, t *fedTopic, index int32) (*feed, 
 		if f.last, err = ref.Fed(ctx, k.feeder); err != nil {
 			return nil, fmt.Errorf("produce to %s: %w", f.id, err)
 		}
+		if err := k.guard.check(ctx, k, f); err != nil {
+			return nil, err
+		}
 		if err := k.confirm(f); err != nil {
 			return nil, fmt.Errorf("produce to %s: %w", f.id, err)
 		}

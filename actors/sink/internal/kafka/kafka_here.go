@@ -39,6 +39,7 @@ type kafkaHere struct {
 
 	feeder   int64 // its id; nobody: at least once
 	begun    bool
+	guard    *rewindGuard // nil on a node of the cluster
 	topics   map[string]*fedTopic
 	sent     []*feed // in this delivery
 	wait     sync.WaitGroup
@@ -94,6 +95,9 @@ func (k *kafkaHere) Deliver(ctx context.Context, batch *api.Batch) error {
 	k.delivery++
 	k.route.sendTime = k.env.Faults.Now().UnixMilli()
 	err := k.begin(ctx, batch)
+	if err == nil {
+		err = k.guard.extend(ctx, k, batch)
+	}
 	for n := range batch.Views {
 		if err != nil {
 			break
@@ -121,6 +125,8 @@ type fedAs struct {
 	Number  int64
 	Channel string
 	Route   string
+	// Reach is above every position that was ever sent; see rewindGuard.
+	Reach int64 `json:",omitempty"`
 }
 
 const fedAsName = "feeder" // in the sink's state
@@ -148,12 +154,15 @@ func (k *kafkaHere) begin(ctx context.Context, batch *api.Batch) error {
 		if err != nil {
 			return fmt.Errorf("allocate a producer id for sink %s: %w", k.env.Name, err)
 		}
-		was = fedAs{number, batch.Channel, route}
+		was = fedAs{Number: number, Channel: batch.Channel, Route: route}
 		if err := k.keep(ctx, fedAsName, was); err != nil {
 			return err
 		}
 	}
 	k.feeder, k.begun = partitionlog.FeederID(was.Number), true
+	if _, remote := k.cluster.(interface{ Remote() }); remote {
+		k.guard = &rewindGuard{was, was.Reach}
+	}
 	return nil
 }
 
