@@ -261,6 +261,9 @@ else). With placement any, instances: 3 runs three copies, each on a different
 node. An agent with a file channel stays on the node that has the channel's
 content.
 
+With placement: hosts role=web,dc!=ams it runs on every edge host with such
+labels. Only its sinks can use this-node:9092.
+
 instances of a sink are further sinks that take from its channel. A sink of a
 group, and one that writes to topics, has one.`,
 

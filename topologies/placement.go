@@ -145,15 +145,18 @@ func (a *Agent) Scalable(sink string) error {
 func (v *validator) placement(a *Agent) {
 	text := strings.TrimSpace(a.Placement.Text)
 	node, pinned := strings.CutPrefix(text, placeNode)
+	selector, edge := a.OnHosts()
 	switch {
+	case edge:
+		v.onHosts(a, selector)
 	case text == "" || text == placeAny || text == placeEvery:
 	case pinned && node != "":
 	default:
 		v.atValue("SL0157", Error, a.Placement, "agent %q: placement %q is not known", a.Name, a.Placement.Shown()).
-			Hint = "write any, every, or node=NAME"
+			Hint = "write any, every, node=NAME, or hosts KEY=VALUE"
 	}
 	v.instances(a.Instances, fmt.Sprintf("agent %q", a.Name))
-	if countOf(a.Instances) > 1 && (text == placeEvery || pinned) {
+	if countOf(a.Instances) > 1 && (text == placeEvery || pinned || edge) {
 		v.atValue("SL0157", Error, a.Instances, "agent %q: %d instances need placement any, not %s", a.Name, countOf(a.Instances), text)
 	}
 	taken := map[string]bool{}

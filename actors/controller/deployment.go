@@ -19,6 +19,10 @@ type Deployment struct {
 	// Back is the version that this one goes back to, 0 for none.
 	Back   int     `json:"back,omitempty"`
 	Agents []Agent `json:"agents,omitempty"`
+	// Author is the principal who asked for it, and Rollout how it reaches edge hosts. Older
+	// nodes cannot read them, so they need FeatureFleet.
+	Author  string `json:"author,omitempty"`
+	Rollout string `json:"rollout,omitempty"`
 }
 
 // Agent is an agent of a deployment, as far as it matters where it runs.

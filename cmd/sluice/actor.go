@@ -35,7 +35,7 @@ func newActorTree() *cobra.Command {
   sluice actor tree --server /var/lib/sluice -o json`,
 		Args: cobra.NoArgs,
 	}
-	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
+	form, client := cli.WithOutput(cmd), nodeflags.WithNode(cmd)
 	all := cmd.Flags().Bool("all", false, "list every producer and consumer, not only the 10 busiest of each (JSON always has all)")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		c, err := client()
@@ -63,7 +63,7 @@ func newActorInspect() *cobra.Command {
   sluice actor inspect agent/a1 -o json`,
 		Args: cobra.ExactArgs(1),
 	}
-	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
+	form, client := cli.WithOutput(cmd), nodeflags.WithNode(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := client()
 		if err != nil {
@@ -93,7 +93,7 @@ func newDisturb(verb, short string, do func(*admin.Client, context.Context, stri
   sluice actor %s agent/a1/channel/c1 --server /var/lib/sluice`, verb, verb),
 		Args: cobra.ExactArgs(1),
 	}
-	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
+	form, client := cli.WithOutput(cmd), nodeflags.WithNode(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := client()
 		if err != nil {

@@ -31,6 +31,7 @@ type agentFlags struct {
 	readyJSON       bool
 	dryRun          bool
 	node            *nodeFlags
+	join            joinFlags
 }
 
 func newAgent() *cobra.Command {
@@ -47,7 +48,11 @@ position file, else in ~/.flume/sluice/NAME. It prints which. An existing
 store in any of these places is reused; if there are several, choose one with --data.
 
 When the configuration changes, only the components that differ are restarted. An invalid one is
-rejected with its errors, and the previous configuration keeps running.`,
+rejected with its errors, and the previous configuration keeps running.
+
+With --join and without -n it is an edge agent, which runs what a cluster deploys to its labels.
+Then --allow-exec is off by default, and the data directory is ~/.sluice/edge. With both, it runs
+its own configuration and the cluster only watches.`,
 		Example: `  sluice agent -n a1 -c conf -f flume.conf
   sluice agent -n a1 -f flume.conf -Dflume.monitoring.type=http -Dflume.monitoring.port=41414`,
 		Args: cobra.NoArgs,
@@ -56,6 +61,7 @@ rejected with its errors, and the previous configuration keeps running.`,
 	l := cmd.Flags()
 	l.StringVarP(&f.name, "name", "n", "", "the agent to run")
 	f.addLocationFlags(cmd)
+	f.join.add(cmd)
 	l.StringVarP(&f.backupDir, "backup-directory", "b", "", "keep a copy of a configuration from ZooKeeper or HTTP here, to start with while the server is down")
 	l.String("conf-provider", "", "a Java class; ignored with a warning")
 	l.StringP("auth-provider", "a", "", "a Java class; refused")
@@ -137,6 +143,13 @@ func (f *agentFlags) definition(cmd *cobra.Command, properties map[string]string
 }
 
 func runAgent(cmd *cobra.Command, f *agentFlags) error {
+	join, err := f.join.read(cmd)
+	if err != nil {
+		return &cli.UsageError{Err: err}
+	}
+	if join != nil && !join.Local {
+		return runEdgeAgent(cmd, f, join)
+	}
 	properties, cfg, err := f.setUp(cmd)
 	if err != nil {
 		return err
@@ -161,13 +174,13 @@ func runAgent(cmd *cobra.Command, f *agentFlags) error {
 	if !f.node.given("node") {
 		cfg.Name = f.name
 	}
-	cfg.Kafka.Always = needsOwnBroker(t)
+	cfg.Kafka.Always = needsOwnBroker(t, join != nil)
 	fmt.Fprintf(cmd.ErrOrStderr(), "store: %s (%s)\n", cfg.Dir, store.why)
 	if f.dryRun {
 		return dryRun(cmd.OutOrStdout(), t, validate.Result{File: strings.Join(def.Paths, " "), Agents: []string{f.name}, Faults: faults, Def: def})
 	}
 	outliveReaders()
-	o := daemon.Options{Config: cfg, Origins: f.node.origins, Definitions: []deploy.Definition{def}, Properties: properties, Java: java, Ephemeral: true, PollInterval: -1}
+	o := daemon.Options{Config: cfg, Origins: f.node.origins, Definitions: []deploy.Definition{def}, Properties: properties, Java: java, Ephemeral: true, PollInterval: -1, Join: join}
 	o.OptionalMonitoring = f.script.MonitoringFromEnvironment(properties) // several agents may share one flume-env.sh
 	if !f.noReload {
 		o.PollInterval = time.Duration(f.interval) * time.Second

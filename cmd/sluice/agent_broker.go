@@ -9,10 +9,11 @@ import (
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
-// needsOwnBroker reports whether t uses topics of the node that runs it.
-func needsOwnBroker(t *topologies.Topology) bool {
+// needsOwnBroker reports whether t uses topics of the node that runs it. The sinks of an
+// agent that has joined a cluster write to that.
+func needsOwnBroker(t *topologies.Topology, joined bool) bool {
 	for _, a := range t.Agents {
-		if slices.ContainsFunc(slices.Concat(a.Sources, a.Channels, a.Sinks), usesOwnBroker) {
+		if slices.ContainsFunc(slices.Concat(a.Sources, a.Channels), usesOwnBroker) || !joined && slices.ContainsFunc(a.Sinks, usesOwnBroker) {
 			return true
 		}
 	}

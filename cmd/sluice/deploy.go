@@ -6,8 +6,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/fleetcmd"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/inspect"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
+	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 func newDeploy() *cobra.Command {
@@ -15,14 +17,17 @@ func newDeploy() *cobra.Command {
 		Use:   "deploy FILE...",
 		Short: "Deploy a topology to a running node or cluster",
 		Long: `Deploys the files to a running node. Only components that changed are started, stopped or
-restarted. The command waits until they run on all their nodes. If they do not, it restores
-the previous version and exits non-zero. To preview a deployment, use sluice plan.`,
+restarted. The command waits until they run on all their nodes and hosts. If they do not, it
+restores the previous version and exits non-zero. To preview a deployment, use sluice plan.`,
 		Example: `  sluice deploy flume.conf
   sluice deploy --as shop -n a1 --server /var/lib/sluice flume.conf`,
 		Args: cobra.MinimumNArgs(1),
 	}
 	form, client, def := cli.WithOutput(cmd), nodeflags.WithServer(cmd), nodeflags.WithDefinition(cmd)
 	wait := withRolloutWait(cmd)
+	stages := cmd.Flags().String("rollout", "", "update edge hosts in stages, such as 1,10%,100%, while the updated ones are healthy (default: all at once)")
+	soak := cmd.Flags().String("soak", "", "how long updated hosts must be healthy in each stage, 2s to 1h (default: 10s with --rollout, else 2s)")
+	cmd.MarkFlagsMutuallyExclusive("rollout", "no-wait")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := client()
 		if err != nil {
@@ -32,7 +37,10 @@ the previous version and exits non-zero. To preview a deployment, use sluice pla
 		if err != nil {
 			return err
 		}
-		outcome, err := c.DeployAndWait(cmd.Context(), d, wait())
+		outcome, err := c.DeployInStages(cmd.Context(), d, wait(), *stages, *soak)
+		if err == nil && outcome.Hosts != nil {
+			err = followRollout(cmd, c, d.Name, outcome.Hosts.Version, wait())
+		}
 		if err != nil {
 			return err
 		}
@@ -52,4 +60,12 @@ func withRolloutWait(cmd *cobra.Command) func() time.Duration {
 		}
 		return *timeout
 	}
+}
+
+// followRollout waits for a version to reach its edge hosts, unless the user does not wait.
+func followRollout(cmd *cobra.Command, c *admin.Client, topology string, version int, wait time.Duration) error {
+	if wait == 0 {
+		return nil
+	}
+	return fleetcmd.Follow(cmd.Context(), func(line string) { cmd.PrintErrln(line) }, c, topology, version)
 }

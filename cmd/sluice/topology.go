@@ -50,7 +50,7 @@ event received: delivered, held in a channel, dropped or dead-lettered.`,
   sluice topology describe flume --server /var/lib/sluice -o json`,
 		Args: cobra.MaximumNArgs(1),
 	}
-	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
+	form, client := cli.WithOutput(cmd), nodeflags.WithNode(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		c, err := client()
 		if err != nil {
@@ -103,6 +103,9 @@ partitions that were added. It waits for the components as sluice deploy does.`,
 		}
 		v, err := c.RollbackAndWait(cmd.Context(), admin.Back{Name: args[0], Version: *to}, wait())
 		if err != nil {
+			return err
+		}
+		if err := followRollout(cmd, c, args[0], v.Rollout, wait()); err != nil {
 			return err
 		}
 		return inspect.ShowRollback(cmd, *form, args[0], v)

@@ -55,7 +55,18 @@ func reserveBridge(t *testing.T) *machines {
 
 // spread gives each node that has not started a machine of its own.
 func spread(c *harness.Cluster) *machines {
-	t := c.T
+	c.T.Helper()
+	m := newMachines(c.T)
+	for _, node := range c.Nodes[1:] {
+		addr := m.addr(node.Number)
+		node.Kafka, node.HTTP, node.Listen = addr+":9092", addr+":8080", addr+":7422"
+		node.Args, node.Wrap = append(node.Args, "--insecure-public"), m.add(node.Number)
+	}
+	return m
+}
+
+// newMachines returns a network without machines. The test's own address in it is number 254.
+func newMachines(t *testing.T) *machines {
 	t.Helper()
 	if why := whyNoMachines(); why != "" {
 		t.Skip(why)
@@ -66,23 +77,24 @@ func spread(c *harness.Cluster) *machines {
 			t.Skipf("no bridge of network namespaces here: ip %s: %v: %s", strings.Join(args, " "), err, out)
 		}
 	}
-	for _, node := range c.Nodes[1:] {
-		space, port, addr := m.space(node.Number), fmt.Sprintf("%sv%d", m.name, node.Number), m.addr(node.Number)
-		t.Cleanup(func() { _, _ = m.ip("netns", "del", space) })
-		m.must("netns", "add", space)
-		m.must("link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", space)
-		t.Cleanup(func() { _, _ = m.ip("link", "del", port) }) // with its namespace it would go too late for the next test
-		m.must("link", "set", port, "master", m.name, "up")
-		m.must("-n", space, "addr", "add", addr+"/24", "dev", "eth0")
-		m.must("-n", space, "link", "set", "eth0", "up")
-		m.must("-n", space, "link", "set", "lo", "up")
-		node.Kafka, node.HTTP, node.Listen = addr+":9092", addr+":8080", addr+":7422"
-		node.Args = append(node.Args, "--insecure-public")
-		// Not ip netns exec: that copies all mounts, and keeps alive the disks whose plugs
-		// other tests pull.
-		node.Wrap = []string{"nsenter", "--net=/var/run/netns/" + space}
-	}
 	return m
+}
+
+// add makes machine n, and returns the command that runs a program on it.
+func (m *machines) add(n int) (wrap []string) {
+	t := m.t
+	space, port, addr := m.space(n), fmt.Sprintf("%sv%d", m.name, n), m.addr(n)
+	t.Cleanup(func() { _, _ = m.ip("netns", "del", space) })
+	m.must("netns", "add", space)
+	m.must("link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", space)
+	t.Cleanup(func() { _, _ = m.ip("link", "del", port) }) // with its namespace it would go too late for the next test
+	m.must("link", "set", port, "master", m.name, "up")
+	m.must("-n", space, "addr", "add", addr+"/24", "dev", "eth0")
+	m.must("-n", space, "link", "set", "eth0", "up")
+	m.must("-n", space, "link", "set", "lo", "up")
+	// Not ip netns exec: that copies all mounts, and keeps alive the disks whose plugs
+	// other tests pull.
+	return []string{"nsenter", "--net=/var/run/netns/" + space}
 }
 
 func (m *machines) space(n int) string { return fmt.Sprintf("%sn%d", m.name, n) }

@@ -161,6 +161,8 @@ openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=o
 kubectl create secret generic own --from-file tls.key --from-file tls.crt=ca.crt --from-file ca.crt
 upgrade --wait --set tls.secretName=own,podLogs.enabled=true
 keeps single 5000
+kubectl annotate pod --selector app.kubernetes.io/component=pod-logs synced=now # the kubelet then mounts the new token at once
+eventually says 'connected +role=pod-logs .* pod-logs@1' node 0 fleet list
 # A line above 16 KiB is split, and the kubelet rotates at 64 KiB.
 # shellcheck disable=SC2016
 kubectl run talker --image localhost/busybox:test --restart Never -- /busybox sh -c \

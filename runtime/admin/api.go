@@ -32,6 +32,8 @@ func (s *Server) topologies(w http.ResponseWriter, _ *http.Request) {
 type Outcome struct {
 	Plan   topologies.Plan    `json:"plan"`
 	Faults []topologies.Fault `json:"faults,omitempty"` // warnings and notes
+	// Hosts is set for a topology with edge agents, whose rollout goes on after the answer.
+	Hosts *HostPlan `json:"hosts,omitempty"`
 }
 
 func (s *Server) plan(w http.ResponseWriter, r *http.Request) {
@@ -40,7 +42,11 @@ func (s *Server) plan(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	plan, faults, err := s.o.Deployments.Plan(d)
-	conclude(w, Outcome{plan, faults}, err)
+	out := Outcome{Plan: plan, Faults: faults}
+	if err == nil {
+		out.Hosts, err = s.fleet().plan(d)
+	}
+	conclude(w, out, err)
 }
 
 func (s *Server) deploy(w http.ResponseWriter, r *http.Request) {
@@ -50,7 +56,7 @@ func (s *Server) deploy(w http.ResponseWriter, r *http.Request) {
 	}
 	if o, ok := deployOptions(w, r, s.peers); ok {
 		plan, faults, err := s.o.Deployments.Apply(r.Context(), d, o)
-		conclude(w, Outcome{plan, faults}, err)
+		conclude(w, Outcome{plan, faults, s.fleet().changed(r)}, err)
 	}
 }
 
@@ -93,6 +99,9 @@ func (s *Server) rollback(w http.ResponseWriter, r *http.Request) {
 	}
 	if o, ok := deployOptions(w, r, s.peers); ok {
 		back, err := s.o.Deployments.Revert(r.Context(), b.Name, b.Version, o)
+		if hosts := s.fleet().changed(r); hosts != nil {
+			back.Rollout = hosts.Version
+		}
 		conclude(w, back, err)
 	}
 }

@@ -48,15 +48,15 @@ func forwardable(closing context.Context, peers *peerhttp.Network, to route) rou
 		case onlyHere:
 			refuse(w, http.StatusBadRequest, fmt.Errorf("backups and profiles are not forwarded: ask node %s itself", member.Name))
 		default:
-			forward(closing, w, r, peers, member)
+			forward(closing, w, r, member.Name, func(ctx context.Context, q peerhttp.Request) (*http.Response, error) { return peers.Do(ctx, member, q) })
 		}
 	}
 	return to
 }
 
-func forward(closing context.Context, w http.ResponseWriter, r *http.Request, peers *peerhttp.Network, to peerhttp.Member) {
+func forward(closing context.Context, w http.ResponseWriter, r *http.Request, to string, do func(context.Context, peerhttp.Request) (*http.Response, error)) {
 	if w, ok := w.(*response); ok {
-		w.request = forwarding{to.Name}
+		w.request = forwarding{to}
 	}
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
@@ -72,7 +72,7 @@ func forward(closing context.Context, w http.ResponseWriter, r *http.Request, pe
 	if r.Method != http.MethodPost { // a long poll must not hold up the node's stop
 		defer context.AfterFunc(closing, cancel)()
 	}
-	answer, err := peers.Do(ctx, to, peerhttp.Request{Caller: callerOf(w), Method: r.Method, Path: r.URL.RequestURI(), Body: body})
+	answer, err := do(ctx, peerhttp.Request{Caller: callerOf(w), Method: r.Method, Path: r.URL.RequestURI(), Body: body})
 	if err != nil {
 		if ctx.Err() != nil && closing.Err() != nil {
 			err = ErrDraining

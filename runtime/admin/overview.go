@@ -50,7 +50,7 @@ type NodeDetails struct {
 
 func newCollector(s *Server) *clusterstate.Collector {
 	n := s.node.details
-	return clusterstate.NewCollector(clusterstate.Options{Peers: s.peers, Broker: n.Broker, Local: func() clusterstate.Local {
+	return clusterstate.NewCollector(clusterstate.Options{Peers: s.peers, Broker: n.Broker, Fleet: s.o.Fleet, Local: func() clusterstate.Local {
 		status := n.BriefStatus()
 		status.Deployed = s.o.Deployments.List()
 		return localState(status, n.Details())

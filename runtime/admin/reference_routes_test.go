@@ -40,7 +40,7 @@ var routeDocs = map[string]routeDoc{
 	"POST /api/v1/deploy": {
 		summary: "Deploys a definition, or a new version of it, to the cluster. Without `wait`, it returns when this node has applied its share, after 30 s at most. " +
 			"If it fails, the previous version is restored.",
-		query:   "`ifRevision`: deploy only over this revision of the topology, or only if it is new with none; " + waitQuery,
+		query:   "`ifRevision`: deploy only over this revision of the topology, or only if it is new with none; " + waitQuery + rolloutQuery,
 		request: deploy.Definition{}, response: Outcome{}, errors: "409 another revision is deployed; " + definitionErrors + "; 503 the node is starting or stopping",
 	},
 	"POST /api/v1/undeploy": {
@@ -52,7 +52,7 @@ var routeDocs = map[string]routeDoc{
 		errors: "404 no such agent; 500 the sink cannot be scaled, or its topology was not deployed over the API",
 	},
 	"POST /api/v1/topology/rollback": {
-		summary: "Redeploys an earlier version of a topology as its newest, and restores its topics' configs.", query: waitQuery,
+		summary: "Redeploys an earlier version of a topology as its newest, and restores its topics' configs.", query: waitQuery + rolloutQuery,
 		request: Back{}, response: deploy.RolledBack{}, errors: "404 no such topology; 422 that version cannot run; 500 there is no such version",
 	},
 	"POST /api/v1/topology/rollback/plan": {

@@ -123,6 +123,9 @@ func (p *progress) look(nodes []Status) {
 		return
 	}
 	for _, name := range newest.Agents {
+		if _, edge := newest.Selectors[name]; edge { // the fleet has a rollout of its own
+			continue
+		}
 		hosts := slices.DeleteFunc(slices.Clone(newest.Nodes[name]), func(h Host) bool { return h.State == "fenced" || h.State == "gone" })
 		for _, c := range p.Plan.Changes {
 			switch {
@@ -227,7 +230,7 @@ func noteNotRunning(s *Status) {
 // DeployAndWait is Deploy that also waits, for at most wait, until the new components run, and
 // else restores the previous version. With 0 it returns once the cluster has stored d.
 func (c *Client) DeployAndWait(ctx context.Context, d Definition, wait time.Duration) (Outcome, error) {
-	return post[Outcome](ctx, c.waiting(wait), "/api/v1/deploy?wait="+wait.String(), d)
+	return c.DeployInStages(ctx, d, wait, "", "")
 }
 
 // RollbackAndWait is Rollback that waits as DeployAndWait does, and says what it has changed.

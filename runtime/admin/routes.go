@@ -32,10 +32,10 @@ func (s *Server) table() []route {
 		{"GET /api/v1/overview", httpauth.Reader, s.overview},
 		{"GET /api/v1/topologies", httpauth.Reader, s.topologies},
 		{"POST /api/v1/plan", httpauth.Admin, s.plan},
-		{"POST /api/v1/deploy", httpauth.Admin, toItsEnd(s.deploy)},
-		{"POST /api/v1/undeploy", httpauth.Admin, toItsEnd(s.undeploy)},
+		{"POST /api/v1/deploy", httpauth.Admin, toItsEnd(withChange(s.deploy))},
+		{"POST /api/v1/undeploy", httpauth.Admin, toItsEnd(withChange(s.undeploy))},
 		{"POST /api/v1/scale/sink", httpauth.Admin, toItsEnd(s.scaleSink)},
-		{"POST /api/v1/topology/rollback", httpauth.Admin, toItsEnd(s.rollback)},
+		{"POST /api/v1/topology/rollback", httpauth.Admin, toItsEnd(withChange(s.rollback))},
 		{"POST /api/v1/topology/rollback/plan", httpauth.Admin, s.editing().planRollback},
 		{"GET /api/v1/topology/history", httpauth.Reader, s.history},
 		{"GET /api/v1/topology/list", httpauth.Reader, s.editing().list},
@@ -75,13 +75,13 @@ func (s *Server) table() []route {
 		{"GET /debug/pprof/profile", httpauth.Admin, loopbackOnly(pprof.Profile)},
 		{"GET /debug/pprof/symbol", httpauth.Admin, loopbackOnly(pprof.Symbol)},
 		{"GET /debug/pprof/trace", httpauth.Admin, loopbackOnly(pprof.Trace)},
-	}, s.topicRoutes(), s.groupRoutes(), s.accessRoutes(), s.chaos.routes(), tierRoutes(s.o.Tier))
+	}, s.topicRoutes(), s.groupRoutes(), s.accessRoutes(), s.fleet().routes(), s.chaos.routes(), tierRoutes(s.o.Tier))
 }
 
 func (s *Server) routes() http.Handler {
 	mux := http.NewServeMux()
 	for _, r := range s.table() {
-		mux.Handle(r.pattern, s.checked(invalidating(forwardable(s.closing, s.peers, r), s.state.Invalidate, s.actorCache.invalidate)))
+		mux.Handle(r.pattern, s.checked(invalidating(s.fleet().forwardable(forwardable(s.closing, s.peers, r)), s.state.Invalidate, s.actorCache.invalidate)))
 	}
 	mux.Handle("/", console.Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		refuse(w, http.StatusNotFound, fmt.Errorf("%s %s: %w", r.Method, r.URL.Path, ErrNotFound))

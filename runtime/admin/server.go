@@ -21,6 +21,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/admin/internal/groups"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/diagnostics"
+	"github.com/sluicehq/sluice/runtime/internal/fleet"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
@@ -58,6 +59,10 @@ type Options struct {
 	Tier *tiering.Service
 	// PartitionMetrics says whether /metrics has series for each partition: on, off, or else in small clusters.
 	PartitionMetrics string
+	// Fleet has the cluster's edge hosts; nil on an agent.
+	Fleet *fleet.Service
+	// EdgeHost limits what a cluster that Node has joined may ask of it.
+	EdgeHost bool
 }
 
 // Server answers the admin API.
@@ -95,7 +100,7 @@ func New(o Options) *Server {
 		task.Keep(s.closing.Done(), task.Logged(o.Log, "lag history"), func() { recordLag(s.closing, &s.lags, s.node) })
 	}
 	s.handler = s.guard(s.routes())
-	s.peers.Serve(forPeers(s.handler, s.state), cmp.Or(o.Log, slog.Default()))
+	s.peers.Serve(s.fleet().forPeers(forPeers(s.handler, s.state)), cmp.Or(o.Log, slog.Default()))
 	s.chaos.servePeers(s.checked, cmp.Or(o.Log, slog.Default()))
 	return s
 }

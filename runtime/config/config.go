@@ -42,6 +42,8 @@ type Node struct {
 	EncryptionKeyFile string
 	// PartitionMetrics is on, off or auto; "" is auto.
 	PartitionMetrics string
+	// Fleet is the address that edge agents join; "" opens no port.
+	Fleet string
 }
 
 // Kafka is how a node serves topics.
@@ -113,6 +115,7 @@ var settings = []setting{
 	{"cluster-previous", "", "during the rolling restart that secures a cluster: the node's former --cluster, which stays open without TLS", text(func(n *Node) *string { return &n.Cluster.Previous.Listen })},
 	{"cluster-previous-routes", "", "with cluster-previous: the node's former --routes", previousRoutes},
 	{"cluster-previous-key", "", "with cluster-previous: the node's former --cluster-key, if it had one", text(func(n *Node) *string { return &n.Cluster.Previous.KeyFile })},
+	{"fleet", "", "HOST:PORT that edge agents join, always with TLS and credentials (port 0: any free one); empty: no such port", text(func(n *Node) *string { return &n.Fleet })},
 	{"broker-id", "0", "the node's Kafka broker id, from 1; 0: the number at the end of its name, else 1", brokerID},
 	{"rack", "", "the node's rack, as Kafka's broker.rack", text(func(n *Node) *string { return &n.Kafka.Rack })},
 	{"auto-create-topics", "false", "create topics when Kafka clients first ask for them", truth(func(n *Node) *bool { return &n.Kafka.AutoCreateTopics })},

@@ -21,6 +21,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/internal/diagnostics"
+	"github.com/sluicehq/sluice/runtime/internal/fleet"
 	"github.com/sluicehq/sluice/runtime/internal/ganglia"
 	"github.com/sluicehq/sluice/runtime/node"
 	"github.com/sluicehq/sluice/topologies"
@@ -45,6 +46,7 @@ type Daemon struct {
 	keys    *keyFollower // nil without encryption
 	deploys *deploy.Deployments
 	server  *admin.Server
+	fleet   fleetRole
 	monitor *admin.FlumeMonitor // nil unless flume.monitoring.type needs a port
 	ganglia *ganglia.Reporter   // nil unless it is ganglia
 
@@ -85,7 +87,7 @@ func (d *Daemon) Deployments() *deploy.Deployments { return d.deploys }
 
 // Status returns what GET /api/v1/status does. Its Ready method answers as /readyz.
 func (d *Daemon) Status() admin.Status {
-	status := keyedNode{d.node, d.keys}.Status()
+	status := keyedNode{d.node, d.keys, d.fleet}.Status()
 	status.Deployed, status.Addresses = d.deploys.List(), d.server.Addresses()
 	return status
 }
@@ -115,7 +117,7 @@ func (d *Daemon) Stop(ctx context.Context) error {
 func (d *Daemon) stop(ctx context.Context) error {
 	d.stopWatching()
 	d.keys.stop()
-	errs := []error{d.node.Stop(ctx)}
+	errs := []error{d.fleet.stopAround(func() error { return d.node.Stop(ctx) })}
 	d.leaveZooKeeper()
 	d.deploys.Close()
 	if d.watcherDone != nil {
@@ -160,6 +162,9 @@ func open(ctx context.Context, o Options) (_ *Daemon, err error) {
 		options.Fatal = d.fatal
 	}
 	options.Config.InsecurePublic = c.InsecurePublic || len(exposures(c)) > 0 // for its health and metrics
+	if d.fleet.edge != nil {
+		options.Topics = d.fleet.edge.Topics
+	}
 	if d.node, err = node.Open(options); err != nil {
 		return nil, portTaken(err, "--cluster")
 	}
@@ -172,10 +177,13 @@ func open(ctx context.Context, o Options) (_ *Daemon, err error) {
 	d.keys = d.followKeys()
 	d.deploys.EncryptWith(d.node.Cipher())
 	d.deploys.AuditTo(d.node.AdminAccess().Audit)
+	if !d.o.Ephemeral {
+		d.fleet.service = fleet.New(d.node.FleetNode(), d.deploys)
+	}
 	d.server = admin.New(admin.Options{
-		Node: keyedNode{d.node, d.keys}, Deployments: d.deploys, Log: d.o.Log, Insecure: c.InsecurePublic, Hosts: httpHosts(c), Backup: d.node.Backup,
+		Node: keyedNode{d.node, d.keys, d.fleet}, Deployments: d.deploys, Log: d.o.Log, Insecure: c.InsecurePublic, Hosts: httpHosts(c), Backup: d.node.Backup,
 		Diagnostics: debug, Authorizer: d.node.Authorizer(), Access: d.node.AdminAccess(), Kafka: d.node.LocalClients(), Taps: d.node.Taps(),
-		PartitionMetrics: c.PartitionMetrics, Tier: d.node.Tiering(),
+		PartitionMetrics: c.PartitionMetrics, Tier: d.node.Tiering(), Fleet: d.fleet.service, EdgeHost: d.fleet.edge != nil,
 	})
 	return d, nil
 }
@@ -205,7 +213,11 @@ func (d *Daemon) configure() (err error) {
 	if err != nil {
 		return err
 	}
-	d.load = loader{allowExec: c.AllowExec, kinds: set, java: javaclass.NewFinder(d.o.Java)}.load
+	l := loader{allowExec: c.AllowExec, kinds: set, java: javaclass.NewFinder(d.o.Java)}
+	if d.fleet, l.policy, err = newFleetRole(d.o); err != nil {
+		return err
+	}
+	d.load = l.load
 	if d.defs, err = d.o.definitions(); err != nil {
 		return err
 	}
@@ -229,7 +241,7 @@ func (d *Daemon) start(ctx context.Context) error {
 	if d.o.Config.Cluster.On() {
 		first, second = second, first // the API reports which nodes this one waits for
 	}
-	for _, step := range []func(context.Context) error{first, second, d.deployAll} {
+	for _, step := range []func(context.Context) error{first, second, d.deployAll, d.startFleet} {
 		if err := step(ctx); err != nil {
 			return err
 		}

@@ -135,10 +135,11 @@ func (f *keyFollower) stop() {
 	}
 }
 
-// keyedNode adds a keyFollower's failure to the node's status.
+// keyedNode adds a keyFollower's failure, and those of an edge host, to the node's status.
 type keyedNode struct {
 	*node.Node
-	keys *keyFollower // may be nil
+	keys  *keyFollower // may be nil
+	fleet fleetRole
 }
 
 func (n keyedNode) Status() admin.Status { return n.withWarning(n.Node.Status()) }
@@ -146,6 +147,7 @@ func (n keyedNode) Status() admin.Status { return n.withWarning(n.Node.Status())
 func (n keyedNode) BriefStatus() admin.Status { return n.withWarning(n.Node.BriefStatus()) }
 
 func (n keyedNode) withWarning(s admin.Status) admin.Status {
+	s.Warnings = append(s.Warnings, n.fleet.reasons()...)
 	if n.keys != nil {
 		if failure := n.keys.failure.Load(); failure != nil {
 			s.Warnings = append(s.Warnings, *failure)

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/runtime/internal/fleet/edge"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 	"github.com/sluicehq/sluice/topologies/javaclass"
@@ -45,7 +46,8 @@ type loader struct {
 	allowExec, inspect bool
 	kinds              *kinds.Set
 	// java belongs to the node: a definition has no say in the class path or JVM options.
-	java *javaclass.Finder
+	java   *javaclass.Finder
+	policy *edge.Policy // nil unless the node is an edge host that takes deployments
 }
 
 func (l loader) load(d deploy.Definition) (*topologies.Topology, []topologies.Fault) {
@@ -54,7 +56,11 @@ func (l loader) load(d deploy.Definition) (*topologies.Topology, []topologies.Fa
 	if l.allowExec {
 		options.JavaFilter = agent.JavaFilter
 	}
-	t, faults, err := load.Read(files, load.Options{Options: options})
+	read := load.Read
+	if l.policy != nil { // system properties name files, so only the host's own count
+		read, d.Properties = l.policy.Read, l.policy.Properties
+	}
+	t, faults, err := read(files, load.Options{Options: options})
 	if err != nil {
 		return unreadable(err)
 	}
@@ -63,7 +69,7 @@ func (l loader) load(d deploy.Definition) (*topologies.Topology, []topologies.Fa
 	addUserHome(t, d.Properties)
 	t.DigestFiles()
 	faults = agent.Reconsider(t, append(faults, agent.Check(t, faults)...))
-	faults = append(faults, uncheckedServers(t, d.Properties)...)
+	faults = load.LeaveToHosts(t, append(faults, uncheckedServers(t, d.Properties)...))
 	topologies.SortFaults(faults)
 	if !l.inspect {
 		faults = l.judgeCommands(faults)

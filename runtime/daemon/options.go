@@ -44,6 +44,8 @@ type Options struct {
 	// Ephemeral forgets at a restart what was deployed over the API, and starts the
 	// broker only if Config.Kafka asks for one, as sluice agent does.
 	Ephemeral bool
+	// Join makes an Ephemeral daemon an edge host of a cluster.
+	Join *Join
 
 	// Standalone hands the process to the daemon. It then sets Go's memory limit from
 	// Config.Memory and exits with code 74 on a fatal error, and Run handles signals

@@ -83,6 +83,9 @@ func (p progress) ready(status admin.Status, advertised string, https bool, took
 		}
 		p.say("console, API and metrics on %s://%s/", scheme, a)
 	}
+	if a := status.Addresses["fleet"]; a != "" {
+		p.say("edge agents join at %s", a)
+	}
 	if a := status.Addresses["flume"]; a != "" {
 		p.say("Flume's counters on http://%s/", a)
 	}

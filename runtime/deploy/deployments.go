@@ -112,6 +112,8 @@ type Deployed struct {
 	// this is, and where its agents run.
 	Version int               `json:"version,omitempty"`
 	Nodes   map[string][]Host `json:"nodes,omitempty"`
+	// Selectors are those of the agents that run on edge hosts; "" is all hosts.
+	Selectors map[string]string `json:"selectors,omitempty"`
 	// ReloadError is why a newer form of it was refused; the one before runs
 	// on. ReloadFailed is when.
 	ReloadError  string    `json:"reloadError,omitempty"`
@@ -307,7 +309,7 @@ func (d *Deployments) deploy(ctx context.Context, def Definition, how How, o Opt
 }
 
 func newRunning(def Definition, t *topologies.Topology, since time.Time) *running {
-	r := &running{def: def, topology: t, Deployed: Deployed{Name: t.Name, Since: since, Files: def.Paths}}
+	r := &running{def: def, topology: t, Deployed: Deployed{Name: t.Name, Since: since, Files: def.Paths, Selectors: t.Selectors()}}
 	for _, a := range t.Agents {
 		r.Agents = append(r.Agents, a.Name)
 	}

@@ -83,8 +83,9 @@ type Version struct {
 	Version int       `json:"version"`
 	At      time.Time `json:"at"`
 	By      string    `json:"by,omitempty"`
-	Back    int       `json:"back,omitempty"` // the version it went back to
-	Gone    bool      `json:"gone,omitempty"` // it was undeployed
+	Author  string    `json:"author,omitempty"` // the principal, in a cluster with edge hosts
+	Back    int       `json:"back,omitempty"`   // the version it went back to
+	Gone    bool      `json:"gone,omitempty"`   // it was undeployed
 	Agents  []string  `json:"agents,omitempty"`
 }
 

@@ -18,6 +18,8 @@ type RolledBack struct {
 	Plan topologies.Plan `json:"plan"`
 	// NotRestored names what stays as the later versions left it.
 	NotRestored []string `json:"notRestored,omitempty"`
+	// Rollout is the version that is now on its way to edge hosts, if any. The admin API fills it.
+	Rollout int `json:"rollout,omitempty"`
 }
 
 // Rollback deploys an earlier version of a definition anew; 0 is the one before

@@ -25,12 +25,14 @@ type stored struct {
 	Reread int64 `json:"reread,omitempty"`
 	// Digests let a rollback name the files that have changed since.
 	Digests map[string]string `json:"fileDigests,omitempty"`
+	// Selectors are those of its edge agents, for runtime/internal/fleet.
+	Selectors map[string]string `json:"selectors,omitempty"`
 }
 
 // encodeStored returns the text of the version that plan leads to. The cluster makes no new
 // version of the text that it has, so that is returned if there is nothing to do.
 func (d *Deployments) encodeStored(def Definition, t *topologies.Topology, plan topologies.Plan) ([]byte, error) {
-	s := stored{Definition: def, CustomKinds: customKinds(t), Replaced: replacedBy(plan), Digests: t.FileDigests()}
+	s := stored{Definition: def, CustomKinds: customKinds(t), Replaced: replacedBy(plan), Digests: t.FileDigests(), Selectors: t.Selectors()}
 	if t.ReadsFiles() && (!plan.Empty() || d.runsElsewhere(t.Name)) {
 		s.Reread = time.Now().UnixNano()
 	} else if texts, ok := d.registry.(versionedRegistry); ok && len(s.Replaced) == 0 {

@@ -79,6 +79,9 @@ func (h *agentHost) Deploy(ctx context.Context, t *topologies.Topology) (topolog
 	if why := h.cluster.waitsFor(); why != "" {
 		return topologies.Plan{}, fmt.Errorf("%w: %s", admin.ErrStarting, why)
 	}
+	if len(t.Selectors()) > 0 {
+		return topologies.Plan{}, fmt.Errorf("%w: it places agents on edge hosts, so give it to their cluster with sluice deploy", admin.ErrBadConfig)
+	}
 	plan, err := h.plan(old, t)
 	if err != nil {
 		return topologies.Plan{}, err

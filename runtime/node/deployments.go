@@ -18,6 +18,7 @@ import (
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/runtime/internal/fleet"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -63,13 +64,20 @@ func (d deployments) commit(ctx context.Context, t *topologies.Topology, text st
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", admin.ErrBadConfig, err)
 	}
-	kept, err := d.control().DeployIf(ctx, controller.Deployment{
-		Name: t.Name, Text: text, At: time.Now().UnixMilli(), By: d.opt.Config.Name, Agents: agents,
-	}, ifVersion)
+	if err := fleet.Prepare(ctx, d.control(), t, text); err != nil {
+		return 0, err
+	}
+	kept, err := d.store(ctx, controller.Deployment{Name: t.Name, Text: text, By: d.opt.Config.Name, Agents: agents}, d.control().DeployIf, ifVersion)
 	if err != nil {
 		return 0, err
 	}
 	return kept.Version, nil
+}
+
+// store makes next the newest version of its topology by one of the controller's requests.
+func (d deployments) store(ctx context.Context, next controller.Deployment, request func(context.Context, controller.Deployment, int) (*controller.Deployment, error), version int) (*controller.Deployment, error) {
+	next.At = time.Now().UnixMilli()
+	return fleet.Store(ctx, d.control().Image(), next, func(next controller.Deployment) (*controller.Deployment, error) { return request(ctx, next, version) })
 }
 
 // agentsOf are the agents of a topology as far as it matters where they run.
@@ -78,6 +86,9 @@ func (d deployments) agentsOf(t *topologies.Topology) ([]controller.Agent, error
 	var agents []controller.Agent
 	for i := range t.Agents {
 		a := &t.Agents[i]
+		if _, edge := a.OnHosts(); edge {
+			continue
+		}
 		placed := a.Placed()
 		out := controller.Agent{Name: a.Name, Every: placed.Every, Instances: int32(placed.Instances)}
 		out.Pinned = agent.Pinned(a)
@@ -118,7 +129,7 @@ func (h *agentHost) tellAlone(t *topologies.Topology) {
 }
 
 func (d deployments) Forget(ctx context.Context, name string) error {
-	_, err := d.control().Deploy(ctx, controller.Deployment{Name: name, At: time.Now().UnixMilli(), By: d.opt.Config.Name})
+	_, err := d.Undo(ctx, name, 0, "")
 	return err
 }
 
@@ -128,7 +139,7 @@ func (d deployments) Rollback(ctx context.Context, name string, version int) (in
 
 // Undo is Rollback, or Forget for version 0, with mark after the author's name.
 func (d deployments) Undo(ctx context.Context, name string, version int, mark string) (int, error) {
-	kept, err := d.control().Rollback(ctx, controller.Deployment{Name: name, At: time.Now().UnixMilli(), By: d.opt.Config.Name + mark}, version)
+	kept, err := d.store(ctx, controller.Deployment{Name: name, By: d.opt.Config.Name + mark}, d.control().Rollback, version)
 	if err != nil {
 		return 0, err
 	}
@@ -189,7 +200,7 @@ func (d deployments) Shares() []admin.Share {
 func (d deployments) Versions(name string) []admin.Version {
 	var list []admin.Version
 	for _, kept := range d.control().Image().History(name) {
-		v := admin.Version{Version: kept.Version, At: time.UnixMilli(kept.At), By: kept.By, Back: kept.Back, Gone: kept.Text == ""}
+		v := admin.Version{Version: kept.Version, At: time.UnixMilli(kept.At), By: kept.By, Author: kept.Author, Back: kept.Back, Gone: kept.Text == ""}
 		for _, a := range kept.Agents {
 			v.Agents = append(v.Agents, a.Name)
 		}

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net"
@@ -39,7 +40,7 @@ var _ sink.Topics = (*topics)(nil)
 // no topics.
 func (h *agentHost) sinkTopics() sink.Topics {
 	if h.cluster.Broker() == nil {
-		return nil
+		return h.opt.Topics
 	}
 	return h.topics
 }
@@ -143,7 +144,7 @@ func (t agentTopics) Topic(ctx context.Context, name string) (sink.Topic, error)
 
 // authorize checks op on a topic as the Kafka API would. A sink retries after the error.
 func (t *topics) authorize(id inprocess.Identity, op acl.Operation, topic string) error {
-	client, resource := acl.Client{Principal: id.Principal(), Host: inprocess.Host}, acl.Resource{Type: acl.Topic, Name: topic}
+	client, resource := acl.Client{Principal: id.Principal(), Host: cmp.Or(id.Host, inprocess.Host)}, acl.Resource{Type: acl.Topic, Name: topic}
 	if t.security.authorizer.Allowed(client, op, resource) ||
 		op == acl.Create && t.security.authorizer.Allowed(client, op, acl.Resource{Type: acl.Cluster, Name: acl.ClusterName}) {
 		return nil
@@ -198,7 +199,7 @@ func (t *topics) make(ctx context.Context, id inprocess.Identity, name string) e
 	}
 	if results[0].Err == nil {
 		t.security.audit.Record(audit.Event{
-			Type: audit.Change, OK: true, Principal: id.Principal(), Host: inprocess.Host, Listener: inprocess.Listener,
+			Type: audit.Change, OK: true, Principal: id.Principal(), Host: cmp.Or(id.Host, inprocess.Host), Listener: inprocess.Listener,
 			Request: "Produce", Resource: acl.Resource{Type: acl.Topic, Name: name}.String(), Detail: "created automatically",
 		})
 	}
@@ -237,5 +238,6 @@ func (t *topics) Feeder(ctx context.Context) (int64, error) {
 
 // ownCluster says whether an agent with these bootstrap servers uses this node's cluster.
 func (h *agentHost) ownCluster(servers string) bool {
-	return h.cluster.Broker() != nil && (servers == "" || h.topics.Here(servers))
+	topics := h.sinkTopics()
+	return topics != nil && (servers == "" || topics.Here(servers))
 }

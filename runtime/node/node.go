@@ -14,6 +14,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/encryption"
@@ -33,6 +34,8 @@ type Options struct {
 	Fatal func(error)
 	// Keys encrypt the store if Config names no key file.
 	Keys *encryption.Keyring
+	// Topics are what the sinks of a node without a broker write to as this-node:9092; it may be nil.
+	Topics sink.Topics
 }
 
 // Node runs agents over one store. It consists of services, which Open joins and Stop ends.

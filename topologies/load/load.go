@@ -22,6 +22,9 @@ type Options struct {
 	// File reads what ${file:PATH} names, at most secretMax bytes. Nil reads
 	// from this machine.
 	File func(path string) ([]byte, error)
+	// Host has the values of ${host:name} and ${host:label.KEY}. While it is nil, what only a
+	// host can resolve stays as it is in the agents that are placed on hosts.
+	Host map[string]string
 }
 
 // pathsMax bounds the files of one topology, fileMax the bytes of one file.

@@ -178,6 +178,7 @@ func (r *yamlReader) resolve(text string, secretKey bool) (string, bool, error) 
 		ref := text[i+2 : i+end]
 		got, err := r.reference(ref)
 		switch kind, _, _ := strings.Cut(ref, ":"); {
+		case got == "${"+ref+"}": // left to the host
 		case secretKey && err != nil && kind != "env" && kind != "sys" && kind != "file":
 			_, err = r.reference("…") // what looks like a reference may be a part of the secret
 		case !secretKey && (kind == "file" || redact.IsSecret(ref) && ref != "env:PWD"):
@@ -189,7 +190,7 @@ func (r *yamlReader) resolve(text string, secretKey bool) (string, bool, error) 
 		if b.WriteString(got); b.Len() > yamlMax {
 			return "", true, errors.New("references expand to more than 1 MiB")
 		}
-		secret = true
+		secret = secret || !strings.HasPrefix(ref, "host:")
 		text = text[i+end+1:]
 	}
 }
@@ -198,6 +199,12 @@ func (r *yamlReader) reference(ref string) (string, error) {
 	kind, name, ok := strings.Cut(ref, ":")
 	if !ok {
 		return "", fmt.Errorf("${%s} is not a reference; use ${env:NAME}, ${sys:key} or ${file:/path}; $${ is a plain ${", ref)
+	}
+	if _, edge := r.onHosts[r.agent]; edge && hostReference.MatchString("${"+ref+"}") {
+		return "${" + ref + "}", nil
+	}
+	if kind == "host" {
+		return r.hostValue(name)
 	}
 	if kind == "file" {
 		return r.fileReference(name)

@@ -41,8 +41,8 @@ func Schema() []byte {
 			"channels":   component(kinds.Channel),
 			"sinks":      component(kinds.Sink),
 			"sinkgroups": object{"type": "object", "propertyNames": name, "additionalProperties": object{"$ref": "#/$defs/group"}},
-			"placement": object{"description": "Where in a cluster the agent runs: any, every, or node=NAME.", "default": "any",
-				"anyOf": []any{object{"enum": []any{"any", "every"}}, object{"type": "string", "pattern": "^node=.+$"}}},
+			"placement": object{"description": "Where in a cluster the agent runs: any, every, node=NAME, or on edge hosts by their labels: hosts role=web.", "default": "any",
+				"anyOf": []any{object{"enum": []any{"any", "every"}}, object{"type": "string", "pattern": "^(node=.+|hosts( .+)?)$"}}},
 			"instances": instancesSchema("Number of agent instances, each on a different node."),
 		},
 	}

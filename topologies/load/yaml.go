@@ -25,12 +25,21 @@ type yamlReader struct {
 	lines  []string
 	values int // of valuesMax
 	compat bool
+	// onHosts has the agents whose references are left to their hosts.
+	onHosts map[string]string
 }
 
 func readYAML(files []flume.File, o Options) (*topologies.Topology, []topologies.Fault) {
-	r := &yamlReader{o: o, t: &topologies.Topology{Name: baseName(files[0].Name)}}
-	for _, f := range files {
-		r.document(f)
+	read := func(onHosts map[string]string) *yamlReader {
+		r := &yamlReader{o: o, t: &topologies.Topology{Name: baseName(files[0].Name)}, onHosts: onHosts}
+		for _, f := range files {
+			r.document(f)
+		}
+		return r
+	}
+	r := read(nil)
+	if onHosts := r.t.Selectors(); len(onHosts) > 0 && o.Host == nil { // a placement may come after its components
+		r = read(onHosts)
 	}
 	for i := range r.t.Agents {
 		r.t.Agents[i].Compat = r.compat || o.Compat
@@ -51,6 +60,7 @@ func readYAML(files []flume.File, o Options) (*topologies.Topology, []topologies
 			*components = slices.DeleteFunc(*components, func(c topologies.Component) bool { return c.Kind == nil })
 		}
 	}
+	r.faults = LeaveToHosts(r.t, r.faults)
 	if !slices.ContainsFunc(r.faults, func(f topologies.Fault) bool { return f.Severity == topologies.Error }) {
 		r.t.Expand(nil)
 	}

@@ -58,6 +58,10 @@ tests:
       - {series: 'sluice_config_reload_success{topology="ok"}', values: 1x60}
       - {series: 'sluice_tls_certificate_expiry_timestamp_seconds{listener="SSL"}', values: 1000000x60}
       - {series: 'sluice_tls_certificate_expiry_timestamp_seconds{listener="ok"}', values: 2000000x60}
+      - {series: 'sluice_fleet_hosts{job="s", state="silent"}', values: 1x60}
+      - {series: 'sluice_fleet_hosts{job="ok", state="connected"}', values: 1x60}
+      - {series: 'sluice_fleet_failing_hosts{job="s"}', values: 1x60}
+      - {series: 'sluice_fleet_failing_hosts{job="ok"}', values: 0x60}
       - {series: 'sluice_audit_writable{node="n1"}', values: 0x60}
       - {series: 'sluice_audit_writable{node="ok"}', values: 1x60}
       - {series: 'sluice_tier_failing{node="n1"}', values: 1x60}
@@ -94,6 +98,8 @@ tests:
           - {value: 1, labels: '{alertname="SluiceDeadLetterQueueFull", component="k1"}'}
           - {value: 1, labels: '{alertname="SluiceEventsUnaccounted", agent="a1"}'}
           - {value: 1, labels: '{alertname="SluiceActorRestarted", kind="sink"}'}
+          - {value: 1, labels: '{alertname="SluiceHostSilent", job="s"}'}
+          - {value: 1, labels: '{alertname="SluiceHostFailing", job="s"}'}
           - {value: 1, labels: '{alertname="SluiceReloadRejected", topology="shop"}'}
           - {value: 1, labels: '{alertname="SluiceCertificateExpiring", listener="SSL"}'}
           - {value: 1, labels: '{alertname="SluiceAuditLogFailing", node="n1"}'}

@@ -26,7 +26,7 @@ insecure: false
 
 secrets:
   # Generates the Secret NAME-secrets once: a CA, the cluster key, and the passwords of the users
-  # admin, prometheus and pod-logs. Tools that render with helm template would generate it anew
+  # admin and prometheus. Tools that render with helm template would generate it anew
   # each time, so set false for them, and create it first:
   #   helm template RELEASE CHART -n NAMESPACE -s templates/secret.yaml | kubectl create -f -
   create: true
@@ -63,7 +63,7 @@ serviceMonitor:
   interval: 30s
   labels: {}
 
-# A DaemonSet that sends the container logs of every Kubernetes node to a topic. It runs as root
+# A DaemonSet of edge agents that send the container logs of every Kubernetes node to a topic. It runs as root
 # with host paths, so its namespace must allow privileged pods.
 podLogs:
   enabled: false

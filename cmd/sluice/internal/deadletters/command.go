@@ -47,11 +47,12 @@ type session struct {
 // withSession gives cmd the common flags. run gets the queues that the first argument names, or all.
 func withSession(cmd *cobra.Command, run func(s *session, args []string) error, forms ...string) {
 	s := &session{cmd: cmd, form: cli.WithOutput(cmd, forms...), connect: nodeflags.WithServer(cmd)}
-	cmd.Flags().StringVar(&s.node, "node", "", "only the queues of this node (default: all nodes)")
+	cmd.Flags().StringVar(&s.node, "node", "", "only the queues of this node or edge host (default: all nodes)")
 	cmd.RunE = func(_ *cobra.Command, args []string) (err error) {
 		if s.client, err = s.connect(); err != nil {
 			return err
 		}
+		s.client = s.client.On(s.node)
 		all, err := s.client.DeadLetterQueues(cmd.Context(), s.node)
 		if err != nil {
 			return err

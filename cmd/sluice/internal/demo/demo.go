@@ -29,7 +29,7 @@ const demoAgent = "shop"
 
 // Flags are the flags of sluice demo.
 type Flags struct {
-	Nodes, Rate        int
+	Nodes, Hosts, Rate int
 	Seconds, KillEvery float64
 	Keep               bool
 	HTTP, Kafka        string
@@ -43,6 +43,7 @@ type demo struct {
 	dir     string
 	daemon  *daemon.Daemon
 	cluster *demoCluster // nil: the process serves the topic, too
+	hosts   demoHosts
 	load    *appLog
 	began   time.Time
 	kills   int
@@ -80,6 +81,7 @@ func Run(cmd *cobra.Command, f *Flags, form string) (err error) {
 	out, restore := newScreen(show, os.Stdin)
 	defer restore()
 	d := &demo{f: f, out: out, dir: dir}
+	defer d.hosts.end()
 	if err := d.start(cmd); err != nil {
 		if d.cluster != nil {
 			err = errors.Join(err, d.cluster.end())
@@ -117,6 +119,9 @@ func (d *demo) start(cmd *cobra.Command) error {
 		"node": "demo", "data": filepath.Join(d.dir, "state", "store"), "http": d.f.HTTP, "kafka": d.f.Kafka, "allow-chaos": "true", "store-min-free": "0",
 		"auto-create-topics": "true",
 	}
+	if d.f.Hosts > 0 {
+		flags["fleet"] = "127.0.0.1:0"
+	}
 	d.began = time.Now()
 	if d.f.Nodes > 1 {
 		var err error
@@ -138,7 +143,7 @@ func (d *demo) start(cmd *cobra.Command) error {
 		return err
 	}
 	d.daemon, err = daemon.Start(cmd.Context(), daemon.Options{
-		Config: cfg, Version: d.f.Version, Log: cli.NewLogger(log, "info"), Standalone: true, Ephemeral: true, PollInterval: -1,
+		Config: cfg, Version: d.f.Version, Log: cli.NewLogger(log, "info"), Standalone: true, Ephemeral: d.f.Hosts == 0, PollInterval: -1,
 	})
 	if err != nil {
 		return err
@@ -155,7 +160,10 @@ func (d *demo) start(cmd *cobra.Command) error {
 	if d.topic, err = openTopic(cmd.Context(), seeds, demoReplicas(d.f.Nodes)); err != nil {
 		return d.abort(err)
 	}
-	if d.load, err = startLoad(filepath.Join(d.dir, "app.log"), d.f.Rate); err != nil {
+	if err := d.hosts.start(cmd.Context(), d); err != nil {
+		return d.abort(err)
+	}
+	if d.load, err = startLoad(append([]string{filepath.Join(d.dir, "app.log")}, d.hosts.logs...), d.f.Rate); err != nil {
 		return d.abort(err)
 	}
 	if _, _, err := d.daemon.Deployments().Deploy(cmd.Context(), def, admin.FromFiles); err != nil {
@@ -190,6 +198,9 @@ func (d *demo) head() {
 	} else {
 		d.out.line("  Kafka API                           %s   sluice topic consume %s --offset -5 --bootstrap-server %s",
 			d.topic.seeds[0], demoTopic, d.topic.seeds[0])
+	}
+	if d.f.Hosts > 0 {
+		d.out.line("  %s (sluice agent --join) tail their own logs into the topic    sluice fleet list --server %s", cli.Plural(d.f.Hosts, "edge host"), d.daemon.Status().Dir)
 	}
 	if a := d.daemon.Status().Addresses["http"]; a != "" {
 		d.out.line("  API and metrics                     http://%s/metrics   sluice top --server http://%s", a, a)
@@ -252,6 +263,9 @@ func unlessUnread(err error) error {
 
 // victim is what k kills.
 func (d *demo) victim() string {
+	if d.f.Hosts > 0 {
+		return "host (kill -9), then something else"
+	}
 	if d.cluster != nil {
 		return "node (kill -9)"
 	}
@@ -288,6 +302,12 @@ func (d *demo) counts() counts {
 		c.delivered += a.Ledger.Delivered
 	}
 	c.read, _, _ = d.topic.figures(0)
+	if d.f.Hosts > 0 { // their counters start again after a kill
+		ctx, cancel := context.WithTimeout(context.Background(), time.Second/2)
+		defer cancel()
+		stored, _ := d.topic.stored(ctx) // it fails while a node is away
+		c.delivered = max(stored, c.read, d.last.delivered)
+	}
 	return c
 }
 
@@ -314,6 +334,7 @@ func (d *demo) status() {
 	in, stored, read := rate(now.written, d.last.written), rate(now.delivered, d.last.delivered), rate(now.read, d.last.read)
 	d.last = now
 	l := d.daemon.Node().Status().Ledger
+	l.Add(d.hosts.view().Ledger)
 	_, lost, duplicates := d.topic.figures(int(d.overdue(now)))
 	d.out.redraw(
 		field{fmt.Sprintf("in %.0f/s", in), 3}, field{fmt.Sprintf("in channel %d", l.Held), 4},

@@ -1,6 +1,7 @@
 package demo
 
 import (
+	"errors"
 	"os"
 	"sync/atomic"
 	"time"
@@ -8,9 +9,9 @@ import (
 	"github.com/sluicehq/sluice/internal/gen"
 )
 
-// appLog appends numbered lines to a log, as an application does.
+// appLog appends numbered lines to logs in turn, as applications do.
 type appLog struct {
-	file    *os.File
+	files   []*os.File
 	lines   *gen.Lines
 	rate    int // lines a second
 	written atomic.Int64
@@ -18,12 +19,15 @@ type appLog struct {
 	ended   chan error
 }
 
-func startLoad(path string, rate int) (*appLog, error) {
-	f, err := os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
-	if err != nil {
-		return nil, err
+func startLoad(paths []string, rate int) (*appLog, error) {
+	l := &appLog{lines: gen.New(gen.Seed), rate: rate, stop: make(chan struct{}), ended: make(chan error, 1)}
+	for _, path := range paths {
+		f, err := os.OpenFile(path, os.O_APPEND|os.O_CREATE|os.O_WRONLY, 0o600)
+		if err != nil {
+			return nil, errors.Join(err, l.close())
+		}
+		l.files = append(l.files, f)
 	}
-	l := &appLog{file: f, lines: gen.New(gen.Seed), rate: rate, stop: make(chan struct{}), ended: make(chan error, 1)}
 	go func() { l.ended <- l.run() }()
 	return l, nil
 }
@@ -35,21 +39,23 @@ func (l *appLog) run() error {
 	tick := time.NewTicker(loadTick)
 	defer tick.Stop()
 	began := time.Now()
-	var text []byte
+	texts := make([][]byte, len(l.files))
 	for {
 		due := int64(time.Since(began).Seconds() * float64(l.rate))
-		text = text[:0]
-		n := due - l.written.Load()
-		for range n {
-			text = l.lines.Next(text)
+		for n := l.written.Load(); n < due; n++ {
+			i := n % int64(len(texts))
+			texts[i] = l.lines.Next(texts[i])
 		}
-		if _, err := l.file.Write(text); err != nil {
-			return err
+		for i, f := range l.files {
+			if _, err := f.Write(texts[i]); err != nil {
+				return err
+			}
+			texts[i] = texts[i][:0]
 		}
-		l.written.Add(n)
+		l.written.Store(due)
 		select {
 		case <-l.stop:
-			return l.file.Close()
+			return l.close()
 		case <-tick.C:
 		}
 	}
@@ -60,4 +66,11 @@ func (l *appLog) finish() (int, error) {
 	close(l.stop)
 	err := <-l.ended
 	return int(l.written.Load()), err
+}
+
+func (l *appLog) close() (err error) {
+	for _, f := range l.files {
+		err = errors.Join(err, f.Close())
+	}
+	return err
 }

@@ -18,6 +18,11 @@ type victim struct {
 // kill makes the next of the parts fail: one of the agent's, one of the topic's,
 // in turn. A node stays away for at least so long.
 func (d *demo) kill(away time.Duration) {
+	if d.f.Hosts > 0 && d.kills%2 == 0 {
+		d.kills++
+		d.out.line("  %s", d.hosts.restart(d.kills/2))
+		return
+	}
 	if d.cluster != nil {
 		if what, ok := d.cluster.kill(d.topic.admin, away, func() { d.backs.Add(1) }); ok {
 			d.kills++
@@ -34,7 +39,7 @@ func (d *demo) kill(away time.Duration) {
 	if len(d.victims) == 0 {
 		return
 	}
-	path := d.victims[d.kills%len(d.victims)]
+	path := d.victims[(d.kills-d.hosts.back)%len(d.victims)]
 	before, err := d.daemon.Node().InspectActor(path)
 	if err == nil {
 		err = d.daemon.Node().KillActor(path)

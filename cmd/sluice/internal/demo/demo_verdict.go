@@ -24,12 +24,16 @@ type verdict struct {
 	Good       bool         `json:"good"`
 	Dir        string       `json:"dir,omitempty"` // where everything is kept
 	Nodes      int          `json:"nodes"`
+	Hosts      int          `json:"hosts,omitempty"`
 }
 
 func (v verdict) String() string {
 	word, balance, kept, victim := "good", "the ledger balances", "", "component"
 	if v.Nodes > 1 {
 		victim = "node"
+	}
+	if v.Hosts > 0 {
+		victim = "part"
 	}
 	if !v.Good {
 		word = "BAD"
@@ -65,7 +69,8 @@ func (d *demo) finish() (v verdict, err error) {
 	look := time.NewTicker(20 * time.Millisecond)
 	defer look.Stop()
 waiting:
-	for d.watched != nil || d.cluster != nil && d.cluster.away() || d.counts().delivered < int64(written) {
+	for d.watched != nil || d.cluster != nil && d.cluster.away() || d.counts().delivered < int64(written) || !d.hosts.settled() ||
+		d.daemon.Node().Status().Ledger.Held > 0 {
 		select {
 		case <-deadline:
 			break waiting
@@ -76,7 +81,8 @@ waiting:
 		}
 	}
 	d.lookForVictim()
-	l := d.daemon.Node().Status().Ledger
+	l, hostsSettled := d.daemon.Node().Status().Ledger, d.hosts.settled()
+	own := int64((written + d.f.Hosts) / (d.f.Hosts + 1)) // the lines of app.log
 	ctx, cancel := context.WithTimeout(context.Background(), finishWait)
 	defer cancel()
 	t, topic, err := d.topic.finish(ctx)
@@ -86,9 +92,9 @@ waiting:
 	if err := d.daemon.Stop(ctx); err != nil {
 		return verdict{}, err
 	}
-	v = verdict{Nodes: d.f.Nodes, Written: written, Lost: len(t.Lost(written, nil)), Duplicates: t.Duplicates(), Foreign: t.foreign + max(len(t.First)-written, 0),
-		Kills: d.kills, Back: d.back, Ledger: l, Topic: topic}
-	v.Balanced = l.Unaccounted == 0 && l.Held == 0 && l.Received == int64(written) && l.Delivered == int64(written) &&
+	v = verdict{Nodes: d.f.Nodes, Hosts: d.f.Hosts, Written: written, Lost: len(t.Lost(written, nil)), Duplicates: t.Duplicates(), Foreign: t.foreign + max(len(t.First)-written, 0),
+		Kills: d.kills, Back: d.back + d.hosts.back, Ledger: l, Topic: topic}
+	v.Balanced = l.Unaccounted == 0 && l.Held == 0 && l.Received == own && l.Delivered == own && hostsSettled &&
 		topic.Stored == int64(written) && topic.Lag == 0
 	v.Good = v.Lost == 0 && v.Duplicates == 0 && v.Foreign == 0 && v.Balanced && v.Kills == v.Back
 	if d.f.Keep || !v.Good { // its logs say why

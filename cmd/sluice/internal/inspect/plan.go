@@ -24,7 +24,28 @@ func ShowOutcome(cmd *cobra.Command, form string, d admin.Definition, o admin.Ou
 		_ = topologies.RenderFaults(cmd.ErrOrStderr(), o.Faults, d.Source)
 		_, _ = fmt.Fprintln(cmd.ErrOrStderr())
 	}
-	return writePlan(cmd.OutOrStdout(), d.Name, o.Plan)
+	if err := writePlan(cmd.OutOrStdout(), d.Name, o.Plan); err != nil || o.Hosts == nil {
+		return err
+	}
+	return writeHosts(cmd.OutOrStdout(), o.Hosts)
+}
+
+func writeHosts(w io.Writer, p *admin.HostPlan) error {
+	const shown = 20
+	text := fmt.Sprintf("hosts: +%d ~%d -%d =%d\n", len(p.Start), len(p.Change), len(p.Stop), p.Unchanged)
+	for i, names := range [][]string{p.Start, p.Change, p.Stop} {
+		if more := len(names) - shown; more > 0 {
+			names = append(names[:shown:shown], fmt.Sprintf("and %d more (-o json has all)", more))
+		}
+		if len(names) > 0 {
+			text += fmt.Sprintf("  %c %s\n", "+~-"[i], terminal.Escape(strings.Join(names, " ")))
+		}
+	}
+	if len(p.Start)+len(p.Change)+len(p.Stop)+p.Unchanged == 0 {
+		text += "warning: no host matches; those that join later get the topology\n"
+	}
+	_, err := io.WriteString(w, text)
+	return err
 }
 
 // ShowRollback writes what a rollback of the topology name has changed, and what it has not.

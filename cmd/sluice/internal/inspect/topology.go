@@ -2,6 +2,7 @@
 package inspect
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -84,7 +85,11 @@ func PrintTopologies(cmd *cobra.Command, c *admin.Client, form string, names []s
 		if i > 0 {
 			_, _ = fmt.Fprintln(cmd.OutOrStdout())
 		}
-		if err := writeDescription(cmd.OutOrStdout(), d); err != nil {
+		var text strings.Builder // an edge host may have written any part of it
+		if err := writeDescription(&text, d); err != nil {
+			return err
+		}
+		if _, err := io.WriteString(cmd.OutOrStdout(), terminal.EscapeLines(text.String())); err != nil {
 			return err
 		}
 	}
@@ -143,12 +148,15 @@ func writeDescription(w io.Writer, d description) error {
 		}
 	}
 	for _, a := range d.Agents {
+		if selector, edge := d.Selectors[a]; edge {
+			_, _ = fmt.Fprintf(w, "\nagent %s is on edge hosts (%s): see sluice fleet list --topology %s, and use --node HOST\n", a, cmp.Or(selector, "all"), d.Name)
+		}
 		for _, h := range d.Nodes[a] {
 			switch {
 			case h.Waits != 0:
 				_, _ = fmt.Fprintf(w, "\nagent %s starts on %s (%s) once node %d has stopped it\n", a, h.Name, h.State, h.Waits)
 			case h.Name != d.asked:
-				_, _ = fmt.Fprintf(w, "\nagent %s is on %s (%s): use --server with that node to see its components\n", a, h.Name, h.State)
+				_, _ = fmt.Fprintf(w, "\nagent %s is on %s (%s): use --node %[2]s to see its components\n", a, h.Name, h.State)
 			}
 		}
 	}
@@ -209,6 +217,8 @@ func PrintHistory(cmd *cobra.Command, c *admin.Client, form, name string) error 
 		return cli.WriteJSON(cmd.OutOrStdout(), versions)
 	}
 	var rows [][]string
+	const columns = "VERSION WHAT SINCE NODE AGENTS"
+	head := columns
 	for _, v := range versions {
 		what := "deployed"
 		if v.Gone {
@@ -218,6 +228,9 @@ func PrintHistory(cmd *cobra.Command, c *admin.Client, form, name string) error 
 			what = "rolled back to " + strconv.Itoa(v.Back)
 		}
 		rows = append(rows, []string{strconv.Itoa(v.Version), what, cli.Ago(v.At), cli.OrDash(v.By), cli.OrDash(strings.Join(v.Agents, ","))})
+		if v.Author != "" {
+			head, rows[len(rows)-1] = columns+" AUTHOR", append(rows[len(rows)-1], v.Author)
+		}
 	}
-	return cli.Table(cmd.OutOrStdout(), "VERSION WHAT SINCE NODE AGENTS", rows)
+	return cli.Table(cmd.OutOrStdout(), head, rows)
 }

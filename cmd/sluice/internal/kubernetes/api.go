@@ -1,6 +1,7 @@
 package kubernetes
 
 import (
+	"bytes"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -27,7 +28,7 @@ const (
 
 var errNotFound = errors.New("not found")
 
-// api reads objects from the API server as the pod's service account.
+// api reads and patches objects on the API server as the pod's service account.
 type api struct {
 	url, namespace string
 	token          func() ([]byte, error) // the kubelet rotates it
@@ -50,8 +51,9 @@ func inCluster() (*api, error) {
 	}, nil
 }
 
-// object has the fields of a Node and of a StatefulSet that the commands read.
+// object has the fields of a Node, a StatefulSet and a Secret that the commands read.
 type object struct {
+	Data     map[string][]byte
 	Metadata struct {
 		Labels, Annotations map[string]string
 		Generation          int64
@@ -78,27 +80,32 @@ func (o object) size() int32 {
 	return max(o.Spec.Replicas, int32(released))
 }
 
-func (a *api) get(ctx context.Context, path string) (o object, err error) {
+func (a *api) get(ctx context.Context, path string) (object, error) {
+	return a.do(ctx, http.MethodGet, path, nil)
+}
+
+func (a *api) do(ctx context.Context, method, path string, patch []byte) (o object, err error) {
 	for attempt := 1; ; attempt++ {
-		if o, err = a.getOnce(ctx, path); err == nil {
+		if o, err = a.doOnce(ctx, method, path, patch); err == nil {
 			return o, nil
 		}
 		if errors.Is(err, errNotFound) || attempt == maxAttempts || pause(ctx, retryDelay) != nil {
-			return o, fmt.Errorf("get %s from Kubernetes: %w", path, err)
+			return o, fmt.Errorf("%s %s in Kubernetes: %w", strings.ToLower(method), path, err)
 		}
 	}
 }
 
-func (a *api) getOnce(ctx context.Context, path string) (o object, err error) {
+func (a *api) doOnce(ctx context.Context, method, path string, patch []byte) (o object, err error) {
 	token, err := a.token()
 	if err != nil {
 		return o, err
 	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, a.url+path, nil)
+	request, err := http.NewRequestWithContext(ctx, method, a.url+path, bytes.NewReader(patch))
 	if err != nil {
 		return o, err
 	}
 	request.Header.Set("Authorization", "Bearer "+strings.TrimSpace(string(token)))
+	request.Header.Set("Content-Type", "application/merge-patch+json")
 	response, err := a.client.Do(request)
 	if err != nil {
 		return o, err

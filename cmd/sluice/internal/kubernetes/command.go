@@ -26,7 +26,7 @@ func Command() *cobra.Command {
 		Example: `  sluice kubernetes drain sluice --replicas 3
   sluice kubernetes settle sluice --replicas 4`,
 	}
-	cmd.AddCommand(newPrepare(), newDrain(), newSettle(), newUsers())
+	cmd.AddCommand(newPrepare(), newDrain(), newSettle(), newUsers(), newToken())
 	return cmd
 }
 

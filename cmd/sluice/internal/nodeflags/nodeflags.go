@@ -45,6 +45,18 @@ func WithServer(cmd *cobra.Command) func() (*admin.Client, error) {
 	}
 }
 
+// WithNode is WithServer with the flag --node, which has another node or an edge host answer.
+func WithNode(cmd *cobra.Command) func() (*admin.Client, error) {
+	connect, node := WithServer(cmd), cmd.Flags().String("node", "", "the node or edge host to ask, through --server (default: that node itself)")
+	return func() (*admin.Client, error) {
+		c, err := connect()
+		if err != nil {
+			return nil, err
+		}
+		return c.On(*node), nil
+	}
+}
+
 // readCredentials takes the TLS and SASL settings from a file of Kafka client properties.
 func readCredentials(cmd *cobra.Command, path string) (admin.Credentials, error) {
 	settings, err := cli.ReadClientProperties(cmd, path, clientprops.Producer)

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/tap"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
+	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 type options struct {
@@ -46,7 +47,7 @@ partition, offset and timestamp.`,
 	flags.Int64VarP(&o.Limit, "num", "n", 0, "stop after this many events")
 	flags.DurationVar(&o.duration, "for", 0, "stop after this long")
 	flags.IntVar(&o.Rate, "rate", tap.RateDefault, fmt.Sprintf("show at most this many events a second, up to %d", tap.RateMax))
-	flags.StringVar(&o.node, "node", "", "the node, if the component runs on several")
+	flags.StringVar(&o.node, "node", "", "the edge host; or the node, if the component runs on several")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		o.Component = args[0]
 		if err := o.check(); err != nil {
@@ -55,6 +56,11 @@ partition, offset and timestamp.`,
 		c, err := client()
 		if err != nil {
 			return err
+		}
+		if o.node != "" { // an older node has no fleet, and the tap reports any other error
+			if found, _ := c.Fleet(cmd.Context(), admin.FleetQuery{Name: o.node}); len(found.Hosts) > 0 {
+				c, o.node = c.On(o.node), ""
+			}
 		}
 		out := &printer{events: cmd.OutOrStdout(), notes: cmd.ErrOrStderr(), json: *form == "json", filtered: o.Where != ""}
 		f, err := openFeed(cmd.Context(), c, o, out)

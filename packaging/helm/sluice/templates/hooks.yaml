@@ -17,6 +17,11 @@
 {{- range $i, $acl := $acls }}
 {{- $steps = append $steps (dict "name" (printf "acl-%d" $i) "args" (concat (list "acl" "allow") (regexSplit "\\s+" (trim $acl) -1))) }}
 {{- end }}
+{{- if .Values.podLogs.enabled }}
+{{- $logs := printf "%s-pod-logs" $name }}
+{{- $steps = append $steps (dict "name" "pod-logs-token" "args" (list "kubernetes" "token" $logs "pod-logs")) }}
+{{- $steps = append $steps (dict "name" "pod-logs-agent" "args" (list "deploy" "--as=pod-logs" "--rollout=1,100%" "--timeout=3m" "/mnt/agent.yaml") "volume" (dict "configMap" (dict "name" $logs))) }}
+{{- end }}
 {{- range $i, $topology := .Values.topologies }}
 {{- $steps = append $steps (dict "name" (printf "topology-%d" $i) "args" (list "deploy" (printf "--as=%s" $topology) "--timeout=3m" "/mnt") "volume" (dict "configMap" (dict "name" $topology))) }}
 {{- end }}
@@ -35,6 +40,7 @@ metadata:
   {{- include "sluice.hook" $events | nindent 2 }}
 rules:
   - {apiGroups: [apps], resources: [statefulsets], resourceNames: [{{ $name }}], verbs: [get]}
+  - {apiGroups: [""], resources: [secrets], resourceNames: [{{ $name }}-pod-logs], verbs: [get, patch]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

@@ -16,6 +16,7 @@ data:
     version: 1
     agents:
       logs:
+        placement: hosts role=pod-logs
         sources:
           pods:
             type: taildir
@@ -23,7 +24,6 @@ data:
             gzipFiles: read # what the kubelet rotated while this pod was down
             multilineMaxBytes: 900000 # a longer line goes in pieces, which the topic accepts
             channels: [buffer]
-            positionFile: /var/lib/sluice/positions.json
             interceptors:
               key: # keeps the lines of a container in one partition, and so in order
                 type: expr
@@ -41,18 +41,17 @@ data:
             timestampHeader: timestamp
             header: {namespace: namespace, pod: pod, container: container, stream: stream}
             kafka:
-              bootstrap.servers: {{ include "sluice.service" . }}:9092
+              bootstrap.servers: this-node:9092
               topic: {{ quote $logs.topic }}
               producer:
                 acks: all
                 compression.type: zstd
-                {{- if not .Values.insecure }}
-                security.protocol: SASL_SSL
-                sasl.mechanism: SCRAM-SHA-512
-                sasl.jaas.config: org.apache.kafka.common.security.scram.ScramLoginModule required username="pod-logs" password="${file:/etc/sluice/password}";
-                ssl.truststore.type: PEM
-                ssl.truststore.location: /etc/sluice/ca.crt
-                {{- end }}
+---
+# A hook puts the join token here once the cluster runs. The agents wait for it.
+apiVersion: v1
+kind: Secret
+metadata:
+  {{- include "sluice.metadata" (list . "-pod-logs") | nindent 2 }}
 ---
 apiVersion: apps/v1
 kind: DaemonSet
@@ -78,31 +77,31 @@ spec:
       nodeSelector: {{ toJson $logs.nodeSelector }}
       tolerations: {{ toJson $logs.tolerations }}
       containers:
-        # No readiness probe: helm --wait would wait for it before the hook that creates the topic.
+        # No readiness probe: helm --wait would wait for it before the hook that creates the token.
         - name: sluice
           {{- include "sluice.container" . | nindent 10 }}
-          args: [agent, --name=logs, --conf-file=/etc/sluice/agent.yaml, --allow-exec=false, --drain=10s]
+          args:
+            - agent
+            - --join={{ include "sluice.service" . }}:7422
+            - --token-file=/etc/sluice/token
+            - --host-name=$(NODE)
+            - --allow-read=/var/log/pods
+            - --drain=10s
           env:
+            - {name: NODE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
             - {name: SLUICE_DATA, value: /var/lib/sluice/data}
             - {name: SLUICE_SERVER, value: /var/lib/sluice/data}
           resources: {{ toJson $logs.resources }}
           volumeMounts:
-            - {name: config, mountPath: /etc/sluice, readOnly: true}
+            - {name: token, mountPath: /etc/sluice, readOnly: true}
             - {name: state, mountPath: /var/lib/sluice}
             {{- range $i, $path := prepend $logs.extraHostPaths "/var/log/pods" }}
             - {name: logs-{{ $i }}, mountPath: {{ quote $path }}, readOnly: true}
             {{- end }}
       volumes:
-        - name: config
-          projected:
-            defaultMode: 256 # 0400
-            sources:
-              - configMap: {name: {{ $name }}-pod-logs}
-              {{- if not .Values.insecure }}
-              - secret: {name: {{ $name }}-secrets, items: [{key: pod-logs.password, path: password}]}
-              - secret: {name: {{ include "sluice.trustSecret" . }}, items: [{key: ca.crt, path: ca.crt}]}
-              {{- end }}
-        - name: state # positions and unsent lines outlive the pod
+        - name: token
+          secret: {secretName: {{ $name }}-pod-logs, defaultMode: 256} # 0400
+        - name: state # credentials, positions and unsent lines outlive the pod
           hostPath: {path: /var/lib/sluice-pod-logs/{{ include "sluice.globalName" . }}, type: DirectoryOrCreate}
         {{- range $i, $path := prepend $logs.extraHostPaths "/var/log/pods" }}
         - name: logs-{{ $i }}

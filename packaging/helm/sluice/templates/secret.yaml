@@ -16,7 +16,6 @@ data:
   ca.key: {{ b64enc $ca.Key }}
   cluster.key: {{ randAlphaNum 48 | b64enc }}
   admin.password: {{ b64enc $admin }}
-  pod-logs.password: {{ randAlphaNum 32 | b64enc }}
   prometheus.password: {{ randAlphaNum 32 | b64enc }}
   prometheus.username: {{ b64enc "prometheus" }}
   client.properties: {{ printf `bootstrap.servers=%s:9092

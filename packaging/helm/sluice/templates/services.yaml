@@ -8,6 +8,7 @@ spec:
   ports:
     - {name: kafka, port: 9092}
     - {name: http, port: 8484}
+    - {name: fleet, port: 7422}
     {{- range .Values.extraPorts }}
     - {{ toJson . }}
     {{- end }}

@@ -4,7 +4,7 @@
 {{- $external := .Values.external }}
 {{- $hosts := printf "%s,%[1]s.%s,%[1]s.%[2]s.svc,%s" $name .Release.Namespace (include "sluice.service" .) }}
 
-{{- $settings := dict "settings" "/run/sluice/sluice.yaml" "kafka" "internal=:9092" "http" ":8484" "cluster" ":6222" }}
+{{- $settings := dict "settings" "/run/sluice/sluice.yaml" "kafka" "internal=:9092" "http" ":8484" "cluster" ":6222" "fleet" ":7422" }}
 {{- $_ := set $settings "cluster-advertise" (printf "$(POD).%s:6222" $domain) }}
 {{- $routes := list }}
 {{- range until (int (include "sluice.bootstrapNodes" .)) }}
@@ -147,6 +147,7 @@ spec:
             - {name: kafka, containerPort: 9092}
             - {name: http, containerPort: 8484}
             - {name: cluster, containerPort: 6222}
+            - {name: fleet, containerPort: 7422}
             {{- if $external.enabled }}
             - {name: external, containerPort: 9094}
             {{- end }}
@@ -192,7 +193,6 @@ spec:
               - {key: ca.crt, path: ca/ca.crt}
               - {key: ca.key, path: ca/ca.key}
               - {key: admin.password, path: users/admin}
-              - {key: pod-logs.password, path: users/pod-logs}
               - {key: prometheus.password, path: users/prometheus}
         - name: secrets
           projected:

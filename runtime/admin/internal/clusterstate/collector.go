@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/runtime/internal/fleet"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -44,6 +45,7 @@ type Options struct {
 	Peers  *peerhttp.Network
 	Broker func() *broker.Broker // returns nil while there is none
 	Local  func() Local
+	Fleet  *fleet.Service // may be nil
 }
 
 // Collector makes snapshots. It is safe for concurrent use.
@@ -158,6 +160,9 @@ func (c *Collector) gather(previous *Snapshot) *Snapshot {
 	j := &join{s: &Snapshot{At: now}, previous: previous, baseline: c.older, answers: c.ask()}
 	if b := c.o.Broker(); b != nil {
 		j.broker, j.image = b, b.Controller().Image()
+	}
+	if c.o.Fleet != nil {
+		j.s.addFleet(c.o.Fleet.View(context.Background(), fleet.Query{}))
 	}
 	j.run(&c.lagTimes)
 	return j.s

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/runtime/internal/fleet"
 )
 
 // Limits of an Overview.
@@ -31,6 +32,8 @@ type Overview struct {
 	Groups     []GroupState  `json:"groups"`
 	Edges      []FlowEdge    `json:"edges"`
 	Moves      []MoveState   `json:"moves"`
+
+	Fleet *fleet.FleetTotals `json:"fleet,omitempty"`
 }
 
 // ClusterTotals count everything, whatever an Overview leaves out. Internal topics count only
@@ -65,7 +68,7 @@ func (s *Snapshot) Overview(q Query) Overview {
 	o := Overview{
 		At: s.At, Node: s.Node, Cluster: s.Cluster, Controller: s.Controller, Totals: s.totals(), Ledger: s.Ledger, Nodes: s.Nodes,
 		Agents: firstOf(s.Agents, len(s.Agents)), Failures: firstOf(s.Failures, listMax), Moves: firstOf(s.Moves, listMax),
-		Topics: []TopicState{}, Groups: []GroupState{},
+		Topics: []TopicState{}, Groups: []GroupState{}, Fleet: s.Fleet,
 	}
 	if q.Limit > 0 {
 		used := s.usedByAgents()

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/runtime/internal/fleet"
 )
 
 // Health is how bad the worst failure of something is.
@@ -90,6 +91,10 @@ type AgentState struct {
 	State      agent.State      `json:"state"`
 	Ledger     agent.Ledger     `json:"ledger"`
 	Components []ComponentState `json:"components"` // sources, channels, sinks; each by name
+	// An agent of edge hosts is the sum over its connected Hosts, and has no Node. SampleHost is the worst of them.
+	Hosts        int    `json:"hosts,omitempty"`
+	FailingHosts int    `json:"failingHosts,omitempty"`
+	SampleHost   string `json:"sampleHost,omitempty"`
 }
 
 // The categories of components.
@@ -250,6 +255,8 @@ type Snapshot struct {
 	Moves      []MoveState
 	Failures   []Failure // the worst first
 	Ledger     agent.Ledger
+
+	Fleet *fleet.FleetTotals // nil without edge hosts
 
 	components map[string]counts // by ID
 }

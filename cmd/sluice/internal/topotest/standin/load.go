@@ -28,7 +28,14 @@ func Load(in Input) (*topologies.Topology, error) {
 
 // Read is Load for texts that are at hand. It returns the errors and warnings as they are.
 func Read(files []flume.File, in Input) (*topologies.Topology, []topologies.Fault, error) {
+	host := map[string]string{"name": "test-host"} // for edge agents
+	for key, value := range in.Sys {
+		if name, ok := strings.CutPrefix(key, "host."); ok {
+			host[name] = value
+		}
+	}
 	t, faults, err := load.Read(files, load.Options{
+		Host: host,
 		Options: flume.Options{Agent: in.Agent, Env: in.Env, Sys: in.Sys, Lenient: in.Lenient, Compat: in.Compat,
 			Kinds: (*kinds.Set)(nil).WithResolver(anyClass{})},
 		File: func(string) ([]byte, error) { return []byte(placeholder), nil },

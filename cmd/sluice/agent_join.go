@@ -1,0 +1,76 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/fleetcmd"
+	"github.com/sluicehq/sluice/runtime/daemon"
+)
+
+// joinFlags make an agent a host of a cluster's fleet.
+type joinFlags struct {
+	daemon.Join
+	labels []string
+}
+
+func (f *joinFlags) add(cmd *cobra.Command) {
+	l := cmd.Flags()
+	l.StringSliceVar(&f.Addresses, "join", nil, "join a cluster as an edge host: HOST:PORT of its nodes' --fleet ports, with commas")
+	l.StringVar(&f.TokenFile, "token-file", "", "with --join: file with a token from sluice fleet token create; needed until the host has joined")
+	l.StringVar(&f.Name, "host-name", "", "with --join: the host's name in the fleet (default: the machine's)")
+	l.StringSliceVar(&f.labels, "label", nil, "with --join: KEY=VALUE, by which topologies choose their hosts")
+	l.StringArrayVar(&f.AllowRead, "allow-read", nil, "with --join: a directory or file that deployed topologies may read")
+	l.StringArrayVar(&f.AllowWrite, "allow-write", nil, "with --join: a directory that they may read and write")
+}
+
+// read returns nil without --join.
+func (f *joinFlags) read(cmd *cobra.Command) (_ *daemon.Join, err error) {
+	given := func(names ...string) bool { return slices.ContainsFunc(names, cmd.Flags().Changed) }
+	f.Local = given("name", "conf-file", "conf-uri", "zkConnString")
+	switch {
+	case !given("join") && given("token-file", "host-name", "label", "allow-read", "allow-write"):
+		return nil, errors.New("--token-file, --host-name, --label, --allow-read and --allow-write need --join")
+	case !given("join"):
+		return nil, nil
+	case f.Local && given("allow-read", "allow-write"):
+		return nil, errors.New("--allow-read and --allow-write limit deployments, and an agent with its own configuration takes none")
+	case !f.Local && given("dryrun"):
+		return nil, errors.New("--dryrun needs a configuration; to preview a deployment, run sluice plan")
+	case f.Name == "":
+		if f.Name, err = os.Hostname(); err != nil {
+			return nil, fmt.Errorf("%w; pass --host-name", err)
+		}
+	}
+	if f.Labels, err = fleetcmd.ParseLabels(f.labels); err != nil {
+		return nil, err
+	}
+	return &f.Join, f.Check()
+}
+
+// runEdgeAgent runs a host that gets its topologies from the cluster.
+func runEdgeAgent(cmd *cobra.Command, f *agentFlags, join *daemon.Join) error {
+	f.node.standard["allow-exec"] = "false"
+	properties, cfg, err := f.setUp(cmd)
+	if err != nil {
+		return err
+	}
+	if cfg.Name = join.Name; cfg.Dir == "" {
+		home, err := os.UserHomeDir()
+		if err != nil {
+			return fmt.Errorf("no --data, and no home directory: %w", err)
+		}
+		cfg.Dir = filepath.Join(home, ".sluice", "edge")
+	}
+	cmd.PrintErrln("store:", cfg.Dir)
+	outliveReaders()
+	return runDaemon(cmd, daemon.Options{
+		Config: cfg, Origins: f.node.origins, Properties: properties, Java: cli.Java(cmd, properties), Ephemeral: true, PollInterval: -1, Join: join,
+	}, f.readyJSON)
+}

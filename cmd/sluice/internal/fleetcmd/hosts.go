@@ -1,0 +1,179 @@
+// Package fleetcmd is sluice fleet, and the progress that sluice deploy shows for edge hosts.
+package fleetcmd
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// Command is sluice fleet.
+func Command() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "fleet", Short: "List and remove edge hosts, and manage their join tokens",
+		Long:    `An edge host runs sluice agent --join. It gets the topologies whose placement matches its labels.`,
+		Example: "  sluice fleet token create --label role=web\n  sluice fleet list",
+	}
+	cmd.AddCommand(newList(), newDescribe(), newRemove(), newToken())
+	return cmd
+}
+
+// session is one run of a subcommand.
+type session struct {
+	*cobra.Command
+	client *admin.Client
+	form   string
+}
+
+func withSession(cmd *cobra.Command, run func(s session, args []string) error) *cobra.Command {
+	form, connect := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		client, err := connect()
+		if err != nil {
+			return err
+		}
+		return run(session{cmd, client, *form}, args)
+	}
+	return cmd
+}
+
+// show writes value as JSON, or else the table.
+func (s session) show(value any, head string, rows [][]string) error {
+	if s.form == "json" {
+		return cli.WriteJSON(s.OutOrStdout(), value)
+	}
+	return cli.Table(s.OutOrStdout(), head, rows)
+}
+
+func (s session) host(name string) (admin.FleetHost, error) {
+	f, err := s.client.Fleet(s.Context(), admin.FleetQuery{Name: name})
+	if err != nil || name == "" || len(f.Hosts) == 0 {
+		return admin.FleetHost{}, cmp.Or(err, fmt.Errorf("host %q: %w; see sluice fleet list", name, admin.ErrNotFound))
+	}
+	return f.Hosts[0], nil
+}
+
+func newList() *cobra.Command {
+	var q admin.FleetQuery
+	cmd := withSession(&cobra.Command{
+		Use: "list", Short: "List the hosts, failing ones first, with their ledger and rollouts", Args: cobra.NoArgs,
+		Example: "  sluice fleet list\n  sluice fleet list -l role=web,dc=ams -o json",
+	}, func(s session, _ []string) error {
+		f, err := s.client.Fleet(s.Context(), q)
+		if err != nil {
+			return err
+		}
+		for _, node := range f.Unreachable {
+			s.PrintErrf("warning: node %s does not answer, so its hosts show as disconnected\n", node)
+		}
+		var rows [][]string
+		for _, h := range f.Hosts {
+			rows = append(rows, []string{h.Name, h.State, cli.OrDash(topologies.FormatLabels(h.Labels)), cli.OrDash(h.Version), revisions(h), cli.Ago(h.LastSeen),
+				fmt.Sprintf("%.0f", h.InRate), fmt.Sprintf("%.0f", h.OutRate), fmt.Sprint(h.Ledger.Held), h.Reason})
+		}
+		if err := s.show(f, "HOST STATE LABELS VERSION TOPOLOGIES SEEN IN/S OUT/S BACKLOG PROBLEM", rows); err != nil || s.form == "json" {
+			return err
+		}
+		t := f.Totals
+		text := fmt.Sprintf("\n%s: %d connected, %d failing, %d silent\n", cli.Plural(t.Hosts, "host"), t.Connected, t.Failing, t.Silent)
+		for _, row := range ledger(f.Ledger, f.Topics) {
+			text += row[0] + ": " + row[1] + "\n"
+		}
+		for _, r := range f.Rollouts {
+			if r.State != done {
+				text += describeRollout(r) + "\n"
+			}
+		}
+		_, err = io.WriteString(s.OutOrStdout(), terminal.EscapeLines(text))
+		return err
+	})
+	cmd.Flags().StringVarP(&q.Selector, "selector", "l", "", "only hosts with such labels: role=web,dc!=ams")
+	cmd.Flags().StringVar(&q.Topology, "topology", "", "only hosts with this topology")
+	return cmd
+}
+
+// revisions is "web@3,audit@1".
+func revisions(h admin.FleetHost) string {
+	var all []string
+	for _, t := range h.Topologies {
+		switch {
+		case h.Local:
+			all = append(all, t.Name+"@local")
+		case t.Version > 0:
+			all = append(all, fmt.Sprintf("%s@%d", t.Name, t.Version))
+		}
+	}
+	return cli.OrDash(strings.Join(all, ","))
+}
+
+func ledger(l agent.Ledger, topics map[string]int64) [][]string {
+	rows := [][]string{{"ledger", fmt.Sprintf("received %d, copied %d, carried %d; delivered %d, held %d, dropped %d, dead %d; unaccounted %d",
+		l.Received, l.Copied, l.Carried, l.Delivered, l.Held, l.Dropped, l.DeadLettered, l.Unaccounted)}}
+	for _, name := range slices.Sorted(maps.Keys(topics)) {
+		rows = append(rows, []string{"topic " + name, cli.Plural(int(topics[name]), "record")})
+	}
+	return rows
+}
+
+func newDescribe() *cobra.Command {
+	return withSession(&cobra.Command{
+		Use: "describe HOST", Short: "Show one host and all its problems", Args: cobra.ExactArgs(1),
+		Long:    `Shows what a host has last reported. For its components, run sluice topology describe --node HOST.`,
+		Example: "  sluice fleet describe web-17\n  sluice fleet describe web-17 -o json",
+	}, func(s session, args []string) error {
+		h, err := s.host(args[0])
+		if err != nil {
+			return err
+		}
+		rows := append([][]string{
+			{"host", h.Name}, {"state", h.State}, {"health", strings.TrimSuffix(h.Health+": "+h.Reason, ": ")},
+			{"labels", cli.OrDash(topologies.FormatLabels(h.Labels))}, {"principal", h.Principal}, {"joined", cli.Ago(h.Joined) + " ago, with token " + h.Token},
+			{"last seen", cli.Ago(h.LastSeen)}, {"address", cli.OrDash(h.Address)}, {"node", cli.OrDash(h.Node)}, {"version", cli.OrDash(h.Version)},
+			{"topologies", revisions(h)}, {"events/s", fmt.Sprintf("%.0f in, %.0f out", h.InRate, h.OutRate)},
+		}, ledger(h.Ledger, h.Topics)...)
+		for _, p := range h.Problems {
+			rows = append(rows, []string{"problem", p.Path + ": " + p.Reason})
+		}
+		return s.show(h, "FIELD VALUE", rows)
+	})
+}
+
+func newRemove() *cobra.Command {
+	var force bool
+	cmd := withSession(&cobra.Command{
+		Use: "remove HOST...", Short: "Forget hosts, and cut them off", Args: cobra.MinimumNArgs(1),
+		Long: `Deletes the hosts' credentials and frees their names. A host that still runs keeps its topologies
+and its events, and can join again with a new token. If it is compromised, expire its token too.`,
+		Example: "  sluice fleet remove web-17\n  sluice fleet remove web-17 web-18 --force",
+	}, func(s session, names []string) error {
+		o := cli.Outcomes(s.Command, s.form)
+		for _, name := range names {
+			h, err := s.host(name)
+			if err == nil && h.Ledger.Held > 0 && !force {
+				err = fmt.Errorf("host %s has last reported %s not delivered; let it deliver, or pass --force", name, cli.Plural(int(h.Ledger.Held), "event"))
+			} else if err == nil {
+				err = s.client.RemoveHost(s.Context(), name)
+			}
+			if err != nil {
+				o.Failed(err)
+				continue
+			}
+			o.Did(map[string]string{"removed": name}, "host %s is removed", name)
+		}
+		return o.End()
+	})
+	cmd.Flags().BoolVar(&force, "force", false, "also remove a host that holds events")
+	return cmd
+}

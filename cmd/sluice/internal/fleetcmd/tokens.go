@@ -1,0 +1,107 @@
+package fleetcmd
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// ParseLabels reads the values of --label.
+func ParseLabels(pairs []string) (map[string]string, error) {
+	labels := map[string]string{}
+	for _, pair := range pairs {
+		key, value, ok := strings.Cut(pair, "=")
+		if _, twice := labels[key]; !ok || twice {
+			return nil, fmt.Errorf("--label %q: want KEY=VALUE, and each key once", pair)
+		}
+		labels[key] = value
+	}
+	return labels, nil
+}
+
+func newToken() *cobra.Command {
+	cmd := &cobra.Command{
+		Use: "token", Short: "Create, list, expire and revoke the tokens with which hosts join",
+		Example: "  sluice fleet token create --label role=web\n  sluice fleet token list",
+	}
+	cmd.AddCommand(newTokenCreate(), newTokenList(),
+		newTokenEnd("expire", "Let no further host join with a token", "its hosts stay", (*admin.Client).ExpireJoinToken),
+		newTokenEnd("revoke", "Expire a token, and cut off the hosts that joined with it", "its hosts are cut off until they have a new one", (*admin.Client).RevokeJoinToken))
+	return cmd
+}
+
+func newTokenCreate() *cobra.Command {
+	var q admin.JoinTokenRequest
+	var labels []string
+	cmd := withSession(&cobra.Command{
+		Use: "create", Short: "Print a new join token", Args: cobra.NoArgs,
+		Long: `Prints a token for sluice agent --token-file. It is shown only once. Without --label, its hosts
+choose their own labels, and so can get any edge agent's definition with its secrets.`,
+		Example: "  sluice fleet token create --ttl 1h --max-hosts 1\n  sluice fleet token create --label role=web --label 'dc=*' --principal User:web",
+	}, func(s session, _ []string) (err error) {
+		if q.Labels, err = ParseLabels(labels); err != nil {
+			return &cli.UsageError{Err: err}
+		}
+		t, err := s.client.CreateJoinToken(s.Context(), q)
+		if err != nil {
+			return err
+		}
+		s.PrintErrf("token %s; expires: %s\n", t.ID, expiry(t))
+		if s.form == "json" {
+			return cli.WriteJSON(s.OutOrStdout(), t)
+		}
+		_, err = fmt.Fprintln(s.OutOrStdout(), t.Token)
+		return err
+	})
+	l := cmd.Flags()
+	l.StringVar(&q.TTL, "ttl", "24h", "how long hosts can join with it; 0: for ever")
+	l.IntVar(&q.MaxHosts, "max-hosts", 0, "how many hosts can join with it (default: any number)")
+	l.StringSliceVar(&labels, "label", nil, "KEY=VALUE that its hosts get, or KEY=* for a value of their choice; they can have no other labels")
+	l.StringVar(&q.Principal, "principal", "", "who its hosts are to ACLs and quotas (default: User:host-NAME)")
+	return cmd
+}
+
+func expiry(t admin.JoinToken) string {
+	if t.Expires.IsZero() {
+		return "never"
+	}
+	return t.Expires.UTC().Format(time.RFC3339)
+}
+
+func newTokenList() *cobra.Command {
+	return withSession(&cobra.Command{
+		Use: "list", Short: "List the tokens, without their secrets", Args: cobra.NoArgs,
+		Example: "  sluice fleet token list\n  sluice fleet token list -o json",
+	}, func(s session, _ []string) error {
+		tokens, err := s.client.JoinTokens(s.Context())
+		if err != nil {
+			return err
+		}
+		var rows [][]string
+		for _, t := range tokens {
+			rows = append(rows, []string{t.ID, t.State, expiry(t), fmt.Sprint(t.Hosts), cli.OrDash(topologies.FormatLabels(t.Labels)), cli.OrDash(t.Principal), t.Author})
+		}
+		return s.show(tokens, "ID STATE EXPIRES HOSTS LABELS PRINCIPAL AUTHOR", rows)
+	})
+}
+
+func newTokenEnd(verb, short, consequence string, end func(*admin.Client, context.Context, string) error) *cobra.Command {
+	return withSession(&cobra.Command{
+		Use: verb + " ID", Short: short, Args: cobra.ExactArgs(1),
+		Example: fmt.Sprintf("  sluice fleet token %s k3vq7xma\n  sluice fleet token %[1]s k3vq7xma -o json", verb),
+	}, func(s session, args []string) error {
+		if err := end(s.client, s.Context(), args[0]); err != nil {
+			return err
+		}
+		o := cli.Outcomes(s.Command, s.form)
+		o.Did(map[string]string{"state": verb + "d"}, "the token is %sd; %s", verb, consequence)
+		return o.End()
+	})
+}

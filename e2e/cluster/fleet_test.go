@@ -1,0 +1,247 @@
+package cluster
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/runtime/admin"
+)
+
+func TestTwentyHostsInNamespacesDeliverEveryLineOnce(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	network := newMachines(t)
+	hostsDeliverEveryLineOnce(newEdgeFleet(t, 3, network.addr(254)), 20, time.Minute, network.add)
+}
+
+func TestEdgeHostsDeliverEveryLineOnce(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	hostsDeliverEveryLineOnce(newEdgeFleet(t, 3, "127.0.0.1"), 3, 0, func(int) []string { return nil })
+}
+
+func hostsDeliverEveryLineOnce(f *edgeFleet, count int, outage time.Duration, machine func(int) []string) {
+	t := f.T
+	for i := 1; i <= count; i++ {
+		h := f.host(fmt.Sprintf("web-%02d", i), "--label", "role=web")
+		h.wrap = machine(i)
+		h.start()
+	}
+	web, other := f.hosts, f.host("db-1", "--label", "role=db").start()
+	f.awaitConnected(count + 1)
+	writing, stop := context.WithCancel(t.Context())
+	var writer sync.WaitGroup
+	defer writer.Wait()
+	defer stop()
+	writer.Go(func() {
+		for ; writing.Err() == nil; time.Sleep(100 * time.Millisecond) {
+			for _, h := range web {
+				h.write(10)
+			}
+		}
+	})
+
+	f.run(0, fmt.Sprintf("done, %d of %[1]d hosts updated", count), "deploy", f.topology(), "--rollout", "1,10%,100%", "--soak", "2s", "--timeout", "2m")
+	bad := f.topology("topic: lines", "topic: '${host:label.none}'")
+	f.run(0, fmt.Sprintf("hosts: +0 ~%d -0 =0", count), "plan", bad)
+	f.run(78, fmt.Sprintf("rolled back after 1 of %d hosts: host web-01", count), "deploy", bad, "--rollout", "1,10%,100%", "--timeout", "2m")
+	harness.MustContain(t, f.run(0, "", "topology", "history", "web"), "rolled back to 1", "User:admin")
+	if outage > 0 { // this one starts, and fails with its first events
+		f.run(78, "after 1 of 20 hosts: host web-01: agent/web/sink/out: User:edge has no ACL", "deploy", f.topology("topic: lines", "topic: secret"), "--rollout", "1,100%")
+	}
+	for _, h := range web[1:] {
+		if h.Said("cannot run a version")+h.Said("no ACL") > 0 {
+			t.Errorf("%s got a bad version:\n%s", h.name, h.Messages())
+		}
+	}
+	for _, m := range f.Others() {
+		harness.ExpectExit(t, 0, "agent/web/sink/out", "actor", "tree", "--node", "web-02", "--server", m.Data)
+	}
+
+	web[0].Kill()
+	web[0].start()
+	for _, m := range f.Others() {
+		m.Kill()
+	}
+	back := time.After(outage)
+	for i := 1; i < count; i += 2 {
+		web[i].Kill()
+		harness.ExpectExit(t, 0, "agent web ", "topology", "describe", "web", "--server", web[i].start().data)
+	}
+	<-back
+	f.StartAll()
+	f.awaitConnected(count + 1)
+	web[count-1].Kill()
+	f.Nodes[3].Kill()
+	web[count-1].start()
+	stop()
+	writer.Wait()
+	if duplicates := f.awaitLines(); duplicates != 0 {
+		t.Errorf("%d lines are in the topic twice", duplicates)
+	}
+	if other.Said("topology deployed") > 0 {
+		t.Errorf("a host with other labels got the topology:\n%s", other.Messages())
+	}
+}
+
+func TestARolloutGoesOnWithTheNextController(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	f := newEdgeFleet(t, 3, "127.0.0.1")
+	for _, name := range []string{"a", "b", "away"} {
+		f.host(name, "--label", "role=web").start().write(10)
+	}
+	f.hosts[2].Kill()
+	f.awaitConnected(2)
+	deploy := harness.Start(t, filepath.Join(f.Dir, "deploy"), harness.Command(nil, "deploy", f.topology(), "--rollout", "1", "--timeout", "2m", "--server", f.Nodes[1].Data))
+	deploy.UntilSaid("1 of 3 hosts updated")
+	var status admin.ClusterStatus
+	harness.Must(t, json.Unmarshal([]byte(f.run(0, "", "cluster", "info", "-o", "json")), &status))
+	f.Nodes[status.Controller].Kill()
+	f.Nodes[status.Controller].Start()
+	if deploy.ExitCode() != 0 || deploy.Said("done, 2 of 3 hosts updated; 1 not connected") != 1 {
+		t.Fatal(deploy.Messages())
+	}
+	f.hosts[2].start()
+	f.awaitLines()
+}
+
+func TestAHostIsToldWhyItCannotJoin(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	f := newEdgeFleet(t, 1, "127.0.0.1")
+	once, revoked := f.newToken("--max-hosts", "1"), f.newToken()
+	f.run(0, "revoked", "fleet", "token", "revoke", filepath.Base(revoked))
+	f.host("first", "--token-file", once).start()
+	altered := func(part int) string {
+		parts := strings.Split(strings.TrimSpace(harness.LinesOfFiles(t, f.token)[0]), ".")
+		parts[part] = strings.Repeat("A", len(parts[part]))
+		path := fmt.Sprint(f.token, part)
+		harness.WriteFile(t, path, strings.Join(parts, "."))
+		return path
+	}
+	refused := map[string]*harness.Node{}
+	for want, args := range map[string][]string{
+		"is not a join token":              {"--token-file", altered(0)},
+		"does not know this join token":    {"--token-file", altered(2)},
+		"belongs to another cluster":       {"--token-file", altered(3)},
+		"is expired":                       {"--token-file", f.newToken("--ttl", "1ms")},
+		"is used up":                       {"--token-file", once},
+		"is revoked":                       {"--token-file", revoked},
+		"does not allow the label role=db": {"--token-file", f.newToken("--label", "role=web"), "--label", "role=db"},
+		"another host has joined as first": {"--host-name", "first"},
+		"n1 is a node of the cluster":      {"--host-name", "n1"},
+	} {
+		h := f.host("second", args...)
+		refused[want] = harness.Start(t, h.data+".stderr", harness.Command(nil, h.args...))
+	}
+	for want, n := range refused {
+		if n.IsReady() || n.ExitCode() != 78 || n.Said(want) == 0 {
+			t.Errorf("want exit code 78 and %q:\n%s", want, n.Messages())
+		}
+	}
+}
+
+func TestAHostThatIsClonedRestoredOrCutOffLosesNothing(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	f := newEdgeFleet(t, 1, "127.0.0.1")
+	f.run(0, "", "deploy", f.topology(), "--no-wait")
+	h := f.host("web-1", "--label", "role=web").start()
+	h.write(600)
+	f.awaitLines()
+	f.await("the ledger has the topic", func(v admin.Fleet) bool { return v.Topics["lines"] == 600 && v.Ledger.Received == 600 })
+	h.Stop()
+	clone, renamed := f.host("web-1", "--label", "role=web"), f.host("web-2")
+	harness.CopyDir(t, h.data, clone.data)
+	harness.CopyDir(t, h.data, renamed.data)
+	harness.ExpectExit(t, 78, "belongs to host web-1, not web-2", renamed.args...)
+	h.start()
+	harness.Until(t, "the original is connected", func() bool { return h.Said(`msg="connected to`) == 2 })
+	clone.start().UntilSaid("has a cloned disk")
+	clone.Stop()
+
+	// The copy never sees the next lines, and gives their positions to others.
+	h.write(600)
+	f.awaitLines()
+	h.Kill()
+	harness.Must(t, os.Rename(filepath.Join(h.logs, "app.log"), filepath.Join(f.Dir, "old.log")))
+	h.write(300)
+	clone.start()
+	f.awaitLines()
+
+	for said, args := range map[string][]string{"was removed": {"fleet", "remove", "web-1"}, "is revoked": {"fleet", "token", "revoke"}} {
+		if args[1] == "token" {
+			args = append(args, strings.Split(harness.LinesOfFiles(t, f.token)[0], ".")[1])
+		} else {
+			args = append(args, "--force")
+		}
+		f.run(0, "", args...)
+		clone.UntilSaid(said)
+		h.write(10)
+		harness.Must(t, os.Rename(f.newToken("--principal", "User:edge"), f.token))
+		f.awaitLines()
+	}
+}
+
+func TestAClusterDoesOnAHostOnlyWhatItsOwnerAllows(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	f := newEdgeFleet(t, 1, "127.0.0.1")
+	conf := filepath.Join(f.Dir, "flume.conf")
+	harness.WriteFile(t, conf, "own.channels = c\nown.sinks = k\nown.channels.c.type = memory\nown.sinks.k.type = logger\nown.sinks.k.channel = c\n")
+	f.host("web-1", "--label", "role=web").start()
+	f.host("legacy", "--label", "role=web", "-n", "own", "-f", conf).start()
+	f.awaitConnected(2)
+	f.run(78, "--allow-read", "deploy", f.topology("LOGS", f.secure))
+	f.run(78, "--allow-exec", "deploy", f.topology(`type: taildir, filegroups: {app: "LOGS/${host:name}/app.log"}`, "type: exec, command: date"))
+	f.run(0, "hosts: +1 ~0 -0 =0", "deploy", f.topology())
+
+	f.run(0, "flume@local", "fleet", "list")
+	f.run(0, "tapping own/sink/k", "tap", "k", "--node", "legacy", "--for", "10ms")
+	f.run(0, "", "dlq", "list", "--node", "web-1")
+	f.run(0, "source/log", "topology", "describe", "--node", "web-1")
+	f.run(0, "wrote", "debug", "bundle", filepath.Join(f.Dir, "b.zip"), "--node", "web-1", "--cpu-profile", "0")
+	client, err := admin.NewClient(f.Nodes[1].Data)
+	harness.Must(t, err)
+	host := client.On("web-1")
+	if text, err := host.Raw(t.Context(), "/api/v1/debug/definitions"); err != nil || !bytes.Contains(text, []byte("taildir")) || bytes.Contains(text, []byte("only-for-nodes")) {
+		t.Errorf("the host has %s, %v; want its own agent only", text, err)
+	}
+	_, backup := host.Raw(t.Context(), "/api/v1/backup")
+	for _, err := range []error{backup, host.Undeploy(t.Context(), "web")} {
+		harness.MustContain(t, fmt.Sprint(err), "does not serve this to its cluster")
+	}
+	overview, err := client.Overview(t.Context(), admin.OverviewQuery{})
+	if err != nil || !slices.ContainsFunc(overview.Agents, func(a admin.AgentState) bool { return a.Name == "web" && a.Hosts == 1 }) {
+		t.Errorf("the overview has the agents %+v, %v; want web on one host", overview.Agents, err)
+	}
+	f.run(0, "", "undeploy", "web")
+	f.await("the host stops the topology", func(v admin.Fleet) bool { return len(v.Hosts[0].Topologies)+len(v.Hosts[1].Topologies) == 1 })
+}
+
+func TestANodeWithoutAKafkaListenerGetsNoPartition(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := harness.NewCluster(t, harness.ClusterSettings{Nodes: 1})
+	second := c.Add()
+	second.Kafka = ""
+	second.Start()
+	c.Nodes[1].Do("topic", "create", "t", "--partitions", "4", "--replicas", "1")
+	c.Nodes[1].Do("cluster", "balance")
+	var status admin.ClusterStatus
+	if c.Nodes[1].Ask(&status, "cluster", "info"); len(status.Nodes) != 2 || status.Nodes[1].Replicas != 0 {
+		t.Errorf("the nodes are %+v, want no replica on n2", status.Nodes)
+	}
+}

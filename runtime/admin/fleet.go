@@ -1,0 +1,208 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"regexp"
+	"strings"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/sluicehq/sluice/runtime/admin/internal/clusterstate"
+	"github.com/sluicehq/sluice/runtime/internal/fleet"
+	"github.com/sluicehq/sluice/runtime/internal/httpauth"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// The types of the routes below /api/v1/fleet.
+type (
+	// Fleet is the edge hosts of a cluster, with their rollouts and their ledger.
+	Fleet = fleet.Fleet
+	// FleetHost is one of them.
+	FleetHost = fleet.FleetHost
+	// FleetRollout is the progress of a topology's newest version over the hosts.
+	FleetRollout = fleet.FleetRollout
+	// HostPlan names the hosts that a deployment changes.
+	HostPlan = fleet.HostPlan
+	// JoinTokenRequest says what a new token allows.
+	JoinTokenRequest = fleet.JoinTokenRequest
+	// JoinToken lets hosts join.
+	JoinToken = fleet.JoinToken
+)
+
+const fleetPath = "/api/v1/fleet"
+
+// fleetAPI is the admin API's part in a fleet, on a node or on a host.
+type fleetAPI struct {
+	service     *fleet.Service // may be nil
+	isHost      bool
+	deployments *Deployments
+	peers       *peerhttp.Network
+	closing     context.Context
+}
+
+func (s *Server) fleet() fleetAPI {
+	return fleetAPI{s.o.Fleet, s.o.EdgeHost, s.o.Deployments, s.peers, s.closing}
+}
+
+func (f fleetAPI) routes() []route {
+	return []route{
+		{"GET " + fleetPath, httpauth.Reader, f.view},
+		{"POST " + fleetPath + "/remove", httpauth.Admin, f.change((*fleet.Service).Remove)},
+		{"GET " + fleetPath + "/tokens", httpauth.Admin, f.tokens},
+		{"POST " + fleetPath + "/token/create", httpauth.Admin, f.createToken},
+		{"POST " + fleetPath + "/token/expire", httpauth.Admin, f.change((*fleet.Service).ExpireToken)},
+		{"POST " + fleetPath + "/token/revoke", httpauth.Admin, f.change((*fleet.Service).RevokeToken)},
+	}
+}
+
+// available refuses the request on an agent, and on a node that does not know the hosts yet.
+func (f fleetAPI) available(w http.ResponseWriter) bool {
+	err := fmt.Errorf("%w: an agent has no fleet; ask a node of the cluster", ErrNotFound)
+	if f.service != nil {
+		err = f.service.Ready()
+	}
+	if err != nil {
+		conclude(w, nil, err)
+	}
+	return err == nil
+}
+
+func (f fleetAPI) view(w http.ResponseWriter, r *http.Request) {
+	query := r.URL.Query()
+	switch selector, err := topologies.ParseSelector(query.Get("selector")); {
+	case err != nil:
+		refuse(w, http.StatusBadRequest, err)
+	case f.service == nil:
+		answer(w, http.StatusOK, Fleet{Hosts: []FleetHost{}, Rollouts: []FleetRollout{}})
+	case f.available(w):
+		answer(w, http.StatusOK, f.service.View(r.Context(), fleet.Query{Name: query.Get("name"), Topology: query.Get("topology"), Selector: selector}))
+	}
+}
+
+func (f fleetAPI) tokens(w http.ResponseWriter, _ *http.Request) {
+	if f.available(w) {
+		answer(w, http.StatusOK, f.service.Tokens())
+	}
+}
+
+func (f fleetAPI) createToken(w http.ResponseWriter, r *http.Request) {
+	var q JoinTokenRequest
+	if read(w, r, &q) && f.available(w) {
+		token, err := f.service.CreateToken(r.Context(), q, string(callerOf(w).Principal))
+		conclude(w, token, err)
+	}
+}
+
+func (f fleetAPI) change(do func(*fleet.Service, context.Context, string) error) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		var n named
+		if !read(w, r, &n) {
+			return
+		}
+		if token, err := fleet.ParseToken(n.Name); err == nil { // keep its secret out of the audit log
+			n.Name = token.ID
+		}
+		if f.available(w) {
+			conclude(w, struct{}{}, do(f.service, r.Context(), n.Name))
+		}
+	}
+}
+
+// withChange tells the fleet who changes a topology, and in which stages.
+func withChange(next http.HandlerFunc) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		query := r.URL.Query()
+		strategy, err := fleet.ParseStrategy(query.Get("rollout"), query.Get("soak"), query.Get("wait"))
+		if err != nil {
+			refuse(w, http.StatusBadRequest, err)
+			return
+		}
+		next(w, r.WithContext(fleet.WithChange(r.Context(), &fleet.Change{Author: string(callerOf(w).Principal), Strategy: &strategy, Staged: query.Get("rollout") != ""})))
+	}
+}
+
+func (f fleetAPI) plan(d Definition) (*HostPlan, error) {
+	if f.service == nil || !f.service.Enabled() {
+		return nil, nil
+	}
+	name, text, err := f.deployments.Stored(d)
+	if err != nil {
+		return nil, err
+	}
+	return f.service.Plan(name, text)
+}
+
+func (f fleetAPI) changed(r *http.Request) *HostPlan {
+	if f.service == nil {
+		return nil
+	}
+	return f.service.Changed(r.Context())
+}
+
+// forwardable has the host that ?node= names answer a route. A node of that name comes first.
+func (f fleetAPI) forwardable(to route) route {
+	if local := to.handler; f.service != nil && to.role != httpauth.Open {
+		to.handler = func(w http.ResponseWriter, r *http.Request) {
+			if name := r.URL.Query().Get("node"); name != "" && f.service.Has(name) {
+				if _, err := f.peers.Find(name); err != nil {
+					forward(f.closing, w, r, name, func(ctx context.Context, q peerhttp.Request) (*http.Response, error) {
+						return f.service.Do(ctx, name, q)
+					})
+					return
+				}
+			}
+			local(w, r)
+		}
+	}
+	return to
+}
+
+// hostRoutes are all that a cluster may ask of an edge host. A deployment or a backup would bypass its owner's policy.
+var hostRoutes = regexp.MustCompile(`^/(metrics|api/v1/(status|overview|history|topologies|topology/list|(actors?|tap|dlq|debug|component)(/[a-z]+)?))$`)
+
+func (f fleetAPI) forPeers(api http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch caller, _ := httpauth.ForwardedCaller(r); {
+		case f.isHost && !hostRoutes.MatchString(r.URL.Path):
+			refuse(w, http.StatusForbidden, errors.New("an edge host does not serve this to its cluster; run the command on the host"))
+		case f.service != nil && caller.Principal == peerhttp.AsNode.Principal && strings.HasPrefix(r.URL.Path, fleet.PeerPath):
+			f.service.ServeHTTP(w, r)
+		default:
+			api.ServeHTTP(w, r)
+		}
+	})
+}
+
+// HostReport describes the node to the cluster that it has joined as an edge host.
+func (s *Server) HostReport() fleet.Report {
+	status := s.node.details.BriefStatus()
+	status.Deployed = s.o.Deployments.List()
+	return clusterstate.HostReport(localState(status, s.node.details.Details()))
+}
+
+var (
+	fleetHosts   = desc("sluice_fleet_hosts", "Edge hosts of the whole cluster, by state: connected, disconnected, silent.", "state")
+	fleetFailing = desc("sluice_fleet_failing_hosts", "Connected edge hosts on which something fails.")
+	fleetHeld    = desc("sluice_fleet_held_events", "Events in the channels of all edge hosts, as last reported.")
+)
+
+// Describe leaves the collector unchecked: it has no series without hosts.
+func (fleetAPI) Describe(chan<- *prometheus.Desc) {}
+
+// Collect counts the hosts of all nodes.
+func (f fleetAPI) Collect(to chan<- prometheus.Metric) {
+	if f.service == nil || !f.service.Enabled() {
+		return
+	}
+	view, m := f.service.View(f.closing, fleet.Query{}), meter{to: to}
+	t := view.Totals
+	m.gauge(fleetHosts, float64(t.Connected), fleet.Connected)
+	m.gauge(fleetHosts, float64(t.Hosts-t.Connected-t.Silent), fleet.Disconnected)
+	m.gauge(fleetHosts, float64(t.Silent), fleet.Silent)
+	m.gauge(fleetFailing, float64(t.Failing))
+	m.gauge(fleetHeld, float64(view.Ledger.Held))
+}

@@ -1,0 +1,88 @@
+package daemon
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/internal/fleet"
+	"github.com/sluicehq/sluice/runtime/internal/fleet/edge"
+)
+
+// Join is how an edge host finds its cluster, and what deployments may do on it.
+type Join = edge.Config
+
+// fleetRole is a daemon's part in a fleet: a node serves hosts, and an edge agent is one.
+type fleetRole struct {
+	service *fleet.Service // nil on an edge agent
+	edge    *edge.Agent    // nil on a node
+}
+
+// newFleetRole also returns the policy of a host that takes deployments.
+func newFleetRole(o Options) (r fleetRole, policy *edge.Policy, err error) {
+	switch {
+	case o.Config.Fleet != "" && o.Ephemeral:
+		return r, nil, errors.New("fleet is a setting of sluice serve; an agent takes --join")
+	case o.Join == nil:
+		return r, nil, nil
+	case !o.Ephemeral || o.Config.Cluster.On():
+		return r, nil, errors.New("a node of a cluster cannot be an edge host")
+	case !o.Join.Local && o.Config.Kafka.Listen != "":
+		return r, nil, errors.New("--kafka: a host that takes deployments runs no broker")
+	case !o.Join.Local:
+		policy = &edge.Policy{Config: *o.Join, Dir: o.Config.Dir, Properties: o.Properties}
+	}
+	return fleetRole{edge: edge.NewAgent(*o.Join, o.Version, o.Log)}, policy, o.Join.Check()
+}
+
+// startFleet comes last in a start: the fleet uses the deployments.
+func (d *Daemon) startFleet(ctx context.Context) error {
+	if s := d.fleet.service; s != nil {
+		addr, err := s.Start(d.o.Config.Fleet)
+		if addr != "" {
+			d.server.Announce("fleet", addr)
+		}
+		return portTaken(err, "--fleet")
+	}
+	if d.fleet.edge == nil {
+		return nil
+	}
+	err := d.fleet.edge.Open(d.node.EdgeStore())
+	if err == nil {
+		err = d.fleet.edge.Start(ctx, edge.Node{Deployments: d.deploys, Describe: d.server.HostReport, Peers: d.node.Peers()})
+	}
+	if fleet.IsRefusal(err) {
+		return badConfig{err}
+	}
+	return err
+}
+
+// stopAround stops the node after its hosts have left, or before its own link ends.
+func (r fleetRole) stopAround(stopNode func() error) error {
+	if r.service != nil {
+		r.service.Close()
+	}
+	if r.edge != nil {
+		defer r.edge.Stop()
+	}
+	return stopNode()
+}
+
+// reasons are an edge agent's for its status. One that has topologies needs no cluster to be ready.
+func (r fleetRole) reasons() (all []admin.Reason) {
+	if r.edge == nil {
+		return nil
+	}
+	if err := r.edge.Failure(); err != nil {
+		all = append(all, admin.Reason{Part: "node", State: agent.Running, Reason: err.Error(), Blocks: r.edge.Idle()})
+	}
+	for _, t := range r.edge.Topologies() {
+		if t.Error != "" {
+			all = append(all, admin.Reason{Part: "topology/" + t.Name, State: agent.Failed, Blocks: t.Version == 0,
+				Reason: fmt.Sprintf("version %d does not run: %s", t.Wanted, t.Error)})
+		}
+	}
+	return all
+}

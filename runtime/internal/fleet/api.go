@@ -1,0 +1,158 @@
+// Package fleet is the cluster's side of edge agents: join tokens, the port that hosts dial,
+// their reports, and staged rollouts. Package edge is the host's side, and
+// docs/internals/fleet.md describes the protocol between them.
+package fleet
+
+import (
+	"slices"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/agent"
+)
+
+// Fleet is the hosts of a cluster at one moment.
+type Fleet struct {
+	Totals   FleetTotals    `json:"totals"`
+	Hosts    []FleetHost    `json:"hosts"` // the worst first, then by name
+	Rollouts []FleetRollout `json:"rollouts"`
+	Ledger   agent.Ledger   `json:"ledger"`
+	// Topics counts the records that each topic has acknowledged to these hosts.
+	Topics      map[string]int64 `json:"topics,omitempty"`
+	Unreachable []string         `json:"unreachable,omitempty"` // nodes
+	// Agents are those of all connected hosts, summed by definition.
+	Agents []Agent `json:"-"`
+}
+
+// FleetTotals counts hosts.
+type FleetTotals struct {
+	Hosts     int `json:"hosts"`
+	Connected int `json:"connected"`
+	Silent    int `json:"silent"`
+	Failing   int `json:"failing"` // of the connected ones
+}
+
+// The states of a host.
+const (
+	Connected    = "connected"
+	Disconnected = "disconnected"
+	Silent       = "silent" // disconnected for SilentAfter
+)
+
+// The values of FleetHost.Health.
+const (
+	OK      = "ok"
+	Warning = "warning"
+	Error   = "error"
+)
+
+func rank(health string) int { return slices.Index([]string{OK, Warning, Error}, health) }
+
+// FleetHost is a host that has joined, with its last report.
+type FleetHost struct {
+	Name      string            `json:"name"`
+	Labels    map[string]string `json:"labels,omitempty"`
+	Principal string            `json:"principal"`
+	Token     string            `json:"token"` // the id
+	Joined    time.Time         `json:"joined"`
+	State     string            `json:"state"`
+	Health    string            `json:"health"`
+	Reason    string            `json:"reason,omitempty"`
+	Node      string            `json:"node,omitempty"` // that it is connected to
+	Address   string            `json:"address,omitempty"`
+	Version   string            `json:"version,omitempty"`
+	LastSeen  time.Time         `json:"lastSeen,omitzero"`
+	Local     bool              `json:"local,omitempty"` // it runs its own files, and takes no deployments
+	HostSummary
+}
+
+// HostSummary is what a host says of itself. Counts are since its agents started.
+type HostSummary struct {
+	InRate     float64          `json:"inRate"`
+	OutRate    float64          `json:"outRate"`
+	Ledger     agent.Ledger     `json:"ledger"`
+	Topics     map[string]int64 `json:"topics,omitempty"`
+	Topologies []HostTopology   `json:"topologies,omitempty"`
+	Problems   []HostProblem    `json:"problems,omitempty"`
+}
+
+// HostTopology is a topology on one host.
+type HostTopology struct {
+	Name    string `json:"name"`
+	Version int    `json:"version"`          // that runs; 0 for none, and for local files
+	Wanted  int    `json:"wanted,omitempty"` // set if it differs
+	Error   string `json:"error,omitempty"`  // why Wanted does not run
+}
+
+// HostProblem is something on a host that needs attention.
+type HostProblem struct {
+	Path   string `json:"path"` // agent/a1/sink/k1, store, host
+	Reason string `json:"reason"`
+	Error  bool   `json:"error,omitempty"` // otherwise it is a warning
+}
+
+func (h *HostSummary) topology(name string) HostTopology {
+	if i := slices.IndexFunc(h.Topologies, func(t HostTopology) bool { return t.Name == name }); i >= 0 {
+		return h.Topologies[i]
+	}
+	return HostTopology{}
+}
+
+// The states of a rollout.
+const (
+	Running     = "running"
+	Done        = "done"
+	RollingBack = "rolling-back"
+	RolledBack  = "rolled-back"
+)
+
+// FleetRollout is the progress of a topology's newest version over the hosts.
+type FleetRollout struct {
+	Topology string    `json:"topology"`
+	Version  int       `json:"version"`
+	Previous int       `json:"previous"`
+	Author   string    `json:"author"`
+	Started  time.Time `json:"started"`
+	Ended    time.Time `json:"ended,omitzero"`
+	State    string    `json:"state"`
+	Reason   string    `json:"reason,omitempty"`
+	Stages   []string  `json:"stages"`
+	Stage    int       `json:"stage"`    // index in Stages
+	Hosts    int       `json:"hosts"`    // that it changes
+	Admitted int       `json:"admitted"` // of them, those told to update
+	Updated  int       `json:"updated"`
+	Offline  int       `json:"offline"`
+}
+
+// HostPlan names the hosts that a deployment changes.
+type HostPlan struct {
+	Start     []string `json:"start,omitempty"`
+	Change    []string `json:"change,omitempty"`
+	Stop      []string `json:"stop,omitempty"`
+	Unchanged int      `json:"unchanged"`
+	// Version is that of the rollout to follow; 0 if there is none.
+	Version int `json:"version,omitempty"`
+}
+
+// JoinTokenRequest says what a new token allows.
+type JoinTokenRequest struct {
+	// TTL is a duration; "" is 24h, and 0 never expires.
+	TTL      string `json:"ttl,omitempty"`
+	MaxHosts int    `json:"maxHosts,omitempty"`
+	// Labels, if there are any, are all that its hosts may have. The value * lets the host choose.
+	Labels map[string]string `json:"labels,omitempty"`
+	// Principal is who its hosts are to ACLs; "" is User:host-NAME.
+	Principal string `json:"principal,omitempty"`
+}
+
+// JoinToken describes a token.
+type JoinToken struct {
+	JoinTokenRequest
+	ID      string    `json:"id"`
+	State   string    `json:"state"` // valid, expired, used up or revoked
+	Author  string    `json:"author"`
+	Created time.Time `json:"created"`
+	Expires time.Time `json:"expires,omitzero"`
+	Hosts   int       `json:"hosts"`
+	// Token is the secret text, which only its creator gets.
+	Token string `json:"token,omitempty"`
+}

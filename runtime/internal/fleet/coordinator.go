@@ -1,0 +1,129 @@
+package fleet
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/controller"
+)
+
+const coordinateEvery = 500 * time.Millisecond
+
+// coordinator drives the rollouts while its node is the controller. Each step is a conditional
+// write, so a deposed controller does no harm.
+type coordinator struct {
+	*Service
+	timers map[string]*timers
+	// withoutHosts are the versions known to have no edge agent, by topology.
+	withoutHosts map[string]int
+}
+
+func (c *coordinator) pass(ctx context.Context) {
+	image := c.image()
+	if b, err := c.node.Broker(); err != nil || !image.Enabled(controller.FeatureFleet) || b.ControllerNode() != b.Node() || !c.node.Current() {
+		clear(c.timers)
+		return
+	}
+	names := map[string]bool{}
+	for _, d := range image.Deployments() {
+		names[d.Name] = true
+	}
+	for _, r := range c.rollouts.all(image) {
+		names[r.name] = true
+	}
+	for name := range names {
+		bounded, cancel := context.WithTimeout(ctx, time.Minute)
+		if err := c.step(bounded, name); err != nil && ctx.Err() == nil {
+			c.node.Log.Warn("cannot advance a rollout; retrying", "topology", name, "err", err)
+		}
+		cancel()
+	}
+}
+
+func (c *coordinator) step(ctx context.Context, name string) error {
+	image := c.image()
+	old, history := c.rollouts.get(image, name), image.History(name)
+	if old.value == nil || old.value.Seen != history[len(history)-1].Version {
+		return c.adopt(ctx, old, history)
+	}
+	r, now, t := *old.value, time.Now(), c.timers[name]
+	if !r.Ended.IsZero() {
+		return nil
+	}
+	if t == nil || t.version != old.version {
+		t = &timers{old.version, now, now, now}
+		c.timers[name] = t
+	}
+	p := r.look(c.View(ctx, Query{}).Hosts)
+	if r.State == Running {
+		if !r.advance(p, t, now) {
+			return nil
+		}
+		return c.store(ctx, old, r)
+	}
+	late, unfinished := now.Sub(t.began) >= r.Strategy.Timeout, cmp.Or(p.rejected, p.pending)
+	if r.Seen == r.Version {
+		err := c.deployments.Undo(WithChange(ctx, &Change{Author: r.Author}), name, r.Version, r.Previous)
+		if err == nil || !late {
+			return err
+		}
+		unfinished = err.Error()
+	}
+	if unfinished != "" {
+		if !late {
+			return nil
+		}
+		r.Reason += "; the rollback is incomplete: " + unfinished
+	}
+	r.Updated = 0
+	r.end(RolledBack, now)
+	return c.store(ctx, old, r)
+}
+
+// adopt reacts to a new version of a topology.
+func (c *coordinator) adopt(ctx context.Context, old row[rollout], history []*controller.Deployment) error {
+	latest := history[len(history)-1]
+	if c.withoutHosts[latest.Name] == latest.Version {
+		return nil
+	}
+	target, err := ReleaseOf(latest.Text)
+	target.Version = latest.Version
+	switch {
+	case err != nil:
+		return err
+	case old.value == nil && len(target.Agents) == 0:
+		c.withoutHosts[latest.Name] = latest.Version
+		return nil
+	case old.value == nil:
+		return c.store(ctx, old, newRollout(latest, beforeHosts(history), target))
+	case old.value.State == RollingBack && latest.Rollout == "" && target.sameAgents(old.value.Stable): // the undo of step
+		r := *old.value
+		if r.Seen = latest.Version; latest.Text != "" {
+			r.Stable = target
+		}
+		return c.store(ctx, old, r)
+	case latest.Text == "" || len(target.Agents)+len(old.value.Stable.Agents) == 0:
+		return c.alter(ctx, c.rollouts.replace(old, nil))
+	}
+	return c.store(ctx, old, newRollout(latest, old.value.Stable, target))
+}
+
+// beforeHosts is what a topology's first rollout goes back to: its last version without edge agents, if any.
+func beforeHosts(history []*controller.Deployment) Release {
+	for _, d := range slices.Backward(history) {
+		if d.Text == "" {
+			break
+		}
+		if r, err := ReleaseOf(d.Text); err == nil && len(r.Agents) == 0 {
+			return Release{Version: d.Version}
+		}
+	}
+	return Release{}
+}
+
+func (c *coordinator) store(ctx context.Context, old row[rollout], r rollout) error {
+	c.node.Log.Info("rollout", "topology", r.Topology, "version", r.Version, "state", r.State, "stage", r.Stages[r.Stage], "reason", r.Reason)
+	return c.alter(ctx, c.rollouts.replace(old, &r))
+}

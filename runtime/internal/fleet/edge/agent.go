@@ -1,0 +1,151 @@
+package edge
+
+import (
+	"context"
+	"log/slog"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/runtime/internal/fleet"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+)
+
+// Node is what an Agent needs of the process that it runs in.
+type Node struct {
+	Deployments *deploy.Deployments
+	// Describe returns the node's agents and problems, without rates.
+	Describe func() fleet.Report
+	Peers    *peerhttp.Network
+}
+
+// Agent is a real host: a Link with the topologies that it brings.
+type Agent struct {
+	*Link
+	Topics *Topics
+	reconciler
+	node   Node
+	rates  rates
+	cancel context.CancelFunc
+	loops  task.Group
+}
+
+// NewAgent returns an agent that does nothing until Open and Start.
+func NewAgent(c Config, version string, log *slog.Logger) *Agent {
+	l := NewLink(c, version, log)
+	return &Agent{Link: l, Topics: NewTopics(l), cancel: func() {},
+		reconciler: reconciler{link: l, wake: make(chan struct{}, 1), running: map[string]revision{}, saved: map[string]revision{}}}
+}
+
+// Start runs the saved topologies and connects in the background. Only a host that has never
+// joined, and so has nothing to run, waits for the cluster.
+func (a *Agent) Start(ctx context.Context, n Node) error {
+	a.node, a.deployments = n, n.Deployments
+	running, cancel := context.WithCancel(context.Background())
+	a.cancel = cancel
+	keep := func(what string, loop func(context.Context)) {
+		a.loops.Start(func() { task.Retry(running.Done(), task.Logged(a.log, what), func() { loop(running) }) })
+	}
+	connect := func(ctx context.Context) { a.Run(ctx, a) }
+	if a.config.Local {
+		keep("fleet link", connect)
+		return nil
+	}
+	if err := restore(a.store, topologiesKey, &a.saved); err != nil {
+		return err
+	}
+	a.pass(ctx)
+	keep("fleet link", connect)
+	keep("fleet reconciler", a.run)
+	keep("fleet trial", a.watchTrials)
+	select {
+	case err := <-a.Joined():
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// Stop disconnects. It comes after the node has stopped, as its sinks drain through the link.
+func (a *Agent) Stop() {
+	a.cancel()
+	a.loops.Wait()
+}
+
+// watchTrials has a rollout hear of a failure within a second, however rare reports are.
+func (a *Agent) watchTrials(ctx context.Context) {
+	for was := 0; sleep(ctx, time.Second); {
+		if _, trial := a.state(); trial {
+			failing := len(slices.DeleteFunc(a.node.Describe().Problems, func(p fleet.HostProblem) bool { return !p.Error }))
+			if failing != was {
+				was = failing
+				a.Changed()
+			}
+		}
+	}
+}
+
+// Topologies says which versions the host runs, and which it cannot.
+func (a *Agent) Topologies() []fleet.HostTopology {
+	status, _ := a.state()
+	return status
+}
+
+// Idle reports whether the host has nothing to run until the cluster gives it something.
+func (a *Agent) Idle() bool { return !a.config.Local && len(a.Topologies()) == 0 }
+
+// Accept implements Host.
+func (a *Agent) Accept() net.Conn { return a.node.Peers.Accept() }
+
+// Report implements Host.
+func (a *Agent) Report() fleet.Report {
+	versions := a.Topologies() // first, so that the health of an old version never counts for a new one
+	r := a.node.Describe()
+	r.Topologies, r.Time, r.Topics = versions, time.Now(), a.Topics.Records()
+	if a.config.Local {
+		for _, d := range a.deployments.List() {
+			r.Topologies = append(r.Topologies, fleet.HostTopology{Name: d.Name})
+		}
+	}
+	a.rates.fill(&r)
+	return r
+}
+
+// rateWindow is the least time that a rate is averaged over, once the host has run that long.
+const rateWindow = 5 * time.Second
+
+// rates turns the counters of successive reports into rates, by the monotonic clock.
+type rates struct{ older, newer sample }
+
+type sample struct {
+	at     time.Time
+	counts map[[3]string][2]int64
+}
+
+func (m *rates) fill(r *fleet.Report) {
+	now := sample{r.Time, map[[3]string][2]int64{}}
+	if now.at.Sub(m.newer.at) >= rateWindow {
+		m.older, m.newer = m.newer, now
+	}
+	if m.older.at.IsZero() {
+		m.older.at = now.at
+	}
+	seconds := max(now.at.Sub(m.older.at), time.Second).Seconds()
+	for _, a := range r.Agents {
+		for i := range a.Components {
+			c := &a.Components[i]
+			key := [3]string{a.Name, c.Category, c.Name}
+			was := m.older.counts[key]
+			now.counts[key] = [2]int64{c.In, c.Out}
+			c.InRate, c.OutRate = float64(max(c.In-was[0], 0))/seconds, float64(max(c.Out-was[1], 0))/seconds
+			switch c.Category {
+			case "source":
+				r.InRate += c.InRate
+			case "sink":
+				r.OutRate += c.OutRate
+			}
+		}
+	}
+}

@@ -1,0 +1,161 @@
+//go:build long
+
+package edge
+
+import (
+	"context"
+	crand "crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/actors/broker/brokertest"
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/persistence/partitionlog"
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/internal/fleet"
+	"github.com/sluicehq/sluice/runtime/internal/inprocess"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+	"github.com/sluicehq/sluice/runtime/kafka"
+	"github.com/sluicehq/sluice/topologies/flume"
+	"github.com/sluicehq/sluice/topologies/load"
+)
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func says(t *testing.T, got any, want string) {
+	t.Helper()
+	if !strings.Contains(fmt.Sprint(got), want) {
+		t.Errorf("got %v, want %q", got, want)
+	}
+}
+
+// serve starts a node with the topic t, and returns how a host connects to it and says hello.
+func serve(t *testing.T) func(name string, hello fleet.Hello) (*conn, error) {
+	b, log := brokertest.Start(t), slog.New(slog.DiscardHandler)
+	_, err := b.Controller().CreateTopics(t.Context(), []controller.NewTopic{{Name: "t", Partitions: 1, Factor: 1}}, false)
+	must(t, errors.Join(err, b.AwaitTopics(t.Context(), "t")))
+	s := fleet.New(fleet.Node{
+		Name: "n1", Version: "2", Log: log, Broker: func() (*broker.Broker, error) { return b, nil }, Current: func() bool { return true },
+		Peers: peerhttp.New(peerhttp.Options{Members: func() []peerhttp.Member { return nil }}), CheckBatch: kafka.New(kafka.Options{Broker: b, Log: log}).CheckBatch,
+		Topic: func(context.Context, inprocess.Identity, string) (sink.Topic, error) {
+			return sink.Topic{Partitions: 1}, nil
+		},
+	}, nil)
+	t.Cleanup(s.Close)
+	address, err := s.Start("127.0.0.1:0")
+	must(t, err)
+	created, err := s.CreateToken(t.Context(), fleet.JoinTokenRequest{}, "")
+	must(t, err)
+	token, err := fleet.ParseToken(created.Token)
+	must(t, err)
+	return func(name string, hello fleet.Hello) (*conn, error) {
+		c, err := dial(t.Context(), address, credentials{name, crand.Text(), created.Token, token.Pin}, func() {}, nil)
+		must(t, err)
+		t.Cleanup(c.close)
+		return c, c.call(t.Context(), fleet.OpHello, hello, nil, &c.welcome)
+	}
+}
+
+var current = fleet.Hello{Protocol: fleet.Protocol, Version: "1"}
+
+func TestAHostCannotActAsAnother(t *testing.T) {
+	join := serve(t)
+	victim, err := join("victim", current)
+	must(t, err)
+	for i, try := range []func(*nats.Conn) error{
+		func(n *nats.Conn) error { return n.Publish(victim.subject, nil) },
+		func(n *nats.Conn) error { _, err := n.SubscribeSync(">"); return err },
+	} {
+		c, err := join(fmt.Sprint("h", i), current)
+		must(t, errors.Join(err, try(c.nats)))
+		<-c.closed
+		says(t, c.nats.LastError(), "Permissions Violation")
+	}
+
+	c, err := join("other", current)
+	must(t, err)
+	var packer record.Packer
+	packer.Add(nil, []byte("x"), nil, time.Now().UnixMilli())
+	batch, err := packer.Batch(record.None, partitionlog.FeederID(victim.welcome.FirstProducer), 0, 7)
+	must(t, err)
+	write := func(c *conn, batch []byte) error {
+		return c.call(t.Context(), fleet.OpAppend, fleet.Partition{Topic: "t"}, batch, new(any))
+	}
+	says(t, write(c, batch), "does not belong to this host")
+	if write(victim, batch[:len(batch)-1]) == nil {
+		t.Error("a broken batch is accepted")
+	}
+	must(t, write(victim, batch))
+
+	impostor, err := join("victim", current)
+	says(t, err, "another host has joined")
+	says(t, write(impostor, batch), errClosed.Error())
+}
+
+func TestANodeAnswersOddHostsClearly(t *testing.T) {
+	join := serve(t)
+	for want, hello := range map[string]fleet.Hello{
+		"upgrade the host": {}, "upgrade the cluster": {Protocol: fleet.Protocol + 1}, "want KEY=VALUE": {Protocol: fleet.Protocol, Labels: map[string]string{"a": "../b"}},
+	} {
+		_, err := join("h", hello)
+		says(t, err, want)
+	}
+	c, err := join("h", current)
+	must(t, err)
+	var orders fleet.Orders
+	report := func(r fleet.Report) error { return c.call(t.Context(), fleet.OpReport, r, nil, &orders) }
+	large := fleet.Report{Time: time.Now().Add(-time.Hour), Agents: make([]fleet.Agent, 1000)}
+	says(t, report(large), "the limit is 65536")
+	must(t, report(fit(large)))
+	says(t, orders.Warnings, "behind the cluster's")
+	says(t, orders.Warnings, "the host runs sluice 1 and node n1 runs 2")
+	for i := 0; i < 1000 && err == nil; i++ {
+		err = report(fleet.Report{})
+	}
+	says(t, err, "too many reports")
+}
+
+func TestATopologyNamesOnlyAllowedPaths(t *testing.T) {
+	dir := t.TempDir()
+	must(t, errors.Join(os.Mkdir(dir+"/r", 0o700), os.Symlink(dir, dir+"/r/link")))
+	p := &Policy{Config: Config{AllowRead: []string{dir + "/r"}, AllowWrite: []string{dir + "/w"}}, Dir: dir + "/w/data"}
+	for component, want := range map[string]string{
+		`sources: {s: {type: taildir, filegroups: {g: "@/r/*/.*log"}}}`:                             "<nil>",
+		`sources: {s: {type: taildir, filegroups: {g: "@/r*/x"}}}`:                                  "--allow-read",
+		`sources: {s: {type: taildir, filegroups: {g: "@/r/link/x"}}}`:                              "--allow-read",
+		`sources: {s: {type: taildir, filegroups: {g: "@/r/*/../../x"}}}`:                           "must be absolute",
+		`sources: {s: {type: taildir, filegroups: {g: "@/w/data/x"}}}`:                              "data directory",
+		`sources: {s: {type: taildir, filegroups: a.b, filegroups.a.b: "@/x"}}`:                     "--allow-read",
+		`sources: {s: {type: taildir, positionFile: "@/r/p"}}`:                                      "--allow-write",
+		`sources: {s: {type: spooldir, spoolDir: "@/r"}}`:                                           "--allow-write",
+		`sources: {s: {type: spooldir, spoolDir: "@/w", trackerDir: ../t}}`:                         "not allowed",
+		`sources: {s: {type: sql, connection.url: "jdbc:postgresql://h/d?sslkey=@/k"}}`:             "--allow-read",
+		`sources: {s: {type: seq, interceptors: {i: {type: redact, hash.keyFile: "@/k"}}}}`:         "--allow-read",
+		`sources: {s: {type: seq, interceptors: {i: {type: static, value: "${file:@/k}"}}}}`:        "--allow-read",
+		`sinks: {k: {type: hdfs, hdfs.path: "file://@/w/%Y%m%d"}}`:                                  "<nil>",
+		`sinks: {k: {type: hdfs, hdfs.path: "s3a://bucket/x"}}`:                                     "<nil>",
+		`sinks: {k: {type: hdfs, hdfs.path: "file:@/x"}}`:                                           "--allow-write",
+		`sinks: {k: {type: file_roll, sink.directory: out}}`:                                        "must be absolute",
+		`sinks: {k: {type: kafka, kafka.producer.ssl.keystore.location: "@/k"}}`:                    "--allow-read",
+		`sinks: {k: {type: kafka, kafka.producer.sasl.jaas.config: 'M required keyTab="@/k";'}}`:    "--allow-read",
+		`sinks: {k: {type: kafka, kafka.producer.sasl.oauthbearer.token.endpoint.url: "file:@/k"}}`: "--allow-read",
+	} {
+		text := "version: 1\nagents:\n  a:\n    " + strings.ReplaceAll(component, "@", dir)
+		_, faults, err := p.Read([]flume.File{{Name: "a.yaml", Data: []byte(text)}}, load.Options{})
+		says(t, fmt.Sprint(component, err, faults), want)
+	}
+}

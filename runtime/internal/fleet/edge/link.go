@@ -1,0 +1,279 @@
+package edge
+
+import (
+	"cmp"
+	"context"
+	crand "crypto/rand"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/nats-io/nats.go"
+
+	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/servertext"
+	"github.com/sluicehq/sluice/runtime/internal/fleet"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// reconnect is the backoff between rounds over all addresses. Jitter halves it at most.
+var reconnect = backoff.Policy{Min: 500 * time.Millisecond, Max: 20 * time.Second}
+
+const (
+	identityKey = "fleet-identity"
+	// joinAttempts is how often a new host is refused before it gives up: a node may not have heard of a new token yet.
+	joinAttempts = 3
+)
+
+// identity is the host's own credentials.
+type identity struct {
+	Name string `json:"name"`
+	// Seed yields one secret for each cluster. It is stored before the first login, so a lost answer costs nothing.
+	Seed  string `json:"seed"`
+	Pin   string `json:"pin,omitempty"`   // of the cluster that it has joined
+	Token string `json:"token,omitempty"` // the id
+}
+
+// Host is the process behind a Link. The link calls it from one goroutine, except for Accept.
+type Host interface {
+	Report() fleet.Report
+	// Assign says what the host should run. It must not block.
+	Assign(labels map[string]string, topologies []fleet.Assignment)
+	// Offline is called now and then once the cluster has been away for fleet.SilentAfter.
+	Offline()
+	// Accept returns a connection to the host's admin API, or nil.
+	Accept() net.Conn
+}
+
+// Link keeps a host connected to one node of its cluster.
+type Link struct {
+	config  Config
+	version string
+	log     *slog.Logger
+	changed chan struct{}
+	joined  chan error
+
+	store    Store
+	identity identity // belongs to Run
+
+	mu        sync.Mutex
+	conn      *conn         // nil while it is down
+	failure   error         // why; nil before the first attempt has ended
+	attempted chan struct{} // closed after that
+}
+
+// NewLink returns a link that is down.
+func NewLink(c Config, version string, log *slog.Logger) *Link {
+	return &Link{config: c, version: version, log: log, changed: make(chan struct{}, 1), joined: make(chan error, 1), attempted: make(chan struct{})}
+}
+
+// Open reads or creates the host's identity. It comes before Run.
+func (l *Link) Open(s Store) error {
+	l.store = s
+	if err := restore(s, identityKey, &l.identity); err != nil {
+		return err
+	}
+	switch id := &l.identity; {
+	case id.Pin != "" && id.Name != l.config.Name:
+		return fleet.Refuse("the data directory belongs to host %s, not %s; if the disk was cloned, start with an empty one, "+
+			"and if the host was renamed, pass --host-name %[1]s", id.Name, l.config.Name)
+	case id.Pin != "":
+		offer(l.joined, nil)
+		return nil
+	case id.Name != l.config.Name:
+		*id = identity{Name: l.config.Name, Seed: crand.Text()}
+	}
+	if _, err := l.config.token(); fleet.IsRefusal(err) {
+		return err
+	}
+	return save(s, identityKey, l.identity)
+}
+
+// Joined yields nil once the host has credentials, or why the cluster gives it none.
+func (l *Link) Joined() <-chan error { return l.joined }
+
+// Changed has the host report soon.
+func (l *Link) Changed() { offer(l.changed, struct{}{}) }
+
+func offer[T any](c chan T, v T) {
+	select {
+	case c <- v:
+	default:
+	}
+}
+
+// Failure says why the link is down, or is nil.
+func (l *Link) Failure() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.failure
+}
+
+// current waits only for the first attempt to connect.
+func (l *Link) current(ctx context.Context) (*conn, error) {
+	select {
+	case <-l.attempted:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.conn, l.failure
+}
+
+func (l *Link) set(c *conn, err error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.conn == nil && l.failure == nil {
+		close(l.attempted)
+	}
+	if l.conn, l.failure = c, nil; err != nil {
+		l.failure = fmt.Errorf("not connected to the cluster: %w", err)
+	}
+}
+
+// Run connects, and again after each failure, until ctx ends.
+func (l *Link) Run(ctx context.Context, host Host) {
+	lastUp, refusals := time.Now(), 0
+	var logged time.Time
+	for attempt := 0; ; attempt++ {
+		c, err := l.connectAny(ctx, host)
+		if err == nil {
+			began := time.Now()
+			err = l.serve(ctx, c, host)
+			if lastUp, logged, refusals = time.Now(), (time.Time{}), 0; lastUp.Sub(began) > time.Second {
+				attempt = 0
+			}
+		}
+		if l.set(nil, err); ctx.Err() != nil {
+			return
+		}
+		if fleet.IsRefusal(err) {
+			if refusals++; refusals == joinAttempts {
+				offer(l.joined, err)
+			}
+		}
+		if time.Since(logged) > time.Minute || refusals == 1 && fleet.IsRefusal(err) {
+			logged = time.Now()
+			l.log.Warn("not connected to the cluster; retrying with backoff", "err", err)
+		}
+		if time.Since(lastUp) > fleet.SilentAfter {
+			host.Offline()
+		}
+		if half := reconnect.Delay(attempt) / 2; !sleep(ctx, half+rand.N(half)) {
+			return
+		}
+	}
+}
+
+func sleep(ctx context.Context, d time.Duration) bool {
+	return backoff.Policy{Min: d, Max: d}.Wait(ctx, 0) == nil
+}
+
+// connectAny tries the addresses in random order, which spreads the hosts over the nodes.
+func (l *Link) connectAny(ctx context.Context, host Host) (_ *conn, failure error) {
+	token, err := l.config.token()
+	if err != nil && l.identity.Pin == "" {
+		return nil, err
+	}
+	for _, i := range rand.Perm(len(l.config.Addresses)) {
+		address, pin := l.config.Addresses[i], cmp.Or(l.identity.Pin, token.Pin)
+		c, err := l.connect(ctx, address, pin, token, host)
+		if errors.Is(err, errOtherCluster) && token.Pin != "" && token.Pin != pin { // its owner moves the host
+			c, err = l.connect(ctx, address, token.Pin, token, host)
+		}
+		if err == nil {
+			l.log.Info("connected to the cluster", "address", address, "host", l.config.Name, "labels", topologies.FormatLabels(c.welcome.Labels))
+			return c, nil
+		}
+		if !fleet.IsRefusal(failure) {
+			failure = fmt.Errorf("join %s: %w", address, err)
+		}
+	}
+	return nil, failure
+}
+
+func (l *Link) connect(ctx context.Context, address, pin string, token fleet.Token, host Host) (*conn, error) {
+	id := l.identity
+	login := credentials{name: id.Name, secret: fleet.Digest([]byte(id.Seed + pin)), pin: pin}
+	if token.Pin == pin {
+		login.token = token.Text()
+	}
+	c, err := dial(ctx, address, login, l.Changed, host.Accept)
+	switch {
+	case errors.Is(err, nats.ErrAuthorization) && login.token == "":
+		return nil, fleet.ErrRemoved
+	case errors.Is(err, nats.ErrAuthorization):
+		return nil, fleet.ErrUnknownToken
+	case err != nil:
+		return nil, err
+	}
+	hello := fleet.Hello{Protocol: fleet.Protocol, Version: l.version, Labels: l.config.Labels, Local: l.config.Local, JoinedWith: id.Token}
+	err = c.call(ctx, fleet.OpHello, hello, nil, &c.welcome)
+	if id.Pin, id.Token = pin, c.welcome.Token; err == nil && id != l.identity {
+		err = save(l.store, identityKey, id)
+	}
+	if err != nil {
+		c.close()
+		return nil, err
+	}
+	l.identity = id
+	return c, nil
+}
+
+// serve reports and takes orders until the connection ends.
+func (l *Link) serve(ctx context.Context, c *conn, host Host) error {
+	defer c.close()
+	l.set(c, nil)
+	for last := (fleet.Orders{}); ; {
+		report, orders := host.Report(), fleet.Orders{}
+		report.Assigned = last.Assigned
+		if err := c.call(ctx, fleet.OpReport, fit(report), nil, &orders); err != nil {
+			return err
+		}
+		offer(l.joined, nil)
+		if orders.Assigned != last.Assigned && !l.config.Local {
+			host.Assign(c.welcome.Labels, orders.Topologies)
+		}
+		for _, w := range orders.Warnings {
+			if !slices.Contains(last.Warnings, w) {
+				l.log.Warn("the cluster warns of this host", "warning", w)
+			}
+		}
+		last = orders
+		sleep(ctx, fleet.MinReportGap)
+		select {
+		case <-time.After(orders.Interval - fleet.MinReportGap):
+		case <-l.changed:
+		case <-c.closed:
+			return errClosed
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// fit cuts a report down to the limits, keeping errors before warnings and totals before details.
+func fit(r fleet.Report) fleet.Report {
+	var problems []fleet.HostProblem
+	for _, isError := range []bool{true, false} {
+		for _, p := range r.Problems {
+			if p.Error == isError && len(problems) < fleet.MaxProblems {
+				p.Reason = servertext.OneLine(p.Reason)
+				problems = append(problems, p)
+			}
+		}
+	}
+	r.Problems = problems
+	if text, _ := json.Marshal(r); len(text) > fleet.MaxReportBytes { // the call reports the error
+		r.Agents, r.Topics = nil, nil
+		r.Problems = append(r.Problems, fleet.HostProblem{Path: "host", Reason: "its components and topics do not fit in a report, so only totals are shown"})
+	}
+	return r
+}

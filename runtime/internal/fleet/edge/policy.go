@@ -1,0 +1,175 @@
+package edge
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/sluicehq/sluice/internal/textfile"
+	"github.com/sluicehq/sluice/topologies"
+	"github.com/sluicehq/sluice/topologies/flume"
+	"github.com/sluicehq/sluice/topologies/kinds"
+	"github.com/sluicehq/sluice/topologies/load"
+)
+
+// Policy reads deployed definitions within what the host's owner allows.
+type Policy struct {
+	Config
+	// Dir is the data directory, which no topology may name.
+	Dir string
+	// Properties are the host's own -D options.
+	Properties map[string]string
+}
+
+// Read is load.Read on this host. It opens no file that is not allowed, and returns no topology that names one.
+func (p *Policy) Read(files []flume.File, o load.Options) (*topologies.Topology, []topologies.Fault, error) {
+	deployed := o.Sys
+	o.Host, o.Sys = map[string]string{}, map[string]string{}
+	maps.Copy(o.Sys, p.Properties)
+	for key, value := range deployed {
+		if name, ok := strings.CutPrefix(key, hostProperty); ok {
+			o.Host[name] = value
+		} else {
+			o.Sys[key] = value
+		}
+	}
+	o.File = func(path string) ([]byte, error) {
+		if err := p.allow(path, false); err != nil {
+			return nil, err
+		}
+		return textfile.ReadRegular(path, 1<<20)
+	}
+	t, faults, err := load.Read(files, o)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, a := range t.Agents {
+		for _, c := range slices.Concat(a.Sources, a.Channels, a.Sinks) {
+			if err := p.check(c.Kind, c.Settings.Values()); err != nil {
+				return nil, nil, fmt.Errorf("%s: %w", c.Settings.Name(), err)
+			}
+		}
+		for i := range a.Sources {
+			p.placeState(a.Name, &a.Sources[i])
+		}
+	}
+	return t, faults, nil
+}
+
+// placeState moves the files that a source writes by default into the data directory.
+func (p *Policy) placeState(agent string, c *topologies.Component) {
+	for _, name := range []string{"positionFile", "status.file.path"} {
+		if property, ok := c.Kind.Property(name); ok && property.Type == kinds.Path && !c.Settings.Has(name) {
+			values := c.Settings.Values()
+			values[name] = topologies.Value{Text: filepath.Join(p.Dir, "positions", agent+"."+c.Name)}
+			c.Settings = topologies.NewSettings(c.Kind, c.Settings.Name(), values)
+		}
+	}
+}
+
+var (
+	// written are the properties whose paths are written to, and unused those that sluice keeps nothing in.
+	written = []string{"positionFile", "spoolDir", "trackerDir", "status.file.path", "sink.directory", "hdfs.path"}
+	unused  = []string{"checkpointDir", "backupCheckpointDir"}
+	// untypedPath matches the properties that hold a path, though their kind does not say so.
+	untypedPath = regexp.MustCompile(`(?i)(\.location|\.file|keytab|passwordFile)$|^filegroups\.`)
+	// namePart matches those that are appended to a path.
+	namePart = regexp.MustCompile(`(?i)(prefix|suffix|extension|\.file\.name|^trackerDir)$`)
+	// embedding matches those whose value may contain paths, and embeddedPath finds them.
+	embedding    = regexp.MustCompile(`(?i)(url|jaas\.config)$|connection\.`)
+	embeddedPath = regexp.MustCompile(`(?i)(?:keytab|ticketcache|sslrootcert|sslcert|sslkey|storeurl)["']?\s*=\s*(?:"([^"]*)|'([^']*)|([^&]*))|=\s*(file:.*)`)
+	remoteURL    = regexp.MustCompile(`^(hdfs|s?webhdfs|s3[an]?)://`)
+	fileScheme   = regexp.MustCompile(`^file:(//)?`)
+)
+
+func (p *Policy) check(kind *kinds.Kind, values map[string]topologies.Value) error {
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if err := p.checkValue(kind, name, values[name].Text); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+	}
+	for _, part := range topologies.Parts(kind, values) {
+		if part.Kind != nil {
+			if err := p.check(part.Kind, part.Values); err != nil {
+				return fmt.Errorf("%s%w", part.Prefix, err)
+			}
+		}
+	}
+	return nil
+}
+
+func (p *Policy) checkValue(kind *kinds.Kind, name, text string) error {
+	property, known := kind.Property(name)
+	takesURL := name == "hdfs.path" || name == "spoolDir" || strings.HasSuffix(name, "schemaURL")
+	switch {
+	case namePart.MatchString(name) && climbs(text):
+		return errors.New(`".." is not allowed on an edge host`)
+	case slices.Contains(unused, name), strings.HasPrefix(name, "header") || strings.HasPrefix(name, "interceptors."), // check looks at each part by itself
+		name == "trackerDir" && filepath.IsLocal(strings.TrimSpace(text)) && !strings.Contains(text, "~"):
+	case takesURL && remoteURL.MatchString(text):
+	case takesURL:
+		return p.allow(fileScheme.ReplaceAllString(text, ""), slices.Contains(written, name))
+	case known && property.Type == kinds.Path, untypedPath.MatchString(name):
+		return p.allow(text, slices.Contains(written, name))
+	case embedding.MatchString(name):
+		for _, m := range embeddedPath.FindAllStringSubmatch(name+"="+unescape(text), -1) {
+			if err := p.allow(fileScheme.ReplaceAllString(strings.Join(m[1:], ""), ""), false); err != nil {
+				return errors.New("it names a file that this host does not allow to be read; see --allow-read") // the text may hold a password
+			}
+		}
+	}
+	return nil
+}
+
+var percentEscape = regexp.MustCompile(`%[[:xdigit:]]{2}`)
+
+// unescape decodes what a URL would, and leaves Flume's other escapes.
+func unescape(text string) string {
+	return percentEscape.ReplaceAllStringFunc(text, func(escape string) string {
+		plain, _ := url.PathUnescape(escape) // the pattern has checked it
+		return plain
+	})
+}
+
+func climbs(path string) bool {
+	return slices.Contains(strings.Split(strings.TrimSpace(unescape(path)), "/"), "..")
+}
+
+func (p *Policy) allow(path string, write bool) error {
+	if !filepath.IsAbs(path) || climbs(path) {
+		return fmt.Errorf(`%q: on an edge host a path must be absolute, without ".."`, path)
+	}
+	roots, verb := slices.Concat(p.AllowRead, p.AllowWrite), "read"
+	if write {
+		roots, verb = p.AllowWrite, "write"
+	}
+	resolved := resolve(strings.TrimSpace(path))
+	below := func(root string) bool {
+		rel, err := filepath.Rel(resolve(root), resolved)
+		return err == nil && filepath.IsLocal(rel)
+	}
+	if below(p.Dir) {
+		return fmt.Errorf("%s is in the agent's data directory", path)
+	}
+	if !slices.ContainsFunc(roots, below) {
+		return fmt.Errorf("this host does not let deployments %s %s; its owner can allow that with --allow-%[1]s", verb, resolved)
+	}
+	return nil
+}
+
+// resolve follows the symbolic links in as much of an absolute path as exists.
+func resolve(path string) string {
+	path = filepath.Clean(path)
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		return target
+	}
+	if parent := filepath.Dir(path); parent != path {
+		return filepath.Join(resolve(parent), filepath.Base(path))
+	}
+	return path
+}

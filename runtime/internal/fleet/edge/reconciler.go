@@ -1,0 +1,185 @@
+package edge
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/sluicehq/sluice/internal/servertext"
+	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/runtime/internal/fleet"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+const (
+	topologiesKey = "fleet-topologies"
+	retryEvery    = 10 * time.Second
+	// hostProperty begins the properties of a definition that hold the values of ${host:…}.
+	hostProperty = "host:"
+)
+
+// revision is a topology with the labels that it was assigned for.
+type revision struct {
+	fleet.Assignment
+	Labels map[string]string `json:"labels,omitempty"`
+}
+
+func (r revision) definition(host string) deploy.Definition {
+	d := deploy.Definition{Name: r.Topology, Properties: map[string]string{}}
+	for _, a := range r.Agents {
+		d.Compat = a.Compat
+		maps.Copy(d.Properties, a.Properties)
+		for i, text := range a.Files {
+			d.Files = append(d.Files, deploy.File{Name: fmt.Sprintf("%s-%d.yaml", a.Name, i+1), Text: text})
+		}
+	}
+	d.Properties[hostProperty+"name"] = host
+	for key, value := range r.Labels {
+		d.Properties[hostProperty+"label."+key] = value
+	}
+	return d
+}
+
+// reconciler makes the host run its topologies, and keeps the last good version of each on disk.
+type reconciler struct {
+	link        *Link
+	deployments *deploy.Deployments
+	wake        chan struct{}
+	// These belong to pass.
+	running, saved map[string]revision
+
+	mu     sync.Mutex
+	wanted map[string]revision // nil: what is saved
+	status []fleet.HostTopology
+}
+
+func (r *reconciler) Assign(labels map[string]string, topologies []fleet.Assignment) {
+	wanted := map[string]revision{}
+	for _, a := range topologies {
+		wanted[a.Topology] = revision{a, labels}
+	}
+	r.want(wanted)
+}
+
+// Offline gives up a version on trial, since nobody is there to roll it back.
+func (r *reconciler) Offline() { r.want(nil) }
+
+func (r *reconciler) want(wanted map[string]revision) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.wanted = wanted
+	offer(r.wake, struct{}{})
+}
+
+func (r *reconciler) state() (status []fleet.HostTopology, trial bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, w := range r.wanted {
+		trial = trial || w.Trial
+	}
+	return r.status, trial
+}
+
+func (r *reconciler) run(ctx context.Context) {
+	for {
+		select {
+		case <-r.wake:
+		case <-time.After(retryEvery):
+		case <-ctx.Done():
+			return
+		}
+		r.pass(context.WithoutCancel(ctx)) // a change drains memory channels
+	}
+}
+
+func (r *reconciler) pass(ctx context.Context) {
+	r.mu.Lock()
+	wanted, before := r.wanted, r.status
+	r.mu.Unlock()
+	if wanted == nil {
+		wanted = r.saved
+	}
+	failures := map[string]error{}
+	for _, have := range []map[string]revision{r.running, r.saved} { // first, as an agent may move to another topology
+		for name := range have {
+			if _, stays := wanted[name]; !stays {
+				if err := r.remove(ctx, name); err != nil {
+					failures[name] = err
+				}
+			}
+		}
+	}
+	for name, w := range wanted {
+		failures[name] = r.apply(ctx, w)
+	}
+	var status []fleet.HostTopology
+	for _, name := range slices.Sorted(maps.Keys(failures)) {
+		t := fleet.HostTopology{Name: name, Version: r.running[name].Version}
+		if err := failures[name]; err != nil {
+			if t.Wanted, t.Error = wanted[name].Version, explain(err); !slices.Contains(before, t) {
+				r.link.log.Warn("cannot run a version of a topology", "topology", name, "version", t.Wanted, "running", t.Version, "err", t.Error)
+			}
+		}
+		status = append(status, t)
+	}
+	r.mu.Lock()
+	r.status = status
+	r.mu.Unlock()
+	if !slices.Equal(before, status) {
+		r.link.Changed()
+	}
+}
+
+// explain leaves out the places of faults: they are in the host's extract, not in the user's file.
+func explain(err error) string {
+	var reasons []string
+	if bad, ok := errors.AsType[*deploy.ConfigError](err); ok {
+		for _, f := range bad.Faults {
+			if f.Severity == topologies.Error {
+				reasons = append(reasons, strings.TrimSuffix(f.Message+"; "+f.Hint, "; "))
+			}
+		}
+	}
+	return servertext.OneLine(topologies.Redact(cmp.Or(strings.Join(reasons, "; "), err.Error())))
+}
+
+func (r *reconciler) apply(ctx context.Context, w revision) error {
+	name := w.Topology
+	status, _ := r.state()
+	rejected := slices.ContainsFunc(status, func(t fleet.HostTopology) bool { return t.Name == name && t.Error != "" })
+	if rejected || !reflect.DeepEqual(r.running[name], w) { // deploying what runs changes nothing, and clears the error
+		if _, _, err := r.deployments.Deploy(ctx, w.definition(r.link.config.Name), deploy.FromFiles); err != nil {
+			return err
+		}
+		r.running[name] = w
+	}
+	if good, ok := r.saved[name]; ok && !good.Trial && w.Trial || reflect.DeepEqual(good, w) {
+		return nil
+	}
+	return r.edit(func(saved map[string]revision) { saved[name] = w })
+}
+
+func (r *reconciler) remove(ctx context.Context, name string) error {
+	if err := r.deployments.Undeploy(ctx, name); err != nil && !errors.Is(err, deploy.ErrNotFound) {
+		return err
+	}
+	delete(r.running, name)
+	return r.edit(func(saved map[string]revision) { delete(saved, name) })
+}
+
+func (r *reconciler) edit(change func(saved map[string]revision)) error {
+	next := maps.Clone(r.saved)
+	change(next)
+	if err := save(r.link.store, topologiesKey, next); err != nil {
+		return err
+	}
+	r.saved = next
+	return nil
+}

@@ -1,0 +1,139 @@
+package edge
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/actors/producer"
+	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/internal/fleet"
+	"github.com/sluicehq/sluice/runtime/kafka"
+)
+
+// topicMaxAge is how long a sink goes by a topic's partitions and configs. The node checks ACLs on each batch.
+const topicMaxAge = 10 * time.Second
+
+// Topics are the cluster's topics for the host's Kafka sinks, which write to them as they do on a node.
+type Topics struct {
+	link *Link
+
+	mu      sync.Mutex
+	known   map[string]knownTopic
+	records map[string]int64 // acknowledged, by topic
+}
+
+type knownTopic struct {
+	fleet.TopicInfo
+	conn *conn
+	at   time.Time
+}
+
+// NewTopics returns the topics behind l.
+func NewTopics(l *Link) *Topics {
+	return &Topics{link: l, known: map[string]knownTopic{}, records: map[string]int64{}}
+}
+
+// Records counts what each topic has acknowledged.
+func (t *Topics) Records() map[string]int64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return maps.Clone(t.records)
+}
+
+// Remote tells the sink that its disk can be restored or cloned without the topics.
+func (*Topics) Remote() {}
+
+// Here implements sink.Topics.
+func (*Topics) Here(servers string) bool { return strings.TrimSpace(servers) == kafka.InsideAddr }
+
+// Feeder implements sink.Topics.
+func (t *Topics) Feeder(ctx context.Context) (int64, error) {
+	c, err := t.link.current(ctx)
+	if err != nil {
+		return 0, err
+	}
+	return c.welcome.FirstProducer + rand.Int64N(fleet.ProducersPerHost), nil
+}
+
+// Topic implements sink.Topics.
+func (t *Topics) Topic(ctx context.Context, name string) (sink.Topic, error) {
+	if err := controller.CheckName(name); err != nil {
+		return sink.Topic{}, fmt.Errorf("%w: %w", sink.ErrNoTopic, err)
+	}
+	c, err := t.link.current(ctx)
+	if err != nil {
+		return sink.Topic{}, err
+	}
+	k := t.lookup(name)
+	if k.conn != c || time.Since(k.at) > topicMaxAge {
+		k = knownTopic{conn: c, at: time.Now()}
+		if err := c.callInTurn(ctx, fleet.OpTopic, fleet.Partition{Topic: name}, nil, &k.TopicInfo); fleet.IsRefusal(err) {
+			return sink.Topic{}, fmt.Errorf("%w: %w", sink.ErrNoTopic, err)
+		} else if err != nil {
+			return sink.Topic{}, err
+		}
+		t.mu.Lock()
+		t.known[name] = k
+		t.mu.Unlock()
+	}
+	return sink.Topic{ID: k.ID, Partitions: k.Partitions}, nil
+}
+
+func (t *Topics) lookup(name string) knownTopic {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.known[name]
+}
+
+// Target implements sink.Topics, for a topic that Topic has found.
+func (t *Topics) Target(id partition.ID) (producer.Target, error) {
+	k := t.lookup(id.Topic)
+	return target{t, k.conn, id, k.TopicInfo}, nil
+}
+
+// target is a partition over one connection. After a reconnect it differs, so the sink asks again how far it got.
+type target struct {
+	topics *Topics
+	conn   *conn
+	id     partition.ID
+	info   fleet.TopicInfo
+}
+
+func (t target) Config() partition.Config {
+	i := t.info
+	return partition.Config{MaxMessageBytes: i.MaxMessageBytes, Compact: i.Compact, LogAppendTime: i.LogAppendTime, TimestampBefore: i.TimestampBefore, TimestampAfter: i.TimestampAfter}
+}
+
+func (t target) Fed(ctx context.Context, producer int64) (position int64, err error) {
+	err = t.conn.callInTurn(ctx, fleet.OpPosition, fleet.Partition{Topic: t.id.Topic, Index: t.id.Index, Producer: producer}, nil, &position)
+	return position, err
+}
+
+func (t target) Append(a partition.Append) {
+	done := func(err error) { a.Done(partition.Appended{Base: -1, LogAppendTime: -1, LogStart: -1, Err: err}) }
+	task.Go(task.Logged(t.topics.link.log, "append", done), func() {
+		err := t.conn.callInTurn(context.Background(), fleet.OpAppend, fleet.Partition{Topic: t.id.Topic, Index: t.id.Index, AcksAll: a.All}, a.Batch, new(struct{}))
+		if err == nil {
+			t.topics.mu.Lock()
+			t.topics.records[t.id.Topic] += int64(record.Batch(a.Batch).Count())
+			t.topics.mu.Unlock()
+		}
+		done(err)
+	})
+}
+
+// callInTurn is call within fleet.MaxCalls.
+func (c *conn) callInTurn(ctx context.Context, op fleet.Op, p fleet.Partition, data []byte, result any) error {
+	c.slots <- struct{}{}
+	defer func() { <-c.slots }()
+	return c.call(ctx, op, p, data, result)
+}

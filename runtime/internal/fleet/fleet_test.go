@@ -1,0 +1,117 @@
+//go:build long
+
+package fleet
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/runtime/deploy"
+)
+
+// play runs a rollout over 20 hosts, a step each second. Each host applies what it is assigned,
+// and then behaves as told. It returns the number of hosts on trial after each change.
+func play(t *testing.T, behave func(h *FleetHost, second int)) (r rollout, sizes []int) {
+	strategy, err := ParseStrategy("1,10%", "5s", "30s")
+	if err != nil {
+		t.Fatal(err)
+	}
+	release := func(version int) Release {
+		return Release{version, []AgentDefinition{{Name: "a", Files: []string{fmt.Sprint(version)}}}}
+	}
+	r = newRollout(&controller.Deployment{Name: "t", Version: 2, Rollout: string(encode(strategy))}, release(1), release(2))
+	now := time.Now()
+	clock := &timers{0, now, now, now}
+	for second := 0; r.State == Running && second < 300; second++ {
+		hosts := make([]FleetHost, 20)
+		for i := range hosts {
+			h := &hosts[i]
+			h.Name, h.State = fmt.Sprintf("h%02d", i), Connected
+			if h.Topologies = []HostTopology{{Name: "t", Version: r.assignment(h.Name, new(storedHost)).Version}}; r.onTrial(h.Name) {
+				behave(h, second)
+			}
+		}
+		if now = now.Add(time.Second); r.advance(r.look(hosts), clock, now) && r.State == Running {
+			clock, sizes = &timers{0, now, now, now}, append(sizes, len(r.Trials))
+		}
+	}
+	return r, sizes
+}
+
+func TestARolloutGoesOnOnlyWhileItsHostsAreHealthy(t *testing.T) {
+	fails := func(agent string, when func(second int) bool) func(*FleetHost, int) {
+		return func(h *FleetHost, second int) {
+			h.Problems = []HostProblem{{Path: "agent/" + agent + "/sink/k", Error: h.Name == "h00" && when(second)}}
+		}
+	}
+	for name, c := range map[string]struct {
+		behave func(*FleetHost, int)
+		want   string
+	}{
+		"healthy":                   {func(*FleetHost, int) {}, "done [1 2 20]"},
+		"a hiccup":                  {fails("a", func(s int) bool { return s < 4 }), "done [1 2 20]"},
+		"another topology fails":    {fails("ab", func(int) bool { return true }), "done [1 2 20]"},
+		"the first host fails late": {fails("a", func(s int) bool { return s > 7 }), "rolling-back [1 2]"},
+		"a crash loop":              {fails("a", func(s int) bool { return s%3 == 0 }), "rolling-back [1]"},
+		"the host dies":             {func(h *FleetHost, _ int) { h.State = Disconnected }, "rolling-back [1]"},
+		"it hangs":                  {func(h *FleetHost, _ int) { h.Topologies[0].Version = 1 }, "rolling-back [1]"},
+	} {
+		if r, sizes := play(t, c.behave); fmt.Sprint(r.State, " ", sizes) != c.want {
+			t.Errorf("%s: %s %v, want %s", name, r.State, sizes, c.want)
+		}
+	}
+}
+
+func TestStagesMustGrow(t *testing.T) {
+	for _, stages := range []string{"0", "-1", "x", "1,", "5,2", "50%,10%", "101%", "100%,5"} {
+		if _, err := ParseStrategy(stages, "", ""); err == nil {
+			t.Errorf("%q is accepted", stages)
+		}
+	}
+}
+
+func TestAHostIsSilentAfterAMinute(t *testing.T) {
+	now := time.Now()
+	for away, want := range map[time.Duration]string{time.Second: Disconnected, SilentAfter: Silent} {
+		heard, unknown, stored := FleetHost{LastSeen: now.Add(-away)}, FleetHost{}, row[storedHost]{value: new(storedHost)}
+		heard.complete(stored, now, now)
+		unknown.complete(stored, now.Add(-away), now)
+		if heard.State != want || unknown.State != want {
+			t.Errorf("after %v: %s, and %s on a new node; want %s", away, heard.State, unknown.State, want)
+		}
+	}
+}
+
+func TestAHostGetsNoSecretsOfOtherAgents(t *testing.T) {
+	stored := map[string]any{
+		"selectors": map[string]string{"web": "role=web", "db": "role!=web"}, "properties": map[string]string{"own": "mine", "ow": "SECRET"},
+		"files": []deploy.File{{Name: "t.yaml", Text: "\ufeffversion: 1\r\nagents:\r\n  db: {channels: &c {c: {type: file}}, sinks: {k: {password: SECRET}}}\r\n" +
+			"  web: # SECRET\r\n    channels: *c\r\n    sinks: {k: {password: '${sys:own}'}}\r\n"}},
+	}
+	r, err := ReleaseOf(string(encode(stored)))
+	got := string(encode(r.on(&storedHost{Welcome: Welcome{Labels: map[string]string{"role": "web"}}})))
+	if err != nil || strings.Contains(got, "SECRET") || !strings.Contains(got, "mine") || !strings.Contains(got, "type: file") {
+		t.Errorf("the host gets %s, %v", got, err)
+	}
+}
+
+func FuzzAReportCanBeSummedAndShown(f *testing.F) {
+	f.Add(Frame{JSON: []byte(`{"problems":[{"reason":"\u001b[2J"}],"agents":[{"name":"\u001b","components":[{"category":"sink","inRate":1.7e308}]}]}`)}.Encode())
+	f.Fuzz(func(t *testing.T, payload []byte) {
+		frame, _ := DecodeFrame(payload)
+		r, err := decodeReport(frame.JSON, "h")
+		if err != nil {
+			return
+		}
+		sums := agentSums{}
+		sums.add(slices.Concat(r.Agents, r.Agents))
+		shown := nodeObservation{[]FleetHost{{HostSummary: r.HostSummary}}, sums.sorted()}
+		if text := encode(shown); strings.Contains(fmt.Sprint(shown), "\x1b") {
+			t.Errorf("an escape gets through: %s", text)
+		}
+	})
+}

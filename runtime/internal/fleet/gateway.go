@@ -1,0 +1,340 @@
+package fleet
+
+import (
+	"cmp"
+	"context"
+	crand "crypto/rand"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"time"
+
+	"golang.org/x/time/rate"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/membudget"
+	"github.com/sluicehq/sluice/internal/servertext"
+	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/runtime/internal/audit"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+	"github.com/sluicehq/sluice/runtime/internal/tunnel"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+const (
+	sweepEvery = 250 * time.Millisecond
+	// A node asks its hosts for about 100 reports a second in all.
+	reportIntervalPerHost                = 10 * time.Millisecond
+	minReportInterval, maxReportInterval = time.Second, 15 * time.Second
+	sessionTimeout                       = 3 * maxReportInterval
+	pingTimeout                          = 3 * time.Second
+	maxHellos                            = 32          // at a time, so that a reconnecting fleet leaves CPU for producers
+	maxClockSkew                         = CallTimeout // a report may be that old
+)
+
+// gateway serves the hosts that are connected to this node.
+type gateway struct {
+	*Registry
+	ctx      context.Context
+	port     port
+	sessions sessions
+	writer   writer
+	hellos   chan struct{}
+	tunnel   *tunnel.Tunnel
+	admin    *peerhttp.Network // to the hosts' admin APIs
+	swept    *controller.Image // belongs to sweep
+}
+
+func newGateway(ctx context.Context, r *Registry) *gateway {
+	g := &gateway{Registry: r, ctx: ctx, hellos: make(chan struct{}, maxHellos), writer: writer{r.node, membudget.NewPool(maxAppendBytes)}}
+	g.sessions.byClient = map[int32]*session{}
+	g.port = port{log: r.node.Log, certificate: g.certificate, admit: g.admit, receive: g.receive}
+	g.tunnel = tunnel.New(tunnel.Options{
+		Accept: func(int32, []byte) net.Conn { return nil }, // a host opens no streams
+		Note:   func(int32, []byte) {},
+		Send: func(to int32, segment tunnel.Segment) {
+			if s := g.sessions.get(to); s != nil {
+				g.port.send(s.client, SegmentFrame(segment))
+			}
+		},
+	})
+	g.admin = peerhttp.New(peerhttp.Options{Members: r.node.Peers.Members, Join: func(conn net.Conn, to int32) {
+		g.tunnel.Join(conn, to, func() []byte { return []byte(peerhttp.Greeting) })
+	}})
+	return g
+}
+
+// close waits for the appends in flight, so that none lands after its host has asked another node how far it got.
+func (g *gateway) close() {
+	all := g.sessions.list("")
+	for _, s := range all {
+		s.close()
+	}
+	for _, s := range all {
+		s.calls.Wait()
+	}
+	g.tunnel.Close()
+	g.port.close()
+}
+
+// certificate fails the handshake while the node cannot judge a login, which a host must not take for a refusal.
+func (g *gateway) certificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
+	c := g.certificates.get(g.image(), certificateName).value
+	if c == nil || g.port.conn.Load() == nil || g.ctx.Err() != nil || !g.node.Current() {
+		return nil, errors.New("not serving hosts")
+	}
+	return &tls.Certificate{Certificate: [][]byte{c.DER}, PrivateKey: c.Key}, nil
+}
+
+// admit also lets in an expired or revoked token, so that hello can say what is wrong.
+func (g *gateway) admit(client uint64, l login) bool {
+	if member, token := g.verify(g.image(), l); !member && token.value == nil {
+		g.auditRefusal(l, "unknown credentials")
+		return false
+	}
+	return g.sessions.add(&session{client: client, login: l, heard: time.Now(), pong: make(chan struct{}, 1), reports: rate.NewLimiter(rate.Every(MinReportGap), 10)})
+}
+
+func (g *gateway) auditRefusal(l login, why string) {
+	g.node.Audit.Record(audit.Event{Type: audit.Login, Host: l.address, Listener: Listener, Resource: "Host:" + servertext.OneLine(l.name), Detail: why})
+}
+
+func (g *gateway) drop(s *session) {
+	if s.close() {
+		g.port.disconnect(s.client)
+		g.tunnel.Drop(int32(s.client))
+	}
+}
+
+func (g *gateway) receive(client uint64, payload []byte) {
+	s := g.sessions.get(int32(client))
+	if s == nil {
+		return
+	}
+	var segment tunnel.Segment
+	switch f, ok := DecodeFrame(payload); {
+	case ok && f.Op == OpPing:
+		select {
+		case s.pong <- struct{}{}:
+		default:
+		}
+	case !ok, s.member.Load() == nil && (f.Op != OpHello || s.greeted.Swap(true)):
+		g.drop(s)
+	case f.Op == OpSegment && segment.UnmarshalBinary(f.Data) == nil:
+		segment.From = int32(client)
+		g.tunnel.Receive(segment)
+	case !s.begin():
+		g.drop(s)
+	default:
+		task.Go(task.Logged(g.node.Log, "call of a host", func(error) { g.drop(s) }), func() {
+			defer s.finish()
+			call, op := f.Call, OpResult
+			result, err := g.serve(s, f)
+			if err != nil {
+				op, result = OpError, CallError{err.Error(), IsRefusal(err)}
+			}
+			g.port.send(client, Frame{Op: op, Call: call, JSON: encode(result)})
+		})
+	}
+}
+
+func (g *gateway) serve(s *session, f Frame) (any, error) {
+	ctx, cancel := context.WithTimeout(g.ctx, CallTimeout*2/3)
+	defer cancel()
+	switch m := s.member.Load(); {
+	case len(f.JSON) > MaxReportBytes:
+		return nil, fmt.Errorf("the message has %d bytes, and the limit is %d", len(f.JSON), MaxReportBytes)
+	case m == nil:
+		welcome, err := g.hello(ctx, s, f.JSON)
+		if err != nil {
+			s.claim.Store(nil)
+			g.auditRefusal(s.login, err.Error())
+		}
+		return welcome, err
+	case f.Op == OpReport:
+		return g.report(s, m, f.JSON)
+	default:
+		return g.writer.serve(ctx, m.storedHost, s.address, f)
+	}
+}
+
+func (g *gateway) hello(ctx context.Context, s *session, text []byte) (*Welcome, error) {
+	var hello Hello
+	err := json.Unmarshal(text, &hello)
+	version := fmt.Sprintf("%.64s", servertext.OneLine(hello.Version))
+	if hello.Protocol != Protocol {
+		older := map[bool]string{true: "host", false: "cluster"}[hello.Protocol < Protocol]
+		return nil, Refuse("the host's sluice %s has fleet protocol %d, and the cluster's %s has %d; upgrade the %s", version, hello.Protocol, g.node.Version, Protocol, older)
+	}
+	if err = cmp.Or(err, topologies.CheckLabels(hello.Labels)); err != nil {
+		return nil, Refuse("%v", err)
+	}
+	select {
+	case g.hellos <- struct{}{}:
+		defer func() { <-g.hellos }()
+	case <-ctx.Done():
+		return nil, errors.New("the node is busy with other hosts")
+	}
+	if known, _ := g.verify(g.image(), s.login); known {
+		if err := g.claim(ctx, s); err != nil {
+			return nil, err
+		}
+	}
+	host, warning, err := g.enroll(ctx, s.login, hello)
+	if err != nil {
+		return nil, err
+	}
+	m := &member{storedHost: host, version: version}
+	if warning != "" {
+		m.warnings = append(m.warnings, warning)
+	}
+	if version != g.node.Version {
+		m.warnings = append(m.warnings, fmt.Sprintf("the host runs sluice %s and node %s runs %s; a topology may use only what both know", version, g.node.Name, g.node.Version))
+	}
+	s.claim.CompareAndSwap(nil, new(crand.Text()))
+	s.member.Store(m)
+	return &host.Welcome, nil
+}
+
+// claim makes s the only session of its host in the cluster. Two processes that claim at once
+// find each other, and both try again later.
+func (g *gateway) claim(ctx context.Context, s *session) error {
+	id := crand.Text()
+	s.claim.Store(&id)
+	for _, reply := range askNodes[string](ctx, g.node.Peers, CallTimeout, "claim", url.Values{"host": {s.name}, "claim": {id}, "address": {s.address}}) {
+		if reply.Value != "" {
+			return Refuse("host %s is already connected from %s with the same credentials, so one of the two has a cloned disk; "+
+				"give the clone an empty data directory and its own name", s.name, reply.Value)
+		}
+		if reply.Err != nil && reply.Node.Up {
+			return reply.Err
+		}
+	}
+	return nil
+}
+
+// yield ends the other sessions of a host and waits for their appends. If one of them still
+// answers, it stays, and its address is returned.
+func (g *gateway) yield(host, claim, address string) (holder string) {
+	for _, s := range g.sessions.list(host) {
+		if id := s.claim.Load(); id == nil || *id == claim {
+			continue
+		}
+		if g.answers(s) {
+			s.mu.Lock()
+			s.cloneAddress, s.cloneSeen = address, time.Now()
+			s.mu.Unlock()
+			return s.address
+		}
+		g.drop(s)
+		s.calls.Wait()
+		g.sessions.remove(s)
+	}
+	return ""
+}
+
+func (g *gateway) answers(s *session) bool {
+	if s.isClosed() || !g.port.isOpen(s.client) {
+		return false
+	}
+	g.port.send(s.client, Frame{Op: OpPing})
+	select {
+	case <-s.pong:
+		return true
+	case <-time.After(pingTimeout):
+		return false
+	}
+}
+
+func (g *gateway) report(s *session, m *member, text []byte) (*Orders, error) {
+	if !s.reports.Allow() {
+		return nil, fmt.Errorf("too many reports: the limit is one in %s", MinReportGap)
+	}
+	r, err := decodeReport(text, s.name)
+	if err != nil {
+		return nil, err
+	}
+	now := time.Now()
+	o := &Orders{Warnings: slices.Clip(m.warnings), Interval: min(max(time.Duration(g.sessions.count())*reportIntervalPerHost, minReportInterval), maxReportInterval)}
+	if skew := r.Time.Sub(now); skew.Abs() > maxClockSkew {
+		direction := map[bool]string{true: "ahead of", false: "behind"}[skew > 0]
+		o.Warnings = append(o.Warnings, fmt.Sprintf("the host's clock is %s %s the cluster's, and so are its events' timestamps; set it with NTP", skew.Abs().Round(10*time.Second), direction))
+	}
+	s.mu.Lock() // before the image is read, so that sweep misses no change
+	defer s.mu.Unlock()
+	o.Topologies, o.Assigned = assignments(g.rollouts.all(g.image()), s.name, m.storedHost)
+	r.Agents = ownAgents(r.Agents, m.Local, o.Topologies)
+	if o.Assigned == r.Assigned {
+		o.Topologies = nil
+	}
+	if now.Sub(s.cloneSeen) < SilentAfter {
+		o.Warnings = append(o.Warnings, "a process at "+s.cloneAddress+" has this host's credentials and is refused; was the disk cloned?")
+	}
+	for _, w := range o.Warnings {
+		r.Problems = append(r.Problems, HostProblem{Path: "host", Reason: w})
+	}
+	s.report, s.heard, s.assigned = &r, now, o.Assigned
+	return o, nil
+}
+
+// ownAgents keeps a host's figures out of the sums of topologies that it was not given.
+func ownAgents(agents []Agent, local bool, assigned []Assignment) []Agent {
+	if local {
+		for i := range agents {
+			agents[i].Topology += " (local)"
+		}
+		return agents
+	}
+	return slices.DeleteFunc(agents, func(a Agent) bool {
+		return !slices.ContainsFunc(assigned, func(t Assignment) bool { return t.Topology == a.Topology })
+	})
+}
+
+// sweep ends the sessions that are dead or no longer allowed, and tells hosts of new assignments.
+func (g *gateway) sweep() {
+	all := g.sessions.list("")
+	image, current, now := g.image(), g.node.Current(), time.Now()
+	rollouts := g.rollouts.all(image)
+	reassigned := g.swept == nil || !slices.EqualFunc(rollouts, g.swept.Objects(g.rollouts.kind), func(r row[rollout], o controller.Object) bool { return r.version == o.Version })
+	g.swept = image
+	for _, s := range all {
+		s.mu.Lock()
+		closed, idle, heard, assigned := s.closed, s.inFlight == 0, s.heard, s.assigned
+		s.mu.Unlock()
+		m := s.member.Load()
+		latest := g.image() // at least as new as m
+		stored := g.hosts.get(latest, s.name).value
+		known := m != nil && stored != nil && stored.FirstProducer == m.FirstProducer
+		switch {
+		case closed:
+			if idle && !known {
+				g.sessions.remove(s)
+			}
+		case !current, now.Sub(heard) > sessionTimeout, !g.port.isOpen(s.client), m != nil && (!known || g.revoked(latest, stored)):
+			g.drop(s)
+		case reassigned && m != nil:
+			if _, id := assignments(rollouts, s.name, m.storedHost); id != assigned {
+				g.port.send(s.client, Frame{Op: OpChanged})
+			}
+		}
+	}
+}
+
+// do asks a host's admin API. The answer is served from the console's origin, so the host
+// chooses neither its headers nor a status that makes a browser act.
+func (g *gateway) do(ctx context.Context, s *session, q peerhttp.Request) (*http.Response, error) {
+	r, err := g.admin.Do(ctx, peerhttp.Member{ID: int32(s.client), Name: s.name, Up: true}, q)
+	if err != nil {
+		return nil, err
+	}
+	r.Header, r.Body = http.Header{"Content-Type": {"application/json"}}, http.MaxBytesReader(nil, r.Body, peerhttp.ResponseMax)
+	if r.StatusCode != http.StatusOK && r.StatusCode < http.StatusBadRequest || r.StatusCode == http.StatusUnauthorized {
+		r.StatusCode = http.StatusBadGateway
+	}
+	return r, nil
+}

@@ -1,0 +1,117 @@
+package fleet
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+)
+
+const (
+	observeTimeout = 2 * time.Second
+	// What the nodes have said is reused for so long, which bounds the CPU time of viewers.
+	minObservationAge     = 200 * time.Millisecond
+	observationAgePerHost = 500 * time.Microsecond
+)
+
+// nodeObservation is what one node has heard from hosts.
+type nodeObservation struct {
+	Hosts  []FleetHost `json:"hosts"`
+	Agents []Agent     `json:"agents"`
+}
+
+// observation is that of all nodes. It is shared, and never changes.
+type observation struct {
+	hosts       map[string]FleetHost
+	agents      []Agent
+	unreachable []string
+}
+
+// observer asks the nodes on demand. Reports are not replicated: hosts repeat them.
+type observer struct {
+	peers   *peerhttp.Network
+	started time.Time
+
+	mu      sync.Mutex // held while it asks, so that callers share the answers
+	last    observation
+	expires time.Time
+}
+
+func (o *observer) gather(ctx context.Context, hosts []row[storedHost]) observation {
+	if len(hosts) == 0 {
+		return observation{}
+	}
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if time.Now().Before(o.expires) {
+		return o.last
+	}
+	next, sums := observation{hosts: make(map[string]FleetHost, len(hosts))}, agentSums{}
+	for _, stored := range hosts { // a node that has died no longer speaks for its hosts
+		if h, ok := o.last.hosts[stored.name]; ok {
+			h.State = Disconnected
+			next.hosts[h.Name] = h
+		}
+	}
+	for _, reply := range askNodes[nodeObservation](context.WithoutCancel(ctx), o.peers, observeTimeout, "hosts", nil) {
+		if reply.Err != nil {
+			next.unreachable = append(next.unreachable, reply.Node.Name)
+			continue
+		}
+		sums.add(reply.Value.Agents)
+		for _, h := range reply.Value.Hosts {
+			if other := next.hosts[h.Name]; h.State == Connected || other.State != Connected && h.LastSeen.After(other.LastSeen) {
+				h.Node = reply.Node.Name
+				next.hosts[h.Name] = h
+			}
+		}
+	}
+	next.agents = sums.sorted()
+	o.last, o.expires = next, time.Now().Add(max(minObservationAge, time.Duration(len(hosts))*observationAgePerHost))
+	return next
+}
+
+// complete adds the metadata to what was heard from a host, and judges its health.
+func (h *FleetHost) complete(stored row[storedHost], nodeStarted, now time.Time) {
+	s := stored.value
+	h.Name, h.Labels, h.Principal, h.Token, h.Joined, h.Local, h.Health = stored.name, s.Labels, s.Principal, s.Token, s.Joined, s.Local, OK
+	if h.State == Connected {
+		for _, p := range h.Problems {
+			if h.Health == OK || p.Error && h.Health != Error {
+				if h.Health, h.Reason = Warning, p.Path+": "+p.Reason; p.Error {
+					h.Health = Error
+				}
+			}
+		}
+		return
+	}
+	away := now.Sub(h.LastSeen)
+	h.Reason = "not heard from for " + away.Round(time.Second).String()
+	if h.LastSeen.IsZero() {
+		away, h.Reason = min(now.Sub(nodeStarted), now.Sub(s.Joined)), "no running node has heard from it"
+	}
+	h.State, h.Health, h.Node, h.InRate, h.OutRate = Disconnected, Warning, "", 0, 0
+	if away >= SilentAfter {
+		h.State, h.Health = Silent, Error
+	}
+}
+
+func (f *Fleet) sum() {
+	f.Totals.Hosts = len(f.Hosts)
+	for i := range f.Hosts {
+		h := &f.Hosts[i]
+		switch h.State {
+		case Silent:
+			f.Totals.Silent++
+		case Connected:
+			if f.Totals.Connected++; h.Health == Error {
+				f.Totals.Failing++
+			}
+		}
+		f.Ledger.Add(h.Ledger)
+		for topic, records := range h.Topics {
+			f.Topics[topic] += records
+		}
+	}
+}

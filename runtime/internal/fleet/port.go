@@ -1,0 +1,116 @@
+package fleet
+
+import (
+	crand "crypto/rand"
+	"crypto/subtle"
+	"crypto/tls"
+	"errors"
+	"log/slog"
+	"net"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats-server/v2/server"
+	"github.com/nats-io/nats.go"
+
+	"github.com/sluicehq/sluice/internal/task"
+)
+
+const handshakeTimeout = 15 * time.Second
+
+// port is the NATS server that hosts dial. It is not the server of the mesh and has no route to
+// it, so no permission stands between a host and the cluster's own subjects.
+type port struct {
+	log         *slog.Logger
+	certificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
+	admit       func(client uint64, l login) bool
+	// receive is called by one goroutine, and must not block.
+	receive func(client uint64, payload []byte)
+
+	password string // of the node's own connection
+	server   *server.Server
+	conn     atomic.Pointer[nats.Conn] // nil until hosts are served
+}
+
+func (p *port) listen(addr string) (bound string, err error) {
+	// The server would report a port in use only to its log.
+	probe, err := net.Listen("tcp", addr)
+	if err != nil {
+		return "", err
+	}
+	at := probe.Addr().(*net.TCPAddr)
+	if err := probe.Close(); err != nil {
+		return "", err
+	}
+	if strings.HasSuffix(addr, ":0") {
+		at.Port = server.RANDOM_PORT
+	}
+	p.password = crand.Text()
+	p.server, err = server.NewServer(&server.Options{
+		Host: at.IP.String(), Port: at.Port, NoLog: true, NoSigs: true, NoSystemAccount: true, NoHeaderSupport: true,
+		MaxPayload: MaxBatchBytes + MaxReportBytes, MaxConn: 2 * MaxHosts, MaxSubs: 1,
+		CustomClientAuthentication: p, AuthTimeout: handshakeTimeout.Seconds(), TLSTimeout: handshakeTimeout.Seconds(),
+		TLSConfig: &tls.Config{MinVersion: tls.VersionTLS13, GetCertificate: p.certificate, SessionTicketsDisabled: true},
+	})
+	if err != nil {
+		return "", err
+	}
+	if p.server.Start(); !p.server.ReadyForConnections(handshakeTimeout) {
+		return "", errors.New("the NATS server did not start")
+	}
+	conn, err := nats.Connect("", nats.InProcessServer(p.server), nats.Token(p.password), nats.MaxReconnects(-1), nats.Timeout(handshakeTimeout),
+		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) {
+			p.log.Warn("messages of hosts were dropped; they will retry", "err", err)
+		}))
+	if err != nil {
+		return "", err
+	}
+	owner := task.Logged(p.log, "fleet port")
+	_, err = conn.Subscribe(upPrefix+"*", func(m *nats.Msg) {
+		defer task.Recover(owner)
+		client, _ := strconv.ParseUint(m.Subject[len(upPrefix):], 10, 64) // Check allows no other subject
+		p.receive(client, m.Data)
+	})
+	err = errors.Join(err, conn.Flush())
+	p.conn.Store(conn)
+	return p.server.Addr().String(), err
+}
+
+// Check authenticates a NATS client, and confines it to the two subjects of its connection.
+func (p *port) Check(c server.ClientAuthentication) (ok bool) {
+	defer task.Recover(task.Logged(p.log, "fleet login"))
+	o := c.GetOpts()
+	remote, isTCP := c.RemoteAddress().(*net.TCPAddr)
+	if !isTCP {
+		return subtle.ConstantTimeCompare([]byte(o.Token), []byte(p.password)) == 1
+	}
+	up, down := Subjects(c.GetID())
+	c.RegisterUser(&server.User{Permissions: &server.Permissions{
+		Publish: &server.SubjectPermission{Allow: []string{up}}, Subscribe: &server.SubjectPermission{Allow: []string{down}},
+	}})
+	return p.admit(c.GetID(), login{o.Username, o.Password, o.Token, remote.IP.String()})
+}
+
+// send may lose the frame; the host then times out and reconnects.
+func (p *port) send(client uint64, f Frame) {
+	_, down := Subjects(client)
+	_ = p.conn.Load().Publish(down, f.Encode())
+}
+
+func (p *port) isOpen(client uint64) bool { return p.server.GetClient(client) != nil }
+
+// disconnect does not block, as flushing to a stalled host would.
+func (p *port) disconnect(client uint64) {
+	task.Go(task.Logged(p.log, "fleet port"), func() { _ = p.server.DisconnectClientByID(client) }) // it may be gone
+}
+
+func (p *port) close() {
+	if conn := p.conn.Load(); conn != nil {
+		conn.Close()
+	}
+	if p.server != nil {
+		p.server.Shutdown()
+	}
+}

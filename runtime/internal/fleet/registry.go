@@ -1,0 +1,251 @@
+package fleet
+
+import (
+	"cmp"
+	"context"
+	crand "crypto/rand"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/runtime/internal/audit"
+	"github.com/sluicehq/sluice/runtime/internal/security"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// Registry is the fleet's part of the cluster's metadata.
+type Registry struct {
+	node         Node
+	certificates table[certificate]
+	tokens       table[storedToken]
+	hosts        table[storedHost]
+	rollouts     table[rollout]
+}
+
+func newRegistry(n Node) *Registry {
+	r := &Registry{node: n}
+	r.certificates.kind, r.tokens.kind, r.hosts.kind, r.rollouts.kind = "fleet-certificate", "fleet-token", "fleet-host", "fleet-rollout"
+	return r
+}
+
+// storedHost is a host that has joined.
+type storedHost struct {
+	Welcome
+	Digest    string            `json:"digest"`          // of its secret
+	Asked     map[string]string `json:"asked,omitempty"` // its --label flags
+	Principal string            `json:"principal"`
+	Joined    time.Time         `json:"joined"`
+	Local     bool              `json:"local,omitempty"`
+}
+
+// image is empty while the node has no broker.
+func (r *Registry) image() *controller.Image {
+	if b, err := r.node.Broker(); err == nil {
+		return b.Controller().Image()
+	}
+	return new(controller.Image)
+}
+
+// Ready fails while the node has no metadata.
+func (r *Registry) Ready() error {
+	_, err := r.node.Broker()
+	return err
+}
+
+// Enabled reports whether the cluster has ever had a token or an edge agent.
+func (r *Registry) Enabled() bool { return r.image().Enabled(controller.FeatureFleet) }
+
+func (r *Registry) alter(ctx context.Context, changes ...controller.ObjectChange) error {
+	b, err := r.node.Broker()
+	if err != nil {
+		return err
+	}
+	if !b.Controller().Image().Enabled(controller.FeatureFleet) {
+		if err := b.Controller().Enable(ctx, controller.FeatureFleet); err != nil {
+			return err
+		}
+	}
+	return b.Controller().AlterObjects(ctx, changes...)
+}
+
+// CreateToken returns a new token with its secret, which is not stored.
+func (r *Registry) CreateToken(ctx context.Context, q JoinTokenRequest, author string) (JoinToken, error) {
+	ttl, err := q.check()
+	if err != nil {
+		return JoinToken{}, fmt.Errorf("%w: %w", deploy.ErrBadConfig, err)
+	}
+	image := r.image()
+	var changes []controller.ObjectChange
+	cert := r.certificates.get(image, certificateName)
+	if cert.value == nil {
+		if cert.value, err = newCertificate(); err != nil {
+			return JoinToken{}, err
+		}
+		changes = append(changes, r.certificates.replace(cert, cert.value))
+	}
+	token := Token{strings.ToLower(crand.Text()[:8]), crand.Text(), Digest(cert.value.DER)}
+	t := JoinToken{JoinTokenRequest: q, ID: token.ID, Author: author, Created: time.Now()}
+	if ttl > 0 {
+		t.Expires = t.Created.Add(ttl)
+	}
+	changes = append(changes, r.tokens.replace(r.tokens.get(image, t.ID), &storedToken{JoinToken: t, Digest: Digest([]byte(token.Secret))}))
+	t.State, t.Token = tokenValid, token.Text()
+	return t, r.alter(ctx, changes...)
+}
+
+// Tokens lists all tokens, the oldest first.
+func (r *Registry) Tokens() []JoinToken {
+	image, hosts, list := r.image(), map[string]int{}, []JoinToken{}
+	for _, h := range r.hosts.all(image) {
+		hosts[h.value.Token]++
+	}
+	for _, stored := range r.tokens.all(image) {
+		t := stored.value.JoinToken
+		t.State, t.Hosts = stored.value.state(), hosts[t.ID]
+		list = append(list, t)
+	}
+	slices.SortFunc(list, func(a, b JoinToken) int { return a.Created.Compare(b.Created) })
+	return list
+}
+
+// ExpireToken lets no further host join with a token.
+func (r *Registry) ExpireToken(ctx context.Context, id string) error {
+	return r.endToken(ctx, id, tokenExpired)
+}
+
+// RevokeToken also cuts off the hosts that have joined with it.
+func (r *Registry) RevokeToken(ctx context.Context, id string) error {
+	return r.endToken(ctx, id, tokenRevoked)
+}
+
+func (r *Registry) endToken(ctx context.Context, id, state string) error {
+	old := r.tokens.get(r.image(), id)
+	if old.value == nil {
+		return fmt.Errorf("token %.16q: %w; sluice fleet token list shows the ids", id, deploy.ErrNotFound)
+	}
+	t := *old.value
+	if t.State != tokenRevoked {
+		t.State = state
+	}
+	return r.alter(ctx, r.tokens.replace(old, &t))
+}
+
+// Has reports whether a host of that name has joined.
+func (r *Registry) Has(host string) bool { return r.hosts.get(r.image(), host).value != nil }
+
+// Remove forgets a host and its credentials.
+func (r *Registry) Remove(ctx context.Context, host string) error {
+	old := r.hosts.get(r.image(), host)
+	if old.value == nil {
+		return noSuchHost(host)
+	}
+	return r.alter(ctx, r.hosts.replace(old, nil))
+}
+
+func noSuchHost(name string) error {
+	return fmt.Errorf("host %.140q: %w; see sluice fleet list", name, deploy.ErrNotFound)
+}
+
+func (r *Registry) revoked(image *controller.Image, h *storedHost) bool {
+	t := r.tokens.get(image, h.Token).value
+	return t == nil || t.State == tokenRevoked
+}
+
+// login is what a connection has presented.
+type login struct{ name, secret, token, address string }
+
+// verify reports whether l has the secret of its host, and returns its token if that is genuine.
+func (r *Registry) verify(image *controller.Image, l login) (member bool, token row[storedToken]) {
+	if t, err := ParseToken(l.token); err == nil {
+		if found := r.tokens.get(image, t.ID); found.value != nil && matches(t.Secret, found.value.Digest) {
+			token = found
+		}
+	}
+	h := r.hosts.get(image, l.name).value
+	return h != nil && matches(l.secret, h.Digest), token
+}
+
+// enroll returns the host that l is, after exchanging its token if the host is new, or has
+// other labels or another token than before. A member whose exchange fails stays as it was.
+func (r *Registry) enroll(ctx context.Context, l login, hello Hello) (_ *storedHost, warning string, err error) {
+	image := r.image()
+	old := r.hosts.get(image, l.name)
+	member, token := r.verify(image, l)
+	// Bit 61 keeps the numbers of hosts apart from those that the controller hands out.
+	h := storedHost{Digest: Digest([]byte(l.secret)), Joined: time.Now(), Welcome: Welcome{FirstProducer: (1<<61 | rand.Int64N(1<<61)) &^ (ProducersPerHost - 1)}}
+	if member {
+		h = *old.value
+	} else if err := r.checkNew(image, old, token, hello); err != nil {
+		return nil, "", err
+	}
+	var changes []controller.ObjectChange
+	relabeled, cutOff := !maps.Equal(h.Asked, hello.Labels), member && r.revoked(image, &h)
+	if !member || cutOff || relabeled || token.value != nil && token.name != h.Token {
+		switch changes, err = r.exchange(&h, l.name, token, hello.Labels); {
+		case err == nil:
+		case cutOff && token.value == nil:
+			return nil, "", Refuse("join token %s is revoked; put a new one in this host's --token-file", h.Token)
+		case cutOff || !member:
+			return nil, "", err
+		case relabeled:
+			warning = "the host keeps its old labels, because changing them takes a valid token: " + err.Error()
+		}
+	}
+	if h.Local = hello.Local; member && reflect.DeepEqual(&h, old.value) {
+		return old.value, warning, nil
+	}
+	err = r.alter(ctx, append(changes, r.hosts.replace(old, &h))...)
+	r.node.Audit.Record(audit.Event{Type: audit.Change, OK: err == nil, Principal: security.Principal(h.Principal), Host: l.address, Listener: Listener,
+		Request: "join", Resource: "Host:" + l.name, Detail: "token " + h.Token + " " + topologies.FormatLabels(h.Labels)})
+	return &h, warning, err
+}
+
+func (r *Registry) checkNew(image *controller.Image, old row[storedHost], token row[storedToken], hello Hello) error {
+	_, notNode := r.node.Peers.Find(old.name)
+	switch {
+	case hello.JoinedWith != "" && hello.JoinedWith == token.name:
+		return ErrRemoved
+	case old.value != nil:
+		return Refuse("another host has joined as %s; choose a name with --host-name, or if this one replaces it, run sluice fleet remove %[1]s", old.name)
+	case notNode == nil:
+		return Refuse("%s is a node of the cluster; choose another name with --host-name", old.name)
+	case len(image.Objects(r.hosts.kind)) >= MaxHosts:
+		return Refuse("the fleet has its limit of %d hosts; remove some with sluice fleet remove", MaxHosts)
+	}
+	return CheckHostName(old.name)
+}
+
+// exchange gives h what the token grants, and returns the change that counts the use.
+func (r *Registry) exchange(h *storedHost, name string, token row[storedToken], asked map[string]string) ([]controller.ObjectChange, error) {
+	if token.value == nil {
+		return nil, Refuse("--token-file has no token of this cluster")
+	}
+	t := *token.value
+	labels, err := t.grant(asked)
+	if err != nil {
+		return nil, err
+	}
+	h.Token, h.Labels, h.Asked, h.Principal = t.ID, labels, asked, cmp.Or(t.Principal, "User:host-"+name)
+	if t.MaxHosts == 0 {
+		return nil, nil
+	}
+	t.Uses++
+	return []controller.ObjectChange{r.tokens.replace(token, &t)}, nil
+}
+
+// assignments returns what a host should run, and a text that changes when that does.
+func assignments(rollouts []row[rollout], name string, h *storedHost) (list []Assignment, id string) {
+	id = "@" // never what a new process has
+	for _, r := range rollouts {
+		if a := r.value.assignment(name, h); len(a.Agents) > 0 {
+			list, id = append(list, a), fmt.Sprintf("%s %q %d %t", id, a.Topology, a.Version, a.Trial)
+		}
+	}
+	return list, id
+}

@@ -1,0 +1,184 @@
+package fleet
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/servertext"
+)
+
+// Report is a host's state. Nothing in it is trusted.
+type Report struct {
+	HostSummary
+	Agents   []Agent   `json:"agents,omitempty"`
+	Time     time.Time `json:"time"`
+	Assigned string    `json:"assigned"` // of the last Orders
+}
+
+// Agent is an agent on one host, or the sum over all hosts that run its definition.
+type Agent struct {
+	Topology string `json:"topology"`
+	Name     string `json:"name"`
+	Condition
+	Ledger     agent.Ledger `json:"ledger"`
+	Components []Component  `json:"components"`
+
+	// The node sets these.
+	Hosts        int    `json:"hosts,omitempty"`
+	FailingHosts int    `json:"failingHosts,omitempty"`
+	SampleHost   string `json:"sampleHost,omitempty"` // the worst
+}
+
+// Condition is how an agent or a component is doing; in a sum, the worst.
+type Condition struct {
+	State  agent.State `json:"state"`
+	Health string      `json:"health"`
+	Reason string      `json:"reason,omitempty"`
+}
+
+// Component is a source, channel or sink. The fields are those of the admin API's overview.
+type Component struct {
+	Category string `json:"category"`
+	Name     string `json:"name"`
+	Kind     string `json:"kind"`
+	Condition
+	Channels      []string `json:"channels,omitempty"`
+	Topics        []string `json:"topics,omitempty"`
+	Restarts      int64    `json:"restarts,omitempty"`
+	In            int64    `json:"in,omitempty"`
+	Out           int64    `json:"out,omitempty"`
+	Dropped       int64    `json:"dropped,omitempty"`
+	DeadLetters   int64    `json:"deadLetters,omitempty"`
+	Size          int64    `json:"size,omitempty"`
+	Capacity      int64    `json:"capacity,omitempty"`
+	InRate        float64  `json:"inRate,omitempty"`
+	OutRate       float64  `json:"outRate,omitempty"`
+	Fill          float64  `json:"fill,omitempty"`
+	OldestSeconds float64  `json:"oldestSeconds,omitempty"`
+}
+
+// decodeReport reads the report of a host, and makes it safe to keep, sum and show.
+func decodeReport(text []byte, host string) (r Report, err error) {
+	if err := json.Unmarshal(text, &r); err != nil {
+		return r, err
+	}
+	r.Agents, r.Topologies, r.Problems = firstOf(r.Agents, MaxComponents), firstOf(r.Topologies, MaxComponents), firstOf(r.Problems, MaxProblems)
+	clampFloats(&r.InRate, &r.OutRate)
+	maps.DeleteFunc(r.Topics, func(name string, _ int64) bool {
+		return len(r.Topics) > MaxComponents || controller.CheckName(name) != nil
+	})
+	for i := range r.Topologies {
+		cleanText(&r.Topologies[i].Name, &r.Topologies[i].Error)
+	}
+	for i := range r.Problems {
+		cleanText(&r.Problems[i].Path, &r.Problems[i].Reason)
+	}
+	room := MaxComponents
+	for i := range r.Agents {
+		a := &r.Agents[i]
+		cleanText(&a.Topology, &a.Name)
+		a.clean(host)
+		a.Hosts, a.FailingHosts, a.SampleHost = 1, 0, host
+		if a.Health == Error {
+			a.FailingHosts = 1
+		}
+		a.Components = firstOf(slices.DeleteFunc(a.Components, func(c Component) bool {
+			return c.Category != "source" && c.Category != "channel" && c.Category != "sink"
+		}), room)
+		room -= len(a.Components)
+		for k := range a.Components {
+			c := &a.Components[k]
+			c.clean(host)
+			cleanText(&c.Name, &c.Kind)
+			clampFloats(&c.InRate, &c.OutRate, &c.Fill, &c.OldestSeconds)
+			for _, names := range [][]string{c.Channels, c.Topics} {
+				for n := range names {
+					cleanText(&names[n])
+				}
+			}
+		}
+	}
+	return r, nil
+}
+
+// firstOf copies, so that the rest is not kept alive.
+func firstOf[T any](list []T, n int) []T { return slices.Clone(list[:min(len(list), n)]) }
+
+func cleanText(texts ...*string) {
+	for _, t := range texts {
+		*t = servertext.OneLine(*t)
+	}
+}
+
+// clampFloats keeps sums finite: JSON cannot encode infinity.
+func clampFloats(values ...*float64) {
+	for _, v := range values {
+		*v = min(max(*v, 0), 1e12)
+	}
+}
+
+func (c *Condition) clean(host string) {
+	cleanText((*string)(&c.State), &c.Reason)
+	if rank(c.Health) < 0 {
+		c.Health = Warning
+	}
+	if c.Reason != "" {
+		c.Reason = host + ": " + c.Reason
+	}
+}
+
+// agentSums adds up agents by topology and name.
+type agentSums map[[2]string]*Agent
+
+func (s agentSums) add(agents []Agent) {
+	for _, a := range agents {
+		key := [2]string{a.Topology, a.Name}
+		sum := s[key]
+		if sum == nil {
+			s[key] = new(a)
+			s[key].Components = slices.Clone(a.Components)
+			continue
+		}
+		if cmp.Or(rank(a.Health)-rank(sum.Health), strings.Compare(sum.SampleHost, a.SampleHost)) > 0 {
+			sum.Condition, sum.SampleHost = a.Condition, a.SampleHost
+		}
+		sum.Hosts, sum.FailingHosts = sum.Hosts+a.Hosts, sum.FailingHosts+a.FailingHosts
+		sum.Ledger.Add(a.Ledger)
+		for _, c := range a.Components {
+			if i := slices.IndexFunc(sum.Components, func(o Component) bool { return o.Name == c.Name && o.Category == c.Category }); i >= 0 {
+				sum.Components[i].add(c)
+			} else if len(sum.Components) < MaxComponents {
+				sum.Components = append(sum.Components, c)
+			}
+		}
+	}
+}
+
+func (s agentSums) sorted() (agents []Agent) {
+	for _, a := range s {
+		agents = append(agents, *a)
+	}
+	slices.SortFunc(agents, func(a, b Agent) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Topology, b.Topology)) })
+	return agents
+}
+
+func (c *Component) add(o Component) {
+	if cmp.Or(rank(o.Health)-rank(c.Health), strings.Compare(c.Reason, o.Reason)) > 0 {
+		c.Condition = o.Condition
+	}
+	c.In, c.Out, c.InRate, c.OutRate = c.In+o.In, c.Out+o.Out, c.InRate+o.InRate, c.OutRate+o.OutRate
+	c.Restarts, c.Dropped, c.DeadLetters = c.Restarts+o.Restarts, c.Dropped+o.Dropped, c.DeadLetters+o.DeadLetters
+	c.Size, c.Capacity = c.Size+o.Size, c.Capacity+o.Capacity
+	c.Fill, c.OldestSeconds = max(c.Fill, o.Fill), max(c.OldestSeconds, o.OldestSeconds)
+	for _, topic := range o.Topics {
+		if len(c.Topics) < MaxComponents && !slices.Contains(c.Topics, topic) {
+			c.Topics = append(slices.Clip(c.Topics), topic)
+		}
+	}
+}

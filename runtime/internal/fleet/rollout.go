@@ -1,0 +1,162 @@
+package fleet
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/controller"
+)
+
+// rollout is the stored state of a topology on the hosts, which follow nothing else. Its methods
+// have no I/O and no clock.
+type rollout struct {
+	FleetRollout
+	Strategy Strategy `json:"strategy"`
+	// Seen is the newest version of the topology that this accounts for: Version, or its undo.
+	Seen int `json:"seen"`
+	// Stable runs on all hosts, except that while State is Running, Target runs on Trials.
+	Stable Release  `json:"stable"`
+	Target Release  `json:"target,omitzero"`
+	Trials []string `json:"trials,omitempty"` // sorted
+}
+
+func newRollout(d *controller.Deployment, stable, target Release) rollout {
+	s := strategyOf(d)
+	return rollout{Strategy: s, Seen: d.Version, Stable: stable, Target: target, FleetRollout: FleetRollout{
+		Topology: d.Name, Version: d.Version, Previous: stable.Version, Author: d.Author, Started: time.UnixMilli(d.At), State: Running, Stages: s.Stages,
+	}}
+}
+
+func (r *rollout) onTrial(host string) bool {
+	_, found := slices.BinarySearch(r.Trials, host)
+	return found
+}
+
+func (r *rollout) assignment(name string, h *storedHost) Assignment {
+	if r.State == Running && r.onTrial(name) {
+		return Assignment{r.Topology, r.Target.on(h), true}
+	}
+	return Assignment{r.Topology, r.Stable.on(h), false}
+}
+
+// progress is what the hosts that a rollout changes are doing.
+type progress struct {
+	hosts, admitted, updated, offline int
+	candidates                        []string // connected and not on trial; the healthy ones first
+	// Why a host on trial is not done, for one host each.
+	rejected, failing, pending string
+}
+
+// look judges hosts, which are in the order of Fleet.Hosts.
+func (r *rollout) look(hosts []FleetHost) (p progress) {
+	var unhealthy []string
+	for i := range hosts {
+		h := &hosts[i]
+		stored := &storedHost{Local: h.Local, Welcome: Welcome{Labels: h.Labels}}
+		if r.Stable.on(stored).sameAgents(r.Target.on(stored)) {
+			continue
+		}
+		p.hosts++
+		if h.State != Connected {
+			p.offline++
+		}
+		switch {
+		case r.onTrial(h.Name):
+			p.judge(h, r.assignment(h.Name, stored))
+		case h.State != Connected:
+		case h.Health == Error:
+			unhealthy = append(unhealthy, h.Name)
+		default:
+			p.candidates = append(p.candidates, h.Name)
+		}
+	}
+	slices.Sort(p.candidates)
+	p.candidates = append(p.candidates, unhealthy...)
+	return p
+}
+
+func (p *progress) judge(h *FleetHost, want Assignment) {
+	p.admitted++
+	if len(want.Agents) == 0 {
+		want.Version = 0
+	}
+	switch t := h.topology(want.Topology); {
+	case h.State != Connected:
+		p.pending = "host " + h.Name + " is not connected"
+	case t.Error != "" && t.Wanted == want.Version:
+		p.rejected = "host " + h.Name + ": " + t.Error
+	case t.Version != want.Version:
+		p.pending = "host " + h.Name + " has not applied the change"
+	default:
+		p.updated++
+		for _, problem := range h.Problems {
+			if problem.Error && slices.ContainsFunc(want.Agents, func(a AgentDefinition) bool { return strings.HasPrefix(problem.Path+"/", "agent/"+a.Name+"/") }) {
+				p.failing = "host " + h.Name + ": " + problem.Path + ": " + problem.Reason
+			}
+		}
+	}
+}
+
+func (r *FleetRollout) count(p progress) {
+	r.Hosts, r.Admitted, r.Updated, r.Offline = p.hosts, p.admitted, p.updated, p.offline
+}
+
+// timers belong to one stored state of a rollout. A new controller starts them again.
+type timers struct {
+	version                              int64 // of the object
+	began, lastUnhealthy, lastNotFailing time.Time
+}
+
+// advance takes a running rollout one step further, and reports whether it has changed.
+func (r *rollout) advance(p progress, t *timers, now time.Time) bool {
+	r.count(p)
+	s := r.Strategy
+	if p.admitted+len(p.candidates) == 0 {
+		p.pending = "none of its hosts is connected"
+	}
+	problem := cmp.Or(p.rejected, p.failing, p.pending)
+	if problem != "" {
+		t.lastUnhealthy = now
+	}
+	if p.failing == "" {
+		t.lastNotFailing = now
+	}
+	switch {
+	case p.hosts == 0 || s.Timeout == 0:
+	case p.rejected != "", now.Sub(t.lastNotFailing) >= s.Timeout/3, problem != "" && now.Sub(t.began) >= s.Timeout+s.Soak:
+		r.State, r.Reason = RollingBack, problem
+		return true
+	case problem != "":
+		return false
+	case r.admit(p):
+		return true
+	case now.Sub(t.lastUnhealthy) < s.Soak:
+		return false
+	default:
+		for r.Stage+1 < len(s.Stages) {
+			if r.Stage++; r.admit(p) {
+				return true
+			}
+		}
+	}
+	r.Stable = r.Target
+	r.end(Done, now)
+	return true
+}
+
+// admit fills the current stage, and reports whether that has added a host.
+func (r *rollout) admit(p progress) bool {
+	n := min(r.Strategy.size(r.Stage, p.hosts)-p.admitted, len(p.candidates))
+	if n <= 0 {
+		return false
+	}
+	r.Trials = slices.Concat(r.Trials, p.candidates[:n])
+	slices.Sort(r.Trials)
+	return true
+}
+
+func (r *rollout) end(state string, now time.Time) {
+	r.State, r.Ended, r.Target, r.Trials = state, now, Release{}, nil
+}

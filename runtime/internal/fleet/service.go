@@ -1,0 +1,205 @@
+package fleet
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/deploy"
+	"github.com/sluicehq/sluice/runtime/internal/audit"
+	"github.com/sluicehq/sluice/runtime/internal/inprocess"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// Listener names the port for hosts in the audit log.
+const Listener = "fleet"
+
+// Node is what the fleet needs of the node that it runs on.
+type Node struct {
+	Name, Version string
+	Log           *slog.Logger
+	Audit         *audit.Log // may be nil
+	Peers         *peerhttp.Network
+	// Broker fails until the node serves.
+	Broker func() (*broker.Broker, error)
+	// Current reports whether the node hears from the controller, and so would learn of a revocation.
+	Current func() bool
+	// Topic finds a topic, if the ACLs let the client write to it.
+	Topic func(ctx context.Context, client inprocess.Identity, name string) (sink.Topic, error)
+	// CheckBatch validates a batch as Produce does, and returns how long quotas delay the answer.
+	CheckBatch func(principal string, b record.Batch, config *partition.Config) (time.Duration, error)
+}
+
+// Service is the fleet on one node. A node without a port for hosts still shows and steers them.
+type Service struct {
+	*Registry
+	deployments *deploy.Deployments
+	gateway     *gateway
+	observer    observer
+	ctx         context.Context
+	cancel      context.CancelFunc
+	loops       task.Group
+}
+
+// New returns a service that does nothing until Start.
+func New(n Node, deployments *deploy.Deployments) *Service {
+	s := &Service{Registry: newRegistry(n), deployments: deployments}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.gateway = newGateway(s.ctx, s.Registry)
+	s.observer.peers, s.observer.started = n.Peers, time.Now()
+	return s
+}
+
+// Start drives rollouts, and serves hosts on addr unless that is empty. It returns the bound address.
+func (s *Service) Start(addr string) (bound string, err error) {
+	if addr != "" {
+		if bound, err = s.gateway.port.listen(addr); err != nil {
+			return "", fmt.Errorf("--fleet %s: %w", addr, err)
+		}
+		s.repeat("fleet sessions", sweepEvery, s.gateway.sweep)
+	}
+	c := &coordinator{s, map[string]*timers{}, map[string]int{}}
+	s.repeat("rollout coordinator", coordinateEvery, func() { c.pass(s.ctx) })
+	return bound, nil
+}
+
+func (s *Service) repeat(what string, every time.Duration, fn func()) {
+	s.loops.Start(func() {
+		task.Retry(s.ctx.Done(), task.Logged(s.node.Log, what), func() {
+			for (backoff.Policy{Min: every, Max: every}).Wait(s.ctx, 0) == nil {
+				fn()
+			}
+		})
+	})
+}
+
+// Close disconnects the hosts, which turn to other nodes.
+func (s *Service) Close() {
+	s.cancel()
+	s.loops.Wait()
+	s.gateway.close()
+}
+
+// Plan says which hosts change if a topology gets this stored definition. It is nil if the
+// topology has nothing to do with hosts.
+func (s *Service) Plan(topology, stored string) (*HostPlan, error) {
+	return s.plan(s.image(), topology, stored)
+}
+
+func (s *Service) plan(image *controller.Image, topology, stored string) (*HostPlan, error) {
+	var from Release
+	if r := s.rollouts.get(image, topology).value; r != nil {
+		from = r.Stable
+	}
+	to, err := ReleaseOf(stored)
+	if err != nil || len(from.Agents)+len(to.Agents) == 0 {
+		return nil, err
+	}
+	return new(planHosts(s.hosts.all(image), from, to)), nil
+}
+
+// Changed is Plan for the version that the Change in ctx has stored, with the rollout to follow.
+func (s *Service) Changed(ctx context.Context) *HostPlan {
+	c, ok := ctx.Value(changeKey{}).(*Change)
+	if !ok || c.stored == nil {
+		return nil
+	}
+	d := c.stored
+	p, _ := s.plan(c.before, d.Name, d.Text) // it was checked before it was stored
+	// An unchanged definition makes no version, and the undo of a failed rollout has no rollout.
+	if r := s.rollouts.get(c.before, d.Name).value; p != nil && (r == nil || r.Seen != d.Version || r.Version == d.Version) {
+		p.Version = d.Version
+	}
+	return p
+}
+
+// PeerPath begins the paths that ServeHTTP answers, for other nodes only.
+const PeerPath = "/cluster/fleet/"
+
+func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	var answer any
+	switch query := r.URL.Query(); strings.TrimPrefix(r.URL.Path, PeerPath) {
+	case "hosts":
+		answer = s.gateway.sessions.observe()
+	case "connected":
+		answer = s.gateway.sessions.connected(query.Get("host")) != nil
+	case "claim":
+		answer = s.gateway.yield(query.Get("host"), query.Get("claim"), query.Get("address"))
+	default:
+		http.NotFound(w, r)
+		return
+	}
+	_, _ = w.Write(encode(answer)) // the node that asked notices
+}
+
+func askNodes[T any](ctx context.Context, peers *peerhttp.Network, limit time.Duration, what string, query url.Values) []peerhttp.Reply[T] {
+	return peerhttp.AskAll[T](ctx, peers, limit, peerhttp.Request{Caller: peerhttp.AsNode, Path: PeerPath + what + "?" + query.Encode()})
+}
+
+// LocalAgents sums the agents of the hosts that are connected to this node.
+func (s *Service) LocalAgents() []Agent { return s.gateway.sessions.observe().Agents }
+
+// Do sends an admin API request to a host, through the node that it is connected to.
+func (s *Service) Do(ctx context.Context, host string, q peerhttp.Request) (*http.Response, error) {
+	if session := s.gateway.sessions.connected(host); session != nil {
+		return s.gateway.do(ctx, session, q)
+	}
+	if q.Caller.Via == "" {
+		for _, reply := range askNodes[bool](ctx, s.node.Peers, observeTimeout, "connected", url.Values{"host": {host}}) {
+			if reply.Value {
+				return s.node.Peers.Do(ctx, reply.Node, q)
+			}
+		}
+	}
+	return nil, fmt.Errorf("host %s is %w: it is not connected; see sluice fleet describe %[1]s", host, peerhttp.ErrUnreachable)
+}
+
+// Query chooses hosts. The zero value chooses all.
+type Query struct {
+	Name, Topology string
+	Selector       topologies.Selector
+}
+
+// View joins the metadata with what all nodes have heard from their hosts.
+func (s *Service) View(ctx context.Context, q Query) Fleet {
+	image, now := s.image(), time.Now()
+	hosts, rollouts := s.hosts.all(image), s.rollouts.all(image)
+	f := Fleet{Hosts: make([]FleetHost, 0, len(hosts)), Rollouts: []FleetRollout{}, Topics: map[string]int64{}}
+	seen := s.observer.gather(ctx, hosts)
+	f.Agents, f.Unreachable = seen.agents, seen.unreachable
+	for _, stored := range hosts {
+		h := seen.hosts[stored.name]
+		h.complete(stored, s.observer.started, now)
+		if s.revoked(image, stored.value) {
+			h.Health, h.Reason = Error, "its join token is revoked; give it a new one, or remove the host"
+		}
+		f.Hosts = append(f.Hosts, h)
+	}
+	slices.SortStableFunc(f.Hosts, func(a, b FleetHost) int { return rank(b.Health) - rank(a.Health) })
+	for _, r := range rollouts {
+		if shown := r.value.FleetRollout; q.Topology == "" || q.Topology == r.name {
+			if shown.State == Running {
+				shown.count(r.value.look(f.Hosts))
+			}
+			f.Rollouts = append(f.Rollouts, shown)
+		}
+	}
+	f.Hosts = slices.DeleteFunc(f.Hosts, func(h FleetHost) bool {
+		return q.Name != "" && q.Name != h.Name || !q.Selector.Matches(h.Labels) || q.Topology != "" && h.topology(q.Topology).Name == ""
+	})
+	f.sum()
+	return f
+}

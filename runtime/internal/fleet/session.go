@@ -1,0 +1,149 @@
+package fleet
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/time/rate"
+)
+
+// session is one connection of a host.
+type session struct {
+	client uint64
+	login
+	// claim is set once the session has proved that it may be the host, and identifies it among all nodes.
+	claim atomic.Pointer[string]
+	// member is set by a successful hello.
+	member  atomic.Pointer[member]
+	greeted atomic.Bool
+	reports *rate.Limiter
+	pong    chan struct{}
+	calls   sync.WaitGroup
+
+	mu           sync.Mutex
+	closed       bool
+	inFlight     int
+	heard        time.Time
+	report       *Report // the last one
+	assigned     string  // of the last Orders
+	cloneAddress string  // of a second process with the host's credentials
+	cloneSeen    time.Time
+}
+
+// member is who a session has turned out to be.
+type member struct {
+	*storedHost
+	version  string
+	warnings []string
+}
+
+// begin counts a call, unless the session is closed or has too many.
+func (s *session) begin() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.closed || s.inFlight >= 2*MaxCalls {
+		return false
+	}
+	s.inFlight++
+	s.calls.Add(1)
+	return true
+}
+
+func (s *session) finish() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.inFlight--
+	s.calls.Done()
+}
+
+// close reports whether the session was open.
+func (s *session) close() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	was := !s.closed
+	s.closed = true
+	return was
+}
+
+func (s *session) isClosed() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.closed
+}
+
+// sessions are those of a node, by NATS client id. A member's stays when it is closed, for its
+// last report and its calls in flight, until the host connects again or is removed.
+type sessions struct {
+	mu       sync.Mutex
+	byClient map[int32]*session // truncated, as the tunnel numbers its peers
+}
+
+func (t *sessions) add(s *session) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.byClient[int32(s.client)] != nil { // a second login on one connection
+		return false
+	}
+	t.byClient[int32(s.client)] = s
+	return true
+}
+
+func (t *sessions) get(client int32) *session {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.byClient[client]
+}
+
+func (t *sessions) remove(s *session) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	delete(t.byClient, int32(s.client))
+}
+
+func (t *sessions) count() int {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return len(t.byClient)
+}
+
+// list returns the sessions that name a host, or all for "".
+func (t *sessions) list(host string) (list []*session) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, s := range t.byClient {
+		if host == "" || s.name == host {
+			list = append(list, s)
+		}
+	}
+	return list
+}
+
+func (t *sessions) connected(host string) *session {
+	for _, s := range t.list(host) {
+		if s.member.Load() != nil && !s.isClosed() {
+			return s
+		}
+	}
+	return nil
+}
+
+func (t *sessions) observe() (o nodeObservation) {
+	sums := agentSums{}
+	for _, s := range t.list("") {
+		s.mu.Lock()
+		report, heard, closed := s.report, s.heard, s.closed
+		s.mu.Unlock()
+		if report == nil {
+			continue
+		}
+		h := FleetHost{Name: s.name, State: Disconnected, Address: s.address, Version: s.member.Load().version, LastSeen: heard, HostSummary: report.HostSummary}
+		if !closed {
+			h.State = Connected
+			sums.add(report.Agents)
+		}
+		o.Hosts = append(o.Hosts, h)
+	}
+	o.Agents = sums.sorted()
+	return o
+}
