@@ -346,6 +346,11 @@ func (r Ref) Rollback(ctx context.Context, d Deployment, version int) (*Deployme
 	return r.deploy(ctx, DeployTopology{Deployment: d, Rollback: version})
 }
 
+// RollbackIf is Rollback on the condition of [DeployTopology.IfVersion].
+func (r Ref) RollbackIf(ctx context.Context, d Deployment, version, ifVersion int) (*Deployment, error) {
+	return r.deploy(ctx, DeployTopology{Deployment: d, Rollback: version, IfVersion: ifVersion})
+}
+
 // DeployIf is Deploy on the condition of [DeployTopology.IfVersion].
 func (r Ref) DeployIf(ctx context.Context, d Deployment, version int) (*Deployment, error) {
 	return r.deploy(ctx, DeployTopology{Deployment: d, IfVersion: version})

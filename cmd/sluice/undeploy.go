@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/fleetcmd"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/inspect"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
 	"github.com/sluicehq/sluice/runtime/admin"
@@ -31,6 +32,9 @@ close. Events left in a durable channel stay on disk.`,
 		err = c.Undeploy(cmd.Context(), args[0])
 		if errors.Is(err, admin.ErrNotFound) {
 			return inspect.NotDeployed(cmd.Context(), c, args[0])
+		}
+		if err == nil {
+			err = fleetcmd.AwaitStop(cmd.Context(), c, args[0])
 		}
 		if err != nil {
 			return err

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -112,6 +113,12 @@ func (f *edgeFleet) awaitLines() (duplicates int) {
 		}
 	}
 	lines := len(missing)
+	defer func() {
+		if len(missing) > 0 {
+			f.T.Logf("%d of %d lines are missing: %.600s", len(missing), lines, strings.Join(slices.Sorted(maps.Keys(missing)), ", "))
+			f.T.Log(harness.Call(f.T, "topic", "describe", "lines", "--bootstrap-server", f.Nodes[1].Kafka, "--command-config", f.login()))
+		}
+	}()
 	reader := f.NewClient(append(harness.AsInitialAdmin(f.T, f.secure), kgo.ConsumeTopics("lines"))...)
 	harness.UntilStill(f.T, "every line is in the topic", func() (done, moved bool) {
 		ctx, cancel := context.WithTimeout(f.T.Context(), time.Second)

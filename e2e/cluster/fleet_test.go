@@ -38,7 +38,7 @@ func hostsDeliverEveryLineOnce(f *edgeFleet, count int, outage time.Duration, ma
 		h.wrap = machine(i)
 		h.start()
 	}
-	web, other := f.hosts, f.host("db-1", "--label", "role=db").start()
+	web, other := f.hosts[:count], f.host("db-1", "--label", "role=db").start()
 	f.awaitConnected(count + 1)
 	writing, stop := context.WithCancel(t.Context())
 	var writer sync.WaitGroup
@@ -154,10 +154,10 @@ func TestAHostIsToldWhyItCannotJoin(t *testing.T) {
 }
 
 func TestAHostThatIsClonedRestoredOrCutOffLosesNothing(t *testing.T) {
-	tier.Long(t)
+	tier.Full(t)
 	t.Parallel()
 	f := newEdgeFleet(t, 1, "127.0.0.1")
-	f.run(0, "", "deploy", f.topology(), "--no-wait")
+	f.run(0, "no host matches", "deploy", f.topology())
 	h := f.host("web-1", "--label", "role=web").start()
 	h.write(600)
 	f.awaitLines()
@@ -168,7 +168,7 @@ func TestAHostThatIsClonedRestoredOrCutOffLosesNothing(t *testing.T) {
 	harness.CopyDir(t, h.data, renamed.data)
 	harness.ExpectExit(t, 78, "belongs to host web-1, not web-2", renamed.args...)
 	h.start()
-	harness.Until(t, "the original is connected", func() bool { return h.Said(`msg="connected to`) == 2 })
+	harness.Until(t, "the original is connected", func() bool { return h.Said(`msg="connected to`) >= 2 })
 	clone.start().UntilSaid("has a cloned disk")
 	clone.Stop()
 
@@ -176,23 +176,52 @@ func TestAHostThatIsClonedRestoredOrCutOffLosesNothing(t *testing.T) {
 	h.write(600)
 	f.awaitLines()
 	h.Kill()
+	f.Nodes[1].Stop()
 	harness.Must(t, os.Rename(filepath.Join(h.logs, "app.log"), filepath.Join(f.Dir, "old.log")))
-	h.write(300)
+	h.write(1500)
+	clone.start()
+	harness.Until(t, "the copy's sink has tried them", func() bool {
+		out, _, _ := harness.Call(t, "topology", "describe", "--server", clone.data)
+		return strings.Contains(out, "BACKOFF") && strings.Contains(out, "received 1500")
+	})
+	clone.Kill()
+	f.Nodes[1].Start()
 	clone.start()
 	f.awaitLines()
 
-	for said, args := range map[string][]string{"was removed": {"fleet", "remove", "web-1"}, "is revoked": {"fleet", "token", "revoke"}} {
-		if args[1] == "token" {
-			args = append(args, strings.Split(harness.LinesOfFiles(t, f.token)[0], ".")[1])
-		} else {
-			args = append(args, "--force")
-		}
+	cutOff := func(said string, args ...string) (nextToken string) {
 		f.run(0, "", args...)
 		clone.UntilSaid(said)
 		h.write(10)
-		harness.Must(t, os.Rename(f.newToken("--principal", "User:edge"), f.token))
+		next := f.newToken("--principal", "User:edge", "--ephemeral")
+		harness.Must(t, os.Rename(next, f.token))
 		f.awaitLines()
+		return filepath.Base(next)
 	}
+	cutOff("is revoked", "fleet", "token", "revoke", cutOff("was removed", "fleet", "remove", "web-1", "--force"))
+
+	rebuilt := f.host("web-1")
+	harness.ExpectExit(t, 78, "another host has joined as web-1", rebuilt.args...)
+	clone.Stop()
+	rebuilt.start()
+}
+
+func TestARollbackStrandsAndDeletesNothingSilently(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	f := newEdgeFleet(t, 1, "127.0.0.1")
+	h := f.host("web-1", "--label", "role=web").start()
+	h.write(50)
+	f.run(78, "host web-1 holds 50 events in channels that do not run", "deploy", f.topology("topic: lines", "topic: secret"), "--soak", "1m")
+	f.run(1, "--force", "fleet", "remove", "web-1")
+	f.run(78, "deletes records", "deploy", f.topology("agents:", "topics: {lines: {configs: {retention.ms: 1000}}}\nagents:"))
+	f.run(0, "", "deploy", f.topology())
+	f.awaitLines()
+
+	slow := harness.Start(t, filepath.Join(f.Dir, "deploy"), harness.Command(nil, "deploy", f.topology("batchSize: 100", "batchSize: 50"), "--soak", "1h", "--server", f.Nodes[1].Data))
+	slow.UntilSaid("1 of 1 host updated")
+	f.run(0, "done, 1 of 1 host updated", "topology", "rollback", "web")
+	slow.UntilSaid("has replaced version")
 }
 
 func TestAClusterDoesOnAHostOnlyWhatItsOwnerAllows(t *testing.T) {
@@ -220,7 +249,7 @@ func TestAClusterDoesOnAHostOnlyWhatItsOwnerAllows(t *testing.T) {
 		t.Errorf("the host has %s, %v; want its own agent only", text, err)
 	}
 	_, backup := host.Raw(t.Context(), "/api/v1/backup")
-	for _, err := range []error{backup, host.Undeploy(t.Context(), "web")} {
+	for _, err := range []error{backup, host.Undeploy(t.Context(), "web"), client.On("legacy").KillActor(t.Context(), "agent/own")} {
 		harness.MustContain(t, fmt.Sprint(err), "does not serve this to its cluster")
 	}
 	overview, err := client.Overview(t.Context(), admin.OverviewQuery{})
@@ -228,7 +257,7 @@ func TestAClusterDoesOnAHostOnlyWhatItsOwnerAllows(t *testing.T) {
 		t.Errorf("the overview has the agents %+v, %v; want web on one host", overview.Agents, err)
 	}
 	f.run(0, "", "undeploy", "web")
-	f.await("the host stops the topology", func(v admin.Fleet) bool { return len(v.Hosts[0].Topologies)+len(v.Hosts[1].Topologies) == 1 })
+	f.run(0, "0 hosts", "fleet", "list", "--topology", "web")
 }
 
 func TestANodeWithoutAKafkaListenerGetsNoPartition(t *testing.T) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/runtime/admin/internal/clusterstate"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
+	"github.com/sluicehq/sluice/runtime/internal/fleet/edge"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/topologies"
@@ -38,7 +39,7 @@ const fleetPath = "/api/v1/fleet"
 // fleetAPI is the admin API's part in a fleet, on a node or on a host.
 type fleetAPI struct {
 	service     *fleet.Service // may be nil
-	isHost      bool
+	host        *edge.Config   // nil on a node
 	deployments *Deployments
 	peers       *peerhttp.Network
 	closing     context.Context
@@ -167,7 +168,7 @@ var hostRoutes = regexp.MustCompile(`^/(metrics|api/v1/(status|overview|history|
 func (f fleetAPI) forPeers(api http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch caller, _ := httpauth.ForwardedCaller(r); {
-		case f.isHost && !hostRoutes.MatchString(r.URL.Path):
+		case f.host != nil && (!hostRoutes.MatchString(r.URL.Path) || f.host.Local && r.Method != http.MethodGet && !strings.HasPrefix(r.URL.Path, "/api/v1/tap/")):
 			refuse(w, http.StatusForbidden, errors.New("an edge host does not serve this to its cluster; run the command on the host"))
 		case f.service != nil && caller.Principal == peerhttp.AsNode.Principal && strings.HasPrefix(r.URL.Path, fleet.PeerPath):
 			f.service.ServeHTTP(w, r)

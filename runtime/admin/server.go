@@ -22,6 +22,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/diagnostics"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
+	"github.com/sluicehq/sluice/runtime/internal/fleet/edge"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
@@ -62,7 +63,7 @@ type Options struct {
 	// Fleet has the cluster's edge hosts; nil on an agent.
 	Fleet *fleet.Service
 	// EdgeHost limits what a cluster that Node has joined may ask of it.
-	EdgeHost bool
+	EdgeHost *edge.Config
 }
 
 // Server answers the admin API.

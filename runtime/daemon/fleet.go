@@ -1,6 +1,7 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,8 +34,9 @@ func newFleetRole(o Options) (r fleetRole, policy *edge.Policy, err error) {
 		return r, nil, errors.New("--kafka: a host that takes deployments runs no broker")
 	case !o.Join.Local:
 		policy = &edge.Policy{Config: *o.Join, Dir: o.Config.Dir, Properties: o.Properties}
+		err = policy.CheckRoots()
 	}
-	return fleetRole{edge: edge.NewAgent(*o.Join, o.Version, o.Log)}, policy, o.Join.Check()
+	return fleetRole{edge: edge.NewAgent(*o.Join, o.Version, o.Log)}, policy, cmp.Or(o.Join.Check(), err)
 }
 
 // startFleet comes last in a start: the fleet uses the deployments.

@@ -3,6 +3,11 @@ package deploy
 import (
 	"context"
 	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/sluicehq/sluice/topologies"
 )
 
 // Stored returns the name and the text under which the cluster would keep def.
@@ -17,13 +22,8 @@ func (d *Deployments) Stored(def Definition) (name, text string, err error) {
 
 // Undo replaces a version that has failed on edge hosts with an earlier one, and restores the
 // configs of its topics. Version 0 undeploys.
-func (d *Deployments) Undo(ctx context.Context, name string, failed, version int) error {
-	store := func() (int, error) {
-		if history := d.registry.Versions(name); history[len(history)-1].Version != failed {
-			return 0, ErrConflict
-		}
-		return d.storeUndo(ctx, name, version)
-	}
+func (d *Deployments) Undo(ctx context.Context, name string, version int) error {
+	store := func() (int, error) { return d.storeUndo(ctx, name, version) }
 	if version == 0 {
 		_, err := store()
 		return err
@@ -33,4 +33,19 @@ func (d *Deployments) Undo(ctx context.Context, name string, failed, version int
 		_, err = d.rollOut(ctx, old, t, back.Plan, Options{NoWait: true}, store)
 	}
 	return err
+}
+
+// checkReversible refuses to delete records for a version that edge hosts may yet roll back.
+func checkReversible(old, t *topologies.Topology, plan topologies.Plan) error {
+	if len(t.Selectors()) == 0 {
+		return nil
+	}
+	sameAgents := maps.Equal(withTopics(old, nil).Selectors(), t.Selectors()) &&
+		!slices.ContainsFunc(plan.Changes, func(c topologies.Change) bool { return c.Agent != "" && c.Action != topologies.Keep })
+	for _, topic := range t.Topics {
+		if !sameAgents && deletesRecords(plan, topic.Name) {
+			return &ConfigError{Why: fmt.Sprintf("the change of topic %s deletes records, which a failed rollout could not bring back; deploy it apart from the changes of agents", topic.Name)}
+		}
+	}
+	return nil
 }

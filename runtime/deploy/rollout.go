@@ -61,6 +61,9 @@ func (d *Deployments) commit(ctx context.Context, def Definition, commit commitF
 	def.Name = t.Name
 	_, old := d.before(t.Name)
 	plan, err := d.registry.Plan(old, t)
+	if err == nil && !o.NoWait {
+		err = checkReversible(old, t, plan)
+	}
 	var text []byte
 	if err == nil {
 		text, err = d.encodeStored(def, t, plan)

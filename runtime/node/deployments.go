@@ -67,17 +67,21 @@ func (d deployments) commit(ctx context.Context, t *topologies.Topology, text st
 	if err := fleet.Prepare(ctx, d.control(), t, text); err != nil {
 		return 0, err
 	}
-	kept, err := d.store(ctx, controller.Deployment{Name: t.Name, Text: text, By: d.opt.Config.Name, Agents: agents}, d.control().DeployIf, ifVersion)
+	kept, err := d.store(ctx, controller.Deployment{Name: t.Name, Text: text, By: d.opt.Config.Name, Agents: agents}, 0, ifVersion)
 	if err != nil {
 		return 0, err
 	}
 	return kept.Version, nil
 }
 
-// store makes next the newest version of its topology by one of the controller's requests.
-func (d deployments) store(ctx context.Context, next controller.Deployment, request func(context.Context, controller.Deployment, int) (*controller.Deployment, error), version int) (*controller.Deployment, error) {
+// store makes next, or else version back, the newest of its topology.
+func (d deployments) store(ctx context.Context, next controller.Deployment, back, ifVersion int) (*controller.Deployment, error) {
 	next.At = time.Now().UnixMilli()
-	return fleet.Store(ctx, d.control().Image(), next, func(next controller.Deployment) (*controller.Deployment, error) { return request(ctx, next, version) })
+	kept, err := fleet.Store(ctx, d.control(), next, back, ifVersion)
+	if refusal, ok := errors.AsType[*controller.Refusal](err); ok && errors.Is(refusal, kerr.InvalidUpdateVersion) {
+		err = fmt.Errorf("%w: %s", deploy.ErrConflict, refusal.Why)
+	}
+	return kept, err
 }
 
 // agentsOf are the agents of a topology as far as it matters where they run.
@@ -139,7 +143,7 @@ func (d deployments) Rollback(ctx context.Context, name string, version int) (in
 
 // Undo is Rollback, or Forget for version 0, with mark after the author's name.
 func (d deployments) Undo(ctx context.Context, name string, version int, mark string) (int, error) {
-	kept, err := d.store(ctx, controller.Deployment{Name: name, By: d.opt.Config.Name + mark}, d.control().Rollback, version)
+	kept, err := d.store(ctx, controller.Deployment{Name: name, By: d.opt.Config.Name + mark}, version, 0)
 	if err != nil {
 		return 0, err
 	}
@@ -419,9 +423,5 @@ func (d deployments) Text(name string, version int) (text string, is int) {
 
 // CommitOver is Commit on the condition that version base is deployed, or none for 0.
 func (d deployments) CommitOver(ctx context.Context, t *topologies.Topology, text string, base int) (int, error) {
-	version, err := d.commit(ctx, t, text, cmp.Or(base, controller.NotDeployed))
-	if refusal, ok := errors.AsType[*controller.Refusal](err); ok && errors.Is(refusal, kerr.InvalidUpdateVersion) {
-		err = fmt.Errorf("%w: %s", deploy.ErrConflict, refusal.Why)
-	}
-	return version, err
+	return d.commit(ctx, t, text, cmp.Or(base, controller.NotDeployed))
 }

@@ -73,6 +73,8 @@ type HostSummary struct {
 	Topics     map[string]int64 `json:"topics,omitempty"`
 	Topologies []HostTopology   `json:"topologies,omitempty"`
 	Problems   []HostProblem    `json:"problems,omitempty"`
+	// Stranded are the events of Ledger.Held that are in channels which no longer run.
+	Stranded int64 `json:"stranded,omitempty"`
 }
 
 // HostTopology is a topology on one host.
@@ -81,6 +83,9 @@ type HostTopology struct {
 	Version int    `json:"version"`          // that runs; 0 for none, and for local files
 	Wanted  int    `json:"wanted,omitempty"` // set if it differs
 	Error   string `json:"error,omitempty"`  // why Wanted does not run
+	// During a rollout, Failing is what the version has broken, and Starting a component that does not run yet.
+	Failing  string `json:"failing,omitempty"`
+	Starting string `json:"starting,omitempty"`
 }
 
 // HostProblem is something on a host that needs attention.
@@ -142,6 +147,8 @@ type JoinTokenRequest struct {
 	Labels map[string]string `json:"labels,omitempty"`
 	// Principal is who its hosts are to ACLs; "" is User:host-NAME.
 	Principal string `json:"principal,omitempty"`
+	// Ephemeral lets a new host take the name of one that is away, and has silent hosts removed.
+	Ephemeral bool `json:"ephemeral,omitempty"`
 }
 
 // JoinToken describes a token.

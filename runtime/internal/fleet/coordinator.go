@@ -18,6 +18,7 @@ type coordinator struct {
 	timers map[string]*timers
 	// withoutHosts are the versions known to have no edge agent, by topology.
 	withoutHosts map[string]int
+	forgot       time.Time
 }
 
 func (c *coordinator) pass(ctx context.Context) {
@@ -26,6 +27,7 @@ func (c *coordinator) pass(ctx context.Context) {
 		clear(c.timers)
 		return
 	}
+	c.forgetEphemeral(ctx)
 	names := map[string]bool{}
 	for _, d := range image.Deployments() {
 		names[d.Name] = true
@@ -65,7 +67,7 @@ func (c *coordinator) step(ctx context.Context, name string) error {
 	}
 	late, unfinished := now.Sub(t.began) >= r.Strategy.Timeout, cmp.Or(p.rejected, p.pending)
 	if r.Seen == r.Version {
-		err := c.deployments.Undo(WithChange(ctx, &Change{Author: r.Author}), name, r.Version, r.Previous)
+		err := c.deployments.Undo(WithChange(ctx, &Change{Author: r.Author, undoes: r.Version}), name, r.Previous)
 		if err == nil || !late {
 			return err
 		}
@@ -76,6 +78,9 @@ func (c *coordinator) step(ctx context.Context, name string) error {
 			return nil
 		}
 		r.Reason += "; the rollback is incomplete: " + unfinished
+	}
+	if p.stranded != "" {
+		r.Reason += "; " + p.stranded
 	}
 	r.Updated = 0
 	r.end(RolledBack, now)
@@ -107,7 +112,11 @@ func (c *coordinator) adopt(ctx context.Context, old row[rollout], history []*co
 	case latest.Text == "" || len(target.Agents)+len(old.value.Stable.Agents) == 0:
 		return c.alter(ctx, c.rollouts.replace(old, nil))
 	}
-	return c.store(ctx, old, newRollout(latest, old.value.Stable, target))
+	r := newRollout(latest, old.value.Stable, target)
+	if target.sameAgents(r.Stable) { // it ends a rollout, whose hosts have to go back
+		r.Trials = old.value.Trials
+	}
+	return c.store(ctx, old, r)
 }
 
 // beforeHosts is what a topology's first rollout goes back to: its last version without edge agents, if any.
@@ -126,4 +135,19 @@ func beforeHosts(history []*controller.Deployment) Release {
 func (c *coordinator) store(ctx context.Context, old row[rollout], r rollout) error {
 	c.node.Log.Info("rollout", "topology", r.Topology, "version", r.Version, "state", r.State, "stage", r.Stages[r.Stage], "reason", r.Reason)
 	return c.alter(ctx, c.rollouts.replace(old, &r))
+}
+
+// ephemeralAfter is how long a host of an ephemeral token is kept while it is silent.
+const ephemeralAfter = 15 * time.Minute
+
+func (c *coordinator) forgetEphemeral(ctx context.Context) {
+	if time.Since(c.forgot) < SilentAfter {
+		return
+	}
+	c.forgot = time.Now()
+	for _, h := range c.View(ctx, Query{}).Hosts {
+		if t := c.tokens.get(c.image(), h.Token).value; t != nil && t.Ephemeral && h.State == Silent && time.Since(cmp.Or(h.LastSeen, c.observer.started)) > ephemeralAfter {
+			c.node.Log.Warn("removing a silent ephemeral host", "host", h.Name, "undelivered", h.Ledger.Held, "err", c.Remove(ctx, h.Name))
+		}
+	}
 }

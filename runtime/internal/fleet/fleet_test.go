@@ -15,7 +15,7 @@ import (
 
 // play runs a rollout over 20 hosts, a step each second. Each host applies what it is assigned,
 // and then behaves as told. It returns the number of hosts on trial after each change.
-func play(t *testing.T, behave func(h *FleetHost, second int)) (r rollout, sizes []int) {
+func play(t *testing.T, othersAway int, behave func(h *FleetHost, second int)) (r rollout, sizes []int) {
 	strategy, err := ParseStrategy("1,10%", "5s", "30s")
 	if err != nil {
 		t.Fatal(err)
@@ -30,7 +30,10 @@ func play(t *testing.T, behave func(h *FleetHost, second int)) (r rollout, sizes
 		hosts := make([]FleetHost, 20)
 		for i := range hosts {
 			h := &hosts[i]
-			h.Name, h.State = fmt.Sprintf("h%02d", i), Connected
+			h.Name, h.State, h.Health, h.LastSeen = fmt.Sprintf("h%02d", i), Connected, OK, now
+			if i > 0 && second < othersAway {
+				h.State = Disconnected
+			}
 			if h.Topologies = []HostTopology{{Name: "t", Version: r.assignment(h.Name, new(storedHost)).Version}}; r.onTrial(h.Name) {
 				behave(h, second)
 			}
@@ -39,13 +42,15 @@ func play(t *testing.T, behave func(h *FleetHost, second int)) (r rollout, sizes
 			clock, sizes = &timers{0, now, now, now}, append(sizes, len(r.Trials))
 		}
 	}
-	return r, sizes
+	return r, slices.Compact(sizes)
 }
 
 func TestARolloutGoesOnOnlyWhileItsHostsAreHealthy(t *testing.T) {
-	fails := func(agent string, when func(second int) bool) func(*FleetHost, int) {
+	fails := func(when func(second int) bool) func(*FleetHost, int) {
 		return func(h *FleetHost, second int) {
-			h.Problems = []HostProblem{{Path: "agent/" + agent + "/sink/k", Error: h.Name == "h00" && when(second)}}
+			if h.Name == "h00" && when(second) {
+				h.Topologies[0].Failing = "down"
+			}
 		}
 	}
 	for name, c := range map[string]struct {
@@ -53,16 +58,22 @@ func TestARolloutGoesOnOnlyWhileItsHostsAreHealthy(t *testing.T) {
 		want   string
 	}{
 		"healthy":                   {func(*FleetHost, int) {}, "done [1 2 20]"},
-		"a hiccup":                  {fails("a", func(s int) bool { return s < 4 }), "done [1 2 20]"},
-		"another topology fails":    {fails("ab", func(int) bool { return true }), "done [1 2 20]"},
-		"the first host fails late": {fails("a", func(s int) bool { return s > 7 }), "rolling-back [1 2]"},
-		"a crash loop":              {fails("a", func(s int) bool { return s%3 == 0 }), "rolling-back [1]"},
+		"a hiccup":                  {fails(func(s int) bool { return s < 4 }), "done [1 2 20]"},
+		"it freezes":                {func(h *FleetHost, _ int) { h.LastSeen = time.Time{} }, "running [1]"},
+		"the first host fails late": {fails(func(s int) bool { return s > 7 }), "rolling-back [1 2]"},
+		"a crash loop":              {fails(func(s int) bool { return s%3 == 0 }), "rolling-back [1]"},
 		"the host dies":             {func(h *FleetHost, _ int) { h.State = Disconnected }, "rolling-back [1]"},
 		"it hangs":                  {func(h *FleetHost, _ int) { h.Topologies[0].Version = 1 }, "rolling-back [1]"},
 	} {
-		if r, sizes := play(t, c.behave); fmt.Sprint(r.State, " ", sizes) != c.want {
+		if r, sizes := play(t, 0, c.behave); fmt.Sprint(r.State, " ", sizes) != c.want {
 			t.Errorf("%s: %s %v, want %s", name, r.State, sizes, c.want)
 		}
+	}
+}
+
+func TestARolloutSkipsNoStageWhileHostsReconnect(t *testing.T) {
+	if r, sizes := play(t, 50, func(*FleetHost, int) {}); r.State != Done || !slices.Equal(sizes, []int{1, 2, 20}) {
+		t.Errorf("%s after the stages %v, want done after 1, 2 and 20 hosts", r.State, sizes)
 	}
 }
 
@@ -109,7 +120,7 @@ func FuzzAReportCanBeSummedAndShown(f *testing.F) {
 		}
 		sums := agentSums{}
 		sums.add(slices.Concat(r.Agents, r.Agents))
-		shown := nodeObservation{[]FleetHost{{HostSummary: r.HostSummary}}, sums.sorted()}
+		shown := nodeObservation{[]FleetHost{{HostSummary: r.HostSummary}}, sums.sorted(), time.Now()}
 		if text := encode(shown); strings.Contains(fmt.Sprint(shown), "\x1b") {
 			t.Errorf("an escape gets through: %s", text)
 		}

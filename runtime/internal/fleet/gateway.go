@@ -33,6 +33,7 @@ const (
 	minReportInterval, maxReportInterval = time.Second, 15 * time.Second
 	sessionTimeout                       = 3 * maxReportInterval
 	pingTimeout                          = 3 * time.Second
+	maxCallBytes                         = 64 << 20    // of the large calls that a node has in flight
 	maxHellos                            = 32          // at a time, so that a reconnecting fleet leaves CPU for producers
 	maxClockSkew                         = CallTimeout // a report may be that old
 )
@@ -44,6 +45,7 @@ type gateway struct {
 	port     port
 	sessions sessions
 	writer   writer
+	memory   *membudget.Pool
 	hellos   chan struct{}
 	tunnel   *tunnel.Tunnel
 	admin    *peerhttp.Network // to the hosts' admin APIs
@@ -51,7 +53,7 @@ type gateway struct {
 }
 
 func newGateway(ctx context.Context, r *Registry) *gateway {
-	g := &gateway{Registry: r, ctx: ctx, hellos: make(chan struct{}, maxHellos), writer: writer{r.node, membudget.NewPool(maxAppendBytes)}}
+	g := &gateway{Registry: r, ctx: ctx, hellos: make(chan struct{}, maxHellos), writer: writer{r.node}, memory: membudget.NewPool(maxCallBytes)}
 	g.sessions.byClient = map[int32]*session{}
 	g.port = port{log: r.node.Log, certificate: g.certificate, admit: g.admit, receive: g.receive}
 	g.tunnel = tunnel.New(tunnel.Options{
@@ -117,6 +119,7 @@ func (g *gateway) receive(client uint64, payload []byte) {
 		return
 	}
 	var segment tunnel.Segment
+	lease := g.memory.Lease()
 	switch f, ok := DecodeFrame(payload); {
 	case ok && f.Op == OpPing:
 		select {
@@ -128,11 +131,15 @@ func (g *gateway) receive(client uint64, payload []byte) {
 	case f.Op == OpSegment && segment.UnmarshalBinary(f.Data) == nil:
 		segment.From = int32(client)
 		g.tunnel.Receive(segment)
+	case len(payload) > MaxReportBytes && !lease.Try(int64(len(payload))):
+		g.port.send(client, Frame{Op: OpBusy, Call: f.Call})
 	case !s.begin():
+		lease.Release()
 		g.drop(s)
 	default:
 		task.Go(task.Logged(g.node.Log, "call of a host", func(error) { g.drop(s) }), func() {
 			defer s.finish()
+			defer lease.Release()
 			call, op := f.Call, OpResult
 			result, err := g.serve(s, f)
 			if err != nil {
@@ -180,8 +187,10 @@ func (g *gateway) hello(ctx context.Context, s *session, text []byte) (*Welcome,
 	case <-ctx.Done():
 		return nil, errors.New("the node is busy with other hosts")
 	}
-	if known, _ := g.verify(g.image(), s.login); known {
-		if err := g.claim(ctx, s); err != nil {
+	if known, token := g.verify(g.image(), s.login); known || g.replaces(g.image(), s.name, token) {
+		if err := g.claim(ctx, s); !known && IsRefusal(err) {
+			return nil, nameTaken(s.name)
+		} else if err != nil {
 			return nil, err
 		}
 	}
@@ -269,6 +278,9 @@ func (g *gateway) report(s *session, m *member, text []byte) (*Orders, error) {
 	defer s.mu.Unlock()
 	o.Topologies, o.Assigned = assignments(g.rollouts.all(g.image()), s.name, m.storedHost)
 	r.Agents = ownAgents(r.Agents, m.Local, o.Topologies)
+	if slices.ContainsFunc(o.Topologies, func(a Assignment) bool { return a.Trial }) {
+		o.Interval = max(o.Interval/4, minReportInterval)
+	}
 	if o.Assigned == r.Assigned {
 		o.Topologies = nil
 	}

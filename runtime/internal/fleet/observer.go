@@ -19,6 +19,7 @@ const (
 type nodeObservation struct {
 	Hosts  []FleetHost `json:"hosts"`
 	Agents []Agent     `json:"agents"`
+	Now    time.Time   `json:"now"` // so that LastSeen does not depend on its clock
 }
 
 // observation is that of all nodes. It is shared, and never changes.
@@ -54,6 +55,7 @@ func (o *observer) gather(ctx context.Context, hosts []row[storedHost]) observat
 			next.hosts[h.Name] = h
 		}
 	}
+	asked := time.Now()
 	for _, reply := range askNodes[nodeObservation](context.WithoutCancel(ctx), o.peers, observeTimeout, "hosts", nil) {
 		if reply.Err != nil {
 			next.unreachable = append(next.unreachable, reply.Node.Name)
@@ -61,6 +63,7 @@ func (o *observer) gather(ctx context.Context, hosts []row[storedHost]) observat
 		}
 		sums.add(reply.Value.Agents)
 		for _, h := range reply.Value.Hosts {
+			h.LastSeen = asked.Add(h.LastSeen.Sub(reply.Value.Now))
 			if other := next.hosts[h.Name]; h.State == Connected || other.State != Connected && h.LastSeen.After(other.LastSeen) {
 				h.Node = reply.Node.Name
 				next.hosts[h.Name] = h

@@ -50,6 +50,7 @@ const (
 	OpChanged Op = 18 // asks the host to report now
 	OpPing    Op = 19 // the host echoes it
 	OpSegment Op = 20 // of the tunnel to the host's admin API
+	OpBusy    Op = 21 // the call was not begun, and is to be repeated
 )
 
 // Frame is the payload of a NATS message between a host and its node.
@@ -174,6 +175,7 @@ type TopicInfo struct {
 	LogAppendTime   bool          `json:"logAppendTime"`
 	TimestampBefore time.Duration `json:"timestampBefore"`
 	TimestampAfter  time.Duration `json:"timestampAfter"`
+	NowMs           int64         `json:"nowMs"` // which those two are measured from
 }
 
 var hostName = regexp.MustCompile(`^[A-Za-z0-9][\w.-]{0,127}$`)

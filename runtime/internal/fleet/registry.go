@@ -206,13 +206,24 @@ func (r *Registry) enroll(ctx context.Context, l login, hello Hello) (_ *storedH
 	return &h, warning, err
 }
 
+// replaces reports whether the token lets a new host take the place of the one with this name.
+func (r *Registry) replaces(image *controller.Image, name string, token row[storedToken]) bool {
+	h := r.hosts.get(image, name).value
+	return h != nil && token.value != nil && token.value.Ephemeral && h.Token == token.name && token.value.state() == tokenValid
+}
+
+func nameTaken(name string) error {
+	return Refuse("another host has joined as %s; choose a name with --host-name, or if this one replaces it, run sluice fleet remove %[1]s", name)
+}
+
 func (r *Registry) checkNew(image *controller.Image, old row[storedHost], token row[storedToken], hello Hello) error {
 	_, notNode := r.node.Peers.Find(old.name)
 	switch {
-	case hello.JoinedWith != "" && hello.JoinedWith == token.name:
+	case r.replaces(image, old.name, token):
+	case hello.JoinedWith != "" && hello.JoinedWith == token.name && !token.value.Ephemeral:
 		return ErrRemoved
 	case old.value != nil:
-		return Refuse("another host has joined as %s; choose a name with --host-name, or if this one replaces it, run sluice fleet remove %[1]s", old.name)
+		return nameTaken(old.name)
 	case notNode == nil:
 		return Refuse("%s is a node of the cluster; choose another name with --host-name", old.name)
 	case len(image.Objects(r.hosts.kind)) >= MaxHosts:
@@ -243,7 +254,7 @@ func (r *Registry) exchange(h *storedHost, name string, token row[storedToken], 
 func assignments(rollouts []row[rollout], name string, h *storedHost) (list []Assignment, id string) {
 	id = "@" // never what a new process has
 	for _, r := range rollouts {
-		if a := r.value.assignment(name, h); len(a.Agents) > 0 {
+		if a := r.value.assignment(name, h); len(a.Agents) > 0 || a.Trial {
 			list, id = append(list, a), fmt.Sprintf("%s %q %d %t", id, a.Topology, a.Version, a.Trial)
 		}
 	}

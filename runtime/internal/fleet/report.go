@@ -74,7 +74,7 @@ func decodeReport(text []byte, host string) (r Report, err error) {
 		return len(r.Topics) > MaxComponents || controller.CheckName(name) != nil
 	})
 	for i := range r.Topologies {
-		cleanText(&r.Topologies[i].Name, &r.Topologies[i].Error)
+		cleanText(&r.Topologies[i].Name, &r.Topologies[i].Error, &r.Topologies[i].Failing, &r.Topologies[i].Starting)
 	}
 	for i := range r.Problems {
 		cleanText(&r.Problems[i].Path, &r.Problems[i].Reason)
@@ -155,6 +155,19 @@ func (s agentSums) add(agents []Agent) {
 				sum.Components[i].add(c)
 			} else if len(sum.Components) < MaxComponents {
 				sum.Components = append(sum.Components, c)
+			}
+		}
+	}
+}
+
+// addSilent counts a host that should run these agents, and tells nothing of them.
+func (s agentSums) addSilent(h *FleetHost, assigned []Assignment) {
+	for _, t := range assigned {
+		for _, a := range t.Agents {
+			key := [2]string{t.Topology, a.Name}
+			sum := cmp.Or(s[key], &Agent{Topology: t.Topology, Name: a.Name, SampleHost: h.Name, Condition: Condition{State: agent.Stopped}})
+			if s[key], sum.Hosts, sum.FailingHosts = sum, sum.Hosts+1, sum.FailingHosts+1; sum.Health != Error {
+				sum.Health, sum.Reason = Error, h.Name+": "+h.Reason
 			}
 		}
 	}

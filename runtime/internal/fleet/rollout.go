@@ -2,8 +2,8 @@ package fleet
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
@@ -14,6 +14,8 @@ import (
 type rollout struct {
 	FleetRollout
 	Strategy Strategy `json:"strategy"`
+	// Revert says that the version is a rollback, which is never undone.
+	Revert bool `json:"revert,omitempty"`
 	// Seen is the newest version of the topology that this accounts for: Version, or its undo.
 	Seen int `json:"seen"`
 	// Stable runs on all hosts, except that while State is Running, Target runs on Trials.
@@ -24,7 +26,7 @@ type rollout struct {
 
 func newRollout(d *controller.Deployment, stable, target Release) rollout {
 	s := strategyOf(d)
-	return rollout{Strategy: s, Seen: d.Version, Stable: stable, Target: target, FleetRollout: FleetRollout{
+	return rollout{Strategy: s, Revert: d.Back > 0, Seen: d.Version, Stable: stable, Target: target, FleetRollout: FleetRollout{
 		Topology: d.Name, Version: d.Version, Previous: stable.Version, Author: d.Author, Started: time.UnixMilli(d.At), State: Running, Stages: s.Stages,
 	}}
 }
@@ -47,6 +49,9 @@ type progress struct {
 	candidates                        []string // connected and not on trial; the healthy ones first
 	// Why a host on trial is not done, for one host each.
 	rejected, failing, pending string
+	stranded                   string    // events that one of them has left behind
+	returning                  bool      // a host that is not on trial has only just disconnected
+	oldestReport               time.Time // of the hosts on trial
 }
 
 // look judges hosts, which are in the order of Fleet.Hosts.
@@ -55,7 +60,7 @@ func (r *rollout) look(hosts []FleetHost) (p progress) {
 	for i := range hosts {
 		h := &hosts[i]
 		stored := &storedHost{Local: h.Local, Welcome: Welcome{Labels: h.Labels}}
-		if r.Stable.on(stored).sameAgents(r.Target.on(stored)) {
+		if !r.onTrial(h.Name) && r.Stable.on(stored).sameAgents(r.Target.on(stored)) {
 			continue
 		}
 		p.hosts++
@@ -66,19 +71,25 @@ func (r *rollout) look(hosts []FleetHost) (p progress) {
 		case r.onTrial(h.Name):
 			p.judge(h, r.assignment(h.Name, stored))
 		case h.State != Connected:
-		case h.Health == Error:
+			p.returning = p.returning || h.State == Disconnected
+		case h.Health != OK:
 			unhealthy = append(unhealthy, h.Name)
 		default:
 			p.candidates = append(p.candidates, h.Name)
 		}
 	}
-	slices.Sort(p.candidates)
+	slices.Reverse(unhealthy)
 	p.candidates = append(p.candidates, unhealthy...)
 	return p
 }
 
 func (p *progress) judge(h *FleetHost, want Assignment) {
-	p.admitted++
+	if p.admitted++; p.admitted == 1 || h.LastSeen.Before(p.oldestReport) {
+		p.oldestReport = h.LastSeen
+	}
+	if h.Stranded > 0 {
+		p.stranded = fmt.Sprintf("host %s holds %d events in channels that do not run; see sluice fleet describe %[1]s", h.Name, h.Stranded)
+	}
 	if len(want.Agents) == 0 {
 		want.Version = 0
 	}
@@ -89,13 +100,12 @@ func (p *progress) judge(h *FleetHost, want Assignment) {
 		p.rejected = "host " + h.Name + ": " + t.Error
 	case t.Version != want.Version:
 		p.pending = "host " + h.Name + " has not applied the change"
+	case want.Trial && t.Failing != "":
+		p.failing = "host " + h.Name + ": " + t.Failing
+	case want.Trial && t.Starting != "":
+		p.pending = "host " + h.Name + ": " + t.Starting + " is still starting"
 	default:
 		p.updated++
-		for _, problem := range h.Problems {
-			if problem.Error && slices.ContainsFunc(want.Agents, func(a AgentDefinition) bool { return strings.HasPrefix(problem.Path+"/", "agent/"+a.Name+"/") }) {
-				p.failing = "host " + h.Name + ": " + problem.Path + ": " + problem.Reason
-			}
-		}
 	}
 }
 
@@ -126,18 +136,27 @@ func (r *rollout) advance(p progress, t *timers, now time.Time) bool {
 	switch {
 	case p.hosts == 0 || s.Timeout == 0:
 	case p.rejected != "", now.Sub(t.lastNotFailing) >= s.Timeout/3, problem != "" && now.Sub(t.began) >= s.Timeout+s.Soak:
-		r.State, r.Reason = RollingBack, problem
-		return true
+		if r.Reason = problem; !r.Revert {
+			r.State = RollingBack
+			return true
+		}
 	case problem != "":
 		return false
 	case r.admit(p):
 		return true
-	case now.Sub(t.lastUnhealthy) < s.Soak:
+	case p.oldestReport.Sub(t.lastUnhealthy) < s.Soak: // a frozen host still counts as connected
 		return false
 	default:
-		for r.Stage+1 < len(s.Stages) {
-			if r.Stage++; r.admit(p) {
+		for stage := r.Stage; ; r.Stage++ {
+			if r.admit(p) {
 				return true
+			}
+			if p.returning && p.admitted < s.size(r.Stage, p.hosts) { // they would get the version unchecked
+				t.began = now
+				return r.Stage > stage
+			}
+			if r.Stage+1 == len(s.Stages) {
+				break
 			}
 		}
 	}

@@ -71,7 +71,7 @@ func (s *Service) Start(addr string) (bound string, err error) {
 		}
 		s.repeat("fleet sessions", sweepEvery, s.gateway.sweep)
 	}
-	c := &coordinator{s, map[string]*timers{}, map[string]int{}}
+	c := &coordinator{s, map[string]*timers{}, map[string]int{}, time.Now()}
 	s.repeat("rollout coordinator", coordinateEvery, func() { c.pass(s.ctx) })
 	return bound, nil
 }
@@ -179,15 +179,21 @@ func (s *Service) View(ctx context.Context, q Query) Fleet {
 	hosts, rollouts := s.hosts.all(image), s.rollouts.all(image)
 	f := Fleet{Hosts: make([]FleetHost, 0, len(hosts)), Rollouts: []FleetRollout{}, Topics: map[string]int64{}}
 	seen := s.observer.gather(ctx, hosts)
-	f.Agents, f.Unreachable = seen.agents, seen.unreachable
+	sums := agentSums{}
+	sums.add(seen.agents)
 	for _, stored := range hosts {
 		h := seen.hosts[stored.name]
 		h.complete(stored, s.observer.started, now)
 		if s.revoked(image, stored.value) {
 			h.Health, h.Reason = Error, "its join token is revoked; give it a new one, or remove the host"
 		}
+		if h.State == Silent {
+			assigned, _ := assignments(rollouts, h.Name, stored.value)
+			sums.addSilent(&h, assigned)
+		}
 		f.Hosts = append(f.Hosts, h)
 	}
+	f.Agents, f.Unreachable = sums.sorted(), seen.unreachable
 	slices.SortStableFunc(f.Hosts, func(a, b FleetHost) int { return rank(b.Health) - rank(a.Health) })
 	for _, r := range rollouts {
 		if shown := r.value.FleetRollout; q.Topology == "" || q.Topology == r.name {

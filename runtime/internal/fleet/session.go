@@ -144,6 +144,6 @@ func (t *sessions) observe() (o nodeObservation) {
 		}
 		o.Hosts = append(o.Hosts, h)
 	}
-	o.Agents = sums.sorted()
+	o.Agents, o.Now = sums.sorted(), time.Now()
 	return o
 }

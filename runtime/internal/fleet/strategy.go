@@ -18,7 +18,7 @@ import (
 // Limits and defaults of a Strategy.
 const (
 	maxStages      = 20
-	minSoak        = 2 * time.Second // a host on trial checks itself every second
+	minSoak        = 2 * time.Second // longer than minReportInterval
 	maxSoak        = time.Hour
 	stagedSoak     = 10 * time.Second
 	defaultTimeout = 30 * time.Second
@@ -80,6 +80,7 @@ type Change struct {
 	Author   string
 	Strategy *Strategy // nil is the default
 	Staged   bool      // the caller has named stages
+	undoes   int       // the version that must still be the newest
 
 	// Set by Store: the metadata before the version, and the version.
 	before *controller.Image
@@ -107,16 +108,20 @@ func Prepare(ctx context.Context, control controller.Ref, t *topologies.Topology
 	return control.Enable(ctx, controller.FeatureFleet)
 }
 
-// Store has store make the version d, with the author and the strategy of the Change in ctx.
-func Store(ctx context.Context, image *controller.Image, d controller.Deployment, store func(controller.Deployment) (*controller.Deployment, error)) (_ *controller.Deployment, err error) {
+// Store is control.RollbackIf, with the author and the strategy of the Change in ctx.
+func Store(ctx context.Context, control controller.Ref, d controller.Deployment, back, ifVersion int) (_ *controller.Deployment, err error) {
 	c, ok := ctx.Value(changeKey{}).(*Change)
-	if !ok || !image.Enabled(controller.FeatureFleet) {
-		return store(d)
+	if !ok || !control.Image().Enabled(controller.FeatureFleet) {
+		return control.RollbackIf(ctx, d, back, ifVersion)
 	}
-	if d.Author, c.before = c.Author, image; c.Strategy != nil {
-		d.Rollout = string(encode(c.Strategy))
+	if d.Author, c.before = c.Author, control.Image(); c.Strategy != nil {
+		s := *c.Strategy
+		if c.stored != nil { // the request undoes its own version, which has failed on the nodes
+			s.Timeout = 0
+		}
+		d.Rollout = string(encode(s))
 	}
-	c.stored, err = store(d)
+	c.stored, err = control.RollbackIf(ctx, d, back, cmp.Or(c.undoes, ifVersion))
 	return c.stored, err
 }
 

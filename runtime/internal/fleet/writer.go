@@ -11,20 +11,15 @@ import (
 	"github.com/sluicehq/sluice/actors/producer"
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/internal/membudget"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/inprocess"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 )
 
-// maxAppendBytes bounds the batches of all hosts that a node has in flight.
-const maxAppendBytes = 64 << 20
-
 // writer appends the batches of hosts to topics, as their principals.
 type writer struct {
-	node   Node
-	memory *membudget.Pool
+	node Node
 }
 
 func (w writer) serve(ctx context.Context, h *storedHost, address string, f Frame) (any, error) {
@@ -51,7 +46,7 @@ func (w writer) serve(ctx context.Context, h *storedHost, address string, f Fram
 		return nil, err
 	case f.Op == OpTopic:
 		c := target.Config()
-		return TopicInfo{topic.ID, topic.Partitions, min(c.MaxMessageBytes, MaxBatchBytes), c.Compact, c.LogAppendTime, c.TimestampBefore, c.TimestampAfter}, nil
+		return TopicInfo{topic.ID, topic.Partitions, min(c.MaxMessageBytes, MaxBatchBytes), c.Compact, c.LogAppendTime, c.TimestampBefore, c.TimestampAfter, time.Now().UnixMilli()}, nil
 	case f.Op == OpAppend:
 		throttle, err := w.append(h, target, p, f.Data)
 		_ = backoff.Policy{Min: throttle, Max: throttle}.Wait(ctx, 0) // the batch is written all the same
@@ -68,11 +63,6 @@ func (h *storedHost) owns(producer int64) bool {
 }
 
 func (w writer) append(h *storedHost, target producer.Target, p Partition, batch record.Batch) (throttle time.Duration, err error) {
-	lease := w.memory.Lease()
-	if !lease.Try(int64(len(batch))) {
-		return 0, fmt.Errorf("node %s is busy with the batches of other hosts", w.node.Name)
-	}
-	defer lease.Release()
 	if throttle, err = w.node.CheckBatch(h.Principal, batch, new(target.Config())); err != nil {
 		return 0, err
 	}

@@ -96,6 +96,9 @@ func (k *kafkaHere) topic(ctx context.Context, name []byte) (*fedTopic, error) {
 			return nil, err
 		}
 	}
+	if err := k.guard.extend(ctx, k, t.name); err != nil {
+		return nil, err
+	}
 	k.topics[t.name], t.looked = t, k.delivery
 	return t, nil
 }

@@ -95,9 +95,7 @@ func (k *kafkaHere) Deliver(ctx context.Context, batch *api.Batch) error {
 	k.delivery++
 	k.route.sendTime = k.env.Faults.Now().UnixMilli()
 	err := k.begin(ctx, batch)
-	if err == nil {
-		err = k.guard.extend(ctx, k, batch)
-	}
+	k.guard.begin(batch)
 	for n := range batch.Views {
 		if err != nil {
 			break
@@ -125,8 +123,6 @@ type fedAs struct {
 	Number  int64
 	Channel string
 	Route   string
-	// Reach is above every position that was ever sent; see rewindGuard.
-	Reach int64 `json:",omitempty"`
 }
 
 const fedAsName = "feeder" // in the sink's state
@@ -161,7 +157,7 @@ func (k *kafkaHere) begin(ctx context.Context, batch *api.Batch) error {
 	}
 	k.feeder, k.begun = partitionlog.FeederID(was.Number), true
 	if _, remote := k.cluster.(interface{ Remote() }); remote {
-		k.guard = &rewindGuard{was, was.Reach}
+		k.guard = &rewindGuard{atStart: map[string]int64{}, stored: map[string]int64{}}
 	}
 	return nil
 }

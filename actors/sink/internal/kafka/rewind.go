@@ -2,6 +2,7 @@ package kafka
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
@@ -12,28 +13,45 @@ import (
 // So the sink stores how far it goes before it sends, and takes a new producer id if a partition
 // is further than that. A nil guard does nothing.
 type rewindGuard struct {
-	stored       fedAs
-	reachAtStart int64
+	atStart, stored map[string]int64 // the reach, by topic
+	end             int64            // of the delivery
 }
 
-func (g *rewindGuard) extend(ctx context.Context, k *kafkaHere, batch *api.Batch) error {
-	if g == nil || len(batch.Views) == 0 {
+// reach is above every position that a producer id has ever sent to a topic.
+type reach struct{ Producer, End int64 }
+
+func (g *rewindGuard) begin(batch *api.Batch) {
+	if last := len(batch.Views) - 1; g != nil && last >= 0 {
+		g.end = int64(batch.Place(last)) + int64(batch.Views[last].Count)
+	}
+}
+
+func (g *rewindGuard) reachAtStart(k *kafkaHere, topic string) int64 {
+	if _, read := g.atStart[topic]; !read {
+		var r reach
+		if json.Unmarshal(k.env.State["reach/"+topic], &r) != nil || r.Producer != k.feeder {
+			r.End = 0
+		}
+		g.atStart[topic] = r.End
+	}
+	return g.atStart[topic]
+}
+
+// extend comes after all partitions of the topic have passed check: it erases the evidence.
+func (g *rewindGuard) extend(ctx context.Context, k *kafkaHere, topic string) error {
+	if g == nil || g.end <= max(g.reachAtStart(k, topic), g.stored[topic]) {
 		return nil
 	}
-	last, next := len(batch.Views)-1, g.stored
-	if next.Reach = int64(batch.Place(last)) + int64(batch.Views[last].Count); next.Reach <= g.stored.Reach {
-		return nil
-	}
-	err := k.keep(ctx, fedAsName, next)
+	err := k.keep(ctx, "reach/"+topic, reach{k.feeder, g.end})
 	if err == nil {
-		g.stored = next
+		g.stored[topic] = g.end
 	}
 	return err
 }
 
 // check fails the delivery if the partition of f has positions that this disk never sent.
 func (g *rewindGuard) check(ctx context.Context, k *kafkaHere, f *feed) error {
-	if g == nil || f.last < g.reachAtStart || f.last <= f.of.begun {
+	if g == nil || f.last < g.reachAtStart(k, f.id.Topic) || f.last <= f.of.begun {
 		return nil
 	}
 	if err := k.keep(ctx, fedAsName, fedAs{}); err != nil {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -41,7 +42,7 @@ func Follow(ctx context.Context, show func(line string), c *admin.Client, topolo
 		switch lastSeen = time.Now(); {
 		case r.Version > version:
 			return fmt.Errorf("version %d of %s has replaced version %d during its rollout; see sluice topology history", r.Version, topology, version)
-		case r.State == rolledBack:
+		case r.State == rolledBack, r.State == done && r.Reason != "":
 			return &cli.ExitError{Code: cli.ExitConfig, Err: errors.New(line)}
 		case line != shown:
 			shown = line
@@ -61,6 +62,9 @@ func describeRollout(r admin.FleetRollout) string {
 	case running:
 		text += fmt.Sprintf("stage %d of %d (%s), ", r.Stage+1, len(r.Stages), r.Stages[r.Stage])
 	case done:
+		if r.Reason != "" {
+			return text + "given to all hosts, as it is a rollback, but " + r.Reason
+		}
 		text += "done, "
 	default:
 		return text + fmt.Sprintf("%s after %d of %s: %s", strings.ReplaceAll(r.State, "-", " "), r.Admitted, cli.Plural(r.Hosts, "host"), r.Reason)
@@ -69,4 +73,21 @@ func describeRollout(r admin.FleetRollout) string {
 		text += fmt.Sprintf("; %d not connected, to follow on their return", r.Offline)
 	}
 	return text
+}
+
+// AwaitStop returns when no connected host runs a topology that was undeployed.
+func AwaitStop(ctx context.Context, c *admin.Client, topology string) error {
+	for began := time.Now(); ; {
+		f, err := c.Fleet(ctx, admin.FleetQuery{Topology: topology})
+		hosts := slices.DeleteFunc(f.Hosts, func(h admin.FleetHost) bool { return h.Local || h.State != "connected" })
+		switch {
+		case errors.Is(err, admin.ErrNotFound): // an older node
+			return nil
+		case len(hosts) == 0:
+			return err
+		case time.Since(began) > outageMax:
+			return fmt.Errorf("%s is undeployed, but still runs on %s; see sluice fleet list", topology, cli.Plural(len(hosts), "host"))
+		}
+		_ = poll.Wait(ctx, 0) // the next request fails too
+	}
 }

@@ -91,6 +91,9 @@ func newList() *cobra.Command {
 		for _, row := range ledger(f.Ledger, f.Topics) {
 			text += row[0] + ": " + row[1] + "\n"
 		}
+		if away := t.Hosts - t.Connected; away > 0 {
+			text += fmt.Sprintf("of %s not connected, the ledger has only the last report, if any\n", cli.Plural(away, "host"))
+		}
 		for _, r := range f.Rollouts {
 			if r.State != done {
 				text += describeRollout(r) + "\n"

@@ -64,6 +64,7 @@ choose their own labels, and so can get any edge agent's definition with its sec
 	l.StringVar(&q.TTL, "ttl", "24h", "how long hosts can join with it; 0: for ever")
 	l.IntVar(&q.MaxHosts, "max-hosts", 0, "how many hosts can join with it (default: any number)")
 	l.StringSliceVar(&labels, "label", nil, "KEY=VALUE that its hosts get, or KEY=* for a value of their choice; they can have no other labels")
+	l.BoolVar(&q.Ephemeral, "ephemeral", false, "for autoscaled hosts: a new one may take the name of one that is away, and silent ones are removed after 15 minutes")
 	l.StringVar(&q.Principal, "principal", "", "who its hosts are to ACLs and quotas (default: User:host-NAME)")
 	return cmd
 }

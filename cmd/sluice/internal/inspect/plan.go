@@ -41,7 +41,7 @@ func writeHosts(w io.Writer, p *admin.HostPlan) error {
 			text += fmt.Sprintf("  %c %s\n", "+~-"[i], terminal.Escape(strings.Join(names, " ")))
 		}
 	}
-	if len(p.Start)+len(p.Change)+len(p.Stop)+p.Unchanged == 0 {
+	if len(p.Start)+len(p.Change)+p.Unchanged == 0 {
 		text += "warning: no host matches; those that join later get the topology\n"
 	}
 	_, err := io.WriteString(w, text)

@@ -18,7 +18,7 @@ func newToken() *cobra.Command {
 		Use:   "token SECRET ROLE",
 		Short: "Keep a valid join token for edge hosts in a Secret",
 		Long: `Unless the key token of SECRET is a valid join token, it creates one, and expires its predecessors.
-The token does not expire by itself. Its hosts have the label role=ROLE, and write as User:ROLE.`,
+The token does not expire by itself. Its hosts are ephemeral, have the label role=ROLE, and write as User:ROLE.`,
 		Example: `  sluice kubernetes token sluice-pod-logs pod-logs --server sluice:8484
   sluice kubernetes token sluice-pod-logs pod-logs --command-config client.properties`,
 		Args: cobra.ExactArgs(2),
@@ -48,7 +48,7 @@ func keepToken(ctx context.Context, a *api, c *admin.Client, name, role string) 
 	if err != nil {
 		return err
 	}
-	wanted := admin.JoinTokenRequest{TTL: "0", Labels: map[string]string{"role": role}, Principal: "User:" + role}
+	wanted := admin.JoinTokenRequest{TTL: "0", Ephemeral: true, Labels: map[string]string{"role": role}, Principal: "User:" + role}
 	for _, t := range tokens {
 		switch {
 		case t.State != "valid" || !reflect.DeepEqual(t.JoinTokenRequest, wanted):

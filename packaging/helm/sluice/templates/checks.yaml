@@ -18,7 +18,7 @@
 {{- if and .Values.external.enabled (eq .Values.external.type "LoadBalancer") (not (contains "$(POD)" .Values.external.host)) }}
 {{- fail "external.host: each pod's load balancer needs a name, as in $(POD).kafka.example.com" }}
 {{- end }}
-{{- range splitList " " "node broker-id rack bootstrap routes data kafka kafka-advertise http http-tls fleet cluster cluster-advertise cluster-key cluster-cert cluster-cert-key cluster-ca nats-url tls-cert tls-key initial-users acls insecure-public broker-configs settings server-properties" }}
+{{- range splitList " " "node broker-id rack bootstrap routes data kafka kafka-advertise http http-tls cluster cluster-advertise cluster-key cluster-cert cluster-cert-key cluster-ca nats-url tls-cert tls-key initial-users acls insecure-public broker-configs settings server-properties" }}
 {{- if hasKey $.Values.settings . }}
 {{- fail (printf "settings.%s: the chart sets it; see values.yaml for the value that does" .) }}
 {{- end }}

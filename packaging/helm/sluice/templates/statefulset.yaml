@@ -4,7 +4,10 @@
 {{- $external := .Values.external }}
 {{- $hosts := printf "%s,%[1]s.%s,%[1]s.%[2]s.svc,%s" $name .Release.Namespace (include "sluice.service" .) }}
 
-{{- $settings := dict "settings" "/run/sluice/sluice.yaml" "kafka" "internal=:9092" "http" ":8484" "cluster" ":6222" "fleet" ":7422" }}
+{{- $settings := dict "settings" "/run/sluice/sluice.yaml" "kafka" "internal=:9092" "http" ":8484" "cluster" ":6222" }}
+{{- if .Values.podLogs.enabled }}
+{{- $_ := set $settings "fleet" ":7422" }}
+{{- end }}
 {{- $_ := set $settings "cluster-advertise" (printf "$(POD).%s:6222" $domain) }}
 {{- $routes := list }}
 {{- range until (int (include "sluice.bootstrapNodes" .)) }}

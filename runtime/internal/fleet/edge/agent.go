@@ -2,6 +2,7 @@ package edge
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net"
 	"slices"
@@ -26,7 +27,6 @@ type Agent struct {
 	*Link
 	Topics *Topics
 	reconciler
-	node   Node
 	rates  rates
 	cancel context.CancelFunc
 	loops  task.Group
@@ -42,7 +42,7 @@ func NewAgent(c Config, version string, log *slog.Logger) *Agent {
 // Start runs the saved topologies and connects in the background. Only a host that has never
 // joined, and so has nothing to run, waits for the cluster.
 func (a *Agent) Start(ctx context.Context, n Node) error {
-	a.node, a.deployments = n, n.Deployments
+	a.node = n
 	running, cancel := context.WithCancel(context.Background())
 	a.cancel = cancel
 	keep := func(what string, loop func(context.Context)) {
@@ -53,13 +53,13 @@ func (a *Agent) Start(ctx context.Context, n Node) error {
 		keep("fleet link", connect)
 		return nil
 	}
-	if err := restore(a.store, topologiesKey, &a.saved); err != nil {
+	if err := errors.Join(restore(a.store, topologiesKey, &a.saved), a.stranded.open(a.store)); err != nil {
 		return err
 	}
 	a.pass(ctx)
 	keep("fleet link", connect)
 	keep("fleet reconciler", a.run)
-	keep("fleet trial", a.watchTrials)
+
 	select {
 	case err := <-a.Joined():
 		return err
@@ -74,25 +74,6 @@ func (a *Agent) Stop() {
 	a.loops.Wait()
 }
 
-// watchTrials has a rollout hear of a failure within a second, however rare reports are.
-func (a *Agent) watchTrials(ctx context.Context) {
-	for was := 0; sleep(ctx, time.Second); {
-		if _, trial := a.state(); trial {
-			failing := len(slices.DeleteFunc(a.node.Describe().Problems, func(p fleet.HostProblem) bool { return !p.Error }))
-			if failing != was {
-				was = failing
-				a.Changed()
-			}
-		}
-	}
-}
-
-// Topologies says which versions the host runs, and which it cannot.
-func (a *Agent) Topologies() []fleet.HostTopology {
-	status, _ := a.state()
-	return status
-}
-
 // Idle reports whether the host has nothing to run until the cluster gives it something.
 func (a *Agent) Idle() bool { return !a.config.Local && len(a.Topologies()) == 0 }
 
@@ -103,9 +84,15 @@ func (a *Agent) Accept() net.Conn { return a.node.Peers.Accept() }
 func (a *Agent) Report() fleet.Report {
 	versions := a.Topologies() // first, so that the health of an old version never counts for a new one
 	r := a.node.Describe()
-	r.Topologies, r.Time, r.Topics = versions, time.Now(), a.Topics.Records()
+	r.Topologies, r.Time, r.Topics = slices.Clone(versions), time.Now(), a.Topics.Records()
+	for i := range r.Topologies {
+		if t, ok := a.trials.Load(r.Topologies[i].Name); ok {
+			t.(*trial).judge(&r.Topologies[i], r.Agents)
+		}
+	}
+	a.stranded.addTo(&r)
 	if a.config.Local {
-		for _, d := range a.deployments.List() {
+		for _, d := range a.node.Deployments.List() {
 			r.Topologies = append(r.Topologies, fleet.HostTopology{Name: d.Name})
 		}
 	}

@@ -23,6 +23,7 @@ const dialTimeout = 10 * time.Second
 
 var (
 	errClosed       = errors.New("the connection to the cluster has ended")
+	errBusy         = errors.New("the node is busy with the batches of other hosts")
 	errOtherCluster = fleet.Refuse("the token belongs to another cluster than this address; check --join and --token-file")
 )
 
@@ -100,7 +101,7 @@ func (c *conn) send(f fleet.Frame) error { return c.nats.Publish(c.subject, f.En
 func (c *conn) receive(payload []byte, changed func()) {
 	defer task.Recover(task.Logged(nil, "fleet connection"))
 	switch f, _ := fleet.DecodeFrame(payload); f.Op {
-	case fleet.OpResult, fleet.OpError:
+	case fleet.OpResult, fleet.OpError, fleet.OpBusy:
 		if answer, ok := c.pending.LoadAndDelete(f.Call); ok {
 			answer.(chan fleet.Frame) <- f
 		}
@@ -132,6 +133,9 @@ func (c *conn) call(ctx context.Context, op fleet.Op, argument any, data []byte,
 	case f := <-answer:
 		if f.Op == fleet.OpResult {
 			return json.Unmarshal(f.JSON, result)
+		}
+		if f.Op == fleet.OpBusy {
+			return errBusy
 		}
 		failure := new(fleet.CallError)
 		return cmp.Or(json.Unmarshal(f.JSON, failure), error(failure))

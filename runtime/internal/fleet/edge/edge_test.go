@@ -15,6 +15,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/broker/brokertest"
 	"github.com/sluicehq/sluice/actors/controller"
@@ -25,6 +26,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/inprocess"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/runtime/kafka"
+	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
 	"github.com/sluicehq/sluice/topologies/load"
 )
@@ -133,12 +135,12 @@ func TestATopologyNamesOnlyAllowedPaths(t *testing.T) {
 	dir := t.TempDir()
 	must(t, errors.Join(os.Mkdir(dir+"/r", 0o700), os.Symlink(dir, dir+"/r/link")))
 	p := &Policy{Config: Config{AllowRead: []string{dir + "/r"}, AllowWrite: []string{dir + "/w"}}, Dir: dir + "/w/data"}
+	says(t, p.CheckRoots(), "overlaps the data directory")
 	for component, want := range map[string]string{
 		`sources: {s: {type: taildir, filegroups: {g: "@/r/*/.*log"}}}`:                             "<nil>",
 		`sources: {s: {type: taildir, filegroups: {g: "@/r*/x"}}}`:                                  "--allow-read",
 		`sources: {s: {type: taildir, filegroups: {g: "@/r/link/x"}}}`:                              "--allow-read",
 		`sources: {s: {type: taildir, filegroups: {g: "@/r/*/../../x"}}}`:                           "must be absolute",
-		`sources: {s: {type: taildir, filegroups: {g: "@/w/data/x"}}}`:                              "data directory",
 		`sources: {s: {type: taildir, filegroups: a.b, filegroups.a.b: "@/x"}}`:                     "--allow-read",
 		`sources: {s: {type: taildir, positionFile: "@/r/p"}}`:                                      "--allow-write",
 		`sources: {s: {type: spooldir, spoolDir: "@/r"}}`:                                           "--allow-write",
@@ -158,4 +160,22 @@ func TestATopologyNamesOnlyAllowedPaths(t *testing.T) {
 		_, faults, err := p.Read([]flume.File{{Name: "a.yaml", Data: []byte(text)}}, load.Options{})
 		says(t, fmt.Sprint(component, err, faults), want)
 	}
+}
+
+func TestATrialIsJudgedByWhatItHasChanged(t *testing.T) {
+	with := func(health string, state agent.State, dead int64) []fleet.Agent {
+		return []fleet.Agent{{Name: "a", Ledger: agent.Ledger{DeadLettered: dead},
+			Components: []fleet.Component{{Category: "sink", Name: "k", Condition: fleet.Condition{Health: health, State: state, Reason: "down"}}}}}
+	}
+	healthy, down := with(fleet.OK, agent.Running, 0), with(fleet.Error, agent.Backoff, 0)
+	judge := func(before, now []fleet.Agent, action topologies.Action) string {
+		var v fleet.HostTopology
+		newTrial(before, healthy, topologies.Plan{Changes: []topologies.Change{{Agent: "a", Category: "sink", Name: "k", Action: action}}}).judge(&v, now)
+		return fmt.Sprintf("failing(%s) starting(%s)", v.Failing, v.Starting)
+	}
+	says(t, judge(down, down, topologies.Keep), "failing() starting()")
+	says(t, judge(down, down, topologies.Restart), "failing(agent/a/sink/k: down)")
+	says(t, judge(healthy, down, topologies.Keep), "failing(agent/a/sink/k: down)")
+	says(t, judge(healthy, with(fleet.Warning, agent.Starting, 0), topologies.Restart), "starting(agent/a/sink/k)")
+	says(t, judge(healthy, with(fleet.Warning, agent.Running, 9), topologies.Restart), "dead letters")
 }

@@ -26,6 +26,16 @@ type Policy struct {
 	Properties map[string]string
 }
 
+// CheckRoots keeps deployments out of the data directory, which has the host's credentials.
+func (p *Policy) CheckRoots() error {
+	for _, root := range slices.Concat(p.AllowRead, p.AllowWrite) {
+		if contains(root, p.Dir) || contains(p.Dir, root) {
+			return fmt.Errorf("the allowed path %s overlaps the data directory %s; narrow it, or move --data", root, p.Dir)
+		}
+	}
+	return nil
+}
+
 // Read is load.Read on this host. It opens no file that is not allowed, and returns no topology that names one.
 func (p *Policy) Read(files []flume.File, o load.Options) (*topologies.Topology, []topologies.Fault, error) {
 	deployed := o.Sys
@@ -48,7 +58,10 @@ func (p *Policy) Read(files []flume.File, o load.Options) (*topologies.Topology,
 	if err != nil {
 		return nil, nil, err
 	}
-	for _, a := range t.Agents {
+	for n, a := range t.Agents {
+		if slices.Contains(strings.Fields(deployed[retiringProperty]), a.Name) {
+			t.Agents[n].Sources = nil
+		}
 		for _, c := range slices.Concat(a.Sources, a.Channels, a.Sinks) {
 			if err := p.check(c.Kind, c.Settings.Values()); err != nil {
 				return nil, nil, fmt.Errorf("%s: %w", c.Settings.Name(), err)
@@ -149,17 +162,16 @@ func (p *Policy) allow(path string, write bool) error {
 		roots, verb = p.AllowWrite, "write"
 	}
 	resolved := resolve(strings.TrimSpace(path))
-	below := func(root string) bool {
-		rel, err := filepath.Rel(resolve(root), resolved)
-		return err == nil && filepath.IsLocal(rel)
-	}
-	if below(p.Dir) {
-		return fmt.Errorf("%s is in the agent's data directory", path)
-	}
+	below := func(root string) bool { return contains(root, resolved) }
 	if !slices.ContainsFunc(roots, below) {
 		return fmt.Errorf("this host does not let deployments %s %s; its owner can allow that with --allow-%[1]s", verb, resolved)
 	}
 	return nil
+}
+
+func contains(root, path string) bool {
+	rel, err := filepath.Rel(resolve(root), resolve(path))
+	return err == nil && filepath.IsLocal(rel)
 }
 
 // resolve follows the symbolic links in as much of an absolute path as exists.

@@ -23,6 +23,9 @@ const (
 	retryEvery    = 10 * time.Second
 	// hostProperty begins the properties of a definition that hold the values of ${host:…}.
 	hostProperty = "host:"
+	// retiringProperty lists the agents that run without their sources, for at most retireTimeout.
+	retiringProperty = hostProperty + "retiring"
+	retireTimeout    = 5 * time.Second
 )
 
 // revision is a topology with the labels that it was assigned for.
@@ -49,9 +52,11 @@ func (r revision) definition(host string) deploy.Definition {
 
 // reconciler makes the host run its topologies, and keeps the last good version of each on disk.
 type reconciler struct {
-	link        *Link
-	deployments *deploy.Deployments
-	wake        chan struct{}
+	link     *Link
+	node     Node
+	stranded stranded
+	trials   sync.Map // *trial by topology
+	wake     chan struct{}
 	// These belong to pass.
 	running, saved map[string]revision
 
@@ -78,13 +83,11 @@ func (r *reconciler) want(wanted map[string]revision) {
 	offer(r.wake, struct{}{})
 }
 
-func (r *reconciler) state() (status []fleet.HostTopology, trial bool) {
+// Topologies says which versions the host runs, and which it cannot.
+func (r *reconciler) Topologies() []fleet.HostTopology {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	for _, w := range r.wanted {
-		trial = trial || w.Trial
-	}
-	return r.status, trial
+	return r.status
 }
 
 func (r *reconciler) run(ctx context.Context) {
@@ -109,20 +112,22 @@ func (r *reconciler) pass(ctx context.Context) {
 	failures := map[string]error{}
 	for _, have := range []map[string]revision{r.running, r.saved} { // first, as an agent may move to another topology
 		for name := range have {
-			if _, stays := wanted[name]; !stays {
-				if err := r.remove(ctx, name); err != nil {
+			if len(wanted[name].Agents) == 0 {
+				if err := r.remove(ctx, name, wanted[name].Trial); err != nil {
 					failures[name] = err
 				}
 			}
 		}
 	}
 	for name, w := range wanted {
-		failures[name] = r.apply(ctx, w)
+		if len(w.Agents) > 0 {
+			failures[name] = r.apply(ctx, w)
+		}
 	}
 	var status []fleet.HostTopology
 	for _, name := range slices.Sorted(maps.Keys(failures)) {
 		t := fleet.HostTopology{Name: name, Version: r.running[name].Version}
-		if err := failures[name]; err != nil {
+		if err := failures[name]; err != nil && !errors.Is(err, deploy.ErrDraining) {
 			if t.Wanted, t.Error = wanted[name].Version, explain(err); !slices.Contains(before, t) {
 				r.link.log.Warn("cannot run a version of a topology", "topology", name, "version", t.Wanted, "running", t.Version, "err", t.Error)
 			}
@@ -142,6 +147,10 @@ func explain(err error) string {
 	var reasons []string
 	if bad, ok := errors.AsType[*deploy.ConfigError](err); ok {
 		for _, f := range bad.Faults {
+			if f.Code == "SL0151" { // a reference has no value; other errors follow from that
+				reasons = []string{f.Message}
+				break
+			}
 			if f.Severity == topologies.Error {
 				reasons = append(reasons, strings.TrimSuffix(f.Message+"; "+f.Hint, "; "))
 			}
@@ -152,13 +161,10 @@ func explain(err error) string {
 
 func (r *reconciler) apply(ctx context.Context, w revision) error {
 	name := w.Topology
-	status, _ := r.state()
-	rejected := slices.ContainsFunc(status, func(t fleet.HostTopology) bool { return t.Name == name && t.Error != "" })
-	if rejected || !reflect.DeepEqual(r.running[name], w) { // deploying what runs changes nothing, and clears the error
-		if _, _, err := r.deployments.Deploy(ctx, w.definition(r.link.config.Name), deploy.FromFiles); err != nil {
+	if !reflect.DeepEqual(r.running[name], w) {
+		if err := r.change(ctx, w); err != nil {
 			return err
 		}
-		r.running[name] = w
 	}
 	if good, ok := r.saved[name]; ok && !good.Trial && w.Trial || reflect.DeepEqual(good, w) {
 		return nil
@@ -166,11 +172,70 @@ func (r *reconciler) apply(ctx context.Context, w revision) error {
 	return r.edit(func(saved map[string]revision) { saved[name] = w })
 }
 
-func (r *reconciler) remove(ctx context.Context, name string) error {
-	if err := r.deployments.Undeploy(ctx, name); err != nil && !errors.Is(err, deploy.ErrNotFound) {
+// change makes w run. If it cannot, the previous version runs on.
+func (r *reconciler) change(ctx context.Context, w revision) error {
+	old, def, before := r.running[w.Topology], w.definition(r.link.config.Name), r.node.Describe()
+	if _, _, err := r.node.Deployments.Plan(def); err != nil {
 		return err
 	}
-	delete(r.running, name)
+	r.retire(ctx, old, w)
+	plan, _, err := r.node.Deployments.Deploy(ctx, def, deploy.FromFiles)
+	if err != nil {
+		if len(old.Agents) > 0 { // with the sources that retire has stopped
+			_, _, undo := r.node.Deployments.Deploy(ctx, old.definition(r.link.config.Name), deploy.FromFiles)
+			err = errors.Join(err, undo)
+		}
+		return err
+	}
+	if r.running[w.Topology] = w; w.Trial {
+		r.trials.Store(w.Topology, newTrial(before.Agents, r.node.Describe().Agents, plan))
+	} else {
+		r.trials.Delete(w.Topology)
+	}
+	return nil
+}
+
+// retire lets the agents of old that next lacks deliver what they hold, and notes what is left.
+func (r *reconciler) retire(ctx context.Context, old, next revision) {
+	left := map[string]int64{}
+	for _, a := range old.Agents {
+		left[a.Name] = 0
+	}
+	for _, a := range next.Agents {
+		delete(left, a.Name)
+	}
+	if len(left) == 0 {
+		return
+	}
+	def := old.definition(r.link.config.Name)
+	def.Properties[retiringProperty] = strings.Join(slices.Collect(maps.Keys(left)), " ")
+	_, _, err := r.node.Deployments.Deploy(ctx, def, deploy.FromFiles)
+	for began, holding := time.Now(), true; holding && time.Since(began) < retireTimeout && sleep(ctx, fleet.MinReportGap); {
+		holding = false
+		for _, a := range r.node.Describe().Agents {
+			if _, leaves := left[a.Name]; leaves {
+				left[a.Name] = storedEvents(a)
+				holding = holding || left[a.Name] > 0
+			}
+		}
+	}
+	for name, events := range left {
+		err = errors.Join(err, r.stranded.set(name, events))
+	}
+	if err != nil {
+		r.link.log.Warn("the count of a removed agent's undelivered events may be wrong", "topology", old.Topology, "err", err)
+	}
+}
+
+// remove keeps the last good version on disk during a trial.
+func (r *reconciler) remove(ctx context.Context, name string, trial bool) error {
+	r.retire(ctx, r.running[name], revision{})
+	if err := r.node.Deployments.Undeploy(ctx, name); err != nil && !errors.Is(err, deploy.ErrNotFound) {
+		return err
+	}
+	if delete(r.running, name); trial {
+		return nil
+	}
 	return r.edit(func(saved map[string]revision) { delete(saved, name) })
 }
 

@@ -2,6 +2,7 @@ package edge
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -13,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/producer"
 	"github.com/sluicehq/sluice/actors/sink"
+	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
@@ -35,6 +37,17 @@ type knownTopic struct {
 	fleet.TopicInfo
 	conn *conn
 	at   time.Time
+}
+
+// adjustToClock widens the limits on timestamps by the error of the host's clock, so that the
+// sink makes no dead letter of a record that the topic takes.
+func (k *knownTopic) adjustToClock() {
+	skew := time.Since(time.UnixMilli(k.NowMs)).Round(time.Minute)
+	if k.NowMs = 0; skew > 0 && k.TimestampBefore >= 0 {
+		k.TimestampBefore += skew
+	} else if skew < 0 && k.TimestampAfter >= 0 {
+		k.TimestampAfter -= skew
+	}
 }
 
 // NewTopics returns the topics behind l.
@@ -81,6 +94,7 @@ func (t *Topics) Topic(ctx context.Context, name string) (sink.Topic, error) {
 		} else if err != nil {
 			return sink.Topic{}, err
 		}
+		k.adjustToClock()
 		t.mu.Lock()
 		t.known[name] = k
 		t.mu.Unlock()
@@ -131,9 +145,17 @@ func (t target) Append(a partition.Append) {
 	})
 }
 
+const busyAttempts = 10
+
+var whileBusy = backoff.Policy{Min: 50 * time.Millisecond, Max: 2 * time.Second}
+
 // callInTurn is call within fleet.MaxCalls.
 func (c *conn) callInTurn(ctx context.Context, op fleet.Op, p fleet.Partition, data []byte, result any) error {
 	c.slots <- struct{}{}
 	defer func() { <-c.slots }()
-	return c.call(ctx, op, p, data, result)
+	for attempt := 0; ; attempt++ {
+		if err := c.call(ctx, op, p, data, result); !errors.Is(err, errBusy) || attempt == busyAttempts || whileBusy.Wait(ctx, attempt) != nil {
+			return err
+		}
+	}
 }

@@ -68,6 +68,9 @@ func (*host) Accept() net.Conn { return nil }
 func (h *host) Assign(_ map[string]string, assigned []fleet.Assignment) {
 	h.report = fleet.Report{}
 	for _, t := range assigned {
+		if len(t.Agents) == 0 {
+			continue
+		}
 		h.report.Topologies = append(h.report.Topologies, fleet.HostTopology{Name: t.Topology, Version: t.Version})
 		for _, a := range t.Agents {
 			parsed, _, err := load.Read([]flume.File{{Name: "agent.yaml", Data: []byte(a.Files[0])}}, load.Options{})
