@@ -153,7 +153,7 @@ func (v *validator) placement(a *Agent) {
 	case pinned && node != "":
 	default:
 		v.atValue("SL0157", Error, a.Placement, "agent %q: placement %q is not known", a.Name, a.Placement.Shown()).
-			Hint = "write any, every, node=NAME, or hosts KEY=VALUE"
+			Hint = "write any, every, or node=NAME; for edge agents, hosts KEY=VALUE"
 	}
 	v.instances(a.Instances, fmt.Sprintf("agent %q", a.Name))
 	if countOf(a.Instances) > 1 && (text == placeEvery || pinned || edge) {

@@ -44,6 +44,8 @@ export interface Get {
   '/api/v1/acls': ACLList;
   '/api/v1/audit': AuditPage;
   '/api/v1/audit/verify': AuditChain;
+  '/api/v1/fleet': Fleet;
+  '/api/v1/fleet/tokens': JoinToken[] | null;
   '/api/v1/chaos': ChaosStatus;
   '/api/v1/tier': TierStatus;
 }
@@ -84,6 +86,10 @@ export interface Post {
   '/api/v1/user/delete': { request: Input<Named>; response: { [key: string]: never } };
   '/api/v1/acl/create': { request: Input<ACL>; response: { [key: string]: never } };
   '/api/v1/acl/delete': { request: Input<ACL>; response: { [key: string]: never } };
+  '/api/v1/fleet/remove': { request: Input<Named>; response: { [key: string]: never } };
+  '/api/v1/fleet/token/create': { request: Input<JoinTokenRequest>; response: JoinToken };
+  '/api/v1/fleet/token/expire': { request: Input<Named>; response: { [key: string]: never } };
+  '/api/v1/fleet/token/revoke': { request: Input<Named>; response: { [key: string]: never } };
   '/api/v1/chaos/inject': { request: Input<ChaosFault>; response: ActiveFault };
   '/api/v1/chaos/heal': { request: Input<HealRequest>; response: HealResult };
   '/api/v1/tier/restore': { request: Input<TierRestore>; response: TierRestored };
@@ -195,6 +201,7 @@ export interface Overview {
   edges: FlowEdge[] | null;
   /** partition reassignments in progress; 200 at most */
   moves: MoveState[] | null;
+  fleet?: FleetTotals;
 }
 
 export interface Deployed {
@@ -210,6 +217,7 @@ export interface Deployed {
   version?: number;
   /** Where each agent runs. */
   nodes?: { [key: string]: Host[] | null };
+  selectors?: { [key: string]: string };
   /** Why the latest version was rejected; the previous one still runs unless `down`. */
   reloadError?: string;
   /** When that was. */
@@ -240,6 +248,8 @@ export interface Outcome {
   plan: Plan;
   /** Warnings and notes. */
   faults?: Fault[];
+  /** for a topology with edge agents; their rollout goes on after the answer */
+  hosts?: HostPlan;
 }
 
 export interface Named {
@@ -268,6 +278,7 @@ export interface RolledBack {
   at: string;
   /** The node that deployed it. */
   by?: string;
+  author?: string;
   /** The version that it rolled back to. */
   back?: number;
   /** This entry is an undeploy. */
@@ -275,6 +286,7 @@ export interface RolledBack {
   agents?: string[];
   plan: Plan;
   notRestored?: string[];
+  rollout?: number;
 }
 
 export interface Version {
@@ -282,6 +294,7 @@ export interface Version {
   at: string;
   /** The node that deployed it. */
   by?: string;
+  author?: string;
   /** The version that it rolled back to. */
   back?: number;
   /** This entry is an undeploy. */
@@ -859,6 +872,53 @@ export interface AuditChain {
   problem?: string;
 }
 
+export interface Fleet {
+  totals: FleetTotals;
+  /** the worst first, then by name */
+  hosts: FleetHost[] | null;
+  rollouts: FleetRollout[] | null;
+  ledger: Ledger;
+  /** records that each topic has acknowledged to these hosts since they started */
+  topics?: { [key: string]: number };
+  /** nodes that did not answer */
+  unreachable?: string[];
+}
+
+export interface JoinToken {
+  /** a duration; the default is 24h, and 0 never expires */
+  ttl?: string;
+  /** how many hosts can join with it; 0 is any number */
+  maxHosts?: number;
+  /** if there are any, all that its hosts may have; the value `*` lets a host choose */
+  labels?: { [key: string]: string };
+  /** who its hosts are to ACLs; the default is `User:host-NAME` */
+  principal?: string;
+  /** a new host may take the name of one that is away, and hosts are removed after 15 silent minutes */
+  ephemeral?: boolean;
+  id: string;
+  /** `valid`, `expired`, `used up` or `revoked` */
+  state: string;
+  author: string;
+  created: string;
+  expires?: string;
+  hosts: number;
+  /** the secret text; only when it is created */
+  token?: string;
+}
+
+export interface JoinTokenRequest {
+  /** a duration; the default is 24h, and 0 never expires */
+  ttl?: string;
+  /** how many hosts can join with it; 0 is any number */
+  maxHosts?: number;
+  /** if there are any, all that its hosts may have; the value `*` lets a host choose */
+  labels?: { [key: string]: string };
+  /** who its hosts are to ACLs; the default is `User:host-NAME` */
+  principal?: string;
+  /** a new host may take the name of one that is away, and hosts are removed after 15 silent minutes */
+  ephemeral?: boolean;
+}
+
 export interface ChaosStatus {
   faults: ActiveFault[] | null;
   unreachable?: string[];
@@ -1177,6 +1237,11 @@ export interface AgentState {
   state: RunState;
   ledger: Ledger;
   components: ComponentState[] | null;
+  /** for an edge agent, which is summed over so many connected or silent hosts and has no `node` */
+  hosts?: number;
+  failingHosts?: number;
+  /** the worst of them */
+  sampleHost?: string;
 }
 
 export interface TopicState {
@@ -1251,6 +1316,14 @@ export interface MoveState {
   progress: number;
 }
 
+export interface FleetTotals {
+  hosts: number;
+  connected: number;
+  silent: number;
+  /** of the connected ones */
+  failing: number;
+}
+
 export interface Host {
   /** Broker id. */
   node: number;
@@ -1275,6 +1348,15 @@ export interface Plan {
   edits?: Edit[];
 }
 
+export interface HostPlan {
+  start?: string[];
+  change?: string[];
+  stop?: string[];
+  unchanged: number;
+  /** of the rollout that a deployment has started */
+  version?: number;
+}
+
 export interface NodeTopology {
   name: string;
   /** The paths it was read from. */
@@ -1288,6 +1370,7 @@ export interface NodeTopology {
   version?: number;
   /** Where each agent runs. */
   nodes?: { [key: string]: Host[] | null };
+  selectors?: { [key: string]: string };
   /** Why the latest version was rejected; the previous one still runs unless `down`. */
   reloadError?: string;
   /** When that was. */
@@ -1581,6 +1664,54 @@ export interface Report {
   gaps: number;
 }
 
+export interface FleetHost {
+  inRate: number;
+  outRate: number;
+  ledger: Ledger;
+  topics?: { [key: string]: number };
+  topologies?: HostTopology[];
+  problems?: HostProblem[];
+  stranded?: number;
+  name: string;
+  labels?: { [key: string]: string };
+  principal: string;
+  /** the id of its join token */
+  token: string;
+  joined: string;
+  /** `connected`, `disconnected`, or `silent` after a minute */
+  state: string;
+  /** `ok`, `warning` or `error` */
+  health: string;
+  reason?: string;
+  node?: string;
+  address?: string;
+  version?: string;
+  lastSeen?: string;
+  /** it runs its own files, and takes no deployments */
+  local?: boolean;
+}
+
+export interface FleetRollout {
+  topology: string;
+  version: number;
+  previous: number;
+  author: string;
+  started: string;
+  ended?: string;
+  /** `running`, `done`, `rolling-back` or `rolled-back` */
+  state: string;
+  reason?: string;
+  stages: string[] | null;
+  /** an index in `stages` */
+  stage: number;
+  /** that it changes */
+  hosts: number;
+  /** hosts that were told to update */
+  admitted: number;
+  updated: number;
+  offline: number;
+}
+
 export interface ChaosRecord {
   /** the topic's name */
   topic: string;
@@ -1862,6 +1993,16 @@ export interface Event {
   detail?: string;
 }
 
+export interface HostSummary {
+  inRate: number;
+  outRate: number;
+  ledger: Ledger;
+  topics?: { [key: string]: number };
+  topologies?: HostTopology[];
+  problems?: HostProblem[];
+  stranded?: number;
+}
+
 export interface Part {
   name: string;
   /** The component's type. */
@@ -1935,4 +2076,21 @@ export interface PartitionStatus {
   size: number;
   tieredBytes?: number;
   uploadLagBytes?: number;
+}
+
+export interface HostTopology {
+  name: string;
+  /** that runs; 0 for none, and for local files */
+  version: number;
+  /** the version that `error` keeps from running */
+  wanted?: number;
+  error?: string;
+  failing?: string;
+  starting?: string;
+}
+
+export interface HostProblem {
+  path: string;
+  reason: string;
+  error?: boolean;
 }
