@@ -315,12 +315,10 @@ func checkExample(t *testing.T, where, line string) {
 func TestACommandThatPrintsDataTakesTheFormOfIt(t *testing.T) {
 	without := map[string]bool{"agent": true, "avro-client": true, "serve": true, "completion": true, "schema": true, "convert": true, "install-links": true, "generate": true, "kubernetes": true}
 	for _, c := range newRoot().Commands() {
-		leaves := c.Commands()
-		if len(leaves) == 0 {
-			leaves = []*cobra.Command{c}
-		}
-		for _, leaf := range leaves {
-			if !without[c.Name()] && !slices.Contains(kafkatools.Names, c.Name()) && !leaf.Hidden && leaf.Flags().ShorthandLookup("o") == nil {
+		for below := []*cobra.Command{c}; len(below) > 0; {
+			leaf := below[0]
+			below = append(below[1:], leaf.Commands()...)
+			if !leaf.HasSubCommands() && !without[c.Name()] && !slices.Contains(kafkatools.Names, c.Name()) && !leaf.Hidden && leaf.Flags().ShorthandLookup("o") == nil {
 				t.Errorf("%s has no -o", leaf.CommandPath())
 			}
 		}
