@@ -588,3 +588,19 @@ func TestTheFirstThreeNodesVote(t *testing.T) {
 		}
 	})
 }
+
+// Nodes with full disks hand the metadata to one that has just come back with an empty directory.
+func TestALeaderRegistersItsOwnNewDirectory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newNodes(t, 3)
+		old := c.broker(3)
+		old.Store = "lost"
+		if _, err := c.nodes[2].RegisterBroker(t.Context(), old); err != nil {
+			t.Fatal(err)
+		}
+		c.register(2)
+		c.log.elect(3)
+		time.Sleep(15 * time.Second)
+		c.register(3)
+	})
+}

@@ -25,8 +25,12 @@ func (a *Actor) input() Input {
 	if t := a.term; t != nil {
 		now := time.Now()
 		in.recentUsage = a.recentUsage
-		in.Up = func(node int32) bool { return node == a.env.Node || t.watch.answers(node, a.peers[node], now) }
-		in.Expired = func(node int32) bool { return node != a.env.Node && t.watch.expired(node, now) }
+		self := a.env.Node
+		if b, _ := a.shared.image.Load().Broker(self); b.Store != "" && a.env.Store != "" && b.Store != a.env.Store {
+			self = 0 // it leads before its new directory is registered, and cannot vouch for the old one
+		}
+		in.Up = func(node int32) bool { return node == self || t.watch.answers(node, a.peers[node], now) }
+		in.Expired = func(node int32) bool { return node != self && t.watch.expired(node, now) }
 	}
 	return in
 }
