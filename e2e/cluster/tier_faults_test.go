@@ -57,7 +57,10 @@ func s3Store(t *testing.T) tierStore {
 }
 
 func hdfsStore(t *testing.T) tierStore {
-	h := peers.StartHDFS(t, "HDFS_PROPERTIES=dfs.replication=1") // all DataNodes share one disk
+	return storeOn(t, peers.StartHDFS(t, "HDFS_PROPERTIES=dfs.replication=1")) // all DataNodes share one disk
+}
+
+func storeOn(t *testing.T, h *peers.HDFS) tierStore {
 	return tierStore{
 		url: h.URL + "/tier", env: []string{"HADOOP_CONF_DIR=" + h.ConfDir},
 		down: func() { h.Kill(t, "nn") }, up: func() { h.RestartNameNode(t, "nn") },
@@ -111,6 +114,21 @@ func TestTierTakesTenGigabytesThroughSmallVolumes(t *testing.T) {
 	for name, store := range map[string]func(*testing.T) tierStore{"S3": s3Store, "HDFS": hdfsStore} {
 		t.Run(name, func(t *testing.T) { testTier(t, store(t), tierBytes(), "1000000000", "--tier-interval", "5s") })
 	}
+}
+
+func TestTierOnSecureHDFS(t *testing.T) {
+	tier.Full(t)
+	h := peers.AsHDFS(peers.Start(t, "hdfs-secure"))
+	h.Run(t, "dfs", "-chmod", "777", "/")
+	store := storeOn(t, h)
+	store.env = append(store.env, "KRB5_CONFIG="+h.Values["krb5conf"], "KRB5CCNAME="+t.TempDir()+"/absent")
+	c := store.cluster(t, 1, "--tier-principal", "flume", "--tier-keytab", h.Keytab("flume"))
+	c.StartAll()
+	c.Create("orders", 1, 1, "remote.storage.enable", "true", "local.retention.bytes", "0")
+	load := newBulkLoad(c, "orders", 1)
+	load.write(10e6, nil)
+	load.awaitEvicted()
+	load.check()
 }
 
 func tierBytes() int {
