@@ -26,6 +26,7 @@ type running struct {
 	whole bool            // all that belong here have been started
 	// configs are those that the partitions go by.
 	configs map[string]string
+	mirror  int64 // the version of its mirror object; 0: it has none
 }
 
 // image is the metadata as it is known here now; nothing before there is any.

@@ -34,6 +34,7 @@ var failures = [...]error{
 	15: ErrUnknownPartition,
 	16: partition.ErrRetired,
 	17: partition.ErrTooFew,
+	18: partition.ErrMirror,
 }
 
 const failureOther = 255

@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/broker/internal/throttle"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/linkapi"
 )
 
 // placement makes the replicas and coordinators on this node those of the metadata. One
@@ -163,7 +164,8 @@ func (pl *placement) become(ctx context.Context, image *controller.Image, sweep 
 // topic is t with its partitions on this node; those that run already go on, and
 // left are those that do not belong here any more.
 func (pl *placement) topic(ctx context.Context, image *controller.Image, t *controller.Topic, was *running, sameDefaults bool, logs func() map[string]bool) (is *running, left []partition.Ref, err error) {
-	if was != nil && was.topic == t && was.whole && sameDefaults {
+	mirror, _ := image.Object(linkapi.MirrorKind, t.ID.String())
+	if was != nil && was.topic == t && was.whole && sameDefaults && was.mirror == mirror.Version {
 		return was, nil, nil
 	}
 	values := pl.configs(image, t)
@@ -171,12 +173,13 @@ func (pl *placement) topic(ctx context.Context, image *controller.Image, t *cont
 	if err != nil { // the controller has checked them
 		return was, nil, fmt.Errorf("configs of topic %s: %w", t.Name, err)
 	}
-	is = &running{topic: t, whole: true, refs: make([]partition.Ref, len(t.Partitions)), configs: values}
+	asMirror(&config, mirror)
+	is = &running{topic: t, whole: true, mirror: mirror.Version, refs: make([]partition.Ref, len(t.Partitions)), configs: values}
 	if was != nil {
 		copy(is.refs, was.refs)
 		for n, r := range is.refs {
 			// An interrupted pass may have left other configs than was has.
-			if r != (partition.Ref{}) && (pl.last == nil || !maps.Equal(was.configs, values) || t.Retired(int32(n)) != was.topic.Retired(int32(n))) {
+			if r != (partition.Ref{}) && (pl.last == nil || was.mirror != is.mirror || !maps.Equal(was.configs, values) || t.Retired(int32(n)) != was.topic.Retired(int32(n))) {
 				config.Retired = t.Retired(int32(n))
 				r.Configure(config)
 			}

@@ -43,3 +43,6 @@ func topicSnapshot(stats topicreader.Stats) Snapshot {
 		Held: stats.Lag, Size: stats.Lag,
 	}
 }
+
+// RewindTopicState takes a topic channel's stored positions back to where a copy of its topics ends.
+var RewindTopicState = topicreader.Rewind

@@ -130,7 +130,7 @@ func (m *machine) decide(request any, in Input) []Result {
 	case UpdateFeatures:
 		return m.updateFeatures(q)
 	case AllocateProducers:
-		return m.allocateProducers()
+		return m.allocateProducers(q)
 	case RegisterBroker:
 		return m.registerBroker(q, in)
 	default:
@@ -178,8 +178,8 @@ func (m *machine) trial(try func()) {
 // producerBlock is how many producer ids are handed out at once.
 const producerBlock = 1000
 
-func (m *machine) allocateProducers() []Result {
-	first := max(m.now().producers, m.settings.MinProducerID, m.now().minProducerID())
+func (m *machine) allocateProducers(q AllocateProducers) []Result {
+	first := max(m.now().producers, m.settings.MinProducerID, m.now().minProducerID(), q.From)
 	m.stage(change{Producers: &producersGiven{first + producerBlock}})
 	return []Result{{First: first, Count: producerBlock}}
 }

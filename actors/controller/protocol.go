@@ -232,7 +232,10 @@ type FeatureLevel struct {
 
 // AllocateProducers asks for a block of producer ids that nobody else gets.
 // From txn. Answered by Changed.
-type AllocateProducers struct{}
+type AllocateProducers struct {
+	// From is the lowest id of this block and all later ones.
+	From int64 `json:",omitempty"`
+}
 
 // RegisterBroker tells that a node is there, with which directory, and how
 // clients reach it. The first one makes the cluster. Without a host the place

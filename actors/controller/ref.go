@@ -288,6 +288,11 @@ func (r Ref) AllocateProducerIDs(ctx context.Context) (first int64, n int, err e
 	return c.Results[0].First, c.Results[0].Count, nil
 }
 
+// SkipProducerIDs keeps the ids below next out of all later blocks.
+func (r Ref) SkipProducerIDs(ctx context.Context, next int64) error {
+	return r.one(ctx, AllocateProducers{From: next})
+}
+
 // RegisterBroker tells that a node is there. stale: its store is an old copy of
 // what it once was.
 func (r Ref) RegisterBroker(ctx context.Context, b Broker) (stale bool, err error) {

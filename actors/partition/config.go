@@ -32,6 +32,8 @@ type Config struct {
 	Flush persistence.Policy
 	// Retired: the partition takes nothing from producers any more.
 	Retired bool
+	// Mirror says whether a link owns the partition.
+	Mirror MirrorMode
 	// Compression is compression.type, with its levels.
 	Compression Compression
 	// MaxDecompressedRecord is max.decompressed.message.bytes; 0: no limit.
@@ -146,7 +148,7 @@ func milliseconds(text string) (time.Duration, error) {
 // retention is what Retain has to go by: nothing is too old or too much for a
 // topic that is only compacted.
 func (c *Config) retention() partitionlog.Retention {
-	if !c.Delete {
+	if !c.Delete || c.Mirror != NotMirror { // a mirror follows its source's log start
 		return partitionlog.Retention{Bytes: partitionlog.Unlimited, Age: partitionlog.Unlimited}
 	}
 	return c.Retention

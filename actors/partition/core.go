@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/raftstate"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -58,6 +59,7 @@ type core struct {
 	needsSpace func(voters []uint64) bool // see begin
 	retention  retentionLimit
 	throttle   throttling
+	forgetting forgetting
 }
 
 // host is what a core is driven by.
@@ -229,6 +231,10 @@ func (c *core) propose(p *pending) {
 		c.refuse(p, ErrTooFew)
 		return
 	}
+	if mode := c.config.Load().Mirror; mode != NotMirror || p.Origin == partitionlog.Mirror {
+		c.proposeMirrored(p, mode)
+		return
+	}
 	dup, err := c.checkAndPropose(b, p.Origin, p.Guard, c.next, c.now)
 	switch {
 	case err != nil:
@@ -301,6 +307,7 @@ func (c *core) drive() error {
 	c.publish(c.view)
 	c.answerCommitted()
 	c.answerHeads()
+	c.keepForgotten()
 	c.keep()
 	if changed {
 		c.changed()
@@ -414,6 +421,7 @@ func (c *core) depose() {
 func (c *core) dropAsked() {
 	c.dropHeld()
 	c.dropHeads()
+	c.forgetting.take()(ErrNotLeader)
 	c.dropTrims(ErrNotLeader)
 	c.dropReads(ErrNotLeader)
 	c.dropWish(ErrNotLeader)

@@ -210,6 +210,9 @@ func (r Ref) EpochEnd(current, asked int32) (epoch int32, end record.Offset, err
 	}
 	r.p.stateMu.RLock()
 	defer r.p.stateMu.RUnlock()
+	if asked <= r.LeaderEpoch() { // a mirror's own epochs have no batches
+		asked = min(asked, r.p.state.LastEpoch())
+	}
 	epoch, end = r.p.state.EpochEnd(asked, r.LogEnd())
 	return epoch, end, nil
 }
@@ -258,6 +261,10 @@ func (r Ref) TxnGuard(producer int64) partitionlog.Guard {
 // DeleteRecords gives back what lies below to; partitionlog.HighWatermark is
 // all there is. done is told where the log begins then, when that is on disk.
 func (r Ref) DeleteRecords(to record.Offset, done func(low record.Offset, err error)) {
+	if r.p.config.Load().Mirror != NotMirror {
+		done(-1, fmt.Errorf("delete records of %s: %w", r.p.ID, ErrMirror))
+		return
+	}
 	r.call(call{
 		do:   func(a *Actor) { a.core.deleteRecords(to, done) },
 		fail: func(err error) { done(-1, fmt.Errorf("delete records of %s: %w", r.p.ID, err)) },

@@ -84,9 +84,13 @@ func (c *core) commit(entries []*raftpb.Entry) (changed bool, cut record.Offset)
 		case e.GetType() != raftpb.EntryNormal:
 			changed = true
 		case len(data) == 0: // a term begins
-			c.state.BeginEpoch(int32(e.GetTerm())-1, c.view.hw)
+			if c.view.hw >= c.state.Next() { // a state that is ahead has the epochs up to there
+				c.state.BeginEpoch(int32(e.GetTerm())-1, c.view.hw)
+			}
 		case tiered.IsHead(data):
 			cut = max(cut, c.applyHead(data))
+		case len(data) == forgetBytes && data[0] == forgetEntry:
+			c.applyForget(data)
 		case len(data) < record.HeaderSize:
 			to, err := parseTrim(data)
 			if err != nil {
@@ -110,6 +114,7 @@ func (c *core) commit(entries []*raftpb.Entry) (changed bool, cut record.Offset)
 	}
 	c.view.stable = c.state.LastStable(c.view.hw)
 	if c.state.ProducerBytes() != c.memory.bytes {
+		c.boundMirroredProducers()
 		c.accountProducers()
 	}
 	return changed, cut

@@ -232,7 +232,7 @@ func (x *truth) checkTransactions(n *simNode) {
 
 // valueIn is the value of a batch's only record; "" of a marker.
 func valueIn(b record.Batch) string {
-	if b.Control() {
+	if b.Control() || b.Count() == 0 {
 		return ""
 	}
 	payload, _, err := b.Payload(record.DefaultLimits)

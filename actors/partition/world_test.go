@@ -63,6 +63,7 @@ type world struct {
 	table  bool     // the topic is compacted
 	paused uint64   // the node that is sent no backlog
 	tier   *simTier // nil: the topic is not tiered
+	mirror MirrorMode
 	moving
 
 	truth truth
@@ -201,6 +202,7 @@ func (n *simNode) open() {
 	n.life++
 	n.shared = &shared{}
 	config := Defaults()
+	config.Mirror = w.mirror
 	n.shared.init(ID{Topic: "sim"}, n.id, quietLog, &config, n.founders)
 	n.led, n.hw = false, 0
 	w.trace("%d starts", n.id)

@@ -25,6 +25,8 @@ const (
 	// Sink is a sink of this node; it names itself by the id of a feeder, or not
 	// at all.
 	Sink
+	// Mirror is a link: its batches have their offsets and leader epochs, and skip Check.
+	Mirror
 )
 
 // Guard is a moment between two transactions of a producer in a partition; 0 is
@@ -228,6 +230,7 @@ func (s *State) DropProposed() { clear(s.proposed) }
 // that no producer expires for having been stopped.
 func (s *State) Commit(base record.Offset, b record.Batch, now int64) {
 	s.next = base + record.Offset(b.LastOffsetDelta()) + 1
+	s.rewindEpochs(b)
 	s.BeginEpoch(b.LeaderEpoch(), base)
 	d, ok := digestOf(base, b, now)
 	if !ok {

@@ -42,7 +42,11 @@ const sinkPrefix = "sink/"
 
 // offsetKey names the topic by its ID, so that a recreated topic counts as one never read.
 func (s *Session) offsetKey(partition int32) string {
-	return fmt.Sprintf("offset/%x/%d", s.topicID[:], partition)
+	return positionKey(s.topicID, partition)
+}
+
+func positionKey(topic [16]byte, partition int32) string {
+	return fmt.Sprintf("offset/%x/%d", topic[:], partition)
 }
 
 var (
