@@ -24,7 +24,7 @@ import (
 func (s *Server) metrics() http.Handler {
 	r := prometheus.NewRegistry()
 	r.MustRegister(collector{s.snapshot, s.o.Node.ActorTree, s.o.Node.Traffic, s.o.Access, s.o.PartitionMetrics},
-		s.chaos, s.fleet(),
+		s.chaos, s.fleet(), linkAPI{s},
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
 	return promhttp.HandlerFor(r, promhttp.HandlerOpts{

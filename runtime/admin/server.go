@@ -24,6 +24,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
 	"github.com/sluicehq/sluice/runtime/internal/fleet/edge"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
+	"github.com/sluicehq/sluice/runtime/internal/link"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/runtime/internal/socketpath"
@@ -54,6 +55,8 @@ type Options struct {
 	Access *httpauth.Guard
 	// Kafka makes the clients of the routes for topics and groups; nil without a broker.
 	Kafka *localclient.Factory
+	// Links mirrors other clusters; nil offers none.
+	Links *link.Service
 	// Taps samples the events of Node's agents; nil offers none.
 	Taps *tap.Hub
 	// Tier is the node's tiered storage; nil without one.
@@ -101,7 +104,7 @@ func New(o Options) *Server {
 		task.Keep(s.closing.Done(), task.Logged(o.Log, "lag history"), func() { recordLag(s.closing, &s.lags, s.node) })
 	}
 	s.handler = s.guard(s.routes())
-	s.peers.Serve(s.fleet().forPeers(forPeers(s.handler, s.state)), cmp.Or(o.Log, slog.Default()))
+	s.peers.Serve(s.fleet().forPeers(forPeers(linkAPI{s}.forPeers(s.handler), s.state)), cmp.Or(o.Log, slog.Default()))
 	s.chaos.servePeers(s.checked, cmp.Or(o.Log, slog.Default()))
 	return s
 }

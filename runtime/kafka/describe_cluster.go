@@ -39,6 +39,7 @@ func (h *clusterHandler) describeCluster(r *request) {
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = clusterOperations
 	}
+	h.describeForLink(r, req, resp)
 	r.answer(resp)
 }
 

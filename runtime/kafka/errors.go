@@ -37,6 +37,7 @@ var codes = []struct {
 	{partition.ErrInvalidTimestamp, kerr.InvalidTimestamp},
 	{partition.ErrInvalidRecord, kerr.InvalidRecord},
 	{partition.ErrRetired, kerr.UnknownTopicOrPartition},
+	{partition.ErrMirror, kerr.PolicyViolation},
 	{partition.ErrNoSpace, kerr.KafkaStorageError},
 	{partition.ErrTooManyProducers, kerr.ThrottlingQuotaExceeded},
 	{persistence.ErrStopped, kerr.KafkaStorageError},

@@ -49,6 +49,7 @@ type Node struct {
 	*chaosService
 	clusterAdmin
 	actorView
+	linkService
 
 	scrub      *scrubService
 	background background
@@ -125,6 +126,7 @@ func Open(o Options) (*Node, error) {
 	if err == nil {
 		b.tree = supervise.NewTree(system, o.Log)
 		n.kafkaService = newKafkaService(b, cluster, n.nodeSecurity)
+		n.linkService = newLinkService(n.kafkaService)
 		n.agentHost = newAgentHost(b, cluster, n.kafkaService)
 		n.chaosService = newChaosService(b, cluster, n.agentHost, slowDisk)
 		n.tiering, err = newTiering(n.kafkaService)
@@ -140,7 +142,7 @@ func Open(o Options) (*Node, error) {
 		return nil, errors.Join(err, store.Close())
 	}
 	n.access.Audit = n.audit
-	n.background.services = []startFunc{n.startAfterRestore, n.scrub.start, n.tiering.Start}
+	n.background.services = []startFunc{n.startAfterRestore, n.scrub.start, n.tiering.Start, n.links.Start}
 	if n.servesTopics() && !o.Config.Kafka.NoZeroCopy {
 		store.EnableZeroCopy()
 	}

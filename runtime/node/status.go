@@ -64,7 +64,7 @@ func (n *Node) statusWith(kafka *admin.KafkaStatus) admin.Status {
 		s.Kafka.MissingACLs = n.agentAccess.missingACLs(n.agent)
 	}
 	s.DeadLetterQueues = n.deadLetters.Queues()
-	s.Warnings = slices.Concat(faultWarnings(n.chaos.Local), n.accessWarnings(), n.heldPartitions(), n.tierWarnings(), deadLetterWarnings(s.DeadLetterQueues), stagedWarnings(s.Dir, s.Agents))
+	s.Warnings = slices.Concat(faultWarnings(n.chaos.Local), n.accessWarnings(), n.heldPartitions(), n.tierWarnings(), n.linkWarnings(), deadLetterWarnings(s.DeadLetterQueues), stagedWarnings(s.Dir, s.Agents))
 	return s
 }
 

@@ -46,7 +46,7 @@ func CheckDirectories(dirs ...string) error {
 	for _, dir := range dirs {
 		if name := kafkaFile(dir); name != "" {
 			return fmt.Errorf("%s holds Apache Kafka's data (%s), which sluice neither reads nor changes; "+
-				"pass --data with an empty directory (in a container, mount an empty volume), and copy the topics with MirrorMaker 2", dir, name)
+				"pass --data with an empty directory (in a container, mount an empty volume), and copy the topics with sluice import kafka-logs", dir, name)
 		}
 	}
 	return nil

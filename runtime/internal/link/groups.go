@@ -1,0 +1,279 @@
+package link
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/linkapi"
+)
+
+// group is a consumer, streams or share group in one cluster.
+type group struct {
+	name, protocol string
+	active         bool // it has members
+	commits        map[partition.ID]commit
+	// refused is set when it has members in this cluster, and its offsets here are not the source's.
+	refused bool
+	ahead   bool // it keeps higher offsets in this cluster
+}
+
+type commit struct {
+	offset   int64
+	metadata string
+}
+
+const shareProtocol = "share"
+
+func (g *group) empty() *group {
+	return &group{name: g.name, protocol: g.protocol, commits: map[partition.ID]commit{}}
+}
+
+// readGroups returns the link's groups in c that have offsets for mirrors. With an error they may not be all.
+func readGroups(ctx context.Context, s *session, c *cluster, mirrors []mirror) (map[string]*group, error) {
+	groups := map[string]*group{}
+	if s.skips("groups") || len(mirrors) == 0 {
+		return groups, nil
+	}
+	wanted, _ := linkapi.Filter(s.link.Groups, nil) // checkSettings has compiled them
+	idle := func(state string) bool { return strings.EqualFold(state, "Empty") || strings.EqualFold(state, "Dead") }
+	listed, err := c.admin.ListGroups(ctx)
+	var stateless []string // brokers before 2.6 list no states
+	for name, l := range listed {
+		if wanted(name) {
+			if groups[name] = (&group{name: name, protocol: l.ProtocolType, active: !idle(l.State), commits: map[partition.ID]commit{}}); l.State == "" {
+				stateless = append(stateless, name)
+			}
+		}
+	}
+	for some := range slices.Chunk(stateless, requestNames) {
+		described, failed := c.admin.DescribeGroups(ctx, some...)
+		for _, name := range some {
+			groups[name].active = !idle(described[name].State)
+		}
+		err = cmp.Or(err, failed)
+	}
+	err = cmp.Or(fetchCommits(ctx, c, groups), err)
+	counts := map[string]int{}
+	for _, m := range mirrors {
+		counts[m.Topic] = m.partitions
+	}
+	maps.DeleteFunc(groups, func(_ string, g *group) bool {
+		maps.DeleteFunc(g.commits, func(id partition.ID, c commit) bool { return c.offset < 0 || int(id.Index) >= counts[id.Topic] })
+		return len(g.commits) == 0
+	})
+	return groups, err
+}
+
+// fetchCommits fills in the groups, and removes those for which that fails.
+func fetchCommits(ctx context.Context, c *cluster, groups map[string]*group) (failed error) {
+	check := func(name string, err error) {
+		if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+			failed = fmt.Errorf("group %s: %w", name, err)
+			delete(groups, name)
+		}
+	}
+	var names []string
+	for name, g := range groups {
+		if g.protocol == shareProtocol {
+			check(name, fetchShareCommits(ctx, c, g))
+		} else {
+			names = append(names, name)
+		}
+	}
+	for some := range slices.Chunk(names, requestNames) {
+		fetched := c.admin.FetchManyOffsets(ctx, some...)
+		for _, name := range some {
+			err := fetched[name].Err
+			fetched[name].Fetched.Each(func(o kadm.OffsetResponse) {
+				if o.Topic != "" { // else it is deleted
+					groups[name].commits[partition.ID{Topic: o.Topic, Index: o.Partition}], err = commit{o.At, o.Metadata}, cmp.Or(err, o.Err)
+				}
+			})
+			check(name, err)
+		}
+	}
+	return failed
+}
+
+func fetchShareCommits(ctx context.Context, c *cluster, g *group) error {
+	req := kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: g.name}}}
+	resp, err := req.RequestWith(ctx, c)
+	if err != nil {
+		return err
+	}
+	for _, described := range resp.Groups {
+		err = cmp.Or(err, kerr.ErrorForCode(described.ErrorCode))
+		for _, t := range described.Topics {
+			for _, p := range t.Partitions {
+				g.commits[partition.ID{Topic: t.Topic, Index: p.Partition}], err = commit{offset: p.StartOffset}, cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+			}
+		}
+	}
+	return err
+}
+
+// commitTo writes the group's offsets without leader epochs, which every client accepts.
+func (g *group) commitTo(ctx context.Context, c *cluster) (err error) {
+	var all kadm.Offsets
+	for id, at := range g.commits {
+		all.Add(kadm.Offset{Topic: id.Topic, Partition: id.Index, At: at.offset, LeaderEpoch: -1, Metadata: at.metadata})
+	}
+	if g.protocol != shareProtocol {
+		err = c.admin.CommitAllOffsets(ctx, g.name, all)
+	} else {
+		altered, failed := c.admin.AlterShareGroupOffsets(ctx, g.name, all)
+		err = cmp.Or(failed, altered.Error())
+	}
+	if err != nil {
+		return fmt.Errorf("commit the offsets of group %s: %w", g.name, err)
+	}
+	return nil
+}
+
+// syncGroups copies committed offsets as far as the records are here.
+func syncGroups(ctx context.Context, s *session, mirrors []mirror) error {
+	asked, state := time.Now(), s.syncOf(s.link.Name)
+	groups, err := readGroups(ctx, s, s.source, mirrors)
+	if err = cmp.Or(atSource("read group offsets", err), copyCommits(ctx, s, groups)); err != nil || s.skips("groups") {
+		return err
+	}
+	state.locked(func() { state.last.synced = asked })
+	return dropDeletedCommits(ctx, s, groups)
+}
+
+// dropDeletedCommits deletes the offsets that the link has written, and the source no longer has.
+// It asks each group's coordinator, since a listing lacks the groups of a broker that is down.
+func dropDeletedCommits(ctx context.Context, s *session, listed map[string]*group) error {
+	written, theirs, ours := s.syncOf(s.link.Name).committed, map[string]*group{}, map[string]*group{}
+	for name, commits := range written {
+		maps.DeleteFunc(commits, func(id partition.ID, _ int64) bool { return s.view().mirrors[id.Topic].State != linkapi.Mirroring })
+		for id := range commits {
+			if g := (&group{name: name}); !listed[name].has(id) {
+				theirs[name], ours[name] = g.empty(), g.empty()
+			}
+		}
+	}
+	_ = fetchCommits(ctx, s.source, theirs) // those without an answer stay
+	if err := fetchCommits(ctx, s.local, ours); err != nil || len(theirs) == 0 {
+		return err
+	}
+	known, _, err := s.source.topics(ctx)
+	if err != nil {
+		return atSource("list topics", err)
+	}
+	for name, g := range theirs {
+		var gone kadm.TopicsSet
+		for id, at := range written[name] {
+			// A topic that is lost at the source keeps its offsets here.
+			if !g.has(id) && ours[name].has(id) && ours[name].commits[id].offset == at && s.view().mirrors[id.Topic].checkIn(known) == nil {
+				gone.Add(id.Topic, id.Index)
+			}
+		}
+		if _, err := s.local.admin.DeleteOffsets(ctx, name, gone); err == nil {
+			maps.DeleteFunc(written[name], func(id partition.ID, _ int64) bool { return !g.has(id) })
+		}
+	}
+	maps.DeleteFunc(written, func(_ string, commits offsets) bool { return len(commits) == 0 })
+	return nil
+}
+
+// has allows a nil group.
+func (g *group) has(id partition.ID) bool {
+	if g == nil {
+		return false
+	}
+	c, ok := g.commits[id]
+	return ok && c.offset >= 0
+}
+
+// settleGroups copies the source's last offsets, and tells of groups that would start elsewhere.
+func settleGroups(ctx context.Context, s *session, groups map[string]*group, mirrors []mirror, allowActive bool) error {
+	if err := cmp.Or(copyCommits(ctx, s, groups), dropDeletedCommits(ctx, s, groups)); err != nil {
+		return err
+	}
+	for name, g := range groups {
+		if g.refused && !allowActive {
+			s.fail("", fmt.Errorf("group %s has members here, at other offsets than the source's; stop them, or pass --allow-active-groups", name))
+		} else if g.ahead && !allowActive {
+			s.fail("", fmt.Errorf("group %s is further here than at the source; delete it here to get the source's offsets, or pass --allow-active-groups to keep these", name))
+		}
+	}
+	local, err := readGroups(ctx, s, s.local, mirrors)
+	for name, g := range local {
+		for id := range g.commits {
+			if !groups[name].has(id) {
+				s.note("group %s has offsets for %s only here, and goes on from them", name, id.Topic)
+			}
+		}
+	}
+	return err
+}
+
+func copyCommits(ctx context.Context, s *session, groups map[string]*group) error {
+	if len(groups) == 0 {
+		return nil
+	}
+	here := map[string]*group{}
+	for name, g := range groups {
+		here[name] = g.empty()
+	}
+	failed := fetchCommits(ctx, s.local, here)
+	reports, _ := s.askLeaders(ctx, PeerRequest{Link: s.link.Name})
+	if err := s.control().CatchUp(ctx); err != nil { // another coordinator may have promoted them
+		return err
+	}
+	view, written := s.view(), s.syncOf(s.link.Name).committed
+	var updates []*group
+	for name, local := range here {
+		update := local.empty()
+		if written[name] == nil {
+			written[name] = offsets{}
+		}
+		for id, want := range groups[name].commits {
+			report, led := reports[id]
+			have, has := local.commits[id]
+			// An offset goes back only if the source surely has the group's last word.
+			mayRewind := groups[name].active || s.link.Standby || s.link.Reversed || have.offset == written[name][id]
+			switch want.offset = min(want.offset, report.End); {
+			case view.mirrors[id.Topic].State != linkapi.Mirroring:
+			case !led:
+				failed = fmt.Errorf("the offsets of group %s wait for a leader of %s", name, id)
+			case has && have == want:
+				written[name][id] = want.offset
+			case has && have.offset > want.offset && !mayRewind:
+				groups[name].ahead = true
+				s.note("group %s has read further here than at the source, and keeps those offsets", name)
+			default:
+				update.commits[id] = want
+			}
+		}
+		if len(update.commits) > 0 {
+			updates = append(updates, update)
+		}
+	}
+	for i, err := range concurrently(updates, func(g *group) error { return g.commitTo(ctx, s.local) }) {
+		switch name := updates[i].name; {
+		case errors.Is(err, kerr.UnknownMemberID), errors.Is(err, kerr.IllegalGeneration), errors.Is(err, kerr.RebalanceInProgress), errors.Is(err, kerr.NonEmptyGroup):
+			groups[name].refused = true
+			s.note("group %s has members here, so its offsets are not copied", name)
+		case err != nil:
+			failed = err
+		default:
+			for id, at := range updates[i].commits {
+				written[name][id] = at.offset
+			}
+		}
+	}
+	return failed
+}

@@ -1,0 +1,104 @@
+package link
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/actors/partition"
+)
+
+const readBytes = 1 << 20
+
+// reader returns the records of a range of one partition. Unlike a consumer, it knows where it is
+// when the range ends in a gap or in aborted records.
+type reader struct {
+	c         *cluster
+	at        position
+	end       int64
+	isolation int8 // with readUncommitted it also returns markers
+	records   []*kgo.Record
+	err       error
+}
+
+// side is a cluster with its metadata.
+type side struct {
+	*cluster
+	known map[string]sourceTopic
+}
+
+// bothSides returns the source and this cluster.
+func bothSides(ctx context.Context, s *session) (source, local side, err error) {
+	if source.known, err = s.readSource(ctx); err == nil {
+		local.known, _, err = s.local.topics(ctx)
+	}
+	source.cluster, local.cluster = s.source, s.local
+	return source, local, err
+}
+
+func (s side) routeOf(id partition.ID) route {
+	if routes := s.known[id.Topic].routes; int(id.Index) < len(routes) {
+		return routes[id.Index]
+	}
+	return route{leader: -1}
+}
+
+func (s side) read(id partition.ID, from, end int64, isolation int8) *reader {
+	return &reader{c: s.cluster, at: position{id, s.routeOf(id), from}, end: end, isolation: isolation}
+}
+
+// next returns nil at the end, and after an error, which is then in err.
+func (r *reader) next(ctx context.Context) *kgo.Record {
+	for len(r.records) == 0 && r.at.offset < r.end && r.err == nil {
+		_ = retry(ctx, requestTimeout, func() error {
+			if r.err = r.fill(ctx); r.err == nil || errors.As(r.err, new(*kerr.Error)) && !kerr.IsRetriable(r.err) {
+				return nil
+			}
+			if known, _, err := r.c.topics(ctx); err == nil {
+				r.at.route = side{known: known}.routeOf(r.at.id)
+			}
+			return r.err
+		})
+	}
+	if len(r.records) == 0 {
+		return nil
+	}
+	first := r.records[0]
+	r.records = r.records[1:]
+	return first
+}
+
+func (r *reader) fill(ctx context.Context) error {
+	r.at.epoch = -1
+	answers, err := r.c.fetch(ctx, fetchLimits{readBytes, fetchWait, r.isolation}, r.at)
+	if err != nil {
+		return err
+	}
+	answer := answers[0]
+	if answer == nil {
+		return kerr.ThrottlingQuotaExceeded
+	}
+	batches, err := split(answer.RecordBatches)
+	if err != nil {
+		return err
+	}
+	answer.RecordBatches = slices.Concat(batches...)
+	opts := kgo.ProcessFetchPartitionOpts{Offset: r.at.offset, KeepControlRecords: true}
+	if r.isolation == readCommitted {
+		opts.IsolationLevel, opts.KeepControlRecords = kgo.ReadCommitted(), false
+	}
+	p, next := kgo.ProcessFetchPartition(opts, answer, decompressor, nil)
+	if p.Err == nil && next <= r.at.offset {
+		p.Err = kerr.OffsetNotAvailable
+	}
+	if p.Err != nil {
+		return fmt.Errorf("read %s at offset %d: %w", r.at.id, r.at.offset, p.Err)
+	}
+	r.at.offset = next
+	r.records = slices.DeleteFunc(p.Records, func(x *kgo.Record) bool { return x.Offset >= r.end || x.Attrs.IsControl() && x.ProducerID < 0 })
+	return nil
+}

@@ -1,0 +1,300 @@
+package link
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+)
+
+const (
+	// A sync pass is followed by a pause of four times its length, within these bounds.
+	syncEvery, syncEveryMax = time.Second, 10 * time.Second
+	syncTimeout             = 2 * time.Minute
+	// findingsMax bounds each list of problems or notes in an answer.
+	findingsMax = 100
+)
+
+// session is one goroutine's work on a link: an operation, or the sync loop.
+type session struct {
+	*Service
+	findings
+	link          linkmeta.Link
+	source, local *cluster // nil before connect
+	export        linkmeta.Export
+	progress      func(format string, args ...any)
+}
+
+// findings are what a session has to tell. A problem keeps something from being copied, and holds
+// up a promotion. A note does neither.
+type findings struct {
+	problems []problem
+	notes    []string
+}
+
+type problem struct{ topic, text string } // topic is "" for the whole link
+
+func (p problem) String() string { return strings.TrimPrefix(p.topic+": "+p.text, ": ") }
+
+func (f *findings) fail(topic string, err error) {
+	if err != nil {
+		f.problems = append(f.problems, problem{topic, describe(err)})
+	}
+}
+
+func (f *findings) note(format string, args ...any) {
+	f.notes = append(f.notes, describe(fmt.Errorf(format, args...)))
+}
+
+func (f *findings) problemTexts() (texts []string) {
+	for _, p := range f.problems {
+		texts = append(texts, p.String())
+	}
+	return bounded(texts)
+}
+
+// bounded sorts lines, drops repeats, and keeps findingsMax of them.
+func bounded(lines []string) []string {
+	lines = slices.Compact(slices.Sorted(slices.Values(lines)))
+	if more := len(lines) - findingsMax; more > 0 {
+		return append(lines[:findingsMax], fmt.Sprintf("and %d more", more))
+	}
+	return lines
+}
+
+func (s *Service) newSession(l linkmeta.Link) *session {
+	return &session{Service: s, link: l, progress: func(string, ...any) {}}
+}
+
+func (s *session) connect() (err error) {
+	if s.local == nil {
+		s.local, err = connect(s.Clients.ForNode, "")
+	}
+	if s.source == nil && s.link.From != "" && err == nil {
+		s.source, err = connectSource(s.link)
+	}
+	return err
+}
+
+func (s *session) close() {
+	for _, c := range []*cluster{s.source, s.local} {
+		if c != nil {
+			c.close()
+		}
+	}
+}
+
+// save stores the link, with changes after it.
+func (s *session) save(ctx context.Context, changes ...controller.ObjectChange) error {
+	err := s.put(ctx, append([]controller.ObjectChange{s.link.Change()}, changes...)...)
+	if err == nil {
+		s.link, _ = linkmeta.FindLink(s.view().Image, s.link.Name)
+	}
+	return err
+}
+
+func (s *session) mirrors(states ...linkapi.State) []mirror {
+	return s.view().of(s.link.Name, states...)
+}
+
+func (s *session) skips(what string) bool { return slices.Contains(s.link.Skip, what) }
+
+// topicFilter selects the link's topics. A standby's topologies need their state.
+func (s *session) topicFilter() func(string) bool {
+	patterns := s.link.Topics
+	if s.link.Standby && len(patterns) > 0 {
+		patterns = append(slices.Clip(patterns), regexp.QuoteMeta(statePrefix)+".*")
+	}
+	wanted, _ := linkapi.Filter(patterns, s.link.Exclude) // checkSettings has compiled them
+	return wanted
+}
+
+// readSource returns the source's topics, and refreshes its export.
+func (s *session) readSource(ctx context.Context) (topics map[string]sourceTopic, err error) {
+	if err := s.connect(); err != nil {
+		return nil, err
+	}
+	if s.source == nil {
+		return nil, errors.New("this link is an unfinished import; run sluice import kafka-logs again, or delete the link")
+	}
+	topics, id, err := s.source.topics(ctx)
+	if err != nil {
+		return nil, atSource("list topics", err)
+	}
+	export, err := s.source.export(ctx, linkmeta.ExportRequest{Secrets: s.link.Standby, Known: s.export.Sum})
+	if err != nil {
+		return nil, atSource("describe the cluster", err)
+	}
+	if export.Cluster == s.view().ClusterID {
+		return nil, invalid("%s is this cluster, or a copy of its data; a link is created on the cluster that gets the records", s.link.From)
+	}
+	if export.Sum == s.export.Sum {
+		export.Secrets = s.export.Secrets
+	}
+	s.export, s.link.Cluster = export, id
+	return topics, nil
+}
+
+// syncState is what the coordinator remembers of a link between sessions.
+type syncState struct {
+	// turn is held by the session that may change the link, and guards committed.
+	turn      chan struct{}
+	committed map[string]offsets // by group: what the link has written
+
+	mu        sync.Mutex
+	interrupt context.CancelFunc // ends the running sync pass
+	last      syncReport
+}
+
+// syncReport is the outcome of the last pass.
+type syncReport struct {
+	findings
+	synced       time.Time // when all group offsets were last copied
+	passed       bool      // on this node
+	failingSince time.Time
+	ends         offsets // at the source
+	seen         time.Time
+}
+
+func (s *Service) syncOf(link string) *syncState {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.syncs[link] == nil {
+		s.syncs[link] = &syncState{turn: make(chan struct{}, 1), committed: map[string]offsets{}, interrupt: func() {}}
+	}
+	return s.syncs[link]
+}
+
+// locked calls fn with mu held, and returns the last report.
+func (st *syncState) locked(fn func()) syncReport {
+	st.mu.Lock()
+	defer st.mu.Unlock()
+	fn()
+	return st.last
+}
+
+func (st *syncState) report() syncReport { return st.locked(func() {}) }
+
+func (st *syncState) publish(f findings) {
+	st.locked(func() {
+		if len(st.last.problems) == 0 {
+			st.last.failingSince = time.Now()
+		}
+		st.last.findings, st.last.passed = f, true
+	})
+}
+
+// acquire takes the turn for an operation. It does not wait for a pass, which may hang on the source.
+func (st *syncState) acquire(ctx context.Context) error {
+	for {
+		st.locked(func() { st.interrupt() })
+		select {
+		case st.turn <- struct{}{}:
+			return nil
+		case <-time.After(reconcileEvery):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+func (st *syncState) release() { <-st.turn }
+
+// syncLoop copies all but the records, until ctx ends.
+func syncLoop(ctx context.Context, run *service.Run, s *session) {
+	defer s.close()
+	state := s.syncOf(s.link.Name)
+	for run.Proceed() && ctx.Err() == nil {
+		began := time.Now()
+		select {
+		case state.turn <- struct{}{}:
+			syncPass(ctx, s, state)
+		default:
+		}
+		sleep(ctx, min(max(4*time.Since(began), syncEvery), syncEveryMax))
+	}
+}
+
+func syncPass(ctx context.Context, s *session, state *syncState) {
+	defer state.release()
+	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
+	defer cancel()
+	before := state.locked(func() { state.interrupt = cancel })
+	if now, _ := linkmeta.FindLink(s.view().Image, s.link.Name); now.Version != s.link.Version {
+		return
+	}
+	s.findings = findings{}
+	_, obsolete := s.view().recorded(s.link.Name)
+	s.fail("", s.put(ctx, deletions(obsolete)...))
+	s.fail("", advanceCutover(ctx, s))
+	s.fail("", syncAll(ctx, s))
+	if errors.Is(ctx.Err(), context.Canceled) {
+		return
+	}
+	if state.publish(s.findings); len(s.problems) > 0 && len(before.problems) == 0 {
+		s.Log.Warn("link has a problem", "link", s.link.Name, "problem", s.problemTexts()[0])
+	}
+}
+
+// syncAll copies topics, configs, items and group offsets once.
+func syncAll(ctx context.Context, s *session) error {
+	switch {
+	case s.link.State == linkapi.Reversing:
+		return errors.New("the reverse was interrupted; run sluice link reverse again")
+	case s.link.From == "", s.link.State == linkapi.RolledBack, s.link.State == linkapi.Stopping:
+		return nil
+	case len(s.mirrors(linkapi.Frozen)) > 0:
+		return errors.New("the rollback was interrupted; run sluice link rollback again, or make the topics writable here with sluice link failover")
+	}
+	topics, err := s.readSource(ctx)
+	if err != nil {
+		if s.link.State == linkapi.Promoted { // the source may be gone for good
+			s.note("producers that still write to the source are not noticed: %s", err)
+			return nil
+		}
+		return err
+	}
+	if s.link.State == linkapi.Mirroring {
+		s.fail("", planTopics(ctx, s, topics).apply(ctx, s))
+		s.fail("", syncItems(ctx, s))
+		err = syncGroups(ctx, s, s.mirrors(linkapi.Mirroring))
+	}
+	watchEnds(ctx, s, topics)
+	return err
+}
+
+// watchEnds notes the source's end offsets, and finds producers that a promotion has left behind.
+func watchEnds(ctx context.Context, s *session, topics map[string]sourceTopic) {
+	mirrors := slices.DeleteFunc(s.mirrors(), func(m mirror) bool {
+		reversed := m.State == linkapi.Promoted && s.export.Mirrors[m.Topic].Generation >= m.Generation
+		return reversed || m.checkIn(topics) != nil
+	})
+	asked, state := time.Now(), s.syncOf(s.link.Name)
+	ends, err := s.source.list(ctx, highWatermark, partitionsOf(mirrors...))
+	if err != nil {
+		s.note("%s", atSource("list offsets", err))
+	} else {
+		state.locked(func() { state.last.ends, state.last.seen = ends, asked })
+	}
+	for _, m := range mirrors {
+		for _, id := range partitionsOf(m) {
+			switch end := offsetAt(m.Ends, id.Index); {
+			case m.State != linkapi.Promoted || ends[id] <= end:
+			case m.Failover:
+				s.note("%s: offsets %d to %d of the source were not copied", id, end, ends[id]-1)
+			default:
+				text := fmt.Sprintf("a producer wrote to the source after the promotion, and offsets %d to %d are not here; move it, and send them again", end, ends[id]-1)
+				s.fail(m.Topic, leftBehind.record(ctx, s.Service, id, text))
+			}
+		}
+	}
+}

@@ -1,0 +1,145 @@
+package link
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+)
+
+// warnAfter keeps an election at the source out of the node's health.
+const warnAfter = 3 * time.Second
+
+// List is Status of all links, without their partitions.
+func (s *Service) List(ctx context.Context) ([]linkapi.LinkStatus, error) {
+	if !s.running() {
+		return nil, ErrUnavailable
+	}
+	list := []linkapi.LinkStatus{}
+	for _, l := range s.view().links {
+		if status, err := s.Status(ctx, l.Name); err == nil { // else it has just been deleted
+			status.Partitions = nil
+			list = append(list, status)
+		}
+	}
+	return list, nil
+}
+
+// Status joins what the coordinator and the partitions' leaders know. It does not ask the source.
+func (s *Service) Status(ctx context.Context, name string) (status linkapi.LinkStatus, err error) {
+	if !s.running() {
+		return status, ErrUnavailable
+	}
+	view := s.view()
+	l, ok := linkmeta.FindLink(view.Image, name)
+	if !ok {
+		return status, notFound(name)
+	}
+	var last syncReport
+	unknown := retry(ctx, warnAfter, func() error {
+		if last = s.syncOf(name).report(); !last.passed && l.From != "" {
+			return errors.New("the source is not checked yet, since the controller has just started or moved")
+		}
+		return nil
+	})
+	found := findings{slices.Clone(last.problems), slices.Clone(last.notes)}
+	found.fail("", unknown)
+	if !s.coordinates() {
+		found.problems = []problem{{"", "there is no controller, so only records are copied; see sluice cluster health"}}
+	}
+	reports, _ := s.askLeaders(ctx, PeerRequest{Link: name})
+	status = linkapi.LinkStatus{Name: name, LinkSettings: l.LinkSettings, State: l.State, Synced: last.synced, Mirrors: len(view.of(name))}
+	told := map[problem]bool{}
+	for _, p := range found.problems {
+		told[p] = true
+	}
+	for _, id := range partitionsOf(view.of(name)...) {
+		m := view.mirrors[id.Topic]
+		p := linkapi.LinkPartition{Topic: id.Topic, Partition: id.Index, State: m.State, Start: -1, End: -1, SourceEnd: -1, Problem: "it has no leader here"}
+		if end, ok := last.ends[id]; ok {
+			p.SourceEnd, p.Seen = end, last.seen
+		}
+		if r, ok := reports[id]; ok {
+			if p.Start, p.End, p.Problem = r.Start, r.End, r.Progress.Problem; !r.Progress.Seen.IsZero() {
+				if p.SourceEnd = max(p.SourceEnd, r.Progress.SourceEnd); r.Progress.Seen.After(p.Seen) {
+					p.Seen = r.Progress.Seen
+				}
+			}
+		}
+		if m.State == linkapi.Mirroring {
+			p.Lag = lagOf(p)
+		}
+		if status.Lag >= 0 {
+			if status.Lag += p.Lag; p.Lag < 0 {
+				status.Lag = -1
+			}
+		}
+		if p.Problem != "" && !told[problem{"", p.Problem}] && !told[problem{id.Topic, p.Problem}] {
+			told[problem{id.Topic, p.Problem}] = true
+			found.problems = append(found.problems, problem{id.String(), p.Problem})
+		}
+		status.Partitions = append(status.Partitions, p)
+	}
+	found.addRecorded(view, name, anyTopic)
+	if l.Standby && l.State != linkapi.Promoted {
+		for key, item := range copiedItems(s.newSession(l)) {
+			if item.Value != nil {
+				found.note("%s starts at the failover", key)
+			}
+		}
+	}
+	status.Problems, status.Notes = found.problemTexts(), bounded(found.notes)
+	return status, nil
+}
+
+func lagOf(p linkapi.LinkPartition) int64 {
+	if p.SourceEnd < 0 || p.End < 0 {
+		return -1
+	}
+	return max(p.SourceEnd-p.End, 0)
+}
+
+// Health is what this node alone knows of a link.
+type Health struct {
+	Link     string
+	Lag      int64 // of the partitions that it leads
+	Bytes    int64 // fetched since the link last changed
+	Problems int
+	Warning  string // about the first of them
+}
+
+// Health does not block.
+func (s *Service) Health() (all []Health) {
+	if !s.running() || len(s.control().Image().Objects(linkmeta.LinkKind)) == 0 {
+		return nil
+	}
+	for _, l := range s.view().links {
+		f := s.fetcherOf(l.Name)
+		h := Health{Link: l.Name, Bytes: f.copied.Load()}
+		var found findings
+		if last := s.syncOf(l.Name).report(); s.coordinates() && time.Since(last.failingSince) > warnAfter {
+			found.problems = slices.Clone(last.problems)
+		}
+		if s.coordinates() {
+			found.addRecorded(s.view(), l.Name, anyTopic)
+		}
+		for _, p := range f.all() {
+			progress := p.progress()
+			if h.Lag += max(progress.SourceEnd-int64(p.HighWatermark()), 0); progress.Problem != "" && time.Since(progress.Since) > warnAfter {
+				found.problems = append(found.problems, problem{p.ID().String(), progress.Problem})
+			}
+		}
+		if h.Problems = len(found.problems); h.Problems > 0 {
+			h.Warning = found.problemTexts()[0]
+		}
+		if h.Problems > 1 {
+			h.Warning += fmt.Sprintf(" (and %d more in sluice link status)", h.Problems-1)
+		}
+		all = append(all, h)
+	}
+	return all
+}

@@ -1,0 +1,233 @@
+package link
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"hash/maphash"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+)
+
+// unmatchedMax bounds the keys of a compacted partition that verify remembers.
+const unmatchedMax = 4 << 20
+
+// verify reads both sides as a consumer does, up to where the source ends when it begins.
+func verify(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.LinkResult, err error) {
+	source, local, err := bothSides(ctx, s)
+	if err != nil {
+		return r, err
+	}
+	if s.link.State == linkapi.Mirroring || s.link.State == linkapi.Paused {
+		for _, m := range missingMirrors(s, source.known) {
+			s.fail(m.Topic, errors.New("the topic is not copied yet"))
+		}
+	}
+	mirrors, err := chosen(s.mirrors(), q.Topics)
+	if err != nil {
+		return r, err
+	}
+	wanted, _ := linkapi.Filter(q.Topics, nil) // chosen has compiled them
+	s.problems = slices.DeleteFunc(s.problems, func(p problem) bool { return !wanted(p.topic) })
+	mirrors = slices.DeleteFunc(mirrors, func(m mirror) bool {
+		err := m.checkIn(source.known)
+		if count := len(source.known[m.Topic].routes); count > m.partitions {
+			err = fmt.Errorf("it has %d partitions at the source, and %d here", count, m.partitions)
+		}
+		s.fail(m.Topic, err)
+		return err != nil
+	})
+	ids := partitionsOf(mirrors...)
+	var ends offsets
+	if err := retry(ctx, stepTimeout, func() (err error) { ends, err = source.list(ctx, highWatermark, ids); return err }); err != nil {
+		return r, atSource("list offsets", err)
+	}
+	awaitCopy(ctx, s, ends)
+	if err := s.control().CatchUp(ctx); err != nil {
+		return r, err
+	}
+	before, records := s.view(), 0
+	for n, id := range ids {
+		var c *comparison
+		for range 3 { // retention may overtake the readers
+			c = &comparison{s: s, sides: [2]side{source, local}, id: id, m: s.view().mirrors[id.Topic], step: fmt.Sprintf("%s (%d of %d)", id, n+1, len(ids))}
+			if err = c.run(ctx, ends[id]); !errors.Is(err, kerr.OffsetOutOfRange) {
+				break
+			}
+		}
+		if s.fail(id.String(), err); err != nil {
+			c.result.Problem = describe(err)
+		} else if doubt, ok := before.Object(linkmeta.FindingKind, unverified.name(s.link.Name, id)); ok {
+			_ = s.put(ctx, deletions([]controller.Object{doubt})...) // otherwise status asks for another verify
+		}
+		r.Partitions, records = append(r.Partitions, c.result), records+c.records
+	}
+	if r.Summary = fmt.Sprintf("%s of %s: equal on both sides", plural(records, "record"), countOf(mirrors)); len(s.problems) > 0 {
+		r.Summary = "the copy differs from the source"
+	}
+	return r, ctx.Err()
+}
+
+// awaitCopy gives a running link a moment to reach ends.
+func awaitCopy(ctx context.Context, s *session, ends offsets) {
+	_ = retry(ctx, stepTimeout, func() error { // the comparison reports what is still missing
+		reports, _ := s.askLeaders(ctx, PeerRequest{Link: s.link.Name})
+		for id, end := range ends {
+			r, led := reports[id]
+			if !led || r.End < end && r.Progress.Problem == "" && s.link.State == linkapi.Mirroring {
+				return kerr.OffsetNotAvailable
+			}
+		}
+		return nil
+	})
+}
+
+// The indexes of comparison.sides.
+const there, here = 0, 1
+
+// comparison is that of one partition.
+type comparison struct {
+	s     *session
+	sides [2]side
+	id    partition.ID
+	m     mirror
+	step  string
+
+	result  linkapi.LinkPartition
+	records int
+	// unmatched has, by the hash of its key, the offset of each value that only one side of a
+	// compacted topic has, until a later record explains that. It is nil for other topics.
+	unmatched map[uint64]int64
+	seed      maphash.Seed
+}
+
+// bounds asks here first, where offsets are never ahead of the source's.
+func (c *comparison) bounds(ctx context.Context, which bound) (both [2]int64, err error) {
+	for _, i := range []int{here, there} {
+		err = cmp.Or(err, retry(ctx, stepTimeout, func() error {
+			found, err := c.sides[i].list(ctx, which, []partition.ID{c.id})
+			both[i] = found[c.id]
+			return err
+		}))
+	}
+	return both, err
+}
+
+func (c *comparison) run(ctx context.Context, sourceEnd int64) error {
+	starts, err1 := c.bounds(ctx, logStart)
+	stable, err2 := c.bounds(ctx, lastStable)
+	ends, err3 := c.bounds(ctx, highWatermark)
+	if c.m.Ends != nil {
+		ends[here] = offsetAt(c.m.Ends, c.id.Index)
+	}
+	from, end, isolation := max(starts[there], starts[here]), min(sourceEnd, ends[here]), readUncommitted
+	if c.m.compacted(c.s.Service) {
+		c.unmatched, c.seed = map[uint64]int64{}, maphash.MakeSeed()
+		end, isolation = min(end, stable[there], stable[here]), readCommitted
+	}
+	c.result = linkapi.LinkPartition{Topic: c.id.Topic, Partition: c.id.Index, State: c.m.State, Start: from, End: end, SourceEnd: sourceEnd, Lag: max(sourceEnd-ends[here], 0)}
+	if err := cmp.Or(err1, err2, err3); err != nil {
+		return err
+	}
+	if err := c.merge(ctx, from, end, isolation); err != nil {
+		return err
+	}
+	switch {
+	case ends[here] < sourceEnd:
+		return fmt.Errorf("offsets %d to %d are only at the source", ends[here], sourceEnd-1)
+	case ends[here] > ends[there]:
+		return fmt.Errorf("offsets %d to %d are only here", ends[there], ends[here]-1)
+	case starts[here] > starts[there] && c.m.Ends == nil:
+		return fmt.Errorf("offsets %d to %d are only at the source", starts[there], starts[here]-1)
+	case stable[here] < min(stable[there], sourceEnd) && ends[here] == ends[there] && ends[there] == sourceEnd:
+		return fmt.Errorf("the transaction at offset %d is open only here", stable[here])
+	}
+	return c.explainUnmatched(ctx, end)
+}
+
+// merge keeps a running checksum for each side, and stops where they part.
+func (c *comparison) merge(ctx context.Context, from, end int64, isolation int8) error {
+	readers := [2]*reader{c.sides[there].read(c.id, from, end, isolation), c.sides[here].read(c.id, from, end, isolation)}
+	heads := [2]*kgo.Record{readers[there].next(ctx), readers[here].next(ctx)}
+	var sums [2]uint32
+	var scratch []byte
+	for {
+		if err := cmp.Or(atSource("fetch", readers[there].err), readers[here].err); err != nil || heads == [2]*kgo.Record{} {
+			c.result.Checksum = fmt.Sprintf("%08x", sums[here])
+			return err
+		}
+		first := there
+		if heads[there] == nil || heads[here] != nil && heads[here].Offset < heads[there].Offset {
+			first = here
+		}
+		r, other := heads[first], heads[1-first]
+		if c.supersede(r); other == nil || other.Offset != r.Offset {
+			if err := c.oneSided(r, first); err != nil {
+				return err
+			}
+			heads[first] = readers[first].next(ctx)
+			continue
+		}
+		for i, head := range heads {
+			scratch = canonical(scratch[:0], head)
+			sums[i], heads[i] = crc32.Update(sums[i], castagnoli, scratch), readers[i].next(ctx)
+		}
+		if sums[there] != sums[here] {
+			return fmt.Errorf("the records at offset %d differ", r.Offset)
+		}
+		if c.records%10_000 == 0 {
+			c.s.progress("comparing %s: offset %d of %d", c.step, r.Offset, end)
+		}
+		if !r.Attrs.IsControl() {
+			c.records++
+		}
+	}
+}
+
+func (c *comparison) supersede(r *kgo.Record) {
+	if len(c.unmatched) > 0 {
+		delete(c.unmatched, maphash.Bytes(c.seed, r.Key))
+	}
+}
+
+func (c *comparison) oneSided(r *kgo.Record, on int) error {
+	switch {
+	case c.unmatched == nil:
+		return fmt.Errorf("the record at offset %d is only %s", r.Offset, [...]string{"at the source", "here"}[on])
+	case len(c.unmatched) == unmatchedMax:
+		return fmt.Errorf("cannot compare: one side has compacted more than %d keys that the other has not", unmatchedMax)
+	case r.Key != nil && r.Value != nil:
+		c.unmatched[maphash.Bytes(c.seed, r.Key)] = r.Offset
+	}
+	return nil
+}
+
+// explainUnmatched looks behind the compared range for the records that made a side drop a value.
+func (c *comparison) explainUnmatched(ctx context.Context, from int64) error {
+	if len(c.unmatched) == 0 {
+		return nil
+	}
+	stable, err := c.bounds(ctx, lastStable)
+	for i, side := range c.sides {
+		later := side.read(c.id, from, stable[i], readCommitted)
+		for r := later.next(ctx); r != nil && len(c.unmatched) > 0; r = later.next(ctx) {
+			c.supersede(r)
+		}
+		err = cmp.Or(err, later.err)
+	}
+	if err != nil || len(c.unmatched) == 0 {
+		return err
+	}
+	return fmt.Errorf("the last value of %s is on one side only, the first at offset %d; delete the topic here to copy it again",
+		plural(len(c.unmatched), "key"), slices.Min(slices.Collect(maps.Values(c.unmatched))))
+}

@@ -1,0 +1,92 @@
+package link
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/actors/partition"
+)
+
+const (
+	recordBytesMax = 30 << 20
+	// A writer sends windowBytes at a time, and counts recordOverhead for each record.
+	windowBytes, recordOverhead = 4 << 20, 512
+)
+
+// writer produces copies of records in order, and none after one that has failed.
+type writer struct {
+	batched *kgo.Client
+	// alone sends a record that fits into a batch only when it is compressed.
+	alone                *kgo.Client
+	batchBytes, buffered int
+	written              int
+
+	mu  sync.Mutex
+	err error
+}
+
+func newWriter(c *cluster, batchBytes int) (w *writer, err error) {
+	dial := func(limit int, codec kgo.CompressionCodec) (*kgo.Client, error) {
+		return c.dial(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchMaxBytes(int32(limit)), kgo.ProducerBatchCompression(codec),
+			kgo.ManualFlushing(), kgo.RecordRetries(30), kgo.StopProducerOnDataLossDetected())
+	}
+	w = &writer{batchBytes: min(max(batchBytes, recordOverhead), recordBytesMax)}
+	if w.batched, err = dial(w.batchBytes, kgo.SnappyCompression()); err != nil {
+		return nil, err
+	}
+	if w.alone, err = dial(3*recordBytesMax, kgo.GzipCompression()); err != nil {
+		w.batched.Close()
+	}
+	return w, err
+}
+
+func (w *writer) close() {
+	w.batched.Close()
+	w.alone.Close()
+}
+
+// write requires that r gets offset, unless that is -1.
+func (w *writer) write(ctx context.Context, to partition.ID, r *kgo.Record, offset int64) {
+	client, size := w.batched, recordOverhead+len(r.Key)+len(r.Value)
+	for _, h := range r.Headers {
+		size += 10 + len(h.Key) + len(h.Value)
+	}
+	if size > w.batchBytes {
+		client, size = w.alone, windowBytes
+	}
+	if w.buffered+size > windowBytes && w.flush(ctx) != nil {
+		return
+	}
+	w.written, w.buffered = w.written+1, w.buffered+size
+	client.Produce(ctx, &kgo.Record{Topic: to.Topic, Partition: to.Index, Key: r.Key, Value: r.Value, Headers: r.Headers, Timestamp: r.Timestamp}, func(r *kgo.Record, err error) {
+		if err == nil && offset >= 0 && r.Offset != offset {
+			err = fmt.Errorf("a record for offset %d of %s got offset %d: another producer writes there", offset, to, r.Offset)
+		}
+		w.fail(err)
+	})
+}
+
+func (w *writer) flush(ctx context.Context) error {
+	if w.buffered = 0; w.failure() == nil {
+		w.fail(w.batched.Flush(ctx))
+		w.fail(w.alone.Flush(ctx))
+	}
+	return w.failure()
+}
+
+func (w *writer) fail(err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.err == nil {
+		w.err = err
+	}
+}
+
+func (w *writer) failure() error {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.err
+}
