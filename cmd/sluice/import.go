@@ -10,6 +10,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/linkcmd"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/encryption"
@@ -22,11 +23,11 @@ import (
 func newImport() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "import",
-		Short: "Take over the events in Flume's file channels",
+		Short: "Take over Flume's file channels, or Kafka's logs and users",
 		Example: `  sluice import flume-channel -n a1 -f flume.conf --dry-run
-  sluice import flume-channel -n a1 -f flume.conf`,
+  sluice import kafka-logs /var/lib/kafka/data`,
 	}
-	cmd.AddCommand(newImportFlumeChannel())
+	cmd.AddCommand(append(linkcmd.ImportCommands(), newImportFlumeChannel())...)
 	return cmd
 }
 

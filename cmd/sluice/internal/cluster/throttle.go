@@ -14,8 +14,8 @@ import (
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
-// parseRate reads a rate in bytes a second; 0 is none.
-func parseRate(text string) (int64, error) {
+// ParseRate reads a rate in bytes a second; 0 is none.
+func ParseRate(text string) (int64, error) {
 	if text == "off" {
 		return 0, nil
 	}
@@ -35,7 +35,7 @@ func throttleText(rate int64) string {
 
 // Throttle sets the rate of all reassignments.
 func Throttle(cmd *cobra.Command, c *admin.Client, form, text string) error {
-	rate, err := parseRate(text)
+	rate, err := ParseRate(text)
 	if err == nil {
 		err = c.Throttle(cmd.Context(), admin.Throttle{BytesPerSecond: rate})
 	}
@@ -52,7 +52,7 @@ func Throttled(cmd *cobra.Command, c *admin.Client, text string, run func() erro
 	if text == "" {
 		return run()
 	}
-	rate, err := parseRate(text)
+	rate, err := ParseRate(text)
 	if err != nil {
 		return err
 	}

@@ -1,0 +1,138 @@
+package linkcmd
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/linkapi"
+)
+
+func newList() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "list",
+		Short:   "List the links, with their lag",
+		Example: "  sluice link list\n  sluice link list -o json",
+		Args:    cobra.NoArgs,
+	}
+	form, connect := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		client, err := connect()
+		if err != nil {
+			return err
+		}
+		links, err := client.Links(cmd.Context())
+		if err != nil {
+			return err
+		}
+		if *form == "json" {
+			return cli.WriteJSON(cmd.OutOrStdout(), links)
+		}
+		return writeLinks(cmd.OutOrStdout(), links...)
+	}
+	return cmd
+}
+
+func newStatus() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:     "status NAME",
+		Short:   "Show each partition's lag, and what is not being copied",
+		Long:    "Shows each partition's lag in offsets. It exits with 1 while the link has a problem.",
+		Example: "  sluice link status old\n  sluice link status old -o json",
+		Args:    cobra.ExactArgs(1),
+	}
+	form, connect := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		client, err := connect()
+		if err != nil {
+			return err
+		}
+		s, err := client.Link(cmd.Context(), args[0])
+		if err != nil {
+			return err
+		}
+		if *form == "json" {
+			return cmp.Or(cli.WriteJSON(cmd.OutOrStdout(), s), failedIf(s.Problems))
+		}
+		err = writeLinks(cmd.OutOrStdout(), s)
+		say(cmd.OutOrStdout(), "", "")
+		return cmp.Or(err, writeResult(cmd, *form, linkapi.LinkResult{Partitions: s.Partitions, Notes: s.Notes, Problems: s.Problems}))
+	}
+	return cmd
+}
+
+func writeLinks(w io.Writer, links ...linkapi.LinkStatus) error {
+	var rows [][]string
+	for _, l := range links {
+		rows = append(rows, []string{l.Name, cmp.Or(l.From, "files"), string(l.State), strconv.Itoa(l.Mirrors), number(l.Lag), strconv.Itoa(len(l.Problems))})
+	}
+	return cli.Table(w, "LINK FROM STATE TOPICS LAG PROBLEMS", rows)
+}
+
+func writeResult(cmd *cobra.Command, form string, r linkapi.LinkResult) (err error) {
+	w := cmd.OutOrStdout()
+	if form == "json" {
+		return cmp.Or(cli.WriteJSON(w, r), failedIf(r.Problems))
+	}
+	if len(r.Partitions) > 0 {
+		err = writePartitions(w, r.Partitions, cmd.Name() == "verify")
+	}
+	if p := r.Plan; p != nil {
+		say(w, "topic: ", p.Topics...)
+		if p.Bytes >= 0 {
+			say(w, "size: ", fmt.Sprintf("%s; with replicas %s, of %s free", cli.BinarySize(p.Bytes), cli.BinarySize(p.DiskBytes), cli.BinarySize(p.FreeBytes)))
+		}
+		if p.Seconds >= 0 {
+			say(w, "time: ", fmt.Sprintf("about %v, if the disks here keep up", time.Duration(p.Seconds)*time.Second))
+		}
+	}
+	say(w, "note: ", r.Notes...)
+	say(w, "problem: ", r.Problems...)
+	if r.Summary != "" {
+		say(w, "", r.Summary)
+	}
+	return cmp.Or(err, failedIf(r.Problems))
+}
+
+func writePartitions(w io.Writer, partitions []linkapi.LinkPartition, checksums bool) error {
+	head := "TOPIC PARTITION STATE START END SOURCE-END LAG SOURCE-SEEN"
+	var rows [][]string
+	for _, p := range partitions {
+		state, last := string(p.State), cli.Ago(p.Seen)
+		if checksums {
+			head, state, last = "TOPIC PARTITION RESULT START END SOURCE-END LAG CHECKSUM", "equal", cli.OrDash(p.Checksum)
+		}
+		if p.Problem != "" {
+			state = "problem"
+		}
+		rows = append(rows, []string{p.Topic, number(int64(p.Partition)), state, number(p.Start), number(p.End), number(p.SourceEnd), number(p.Lag), last})
+	}
+	return cli.Table(w, head, rows)
+}
+
+func number(n int64) string {
+	if n < 0 {
+		return "unknown"
+	}
+	return strconv.FormatInt(n, 10)
+}
+
+func say(w io.Writer, prefix string, lines ...string) {
+	for _, line := range lines {
+		_, _ = fmt.Fprintln(w, prefix+terminal.Escape(line)) // the exit code does not depend on it
+	}
+}
+
+func failedIf(problems []string) error {
+	if len(problems) > 0 {
+		return &cli.ExitError{Code: cli.ExitFailed}
+	}
+	return nil
+}
