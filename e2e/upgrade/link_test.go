@@ -1,0 +1,55 @@
+package upgrade
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/e2e/tier"
+)
+
+func TestLinksWaitForAllNodesAndThenKeepTheReleaseOut(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	harness.ForEachRelease(t, func(t *testing.T, from harness.Release) {
+		source, c := harness.NewKafkaNode(t), harness.PrepareCluster(t, harness.ClusterSettings{})
+		source.CreateTopic("orders", 1)
+		last, before, after := c.Nodes[3], "1", "3"
+		var keys []string
+		if last.Wrap = from.Wrap(t); !from.First {
+			harness.NewKeyFile(t, last.Data+".keys")
+			keys, before, after = []string{"--encryption-key-file", last.Data + ".keys"}, "2", "4"
+			last.Args = append(last.Args, keys...)
+		}
+		hasFormat := func(number string) bool {
+			text, _ := os.ReadFile(filepath.Join(last.Data, "format"))
+			return strings.HasPrefix(string(text), "sluice store "+number)
+		}
+		c.StartAll()
+		create := []string{"link", "create", "old", "--from", source.Addr, "--server", c.Nodes[1].Data}
+		harness.ExpectExit(t, 1, "node n3 runs an older version", create...)
+
+		last.Stop()
+		last.Wrap = nil
+		if last.Start(); !hasFormat(before) {
+			t.Errorf("the upgrade alone has changed format %s", before)
+		}
+		c.Nodes[1].Do("cluster", "health", "--wait", "60s")
+		harness.ExpectExit(t, 0, "was created", create...)
+		harness.Until(t, "the store has format "+after, func() bool { return hasFormat(after) })
+		refused := [][]string{last.Command()}
+		if backup := last.Data + ".backup"; !from.First {
+			harness.ExpectExit(t, 0, "", append([]string{"backup", last.Data, backup}, keys...)...)
+			refused = append(refused, append([]string{"restore", backup, last.Data + ".restored"}, keys...))
+		}
+		last.Stop()
+		for _, args := range refused {
+			if out, err := harness.Command(from.Wrap(t), args...).CombinedOutput(); err == nil || !strings.Contains(string(out), "format "+after) {
+				t.Errorf("%s of the release: got %v and\n%s\nwant a refusal of format %s", args[0], err, out, after)
+			}
+		}
+		last.Start()
+	})
+}
