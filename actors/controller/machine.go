@@ -179,7 +179,7 @@ func (m *machine) trial(try func()) {
 const producerBlock = 1000
 
 func (m *machine) allocateProducers(q AllocateProducers) []Result {
-	first := max(m.now().producers, m.settings.MinProducerID, m.now().minProducerID(), q.From)
+	first := max(m.now().producers, m.settings.MinProducerID, q.From)
 	m.stage(change{Producers: &producersGiven{first + producerBlock}})
 	return []Result{{First: first, Count: producerBlock}}
 }

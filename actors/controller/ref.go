@@ -288,7 +288,8 @@ func (r Ref) AllocateProducerIDs(ctx context.Context) (first int64, n int, err e
 	return c.Results[0].First, c.Results[0].Count, nil
 }
 
-// SkipProducerIDs keeps the ids below next out of all later blocks.
+// SkipProducerIDs keeps the ids below next out of all later blocks. A controller from before
+// FeatureLinks and FeatureTiering ignores next.
 func (r Ref) SkipProducerIDs(ctx context.Context, next int64) error {
 	return r.one(ctx, AllocateProducers{From: next})
 }

@@ -54,19 +54,6 @@ func enableTiering[T interface{ tiered() bool }](ctx context.Context, r Ref, val
 // TierKind is the kind of the objects that tiered storage keeps for the cluster.
 const TierKind = "tier"
 
-const minProducerID = "min-producer-id"
-
-// SkipProducerIDs has no id below first allocated. It needs FeatureTiering.
-func (r Ref) SkipProducerIDs(ctx context.Context, first int64) error {
-	return r.AlterObjects(ctx, ObjectChange{Kind: TierKind, Name: minProducerID, Value: strconv.AppendInt(nil, first, 10)})
-}
-
-func (i *Image) minProducerID() int64 {
-	o, _ := i.Object(TierKind, minProducerID)
-	first, _ := strconv.ParseInt(string(o.Value), 10, 64) // 0 without it
-	return first
-}
-
 // checkTiering applies Kafka's rules to a topic whose configs change from old to next.
 func (m *machine) checkTiering(old, next map[string]string) error {
 	was := isTrue(old[remoteStorageEnable])

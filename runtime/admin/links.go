@@ -36,7 +36,7 @@ func (l linkAPI) routes() []route {
 func (l linkAPI) atCoordinator(local http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if to, elsewhere := l.s.o.Links.Coordinator(); elsewhere && callerOf(w).Via == "" {
-			forward(l.s.closing, w, r, l.s.peers, to)
+			forward(l.s.closing, w, r, to.Name, func(ctx context.Context, q peerhttp.Request) (*http.Response, error) { return l.s.peers.Do(ctx, to, q) })
 			return
 		}
 		local(w, r)
