@@ -1,0 +1,238 @@
+package schema
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/internal/textfile"
+	"github.com/sluicehq/sluice/internal/trust"
+)
+
+// ContentType is that of the registry's API.
+const ContentType = "application/vnd.schemaregistry.v1+json"
+
+const (
+	requestTimeout = 30 * time.Second
+	maxAnswerBytes = 64 << 20
+)
+
+// Error is a registry's refusal.
+type Error struct {
+	Code    int    `json:"error_code"`
+	Message string `json:"message"`
+}
+
+func (e *Error) Error() string { return e.Message }
+
+// Status is the HTTP status: the first three digits of the code.
+func (e *Error) Status() int {
+	status := e.Code
+	for status > 999 {
+		status /= 10
+	}
+	return status
+}
+
+// Is tells a missing schema from a plain 404, which is a wrong URL.
+func (e *Error) Is(target error) bool {
+	return target == ErrNotFound && e.Code/100 == http.StatusNotFound || target == ErrUnavailable && e.Status() >= 500
+}
+
+// Client speaks the API of Confluent's registry.
+type Client struct {
+	// Send returns the body of a successful answer. A refusal is an *Error.
+	Send func(ctx context.Context, method, path string, body []byte) ([]byte, error)
+}
+
+// NewClient returns a client of the registry at address, which may hold a user and password.
+// caFile, unless empty, has the certificates to trust. It opens no connection.
+func NewClient(address, caFile string) (*Client, error) {
+	base, err := url.Parse(strings.TrimRight(address, "/"))
+	if err != nil || base.Host == "" || base.Scheme != "http" && base.Scheme != "https" || strings.ContainsAny(address, "?#") || strings.Contains(base.Host, ",") || strings.Contains(base.Path, "@") {
+		return nil, errors.New("want one URL, such as http://HOST:8081, with any user and password percent-encoded") // not quoted: it may hold the password
+	}
+	config := &tls.Config{}
+	if caFile != "" {
+		text, err := textfile.Read(caFile, MaxBytes)
+		if err != nil {
+			return nil, err
+		}
+		if config.RootCAs = x509.NewCertPool(); !config.RootCAs.AppendCertsFromPEM(text) {
+			return nil, fmt.Errorf("%s has no PEM certificate", caFile)
+		}
+	}
+	client := &http.Client{
+		Timeout:       requestTimeout,
+		Transport:     trust.Transport(&http.Transport{Proxy: http.ProxyFromEnvironment, TLSClientConfig: config, IdleConnTimeout: time.Minute}),
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	return &Client{func(ctx context.Context, method, path string, body []byte) ([]byte, error) {
+		request, err := http.NewRequestWithContext(ctx, method, base.String()+path, bytes.NewReader(body))
+		var response *http.Response
+		if err == nil {
+			request.Header.Set("Content-Type", ContentType)
+			response, err = client.Do(request)
+		}
+		if withURL, ok := errors.AsType[*url.Error](err); ok {
+			err = withURL.Err
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%w at %s: %w", ErrUnavailable, base.Host, err)
+		}
+		return ReadAnswer(response)
+	}}, nil
+}
+
+// ReadAnswer turns a response into what Send returns, and closes it.
+func ReadAnswer(response *http.Response) ([]byte, error) {
+	defer func() { _ = response.Body.Close() }()
+	body, err := io.ReadAll(http.MaxBytesReader(nil, response.Body, maxAnswerBytes))
+	if err != nil {
+		return nil, fmt.Errorf("%w: read its answer: %w", ErrUnavailable, err)
+	}
+	if response.StatusCode == http.StatusOK {
+		return body, nil
+	}
+	refusal := new(Error)
+	if json.Unmarshal(body, refusal) != nil || refusal.Status() != response.StatusCode || refusal.Message == "" {
+		return nil, fmt.Errorf("%w: it answered HTTP %d; check its URL, user and password", ErrUnavailable, response.StatusCode)
+	}
+	refusal.Message = fmt.Sprintf("%.4000s", refusal.Message)
+	return nil, refusal
+}
+
+func call[T any](ctx context.Context, c *Client, method, path string, request any) (answer T, err error) {
+	var body []byte
+	if request != nil {
+		if body, err = json.Marshal(request); err != nil {
+			return answer, err
+		}
+	}
+	if body, err = c.Send(ctx, method, path, body); err != nil {
+		return answer, err
+	}
+	if err := json.Unmarshal(body, &answer); err != nil {
+		return answer, fmt.Errorf("%w: its answer is not that of a registry: %w", ErrUnavailable, err)
+	}
+	return answer, nil
+}
+
+func subjectPath(subject string) string { return "/subjects/" + url.PathEscape(subject) }
+
+func (id ID) path() string {
+	if id.Number == 0 {
+		return "/schemas/guids/" + id.String()
+	}
+	return "/schemas/ids/" + id.String()
+}
+
+// ByID fetches a schema.
+func (c *Client) ByID(ctx context.Context, id ID) (Version, error) {
+	v, err := call[Version](ctx, c, http.MethodGet, id.path(), nil)
+	if err == nil && v.Text == "" {
+		err = fmt.Errorf("%w: its answer has no schema; check its URL", ErrUnavailable)
+	}
+	return v, err
+}
+
+// ContextID is the number that a GUID has in one context.
+type ContextID struct {
+	Context string `json:"context"`
+	ID      int    `json:"id"`
+}
+
+func (c *Client) subjectsOf(ctx context.Context, id ID) (all []string, err error) {
+	if id.Number != 0 {
+		return call[[]string](ctx, c, http.MethodGet, id.path()+"/subjects", nil)
+	}
+	ids, err := call[[]ContextID](ctx, c, http.MethodGet, id.path()+"/ids", nil)
+	for _, in := range ids {
+		subjects, err := call[[]string](ctx, c, http.MethodGet, ID{Number: in.ID}.path()+"/subjects?subject="+url.QueryEscape(":"+in.Context+":"), nil)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, subjects...)
+	}
+	return all, err
+}
+
+// Subjects lists the subjects.
+func (c *Client) Subjects(ctx context.Context) ([]string, error) {
+	return call[[]string](ctx, c, http.MethodGet, "/subjects", nil)
+}
+
+// Versions lists the versions of a subject.
+func (c *Client) Versions(ctx context.Context, subject string) ([]int, error) {
+	return call[[]int](ctx, c, http.MethodGet, subjectPath(subject)+"/versions", nil)
+}
+
+// Version fetches Latest, or a version by its number even if that is soft-deleted.
+func (c *Client) Version(ctx context.Context, subject string, version int) (Version, error) {
+	which := strconv.Itoa(version) + "?deleted=true"
+	if version == Latest {
+		which = "latest"
+	}
+	return call[Version](ctx, c, http.MethodGet, subjectPath(subject)+"/versions/"+which, nil)
+}
+
+// Lookup finds d among the versions of a subject.
+func (c *Client) Lookup(ctx context.Context, subject string, d Definition) (Version, error) {
+	return call[Version](ctx, c, http.MethodPost, subjectPath(subject), d)
+}
+
+// Register adds d to a subject, unless it is there.
+func (c *Client) Register(ctx context.Context, subject string, d Definition) (Version, error) {
+	v, err := call[Version](ctx, c, http.MethodPost, subjectPath(subject)+"/versions", d)
+	if v.Subject = subject; err == nil && v.Version == 0 { // older registries answer with the id alone
+		return c.Lookup(ctx, subject, d)
+	}
+	return v, err
+}
+
+// Verdict is the result of a compatibility check.
+type Verdict struct {
+	Compatible bool     `json:"is_compatible"`
+	Messages   []string `json:"messages,omitzero"`
+}
+
+// Check asks whether Register would accept d.
+func (c *Client) Check(ctx context.Context, subject string, d Definition) (Verdict, error) {
+	return call[Verdict](ctx, c, http.MethodPost, "/compatibility"+subjectPath(subject)+"/versions?verbose=true", d)
+}
+
+// Delete removes a version, or with version 0 the subject.
+func (c *Client) Delete(ctx context.Context, subject string, version int, permanent bool) error {
+	path := subjectPath(subject)
+	if version != 0 {
+		path += "/versions/" + strconv.Itoa(version)
+	}
+	_, err := c.Send(ctx, http.MethodDelete, path+"?permanent="+strconv.FormatBool(permanent), nil)
+	return err
+}
+
+func configPath(subject string) string {
+	return strings.TrimSuffix("/config/"+url.PathEscape(subject), "/")
+}
+
+// Level returns the compatibility level that applies to a subject; for "", the default.
+func (c *Client) Level(ctx context.Context, subject string) (string, error) {
+	config, err := call[struct{ CompatibilityLevel string }](ctx, c, http.MethodGet, configPath(subject)+"?defaultToGlobal=true", nil)
+	return config.CompatibilityLevel, err
+}
+
+// SetLevel sets what Level returns.
+func (c *Client) SetLevel(ctx context.Context, subject, level string) error {
+	_, err := call[struct{}](ctx, c, http.MethodPut, configPath(subject), map[string]string{"compatibility": level})
+	return err
+}

@@ -1,0 +1,206 @@
+package formats
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"text/scanner"
+
+	"github.com/bufbuild/protocompile/linker"
+	"github.com/bufbuild/protocompile/options"
+	"github.com/bufbuild/protocompile/parser"
+	"github.com/bufbuild/protocompile/reporter"
+	"github.com/bufbuild/protocompile/walk"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+	"google.golang.org/protobuf/types/descriptorpb"
+
+	"github.com/sluicehq/sluice/internal/schema"
+)
+
+type protoSchema struct {
+	file       linker.Result
+	text       string
+	normalized func() string
+	tables     sync.Map // by message
+}
+
+// protoFileName is what Confluent's registry calls the file of a schema.
+const protoFileName = "default"
+
+// protoLinker links one schema with its imports.
+type protoLinker struct {
+	texts  map[string]string
+	linked map[string]linker.File // nil while its imports are linked
+}
+
+func parseProto(text string, imports []schema.Import, strict bool) (*protoSchema, error) {
+	l := protoLinker{map[string]string{}, map[string]linker.File{}}
+	for _, i := range imports {
+		l.texts[i.Name] = i.Text
+	}
+	return l.parse(protoFileName, text, strict)
+}
+
+// IsDescriptor reports whether d is Protobuf in the base64 form that serializers send.
+func IsDescriptor(d schema.Definition) bool {
+	return d.Type == schema.Protobuf && !strings.ContainsAny(d.Text, " ;{")
+}
+
+// parse takes source or a descriptor. The latter is read twice: its custom options can only
+// be decoded once the file is linked.
+func (l protoLinker) parse(name, text string, strict bool) (s *protoSchema, err error) {
+	if !IsDescriptor(schema.Definition{Type: schema.Protobuf, Text: text}) {
+		return l.compile(name, text, strict)
+	}
+	raw, err := base64.StdEncoding.DecodeString(text)
+	unmarshal := proto.UnmarshalOptions{RecursionLimit: schema.MaxDepth}
+	for range 2 {
+		file := new(descriptorpb.FileDescriptorProto)
+		if err != nil || unmarshal.Unmarshal(raw, file) != nil {
+			return nil, errors.New("it is neither Protobuf source nor a file descriptor in base64")
+		}
+		if s, err = l.compile(name, protoPrinter{file: file}.print(), strict); err != nil {
+			return nil, err
+		}
+		unmarshal.Resolver = linker.ResolverFromFile(s.file)
+	}
+	return s, nil
+}
+
+func (l protoLinker) compile(name, text string, strict bool) (*protoSchema, error) {
+	parsed, err := parseProtoSource(name, text, strict)
+	if err != nil {
+		return nil, err
+	}
+	file := parsed.FileDescriptorProto()
+	moveMapEntriesLast(file.MessageType)
+	s := &protoSchema{text: protoPrinter{file: file, source: parsed}.print()} // before linking qualifies the names
+	var imports linker.Files
+	for _, path := range file.Dependency {
+		imported, err := l.find(path)
+		if err != nil {
+			return nil, fmt.Errorf("import %.200q: %w", path, err)
+		}
+		imports = append(imports, imported)
+	}
+	if s.file, err = linker.Link(parsed, imports, nil, reporter.NewHandler(nil)); err != nil {
+		return nil, err
+	}
+	// Confluent's registry takes options that nothing defines.
+	if _, err := options.InterpretOptionsLenient(s.file); err != nil {
+		return nil, err
+	}
+	s.normalized = sync.OnceValue(protoPrinter{file: s.file.FileDescriptorProto(), normalize: true}.print)
+	s.file.RemoveAST()
+	return s, walk.Descriptors(s.file, checkMapEntry)
+}
+
+func parseProtoSource(name, text string, strict bool) (parser.Result, error) {
+	if protoDepth(text) > schema.MaxDepth {
+		return nil, errTooDeep
+	}
+	tree, err := parser.Parse(name, strings.NewReader(text), reporter.NewHandler(nil))
+	if err != nil {
+		return nil, err
+	}
+	if tree.Edition != nil && strict {
+		return nil, errors.New("editions are not supported: use proto2 or proto3")
+	}
+	parsed, err := parser.ResultFromAST(tree, true, reporter.NewHandler(reporter.NewReporter(func(err reporter.ErrorWithPos) error {
+		if strings.Contains(err.Error(), "map_entry option") { // registries write out the entries of a descriptor's maps
+			return nil
+		}
+		return err
+	}, nil)))
+	if errors.Is(err, reporter.ErrInvalidSource) {
+		err = nil
+	}
+	return parsed, err
+}
+
+// protoDepth is the deepest nesting of brackets. The parser limits only that of messages.
+func protoDepth(text string) (deepest int) {
+	var s scanner.Scanner
+	s.Init(strings.NewReader(text))
+	s.Error = func(*scanner.Scanner, string) {} // the parser reports them
+	for depth, token := 0, s.Scan(); token != scanner.EOF; token = s.Scan() {
+		switch token {
+		case '{', '[', '<':
+			depth++
+		case '}', ']', '>':
+			depth--
+		}
+		deepest = max(deepest, depth)
+	}
+	return deepest
+}
+
+// moveMapEntriesLast makes a record's message indexes count only the messages in the text.
+func moveMapEntriesLast(messages []*descriptorpb.DescriptorProto) {
+	var declared, entries []*descriptorpb.DescriptorProto
+	for _, m := range messages {
+		if moveMapEntriesLast(m.NestedType); m.GetOptions().GetMapEntry() {
+			entries = append(entries, m)
+		} else {
+			declared = append(declared, m)
+		}
+	}
+	copy(messages, slices.Concat(declared, entries))
+}
+
+func checkMapEntry(d protoreflect.Descriptor) error {
+	m, ok := d.(protoreflect.MessageDescriptor)
+	if !ok || !m.IsMapEntry() {
+		return nil
+	}
+	key, value := m.Fields().ByNumber(1), m.Fields().ByNumber(2)
+	if m.Fields().Len() != 2 || key == nil || value == nil || key.Cardinality() == protoreflect.Repeated || value.Cardinality() == protoreflect.Repeated ||
+		slices.Contains([]string{"message", "group", "enum", "bytes", "float", "double"}, key.Kind().String()) {
+		return fmt.Errorf("message %s has the option map_entry, and is not a key with a value", m.FullName())
+	}
+	return nil
+}
+
+func (l protoLinker) find(path string) (file linker.File, err error) {
+	if file, seen := l.linked[path]; seen {
+		if file == nil {
+			return nil, errors.New("the imports form a cycle")
+		}
+		return file, nil
+	}
+	l.linked[path] = nil
+	text, ok := l.texts[path]
+	if !ok {
+		text, ok = builtinProto(path)
+	}
+	if standard, _ := protoregistry.GlobalFiles.FindFileByPath(path); standard != nil && strings.HasPrefix(path, "google/protobuf/") {
+		l.linked[path], err = linker.NewFileRecursive(standard)
+		return l.linked[path], err
+	}
+	if !ok {
+		return nil, errors.New("it is neither built in nor among the schema's references")
+	}
+	s, err := l.parse(path, text, false)
+	if err != nil {
+		return nil, err
+	}
+	l.linked[path] = s.file
+	return s.file, nil
+}
+
+func (s *protoSchema) Text(normalize bool) string {
+	if normalize {
+		return s.normalized()
+	}
+	return s.text
+}
+
+func (s *protoSchema) serialized() (string, error) {
+	raw, err := proto.MarshalOptions{Deterministic: true}.Marshal(s.file.FileDescriptorProto())
+	return base64.StdEncoding.EncodeToString(raw), err
+}

@@ -1,0 +1,143 @@
+// Package schema decodes and encodes records that carry the id of a schema in a registry.
+// The parsers are in package formats, so that code which only passes a Decoder on does not link them.
+package schema
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+)
+
+// The formats, as a registry names them.
+const (
+	Avro     = "AVRO"
+	Protobuf = "PROTOBUF"
+	JSON     = "JSON"
+)
+
+// Limits of a schema and of a record.
+const (
+	MaxBytes      = 1 << 20  // of a schema's text
+	MaxTotalBytes = 8 << 20  // of all that it references
+	MaxReferences = 200      // direct and indirect
+	MaxDepth      = 128      // of nesting, in a schema or a record
+	MaxJSONBytes  = 16 << 20 // of a decoded record
+)
+
+// Latest stands for the newest version of a subject.
+const Latest = -1
+
+// Levels are the compatibility levels.
+var Levels = []string{"NONE", "BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE"}
+
+var (
+	// ErrNotFound matches a registry's answer that it has no such schema, subject or version.
+	ErrNotFound = errors.New("not in the schema registry")
+	// ErrUnavailable marks a failure that says nothing about the record: try again later.
+	ErrUnavailable = errors.New("the schema registry is unavailable")
+	// ErrNoRegistry says that there is no registry to ask.
+	ErrNoRegistry = errors.New("no schema registry is set: use --schema-registry URL, or serve --registry")
+	// ErrNoID is the error for bytes that name no schema.
+	ErrNoID = errors.New("it has no schema id: it was not written by a registry's serializer")
+)
+
+// Definition is a schema as a registry holds it.
+type Definition struct {
+	Type       string      `json:"schemaType,omitempty"`
+	References []Reference `json:"references,omitempty"`
+	Text       string      `json:"schema"`
+}
+
+// Format is Type, which registries leave out for Avro.
+func (d Definition) Format() string { return cmp.Or(d.Type, Avro) }
+
+// Pretty is the text for people: JSON is indented.
+func (d Definition) Pretty() string {
+	var out bytes.Buffer
+	if json.Indent(&out, []byte(d.Text), "", "  ") != nil || out.Len() > MaxTotalBytes {
+		return strings.TrimRight(d.Text, "\n")
+	}
+	return out.String()
+}
+
+// Reference says where to find an Avro type, a Protobuf import or a $ref called Name.
+type Reference struct {
+	Name    string `json:"name"`
+	Subject string `json:"subject"`
+	Version int    `json:"version"`
+}
+
+// Version is a schema under a subject.
+type Version struct {
+	Subject string `json:"subject,omitempty"`
+	Version int    `json:"version,omitempty"`
+	ID      int    `json:"id,omitempty"`
+	Definition
+}
+
+// Schema is a parsed schema. It is safe for concurrent use. A payload is what follows the
+// id in a record; that of Protobuf begins with its message indexes.
+type Schema interface {
+	// Text is the schema as a registry stores it.
+	Text(normalize bool) string
+	// Reads lists why this schema cannot read all that writer allows. Both are of one format.
+	Reads(writer Schema) []string
+	// Decode returns a payload as JSON on one line.
+	Decode(payload []byte) ([]byte, error)
+	// Encode appends the payload of a JSON value. message names a Protobuf message; "" is the first.
+	Encode(dst, value []byte, message string) ([]byte, error)
+	// Validate checks a payload against all of the schema's rules.
+	Validate(payload []byte) error
+	// RecordName is the name that the record name strategies put into a subject.
+	RecordName(payload []byte) string
+	// Table returns the columns of a payload. The result is shared.
+	Table(payload []byte) (*Table, error)
+}
+
+// Table describes records as rows.
+type Table struct {
+	// Avro is a record schema without recursion, whose unions only make a type nullable.
+	// What does not fit that is a string with the logical type json.
+	Avro string
+	// Direct says that a payload is a datum of Avro. Otherwise its JSON has to be converted.
+	Direct bool
+	// Wrapped says that a record is no object, and is the only column, "value".
+	Wrapped bool
+}
+
+// Import is the text of a referenced schema.
+type Import struct{ Name, Text string }
+
+// Imports fetches all that v references, each before the schemas that need it.
+func Imports(v Version, fetch func(subject string, version int) (Version, error)) ([]Import, error) {
+	var imports []Import
+	seen, size := map[string]bool{}, 0
+	var visit func(Version) error
+	visit = func(from Version) error {
+		for _, ref := range from.References {
+			if seen[ref.Name] {
+				continue
+			}
+			if seen[ref.Name] = true; len(seen) > MaxReferences {
+				return fmt.Errorf("the schema has more than %d references", MaxReferences)
+			}
+			to, err := fetch(Qualify(ContextOf(from.Subject), ref.Subject), ref.Version)
+			if err != nil {
+				return fmt.Errorf("reference %q: %w", ref.Name, err)
+			}
+			if size += len(to.Text); size > MaxTotalBytes {
+				return fmt.Errorf("the referenced schemas are larger than %d MiB", MaxTotalBytes>>20)
+			}
+			if err := visit(to); err != nil {
+				return err
+			}
+			imports = append(imports, Import{ref.Name, to.Text})
+		}
+		return nil
+	}
+	err := visit(v)
+	return imports, err
+}
