@@ -409,6 +409,13 @@ It tunes something that Kafka has and sluice lacks, such as index files or remot
 storage. The value is stored and shown, so that tools which copy configs work.
 The line can be removed.`,
 
+	"SL0165": `
+A schema under schemas is not valid.
+
+Its type is avro, protobuf or json, and its text stands under schema. Each
+imported file or named type needs a line under references, with its subject.
+Declare a schema before those that reference it.`,
+
 	"SL0301": `
 A value must be a number and is not.
 

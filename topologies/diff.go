@@ -35,8 +35,8 @@ type Change struct {
 
 // Part is the component's place among the actors: "agent/a1/source/r1".
 func (c Change) Part() string {
-	if c.Category == TopicCategory {
-		return "topic/" + c.Name
+	if c.Category == TopicCategory || c.Category == SchemaCategory {
+		return string(c.Category) + "/" + c.Name
 	}
 	return fmt.Sprintf("agent/%s/%s/%s", c.Agent, c.Category, c.Name)
 }
@@ -97,6 +97,7 @@ func Diff(old, new *Topology) Plan {
 	}
 	var p Plan
 	p.topics(old, new)
+	p.schemas(old, new)
 	for i := range new.Agents {
 		was, ok := old.Agent(new.Agents[i].Name)
 		if !ok {

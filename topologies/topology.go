@@ -6,9 +6,10 @@ import "github.com/sluicehq/sluice/topologies/kinds"
 
 // Topology is everything one definition deploys.
 type Topology struct {
-	Name   string // the file's base name unless the file says otherwise
-	Agents []Agent
-	Topics []Topic
+	Name    string // the file's base name unless the file says otherwise
+	Agents  []Agent
+	Topics  []Topic
+	Schemas []Schema
 }
 
 // Agent is one Flume agent. Components stand in the order of its lists.

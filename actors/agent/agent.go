@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/tap"
+	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/deadletter"
@@ -42,6 +43,8 @@ type Env struct {
 	Inside clientprops.Inside
 	// Taps has the components' tap points; nil: they cannot be tapped.
 	Taps *tap.Hub
+	// Schemas decodes records for the sinks; nil: there is no registry.
+	Schemas *schema.Decoder
 	// DeadLetters are the queues in Dir; nil: the agent opens its own.
 	DeadLetters *deadletter.Store
 }

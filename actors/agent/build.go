@@ -306,6 +306,7 @@ func (p *sinkPart) add(g *Agent, next *topologies.Agent, c *topologies.Component
 			Log:         g.env.Log.With("agent", g.name),
 			Fatal:       g.env.Fatal,
 			Topics:      g.topics(),
+			Schemas:     g.env.Schemas,
 			DeadLetters: dead.Path(), DeadLetterQueue: dead,
 			Staging: g.stagingDir(),
 		}

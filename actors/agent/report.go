@@ -178,7 +178,7 @@ func sinkStatus(p sinkPart, m *sink.Member, kind string, tree supervise.Part) Si
 		BatchUnderflow: c.BatchUnderflow.Load(), BatchComplete: c.BatchComplete.Load(),
 		EventDrainAttempt: c.EventDrainAttempt.Load(), EventDrainSuccess: delivered,
 		EventWriteFail: c.EventWriteFail.Load(), ChannelReadFail: c.ChannelReadFail.Load(), BytesWrote: c.BytesWrote.Load(),
-		TimestampMissing: c.TimestampMissing.Load(),
+		TimestampMissing: c.TimestampMissing.Load(), UnknownFields: c.UnknownFields.Load(),
 	}}
 	st.JavaCounters = c.Java.Groups()
 	// The tree knows one actor; each of a group's sinks has troubles of its own.

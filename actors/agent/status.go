@@ -124,6 +124,7 @@ type SinkCounts struct {
 	ChannelReadFail   int64 `json:"channelReadFail"`
 	BytesWrote        int64 `json:"bytesWrote"`
 	TimestampMissing  int64 `json:"timestampMissing"`
+	UnknownFields     int64 `json:"unknownFields,omitempty"`
 }
 
 // Ledger says where every event went. The agent's adds up its parts: an event

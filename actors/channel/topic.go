@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/internal/topicreader"
+	"github.com/sluicehq/sluice/internal/topicpattern"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
@@ -17,7 +18,11 @@ import (
 // servers and inside are as for NewLog.
 func (spec *Spec) ReadTopic(servers string, s topologies.Settings, inside clientprops.Inside, log *slog.Logger) error {
 	topic := s.String("topic")
-	if err := controller.CheckName(topic); err != nil {
+	_, err := topicpattern.Compile(topic)
+	if !topicpattern.Is(topic) {
+		err = controller.CheckName(topic)
+	}
+	if err != nil {
 		s.Fail("topic", err.Error())
 	}
 	name := ownTopicName("state", spec.Agent, spec.Name)

@@ -66,6 +66,9 @@ func (m *machine) alter(a Alteration) error {
 	if err := TableOf(a.Kind).CheckAll(next); err != nil {
 		return refuse(kerr.InvalidConfig, "%s", err)
 	}
+	if err := checkGuard(a.Name, old, next); err != nil {
+		return err
+	}
 	if maps.Equal(old, next) {
 		return nil
 	}

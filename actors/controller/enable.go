@@ -22,10 +22,11 @@ const (
 	FeatureFleet   Feature = "fleet"
 	FeatureLinks   Feature = "links"
 	FeatureTiering Feature = "tiering"
+	FeatureSchemas Feature = "schemas"
 )
 
 // understood are the features of this version.
-var understood = []Feature{FeatureFleet, FeatureLinks, FeatureTiering}
+var understood = []Feature{FeatureFleet, FeatureLinks, FeatureTiering, FeatureSchemas}
 
 // featureKind is the kind of the objects that record enabled features.
 const featureKind = "feature"

@@ -218,6 +218,9 @@ func (r Ref) CatchUp(ctx context.Context) error {
 // CreateTopics makes topics, each on its own: the results are in the order of
 // the request, and err says that nothing was made.
 func (r Ref) CreateTopics(ctx context.Context, topics []NewTopic, validateOnly bool) ([]Result, error) {
+	if err := enableSchemas(ctx, r, validateOnly, topics); err != nil {
+		return nil, err
+	}
 	topics = slices.Clone(topics)
 	for n := range topics {
 		if topics[n].ID.IsZero() {
@@ -255,6 +258,9 @@ func (r Ref) MoveReplicas(ctx context.Context, partitions []Placement) ([]Result
 // AlterConfigs changes configs of topics, brokers and groups.
 func (r Ref) AlterConfigs(ctx context.Context, resources []Alteration, validateOnly bool) ([]Result, error) {
 	if err := enableTiering(ctx, r, validateOnly, resources, AlterConfigs{resources, true}); err != nil {
+		return nil, err
+	}
+	if err := enableSchemas(ctx, r, validateOnly, resources); err != nil {
 		return nil, err
 	}
 	return r.ask(ctx, AlterConfigs{resources, validateOnly})

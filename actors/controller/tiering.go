@@ -54,6 +54,16 @@ func enableTiering[T interface{ tiered() bool }](ctx context.Context, r Ref, val
 // TierKind is the kind of the objects that tiered storage keeps for the cluster.
 const TierKind = "tier"
 
+// TierRestoreTime names the object of TierKind with the time of the last restore, in µs.
+const TierRestoreTime = "restore-time"
+
+// RestoredFromTierMicros is that time, or 0.
+func (i *Image) RestoredFromTierMicros() int64 {
+	o, _ := i.Object(TierKind, TierRestoreTime)
+	micros, _ := strconv.ParseInt(string(o.Value), 10, 64) // 0 without it
+	return micros
+}
+
 // checkTiering applies Kafka's rules to a topic whose configs change from old to next.
 func (m *machine) checkTiering(old, next map[string]string) error {
 	was := isTrue(old[remoteStorageEnable])

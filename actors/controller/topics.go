@@ -236,6 +236,8 @@ func (m *machine) deleteTopics(q DeleteTopics) []Result {
 		switch {
 		case err == nil && names[t.Name]:
 			err = refuse(kerr.InvalidRequest, "topic %s appears twice in the request", t.Name)
+		case err == nil && guarded(t.Configs):
+			err = errGuarded(t.Name)
 		case err == nil && t.Internal:
 			err = refuse(kerr.InvalidRequest, "topic %s is internal: it holds group offsets or transaction state", t.Name)
 		}
@@ -301,6 +303,8 @@ func (m *machine) grow(q MorePartitions, again bool, room *int, in Input) (*Topi
 	has := len(t.Partitions)
 	more := int(q.Count) - has
 	switch {
+	case guarded(t.Configs):
+		return nil, errGuarded(t.Name)
 	case t.Internal:
 		return nil, refuse(kerr.InvalidPartitions, "internal topic %s cannot grow: groups and transactions are hashed to its %d partitions", t.Name, has)
 	case more == 0 && t.Lasting() < has:

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 )
@@ -38,6 +39,8 @@ type Config struct {
 	Compression Compression
 	// MaxDecompressedRecord is max.decompressed.message.bytes; 0: no limit.
 	MaxDecompressedRecord int
+	// Schemas is what producers check before they append.
+	Schemas schema.Rules
 	// Timing comes from the configs of the broker.
 	Timing Timing
 	// Tiering are the remote.* and local.retention.* configs.
@@ -67,6 +70,7 @@ func Defaults() Config {
 // before they get here.
 func ParseConfig(settings map[string]string) (Config, error) {
 	c := Defaults()
+	c.Schemas = schema.ParseRules(settings)
 	for name, text := range settings {
 		if err := c.set(name, strings.TrimSpace(text)); err != nil {
 			return c, fmt.Errorf("%s = %q: %w", name, text, err)

@@ -2,6 +2,7 @@ package sink
 
 import (
 	"github.com/sluicehq/sluice/actors/channel"
+	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -40,7 +41,7 @@ func (s *isolation) most(batch int) int {
 
 // failed notes that a delivery of records events, from the start of l on, failed.
 func (s *isolation) failed(l *channel.Lease, records int, err error) {
-	if s.after == 0 {
+	if s.after == 0 || schema.Retryable(err) {
 		return
 	}
 	s.limit, s.suspects = (records+1)/2, records

@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/tap"
+	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/persistence/encryption"
@@ -43,6 +44,8 @@ type Spec struct {
 	Staging string
 	// Topics are those of the node; nil: it serves none.
 	Topics Topics
+	// Schemas may be nil.
+	Schemas *schema.Decoder
 
 	// ---
 	runs    runloop.History

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/filter"
+	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -32,6 +33,9 @@ var (
 // Hub has the tap points and the open taps of a node. Points are known by name, so a tap outlives
 // restarts and redeployments of its component. A nil Hub has no components.
 type Hub struct {
+	// Schemas decodes bodies with a schema id. Set it before the first Open.
+	Schemas *schema.Decoder
+
 	components func() []Component
 	cpu        chan struct{} // see tap.run
 
@@ -100,7 +104,7 @@ func (h *Hub) Open(ctx context.Context, q Request) (Opened, error) {
 	}
 	t := &tap{
 		place: place{c.Path(), side}, point: h.Point(c.Agent, c.Category, c.Name, side), sampler: newSampler(copied, where != nil),
-		filter: where, rate: float64(rate), allowance: float64(rate), limit: q.Limit, lastRead: time.Now(), changed: make(chan struct{}),
+		schemas: h.Schemas, filter: where, rate: float64(rate), allowance: float64(rate), limit: q.Limit, lastRead: time.Now(), changed: make(chan struct{}),
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()

@@ -3,6 +3,8 @@ package tap
 import (
 	"time"
 	"unicode/utf8"
+
+	"github.com/sluicehq/sluice/internal/schema"
 )
 
 // Page is the answer to a Read.
@@ -39,12 +41,14 @@ type Event struct {
 	BodyBase64 []byte `json:"bodyBase64,omitempty"`
 	Size       int    `json:"size"`                // of the whole body
 	Truncated  bool   `json:"truncated,omitempty"` // the body is cut, or headers are left out
+	// Schema is set if the body has a schema id. Without an error, Body and Size are of its JSON.
+	Schema *schema.Decoding `json:"schema,omitempty"`
 }
 
 // event copies what is shown of e, and returns about how much memory that takes.
 func (e *sample) event(seq int64, at time.Time) (_ Event, bytes int) {
 	e.truncate()
-	out := Event{Seq: seq, Time: at, Headers: make(map[string]string, len(e.Headers)), Size: e.size, Truncated: e.truncated}
+	out := Event{Seq: seq, Time: at, Headers: make(map[string]string, len(e.Headers)), Size: e.size, Truncated: e.truncated, Schema: e.decoding}
 	for _, h := range e.Headers {
 		out.Headers[h.Key] = string(h.Value)
 		bytes += len(h.Key) + len(h.Value) + headerCost

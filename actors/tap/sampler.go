@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/filter"
+	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -27,6 +28,7 @@ type sample struct {
 	filter.Record
 	size      int // of the whole body
 	truncated bool
+	decoding  *schema.Decoding
 }
 
 // chunk is what was copied of one batch.
@@ -65,7 +67,10 @@ func (s *sampler) offer(v record.View) {
 			headerBytes, headers = headerBytes+len(key)+len(value)+headerCost, headers+1
 		}
 		bytes := len(body) + headerBytes
-		if !s.whole {
+		id, _ := v.Slab.Header(i, schema.ValueHeader)
+		_, _, typed := schema.Split(body, id)
+		whole := s.whole || typed && bytes <= copyRate // a part cannot be decoded
+		if !whole {
 			bytes = min(bytes, bodyMax+headersMax)
 		}
 		cost := max(int64(bytes), s.minCost)
@@ -79,7 +84,7 @@ func (s *sampler) offer(v record.View) {
 		for key, value := range v.Slab.Headers(i) {
 			event.Headers = append(event.Headers, filter.Header{Key: key, Value: value})
 		}
-		if !s.whole {
+		if !whole {
 			event.truncate()
 		}
 		event.detach()

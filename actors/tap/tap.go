@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/filter"
+	"github.com/sluicehq/sluice/internal/schema"
 )
 
 const (
@@ -15,6 +16,7 @@ const (
 	// A filter runs for about workSlice and then rests for restFactor times as long.
 	workSlice  = 10 * time.Millisecond
 	restFactor = 3
+	workMax    = 2 * time.Second // above a filter's limit: more was a wait for the schema registry
 	// WaitMax is the longest that a Read waits.
 	WaitMax = 10 * time.Second
 	// idleMax is how long a tap lives after the start of its last Read.
@@ -29,6 +31,7 @@ type tap struct {
 	place   place
 	point   *Point
 	sampler *sampler
+	schemas *schema.Decoder
 	filter  *filter.Filter // may be nil
 	rate    float64
 	limit   int64 // 0: none
@@ -59,7 +62,7 @@ func (t *tap) run(ctx context.Context, cpu chan struct{}) {
 			return
 		}
 		if t.filter == nil {
-			t.work(time.Now().Add(tick))
+			t.work(ctx, time.Now().Add(tick))
 		} else if len(t.sampler.queue)+len(t.current.samples) > 0 {
 			t.workInTurn(ctx, cpu)
 		}
@@ -77,18 +80,22 @@ func (t *tap) workInTurn(ctx context.Context, cpu chan struct{}) {
 		return
 	}
 	start := time.Now()
-	t.work(start.Add(workSlice))
-	time.Sleep(restFactor * time.Since(start)) // also when closed: reopening must not skip the rest
+	t.work(ctx, start.Add(workSlice))
+	time.Sleep(restFactor * min(time.Since(start), workMax)) // also when closed: reopening must not skip the rest
 }
 
 // work examines queued events until none is left, or until deadline.
-func (t *tap) work(deadline time.Time) {
+func (t *tap) work(ctx context.Context, deadline time.Time) {
 	defer t.wakeIfNews()
 	for time.Now().Before(deadline) && t.advance() {
 		e := &t.current.samples[0]
 		t.current.samples = t.current.samples[1:]
+		if _, e.decoding = e.Decode(ctx, t.schemas); e.decoding.Decoded() {
+			e.size = len(e.Value)
+		}
 		matched, err := t.filter.Match(&e.Record)
-		full := t.record(e, matched, err)
+		full := t.record(e, matched, e.decoding.Explain(err))
+		*e = sample{} // its JSON may be far larger than what the chunk is charged
 		if errors.Is(err, filter.ErrLimit) {
 			t.finish(err)
 		} else if full {

@@ -75,6 +75,7 @@ its own configuration and the cluster only watches.`,
 		"http-tls", "http-admins", "http-readers", "http-trust-owner", "audit-log", "audit-log-size",
 		"tls-cert", "tls-key", "tls-client-auth", "tls-ca", "tls-crl",
 		"kafka", "kafka-advertise", "auto-create-topics", "flush", "drain",
+		"schema-registry", "schema-registry-ca",
 		"store-value-threshold", "store-min-free", "encryption-key-file", "memory-limit", "memory-budget", "validate-batches", "zero-copy-fetch", "scrub-interval", "scrub-rate", "allow-exec", "allow-chaos", "insecure-public", "log-level")
 	cli.WithJVM(cmd)
 	return cmd

@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/kafkaclient"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/schemas"
 )
 
 func newTopic() *cobra.Command {
@@ -135,6 +136,8 @@ func newTopicConsume() *cobra.Command {
 		Long: `Prints records, one per line, and waits for more unless --exit or --num is given.
 On a terminal, control characters are escaped; a pipe or a file gets the bytes as they are.
 
+With --schema-registry, keys and values that have a schema id are printed as JSON.
+
 --offset is start, end, an offset, -N (the last N records of each partition), or @TIME
 (RFC 3339, or ms since the epoch).
 
@@ -152,6 +155,7 @@ On a terminal, control characters are escaped; a pipe or a file gets the bytes a
 	exit := cmd.Flags().BoolP("exit", "e", false, "exit at the end offsets seen at startup; in a group, only of this member's partitions")
 	format := cmd.Flags().StringP("format", "f", "", `format of each record (default '%v\n')`)
 	form := cli.WithOutput(cmd, "text", "json")
+	registry := schemas.WithRegistry(cmd, "")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		print, err := kafkaclient.Printer(*form, *format)
 		if err != nil {
@@ -163,6 +167,9 @@ On a terminal, control characters are escaped; a pipe or a file gets the bytes a
 		}
 		r := kafkaclient.Reading{Broker: broker, Topics: args, Group: *group, Partition: *partition, At: at, Asked: cmd.Flags().Changed("offset"),
 			Most: *most, Exit: *exit, Print: print}
+		if r.Schemas, err = registry.Decoder(); err != nil {
+			return err
+		}
 		_, err = r.Run(cmd)
 		return err
 	}
@@ -187,7 +194,11 @@ func newTopicProduce() *cobra.Command {
 	cmd.Flags().String("compression", "none", "compression codec: none, gzip, snappy, lz4 or zstd")
 	cmd.Flags().String("acks", "all", "required acknowledgements: all, 1 or 0")
 	form := cli.WithOutput(cmd, "text", "json")
-	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+	encoders := schemas.WithEncoding(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
+		if f.EncodeKey, f.EncodeValue, err = encoders(args[0]); err != nil {
+			return err
+		}
 		broker.SetFromFlag(cmd, "compression", "compression.type")
 		broker.SetFromFlag(cmd, "acks", "acks")
 		return kafkaclient.ProduceStdin(cmd, broker, *form, args[0], f, *key, *headers, *partition)

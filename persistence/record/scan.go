@@ -37,13 +37,15 @@ type Summary struct {
 //
 // The error wraps ErrTooLarge if a compressed batch holds more than 64 MiB,
 // 2^20 records or 2^22 headers, and otherwise ErrCorrupt.
-func (b Batch) Scan(each func(Scanned)) (Summary, error) {
+func (b Batch) Scan(each func(Scanned)) (Summary, error) { return b.scan(each, nil, nil) }
+
+func (b Batch) scan(each func(Scanned), keys, values *Prefixes) (Summary, error) {
 	src := b[HeaderSize:]
 	if b.Codec() == None || len(src) == 0 {
-		s := scanner{buf: src, end: io.EOF}
+		s := scanner{buf: src, end: io.EOF, keys: keys, values: values}
 		return s.records(b, each)
 	}
-	return b.scanCompressed(each)
+	return b.scanCompressed(each, keys, values)
 }
 
 // CheckRecords is Scan for the records that Expand has decompressed.
@@ -53,9 +55,9 @@ func (b Batch) CheckRecords(records []byte) error {
 	return err
 }
 
-func (b Batch) scanCompressed(each func(Scanned)) (sum Summary, err error) {
+func (b Batch) scanCompressed(each func(Scanned), keys, values *Prefixes) (sum Summary, err error) {
 	err = b.Codec().stream(b[HeaderSize:], streamChunk, func(r io.Reader) (err error) {
-		s := scanner{r: r, buf: GetBuffer(streamChunk)}
+		s := scanner{r: r, buf: GetBuffer(streamChunk), keys: keys, values: values}
 		defer PutBuffer(s.buf)
 		sum, err = s.records(b, each)
 		return err
@@ -71,6 +73,8 @@ type scanner struct {
 	before int   // bytes that came before buf
 	end    error // why r gives no more
 	failed bool  // the input ended or a varint is malformed
+
+	keys, values *Prefixes // may be nil
 }
 
 func (s *scanner) position() int { return s.before + s.at }
@@ -129,10 +133,13 @@ func (s *scanner) varint(bits uint) int64 {
 }
 
 // field skips a length and its bytes, which must not reach past end.
-func (s *scanner) field(end int) (null, ok bool) {
+func (s *scanner) field(end int, prefixes *Prefixes) (null, ok bool) {
 	n := int(s.varint(32))
 	if n < -1 || max(n, 0) > end-s.position() {
 		return false, false
+	}
+	if prefixes != nil && n >= 0 {
+		n -= s.notePrefix(prefixes, n)
 	}
 	s.skip(max(n, 0))
 	return n < 0, !s.failed
@@ -179,12 +186,12 @@ func (s *scanner) record(sum *Summary) (r Scanned, problem string) {
 	s.skip(1) // attributes
 	r.Timestamp = s.varint(64)
 	r.OffsetDelta = int32(s.varint(32))
-	null, ok := s.field(end)
+	null, ok := s.field(end, s.keys)
 	if !ok {
 		return r, "invalid or truncated key"
 	}
 	r.HasKey = !null
-	if _, ok := s.field(end); !ok {
+	if _, ok := s.field(end, s.values); !ok {
 		return r, "invalid or truncated value"
 	}
 	headers := int(s.varint(32))
@@ -192,8 +199,11 @@ func (s *scanner) record(sum *Summary) (r Scanned, problem string) {
 		return r, "invalid header count"
 	}
 	for range headers {
-		null, ok := s.field(end)
-		if _, valueOK := s.field(end); null || !ok || !valueOK {
+		start := s.position()
+		null, ok := s.field(end, nil)
+		s.keys.noteHeader(s, s.position()-start)
+		s.values.noteHeader(s, s.position()-start)
+		if _, valueOK := s.field(end, nil); null || !ok || !valueOK {
 			return r, "invalid or truncated header"
 		}
 	}

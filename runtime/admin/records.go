@@ -13,7 +13,7 @@ import (
 )
 
 func (s *Server) recordRoutes() []route {
-	browser := records.NewBrowser()
+	browser := records.NewBrowser(s.o.Schemas.Decoder)
 	return []route{
 		{"GET /api/v1/records", httpauth.Reader, readRecords(s, browser.Page)},
 		{"GET /api/v1/records/export", httpauth.Reader, s.sendRecords(browser.Export)},
@@ -61,6 +61,9 @@ func (s *Server) produceRecord(w http.ResponseWriter, r *http.Request) {
 		w.request = record.Summary()
 	}
 	s.withTopic(w, record.Topic, "WRITE", func(client *kgo.Client) (any, error) {
+		if err := record.Encode(r.Context(), s.o.Schemas.Registry.Client(callerOf(w)), s.o.Schemas.Decoder); err != nil {
+			return nil, err
+		}
 		return record.Produce(r.Context(), client)
 	}, record.ClientOptions()...)
 }

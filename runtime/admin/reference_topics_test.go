@@ -11,11 +11,20 @@ const (
 	recordsQuery = "`topic`: its name; `partition`: a number or a range such as 0-9, of at most 1,000 partitions, and all by default; " +
 		"`cursor`: begin at `older` or `newer` of an earlier page with the same partitions; `offset`: begin before this offset in each partition; " +
 		"`time`: begin before the first record at or after this RFC 3339 time; `filter`: an expression that a record must match; " +
-		"`text`: up to 1 KiB that its key, value or headers must contain, in any ASCII case; `isolation`: committed, the default, or uncommitted; "
+		"`text`: up to 1 KiB that its key, value or headers must contain, in any ASCII case; `isolation`: committed, the default, or uncommitted; " + decodeQuery + "; "
 	recordQuery = "`topic`, `partition` and `offset`: which record; `isolation`: committed, the default, or uncommitted"
+	decodeQuery = "`decode`: false leaves keys and values with a schema id as bytes"
 )
 
 var _ = describe(map[string]routeDoc{
+	"GET /api/v1/schemas": {
+		summary:  "The subjects of the node's [schema registry](../kafka/schemas.md) that the caller may read.",
+		response: SchemaSubjects{}, errors: "503 the registry is unavailable",
+	},
+	"GET /api/v1/schema": {
+		summary: "One version of a subject.", query: "`subject`: its name; `version`: a number, by default the latest",
+		response: SchemaVersion{}, errors: "400 a bad parameter; 403 the caller's ACLs do not allow it; 404 no such subject or version; 503 the registry is unavailable",
+	},
 	"GET /api/v1/topics": {
 		summary: "A page of the cluster's topics, with their sizes and rates.",
 		query: "`q`: a part of the name, in any case; `sort`: name, health, partitions, replicas, records, bytes, rate or groups, with a leading minus for descending; " +

@@ -61,6 +61,8 @@ type Options struct {
 	Taps *tap.Hub
 	// Tier is the node's tiered storage; nil without one.
 	Tier *tiering.Service
+	// Schemas may be zero: records are then shown as bytes.
+	Schemas Schemas
 	// PartitionMetrics says whether /metrics has series for each partition: on, off, or else in small clusters.
 	PartitionMetrics string
 	// Fleet has the cluster's edge hosts; nil on an agent.
@@ -104,7 +106,7 @@ func New(o Options) *Server {
 		task.Keep(s.closing.Done(), task.Logged(o.Log, "lag history"), func() { recordLag(s.closing, &s.lags, s.node) })
 	}
 	s.handler = s.guard(s.routes())
-	s.peers.Serve(s.fleet().forPeers(forPeers(linkAPI{s}.forPeers(s.handler), s.state)), cmp.Or(o.Log, slog.Default()))
+	s.peers.Serve(s.fleet().forPeers(forPeers(linkAPI{s}.forPeers(o.Schemas.Registry.ForPeers(s.handler)), s.state)), cmp.Or(o.Log, slog.Default()))
 	s.chaos.servePeers(s.checked, cmp.Or(o.Log, slog.Default()))
 	return s
 }
@@ -162,7 +164,7 @@ func (s *Server) ListenTCP(addr string) (net.Addr, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--http: %w", err)
 	}
-	s.serve(s.o.Access.Listen(l), httpauth.ConnContext)
+	s.serve(s.o.Access.Listen(l), s.handler, httpauth.ConnContext)
 	s.Announce("http", l.Addr().String())
 	return l.Addr(), nil
 }
@@ -195,13 +197,13 @@ func (s *Server) ListenUnix(dir string) error {
 	}
 	s.socket = path
 	s.Announce("socket", path)
-	s.serve(l, withLocal)
+	s.serve(l, s.handler, withLocal)
 	return nil
 }
 
-func (s *Server) serve(l net.Listener, mark func(context.Context, net.Conn) context.Context) {
+func (s *Server) serve(l net.Listener, handler http.Handler, mark func(context.Context, net.Conn) context.Context) {
 	h := &http.Server{
-		Handler:           s.handler,
+		Handler:           handler,
 		ReadHeaderTimeout: 5 * time.Second,
 		ReadTimeout:       30 * time.Second,
 		IdleTimeout:       2 * time.Minute,

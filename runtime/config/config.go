@@ -44,6 +44,11 @@ type Node struct {
 	PartitionMetrics string
 	// Fleet is the address that edge agents join; "" opens no port.
 	Fleet string
+	// Registry is where the built-in schema registry listens; "": nowhere.
+	Registry string
+	// SchemaRegistry is the URL of an outside registry to decode with. It may hold a password.
+	SchemaRegistry   string `json:"-"`
+	SchemaRegistryCA string
 }
 
 // Kafka is how a node serves topics.
@@ -99,6 +104,9 @@ var settings = []setting{
 	{"kafka", "", "HOST:PORT for Kafka's protocol (port 0: any free one), or several: inside=HOST:PORT,outside=HOST:PORT; SASL_SSL://HOST:PORT for a secured one; empty: no such port",
 		text(func(n *Node) *string { return &n.Kafka.Listen })},
 	{"kafka-advertise", "", "HOST:PORT that Kafka clients are told to connect to, by listener where there are several; empty: where the node listens", advertise},
+	{"registry", "", "HOST:PORT of the built-in schema registry, such as 127.0.0.1:8081; empty: none", text(func(n *Node) *string { return &n.Registry })},
+	{"schema-registry", "", "URL of an outside schema registry to decode and validate records with; empty: the built-in one", text(func(n *Node) *string { return &n.SchemaRegistry })},
+	{"schema-registry-ca", "", "PEM file with the CA certificates that verify that registry; empty: the system's", text(func(n *Node) *string { return &n.SchemaRegistryCA })},
 	{"cluster", "", "HOST:PORT of the embedded NATS server for other nodes (port 0: any free one); empty: a standalone node", text(func(n *Node) *string { return &n.Cluster.Listen })},
 	{"cluster-advertise", "", "HOST:PORT that other nodes are told to connect to (port 0: the one it listens on); empty: where the node listens", clusterAdvertise},
 	{"cluster-lines", "", "off: send records through the NATS servers, which uses more CPU; otherwise they go over direct connections to the --cluster port, and any or a port number changes nothing", clusterLines},

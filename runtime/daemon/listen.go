@@ -23,6 +23,9 @@ func checkBinds(c config.Node) error {
 	if err := checkHTTP(c); err != nil {
 		return err
 	}
+	if err := checkRegistry(c); err != nil {
+		return err
+	}
 	if err := checkKafkaBinds(c); err != nil {
 		return err
 	}
@@ -46,6 +49,21 @@ func checkHTTP(c config.Node) error {
 	if admin.CheckBind("--http", c.HTTP, safe || c.InsecurePublic) != nil {
 		return fmt.Errorf("--http: %s can be reached from other machines and has no authentication over TLS; bind 127.0.0.1, "+
 			"set --http-tls and name users in --http-admins (see sluice security init), or pass --insecure-public", c.HTTP)
+	}
+	return nil
+}
+
+// checkRegistry holds the registry's port to the rule of the admin API, whose TLS and users it has.
+func checkRegistry(c config.Node) error {
+	if c.Registry == "" {
+		return nil
+	}
+	if c.Kafka.Listen == "" && !c.Kafka.Always && !c.Cluster.On() {
+		return errors.New("--registry needs a broker for its topic: use sluice serve")
+	}
+	safe, _ := node.CheckAdminAccess(c) // checkHTTP has reported the error
+	if err := admin.CheckBind("--registry", c.Registry, safe || c.InsecurePublic); err != nil {
+		return fmt.Errorf("%w; or give the node users and --http-tls (see sluice security init)", err)
 	}
 	return nil
 }
@@ -86,6 +104,11 @@ func (d *Daemon) serveAPI(context.Context) error {
 	if d.o.Config.HTTP != "" {
 		if _, err := d.server.ListenTCP(d.o.Config.HTTP); err != nil {
 			return portTaken(err, "--http")
+		}
+	}
+	if addr := d.o.Config.Registry; addr != "" {
+		if err := d.server.ListenRegistry(addr); err != nil {
+			return portTaken(err, "--registry")
 		}
 	}
 	err := d.serveFlumeMonitoring()

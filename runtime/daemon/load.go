@@ -6,6 +6,7 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/internal/fleet/edge"
+	"github.com/sluicehq/sluice/runtime/internal/registry/declared"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 	"github.com/sluicehq/sluice/topologies/javaclass"
@@ -70,6 +71,7 @@ func (l loader) load(d deploy.Definition) (*topologies.Topology, []topologies.Fa
 	t.DigestFiles()
 	faults = agent.Reconsider(t, append(faults, agent.Check(t, faults)...))
 	faults = load.LeaveToHosts(t, append(faults, uncheckedServers(t, d.Properties)...))
+	faults = append(faults, declared.Check(t.Schemas)...)
 	topologies.SortFaults(faults)
 	if !l.inspect {
 		faults = l.judgeCommands(faults)

@@ -76,6 +76,9 @@ func (p progress) ready(status admin.Status, advertised string, https bool, took
 		}
 		p.say("Kafka clients connect to %s", a)
 	}
+	if a := status.Addresses["registry"]; a != "" {
+		p.say("the schema registry listens on %s", a)
+	}
 	if a := status.Addresses["http"]; a != "" {
 		scheme := "http"
 		if https {

@@ -219,7 +219,7 @@ func (d *Deployments) read(def Definition) (*topologies.Topology, []topologies.F
 	if t == nil || !def.Lenient && topologies.Failed(faults, def.Agent) {
 		return nil, faults, &ConfigError{Faults: faults}
 	}
-	if len(t.Agents)+len(t.Topics) == 0 {
+	if len(t.Agents)+len(t.Topics)+len(t.Schemas) == 0 {
 		return nil, faults, &ConfigError{Faults: faults, Why: "the definition has no runnable agent and no topic"}
 	}
 	if def.Name != "" {
@@ -281,6 +281,9 @@ func (d *Deployments) deploy(ctx context.Context, def Definition, how How, o Opt
 	t, faults, err := d.read(def)
 	if err != nil {
 		return topologies.Plan{}, faults, err
+	}
+	if how == restored { // they are registered, and the registry may be down
+		t.Schemas = nil
 	}
 	plan, err := d.node.Deploy(ctx, t)
 	if err == nil {

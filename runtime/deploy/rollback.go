@@ -78,7 +78,10 @@ func (d *Deployments) planRollback(name string, version int) (back RolledBack, o
 	}
 	declared := t.Topics
 	from, to := replacedSince(texts, name, version, history).restore(old.Topics, declared)
-	t.Topics = nil
+	if len(t.Schemas) > 0 {
+		back.NotRestored = append(back.NotRestored, "schemas and their compatibility levels stay as they are: records may use the newer versions")
+	}
+	t.Topics, t.Schemas = nil, nil
 	for _, topic := range to {
 		notes, restore := d.fit(name, &topic, old, hasTopic(declared, topic.Name))
 		if back.NotRestored = append(back.NotRestored, notes...); restore {

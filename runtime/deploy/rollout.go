@@ -183,9 +183,9 @@ func (d *Deployments) confirmLocal(ctx context.Context, t *topologies.Topology, 
 }
 
 // reversible is t without the changes to its topics that cannot be undone, which must come
-// last: deleted records and added partitions. more says that there may be such.
+// last: deleted records, added partitions and registered schemas. more says that there may be such.
 func reversible(t *topologies.Topology, plan topologies.Plan) (first *topologies.Topology, more bool) {
-	first = withTopics(t, nil)
+	first, more = withTopics(t, nil), len(t.Schemas) > 0
 	for _, topic := range t.Topics {
 		if slices.ContainsFunc(plan.Changes, func(c topologies.Change) bool {
 			return c.Part() == topicPart+topic.Name && c.Action == topologies.Adjust
@@ -205,12 +205,12 @@ func deletesRecords(plan topologies.Plan, topic string) bool {
 	})
 }
 
-// withTopics is t, which may be nil, with other topics.
+// withTopics is t, which may be nil, with other topics and no schemas.
 func withTopics(t *topologies.Topology, topics []topologies.Topic) *topologies.Topology {
 	var out topologies.Topology
 	if t != nil {
 		out = *t
 	}
-	out.Topics = topics
+	out.Topics, out.Schemas = topics, nil
 	return &out
 }

@@ -78,21 +78,10 @@ func BenchmarkProduceWithACLs(b *testing.B) {
 			const requests = 8 // short, so that most bursts are not preempted
 			frames := slices.Repeat(kmsg.NewRequestFormatter().AppendRequest(nil, req, 1), requests)
 			bursts := []func() time.Duration{burst(b, w.addr, frames, requests), burst(b, addr.String(), frames, requests)}
-			var took [2][]float64
-			var ratios []float64
-			for n := 0; b.Loop(); n++ {
-				for _, i := range []int{n % 2, 1 - n%2} {
-					took[i] = append(took[i], float64(bursts[i]())/float64(requests))
-				}
-				ratios = append(ratios, took[1][n]/took[0][n])
-			}
+			compareBursts(b, bursts, requests)
 			if checked.o.Denials.Count() > 0 {
 				b.Fatal("requests were denied")
 			}
-			median := func(list []float64) float64 { return slices.Sorted(slices.Values(list))[len(list)/2] }
-			b.ReportMetric(median(took[0]), "ns/request-without")
-			b.ReportMetric(median(took[1]), "ns/request-with")
-			b.ReportMetric(100*(median(ratios)-1), "cost-%")
 		})
 	}
 }
@@ -135,4 +124,20 @@ func BenchmarkProduceCheck(b *testing.B) {
 			}
 		})
 	}
+}
+
+// compareBursts alternates between a burst without a check and one with it.
+func compareBursts(b *testing.B, bursts []func() time.Duration, requests int) {
+	var took [2][]float64
+	var ratios []float64
+	for n := 0; b.Loop(); n++ {
+		for _, i := range []int{n % 2, 1 - n%2} {
+			took[i] = append(took[i], float64(bursts[i]())/float64(requests))
+		}
+		ratios = append(ratios, took[1][n]/took[0][n])
+	}
+	median := func(list []float64) float64 { return slices.Sorted(slices.Values(list))[len(list)/2] }
+	b.ReportMetric(median(took[0]), "ns/request-without")
+	b.ReportMetric(median(took[1]), "ns/request-with")
+	b.ReportMetric(100*(median(ratios)-1), "cost-%")
 }

@@ -24,7 +24,7 @@ type handlers struct {
 
 func newHandlers(o Options, l Limits, v *clusterView, t *throttler) handlers {
 	return handlers{
-		produces:   &produceHandler{v, t, o.Memory, o.SkipValidation},
+		produces:   &produceHandler{v, t, o.Memory, o.SkipValidation, o.Schemas},
 		fetches:    &fetchHandler{v, t, o.Memory, consumer.NewSessionBudget(l.Sessions, o.Memory.sessions), l.FetchMax},
 		groups:     &groupHandler{o.Broker},
 		txns:       &txnHandler{clusterView: v},

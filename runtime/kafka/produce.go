@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/producer"
+	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -21,6 +22,7 @@ type produceHandler struct {
 	throttler      *throttler
 	memory         *Memory
 	skipValidation bool
+	schemas        *schema.Decoder
 }
 
 // Produce (0), versions 3 to 13: one batch for each of many partitions.

@@ -15,6 +15,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/audit"
@@ -54,6 +55,8 @@ type Options struct {
 	Denials *denial.Recorder
 	// SkipValidation stores produced batches without reading their records.
 	SkipValidation bool
+	// Schemas is for the topics that validate schemas; with nil they refuse all records.
+	Schemas *schema.Decoder
 	// TLS encrypts the listener's connections; nil: plaintext.
 	TLS *TLS
 	// Certificates reloads the node's keystores when a client asks for that; nil refuses it.

@@ -9,11 +9,11 @@ import (
 
 // CheckBatch validates a batch that has come by another way than Produce, and charges it to the
 // principal's quota. It returns for how long the sender is to be throttled.
-func (s *Server) CheckBatch(principal string, b record.Batch, config *partition.Config) (time.Duration, error) {
+func (s *Server) CheckBatch(principal, topic string, b record.Batch, config *partition.Config) (time.Duration, error) {
 	if err := checkBatch(b, producedZstd); err != nil {
 		return 0, err
 	}
-	sum, err := validate(b, config)
+	sum, err := validateFor(topic, b, config, s.o.Schemas)
 	if err != nil {
 		return 0, err
 	}

@@ -38,10 +38,10 @@ func (p *produce) prepare(w *producer.Write, flush func()) error {
 		return fmt.Errorf("%w: %d bytes, %d are allowed", partition.ErrTooLarge, len(b), config.MaxMessageBytes)
 	}
 	rewrite := config.Compression.Rewrites(b)
-	if h.skipValidation && !rewrite {
+	if h.skipValidation && !rewrite && !config.Schemas.On() {
 		return nil
 	}
-	sum, err := validate(b, &config)
+	sum, err := validateFor(w.ID.Topic, b, &config, h.schemas)
 	if err != nil {
 		h.noteInvalid(p.request, w.ID, err)
 		return err
@@ -71,8 +71,8 @@ func headerFault(b record.Batch, err error) error {
 
 // validate checks every record of b. A broken batch is INVALID_RECORD rather
 // than CORRUPT_MESSAGE, which producers would retry until they time out.
-func validate(b record.Batch, config *partition.Config) (record.Summary, error) {
-	sum, err := b.Scan(nil)
+func validate(b record.Batch, config *partition.Config, ids schemaCheck) (record.Summary, error) {
+	sum, err := b.ScanPrefixes(ids.keys, ids.values)
 	switch most := config.MaxDecompressedRecord; {
 	case errors.Is(err, record.ErrTooLarge):
 		return sum, &refusedBatch{kerr.MessageTooLarge, err.Error() + "; send smaller batches"}

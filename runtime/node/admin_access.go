@@ -57,7 +57,7 @@ func newGuard(c config.Node, users sasl.Node) (*httpauth.Guard, error) {
 			return nil, fmt.Errorf("--http-tls: %w", err)
 		}
 	}
-	if !g.Required || c.HTTP == "" {
+	if !g.Required || c.HTTP == "" && c.Registry == "" {
 		return g, nil
 	}
 	listeners := httpSASLProps(c.Kafka)

@@ -38,6 +38,7 @@ func newAgentHost(b *base, cluster *membership, ks *kafkaService) *agentHost {
 	}
 	h.taps = tap.NewHub(h.tappable)
 	h.deadLetters = dlq.New(b.opt.Config.Name, deadletter.NewStore(b.opt.Config.Dir, b.store.Cipher()), h.agent, b.opt.Log)
+	h.taps.Schemas, h.deadLetters.Schemas = ks.schemas.decoder, ks.schemas.decoder
 	return h
 }
 
@@ -87,6 +88,9 @@ func (h *agentHost) Deploy(ctx context.Context, t *topologies.Topology) (topolog
 		return topologies.Plan{}, err
 	}
 	if err := h.makeTopics(ctx, old, t); err != nil {
+		return topologies.Plan{}, err
+	}
+	if err := h.kafka.schemas.register(ctx, t); err != nil {
 		return topologies.Plan{}, err
 	}
 	if err := h.changeOrRestore(ctx, old, t); err != nil {
@@ -163,7 +167,7 @@ func (h *agentHost) agentEnv(topology string) agent.Env {
 		Topology: topology, Store: h.store, Tree: h.tree, Log: h.opt.Log, Dir: h.opt.Config.Dir,
 		DeadLetters: h.deadLetters.Store(),
 		AllowExec:   h.opt.Config.AllowExec, Fatal: h.opt.Fatal, Topics: h.sinkTopics(), Cluster: h.kafka.insideAddr(), Inside: h.kafka.inside,
-		Taps: h.taps,
+		Taps: h.taps, Schemas: h.kafka.schemas.decoder,
 	}
 }
 

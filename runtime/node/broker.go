@@ -41,7 +41,8 @@ type kafkaService struct {
 	security *nodeSecurity
 	quotas   *kafka.Quotas
 	memory   *kafka.Memory
-	tiering  *tiering.Service  // nil without a tier
+	tiering  *tiering.Service // nil without a tier
+	schemas  *schemaService
 	peers    *peerhttp.Network // shares the tunnel of agentAccess
 	// agentAccess is set before the node has a broker, and not used without one.
 	agentAccess *agentAccess
@@ -236,6 +237,7 @@ func (ks *kafkaService) serverOptions(b *broker.Broker, o kafka.Options) kafka.O
 	o.Broker, o.Log, o.AutoCreateTopics = b, ks.opt.Log, ks.opt.Config.Kafka.AutoCreateTopics
 	o.Quotas, o.Authorizer, o.Audit = ks.quotas, ks.security.authorizer, ks.security.audit
 	o.Certificates = ks.security.certs
+	o.Schemas = ks.schemas.decoder
 	o.Denials = &ks.agentAccess.denials
 	o.Memory, o.SkipValidation = ks.memory, ks.opt.Config.Kafka.SkipValidation
 	users, _ := newPrivileged(ks.opt.Config) // secureAdminAPI has reported the error

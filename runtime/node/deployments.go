@@ -52,7 +52,10 @@ func (d deployments) Plan(old, t *topologies.Topology) (topologies.Plan, error) 
 }
 
 func (d deployments) MakeTopics(ctx context.Context, old, t *topologies.Topology) error {
-	return d.host.makeTopics(ctx, old, t)
+	if err := d.host.makeTopics(ctx, old, t); err != nil {
+		return err
+	}
+	return d.host.kafka.schemas.register(ctx, t)
 }
 
 func (d deployments) Commit(ctx context.Context, t *topologies.Topology, text string) (int, error) {

@@ -15,8 +15,8 @@ func (h *agentHost) FleetNode() fleet.Node {
 		Name: h.opt.Config.Name, Version: h.opt.Version, Log: h.opt.Log, Audit: h.kafka.security.audit, Peers: h.kafka.peers,
 		Broker: h.cluster.clustered, Topic: h.topics.topic,
 		Current: func() bool { return h.cluster.currentMetadata() != nil && h.cluster.leased() },
-		CheckBatch: func(principal string, b record.Batch, config *partition.Config) (time.Duration, error) {
-			return h.kafka.served.Load().inside.CheckBatch(principal, b, config)
+		CheckBatch: func(principal, topic string, b record.Batch, config *partition.Config) (time.Duration, error) {
+			return h.kafka.served.Load().inside.CheckBatch(principal, topic, b, config)
 		},
 	}
 }

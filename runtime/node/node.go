@@ -99,6 +99,10 @@ func Open(o Options) (*Node, error) {
 	if err != nil {
 		return nil, err
 	}
+	outside, err := outsideRegistry(o.Config)
+	if err != nil {
+		return nil, err
+	}
 	keys, err := o.keys()
 	if err != nil {
 		return nil, err
@@ -127,6 +131,7 @@ func Open(o Options) (*Node, error) {
 		b.tree = supervise.NewTree(system, o.Log)
 		n.kafkaService = newKafkaService(b, cluster, n.nodeSecurity)
 		n.linkService = newLinkService(n.kafkaService)
+		n.schemas = newSchemaService(n.kafkaService, outside)
 		n.agentHost = newAgentHost(b, cluster, n.kafkaService)
 		n.chaosService = newChaosService(b, cluster, n.agentHost, slowDisk)
 		n.tiering, err = newTiering(n.kafkaService)
@@ -142,7 +147,7 @@ func Open(o Options) (*Node, error) {
 		return nil, errors.Join(err, store.Close())
 	}
 	n.access.Audit = n.audit
-	n.background.services = []startFunc{n.startAfterRestore, n.scrub.start, n.tiering.Start, n.links.Start}
+	n.background.services = []startFunc{n.startAfterRestore, n.scrub.start, n.tiering.Start, n.links.Start, n.schemas.registry.Start}
 	if n.servesTopics() && !o.Config.Kafka.NoZeroCopy {
 		store.EnableZeroCopy()
 	}

@@ -26,6 +26,9 @@ func (h *agentHost) Plan(t *topologies.Topology) (topologies.Plan, error) {
 func (h *agentHost) plan(old, t *topologies.Topology) (topologies.Plan, error) {
 	p := topologies.Diff(old, t)
 	h.tellHeld(p)
+	if err := h.kafka.schemas.plan(p, t); err != nil {
+		return topologies.Plan{}, err
+	}
 	if len(t.Topics) == 0 {
 		return p, nil
 	}

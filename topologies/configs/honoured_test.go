@@ -8,13 +8,15 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/sluicehq/sluice/topologies/configs"
 )
 
 // namesInCode are the dotted names in string literals of the broker's source files.
 func namesInCode(t *testing.T) map[string]bool {
 	t.Helper()
 	literal, names := regexp.MustCompile(`"([a-z0-9.]+)"`), map[string]bool{}
-	for _, dir := range []string{"internal/trust", "actors/broker", "actors/controller", "actors/group", "actors/partition", "actors/share", "runtime/config", "runtime/internal", "runtime/kafka", "runtime/node"} {
+	for _, dir := range []string{"internal/trust", "internal/schema", "actors/broker", "actors/controller", "actors/group", "actors/partition", "actors/share", "runtime/config", "runtime/internal", "runtime/kafka", "runtime/node"} {
 		err := filepath.WalkDir(filepath.Join("../..", dir), func(path string, _ fs.DirEntry, err error) error {
 			if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
 				return err
@@ -52,6 +54,7 @@ func TestEveryHonouredConfigIsReadSomewhere(t *testing.T) {
 		read["sasl.oauthbearer."+name], read["sasl.oauthbearer.expected."+name], read["sasl.oauthbearer.allow.unverified."+name] = true, true, true
 	}
 	read["principal.builder.class"] = true // the table accepts only Kafka's default
+	read[configs.RegistryGuard] = true     // by that constant
 	for kind, table := range tables {
 		for _, c := range table {
 			if !c.Passive && !c.Refused && c.Only == "" && !read[c.Name] {

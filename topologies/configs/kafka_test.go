@@ -68,7 +68,7 @@ func TestTopicsAreDescribedByKafkasNames(t *testing.T) {
 		}
 	}
 	for _, c := range configs.Topic {
-		if !c.Hidden && !slices.Contains(names, c.Name) {
+		if !c.Hidden && !slices.Contains(names, c.Name) && !configs.IsOfSchemas(c.Name) {
 			t.Errorf("Kafka has no topic config %s", c.Name)
 		}
 	}

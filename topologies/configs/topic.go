@@ -13,7 +13,7 @@ const (
 )
 
 // Topic is the table of the configs of topics.
-var Topic = join(topicHonoured, topicThrottles, topicTiering, topicNoEffect, topicRefused)
+var Topic = join(topicHonoured, topicSchemas, topicThrottles, topicTiering, topicNoEffect, topicRefused)
 
 var topicHonoured = Table{
 	{Name: "cleanup.policy", Type: List, Default: "delete", Values: []string{"compact", "delete"}, Empty: true,

@@ -103,7 +103,7 @@ var topicChannel = &Kind{
 	Meaning:   "Reads a topic of the own cluster for one sink, so the agent can fail over to another node.",
 	Note:      "Its position is committed together with the sink's state in a replicated topic. Delivery to an hdfs sink is exactly once.",
 	Properties: with(channelCommon,
-		Property{Name: "topic", Type: String, Required: true, Meaning: "The topic to read, with all its partitions."},
+		Property{Name: "topic", Type: String, Required: true, Meaning: "The topic to read, with all its partitions. With a leading ^ it is a regular expression for the whole names of several."},
 		Property{Name: "start", Type: Enum, Values: []string{"earliest", "latest"}, Default: "earliest", Meaning: "Where to begin in a topic that the channel has never read."},
 		Property{Name: "group", Type: String, Meaning: "The consumer group that shows the channel's lag; by default sluice.AGENT.CHANNEL. No consumer may use it."},
 	),

@@ -51,7 +51,7 @@ func Schema() []byte {
 		"$schema": "https://json-schema.org/draft/2020-12/schema",
 		"title":   "A sluice topology",
 		"type":    "object", "additionalProperties": false, "required": []string{"version"},
-		"anyOf": []any{object{"required": []string{"agents"}}, object{"required": []string{"topics"}}},
+		"anyOf": []any{object{"required": []string{"agents"}}, object{"required": []string{"topics"}}, object{"required": []string{"schemas"}}},
 		"properties": object{
 			"version": object{"const": 1, "description": "Version of the file format."},
 			"name":    object{"type": "string", "pattern": name["pattern"], "description": "Name of the topology; defaults to the file name."},
@@ -59,6 +59,7 @@ func Schema() []byte {
 			"agents":  object{"type": "object", "propertyNames": name, "additionalProperties": object{"$ref": "#/$defs/agent"}},
 			"topics": object{"type": "object", "propertyNames": object{"pattern": `^[a-zA-Z0-9._-]{1,249}$`},
 				"additionalProperties": object{"$ref": "#/$defs/topic"}, "description": "Topics of the cluster, by name."},
+			"schemas": subjectsSchema(),
 		},
 		"$defs": defs,
 	}

@@ -156,10 +156,12 @@ func (r *yamlReader) document(f flume.File) {
 			}
 		case "agents":
 			r.agents(value)
+		case "schemas":
+			r.schemas(value)
 		case "topics":
 			r.topics(value)
 		default:
-			r.unknown(key, "the file", "version", "name", "compat", "agents", "topics")
+			r.unknown(key, "the file", "version", "name", "compat", "agents", "topics", "schemas")
 		}
 	})
 	if root.Kind == yaml.MappingNode && !version {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies/fetchguard"
 )
@@ -32,18 +33,14 @@ type fetcher struct {
 	peeked   int // of waiting, in the last Batch
 }
 
-func (f *fetcher) start(r *Reader, from Position) error {
+func (f *fetcher) start(r *Reader, from map[string]map[int32]kgo.Offset) error {
 	cfg := &r.cfg
 	options, err := fetchguard.New(r.noteBroken).Options(cfg.Options)
 	if err != nil {
 		return err
 	}
-	partitions := map[int32]kgo.Offset{}
-	for partition, offset := range from {
-		partitions[partition] = kgo.NewOffset().At(offset)
-	}
 	f.consumer, err = kgo.NewClient(append(options,
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{cfg.Topic: partitions}), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
+		kgo.ConsumePartitions(from), kgo.ConsumeResetOffset(kgo.NoResetOffset()),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.KeepControlRecords(), kgo.FetchMaxBytes(fetchBytes), kgo.FetchMaxWait(fetchWait))...)
 	return err
 }
@@ -58,12 +55,12 @@ type Batch struct {
 
 const offsetBits = 48
 
-// place packs a record's partition and offset into one number.
-func place(r *kgo.Record) record.Offset {
-	return record.Offset(int64(r.Partition)<<offsetBits | r.Offset)
+// place packs a record's slot and offset into one number.
+func place(slot int32, r *kgo.Record) record.Offset {
+	return record.Offset(int64(slot)<<offsetBits | r.Offset)
 }
 
-// Locate is the partition and offset of a record at a Batch's place.
+// Locate is the slot and offset of a record at a Batch's place.
 func Locate(place record.Offset) (partition int32, offset int64) {
 	return int32(place >> offsetBits), int64(place) & (1<<offsetBits - 1)
 }
@@ -77,7 +74,7 @@ func (s *Session) Peek(b *Batch, limit int) {
 	size := 0
 	for s.peeked = 0; s.peeked < min(limit, len(s.waiting)) && size < batchBytes; s.peeked++ {
 		r := s.waiting[s.peeked]
-		if r.Attrs.IsControl() {
+		if r.Attrs.IsControl() || r.Topic != s.waiting[0].Topic {
 			break
 		}
 		size += len(r.Key) + len(r.Value) + headerBytes
@@ -85,12 +82,12 @@ func (s *Session) Peek(b *Batch, limit int) {
 	slab := record.NewSlab(size)
 	defer slab.Release()
 	slab.SetTime(time.Now().UnixMilli())
-	slab.SetCommon("topic", []byte(s.reader.cfg.Topic))
+	slab.SetCommon("topic", []byte(s.waiting[0].Topic))
 	for i, r := range s.waiting[:s.peeked] {
-		addEvent(slab, r)
-		if i == 0 || place(r) != place(s.waiting[i-1])+1 {
+		addEvent(slab, r, s.reader.cfg.isPattern())
+		if i == 0 || r.Partition != s.waiting[i-1].Partition || r.Offset != s.waiting[i-1].Offset+1 {
 			slab.Retain()
-			b.Views, b.Places = append(b.Views, record.View{Slab: slab, First: i}), append(b.Places, place(r))
+			b.Views, b.Places = append(b.Views, record.View{Slab: slab, First: i}), append(b.Places, place(s.slots.Load().of(r), r))
 		}
 		b.Views[len(b.Views)-1].Count++
 		b.Records, b.Bytes = b.Records+1, b.Bytes+len(r.Value)
@@ -99,12 +96,16 @@ func (s *Session) Peek(b *Batch, limit int) {
 
 // addEvent appends r with the headers that Flume's Kafka source sets. A record's own
 // timestamp header is kept: it is the time of the event.
-func addEvent(slab *record.Slab, r *kgo.Record) {
+func addEvent(slab *record.Slab, r *kgo.Record, ofPattern bool) {
 	var digits [20]byte
 	i := slab.Len()
 	slab.Append(r.Value)
 	slab.SetHeader(i, "timestamp", strconv.AppendInt(digits[:0], r.Timestamp.UnixMilli(), 10))
 	for _, h := range r.Headers {
+		// One topic's records must not pass for another's, nor a tombstone for an empty message.
+		if ofPattern && h.Key == "topic" || r.Value == nil && h.Key == schema.ValueHeader {
+			continue
+		}
 		slab.SetHeader(i, h.Key, h.Value)
 	}
 	slab.SetHeader(i, "partition", strconv.AppendInt(digits[:0], int64(r.Partition), 10))
@@ -119,7 +120,7 @@ func (s *Session) Advance() {
 	batch := s.waiting[:s.peeked]
 	for i, r := range batch {
 		if i == len(batch)-1 || batch[i+1].Partition != r.Partition {
-			s.progress.change(r.Partition, func(o *offsets) { o.delivered, o.read = r.Offset+1, r.Offset+1 })
+			s.progress.change(s.slots.Load().of(r), func(o *offsets) { o.delivered, o.read = r.Offset+1, r.Offset+1 })
 		}
 	}
 	clear(batch)
@@ -142,7 +143,7 @@ func (s *Session) fill(ctx context.Context) bool {
 	for s.ctx.Err() == nil {
 		for len(s.waiting) > 0 && s.waiting[0].Attrs.IsControl() {
 			r := s.waiting[0]
-			s.progress.change(r.Partition, func(o *offsets) { o.read = r.Offset + 1 })
+			s.progress.change(s.slots.Load().of(r), func(o *offsets) { o.read = r.Offset + 1 })
 			s.waiting = s.waiting[1:]
 		}
 		if len(s.waiting) > 0 {

@@ -24,22 +24,16 @@ func (o *offsets) done() int64 {
 	return o.committed
 }
 
-func (p *progress) init(start Position) {
-	p.partitions = map[int32]*offsets{}
+// add tracks further partitions.
+func (p *progress) add(start Position) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.partitions == nil {
+		p.partitions = map[int32]*offsets{}
+	}
 	for partition, at := range start {
 		p.partitions[partition] = &offsets{at, at, at, at}
 	}
-}
-
-// add tracks a new partition, and says whether it was new.
-func (p *progress) add(partition int32) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.partitions[partition] != nil {
-		return false
-	}
-	p.partitions[partition] = &offsets{}
-	return true
 }
 
 func (p *progress) change(partition int32, change func(*offsets)) {

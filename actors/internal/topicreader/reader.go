@@ -16,11 +16,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/internal/topicpattern"
 	"github.com/sluicehq/sluice/topologies/fetchguard"
 )
 
 // Config describes a Reader.
 type Config struct {
+	// Topic is a name or a pattern: see package topicpattern.
 	Topic string
 	// StateTopic is created on first use, with the replication factor of Topic.
 	StateTopic string
@@ -33,6 +35,8 @@ type Config struct {
 	Options []kgo.Opt
 	Log     *slog.Logger
 }
+
+func (c *Config) isPattern() bool { return topicpattern.Is(c.Topic) }
 
 // Reader outlives its Sessions and keeps their statistics. It is safe for concurrent use.
 type Reader struct {
@@ -63,11 +67,11 @@ func (r *Reader) Stats() Stats {
 }
 
 // noteDeleted reports offsets that retention has deleted before they were delivered.
-func (r *Reader) noteDeleted(partition int32, from, to int64) {
+func (r *Reader) noteDeleted(topic string, partition int32, from, to int64) {
 	r.cfg.Log.Error("records were deleted before they were delivered; raise the topic's retention",
-		"topic", r.cfg.Topic, "partition", partition, "from", from, "to", to)
+		"topic", topic, "partition", partition, "from", from, "to", to)
 	r.update(func(s *Stats) {
-		s.Skipped = fmt.Sprintf("offsets %d to %d of partition %d were deleted before they were delivered; raise the retention of topic %s", from, to-1, partition, r.cfg.Topic)
+		s.Skipped = fmt.Sprintf("offsets %d to %d of partition %d were deleted before they were delivered; raise the retention of topic %s", from, to-1, partition, topic)
 	})
 }
 

@@ -17,7 +17,7 @@ func Rewind(records iter.Seq2[int64, []byte], ends map[[16]byte][]int64) (values
 	}
 	for topic, partitions := range ends {
 		for partition, end := range partitions {
-			key := positionKey(topic, int32(partition))
+			key := source{topicPartition{partition: int32(partition)}, topic}.offsetKey()
 			if at, err := strconv.ParseInt(string(state.values[key]), 10, 64); err == nil && at > end {
 				set[key] = strconv.AppendInt(nil, end, 10)
 			}

@@ -1,13 +1,16 @@
 package topicreader
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -15,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/internal/topicpattern"
 )
 
 // Session is one owner's turn at a Reader. Any failed commit ends it, as its outcome may
@@ -24,8 +28,9 @@ type Session struct {
 	reader  *Reader
 	ctx     context.Context
 	end     context.CancelCauseFunc
-	client  *kgo.Client // for everything but reading the topic
-	topicID kadm.TopicID
+	client  *kgo.Client  // for everything but reading the topic
+	topicID kadm.TopicID // zero with a pattern
+	slots   atomic.Pointer[slots]
 	fetcher
 	progress progress
 	watching sync.WaitGroup
@@ -34,22 +39,14 @@ type Session struct {
 	journal *journal
 }
 
-// Position is the next offset to deliver, by partition.
+// Position is the next offset to deliver, by slot.
 type Position map[int32]int64
 
 // sinkPrefix begins the journal's keys that hold the sink's state.
 const sinkPrefix = "sink/"
 
-// offsetKey names the topic by its ID, so that a recreated topic counts as one never read.
-func (s *Session) offsetKey(partition int32) string {
-	return positionKey(s.topicID, partition)
-}
-
-func positionKey(topic [16]byte, partition int32) string {
-	return fmt.Sprintf("offset/%x/%d", topic[:], partition)
-}
-
 var (
+	errNoMatch = errors.New("no topic that the agent may read matches the whole pattern")
 	errClosed  = errors.New("the channel is closed")
 	errTimeout = fmt.Errorf("no answer within %s; check that a majority of its replicas is up", requestTimeout)
 )
@@ -78,80 +75,128 @@ func (s *Session) open(ctx context.Context) (err error) {
 	if s.client, err = kgo.NewClient(slices.Concat(cfg.Options, producerOptions())...); err != nil {
 		return err
 	}
-	topic, err := s.describe(ctx)
+	topics, err := s.describe(ctx)
+	if errors.Is(err, errNoMatch) && cfg.Latest {
+		return cmp.Or(s.beginEmpty(ctx), err)
+	} else if err != nil {
+		return err
+	}
+	replicas := 0
+	for _, t := range topics {
+		replicas = max(replicas, t.Partitions.NumReplicas())
+	}
+	if s.journal, err = claimJournal(ctx, cfg, s.client, int16(replicas)); err != nil {
+		return err
+	}
+	if err := s.checkForm(); err != nil {
+		return err
+	}
+	s.topicID = topics[cfg.Topic].ID
+	s.slots.Store(new(slots))
+	if _, err := s.track(ctx, topics); err != nil {
+		return err
+	}
+	if err := s.beginTopics(ctx, topics); err != nil {
+		return err
+	}
+	position, err := s.resume(ctx, s.slots.Load().sources, topics.Names())
 	if err != nil {
 		return err
 	}
-	s.topicID = topic.ID
-	if s.journal, err = claimJournal(ctx, cfg, s.client, int16(topic.Partitions.NumReplicas())); err != nil {
-		return err
-	}
-	position, err := s.resume(ctx, topic)
-	if err != nil {
-		return err
-	}
-	s.progress.init(position)
+	s.progress.add(position)
 	cfg.Log.Info("reading topic", "topic", cfg.Topic, "partitions", len(position), "epoch", s.journal.epoch)
-	return s.start(s.reader, position)
+	return s.start(s.reader, s.slots.Load().offsets(position))
 }
 
-// partitionsMax is how many partitions fit into a record's place: see place.
-const partitionsMax = 1 << (63 - offsetBits)
-
-func (s *Session) describe(ctx context.Context) (kadm.TopicDetail, error) {
-	name := s.reader.cfg.Topic
-	topics, err := kadm.NewClient(s.client).ListTopicsWithInternal(ctx, name)
-	if err == nil {
-		err = topics[name].Err
+// describe returns the topics to read, at least one.
+func (s *Session) describe(ctx context.Context) (topics kadm.TopicDetails, err error) {
+	name, admin := s.reader.cfg.Topic, kadm.NewClient(s.client)
+	if s.reader.cfg.isPattern() {
+		matches, _ := topicpattern.Compile(name) // validated
+		topics, err = admin.ListTopics(ctx)
+		maps.DeleteFunc(topics, func(name string, _ kadm.TopicDetail) bool { return !matches(name) })
+	} else {
+		topics, err = admin.ListTopicsWithInternal(ctx, name)
 	}
-	switch {
+	switch err = cmp.Or(err, topics.Error()); {
 	case errors.Is(err, kerr.UnknownTopicOrPartition):
 		err = fmt.Errorf("topic %s does not exist; declare it under topics, or run sluice topic create", name)
 	case err != nil:
 		err = fmt.Errorf("describe topic %s: %w", name, err)
-	case len(topics[name].Partitions) > partitionsMax:
-		err = fmt.Errorf("topic %s has more than %d partitions", name, partitionsMax)
+	case len(topics) == 0:
+		err = fmt.Errorf("%w %s", errNoMatch, name)
 	}
-	return topics[name], err
+	return topics, err
 }
 
-// resume returns where to read on in each partition. A partition without a leader
-// holds up only itself, except in a topic that the channel has never read.
-func (s *Session) resume(ctx context.Context, topic kadm.TopicDetail) (Position, error) {
+// begunKey marks a journal whose pattern has had its first topics. Later ones are read from their start.
+const begunKey = "begun"
+
+// beginEmpty notes that a pattern has begun without topics.
+func (s *Session) beginEmpty(ctx context.Context) error {
+	brokers, err := kadm.NewClient(s.client).ListBrokers(ctx)
+	if err == nil {
+		s.journal, err = claimJournal(ctx, &s.reader.cfg, s.client, int16(min(3, len(brokers))))
+	}
+	if err != nil {
+		return err
+	}
+	return s.beginTopics(ctx, nil)
+}
+
+// beginTopics commits where to start in the topics that the channel has never read, so that
+// whatever is deleted from here on shows as skipped.
+func (s *Session) beginTopics(ctx context.Context, topics kadm.TopicDetails) error {
 	cfg, admin := &s.reader.cfg, kadm.NewClient(s.client)
-	if _, known := s.journal.values[s.offsetKey(0)]; !known {
-		// Committed at once, so that whatever is deleted from here on shows as skipped.
-		list := admin.ListStartOffsets
+	var names []string
+	changes := map[string][]byte{}
+	for name, t := range topics {
+		if first := (source{id: t.ID}).offsetKey(); s.journal.values[first] == nil {
+			names, changes[first] = append(names, name), []byte("0")
+		}
+	}
+	list := admin.ListStartOffsets
+	if !cfg.isPattern() || s.journal.values[begunKey] == nil {
 		if cfg.Latest {
 			list = admin.ListCommittedOffsets
 		}
-		listed, err := list(ctx, cfg.Topic)
-		if err = errors.Join(err, listed.Error()); err != nil {
-			return nil, fmt.Errorf("find where to start in topic %s: %w", cfg.Topic, err)
-		}
-		first := Position{0: 0}
-		listed.Each(func(o kadm.ListedOffset) { first[o.Partition] = o.Offset })
-		if err := s.journal.commit(ctx, s.changes(first, nil)); err != nil {
-			return nil, err
+		if cfg.isPattern() {
+			changes[begunKey] = []byte("1")
 		}
 	}
+	if len(names) > 0 {
+		listed, err := list(ctx, names...)
+		if err = errors.Join(err, listed.Error()); err != nil {
+			return fmt.Errorf("find where to start in topic %s: %w", cfg.Topic, err)
+		}
+		listed.Each(func(o kadm.ListedOffset) {
+			changes[source{topicPartition{o.Topic, o.Partition}, topics[o.Topic].ID}.offsetKey()] = strconv.AppendInt(nil, o.Offset, 10)
+		})
+	}
+	if len(changes) == 0 {
+		return nil
+	}
+	return s.journal.commit(ctx, changes)
+}
+
+// resume returns where to read on in each source. A partition without a leader holds up only itself.
+func (s *Session) resume(ctx context.Context, sources map[int32]source, topics []string) (Position, error) {
 	listing, cancel := context.WithTimeout(ctx, watchTimeout)
 	defer cancel()
-	starts, _ := admin.ListStartOffsets(listing, cfg.Topic) // a wrong position fails its fetch, which leads back here
+	starts, _ := kadm.NewClient(s.client).ListStartOffsets(listing, topics...) // a wrong position fails its fetch, which leads back here
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	position := Position{}
-	for partition := range topic.Partitions {
-		var at int64
-		if stored, ok := s.journal.values[s.offsetKey(partition)]; ok {
-			var err error
-			if at, err = strconv.ParseInt(string(stored), 10, 64); err != nil {
-				return nil, fmt.Errorf("read state topic %s: %w", cfg.StateTopic, err)
-			}
+	for slot, from := range sources {
+		at, err := strconv.ParseInt(cmp.Or(string(s.journal.values[from.offsetKey()]), "0"), 10, 64)
+		if err != nil {
+			return nil, fmt.Errorf("read state topic %s: %w", s.reader.cfg.StateTopic, err)
 		}
-		if start, ok := starts.Lookup(cfg.Topic, partition); ok && start.Err == nil && start.Offset > at {
-			s.reader.noteDeleted(partition, at, start.Offset)
+		if start, ok := starts.Lookup(from.topic, from.partition); ok && start.Err == nil && start.Offset > at {
+			s.reader.noteDeleted(from.topic, from.partition, at, start.Offset)
 			at = start.Offset
 		}
-		position[partition] = at
+		position[slot] = at
 	}
 	return position, nil
 }
@@ -199,11 +244,7 @@ func (s *Session) Commit(c Commit) error {
 	}
 	ctx, cancel := context.WithTimeoutCause(s.ctx, requestTimeout, errTimeout)
 	defer cancel()
-	if err := s.journal.commit(ctx, s.changes(c.Position, c.State)); err != nil {
-		if errors.Is(err, ErrFenced) {
-			s.reader.standBack()
-		}
-		s.end(err)
+	if err := s.write(ctx, s.changes(c.Position, c.State)); err != nil {
 		return err
 	}
 	lag := s.progress.commit(c.Position)
@@ -211,13 +252,25 @@ func (s *Session) Commit(c Commit) error {
 	return nil
 }
 
+// write commits to the journal, or ends the Session. Under mu.
+func (s *Session) write(ctx context.Context, changes map[string][]byte) error {
+	err := s.journal.commit(ctx, changes)
+	if errors.Is(err, ErrFenced) {
+		s.reader.standBack()
+	}
+	if err != nil {
+		s.end(err)
+	}
+	return err
+}
+
 func (s *Session) changes(position Position, state map[string][]byte) map[string][]byte {
 	changes := make(map[string][]byte, len(state)+len(position))
 	for name, value := range state {
 		changes[sinkPrefix+name] = value
 	}
-	for partition, offset := range position {
-		key, value := s.offsetKey(partition), strconv.AppendInt(nil, offset, 10)
+	for slot, offset := range position {
+		key, value := s.offsetKey(slot), strconv.AppendInt(nil, offset, 10)
 		if !slices.Equal(s.journal.values[key], value) {
 			changes[key] = value
 		}

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 const (
@@ -50,27 +49,42 @@ func (s *Session) watch() {
 }
 
 func (s *Session) refresh(ctx context.Context) error {
-	name := s.reader.cfg.Topic
-	topic, err := s.describe(ctx)
+	topics, err := s.describe(ctx)
 	if err != nil {
 		return err
 	}
-	if topic.ID != s.topicID {
-		s.end(fmt.Errorf("topic %s was recreated; reading the new one", name))
-		return nil
-	}
-	for partition := range topic.Partitions {
-		if s.progress.add(partition) {
-			s.consumer.AddConsumePartitions(map[string]map[int32]kgo.Offset{name: {partition: kgo.NewOffset().At(0)}})
+	for _, from := range s.slots.Load().sources {
+		if t, exists := topics[from.topic]; !exists {
+			s.end(fmt.Errorf("topic %s is gone; reading the others", from.topic))
+			return nil
+		} else if t.ID != from.id {
+			s.end(fmt.Errorf("topic %s was recreated; reading the new one", from.topic))
+			return nil
 		}
 	}
-	ends, err := kadm.NewClient(s.client).ListEndOffsets(ctx, name)
+	added, err := s.track(ctx, topics)
+	if err != nil {
+		return err
+	}
+	slots := s.slots.Load()
+	if len(added) > 0 {
+		position, err := s.resume(ctx, added, topics.Names())
+		if err != nil {
+			s.end(err)
+			return err
+		}
+		s.progress.add(position)
+		s.consumer.AddConsumePartitions(slots.offsets(position))
+	}
+	ends, err := kadm.NewClient(s.client).ListEndOffsets(ctx, topics.Names()...)
 	ends.Each(func(end kadm.ListedOffset) {
-		s.progress.change(end.Partition, func(o *offsets) { o.end = max(o.end, end.Offset) })
+		if slot, ok := slots.byName[topicPartition{end.Topic, end.Partition}]; ok {
+			s.progress.change(slot, func(o *offsets) { o.end = max(o.end, end.Offset) })
+		}
 	})
 	s.reader.update(func(stats *Stats) { stats.Lag = s.progress.commit(nil) })
 	if err = errors.Join(err, ends.Error()); err != nil {
-		return fmt.Errorf("list offsets of topic %s: %w", name, err)
+		return fmt.Errorf("list offsets of topic %s: %w", s.reader.cfg.Topic, err)
 	}
 	return nil
 }
@@ -78,8 +92,9 @@ func (s *Session) refresh(ctx context.Context) error {
 // mirror copies the committed positions to the consumer group, and says whether it could.
 func (s *Session) mirror(ctx context.Context) bool {
 	cfg, done := &s.reader.cfg, kadm.Offsets{}
-	for partition, offset := range s.progress.position((*offsets).done) {
-		done.AddOffset(cfg.Topic, partition, offset, -1)
+	for slot, offset := range s.progress.position((*offsets).done) {
+		from := s.slots.Load().sources[slot]
+		done.AddOffset(from.topic, from.partition, offset, -1)
 	}
 	err := kadm.NewClient(s.client).CommitAllOffsets(ctx, cfg.Group, done)
 	if err != nil {

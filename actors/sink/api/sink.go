@@ -14,6 +14,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/internal/jvm"
 	"github.com/sluicehq/sluice/internal/faultpoint"
+	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence/encryption"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
@@ -145,6 +146,8 @@ type Env struct {
 	VerifyOnly bool
 	// Faults.Now is the node's wall time, which sluice chaos can shift. It works on nil.
 	Faults *faultpoint.Set
+	// Schemas decodes bodies that have a schema id. It works on nil.
+	Schemas *schema.Decoder
 	// OnPanic receives what [Env.Recover] catches. The node sets it, or a test.
 	OnPanic func(value any, stack []byte)
 }
@@ -212,6 +215,8 @@ type Counters struct {
 	// TimestampMissing counts records whose path needs a time that they do not
 	// carry; the time at which they were read was taken.
 	TimestampMissing atomic.Int64
+	// UnknownFields counts the JSON members that a Parquet schema has no column for.
+	UnknownFields atomic.Int64
 	// Java is for sluice: what the sink and its parts count themselves if they are Java classes.
 	Java jvm.Counters
 	// Lost is for sluice, which sets it before the sink starts. It may be nil.

@@ -123,7 +123,7 @@ var TestedClients = []TestedClient{
 	},
 	{
 		Name: "Python `confluent-kafka`", Version: "2.16.2",
-		Runs: "its own integration tests except SASL, SCRAM, ACLs and the schema registry: producers, transactions, consumers of both group protocols, " +
+		Runs: "its own integration tests except SASL, SCRAM, ACLs and two for older schema registries: the registry and its serializers, producers, transactions, consumers of both group protocols, " +
 			"share consumers, administration",
 	},
 	{

@@ -1,6 +1,7 @@
 package dlq
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -36,10 +38,12 @@ type DeadLetter struct {
 	BinaryHeaders map[string][]byte `json:"binaryHeaders,omitempty"`
 	Body          []byte            `json:"body,omitempty"`
 	BodyBytes     int               `json:"bodyBytes"`
+	Schema        *schema.Decoding  `json:"schema,omitempty"`
+	Decoded       string            `json:"decoded,omitempty"` // the body as JSON, cut like Body
 }
 
 // show cuts the body to maxBody bytes, unless that is 0.
-func show(l *deadletter.Letter, maxBody int) DeadLetter {
+func (s *Service) show(ctx context.Context, l *deadletter.Letter, maxBody int) DeadLetter {
 	body, reason := l.Body, topologies.Redact(l.Reason)
 	if maxBody > 0 && len(body) > maxBody {
 		end := maxBody
@@ -48,17 +52,24 @@ func show(l *deadletter.Letter, maxBody int) DeadLetter {
 		}
 		body = append([]byte(nil), body[:end]...)
 	}
+	decoded, decoding := s.Schemas.Show(ctx, l.Body, l.Header(schema.ValueHeader))
+	if !decoding.Decoded() {
+		decoded = nil
+	} else if maxBody > 0 && len(decoded) > maxBody {
+		decoded = append(bytes.ToValidUTF8(decoded[:maxBody], nil), "…"...)
+	}
 	if len(reason) > reasonMax {
 		reason = strings.ToValidUTF8(reason[:reasonMax], "") + "…"
 	}
 	return DeadLetter{
 		ID: l.ID, Time: l.Time, Sink: l.Sink, Source: l.Source, Interceptor: l.Interceptor, Code: l.Code, Reason: reason,
 		Redrives: l.Redrives, Edited: l.Edited, Headers: l.Headers, BinaryHeaders: l.BinaryHeaders, Body: body, BodyBytes: len(l.Body),
+		Schema: decoding, Decoded: string(decoded),
 	}
 }
 
 func (l *DeadLetter) size() int {
-	n := len(l.Body) + len(l.Reason)
+	n := len(l.Body) + len(l.Reason) + len(l.Decoded)
 	for key, value := range l.Headers {
 		n += len(key) + len(value)
 	}
@@ -101,7 +112,7 @@ func (s *Service) Letters(ctx context.Context, q DeadLetterQuery) (DeadLetterPag
 	if q.Limit < 0 || q.Limit > pageMax {
 		return page, invalid("limit %d is out of range: 1 to %d", q.Limit, pageMax)
 	}
-	m, err := q.compile()
+	m, err := q.compile(ctx, s.Schemas)
 	if err != nil {
 		return page, err
 	}
@@ -136,7 +147,7 @@ func (s *Service) Letters(ctx context.Context, q DeadLetterQuery) (DeadLetterPag
 		}
 		var ok bool
 		if last, ok, failure = m.match(e); ok {
-			page.Letters = append(page.Letters, show(&last, q.MaxBody))
+			page.Letters = append(page.Letters, s.show(ctx, &last, q.MaxBody))
 			bytes += page.Letters[len(page.Letters)-1].size()
 		}
 		if !last.Time.IsZero() {
@@ -165,7 +176,7 @@ func (s *Service) Letter(ctx context.Context, queue, id string, maxBody int) (De
 	}
 	defer snapshot.Close()
 	l, _, err := s.findLetter(ctx, snapshot, queue, id)
-	return show(&l, maxBody), err
+	return s.show(ctx, &l, maxBody), err
 }
 
 func (s *Service) findLetter(ctx context.Context, in *deadletter.Snapshot, queue, id string) (l deadletter.Letter, index int, err error) {
@@ -223,5 +234,5 @@ func (s *Service) Edit(ctx context.Context, edit DeadLetterEdit) (DeadLetter, er
 	}
 	l.Edited = time.Now()
 	r.Replace(index, l)
-	return show(&l, 0), r.Commit(ctx)
+	return s.show(ctx, &l, 0), r.Commit(ctx)
 }

@@ -33,7 +33,7 @@ func (s *Service) beginSweep(selection DeadLetterSelection, all, dryRun bool) (*
 	if selection.IsAll() != all {
 		return nil, invalid("select letters by ids, code or where, or else set all")
 	}
-	m, err := selection.compile()
+	m, err := selection.compile(s.closing, s.Schemas)
 	if err != nil {
 		return nil, err
 	}

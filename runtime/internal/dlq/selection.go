@@ -1,10 +1,13 @@
 package dlq
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/filter"
+	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 )
 
@@ -29,13 +32,14 @@ type matcher struct {
 	ids    map[string]bool // nil: any
 	code   string
 	filter *filter.Filter
+	decode func(body, header []byte) ([]byte, error)
 
 	// The letters on which the filter failed, which do not match, and why the first did.
 	misfits int64
 	misfit  string
 }
 
-func (s DeadLetterSelection) compile() (*matcher, error) {
+func (s DeadLetterSelection) compile(ctx context.Context, schemas *schema.Decoder) (*matcher, error) {
 	if len(s.IDs) > idsMax {
 		return nil, invalid("%d ids are too many: the limit is %d; select by code or with a filter", len(s.IDs), idsMax)
 	}
@@ -44,6 +48,7 @@ func (s DeadLetterSelection) compile() (*matcher, error) {
 		return nil, invalid("%w", err)
 	}
 	m := &matcher{code: s.Code, filter: f}
+	m.decode = func(body, header []byte) ([]byte, error) { return schemas.JSON(ctx, body, header) }
 	if len(s.IDs) > 0 {
 		m.ids = map[string]bool{}
 		for _, id := range s.IDs {
@@ -68,6 +73,11 @@ func (m *matcher) match(e deadletter.Entry) (l deadletter.Letter, ok bool, err e
 	r := filter.Record{Value: l.Body, Timestamp: l.Time.UnixMilli()}
 	for key := range l.Headers {
 		r.Headers = append(r.Headers, filter.Header{Key: key, Value: l.Header(key)})
+	}
+	if decoded, err := m.decode(l.Body, l.Header(schema.ValueHeader)); err == nil {
+		r.Value = decoded
+	} else if errors.Is(err, schema.ErrUnavailable) { // a purge must not select other letters than a list did
+		return l, false, fmt.Errorf("letter %s: %w", l.ID, err)
 	}
 	ok, err = m.filter.Match(&r)
 	if errors.Is(err, filter.ErrLimit) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 )
 
@@ -36,6 +37,9 @@ func invalid(format string, args ...any) error {
 
 // Service is the dead letters of a node. It is safe for concurrent use.
 type Service struct {
+	// Schemas decodes bodies with a schema id. Set it before the first request.
+	Schemas *schema.Decoder
+
 	node   string
 	store  *deadletter.Store
 	agents func(name string) (*agent.Agent, bool)

@@ -40,7 +40,7 @@ type Node struct {
 	// Topic finds a topic, if the ACLs let the client write to it.
 	Topic func(ctx context.Context, client inprocess.Identity, name string) (sink.Topic, error)
 	// CheckBatch validates a batch as Produce does, and returns how long quotas delay the answer.
-	CheckBatch func(principal string, b record.Batch, config *partition.Config) (time.Duration, error)
+	CheckBatch func(principal, topic string, b record.Batch, config *partition.Config) (time.Duration, error)
 }
 
 // Service is the fleet on one node. A node without a port for hosts still shows and steers them.

@@ -63,7 +63,7 @@ func (h *storedHost) owns(producer int64) bool {
 }
 
 func (w writer) append(h *storedHost, target producer.Target, p Partition, batch record.Batch) (throttle time.Duration, err error) {
-	if throttle, err = w.node.CheckBatch(h.Principal, batch, new(target.Config())); err != nil {
+	if throttle, err = w.node.CheckBatch(h.Principal, p.Topic, batch, new(target.Config())); err != nil {
 		return 0, err
 	}
 	if id := batch.ProducerID(); batch.Transactional() || id != -1 && !h.owns(id) {

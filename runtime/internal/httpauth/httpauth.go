@@ -115,6 +115,19 @@ func (g *Guard) Admit(r *http.Request, route string, need Role) (Caller, *Refusa
 	return c, g.denied(c, p, need)
 }
 
+// Identify returns the caller of r for a service that goes by ACLs, and needs no role.
+func (g *Guard) Identify(r *http.Request) (Caller, *Refusal) {
+	p := peerOf(r)
+	c, refused := g.identify(r, p)
+	if refused == nil && g.TLS != nil && !p.private() {
+		refused = g.denied(c, p, Open)
+	}
+	if refused == nil && c.Principal != security.Anonymous && p.hasRole != nil {
+		p.hasRole.Store(true)
+	}
+	return c, refused
+}
+
 // identify goes by the first of these that a request has: the Unix socket, an Authorization
 // header, a client certificate, a local user.
 func (g *Guard) identify(r *http.Request, p *peer) (Caller, *Refusal) {

@@ -45,7 +45,7 @@ func (f *Factory) ForCaller(c httpauth.Caller, opts ...kgo.Opt) (*kgo.Client, er
 	switch {
 	case f == nil:
 		return nil, ErrNoBroker
-	case c.Principal == "", anonymous && !f.servesAnonymous(c.Host):
+	case c.Principal == "", anonymous && !f.ServesAnonymous(c.Host):
 		return nil, ErrAnonymous
 	case anonymous && c.Via != "": // the node that the caller can reach may have other listeners
 		return nil, Reword(ErrAnonymous, "log in first, or ask without node=: any node serves all topics and groups")
@@ -63,7 +63,8 @@ func (f *Factory) ForNode(opts ...kgo.Opt) (*kgo.Client, error) {
 	return f.client(inprocess.Identity{Node: true}, opts)
 }
 
-func (f *Factory) servesAnonymous(host string) bool {
+// ServesAnonymous reports whether the Kafka listeners serve host without credentials.
+func (f *Factory) ServesAnonymous(host string) bool {
 	ip, err := netip.ParseAddr(host)
 	return f.AnonymousRemote || f.AnonymousLocal && err == nil && ip.Unmap().IsLoopback()
 }

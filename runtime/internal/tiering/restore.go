@@ -218,7 +218,12 @@ func (r *restorer) begin(ctx context.Context) error {
 			return err
 		}
 	}
-	return r.controller().SkipProducerIDs(ctx, time.Now().UnixMicro()) // the old cluster's producers may still run
+	now := time.Now().UnixMicro()
+	// The schema registry must not give out the ids that the restored records have.
+	if err := r.controller().AlterObjects(ctx, controller.ObjectChange{Kind: controller.TierKind, Name: controller.TierRestoreTime, Value: fmt.Append(nil, now)}); err != nil {
+		return err
+	}
+	return r.controller().SkipProducerIDs(ctx, now) // the old cluster's producers may still run
 }
 
 // addConfigs sets those that the resource does not have.

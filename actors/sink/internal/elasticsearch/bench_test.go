@@ -26,7 +26,9 @@ func BenchmarkRequest(b *testing.B) {
 	b.SetBytes(200_000)
 	b.ReportAllocs()
 	for b.Loop() {
-		k.prepare(batch)
+		if err := k.prepare(b.Context(), batch); err != nil {
+			b.Fatal(err)
+		}
 		k.request(0)
 		k.forgetBatch()
 	}

@@ -33,14 +33,17 @@ func (c *client) bulk(ctx context.Context, body []byte, count int) ([]result, er
 	var results []result
 	err := c.anyHost(ctx, func(host string) error {
 		var answer struct {
-			Items []struct{ Index, Create result }
+			Items []struct{ Index, Create, Delete result }
 		}
 		if err := c.call(ctx, host, request{http.MethodPost, path, "application/x-ndjson", body}, &answer); err != nil {
 			return err
 		}
 		results = make([]result, 0, count)
 		for _, it := range answer.Items {
-			if r := cmp.Or(it.Index, it.Create); r.Status != 0 {
+			if it.Delete.Status == http.StatusNotFound { // it is gone, as was asked
+				it.Delete = result{Status: http.StatusOK}
+			}
+			if r := cmp.Or(it.Index, it.Create, it.Delete); r.Status != 0 {
 				results = append(results, r)
 			}
 		}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/probe"
+	"github.com/sluicehq/sluice/actors/sink/internal/typed"
+	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -46,7 +48,8 @@ type item struct {
 	slab       *record.Slab
 	i          int
 	id         docID
-	index, doc span // in sink.text
+	action     []byte // the bulk action, if the key is the id
+	index, doc span   // in sink.text
 	state      itemState
 	problem    problem // of a rejected or deferred item
 }
@@ -96,7 +99,9 @@ func (k *sink) Deliver(ctx context.Context, batch *api.Batch) error {
 	if err := k.askJava(ctx, batch); err != nil {
 		return err
 	}
-	k.prepare(batch)
+	if err := k.prepare(ctx, batch); err != nil {
+		return err
+	}
 	anyAccepted, err := k.send(ctx)
 	if err == nil {
 		k.settleRefusals(ctx, anyAccepted)
@@ -105,7 +110,7 @@ func (k *sink) Deliver(ctx context.Context, batch *api.Batch) error {
 	clear(k.written)
 	for _, it := range k.items {
 		switch {
-		case err != nil && it.state == accepted:
+		case err != nil && it.state == accepted && !k.byKey: // the events of a key are repeated in order
 			k.written[it.id] = struct{}{}
 		case err == nil && it.state == rejected:
 			k.env.DeadLetter(it.slab, it.i, it.problem.Type, it.problem.String())
@@ -123,23 +128,26 @@ func (k *sink) forgetBatch() {
 }
 
 // prepare makes an item of each event.
-func (k *sink) prepare(batch *api.Batch) {
+func (k *sink) prepare(ctx context.Context, batch *api.Batch) error {
 	for n, v := range batch.Views {
 		k.ids.seek(batch, n)
 		for i := v.First; i < v.First+v.Count; i++ {
 			it := item{slab: v.Slab, i: i, id: k.ids.next(v.Slab, i)}
-			if _, ok := k.written[it.id]; ok {
+			if _, ok := k.written[it.id]; ok || k.tombstones == "skip" && typed.IsTombstone(v.Slab, i) {
 				it.state = accepted
-			} else if code, err := k.render(&it, len(k.items)); err != nil {
+			} else if code, err := k.render(ctx, &it, len(k.items)); schema.Retryable(err) {
+				return err
+			} else if err != nil {
 				it.state, it.problem = rejected, problem{Type: code, Reason: err.Error()}
 			}
 			k.items = append(k.items, it)
 		}
 	}
+	return nil
 }
 
 // render writes the index and document of item n. code is that of its dead letter after an error.
-func (k *sink) render(it *item, n int) (code string, err error) {
+func (k *sink) render(ctx context.Context, it *item, n int) (code string, err error) {
 	at, stamped := eventTime(it.slab, it.i)
 	if !stamped && k.index.timed && k.javaIndex == nil {
 		k.env.Counters.TimestampMissing.Add(1)
@@ -154,6 +162,14 @@ func (k *sink) render(it *item, n int) (code string, err error) {
 		return "index_name", err
 	}
 	it.index = span{start, len(k.text)}
+	if k.byKey {
+		if it.action, err = k.keyedAction(ctx, it); err != nil {
+			return "document_id", err
+		}
+	}
+	if k.bodyOnly {
+		return "serialize", k.renderBody(ctx, it)
+	}
 	if k.javaSerializer != nil {
 		k.text, err = k.javaSerializer.appendDocument(k.text, n)
 	} else {
@@ -183,7 +199,7 @@ func (k *sink) send(ctx context.Context) (anyAccepted bool, _ error) {
 		case err != nil:
 			k.env.Counters.ConnectionFailed.Add(1)
 			return anyAccepted, err
-		case !k.create && slices.ContainsFunc(results, result.wantsCreate):
+		case !k.create && !k.byKey && slices.ContainsFunc(results, result.wantsCreate):
 			k.create = true
 			k.env.Log.Info("the index is a data stream; using opType create")
 			continue
@@ -208,7 +224,7 @@ func (k *sink) request(from int) (body []byte, sent []*item, next int) {
 		if it.state != pending {
 			continue
 		}
-		more := it.doc.end - it.index.start + actionBytes
+		more := it.doc.end - it.index.start + actionBytes + len(it.action)
 		if len(sent) > 0 && size+more > k.requestBytes {
 			break
 		}
@@ -216,8 +232,12 @@ func (k *sink) request(from int) (body []byte, sent []*item, next int) {
 	}
 	body = make([]byte, 0, size)
 	for _, it := range sent {
-		body = appendAction(body, k.create, k.text[it.index.start:it.index.end], it.id)
-		body = append(append(body, k.text[it.doc.start:it.doc.end]...), '\n')
+		if body = append(body, it.action...); it.action == nil {
+			body = appendAction(body, k.create, k.text[it.index.start:it.index.end], it.id)
+		}
+		if !k.deletes(it) {
+			body = append(append(body, k.text[it.doc.start:it.doc.end]...), '\n')
+		}
 	}
 	return body, sent, next
 }

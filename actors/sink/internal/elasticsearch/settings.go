@@ -29,6 +29,7 @@ type settings struct {
 	connection
 	index     *indexNamer
 	serialize serializer
+	recordSettings
 	// These take the place of serialize and index, unless they are nil.
 	javaSerializer, javaIndex *javaPart
 	create                    bool // the bulk operation is create, not index
@@ -45,6 +46,7 @@ func readSettings(s topologies.Settings, env api.Env) (settings, error) {
 	if chooses(s, "serializer", "dynamic") {
 		c.serialize = dynamic
 	}
+	c.recordSettings = readRecordSettings(s, c.create)
 	c.readJava(s, env)
 	var err error
 	if c.tls, err = readTLS(s); err != nil {

@@ -32,6 +32,8 @@ type EscapeOptions struct {
 	AllowSlash bool
 	// Hive escapes a cleaned value in a folder NAME=VALUE as Hive does.
 	Hive bool
+	// Missing, unless nil, gives the value of a header that the record lacks.
+	Missing func(name string) []byte
 	// hostName answers for %[localhost], %[ip] and %[fqdn]; nil: ask the system.
 	hostName func(which string) (string, error)
 }
@@ -246,7 +248,10 @@ func (e *Escaper) Expand(dst []byte, s *record.Slab, i int, now time.Time) ([]by
 		case fixedPiece:
 			dst = append(dst, e.text[piece.start:piece.end]...)
 		case headerPiece:
-			value, _ := s.Header(i, piece.header)
+			value, ok := s.Header(i, piece.header)
+			if !ok && e.Missing != nil {
+				value = e.Missing(piece.header)
+			}
 			if piece.partition {
 				dst = e.appendPartition(dst, value, piece.whole)
 			} else {

@@ -91,7 +91,7 @@ func readFileRoll(s topologies.Settings, env api.Env) (*fileRoll, time.Duration,
 	}
 	f.names = newRollNames(s)
 	if format.IsParquet(s.String("sink.serializer")) {
-		return f, interval, f.readParquetFormat(s)
+		return f, interval, f.readParquetFormat(s, env)
 	}
 	var err error
 	if f.java, err = format.NewJava(s, "sink.serializer", env.Log); err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/internal/escape"
 	"github.com/sluicehq/sluice/actors/sink/internal/format"
 	"github.com/sluicehq/sluice/actors/sink/internal/probe"
+	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -113,7 +114,7 @@ func (h *hdfs) announce(s topologies.Settings) {
 	} else {
 		h.env.Log.Info("hdfs sink writes to a remote store", "path", h.at.Store()+pattern)
 	}
-	if !s.Has("hdfs.rollInterval") && !s.Has("hdfs.rollSize") && !s.Has("hdfs.rollCount") || h.parquet && (!s.Has("hdfs.rollSize") || !s.Has("hdfs.rollCount")) {
+	if !s.Has("hdfs.rollInterval") && !s.Has("hdfs.rollSize") && !s.Has("hdfs.rollCount") || h.parquet != nil && (!s.Has("hdfs.rollSize") || !s.Has("hdfs.rollCount")) {
 		h.env.Log.Warn("Flume's defaults make very small files: set hdfs.rollCount, hdfs.rollSize and hdfs.rollInterval", "rollCount", h.rollCount, "rollSize", h.rollSize, "rollInterval", h.rollInterval)
 	}
 }
@@ -177,7 +178,7 @@ func (h *hdfs) stage(batch *api.Batch) error {
 	for view, v := range batch.Views {
 		for i := v.First; i < v.First+v.Count; i++ {
 			h.placed = append(h.placed, nil)
-			if h.rewriter.plan != nil && h.skipPublished(batch, view, i, now) {
+			if h.parquet.Skips(v.Slab, i) || h.rewriter.plan != nil && h.skipPublished(batch, view, i, now) {
 				continue
 			}
 			if err := h.append(v.Slab, i, now); err != nil {
@@ -190,7 +191,10 @@ func (h *hdfs) stage(batch *api.Batch) error {
 
 func (h *hdfs) append(s *record.Slab, i int, now time.Time) error {
 	b, err := h.bucketOf(s, i, now)
-	if err != nil {
+	if _, never := errors.AsType[undecodable](err); never {
+		h.hopeless = append(h.hopeless, hopelessRecord{s, i, err})
+		return nil
+	} else if err != nil {
 		return err
 	}
 	if b.file != nil && !h.env.Portable && (b.full(&h.hdfsSettings) || !b.touched && b.file.deleted()) {
@@ -204,7 +208,7 @@ func (h *hdfs) append(s *record.Slab, i int, now time.Time) error {
 		b.file.cancel()
 		h.release(b)
 	}
-	if err != nil && (!h.env.Compat || h.parquet) && !errors.Is(err, format.ErrNotNow) {
+	if err != nil && (!h.env.Compat || h.parquet != nil) && !errors.Is(err, format.ErrNotNow) {
 		h.hopeless = append(h.hopeless, hopelessRecord{s, i, err})
 		return nil
 	}
@@ -273,14 +277,26 @@ func isTimestampError(err error) bool {
 	return errors.As(err, &noTime)
 }
 
+// undecodable is why a record has no bucket, and never will.
+type undecodable struct{ error }
+
 func (h *hdfs) expand(folder, prefix *escape.Escaper, s *record.Slab, i int, now time.Time) error {
-	var err error
+	layout, err := h.parquet.LayoutName(s, i)
+	if err == nil && h.fields != nil {
+		err = h.fields.Load(h.env.Schemas, s, i)
+	}
+	if schema.Retryable(err) {
+		return err
+	} else if err != nil {
+		return undecodable{err}
+	}
 	if h.key, err = folder.Expand(h.key[:0], s, i, now); err != nil {
 		return err
 	}
 	h.key = append(h.key, 0)
 	h.key, err = prefix.Expand(h.key, s, i, now)
 	h.cutNames()
+	h.key = append(h.key, layout...)
 	return err
 }
 

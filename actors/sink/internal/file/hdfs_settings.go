@@ -9,6 +9,7 @@ import (
 	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/escape"
 	"github.com/sluicehq/sluice/actors/sink/internal/format"
+	"github.com/sluicehq/sluice/actors/sink/internal/typed"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -35,9 +36,10 @@ type hdfsSettings struct {
 	latePath, latePrefix *escape.Escaper
 
 	codec   *format.HadoopCodec
-	parquet bool
-	java    *format.Java // nil unless the serializer is a Java class
-	schemas *schemaStore // filled in when the sink starts
+	parquet *format.Parquet // nil with another serializer
+	fields  *typed.Fields   // nil unless the names have fields of the body
+	java    *format.Java    // nil unless the serializer is a Java class
+	schemas *schemaStore    // filled in when the sink starts
 	// serializer makes one for another file.
 	serializer func(odd func()) (format.Serializer, error)
 }
@@ -75,6 +77,12 @@ func readHDFSSettings(s topologies.Settings, env api.Env) (hdfsSettings, error) 
 	if h.files.Rows {
 		h.prefixMax -= rowNameExtra
 	}
+	if h.parquet != nil {
+		h.parquet.Attach(env)
+		if h.parquet.FromRegistry() {
+			h.prefixMax -= format.LayoutNameBytes
+		}
+	}
 	if h.prefixMax < prefixLeast {
 		s.Fail("hdfs.fileSuffix", "together with hdfs.inUsePrefix and hdfs.inUseSuffix it is too long for a file name (255 bytes)")
 	}
@@ -97,6 +105,9 @@ func readHDFSSettings(s topologies.Settings, env api.Env) (hdfsSettings, error) 
 	}
 	if h.escapes.Round {
 		h.escapes.Value = s.Int("hdfs.roundValue")
+	}
+	if fields := typed.NewFields(h.below + h.filePrefix); fields != nil && !env.Compat {
+		h.fields, h.escapes.Missing = fields, fields.Value
 	}
 	h.compile(s)
 	return h, s.Err()

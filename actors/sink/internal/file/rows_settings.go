@@ -3,6 +3,7 @@ package file
 import (
 	"strings"
 
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/format"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -26,21 +27,24 @@ func (h *hdfsSettings) readParquetFormat(s topologies.Settings) error {
 	if h.suffix == "" {
 		h.suffix = parquetExtension
 	}
-	h.parquet = true
 	h.useRowFiles()
 	p, err := format.NewParquet(s.Sub("serializer.", nil))
 	if err != nil {
 		return err
 	}
+	h.parquet = p
 	h.serializer = func(func()) (format.Serializer, error) { return p.New(), nil }
 	return s.Err()
 }
 
 // readParquetFormat is the same for file_roll.
-func (f *fileRoll) readParquetFormat(s topologies.Settings) error {
+func (f *fileRoll) readParquetFormat(s topologies.Settings, env api.Env) error {
 	p, err := format.NewParquet(s.Sub("sink.serializer.", nil))
 	if err != nil || f.names == nil {
 		return s.Err()
+	}
+	if p.Attach(env); p.FromRegistry() || strings.EqualFold(s.String("sink.serializer.tombstones"), "skip") {
+		s.Fail("sink.serializer", "input = registry and tombstones = skip need the hdfs sink: use it with hdfs.path file:///…")
 	}
 	if f.names.extension == "" {
 		f.names.extension = parquetExtension

@@ -6,8 +6,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/sluicehq/sluice/actors/sink/api"
 	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
-	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -23,8 +24,15 @@ func IsParquet(typ string) bool {
 // Parquet makes the serializers of one sink. They share an encoder, so only one may be
 // called at a time.
 type Parquet struct {
-	metadata []string // of the header: keys and values
-	encode   func(dst, body []byte) ([]byte, error)
+	schemas  *schema.Decoder
+	counters *api.Counters // may be nil
+
+	input, unknown, tombstones string
+	compression, rowGroupBytes string
+	columns                    []recordColumn
+
+	fixed   *layout // unless the registry has the schemas
+	layouts map[*schema.Table]*layout
 }
 
 // NewParquet checks the settings below "serializer.", and reads the schema.
@@ -41,22 +49,40 @@ func NewParquet(settings topologies.Settings) (*Parquet, error) {
 		settings.Fail(property, "use one of: "+strings.Join(p.Values, ", "))
 		return ""
 	}
-	text, schema := readParquetSchema(settings)
-	encoder := parquet.NewEncoder(schema)
-	encoder.RejectUnknown = choice("unknownFields") == "reject"
-	p := &Parquet{encode: encoder.AppendJSON, metadata: rowMetadata("parquet", text, choice("compression"), rowGroupBytesKey, strconv.Itoa(settings.Int("rowGroupBytes")))}
-	if choice("input") == "avro" {
-		p.encode = encoder.AppendAvro
+	p := &Parquet{
+		input: choice("input"), unknown: choice("unknownFields"), tombstones: choice("tombstones"), compression: choice("compression"),
+		rowGroupBytes: strconv.Itoa(settings.Int("rowGroupBytes")), columns: readRecordColumns(settings), layouts: map[*schema.Table]*layout{},
+	}
+	if p.unknown == "keep" {
+		p.columns = append(p.columns, unknownColumn)
+	}
+	if p.tombstones == "row" && !strings.Contains(settings.String("recordColumns"), "key") {
+		settings.Fail("tombstones", "a row for a tombstone needs key or keyBytes in recordColumns")
+	}
+	if p.FromRegistry() {
+		if settings.String("schema")+settings.String("schemaFile") != "" {
+			settings.Fail("input", "with registry the records name their schemas: remove schema and schemaFile")
+		}
+	} else if text, parsed := readParquetSchema(settings); parsed != nil {
+		if p.fixed = p.newLayout(&schema.Table{Avro: text, Direct: p.input == "avro"}); p.fixed.err != nil {
+			settings.Fail("recordColumns", p.fixed.err.Error())
+		}
 	}
 	return p, settings.Err()
 }
+
+// Attach gives p the sink's registry and counters.
+func (p *Parquet) Attach(env api.Env) { p.schemas, p.counters = env.Schemas, env.Counters }
+
+// FromRegistry reports whether records name their schemas.
+func (p *Parquet) FromRegistry() bool { return p.input == "registry" }
 
 func readParquetSchema(settings topologies.Settings) (text string, schema *parquet.Schema) {
 	var err error
 	property, where := "schema", settings.Path("schemaFile")
 	switch text = settings.String(property); {
 	case (text == "") == (where == ""):
-		settings.Fail(property, "the parquet serializer needs an Avro schema: set either schema or schemaFile")
+		settings.Fail(property, "the parquet serializer needs an Avro schema: set either schema or schemaFile, or input = registry")
 		return "", nil
 	case len(text) > schemaBytesMax:
 		settings.Fail(property, "it is larger than 1 MiB")
@@ -76,7 +102,9 @@ func readParquetSchema(settings topologies.Settings) (text string, schema *parqu
 
 // New returns a Serializer of row files.
 func (p *Parquet) New() Serializer {
-	return &rowFile{metadata: p.metadata, encode: func(dst []byte, s *record.Slab, i int) ([]byte, error) { return p.encode(dst, s.Body(i)) }}
+	f := &parquetRows{of: p}
+	f.encode = f.appendRow
+	return f
 }
 
 func newParquetConverter(dst io.Writer, metadata map[string]string) (converter, error) {

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/producer"
 	"github.com/sluicehq/sluice/actors/sink/api"
+	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies/clientprops"
@@ -221,15 +222,20 @@ func (k *kafkaHere) add(ctx context.Context, s *record.Slab, i int, at int64) er
 			k.headers = append(k.headers, record.RecordHeader{Name: h[1], Value: v})
 		}
 	}
-	return k.pack(f, e, value, at)
+	return k.pack(ctx, f, e, value, at)
 }
 
 // pack adds an event to the batch of f. Where that would be too large for the
 // topic it goes first.
-func (k *kafkaHere) pack(f *feed, e *kafkaEvent, value []byte, at int64) error {
+func (k *kafkaHere) pack(ctx context.Context, f *feed, e *kafkaEvent, value []byte, at int64) error {
 	config := f.ref.Config()
 	if err := allowed(&config, e, k.env.Faults); err != nil {
 		return err
+	}
+	if config.Schemas.On() {
+		if err := k.checkSchemas(ctx, config.Schemas, f.id.Topic, e.key, value); err != nil {
+			return err
+		}
 	}
 	need, limit := f.packer.Need(e.key, value, k.headers), min(config.MaxMessageBytes, batchBytesMax)
 	if f.packer.Count() > 0 && f.packer.Size()+need > limit {
@@ -250,6 +256,21 @@ func (k *kafkaHere) pack(f *feed, e *kafkaEvent, value []byte, at int64) error {
 	if err == nil && len(b) > config.MaxMessageBytes {
 		f.packer.Reset()
 		return &undeliverable{"size", fmt.Sprintf("the record has %d bytes, but topic %s allows %d (max.message.bytes)", len(b), f.id.Topic, config.MaxMessageBytes)}
+	}
+	return err
+}
+
+// checkSchemas does for this path what the broker does for a Produce request.
+func (k *kafkaHere) checkSchemas(ctx context.Context, rules schema.Rules, topic string, key, value []byte) error {
+	err := rules.Check(ctx, k.env.Schemas, topic, key, value, func(yield func(name, value []byte) bool) {
+		for _, h := range k.headers {
+			if !yield([]byte(h.Name), h.Value) {
+				return
+			}
+		}
+	})
+	if err != nil && !schema.Retryable(err) {
+		return &undeliverable{"schema", err.Error()}
 	}
 	return err
 }

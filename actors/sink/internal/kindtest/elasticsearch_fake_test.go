@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -90,6 +91,7 @@ func (f *fake) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (f *fake) bulk(body []byte) (items []any) {
+	body = regexp.MustCompile(`(?m)^\{"delete":\{"_index".*\n`).ReplaceAll(body, []byte("${0}{}\n")) // it has no document
 	for pair := range slices.Chunk(slices.Collect(bytes.Lines(body)), 2) {
 		var action map[string]map[string]string
 		if err := json.Unmarshal(pair[0], &action); err != nil || len(pair) != 2 || !json.Valid(pair[1]) {
@@ -111,6 +113,11 @@ func (f *fake) put(d document) map[string]any {
 		}
 	}
 	switch at := slices.IndexFunc(f.docs, func(o document) bool { return o.id == d.id && o.index == d.index }); {
+	case d.op == "delete" && at < 0:
+		return map[string]any{"status": 404}
+	case d.op == "delete":
+		f.docs = slices.Delete(f.docs, at, at+1)
+		return map[string]any{"status": 200}
 	case at < 0:
 		f.docs = append(f.docs, d)
 		return map[string]any{"status": 201}

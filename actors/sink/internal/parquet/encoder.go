@@ -17,11 +17,17 @@ import (
 type Encoder struct {
 	// RejectUnknown makes a JSON member that the schema lacks an error.
 	RejectUnknown bool
+	// KeepUnknown has AppendUnknown return such members.
+	KeepUnknown bool
+	// Unknown is their number in the last row.
+	Unknown int
 
 	schema  *Schema
 	checker shredder
 	members [][]byte // a stack: for each open record, the JSON of each of its fields
 	limit   int      // the length of dst at which the row is too large
+	path    []byte   // of the open value, with KeepUnknown
+	kept    []byte   // the unknown members, each after a comma
 }
 
 // NewEncoder returns an Encoder for rows of s.
@@ -29,7 +35,7 @@ func NewEncoder(s *Schema) *Encoder { return &Encoder{schema: s} }
 
 // AppendAvro appends body if it is one datum of the schema. After an error dst is unchanged.
 func (e *Encoder) AppendAvro(dst, body []byte) ([]byte, error) {
-	if err := e.check(body); err != nil {
+	if err := e.Check(body); err != nil {
 		return dst, err
 	}
 	return append(dst, body...), nil
@@ -41,9 +47,10 @@ func (e *Encoder) AppendJSON(dst, body []byte) ([]byte, error) {
 		return dst, fmt.Errorf("the body is not JSON: %w", json.Unmarshal(body, new(struct{})))
 	}
 	e.limit = len(dst) + maxRowBytes
+	e.Unknown, e.kept, e.path = 0, e.kept[:0], e.path[:0]
 	out, err := e.value(dst, e.schema.root, bytes.TrimSpace(body))
 	if err == nil {
-		err = e.check(out[len(dst):])
+		err = e.Check(out[len(dst):])
 	}
 	if err != nil {
 		return dst, err
@@ -51,7 +58,8 @@ func (e *Encoder) AppendJSON(dst, body []byte) ([]byte, error) {
 	return out, nil
 }
 
-func (e *Encoder) check(row []byte) error {
+// Check fails unless row is one datum of the schema, within the limits.
+func (e *Encoder) Check(row []byte) error {
 	if len(row) > maxRowBytes {
 		return errRowTooLarge
 	}
@@ -73,6 +81,8 @@ func (e *Encoder) value(dst []byte, n *node, value []byte) ([]byte, error) {
 		dst = binary.AppendVarint(dst, n.valueBranch)
 	}
 	switch {
+	case n.json:
+		return appendBytes(dst, value), nil
 	case n.kind == kindRecord && value[0] == '{':
 		return e.record(dst, n, value)
 	case n.kind == kindMap && value[0] == '{', n.kind == kindArray && value[0] == '[':
@@ -108,12 +118,14 @@ func (e *Encoder) record(dst []byte, n *node, object []byte) (_ []byte, err erro
 			e.members[base+i] = value
 		} else if e.RejectUnknown {
 			return dst, fmt.Errorf("the schema has no field %s", quote(name))
+		} else if e.Unknown++; e.KeepUnknown {
+			e.keep(name, value)
 		}
 	}
 	for i, f := range n.fields {
 		switch value := e.members[base+i]; {
 		case value != nil:
-			dst, err = e.value(dst, f.typ, value)
+			dst, err = below(e, f.name, dst, f.typ, value)
 		case f.fallback != nil:
 			dst = append(dst, f.fallback...)
 		default:
@@ -128,16 +140,17 @@ func (e *Encoder) record(dst []byte, n *node, object []byte) (_ []byte, err erro
 
 // items encodes an array or map as one block.
 func (e *Encoder) items(dst []byte, n *node, container []byte) (_ []byte, err error) {
+	var index [20]byte
 	start, count := len(dst), 0
 	c := open(container)
 	for item := c.next(); item != nil; item = c.next() {
 		if n.kind == kindArray {
-			if dst, err = e.value(dst, n.items, item); err != nil {
+			if dst, err = below(e, strconv.AppendInt(index[:0], int64(count), 10), dst, n.items, item); err != nil {
 				return dst, inItem(count, err)
 			}
 		} else if key, err := unquote(item); err != nil {
 			return dst, err
-		} else if dst, err = e.value(appendBytes(dst, key), n.items, c.next()); err != nil {
+		} else if dst, err = below(e, key, appendBytes(dst, key), n.items, c.next()); err != nil {
 			return dst, inEntry(key, err)
 		}
 		count++
@@ -193,6 +206,8 @@ func appendString(dst []byte, n *node, value []byte) ([]byte, error) {
 	case n.kind == kindString:
 		return appendBytes(dst, text), nil
 	case n.decimal != nil:
+		return appendNumber(dst, n, text)
+	case (n.kind == kindFloat || n.kind == kindDouble) && slices.Contains([]string{"NaN", "Infinity", "-Infinity"}, string(text)):
 		return appendNumber(dst, n, text)
 	case n.clock != nil:
 		count, err := n.clock.parse(text)

@@ -8,6 +8,7 @@ package parquet
 import (
 	"errors"
 	"fmt"
+	"math"
 	"math/big"
 	"slices"
 	"strings"
@@ -54,6 +55,7 @@ var kindsByName = map[string]kind{
 type node struct {
 	kind kind
 	path []string // in the Parquet schema
+	id   int      // the field id; 0 for the root
 
 	// A union has one branch with a value and, if it is nullable, one with null.
 	union, nullable bool
@@ -62,6 +64,7 @@ type node struct {
 	size    int // of a fixed
 	decimal *decimal
 	clock   *clock
+	json    bool // a string that holds any JSON value
 	symbols []string
 	fields  []field
 	index   map[string]int // of fields by name and alias, or of symbols
@@ -80,7 +83,7 @@ type field struct {
 
 // ParseSchema reads an Avro schema. Its error names the field that Parquet cannot hold.
 func ParseSchema(text string) (*Schema, error) {
-	parsed, err := avro.Parse(text)
+	parsed, err := avro.Parse(text, avro.WithLaxNames(nil)) // JSON Schema allows any name
 	if err != nil {
 		return nil, fmt.Errorf("not an Avro schema: %w", err)
 	}
@@ -92,6 +95,7 @@ func ParseSchema(text string) (*Schema, error) {
 	if s.root, err = s.build(root.ExpandReferences(), place{}); err != nil {
 		return nil, err
 	}
+	assignIDs(s.root)
 	return s, nil
 }
 
@@ -164,6 +168,9 @@ func (s *Schema) buildFields(n *node, t *avro.SchemaNode, at place) error {
 		if err != nil {
 			return inField(from.Name, err)
 		}
+		if id, ok := from.Props["field-id"].(int64); ok && id > 0 && id <= math.MaxInt32 {
+			typ.id = int(id)
+		}
 		f := field{name: from.Name, typ: typ}
 		if from.HasDefault || typ.nullable {
 			if f.fallback, err = appendDefault(nil, typ, from.Default); err != nil {
@@ -188,6 +195,8 @@ func (s *Schema) buildLeaf(n *node, t *avro.SchemaNode) error {
 	s.leaves = append(s.leaves, n)
 	n.size, n.symbols = t.Size, t.Symbols
 	switch {
+	case n.kind == kindString:
+		n.json = t.LogicalType == "json"
 	case n.kind == kindEnum:
 		n.index = map[string]int{}
 		for i, symbol := range n.symbols {

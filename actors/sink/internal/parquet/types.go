@@ -118,6 +118,7 @@ func (n *node) element(c *compact) {
 func (n *node) annotate(c *compact) {
 	simple := func(converted int, logical byte) {
 		c.i32(6, converted)
+		c.i32(9, n.id)
 		c.nested(10, func() { c.nested(logical, nil) })
 	}
 	switch {
@@ -130,21 +131,24 @@ func (n *node) annotate(c *compact) {
 	case n.clock != nil && n.clock.layout == layoutDate:
 		simple(convertedDate, logicalDate)
 	case n.clock != nil:
-		n.clock.annotate(c)
+		n.clock.annotate(c, n.id)
 	case n.decimal != nil:
 		c.i32(6, convertedDecimal)
 		c.i32(7, n.decimal.scale)
 		c.i32(8, n.decimal.precision)
+		c.i32(9, n.id)
 		c.nested(10, func() {
 			c.nested(logicalDecimal, func() {
 				c.i32(1, n.decimal.scale)
 				c.i32(2, n.decimal.precision)
 			})
 		})
+	case n.id != 0:
+		c.i32(9, n.id)
 	}
 }
 
-func (k *clock) annotate(c *compact) {
+func (k *clock) annotate(c *compact, id int) {
 	converted, logical := convertedTimestampMillis, byte(logicalTimestamp)
 	if k.layout == layoutTime {
 		converted, logical = convertedTimeMillis, logicalTime
@@ -152,6 +156,7 @@ func (k *clock) annotate(c *compact) {
 	if k.unit != time.Nanosecond {
 		c.i32(6, converted+int(timeUnits[k.unit])-1)
 	}
+	c.i32(9, id)
 	c.nested(10, func() {
 		c.nested(logical, func() {
 			c.bool(1, k.layout == layoutInstant) // isAdjustedToUTC

@@ -1,6 +1,7 @@
 package deadletters
 
 import (
+	"cmp"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
@@ -117,7 +118,7 @@ func (s *session) listLetters(selection admin.DeadLetterSelection, limit int) er
 			}
 			return err
 		}
-		rows = append(rows, []string{l.ID, l.Node, clock(l.Time), fmt.Sprint(l.Redrives), l.Code, shorten(l.Reason, reasonWidth), shorten(string(l.Body), bodyWidth)})
+		rows = append(rows, []string{l.ID, l.Node, clock(l.Time), fmt.Sprint(l.Redrives), l.Code, shorten(l.Reason, reasonWidth), shorten(cmp.Or(l.Decoded, string(l.Body)), bodyWidth)})
 		return nil
 	})
 	switch {
@@ -238,7 +239,12 @@ func writeLetter(w io.Writer, l placedLetter) error {
 		field("header", key+"="+value)
 	}
 	field("body", cli.Plural(l.BodyBytes, "byte"))
-	if utf8.Valid(l.Body) {
+	if l.Schema != nil {
+		field("schema", l.Schema.String())
+	}
+	if l.Schema.Decoded() {
+		b.WriteString("\n" + terminal.EscapeLines(l.Decoded) + "\n")
+	} else if utf8.Valid(l.Body) {
 		b.WriteString("\n" + terminal.EscapeLines(string(l.Body)) + "\n")
 	} else {
 		b.WriteString("\n" + hex.Dump(l.Body))

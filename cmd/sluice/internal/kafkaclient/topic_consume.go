@@ -18,6 +18,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
+	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/topologies/clientprops"
 )
 
@@ -69,10 +70,14 @@ type jsonRecord struct {
 	Key       *string           `json:"key"`
 	Value     *string           `json:"value"`
 	Headers   map[string]string `json:"headers,omitempty"`
+	decodings
 }
 
 func recordJSON(r *kgo.Record) jsonRecord {
 	j := jsonRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Time: r.Timestamp.UTC(), Key: optional(r.Key), Value: optional(r.Value)}
+	if r.Context != nil {
+		j.decodings, _ = r.Context.Value(decodings{}).(decodings)
+	}
 	for _, h := range r.Headers {
 		if j.Headers == nil {
 			j.Headers = map[string]string{}
@@ -115,6 +120,7 @@ type Reading struct {
 	Idle      time.Duration // ends when nothing has come for so long; 0 is never
 	Exit      bool
 	Print     PrintFunc
+	Schemas   *schema.Decoder // nil: records are printed as they are
 }
 
 // Run reads until it has what it wants or is interrupted, which is no error,
@@ -161,6 +167,7 @@ func (r Reading) Run(cmd *cobra.Command) (n int64, err error) {
 	if cli.IsTerminal(cmd.OutOrStdout()) {
 		r.Print = escaping(r.Print)
 	}
+	r.Print = decoding(cmd, r.Schemas, r.Print)
 	for {
 		ctx, cancel := cmd.Context(), context.CancelFunc(func() {})
 		if r.Idle > 0 {

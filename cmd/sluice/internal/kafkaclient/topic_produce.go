@@ -31,6 +31,8 @@ type LineFormat struct {
 	HeaderSeparator  string
 	NullMarker       string // "": there is none
 	IgnoreError      bool
+	// EncodeKey and EncodeValue, unless nil, turn JSON into a record with a schema id.
+	EncodeKey, EncodeValue func([]byte) ([]byte, error)
 }
 
 // Record reads a line; number is for errors.
@@ -143,7 +145,7 @@ func ProduceLines(cmd *cobra.Command, broker *BrokerFlags, topic string, partiti
 		if dress != nil {
 			dress(r)
 		}
-		return r, nil
+		return r, f.encode(r, number)
 	})
 	if c.TransactionalID != "" {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(cmd.Context()), adminMax)

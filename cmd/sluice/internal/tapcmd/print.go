@@ -91,6 +91,9 @@ func (p *printer) event(e tap.Event, at *place) error {
 	if words = append(words, e.Body+string(e.BodyBase64)); e.Truncated {
 		words = append(words, fmt.Sprintf("… (cut; the body has %s bytes)", humanize.Comma(int64(e.Size))))
 	}
+	if e.Schema != nil && !e.Schema.Decoded() {
+		words = append(words, "("+e.Schema.String()+")")
+	}
 	_, err := fmt.Fprintln(p.events, terminal.Escape(strings.Join(words, " ")))
 	return err
 }

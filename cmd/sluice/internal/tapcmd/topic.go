@@ -92,6 +92,7 @@ func eventOf(r admin.Record) (tap.Event, place) {
 	e := tap.Event{Time: time.UnixMilli(r.Timestamp), Headers: map[string]string{}, Truncated: r.MoreHeaders > 0}
 	if v := r.Value; v != nil {
 		e.Body, e.BodyBase64, e.Size, e.Truncated = v.Text, v.Base64, v.Size, e.Truncated || v.Truncated
+		e.Schema = v.Schema
 	}
 	for _, h := range r.Headers {
 		if e.Headers[h.Key] = ""; h.Value != nil {

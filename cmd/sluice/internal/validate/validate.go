@@ -103,7 +103,7 @@ func Files(ctx context.Context, w io.Writer, form string, base admin.Definition,
 			topologies.SortFaults(v.Faults)
 		}
 		errors, warnings, _ := cli.CountFaults(faults)
-		nothing := len(v.Agents) == 0 && (t == nil || len(t.Topics) == 0)
+		nothing := len(v.Agents) == 0 && (t == nil || len(t.Topics)+len(t.Schemas) == 0)
 		bad = bad || errors > 0 || nothing || f.Strict && warnings > 0
 		results = append(results, v)
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/internal/topicpattern"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -89,6 +90,10 @@ func linkToTopics(c *ComponentState, local Local, agentName string) {
 	}
 	s, ok := settingsOf(c, local.Definitions, agentName)
 	if !ok {
+		return
+	}
+	if c.Kind == "topic" && topicpattern.Is(s.String("topic")) { // its group knows the topics
+		c.Group = cmp.Or(s.String("group"), "sluice."+agentName+"."+c.Name)
 		return
 	}
 	if c.Kind == "topic" {

@@ -36,6 +36,8 @@ export interface Get {
   '/api/v1/topic/configs': TopicConfig[] | null;
   '/api/v1/records': RecordPage;
   '/api/v1/record': Record;
+  '/api/v1/schemas': SchemaSubjects;
+  '/api/v1/schema': SchemaVersion;
   '/api/v1/groups': GroupList;
   '/api/v1/group': GroupDetail;
   '/api/v1/group/lag': LagHistory;
@@ -446,6 +448,10 @@ export interface DeadLetter {
   body?: string;
   /** The size of the whole body. */
   bodyBytes: number;
+  /** Set if the body has a schema id. */
+  schema?: Decoding;
+  /** That body as JSON. If it is cut, it ends in an ellipsis. */
+  decoded?: string;
 }
 
 export interface DeadLetterEdit {
@@ -744,6 +750,26 @@ export interface NewRecord {
 export interface ProducedRecord {
   partition: number;
   offset: string;
+}
+
+export interface SchemaSubjects {
+  /** False if the node has neither `--registry`, `--schema-registry` nor a topic `_schemas`. */
+  hasRegistry: boolean;
+  subjects: string[] | null;
+}
+
+export interface SchemaVersion {
+  version: number;
+  id: number;
+  /** AVRO, PROTOBUF or JSON. */
+  format: string;
+  /** The schema, indented. */
+  text: string;
+  references?: Reference[];
+  /** All of the subject. */
+  versions: number[] | null;
+  /** The level that applies to the subject. */
+  compatibility: string;
 }
 
 export interface GroupList {
@@ -1403,6 +1429,8 @@ export interface TapEvent {
   size: number;
   /** The body is cut, or headers are left out. */
   truncated?: boolean;
+  /** Set if the body has a schema id. Unless it has an error, `body` and `size` are of its JSON. */
+  schema?: Decoding;
 }
 
 export interface TapCounts {
@@ -1451,6 +1479,15 @@ export interface ActorRow {
   /** the latest, such as a panic */
   failure?: string;
   failedAt?: string;
+}
+
+export interface Decoding {
+  /** The schema id or GUID that the bytes have. */
+  id: string;
+  /** Why they are not decoded. */
+  error?: string;
+  /** The error is an outage of the registry. */
+  unavailable?: boolean;
 }
 
 export interface DeadLetterSelection {
@@ -1554,6 +1591,8 @@ export interface RecordBytes {
   size: number;
   /** Only the beginning is here. */
   truncated?: boolean;
+  /** Set if the bytes have a schema id. Unless it has an error, the other fields describe their JSON. */
+  schema?: Decoding;
 }
 
 export interface RecordHeader {
@@ -1566,6 +1605,10 @@ export interface NewRecordBytes {
   text?: string;
   /** The bytes, in place of `text`. */
   base64?: string;
+  /** Encodes `text`, which is JSON, with the latest schema of this subject. */
+  subject?: string;
+  /** With `subject`, the Protobuf message; by default the schema's first. */
+  message?: string;
 }
 
 export interface NewRecordHeader {
@@ -1573,6 +1616,12 @@ export interface NewRecordHeader {
   key: string;
   /** Null if left out. */
   value?: NewRecordBytes;
+}
+
+export interface Reference {
+  name: string;
+  subject: string;
+  version: number;
 }
 
 export interface GroupSummaryPage {
@@ -2054,6 +2103,8 @@ export interface SinkCounts {
   channelReadFail: number;
   bytesWrote: number;
   timestampMissing: number;
+  /** JSON members that the Parquet schema has no column for. */
+  unknownFields?: number;
 }
 
 export interface PartitionStatus {

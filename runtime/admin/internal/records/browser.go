@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/semaphore"
+
+	"github.com/sluicehq/sluice/internal/schema"
 )
 
 // A scan holds one fetch, one decompressed batch and its page, and a download whole
@@ -27,11 +29,14 @@ const (
 var ErrBusy = errors.New("the node is serving too many requests for records; try again in a moment")
 
 // Browser serves the requests for records of one node.
-type Browser struct{ requests, scans, downloads *semaphore.Weighted }
+type Browser struct {
+	requests, scans, downloads *semaphore.Weighted
+	schemas                    *schema.Decoder
+}
 
 // NewBrowser returns an idle Browser.
-func NewBrowser() *Browser {
-	return &Browser{semaphore.NewWeighted(requestsMax), semaphore.NewWeighted(scansMax), semaphore.NewWeighted(downloadsMax)}
+func NewBrowser(schemas *schema.Decoder) *Browser {
+	return &Browser{semaphore.NewWeighted(requestsMax), semaphore.NewWeighted(scansMax), semaphore.NewWeighted(downloadsMax), schemas}
 }
 
 func acquire(ctx context.Context, slots *semaphore.Weighted) error {
@@ -90,7 +95,7 @@ func (b *Browser) Record(ctx context.Context, client *kgo.Client, params url.Val
 func (b *Browser) one(ctx context.Context, client *kgo.Client, params url.Values, keep sizes) (*Record, error) {
 	q, err := parseQuery(url.Values{
 		"topic": params["topic"], "partition": params["partition"], "offset": params["offset"], "isolation": params["isolation"],
-		"direction": {newer}, "limit": {"1"},
+		"direction": {newer}, "limit": {"1"}, "decode": params["decode"],
 	}, limitDefault)
 	if err != nil {
 		return nil, err
@@ -138,7 +143,7 @@ func (b *Browser) read(ctx context.Context, client *kgo.Client, q *query, keep s
 		return nil, err
 	}
 	defer b.scans.Release(1)
-	s := &scan{query: q, fetch: t.fetch, sizes: keep, left: requestBudget}
+	s := &scan{query: q, fetch: t.fetch, sizes: keep, left: requestBudget, schemas: b.schemas}
 	page := s.pageOf(ctx, t, places)
 	return page, cmp.Or(ctx.Err(), t.failure())
 }

@@ -35,6 +35,7 @@ func (b *Browser) Download(ctx context.Context, client *kgo.Client, params url.V
 		return err
 	}
 	defer b.downloads.Release(1)
+	params.Set("decode", "false")
 	r, err := b.one(ctx, client, params, keep)
 	if err != nil {
 		return err
@@ -136,6 +137,8 @@ func encoded(b *RecordBytes) (text *string, encoding string) {
 	switch {
 	case b == nil:
 		return nil, ""
+	case b.Schema.Decoded():
+		return &b.Text, "schema:" + b.Schema.ID
 	case len(b.Base64) > 0:
 		return new(base64.StdEncoding.EncodeToString(b.Base64)), "base64"
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
 )
 
@@ -37,6 +38,9 @@ type NewRecordHeader struct {
 type NewRecordBytes struct {
 	Text   string `json:"text,omitempty"`
 	Base64 []byte `json:"base64,omitempty"`
+	// Subject makes Text JSON, to be encoded with the latest schema of that subject.
+	Subject string `json:"subject,omitempty"`
+	Message string `json:"message,omitempty"`
 }
 
 // ProducedRecord is where a record was stored.
@@ -59,6 +63,27 @@ func (r *NewRecord) ClientOptions() []kgo.Opt {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
 	return opts
+}
+
+// Encode replaces the JSON of each part that names a subject by its encoding.
+func (r *NewRecord) Encode(ctx context.Context, registry *schema.Client, d *schema.Decoder) error {
+	parts := []*NewRecordBytes{r.Key, r.Value}
+	for _, h := range r.Headers {
+		parts = append(parts, h.Value)
+	}
+	for _, b := range parts {
+		if b == nil || b.Subject == "" {
+			continue
+		}
+		encode, err := d.Encoder(ctx, registry, b.Subject, schema.Latest, b.Message)
+		if err == nil {
+			b.Base64, err = encode([]byte(b.Text))
+		}
+		if b.Text = ""; err != nil {
+			return invalid("cannot encode the record: %w", err)
+		}
+	}
+	return nil
 }
 
 // Produce writes r with acks=all. Without a partition, the key chooses it as in Kafka's clients.
@@ -98,8 +123,8 @@ func (r *NewRecord) Produce(ctx context.Context, client *kgo.Client) (*ProducedR
 		return &ProducedRecord{out.Partition, out.Offset}, nil
 	case errors.Is(err, kerr.MessageTooLarge):
 		return nil, invalid("the record is larger than the topic's max.message.bytes; raise that, or send less")
-	case errors.Is(err, kerr.InvalidRecord) && r.Key == nil:
-		return nil, invalid("the topic refused the record; a compacted topic needs a key")
+	case errors.Is(err, kerr.InvalidRecord):
+		return nil, invalid("the topic refused the record; a compacted topic needs a key, and one that validates schemas an encoded key or value")
 	case errors.Is(err, context.DeadlineExceeded):
 		return nil, fmt.Errorf("no acknowledgement after %v; the record may still be written: %w", produceTimeout, err)
 	case errors.Is(err, kgo.ErrRecordRetries):

@@ -59,6 +59,7 @@ type query struct {
 	limit       int
 	wait        time.Duration
 	uncommitted bool
+	raw         bool // records with a schema id are not decoded
 }
 
 func parseQuery(v url.Values, limitMax int) (*query, error) {
@@ -89,7 +90,7 @@ func parseQuery(v url.Values, limitMax int) (*query, error) {
 	if len(v.Get("text")) > textMax {
 		return nil, invalid("text is longer than %d bytes", textMax)
 	}
-	q.text = newTextSearch(v.Get("text"))
+	q.text, q.raw = newTextSearch(v.Get("text")), v.Get("decode") == "false"
 	if q.filter, err = filter.Compile(v.Get("filter")); err != nil {
 		return nil, invalid("%w", err)
 	}

@@ -7,6 +7,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/sluicehq/sluice/actors/filter"
+	"github.com/sluicehq/sluice/internal/schema"
 )
 
 // Record is a record as the API shows it. A null key or value is nil.
@@ -35,6 +36,8 @@ type RecordBytes struct {
 	Base64    []byte `json:"base64,omitempty"`
 	Size      int    `json:"size"`
 	Truncated bool   `json:"truncated,omitempty"`
+	// Schema is set if the bytes have a schema id. Without an error, the rest describes their JSON.
+	Schema *schema.Decoding `json:"schema,omitempty"`
 }
 
 // sizes say how much of a record is kept.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/filter"
+	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -52,6 +53,7 @@ type scan struct {
 	readers   []*reader
 	backwards bool
 	sizes     sizes
+	schemas   *schema.Decoder
 	left      budget
 
 	deadline time.Time
@@ -131,7 +133,7 @@ func (s *scan) refill(ctx context.Context, r *reader) error {
 		if s.backwards {
 			low, high, after = r.bound, r.position, max(b.base(), r.bound)
 		}
-		all, size, err := b.walk(low, high, s.backwards, func(it *record.Iterator) bool { return s.visit(r, b, it) })
+		all, size, err := b.walk(low, high, s.backwards, func(it *record.Iterator) bool { return s.visit(ctx, r, b, it) })
 		s.left.bytes -= int64(max(size-len(b.Batch), 0))
 		if err != nil { // the rest of the partition can still be read
 			s.page.problem(fmt.Errorf("partition %d: %w", r.index, err), int64(b.Count()))
@@ -188,7 +190,7 @@ func (s *scan) stretch(ctx context.Context, r *reader) (batches []batch, last in
 }
 
 // visit looks at one record, and reports whether the refill goes on.
-func (s *scan) visit(r *reader, b batch, it *record.Iterator) bool {
+func (s *scan) visit(ctx context.Context, r *reader, b batch, it *record.Iterator) bool {
 	c := &s.current
 	c.Partition, c.Offset, c.Timestamp, c.Key, c.Value, c.Headers = r.index, b.offset(it), b.timestamp(it), it.Key(), it.Value(), c.Headers[:0]
 	for name, value := range it.Headers {
@@ -196,11 +198,25 @@ func (s *scan) visit(r *reader, b batch, it *record.Iterator) bool {
 			break
 		}
 	}
+	var key, value *schema.Decoding
+	if !s.raw {
+		key, value = c.Decode(ctx, s.schemas)
+	}
+	if value != nil && value.Unavailable && (s.filter != nil || s.text != nil || s.sizes == wholeSizes) { // a search or export would be wrong
+		r.err = fmt.Errorf("%s; decode=false reads the stored bytes", value.Error)
+		return false
+	}
 	if r.position, r.timestamp, r.started = c.Offset, c.Timestamp, true; !s.backwards {
 		r.position++
 	}
-	if s.matches(c) {
+	if s.matches(c, value) {
 		match, memory := s.sizes.copyOf(c)
+		if key != nil {
+			match.Key.Schema = key
+		}
+		if value != nil {
+			match.Value.Schema = value
+		}
 		match.MoreHeaders, match.Transactional = it.HeaderCount()-len(match.Headers), b.Transactional()
 		if b.Codec() != record.None {
 			match.Compression = b.Codec().String()
@@ -210,13 +226,13 @@ func (s *scan) visit(r *reader, b batch, it *record.Iterator) bool {
 	return len(r.matches) < r.quota && !s.spent()
 }
 
-func (s *scan) matches(r *filter.Record) bool {
+func (s *scan) matches(r *filter.Record, value *schema.Decoding) bool {
 	if !s.text.match(r) {
 		return false
 	}
 	ok, err := s.filter.Match(r)
 	if err != nil {
-		s.page.problem(fmt.Errorf("partition %d, offset %d: %w", r.Partition, r.Offset, err), 1)
+		s.page.problem(fmt.Errorf("partition %d, offset %d: %w", r.Partition, r.Offset, value.Explain(err)), 1)
 	}
 	if errors.Is(err, filter.ErrLimit) {
 		s.left.bytes = 0

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/standin"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/testfile"
+	"github.com/sluicehq/sluice/internal/topicpattern"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -86,7 +87,7 @@ func (h *Harness) reads(source *standin.Source, topic string) bool {
 	c := h.declared(source.Ref)
 	switch s := c.Settings.Afresh(); {
 	case c.Kind.Name == "topic":
-		return s.String("topic") == topic
+		return topicpattern.Match(s.String("topic"), topic)
 	case c.Kind.Name != "kafka":
 		return false
 	case c.Kind.Category == kinds.Channel:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kfake"
 
+	"github.com/sluicehq/sluice/internal/topicpattern"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
 
@@ -118,6 +119,9 @@ var topicName = regexp.MustCompile(`^[\w.-]{1,249}$`)
 // for a source with a pattern it is a name that fits, or "".
 func (c *component) topics() []string {
 	switch pattern := c.Settings.String("kafka.topics.regex"); {
+	case c.is("topic") && topicpattern.Is(c.Settings.String("topic")):
+		name, _ := Sample(c.Settings.String("topic"), "test")
+		return []string{name}
 	case c.is("topic"):
 		return []string{strings.TrimSpace(c.Settings.String("topic"))}
 	case c.category != kinds.Source:

@@ -6,6 +6,7 @@
 export const pages = [
   { name: 'flow', title: 'Flow', key: 'f', module: './pages/flow/index.js' },
   { name: 'topics', title: 'Topics', key: 't', module: './pages/topics/index.js' },
+  { name: 'schemas', title: 'Schemas', key: 's', module: './pages/schemas/index.js' },
   { name: 'groups', title: 'Groups', key: 'g', module: './pages/groups/index.js' },
   { name: 'actors', title: 'Actors', key: 'a', module: './pages/actors/index.js' },
   { name: 'dead-letters', title: 'Dead letters', key: 'l', module: './pages/dlq/index.js' },

@@ -15,7 +15,19 @@ export function preview(data, view) {
   if (view === 'json' && isJSON(data)) return h('pre', null, indented(data.text ?? ''), data.truncated && '…');
   const asHex = view === 'hex' || (data.base64 && view !== 'text');
   const text = asHex ? hex(bytesOf(data).subarray(0, lineMax / 2)) : textOf(data).replaceAll('\n', '\\n');
-  return h('span', { class: 'records-text' }, data.base64 && [badge('binary'), ' '], clip(text, lineMax));
+  return h('span', { class: 'records-text' }, (data.schema || data.base64) && [data.schema ? schemaBadge(data.schema) : badge('binary'), ' '], clip(text, lineMax));
+}
+
+/** @param {API.Decoding} schema */
+export function schemaBadge({ id, error }) {
+  return h('span', { title: error }, badge(`schema ${id}`, error ? 'warn' : 'neutral'));
+}
+
+/** @param {API.Decoding | null} [schema] */
+export function schemaNotice(schema) {
+  return schema && (schema.error
+    ? notice('warn', `Not decoded with schema ${schema.id}: ${schema.error}`)
+    : notice('info', `Decoded with schema ${schema.id}. Download has the stored bytes.`));
 }
 
 /** Today's records need no date. @param {number} timestamp */

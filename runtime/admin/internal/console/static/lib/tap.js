@@ -6,6 +6,7 @@ import { formValues, textField } from './form.js';
 import { bytes, clip, count, time } from './format.js';
 import { poll } from './poll.js';
 import { needsAdmin } from './session.js';
+import { schemaBadge } from './records.js';
 import { badge, button, emptyState, errorState, loading, notice, segmented, stats } from './ui.js';
 
 const kept = 100; // events in the list
@@ -156,7 +157,7 @@ function item(e) {
   return h('li', { key: e.key },
     h('div', { class: 'tap-meta' },
       h('time', { datetime: e.time }, time(e.time, { ms: true })), h('span', null, bytes(e.size)),
-      e.bodyBase64 && badge('binary'), e.truncated && badge('cut', 'warn'),
+      e.schema && schemaBadge(e.schema), e.bodyBase64 && badge('binary'), e.truncated && badge('cut', 'warn'),
       headers.slice(0, 20).map(([name, value]) => h('span', { class: 'tap-header' }, `${clip(name, 60)}=${clip(value, 120)}`)),
       headers.length > 20 && `and ${count(headers.length - 20)} more headers`),
     body.length > previewMax

@@ -5,6 +5,7 @@ import { formDialog, openDrawer } from '../../lib/dialog.js';
 import { h, render } from '../../lib/dom.js';
 import { textArea } from '../../lib/form.js';
 import { bytes, clip, count, dateTime } from '../../lib/format.js';
+import { schemaNotice } from '../../lib/records.js';
 import { button, errorState, facts, loading, notice, panel, segmented } from '../../lib/ui.js';
 import { purge, redrive } from './actions.js';
 
@@ -13,8 +14,14 @@ const bodyMax = 64 * 1024;
 const headersMax = 200;
 const views = [{ id: 'text', label: 'Text' }, { id: 'json', label: 'JSON' }, { id: 'hex', label: 'Hex' }];
 
+/** The body for people: as JSON if its schema decodes it. @param {API.DeadLetter} letter @returns {API.RecordBytes} */
+export function shownBody(letter) {
+  const { decoded, schema } = letter;
+  return decoded ? { text: decoded, size: letter.bodyBytes, truncated: decoded.endsWith('…'), schema } : { ...bodyOf(letter), schema };
+}
+
 /** A letter's body in the form of a record's value. @param {API.DeadLetter} letter @returns {API.RecordBytes} */
-export function bodyOf({ body = '', bodyBytes: size }) {
+function bodyOf({ body = '', bodyBytes: size }) {
   const received = bytesOf({ base64: body, size }), truncated = received.length < size;
   try {
     return { size, truncated, text: new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(received) };
@@ -46,10 +53,10 @@ export function openLetter(queue, id, onChange) {
 
   /** @param {API.DeadLetter} letter */
   function draw(letter) {
-    const body = bodyOf(letter), headers = Object.entries(letter.headers ?? {});
+    const body = view === 'hex' ? bodyOf(letter) : shownBody(letter), headers = Object.entries(letter.headers ?? {});
     const as = view || (body.base64 ? 'hex' : isJSON(body) ? 'json' : 'text'), asJSON = as === 'json' && isJSON(body);
     const damaged = letter.code === 'damaged_line' && 'A damaged line is not an event.';
-    const tooLarge = (body.truncated || JSON.stringify(headers).length > bodyMax) && `It is larger than ${bytes(bodyMax)}: use sluice dlq edit.`;
+    const tooLarge = (bodyOf(letter).truncated || JSON.stringify(headers).length > bodyMax) && `It is larger than ${bytes(bodyMax)}: use sluice dlq edit.`;
     render(drawer.body,
       h('div', { class: 'row' },
         button('Redrive', () => remove(redrive), { kind: 'primary', disabled: damaged }),
@@ -65,6 +72,7 @@ export function openLetter(queue, id, onChange) {
         key: 'body',
         actions: [segmented('Show the body as', views, as, (chosen) => { view = chosen; draw(letter); }), button('Download', download, { small: true })],
       },
+      schemaNotice(body.schema),
       body.truncated && notice('info', `These are the first ${bytes(bodyMax)}. Download has all of it.`),
       as === 'json' && !asJSON && notice('warn', 'This is no JSON object or array, so it is shown as text.'),
       h('pre', { class: ['dlq-body', as === 'hex' && 'hex'], tabindex: 0, role: 'group', 'aria-label': 'Body' },

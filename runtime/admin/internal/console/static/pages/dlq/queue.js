@@ -11,7 +11,7 @@ import { needsAdmin } from '../../lib/session.js';
 import { table } from '../../lib/table.js';
 import { badge, button, emptyState, errorState, loading, meter, notice, pageHeader, stats } from '../../lib/ui.js';
 import { purge, redrive } from './actions.js';
-import { bodyOf, openLetter } from './letter.js';
+import { openLetter, shownBody } from './letter.js';
 
 const pageSize = 50;
 const previewBytes = 200;
@@ -132,7 +132,7 @@ export function mountQueue(page, node, name) {
               l.redrives > 0 && [' ', badge(`redriven ${l.redrives}×`, 'warn')], l.edited && [' ', badge('edited', 'info')]],
           },
           { label: 'Reason', class: 'dlq-text', cell: (l) => h('span', { class: 'records-text', title: clip(visible(l.reason), 400) }, clip(visible(l.reason), 200)) },
-          { label: 'Body', class: 'dlq-text mono', cell: (l) => preview(bodyOf(l)) },
+          { label: 'Body', class: 'dlq-text mono', cell: (l) => preview(shownBody(l)) },
         ],
       }),
       (found.next || param('cursor')) && h('div', { class: 'pager' },

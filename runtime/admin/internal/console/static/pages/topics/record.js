@@ -4,7 +4,7 @@ import { bytesOf, hexDump, indented, isJSON, textOf, visible } from '../../lib/b
 import { openDrawer } from '../../lib/dialog.js';
 import { h, render } from '../../lib/dom.js';
 import { bytes, count, dateTime, plural } from '../../lib/format.js';
-import { preview } from '../../lib/records.js';
+import { preview, schemaNotice } from '../../lib/records.js';
 import { button, copyButton, errorState, facts, loading, notice, panel, segmented } from '../../lib/ui.js';
 
 /** A dump is five times as long as its bytes. */
@@ -25,7 +25,7 @@ export function openRecord(place, view) {
     const as = chosen[part] || (data.base64 ? 'hex' : isJSON(data) ? 'json' : 'text');
     const asJSON = as === 'json' && isJSON(data), received = bytesOf(data);
     const shown = as === 'hex' ? received.subarray(0, hexMax) : received;
-    const name = `${place.topic}-${place.partition}-${place.offset}-${part}.${data.base64 ? 'bin' : 'txt'}`;
+    const name = `${place.topic}-${place.partition}-${place.offset}-${part}.${data.base64 || data.schema ? 'bin' : 'txt'}`;
     return panel([title, ' ', h('span', { class: 'muted' }, bytes(data.size))], {
       key: part,
       actions: [
@@ -34,6 +34,7 @@ export function openRecord(place, view) {
         button('Download', () => download(name, '/api/v1/record/download', { ...place, part }), { small: true, label: `Download the ${part}` }),
       ],
     },
+    schemaNotice(data.schema),
     shown.length < data.size && notice('info', `These are the first ${bytes(shown.length)} of ${plural(data.size, 'byte')}. Download has all of them.`),
     as === 'json' && !asJSON && notice('warn', 'This is no JSON object or array, so it is shown as text.'),
     h('pre', { class: ['topics-bytes', as === 'hex' && 'hex'], tabindex: 0, role: 'group', 'aria-label': title },

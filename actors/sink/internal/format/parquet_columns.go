@@ -1,0 +1,99 @@
+package format
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/internal/eventtime"
+	"github.com/sluicehq/sluice/actors/sink/internal/escape"
+	"github.com/sluicehq/sluice/actors/sink/internal/typed"
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// recordColumn is a nullable column beside those of the body. Its name gets a leading underscore.
+type recordColumn struct {
+	name, typ string
+	append    func(dst []byte, f *parquetRows, s *record.Slab, i int) ([]byte, error)
+}
+
+// recordColumns come from the headers that a topic channel or Kafka source sets.
+var recordColumns = []recordColumn{
+	{"key", `"string"`, appendKeyColumn},
+	bytesColumn("keyBytes", "key", `"bytes"`),
+	bytesColumn("topic", "topic", `"string"`),
+	numberColumn("partition", `"int"`, escape.ParseMillis),
+	numberColumn("offset", `"long"`, escape.ParseMillis),
+	numberColumn("timestamp", `{"type":"long","logicalType":"timestamp-millis"}`, func(text []byte) (int64, bool) { return eventtime.Header(text, time.UTC) }),
+	{"headers", `{"type":"map","values":"bytes"}`, appendHeadersColumn},
+}
+
+var unknownColumn = recordColumn{"unknown", `"string"`, func(dst []byte, f *parquetRows, _ *record.Slab, _ int) ([]byte, error) {
+	if f.current.tombstone {
+		return append(dst, avroNull), nil
+	}
+	members := f.current.layout.body.AppendUnknown(nil)
+	return appendNullable(dst, members, members != nil), nil
+}}
+
+func readRecordColumns(s topologies.Settings) (columns []recordColumn) {
+	left := slices.Clone(recordColumns)
+	for _, name := range strings.Fields(strings.ReplaceAll(s.String("recordColumns"), ",", " ")) {
+		at := slices.IndexFunc(left, func(c recordColumn) bool { return c.name == name })
+		if at < 0 {
+			s.Fail("recordColumns", fmt.Sprintf("%q is unknown or repeated: use key, keyBytes, topic, partition, offset, timestamp and headers", name))
+			break
+		}
+		columns = append(columns, left[at])
+		left = slices.Delete(left, at, at+1)
+	}
+	return columns
+}
+
+func appendNullable(dst, value []byte, present bool) []byte {
+	if !present {
+		return append(dst, avroNull)
+	}
+	return appendAvroBytes(append(dst, avroValue), value)
+}
+
+func bytesColumn(name, header, typ string) recordColumn {
+	return recordColumn{name, typ, func(dst []byte, _ *parquetRows, s *record.Slab, i int) ([]byte, error) {
+		value, ok := s.Header(i, header)
+		return appendNullable(dst, value, ok), nil
+	}}
+}
+
+func numberColumn(name, typ string, parse func([]byte) (int64, bool)) recordColumn {
+	return recordColumn{name, typ, func(dst []byte, _ *parquetRows, s *record.Slab, i int) ([]byte, error) {
+		text, _ := s.Header(i, name)
+		if n, ok := parse(text); ok {
+			return binary.AppendVarint(append(dst, avroValue), n), nil
+		}
+		return append(dst, avroNull), nil
+	}}
+}
+
+func appendKeyColumn(dst []byte, f *parquetRows, s *record.Slab, i int) ([]byte, error) {
+	key, ok, err := typed.Key(context.Background(), f.of.schemas, s, i)
+	if err != nil {
+		return dst, fmt.Errorf("%w (keyBytes in serializer.recordColumns takes any key)", err)
+	}
+	return appendNullable(dst, key, ok), nil
+}
+
+func appendHeadersColumn(dst []byte, _ *parquetRows, s *record.Slab, i int) ([]byte, error) {
+	dst = append(dst, avroValue)
+	for name, value := range s.Headers(i) {
+		switch name {
+		case "key", "topic", "partition", "offset", "timestamp":
+		default:
+			dst = appendAvroBytes(appendAvroBytes(binary.AppendVarint(dst, 1), []byte(name)), value) // a block of one entry
+		}
+	}
+	return append(dst, 0), nil
+}
