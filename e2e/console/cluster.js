@@ -112,18 +112,19 @@ export class Cluster {
       await run(this.bin, ['user', 'create', user, '--password-file', this.file(`${user}.pw`, password), '--initial-users', users]);
     }
     for (const name of ['n1', 'n2', 'n3']) {
-      const [http, kafka, peer] = [await freePort(), await freePort(), await freePort()].map((port) => `127.0.0.1:${port}`);
-      this.nodes.push({ name, http, kafka, peer, url: `http://${http}`, data: path.join(this.dir, name), log: path.join(this.dir, `${name}.log`) });
+      const [http, kafka, peer, registry] = [await freePort(), await freePort(), await freePort(), await freePort()].map((port) => `127.0.0.1:${port}`);
+      this.nodes.push({ name, http, kafka, peer, registry, url: `http://${http}`, data: path.join(this.dir, name), log: path.join(this.dir, `${name}.log`) });
     }
     for (const n of this.nodes) {
       n.args = ['serve', '--node', n.name, '--data', n.data, '--http', n.http, '--kafka', `SASL_PLAINTEXT://${n.kafka}`, '--cluster', n.peer,
         '--routes', this.nodes.filter((o) => o !== n).map((o) => `nats://${o.peer}`).join(), '--bootstrap', 'n1,n2,n3',
         '--initial-users', users, '--sasl-mechanisms', 'SCRAM-SHA-256,SCRAM-SHA-512', '--acls', '--super-users', 'User:admin',
-        '--http-readers', 'User:reader', '--http-trust-owner=false', '--allow-chaos', '--offsets-topic-num-partitions', '3'];
+        '--http-readers', 'User:reader', '--http-trust-owner=false', '--allow-chaos', '--registry', n.registry, '--offsets-topic-num-partitions', '3'];
     }
     this.env = {
       ...process.env,
       SLUICE_SERVER: this.nodes[0].url,
+      SLUICE_SCHEMA_REGISTRY: `http://admin:${encodeURIComponent(passwords.admin)}@${this.nodes[0].registry}`,
       SLUICE_BOOTSTRAP_SERVER: this.nodes.map((n) => n.kafka).join(),
       SLUICE_COMMAND_CONFIG: this.file('admin.properties', `security.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-512
 sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username="admin" password="${passwords.admin}";\n`),
