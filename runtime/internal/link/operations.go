@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+	"github.com/sluicehq/sluice/topologies/configs"
 )
 
 const (
@@ -214,6 +215,15 @@ func deleteTopics(ctx context.Context, s *session, mirrors []mirror) error {
 	var refs []controller.TopicRef
 	for _, m := range mirrors {
 		refs = append(refs, controller.TopicRef{ID: m.ID})
+		if t, ok := s.view().TopicByID(m.ID); ok && t.Configs[configs.RegistryGuard] == "true" { // the source has the registry
+			lift := controller.Alteration{
+				Resource: controller.Resource{Kind: controller.TopicResource, Name: t.Name},
+				Ops:      []controller.ConfigOp{{Name: configs.RegistryGuard, Op: controller.Set, Value: new("false")}},
+			}
+			if err := firstError(s.control().AlterConfigs(ctx, []controller.Alteration{lift}, false)); err != nil {
+				return err
+			}
+		}
 	}
 	return firstError(s.control().DeleteTopics(ctx, refs))
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+	"github.com/sluicehq/sluice/topologies/configs"
 )
 
 // reverse makes this cluster a mirror of the one that took over from it. Raft cannot take back
@@ -164,6 +165,9 @@ func follow(ctx context.Context, s *session, local side, m mirror, ends map[part
 	}
 	if err != nil {
 		return err
+	}
+	if t, ok := s.view().Topic(m.Topic); ok && t.Configs[configs.RegistryGuard] == "true" {
+		s.note("%s: import any schemas among its saved records at the source, in mode IMPORT, or records with their ids cannot be decoded", m.Topic)
 	}
 	s.note("%s went further here than the source had copied, and is copied again", m.Topic)
 	return deleteTopics(ctx, s, []mirror{m})

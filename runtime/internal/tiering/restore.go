@@ -253,6 +253,11 @@ func (r *restorer) restoreTopics(ctx context.Context) error {
 		if exists {
 			r.result.Existing = append(r.result.Existing, t.Name)
 		}
+		if !exists && t.Configs[configs.RegistryGuard] == "true" { // an empty one would make sinks reject every restored id
+			r.result.Partitions = append(r.result.Partitions, RestoredPartition{Topic: t.Name,
+				Problem: "the tier does not hold schemas, so records with their ids cannot be decoded; mirror this topic from a standby or a restored backup before anything is registered"})
+			continue
+		}
 		var err error
 		if t.tiered() {
 			err = r.adoptPartitions(ctx, t, !exists && !r.DryRun)
