@@ -65,6 +65,7 @@ type Agent struct {
 	sinks    map[string]sinkPart // by sink or group
 	sources  map[string]sourcePart
 	gone     []ChannelStatus // do not run any more; what they held has a place in the ledger
+	paused   pauses          // changed under both locks
 
 	carried    int64 // events that were staged for S3 when the agent started
 	leftBehind error // by its stop
@@ -120,6 +121,10 @@ func Start(ctx context.Context, env Env, a *topologies.Agent) (*Agent, error) {
 	g := &Agent{
 		env: env, name: a.Name, started: time.Now(), now: &topologies.Agent{Name: a.Name, Compat: a.Compat},
 		channels: map[string]channelPart{}, sinks: map[string]sinkPart{}, sources: map[string]sourcePart{},
+	}
+	var err error
+	if g.paused, err = loadPauses(env.Store, a.Name); err != nil {
+		return nil, fmt.Errorf("start agent %s: read which components are paused: %w", a.Name, err)
 	}
 	g.carried = g.stagedOrWarn().total()
 	lives := new(int)
@@ -191,6 +196,7 @@ func (g *Agent) Apply(ctx context.Context, next *topologies.Agent) error {
 	g.mu.Lock()
 	g.findLeft()
 	g.mu.Unlock()
+	g.prunePauses(next)
 	g.warnOfFlumeBacklogs(next)
 	g.awaitOpen(ctx, started)
 	return nil
@@ -442,7 +448,12 @@ func (g *Agent) drainMemory(ctx context.Context, channels map[string]channelPart
 	drained := map[string]bool{}
 	for _, s := range sinks {
 		for _, m := range s.spec.Members {
-			drained[m.Channel.Name()] = true
+			name := m.Channel.Name()
+			if _, ending := channels[name]; ending && m.Channel.Volatile() && !g.replays(g.now, name) && s.spec.Paused.Swap(false) {
+				g.env.Log.Info("paused sink drains a memory channel that stops, whose events would be lost", "agent", g.name, "sink", m.Name)
+				defer s.spec.Paused.Store(true)
+			}
+			drained[name] = drained[name] || !s.spec.Paused.Load()
 		}
 	}
 	for name, c := range channels {

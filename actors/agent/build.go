@@ -195,6 +195,7 @@ func (g *Agent) startParts(next *topologies.Agent, fate map[kinds.Category]map[s
 		}
 	}
 	for _, spec := range g.sinkSpecs(next, fate[kinds.Sink]) {
+		spec.spec.Paused.Store(g.paused.ofSink(spec.spec) != nil)
 		ref, err := sink.Spawn(under, spec.spec)
 		if err != nil {
 			return nil, err
@@ -211,6 +212,7 @@ func (g *Agent) startParts(next *topologies.Agent, fate map[kinds.Category]map[s
 		if p, ok := before[c.Name]; ok && p.kind == c.Kind.Name {
 			spec.Follow(p.spec)
 		}
+		spec.Paused.Store(g.paused.ofSource(c.Name, c.Kind.Name) != nil)
 		ref, err := source.Spawn(under, spec)
 		if err != nil {
 			return nil, err

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/topologies"
 )
 
 // Holds says how many events the channel called name holds, and what becomes of
@@ -129,6 +130,9 @@ func stopped(name, kind string) ChannelStatus {
 // than haltMax.
 func (g *Agent) Remove(ctx context.Context) {
 	g.stop(ctx, g.drainInTime)
+	g.changing.Lock()
+	defer g.changing.Unlock()
+	g.prunePauses(new(topologies.Agent))
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	clear(g.channels)

@@ -33,6 +33,7 @@ func (g *Agent) Status() Status {
 	put := int64(0) // what the sources say they put, before the channels are asked
 	for name, p := range g.sources {
 		st, tally := sourceStatus(p, parts[base+"source/"+name])
+		g.paused.ofSource(name, p.kind).mark(&st.Part)
 		put += tally.Put
 		s.Sources = append(s.Sources, st)
 		l := st.Ledger
@@ -57,11 +58,14 @@ func (g *Agent) Status() Status {
 	}
 	for name, p := range g.sinks {
 		for i, m := range p.spec.Members {
-			s.Sinks = append(s.Sinks, sinkStatus(p, m, p.kinds[i].Name, parts[base+"sink/"+name]))
+			st := sinkStatus(p, m, p.kinds[i].Name, parts[base+"sink/"+name])
+			g.paused.ofSink(p.spec).mark(&st.Part)
+			s.Sinks = append(s.Sinks, st)
 		}
 	}
 	g.holdStaged(&s)
 	sortParts(&s)
+	markBlocked(&s, g.sources)
 	redactParts(&s)
 	s.Ledger.Unaccounted = 0
 	if complete {
@@ -71,6 +75,26 @@ func (g *Agent) Status() Status {
 	}
 	return s
 }
+
+// markBlocked tells the running sources of s which full channel holds them up.
+func markBlocked(s *Status, sources map[string]sourcePart) {
+	for _, c := range s.Channels {
+		if full := c.Capacity > 0 && c.Size >= c.Capacity || strings.HasPrefix(c.Reason, fullSince); !full {
+			continue
+		}
+		for i := range s.Sources {
+			st := &s.Sources[i]
+			spec := sources[st.Name].spec
+			at := slices.IndexFunc(spec.Channels, func(to channel.Ref) bool { return to.Name() == c.Name })
+			if at >= 0 && st.State == Running && !spec.Optional(at) {
+				st.BlockedBy = c.Name
+			}
+		}
+	}
+}
+
+// fullSince begins the Reason of a channel at which sources wait.
+const fullSince = "full since "
 
 func sortParts(s *Status) {
 	slices.SortFunc(s.Sources, func(a, b SourceStatus) int { return strings.Compare(a.Name, b.Name) })
@@ -156,7 +180,7 @@ func channelStatus(p channelPart, tree supervise.Part, s channel.Snapshot) Chann
 		st.OldestMs = max(1, time.Now().UnixMilli()-s.Oldest)
 	}
 	if s.Waiting > 0 && st.Reason == "" && time.Since(s.Full) > time.Second {
-		st.Reason = "full since " + s.Full.Format(time.TimeOnly) + ": sources wait for its sinks"
+		st.Reason = fullSince + s.Full.Format(time.TimeOnly) + ": sources wait for its sinks"
 	}
 	st.Ledger = Ledger{Received: s.Put, Carried: s.Carried, Delivered: s.Delivered, Held: s.Held, DeadLettered: s.Dead}
 	if p.ref.Java() {

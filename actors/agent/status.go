@@ -42,6 +42,7 @@ type Part struct {
 	Failure  string    `json:"failure,omitempty"` // the last failure, kept after it has come back
 	Mailbox  int       `json:"mailbox"`           // messages waiting
 	Ledger   Ledger    `json:"ledger"`            // of this part alone
+	Paused   bool      `json:"paused,omitempty"`  // see Agent.Pause
 }
 
 // SourceStatus is a source with its counters.
@@ -49,6 +50,8 @@ type SourceStatus struct {
 	Part
 	Channels []string     `json:"channels"`
 	Counts   SourceCounts `json:"counts"`
+	// BlockedBy is a required channel that is full.
+	BlockedBy string `json:"blockedBy,omitempty"`
 	// Dropped are records that a rule left out, by the rule: an interceptor's
 	// name, "selector", "optional channel c2".
 	Dropped map[string]int64 `json:"dropped,omitempty"`

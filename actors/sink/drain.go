@@ -70,6 +70,10 @@ func (d *drain) run(ctx context.Context) (err error) {
 	}
 	d.tried()
 	for ctx.Err() == nil {
+		if d.Paused.Load() {
+			d.sleep(ctx, time.Now().Add(pausePoll))
+			continue
+		}
 		i, ok, retryAt := d.proc.next(time.Now())
 		if !ok {
 			d.sleep(ctx, retryAt)
@@ -87,6 +91,9 @@ func (d *drain) run(ctx context.Context) (err error) {
 	}
 	return d.finish()
 }
+
+// pausePoll is how often a paused sink checks whether it was resumed.
+const pausePoll = 100 * time.Millisecond
 
 // turn lets sink i deliver one batch, or waits until there is one.
 func (d *drain) turn(ctx context.Context, i int) error {

@@ -133,7 +133,7 @@ func (f *offered) offer(turn *java.Turn, l *channel.Lease) (java.Progress, error
 
 // more takes another lease, or nil. A channel that fails counts as empty, until the next turn's take.
 func (f *offered) more(ctx context.Context, patient bool) *channel.Lease {
-	if f.isolation.suspects > 0 || f.disturbed() {
+	if f.isolation.suspects > 0 || f.d.Paused.Load() || f.disturbed() {
 		return nil
 	}
 	if patient {

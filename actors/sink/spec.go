@@ -46,6 +46,8 @@ type Spec struct {
 	Topics Topics
 	// Schemas may be nil.
 	Schemas *schema.Decoder
+	// Paused keeps the sinks from taking further batches.
+	Paused atomic.Bool
 
 	// ---
 	runs    runloop.History

@@ -48,6 +48,10 @@ func (e *emitter) Emit(ctx context.Context, batch *record.Slab, at Checkpoint) e
 	if err := e.awaitResume(ctx, batch); err != nil {
 		return err
 	}
+	if err := e.waitWhilePaused(ctx); err != nil {
+		batch.Release()
+		return err
+	}
 	e.emitting.Lock()
 	defer e.emitting.Unlock()
 	e.TapIn.Offer(batch)

@@ -47,6 +47,8 @@ type Spec struct {
 	TapIn, TapOut *tap.Point
 	// DeadLetterQueue is that file with its bound, shared with the admin API; nil: an unbounded one.
 	DeadLetterQueue *deadletter.Queue
+	// Paused holds back what the source reads, and refuses what it is sent.
+	Paused atomic.Bool
 
 	// ---
 	ledger  ledger

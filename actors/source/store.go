@@ -16,6 +16,10 @@ func (e *emitter) Store(ctx context.Context, batch *record.Slab) error {
 	if err := e.awaitResume(ctx, batch); err != nil {
 		return err
 	}
+	if e.Paused.Load() {
+		batch.Release()
+		return errPaused
+	}
 	e.TapIn.Offer(batch)
 	records := batch.Len()
 	e.ledger.begin(records)
