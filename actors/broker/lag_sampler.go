@@ -34,6 +34,7 @@ type LagSampler struct {
 	image   *controller.Image
 	commits map[int32]coordinatorCommits // by the coordinator's partition
 	times   map[position]int64           // of the first batch from each position on
+	byTopic map[string]int64
 }
 
 // coordinatorCommits are a coordinator's committed offsets, as of its log's high watermark.
@@ -45,7 +46,7 @@ type coordinatorCommits struct {
 type groupCommits struct {
 	name      string
 	positions []position
-	done      int64 // records after the positions that a share group has finished
+	done      []int32 // records after each position that a share group has finished
 }
 
 type position struct {
@@ -83,12 +84,15 @@ func (s *LagSampler) Sample(ctx context.Context, b *Broker) []GroupLag {
 
 	lags := make([]GroupLag, 0, len(groups))
 	times := make(map[position]int64, len(s.times))
+	s.byTopic = map[string]int64{}
 	for _, g := range groups {
 		lag, complete := GroupLag{Group: g.name}, true
-		for _, p := range g.positions {
+		for k, p := range g.positions {
 			i := asked[s.query(p)]
 			complete = complete && ends.Offsets[i] >= 0
-			lag.Records += max(0, ends.Offsets[i]-p.offset)
+			records := max(0, ends.Offsets[i]-p.offset-int64(g.done[k]))
+			lag.Records += records
+			s.byTopic[p.id.Topic] += records
 			if since := max(s.times[p], ends.Times[i]); since > 0 {
 				times[p] = since
 				if lag.Since == 0 || since < lag.Since {
@@ -96,13 +100,16 @@ func (s *LagSampler) Sample(ctx context.Context, b *Broker) []GroupLag {
 				}
 			}
 		}
-		if lag.Records = max(0, lag.Records-g.done); complete {
+		if complete {
 			lags = append(lags, lag)
 		}
 	}
 	s.times = times
 	return lags
 }
+
+// ByTopic returns the lag of the latest Sample, summed over the groups of each topic.
+func (s *LagSampler) ByTopic() map[string]int64 { return s.byTopic }
 
 // query is what to ask the leader about p. An offset beyond every end spares it the lookup.
 func (s *LagSampler) query(p position) position {
@@ -145,7 +152,7 @@ func (s *LagSampler) fetch(ctx context.Context, ref group.Ref) (groups []groupCo
 			for _, o := range t.Offsets {
 				if exists && o.Offset >= 0 {
 					c.positions = append(c.positions, position{partition.ID{Topic: t.Topic, Index: o.Partition}, o.Offset})
-					c.done += int64(o.Done)
+					c.done = append(c.done, o.Done)
 				}
 			}
 		}

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/runtime/admin/internal/groups"
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
@@ -62,17 +61,6 @@ func kafkaChange[B any](s *Server, apply func(context.Context, *kgo.Client, B) e
 		defer cancel()
 		s.withKafka(w, func(c *kgo.Client) (any, error) { return struct{}{}, apply(ctx, c, body) })
 	}
-}
-
-// recordLag fills h with the lag of the groups that n coordinates, until ctx ends.
-func recordLag(ctx context.Context, h *groups.History, n brokerHost) {
-	var sampler broker.LagSampler
-	h.Run(ctx, func(ctx context.Context) []broker.GroupLag {
-		if b := n.Broker(); b != nil {
-			return sampler.Sample(ctx, b)
-		}
-		return nil
-	})
 }
 
 func (a groupAPI) list(w http.ResponseWriter, r *http.Request, q groups.ListQuery) {

@@ -145,7 +145,8 @@ func (s *Server) overview(w http.ResponseWriter, r *http.Request) {
 		conclude(w, nil, err)
 		return
 	}
-	answer(w, http.StatusOK, snapshot.Overview(OverviewQuery{Limit: limit, Filter: r.URL.Query().Get("filter"), Related: r.URL.Query().Has("related")}))
+	q := r.URL.Query()
+	answer(w, http.StatusOK, snapshot.Overview(OverviewQuery{Limit: limit, Filter: q.Get("filter"), Related: q.Has("related"), Merge: q.Get("merge") == "true"}))
 }
 
 // numberParameter reads a query parameter from 0 to most, or refuses the request.
@@ -162,6 +163,9 @@ func (c *Client) Overview(ctx context.Context, q OverviewQuery) (Overview, error
 	query := url.Values{"limit": {strconv.Itoa(q.Limit)}, "filter": {q.Filter}}
 	if q.Related {
 		query.Set("related", "true")
+	}
+	if q.Merge {
+		query.Set("merge", "true")
 	}
 	return get[Overview](ctx, c, "/api/v1/overview?"+query.Encode())
 }

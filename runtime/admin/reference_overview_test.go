@@ -7,7 +7,8 @@ var _ = describe(map[string]routeDoc{
 			"Callers share a snapshot for about a second; with more than 10,000 partitions and committed offsets, for a second per 10,000.",
 		query: "`limit`: how many topics and how many groups to list, 30 by default and 10000 at most; those that agents use come first, then failing and busy ones; " +
 			"`filter`: only topics and groups with this in their name, and the groups of those topics; " +
-			"`related`: also the topics of the groups, agents and components that match `filter`",
+			"`related`: also the topics of the groups, agents and components that match `filter`; " +
+			"`merge`: `true` lists the instances of an agent as one, with summed counts and rates, and the worst state, fill and age",
 		response: Overview{}, errors: "400 `limit` is out of range",
 	},
 	"GET /api/v1/actors/list": {

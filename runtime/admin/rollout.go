@@ -190,6 +190,11 @@ func (p *progress) components(n Status, a agent.Status, moved bool) {
 		case i >= 0:
 			p.warnings[c.Part()] = fmt.Sprintf("unchanged, and not running on %s: %s", n.Node, reasons[i].Reason)
 		}
+		eachPart(a, func(category string, part agent.Part) {
+			if part.Paused && category == string(c.Category) && part.Name == c.Name {
+				p.warnings[c.Part()] = fmt.Sprintf("not checked on %s: %s", n.Node, part.Reason)
+			}
+		})
 		for _, ch := range a.Channels {
 			if !isNew || c.Category != "channel" || ch.Name != c.Name || ch.Size == 0 {
 				continue

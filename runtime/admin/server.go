@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/tap"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin/internal/clusterstate"
@@ -57,6 +58,8 @@ type Options struct {
 	Kafka *localclient.Factory
 	// Links mirrors other clusters; nil offers none.
 	Links *link.Service
+	// Agent finds a running agent of Node. Without it no component can be paused.
+	Agent func(name string) (*agent.Agent, bool)
 	// Taps samples the events of Node's agents; nil offers none.
 	Taps *tap.Hub
 	// Tier is the node's tiered storage; nil without one.
@@ -82,6 +85,7 @@ type Server struct {
 	state      *clusterstate.Collector
 	actorCache actorCache
 	lags       groups.History
+	figures    *clusterstate.Recorder
 	servers    []*http.Server
 	socket     string
 	// closing ends when Close is called, and with it a backup that is being sent.
@@ -100,10 +104,10 @@ func New(o Options) *Server {
 	s := &Server{o: o, addrs: map[string]string{}}
 	s.node = partsOf(o.Node, s.snapshot)
 	s.peers, s.chaos = s.node.Peers(), chaosAPI{s.node.Chaos()}
-	s.state = newCollector(s)
+	s.state, s.figures = newCollector(s), clusterstate.NewRecorder()
 	s.closing, s.beginClose = context.WithCancel(context.Background())
-	if o.Kafka != nil {
-		task.Keep(s.closing.Done(), task.Logged(o.Log, "lag history"), func() { recordLag(s.closing, &s.lags, s.node) })
+	if o.Kafka != nil || o.Agent != nil {
+		task.Keep(s.closing.Done(), task.Logged(o.Log, "history"), historyAPI{s}.record)
 	}
 	s.handler = s.guard(s.routes())
 	s.peers.Serve(s.fleet().forPeers(forPeers(linkAPI{s}.forPeers(o.Schemas.Registry.ForPeers(s.handler)), s.state)), cmp.Or(o.Log, slog.Default()))

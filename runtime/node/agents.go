@@ -171,6 +171,9 @@ func (h *agentHost) agentEnv(topology string) agent.Env {
 	}
 }
 
+// Agent finds a running agent, for the admin API.
+func (h *agentHost) Agent(name string) (*agent.Agent, bool) { return h.agent(name) }
+
 func (h *agentHost) agent(name string) (*agent.Agent, bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

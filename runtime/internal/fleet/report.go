@@ -61,6 +61,10 @@ type Component struct {
 	OutRate       float64  `json:"outRate,omitempty"`
 	Fill          float64  `json:"fill,omitempty"`
 	OldestSeconds float64  `json:"oldestSeconds,omitempty"`
+	Errors        int64    `json:"errors,omitempty"`
+	Paused        bool     `json:"paused,omitempty"`
+	Blocked       bool     `json:"blocked,omitempty"`
+	Unhealthy     int      `json:"unhealthy,omitempty"` // hosts; the node sets it
 }
 
 // decodeReport reads the report of a host, and makes it safe to keep, sum and show.
@@ -95,6 +99,7 @@ func decodeReport(text []byte, host string) (r Report, err error) {
 		for k := range a.Components {
 			c := &a.Components[k]
 			c.clean(host)
+			c.Unhealthy = min(rank(c.Health), 1)
 			cleanText(&c.Name, &c.Kind)
 			clampFloats(&c.InRate, &c.OutRate, &c.Fill, &c.OldestSeconds)
 			for _, names := range [][]string{c.Channels, c.Topics} {
@@ -185,6 +190,8 @@ func (c *Component) add(o Component) {
 	if cmp.Or(rank(o.Health)-rank(c.Health), strings.Compare(c.Reason, o.Reason)) > 0 {
 		c.Condition = o.Condition
 	}
+	c.Paused, c.Blocked = c.Paused || o.Paused, c.Blocked || o.Blocked
+	c.Errors, c.Unhealthy = c.Errors+o.Errors, c.Unhealthy+o.Unhealthy
 	c.In, c.Out, c.InRate, c.OutRate = c.In+o.In, c.Out+o.Out, c.InRate+o.InRate, c.OutRate+o.OutRate
 	c.Restarts, c.Dropped, c.DeadLetters = c.Restarts+o.Restarts, c.Dropped+o.Dropped, c.DeadLetters+o.DeadLetters
 	c.Size, c.Capacity = c.Size+o.Size, c.Capacity+o.Capacity

@@ -134,6 +134,8 @@ func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch query := r.URL.Query(); strings.TrimPrefix(r.URL.Path, PeerPath) {
 	case "hosts":
 		answer = s.gateway.sessions.observe()
+	case "instances":
+		answer = s.localInstances(query.Get("topology"), query.Get("agent"))
 	case "connected":
 		answer = s.gateway.sessions.connected(query.Get("host")) != nil
 	case "claim":
@@ -148,9 +150,6 @@ func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func askNodes[T any](ctx context.Context, peers *peerhttp.Network, limit time.Duration, what string, query url.Values) []peerhttp.Reply[T] {
 	return peerhttp.AskAll[T](ctx, peers, limit, peerhttp.Request{Caller: peerhttp.AsNode, Path: PeerPath + what + "?" + query.Encode()})
 }
-
-// LocalAgents sums the agents of the hosts that are connected to this node.
-func (s *Service) LocalAgents() []Agent { return s.gateway.sessions.observe().Agents }
 
 // Do sends an admin API request to a host, through the node that it is connected to.
 func (s *Service) Do(ctx context.Context, host string, q peerhttp.Request) (*http.Response, error) {

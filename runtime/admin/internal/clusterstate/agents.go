@@ -31,6 +31,7 @@ func describeAgents(local Local, now time.Time) (agents []AgentState, failures [
 			c.Path = "agent/" + a.Name + "/" + category + "/" + p.Name
 			c.Condition, c.ID, c.Category, c.Name, c.Kind = Condition{Health: OK}, node+":"+c.Path, category, p.Name, p.Kind
 			c.State, c.Restarts, c.Dropped, c.DeadLetters = p.State, p.Restarts, p.Ledger.Dropped, p.Ledger.DeadLettered
+			c.Errors, c.Paused = c.Errors+p.Restarts, c.Paused || p.Paused
 			linkToTopics(&c, local, a.Name)
 			a.Components = append(a.Components, c)
 			if p.State == agent.Running && p.Restarts > 0 && p.Failure != "" && now.Sub(p.Since) < restartShown {
@@ -39,16 +40,26 @@ func describeAgents(local Local, now time.Time) (agents []AgentState, failures [
 			}
 		}
 		for _, s := range status.Sources {
-			add(Source, s.Part, ComponentState{In: s.Counts.EventReceived, Out: s.Counts.EventAccepted, Channels: s.Channels})
+			add(Source, s.Part, ComponentState{
+				In: s.Counts.EventReceived, Out: s.Counts.EventAccepted, Channels: s.Channels, Blocked: s.BlockedBy != "",
+				Errors: s.Counts.EventReadFail + s.Counts.ChannelWriteFail + s.Counts.GenericProcessingFail,
+			})
+			if s.BlockedBy != "" { // no failure of its own: the channel has one
+				a.Components[len(a.Components)-1].worsen(Warning, "blocked: channel "+s.BlockedBy+" is full")
+			}
 		}
 		for _, c := range status.Channels {
 			add(Channel, c.Part, ComponentState{
 				In: c.PutSuccess, Out: c.TakeSuccess, Size: c.Size, Capacity: c.Capacity, OldestSeconds: float64(c.OldestMs) / 1000,
-				Fill: max(fraction(c.Size, c.Capacity), fraction(c.Bytes, c.ByteCapacity)),
+				Fill:   max(fraction(c.Size, c.Capacity), fraction(c.Bytes, c.ByteCapacity)),
+				Errors: c.PutError + c.TakeError, Paused: sinksPaused(status, c.Name),
 			})
 		}
 		for _, k := range status.Sinks {
-			add(Sink, k.Part, ComponentState{In: k.Ledger.Received, Out: k.Counts.EventDrainSuccess, Channels: []string{k.Channel}})
+			add(Sink, k.Part, ComponentState{
+				In: k.Ledger.Received, Out: k.Counts.EventDrainSuccess, Channels: []string{k.Channel},
+				Errors: max(k.Counts.EventWriteFail, k.Counts.ConnectionFailed) + k.Counts.ChannelReadFail, // most failed connections fail a write too
+			})
 		}
 		agents = append(agents, a)
 	}
@@ -56,6 +67,17 @@ func describeAgents(local Local, now time.Time) (agents []AgentState, failures [
 		attach(&failures[i], node, agents)
 	}
 	return agents, failures
+}
+
+// sinksPaused reports whether a channel has sinks, and all are paused.
+func sinksPaused(status agent.Status, channel string) (paused bool) {
+	for _, k := range status.Sinks {
+		if k.Channel == channel && !k.Paused {
+			return false
+		}
+		paused = paused || k.Channel == channel
+	}
+	return paused
 }
 
 func fraction(part, whole int64) float64 {
@@ -74,7 +96,7 @@ func attach(f *Failure, node string, agents []AgentState) {
 		if id != a.ID && !strings.HasPrefix(id, a.ID+"/") {
 			continue
 		}
-		f.Subject = a.ID
+		f.Subject, f.Topology = a.ID, a.Topology
 		a.worsen(f.Health, f.Reason)
 		if at := slices.IndexFunc(a.Components, func(c ComponentState) bool { return c.ID == id }); at >= 0 {
 			f.Subject = id

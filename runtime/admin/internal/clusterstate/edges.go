@@ -73,7 +73,7 @@ func (l *edgeList) addWriter(c *ComponentState, rate float64) {
 	for _, name := range l.s.topicsOf(c) {
 		if t, ok := l.s.Topic(name); ok && l.shown[t.ID] {
 			edge := FlowEdge{From: c.ID, To: t.ID, Rate: rate, Topic: name}
-			if !slices.Contains(c.Topics, name) { // one of several that its escapes can name
+			if len(c.Topics) > 1 || !slices.Contains(c.Topics, name) { // one of several that its hosts write, or its escapes can name
 				edge.Rate = min(rate, t.Rate)
 			}
 			l.edges = append(l.edges, edge)

@@ -2,6 +2,7 @@ package clusterstate
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
@@ -27,7 +28,7 @@ func HostReport(local Local) (r fleet.Report) {
 			reported.Components = append(reported.Components, fleet.Component{
 				Category: c.Category, Name: c.Name, Kind: c.Kind, Condition: condition(c.State, c.Condition), Channels: c.Channels, Topics: c.Topics,
 				Restarts: c.Restarts, In: c.In, Out: c.Out, Dropped: c.Dropped, DeadLetters: c.DeadLetters,
-				Size: c.Size, Capacity: c.Capacity, Fill: c.Fill, OldestSeconds: c.OldestSeconds,
+				Size: c.Size, Capacity: c.Capacity, Fill: c.Fill, OldestSeconds: c.OldestSeconds, Errors: c.Errors, Paused: c.Paused, Blocked: c.Blocked,
 			})
 		}
 		r.Agents = append(r.Agents, reported)
@@ -41,7 +42,7 @@ func edgeAgent(sum fleet.Agent) AgentState {
 	prefix := "fleet/" + sum.Topology + ":"
 	a := AgentState{
 		Condition: Condition{Health(sum.Health), sum.Reason}, ID: prefix + "agent/" + sum.Name, Name: sum.Name, Topology: sum.Topology, State: sum.State,
-		Ledger: sum.Ledger, Components: []ComponentState{}, Hosts: sum.Hosts, FailingHosts: sum.FailingHosts, SampleHost: sum.SampleHost,
+		Ledger: sum.Ledger, Components: []ComponentState{}, Instances: sum.Hosts, Hosts: sum.Hosts, FailingHosts: sum.FailingHosts, SampleHost: sum.SampleHost,
 	}
 	for _, c := range sum.Components {
 		path := "agent/" + a.Name + "/" + c.Category + "/" + c.Name
@@ -49,9 +50,21 @@ func edgeAgent(sum fleet.Agent) AgentState {
 			Condition: Condition{Health(c.Health), c.Reason}, ID: prefix + path, Path: path, Category: c.Category, Name: c.Name, Kind: c.Kind, State: c.State,
 			Restarts: c.Restarts, In: c.In, Out: c.Out, InRate: c.InRate, OutRate: c.OutRate, Dropped: c.Dropped, DeadLetters: c.DeadLetters,
 			Size: c.Size, Capacity: c.Capacity, Fill: c.Fill, OldestSeconds: c.OldestSeconds, Channels: c.Channels, Topics: c.Topics,
+			Errors: c.Errors, Paused: c.Paused, Blocked: c.Blocked, Unhealthy: c.Unhealthy,
 		})
 	}
 	return a
+}
+
+// hostAgent converts an agent of one host.
+func hostAgent(reported fleet.Agent) *AgentState {
+	a := edgeAgent(reported)
+	a.Node = a.SampleHost
+	for i := range a.Components {
+		c := &a.Components[i]
+		c.ID, c.Reason = a.Node+":"+c.Path, strings.TrimPrefix(c.Reason, a.Node+": ")
+	}
+	return &a
 }
 
 func (s *Snapshot) addFleet(f fleet.Fleet) {

@@ -116,6 +116,10 @@ func (j *join) addLag(g *Group) {
 		}
 		g.Lag, g.Rate = g.Lag+o.Lag, g.Rate+o.Rate
 	}
+	// A consumer that assigns its partitions itself commits without being a member.
+	if g.Stalled = g.Health == OK && g.Members == 0 && g.Lag > 0 && g.Rate == 0; g.Stalled {
+		g.worsen(Warning, "it has lag and no members")
+	}
 }
 
 // firstCommitRate is a lower bound for a partition that had no committed offset in the baseline:

@@ -60,6 +60,8 @@ type Query struct {
 	Filter string // a part of the name, in any case; a group also matches by its topics
 	// Related also lists the topics of the groups, agents and components that match Filter.
 	Related bool
+	// Merge lists the instances of an agent as one.
+	Merge bool
 }
 
 // Overview lists all nodes and agents, and the topics and groups that matter most: those that
@@ -78,6 +80,11 @@ func (s *Snapshot) Overview(q Query) Overview {
 		o.Groups = s.chooseGroups(q.Limit, used, func(name string) bool { return matches(name) || related.ofAgents[name] }, o.Topics)
 	}
 	o.Edges = s.edges(&o)
+	if q.Merge {
+		m := mergeAgents(s.Agents)
+		failures := m.failures(s.Failures)
+		o.Agents, o.Edges, o.Failures, o.Totals.Failures = m.agents, m.edges(o.Edges), firstOf(failures, listMax), len(failures)
+	}
 	return o
 }
 

@@ -3,7 +3,8 @@
 //
 // Each node writes a report of what it runs, leads and coordinates (report.go). A Collector
 // fetches the reports on demand (collector.go, fetcher.go) and joins them with the metadata
-// into a Snapshot, which all viewers share. Nothing runs while nobody asks.
+// into a Snapshot, which all viewers share. No report is fetched while nobody asks.
+// Each node also keeps an hour of its own figures (sampler.go, history.go).
 //
 // Rates are per second, and averages over the last 5 to 10 seconds while somebody asks each second.
 package clusterstate
@@ -50,6 +51,9 @@ type Failure struct {
 	Node    string    `json:"node,omitempty"`
 	Path    string    `json:"path,omitempty"` // on that node: agent/a1/sink/k1, store
 	Since   time.Time `json:"since,omitzero"`
+
+	Topology string `json:"topology,omitempty"` // of an agent or component
+	Others   int    `json:"others,omitempty"`   // with Query.Merge: further instances that fail
 }
 
 // NodeState is a node of the cluster. Without Reporting only the metadata's fields are set.
@@ -95,6 +99,9 @@ type AgentState struct {
 	Hosts        int    `json:"hosts,omitempty"`
 	FailingHosts int    `json:"failingHosts,omitempty"`
 	SampleHost   string `json:"sampleHost,omitempty"`
+
+	// Instances counts the hosts of a sum, or with Query.Merge the nodes, of which Node is then the worst.
+	Instances int `json:"instances,omitempty"`
 }
 
 // The categories of components.
@@ -114,6 +121,11 @@ type ComponentState struct {
 	Kind     string      `json:"kind"`
 	State    agent.State `json:"state"`
 	Restarts int64       `json:"restarts"`
+
+	Errors    int64 `json:"errors"` // failed attempts and restarts
+	Paused    bool  `json:"paused,omitempty"`
+	Blocked   bool  `json:"blocked,omitempty"`   // a source, by a full channel
+	Unhealthy int   `json:"unhealthy,omitempty"` // instances, where they are merged
 
 	In          int64   `json:"in"` // events since the agent started
 	Out         int64   `json:"out"`
@@ -192,10 +204,11 @@ type GroupState struct {
 	State       string   `json:"state"`
 	Coordinator string   `json:"coordinator"`
 	Members     int      `json:"members"`
-	Topics      []string `json:"topics"`     // subscribed or committed to, by name
-	Lag         int64    `json:"lag"`        // summed over the partitions with a committed offset
-	LagSeconds  float64  `json:"lagSeconds"` // the greatest
-	Rate        float64  `json:"rate"`       // at which the committed offsets advance
+	Topics      []string `json:"topics"`            // subscribed or committed to, by name
+	Lag         int64    `json:"lag"`               // summed over the partitions with a committed offset
+	LagSeconds  float64  `json:"lagSeconds"`        // the greatest
+	Rate        float64  `json:"rate"`              // at which the committed offsets advance
+	Stalled     bool     `json:"stalled,omitempty"` // it has lag, no members and no commits
 }
 
 // Group is a group with its committed offsets.

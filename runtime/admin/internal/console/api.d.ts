@@ -42,6 +42,9 @@ export interface Get {
   '/api/v1/group': GroupDetail;
   '/api/v1/group/lag': LagHistory;
   '/api/v1/group/reset/preview': ResetPreview;
+  '/api/v1/history': History;
+  '/api/v1/component': ComponentView;
+  '/api/v1/component/details': ComponentDetails;
   '/api/v1/users': UserList;
   '/api/v1/acls': ACLList;
   '/api/v1/audit': AuditPage;
@@ -83,6 +86,8 @@ export interface Post {
   '/api/v1/record/produce': { request: Input<NewRecord>; response: ProducedRecord };
   '/api/v1/group/reset': { request: Input<GroupReset>; response: { [key: string]: never } };
   '/api/v1/group/delete': { request: Input<Named>; response: { [key: string]: never } };
+  '/api/v1/component/pause': { request: Input<PauseRequest>; response: { [key: string]: never } };
+  '/api/v1/component/resume': { request: Input<ComponentPath>; response: { [key: string]: never } };
   '/api/v1/user/create': { request: Input<NewUser>; response: { [key: string]: never } };
   '/api/v1/user/password': { request: Input<UserPassword>; response: { [key: string]: never } };
   '/api/v1/user/delete': { request: Input<Named>; response: { [key: string]: never } };
@@ -803,6 +808,7 @@ export interface GroupDetail {
   members: GroupMemberPage;
   /** Why the answer may be incomplete or out of date. */
   warning?: string;
+  stalled?: boolean;
 }
 
 export interface LagHistory {
@@ -826,6 +832,46 @@ export interface GroupReset {
   name: string;
   /** Those of the preview, without `start` and `end`. */
   partitions: OffsetChange[] | null;
+}
+
+export interface History {
+  /** seconds since the epoch */
+  now: number;
+  intervalSeconds: number;
+  windowSeconds: number;
+  /** oldest first; a node's restart loses its part */
+  samples: HistorySample[] | null;
+  /** nodes whose part is missing */
+  unreachable?: string[];
+}
+
+export interface ComponentView {
+  /** all instances merged, with the `id` `topology:NAME:PATH` */
+  sum: ComponentInstance;
+  /** the worst first */
+  instances: ComponentInstance[] | null;
+  /** nodes that do not answer, and offline hosts with this topology; instances there are missing */
+  unreachable?: string[];
+}
+
+export interface ComponentDetails {
+  /** file and line */
+  definedAt: string;
+  settings: ComponentSetting[] | null;
+  /** its last 100 lines within the last 1 MiB of the node's log, oldest first */
+  log: string[] | null;
+}
+
+export interface PauseRequest {
+  /** such as `agent/a1/sink/k1` */
+  path: string;
+  /** pause even if a source could drop events once the channel is full */
+  acceptLoss?: boolean;
+}
+
+export interface ComponentPath {
+  /** such as `agent/a1/sink/k1` */
+  path: string;
 }
 
 export interface UserList {
@@ -1210,6 +1256,10 @@ export interface Failure {
   /** what fails on that node, such as `agent/a1/sink/k1` or `store` */
   path?: string;
   since?: string;
+  /** of an agent or component */
+  topology?: string;
+  /** with `merge`: on how many more nodes it fails */
+  others?: number;
 }
 
 export interface NodeState {
@@ -1268,6 +1318,8 @@ export interface AgentState {
   failingHosts?: number;
   /** the worst of them */
   sampleHost?: string;
+  /** the edge hosts that run it, or with `merge` the nodes, of which `node` is then the worst */
+  instances?: number;
 }
 
 export interface TopicState {
@@ -1319,6 +1371,8 @@ export interface GroupState {
   lagSeconds: number;
   /** at which the committed offsets advance */
   rate: number;
+  /** it has lag and no members, and does not commit */
+  stalled?: boolean;
 }
 
 export interface FlowEdge {
@@ -1671,6 +1725,76 @@ export interface OffsetChange {
   after: string;
 }
 
+export interface HistorySample {
+  /** per second: events into a component, or records written to a topic or to the partitions that a node leads */
+  in: number;
+  /** per second: events out of a component, or out of a node's sinks */
+  out: number;
+  /** events in the channels of a component or node; of a topic, the lag of all its groups */
+  backlog: number;
+  /** failed attempts in the interval; of a topic, the partitions that are offline or under-replicated */
+  errors: number;
+  /** a topic's size on its leaders, or what is used of a node's disk */
+  bytes: number;
+  /** the end of the interval, in seconds since the epoch */
+  time: number;
+}
+
+export interface ComponentInstance {
+  /** `ok`, `warning` or `error` */
+  health: string;
+  /** why it is not `ok` */
+  reason?: string;
+  /** `NODE:PATH` */
+  id: string;
+  /** its actor's, such as `agent/a1/sink/k1` */
+  path: string;
+  /** `source`, `channel` or `sink` */
+  category: string;
+  name: string;
+  kind: string;
+  state: RunState;
+  restarts: number;
+  /** failed reads, puts and deliveries, and restarts, since the agent started */
+  errors: number;
+  /** by an operator; a channel is paused if all its sinks are */
+  paused?: boolean;
+  /** a source that waits for room in a channel */
+  blocked?: boolean;
+  /** in a sum: the instances that are not `ok` */
+  unhealthy?: number;
+  /** events since the agent started, like `out` */
+  in: number;
+  out: number;
+  inRate: number;
+  outRate: number;
+  dropped: number;
+  deadLetters: number;
+  /** events in a channel */
+  size: number;
+  /** 0 is unbounded */
+  capacity: number;
+  /** 0 to 1, by events or bytes, whichever is fuller */
+  fill: number;
+  oldestSeconds: number;
+  /** that a source writes or a sink reads */
+  channels?: string[];
+  /** of this cluster that it writes or reads, as configured */
+  topics?: string[];
+  /** its consumer group in this cluster */
+  group?: string;
+  node: string;
+  /** events in this channel, or in those that it writes or reads */
+  backlog: number;
+}
+
+export interface ComponentSetting {
+  name: string;
+  value: string;
+  /** the definition does not set it */
+  default?: boolean;
+}
+
 export interface UserPage {
   items: User[] | null;
   total: number;
@@ -1814,8 +1938,11 @@ export interface SourceStatus {
   /** Messages waiting. */
   mailbox: number;
   ledger: Ledger;
+  paused?: boolean;
   channels: string[] | null;
   counts: SourceCounts;
+  /** a required channel that is full */
+  blockedBy?: string;
   /** Events dropped by configured rules, by rule. */
   dropped?: { [key: string]: number };
   /** Events that interceptors wrote to the dead-letter file, by interceptor. */
@@ -1840,6 +1967,7 @@ export interface ChannelStatus {
   /** Messages waiting. */
   mailbox: number;
   ledger: Ledger;
+  paused?: boolean;
   durable: boolean;
   /** Events held, including those being delivered. */
   size: number;
@@ -1878,6 +2006,7 @@ export interface SinkStatus {
   /** Messages waiting. */
   mailbox: number;
   ledger: Ledger;
+  paused?: boolean;
   channel: string;
   /** Its sink group. */
   group?: string;
@@ -1920,6 +2049,14 @@ export interface ComponentState {
   kind: string;
   state: RunState;
   restarts: number;
+  /** failed reads, puts and deliveries, and restarts, since the agent started */
+  errors: number;
+  /** by an operator; a channel is paused if all its sinks are */
+  paused?: boolean;
+  /** a source that waits for room in a channel */
+  blocked?: boolean;
+  /** in a sum: the instances that are not `ok` */
+  unhealthy?: number;
   /** events since the agent started, like `out` */
   in: number;
   out: number;
@@ -1994,6 +2131,7 @@ export interface GroupSummary {
   lag: number;
   /** The age of the oldest unread record. With thousands of lagging partitions it may be estimated from their rates, or 0. */
   lagSeconds: number;
+  stalled?: boolean;
 }
 
 export interface GroupPartition {
@@ -2018,6 +2156,19 @@ export interface GroupMember {
   host: string;
   /** Partitions by topic. */
   assigned: { [key: string]: number[] | null } | null;
+}
+
+export interface Figures {
+  /** per second: events into a component, or records written to a topic or to the partitions that a node leads */
+  in: number;
+  /** per second: events out of a component, or out of a node's sinks */
+  out: number;
+  /** events in the channels of a component or node; of a topic, the lag of all its groups */
+  backlog: number;
+  /** failed attempts in the interval; of a topic, the partitions that are offline or under-replicated */
+  errors: number;
+  /** a topic's size on its leaders, or what is used of a node's disk */
+  bytes: number;
 }
 
 export interface User {
@@ -2069,6 +2220,7 @@ export interface Part {
   /** Messages waiting. */
   mailbox: number;
   ledger: Ledger;
+  paused?: boolean;
 }
 
 export interface SourceCounts {

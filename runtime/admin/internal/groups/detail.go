@@ -45,6 +45,7 @@ type GroupDetail struct {
 	Partitions     paging.Page[GroupPartition] `json:"partitions"`
 	Members        paging.Page[GroupMember]    `json:"members"`
 	Warning        string                      `json:"warning,omitempty"`
+	Stalled        bool                        `json:"stalled,omitempty"`
 }
 
 // GroupPartition is a group's position in a partition. -1 is none, or unknown.
@@ -107,6 +108,9 @@ func Describe(ctx context.Context, c *kadm.Client, s *clusterstate.Snapshot, tim
 	d := GroupDetail{
 		Name: q.Name, Type: live.Type, State: live.State, Assignor: live.Protocol, CoordinatorID: live.Coordinator,
 		MemberCount: len(live.Members), Topics: append([]string{}, g.Topics...), Warning: g.Reason,
+	}
+	if g.Stalled { // its reason does not make the figures stale
+		d.Stalled, d.Warning = len(live.Members) == 0, ""
 	}
 	if err != nil {
 		d.Type, d.State, d.MemberCount, d.Coordinator, d.CoordinatorID = g.Type, g.State, g.Members, g.Coordinator, -1

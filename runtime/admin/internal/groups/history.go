@@ -3,7 +3,6 @@ package groups
 import (
 	"cmp"
 	"context"
-	"maps"
 	"math"
 	"net/url"
 	"slices"
@@ -11,19 +10,12 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/runtime/admin/internal/timeseries"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
 
-const (
-	// sampleInterval is how often a node records the lag of the groups that it coordinates.
-	sampleInterval = 15 * time.Second
-	// historyWindow is how long a sample is kept.
-	historyWindow = time.Hour
-
-	samplesMax = int(historyWindow / sampleInterval)
-	// historyGroupsMax bounds a node's history to 19 MB of samples.
-	historyGroupsMax = 5000
-)
+// historyGroupsMax bounds a node's history to 19 MB of samples.
+const historyGroupsMax = 5000
 
 // LagSample is a group's lag at one time.
 type LagSample struct {
@@ -34,31 +26,29 @@ type LagSample struct {
 
 // sample is a LagSample in 16 bytes.
 type sample struct {
-	slot    uint32 // the time, in sampleIntervals since the epoch
+	timeseries.Slot
 	seconds float32
 	records int64
 }
-
-func slotOf(t time.Time) uint32 { return uint32(t.UnixNano() / int64(sampleInterval)) }
 
 // History holds, in memory, the last hour of lag of the groups that this node has coordinated.
 // The zero value is empty. It is safe for concurrent use.
 type History struct {
 	mu     sync.Mutex
-	series map[string][]sample // never empty, oldest first
+	series timeseries.Set[sample]
 }
 
-// Run records what measure returns, until ctx ends. It samples at multiples of sampleInterval,
+// Run records what measure returns, until ctx ends. It samples at multiples of timeseries.Interval,
 // so that the series of two coordinators join up.
 func (h *History) Run(ctx context.Context, measure func(context.Context) []broker.GroupLag) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(time.Until(time.Now().Truncate(sampleInterval).Add(sampleInterval))):
+		case <-time.After(time.Until(time.Now().Truncate(timeseries.Interval).Add(timeseries.Interval))):
 		}
 		now := time.Now()
-		limited, cancel := context.WithTimeout(ctx, sampleInterval/2)
+		limited, cancel := context.WithTimeout(ctx, timeseries.Interval/2)
 		h.record(now, measure(limited))
 		cancel()
 	}
@@ -68,39 +58,14 @@ func (h *History) record(now time.Time, lags []broker.GroupLag) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.series == nil {
-		h.series = map[string][]sample{}
+		h.series = timeseries.Set[sample]{}
 	}
-	slot := slotOf(now)
-	for name, series := range h.series {
-		// Later samples are left from before the clock was set back.
-		series = slices.DeleteFunc(series, func(s sample) bool { return s.slot >= slot || int(slot-s.slot) >= samplesMax })
-		if h.series[name] = series; len(series) == 0 {
-			delete(h.series, name)
-		}
-	}
+	slot := timeseries.SlotOf(now)
+	h.series.Expire(slot)
 	for _, l := range lags {
-		series := h.series[l.Group]
-		if len(series) == cap(series) { // append would grow beyond samplesMax
-			series = append(make([]sample, 0, min(2*len(series)+4, samplesMax)), series...)
-		}
-		h.series[l.Group] = append(series, sample{slot, float32(age(now, l.Since)), l.Records})
+		h.series.Add(l.Group, sample{slot, float32(age(now, l.Since)), l.Records})
 	}
-	h.evict()
-}
-
-// evict first drops the groups that have been gone longest, then the newest ones.
-func (h *History) evict() {
-	excess := len(h.series) - historyGroupsMax
-	if excess <= 0 {
-		return
-	}
-	names := slices.SortedFunc(maps.Keys(h.series), func(a, b string) int {
-		x, y := h.series[a], h.series[b]
-		return cmp.Or(cmp.Compare(x[len(x)-1].slot, y[len(y)-1].slot), cmp.Compare(len(x), len(y)))
-	})
-	for _, name := range names[:excess] {
-		delete(h.series, name)
-	}
+	h.series.Evict(historyGroupsMax)
 }
 
 // age is the seconds since a timestamp in ms. It is 0 for none, and for one in the future.
@@ -118,7 +83,7 @@ func (h *History) samples(group string) []LagSample {
 	samples := []LagSample{}
 	for _, s := range h.series[group] {
 		seconds := math.Round(float64(s.seconds)*1000) / 1000
-		samples = append(samples, LagSample{int64(s.slot) * int64(sampleInterval/time.Second), s.records, seconds})
+		samples = append(samples, LagSample{s.Unix(), s.records, seconds})
 	}
 	return samples
 }
@@ -145,7 +110,7 @@ type LagHistory struct {
 // Local returns what this node has recorded of a group.
 func (h *History) Local(group string) LagHistory {
 	return LagHistory{
-		Now: time.Now().Unix(), IntervalSeconds: int(sampleInterval.Seconds()), WindowSeconds: int(historyWindow.Seconds()),
+		Now: time.Now().Unix(), IntervalSeconds: int(timeseries.Interval.Seconds()), WindowSeconds: int(timeseries.Window.Seconds()),
 		Samples: h.samples(group),
 	}
 }

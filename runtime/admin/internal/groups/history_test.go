@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/runtime/admin/internal/timeseries"
 )
 
 func TestHistoryKeepsAnHourAndForgetsGroupsThatAreGone(t *testing.T) {
@@ -33,7 +34,7 @@ func TestHistoryKeepsAnHourAndForgetsGroupsThatAreGone(t *testing.T) {
 		if len(got) != 240 || got[0] != (LagSample{start.Unix() + 3615, 7, 3615}) || got[239] != (LagSample{start.Unix() + 7200, 7, 7200}) {
 			t.Errorf("%d samples from %v to %v", len(got), got[0], got[len(got)-1])
 		}
-		if len(h.series) != 1 || cap(h.series["stuck"]) != samplesMax {
+		if len(h.series) != 1 || cap(h.series["stuck"]) != timeseries.SamplesMax {
 			t.Errorf("it holds %d groups, and room for %d samples", len(h.series), cap(h.series["stuck"]))
 		}
 	})
@@ -47,7 +48,7 @@ func TestHistoryEvictsGoneGroupsFirst(t *testing.T) {
 	for i := range historyGroupsMax {
 		lags = append(lags, broker.GroupLag{Group: fmt.Sprint(i)})
 	}
-	h.record(now.Add(sampleInterval), lags)
+	h.record(now.Add(timeseries.Interval), lags)
 	if len(h.series) != historyGroupsMax || len(h.samples("gone")) != 0 || len(h.samples("steady")) != 2 {
 		t.Errorf("%d groups; gone has %v, steady %v", len(h.series), h.samples("gone"), h.samples("steady"))
 	}
@@ -76,7 +77,7 @@ func BenchmarkHistoryRecord1000Groups(b *testing.B) {
 	for i := range lags {
 		lags[i].Group = fmt.Sprint("group-", i)
 	}
-	for now := time.Now(); b.Loop(); now = now.Add(sampleInterval) {
+	for now := time.Now(); b.Loop(); now = now.Add(timeseries.Interval) {
 		h.record(now, lags)
 	}
 }

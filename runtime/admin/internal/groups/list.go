@@ -23,6 +23,7 @@ type GroupSummary struct {
 	Topics      []string `json:"topics"`
 	Lag         int64    `json:"lag"`
 	LagSeconds  float64  `json:"lagSeconds"`
+	Stalled     bool     `json:"stalled,omitempty"`
 }
 
 // GroupList is a page of the cluster's groups.
@@ -70,7 +71,7 @@ func List(s *clusterstate.Snapshot, q ListQuery) GroupList {
 	all := make([]GroupSummary, len(s.Groups))
 	for i := range s.Groups {
 		g := &s.Groups[i]
-		all[i] = GroupSummary{g.Name, g.Type, g.State, g.Coordinator, g.Members, g.Topics, g.Lag, g.LagSeconds}
+		all[i] = GroupSummary{g.Name, g.Type, g.State, g.Coordinator, g.Members, g.Topics, g.Lag, g.LagSeconds, g.Stalled}
 		if slices.ContainsFunc(g.Offsets, func(o clusterstate.GroupOffset) bool { return !isLed(s, o.Topic, o.Partition) }) {
 			all[i].Lag = -1
 		}

@@ -178,4 +178,8 @@ func TestATrialIsJudgedByWhatItHasChanged(t *testing.T) {
 	says(t, judge(healthy, down, topologies.Keep), "failing(agent/a/sink/k: down)")
 	says(t, judge(healthy, with(fleet.Warning, agent.Starting, 0), topologies.Restart), "starting(agent/a/sink/k)")
 	says(t, judge(healthy, with(fleet.Warning, agent.Running, 9), topologies.Restart), "dead letters")
+	paused := with(fleet.Warning, agent.Stopped, 0)
+	paused[0].Components[0].Paused = true
+	says(t, judge(paused, paused, topologies.Restart), "failing(agent/a/sink/k is paused")
+	says(t, judge(paused, paused, topologies.Keep), "failing() starting()")
 }

@@ -12,6 +12,7 @@ import (
 type trial struct {
 	excused map[string]bool         // the paths of components that failed before, and that it left alone
 	ledgers map[string]agent.Ledger // by agent, when it had started
+	changed map[string]bool         // agents
 }
 
 func componentPath(a fleet.Agent, c fleet.Component) string {
@@ -19,7 +20,7 @@ func componentPath(a fleet.Agent, c fleet.Component) string {
 }
 
 func newTrial(before, after []fleet.Agent, plan topologies.Plan) *trial {
-	t := &trial{map[string]bool{}, map[string]agent.Ledger{}}
+	t := &trial{map[string]bool{}, map[string]agent.Ledger{}, map[string]bool{}}
 	for _, a := range before {
 		for _, c := range a.Components {
 			t.excused[componentPath(a, c)] = c.Health == fleet.Error
@@ -28,6 +29,7 @@ func newTrial(before, after []fleet.Agent, plan topologies.Plan) *trial {
 	for _, c := range plan.Changes {
 		if c.Action != topologies.Keep {
 			delete(t.excused, c.Part())
+			t.changed[c.Agent] = true
 		}
 	}
 	for _, a := range after {
@@ -50,6 +52,8 @@ func (t *trial) judge(verdict *fleet.HostTopology, agents []fleet.Agent) {
 		}
 		for _, c := range a.Components {
 			switch path := componentPath(a, c); {
+			case c.Paused && t.changed[a.Name]: // no events pass, so nothing would fail
+				verdict.Failing = path + " is paused, so the change cannot be checked; resume it, or deploy with --no-wait"
 			case t.excused[path]:
 			case c.Health == fleet.Error:
 				verdict.Failing = path + ": " + c.Reason
