@@ -25,6 +25,8 @@ func newTopologyList() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "list",
 		Short: "List deployed topologies",
+		Long: `Lists the topologies, failing ones first. Long lists of agents, nodes and files are counted;
+sluice topology describe and -o json have them in full.`,
 		Example: `  sluice topology list
   sluice topology list --server /var/lib/sluice -o json`,
 		Args: cobra.NoArgs,

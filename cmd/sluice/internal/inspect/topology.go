@@ -18,48 +18,6 @@ import (
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
-// PrintTopologyList prints one row for each deployed topology.
-func PrintTopologyList(cmd *cobra.Command, c *admin.Client, form string) error {
-	st, err := c.Status(cmd.Context())
-	if err != nil {
-		return err
-	}
-	if form == "json" {
-		return cli.WriteJSON(cmd.OutOrStdout(), st.Deployed)
-	}
-	var rows [][]string
-	for _, d := range st.Deployed {
-		rows = append(rows, []string{d.Name, strings.Join(d.Agents, ","), cli.OrDash(nodesOf(d, st.Node)), cli.Ago(d.Since), strings.Join(d.Files, ","), cli.OrDash(d.ReloadError)})
-	}
-	err = cli.Table(cmd.OutOrStdout(), "NAME AGENTS NODES SINCE FILES REFUSED", rows)
-	for _, d := range st.Deployed {
-		for _, why := range d.NotRunning {
-			_, _ = fmt.Fprintln(cmd.ErrOrStderr(), terminal.Escape(d.Name+": not running: "+why))
-		}
-	}
-	return err
-}
-
-// nodesOf says where the agents of a topology run: "web:n3 log:n1,n2(fenced)".
-// What the cluster does not keep runs on the node that was asked.
-func nodesOf(d admin.Deployed, asked string) string {
-	var words []string
-	for _, a := range d.Agents {
-		var nodes []string
-		for _, h := range d.Nodes[a] {
-			if h.State != "alive" {
-				h.Name += "(" + h.State + ")"
-			}
-			nodes = append(nodes, h.Name)
-		}
-		if d.Version == 0 {
-			nodes = []string{asked}
-		}
-		words = append(words, a+":"+cli.OrDash(strings.Join(nodes, ",")))
-	}
-	return strings.Join(words, " ")
-}
-
 // description is a topology with the state of its agents.
 type description struct {
 	admin.Deployed

@@ -42,6 +42,7 @@ with -o json, one line for each. If the node goes away, top says so and reconnec
 	count := flags.IntP("count", "n", 0, "print this many frames and exit (0: until interrupted)")
 	limit := flags.Int("limit", 20, "rows of a table in a printed frame, and topics and groups in JSON (0: all, up to 10000)")
 	filter := flags.String("filter", "", "show only agents, topics and groups with this in their name")
+	instances := flags.Bool("instances", false, "list an agent once for each node that runs it, as JSON always does")
 	order := flags.String("sort", "", "sort by this column, such as in/s, fill, size or lag, in the views that have it")
 
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -61,6 +62,7 @@ with -o json, one line for each. If the node goes away, top says so and reconnec
 			return err
 		}
 		query := admin.OverviewQuery{Limit: admin.OverviewLimitMax, Filter: *filter} // sorting needs all
+		query.Merge = *form == "table" && !*instances
 		if *form == "json" && *limit > 0 {
 			query.Limit = *limit
 		}
@@ -98,6 +100,7 @@ type selection struct {
 type order struct {
 	column   int // -1: as the node lists them
 	reversed bool
+	chosen   bool // by the user; until then, what fails comes first
 }
 
 func newSelection(args []string, sortBy, filter string) (*selection, error) {
@@ -114,7 +117,7 @@ func newSelection(args []string, sortBy, filter string) (*selection, error) {
 				known = append(known, name)
 			}
 			if name == strings.ToLower(sortBy) {
-				o.column = k
+				o.column, o.chosen = k, true
 			}
 		}
 		s.orders = append(s.orders, o)

@@ -43,6 +43,9 @@ func summary(o *admin.Overview) []line {
 		first += fmt.Sprintf("  nodes %d/%d  %s  %s  in %s/s  out %s/s  lag %d", up, len(o.Nodes),
 			cli.Plural(t.Topics, "topic"), cli.Plural(t.Groups, "group"), rate(t.WriteRate).text, rate(t.ReadRate).text, t.Lag)
 	}
+	if o.Fleet != nil {
+		first += fmt.Sprintf("  hosts %d/%d", o.Fleet.Connected, o.Fleet.Hosts)
+	}
 	if t.Moves > 0 {
 		first += fmt.Sprintf("  moving %d", t.Moves)
 	}
@@ -91,6 +94,10 @@ func (s section) sort() {
 			}
 			return strings.Compare(a.cells[at].text, b.cells[at].text)
 		})
+	}
+	if !s.order.chosen {
+		severity := func(r row) int { return slices.Index([]style{warning, failing}, r.style) }
+		slices.SortStableFunc(s.rows, func(a, b row) int { return cmp.Compare(severity(b), severity(a)) })
 	}
 	if s.order.reversed {
 		slices.Reverse(s.rows)

@@ -147,9 +147,9 @@ func (s *selection) reorder(reverse bool) {
 		return
 	}
 	if o := &s.orders[s.tab-1]; reverse {
-		o.reversed = !o.reversed
+		o.reversed, o.chosen = !o.reversed, true
 	} else {
-		*o = order{column: (o.column + 1) % len(views[s.tab-1].columns)}
+		*o = order{column: (o.column + 1) % len(views[s.tab-1].columns), chosen: true}
 	}
 	s.scroll = 0
 }

@@ -147,3 +147,15 @@ func TestTopNamesTheColumnsThatSortKnows(t *testing.T) {
 		t.Errorf("got %v, want the columns of topics", err)
 	}
 }
+
+func TestTopListsWhatFailsFirstUntilAnOrderIsChosen(t *testing.T) {
+	o, s := topOverview(50), topSelection(t, "groups")
+	o.Groups[3].Health, o.Groups[7].Health = "error", "warning"
+	if got := topNames(plainFrame(&o, s, 3)); !slices.Equal(got, []string{"g003", "g007", "g049"}) {
+		t.Errorf("by default the rows are %v", got)
+	}
+	s.press("r", 12)
+	if got := topNames(plainFrame(&o, s, 4)); !slices.Equal(got, []string{"g000", "g001", "g002", "g003"}) {
+		t.Errorf("by rising lag the rows are %v", got)
+	}
+}

@@ -59,6 +59,10 @@ var views = []view{
 
 func flowRows(o *admin.Overview, filter string) (rows []row) {
 	for _, a := range o.Agents {
+		where := a.Node
+		if a.Instances > 1 || a.Hosts > 0 {
+			where = fmt.Sprintf("×%d", a.Instances)
+		}
 		for _, c := range a.Components {
 			name := strings.TrimPrefix(c.Path, "agent/")
 			if !strings.Contains(strings.ToLower(name), filter) {
@@ -77,12 +81,28 @@ func flowRows(o *admin.Overview, filter string) (rows []row) {
 				}
 			}
 			rows = append(rows, row{style: styleOf(c.Condition), cells: []cell{
-				text(name), text(a.Node), text(c.Kind), text(string(c.State)), rate(c.InRate), rate(c.OutRate), held, fill,
+				text(name), text(where), text(c.Kind), text(componentState(c, a.Instances)), rate(c.InRate), rate(c.OutRate), held, fill,
 				number(c.DeadLetters), number(c.Restarts), text(to),
 			}})
 		}
 	}
 	return rows
+}
+
+// componentState is the worst state, with the number of instances that are not healthy.
+func componentState(c admin.ComponentState, instances int) string {
+	state := string(c.State)
+	switch {
+	case c.Health == "error":
+	case c.Paused:
+		state = "PAUSED"
+	case c.Blocked:
+		state = "BLOCKED"
+	}
+	if instances > 1 && c.Unhealthy > 0 {
+		state += fmt.Sprintf(" (%d)", c.Unhealthy)
+	}
+	return state
 }
 
 func sinksOf(a admin.AgentState, channel string) string {
@@ -115,6 +135,9 @@ func groupRows(o *admin.Overview, _ string) (rows []row) {
 		topics := strings.Join(g.Topics[:min(len(g.Topics), topicsShown)], ",")
 		if more := len(g.Topics) - topicsShown; more > 0 {
 			topics += fmt.Sprintf(" and %d more", more)
+		}
+		if g.Stalled {
+			g.State += ", stalled"
 		}
 		rows = append(rows, row{style: styleOf(g.Condition), cells: []cell{
 			text(g.Name), text(g.State), number(g.Members), rate(g.Rate), number(g.Lag), seconds(g.LagSeconds), text(topics),
@@ -159,6 +182,9 @@ func failureRows(o *admin.Overview, _ string) (rows []row) {
 		where := strings.TrimSpace(f.Node + " " + f.Path)
 		if where == "" {
 			where = f.Subject
+		}
+		if f.Others > 0 {
+			where += fmt.Sprintf(" (+%d)", f.Others)
 		}
 		reason, _, _ := strings.Cut(f.Reason, "\n")
 		rows = append(rows, row{style: styleOf(f.Condition), cells: []cell{text(string(f.Health)), text(where), text(reason)}})
