@@ -94,7 +94,7 @@ agents:
 
 export class Cluster {
   dir = scratch();
-  /** Each has name, url, kafka, data, log and process. The agent runs on n1, and the browser talks to it. */
+  /** Each has name, url, kafka, fleet, data, log and process. The agent runs on n1, and the browser talks to it. */
   nodes = [];
   #written = 0;
 
@@ -112,12 +112,12 @@ export class Cluster {
       await run(this.bin, ['user', 'create', user, '--password-file', this.file(`${user}.pw`, password), '--initial-users', users]);
     }
     for (const name of ['n1', 'n2', 'n3']) {
-      const [http, kafka, peer, registry] = [await freePort(), await freePort(), await freePort(), await freePort()].map((port) => `127.0.0.1:${port}`);
-      this.nodes.push({ name, http, kafka, peer, registry, url: `http://${http}`, data: path.join(this.dir, name), log: path.join(this.dir, `${name}.log`) });
+      const [http, kafka, peer, registry, fleet] = [await freePort(), await freePort(), await freePort(), await freePort(), await freePort()].map((port) => `127.0.0.1:${port}`);
+      this.nodes.push({ name, http, kafka, peer, registry, fleet, url: `http://${http}`, data: path.join(this.dir, name), log: path.join(this.dir, `${name}.log`) });
     }
     for (const n of this.nodes) {
       n.args = ['serve', '--node', n.name, '--data', n.data, '--http', n.http, '--kafka', `SASL_PLAINTEXT://${n.kafka}`, '--cluster', n.peer,
-        '--routes', this.nodes.filter((o) => o !== n).map((o) => `nats://${o.peer}`).join(), '--bootstrap', 'n1,n2,n3',
+        '--routes', this.nodes.filter((o) => o !== n).map((o) => `nats://${o.peer}`).join(), '--bootstrap', 'n1,n2,n3', '--fleet', n.fleet,
         '--initial-users', users, '--sasl-mechanisms', 'SCRAM-SHA-256,SCRAM-SHA-512', '--acls', '--super-users', 'User:admin',
         '--http-readers', 'User:reader', '--http-trust-owner=false', '--allow-chaos', '--registry', n.registry, '--offsets-topic-num-partitions', '3'];
     }
@@ -189,10 +189,10 @@ sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule require
     return this.nodes.find((n) => n.name === name);
   }
 
-  /** kill -9. The harness starts the node again after the test. */
-  async kill(name) {
+  /** kill -9, unless told otherwise. The harness starts the node again after the test. */
+  async kill(name, signal = 'SIGKILL') {
     const n = this.node(name);
-    n.process.kill('SIGKILL');
+    n.process.kill(signal);
     await once(n.process, 'exit');
     n.process = undefined;
   }

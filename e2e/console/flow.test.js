@@ -69,3 +69,34 @@ scenario('of many topics the flow shows the busy ones, and the filter finds the 
   assert.equal(await page.locator('.flow-card').count(), 1);
   await cluster.sluice('topic', 'delete', ...names, '--yes');
 });
+
+scenario('many agents take a line each with the failing one first, and can be grouped, focused on and sorted', async ({ cluster, open }) => {
+  const agent = (i, sink) => `  many-${i}:
+    sources: {in: {type: seq, totalEvents: ${i + 1}, channels: [queue]}}
+    channels: {queue: {type: file}}
+    sinks: {out: {channel: queue, ${sink}}}\n`;
+  const agents = [...Array.from({ length: 11 }, (_, i) => agent(i, 'type: "null"')), agent(99, `type: avro, hostname: 127.0.0.1, port: ${await freePort()}`)];
+  await cluster.sluice('deploy', '--no-wait', cluster.file('many.yaml', `version: 1\nagents:\n${agents.join('')}`));
+  try {
+    const page = await open('#/flow?q=many'), rows = page.locator('[data-category=agent]');
+    await eventually('twelve lines, the failing one first', async () => await rows.count() === 12 && /^agent many-99.*refused/.test(await rows.first().textContent()));
+    assert.ok((await page.locator('.flow-picture').boundingBox()).height < 12 * 35);
+    await checkAccessibility(page);
+    await page.getByLabel('Group by').selectOption('Topology');
+    await page.getByRole('link', { name: /^topology many, 12 agents/ }).waitFor();
+
+    await page.getByRole('button', { name: 'Table' }).click();
+    const first = page.getByRole('table', { name: 'Flow' }).getByRole('row').nth(1);
+    await first.getByRole('link', { name: 'many-99/out', exact: true }).waitFor();
+    await page.getByRole('button', { name: 'Backlog' }).click();
+    await first.getByRole('link', { name: 'many-99/queue', exact: true }).waitFor();
+
+    await page.go('#/flow');
+    await page.getByRole('link', { name: /^agent shop/ }).locator('.flow-name').click();
+    await page.getByRole('button', moving('source tail', 'channel disk')).waitFor();
+    await page.getByRole('link', { name: /^group billing/ }).waitFor();
+    assert.equal(await page.locator('[data-category=source]').count(), 1);
+  } finally {
+    await cluster.sluice('undeploy', 'many');
+  }
+});

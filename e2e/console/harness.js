@@ -10,6 +10,9 @@ import { Cluster, passwords, stopAll } from './cluster.js';
 export { checkAccessibility, loaded, shoot } from './browser.js';
 export { eventually, passwords } from './cluster.js';
 
+/** Whether to run the steps that wait for long, as .ci/full does. */
+export const full = Boolean(process.env.SLUICE_FULL);
+
 let shared;
 
 /** Starts the cluster and the browser when they are first asked for. */

@@ -12,6 +12,7 @@ export const pages = [
   { name: 'dead-letters', title: 'Dead letters', key: 'l', module: './pages/dlq/index.js' },
   { name: 'nodes', title: 'Nodes', key: 'n', module: './pages/nodes/index.js' },
   { name: 'links', title: 'Links', key: 'k', module: './pages/links/index.js' },
+  { name: 'hosts', title: 'Hosts', key: 'h', module: './pages/hosts/index.js' },
   { name: 'deploy', title: 'Deploy', key: 'd', module: './pages/deploy/index.js' },
   { name: 'access', title: 'Access', key: 'u', module: './pages/access/index.js' },
 ];

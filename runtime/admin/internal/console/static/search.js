@@ -2,6 +2,7 @@
 import { get } from './lib/api.js';
 import { openDialog } from './lib/dialog.js';
 import { h, render } from './lib/dom.js';
+import { componentHref } from './lib/health.js';
 import { pause } from './lib/poll.js';
 import { href } from './lib/router.js';
 import { messageOf } from './lib/ui.js';
@@ -17,8 +18,8 @@ function hitsIn({ topics, groups, agents }) {
     ...(topics ?? []).map(({ name }) => ({ kind: 'topic', name, href: href(['topics', name]) })),
     ...(groups ?? []).map(({ name }) => ({ kind: 'group', name, href: href(['groups', name]) })),
     ...(agents ?? []).flatMap((a) => [
-      { kind: `agent on ${a.node}`, name: a.name, href: href('flow', { q: a.name }) },
-      ...(a.components ?? []).map((c) => ({ kind: `${c.category} on ${a.node}`, name: `${a.name}/${c.name}`, href: href('actors', { node: a.node, path: c.path }) })),
+      { kind: `agent of ${a.topology}`, name: a.name, href: href('flow', { q: a.name }) },
+      ...(a.components ?? []).map((c) => ({ kind: c.category, name: `${a.name}/${c.name}`, href: componentHref(a.topology, c.path) })),
     ]),
   ];
 }
@@ -53,7 +54,7 @@ export function openSearch() {
     if (!text) return;
     try {
       await pause(signal, 120);
-      remote = hitsIn(await get('/api/v1/overview', { filter: text, limit: 200 }, { signal }));
+      remote = hitsIn(await get('/api/v1/overview', { filter: text, limit: 200, merge: true }, { signal }));
       show([...local, ...remote], text, 'Nothing has such a name.');
     } catch (error) {
       if (!signal.aborted) render(status, messageOf(error));

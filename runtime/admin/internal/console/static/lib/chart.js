@@ -1,6 +1,6 @@
 // Charts. The lines are SVG that stretches to its box, and the labels are HTML, so that they keep their size.
 import { h, render, svg } from './dom.js';
-import { compact, time } from './format.js';
+import { bytes, compact, time } from './format.js';
 
 /** @typedef {{label: string, points: readonly (readonly [number, number | null])[], color?: string}} Series points are [milliseconds, value] by time; null is a gap */
 
@@ -38,7 +38,8 @@ export function lineChart({ label, series, from, to, format = compact, height = 
   const all = series.flatMap((s) => s.points);
   const start = from ?? all.reduce((t, p) => Math.min(t, p[0]), Date.now());
   const span = Math.max(1, (to ?? all.reduce((t, p) => Math.max(t, p[0]), start)) - start);
-  const peak = all.reduce((v, p) => Math.max(v, p[1] ?? 0), 0), top = ceiling(peak);
+  const peak = all.reduce((v, p) => Math.max(v, p[1] ?? 0), 0);
+  const unit = format === bytes ? 1024 ** Math.floor(Math.log2(Math.max(peak, 1)) / 10) : 1, top = unit * ceiling(peak / unit);
   /** @param {Series} s @param {number} i */
   const color = (s, i) => s.color ?? (series.length > 1 ? `var(--series-${(i % 6) + 1})` : 'var(--accent)');
   /** @param {Series} s @param {number} t */

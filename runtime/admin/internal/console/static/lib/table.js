@@ -72,3 +72,17 @@ export function sorted(rows, sort, by) {
     return sign * (typeof x === 'number' && typeof y === 'number' ? x - y : collator.compare(String(x), String(y)));
   });
 }
+
+/**
+ * The options of `table` for such a list, with its order and its page in the URL's `sort` and `offset`.
+ * @template Row
+ * @param {import('./router.js').Page} page @param {readonly Row[]} rows @param {number} limit @param {Record<string, (row: Row) => string | number>} by
+ */
+export function paged(page, rows, limit, by) {
+  const sort = page.query.get('sort'), offset = Math.max(0, Number(page.query.get('offset')) || 0);
+  return {
+    rows: sorted(rows, sort, by).slice(offset, offset + limit), sort,
+    onSort: (/** @type {string} */ to) => page.setQuery({ sort: to, offset: '' }),
+    paging: { offset, limit, total: rows.length, onPage: (/** @type {number} */ to) => page.setQuery({ offset: to || '' }) },
+  };
+}

@@ -58,7 +58,7 @@ export function mount(page) {
 
   // The tabs must work while the chosen node is down, so they do not come with its actors.
   poll(async (signal) => {
-    nodes = (await get('/api/v1/overview', { limit: 0 }, { signal })).nodes ?? [];
+    nodes = (await get('/api/v1/overview', { limit: 0, merge: true }, { signal })).nodes ?? [];
     draw();
   }, { signal: page.signal, every: 10_000 });
 

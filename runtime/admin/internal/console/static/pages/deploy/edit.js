@@ -2,14 +2,14 @@
 import { ApiError, post } from '../../lib/api.js';
 import { confirmDialog } from '../../lib/dialog.js';
 import { h, keep, render, valueOf } from '../../lib/dom.js';
-import { selectField } from '../../lib/form.js';
+import { selectField, textField } from '../../lib/form.js';
 import { href, navigate } from '../../lib/router.js';
 import { needsAdmin } from '../../lib/session.js';
 import { badge, button, emptyState, errorState, loading, notice, pageHeader, panel, toast } from '../../lib/ui.js';
 import { diffView } from './diff.js';
 import { drafts } from './drafts.js';
 import { createEditor } from './editor.js';
-import { faultList, faultsOf, pastedMasks, planView, rolloutWait, worstFirst } from './outcome.js';
+import { faultList, faultsOf, hostPlanView, pastedMasks, planView, rolloutWait, worstFirst } from './outcome.js';
 import { findTopology, howToChange, loadSource, unlessMissing } from './source.js';
 
 /** @typedef {import('../../lib/router.js').Page} Page */
@@ -51,6 +51,9 @@ function edit(page, draft, deployed, error) {
   let faults = [];
   /** @type {API.Plan | undefined} only of the text as it is */
   let plan;
+  /** @type {API.Outcome['hosts']} */
+  let hosts;
+  let stages = '1,10%,100%';
   let busy = '', edits = 0, checkedEdits = 0, stored = true;
   let deployedIsKnown = !error;
 
@@ -123,20 +126,24 @@ function edit(page, draft, deployed, error) {
       /** @type {API.Outcome} */
       const outcome = await post('/api/v1/plan', draft.definition, { signal: page.signal });
       [plan, faults] = [checkedEdits === edits ? outcome.plan : undefined, worstFirst(outcome.faults ?? [])];
+      hosts = outcome.hosts;
     });
   }
+
+  const staged = () => Boolean(hosts?.start ?? hosts?.change);
 
   function apply() {
     return attempt('Applying… If the new components do not run, the previous version is restored.', async () => {
       const sent = edits;
-      await post('/api/v1/deploy', draft.definition, { query: { ifRevision: draft.revision, wait: rolloutWait } });
-      toast(`Deployed ${name}`, 'ok');
+      const outcome = await post('/api/v1/deploy', draft.definition, { query: { ifRevision: draft.revision, wait: rolloutWait, rollout: staged() && stages } });
+      const rolling = Boolean(outcome.hosts?.version);
+      toast(rolling ? `Rolling out ${name}` : `Deployed ${name}`, rolling ? 'info' : 'ok');
       if (sent !== edits) { // typed meanwhile: that is a draft of the new version
         deployed = await loadSource(name, {});
         return rebase();
       }
       drafts.remove(name);
-      if (!page.signal.aborted) navigate(['deploy', name]);
+      if (!page.signal.aborted) navigate(rolling ? 'hosts' : ['deploy', name]);
     });
   }
 
@@ -168,7 +175,10 @@ function edit(page, draft, deployed, error) {
     return [
       checkedEdits !== edits && h('p', { class: 'muted' }, 'The text has changed since. Plan again.'),
       faults.length > 0 && faultList(faults, goTo),
-      plan && planView(plan),
+      plan && (!hosts || plan.changes?.length ? planView(plan) : null),
+      plan && hosts && hostPlanView(hosts),
+      plan && staged() && textField('Rollout stages', { value: stages, oninput: (event) => { stages = valueOf(event); } },
+        'It goes on while the updated hosts are healthy. Empty updates all at once.'),
     ];
   }
 

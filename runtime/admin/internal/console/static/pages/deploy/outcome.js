@@ -1,7 +1,7 @@
 // What the node says about a definition: its errors and warnings, and the plan.
 import { ApiError } from '../../lib/api.js';
 import { h } from '../../lib/dom.js';
-import { count } from '../../lib/format.js';
+import { clip, count, plural } from '../../lib/format.js';
 import { table } from '../../lib/table.js';
 import { badge, notice } from '../../lib/ui.js';
 import { linesOf } from './diff.js';
@@ -85,4 +85,12 @@ export function planView({ changes: plan, edits }) {
       ],
     }),
   ];
+}
+
+/** @param {API.HostPlan} plan */
+export function hostPlanView({ start, change, stop, unchanged }) {
+  const lines = Object.entries({ Starts: start, Changes: change, Stops: stop }).flatMap(([verb, names]) =>
+    (names?.length ? `${verb} on ${plural(names.length, 'host')}: ${clip(names.join(', '), 300)}` : []));
+  if (unchanged) lines.push(`Unchanged on ${plural(unchanged, 'host')}.`);
+  return (lines.length ? lines : ['No host matches yet.']).map((line) => h('p', { class: 'break' }, line));
 }

@@ -42,7 +42,9 @@ export const ownerOf = (t) => (t && !t.version ? t.node : undefined);
 
 /** @param {API.NodeTopology} t */
 export function nodesOf(t) {
-  return t.version ? [...new Set(Object.values(t.nodes ?? {}).flatMap((hosts) => (hosts ?? []).map((n) => n.name ?? `node ${n.node}`)))].sort() : [t.node];
+  const nodes = Object.values(t.nodes ?? {}).flatMap((hosts) => (hosts ?? []).map((n) => n.name ?? `node ${n.node}`));
+  const selectors = Object.values(t.selectors ?? {}).map((selector) => (selector ? `hosts with ${selector}` : 'all hosts'));
+  return t.version ? [...new Set([...nodes, ...selectors])].sort() : [t.node];
 }
 
 /** How to change a topology that the console cannot edit; null for the others. @param {API.NodeTopology} t */

@@ -24,6 +24,8 @@ export function mountTopology(page, name) {
   /** @type {unknown} */
   let error;
   let masked = true;
+  /** @type {API.Definition[] | undefined} those of the edge host in the URL, which gives them only masked */
+  let onHost;
   /** @type {Map<string, Source>} since every read of a definition is audited */
   const sources = new Map();
 
@@ -41,6 +43,8 @@ export function mountTopology(page, name) {
     const versions = ownerOf(topology) ? [] : (await get('/api/v1/topology/history', { name }, { signal }).catch(unlessMissing) ?? []).reverse();
     const wanted = (/** @type {string} */ key) => versions.find((v) => !v.gone && String(v.version) === page.query.get(key))?.version;
     const version = wanted('version') ?? (versions.find((v) => v.version === topology?.version) ?? versions.find((v) => !v.gone))?.version, base = wanted('base');
+    const node = page.query.get('node');
+    if (!topology && !versions.length && node && !needsAdmin()) onHost ??= await get('/api/v1/debug/definitions', { node }, { signal }).catch(unlessMissing) ?? [];
     const readable = !needsAdmin() && (topology || version);
     state = { topology, versions, shown: readable ? await source(topology, version) : undefined, base: readable && base ? await source(topology, base) : undefined };
     error = undefined;
@@ -68,6 +72,7 @@ export function mountTopology(page, name) {
           throw new Error(`Someone has changed ${name} meanwhile. Cancel, and look at its history again.`);
         }
         await post('/api/v1/topology/rollback', { name, version }, { query: { wait: rolloutWait } });
+        if (topology?.selectors) return navigate('hosts'); // where its rollout goes on
         toast(`Rolled ${name} back to version ${version}`, 'ok');
         page.setQuery({ version: '', base: '' });
       },
@@ -131,6 +136,7 @@ export function mountTopology(page, name) {
           label: 'When',
           cell: (v) => [
             h('span', { title: `${dateTime(v.at)}, through ${v.by}` }, ago(v.at)),
+            v.author && h('span', { class: 'muted' }, ` by ${v.author}`),
             (v.gone || v.back) && h('span', { class: 'muted' }, v.gone ? ', undeployed' : `, back to v${v.back}`),
           ],
         },
@@ -157,6 +163,12 @@ export function mountTopology(page, name) {
     }, base ? diffView(base.files, shown.files, masked) : shown.files.map((f) => fileView(f, masked)));
   }
 
+  function notInCluster() {
+    const files = onHost?.find((d) => d.name === name)?.files;
+    return files ? panel(`Files on ${page.query.get('node')}`, null, files.map((f) => fileView(f, false)))
+      : emptyState(`${name} is not deployed`, page.query.has('node') && needsAdmin() && 'Only admins can see a host’s own files.', h('a', { href: href('deploy') }, 'See what is'));
+  }
+
   function draw() {
     const t = state?.topology;
     render(page.root,
@@ -170,7 +182,7 @@ export function mountTopology(page, name) {
       t?.notRunning && notice('bad', h('strong', null, 'These components do not run:'), h('pre', null, t.notRunning.join('\n'))),
       t && howToChange(t),
       !state ? !error && loading()
-        : !t && !state.versions.length ? emptyState(`${name} is not deployed`, h('a', { href: href('deploy') }, 'See what is'))
+        : !t && !state.versions.length ? notInCluster()
           : h('div', { class: 'deploy-topology' }, definition(state),
             h('div', { class: 'stack' }, t && about(t), state.versions.length > 0 && history(state.versions, state.shown?.version))));
   }

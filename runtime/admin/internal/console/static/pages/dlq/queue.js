@@ -28,7 +28,7 @@ export function mountQueue(page, node, name) {
   let drawer;
   /** @type {Set<string>} */
   const selected = new Set();
-  let loaded = '', searched = 0;
+  let loaded = '', searched = 0, answered = false;
   const param = (/** @type {string} */ key) => page.query.get(key) ?? '';
   const filter = () => ({ where: param('where'), code: param('code') });
   const position = () => JSON.stringify([filter(), param('cursor')]);
@@ -55,8 +55,8 @@ export function mountQueue(page, node, name) {
     /** @type {API.DeadLetterQueues} */
     const here = await get('/api/v1/dlq', { node }, { signal });
     queue = here.queues?.find((q) => q.name === name);
-    if (!queue) throw new Error(`Node ${node} has no dead-letter queue ${name}.`);
-    if (!needsAdmin() && loaded !== version(queue)) {
+    answered = true;
+    if (queue && !needsAdmin() && loaded !== version(queue)) {
       letters = await search(signal);
       loaded = version(queue);
       for (const id of selected) if (!letters.letters?.some((l) => l.id === id)) selected.delete(id);
@@ -147,7 +147,8 @@ export function mountQueue(page, node, name) {
       queue && summary(queue, poller.refresh),
       queue && (needsAdmin() ? emptyState('Letters are for admins', 'They hold the events themselves. Log in as an admin to read, edit, redrive or purge them.') : filterForm()),
       errorState(error, reload),
-      letters ? letterTable(letters) : !error && !(queue && needsAdmin()) && loading(searched ? `Searched ${plural(searched, 'letter')}…` : undefined));
+      answered && !queue ? emptyState('No dead letters', `${node} has no queue ${name}. A queue begins with its first letter.`)
+        : letters ? letterTable(letters) : !error && !(queue && needsAdmin()) && loading(searched ? `Searched ${plural(searched, 'letter')}…` : undefined));
   }
 
   page.setTitle(name);

@@ -29,6 +29,9 @@ export function cardHeight(card, width, scene) {
   return head + bodyHeight(card, scene) + foot + (lines ? lines * lineHeight + 12 : 0);
 }
 
+/** Its tooltip and accessible name. @param {Card} card */
+export const summaryOf = (card) => [`${card.category} ${card.name}`, card.tag, card.figure, card.aside, card.reason].filter(Boolean).join(', ');
+
 /** @param {Card} card @param {import('./layout.js').Box} box @param {Scene} scene @param {import('../../lib/dom.js').Attrs} attrs */
 export function drawCard(card, { x, y, w, h }, scene, attrs) {
   const inner = w - 2 * pad, bottom = head + bodyHeight(card, scene) + foot, lines = reasonLines(card, w);
@@ -37,9 +40,8 @@ export function drawCard(card, { x, y, w, h }, scene, attrs) {
   const crowded = widthOf(card.name, fonts.name) + widthOf(tag, fonts.small) + 8 > inner;
   const lesser = card.aside || (crowded ? tag : '');
   const aside = [lesser, lesser.split(' · ')[0]].find((text) => widthOf(card.figure + text, fonts.small) + 8 <= inner);
-  const summary = [`${card.category} ${card.name}`, card.tag, card.figure, card.aside, card.reason].filter(Boolean).join(', ');
   return svg('a', { key: card.id, class: ['flow-card', card.health], href: card.href, 'data-category': card.category, ...attrs },
-    svg('title', null, summary),
+    svg('title', null, summaryOf(card)),
     svg('g', { transform: `translate(${x} ${y})` },
       svg('rect', { class: 'flow-box', x: 0.5, y: 0.5, width: w - 1, height: h - 1, rx: 7 }),
       svg('text', { class: 'flow-name', x: pad, y: 19 }, fit(card.name, inner, fonts.name)),

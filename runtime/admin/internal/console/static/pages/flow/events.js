@@ -9,7 +9,7 @@ function open({ from, to, topic }, page) {
   if (topic) return openTail({ topic });
   const [{ agent, category, name }, side] = to.category === 'sink' ? [to, ''] : from.category === 'source' ? [from, 'out'] : [to, 'in'];
   return openTap({
-    node: agent?.node ?? '', agent: agent?.name ?? '', component: `${category}/${name}`,
+    node: agent?.sampleHost ?? agent?.node ?? '', agent: agent?.name ?? '', component: `${category}/${name}`,
     side: page.query.get('side') ?? side, where: page.query.get('where') ?? '', onChange: (state) => page.setQuery(state),
   });
 }

@@ -1,10 +1,11 @@
 // Decides where the cards and edges go: in columns from left to right, or on a narrow screen in one stack.
+import { cardsOf } from './graph.js';
 
 /** @typedef {import('./graph.js').Card} Card */
 /** @typedef {import('./graph.js').Edge} Edge */
 /** @typedef {import('./graph.js').Graph} Graph */
 /** @typedef {{x: number, y: number, w: number, h: number}} Box */
-/** @typedef {{d: string, end: [number, number], down?: boolean, label: [number, number], crowded?: boolean, note?: string}} Route a crowded label shows only when pointed at */
+/** @typedef {{d: string, end: [number, number], down?: boolean, label: [number, number], crowded?: boolean, faint?: boolean, note?: string}} Route a crowded label, and all of a faint edge, shows only when pointed at */
 /**
  * @typedef {object} Layout
  * @property {number} height
@@ -36,12 +37,12 @@ const stacked = (heights) => sum(heights) + rowGap * Math.max(0, heights.length 
  * @template {{h: number, want?: number}} T
  * @param {T[]} items @param {number} top @returns {(T & {y: number})[]}
  */
-function spread(items, top) {
+function spread(items, top, gap = rowGap) {
   /** @type {{items: T[], y: number, h: number, wishes: number}[]} */
   const blocks = [];
   for (const item of items.filter((i) => i.want !== undefined).sort((a, b) => Number(a.want) - Number(b.want))) {
     const wishes = Number(item.want) - item.h / 2;
-    let block = { items: [item], y: Math.max(top, wishes), h: item.h + rowGap, wishes };
+    let block = { items: [item], y: Math.max(top, wishes), h: item.h + gap, wishes };
     for (let above = blocks.at(-1); above && above.y + above.h > block.y; above = blocks.at(-1)) {
       blocks.pop();
       const merged = [...above.items, ...block.items], wishes = above.wishes + block.wishes - above.h * block.items.length;
@@ -53,9 +54,15 @@ function spread(items, top) {
   blocks.push({ items: items.filter((i) => i.want === undefined), y: last ? last.y + last.h : top, h: 0, wishes: 0 });
   return blocks.flatMap(({ items, y }) => items.map((item) => {
     const placed = { ...item, y: Math.round(y) };
-    y += item.h + rowGap;
+    y += item.h + gap;
     return placed;
   }));
+}
+
+/** Undefined if none of the cards is placed yet. @param {Card[]} cards @param {Map<Card, Box>} boxes */
+function meanMiddle(cards, boxes) {
+  const middles = cards.flatMap((card) => boxes.get(card) ?? []).map(middle);
+  return middles.length ? sum(middles) / middles.length : undefined;
 }
 
 /** The cards in the order in which events pass them. @param {Graph} graph */
@@ -68,7 +75,7 @@ function readingOrder(graph) {
     order.add(card);
     for (const edge of card.outputs) if (!returns(edge) && card.category !== 'source') visit(edge.to);
   }
-  [...graph.agents.flatMap((a) => a.cards), ...graph.topics, ...graph.groups].forEach(visit);
+  cardsOf(graph).forEach(visit);
   return [...order];
 }
 
@@ -99,10 +106,7 @@ export function layOutColumns(graph, width, measure) {
   /** Puts a card in the middle of its slot. @param {{card: Card, y: number, h: number}} slot */
   const place = ({ card, y, h }) => boxes.set(card, { x: at(card.category).x, w: at(card.category).w, y: y + Math.round((h - height(card)) / 2), h: height(card) });
   /** @param {Card[]} neighbours */
-  function beside(neighbours) {
-    const middles = neighbours.flatMap((n) => boxes.get(n) ?? []).map(middle);
-    return middles.length ? sum(middles) / middles.length : undefined;
-  }
+  const beside = (neighbours) => meanMiddle(neighbours, boxes);
 
   let y = top;
   const bands = graph.agents.map((agent) => {
@@ -144,6 +148,44 @@ export function layOutColumns(graph, width, measure) {
   markCrowded([...routes.values()]);
   const bottom = Math.max(y - bandGap, ...[...boxes.values()].map((b) => b.y + b.h));
   return { height: bottom + 2, cards: new Map(readingOrder(graph).map((c) => [c, /** @type {Box} */ (boxes.get(c))])), routes, bands, columns };
+}
+
+const lineHeight = 28, lineGap = 4;
+
+/** Where a folded agent has its sources (0), channels (1) and sinks (2). @param {Box} row @param {number} index @returns {Box} */
+export function stageBox({ x, y, w, h }, index) {
+  const pitch = Math.round(w * 0.22);
+  return { x: x + w - (3 - index) * pitch, y: y + 3, w: pitch - 3, h: h - 6 };
+}
+
+/** A folded graph: one line for each card. @param {Graph} graph @param {number} width @returns {Layout} */
+export function layOutLines(graph, width) {
+  /** @param {number} from @param {number} to as fractions of the width */
+  const span = (from, to) => ({ x: Math.round(from * width), w: Math.round((to - from) * width) });
+  const alone = graph.topics.length + graph.groups.length === 0;
+  const agents = span(0, alone ? 1 : 0.57), topics = span(0.64, 0.8), groups = span(0.845, 1);
+  /** @type {Map<Card, Box>} */
+  const boxes = new Map();
+  /** @param {Card[]} cards @param {{x: number, w: number}} at */
+  function place(cards, at) {
+    const wishes = cards.map((card) => ({ card, h: lineHeight, want: meanMiddle(card.inputs.map((e) => e.from), boxes) }));
+    for (const { card, y, h } of spread(wishes, 2, lineGap)) boxes.set(card, { ...at, y, h });
+  }
+  place(graph.rows ?? [], agents);
+  place(graph.topics, topics);
+  place(graph.groups, groups);
+
+  /** @param {Edge} edge @returns {Route} */
+  function route(edge) {
+    const from = /** @type {Box} */ (boxes.get(edge.from)), to = /** @type {Box} */ (boxes.get(edge.to));
+    // The cards have the rates, and an agent that reads a topic names it.
+    return { ...(returns(edge) ? { ...forwardRoute(to, from), faint: true } : forwardRoute(from, to)), crowded: true };
+  }
+  const columns = [...[0, 1, 2].map((i) => stageBox({ ...agents, y: 0, h: 0 }, i)), ...(alone ? [] : [topics, groups])];
+  return {
+    height: Math.max(0, ...[...boxes.values()].map((b) => b.y + b.h)) + 2, cards: boxes, routes: new Map(graph.edges.map((e) => [e, route(e)])),
+    bands: [], columns: columns.map(({ x, w }, i) => ({ category: categories[i], x, w })),
+  };
 }
 
 /** @param {Box} from @param {Box} to @param {Box} [via] @returns {Route} */

@@ -2,22 +2,27 @@
 import { inBanner } from '../../faults.js';
 import { h } from '../../lib/dom.js';
 import { ago, clip, count, plural } from '../../lib/format.js';
+import { componentHref } from '../../lib/health.js';
 import { href } from '../../lib/router.js';
 import { badge, nodeChip, panel, snippet } from '../../lib/ui.js';
 
 const failuresShown = 3;
 
 /** The legend of the partitions' colours. @param {API.Overview} overview */
-export function nodeLegend({ nodes, cluster }) {
+export function nodeLegend({ nodes, cluster, fleet }) {
   return h('span', { class: 'flow-nodes' }, (nodes ?? []).map((n) => h('a', { key: n.id, href: href('nodes'), title: n.reason },
-    nodeChip(n.name, n.number), !n.up ? badge('down', 'bad') : cluster && !n.controllerOnly && h('span', { class: 'muted' }, `leads ${count(n.leaders)}`))));
+    nodeChip(n.name, n.number), !n.up ? badge('down', 'bad') : cluster && !n.controllerOnly && h('span', { class: 'muted' }, `leads ${count(n.leaders)}`))),
+  fleet && h('a', { href: href('hosts') }, plural(fleet.hosts, 'host'), fleet.connected < fleet.hosts && badge(`${count(fleet.hosts - fleet.connected)} offline`, 'warn')));
 }
 
 /** @param {API.Failure} failure */
-function subjectLink({ subject, node, path }) {
-  const [, kind, name] = /^(topic|group|node):(.*)$/s.exec(subject) ?? [];
-  if (kind === 'topic' || kind === 'group') return h('a', { href: href([`${kind}s`, name]) }, `${kind} ${clip(name, 80)}`);
-  if (path?.startsWith('agent/')) return h('a', { href: href('actors', { node, path }) }, `${clip(path.replace(/^agent\//, '').replaceAll('/', ' '), 80)} on ${node}`);
+function subjectLink({ subject, node, path, topology, others }) {
+  const [, kind, name] = /^(topic|group|node|host):(.*)$/s.exec(subject) ?? [];
+  if (kind === 'topic' || kind === 'group' || kind === 'host') return h('a', { href: href([`${kind}s`, name]) }, `${kind} ${clip(name, 80)}`);
+  if (path?.startsWith('agent/')) {
+    const link = topology && /^agent\/[^/]+\/./.test(path) && subject.endsWith(path) ? componentHref(topology, path) : href('actors', { node, path });
+    return h('a', { href: link }, `${clip(path.replace(/^agent\//, '').replaceAll('/', ' '), 80)} on ${node}${others ? ` and ${count(others)} more` : ''}`);
+  }
   return h('a', { href: href('nodes') }, kind ? `node ${name}${path && path !== 'node' ? ` ${clip(path, 80)}` : ''}` : subject);
 }
 

@@ -4,8 +4,9 @@ import { clip, count, duration } from '../../lib/format.js';
 import { href } from '../../lib/router.js';
 import { badge } from '../../lib/ui.js';
 
-/** @param {string} state */
-export function stateBadge(state) {
+/** @param {string} state @param {boolean} [stalled] */
+export function stateBadge(state, stalled) {
+  if (stalled) return badge('Stalled', 'warn', 'It has lag and no members');
   return badge(state.replace(/(.)([A-Z])/g, '$1 $2') || 'Unknown', state === 'Stable' ? 'ok' : state === 'Empty' ? 'neutral' : 'warn');
 }
 

@@ -38,7 +38,7 @@ export function mountList(page) {
       empty: all ? 'No group matches.' : emptyState('No consumer groups yet', 'A group appears when a consumer joins it or commits an offset. To start one:', snippet('sluice topic consume TOPIC --group NAME')),
       columns: [
         { label: 'Group', sort: 'name', cell: (g) => (g.name ? h('a', { href: href(['groups', g.name]) }, shownName(g.name)) : shownName(g.name)) },
-        { label: 'State', sort: 'state', cell: (g) => stateBadge(g.state) },
+        { label: 'State', sort: 'state', cell: (g) => stateBadge(g.state, g.stalled) },
         { label: 'Type', sort: 'type', wide: true, cell: (g) => g.type },
         { label: 'Topics', wide: true, class: 'break', cell: (g) => topicLinks(g.topics ?? []) },
         { label: 'Members', sort: 'members', numeric: true, wide: true, cell: (g) => count(g.members) },

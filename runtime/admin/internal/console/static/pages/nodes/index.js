@@ -8,9 +8,11 @@ import { href } from '../../lib/router.js';
 import { sorted, table } from '../../lib/table.js';
 import { badge, errorState, loading, meter, nodeChip, nodeColor, notice, pageHeader, panel, stats } from '../../lib/ui.js';
 import { balanceButton, drainButton } from './actions.js';
+import { mountNode } from './node.js';
 
 /** @param {import('../../lib/router.js').Page} page */
 export function mount(page) {
+  if (page.path.length) return mountNode(page, page.path[0]);
   /** @type {API.Overview | undefined} */
   let overview;
   /** @type {unknown} */
@@ -33,7 +35,7 @@ export function mount(page) {
   }
 
   const poller = poll(async (signal) => {
-    overview = await get('/api/v1/overview', { limit: 0 }, { signal });
+    overview = await get('/api/v1/overview', { limit: 0, merge: true }, { signal });
     error = undefined;
     draw();
   }, { signal: page.signal, every: 1000, onError: (e) => { error = e; draw(); } });
@@ -98,7 +100,7 @@ function nodeTable(page, o, changed) {
     columns: [
       {
         label: 'Node', sort: 'name', class: 'nowrap', cell: (n) => [
-          h('a', { href: href('actors', { node: n.name }), title: 'Show its actors' }, nodeChip(n.name, n.number)),
+          h('a', { href: href(['nodes', n.name]), title: 'Show its last hour' }, nodeChip(n.name, n.number)),
           broker && h('div', { class: 'muted nodes-address wide' }, [`id ${n.number}`, n.kafka, n.rack && `rack ${n.rack}`].filter(Boolean).join(' · ')),
         ],
       },

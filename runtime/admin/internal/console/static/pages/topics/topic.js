@@ -9,6 +9,7 @@ import { badge, button, emptyState, errorState, loading, nodeChip, notice, pageH
 import { deleteTopic, scaleTopic } from './changes.js';
 import { clientLines } from './clients.js';
 import { mountConfigs } from './configs.js';
+import { mountHistory } from './history.js';
 import { mountMessages } from './messages.js';
 import { brokerName, health, offsetIn } from './parts.js';
 import { produceRecord } from './produce.js';
@@ -22,10 +23,10 @@ import { produceRecord } from './produce.js';
 const limit = 50;
 const sections = [
   { id: 'messages', label: 'Messages' }, { id: 'partitions', label: 'Partitions' }, { id: 'configs', label: 'Configs' },
-  { id: 'groups', label: 'Groups' }, { id: 'connect', label: 'Connect' },
+  { id: 'groups', label: 'Groups' }, { id: 'history', label: 'Last hour' }, { id: 'connect', label: 'Connect' },
 ];
 /** @type {Record<string, (context: TabContext) => () => void>} */
-const mounted = { messages: mountMessages, configs: mountConfigs };
+const mounted = { messages: mountMessages, configs: mountConfigs, history: mountHistory };
 
 /** @param {Page} page @param {string} topic */
 export function mountTopic(page, topic) {
@@ -138,7 +139,7 @@ function groups(detail) {
     empty: emptyState('No group reads this topic', 'A group appears here once it subscribes or commits an offset.'),
     columns: [
       { label: 'Group', cell: (g) => h('a', { href: href(['groups', g.name]) }, g.name) },
-      { label: 'State', cell: (g) => g.state },
+      { label: 'State', cell: (g) => (g.stalled ? badge('Stalled', 'warn', g.reason) : g.state) },
       { label: 'Members', numeric: true, wide: true, cell: (g) => count(g.members) },
       { label: 'Lag in all its topics', numeric: true, cell: (g) => count(g.lag) },
       { label: 'Behind by', numeric: true, wide: true, cell: (g) => duration(g.lagSeconds) },

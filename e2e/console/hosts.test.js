@@ -1,0 +1,100 @@
+// Edge hosts, as real agent processes.
+import assert from 'node:assert/strict';
+import { once } from 'node:events';
+import fs from 'node:fs';
+import path from 'node:path';
+import { freePort } from './cluster.js';
+import { checkAccessibility, eventually, full, scenario } from './harness.js';
+
+const topology = (dir, sink) => `version: 1
+agents:
+  web:
+    placement: hosts role=web
+    sources:
+      tail: {type: taildir, filegroups: app, filegroups.app: ${dir}/app.log, channels: [disk]}
+    channels:
+      disk: {type: file}
+    sinks:
+      out: {channel: disk, ${sink}}
+`;
+
+const ownFile = `a1.sources = r1
+a1.channels = c1
+a1.sinks = k1
+a1.sources.r1.type = seq
+a1.sources.r1.totalEvents = 10
+a1.sources.r1.channels = c1
+a1.channels.c1.type = memory
+a1.sinks.k1.type = null
+a1.sinks.k1.channel = c1
+`;
+
+async function applyBadRevision(page, rollout, logs) {
+  await page.go('#/deploy/weblogs/edit');
+  await page.getByRole('textbox').fill(topology(logs, `type: avro, hostname: 127.0.0.1, port: ${await freePort()}`));
+  await page.getByRole('button', { name: 'Plan' }).click();
+  await page.getByText('Changes on 2 hosts: web-1, web-2').waitFor();
+  await page.getByRole('button', { name: 'Apply' }).click();
+  await rollout.getByText('running').waitFor();
+  await rollout.getByText('rolled back', { exact: true }).waitFor({ timeout: 90_000 });
+  assert.match(await rollout.innerText(), /stopped at 1 of 2 hosts.*User:admin.*connection refused/s);
+}
+
+scenario('hosts are listed, drawn once, paused together and removed, and a rollout shows its progress', async ({ cluster, open }) => {
+  const page = await open('#/hosts');
+  page.allow(/404.*(topology\/history|component\?)/); // the cluster has no history of a host's own file, and a busy node reports late
+  await page.getByText('No host has joined').waitFor();
+  const token = cluster.file('join.token', await cluster.sluice('fleet', 'token', 'create'));
+  const logs = fs.mkdtempSync(path.join(cluster.dir, 'logs-'));
+  fs.linkSync(path.join(cluster.dir, 'app.log'), path.join(logs, 'app.log'));
+  const join = (name, node, ...args) =>
+    cluster.background('agent', '--join', cluster.node(node).fleet, '--token-file', token, '--host-name', name, '--data', path.join(cluster.dir, name), ...args);
+  const hosts = {
+    'web-1': join('web-1', 'n1', '--label', 'role=web,dc=ams', '--allow-read', logs),
+    'web-2': join('web-2', 'n2', '--label', 'role=web,dc=fra', '--allow-read', logs),
+    legacy: join('legacy', 'n3', '--name', 'a1', '--conf-file', cluster.file('own.conf', ownFile)),
+  };
+  const rollout = page.getByRole('listitem', { name: 'Rollout of weblogs' });
+  try {
+    await page.getByText('3 of 3').waitFor();
+    await Promise.all([
+      cluster.sluice('deploy', cluster.file('weblogs.yaml', topology(logs, 'type: "null"')), '--rollout', '1,100%', '--soak', '2s'),
+      rollout.getByText('2 of 2 hosts updated').waitFor({ timeout: 60_000 }),
+    ]);
+    assert.match(await cluster.sluice('topology', 'list'), /weblogs +web +role=web /);
+    await page.getByRole('link', { name: 'dc=fra' }).click();
+    await page.getByRole('row', { name: /^web-1/ }).waitFor({ state: 'detached' });
+    await page.getByRole('row', { name: /^web-2 healthy .*weblogs v1/ }).waitFor();
+
+    if (full) await applyBadRevision(page, rollout, logs);
+    await checkAccessibility(page);
+
+    await page.go('#/flow?q=web');
+    await page.getByText('2 hosts', { exact: true }).waitFor();
+    await page.getByRole('link', { name: /^sink out/ }).click();
+    if (full) await page.getByRole('img', { name: /^Rate: .*at most [1-9]/ }).waitFor({ timeout: 90_000 });
+    await page.getByRole('button', { name: 'Pause' }).click();
+    await page.getByRole('dialog', { name: 'Pause sink out on 2 instances' }).getByRole('button', { name: 'Pause' }).click();
+    await page.getByText('paused on 2 of 2').waitFor({ timeout: 60_000 });
+    await page.go('#/hosts/web-2');
+    await page.getByRole('row', { name: /^web\/out .*paused/ }).getByRole('link').click();
+    await page.getByRole('list', { name: /^Log/ }).getByText('sink paused').waitFor();
+
+    await page.go('#/hosts/legacy');
+    await page.getByRole('link', { name: 'a1/k1' }).click();
+    await page.getByRole('link', { name: 'Definition' }).click();
+    await page.getByText('a1.sources.r1.totalEvents = 10').waitFor();
+
+    await page.go('#/hosts?only=offline');
+    hosts.legacy.kill('SIGKILL');
+    await page.getByRole('row', { name: /^legacy disconnected/ }).getByRole('link', { name: 'legacy' }).click();
+    await page.getByRole('button', { name: 'Remove' }).click();
+    await page.getByLabel('Type legacy to confirm').fill('legacy');
+    await page.keyboard.press('Enter');
+    await page.getByText('2 of 2', { exact: true }).waitFor();
+  } finally {
+    await Promise.all(Object.values(hosts).map((host) => host.kill('SIGKILL') && once(host, 'exit')));
+    await cluster.sluice('fleet', 'remove', '--force', ...(await cluster.api('/api/v1/fleet')).hosts.map((host) => host.name));
+    await eventually('it is undeployed', () => cluster.api('/api/v1/undeploy', { name: 'weblogs' }).catch((error) => error.status === 404));
+  }
+});

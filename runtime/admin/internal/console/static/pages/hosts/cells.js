@@ -1,0 +1,30 @@
+// What the list and the page of a host both show.
+import { h } from '../../lib/dom.js';
+import { clip } from '../../lib/format.js';
+import { severity, toneOf } from '../../lib/health.js';
+import { href } from '../../lib/router.js';
+import { badge } from '../../lib/ui.js';
+
+/** @param {API.FleetHost} host */
+export const hostBadge = (host) => badge(host.state === 'connected' ? ['healthy', 'warning', 'failing'][severity(host)] : host.state, toneOf(host));
+
+/** @param {API.FleetHost} host */
+export const labelsOf = (host) => Object.entries(host.labels ?? {}).map(([key, value]) => `${key}=${value}`);
+
+/** Whether a host has yet to start the version that it should run. @param {{version: number, wanted?: number}} topology */
+export const isBehind = ({ version, wanted }) => Boolean(wanted) && wanted !== version;
+
+/** @param {HTMLElement[]} items @param {number} most */
+const some = (items, most) => h('span', { class: 'hosts-list' }, items.slice(0, most), items.length > most && h('span', { class: 'muted' }, `+${items.length - most}`));
+
+/** @param {API.FleetHost} host */
+export function labelLinks(host, most = Infinity) {
+  return some(labelsOf(host).map((label) => h('a', { class: 'badge', href: href('hosts', { q: label }), title: label }, clip(label, 32))), most);
+}
+
+/** @param {API.FleetHost} host */
+export function revisions(host, most = Infinity) {
+  return some((host.topologies ?? []).map((t) => h('span', { class: 'nowrap', title: t.error },
+    h('a', { href: href(['deploy', t.name], { node: host.local && host.name }) }, clip(t.name, 40)), ' ',
+    isBehind(t) ? badge(`${t.version ? `v${t.version} ` : ''}→ v${t.wanted}`, t.error ? 'bad' : 'info') : h('span', { class: 'muted' }, t.version ? `v${t.version}` : 'local'))), most);
+}

@@ -1,0 +1,82 @@
+// One host: what the cluster knows of it, and while it is connected its components.
+import { get, post } from '../../lib/api.js';
+import { confirmDialog } from '../../lib/dialog.js';
+import { h, render } from '../../lib/dom.js';
+import { ago, compact, count, dateTime, plural, rate } from '../../lib/format.js';
+import { componentBadge, componentHref, severity, toneOf } from '../../lib/health.js';
+import { watch } from '../../lib/poll.js';
+import { href, navigate } from '../../lib/router.js';
+import { needsAdmin } from '../../lib/session.js';
+import { table } from '../../lib/table.js';
+import { button, emptyState, errorState, facts, loading, notice, pageHeader, panel, stats } from '../../lib/ui.js';
+import { hostBadge, labelLinks, revisions } from './cells.js';
+
+/** @param {import('../../lib/router.js').Page} page @param {string} name */
+export function mountHost(page, name) {
+  /** @type {API.FleetHost | null | undefined} null if there is none */
+  let host;
+  const poller = watch(async (signal) => {
+    host = (await get('/api/v1/fleet', { name }, { signal })).hosts?.[0] ?? null;
+    draw(); // the host itself may be slow
+    return host?.state === 'connected' ? get('/api/v1/overview', { node: name, limit: 0 }, { signal }) : undefined;
+  }, { signal: page.signal, draw });
+
+  function draw() {
+    const { data: overview, error } = poller;
+    render(page.root,
+      pageHeader(name, { crumbs: [{ label: 'Hosts', href: href('hosts') }], summary: host && hostBadge(host), actions: host && actions(host) }),
+      errorState(error, poller.refresh),
+      host === null ? emptyState('No such host', 'It may have been removed.') : !host ? !error && loading() : [
+        host.reason && notice(toneOf(host), host.reason), figures(host), overview && components(name, overview), about(host),
+      ]);
+  }
+
+  page.setTitle(name);
+  draw();
+}
+
+/** @param {API.FleetHost} host */
+function actions({ name, state, ledger }) {
+  async function remove() {
+    const message = ['Its credentials stop working, and it needs a token to join again.', ledger.held > 0 && ` It holds ${plural(ledger.held, 'undelivered event')}.`];
+    if (await confirmDialog({ title: `Remove ${name}`, confirm: 'Remove', typed: name, message, action: () => post('/api/v1/fleet/remove', { name }) })) navigate('hosts');
+  }
+  return [
+    state === 'connected' && h('a', { class: 'button', href: href('actors', { node: name }) }, 'Actors'),
+    button('Remove', remove, { kind: 'danger', disabled: needsAdmin() }),
+  ];
+}
+
+/** @param {API.FleetHost} host */
+function figures({ inRate, outRate, ledger, lastSeen }) {
+  return stats([
+    { label: 'Received', value: rate(inRate) }, { label: 'Delivered', value: rate(outRate) }, { label: 'Backlog', value: compact(ledger.held) },
+    { label: 'Dead-lettered', value: compact(ledger.deadLettered), tone: ledger.deadLettered ? 'warn' : undefined },
+    { label: 'Unaccounted', value: count(ledger.unaccounted), tone: ledger.unaccounted ? 'bad' : undefined }, { label: 'Last seen', value: ago(lastSeen) },
+  ]);
+}
+
+/** @param {string} name @param {API.Overview} overview the host's own */
+function components(name, { agents }) {
+  const rows = (agents ?? []).flatMap((agent) => (agent.components ?? []).map((c) => ({ ...c, agent }))).sort((a, b) => severity(b) - severity(a));
+  return panel('Components', null, table({
+    label: 'Components', rows, key: (c) => c.id, empty: 'It runs no agent.',
+    columns: [
+      { label: 'Component', cell: (c) => h('a', { href: componentHref(c.agent.topology, c.path, name) }, `${c.agent.name}/${c.name}`) },
+      { label: 'Type', wide: true, cell: (c) => [c.category, h('span', { class: 'muted' }, ` ${c.kind}`)] },
+      { label: 'State', cell: (c) => componentBadge(c) },
+      { label: 'Rate', numeric: true, cell: (c) => rate(c.outRate) },
+      { label: 'Backlog', numeric: true, cell: (c) => count(c.category === 'channel' ? c.size : undefined) },
+      { label: 'Errors', numeric: true, wide: true, cell: (c) => count(c.errors) },
+    ],
+  }));
+}
+
+/** @param {API.FleetHost} host */
+function about(host) {
+  return panel('About', null, facts([
+    ['Labels', labelLinks(host)], ['Topologies', revisions(host)], ['Version', host.version ?? '–'], ['Writes as', host.principal],
+    host.state === 'connected' && ['Connected', `to ${host.node}${host.address ? `, from ${host.address}` : ''}`],
+    ['Joined', `${dateTime(host.joined)}, with the token ${host.token}`],
+  ]));
+}
