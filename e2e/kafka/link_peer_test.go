@@ -201,7 +201,7 @@ func TestALinkCopiesASecuredKafkaExactlyUnderKills(t *testing.T) {
 	}
 
 	addr := harness.FreeAddr(t)
-	secured := &site{t: t, addr: addr, node: harness.NewKafkaNode(t, "--kafka", "SASL_PLAINTEXT://"+addr)}
+	secured := &site{t: t, addr: addr, node: harness.NewKafkaNode(t, "--kafka", "SASL_PLAINTEXT://"+addr, "--sasl-mechanisms", "SCRAM-SHA-256")}
 	secured.sluice(0, "imported 3 users", "import kafka-users "+filepath.Join(kafka.Dir, "data"))
 	for password, right := range map[string]bool{"bob-secret": true, "alice-secret": false} {
 		if err := secured.client(kgo.SASL(scram.Auth{User: "bob", Pass: password}.AsSha256Mechanism())).Ping(t.Context()); (err == nil) != right {
