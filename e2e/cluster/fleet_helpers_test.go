@@ -68,13 +68,15 @@ func (f *edgeFleet) await(what string, done func(admin.Fleet) bool) {
 	f.T.Helper()
 	client, err := admin.NewClient(f.Nodes[1].Data)
 	harness.Must(f.T, err)
-	harness.Until(f.T, what, func() bool {
+	most := 0
+	harness.UntilStill(f.T, what, func() (finished, moved bool) {
 		view, err := client.Fleet(f.T.Context(), admin.FleetQuery{})
 		if err == nil && done(view) {
-			return true
+			return true, false
 		}
 		time.Sleep(time.Duration(100+len(view.Hosts)) * time.Millisecond)
-		return false
+		moved, most = view.Totals.Connected > most, max(most, view.Totals.Connected)
+		return false, moved
 	})
 }
 

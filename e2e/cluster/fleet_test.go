@@ -214,6 +214,7 @@ func TestARollbackStrandsAndDeletesNothingSilently(t *testing.T) {
 	h.write(50)
 	f.run(78, "host web-1 holds 50 events in channels that do not run", "deploy", f.topology("topic: lines", "topic: secret"), "--soak", "1m")
 	f.run(1, "--force", "fleet", "remove", "web-1")
+	f.run(78, "changes its partitions", "deploy", f.topology("agents:", "topics: {lines: {partitions: 4}}\nagents:"))
 	f.run(78, "deletes records", "deploy", f.topology("agents:", "topics: {lines: {configs: {retention.ms: 1000}}}\nagents:"))
 	f.run(0, "", "deploy", f.topology())
 	f.awaitLines()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -35,7 +36,7 @@ func (d *Deployments) Undo(ctx context.Context, name string, version int) error 
 	return err
 }
 
-// checkReversible refuses to delete records for a version that edge hosts may yet roll back.
+// checkReversible refuses to delete records or change partitions for a version that edge hosts may yet roll back.
 func checkReversible(old, t *topologies.Topology, plan topologies.Plan) error {
 	if len(t.Selectors()) == 0 {
 		return nil
@@ -43,8 +44,11 @@ func checkReversible(old, t *topologies.Topology, plan topologies.Plan) error {
 	sameAgents := maps.Equal(withTopics(old, nil).Selectors(), t.Selectors()) &&
 		!slices.ContainsFunc(plan.Changes, func(c topologies.Change) bool { return c.Agent != "" && c.Action != topologies.Keep })
 	for _, topic := range t.Topics {
-		if !sameAgents && deletesRecords(plan, topic.Name) {
-			return &ConfigError{Why: fmt.Sprintf("the change of topic %s deletes records, which a failed rollout could not bring back; deploy it apart from the changes of agents", topic.Name)}
+		resized := slices.ContainsFunc(plan.Changes, func(c topologies.Change) bool {
+			return c.Part() == topicPart+topic.Name && c.Action == topologies.Adjust && strings.Contains(c.Why, "partitions")
+		})
+		if !sameAgents && (resized || deletesRecords(plan, topic.Name)) {
+			return &ConfigError{Why: fmt.Sprintf("the change of topic %s deletes records or changes its partitions, which a failed rollout could not undo; deploy it apart from the changes of agents", topic.Name)}
 		}
 	}
 	return nil

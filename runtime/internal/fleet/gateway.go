@@ -28,8 +28,8 @@ import (
 
 const (
 	sweepEvery = 250 * time.Millisecond
-	// A node asks its hosts for about 100 reports a second in all.
-	reportIntervalPerHost                = 10 * time.Millisecond
+	// A node asks its hosts for about 40 reports a second in all, within the bounds below.
+	reportIntervalPerHost                = 25 * time.Millisecond
 	minReportInterval, maxReportInterval = time.Second, 15 * time.Second
 	sessionTimeout                       = 3 * maxReportInterval
 	pingTimeout                          = 3 * time.Second

@@ -23,7 +23,7 @@ import (
 )
 
 // reconnect is the backoff between rounds over all addresses. Jitter halves it at most.
-var reconnect = backoff.Policy{Min: 500 * time.Millisecond, Max: 20 * time.Second}
+var reconnect = backoff.Policy{Min: 500 * time.Millisecond, Max: 10 * time.Second}
 
 const (
 	identityKey = "fleet-identity"
