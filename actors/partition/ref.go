@@ -237,6 +237,9 @@ func (r Ref) Fed(feeder int64) (position int64, whole bool, err error) {
 	if err := r.CheckEpoch(-1); err != nil {
 		return -1, false, err
 	}
+	if r.p.config.Load().Mirror != NotMirror { // its positions are those of the source's sinks
+		return -1, false, ErrMirror
+	}
 	r.p.stateMu.RLock()
 	defer r.p.stateMu.RUnlock()
 	committed, proposed := r.p.state.Fed(feeder)

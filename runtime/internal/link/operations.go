@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+	"github.com/sluicehq/sluice/runtime/internal/registry"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 
@@ -157,6 +158,9 @@ func survey(ctx context.Context, s *session, q linkapi.LinkRequest) (topics map[
 		if !found {
 			s.note("%q matches no topic yet that the link may describe; patterns are regular expressions", pattern)
 		}
+	}
+	if _, has := topics[registry.Topic]; has && !s.topicFilter()(registry.Topic) {
+		s.note("%s is left out, so the schema ids in the copied records are valid only in the source's registry", registry.Topic)
 	}
 	if s.export.Cluster != "" && !s.link.Standby {
 		s.note("users and topologies are copied only with --standby")

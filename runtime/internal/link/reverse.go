@@ -169,6 +169,9 @@ func follow(ctx context.Context, s *session, local side, m mirror, ends map[part
 	if t, ok := s.view().Topic(m.Topic); ok && t.Configs[configs.RegistryGuard] == "true" {
 		s.note("%s: import any schemas among its saved records at the source, in mode IMPORT, or records with their ids cannot be decoded", m.Topic)
 	}
+	if t, ok := s.view().Topic(m.Topic); ok && t.Tiered() {
+		return errors.New("it went further here and must be copied again, which deletes its tiered records; check that the source has the history that you need, delete the topic here, run reverse again, and switch its tiering on again")
+	}
 	s.note("%s went further here than the source had copied, and is copied again", m.Topic)
 	return deleteTopics(ctx, s, []mirror{m})
 }

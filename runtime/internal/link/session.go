@@ -14,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+	"github.com/sluicehq/sluice/runtime/internal/registry"
 )
 
 const (
@@ -108,11 +109,11 @@ func (s *session) mirrors(states ...linkapi.State) []mirror {
 
 func (s *session) skips(what string) bool { return slices.Contains(s.link.Skip, what) }
 
-// topicFilter selects the link's topics. A standby's topologies need their state.
+// topicFilter selects the link's topics. A standby's topologies need their state, and its records their schemas.
 func (s *session) topicFilter() func(string) bool {
 	patterns := s.link.Topics
 	if s.link.Standby && len(patterns) > 0 {
-		patterns = append(slices.Clip(patterns), regexp.QuoteMeta(statePrefix)+".*")
+		patterns = append(slices.Clip(patterns), regexp.QuoteMeta(statePrefix)+".*", registry.Topic)
 	}
 	wanted, _ := linkapi.Filter(patterns, s.link.Exclude) // checkSettings has compiled them
 	return wanted

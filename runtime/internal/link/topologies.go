@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/runtime/internal/fleet"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 
@@ -39,13 +40,21 @@ func deployTopologies(ctx context.Context, s *session) error {
 			text := fmt.Sprintf("%s is not deployed: %s; remove the cause and run sluice link failover again, or use sluice deploy", key, describe(err))
 			err = s.put(ctx, linkmeta.Finding{Topology: d.Name, Text: text, Problem: true}.Change(finding))
 		} else if err == nil {
-			s.note("%s is deployed; sluice health shows when it runs", key)
+			reportDeployed(s, d)
 		}
 		if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func reportDeployed(s *session, d controller.Deployment) {
+	if release, err := fleet.ReleaseOf(d.Text); err == nil && len(release.Agents) > 0 {
+		s.fail("", fmt.Errorf("topology %s is deployed, but its edge hosts must join this cluster; see sluice fleet token create", d.Name))
+		return
+	}
+	s.note("topology %s is deployed; sluice health shows when it runs", d.Name)
 }
 
 // rewindChannels takes topic channels back to where the copy of their topic stopped. Otherwise they
