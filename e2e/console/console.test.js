@@ -56,7 +56,7 @@ scenario('names that look like markup stay text, and the browser refuses markup 
   await page.getByRole('link', { name: `group ${name}` }).waitFor();
   await page.keyboard.press('/');
   await page.keyboard.type('onerror');
-  await page.getByRole('option', { name }).waitFor();
+  await page.getByRole('listbox').getByRole('option', { name }).waitFor();
   await checkAccessibility(page);
   await page.keyboard.press('Enter');
   await page.getByRole('heading', { name }).waitFor();
