@@ -294,7 +294,7 @@ func TestJavaToolsAdministerTieredTopics(t *testing.T) {
 	j.Tool(harness.ConfigsTool, "--alter", "--topic", "orders", "--add-config", "local.retention.bytes=1")
 	j.Has("describe", j.Tool(harness.ConfigsTool, "--describe", "--topic", "orders", "--all"), "remote.storage.enable=true", "local.retention.bytes=1 ", "local.retention.ms=-2")
 	j.Has("the broker", j.Tool(harness.ConfigsTool, "--describe", "--broker", "1", "--all"), "remote.log.storage.system.enable=true")
-	j.Has("compaction", j.Refused(harness.ConfigsTool, "--alter", "--topic", "orders", "--add-config", "cleanup.policy=compact"), "InvalidConfigurationException")
+	j.Has("compaction", j.Refused(harness.TopicsTool, "--create", "--topic", "table", "--config", "remote.storage.enable=true", "--config", "cleanup.policy=compact"), "InvalidConfigurationException")
 	n.produce("orders", 23)
 	n.awaitLocalStart("orders", 20)
 	for at, want := range map[string]string{"earliest-local": "orders:0:20", "latest-tiered": "orders:0:19"} {
