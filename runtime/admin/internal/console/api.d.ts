@@ -53,6 +53,8 @@ export interface Get {
   '/api/v1/fleet/tokens': JoinToken[] | null;
   '/api/v1/chaos': ChaosStatus;
   '/api/v1/tier': TierStatus;
+  '/api/v1/links': LinkStatus[] | null;
+  '/api/v1/link': LinkStatus;
 }
 
 /** The body and the answer of each POST route. */
@@ -101,6 +103,19 @@ export interface Post {
   '/api/v1/chaos/heal': { request: Input<HealRequest>; response: HealResult };
   '/api/v1/tier/restore': { request: Input<TierRestore>; response: TierRestored };
   '/api/v1/tier/take-over': { request: Input<TierTakeOver>; response: TierTakenOver };
+  '/api/v1/link/plan': { request: Input<LinkRequest>; response: LinkResult };
+  '/api/v1/link/create': { request: Input<LinkRequest>; response: LinkResult };
+  '/api/v1/link/update': { request: Input<LinkRequest>; response: LinkResult };
+  '/api/v1/link/verify': { request: Input<LinkRequest>; response: LinkResult };
+  '/api/v1/link/pause': { request: Input<LinkRequest>; response: LinkResult };
+  '/api/v1/link/resume': { request: Input<LinkRequest>; response: LinkResult };
+  '/api/v1/link/promote': { request: Input<LinkRequest>; response: LinkResult };
+  '/api/v1/link/failover': { request: Input<LinkRequest>; response: LinkResult };
+  '/api/v1/link/reverse': { request: Input<LinkRequest>; response: LinkResult };
+  '/api/v1/link/rollback': { request: Input<LinkRequest>; response: LinkResult };
+  '/api/v1/link/delete': { request: Input<LinkRequest>; response: LinkResult };
+  '/api/v1/link/allow-standby': { request: Input<LinkRequest>; response: LinkResult };
+  '/api/v1/link/import': { request: Input<LinkRequest>; response: LinkResult };
 }
 
 export type RunState = 'STARTING' | 'RUNNING' | 'BACKOFF' | 'FAILED' | 'STOPPING' | 'STOPPED' | 'DONE';
@@ -1094,6 +1109,84 @@ export interface TierTakenOver {
   unused?: string[];
 }
 
+export interface LinkStatus {
+  /** the source's bootstrap servers */
+  from?: string;
+  /** regular expressions that match whole topic names; none: all. They also narrow verify, promote and failover */
+  topics?: string[];
+  /** the same for topics to leave out */
+  exclude?: string[];
+  /** the same for the groups whose offsets are copied */
+  groups?: string[];
+  /** any of `acls`, `quotas` and `groups` */
+  skip?: string[];
+  /** bytes a second for each node; 0: no limit */
+  throttle?: number;
+  /** go on when the source has deleted records before they were copied */
+  skipGaps?: boolean;
+  /** also copy users and topologies */
+  standby?: boolean;
+  name: string;
+  /** `mirroring`, `paused`, `stopping`, `promoted`, `reversing` or `rolled-back` */
+  state: string;
+  /** the number of its topics */
+  mirrors: number;
+  /** offsets that are not copied yet; -1: unknown */
+  lag: number;
+  /** when all group offsets were last copied */
+  synced?: string;
+  problems?: string[];
+  notes?: string[];
+  partitions?: LinkPartition[];
+}
+
+export interface LinkRequest {
+  /** the source's bootstrap servers */
+  from?: string;
+  /** regular expressions that match whole topic names; none: all. They also narrow verify, promote and failover */
+  topics?: string[];
+  /** the same for topics to leave out */
+  exclude?: string[];
+  /** the same for the groups whose offsets are copied */
+  groups?: string[];
+  /** any of `acls`, `quotas` and `groups` */
+  skip?: string[];
+  /** bytes a second for each node; 0: no limit */
+  throttle?: number;
+  /** go on when the source has deleted records before they were copied */
+  skipGaps?: boolean;
+  /** also copy users and topologies */
+  standby?: boolean;
+  /** the link */
+  name: string;
+  /** Kafka client properties for the source; no answer and no audit line has them */
+  config?: { [key: string]: string };
+  /** promote and rollback: do not wait for groups that still consume */
+  allowActiveGroups?: boolean;
+  /** delete: also delete the read-only topics */
+  deleteTopics?: boolean;
+  /** allow-standby: take the permission back */
+  revoke?: boolean;
+  /** import: the step */
+  import?: LinkImport;
+  /** of an earlier result: go on waiting for that operation */
+  job?: string;
+}
+
+export interface LinkResult {
+  /** set if the operation still runs after 5 s. Send it with `name` to the same route within 20 s, or the operation is cancelled */
+  job?: string;
+  progress?: string;
+  /** why nothing was done yet; send the request again */
+  waiting?: string[];
+  summary?: string;
+  /** what failed or cannot be copied, up to 100 */
+  problems?: string[];
+  notes?: string[];
+  partitions?: LinkPartition[];
+  plan?: LinkPlan;
+}
+
 export interface Fault {
   /** Such as `SL0125`; see error codes. */
   code: string;
@@ -1906,6 +1999,66 @@ export interface RestoredPartition {
   problem?: string;
 }
 
+export interface LinkSettings {
+  /** the source's bootstrap servers */
+  from?: string;
+  /** regular expressions that match whole topic names; none: all. They also narrow verify, promote and failover */
+  topics?: string[];
+  /** the same for topics to leave out */
+  exclude?: string[];
+  /** the same for the groups whose offsets are copied */
+  groups?: string[];
+  /** any of `acls`, `quotas` and `groups` */
+  skip?: string[];
+  /** bytes a second for each node; 0: no limit */
+  throttle?: number;
+  /** go on when the source has deleted records before they were copied */
+  skipGaps?: boolean;
+  /** also copy users and topologies */
+  standby?: boolean;
+}
+
+export interface LinkPartition {
+  topic: string;
+  partition: number;
+  /** `mirroring`, `stopping`, `sealing`, `promoted` or `frozen`; only `promoted` is writable */
+  state: string;
+  start: number;
+  end: number;
+  /** the source's high watermark at `seen`; -1: unknown */
+  sourceEnd: number;
+  lag: number;
+  seen?: string;
+  /** verify: CRC-32C of the records from `start` to `end` that both sides have */
+  checksum?: string;
+  problem?: string;
+}
+
+export interface LinkImport {
+  /** Kafka's cluster id, the same in all steps */
+  cluster?: string;
+  /** the first step: all topics */
+  topics?: ImportedTopic[];
+  /** the next batches of a partition */
+  batches?: ImportedBatches;
+  /** users, ACLs and quotas, by their keys in `persistence/FORMAT.md` */
+  items?: { [key: string]: unknown };
+  /** committed offsets */
+  offsets?: ImportedOffset[];
+  /** the last step: make the topics writable */
+  finish?: boolean;
+}
+
+export interface LinkPlan {
+  topics: string[] | null;
+  /** of one replica of all topics; -1: unknown */
+  bytes: number;
+  diskBytes: number;
+  freeBytes: number;
+  /** an estimate for the first copy; -1: unknown */
+  seconds: number;
+}
+
 export interface Related {
   file?: string;
   line?: number;
@@ -2201,6 +2354,45 @@ export interface HostSummary {
   topologies?: HostTopology[];
   problems?: HostProblem[];
   stranded?: number;
+}
+
+export interface ImportedTopic {
+  /** the topic */
+  name: string;
+  /** its id, if Kafka gave it one */
+  id?: string;
+  /** their number */
+  partitions: number;
+  /** by Kafka's names */
+  configs?: { [key: string]: string };
+}
+
+export interface ImportedBatches {
+  /** the topic */
+  topic: string;
+  /** its partition */
+  partition: number;
+  /** whole batches, as in a segment */
+  data?: string;
+  /** the log start offset */
+  start: number;
+  /** an offset that the log reaches even without batches */
+  end: number;
+  /** the last leader epoch */
+  epoch: number;
+}
+
+export interface ImportedOffset {
+  /** the group */
+  group: string;
+  /** the topic */
+  topic: string;
+  /** its partition */
+  partition: number;
+  /** the next one to read */
+  offset: number;
+  /** as it was committed */
+  metadata?: string;
 }
 
 export interface Part {
