@@ -38,8 +38,7 @@ before any client connects: it creates the topics with their configs, tiered rec
 offsets, and exits with 1 if the store has lost something. The files of the old cluster are only
 read, until --take-over-tier lets the new one delete them.`,
 		Example: `  sluice restore /backups/n1.backup /var/lib/sluice
-  sluice restore --check /backups/n1.backup /backups/n2.backup /backups/n3.backup
-  sluice restore --from-tier --server n1.example.com:8484`,
+  sluice restore --check /backups/n1.backup /backups/n2.backup /backups/n3.backup`,
 	}
 	form := cli.WithOutput(cmd)
 	datadir.WithKeyFile(cmd)

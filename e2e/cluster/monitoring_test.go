@@ -182,7 +182,27 @@ func monitoringTargets(t *testing.T, dir string) []string {
 		}
 	}
 	readAsShareGroup(t, []string{kafka}, "clients")
-	return []string{secured.HTTP, nodes[0][1], nodes[1][1], nodes[2][1], nodes[3][1]}
+	return []string{secured.HTTP, nodes[0][1], nodes[1][1], nodes[2][1], nodes[3][1], startWithOptionalMetrics(t, dir, kafka)}
+}
+
+// startWithOptionalMetrics starts a node with a tiered topic, a link to source and a fleet, and returns its HTTP address.
+func startWithOptionalMetrics(t *testing.T, dir, source string) string {
+	kafka, store := harness.FreeAddr(t), filepath.Join(dir, "tier")
+	harness.Must(t, os.Mkdir(store, 0o700))
+	n := harness.Start(t, filepath.Join(dir, "optional.log"), harness.Command(nil, "serve", "--node", "optional", "--data", filepath.Join(dir, "optional"), "--ready-json",
+		"--http", "127.0.0.1:0", "--kafka", kafka, "--fleet", "127.0.0.1:0", "--tier", "file://"+store))
+	n.MustBeReady()
+	for _, args := range [][]string{
+		{"topic", "create", "tiered", "-c", "remote.storage.enable=true", "--bootstrap-server", kafka},
+		{"topic", "produce", "tiered", "--bootstrap-server", kafka},
+		{"link", "create", "demo", "--from", source, "--topics", "clients", "--server", n.HTTP},
+		{"fleet", "token", "create", "--server", n.HTTP},
+	} {
+		if _, stderr, code := harness.CallWith(t, "record\n", args...); code != 0 {
+			t.Fatalf("%s: %s", args, stderr)
+		}
+	}
+	return n.HTTP
 }
 
 func TestMonitoringQueriesFindTheirSeriesInPrometheus(t *testing.T) {

@@ -64,6 +64,8 @@ tests:
       - {series: 'sluice_fleet_failing_hosts{job="ok"}', values: 0x60}
       - {series: 'sluice_audit_writable{node="n1"}', values: 0x60}
       - {series: 'sluice_audit_writable{node="ok"}', values: 1x60}
+      - {series: 'sluice_link_problems{link="old"}', values: 1x60}
+      - {series: 'sluice_link_problems{link="ok"}', values: 0x60}
       - {series: 'sluice_tier_failing{node="n1"}', values: 1x60}
       - {series: 'sluice_tier_upload_lag_seconds{node="ok"}', values: 300x60}
       - {series: 'sluice_topic_upload_lag_bytes{topic="t"}', values: 2000000000+60000000x60}
@@ -98,8 +100,9 @@ tests:
           - {value: 1, labels: '{alertname="SluiceDeadLetterQueueFull", component="k1"}'}
           - {value: 1, labels: '{alertname="SluiceEventsUnaccounted", agent="a1"}'}
           - {value: 1, labels: '{alertname="SluiceActorRestarted", kind="sink"}'}
-          - {value: 1, labels: '{alertname="SluiceHostSilent", job="s"}'}
-          - {value: 1, labels: '{alertname="SluiceHostFailing", job="s"}'}
+          - {value: 1, labels: '{alertname="SluiceHostSilent"}'}
+          - {value: 1, labels: '{alertname="SluiceHostFailing"}'}
+          - {value: 1, labels: '{alertname="SluiceLinkFailing", link="old"}'}
           - {value: 1, labels: '{alertname="SluiceReloadRejected", topology="shop"}'}
           - {value: 1, labels: '{alertname="SluiceCertificateExpiring", listener="SSL"}'}
           - {value: 1, labels: '{alertname="SluiceAuditLogFailing", node="n1"}'}

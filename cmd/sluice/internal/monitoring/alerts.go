@@ -66,6 +66,8 @@ var alerts = []alert{
 		"The ledger of agent {agent} on {node} does not balance; events may be lost.", "See the ledger in `sluice topology describe` and the log, and report it with `sluice debug bundle` (docs/operate/troubleshooting.md#events-do-not-arrive)."},
 	{"SluiceActorRestarted", warning, "increase(sluice_actor_restarts_total[10m]) > 0", "",
 		"An actor of kind {kind} crashed on {node}.", "`sluice actor tree` shows which, and `sluice actor inspect PATH` its stack. For the kind `goroutine`, search the log for `goroutine panicked` (docs/operate/troubleshooting.md#an-actor-keeps-crashing)."},
+	{"SluiceLinkFailing", warning, "sluice_link_problems > 0", "5m",
+		"Link {link} does not copy everything.", "`sluice link status {link}` has the reason (docs/operate/links.md#when-a-partition-stops)."},
 	{"SluiceHostSilent", warning, `min by (job) (sluice_fleet_hosts{state="silent"}) > 0`, "2m",
 		"Edge hosts have stopped reporting.", "`sluice fleet list` names them. Start their agents, or remove hosts that are gone (docs/operate/fleet.md#when-something-is-wrong)."},
 	{"SluiceHostFailing", warning, "max by (job) (sluice_fleet_failing_hosts) > 0", "5m",
