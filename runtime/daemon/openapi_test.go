@@ -211,6 +211,8 @@ func (c *openAPIClient) populate(kafka string) map[string]string {
 		"/api/v1/topic":     "topic=orders", "/api/v1/topic/configs": "topic=orders", "/api/v1/records": "topic=orders", "/api/v1/records/export": "topic=orders",
 		"/api/v1/record": "topic=orders&partition=0&offset=0", "/api/v1/record/download": "topic=orders&partition=0&offset=0",
 		"/api/v1/group": "name=billing", "/api/v1/group/lag": "name=billing", "/api/v1/group/reset/preview": "name=billing&to=latest",
+		"/api/v1/component": "path=agent/a/sink/k", "/api/v1/component/details": "path=agent/a/sink/k", "/api/v1/history": "of=topic:orders",
+		"/api/v1/link": "name=none", "/api/v1/schema": "subject=orders-value",
 		"/api/v1/tap/events": "wait=0s&id=" + c.id("/api/v1/tap/open", `{"component": "k"}`),
 	}
 }
@@ -234,6 +236,8 @@ func TestOpenAPIDescribesWhatARunningNodeDoes(t *testing.T) {
 			case method == "post":
 				c.call(op.Role, target, body, http.StatusBadRequest)
 			case path == "/api/v1/backup" || strings.HasPrefix(path, "/debug/pprof/"): // need the socket, or seconds
+			case path == "/api/v1/link" || path == "/api/v1/schema" || path == "/api/v1/tier": // this node has none
+				c.call(op.Role, target, "", http.StatusNotFound)
 			default:
 				c.call(op.Role, target, "", http.StatusOK) // a new route may need a query in populate
 			}

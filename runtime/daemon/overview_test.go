@@ -155,7 +155,8 @@ agents:
 		t.Fatal(err)
 	}
 	o := overviewUntil(t, n1, "the group is 100 records and some time behind", func(o admin.Overview) bool {
-		return len(o.Groups) == 1 && o.Groups[0].Lag == 100 && o.Groups[0].LagSeconds > 0 && o.Ledger.Delivered == 100
+		return len(o.Groups) == 1 && o.Groups[0].Lag == 100 && o.Groups[0].LagSeconds > 0 && o.Ledger.Delivered == 100 &&
+			len(o.Failures) == 0 // n2 reports one until its first lease
 	})
 	var way []string
 	for _, e := range o.Edges {

@@ -17,7 +17,7 @@ func TestThePeersOfANodeAreTheOtherMembersOfItsCluster(t *testing.T) {
 	two := member(t, "n2", t.TempDir(), "nats://"+one.ClusterAddr())
 	defer stop(t, two)
 	control := one.Broker().Controller()
-	if _, err := control.RegisterBroker(soon(t), controller.Broker{Node: 3, Name: "n3"}); err != nil {
+	if _, err := control.RegisterBroker(soon(t), controller.Broker{Node: 3, Name: "n3", Listeners: controller.NoListeners}); err != nil {
 		t.Fatal(err)
 	}
 	peers := func() string {
