@@ -64,7 +64,7 @@ var armed = sync.OnceValues(func() (string, error) {
 })
 
 func TestOnlyThePartThatPanicsRestartsAndTheLedgerBalances(t *testing.T) {
-	tier.Long(t)
+	tier.Full(t)
 	bin, err := armed()
 	if err != nil {
 		t.Fatal(err)

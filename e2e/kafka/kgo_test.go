@@ -39,7 +39,7 @@ func serves(s harness.Served, t *testing.T, key int16) bool {
 // All tests that franz-go has of its client, with sluice in the place of Kafka.
 // They are nobody's we know, and none is left out.
 func TestFranzGosOwnTestsPass(t *testing.T) {
-	tier.Long(t)
+	tier.Full(t)
 	k := harness.ServeClients(t)
 	from := time.Now()
 	v := harness.RunSuite(t, k.Addr, "", harness.Times(10_000, 30_000, 500_000), time.Duration(harness.Times(10, 10, 60))*time.Minute, fmt.Sprint("KGO_TEST_RF=", k.Nodes))

@@ -23,7 +23,7 @@ func TestARollingUpgradeFromTheReleaseLosesNothing(t *testing.T) {
 }
 
 func TestARollingUpgradeWithTLSLosesNothing(t *testing.T) {
-	tier.Long(t)
+	tier.Full(t)
 	t.Parallel()
 	harness.ForEachRelease(t, func(t *testing.T, from harness.Release) {
 		files := harness.SecuredBrokers{T: t, Dir: harness.WorkDir(t)}
