@@ -203,6 +203,11 @@ func (c *openAPIClient) populate(kafka string) map[string]string {
 		_, answer := c.send("admin", "GET", "/api/v1/dlq/letters?"+queue, "")
 		return json.Unmarshal(answer, &page) == nil && len(page.Letters) > 0
 	})
+	const sink = "topology=t&path=agent/a/sink/k"
+	until(c.t, "the cached overview has the sink", func() bool {
+		r, _ := c.send("admin", "GET", "/api/v1/component?"+sink, "")
+		return r.StatusCode == http.StatusOK
+	})
 	return map[string]string{
 		"/api/v1/dlq/letters": queue, "/api/v1/dlq/letter": queue + "&id=" + page.Letters[0].ID,
 		"/api/v1/dlq/job": "id=" + c.id("/api/v1/dlq/purge", `{"queue": "a/bad.source", "all": true, "dryRun": true}`),
@@ -211,7 +216,7 @@ func (c *openAPIClient) populate(kafka string) map[string]string {
 		"/api/v1/topic":     "topic=orders", "/api/v1/topic/configs": "topic=orders", "/api/v1/records": "topic=orders", "/api/v1/records/export": "topic=orders",
 		"/api/v1/record": "topic=orders&partition=0&offset=0", "/api/v1/record/download": "topic=orders&partition=0&offset=0",
 		"/api/v1/group": "name=billing", "/api/v1/group/lag": "name=billing", "/api/v1/group/reset/preview": "name=billing&to=latest",
-		"/api/v1/component": "path=agent/a/sink/k", "/api/v1/component/details": "path=agent/a/sink/k", "/api/v1/history": "of=topic:orders",
+		"/api/v1/component": sink, "/api/v1/component/details": "path=agent/a/sink/k", "/api/v1/history": "of=topic:orders",
 		"/api/v1/link": "name=none", "/api/v1/schema": "subject=orders-value",
 		"/api/v1/tap/events": "wait=0s&id=" + c.id("/api/v1/tap/open", `{"component": "k"}`),
 	}
