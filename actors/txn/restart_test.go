@@ -20,11 +20,12 @@ func TestWhatIsDecidedIsFinishedWhileTheCoordinatorStartsAnew(t *testing.T) {
 	stop := make(chan struct{})
 	var killer, clients sync.WaitGroup
 	killer.Go(func() {
-		for {
+		// The pause grows: where a restart takes longer than it, nothing would ever finish.
+		for pause := 3 * time.Millisecond; ; pause += pause / 200 {
 			select {
 			case <-stop:
 				return
-			case <-time.After(3 * time.Millisecond):
+			case <-time.After(pause):
 				n.system.Root.Send(n.txns.PID(), supervise.Restart{})
 			}
 		}
