@@ -51,7 +51,7 @@ func (w writer) serve(ctx context.Context, h *storedHost, address string, f Fram
 		throttle, err := w.append(h, target, p, f.Data)
 		_ = backoff.Policy{Min: throttle, Max: throttle}.Wait(ctx, 0) // the batch is written all the same
 		return nil, err
-	case !h.owns(p.Producer): // it has joined anew; a position that it never reached makes its sink take a new id
+	case !h.owns(p.Producer): // it has rejoined; a position that it never reached makes its sink take a new id
 		return partitionlog.PositionMax, nil
 	}
 	return target.Fed(ctx, p.Producer)

@@ -58,5 +58,5 @@ func (g *rewindGuard) check(ctx context.Context, k *kafkaHere, f *feed) error {
 		return err
 	}
 	k.begun, k.topics = false, map[string]*fedTopic{}
-	return fmt.Errorf("produce to %s: this host's disk is an older copy, or the host has joined anew; retrying with a new producer id, so some events may arrive twice", f.id)
+	return fmt.Errorf("produce to %s: this host's disk is an older copy, or the host has rejoined; retrying with a new producer id, so some events may arrive twice", f.id)
 }
