@@ -225,8 +225,10 @@ func (pl *placement) startPartition(image *controller.Image, t *controller.Topic
 	// What this node has promised in another directory is lost with that one, and
 	// what it promised before the partition moved away with the log. Two that came
 	// back and have read as far as when they were voters would elect each other.
+	// A founder may learn of the partition and of its first move at once, and has lost nothing then.
 	me, _ := image.Broker(pl.env.Settings.Node)
-	lost := pl.env.Exchange != nil && (me.Since > p.Created || p.Moved) && !logs()[partition.LogName(t.ID, index)]
+	lateFounder := p.FirstMove && slices.Contains(p.Founders, me.Node)
+	lost := pl.env.Exchange != nil && (me.Since > p.Created || p.Moved && !lateFounder) && !logs()[partition.LogName(t.ID, index)]
 	env.Unclean = lost || pl.registrar.stale.Load() && pl.registrar.had(image, pl.env.Settings.Node, pl.env.Incarnation, p.Created)
 	if lost && pl.registrar.only(env.ID) {
 		pl.env.Log.Error("the only replica of the partition was lost with this node's data directory; it starts empty", "partition", env.ID)

@@ -159,6 +159,21 @@ func TestAMovedPartitionThatLostItsOnlyDiskIsNamedAndCanGoOn(t *testing.T) {
 	appendTo(t, c.Nodes[1], id, "new")
 }
 
+func TestAPartitionMovesAlthoughItsFounderHadNotStartedIt(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := brokertest.StartCluster(t, "", "", "")
+	c.Stop(2)
+	id := createOrdersOn(t, c, 2)
+	moved, err := c.Nodes[1].Controller().MoveReplicas(within(t), []controller.Placement{{Topic: id.Topic, Replicas: []int32{3}}})
+	if err != nil || moved[0].Err != nil {
+		t.Fatal(err, moved)
+	}
+	c.Start(2)
+	settledOn(t, c, id, 3)
+	appendTo(t, c.Nodes[1], id, "first")
+}
+
 func vouchFor(t *testing.T, dir string) {
 	t.Helper()
 	store, err := persistence.Open(dir, quietStore)

@@ -265,7 +265,7 @@ func (e *edit) replicas(c *replicasMoved) {
 	}
 	e.changePartition(c.ID, c.Index, func(p *Partition) {
 		p.Replicas, p.ISR, p.Leader = c.Replicas, c.Replicas, c.Replicas[0]
-		p.Target, p.TargetAt, p.Detour = nil, 0, nil
+		p.Target, p.TargetAt, p.Detour, p.FirstMove = nil, 0, nil, false
 	})
 }
 
@@ -273,7 +273,7 @@ func (e *edit) target(c *targetSet) {
 	e.changePartition(c.ID, c.Index, func(p *Partition) {
 		p.Detour = union(p.Detour, p.Target)
 		p.Target, p.TargetAt = c.Replicas, cmp.Or(c.At, e.at)
-		p.Moved = true
+		p.Moved, p.FirstMove = true, p.FirstMove || !p.Moved
 	})
 }
 

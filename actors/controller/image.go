@@ -122,6 +122,8 @@ type Partition struct {
 	// Moved: it was sent to other replicas than it had once. Who has nothing of it
 	// then comes late, and cannot be one of those with whom it began.
 	Moved bool
+	// FirstMove: it is moving, and no move has completed yet, so no founder has deleted its log.
+	FirstMove bool
 	// Created is the offset of the metadata at which it was made. A broker whose
 	// directory is younger (Broker.Since) and which finds nothing of it has lost
 	// what it once had.

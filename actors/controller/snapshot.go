@@ -72,7 +72,7 @@ func (t *Topic) made() *topicMade {
 		made.Founders, made.Created = append(made.Founders, p.Founders), append(made.Created, p.Created)
 		raised = raised || p.LeaderEpoch != 0
 		elsewhere = elsewhere || !slices.Equal(p.Founders, p.Replicas)
-		if p.Moved {
+		if p.Moved && !p.FirstMove { // its target follows, and sets both
 			made.Moved = append(made.Moved, p.Index)
 		}
 	}

@@ -27,7 +27,7 @@ func TestASnapshotKnowsWhichPartitionsHaveMoved(t *testing.T) {
 		again.apply(c)
 	}
 	want, got := e.image.topics["orders"].Partitions, again.image.topics["orders"].Partitions
-	if !want[1].Moved || want[0].Moved || len(want[2].Nodes()) != 5 || !reflect.DeepEqual(got, want) {
+	if !want[1].Moved || want[0].Moved || want[1].FirstMove || !want[2].FirstMove || len(want[2].Nodes()) != 5 || !reflect.DeepEqual(got, want) {
 		t.Errorf("of\n%+v\na snapshot makes\n%+v", want, got)
 	}
 }

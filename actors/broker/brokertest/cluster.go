@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"os"
 	"slices"
 	"strconv"
 	"sync/atomic"
@@ -58,7 +59,7 @@ type Node struct {
 // It returns when every node knows the cluster.
 func StartCluster(t testing.TB, racks ...string) *Cluster {
 	t.Helper()
-	c := &Cluster{Net: transport.NewMemory(), Nodes: map[int32]*Node{}, t: t, log: slog.New(slog.DiscardHandler)}
+	c := &Cluster{Net: transport.NewMemory(), Nodes: map[int32]*Node{}, t: t, log: logOnFailure(t)}
 	for i := range racks {
 		c.founders = append(c.founders, int32(i+1))
 	}
@@ -79,6 +80,22 @@ func StartCluster(t testing.TB, racks ...string) *Cluster {
 		}
 	}
 	return c
+}
+
+// logOnFailure returns a logger whose last lines are printed if the test fails.
+func logOnFailure(t testing.TB) *slog.Logger {
+	const tailBytes = 8 << 10
+	file, err := os.CreateTemp(t.TempDir(), "log")
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		_ = file.Close() // later lines are dropped
+		if text, err := os.ReadFile(file.Name()); err == nil && t.Failed() {
+			t.Logf("the end of the nodes' logs:\n%s", text[max(0, len(text)-tailBytes):])
+		}
+	})
+	return slog.New(slog.NewTextHandler(file, nil))
 }
 
 // Add runs another node, which joins the cluster.
@@ -139,7 +156,7 @@ func (c *Cluster) Start(n int32) {
 	ctx, cancel := context.WithTimeout(context.Background(), startMax)
 	defer cancel()
 	is.Broker, err = broker.Start(ctx, broker.Env{
-		Store: is.store, Tree: supervise.NewTree(is.system, c.log), Log: c.log,
+		Store: is.store, Tree: supervise.NewTree(is.system, c.log), Log: c.log.With("on", n),
 		Settings: broker.Settings{
 			Node: n, Rack: is.rack, Settings: controller.Settings{NumPartitions: 4, Factor: int16(min(len(c.founders), 3))},
 			OffsetsPartitions: 2, TransactionsPartitions: 2, Groups: groups(),
