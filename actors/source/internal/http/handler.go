@@ -81,6 +81,9 @@ func (h *jsonHandler) events(r *http.Request, batch *record.Slab) error {
 // charset is the request's character set. Without one it is UTF-8; Flume takes
 // Latin-1 where the type is text, and accepts only the Unicode encodings.
 func (h *jsonHandler) charset(contentType string) (*charsets.Charset, error) {
+	if contentType == "application/json" { // the usual one needs no parsing
+		return charsets.Lookup("")
+	}
 	media, params, _ := mime.ParseMediaType(contentType)
 	name := params["charset"]
 	if h.compat && !slices.Contains([]string{"", "utf-8", "utf-16", "utf-32"}, strings.ToLower(name)) {

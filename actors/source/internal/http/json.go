@@ -174,9 +174,24 @@ func (j *jsonEvents) event() error {
 		}
 		return j.errorf("expected { to start an event")
 	}
-	body := piece{}
-	j.headers = j.headers[:0]
-	err := j.object(func(name []byte) error {
+	body, ok := j.compactEvent()
+	if !ok {
+		var err error
+		if body, err = j.members(); err != nil {
+			return err
+		}
+	}
+	i := j.slab.Len()
+	j.slab.Mark(body.start, body.end)
+	for _, h := range j.headers {
+		j.slab.MarkHeader(i, h.name, h.start, h.end)
+	}
+	return nil
+}
+
+// members reads the rest of an event of any form.
+func (j *jsonEvents) members() (body piece, err error) {
+	err = j.object(func(name []byte) error {
 		var err error
 		switch string(name) {
 		case "headers":
@@ -191,15 +206,7 @@ func (j *jsonEvents) event() error {
 		}
 		return err
 	})
-	if err != nil {
-		return err
-	}
-	i := j.slab.Len()
-	j.slab.Mark(body.start, body.end)
-	for _, h := range j.headers {
-		j.slab.MarkHeader(i, h.name, h.start, h.end)
-	}
-	return nil
+	return body, err
 }
 
 // object reads { name : value , … }, the values by member.

@@ -52,17 +52,22 @@ func (j *jsonEvents) quoted(quote byte) (piece, error) {
 	if end < 0 {
 		return none, j.errorf("the string is not closed")
 	}
-	if j.escape < start { // one search serves all strings up to the next backslash
-		j.escape = len(j.b)
-		if n := bytes.IndexByte(j.b[start:], '\\'); n >= 0 {
-			j.escape = start + n
-		}
-	}
+	j.findEscape(start)
 	if j.escape < start+end {
 		return j.unescape(start, j.escape, quote)
 	}
 	j.at = start + end + 1
 	return piece{start, start + end}, nil
+}
+
+// findEscape brings j.escape up to date. One search serves all strings up to the next backslash.
+func (j *jsonEvents) findEscape(start int) {
+	if j.escape < start {
+		j.escape = len(j.b)
+		if n := bytes.IndexByte(j.b[start:], '\\'); n >= 0 {
+			j.escape = start + n
+		}
+	}
 }
 
 // unescape goes on at the first backslash, at, and moves what follows up.
