@@ -27,7 +27,10 @@ func Broker() {
 
 // Agent tunes a process that runs one Flume agent. Most of its heap is buffers without
 // pointers: to collect early costs next to nothing and saves a third of the memory.
-func Agent() { manageHeap(50) }
+func Agent() {
+	coarsenTimers()
+	manageHeap(50)
+}
 
 func manageHeap(gogc int) {
 	if os.Getenv("GOGC") == "" {
