@@ -1,6 +1,6 @@
 // Package s3 is the client for S3-compatible stores: settings from fs.s3a.* and the AWS
 // variables and files, and the few requests that sinks and sources need. No write
-// replaces an object. Keys have no leading slash.
+// but PutWithCRC replaces an object. Keys have no leading slash.
 package s3
 
 import (
@@ -47,7 +47,7 @@ func New(c Config) (*Client, error) {
 	if c.WrapTransport != nil {
 		wrapped = c.WrapTransport(transport)
 	}
-	keys, silence := credentials.New(namedProvider{c.credentials, c.CredentialSource}), &silenceWatch{next: wrapped}
+	keys, silence := credentials.New(namedProvider{c.credentials, c.CredentialSource}), &silenceWatch{next: damageProbe{wrapped}}
 	core, err := minio.NewCore(c.Endpoint.Host, &minio.Options{
 		Creds: keys, Secure: c.Endpoint.Scheme == "https",
 		Transport: silence, Region: c.Region, BucketLookup: c.lookup, MaxRetries: requestAttempts,

@@ -240,3 +240,28 @@ func TestRolesThatAreNamedSupplyTheKeys(t *testing.T) {
 		t.Errorf("Ping with a refusing credential service = %v", err)
 	}
 }
+
+func TestACRCIsTrustedOnlyWhereTheStoreVerifiesIt(t *testing.T) {
+	want := func(t *testing.T, c *Client, want bool) {
+		t.Helper()
+		if got, err := c.VerifiesCRC(t.Context(), "probe"); got != want || err != nil {
+			t.Errorf("VerifiesCRC = %v, %v; want %v", got, err, want)
+		}
+		if _, err := c.Stat(t.Context(), "probe"); !errors.Is(err, fs.ErrNotExist) {
+			t.Errorf("the probe is left: %v", err)
+		}
+	}
+	t.Run("ignored", func(t *testing.T) { want(t, serverKeys.client(t, s3test.Start(t).URL), false) })
+	t.Run("refused", func(t *testing.T) {
+		server := s3test.Start(t)
+		server.SetFault(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+			if r.Header.Get("X-Amz-Trailer") != "" {
+				s3test.Refuse(w, http.StatusBadRequest, "InvalidDigest")
+				return
+			}
+			next.ServeHTTP(w, r)
+		})
+		want(t, serverKeys.client(t, server.URL), false)
+	})
+	t.Run("SeaweedFS", func(t *testing.T) { want(t, realClient(t), true) })
+}

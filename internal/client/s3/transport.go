@@ -5,6 +5,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"io"
 	"net"
 	"net/http"
 	"net/netip"
@@ -14,9 +15,13 @@ import (
 
 	"github.com/sluicehq/sluice/internal/textfile"
 	"github.com/sluicehq/sluice/internal/trust"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
-const maxIdleConnections = 32
+const (
+	maxIdleConnections = 32
+	bodyWriteBytes     = 256 << 10
+)
 
 func newTransport(c Config) (*http.Transport, error) {
 	t := &http.Transport{
@@ -70,4 +75,22 @@ func (c stallConn) Read(p []byte) (int, error) {
 func (c stallConn) Write(p []byte) (int, error) {
 	_ = c.SetDeadline(time.Now().Add(c.timeout)) // also extends the pending Read of the response
 	return c.Conn.Write(p)
+}
+
+// ReadFrom sends a request's body in larger writes than the 32 KiB of io.Copy. net/http checks its length.
+func (c stallConn) ReadFrom(body io.Reader) (sent int64, err error) {
+	buf := record.GetBuffer(bodyWriteBytes)[:bodyWriteBytes]
+	defer record.PutBuffer(buf)
+	for {
+		n, readErr := io.ReadFull(body, buf)
+		if readErr != nil && readErr != io.EOF && readErr != io.ErrUnexpectedEOF {
+			return sent, readErr
+		}
+		if n > 0 {
+			n, err = c.Write(buf[:n])
+		}
+		if sent += int64(n); err != nil || readErr != nil {
+			return sent, err
+		}
+	}
 }

@@ -3,9 +3,11 @@ package stores
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"path"
 	"strings"
+	"sync/atomic"
 
 	"github.com/sluicehq/sluice/internal/client/hadoopconf"
 	"github.com/sluicehq/sluice/internal/client/s3"
@@ -14,8 +16,12 @@ import (
 
 type bucket struct {
 	client *s3.Client
-	root   string // begins with a slash
+	root   string                // begins with a slash
+	crc    *atomic.Pointer[bool] // whether the store verifies CRCs; nil: not known yet
 }
+
+// crcMinBytes is the size from which a cheaper checksum than MD5 matters.
+const crcMinBytes = 512 << 10
 
 func openS3(at hadoopconf.Path, conf hadoopconf.Conf) (tiered.Store, error) {
 	cfg, err := s3.Configure(at.Store(), conf, 0)
@@ -24,12 +30,29 @@ func openS3(at hadoopconf.Path, conf hadoopconf.Conf) (tiered.Store, error) {
 	}
 	cfg.Conditional = false // names are unique, and a retry after a lost response should succeed
 	client, err := s3.New(cfg)
-	return bucket{client, at.Path}, err
+	return bucket{client, at.Path, new(atomic.Pointer[bool])}, err
 }
 
 func (b bucket) key(name string) string { return path.Join(b.root, name)[1:] }
 
+// verifiesCRC asks the store until it has answered. MD5 works in any case.
+func (b bucket) verifiesCRC(ctx context.Context, name string) bool {
+	if known := b.crc.Load(); known != nil {
+		return *known
+	}
+	verifies, err := b.client.VerifiesCRC(ctx, b.key(name+tempSuffix))
+	if err == nil {
+		b.crc.Store(&verifies)
+	}
+	return verifies
+}
+
 func (b bucket) Put(ctx context.Context, name string, data []byte) error {
+	if len(data) >= crcMinBytes && b.verifiesCRC(ctx, name) {
+		if err := b.client.PutWithCRC(ctx, b.key(name), data); !errors.Is(err, s3.ErrChecksum) {
+			return err
+		}
+	}
 	return b.client.Put(ctx, b.key(name), "", io.NewSectionReader(bytes.NewReader(data), 0, int64(len(data))))
 }
 
