@@ -35,6 +35,9 @@ const (
 // Empty reports that the tier serves no offset.
 func (h Head) Empty() bool { return h.Start >= h.End }
 
+// Resumes reports that h is the first Head of a log that has started over. The local log begins at its End.
+func (h Head) Resumes() bool { return h.Sequence == 0 }
+
 // After reports whether h supersedes other.
 func (h Head) After(other Head) bool {
 	return h.Term > other.Term || h.Term == other.Term && h.Sequence > other.Sequence

@@ -129,6 +129,15 @@ func (l located) after(other located) bool {
 // newestManifest searches an incarnation; all lineages if f has none. The result may never have
 // been committed, but its records were.
 func (f files) newestManifest(ctx context.Context, in IncarnationID) (newest located, err error) {
+	for range Attempts {
+		if newest, err = f.newestListed(ctx, in); !lost(err) {
+			break
+		}
+	}
+	return newest, err
+}
+
+func (f files) newestListed(ctx context.Context, in IncarnationID) (newest located, err error) {
 	list, err := f.tier.List(ctx, f.dir(in))
 	if err != nil {
 		return newest, err

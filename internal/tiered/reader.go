@@ -12,7 +12,7 @@ import (
 
 const (
 	// readAhead is how many blocks are loaded beyond the one that is being read.
-	readAhead = 4
+	readAhead = 8
 	// indexGuess is what a manifest or footer counts for until it is loaded.
 	indexGuess = 16 << 10
 )

@@ -103,10 +103,47 @@ func (r Recoverable) Adopt(ctx context.Context, keepOffsets bool) (Head, error) 
 	m, now := *r.manifest.Manifest, time.Now().UnixMilli()
 	seconds := max(now-m.Written, 0) / 1000
 	if !keepOffsets {
-		m.End += record.Offset(r.NotUploaded + min(offsetGap+seconds*offsetsPerSecond, offsetGapMax))
+		m.End += r.gap(seconds)
 	}
 	m.Written = now
 	id := r.files.newID(r.manifest.id.Term + uint32(min(termGap+seconds, termGapMax)))
 	head := Head{Term: id.Term, Sequence: m.Sequence, Lineage: r.files.lineage}
 	return head.with(id, &m), r.files.putManifest(ctx, id, manifestSuffix, &m)
+}
+
+// gap covers the offsets that may have been given out in so many seconds after the last upload.
+func (r Recoverable) gap(seconds int64) record.Offset {
+	return record.Offset(r.NotUploaded + min(offsetGap+seconds*offsetsPerSecond, offsetGapMax))
+}
+
+// LostLog is a Log that has started over, and has neither records nor a Head.
+type LostLog interface {
+	Log
+	// RaiseTerm begins an election above term. It always fails, as the caller no longer leads.
+	RaiseTerm(ctx context.Context, term uint32) error
+	// Resume skips the offsets up to the end of head, and commits it.
+	Resume(ctx context.Context, head Head) error
+}
+
+// Resume makes log continue what the store has of p, and returns that. If there is nothing, it changes nothing.
+func (t *Tier) Resume(ctx context.Context, p Partition, log LostLog) (r Recoverable, err error) {
+	leader, err := log.Confirm(ctx)
+	if err == nil {
+		r, err = t.Find(ctx, p, t.Settings().Incarnations, 0)
+	}
+	if err != nil || r.manifest.Manifest == nil {
+		return r, err
+	}
+	m, term, now := *r.manifest.Manifest, r.manifest.id.Term, time.Now().UnixMilli()
+	// Sequence 0 is the manifest of an earlier attempt, whose term was raised already.
+	if leader.Term < term || m.Sequence > 0 && leader.Term < term+termGap {
+		return r, log.RaiseTerm(ctx, term+termGap)
+	}
+	m.End = max(m.End+r.gap(max(now-m.Written, 0)/1000), leader.HighWatermark)
+	m.Sequence, m.Written = 0, now
+	id := r.files.newID(leader.Term)
+	if err := r.files.putManifest(ctx, id, manifestSuffix, &m); err != nil {
+		return r, err
+	}
+	return r, log.Resume(ctx, Head{Term: leader.Term, Lineage: r.files.lineage}.with(id, &m))
 }

@@ -255,3 +255,38 @@ func FuzzObject(f *testing.F) {
 		}
 	})
 }
+
+func TestATransferWaitsForOneUploadAndNotForAHungOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var g UploadGate
+		if !g.Drain() || !g.Open() {
+			t.Error("without an upload, somebody waits")
+		}
+		if g.Begin(); g.Drain() {
+			t.Error("a transfer interrupts an upload")
+		}
+		if g.End(); g.Open() || !g.Drain() {
+			t.Error("the next upload comes before the transfer")
+		}
+		g.Begin()
+		if time.Sleep(drainMax); !g.Drain() || !g.Open() {
+			t.Error("a hung upload or a failed transfer holds the other back")
+		}
+	})
+}
+
+func TestTheScrubFindsEveryDamagedByteThatReadersNeed(t *testing.T) {
+	f := newFixture(t, 6, 6)
+	f.must(f.upload(6))
+	f.wantRecords(0, 6) // the cache must hide nothing
+	object := f.files[f.names(".2-3.records")[0]]
+	for at := range len(object) - trailerBytes {
+		object[at] ^= 1
+		for from := record.Offset(0); from < 6; from += 2 {
+			if s, err := f.reader(nil).Scrub(from); s.First != from || s.End != from+2 || errors.Is(err, ErrDamaged) != (from == 2) {
+				t.Fatalf("byte %d: the scrub from %d covers %+v, %v", at, from, s, err)
+			}
+		}
+		object[at] ^= 1
+	}
+}

@@ -81,6 +81,8 @@ func (d directory) List(_ context.Context, dir string) (files []tiered.File, err
 			files = append(files, tiered.File{Name: e.Name(), Size: info.Size(), Dir: e.IsDir()})
 		} else if err = ignoreMissing(d.explain(err)); err != nil {
 			return nil, err
+		} else { // deleted meanwhile. Its successor may not be listed, so the caller must find it gone
+			files = append(files, tiered.File{Name: e.Name(), Dir: e.IsDir()})
 		}
 	}
 	return files, ignoreMissing(d.explain(err))
