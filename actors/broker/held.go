@@ -141,10 +141,12 @@ func (h *heldLogs) review(image *controller.Image, state copyState) error {
 		for n := range t.Partitions {
 			at, p := place{t.ID, int32(n)}, &t.Partitions[n]
 			log := logs[at.logName()]
-			if h.env.Exchange == nil || log != nil && state&copied == 0 {
+			// Replicas that are all empty elect nobody. With consent, a tiered partition goes on from its store.
+			emptied := state&(asIs|copied) == asIs && t.Tiered() && h.belongs(p) && (log == nil || log.LastEntry().Index == 0)
+			if h.env.Exchange == nil || log != nil && state&copied == 0 && !emptied {
 				continue
 			}
-			hold, to, err := h.inspect(at, p, log)
+			hold, to, err := h.inspect(at, p, log, emptied)
 			if err != nil {
 				return fmt.Errorf("check the replica of %s-%d: %w", t.Name, n, err)
 			}
@@ -171,12 +173,12 @@ func (h *heldLogs) review(image *controller.Image, state copyState) error {
 }
 
 // inspect reports whether log, which may be nil, is held, and the target of its takeover.
-func (h *heldLogs) inspect(at place, p *controller.Partition, log *persistence.Log) (hold bool, to []int32, err error) {
+func (h *heldLogs) inspect(at place, p *controller.Partition, log *persistence.Log, emptied bool) (hold bool, to []int32, err error) {
 	store, self := h.env.Store, h.Node()
 	onlyHere := slices.Equal(p.Nodes(), []int32{self})
-	if log == nil {
+	if log == nil || emptied {
 		// The only replica was lost with a disk. An empty one knows only the first voters.
-		if !onlyHere || !p.Moved || slices.Equal(p.Founders, p.Nodes()) {
+		if !emptied && (!onlyHere || !p.Moved || slices.Equal(p.Founders, p.Nodes())) {
 			return false, nil, nil
 		}
 		if err := h.setState(0, copied|reviewed); err != nil {

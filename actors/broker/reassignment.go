@@ -279,7 +279,8 @@ func (s *shepherd) prefer(image *controller.Image, at place, ref partition.Ref, 
 	if leaves := !me.Live() || s.disks.isFull(self); waits && since.After(time.Now()) || !leaves && time.Since(since) < s.rebalanceDelay() {
 		return
 	}
-	if s.transfers.Load() >= transfersMax {
+	// An upload is what frees a full disk.
+	if s.transfers.Load() >= transfersMax || s.disks.isFull(self) && !ref.Tier().Uploads().Drain() {
 		return
 	}
 	s.transfers.Add(1)

@@ -60,6 +60,7 @@ type core struct {
 	retention  retentionLimit
 	throttle   throttling
 	forgetting forgetting
+	hasRecords bool // false: not known; see startsOver
 }
 
 // host is what a core is driven by.
@@ -304,7 +305,12 @@ func (c *core) drive() error {
 		c.next = c.tail.end
 	}
 	c.view.end, c.view.alone = max(c.next, c.view.hw), c.member.Alone()
-	c.publish(c.view)
+	if c.startsOver() {
+		c.startedOver.Store(true)
+		c.publish(c.view)
+	} else if c.publish(c.view); c.startedOver.Load() { // readers must see the new start first
+		c.startedOver.Store(false)
+	}
 	c.answerCommitted()
 	c.answerHeads()
 	c.keepForgotten()

@@ -21,7 +21,7 @@ func (c *core) install(s *replica.Snapshot) error {
 	}
 	index := partitionlog.NewIndex()
 	start := max(s.Start, s.End)
-	state.Trim(start)
+	c.trimState(state, start)
 	index.Trim(start)
 	state.Behind(partitionlog.New())
 	c.restored(state, index)

@@ -107,7 +107,7 @@ func (c *core) restore(alone bool) (applied uint64, hw record.Offset, err error)
 		index = partitionlog.NewIndex()
 	}
 	start := c.log.Start()
-	state.Trim(start)
+	c.trimState(state, start)
 	index.Trim(start)
 	if err := index.LoadTo(c.log, hw, c.now); err != nil {
 		return 0, 0, fmt.Errorf("time index: %w", err)

@@ -97,7 +97,7 @@ func (r Ref) ReadZeroCopy(from, to record.Offset, limit int, buf []byte, files *
 func (r Ref) read(from, to record.Offset, limit int, buf []byte, files *persistence.FileBatches, waitForTier bool) ([]byte, error) {
 	p := r.p
 	log := p.log.Load()
-	if log == nil || !p.serving.Load() {
+	if log == nil || !p.serving.Load() || p.awaitsTier() {
 		return buf, fmt.Errorf("read %s: %w", p.ID, ErrNotLeader)
 	}
 	start, hw := r.LogStart(), r.HighWatermark()

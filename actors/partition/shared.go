@@ -33,6 +33,7 @@ type shared struct {
 	alone                                       atomic.Bool // it leads, and nobody else could
 	serving                                     atomic.Bool // it may be read
 	down                                        atomic.Bool // see Checkup; the watchdog sets it
+	startedOver                                 atomic.Bool // see awaitsTier
 	leader                                      atomic.Pointer[leadership]
 	status                                      atomic.Pointer[Status]
 
@@ -160,6 +161,8 @@ func (s *shared) checkEpoch(current int32) error {
 		return fmt.Errorf("%s with epoch %d, now %d: %w", s.id, current, epoch, ErrUnknownLeaderEpoch)
 	case !s.leading.Load() || s.down.Load():
 		return fmt.Errorf("%s: %w", s.id, ErrNotLeader)
+	case s.awaitsTier():
+		return fmt.Errorf("%s has lost its log, and waits for the tier: %w", s.id, ErrNotLeader)
 	}
 	return nil
 }

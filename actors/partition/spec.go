@@ -98,8 +98,9 @@ type part struct {
 	peers   repairPeers
 
 	unfit      atomic.Bool // see Checkup
-	receiving  sync.Mutex  // held during Receive; Check takes it from an actor that is down
-	downChecks int         // belongs to Check
+	uploads    tiered.UploadGate
+	receiving  sync.Mutex // held during Receive; Check takes it from an actor that is down
+	downChecks int        // belongs to Check
 
 	// background is the work on the log outside of the actor; life ends with the
 	// partition.

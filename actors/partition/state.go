@@ -105,6 +105,7 @@ func (c *core) commit(entries []*raftpb.Entry) (changed bool, cut record.Offset)
 				index.Add(persistence.Entry{Base: base, Last: b.LastOffset(), Bytes: len(b), MaxTime: b.MaxTimestamp()}, c.now)
 			}
 			c.view.hw = max(c.view.hw, b.LastOffset()+1)
+			c.hasRecords = c.hasRecords || !b.Blank()
 			c.kept.batches++
 			c.kept.bytes += len(b)
 		}
@@ -133,7 +134,7 @@ func (s *shared) restored(state *partitionlog.State, index *partitionlog.Index) 
 func (c *core) forget(start record.Offset) {
 	c.stateMu.Lock()
 	defer c.stateMu.Unlock()
-	c.state.Trim(start)
+	c.trimState(c.state, start)
 	c.index.Load().Trim(start)
 	c.view.stable = c.state.LastStable(c.view.hw)
 }

@@ -42,12 +42,21 @@ func (s *shared) startOf(v view) record.Offset {
 	return v.start
 }
 
+// trimState trims state to the local start. It keeps the leader epochs of tiered records.
+func (s *shared) trimState(state *partitionlog.State, local record.Offset) {
+	state.TrimLocal(local, s.startOf(view{start: local, hw: local}))
+}
+
 // applyHead applies a committed entry, and returns the least local start that it allows. A snapshot
-// may have brought a later Head already.
+// may have brought a later Head already. It is called with stateMu held.
 func (s *shared) applyHead(data []byte) record.Offset {
 	h := tiered.ParseHead(data)
 	if h.After(s.tierHead()) {
 		s.head.Store(&h)
+	}
+	if h.Resumes() {
+		s.state.Trim(h.End) // with the epochs, which are not those of the tiered records
+		return h.End
 	}
 	return h.Start
 }
@@ -145,7 +154,9 @@ func (c *core) replayHeads(start record.Offset) (record.Offset, error) {
 			if err != nil {
 				return start, err
 			}
+			c.stateMu.Lock()
 			start = max(start, c.applyHead(data))
+			c.stateMu.Unlock()
 		}
 	}
 	return start, nil

@@ -28,6 +28,9 @@ func (l TierLog) Head() tiered.Head { return l.ref.p.tierHead() }
 // Enabled is remote.storage.enable.
 func (l TierLog) Enabled() bool { return l.ref.p.config.Load().Tiering.Enabled }
 
+// Uploads coordinates the replica's uploads with leadership transfers.
+func (l TierLog) Uploads() *tiered.UploadGate { return &l.ref.p.uploads }
+
 // Next is the first offset that is not tiered yet.
 func (l TierLog) Next() record.Offset { return max(l.Head().End, l.ref.LocalStart()) }
 

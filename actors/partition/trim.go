@@ -111,7 +111,7 @@ func (l *retentionLimit) apply(to, stable record.Offset) record.Offset {
 // retained hears from retention where the log should begin.
 func (c *core) retained(to record.Offset, size, gone int64) {
 	to = c.retention.apply(to, c.view.stable)
-	if to <= c.view.start || !c.view.leading {
+	if to <= c.view.start || !c.view.leading || c.awaitsTier() {
 		return
 	}
 	worth := gone*trimShare >= size || gone >= c.config.Load().SegmentBytes || to == c.view.hw

@@ -226,7 +226,8 @@ Each partition continues from the surviving replica with the longest log. Record
 the lost nodes had are gone. So are topics that only they had; delete those. No offset is
 assigned twice.
 
---as-is is for a restored, repaired or copied directory whose node asks for it. The node then
+--as-is lets tiered partitions that have lost all replicas continue from their store. It is
+also for a restored, repaired or copied directory whose node asks for it. The node then
 stops waiting for nodes that may have joined since, and partitions of which no node has a
 complete copy go on with what is left.
 

@@ -382,11 +382,14 @@ func (s *State) Pardon(now int64) {
 
 // Trim notes that the log begins at start. Producers stay known though their
 // batches are gone.
-func (s *State) Trim(start record.Offset) {
+func (s *State) Trim(start record.Offset) { s.TrimLocal(start, start) }
+
+// TrimLocal is Trim for a log whose records from logStart on are kept elsewhere. Their epochs stay known.
+func (s *State) TrimLocal(start, logStart record.Offset) {
 	if start <= s.start {
 		return
 	}
 	s.start = start
 	s.trimAborted(start)
-	s.trimEpochs(start)
+	s.trimEpochs(logStart)
 }

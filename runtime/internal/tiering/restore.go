@@ -84,7 +84,13 @@ type restorer struct {
 	result TierRestored
 }
 
-func (s *Service) lockRestore() error {
+func (s *Service) lockRestore(ctx context.Context) error {
+	// A node is ready a moment before this service runs.
+	for attempt := 0; s != nil && s.keeper.Load() == nil && attempt < startAttempts/2; attempt++ {
+		if err := retryBackoff.Wait(ctx, attempt); err != nil {
+			return err
+		}
+	}
 	switch {
 	case s == nil:
 		return refusal("this node has no tier; start it with --tier")
@@ -99,7 +105,7 @@ func (s *Service) lockRestore() error {
 // Restore creates the topics of a cluster in the store, with their tiered records and group offsets.
 // It changes none of that cluster's files.
 func (s *Service) Restore(ctx context.Context, q TierRestore) (TierRestored, error) {
-	if err := s.lockRestore(); err != nil {
+	if err := s.lockRestore(ctx); err != nil {
 		return TierRestored{}, err
 	}
 	defer s.restore.running.Unlock()

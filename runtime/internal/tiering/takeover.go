@@ -24,7 +24,7 @@ type TierTakenOver struct {
 
 // TakeOver makes the cluster the owner of all incarnations that it reads.
 func (s *Service) TakeOver(ctx context.Context, q TierTakeOver) (taken TierTakenOver, err error) {
-	if err := s.lockRestore(); err != nil {
+	if err := s.lockRestore(ctx); err != nil {
 		return taken, err
 	}
 	defer s.restore.running.Unlock()

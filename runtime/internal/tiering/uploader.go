@@ -26,6 +26,8 @@ const (
 	sweepInterval = time.Hour
 	// copyLagCheck is how often a partition that remote.copy.lag.* holds back is looked at.
 	copyLagCheck = 2 * time.Second
+	// The more partitions a node has, the less often it looks at those that had no work.
+	scanPausePerPartition, scanPauseMax = 500 * time.Microsecond, 5 * time.Second
 )
 
 // uploader finds the partitions that have work in the store. Finding none costs no request, and wakes no Raft group.
@@ -34,6 +36,9 @@ type uploader struct {
 	run           *service.Run
 	slots, memory *semaphore.Weighted
 	diskFull      atomic.Bool
+	// busy are the jobs that had work at the last scan. These two belong to pass.
+	busy   []*job
+	scanAt time.Time
 
 	mu   sync.Mutex
 	jobs map[partition.Ref]*job
@@ -45,16 +50,30 @@ func newUploader(e *env, run *service.Run) *uploader {
 
 func (u *uploader) pass() {
 	u.diskFull.Store(u.Disk.Writable() != nil)
+	if !time.Now().Before(u.scanAt) {
+		u.scan()
+		return
+	}
+	for _, j := range u.busy {
+		if j.current() {
+			j.poll()
+		}
+	}
+}
+
+// scan looks at every partition.
+func (u *uploader) scan() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
 	for ref, j := range u.jobs {
-		if j.ctx.Err() != nil || !ref.Leading() || ref.LeaderEpoch() != j.epoch {
-			if j.cancel(); !j.running.Load() { // a partition never has two writers
-				delete(u.jobs, ref)
-			}
+		if !j.current() && !j.running.Load() { // a partition never has two writers
+			delete(u.jobs, ref)
 		}
 	}
+	u.busy = nil
+	var pause time.Duration
 	u.Broker().Partitions(func(ref partition.Ref) {
+		pause += scanPausePerPartition
 		if !ref.Leading() || !ref.Tier().Enabled() && ref.Tier().Head().Lineage == 0 {
 			return
 		}
@@ -64,19 +83,19 @@ func (u *uploader) pass() {
 			j.ctx, j.cancel = context.WithCancel(u.run.Ctx)
 			u.jobs[ref] = j
 		}
-		if !j.running.Load() && j.next() != nil {
-			j.running.Store(true)
-			u.run.Start(j.work)
+		if j.poll() {
+			u.busy = append(u.busy, j)
 		}
 	})
+	u.scanAt = time.Now().Add(min(pause, scanPauseMax))
 }
 
 // describe adds to s; of many partitions with a problem, it names one.
 func (u *uploader) describe(s *TierStatus) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	var failing, missing int
-	var failure, loss string
+	var failing, missing, offline int
+	var failure, loss, waiting string
 	for ref, j := range u.jobs {
 		if since := j.pendingSince.Load(); since != nil {
 			s.LagSeconds = max(s.LagSeconds, time.Since(*since).Seconds())
@@ -84,12 +103,19 @@ func (u *uploader) describe(s *TierStatus) {
 		if err := cmp.Or(j.uploads.err(), j.upkeep.err()); err != nil {
 			failing, failure = failing+1, max(failure, ref.ID().String()+": "+err.Error())
 		}
+		if j.log.Lost() {
+			offline, waiting = offline+1, max(waiting, ref.ID().String())
+		}
 		if text := j.missing.Load(); text != nil {
 			missing, loss = missing+1, max(loss, ref.ID().String()+": "+*text)
 		}
 	}
 	if s.Failing += failing; failing > 0 {
 		s.warn("uploads or deletions fail (partitions: %d), and the disk keeps what is not uploaded; %s", failing, failure)
+	}
+	if offline > 0 {
+		s.Unreadable = true
+		s.warn("%s has lost its log, and is offline until the store answers (partitions: %d)", waiting, offline)
 	}
 	if missing > 0 {
 		s.Unreadable = true
@@ -116,6 +142,23 @@ type job struct {
 	// sweepAt is zero if no sweep is needed. Another follows one that comes before settledAt.
 	sweepAt, settledAt time.Time
 	owned              int // incarnations, when that was last decided
+}
+
+// current reports that the job's leader epoch lasts, and cancels the job if not.
+func (j *job) current() bool {
+	if !j.ref.Leading() || j.ref.LeaderEpoch() != j.epoch {
+		j.cancel()
+	}
+	return j.ctx.Err() == nil
+}
+
+// poll starts work if a step is due, and reports whether there is any now or soon.
+func (j *job) poll() (busy bool) {
+	if !j.running.Load() && j.next() != nil {
+		j.running.Store(true)
+		j.u.run.Start(j.work)
+	}
+	return j.running.Load() || j.pendingSince.Load() != nil
 }
 
 func (j *job) work() {
@@ -152,9 +195,9 @@ func (j *job) next() func() {
 	case j.upkeep.due() && !j.log.Enabled() && j.log.Head().Manifest != (tiered.FileID{}):
 		return func() { j.try(&j.upkeep, j.switchOff) }
 	case uint64(incarnations[0].ID) != j.u.verified.Load():
-	case j.upkeep.due() && (j.trimDue() || j.sweepDue()):
+	case j.upkeep.due() && (j.log.Lost() || j.trimDue() || j.sweepDue()):
 		return func() { j.try(&j.upkeep, j.maintain) }
-	case j.uploads.due() && uploadDue:
+	case j.uploads.due() && uploadDue && j.log.Uploads().Open():
 		return j.uploadIfAllowed
 	}
 	return nil
@@ -200,7 +243,7 @@ func (j *job) worthAnObject(to record.Offset) bool {
 // try runs a step with a new Writer.
 func (j *job) try(r *retry, step func(*tiered.Writer) error) {
 	current := j.u.tier.Settings().Incarnations[0].ID
-	w, err := j.u.tier.Writer(j.ctx, j.log.Partition(), j.log)
+	w, err := j.writer()
 	if err == nil {
 		err = step(w)
 	}
@@ -216,6 +259,21 @@ func (j *job) try(r *retry, step func(*tiered.Writer) error) {
 		err = errors.Join(err, failed)
 	}
 	r.note(j.ctx, err, j.u.Log, j.ref.ID().String())
+}
+
+// writer returns a Writer, after a partition that has lost its log has got back its tier.
+func (j *job) writer() (*tiered.Writer, error) {
+	if j.log.Lost() {
+		found, err := j.u.tier.Resume(j.ctx, j.log.Partition(), j.log)
+		if err != nil {
+			return nil, err
+		}
+		if j.needSweep(); found.Bytes > 0 {
+			j.u.Log.Warn("the partition continues from the tier; records that were not uploaded are lost", "partition", j.ref.ID(),
+				"first", found.First, "last", found.End-1, "next", j.log.Next())
+		}
+	}
+	return j.u.tier.Writer(j.ctx, j.log.Partition(), j.log)
 }
 
 func (j *job) uploadIfAllowed() {
@@ -240,6 +298,8 @@ func (j *job) upload(w *tiered.Writer, to record.Offset) error {
 		return err
 	}
 	defer j.u.memory.Release(size)
+	j.log.Uploads().Begin()
+	defer j.log.Uploads().End()
 	buf := record.GetBuffer(int(size + size/16))
 	defer record.PutBuffer(buf)
 	if err := w.Upload(to, limit, buf); err != nil {
