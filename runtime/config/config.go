@@ -158,6 +158,7 @@ var settings = []setting{
 	{"partition-metrics", "auto", "whether /metrics has series for each partition: on, off, or auto (on up to 1000 partitions in the cluster)", partitionMetrics},
 	{"tier", "", "where topics with remote.storage.enable keep their older records, the same on every node: s3://BUCKET/PREFIX, hdfs://NAMENODE/DIR or file:///DIR", text(func(n *Node) *string { return &n.Tier.URL })},
 	{"tier-interval", "5m", "how long records wait for their upload to the tier if they do not fill an object", tierInterval},
+	{"tier-scrub-interval", "0", "how often all tiered objects are downloaded and verified, at the scrub-rate; 0: never", tierScrubInterval},
 	{"tier-compression", "none", "zstd: compress in the tier what producers did not compress", tierCompression},
 	{"tier-principal", "", "Kerberos principal for a tier on HDFS; empty: the ticket cache's", text(func(n *Node) *string { return &n.Tier.Principal })},
 	{"tier-keytab", "", "keytab file of tier-principal", text(func(n *Node) *string { return &n.Tier.Keytab })},

@@ -11,6 +11,7 @@ type Tier struct {
 	Principal, Keytab string // for HDFS with Kerberos
 	Compress          bool
 	Interval          time.Duration // 0: the default
+	ScrubInterval     time.Duration // 0: no scrub
 }
 
 func tierCompression(n *Node, text string) error {
@@ -25,4 +26,11 @@ func tierInterval(n *Node, text string) (err error) {
 		return fmt.Errorf("%q is not a duration of at least 1s, such as 5m", text)
 	}
 	return nil
+}
+
+func tierScrubInterval(n *Node, text string) error {
+	var parsed Node
+	err := scrubInterval(&parsed, text)
+	n.Tier.ScrubInterval = parsed.Scrub.Interval
+	return err
 }

@@ -147,7 +147,7 @@ func Open(o Options) (*Node, error) {
 		return nil, errors.Join(err, store.Close())
 	}
 	n.access.Audit = n.audit
-	n.background.services = []startFunc{n.startAfterRestore, n.scrub.start, n.tiering.Start, n.links.Start, n.schemas.registry.Start}
+	n.background.services = []startFunc{n.startAfterRestore, n.scrub.start, n.tiering.Start, n.tiering.StartScrub, n.links.Start, n.schemas.registry.Start}
 	if n.servesTopics() && !o.Config.Kafka.NoZeroCopy {
 		store.EnableZeroCopy()
 	}

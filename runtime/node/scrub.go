@@ -22,9 +22,12 @@ func (s *scrubService) start() (stop func()) {
 	return s.running.Load().Stop
 }
 
-func (s *scrubService) status() *admin.ScrubStatus {
+// status includes the counters of the tier's scrub.
+func (s *scrubService) status(tier scrub.Stats) *admin.ScrubStatus {
 	if running := s.running.Load(); running != nil {
-		return new(admin.ScrubStatus(running.Stats()))
+		all := running.Stats()
+		all.Bytes, all.Found, all.Errors = all.Bytes+tier.Bytes, all.Found+tier.Found, all.Errors+tier.Errors
+		return new(admin.ScrubStatus(all))
 	}
 	return nil
 }

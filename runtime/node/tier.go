@@ -56,6 +56,7 @@ func newTiering(ks *kafkaService) (*tiering.Service, error) {
 	return tiering.New(tiering.Options{
 		Options:  tiered.Options{Store: store, Log: ks.opt.Log, CacheBytes: max(budget/8, 16<<20), Compress: c.Tier.Compress},
 		Interval: max(cmp.Or(c.Tier.Interval, 5*time.Minute), time.Second), UploadBytes: max(budget/4, 4<<20),
+		ScrubInterval: c.Tier.ScrubInterval, ScrubRate: c.Scrub.WithDefaults().Rate,
 		Disk: ks.store, Tree: ks.tree, Broker: ks.cluster.Broker, Client: ks.LocalClients().ForNode, Keys: ks.opt.keys,
 	}), nil
 }

@@ -12,7 +12,7 @@ import (
 
 // Traffic is what the node exchanges with clients and with other nodes.
 func (n *Node) Traffic(ctx context.Context) (t admin.Traffic) {
-	t.Logins, t.Scrub = n.loginCounts(), n.scrub.status()
+	t.Logins, t.Scrub = n.loginCounts(), n.scrub.status(n.tiering.ScrubStats())
 	t.Tier = n.tiering.Status()
 	t.Memory, t.TLS = n.memoryUse(), n.tlsStatus()
 	if s := n.served.Load(); s != nil {

@@ -8,7 +8,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-var progressKey = persistence.NodeKey("scrub")
+func (s *Scrubber) progressKey() []byte { return persistence.NodeKey(s.o.Source.Name()) }
 
 // progress is what survives a restart; persistence/FORMAT.md describes it.
 type progress struct {
@@ -17,17 +17,18 @@ type progress struct {
 	// Log and Offset are where the pass goes on; Log is empty between passes.
 	Log     string        `json:"log,omitempty"`
 	Offset  record.Offset `json:"offset,omitempty"`
-	Damaged []damage      `json:"damaged,omitempty"`
+	Damaged []Damage      `json:"damaged,omitempty"`
 }
 
-type damage struct {
+// Damage is a range of offsets that could not be read.
+type Damage struct {
 	Log   string        `json:"log"`
 	First record.Offset `json:"first"`
 	Next  record.Offset `json:"next"`
 }
 
 func (s *Scrubber) load() {
-	v, ok, err := s.o.Store.Get(progressKey)
+	v, ok, err := s.o.Store.Get(s.progressKey())
 	if ok {
 		err = json.Unmarshal(v, &s.progress)
 	}
@@ -44,7 +45,7 @@ func (s *Scrubber) save() {
 	}
 	v, err := json.Marshal(s.progress)
 	if err == nil {
-		err = s.o.Store.Do(&persistence.Write{Sets: []persistence.KV{{Key: progressKey, Value: v}}})
+		err = s.o.Store.Do(&persistence.Write{Sets: []persistence.KV{{Key: s.progressKey(), Value: v}}})
 	}
 	if err != nil {
 		s.o.Log.Warn("cannot store the scrub's progress; after a restart it repeats some work", "err", err)

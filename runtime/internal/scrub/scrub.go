@@ -42,6 +42,8 @@ type Options struct {
 	Interval time.Duration
 	// Rate is in bytes a second.
 	Rate int64
+	// Source is what it reads; nil: the logs of Store.
+	Source Source
 }
 
 // Stats are a Scrubber's counters since Start, and its stored progress.
@@ -63,16 +65,20 @@ type Scrubber struct {
 
 	mu    sync.Mutex
 	stats Stats
+	known []Damage
 }
 
-// Start scrubs, as the actor "scrub", until Stop. Interval and Rate must be above zero.
+// Start scrubs, as an actor, until Stop. Interval and Rate must be above zero.
 func Start(o Options) *Scrubber {
+	if o.Source == nil {
+		o.Source = disk{o.Store}
+	}
 	s := &Scrubber{o: o}
-	s.service = service.New("scrub", func(r *service.Run) { s.run(r.Ctx) })
+	s.service = service.New(o.Source.Name(), func(r *service.Run) { s.run(r.Ctx) })
 	s.load()
 	s.count(func(*Stats) {})
 	if err := s.service.Start(o.Tree, nil); err != nil {
-		panic(err) // a node has one scrub
+		panic(err) // a node has one for each source
 	}
 	return s
 }
@@ -87,11 +93,19 @@ func (s *Scrubber) Stats() Stats {
 	return s.stats
 }
 
+// Damaged returns the ranges that are still damaged. The slice is read-only.
+func (s *Scrubber) Damaged() []Damage {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.known
+}
+
 // count changes the counters, and publishes the progress.
 func (s *Scrubber) count(change func(*Stats)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	change(&s.stats)
+	s.known = slices.Clone(s.progress.Damaged)
 	s.stats.Running, s.stats.Completed, s.stats.Damaged = s.progress.Log != "", s.progress.Completed, len(s.progress.Damaged)
 }
 
@@ -122,7 +136,7 @@ func (s *Scrubber) sleep(ctx context.Context, d time.Duration) bool {
 		if len(s.progress.Damaged) > 0 {
 			every := min(recheckEvery, s.o.Interval)
 			if time.Since(s.rechecked) >= every {
-				end = end.Add(s.recheck())
+				end = end.Add(s.recheck(ctx))
 			}
 			wait = min(time.Until(end), every-time.Since(s.rechecked))
 		}
@@ -147,14 +161,14 @@ func (s *Scrubber) pass(ctx context.Context) {
 		p.Started = time.Now()
 	}
 	s.saved = time.Now()
-	names := s.o.Store.Logs()
+	names := s.o.Source.Logs()
 	slices.Sort(names)
 	first, _ := slices.BinarySearch(names, p.Log)
 	for _, name := range names[first:] {
 		if name != p.Log {
 			p.Log, p.Offset = name, 0
 		}
-		if l := s.o.Store.FindLog(name); l != nil && !s.scrubLog(ctx, l) {
+		if l := s.o.Source.Find(ctx, name); l != nil && !s.scrubLog(ctx, l) {
 			return
 		}
 	}
@@ -164,7 +178,7 @@ func (s *Scrubber) pass(ctx context.Context) {
 }
 
 // scrubLog reports false after Stop. What is appended meanwhile waits for the next pass.
-func (s *Scrubber) scrubLog(ctx context.Context, l *persistence.Log) bool {
+func (s *Scrubber) scrubLog(ctx context.Context, l Log) bool {
 	p, limit := &s.progress, int(min(max(s.o.Rate/4, stepMin), stepMax))
 	for end, found := l.Next(), 0; p.Offset < end; {
 		next, bytes, err := step(l, p.Offset, end, limit)
@@ -172,9 +186,11 @@ func (s *Scrubber) scrubLog(ctx context.Context, l *persistence.Log) bool {
 		switch {
 		case errors.As(err, &d):
 			found++
-			s.damaged(l.Name(), d, found <= damageMax)
+			s.damaged(p.Log, d, found <= damageMax)
+		case err != nil && ctx.Err() != nil:
+			return false
 		case err != nil:
-			s.o.Log.Warn("scrub cannot read a log, and skips it until the next pass", "log", l.Name(), "offset", p.Offset, "err", err)
+			s.o.Log.Warn("scrub cannot read a log, and skips it until the next pass", "log", p.Log, "offset", p.Offset, "err", err)
 			s.count(func(st *Stats) { st.Errors++ })
 			next = end
 		}
@@ -196,7 +212,7 @@ func (s *Scrubber) pause(bytes int) time.Duration {
 }
 
 // step is Log.Scrub. Badger may panic on a damaged table, which must not end the node.
-func step(l *persistence.Log, from, to record.Offset, limit int) (next record.Offset, bytes int, err error) {
+func step(l Log, from, to record.Offset, limit int) (next record.Offset, bytes int, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = fmt.Errorf("panic: %v", p)
@@ -210,7 +226,7 @@ func (s *Scrubber) damaged(log string, err *persistence.ErrDamaged, logged bool)
 	if logged {
 		s.o.Log.Error("scrub found damage", "err", err)
 	}
-	known := damage{Log: log, First: err.Doubts[0].First, Next: err.Doubts[0].Next}
+	known := Damage{Log: log, First: err.Doubts[0].First, Next: err.Doubts[0].Next}
 	if p := &s.progress; len(p.Damaged) < damageMax && !slices.Contains(p.Damaged, known) {
 		p.Damaged = append(p.Damaged, known)
 	}
@@ -219,10 +235,10 @@ func (s *Scrubber) damaged(log string, err *persistence.ErrDamaged, logged bool)
 
 // recheck forgets the damage that was repaired or deleted. The log reports the rest to
 // its partition again, as it does for every read. It returns the pause that its reads have earned.
-func (s *Scrubber) recheck() (pause time.Duration) {
+func (s *Scrubber) recheck(ctx context.Context) (pause time.Duration) {
 	before := len(s.progress.Damaged)
-	s.progress.Damaged = slices.DeleteFunc(s.progress.Damaged, func(d damage) bool {
-		l := s.o.Store.FindLog(d.Log)
+	s.progress.Damaged = slices.DeleteFunc(s.progress.Damaged, func(d Damage) bool {
+		l := s.o.Source.Find(ctx, d.Log)
 		if l == nil {
 			return true
 		}

@@ -23,6 +23,7 @@ import (
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/encryption"
+	"github.com/sluicehq/sluice/runtime/internal/scrub"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 
@@ -31,6 +32,9 @@ type Options struct {
 	tiered.Options
 	// Interval is how far the store may fall behind records and group offsets.
 	Interval time.Duration
+	// ScrubInterval and ScrubRate are as in scrub.Options; an interval of 0: no scrub.
+	ScrubInterval time.Duration
+	ScrubRate     int64
 	// UploadBytes bounds the memory of uploads.
 	UploadBytes int64
 	Disk        *persistence.Store
@@ -60,6 +64,7 @@ type Service struct {
 	*env
 	uploader atomic.Pointer[uploader]
 	keeper   atomic.Pointer[keeper]
+	scrubber atomic.Pointer[scrub.Scrubber]
 	restore  restoreProgress
 }
 
@@ -170,6 +175,9 @@ func (s *Service) Status() *TierStatus {
 	if err := t.ReadFailure(); err != nil {
 		status.Unreadable = true
 		status.warn("cannot read %v", err)
+	}
+	if scrubber := s.scrubber.Load(); scrubber != nil {
+		describeDamage(status, scrubber.Damaged())
 	}
 	if k := s.keeper.Load(); k != nil {
 		k.describe(status)
