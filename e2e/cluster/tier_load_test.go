@@ -195,5 +195,7 @@ func awaitTier(t *testing.T, addr, topic, what string, want func(u tiered.Usage,
 // awaitEvicted waits until all records are in the tier, and the first ones only there.
 func (l *bulkLoad) awaitEvicted() {
 	l.T.Helper()
-	awaitTier(l.T, l.Nodes[1].Kafka, l.topic, "is uploaded", func(u tiered.Usage, end int64) bool { return u.TieredEnd == end && u.LocalStart > 0 })
+	awaitTier(l.T, l.Nodes[1].Kafka, l.topic, "is uploaded", evicted)
 }
+
+func evicted(u tiered.Usage, end int64) bool { return u.TieredEnd == end && u.LocalStart > 0 }

@@ -76,7 +76,8 @@ func (n *tieredNode) produce(topic string, count int) {
 func (n *tieredNode) offset(topic string, timestamp int64) int64 {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{CurrentLeaderEpoch: -1, Timestamp: timestamp}}}}
-	resp, err := req.RequestWith(n.T.Context(), n.client.SeedBrokers()[0])
+	answer, err := n.client.SeedBrokers()[0].RetriableRequest(n.T.Context(), req) // the node may have restarted
+	resp, _ := answer.(*kmsg.ListOffsetsResponse)
 	if err != nil || resp.Topics[0].Partitions[0].ErrorCode != 0 {
 		return -100
 	}
@@ -145,6 +146,9 @@ func TestTierAnswersListOffsetsAsKafka(t *testing.T) {
 	n.Start()
 	n.wantOffsets("orders", 7, 23)
 	row("deleted before 7", "orders", 7, 20, 19, 20, 23)
+	if starts, err := n.admin.ListStartOffsets(t.Context(), "orders"); err != nil || starts["orders"][0].LeaderEpoch != 0 {
+		t.Errorf("the log starts at %+v, %v; want the leader epoch of its first record, 0", starts, err)
+	}
 	byTime(map[int64]int64{-3: 22, 0: 7, ms + 12_000: 12, ms + 21_000: 21})
 	harness.Until(t, "the first object is deleted", func() bool { return len(store.named(".records")) == 3 })
 
@@ -253,7 +257,12 @@ func TestTierFailuresAreErrorsAndDoNotDelayTheTail(t *testing.T) {
 	}
 	object, saved := store.named(".0-4.records")[0], filepath.Join(n.Dir, "saved")
 	harness.Must(t, os.Rename(object, saved))
-	if err := kerr.ErrorForCode(fetch("orders")[0].Partitions[0].ErrorCode); !errors.Is(err, kerr.KafkaStorageError) {
+	var got kmsg.FetchResponseTopicPartition
+	harness.Until(t, "a fetch is not empty", func() bool { // one is if the node stalls until the load is retried
+		got = fetch("orders")[0].Partitions[0]
+		return got.ErrorCode != 0 || len(got.RecordBatches) > 0
+	})
+	if err := kerr.ErrorForCode(got.ErrorCode); !errors.Is(err, kerr.KafkaStorageError) {
 		t.Errorf("a fetch from a missing object: %v", err)
 	}
 	n.awaitWarning("offsets 0 to 4 of orders-0")
