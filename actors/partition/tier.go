@@ -53,6 +53,7 @@ func (s *shared) applyHead(data []byte) record.Offset {
 	h := tiered.ParseHead(data)
 	if h.After(s.tierHead()) {
 		s.head.Store(&h)
+		s.trimState(s.state, s.state.Start())
 	}
 	if h.Resumes() {
 		s.state.Trim(h.End) // with the epochs, which are not those of the tiered records

@@ -386,10 +386,9 @@ func (s *State) Trim(start record.Offset) { s.TrimLocal(start, start) }
 
 // TrimLocal is Trim for a log whose records from logStart on are kept elsewhere. Their epochs stay known.
 func (s *State) TrimLocal(start, logStart record.Offset) {
-	if start <= s.start {
-		return
+	if start > s.start {
+		s.start = start
+		s.trimAborted(start)
 	}
-	s.start = start
-	s.trimAborted(start)
 	s.trimEpochs(logStart)
 }
