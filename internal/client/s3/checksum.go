@@ -10,7 +10,7 @@ import (
 	"github.com/minio/minio-go/v7"
 )
 
-// MD5 takes nearly ten times the CPU of CRC32C, and more than all the rest of an upload. But some stores
+// MD5 takes nearly ten times the CPU of CRC32C, about as much as the rest of an upload. But some stores
 // accept a CRC without verifying it, so it is used only once the store has rejected a damaged body.
 
 // ErrChecksum says that the store has received other bytes than the checksum describes.
