@@ -130,6 +130,9 @@ func (m *machine) checkRemoval(b Broker, abandon bool) error {
 	node := b.Node
 	stay := slices.DeleteFunc(m.now().liveStores(), func(n int32) bool { return n == node })
 	if len(stay) == 0 {
+		if slices.ContainsFunc(m.now().Brokers, func(o Broker) bool { return o.Node != node && o.Live() }) {
+			return refuse(kerr.InvalidRequest, "without node %d no live node has a Kafka listener, so none could hold partitions: first start one with --kafka", node)
+		}
 		return refuse(kerr.InvalidRequest, "node %d is the last live node", node)
 	}
 	for _, t := range m.now().sorted {
