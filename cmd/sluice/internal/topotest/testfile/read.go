@@ -231,7 +231,9 @@ func (f *File) Input() standin.Input {
 
 func topologyError(f topologies.Fault) Error {
 	hint := cmp.Or(f.Hint, "see sluice explain "+f.Code)
-	if f.Code == "SL0151" || strings.Contains(f.Message, "${") {
+	if strings.Contains(f.Message, "${host:") {
+		hint = `a test has no host; give host.label.KEY in the test file, under "sys"`
+	} else if f.Code == "SL0151" || strings.Contains(f.Message, "${") {
 		hint = `a test does not see the shell's variables; give values in the test file, under "env" or "sys"`
 	}
 	return Error{f.Pos, topologies.Redact(f.Message) + " [" + f.Code + "]", topologies.Redact(hint)}
