@@ -60,6 +60,7 @@ type Settings struct {
 	values map[string]Value
 	prefix string // of Sub
 	failed *[]*Failure
+	policy ReadPolicy // may be nil
 }
 
 // Failure is a property that cannot be used.
@@ -128,6 +129,25 @@ func (s Settings) Failures() []*Failure { return *s.failed }
 func (s Settings) Afresh() Settings {
 	s.failed = new([]*Failure)
 	return s
+}
+
+// ReadPolicy limits the local files that events can make a component read.
+type ReadPolicy interface {
+	CheckRead(path string) error
+}
+
+// WithReadPolicy returns s with a policy for CheckRead, which its parts inherit.
+func (s Settings) WithReadPolicy(p ReadPolicy) Settings {
+	s.policy = p
+	return s
+}
+
+// CheckRead must pass before a component opens a path that it has from an event, and not from a property.
+func (s Settings) CheckRead(path string) error {
+	if s.policy == nil {
+		return nil
+	}
+	return s.policy.CheckRead(path)
 }
 
 // Has says whether the property stands in the file.
@@ -280,7 +300,7 @@ func (s Settings) Sub(prefix string, kind *kinds.Kind) Settings {
 		}
 	}
 	name := strings.TrimSpace(s.name + " " + strings.TrimSuffix(prefix, "."))
-	return Settings{kind: kind, name: name, values: values, failed: s.failed}
+	return Settings{kind: kind, name: name, values: values, failed: s.failed, policy: s.policy}
 }
 
 // Keys are the names of all properties in the file that begin with prefix,

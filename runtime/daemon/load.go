@@ -68,6 +68,9 @@ func (l loader) load(d deploy.Definition) (*topologies.Topology, []topologies.Fa
 	tlsprops.AddSystem(t, d.Properties)
 	clientprops.AddSystem(t, d.Properties)
 	addUserHome(t, d.Properties)
+	if l.policy != nil {
+		l.policy.Confine(t)
+	}
 	t.DigestFiles()
 	faults = agent.Reconsider(t, append(faults, agent.Check(t, faults)...))
 	faults = load.LeaveToHosts(t, append(faults, uncheckedServers(t, d.Properties)...))

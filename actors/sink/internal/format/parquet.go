@@ -89,7 +89,7 @@ func readParquetSchema(settings topologies.Settings) (text string, schema *parqu
 		return "", nil
 	case where != "":
 		property = "schemaFile"
-		text, err = loadSchema(where)
+		text, err = loadSchema(where, settings)
 	}
 	if err == nil {
 		schema, err = parquet.ParseSchema(text)

@@ -78,7 +78,7 @@ func NewSerializerWith(typ string, settings topologies.Settings, remote SchemaOp
 			settings.Fail("schemaURL", "only file: URLs are supported; copy the schema to a local file")
 			return nil, settings.Err()
 		}
-		bodies := newAvroBodies(blocks, settings.String("schemaURL"))
+		bodies := newAvroBodies(blocks, settings)
 		bodies.remote, made = remote, bodies
 	default:
 		return nil, fmt.Errorf("%s: serializer %s is not supported yet", settings.Name(), kind.Name)

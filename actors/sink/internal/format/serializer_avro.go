@@ -184,14 +184,15 @@ const schemasMax = 1000
 // file comes with its first record.
 type avroBodies struct {
 	blocks    *avroBlocks
+	policy    topologies.ReadPolicy
 	remote    SchemaOpener      // may be nil
 	schemaURL string            // for records that tell none
 	schema    string            // of the file; "" before its first record
 	known     map[string]string // for this file: schemas by URL, and literals that were checked
 }
 
-func newAvroBodies(blocks *avroBlocks, schemaURL string) *avroBodies {
-	return &avroBodies{blocks: blocks, schemaURL: schemaURL, known: map[string]string{}}
+func newAvroBodies(blocks *avroBlocks, s topologies.Settings) *avroBodies {
+	return &avroBodies{blocks: blocks, policy: s, schemaURL: s.String("schemaURL"), known: map[string]string{}}
 }
 
 func (a *avroBodies) Begin(dst []byte) []byte {
@@ -271,7 +272,7 @@ func IsRemoteSchema(where string) bool {
 
 func (a *avroBodies) load(where string) (string, error) {
 	if a.remote == nil || !IsRemoteSchema(where) {
-		return loadSchema(where)
+		return loadSchema(where, a.policy)
 	}
 	r, err := a.remote(where)
 	if err != nil {
@@ -283,13 +284,16 @@ func (a *avroBodies) load(where string) (string, error) {
 
 // loadSchema reads a schema from a file: a path or a file: URL. Where the name
 // is to blame its record cannot be written; else it may be later (errNotNow).
-func loadSchema(where string) (string, error) {
+func loadSchema(where string, policy topologies.ReadPolicy) (string, error) {
 	path := where
 	if u, err := url.Parse(where); err == nil && u.Scheme != "" {
 		if u.Scheme != "file" {
 			return "", fmt.Errorf("%s: only file: URLs are supported; copy the schema to a local file", where)
 		}
 		path = u.Path
+	}
+	if err := policy.CheckRead(path); err != nil {
+		return "", err
 	}
 	// Before it is opened: a named pipe would never answer.
 	if info, err := os.Stat(path); err != nil {

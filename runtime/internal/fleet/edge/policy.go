@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/sluicehq/sluice/internal/jaas"
 	"github.com/sluicehq/sluice/internal/textfile"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
@@ -74,6 +75,20 @@ func (p *Policy) Read(files []flume.File, o load.Options) (*topologies.Topology,
 	return t, faults, nil
 }
 
+// Confine has the components of t check the paths that events name. It comes after the last change of their settings.
+func (p *Policy) Confine(t *topologies.Topology) {
+	for _, a := range t.Agents {
+		for _, components := range [][]topologies.Component{a.Sources, a.Channels, a.Sinks} {
+			for i := range components {
+				components[i].Settings = components[i].Settings.WithReadPolicy(p)
+			}
+		}
+	}
+}
+
+// CheckRead implements topologies.ReadPolicy.
+func (p *Policy) CheckRead(path string) error { return p.allow(path, false) }
+
 // placeState moves the files that a source writes by default into the data directory.
 func (p *Policy) placeState(agent string, c *topologies.Component) {
 	for _, name := range []string{"positionFile", "status.file.path"} {
@@ -86,18 +101,19 @@ func (p *Policy) placeState(agent string, c *topologies.Component) {
 }
 
 var (
-	// written are the properties whose paths are written to, and unused those that sluice keeps nothing in.
+	// written are the properties whose paths are written to.
 	written = []string{"positionFile", "spoolDir", "trackerDir", "status.file.path", "sink.directory", "hdfs.path"}
-	unused  = []string{"checkpointDir", "backupCheckpointDir"}
-	// untypedPath matches the properties that hold a path, though their kind does not say so.
-	untypedPath = regexp.MustCompile(`(?i)(\.location|\.file|keytab|passwordFile)$|^filegroups\.`)
+	// untypedPath matches the names that hold a path, though no kind says so: settings of Kafka's
+	// clients, JAAS options and parameters of JDBC drivers.
+	untypedPath = regexp.MustCompile(`(?i)(\.location|\.file|keytab|ticketcache|passwordFile|ssl(root)?cert|sslkey|(key|trust)store(url)?)$|^filegroups\.`)
+	// switchName matches those of them that are true or false.
+	switchName = regexp.MustCompile(`(?i)(useKeyTab|useTicketCache|fallbackToSystem(Key|Trust)Store)$`)
+	// userNamed matches the properties whose names end in that of a header or a field.
+	userNamed = regexp.MustCompile(`^(headers?|defaults|resource)\.`)
 	// namePart matches those that are appended to a path.
-	namePart = regexp.MustCompile(`(?i)(prefix|suffix|extension|\.file\.name|^trackerDir)$`)
-	// embedding matches those whose value may contain paths, and embeddedPath finds them.
-	embedding    = regexp.MustCompile(`(?i)(url|jaas\.config)$|connection\.`)
-	embeddedPath = regexp.MustCompile(`(?i)(?:keytab|ticketcache|sslrootcert|sslcert|sslkey|storeurl)["']?\s*=\s*(?:"([^"]*)|'([^']*)|([^&]*))|=\s*(file:.*)`)
-	remoteURL    = regexp.MustCompile(`^(hdfs|s?webhdfs|s3[an]?)://`)
-	fileScheme   = regexp.MustCompile(`^file:(//)?`)
+	namePart   = regexp.MustCompile(`(?i)(prefix|suffix|extension|\.file\.name|^trackerDir)$`)
+	remoteURL  = regexp.MustCompile(`^(hdfs|s?webhdfs|s3[an]?)://`)
+	fileScheme = regexp.MustCompile(`^(?i)file:(//)?`)
 )
 
 func (p *Policy) check(kind *kinds.Kind, values map[string]topologies.Value) error {
@@ -122,21 +138,51 @@ func (p *Policy) checkValue(kind *kinds.Kind, name, text string) error {
 	switch {
 	case namePart.MatchString(name) && climbs(text):
 		return errors.New(`".." is not allowed on an edge host`)
-	case slices.Contains(unused, name), strings.HasPrefix(name, "header") || strings.HasPrefix(name, "interceptors."), // check looks at each part by itself
+	case strings.HasPrefix(name, "interceptors."), // check looks at each part by itself
+		known && property.Type != kinds.Path && userNamed.MatchString(name),
 		name == "trackerDir" && filepath.IsLocal(strings.TrimSpace(text)) && !strings.Contains(text, "~"):
 	case takesURL && remoteURL.MatchString(text):
 	case takesURL:
 		return p.allow(fileScheme.ReplaceAllString(text, ""), slices.Contains(written, name))
-	case known && property.Type == kinds.Path, untypedPath.MatchString(name):
+	case name == "dataDirs": // searched for events that Flume has left
+		for dir := range strings.SplitSeq(text, ",") {
+			if err := p.CheckRead(strings.TrimSpace(dir)); err != nil {
+				return err
+			}
+		}
+	case known && property.Type == kinds.Path:
 		return p.allow(text, slices.Contains(written, name))
-	case embedding.MatchString(name):
-		for _, m := range embeddedPath.FindAllStringSubmatch(name+"="+unescape(text), -1) {
-			if err := p.allow(fileScheme.ReplaceAllString(strings.Join(m[1:], ""), ""), false); err != nil {
+	default:
+		for _, o := range append(embeddedOptions(name, text), [2]string{name, text}) {
+			value := strings.TrimSpace(o[1])
+			isPath := untypedPath.MatchString(o[0]) && !switchName.MatchString(o[0]) || strings.HasSuffix(strings.ToLower(o[0]), "url") && fileScheme.MatchString(value)
+			if isPath && p.CheckRead(fileScheme.ReplaceAllString(value, "")) != nil {
 				return errors.New("it names a file that this host does not allow to be read; see --allow-read") // the text may hold a password
 			}
 		}
 	}
 	return nil
+}
+
+// embeddedOptions returns the names and values inside a JAAS entry or a JDBC URL.
+func embeddedOptions(name, text string) (options [][2]string) {
+	switch {
+	case strings.HasSuffix(name, "jaas.config"):
+		entry, _ := jaas.Parse(text) // the component refuses what does not parse
+		for key, value := range entry.Options {
+			options = append(options, [2]string{key, value})
+		}
+	case strings.HasSuffix(name, "connection.url"):
+		_, query, _ := strings.Cut(text, "?")
+		for pair := range strings.SplitSeq(query, "&") {
+			key, value, _ := strings.Cut(pair, "=")
+			if plain, err := url.QueryUnescape(value); err == nil {
+				value = plain
+			}
+			options = append(options, [2]string{key, value})
+		}
+	}
+	return options
 }
 
 var percentEscape = regexp.MustCompile(`%[[:xdigit:]]{2}`)
