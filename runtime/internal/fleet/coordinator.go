@@ -18,16 +18,18 @@ type coordinator struct {
 	timers map[string]*timers
 	// withoutHosts are the versions known to have no edge agent, by topology.
 	withoutHosts map[string]int
-	forgot       time.Time
+	// The first and the latest look for ephemeral hosts, since the node became the controller.
+	firstLook, lastLook time.Time
 }
 
 func (c *coordinator) pass(ctx context.Context) {
 	image := c.image()
 	if b, err := c.node.Broker(); err != nil || !image.Enabled(controller.FeatureFleet) || b.ControllerNode() != b.Node() || !c.node.Current() {
 		clear(c.timers)
+		c.firstLook = time.Time{}
 		return
 	}
-	c.forgetEphemeral(ctx)
+	c.forgetEphemeral(ctx, time.Now())
 	names := map[string]bool{}
 	for _, d := range image.Deployments() {
 		names[d.Name] = true
@@ -140,13 +142,19 @@ func (c *coordinator) store(ctx context.Context, old row[rollout], r rollout) er
 // ephemeralAfter is how long a host of an ephemeral token is kept while it is silent.
 const ephemeralAfter = 15 * time.Minute
 
-func (c *coordinator) forgetEphemeral(ctx context.Context) {
-	if time.Since(c.forgot) < SilentAfter {
+// forgetEphemeral counts only the time that it has watched: a new controller may have no report
+// of a host, or an old one, just because the host's node does not answer.
+func (c *coordinator) forgetEphemeral(ctx context.Context, now time.Time) {
+	if now.Sub(c.lastLook) < SilentAfter {
 		return
 	}
-	c.forgot = time.Now()
+	c.firstLook, c.lastLook = cmp.Or(c.firstLook, now), now
+	if !slices.ContainsFunc(c.tokens.all(c.image()), func(t row[storedToken]) bool { return t.value.Ephemeral }) {
+		return
+	}
 	for _, h := range c.View(ctx, Query{}).Hosts {
-		if t := c.tokens.get(c.image(), h.Token).value; t != nil && t.Ephemeral && h.State == Silent && time.Since(cmp.Or(h.LastSeen, c.observer.started)) > ephemeralAfter {
+		away := min(now.Sub(h.LastSeen), now.Sub(h.Joined), now.Sub(c.firstLook))
+		if t := c.tokens.get(c.image(), h.Token).value; t != nil && t.Ephemeral && h.State != Connected && away > ephemeralAfter {
 			c.node.Log.Warn("removing a silent ephemeral host", "host", h.Name, "undelivered", h.Ledger.Held, "err", c.Remove(ctx, h.Name))
 		}
 	}

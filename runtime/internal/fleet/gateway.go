@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"net/url"
 	"slices"
 	"time"
 
@@ -28,34 +27,38 @@ import (
 
 const (
 	sweepEvery = 250 * time.Millisecond
+	// While the metadata stays the same, a sweep waits this long for each session, up to maxSweepGap.
+	sweepGapPerHost, maxSweepGap = 5 * time.Millisecond, 3 * time.Second
 	// A node asks its hosts for about 40 reports a second in all, within the bounds below.
 	reportIntervalPerHost                = 25 * time.Millisecond
 	minReportInterval, maxReportInterval = time.Second, 15 * time.Second
 	sessionTimeout                       = 3 * maxReportInterval
 	pingTimeout                          = 3 * time.Second
 	maxCallBytes                         = 64 << 20    // of the large calls that a node has in flight
-	maxHellos                            = 32          // at a time, so that a reconnecting fleet leaves CPU for producers
 	maxClockSkew                         = CallTimeout // a report may be that old
 )
 
 // gateway serves the hosts that are connected to this node.
 type gateway struct {
 	*Registry
-	ctx      context.Context
-	port     port
-	sessions sessions
-	writer   writer
-	memory   *membudget.Pool
-	hellos   chan struct{}
-	tunnel   *tunnel.Tunnel
-	admin    *peerhttp.Network // to the hosts' admin APIs
-	swept    *controller.Image // belongs to sweep
+	ctx       context.Context
+	port      port
+	sessions  sessions
+	writer    writer
+	memory    *membudget.Pool
+	admission *admission
+	claims    claimBatcher
+	tunnel    *tunnel.Tunnel
+	admin     *peerhttp.Network // to the hosts' admin APIs
+	// These belong to sweep.
+	swept     *controller.Image
+	nextSweep time.Time
 }
 
 func newGateway(ctx context.Context, r *Registry) *gateway {
-	g := &gateway{Registry: r, ctx: ctx, hellos: make(chan struct{}, maxHellos), writer: writer{r.node}, memory: membudget.NewPool(maxCallBytes)}
-	g.sessions.byClient = map[int32]*session{}
-	g.port = port{log: r.node.Log, certificate: g.certificate, admit: g.admit, receive: g.receive}
+	g := &gateway{Registry: r, ctx: ctx, admission: newAdmission(), claims: claimBatcher{peers: r.node.Peers}, writer: writer{r.node}, memory: membudget.NewPool(maxCallBytes)}
+	g.sessions.byClient, g.sessions.byHost = map[int32]*session{}, map[string][]*session{}
+	g.port = port{log: r.node.Log, certificate: g.certificate, queue: g.queue, admit: g.admit, receive: g.receive}
 	g.tunnel = tunnel.New(tunnel.Options{
 		Accept: func(int32, []byte) net.Conn { return nil }, // a host opens no streams
 		Note:   func(int32, []byte) {},
@@ -91,6 +94,14 @@ func (g *gateway) certificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 		return nil, errors.New("not serving hosts")
 	}
 	return &tls.Certificate{Certificate: [][]byte{c.DER}, PrivateKey: c.Key}, nil
+}
+
+func (g *gateway) queue(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+	if _, err := g.certificate(hello); err != nil {
+		return nil, err
+	}
+	ip, _, _ := net.SplitHostPort(hello.Conn.RemoteAddr().String()) // it is TCP
+	return nil, g.admission.wait(g.ctx, hello.Context(), ip, len(g.image().Objects(g.hosts.kind))/max(len(g.node.Peers.Members()), 1))
 }
 
 // admit also lets in an expired or revoked token, so that hello can say what is wrong.
@@ -181,14 +192,12 @@ func (g *gateway) hello(ctx context.Context, s *session, text []byte) (*Welcome,
 	if err = cmp.Or(err, topologies.CheckLabels(hello.Labels)); err != nil {
 		return nil, Refuse("%v", err)
 	}
-	select {
-	case g.hellos <- struct{}{}:
-		defer func() { <-g.hellos }()
-	case <-ctx.Done():
-		return nil, errors.New("the node is busy with other hosts")
+	if !g.admission.logins.acquire(ctx) {
+		return nil, errBusy
 	}
+	defer g.admission.logins.release()
 	if known, token := g.verify(g.image(), s.login); known || g.replaces(g.image(), s.name, token) {
-		if err := g.claim(ctx, s); !known && IsRefusal(err) {
+		if err := g.claim(s); !known && IsRefusal(err) {
 			return nil, nameTaken(s.name)
 		} else if err != nil {
 			return nil, err
@@ -212,19 +221,25 @@ func (g *gateway) hello(ctx context.Context, s *session, text []byte) (*Welcome,
 
 // claim makes s the only session of its host in the cluster. Two processes that claim at once
 // find each other, and both try again later.
-func (g *gateway) claim(ctx context.Context, s *session) error {
+func (g *gateway) claim(s *session) error {
 	id := crand.Text()
 	s.claim.Store(&id)
-	for _, reply := range askNodes[string](ctx, g.node.Peers, CallTimeout, "claim", url.Values{"host": {s.name}, "claim": {id}, "address": {s.address}}) {
-		if reply.Value != "" {
-			return Refuse("host %s is already connected from %s with the same credentials, so one of the two has a cloned disk; "+
-				"give the clone an empty data directory and its own name", s.name, reply.Value)
-		}
-		if reply.Err != nil && reply.Node.Up {
-			return reply.Err
-		}
+	holder, err := g.claims.ask(g.ctx, claim{id, s.name, s.address}) // one call must not time out a batch
+	if holder != "" {
+		return Refuse("host %s is already connected from %s with the same credentials, so one of the two has a cloned disk; "+
+			"give the clone an empty data directory and its own name", s.name, holder)
 	}
-	return nil
+	return err
+}
+
+func (g *gateway) yieldAll(claims []claim) (holders []string) {
+	holders = make([]string, len(claims))
+	var all task.Group
+	for i, c := range claims {
+		all.Start(func() { holders[i] = g.yield(c.Host, c.ID, c.Address) })
+	}
+	all.Wait()
+	return holders
 }
 
 // yield ends the other sessions of a host and waits for their appends. If one of them still
@@ -309,8 +324,12 @@ func ownAgents(agents []Agent, local bool, assigned []Assignment) []Agent {
 
 // sweep ends the sessions that are dead or no longer allowed, and tells hosts of new assignments.
 func (g *gateway) sweep() {
-	all := g.sessions.list("")
 	image, current, now := g.image(), g.node.Current(), time.Now()
+	if current && image == g.swept && now.Before(g.nextSweep) {
+		return
+	}
+	all := g.sessions.list("")
+	g.nextSweep = now.Add(min(time.Duration(len(all))*sweepGapPerHost, maxSweepGap))
 	rollouts := g.rollouts.all(image)
 	reassigned := g.swept == nil || !slices.EqualFunc(rollouts, g.swept.Objects(g.rollouts.kind), func(r row[rollout], o controller.Object) bool { return r.version == o.Version })
 	g.swept = image

@@ -18,14 +18,16 @@ import (
 	"github.com/sluicehq/sluice/internal/task"
 )
 
-const handshakeTimeout = 15 * time.Second
+const startTimeout = 15 * time.Second
 
 // port is the NATS server that hosts dial. It is not the server of the mesh and has no route to
 // it, so no permission stands between a host and the cluster's own subjects.
 type port struct {
 	log         *slog.Logger
 	certificate func(*tls.ClientHelloInfo) (*tls.Certificate, error)
-	admit       func(client uint64, l login) bool
+	// queue delays or fails a handshake, before its key exchange.
+	queue func(*tls.ClientHelloInfo) (*tls.Config, error)
+	admit func(client uint64, l login) bool
 	// receive is called by one goroutine, and must not block.
 	receive func(client uint64, payload []byte)
 
@@ -50,17 +52,17 @@ func (p *port) listen(addr string) (bound string, err error) {
 	p.password = crand.Text()
 	p.server, err = server.NewServer(&server.Options{
 		Host: at.IP.String(), Port: at.Port, NoLog: true, NoSigs: true, NoSystemAccount: true, NoHeaderSupport: true,
-		MaxPayload: MaxBatchBytes + MaxReportBytes, MaxConn: 2 * MaxHosts, MaxSubs: 1,
-		CustomClientAuthentication: p, AuthTimeout: handshakeTimeout.Seconds(), TLSTimeout: handshakeTimeout.Seconds(),
-		TLSConfig: &tls.Config{MinVersion: tls.VersionTLS13, GetCertificate: p.certificate, SessionTicketsDisabled: true},
+		MaxPayload: MaxBatchBytes + MaxReportBytes, MaxConn: 2 * MaxHosts, MaxSubs: 1, NoSublistCache: true,
+		CustomClientAuthentication: p, AuthTimeout: CallTimeout.Seconds(), TLSTimeout: HandshakeTimeout.Seconds(),
+		TLSConfig: &tls.Config{MinVersion: tls.VersionTLS13, GetConfigForClient: p.queue, GetCertificate: p.certificate, SessionTicketsDisabled: true},
 	})
 	if err != nil {
 		return "", err
 	}
-	if p.server.Start(); !p.server.ReadyForConnections(handshakeTimeout) {
+	if p.server.Start(); !p.server.ReadyForConnections(startTimeout) {
 		return "", errors.New("the NATS server did not start")
 	}
-	conn, err := nats.Connect("", nats.InProcessServer(p.server), nats.Token(p.password), nats.MaxReconnects(-1), nats.Timeout(handshakeTimeout),
+	conn, err := nats.Connect("", nats.InProcessServer(p.server), nats.Token(p.password), nats.MaxReconnects(-1), nats.Timeout(startTimeout),
 		nats.ErrorHandler(func(_ *nats.Conn, _ *nats.Subscription, err error) {
 			p.log.Warn("messages of hosts were dropped; they will retry", "err", err)
 		}))

@@ -27,6 +27,8 @@ const (
 	MinReportGap = 200 * time.Millisecond
 	// CallTimeout is how long a host waits for an answer before it reconnects.
 	CallTimeout = 30 * time.Second
+	// HandshakeTimeout includes the time that a host waits for its turn.
+	HandshakeTimeout = time.Minute
 	// SilentAfter is how long a host may be away before that is a failure.
 	SilentAfter = time.Minute
 )
@@ -40,7 +42,7 @@ const (
 	OpReport   Op = 2 // Report, Orders
 	OpTopic    Op = 3 // Partition, TopicInfo
 	OpPosition Op = 4 // Partition, int64
-	OpAppend   Op = 5 // Partition and a batch, nothing
+	OpAppend   Op = 5 // Partition and a batch, the time.Duration that a quota still has the host wait
 )
 
 // Frames that are not calls.

@@ -83,7 +83,9 @@ func (r *Registry) CreateToken(ctx context.Context, q JoinTokenRequest, author s
 	image := r.image()
 	var changes []controller.ObjectChange
 	cert := r.certificates.get(image, certificateName)
-	if cert.value == nil {
+	// A certificate that nobody relies on any more is replaced, which is how a leaked key is retired.
+	inUse := len(image.Objects(r.hosts.kind)) > 0 || slices.ContainsFunc(r.tokens.all(image), func(t row[storedToken]) bool { return t.value.State != tokenRevoked })
+	if cert.value == nil || !inUse {
 		if cert.value, err = newCertificate(); err != nil {
 			return JoinToken{}, err
 		}

@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -71,7 +72,7 @@ func (s *Service) Start(addr string) (bound string, err error) {
 		}
 		s.repeat("fleet sessions", sweepEvery, s.gateway.sweep)
 	}
-	c := &coordinator{s, map[string]*timers{}, map[string]int{}, time.Now()}
+	c := &coordinator{Service: s, timers: map[string]*timers{}, withoutHosts: map[string]int{}}
 	s.repeat("rollout coordinator", coordinateEvery, func() { c.pass(s.ctx) })
 	return bound, nil
 }
@@ -138,8 +139,13 @@ func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		answer = s.localInstances(query.Get("topology"), query.Get("agent"))
 	case "connected":
 		answer = s.gateway.sessions.connected(query.Get("host")) != nil
-	case "claim":
-		answer = s.gateway.yield(query.Get("host"), query.Get("claim"), query.Get("address"))
+	case "claims":
+		var claims []claim
+		if err := json.NewDecoder(r.Body).Decode(&claims); err != nil {
+			http.Error(w, err.Error(), http.StatusBadRequest)
+			return
+		}
+		answer = s.gateway.yieldAll(claims)
 	default:
 		http.NotFound(w, r)
 		return

@@ -1,6 +1,8 @@
 package fleet
 
 import (
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -77,6 +79,7 @@ func (s *session) isClosed() bool {
 type sessions struct {
 	mu       sync.Mutex
 	byClient map[int32]*session // truncated, as the tunnel numbers its peers
+	byHost   map[string][]*session
 }
 
 func (t *sessions) add(s *session) bool {
@@ -85,7 +88,7 @@ func (t *sessions) add(s *session) bool {
 	if t.byClient[int32(s.client)] != nil { // a second login on one connection
 		return false
 	}
-	t.byClient[int32(s.client)] = s
+	t.byClient[int32(s.client)], t.byHost[s.name] = s, append(t.byHost[s.name], s)
 	return true
 }
 
@@ -99,6 +102,9 @@ func (t *sessions) remove(s *session) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	delete(t.byClient, int32(s.client))
+	if t.byHost[s.name] = slices.DeleteFunc(t.byHost[s.name], func(o *session) bool { return o == s }); len(t.byHost[s.name]) == 0 {
+		delete(t.byHost, s.name)
+	}
 }
 
 func (t *sessions) count() int {
@@ -108,15 +114,13 @@ func (t *sessions) count() int {
 }
 
 // list returns the sessions that name a host, or all for "".
-func (t *sessions) list(host string) (list []*session) {
+func (t *sessions) list(host string) []*session {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	for _, s := range t.byClient {
-		if host == "" || s.name == host {
-			list = append(list, s)
-		}
+	if host != "" {
+		return slices.Clone(t.byHost[host])
 	}
-	return list
+	return slices.AppendSeq(make([]*session, 0, len(t.byClient)), maps.Values(t.byClient))
 }
 
 func (t *sessions) connected(host string) *session {

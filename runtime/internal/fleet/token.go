@@ -115,7 +115,10 @@ func (t *storedToken) grant(asked map[string]string) (map[string]string, error) 
 	return labels, nil
 }
 
-var principalText = regexp.MustCompile(`^User:[^*\pC]{1,256}$`)
+// principalText has no bound on the length: {1,256} of this class compiles to 9 MB in every process.
+var principalText = regexp.MustCompile(`^User:[^*\pC]+$`)
+
+const maxPrincipalBytes = len("User:") + 256
 
 func (q JoinTokenRequest) check() (ttl time.Duration, err error) {
 	switch ttl, err = time.ParseDuration(cmp.Or(q.TTL, "24h")); {
@@ -123,7 +126,7 @@ func (q JoinTokenRequest) check() (ttl time.Duration, err error) {
 		return 0, fmt.Errorf("ttl %.40q: want a duration such as 24h, or 0 for no expiry", q.TTL)
 	case q.MaxHosts < 0:
 		return 0, errors.New("the number of hosts cannot be negative")
-	case q.Principal != "" && !principalText.MatchString(q.Principal):
+	case q.Principal != "" && (len(q.Principal) > maxPrincipalBytes || !principalText.MatchString(q.Principal)):
 		return 0, fmt.Errorf("principal %.80q: want User:NAME", q.Principal)
 	}
 	example := maps.Clone(q.Labels)

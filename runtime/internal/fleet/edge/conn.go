@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"bufio"
 	"cmp"
 	"context"
 	"crypto/tls"
@@ -24,7 +25,7 @@ const dialTimeout = 10 * time.Second
 var (
 	errClosed       = errors.New("the connection to the cluster has ended")
 	errBusy         = errors.New("the node is busy with the batches of other hosts")
-	errOtherCluster = fleet.Refuse("the token belongs to another cluster than this address; check --join and --token-file")
+	errOtherCluster = fleet.Refuse("the token belongs to another cluster than this address, or is revoked and the cluster has a new certificate; check --join and --token-file")
 )
 
 // credentials are a host's login, and the cluster that it may be shown to.
@@ -62,10 +63,17 @@ func dial(ctx context.Context, address string, login credentials, changed func()
 		}
 		return nil
 	}}
-	c.nats, err = nats.Connect("tls://"+address, nats.SetCustomDialer(dialed{socket}), nats.SkipHostLookup(), nats.Secure(pinned),
-		nats.UserInfo(login.name, login.secret), nats.Token(login.token), nats.NoReconnect(), nats.Timeout(dialTimeout), nats.FlusherTimeout(fleet.CallTimeout),
-		nats.ErrorHandler(func(n *nats.Conn, _ *nats.Subscription, _ error) { n.Close() }),
-		nats.ClosedHandler(func(*nats.Conn) { close(c.closed) }))
+	// A live node greets at once, however long its queue for handshakes is.
+	greeted := dialed{socket, bufio.NewReaderSize(socket, 1)}
+	if err = socket.SetReadDeadline(time.Now().Add(dialTimeout)); err == nil {
+		_, err = greeted.reader.Peek(1)
+	}
+	if err == nil {
+		c.nats, err = nats.Connect("tls://"+address, nats.SetCustomDialer(greeted), nats.SkipHostLookup(), nats.Secure(pinned),
+			nats.UserInfo(login.name, login.secret), nats.Token(login.token), nats.NoReconnect(), nats.Timeout(fleet.HandshakeTimeout), nats.FlusherTimeout(fleet.CallTimeout),
+			nats.ErrorHandler(func(n *nats.Conn, _ *nats.Subscription, _ error) { n.Close() }),
+			nats.ClosedHandler(func(*nats.Conn) { close(c.closed) }))
+	}
 	if err != nil {
 		_ = socket.Close()
 		if errors.Is(err, errOtherCluster) {
@@ -86,10 +94,14 @@ func dial(ctx context.Context, address string, login credentials, changed func()
 	return c, nil
 }
 
-// dialed gives NATS a socket that a context can close.
-type dialed struct{ socket net.Conn }
+// dialed gives NATS a socket that a context can close, and that was peeked at.
+type dialed struct {
+	net.Conn
+	reader *bufio.Reader
+}
 
-func (d dialed) Dial(string, string) (net.Conn, error) { return d.socket, nil }
+func (d dialed) Dial(string, string) (net.Conn, error) { return d, nil }
+func (d dialed) Read(p []byte) (int, error)            { return d.reader.Read(p) }
 
 func (c *conn) close() {
 	c.nats.Close()
