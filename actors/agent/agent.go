@@ -47,6 +47,9 @@ type Env struct {
 	Schemas *schema.Decoder
 	// DeadLetters are the queues in Dir; nil: the agent opens its own.
 	DeadLetters *deadletter.Store
+	// Account, unless nil, is called while Status has the final counts of a component that
+	// stops, and again when it is gone, before another takes its name.
+	Account func(status func() Status)
 }
 
 // Agent builds the parts of one agent, changes them and stops them. Its
@@ -293,6 +296,7 @@ func (g *Agent) haltParts(ctx context.Context, fate map[kinds.Category]map[strin
 	for name, p := range channels {
 		if ends(fate[kinds.Channel][name]) {
 			events := g.loses(name, p)
+			g.account()
 			if err := g.end(ctx, nil, p.ref.PID()); err != nil {
 				return fmt.Errorf("stop channel %s: %w", name, err)
 			}
@@ -301,6 +305,7 @@ func (g *Agent) haltParts(ctx context.Context, fate map[kinds.Category]map[strin
 			g.lost(name, events)
 			delete(g.channels, name)
 			g.mu.Unlock()
+			g.account()
 		}
 	}
 	return nil
@@ -308,9 +313,17 @@ func (g *Agent) haltParts(ctx context.Context, fate map[kinds.Category]map[strin
 
 // forget takes a part that has ended out of parts.
 func forget[P any](g *Agent, parts map[string]P, name string) {
+	g.account()
+	defer g.account()
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	delete(parts, name)
+}
+
+func (g *Agent) account() {
+	if g.env.Account != nil {
+		g.env.Account(g.Status)
+	}
 }
 
 // drainEnding lets the sinks deliver what the memory channels that go still hold.
@@ -429,6 +442,7 @@ func (g *Agent) stop(ctx context.Context, drain func(context.Context, map[string
 		})
 	}
 	wait.Wait()
+	g.account()
 	left := g.leftStaged()
 	for name, p := range channels {
 		if events := g.loses(name, p); events > 0 {

@@ -95,6 +95,11 @@ type ChannelStatus struct {
 	TakeSuccess int64 `json:"takeSuccess"` // events committed by sinks
 	TakeError   int64 `json:"takeError"`   // transactions rolled back
 
+	// These are for a ledger that outlives the agent; see Env.Account.
+	NextOffset int64 `json:"-"` // of the channel's log; 0 without one
+	Replayed   bool  `json:"-"` // what it holds is offered again after a crash
+	Stale      bool  `json:"-"` // it has not answered, so its counts mean nothing
+
 	// JavaCounters are what a Java class counts itself, by group and name. The pointer keeps the struct comparable.
 	JavaCounters *map[string]map[string]string `json:"javaCounters,omitempty"`
 }

@@ -276,6 +276,9 @@ func (a *Actor) inspect() Snapshot {
 	s := a.count
 	s.Held = int64(a.queue.Held())
 	s.Size = s.Held - int64(a.goneRecords)
+	if a.Log != nil {
+		s.NextOffset = int64(a.queue.Next())
+	}
 	if a.Remote != nil && a.Remote.own != nil {
 		// What was not put here was put before, or by another instance.
 		s.Held += a.Remote.own.left.events()

@@ -166,6 +166,9 @@ type Snapshot struct {
 	Held      int64 // leased ones included, and what a log channel has yet to read
 	Size      int64 // of Held, what counts against the capacity: not what a sink has delivered and not yet committed
 
+	// NextOffset is that of the next record in the channel's log; 0 without a log.
+	NextOffset int64
+
 	Capacity, ByteCapacity int
 	Bytes                  int64
 	Oldest                 int64 // ms since the epoch when the oldest record was read; 0: empty

@@ -15,6 +15,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
@@ -53,6 +54,30 @@ func (f *edgeFleet) login() string { return filepath.Join(f.secure, "client.prop
 func (f *edgeFleet) run(code int, text string, args ...string) string {
 	f.T.Helper()
 	return harness.ExpectExit(f.T, code, text, append(args, "--server", f.Nodes[1].HTTP, "--command-config", f.login())...)
+}
+
+// eventually is run for what may lag, or fail while a host reconnects.
+func (f *edgeFleet) eventually(text string, args ...string) {
+	f.T.Helper()
+	if !slices.Contains(args, "--server") {
+		args = append(args, "--server", f.Nodes[1].HTTP, "--command-config", f.login())
+	}
+	harness.Until(f.T, fmt.Sprintf("%v says %q", args, text), func() bool {
+		stdout, stderr, code := harness.Call(f.T, args...)
+		return code == 0 && strings.Contains(stdout+stderr, text)
+	})
+}
+
+// awaitLedger waits until it has each line of the hosts once.
+func (f *edgeFleet) awaitLedger() {
+	f.T.Helper()
+	var lines int64
+	for _, h := range f.hosts {
+		lines += int64(h.written)
+	}
+	f.await(fmt.Sprint("the ledger has ", lines, " lines"), func(v admin.Fleet) bool {
+		return v.Topics["lines"] == lines && v.Ledger == agent.Ledger{Received: lines, Delivered: lines}
+	})
 }
 
 // newToken returns a token file, whose name is the token's id.

@@ -66,7 +66,7 @@ func hostsDeliverEveryLineOnce(f *edgeFleet, count int, outage time.Duration, ma
 		}
 	}
 	for _, m := range f.Others() {
-		harness.ExpectExit(t, 0, "agent/web/sink/out", "actor", "tree", "--node", "web-02", "--server", m.Data)
+		f.eventually("agent/web/sink/out", "actor", "tree", "--node", "web-02", "--server", m.Data)
 	}
 
 	web[0].Kill()
@@ -90,6 +90,7 @@ func hostsDeliverEveryLineOnce(f *edgeFleet, count int, outage time.Duration, ma
 	if duplicates := f.awaitLines(); duplicates != 0 {
 		t.Errorf("%d lines are in the topic twice", duplicates)
 	}
+	f.awaitLedger()
 	if other.Said("topology deployed") > 0 {
 		t.Errorf("a host with other labels got the topology:\n%s", other.Messages())
 	}
@@ -161,7 +162,7 @@ func TestAHostThatIsClonedRestoredOrCutOffLosesNothing(t *testing.T) {
 	h := f.host("web-1", "--label", "role=web").start()
 	h.write(600)
 	f.awaitLines()
-	f.await("the ledger has the topic", func(v admin.Fleet) bool { return v.Topics["lines"] == 600 && v.Ledger.Received == 600 })
+	f.awaitLedger()
 	h.Stop()
 	clone, renamed := f.host("web-1", "--label", "role=web"), f.host("web-2")
 	harness.CopyDir(t, h.data, clone.data)
@@ -223,6 +224,71 @@ func TestARollbackStrandsAndDeletesNothingSilently(t *testing.T) {
 	slow.UntilSaid("1 of 1 host updated")
 	f.run(0, "done, 1 of 1 host updated", "topology", "rollback", "web")
 	slow.UntilSaid("has replaced version")
+	h.write(50)
+	f.awaitLines()
+	f.run(0, "", "undeploy", "web")
+	h.Stop()
+	f.awaitConnected(0)
+	h.start()
+	f.awaitConnected(1)
+	f.awaitLedger()
+}
+
+func TestHostsFollowANewCertificate(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	f := newEdgeFleet(t, 1, "127.0.0.1")
+	h := f.host("web-1", "--label", "role=web").start()
+	f.run(0, "", "deploy", f.topology())
+	pin := func(token string) string { return filepath.Ext(harness.LinesOfFiles(t, token)[0]) }
+	f.run(0, "", "fleet", "token", "revoke", filepath.Base(f.token))
+	early := f.newToken()
+	f.run(0, "", "fleet", "token", "revoke", filepath.Base(early))
+	f.run(0, "", "fleet", "remove", "web-1", "--force")
+	next := f.newToken("--principal", "User:edge")
+	if pin(early) != pin(f.token) || pin(next) == pin(f.token) {
+		t.Fatalf("the pins are %q, %q and %q; want a new one only when no host is left", pin(f.token), pin(early), pin(next))
+	}
+	h.UntilSaid("not connected to the cluster")
+	h.write(50)
+	harness.Must(t, os.Rename(next, f.token))
+	f.awaitLines()
+	f.awaitLedger()
+}
+
+func TestAHeaderNamesOnlySchemasThatTheHostAllows(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	f, out := newEdgeFleet(t, 1, "127.0.0.1"), t.TempDir()
+	h := f.host("web-1", "--label", "role=web", "--allow-write", out).start()
+	allowed, other := filepath.Join(h.logs, "a.avsc"), filepath.Join(f.Dir, "a.avsc")
+	harness.WriteFile(t, allowed, `"string"`)
+	harness.WriteFile(t, other, `"string"`)
+	f.run(0, "", "deploy", f.topology(
+		"batchSize: 100", "interceptors: {i: {type: regex_extractor, regex: '(.+)', serializers: s, serializers.s.name: flume.avro.schema.url}}",
+		"type: kafka", "type: file_roll", `kafka: {bootstrap.servers: "this-node:9092", topic: lines}`,
+		"sink.directory: "+out+", sink.serializer: org.apache.flume.sink.hdfs.AvroEventSerializer$Builder"))
+	harness.WriteFile(t, filepath.Join(h.logs, "app.log"), allowed+"\n"+other+"\nfile://"+other+"\n")
+	f.await("one event is written, and two are dead letters", func(v admin.Fleet) bool { return v.Ledger.Delivered == 1 && v.Ledger.DeadLettered == 2 })
+	h.UntilSaid("--allow-read")
+}
+
+func TestAnEdgeTopologyIsTestedWithoutHosts(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	f := &edgeFleet{Cluster: harness.PrepareCluster(t, harness.ClusterSettings{Nodes: 1})}
+	f.topology("batchSize: 100", `headers: {app: {key: "${host:label.dc}/${host:name}"}}`)
+	file, text := filepath.Join(f.Dir, "web_test.yaml"), `topology: web.yaml
+timeout: 2m
+tests:
+  - name: a line has its host as the key
+    given: [{source: log, events: [one]}]
+    expect: [{topic: lines, events: [{body: one, key: ams/web-1}]}]
+`
+	harness.WriteFile(t, file, text)
+	harness.ExpectExit(t, 78, "give host.label.KEY", "test", file)
+	harness.WriteFile(t, file, text+"sys: {host.name: web-1, host.label.dc: ams}\n")
+	harness.ExpectExit(t, 0, "a line has its host", "test", file)
 }
 
 func TestAClusterDoesOnAHostOnlyWhatItsOwnerAllows(t *testing.T) {
@@ -238,10 +304,10 @@ func TestAClusterDoesOnAHostOnlyWhatItsOwnerAllows(t *testing.T) {
 	f.run(78, "--allow-exec", "deploy", f.topology(`type: taildir, filegroups: {app: "LOGS/${host:name}/app.log"}`, "type: exec, command: date"))
 	f.run(0, "hosts: +1 ~0 -0 =0", "deploy", f.topology())
 
-	f.run(0, "flume@local", "fleet", "list")
-	f.run(0, "tapping own/sink/k", "tap", "k", "--node", "legacy", "--for", "10ms")
-	f.run(0, "", "dlq", "list", "--node", "web-1")
-	f.run(0, "source/log", "topology", "describe", "--node", "web-1")
+	f.eventually("flume@local", "fleet", "list")
+	f.eventually("tapping own/sink/k", "tap", "k", "--node", "legacy", "--for", "10ms")
+	f.eventually("", "dlq", "list", "--node", "web-1")
+	f.eventually("source/log", "topology", "describe", "--node", "web-1")
 	f.run(0, "wrote", "debug", "bundle", filepath.Join(f.Dir, "b.zip"), "--node", "web-1", "--cpu-profile", "0")
 	client, err := admin.NewClient(f.Nodes[1].Data)
 	harness.Must(t, err)
@@ -253,12 +319,12 @@ func TestAClusterDoesOnAHostOnlyWhatItsOwnerAllows(t *testing.T) {
 	for _, err := range []error{backup, host.Undeploy(t.Context(), "web"), client.On("legacy").KillActor(t.Context(), "agent/own")} {
 		harness.MustContain(t, fmt.Sprint(err), "does not serve this to its cluster")
 	}
-	overview, err := client.Overview(t.Context(), admin.OverviewQuery{})
-	if err != nil || !slices.ContainsFunc(overview.Agents, func(a admin.AgentState) bool { return a.Name == "web" && a.Hosts == 1 }) {
-		t.Errorf("the overview has the agents %+v, %v; want web on one host", overview.Agents, err)
-	}
+	harness.Until(t, "the overview has web on one host", func() bool {
+		overview, err := client.Overview(t.Context(), admin.OverviewQuery{})
+		return err == nil && slices.ContainsFunc(overview.Agents, func(a admin.AgentState) bool { return a.Name == "web" && a.Hosts == 1 })
+	})
 	f.run(0, "", "undeploy", "web")
-	f.run(0, "0 hosts", "fleet", "list", "--topology", "web")
+	f.eventually("0 hosts", "fleet", "list", "--topology", "web")
 }
 
 func TestANodeWithoutAKafkaListenerGetsNoPartition(t *testing.T) {
@@ -274,4 +340,8 @@ func TestANodeWithoutAKafkaListenerGetsNoPartition(t *testing.T) {
 	if c.Nodes[1].Ask(&status, "cluster", "info"); len(status.Nodes) != 2 || status.Nodes[1].Replicas != 0 {
 		t.Errorf("the nodes are %+v, want no replica on n2", status.Nodes)
 	}
+	harness.Until(t, "n1 cannot be removed, for want of a Kafka listener", func() bool {
+		_, stderr, _ := harness.Call(t, "cluster", "remove", "n1", "--server", c.Nodes[1].Data)
+		return strings.Contains(stderr, "no live node has a Kafka listener")
+	})
 }

@@ -81,6 +81,7 @@ scenario('hosts are listed, drawn once, paused together and removed, and a rollo
     await page.getByRole('list', { name: /^Log/ }).getByText('sink paused').waitFor();
 
     await page.go('#/hosts/legacy');
+    await page.getByText(/Received\s*10\s*Delivered\s*10\s*Held\s*0/).waitFor();
     await page.getByRole('link', { name: 'a1/k1' }).click();
     await page.getByRole('link', { name: 'Definition' }).click();
     await page.getByText('a1.sources.r1.totalEvents = 10').waitFor();

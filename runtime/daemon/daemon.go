@@ -163,7 +163,7 @@ func open(ctx context.Context, o Options) (_ *Daemon, err error) {
 	}
 	options.Config.InsecurePublic = c.InsecurePublic || len(exposures(c)) > 0 // for its health and metrics
 	if d.fleet.edge != nil {
-		options.Topics = d.fleet.edge.Topics
+		options.Topics, options.Account = d.fleet.edge.Topics, d.fleet.edge.Ledger.Account
 	}
 	if d.node, err = node.Open(options); err != nil {
 		return nil, portTaken(err, "--cluster")

@@ -53,7 +53,8 @@ func (d *Daemon) startFleet(ctx context.Context) error {
 	}
 	err := d.fleet.edge.Open(d.node.EdgeStore())
 	if err == nil {
-		err = d.fleet.edge.Start(ctx, edge.Node{Deployments: d.deploys, Describe: d.server.HostReport, Peers: d.node.Peers()})
+		agents := func() []agent.Status { return d.node.BriefStatus().Agents }
+		err = d.fleet.edge.Start(ctx, edge.Node{Deployments: d.deploys, Describe: d.server.HostReport, Agents: agents, Peers: d.node.Peers()})
 	}
 	if fleet.IsRefusal(err) {
 		return badConfig{err}

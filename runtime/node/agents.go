@@ -167,7 +167,7 @@ func (h *agentHost) agentEnv(topology string) agent.Env {
 		Topology: topology, Store: h.store, Tree: h.tree, Log: h.opt.Log, Dir: h.opt.Config.Dir,
 		DeadLetters: h.deadLetters.Store(),
 		AllowExec:   h.opt.Config.AllowExec, Fatal: h.opt.Fatal, Topics: h.sinkTopics(), Cluster: h.kafka.insideAddr(), Inside: h.kafka.inside,
-		Taps: h.taps, Schemas: h.kafka.schemas.decoder,
+		Taps: h.taps, Schemas: h.kafka.schemas.decoder, Account: h.opt.Account,
 	}
 }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/asynkron/protoactor-go/actor"
 
+	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/persistence"
@@ -36,6 +37,8 @@ type Options struct {
 	Keys *encryption.Keyring
 	// Topics are what the sinks of a node without a broker write to as this-node:9092; it may be nil.
 	Topics sink.Topics
+	// Account is that of agent.Env.
+	Account func(status func() agent.Status)
 }
 
 // Node runs agents over one store. It consists of services, which Open joins and Stop ends.

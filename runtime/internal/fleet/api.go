@@ -65,7 +65,7 @@ type FleetHost struct {
 	HostSummary
 }
 
-// HostSummary is what a host says of itself. Counts are since its agents started.
+// HostSummary is what a host says of itself. Counts are since its data directory was created.
 type HostSummary struct {
 	InRate     float64          `json:"inRate"`
 	OutRate    float64          `json:"outRate"`

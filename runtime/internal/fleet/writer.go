@@ -49,8 +49,9 @@ func (w writer) serve(ctx context.Context, h *storedHost, address string, f Fram
 		return TopicInfo{topic.ID, topic.Partitions, min(c.MaxMessageBytes, MaxBatchBytes), c.Compact, c.LogAppendTime, c.TimestampBefore, c.TimestampAfter, time.Now().UnixMilli()}, nil
 	case f.Op == OpAppend:
 		throttle, err := w.append(h, target, p, f.Data)
+		until := time.Now().Add(throttle)
 		_ = backoff.Policy{Min: throttle, Max: throttle}.Wait(ctx, 0) // the batch is written all the same
-		return nil, err
+		return max(time.Until(until), 0), err
 	case !h.owns(p.Producer): // it has rejoined; a position that it never reached makes its sink take a new id
 		return partitionlog.PositionMax, nil
 	}

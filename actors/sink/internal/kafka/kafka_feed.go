@@ -39,6 +39,8 @@ type feed struct {
 	answer partition.Appended
 	done   func(partition.Appended)
 
+	records int64 // of this delivery, with those that the partition had already
+
 	batch      []byte // the one in flight with acks=all; the packer owns it
 	failed     []byte // a copy of the last batch if it failed with acks=all; see confirm
 	failedUpto int64  // position of its last record
@@ -197,7 +199,7 @@ func (f *feed) settle() error {
 // drop ends the part of f in a delivery.
 func (f *feed) drop() {
 	f.packer.Reset()
-	f.listed = false
+	f.listed, f.records = false, 0
 }
 
 // allowed says why the topic would refuse an event, and with it the others of

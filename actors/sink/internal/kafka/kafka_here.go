@@ -40,7 +40,8 @@ type kafkaHere struct {
 
 	feeder   int64 // its id; nobody: at least once
 	begun    bool
-	guard    *rewindGuard // nil on a node of the cluster
+	guard    *rewindGuard                      // nil on a node of the cluster
+	count    func(topic string, records int64) // likewise
 	topics   map[string]*fedTopic
 	sent     []*feed // in this delivery
 	wait     sync.WaitGroup
@@ -63,7 +64,11 @@ func newKafkaHere(route *kafkaRoute, compression, clientID string, env api.Env, 
 	}
 	env.Counters.ConnectionCreated.Add(1)
 	actor := newProducerActor(topics, clientID, "agent/"+env.Agent+"/sink/"+env.Name)
-	return &kafkaHere{route: route, env: env, cluster: topics, actor: actor, codec: codec, feeder: nobody, topics: map[string]*fedTopic{}}, nil
+	k := &kafkaHere{route: route, env: env, cluster: topics, actor: actor, codec: codec, feeder: nobody, topics: map[string]*fedTopic{}}
+	if host, ok := topics.(hostTopics); ok {
+		return withCounts(k, host)
+	}
+	return k, nil
 }
 
 // Abandon stops the producer actor of a sink whose run has failed.
@@ -113,6 +118,11 @@ func (k *kafkaHere) Deliver(ctx context.Context, batch *api.Batch) error {
 	k.wait.Wait()
 	for _, f := range k.sent {
 		err = errors.Join(err, f.settle())
+	}
+	for _, f := range k.sent {
+		if err == nil && k.count != nil && f.records > 0 {
+			k.count(f.id.Topic, f.records)
+		}
 		f.drop()
 	}
 	k.sent = k.sent[:0]
@@ -157,7 +167,7 @@ func (k *kafkaHere) begin(ctx context.Context, batch *api.Batch) error {
 		}
 	}
 	k.feeder, k.begun = partitionlog.FeederID(was.Number), true
-	if _, remote := k.cluster.(interface{ Remote() }); remote {
+	if _, remote := k.cluster.(hostTopics); remote {
 		k.guard = &rewindGuard{atStart: map[string]int64{}, stored: map[string]int64{}}
 	}
 	return nil
@@ -213,6 +223,7 @@ func (k *kafkaHere) add(ctx context.Context, s *record.Slab, i int, at int64) er
 		return err
 	}
 	if k.exact() && at <= f.last {
+		f.records++
 		return nil // it is there since before the crash, or the failure
 	}
 	value := k.route.value(s, i)
@@ -222,7 +233,10 @@ func (k *kafkaHere) add(ctx context.Context, s *record.Slab, i int, at int64) er
 			k.headers = append(k.headers, record.RecordHeader{Name: h[1], Value: v})
 		}
 	}
-	return k.pack(ctx, f, e, value, at)
+	if err = k.pack(ctx, f, e, value, at); err == nil {
+		f.records++
+	}
+	return err
 }
 
 // pack adds an event to the batch of f. Where that would be too large for the

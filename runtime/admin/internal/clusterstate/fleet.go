@@ -32,7 +32,6 @@ func HostReport(local Local) (r fleet.Report) {
 			})
 		}
 		r.Agents = append(r.Agents, reported)
-		r.Ledger.Add(a.Ledger)
 	}
 	return r
 }
@@ -42,7 +41,7 @@ func edgeAgent(sum fleet.Agent) AgentState {
 	prefix := "fleet/" + sum.Topology + ":"
 	a := AgentState{
 		Condition: Condition{Health(sum.Health), sum.Reason}, ID: prefix + "agent/" + sum.Name, Name: sum.Name, Topology: sum.Topology, State: sum.State,
-		Ledger: sum.Ledger, Components: []ComponentState{}, Instances: sum.Hosts, Hosts: sum.Hosts, FailingHosts: sum.FailingHosts, SampleHost: sum.SampleHost,
+		Ledger: sum.Ledger, Components: make([]ComponentState, 0, len(sum.Components)), Instances: sum.Hosts, Hosts: sum.Hosts, FailingHosts: sum.FailingHosts, SampleHost: sum.SampleHost,
 	}
 	for _, c := range sum.Components {
 		path := "agent/" + a.Name + "/" + c.Category + "/" + c.Name

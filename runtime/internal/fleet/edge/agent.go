@@ -2,12 +2,12 @@ package edge
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"net"
 	"slices"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
@@ -19,6 +19,7 @@ type Node struct {
 	Deployments *deploy.Deployments
 	// Describe returns the node's agents and problems, without rates.
 	Describe func() fleet.Report
+	Agents   func() []agent.Status
 	Peers    *peerhttp.Network
 }
 
@@ -26,6 +27,7 @@ type Node struct {
 type Agent struct {
 	*Link
 	Topics *Topics
+	Ledger *Ledger
 	reconciler
 	rates  rates
 	cancel context.CancelFunc
@@ -34,8 +36,8 @@ type Agent struct {
 
 // NewAgent returns an agent that does nothing until Open and Start.
 func NewAgent(c Config, version string, log *slog.Logger) *Agent {
-	l := NewLink(c, version, log)
-	return &Agent{Link: l, Topics: NewTopics(l), cancel: func() {},
+	l, ledger := NewLink(c, version, log), newLedger(log)
+	return &Agent{Link: l, Topics: NewTopics(l, ledger), Ledger: ledger, cancel: func() {},
 		reconciler: reconciler{link: l, wake: make(chan struct{}, 1), running: map[string]revision{}, saved: map[string]revision{}}}
 }
 
@@ -48,12 +50,16 @@ func (a *Agent) Start(ctx context.Context, n Node) error {
 	keep := func(what string, loop func(context.Context)) {
 		a.loops.Start(func() { task.Retry(running.Done(), task.Logged(a.log, what), func() { loop(running) }) })
 	}
+	if err := a.Ledger.open(a.store, n.Agents); err != nil {
+		return err
+	}
+	keep("fleet ledger", a.Ledger.run)
 	connect := func(ctx context.Context) { a.Run(ctx, a) }
 	if a.config.Local {
 		keep("fleet link", connect)
 		return nil
 	}
-	if err := errors.Join(restore(a.store, topologiesKey, &a.saved), a.stranded.open(a.store)); err != nil {
+	if err := restore(a.store, topologiesKey, &a.saved); err != nil {
 		return err
 	}
 	a.pass(ctx)
@@ -84,13 +90,13 @@ func (a *Agent) Accept() net.Conn { return a.node.Peers.Accept() }
 func (a *Agent) Report() fleet.Report {
 	versions := a.Topologies() // first, so that the health of an old version never counts for a new one
 	r := a.node.Describe()
-	r.Topologies, r.Time, r.Topics = slices.Clone(versions), time.Now(), a.Topics.Records()
+	r.Topologies, r.Time = slices.Clone(versions), time.Now()
 	for i := range r.Topologies {
 		if t, ok := a.trials.Load(r.Topologies[i].Name); ok {
 			t.(*trial).judge(&r.Topologies[i], r.Agents)
 		}
 	}
-	a.stranded.addTo(&r)
+	a.Ledger.addTo(&r)
 	if a.config.Local {
 		for _, d := range a.node.Deployments.List() {
 			r.Topologies = append(r.Topologies, fleet.HostTopology{Name: d.Name})

@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	"regexp"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -28,6 +30,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/kafka"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/flume"
+	"github.com/sluicehq/sluice/topologies/kinds"
 	"github.com/sluicehq/sluice/topologies/load"
 )
 
@@ -136,29 +139,92 @@ func TestATopologyNamesOnlyAllowedPaths(t *testing.T) {
 	must(t, errors.Join(os.Mkdir(dir+"/r", 0o700), os.Symlink(dir, dir+"/r/link")))
 	p := &Policy{Config: Config{AllowRead: []string{dir + "/r"}, AllowWrite: []string{dir + "/w"}}, Dir: dir + "/w/data"}
 	says(t, p.CheckRoots(), "overlaps the data directory")
+	jaas := func(options string) string {
+		return "sinks: {k: {type: kafka, kafka.producer.sasl.jaas.config: 'M required " + options + ";'}}"
+	}
 	for component, want := range map[string]string{
-		`sources: {s: {type: taildir, filegroups: {g: "@/r/*/.*log"}}}`:                             "<nil>",
-		`sources: {s: {type: taildir, filegroups: {g: "@/r*/x"}}}`:                                  "--allow-read",
-		`sources: {s: {type: taildir, filegroups: {g: "@/r/link/x"}}}`:                              "--allow-read",
-		`sources: {s: {type: taildir, filegroups: {g: "@/r/*/../../x"}}}`:                           "must be absolute",
-		`sources: {s: {type: taildir, filegroups: a.b, filegroups.a.b: "@/x"}}`:                     "--allow-read",
-		`sources: {s: {type: taildir, positionFile: "@/r/p"}}`:                                      "--allow-write",
-		`sources: {s: {type: spooldir, spoolDir: "@/r"}}`:                                           "--allow-write",
-		`sources: {s: {type: spooldir, spoolDir: "@/w", trackerDir: ../t}}`:                         "not allowed",
-		`sources: {s: {type: sql, connection.url: "jdbc:postgresql://h/d?sslkey=@/k"}}`:             "--allow-read",
-		`sources: {s: {type: seq, interceptors: {i: {type: redact, hash.keyFile: "@/k"}}}}`:         "--allow-read",
-		`sources: {s: {type: seq, interceptors: {i: {type: static, value: "${file:@/k}"}}}}`:        "--allow-read",
-		`sinks: {k: {type: hdfs, hdfs.path: "file://@/w/%Y%m%d"}}`:                                  "<nil>",
-		`sinks: {k: {type: hdfs, hdfs.path: "s3a://bucket/x"}}`:                                     "<nil>",
-		`sinks: {k: {type: hdfs, hdfs.path: "file:@/x"}}`:                                           "--allow-write",
-		`sinks: {k: {type: file_roll, sink.directory: out}}`:                                        "must be absolute",
-		`sinks: {k: {type: kafka, kafka.producer.ssl.keystore.location: "@/k"}}`:                    "--allow-read",
-		`sinks: {k: {type: kafka, kafka.producer.sasl.jaas.config: 'M required keyTab="@/k";'}}`:    "--allow-read",
+		`sources: {s: {type: taildir, filegroups: {g: "@/r/*/.*log"}}}`:                         "<nil>",
+		`sources: {s: {type: taildir, filegroups: {g: "@/r*/x"}}}`:                              "--allow-read",
+		`sources: {s: {type: taildir, filegroups: {g: "@/r/link/x"}}}`:                          "--allow-read",
+		`sources: {s: {type: taildir, filegroups: {g: "@/r/*/../../x"}}}`:                       "must be absolute",
+		`sources: {s: {type: taildir, filegroups: a.b, filegroups.a.b: "@/x"}}`:                 "--allow-read",
+		`sources: {s: {type: taildir, positionFile: "@/r/p"}}`:                                  "--allow-write",
+		`sources: {s: {type: spooldir, spoolDir: "@/r"}}`:                                       "--allow-write",
+		`sources: {s: {type: spooldir, spoolDir: "@/w", trackerDir: ../t}}`:                     "not allowed",
+		`sources: {s: {type: sql, connection.url: "jdbc:postgresql://h/d?sslkey=@/k"}}`:         "--allow-read",
+		`sources: {s: {type: seq, interceptors: {i: {type: redact, hash.keyFile: "@/k"}}}}`:     "--allow-read",
+		`sources: {s: {type: seq, interceptors: {i: {type: static, value: "${file:@/k}"}}}}`:    "--allow-read",
+		`sinks: {k: {type: hdfs, hdfs.path: "file://@/w/%Y%m%d"}}`:                              "<nil>",
+		`channels: {c: {type: file, dataDirs: "@/r/a, @/r/b"}}`:                                 "<nil>",
+		`channels: {c: {type: file, dataDirs: "@/r/a,@/x"}}`:                                    "--allow-read",
+		`sources: {s: {type: sql, connection.url: "jdbc:mariadb://h/d?a=b&serverSslCert=@/k"}}`: "--allow-read",
+		`sources: {s: {type: sql, connection.url: "jdbc:mariadb://h/d?keyStore=file:@/r/k"}}`:   "<nil>",
+		`sources: {s: {type: sql, hibernate.connection.trustStore: "@/k"}}`:                     "--allow-read",
+		jaas(`ssl.truststore.location="@/k"`):                                                   "--allow-read",
+		jaas(`useKeyTab=true keyTab="@/r/k"`):                                                   "<nil>",
+		`sinks: {k: {type: hdfs, hdfs.path: "s3a://bucket/x"}}`:                                 "<nil>",
+		`sinks: {k: {type: hdfs, hdfs.path: "file:@/x"}}`:                                       "--allow-write",
+		`sinks: {k: {type: file_roll, sink.directory: out}}`:                                    "must be absolute",
+		`sinks: {k: {type: kafka, kafka.producer.ssl.keystore.location: "@/k"}}`:                "--allow-read",
+		jaas(`keyTab="@/k"`): "--allow-read",
 		`sinks: {k: {type: kafka, kafka.producer.sasl.oauthbearer.token.endpoint.url: "file:@/k"}}`: "--allow-read",
 	} {
 		text := "version: 1\nagents:\n  a:\n    " + strings.ReplaceAll(component, "@", dir)
 		_, faults, err := p.Read([]flume.File{{Name: "a.yaml", Data: []byte(text)}}, load.Options{})
 		says(t, fmt.Sprint(component, err, faults), want)
+	}
+}
+
+// A new property that looks like a path fails here, until the policy or one of the lists knows it.
+func TestThePolicyKnowsEveryPropertyThatNamesAPath(t *testing.T) {
+	looksLikePath := regexp.MustCompile(`(?i)file|path|dir|folder|url|\buri|keytab|store|location|socket|cert`)
+	noPaths := strings.Fields(`filegroups fileHeaderKey basenameHeaderKey encryption.keyProvider hostNames endpoint headers.* time.field driver.url
+		schema hdfs.timeZone hdfs.kerberosPrincipal hdfs.proxyUser kerberosPrincipal proxyUser start.from hibernate.connection.user
+		keystore-password keystorePassword truststore-password hibernate.connection.url connection.url hibernate.connection.<parameter>`) // the test above has the last three
+	onlyRead := regexp.MustCompile(`(?i)(keystore|truststore|keytab|keyFile|schemaFile|schemaURL|checkpointDir|dataDirs|properties\.file)$|^(filegroups|encryption\.keyProvider)\.`)
+	p := &Policy{Config: Config{AllowRead: []string{"/r"}, AllowWrite: []string{"/w"}}}
+	for _, category := range kinds.Categories() {
+		for _, kind := range kinds.All(category) {
+			for _, property := range kind.Properties {
+				name := property.Name
+				allows := func(path string) bool { return p.checkValue(kind, name, path) == nil }
+				isText := (property.Type == kinds.String || property.Type == kinds.List) && !slices.Contains(noPaths, name)
+				switch {
+				case category == kinds.ConfigFilter, property.Support == kinds.Missing: // hosts get YAML, which has no filters
+				case property.Type != kinds.Path && (!isText || !looksLikePath.MatchString(name+" "+property.Meaning)):
+				case isText && namePart.MatchString(name) && !allows("../x"):
+				case allows("/x") || !allows("/w/x"):
+					t.Errorf("%s %s: %s is not checked; give it the type Path, or add it to noPaths", category, kind.Name, name)
+				case allows("/r/x") != onlyRead.MatchString(name):
+					t.Errorf("%s %s: add %s to either written or onlyRead", category, kind.Name, name)
+				}
+			}
+		}
+	}
+}
+
+func TestAnAccountSurvivesACrash(t *testing.T) {
+	channel := func(next int64, replayed bool, l agent.Ledger) []agent.ChannelStatus {
+		return []agent.ChannelStatus{{Part: agent.Part{Name: "c", Ledger: l}, NextOffset: next, Replayed: replayed}}
+	}
+	ran, restarted := agent.Ledger{Received: 10, Delivered: 6, Held: 4}, agent.Ledger{Carried: 3, Received: 1, Held: 4}
+	for name, c := range map[string]struct {
+		before, after []agent.ChannelStatus
+		want          agent.Ledger
+	}{
+		"the log went on":      {channel(10, true, ran), channel(21, true, restarted), agent.Ledger{Received: 21, Delivered: 17, Held: 4}},
+		"the log has a gap":    {channel(10, true, ran), channel(21+minOffsetGap, true, restarted), agent.Ledger{Received: 11, Delivered: 6, Held: 4, Unaccounted: 1}},
+		"the channel is gone":  {channel(10, true, ran), nil, ran},
+		"memory is lost":       {channel(0, false, ran), nil, agent.Ledger{Received: 10, Delivered: 6, Unaccounted: 4}},
+		"memory is read again": {channel(0, true, ran), channel(0, true, agent.Ledger{Received: 4, Held: 4}), ran},
+	} {
+		a := &account{Logs: map[string]logState{}}
+		a.update(agent.Status{Channels: c.before})
+		a.update(agent.Status{Channels: []agent.ChannelStatus{{Part: agent.Part{Name: "c"}, Stale: true}}})
+		a.update(agent.Status{Channels: c.before})
+		if a.update(agent.Status{Channels: c.after, Started: time.Now()}); a.ledger(true) != c.want {
+			t.Errorf("%s: %+v, want %+v", name, a.ledger(true), c.want)
+		}
 	}
 }
 

@@ -52,11 +52,10 @@ func (r revision) definition(host string) deploy.Definition {
 
 // reconciler makes the host run its topologies, and keeps the last good version of each on disk.
 type reconciler struct {
-	link     *Link
-	node     Node
-	stranded stranded
-	trials   sync.Map // *trial by topology
-	wake     chan struct{}
+	link   *Link
+	node   Node
+	trials sync.Map // *trial by topology
+	wake   chan struct{}
 	// These belong to pass.
 	running, saved map[string]revision
 
@@ -195,35 +194,27 @@ func (r *reconciler) change(ctx context.Context, w revision) error {
 	return nil
 }
 
-// retire lets the agents of old that next lacks deliver what they hold, and notes what is left.
+// retire lets the agents of old that next lacks deliver what they hold.
 func (r *reconciler) retire(ctx context.Context, old, next revision) {
-	left := map[string]int64{}
+	var leaving []string
 	for _, a := range old.Agents {
-		left[a.Name] = 0
+		if !slices.ContainsFunc(next.Agents, func(n fleet.AgentDefinition) bool { return n.Name == a.Name }) {
+			leaving = append(leaving, a.Name)
+		}
 	}
-	for _, a := range next.Agents {
-		delete(left, a.Name)
-	}
-	if len(left) == 0 {
+	if len(leaving) == 0 {
 		return
 	}
 	def := old.definition(r.link.config.Name)
-	def.Properties[retiringProperty] = strings.Join(slices.Collect(maps.Keys(left)), " ")
-	_, _, err := r.node.Deployments.Deploy(ctx, def, deploy.FromFiles)
-	for began, holding := time.Now(), true; holding && time.Since(began) < retireTimeout && sleep(ctx, fleet.MinReportGap); {
-		holding = false
-		for _, a := range r.node.Describe().Agents {
-			if _, leaves := left[a.Name]; leaves {
-				left[a.Name] = storedEvents(a)
-				holding = holding || left[a.Name] > 0
-			}
+	def.Properties[retiringProperty] = strings.Join(leaving, " ")
+	if _, _, err := r.node.Deployments.Deploy(ctx, def, deploy.FromFiles); err != nil {
+		r.link.log.Warn("cannot stop the sources of an agent before it is removed", "topology", old.Topology, "err", err)
+	}
+	holds := func(a fleet.Agent) bool { return slices.Contains(leaving, a.Name) && a.Ledger.Held > 0 }
+	for began := time.Now(); time.Since(began) < retireTimeout && sleep(ctx, fleet.MinReportGap); {
+		if !slices.ContainsFunc(r.node.Describe().Agents, holds) {
+			return
 		}
-	}
-	for name, events := range left {
-		err = errors.Join(err, r.stranded.set(name, events))
-	}
-	if err != nil {
-		r.link.log.Warn("the count of a removed agent's undelivered events may be wrong", "topology", old.Topology, "err", err)
 	}
 }
 

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
@@ -16,7 +16,6 @@ import (
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/internal/backoff"
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
 	"github.com/sluicehq/sluice/runtime/kafka"
 )
@@ -24,13 +23,19 @@ import (
 // topicMaxAge is how long a sink goes by a topic's partitions and configs. The node checks ACLs on each batch.
 const topicMaxAge = 10 * time.Second
 
+// maxThrottle lets a host notice that a quota was raised.
+const maxThrottle = 5 * time.Minute
+
 // Topics are the cluster's topics for the host's Kafka sinks, which write to them as they do on a node.
 type Topics struct {
+	// Its methods also tell a sink that it runs on a host, whose disk can be restored without the topics.
+	*topicCounts
 	link *Link
+	// throttledUntil is the end of a quota's delay that was longer than a call may take.
+	throttledUntil atomic.Pointer[time.Time]
 
-	mu      sync.Mutex
-	known   map[string]knownTopic
-	records map[string]int64 // acknowledged, by topic
+	mu    sync.Mutex
+	known map[string]knownTopic
 }
 
 type knownTopic struct {
@@ -51,19 +56,9 @@ func (k *knownTopic) adjustToClock() {
 }
 
 // NewTopics returns the topics behind l.
-func NewTopics(l *Link) *Topics {
-	return &Topics{link: l, known: map[string]knownTopic{}, records: map[string]int64{}}
+func NewTopics(l *Link, ledger *Ledger) *Topics {
+	return &Topics{topicCounts: &ledger.topics, link: l, known: map[string]knownTopic{}}
 }
-
-// Records counts what each topic has acknowledged.
-func (t *Topics) Records() map[string]int64 {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return maps.Clone(t.records)
-}
-
-// Remote tells the sink that its disk can be restored or cloned without the topics.
-func (*Topics) Remote() {}
 
 // Here implements sink.Topics.
 func (*Topics) Here(servers string) bool { return strings.TrimSpace(servers) == kafka.InsideAddr }
@@ -81,6 +76,9 @@ func (t *Topics) Feeder(ctx context.Context) (int64, error) {
 func (t *Topics) Topic(ctx context.Context, name string) (sink.Topic, error) {
 	if err := controller.CheckName(name); err != nil {
 		return sink.Topic{}, fmt.Errorf("%w: %w", sink.ErrNoTopic, err)
+	}
+	if until := t.throttledUntil.Load(); until != nil && time.Until(*until) > 0 && !sleep(ctx, time.Until(*until)) {
+		return sink.Topic{}, ctx.Err()
 	}
 	c, err := t.link.current(ctx)
 	if err != nil {
@@ -135,11 +133,10 @@ func (t target) Fed(ctx context.Context, producer int64) (position int64, err er
 func (t target) Append(a partition.Append) {
 	done := func(err error) { a.Done(partition.Appended{Base: -1, LogAppendTime: -1, LogStart: -1, Err: err}) }
 	task.Go(task.Logged(t.topics.link.log, "append", done), func() {
-		err := t.conn.callInTurn(context.Background(), fleet.OpAppend, fleet.Partition{Topic: t.id.Topic, Index: t.id.Index, AcksAll: a.All}, a.Batch, new(struct{}))
-		if err == nil {
-			t.topics.mu.Lock()
-			t.topics.records[t.id.Topic] += int64(record.Batch(a.Batch).Count())
-			t.topics.mu.Unlock()
+		var throttle time.Duration
+		err := t.conn.callInTurn(context.Background(), fleet.OpAppend, fleet.Partition{Topic: t.id.Topic, Index: t.id.Index, AcksAll: a.All}, a.Batch, &throttle)
+		if throttle > 0 {
+			t.topics.throttledUntil.Store(new(time.Now().Add(min(throttle, maxThrottle))))
 		}
 		done(err)
 	})

@@ -1,9 +1,9 @@
 // What the list and the page of a host both show.
 import { h } from '../../lib/dom.js';
-import { clip } from '../../lib/format.js';
+import { clip, count } from '../../lib/format.js';
 import { severity, toneOf } from '../../lib/health.js';
 import { href } from '../../lib/router.js';
-import { badge } from '../../lib/ui.js';
+import { badge, facts, panel } from '../../lib/ui.js';
 
 /** @param {API.FleetHost} host */
 export const hostBadge = (host) => badge(host.state === 'connected' ? ['healthy', 'warning', 'failing'][severity(host)] : host.state, toneOf(host));
@@ -27,4 +27,15 @@ export function revisions(host, most = Infinity) {
   return some((host.topologies ?? []).map((t) => h('span', { class: 'nowrap', title: t.error },
     h('a', { href: href(['deploy', t.name], { node: host.local && host.name }) }, clip(t.name, 40)), ' ',
     isBehind(t) ? badge(`${t.version ? `v${t.version} ` : ''}→ v${t.wanted}`, t.error ? 'bad' : 'info') : h('span', { class: 'muted' }, t.version ? `v${t.version}` : 'local'))), most);
+}
+
+/** @param {API.Fleet | API.FleetHost} of */
+export function ledgerPanel({ ledger, topics }) {
+  const reached = Object.entries(topics ?? {}).sort((a, b) => b[1] - a[1])
+    .map(([name, records]) => h('span', { class: 'nowrap' }, h('a', { href: href(['topics', name]) }, clip(name, 40)), ` ${count(records)}`));
+  return panel('Ledger', null, facts([
+    ['Received', count(ledger.received)], ledger.copied > 0 && ['Copied', count(ledger.copied)], ledger.carried > 0 && ['Carried', count(ledger.carried)],
+    ['Delivered', count(ledger.delivered)], ['Held', count(ledger.held)], ['Dropped', count(ledger.dropped)], ['Dead-lettered', count(ledger.deadLettered)],
+    ['Unaccounted', ledger.unaccounted ? badge(count(ledger.unaccounted), 'bad') : '0'], reached.length > 0 && ['In topics', some(reached, 50)],
+  ]));
 }

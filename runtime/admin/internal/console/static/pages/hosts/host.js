@@ -9,7 +9,7 @@ import { href, navigate } from '../../lib/router.js';
 import { needsAdmin } from '../../lib/session.js';
 import { table } from '../../lib/table.js';
 import { button, emptyState, errorState, facts, loading, notice, pageHeader, panel, stats } from '../../lib/ui.js';
-import { hostBadge, labelLinks, revisions } from './cells.js';
+import { hostBadge, labelLinks, ledgerPanel, revisions } from './cells.js';
 
 /** @param {import('../../lib/router.js').Page} page @param {string} name */
 export function mountHost(page, name) {
@@ -27,7 +27,7 @@ export function mountHost(page, name) {
       pageHeader(name, { crumbs: [{ label: 'Hosts', href: href('hosts') }], summary: host && hostBadge(host), actions: host && actions(host) }),
       errorState(error, poller.refresh),
       host === null ? emptyState('No such host', 'It may have been removed.') : !host ? !error && loading() : [
-        host.reason && notice(toneOf(host), host.reason), figures(host), overview && components(name, overview), about(host),
+        host.reason && notice(toneOf(host), host.reason), figures(host), overview && components(name, overview), ledgerPanel(host), about(host),
       ]);
   }
 

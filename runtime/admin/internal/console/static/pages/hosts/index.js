@@ -8,7 +8,7 @@ import { watch } from '../../lib/poll.js';
 import { href } from '../../lib/router.js';
 import { paged, table } from '../../lib/table.js';
 import { emptyState, errorState, loading, notice, pageHeader, segmented, snippet, stats } from '../../lib/ui.js';
-import { hostBadge, isBehind, labelLinks, labelsOf, revisions } from './cells.js';
+import { hostBadge, isBehind, labelLinks, labelsOf, ledgerPanel, revisions } from './cells.js';
 import { mountHost } from './host.js';
 import { rolloutPanel } from './rollouts.js';
 
@@ -33,7 +33,7 @@ export function mount(page) {
       pageHeader('Hosts', { summary: 'Edge agents that have joined this cluster' }),
       errorState(error, poller.refresh),
       fleet?.unreachable?.length ? notice('warn', `No answer from ${fleet.unreachable.join(', ')}. Hosts that are connected there may show as offline.`) : null,
-      !fleet ? !error && loading() : !fleet.hosts?.length ? firstSteps() : [headline(fleet), rolloutPanel(fleet.rollouts ?? []), ...hostList(page, fleet.hosts)]);
+      !fleet ? !error && loading() : !fleet.hosts?.length ? firstSteps() : [headline(fleet), rolloutPanel(fleet.rollouts ?? []), ...hostList(page, fleet.hosts), ledgerPanel(fleet)]);
   }
 
   page.onQuery(draw);
