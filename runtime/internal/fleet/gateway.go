@@ -35,6 +35,7 @@ const (
 	sessionTimeout                       = 3 * maxReportInterval
 	pingTimeout                          = 3 * time.Second
 	maxCallBytes                         = 64 << 20    // of the large calls that a node has in flight
+	inlineReportBytes                    = 8 << 10     // a smaller report costs less than a goroutine for it
 	maxClockSkew                         = CallTimeout // a report may be that old
 )
 
@@ -147,18 +148,26 @@ func (g *gateway) receive(client uint64, payload []byte) {
 	case !s.begin():
 		lease.Release()
 		g.drop(s)
+	case f.Op == OpReport && len(payload) <= inlineReportBytes:
+		defer s.finish()
+		orders, err := g.report(s, s.member.Load(), f.JSON)
+		g.answer(s, f.Call, orders, err)
 	default:
 		task.Go(task.Logged(g.node.Log, "call of a host", func(error) { g.drop(s) }), func() {
 			defer s.finish()
 			defer lease.Release()
-			call, op := f.Call, OpResult
 			result, err := g.serve(s, f)
-			if err != nil {
-				op, result = OpError, CallError{err.Error(), IsRefusal(err)}
-			}
-			g.port.send(client, Frame{Op: op, Call: call, JSON: encode(result)})
+			g.answer(s, f.Call, result, err)
 		})
 	}
+}
+
+func (g *gateway) answer(s *session, call uint32, result any, err error) {
+	op := OpResult
+	if err != nil {
+		op, result = OpError, CallError{err.Error(), IsRefusal(err)}
+	}
+	g.port.send(s.client, Frame{Op: op, Call: call, JSON: encode(result)})
 }
 
 func (g *gateway) serve(s *session, f Frame) (any, error) {
