@@ -965,7 +965,7 @@ export interface Fleet {
   hosts: FleetHost[] | null;
   rollouts: FleetRollout[] | null;
   ledger: Ledger;
-  /** records that each topic has acknowledged to these hosts since they started */
+  /** records that each topic has acknowledged to these hosts */
   topics?: { [key: string]: number };
   /** nodes that did not answer */
   unreachable?: string[];
