@@ -19,39 +19,40 @@ var avroPromotions = map[string][]string{
 // avroReads is Avro's schema resolution, which ignores namespaces and logical types.
 func avroReads(c *comparison[*avroType], r, w *avroType) (found problems) {
 	switch {
-	case w.kind == "union":
-		for _, branch := range w.branches {
-			found.add(c.reads(r, branch)...)
+	case w.Type == "union":
+		for i := range w.Branches {
+			found.add(c.reads(r, &w.Branches[i])...)
 		}
-	case r.kind == "union":
-		found.addf("the reader's union lacks %s", w)
-		for _, branch := range r.branches {
+	case r.Type == "union":
+		found.addf("the reader's union lacks %s", avroLabel(w))
+		for i := range r.Branches {
+			branch := &r.Branches[i]
 			if why := c.reads(branch, w); len(why) == 0 {
 				return nil
-			} else if branch.kind == w.kind && branch.name == w.name {
+			} else if branch.Type == w.Type && branch.Name == w.Name {
 				found = why
 			}
 		}
-	case slices.Contains(avroPromotions[r.kind], w.kind):
-	case r.kind != w.kind, r.name != w.name && !hasAlias(r, w):
-		found.addf("%s cannot be read as %s", w, r)
-	case r.items != nil:
-		return c.reads(r.items, w.items)
-	case r.kind == "fixed" && r.size != w.size:
-		found.addf("%d bytes cannot be read as %d", w.size, r.size)
-	case r.kind == "enum" && valueOf[string](r.attributes, "default") == "":
-		for _, symbol := range missing(w.symbols, r.symbols) {
-			found.addf("the reader's %s has neither the symbol %s nor a default", r, symbol)
+	case slices.Contains(avroPromotions[r.Type], w.Type):
+	case r.Type != w.Type, r.Name != w.Name && !hasAlias(r, w):
+		found.addf("%s cannot be read as %s", avroLabel(w), avroLabel(r))
+	case avroItems(r) != nil:
+		return c.reads(avroItems(r), avroItems(w))
+	case r.Type == "fixed" && r.Size != w.Size:
+		found.addf("%d bytes cannot be read as %d", w.Size, r.Size)
+	case r.Type == "enum" && !r.HasEnumDefault:
+		for _, symbol := range missing(w.Symbols, r.Symbols) {
+			found.addf("the reader's %s has neither the symbol %s nor a default", avroLabel(r), symbol)
 		}
-	case r.kind == "record":
+	case r.Type == "record":
 		return avroReadsFields(c, r, w)
 	}
 	return found
 }
 
 func hasAlias(r, w *avroType) bool {
-	return slices.ContainsFunc(texts(r.attributes, "aliases"), func(alias string) bool {
-		return alias == w.fullName() || r.namespace+"."+alias == w.fullName()
+	return slices.ContainsFunc(r.Aliases, func(alias string) bool {
+		return alias == avroTag(w) || r.Namespace+"."+alias == avroTag(w)
 	})
 }
 
@@ -63,20 +64,20 @@ func missing(wanted, have []string) []string {
 
 func avroReadsFields(c *comparison[*avroType], r, w *avroType) (found problems) {
 	written := map[string]*avroType{}
-	for _, f := range w.fields {
-		written[f.name] = f.typ
+	for i, f := range w.Fields {
+		written[f.Name] = &w.Fields[i].Type
 	}
-	for _, f := range r.fields {
-		from := written[f.name]
-		for _, alias := range texts(f.attributes, "aliases") {
+	for i, f := range r.Fields {
+		from := written[f.Name]
+		for _, alias := range f.Aliases {
 			if from == nil {
 				from = written[alias]
 			}
 		}
 		if from != nil {
-			found.addIn(f.name, c.reads(f.typ, from)...)
-		} else if _, ok := f.attributes.get("default"); !ok {
-			found.addIn(f.name, errors.New("it has no default, and the writer lacks it"))
+			found.addIn(f.Name, c.reads(&r.Fields[i].Type, from)...)
+		} else if !f.HasDefault {
+			found.addIn(f.Name, errors.New("it has no default, and the writer lacks it"))
 		}
 	}
 	return found

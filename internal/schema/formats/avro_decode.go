@@ -2,12 +2,11 @@ package formats
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
-	"math"
+	"maps"
+	"slices"
 	"strconv"
 	"time"
-	"unicode/utf8"
 
 	"github.com/twmb/avro"
 
@@ -53,158 +52,109 @@ func (c *avroClock) count(text string) (count int64, ok bool) {
 	return count, err == nil && c.time(count).Equal(t)
 }
 
-var errMalformed = errors.New("the Avro datum ends early or is malformed")
-
-// avroDecoder writes JSON as it reads, so that its memory is bounded by the limit of that text.
-type avroDecoder struct {
-	in, out []byte
-	err     error
+func clockOf(t *avroType) *avroClock {
+	if c := avroClocks[t.LogicalType]; c != nil && c.kind == t.Type {
+		return c
+	}
+	return nil
 }
 
-func (s *avroSchema) Decode(payload []byte) ([]byte, error) {
-	if s.root.kind == "bytes" { // serializers write these without a length
-		payload = appendAvroBytes(nil, payload)
+// datum returns a payload as a well-formed datum within the limits.
+func (s *avroSchema) datum(payload []byte) ([]byte, error) {
+	if s.root.Type == "bytes" { // serializers write these without a length
+		payload = append(binary.AppendVarint(nil, int64(len(payload))), payload...)
 	}
-	d := avroDecoder{in: payload, out: make([]byte, 0, min(2*len(payload), 64<<10))}
-	if d.value(s.root, 0); d.err == nil && len(d.in) > 0 {
-		return nil, fmt.Errorf("%d bytes follow the Avro datum", len(d.in))
+	bound := avroBound{in: payload}
+	if bound.skip(s.root, 0); bound.err == nil && len(bound.in) > 0 {
+		return nil, fmt.Errorf("%d bytes follow the Avro datum", len(bound.in))
 	}
-	return d.out, d.err
+	return payload, bound.err
 }
 
 func (s *avroSchema) Validate(payload []byte) error {
-	_, err := s.Decode(payload)
+	_, err := s.datum(payload)
 	return err
 }
 
-// check notes the first failure, and reports whether all is well.
-func (d *avroDecoder) check(ok bool, err error) bool {
-	if !ok && d.err == nil {
-		d.err = err
+func (s *avroSchema) Decode(payload []byte) ([]byte, error) {
+	var v any
+	payload, err := s.datum(payload)
+	if err == nil {
+		_, err = s.codec.Decode(payload, &v, avro.TaggedUnions(), avro.AliasInput())
 	}
-	return d.err == nil
-}
-
-func (d *avroDecoder) long() int64 {
-	v, size := binary.Varint(d.in)
-	if !d.check(size > 0, errMalformed) {
-		return 0
+	if err != nil {
+		return nil, err
 	}
-	d.in = d.in[size:]
-	return v
-}
-
-// take yields eight zeros after a failure, which are enough for any number.
-func (d *avroDecoder) take(size int64) (v []byte) {
-	if !d.check(size >= 0 && size <= int64(len(d.in)), errMalformed) || !d.check(size <= schema.MaxJSONBytes, errTooLarge) {
-		return make([]byte, 8)
+	out := s.appendJSON(make([]byte, 0, min(2*len(payload)+256, 64<<10)), s.root, v)
+	if len(out) > schema.MaxJSONBytes {
+		return nil, errTooLarge
 	}
-	v, d.in = d.in[:size], d.in[size:]
-	return v
+	return out, nil
 }
 
-func (d *avroDecoder) text() []byte {
-	v := d.take(d.long())
-	d.check(utf8.Valid(v), errNotUTF8)
-	return v
-}
-
-func (d *avroDecoder) index(count int) (int64, bool) {
-	i := d.long()
-	return i, d.check(i >= 0 && i < int64(count), errMalformed)
-}
-
-func (d *avroDecoder) value(t *avroType, depth int) {
-	if !d.check(depth <= schema.MaxDepth, errTooDeep) {
-		return
+// appendJSON prints a decoded value, and stops beyond MaxJSONBytes. The library's EncodeJSON has
+// no limit, and prints times as numbers and decimals as bytes, which nobody can filter by.
+func (s *avroSchema) appendJSON(dst []byte, t *avroType, v any) []byte {
+	if len(dst) > schema.MaxJSONBytes {
+		return dst
 	}
-	switch t.kind {
-	case "null":
-		d.out = append(d.out, "null"...)
-	case "boolean":
-		b := d.take(1)[0]
-		d.check(b <= 1, errMalformed)
-		d.out = strconv.AppendBool(d.out, b == 1)
-	case "int", "long":
-		d.integer(t)
-	case "float":
-		d.out = appendFloat(d.out, float64(math.Float32frombits(binary.LittleEndian.Uint32(d.take(4)))), 32)
-	case "double":
-		d.out = appendFloat(d.out, math.Float64frombits(binary.LittleEndian.Uint64(d.take(8))), 64)
-	case "string":
-		d.out = appendString(d.out, d.text())
-	case "bytes":
-		d.bytes(t, d.take(d.long()))
-	case "fixed":
-		d.bytes(t, d.take(int64(t.size)))
-	case "enum":
-		if i, ok := d.index(len(t.symbols)); ok {
-			d.out = appendString(d.out, t.symbols[i])
+	switch v := v.(type) {
+	case bool:
+		return strconv.AppendBool(dst, v)
+	case int32:
+		return appendInteger(dst, t, int64(v))
+	case int64:
+		return appendInteger(dst, t, v)
+	case float32:
+		return appendFloat(dst, float64(v), 32)
+	case float64:
+		return appendFloat(dst, v, 64)
+	case []byte:
+		if isDecimal(t) {
+			return append(dst, avro.RatFromBytes(v, t.Scale).FloatString(t.Scale)...)
 		}
+		return appendBase64(dst, v)
+	case []any:
+		dst = append(dst, '[')
+		for _, item := range v {
+			dst = s.appendJSON(appendComma(dst), t.Items, item)
+		}
+		return append(dst, ']')
+	case map[string]any:
+		return s.appendMembers(dst, t, v)
+	}
+	return appendJSON(dst, v)
+}
+
+func (s *avroSchema) appendMembers(dst []byte, t *avroType, members map[string]any) []byte {
+	out := append(dst, '{')
+	switch t.Type {
 	case "union":
-		if i, ok := d.index(len(t.branches)); ok && t.tagged[i] {
-			d.out = appendName(append(d.out, '{'), t.branches[i].tag())
-			d.value(t.branches[i], depth+1)
-			d.out = append(d.out, '}')
-		} else if ok {
-			d.value(t.branches[i], depth+1)
-		}
-	case "array":
-		d.items(t, "[]", depth)
-	case "map":
-		d.items(t, "{}", depth)
-	case "record":
-		d.record(t, depth)
-	}
-	d.check(len(d.out) <= schema.MaxJSONBytes, errTooLarge)
-}
-
-func (d *avroDecoder) integer(t *avroType) {
-	v := d.long()
-	if d.check(t.kind == "long" || v == int64(int32(v)), errMalformed) && t.clock != nil {
-		if at := t.clock.time(v); at.Year() >= 1 && at.Year() <= 9999 {
-			d.out = append(at.AppendFormat(append(d.out, '"'), t.clock.layout), '"')
-			return
-		}
-	}
-	d.out = strconv.AppendInt(d.out, v, 10)
-}
-
-func (d *avroDecoder) bytes(t *avroType, v []byte) {
-	if !t.decimal {
-		d.out = appendBase64(d.out, v)
-	} else if d.check(len(v) <= maxDigits, errMalformed) {
-		d.out = append(d.out, avro.RatFromBytes(v, t.scale).FloatString(t.scale)...)
-	}
-}
-
-func (d *avroDecoder) record(t *avroType, depth int) {
-	d.out = append(d.out, '{')
-	for _, f := range t.fields {
-		d.out = appendName(d.out, f.name)
-		if d.value(f.typ, depth+1); d.err != nil {
-			d.err = inField(f.name, d.err)
-			return
-		}
-	}
-	d.out = append(d.out, '}')
-}
-
-func (d *avroDecoder) items(t *avroType, brackets string, depth int) {
-	d.out = append(d.out, brackets[0])
-	for count := d.long(); count != 0; count = d.long() {
-		if count < 0 {
-			count = -count
-			d.long() // the block's size
-		}
-		for ; count > 0 && d.err == nil; count-- {
-			if t.kind == "map" {
-				d.out = appendName(d.out, d.text())
-			} else {
-				d.out = appendComma(d.out)
+		for tag, v := range members {
+			branch := s.unions[t][tag]
+			if !branch.tagged {
+				return s.appendJSON(dst, branch.avroType, v)
 			}
-			d.value(t.items, depth+1)
+			out = s.appendJSON(appendName(out, tag), branch.avroType, v)
+		}
+	case "map":
+		for _, key := range slices.Sorted(maps.Keys(members)) {
+			out = s.appendJSON(appendName(out, key), t.Values, members[key])
+		}
+	default:
+		for i := 0; i < len(t.Fields) && len(out) <= schema.MaxJSONBytes; i++ {
+			f := &t.Fields[i]
+			out = s.appendJSON(appendName(out, f.Name), &f.Type, members[f.Name])
 		}
 	}
-	d.out = append(d.out, brackets[1])
+	return append(out, '}')
+}
+
+func appendInteger(dst []byte, t *avroType, v int64) []byte {
+	if clock := clockOf(t); clock != nil {
+		if at := clock.time(v); at.Year() >= 1 && at.Year() <= 9999 {
+			return append(at.AppendFormat(append(dst, '"'), clock.layout), '"')
+		}
+	}
+	return strconv.AppendInt(dst, v, 10)
 }

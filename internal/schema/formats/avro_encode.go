@@ -1,204 +1,191 @@
 package formats
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/base64"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math"
 	"math/big"
 	"slices"
 	"strconv"
 
+	"golang.org/x/text/encoding/charmap"
+
 	"github.com/sluicehq/sluice/internal/schema"
 )
 
-// avroEncoder takes the JSON that avroDecoder writes. A union's value may also be wrapped in
-// the name of its branch, as in Avro's own JSON encoding.
-type avroEncoder struct {
-	steps, depth int
-	inDefault    bool // where bytes are one character each
-}
-
-func (s *avroSchema) Encode(dst, value []byte, _ string) ([]byte, error) {
+func (s *avroSchema) Encode(dst, value []byte, _ string) (out []byte, _ error) {
 	v, err := parseJSON(string(value))
-	if err != nil {
-		return nil, err
+	if err == nil {
+		v, err = (&avroInput{avroSchema: s}).value(s.root, v, 0)
 	}
-	out, err := new(avroEncoder).value(nil, s.root, v)
-	if err == nil && s.root.kind == "bytes" { // see Decode
+	if err == nil {
+		out, err = s.codec.Encode(v)
+	}
+	if err == nil && s.root.Type == "bytes" { // see datum
 		_, size := binary.Varint(out)
 		out = out[size:]
 	}
 	return append(dst, out...), err
 }
 
-func appendAvroBytes[T string | []byte](dst []byte, v T) []byte {
-	return append(binary.AppendVarint(dst, int64(len(v))), v...)
+// avroInput makes the library's values of the JSON that Decode prints. Given that JSON itself, the
+// library would drop unknown fields, truncate times, store base64 as text, and expand defaults without a limit.
+type avroInput struct {
+	*avroSchema
+	steps, size int
+	exceeded    error // a limit
+	inDefault   bool  // where bytes are one character each
 }
 
-func (e *avroEncoder) value(dst []byte, t *avroType, v any) (_ []byte, err error) {
-	e.steps++
-	e.depth++
-	defer func() { e.depth-- }()
+func (in *avroInput) value(t *avroType, v any, depth int) (_ any, err error) {
 	members, isObject := v.(object)
 	items, isArray := v.([]any)
+	switch in.steps += 1 + len(members); {
+	case in.steps > maxSteps:
+		in.exceeded = errTooComplex
+	case depth > schema.MaxDepth:
+		in.exceeded = errTooDeep
+	case in.size > schema.MaxJSONBytes:
+		in.exceeded = errTooLarge
+	}
 	switch {
-	case e.steps > maxSteps:
-		return nil, errTooComplex
-	case e.depth > schema.MaxDepth:
-		return nil, errTooDeep
-	case len(dst) > schema.MaxJSONBytes:
-		return nil, errTooLarge
-	case t.kind == "union":
-		return e.union(dst, t, v)
-	case t.kind == "record" && isObject:
-		return e.record(dst, t, members)
-	case t.kind == "map" && isObject, t.kind == "array" && isArray:
-		if count := len(members) + len(items); count > 0 {
-			dst = binary.AppendVarint(dst, int64(count))
-		}
+	case in.exceeded != nil:
+		return nil, in.exceeded
+	case t.Type == "union":
+		return in.union(t, v, depth+1)
+	case t.Type == "record" && isObject:
+		return in.record(t, members, depth+1)
+	case t.Type == "map" && isObject:
+		out := map[string]any{}
 		for _, m := range members {
-			if dst, err = e.value(appendAvroBytes(dst, m.name), t.items, m.value); err != nil {
+			in.size += len(m.name)
+			if out[m.name], err = in.value(t.Values, m.value, depth+1); err != nil {
 				return nil, inField(m.name, err)
 			}
 		}
+		return out, nil
+	case t.Type == "array" && isArray:
+		out := []any{}
 		for i, item := range items {
-			if dst, err = e.value(dst, t.items, item); err != nil {
+			if item, err = in.value(t.Items, item, depth+1); err != nil {
 				return nil, inField(strconv.Itoa(i), err)
 			}
+			out = append(out, item)
 		}
-		return append(dst, 0), nil
+		return out, nil
 	case isObject, isArray:
-		return nil, fmt.Errorf("want %s, got an object or array", t)
+		return nil, fmt.Errorf("want %s, got an object or array", avroLabel(t))
 	}
-	if out, ok := e.scalar(dst, t, v); ok {
+	if out, ok := in.scalar(t, v); ok {
+		text, _ := v.(string)
+		in.size += max(len(text), t.Size)
 		return out, nil
 	}
-	return nil, fmt.Errorf("want %s, got %.40s", cmp.Or(valueOf[string](t.attributes, "logicalType"), t.String()), printJSON(v))
+	return nil, fmt.Errorf("want %s, got %.40s", cmp.Or(t.LogicalType, avroLabel(t)), printJSON(v))
 }
 
-func (e *avroEncoder) union(dst []byte, t *avroType, v any) ([]byte, error) {
-	wraps := func(branch *avroType) bool { o, _ := v.(object); return len(o) == 1 && o[0].name == branch.tag() }
-	if i := slices.IndexFunc(t.branches, wraps); i >= 0 && t.tagged[i] {
-		return e.value(binary.AppendVarint(dst, int64(i)), t.branches[i], v.(object)[0].value)
+// union also takes a value that is wrapped in the name of its branch, as in Avro's own JSON encoding.
+func (in *avroInput) union(t *avroType, v any, depth int) (any, error) {
+	as := func(branch *avroType, v any) (any, error) {
+		out, err := in.value(branch, v, depth)
+		return map[string]any{avroTag(branch): out}, err
+	}
+	var named avroBranch
+	wrapper, _ := v.(object)
+	if len(wrapper) == 1 && !in.inDefault {
+		if named = in.unions[t][wrapper[0].name]; named.tagged {
+			return as(named.avroType, wrapper[0].value)
+		}
 	}
 	failure := errors.New("no branch of the union fits")
-	for i, branch := range t.branches {
-		out, err := e.value(binary.AppendVarint(dst, int64(i)), branch, v)
-		if err != nil && wraps(branch) {
-			out, err = e.value(binary.AppendVarint(dst, int64(i)), branch, v.(object)[0].value)
+	for i := range t.Branches {
+		branch := &t.Branches[i]
+		out, err := as(branch, v)
+		if err != nil && branch == named.avroType {
+			out, err = as(branch, wrapper[0].value)
 		}
 		if err == nil {
 			return out, nil
 		}
-		if branch.kind != "null" {
+		if branch.Type != "null" {
 			failure = err
 		}
 	}
 	return nil, failure
 }
 
-func (e *avroEncoder) record(dst []byte, t *avroType, o object) (_ []byte, err error) {
-	given, outer := o.toMap(), e.inDefault
-	e.steps += len(o)
-	defer func() { e.inDefault = outer }()
-	for _, f := range t.fields {
-		v, ok := given[f.name]
-		delete(given, f.name)
-		if e.inDefault = outer || !ok; !ok {
-			v, ok = f.attributes.get("default")
+func (in *avroInput) record(t *avroType, o object, depth int) (_ any, err error) {
+	given, out, outer := o.toMap(), map[string]any{}, in.inDefault
+	defer func() { in.inDefault = outer }()
+	for i := range t.Fields {
+		f := &t.Fields[i]
+		v, ok := given[f.Name]
+		delete(given, f.Name)
+		if in.inDefault = outer || !ok; !ok {
+			v, ok = f.Default, f.HasDefault
 		}
-		if dst, err = e.value(dst, f.typ, v); err != nil && !ok {
+		if out[f.Name], err = in.value(&f.Type, v, depth); err != nil && !ok {
 			err = errors.New("it is missing, and has no default")
 		}
 		if err != nil {
-			return nil, inField(f.name, err)
+			return nil, inField(f.Name, err)
 		}
 	}
 	for name := range given {
-		return nil, fmt.Errorf("%s has no field %.100q", t, name)
+		if !outer {
+			return nil, fmt.Errorf("%s has no field %.100q", avroLabel(t), name)
+		}
 	}
-	return dst, nil
+	return out, nil
 }
 
-func (e *avroEncoder) scalar(dst []byte, t *avroType, v any) ([]byte, bool) {
+func (in *avroInput) scalar(t *avroType, v any) (any, bool) {
 	text, isText := v.(string)
 	number, _ := v.(json.Number)
-	if text == "NaN" || text == "Infinity" || text == "-Infinity" {
+	if text == "NaN" || text == "Infinity" || text == "-Infinity" || in.inDefault && isText && (t.Type == "float" || t.Type == "double") {
 		number = json.Number(text)
 	}
-	switch t.kind {
+	switch t.Type {
 	case "null":
-		return dst, v == nil
+		return v, v == nil
 	case "boolean":
-		if v == true {
-			return append(dst, 1), true
-		}
-		return append(dst, 0), v == false
+		return v, v == true || v == false
 	case "int", "long":
 		n, err := number.Int64()
 		ok := err == nil
-		if isText && t.clock != nil {
-			n, ok = t.clock.count(text)
+		if clock := clockOf(t); isText && clock != nil {
+			n, ok = clock.count(text)
 		}
-		return binary.AppendVarint(dst, n), ok && (t.kind == "long" || n == int64(int32(n)))
+		return n, ok && (t.Type == "long" || n == int64(int32(n)))
 	case "float":
 		f, err := strconv.ParseFloat(string(number), 32)
-		return binary.LittleEndian.AppendUint32(dst, math.Float32bits(float32(f))), err == nil
+		return f, err == nil
 	case "double":
 		f, err := number.Float64()
-		return binary.LittleEndian.AppendUint64(dst, math.Float64bits(f)), err == nil
-	case "string":
-		return appendAvroBytes(dst, text), isText
-	case "enum":
-		i := slices.Index(t.symbols, text)
-		return binary.AppendVarint(dst, int64(i)), i >= 0
-	case "bytes":
-		raw, ok := e.bytes(t, v)
-		return appendAvroBytes(dst, raw), ok
-	case "fixed":
-		raw, ok := e.bytes(t, v)
-		return append(dst, raw...), ok && len(raw) == t.size
+		return f, err == nil
+	case "string", "enum":
+		return v, isText && (t.Type == "string" || slices.Contains(t.Symbols, text))
+	case "bytes", "fixed":
+		raw, err := base64.StdEncoding.DecodeString(text)
+		if in.inDefault {
+			raw, err = charmap.ISO8859_1.NewEncoder().Bytes([]byte(text))
+		} else if isDecimal(t) {
+			return decimal(t, fmt.Sprint(v))
+		}
+		return raw, isText && err == nil && (t.Type == "bytes" || len(raw) == t.Size)
 	}
 	return nil, false
 }
 
-func (e *avroEncoder) bytes(t *avroType, v any) (raw []byte, ok bool) {
-	text, isText := v.(string)
-	switch {
-	case e.inDefault:
-		for _, r := range text {
-			raw = append(raw, byte(r))
-		}
-		return raw, isText
-	case t.decimal:
-		return decimalBytes(t, fmt.Sprint(v))
-	}
-	raw, err := base64.StdEncoding.DecodeString(text)
-	return raw, isText && err == nil
-}
-
-// decimalBytes is the unscaled value in two's complement. It never rounds.
-func decimalBytes(t *avroType, text string) ([]byte, bool) {
-	if !modest(text) || !json.Valid([]byte(text)) || t.size > maxDigits {
+// decimal reports whether t holds the number without rounding.
+func decimal(t *avroType, text string) (*big.Rat, bool) {
+	if !modest(text) || !json.Valid([]byte(text)) || t.Size > maxDigits {
 		return nil, false
 	}
 	r, ok := new(big.Rat).SetString(text)
-	factor, _ := new(big.Rat).SetString("1e" + strconv.Itoa(t.scale))
-	if !ok || !r.Mul(r, factor).IsInt() {
-		return nil, false
-	}
-	n := r.Num()
-	if len(bytes.TrimPrefix(n.Append(nil, 10), []byte("-"))) > t.attributes.int("precision") {
-		return nil, false
-	}
-	size := max(n.BitLen()/8+1, t.size)
-	if n.Sign() < 0 {
-		n.Add(n, new(big.Int).Lsh(big.NewInt(1), uint(8*size)))
-	}
-	return n.FillBytes(make([]byte, size)), true
+	unscaled, _ := new(big.Rat).SetString("1e" + strconv.Itoa(t.Scale))
+	return r, ok && unscaled.Abs(unscaled.Mul(unscaled, r)).IsInt() && len(unscaled.Num().String()) <= t.Precision
 }

@@ -67,6 +67,12 @@ var samples = []struct {
 	{jsonOf(`{"type":"object","properties":{"a":{"type":"string","pattern":"^(?!x)"},"b":{"oneOf":[{"type":"null"},{"$ref":"#"}]},
 		"c":{"allOf":[{"type":"number"},{"exclusiveMaximum":3}]},"d":{"type":"array","items":[{"enum":[1,2]}],"not":{"maxItems":0}}},"required":["a"]}`), `{"a":"y","b":{"a":"z"}}`},
 	{avroOf(`[{"type":"record","name":"Created","fields":[]},{"type":"record","name":"Deleted","fields":[]}]`), `{"Deleted":{}}`},
+	{avroOf(`"null"`), `null`},
+	{avroOf(`{"type":"array","name":"ignored","items":[{"type":"int","logicalType":"time-millis"},{"type":"long","logicalType":"timestamp-micros"},"null",
+		{"type":"bytes","logicalType":"big-decimal"},{"type":"string","logicalType":"uuid"},{"type":"fixed","name":"a.U","size":16,"logicalType":"uuid"},
+		{"type":"fixed","name":"D","size":12,"logicalType":"duration"},{"type":"fixed","name":"N","size":2,"logicalType":"decimal","precision":4},
+		{"type":"map","values":["N","null"]},{"type":"array","items":["null","bytes"]}]}`),
+		`[{"int":5},{"long":9223372036854775807},null,{"bytes":"AgEA"},{"string":"x"},{"a.U":"AAAAAAAAAAAAAAAAAAAAAA=="},{"D":"AAAAAAAAAAAAAAAA"},{"N":-9999},{},{"N":1,"null":null},[],["",null]]`},
 }
 
 func TestEveryFormOfASchemaReadsItsRecords(t *testing.T) {
@@ -87,6 +93,41 @@ func TestEveryFormOfASchemaReadsItsRecords(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestAvroThatOnlyOlderRegistriesTookIsRead(t *testing.T) {
+	d := avroOf(`{"type":"record","name":"a-b.R","fields":[{"name":"s","type":"string","default":null,"aliases":["s"]},
+		{"name":"d","type":{"type":"bytes","logicalType":"decimal"},"default":"\u00ff"},{"name":"m","type":"x.M","default":{}}]}`)
+	imports := []schema.Import{{Name: "x.M", Text: `{"type":"record","name":"M","namespace":"x","fields":[{"name":"n","type":["int","M"],"default":7}]}`}}
+	if _, err := ParseNew(d, imports); err == nil {
+		t.Error("it is accepted as a new schema")
+	}
+	s, err := Parse(d, imports)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if payload, err := s.Encode(nil, []byte(`{"s":"x"}`), ""); string(payload) != "\x02x\x02\xff\x00\x0e" {
+		t.Errorf("encoded %q (%v)", payload, err)
+	} else if got, err := s.Decode(payload); string(got) != `{"s":"x","d":"/w==","m":{"n":7}}` {
+		t.Errorf("decoded %s (%v)", got, err)
+	}
+}
+
+func TestEncodingAvroNeverDropsOrRounds(t *testing.T) {
+	s := mustParse(t, samples[0].Definition)
+	for _, c := range [][3]string{{`"next"`, `"nxet"`, `no field "nxet"`}, {"1.28", "1.285", "field price"}, {"1.28", "1e7", "field price"}, {"59.5Z", "59.5001Z", "field at"}} {
+		_, err := s.Encode(nil, []byte(strings.Replace(samples[0].value, c[0], c[1], 1)), "")
+		mustSay(t, err, c[2])
+	}
+}
+
+// doublingDefaults is a record whose default has 2^levels values.
+func doublingDefaults(levels int) string {
+	text := `{"type":"record","name":"R0","fields":[{"name":"a","type":"string","default":"` + strings.Repeat("x", 1000) + `"}]}`
+	for i := range levels {
+		text = fmt.Sprintf(`{"type":"record","name":"R%d","fields":[{"name":"a","type":%s,"default":{}},{"name":"b","type":"R%d","default":{}}]}`, i+1, text, i)
+	}
+	return text
 }
 
 func TestAllBuiltInImportsLink(t *testing.T) {
@@ -115,6 +156,8 @@ func TestBadSchemasAreRefused(t *testing.T) {
 		"neither built": {protoOf(`import "` + file + `";`)},
 		"levels deep":   {avroOf(strings.Repeat("[", 200) + strings.Repeat("]", 200)), protoOf("option (a) = " + strings.Repeat("{a:", 200))},
 		"larger than":   {avroOf(strings.Repeat(" ", schema.MaxBytes) + `"int"`)},
+		"its default":   {avroOf(doublingDefaults(16))},
+		"defined twice": {avroOf(`[{"type":"fixed","name":"F","size":1},{"type":"array","items":{"type":"fixed","name":"F","size":2}}]`)},
 		"many digits":   {jsonOf(`{"maximum":1e999999}`)},
 		"map_entry":     {protoOf(`message M { repeated E e = 1; message E { option map_entry = true; } }`)},
 	} {
@@ -133,7 +176,8 @@ func TestSmallRecordsCannotCostMuch(t *testing.T) {
 		payload string
 		want    error
 	}{
-		{avroOf(`{"type":"array","items":"null"}`), string(binary.AppendVarint(nil, 1<<60)), errTooLarge},
+		{avroOf(`{"type":"array","items":"null"}`), string(binary.AppendVarint(nil, 1<<60)), errTooMany},
+		{avroOf(`{"type":"array","items":{"type":"array","items":"null"}}`), strings.Repeat("\x02\x80\x40\x00", 100) + "\x00", errTooMany},
 		{avroOf(`"string"`), string(binary.AppendVarint(nil, 1<<60)), errMalformed},
 		{avroOf(`{"type":"record","name":"R","fields":[{"name":"r","type":["null","R"]}]}`), strings.Repeat("\x02", 1000), errTooDeep},
 		{protoOf(`message M { repeated M m = 1; }`), "\x00" + strings.Repeat("\x0a\x00", maxValues+1), errTooMany},
@@ -211,4 +255,15 @@ func FuzzASchemaAndItsRecord(f *testing.F) {
 			t.Errorf("not JSON: %s", decoded)
 		}
 	})
+}
+
+func BenchmarkAvroToJSON(b *testing.B) {
+	s := mustParse(b, samples[0].Definition)
+	payload, err := s.Encode(nil, []byte(samples[0].value), "")
+	for b.Loop() {
+		if err != nil {
+			b.Fatal(err)
+		}
+		_, err = s.Decode(payload)
+	}
 }

@@ -26,7 +26,7 @@ var errIndexes = errors.New("its message indexes name no message of the schema")
 
 // messageOf reads the message indexes: their count, and then the path to a message. No index means the first.
 func (s *protoSchema) messageOf(payload []byte) (m protoreflect.MessageDescriptor, rest []byte, _ error) {
-	d, messages := avroDecoder{in: payload}, s.file.Messages() // the varints are Avro's
+	d, messages := avroBound{in: payload}, s.file.Messages() // the varints are Avro's
 	count, _ := d.index(schema.MaxDepth)
 	for range max(count, 1) {
 		var i int64

@@ -83,42 +83,53 @@ func (s *avroSchema) Table([]byte) (*schema.Table, error) { return s.table(), ni
 func (s *avroSchema) makeTable() *schema.Table {
 	var b tableBuilder
 	t := b.table(b.avro(s.root))
-	t.Direct = !b.usedJSON && s.root.kind != "bytes"
+	t.Direct = !b.usedJSON && s.root.Type != "bytes"
 	return t
 }
 
 func (b *tableBuilder) avro(t *avroType) any {
 	var annotations object
-	if valueOf[string](t.attributes, "logicalType") != "json" {
-		annotations = t.attributes.only("logicalType", "precision", "scale")
+	if isDecimal(t) {
+		annotations = object{{"logicalType", "decimal"}, {"precision", t.Precision}, {"scale", t.Scale}}
+	} else if !slices.Contains([]string{"", "json", "decimal"}, t.LogicalType) {
+		annotations = object{{"logicalType", t.LogicalType}}
 	}
-	switch precision := t.attributes.int("precision"); {
-	case t.kind == "null":
+	switch {
+	case t.Type == "null":
 		return nullable(b.json())
-	case t.decimal && (precision < max(1, t.scale) || precision > maxTablePrecision), t.kind == "fixed" && t.size < 1:
+	case t.Precision > maxTablePrecision, t.Type == "fixed" && t.Size < 1:
 		return b.json()
-	case t.kind == "union":
+	case t.Type == "union":
 		return b.avroUnion(t)
-	case t.items != nil:
-		return b.nest(t, 1, func() any { return collection(t.kind, b.avro(t.items)) })
-	case t.kind == "record":
-		return b.record(t, len(t.fields), func(i int) object {
-			f := t.fields[i]
-			return append(column(f.name, b.avro(f.typ)), f.attributes.only("field-id")...)
+	case avroItems(t) != nil:
+		return b.nest(t, 1, func() any { return collection(t.Type, b.avro(avroItems(t))) })
+	case t.Type == "record":
+		return b.record(avroTag(t), len(t.Fields), func(i int) object {
+			c := column(t.Fields[i].Name, b.avro(&t.Fields[i].Type))
+			if id, ok := t.Fields[i].Props["field-id"].(int64); ok {
+				c = append(c, member{"field-id", id})
+			}
+			return c
 		})
-	case t.name != "":
-		return b.named(t.kind, append(t.attributes.only("symbols", "size"), annotations...)...)
+	case t.Type == "enum":
+		symbols := []any{}
+		for _, symbol := range t.Symbols {
+			symbols = append(symbols, symbol)
+		}
+		return b.named(t.Type, member{"symbols", symbols})
+	case t.Type == "fixed":
+		return b.named(t.Type, append(object{{"size", t.Size}}, annotations...)...)
 	}
-	return append(object{{"type", t.kind}}, annotations...)
+	return append(object{{"type", t.Type}}, annotations...)
 }
 
 func (b *tableBuilder) avroUnion(t *avroType) any {
-	null := slices.IndexFunc(t.branches, func(t *avroType) bool { return t.kind == "null" })
-	if null < 0 || len(t.branches) != 2 {
+	null := slices.IndexFunc(t.Branches, func(t avroType) bool { return t.Type == "null" })
+	if null < 0 || len(t.Branches) != 2 {
 		return nullable(b.json())
 	}
 	branches := []any{"null", "null"}
-	branches[1-null] = b.avro(t.branches[1-null])
+	branches[1-null] = b.avro(&t.Branches[1-null])
 	return branches
 }
 
