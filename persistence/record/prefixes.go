@@ -1,6 +1,7 @@
 package record
 
 import (
+	"encoding/binary"
 	"slices"
 )
 
@@ -12,6 +13,7 @@ type Prefixes struct {
 	// Header takes the place of the prefix in a record that has it.
 	Header string
 
+	last       uint64 // the latest prefix, as repeats reads it
 	seen       [8][prefixBytes]byte
 	count      int
 	incomplete bool
@@ -32,21 +34,27 @@ func (p *Prefixes) noteHeader(s *scanner, size int) {
 	}
 }
 
+// repeats reports whether a field of size bytes begins as the one before it. It is inlined into the scan.
+func (p *Prefixes) repeats(field []byte, size int) bool {
+	return size >= prefixBytes && len(field) >= 8 && prefixWord(field) == p.last
+}
+
+// prefixWord is never 0.
+func prefixWord(b []byte) uint64 { return binary.LittleEndian.Uint64(b)<<(64-8*prefixBytes) | 1 }
+
 // notePrefix reads the beginning of a field of size bytes, and returns how many it has consumed.
 func (s *scanner) notePrefix(p *Prefixes, size int) (n int) {
 	if size < prefixBytes {
 		p.incomplete = true
 		return 0
 	}
-	if rest := s.buf[s.at:]; p.count > 0 && len(rest) >= prefixBytes && string(rest[:prefixBytes]) == string(p.seen[0][:]) {
-		return 0
-	}
-	var prefix [prefixBytes]byte
+	var word [8]byte
 	for n < prefixBytes && (s.at < len(s.buf) || s.refill()) {
-		copied := copy(prefix[n:], s.buf[s.at:])
+		copied := copy(word[n:prefixBytes], s.buf[s.at:])
 		n, s.at = n+copied, s.at+copied
 	}
-	switch {
+	p.last = prefixWord(word[:])
+	switch prefix := [prefixBytes]byte(word[:]); {
 	case slices.Contains(p.seen[:p.count], prefix):
 	case p.count == len(p.seen):
 		p.incomplete = true

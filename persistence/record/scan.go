@@ -138,7 +138,7 @@ func (s *scanner) field(end int, prefixes *Prefixes) (null, ok bool) {
 	if n < -1 || max(n, 0) > end-s.position() {
 		return false, false
 	}
-	if prefixes != nil && n >= 0 {
+	if prefixes != nil && n >= 0 && !prefixes.repeats(s.buf[s.at:], n) {
 		n -= s.notePrefix(prefixes, n)
 	}
 	s.skip(max(n, 0))

@@ -138,10 +138,12 @@ func BenchmarkAvroToParquet(b *testing.B) {
 			i, 1_800_000_000_000+i, sum[:16], i%40, sum[16], i%9, sum[20:28], i%12, i%997)))
 	}
 	p, slab := parquetWith(b, d, map[string]string{"input": "registry"}), slabOfRecords(b, bodies...)
+	size := 0
 	began := measure.OwnCPU()
 	for b.Loop() {
-		landed(b, p, slab)
+		size = len(landed(b, p, slab))
 	}
+	b.ReportMetric(float64(size)/float64(len(bodies)), "B/row")
 	b.ReportMetric(float64(len(bodies[len(bodies)/2])), "B/record")
 	b.ReportMetric(float64(b.N*len(bodies))/(measure.OwnCPU()-began).Seconds(), "records/CPU-s")
 }
