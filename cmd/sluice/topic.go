@@ -136,7 +136,8 @@ func newTopicConsume() *cobra.Command {
 		Long: `Prints records, one per line, and waits for more unless --exit or --num is given.
 On a terminal, control characters are escaped; a pipe or a file gets the bytes as they are.
 
-With --schema-registry, keys and values that have a schema id are printed as JSON.
+Keys and values that have a schema id are printed as JSON, by the cluster's built-in registry
+or that of --schema-registry. --raw turns that off.
 
 --offset is start, end, an offset, -N (the last N records of each partition), or @TIME
 (RFC 3339, or ms since the epoch).
@@ -155,6 +156,7 @@ With --schema-registry, keys and values that have a schema id are printed as JSO
 	exit := cmd.Flags().BoolP("exit", "e", false, "exit at the end offsets seen at startup; in a group, only of this member's partitions")
 	format := cmd.Flags().StringP("format", "f", "", `format of each record (default '%v\n')`)
 	form := cli.WithOutput(cmd, "text", "json")
+	raw := cmd.Flags().Bool("raw", false, "print the stored bytes of records that have a schema id")
 	registry := schemas.WithRegistry(cmd, "")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		print, err := kafkaclient.Printer(*form, *format)
@@ -167,8 +169,12 @@ With --schema-registry, keys and values that have a schema id are printed as JSO
 		}
 		r := kafkaclient.Reading{Broker: broker, Topics: args, Group: *group, Partition: *partition, At: at, Asked: cmd.Flags().Changed("offset"),
 			Most: *most, Exit: *exit, Print: print}
-		if r.Schemas, err = registry.Decoder(); err != nil {
-			return err
+		if !*raw {
+			builtIn, closeIt := broker.Registry(cmd)
+			defer closeIt()
+			if r.Schemas, err = registry.Decoder(builtIn); err != nil {
+				return err
+			}
 		}
 		_, err = r.Run(cmd)
 		return err
@@ -196,7 +202,9 @@ func newTopicProduce() *cobra.Command {
 	form := cli.WithOutput(cmd, "text", "json")
 	encoders := schemas.WithEncoding(cmd)
 	cmd.RunE = func(cmd *cobra.Command, args []string) (err error) {
-		if f.EncodeKey, f.EncodeValue, err = encoders(args[0]); err != nil {
+		builtIn, closeIt := broker.Registry(cmd)
+		f.EncodeKey, f.EncodeValue, err = encoders(args[0], builtIn)
+		if closeIt(); err != nil {
 			return err
 		}
 		broker.SetFromFlag(cmd, "compression", "compression.type")

@@ -28,7 +28,7 @@ type edgeFleet struct {
 }
 
 // newEdgeFleet has the nodes serve hosts on ip.
-func newEdgeFleet(t *testing.T, nodes int, ip string) *edgeFleet {
+func newEdgeFleet(t *testing.T, nodes int, ip string, args ...string) *edgeFleet {
 	t.Helper()
 	f := &edgeFleet{Cluster: harness.PrepareCluster(t, harness.ClusterSettings{Nodes: nodes})}
 	f.secure = filepath.Join(f.Dir, "secure")
@@ -38,6 +38,7 @@ func newEdgeFleet(t *testing.T, nodes int, ip string) *edgeFleet {
 		port := net.JoinHostPort(ip, harness.FreePort(t))
 		ports = append(ports, port)
 		m.Args = append(m.Args, "--settings", filepath.Join(f.secure, m.Name(), "sluice.yaml"), "--kafka", "SASL_SSL://"+m.Kafka, "--fleet", port, "--http-trust-owner=false")
+		m.Args = append(m.Args, args...)
 	}
 	f.Call.Do(func() { f.One = f.NewClient(harness.AsInitialAdmin(t, f.secure)...) })
 	f.StartAll()

@@ -5,7 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -16,10 +18,21 @@ import (
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/internal/schema"
+	"github.com/sluicehq/sluice/runtime/admin"
 )
 
 func schemaNamed(name string) schema.Definition {
 	return schema.Definition{Text: `{"type":"record","name":"` + name + `","fields":[]}`}
+}
+
+// registerPatiently retries as clients do, since a stalled machine makes a request time out.
+func registerPatiently(t *testing.T, client *schema.Client, subject string, d schema.Definition) (v schema.Version, err error) {
+	t.Helper()
+	harness.Until(t, "the registry answers", func() bool {
+		v, err = client.Register(t.Context(), subject, d)
+		return !errors.Is(err, schema.ErrUnavailable)
+	})
+	return v, err
 }
 
 func TestRegistrationsUnderLeaderKillsNeverShareAnID(t *testing.T) {
@@ -109,7 +122,7 @@ func TestSchemaIDsJumpAfterARestore(t *testing.T) {
 	m := harness.Standalone(t)
 	_, client := m.WithRegistry()
 	register := func(name string) int {
-		v, err := client.Register(t.Context(), name, schemaNamed(name))
+		v, err := registerPatiently(t, client, name, schemaNamed(name))
 		harness.Must(t, err)
 		return v.ID
 	}
@@ -139,10 +152,10 @@ func TestTheRegistryOnlyReadsWhileAnotherOneRuns(t *testing.T) {
 	harness.Must(t, outsider.ProduceSync(t.Context(), &kgo.Record{Topic: "_schemas",
 		Key: []byte(`{"keytype":"SCHEMA","subject":"old","version":1,"magic":1}`), Value: []byte(`{"id":41,"schema":"\"int\""}`)}).FirstErr())
 	harness.Must(t, outsider.PollFetches(t.Context()).Err())
-	if v, err := client.Register(t.Context(), "old", schema.Definition{Text: `"int"`}); err != nil || v.ID != 41 {
+	if v, err := registerPatiently(t, client, "old", schema.Definition{Text: `"int"`}); err != nil || v.ID != 41 {
 		t.Errorf("a known schema has id %d (%v), want 41", v.ID, err)
 	}
-	_, err := client.Register(t.Context(), "new", schemaNamed("new"))
+	_, err := registerPatiently(t, client, "new", schemaNamed("new"))
 	harness.MustContain(t, fmt.Sprint(err), "Another schema registry")
 	outsider.Close()
 	harness.Until(t, "the registry takes over", func() bool {
@@ -159,14 +172,14 @@ func TestALinkMovesARegistryWithItsIDs(t *testing.T) {
 	_, client := m.WithRegistry()
 	old.Start()
 	m.Start()
-	first, err := source.Register(t.Context(), "first", schemaNamed("first"))
+	first, err := registerPatiently(t, source, "first", schemaNamed("first"))
 	harness.Must(t, err)
 	m.Do("link", "create", "old", "--from", old.Kafka, "--topics", "_schemas")
 	harness.Until(t, "the mirror serves the schema", func() bool {
 		v, _ := client.ByID(t.Context(), schema.ID{Number: first.ID})
 		return v.Text == first.Text
 	})
-	_, err = client.Register(t.Context(), "next", schemaNamed("next"))
+	_, err = registerPatiently(t, client, "next", schemaNamed("next"))
 	harness.MustContain(t, fmt.Sprint(err), "is a mirror")
 
 	m.Do("link", "failover", "old")
@@ -175,7 +188,58 @@ func TestALinkMovesARegistryWithItsIDs(t *testing.T) {
 		next, err = client.Register(t.Context(), "next", schemaNamed("next"))
 		return err == nil
 	})
-	if late, err := source.Register(t.Context(), "late", schemaNamed("late")); err != nil || late.ID >= next.ID {
+	if late, err := registerPatiently(t, source, "late", schemaNamed("late")); err != nil || late.ID >= next.ID {
 		t.Errorf("the source goes on with id %d (%v), and its successor with %d", late.ID, err, next.ID)
 	}
+}
+
+// The cluster is secured, and no command is told where the registry is.
+func TestTypedRecordsFromAnEdgeHostAreValidatedAndShownAsJSON(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	f := newEdgeFleet(t, 1, "127.0.0.1", "--registry", "127.0.0.1:0")
+	asAdmin := []string{"--bootstrap-server", f.Nodes[1].Kafka, "--command-config", f.login()}
+	f.run(0, "", "deploy", f.topology("agents:", `schemas:
+  lines-value: {schema: '{"type":"record","name":"Line","fields":[{"name":"n","type":"int"}]}'}
+  secret-value: {schema: '"int"'}
+topics:
+  lines: {partitions: 3, configs: {schema.payload.validation: true}}
+agents:`))
+	h := f.host("web-1", "--label", "role=web")
+	const line, secret, unknown = "\x00\x00\x00\x00\x01", "\x00\x00\x00\x00\x02", "\x00\x00\x00\x00\x03"
+	harness.WriteFile(t, filepath.Join(h.logs, "app.log"), strings.Join([]string{"text", secret + "\x02", unknown + "\x02", line, line + "\x0e", ""}, "\n"))
+	h.start()
+	consume := append([]string{"topic", "consume", "lines"}, asAdmin...)
+	harness.ExpectExit(t, 0, `{"n":7}`, append(consume, "-n", "1")...)
+	harness.ExpectExit(t, 0, line+"\x0e", append(consume, "-n", "1", "--raw")...)
+	var letters string
+	harness.Until(t, "the other lines are dead letters", func() bool {
+		letters, _, _ = harness.Call(t, "dlq", "list", "web/out", "-o", "json", "--server", h.data)
+		return strings.Count(letters, `"reason"`) == 4
+	})
+	harness.MustContain(t, letters, "no schema id", "schema 2 is not a version of subject lines-value", "not found", "field n: ", "you may not read")
+	if _, said, code := harness.CallWith(t, `{"n":8}`, append([]string{"topic", "produce", "lines", "--schema", "lines-value"}, asAdmin...)...); code != 0 {
+		t.Fatal(said)
+	}
+	harness.ExpectExit(t, 0, `{"n":8}`, append(consume, "-n", "2")...)
+}
+
+func TestANodeRefusesWhatAHostWithoutARegistryCannotCheck(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	outside := harness.Standalone(t)
+	url, _ := outside.WithRegistry()
+	outside.Start()
+	f := newEdgeFleet(t, 1, "127.0.0.1", "--schema-registry", url)
+	f.run(0, "", "deploy", f.topology("agents:", `schemas: {lines-value: {schema: '"int"'}}
+topics: {lines: {partitions: 3, configs: {confluent.value.schema.validation: true}}}
+agents:`))
+	for name, id := range map[string]int{"good": 1, "bad": 2} {
+		h := f.host(name, "--label", "role=web")
+		harness.WriteFile(t, filepath.Join(h.logs, "app.log"), "text\n"+string(schema.AppendID(nil, id))+"\x02\n") // taildir skips the NULs that begin a file
+		if h.start(); name == "bad" {
+			h.UntilSaid("Schema 2 not found")
+		}
+	}
+	f.await("the good record is written and the bad one is held", func(v admin.Fleet) bool { return v.Topics["lines"] == 1 && v.Ledger.Held > 0 })
 }

@@ -2,6 +2,7 @@ package connectors
 
 import (
 	"fmt"
+	neturl "net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -138,4 +139,64 @@ func TestATopicWhoseSchemaGainsAFieldLandsAsParquet(t *testing.T) {
 			t.Errorf("DuckDB reads %s (%v)", out, err)
 		}
 	})
+}
+
+const typedCopy = `version: 1
+schemas:
+  in-value: {type: protobuf, schema: 'syntax = "proto3"; message Order { string country = 1; }'}
+topics:
+  in: {partitions: 1}
+  strict: {partitions: 1, configs: {confluent.value.schema.validation: true}}
+agents:
+  a:
+    channels:
+      c: {type: topic, topic: in}
+    sinks:
+      k: {type: kafka, channel: c, allowTopicOverride: false, kafka: {bootstrap.servers: "this-node:9092", topic: strict}}
+`
+
+func TestANodeStartsBeforeItsRegistryAndThenDecodesEverywhere(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	outside, m := harness.Standalone(t), harness.Standalone(t)
+	url, _ := outside.WithRegistry()
+	file := filepath.Join(m.C.Dir, "copy.yaml")
+	harness.WriteFile(t, file, typedCopy)
+	m.Args = []string{"--schema-registry", url, file}
+	m.Start()
+	const waiting = "are not registered yet"
+	harness.MustContain(t, m.Is().Get("/api/v1/status"), waiting)
+	outside.Start()
+	harness.Until(t, "the schemas are registered", func() bool { return !strings.Contains(m.Is().Get("/api/v1/status"), waiting) })
+
+	const filter = `json.country=="NO"`
+	onlyNorway := func(where, text string) {
+		t.Helper()
+		if text = strings.NewReplacer(`\"`, `"`, `""`, `"`).Replace(text); !strings.Contains(text, `{"country":"NO"}`) || strings.Contains(text, `"SE"`) {
+			t.Errorf("%s shows %s", where, text)
+		}
+	}
+	for _, component := range []string{"a.k", "topic/in"} {
+		var out harness.SyncBuffer
+		tap := harness.Command(nil, "tap", component, "--where", filter, "--server", m.HTTP)
+		tap.Stdout = &out
+		harness.Must(t, tap.Start())
+		t.Cleanup(func() { _, _ = tap.Process.Kill(), tap.Wait() })
+		harness.Until(t, "the tap of "+component+" shows a record", func() bool {
+			harness.CallWith(t, `{"country":"SE"}`+"\n"+`{"country":"NO"}`, "topic", "produce", "in", "--schema-registry", url, "--bootstrap-server", m.Kafka)
+			return strings.Contains(out.String(), "country")
+		})
+		onlyNorway(component, out.String())
+	}
+	for _, format := range []string{"jsonl", "csv"} {
+		onlyNorway(format, m.Is().Get("/api/v1/records/export?topic=in&format="+format+"&filter="+neturl.QueryEscape(filter)))
+	}
+	var letters string
+	harness.Until(t, "the sink has made a dead letter", func() bool {
+		letters, _, _ = harness.Call(t, "dlq", "list", "a/k", "--where", filter, "-o", "json", "--server", m.HTTP)
+		return strings.Contains(letters, "not a version of subject strict-value")
+	})
+	onlyNorway("dlq list", letters)
+	// The node does not pass an outside registry on.
+	harness.ExpectExit(t, 0, `"valueSchema":{"id":"1","error":"no schema registry`, "topic", "consume", "in", "-n", "1", "-o", "json", "--bootstrap-server", m.Kafka)
 }

@@ -49,7 +49,8 @@ func (e *Error) Is(target error) bool {
 	return target == ErrNotFound && e.Code/100 == http.StatusNotFound || target == ErrUnavailable && e.Status() >= 500
 }
 
-// Client speaks the API of Confluent's registry.
+// Client speaks the API of Confluent's registry. franz-go's client is bound to HTTP and reads answers
+// of any size; this one also runs within a node and over a relay.
 type Client struct {
 	// Send returns the body of a successful answer. A refusal is an *Error.
 	Send func(ctx context.Context, method, path string, body []byte) ([]byte, error)

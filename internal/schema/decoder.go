@@ -243,7 +243,7 @@ func (d *Decoder) CheckSubject(ctx context.Context, id ID, subject string) error
 	d.mu.RLock()
 	until, known := d.subjects[key]
 	d.mu.RUnlock()
-	if known && time.Now().Before(until) {
+	if known && time.Until(until) > 0 {
 		return nil
 	}
 	err := d.ask(ctx, known, func(ctx context.Context) error {

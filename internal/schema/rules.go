@@ -7,15 +7,15 @@ import (
 	"strings"
 )
 
-// Rules are what a topic requires of its records. The zero value requires nothing.
+// Rules are what a topic requires of its records. The zero value requires nothing. Edge hosts get them as JSON.
 type Rules struct{ Key, Value Rule }
 
 // Rule is what a topic requires of its keys or of its values.
 type Rule struct {
-	On           bool
-	key, payload bool
+	On             bool
+	OfKey, Payload bool
 	// The subject is named after the record, and may also be after the topic.
-	byRecord, withTopic bool
+	ByRecord, WithTopic bool
 }
 
 // ParseRules reads the validated configs of a topic.
@@ -38,7 +38,7 @@ func ParseRules(configs map[string]string) Rules {
 func (r Rules) On() bool { return r.Key.On || r.Value.On }
 
 // NeedsPayload reports whether more than the id decides.
-func (r Rule) NeedsPayload() bool { return r.payload || r.byRecord }
+func (r Rule) NeedsPayload() bool { return r.Payload || r.ByRecord }
 
 // Check validates a key or value of a topic; see Split. Null passes.
 func (r Rule) Check(ctx context.Context, d *Decoder, topic string, data, header []byte) error {
@@ -46,7 +46,7 @@ func (r Rule) Check(ctx context.Context, d *Decoder, topic string, data, header 
 		return nil
 	}
 	part := "value"
-	if r.key {
+	if r.OfKey {
 		part = "key"
 	}
 	if err := r.check(ctx, d, topic, part, data, header); err != nil {
@@ -55,24 +55,26 @@ func (r Rule) Check(ctx context.Context, d *Decoder, topic string, data, header 
 	return nil
 }
 
-func (r Rule) check(ctx context.Context, d *Decoder, topic, part string, data, header []byte) (err error) {
+func (r Rule) check(ctx context.Context, d *Decoder, topic, part string, data, header []byte) error {
 	id, payload, ok := Split(data, header)
 	if !ok {
 		return ErrNoID
 	}
-	var s Schema
-	if r.NeedsPayload() {
-		if s, err = d.Schema(ctx, id); err != nil {
+	subject := topic + "-" + part
+	if r.ByRecord {
+		s, err := d.Schema(ctx, id)
+		if err != nil {
 			return err
 		}
-	}
-	subject := topic + "-" + part
-	if r.byRecord {
-		if subject = s.RecordName(payload); r.withTopic {
+		if subject = s.RecordName(payload); r.WithTopic {
 			subject = topic + "-" + subject
 		}
 	}
-	if err := d.CheckSubject(ctx, id, subject); err != nil || !r.payload {
+	if err := d.CheckSubject(ctx, id, subject); err != nil || !r.Payload {
+		return err
+	}
+	s, err := d.Schema(ctx, id)
+	if err != nil {
 		return err
 	}
 	return s.Validate(payload)

@@ -23,6 +23,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/diagnostics"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
 	"github.com/sluicehq/sluice/runtime/internal/ganglia"
+	"github.com/sluicehq/sluice/runtime/internal/registry/declared"
 	"github.com/sluicehq/sluice/runtime/node"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/javaclass"
@@ -252,7 +253,7 @@ func (d *Daemon) start(ctx context.Context) error {
 // deployAll deploys the definitions, then what was deployed over the API before.
 func (d *Daemon) deployAll(ctx context.Context) error {
 	for _, def := range d.defs {
-		_, faults, err := d.deploys.Deploy(ctx, def, deploy.FromFiles)
+		_, faults, err := d.deploys.Deploy(declared.AtStartup(ctx), def, deploy.FromFiles)
 		if err != nil {
 			return err
 		}

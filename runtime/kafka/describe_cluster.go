@@ -2,9 +2,13 @@ package kafka
 
 import (
 	"cmp"
+	"context"
+	"encoding/json"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/internal/schema"
 )
 
 // DescribeCluster (60), versions 0 to 2: the brokers and the controller. From
@@ -40,7 +44,27 @@ func (h *clusterHandler) describeCluster(r *request) {
 		resp.ClusterAuthorizedOperations = clusterOperations
 	}
 	h.describeForLink(r, req, resp)
-	r.answer(resp)
+	answerWithSchema(r, req, resp)
+}
+
+// answerWithSchema adds what sluice's own commands ask of the schema registry in a tagged field.
+func answerWithSchema(r *request, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) {
+	registry, path := r.conn.server.o.Registry, ""
+	req.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == schema.RelayTag {
+			path = string(value)
+		}
+	})
+	if registry == nil || path == "" {
+		r.answer(resp)
+		return
+	}
+	r.background(func() {
+		client := r.client.aclClient()
+		text, _ := json.Marshal(registry.Relay(context.Background(), string(client.Principal), client.Host, path)) // plain data
+		resp.UnknownTags.Set(schema.RelayTag, text)
+		r.answer(resp)
+	})
 }
 
 const (

@@ -57,6 +57,10 @@ type Options struct {
 	SkipValidation bool
 	// Schemas is for the topics that validate schemas; with nil they refuse all records.
 	Schemas *schema.Decoder
+	// Registry lets clients read the built-in schema registry; it may be nil.
+	Registry interface {
+		Relay(ctx context.Context, principal, host, path string) schema.Relayed
+	}
 	// TLS encrypts the listener's connections; nil: plaintext.
 	TLS *TLS
 	// Certificates reloads the node's keystores when a client asks for that; nil refuses it.

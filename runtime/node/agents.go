@@ -12,6 +12,7 @@ import (
 	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/dlq"
+	"github.com/sluicehq/sluice/runtime/internal/registry/declared"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -73,6 +74,20 @@ func (h *agentHost) refuseChanges() (unlock func()) {
 func (h *agentHost) Deploy(ctx context.Context, t *topologies.Topology) (topologies.Plan, error) {
 	h.changing.Lock()
 	defer h.changing.Unlock()
+	plan, err := h.deploy(ctx, t)
+	if err == nil {
+		h.kafka.schemas.backlog.Remove(t.Name)
+	} else if outage := err; declared.Postpones(ctx, outage) {
+		rest := *t
+		rest.Schemas = nil
+		if plan, err = h.deploy(ctx, &rest); err == nil {
+			h.kafka.schemas.backlog.Add(t, outage)
+		}
+	}
+	return plan, err
+}
+
+func (h *agentHost) deploy(ctx context.Context, t *topologies.Topology) (topologies.Plan, error) {
 	old, draining := h.topology(t.Name)
 	if draining {
 		return topologies.Plan{}, admin.ErrDraining
@@ -193,6 +208,7 @@ func (h *agentHost) Undeploy(ctx context.Context, name string) error {
 	if err := h.change(ctx, name, old, nil); err != nil {
 		return err
 	}
+	h.kafka.schemas.backlog.Remove(name)
 	h.mu.Lock()
 	delete(h.deployed, name)
 	h.mu.Unlock()

@@ -237,7 +237,7 @@ func (ks *kafkaService) serverOptions(b *broker.Broker, o kafka.Options) kafka.O
 	o.Broker, o.Log, o.AutoCreateTopics = b, ks.opt.Log, ks.opt.Config.Kafka.AutoCreateTopics
 	o.Quotas, o.Authorizer, o.Audit = ks.quotas, ks.security.authorizer, ks.security.audit
 	o.Certificates = ks.security.certs
-	o.Schemas = ks.schemas.decoder
+	o.Schemas, o.Registry = ks.schemas.decoder, ks.schemas.registry
 	o.Denials = &ks.agentAccess.denials
 	o.Memory, o.SkipValidation = ks.memory, ks.opt.Config.Kafka.SkipValidation
 	users, _ := newPrivileged(ks.opt.Config) // secureAdminAPI has reported the error

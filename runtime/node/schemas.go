@@ -9,7 +9,7 @@ import (
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/schema/formats"
 	"github.com/sluicehq/sluice/runtime/admin"
-	"github.com/sluicehq/sluice/runtime/config"
+	"github.com/sluicehq/sluice/runtime/internal/fleet/edge"
 	"github.com/sluicehq/sluice/runtime/internal/registry/declared"
 	"github.com/sluicehq/sluice/runtime/internal/registry/hosted"
 	"github.com/sluicehq/sluice/topologies"
@@ -20,11 +20,16 @@ type schemaService struct {
 	registry *hosted.Registry
 	client   *schema.Client
 	decoder  *schema.Decoder
+	backlog  *declared.Backlog
 }
 
-// outsideRegistry is nil without --schema-registry.
-func outsideRegistry(c config.Node) (*schema.Client, error) {
+// outsideRegistry is that of --schema-registry, or else that of an edge host's cluster, or nil.
+func outsideRegistry(o Options) (*schema.Client, error) {
+	c := o.Config
 	if c.SchemaRegistry == "" {
+		if cluster, ok := o.Topics.(*edge.Topics); ok {
+			return cluster.Registry(), nil
+		}
 		return nil, nil
 	}
 	client, err := schema.NewClient(c.SchemaRegistry, c.SchemaRegistryCA)
@@ -40,7 +45,7 @@ func newSchemaService(ks *kafkaService, outside *schema.Client) *schemaService {
 		Store: ks.store, Tree: ks.tree, Authorizer: ks.security.authorizer, Access: ks.security.access, Log: ks.opt.Log,
 	})
 	client := r.Client(hosted.Node)
-	return &schemaService{r, client, schema.NewDecoder(client, formats.Parse)}
+	return &schemaService{r, client, schema.NewDecoder(client, formats.Parse), declared.NewBacklog(client, ks.opt.Log)}
 }
 
 // Schemas returns the node's schema registry and its decoder, for the admin API.
@@ -48,11 +53,21 @@ func (ks *kafkaService) Schemas() admin.Schemas {
 	return admin.Schemas{Registry: ks.schemas.registry, Decoder: ks.schemas.decoder}
 }
 
-func (s *schemaService) warnings() []admin.Reason {
-	if problem := s.registry.Problem(); problem != "" {
-		return []admin.Reason{{Part: hosted.ActorName, State: agent.Running, Reason: problem}}
+func (s *schemaService) warnings() (warnings []admin.Reason) {
+	for _, problem := range append(s.backlog.Problems(), s.registry.Problem()) {
+		if problem != "" {
+			warnings = append(warnings, admin.Reason{Part: hosted.ActorName, State: agent.Running, Reason: problem})
+		}
 	}
-	return nil
+	return warnings
+}
+
+func (s *schemaService) start() (stop func()) {
+	stopRegistry := s.registry.Start()
+	return func() {
+		s.backlog.Close()
+		stopRegistry()
+	}
 }
 
 // plan fills in what would become of t's schemas, or says which field breaks compatibility.

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/runtime/internal/tunnel"
 )
 
@@ -43,6 +44,7 @@ const (
 	OpTopic    Op = 3 // Partition, TopicInfo
 	OpPosition Op = 4 // Partition, int64
 	OpAppend   Op = 5 // Partition and a batch, the time.Duration that a quota still has the host wait
+	OpSchema   Op = 8 // a path of the schema registry as data, schema.Relayed
 )
 
 // Frames that are not calls.
@@ -178,6 +180,7 @@ type TopicInfo struct {
 	TimestampBefore time.Duration `json:"timestampBefore"`
 	TimestampAfter  time.Duration `json:"timestampAfter"`
 	NowMs           int64         `json:"nowMs"` // which those two are measured from
+	Schemas         schema.Rules  `json:"schemas,omitzero"`
 }
 
 var hostName = regexp.MustCompile(`^[A-Za-z0-9][\w.-]{0,127}$`)

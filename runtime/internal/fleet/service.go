@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/deploy"
@@ -42,6 +43,8 @@ type Node struct {
 	Topic func(ctx context.Context, client inprocess.Identity, name string) (sink.Topic, error)
 	// CheckBatch validates a batch as Produce does, and returns how long quotas delay the answer.
 	CheckBatch func(principal, topic string, b record.Batch, config *partition.Config) (time.Duration, error)
+	// Schema asks the built-in schema registry for a path.
+	Schema func(ctx context.Context, principal, host, path string) schema.Relayed
 }
 
 // Service is the fleet on one node. A node without a port for hosts still shows and steers them.

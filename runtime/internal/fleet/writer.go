@@ -23,6 +23,9 @@ type writer struct {
 }
 
 func (w writer) serve(ctx context.Context, h *storedHost, address string, f Frame) (any, error) {
+	if f.Op == OpSchema && len(f.Data) <= MaxReportBytes {
+		return w.node.Schema(ctx, h.Principal, address, string(f.Data)), nil
+	}
 	var p Partition
 	if f.Op != OpTopic && f.Op != OpPosition && f.Op != OpAppend || json.Unmarshal(f.JSON, &p) != nil {
 		return nil, fmt.Errorf("sluice %s does not understand call %d; upgrade the cluster", w.node.Version, f.Op)
@@ -46,7 +49,7 @@ func (w writer) serve(ctx context.Context, h *storedHost, address string, f Fram
 		return nil, err
 	case f.Op == OpTopic:
 		c := target.Config()
-		return TopicInfo{topic.ID, topic.Partitions, min(c.MaxMessageBytes, MaxBatchBytes), c.Compact, c.LogAppendTime, c.TimestampBefore, c.TimestampAfter, time.Now().UnixMilli()}, nil
+		return TopicInfo{topic.ID, topic.Partitions, min(c.MaxMessageBytes, MaxBatchBytes), c.Compact, c.LogAppendTime, c.TimestampBefore, c.TimestampAfter, time.Now().UnixMilli(), c.Schemas}, nil
 	case f.Op == OpAppend:
 		throttle, err := w.append(h, target, p, f.Data)
 		until := time.Now().Add(throttle)

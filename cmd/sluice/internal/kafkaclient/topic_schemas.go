@@ -3,11 +3,14 @@ package kafkaclient
 import (
 	"bufio"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
 
 	"github.com/sluicehq/sluice/actors/filter"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
@@ -15,6 +18,50 @@ import (
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/textfile"
 )
+
+// Registry returns a client that reads the cluster's built-in schema registry over Kafka's protocol,
+// with the command's login. It connects on first use, and is for one goroutine.
+func (f *BrokerFlags) Registry(cmd *cobra.Command) (_ *schema.Client, closeIt func()) {
+	var cl *kgo.Client
+	get := func(ctx context.Context, path string) (_ []byte, err error) {
+		var answer schema.Relayed
+		if cl == nil {
+			cl, err = f.raw(cmd)
+		}
+		if err == nil {
+			answer, err = askRegistry(ctx, cl, path)
+		}
+		if answer.Forbidden() { // no outage: the record is shown as bytes
+			return nil, errors.New(terminal.Escape(answer.Refusal.Message))
+		}
+		return answer.Result(err)
+	}
+	return schema.ReadOnly(get), func() {
+		if cl != nil {
+			cl.Close()
+		}
+	}
+}
+
+// askRegistry gets the zero answer from a broker that is not sluice.
+func askRegistry(ctx context.Context, cl *kgo.Client, path string) (answer schema.Relayed, _ error) {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.UnknownTags.Set(schema.RelayTag, []byte(path))
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		versions, failed := (&kmsg.ApiVersionsRequest{ClientSoftwareName: "sluice", ClientSoftwareVersion: "1"}).RequestWith(ctx, cl)
+		if failed == nil && !kversion.FromApiVersionsResponse(versions).HasKey(req.Key()) {
+			return answer, nil
+		}
+		return answer, err
+	}
+	resp.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == schema.RelayTag {
+			err = json.Unmarshal(value, &answer)
+		}
+	})
+	return answer, err
+}
 
 // decodings travel from decoding to the JSON printer in the record's context, as their own key.
 type decodings struct {
@@ -28,11 +75,12 @@ const warningsMax = 10
 // decoding has print show keys and values with a schema id as JSON. An outage of the registry
 // ends the command, since a pipe would take the bytes for JSON.
 func decoding(cmd *cobra.Command, d *schema.Decoder, print PrintFunc) PrintFunc {
-	warnings := warningsMax
 	if d == nil {
-		if warnings = 0; cli.IsTerminal(cmd.OutOrStdout()) && cmd.Flags().Lookup("schema-registry") != nil {
-			warnings = 1
-		}
+		return print
+	}
+	warnings := warningsMax
+	warn := func(r *kgo.Record, part *schema.Decoding) {
+		cmd.PrintErrln(terminal.Escape(fmt.Sprintf("warning: %s/%d@%d is %s", r.Topic, r.Partition, r.Offset, part)))
 	}
 	var shown filter.Record
 	return func(w *bufio.Writer, r *kgo.Record) error {
@@ -48,11 +96,16 @@ func decoding(cmd *cobra.Command, d *schema.Decoder, print PrintFunc) PrintFunc 
 			switch {
 			case part == nil || part.Decoded():
 			case part.Unavailable:
-				return &cli.ExitError{Code: cli.ExitUnreachable, Err: errors.New(terminal.Escape(part.Error))}
+				return &cli.ExitError{Code: cli.ExitUnreachable, Err: errors.New(terminal.Escape(part.Error) + "; --raw prints the stored bytes")}
+			case part.Error == schema.ErrNoRegistry.Error():
+				if d != nil && cli.IsTerminal(cmd.OutOrStdout()) {
+					warn(r, part)
+				}
+				d = nil // ask no more
 			case warnings > 0:
 				warnings--
-				cmd.PrintErrln(terminal.Escape(fmt.Sprintf("warning: %s/%d@%d is %s", r.Topic, r.Partition, r.Offset, part)))
-				if warnings == 0 && d != nil {
+				warn(r, part)
+				if warnings == 0 {
 					cmd.PrintErrln("warning: further ones are not named; -o json has the reason for each")
 				}
 			}

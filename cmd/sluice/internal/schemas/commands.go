@@ -34,7 +34,7 @@ type result struct {
 func withClient(cmd *cobra.Command, run func(ctx context.Context, c *schema.Client, args []string) (*result, error)) *cobra.Command {
 	registry, form := WithRegistry(cmd, defaultRegistry), cli.WithOutput(cmd, "text", "json")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		client, err := registry.client()
+		client, err := registry.client(nil)
 		if err != nil {
 			return err
 		}

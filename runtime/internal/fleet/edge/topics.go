@@ -122,7 +122,7 @@ type target struct {
 
 func (t target) Config() partition.Config {
 	i := t.info
-	return partition.Config{MaxMessageBytes: i.MaxMessageBytes, Compact: i.Compact, LogAppendTime: i.LogAppendTime, TimestampBefore: i.TimestampBefore, TimestampAfter: i.TimestampAfter}
+	return partition.Config{MaxMessageBytes: i.MaxMessageBytes, Compact: i.Compact, LogAppendTime: i.LogAppendTime, TimestampBefore: i.TimestampBefore, TimestampAfter: i.TimestampAfter, Schemas: i.Schemas}
 }
 
 func (t target) Fed(ctx context.Context, producer int64) (position int64, err error) {

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"regexp"
 	"strings"
 	"time"
 
@@ -23,6 +24,7 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/localclient"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/runtime/internal/registry"
+	"github.com/sluicehq/sluice/runtime/internal/security"
 )
 
 const (
@@ -96,6 +98,19 @@ func (r *Registry) Client(caller httpauth.Caller) *schema.Client {
 	}}
 }
 
+// relayable are the paths that a Decoder asks for. Each answer is about one schema.
+var relayable = regexp.MustCompile(`^/(schemas/(ids|guids)/|subjects/[^/]+/versions/)`)
+
+// Relay gets a path for a Kafka client or an edge host. It never asks an outside registry, which the cluster's ACLs do not cover.
+func (r *Registry) Relay(ctx context.Context, principal, host, path string) (answer schema.Relayed) {
+	if r.o.Outside != nil || !r.o.Enabled && !r.topic.ours() || !relayable.MatchString(path) {
+		return answer
+	}
+	body, err := r.do(ctx, httpauth.Caller{Principal: security.Principal(principal), Host: host}, registry.Request{Method: http.MethodGet, URI: path})
+	refusal, _ := errors.AsType[*schema.Error](err) // do returns no other
+	return schema.Relayed{Body: body, Refusal: refusal, Incomplete: errors.Is(err, schema.ErrNotFound) && !r.replica.complete.Load()}
+}
+
 // do answers a request, and audits it if it would change something.
 func (r *Registry) do(ctx context.Context, caller httpauth.Caller, q registry.Request) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -156,7 +171,7 @@ func (r *Registry) read(ctx context.Context, caller httpauth.Caller, q registry.
 	refusal, _ := errors.AsType[*schema.Error](err)
 	final := refusal != nil && (refusal.Code == refusal.Status() || refusal.Code == registry.Forbidden)
 	// Validation refuses a record whose subject is missing from such a list.
-	validating := caller == Node && strings.HasPrefix(q.URI, "/schemas/ids/") && strings.Contains(q.URI, "/subjects")
+	validating := strings.HasPrefix(q.URI, "/schemas/ids/") && strings.Contains(q.URI, "/subjects")
 	if behind != nil && !final && (err != nil || len(result.Records) > 0 || validating || strings.Contains(q.URI, "/compatibility/")) {
 		return result, behind
 	}
