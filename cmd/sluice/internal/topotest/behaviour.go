@@ -106,15 +106,15 @@ func arrivedAt(ctx context.Context, h *harness.Harness, at testfile.Endpoint) (g
 	if at.Kind == testfile.DeadLetters {
 		letters, err := h.DeadLetters(ctx)
 		for _, l := range letters[at.ID()] {
-			got = append(got, match.Event{Body: string(l.Body), Headers: l.Headers, Code: l.Code, Reason: l.Reason})
+			got = append(got, match.Event{Body: h.Decoded(ctx, string(l.Body)), Headers: l.Headers, Code: l.Code, Reason: l.Reason})
 		}
 		return got, err
 	}
 	arrivals, err := h.Arrivals(at)
 	for _, a := range arrivals {
-		e := match.Event{Body: a.Body, Headers: a.Headers, Path: a.Path, Topic: a.Topic}
+		e := match.Event{Body: h.Decoded(ctx, a.Body), Headers: a.Headers, Path: a.Path, Topic: a.Topic}
 		if a.Key != "" {
-			e.Key = &a.Key
+			e.Key = new(h.Decoded(ctx, a.Key))
 		}
 		got = append(got, e)
 	}

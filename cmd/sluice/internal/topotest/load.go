@@ -36,7 +36,7 @@ func planned(l *testfile.Load) int { return max(int(float64(l.Rate)*l.Duration.S
 // generate makes event n. Beyond period, {{seq}} starts again.
 func generate(l *testfile.Load, series verdict.Series, n, period int, now time.Time) testfile.Event {
 	key := n % l.Keys
-	e := testfile.Event{Pos: l.Pos}
+	e := testfile.Event{Pos: l.Pos, Subjects: l.Subjects}
 	if e.Body, e.Headers = l.Event(series.Stamp(n), n%period, key, now); l.To.Kind == testfile.Topic {
 		e.Key = new(strconv.Itoa(key))
 	}

@@ -33,15 +33,16 @@ type Entry struct {
 	// Batch is the most events that one Send may have.
 	Batch int
 
-	to     testfile.Endpoint
-	topics *topics
+	to      testfile.Endpoint
+	topics  *topics
+	schemas *schemas
 	// topicHeader is how a Kafka source's stand-in is told which of its topics to write.
 	topicHeader string
 }
 
 // Entry finds the way into the topology at to.
 func (h *Harness) Entry(to testfile.Endpoint) (*Entry, error) {
-	e := &Entry{Acknowledges: true, Batch: h.batchSize(), to: to, topics: h.topics}
+	e := &Entry{Acknowledges: true, Batch: h.batchSize(), to: to, topics: h.topics, schemas: &h.schemas}
 	if to.Kind == testfile.Topic {
 		e.Sources = slices.DeleteFunc(slices.Clone(h.Sources), func(s *standin.Source) bool { return !h.reads(s, to.Name) })
 		if len(e.Sources) > 0 {
@@ -102,8 +103,9 @@ func (h *Harness) reads(source *standin.Source, topic string) bool {
 
 // Check says why the entry cannot carry event.
 func (e *Entry) Check(event testfile.Event) error {
-	if len(e.Sources) == 0 {
-		return nil
+	event, err := e.schemas.encode(event)
+	if err != nil || len(e.Sources) == 0 {
+		return err
 	}
 	return e.Sources[0].Check(e.forSource(event))
 }
@@ -128,6 +130,13 @@ func (e *Entry) forSource(event testfile.Event) standin.Event {
 func (e *Entry) Send(ctx context.Context, events []testfile.Event) ([]standin.Outcome, error) {
 	ctx, cancel := context.WithTimeout(ctx, sendMax)
 	defer cancel()
+	events = slices.Clone(events)
+	for i := range events {
+		var err error
+		if events[i], err = e.schemas.encode(events[i]); err != nil {
+			return make([]standin.Outcome, len(events)), err
+		}
+	}
 	if len(e.Sources) == 0 {
 		return e.topics.produce(ctx, e.to.Name, events)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/sluicehq/sluice/cmd/sluice/internal/localnode"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/standin"
 	"github.com/sluicehq/sluice/cmd/sluice/internal/topotest/testfile"
+	"github.com/sluicehq/sluice/internal/freeport"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -34,12 +35,14 @@ type Harness struct {
 	janitor *localnode.Janitor
 	nodes   []*node
 	topics  *topics
+	schemas schemas
 }
 
 // node is a node with what the harness has done to it.
 type node struct {
 	*localnode.Node
-	client *admin.Client
+	client   *admin.Client
+	registry string // its address; "" if the topology declares no schema
 	// fault is held while a kill or pause lasts, so that two take turns.
 	fault sync.Mutex
 
@@ -72,7 +75,10 @@ func (h *Harness) Start(ctx context.Context, o Options) error {
 			return err
 		}
 	}
-	return h.deploy(ctx)
+	if err := h.deploy(ctx); err != nil || len(h.Subjects) == 0 {
+		return err
+	}
+	return h.schemas.load(ctx, h.nodes[0].registry, h.Subjects)
 }
 
 // plan chooses the nodes' ports and starts the stand-ins.
@@ -104,7 +110,14 @@ func (h *Harness) plan(o Options) error {
 		if err != nil {
 			return err
 		}
-		h.nodes = append(h.nodes, &node{Node: n, client: client})
+		var registry string
+		if len(h.Subjects) > 0 {
+			if registry, err = freeport.Addr(); err != nil {
+				return err
+			}
+			n.Args = append(n.Args, "--registry", registry)
+		}
+		h.nodes = append(h.nodes, &node{Node: n, client: client, registry: registry})
 	}
 	return nil
 }

@@ -53,6 +53,8 @@ type Topology struct {
 	Sources      []*Source
 	Sinks        []*Sink
 	Replacements []Replacement
+	// Subjects are those of the schemas in File. With any, the nodes need --registry.
+	Subjects []string
 
 	closers []func() error
 }

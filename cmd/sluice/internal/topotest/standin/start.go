@@ -141,6 +141,11 @@ func (r *rewriter) document() (object, error) {
 	if len(agents) > 0 {
 		document["agents"] = agents
 	}
+	if schemas, err := r.schemas(); err != nil {
+		return nil, err
+	} else if len(r.out.Subjects) > 0 {
+		document["schemas"] = schemas
+	}
 	if topics := r.topics(); len(topics) > 0 {
 		document["topics"] = topics
 	}
@@ -195,8 +200,8 @@ func (r *rewriter) topics() object {
 	}
 	for _, t := range r.out.Original.Topics {
 		values := map[string]string{"partitions": t.Partitions.Text, "replicas": t.Replicas.Text, "scale": t.Scale.Text}
-		for name, v := range t.Configs {
-			values["configs."+name] = v.Text
+		for name, text := range r.topicConfigs(t) {
+			values["configs."+name] = text
 		}
 		for _, name := range []string{"replicas", "configs.min.insync.replicas"} {
 			if nodes, lower := r.atMostNodes(values[name]); lower {

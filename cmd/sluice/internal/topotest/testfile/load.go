@@ -10,8 +10,9 @@ import (
 
 // Load is the events that a fault test generates.
 type Load struct {
-	Pos topologies.Pos
-	To  Endpoint // a source or a topic
+	Subjects Subjects
+	Pos      topologies.Pos
+	To       Endpoint // a source or a topic
 	// Arrives are the sinks and topics at which every event must arrive. If it is
 	// empty, the runner derives them from the topology.
 	Arrives  []Endpoint

@@ -48,7 +48,7 @@ func (r *reader) behaviourTest(t *Test, o *object) {
 }
 
 func (r *reader) input(n *yaml.Node) Input {
-	o := r.object(n, `an item of "given"`, "source", "topic", "events")
+	o := r.object(n, `an item of "given"`, "source", "topic", "events", "schema", "keySchema")
 	if o == nil {
 		return Input{}
 	}
@@ -57,10 +57,26 @@ func (r *reader) input(n *yaml.Node) Input {
 	if isEmptyList(events) {
 		r.fail(events, "add an event, or remove the item", "there are no events to send")
 	}
+	subjects := r.subjects(o)
 	for _, item := range r.list(events, "events", eventsMax) {
-		in.Events = append(in.Events, r.event(item, in.To))
+		e := r.event(item, in.To)
+		e.Subjects = subjects
+		in.Events = append(in.Events, e)
 	}
 	return in
+}
+
+func (r *reader) subjects(o *object) Subjects {
+	declared := func(key string) string {
+		subject, ok := r.text(o.get(key), key)
+		if ok && r.topology != nil {
+			if _, found := r.topology.Schema(subject); !found {
+				r.fail(o.get(key), `declare it under "schemas" in the topology`, "the topology has no schema %s", quoted(subject))
+			}
+		}
+		return subject
+	}
+	return Subjects{declared("schema"), declared("keySchema")}
 }
 
 func (r *reader) event(n *yaml.Node, to Endpoint) Event {

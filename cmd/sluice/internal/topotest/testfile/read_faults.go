@@ -50,12 +50,12 @@ func (r *reader) faultTest(t *Test, o *object) {
 
 // load leaves Duration at 0 if it is not known, so that faults are not checked against it.
 func (r *reader) load(n *yaml.Node) *Load {
-	o := r.object(n, "load", "source", "topic", "rate", "duration", "keys", "body", "headers")
+	o := r.object(n, "load", "source", "topic", "rate", "duration", "keys", "body", "headers", "schema", "keySchema")
 	if o == nil {
 		return &Load{}
 	}
 	l := &Load{
-		Pos: r.pos(n), To: r.entry(o, "the load"), Duration: defaultDuration, Body: defaultBody,
+		Pos: r.pos(n), To: r.entry(o, "the load"), Duration: defaultDuration, Body: defaultBody, Subjects: r.subjects(o),
 		Rate:    r.integer(o.get("rate"), "rate", 1, rateMax, defaultRate),
 		Keys:    r.integer(o.get("keys"), "keys", 1, keysMax, defaultKeys),
 		Headers: r.texts(o.get("headers"), "headers"),

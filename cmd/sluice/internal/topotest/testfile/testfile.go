@@ -94,11 +94,15 @@ type Input struct {
 
 // Event is one event to send.
 type Event struct {
-	Pos     topologies.Pos
-	Body    string
-	Headers map[string]string
-	Key     *string // of a Kafka record
+	Pos      topologies.Pos
+	Body     string
+	Headers  map[string]string
+	Key      *string // of a Kafka record
+	Subjects Subjects
 }
+
+// Subjects name the declared schemas that encode a body and a key, which are then JSON. Either may be "".
+type Subjects struct{ Body, Key string }
 
 // Output is all that must arrive at a sink, topic or dead-letter queue. With no
 // Events, nothing may arrive.
