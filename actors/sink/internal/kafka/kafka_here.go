@@ -286,7 +286,7 @@ func (k *kafkaHere) checkSchemas(ctx context.Context, rules schema.Rules, topic 
 	if err != nil && !schema.Retryable(err) {
 		return &undeliverable{"schema", err.Error()}
 	}
-	if _, remote := k.cluster.(interface{ Remote() }); remote {
+	if _, remote := k.cluster.(hostTopics); remote {
 		return nil // the node checks each batch of an edge host too
 	}
 	return err
