@@ -220,7 +220,12 @@ func (r *restorer) begin(ctx context.Context) error {
 	}
 	r.both.Configure(tiered.Settings{Incarnations: usable(s.Incarnations)})
 	if !s.Published {
-		if err := r.putCatalog(ctx, r.catalogOf(r.controller().Image()), ctx.Err); err != nil {
+		for range 5 { // the cleanup of the controller may delete the file or its directory meanwhile
+			if err = r.putCatalog(ctx, r.catalogOf(r.controller().Image()), ctx.Err); !errors.Is(err, fs.ErrNotExist) {
+				break
+			}
+		}
+		if err != nil {
 			return err
 		}
 	}
