@@ -125,7 +125,7 @@ func (p *purger) incarnation(ctx context.Context, s state, in tiered.Incarnation
 	}
 	complete, partial, err := p.catalogs(ctx, in)
 	if err == nil {
-		err = p.unless(ctx, func(image *controller.Image) bool { return current && usesTier(image) })()
+		err = p.unless(ctx, func(image *controller.Image) bool { return current && (usesTier(image) || stateOf(image).Restoring) })()
 	}
 	if err == nil {
 		err = p.deleteCatalogs(ctx, append(complete, partial...))
