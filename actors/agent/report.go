@@ -45,7 +45,7 @@ func (g *Agent) Status() Status {
 		path := base + "channel/" + name
 		snap, ok := g.snapshot(path, p)
 		st := channelStatus(p, parts[path], snap)
-		st.NextOffset, st.Replayed, st.Stale = snap.NextOffset, st.Durable || g.replays(g.now, name), !ok
+		st.NextOffset, st.DeadTotal, st.Replayed, st.Stale = snap.NextOffset, snap.DeadTotal, st.Durable || g.replays(g.now, name), !ok
 		complete = complete && ok
 		arrived += snap.Put
 		s.Channels = append(s.Channels, st)

@@ -45,6 +45,7 @@ type Actor struct {
 	rounds        []*round        // to be used again
 	later         *time.Timer
 	count         Snapshot
+	dead          deadCount
 }
 
 // taker is a sink that waits for something to take.
@@ -121,6 +122,9 @@ func (a *Actor) start() {
 		a.bytes, a.memory = a.keptRoom, a.keptMemory
 	} else {
 		q, err := restore(a.Spec)
+		if err == nil {
+			a.dead, err = loadDeadCount(a.Spec)
+		}
 		if err != nil {
 			panic(err)
 		}
@@ -277,7 +281,7 @@ func (a *Actor) inspect() Snapshot {
 	s.Held = int64(a.queue.Held())
 	s.Size = s.Held - int64(a.goneRecords)
 	if a.Log != nil {
-		s.NextOffset = int64(a.queue.Next())
+		s.NextOffset, s.DeadTotal = int64(a.queue.Next()), int64(a.dead)
 	}
 	if a.Remote != nil && a.Remote.own != nil {
 		// What was not put here was put before, or by another instance.

@@ -133,6 +133,7 @@ func (a *Actor) advance(ctx actor.Context, c commit) {
 	r.add(c)
 	r.queue = a.queue.AppendCursor(r.queue[:0])
 	r.write.Sets = append(r.write.Sets, persistence.KV{Key: a.cursorKey, Value: r.queue})
+	a.dead.add(a.Spec, c.dead, &r.write)
 	if r.cursor > a.journal.Start() { // atomic with the cursor, so a drained channel keeps nothing
 		r.write.Trims = append(r.write.Trims, persistence.Trim{Log: a.Log, To: r.cursor})
 	}

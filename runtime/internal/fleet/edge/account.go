@@ -26,6 +26,7 @@ type account struct {
 type logState struct {
 	Next int64 `json:"next"`
 	Held int64 `json:"held"`
+	Dead int64 `json:"dead,omitempty"`
 }
 
 // share is what a running component adds to its agent's ledger.
@@ -62,9 +63,9 @@ func (a *account) update(s agent.Status) {
 			continue
 		case c.NextOffset > 0:
 			if !seen {
-				a.catchUp(a.Logs[c.Name], logState{c.NextOffset - is.Received, is.Carried})
+				a.catchUp(a.Logs[c.Name], logState{c.NextOffset - is.Received, is.Carried, c.DeadTotal - is.DeadLettered})
 			}
-			a.Logs[c.Name], is.Carried, is.Held = logState{c.NextOffset, is.Held}, 0, 0
+			a.Logs[c.Name], is.Carried, is.Held = logState{c.NextOffset, is.Held, c.DeadTotal}, 0, 0
 		case c.Replayed:
 			is.Received, is.Held, is.replayed = is.Received-is.Held, 0, is.Held
 		}
@@ -83,7 +84,8 @@ func (a *account) update(s agent.Status) {
 // catchUp counts what a log took and gave between the last checkpoint and a crash.
 func (a *account) catchUp(was, is logState) {
 	if put := is.Next - was.Next; put >= 0 && put < minOffsetGap {
-		a.Totals.Add(agent.Ledger{Received: put, Delivered: was.Held + put - is.Held})
+		dead := is.Dead - was.Dead
+		a.Totals.Add(agent.Ledger{Received: put, Delivered: was.Held + put - is.Held - dead, DeadLettered: dead})
 		return
 	}
 	a.Totals.Received += max(is.Held-was.Held, 0) // offsets say nothing, so what is missing stays unaccounted

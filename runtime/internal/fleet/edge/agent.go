@@ -2,6 +2,7 @@ package edge
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"net"
 	"slices"
@@ -97,6 +98,9 @@ func (a *Agent) Report() fleet.Report {
 		}
 	}
 	a.Ledger.addTo(&r)
+	if wait := a.Topics.throttled(); wait > 0 {
+		r.Problems = append(r.Problems, fleet.HostProblem{Path: "host", Reason: fmt.Sprintf("a produce quota holds up its sinks for %s; raise the producer_byte_rate of its principal", wait.Round(time.Second))})
+	}
 	if a.config.Local {
 		for _, d := range a.node.Deployments.List() {
 			r.Topologies = append(r.Topologies, fleet.HostTopology{Name: d.Name})

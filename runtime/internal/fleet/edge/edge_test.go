@@ -213,6 +213,7 @@ func TestAnAccountSurvivesACrash(t *testing.T) {
 		want          agent.Ledger
 	}{
 		"the log went on":      {channel(10, true, ran), channel(21, true, restarted), agent.Ledger{Received: 21, Delivered: 17, Held: 4}},
+		"some were dead":       {channel(10, true, ran), []agent.ChannelStatus{{Part: agent.Part{Name: "c", Ledger: restarted}, NextOffset: 21, DeadTotal: 2}}, agent.Ledger{Received: 21, Delivered: 15, DeadLettered: 2, Held: 4}},
 		"the log has a gap":    {channel(10, true, ran), channel(21+minOffsetGap, true, restarted), agent.Ledger{Received: 11, Delivered: 6, Held: 4, Unaccounted: 1}},
 		"the channel is gone":  {channel(10, true, ran), nil, ran},
 		"memory is lost":       {channel(0, false, ran), nil, agent.Ledger{Received: 10, Delivered: 6, Unaccounted: 4}},

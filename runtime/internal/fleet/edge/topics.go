@@ -77,7 +77,7 @@ func (t *Topics) Topic(ctx context.Context, name string) (sink.Topic, error) {
 	if err := controller.CheckName(name); err != nil {
 		return sink.Topic{}, fmt.Errorf("%w: %w", sink.ErrNoTopic, err)
 	}
-	if until := t.throttledUntil.Load(); until != nil && time.Until(*until) > 0 && !sleep(ctx, time.Until(*until)) {
+	if wait := t.throttled(); wait > 0 && !sleep(ctx, wait) {
 		return sink.Topic{}, ctx.Err()
 	}
 	c, err := t.link.current(ctx)
@@ -98,6 +98,14 @@ func (t *Topics) Topic(ctx context.Context, name string) (sink.Topic, error) {
 		t.mu.Unlock()
 	}
 	return sink.Topic{ID: k.ID, Partitions: k.Partitions}, nil
+}
+
+// throttled is how long the sinks still have to wait.
+func (t *Topics) throttled() time.Duration {
+	if until := t.throttledUntil.Load(); until != nil {
+		return time.Until(*until)
+	}
+	return 0
 }
 
 func (t *Topics) lookup(name string) knownTopic {
