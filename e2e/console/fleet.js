@@ -37,7 +37,7 @@ await eventually('all hosts have joined', async () => (await cluster.api('/api/v
 for (const service of services) await cluster.sluice('deploy', definition(service, 1_000_000));
 doomed.kill();
 cluster.background('deploy', definition('search', 2_000_000), '--rollout', '1,25%,100%', '--soak', '10m');
-await eventually('two hosts are gone', async () => (await cluster.api('/api/v1/fleet')).totals.connected === 198);
+await eventually('two hosts are silent', async () => (await cluster.api('/api/v1/fleet')).totals.silent === 2, 90_000);
 
 fs.mkdirSync(out, { recursive: true });
 for (const [name, hash] of Object.entries({

@@ -91,6 +91,10 @@ scenario('many agents take a line each with the failing one first, and can be gr
     await page.getByRole('button', { name: 'Backlog' }).click();
     await first.getByRole('link', { name: 'many-99/queue', exact: true }).waitFor();
 
+    await page.go('#/flow?view=table&offset=50');
+    await page.getByRole('searchbox').fill('many-3');
+    await first.getByRole('link', { name: 'many-3/in', exact: true }).waitFor();
+
     await page.go('#/flow');
     await page.getByRole('link', { name: /^agent shop/ }).locator('.flow-name').click();
     await page.getByRole('button', moving('source tail', 'channel disk')).waitFor();
@@ -99,4 +103,18 @@ scenario('many agents take a line each with the failing one first, and can be gr
   } finally {
     await cluster.sluice('undeploy', 'many');
   }
+});
+
+scenario('silent hosts put their agent first in the table, and those that are not named lead to Hosts', async ({ open }) => {
+  const page = await open('#/flow?view=table&q=shop');
+  await page.route('**/api/v1/overview?*', async (route) => { // a real host takes a minute to count as silent
+    const json = await (await route.fetch()).json();
+    Object.assign(json.agents.find((a) => a.name === 'shop'), { health: 'error', reason: 'web-7: not heard from for 1m2s', hosts: 20, failingHosts: 1 });
+    json.failures = [{ health: 'error', subject: 'cluster', reason: '9 more hosts need attention; see sluice fleet list' }];
+    await route.fulfill({ json });
+  });
+  await page.getByRole('table', { name: 'Flow' }).getByRole('row').nth(1).filter({ hasText: /^shopagent.*19\/20 hosts.*web-7: not heard from/ }).waitFor();
+  await page.getByRole('region', { name: 'Needs attention' }).getByRole('link', { name: 'hosts' }).click();
+  await page.waitForURL(/#\/hosts\?only=failing$/);
+  await page.unrouteAll({ behavior: 'ignoreErrors' });
 });

@@ -48,7 +48,7 @@ function arrange(rows) {
 }
 
 /** @param {string} id @param {Agent[]} agents the worst first @param {boolean} byTopology @returns {Card} */
-function rowOf(id, agents, byTopology) {
+export function rowOf(id, agents, byTopology) {
   const [{ state }] = agents, cards = agents.flatMap((a) => a.cards), href = focusHref(byTopology ? id : focusOf({ id, agent: state }));
   return {
     id, href, category: byTopology ? 'topology' : 'agent', name: byTopology ? state.topology : state.name, health: state.health, reason: state.reason ?? '',

@@ -74,6 +74,9 @@ export function placeOf({ node, hosts, failingHosts, instances = 1 }) {
   return instances > 1 ? plural(instances, 'node') : node;
 }
 
+/** What is wrong with an agent whose components do not say so, such as a silent host. @param {API.AgentState} agent */
+export const ownTrouble = ({ components, reason }) => (components ?? []).every((c) => c.health === 'ok') && reason;
+
 /** Returns a test for being the focus, or upstream or downstream of it. @param {API.Overview} overview @param {string} focus */
 function pathThrough({ agents, edges }, focus) {
   const chosen = (agents ?? []).filter((agent) => [focusOf({ id: agent.id, agent }), `topology:${agent.topology}`].includes(focus));

@@ -1,21 +1,23 @@
-// The flow as a table: a row for each source, channel, sink, topic and group.
+// The flow as a table: a row for each source, channel, sink, topic and group, and for each agent with trouble of its own.
 import { h } from '../../lib/dom.js';
 import { clip, count, rate } from '../../lib/format.js';
 import { componentBadge, severity, toneOf } from '../../lib/health.js';
 import { paged, table } from '../../lib/table.js';
 import { badge } from '../../lib/ui.js';
-import { cardsOf, focusHref, focusOf, placeOf } from './graph.js';
+import { rowOf } from './fold.js';
+import { cardsOf, focusHref, focusOf, ownTrouble, placeOf } from './graph.js';
 
 /** @typedef {import('./graph.js').Card} Card */
 
 /** @param {Card} c */
 const backlog = (c) => (c.category === 'channel' ? c.component?.size : c.group?.lag);
 /** @param {Card} c */
-const fullName = (c) => (c.agent ? `${c.agent.name}/${c.name}` : c.name);
+const fullName = (c) => (c.agent && c.component ? `${c.agent.name}/${c.name}` : c.name);
 
 /** @param {import('../../lib/router.js').Page} page @param {import('./graph.js').Graph} graph */
 export function flowTable(page, graph) {
-  const rows = cardsOf(graph).sort((a, b) => severity(b) - severity(a));
+  const agents = graph.agents.filter((a) => ownTrouble(a.state)).map((a) => ({ ...rowOf(a.state.id, [a], false), agent: a.state }));
+  const rows = [...cardsOf(graph), ...agents].sort((a, b) => severity(b) - severity(a));
   return table({
     ...paged(page, rows, 50, {
       name: fullName, type: (c) => `${c.category} ${c.component?.kind}`, where: (c) => (c.agent ? placeOf(c.agent) : ''), state: (c) => -severity(c),
@@ -32,7 +34,7 @@ export function flowTable(page, graph) {
           h('span', { class: 'muted break wide' }, ` ${clip(c.component?.reason ?? c.reason, 90)}`),
         ],
       },
-      { label: 'Rate', sort: 'rate', numeric: true, cell: (c) => rate(c.rate) },
+      { label: 'Rate', sort: 'rate', numeric: true, cell: (c) => rate(c.stages ? undefined : c.rate) },
       { label: 'Backlog', sort: 'backlog', numeric: true, wide: true, cell: (c) => count(backlog(c)) },
       { label: 'Errors', sort: 'errors', numeric: true, wide: true, cell: (c) => count(c.component?.errors) },
       { label: 'Path', hideLabel: true, wide: true, cell: (c) => h('a', { href: focusHref(focusOf(c)), 'aria-label': `Focus on ${fullName(c)}` }, 'Focus') },

@@ -55,7 +55,7 @@ export function mountOverview(page) {
       pageHeader('Flow', {
         summary: overview && nodeLegend(overview),
         actions: !empty && [
-          searchBox('Filter by name', page.query.get('q'), (q) => page.setQuery({ q })),
+          searchBox('Filter by name', page.query.get('q'), (q) => page.setQuery({ q, offset: '' })),
           button('Freeze', togglePause, { pressed: paused, title: 'Hold the picture still' }),
           topic && h('a', { class: 'button', href: href(['topics', topic.name], { tab: 'connect' }) }, 'Connect a client'),
         ],

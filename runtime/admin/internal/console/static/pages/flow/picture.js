@@ -3,7 +3,7 @@ import { h, svg } from '../../lib/dom.js';
 import { bytes, compact, count, plural, rate } from '../../lib/format.js';
 import { nodeColor } from '../../lib/ui.js';
 import { cardHeight, drawCard } from './card.js';
-import { cardsOf, focusHref, focusOf, placeOf } from './graph.js';
+import { cardsOf, focusHref, focusOf, ownTrouble, placeOf } from './graph.js';
 import { layOutColumns, layOutLines, layOutStack } from './layout.js';
 import { drawRow } from './row.js';
 import { fit, fonts, widthOf } from './text.js';
@@ -79,7 +79,7 @@ function heading({ category, x, w }, totals) {
 /** The ground behind an agent's components. @param {API.AgentState} agent @param {import('./layout.js').Box} box @param {API.NodeState} [node] */
 function band(agent, { x, y, w, h }, node) {
   const inset = h ? 12 : 1, name = fit(agent.name, w / 2, fonts.name), where = fit(placeOf(agent), w / 4, fonts.small);
-  const unexplained = agent.components?.every((c) => c.health === 'ok') && agent.reason; // such as a silent host
+  const unexplained = ownTrouble(agent);
   const state = unexplained ? ` · ${fit(unexplained, w * 0.35, fonts.small)}` : agent.state === 'RUNNING' ? '' : ` · ${agent.state.toLowerCase()}`;
   return svg('g', { key: agent.id, class: ['flow-band', agent.health], transform: `translate(${x} ${y})` },
     svg('rect', { class: 'flow-ground', width: w, height: h, rx: 10 }),

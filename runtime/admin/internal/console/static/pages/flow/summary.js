@@ -16,7 +16,8 @@ export function nodeLegend({ nodes, cluster, fleet }) {
 }
 
 /** @param {API.Failure} failure */
-function subjectLink({ subject, node, path, topology, others }) {
+function subjectLink({ subject, node, path, topology, others, reason }) {
+  if (subject === 'cluster' && reason?.endsWith('sluice fleet list')) return h('a', { href: href('hosts', { only: 'failing' }) }, 'hosts');
   const [, kind, name] = /^(topic|group|node|host):(.*)$/s.exec(subject) ?? [];
   if (kind === 'topic' || kind === 'group' || kind === 'host') return h('a', { href: href([`${kind}s`, name]) }, `${kind} ${clip(name, 80)}`);
   if (path?.startsWith('agent/')) {
