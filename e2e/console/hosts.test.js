@@ -18,16 +18,34 @@ agents:
       out: {channel: disk, ${sink}}
 `;
 
-const ownFile = `a1.sources = r1
+const ownFile = `a1.sources = r1 r2 r3
 a1.channels = c1
 a1.sinks = k1
 a1.sources.r1.type = seq
 a1.sources.r1.totalEvents = 10
 a1.sources.r1.channels = c1
+${['r2', 'r3'].map((name) => `a1.sources.${name}.type = spooldir
+a1.sources.${name}.spoolDir = missing/<b>${name}</b>
+a1.sources.${name}.channels = c1`).join('\n')}
 a1.channels.c1.type = memory
 a1.sinks.k1.type = null
+a1.sinks.k1.password = hunter22
 a1.sinks.k1.channel = c1
 `;
+
+/** While only web-1 has the new version, web-2's definition is the old one. */
+async function followFirstStage(page, rollout) {
+  await page.go('#/hosts');
+  await rollout.getByRole('link', { name: '1 of 2 hosts updated' }).click();
+  await page.getByRole('row', { name: /^web-2/ }).waitFor({ state: 'detached' });
+  await page.getByRole('row', { name: /^web-1/ }).waitFor();
+  await page.go('#/flow/weblogs/web/sink/out/web-2');
+  await page.getByRole('link', { name: 'Definition' }).click();
+  await page.getByText(/^web-2 runs version/).waitFor();
+  assert.doesNotMatch(await page.getByRole('main').innerText(), /batchSize: 7/);
+  await rollout.getByText('running').waitFor();
+  await checkAccessibility(page);
+}
 
 async function applyBadRevision(page, rollout, logs) {
   await page.go('#/deploy/weblogs/edit');
@@ -55,6 +73,7 @@ scenario('hosts are listed, drawn once, paused together and removed, and a rollo
     legacy: join('legacy', 'n3', '--name', 'a1', '--conf-file', cluster.file('own.conf', ownFile)),
   };
   const rollout = page.getByRole('listitem', { name: 'Rollout of weblogs' });
+  let deploying;
   try {
     await page.getByText('3 of 3').waitFor();
     await Promise.all([
@@ -62,6 +81,7 @@ scenario('hosts are listed, drawn once, paused together and removed, and a rollo
       rollout.getByText('2 of 2 hosts updated').waitFor({ timeout: 60_000 }),
     ]);
     assert.match(await cluster.sluice('topology', 'list'), /weblogs +web +role=web /);
+    await page.getByRole('row', { name: /^legacy failing .*missing\/<b>r2<\/b>/ }).waitFor();
     await page.getByRole('link', { name: 'dc=fra' }).click();
     await page.getByRole('row', { name: /^web-1/ }).waitFor({ state: 'detached' });
     await page.getByRole('row', { name: /^web-2 healthy .*weblogs v1/ }).waitFor();
@@ -73,27 +93,46 @@ scenario('hosts are listed, drawn once, paused together and removed, and a rollo
     await page.getByText('2 hosts', { exact: true }).waitFor();
     await page.getByRole('link', { name: /^sink out/ }).click();
     if (full) await page.getByRole('img', { name: /^Rate: .*at most [1-9]/ }).waitFor({ timeout: 90_000 });
+    await page.getByRole('button', { name: 'Tap' }).click();
+    await page.getByRole('dialog', { name: /on web-[12]$/ }).getByText('"customer"').first().waitFor();
+    await page.keyboard.press('Escape');
     await page.getByRole('button', { name: 'Pause' }).click();
     await page.getByRole('dialog', { name: 'Pause sink out on 2 instances' }).getByRole('button', { name: 'Pause' }).click();
     await page.getByText('paused on 2 of 2').waitFor({ timeout: 60_000 });
     await page.go('#/hosts/web-2');
     await page.getByRole('row', { name: /^web\/out .*paused/ }).getByRole('link').click();
     await page.getByRole('list', { name: /^Log/ }).getByText('sink paused').waitFor();
+    await page.getByRole('link', { name: 'sink out' }).click();
+    await page.getByRole('table', { name: 'Instances' }).waitFor();
+    await page.getByRole('button', { name: 'Resume' }).click();
+    await page.getByRole('dialog').getByRole('button', { name: 'Resume' }).click();
+    await page.getByRole('list', { name: /^Log/ }).getByText('sink resumed').waitFor();
+    await page.getByRole('main').getByRole('link', { name: 'Dead letters' }).click();
+    await page.getByText('No dead letters').waitFor();
+
+    deploying = cluster.background('deploy', cluster.file('weblogs.yaml', topology(logs, 'type: "null", batchSize: 7')), '--rollout', '1,100%', '--soak', '10m');
+    await followFirstStage(page, rollout);
 
     await page.go('#/hosts/legacy');
     await page.getByText(/Received\s*10\s*Delivered\s*10\s*Held\s*0/).waitFor();
+    await page.locator('.notice', { hasText: /missing\/<b>r2<\/b>.*missing\/<b>r3<\/b>/ }).waitFor();
     await page.getByRole('link', { name: 'a1/k1' }).click();
+    await page.getByRole('heading', { name: 'Settings on legacy' }).waitFor();
+    assert.doesNotMatch(await page.content(), /hunter22/);
     await page.getByRole('link', { name: 'Definition' }).click();
     await page.getByText('a1.sources.r1.totalEvents = 10').waitFor();
+    await page.getByText('a1.sinks.k1.password = ***').waitFor();
 
     await page.go('#/hosts?only=offline');
     hosts.legacy.kill('SIGKILL');
     await page.getByRole('row', { name: /^legacy disconnected/ }).getByRole('link', { name: 'legacy' }).click();
+    await page.getByText(/Received\s*–\s*Delivered\s*–/).waitFor();
     await page.getByRole('button', { name: 'Remove' }).click();
     await page.getByLabel('Type legacy to confirm').fill('legacy');
     await page.keyboard.press('Enter');
     await page.getByText('2 of 2', { exact: true }).waitFor();
   } finally {
+    deploying?.kill();
     await Promise.all(Object.values(hosts).map((host) => host.kill('SIGKILL') && once(host, 'exit')));
     await cluster.sluice('fleet', 'remove', '--force', ...(await cluster.api('/api/v1/fleet')).hosts.map((host) => host.name));
     await eventually('it is undeployed', () => cluster.api('/api/v1/undeploy', { name: 'weblogs' }).catch((error) => error.status === 404));

@@ -9,6 +9,7 @@ import { href, navigate, withQuery } from '../../lib/router.js';
 import { needsAdmin } from '../../lib/session.js';
 import { table } from '../../lib/table.js';
 import { badge, button, emptyState, errorState, facts, loading, notice, pageHeader, panel, toast } from '../../lib/ui.js';
+import { rolloutPanel } from '../hosts/rollouts.js';
 import { diffView, fileView } from './diff.js';
 import { drafts } from './drafts.js';
 import { stateOf } from './list.js';
@@ -17,9 +18,9 @@ import { findTopology, howToChange, loadSource, nodesOf, ownerOf, unlessMissing 
 
 /** @typedef {import('./source.js').Source} Source */
 
-/** The query's `version` is shown, by default the deployed one, as changes from `base` if that is set. @param {import('../../lib/router.js').Page} page @param {string} name */
+/** The query's `version` is shown, by default the one that `node` runs or else the deployed one, as changes from `base` if that is set. @param {import('../../lib/router.js').Page} page @param {string} name */
 export function mountTopology(page, name) {
-  /** @type {{topology?: API.NodeTopology, versions: API.Version[], shown?: Source, base?: Source} | undefined} */
+  /** @type {{topology?: API.NodeTopology, versions: API.Version[], shown?: Source, base?: Source, runs?: number, rollouts: API.FleetRollout[]} | undefined} */
   let state;
   /** @type {unknown} */
   let error;
@@ -38,15 +39,17 @@ export function mountTopology(page, name) {
 
   /** @param {AbortSignal} signal */
   async function load(signal) {
-    const topology = await findTopology(name, page.query.get('node') ?? undefined, signal);
+    const node = page.query.get('node') ?? undefined, topology = await findTopology(name, node, signal);
+    const fleet = topology?.selectors && await get('/api/v1/fleet', { name: node, topology: name }, { signal });
+    const runs = node ? fleet?.hosts?.[0]?.topologies?.find((t) => t.name === name)?.version : undefined;
+    const rollouts = fleet?.rollouts?.filter((r) => r.topology === name && r.state !== 'done') ?? [];
     /** @type {API.Version[]} */
     const versions = ownerOf(topology) ? [] : (await get('/api/v1/topology/history', { name }, { signal }).catch(unlessMissing) ?? []).reverse();
     const wanted = (/** @type {string} */ key) => versions.find((v) => !v.gone && String(v.version) === page.query.get(key))?.version;
-    const version = wanted('version') ?? (versions.find((v) => v.version === topology?.version) ?? versions.find((v) => !v.gone))?.version, base = wanted('base');
-    const node = page.query.get('node');
+    const version = wanted('version') ?? (versions.find((v) => v.version === (runs || topology?.version)) ?? versions.find((v) => !v.gone))?.version, base = wanted('base');
     if (!topology && !versions.length && node && !needsAdmin()) onHost ??= await get('/api/v1/debug/definitions', { node }, { signal }).catch(unlessMissing) ?? [];
     const readable = !needsAdmin() && (topology || version);
-    state = { topology, versions, shown: readable ? await source(topology, version) : undefined, base: readable && base ? await source(topology, base) : undefined };
+    state = { topology, versions, runs, rollouts, shown: readable ? await source(topology, version) : undefined, base: readable && base ? await source(topology, base) : undefined };
     error = undefined;
     draw();
   }
@@ -181,6 +184,8 @@ export function mountTopology(page, name) {
         h('strong', null, t.down ? `It does not run on ${t.node}.` : `${t.node} rejected a change; the version before it is still running.`), h('pre', null, t.reloadError)),
       t?.notRunning && notice('bad', h('strong', null, 'These components do not run:'), h('pre', null, t.notRunning.join('\n'))),
       t && howToChange(t),
+      state && rolloutPanel(state.rollouts),
+      state?.runs && state.runs !== t?.version ? notice('info', `${page.query.get('node')} runs version ${state.runs}.`) : null,
       !state ? !error && loading()
         : !t && !state.versions.length ? notInCluster()
           : h('div', { class: 'deploy-topology' }, definition(state),

@@ -25,7 +25,7 @@ export function labelLinks(host, most = Infinity) {
 /** @param {API.FleetHost} host */
 export function revisions(host, most = Infinity) {
   return some((host.topologies ?? []).map((t) => h('span', { class: 'nowrap', title: t.error },
-    h('a', { href: href(['deploy', t.name], { node: host.local && host.name }) }, clip(t.name, 40)), ' ',
+    h('a', { href: href(['deploy', t.name], { node: host.name }) }, clip(t.name, 40)), ' ',
     isBehind(t) ? badge(`${t.version ? `v${t.version} ` : ''}→ v${t.wanted}`, t.error ? 'bad' : 'info') : h('span', { class: 'muted' }, t.version ? `v${t.version}` : 'local'))), most);
 }
 

@@ -27,7 +27,7 @@ export function mountHost(page, name) {
       pageHeader(name, { crumbs: [{ label: 'Hosts', href: href('hosts') }], summary: host && hostBadge(host), actions: host && actions(host) }),
       errorState(error, poller.refresh),
       host === null ? emptyState('No such host', 'It may have been removed.') : !host ? !error && loading() : [
-        host.reason && notice(toneOf(host), host.reason), figures(host), overview && components(name, overview), ledgerPanel(host), about(host),
+        problems(host), figures(host), overview && components(name, overview), ledgerPanel(host), about(host),
       ]);
   }
 
@@ -47,10 +47,18 @@ function actions({ name, state, ledger }) {
   ];
 }
 
+/** Its reason is only the worst of them, or why it is offline. @param {API.FleetHost} host */
+function problems(host) {
+  const all = new Set([host.reason, ...(host.state === 'connected' && host.problems || []).map((p) => `${p.path}: ${p.reason}`)]);
+  return host.reason && notice(toneOf(host), [...all].map((text) => h('p', { class: 'break' }, text)));
+}
+
 /** @param {API.FleetHost} host */
-function figures({ inRate, outRate, ledger, lastSeen }) {
+function figures({ state, inRate, outRate, ledger, lastSeen }) {
+  const known = state === 'connected'; // it goes on without the cluster
   return stats([
-    { label: 'Received', value: rate(inRate) }, { label: 'Delivered', value: rate(outRate) }, { label: 'Backlog', value: compact(ledger.held) },
+    { label: 'Received', value: rate(known ? inRate : undefined) }, { label: 'Delivered', value: rate(known ? outRate : undefined) },
+    { label: 'Backlog', value: compact(ledger.held) },
     { label: 'Dead-lettered', value: compact(ledger.deadLettered), tone: ledger.deadLettered ? 'warn' : undefined },
     { label: 'Unaccounted', value: count(ledger.unaccounted), tone: ledger.unaccounted ? 'bad' : undefined }, { label: 'Last seen', value: ago(lastSeen) },
   ]);

@@ -57,9 +57,9 @@ function headline({ totals, hosts, ledger }) {
   ]);
 }
 
-/** Every word must match: KEY=VALUE a whole label, any other a part of a name, label, topology or version. @param {API.FleetHost} host @param {string[]} words */
+/** Every word must match: KEY=VALUE a whole label or revision, any other a part of a name, label, topology or version. @param {API.FleetHost} host @param {string[]} words */
 function matches(host, words) {
-  const texts = [host.name, host.version ?? '', ...labelsOf(host), ...(host.topologies ?? []).map((t) => t.name)].map((text) => text.toLowerCase());
+  const texts = [host.name, host.version ?? '', ...labelsOf(host), ...(host.topologies ?? []).map((t) => `${t.name}=v${t.version}`)].map((text) => text.toLowerCase());
   return words.every((word) => texts.some((text) => (/=./.test(word) ? text === word : text.includes(word))));
 }
 

@@ -24,7 +24,8 @@ function rollout(r) {
   return h('li', { key: r.topology, 'aria-label': `Rollout of ${r.topology}` },
     h('span', { class: 'break' }, h('a', { href: href(['deploy', r.topology], { version: r.version, base: r.previous || '' }) }, r.topology), ` ${r.previous ? `v${r.previous} → ` : ''}v${r.version}`),
     h('span', null, badge(r.state.replace('-', ' '), tone)),
-    h('span', { class: 'row' }, meter(r.hosts ? (failed ? r.admitted : r.updated) / r.hosts : 1, 'Progress', tone), progress, r.offline > 0 && badge(`${count(r.offline)} offline`, 'warn')),
+    h('span', { class: 'row' }, meter(r.hosts ? (failed ? r.admitted : r.updated) / r.hosts : 1, 'Progress', tone),
+      failed ? progress : h('a', { href: href('hosts', { q: `${r.topology}=v${r.version}` }) }, progress), r.offline > 0 && badge(`${count(r.offline)} offline`, 'warn')),
     h('span', { class: 'hosts-list' }, h('span', { class: 'muted' }, 'stages'), (r.stages ?? []).map((stage, i) =>
       (i < r.stage || r.state === 'done' ? badge(`✓ ${stage}`, 'ok') : badge(stage, i === r.stage ? tone : 'neutral')))),
     h('span', { class: 'muted break' }, `${r.author}, ${ago(r.started)}`),
