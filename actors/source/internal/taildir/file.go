@@ -56,6 +56,8 @@ type tailData struct {
 	// file that was read to its end. Older checkpoints have neither.
 	MTime  int64 `json:"mtime,omitempty"`
 	Packed int64 `json:"packed,omitempty"`
+	// Matched says that a file group matched Path then. Older checkpoints lack it.
+	Matched bool `json:"matched,omitempty"`
 }
 
 // tailFile is one file that is followed.
@@ -133,7 +135,7 @@ func parseStream(name string) (id fileio.FileID, generation int, ok bool) {
 // remember renews the data of checkpoints after the path or the fingerprint
 // has changed.
 func (f *tailFile) remember() {
-	f.data, _ = json.Marshal(tailData{Path: f.path, Len: f.print.n, Sum: strconv.FormatUint(f.print.sum, 16), Born: f.born})
+	f.data, _ = json.Marshal(tailData{Path: f.path, Len: f.print.n, Sum: strconv.FormatUint(f.print.sum, 16), Born: f.born, Matched: f.listed})
 }
 
 // checkpointData is data with the tail added. It is made for every batch, so it

@@ -46,7 +46,7 @@ func (t *taildir) followCopies(ctx context.Context) {
 		return
 	}
 	for _, s := range t.stored.byName {
-		if g := t.groupOf(filepath.Dir(s.path)); g != nil && ctx.Err() == nil && !t.heldByOwnFile(s) {
+		if g := t.groupOfStream(s); g != nil && ctx.Err() == nil && !t.heldByOwnFile(s) {
 			t.followCopy(ctx, s, g)
 		}
 	}
@@ -57,6 +57,16 @@ func (t *taildir) groupOf(dir string) *tailGroup {
 		return t.groups[i]
 	}
 	return nil
+}
+
+// groupOfStream is the group under which the rotated files of s are read. It is nil once the
+// configuration no longer names the file: then none of it may be delivered.
+func (t *taildir) groupOfStream(s *storedStream) *tailGroup {
+	dir, name := filepath.Dir(s.path), filepath.Base(s.path)
+	if s.matched && !slices.ContainsFunc(t.groups, func(g *tailGroup) bool { return g.holds(dir) && g.matches(name) }) {
+		return nil
+	}
+	return t.groupOf(dir)
 }
 
 // followCopy looks beside the file of s for a copy with lines that were not read, whether

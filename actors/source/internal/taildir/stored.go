@@ -33,6 +33,7 @@ type storedStream struct {
 	lost          time.Time // when its file was seen to have lost the content; zero: in an earlier run
 	ended         bool      // in this run its file was truncated or deleted
 	mtime, packed int64     // see tailData
+	matched       bool      // likewise
 }
 
 func newStoredStream(name string, at []api.Checkpoint) *storedStream {
@@ -44,7 +45,7 @@ func newStoredStream(name string, at []api.Checkpoint) *storedStream {
 			continue
 		}
 		if i == 0 {
-			s.path, s.print, s.born = d.Path, print, d.Born
+			s.path, s.print, s.born, s.matched = d.Path, print, d.Born, d.Matched
 		}
 		s.mtime, s.packed = max(s.mtime, d.MTime), d.Packed
 		if d.Tail.Len > 0 {
@@ -357,7 +358,7 @@ func (t *taildir) adopt(s *storedStream) *tailFile {
 	if f := t.byPath[s.path]; f != nil && f.id.Inode == s.id.Inode {
 		return f
 	}
-	g := t.groupOf(dir)
+	g := t.groupOfStream(s)
 	if g == nil {
 		return nil
 	}
