@@ -250,7 +250,9 @@ func (v *validator) sharedFolders(t *Topology) {
 		}
 		for i := range a.Sources {
 			note(&a.Sources[i], "spoolDir", "consume files from", "give each its own directory")
-			note(&a.Sources[i], "positionFile", "keep positions in", "give each its own positionFile")
+			if _, edge := a.OnHosts(); !edge || a.Sources[i].Settings.Has("positionFile") { // a host gives each source its own
+				note(&a.Sources[i], "positionFile", "keep positions in", "give each its own positionFile")
+			}
 		}
 		for i := range a.Sinks {
 			c := &a.Sinks[i]
