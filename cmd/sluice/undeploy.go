@@ -34,7 +34,7 @@ close. Events left in a durable channel stay on disk.`,
 			return inspect.NotDeployed(cmd.Context(), c, args[0])
 		}
 		if err == nil {
-			err = fleetcmd.AwaitStop(cmd.Context(), c, args[0])
+			err = fleetcmd.AwaitStop(cmd.Context(), func(line string) { cmd.PrintErrln(line) }, c, args[0])
 		}
 		if err != nil {
 			return err

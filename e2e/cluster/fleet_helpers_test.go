@@ -86,7 +86,7 @@ func (f *edgeFleet) newToken(args ...string) string {
 	f.T.Helper()
 	token, _, _ := strings.Cut(f.run(0, "", append([]string{"fleet", "token", "create"}, args...)...), "\n")
 	path := filepath.Join(f.Dir, strings.Split(token, ".")[1])
-	harness.WriteFile(f.T, path, "\ufeff"+token+"\r\n")
+	harness.WriteFile(f.T, path, "\ufefftoken x; expires: never\r\n"+token+"\r\n")
 	return path
 }
 

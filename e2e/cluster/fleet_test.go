@@ -126,7 +126,7 @@ func TestAHostIsToldWhyItCannotJoin(t *testing.T) {
 	f.run(0, "revoked", "fleet", "token", "revoke", filepath.Base(revoked))
 	f.host("first", "--token-file", once).start()
 	altered := func(part int) string {
-		parts := strings.Split(strings.TrimSpace(harness.LinesOfFiles(t, f.token)[0]), ".")
+		parts := strings.Split(strings.TrimSpace(harness.LinesOfFiles(t, f.token)[1]), ".")
 		parts[part] = strings.Repeat("A", len(parts[part]))
 		path := fmt.Sprint(f.token, part)
 		harness.WriteFile(t, path, strings.Join(parts, "."))
@@ -171,6 +171,7 @@ func TestAHostThatIsClonedRestoredOrCutOffLosesNothing(t *testing.T) {
 	h.start()
 	harness.Until(t, "the original is connected", func() bool { return h.Said(`msg="connected to`) >= 2 })
 	clone.start().UntilSaid("has a cloned disk")
+	f.await("the host counts as failing", func(v admin.Fleet) bool { return v.Totals.Failing == 1 })
 	clone.Stop()
 
 	// The copy never sees the next lines, and gives their positions to others.
@@ -240,7 +241,7 @@ func TestHostsFollowANewCertificate(t *testing.T) {
 	f := newEdgeFleet(t, 1, "127.0.0.1")
 	h := f.host("web-1", "--label", "role=web").start()
 	f.run(0, "", "deploy", f.topology())
-	pin := func(token string) string { return filepath.Ext(harness.LinesOfFiles(t, token)[0]) }
+	pin := func(token string) string { return filepath.Ext(harness.LinesOfFiles(t, token)[1]) }
 	f.run(0, "", "fleet", "token", "revoke", filepath.Base(f.token))
 	early := f.newToken()
 	f.run(0, "", "fleet", "token", "revoke", filepath.Base(early))

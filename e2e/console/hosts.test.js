@@ -138,3 +138,18 @@ scenario('hosts are listed, drawn once, paused together and removed, and a rollo
     await eventually('it is undeployed', () => cluster.api('/api/v1/undeploy', { name: 'weblogs' }).catch((error) => error.status === 404));
   }
 });
+
+scenario('a host that no running node has heard from has an unknown backlog', async ({ open }) => {
+  const page = await open('#/topics');
+  await page.route('**/api/v1/fleet*', async (route) => { // for real, all nodes would have to restart
+    const json = await (await route.fetch()).json();
+    json.hosts = [{ name: 'away', state: 'disconnected', health: 'warning', principal: 'User:web', token: 't', joined: new Date().toISOString(), ledger: json.ledger }];
+    json.totals.hosts = 1;
+    await route.fulfill({ json });
+  });
+  await page.go('#/hosts');
+  await page.getByRole('row', { name: /^away .*unknown/ }).getByRole('link', { name: 'away' }).click();
+  await page.getByRole('button', { name: 'Remove' }).click();
+  await page.getByRole('dialog').getByText('it may hold events').waitFor();
+  await page.unrouteAll({ behavior: 'ignoreErrors' });
+});

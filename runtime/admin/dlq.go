@@ -40,7 +40,7 @@ type (
 // DeadLetterQueues is the queues of a cluster, by node and name.
 type DeadLetterQueues struct {
 	Queues []DeadLetterQueue `json:"queues"`
-	// Unreachable says, by node, why its queues are missing.
+	// Unreachable says, by node or edge host, why its queues are missing.
 	Unreachable map[string]string `json:"unreachable,omitempty"`
 }
 
@@ -88,6 +88,7 @@ func (s *Server) dlqQueues(w http.ResponseWriter, r *http.Request) {
 				all.Unreachable[reply.Node.Name] = reply.Err.Error()
 			}
 		}
+		s.fleet().addHostQueues(r.Context(), &all)
 		return all, nil
 	})
 }
@@ -138,7 +139,12 @@ func (s *Server) dlqEdit(w http.ResponseWriter, r *http.Request) {
 func (s *Server) dlqRedrive(w http.ResponseWriter, r *http.Request) {
 	var request DeadLetterRedrive
 	if read(w, r, &request) {
-		dial := func(opts ...kgo.Opt) (*kgo.Client, error) { return s.o.Kafka.ForCaller(callerOf(w), opts...) }
+		dial := func(opts ...kgo.Opt) (*kgo.Client, error) {
+			if s.o.EdgeHost != nil && s.o.Kafka == nil {
+				return nil, fmt.Errorf("%w: an edge host redrives only into its channels; deploy a sink that takes the events, and leave out --topic", dlq.ErrInvalid)
+			}
+			return s.o.Kafka.ForCaller(callerOf(w), opts...)
+		}
 		s.withDeadLetters(w, func(d *dlq.Service) (any, error) { return d.Redrive(r.Context(), request, dial) })
 	}
 }

@@ -182,7 +182,13 @@ func (f fleetAPI) forPeers(api http.Handler) http.Handler {
 func (s *Server) HostReport() fleet.Report {
 	status := s.node.details.BriefStatus()
 	status.Deployed = s.o.Deployments.List()
-	return clusterstate.HostReport(localState(status, s.node.details.Details()))
+	r := clusterstate.HostReport(localState(status, s.node.details.Details()))
+	if letters := s.node.DeadLetters(); letters != nil {
+		for _, q := range letters.Queues() {
+			r.DeadLetters += q.Letters
+		}
+	}
+	return r
 }
 
 var (

@@ -7,7 +7,7 @@ const (
 
 var _ = describe(map[string]routeDoc{
 	"GET /api/v1/dlq": {
-		summary:  "The [dead-letter queues](../pipelines/dead-letters.md) of the cluster, or with `?node=` those of one node. The routes below it concern one node: name it with `?node=`.",
+		summary:  "The [dead-letter queues](../pipelines/dead-letters.md) of all nodes and of up to 50 edge hosts that have reported letters, or with `?node=` those of one node. The routes below it concern one node: name it with `?node=`.",
 		response: DeadLetterQueues{},
 	},
 	"GET /api/v1/dlq/letters": {

@@ -103,7 +103,7 @@ func TestOverviewAnotherNodeAnswersAndBothAudit(t *testing.T) {
 		{"/api/v1/status?node=n2", "", `200 {"node":"n2"`},
 		{"/api/v1/status?node=2", "", `200 {"node":"n2"`},
 		{"/api/v1/status?node=n1", "", `200 {"node":"n1"`},
-		{"/api/v1/status?node=n9", "", `404 {"error":"no such node: \"n9\"; the nodes are [n1 n2]"`},
+		{"/api/v1/status?node=n9", "", `404 {"error":"no such node: \"n9\"; the nodes are [n1 n2], and sluice fleet list shows any edge hosts"`},
 		{"/api/v1/actor/kill", kill, "403"},
 		{"/api/v1/actor/kill?node=n2", kill, "200"},
 		{"/api/v1/actor/kill?node=n2", "{", "400"},

@@ -60,15 +60,18 @@ func (p progress) ready(status admin.Status, advertised string, https bool, took
 		channels := slices.DeleteFunc(slices.Clone(a.Channels), func(c agent.ChannelStatus) bool { return c.State == agent.Stopped })
 		agents = append(agents, fmt.Sprintf("%s (%d sources, %d channels, %d sinks)", a.Name, len(a.Sources), len(channels), len(a.Sinks)))
 	}
+	failing := slices.DeleteFunc(status.Reasons(), func(r admin.Reason) bool {
+		return !r.Blocks || !strings.HasPrefix(r.Part, "agent/") && !strings.HasPrefix(r.Part, "topology/")
+	})
 	what := "nothing is deployed yet"
 	if len(agents) > 0 {
 		what = "agent " + strings.Join(agents, ", ")
+	} else if len(failing) > 0 {
+		what = "no agent runs"
 	}
 	p.say("ready in %d ms: %s", took.Milliseconds(), what)
-	for _, r := range status.Reasons() {
-		if r.Blocks && strings.HasPrefix(r.Part, "agent/") {
-			p.warn("but not working yet: %s: %s", r.Part, firstLine(r.Reason))
-		}
+	for _, r := range failing {
+		p.warn("but not working yet: %s: %s", r.Part, firstLine(r.Reason))
 	}
 	if a := status.Addresses["kafka"]; a != "" {
 		if a != advertised {

@@ -19,7 +19,7 @@ type Fleet struct {
 	// Topics counts the records that each topic has acknowledged to these hosts.
 	Topics      map[string]int64 `json:"topics,omitempty"`
 	Unreachable []string         `json:"unreachable,omitempty"` // nodes
-	// Agents are those of all connected hosts, summed by definition.
+	// Agents are those of all hosts, summed by definition.
 	Agents []Agent `json:"-"`
 }
 
@@ -75,6 +75,8 @@ type HostSummary struct {
 	Problems   []HostProblem    `json:"problems,omitempty"`
 	// Stranded are the events of Ledger.Held that are in channels which no longer run.
 	Stranded int64 `json:"stranded,omitempty"`
+	// DeadLetters are those that wait in its queues.
+	DeadLetters int64 `json:"deadLetters,omitempty"`
 }
 
 // HostTopology is a topology on one host.

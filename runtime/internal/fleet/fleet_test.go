@@ -97,6 +97,18 @@ func TestAHostIsSilentAfterAMinute(t *testing.T) {
 	}
 }
 
+func TestAnAgentCountsItsHostsThatAreAway(t *testing.T) {
+	assigned := []Assignment{{Topology: "t", Release: Release{Agents: []AgentDefinition{{Name: "a"}}}}}
+	sums := agentSums{}
+	sums.add([]Agent{{Topology: "t", Name: "a", Hosts: 1, Condition: Condition{Health: OK}}})
+	for i, health := range []string{Warning, Error} {
+		sums.addAway(&FleetHost{Name: "h", Health: health}, assigned)
+		if a := sums.sorted()[0]; a.Hosts != i+2 || a.FailingHosts != i || a.Health != health {
+			t.Errorf("after a host in %s: %d hosts, %d failing, %s", health, a.Hosts, a.FailingHosts, a.Health)
+		}
+	}
+}
+
 func TestAHostGetsNoSecretsOfOtherAgents(t *testing.T) {
 	stored := map[string]any{
 		"selectors": map[string]string{"web": "role=web", "db": "role!=web"}, "properties": map[string]string{"own": "mine", "ow": "SECRET"},

@@ -236,7 +236,7 @@ func (g *gateway) claim(s *session) error {
 	holder, err := g.claims.ask(g.ctx, claim{id, s.name, s.address}) // one call must not time out a batch
 	if holder != "" {
 		return Refuse("host %s is already connected from %s with the same credentials, so one of the two has a cloned disk; "+
-			"give the clone an empty data directory and its own name", s.name, holder)
+			"give the clone an empty data directory and its own name, but not the original, which may be this one and hold events", s.name, holder)
 	}
 	return err
 }
@@ -308,11 +308,12 @@ func (g *gateway) report(s *session, m *member, text []byte) (*Orders, error) {
 	if o.Assigned == r.Assigned {
 		o.Topologies = nil
 	}
-	if now.Sub(s.cloneSeen) < SilentAfter {
-		o.Warnings = append(o.Warnings, "a process at "+s.cloneAddress+" has this host's credentials and is refused; was the disk cloned?")
-	}
 	for _, w := range o.Warnings {
 		r.Problems = append(r.Problems, HostProblem{Path: "host", Reason: w})
+	}
+	if now.Sub(s.cloneSeen) < SilentAfter { // an error: the one that is refused delivers nothing, and may be the original
+		w := "a process at " + s.cloneAddress + " has this host's credentials and is refused; one of the two has a cloned disk, so stop the clone"
+		o.Warnings, r.Problems = append(o.Warnings, w), append(r.Problems, HostProblem{Path: "host", Reason: w, Error: true})
 	}
 	s.report, s.heard, s.assigned = &r, now, o.Assigned
 	return o, nil

@@ -165,14 +165,17 @@ func (s agentSums) add(agents []Agent) {
 	}
 }
 
-// addSilent counts a host that should run these agents, and tells nothing of them.
-func (s agentSums) addSilent(h *FleetHost, assigned []Assignment) {
+// addAway counts a host that should run these agents, and tells nothing of them.
+func (s agentSums) addAway(h *FleetHost, assigned []Assignment) {
 	for _, t := range assigned {
 		for _, a := range t.Agents {
 			key := [2]string{t.Topology, a.Name}
 			sum := cmp.Or(s[key], &Agent{Topology: t.Topology, Name: a.Name, SampleHost: h.Name, Condition: Condition{State: agent.Stopped}})
-			if s[key], sum.Hosts, sum.FailingHosts = sum, sum.Hosts+1, sum.FailingHosts+1; sum.Health != Error {
-				sum.Health, sum.Reason = Error, h.Name+": "+h.Reason
+			if s[key], sum.Hosts = sum, sum.Hosts+1; h.Health == Error {
+				sum.FailingHosts++
+			}
+			if rank(h.Health) > rank(sum.Health) {
+				sum.Health, sum.Reason = h.Health, h.Name+": "+h.Reason
 			}
 		}
 	}

@@ -59,7 +59,7 @@ func (r *rollout) look(hosts []FleetHost) (p progress) {
 	var unhealthy []string
 	for i := range hosts {
 		h := &hosts[i]
-		stored := &storedHost{Local: h.Local, Welcome: Welcome{Labels: h.Labels}}
+		stored := h.stored()
 		if !r.onTrial(h.Name) && r.Stable.on(stored).sameAgents(r.Target.on(stored)) {
 			continue
 		}
@@ -81,6 +81,25 @@ func (r *rollout) look(hosts []FleetHost) (p progress) {
 	slices.Reverse(unhealthy)
 	p.candidates = append(p.candidates, unhealthy...)
 	return p
+}
+
+// lookBack judges the hosts of a rollout that has ended without waiting for them.
+func (r *rollout) lookBack(hosts []FleetHost) (p progress) {
+	for i := range hosts {
+		h := &hosts[i]
+		if want := r.assignment(h.Name, h.stored()); len(want.Agents) > 0 {
+			if p.hosts++; h.State != Connected {
+				p.offline++
+			}
+			p.judge(h, want)
+		}
+	}
+	return p
+}
+
+// stored is as much of the host's metadata as decides what it runs.
+func (h *FleetHost) stored() *storedHost {
+	return &storedHost{Local: h.Local, Welcome: Welcome{Labels: h.Labels}}
 }
 
 func (p *progress) judge(h *FleetHost, want Assignment) {

@@ -195,9 +195,9 @@ func (s *Service) View(ctx context.Context, q Query) Fleet {
 		if s.revoked(image, stored.value) {
 			h.Health, h.Reason = Error, "its join token is revoked; give it a new one, or remove the host"
 		}
-		if h.State == Silent {
+		if h.State != Connected {
 			assigned, _ := assignments(rollouts, h.Name, stored.value)
-			sums.addSilent(&h, assigned)
+			sums.addAway(&h, assigned)
 		}
 		f.Hosts = append(f.Hosts, h)
 	}
@@ -207,12 +207,18 @@ func (s *Service) View(ctx context.Context, q Query) Fleet {
 		if shown := r.value.FleetRollout; q.Topology == "" || q.Topology == r.name {
 			if shown.State == Running {
 				shown.count(r.value.look(f.Hosts))
+			} else if shown.State == Done && r.value.Strategy.Timeout == 0 {
+				p := r.value.lookBack(f.Hosts)
+				shown.count(p)
+				shown.Reason = p.rejected
 			}
 			f.Rollouts = append(f.Rollouts, shown)
 		}
 	}
+	wanted := s.rollouts.get(image, q.Topology).value
 	f.Hosts = slices.DeleteFunc(f.Hosts, func(h FleetHost) bool {
-		return q.Name != "" && q.Name != h.Name || !q.Selector.Matches(h.Labels) || q.Topology != "" && h.topology(q.Topology).Name == ""
+		has := q.Topology == "" || h.topology(q.Topology).Name != "" || wanted != nil && len(wanted.assignment(h.Name, h.stored()).Agents) > 0
+		return q.Name != "" && q.Name != h.Name || !q.Selector.Matches(h.Labels) || !has
 	})
 	f.sum()
 	return f

@@ -79,7 +79,7 @@ func (n *Network) Find(name string) (Member, error) {
 		for i, m := range members {
 			names[i] = m.Name
 		}
-		return Member{}, fmt.Errorf("%w: %.64q; the nodes are %v", ErrUnknownNode, name, names)
+		return Member{}, fmt.Errorf("%w: %.64q; the nodes are %v, and sluice fleet list shows any edge hosts", ErrUnknownNode, name, names)
 	}
 	return members[at], nil
 }

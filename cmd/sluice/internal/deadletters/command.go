@@ -23,7 +23,7 @@ func Command() *cobra.Command {
 		Short: "List, edit, redrive and purge dead letters",
 		Long: `A dead letter is an event that a sink could not deliver or an interceptor rejected. Each node keeps
 a queue per component, named AGENT/SINK or AGENT/SOURCE.source. These commands work on the queues of
-all nodes of the cluster, unless --node names one. A queue's name may be shortened while it is unique.`,
+all nodes and edge hosts, unless --node names one. A queue's name may be shortened while it is unique.`,
 		Example: `  sluice dlq list
   sluice dlq redrive a1/k1 --rate 500`,
 	}
@@ -47,7 +47,7 @@ type session struct {
 // withSession gives cmd the common flags. run gets the queues that the first argument names, or all.
 func withSession(cmd *cobra.Command, run func(s *session, args []string) error, forms ...string) {
 	s := &session{cmd: cmd, form: cli.WithOutput(cmd, forms...), connect: nodeflags.WithServer(cmd)}
-	cmd.Flags().StringVar(&s.node, "node", "", "only the queues of this node or edge host (default: all nodes)")
+	cmd.Flags().StringVar(&s.node, "node", "", "only the queues of this node or edge host (default: all)")
 	cmd.RunE = func(_ *cobra.Command, args []string) (err error) {
 		if s.client, err = s.connect(); err != nil {
 			return err
@@ -59,7 +59,7 @@ func withSession(cmd *cobra.Command, run func(s *session, args []string) error, 
 		}
 		s.queues = all.Queues
 		for _, node := range slices.Sorted(maps.Keys(all.Unreachable)) {
-			s.missing = errors.Join(s.missing, fmt.Errorf("the dead letters of node %s are left out: %s", node, all.Unreachable[node]))
+			s.missing = errors.Join(s.missing, fmt.Errorf("the dead letters of %s are left out: %s", node, all.Unreachable[node]))
 		}
 		if len(args) > 0 {
 			if s.queues, err = named(s.queues, args[0]); err != nil {

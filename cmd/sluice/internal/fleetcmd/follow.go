@@ -18,6 +18,8 @@ import (
 // The states of a rollout, as the API names them.
 const running, done, rolledBack = "running", "done", "rolled-back"
 
+const connected = "connected" // a state of a host
+
 // outageMax is how long a command follows a rollout that it cannot see.
 const outageMax = time.Minute
 
@@ -29,31 +31,62 @@ func Follow(ctx context.Context, show func(line string), c *admin.Client, topolo
 		return nil
 	}
 	const goesOn = "the rollout goes on in the cluster; sluice fleet list shows it"
-	shown, lastSeen := "", time.Now()
-	for polls := 0; poll.Wait(ctx, polls/20) == nil; polls++ {
-		f, err := c.Fleet(ctx, admin.FleetQuery{Topology: topology})
-		if err != nil || len(f.Rollouts) == 0 || f.Rollouts[0].Version < version {
-			if time.Since(lastSeen) > outageMax {
-				return fmt.Errorf("%w; unless %s was undeployed, %s", cmp.Or(err, errors.New("no rollout to follow")), topology, goesOn)
-			}
-			continue
-		}
-		r, line := f.Rollouts[0], terminal.Escape(describeRollout(f.Rollouts[0]))
-		switch lastSeen = time.Now(); {
-		case r.Version > version:
-			return fmt.Errorf("version %d of %s has replaced version %d during its rollout; see sluice topology history", r.Version, topology, version)
-		case r.State == rolledBack, r.State == done && r.Reason != "":
-			return &cli.ExitError{Code: cli.ExitConfig, Err: errors.New(line)}
-		case line != shown:
+	shown, lastRunning := "", time.Now()
+	showOnce := func(line string) {
+		if line = terminal.Escape(line); line != shown {
 			shown = line
 			show(line)
 		}
-		if r.State == done {
-			return nil
+	}
+	for polls := 0; poll.Wait(ctx, polls/20) == nil; polls++ {
+		f, err := c.Fleet(ctx, admin.FleetQuery{Topology: topology})
+		late := time.Since(lastRunning) > outageMax
+		if err != nil || len(f.Rollouts) == 0 || f.Rollouts[0].Version < version {
+			if late {
+				return fmt.Errorf("%w; unless %s was undeployed, %s", cmp.Or(err, errors.New("no rollout to follow")), topology, goesOn)
+			}
+			if err != nil && ctx.Err() == nil {
+				showOnce("the node does not answer; retrying for a minute. Meanwhile " + goesOn + ", through any node")
+			}
+			continue
 		}
+		r, line := f.Rollouts[0], describeRollout(f.Rollouts[0])
+		switch {
+		case r.Version > version:
+			return fmt.Errorf("version %d of %s has replaced version %d during its rollout; see sluice topology history", r.Version, topology, version)
+		case r.State == rolledBack, r.State == done && r.Reason != "":
+			return &cli.ExitError{Code: cli.ExitConfig, Err: errors.New(terminal.Escape(line))}
+		case r.State != done:
+			lastRunning = time.Now()
+		case r.Updated+r.Offline >= r.Hosts:
+			showOnce(line)
+			if unwell := slices.DeleteFunc(f.Hosts, func(h admin.FleetHost) bool { return hostFailure(h, topology) == "" }); len(unwell) > 0 {
+				showOnce(fmt.Sprintf("warning: something fails on %s, such as %s", cli.Plural(len(unwell), "host"), hostFailure(unwell[0], topology)))
+			}
+			return nil
+		case late: // it was deployed with --no-wait, which ends a rollout at once
+			return fmt.Errorf("%s; see sluice fleet list --topology %s", terminal.Escape(line), topology)
+		}
+		showOnce(line)
 	}
 	show(goesOn)
 	return ctx.Err()
+}
+
+// hostFailure says why a connected host refuses a topology, or else what fails on it; "" if nothing does.
+func hostFailure(h admin.FleetHost, topology string) string {
+	if h.State != connected {
+		return ""
+	}
+	for _, t := range h.Topologies {
+		if t.Name == topology && t.Error != "" {
+			return fmt.Sprintf("%s: version %d does not run: %s", h.Name, t.Wanted, t.Error)
+		}
+	}
+	if h.Health == "error" {
+		return h.Name + ": " + h.Reason
+	}
+	return ""
 }
 
 func describeRollout(r admin.FleetRollout) string {
@@ -63,9 +96,11 @@ func describeRollout(r admin.FleetRollout) string {
 		text += fmt.Sprintf("stage %d of %d (%s), ", r.Stage+1, len(r.Stages), r.Stages[r.Stage])
 	case done:
 		if r.Reason != "" {
-			return text + "given to all hosts, as it is a rollback, but " + r.Reason
+			return text + "given to all hosts, as it is a rollback or was not checked, but " + r.Reason
 		}
-		text += "done, "
+		if r.Updated+r.Offline >= r.Hosts {
+			text += "done, "
+		}
 	default:
 		return text + fmt.Sprintf("%s after %d of %s: %s", strings.ReplaceAll(r.State, "-", " "), r.Admitted, cli.Plural(r.Hosts, "host"), r.Reason)
 	}
@@ -75,15 +110,22 @@ func describeRollout(r admin.FleetRollout) string {
 	return text
 }
 
-// AwaitStop returns when no connected host runs a topology that was undeployed.
-func AwaitStop(ctx context.Context, c *admin.Client, topology string) error {
+// AwaitStop returns when no connected host runs a topology that was undeployed, and warns of the events that it leaves there.
+func AwaitStop(ctx context.Context, show func(line string), c *admin.Client, topology string) error {
 	for began := time.Now(); ; {
 		f, err := c.Fleet(ctx, admin.FleetQuery{Topology: topology})
-		hosts := slices.DeleteFunc(f.Hosts, func(h admin.FleetHost) bool { return h.Local || h.State != "connected" })
+		hosts := slices.DeleteFunc(f.Hosts, func(h admin.FleetHost) bool { return h.Local || h.State != connected })
 		switch {
 		case errors.Is(err, admin.ErrNotFound): // an older node
 			return nil
-		case len(hosts) == 0:
+		case len(hosts) == 0 && err == nil:
+			f, err = c.Fleet(ctx, admin.FleetQuery{})
+			if hosts = slices.DeleteFunc(f.Hosts, func(h admin.FleetHost) bool { return h.Stranded == 0 }); len(hosts) > 0 {
+				show(fmt.Sprintf("warning: events stay in channels that do not run on %s, such as %d on %s; deploy their agent again to deliver them",
+					cli.Plural(len(hosts), "host"), hosts[0].Stranded, hosts[0].Name))
+			}
+			return err
+		case err != nil:
 			return err
 		case time.Since(began) > outageMax:
 			return fmt.Errorf("%s is undeployed, but still runs on %s; see sluice fleet list", topology, cli.Plural(len(hosts), "host"))

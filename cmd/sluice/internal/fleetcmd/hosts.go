@@ -80,8 +80,12 @@ func newList() *cobra.Command {
 		}
 		var rows [][]string
 		for _, h := range f.Hosts {
+			backlog := fmt.Sprint(h.Ledger.Held)
+			if h.LastSeen.IsZero() {
+				backlog = "unknown"
+			}
 			rows = append(rows, []string{h.Name, h.State, cli.OrDash(topologies.FormatLabels(h.Labels)), cli.OrDash(h.Version), revisions(h), cli.Ago(h.LastSeen),
-				fmt.Sprintf("%.0f", h.InRate), fmt.Sprintf("%.0f", h.OutRate), fmt.Sprint(h.Ledger.Held), h.Reason})
+				fmt.Sprintf("%.0f", h.InRate), fmt.Sprintf("%.0f", h.OutRate), backlog, h.Reason})
 		}
 		if err := s.show(f, "HOST STATE LABELS VERSION TOPOLOGIES SEEN IN/S OUT/S BACKLOG PROBLEM", rows); err != nil || s.form == "json" {
 			return err
@@ -95,7 +99,7 @@ func newList() *cobra.Command {
 			text += fmt.Sprintf("of %s not connected, the ledger has only the last report, if any\n", cli.Plural(away, "host"))
 		}
 		for _, r := range f.Rollouts {
-			if r.State != done {
+			if r.State != done || r.Reason != "" {
 				text += describeRollout(r) + "\n"
 			}
 		}
@@ -140,12 +144,15 @@ func newDescribe() *cobra.Command {
 		if err != nil {
 			return err
 		}
-		rows := append([][]string{
+		rows := [][]string{
 			{"host", h.Name}, {"state", h.State}, {"health", strings.TrimSuffix(h.Health+": "+h.Reason, ": ")},
 			{"labels", cli.OrDash(topologies.FormatLabels(h.Labels))}, {"principal", h.Principal}, {"joined", cli.Ago(h.Joined) + " ago, with token " + h.Token},
 			{"last seen", cli.Ago(h.LastSeen)}, {"address", cli.OrDash(h.Address)}, {"node", cli.OrDash(h.Node)}, {"version", cli.OrDash(h.Version)},
 			{"topologies", revisions(h)}, {"events/s", fmt.Sprintf("%.0f in, %.0f out", h.InRate, h.OutRate)},
-		}, ledger(h.Ledger, h.Topics)...)
+		}
+		if !h.LastSeen.IsZero() {
+			rows = append(rows, ledger(h.Ledger, h.Topics)...)
+		}
 		for _, p := range h.Problems {
 			rows = append(rows, []string{"problem", p.Path + ": " + p.Reason})
 		}
@@ -164,9 +171,13 @@ and its events, and can join again with a new token. If it is compromised, expir
 		o := cli.Outcomes(s.Command, s.form)
 		for _, name := range names {
 			h, err := s.host(name)
-			if err == nil && h.Ledger.Held > 0 && !force {
+			switch {
+			case err != nil:
+			case h.LastSeen.IsZero() && !force:
+				err = fmt.Errorf("no running node has heard from host %s, so it may hold events; start it, or pass --force", name)
+			case h.Ledger.Held > 0 && !force:
 				err = fmt.Errorf("host %s has last reported %s not delivered; let it deliver, or pass --force", name, cli.Plural(int(h.Ledger.Held), "event"))
-			} else if err == nil {
+			default:
 				err = s.client.RemoveHost(s.Context(), name)
 			}
 			if err != nil {
@@ -177,6 +188,6 @@ and its events, and can join again with a new token. If it is compromised, expir
 		}
 		return o.End()
 	})
-	cmd.Flags().BoolVar(&force, "force", false, "also remove a host that holds events")
+	cmd.Flags().BoolVar(&force, "force", false, "also remove a host that holds events, or may")
 	return cmd
 }

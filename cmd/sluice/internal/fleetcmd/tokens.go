@@ -54,6 +54,9 @@ choose their own labels, and so can get any edge agent's definition with its sec
 			return err
 		}
 		s.PrintErrf("token %s; expires: %s\n", t.ID, expiry(t))
+		if node, err := s.client.Status(s.Context()); err == nil && node.Addresses["fleet"] == "" {
+			s.PrintErrf("warning: node %s has no --fleet port; hosts can join only at a node that has one\n", node.Node)
+		}
 		if s.form == "json" {
 			return cli.WriteJSON(s.OutOrStdout(), t)
 		}

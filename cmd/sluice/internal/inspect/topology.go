@@ -32,12 +32,20 @@ func PrintTopologies(cmd *cobra.Command, c *admin.Client, form string, names []s
 	if err != nil {
 		return err
 	}
+	for _, w := range st.Warnings { // what an edge host refuses is not among its deployments
+		if name, ok := strings.CutPrefix(w.Part, "topology/"); ok && (len(names) == 0 || slices.Contains(names, name)) {
+			cmd.PrintErrln(terminal.Escape("warning: topology " + name + ": " + w.Reason))
+		}
+	}
 	found := describe(st, names)
 	if len(names) == 1 && len(found) == 0 {
 		return NotDeployed(cmd.Context(), c, names[0])
 	}
 	if form == "json" {
 		return cli.WriteJSON(cmd.OutOrStdout(), found)
+	}
+	if len(found) == 0 {
+		cmd.PrintErrln("no topology runs on", terminal.Escape(st.Node))
 	}
 	for i, d := range found {
 		if i > 0 {

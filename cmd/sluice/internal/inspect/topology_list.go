@@ -2,6 +2,7 @@ package inspect
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -25,6 +26,9 @@ func PrintTopologyList(cmd *cobra.Command, c *admin.Client, form string) error {
 	if err != nil {
 		return err
 	}
+	if err := addHostFailures(cmd.Context(), c, st.Deployed); err != nil {
+		cmd.PrintErrln("warning: failures on edge hosts are left out:", err)
+	}
 	if form == "json" {
 		return cli.WriteJSON(cmd.OutOrStdout(), st.Deployed)
 	}
@@ -32,6 +36,31 @@ func PrintTopologyList(cmd *cobra.Command, c *admin.Client, form string) error {
 	for _, d := range st.Deployed {
 		for _, why := range d.NotRunning {
 			_, _ = fmt.Fprintln(cmd.ErrOrStderr(), terminal.Escape(d.Name+": not running: "+why))
+		}
+	}
+	return err
+}
+
+// addHostFailures gives each topology one host's refusal, and one host's failing component.
+func addHostFailures(ctx context.Context, c *admin.Client, deployed []admin.Deployed) error {
+	if !slices.ContainsFunc(deployed, func(d admin.Deployed) bool { return len(d.Selectors) > 0 }) {
+		return nil
+	}
+	f, err := c.Fleet(ctx, admin.FleetQuery{})
+	for i := range deployed {
+		d := &deployed[i]
+		for _, h := range f.Hosts {
+			for _, t := range h.Topologies {
+				if t.Name == d.Name && t.Error != "" && d.ReloadError == "" {
+					d.ReloadError = "host " + h.Name + ": " + t.Error
+				}
+			}
+			for _, p := range h.Problems {
+				agent, _, _ := strings.Cut(strings.TrimPrefix(p.Path, "agent/"), "/")
+				if _, own := d.Selectors[agent]; own && p.Error && !h.Local && len(d.NotRunning) == 0 {
+					d.NotRunning = []string{p.Path + " on " + h.Name + ": " + p.Reason}
+				}
+			}
 		}
 	}
 	return err

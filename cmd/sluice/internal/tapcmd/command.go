@@ -21,6 +21,7 @@ import (
 type options struct {
 	tap.Request
 	node     string
+	onHost   bool // the client asks an edge host, which has no topics
 	duration time.Duration
 }
 
@@ -59,7 +60,7 @@ partition, offset and timestamp.`,
 		}
 		if o.node != "" { // an older node has no fleet, and the tap reports any other error
 			if found, _ := c.Fleet(cmd.Context(), admin.FleetQuery{Name: o.node}); len(found.Hosts) > 0 {
-				c, o.node = c.On(o.node), ""
+				c, o.node, o.onHost = c.On(o.node), "", true
 			}
 		}
 		out := &printer{events: cmd.OutOrStdout(), notes: cmd.ErrOrStderr(), json: *form == "json", filtered: o.Where != ""}

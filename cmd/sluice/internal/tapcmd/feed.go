@@ -36,8 +36,11 @@ func openFeed(ctx context.Context, c *admin.Client, o options, out *printer) (fe
 		if f, topicErr := openTopic(ctx, c, name, o); topicErr == nil {
 			out.note("tapping topic %s", name)
 			return f, nil
-		} else if explicit || !strings.Contains(name, "/") && !errors.Is(topicErr, admin.ErrNotFound) {
+		} else if explicit || !o.onHost && !strings.Contains(name, "/") && !errors.Is(topicErr, admin.ErrNotFound) {
 			return nil, topicErr
+		}
+		if hosts, _ := c.Fleet(ctx, admin.FleetQuery{}); hosts.Totals.Hosts > 0 { // without an answer there is no hint
+			err = fmt.Errorf("%w\nfor a component on an edge host, add --node HOST; sluice fleet list shows the hosts", err)
 		}
 		if len(all.Unreachable) > 0 {
 			err = fmt.Errorf("%w\nit may be on a node that did not answer: %s", err, strings.Join(all.Unreachable, ", "))

@@ -1406,7 +1406,7 @@ export interface AgentState {
   state: RunState;
   ledger: Ledger;
   components: ComponentState[] | null;
-  /** for an edge agent, which is summed over so many connected or silent hosts and has no `node` */
+  /** for an edge agent, which is summed over so many hosts, connected or not, and has no `node` */
   hosts?: number;
   failingHosts?: number;
   /** the worst of them */
@@ -1938,6 +1938,8 @@ export interface FleetHost {
   topologies?: HostTopology[];
   problems?: HostProblem[];
   stranded?: number;
+  /** that wait in its queues */
+  deadLetters?: number;
   name: string;
   labels?: { [key: string]: string };
   principal: string;
@@ -1966,6 +1968,7 @@ export interface FleetRollout {
   ended?: string;
   /** `running`, `done`, `rolling-back` or `rolled-back` */
   state: string;
+  /** why it was rolled back; if it is done, how a host fails with a version that was kept unchecked */
   reason?: string;
   stages: string[] | null;
   /** an index in `stages` */
@@ -2354,6 +2357,8 @@ export interface HostSummary {
   topologies?: HostTopology[];
   problems?: HostProblem[];
   stranded?: number;
+  /** that wait in its queues */
+  deadLetters?: number;
 }
 
 export interface ImportedTopic {

@@ -57,8 +57,9 @@ func (c *Config) token() (t fleet.Token, err error) {
 		return t, fleet.Refuse("this host has not joined yet, so it needs --token-file; see sluice fleet token create")
 	}
 	text, err := textfile.ReadRegular(c.TokenFile, 4<<10)
-	if err == nil {
-		t, err = fleet.ParseToken(string(text))
+	if err == nil { // sluice fleet token create >FILE 2>&1 writes remarks before the token
+		trimmed := strings.TrimSpace(string(text))
+		t, err = fleet.ParseToken(trimmed[strings.LastIndexByte(trimmed, '\n')+1:])
 	}
 	if _, pasted := fleet.ParseToken(c.TokenFile); pasted == nil {
 		return t, fleet.Refuse("--token-file takes the path of a file, not the token itself")

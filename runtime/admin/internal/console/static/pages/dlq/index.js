@@ -1,7 +1,7 @@
 // Dead letters: the cluster's queues, and at #/dead-letters/NODE/AGENT/COMPONENT the letters of one.
 import { get } from '../../lib/api.js';
 import { h, render } from '../../lib/dom.js';
-import { ago, bytes, count, plural } from '../../lib/format.js';
+import { ago, bytes, count } from '../../lib/format.js';
 import { watch } from '../../lib/poll.js';
 import { href } from '../../lib/router.js';
 import { sorted, table } from '../../lib/table.js';
@@ -17,19 +17,10 @@ export function mount(page) {
   const draw = () => render(page.root,
     pageHeader('Dead letters', { summary: 'Events that a sink could not deliver or an interceptor rejected' }),
     errorState(poller.error, poller.refresh),
-    onHosts(fleet.data?.hosts ?? []),
     poller.data ? queues(page, poller.data) : !poller.error && loading());
   const poller = watch((signal) => get('/api/v1/dlq', {}, { signal }), { signal: page.signal, draw });
-  const fleet = watch((signal) => get('/api/v1/fleet', {}, { signal }), { signal: page.signal, every: 10_000, draw });
   page.onQuery(draw);
   draw();
-}
-
-/** The list has only the queues of nodes. @param {API.FleetHost[]} hosts */
-function onHosts(hosts) {
-  const names = hosts.filter((host) => host.problems?.some((p) => p.reason.includes('dead-letter'))).map((host) => host.name);
-  return names.length > 0 && notice('warn', `There are dead letters on ${plural(names.length, 'edge host')}: `,
-    names.slice(0, 20).map((name, i) => [i > 0 && ', ', h('a', { href: href(['hosts', name]) }, name)]), names.length > 20 && ', …');
 }
 
 /** @param {import('../../lib/router.js').Page} page @param {API.DeadLetterQueues} all */
@@ -52,7 +43,7 @@ function queues(page, all) {
       empty: emptyState('No dead letters', 'They wait here to be repaired and sent again. To make a sink give up on an event that keeps failing, set its deadLetter.afterFailures.'),
       columns: [
         { label: 'Queue', sort: 'name', cell: (q) => h('a', { href: href(['dead-letters', q.node, ...q.name.split('/')]) }, q.name) },
-        { label: 'Node', sort: 'node', cell: (q) => q.node },
+        { label: 'Node or host', sort: 'node', cell: (q) => q.node },
         { label: 'Category', wide: true, cell: (q) => q.category },
         { label: 'Letters', sort: 'letters', numeric: true, cell: (q) => count(q.letters) },
         { label: 'Size', sort: 'bytes', numeric: true, wide: true, cell: (q) => bytes(q.bytes) },

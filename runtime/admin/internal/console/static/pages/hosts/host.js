@@ -27,7 +27,7 @@ export function mountHost(page, name) {
       pageHeader(name, { crumbs: [{ label: 'Hosts', href: href('hosts') }], summary: host && hostBadge(host), actions: host && actions(host) }),
       errorState(error, poller.refresh),
       host === null ? emptyState('No such host', 'It may have been removed.') : !host ? !error && loading() : [
-        problems(host), figures(host), overview && components(name, overview), ledgerPanel(host), about(host),
+        problems(host), host.lastSeen && figures(host), overview && components(name, overview), host.lastSeen && ledgerPanel(host), about(host),
       ]);
   }
 
@@ -36,9 +36,10 @@ export function mountHost(page, name) {
 }
 
 /** @param {API.FleetHost} host */
-function actions({ name, state, ledger }) {
+function actions({ name, state, ledger, lastSeen }) {
   async function remove() {
-    const message = ['Its credentials stop working, and it needs a token to join again.', ledger.held > 0 && ` It holds ${plural(ledger.held, 'undelivered event')}.`];
+    const holds = lastSeen ? ledger.held > 0 && ` It holds ${plural(ledger.held, 'undelivered event')}.` : ' No running node has heard from it, so it may hold events.';
+    const message = ['Its credentials stop working, and it needs a token to join again.', holds];
     if (await confirmDialog({ title: `Remove ${name}`, confirm: 'Remove', typed: name, message, action: () => post('/api/v1/fleet/remove', { name }) })) navigate('hosts');
   }
   return [

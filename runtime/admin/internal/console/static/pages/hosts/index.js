@@ -83,7 +83,7 @@ function hostList(page, hosts) {
         { label: 'Topologies', wide: true, cell: (host) => revisions(host, 3) },
         { label: 'Version', sort: 'version', wide: true, class: 'nowrap', cell: (host) => h('span', { title: host.version }, clip(host.version ?? '–', 14)) },
         { label: 'Delivered', sort: 'rate', numeric: true, cell: (host) => rate(host.state === 'connected' ? host.outRate : undefined) },
-        { label: 'Backlog', sort: 'backlog', numeric: true, cell: (host) => count(host.ledger.held) },
+        { label: 'Backlog', sort: 'backlog', numeric: true, cell: (host) => (host.lastSeen ? count(host.ledger.held) : 'unknown') },
         { label: 'Last seen', sort: 'seen', numeric: true, wide: true, cell: (host) => ago(host.lastSeen) },
       ],
     }),
