@@ -67,8 +67,10 @@ func (t *taildir) list() error {
 		seen[f] = true
 		if !f.listed { // it is back
 			t.book.set(cmp.Or(f.stream, f.emptyName()), position{Inode: f.id.Inode, Path: f.path}, true)
+			f.listed = true
+			f.remember()
 		}
-		f.listed, f.group = true, m.group
+		f.group = m.group
 		if m.link {
 			t.watch.add(m.path)
 		}
