@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/fleet"
@@ -24,24 +23,43 @@ func (f fleetAPI) addHostQueues(ctx context.Context, all *DeadLetterQueues) {
 	if f.service == nil || !f.service.Enabled() {
 		return
 	}
-	hosts := slices.DeleteFunc(f.service.View(ctx, fleet.Query{}).Hosts, func(h FleetHost) bool { return h.DeadLetters == 0 })
-	if more := len(hosts) - dlqHostsMax; more > 0 {
-		all.Unreachable[fmt.Sprintf("%s and %d other hosts", hosts[dlqHostsMax].Name, more-1)] = fmt.Sprintf("only %d hosts are asked at once; name one with --node", dlqHostsMax)
-		hosts = hosts[:dlqHostsMax]
-	}
+	hosts := hostsToAsk(f.service.View(ctx, fleet.Query{}).Hosts, all.Unreachable)
 	ctx, cancel := context.WithTimeout(ctx, dlqGatherTimeout)
 	defer cancel()
 	queues, errs := make([][]DeadLetterQueue, len(hosts)), make([]error, len(hosts))
 	var asking task.Group
 	for i, h := range hosts {
-		asking.Start(func() { queues[i], errs[i] = f.hostQueues(ctx, h.Name) })
+		asking.Start(func() { queues[i], errs[i] = f.hostQueues(ctx, h) })
 	}
 	asking.Wait()
 	for i, h := range hosts {
 		if all.Queues = append(all.Queues, queues[i]...); errs[i] != nil {
-			all.Unreachable[h.Name] = errs[i].Error()
+			all.Unreachable[h] = errs[i].Error()
 		}
 	}
+}
+
+// hostsToAsk returns connected hosts with dead letters, and says in leftOut why others are missing.
+func hostsToAsk(hosts []FleetHost, leftOut map[string]string) []string {
+	var connected, away []string
+	for _, h := range hosts {
+		if h.DeadLetters != 0 && h.State == fleet.Connected {
+			connected = append(connected, h.Name)
+		} else if h.DeadLetters != 0 {
+			away = append(away, h.Name)
+		}
+	}
+	leave := func(names []string, why string) {
+		if len(names) == 1 {
+			leftOut[names[0]] = why
+		} else if len(names) > 1 {
+			leftOut[fmt.Sprintf("%d hosts, such as %s,", len(names), names[0])] = why
+		}
+	}
+	asked := min(len(connected), dlqHostsMax)
+	leave(away, "not connected; see sluice fleet list")
+	leave(connected[asked:], fmt.Sprintf("only %d hosts are asked at once; name one with --node", dlqHostsMax))
+	return connected[:asked]
 }
 
 func (f fleetAPI) hostQueues(ctx context.Context, host string) ([]DeadLetterQueue, error) {

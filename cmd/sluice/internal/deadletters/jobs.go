@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/terminal"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -120,7 +121,7 @@ func (s *session) runJobs(selection admin.DeadLetterSelection, ids []string, sta
 		// Not interrupted, or a job could run whose id is not known.
 		job, err := start(context.WithoutCancel(ctx), q.Node, selection)
 		if err == nil {
-			job, err = s.follow(job)
+			job, err = s.follow(q.Node, job)
 			jobs, selected = append(jobs, job), selected+job.Done+job.Skipped
 		}
 		switch {
@@ -143,10 +144,11 @@ func (s *session) runJobs(selection admin.DeadLetterSelection, ids []string, sta
 	return errors.Join(s.report(jobs), failures, ctx.Err())
 }
 
-// follow shows a job's progress until it ends. An interrupt cancels it.
-func (s *session) follow(job admin.DeadLetterJob) (admin.DeadLetterJob, error) {
+// follow shows a job's progress until it ends. An interrupt cancels it. The job's own fields may
+// come from an edge host, so they choose no node.
+func (s *session) follow(node string, job admin.DeadLetterJob) (admin.DeadLetterJob, error) {
 	ctx := s.cmd.Context()
-	pace := cli.NewPace(s.cmd.ErrOrStderr(), fmt.Sprintf("%s on %s", job.Action, job.Node))
+	pace := cli.NewPace(s.cmd.ErrOrStderr(), terminal.Escape(job.Action+" on "+node))
 	pace.Unit = "letter"
 	defer pace.End()
 	if job.Finished.IsZero() {
@@ -168,7 +170,7 @@ func (s *session) follow(job admin.DeadLetterJob) (admin.DeadLetterJob, error) {
 			ask = s.client.CancelDeadLetterJob
 		}
 		bounded, cancel := context.WithTimeout(context.WithoutCancel(ctx), cancelTimeout)
-		next, err := ask(bounded, job.Node, job.ID)
+		next, err := ask(bounded, node, job.ID)
 		cancel()
 		if err != nil {
 			return job, fmt.Errorf("lost track of the %s, which loses no letter; sluice dlq list shows whether it still runs: %w", job.Action, err)

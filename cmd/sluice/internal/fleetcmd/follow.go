@@ -119,12 +119,12 @@ func AwaitStop(ctx context.Context, show func(line string), c *admin.Client, top
 		case errors.Is(err, admin.ErrNotFound): // an older node
 			return nil
 		case len(hosts) == 0 && err == nil:
-			f, err = c.Fleet(ctx, admin.FleetQuery{})
+			f, _ = c.Fleet(ctx, admin.FleetQuery{}) // the topology is gone, even if this fails
 			if hosts = slices.DeleteFunc(f.Hosts, func(h admin.FleetHost) bool { return h.Stranded == 0 }); len(hosts) > 0 {
 				show(fmt.Sprintf("warning: events stay in channels that do not run on %s, such as %d on %s; deploy their agent again to deliver them",
 					cli.Plural(len(hosts), "host"), hosts[0].Stranded, hosts[0].Name))
 			}
-			return err
+			return nil
 		case err != nil:
 			return err
 		case time.Since(began) > outageMax:

@@ -176,15 +176,15 @@ function summary(q, refresh) {
     ]),
     q.error && notice('bad', `The queue cannot be read: ${q.error}`),
     q.full && notice('bad', `The queue is full, and ${q.discards ? 'discards new letters' : `holds up its ${q.category}`}. Redrive or purge letters, or raise deadLetter.maxBytes.`),
-    q.job && jobNotice(q.job, refresh),
+    q.job && jobNotice(q.job, q.node, refresh),
   ];
 }
 
-/** @param {API.DeadLetterJob} job @param {() => void} refresh */
-function jobNotice(job, refresh) {
+/** @param {API.DeadLetterJob} job @param {string} node @param {() => void} refresh */
+function jobNotice(job, node, refresh) {
   const into = job.target ? ` into ${job.target}` : '';
   if (job.state === 'running') {
-    const stop = () => post('/api/v1/dlq/cancel', { id: job.id }, { query: { node: job.node } }).then(refresh);
+    const stop = () => post('/api/v1/dlq/cancel', { id: job.id }, { query: { node } }).then(refresh);
     return notice(job.waiting ? 'warn' : 'info', h('div', { class: 'row' },
       meter(job.scanned / job.total, 'Progress', 'info'),
       h('span', { class: 'grow' }, `${job.action === 'purge' ? 'Purging' : 'Redriving'}${into}: ${count(job.scanned)} of ${plural(job.total, 'letter')} read${job.action === 'purge' ? '' : `, ${count(job.done)} done`}.`,
