@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strconv"
 	"sync"
@@ -38,9 +39,14 @@ func TestWhatEdgeHostsCost(t *testing.T) {
 	}
 	idle := func(what string) {
 		time.Sleep(settleFor)
-		before := total((*harness.BenchNode).CPUSeconds)
-		time.Sleep(idleFor)
-		t.Logf("%s: %.3f cores, %.0f MiB resident on three nodes", what, (total((*harness.BenchNode).CPUSeconds)-before)/idleFor.Seconds(), total((*harness.BenchNode).ResidentMiB))
+		before, began := total((*harness.BenchNode).CPUSeconds), time.Now()
+		var sum, peak, samples float64 // memory swings by a third between two collections
+		for ; time.Since(began) < idleFor; time.Sleep(time.Second) {
+			resident := total((*harness.BenchNode).ResidentMiB)
+			sum, peak, samples = sum+resident, max(peak, resident), samples+1
+		}
+		cores := (total((*harness.BenchNode).CPUSeconds) - before) / time.Since(began).Seconds()
+		t.Logf("%s: %.3f cores; resident on three nodes: mean %.0f MiB, peak %.0f MiB", what, cores, sum/samples, peak)
 	}
 	compareAgents := startJoinedAndAlone(f)
 	idle("one host")
@@ -60,12 +66,22 @@ func TestWhatEdgeHostsCost(t *testing.T) {
 	harness.Start(t, filepath.Join(f.Dir, "simulate.stderr"), simulate)
 	connect("all join")
 	idle(fmt.Sprint(hosts, " more hosts"))
-	for _, m := range f.Others() {
-		m.Kill()
+	restart := func(what string) {
+		for _, m := range f.Others() {
+			m.Kill()
+		}
+		time.Sleep(30 * time.Second)
+		f.StartAll()
+		connect(what)
 	}
-	time.Sleep(30 * time.Second)
-	f.StartAll()
-	connect("all reconnect after a restart of the cluster")
+	restart("all reconnect after a restart of the cluster")
+	busy := 8 * runtime.NumCPU()
+	for range busy {
+		loop := exec.Command("sh", "-c", "while :; do :; done")
+		loop.SysProcAttr = harness.WithTheTest()
+		harness.Start(t, filepath.Join(f.Dir, "busy.stderr"), loop)
+	}
+	restart(fmt.Sprintf("the same beside %d busy processes", busy))
 }
 
 // startJoinedAndAlone runs one configuration twice. The result logs the memory of both.
