@@ -97,7 +97,7 @@ type ChannelStatus struct {
 
 	// These are for a ledger that outlives the agent; see Env.Account.
 	NextOffset int64 `json:"-"` // of the channel's log; 0 without one
-	DeadTotal  int64 `json:"-"` // its dead letters over the whole life of that log
+	DeadTotal  int64 `json:"-"` // its dead letters, also those of earlier runs
 	Replayed   bool  `json:"-"` // what it holds is offered again after a crash
 	Stale      bool  `json:"-"` // it has not answered, so its counts mean nothing
 

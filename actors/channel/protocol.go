@@ -168,7 +168,7 @@ type Snapshot struct {
 
 	// NextOffset is that of the next record in the channel's log; 0 without a log.
 	NextOffset int64
-	// DeadTotal is Dead over the whole life of that log.
+	// DeadTotal is Dead, but stored with that log, so it survives restarts.
 	DeadTotal int64
 
 	Capacity, ByteCapacity int

@@ -40,7 +40,7 @@ type (
 // DeadLetterQueues is the queues of a cluster, by node and name.
 type DeadLetterQueues struct {
 	Queues []DeadLetterQueue `json:"queues"`
-	// Unreachable says, by node or edge host, why its queues are missing.
+	// Unreachable says whose queues are missing, and why. A key names a node, a host, or a number of hosts.
 	Unreachable map[string]string `json:"unreachable,omitempty"`
 }
 

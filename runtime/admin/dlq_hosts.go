@@ -33,7 +33,8 @@ func (f fleetAPI) addHostQueues(ctx context.Context, all *DeadLetterQueues) {
 	}
 	asking.Wait()
 	for i, h := range hosts {
-		if all.Queues = append(all.Queues, queues[i]...); errs[i] != nil {
+		all.Queues = append(all.Queues, queues[i]...)
+		if errs[i] != nil {
 			all.Unreachable[h] = errs[i].Error()
 		}
 	}
@@ -43,9 +44,11 @@ func (f fleetAPI) addHostQueues(ctx context.Context, all *DeadLetterQueues) {
 func hostsToAsk(hosts []FleetHost, leftOut map[string]string) []string {
 	var connected, away []string
 	for _, h := range hosts {
-		if h.DeadLetters != 0 && h.State == fleet.Connected {
+		switch {
+		case h.DeadLetters == 0:
+		case h.State == fleet.Connected:
 			connected = append(connected, h.Name)
-		} else if h.DeadLetters != 0 {
+		default:
 			away = append(away, h.Name)
 		}
 	}

@@ -183,10 +183,8 @@ func (s *Server) HostReport() fleet.Report {
 	status := s.node.details.BriefStatus()
 	status.Deployed = s.o.Deployments.List()
 	r := clusterstate.HostReport(localState(status, s.node.details.Details()))
-	if letters := s.node.DeadLetters(); letters != nil {
-		for _, q := range letters.Queues() {
-			r.DeadLetters += q.Letters
-		}
+	for _, q := range status.DeadLetterQueues {
+		r.DeadLetters += q.Letters
 	}
 	return r
 }

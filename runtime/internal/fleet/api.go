@@ -124,7 +124,7 @@ type FleetRollout struct {
 	Reason   string    `json:"reason,omitempty"`
 	Stages   []string  `json:"stages"`
 	Stage    int       `json:"stage"`    // index in Stages
-	Hosts    int       `json:"hosts"`    // that it changes
+	Hosts    int       `json:"hosts"`    // that it changes; once it is done unchecked, all that should run it
 	Admitted int       `json:"admitted"` // of them, those told to update
 	Updated  int       `json:"updated"`
 	Offline  int       `json:"offline"`

@@ -171,7 +171,9 @@ func (s agentSums) addAway(h *FleetHost, assigned []Assignment) {
 		for _, a := range t.Agents {
 			key := [2]string{t.Topology, a.Name}
 			sum := cmp.Or(s[key], &Agent{Topology: t.Topology, Name: a.Name, SampleHost: h.Name, Condition: Condition{State: agent.Stopped}})
-			if s[key], sum.Hosts = sum, sum.Hosts+1; h.Health == Error {
+			s[key] = sum
+			sum.Hosts++
+			if h.Health == Error {
 				sum.FailingHosts++
 			}
 			if rank(h.Health) > rank(sum.Health) {

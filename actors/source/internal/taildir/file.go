@@ -132,8 +132,8 @@ func parseStream(name string) (id fileio.FileID, generation int, ok bool) {
 	return id, generation, ok && errors.Join(errs[:]...) == nil
 }
 
-// remember renews the data of checkpoints after the path or the fingerprint
-// has changed.
+// remember renews the data of checkpoints after the path, the fingerprint or
+// listed has changed.
 func (f *tailFile) remember() {
 	f.data, _ = json.Marshal(tailData{Path: f.path, Len: f.print.n, Sum: strconv.FormatUint(f.print.sum, 16), Born: f.born, Matched: f.listed})
 }

@@ -23,7 +23,8 @@ func Command() *cobra.Command {
 		Short: "List, edit, redrive and purge dead letters",
 		Long: `A dead letter is an event that a sink could not deliver or an interceptor rejected. Each node keeps
 a queue per component, named AGENT/SINK or AGENT/SOURCE.source. These commands work on the queues of
-all nodes and edge hosts, unless --node names one. A queue's name may be shortened while it is unique.`,
+all nodes, and of edge hosts that have reported letters, unless --node names one.
+A queue's name may be shortened while it is unique.`,
 		Example: `  sluice dlq list
   sluice dlq redrive a1/k1 --rate 500`,
 	}
@@ -40,7 +41,7 @@ type session struct {
 
 	client *admin.Client
 	queues []admin.DeadLetterQueue
-	// missing says which nodes did not answer; nil if all did.
+	// missing says which nodes and hosts did not answer; nil if all did.
 	missing error
 }
 

@@ -109,7 +109,7 @@ func newCancel() *cobra.Command {
 
 type starter func(ctx context.Context, node string, selection admin.DeadLetterSelection) (admin.DeadLetterJob, error)
 
-// runJobs runs a job on each node that has the queue. One node's failure does not stop the others.
+// runJobs runs a job on each node and host that has the queue. One failure does not stop the others.
 func (s *session) runJobs(selection admin.DeadLetterSelection, ids []string, start starter) error {
 	ctx, failures, selected := s.cmd.Context(), s.missing, int64(0)
 	jobs := []admin.DeadLetterJob{}

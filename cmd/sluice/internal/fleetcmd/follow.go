@@ -58,7 +58,7 @@ func Follow(ctx context.Context, show func(line string), c *admin.Client, topolo
 			return &cli.ExitError{Code: cli.ExitConfig, Err: errors.New(terminal.Escape(line))}
 		case r.State != done:
 			lastRunning = time.Now()
-		case r.Updated+r.Offline >= r.Hosts:
+		case applied(r):
 			showOnce(line)
 			if unwell := slices.DeleteFunc(f.Hosts, func(h admin.FleetHost) bool { return hostFailure(h, topology) == "" }); len(unwell) > 0 {
 				showOnce(fmt.Sprintf("warning: something fails on %s, such as %s", cli.Plural(len(unwell), "host"), hostFailure(unwell[0], topology)))
@@ -72,6 +72,9 @@ func Follow(ctx context.Context, show func(line string), c *admin.Client, topolo
 	show(goesOn)
 	return ctx.Err()
 }
+
+// applied reports whether every connected host runs the version. An unchecked rollout is done before that.
+func applied(r admin.FleetRollout) bool { return r.Updated+r.Offline >= r.Hosts }
 
 // hostFailure says why a connected host refuses a topology, or else what fails on it; "" if nothing does.
 func hostFailure(h admin.FleetHost, topology string) string {
@@ -98,7 +101,7 @@ func describeRollout(r admin.FleetRollout) string {
 		if r.Reason != "" {
 			return text + "given to all hosts, as it is a rollback or was not checked, but " + r.Reason
 		}
-		if r.Updated+r.Offline >= r.Hosts {
+		if applied(r) {
 			text += "done, "
 		}
 	default:
@@ -118,18 +121,22 @@ func AwaitStop(ctx context.Context, show func(line string), c *admin.Client, top
 		switch {
 		case errors.Is(err, admin.ErrNotFound): // an older node
 			return nil
-		case len(hosts) == 0 && err == nil:
-			f, _ = c.Fleet(ctx, admin.FleetQuery{}) // the topology is gone, even if this fails
-			if hosts = slices.DeleteFunc(f.Hosts, func(h admin.FleetHost) bool { return h.Stranded == 0 }); len(hosts) > 0 {
-				show(fmt.Sprintf("warning: events stay in channels that do not run on %s, such as %d on %s; deploy their agent again to deliver them",
-					cli.Plural(len(hosts), "host"), hosts[0].Stranded, hosts[0].Name))
-			}
-			return nil
 		case err != nil:
 			return err
+		case len(hosts) == 0:
+			warnOfStranded(ctx, show, c)
+			return nil
 		case time.Since(began) > outageMax:
 			return fmt.Errorf("%s is undeployed, but still runs on %s; see sluice fleet list", topology, cli.Plural(len(hosts), "host"))
 		}
 		_ = poll.Wait(ctx, 0) // the next request fails too
+	}
+}
+
+func warnOfStranded(ctx context.Context, show func(line string), c *admin.Client) {
+	f, _ := c.Fleet(ctx, admin.FleetQuery{}) // the command has succeeded, even if this fails
+	if hosts := slices.DeleteFunc(f.Hosts, func(h admin.FleetHost) bool { return h.Stranded == 0 }); len(hosts) > 0 {
+		show(fmt.Sprintf("warning: events stay in channels that do not run on %s, such as %d on %s; deploy their agent again to deliver them",
+			cli.Plural(len(hosts), "host"), hosts[0].Stranded, hosts[0].Name))
 	}
 }

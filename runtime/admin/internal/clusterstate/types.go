@@ -95,7 +95,7 @@ type AgentState struct {
 	State      agent.State      `json:"state"`
 	Ledger     agent.Ledger     `json:"ledger"`
 	Components []ComponentState `json:"components"` // sources, channels, sinks; each by name
-	// An agent of edge hosts is the sum over its connected and silent Hosts, and has no Node. SampleHost is the worst of them.
+	// An agent of edge hosts is the sum over its Hosts, connected or not, and has no Node. SampleHost is the worst of them.
 	Hosts        int    `json:"hosts,omitempty"`
 	FailingHosts int    `json:"failingHosts,omitempty"`
 	SampleHost   string `json:"sampleHost,omitempty"`

@@ -1973,7 +1973,7 @@ export interface FleetRollout {
   stages: string[] | null;
   /** an index in `stages` */
   stage: number;
-  /** that it changes */
+  /** that it changes; once it is done unchecked, all that should run it */
   hosts: number;
   /** hosts that were told to update */
   admitted: number;
