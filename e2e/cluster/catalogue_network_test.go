@@ -157,9 +157,9 @@ func TestCatalogueThrottledLink(t *testing.T) {
 		t.Skip("skipped: no tc (of iproute2) to throttle a link with")
 	}
 	c := harness.PrepareCluster(t, harness.ClusterSettings{})
-	network := spread(c)
+	network := harness.Spread(c)
 	qdisc := func(m *harness.Member, verb string, args ...string) (string, error) {
-		all := append([]string{"--net=/var/run/netns/" + network.space(m.Number), "tc", "-s", "qdisc", verb, "dev", "eth0", "root"}, args...)
+		all := append([]string{"--net=/var/run/netns/" + network.Space(m.Number), "tc", "-s", "qdisc", verb, "dev", "eth0", "root"}, args...)
 		out, err := exec.Command("nsenter", all...).CombinedOutput()
 		return string(out), err
 	}

@@ -21,8 +21,8 @@ import (
 func TestTwentyHostsInNamespacesDeliverEveryLineOnce(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()
-	network := newMachines(t)
-	hostsDeliverEveryLineOnce(newEdgeFleet(t, 3, network.addr(254)), 20, time.Minute, network.add)
+	network := harness.NewMachines(t)
+	hostsDeliverEveryLineOnce(newEdgeFleet(t, 3, network.Addr(254)), 20, time.Minute, network.Add)
 }
 
 func TestEdgeHostsDeliverEveryLineOnce(t *testing.T) {
