@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"github.com/sluicehq/sluice/actors/sink/api"
-	"github.com/sluicehq/sluice/actors/sink/internal/parquet/parquettest"
 	"github.com/sluicehq/sluice/internal/measure"
+	"github.com/sluicehq/sluice/internal/parquettest"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/schema/formats"
 	"github.com/sluicehq/sluice/internal/schema/schematest"

@@ -12,7 +12,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/sluicehq/sluice/actors/sink/internal/parquet"
-	"github.com/sluicehq/sluice/actors/sink/internal/parquet/parquettest"
+	"github.com/sluicehq/sluice/internal/parquettest"
 )
 
 func logical(typ, name string) string { return `{"type":"` + typ + `","logicalType":"` + name + `"}` }
