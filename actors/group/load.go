@@ -132,6 +132,11 @@ func replay(s *State, log partition.Ref, from, to record.Offset, logger *slog.Lo
 
 // replayBatch takes over the records of a batch from an offset on.
 func replayBatch(s *State, b record.Batch, from record.Offset, logger *slog.Logger) error {
+	if b.Control() && b.Count() == 0 {
+		// Compaction empties a marker once all offsets of its transaction are aborted or superseded.
+		s.ReplayMarker(Marker{b.ProducerID(), false})
+		return nil
+	}
 	if b.Control() {
 		m, err := partitionlog.ParseMarker(b)
 		if err != nil {
