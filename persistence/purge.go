@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
@@ -20,13 +21,11 @@ const (
 	// purgeTick is how often a purge is considered while there is garbage.
 	purgeTick = 5 * time.Second
 	// A purge of little garbage waits until deletions have paused for purgeQuiet,
-	// but no longer than purgePatience.
-	purgeQuiet    = 20 * time.Second
-	purgePatience = 4 * time.Minute
-	// purgeEvery is the least time between purges of little garbage. While that is
+	// but no longer than period.PurgePatience.
+	purgeQuiet = 20 * time.Second
+	// period.Purge is the least time between purges of little garbage. While that is
 	// under a tenth of the tables, they are also rewritten no faster than purgeRate.
-	purgeEvery = 5 * time.Minute
-	purgeRate  = 1 << 20 // bytes per second
+	purgeRate = 1 << 20 // bytes per second
 	// purgeBytes of garbage, if also a quarter of the tables, are much.
 	purgeBytes = 16 << 20
 	// purgeRest times its duration passes after a purge before the next.
@@ -125,10 +124,13 @@ func (p *purger) commit(w *Write, bytes int64) error {
 func (p *purger) pending() (garbage int64, settled bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.garbage, time.Since(p.newest) >= purgeQuiet || time.Since(p.oldest) >= purgePatience
+	overdue := time.Since(p.oldest) >= period.PurgePatience.Duration()
+	period.PurgePatience.FiredIf(overdue && p.garbage > 0)
+	return p.garbage, time.Since(p.newest) >= purgeQuiet || overdue
 }
 
 func (p *purger) run() {
+	purgeEvery := period.Purge.Duration()
 	last, failing := time.Now().Add(-2*purgeEvery), false
 	for {
 		if garbage, _ := p.pending(); garbage == 0 {
@@ -149,6 +151,7 @@ func (p *purger) run() {
 		}
 		began := time.Now()
 		err := p.purge()
+		period.Purge.FiredIf(err == nil)
 		if errors.Is(err, ErrClosed) || p.health.doubted.Load() && err != nil {
 			return
 		}
@@ -172,7 +175,7 @@ func purgeDue(garbage, tables int64, diskFull, settled bool, rested time.Duratio
 	switch {
 	case garbage >= max(purgeBytes, tables/4), diskFull && garbage >= max(1<<20, tables/100):
 		return true
-	case garbage == 0 || !settled || rested < purgeEvery:
+	case garbage == 0 || !settled || rested < period.Purge.Duration():
 		return false
 	}
 	return garbage > tables/10 || rested >= time.Duration(tables/purgeRate)*time.Second

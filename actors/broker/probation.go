@@ -4,12 +4,10 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/period"
 )
 
-// probationResets is after how long without a fault the earlier ones are forgiven.
-const probationResets = time.Hour
-
-var probationBackoff = backoff.Policy{Min: 10 * time.Second, Max: 10 * time.Minute}
+var probationBackoff = backoff.Policy{Min: 10 * time.Second, Max: period.Probation.Duration()}
 
 // probation keeps leadership from returning to a disk or replica that has recovered: longer after
 // each relapse, so that a fault which comes and goes does not move leaders to and fro.
@@ -24,12 +22,15 @@ func (p *probation) update(sick bool) bool {
 	if sick && !p.sick {
 		if p.relapses++; p.forgiven() {
 			p.relapses = 0
+			period.ProbationReset.FiredIf(!p.lastSick.IsZero())
 		}
 	}
 	if p.sick = sick; sick {
 		p.lastSick = time.Now()
 	}
-	return time.Since(p.lastSick) < probationBackoff.Delay(p.relapses)
+	lasts := time.Since(p.lastSick) < probationBackoff.Delay(p.relapses)
+	period.Probation.FiredIf(!lasts && !p.forgiven())
+	return lasts
 }
 
-func (p *probation) forgiven() bool { return time.Since(p.lastSick) > probationResets }
+func (p *probation) forgiven() bool { return time.Since(p.lastSick) > period.ProbationReset.Duration() }

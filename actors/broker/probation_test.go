@@ -4,6 +4,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/period"
 )
 
 func TestProbationDoublesWithEachRelapseAndIsForgiven(t *testing.T) {
@@ -26,7 +28,7 @@ func TestProbationDoublesWithEachRelapseAndIsForgiven(t *testing.T) {
 		relapse(10 * time.Second)
 		relapse(20 * time.Second)
 		relapse(40 * time.Second)
-		time.Sleep(probationResets)
+		time.Sleep(period.ProbationReset.Default)
 		relapse(10 * time.Second)
 	})
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -92,7 +93,7 @@ func (s *scaler) look(ctx context.Context) {
 // settle is how long producers may send by the number of partitions before.
 func settle(configs map[string]string) time.Duration {
 	ms, _ := strconv.ParseInt(configs["scale.settle.ms"], 10, 64) // was checked
-	return time.Duration(ms) * time.Millisecond
+	return period.ScaleSettle.Of(time.Duration(ms) * time.Millisecond)
 }
 
 // seal finds out where generations are over in a partition, and whether anything
@@ -113,6 +114,7 @@ func (s *scaler) seal(ctx context.Context, t *controller.Topic, ref partition.Re
 			return
 		}
 		s.tell(ctx, t, g, index, to)
+		period.ScaleSettle.Fired()
 		return
 	}
 	for g, generation := range t.Generations {

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/internal/membudget"
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -83,8 +84,6 @@ const (
 	initialEpoch = 0
 	finalEpoch   = -1
 
-	// sessionIdle is after which time a session may make room for a new one.
-	sessionIdle = 2 * time.Minute
 	// sessionPartsMax bounds the partitions of one session.
 	sessionPartsMax = 1 << 16
 	// structBytes is what a session is charged for a partition or a topic.
@@ -228,12 +227,14 @@ func (s *sessions) remove(id int32) {
 
 // evict ends the idle sessions, if another client has lately found no room.
 func (s *sessions) evict(now time.Time) {
+	sessionIdle := period.FetchSessions.Duration()
 	if !s.budget.refusedSince(now.Add(-sessionIdle)) {
 		return
 	}
 	for id, n := range s.byID {
 		if !n.busy && now.Sub(n.used) >= sessionIdle {
 			s.remove(id)
+			period.FetchSessions.Fired()
 		}
 	}
 }

@@ -3,6 +3,7 @@ package controller
 import (
 	"time"
 
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -71,7 +72,6 @@ const (
 	// backAfter is how long a fenced node must answer, twice as long each time it
 	// has come back lately, up to backMax.
 	backAfter, backMax = time.Second, time.Minute
-	flapsFor           = 10 * time.Minute
 )
 
 func (l *liveness) node(n int32) *seen {
@@ -136,14 +136,12 @@ func (l *liveness) step(m *machine, self int32, peers map[int32]peerFact, now ti
 
 // patience is how long the node has to answer before that counts.
 func (s *seen) patience(now time.Time) time.Duration {
-	if now.Sub(s.calm) > flapsFor {
+	if now.Sub(s.calm) > period.NodeFlaps.Duration() {
+		period.NodeFlaps.FiredIf(s.flaps > 0)
 		s.calm, s.flaps = now, 0
 	}
 	return min(backAfter<<min(s.flaps, 10), backMax)
 }
-
-// sequenceEvery is how often the metadata is told how far a store has come.
-const sequenceEvery = 10 * time.Minute
 
 // sequence remembers how far the store of a node has come, now and then: b is
 // staged with it.
@@ -155,5 +153,5 @@ func (l *liveness) sequence(b *Broker, s *seen, now time.Time) (worth bool) {
 		return false
 	}
 	b.Sequence = s.sequence
-	return now.Sub(s.noted) >= sequenceEvery
+	return period.StoreSequence.FiredIf(now.Sub(s.noted) >= period.StoreSequence.Duration())
 }

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"github.com/sluicehq/sluice/internal/period"
 )
 
 // Settings are what holds for requests that do not say.
@@ -34,13 +36,12 @@ type Settings struct {
 	BrokerConfigs map[string]string
 }
 
-// lostAfter and movesMax are the defaults.
-const (
-	lostAfter = 10 * time.Minute
-	movesMax  = 8
-)
+// movesMax is the default.
+const movesMax = 8
 
-func (s Settings) lostAfter() time.Duration { return cmp.Or(s.LostAfter, lostAfter) }
+func (s Settings) lostAfter() time.Duration {
+	return period.LostNodes.Of(cmp.Or(s.LostAfter, period.LostNodes.Default))
+}
 
 func (s Settings) movesMax() int { return cmp.Or(s.MovesMax, movesMax) }
 

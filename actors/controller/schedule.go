@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"slices"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/period"
 )
 
 // schedule is what a leader remembers between its steps.
@@ -57,7 +59,7 @@ func (s *schedule) leaves(image *Image, node int32, now time.Time, after time.Du
 		return true
 	}
 	since, fenced := s.lost[node]
-	return fenced && now.Sub(since) >= after
+	return period.LostNodes.FiredIf(fenced && now.Sub(since) >= after)
 }
 
 // endangered is a partition with replicas that are to be made anew.

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 
@@ -40,7 +41,7 @@ func Defaults() Config {
 	return Config{
 		MinSessionTimeout: 6 * time.Second, MaxSessionTimeout: 30 * time.Minute,
 		InitialRebalanceDelay: 3 * time.Second, MaxSize: 1<<31 - 1,
-		OffsetMetadataMaxBytes: 4096, OffsetsRetention: 7 * 24 * time.Hour, RetentionCheck: 10 * time.Minute,
+		OffsetMetadataMaxBytes: 4096, OffsetsRetention: period.Offsets.Default, RetentionCheck: period.EmptyGroups.Default,
 		ConsumerSessionTimeout: 45 * time.Second, ConsumerHeartbeatInterval: 5 * time.Second, ConsumerMaxSize: 1<<31 - 1,
 		ShareSessionTimeout: 45 * time.Second, ShareHeartbeatInterval: 5 * time.Second, ShareMaxSize: 200,
 		ShareRecordLock: 30 * time.Second, ShareDeliveryCountLimit: 5, SharePartitionRecordLocks: 2000,
@@ -105,7 +106,9 @@ func (s *State) groupMillis(group, name string, all time.Duration) int64 {
 // OrDefaults is c, or the defaults where nothing is set.
 func (c Config) OrDefaults() Config {
 	if c == (Config{}) {
-		return Defaults()
+		c = Defaults()
 	}
+	c.OffsetsRetention = period.Offsets.Of(c.OffsetsRetention)
+	c.RetentionCheck = period.EmptyGroups.Of(c.RetentionCheck)
 	return c
 }

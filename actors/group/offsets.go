@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/internal/period"
 )
 
 // commit is one committed offset.
@@ -118,6 +120,7 @@ func (s *State) expireOffsets(g *Group) {
 		if may && at <= s.now {
 			s.write(Record{Key: offsetKey(g.id, tp)})
 			g.forget(tp)
+			period.Offsets.Fired()
 			continue
 		}
 		if !may {
@@ -131,6 +134,7 @@ func (s *State) expireOffsets(g *Group) {
 	switch {
 	case len(g.offsets) == 0 && len(g.pending) == 0 && g.size() == 0 && g.idle():
 		s.remove(g)
+		period.EmptyGroups.Fired()
 	case next >= 0:
 		g.retention(next)
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
@@ -55,13 +56,13 @@ func Defaults() Config {
 	return Config{
 		MaxMessageBytes: 1048588,
 		TimestampBefore: Unlimited, TimestampAfter: Unlimited,
-		Retention:         partitionlog.Retention{Bytes: partitionlog.Unlimited, Age: 7 * 24 * time.Hour},
+		Retention:         partitionlog.Retention{Bytes: partitionlog.Unlimited, Age: period.Retention.Duration()},
 		Delete:            true,
-		DeleteRetention:   24 * time.Hour,
+		DeleteRetention:   period.Tombstones.Duration(),
 		MaxCompactionLag:  Unlimited,
 		MinCleanableRatio: 0.5,
 		SegmentBytes:      1 << 30,
-		SegmentAge:        7 * 24 * time.Hour,
+		SegmentAge:        period.SegmentAge.Duration(),
 	}
 }
 
@@ -101,7 +102,7 @@ func (c *Config) set(name, text string) (err error) {
 	case "retention.bytes":
 		c.Retention.Bytes, err = strconv.ParseInt(text, 10, 64)
 	case "retention.ms":
-		c.Retention.Age, err = milliseconds(text)
+		c.Retention.Age, err = periodOf(period.Retention, text)
 	case "cleanup.policy":
 		c.Delete, c.Compact = false, false
 		for _, policy := range strings.Split(text, ",") {
@@ -116,19 +117,19 @@ func (c *Config) set(name, text string) (err error) {
 			}
 		}
 	case "delete.retention.ms":
-		c.DeleteRetention, err = milliseconds(text)
+		c.DeleteRetention, err = periodOf(period.Tombstones, text)
 	case "min.compaction.lag.ms":
-		c.MinCompactionLag, err = milliseconds(text)
+		c.MinCompactionLag, err = periodOf(period.SegmentAge, text)
 	case "max.compaction.lag.ms":
-		c.MaxCompactionLag, err = milliseconds(text)
+		c.MaxCompactionLag, err = periodOf(period.SegmentAge, text)
 	case "min.cleanable.dirty.ratio":
 		c.MinCleanableRatio, err = strconv.ParseFloat(text, 64)
 	case "segment.bytes":
 		c.SegmentBytes, err = strconv.ParseInt(text, 10, 64)
 	case "segment.jitter.ms":
-		c.SegmentJitter, err = milliseconds(text)
+		c.SegmentJitter, err = periodOf(period.SegmentAge, text)
 	case "segment.ms":
-		c.SegmentAge, err = milliseconds(text)
+		c.SegmentAge, err = periodOf(period.SegmentAge, text)
 	case "flush":
 		if text != "" {
 			c.Flush, err = persistence.ParsePolicy(text)
@@ -147,6 +148,12 @@ func milliseconds(text string) (time.Duration, error) {
 		return Unlimited, err
 	}
 	return time.Duration(n) * time.Millisecond, err
+}
+
+// periodOf reads the milliseconds that are configured for p.
+func periodOf(p *period.Period, text string) (time.Duration, error) {
+	d, err := milliseconds(text)
+	return p.Of(d), err
 }
 
 // retention is what Retain has to go by: nothing is too old or too much for a

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/membudget"
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/internal/wirebuf"
@@ -76,10 +77,7 @@ type Env struct {
 // LogName is the name of the partition's log in the store.
 func LogName(topic [16]byte, index int32) string { return fmt.Sprintf("topic/%x/%d", topic, index) }
 
-const (
-	tendDefault   = 10 * time.Second
-	expiryDefault = 24 * time.Hour
-)
+var tendDefault = period.Wait(10*time.Second, 3*time.Second)
 
 // part is what stays of a partition when its actor starts anew, and what others
 // read of it. Ref points to it.
@@ -141,7 +139,7 @@ func Start(ctx Spawner, env Env) (Ref, error) {
 		env.TendEvery = tendDefault
 	}
 	if env.ProducerExpiry == 0 {
-		env.ProducerExpiry = expiryDefault
+		env.ProducerExpiry = period.ProducerExpiry.Default
 	}
 	p := &part{Env: env, system: ctx.ActorSystem(), clock: clock.New(env.Wall), leave: func() {}}
 	p.shared.init(env.ID, env.Node, env.Log, &env.Config, env.Founders)

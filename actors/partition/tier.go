@@ -9,6 +9,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
@@ -143,7 +144,9 @@ func (c *core) beginAt(to record.Offset, done func(record.Offset, error)) {
 func (c *core) evict(to record.Offset) {
 	to = min(to, c.tierHead().End, c.newestHead().End, c.view.hw)
 	if to > c.view.start && c.knowsHead() {
-		c.beginLocallyAt(to, func(record.Offset, error) {}) // the next check tries again
+		c.beginLocallyAt(to, func(_ record.Offset, err error) {
+			period.LocalRetention.FiredIf(err == nil) // else the next check tries again
+		})
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 )
 
@@ -27,7 +28,7 @@ func (t *Tiering) set(name, text string) (err error) {
 	number := func(inherit int64) (o override) {
 		o.value, err = strconv.ParseInt(text, 10, 64)
 		if o.set = o.value != inherit; err == nil && strings.HasSuffix(name, ".ms") {
-			age, _ := milliseconds(text)
+			age, _ := periodOf(period.LocalRetention, text)
 			o.value = int64(age)
 		}
 		return o

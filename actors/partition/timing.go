@@ -3,6 +3,8 @@ package partition
 import (
 	"cmp"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/period"
 )
 
 // Timing are the broker configs that partitions go by. Zero fields take the defaults.
@@ -38,7 +40,7 @@ func (p *part) tendEvery() time.Duration {
 }
 
 func (p *part) producerExpiry() time.Duration {
-	return cmp.Or(p.config.Load().Timing.ProducerExpiry, p.ProducerExpiry)
+	return period.ProducerExpiry.Of(cmp.Or(p.config.Load().Timing.ProducerExpiry, p.ProducerExpiry))
 }
 
 // set reads one broker config; other names are left alone.

@@ -8,6 +8,7 @@ import (
 
 	"go.etcd.io/raft/v3/raftpb"
 
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -119,6 +120,7 @@ func (c *core) retained(to record.Offset, size, gone int64) {
 		return
 	}
 	c.beginAt(to, func(_ record.Offset, err error) {
+		period.Retention.FiredIf(err == nil && c.config.Load().Retention.Age >= 0)
 		if err != nil && !errors.Is(err, ErrNotLeader) {
 			c.slog.Warn("retention", "partition", c.id.String(), "err", err)
 		}
@@ -193,7 +195,7 @@ func (c *core) dropTrims(why error) {
 func (c *core) expire(after time.Duration) {
 	c.stateMu.Lock()
 	defer c.stateMu.Unlock()
-	c.state.Expire(c.now, after)
+	period.ProducerExpiry.FiredIf(c.state.Expire(c.now, after) > 0)
 	c.accountProducers()
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -202,8 +203,6 @@ type restingSink struct {
 const (
 	// failuresMax bounds the growth of a pause.
 	failuresMax = 16
-	// sameTrouble is how soon after a pause a failure still counts as the same.
-	sameTrouble = time.Hour
 	// defaultWaitMax holds where selector.maxTimeOut is 0.
 	defaultWaitMax = 30 * time.Second
 )
@@ -299,9 +298,10 @@ func (l *loadBalance) failed(sink int, now time.Time) {
 		s.last = now
 		return
 	}
-	if now.Sub(s.last) < l.penalty(s.failures)+sameTrouble {
+	if now.Sub(s.last) < l.penalty(s.failures)+period.SinkFailures.Duration() {
 		s.failures = min(s.failures+1, failuresMax)
 	} else {
+		period.SinkFailures.FiredIf(s.failures > 0)
 		s.failures = 1
 	}
 	s.last = now

@@ -3,9 +3,10 @@ package txn
 import (
 	"cmp"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/internal/period"
 )
 
 // Without memory, new transactional ids are refused, and the ids that have been idle longest
@@ -20,7 +21,6 @@ const (
 	shareForNewIDs     = 7.0 / 8
 	shareForPartitions = 1.5
 
-	idleMin = time.Hour // before an id may expire early
 	// Early expiry takes up to an eighth of the ids, and then pauses.
 	expireShare       = 8
 	expirePauseMillis = 1000
@@ -83,7 +83,7 @@ func (c *Coordinator) expireEarly(now int64) int {
 	c.expireAt = now + expirePauseMillis
 	var idle []*transaction
 	for _, t := range c.txns {
-		if t.state.idle() && t.pending == nil && now-t.updated >= idleMin.Milliseconds() {
+		if t.state.idle() && t.pending == nil && now-t.updated >= period.TransactionalIDEviction.Duration().Milliseconds() {
 			idle = append(idle, t)
 		}
 	}
@@ -93,6 +93,7 @@ func (c *Coordinator) expireEarly(now int64) int {
 	idle = idle[:min(len(idle), 1+len(c.txns)/expireShare)]
 	for _, t := range idle {
 		c.expire(t)
+		period.TransactionalIDEviction.Fired()
 	}
 	return len(idle)
 }

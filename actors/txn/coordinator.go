@@ -25,6 +25,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/internal/period"
 )
 
 // Config is what an operator may set.
@@ -37,7 +38,7 @@ type Config struct {
 }
 
 // DefaultConfig is Kafka's.
-var DefaultConfig = Config{MaxTimeout: 15 * time.Minute, Expiration: 7 * 24 * time.Hour}
+var DefaultConfig = Config{MaxTimeout: 15 * time.Minute, Expiration: period.TransactionalIDs.Default}
 
 // Bounds of waiting, in ms.
 const (
@@ -368,6 +369,7 @@ func (c *Coordinator) wake(now int64, t *transaction) {
 			c.mark(now, t)
 		case t.state.idle() && now >= t.updated+c.config.Expiration.Milliseconds():
 			c.expire(t)
+			period.TransactionalIDs.Fired()
 		}
 	}
 	c.schedule(t)

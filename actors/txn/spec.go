@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/membudget"
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -86,6 +87,7 @@ func Start(parent Spawner, env Env) (Ref, error) {
 	if env.Config.Expiration == 0 {
 		env.Config.Expiration = DefaultConfig.Expiration
 	}
+	env.Config.Expiration = period.TransactionalIDs.Of(env.Config.Expiration)
 	c := &coordinator{Env: env, system: parent.ActorSystem(), clock: clock.New(env.Wall)}
 	c.ctx, c.end = context.WithCancel(context.Background())
 	c.loaded.Store(-1)

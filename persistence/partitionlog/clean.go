@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -106,6 +107,7 @@ func (c *Cleaner) Clean(b record.Batch, hold bool, buf []byte) ([]byte, error) {
 			return c.dated(b, buf), nil
 		}
 		if removable {
+			period.Tombstones.FiredIf(b.Count() > 0)
 			if m, err := ParseMarker(b); err == nil && !m.Commit {
 				c.Gone = append(c.Gone, b.BaseOffset())
 			}
@@ -200,6 +202,7 @@ func (c *Cleaner) filterRecords(b record.Batch, records []byte, hold bool, buf [
 		keep := key != nil && (!known || newest <= b.BaseOffset()+record.Offset(it.OffsetDelta()))
 		if tombstone && hasHorizon && horizon <= c.now {
 			keep = false
+			period.Tombstones.Fired()
 		}
 		c.keep = append(c.keep, keep)
 		if keep {

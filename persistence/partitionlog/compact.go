@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -116,7 +117,7 @@ func (p *plan) added(o record.Offset) int64 {
 
 // aged says that the segment reaches back too far at that time.
 func (p *plan) aged(at int64) bool {
-	return p.SegmentAge >= 0 && at-p.first > p.SegmentAge.Milliseconds()
+	return period.SegmentAge.FiredIf(p.SegmentAge >= 0 && at-p.first > p.SegmentAge.Milliseconds())
 }
 
 // seal ends the segment.

@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"syscall"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/period"
 )
 
 // Frames that are synced at once and that nobody is about to read gain nothing from the
@@ -20,8 +22,6 @@ const (
 	stageBytes = 1 << 20
 	stagesMax  = 16 // in use by one store
 	paddingMax = headerSize + blockBytes - 1
-	// readerReturns is for how long after a read more of them are expected.
-	readerReturns = 10 * time.Minute
 )
 
 var zeros [blockBytes]byte
@@ -32,7 +32,9 @@ func (l *Log) PrefersDirect() bool {
 	return !l.files.cachedOnly.Load() && time.Since(l.files.made) >= time.Duration(l.cachedUntil.Load())
 }
 
-func (l *Log) noteRead() { l.cachedUntil.Store(int64(time.Since(l.files.made) + readerReturns)) }
+func (l *Log) noteRead() {
+	l.cachedUntil.Store(int64(time.Since(l.files.made) + period.UnreadLog.Duration()))
+}
 
 // AppendDirect is Append past the page cache, and waits for the disk; the frames still need
 // their Sync. Small writes, and those at either end of a segment, go the ordinary way.
@@ -46,6 +48,7 @@ func (l *Log) AppendDirect(frames []Frame) error {
 	if l.usual < directMin || l.rollDue() || end+paddingMax > l.maxBytes() {
 		return l.Append(frames)
 	}
+	period.UnreadLog.FiredIf(l.cachedUntil.Load() != 0)
 	padding := Frame{Kind: Padding, Payload: zeros[:-(end+headerSize)&(blockBytes-1)]}
 	padded := append(append(make([]Frame, 0, 1+len(frames)), padding), frames...)
 	// Behind frames that were not padded this write only brings the next to the start of a block.

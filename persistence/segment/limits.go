@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/persistence/encryption"
 )
 
@@ -68,7 +69,7 @@ func (l *Log) rollDue() bool {
 		return l.fresh
 	}
 	jitter := time.Duration(l.active.jitter * float64(min(max(limits.Jitter, 0), limits.Age)))
-	return time.Since(l.active.firstBatch) > limits.Age-jitter
+	return period.SegmentAge.FiredIf(time.Since(l.active.firstBatch) > limits.Age-jitter)
 }
 
 // measureFiles learns the sizes of the segments found at open. A file that cannot

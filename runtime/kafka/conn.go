@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/internal/membudget"
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/kafka/internal/sendfile"
@@ -178,8 +179,11 @@ func (c *conn) awaitRoom() error {
 func (c *conn) next() (*request, error) {
 	s := c.server
 	if c.in.Buffered() == 0 {
-		c.deadline(s.limits.Idle)
+		c.deadline(period.IdleConnections.Of(s.limits.Idle))
 		if _, err := c.in.Peek(1); err != nil {
+			c.mu.Lock()
+			period.IdleConnections.FiredIf(!c.drain && errors.Is(err, os.ErrDeadlineExceeded))
+			c.mu.Unlock()
 			return nil, err
 		}
 	}

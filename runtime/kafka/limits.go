@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"math"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/period"
 )
 
 // Limits bound what clients can make the node do. Zero fields take the
@@ -44,7 +46,7 @@ func (l Limits) withDefaults() Limits {
 	l.Memory = cmp.Or(l.Memory, 512<<20)
 	l.FetchMax = cmp.Or(l.FetchMax, 16<<20)
 	l.Sessions = cmp.Or(l.Sessions, 1_000)
-	l.Idle = cmp.Or(l.Idle, 10*time.Minute)
+	l.Idle = cmp.Or(l.Idle, period.IdleConnections.Default)
 	l.Frame = cmp.Or(l.Frame, 30*time.Second)
 	return l
 }

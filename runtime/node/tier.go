@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/internal/client/kerberos"
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/internal/tiered/stores"
 	"github.com/sluicehq/sluice/runtime/admin"
@@ -55,7 +56,7 @@ func newTiering(ks *kafkaService) (*tiering.Service, error) {
 	budget := c.Memory.WithDefaults().Budget
 	return tiering.New(tiering.Options{
 		Options:  tiered.Options{Store: store, Log: ks.opt.Log, CacheBytes: max(budget/8, 16<<20), Compress: c.Tier.Compress},
-		Interval: max(cmp.Or(c.Tier.Interval, 5*time.Minute), time.Second), UploadBytes: max(budget/4, 4<<20),
+		Interval: max(period.TierUpload.Of(cmp.Or(c.Tier.Interval, period.TierUpload.Default)), time.Second), UploadBytes: max(budget/4, 4<<20),
 		ScrubInterval: c.Tier.ScrubInterval, ScrubRate: c.Scrub.WithDefaults().Rate,
 		Disk: ks.store, Tree: ks.tree, Broker: ks.cluster.Broker, Client: ks.LocalClients().ForNode, Keys: ks.opt.keys,
 	}), nil

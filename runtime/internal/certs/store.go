@@ -9,14 +9,12 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/period"
 )
 
-const (
-	// fileMax bounds the file of a store.
-	fileMax = 4 << 20
-	// expiryWarning is how long before a certificate expires the log says so, once a day.
-	expiryWarning = 30 * 24 * time.Hour
-)
+// fileMax bounds the file of a store.
+const fileMax = 4 << 20
 
 // source is where a store comes from.
 type source struct {
@@ -135,10 +133,12 @@ func (s *store) logWarnings(log *slog.Logger) {
 func (s *store) warnOfExpiry(now time.Time, log *slog.Logger) {
 	c := s.current.Load()
 	expiry := c.expiry()
-	due := s.kind == keystoreKind && expiry.Sub(now) <= expiryWarning || s.kind == crlKind && now.After(expiry)
-	if !due || now.Sub(s.warned) < 24*time.Hour {
+	due := s.kind == keystoreKind && expiry.Sub(now) <= period.CertificateWarning.Duration() || s.kind == crlKind && now.After(expiry)
+	if !due || now.Sub(s.warned) < period.CertificateReminder.Duration() {
 		return
 	}
+	period.CertificateWarning.FiredIf(s.kind == keystoreKind)
+	period.CertificateReminder.FiredIf(!s.warned.IsZero())
 	s.warned = now
 	if s.kind == crlKind {
 		log.Error("the revocation list is out of date and stays in use; replace the file", "from", s.source.String(), "next_update", expiry.UTC())

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/runtime/internal/acl"
 	"github.com/sluicehq/sluice/runtime/internal/inprocess"
 	"github.com/sluicehq/sluice/runtime/internal/security"
@@ -57,11 +58,7 @@ type Blocked struct {
 	Since, last time.Time
 }
 
-const (
-	blockedMax = 256
-	// forgetAfter is longer than any component's backoff.
-	forgetAfter = 2 * time.Minute
-)
+const blockedMax = 256
 
 // Agents remembers the ACLs that a node's agents lack. It is safe for concurrent use.
 type Agents struct {
@@ -105,7 +102,7 @@ func (a *Agents) Blocked() []Blocked {
 
 func (a *Agents) prune() {
 	maps.DeleteFunc(a.blocked, func(m Missing, b Blocked) bool {
-		return a.added(m) || time.Since(b.last) > forgetAfter
+		return a.added(m) || period.DeniedAgents.FiredIf(time.Since(b.last) > period.DeniedAgents.Duration())
 	})
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/period"
 )
 
 const coordinateEvery = 500 * time.Millisecond
@@ -139,13 +140,10 @@ func (c *coordinator) store(ctx context.Context, old row[rollout], r rollout) er
 	return c.alter(ctx, c.rollouts.replace(old, &r))
 }
 
-// ephemeralAfter is how long a host of an ephemeral token is kept while it is silent.
-const ephemeralAfter = 15 * time.Minute
-
 // forgetEphemeral counts only the time that it has watched: a new controller may have no report
 // of a host, or an old one, just because the host's node does not answer.
 func (c *coordinator) forgetEphemeral(ctx context.Context, now time.Time) {
-	if now.Sub(c.lastLook) < SilentAfter {
+	if now.Sub(c.lastLook) < period.Wait(SilentAfter, 5*time.Second) {
 		return
 	}
 	c.firstLook, c.lastLook = cmp.Or(c.firstLook, now), now
@@ -154,7 +152,8 @@ func (c *coordinator) forgetEphemeral(ctx context.Context, now time.Time) {
 	}
 	for _, h := range c.View(ctx, Query{}).Hosts {
 		away := min(now.Sub(h.LastSeen), now.Sub(h.Joined), now.Sub(c.firstLook))
-		if t := c.tokens.get(c.image(), h.Token).value; t != nil && t.Ephemeral && h.State != Connected && away > ephemeralAfter {
+		if t := c.tokens.get(c.image(), h.Token).value; t != nil && t.Ephemeral && h.State != Connected && away > period.EphemeralHosts.Duration() {
+			period.EphemeralHosts.Fired()
 			c.node.Log.Warn("removing a silent ephemeral host", "host", h.Name, "undelivered", h.Ledger.Held, "err", c.Remove(ctx, h.Name))
 		}
 	}

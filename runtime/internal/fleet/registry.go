@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/runtime/internal/audit"
 	"github.com/sluicehq/sluice/runtime/internal/security"
@@ -94,7 +95,7 @@ func (r *Registry) CreateToken(ctx context.Context, q JoinTokenRequest, author s
 	token := Token{strings.ToLower(crand.Text()[:8]), crand.Text(), Digest(cert.value.DER)}
 	t := JoinToken{JoinTokenRequest: q, ID: token.ID, Author: author, Created: time.Now()}
 	if ttl > 0 {
-		t.Expires = t.Created.Add(ttl)
+		t.Expires = t.Created.Add(period.JoinTokens.Of(ttl))
 	}
 	changes = append(changes, r.tokens.replace(r.tokens.get(image, t.ID), &storedToken{JoinToken: t, Digest: Digest([]byte(token.Secret))}))
 	t.State, t.Token = tokenValid, token.Text()

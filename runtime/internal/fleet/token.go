@@ -16,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -87,6 +88,7 @@ func (t *storedToken) state() string {
 	case t.State != "":
 		return t.State
 	case !t.Expires.IsZero() && time.Now().After(t.Expires):
+		period.JoinTokens.Fired()
 		return tokenExpired
 	case t.MaxHosts > 0 && t.Uses >= t.MaxHosts:
 		return tokenUsedUp
@@ -121,7 +123,7 @@ var principalText = regexp.MustCompile(`^User:[^*\pC]+$`)
 const maxPrincipalBytes = len("User:") + 256
 
 func (q JoinTokenRequest) check() (ttl time.Duration, err error) {
-	switch ttl, err = time.ParseDuration(cmp.Or(q.TTL, "24h")); {
+	switch ttl, err = time.ParseDuration(cmp.Or(q.TTL, period.JoinTokens.Default.String())); {
 	case err != nil || ttl < 0:
 		return 0, fmt.Errorf("ttl %.40q: want a duration such as 24h, or 0 for no expiry", q.TTL)
 	case q.MaxHosts < 0:

@@ -11,12 +11,12 @@ import (
 	"sync"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 )
 
 // Limits of sessions. At a limit on their number, the least recently used one ends.
 const (
-	sessionLifetime = 12 * time.Hour
 	sessionsPerUser = 32
 	sessionsMax     = 1024
 )
@@ -61,10 +61,12 @@ func (s *sessions) open(principal security.Principal, header string) (token stri
 	if s.byID == nil {
 		s.byID = map[[sha256.Size]byte]*session{}
 	}
-	maps.DeleteFunc(s.byID, func(_ [sha256.Size]byte, old *session) bool { return now.After(old.expires) })
+	maps.DeleteFunc(s.byID, func(_ [sha256.Size]byte, old *session) bool {
+		return period.ConsoleSessions.FiredIf(now.After(old.expires))
+	})
 	s.makeRoom(sessionsPerUser, func(old *session) bool { return old.principal == principal })
 	s.makeRoom(sessionsMax, func(*session) bool { return true })
-	s.byID[sessionID(token)] = &session{principal, aead.Seal(nil, nil, []byte(header), nil), now.Add(sessionLifetime), now}
+	s.byID[sessionID(token)] = &session{principal, aead.Seal(nil, nil, []byte(header), nil), now.Add(period.ConsoleSessions.Duration()), now}
 	return token, nil
 }
 
@@ -95,7 +97,7 @@ func (s *sessions) header(token string) (string, bool) {
 	}
 	s.mu.Unlock()
 	aead, err := sessionCipher(token)
-	if found == nil || err != nil || now.After(found.expires) {
+	if found == nil || err != nil || period.ConsoleSessions.FiredIf(now.After(found.expires)) {
 		return "", false
 	}
 	header, err := aead.Open(nil, nil, found.sealed, nil)

@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 )
 
@@ -76,7 +77,7 @@ func TestSessionHasItsUsersRoleOnly(t *testing.T) {
 func TestSessionEnds(t *testing.T) {
 	for name, end := range map[string]func(w *sessionWorld, token string){
 		"by logout": func(w *sessionWorld, token string) { w.EndSession(sessionRequest(context.Background(), token, true)) },
-		"with time": func(*sessionWorld, string) { time.Sleep(sessionLifetime + time.Second) },
+		"with time": func(*sessionWorld, string) { time.Sleep(period.ConsoleSessions.Default + time.Second) },
 		"for good with a new password": func(w *sessionWorld, token string) {
 			w.password = "new"
 			w.admits(token)

@@ -15,14 +15,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // recheckAfter is the pause in fetching after which the source may have restarted unnoticed.
 const recheckAfter = 10 * time.Second
-
-// stuckAfter is how long a follower without a throttle may get nowhere before that is a problem.
-const stuckAfter = 5 * time.Minute
 
 const recopy = "delete the topic here to copy it again, or keep it with sluice link failover --topics"
 
@@ -66,7 +64,8 @@ func (f *follower) progress() progress {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	report := f.report
-	if report.Problem == "" && f.of.link.Throttle == 0 && time.Since(f.advanced) > stuckAfter {
+	if report.Problem == "" && f.of.link.Throttle == 0 && time.Since(f.advanced) > period.StuckLink.Duration() {
+		period.StuckLink.Fired()
 		report.Problem, report.Since = "nothing was copied or checked for minutes; see sluice cluster health, and the source's quotas", f.advanced
 	}
 	return report

@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/internal/task"
 )
 
@@ -51,6 +52,7 @@ func (s *keySet) find(ctx context.Context, id string) ([]jose.JSONWebKey, error)
 	}
 	due := time.Since(s.fetched) >= pause
 	if due && s.fetching == nil {
+		period.OAuthKeys.FiredIf(known && s.failure == nil)
 		s.fetching = make(chan struct{})
 		task.Go(task.Logged(s.log, "JWKS fetch"), func() { _ = s.load() })
 	}

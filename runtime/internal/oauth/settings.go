@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 	"github.com/sluicehq/sluice/topologies/oauthprops"
 )
@@ -37,7 +38,7 @@ func New(props security.Props, options map[string]string, log *slog.Logger) (*Va
 	v := &Validator{
 		keys: &keySet{
 			fetch: endpoint.Get, log: log.With("url", endpoint.String()),
-			refresh:    s.duration("jwks.endpoint.refresh.ms", time.Millisecond, time.Hour, time.Second),
+			refresh:    period.OAuthKeys.Of(s.duration("jwks.endpoint.refresh.ms", time.Millisecond, period.OAuthKeys.Default, time.Second)),
 			minBackoff: s.duration("jwks.endpoint.retry.backoff.ms", time.Millisecond, 100*time.Millisecond, time.Millisecond),
 			maxBackoff: s.duration("jwks.endpoint.retry.backoff.max.ms", time.Millisecond, 10*time.Second, 100*time.Millisecond),
 		},

@@ -13,16 +13,16 @@ import (
 
 	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // Each delay is cut to the interval, if that is shorter.
 const (
-	firstPassDelay = 10 * time.Minute // of a store that was never scrubbed
-	resumeDelay    = 10 * time.Second // leaves the disk to a starting node
-	recheckEvery   = time.Minute      // for known damage
-	saveEvery      = 30 * time.Second
+	resumeDelay  = 10 * time.Second // leaves the disk to a starting node
+	recheckEvery = time.Minute      // for known damage
+	saveEvery    = 30 * time.Second
 )
 
 const (
@@ -73,6 +73,7 @@ func Start(o Options) *Scrubber {
 	if o.Source == nil {
 		o.Source = disk{o.Store}
 	}
+	o.Interval = period.Scrub.Of(o.Interval)
 	s := &Scrubber{o: o}
 	s.service = service.New(o.Source.Name(), func(r *service.Run) { s.run(r.Ctx) })
 	s.load()
@@ -112,7 +113,7 @@ func (s *Scrubber) count(change func(*Stats)) {
 func (s *Scrubber) run(ctx context.Context) {
 	delay := resumeDelay
 	if s.progress.Started.IsZero() {
-		delay = firstPassDelay
+		delay = period.FirstScrub.Duration()
 	}
 	s.rechecked = time.Now()
 	for s.sleep(ctx, min(max(delay, s.untilDue()), s.o.Interval)) {
@@ -171,6 +172,11 @@ func (s *Scrubber) pass(ctx context.Context) {
 		if l := s.o.Source.Find(ctx, name); l != nil && !s.scrubLog(ctx, l) {
 			return
 		}
+	}
+	if p.Completed.IsZero() {
+		period.FirstScrub.Fired()
+	} else {
+		period.Scrub.Fired()
 	}
 	p.Log, p.Offset, p.Completed = "", 0, time.Now()
 	s.count(func(st *Stats) { st.Passes++ })

@@ -9,13 +9,11 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/period"
 )
 
 // groupsInterval is the most time between two looks at the groups' offsets.
 const groupsInterval = time.Minute
-
-// rewriteInterval is how soon a catalog that somebody has deleted is back.
-const rewriteInterval = time.Hour
 
 // keeper does what concerns the whole cluster. Every node checks that it has the right store;
 // the controller also writes the catalog and purges.
@@ -131,7 +129,9 @@ func (k *keeper) publish(ctx context.Context, image *controller.Image, s state) 
 			return err // the stored offsets are better than none
 		}
 	}
-	if !s.Published || time.Since(next.at) > rewriteInterval || next.keys != k.written.keys || !reflect.DeepEqual(next.catalog, k.written.catalog) {
+	rewriteDue := time.Since(next.at) > period.TierCatalog.Duration() // somebody may have deleted it
+	period.TierCatalog.FiredIf(rewriteDue && !next.at.IsZero())
+	if !s.Published || rewriteDue || next.keys != k.written.keys || !reflect.DeepEqual(next.catalog, k.written.catalog) {
 		next.at = time.Now()
 		if err := k.putCatalog(ctx, next.catalog, func() error { return k.mayPublish(ctx, s) }); err != nil {
 			return err

@@ -12,6 +12,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -20,15 +21,14 @@ const (
 	// parallelPartitions is how many partitions of a node work on the store at once.
 	parallelPartitions = 16
 	minObjectBytes     = 1 << 20
-	// lateWrites is how long after a failure, an election or a deletion a request may still reach the store.
-	lateWrites = time.Minute
-	// sweepInterval is for partitions that upload. An idle one is not swept.
-	sweepInterval = time.Hour
 	// copyLagCheck is how often a partition that remote.copy.lag.* holds back is looked at.
 	copyLagCheck = 2 * time.Second
 	// The more partitions a node has, the less often it looks at those that had no work.
 	scanPausePerPartition, scanPauseMax = 500 * time.Microsecond, 5 * time.Second
 )
+
+// lateWrites is how long after a failure, an election or a deletion a request may still reach the store.
+var lateWrites = period.Wait(time.Minute, 15*time.Second)
 
 // uploader finds the partitions that have work in the store. Finding none costs no request, and wakes no Raft group.
 type uploader struct {
@@ -305,9 +305,10 @@ func (j *job) upload(w *tiered.Writer, to record.Offset) error {
 	if err := w.Upload(to, limit, buf); err != nil {
 		return err
 	}
+	period.TierUpload.FiredIf(size < limit)
 	j.pendingSince.Store(nil)
 	if j.sweepAt.IsZero() {
-		j.sweepAt = time.Now().Add(sweepInterval)
+		j.sweepAt = time.Now().Add(period.TierSweep.Duration()) // an idle partition is not swept
 	}
 	return nil
 }
@@ -326,6 +327,7 @@ func (j *job) maintain(w *tiered.Writer) (err error) {
 	if err != nil {
 		return err
 	}
+	period.TierSweep.FiredIf(j.sweepAt.After(j.settledAt))
 	if j.sweepAt = (time.Time{}); began.Before(j.settledAt) {
 		j.sweepAt = j.settledAt
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source/internal/batching"
 	"github.com/sluicehq/sluice/actors/source/internal/containerlog"
 	"github.com/sluicehq/sluice/actors/source/internal/fileio"
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -107,7 +108,7 @@ func readTaildir(settings topologies.Settings, env api.Env) (*taildir, error) {
 		turnMax:        settings.Int64("maxBatchCount"),
 		skipToEnd:      settings.Bool("skipToEnd"),
 		byteOffset:     settings.Bool("byteOffsetHeader"),
-		idle:           settings.Duration("idleTimeout"),
+		idle:           period.IdleFiles.Of(settings.Duration("idleTimeout")),
 		backoffStep:    settings.Duration("backoffSleepIncrement"),
 		backoffMax:     settings.Duration("maxBackoffSleep"),
 		cachedMatching: settings.Bool("cachePatternMatching"),
@@ -446,6 +447,7 @@ func (t *taildir) retire(ctx context.Context) error {
 			}
 		}
 		f.close()
+		period.IdleFiles.Fired()
 	}
 	t.order = slices.DeleteFunc(t.order, t.hasLeft)
 	s.prune()

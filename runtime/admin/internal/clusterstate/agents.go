@@ -8,12 +8,10 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/internal/topicpattern"
 	"github.com/sluicehq/sluice/topologies"
 )
-
-// restartShown is how long a component that has come back is marked.
-const restartShown = 2 * time.Minute
 
 // counts are a component's counters at one moment.
 type counts struct{ in, out, at int64 }
@@ -34,7 +32,8 @@ func describeAgents(local Local, now time.Time) (agents []AgentState, failures [
 			c.Errors, c.Paused = c.Errors+p.Restarts, c.Paused || p.Paused
 			linkToTopics(&c, local, a.Name)
 			a.Components = append(a.Components, c)
-			if p.State == agent.Running && p.Restarts > 0 && p.Failure != "" && now.Sub(p.Since) < restartShown {
+			restarted := p.State == agent.Running && p.Restarts > 0 && p.Failure != ""
+			if restarted && !period.RestartNotice.FiredIf(now.Sub(p.Since) >= period.RestartNotice.Duration()) {
 				reason := fmt.Sprintf("restarted %s; last failure: %s", counted(int(p.Restarts), "time", "times"), p.Failure)
 				failures = append(failures, Failure{Condition: Condition{Warning, reason}, Path: c.Path, Since: p.Since})
 			}

@@ -7,16 +7,13 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/registry"
 )
 
-const (
-	// pageTimeout is how long a request waits for a leader that hangs.
-	pageTimeout = 2 * time.Second
-	// reloadAfter is far below the day after which compaction removes a tombstone that a copy has not seen.
-	reloadAfter = time.Hour
-)
+// pageTimeout is how long a request waits for a leader that hangs.
+const pageTimeout = 2 * time.Second
 
 // replica is a node's copy of the registry's state, which it pulls from the leader.
 type replica struct {
@@ -69,7 +66,8 @@ func (r *replica) sync(ctx context.Context) (*registry.State, error) {
 }
 
 func (r *replica) catchUp(ctx context.Context) error {
-	if time.Since(r.readAt) > reloadAfter {
+	if time.Since(r.readAt) > period.RegistryReload.Duration() {
+		period.RegistryReload.FiredIf(r.at.Offset > 0)
 		r.at = position{}
 	}
 	for {
