@@ -56,6 +56,12 @@ func (r Release) build() (string, error) {
 // Wrap returns a wrapper for Command that runs the release in place of the binary under test.
 func (r Release) Wrap(t *testing.T) []string {
 	t.Helper()
+	return []string{"sh", "-c", `shift; exec "$0" "$@"`, r.Binary(t)}
+}
+
+// Binary builds the release, once, and returns its path.
+func (r Release) Binary(t *testing.T) string {
+	t.Helper()
 	if exec.Command("git", "cat-file", "-e", r.commit).Run() != nil {
 		t.Skipf("skipped: release %s is not in this clone; run git fetch --unshallow", r.name)
 	}
@@ -63,7 +69,7 @@ func (r Release) Wrap(t *testing.T) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return []string{"sh", "-c", `shift; exec "$0" "$@"`, path}
+	return path
 }
 
 func mustListReleases(t *testing.T) []Release {
@@ -84,6 +90,13 @@ func ForEachRelease(t *testing.T, test func(*testing.T, Release)) {
 			test(t, r)
 		})
 	}
+}
+
+// LastRelease is the newest release.
+func LastRelease(t *testing.T) Release {
+	t.Helper()
+	list := mustListReleases(t)
+	return list[len(list)-1]
 }
 
 // AsReleased is Wrap of the first release, for tests of what that one lacks.
