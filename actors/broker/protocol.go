@@ -194,11 +194,15 @@ type HealthReport struct {
 	Problems     []Problem
 }
 
-// Problem is one thing that keeps a node from leading.
+// Problem is one thing that keeps a node from doing its work.
 type Problem struct {
 	Cause, Text string
-	More        int  // others of this cause, which are not named
+	More        int  // others like it, which are not named
 	Unready     bool // it fails the node's readiness probe
+
+	// These are set for the problem of an actor, as in supervise.Problem.
+	Actor, Kind, Subject string
+	Failed               bool
 }
 
 // AskLogs asks a node what it has of some partitions.

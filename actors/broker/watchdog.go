@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -17,22 +16,13 @@ import (
 	"github.com/sluicehq/sluice/internal/task"
 )
 
-// The causes of a Problem.
-const (
-	causeDisk   = "slow_disk"
-	causeDown   = "actor_down"
-	causeLoop   = "actor_crash_loop"
-	causeDamage = "damaged_replica"
-)
-
 const (
 	watchdogPath = "watchdog"
 	checkEvery   = time.Second
 	// reportedLatency is the disk latency below which a healthy node reports nothing.
 	reportedLatency = slowLatency / slowRatio
-	// problemsMax bounds the problems of one cause that are named, and unfitMax the replicas in a
-	// report. With more of those the whole node counts as unfit.
-	problemsMax, unfitMax = 3, 1000
+	// unfitMax bounds the replicas in a report. With more the whole node counts as unfit.
+	unfitMax = 1000
 )
 
 // watchdog takes leadership away from what is sick on this node, and knows what is on the others.
@@ -67,8 +57,11 @@ func (w *watchdog) stop(ctx context.Context) error {
 }
 
 func (w *watchdog) run(r *service.Run) {
+	checking := r.Work("checking the node")
 	for r.Proceed() {
+		checking.Begin()
 		w.check()
+		checking.Done()
 		select {
 		case <-time.After(checkEvery): // a ticker would make up for a late check with an early one
 		case <-r.Ctx.Done():
@@ -81,16 +74,27 @@ func (w *watchdog) check() {
 	peers := w.leaders.peers()
 	report := HealthReport{Node: w.Node(), DiskLatency: w.env.Store.SampleLatency(len(peers) > 0)}
 	giveWay := w.checkDisk(&report, peers)
-	w.checkReplicas(&report, giveWay)
+	found := w.env.Tree.Check()
+	w.checkReplicas(&report, found, giveWay)
+	report.Problems = append(report.Problems, ActorProblems(found)...)
+	w.publishHealth(report)
+}
+
+// ReportActors tells the other nodes what is wrong with the actors, in place of a watchdog that does not run.
+func (w *watchdog) ReportActors(found []supervise.Problem) {
+	w.publishHealth(HealthReport{Node: w.Node(), Problems: ActorProblems(found)})
+}
+
+func (w *watchdog) publishHealth(report HealthReport) {
 	before := w.report(report.Node)
 	w.keep(report)
 	if report.notable() || before.notable() {
-		for _, node := range peers {
+		for _, node := range w.leaders.peers() {
 			w.tellPeer(node, report)
 		}
 	}
 	for _, p := range report.Problems {
-		if !slices.ContainsFunc(before.Problems, func(was Problem) bool { return was.Cause == p.Cause }) {
+		if !slices.ContainsFunc(before.Problems, func(was Problem) bool { return was.Cause == p.Cause && was.Kind == p.Kind }) {
 			w.log(slog.LevelWarn, "node unhealthy", "cause", p.Cause, "problem", p.Text)
 		}
 	}
@@ -114,25 +118,19 @@ func (w *watchdog) checkDisk(report *HealthReport, peers []int32) (giveWay bool)
 	}
 	giveWay, problem := w.disk.sample(report.DiskLatency, others)
 	if problem != "" {
-		report.add(causeDisk, problem)
+		report.add(Problem{Cause: causeDisk, Text: problem, Unready: true})
 	}
 	report.Unfit, report.Probation = w.disk.slow, w.diskProbation.update(w.disk.slow)
 	return giveWay
 }
 
 // checkReplicas has each replica give way whose disk, actor, coordinator or log is sick.
-func (w *watchdog) checkReplicas(report *HealthReport, slow bool) {
-	sick := map[string]supervise.Unhealthy{}
-	for _, a := range w.env.Tree.Unhealthy("broker") {
-		if !leadsPartitions(a.Path) {
-			continue
+func (w *watchdog) checkReplicas(report *HealthReport, found []supervise.Problem, slow bool) {
+	sick := map[string]supervise.Problem{}
+	for _, p := range found {
+		if costsLeadership(p) {
+			sick[p.Path] = p
 		}
-		sick[a.Path] = a
-		cause := causeLoop
-		if a.Down {
-			cause = causeDown
-		}
-		report.add(cause, a.Path+" "+a.Why)
 	}
 	_, all := sick["broker"]
 	fit, works := w.fit, w.works
@@ -152,9 +150,9 @@ func (w *watchdog) checkReplicas(report *HealthReport, slow bool) {
 				w.probations[r.ID()] = &probation{}
 			}
 		}
-		if damage := r.Check(partition.Checkup{Down: own.Down, Unfit: unfit || all || slow, Fit: fit, Works: works}); damage != "" {
+		if damage := r.Check(partition.Checkup{Down: own.Cause == supervise.Down, Unfit: unfit || all || slow, Fit: fit, Works: works}); damage != "" {
 			report.Damaged = append(report.Damaged, r.ID())
-			report.add(causeDamage, fmt.Sprintf("the replica of %s is damaged: %s", r.ID(), damage))
+			report.add(Problem{Cause: causeDamage, Text: fmt.Sprintf("the replica of %s is damaged: %s", r.ID(), damage)})
 		}
 	})
 	if all || len(report.UnfitFor)+len(report.Damaged) > unfitMax {
@@ -166,12 +164,6 @@ func (w *watchdog) checkReplicas(report *HealthReport, slow bool) {
 		}
 	}
 	maps.DeleteFunc(w.probations, func(_ partition.ID, p *probation) bool { return p.forgiven() })
-}
-
-// leadsPartitions says whether the leader of some partition needs the actor at path.
-func leadsPartitions(path string) bool {
-	kind, _, _ := strings.Cut(strings.TrimPrefix(path, "broker/"), "/")
-	return slices.Contains([]string{"broker", "partition", "controller", "group", "share", "txn"}, kind)
 }
 
 // actorsOn are the actors, besides its own, that work for the leader of a partition.
@@ -230,23 +222,16 @@ func (w *watchdog) avoids(id partition.ID, node int32) bool {
 }
 
 // Problems are what a node of the cluster, which may be this one, reports as wrong with itself.
-func (w *watchdog) Problems(node int32) []Problem { return w.report(node).Problems }
+func (w *watchdog) Problems(node int32) []Problem {
+	reported := w.report(node).Problems
+	if node != w.Node() {
+		return reported
+	}
+	// The tree is more recent than the last report.
+	others := slices.DeleteFunc(slices.Clone(reported), func(p Problem) bool { return p.Actor != "" })
+	return append(others, ActorProblems(w.env.Tree.Problems())...)
+}
 
 func (r *HealthReport) notable() bool {
 	return r.DiskLatency >= reportedLatency || r.Probation || r.Unfit || len(r.Problems)+len(r.ProbationFor) > 0
-}
-
-// add names a problem, or counts it with the last one of its cause.
-func (r *HealthReport) add(cause, text string) {
-	named, last := 0, 0
-	for i, p := range r.Problems {
-		if p.Cause == cause {
-			named, last = named+1, i
-		}
-	}
-	if named == problemsMax {
-		r.Problems[last].More++
-		return
-	}
-	r.Problems = append(r.Problems, Problem{Cause: cause, Text: text, Unready: cause == causeDisk || cause == causeDown})
 }

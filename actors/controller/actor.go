@@ -74,6 +74,9 @@ type Actor struct {
 	self   *actor.PID
 	system *actor.ActorSystem
 
+	incarnation *supervise.Incarnation
+	loading     *supervise.Work
+
 	tail
 	term    *term // nil while another node leads
 	waiting []asked
@@ -82,7 +85,6 @@ type Actor struct {
 	peers   map[int32]peerFact
 	beat    heartbeat
 	unwatch func()
-	ticking *time.Timer
 	woken   *atomic.Bool
 	lives   *int // of all actors in this place
 	life    int
@@ -94,6 +96,8 @@ func (a *Actor) Receive(ctx actor.Context) {
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
 		a.self, a.system = ctx.Self(), ctx.ActorSystem()
+		a.incarnation = supervise.IncarnationOf(ctx)
+		a.loading = a.incarnation.Work("reading the metadata")
 		a.start()
 	case *actor.Stopping, *actor.Restarting:
 		a.stop()
@@ -192,7 +196,6 @@ func (a *Actor) start() {
 func (a *Actor) stop() {
 	if a.unwatch != nil {
 		a.unwatch()
-		a.ticking.Stop()
 	}
 }
 
@@ -200,8 +203,7 @@ func (a *Actor) stop() {
 const tickEvery = 250 * time.Millisecond
 
 func (a *Actor) tick() {
-	tell := a.tell
-	a.ticking = time.AfterFunc(tickEvery, func() { tell(tick{}) })
+	a.incarnation.After(tickEvery, tick{})
 	a.heartbeat()
 	a.look()
 	a.step()

@@ -100,6 +100,7 @@ func (a *Actor) tailed(m tailed) {
 		return
 	}
 	a.reading = false
+	a.loading.Attempted(m.err)
 	if m.err != nil {
 		if errors.Is(m.err, ErrNotController) {
 			if !a.learns {
@@ -111,8 +112,7 @@ func (a *Actor) tailed(m tailed) {
 		}
 		a.env.Tree.Note(a.self, supervise.Backoff, m.err.Error(), retryAfter)
 		a.failed, a.reader = true, nil // from the beginning
-		tell := a.tell
-		time.AfterFunc(retryAfter, func() { tell(retry{}) })
+		a.incarnation.After(retryAfter, retry{})
 		return
 	}
 	if m.image != nil && (a.image == nil || m.image.Epoch >= a.image.Epoch) {

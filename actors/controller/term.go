@@ -220,8 +220,7 @@ func (a *Actor) arrived(m committed) {
 
 // later tries a barrier again.
 func (a *Actor) later(t *term) {
-	tell := a.tell
-	time.AfterFunc(retryAfter, func() { tell(retry{t}) })
+	a.incarnation.After(retryAfter, retry{t})
 }
 
 func (a *Actor) retry(m retry) {

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/membudget"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
@@ -24,6 +25,9 @@ import (
 // with its end it forgets everything.
 type Actor struct {
 	*coordinator
+	incarnation *supervise.Incarnation
+	loading     *supervise.Work
+
 	life  int    // a new one with each start of the actor and each reading of the log
 	epoch int32  // of the leadership that it coordinates under; -1: of none
 	state *State // nil while the log is read
@@ -37,7 +41,7 @@ type Actor struct {
 	waiting      []waiting
 	early        []*Request // came while the log is read
 	watcher      *partition.Watcher
-	timer        *time.Timer
+	timer        *supervise.Timer
 	timerAt      int64
 	meter        *membudget.Meter // of state
 }
@@ -54,6 +58,8 @@ func (a *Actor) Receive(ctx actor.Context) {
 	switch ctx.Message().(type) {
 	case *actor.Started:
 		a.self.Store(ctx.Self())
+		a.incarnation = supervise.IncarnationOf(ctx)
+		a.loading = a.incarnation.Work("loading the groups")
 		a.start()
 		a.work()
 	case Arrived:
@@ -116,9 +122,8 @@ func (a *Actor) begin() {
 	a.life = a.lives
 	a.meter.Release()
 	a.state, a.lost, a.waiting, a.early, a.handed, a.back = nil, false, nil, nil, 0, 0
-	if a.timer != nil {
-		a.timer.Stop()
-	}
+	a.timer.Stop()
+	a.loading.Done()
 	a.timerAt = 0
 }
 
@@ -142,6 +147,7 @@ func (a *Actor) follow() {
 
 // load reads the log in a goroutine of its own.
 func (a *Actor) load() {
+	a.loading.Begin()
 	life, epoch, c := a.life, a.epoch, a.coordinator
 	task.Go(c.Tree.Owner(c.self.Load().Id), func() { c.put(c.read(life, epoch)) })
 }
@@ -150,9 +156,6 @@ func (a *Actor) load() {
 func (a *Actor) rest() {
 	a.meter.Release()
 	a.Log.Unwatch(a.watcher)
-	if a.timer != nil {
-		a.timer.Stop()
-	}
 }
 
 // stop refuses everybody: this node coordinates these groups no longer.
@@ -259,7 +262,7 @@ func (a *Actor) hold(r *Request) {
 	a.early = append(a.early, r)
 	if len(a.early) == 1 {
 		life, c := a.life, a.coordinator
-		time.AfterFunc(earlyMax, func() { c.put(late{life}) })
+		a.incarnation.AfterFunc(earlyMax, func() { c.put(late{life}) })
 	}
 }
 
@@ -433,6 +436,7 @@ func (a *Actor) loaded(m loaded) {
 	if m.life != a.life {
 		return
 	}
+	a.loading.Done()
 	a.state, a.world, a.applied = m.state, m.world, m.offset
 	a.state.Loaded(a.now())
 	a.meter.Measure()
@@ -480,12 +484,10 @@ func (a *Actor) passTime() {
 	if !wanted || a.timerAt != 0 && a.timerAt <= at {
 		return
 	}
-	if a.timer != nil {
-		a.timer.Stop()
-	}
+	a.timer.Stop()
 	a.timerAt = at
 	life, c := a.life, a.coordinator
-	a.timer = time.AfterFunc(a.clock.Until(at), func() { c.put(due{life}) })
+	a.timer = a.incarnation.AfterFunc(a.clock.Until(at), func() { c.put(due{life}) })
 }
 
 // freshID is 128 random bits.

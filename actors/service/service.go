@@ -45,7 +45,7 @@ func (s *Service) Start(tree *supervise.Tree, parent Spawner) error {
 		parent = tree.System().Root.Copy().WithGuardian(tree.Guardian())
 	}
 	props := tree.Props(s.name, supervise.Default, func() actor.Actor { return &runner{service: s, tree: tree, life: life} })
-	pid, err := parent.SpawnNamed(props.Configure(actor.WithReceiverMiddleware(s.cancelOnKill)), s.name)
+	pid, err := parent.SpawnNamed(props, s.name)
 	if err != nil {
 		return fmt.Errorf("start %s: %w", s.name, err)
 	}
@@ -87,19 +87,6 @@ func (s *Service) Current() *Run {
 	return s.current
 }
 
-// cancelOnKill ends the work when the actor is killed. The actor itself is told only
-// when its backoff is over.
-func (s *Service) cancelOnKill(next actor.ReceiverFunc) actor.ReceiverFunc {
-	return func(ctx actor.ReceiverContext, envelope *actor.MessageEnvelope) {
-		if _, killed := envelope.Message.(supervise.Kill); killed {
-			if r := s.Current(); r != nil {
-				r.cancel()
-			}
-		}
-		next(ctx, envelope)
-	}
-}
-
 // launch starts r after the previous run, unless the service was stopped.
 func (s *Service) launch(r *Run) {
 	s.mu.Lock()
@@ -124,11 +111,12 @@ type Run struct {
 	Ctx  context.Context // ends with the run
 	Life context.Context // ends only with Stop
 
-	tree   *supervise.Tree
-	path   string
-	cancel context.CancelFunc
-	owner  task.Owner
-	tasks  sync.WaitGroup
+	incarnation *supervise.Incarnation
+	tree        *supervise.Tree
+	path        string
+	cancel      context.CancelFunc
+	owner       task.Owner
+	tasks       sync.WaitGroup
 }
 
 // Start runs fn in a goroutine of the run. Only the run's own goroutines may call it.
@@ -138,6 +126,9 @@ func (r *Run) Start(fn func()) {
 		r.owner(err)
 	}, fn))
 }
+
+// Work returns work that counts for the node's health until the run ends.
+func (r *Run) Work(what string) *supervise.Work { return r.incarnation.Work(what) }
 
 // Proceed waits while the actor is paused, and reports whether the run goes on.
 func (r *Run) Proceed() bool {
@@ -160,8 +151,9 @@ func (a *runner) Receive(ctx actor.Context) {
 	switch ctx.Message().(type) {
 	case *actor.Started:
 		path := ctx.Self().Id
-		a.run = &Run{Life: a.life, tree: a.tree, path: path, owner: a.tree.Owner(path)}
+		a.run = &Run{Life: a.life, incarnation: supervise.IncarnationOf(ctx), tree: a.tree, path: path, owner: a.tree.Owner(path)}
 		a.run.Ctx, a.run.cancel = context.WithCancel(a.life)
+		context.AfterFunc(a.run.incarnation.Context(), a.run.cancel)
 		a.service.launch(a.run)
 	case *actor.Restarting, *actor.Stopping:
 		if a.run != nil {

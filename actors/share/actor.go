@@ -4,21 +4,24 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/actors/supervise"
 )
 
 // Actor holds all partitions that share groups of this node work through. What
 // must survive it is with the coordinators of the groups.
 type Actor struct {
 	*shares
+	incarnation *supervise.Incarnation
+
 	parts    map[key]*part
 	sessions map[sessionID]*session
 	parked   map[*fetch]bool // wait for records
-	timer    *time.Timer
+	timer    *supervise.Timer
 	timerAt  int64
 }
 
@@ -26,6 +29,7 @@ type Actor struct {
 func (a *Actor) Receive(ctx actor.Context) {
 	switch ctx.Message().(type) {
 	case *actor.Started:
+		a.incarnation = supervise.IncarnationOf(ctx)
 		a.start()
 		a.self.Store(ctx.Self())
 		a.work()
@@ -48,9 +52,6 @@ func (a *Actor) start() {
 func (a *Actor) rest() {
 	for _, p := range a.parts {
 		a.abandon(p)
-	}
-	if a.timer != nil {
-		a.timer.Stop()
 	}
 }
 
@@ -186,12 +187,10 @@ func (a *Actor) passTime() {
 	if next == 0 || a.timerAt != 0 && a.timerAt <= next {
 		return
 	}
-	if a.timer != nil {
-		a.timer.Stop()
-	}
+	a.timer.Stop()
 	a.timerAt = next
 	s := a.shares
-	a.timer = time.AfterFunc(a.clock.Until(next), func() { s.put(due{}) })
+	a.timer = a.incarnation.AfterFunc(a.clock.Until(next), func() { s.put(due{}) })
 }
 
 // inOrder are fetches in the order in which they wait no longer.

@@ -80,13 +80,14 @@ func (a *Actor) lettersWritten(m lettersWritten) {
 	if p.gone {
 		return
 	}
+	p.letterWork.Attempted(m.err)
 	if m.err != nil {
 		// The first two may have met a topic that was just created, or an election.
 		if p.failures++; p.failures%6 == 3 {
 			a.Logger.Error("cannot write dead letters; the records stay in the share group's lag until that works",
 				"group", p.group, "partition", p.ref.ID(), "records", size(p.letters), "dead_letter_topic", m.topic, "err", m.err)
 		}
-		time.AfterFunc(letterBackoff.Delay(p.failures-1), func() { s.put(lettersDue{p}) })
+		a.incarnation.AfterFunc(letterBackoff.Delay(p.failures-1), func() { s.put(lettersDue{p}) })
 		return
 	}
 	var written []Run

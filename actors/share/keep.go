@@ -1,7 +1,9 @@
 package share
 
 import (
+	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -33,6 +35,9 @@ func (a *Actor) part(k key) (*part, int16) {
 		return nil, kerr.NotLeaderForPartition.Code
 	}
 	p := &part{key: k, ref: ref, leader: ref.LeaderEpoch(), waiting: map[*fetch]bool{}, stats: a.tally.entry(k.group, t.Name)}
+	of := fmt.Sprintf("of share group %q for %s", k.group, ref.ID())
+	p.stateWork = a.incarnation.Work("loading or storing the state " + of)
+	p.letterWork = a.incarnation.Work("writing the dead letters " + of)
 	s := a.shares
 	p.watcher = &partition.Watcher{Wake: func() { s.put(moved{p}) }}
 	a.parts[k] = p
@@ -69,12 +74,15 @@ func (a *Actor) drop(p *part, code int16) {
 // abandon ends the work on a partition. Whoever loads it next finds its archiving records.
 func (a *Actor) abandon(p *part) {
 	p.gone = true
+	p.stateWork.Done()
+	p.letterWork.Done()
 	p.ref.Unwatch(p.watcher)
 	a.tally.pending(p, -size(p.letters))
 	p.letters = nil
 }
 
 func (a *Actor) load(p *part) {
+	p.stateWork.Begin()
 	b := kmsg.NewPtrReadShareGroupStateRequest()
 	b.GroupID = p.group
 	t := kmsg.NewReadShareGroupStateRequestTopic()
@@ -99,7 +107,7 @@ const coordinatorWait = 100 * time.Millisecond
 
 func (a *Actor) askAgain(p *part) {
 	s := a.shares
-	time.AfterFunc(coordinatorWait, func() { s.put(again{p}) })
+	a.incarnation.AfterFunc(coordinatorWait, func() { s.put(again{p}) })
 }
 
 // again asks for the state of a partition once more, or has it kept as it is by
@@ -130,6 +138,7 @@ func (a *Actor) loaded(m loaded) {
 		}
 		a.drop(p, m.code)
 	case m.start >= 0:
+		p.stateWork.Done()
 		p.epoch = m.epoch
 		p.state = NewPartition(m.start, a.deliveryMax(p.group), a.locksMax(p.group))
 		p.state.Restore(m.runs)
@@ -157,7 +166,7 @@ func (a *Actor) begin(p *part) {
 			start := p.ref.HighWatermark()
 			if err == nil {
 				var o record.Offset
-				if o, err = offsetAt(p.ref, time.Now().Add(-age)); o >= 0 {
+				if o, err = offsetAt(a.incarnation.Context(), p.ref, time.Now().Add(-age)); o >= 0 {
 					start = o
 				}
 			}
@@ -171,13 +180,13 @@ func (a *Actor) begin(p *part) {
 }
 
 // offsetAt waits out a failure of the tier: starting at the log end instead would skip records.
-func offsetAt(ref partition.Ref, t time.Time) (record.Offset, error) {
+func offsetAt(ctx context.Context, ref partition.Ref, t time.Time) (record.Offset, error) {
 	for {
 		o, _, _, err := ref.OffsetAt(t.UnixMilli())
 		switch {
 		case !errors.Is(err, partition.ErrTierUnavailable):
 			return o, err
-		case !ref.Leading():
+		case !ref.Leading() || ctx.Err() != nil:
 			return ref.LogStart(), nil
 		}
 		time.Sleep(time.Second)
@@ -219,6 +228,7 @@ func (a *Actor) write(p *part) {
 		return
 	}
 	p.writing, p.dirty = true, false
+	p.stateWork.Begin()
 	p.now, p.next = append(p.now, p.next...), nil
 	b := kmsg.NewPtrWriteShareGroupStateRequest()
 	b.Version, b.GroupID = 1, p.group
@@ -258,6 +268,7 @@ func (a *Actor) kept(m kept) {
 		return
 	}
 	p.writing = false
+	p.stateWork.Done()
 	now := p.now
 	p.now = nil
 	for _, done := range now {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/group"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/actors/supervise"
 )
 
 // Request is a ShareFetch or a ShareAcknowledge. Done is called exactly once,
@@ -124,4 +125,7 @@ type part struct {
 	letters  []Run // stored as archiving, in the order in which their dead letters are written
 	sending  bool  // some are being written, or wait for a retry
 	failures int   // of those writes, in a row
+
+	// stateWork is pending while the state is loaded or written, letterWork while dead letters fail.
+	stateWork, letterWork *supervise.Work
 }

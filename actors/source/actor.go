@@ -22,7 +22,6 @@ type Actor struct {
 	*Spec
 	source Source // of the run; nil until it is made
 	loop   runloop.Loop
-	tick   *time.Timer
 	landed []flight // of settle, used again
 }
 
@@ -122,15 +121,11 @@ func (a *Actor) settle() {
 const flushEvery = time.Second
 
 func (a *Actor) arm(ctx actor.Context) {
-	system, self := ctx.ActorSystem(), ctx.Self()
-	a.tick = time.AfterFunc(flushEvery, func() { system.Root.Send(self, flush{}) })
+	supervise.IncarnationOf(ctx).After(flushEvery, flush{})
 }
 
 func (a *Actor) stop() {
 	a.loop.Stop()
-	if a.tick != nil {
-		a.tick.Stop()
-	}
 	a.flights.leave()
 	a.open()
 }

@@ -60,7 +60,7 @@ func (o ChildObserver) Recovered(restarted bool) {
 	if restarted {
 		p.Restarts++
 	}
-	if !o.Optional && p.State == Backoff {
+	if !o.Optional && p.State == Backoff && !p.isDown() {
 		p.State, p.Since, p.RetryAt = Running, time.Now(), time.Time{}
 	}
 }

@@ -4,8 +4,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/asynkron/protoactor-go/actor"
-
 	"github.com/sluicehq/sluice/internal/faultpoint"
 )
 
@@ -124,11 +122,6 @@ func (t *Tree) Suspended(path string) bool {
 
 // revived starts an actor that was kept down and has no other message waiting.
 type revived struct{}
-
-// lateStart delivers the Started that an actor did not get while it was kept down.
-type lateStart struct{ actor.Context }
-
-func (lateStart) Message() any { return &actor.Started{} }
 
 // hold stops or resumes the delivery of user messages.
 func (b *mailbox) hold(held bool) {

@@ -65,6 +65,8 @@ type guarded struct {
 	tree  *Tree
 	kind  string
 	meter *meter
+	// incarnation is set by Started, which is the first message.
+	incarnation *Incarnation
 	// unstarted: the actor was kept down, and inner has not had its Started.
 	unstarted bool
 }
@@ -75,16 +77,24 @@ func (g *guarded) Receive(ctx actor.Context) {
 	defer g.keepStack()
 	if g.unstarted {
 		g.unstarted = false
-		g.inner.Receive(lateStart{ctx})
+		g.inner.Receive(withMessage{ctx, &actor.Started{}})
 	}
 	switch m := ctx.Message().(type) {
 	case *actor.Started:
 		g.meter.lives.Add(1)
-		if g.unstarted = g.tree.started(ctx.Self(), g.kind, g.meter); g.unstarted {
+		g.incarnation = newIncarnation(g.tree, ctx.Self())
+		if g.unstarted = g.tree.started(g.incarnation, g.kind, g.meter); g.unstarted {
 			return
 		}
 	case revived:
 		return
+	case timerMessage:
+		if m.to == g.incarnation && m.to.ctx.Err() == nil {
+			g.inner.Receive(withMessage{ctx, m.msg})
+		}
+		return
+	case *actor.Restarting, *actor.Stopping:
+		defer g.incarnation.end()
 	case *actor.Stopped:
 		g.inner.Receive(ctx)
 		g.tree.stopped(ctx.Self())
@@ -103,11 +113,20 @@ func (g *guarded) Receive(ctx actor.Context) {
 	g.inner.Receive(ctx)
 }
 
+// withMessage delivers msg in place of the context's message.
+type withMessage struct {
+	actor.Context
+	msg any
+}
+
+func (c withMessage) Message() any { return c.msg }
+
 func (g *guarded) keepStack() {
 	r := recover()
 	if r == nil {
 		return
 	}
+	g.incarnation.end()
 	g.meter.took() // the mailbox does not say so of a message that panics
 	switch r.(type) {
 	case *Failure, restartWanted:

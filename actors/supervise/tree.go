@@ -60,6 +60,7 @@ type Tree struct {
 	ended  map[string]Part // by kind; see Snapshot
 
 	temporaries atomic.Uint64 // how many there have been
+	checked     atomic.Bool   // Check was called since Monitor last looked
 
 	faults    *faultpoint.Set      // nil unless EnableFaults was called
 	downUntil map[string]time.Time // by path; see KeepDown
@@ -76,6 +77,8 @@ type part struct {
 	client  func() Client // of a temporary actor
 	health  health
 
+	incarnation *Incarnation // the latest; nil for a temporary actor
+
 	// Of a part that has failed:
 	policy Policy
 	again  func()      // starts it anew, once; nil when it runs
@@ -90,10 +93,10 @@ func NewTree(system *actor.ActorSystem, log *slog.Logger) *Tree {
 // System is the actor system whose parts the tree knows.
 func (t *Tree) System() *actor.ActorSystem { return t.system }
 
-func (t *Tree) started(pid *actor.PID, kind string, m *meter) (down bool) {
+func (t *Tree) started(in *Incarnation, kind string, m *meter) (down bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	now := time.Now()
+	now, pid := time.Now(), in.pid
 	p := t.parts[pid.Id]
 	if p == nil {
 		p = &part{Part: Part{Path: pid.Id, Kind: kind}, gone: make(chan struct{})}
@@ -101,6 +104,8 @@ func (t *Tree) started(pid *actor.PID, kind string, m *meter) (down bool) {
 	} else {
 		p.Restarts++
 	}
+	p.stopRetry()
+	p.incarnation = in
 	p.pid, p.meter, p.started, p.again = pid, m, now, nil
 	p.State, p.Since, p.RetryAt = Running, now, time.Time{}
 	return t.applyFaults(p)
@@ -122,8 +127,15 @@ func (t *Tree) remove(p *part) {
 	sum.Messages += p.meter.received.Load()
 	sum.Busy += time.Duration(p.meter.busy.Load())
 	t.ended[p.Kind] = sum
+	p.stopRetry() // it would restart the next actor at this path
 	close(p.gone)
 	delete(t.parts, p.Path)
+}
+
+func (p *part) stopRetry() {
+	if p.retry != nil {
+		p.retry.Stop()
+	}
 }
 
 // AwaitGone returns when no actor has the path any more, or ctx ends.
@@ -199,7 +211,7 @@ func (t *Tree) Note(pid *actor.PID, state State, reason string, retry time.Durat
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	p := t.parts[pid.Id]
-	if p == nil || p.down {
+	if p == nil || p.isDown() { // a goroutine of a failed actor must not hide the failure
 		return
 	}
 	now := time.Now()

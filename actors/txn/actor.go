@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/internal/membudget"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
@@ -22,10 +23,14 @@ type Actor struct {
 	*coordinator
 	logic *Coordinator
 	meter *membudget.Meter // of logic
-	timer *time.Timer
+	timer *supervise.Timer
 	at    int64 // when the timer goes off, ms since the epoch; 0: it does not
 
 	wanted bool // the log is to be read as soon as nothing is in flight
+
+	incarnation *supervise.Incarnation
+	loading     *supervise.Work
+	marking     pendingMarkers
 }
 
 // Receive is the table of contents of the actor.
@@ -33,6 +38,7 @@ func (a *Actor) Receive(ctx actor.Context) {
 	switch ctx.Message().(type) {
 	case *actor.Started:
 		a.pid.Store(ctx.Self())
+		a.incarnation = supervise.IncarnationOf(ctx)
 		a.start()
 		a.turn()
 	case Arrived:
@@ -55,6 +61,8 @@ func (a *Actor) now() (now int64) {
 }
 
 func (a *Actor) start() {
+	a.loading = a.incarnation.Work("loading the transactions")
+	a.marking = pendingMarkers{}
 	a.logic = NewCoordinator(a.Config)
 	a.meter = membudget.NewMeter(a.Memory, a.logic.bytes, func() { a.put(resized{}) })
 	a.life++
@@ -142,6 +150,8 @@ func (a *Actor) follow() {
 // drop forgets everything; whoever waits is told code.
 func (a *Actor) drop(code int16) {
 	a.logic.Drop(code)
+	a.loading.Done()
+	a.marking.drop()
 	a.meter.Release()
 	a.life++
 	a.loaded.Store(-1)
@@ -165,9 +175,10 @@ func (a *Actor) maybeRead() {
 		return // whoever leads the next time reads it
 	}
 	a.loaded.Store(a.Log.LeaderEpoch())
+	a.loading.Begin()
 	life := a.life
 	task.Go(a.crashed, func() {
-		values, err := readLog(a.ctx, a.Log)
+		values, err := readLog(a.incarnation.Context(), a.Log)
 		a.put(read{life, values, err})
 	})
 }
@@ -189,6 +200,7 @@ func (a *Actor) load(r read) {
 		}
 	}
 	a.logic.Loaded(now)
+	a.loading.Done()
 	a.meter.Measure()
 	a.Logger.Debug("transactions loaded", "partition", a.Log.ID().String(), "epoch", a.loaded.Load(), "ids", len(r.values))
 }
@@ -221,6 +233,7 @@ func (a *Actor) marked(m marked) {
 	if m.err != nil {
 		a.Logger.Debug("transaction marker was rejected", "id", m.marker.ID, "partition", m.marker.Partition.String(), "final", done, "err", m.err)
 	}
+	a.marking.answered(m.marker, done, m.err)
 	a.logic.Marked(a.now(), m.marker, done)
 }
 
@@ -268,19 +281,11 @@ func (a *Actor) wind() {
 	}
 	wait := max(0, a.clock.Until(at))
 	if a.timer == nil {
-		a.timer = time.AfterFunc(wait, func() { a.system.Root.Send(a.pid.Load(), tick{}) })
+		a.timer = a.incarnation.After(wait, tick{})
 	} else {
 		a.timer.Reset(wait)
 	}
 	a.at = at
-}
-
-// still stops the timer for good, and gives the memory back.
-func (a *Actor) still() {
-	a.meter.Release()
-	if a.timer != nil {
-		a.timer.Stop()
-	}
 }
 
 // write appends w to the log.
@@ -303,6 +308,7 @@ func (a *Actor) mark(m Marker) {
 	if m.Missed {
 		a.Logger.Error("transaction marker timed out; sending it again", "id", m.ID, "partition", m.Partition.String(), "epoch", m.Epoch)
 	}
+	a.marking.sent(a.incarnation, m)
 	life, epoch := a.life, a.loaded.Load()
 	done := func(err error) { a.put(marked{life, m, err}) }
 	origin := partition.Coordinator
@@ -352,7 +358,7 @@ func (a *Actor) reserve() {
 
 // interrupted answers those who wait: what this life knew is lost, but for the log.
 func (a *Actor) interrupted() {
-	a.still()
+	a.meter.Release()
 	a.abandon(a.taken[min(a.done, len(a.taken)):], kerr.CoordinatorNotAvailable.Code)
 	a.taken, a.done = nil, 0
 	a.logic.Drop(kerr.CoordinatorNotAvailable.Code)
@@ -360,7 +366,7 @@ func (a *Actor) interrupted() {
 }
 
 func (a *Actor) stop() {
-	a.still()
+	a.meter.Release()
 	a.end()
 	a.Log.Unwatch(a.watcher)
 	a.abandon(a.taken[min(a.done, len(a.taken)):], kerr.NotCoordinator.Code)

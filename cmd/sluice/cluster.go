@@ -57,9 +57,9 @@ func newClusterInfo() *cobra.Command {
 func newClusterHealth() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "health",
-		Short: "Check that all nodes are up and all replicas are in sync",
-		Long: `Exits with 0 if every node is up, every partition has a leader and every replica is in sync.
-Otherwise it prints one line per problem and exits with 1.`,
+		Short: "Check that all nodes are up, in sync and get their work done",
+		Long: `Exits with 0 if every node is up, every partition has a leader, every replica is in sync, and no
+node has a failing actor or stalled work. Otherwise it prints one line per problem and exits with 1.`,
 		Example: `  sluice cluster health
   sluice cluster health --wait 60s`,
 		Args: cobra.NoArgs,

@@ -15,16 +15,18 @@ import (
 func newHealth() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "health",
-		Short: "Check whether a node is ready",
-		Long: `Exits with 0 if the node is ready, 1 if it is not, and 69 if it does not answer. It prints
-one line per problem. Use it in container health checks and scripts.`,
+		Short: "Check whether a node is ready and gets its work done",
+		Long: `Exits with 0 if the node is healthy, 1 if it is not, and 69 if it does not answer. It prints
+one line per problem. A healthy node is ready, and has no failing actor and no stalled work.
+A probe that restarts the node or takes its clients away should pass --ready.`,
 		Example: `  sluice health
   sluice health --server /var/lib/sluice --timeout 3s`,
 		Args: cobra.NoArgs,
 	}
 	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
 	timeout := cmd.Flags().Duration("timeout", 5*time.Second, "how long to wait for an answer")
-	inContainer := cmd.Flags().Bool("container", false, "the image's check: find the node in this container, and also require that its Kafka listeners answer and are not all on loopback")
+	onlyReady := cmd.Flags().Bool("ready", false, "exit with 0 if the node is ready, even if work such as a link is stalled")
+	inContainer := cmd.Flags().Bool("container", false, "the image's check: as --ready, but find the node in this container, and also require that its Kafka listeners answer and are not all on loopback")
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		if *inContainer && !cmd.Flags().Changed("server") {
 			dir, err := container.FindNode("/proc")
@@ -55,18 +57,28 @@ one line per problem. Use it in container health checks and scripts.`,
 		if *form == "json" {
 			err = cli.WriteJSON(out, r)
 		} else {
-			if r.Ready {
+			switch {
+			case r.Healthy():
 				fmt.Fprintln(out, "ready")
+			case r.Ready:
+				fmt.Fprintln(out, "ready, but not healthy")
 			}
 			for _, why := range r.Reasons {
 				word := "warning"
-				if why.Blocks {
+				switch {
+				case why.Blocks:
 					word = "not ready"
+				case why.Unhealthy:
+					word = "unhealthy"
 				}
 				fmt.Fprintf(out, "%s: %s: %s\n", word, why.Part, cli.FirstLine(why.Reason))
 			}
 		}
-		if err == nil && !r.Ready {
+		passes := r.Healthy()
+		if *onlyReady || *inContainer {
+			passes = r.Ready
+		}
+		if err == nil && !passes {
 			return &cli.ExitError{Code: cli.ExitFailed, Err: nil}
 		}
 		return err

@@ -145,5 +145,11 @@ func TestALeaderWhoseActorIsDownGivesWayAndIsNamed(t *testing.T) {
 		sick.Do("chaos", "heal")
 		sick.Do("cluster", "health", "--wait", "60s")
 	}
+	// The actor that reports the others is reported too.
+	sick := c.Nodes[1]
+	sick.Do("chaos", "kill-actor", "watchdog", "--node", sick.Name(), "--for", "1h", "--detach")
+	isNamed(sick, "actor_down", "watchdog")
+	sick.Do("chaos", "heal")
+	c.Nodes[2].Do("cluster", "health", "--wait", "60s")
 	c.StopAll()
 }

@@ -72,7 +72,7 @@ type ClusterNode struct {
 	Pinned []PinnedAgent `json:"pinned,omitempty"`
 	// DiskFull is set while the node refuses records for lack of disk space.
 	DiskFull *FullDisk `json:"diskFull,omitempty"`
-	// Problems keep the node from leading partitions, although it runs.
+	// Problems keep the node from doing its work, although it runs.
 	Problems []NodeProblem `json:"problems,omitempty"`
 	// ControllerOnly is set for a node that serves no clients and holds no replicas.
 	ControllerOnly bool `json:"controllerOnly,omitempty"`
@@ -158,7 +158,9 @@ func (s ClusterStatus) Problems() (list []string) {
 			list = append(list, fmt.Sprintf("the disk of node %s is full: %s", n.Name, n.DiskFull))
 		}
 		for _, p := range n.Problems {
-			list = append(list, fmt.Sprintf("on node %s, %s", n.Name, p.Text))
+			if n.Name != s.Asked || p.Text != s.Failed {
+				list = append(list, fmt.Sprintf("on node %s, %s", n.Name, p.Text))
+			}
 		}
 	}
 	some := func(one, many string, names []string) {

@@ -23,6 +23,11 @@ type Readiness struct {
 	Parts   []PartState `json:"parts"`   // all of them
 }
 
+// Healthy says that the node is ready, and that all its work gets done.
+func (r Readiness) Healthy() bool {
+	return r.Ready && !slices.ContainsFunc(r.Reasons, func(why Reason) bool { return why.Unhealthy })
+}
+
 // PartState is how a part of the node is, by the name that it has in a Reason.
 type PartState struct {
 	Part  string      `json:"part"`
@@ -66,8 +71,8 @@ func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
 		reasons, parts := st.Reasons(), st.Parts()
 		if callerOf(w).Role < httpauth.Reader { // they name agents, files and servers
 			reasons, parts = nil, []PartState{}
-			if code != http.StatusOK {
-				reasons = []Reason{{Part: "node", State: agent.Starting, Reason: "log in with the reader role to see why", Blocks: true}}
+			if unready, unhealthy := code != http.StatusOK, len(st.Problems) > 0; unready || unhealthy {
+				reasons = []Reason{{Part: "node", State: agent.Starting, Reason: "log in with the reader role to see why", Blocks: unready, Unhealthy: unhealthy}}
 			}
 		}
 		if reasons == nil {

@@ -64,7 +64,7 @@ type Status struct {
 	Draining  bool              `json:"draining"`
 	Waiting   string            `json:"waiting,omitempty"`   // what its start waits for
 	Fenced    string            `json:"fenced,omitempty"`    // why the cluster does not count on it
-	Failed    string            `json:"failed,omitempty"`    // which of the broker's own actors is no longer restarted
+	Failed    string            `json:"failed,omitempty"`    // which of the node's own actors is no longer restarted
 	Insecure  bool              `json:"insecure"`            // started with --insecure-public
 	Addresses map[string]string `json:"addresses,omitempty"` // filled by the server
 	Store     StoreStatus       `json:"store"`
@@ -76,7 +76,7 @@ type Status struct {
 
 	DeadLetterQueues []DeadLetterQueue `json:"deadLetterQueues,omitempty"`
 
-	// Problems keep the node from leading partitions.
+	// Problems keep the node from doing its work.
 	Problems []NodeProblem `json:"problems,omitempty"`
 
 	// Warnings are further Reasons, none of which blocks.
@@ -272,6 +272,8 @@ type Reason struct {
 	Since  time.Time   `json:"since,omitzero"`
 	// Blocks is true when the node is not ready for it.
 	Blocks bool `json:"blocks"`
+	// Unhealthy is true for a NodeProblem: work does not get done, even if the node is ready.
+	Unhealthy bool `json:"unhealthy,omitempty"`
 }
 
 // Ready says whether the node does all it was asked to.
@@ -292,12 +294,7 @@ func (s Status) Reasons() []Reason {
 	if s.Fenced != "" && !s.Draining {
 		out = append(out, Reason{Part: "node", State: agent.Backoff, Reason: s.Fenced, Blocks: true})
 	}
-	if s.Failed != "" {
-		out = append(out, Reason{Part: "broker", State: agent.Failed, Reason: s.Failed, Blocks: true})
-	}
-	for _, p := range s.Problems {
-		out = append(out, p.reason())
-	}
+	out = s.appendNodeProblems(out)
 	if !s.Store.Writable {
 		out = append(out, Reason{Part: "store", State: agent.Failed, Reason: s.Store.Reason, Blocks: true})
 	}
@@ -351,7 +348,7 @@ func (s Status) Reasons() []Reason {
 				Reason: fmt.Sprintf("the ledger does not balance: %d events unaccounted for", a.Ledger.Unaccounted)})
 		}
 	}
-	return out
+	return s.appendAgentProblems(out)
 }
 
 // replaced says that another sink of the same group does the work of the one

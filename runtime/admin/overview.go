@@ -43,7 +43,7 @@ type NodeDetails struct {
 	AllowChaos    bool
 	VolumeBytes   int64
 	Agents        []topologies.Agent // that run here
-	FailingActors []ActorNode        // of the broker
+	FailingActors []ActorNode        // not used: Status.Problems has them
 	// OwnCluster says whether these bootstrap servers belong to the node's cluster.
 	OwnCluster func(servers string) bool
 }
@@ -57,9 +57,6 @@ func newCollector(s *Server) *clusterstate.Collector {
 	}})
 }
 
-// failingActorsMax bounds the broker's actors that are reported one by one.
-const failingActorsMax = 20
-
 func localState(s Status, d NodeDetails) clusterstate.Local {
 	local := clusterstate.Local{Agents: s.Agents, Definitions: d.Agents, OwnCluster: d.OwnCluster, Node: NodeState{
 		Name: s.Node, Version: s.Version, Started: s.Started, AllowChaos: d.AllowChaos, DiskFree: s.Store.FreeBytes, DiskTotal: d.VolumeBytes,
@@ -67,12 +64,8 @@ func localState(s Status, d NodeDetails) clusterstate.Local {
 	if s.Kafka != nil {
 		local.Node.Connections = s.Kafka.Connections
 	}
-	reasons := s.Reasons()
-	for _, a := range d.FailingActors[:min(len(d.FailingActors), failingActorsMax)] {
-		reasons = append(reasons, Reason{Part: a.Path, State: a.State, Reason: a.Reason, Since: a.Since})
-	}
 	full := map[string]bool{}
-	for _, r := range reasons {
+	for _, r := range s.Reasons() {
 		if strings.HasPrefix(r.Reason, "full") { // a channel says so by its size, and again when sources wait
 			if full[r.Part] {
 				continue

@@ -1,28 +1,67 @@
 package admin
 
 import (
+	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/sluicehq/sluice/actors/agent"
 )
 
-// NodeProblem is something that keeps a running node from leading its partitions.
+// NodeProblem is something that keeps a running node from doing its work.
 type NodeProblem struct {
-	// Cause is slow_disk, actor_down, actor_crash_loop or damaged_replica.
+	// Cause is slow_disk, actor_down, actor_crash_loop, stalled or damaged_replica.
 	Cause string `json:"cause"`
 	Text  string `json:"text"`
 	// Blocks is true when the node is not ready for it.
 	Blocks bool `json:"blocks"`
+	// Actor is the path of the actor that has the problem, and Subject what its stalled work is for, such as link/east.
+	Actor   string `json:"actor,omitempty"`
+	Subject string `json:"subject,omitempty"`
 }
 
 func (p NodeProblem) reason() Reason {
-	return Reason{Part: "broker", State: agent.Backoff, Reason: p.Text, Blocks: p.Blocks}
+	part := cmp.Or(p.Subject, p.Actor)
+	if part == "" || strings.HasPrefix(part, "broker/") {
+		part = "broker"
+	}
+	return Reason{Part: part, State: agent.Backoff, Reason: p.Text, Blocks: p.Blocks, Unhealthy: true}
 }
 
-var nodeUnhealthy = desc("sluice_node_unhealthy", "1 while this cause keeps the node from leading partitions: slow_disk, actor_down, actor_crash_loop, damaged_replica.", "node", "cause")
+func (p NodeProblem) ofAgent() bool { return strings.HasPrefix(p.Actor, "agent/") }
+
+// appendNodeProblems adds the problems that are not of an agent to reasons.
+func (s Status) appendNodeProblems(reasons []Reason) []Reason {
+	if s.Failed != "" {
+		reasons = append(reasons, Reason{Part: "broker", State: agent.Failed, Reason: s.Failed, Blocks: true, Unhealthy: true})
+	}
+	for _, p := range s.Problems {
+		if !p.ofAgent() && p.Text != s.Failed {
+			reasons = append(reasons, p.reason())
+		}
+	}
+	return reasons
+}
+
+// appendAgentProblems adds the others. A component that is down has a reason already.
+func (s Status) appendAgentProblems(reasons []Reason) []Reason {
+	for _, p := range s.Problems {
+		if !p.ofAgent() {
+			continue
+		}
+		if i := slices.IndexFunc(reasons, func(r Reason) bool { return r.Part == p.Actor }); i >= 0 && p.Cause == "actor_down" {
+			reasons[i].Unhealthy = true
+		} else {
+			reasons = append(reasons, p.reason())
+		}
+	}
+	return reasons
+}
+
+var nodeUnhealthy = desc("sluice_node_unhealthy", "1 while this cause keeps the node from doing its work: slow_disk, actor_down, actor_crash_loop, stalled, damaged_replica.", "node", "cause")
 
 func (m meter) problems(node string, list []NodeProblem) {
-	for _, cause := range []string{"slow_disk", "actor_down", "actor_crash_loop", "damaged_replica"} {
+	for _, cause := range []string{"slow_disk", "actor_down", "actor_crash_loop", "stalled", "damaged_replica"} {
 		m.gauge(nodeUnhealthy, truth(slices.ContainsFunc(list, func(p NodeProblem) bool { return p.Cause == cause })), node, cause)
 	}
 }

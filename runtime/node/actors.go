@@ -3,13 +3,11 @@ package node
 import (
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/runtime/admin"
-	"github.com/sluicehq/sluice/runtime/internal/registry/hosted"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -98,17 +96,6 @@ func (v actorView) disturb(do func() error) error {
 		return fmt.Errorf("%w: %w", admin.ErrNotFound, err)
 	}
 	return err
-}
-
-// failedBrokerActor describes an actor that the whole node depends on, such as the broker's
-// metadata reconciler or the audit writer, and that its supervisor no longer restarts; "" if there is none.
-func failedBrokerActor(tree *supervise.Tree) string {
-	for _, p := range slices.Concat(tree.Failing("broker"), tree.Failing("watchdog"), tree.Failing("deploy-reconciler"), tree.Failing("audit-writer"), tree.Failing("scrub"), tree.Failing("tier"), tree.Failing("tier-scrub"), tree.Failing(hosted.ActorName)) {
-		if p.State == supervise.Failed && strings.Count(p.Path, "/") <= 1 {
-			return fmt.Sprintf("%s failed too often (%s); see sluice actor inspect %[1]s, then restart the node", p.Path, p.Reason)
-		}
-	}
-	return ""
 }
 
 // AllowsChaos reports whether actors may be killed and restarted over the admin API.

@@ -34,7 +34,7 @@ func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 	s := admin.ClusterStatus{
 		ID: image.ClusterID, Asked: ca.opt.Config.Name, Controller: b.ControllerNode(), Headless: ca.cluster.headless(), Epoch: int64(image.Epoch),
 		Topics: len(image.Topics()), Partitions: image.Partitions(), Leaderless: []string{}, Behind: []string{}, Moves: []admin.Move{},
-		Failed: failedBrokerActor(ca.tree), ThrottleBytesPerSecond: throttleOf(image),
+		Failed: firstFailed(b.Problems(b.Node())), ThrottleBytesPerSecond: throttleOf(image),
 	}
 	for _, founder := range image.Founders {
 		if _, came := image.Broker(founder); !came {
@@ -78,7 +78,7 @@ func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 		s.Nodes = append(s.Nodes, admin.ClusterNode{
 			Number: peer.Node, Name: ca.cluster.displayName(peer), Kafka: net.JoinHostPort(peer.Host, strconv.Itoa(int(peer.Port))), Rack: peer.Rack,
 			State: peer.State.String(), Reached: b.Reachable(image, peer.Node), Leaving: peer.Remove, Leaders: leads[peer.Node], Replicas: l.Replicas, Agents: l.Agents, Pinned: pinned,
-			DiskFull: fullDisk(b, peer.Node), Problems: problemsOf(b, peer.Node), ControllerOnly: peer.ControllerOnly,
+			DiskFull: fullDisk(b, peer.Node), Problems: nodeProblems(b.Problems(peer.Node)), ControllerOnly: peer.ControllerOnly,
 		})
 	}
 	return s, nil

@@ -27,7 +27,7 @@ func TestANodeIsNotReadyWhileOneOfItsServicesIsFailed(t *testing.T) {
 	}
 	defer d.Close()
 	until(t, "the node is ready", func() bool { return n.Status().Ready() })
-	for _, path := range []string{"broker/metadata-reconciler", "deploy-reconciler", "audit-writer", "scrub"} {
+	for _, path := range []string{"broker/metadata-reconciler", "deploy-reconciler", "audit-writer", "scrub", "watchdog", "broker/share/groups"} {
 		failAndRestart(t, n, path)
 	}
 }

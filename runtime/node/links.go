@@ -16,11 +16,11 @@ func newLinkService(ks *kafkaService) linkService {
 // Links is for the admin API.
 func (s linkService) Links() *link.Service { return s.links }
 
-// linkWarnings do not make the node unready: a standby must serve when its source is down.
+// linkWarnings are about what has happened to a link, such as a write to its source after the promotion.
 func (s linkService) linkWarnings() (warnings []admin.Reason) {
 	for _, h := range s.links.Health() {
-		if h.Problems > 0 {
-			warnings = append(warnings, admin.Reason{Part: "link/" + h.Link, State: agent.Backoff, Reason: h.Warning})
+		if h.Warning != nil {
+			warnings = append(warnings, admin.Reason{Part: "link/" + h.Link, State: agent.Backoff, Reason: h.Warning.Error()})
 		}
 	}
 	return warnings

@@ -150,7 +150,7 @@ func Open(o Options) (*Node, error) {
 		return nil, errors.Join(err, store.Close())
 	}
 	n.access.Audit = n.audit
-	n.background.services = []startFunc{n.startAfterRestore, n.scrub.start, n.tiering.Start, n.tiering.StartScrub, n.links.Start, n.schemas.start}
+	n.background.services = []startFunc{n.monitorHealth, n.startAfterRestore, n.scrub.start, n.tiering.Start, n.tiering.StartScrub, n.links.Start, n.schemas.start}
 	if n.servesTopics() && !o.Config.Kafka.NoZeroCopy {
 		store.EnableZeroCopy()
 	}

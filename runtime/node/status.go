@@ -9,9 +9,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/agent"
-	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/runtime/admin"
-	"github.com/sluicehq/sluice/topologies"
 )
 
 // Details is what the cluster's overview needs of this node besides its Status.
@@ -19,9 +17,6 @@ func (n *Node) Details() admin.NodeDetails {
 	d := admin.NodeDetails{AllowChaos: n.opt.Config.AllowChaos, OwnCluster: n.ownCluster, Agents: n.agentDefinitions()}
 	if figures, err := n.store.Figures(); err == nil { // Status logs the error
 		d.VolumeBytes = figures.Total
-	}
-	for _, p := range n.tree.Failing("broker") {
-		d.FailingActors = append(d.FailingActors, actorNode(p))
 	}
 	return d
 }
@@ -55,10 +50,9 @@ func (n *Node) statusWith(kafka *admin.KafkaStatus) admin.Status {
 		n.opt.Log.Warn("cannot read the store's size", "err", err)
 	}
 	s.Store.FreeBytes, s.Store.Badger = figures.Free, admin.Badger(figures.Badger)
-	s.Waiting, s.Fenced, s.Failed = n.waitsFor(), n.fencedOff(), failedBrokerActor(n.tree)
-	if b := n.Broker(); b != nil {
-		s.Problems = problemsOf(b, b.Node())
-	}
+	s.Waiting, s.Fenced = n.waitsFor(), n.fencedOff()
+	problems := n.problems()
+	s.Problems, s.Failed = nodeProblems(problems), firstFailed(problems)
 	s.Kafka, s.Audit = kafka, n.auditStatus()
 	if s.Kafka != nil {
 		s.Kafka.MissingACLs = n.agentAccess.missingACLs(n.agent)
@@ -67,18 +61,6 @@ func (n *Node) statusWith(kafka *admin.KafkaStatus) admin.Status {
 	s.Warnings = slices.Concat(faultWarnings(n.chaos.Local), n.accessWarnings(), n.heldPartitions(), n.tierWarnings(), n.linkWarnings(), deadLetterWarnings(s.DeadLetterQueues), stagedWarnings(s.Dir, s.Agents))
 	s.Warnings = append(s.Warnings, n.schemas.warnings()...)
 	return s
-}
-
-// problemsOf are those that the watchdog of a node reports.
-func problemsOf(b *broker.Broker, node int32) (list []admin.NodeProblem) {
-	for _, p := range b.Problems(node) {
-		text := topologies.Redact(p.Text) // it may quote a panic
-		if p.More > 0 {
-			text += fmt.Sprintf(" (and %d more)", p.More)
-		}
-		list = append(list, admin.NodeProblem{Cause: p.Cause, Text: text, Blocks: p.Unready})
-	}
-	return list
 }
 
 // accessWarnings reports where the node's settings do not match the stored users and ACLs.

@@ -56,8 +56,7 @@ type Loop struct {
 	Backoff backoff.Policy
 	Tree    *supervise.Tree
 
-	current  *run // nil between runs
-	retry    *time.Timer
+	current  *run         // nil between runs
 	failures int          // consecutive failed runs
 	halting  []*actor.PID // who waits for the current run to end
 	reply    any          // what they are sent then
@@ -71,8 +70,8 @@ func (l *Loop) Running() bool { return l.current != nil }
 // Retrying reports whether the previous run failed.
 func (l *Loop) Retrying() bool { return l.failures > 0 }
 
-// Start begins a run and reports whether it did. It does nothing after Halt or during
-// a run, because the timer of an earlier incarnation may still send Due.
+// Start begins a run and reports whether it did. It does nothing after Halt or during a run.
+// The run is halted when the actor fails.
 func (l *Loop) Start(ctx actor.Context) bool {
 	if l.History.halted || l.current != nil {
 		return false
@@ -80,7 +79,8 @@ func (l *Loop) Start(ctx actor.Context) bool {
 	runCtx, cancel := context.WithCancelCause(context.Background())
 	r := &run{cancel}
 	previous, done := l.History.last, make(chan struct{})
-	l.current, l.retry, l.History.last = r, nil, done
+	l.current, l.History.last = r, done
+	unbind := context.AfterFunc(supervise.IncarnationOf(ctx).Context(), func() { cancel(ErrHalted) })
 	fn, root, self := l.Run, ctx.ActorSystem().Root, ctx.Self()
 	task.Go(l.Tree.Owner(self.Id), func() {
 		if previous != nil {
@@ -88,6 +88,7 @@ func (l *Loop) Start(ctx actor.Context) bool {
 		}
 		start := time.Now()
 		err := fn.call(runCtx, cancel, self)
+		unbind()
 		close(done)
 		root.Send(self, Ended{Err: err, run: r, ranFor: time.Since(start)})
 	})
@@ -128,8 +129,7 @@ func (l *Loop) Retry(ctx actor.Context, m Ended, log *slog.Logger, what string) 
 	l.failures++
 	log.Warn(what, "err", m.Err, "retry", wait)
 	l.Tree.NoteError(ctx.Self(), m.Err, wait)
-	root, self := ctx.ActorSystem().Root, ctx.Self()
-	l.retry = time.AfterFunc(wait, func() { root.Send(self, Due{}) })
+	supervise.IncarnationOf(ctx).After(wait, Due{})
 }
 
 // Disable prevents further runs, also after a restart of the actor.
@@ -153,12 +153,9 @@ func (l *Loop) answerHalts(ctx actor.Context) {
 	l.halting = nil
 }
 
-// Stop cancels the run and the retry of an actor that stops or restarts. It does not wait.
+// Stop cancels the run of an actor that stops or restarts. It does not wait.
 func (l *Loop) Stop() {
 	if l.current != nil {
 		l.current.cancel(ErrHalted)
-	}
-	if l.retry != nil {
-		l.retry.Stop()
 	}
 }

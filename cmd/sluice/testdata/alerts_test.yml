@@ -13,6 +13,7 @@ tests:
       - {series: 'sluice_ready{node="n1"}', values: 0x60}
       - {series: 'sluice_ready{node="starting"}', values: 1x57 0 0 0}
       - {series: 'sluice_node_unhealthy{node="n1"}', values: 1x60}
+      - {series: 'sluice_node_unhealthy{node="n2", cause="stalled"}', values: 1x60}
       - {series: 'sluice_node_unhealthy{node="just-now"}', values: _x60 1}
       - {series: 'sluice_share_archived_records_total{group="jobs", topic="t", reason="delivery_limit"}', values: 0x55 1x4}
       - {series: 'sluice_share_archived_records_total{group="ok", topic="t", reason="rejected"}', values: 0x55 1x4}
@@ -80,6 +81,7 @@ tests:
           - {value: 1, labels: '{alertname="SluiceNodeDown", instance="gone"}'}
           - {value: 1, labels: '{alertname="SluiceNodeNotReady", node="n1"}'}
           - {value: 1, labels: '{alertname="SluiceNodeUnhealthy", node="n1"}'}
+          - {value: 1, labels: '{alertname="SluiceWorkStalled", node="n2", cause="stalled"}'}
           - {value: 1, labels: '{alertname="SluiceShareRecordsArchived", group="jobs", topic="t"}'}
           - {value: 1, labels: '{alertname="SluiceShareDeadLettersStuck", group="jobs"}'}
           - {value: 1, labels: '{alertname="SluiceTierUploadsStalled", node="n1"}'}

@@ -78,7 +78,7 @@ func (s *Service) Start() (stop func()) {
 		}
 	})
 	var actors task.Group
-	for _, actor := range []*service.Service{service.New("link-fetcher", s.runFetchers), service.New("link-sync", s.runSyncs)} {
+	for _, actor := range []*service.Service{service.New(fetcherActor, s.runFetchers), service.New(syncActor, s.runSyncs)} {
 		actors.Start(func() {
 			if <-used.Done(); life.Err() != nil {
 				return
@@ -111,6 +111,7 @@ func (s *Service) runFetchers(run *service.Run) {
 				delete(s.fetchers, l.Name)
 			}
 		}()
+		run.Start(func() { f.watch(ctx) })
 		f.reconcile(ctx)
 	})
 }

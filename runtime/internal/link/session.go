@@ -159,11 +159,10 @@ type syncState struct {
 // syncReport is the outcome of the last pass.
 type syncReport struct {
 	findings
-	synced       time.Time // when all group offsets were last copied
-	passed       bool      // on this node
-	failingSince time.Time
-	ends         offsets // at the source
-	seen         time.Time
+	synced time.Time // when all group offsets were last copied
+	passed bool      // on this node
+	ends   offsets   // at the source
+	seen   time.Time
 }
 
 func (s *Service) syncOf(link string) *syncState {
@@ -186,12 +185,7 @@ func (st *syncState) locked(fn func()) syncReport {
 func (st *syncState) report() syncReport { return st.locked(func() {}) }
 
 func (st *syncState) publish(f findings) {
-	st.locked(func() {
-		if len(st.last.problems) == 0 {
-			st.last.failingSince = time.Now()
-		}
-		st.last.findings, st.last.passed = f, true
-	})
+	st.locked(func() { st.last.findings, st.last.passed = f, true })
 }
 
 // acquire takes the turn for an operation. It does not wait for a pass, which may hang on the source.
@@ -214,11 +208,23 @@ func (st *syncState) release() { <-st.turn }
 func syncLoop(ctx context.Context, run *service.Run, s *session) {
 	defer s.close()
 	state := s.syncOf(s.link.Name)
+	syncing := newWork(run, "copying the topics and offsets", s.link.Name)
+	syncing.Limit = syncLimit
+	defer syncing.Done()
+	if s.link.State == linkapi.Paused {
+		syncing.Attempted(errPaused)
+	}
 	for run.Proceed() && ctx.Err() == nil {
 		began := time.Now()
 		select {
 		case state.turn <- struct{}{}:
+			if s.link.State != linkapi.Promoted { // else the source may be gone, and is waited for in vain
+				syncing.Begin()
+			}
 			syncPass(ctx, s, state)
+			if last := state.report(); s.link.State != linkapi.Paused {
+				syncing.Attempted(last.err())
+			}
 		default:
 		}
 		sleep(ctx, min(max(4*time.Since(began), syncEvery), syncEveryMax))

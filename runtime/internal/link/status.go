@@ -3,7 +3,6 @@ package link
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -11,8 +10,8 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 
-// warnAfter keeps an election at the source out of the node's health.
-const warnAfter = 3 * time.Second
+// firstPassWait is how long Status waits for a new coordinator's first sync pass.
+const firstPassWait = 3 * time.Second
 
 // List is Status of all links, without their partitions.
 func (s *Service) List(ctx context.Context) ([]linkapi.LinkStatus, error) {
@@ -40,7 +39,7 @@ func (s *Service) Status(ctx context.Context, name string) (status linkapi.LinkS
 		return status, notFound(name)
 	}
 	var last syncReport
-	unknown := retry(ctx, warnAfter, func() error {
+	unknown := retry(ctx, firstPassWait, func() error {
 		if last = s.syncOf(name).report(); !last.passed && l.From != "" {
 			return errors.New("the source is not checked yet, since the controller has just started or moved")
 		}
@@ -84,6 +83,10 @@ func (s *Service) Status(ctx context.Context, name string) (status linkapi.LinkS
 		}
 		status.Partitions = append(status.Partitions, p)
 	}
+	if l.State == linkapi.Paused {
+		found.fail("", errPaused)
+	}
+	found.addHealth(s, name)
 	found.addRecorded(view, name, anyTopic)
 	if l.Standby && l.State != linkapi.Promoted {
 		for key, item := range copiedItems(s.newSession(l)) {
@@ -101,45 +104,4 @@ func lagOf(p linkapi.LinkPartition) int64 {
 		return -1
 	}
 	return max(p.SourceEnd-p.End, 0)
-}
-
-// Health is what this node alone knows of a link.
-type Health struct {
-	Link     string
-	Lag      int64 // of the partitions that it leads
-	Bytes    int64 // fetched since the link last changed
-	Problems int
-	Warning  string // about the first of them
-}
-
-// Health does not block.
-func (s *Service) Health() (all []Health) {
-	if !s.running() || len(s.control().Image().Objects(linkmeta.LinkKind)) == 0 {
-		return nil
-	}
-	for _, l := range s.view().links {
-		f := s.fetcherOf(l.Name)
-		h := Health{Link: l.Name, Bytes: f.copied.Load()}
-		var found findings
-		if last := s.syncOf(l.Name).report(); s.coordinates() && time.Since(last.failingSince) > warnAfter {
-			found.problems = slices.Clone(last.problems)
-		}
-		if s.coordinates() {
-			found.addRecorded(s.view(), l.Name, anyTopic)
-		}
-		for _, p := range f.all() {
-			progress := p.progress()
-			if h.Lag += max(progress.SourceEnd-int64(p.HighWatermark()), 0); progress.Problem != "" && time.Since(progress.Since) > warnAfter {
-				found.problems = append(found.problems, problem{p.ID().String(), progress.Problem})
-			}
-		}
-		if h.Problems = len(found.problems); h.Problems > 0 {
-			h.Warning = found.problemTexts()[0]
-		}
-		if h.Problems > 1 {
-			h.Warning += fmt.Sprintf(" (and %d more in sluice link status)", h.Problems-1)
-		}
-		all = append(all, h)
-	}
-	return all
 }

@@ -192,7 +192,7 @@ func (r *Registry) write(ctx context.Context, caller httpauth.Caller, q registry
 	return r.topic.askLeader(ctx, caller, writePath, q)
 }
 
-// Problem is why the registry cannot serve or is incomplete, or "".
+// Problem is why the registry is at risk or incomplete, or "".
 func (r *Registry) Problem() string {
 	if !r.o.Enabled {
 		return ""
@@ -200,5 +200,5 @@ func (r *Registry) Problem() string {
 	if is := r.topic.metadata(); is != nil && is.ReplicationFactor() < r.topic.leastReplicas() {
 		return fmt.Sprintf("topic %s has %d replicas, so the loss of a node can lose all schemas; raise that with sluice scale", is.Name, is.ReplicationFactor())
 	}
-	return r.replica.problem()
+	return r.replica.last.Load().skipped
 }

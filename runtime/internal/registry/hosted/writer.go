@@ -69,32 +69,38 @@ func (w *writer) stop() {
 func (w *writer) run(run *service.Run) {
 	tick := time.NewTicker(refreshEvery)
 	defer tick.Stop()
-	for w.refresh(run.Ctx); run.Proceed(); {
+	loading := run.Work("loading the schemas")
+	refresh := func() {
+		loading.Begin()
+		loading.Attempted(w.refresh(run.Ctx))
+	}
+	for refresh(); run.Proceed(); {
 		select {
 		case job := <-w.jobs:
 			job(run)
 		case <-tick.C:
-			w.refresh(run.Ctx)
+			refresh()
 		case <-run.Ctx.Done():
 		}
 	}
 }
 
 // refresh also records a restore at once: a later leader may be a new node, which knows of none.
-func (w *writer) refresh(ctx context.Context) {
+func (w *writer) refresh(ctx context.Context) error {
 	is := w.topic.metadata()
 	if is == nil && w.replica.problem() == "" {
-		return
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	state, err := w.replica.sync(ctx) // Problem reports a failure
+	state, err := w.replica.sync(ctx)
 	if err != nil || is == nil || !w.topic.ours() {
-		return
+		return err
 	}
 	if origin, err := w.origin(is); err == nil && origin.RestoredMicros > 0 && len(state.TakeOver(origin)) > 0 {
 		_, _, _ = w.lead(ctx) // the next tick or write tries again
 	}
+	return nil
 }
 
 func (w *writer) origin(is *controller.Topic) (registry.Origin, error) {

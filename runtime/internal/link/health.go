@@ -1,0 +1,143 @@
+package link
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+)
+
+const (
+	fetcherActor, syncActor = "link-fetcher", "link-sync"
+	// lagMax is how far a mirror partition may be behind its source, and lagEvery how often that is checked.
+	lagMax, lagEvery = 10 * time.Second, time.Second
+	// syncLimit is how long a sync pass may take before it counts as stalled.
+	syncLimit = 20 * time.Second
+)
+
+var errPaused = errors.New("the link is paused; run sluice link resume")
+
+func subjectOf(link string) string { return "link/" + link }
+
+func newWork(run *service.Run, what, link string) *supervise.Work {
+	w := run.Work(what + " of link " + link)
+	w.Subject = subjectOf(link)
+	return w
+}
+
+// err is the first problem, or nil.
+func (f *findings) err() error {
+	switch len(f.problems) {
+	case 0:
+		return nil
+	case 1:
+		return errors.New(f.problems[0].String())
+	}
+	return fmt.Errorf("%s (and %d more)", f.problemTexts()[0], len(f.problems)-1)
+}
+
+// lag measures in time how far a copy is behind: under a steady load it is always some offsets behind.
+type lag struct {
+	caughtUp time.Time // the copy has all that the source had then
+	target   progress  // the next observation of the source to catch up with
+}
+
+// observe takes the latest observation of the source, and the end offset of the copy.
+func (l *lag) observe(source progress, end int64) {
+	for _, seen := range []progress{l.target, source} {
+		if end >= seen.SourceEnd && seen.Seen.After(l.caughtUp) {
+			l.caughtUp = seen.Seen
+		}
+	}
+	if end >= l.target.SourceEnd {
+		l.target = source
+	}
+}
+
+// watch reports the partitions that fail or lag as stalled work, until ctx ends.
+func (f *fetcher) watch(ctx context.Context) {
+	copying := newWork(f.run, "copying the records", f.link.Name)
+	defer copying.Done()
+	var lags map[*follower]lag
+	for ; ctx.Err() == nil; sleep(ctx, lagEvery) {
+		var found findings
+		next := map[*follower]lag{}
+		for _, p := range f.all() {
+			l, known := lags[p]
+			if !known {
+				l.caughtUp = time.Now()
+			}
+			progress := p.progress()
+			l.observe(progress, int64(p.HighWatermark()))
+			next[p] = l
+			switch behind := time.Since(l.caughtUp); {
+			case progress.Problem != "":
+				found.problems = append(found.problems, problem{p.ID().String(), progress.Problem})
+			case behind > lagMax:
+				found.fail(p.ID().String(), fmt.Errorf("it is %v behind the source; check the source, the network and the link's throttle", behind.Round(time.Second)))
+			}
+		}
+		lags = next
+		copying.Attempted(found.err())
+	}
+}
+
+// problemsOn are those of a node's problems that concern a link.
+func (s *Service) problemsOn(node int32, link string) (list []broker.Problem) {
+	for _, p := range s.Broker().Problems(node) {
+		if p.Subject == subjectOf(link) || p.Subject == "" && (p.Actor == fetcherActor || p.Actor == syncActor) {
+			list = append(list, p)
+		}
+	}
+	return list
+}
+
+// addHealth adds what the nodes' health says about a link, so that its status is never the greener of the two.
+func (f *findings) addHealth(s *Service, link string) {
+	explained := len(f.problems) > 0
+	for _, node := range s.view().Brokers {
+		for _, p := range s.problemsOn(node.Node, link) {
+			// The link's state tells of a pause, and is more recent.
+			if p.Subject != "" && (explained || strings.HasSuffix(p.Text, errPaused.Error())) {
+				continue
+			}
+			f.problems = append(f.problems, problem{"", fmt.Sprintf("on node %d, %s", node.Node, p.Text)})
+		}
+	}
+}
+
+// Health is what this node alone knows of a link.
+type Health struct {
+	Link     string
+	Lag      int64 // of the partitions that it leads
+	Bytes    int64 // fetched since the link last changed
+	Problems int
+	Warning  error // about the recorded ones, which stall nothing
+}
+
+// Health does not block.
+func (s *Service) Health() (all []Health) {
+	if !s.running() || len(s.control().Image().Objects(linkmeta.LinkKind)) == 0 {
+		return nil
+	}
+	for _, l := range s.view().links {
+		var recorded findings
+		if s.coordinates() {
+			recorded.addRecorded(s.view(), l.Name, anyTopic)
+		}
+		f := s.fetcherOf(l.Name)
+		h := Health{Link: l.Name, Bytes: f.copied.Load(), Warning: recorded.err()}
+		h.Problems = len(recorded.problems) + len(s.problemsOn(s.Broker().Node(), l.Name))
+		for _, p := range f.all() {
+			h.Lag += max(p.progress().SourceEnd-int64(p.HighWatermark()), 0)
+		}
+		all = append(all, h)
+	}
+	return all
+}

@@ -1,0 +1,33 @@
+//go:build long
+
+package link
+
+import (
+	"testing"
+	"time"
+)
+
+func TestACopyLagsWhenItIsBehindInTimeAndNotInOffsets(t *testing.T) {
+	// Each function gives, for a second, when the source was last seen, its end and the copy's.
+	for name, c := range map[string]struct {
+		at   func(s int64) (seen, source, end int64)
+		lags bool
+	}{
+		"idle":                   {func(s int64) (_, _, _ int64) { return s, 7, 7 }, false},
+		"always a second behind": {func(s int64) (_, _, _ int64) { return s, 1000 * s, 1000 * (s - 1) }, false},
+		"always 20 s behind":     {func(s int64) (_, _, _ int64) { return s, s + 20, s }, true},
+		"half as fast":           {func(s int64) (_, _, _ int64) { return s, 2 * s, s }, true},
+		"caught up after 25 s":   {func(s int64) (_, _, _ int64) { return s, 25, min(s, 25) }, false},
+		"a silent source":        {func(s int64) (_, _, _ int64) { return min(s, 5), 7, 7 }, true},
+	} {
+		l := lag{caughtUp: time.Unix(0, 0)}
+		for s := int64(1); s <= 100; s++ {
+			seen, source, end := c.at(s)
+			l.observe(progress{SourceEnd: source, Seen: time.Unix(seen, 0)}, end)
+			if behind := time.Unix(s, 0).Sub(l.caughtUp); s >= 30 && (behind > lagMax) != c.lags {
+				t.Errorf("%s: %v behind after %d s; want lagging: %v", name, behind, s, c.lags)
+				break
+			}
+		}
+	}
+}

@@ -1,0 +1,63 @@
+package node
+
+import (
+	"fmt"
+
+	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/topologies"
+)
+
+// monitorHealth has the actors checked while no watchdog does that. It is no actor, so that the
+// failure of any actor is reported.
+func (n *Node) monitorHealth() (stop func()) {
+	done := make(chan struct{})
+	report := func(found []supervise.Problem) {
+		if b := n.Broker(); b != nil {
+			b.ReportActors(found)
+		}
+	}
+	var monitor task.Group
+	monitor.Start(func() {
+		task.Retry(done, task.Logged(n.opt.Log, "health monitor"), func() { n.tree.Monitor(done, report) })
+	})
+	return func() {
+		close(done)
+		monitor.Wait()
+	}
+}
+
+// problems are what is wrong with this node.
+func (n *Node) problems() []broker.Problem {
+	if b := n.Broker(); b != nil {
+		return b.Problems(b.Node())
+	}
+	return broker.ActorProblems(n.tree.Problems())
+}
+
+func nodeProblems(problems []broker.Problem) (list []admin.NodeProblem) {
+	for _, p := range problems {
+		list = append(list, admin.NodeProblem{Cause: p.Cause, Text: problemText(p), Blocks: p.Unready, Actor: p.Actor, Subject: p.Subject})
+	}
+	return list
+}
+
+// firstFailed describes a FAILED actor that makes the node unready; "" if there is none.
+func firstFailed(problems []broker.Problem) string {
+	for _, p := range problems {
+		if p.Failed && p.Unready {
+			return problemText(p)
+		}
+	}
+	return ""
+}
+
+func problemText(p broker.Problem) string {
+	text := topologies.Redact(p.Text) // a node of an earlier release has not done so
+	if p.More > 0 {
+		text += fmt.Sprintf(" (and %d more)", p.More)
+	}
+	return text
+}
