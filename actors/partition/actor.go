@@ -64,6 +64,7 @@ func (a *Actor) start() {
 	}
 	a.watchLog(log)
 	a.log.Store(log)
+	a.backlog.Store(nil)
 	a.limitSegments()
 	a.core, err = openCore(&a.shared, begin{
 		host: a, log: log, several: a.Exchange != nil, now: a.clock.Wall().UnixMilli(), founders: a.Founders, unclean: a.Unclean, member: a.openMember,
@@ -211,7 +212,9 @@ func (a *Actor) turn() {
 }
 
 func (a *Actor) drive() {
-	if err := a.core.drive(); err != nil {
+	if err := a.core.drive(); errors.Is(err, errMissedDeletes) {
+		a.refill()
+	} else if err != nil {
 		a.misplaced(err)
 		panic(err)
 	}

@@ -31,10 +31,18 @@ func (a *Actor) compact(now time.Time) {
 	}
 	a.compacting = true
 	p, ref, stable := a.part, Ref{a.part}, a.core.view.stable
+	planner, compaction := a, c.compaction()
+	compaction.KeepDeletesFrom = a.core.cleanableTo() + 1
 	p.inBackground(func() {
-		pass, err := p.preparePass(c.compaction(), stable, now.UnixMilli())
+		pass, err := p.preparePass(compaction, stable, now.UnixMilli())
 		ref.call(call{
-			do:   func(a *Actor) { a.prepared(pass, err) },
+			do: func(a *Actor) {
+				if a != planner { // the restart may have replaced the log
+					p.inBackground(func() { p.dropPass(pass) })
+					return
+				}
+				a.prepared(pass, err)
+			},
 			fail: func(error) { p.dropPass(pass) },
 		})
 	})
@@ -98,23 +106,30 @@ func (a *Actor) prepared(pass *partitionlog.Pass, err error) {
 	if u := pass.Unreadable; u.Batches > 0 {
 		a.Log.Warn("compaction skips corrupt batches and keeps them unchanged", "partition", a.ID.String(), "batches", u.Batches, "err", u.First)
 	}
-	if len(pass.Gone) == 0 {
-		a.finishPass(pass)
+	a.pass = pass                                // should this life of the actor end meanwhile
+	if pass.LastCleaned > a.core.cleanableTo() { // a copy has begun meanwhile
+		a.abandonPass()
+		a.compacting = false
 		return
 	}
-	a.dropAborted(pass.Gone)
-	a.pass = pass // should this life of the actor end meanwhile
-	a.core.keepThen(func(_ *core, err error) {
-		if a.pass != pass {
-			return // it was given up meanwhile
-		}
-		a.pass = nil
-		if err != nil {
-			a.inBackground(func() { a.dropPass(pass) })
+	stored := func(_ *core, err error) {
+		switch {
+		case a.pass != pass: // it was given up meanwhile
+		case err != nil:
+			a.abandonPass()
 			a.compacting = false
+		default:
+			a.pass = nil
+			a.finishPass(pass)
+		}
+	}
+	a.core.storeCleaned(pass.LastCleaned, func(c *core, err error) {
+		if err != nil || a.pass != pass || len(pass.Gone) == 0 {
+			stored(c, err)
 			return
 		}
-		a.finishPass(pass)
+		a.dropAborted(pass.Gone)
+		c.keepThen(stored)
 	})
 }
 
@@ -153,7 +168,7 @@ func (p *part) dropPass(pass *partitionlog.Pass) {
 	}
 }
 
-// abandonPass gives up what an earlier life of the actor was about to finish.
+// abandonPass gives up what this or an earlier life of the actor was about to finish.
 func (a *Actor) abandonPass() {
 	if pass := a.pass; pass != nil {
 		a.pass = nil

@@ -61,6 +61,11 @@ type core struct {
 	throttle   throttling
 	forgetting forgetting
 	hasRecords bool // false: not known; see startsOver
+
+	cleaned       cleaned
+	cleanedStored bool
+	progress      map[uint64]progress // of a leader's followers that are behind
+	failed        error               // once set, no entry is written and no message sent
 }
 
 // host is what a core is driven by.
@@ -77,6 +82,7 @@ type host interface {
 // journal is what a core wants of its log: a *persistence.Log.
 type journal interface {
 	raftstate.Log
+	Rewritten() record.Offset
 	Entries(from record.Offset, fn func(persistence.Entry) bool) error
 	ReadBatches(from, to record.Offset, max int, buf []byte) ([]byte, error)
 }
@@ -112,6 +118,9 @@ func openCore(s *shared, b begin) (*core, error) {
 	}
 	applied, hw, err := c.restore(alone)
 	if err != nil {
+		return nil, err
+	}
+	if err := c.loadCleaned(); err != nil {
 		return nil, err
 	}
 	if c.member, err = b.member(c, applied); err != nil {
@@ -185,10 +194,18 @@ func (c *core) stored(w *replica.Write) { c.member.Stored(w) }
 
 // receive is step for a message whose frame can be reused.
 func (c *core) receive(m received) {
+	// A stamped message gets a turn of its own, so that it is known which entries came from it.
+	source, stamped := stampOf(m.Message)
+	if c.failed != nil || stamped && c.drive() != nil {
+		return // the next drive reports it
+	}
 	if !c.member.Leading() { // the only member of a group steps its messages later
 		c.frames.hold(m, c.applied)
 	}
 	c.step(m.Message)
+	if stamped {
+		c.failed = c.driveFrom(source)
+	}
 }
 
 // step takes a message of another member.
@@ -272,7 +289,18 @@ func (c *core) takeBack(from int, why error) {
 
 // drive carries out what raft wants, until it wants nothing more.
 func (c *core) drive() error {
+	if c.failed == nil {
+		c.failed = c.driveFrom(cleaned{})
+	}
+	return c.failed
+}
+
+// driveFrom is drive for new entries from a log that has lost the deletes of source.
+func (c *core) driveFrom(source cleaned) error {
 	out, err := c.member.Turn()
+	if err == nil {
+		err = c.checkSource(out, source)
+	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", c.id, err)
 	}
@@ -286,6 +314,7 @@ func (c *core) drive() error {
 		for _, w := range out.Writes {
 			c.tail.note(w, c.applied)
 		}
+		c.stampCleaned(out.Messages)
 		c.charge(out.Messages)
 		c.frames.sending(out.Messages)
 		c.host.send(out.Messages)

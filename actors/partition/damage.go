@@ -21,12 +21,29 @@ func (a *Actor) misplaced(err error) {
 	}
 }
 
+// refill restarts a replica that has missed deletes with an empty log. That is no failure of the actor.
+func (a *Actor) refill() {
+	if a.refillReason != "" {
+		return
+	}
+	a.Log.Info("copying the replica again", "partition", a.ID.String(), "why", errMissedDeletes)
+	a.serving.Store(false)
+	a.refillReason = a.core.member.RefillReason()
+	_ = a.Tree.Restart(a.pid.Load().Id) // fails only if the partition has stopped
+}
+
 // openLog opens the log, or creates it. In place of one that is to be refilled
 // comes another, in which term and vote are kept, and the members unless the log was
 // elsewhere.
 func (a *Actor) openLog() (*persistence.Log, error) {
 	name, options := LogName(a.TopicID, a.ID.Index), persistence.LogOptions{Flush: a.config.Load().Flush, Raft: true, Unclean: a.Unclean}
 	log, err := a.Store.OpenLog(name, options)
+	if err == nil && a.refillReason != "" {
+		if log, err = a.Store.RenewLog(name, options, true, a.refillReason); err != nil {
+			return nil, fmt.Errorf("discard the outdated replica: %w", err)
+		}
+		a.refillReason, a.refilled = "", true
+	}
 	if err != nil || a.discard.Load() != log {
 		return log, err
 	}

@@ -153,6 +153,9 @@ func (d *simDisk) killed() {
 		}
 		if len(queue) > 0 && len(queue[0].entries) > 1 && queue[0].anew == nil { // torn
 			part := &operation{entries: queue[0].entries[:int(w.pick(int64(len(queue[0].entries))))]}
+			if len(part.entries) > 0 { // the first frame carries them
+				part.sets = queue[0].sets
+			}
 			d.image.apply(part, len(part.entries))
 		}
 	}
@@ -196,6 +199,7 @@ func (d *simDisk) damage() {
 func (d *simDisk) Name() string                         { return fmt.Sprint("log of ", d.n.id) }
 func (d *simDisk) Start() record.Offset                 { return d.image.start }
 func (d *simDisk) Next() record.Offset                  { return d.image.end }
+func (d *simDisk) Rewritten() record.Offset             { return 0 }
 func (d *simDisk) LastEntry() persistence.EntryID       { return d.image.last }
 func (d *simDisk) StateKey(f byte, more ...byte) []byte { return append([]byte{f}, more...) }
 func (d *simDisk) ForgetRecordless(e persistence.Entry) []byte {

@@ -40,7 +40,7 @@ func (h fullHint) encode() []byte {
 
 func hintOf(m *raftpb.Message) (h fullHint) {
 	b := m.GetContext()
-	if m.GetType() != raftpb.MsgApp || len(b) != fullHintBytes || b[0] != fullHintVersion {
+	if m.GetType() != raftpb.MsgApp || len(b) < fullHintBytes || b[0] != fullHintVersion {
 		return h
 	}
 	return fullHint{needed: b[1] == 1, start: record.Offset(binary.BigEndian.Uint64(b[2:]))}
@@ -60,7 +60,8 @@ func (a *Actor) addHints(list []*raftpb.Message) {
 	}
 	for _, m := range list {
 		if m.GetType() == raftpb.MsgApp && slices.Contains(full, m.GetTo()) {
-			m.Context = fullHint{needed: a.quorumIsFull(), start: a.core.view.start}.encode()
+			hint := fullHint{needed: a.quorumIsFull(), start: a.core.view.start}
+			m.Context = append(hint.encode(), m.Context...)
 		}
 	}
 }

@@ -117,6 +117,8 @@ type part struct {
 	elsewhere bool
 	following bool // the exchange has been told that another node leads
 	refilled  bool // the log was made anew, and no leader has brought it up to date yet
+	// refillReason, if set, has the next start replace the log with an empty one.
+	refillReason string
 }
 
 // Spawner is what Start needs of its caller: an actor, or the root.

@@ -38,6 +38,9 @@ func (c *client) batch(value string) record.Batch {
 		}
 		b.Add(key, []byte(v))
 	}
+	if c.w.deletesExpire {
+		c.addShortLived(&b)
+	}
 	return b.Batch()
 }
 
@@ -94,11 +97,21 @@ func (n *simNode) compact() {
 	if len(ends) == 0 {
 		return
 	}
-	to := ends[n.w.pick(int64(len(ends)))]
+	n.compactTo(ends[n.w.pick(int64(len(ends)))])
+}
+
+func (n *simNode) compactTo(to record.Offset) {
+	i, c := &n.disk.image, n.core
+	retention := 24 * time.Hour
+	if n.w.deletesExpire {
+		retention = 0
+	}
+	c.now = n.w.now / ms
+	cleanable, lastCleaned := c.cleanableTo(), uint64(0)
 	n.w.truth.count.compactions++
 	n.w.trace("%d compacts %d to %d", n.id, i.start, to)
 	in := func(e simEntry) bool { return e.count() > 0 && e.Last >= i.start && e.Last < to }
-	cleaner := partitionlog.NewCleaner(1<<16, c.state.Producers(), c.state.Aborted(i.start, to), 24*time.Hour, n.w.now/ms)
+	cleaner := partitionlog.NewCleaner(1<<16, c.state.Producers(), c.state.Aborted(i.start, to), retention, n.w.now/ms)
 	cleaner.Begin(i.start)
 	for _, e := range i.entries {
 		if in(e) {
@@ -118,9 +131,13 @@ func (n *simNode) compact() {
 		if base == none {
 			base = e.Base
 		}
+		cleaner.Expired, cleaner.KeepExpired = 0, e.Index > cleanable
 		out, err := cleaner.Clean(slices.Clone(e.data), e.Last+1 == to, nil)
 		if err != nil {
 			panic(err)
+		}
+		if cleaner.Expired > 0 && !cleaner.KeepExpired {
+			lastCleaned = e.Index
 		}
 		if out == nil {
 			continue // its offsets fall to the next one
@@ -129,6 +146,9 @@ func (n *simNode) compact() {
 		left, base = append(left, e), none
 	}
 	i.entries = left
+	if lastCleaned > 0 {
+		n.noteCleaned(lastCleaned, cleaner.Gone)
+	}
 }
 
 // tabulate takes note of the records of b, which were shown for the first time.
@@ -164,7 +184,7 @@ func (x *truth) newest() map[string]record.Offset {
 	}
 	at := map[string]record.Offset{}
 	for o, r := range x.records {
-		if r.value != "" && !aborted[r.batch] {
+		if r.batch != "" && !aborted[r.batch] {
 			at[r.key] = max(at[r.key], o)
 		}
 	}
@@ -192,8 +212,14 @@ func (x *truth) checkTable(n *simNode) {
 	start := record.Offset(n.shared.logStart.Load())
 	newest := x.newest()
 	for _, key := range sorted(newest) {
-		if at := newest[key]; at >= start && !has[at] {
+		if at := newest[key]; at >= start && !has[at] && x.records[at].value != "" {
 			x.w.violate("C1: node %d lacks the newest record of %q, at %d", n.id, key, at)
+		}
+	}
+	for at := range has {
+		r := x.records[at]
+		if tombstone := newest[r.key]; r.value != "" && at >= start && at < tombstone && !has[tombstone] {
+			x.w.violate("node %d has %q at %d, and lacks its tombstone at %d", n.id, r.key, at, tombstone)
 		}
 	}
 	for at, value := range x.seen {

@@ -27,7 +27,7 @@ type truth struct {
 	reads   map[record.Offset]uint32 // what readers saw, by its base
 	records map[record.Offset]tabled // of a table
 	seen    map[record.Offset]string // what readers saw of it
-	count   struct{ appends, acks, kills, snapshots, moves, trims, deposed, compactions int }
+	count   struct{ appends, acks, kills, snapshots, moves, trims, deposed, compactions, refills int }
 }
 
 // seen is a committed batch.

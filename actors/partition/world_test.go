@@ -2,6 +2,7 @@ package partition
 
 import (
 	crand "crypto/rand"
+	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
@@ -64,6 +65,8 @@ type world struct {
 	paused uint64   // the node that is sent no backlog
 	tier   *simTier // nil: the topic is not tiered
 	mirror MirrorMode
+	// deletesExpire: the table has tombstones, and these and markers expire at once.
+	deletesExpire bool
 	moving
 
 	truth truth
@@ -294,7 +297,10 @@ func (n *simNode) do(what func()) {
 	n.guard(func() {
 		n.core.now = n.w.now / ms
 		what()
-		if err := n.core.drive(); err != nil {
+		if err := n.core.drive(); errors.Is(err, errMissedDeletes) {
+			n.refill()
+			return
+		} else if err != nil {
 			n.w.violate("node %d cannot go on: %v", n.id, err)
 			return
 		}

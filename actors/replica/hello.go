@@ -65,6 +65,8 @@ type greeting struct {
 	// the log of this member may have lost.
 	latest  *raftpb.ConfState
 	changed uint64
+	// discarded is the end of the log before a refill, if nothing else was lost; see refill.go.
+	discarded *persistence.EntryID
 
 	met map[uint64]meeting // unclean others
 	// lent are the votes of unclean others in a term, which may have committed what
@@ -109,12 +111,13 @@ func (m *Member) anewKey() []byte { return m.conf.Log.StateKey(persistence.KeyCo
 func (m *Member) greet() error {
 	g := &m.greeting
 	g.session, g.all, g.met = m.rand.Uint64()|1, true, map[uint64]meeting{}
-	_, marked, err := m.conf.Log.Get(m.uncleanKey())
+	reason, marked, err := m.conf.Log.Get(m.uncleanKey())
 	if err != nil {
 		return err
 	}
 	if g.unclean = marked || m.conf.Unclean; g.unclean {
 		g.heard = map[uint64]hello{}
+		m.loadDiscarded(reason)
 	}
 	accepted, _, err := m.conf.Log.Get(m.acceptedKey())
 	if err != nil {
@@ -151,6 +154,7 @@ func (m *Member) mark(key []byte) {
 func (m *Member) doubt(why string) {
 	g := &m.greeting
 	if g.unclean {
+		m.forgetDiscarded()
 		return
 	}
 	m.conf.Logger.Warn("replica unclean: it will not vote or lead until it has caught up with a leader", "log", m.conf.Log.Name(), "why", why)
@@ -365,7 +369,7 @@ func (m *Member) admits(msg *raftpb.Message) bool {
 	switch msg.GetType() {
 	case raftpb.MsgVote, raftpb.MsgPreVote:
 		again := msg.GetType() == raftpb.MsgVote && msg.GetTerm() <= g.told
-		return g.best == msg.GetFrom() && !again || m.planted(uncleanVotes)
+		return g.best == msg.GetFrom() && !again || m.coversDiscarded(msg) || m.planted(uncleanVotes)
 	case raftpb.MsgVoteResp, raftpb.MsgPreVoteResp:
 		return g.best == m.conf.ID
 	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:

@@ -34,6 +34,10 @@ type Cleaner struct {
 	// Gone are the offsets of the markers of aborted transactions that were
 	// removed: the State has to forget them (DropAborted).
 	Gone []record.Offset
+	// Expired counts the tombstones and markers whose time had come. Clean has
+	// removed them, unless KeepExpired was set.
+	Expired     int
+	KeepExpired bool
 }
 
 // NewCleaner begins a pass. The map of keys takes at most mapBytes; aborted are
@@ -106,8 +110,7 @@ func (c *Cleaner) Clean(b record.Batch, hold bool, buf []byte) ([]byte, error) {
 			}
 			return c.dated(b, buf), nil
 		}
-		if removable {
-			period.Tombstones.FiredIf(b.Count() > 0)
+		if removable && (b.Count() == 0 || c.expire()) {
 			if m, err := ParseMarker(b); err == nil && !m.Commit {
 				c.Gone = append(c.Gone, b.BaseOffset())
 			}
@@ -127,6 +130,12 @@ func (c *Cleaner) Clean(b record.Batch, hold bool, buf []byte) ([]byte, error) {
 		return emptied(b, buf)
 	}
 	return c.filter(b, hold, buf)
+}
+
+// expire counts an expired tombstone or marker, and says whether it goes.
+func (c *Cleaner) expire() bool {
+	c.Expired++
+	return period.Tombstones.FiredIf(!c.KeepExpired)
 }
 
 // horizon is from when on what was seen now may go.
@@ -200,9 +209,8 @@ func (c *Cleaner) filterRecords(b record.Batch, records []byte, hold bool, buf [
 		key, tombstone := it.Key(), it.Value() == nil
 		newest, known := c.newest.newest(key)
 		keep := key != nil && (!known || newest <= b.BaseOffset()+record.Offset(it.OffsetDelta()))
-		if tombstone && hasHorizon && horizon <= c.now {
-			keep = false
-			period.Tombstones.Fired()
+		if keep && tombstone && hasHorizon && horizon <= c.now {
+			keep = !c.expire()
 		}
 		c.keep = append(c.keep, keep)
 		if keep {

@@ -26,6 +26,13 @@ type Compaction struct {
 	SegmentBytes int64
 	SegmentAge   time.Duration
 	MapBytes     int // memory for the map of keys; 0: 16 MiB
+	// KeepDeletesFrom is the Raft index from which on expired tombstones and markers
+	// stay, because a replica needs them; 0: none do.
+	KeepDeletesFrom uint64
+}
+
+func (c Compaction) keepsDeletes(e persistence.Entry) bool {
+	return c.KeepDeletesFrom > 0 && e.Index >= c.KeepDeletesFrom
 }
 
 const mapBytesNormal = 16 << 20
@@ -154,6 +161,9 @@ type Pass struct {
 	Gone []record.Offset
 	// Unreadable are the batches that were kept without being compacted.
 	Unreadable Unreadable
+	// LastCleaned is the Raft index of the last batch that loses an expired tombstone
+	// or marker; 0: none does.
+	LastCleaned uint64
 
 	rewrite *persistence.Rewrite
 	log     *persistence.Log
@@ -196,7 +206,7 @@ func (c Compaction) PrepareWith(ctx context.Context, l *persistence.Log, r Range
 		return nil, err
 	}
 	p := &Pass{Range: r, rewrite: w, log: l, backlog: noBacklog(learned)}
-	if err := p.clean(ctx, cleaner, l); err != nil {
+	if err := p.clean(ctx, cleaner, l, c.keepsDeletes); err != nil {
 		return nil, errors.Join(err, w.Cancel())
 	}
 	p.Gone, p.Unreadable = cleaner.Gone, cleaner.unreadable
@@ -217,15 +227,23 @@ func learn(ctx context.Context, c *Cleaner, l *persistence.Log, r *Range) error 
 }
 
 // clean rewrites every batch of the range.
-func (p *Pass) clean(ctx context.Context, c *Cleaner, l *persistence.Log) error {
+func (p *Pass) clean(ctx context.Context, c *Cleaner, l *persistence.Log, keepsDeletes func(persistence.Entry) bool) error {
 	var buf []byte
 	c.Begin(p.From)
 	return eachBatch(ctx, l, p.From, p.To, func(e persistence.Entry, b record.Batch) (bool, error) {
 		p.Before += int64(len(b))
+		// A tombstone may have expired on the replica that it came from. It outlasts what it
+		// deletes by one pass all the same: a copy of this log may span the switch to this pass.
+		c.Expired, c.KeepExpired = 0, e.Last >= p.Dirty || keepsDeletes(e)
 		// The last one stays, if empty: it carries the offsets of those that go.
 		out, err := c.Clean(b, e.Last+1 == p.To, buf[:0])
 		if err != nil {
 			return false, err
+		}
+		if c.Expired > 0 && c.KeepExpired {
+			p.backlog.Horizon = c.now
+		} else if c.Expired > 0 {
+			p.LastCleaned = e.Index
 		}
 		if out == nil {
 			p.rewrite.Drop(e)

@@ -54,7 +54,16 @@ func (c Compaction) PlanWith(b Backlog, l Reader, x *Index, dirty, stable, end r
 	if err != nil || r.To <= r.From || r.To > stable {
 		return r, false, err
 	}
-	ok = ok || dirty > r.From && b.Horizon < now
+	if !ok && dirty > r.From && b.Horizon < now {
+		// A pass that had to keep what has expired would be due again at once.
+		err := l.Entries(dirty-1, func(e persistence.Entry) bool {
+			ok = !c.keepsDeletes(e)
+			return false
+		})
+		if err != nil {
+			return r, false, err
+		}
+	}
 	if c.MaxLag < 0 || stable < end {
 		return r, ok, nil
 	}

@@ -1,0 +1,150 @@
+package partition
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"slices"
+
+	"go.etcd.io/raft/v3/raftpb"
+
+	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/persistence"
+)
+
+// Each replica removes expired tombstones and transaction markers ("deletes") by itself. A follower
+// that has a record, and continues from a log that has lost the record's delete, would keep it for
+// ever. So the leader says what its log has lost, and such a follower is refilled.
+
+// errMissedDeletes ends a core whose log has to be discarded.
+var errMissedDeletes = errors.New("the leader has removed tombstones or transaction markers that this replica lacks")
+
+// cleaned describes the deletes that a log has lost, by its own compaction or by that of the log
+// that it was copied from. The zero value says none. Invariants:
+//
+//   - No entry after index has lost a delete.
+//   - Logs with equal values have lost the same deletes, so one may continue a copy of the other.
+//   - It is on disk before a compaction takes effect, and with the entries that were copied.
+type cleaned struct {
+	index   uint64
+	version uint64 // a hash; it has no order
+}
+
+const (
+	keyCleaned = 'e'
+	// cleanedKind tells an encoded value from a fullHint, which may precede it in a message.
+	cleanedKind  = 2
+	cleanedBytes = 17
+)
+
+func (x cleaned) encode() []byte {
+	b := binary.BigEndian.AppendUint64([]byte{cleanedKind}, x.index)
+	return binary.BigEndian.AppendUint64(b, x.version)
+}
+
+// parseCleaned reads the value that b ends with.
+func parseCleaned(b []byte) (x cleaned, ok bool) {
+	b = b[max(len(b)-cleanedBytes, 0):]
+	if len(b) < cleanedBytes || b[0] != cleanedKind {
+		return x, false
+	}
+	return cleaned{binary.BigEndian.Uint64(b[1:]), binary.BigEndian.Uint64(b[9:])}, true
+}
+
+// nextCleaned returns a value that no other log has.
+func (c *core) nextCleaned(index uint64) cleaned {
+	h := fnv.New64a()
+	_, _ = fmt.Fprintln(h, c.cleaned.version, c.node, c.now) // a hash does not fail
+	return cleaned{index, h.Sum64()}
+}
+
+func (c *core) loadCleaned() error {
+	v, stored, err := c.log.Get(c.log.StateKey(persistence.KeySnapshot, keyCleaned))
+	if err != nil {
+		return err
+	}
+	if stored {
+		if c.cleaned, c.cleanedStored = parseCleaned(v); !c.cleanedStored {
+			return fmt.Errorf("%w: invalid record of removed tombstones, %d bytes", errCorruptState, len(v))
+		}
+		return nil
+	}
+	if c.log.Rewritten() == 0 {
+		return nil
+	}
+	// An earlier release has compacted the log, and may have removed any delete.
+	last, ok, err := c.log.Before(c.log.Rewritten())
+	if ok {
+		c.cleaned = c.nextCleaned(last.Index)
+	}
+	return err
+}
+
+func (c *core) setCleaned(w *persistence.Write, x cleaned) {
+	c.cleaned, c.cleanedStored = x, true
+	w.Sets = append(w.Sets, persistence.KV{Key: c.log.StateKey(persistence.KeySnapshot, keyCleaned), Value: x.encode()})
+}
+
+// storeCleaned records that a compaction removes deletes up to the entry at index; 0: none.
+// The compaction may take effect once then is called.
+func (c *core) storeCleaned(index uint64, then func(*core, error)) {
+	next := c.cleaned
+	if index > 0 {
+		next = c.nextCleaned(max(index, next.index))
+	} else if c.cleanedStored {
+		then(c, nil)
+		return
+	}
+	w := &persistence.Write{}
+	c.setCleaned(w, next)
+	c.host.write(w, then)
+}
+
+// stampCleaned marks the messages for followers that are behind a removed delete. Raft and
+// earlier releases ignore the Context of these.
+func (c *core) stampCleaned(list []*raftpb.Message) {
+	for _, m := range list {
+		if after, ok := continuesAfter(m); ok && after < c.cleaned.index {
+			m.Context = c.cleaned.encode()
+		}
+	}
+}
+
+// continuesAfter returns the index after which m continues a follower's log, if it does.
+func continuesAfter(m *raftpb.Message) (index uint64, ok bool) {
+	if m.GetType() == raftpb.MsgSnap {
+		return m.GetSnapshot().GetMetadata().GetIndex(), true
+	}
+	return m.GetIndex(), m.GetType() == raftpb.MsgApp && len(m.GetEntries()) > 0
+}
+
+// stampOf returns what stampCleaned has put into m.
+func stampOf(m *raftpb.Message) (cleaned, bool) {
+	if _, ok := continuesAfter(m); !ok {
+		return cleaned{}, false
+	}
+	return parseCleaned(m.GetContext())
+}
+
+// checkSource decides whether the log may take the entries that Raft has accepted in a turn.
+// They come from a log that has lost the deletes of source.
+func (c *core) checkSource(out *replica.Output, source cleaned) error {
+	i := slices.IndexFunc(out.Writes, func(w *replica.Write) bool { return len(w.Appends) > 0 })
+	if i < 0 || source == c.cleaned {
+		return nil
+	}
+	w := &out.Writes[i].Write
+	first := w.Appends[0]
+	switch {
+	case first.Index > max(source.index, c.cleaned.index):
+	case first.Anew || c.tail.end == 0: // no earlier record stays
+		c.setCleaned(w, source)
+	case first.Index <= source.index:
+		return errMissedDeletes
+	default:
+		// A copy goes on from a log that has more than the first one, which cannot continue it any more.
+		c.setCleaned(w, c.nextCleaned(first.Index-1))
+	}
+	return nil
+}
