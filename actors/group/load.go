@@ -1,20 +1,15 @@
 package group
 
 import (
-	"fmt"
-	"log/slog"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/backoff"
-	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// loadChunk is how many bytes of the log are read at once, loadRetry how long to
-// wait for a partition that cannot be read yet.
 const (
-	loadChunk = 1 << 20
+	// loadRetry is how long to wait for a partition that cannot be read yet.
 	loadRetry = 100 * time.Millisecond
 	// closedLook is how often who waits for the log looks whether anybody waits
 	// for him.
@@ -51,6 +46,7 @@ func (c *coordinator) readOnce(life int, epoch int32) (loaded, error) {
 	state.ahead -= max(0, c.Tree.Faults().ClockOffset().Milliseconds())
 	state.firstEpoch = epoch == 0
 	began := time.Now()
+	stable := c.Log.LastStable() // first, so that the markers of all below it lie before end
 	next, end := c.Log.LogStart(), c.Log.LogEnd()
 	for next < end {
 		if err := c.awaitCommit(epoch, next+1); err != nil {
@@ -60,12 +56,10 @@ func (c *coordinator) readOnce(life int, epoch int32) (loaded, error) {
 		if err != nil {
 			return loaded{}, err
 		}
-		if after == next {
-			return loaded{}, fmt.Errorf("missing batch at offset %d, below the log end offset %d", next, end)
-		}
 		next = after
 		state.dropDeleted()
 	}
+	state.abortUnmarked(stable, c.Logger)
 	c.Logger.Debug("groups read", "partition", c.Log.ID(), "groups", len(state.groups), "records", end, "took", time.Since(began))
 	return loaded{life, state, world, next}, nil
 }
@@ -108,63 +102,4 @@ func (c *coordinator) awaitCommit(epoch int32, to record.Offset) error {
 		}
 	}
 	return partition.ErrNotLeader
-}
-
-// replay takes a chunk of the log over, and returns the offset behind it.
-func replay(s *State, log partition.Ref, from, to record.Offset, logger *slog.Logger) (record.Offset, error) {
-	buf, err := log.Read(from, to, loadChunk, record.GetBuffer(loadChunk))
-	defer func() { record.PutBuffer(buf) }()
-	if err != nil {
-		return from, err
-	}
-	for rest := buf; len(rest) > 0; {
-		var b record.Batch
-		if b, rest, err = record.Split(rest); err != nil {
-			return from, err
-		}
-		if err := replayBatch(s, b, from, logger); err != nil {
-			return from, fmt.Errorf("batch at %d: %w", b.BaseOffset(), err)
-		}
-		from = b.LastOffset() + 1
-	}
-	return from, nil
-}
-
-// replayBatch takes over the records of a batch from an offset on.
-func replayBatch(s *State, b record.Batch, from record.Offset, logger *slog.Logger) error {
-	if b.Control() && b.Count() == 0 {
-		// Compaction empties a marker once all offsets of its transaction are aborted or superseded.
-		s.ReplayMarker(Marker{b.ProducerID(), false})
-		return nil
-	}
-	if b.Control() {
-		m, err := partitionlog.ParseMarker(b)
-		if err != nil {
-			return err
-		}
-		s.ReplayMarker(Marker{b.ProducerID(), m.Commit})
-		return nil
-	}
-	producer := int64(-1)
-	if b.Transactional() {
-		producer = b.ProducerID()
-	}
-	payload, pooled, err := b.Payload(record.DefaultLimits)
-	if err != nil {
-		return err
-	}
-	if pooled {
-		defer record.PutBuffer(payload)
-	}
-	it := record.Iterate(payload, b.Count())
-	for it.Next() {
-		if b.BaseOffset()+record.Offset(it.OffsetDelta()) < from {
-			continue
-		}
-		if err := s.Replay(it.Key(), it.Value(), producer); err != nil {
-			logger.Warn("group coordinator skips a record that it cannot decode",
-				"offset", b.BaseOffset()+record.Offset(it.OffsetDelta()), "err", err)
-		}
-	}
-	return it.Err()
 }

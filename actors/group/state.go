@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/persistence/partitionlog"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // State is all that one coordinator knows: its groups, their offsets and what
@@ -30,7 +31,8 @@ type State struct {
 	byTopic map[string]map[*Group]bool
 	// byProducer are the groups with offsets in a producer's open transaction.
 	byProducer map[int64]map[*Group]bool
-	commits    uint64 // offset commits so far: their order
+	unmarked   map[int64]record.Offset // by producer: its last replayed batch, until a marker follows
+	commits    uint64                  // offset commits so far: their order
 
 	timers timers
 	now    int64
@@ -111,6 +113,7 @@ func NewState(config Config, world World, newID func() string) *State {
 		config: config, newID: newID, world: world,
 		groups: map[string]*Group{}, byTopic: map[string]map[*Group]bool{},
 		byProducer: map[int64]map[*Group]bool{}, timers: newTimers(),
+		unmarked: map[int64]record.Offset{},
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/sluicehq/sluice/internal/logscan"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -40,24 +41,19 @@ func (r Ref) lastGiven(from, end record.Offset) (last record.Offset, err error) 
 		return 0, err
 	}
 	for from < end {
-		buf, err := r.Read(from, end, 1<<20, record.GetBuffer(1<<20))
-		if err == nil && len(buf) == 0 {
-			err = fmt.Errorf("missing batch at offset %d, below the log end offset %d", from, end)
-		}
-		for rest := buf; err == nil && len(rest) > 0; {
-			var b record.Batch
-			if b, rest, err = record.Split(rest); err != nil {
-				break
-			}
-			from = b.LastOffset() + 1
+		next, err := logscan.Step(r, from, end, func(b record.Batch) error {
 			if !b.Control() && b.Count() > 0 && !slices.ContainsFunc(aborted, func(a partitionlog.Aborted) bool { return within(b, a) }) {
-				last = from
+				last = b.LastOffset() + 1
 			}
-		}
-		record.PutBuffer(buf)
+			return nil
+		})
 		if err != nil {
 			return 0, err
 		}
+		if next == from { // the replica is being refilled
+			return 0, ErrOffsetNotAvailable
+		}
+		from = next
 	}
 	return last, nil
 }

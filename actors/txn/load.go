@@ -2,14 +2,11 @@ package txn
 
 import (
 	"context"
-	"fmt"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/logscan"
 	"github.com/sluicehq/sluice/persistence/record"
 )
-
-// readBytes is how much of the log is read at a time.
-const readBytes = 1 << 20
 
 // readLog returns the last value of each key in the log. Everything that the log
 // holds when it begins is read, also what is not committed yet: it will be, or
@@ -27,61 +24,33 @@ func readLog(ctx context.Context, log partition.Ref) (map[string][]byte, error) 
 	defer log.Unwatch(w)
 	epoch := log.LeaderEpoch()
 	at, end := log.LogStart(), log.LogEnd()
-	buf := record.GetBuffer(readBytes)
-	defer func() { record.PutBuffer(buf) }()
 	for at < end {
 		if !log.Leading() || log.LeaderEpoch() != epoch {
 			return nil, partition.ErrNotLeader
 		}
-		var err error
-		if buf, err = log.Read(at, end, readBytes, buf[:0]); err != nil {
+		next, err := logscan.Step(log, at, end, func(b record.Batch) error { return take(values, b) })
+		if err != nil {
 			return nil, err
 		}
-		if len(buf) == 0 {
+		if next == at {
 			select {
 			case <-woken:
-				continue
 			case <-ctx.Done():
 				return nil, ctx.Err()
 			}
 		}
-		if at, err = take(values, buf); err != nil {
-			return nil, err
-		}
+		at = next
 	}
 	return values, nil
 }
 
-// take adds the records of some batches to values, and returns the offset behind
-// them.
-func take(values map[string][]byte, batches []byte) (next record.Offset, err error) {
-	for len(batches) > 0 {
-		var b record.Batch
-		if b, batches, err = record.Split(batches); err != nil {
-			return 0, err
+// take adds the records of b to values.
+func take(values map[string][]byte, b record.Batch) error {
+	return logscan.Records(b, func(_ record.Offset, r *record.Iterator) {
+		if r.Value() == nil {
+			delete(values, string(r.Key()))
+		} else {
+			values[string(r.Key())] = append([]byte(nil), r.Value()...)
 		}
-		next = b.LastOffset() + 1
-		if b.Control() {
-			continue
-		}
-		payload, pooled, err := b.Payload(record.DefaultLimits)
-		if err != nil {
-			return 0, fmt.Errorf("batch at %d: %w", b.BaseOffset(), err)
-		}
-		it := record.Iterate(payload, b.Count())
-		for it.Next() {
-			if it.Value() == nil {
-				delete(values, string(it.Key()))
-			} else {
-				values[string(it.Key())] = append([]byte(nil), it.Value()...)
-			}
-		}
-		if err := it.Err(); err != nil {
-			return 0, fmt.Errorf("batch at %d: %w", b.BaseOffset(), err)
-		}
-		if pooled {
-			record.PutBuffer(payload)
-		}
-	}
-	return next, nil
+	})
 }

@@ -16,6 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/sluicehq/sluice/actors/filter"
+	"github.com/sluicehq/sluice/internal/logscan/agedtest"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -269,5 +270,27 @@ func BenchmarkScanWithoutAMatch(b *testing.B) {
 			}
 			b.ReportMetric(float64(scanned)/b.Elapsed().Seconds(), "records/s")
 		})
+	}
+}
+
+func TestAnAgedLogIsBrowsedInBothDirections(t *testing.T) {
+	log := agedtest.New(t, agedtest.Named)
+	fetch := func(_ context.Context, _ *partition, offset int64, limit int32) (*fetched, error) {
+		return log.Fetch(offset, limit), nil
+	}
+	for _, direction := range []string{newer, older} {
+		q, err := parseQuery(url.Values{"topic": {"t"}, "direction": {direction}}, exportLimitMax)
+		if err != nil {
+			t.Fatal(err)
+		}
+		opened := &topic{partitions: []*partition{{start: int64(log.Start), end: int64(log.End)}}}
+		s := &scan{query: q, fetch: fetch, sizes: previewSizes, left: budget{time.Hour, 1 << 30, 1 << 30}}
+		got := valuesOf(s.pageOf(t.Context(), opened, startingPlaces(t.Context(), opened, q)))
+		if direction == older {
+			slices.Reverse(got)
+		}
+		if !slices.Equal(got, agedtest.Committed) {
+			t.Errorf("%s: got %q, want %q", direction, got, agedtest.Committed)
+		}
 	}
 }

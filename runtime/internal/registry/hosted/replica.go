@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/logscan"
 	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/registry"
@@ -80,7 +81,7 @@ func (r *replica) catchUp(ctx context.Context) error {
 		if r.at, r.readAt = p.From, time.Now(); r.at.Offset == 0 {
 			r.state, r.skipped = registry.NewState(), ""
 		}
-		if err := r.apply(p.Batches); err != nil {
+		if r.at.Offset, err = logscan.Batches(p.Batches, r.at.Offset, r.applyBatch); err != nil {
 			return fmt.Errorf("read topic %s at offset %d: %w", registry.Topic, r.at.Offset, err)
 		}
 		if len(p.Batches) == 0 || r.at.Offset >= p.End {
@@ -90,24 +91,11 @@ func (r *replica) catchUp(ctx context.Context) error {
 	}
 }
 
-func (r *replica) apply(batches []byte) error {
-	for len(batches) > 0 {
-		b, rest, err := record.Split(batches)
-		if err != nil {
-			return err
-		}
-		if !b.Control() && b.Count() > 0 {
-			if err := r.applyBatch(b); err != nil {
-				return err
-			}
-		}
-		batches, r.at.Offset = rest, record.Offset(b.BaseOffset())+record.Offset(b.LastOffsetDelta())+1
-	}
-	return nil
-}
-
 // applyBatch does not use the decompression pool, of which a produce request that waits for it may hold all.
 func (r *replica) applyBatch(b record.Batch) error {
+	if b.Control() || b.Count() == 0 {
+		return nil
+	}
 	records, _, err := b.Payload(record.TopicLimits)
 	if err != nil {
 		return err

@@ -1,0 +1,25 @@
+package txn
+
+import (
+	"testing"
+
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/actors/partition/partitiontest"
+	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/logscan/agedtest"
+)
+
+func TestAnAgedLogIsLoaded(t *testing.T) {
+	tier.Medium(t)
+	ref := partitiontest.New(t).Partition(partition.ID{Topic: Topic}, [16]byte{1})
+	agedtest.New(t, agedtest.Named).Fill(t, ref)
+	values, err := readLog(t.Context(), ref)
+	if err != nil || values["deleted"] != nil {
+		t.Fatalf("loaded %q, %v", values, err)
+	}
+	for _, name := range agedtest.Committed {
+		if string(values[name]) != name {
+			t.Errorf("key %s has the value %q", name, values[name])
+		}
+	}
+}
