@@ -13,6 +13,8 @@ import (
 	"github.com/sluicehq/sluice/actors/consumer"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/partition/partitiontest"
+	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/logscan/agedtest"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -333,4 +335,39 @@ func BenchmarkFetch(b *testing.B) {
 		f.Free()
 	}
 	b.SetBytes(int64(bytes))
+}
+
+func TestLookupsInAnAgedLogFindRecords(t *testing.T) {
+	tier.Medium(t)
+	ref := partitions(t, 1)[0]
+	log := agedtest.New(t, agedtest.Named)
+	log.Fill(t, ref)
+	if got, _, _, err := ref.MaxTimestamp(); got != log.Last || err != nil {
+		t.Errorf("the greatest timestamp is at %d (%v), want %d", got, err, log.Last)
+	}
+	if got, err := ref.GivenTo(); got != log.Last+1 || err != nil {
+		t.Errorf("the records end at %d (%v), want %d", got, err, log.Last+1)
+	}
+	first, at, _, err := ref.OffsetAt(0)
+	if got := ref.TimeAt(log.Start); first < log.Start || got != at || err != nil {
+		t.Errorf("the time at the log start is %d; the first record is at %d with time %d (%v)", got, first, at, err)
+	}
+}
+
+func TestTheGreatestTimestampIsNotThatOfADeletedRecord(t *testing.T) {
+	ref := partitions(t, 1)[0]
+	var p record.Packer
+	for _, at := range []int64{9, 3, 5, 4} {
+		p.Add(nil, []byte("v"), nil, at)
+	}
+	b, err := p.Batch(record.None, -1, -1, -1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	log := agedtest.Log{Batches: []record.Batch{b}, Start: 1}
+	record.SetLeaderEpoch(b, -1)
+	log.Fill(t, ref)
+	if offset, at, _, err := ref.MaxTimestamp(); offset != 2 || at != 5 || err != nil {
+		t.Errorf("got time %d at offset %d (%v), want 5 at 2", at, offset, err)
+	}
 }

@@ -172,10 +172,11 @@ func (r Ref) TimeAt(from record.Offset) int64 {
 	}
 	_, ts, _, _ := r.find(func(log *persistence.Log, _ *partitionlog.Index, end record.Offset) (f partitionlog.Found, ok bool, err error) {
 		err = log.Entries(from, func(e persistence.Entry) bool {
-			if e.Records() {
+			filled := e.Records() && e.Bytes > record.HeaderSize
+			if filled {
 				f.Offset, f.Time, ok = e.Base, e.MaxTime, e.Base < end
 			}
-			return !e.Records()
+			return !filled
 		})
 		return f, ok, err
 	})

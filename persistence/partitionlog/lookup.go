@@ -60,6 +60,10 @@ func (x *Index) MaxTime(l Reader, end record.Offset) (f Found, ok bool, err erro
 	lines := x.snapshot()
 	slices.SortStableFunc(lines, func(a, b line) int { return cmp.Compare(b.maxTime, a.maxTime) })
 	best, found := persistence.Entry{MaxTime: -1}, false
+	first, err := firstEntry(l)
+	if err != nil {
+		return f, false, err
+	}
 	for _, at := range lines {
 		if at.maxTime < 0 || found && at.maxTime < best.MaxTime {
 			break
@@ -67,6 +71,12 @@ func (x *Index) MaxTime(l Reader, end record.Offset) (f Found, ok bool, err erro
 		err := l.Entries(max(at.base, l.Start()), func(e persistence.Entry) bool {
 			if e.Last >= min(at.next, end) {
 				return false
+			}
+			if e.Bytes == record.HeaderSize { // an emptied batch keeps its time
+				return true
+			}
+			if e.Last == first.Last {
+				e.MaxTime = first.MaxTime
 			}
 			if e.MaxTime > best.MaxTime || found && e.MaxTime == best.MaxTime && e.Base < best.Base {
 				best, found = e, true
@@ -83,25 +93,55 @@ func (x *Index) MaxTime(l Reader, end record.Offset) (f Found, ok bool, err erro
 	return firstAt(l, best, best.MaxTime, l.Start(), end)
 }
 
+// firstEntry is the entry at the log start. Its MaxTime leaves out the records before the start.
+func firstEntry(l Reader) (first persistence.Entry, err error) {
+	start := l.Start()
+	first.Last = -1
+	err = l.Entries(start, func(e persistence.Entry) bool {
+		first = e
+		return false
+	})
+	if err != nil || first.Last < start || first.Base >= start {
+		return first, err
+	}
+	err = withBatch(l, first, func(b record.Batch) {
+		newest := int64(-1)
+		_, unreadable := b.Scan(func(r record.Scanned) {
+			if b.BaseOffset()+record.Offset(r.OffsetDelta) >= start {
+				newest = max(newest, r.Timestamp)
+			}
+		})
+		if unreadable == nil && !b.LogAppendTime() {
+			first.MaxTime = newest
+		}
+	})
+	return first, err
+}
+
 // firstAt looks inside the batch of e for the first record in [start, end) at
 // or behind ts.
 func firstAt(l Reader, e persistence.Entry, ts int64, start, end record.Offset) (f Found, ok bool, err error) {
+	err = withBatch(l, e, func(b record.Batch) { f, ok = FirstInBatch(b, ts, start) })
+	return f, ok && f.Offset < end, err
+}
+
+// withBatch lends the batch of e to use, unless it was deleted meanwhile.
+func withBatch(l Reader, e persistence.Entry, use func(record.Batch)) error {
 	lookups <- struct{}{}
 	defer func() { <-lookups }()
 	buf, err := l.Read(e, nil)
 	if errors.Is(err, persistence.ErrTrimmed) {
-		return f, false, nil
+		return nil
 	}
 	if err != nil {
-		return f, false, err
+		return err
 	}
-	defer func() { record.PutBuffer(buf) }()
-	b := record.Batch(buf)
-	if err := b.Check(); err != nil {
-		return f, false, fmt.Errorf("look up a time in the batch at %d: %w", e.Base, err)
+	defer record.PutBuffer(buf)
+	if err := record.Batch(buf).Check(); err != nil {
+		return fmt.Errorf("look up a time in the batch at %d: %w", e.Base, err)
 	}
-	f, ok = FirstInBatch(b, ts, start)
-	return f, ok && f.Offset < end, nil
+	use(buf)
+	return nil
 }
 
 // FirstInBatch finds the first record of b from start on whose time is at least ts.
