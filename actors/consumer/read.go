@@ -129,6 +129,7 @@ func (f *Fetch) one(w *Want, r *Result, left int) int {
 			}
 			return 0
 		}
+		r.stopAtLostMarker()
 	}
 	f.found = true
 	return n
