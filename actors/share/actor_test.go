@@ -15,6 +15,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition/partitiontest"
 	"github.com/sluicehq/sluice/actors/share"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/logscan/agedtest"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -49,6 +50,11 @@ func start(t *testing.T, coordinate func(kmsg.Request) kmsg.Response) share.Ref 
 	if err := <-done; err != nil {
 		t.Fatal(err)
 	}
+	return startOn(t, node, log, coordinate)
+}
+
+func startOn(t *testing.T, node *partitiontest.Node, log partition.Ref, coordinate func(kmsg.Request) kmsg.Response) share.Ref {
+	t.Helper()
 	r, err := share.Start(node, share.Env{
 		Tree: node.Tree, Logger: partitiontest.Quiet, Config: group.Config{}.OrDefaults(), World: func() group.World { return world{} },
 		Partition:  func(partition.ID) (partition.Ref, error) { return log, nil },
@@ -154,5 +160,36 @@ func TestAGroupThatNobodyWorksForIsNotKeptInMind(t *testing.T) {
 	mustGet(t, r, "n")
 	if n := loads.Load(); n != 2 {
 		t.Errorf("the partition was loaded %d times, want 2: once for each time that the group had members", n)
+	}
+}
+
+func TestTheGapAtTheEndOfAnAgedLogIsNoLag(t *testing.T) {
+	tier.Medium(t)
+	node := partitiontest.New(t)
+	ref := node.Partition(partition.ID{Topic: orders.Name}, orders.ID)
+	log := agedtest.New(t, agedtest.Named)
+	log.Fill(t, ref)
+	stored := make(chan int64, 10)
+	r := startOn(t, node, ref, func(body kmsg.Request) kmsg.Response {
+		if write, ok := body.(*kmsg.WriteShareGroupStateRequest); ok {
+			stored <- write.Topics[0].Partitions[0].StartOffset
+			return group.Refuse(body, 0)
+		}
+		resp := begun().(*kmsg.ReadShareGroupStateResponse)
+		resp.Topics[0].Partitions[0].StartOffset = int64(log.Last) + 1
+		return resp
+	})
+	req := kmsg.NewPtrShareFetchRequest()
+	req.GroupID, req.MemberID = new("g"), new("m")
+	req.Version, req.MaxWaitMillis, req.MaxBytes, req.MaxRecords = 1, 1<<30, 1<<20, 500
+	req.Topics = []kmsg.ShareFetchRequestTopic{{TopicID: orders.ID, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}}
+	r.Handle(share.Request{Body: req, Done: func(kmsg.Response) {}})
+	select {
+	case start := <-stored:
+		if start != int64(log.End) {
+			t.Errorf("the group goes on at %d, want %d", start, log.End)
+		}
+	case <-time.After(time.Minute):
+		t.Error("the group's start offset stays before the gap")
 	}
 }

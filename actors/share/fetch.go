@@ -391,7 +391,7 @@ func (a *Actor) readDone(m read) {
 		case one.err != nil:
 			f.errors[at] = kerr.KafkaStorageError.Code
 		case left > 0 && one.to > one.from && slices.Contains(ready, p):
-			untouched := p.state.end
+			start, untouched := p.state.start, p.state.end
 			runs := p.state.Acquire(a.now()+a.lock(p.group), f.session.id.member, one.from, one.to, one.ranges, left, strict)
 			for _, r := range one.unreadable {
 				a.tally.add(p, ArchiveStats{Unreadable: max(0, min(r.Last+1, p.state.end)-max(r.First, untouched))})
@@ -399,6 +399,9 @@ func (a *Actor) readDone(m read) {
 			left -= int(size(runs))
 			if len(runs) > 0 {
 				f.got = append(f.got, acquired{at, runs, one.cut(runs)})
+			} else if p.state.start > start { // past a gap, which no acknowledgement will store
+				p.dirty = true
+				a.write(p)
 			}
 		}
 		a.wake(p)
