@@ -8,6 +8,7 @@ import "sync"
 type backlog struct {
 	mu    sync.Mutex
 	parts map[int32]span
+	gaps  map[int32]span // the latest offsets that were found to have no events
 	// shared: the group has said which partitions are this node's. Before, all are.
 	shared bool
 }
@@ -15,15 +16,17 @@ type backlog struct {
 // span is what was not read of a partition: from next to before end.
 type span struct{ next, end int64 }
 
+func (s span) overlap(o span) int64 { return max(0, min(s.end, o.end)-max(s.next, o.next)) }
+
 // unknown is where to read on in a partition that nobody has looked at.
 const unknown = -1
 
 func (b *backlog) events() (n int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	for _, s := range b.parts {
+	for p, s := range b.parts {
 		if s.next != unknown {
-			n += s.end - s.next
+			n += s.end - s.next - s.overlap(b.gaps[p])
 		}
 	}
 	return n
@@ -54,12 +57,23 @@ func (b *backlog) note(partition int32, s span) {
 	b.parts[partition] = span{s.next, max(s.next, s.end, before.end)}
 }
 
+// noteGap takes up offsets that a repair or a restore has skipped.
+func (b *backlog) noteGap(partition int32, gap span) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.gaps == nil {
+		b.gaps = map[int32]span{}
+	}
+	b.gaps[partition] = gap
+}
+
 // rewind is for a partition that was truncated or recreated, and is read again from next.
 func (b *backlog) rewind(partition int32, next int64) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if s, mine := b.parts[partition]; mine && next < s.next {
 		b.parts[partition] = span{next, next}
+		delete(b.gaps, partition)
 	}
 }
 

@@ -42,6 +42,7 @@ func NewLog(agent, name, servers string, s topologies.Settings, inside clientpro
 		Options: []kgo.Opt{seeds, way, kgo.MetadataMinAge(clientprops.LookAgain), kgo.SessionTimeout(logSession), kgo.HeartbeatInterval(logSession / 5)},
 		Group:   k.topic, Topics: []string{k.topic}, Reset: "earliest", Log: log,
 		OnAssigned: k.assigned, OnRevoked: k.revoked, OnLost: k.lost,
+		OnGap: func(p kafkaclient.Partition, from, to int64) { k.own.left.noteGap(p.Index, span{from, to}) },
 	}
 	return k, nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/channel"
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/logscan/agedtest"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -210,4 +211,22 @@ func TestInstancesHoldWhatIsInTheirPartitions(t *testing.T) {
 		one, two := n.Inspect(refs[0]), n.Inspect(refs[1])
 		return one.Held+two.Held == put && one.Carried == -two.Carried
 	})
+}
+
+func TestALogChannelDoesNotHoldTheGapAtTheEndOfAnAgedLog(t *testing.T) {
+	tier.Long(t)
+	c := &cluster{t: t, servers: agedtest.New(t, agedtest.Named).Broker(t, "sluice.channel.a1.c1")}
+	n := channeltest.Open(t, t.TempDir())
+	defer n.Close()
+	spec := c.logSpec("a1", map[string]string{"replicas": "1"})
+	ref := n.Spawn(spec)
+	defer spec.Remote.AwaitEnd()
+	defer n.Stop(ref.PID())
+	k := take(t, n, ref)
+	defer k.close()
+	var delivered int64
+	for body := ""; body != "last"; delivered++ {
+		body, _ = k.one(true)
+	}
+	equalLedger(t, "all committed", n.Inspect(ref), 0, delivered, delivered, 0)
 }

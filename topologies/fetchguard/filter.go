@@ -64,6 +64,9 @@ func (g *Guard) filter(resp *kmsg.FetchResponse) (changed bool) {
 		if kept, same := r.filterPartition(f.partition, *f.batches); !same {
 			*f.batches, changed = kept, true
 		}
+		if marked := markTrailingGap(*f.batches); marked != nil {
+			*f.batches, changed = marked, true
+		}
 	}
 	return changed
 }

@@ -42,6 +42,9 @@ type Config struct {
 	OnSkipped         func(fetchguard.Skipped) // a broken batch was left out, and logged
 	OnAssigned        func(context.Context, *kgo.Client, map[string][]int32)
 	OnRevoked, OnLost func(map[string][]int32)
+	// OnGap reports that the offsets [from, to), after the last record so far, have no records.
+	// It must not call the Consumer.
+	OnGap func(p Partition, from, to int64)
 
 	secured bool // by TLS or SASL
 }
@@ -160,6 +163,9 @@ func (c *Consumer) runClient(ctx context.Context, limit int, handle func(Batch) 
 		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
 		kgo.ConsumeStartOffset(kgo.NewOffset().AtStart()), kgo.ConsumeResetOffset(kgo.NoResetOffset()), // see resume and reset
 		kgo.AdjustFetchOffsetsFn(resume), kgo.OnPartitionsAssigned(guard(c.assigned)), kgo.OnPartitionsRevoked(guard(c.revoked)), kgo.OnPartitionsLost(guard(c.lost)))
+	if c.cfg.OnGap != nil {
+		options = append(options, kgo.KeepControlRecords())
+	}
 	if c.cfg.AutoCreate && c.cfg.Match == nil {
 		options = append(options, kgo.AllowAutoTopicCreation())
 	}
@@ -227,6 +233,9 @@ func (c *Consumer) collect(fetches kgo.Fetches) []Batch {
 	defer c.mu.Unlock()
 	var batches []Batch
 	fetches.EachPartition(func(f kgo.FetchTopicPartition) {
+		if c.cfg.OnGap != nil && len(f.Records) > 0 {
+			f.Records = c.dropMarkers(Partition{f.Topic, f.Partition}, f.Records)
+		}
 		if len(f.Records) == 0 {
 			return
 		}
@@ -244,6 +253,19 @@ func (c *Consumer) collect(fetches kgo.Fetches) []Batch {
 	})
 	batches, c.jumps = append(c.jumps, batches...), nil
 	return batches
+}
+
+// dropMarkers returns the data records, and reports the offsets after them as a gap. c.mu is held.
+func (c *Consumer) dropMarkers(partition Partition, records []*kgo.Record) []*kgo.Record {
+	from, to := c.progress(partition).next.Offset, records[len(records)-1].Offset+1
+	records = slices.DeleteFunc(records, func(r *kgo.Record) bool { return r.Attrs.IsControl() })
+	if len(records) > 0 {
+		from = records[len(records)-1].Offset + 1
+	}
+	if from < to {
+		c.cfg.OnGap(partition, from, to)
+	}
+	return records
 }
 
 // progress returns the state of a partition. c.mu is held.

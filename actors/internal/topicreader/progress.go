@@ -12,7 +12,7 @@ type progress struct {
 type offsets struct {
 	committed int64
 	delivered int64
-	read      int64 // beyond delivered lie only transaction markers and aborted records
+	read      int64 // beyond delivered lie only transaction markers, aborted records and gaps
 	end       int64
 }
 

@@ -3,6 +3,7 @@ package topicreader
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -17,12 +18,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/logscan/agedtest"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // cluster is a broker with the topic orders, of three partitions.
 type cluster struct {
 	t       *testing.T
+	fake    *kfake.Cluster
 	ctx     context.Context
 	options []kgo.Opt
 	client  *kgo.Client
@@ -36,7 +39,7 @@ func newCluster(t *testing.T) *cluster {
 	t.Cleanup(fake.Close)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)
-	c := &cluster{t: t, ctx: ctx, options: []kgo.Opt{kgo.SeedBrokers(fake.ListenAddrs()...), kgo.MetadataMinAge(10 * time.Millisecond)}}
+	c := &cluster{t: t, fake: fake, ctx: ctx, options: []kgo.Opt{kgo.SeedBrokers(fake.ListenAddrs()...), kgo.MetadataMinAge(10 * time.Millisecond)}}
 	c.client = c.connect()
 	c.admin = kadm.NewClient(c.client)
 	return c
@@ -351,4 +354,55 @@ func TestARecreatedTopicIsReadFromItsStart(t *testing.T) {
 	c.produce(0, "new0", "new1")
 	c.until("the session ends", func() bool { return s.Context().Err() != nil })
 	c.deliver(c.open(r), "new0", "new1")
+}
+
+func TestAnAgedLogIsDeliveredAndLeavesNoLag(t *testing.T) {
+	tier.Medium(t)
+	c := newCluster(t)
+	must(c.admin.CreateTopic(c.ctx, 1, 1, nil, "aged"))
+	log := agedtest.New(t, agedtest.Named)
+	log.Serve(c.fake, "aged")
+	r := c.node()
+	r.cfg.Topic = "aged"
+	s := c.open(r)
+	c.deliver(s, slices.Sorted(slices.Values(agedtest.Committed))...)
+	c.check(commit(s, "file", "one"))
+	c.until("the gap at the end is committed", func() bool {
+		s.Peek(&Batch{}, 1)
+		s.commitGaps()
+		return s.Position()[0] == int64(log.End) && r.Stats().Lag == 0
+	})
+	s.State() // waits for a commit of the watcher
+	if at := c.open(r).Position()[0]; at != int64(log.End) {
+		t.Errorf("the next session begins at %d, want %d", at, log.End)
+	}
+}
+
+func TestARewindCountsInAStateTopicThatEndsInAGap(t *testing.T) {
+	key := source{}.offsetKey()
+	log := [][]byte{
+		must(json.Marshal(entry{Version: entryVersion, Claim: true})),
+		must(json.Marshal(entry{Version: entryVersion, Seq: 1, Set: map[string][]byte{key: []byte("9")}})),
+		nil,
+	}
+	records := func(yield func(int64, []byte) bool) {
+		for offset, value := range log {
+			if !yield(int64(offset), value) {
+				return
+			}
+		}
+	}
+	log = append(log, Rewind(records, map[[16]byte][]int64{{}: {4}})...)
+	state := journalState{values: map[string][]byte{}}
+	for offset, value := range records {
+		if value == nil {
+			continue
+		}
+		if err := state.apply(offset, value); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got := string(state.values[key]); got != "4" {
+		t.Errorf("the position is %s, want 4", got)
+	}
 }

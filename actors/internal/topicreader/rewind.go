@@ -8,10 +8,13 @@ import (
 
 // Rewind returns the values to append to a state topic, in one batch, so that no position is past
 // ends, which are by topic id and partition. A state that cannot be read is left for its channel to report.
+// If the topic may end in a gap, records must end with its last offset and a nil value.
 func Rewind(records iter.Seq2[int64, []byte], ends map[[16]byte][]int64) (values [][]byte) {
 	state, set := journalState{values: map[string][]byte{}}, map[string][]byte{}
 	for offset, value := range records {
-		if state.apply(offset, value) != nil {
+		if value == nil {
+			state.next = offset + 1 // where the claim will lie
+		} else if state.apply(offset, value) != nil {
 			return nil
 		}
 	}

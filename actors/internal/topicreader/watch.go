@@ -1,10 +1,12 @@
 package topicreader
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -34,6 +36,7 @@ func (s *Session) watch() {
 			}
 		}
 		cancel()
+		s.commitGaps()
 		if failures++; err == nil {
 			failures = 0
 		}
@@ -87,6 +90,30 @@ func (s *Session) refresh(ctx context.Context) error {
 		return fmt.Errorf("list offsets of topic %s: %w", s.reader.cfg.Topic, err)
 	}
 	return nil
+}
+
+// commitGaps moves committed positions past the markers and gaps that follow them. No delivery
+// does that in an idle partition, and once retention had deleted them they would be reported as lost.
+func (s *Session) commitGaps() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	past := Position{}
+	for slot := range s.slots.Load().sources {
+		stored := cmp.Or(string(s.journal.values[s.offsetKey(slot)]), "0")
+		s.progress.change(slot, func(o *offsets) {
+			// A stored position that differs was taken back by the sink, and must stay.
+			if o.done() > o.committed && stored == strconv.FormatInt(o.committed, 10) {
+				o.committed, o.delivered = o.read, o.read
+				past[slot] = o.read
+			}
+		})
+	}
+	if len(past) == 0 || s.ctx.Err() != nil {
+		return
+	}
+	ctx, cancel := context.WithTimeoutCause(s.ctx, requestTimeout, errTimeout)
+	defer cancel()
+	_ = s.write(ctx, s.changes(past, nil)) // a failure ends the Session, with its cause
 }
 
 // mirror copies the committed positions to the consumer group, and says whether it could.

@@ -86,9 +86,12 @@ func rewindChannel(ctx context.Context, s *session, state mirror, ends map[[16]b
 	}
 	in := side{cluster: s.local}.read(id, starts[id], now[id], readUncommitted)
 	values := channel.RewindTopicState(func(yield func(int64, []byte) bool) {
-		for r := in.next(ctx); r != nil && yield(r.Offset, r.Value); {
-			r = in.next(ctx)
+		for r := in.next(ctx); r != nil; r = in.next(ctx) {
+			if !yield(r.Offset, r.Value) {
+				return
+			}
 		}
+		yield(now[id]-1, nil)
 	}, ends)
 	if in.err != nil || len(values) == 0 {
 		return in.err
