@@ -360,3 +360,23 @@ func TestSessionsLastAsLongWhenTheClockIsSet(t *testing.T) {
 		}
 	})
 }
+
+func TestACoordinatorThatDoesNotFinishLoadingIsStalled(t *testing.T) {
+	n := partitiontest.New(t)
+	blocked := make(chan struct{})
+	r, err := group.Start(n, group.Env{
+		Tree: n.Tree, Logger: partitiontest.Quiet, Config: config(),
+		Log: n.Partition(partition.ID{Topic: "__consumer_offsets"}, [16]byte{9}),
+		World: func() group.World {
+			<-blocked
+			return orders{}
+		},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer n.Stop(r.PID())
+	partitiontest.AwaitStall(t, n.Tree, "loading the groups")
+	close(blocked)
+	partitiontest.AwaitStall(t, n.Tree, "")
+}

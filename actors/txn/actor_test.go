@@ -514,3 +514,16 @@ func TestTransactionsLastAsLongWhenTheClockIsSet(t *testing.T) {
 		want("b", "CompleteAbort")
 	})
 }
+
+func TestAMarkerThatCannotBeWrittenIsStalledWork(t *testing.T) {
+	tier.Medium(t)
+	n := start(t, t.TempDir(), 1000)
+	id, epoch := n.init("a")
+	missing := partition.ID{Topic: "orders", Index: 1}
+	n.add("a", id, epoch, 0, 1)
+	n.setAbsent(missing, true)
+	n.end("a", id, epoch, true)
+	partitiontest.AwaitStall(t, n.tree, "writing a transaction marker to orders-1: orders-1 is not here")
+	n.setAbsent(missing, false)
+	partitiontest.AwaitStall(t, n.tree, "")
+}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/internal/period"
 )
 
@@ -25,6 +26,14 @@ type keeper struct {
 	// These are forgotten when the node stops being the controller.
 	written written
 	purger  *purger
+}
+
+func newKeeper(e *env, run *service.Run) *keeper {
+	k := &keeper{env: e}
+	k.checks.work = run.Work("finding the cluster in the store")
+	k.writes.work = run.Work("writing the catalog")
+	k.purges.work = run.Work("purging deleted topics")
+	return k
 }
 
 // written is the catalog in the store.
@@ -164,13 +173,9 @@ func (k *keeper) setPublished(ctx context.Context, seen state, published bool) e
 }
 
 func (k *keeper) describe(status *TierStatus) {
-	for _, step := range []struct {
-		*retry
-		what string
-	}{{&k.checks, "use the tier"}, {&k.writes, "write the tier's catalog"}, {&k.purges, "purge deleted topics from the tier"}} {
-		if err := step.err(); err != nil {
+	for _, step := range []*retry{&k.checks, &k.writes, &k.purges} {
+		if step.err() != nil {
 			status.Failing++
-			status.warn("cannot %s: %v", step.what, err)
 		}
 	}
 	switch s := stateOf(k.controller().Image()); {

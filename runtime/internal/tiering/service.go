@@ -62,6 +62,7 @@ func (e *env) isController() bool { return e.controller().Image().Controller == 
 // Service is a node's tiered storage.
 type Service struct {
 	*env
+	store    *watchedStore
 	uploader atomic.Pointer[uploader]
 	keeper   atomic.Pointer[keeper]
 	scrubber atomic.Pointer[scrub.Scrubber]
@@ -69,7 +70,11 @@ type Service struct {
 }
 
 // New returns a Service that does nothing before Start.
-func New(o Options) *Service { return &Service{env: &env{Options: o, tier: tiered.New(o.Options)}} }
+func New(o Options) *Service {
+	store := &watchedStore{Store: o.Store}
+	o.Store = store
+	return &Service{env: &env{Options: o, tier: tiered.New(o.Options)}, store: store}
+}
 
 // Tier is what partitions read through; nil for a nil Service.
 func (s *Service) Tier() *tiered.Tier {
@@ -96,7 +101,8 @@ func (s *Service) Start() (stop func()) {
 }
 
 func (s *Service) run(run *service.Run) {
-	u, k := newUploader(s.env, run), &keeper{env: s.env}
+	s.store.run.Store(run)
+	u, k := newUploader(s.env, run), newKeeper(s.env, run)
 	s.uploader.Store(u)
 	s.keeper.Store(k)
 	run.Start(func() { s.repeat(run, func() { k.pass(run.Ctx) }) })
@@ -194,6 +200,7 @@ var retryBackoff = backoff.Policy{Min: 200 * time.Millisecond, Max: 10 * time.Se
 
 // retry is the backoff of a step that is repeated. Other goroutines may only call err.
 type retry struct {
+	work     *supervise.Work // pending while the step fails
 	failures int
 	at       time.Time
 	last     atomic.Pointer[error]
@@ -214,6 +221,7 @@ func (r *retry) note(ctx context.Context, err error, log *slog.Logger, what stri
 	case err == nil:
 		r.reset()
 	case ctx.Err() == nil:
+		r.work.Attempted(err)
 		if r.last.Swap(&err) == nil {
 			log.Warn("tiered storage fails; retrying", "step", what, "err", err)
 		}
@@ -225,4 +233,5 @@ func (r *retry) note(ctx context.Context, err error, log *slog.Logger, what stri
 func (r *retry) reset() {
 	r.failures, r.at = 0, time.Time{}
 	r.last.Store(nil)
+	r.work.Done()
 }

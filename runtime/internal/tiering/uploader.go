@@ -67,6 +67,8 @@ func (u *uploader) scan() {
 	defer u.mu.Unlock()
 	for ref, j := range u.jobs {
 		if !j.current() && !j.running.Load() { // a partition never has two writers
+			j.uploads.reset()
+			j.upkeep.reset()
 			delete(u.jobs, ref)
 		}
 	}
@@ -81,6 +83,8 @@ func (u *uploader) scan() {
 		if j == nil {
 			j = &job{u: u, ref: ref, log: ref.Tier(), epoch: ref.LeaderEpoch()}
 			j.ctx, j.cancel = context.WithCancel(u.run.Ctx)
+			j.uploads.work = u.run.Work("uploading " + ref.ID().String())
+			j.upkeep.work = u.run.Work("maintaining the objects of " + ref.ID().String())
 			u.jobs[ref] = j
 		}
 		if j.poll() {
@@ -94,14 +98,14 @@ func (u *uploader) scan() {
 func (u *uploader) describe(s *TierStatus) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	var failing, missing, offline int
-	var failure, loss, waiting string
+	var missing, offline int
+	var loss, waiting string
 	for ref, j := range u.jobs {
 		if since := j.pendingSince.Load(); since != nil {
 			s.LagSeconds = max(s.LagSeconds, time.Since(*since).Seconds())
 		}
-		if err := cmp.Or(j.uploads.err(), j.upkeep.err()); err != nil {
-			failing, failure = failing+1, max(failure, ref.ID().String()+": "+err.Error())
+		if cmp.Or(j.uploads.err(), j.upkeep.err()) != nil {
+			s.Failing++
 		}
 		if j.log.Lost() {
 			offline, waiting = offline+1, max(waiting, ref.ID().String())
@@ -109,9 +113,6 @@ func (u *uploader) describe(s *TierStatus) {
 		if text := j.missing.Load(); text != nil {
 			missing, loss = missing+1, max(loss, ref.ID().String()+": "+*text)
 		}
-	}
-	if s.Failing += failing; failing > 0 {
-		s.warn("uploads or deletions fail (partitions: %d), and the disk keeps what is not uploaded; %s", failing, failure)
 	}
 	if offline > 0 {
 		s.Unreadable = true

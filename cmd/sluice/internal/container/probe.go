@@ -40,7 +40,7 @@ func listenerProblems(ctx context.Context, node *admin.Client) (problems []strin
 		}
 		if len(deployed) == 0 { // a node that runs topologies may have no use for Kafka clients
 			return []string{"every listener is on loopback, which a published port does not reach; " +
-				"listen on 0.0.0.0, or on the host's network use sluice health without --container"}, nil
+				"listen on 0.0.0.0, or on the host's network use sluice health --ready without --container"}, nil
 		}
 	}
 	for _, l := range listeners {

@@ -1,0 +1,52 @@
+package tiering
+
+import (
+	"context"
+	"io"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/internal/tiered"
+)
+
+// A request is stalled after requestLimit, and a second more for each slowestUploadBytes that it sends.
+const requestLimit, slowestUploadBytes = 15 * time.Second, 256 << 10
+
+// watchedStore makes each request work of the tier's actor. A store that hangs would otherwise
+// show only when the client gives up, and a hung mount never.
+type watchedStore struct {
+	tiered.Store
+	run atomic.Pointer[service.Run] // nil before the first
+}
+
+func (s *watchedStore) begin(what string, bytes int) (done func()) {
+	run := s.run.Load()
+	if run == nil {
+		return func() {}
+	}
+	request := run.Work(what)
+	request.Limit = requestLimit + time.Duration(bytes/slowestUploadBytes)*time.Second
+	request.Begin()
+	return request.Done
+}
+
+func (s *watchedStore) Put(ctx context.Context, name string, data []byte) error {
+	defer s.begin("uploading "+name, len(data))()
+	return s.Store.Put(ctx, name, data)
+}
+
+func (s *watchedStore) Open(ctx context.Context, name string, offset, length int64) (io.ReadCloser, error) {
+	defer s.begin("opening "+name, 0)()
+	return s.Store.Open(ctx, name, offset, length)
+}
+
+func (s *watchedStore) List(ctx context.Context, dir string) ([]tiered.File, error) {
+	defer s.begin("listing "+dir, 0)()
+	return s.Store.List(ctx, dir)
+}
+
+func (s *watchedStore) Delete(ctx context.Context, name string) error {
+	defer s.begin("deleting "+name, 0)()
+	return s.Store.Delete(ctx, name)
+}
