@@ -1215,6 +1215,7 @@ export interface Reason {
   since?: string;
   /** Whether it makes the node not ready. */
   blocks: boolean;
+  unhealthy?: boolean;
 }
 
 export interface PartState {
@@ -1314,6 +1315,8 @@ export interface NodeProblem {
   cause: string;
   text: string;
   blocks: boolean;
+  actor?: string;
+  subject?: string;
 }
 
 export interface ClusterTotals {
