@@ -90,8 +90,12 @@ func rollingUpgrade(t *testing.T, from harness.Release, args ...string) {
 		m.Start()
 		<-done
 		c.AwaitInSync("orders", 6, 3)
-		// Routes carry the records to old nodes, also to one that offers a second port.
-		harness.Until(t, "the new nodes are connected directly", func() bool { return m.DirectPeers() == stage })
+		direct := len(c.Others(m))
+		if from.Number < harness.ThirdRelease {
+			// Routes carry the records to old nodes, also to one that offers a second port.
+			direct = stage
+		}
+		harness.Until(t, "the new nodes are connected directly", func() bool { return m.DirectPeers() == direct })
 		m.ListensOn(m.Kafka, m.HTTP, m.Listen)
 
 		// Every node, old or new, must apply what the new one decides or forwards.

@@ -14,6 +14,10 @@ func TestLinksWaitForAllNodesAndThenKeepTheReleaseOut(t *testing.T) {
 	tier.Long(t)
 	t.Parallel()
 	harness.ForEachRelease(t, func(t *testing.T, from harness.Release) {
+		if from.Number >= harness.ThirdRelease {
+			linksWorkInAMixedCluster(t, from)
+			return
+		}
 		source, c := harness.NewKafkaNode(t), harness.PrepareCluster(t, harness.ClusterSettings{})
 		source.CreateTopic("orders", 1)
 		last, before, after := c.Nodes[3], "1", "3"
@@ -52,4 +56,21 @@ func TestLinksWaitForAllNodesAndThenKeepTheReleaseOut(t *testing.T) {
 		}
 		last.Start()
 	})
+}
+
+// linksWorkInAMixedCluster is for a release that has links, and so is neither waited for nor kept out.
+func linksWorkInAMixedCluster(t *testing.T, from harness.Release) {
+	source := harness.Standalone(t)
+	source.Start()
+	source.C.Create("orders", 3, 1)
+	harness.ProduceTo(t, source.C.NewClient(), "orders", 3, "copied")
+
+	c := harness.PrepareCluster(t, harness.ClusterSettings{})
+	c.Nodes[3].Wrap = from.Wrap(t)
+	c.StartAll()
+	c.Nodes[1].Do("link", "create", "old", "--from", source.Kafka)
+	harness.MustDeliver(t, c.ReadCommitted("orders", 3, "copied"), []string{"copied", "copied", "copied"})
+	c.Nodes[3].Stop()
+	c.Nodes[3].Start()
+	c.Nodes[3].Do("cluster", "health", "--wait", harness.StillMax.String())
 }

@@ -14,16 +14,22 @@ import (
 type Release struct {
 	name string // the commit, shortened
 	// First: it has no encryption and no backups, and its nodes always connect directly.
-	First  bool
+	First bool
+	// Number counts the releases from 1.
+	Number int
 	commit string
 	binary func() (path string, err error)
 }
+
+// ThirdRelease is the Number of the first release with tiers, links, schemas, edge hosts, and
+// direct connections on the cluster port.
+const ThirdRelease = 3
 
 // releases are oldest first.
 var releases = sync.OnceValues(func() (list []Release, err error) {
 	text, err := os.ReadFile(Root + "/.ci/released")
 	for i, commit := range strings.Fields(string(text)) {
-		r := Release{name: commit[:8], First: i == 0, commit: commit}
+		r := Release{name: commit[:8], First: i == 0, Number: i + 1, commit: commit}
 		r.binary = sync.OnceValues(r.build)
 		list = append(list, r)
 	}
@@ -84,7 +90,13 @@ func mustListReleases(t *testing.T) []Release {
 // ForEachRelease runs test as a parallel subtest for each release.
 func ForEachRelease(t *testing.T, test func(*testing.T, Release)) {
 	t.Helper()
-	for _, r := range mustListReleases(t) {
+	ForEachReleaseFrom(t, 1, test)
+}
+
+// ForEachReleaseFrom is ForEachRelease without the releases before that Number.
+func ForEachReleaseFrom(t *testing.T, number int, test func(*testing.T, Release)) {
+	t.Helper()
+	for _, r := range mustListReleases(t)[number-1:] {
 		t.Run(r.name, func(t *testing.T) {
 			t.Parallel()
 			test(t, r)
