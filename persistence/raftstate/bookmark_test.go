@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/raftstate"
@@ -45,6 +46,42 @@ func TestMembersThatCatchUpDoNotHaveTheLogSearchedForEachMessage(t *testing.T) {
 				t.Errorf("message %d to member %d looked for %d batches, want its first and the one behind its last", round, member, log.finds)
 			}
 			next[member] += uint64(len(got))
+		}
+	}
+}
+
+// A leader that searched its log for each blank was stuck for seconds, and lost its partition.
+func TestACompactedLogIsNotSearchedForEachEntry(t *testing.T) {
+	p := newPair(t, t.TempDir())
+	entries := []*raftpb.Entry{p.entry(1, 0, 0)}
+	var gone []uint64
+	for i := range 400 {
+		entries = append(entries, p.entry(1, 3, 10))
+		if i < 100 || i%4 < 2 {
+			gone = append(gone, p.index)
+		}
+	}
+	leader := openReplica(t, p.store, "leader")
+	if err := leader.take(entries); err != nil {
+		t.Fatal(err)
+	}
+	leader.compact(p.offset-3, gone...)
+	log := &searched{Log: leader.log}
+	state, err := raftstate.Open(log, 1, []uint64{1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, from := range []uint64{1, 50} {
+		log.finds = 0
+		got, err := state.Entries(from, p.index+1, 1<<20)
+		if err != nil || uint64(len(got)) != p.index+1-from || log.finds > 30 {
+			t.Fatalf("from %d: %d entries with %d lookups, %v; want all with two binary searches", from, len(got), log.finds, err)
+		}
+		for i, e := range got {
+			index := from + uint64(i)
+			if alone := leader.entries(index, index+1)[0]; !proto.Equal(e, alone) {
+				t.Fatalf("entry %d is %v in a run, and %v alone", index, e, alone)
+			}
 		}
 	}
 }

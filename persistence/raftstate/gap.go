@@ -18,16 +18,22 @@ import (
 // lies where it always did, since it says so itself. A member's own compaction
 // leaves the blank ones out again.
 
-// gap is the empty batch that stands for the entry with index, which compaction
-// has left out: at says where it would be looked for. What is missing otherwise
-// the log itself calls damage.
-func (s *State) gap(index uint64, at record.Offset) (*raftpb.Entry, error) {
+// gap is a run of entries that compaction has left out: those between the indexes before and
+// behind, which had the offsets from base up to end.
+type gap struct {
+	before, behind uint64
+	base, end      record.Offset
+}
+
+// gapAround finds the gap that has the entry with index: at says where that would be
+// looked for. What is missing otherwise the log itself calls damage.
+func (s *State) gapAround(index uint64, at record.Offset) (gap, error) {
 	before, base := s.mark.Index, s.mark.Next
 	if e, ok := s.otherBefore(index); ok && e.Index > before {
 		before, base = e.Index, e.Base
 	}
 	if e, ok, err := s.log.Before(at); err != nil {
-		return nil, err
+		return gap{}, err
 	} else if ok && e.Index > before && e.Index < index { // else all of them lie below the log start, and count as gone
 		before, base = e.Index, e.Last+1
 	}
@@ -37,28 +43,36 @@ func (s *State) gap(index uint64, at record.Offset) (*raftpb.Entry, error) {
 		behind, end = s.others[i].Index, s.others[i].Base
 	}
 	if e, ok, err := s.log.Find(at); err != nil {
-		return nil, err
+		return gap{}, err
 	} else if ok && e.Index > index && (behind == 0 || e.Index < behind) {
 		// The entry counts the offsets that went before it as its own.
 		b, err := s.log.Read(e, nil)
 		if err != nil {
-			return nil, err
+			return gap{}, err
 		}
 		behind, end = e.Index, record.Batch(b).BaseOffset()
 		record.PutBuffer(b)
 	}
-	if behind <= index || before >= index || end-base < record.Offset(behind-before-1) {
-		return nil, fmt.Errorf("%s: entry %d: %w", s.log.Name(), index, errNoEntry)
+	return gap{before, behind, base, end}, nil
+}
+
+// fill adds blank batches to r, from its next entry to the end of the gap.
+func (s *State) fill(r *reading, g gap) error {
+	if g.behind <= r.next || g.before >= r.next || g.end-g.base < record.Offset(g.behind-g.before-1) {
+		return fmt.Errorf("%s: entry %d: %w", s.log.Name(), r.next, errNoEntry)
 	}
-	// Those behind it had one offset each at least, and record.BlankMax at most.
-	left := record.Offset(behind - index - 1)
-	base += record.Offset(index - before - 1)
-	end = max(base+1, end-left*record.BlankMax)
-	base = max(base, end-record.BlankMax)
-	term, err := s.Term(index)
+	term, err := s.Term(r.next) // of them all: a term begins with an entry that is never left out
 	if err != nil {
-		return nil, err
+		return err
 	}
-	kind := raftpb.EntryNormal
-	return &raftpb.Entry{Index: &index, Term: &term, Type: &kind, Data: record.Blank(base, end, int32(term)-1)}, nil
+	for !r.done() && r.next < min(g.behind, s.recentFirst()) {
+		index := r.next
+		// Those behind it had one offset each at least, and record.BlankMax at most.
+		left := record.Offset(g.behind - index - 1)
+		base := g.base + record.Offset(index-g.before-1)
+		end := max(base+1, g.end-left*record.BlankMax)
+		base = max(base, end-record.BlankMax)
+		r.add(&raftpb.Entry{Index: &index, Term: new(term), Type: new(raftpb.EntryNormal), Data: record.Blank(base, end, int32(term)-1)})
+	}
+	return nil
 }

@@ -5,7 +5,6 @@ package raftstate
 import (
 	"errors"
 	"fmt"
-	"math"
 	"slices"
 
 	"go.etcd.io/raft/v3"
@@ -247,55 +246,6 @@ func (s *State) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	return out, err
 }
 
-// readEntries is Entries for those of which the first is not in memory.
-func (s *State) readEntries(lo, hi, maxSize uint64) (out []*raftpb.Entry, err error) {
-	size := uint64(0)
-	for index := lo; index < hi; {
-		e, err := s.entry(index)
-		if err != nil && len(out) > 0 {
-			return out, nil // the next call begins with this entry, and fails
-		}
-		if err != nil {
-			return nil, err
-		}
-		for _, e := range append([]*raftpb.Entry{e}, s.following(index, hi, maxSize-min(size, maxSize))...) {
-			if size += uint64(proto.Size(e)); len(out) > 0 && size > maxSize {
-				return out, nil
-			}
-			out = append(out, e)
-			index++
-		}
-	}
-	return out, nil
-}
-
-// following are the batches that come right after the entry that was read last,
-// with index, and follow each other without a gap: below hi, and of about so many
-// bytes. Read one by one they keep a leader from its work when a member lacks many.
-func (s *State) following(index, hi, bytes uint64) (out []*raftpb.Entry) {
-	hi = min(hi, s.recentFirst())
-	if s.cursor.Index != index || index+1 >= hi || bytes == 0 {
-		return nil
-	}
-	to := s.end
-	if len(s.flight) > 0 {
-		to = min(to, s.flight[0].base) // as in find
-	}
-	batches, data, err := s.log.ReadEntries(s.cursor.Last+1, to, int(min(bytes, math.MaxInt32)))
-	if err != nil {
-		return nil // whoever reads the next one by itself is told
-	}
-	for _, e := range batches {
-		if index++; e.Index != index || index >= hi {
-			break
-		}
-		at, kind := index, raftpb.EntryType(e.Type)
-		out = append(out, &raftpb.Entry{Index: &at, Term: &e.Term, Type: &kind, Data: data[:e.Bytes:e.Bytes]})
-		data, s.cursor = data[e.Bytes:], e
-	}
-	return out
-}
-
 // limit cuts entries off that make it more than maxSize, but for the first.
 func limit(entries []*raftpb.Entry, maxSize uint64) []*raftpb.Entry {
 	size := uint64(0)
@@ -308,30 +258,6 @@ func limit(entries []*raftpb.Entry, maxSize uint64) []*raftpb.Entry {
 }
 
 func (s *State) recentFirst() uint64 { return s.last + 1 - uint64(len(s.recent)) }
-
-// entry reads the entry with index from the log.
-func (s *State) entry(index uint64) (*raftpb.Entry, error) {
-	if first := s.recentFirst(); index >= first {
-		return s.recent[index-first], nil
-	}
-	e, err := s.find(index)
-	var left *leftOut
-	if errors.As(err, &left) {
-		return s.gap(index, left.at)
-	}
-	if err != nil {
-		return nil, err
-	}
-	data := s.data[index]
-	if data == nil && e.Bytes > 0 {
-		if data, err = s.log.Read(e, nil); err != nil {
-			return nil, err
-		}
-	}
-	s.cursor = e
-	kind := raftpb.EntryType(e.Type)
-	return &raftpb.Entry{Index: &index, Term: &e.Term, Type: &kind, Data: data}, nil
-}
 
 // errNoEntry says that the log lacks an entry that it should have.
 var errNoEntry = errors.New("an entry is missing")
