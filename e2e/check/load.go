@@ -56,7 +56,7 @@ func StartLoad(ctx context.Context, w Workload, every time.Duration) (*Load, err
 	for i, level := range []kgo.IsolationLevel{kgo.ReadUncommitted(), kgo.ReadCommitted()} {
 		l.reading.Go(func() { l.live[i] = follow(ctx, w, level) })
 	}
-	l.reading.Go(func() { l.live[2] = l.watchEnds(ctx) })
+	l.reading.Go(func() { l.live[2] = l.watchEnds(ctx, max(askEvery, 2*every)) })
 	for i := range w.Writers {
 		client, err := kgo.NewClient(append([]kgo.Opt{
 			kgo.SeedBrokers(w.Seeds...), kgo.ClientID(fmt.Sprintf("load-%d", i)), kgo.DefaultProduceTopic(w.Topic),
@@ -154,7 +154,7 @@ const askEvery = 200 * time.Millisecond
 
 // watchEnds asks where the partitions end, until ctx does. No answer may lie before
 // what was acknowledged when the question was put (C6).
-func (l *Load) watchEnds(ctx context.Context) []Violation {
+func (l *Load) watchEnds(ctx context.Context, every time.Duration) []Violation {
 	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(l.w.Seeds...), kgo.ClientID("check-ends")}, l.w.Options...)...)
 	if err != nil {
 		return []Violation{{Rule: "C6", What: fmt.Sprintf("nobody asks for the ends: %v", err)}}
@@ -162,7 +162,7 @@ func (l *Load) watchEnds(ctx context.Context) []Violation {
 	defer client.Close()
 	for {
 		select {
-		case <-time.After(askEvery):
+		case <-time.After(every):
 		case <-ctx.Done():
 			return nil
 		}

@@ -110,6 +110,7 @@ func LastLines(file string, count int) string {
 	if err != nil {
 		return err.Error()
 	}
+	text, _, _ = bytes.Cut(text, []byte("SIGQUIT: quit\n")) // the stacks of Confess would hide the messages
 	lines := strings.Split(strings.TrimRight(string(text), "\n"), "\n")
 	return "--- " + file + "\n" + strings.Join(lines[max(0, len(lines)-count):], "\n")
 }

@@ -22,6 +22,9 @@ var SuiteDir string
 // seed is what every choice of this run follows from.
 var seed = rand.Uint64N(1 << 32)
 
+// Seed is that of this run: SLUICE_SEED, or a random one.
+func Seed() uint64 { return seed }
+
 // Main is the TestMain of each folder of tests.
 func Main(m *testing.M) {
 	becomeSandboxShell()

@@ -1,0 +1,89 @@
+package site
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+func TestHealthIsFalseOnlyIfItWasGreenThroughoutAnOutage(t *testing.T) {
+	at := func(second int) time.Time { return time.Unix(int64(1000+second), 0) }
+	for _, c := range []struct {
+		name            string
+		red, lastWorked int
+		unpolled        []int
+		want            bool
+	}{
+		{name: "green throughout", lastWorked: 30, want: true},
+		{name: "the outage is short", lastWorked: 31},
+		{name: "red once during it", red: 45, lastWorked: 10},
+		{name: "red only at its start", red: 15, lastWorked: 10, want: true},
+		{name: "nobody looked for a while", lastWorked: 10, unpolled: []int{40, 41, 42, 43, 44, 45}},
+	} {
+		var s streak
+		for second := range 61 {
+			if !slices.Contains(c.unpolled, second) {
+				s.observe(at(second), second != c.red)
+			}
+		}
+		if got := s.greenWithout(at(c.lastWorked)); got != c.want {
+			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
+		}
+	}
+}
+
+func TestALeakGrowsAndGarbageDoesNot(t *testing.T) {
+	leak, garbage, warmUp := series{noise: 5}, series{noise: 5}, series{noise: 5}
+	for i := range 60 {
+		leak.samples = append(leak.samples, float64(10+i+i%5))
+		garbage.samples = append(garbage.samples, float64(10+i%5*50))
+		warmUp.samples = append(warmUp.samples, float64(10*min(i, 15)))
+	}
+	if !leak.grows() || garbage.grows() || warmUp.grows() {
+		t.Errorf("leak %v, garbage %v, warm-up %v; want only the leak to grow", leak.grows(), garbage.grows(), warmUp.grows())
+	}
+}
+
+func TestReplicasMayDifferOnlyByCompactionAndLag(t *testing.T) {
+	set := func(offset int64, key string) *kgo.Record {
+		return &kgo.Record{Offset: offset, Key: []byte(key), Value: []byte("v")}
+	}
+	log := func(end int64, records ...*kgo.Record) served { return served{end: end, records: records} }
+	whole := log(3, set(0, "a"), set(1, "b"), &kgo.Record{Offset: 2, Key: []byte("a")})
+	for _, c := range []struct {
+		name            string
+		other           served
+		compacted, same bool
+	}{
+		{"compacted further", log(3, set(1, "b")), true, true},
+		{"behind", log(2, set(0, "a"), set(1, "b")), true, true},
+		{"ahead, and compacted", log(4, set(3, "b")), true, true},
+		{"missed a tombstone", log(3, set(0, "a"), set(1, "b")), true, false},
+		{"lost a key", log(3), true, false},
+		{"a plain log that is behind", log(1, set(0, "a")), false, true},
+		{"a plain log with a gap", log(3, set(1, "b")), false, false},
+	} {
+		if err := sameContents([]served{whole, c.other}, c.compacted, readCommitted); (err == nil) != c.same {
+			t.Errorf("%s: got %v, want the same: %v", c.name, err, c.same)
+		}
+	}
+}
+
+func TestAnIDNamesOneThing(t *testing.T) {
+	var ids identities
+	if ids.bind(1, "a") != nil || ids.bind(1, "a") != nil || ids.bind(2, "b") != nil || ids.bind(1, "b") == nil {
+		t.Error("want an error only for the second thing of id 1")
+	}
+}
+
+func TestADeckDealsEachCardBeforeAnyAgain(t *testing.T) {
+	d, rnd := deck[int]{cards: []int{1, 2, 3}}, rand.New(rand.NewPCG(1, 1))
+	for range 5 {
+		if round := []int{d.draw(rnd), d.draw(rnd), d.draw(rnd)}; !slices.Equal(slices.Sorted(slices.Values(round)), d.cards) {
+			t.Errorf("a round is %v", round)
+		}
+	}
+}

@@ -1,0 +1,99 @@
+package site
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+// knownFault is a fault of the product that is not fixed yet. A failure that matches it is
+// printed, and the run goes on.
+type knownFault struct {
+	summary string
+	failure *regexp.Regexp
+}
+
+// knownFaults is the only list of excused failures. The fix of a fault removes its line.
+var knownFaults = []knownFault{}
+
+// historyShown is how many steps a failure prints.
+const historyShown = 30
+
+// journal records the steps and the first failure of a run. It is safe for concurrent use.
+type journal struct {
+	t     *testing.T
+	began time.Time
+	// ctx ends with the first failure, or with the test.
+	ctx  context.Context
+	stop context.CancelFunc
+
+	mu    sync.Mutex
+	steps []string
+}
+
+func newJournal(t *testing.T) *journal {
+	j := &journal{t: t, began: time.Now()}
+	j.ctx, j.stop = context.WithCancel(t.Context())
+	j.note("known faults: %d", len(knownFaults))
+	for _, f := range knownFaults {
+		j.note("known fault: %s", f.summary)
+	}
+	return j
+}
+
+// note adds a step to the history, with the time of day as the nodes log it.
+func (j *journal) note(format string, args ...any) {
+	line := fmt.Sprintf("%s %4.0fs  %s", time.Now().Format(time.TimeOnly), time.Since(j.began).Seconds(), fmt.Sprintf(format, args...))
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.steps = append(j.steps, line)
+	if testing.Verbose() {
+		fmt.Println(line)
+	}
+}
+
+// check ends the run if err is not nil. Later failures are dropped: ending the run causes them.
+func (j *journal) check(what string, err error) {
+	if err == nil || j.ctx.Err() != nil {
+		return
+	}
+	failure := fmt.Sprintf("%s: %v", what, err)
+	for _, f := range knownFaults {
+		if f.failure.MatchString(failure) {
+			j.note("met a known fault: %s", failure)
+			return
+		}
+	}
+	j.stop()
+	j.note("FAILED: %s", what)
+	j.t.Errorf("%.4000s", failure)
+}
+
+// must is check for the test's own goroutine, which it ends after any failure of the run.
+func (j *journal) must(what string, err error) {
+	j.check(what, err)
+	if j.ctx.Err() != nil {
+		j.t.FailNow()
+	}
+}
+
+func (j *journal) history() string {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return strings.Join(j.steps[max(0, len(j.steps)-historyShown):], "\n")
+}
+
+// identities checks that no offset or id ever names two things. It is safe for concurrent use.
+type identities struct{ named sync.Map }
+
+// bind records that id names thing. Both must be comparable.
+func (i *identities) bind(id, thing any) error {
+	if earlier, _ := i.named.LoadOrStore(id, thing); earlier != thing {
+		return fmt.Errorf("%v names two things: %v, and now %v", id, earlier, thing)
+	}
+	return nil
+}

@@ -1,0 +1,173 @@
+package site
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/sluicehq/sluice/e2e/internal/harness"
+)
+
+const edgeTopology = `version: 1
+agents:
+  web:
+    placement: hosts role=web
+    sources:
+      log:
+        type: taildir
+        filegroups: {app: "%s/${host:name}/app.log.*"}
+        headers: {app: {key: "${host:name}"}}
+        batchSize: %d
+        channels: [disk]
+    channels:
+      disk: {type: file}
+    sinks:
+      out: {type: kafka, channel: disk, kafka: {bootstrap.servers: "this-node:9092", topic: lines}}
+`
+
+// linesPerFile is after how many lines a host's log is rotated.
+const linesPerFile = 30
+
+// fleet is edge hosts whose log lines go through a topic to a lake.
+type fleet struct {
+	site        *site
+	hosts       []*host
+	lake        *lake
+	deployments int
+}
+
+// host is an edge agent, and the application whose log it tails.
+type host struct {
+	site    *site
+	name    string
+	process *harness.Node
+	written atomic.Int64
+}
+
+func startFleet(s *site) workload {
+	f := &fleet{site: s}
+	s.cluster.must("acl", "allow", "web", "write", "--topic", "lines")
+	s.must("deploy to the hosts", f.deploy(nil))
+	f.lake = deployLake(s, "lines", "serializer: text", "fileType: DataStream")
+	for _, name := range []string{"web-1", "web-2"} {
+		h := &host{site: s, name: name}
+		s.must("join a host", h.join(s.initial, "--label", "role=web", "--principal", "User:web"))
+		s.writers.every(2*writePause, func(int) { s.check("write a host's log", h.log()) })
+		f.hosts = append(f.hosts, h)
+	}
+	s.writers.every(20*time.Second, f.autoscale)
+	return workload{
+		name:    "edge hosts",
+		probes:  []*probe{f.lake.probe()},
+		changes: []change{{"deploy to the hosts", f.deploy}, {"kill a host, and start it", f.killHost}, f.lake.change()},
+		upgrade: f.upgrade,
+		drain:   func(ctx context.Context) error { return eventually(ctx, f.verify) },
+		verify:  f.verify,
+	}
+}
+
+func (f *fleet) deploy(*rand.Rand) error {
+	f.deployments++
+	return deploy(f.site, "web", fmt.Sprintf(edgeTopology, f.site.path("logs"), 10+f.deployments), "--soak", "2s")
+}
+
+func (f *fleet) killHost(rnd *rand.Rand) error {
+	h := pick(rnd, f.hosts...)
+	h.process.Kill()
+	sleep(f.site.ctx, time.Duration(rnd.IntN(3000))*time.Millisecond)
+	return h.start(f.site.current)
+}
+
+func (f *fleet) upgrade() {
+	for _, h := range f.hosts {
+		f.site.note("upgrade %s", h.name)
+		h.process.Stop()
+		f.site.must("upgrade a host", h.start(f.site.current))
+	}
+}
+
+// autoscale has an ephemeral host join and vanish. During a fault it may not get that far.
+func (f *fleet) autoscale(round int) {
+	h := &host{site: f.site, name: fmt.Sprint("spot-", round)}
+	if h.join(f.site.current, "--label", "role=spot", "--ephemeral") == nil {
+		sleep(f.site.writers.ctx, 2*time.Second)
+		h.process.Kill()
+	}
+}
+
+func (f *fleet) verify(ctx context.Context) error {
+	records, err := readTopic(ctx, f.site.cluster, "lines")
+	if err != nil {
+		return err
+	}
+	var topic []string
+	for _, r := range records {
+		topic = append(topic, string(r.Value))
+	}
+	for _, h := range f.hosts {
+		var files [][]int64
+		for _, path := range f.lake.files() {
+			files = append(files, h.numbersIn(harness.LinesOfFiles(f.site.t, path)))
+		}
+		want := upTo(h.written.Load())
+		err = errors.Join(err,
+			sameSequence("lines of "+h.name+" in the topic", h.numbersIn(topic), want),
+			sameSequence("lines of "+h.name+" in the lake", joinFiles(files), want))
+	}
+	return err
+}
+
+// join starts the host for the first time, with a token of its own.
+func (h *host) join(binary string, tokenFlags ...string) error {
+	token, err := h.site.cluster.insist(append([]string{"fleet", "token", "create"}, tokenFlags...)...)
+	err = errors.Join(err, os.WriteFile(h.site.path(h.name+".token"), []byte(token), 0o600), os.MkdirAll(h.site.path("logs", h.name), 0o700))
+	if err != nil {
+		return err
+	}
+	return h.start(binary)
+}
+
+func (h *host) start(binary string) error {
+	s := h.site
+	h.process = harness.Start(s.t, s.path(h.name+".stderr"), harness.Command(runAs(binary), "agent", "--ready-json", "--host-name", h.name,
+		"--join", strings.Join(s.cluster.addresses(fleetPort), ","), "--token-file", s.path(h.name+".token"),
+		"--data", s.path(h.name), "--allow-read", s.path("logs", h.name)))
+	if !h.process.IsReady() {
+		return fmt.Errorf("%s does not start: %s", h.name, h.process.Messages())
+	}
+	return nil
+}
+
+// log appends a numbered line.
+func (h *host) log() error {
+	path, number := h.site.path("logs", h.name, "app.log"), h.written.Load()
+	if number > 0 && number%linesPerFile == 0 {
+		if err := os.Rename(path, fmt.Sprint(path, ".", number/linesPerFile)); err != nil {
+			return err
+		}
+	}
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintln(file, h.name, number)
+	h.written.Add(1)
+	return errors.Join(err, file.Close())
+}
+
+// numbersIn returns the numbers of this host's lines.
+func (h *host) numbersIn(lines []string) (numbers []int64) {
+	for _, line := range lines {
+		if text, ok := strings.CutPrefix(line, h.name+" "); ok {
+			number, _ := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
+			numbers = append(numbers, number)
+		}
+	}
+	return numbers
+}

@@ -1,0 +1,145 @@
+package site
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+const (
+	orderedKeys          = 12
+	orderedPartitionsMax = 4
+	// shrinkTakes is how soon empty partitions would go.
+	shrinkTakes = 12 * time.Second
+)
+
+// ordered counts up for each key of a topic with scale=ordered, which is scaled under its group.
+type ordered struct {
+	site *site
+	// writing is held by the producer during a round, and by the operator while producers must be stopped.
+	writing     sync.Mutex
+	producer    *kgo.Client
+	lastWritten atomic.Int32 // the highest partition that has records
+	partitions  int
+	rounds      atomic.Int64              // acknowledged
+	next        [orderedKeys]atomic.Int64 // the first number of each key that the group has not read
+}
+
+func startOrdered(s *site) workload {
+	o := &ordered{site: s, partitions: int(topics["ordered"].partitions)}
+	o.producer = s.cluster.connect(s.readers.ctx, kgo.DefaultProduceTopic("ordered"), kgo.RecordPartitioner(kgo.StickyKeyPartitioner(nil)))
+	s.writers.every(4*writePause, o.produce)
+	member := append([]kgo.Opt{kgo.ConsumerGroup("ordered"), kgo.ConsumeTopics("ordered"), kgo.AutoCommitInterval(time.Second)},
+		pick(s.rnd, oldProtocols, newProtocols).groups...)
+	for range 2 {
+		client := s.cluster.connect(s.readers.ctx, member...)
+		s.readers.every(writePause, func(int) { client.PollFetches(s.readers.ctx).EachRecord(o.consume) })
+	}
+	return workload{name: "ordered topic", changes: []change{{"scale the ordered topic", o.scale}}, drain: o.drain, verify: o.verify}
+}
+
+func (o *ordered) produce(round int) {
+	o.writing.Lock()
+	defer o.writing.Unlock()
+	var records []*kgo.Record
+	for key := range orderedKeys {
+		records = append(records, kgo.KeyStringRecord(fmt.Sprint(key), fmt.Sprint(round)))
+	}
+	o.site.check("produce to the ordered topic", o.producer.ProduceSync(o.site.ctx, records...).FirstErr())
+	o.rounds.Add(1)
+	for _, r := range records {
+		o.lastWritten.Store(max(o.lastWritten.Load(), r.Partition))
+	}
+}
+
+func numbersOf(r *kgo.Record) (key int, number int64) {
+	key, _ = strconv.Atoi(string(r.Key))
+	number, _ = strconv.ParseInt(string(r.Value), 10, 64)
+	return key, number
+}
+
+// consume lets a record come again after a rebalance, but none early.
+func (o *ordered) consume(r *kgo.Record) {
+	key, number := numbersOf(r)
+	if next := o.next[key].Load(); number > next {
+		o.site.check("each key stays in order", fmt.Errorf("number %d of key %d comes from partition %d before number %d", number, key, r.Partition, next))
+	}
+	o.next[key].CompareAndSwap(number, number+1)
+}
+
+func (o *ordered) scale(rnd *rand.Rand) error {
+	// Order is promised to a group that has committed.
+	err := eventually(o.site.ctx, func(ctx context.Context) error {
+		offsets, err := o.site.cluster.Admin().FetchOffsets(ctx, "ordered")
+		if offsets["ordered"][0].At <= 0 {
+			return errors.Join(err, errors.New("the group has not committed"))
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	if o.partitions == orderedPartitionsMax || o.partitions > 1 && rnd.IntN(2) == 0 {
+		return o.tryToShrink()
+	}
+	o.partitions *= 2
+	return o.scaleTo(o.partitions)
+}
+
+// tryToShrink orders a shrink, and cancels it. It must delete nothing, since retention keeps all.
+func (o *ordered) tryToShrink() error {
+	last := func() int64 { return int64(o.lastWritten.Load()) }
+	if err := reaches(o.site.ctx, "the last partition with records", int64(o.partitions-1), last); err != nil {
+		return err
+	}
+	o.writing.Lock()
+	defer o.writing.Unlock()
+	if err := o.scaleTo(o.partitions / 2); err != nil {
+		return err
+	}
+	sleep(o.site.ctx, shrinkTakes)
+	return o.scaleTo(o.partitions)
+}
+
+func (o *ordered) scaleTo(partitions int) error {
+	o.site.note("  to %d partitions", partitions)
+	return eventually(o.site.ctx, func(ctx context.Context) error {
+		_, err := o.site.cluster.run(ctx, "scale", "topic", "ordered", "--partitions", fmt.Sprint(partitions))
+		if err != nil && strings.Contains(err.Error(), "already") { // from an attempt whose answer was lost
+			return nil
+		}
+		return err
+	})
+}
+
+func (o *ordered) drain(ctx context.Context) error {
+	for key := range o.next {
+		if err := reaches(ctx, fmt.Sprint("records of key ", key), o.rounds.Load(), o.next[key].Load); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (o *ordered) verify(ctx context.Context) error {
+	records, err := readTopic(ctx, o.site.cluster, "ordered")
+	var byKey [orderedKeys][]int64
+	for _, r := range records {
+		key, number := numbersOf(r)
+		byKey[key] = append(byKey[key], number)
+	}
+	for key, numbers := range byKey {
+		slices.Sort(numbers)
+		err = errors.Join(err, sameSequence(fmt.Sprint("records of key ", key), numbers, upTo(o.rounds.Load())))
+	}
+	return err
+}

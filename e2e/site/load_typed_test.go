@@ -1,0 +1,152 @@
+package site
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"net/url"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/internal/parquettest"
+	"github.com/sluicehq/sluice/internal/schema"
+)
+
+// typed writes Avro records, whose schema gains fields, to a topic that validates them and lands as Parquet.
+type typed struct {
+	site       *site
+	lake       *lake
+	registries sync.Map // *schema.Client by *node
+	written    atomic.Int64
+
+	mu  sync.Mutex
+	ids []int // by the number of added fields
+}
+
+func startTyped(s *site) workload {
+	t := &typed{site: s}
+	s.must("register a schema", t.evolve(nil))
+	t.lake = deployLake(s, "typed", "serializer: parquet, serializer.input: registry", "")
+	producer := s.cluster.connect(s.readers.ctx)
+	s.writers.every(4*writePause, func(round int) {
+		s.check("produce a typed record", producer.ProduceSync(s.ctx, &kgo.Record{Topic: "typed", Value: t.encode(int64(round))}).FirstErr())
+		t.written.Add(1)
+	})
+	return workload{
+		name:    "schemas",
+		probes:  []*probe{{name: "schema registration", try: t.probeRegistry(), direct: true}, t.lake.probe()},
+		changes: []change{{"add a field to the schema", t.evolve}, t.lake.change()},
+		verify:  func(ctx context.Context) error { return eventually(ctx, t.verify) },
+	}
+}
+
+func (t *typed) registry(n *node) *schema.Client {
+	if client, ok := t.registries.Load(n); ok {
+		return client.(*schema.Client)
+	}
+	address := url.URL{Scheme: "https", User: url.UserPassword("admin", t.site.cluster.password), Host: n.ip + registryPort}
+	client, err := schema.NewClient(address.String(), t.site.cluster.secure("ca.crt"))
+	if err != nil {
+		panic(err) // the test has made both arguments
+	}
+	t.registries.Store(n, client)
+	return client
+}
+
+func avroSchema(name string, addedFields int) schema.Definition {
+	fields := []string{`{"name":"number","type":"long"}`}
+	for i := range addedFields {
+		fields = append(fields, fmt.Sprintf(`{"name":"added%d","type":"long","default":0}`, i))
+	}
+	return schema.Definition{Text: fmt.Sprintf(`{"type":"record","name":%q,"fields":[%s]}`, name, strings.Join(fields, ","))}
+}
+
+// register tries each node in turn, as serializers do with their list of URLs.
+func (t *typed) register(ctx context.Context, subject string, d schema.Definition) (registry *schema.Client, id int, err error) {
+	nodes := t.site.cluster.all()
+	for _, i := range rand.Perm(len(nodes)) {
+		ctx, cancel := context.WithTimeout(ctx, requestMax)
+		version, failed := t.registry(nodes[i]).Register(ctx, subject, d)
+		cancel()
+		if failed == nil {
+			t.site.check("a schema id", t.site.ids.bind(fmt.Sprint("schema id ", version.ID), d.Text))
+			return t.registry(nodes[i]), version.ID, nil
+		}
+		err = errors.Join(err, failed)
+	}
+	return nil, 0, err
+}
+
+func (t *typed) evolve(*rand.Rand) error {
+	return eventually(t.site.ctx, func(ctx context.Context) error {
+		_, id, err := t.register(ctx, "typed-value", avroSchema("Typed", len(t.ids)))
+		if err == nil {
+			t.mu.Lock()
+			defer t.mu.Unlock()
+			t.ids = append(t.ids, id)
+		}
+		return err
+	})
+}
+
+// probeRegistry registers a new schema. It deletes it for good if it can, which leaves tombstones.
+func (t *typed) probeRegistry() func(context.Context) error {
+	round := 0
+	return func(ctx context.Context) error {
+		round++
+		subject := fmt.Sprint("Probe", round)
+		registry, _, err := t.register(ctx, subject, avroSchema(subject, 0))
+		if err != nil {
+			return err
+		}
+		ctx, cancel := context.WithTimeout(ctx, requestMax)
+		defer cancel()
+		return errors.Join(registry.Delete(ctx, subject, 1, false), registry.Delete(ctx, subject, 1, true))
+	}
+}
+
+// encode returns a record of the newest schema, with the number in every field.
+func (t *typed) encode(number int64) []byte {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	value := binary.BigEndian.AppendUint32([]byte{0}, uint32(t.ids[len(t.ids)-1]))
+	for range t.ids {
+		value = binary.AppendVarint(value, number)
+	}
+	return value
+}
+
+func (t *typed) verify(ctx context.Context) error {
+	for _, n := range t.site.cluster.all() {
+		for added, id := range t.ids {
+			if version, err := t.registry(n).Version(ctx, "typed-value", added+1); err != nil || version.ID != id {
+				return fmt.Errorf("%s has version %d as id %d, want %d: %v", n.Name(), added+1, version.ID, id, err)
+			}
+		}
+	}
+	var files [][]int64
+	for _, path := range t.lake.files() {
+		data, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		columns := parquettest.Read(t.site.t, data).Columns
+		for name, column := range columns {
+			if err := sameSequence("column "+name+" of "+path, column.Strings(), columns["number"].Strings()); err != nil {
+				return err
+			}
+		}
+		var numbers []int64
+		for _, value := range columns["number"].Strings() {
+			numbers = append(numbers, int64(binary.LittleEndian.Uint64([]byte(value))))
+		}
+		files = append(files, numbers)
+	}
+	return sameSequence("rows in the lake", joinFiles(files), upTo(t.written.Load()))
+}

@@ -1,0 +1,219 @@
+package site
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/runtime/admin"
+)
+
+const (
+	nodesMin, nodesMax = replicationFactor, 5
+	changePause        = 3 * time.Second
+)
+
+// change is a step that the operator may take at any time. Changes run one after the other,
+// beside the steps on nodes.
+type change struct {
+	name string
+	do   func(*rand.Rand) error
+}
+
+// deck deals its cards in random order, and each once before any comes again.
+type deck[T any] struct{ cards, left []T }
+
+func (d *deck[T]) draw(rnd *rand.Rand) T {
+	if len(d.left) == 0 {
+		d.left = slices.Clone(d.cards)
+	}
+	i := rnd.IntN(len(d.left))
+	card := d.left[i]
+	d.left = slices.Delete(d.left, i, i+1)
+	return card
+}
+
+// operator follows the manual, in the test's goroutine. Each of its steps begins and ends with a healthy cluster.
+type operator struct {
+	*site
+	services *services
+	keys     *keys
+	// veteran keeps its process for the whole run, so that its leaks show.
+	veteran *node
+}
+
+func newOperator(s *site, v *services, k *keys) *operator {
+	return &operator{site: s, services: v, keys: k, veteran: pick(s.rnd, s.cluster.all()...)}
+}
+
+// work takes turns with the faults until span is over.
+func (o *operator) work(span time.Duration, workloads []workload) {
+	end := time.Now().Add(span)
+	o.must("a new site works", o.services.await(patience, false))
+	changing := o.startChanges(workloads)
+	defer func() {
+		if o.t.Failed() {
+			o.stop()
+		}
+		changing.stop()
+	}()
+	f := newFaults(o.site, o.services, o.veteran)
+	operations := deck[func()]{cards: []func(){o.restart, o.replaceDisk, o.drain, o.resize, o.move, o.cancelMove}}
+	operate := func() { operations.draw(o.rnd)() }
+	steps := deck[func()]{cards: []func(){operate, operate, operate, f.ofProcesses, f.ofProcesses, f.ofNetwork, f.ofNetwork, f.longAbsence}}
+	for taken := 0; time.Now().Before(end) || taken < len(steps.cards); taken++ {
+		steps.draw(o.rnd)()
+		o.settle()
+	}
+}
+
+func (o *operator) startChanges(workloads []workload) *loops {
+	var changes deck[change]
+	for _, w := range workloads {
+		changes.cards = append(changes.cards, w.changes...)
+	}
+	l, rnd := newLoops(o.ctx), o.fork()
+	l.every(changePause, func(int) {
+		c := changes.draw(rnd)
+		o.note("  %s", c.name)
+		o.check(c.name, c.do(rnd))
+	})
+	return l
+}
+
+func (o *operator) settle() {
+	awaitHealthy(o.cluster)
+	o.must("a healthy cluster serves", o.services.await(greenFor, true))
+}
+
+func (o *operator) victim() *node { return pick(o.rnd, o.cluster.all(o.veteran)...) }
+
+// upgrade is the rolling restart of docs/operate/upgrade.md.
+func (o *operator) upgrade(workloads []workload) {
+	o.settle()
+	for _, i := range o.rnd.Perm(len(o.cluster.all())) {
+		n := o.cluster.all()[i]
+		o.note("upgrade %s", n.Name())
+		n.stop()
+		o.cluster.start(o.current, n)
+		awaitHealthy(o.cluster)
+	}
+	for _, w := range workloads {
+		if w.upgrade != nil {
+			w.upgrade()
+		}
+	}
+}
+
+func (o *operator) restart() {
+	n := o.victim()
+	o.note("restart %s", n.Name())
+	n.stop()
+	o.cluster.start(o.current, n)
+}
+
+// restartAll has every node, the veteran too, come back from its disk alone.
+func (o *operator) restartAll() {
+	o.note("kill all nodes, and start them")
+	for _, n := range o.cluster.all() {
+		n.kill()
+	}
+	o.cluster.start(o.current, o.cluster.all()...)
+	awaitHealthy(o.cluster)
+}
+
+func (o *operator) replaceDisk() {
+	n := o.victim()
+	o.note("replace the disk of %s", n.Name())
+	n.kill()
+	o.must("empty a directory", os.RemoveAll(n.Data))
+	o.cluster.start(o.current, n)
+}
+
+// drain also restarts the node, which must not undo the order.
+func (o *operator) drain() {
+	n := o.victim()
+	o.note("drain %s, and restart it", n.Name())
+	o.cluster.must("cluster", "drain", n.Name(), "--wait", "80s")
+	pick(o.rnd, n.stop, n.kill)()
+	o.cluster.start(o.current, n)
+	o.must("a drained cluster serves", o.services.await(failoverMax, true))
+	o.awaitStatus("a drain outlasts a restart", func(s admin.ClusterStatus) bool {
+		drained, _ := s.Named(n.Name())
+		return drained.State == "draining" && drained.Leaders == 0 && len(s.Behind) == 0
+	})
+	o.cluster.must("cluster", "drain", n.Name(), "--off")
+}
+
+func (o *operator) awaitStatus(what string, done func(admin.ClusterStatus) bool) {
+	o.must(what, eventually(o.ctx, func(ctx context.Context) error {
+		status, err := o.cluster.anyNode().api.Cluster(ctx)
+		if err == nil && !done(status) {
+			return fmt.Errorf("the cluster is %+v", status)
+		}
+		return err
+	}))
+}
+
+func (o *operator) resize() {
+	if size := len(o.cluster.all()); size == nodesMin || size < nodesMax && o.rnd.IntN(2) == 0 {
+		o.addNode()
+	} else {
+		o.removeNode()
+	}
+}
+
+func (o *operator) addNode() {
+	n := o.cluster.place(o.cluster.Add())
+	o.note("add %s", n.Name())
+	o.must("a new node's certificate", o.keys.issue("add-node", n.Name()+"="+n.ip))
+	o.cluster.start(o.current, n)
+	o.cluster.must("cluster", "add", n.Name(), "--wait", "80s")
+}
+
+func (o *operator) removeNode() {
+	n, dead := o.victim(), o.rnd.IntN(2) == 0
+	o.note("remove %s; dead: %v", n.Name(), dead)
+	o.cluster.forget(n)
+	if dead {
+		n.kill()
+		o.must("a connected majority serves", o.services.await(failoverMax, true))
+	}
+	o.cluster.must("cluster", "remove", n.Name(), "--wait", "80s")
+	n.kill()
+}
+
+// drawMove returns the arguments that move a partition, which is the third.
+func (o *operator) drawMove() []string {
+	var names []string
+	for _, i := range o.rnd.Perm(len(o.cluster.all()))[:replicationFactor] {
+		names = append(names, o.cluster.all()[i].Name())
+	}
+	topic := pick(o.rnd, "orders", "table", "archive", "lines", "copies-old", "__consumer_offsets", "__transaction_state")
+	return []string{"cluster", "move", fmt.Sprint(topic, "/", o.rnd.IntN(partitions)), "--to", strings.Join(names, ",")}
+}
+
+func (o *operator) move() {
+	move := o.drawMove()
+	o.note("%s, and balance", strings.Join(move, " "))
+	o.cluster.must(append(move, "--wait", "80s")...)
+	o.cluster.must("cluster", "balance", "--wait", "80s")
+}
+
+func (o *operator) cancelMove() {
+	move := o.drawMove()
+	o.note("%s, throttled, and cancel it", strings.Join(move, " "))
+	o.cluster.must("cluster", "throttle", "1KiB")
+	o.cluster.must(append(move, "--wait", "0")...)
+	sleep(o.ctx, time.Duration(o.rnd.IntN(2000))*time.Millisecond)
+	_, err := o.cluster.run(o.ctx, "cluster", "move", move[2], "--cancel", "--wait", "80s")
+	if err != nil && !strings.Contains(err.Error(), "no reassignment") { // it had nothing to copy
+		o.must("a move is cancelled", err)
+	}
+	o.cluster.must("cluster", "throttle", "off")
+	o.awaitStatus("no move is left", func(s admin.ClusterStatus) bool { return len(s.Moves) == 0 })
+}

@@ -1,0 +1,195 @@
+package site
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/sluicehq/sluice/e2e/internal/harness"
+)
+
+// layout is what a seed decides before the run.
+type layout struct {
+	nodes int
+	// upgraded: the site begins on the last release.
+	upgraded bool
+	// The parts that a seed may switch off.
+	encryption, directConnections, tier, schemas, hosts, standby bool
+}
+
+func drawLayout(rnd *rand.Rand) layout {
+	everything := rnd.IntN(3) > 0
+	on := func() bool { return rnd.IntN(2) == 0 || everything }
+	return layout{
+		nodes: pick(rnd, 3, 3, 4, 5), upgraded: rnd.IntN(3) == 0,
+		encryption: on(), directConnections: on(), tier: on(), schemas: on(), hosts: on(), standby: on(),
+	}
+}
+
+func pick[T any](rnd *rand.Rand, choices ...T) T { return choices[rnd.IntN(len(choices))] }
+
+// site is what the workloads, the operator and the checks share.
+type site struct {
+	*journal
+	layout  layout
+	cluster *cluster
+	ids     identities
+	rnd     *rand.Rand // only for the test's goroutine; see fork
+	// initial is the binary that the site begins on, and current the one under test.
+	initial, current string
+	// suspect is the node whose links have a fault now, if any.
+	suspect atomic.Pointer[node]
+	// writers end before readers, which then catch up.
+	writers, readers *loops
+}
+
+// workload is one use of the site. Each field but the name may be empty.
+type workload struct {
+	name   string
+	probes []*probe
+	// changes are what the operator does to it at any time, also during faults.
+	changes []change
+	// upgrade moves its own processes to the current binary.
+	upgrade func()
+	// drain waits until it has consumed what the stopped writers have left.
+	drain func(context.Context) error
+	// verify checks that every acknowledged record is where it should be.
+	verify func(context.Context) error
+}
+
+// fork returns random choices for another goroutine.
+func (s *site) fork() *rand.Rand { return rand.New(rand.NewPCG(s.rnd.Uint64(), 0)) }
+
+// A site works for as long as SLUICE_SITE says, and keeps every promise.
+func TestSite(t *testing.T) {
+	if os.Getenv("SLUICE_SITE") == "" {
+		t.Skip("skipped: it takes minutes and needs root; .ci/site runs it")
+	}
+	span, err := time.ParseDuration(os.Getenv("SLUICE_SITE"))
+	if err != nil || span < spanMin {
+		t.Fatalf("SLUICE_SITE is %q; want a duration of at least %v, in which every period can pass", os.Getenv("SLUICE_SITE"), spanMin)
+	}
+	s := newSite(t)
+	watchers := newLoops(s.ctx)
+	defer func() {
+		s.stop()
+		watchers.stop()
+		s.writers.stop()
+		s.readers.stop()
+		if t.Failed() {
+			t.Logf("seed %d, %+v. The last steps:\n%s\nreplay: .ci/site -t %v %[1]d", harness.Seed(), s.layout, s.history(), span)
+		}
+	}()
+
+	s.cluster.start(s.initial, s.cluster.all()...)
+	awaitHealthy(s.cluster)
+	createTopics(s)
+	idleAtFirst := idleCPU(s.cluster)
+	keys := manageKeys(s, watchers)
+	workloads := append(startWorkloads(s), keys.workload())
+	services := watchServices(s, workloads)
+	defer services.stop()
+	replicas := &replicaAudit{site: s}
+	watchers.every(2*time.Second, replicas.compareNext)
+
+	o := newOperator(s, services, keys)
+	if s.layout.upgraded {
+		o.upgrade(workloads)
+	}
+	usage := watchUsage(s, o.veteran)
+	defer usage.stop()
+	o.work(span, workloads)
+
+	s.note("steady load")
+	services.expectSteady()
+	s.must("resources level off", usage.verdict())
+	services.stop()
+	drain(s, workloads)
+	s.must("idle CPU levels off", compareIdleCPU(s, idleAtFirst, idleCPU(s.cluster)))
+
+	o.restartAll()
+	s.must("every replica serves the same", replicas.compareAll())
+	for _, w := range workloads {
+		if w.verify != nil {
+			s.must(w.name, w.verify(s.ctx))
+		}
+	}
+	s.must("every period has passed", checkPeriods(s))
+	s.note("seed %d has passed", harness.Seed())
+}
+
+func newSite(t *testing.T) *site {
+	for _, tool := range []string{"nft", "kcat"} {
+		if _, err := exec.LookPath(tool); err != nil {
+			t.Skipf("skipped: no %s; .ci/tools installs it", tool)
+		}
+	}
+	machines := harness.NewMachines(t)
+	s := &site{rnd: rand.New(rand.NewPCG(harness.Seed(), 0)), current: compressedBinary(t)}
+	s.layout = drawLayout(s.rnd)
+	s.initial = s.current
+	if s.layout.upgraded {
+		s.initial = harness.LastRelease(t).Binary(t)
+	}
+	s.journal = newJournal(t)
+	s.writers, s.readers = newLoops(s.ctx), newLoops(s.ctx)
+	c := newCluster(s.journal, machines, 0, s.layout.nodes, s.layout.encryption)
+	s.cluster = c
+	s.note("seed %d in %s: %+v", harness.Seed(), c.Dir, s.layout)
+
+	c.Args = append(c.Args, "--broker-configs", brokerConfigs+" "+trustIssuer(s), "--sasl-mechanisms", "SCRAM-SHA-512,OAUTHBEARER",
+		"--offsets-topic-num-partitions", fmt.Sprint(coordinators), "--transaction-state-log-num-partitions", fmt.Sprint(coordinators))
+	if !s.layout.directConnections {
+		c.Args = append(c.Args, "--cluster-lines", "off")
+	}
+	if s.layout.tier {
+		harness.Must(t, os.Mkdir(s.path("tier"), 0o700))
+		c.Args = append(c.Args, "--tier", "file://"+s.path("tier"))
+	}
+	return s
+}
+
+// path names a file in the run's directory.
+func (s *site) path(parts ...string) string {
+	return filepath.Join(s.cluster.Dir, filepath.Join(parts...))
+}
+
+func startWorkloads(s *site) []workload {
+	orders := startOrders(s, "orders")
+	all := []workload{
+		kafkaServices(s), orders.workload(), startShareGroup(s, orders),
+		startCopier(s, oldProtocols), startCopier(s, newProtocols), startKcatJobs(s),
+		startTable(s), startOrdered(s), startVisitors(s), topicChanges(s),
+	}
+	if s.layout.tier {
+		all = append(all, startArchive(s))
+	}
+	if s.layout.schemas {
+		all = append(all, startTyped(s))
+	}
+	if s.layout.hosts {
+		all = append(all, startFleet(s))
+	}
+	if s.layout.standby {
+		all = append(all, startStandby(s))
+	}
+	return all
+}
+
+// drain ends the load.
+func drain(s *site, workloads []workload) {
+	s.note("the writers stop")
+	s.writers.stop()
+	for _, w := range workloads {
+		if w.drain != nil {
+			s.must(w.name+" catches up", w.drain(s.ctx))
+		}
+	}
+	s.readers.stop()
+}
