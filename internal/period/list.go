@@ -19,7 +19,7 @@ func add(p *Period) *Period {
 var (
 	Retention = add(&Period{
 		Name: "Retention", Default: week, Floor: 10 * time.Second,
-		Setting: "retention.ms",
+		Setting: "retention.ms, log.retention.hours",
 		Effect:  "records are deleted",
 	})
 	LocalRetention = add(&Period{
@@ -29,12 +29,12 @@ var (
 	})
 	SegmentAge = add(&Period{
 		Name: "SegmentAge", Default: week, Floor: 3 * time.Second,
-		Setting: "segment.ms, segment.jitter.ms, min.compaction.lag.ms, max.compaction.lag.ms",
+		Setting: "segment.ms, log.roll.hours, segment.jitter.ms, min.compaction.lag.ms, max.compaction.lag.ms",
 		Effect:  "a segment is closed, and its records may be compacted",
 	})
 	Tombstones = add(&Period{
 		Name: "Tombstones", Default: day, Floor: 4 * time.Second,
-		Setting: "delete.retention.ms",
+		Setting: "delete.retention.ms, log.cleaner.delete.retention.ms",
 		Effect:  "compaction drops a tombstone or a transaction marker",
 	})
 	ProducerExpiry = add(&Period{

@@ -1,0 +1,100 @@
+//go:build long
+
+package period
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+	"time"
+)
+
+func TestOnlyPeriodsOverAMinuteAreShortened(t *testing.T) {
+	p := &Period{Floor: 5 * time.Second}
+	for d, want := range map[time.Duration]time.Duration{
+		-1:          -1,
+		0:           0,
+		time.Second: time.Second,
+		time.Minute: time.Minute,
+		time.Hour:   p.Floor,
+		week:        30 * time.Second,
+	} {
+		if got := p.Shortened(d, 20160); got != want {
+			t.Errorf("%v is shortened to %v, want %v", d, got, want)
+		}
+	}
+}
+
+func TestAnOrdinaryBuildShortensAndReportsNothing(t *testing.T) {
+	for _, p := range All {
+		if got := p.Duration(); got != p.Default {
+			t.Errorf("%s is %v, want %v", p.Name, got, p.Default)
+		}
+		p.Fired()
+		if p.reported.Load() != nil {
+			t.Errorf("%s was reported", p.Name)
+		}
+	}
+	if got := Wait(time.Minute, time.Second); got != time.Minute {
+		t.Errorf("a wait of a minute is %v", got)
+	}
+}
+
+func TestAPeriodIsReportedAtMostOnceASecond(t *testing.T) {
+	var out strings.Builder
+	p := &Period{Name: "Sweep"}
+	for _, ms := range []int64{0, 1, 999, 1000, 1999} {
+		p.report(&out, time.UnixMilli(ms))
+	}
+	if want := strings.Repeat("period fired: Sweep\n", 2); out.String() != want {
+		t.Errorf("got %q, want %q", &out, want)
+	}
+}
+
+func TestEveryFloorLetsItsPeriodFireSeveralTimesInMinutes(t *testing.T) {
+	for _, p := range All {
+		if p.Default <= time.Minute || p.Floor < time.Second || p.Floor > 30*time.Second {
+			t.Errorf("%s has default %v and floor %v, want over 1m and 1s to 30s", p.Name, p.Default, p.Floor)
+		}
+	}
+}
+
+func TestTheManualListsEveryPeriod(t *testing.T) {
+	const (
+		page = "../../docs/internals/periods.md"
+		head = "| period | default | floor | set by | afterwards |\n|---|--:|--:|---|---|\n"
+	)
+	text, err := os.ReadFile(page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	preface, _, _ := strings.Cut(string(text), head)
+	want := []byte(preface + head)
+	for _, p := range All {
+		setting := ""
+		if p.Setting != "" {
+			setting = "`" + strings.ReplaceAll(p.Setting, ", ", "`, `") + "`"
+		}
+		want = fmt.Appendf(want, "| %s | %s | %s | %s | %s |\n", p.Name, shown(p.Default), shown(p.Floor), setting, p.Effect)
+	}
+	if os.Getenv("SLUICE_ACCEPT") == "1" {
+		if err := os.WriteFile(page, want, 0o644); err != nil {
+			t.Fatal(err)
+		}
+	} else if string(text) != string(want) {
+		t.Errorf("%s is out of date; run SLUICE_ACCEPT=1 go test -tags=long ./internal/period", page)
+	}
+}
+
+func shown(d time.Duration) string {
+	switch {
+	case d%day == 0:
+		return fmt.Sprintf("%d d", d/day)
+	case d%time.Hour == 0:
+		return fmt.Sprintf("%d h", d/time.Hour)
+	case d%time.Minute == 0:
+		return fmt.Sprintf("%d min", d/time.Minute)
+	}
+	return fmt.Sprintf("%d s", d/time.Second)
+}
