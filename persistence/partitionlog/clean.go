@@ -66,7 +66,7 @@ func newCleaner(mapBytes int, producer func(int64) (Producer, bool), aborted []A
 
 // Begin begins a walk over the batches from from on.
 func (c *Cleaner) Begin(from record.Offset) {
-	c.txns = txnWalk{aborted: map[int64]bool{}, committed: map[int64]bool{}}
+	c.txns = txnWalk{aborted: map[int64]bool{}, committed: map[int64]bool{}, ends: map[int64]record.Offset{}}
 	for _, a := range c.aborted {
 		if a.Last >= from {
 			c.txns.rest = append(c.txns.rest, a)
@@ -147,7 +147,7 @@ func (c *Cleaner) horizon() int64 {
 }
 
 // lastOfProducer says whether b carries the last sequence of its producer, or
-// where that has sent no batch with this epoch, the marker that began it.
+// where that has sent no batch with this epoch, its last marker.
 func (c *Cleaner) lastOfProducer(b record.Batch) bool {
 	if b.ProducerID() < 0 {
 		return false
@@ -159,7 +159,7 @@ func (c *Cleaner) lastOfProducer(b record.Batch) bool {
 	if n := len(p.Batches); n > 0 {
 		return p.Batches[n-1].Base == b.BaseOffset()
 	}
-	return b.Control() && b.ProducerEpoch() == p.Epoch
+	return b.Control() && b.ProducerEpoch() == p.Epoch && b.BaseOffset() >= p.lastMarker
 }
 
 // emptied is b without its records, which need not be readable.
@@ -239,6 +239,8 @@ type txnWalk struct {
 	rest      []Aborted      // not yet begun
 	aborted   map[int64]bool // begun and aborted: whether a batch was seen
 	committed map[int64]bool // begun and committed, as far as batches were seen
+	// ends has the offset of the marker for each of aborted. A repair may have dropped the marker itself.
+	ends map[int64]record.Offset
 }
 
 // skips takes the data batch b into account, and says whether compaction learns
@@ -253,7 +255,7 @@ func (w *txnWalk) skips(b record.Batch) bool {
 		return false
 	}
 	id := b.ProducerID()
-	if _, aborted := w.aborted[id]; aborted {
+	if _, aborted := w.aborted[id]; aborted && b.BaseOffset() < w.ends[id] {
 		w.aborted[id] = true
 		return true
 	}
@@ -264,6 +266,7 @@ func (w *txnWalk) skips(b record.Batch) bool {
 func (w *txnWalk) begin(last record.Offset) {
 	for len(w.rest) > 0 && w.rest[0].First <= last {
 		w.aborted[w.rest[0].Producer] = false
+		w.ends[w.rest[0].Producer] = w.rest[0].Last
 		w.rest = w.rest[1:]
 	}
 }
@@ -284,5 +287,6 @@ func (w *txnWalk) endedEmpty(b record.Batch) bool {
 	}
 	seen := w.aborted[id]
 	delete(w.aborted, id)
+	delete(w.ends, id)
 	return !seen
 }

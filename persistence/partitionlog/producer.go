@@ -21,6 +21,8 @@ type Producer struct {
 	Batches          []SequenceRange // the newest of this epoch, the oldest first
 	TxnFirst         record.Offset   // of the open transaction; -1: none is open
 	LastTime         int64           // ms since the epoch: of its last batch or marker
+
+	lastMarker record.Offset // -1: there was none
 }
 
 // LastSeq is the sequence of the newest record, -1 when none of this epoch is
@@ -60,6 +62,7 @@ func (p *producer) export() Producer {
 		ID: p.id, Epoch: p.epoch, CoordinatorEpoch: p.coordinatorEpoch,
 		Batches:  append([]SequenceRange(nil), p.batches[:p.count]...),
 		TxnFirst: p.txnFirst, LastTime: p.lastTime,
+		lastMarker: p.lastMarker,
 	}
 }
 
