@@ -59,7 +59,7 @@ func (t *Transport) newAcceptor(routes server.ClusterOpts, arrive arrival) *dire
 // Further calls in that session only update where it is.
 func (t *Transport) connectDirect(node int32, addresses []string, serverID string) {
 	p := (*t.peers.Load())[node]
-	if t.o.Lines == NoLines || p == nil || !p.up.Load() {
+	if t.o.Lines == NoLines || p == nil || !p.up.Load() || t.router.hop(node) != node {
 		return
 	}
 	password, _ := t.o.routeLogin().Password()

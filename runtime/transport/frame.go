@@ -48,6 +48,8 @@ const (
 	whole                     // something of the lane's users
 	part                      // a part of such
 	outOfBand                 // a message of OutOfBand
+	ping                      // padding, which shows that a lane of a link works; outside sessions
+	relayed                   // a frame with its own trailer, for the node in position
 )
 
 // trailer stands at the end of each frame, so that a payload stays where its
@@ -114,7 +116,7 @@ func split(b []byte) (trailer, []byte, error) {
 	switch {
 	case binary.LittleEndian.Uint16(e[46:]) == 0 || e[45] != 0 || t.from < 1:
 		return trailer{}, nil, errMalformed
-	case t.kind < hello || t.kind > outOfBand:
+	case t.kind < hello || t.kind > relayed:
 		return trailer{}, nil, fmt.Errorf("%w: kind %d", errMalformed, t.kind)
 	}
 	return t, b[:n], nil // with its capacity, by which the pool knows a buffer

@@ -128,7 +128,7 @@ func (t *Transport) post(p *peer, lane Lane, frame wirebuf.Vector, pooled *[]byt
 	if cap(frame.Own) > bufferMax {
 		pooled = nil
 	}
-	room := t.carrier.frameMax() - trailerBytes
+	room := t.carrier.frameMax() - 2*trailerBytes // the second is for a relay
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	// A large one need not wait until nothing else is on its way.

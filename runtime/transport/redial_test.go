@@ -98,11 +98,14 @@ func TestDiscoveredNodesConnectAfterAnOutage(t *testing.T) {
 			relays = append(relays, listenAt(t, addresses[id]))
 			relays[len(relays)-1].forwardTo(n)
 		}
-		nodes[2].see(t, 3, true)
+		until(t, "they are connected without node 1", func() bool {
+			peers := nodes[2].Figures().Peers
+			return len(peers) == 2 && peers[1].Line
+		})
 		for _, r := range relays {
 			r.cut()
 		}
-		nodes[2].see(t, 3, false)
+		until(t, "node 1 relays", func() bool { return nodes[2].Relayed(3) })
 	}
 }
 

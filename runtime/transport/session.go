@@ -10,6 +10,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/runtime/transport/internal/paths"
 )
 
 // beats says hello several times a second, and looks for nodes that say it no
@@ -51,6 +52,7 @@ func (t *Transport) beat(greet bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.expire()
+	t.router.step()
 	if greet {
 		t.greet(false)
 	}
@@ -68,6 +70,7 @@ func (t *Transport) learn() {
 // as after SIGSTOP: their silence was its own.
 func (t *Transport) forgive(stood time.Duration) {
 	t.log.Warn("this process was paused or starved of CPU; extending peer timeouts", "for", stood.Round(time.Millisecond))
+	t.router.table.Excuse(paths.All, t.router.now())
 	for _, p := range *t.peers.Load() {
 		if last := p.last.Load(); last != 0 {
 			p.last.CompareAndSwap(last, max(last, t.now()-int64(silence-2*beat)))
@@ -104,11 +107,14 @@ func (t *Transport) greet(leaving bool) {
 			g.hears = append(g.hears, heard{p.node, p.incarnation, p.session, p.theirs.Load(), uint8(p.open.Load())})
 		}
 	}
+	links, pings := t.router.table.Beat(t.router.now())
+	g.hears = appendLinks(g.hears, links)
 	g.hears = slices.AppendSeq(g.hears, maps.Values(t.outcasts))
 	t.greeted++
 	r := trailer{cluster: t.cluster.Load(), incarnation: t.o.Incarnation, position: t.greeted, from: t.o.Node, kind: hello}
 	said := g.append(nil)
-	t.out[Control].put(parcel{0, r.append(append(said, t.code(r, said)...)), nil})
+	t.router.broadcast(r.append(append(said, t.code(r, said)...)))
+	t.router.ping(pings)
 	for _, p := range *t.peers.Load() {
 		if p.theirs.Load() == 0 || leaving {
 			continue
@@ -189,6 +195,9 @@ func (t *Transport) hello(r trailer, b []byte) {
 	p.hello = r.position
 	if g.leaving {
 		t.lose(p, "peer is shutting down")
+		return
+	}
+	if !t.router.hear(r, g) {
 		return
 	}
 	if p.last.Swap(t.now()) == 0 {
@@ -300,6 +309,14 @@ func (t *Transport) arrive(lane Lane, data []byte) {
 func (t *Transport) accept(lane Lane, r trailer, payload []byte) {
 	t.in[lane].Lock()
 	defer t.in[lane].Unlock()
+	t.router.busySince[lane].Store(t.now())
+	defer t.router.busySince[lane].Store(0)
+	t.dispatch(lane, r, payload)
+	t.router.arrived(lane, r, len(payload))
+}
+
+// dispatch takes a frame that came directly or through a relay; under the lane's lock.
+func (t *Transport) dispatch(lane Lane, r trailer, payload []byte) {
 	if own := t.cluster.Load(); r.kind != hello && own != 0 && r.cluster != 0 && own != r.cluster {
 		t.refuse(OtherCluster, r.from)
 		return
@@ -307,6 +324,11 @@ func (t *Transport) accept(lane Lane, r trailer, payload []byte) {
 	switch r.kind {
 	case hello:
 		t.hello(r, payload)
+		return
+	case ping:
+		return
+	case relayed:
+		t.router.relay(lane, r, payload)
 		return
 	case ack:
 		if p := t.sender(r); p != nil && p.acknowledged(payload) {

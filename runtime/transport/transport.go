@@ -11,6 +11,8 @@
 // not heard for a second, leaves, or starts anew; then those who watch actors
 // of the other are told, those who asked are answered, and nothing that was
 // sent in it is taken any more: the senders' PIDs of it are dead.
+//
+// Where the link between two nodes is broken, a third one relays their frames.
 package transport
 
 import (
@@ -33,11 +35,12 @@ import (
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/internal/wirebuf"
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/transport/internal/paths"
 )
 
 const (
 	beat     = 200 * time.Millisecond // a node tells the others of itself
-	silence  = time.Second            // a node not heard for so long is down
+	silence  = paths.Silence          // a node not heard for so long is down
 	look     = beat / 4               // how often it is looked for that
 	hurry    = 20 * time.Millisecond  // between hellos while nodes get to know each other
 	leaveMax = 500 * time.Millisecond // for the last hello to go out
@@ -99,6 +102,7 @@ type Transport struct {
 	room      atomic.Pointer[func(to uint64)]
 	figures   figures
 
+	router     router
 	twins      twins
 	foreigners foreigners
 	outOfBand  OutOfBand
@@ -170,6 +174,8 @@ func start(o Options, open func(o Options, t *Transport, arrive arrival) (carrie
 	}
 	t.session.Store(rand.Uint32N(1 << 30)) // of another start no number comes again soon
 	t.outOfBand.t, t.outOfBand.peers = t, map[int32]*outOfBandPeer{}
+	t.router.t, t.router.table = t, paths.New(o.Node)
+	t.router.hops.Store(&paths.Hops{})
 	t.learn()
 	t.peers.Store(&map[int32]*peer{})
 	for l := range t.out {
@@ -216,6 +222,7 @@ func (t *Transport) write(lane Lane) {
 	failing := false
 	for parcels := range t.out[lane].all() {
 		for _, p := range parcels {
+			p = t.router.route(p)
 			err := t.carrier.publish(lane, p.to, p.data)
 			if err != nil {
 				t.figures.unsent[lane].Add(1)
