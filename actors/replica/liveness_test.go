@@ -58,7 +58,7 @@ func (c *clinic) write(d int64) bool {
 }
 
 func (c *clinic) live() {
-	for range 4 {
+	for round := range 6 {
 		for range 3 {
 			if !c.write(30 * second) {
 				c.violate("no write is acknowledged although all are healthy: %s", c.state())
@@ -66,7 +66,11 @@ func (c *clinic) live() {
 			}
 		}
 		c.run(5 * second)
-		sick := c.infect()
+		fault := c.infect
+		if round%3 == 2 {
+			fault = c.breakLinks
+		}
+		sick := fault()
 		c.run(livenessBound)
 		leader := c.leader()
 		for range 5 {
@@ -80,6 +84,7 @@ func (c *clinic) live() {
 		}
 		for _, id := range c.ids {
 			c.hosts[id].slow = 0
+			c.hosts[id].dropsEntries = false
 			c.hosts[id].unstick()
 		}
 		c.run(20 * second) // what a stalled disk was given lands
@@ -118,6 +123,26 @@ func (c *clinic) infect() (what string) {
 		what += fmt.Sprintf("node %d is %s ", h.id, how)
 	}
 	c.trace("%s", what)
+	return what
+}
+
+// breakLinks damages links of the leader, without a transport that notices or relays.
+func (c *clinic) breakLinks() (what string) {
+	leader := c.leader()
+	other := leader.id%uint64(c.size) + 1
+	switch c.pick(4) {
+	case 0:
+		what = fmt.Sprintf("node %d does not reach node %d", leader.id, other)
+		c.cut[[2]uint64{leader.id, other}] = true
+	case 1:
+		what = fmt.Sprintf("node %d does not hear node %d", leader.id, other)
+		c.cut[[2]uint64{other, leader.id}] = true
+	default:
+		what = fmt.Sprintf("the entries of node %d reach nobody", leader.id)
+		leader.dropsEntries = true
+	}
+	c.trace("%s", what)
+	c.write(tick) // an idle group has nothing to notice
 	return what
 }
 
@@ -181,6 +206,33 @@ func TestAQuiescentLeaderGivesWayAfterATransferThatFailed(t *testing.T) {
 	c.spoil = nil
 	if c.run(livenessBound); c.leader() == sick || c.fault != "" {
 		t.Errorf("the stalled node still leads: %s %s", c.fault, c.state())
+	}
+}
+
+func TestALeaderThatCommitsNothingGivesWayAndRefusesToLeadAgain(t *testing.T) {
+	c := newClinic(t, 0)
+	c.write(30 * second)
+	sick := c.leader()
+	sick.dropsEntries = true
+	if !c.write(livenessBound) || sick.stalls != 1 {
+		t.Fatalf("no write is acknowledged, or the stall is reported %d times: %s %s", sick.stalls, c.fault, c.state())
+	}
+	next := c.leader()
+	next.do(func() { next.member.Transfer(sick.id) })
+	if c.run(2 * second); c.leader() != next {
+		t.Errorf("leadership has moved again: %s", c.state())
+	}
+}
+
+func TestALeaderStaysWhileItsFollowersAreSlowToWrite(t *testing.T) {
+	c := newClinic(t, 0)
+	c.write(30 * second)
+	leader, term := c.leader(), c.leader().member.Term()
+	for _, h := range c.hosts {
+		h.slow = 12 * second
+	}
+	if !c.write(30*second) || leader.member.Term() != term {
+		t.Errorf("no write is acknowledged in term %d: %s %s", term, c.fault, c.state())
 	}
 }
 

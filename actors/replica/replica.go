@@ -76,6 +76,9 @@ type Config struct {
 	// Unfit says that this member should not lead while another can: its disk is slow, or
 	// its owner keeps failing; nil: never. It must not block. See GiveWay.
 	Unfit func() bool
+	// Stalled is told that the member has given up leadership because its entries did not reach
+	// the followers. It may be nil, and must not block.
+	Stalled func()
 	// Unreadable is told why the log could not be read; it may be nil. The follower that needs
 	// the entry waits until the log is repaired. If the member needs it itself, Turn fails.
 	Unreadable func(error)
@@ -147,6 +150,7 @@ type Member struct {
 	rival    reign // it was told of, see usurps
 	still    stillness
 	fitness  fitness
+	stall    stall
 	stuck    map[uint64]int // how long a member has been waiting for a snapshot
 	// silent are the members that have not answered since their node was gone: what
 	// they had once may not be there any more.
@@ -405,6 +409,9 @@ func (m *Member) step(msg *raftpb.Message) {
 		return
 	}
 	m.stir(msg)
+	if m.declines(msg) {
+		return
+	}
 	if t := msg.GetType(); t == raftpb.MsgAppResp || t == raftpb.MsgHeartbeatResp {
 		delete(m.silent, msg.GetFrom())
 	}
@@ -426,6 +433,7 @@ func (m *Member) Tick() {
 		m.tickAsked()
 		return
 	}
+	m.tickStall()
 	m.tickRaft()
 	m.tickSeek()
 	if m.conf.First && m.term == 0 {

@@ -20,6 +20,9 @@ type sickness struct {
 	stuckFor int
 	waiting  []func()
 
+	dropsEntries bool // its heartbeats arrive, its entries do not
+	stalls       int  // how often it has given way for that
+
 	corrupt map[persistence.EntryID]bool // reads of these fail
 	repairs int
 }

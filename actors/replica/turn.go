@@ -152,6 +152,7 @@ func (m *Member) take(rd raft.Ready) error {
 func (m *Member) led() {
 	m.begun, m.uncommitted, m.changeAt = 0, 0, 0
 	m.fitness.pause = 0
+	m.endStall()
 	clear(m.stuck)
 	if m.lead != raft.None {
 		m.still.campaign = 0

@@ -40,8 +40,10 @@ func (m *Member) tickRaft() {
 
 // defersTo says that msg begins a campaign which this member leaves to fitter ones.
 func (m *Member) defersTo(msg *raftpb.Message) bool {
-	return msg.GetType() == raftpb.MsgPreVote && m.fitness.leaderless < deferTicks && m.conf.Unfit != nil && m.conf.Unfit()
+	return msg.GetType() == raftpb.MsgPreVote && m.fitness.leaderless < deferTicks && m.unfit()
 }
+
+func (m *Member) unfit() bool { return m.stall.abstain > 0 || m.conf.Unfit != nil && m.conf.Unfit() }
 
 // GiveWay transfers leadership to the most up-to-date voter that is fit, if one is nearly caught
 // up. That needs no write on this node. The owner calls it again and again while it is unfit.

@@ -178,7 +178,7 @@ func (w *world) note(what string, numbers ...uint64) {
 // send carries messages of a node. They are bytes on the way.
 func (w *world) send(from uint64, list []*raftpb.Message) {
 	for _, m := range list {
-		if w.hosts[from].unheard || w.spoil != nil && w.spoil(m) {
+		if w.hosts[from].unheard || w.hosts[from].dropsEntries && len(m.GetEntries()) > 0 || w.spoil != nil && w.spoil(m) {
 			continue
 		}
 		b := replica.AppendMessage(nil, replica.Group{}, m)
@@ -267,7 +267,7 @@ func (h *host) start() {
 		Crowded: func() bool { return h.w.crowded },
 		ID:      h.id, Founders: h.founders, Log: h.disk, Applied: h.applied, Records: replica.RecordsOfBatch,
 		Snapshot: h.snapshot, Unclean: h.disk.unclean, AcceptLoss: h.w.lazy && !h.astray, Only: func() bool { return h.only }, Unused: h.unused, First: h.first, Seed: h.w.rand.Uint64() | 1, Logger: quiet,
-		Unfit: h.unfit,
+		Unfit: h.unfit, Stalled: func() { h.stalls++ },
 	}, h.w.bug)
 	if err != nil {
 		h.w.violate("node %d does not start: %v", h.id, err)
