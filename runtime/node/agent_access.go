@@ -3,12 +3,14 @@ package node
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"syscall"
 
 	"github.com/asynkron/protoactor-go/actor"
 
@@ -29,13 +31,14 @@ import (
 
 // agentAccess is how a node's agents keep their identity on the way to the cluster's
 // topics, and what ACLs deny them. An agent has no password, so in a secured cluster it
-// reaches other nodes through a tunnel, not through their listeners.
+// reaches other nodes through a tunnel, not through their listeners. So it does where a link is broken.
 type agentAccess struct {
 	kafka   *kafkaService
 	denials denial.Recorder // of all clients
 	agents  *denial.Agents
 	tunnel  *tunnel.Tunnel // nil: the node is alone
 	secured bool           // by ACLs, TLS or SASL
+	sockets peerSockets
 	unwatch func()
 
 	mu     sync.Mutex
@@ -71,12 +74,20 @@ func (ks *kafkaService) newAgentAccess(system *actor.ActorSystem) *agentAccess {
 	if err != nil {
 		panic(fmt.Sprintf("start the tunnel: %v", err)) // nothing else has this name
 	}
+	a.sockets.links = map[int32]peerLink{}
 	a.unwatch = ks.cluster.meeting.transport.Watch(func(p transport.Peer) {
+		if !p.Up || a.relayed(p.Node) {
+			a.sockets.drop(p.Node)
+		}
 		if !p.Up {
 			task.Go(owner, func() { a.tunnel.Drop(p.Node) }) // it sends, which a watcher must not
 		}
 	})
 	return a
+}
+
+func (a *agentAccess) relayed(node int32) bool {
+	return a.kafka.cluster.meeting.transport.Relayed(node)
 }
 
 // tunneled is an agent's end of a connection to another node.
@@ -86,18 +97,24 @@ type tunneled struct {
 }
 
 // dial connects to the node that clients reach at address. It returns nil if that is no
-// other node of the cluster, or if a plain socket will do.
+// other node of the cluster, or if it refuses: the client then dials, and reports the error.
 func (a *agentAccess) dial(image *controller.Image, address string) net.Conn {
-	if !a.secured {
+	if a.tunnel == nil {
 		return nil
 	}
 	at := slices.IndexFunc(image.Brokers, func(b controller.Broker) bool { return advertises(b, address) })
 	if at < 0 || image.Brokers[at].Node == a.kafka.opt.Config.BrokerID() {
 		return nil
 	}
+	node := image.Brokers[at].Node
+	if link := a.sockets.link(node); !a.secured && !a.relayed(node) {
+		if conn, err := dialPeer(link, address); err == nil || errors.Is(err, syscall.ECONNREFUSED) {
+			return conn
+		}
+	}
 	client, end := inprocess.Pipe()
 	label := new(inprocess.Label)
-	a.tunnel.Join(end, image.Brokers[at].Node, func() []byte {
+	a.tunnel.Join(end, node, func() []byte {
 		greeting, _ := json.Marshal(label.Identity()) // strings always encode
 		return greeting
 	})

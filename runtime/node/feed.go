@@ -56,7 +56,7 @@ func (ks *kafkaService) insideAddr() string {
 }
 
 // inside connects the node's agents to its topics where address names this node, and to
-// the other nodes of a secured cluster. Else it returns nil.
+// the other nodes of its cluster. Else it returns nil.
 func (ks *kafkaService) inside(address string) net.Conn {
 	switch s := ks.served.Load(); {
 	case s == nil:
