@@ -34,6 +34,7 @@ func assemble(env Env, restored persistence.Restored) *Broker {
 	disks.loop = newLoop("disk-monitor", disks.monitor)
 	disks.peers.Store(new([]uint64))
 	w := &watchdog{catalog: c, leaders: l, disks: disks, probations: map[partition.ID]*probation{}, reports: map[int32]heardHealth{}}
+	w.isolation = newIsolation(l)
 	w.service = service.New(watchdogPath, w.run)
 	bal := &balancer{c, l, disks, w}
 	re := &reassignment{catalog: c, leaders: l, disks: disks, balancer: bal}

@@ -76,6 +76,8 @@ type Env struct {
 	// Peers has fn told of each other node that can be reached, and from then on
 	// of each that comes or goes. fn may still run when stop returns.
 	Peers func(fn func(node int32, up bool)) (stop func())
+	// BrokenLinks describes the links to running nodes that fail. It may be nil, and must not block.
+	BrokenLinks func() []string
 	// Founders are the nodes that the cluster begins with. Without any, and with an
 	// Exchange, the node joins a cluster that is there: whoever can be reached is
 	// asked.

@@ -12,6 +12,7 @@ import (
 const (
 	causeDisk   = "slow_disk"
 	causeDamage = "damaged_replica"
+	causeLink   = "broken_link"
 )
 
 const (

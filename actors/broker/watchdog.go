@@ -29,9 +29,10 @@ const (
 // It uses no disk and no actor of this node, and so runs beside the broker in the tree.
 type watchdog struct {
 	*catalog
-	service *service.Service
-	leaders *leaders
-	disks   *diskMonitor
+	service   *service.Service
+	leaders   *leaders
+	disks     *diskMonitor
+	isolation *isolation
 
 	// These belong to the service.
 	disk          slowDisk
@@ -76,6 +77,7 @@ func (w *watchdog) check() {
 	giveWay := w.checkDisk(&report, peers)
 	found := w.env.Tree.Check()
 	w.checkReplicas(&report, found, giveWay)
+	w.checkLinks(&report)
 	report.Problems = append(report.Problems, ActorProblems(found)...)
 	w.publishHealth(report)
 }
@@ -124,6 +126,15 @@ func (w *watchdog) checkDisk(report *HealthReport, peers []int32) (giveWay bool)
 	return giveWay
 }
 
+func (w *watchdog) checkLinks(report *HealthReport) {
+	w.isolation.check()
+	if w.env.BrokenLinks != nil {
+		for _, problem := range w.env.BrokenLinks() {
+			report.add(Problem{Cause: causeLink, Text: problem})
+		}
+	}
+}
+
 // checkReplicas has each replica give way whose disk, actor, coordinator or log is sick.
 func (w *watchdog) checkReplicas(report *HealthReport, found []supervise.Problem, slow bool) {
 	sick := map[string]supervise.Problem{}
@@ -146,9 +157,16 @@ func (w *watchdog) checkReplicas(report *HealthReport, found []supervise.Problem
 		}
 		if unfit {
 			report.UnfitFor = append(report.UnfitFor, r.ID())
+		}
+		stalled := r.Stalled()
+		if stalled {
+			report.add(Problem{Cause: causeLink, Text: fmt.Sprintf("the records of %s did not reach its followers, so it has given up leadership; check the network", r.ID())})
+		}
+		if stalled || unfit {
 			if w.probations[r.ID()] == nil {
 				w.probations[r.ID()] = &probation{}
 			}
+			w.probations[r.ID()].update(true)
 		}
 		if damage := r.Check(partition.Checkup{Down: own.Cause == supervise.Down, Unfit: unfit || all || slow, Fit: fit, Works: works}); damage != "" {
 			report.Damaged = append(report.Damaged, r.ID())

@@ -58,6 +58,10 @@ func (r Ref) Check(c Checkup) (damage string) {
 	return damage
 }
 
+// Stalled reports whether the replica has given up leadership since the last call, because its
+// records did not reach the followers. It is for the caller of Check.
+func (r Ref) Stalled() bool { return r.p.stalled.Swap(false) }
+
 var errDown = fmt.Errorf("%w: its replica is down", ErrNotLeader)
 
 // releaseProducers answers the appends that an actor had proposed when it went down, so that their

@@ -96,6 +96,7 @@ type part struct {
 	peers   repairPeers
 
 	unfit      atomic.Bool // see Checkup
+	stalled    atomic.Bool // see Ref.Stalled
 	uploads    tiered.UploadGate
 	receiving  sync.Mutex // held during Receive; Check takes it from an actor that is down
 	downChecks int        // belongs to Check

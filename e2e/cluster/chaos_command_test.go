@@ -74,9 +74,11 @@ func TestChaosNetworkFaultsTakeEffectAndEnd(t *testing.T) {
 	chaosSees(a, cut, 1)
 
 	a.Do("chaos", "drop", b.Name(), "--from", cut.Name(), "--percent", "100", "--for", "1h", "--detach")
-	chaosSees(b, cut, 0)
+	chaosAwait(b, `sluice_node_unhealthy\{cause="broken_link".*\} 1`)
+	chaosSees(b, cut, 1) // through a
 	chaosSees(b, a, 1)
 	cut.Do("chaos", "heal")
+	chaosAwait(b, `sluice_node_unhealthy\{cause="broken_link".*\} 0`)
 	chaosSees(b, cut, 1)
 
 	// Every acknowledgement needs a message to a follower and one back.

@@ -65,7 +65,7 @@ func (h *securityHandler) createACLs(r *request) {
 		}
 	}
 	resp := kmsg.NewPtrCreateACLsResponse()
-	for _, failed := range h.createValid(rules) {
+	for _, failed := range h.createValid(r.whileConnected(), rules) {
 		resp.Results = append(resp.Results, kmsg.CreateACLsResponseResult{ErrorCode: codeOf(failed), ErrorMessage: explain(failed)})
 	}
 	r.answer(resp)
@@ -73,7 +73,7 @@ func (h *securityHandler) createACLs(r *request) {
 
 // createValid returns why each rule was not created. It checks them here, because JSON
 // on the way to the controller would turn a name that is not UTF-8 into another name.
-func (h *securityHandler) createValid(rules []acl.Rule) []error {
+func (h *securityHandler) createValid(ctx context.Context, rules []acl.Rule) []error {
 	if !h.hasACLs {
 		return slices.Repeat([]error{errNoAuthorizer}, len(rules))
 	}
@@ -85,7 +85,7 @@ func (h *securityHandler) createValid(rules []acl.Rule) []error {
 			valid, positions = append(valid, a), append(positions, i)
 		}
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), changeMax)
+	ctx, cancel := context.WithTimeout(ctx, changeMax)
 	defer cancel()
 	results, err := h.broker.Controller().AlterACLs(ctx, controller.AlterACLs{Create: valid})
 	for n, i := range positions {
@@ -104,7 +104,7 @@ func (h *securityHandler) deleteACLs(r *request) {
 			Principal: f.Principal, Host: f.Host, Operation: f.Operation, Permission: f.PermissionType,
 		}
 	}
-	deleted, err := h.deleteMatching(filters)
+	deleted, err := h.deleteMatching(r.whileConnected(), filters)
 	resp := kmsg.NewPtrDeleteACLsResponse()
 	resp.Results = make([]kmsg.DeleteACLsResponseResult, len(filters))
 	for i := range resp.Results {
@@ -127,11 +127,11 @@ func (h *securityHandler) deleteACLs(r *request) {
 
 // deleteMatching returns what it deleted for each filter. The controller gets the ACLs
 // themselves, so a retry after a failover cannot delete more than the answer lists.
-func (h *securityHandler) deleteMatching(filters []acl.Filter) ([][]acl.Rule, error) {
+func (h *securityHandler) deleteMatching(ctx context.Context, filters []acl.Filter) ([][]acl.Rule, error) {
 	if !h.hasACLs {
 		return nil, errNoAuthorizer
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), changeMax)
+	ctx, cancel := context.WithTimeout(ctx, changeMax)
 	defer cancel()
 	if err := h.broker.Controller().CatchUp(ctx); err != nil { // with ACLs just created through another node
 		return nil, err

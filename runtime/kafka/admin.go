@@ -18,9 +18,9 @@ const (
 )
 
 // changing is how long a change that a client asks for may take.
-func changing(millis int32) (context.Context, context.CancelFunc) {
+func changing(parent context.Context, millis int32) (context.Context, context.CancelFunc) {
 	d := min(max(time.Duration(millis)*time.Millisecond, changeMin), changeMax)
-	return context.WithTimeout(context.Background(), d)
+	return context.WithTimeout(parent, d)
 }
 
 // explain is what a client is told about err besides its code.

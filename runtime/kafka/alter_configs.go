@@ -24,7 +24,7 @@ func (h *configHandler) alterConfigs(r *request) {
 			list[i].ops = append(list[i].ops, controller.ConfigOp{Name: c.Name, Op: controller.Set, Value: c.Value})
 		}
 	}
-	failed := h.alter(list, req.ValidateOnly)
+	failed := h.alter(r.whileConnected(), list, req.ValidateOnly)
 	resp := kmsg.NewPtrAlterConfigsResponse()
 	for i, a := range list {
 		to := kmsg.NewAlterConfigsResponseResource()
@@ -45,8 +45,8 @@ type alteration struct {
 
 // alter changes configs, and waits until partitions go by them. It answers why
 // each could not be changed.
-func (h *configHandler) alter(list []alteration, validateOnly bool) []error {
-	ctx, cancel := context.WithTimeout(context.Background(), changeMax)
+func (h *configHandler) alter(ctx context.Context, list []alteration, validateOnly bool) []error {
+	ctx, cancel := context.WithTimeout(ctx, changeMax)
 	defer cancel()
 	failed := make([]error, len(list))
 	resources := make([]controller.Alteration, len(list))

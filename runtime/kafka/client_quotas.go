@@ -100,7 +100,7 @@ func byQuotaOrder(a, b string) int {
 // result of its own.
 func (h *configHandler) alterClientQuotas(r *request) {
 	req := r.body.(*kmsg.AlterClientQuotasRequest)
-	ctx, cancel := context.WithTimeout(context.Background(), changeMax)
+	ctx, cancel := context.WithTimeout(r.whileConnected(), changeMax)
 	defer cancel()
 	list := make([]controller.QuotaAlteration, len(req.Entries))
 	for i := range req.Entries {

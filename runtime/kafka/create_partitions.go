@@ -13,7 +13,7 @@ import (
 // up controller_mutation_rate is refused from version 3 on.
 func (h *topicHandler) createPartitions(r *request) {
 	req := r.body.(*kmsg.CreatePartitionsRequest)
-	ctx, cancel := changing(req.TimeoutMillis)
+	ctx, cancel := changing(r.whileConnected(), req.TimeoutMillis)
 	defer cancel()
 	topics := make([]controller.MorePartitions, len(req.Topics))
 	for i := range req.Topics {

@@ -18,7 +18,7 @@ import (
 //     on its id. To validate only changes nothing.
 func (h *topicHandler) newTopics(r *request) {
 	req := r.body.(*kmsg.CreateTopicsRequest)
-	ctx, cancel := changing(req.TimeoutMillis)
+	ctx, cancel := changing(r.whileConnected(), req.TimeoutMillis)
 	defer cancel()
 	topics := make([]controller.NewTopic, len(req.Topics))
 	bad, charged := make([]error, len(req.Topics)), make([]int, len(req.Topics))

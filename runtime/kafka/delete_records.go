@@ -21,7 +21,7 @@ import (
 //   - Topics that are only compacted, and internal ones, keep their records.
 func (h *partitionHandler) deleteRecords(r *request) {
 	req := r.body.(*kmsg.DeleteRecordsRequest)
-	ctx, cancel := changing(req.TimeoutMillis)
+	ctx, cancel := changing(context.Background(), req.TimeoutMillis)
 	defer cancel()
 	resp := kmsg.NewPtrDeleteRecordsResponse()
 	var all []cutting

@@ -13,7 +13,7 @@ import (
 // controller_mutation_rate is refused from version 5 on.
 func (h *topicHandler) deleteTopics(r *request) {
 	req := r.body.(*kmsg.DeleteTopicsRequest)
-	ctx, cancel := changing(req.TimeoutMillis)
+	ctx, cancel := changing(r.whileConnected(), req.TimeoutMillis)
 	defer cancel()
 	var refs []controller.TopicRef
 	resp := kmsg.NewPtrDeleteTopicsResponse()

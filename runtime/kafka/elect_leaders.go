@@ -25,7 +25,7 @@ func (h *partitionHandler) electLeaders(r *request) {
 		r.answer(resp)
 		return
 	}
-	ctx, cancel := changing(req.TimeoutMillis)
+	ctx, cancel := changing(r.whileConnected(), req.TimeoutMillis)
 	defer cancel()
 	image := h.image()
 	topics, all := req.Topics, req.Topics == nil

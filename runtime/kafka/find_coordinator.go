@@ -34,7 +34,7 @@ func (h *clusterHandler) findCoordinator(r *request) {
 		return
 	}
 	r.background(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), createWait)
+		ctx, cancel := context.WithTimeout(r.whileConnected(), createWait)
 		defer cancel()
 		_ = await(ctx) // else it is told as it is
 		list, _ := h.coordinatorsOf(req.CoordinatorType, keys)

@@ -19,7 +19,7 @@ func (h *configHandler) incrementalAlterConfigs(r *request) {
 			list[i].ops = append(list[i].ops, controller.ConfigOp{Name: c.Name, Op: controller.Op(c.Op), Value: c.Value})
 		}
 	}
-	failed := h.alter(list, req.ValidateOnly)
+	failed := h.alter(r.whileConnected(), list, req.ValidateOnly)
 	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()
 	for i, a := range list {
 		to := kmsg.NewIncrementalAlterConfigsResponseResource()

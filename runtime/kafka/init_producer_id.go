@@ -38,7 +38,7 @@ func (h *txnHandler) initProducerID(r *request) {
 		return
 	}
 	r.background(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), idsMax)
+		ctx, cancel := context.WithTimeout(r.whileConnected(), idsMax)
 		defer cancel()
 		id, err := h.producerIDs.fetch(ctx, h.broker.Controller().AllocateProducerIDs)
 		if err != nil {

@@ -69,7 +69,7 @@ func (h *topicHandler) createTopics(r *request, names []string) (partitions int,
 	if len(names) == 0 {
 		return 0, nil
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), createWait)
+	ctx, cancel := context.WithTimeout(r.whileConnected(), createWait)
 	defer cancel()
 	var topics []controller.NewTopic
 	for _, name := range names {

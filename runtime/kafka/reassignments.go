@@ -16,7 +16,7 @@ import (
 // when they are. Null takes back what is under way.
 func (h *partitionHandler) alterReassignments(r *request) {
 	req := r.body.(*kmsg.AlterPartitionAssignmentsRequest)
-	ctx, cancel := changing(req.TimeoutMillis)
+	ctx, cancel := changing(r.whileConnected(), req.TimeoutMillis)
 	defer cancel()
 	var list []controller.Placement
 	for i := range req.Topics {

@@ -74,6 +74,7 @@ type reply interface {
 
 // answer sends resp, which is handed over. It does not block: actors call it.
 func (r *request) answer(resp kmsg.Response) {
+	r.redirect(resp)
 	encoded := r.encode(resp, 0)
 	if len(r.changes) == 0 {
 		r.conn.answered(r, encoded, nil)

@@ -70,7 +70,7 @@ func (h *securityHandler) alterSCRAMCredentials(r *request) {
 		}
 	}
 	if len(valid) > 0 {
-		ctx, cancel := context.WithTimeout(context.Background(), changeMax)
+		ctx, cancel := context.WithTimeout(r.whileConnected(), changeMax)
 		defer cancel()
 		results, err := h.broker.Controller().AlterUsers(ctx, q)
 		for i, c := range valid {

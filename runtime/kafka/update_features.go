@@ -24,7 +24,7 @@ const (
 // without saying so.
 func (h *clusterHandler) updateFeatures(r *request) {
 	req := r.body.(*kmsg.UpdateFeaturesRequest)
-	ctx, cancel := changing(req.TimeoutMillis)
+	ctx, cancel := changing(r.whileConnected(), req.TimeoutMillis)
 	defer cancel()
 	levels := make([]controller.FeatureLevel, len(req.FeatureUpdates))
 	var bad error

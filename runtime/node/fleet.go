@@ -14,7 +14,9 @@ func (h *agentHost) FleetNode() fleet.Node {
 	return fleet.Node{
 		Name: h.opt.Config.Name, Version: h.opt.Version, Log: h.opt.Log, Audit: h.kafka.security.audit, Peers: h.kafka.peers,
 		Broker: h.cluster.clustered, Topic: h.topics.topic, Schema: h.kafka.schemas.registry.Relay,
-		Current: func() bool { return h.cluster.currentMetadata() != nil && h.cluster.leased() },
+		Current: func() bool {
+			return h.cluster.currentMetadata() != nil && h.cluster.leased() && !h.cluster.Broker().Isolated()
+		},
 		CheckBatch: func(principal, topic string, b record.Batch, config *partition.Config) (time.Duration, error) {
 			return h.kafka.served.Load().inside.CheckBatch(principal, topic, b, config)
 		},

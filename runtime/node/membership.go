@@ -142,7 +142,7 @@ func (m *membership) fencedOff() string {
 	switch {
 	case here.State == controller.Fenced:
 		return "the cluster has fenced this node: the controller gets no heartbeat from it"
-	case here.Up() && !b.Controller().Leased(): // cut off, it is not told that it is fenced
+	case here.Up() && (b.Isolated() || !b.Controller().Leased()): // cut off, it is not told that it is fenced
 		return cmp.Or(m.headless(), "no controller answers this node: other nodes may take over its partitions and agents")
 	}
 	return ""
