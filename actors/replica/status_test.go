@@ -34,14 +34,18 @@ func TestWhoDoesNotTakeOverIsToldAgain(t *testing.T) {
 
 func TestAChangeOfMembersIsOpenHoweverLongItsCommitTakes(t *testing.T) {
 	w, lead, other := atRest(t)
-	w.spoil = func(m *raftpb.Message) bool { return m.GetType() == raftpb.MsgApp }
+	for _, h := range w.hosts {
+		h.slow = 11 * second
+	}
 	if err := lead.change(&raftpb.ConfChangeSingle{Type: raftpb.ConfChangeRemoveNode.Enum(), NodeId: &other.id}); err != nil {
 		t.Fatal(err)
 	}
 	if w.run(10 * second); !lead.member.Status().Changing {
-		t.Error("no change is open, though nobody else has heard of it")
+		t.Error("no change is open, though nobody has stored it")
 	}
-	w.spoil = nil
+	for _, h := range w.hosts {
+		h.slow = 0
+	}
 	w.run(2 * second)
 	if s := lead.member.Status(); s.Changing || len(s.Conf.GetVoters()) != 2 {
 		t.Errorf("the voters are %v, want two; a change is open: %v", s.Conf.GetVoters(), s.Changing)
