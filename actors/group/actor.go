@@ -81,6 +81,11 @@ type (
 		world  World
 		offset record.Offset
 	}
+	// loadFailed is why an attempt to read the log has failed.
+	loadFailed struct {
+		life int
+		err  error
+	}
 	// appended is what became of a batch.
 	appended struct {
 		life  int
@@ -149,7 +154,8 @@ func (a *Actor) follow() {
 func (a *Actor) load() {
 	a.loading.Begin()
 	life, epoch, c := a.life, a.epoch, a.coordinator
-	task.Go(c.Tree.Owner(c.self.Load().Id), func() { c.put(c.read(life, epoch)) })
+	ctx := a.incarnation.Context()
+	task.Go(c.Tree.Owner(c.self.Load().Id), func() { c.put(c.read(ctx, life, epoch)) })
 }
 
 // rest lets go of what belongs to this life.
@@ -201,6 +207,10 @@ func (a *Actor) work() {
 			a.appended(item)
 		case loaded:
 			a.loaded(item)
+		case loadFailed:
+			if item.life == a.life {
+				a.loading.Attempted(item.err)
+			}
 		case moved:
 			a.follow()
 			a.catchUp()

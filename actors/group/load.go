@@ -1,6 +1,7 @@
 package group
 
 import (
+	"context"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
@@ -18,18 +19,23 @@ const (
 
 // read makes the state that the log tells. It tries until the log can be read or
 // the leadership of epoch is over; a coordinator without its past is none.
-func (c *coordinator) read(life int, epoch int32) loaded {
+func (c *coordinator) read(ctx context.Context, life int, epoch int32) loaded {
 	for attempt := 0; ; attempt++ {
 		m, err := c.readOnce(life, epoch)
 		if err == nil {
 			return m
 		}
-		if c.inbox.Closed() || !c.leads(epoch) {
+		if ctx.Err() != nil || !c.leads(epoch) {
 			return loaded{}
 		}
 		wait := backoff.Policy{Min: loadRetry, Max: 30 * time.Second}.Delay(attempt)
 		c.Logger.Warn("group coordinator cannot read its log", "partition", c.Log.ID(), "err", err, "retry", wait)
-		time.Sleep(wait)
+		c.put(loadFailed{life, err})
+		select {
+		case <-time.After(wait):
+		case <-ctx.Done():
+			return loaded{}
+		}
 	}
 }
 
