@@ -3,12 +3,12 @@ package partition
 import (
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicehq/sluice/actors/replica"
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -17,7 +17,7 @@ import (
 type Actor struct {
 	*part
 	core  *core
-	timer *time.Timer // of tend
+	timer *supervise.Timer // of tend
 
 	// full is why the volume did not take a write of raft's own: nothing goes on
 	// until it does.
@@ -36,7 +36,7 @@ func (a *Actor) Receive(ctx actor.Context) {
 	switch ctx.Message().(type) {
 	case *actor.Started:
 		a.pid.Store(ctx.Self())
-		a.start()
+		a.start(supervise.IncarnationOf(ctx))
 		a.turn()
 	case Arrived:
 		a.turn()
@@ -51,8 +51,9 @@ func (a *Actor) Receive(ctx actor.Context) {
 
 // start takes the partition up from its log. What an earlier life has handed to
 // the store is waited for, and answered by what the log says.
-func (a *Actor) start() {
-	a.timer = time.AfterFunc(a.tendEvery(), func() { a.system.Root.Send(a.pid.Load(), tend{}) })
+func (a *Actor) start(in *supervise.Incarnation) {
+	a.health.Store(newHealth(in))
+	a.timer = in.After(a.tendEvery(), tend{})
 	a.inbox.settle()
 	a.abandonPass()
 	log, err := a.openLog()
@@ -85,7 +86,6 @@ func (a *Actor) start() {
 
 // interrupt answers those who wait for something that the next life knows nothing of.
 func (a *Actor) interrupt() {
-	a.timer.Stop()
 	if a.core != nil {
 		a.core.dropAsked()
 		a.core.handedOver(ErrInterrupted)
@@ -243,7 +243,6 @@ func (a *Actor) rest() {
 // the log is stored, so that the next start reads little.
 func (a *Actor) stop() {
 	defer a.memory.lease.Release()
-	a.timer.Stop()
 	a.ending.Lock()
 	a.endLife()
 	a.ending.Unlock()

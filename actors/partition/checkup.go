@@ -29,6 +29,7 @@ type Checkup struct {
 // needs neither the actor nor the disk.
 func (r Ref) Check(c Checkup) (damage string) {
 	p := r.p
+	r.checkCommits()
 	damage = p.damage.Load().lasting()
 	unfit := c.Unfit || c.Down || damage != ""
 	p.unfit.Store(unfit)

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -26,7 +27,12 @@ func (c *Config) compaction() partitionlog.Compaction {
 // goroutines, one pass at a time; the actor takes note in between.
 func (a *Actor) compact(now time.Time) {
 	c := a.config.Load()
-	if !c.Compact || a.compacting || a.core.unclean {
+	if a.compacting {
+		return
+	}
+	compacting := a.health.Load().compaction
+	if !c.Compact || a.core.unclean {
+		compacting.Done()
 		return
 	}
 	a.compacting = true
@@ -34,7 +40,7 @@ func (a *Actor) compact(now time.Time) {
 	planner, compaction := a, c.compaction()
 	compaction.KeepDeletesFrom = a.core.cleanableTo() + 1
 	p.inBackground(func() {
-		pass, err := p.preparePass(compaction, stable, now.UnixMilli())
+		pass, err := p.preparePass(compacting, compaction, stable, now.UnixMilli())
 		ref.call(call{
 			do: func(a *Actor) {
 				if a != planner { // the restart may have replaced the log
@@ -50,7 +56,7 @@ func (a *Actor) compact(now time.Time) {
 
 // preparePass rewrites the log beside the one that counts; nil: it is not worth
 // it yet. Whoever gets a pass holds the right to compact until it ends.
-func (p *part) preparePass(c partitionlog.Compaction, stable record.Offset, now int64) (pass *partitionlog.Pass, err error) {
+func (p *part) preparePass(compacting *supervise.Work, c partitionlog.Compaction, stable record.Offset, now int64) (pass *partitionlog.Pass, err error) {
 	log, index := p.log.Load(), p.index.Load()
 	backlog := p.backlog.Load()
 	if backlog == nil {
@@ -72,6 +78,7 @@ func (p *part) preparePass(c partitionlog.Compaction, stable record.Offset, now 
 	case <-p.life.Done():
 		return nil, p.life.Err()
 	}
+	compacting.Begin() // not before: waiting for other partitions is no stall
 	defer func() {
 		if pass == nil {
 			<-compactions
@@ -89,7 +96,7 @@ func (p *part) preparePass(c partitionlog.Compaction, stable record.Offset, now 
 		defer p.stateMu.RUnlock()
 		return p.state.Producer(id)
 	}
-	return c.PrepareWith(p.life, log, r, producer, aborted, now)
+	return c.PrepareWith(partitionlog.WithProgress(p.life, compacting.Progress), log, r, producer, aborted, now)
 }
 
 // prepared goes on with a pass. The state forgets the transactions whose
@@ -97,7 +104,7 @@ func (p *part) preparePass(c partitionlog.Compaction, stable record.Offset, now 
 // was told of one would wait for its marker, and skip what follows.
 func (a *Actor) prepared(pass *partitionlog.Pass, err error) {
 	if pass == nil {
-		a.compacting = false
+		a.endPass(err)
 		if err != nil && !errors.Is(err, persistence.ErrTrimmed) && a.life.Err() == nil {
 			a.Log.Warn("compaction", "partition", a.ID.String(), "err", err)
 		}
@@ -109,7 +116,7 @@ func (a *Actor) prepared(pass *partitionlog.Pass, err error) {
 	a.pass = pass                                // should this life of the actor end meanwhile
 	if pass.LastCleaned > a.core.cleanableTo() { // a copy has begun meanwhile
 		a.abandonPass()
-		a.compacting = false
+		a.endPass(nil)
 		return
 	}
 	stored := func(_ *core, err error) {
@@ -117,7 +124,7 @@ func (a *Actor) prepared(pass *partitionlog.Pass, err error) {
 		case a.pass != pass: // it was given up meanwhile
 		case err != nil:
 			a.abandonPass()
-			a.compacting = false
+			a.endPass(err)
 		default:
 			a.pass = nil
 			a.finishPass(pass)
@@ -148,13 +155,18 @@ func (a *Actor) finishPass(pass *partitionlog.Pass) {
 }
 
 func (a *Actor) compacted(pass *partitionlog.Pass, err error) {
-	a.compacting = false
+	a.endPass(err)
 	if err != nil {
 		a.Log.Warn("compaction", "partition", a.ID.String(), "err", err)
 		return
 	}
 	a.core.keepThen(func(*core, error) {}) // the index has other sizes now
 	a.Log.Debug("compacted", "partition", a.ID.String(), "from", int64(pass.From), "to", int64(pass.To), "before", pass.Before, "after", pass.After)
+}
+
+func (a *Actor) endPass(err error) {
+	a.compacting = false
+	a.health.Load().compaction.Attempted(unlessTrimmed(err))
 }
 
 // dropPass gives a pass up.

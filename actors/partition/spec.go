@@ -94,6 +94,7 @@ type part struct {
 	damage  atomic.Pointer[damage]               // of log
 	discard atomic.Pointer[persistence.Log]      // is replaced at the next start by a copy of the leader's
 	peers   repairPeers
+	health  atomic.Pointer[health] // nil before the actor starts
 
 	unfit      atomic.Bool // see Checkup
 	stalled    atomic.Bool // see Ref.Stalled

@@ -263,6 +263,7 @@ func (p *Pass) clean(ctx context.Context, c *Cleaner, l *persistence.Log, keepsD
 func eachBatch(ctx context.Context, l *persistence.Log, from, to record.Offset, fn func(persistence.Entry, record.Batch) (bool, error)) error {
 	var buf []byte
 	defer func() { record.PutBuffer(buf) }()
+	step := progressOf(ctx)
 	for from < to {
 		var entries []persistence.Entry
 		err := l.Entries(from, func(e persistence.Entry) bool {
@@ -279,6 +280,7 @@ func eachBatch(ctx context.Context, l *persistence.Log, from, to record.Offset, 
 			if err := ctx.Err(); err != nil {
 				return err
 			}
+			step()
 			if buf, err = l.Read(e, buf[:0]); errors.Is(err, persistence.ErrTrimmed) {
 				continue
 			} else if err != nil {

@@ -1,0 +1,59 @@
+package partition
+
+import (
+	"errors"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// maintenanceLimit is how long one step of compaction or retention may take.
+const maintenanceLimit = time.Minute
+
+// health is the work of one incarnation of a replica that counts for its node's health.
+type health struct {
+	commits, compaction, retention, eviction *supervise.Work
+
+	committed record.Offset // at the last checkCommits, to which it belongs
+}
+
+func newHealth(in *supervise.Incarnation) *health {
+	h := &health{
+		commits:    in.Work("committing records"),
+		compaction: in.Work("compacting"),
+		retention:  in.Work("applying retention"),
+		eviction:   in.Work("applying local retention"),
+	}
+	h.compaction.Limit = maintenanceLimit
+	h.retention.Limit = maintenanceLimit
+	h.eviction.Limit = maintenanceLimit
+	return h
+}
+
+// checkCommits samples the offsets, so that an append costs nothing. A new leader has to commit
+// before it serves.
+func (r Ref) checkCommits() {
+	h := r.p.health.Load()
+	if h == nil {
+		return
+	}
+	committed := r.HighWatermark()
+	elected := r.p.leader.Load().node == r.p.Node
+	waits := r.LogEnd() > committed || !r.p.leading.Load()
+	if elected && waits && committed == h.committed {
+		h.commits.Begin()
+	} else {
+		h.commits.Done()
+	}
+	h.committed = committed
+}
+
+// unlessTrimmed drops the error of maintenance that a trim has overtaken.
+func unlessTrimmed(err error) error {
+	if errors.Is(err, persistence.ErrTrimmed) {
+		return nil
+	}
+	return err
+}
