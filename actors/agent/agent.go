@@ -50,6 +50,8 @@ type Env struct {
 	// Account, unless nil, is called while Status has the final counts of a component that
 	// stops, and again when it is gone, before another takes its name.
 	Account func(status func() Status)
+	// Pauses, unless nil, carries pauses to the node that runs the agent next.
+	Pauses SharedPauses
 }
 
 // Agent builds the parts of one agent, changes them and stops them. Its
@@ -126,7 +128,7 @@ func Start(ctx context.Context, env Env, a *topologies.Agent) (*Agent, error) {
 		channels: map[string]channelPart{}, sinks: map[string]sinkPart{}, sources: map[string]sourcePart{},
 	}
 	var err error
-	if g.paused, err = loadPauses(env.Store, a.Name); err != nil {
+	if g.paused, err = loadPauses(env, a.Name); err != nil {
 		return nil, fmt.Errorf("start agent %s: read which components are paused: %w", a.Name, err)
 	}
 	g.carried = g.stagedOrWarn().total()
@@ -199,7 +201,7 @@ func (g *Agent) Apply(ctx context.Context, next *topologies.Agent) error {
 	g.mu.Lock()
 	g.findLeft()
 	g.mu.Unlock()
-	g.prunePauses(next)
+	g.prunePauses(next, g.sharePauses)
 	g.warnOfFlumeBacklogs(next)
 	g.awaitOpen(ctx, started)
 	return nil

@@ -132,7 +132,7 @@ func (g *Agent) Remove(ctx context.Context) {
 	g.stop(ctx, g.drainInTime)
 	g.changing.Lock()
 	defer g.changing.Unlock()
-	g.prunePauses(new(topologies.Agent))
+	g.prunePauses(new(topologies.Agent), g.applyPauses) // only here: it may be moving
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	clear(g.channels)

@@ -35,9 +35,23 @@ type pauses map[string]pause
 
 func pausesKey(agent string) []byte { return persistence.NodeKey("paused/" + agent) }
 
-func loadPauses(store *persistence.Store, agent string) (pauses, error) {
+// SharedPauses keeps the pauses of agents that can move between nodes.
+type SharedPauses interface {
+	// Load returns what was last saved on any node; nil: the node's own store decides.
+	Load(agent string) []byte
+	// Save returns when value is durable. It does nothing for an agent that cannot move.
+	Save(agent string, value []byte) error
+}
+
+func loadPauses(env Env, agent string) (pauses, error) {
 	ps := pauses{}
-	value, ok, err := store.Get(pausesKey(agent))
+	if env.Pauses != nil {
+		if value := env.Pauses.Load(agent); value != nil {
+			err := json.Unmarshal(value, &ps)
+			return ps, err
+		}
+	}
+	value, ok, err := env.Store.Get(pausesKey(agent))
 	if ok {
 		err = json.Unmarshal(value, &ps)
 	}
@@ -163,24 +177,38 @@ func lossySources(sources map[string]sourcePart, sinks []*sink.Member) (lossy []
 
 // prunePauses forgets the pauses of components that a lacks, so that none meets a later one of its name.
 // The caller holds g.changing.
-func (g *Agent) prunePauses(a *topologies.Agent) {
+func (g *Agent) prunePauses(a *topologies.Agent, apply func(pauses) error) {
 	next := maps.Clone(g.paused)
 	maps.DeleteFunc(next, func(component string, _ pause) bool { return !defines(a, component) })
 	if len(next) == len(g.paused) {
 		return
 	}
-	if err := g.applyPauses(next); err != nil {
+	if err := apply(next); err != nil {
 		g.env.Log.Warn("cannot forget the pause of a removed component", "agent", g.name, "err", err)
 	}
 }
 
 func (g *Agent) changePauses(next pauses, component, what, by string) error {
-	if err := g.applyPauses(next); err != nil {
+	if err := g.sharePauses(next); err != nil {
 		return fmt.Errorf("store that %s is %s: %w", component, what, err)
 	}
 	category, name, _ := strings.Cut(component, "/")
 	g.env.Log.Info(category+" "+what, "agent", g.name, category, name, "by", by)
 	return nil
+}
+
+// sharePauses is applyPauses for this node and those that run the agent later.
+func (g *Agent) sharePauses(ps pauses) error {
+	if g.env.Pauses != nil {
+		value, err := json.Marshal(ps)
+		if err == nil {
+			err = g.env.Pauses.Save(g.name, value)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return g.applyPauses(ps)
 }
 
 // applyPauses stores ps, and makes the running parts follow it. The caller holds g.changing.

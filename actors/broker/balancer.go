@@ -23,10 +23,12 @@ type balancer struct {
 // in-sync replica. Without one the leader stays, so that reads and trims go on.
 func (b *balancer) wantedLeader(image *controller.Image, ref partition.Ref, p *controller.Partition) int32 {
 	preferred := image.Preferred(p)
-	if !b.watchdog.avoids(ref.ID(), preferred) && !b.disks.isFull(b.Node()) {
+	me, _ := image.Broker(b.Node())
+	// A draining node does not wait for a preferred replica that is behind.
+	awaited := me.Live() || slices.Contains(ref.InSync(), uint64(preferred))
+	if awaited && !b.watchdog.avoids(ref.ID(), preferred) && !b.disks.isFull(b.Node()) {
 		return preferred
 	}
-	me, _ := image.Broker(b.Node())
 	inSync, fallback := ref.InSync(), b.Node()
 	for _, node := range p.Replicas {
 		if slices.Contains(p.Target, b.Node()) && !slices.Contains(p.Target, node) {

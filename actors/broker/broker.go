@@ -274,6 +274,10 @@ func (b *Broker) startMetadata(ctx context.Context, founders []int32) error {
 		Tree: b.env.Tree, Log: b.env.Log, Metadata: metadataLog{metadata, b.env.Settings.Node, &b.gate}, Node: b.env.Settings.Node, Settings: settings,
 		Store: b.env.StoreID, Incarnation: b.env.Incarnation, Sequence: b.env.Sequence, Before: b.Controller(),
 		DiskFull: b.disks.isFull, DiskUsage: b.disks.usage,
+		HasLeader: func(topic string, index int32) bool {
+			_, _, ok := b.Leader(partition.ID{Topic: topic, Index: index})
+			return ok
+		},
 	})
 	if err != nil {
 		return err

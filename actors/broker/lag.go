@@ -3,6 +3,7 @@ package broker
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 
 	"github.com/sluicehq/sluice/actors/partition"
@@ -67,9 +68,21 @@ func (lr *lagReader) Lags(ctx context.Context) (lags []Lag) {
 // Ends are the high watermarks of partitions, whichever nodes lead them; -1 where
 // that cannot be found out now. It blocks.
 func (lr *lagReader) Ends(ctx context.Context, ids []partition.ID) []record.Offset {
-	at := lr.ends(ctx, ids, nil)
-	out := make([]record.Offset, len(ids))
-	for i, o := range at.Offsets {
+	return lr.ends(ctx, ids, nil).offsets()
+}
+
+// onlyIfFinal in Ends.From asks for an end only if the log cannot grow any more.
+// Earlier releases take it for an offset beyond the end, like the lag sampler's MaxInt64.
+const onlyIfFinal = math.MaxInt64 - 1
+
+// finalEnds is Ends with -1 for each partition that may yet acknowledge a record.
+func (lr *lagReader) finalEnds(ctx context.Context, ids []partition.ID) []record.Offset {
+	return lr.ends(ctx, ids, slices.Repeat([]int64{onlyIfFinal}, len(ids))).offsets()
+}
+
+func (m EndsAt) offsets() []record.Offset {
+	out := make([]record.Offset, len(m.Offsets))
+	for i, o := range m.Offsets {
 		out[i] = record.Offset(o)
 	}
 	return out
@@ -121,6 +134,9 @@ func (lr *lagReader) endsFor(ctx context.Context, m Ends) EndsAt {
 		at.Offsets[i], at.Times[i] = -1, -1
 		ref, err := lr.here(id, -1)
 		if err != nil || ctx.Err() != nil {
+			continue
+		}
+		if i < len(m.From) && m.From[i] == onlyIfFinal && (!ref.Config().Retired || ref.LogEnd() > ref.HighWatermark()) {
 			continue
 		}
 		at.Offsets[i] = int64(ref.HighWatermark())

@@ -108,3 +108,29 @@ func TestANewLeaderThatIsBehindDoesNotResumeACancelledMove(t *testing.T) {
 		t.Errorf("the partition is on nodes %v, want it on two", voters)
 	}
 }
+
+func TestADrainDoesNotWaitForAPreferredReplicaThatIsBehind(t *testing.T) {
+	tier.Slow(t)
+	t.Parallel()
+	c := brokertest.StartCluster(t, "", "", "")
+	id := partition.ID{Topic: "orders"}
+	asked := c.Nodes[1]
+	// Node 2 is alive, and starts no replica.
+	defer c.Nodes[2].Hold("metadata-reconciler")()
+	late := controller.NewTopic{Name: id.Topic, Partitions: -1, Factor: -1, Replicas: map[int32][]int32{0: {2, 1, 3}}}
+	if results, err := asked.Controller().CreateTopics(within(t), []controller.NewTopic{late}, false); err != nil || results[0].Err != nil {
+		t.Fatal(err, results)
+	}
+	var first int32
+	eventually(t, "a node leads", func() (ok bool) {
+		first, _, ok = asked.Leader(id)
+		return ok
+	})
+	if err := asked.Controller().Drain(within(t), controller.Drain{Node: first}); err != nil {
+		t.Fatal(err)
+	}
+	eventually(t, "another node leads", func() bool {
+		next, _, ok := asked.Leader(id)
+		return ok && next != first
+	})
+}

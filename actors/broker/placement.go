@@ -179,8 +179,8 @@ func (pl *placement) topic(ctx context.Context, image *controller.Image, t *cont
 		copy(is.refs, was.refs)
 		for n, r := range is.refs {
 			// An interrupted pass may have left other configs than was has.
-			if r != (partition.Ref{}) && (pl.last == nil || was.mirror != is.mirror || !maps.Equal(was.configs, values) || t.Retired(int32(n)) != was.topic.Retired(int32(n))) {
-				config.Retired = t.Retired(int32(n))
+			if r != (partition.Ref{}) && (pl.last == nil || was.mirror != is.mirror || !maps.Equal(was.configs, values) || t.Closed(int32(n)) != was.topic.Closed(int32(n))) {
+				config.Retired = t.Closed(int32(n))
 				r.Configure(config)
 			}
 		}
@@ -201,7 +201,7 @@ func (pl *placement) topic(ctx context.Context, image *controller.Image, t *cont
 			is.whole = false // see holdBack
 			continue
 		}
-		config.Retired = t.Retired(int32(n))
+		config.Retired = t.Closed(int32(n))
 		ref, startErr := pl.startPartition(image, t, int32(n), config, logs)
 		if startErr != nil {
 			err, is.whole = startErr, false

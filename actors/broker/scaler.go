@@ -3,6 +3,7 @@ package broker
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -47,10 +48,13 @@ func (s *scaler) known(t *controller.Topic) time.Duration {
 	return time.Since(s.grown[t.ID].since)
 }
 
-// still is a log that has not grown since.
+// still is a log that has not changed since.
 type still struct {
 	end   record.Offset
+	bytes int64 // compaction changes only these
 	since time.Time
+	// given is Ref.GivenTo. It may read from the tier, and a shrink may wait for years.
+	given record.Offset
 }
 
 // stillFor is how long nobody must have written to a partition before it goes:
@@ -64,6 +68,10 @@ func (s *scaler) scale(in *incarnation) {
 }
 
 func (s *scaler) look(ctx context.Context) {
+	maps.DeleteFunc(s.still, func(at place, _ still) bool {
+		t, ok := s.image().TopicByID(at.topic)
+		return !ok || !t.Retiring(at.index)
+	})
 	topics := *s.topics.Load()
 	for _, now := range s.image().Topics() {
 		if len(now.Generations) < 2 || !now.KeepsOrder() {
@@ -124,30 +132,58 @@ func (s *scaler) seal(ctx context.Context, t *controller.Topic, ref partition.Re
 	}
 }
 
-// retire has a partition take no more records when everybody has read it and
-// nobody writes to it, and some again if one came meanwhile.
+// retire seals a partition that is to go when it is empty and nobody writes to it, and
+// takes that back if it is not so any more. Only retention, compaction and trims empty it:
+// that today's groups have read a record says nothing of tomorrow's.
 func (s *scaler) retire(ctx context.Context, t *controller.Topic, ref partition.Ref) {
-	index, end, at := ref.ID().Index, ref.HighWatermark(), place{t.ID, ref.ID().Index}
-	g := len(t.Generations) - 2
-	if seal := t.Generations[g].Seals[index]; seal != -1 {
-		if end > seal {
+	index, g := ref.ID().Index, len(t.Generations)-2
+	log, err := s.observe(place{t.ID, index}, ref)
+	if err != nil {
+		s.env.Log.Warn("cannot tell whether a partition is empty after scaling down; retrying", "partition", ref.ID(), "err", err)
+		return
+	}
+	empty := log.given <= ref.LogStart()
+	if t.Retired(index) {
+		if !empty || log.end > t.Generations[g].Seals[index] {
 			s.tell(ctx, t, int32(g), index, -1)
 		}
 		return
 	}
-	if was, known := s.still[at]; !known || was.end != end {
-		s.still[at] = still{end, time.Now()}
-		return
-	} else if time.Since(was.since) < stillFor || ref.LastStable() < end || ref.LogEnd() > end {
+	idle := time.Since(log.since) >= stillFor && ref.LastStable() == log.end && ref.LogEnd() == log.end
+	if !empty || !idle || !s.pastSeals(ctx, t) {
 		return
 	}
-	if given, err := ref.GivenTo(); err != nil || given > ref.LogStart() && !s.read(ctx, ref.ID(), given) {
-		return
+	if hw, err := confirmed(ctx, ref); err == nil && hw == log.end {
+		s.tell(ctx, t, int32(g), index, log.end)
 	}
-	if hw, err := confirmed(ctx, ref); err == nil && hw == end {
-		delete(s.still, at)
-		s.tell(ctx, t, int32(g), index, end)
+}
+
+// observe reads a log only if it has changed since the last look.
+func (s *scaler) observe(at place, ref partition.Ref) (log still, err error) {
+	log = still{end: ref.HighWatermark(), bytes: ref.Size(), since: time.Now()}
+	if was, known := s.still[at]; known && was.end == log.end && was.bytes == log.bytes {
+		return was, nil
 	}
+	if log.given, err = ref.GivenTo(); err == nil {
+		s.still[at] = log
+	}
+	return log, err
+}
+
+// pastSeals says whether all groups have read what earlier generations wrote to the
+// partitions that stay, if those keys now belong elsewhere. A shrink forgets the seals.
+func (s *scaler) pastSeals(ctx context.Context, t *controller.Topic) bool {
+	for _, g := range t.Before() {
+		if int(g.Partitions)%t.Lasting() == 0 {
+			continue
+		}
+		for n, seal := range g.Seals[:min(len(g.Seals), t.Lasting())] {
+			if seal > 0 && !s.read(ctx, partition.ID{Topic: t.Name, Index: int32(n)}, seal) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // finish has partitions go that take no more records, at the second look: all who
@@ -162,11 +198,11 @@ func (s *scaler) finish(ctx context.Context, t *controller.Topic) {
 	for n := t.Lasting(); n < len(t.Partitions); n++ {
 		ids = append(ids, partition.ID{Topic: t.Name, Index: int32(n)})
 	}
-	if !slices.Equal(s.lagReader.Ends(ctx, ids), seals[t.Lasting():]) {
+	if !slices.Equal(s.lagReader.finalEnds(ctx, ids), seals[t.Lasting():]) {
 		return
 	}
 	if err := s.Controller().PartitionsRead(ctx, t.ID); err != nil {
-		s.env.Log.Warn("cannot remove consumed partitions after scaling down; retrying", "topic", t.Name, "err", err)
+		s.env.Log.Warn("cannot remove empty partitions after scaling down; retrying", "topic", t.Name, "err", err)
 	}
 }
 

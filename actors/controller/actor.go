@@ -58,6 +58,8 @@ type Env struct {
 	Sequence    func() uint64
 	// DiskFull says whether a node refuses records; nil: none does. It must not block.
 	DiskFull func(node int32) bool
+	// HasLeader says whether a partition has a leader now; nil: all have. It must not block.
+	HasLeader func(topic string, index int32) bool
 	// DiskUsage measures this node's disk; nil: moves are not checked for space. It may block.
 	DiskUsage func() (DiskUsage, error)
 	// Before is the controller whose place this one takes: those who watch that

@@ -22,6 +22,7 @@ func (m *machine) assign(in Input) {
 	for _, a := range m.now().assigned {
 		if key := (Assignment{Topology: a.Topology, Agent: a.Agent, Instance: a.Instance}); !wanted[key] {
 			m.stage(change{Assigned: &key})
+			m.forgetPauses(key)
 		}
 	}
 }

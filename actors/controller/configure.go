@@ -45,6 +45,9 @@ func (m *machine) alterConfigs(q AlterConfigs) []Result {
 }
 
 func (m *machine) alter(a Alteration) error {
+	if a.Kind == pauseResource {
+		return m.setPauses(a)
+	}
 	if err := m.checkResource(a.Resource); err != nil {
 		return err
 	}

@@ -36,16 +36,16 @@ func (m *machine) register(b Broker, in Input) (stale bool, err error) {
 	}
 	again := b.Incarnation != 0 && b.Incarnation == was.Incarnation
 	stale = same && !again && b.Sequence < was.Sequence && was.State != Gone
-	b.State, b.Remove, b.Abandon, b.Since = Alive, false, false, 0
+	b.State, b.Since = Alive, 0
+	b.Remove, b.Abandon = was.Remove && was.State != Gone, was.Abandon // also with a new disk
 	if same {
 		b.Sequence = max(b.Sequence, was.Sequence)
-		b.Remove, b.Abandon = was.Remove && was.State != Gone, was.Abandon
 		b.Since = was.Since
 	}
 	if was.State == Gone {
 		b.Since = 0 // it is as new
 	}
-	if b.Remove {
+	if b.Remove || was.State != Gone && m.now().drained(b.Node) {
 		b.State = Draining
 	}
 	if !known || b != was {
@@ -117,6 +117,9 @@ func (m *machine) drainNode(q Drain, in Input) error {
 		if b.State == Alive {
 			b.State = Draining
 		}
+	}
+	if q.Off || q.Lasting {
+		m.setDrained(b.Node, !q.Off)
 	}
 	if b != was {
 		m.stage(change{Broker: &b})

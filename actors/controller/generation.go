@@ -85,13 +85,19 @@ func (t *Topic) Retiring(index int32) bool {
 	return int(index) >= t.Lasting() && int(index) < len(t.Partitions)
 }
 
-// Retired says whether partition index takes no more records: it is about to go.
+// Retired says whether partition index is ready to go: it is empty, and nobody writes to it.
 func (t *Topic) Retired(index int32) bool {
 	if !t.Retiring(index) {
 		return false
 	}
 	seals := t.Generations[len(t.Generations)-2].Seals
 	return int(index) < len(seals) && seals[index] != -1
+}
+
+// Closed says whether partition index refuses records. Those that are to go close together:
+// as long as one of them holds a record, clients see them all and hash keys over them all.
+func (t *Topic) Closed(index int32) bool {
+	return t.Retiring(index) && t.Generations[len(t.Generations)-2].Sealed()
 }
 
 // Lasting is how many partitions the topic has when those that retire are gone.
@@ -106,9 +112,7 @@ func (t *Topic) Lasting() int {
 func scalable(t *Topic, count int32) error {
 	has := int32(len(t.Partitions))
 	switch n := len(t.Generations); {
-	case t.Lasting() < int(has):
-		return refuse(kerr.ReassignmentInProgress, "topic %s is still scaling down: %d partitions must be consumed before removal; --partitions %d keeps them", t.Name, int(has)-t.Lasting(), has)
-	case n > 1 && !t.Generations[n-2].Sealed():
+	case n > 1 && t.Lasting() == int(has) && !t.Generations[n-2].Sealed():
 		return refuse(kerr.ReassignmentInProgress, "topic %s was just scaled to %d partitions, and some producers may not know yet; retry after scale.settle.ms", t.Name, has)
 	case count > has && count%has != 0:
 		return refuse(kerr.InvalidPartitions, "topic %s has scale=ordered: %d partitions can grow to %d or %d, not to %d, which would move keys between existing partitions",
@@ -119,19 +123,31 @@ func scalable(t *Topic, count int32) error {
 	return nil
 }
 
-// shrink has an ordered topic lose its last partitions, when they are read.
-func (m *machine) shrink(t *Topic, q MorePartitions, again bool, in Input) (*Topic, error) {
+// shrink has an ordered topic lose its last partitions, when they are empty.
+func (m *machine) shrink(t *Topic, q MorePartitions, in Input) (*Topic, error) {
 	switch {
 	case q.Count < 1:
 		return nil, refuse(kerr.InvalidPartitions, "topic %s needs at least one partition, not %d", t.Name, q.Count)
-	case again && int(q.Count) == t.Lasting():
+	case int(q.Count) == t.Lasting():
 		return t, nil
 	}
 	if err := scalable(t, q.Count); err != nil {
 		return nil, err
 	}
-	m.stage(change{Generation: &generationBegun{t.ID, q.Count, in.Now}})
+	m.beginGeneration(t, q.Count, in)
 	return m.now().topics[t.Name], nil
+}
+
+// beginGeneration takes the place of a pending shrink, which has moved no key yet.
+func (m *machine) beginGeneration(t *Topic, count int32, in Input) {
+	m.cancelShrink(t)
+	m.stage(change{Generation: &generationBegun{t.ID, count, in.Now}})
+}
+
+func (m *machine) cancelShrink(t *Topic) {
+	if has := len(t.Partitions); t.Lasting() < has {
+		m.stage(change{Generation: &generationBegun{ID: t.ID, Partitions: int32(has)}})
+	}
 }
 
 func (m *machine) partitionSealed(q PartitionSealed) []Result {
@@ -220,7 +236,7 @@ func (e *edit) sealed(c *partitionSealed) {
 	e.put(t)
 }
 
-// shrunk takes partitions away that are read. The generations that had them
+// shrunk takes partitions away that are empty. The generations that had them
 // are over for everybody.
 func (e *edit) shrunk(c *topicShrunk) {
 	t, ok := e.changed(c.ID)

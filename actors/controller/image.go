@@ -134,6 +134,10 @@ type Partition struct {
 // those of its way. The slice must not be changed.
 func (p *Partition) Nodes() []int32 { return union(union(p.Replicas, p.Target), p.Detour) }
 
+// Reverting reports whether the move of p was cancelled, and its leader has yet to confirm
+// that the nodes of Detour may delete what they got. For users the move is over.
+func (p *Partition) Reverting() bool { return p.Target != nil && slices.Equal(p.Target, p.Replicas) }
+
 // Topic finds a topic by its name.
 func (i *Image) Topic(name string) (*Topic, bool) {
 	t, ok := i.topics[name]

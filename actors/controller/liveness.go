@@ -22,7 +22,7 @@ func (a *Actor) peer(m Peer) {
 
 // input is what decisions take from outside now.
 func (a *Actor) input() Input {
-	in := Input{NewID: newID, Now: time.Now().UnixMilli(), full: a.env.DiskFull}
+	in := Input{NewID: newID, Now: time.Now().UnixMilli(), full: a.env.DiskFull, led: a.env.HasLeader}
 	if t := a.term; t != nil {
 		now := time.Now()
 		in.recentUsage = a.recentUsage
@@ -122,7 +122,7 @@ func (l *liveness) step(m *machine, self int32, peers map[int32]peerFact, now ti
 			b.State = Fenced
 		case answering && b.State == Fenced && now.Sub(s.since) >= s.patience(now):
 			b.State = Alive
-			if b.Remove {
+			if b.Remove || m.now().drained(b.Node) {
 				b.State = Draining
 			}
 			s.flaps++

@@ -57,6 +57,8 @@ type Input struct {
 	full   func(node int32) bool // Env.DiskFull
 	silent []int32               // nodes that did not answer the probe for this request
 	usage  map[int32]DiskUsage   // measured for this request
+	// led is Env.HasLeader.
+	led func(topic string, index int32) bool
 	// recentUsage is for the scheduler, which waits while ok is false; nil: it does not check for space.
 	recentUsage func() (usage map[int32]DiskUsage, ok bool)
 }

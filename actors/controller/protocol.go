@@ -318,6 +318,8 @@ type Drain struct {
 	Remove  bool
 	Abandon bool
 	Off     bool
+	// Lasting has the drain hold until Off. Without it, it ends when the node restarts.
+	Lasting bool `json:",omitempty"`
 }
 
 // ReplicasSettled says that the replicas of a partition are where they were
@@ -351,8 +353,7 @@ type Balance struct{ ValidateOnly bool }
 
 // PartitionSealed says where a generation is over in a partition that the asking
 // node leads: 0 when nothing below is left to be read. One that is to go ends
-// there, everybody has read it, and it takes no records from then on; -1 has it
-// take some again.
+// there and holds no record; -1 takes that back.
 // From broker. Answered by Changed.
 type PartitionSealed struct {
 	Topic      TopicID
@@ -361,8 +362,8 @@ type PartitionSealed struct {
 	Offset     record.Offset
 }
 
-// PartitionsRead says that everybody has read the partitions that a topic is to
-// lose.
+// PartitionsRead says that the partitions that a topic is to lose are empty
+// and closed.
 // From broker. Answered by Changed.
 type PartitionsRead struct{ Topic TopicID }
 

@@ -15,18 +15,21 @@ type schedule struct {
 	// noRoom is why the last step left replicas where they are; warned is when that was logged.
 	noRoom error
 	warned time.Time
+	moves  progress
 }
 
-func newSchedule() *schedule { return &schedule{lost: map[int32]time.Time{}} }
+func newSchedule() *schedule { return &schedule{lost: map[int32]time.Time{}, moves: progress{}} }
 
 // step stages moves of replicas and agents, and removals that are done. voters decide
 // about the metadata.
 func (s *schedule) step(m *machine, now time.Time, in Input, voters []int32) {
 	s.note(m.now(), now)
 	lost := func(node int32) bool { return s.leaves(m.now(), node, now, m.settings.lostAfter()) }
-	s.replicas(m, lost, in)
-	s.internal(m)
+	s.moves.prune(m.now())
+	s.replicas(m, lost, in, now)
+	s.internal(m, in, now)
 	s.removals(m, voters)
+	m.forgetEndedDrains()
 	if len(m.now().deployed) > 0 || len(m.now().assigned) > 0 {
 		m.assign(in)
 	}
@@ -70,20 +73,18 @@ type endangered struct {
 }
 
 // replicas sends partitions away from nodes that are lost or leave, those with
-// the fewest replicas left first, and a bounded number at a time.
-func (s *schedule) replicas(m *machine, lost func(int32) bool, in Input) {
+// the fewest replicas left first, and a bounded number at a time. Only a leader can
+// change replicas, so a partition without one stays where it is.
+func (s *schedule) replicas(m *machine, lost func(int32) bool, in Input, now time.Time) {
 	s.noRoom = nil
 	if !slices.ContainsFunc(m.now().Brokers, func(b Broker) bool { return lost(b.Node) }) {
 		return
 	}
 	var list []endangered
-	moving, targets := 0, in.withSpace(m.now().liveStores(), 1)
+	targets := in.withSpace(m.now().liveStores(), 1)
 	for _, t := range m.now().sorted {
 		for n := range t.Partitions {
 			p := &t.Partitions[n]
-			if p.Target != nil {
-				moving++
-			}
 			e := endangered{t, p.Index, 0}
 			for _, node := range wantedReplicas(p) {
 				if !lost(node) {
@@ -91,7 +92,7 @@ func (s *schedule) replicas(m *machine, lost func(int32) bool, in Input) {
 				}
 			}
 			spare := func(node int32) bool { return !contains(wantedReplicas(p), node) }
-			if e.live < len(wantedReplicas(p)) && slices.ContainsFunc(targets, spare) {
+			if e.live < len(wantedReplicas(p)) && slices.ContainsFunc(targets, spare) && in.hasLeader(t, p) {
 				list = append(list, e)
 			}
 		}
@@ -99,12 +100,11 @@ func (s *schedule) replicas(m *machine, lost func(int32) bool, in Input) {
 	if len(list) == 0 {
 		return
 	}
-	if in.recentUsage != nil {
-		var ok bool
-		if in.usage, ok = in.recentUsage(); !ok {
-			return
-		}
+	in, ok := in.measured()
+	if !ok {
+		return
 	}
+	moving := s.rebuilding(m.now(), lost, in, now)
 	slices.SortStableFunc(list, func(a, b endangered) int { return cmp.Compare(a.live, b.live) })
 	spread := newSpread(m.now()).only(targets).within(in.usage)
 	for _, e := range list {
@@ -124,9 +124,22 @@ func (s *schedule) replicas(m *machine, lost func(int32) bool, in Input) {
 	s.noRoom = spread.noRoom
 }
 
+// rebuilding counts the moves off lost nodes that advance. Those that an operator has
+// started elsewhere do not count: a long balance must not delay a rebuild.
+func (s *schedule) rebuilding(image *Image, lost func(int32) bool, in Input, now time.Time) (moves int) {
+	for _, t := range image.sorted {
+		for n := range t.Partitions {
+			if p := &t.Partitions[n]; s.moves.advances(image, t, p, in, now) && slices.ContainsFunc(p.Replicas, lost) {
+				moves++
+			}
+		}
+	}
+	return moves
+}
+
 // internal gives the topics of coordinators more replicas when there are more
-// nodes, one partition after the other.
-func (s *schedule) internal(m *machine) {
+// nodes, one partition after the other. It passes over those that are stuck.
+func (s *schedule) internal(m *machine, in Input, now time.Time) {
 	factor := min(internalFactor, len(m.now().liveStores()))
 	for _, t := range m.now().sorted {
 		if !t.Internal {
@@ -134,11 +147,14 @@ func (s *schedule) internal(m *machine) {
 		}
 		for n := range t.Partitions {
 			p := &t.Partitions[n]
-			if p.Target != nil {
+			if len(p.Replicas) >= factor || !in.hasLeader(t, p) {
+				continue
+			}
+			if p.Target == nil {
+				m.send(t, p.Index, newSpread(m.now()).resize(t, p, factor))
 				return
 			}
-			if len(p.Replicas) < factor {
-				m.send(t, p.Index, newSpread(m.now()).resize(t, p, factor))
+			if in, ok := in.measured(); !ok || s.moves.advances(m.now(), t, p, in, now) {
 				return
 			}
 		}

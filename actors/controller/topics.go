@@ -308,14 +308,14 @@ func (m *machine) grow(q MorePartitions, again bool, room *int, in Input) (*Topi
 	case t.Internal:
 		return nil, refuse(kerr.InvalidPartitions, "internal topic %s cannot grow: groups and transactions are hashed to its %d partitions", t.Name, has)
 	case more == 0 && t.Lasting() < has:
-		m.stage(change{Generation: &generationBegun{ID: t.ID, Partitions: q.Count}})
+		m.cancelShrink(t)
 		return m.now().topics[t.Name], nil
 	case more == 0 && again:
 		return t, nil
 	case more == 0:
 		return nil, refuse(kerr.InvalidPartitions, "topic %s has %d partitions already", t.Name, has)
 	case more < 0 && t.KeepsOrder():
-		return m.shrink(t, q, again, in)
+		return m.shrink(t, q, in)
 	case more < 0:
 		return nil, refuse(kerr.InvalidPartitions, "topic %s has %d partitions; shrinking to %d would lose records", t.Name, has, q.Count)
 	case int(q.Count) > partitionsMax:
@@ -347,7 +347,7 @@ func (m *machine) grow(q MorePartitions, again bool, room *int, in Input) (*Topi
 		if err := scalable(t, q.Count); err != nil {
 			return nil, err
 		}
-		m.stage(change{Generation: &generationBegun{t.ID, q.Count, in.Now}})
+		m.beginGeneration(t, q.Count, in)
 	}
 	*room -= more
 	m.stage(change{Partitions: &partitionsAdded{t.ID, int32(has), replicas}})
@@ -387,7 +387,7 @@ func (m *machine) move(p Placement, room *room) (*Topic, error) {
 // cancel has a partition that is on its way go back to where it was.
 func (m *machine) cancel(t *Topic, index int32) (*Topic, error) {
 	p := &t.Partitions[index]
-	if p.Target == nil || slices.Equal(p.Target, p.Replicas) {
+	if p.Target == nil || p.Reverting() {
 		return nil, refuse(kerr.NoReassignmentInProgress, "partition %s-%d has no reassignment in progress", t.Name, index)
 	}
 	m.stage(change{Target: &targetSet{ID: t.ID, Index: index, Replicas: p.Replicas}})

@@ -114,7 +114,7 @@ func newClusterDrain() *cobra.Command {
 		Short: "Move leadership off a node before stopping it",
 		Long: `Transfers leadership of the node's partitions to other nodes and assigns it no new ones. Its
 replicas stay, as followers. Agents that keep no state on its disk move to other nodes.
---off ends the drain.`,
+The drain lasts through restarts, until --off ends it.`,
 		Example: `  sluice cluster drain n2
   sluice cluster drain n2 --off`,
 		Args: cobra.ExactArgs(1),

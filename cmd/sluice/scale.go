@@ -28,8 +28,8 @@ func newScaleTopic() *cobra.Command {
 		Short: "Change a topic's partition count or replication factor",
 		Long: `--partitions adds partitions while the topic is in use. Existing records stay where they are,
 so a key may map to another partition afterwards. A topic with scale=ordered preserves per-key
-order across the change and can also shrink: its last partitions are removed once all groups
-have read them and no producer writes to them. sluice topic describe shows the progress.
+order across the change and can also shrink: its last partitions are removed once retention or
+sluice topic trim has emptied them all. sluice topic describe shows the progress.
 
 --replicas changes the replication factor. New replicas catch up before they vote; surplus
 ones are removed.

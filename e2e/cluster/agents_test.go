@@ -3,6 +3,7 @@ package cluster
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -178,6 +179,41 @@ func TestAnAgentMovesAtOnceWhenItsNodeIsStopped(t *testing.T) {
 	if v := r.await(); len(v.Wrong) > 0 {
 		t.Errorf("%v", v)
 	}
+	c.StopAll()
+}
+
+func TestAPauseAndADrainOutliveTheirNodesProcess(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	c := harness.NewCluster(t, harness.ClusterSettings{})
+	r := roam(c, 2153)
+	order := func(verb string) {
+		resp, err := http.Post("http://"+r.host().HTTP+"/api/v1/component/"+verb, "application/json", strings.NewReader(`{"path":"agent/web/sink/files"}`))
+		if err != nil {
+			t.Fatal(err)
+		}
+		_ = resp.Body.Close()
+		if resp.StatusCode != http.StatusOK {
+			t.Fatalf("%s: %s", verb, resp.Status)
+		}
+	}
+	order("pause")
+	was := r.host()
+	was.Do("cluster", "drain", was.Name())
+	was.Stop()
+	was.Start()
+	if is := standings(was)[was.Number]; is.State != "draining" {
+		t.Errorf("the drained node after a restart: %+v", is)
+	}
+	if status := r.host().Is().Get("/api/v1/status"); !strings.Contains(status, "paused by") {
+		t.Errorf("the sink is not paused on the agent's next node: %s", status)
+	}
+	order("resume")
+	r.host().Stop()
+	if err := r.feed.Lines(10); err != nil {
+		t.Fatal(err)
+	}
+	r.await()
 	c.StopAll()
 }
 

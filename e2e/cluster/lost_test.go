@@ -1,9 +1,13 @@
 package cluster
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
 	"github.com/sluicehq/sluice/e2e/tier"
@@ -44,5 +48,38 @@ func TestTheReplicasOfANodeThatStaysDeadAreMadeAnew(t *testing.T) {
 	})
 	second.Start()
 	tr.Judge()
+	c.StopAll()
+}
+
+func TestPartitionsWithoutALeaderHoldUpNoOther(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	c := harness.NewCluster(t, harness.ClusterSettings{Nodes: 4})
+	n1, dead := c.Nodes[1], c.Nodes[4]
+	n1.Do("cluster", "add", dead.Name())
+	c.Create("orders", 4, 3)
+	c.Create("scratch", 36, 1)
+	c.AwaitInSync("orders", 4, 3)
+	index := int32(slices.Index(leaders(c, "scratch", 36), dead))
+	dead.Kill()
+	harness.Until(t, "the node is fenced", func() bool { return standings(n1)[dead.Number].State == "fenced" })
+
+	offline := fmt.Sprint("scratch/", index)
+	n1.Do("cluster", "move", offline, "--to", "n1", "--wait", "0")
+	n1.Do("cluster", "move", offline, "--cancel")
+	moves, err := c.Admin().ListPartitionReassignments(t.Context(), kadm.TopicsSet{"scratch": {index: {}}})
+	if err != nil || len(moves) > 0 {
+		t.Errorf("Kafka clients see the cancelled move: %v, %v", moves, err)
+	}
+
+	_, errs, code := harness.Call(t, "cluster", "remove", dead.Name(), "--wait", "2s", "--server", "http://"+n1.HTTP)
+	if code != 1 || !strings.Contains(errs, "stuck: scratch-") || !strings.Contains(errs, "start n4") {
+		t.Errorf("remove: exit code %d, want 1 with what is stuck: %s", code, errs)
+	}
+	harness.Until(t, "orders is rebuilt", func() bool { return holds(c, "orders")[dead.Number] == 0 })
+	if _, err := c.Admin().DeleteTopic(t.Context(), "scratch"); err != nil {
+		t.Fatal(err)
+	}
+	harness.Until(t, "the node is removed", func() bool { return standings(n1)[dead.Number].State == "gone" })
 	c.StopAll()
 }

@@ -49,6 +49,8 @@ type ClusterStatus struct {
 	Leaderless []string `json:"leaderless"`
 	Behind     []string `json:"behind"`
 	Moves      []Move   `json:"moves"`
+	// Stuck are the partitions that cannot move, or leave a node, as was ordered.
+	Stuck []StuckPartition `json:"stuck,omitempty"`
 	// CatchingUp are the partitions whose replica on the answering node is not in sync yet.
 	CatchingUp []string `json:"catchingUp,omitempty"`
 	// ThrottleBytesPerSecond is the Throttle of reassignments; 0: none.
@@ -116,6 +118,16 @@ type Move struct {
 }
 
 func (m Move) String() string { return fmt.Sprintf("%s-%d", m.Topic, m.Partition) }
+
+// StuckPartition is a partition for which a move, a drain or a removal waits.
+type StuckPartition struct {
+	Topic     string  `json:"topic"`
+	Partition int32   `json:"partition"`
+	Nodes     []int32 `json:"nodes"`  // that have a replica, or are to get one
+	Reason    string  `json:"reason"` // with the next step
+}
+
+func (p StuckPartition) String() string { return fmt.Sprintf("%s-%d", p.Topic, p.Partition) }
 
 // DrainNode names a node by its name or its number. With Abandon agents leave it
 // before they have delivered what they hold on its disk.

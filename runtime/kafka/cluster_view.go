@@ -71,6 +71,9 @@ type state struct {
 func (v *clusterView) stateOf(image *controller.Image, t *controller.Topic, p *controller.Partition) state {
 	node, epoch, inSync, ok := v.broker.Leadership(partition.ID{Topic: t.Name, Index: p.Index})
 	is := state{leader: node, epoch: max(epoch, -1), replicas: p.Nodes(), inSync: inSync}
+	if p.Reverting() && (!ok || slices.Contains(p.Replicas, node)) {
+		is.replicas = p.Replicas
+	}
 	for _, n := range is.replicas {
 		if !v.broker.Reachable(image, n) {
 			is.offline = append(is.offline, n)

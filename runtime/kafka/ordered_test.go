@@ -125,6 +125,24 @@ func (n *numbers) scale(partitions int) {
 	}
 }
 
+// trim deletes all records of partitions.
+func (n *numbers) trim(partitions ...int32) {
+	n.t.Helper()
+	c := n.client()
+	defer c.Close()
+	var ends kadm.Offsets
+	for _, p := range partitions {
+		ends.AddOffset("orders", p, -1, -1)
+	}
+	answers, err := kadm.NewClient(c).DeleteRecords(n.t.Context(), ends)
+	if err == nil {
+		err = answers.Error()
+	}
+	if err != nil {
+		n.t.Fatal(err)
+	}
+}
+
 // join has two members read until the returned function is called.
 func (n *numbers) join() (leave func()) {
 	ctx, end := context.WithCancel(context.Background())
@@ -162,7 +180,20 @@ func TestAnOrderedTopicKeepsItsOrderWithOtherPartitions(t *testing.T) {
 	n.await(func() bool { return n.read == n.sent })
 	t.Logf("from 2 to 6 partitions: records by partition %v", n.from)
 
-	n.scale(3) // nobody writes meanwhile
+	// That the group has read everything deletes nothing, and one empty partition refuses nothing.
+	n.scale(3)
+	n.trim(5)
+	n.await(func() bool {
+		is, _ := n.w.cluster.image().Topic("orders")
+		if is.Retired(3) || is.Retired(4) {
+			t.Fatalf("partitions that hold records are about to be deleted: %s", is.Seals())
+		}
+		return is.Retired(5)
+	})
+	n.produce(n.rounds(20))
+	n.await(func() bool { return n.read == n.sent })
+
+	n.trim(3, 4, 5) // nobody writes meanwhile
 	began := time.Now()
 	n.await(func() bool {
 		is, _ := n.w.cluster.image().Topic("orders")

@@ -65,7 +65,8 @@ func (h *partitionHandler) moveReplicas(ctx context.Context, list []controller.P
 }
 
 // ListPartitionReassignments (46), version 0: the partitions that are on their way
-// to other brokers: all of them, or those that are asked for.
+// to other brokers: all of them, or those that are asked for. A cancelled move is
+// not listed: it could wait for a leader for ever.
 func (h *partitionHandler) listReassignments(r *request) {
 	req := r.body.(*kmsg.ListPartitionReassignmentsRequest)
 	resp, image := kmsg.NewPtrListPartitionReassignmentsResponse(), h.image()
@@ -73,7 +74,7 @@ func (h *partitionHandler) listReassignments(r *request) {
 		to := kmsg.NewListPartitionReassignmentsResponseTopic()
 		to.Topic = t.Name
 		for n := range t.Partitions {
-			if p := &t.Partitions[n]; p.Target != nil && asked(indexes, p.Index) {
+			if p := &t.Partitions[n]; p.Target != nil && !p.Reverting() && asked(indexes, p.Index) {
 				to.Partitions = append(to.Partitions, reassignment(p))
 			}
 		}

@@ -183,6 +183,7 @@ func (h *agentHost) agentEnv(topology string) agent.Env {
 		DeadLetters: h.deadLetters.Store(),
 		AllowExec:   h.opt.Config.AllowExec, Fatal: h.opt.Fatal, Topics: h.sinkTopics(), Cluster: h.kafka.insideAddr(), Inside: h.kafka.inside,
 		Taps: h.taps, Schemas: h.kafka.schemas.decoder, Account: h.opt.Account,
+		Pauses: sharedPauses{h.cluster, topology},
 	}
 }
 

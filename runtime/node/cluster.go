@@ -42,6 +42,11 @@ func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 		}
 	}
 	leads := map[int32]int{}
+	obstacles := moveObstacles{
+		image:     image,
+		reachable: func(node int32) bool { return b.Reachable(image, node) },
+		full:      func(node int32) bool { return fullDisk(b, node) != nil },
+	}
 	for _, t := range image.Topics() {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
@@ -59,7 +64,11 @@ func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 			if catchingUp(p.Replicas, inSync, b.Node(), ok, time.Since(ca.started), func(node int32) bool { return b.Reachable(image, node) }) {
 				s.CatchingUp = append(s.CatchingUp, id.String())
 			}
-			if p.Target != nil {
+			reason := obstacles.of(p, leader, inSync)
+			if reason != "" && (!p.Reverting() || obstacles.leaves(p)) {
+				s.Stuck = append(s.Stuck, admin.StuckPartition{Topic: t.Name, Partition: p.Index, Nodes: p.Nodes(), Reason: reason})
+			}
+			if p.Target != nil && (!p.Reverting() || reason == "") {
 				s.Moves = append(s.Moves, admin.Move{Topic: t.Name, Partition: p.Index, From: p.Replicas, To: p.Target})
 			}
 		}
@@ -122,7 +131,7 @@ func (ca clusterAdmin) Drain(ctx context.Context, d admin.DrainNode) error {
 	if err != nil {
 		return err
 	}
-	return told(b.Controller().Drain(ctx, controller.Drain{Node: of.Node, Remove: d.Remove, Abandon: d.Abandon, Off: d.Off}))
+	return told(b.Controller().Drain(ctx, controller.Drain{Node: of.Node, Remove: d.Remove, Abandon: d.Abandon, Off: d.Off, Lasting: !d.Remove}))
 }
 
 // Move puts replicas of partitions on other nodes.

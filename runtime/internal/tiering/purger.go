@@ -31,7 +31,7 @@ func (p *purger) pass(ctx context.Context, image *controller.Image, s state) err
 		switch t, _ := topicNamed(image, o.Name); {
 		case t == nil:
 			err = p.deletedTopic(ctx, owned, o.Name)
-		case len(t.Generations) > 0 && p.partitions[o.Name] != len(t.Partitions):
+		case t.KeepsOrder() && p.partitions[o.Name] != len(t.Partitions):
 			err = p.removedPartitions(ctx, owned, t)
 		}
 		if err != nil {

@@ -13,29 +13,40 @@ import (
 
 // awaitBalance waits for the moves that were started, and balances again until nothing moves:
 // a pass leaves out partitions that are being moved, and those for which there is no space yet.
-func awaitBalance(cmd *cobra.Command, c *admin.Client, wait time.Duration, started int) (moved int, err error) {
+// A stuck move delays no pass. It is waited for last, and only if this balance started it.
+func awaitBalance(cmd *cobra.Command, c *admin.Client, wait time.Duration, started []admin.Move) (moved int, err error) {
 	deadline := time.Now().Add(wait)
-	for moved = started; ; moved += started {
-		var nodes []admin.ClusterNode
+	own := map[string]bool{}
+	isOwn := func(m admin.Move) bool { return own[m.String()] }
+	for {
+		moved += len(started)
+		for _, m := range started {
+			own[m.String()] = true
+		}
+		var last admin.ClusterStatus
 		err := awaitMoves(cmd, c, wait, "balance", func(s admin.ClusterStatus) (int, bool) {
-			nodes = s.Nodes
-			return len(s.Moves), len(s.Moves) == 0
+			last = s
+			return len(s.Moves), advancing(s) == nil && (len(started) > 0 || !slices.ContainsFunc(s.Moves, isOwn))
 		})
 		if err != nil || wait == 0 {
 			return moved, err
 		}
-		moves, err := c.Balance(cmd.Context(), false)
-		if err == nil && len(moves) == 0 {
-			err = leftOutAsFull(nodes)
+		started, err = c.Balance(cmd.Context(), false)
+		if err == nil && len(started) == 0 {
+			err = leftOutAsFull(last.Nodes)
 		}
 		if err != nil {
 			return moved, fmt.Errorf("balance: incomplete after %s moved: %w", cli.Plural(moved, "partition"), err)
 		}
-		if started = len(moves); started == 0 {
+		if len(started) == 0 && !slices.ContainsFunc(last.Moves, isOwn) {
+			for _, line := range stuckLines(last) {
+				_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "warning: left out as", line)
+			}
 			return moved, nil
 		}
 		if wait = time.Until(deadline).Round(time.Second); wait <= 0 {
-			return moved, fmt.Errorf("balance: --wait is over with %s left; sluice cluster info shows the progress", cli.Plural(started, "partition"))
+			return moved, fmt.Errorf("balance: --wait is over with %s left; sluice cluster info shows the progress%s",
+				cli.Plural(len(started)+len(last.Moves), "partition"), unfinished(last))
 		}
 	}
 }

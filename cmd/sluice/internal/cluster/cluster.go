@@ -58,7 +58,7 @@ func Write(w io.Writer, s admin.ClusterStatus) error {
 			_, _ = fmt.Fprintf(w, "\n%s is removed once these agents have drained their channels: %s\n", n.Name, pinnedList(n.Pinned))
 		}
 	}
-	for _, p := range s.Problems() {
+	for _, p := range append(stuckLines(s), s.Problems()...) {
 		_, _ = fmt.Fprintf(w, "\n%s\n", p)
 	}
 	return nil
@@ -133,13 +133,21 @@ func awaitMoves(cmd *cobra.Command, c *admin.Client, wait time.Duration, what st
 	defer cancel()
 	p := cli.NewPace(cmd.ErrOrStderr(), what)
 	defer p.End()
+	var last admin.ClusterStatus
+	var notice stuckNotice
 	err := c.AwaitCluster(ctx, func(s admin.ClusterStatus) bool {
+		last = s
+		if text := notice.step(s, time.Now()); text != "" {
+			p.End()
+			_, _ = fmt.Fprintln(cmd.ErrOrStderr(), text)
+		}
 		n, done := left(s)
 		p.Is(n)
 		return done
 	})
 	if err != nil && ctx.Err() != nil && cmd.Context().Err() == nil {
-		return fmt.Errorf("%s: %s left after %s; it continues in the background, and sluice cluster info shows the progress", what, cli.Plural(p.Left, "partition"), wait)
+		return fmt.Errorf("%s: %s left after %s; it continues in the background, and sluice cluster info shows the progress%s",
+			what, cli.Plural(p.Left, "partition"), wait, unfinished(last))
 	}
 	return err
 }
@@ -160,7 +168,7 @@ func Drain(cmd *cobra.Command, c *admin.Client, form, node string, wait time.Dur
 	}
 	err = awaitMoves(cmd, c, wait, "drain "+node, func(s admin.ClusterStatus) (int, bool) {
 		n, _ := s.Named(node)
-		return n.Leaders, n.State == "draining" && n.Leaders <= len(sole)
+		return n.Leaders, n.State != "alive" && n.Leaders <= len(sole)
 	})
 	if err != nil || wait == 0 {
 		return err
@@ -186,7 +194,9 @@ func Add(cmd *cobra.Command, c *admin.Client, form, node string, wait time.Durat
 	if err != nil {
 		return err
 	}
-	if _, there := s.Named(node); !there {
+	if n, there := s.Named(node); n.State == "draining" {
+		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "node %s is draining; to end that: sluice cluster drain %[1]s --off\n", node)
+	} else if !there {
 		_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "node %s has not joined yet; start it on its machine, with the cluster's --routes and --cluster-key:\n"+
 			"  sluice serve --node %s --data DIR --cluster HOST:PORT --routes nats://HOST:PORT\n", node, node)
 	}
@@ -222,7 +232,7 @@ func Balance(cmd *cobra.Command, c *admin.Client, form string, wait time.Duratio
 		}
 		return cli.Table(cmd.OutOrStdout(), "PARTITION FROM TO", rows)
 	}
-	moved, err := awaitBalance(cmd, c, wait, len(moves))
+	moved, err := awaitBalance(cmd, c, wait, moves)
 	if err != nil || wait == 0 {
 		return err
 	}

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -44,16 +45,11 @@ func Move(cmd *cobra.Command, c *admin.Client, form string, partitions []string,
 	}
 	before.warnMoves(cmd.ErrOrStderr(), moves)
 	warnFullTargets(cmd.ErrOrStderr(), s, to)
-	what := "move " + strings.Join(partitions, " ")
 	if cancel {
-		what = "cancel the move of " + strings.Join(partitions, " ")
+		return reportCancel(cmd, c, form, s, moves, wait)
 	}
-	err = awaitMoves(cmd, c, wait, what, func(s admin.ClusterStatus) (left int, done bool) {
-		for _, m := range s.Moves {
-			if slices.ContainsFunc(moves, func(asked admin.Move) bool { return asked.String() == m.String() }) {
-				left++
-			}
-		}
+	err = awaitMoves(cmd, c, wait, "move "+strings.Join(partitions, " "), func(s admin.ClusterStatus) (left int, done bool) {
+		left = len(among(s.Moves, moves))
 		return left, left == 0
 	})
 	if err != nil || wait == 0 {
@@ -61,11 +57,44 @@ func Move(cmd *cobra.Command, c *admin.Client, form string, partitions []string,
 	}
 	o := cli.Outcomes(cmd, form)
 	for _, m := range moves {
-		if cancel {
-			o.Did(m, "%s: move cancelled", m)
-		} else {
-			o.Did(m, "%s is on %s", m, strings.Join(to, ", "))
+		o.Did(m, "%s is on %s", m, strings.Join(to, ", "))
+	}
+	return o.End()
+}
+
+// among returns the moves of the partitions in asked.
+func among(moves, asked []admin.Move) []admin.Move {
+	return slices.DeleteFunc(slices.Clone(moves), func(m admin.Move) bool {
+		return !slices.ContainsFunc(asked, func(a admin.Move) bool { return a.Topic == m.Topic && a.Partition == m.Partition })
+	})
+}
+
+// revertMax is how long --cancel waits for leaders to drop the replicas that moves have added.
+const revertMax = 10 * time.Second
+
+// reportCancel always ends: the cancellation is committed, whenever leaders get to it.
+func reportCancel(cmd *cobra.Command, c *admin.Client, form string, before admin.ClusterStatus, moves []admin.Move, wait time.Duration) error {
+	ctx, cancel := context.WithTimeout(cmd.Context(), min(wait, revertMax))
+	defer cancel()
+	err := c.AwaitCluster(ctx, func(s admin.ClusterStatus) bool {
+		return !slices.ContainsFunc(among(s.Moves, moves), func(m admin.Move) bool { return slices.Equal(m.From, m.To) })
+	})
+	if err != nil {
+		_, _ = fmt.Fprintln(cmd.ErrOrStderr(), "the original replicas are restored in the background; sluice cluster info shows the progress")
+	}
+	cancelled := among(before.Moves, moves)
+	for _, n := range before.Nodes {
+		switch {
+		case !slices.ContainsFunc(cancelled, func(m admin.Move) bool { return slices.Contains(m.From, n.Number) }):
+		case n.Leaving:
+			_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "warning: replicas keep moving off node %s until: sluice cluster remove %[1]s --off\n", n.Name)
+		case n.State == "fenced":
+			_, _ = fmt.Fprintf(cmd.ErrOrStderr(), "warning: node %s is down; after --cluster-lost-after, partitions that have a leader move off it again\n", n.Name)
 		}
+	}
+	o := cli.Outcomes(cmd, form)
+	for _, m := range moves {
+		o.Did(m, "%s: move cancelled", m)
 	}
 	return o.End()
 }

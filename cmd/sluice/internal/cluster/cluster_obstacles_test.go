@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/sluicehq/sluice/runtime/admin"
 )
@@ -30,5 +31,15 @@ func TestMoveWarnsOfAFullTarget(t *testing.T) {
 	warnFullTargets(&out, s, []string{"n1", "2"})
 	if got := out.String(); strings.Count(got, "\n") != 1 || !strings.Contains(got, "node n2 is full") {
 		t.Errorf("got %q, want one warning, of n2", got)
+	}
+}
+
+func TestAnObstacleIsPrintedOnceWhenItLasts(t *testing.T) {
+	s := admin.ClusterStatus{Stuck: []admin.StuckPartition{{Topic: "a", Reason: "no leader"}, {Topic: "b", Reason: "no leader"}}}
+	var notice stuckNotice
+	for n, want := range []string{"", "stuck: a-0, b-0: no leader", ""} {
+		if got := notice.step(s, time.Time{}.Add(time.Duration(n)*stuckAfter)); got != want {
+			t.Errorf("look %d: got %q, want %q", n, got, want)
+		}
 	}
 }

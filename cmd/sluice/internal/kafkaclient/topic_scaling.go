@@ -72,7 +72,7 @@ func scaling(topic string, generations []generation, groups kadm.FetchOffsetsRes
 		}
 		switch {
 		case next < g.partitions:
-			lines = append(lines, fmt.Sprintf("shrinking from %s to %d: waiting for %d with unread records or active producers", cli.Plural(g.partitions, "partition"), next, open))
+			lines = append(lines, fmt.Sprintf("shrinking from %s to %d: waiting for %d with records, producers or lagging groups; retention or sluice topic trim empties them", cli.Plural(g.partitions, "partition"), next, open))
 			continue
 		case open > 0:
 			lines = append(lines, fmt.Sprintf("grew from %s to %d: groups get the new ones once no producer uses the old count (scale.settle.ms)", cli.Plural(g.partitions, "partition"), next))

@@ -24,7 +24,7 @@ func TestWhatATopicSaysOfItsScaling(t *testing.T) {
 		{"2=10,-1 4", []string{"grew from 2 partitions to 4: groups get the new ones once no producer uses the old count (scale.settle.ms)"}},
 		{"2=10,20 4", []string{"group behind gets partitions 2 to 3 when it has read partition 1 up to 20; it is at 19"}},
 		{"2=0,0 4", nil},
-		{"4=0,0,-1,7 2", []string{"shrinking from 4 partitions to 2: waiting for 1 with unread records or active producers"}},
+		{"4=0,0,-1,7 2", []string{"shrinking from 4 partitions to 2: waiting for 1 with records, producers or lagging groups; retention or sluice topic trim empties them"}},
 	} {
 		if got := scaling("orders", generationsOf(c.generations), groups); !slices.Equal(got, c.want) {
 			t.Errorf("%s:\n%q, want\n%q", c.generations, got, c.want)

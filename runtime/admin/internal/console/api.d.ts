@@ -587,6 +587,8 @@ export interface ClusterStatus {
   behind: string[] | null;
   /** Reassignments in progress. */
   moves: Move[] | null;
+  /** Partitions that cannot move, or leave a node, as was ordered. */
+  stuck?: StuckPartition[];
   catchingUp?: string[];
   /** The limit on reassignments for each node; absent without one. */
   throttleBytesPerSecond?: number;
@@ -1675,6 +1677,17 @@ export interface ClusterNode {
   problems?: NodeProblem[];
   /** It serves no clients and holds no replicas. */
   controllerOnly?: boolean;
+}
+
+export interface StuckPartition {
+  /** The topic's name. */
+  topic: string;
+  /** The partition's index. */
+  partition: number;
+  /** Broker ids of its current and target replicas. */
+  nodes: number[] | null;
+  /** The cause and the next step. */
+  reason: string;
 }
 
 export interface Origin {

@@ -1,0 +1,76 @@
+package controller
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// Drains and pauses outlive the process that they were given to. They are stored as configs
+// of kinds of their own, which nodes of earlier releases keep without interpreting them.
+const (
+	drainResource ResourceKind = "drain" // by node
+	pauseResource ResourceKind = "pause" // by instance of an agent
+	pausedKey                  = "components"
+)
+
+func drainOf(node int32) Resource { return Resource{drainResource, strconv.Itoa(int(node))} }
+
+// drained reports whether an operator has drained node, and not ended that.
+func (i *Image) drained(node int32) bool { return i.configs[drainOf(node)] != nil }
+
+func (m *machine) setDrained(node int32, drained bool) {
+	if m.now().drained(node) == drained {
+		return
+	}
+	set := &configsSet{Resource: drainOf(node)}
+	if drained {
+		set.Values = map[string]string{"drained": "true"}
+	}
+	m.stage(change{Configs: set})
+}
+
+// forgetEndedDrains drops the drains of removed nodes, and those that a controller of an
+// earlier release has ended.
+func (m *machine) forgetEndedDrains() {
+	for _, b := range m.now().Brokers {
+		if b.State == Alive || b.State == Gone {
+			m.setDrained(b.Node, false)
+		}
+	}
+}
+
+func pausesOf(a Assignment) Resource {
+	return Resource{pauseResource, fmt.Sprintf("%s/%s/%d", a.Topology, a.Agent, a.Instance)}
+}
+
+// Pauses is what SetPauses has last stored for an instance, or "".
+func (i *Image) Pauses(a Assignment) string { return i.configs[pausesOf(a)][pausedKey] }
+
+// SetPauses stores which components of an instance are paused, until it is undeployed.
+// A controller of an earlier release refuses with kerr.InvalidRequest.
+func (r Ref) SetPauses(ctx context.Context, a Assignment, pauses string) error {
+	set := Alteration{Resource: pausesOf(a), Ops: []ConfigOp{{Name: pausedKey, Value: &pauses}}}
+	return r.one(ctx, AlterConfigs{Resources: []Alteration{set}})
+}
+
+func (m *machine) setPauses(q Alteration) error {
+	if len(q.Ops) != 1 || q.Ops[0].Value == nil {
+		return refuse(kerr.InvalidConfig, "the pauses of %s must be one value", q.Name)
+	}
+	for _, a := range m.now().assigned {
+		if pausesOf(a) == q.Resource {
+			m.stage(change{Configs: &configsSet{q.Resource, map[string]string{pausedKey: *q.Ops[0].Value}}})
+			return nil
+		}
+	}
+	return refuse(kerr.ResourceNotFound, "instance %s is not deployed", q.Name)
+}
+
+func (m *machine) forgetPauses(a Assignment) {
+	if m.now().Pauses(a) != "" {
+		m.stage(change{Configs: &configsSet{Resource: pausesOf(a)}})
+	}
+}
