@@ -40,6 +40,7 @@ func (e *nodeEnv) configs(image *controller.Image, t *controller.Topic) map[stri
 // addNodeConfigs completes the configs of a topic with what depends on this node.
 func (e *nodeEnv) addNodeConfigs(image *controller.Image, values map[string]string) {
 	values["flush"] = flushOf(values, e.env.Store.FlushPolicy())
+	values["log.retention.check.interval.ms"] = "300000" // Kafka's default, which partitions do not assume
 	for _, name := range timingConfigs {
 		value, set := image.BrokerConfig(e.Node(), name)
 		if !set {

@@ -34,6 +34,7 @@ type kept struct {
 	next           record.Offset   // the one on disk knows all batches below
 	generations    map[byte]uint32 // of the snapshot that counts, by family
 	chunks         map[byte]uint16
+	completeAt     int64 // when it last knew all batches, ms since the epoch
 	writing        int
 	failed         error                // of what is being written
 	then           []func(*core, error) // wait for the next snapshot
@@ -73,7 +74,7 @@ func storedMembers(log journal, founders []uint64) (*raftpb.ConfState, error) {
 // snapshot knows, the rest comes from the leader. It answers up to which entry
 // and offset that goes.
 func (c *core) restore(alone bool) (applied uint64, hw record.Offset, err error) {
-	c.kept = kept{generations: map[byte]uint32{}, chunks: map[byte]uint16{}}
+	c.kept = kept{completeAt: c.now, generations: map[byte]uint32{}, chunks: map[byte]uint16{}}
 	state, err := load(c, persistence.KeySnapshot, c.decodeSnapshot, c.emptyState)
 	if err != nil {
 		return 0, 0, err
@@ -109,6 +110,9 @@ func (c *core) restore(alone bool) (applied uint64, hw record.Offset, err error)
 	start := c.log.Start()
 	c.trimState(state, start)
 	index.Trim(start)
+	if err := c.restoreAging(index, hw); err != nil {
+		return 0, 0, err
+	}
 	if err := index.LoadTo(c.log, hw, c.now); err != nil {
 		return 0, 0, fmt.Errorf("time index: %w", err)
 	}
@@ -167,18 +171,25 @@ func (c *core) keep() {
 type family struct {
 	family byte
 	bytes  []byte
+	beside []persistence.KV // set with the head
 }
 
 func (c *core) toKeep() [2]family {
-	return [...]family{{persistence.KeySnapshot, c.snapshot()}, {persistence.KeyTimes, c.index.Load().Append(nil)}}
+	index := c.index.Load()
+	segments := persistence.KV{Key: c.kafkaSegmentsKey(), Value: index.AppendSegments(nil)}
+	return [...]family{
+		{persistence.KeySnapshot, c.snapshot(), nil},
+		{persistence.KeyTimes, index.Append(nil), []persistence.KV{segments}},
+	}
 }
 
 func (c *core) keepNow() {
 	c.kept.batches, c.kept.bytes, c.kept.failed = 0, 0, nil
+	c.kept.completeAt = c.now
 	told, next := c.kept.then, c.state.Next()
 	c.kept.then = nil
 	for _, x := range c.toKeep() {
-		for _, w := range c.kept.writes(c.log, x.family, x.bytes) {
+		for _, w := range c.kept.writes(c.log, x.family, x.bytes, x.beside...) {
 			c.kept.writing++
 			c.host.write(w, func(now *core, err error) {
 				if now != c {
@@ -205,7 +216,7 @@ func (c *core) keepNow() {
 func (c *core) keepWith(w *persistence.Write) {
 	c.kept.batches, c.kept.bytes = 0, 0
 	for _, x := range c.toKeep() {
-		list := c.kept.writes(c.log, x.family, x.bytes)
+		list := c.kept.writes(c.log, x.family, x.bytes, x.beside...)
 		head := len(list) - 1
 		for _, part := range list[:head] {
 			c.host.write(part, func(*core, error) {})
@@ -246,7 +257,7 @@ func (c *core) keepLast() bool {
 
 // writes are what stores b as the snapshot of a family: the parts first, then
 // the head, which makes them count, and gives those before back.
-func (k *kept) writes(log journal, family byte, b []byte) (list []*persistence.Write) {
+func (k *kept) writes(log journal, family byte, b []byte, beside ...persistence.KV) (list []*persistence.Write) {
 	generation, parts := k.generations[family]+1, uint16(0)
 	inline := b
 	if len(b) > keepInline {
@@ -259,6 +270,7 @@ func (k *kept) writes(log journal, family byte, b []byte) (list []*persistence.W
 	}
 	head := binary.BigEndian.AppendUint16(binary.BigEndian.AppendUint32([]byte{keepVersion}, generation), parts)
 	w := &persistence.Write{Sets: []persistence.KV{{Key: log.StateKey(family), Value: append(head, inline...)}}}
+	w.Sets = append(w.Sets, beside...)
 	for i := range k.chunks[family] {
 		w.Deletes = append(w.Deletes, chunkKey(log, family, generation-1, i))
 	}

@@ -14,7 +14,7 @@ import (
 func TestNothingIsDeletedPastTheLastStableOffset(t *testing.T) {
 	tier.Medium(t)
 	for name, settings := range map[string]map[string]string{
-		"by time":    {"retention.ms": "60000"},
+		"by time":    {"retention.ms": "60000", "segment.ms": "1000"},
 		"by size":    {"retention.bytes": "1"},
 		"compaction": {"cleanup.policy": "compact", "segment.ms": "1", "min.cleanable.dirty.ratio": "0", "max.compaction.lag.ms": "1"},
 	} {

@@ -77,7 +77,7 @@ func (s *shared) epochAt(o record.Offset) int32 {
 func (c *core) commit(entries []*raftpb.Entry) (changed bool, cut record.Offset) {
 	c.stateMu.Lock()
 	defer c.stateMu.Unlock()
-	index := c.index.Load()
+	index := c.agingIndex()
 	for _, e := range entries {
 		base, data := none, e.GetData()
 		switch {

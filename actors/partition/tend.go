@@ -22,6 +22,7 @@ func (a *Actor) tend() {
 	}
 	a.core.now = now.UnixMilli()
 	a.expire()
+	a.core.keepAged()
 	// An injected clock shift may postpone deletions, but must never cause one.
 	a.retain(now.Add(min(0, a.Tree.Faults().ClockOffset())))
 	a.evict(now)
@@ -64,7 +65,11 @@ func (a *Actor) expire() {
 // is the leader's to decide.
 func (a *Actor) retain(now time.Time) {
 	r := a.totalRetention(now)
-	index, log, hw := a.index.Load(), a.log.Load(), a.core.view.hw
+	index, log, hw := a.agingIndex(), a.log.Load(), a.core.view.hw
+	expirable := min(hw, index.ExpirableTo(now.UnixMilli()))
+	if expirable <= log.Start() {
+		r.Age = partitionlog.Unlimited
+	}
 	unlimited := r.Bytes == partitionlog.Unlimited && r.Age == partitionlog.Unlimited
 	if a.tending || unlimited || index.Size() == 0 || !a.core.view.leading || !index.Due(r, log.Start(), now.UnixMilli()) {
 		return
@@ -72,7 +77,12 @@ func (a *Actor) retain(now time.Time) {
 	a.tending = true
 	ref := Ref{a.part}
 	a.inBackground(func() {
-		to, err := index.Retain(log, r, hw, now.UnixMilli())
+		to, err := index.Retain(log, r, expirable, now.UnixMilli())
+		if err == nil && r.Bytes >= 0 { // the size limit waits for nothing
+			var bySize record.Offset
+			bySize, err = index.Retain(log, partitionlog.Retention{Bytes: r.Bytes, Age: partitionlog.Unlimited}, hw, now.UnixMilli())
+			to = max(to, bySize)
+		}
 		ref.call(call{do: func(a *Actor) { a.retained(to, err) }, fail: func(error) {}})
 	})
 }

@@ -69,12 +69,16 @@ func (l TierLog) Retention(now time.Time) tiered.Retention {
 	total, r := l.ref.p.config.Load().retention(), tiered.Retention{Bytes: math.MaxInt64}
 	if total.Age >= 0 {
 		r.Before = now.UnixMilli() - total.Age.Milliseconds()
+		r.ExpirableTo = l.ref.p.agingIndex().ExpirableTo(now.UnixMilli())
 	}
 	if total.Bytes >= 0 {
 		r.Bytes = total.Bytes - l.PendingBytes(l.ref.HighWatermark())
 	}
 	return r
 }
+
+// StoredAt implements tiered.DatedLog.
+func (l TierLog) StoredAt(o record.Offset) int64 { return l.ref.p.index.Load().StoredAt(o) }
 
 // Read implements tiered.Log.
 func (l TierLog) Read(from, to record.Offset, limit int, buf []byte) ([]byte, error) {

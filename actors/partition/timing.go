@@ -13,6 +13,9 @@ type Timing struct {
 	ReplicaLag     time.Duration // replica.lag.time.max.ms
 	// CheckEvery is the lower of log.retention.check.interval.ms and log.cleaner.backoff.ms.
 	CheckEvery time.Duration
+	// RetentionCheck (log.retention.check.interval.ms) is how long batches stay that arrive
+	// in an expired segment; 0: until the next check.
+	RetentionCheck time.Duration
 }
 
 const (
@@ -59,6 +62,9 @@ func (t *Timing) set(name, text string) error {
 	d, err := milliseconds(text)
 	if d == Unlimited {
 		d = 1 << 62
+	}
+	if name == "log.retention.check.interval.ms" {
+		t.RetentionCheck = period.Retention.Of(d)
 	}
 	if d = max(d, time.Millisecond); *to == 0 || d < *to {
 		*to = d

@@ -30,6 +30,8 @@ type Extent struct {
 	ID FileID `json:"id"`
 	// Age is the time that retention counts from: MaxTime, or the upload's if that is later and a record has none.
 	Age int64 `json:"age"`
+	// Stored is when the log got an object's last batch; 0 if that is unknown, and for a page.
+	Stored int64 `json:"stored,omitempty"`
 	// Size and FooterAt are those of an object's file; 0 for a page.
 	Size     int64 `json:"size,omitempty"`
 	FooterAt int64 `json:"footerAt,omitempty"`

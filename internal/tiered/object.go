@@ -101,6 +101,9 @@ func (f files) buildObject(buf []byte, id FileID, log Log, from, to record.Offse
 	if o.Bytes == 0 {
 		return buf, o, fmt.Errorf("the log has no batch between offsets %d and %d", from, to)
 	}
+	if dated, ok := log.(DatedLog); ok {
+		o.Stored = dated.StoredAt(o.End - 1)
+	}
 	index.Aborted, o.FooterAt, o.Age = log.Aborted(o.First, o.End), int64(len(buf)), max(o.Age, o.MaxTime)
 	buf, err = frames.appendDocument(buf, index)
 	buf = append(binary.BigEndian.AppendUint64(buf, uint64(o.FooterAt)), objectMagic...)

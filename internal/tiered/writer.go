@@ -22,6 +22,11 @@ type Log interface {
 	Aborted(from, to record.Offset) []Aborted
 }
 
+// DatedLog is a Log that knows when it stored an offset, in ms since the epoch.
+type DatedLog interface {
+	StoredAt(record.Offset) int64
+}
+
 // Leader is the state of a Log.
 type Leader struct {
 	Term                      uint32
@@ -244,14 +249,17 @@ func (w *Writer) Upload(to record.Offset, limit int64, buf []byte) error {
 
 // Retention says which objects have expired.
 type Retention struct {
-	Before int64 // those whose Age is less
+	Before int64 // those whose Age and Stored are less
+	// ExpirableTo is the offset below which Age alone decides.
+	ExpirableTo record.Offset
 	// Bytes is how many the tier keeps at least; math.MaxInt64: all.
 	Bytes int64
 }
 
 // Expires reports whether the oldest object of a tier with so many bytes is to be deleted.
 func (r Retention) Expires(oldest Extent, bytes int64) bool {
-	return oldest.Bytes > 0 && (oldest.Age < r.Before || bytes-oldest.Bytes >= r.Bytes)
+	aged := oldest.Age < r.Before && (oldest.Stored < r.Before || oldest.End <= r.ExpirableTo)
+	return oldest.Bytes > 0 && (aged || bytes-oldest.Bytes >= r.Bytes)
 }
 
 // Trim deletes the objects that have expired or lie below the Head's start, and returns the oldest that is left.

@@ -30,6 +30,10 @@ type Index struct {
 	rough bool // a trim has cut the first line
 	// oldest is the batch at which Retain stopped last; zero: it is not known.
 	oldest oldest
+
+	aging     Aging
+	lineBegan int64 // when the last line got its first batch; 0 after a restart
+	segments  kafkaSegments
 }
 
 // line tells of the batches in [base, next).
@@ -55,7 +59,8 @@ func (x *Index) Add(e persistence.Entry, now int64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	n := len(x.lines)
-	if n == 0 || x.lines[n-1].count >= lineBatches || x.lines[n-1].bytes+int64(e.Bytes) > lineBytes {
+	if n == 0 || x.lines[n-1].count >= lineBatches || x.lines[n-1].bytes+int64(e.Bytes) > lineBytes || x.lineAged(now) {
+		x.lineBegan = now
 		x.lines = append(x.lines, line{base: e.Base, maxTime: -1})
 		n++
 	}
@@ -63,6 +68,7 @@ func (x *Index) Add(e persistence.Entry, now int64) {
 	l.next, l.count, l.bytes = e.Last+1, l.count+1, l.bytes+int64(e.Bytes)
 	l.maxTime, l.added = max(l.maxTime, e.MaxTime), now
 	x.bytes += int64(e.Bytes)
+	x.segments.add(x.aging, kafkaSegment{e.Last + 1, e.MaxTime, now}, int64(e.Bytes))
 }
 
 // Next is one past the last record that the index knows.

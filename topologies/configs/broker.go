@@ -70,7 +70,7 @@ var brokerHonoured = Table{
 	{Name: "log.message.timestamp.before.max.ms", Type: Long, Default: longMax, Max: math.MaxInt64, Doc: "message.timestamp.before.max.ms of topics that do not set it."},
 	{Name: "log.message.timestamp.type", Type: String, Default: "CreateTime", Values: []string{"CreateTime", "LogAppendTime"}, Doc: "message.timestamp.type of topics that do not set it."},
 	{Name: "log.retention.bytes", Type: Long, Default: "-1", Min: -1, Max: math.MaxInt64, Doc: "retention.bytes of topics that do not set it."},
-	{Name: "log.retention.check.interval.ms", Type: Long, Default: "300000", Min: 1, Max: math.MaxInt64, ReadOnly: true, AtStart: true, Doc: "The longest time between two checks of retention. Partitions check every ten seconds at least."},
+	{Name: "log.retention.check.interval.ms", Type: Long, Default: "300000", Min: 1, Max: math.MaxInt64, ReadOnly: true, AtStart: true, Doc: "The longest time between two checks of retention. Partitions check every ten seconds at least. Records that arrive expired stay at least this long, unless retention.ms is less."},
 	{Name: "log.retention.hours", Type: Int, Default: "168", ReadOnly: true, AtStart: true, Doc: "The default retention of topics; log.retention.ms overrides it."},
 	{Name: "log.retention.minutes", Type: Int, ReadOnly: true, AtStart: true, Doc: "As log.retention.hours, in minutes."},
 	{Name: "log.retention.ms", Type: Long, Min: -1, Max: math.MaxInt64, Doc: "retention.ms of topics that do not set it."},
