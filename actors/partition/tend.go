@@ -71,10 +71,15 @@ func (a *Actor) retain(now time.Time) {
 		r.Age = partitionlog.Unlimited
 	}
 	unlimited := r.Bytes == partitionlog.Unlimited && r.Age == partitionlog.Unlimited
-	if a.tending || unlimited || index.Size() == 0 || !a.core.view.leading || !index.Due(r, log.Start(), now.UnixMilli()) {
+	if a.tending {
+		return
+	}
+	if unlimited || index.Size() == 0 || !a.core.view.leading || !index.Due(r, log.Start(), now.UnixMilli()) {
+		a.health.Load().retention.Done()
 		return
 	}
 	a.tending = true
+	a.health.Load().retention.Begin()
 	ref := Ref{a.part}
 	a.inBackground(func() {
 		to, err := index.Retain(log, r, expirable, now.UnixMilli())
@@ -89,6 +94,7 @@ func (a *Actor) retain(now time.Time) {
 
 func (a *Actor) retained(to record.Offset, err error) {
 	a.tending = false
+	a.health.Load().retention.Attempted(unlessTrimmed(err))
 	if err != nil {
 		if !errors.Is(err, persistence.ErrTrimmed) {
 			a.Log.Warn("retention", "partition", a.ID.String(), "err", err)

@@ -140,16 +140,24 @@ func askActor[T any](ctx context.Context, r Ref, do func(*Actor, func(T, error))
 
 // evict applies local.retention.*, in a goroutine: that may read.
 func (a *Actor) evict(now time.Time) {
+	if a.evicting {
+		return
+	}
+	eviction := a.health.Load().eviction
 	c, end := a.config.Load(), min(a.tierHead().End, a.core.view.hw)
-	if !c.Tiering.Enabled || a.evicting || end <= a.core.view.start || !a.core.view.leading {
+	if !c.Tiering.Enabled || end <= a.core.view.start || !a.core.view.leading {
+		eviction.Done()
 		return
 	}
 	r, index, log, ref := c.localRetention(), a.index.Load(), a.log.Load(), Ref{a.part}
 	if r == c.retention() || !index.Due(r, log.Start(), now.UnixMilli()) {
+		eviction.Done()
 		return
 	}
+	eviction.Begin()
 	a.evicting = a.whileAlive(func() {
-		to, _ := index.Retain(log, r, end, now.UnixMilli()) // after an error, as far as it got
+		to, err := index.Retain(log, r, end, now.UnixMilli()) // after an error, as far as it got
+		eviction.Attempted(unlessTrimmed(err))
 		ref.call(call{fail: func(error) {}, do: func(a *Actor) {
 			a.evicting = false
 			a.core.evict(to)
