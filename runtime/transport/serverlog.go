@@ -3,6 +3,7 @@ package transport
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -48,16 +49,22 @@ func (l *serverLog) ready(s *server.Server) error {
 // not let it in.
 var refusals = []string{"authentication error", "Authorization Violation", "Authorization Timeout", "TLS route handshake error", "TLS handshake error"}
 
+// networkErrors end a handshake with a node that is down, frozen or cut off, whatever its key.
+var networkErrors = []string{"i/o timeout", "EOF", "connection reset by peer", "broken pipe", "use of closed network connection"}
+
+func isRefusal(line string) bool {
+	has := func(words string) bool { return strings.Contains(line, words) }
+	return slices.ContainsFunc(refusals, has) && !slices.ContainsFunc(networkErrors, has)
+}
+
 func (l *serverLog) warn(format string, v []any) {
 	text := fmt.Sprintf(format, v...)
 	if strings.Contains(text, `authentication error - User "`+direct.User+`"`) && l.t.o.Lines != NoLines {
 		return // see direct.Acceptor.Check
 	}
-	for _, r := range refusals {
-		if strings.Contains(text, r) {
-			l.t.refuse(WrongKey, 0, "err", text)
-			return
-		}
+	if isRefusal(text) {
+		l.t.refuse(WrongKey, 0, "err", text)
+		return
 	}
 	if strings.Contains(text, "solicited routes will not be verified") && l.t.o.TLS.VerifyPeerCertificate != nil {
 		return // they are, by that callback
