@@ -10,11 +10,12 @@ import (
 	"github.com/sluicehq/sluice/actors/internal/clientstats"
 	"github.com/sluicehq/sluice/actors/share"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // evictionInterval is how often an actor with sessions checks for idle ones.
-const evictionInterval = 30 * time.Second
+var evictionInterval = period.Wait(30*time.Second, 3*time.Second)
 
 // clientActor owns the fetch sessions and long polls of one connection. It keeps
 // nothing durable: a client that reconnects says again where it is.

@@ -25,6 +25,8 @@ type recordID struct {
 	offset    int64
 }
 
+func (id recordID) String() string { return fmt.Sprintf("offset %d of %s", id.offset, id.partition) }
+
 // compareNext audits one partition during the run, when a replica that cannot be read is no failure.
 // Compacted topics get every other turn, since later records hide what differs in them.
 func (a *replicaAudit) compareNext(round int) {

@@ -32,12 +32,12 @@ type series struct {
 	samples []float64
 }
 
-// levels returns what was usual from the first sixth of the run to its middle, and the lowest use
+// levels returns the lower quartile from the first sixth of the run to its middle, and the lowest use
 // of its last sixth. Garbage and faults raise single samples; a leak raises them all.
 func (s *series) levels() (early, late float64) {
 	n := len(s.samples)
 	sorted := slices.Sorted(slices.Values(s.samples[n/6 : n/2+1]))
-	return sorted[len(sorted)/2], slices.Min(s.samples[n-n/6-1:])
+	return sorted[len(sorted)/4], slices.Min(s.samples[n-n/6-1:])
 }
 
 func (s *series) grows() bool {

@@ -45,7 +45,10 @@ func (f *faults) longAbsence() {
 	f.endure(pick[fault](f.rnd, f.kill, f.kill, f.freeze, f.isolate), longestPeriod()+5*time.Second)
 }
 
-func (f *faults) moment() time.Duration { return time.Duration(f.rnd.IntN(10_000)) * time.Millisecond }
+// moment is long enough for the nodes to notice a fault.
+func (f *faults) moment() time.Duration {
+	return time.Duration(2000+f.rnd.IntN(10_000)) * time.Millisecond
+}
 
 // endure holds a fault for at least some time, and until clients have gone on.
 func (f *faults) endure(begin fault, atLeast time.Duration) {

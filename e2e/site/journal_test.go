@@ -31,6 +31,8 @@ type journal struct {
 	ctx  context.Context
 	stop context.CancelFunc
 
+	met sync.Map // the checks that have met a known fault
+
 	mu    sync.Mutex
 	steps []string
 }
@@ -64,7 +66,9 @@ func (j *journal) check(what string, err error) {
 	failure := fmt.Sprintf("%s: %v", what, err)
 	for _, f := range knownFaults {
 		if f.failure.MatchString(failure) {
-			j.note("met a known fault: %s", failure)
+			if _, met := j.met.LoadOrStore(what, true); !met {
+				j.note("met a known fault: %.2000s", failure)
+			}
 			return
 		}
 	}

@@ -83,18 +83,23 @@ func (v *visitors) useKafka(name string) error {
 	}
 	v.young = append(v.young, visit{sent, record.Offset})
 	return errors.Join(client.EndTransaction(ctx, kgo.TryCommit),
-		commitOffset(ctx, kadm.NewClient(client), name, "visits", record.Offset), v.openFetchSession(ctx, client, record.Offset))
+		commitOffset(ctx, kadm.NewClient(client), name, "visits", record.Offset), v.openFetchSessions(ctx, client, record.Offset))
 }
 
-func (v *visitors) openFetchSession(ctx context.Context, client *kgo.Client, offset int64) error {
+// openFetchSessions takes sessions until there is no room for more.
+func (v *visitors) openFetchSessions(ctx context.Context, client *kgo.Client, offset int64) error {
 	list, err := describe(ctx, v.site.cluster, "visits")
 	if err != nil {
 		return err
 	}
 	request := list[0].fetchRequest(readUncommitted, offset)
 	request.SessionEpoch = 0
-	_, err = request.RequestWith(ctx, client.Broker(int(list[0].Leader)))
-	return err
+	for {
+		answer, err := request.RequestWith(ctx, client.Broker(int(list[0].Leader)))
+		if err != nil || answer.SessionID == 0 {
+			return err
+		}
+	}
 }
 
 func (v *visitors) checkRetention() error {
