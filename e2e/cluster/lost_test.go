@@ -81,5 +81,6 @@ func TestPartitionsWithoutALeaderHoldUpNoOther(t *testing.T) {
 		t.Fatal(err)
 	}
 	harness.Until(t, "the node is removed", func() bool { return standings(n1)[dead.Number].State == "gone" })
+	n1.Do("cluster", "remove", dead.Name()) // an operator who repeats it is told that it is done
 	c.StopAll()
 }

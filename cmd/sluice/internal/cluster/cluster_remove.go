@@ -30,7 +30,7 @@ func Remove(cmd *cobra.Command, c *admin.Client, form, name string, wait time.Du
 	if err == nil && !(abandon && node.State == "gone") {
 		err = c.Drain(cmd.Context(), admin.DrainNode{Node: name, Remove: !off, Abandon: abandon, Off: off})
 	}
-	if err != nil {
+	if err != nil && (off || !removed(cmd.Context(), c, name)) {
 		return err
 	}
 	o := cli.Outcomes(cmd, form)
@@ -48,6 +48,13 @@ func Remove(cmd *cobra.Command, c *admin.Client, form, name string, wait time.Du
 	}
 	o.Did(map[string]any{"node": node.Name, "removed": true}, "node %s is removed from the cluster; stop it", node.Name)
 	return o.End()
+}
+
+// removed reports whether a node is gone: an earlier removal can end at any moment.
+func removed(ctx context.Context, c *admin.Client, name string) bool {
+	s, err := c.Cluster(ctx)
+	node, _ := s.Named(name)
+	return err == nil && node.State == "gone"
 }
 
 // heldMax is how long a node may take to say what its agents hold.
