@@ -132,7 +132,7 @@ func (s *State) expireOffsets(g *Group) {
 		}
 	}
 	switch {
-	case len(g.offsets) == 0 && len(g.pending) == 0 && g.size() == 0 && g.idle():
+	case len(g.offsets) == 0 && len(g.pending) == 0 && g.size() == 0 && g.idle() && !g.hasShareState():
 		s.remove(g)
 		period.EmptyGroups.Fired()
 	case next >= 0:

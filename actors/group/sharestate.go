@@ -51,6 +51,10 @@ func (c *share) partitions() []sharePartition {
 	})
 }
 
+// hasShareState reports whether g is a share group that has begun somewhere. Such a group does not
+// expire: its next member would repeat or skip records.
+func (g *Group) hasShareState() bool { return g.share != nil && len(g.share.states) > 0 }
+
 func (c *share) keep(p sharePartition, st *shareState) {
 	if old := c.states[p]; old != nil {
 		st.Partitions = old.Partitions
