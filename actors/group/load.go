@@ -2,6 +2,9 @@ package group
 
 import (
 	"context"
+	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/partition"
@@ -15,6 +18,8 @@ const (
 	// closedLook is how often who waits for the log looks whether anybody waits
 	// for him.
 	closedLook = time.Second
+	// syncTimeout bounds one attempt to catch up with the metadata.
+	syncTimeout = 5 * time.Second
 )
 
 // read makes the state that the log tells. It tries until the log can be read or
@@ -22,6 +27,9 @@ const (
 func (c *coordinator) read(ctx context.Context, life int, epoch int32) loaded {
 	for attempt := 0; ; attempt++ {
 		m, err := c.readOnce(life, epoch)
+		if err == nil {
+			err = c.syncWorld(ctx, &m)
+		}
 		if err == nil {
 			return m
 		}
@@ -37,6 +45,45 @@ func (c *coordinator) read(ctx context.Context, life int, epoch int32) loaded {
 			return loaded{}
 		}
 	}
+}
+
+// syncWorld catches up with the metadata if the log names a topic that this node does not know.
+// It may be new rather than deleted, and the offsets of deleted topics are dropped. Other loads
+// do not depend on the controller.
+func (c *coordinator) syncWorld(ctx context.Context, m *loaded) error {
+	if c.SyncWorld == nil || m.state.knowsAllTopics() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
+	defer cancel()
+	if err := c.SyncWorld(ctx); err != nil {
+		return fmt.Errorf("ask the controller which topics are deleted: %w", err)
+	}
+	m.world = c.World()
+	m.state.world = m.world
+	return nil
+}
+
+// knowsAllTopics reports whether the world has each partition in which a group has a position.
+func (s *State) knowsAllTopics() bool {
+	for _, g := range s.groups {
+		for _, offsets := range append(slices.Collect(maps.Values(g.pending)), g.offsets) {
+			for tp, c := range offsets {
+				if t, known := s.world.Topic(tp.topic); !known || c.topicID != (TopicID{}) && c.topicID != t.ID {
+					return false
+				}
+			}
+		}
+		if g.share == nil {
+			continue
+		}
+		for p, st := range g.share.states {
+			if t, known := s.world.TopicByID(p.topic); !known || max(p.partition+1, st.Partitions) > t.Partitions {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // leads says that the leadership of epoch is not over.

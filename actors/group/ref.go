@@ -1,6 +1,7 @@
 package group
 
 import (
+	"context"
 	"fmt"
 	"iter"
 	"log/slog"
@@ -28,6 +29,8 @@ type Env struct {
 	Config Config
 	World  func() World  // as it is now, see OfImage
 	Log    partition.Ref // the coordinator's own partition of __consumer_offsets
+	// SyncWorld returns once World has all that the cluster has committed; nil: it always has.
+	SyncWorld func(context.Context) error
 	// Wall tells the wall time; nil: the machine does.
 	Wall func() time.Time
 	// Memory is the node's pool for the state of groups; nil: there is no limit.
