@@ -97,3 +97,7 @@ func Wait(usual, compressed time.Duration) time.Duration {
 	}
 	return usual
 }
+
+// Bytes divides a size by the factor, down to 16 KiB. It is for limits that a steady load takes
+// days to reach.
+func Bytes(usual int) int { return max(usual/divisor, min(usual, 16<<10)) }

@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/internal/period"
 )
 
 // ErrFenced says that another node owns the channel now.
@@ -74,7 +76,7 @@ func (j *journal) create(ctx context.Context, replicas int16) error {
 // commit applies changes atomically; a nil value deletes its key.
 func (j *journal) commit(ctx context.Context, changes map[string][]byte) error {
 	e := entry{Epoch: j.epoch, Seq: j.seq + 1, Set: changes}
-	if j.tailBytes > max(snapshotAfter, 2*j.fullBytes) {
+	if j.tailBytes > max(period.Bytes(snapshotAfter), 2*j.fullBytes) {
 		e.Snapshot, e.Set = true, maps.Clone(j.values)
 		merge(e.Set, changes)
 	}
