@@ -69,7 +69,8 @@ func (a *Actor) start(in *supervise.Incarnation) {
 	a.limitSegments()
 	a.core, err = openCore(&a.shared, begin{
 		host: a, log: log, several: a.Exchange != nil, now: a.clock.Wall().UnixMilli(), founders: a.Founders, unclean: a.Unclean, member: a.openMember,
-		needsSpace: a.moveNeedsSpace, throttle: a.Throttle,
+		producerExpiry: a.producerExpiry,
+		needsSpace:     a.moveNeedsSpace, throttle: a.Throttle,
 	})
 	if errors.Is(err, errCorruptState) {
 		a.unreadable(err)

@@ -74,6 +74,16 @@ func TestADeletedKeyDoesNotReturnWithAReplica(t *testing.T) {
 	}
 }
 
+func TestAnExpiredProducerGoesOnAfterBatchesThatAreGone(t *testing.T) {
+	r, nextPass := compacted(t, newNode(t, t.TempDir()), orders, map[string]string{"producer.id.expiration.ms": "600000"})
+	mustProduce(t, r, by(old("a", "1"), 7, 0, 0)) // as a copy gets it: long after its timestamp
+	mustProduce(t, r, old("b", "2"))
+	mustProduce(t, r, old("b", "3"))
+	mustProduce(t, r, old("c", "4"))
+	awaitValues(t, r, nextPass, "0 1", "2 3", "3 4")
+	mustProduce(t, r, by(old("d", "5"), 7, 0, 5))
+}
+
 // awaitRecords waits until each of the replicas serves exactly these.
 func (c *cluster) awaitRecords(on []*member, want ...string) {
 	c.t.Helper()

@@ -3,6 +3,7 @@ package partition
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
 
@@ -62,6 +63,9 @@ type core struct {
 	forgetting forgetting
 	hasRecords bool // false: not known; see startsOver
 
+	blanksTo       record.Offset        // the end of the last blank batch that this core has applied
+	producerExpiry func() time.Duration // see begin
+
 	cleaned       cleaned
 	cleanedStored bool
 	progress      map[uint64]progress // of a leader's followers that are behind
@@ -103,12 +107,15 @@ type begin struct {
 	// needsSpace says that a change to these voters has to wait for disk space; nil: never.
 	needsSpace func(voters []uint64) bool
 	throttle   Throttle // see Env
+	// producerExpiry is producer.id.expiration.ms; nil: unlimited.
+	producerExpiry func() time.Duration
 }
 
 // openCore takes a replica up from its log.
 func openCore(s *shared, b begin) (*core, error) {
 	c := &core{shared: s, host: b.host, log: b.log, several: b.several, now: b.now, contacts: map[uint64]contact{}, contactsIn: -1, keepEvery: b.keepBatches, needsSpace: b.needsSpace}
 	c.throttle.Throttle = b.throttle
+	c.producerExpiry = b.producerExpiry
 	if c.keepEvery == 0 {
 		c.keepEvery = keepBatches
 	}

@@ -1,6 +1,8 @@
 package partition
 
 import (
+	"errors"
+
 	"go.etcd.io/raft/v3/raftpb"
 
 	"github.com/sluicehq/sluice/internal/tiered"
@@ -17,10 +19,13 @@ const none = record.Offset(-2)
 
 // checkAndPropose checks b, and takes note of it at base when it is new. dup is
 // where its repeat lies, -1 where that is not known any more.
-func (s *shared) checkAndPropose(b record.Batch, o Origin, g partitionlog.Guard, base record.Offset, now int64) (dup record.Offset, err error) {
-	s.stateMu.Lock()
-	defer s.stateMu.Unlock()
-	found, err := s.state.Check(b, o, g)
+func (c *core) checkAndPropose(b record.Batch, o Origin, g partitionlog.Guard, base record.Offset, now int64) (dup record.Offset, err error) {
+	c.stateMu.Lock()
+	defer c.stateMu.Unlock()
+	found, err := c.state.Check(b, o, g)
+	if errors.Is(err, ErrOutOfOrder) && o == Client && c.compactedTo() > 0 {
+		err = c.state.CheckRelearned(b, err, c.expiredAt)
+	}
 	switch {
 	case err != nil:
 		return none, err
@@ -28,11 +33,11 @@ func (s *shared) checkAndPropose(b record.Batch, o Origin, g partitionlog.Guard,
 		return found.Base, nil
 	}
 	if o == Client {
-		if err := s.admitProducer(b, now); err != nil {
+		if err := c.admitProducer(b, now); err != nil {
 			return none, err
 		}
 	}
-	s.state.Propose(base, b, now)
+	c.state.Propose(base, b, now)
 	return none, nil
 }
 
@@ -105,7 +110,11 @@ func (c *core) commit(entries []*raftpb.Entry) (changed bool, cut record.Offset)
 				index.Add(persistence.Entry{Base: base, Last: b.LastOffset(), Bytes: len(b), MaxTime: b.MaxTimestamp()}, c.now)
 			}
 			c.view.hw = max(c.view.hw, b.LastOffset()+1)
-			c.hasRecords = c.hasRecords || !b.Blank()
+			if b.Blank() {
+				c.blanksTo = b.LastOffset() + 1
+			} else {
+				c.hasRecords = true
+			}
 			c.kept.batches++
 			c.kept.bytes += len(b)
 		}

@@ -1,0 +1,22 @@
+package partition
+
+import "github.com/sluicehq/sluice/persistence/record"
+
+// compactedTo is the offset below which batches may have been dropped, by the compaction of this
+// log or of the one that it was copied from.
+func (c *core) compactedTo() record.Offset {
+	if !c.config.Load().Compact {
+		return c.log.Rewritten() // its blanks are those of a restore or a repair
+	}
+	return max(c.log.Rewritten(), c.blanksTo)
+}
+
+// expiredAt says whether a producer whose last known batch is at last may have expired on another
+// replica, and lost later batches there. Only the timestamp tells how old a copied batch is.
+func (c *core) expiredAt(last record.Offset) bool {
+	if c.producerExpiry == nil || last >= c.compactedTo() {
+		return false
+	}
+	e, ok, err := c.log.Find(max(last, c.log.Start()))
+	return err == nil && ok && c.now-e.MaxTime > c.producerExpiry().Milliseconds()
+}
