@@ -60,10 +60,12 @@ func firingsWanted(p *period.Period, l layout) int {
 	case period.ScaleSettle, period.FirstScrub:
 		return 1 // once for a scaling, or a store
 	case period.NodeFlaps, period.Probation, period.ProbationReset, period.StuckLink, period.RestartNotice,
-		period.RegistryReload, period.TierCatalog:
+		period.RegistryReload:
 		return 0 // they follow faults that only some seeds draw
+	case period.TierCatalog:
+		return 0 // under load the catalog changes sooner
 	case period.TransactionalIDEviction, period.UnreadLog, period.DeniedAgents, period.SinkFailures:
-		return 0
+		return 0 // the site has no full memory, bulk writes, missing ACLs or sink groups yet
 	}
 	return several
 }

@@ -158,7 +158,7 @@ func idleCPU(c *cluster) float64 {
 	return slices.Max(least)
 }
 
-// compareIdleCPU allows for the agents and coordinators that a new cluster lacks, and for the kernel's 10 ms ticks.
+// compareIdleCPU allows for the expiry and compaction that follow the load, and for the kernel's 10 ms ticks.
 func compareIdleCPU(s *site, first, last float64) error {
 	s.note("idle cores of the busiest node: %.2f to %.2f", first, last)
 	if last > 2*first+0.05 {

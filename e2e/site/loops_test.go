@@ -15,6 +15,7 @@ type loops struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
 	running sync.WaitGroup
+	held    context.Context // nil, or done once new loops may begin
 }
 
 func newLoops(ctx context.Context) *loops {
@@ -25,12 +26,22 @@ func newLoops(ctx context.Context) *loops {
 
 // every calls step with 0, 1, 2 and so on, and pauses between the calls.
 func (l *loops) every(pause time.Duration, step func(round int)) {
+	held := l.held
 	l.running.Go(func() {
+		if held != nil {
+			<-held.Done()
+		}
 		for round := 0; l.ctx.Err() == nil; round++ {
 			step(round)
 			sleep(l.ctx, pause)
 		}
 	})
+}
+
+// hold keeps new loops from beginning until release is called.
+func (l *loops) hold() (release func()) {
+	l.held, release = context.WithCancel(l.ctx)
+	return release
 }
 
 // stop waits for the steps that are under way.

@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -90,9 +91,12 @@ func TestSite(t *testing.T) {
 	s.cluster.start(s.initial, s.cluster.all()...)
 	awaitHealthy(s.cluster)
 	createTopics(s)
-	idleAtFirst := idleCPU(s.cluster)
 	keys := manageKeys(s, watchers)
-	workloads := append(startWorkloads(s), keys.workload())
+	release := s.writers.hold()
+	pipelines := startPipelines(s)
+	idleAtFirst := idleCPU(s.cluster)
+	release()
+	workloads := slices.Concat(startClients(s), pipelines, []workload{keys.workload()})
 	services := watchServices(s, workloads)
 	defer services.stop()
 	replicas := &replicaAudit{site: s}
@@ -160,7 +164,8 @@ func (s *site) path(parts ...string) string {
 	return filepath.Join(s.cluster.Dir, filepath.Join(parts...))
 }
 
-func startWorkloads(s *site) []workload {
+// startClients starts the workloads that leave nothing running when their load ends.
+func startClients(s *site) []workload {
 	orders := startOrders(s, "orders")
 	all := []workload{
 		kafkaServices(s), orders.workload(), startShareGroup(s, orders),
@@ -170,6 +175,11 @@ func startWorkloads(s *site) []workload {
 	if s.layout.tier {
 		all = append(all, startArchive(s))
 	}
+	return all
+}
+
+// startPipelines starts those whose agents, hosts and links are part of an idle site.
+func startPipelines(s *site) (all []workload) {
 	if s.layout.schemas {
 		all = append(all, startTyped(s))
 	}
