@@ -54,7 +54,7 @@ func TestARestartedActorDoesNotGetTheTicksOfItsPredecessor(t *testing.T) {
 				ticks.Add(1)
 				supervise.IncarnationOf(ctx).After(time.Second, tick{})
 			case time.Duration:
-				time.Sleep(m) // a tick gets into the mailbox
+				<-time.After(m) // a tick gets into the mailbox
 				panic("bug")
 			}
 		})

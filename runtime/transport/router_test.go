@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/asynkron/protoactor-go/actor"
@@ -23,6 +24,12 @@ func faultyTrio(t *testing.T, w world, broken *atomic.Bool, lost func(transport.
 		o.Fault = func(f transport.Frame) transport.Fate { return transport.Fate{Drop: broken.Load() && lost(f)} }
 	}
 	return join(t, w, 1, filter), join(t, w, 2, filter), join(t, w, 3, filter)
+}
+
+// elapse advances the clock of the bubble, and lets the nodes react.
+func elapse(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
 }
 
 func betweenOneAndTwo(f transport.Frame) bool { return f.From+f.To == 3 }
@@ -64,7 +71,7 @@ func TestAThirdNodeRelaysWhileALinkIsBroken(t *testing.T) {
 							t.Errorf("%d sessions ended, want a stable path", n)
 						}
 					}
-					time.Sleep(time.Second)
+					elapse(time.Second)
 					broken.Store(true)
 					connected()
 					wantBrokenLinks(t, a, "the network link to n2 "+fault.named+"; n3 relays its traffic")
@@ -83,12 +90,12 @@ func TestANodeWhoseLargeFramesReachNobodyIsDownUntilTheyDo(t *testing.T) {
 	bubble(t, func(t *testing.T, net *transport.MemoryNet) {
 		var broken atomic.Bool
 		a, b, _ := faultyTrio(t, memoryWorld{net}, &broken, func(f transport.Frame) bool { return f.From == 1 && f.Bytes > 1400 })
-		time.Sleep(time.Second)
+		elapse(time.Second)
 		broken.Store(true)
 		b.see(t, 1, false)
-		time.Sleep(time.Second)
+		elapse(time.Second)
 		a.Send(2, replica.Control, []byte("a Raft heartbeat"))
-		time.Sleep(20 * time.Second)
+		elapse(20 * time.Second)
 		if len(b.peers) > 0 || len(b.frames) > 0 {
 			t.Errorf("%d changes of peers and %d frames while the fault lasts, want none", len(b.peers), len(b.frames))
 		}
@@ -107,7 +114,7 @@ func TestAnotherNodeRelaysWhenTheRelayDies(t *testing.T) {
 		join(t, w, 4)
 		a.see(t, 2, true)
 		transport.Kill(c.Transport)
-		time.Sleep(3 * time.Second)
+		elapse(3 * time.Second)
 		crosses(t, a, b, []byte("records"))
 		wantBrokenLinks(t, a, "the network link to n2 is down; n4 relays its traffic")
 	})
