@@ -120,7 +120,11 @@ type sourceTopic struct {
 
 // topics lists the topics that the client may describe, without internal ones.
 func (c *cluster) topics(ctx context.Context) (all map[string]sourceTopic, clusterID string, err error) {
-	resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, c)
+	var resp *kmsg.MetadataResponse
+	err = askAnyBroker(ctx, func(ctx context.Context) (err error) {
+		resp, err = kmsg.NewPtrMetadataRequest().RequestWith(ctx, c)
+		return err
+	})
 	if err != nil {
 		return nil, "", err
 	}

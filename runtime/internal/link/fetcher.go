@@ -128,6 +128,7 @@ func (f *fetcher) loop(ctx context.Context, dial dialer, id loopID) {
 		panic(err) // these options have made a client before
 	}
 	defer source.close()
+	_, _, _ = source.topics(ctx) // learns the brokers past a silent one; a fetch reports any error
 	for turn := 0; f.run.Proceed() && ctx.Err() == nil; {
 		began := time.Now()
 		claimed, positions := f.claim(ctx, id, turn)
@@ -176,7 +177,9 @@ func (f *fetcher) round(ctx context.Context, source *cluster, claimed []*followe
 	if rate := f.link.Throttle; rate > 0 {
 		limits.bytes = int32(min(fetchBytes, rate/loopsPerBroker))
 	}
-	answers, err := source.fetch(ctx, limits, positions...)
+	fetching, done := f.whileLeading(ctx, positions[0].leader, claimed)
+	answers, err := source.fetch(fetching, limits, positions...)
+	done()
 	if err != nil {
 		f.stale.Store(true)
 		for _, p := range claimed {

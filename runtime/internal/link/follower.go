@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -180,6 +181,7 @@ func (f *follower) flagMissedDeletes(ctx context.Context, batches []record.Batch
 	}
 	m := f.mirror()
 	kept, _ := strconv.ParseInt(m.config(f.of.Service, "delete.retention.ms"), 10, 64) // it was checked
+	kept = period.Tombstones.Of(time.Duration(min(kept, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond).Milliseconds()
 	if !m.compacted(f.of.Service) || time.Now().UnixMilli()-max(m.Created, f.caughtUp.UnixMilli()) < kept {
 		return nil
 	}

@@ -1,0 +1,46 @@
+package link
+
+import (
+	"context"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+func TestAFetchFromASilentBrokerEndsOnlyWhenAnotherLeads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var f fetcher
+		var p follower
+		p.route.Store(&route{leader: 1})
+		ctx, done := f.whileLeading(t.Context(), 1, []*follower{&p})
+		defer done()
+		time.Sleep(20 * time.Second)
+		if ctx.Err() != nil || !f.stale.Load() {
+			t.Fatalf("a slow fetch: ended with %v, leaders looked up: %v; want it to go on, and a lookup", ctx.Err(), f.stale.Load())
+		}
+		p.route.Store(&route{leader: 2})
+		time.Sleep(suspectAfter)
+		if ctx.Err() == nil {
+			t.Error("the fetch goes on, and its partition has another leader")
+		}
+	})
+}
+
+func TestMetadataComesPastASilentBrokerAndFromASlowSource(t *testing.T) {
+	for want, takes := range map[time.Duration][]time.Duration{
+		3 * time.Second:  {time.Hour, time.Second},
+		34 * time.Second: {20 * time.Second},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			began, asked := time.Now(), 0
+			err := askAnyBroker(t.Context(), func(ctx context.Context) error {
+				sleep(ctx, takes[asked%len(takes)])
+				asked++
+				return ctx.Err()
+			})
+			if err != nil || time.Since(began) != want {
+				t.Errorf("brokers that take %v: %v after %v, want an answer after %v", takes, err, time.Since(began), want)
+			}
+		})
+	}
+}
