@@ -139,17 +139,10 @@ func (c *catalog) gone(ctx context.Context, id partition.ID) (bool, error) {
 	if there() {
 		return false, nil
 	}
-	if err := c.syncImage(ctx); err != nil {
+	if err := c.Controller().CatchUp(ctx); err != nil {
 		return false, err
 	}
 	return !there(), nil
-}
-
-// syncImage returns when all that the controller knows has come here. To check whether a topic
-// could be made does that, and changes nothing.
-func (c *catalog) syncImage(ctx context.Context) error {
-	_, err := c.Controller().CreateTopics(ctx, []controller.NewTopic{{Name: groupTopic, Partitions: 1, Factor: 1}}, true)
-	return err
 }
 
 // ShortestRetention is the least time for which records or committed offsets are kept,

@@ -68,7 +68,7 @@ func (c *coordination) GroupPartition(groupID string) (partition.ID, error) {
 func (c *coordination) startGroups(_ int32, log partition.Ref) (group.Ref, error) {
 	return group.Start(c.under, group.Env{
 		Tree: c.env.Tree, Logger: c.env.Log, Log: log, Wall: c.env.Tree.Faults().Now, Config: c.env.Settings.Groups.OrDefaults(),
-		World: func() group.World { return group.OfImage(c.image()) }, SyncWorld: c.syncImage, Memory: c.env.Memory.Groups,
+		World: func() group.World { return group.OfImage(c.image()) }, SyncWorld: c.Controller().CatchUp, Memory: c.env.Memory.Groups,
 	})
 }
 
