@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"time"
 )
@@ -34,7 +36,7 @@ func startStandby(s *site) workload {
 		probes:  []*probe{{name: "copies on the standby", try: b.follows, alsoNeeds: c}},
 		changes: []change{{"kill the standby, and start it", b.kill}, {"pause the link", b.pause}},
 		upgrade: b.upgrade,
-		verify:  func(ctx context.Context) error { return eventually(ctx, b.verify) },
+		verify:  b.verify,
 	}
 }
 
@@ -87,20 +89,49 @@ func (b *standby) follows(ctx context.Context) error {
 
 // verify compares what consumers would read after a failover, and then asks the link itself.
 func (b *standby) verify(ctx context.Context) error {
-	for name, t := range topics {
-		if !strings.Contains(t.configs, forever) && !isCompacted(name) {
+	names := slices.Collect(maps.Keys(topics))
+	if b.site.layout.schemas {
+		names = append(names, "_schemas")
+	}
+	var stale []string
+	for _, name := range names {
+		if !strings.Contains(topics[name].configs, forever) && !isCompacted(name) {
 			continue
 		}
-		want, siteErr := contents(ctx, b.site.cluster, name)
-		got, standbyErr := contents(ctx, b.cluster, name)
-		if err := errors.Join(siteErr, standbyErr, sameSequence("records of "+name, got, want)); err != nil {
+		surplus, err := b.compare(ctx, name)
+		if err != nil {
 			return err
 		}
+		stale = append(stale, surplus...)
 	}
-	if _, err := b.cluster.run(ctx, "link", "verify", "main"); err != nil {
+	if err := eventually(ctx, b.node.healthy); err != nil {
 		return err
 	}
-	return b.node.healthy(ctx)
+	if len(stale) > 0 {
+		_, status := b.cluster.run(ctx, "link", "status", "main")
+		return fmt.Errorf("it has keys that the site has deleted: %.200v; the link's status: %v", stale, status)
+	}
+	_, err := b.cluster.insist("link", "verify", "main")
+	return err
+}
+
+// compare waits until the standby has a topic's records. It returns those that a compacted one has besides.
+func (b *standby) compare(ctx context.Context, topic string) (surplus []string, err error) {
+	err = eventually(ctx, func(ctx context.Context) error {
+		want, siteErr := contents(ctx, b.site.cluster, topic)
+		all, standbyErr := contents(ctx, b.cluster, topic)
+		var got []string
+		surplus = nil
+		for _, record := range all {
+			if isCompacted(topic) && !slices.Contains(want, record) {
+				surplus = append(surplus, record)
+			} else {
+				got = append(got, record)
+			}
+		}
+		return errors.Join(siteErr, standbyErr, sameSequence("records of "+topic, got, want))
+	})
+	return surplus, err
 }
 
 // contents describes each committed record of a topic that compaction cannot remove.
