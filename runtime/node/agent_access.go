@@ -134,10 +134,11 @@ func (a *agentAccess) accept(from int32, greeting []byte) net.Conn {
 	return identified(server.Connect(), id)
 }
 
-// identified states who uses conn, which may be nil, and returns it.
+// identified states who uses conn, and returns it. conn may be nil, or a plain socket to another
+// node of an unsecured cluster, which carries no identity.
 func identified(conn net.Conn, id inprocess.Identity) net.Conn {
-	if conn != nil {
-		conn.(interface{ SetIdentity(inprocess.Identity) }).SetIdentity(id)
+	if labeled, ok := conn.(interface{ SetIdentity(inprocess.Identity) }); ok {
+		labeled.SetIdentity(id)
 	}
 	return conn
 }
