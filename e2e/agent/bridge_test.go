@@ -114,9 +114,11 @@ func (b *bridge) isRead() bool {
 
 func (b *bridge) mustBeOnce(n *harness.Node) {
 	b.T.Helper()
-	harness.Until(b.T, "every line has left the channel", func() bool {
-		metrics := n.Get("/metrics")
-		return strings.Contains(metrics, `sluice_ledger_events{account="held",agent="a1",node="a1"} 0`) && b.isRead()
+	delivered := 0.0
+	harness.UntilStill(b.T, "every line has left the channel", func() (done, moved bool) {
+		metrics, before := n.Get("/metrics"), delivered
+		delivered = max(delivered, harness.SumOfSamples(metrics, `sluice_ledger_events{account="delivered"`))
+		return strings.Contains(metrics, `sluice_ledger_events{account="held",agent="a1",node="a1"} 0`) && b.isRead(), delivered > before
 	})
 	for name, opts := range map[string][]kgo.Opt{"plain": nil, "read_committed": {kgo.FetchIsolationLevel(kgo.ReadCommitted())}} {
 		var lost, twice []int
