@@ -50,7 +50,7 @@ func (i *isolation) reset() {
 
 // WhileConnected returns a context that ends once this node is isolated from its cluster.
 func (b *Broker) WhileConnected() context.Context {
-	i := b.watchdog.isolation
+	i := b.isolation
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	if i.checks > 0 && !i.cutOff() {

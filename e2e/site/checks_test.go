@@ -1,6 +1,7 @@
 package site
 
 import (
+	"errors"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -74,8 +75,11 @@ func TestReplicasMayDifferOnlyByCompactionAndLag(t *testing.T) {
 
 func TestAnIDNamesOneThing(t *testing.T) {
 	var ids identities
-	if ids.bind(1, "a") != nil || ids.bind(1, "a") != nil || ids.bind(2, "b") != nil || ids.bind(1, "b") == nil {
-		t.Error("want an error only for the second thing of id 1")
+	if err := errors.Join(ids.bind(1, "a"), ids.bind(2, "b"), ids.bind(1, "a")); err != nil {
+		t.Error(err)
+	}
+	if ids.bind(1, "b") == nil {
+		t.Error("id 1 names a second thing, without an error")
 	}
 }
 
