@@ -30,7 +30,7 @@ type Actor struct {
 
 	incarnation *supervise.Incarnation
 	loading     *supervise.Work
-	marking     pendingMarkers
+	marking     *pendingMarkers // a pointer keeps Actor comparable, as released
 }
 
 // Receive is the table of contents of the actor.
@@ -62,7 +62,7 @@ func (a *Actor) now() (now int64) {
 
 func (a *Actor) start() {
 	a.loading = a.incarnation.Work("loading the transactions")
-	a.marking = pendingMarkers{}
+	a.marking = &pendingMarkers{}
 	a.logic = NewCoordinator(a.Config)
 	a.meter = membudget.NewMeter(a.Memory, a.logic.bytes, func() { a.put(resized{}) })
 	a.life++
