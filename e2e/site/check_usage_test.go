@@ -73,9 +73,13 @@ func (u *usage) add(name string, noise, value float64) {
 }
 
 func (u *usage) sampleProcess(ctx context.Context) {
+	// Without a collection the heap shows garbage and pooled buffers, which hide a leak or look like one.
+	if _, err := u.node.api.Raw(ctx, "/debug/pprof/heap?gc=1"); err != nil {
+		return // it is frozen
+	}
 	metrics, err := u.node.api.Raw(ctx, "/metrics")
 	if err != nil {
-		return // it is frozen
+		return
 	}
 	value := func(name string) float64 { return harness.SumOfSamples(string(metrics), name+" ") }
 	u.add("goroutines", 100, value("go_goroutines"))
