@@ -23,7 +23,7 @@ const (
 	// A purge of little garbage waits until deletions have paused for purgeQuiet,
 	// but no longer than period.PurgePatience.
 	purgeQuiet = 20 * time.Second
-	// period.Purge is the least time between purges of little garbage. While that is
+	// Purges of little garbage are at least period.Purge apart. While the garbage is
 	// under a tenth of the tables, they are also rewritten no faster than purgeRate.
 	purgeRate = 1 << 20 // bytes per second
 	// purgeBytes of garbage, if also a quarter of the tables, are much.

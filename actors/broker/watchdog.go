@@ -160,7 +160,7 @@ func (w *watchdog) checkReplicas(report *HealthReport, found []supervise.Problem
 		}
 		stalled := r.Stalled()
 		if stalled {
-			report.add(Problem{Cause: causeLink, Text: fmt.Sprintf("the records of %s did not reach its followers, so it has given up leadership; check the network", r.ID())})
+			report.add(Problem{Cause: causeLink, Text: fmt.Sprintf("the records of %s did not reach its followers, so it has transferred leadership; check the network", r.ID())})
 		}
 		if stalled || unfit {
 			if w.probations[r.ID()] == nil {

@@ -59,7 +59,7 @@ func (r Ref) Check(c Checkup) (damage string) {
 	return damage
 }
 
-// Stalled reports whether the replica has given up leadership since the last call, because its
+// Stalled reports whether the replica has transferred leadership since the last call, because its
 // records did not reach the followers. It is for the caller of Check.
 func (r Ref) Stalled() bool { return r.p.stalled.Swap(false) }
 

@@ -121,7 +121,7 @@ func (a *Actor) prepared(pass *partitionlog.Pass, err error) {
 	}
 	stored := func(_ *core, err error) {
 		switch {
-		case a.pass != pass: // it was given up meanwhile
+		case a.pass != pass: // it was aborted meanwhile
 		case err != nil:
 			a.abandonPass()
 			a.endPass(err)

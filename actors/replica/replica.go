@@ -76,7 +76,7 @@ type Config struct {
 	// Unfit says that this member should not lead while another can: its disk is slow, or
 	// its owner keeps failing; nil: never. It must not block. See GiveWay.
 	Unfit func() bool
-	// Stalled is told that the member has given up leadership because its entries did not reach
+	// Stalled is told that the member has transferred leadership because its entries did not reach
 	// the followers. It may be nil, and must not block.
 	Stalled func()
 	// Unreadable is told why the log could not be read; it may be nil. The follower that needs

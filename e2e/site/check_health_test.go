@@ -57,9 +57,9 @@ func (s *streak) observe(now time.Time, green bool) {
 	}
 }
 
-// greenWithout reports whether health has been green for greenFor since a service last worked.
-func (s streak) greenWithout(lastWorked time.Time) bool {
-	return s.last.Sub(s.since) >= greenFor && s.last.Sub(lastWorked) >= greenFor
+// greenWithout reports whether health has been green for greenFor since a probe began to wait.
+func (s streak) greenWithout(waitingSince time.Time) bool {
+	return s.last.Sub(s.since) >= greenFor && s.last.Sub(waitingSince) >= greenFor
 }
 
 // services runs the probes, and holds health against them.

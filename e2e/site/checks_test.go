@@ -13,16 +13,16 @@ import (
 func TestHealthIsFalseOnlyIfItWasGreenThroughoutAnOutage(t *testing.T) {
 	at := func(second int) time.Time { return time.Unix(int64(1000+second), 0) }
 	for _, c := range []struct {
-		name            string
-		red, lastWorked int
-		unpolled        []int
-		want            bool
+		name              string
+		red, waitingSince int
+		unpolled          []int
+		want              bool
 	}{
-		{name: "green throughout", lastWorked: 30, want: true},
-		{name: "the outage is short", lastWorked: 31},
-		{name: "red once during it", red: 45, lastWorked: 10},
-		{name: "red only at its start", red: 15, lastWorked: 10, want: true},
-		{name: "nobody looked for a while", lastWorked: 10, unpolled: []int{40, 41, 42, 43, 44, 45}},
+		{name: "green throughout", waitingSince: 30, want: true},
+		{name: "the outage is short", waitingSince: 31},
+		{name: "red once during it", red: 45, waitingSince: 10},
+		{name: "red only at its start", red: 15, waitingSince: 10, want: true},
+		{name: "nobody looked for a while", waitingSince: 10, unpolled: []int{40, 41, 42, 43, 44, 45}},
 	} {
 		var s streak
 		for second := range 61 {
@@ -30,7 +30,7 @@ func TestHealthIsFalseOnlyIfItWasGreenThroughoutAnOutage(t *testing.T) {
 				s.observe(at(second), second != c.red)
 			}
 		}
-		if got := s.greenWithout(at(c.lastWorked)); got != c.want {
+		if got := s.greenWithout(at(c.waitingSince)); got != c.want {
 			t.Errorf("%s: got %v, want %v", c.name, got, c.want)
 		}
 	}

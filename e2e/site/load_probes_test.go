@@ -18,7 +18,7 @@ import (
 // requestMax is how long a probe waits for one answer before it asks again, perhaps another node.
 const requestMax = 3 * time.Second
 
-// kafkaServices probes a leader on every node, every coordinator, and the controller.
+// kafkaServices probes the leaders of a topic, every coordinator, and the controller.
 func kafkaServices(s *site) workload {
 	probes := []*probe{
 		{name: "produce and fetch", try: probeRecords(s), direct: true},
@@ -130,8 +130,8 @@ func probeTransaction(s *site, id string) func(context.Context) error {
 // transactionTimeout is short, so that the transaction of a client that has gone soon ends.
 const transactionTimeout = 10 * time.Second
 
-// errInDoubt marks a commit that was not answered: all or none of its records become visible.
-var errInDoubt = errors.New("the commit is in doubt")
+// errUnknownOutcome marks a commit that was not answered: all or none of its records become visible.
+var errUnknownOutcome = errors.New("the commit's outcome is unknown")
 
 // transactor is a transactional producer that restarts after any error, as applications do.
 type transactor struct {
@@ -142,7 +142,7 @@ type transactor struct {
 	close   context.CancelFunc
 }
 
-// write runs one transaction, which stays open for a while. An error but errInDoubt means an abort.
+// write runs one transaction, which stays open for a while. An error but errUnknownOutcome means an abort.
 func (t *transactor) write(ctx context.Context, open time.Duration, end kgo.TransactionEndTry, records ...*kgo.Record) (err error) {
 	if t.client == nil {
 		var life context.Context
@@ -165,7 +165,7 @@ func (t *transactor) write(ctx context.Context, open time.Duration, end kgo.Tran
 	sleep(ctx, open)
 	err = t.client.EndTransaction(ctx, end)
 	if err != nil && end == kgo.TryCommit {
-		return fmt.Errorf("%w: %w", errInDoubt, err)
+		return fmt.Errorf("%w: %w", errUnknownOutcome, err)
 	}
 	return err
 }

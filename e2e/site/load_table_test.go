@@ -22,7 +22,7 @@ type table struct {
 	rnd    *rand.Rand
 	writer transactor
 	live   [liveKeys]int
-	// possible has, by key, the values that it may have: one, unless a commit is in doubt. "" is none.
+	// possible has, by key, the values that it may have: one, unless a commit's outcome is unknown. "" is none.
 	possible [][]string
 	commits  atomic.Int64
 }
@@ -58,7 +58,7 @@ func (t *table) transact(round int) {
 	for i, slot := range slots {
 		key, value := t.live[slot], string(records[i].Value)
 		switch {
-		case errors.Is(err, errInDoubt):
+		case errors.Is(err, errUnknownOutcome):
 			t.possible[key] = append(t.possible[key], value)
 		case err == nil && commit:
 			t.possible[key] = []string{value}

@@ -33,7 +33,7 @@ func trustIssuer(s *site) string {
 }
 
 // visitors are clients that come once and leave state behind, which must expire: a producer, a
-// transactional id, a group, a fetch session, idle connections and a console session.
+// transactional id, a group, fetch sessions, idle connections and a console session.
 // A visit may fail during a fault; the counts of the periods show that enough succeed.
 type visitors struct {
 	site *site

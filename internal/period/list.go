@@ -70,7 +70,7 @@ var (
 	})
 	UnreadLog = add(&Period{
 		Name: "UnreadLog", Default: 10 * time.Minute, Floor: 10 * time.Second,
-		Effect: "large writes to a log that is no longer read bypass the page cache",
+		Effect: "large writes to a log without readers bypass the page cache",
 	})
 )
 
@@ -184,7 +184,7 @@ var (
 	// DeniedAgents is by default longer than any component's backoff.
 	DeniedAgents = add(&Period{
 		Name: "DeniedAgents", Default: 2 * time.Minute, Floor: 30 * time.Second,
-		Effect: "an ACL that an agent has stopped asking for is no longer reported",
+		Effect: "health forgets an ACL that an agent has stopped asking for",
 	})
 )
 
@@ -205,6 +205,6 @@ var (
 	})
 	RestartNotice = add(&Period{
 		Name: "RestartNotice", Default: 2 * time.Minute, Floor: 10 * time.Second,
-		Effect: "a restarted component is no longer marked",
+		Effect: "the notice of a restarted component ends",
 	})
 )
