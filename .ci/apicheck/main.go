@@ -10,8 +10,12 @@ package main
 import (
 	"errors"
 	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
 	"go/types"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -56,12 +60,17 @@ func incompatible(oldDir, newDir string) (broken []string, err error) {
 	return broken, nil
 }
 
-// load returns the importable packages of the module in dir.
+// load returns the importable packages of the module in dir. It reads their declarations from
+// source, which takes seconds; compiling a release takes minutes.
 func load(dir string) (*apidiff.Module, error) {
-	list, err := packages.Load(&packages.Config{Dir: dir, Mode: packages.NeedName | packages.NeedTypes | packages.NeedModule}, "./...")
+	mode := packages.NeedName | packages.NeedTypes | packages.NeedModule | packages.NeedSyntax | packages.NeedImports | packages.NeedDeps
+	list, err := packages.Load(&packages.Config{Dir: dir, Mode: mode, ParseFile: parseDeclarations}, "./...")
 	if err != nil {
 		return nil, err
 	}
+	packages.Visit(list, nil, func(p *packages.Package) {
+		p.Errors = slices.DeleteFunc(p.Errors, func(e packages.Error) bool { return unusedImport.MatchString(e.Msg) })
+	})
 	if packages.PrintErrors(list) > 0 || len(list) == 0 {
 		return nil, errors.New("cannot load the packages in " + dir)
 	}
@@ -72,6 +81,23 @@ func load(dir string) (*apidiff.Module, error) {
 		}
 	}
 	return module, nil
+}
+
+// unusedImport is the error for an import that only the bodies of functions use.
+var unusedImport = regexp.MustCompile(`imported (as \w+ )?and not used`)
+
+// parseDeclarations replaces each function's body with an endless loop, which suits any signature.
+func parseDeclarations(files *token.FileSet, name string, source []byte) (*ast.File, error) {
+	file, err := parser.ParseFile(files, name, source, parser.SkipObjectResolution)
+	if err != nil {
+		return nil, err
+	}
+	for _, decl := range file.Decls {
+		if fn, ok := decl.(*ast.FuncDecl); ok && fn.Body != nil {
+			fn.Body.List = []ast.Stmt{&ast.ForStmt{Body: &ast.BlockStmt{}}}
+		}
+	}
+	return file, nil
 }
 
 // undoMoves finds the types that old defined and that current only has an alias for, and
