@@ -84,6 +84,54 @@ func TestAnExpiredProducerGoesOnAfterBatchesThatAreGone(t *testing.T) {
 	mustProduce(t, r, by(old("d", "5"), 7, 0, 5))
 }
 
+func TestARefilledReplicaTakesAnExpiredProducerAfterARestart(t *testing.T) {
+	tier.Medium(t)
+	config, err := partition.ParseConfig(map[string]string{"cleanup.policy": "compact", "segment.ms": "1", "min.cleanable.dirty.ratio": "0"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	compactsEvery := func(pause time.Duration) func(*partition.Env) {
+		return func(e *partition.Env) {
+			e.Config, e.TendEvery, e.Founders = config, pause, []uint64{1, 2, 3}
+			e.ProducerExpiry = 10 * time.Minute
+		}
+	}
+	c := newCluster(t, 3)
+	others, late := c.nodes[:2], c.nodes[2]
+	c.start(orders, others, compactsEvery(tick))
+	c.start(orders, c.nodes[2:], compactsEvery(time.Hour))
+	c.leader(orders)
+	c.kill(late)
+	for _, m := range others {
+		m.exchange.Down(late.id)
+	}
+	c.produce(orders, by(old("a", "1"), 7, 0, 0))
+	c.produce(orders, old("b", "2"))
+	c.produce(orders, old("b", "3"))
+	c.produce(orders, old("c", "4"))
+	kept := []string{"0 1", "2 3", "3 4"}
+	c.awaitRecords(others, kept...)
+
+	c.revive(late)
+	for _, m := range others {
+		m.exchange.Up(late.id)
+	}
+	c.start(orders, c.nodes[2:], compactsEvery(time.Hour))
+	c.awaitRecords(c.nodes, kept...)
+	c.kill(late)
+	c.revive(late)
+	c.start(orders, c.nodes[2:], compactsEvery(time.Hour))
+	var r partition.Ref
+	c.until("the refilled replica leads", func() bool {
+		var lead *member
+		if lead, r = c.leader(orders); lead != late {
+			r.Transfer(late.id, func(error) {})
+		}
+		return lead == late
+	})
+	mustProduce(t, r, by(old("d", "5"), 7, 0, 5))
+}
+
 // awaitRecords waits until each of the replicas serves exactly these.
 func (c *cluster) awaitRecords(on []*member, want ...string) {
 	c.t.Helper()

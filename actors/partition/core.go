@@ -63,7 +63,7 @@ type core struct {
 	forgetting forgetting
 	hasRecords bool // false: not known; see startsOver
 
-	blanksTo       record.Offset        // the end of the last blank batch that this core has applied
+	blanksTo       record.Offset        // the end of the last blank batch that this replica has applied
 	producerExpiry func() time.Duration // see begin
 
 	cleaned       cleaned

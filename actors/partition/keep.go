@@ -80,6 +80,9 @@ func (c *core) restore(alone bool) (applied uint64, hw record.Offset, err error)
 		return 0, 0, err
 	}
 	c.kept.next = state.Next()
+	if err := c.restoreBlanks(); err != nil {
+		return 0, 0, err
+	}
 	index, err := load(c, persistence.KeyTimes, partitionlog.DecodeIndex, partitionlog.NewIndex)
 	if err != nil {
 		return 0, 0, err
@@ -151,6 +154,9 @@ func (c *core) replay(state *partitionlog.State, end record.Offset) error {
 			}
 			state.Commit(b.BaseOffset(), b, c.now)
 			from = b.LastOffset() + 1
+			if b.Blank() {
+				c.blanksTo = max(c.blanksTo, from)
+			}
 			c.kept.batches++
 			c.kept.bytes += len(b)
 		}
@@ -178,7 +184,7 @@ func (c *core) toKeep() [2]family {
 	index := c.index.Load()
 	segments := persistence.KV{Key: c.kafkaSegmentsKey(), Value: index.AppendSegments(nil)}
 	return [...]family{
-		{persistence.KeySnapshot, c.snapshot(), nil},
+		{persistence.KeySnapshot, c.snapshot(), c.storedBlanks()},
 		{persistence.KeyTimes, index.Append(nil), []persistence.KV{segments}},
 	}
 }

@@ -1,6 +1,29 @@
 package partition
 
-import "github.com/sluicehq/sluice/persistence/record"
+import (
+	"encoding/binary"
+
+	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+func (c *core) blanksKey() []byte { return c.log.StateKey(persistence.KeySnapshot, 'b') }
+
+// storedBlanks is set with a state snapshot, since a start does not apply the batches below that again.
+func (c *core) storedBlanks() []persistence.KV {
+	if c.blanksTo == 0 {
+		return nil
+	}
+	return []persistence.KV{{Key: c.blanksKey(), Value: binary.BigEndian.AppendUint64(nil, uint64(c.blanksTo))}}
+}
+
+func (c *core) restoreBlanks() error {
+	value, _, err := c.log.Get(c.blanksKey())
+	if len(value) == 8 {
+		c.blanksTo = min(record.Offset(binary.BigEndian.Uint64(value)), c.log.Next())
+	}
+	return err
+}
 
 // compactedTo is the offset below which batches may have been dropped, by the compaction of this
 // log or of the one that it was copied from.

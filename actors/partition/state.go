@@ -111,7 +111,7 @@ func (c *core) commit(entries []*raftpb.Entry) (changed bool, cut record.Offset)
 			}
 			c.view.hw = max(c.view.hw, b.LastOffset()+1)
 			if b.Blank() {
-				c.blanksTo = b.LastOffset() + 1
+				c.blanksTo = max(c.blanksTo, b.LastOffset()+1)
 			} else {
 				c.hasRecords = true
 			}
