@@ -128,10 +128,12 @@ func hasManifest(dir string) bool {
 
 // mend makes every log whole: the union of what Badger and the segments hold.
 func (r *repair) mend(w testimony) error {
+	marks := []KV{{UncheckedTransactionsKey(), []byte{1}}}
 	if r.behind {
-		if err := r.queue.Do(&Write{Sets: []KV{{RepairedKey(), []byte{1}}}}); err != nil {
-			return err
-		}
+		marks = append(marks, KV{RepairedKey(), []byte{1}})
+	}
+	if err := r.queue.Do(&Write{Sets: marks}); err != nil {
+		return err
 	}
 	all, err := r.dir.surveyAll()
 	if err != nil {

@@ -4,6 +4,10 @@ package persistence
 // which logs the store should have, after RecreateLogs.
 func RepairedKey() []byte { return NodeKey("repaired") }
 
+// UncheckedTransactionsKey is set by every repair, which may have lost a transaction's marker or
+// its coordinator's record of it. The node deletes it once no transaction hangs.
+func UncheckedTransactionsKey() []byte { return NodeKey("repaired/transactions") }
+
 // RecreateLogs implements Store.RecreateLogs.
 func (c *catalogue) RecreateLogs(names []string) error {
 	var sets []KV

@@ -120,7 +120,7 @@ func abort(ctx context.Context, admin *kadm.Client, txn openTxn, log *slog.Logge
 	written, err := admin.WriteTxnMarkers(ctx, marker)
 	written.EachPartition(func(p kadm.TxnMarkersPartitionResponse) { err = errors.Join(err, p.Err) })
 	if err == nil {
-		log.Warn("aborted a transaction that the restore left without a coordinator",
+		log.Warn("aborted a transaction that a restore or repair left without a coordinator",
 			"topic", txn.topic, "partition", txn.partition, "producer", txn.producer, "offset", txn.start)
 	}
 	return err

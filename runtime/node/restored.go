@@ -26,16 +26,16 @@ var transactionsCheckedKey = persistence.NodeKey("restored/transactions-checked"
 
 const transactionsCheckEvery = 3 * time.Second
 
-// startAfterRestore aborts the transactions that a restore into a cluster left hanging, unless that is done.
+// startAfterRestore aborts the transactions that a restore into a cluster, or a repair, left hanging, unless that is done.
 func (ks *kafkaService) startAfterRestore() (stop func()) {
-	if ks.cluster.meeting == nil || ks.insideAddr() == "" {
+	if ks.insideAddr() == "" {
 		return nil
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var work sync.WaitGroup
 	work.Go(task.Guard(task.Logged(ks.opt.Log, "check for hanging transactions"), func() {
 		if err := ks.checkTransactions(ctx); err != nil && !errors.Is(err, context.Canceled) {
-			ks.opt.Log.Warn("cannot check for hanging transactions after the restore; the next start tries again", "err", err)
+			ks.opt.Log.Warn("cannot check for hanging transactions after the restore or repair; the next start tries again", "err", err)
 		}
 	}))
 	return func() {
@@ -45,13 +45,16 @@ func (ks *kafkaService) startAfterRestore() (stop func()) {
 }
 
 func (ks *kafkaService) checkTransactions(ctx context.Context) error {
-	restored, err := ks.store.Restored()
-	if err != nil || restored.Incarnation == 0 {
+	restored, restoredErr := ks.store.Restored()
+	checked, _, checkedErr := ks.store.Get(transactionsCheckedKey)
+	_, repaired, repairedErr := ks.store.Get(persistence.UncheckedTransactionsKey())
+	if err := errors.Join(restoredErr, checkedErr, repairedErr); err != nil {
 		return err
 	}
 	incarnation := binary.BigEndian.AppendUint64(nil, restored.Incarnation)
-	if checked, _, err := ks.store.Get(transactionsCheckedKey); err != nil || bytes.Equal(checked, incarnation) {
-		return err
+	restoredIntoCluster := ks.cluster.meeting != nil && restored.Incarnation != 0 && !bytes.Equal(checked, incarnation)
+	if !repaired && !restoredIntoCluster {
+		return nil
 	}
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
 		if conn := identified(ks.inside(address), inprocess.Identity{Node: true}); conn != nil {
@@ -67,7 +70,10 @@ func (ks *kafkaService) checkTransactions(ctx context.Context) error {
 	if err := backup.AbortHangingTransactions(ctx, kadm.NewClient(client), transactionsCheckEvery, ks.opt.Log); err != nil {
 		return err
 	}
-	return ks.store.Do(&persistence.Write{Sets: []persistence.KV{{Key: transactionsCheckedKey, Value: incarnation}}})
+	return ks.store.Do(&persistence.Write{
+		Sets:    []persistence.KV{{Key: transactionsCheckedKey, Value: incarnation}},
+		Deletes: [][]byte{persistence.UncheckedTransactionsKey()},
+	})
 }
 
 // heldPartitions are the partitions that stay offline after a restore.
