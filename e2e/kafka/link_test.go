@@ -142,7 +142,7 @@ func TestALinkStopsAndSaysWhyRatherThanOverwrite(t *testing.T) {
 	here.until("link status old", "wrote to the source after the promotion")
 }
 
-func TestALinkThatMissedATombstoneIsNotPromoted(t *testing.T) {
+func TestALinkThatMissedATombstoneIsUnhealthyUntilItCopiesAgain(t *testing.T) {
 	tier.Full(t)
 	t.Parallel()
 	old, here := newSite(t, "--broker-configs", "log.cleaner.backoff.ms=100"), newSite(t)
@@ -162,8 +162,12 @@ func TestALinkThatMissedATombstoneIsNotPromoted(t *testing.T) {
 		return !strings.Contains(strings.Join(append(old.dump("deleted", 1), old.dump("updated", 1)...), ""), "0@2 ")
 	})
 	here.sluice(0, "mirroring", "link resume old")
-	here.until("link promote old --timeout 0s", "deleted: partition 0: the link may have lagged", "updated: partition 0")
+	here.until("health", "the last value of 1 key", "delete the topic here")
+	here.sluice(1, "verifying the copy of link old: deleted", "cluster health")
+	here.until("link promote old --timeout 0s --topics updated", "now writable") // the link has verified it
 	here.sluice(1, "the last value of 1 key", "link verify old")
 	here.sluice(1, "run sluice link verify", "link promote old --timeout 0s")
-	here.sluice(0, "now writable", "link promote old --topics updated")
+	here.tool("topic delete deleted --yes")
+	here.until("link verify old --topics deleted", "equal")
+	here.sluice(0, "", "cluster health --wait 30s")
 }

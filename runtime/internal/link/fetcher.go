@@ -105,7 +105,7 @@ func (f *fetcher) adopt(ctx context.Context) (added bool) {
 	var list []*follower
 	for _, ref := range f.leading(f.view().of(f.link.Name, linkapi.Mirroring)) {
 		if known[ref] == nil {
-			known[ref], added = &follower{MirrorRef: ref, of: f, advanced: time.Now()}, true
+			known[ref], added = &follower{MirrorRef: ref, of: f}, true
 		}
 		list = append(list, known[ref])
 	}

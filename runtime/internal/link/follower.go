@@ -47,9 +47,8 @@ type follower struct {
 	caughtUp    time.Time
 	flagged     bool // as unverified, since it last caught up
 
-	mu       sync.Mutex
-	report   progress
-	advanced time.Time // when it last took an answer, or was made
+	mu     sync.Mutex
+	report progress
 }
 
 // progress is what a follower tells others.
@@ -64,12 +63,7 @@ type progress struct {
 func (f *follower) progress() progress {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	report := f.report
-	if report.Problem == "" && f.of.link.Throttle == 0 && time.Since(f.advanced) > period.StuckLink.Duration() {
-		period.StuckLink.Fired()
-		report.Problem, report.Since = "nothing was copied or checked for minutes; see sluice cluster health, and the source's quotas", f.advanced
-	}
-	return report
+	return f.report
 }
 
 func (f *follower) sawEnd(sourceEnd int64) {
@@ -164,7 +158,7 @@ func (f *follower) take(ctx context.Context, source *cluster, at position, answe
 		f.caughtUp, f.flagged = f.checked, false
 	}
 	f.mu.Lock()
-	f.report.Checked, f.advanced = true, f.checked
+	f.report.Checked = true
 	f.mu.Unlock()
 	if stable := int64(f.LastStable()); int64(f.HighWatermark()) >= answer.HighWatermark && stable < min(answer.LastStableOffset, answer.HighWatermark) {
 		err = fmt.Errorf("the transaction at offset %d stays open: the source has compacted its marker away; %s", stable, recopy)
@@ -185,7 +179,7 @@ func (f *follower) flagMissedDeletes(ctx context.Context, batches []record.Batch
 	if !m.compacted(f.of.Service) || time.Now().UnixMilli()-max(m.Created, f.caughtUp.UnixMilli()) < kept {
 		return nil
 	}
-	err := unverified.record(ctx, f.of.Service, f.ID(), "the link may have lagged by more than delete.retention.ms, and missed deletions; run sluice link verify")
+	err := unverified.record(ctx, f.of.Service, f.ID(), mayHaveMissedDeletes+"; run sluice link verify")
 	f.flagged = err == nil
 	return err
 }

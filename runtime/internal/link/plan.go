@@ -37,7 +37,7 @@ func plan(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.Lin
 		mirrors = append(mirrors, good...)
 	}
 	factor := s.view().Shared("default.replication.factor", int64(cmp.Or(s.Broker().Settings().Factor, s.view().UsualFactor())))
-	r.Plan = estimate(ctx, s, side{s.source, topics}, mirrors, factor)
+	r.Plan = estimate(ctx, s, side{cluster: s.source, known: topics}, mirrors, factor)
 	for _, m := range mirrors {
 		r.Plan.Topics = append(r.Plan.Topics, m.Topic)
 		if replicas := topics[m.Topic].replicas; int64(replicas) != factor {

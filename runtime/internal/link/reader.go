@@ -21,14 +21,19 @@ type reader struct {
 	at        position
 	end       int64
 	isolation int8 // with readUncommitted it also returns markers
+	throttle  throttleFunc
 	records   []*kgo.Record
 	err       error
 }
 
+// throttleFunc waits after a fetch of so many bytes. Nil means no limit.
+type throttleFunc func(ctx context.Context, bytes int)
+
 // side is a cluster with its metadata.
 type side struct {
 	*cluster
-	known map[string]sourceTopic
+	known    map[string]sourceTopic
+	throttle throttleFunc // of its readers
 }
 
 // bothSides returns the source and this cluster.
@@ -48,7 +53,7 @@ func (s side) routeOf(id partition.ID) route {
 }
 
 func (s side) read(id partition.ID, from, end int64, isolation int8) *reader {
-	return &reader{c: s.cluster, at: position{id, s.routeOf(id), from}, end: end, isolation: isolation}
+	return &reader{c: s.cluster, at: position{id, s.routeOf(id), from}, end: end, isolation: isolation, throttle: s.throttle}
 }
 
 // next returns nil at the end, and after an error, which is then in err.
@@ -81,6 +86,9 @@ func (r *reader) fill(ctx context.Context) error {
 	answer := answers[0]
 	if answer == nil {
 		return kerr.ThrottlingQuotaExceeded
+	}
+	if r.throttle != nil {
+		r.throttle(ctx, len(answer.RecordBatches))
 	}
 	batches, err := split(answer.RecordBatches)
 	if err != nil {

@@ -98,8 +98,11 @@ func (s *Service) Start() (stop func()) {
 	}
 }
 
+// copies reports whether a link fetches records now.
+func copies(l linkmeta.Link) bool { return l.State == linkapi.Mirroring && l.From != "" }
+
 func (s *Service) runFetchers(run *service.Run) {
-	s.forEachLink(run, func(l linkmeta.Link) bool { return l.State == linkapi.Mirroring && l.From != "" }, func(ctx context.Context, l linkmeta.Link) {
+	s.forEachLink(run, copies, func(ctx context.Context, l linkmeta.Link) {
 		f := &fetcher{Service: s, link: l, run: run}
 		s.mu.Lock()
 		s.fetchers[l.Name] = f
@@ -118,6 +121,9 @@ func (s *Service) runFetchers(run *service.Run) {
 
 func (s *Service) runSyncs(run *service.Run) {
 	s.forEachLink(run, func(linkmeta.Link) bool { return s.coordinates() }, func(ctx context.Context, l linkmeta.Link) {
+		if copies(l) {
+			run.Start(func() { verifyLoop(ctx, run, s.newSession(l)) })
+		}
 		syncLoop(ctx, run, s.newSession(l))
 		if state := s.syncOf(l.Name); run.Ctx.Err() == nil && !s.coordinates() {
 			state.locked(func() { state.last = syncReport{} })

@@ -58,13 +58,7 @@ func verify(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.L
 	}
 	before, records := s.view(), 0
 	for n, id := range ids {
-		var c *comparison
-		for range 3 { // retention may overtake the readers
-			c = &comparison{s: s, sides: [2]side{source, local}, id: id, m: s.view().mirrors[id.Topic], step: fmt.Sprintf("%s (%d of %d)", id, n+1, len(ids))}
-			if err = c.run(ctx, ends[id]); !errors.Is(err, kerr.OffsetOutOfRange) {
-				break
-			}
-		}
+		c, err := comparePartition(ctx, s, [2]side{source, local}, id, ends[id], fmt.Sprintf("%s (%d of %d)", id, n+1, len(ids)))
 		if s.fail(id.String(), err); err != nil {
 			c.result.Problem = describe(err)
 		} else if doubt, ok := before.Object(linkmeta.FindingKind, unverified.name(s.link.Name, id)); ok {
@@ -109,6 +103,17 @@ type comparison struct {
 	// compacted topic has, until a later record explains that. It is nil for other topics.
 	unmatched map[uint64]int64
 	seed      maphash.Seed
+}
+
+// comparePartition reads both sides up to sourceEnd. step names it in reports of progress.
+func comparePartition(ctx context.Context, s *session, sides [2]side, id partition.ID, sourceEnd int64, step string) (c *comparison, err error) {
+	for range 3 { // retention may overtake the readers
+		c = &comparison{s: s, sides: sides, id: id, m: s.view().mirrors[id.Topic], step: step}
+		if err = c.run(ctx, sourceEnd); !errors.Is(err, kerr.OffsetOutOfRange) {
+			break
+		}
+	}
+	return c, err
 }
 
 // bounds asks here first, where offsets are never ahead of the source's.
