@@ -125,7 +125,7 @@ func (p *purger) pending() (garbage int64, settled bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	overdue := time.Since(p.oldest) >= period.PurgePatience.Duration()
-	period.PurgePatience.FiredIf(overdue && p.garbage > 0)
+	period.PurgePatience.FiredOnceIf(overdue && p.garbage > 0, p.oldest)
 	return p.garbage, time.Since(p.newest) >= purgeQuiet || overdue
 }
 

@@ -22,15 +22,16 @@ func (p *probation) update(sick bool) bool {
 	if sick && !p.sick {
 		if p.relapses++; p.forgiven() {
 			p.relapses = 0
-			period.ProbationReset.FiredIf(!p.lastSick.IsZero())
 		}
 	}
 	if p.sick = sick; sick {
 		p.lastSick = time.Now()
 	}
 	lasts := time.Since(p.lastSick) < probationBackoff.Delay(p.relapses)
-	period.Probation.FiredIf(!lasts && !p.forgiven())
+	period.Probation.FiredOnceIf(!lasts && !p.forgiven(), p.lastSick)
 	return lasts
 }
 
-func (p *probation) forgiven() bool { return time.Since(p.lastSick) > period.ProbationReset.Duration() }
+func (p *probation) forgiven() bool {
+	return p.lastSick.IsZero() || period.ProbationReset.FiredOnceIf(time.Since(p.lastSick) > period.ProbationReset.Duration(), p.lastSick)
+}

@@ -116,14 +116,20 @@ func (l *liveness) step(m *machine, self int32, peers map[int32]peerFact, now ti
 		if answering != s.answering {
 			s.answering, s.since = answering, now
 		}
+		if period.NodeFlaps.FiredIf(s.flaps > 0 && now.Sub(s.calm) > period.NodeFlaps.Duration()) {
+			s.flaps = 0
+		}
 		worth := l.sequence(&b, s, now)
 		switch {
 		case !answering && b.Up() && now.Sub(s.since) >= fenceAfter:
 			b.State = Fenced
-		case answering && b.State == Fenced && now.Sub(s.since) >= s.patience(now):
+		case answering && b.State == Fenced && now.Sub(s.since) >= s.patience():
 			b.State = Alive
 			if b.Remove || m.now().drained(b.Node) {
 				b.State = Draining
+			}
+			if s.flaps == 0 {
+				s.calm = now
 			}
 			s.flaps++
 		case !worth:
@@ -135,11 +141,7 @@ func (l *liveness) step(m *machine, self int32, peers map[int32]peerFact, now ti
 }
 
 // patience is how long the node has to answer before that counts.
-func (s *seen) patience(now time.Time) time.Duration {
-	if now.Sub(s.calm) > period.NodeFlaps.Duration() {
-		period.NodeFlaps.FiredIf(s.flaps > 0)
-		s.calm, s.flaps = now, 0
-	}
+func (s *seen) patience() time.Duration {
 	return min(backAfter<<min(s.flaps, 10), backMax)
 }
 

@@ -62,7 +62,7 @@ func (s *schedule) leaves(image *Image, node int32, now time.Time, after time.Du
 		return true
 	}
 	since, fenced := s.lost[node]
-	return period.LostNodes.FiredIf(fenced && now.Sub(since) >= after)
+	return period.LostNodes.FiredOnceIf(fenced && now.Sub(since) >= after, since)
 }
 
 // endangered is a partition with replicas that are to be made anew.

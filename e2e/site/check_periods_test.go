@@ -43,47 +43,81 @@ func longestPeriod() (longest time.Duration) {
 	return longest
 }
 
-// firingsWanted is how often a period must fire in one run. A new period must fire several
-// times, so it needs a workload or a case here.
-func firingsWanted(p *period.Period, l layout) int {
-	only := func(on bool) int {
-		if on {
-			return several
-		}
-		return 0
-	}
+// uses reports whether the part that has a period is switched on.
+func (l layout) uses(p *period.Period) bool {
 	switch p {
-	case period.LocalRetention, period.TierUpload, period.TierSweep:
-		return only(l.tier)
 	case period.JoinTokens, period.EphemeralHosts, period.IdleFiles:
-		return only(l.hosts)
-	case period.ScaleSettle, period.FirstScrub:
-		return 1 // once for a scaling, or a store
-	case period.NodeFlaps, period.Probation, period.ProbationReset, period.StuckLink, period.RestartNotice,
-		period.RegistryReload:
-		return 0 // they follow faults that only some seeds draw
-	case period.TierCatalog:
-		return 0 // under load the catalog changes sooner
-	case period.TransactionalIDEviction, period.UnreadLog, period.DeniedAgents, period.SinkFailures:
-		return 0 // the site has no full memory, bulk writes, missing ACLs or sink groups yet
+		return l.hosts
+	case period.RegistryReload:
+		return l.schemas
+	case period.LocalRetention, period.TierUpload, period.TierSweep:
+		return l.tier
 	}
-	return several
+	return true
 }
 
-// checkPeriods counts what the nodes and hosts have logged.
-func checkPeriods(s *site) error {
-	logs, err := filepath.Glob(s.path("*.stderr"))
-	fired := map[string]int{}
-	for _, line := range harness.LinesOfFiles(s.t, logs...) {
-		if name, ok := strings.CutPrefix(line, period.FiredPrefix); ok {
-			fired[strings.TrimSpace(name)]++
+// firings counts by a period's name what the site's processes have logged.
+func firings(s *site) map[string]int {
+	var lines []string
+	for _, dir := range s.logDirs {
+		logs, _ := filepath.Glob(filepath.Join(dir, "*.stderr")) // the pattern is valid
+		lines = append(lines, harness.LinesOfFiles(s.t, logs...)...)
+	}
+	return countFirings(lines)
+}
+
+// countFirings counts once what several nodes report, such as the expiry of one token.
+func countFirings(lines []string) map[string]int {
+	counts, seen := map[string]int{}, map[string]bool{}
+	for _, line := range lines {
+		if firing, ok := strings.CutPrefix(line, period.FiredPrefix); ok && !seen[firing] {
+			seen[firing] = true
+			name, _, _ := strings.Cut(firing, " ")
+			counts[name]++
 		}
 	}
+	return counts
+}
+
+// provokePeriods adds faults for the periods that only follow one, if the seed has drawn too few.
+func (o *operator) provokePeriods(f *faults) {
+	missing := func(periods ...*period.Period) (most int) {
+		fired := firings(o.site)
+		for _, p := range periods {
+			if o.layout.uses(p) {
+				most = max(most, several-fired[p.Name])
+			}
+		}
+		return most
+	}
+	for range several { // a new controller forgets the outages before
+		outages := missing(period.LostNodes, period.NodeFlaps, period.RegistryReload)
+		for range outages {
+			f.loseNode()
+			o.settle()
+		}
+		forgotten := time.Now().Add(shortened(period.NodeFlaps))
+		if missing(period.Probation, period.ProbationReset) > 0 {
+			f.killReplicas() // their probations end under the steady load
+			o.settle()
+		}
+		for outages > 0 && missing(period.NodeFlaps) > 0 && time.Now().Before(forgotten) && o.ctx.Err() == nil {
+			sleep(o.ctx, time.Second)
+		}
+		if missing(period.LostNodes, period.NodeFlaps, period.RegistryReload) == 0 {
+			return
+		}
+	}
+}
+
+// checkPeriods wants every period to have fired several times. A new one therefore needs a workload or a fault.
+func checkPeriods(s *site) (err error) {
+	fired := firings(s)
 	var report []string
 	for _, p := range period.All {
 		report = append(report, fmt.Sprint(p.Name, " ", fired[p.Name]))
-		if want := firingsWanted(p, s.layout); fired[p.Name] < want {
-			err = errors.Join(err, fmt.Errorf("%s (%s) has fired %d times, want %d", p.Name, p.Effect, fired[p.Name], want))
+		if s.layout.uses(p) && fired[p.Name] < several {
+			err = errors.Join(err, fmt.Errorf("%s (%s) has fired %d times, want %d", p.Name, p.Effect, fired[p.Name], several))
 		}
 	}
 	s.note("periods fired: %s", strings.Join(report, ", "))

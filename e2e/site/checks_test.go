@@ -91,3 +91,10 @@ func TestADeckDealsEachCardBeforeAnyAgain(t *testing.T) {
 		}
 	}
 }
+
+func TestAFiringThatSeveralNodesReportCountsOnce(t *testing.T) {
+	got := countFirings([]string{"period fired: JoinTokens 7", "ready", "period fired: JoinTokens 7", "period fired: JoinTokens 9", "period fired: Purge 7"})
+	if len(got) != 2 || got["JoinTokens"] != 2 || got["Purge"] != 1 {
+		t.Errorf("got %v, want JoinTokens twice and Purge once", got)
+	}
+}

@@ -29,6 +29,9 @@ const (
 	registryPort = ":8081"
 )
 
+// Where the numbers of the machines begin that are not the main cluster's.
+const standbyMachines, branchMachines = 200, 210
+
 // cluster is a secured cluster with a machine for each node. Only the test's goroutine starts,
 // stops, adds and removes nodes; all else is safe for concurrent use.
 type cluster struct {

@@ -1,9 +1,11 @@
 package site
 
 import (
+	"fmt"
 	"slices"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/runtime/admin"
 )
 
@@ -31,6 +33,7 @@ func newFaults(s *site, v *services, veteran *node) *faults {
 		func() { f.endure(f.stallDisk, f.moment()) },
 		f.killMajority,
 		f.killActors,
+		f.killReplicas,
 	}
 	return f
 }
@@ -43,6 +46,20 @@ func (f *faults) ofNetwork() { f.endure(f.network.draw(f.rnd), f.moment()) }
 func (f *faults) longAbsence() {
 	f.note("a long absence")
 	f.endure(pick[fault](f.rnd, f.kill, f.kill, f.freeze, f.isolate), longestPeriod()+5*time.Second)
+}
+
+// loseNode freezes a node until the controller, which is another one, counts it as lost.
+func (f *faults) loseNode() {
+	status, err := f.veteran.api.Cluster(f.ctx)
+	f.must("ask for the controller", err)
+	others := slices.DeleteFunc(f.cluster.all(), func(n *node) bool { return n.Number == int(status.Controller) })
+	lost := func() int64 { return int64(firings(f.site)[period.LostNodes.Name]) }
+	before := lost()
+	heal := f.freezeNode(pick(f.fork(), others...))
+	f.must("a connected majority serves", f.services.await(failoverMax, true))
+	f.must("a node that is away counts as lost", reaches(f.ctx, "lost nodes", before+1, lost))
+	f.note("heal")
+	heal()
 }
 
 // moment is long enough for the nodes to notice a fault.
@@ -71,8 +88,9 @@ func (f *faults) kill() (heal func()) {
 	return func() { f.cluster.start(f.current, n) }
 }
 
-func (f *faults) freeze() (heal func()) {
-	n := pick(f.rnd, f.cluster.all()...)
+func (f *faults) freeze() (heal func()) { return f.freezeNode(pick(f.rnd, f.cluster.all()...)) }
+
+func (f *faults) freezeNode(n *node) (heal func()) {
 	f.note("freeze %s", n.Name())
 	n.serving.Store(false)
 	n.Pause()
@@ -164,4 +182,25 @@ func (f *faults) killActors() {
 		err := n.api.KillActor(f.ctx, path) // it may have ended meanwhile
 		f.note("kill the actor %s on %s; error: %v", path, n.Name(), err)
 	}
+}
+
+// replicaDown is long enough for a node to notice that an actor is down.
+const replicaDown = 4 * time.Second
+
+// killReplicas keeps a replica of each probed partition down for a while, spread over the nodes.
+func (f *faults) killReplicas() {
+	list, err := describe(f.ctx, f.cluster, "probe")
+	f.must("list the replicas", err)
+	killed := map[int32]int{}
+	for _, p := range list {
+		node := slices.MinFunc(p.Replicas, func(a, b int32) int { return killed[a] - killed[b] })
+		killed[node]++
+		// A replica that is being moved may have gone meanwhile.
+		_, err := f.cluster.run(f.ctx, "chaos", "kill-actor", fmt.Sprintf("broker/partition/%s-%d", p.Topic, p.Partition),
+			"--node", fmt.Sprint("n", node), "--for", replicaDown.String(), "--detach")
+		f.note("kill the replica of %v on n%d; error: %v", p, node, err)
+	}
+	back := time.Now().Add(replicaDown)
+	f.must("a connected majority serves", f.services.await(failoverMax, true))
+	sleep(f.ctx, time.Until(back))
 }

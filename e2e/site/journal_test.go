@@ -18,15 +18,10 @@ type knownFault struct {
 }
 
 // knownFaults is the only list of excused failures. The fix of a fault removes its line.
-var knownFaults = []knownFault{
-	{
-		"a standby that has lagged for longer than delete.retention.ms keeps deleted keys; its link warns, but does not copy the topic again",
-		regexp.MustCompile(`(?s)^standby: it has keys that the site has deleted.*may have lagged by more than delete.retention.ms`),
-	},
-}
+var knownFaults = []knownFault{}
 
 // historyShown is how many steps a failure prints.
-const historyShown = 30
+const historyShown = 40
 
 // journal records the steps and the first failure of a run. It is safe for concurrent use.
 type journal struct {

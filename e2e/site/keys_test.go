@@ -29,9 +29,9 @@ type keys struct {
 	retiring []string
 }
 
-func manageKeys(s *site, l *loops) *keys {
+func manageKeys(s *site) *keys {
 	k := &keys{site: s}
-	l.every(renewalPause, func(int) { s.check("renew the certificates", k.issue("renew")) })
+	s.watchers.every(renewalPause, func(int) { s.check("renew the certificates", k.issue("renew")) })
 	return k
 }
 

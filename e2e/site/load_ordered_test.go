@@ -17,7 +17,9 @@ import (
 
 const (
 	orderedKeys          = 12
-	orderedPartitionsMax = 4
+	orderedPartitionsMax = 8
+	// scalePause lets a topic that has grown be sealed.
+	scalePause = 30 * time.Second
 	// shrinkTakes is how soon empty partitions would go.
 	shrinkTakes = 12 * time.Second
 )
@@ -44,7 +46,7 @@ func startOrdered(s *site) workload {
 		client := s.cluster.connect(s.readers.ctx, member...)
 		s.readers.every(writePause, func(int) { client.PollFetches(s.readers.ctx).EachRecord(o.consume) })
 	}
-	return workload{name: "ordered topic", changes: []change{{"scale the ordered topic", o.scale}}, drain: o.drain, verify: o.verify}
+	return workload{name: "ordered topic", routines: []routine{{change{"scale the ordered topic", o.scale}, scalePause}}, drain: o.drain, verify: o.verify}
 }
 
 func (o *ordered) produce(round int) {
@@ -88,8 +90,13 @@ func (o *ordered) scale(rnd *rand.Rand) error {
 	if err != nil {
 		return err
 	}
-	if o.partitions == orderedPartitionsMax || o.partitions > 1 && rnd.IntN(2) == 0 {
-		return o.tryToShrink()
+	if o.partitions > 1 && rnd.IntN(2) == 0 {
+		if err := o.tryToShrink(); err != nil {
+			return err
+		}
+	}
+	if o.partitions == orderedPartitionsMax {
+		return nil
 	}
 	o.partitions *= 2
 	return o.scaleTo(o.partitions)
@@ -98,7 +105,7 @@ func (o *ordered) scale(rnd *rand.Rand) error {
 // tryToShrink orders a shrink, and cancels it. It must delete nothing, since retention keeps all.
 func (o *ordered) tryToShrink() error {
 	last := func() int64 { return int64(o.lastWritten.Load()) }
-	if err := reaches(o.site.ctx, "the last partition with records", int64(o.partitions-1), last); err != nil {
+	if err := reaches(o.site.ctx, "the last partition with records", int64(o.partitions/2), last); err != nil {
 		return err
 	}
 	o.writing.Lock()

@@ -6,54 +6,49 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/period"
 )
 
-// standbyMachines is where the numbers of the standby's machines begin.
-const standbyMachines = 200
-
 // standby is a node that mirrors the site.
-type standby struct {
-	site    *site
-	cluster *cluster
-	node    *node
-}
+type standby struct{ *singleNode }
 
 func startStandby(s *site) workload {
-	c := newCluster(s.journal, s.cluster.machines, standbyMachines, 1, s.layout.encryption)
-	b := &standby{site: s, cluster: c, node: c.all()[0]}
-	s.note("the standby is in %s", c.Dir)
-	c.start(s.initial, b.node)
-	awaitHealthy(c)
+	b := &standby{startSingleNode(s, "the standby", standbyMachines)}
+	c := b.cluster
 	s.cluster.must("link", "allow-standby", "User:admin")
 	// A link does not follow the deletion of a topic.
 	c.must("link", "create", "main", "--standby", "--exclude", "scratch", "--skip-gaps",
 		"--from", strings.Join(s.cluster.addresses(kafkaPort), ","), "--from-config", s.cluster.secure("client.properties"))
+	s.watchers.every(2*pollPause, b.heedHealth)
 	return workload{
 		name:    "standby",
 		probes:  []*probe{{name: "copies on the standby", try: b.follows, alsoNeeds: c}},
-		changes: []change{{"kill the standby, and start it", b.kill}, {"pause the link", b.pause}},
+		changes: []change{b.kill(), {"pause the link", b.pause}},
 		upgrade: b.upgrade,
 		verify:  b.verify,
 	}
 }
 
-func (b *standby) upgrade() {
-	b.site.note("upgrade the standby")
-	b.node.stop()
-	b.cluster.start(b.site.current, b.node)
+// missedDeletes matches what health says of a topic whose tombstones or markers the link has missed.
+var missedDeletes = regexp.MustCompile(`link main: (\S+)-\d+: [^;]*(is on one side only|has compacted its marker away)[^;]*; delete the topic here`)
+
+// heedHealth has such a topic copied again, as health advises. Nothing else tells the operator of it.
+func (b *standby) heedHealth(int) {
+	match := missedDeletes.FindStringSubmatch(fmt.Sprint(b.node.healthy(b.site.ctx)))
+	if match == nil {
+		return
+	}
+	_, err := b.cluster.run(b.site.ctx, "topic", "delete", match[1], "--yes")
+	b.site.note("  %s; deleted it on the standby, error: %v", match[0], err)
 }
 
-func (b *standby) kill(*rand.Rand) error {
-	b.node.kill()
-	b.cluster.start(b.site.current, b.node)
-	return nil
-}
-
-// pause checks that health knows of it.
-func (b *standby) pause(*rand.Rand) error {
+// pause checks that health knows of it. It may last until tombstones have come and gone.
+func (b *standby) pause(rnd *rand.Rand) error {
 	if _, err := b.cluster.insist("link", "pause", "main"); err != nil {
 		return err
 	}
@@ -65,7 +60,7 @@ func (b *standby) pause(*rand.Rand) error {
 		}
 		return nil
 	})
-	sleep(ctx, time.Second)
+	sleep(ctx, pick(rnd, time.Second, 3*shortened(period.Tombstones)))
 	_, resumeErr := b.cluster.insist("link", "resume", "main")
 	return errors.Join(err, resumeErr)
 }
@@ -93,45 +88,24 @@ func (b *standby) verify(ctx context.Context) error {
 	if b.site.layout.schemas {
 		names = append(names, "_schemas")
 	}
-	var stale []string
 	for _, name := range names {
 		if !strings.Contains(topics[name].configs, forever) && !isCompacted(name) {
 			continue
 		}
-		surplus, err := b.compare(ctx, name)
+		err := eventually(ctx, func(ctx context.Context) error {
+			want, siteErr := contents(ctx, b.site.cluster, name)
+			got, standbyErr := contents(ctx, b.cluster, name)
+			return errors.Join(siteErr, standbyErr, sameSequence("records of "+name, got, want))
+		})
 		if err != nil {
-			return err
+			return fmt.Errorf("%w; its health: %v", err, b.node.healthy(ctx))
 		}
-		stale = append(stale, surplus...)
 	}
 	if err := eventually(ctx, b.node.healthy); err != nil {
 		return err
 	}
-	if len(stale) > 0 {
-		_, status := b.cluster.run(ctx, "link", "status", "main")
-		return fmt.Errorf("it has keys that the site has deleted: %.200v; the link's status: %v", stale, status)
-	}
 	_, err := b.cluster.insist("link", "verify", "main")
 	return err
-}
-
-// compare waits until the standby has a topic's records. It returns those that a compacted one has besides.
-func (b *standby) compare(ctx context.Context, topic string) (surplus []string, err error) {
-	err = eventually(ctx, func(ctx context.Context) error {
-		want, siteErr := contents(ctx, b.site.cluster, topic)
-		all, standbyErr := contents(ctx, b.cluster, topic)
-		var got []string
-		surplus = nil
-		for _, record := range all {
-			if isCompacted(topic) && !slices.Contains(want, record) {
-				surplus = append(surplus, record)
-			} else {
-				got = append(got, record)
-			}
-		}
-		return errors.Join(siteErr, standbyErr, sameSequence("records of "+topic, got, want))
-	})
-	return surplus, err
 }
 
 // contents describes each committed record of a topic that compaction cannot remove.

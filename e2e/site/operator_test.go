@@ -24,6 +24,12 @@ type change struct {
 	do   func(*rand.Rand) error
 }
 
+// routine is a change that is repeated after a pause, beside the others.
+type routine struct {
+	change
+	pause time.Duration
+}
+
 // deck deals its cards in random order, and each once before any comes again.
 type deck[T any] struct{ cards, left []T }
 
@@ -69,19 +75,27 @@ func (o *operator) work(span time.Duration, workloads []workload) {
 		steps.draw(o.rnd)()
 		o.settle()
 	}
+	o.provokePeriods(f)
 }
 
 func (o *operator) startChanges(workloads []workload) *loops {
-	var changes deck[change]
-	for _, w := range workloads {
-		changes.cards = append(changes.cards, w.changes...)
+	l := newLoops(o.ctx)
+	repeat := func(pause time.Duration, changes ...change) {
+		deck, rnd := deck[change]{cards: changes}, o.fork()
+		l.every(pause, func(int) {
+			c := deck.draw(rnd)
+			o.note("  %s", c.name)
+			o.check(c.name, c.do(rnd))
+		})
 	}
-	l, rnd := newLoops(o.ctx), o.fork()
-	l.every(changePause, func(int) {
-		c := changes.draw(rnd)
-		o.note("  %s", c.name)
-		o.check(c.name, c.do(rnd))
-	})
+	var changes []change
+	for _, w := range workloads {
+		changes = append(changes, w.changes...)
+		for _, r := range w.routines {
+			repeat(r.pause, r.change)
+		}
+	}
+	repeat(changePause, changes...)
 	return l
 }
 

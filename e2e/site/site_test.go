@@ -48,6 +48,10 @@ type site struct {
 	suspect atomic.Pointer[node]
 	// writers end before readers, which then catch up.
 	writers, readers *loops
+	// watchers go on until the run ends.
+	watchers *loops
+	// logDirs have the logs of all processes. Only the test's goroutine uses it.
+	logDirs []string
 }
 
 // workload is one use of the site. Each field but the name may be empty.
@@ -56,6 +60,8 @@ type workload struct {
 	probes []*probe
 	// changes are what the operator does to it at any time, also during faults.
 	changes []change
+	// routines are changes with a pace of their own.
+	routines []routine
 	// upgrade moves its own processes to the current binary.
 	upgrade func()
 	// drain waits until it has consumed what the stopped writers have left.
@@ -77,10 +83,9 @@ func TestSite(t *testing.T) {
 		t.Fatalf("SLUICE_SITE is %q; want a duration of at least %v, in which every period can pass", os.Getenv("SLUICE_SITE"), spanMin)
 	}
 	s := newSite(t)
-	watchers := newLoops(s.ctx)
 	defer func() {
 		s.stop()
-		watchers.stop()
+		s.watchers.stop()
 		s.writers.stop()
 		s.readers.stop()
 		if t.Failed() {
@@ -91,7 +96,7 @@ func TestSite(t *testing.T) {
 	s.cluster.start(s.initial, s.cluster.all()...)
 	awaitHealthy(s.cluster)
 	createTopics(s)
-	keys := manageKeys(s, watchers)
+	keys := manageKeys(s)
 	release := s.writers.hold()
 	pipelines := startPipelines(s)
 	idleAtFirst := idleCPU(s.cluster)
@@ -100,7 +105,7 @@ func TestSite(t *testing.T) {
 	services := watchServices(s, workloads)
 	defer services.stop()
 	replicas := &replicaAudit{site: s}
-	watchers.every(2*time.Second, replicas.compareNext)
+	s.watchers.every(2*time.Second, replicas.compareNext)
 
 	o := newOperator(s, services, keys)
 	if s.layout.upgraded {
@@ -142,9 +147,9 @@ func newSite(t *testing.T) *site {
 		s.initial = harness.LastRelease(t).Binary(t)
 	}
 	s.journal = newJournal(t)
-	s.writers, s.readers = newLoops(s.ctx), newLoops(s.ctx)
+	s.writers, s.readers, s.watchers = newLoops(s.ctx), newLoops(s.ctx), newLoops(s.ctx)
 	c := newCluster(s.journal, machines, 0, s.layout.nodes, s.layout.encryption)
-	s.cluster = c
+	s.cluster, s.logDirs = c, []string{c.Dir}
 	s.note("seed %d in %s: %+v", harness.Seed(), c.Dir, s.layout)
 
 	c.Args = append(c.Args, "--broker-configs", brokerConfigs+" "+trustIssuer(s), "--sasl-mechanisms", "SCRAM-SHA-512,OAUTHBEARER",
@@ -170,7 +175,7 @@ func startClients(s *site) []workload {
 	all := []workload{
 		kafkaServices(s), orders.workload(), startShareGroup(s, orders),
 		startCopier(s, oldProtocols), startCopier(s, newProtocols), startKcatJobs(s),
-		startTable(s), startOrdered(s), startVisitors(s), topicChanges(s),
+		startTable(s), startOrdered(s), startBulk(s), startVisitors(s), topicChanges(s),
 	}
 	if s.layout.tier {
 		all = append(all, startArchive(s))
@@ -179,7 +184,8 @@ func startClients(s *site) []workload {
 }
 
 // startPipelines starts those whose agents, hosts and links are part of an idle site.
-func startPipelines(s *site) (all []workload) {
+func startPipelines(s *site) []workload {
+	all := []workload{startRelay(s), startBranch(s)}
 	if s.layout.schemas {
 		all = append(all, startTyped(s))
 	}

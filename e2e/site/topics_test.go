@@ -21,6 +21,7 @@ const (
 	// probePartitions gives each node of the largest cluster one to lead.
 	probePartitions = nodesMax
 	oneDay          = "86400000"
+	oneWeek         = "604800000"
 )
 
 // brokerConfigs roll segments daily and fill the cache of fetch sessions, as a real site's load
@@ -50,6 +51,8 @@ var topics = map[string]struct {
 	"archive":    {partitions, forever + " " + tiered},
 	"typed":      {1, forever + " confluent.value.schema.validation=true"},
 	"lines":      {partitions, forever},
+	"events":     {1, forever},
+	"bulk":       {1, forever + " segment.ms=" + oneWeek},
 	"visits":     {1, tiered},
 	"probe":      {probePartitions, ""},
 }
@@ -75,7 +78,7 @@ func createTopic(ctx context.Context, c *cluster, name string, partitions int32,
 		values[key] = &value
 	}
 	return eventually(ctx, func(ctx context.Context) error {
-		answer, err := c.Admin().CreateTopic(ctx, partitions, replicationFactor, values, name)
+		answer, err := c.Admin().CreateTopic(ctx, partitions, int16(min(replicationFactor, len(c.all()))), values, name)
 		if err == nil || errors.Is(err, kerr.TopicAlreadyExists) { // from an attempt whose answer was lost
 			return nil
 		}

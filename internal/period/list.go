@@ -109,7 +109,7 @@ var (
 		Effect:  "an unused transactional id expires",
 	})
 	TransactionalIDEviction = add(&Period{
-		Name: "TransactionalIDEviction", Default: time.Hour, Floor: 20 * time.Second,
+		Name: "TransactionalIDEviction", Default: time.Hour, Floor: 10 * time.Second,
 		Effect: "an unused transactional id may expire early, if memory is short",
 	})
 	FetchSessions = add(&Period{
@@ -131,12 +131,12 @@ var (
 // Periods of the cluster.
 var (
 	LostNodes = add(&Period{
-		Name: "LostNodes", Default: 10 * time.Minute, Floor: 20 * time.Second,
+		Name: "LostNodes", Default: 10 * time.Minute, Floor: 10 * time.Second,
 		Setting: "--cluster-lost-after",
-		Effect:  "the replicas of a node that is down are reassigned",
+		Effect:  "the replicas of a node that is down are reassigned, if a node is spare",
 	})
 	NodeFlaps = add(&Period{
-		Name: "NodeFlaps", Default: 10 * time.Minute, Floor: 20 * time.Second,
+		Name: "NodeFlaps", Default: 10 * time.Minute, Floor: 10 * time.Second,
 		Effect: "the controller forgets a node's earlier outages",
 	})
 	StoreSequence = add(&Period{
@@ -144,16 +144,12 @@ var (
 		Effect: "the metadata records how far a node's store has come",
 	})
 	Probation = add(&Period{
-		Name: "Probation", Default: 10 * time.Minute, Floor: 15 * time.Second,
+		Name: "Probation", Default: 10 * time.Minute, Floor: 10 * time.Second,
 		Effect: "leadership may return to a recovered disk or replica, at the latest",
 	})
 	ProbationReset = add(&Period{
-		Name: "ProbationReset", Default: time.Hour, Floor: 30 * time.Second,
+		Name: "ProbationReset", Default: time.Hour, Floor: 20 * time.Second,
 		Effect: "earlier faults of a disk or replica stop lengthening its probation",
-	})
-	StuckLink = add(&Period{
-		Name: "StuckLink", Default: 5 * time.Minute, Floor: 30 * time.Second,
-		Effect: "a link that makes no progress reports a problem",
 	})
 )
 
@@ -200,7 +196,7 @@ var (
 		Effect:  "taildir closes a file that does not grow",
 	})
 	SinkFailures = add(&Period{
-		Name: "SinkFailures", Default: time.Hour, Floor: 20 * time.Second,
+		Name: "SinkFailures", Default: time.Hour, Floor: 5 * time.Second,
 		Effect: "earlier failures stop lengthening a load-balanced sink's backoff",
 	})
 	RestartNotice = add(&Period{

@@ -160,7 +160,7 @@ func TestEveryPeriodIsAppliedAndReported(t *testing.T) {
 			switch method.Sel.Name {
 			case "Of", "Duration":
 				applied[periodNamed(method.X)] = true
-			case "Fired", "FiredIf":
+			case "Fired", "FiredIf", "FiredOnceIf":
 				reported[periodNamed(method.X)] = true
 			}
 		}
@@ -176,7 +176,7 @@ func TestEveryPeriodIsAppliedAndReported(t *testing.T) {
 			t.Errorf("nothing calls Of or Duration of period.%s", p.Name)
 		}
 		if !reported[p.Name] {
-			t.Errorf("nothing calls Fired or FiredIf of period.%s", p.Name)
+			t.Errorf("nothing reports a firing of period.%s", p.Name)
 		}
 	}
 }

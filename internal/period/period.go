@@ -30,7 +30,8 @@ func parseFactor(text string) int {
 	return n
 }
 
-// FiredPrefix, followed by a period's name, is the line that Fired writes.
+// FiredPrefix begins the line that Fired writes. A period's name follows, and a time in Unix
+// nanoseconds that tells its firings apart.
 const FiredPrefix = "period fired: "
 
 // Period is a time after which the product does something by itself. Its exported fields never change.
@@ -79,13 +80,22 @@ func (p *Period) FiredIf(over bool) bool {
 	return over
 }
 
-func (p *Period) report(w io.Writer, now time.Time) {
+// FiredOnceIf is FiredIf for a condition that is checked again while it holds. It fires once for
+// each at, which is when the period began or ended.
+func (p *Period) FiredOnceIf(over bool, at time.Time) bool {
+	if over && divisor > 1 {
+		p.report(os.Stderr, at)
+	}
+	return over
+}
+
+func (p *Period) report(w io.Writer, at time.Time) {
 	last := p.reported.Load()
-	if last != nil && now.Sub(*last) < time.Second {
+	if last != nil && at.Sub(*last) < time.Second {
 		return
 	}
-	if p.reported.CompareAndSwap(last, new(now)) {
-		_, _ = io.WriteString(w, FiredPrefix+p.Name+"\n")
+	if p.reported.CompareAndSwap(last, new(at)) {
+		_, _ = fmt.Fprintln(w, FiredPrefix+p.Name, at.UnixNano())
 	}
 }
 

@@ -44,10 +44,10 @@ func TestAnOrdinaryBuildShortensAndReportsNothing(t *testing.T) {
 func TestAPeriodIsReportedAtMostOnceASecond(t *testing.T) {
 	var out strings.Builder
 	p := &Period{Name: "Sweep"}
-	for _, ms := range []int64{0, 1, 999, 1000, 1999} {
+	for _, ms := range []int64{0, 0, 1, 999, 1000, 0, 1999} {
 		p.report(&out, time.UnixMilli(ms))
 	}
-	if want := strings.Repeat("period fired: Sweep\n", 2); out.String() != want {
+	if want := "period fired: Sweep 0\nperiod fired: Sweep 1000000000\n"; out.String() != want {
 		t.Errorf("got %q, want %q", &out, want)
 	}
 }

@@ -124,7 +124,7 @@ func (p *plan) added(o record.Offset) int64 {
 
 // aged says that the segment reaches back too far at that time.
 func (p *plan) aged(at int64) bool {
-	return period.SegmentAge.FiredIf(p.SegmentAge >= 0 && at-p.first > p.SegmentAge.Milliseconds())
+	return period.SegmentAge.FiredOnceIf(p.SegmentAge >= 0 && at-p.first > p.SegmentAge.Milliseconds(), time.UnixMilli(p.first))
 }
 
 // seal ends the segment.

@@ -48,7 +48,8 @@ func (l *Log) AppendDirect(frames []Frame) error {
 	if l.usual < directMin || l.rollDue() || end+paddingMax > l.maxBytes() {
 		return l.Append(frames)
 	}
-	period.UnreadLog.FiredIf(l.cachedUntil.Load() != 0)
+	cachedUntil := time.Duration(l.cachedUntil.Load())
+	period.UnreadLog.FiredOnceIf(cachedUntil != 0, l.files.made.Add(cachedUntil))
 	padding := Frame{Kind: Padding, Payload: zeros[:-(end+headerSize)&(blockBytes-1)]}
 	padded := append(append(make([]Frame, 0, 1+len(frames)), padding), frames...)
 	// Behind frames that were not padded this write only brings the next to the start of a block.

@@ -69,7 +69,7 @@ func (l *Log) rollDue() bool {
 		return l.fresh
 	}
 	jitter := time.Duration(l.active.jitter * float64(min(max(limits.Jitter, 0), limits.Age)))
-	return period.SegmentAge.FiredIf(time.Since(l.active.firstBatch) > limits.Age-jitter)
+	return period.SegmentAge.FiredOnceIf(time.Since(l.active.firstBatch) > limits.Age-jitter, l.active.firstBatch)
 }
 
 // measureFiles learns the sizes of the segments found at open. A file that cannot

@@ -137,7 +137,7 @@ func (s *store) warnOfExpiry(now time.Time, log *slog.Logger) {
 	if !due || now.Sub(s.warned) < period.CertificateReminder.Duration() {
 		return
 	}
-	period.CertificateWarning.FiredIf(s.kind == keystoreKind)
+	period.CertificateWarning.FiredOnceIf(s.kind == keystoreKind, expiry)
 	period.CertificateReminder.FiredIf(!s.warned.IsZero())
 	s.warned = now
 	if s.kind == crlKind {

@@ -87,8 +87,7 @@ func (t *storedToken) state() string {
 	switch {
 	case t.State != "":
 		return t.State
-	case !t.Expires.IsZero() && time.Now().After(t.Expires):
-		period.JoinTokens.Fired()
+	case !t.Expires.IsZero() && period.JoinTokens.FiredOnceIf(time.Now().After(t.Expires), t.Expires):
 		return tokenExpired
 	case t.MaxHosts > 0 && t.Uses >= t.MaxHosts:
 		return tokenUsedUp

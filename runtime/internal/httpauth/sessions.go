@@ -62,7 +62,7 @@ func (s *sessions) open(principal security.Principal, header string) (token stri
 		s.byID = map[[sha256.Size]byte]*session{}
 	}
 	maps.DeleteFunc(s.byID, func(_ [sha256.Size]byte, old *session) bool {
-		return period.ConsoleSessions.FiredIf(now.After(old.expires))
+		return period.ConsoleSessions.FiredOnceIf(now.After(old.expires), old.expires)
 	})
 	s.makeRoom(sessionsPerUser, func(old *session) bool { return old.principal == principal })
 	s.makeRoom(sessionsMax, func(*session) bool { return true })
@@ -97,7 +97,7 @@ func (s *sessions) header(token string) (string, bool) {
 	}
 	s.mu.Unlock()
 	aead, err := sessionCipher(token)
-	if found == nil || err != nil || period.ConsoleSessions.FiredIf(now.After(found.expires)) {
+	if found == nil || err != nil || period.ConsoleSessions.FiredOnceIf(now.After(found.expires), found.expires) {
 		return "", false
 	}
 	header, err := aead.Open(nil, nil, found.sealed, nil)

@@ -139,7 +139,7 @@ func (k *keeper) publish(ctx context.Context, image *controller.Image, s state) 
 		}
 	}
 	rewriteDue := time.Since(next.at) > period.TierCatalog.Duration() // somebody may have deleted it
-	period.TierCatalog.FiredIf(rewriteDue && !next.at.IsZero())
+	period.TierCatalog.FiredOnceIf(rewriteDue && !next.at.IsZero(), next.at)
 	if !s.Published || rewriteDue || next.keys != k.written.keys || !reflect.DeepEqual(next.catalog, k.written.catalog) {
 		next.at = time.Now()
 		if err := k.putCatalog(ctx, next.catalog, func() error { return k.mayPublish(ctx, s) }); err != nil {

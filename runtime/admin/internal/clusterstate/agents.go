@@ -33,7 +33,7 @@ func describeAgents(local Local, now time.Time) (agents []AgentState, failures [
 			linkToTopics(&c, local, a.Name)
 			a.Components = append(a.Components, c)
 			restarted := p.State == agent.Running && p.Restarts > 0 && p.Failure != ""
-			if restarted && !period.RestartNotice.FiredIf(now.Sub(p.Since) >= period.RestartNotice.Duration()) {
+			if restarted && !period.RestartNotice.FiredOnceIf(now.Sub(p.Since) >= period.RestartNotice.Duration(), p.Since) {
 				reason := fmt.Sprintf("restarted %s; last failure: %s", counted(int(p.Restarts), "time", "times"), p.Failure)
 				failures = append(failures, Failure{Condition: Condition{Warning, reason}, Path: c.Path, Since: p.Since})
 			}
