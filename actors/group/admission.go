@@ -2,6 +2,7 @@ package group
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -45,7 +46,7 @@ func (a *Actor) admit(r *Request, need growth) bool {
 		return true
 	}
 	if a.Memory.Refused() {
-		a.Logger.Warn("refusing a group's request", "group", need.group, "request", kmsg.NameForKey(r.Body.Key()), "err", errNoMemory)
+		a.Logger.Warn("refusing a group's request", "group", fmt.Sprintf("%.200s", need.group), "request", kmsg.NameForKey(r.Body.Key()), "err", errNoMemory)
 	}
 	a.reply(Answer{r, refuseForMemory(r.Body)})
 	return false

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -67,7 +68,7 @@ func (a *Actor) admit(id string, bytes int, share float64) bool {
 		return true
 	}
 	if a.Memory.Refused() {
-		a.Logger.Warn("no memory for more transaction state: reuse transactional ids, lower transactional.id.expiration.ms or raise --memory-budget", "id", id)
+		a.Logger.Warn("no memory for more transaction state: reuse transactional ids, lower transactional.id.expiration.ms or raise --memory-budget", "id", fmt.Sprintf("%.200s", id))
 	}
 	if n := a.logic.expireEarly(a.now()); n > 0 {
 		a.Logger.Warn("expiring idle transactional ids early to free memory", "partition", a.Log.ID().String(), "ids", n)

@@ -80,7 +80,7 @@ func (j *journal) check(what string, err error) {
 // must is check for the test's own goroutine, which it ends after any failure of the run.
 func (j *journal) must(what string, err error) {
 	j.check(what, err)
-	if j.ctx.Err() != nil {
+	if j.ctx.Err() != nil || j.t.Failed() { // the harness reports to the test itself
 		j.t.FailNow()
 	}
 }

@@ -53,7 +53,7 @@ func ListenFlume(addr, typ string, status func() Status, log *slog.Logger) (*Flu
 }
 
 // Close ends the listener.
-func (m *FlumeMonitor) Close(ctx context.Context) error { return m.server.Shutdown(ctx) }
+func (m *FlumeMonitor) Close(ctx context.Context) error { return shutDown(ctx, m.server) }
 
 // FlumeHandler is Flume's monitoring of type typ without a listener.
 func FlumeHandler(typ string, status func() Status) (http.Handler, error) {

@@ -223,14 +223,20 @@ func (s *Server) serve(l net.Listener, handler http.Handler, mark func(context.C
 	})
 }
 
+// shutDown closes the connections that outlast ctx. That fails their requests, and not the node's stop.
+func shutDown(ctx context.Context, h *http.Server) error {
+	if err := h.Shutdown(ctx); err == nil || ctx.Err() == nil {
+		return err
+	}
+	return h.Close()
+}
+
 // Close ends all listeners; requests on their way end until ctx does.
 func (s *Server) Close(ctx context.Context) error {
 	s.beginClose()
 	errs := []error{s.peers.Close(), s.chaos.cluster.Peers.Close()}
 	for _, h := range s.servers {
-		if err := h.Shutdown(ctx); err != nil {
-			errs = append(errs, err, h.Close())
-		}
+		errs = append(errs, shutDown(ctx, h))
 	}
 	if s.socket != "" {
 		if err := os.Remove(s.socket); err != nil && !errors.Is(err, os.ErrNotExist) {

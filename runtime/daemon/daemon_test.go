@@ -1,9 +1,12 @@
 package daemon_test
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"errors"
+	"io"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -45,6 +48,24 @@ func TestRunDrainsWhenItsContextEndsAndLeavesNoGoroutine(t *testing.T) {
 	}
 	if _, err := os.Stat(filepath.Join(o.Config.Dir, admin.SocketName)); err == nil {
 		t.Error("the admin socket is left")
+	}
+}
+
+func TestAnUnfinishedRequestDoesNotFailTheStop(t *testing.T) {
+	tier.Medium(t)
+	o := options(t)
+	d := start(t, o)
+	conn, err := net.Dial("unix", filepath.Join(o.Config.Dir, admin.SocketName))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = conn.Close() }()
+	_, writeErr := io.WriteString(conn, "POST /api/v1/deploy HTTP/1.1\r\nHost: localhost\r\nContent-Type: application/json\r\nContent-Length: 9\r\nExpect: 100-continue\r\n\r\n")
+	if answer, err := bufio.NewReader(conn).ReadString('\n'); !strings.Contains(answer, "100 Continue") {
+		t.Fatalf("the node does not wait for the body: %q, %v", answer, errors.Join(writeErr, err))
+	}
+	if err := d.Stop(t.Context()); err != nil {
+		t.Errorf("Stop returned %v", err)
 	}
 }
 
