@@ -168,3 +168,15 @@ func TestTheMonitorChecksOnlyWhileNobodyElseDoes(t *testing.T) {
 		}
 	})
 }
+
+func TestBlockedWorkIsStalledAtOnce(t *testing.T) {
+	inHouse(t, slowRestarts, func(t *testing.T, h *house) {
+		work := h.hiresIdle().Work("copying")
+		work.Blocked(errors.New("paused"))
+		h.checks(0, "is stalled copying: paused")
+		work.Blocked(nil)
+		h.checks(0, "")
+		work.Attempted(errors.New("no leader"))
+		h.checks(1, "")
+	})
+}

@@ -68,6 +68,16 @@ func (w *Work) Attempted(err error) {
 	delete(w.owner.work, w)
 }
 
+// Blocked is Attempted for an error that no retry is about to clear: the work is stalled at once.
+func (w *Work) Blocked(err error) {
+	w.Attempted(err)
+	w.owner.mu.Lock()
+	defer w.owner.mu.Unlock()
+	if w.err != nil {
+		w.failing = failingChecks
+	}
+}
+
 // Done notes that the work is complete, or no longer needed.
 func (w *Work) Done() { w.Attempted(nil) }
 

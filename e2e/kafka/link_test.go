@@ -143,7 +143,7 @@ func TestALinkStopsAndSaysWhyRatherThanOverwrite(t *testing.T) {
 }
 
 func TestALinkThatMissedATombstoneIsUnhealthyUntilItCopiesAgain(t *testing.T) {
-	tier.Full(t)
+	tier.Long(t)
 	t.Parallel()
 	old, here := newSite(t, "--broker-configs", "log.cleaner.backoff.ms=100"), newSite(t)
 	producer := old.client()
@@ -164,6 +164,9 @@ func TestALinkThatMissedATombstoneIsUnhealthyUntilItCopiesAgain(t *testing.T) {
 	here.sluice(0, "mirroring", "link resume old")
 	here.until("health", "the last value of 1 key", "delete the topic here")
 	here.sluice(1, "verifying the copy of link old: deleted", "cluster health")
+	here.sluice(0, "", "link update old --throttle 1MiB") // which restarts its work
+	time.Sleep(time.Second)
+	here.sluice(1, "verifying the copy", "health")
 	here.until("link promote old --timeout 0s --topics updated", "now writable") // the link has verified it
 	here.sluice(1, "the last value of 1 key", "link verify old")
 	here.sluice(1, "run sluice link verify", "link promote old --timeout 0s")

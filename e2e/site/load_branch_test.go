@@ -27,7 +27,7 @@ const (
 	// Ids of this size and pace fill the smallest budget's pool before they expire.
 	leakedIDBytes = 16_000
 	leakPause     = 400 * time.Millisecond
-	mistakePause  = 20 * time.Second
+	mistakePause  = 12 * time.Second
 )
 
 // branch is a small node for what a busy, sound cluster never meets: a tier in which nothing

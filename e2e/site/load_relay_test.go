@@ -69,13 +69,15 @@ func startRelay(s *site) workload {
 // fault the agent may run nowhere; the counts of the periods show that enough attempts succeed.
 func (r *relay) disrupt(*rand.Rand) error {
 	r.disruptions++
-	// One component that crashed this often would be crash-looping.
-	victim := []string{"source/in", "channel/queue", "sink/both"}[r.disruptions%3]
+	// A component that crashed more often would be crash-looping, and the sinks would forget their failures.
+	victim := []string{"source/in", "channel/queue", "", "source/in", "sink/both", ""}[r.disruptions%6]
 	for _, n := range r.site.cluster.serving() {
 		ctx, cancel := context.WithTimeout(r.site.ctx, 2*requestMax)
 		if _, err := n.api.InspectActor(ctx, "agent/relay"); err == nil {
 			_, _ = n.api.Overview(ctx, admin.OverviewQuery{})
-			_ = n.api.KillActor(ctx, "agent/relay/"+victim)
+			if victim != "" {
+				_ = n.api.KillActor(ctx, "agent/relay/"+victim)
+			}
 			_, _ = r.site.cluster.run(ctx, "chaos", "fail-sink", "agent/relay/sink/left", "--for", "3s", "--detach", "--node", n.Name(), "--server", n.Data)
 		}
 		cancel()

@@ -43,6 +43,9 @@ func (b *standby) heedHealth(int) {
 	if match == nil {
 		return
 	}
+	if match[1] == "_schemas" { // if this fails, so does the deletion
+		_, _ = b.cluster.run(b.site.ctx, "topic", "alter", match[1], "--config", "schema.registry.guard=false")
+	}
 	_, err := b.cluster.run(b.site.ctx, "topic", "delete", match[1], "--yes")
 	b.site.note("  %s; deleted it on the standby, error: %v", match[0], err)
 }

@@ -156,6 +156,7 @@ func awaitQuiet(ctx context.Context, s *session, c *cluster, where string, mirro
 
 func failover(ctx context.Context, s *session, q linkapi.LinkRequest) (linkapi.LinkResult, error) {
 	before, _ := s.Status(ctx, s.link.Name) // the fetchers forget the source's ends when they stop
+	suspects := s.view().suspects(s.link.Name)
 	r, err := cutOver(ctx, s, q.Topics, true)
 	if err == nil && before.State == linkapi.Promoted {
 		err = deployTopologies(ctx, s)
@@ -175,6 +176,11 @@ func failover(ctx context.Context, s *session, q linkapi.LinkRequest) (linkapi.L
 	for _, p := range s.syncOf(s.link.Name).report().problems {
 		if p.topic != "" && wanted(p.topic) {
 			s.note("%s, before the failover: %s", p.topic, p.text)
+		}
+	}
+	for _, p := range suspects {
+		if wanted(p.id.Topic) {
+			s.note("%s: keys that were deleted at the source may be back; delete them again here", p.id)
 		}
 	}
 	s.note("each partition lacks its lag, and whatever the source accepted after it was last seen")

@@ -94,12 +94,12 @@ func verifyLoop(ctx context.Context, run *service.Run, s *session) {
 	var schedule verifySchedule
 	for ; run.Proceed() && ctx.Err() == nil; sleep(ctx, syncEvery) {
 		due, problem := schedule.step(time.Now(), s.view().suspects(s.link.Name))
-		verifying.Attempted(problem)
+		verifying.Blocked(problem)
 		if len(due) == 0 {
 			continue
 		}
 		if err := verifySuspects(ctx, s, &schedule, due); err != nil {
-			verifying.Attempted(fmt.Errorf("%w: %s", problem, describe(err)))
+			verifying.Blocked(fmt.Errorf("%w: %s", problem, describe(err)))
 		}
 	}
 }

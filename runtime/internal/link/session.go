@@ -212,7 +212,7 @@ func syncLoop(ctx context.Context, run *service.Run, s *session) {
 	syncing.Limit = syncLimit
 	defer syncing.Done()
 	if s.link.State == linkapi.Paused {
-		syncing.Attempted(errPaused)
+		syncing.Blocked(errPaused)
 	}
 	for run.Proceed() && ctx.Err() == nil {
 		began := time.Now()

@@ -17,6 +17,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+	"github.com/sluicehq/sluice/topologies/configs"
 )
 
 // unmatchedMax bounds the keys of a compacted partition that verify remembers.
@@ -233,6 +234,10 @@ func (c *comparison) explainUnmatched(ctx context.Context, from int64) error {
 	if err != nil || len(c.unmatched) == 0 {
 		return err
 	}
-	return fmt.Errorf("the last value of %s is on one side only, the first at offset %d; delete the topic here to copy it again",
-		plural(len(c.unmatched), "key"), slices.Min(slices.Collect(maps.Values(c.unmatched))))
+	remedy := "delete the topic here to copy it again"
+	if t, ok := c.s.view().Topic(c.id.Topic); ok && t.Configs[configs.RegistryGuard] == "true" {
+		remedy += ", after setting its config " + configs.RegistryGuard + "=false"
+	}
+	return fmt.Errorf("the last value of %s is on one side only, the first at offset %d; %s",
+		plural(len(c.unmatched), "key"), slices.Min(slices.Collect(maps.Values(c.unmatched))), remedy)
 }
