@@ -16,18 +16,28 @@ import (
 	"github.com/sluicehq/sluice/e2e/totals"
 )
 
-// failing lets the next call of a running node fail with EIO, once.
+// failing lets the next call of a running node fail with EIO, once, and waits for that call.
+// Badger calls msync only for a full memtable or a purge, which a slow machine takes minutes to reach.
 func failing(t *testing.T, n *harness.Node, calls string) (end func()) {
 	t.Helper()
-	tracer := exec.Command("strace", "-f", "-qq", "-o", "/dev/null", "-p", fmt.Sprint(n.Cmd.Process.Pid),
+	trace := filepath.Join(t.TempDir(), "trace")
+	tracer := exec.Command("strace", "-f", "-qq", "-o", trace, "-e", "signal=none", "-p", fmt.Sprint(n.Cmd.Process.Pid),
 		"-e", "trace="+calls, "-e", "inject="+calls+":error=EIO:when=1")
 	if err := tracer.Start(); err != nil {
 		t.Fatal(err)
 	}
-	return func() {
+	end = func() {
 		tracer.Process.Kill()
 		tracer.Wait()
 	}
+	for began := time.Now(); time.Since(began) < 6*time.Minute; time.Sleep(100 * time.Millisecond) {
+		if text, _ := os.ReadFile(trace); strings.Contains(string(text), "INJECTED") {
+			return end
+		}
+	}
+	end()
+	t.Fatalf("the node has not called %s\n%s", calls, n.Messages())
+	return nil
 }
 
 // After a failed sync the kernel may have dropped what was written, and the
