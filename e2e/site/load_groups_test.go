@@ -1,6 +1,7 @@
 package site
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -120,8 +121,12 @@ func (c *copier) verify(ctx context.Context) error {
 	return errors.Join(inputErr, outputErr, sameSequence("copies of orders", got, want))
 }
 
+// shareLock is group.share.record.lock.duration.ms of brokerConfigs.
+const shareLock = 10 * time.Second
+
 // startShareGroup works through orders. Each record must come, and never again once its
-// acknowledgement was confirmed.
+// acknowledgement was confirmed. What counts is when the client fetched it: one whose lock has
+// ended may be prefetched again before the application acknowledges the first copy.
 func startShareGroup(s *site, o *orders) workload {
 	s.cluster.must("kafka-configs", "--alter", "--group", "workers", "--add-config", "share.auto.offset.reset=earliest,share.delivery.count.limit=10")
 	var distinct, failedAcks atomic.Int64
@@ -131,18 +136,23 @@ func startShareGroup(s *site, o *orders) workload {
 				failedAcks.Add(1)
 			}
 		}))
-	confirmed := map[checker.Stamp]bool{} // has each record that came
+	confirmed := map[checker.Stamp]time.Time{} // has each record that came; zero until then
 	s.readers.every(2*writePause, func(int) {
 		records, failedBefore := client.PollFetches(s.readers.ctx).Records(), failedAcks.Load()
 		for _, r := range records {
-			if confirmed[checker.EntryOf(r).Stamp] {
-				s.check("share group", fmt.Errorf("offset %d of orders/%d comes again after it was accepted", r.Offset, r.Partition))
+			fetched := r.AcquisitionDeadline().Add(-shareLock)
+			if at := confirmed[checker.EntryOf(r).Stamp]; !at.IsZero() && fetched.After(at) {
+				s.check("share group", fmt.Errorf("offset %d of orders/%d is fetched again %v after it was accepted", r.Offset, r.Partition, fetched.Sub(at)))
 			}
 			r.Ack(kgo.AckAccept)
 		}
-		accepted := client.FlushAcks(s.readers.ctx) == nil && failedAcks.Load() == failedBefore
+		var accepted time.Time
+		if client.FlushAcks(s.readers.ctx) == nil && failedAcks.Load() == failedBefore {
+			accepted = time.Now()
+		}
 		for _, r := range records {
-			confirmed[checker.EntryOf(r).Stamp] = accepted
+			stamp := checker.EntryOf(r).Stamp
+			confirmed[stamp] = cmp.Or(confirmed[stamp], accepted)
 		}
 		distinct.Store(int64(len(confirmed)))
 	})
