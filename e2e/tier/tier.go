@@ -64,8 +64,8 @@ func Full(t testing.TB) {
 const defaultPercent = 5
 
 // Count is how often a test repeats something at full counts: SLUICE_FULL_PERCENT of the way
-// from its count in CI to its largest, rounded up.
-func Count(ci, largest int) int {
+// from its least count to its largest, rounded up.
+func Count(least, largest int) int {
 	percent := defaultPercent
 	if s := os.Getenv("SLUICE_FULL_PERCENT"); s != "" {
 		var err error
@@ -73,5 +73,5 @@ func Count(ci, largest int) int {
 			panic(fmt.Sprintf("SLUICE_FULL_PERCENT is %q; want a number from 1 to 100", s))
 		}
 	}
-	return ci + ((largest-ci)*percent+99)/100
+	return least + ((largest-least)*percent+99)/100
 }

@@ -78,14 +78,11 @@ func available() []string {
 	return faults
 }
 
-// Times is how often something is done: in the README's test command, in CI,
-// and at most; see tier.Count.
-func Times(sample, ci, largest int) int {
-	switch {
-	case os.Getenv("SLUICE_FULL") == "1":
-		return tier.Count(ci, largest)
-	case os.Getenv("CI") == "true":
-		return ci
+// Times is how often something is done: as a sample, and at least and at most in
+// .ci/full; see tier.Count.
+func Times(sample, least, largest int) int {
+	if os.Getenv("SLUICE_FULL") == "1" {
+		return tier.Count(least, largest)
 	}
 	return sample
 }
