@@ -28,6 +28,8 @@ const (
 	leakedIDBytes = 16_000
 	leakPause     = 400 * time.Millisecond
 	mistakePause  = 12 * time.Second
+	// branchUptime lets period.DeniedAgents, which a restart begins anew, pass for several mistakes.
+	branchUptime = 90 * time.Second
 )
 
 // branch is a small node for what a busy, sound cluster never meets: a tier in which nothing
@@ -44,9 +46,9 @@ func startBranch(s *site) workload {
 	s.must("create receipts", createTopic(s.ctx, b.cluster, "receipts", 1, forever+" "+tiered))
 	s.must("produce a receipt", b.cluster.Client().ProduceSync(s.ctx, &kgo.Record{Topic: "receipts", Value: []byte("paid")}).FirstErr())
 	return workload{
-		name:    "branch",
-		changes: []change{b.kill()},
+		name: "branch",
 		routines: []routine{
+			{b.kill(), branchUptime},
 			{change{"fill the branch's memory with transactional ids", b.leakIDs}, leakPause},
 			{change{"deploy to the branch without an ACL", b.forgetACL}, mistakePause},
 			{change{"delete the catalog in the branch's tier", b.loseCatalog}, mistakePause},
