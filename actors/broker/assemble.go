@@ -18,7 +18,7 @@ func assemble(env Env, restored persistence.Restored) *Broker {
 	l := &leaders{catalog: c, run: rand.Uint64(), known: map[place]leading{}, nodes: map[int32]*heard{}, told: map[place]Lead{}}
 	l.loop = newLoop("leader-updates", l.announce)
 
-	reg := &registrar{catalog: c, leaders: l}
+	reg := &registrar{catalog: c, leaders: l, endpoints: env.Endpoints}
 	reg.loop = newLoop("registration", reg.keepRegistered)
 	held := &heldLogs{catalog: c, leaders: l, logs: map[place]heldLog{}, takeovers: map[place][]int32{}}
 	held.loop = newLoop("salvage", held.salvage)

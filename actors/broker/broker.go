@@ -58,6 +58,13 @@ type Settings struct {
 	NoListener bool
 }
 
+// Endpoints are where clients reach a node; see controller.Broker.
+type Endpoints struct {
+	Host      string
+	Port      int32
+	Listeners string
+}
+
 // Env is what a broker gets from its node.
 type Env struct {
 	Store    *persistence.Store
@@ -68,6 +75,9 @@ type Env struct {
 	Memory membudget.State
 	// Tier reads tiered records; nil: the node has no store.
 	Tier *tiered.Tier
+	// Endpoints go into the first registration, so that no client is told those of the last run.
+	// Zero keeps those until Register.
+	Endpoints Endpoints
 
 	// What follows is for a node of a cluster.
 
@@ -78,6 +88,9 @@ type Env struct {
 	Peers func(fn func(node int32, up bool)) (stop func())
 	// BrokenLinks describes the links to running nodes that fail. It may be nil, and must not block.
 	BrokenLinks func() []string
+	// AddressCurrent reports whether clients may be told another node's address; nil: always.
+	// The metadata of a copy has the addresses of the original, which may still run.
+	AddressCurrent func(controller.Broker) bool
 	// Founders are the nodes that the cluster begins with. Without any, and with an
 	// Exchange, the node joins a cluster that is there: whoever can be reached is
 	// asked.

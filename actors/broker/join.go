@@ -29,11 +29,8 @@ type registrar struct {
 	// begun; 0: not known yet. Only placement uses it.
 	lives record.Offset
 
-	mu   sync.Mutex
-	host string
-	port int32
-	// listeners are those beside host and port; see controller.Broker.
-	listeners string
+	mu        sync.Mutex
+	endpoints Endpoints
 	version   int       // of what is to be told
 	known     int       // of what has been told
 	since     int       // what was told before counts for nothing
@@ -46,7 +43,8 @@ func (r *registrar) broker() controller.Broker {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	is := controller.Broker{
-		Node: r.env.Settings.Node, Name: r.env.Name, Host: r.host, Port: r.port, Listeners: r.listeners, Rack: r.env.Settings.Rack,
+		Node: r.env.Settings.Node, Name: r.env.Name, Rack: r.env.Settings.Rack,
+		Host: r.endpoints.Host, Port: r.endpoints.Port, Listeners: r.endpoints.Listeners,
 		Store: r.env.StoreID, Incarnation: r.env.Incarnation, ControllerOnly: r.env.Settings.ControllerOnly,
 	}
 	if r.env.Settings.NoListener {
@@ -165,7 +163,7 @@ func (r *registrar) Register(ctx context.Context, host string, port int32) error
 // RegisterListeners is Register with further listeners; see controller.Broker.
 func (r *registrar) RegisterListeners(ctx context.Context, host string, port int32, listeners string) error {
 	r.mu.Lock()
-	r.host, r.port, r.listeners = host, port, listeners
+	r.endpoints = Endpoints{host, port, listeners}
 	r.version++
 	r.mu.Unlock()
 	r.nudge()

@@ -11,6 +11,9 @@ import (
 func (l *leaders) Named(image *controller.Image) func(controller.Broker) bool {
 	cut := l.cutOff(image)
 	return func(at controller.Broker) bool {
+		if current := l.env.AddressCurrent; current != nil && at.Node != l.Node() && !current(at) {
+			return false
+		}
 		return l.Reachable(image, at.Node) || at.Up() && (cut || !l.met(at.Node))
 	}
 }

@@ -1,12 +1,12 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"net"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -123,6 +123,10 @@ func (ks *kafkaService) startBroker(ctx context.Context) error {
 // startAlone starts the broker with what is on this node.
 func (ks *kafkaService) startAlone(ctx context.Context) (*broker.Broker, error) {
 	env := broker.Env{Store: ks.store, Tree: ks.tree, Log: ks.opt.Log, Settings: ks.brokerSettings(), Memory: ks.memory.State(), Tier: ks.tiering.Tier()}
+	listeners, _ := ks.opt.Config.Kafka.Listeners() // listen reports the error
+	if self := endpointsOf(listeners); self.Port != 0 {
+		env.Endpoints = self
+	}
 	if ks.cluster.meeting == nil {
 		alone, cancel := context.WithTimeout(ctx, brokerMax)
 		defer cancel()
@@ -131,6 +135,9 @@ func (ks *kafkaService) startAlone(ctx context.Context) (*broker.Broker, error) 
 	env.Exchange, env.Peers = ks.cluster.meeting.exchange, ks.cluster.meeting.watchPeers
 	env.Founders, env.Name = ks.opt.Config.Cluster.Founders(), ks.opt.Config.Name
 	env.BrokenLinks = ks.cluster.meeting.transport.BrokenLinks
+	if broker.IsCopy(ks.store) {
+		env.AddressCurrent = ks.cluster.meeting.firstContacts.registeredSince
+	}
 	env.Unled = ks.cluster.unled.Store
 	c := ks.opt.Config.Cluster
 	env.Others = len(c.Routes) > 0 || c.URL != "" || !strings.HasSuffix(c.Listen, ":0") // others may dial a fixed port
@@ -185,9 +192,8 @@ func (ks *kafkaService) listen(ctx context.Context, s *serving) (*serving, error
 		return nil, err
 	}
 	var servers []*kafka.Server
-	var host, first, others string
+	var first string
 	var places, needUsers []string
-	var port int32
 	for i, l := range listeners {
 		o, err := ks.security.listenerOptions(l, ks.serverOptions(s.broker, kafka.Options{Listener: l.Name}))
 		if err != nil {
@@ -208,19 +214,15 @@ func (ks *kafkaService) listen(ctx context.Context, s *serving) (*serving, error
 		if err != nil {
 			return nil, err
 		}
-		if i == 0 {
-			host, port, first = at, number, addr.String()
-		}
-		if l.Name != "" { // the first too: during a rolling restart another one is first on other nodes
-			others = strings.TrimPrefix(others+","+l.Name+"="+net.JoinHostPort(at, strconv.Itoa(int(number))), ",")
-		}
+		listeners[i].Listen, first = addr.String(), cmp.Or(first, addr.String())
 	}
-	if err := s.broker.RegisterListeners(ctx, host, port, others); err != nil {
+	self := endpointsOf(listeners)
+	if err := s.broker.RegisterListeners(ctx, self.Host, self.Port, self.Listeners); err != nil {
 		return nil, err
 	}
 	return &serving{
 		broker: s.broker, inside: s.inside, kafka: servers, addr: first, places: places,
-		advertised: net.JoinHostPort(host, strconv.Itoa(int(port))), needUsers: needUsers,
+		advertised: net.JoinHostPort(self.Host, strconv.Itoa(int(self.Port))), needUsers: needUsers,
 	}, nil
 }
 
@@ -254,28 +256,6 @@ func (ks *kafkaService) serverOptions(b *broker.Broker, o kafka.Options) kafka.O
 
 // servers are all of them.
 func (s *serving) servers() []*kafka.Server { return append(slices.Clone(s.kafka), s.inside) }
-
-// advertised is where clients are told to connect to: wanted, or else where the
-// node listens. Who listens everywhere is known by the machine's name.
-func advertised(wanted, listening string) (host string, port int32, err error) {
-	if wanted == "" {
-		wanted = listening
-	}
-	host, text, err := net.SplitHostPort(wanted)
-	if err != nil {
-		return "", 0, fmt.Errorf("advertise %q: %w", wanted, err)
-	}
-	number, err := strconv.ParseUint(text, 10, 16)
-	if err != nil {
-		return "", 0, fmt.Errorf("advertise %q: %w", wanted, err)
-	}
-	if ip := net.ParseIP(host); host == "" || ip != nil && ip.IsUnspecified() {
-		if host, err = os.Hostname(); err != nil {
-			return "", 0, fmt.Errorf("advertise %q: %w; set --kafka-advertise", wanted, err)
-		}
-	}
-	return host, int32(number), nil
-}
 
 // closeKafka lets clients have the answers to what they have begun.
 func (ks *kafkaService) closeKafka(ctx context.Context) error {

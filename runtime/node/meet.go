@@ -42,6 +42,8 @@ type meeting struct {
 	unwatch   func()
 	ticks     chan struct{} // closed: no further tick
 	ticked    chan struct{}
+
+	firstContacts firstContacts
 }
 
 // meet starts what joins this node to others. It comes before any actor is
@@ -92,6 +94,7 @@ func (m *membership) meet(system *actor.ActorSystem, clusterTLS func(config.Clus
 	t.Deliver(func(from uint64, _ replica.Lane, frame []byte) { met.exchange.Receive(from, frame) }, met.exchange.Room)
 	met.unwatch = t.Watch(func(p transport.Peer) {
 		if p.Up {
+			met.firstContacts.note(p)
 			met.exchange.Up(uint64(p.Node))
 		} else {
 			met.exchange.Down(uint64(p.Node))
