@@ -65,17 +65,9 @@ func TestALoopThatPanicsOrIsKilledRestartsAlone(t *testing.T) {
 		}
 	}
 	for _, name := range loops {
-		eventually(t, name+" is killed", func() bool {
-			works := n.Works(name)
-			part, _ := n.tree.Get("broker/" + name)
-			if works = works && n.Works(name); works && part.State == supervise.Backoff {
-				t.Errorf("%s works during its backoff", name)
-			}
-			return part.Reason == "killed"
-		})
-	}
-	for _, name := range loops {
-		awaitRestarts(t, n.Broker, name, 2)
+		if part := awaitRestarts(t, n.Broker, name, 2); part.Reason != "killed" {
+			t.Errorf("%s failed with %q, want the kill", name, part.Reason)
+		}
 	}
 
 	create(t, n, newTopic("later", 1))

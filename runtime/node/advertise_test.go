@@ -68,7 +68,9 @@ func awaitAdvertised(t *testing.T, want []string) {
 		t.Fatal(err)
 	}
 	defer c.Close()
-	for ctx := soon(t); ctx.Err() == nil; time.Sleep(200 * time.Microsecond) {
+	poll := time.NewTicker(200 * time.Microsecond)
+	defer poll.Stop()
+	for ctx := soon(t); ctx.Err() == nil; <-poll.C {
 		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, c.SeedBrokers()[0])
 		if err != nil {
 			continue
