@@ -192,6 +192,19 @@ func TestAQuestionThatDoesNotFitIsRefusedAtOnce(t *testing.T) {
 	})
 }
 
+// allUp reports whether each node has a session with each other one.
+func allUp(nodes []*node) bool {
+	up := 0
+	for _, n := range nodes {
+		for _, p := range n.Peers() {
+			if p.Up {
+				up++
+			}
+		}
+	}
+	return up == len(nodes)*(len(nodes)-1)
+}
+
 // However sessions end and begin, in the end both sides agree.
 func TestSessionsAgreeAfterAnything(t *testing.T) {
 	seeds := uint64(20)
@@ -221,8 +234,17 @@ func TestSessionsAgreeAfterAnything(t *testing.T) {
 			net.Fail(transport.Faults{Drop: 0.6, Again: 0.2, Late: 0.5, Delay: 2 * time.Second, Seed: seed})
 			time.Sleep(2 * time.Minute)
 			net.Heal()
-			time.Sleep(5 * time.Second)
+			healed := time.Now()
+			for !allUp(nodes) {
+				if time.Since(healed) > 5*time.Second {
+					t.Fatalf("seed %d: not all sessions are up 5s after the network healed", seed)
+				}
+				elapse(50 * time.Millisecond)
+			}
+			// A relay is left once the direct link has worked for 5s, and that restarts the session.
+			elapse(10*time.Second - time.Since(healed))
 			for _, n := range nodes {
+				wantBrokenLinks(t, n)
 				for _, p := range n.Peers() {
 					if !p.Up {
 						t.Errorf("seed %d: node %d does not hold node %d for up", seed, n.number, p.Node)
@@ -290,8 +312,10 @@ func TestALargeFrameDoesNotWaitForAnAckThatIsNotDue(t *testing.T) {
 			join(t, w, n+3)
 		}
 		time.Sleep(time.Second)
+		a.Send(2, replica.Bulk, make([]byte, 100)) // the first after a pause is acknowledged at once
 		synctest.Wait()
 		a.Send(2, replica.Bulk, make([]byte, 100))
+		synctest.Wait()
 		if a.Send(2, replica.Bulk, make([]byte, 1<<20)) {
 			t.Fatal("the large frame fits at once: the window is wider than this test needs")
 		}
