@@ -24,13 +24,17 @@ type feeder struct {
 	packer record.Packer
 }
 
-// feed sends the positions below end from a node, whatever comes between.
+// feed sends the positions below end from a node, whatever comes between. The deadline
+// is for progress: how many messages are lost on the way, at 5 s each, is chance.
 func (f *feeder) feed(n *brokertest.Node, end int64) {
 	f.t.Helper()
-	ctx := within(f.t)
+	ctx, reached := within(f.t), int64(0)
 	for at := int64(-1); at < end; {
+		if at > reached {
+			ctx, reached = within(f.t), at
+		}
 		if ctx.Err() != nil {
-			f.t.Fatalf("%d of %d positions are there", at, end)
+			f.t.Fatalf("no progress for a minute, with %d of %d positions there", reached, end)
 		}
 		to, err := n.Target(f.id)
 		if err == nil && at < 0 {
