@@ -27,6 +27,15 @@ const (
 	KeyTimes     = 't' // of a partition: its index of times
 )
 
+// TypeAfterGap is added to the Type of a batch whose Index may be more than one above that of the
+// entry before it: compaction has dropped the entries between them, and they are not stored.
+const TypeAfterGap = 0x80
+
+// follows reports whether an entry of this index and type may come directly after the entry last.
+func follows(last, index uint64, entryType uint8) bool {
+	return index == last+1 || index > last && entryType&TypeAfterGap != 0
+}
+
 // orderedKeys are the families that move with the appends of a log. Hard state
 // does not: under a lazy policy too it is on disk before it is answered for.
 var orderedKeys = []byte{KeyConfState, KeyMark, KeySnapshot, KeyTimes}
@@ -198,7 +207,7 @@ func (l *Log) examineIndexes() (doubts []Doubt, err error) {
 	next := func(e Entry) {
 		rewritten := l.gen.Load().holds(e.Last) // compaction drops entries
 		falls := e.Index > mark.Index && (e.Index <= want.Index || e.Term < want.Term)
-		if e.Index > want.Index+1 && !rewritten || falls {
+		if e.Index > want.Index && !follows(want.Index, e.Index, e.Type) && !rewritten || falls {
 			doubts = append(doubts, Doubt{Log: l.name, First: e.Base, Next: e.Base, What: fmt.Sprintf("entry %d of term %d follows entry %d of term %d: %v", e.Index, e.Term, want.Index, want.Term, errIndexes)})
 		}
 		if e.Index > want.Index {

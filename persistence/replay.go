@@ -121,7 +121,7 @@ func readTail(l *Log) (*tail, error) {
 				return fmt.Errorf("%w: its term is lower than the previous one", errTail)
 			case f.Kind == segment.Batch && (f.Base != next || f.Count == 0 && f.Entry == 0):
 				return fmt.Errorf("%w: it begins at %d, not at %d", errTail, f.Base, next)
-			case f.Kind == segment.Batch && f.Entry != last.Index+1 && (f.Entry != 0 || last.Index != 0):
+			case f.Kind == segment.Batch && !follows(last.Index, f.Entry, f.Type) && (f.Entry != 0 || last.Index != 0):
 				return fmt.Errorf("%w: it is entry %d after %d", errTail, f.Entry, last.Index)
 			}
 			if f.Cut {

@@ -150,7 +150,7 @@ func (l *Log) whole() (last EntryID, end Entry, err error) {
 		if e.Index <= mark.Index {
 			continue
 		}
-		next := e.Index == last.Index+1 || l.gen.Load().holds(e.Last) && e.Base == end.Last+1
+		next := follows(last.Index, e.Index, e.Type) || l.gen.Load().holds(e.Last) && e.Base == end.Last+1
 		begins := e.Term == last.Term || e.Term > last.Term && !e.Records()
 		if !next || !begins && !l.gen.Load().holds(e.Last) {
 			break

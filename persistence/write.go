@@ -65,7 +65,7 @@ type Append struct {
 	Summed bool
 
 	// Index, Term and Type are of the raft entry that the append is; an Index of
-	// 0 is no raft entry. They ascend by one in a log.
+	// 0 is no raft entry. They ascend by one in a log, but see TypeAfterGap.
 	Index, Term uint64
 	Type        uint8
 	// Cut: the entries of the log from Index on have lost, and this one takes
