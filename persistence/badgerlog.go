@@ -9,9 +9,8 @@ import (
 // badgerLog takes what Badger says. Some errors of its value log and tables
 // are only logged and the commit succeeds; here they stop the store.
 type badgerLog struct {
-	log        *slog.Logger
-	health     *health // nil where Badger is opened without a store
-	beforeStep func()  // of a purge; nil likewise
+	log    *slog.Logger
+	health *health // nil where Badger is opened without a store
 	// errors gets the text of each error, if it has room; it may be nil.
 	errors chan string
 }
@@ -37,10 +36,6 @@ func (b badgerLog) Warningf(format string, args ...any) {
 	b.log.Warn("badger", "says", text)
 }
 
-func (b badgerLog) Infof(format string, _ ...any) {
-	if b.beforeStep != nil && strings.HasPrefix(format, flattenStep) {
-		b.beforeStep()
-	}
-}
+func (b badgerLog) Infof(string, ...any) {}
 
 func (b badgerLog) Debugf(string, ...any) {}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/persistence/internal/logindex"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
@@ -74,7 +74,7 @@ func (c *catalogue) DeleteLog(name string) error {
 	}
 	c.queue.refuse(l)
 	r := registration{name: name, flush: Always, deleted: true}
-	if err := c.queue.Do(&Write{Sets: []KV{{registryKey(l.gid), r.encode()}}}); err != nil {
+	if err := c.queue.Do(&Write{Sets: []KV{{registryKey(l.gid), r.encode()}}, after: l}); err != nil {
 		return err
 	}
 	c.remove(l)
@@ -101,6 +101,7 @@ func (c *catalogue) newLog(gid uint32, r registration, begin bool) (*Log, error)
 // attach makes the value for a log that is, or will be, on disk.
 func (c *catalogue) attach(gid uint32, r registration) (*Log, error) {
 	l := &Log{logEnv: c.logEnv, name: r.name, gid: gid, flush: r.flush, state: r.state}
+	l.raft.Store(isRaft(gid, r.state))
 	segs, err := segment.Open(c.dir.files, c.dir.segmentDir(), gid, segment.Options{
 		Bytes:  c.opt.SegmentBytes,
 		Faults: c.opt.Faults,
@@ -108,7 +109,9 @@ func (c *catalogue) attach(gid uint32, r registration) (*Log, error) {
 		State:  l.stateFrame,
 		Cipher: c.dir.cipher,
 	})
-	l.segs = segs
+	if l.segs = segs; err == nil {
+		l.packs.segs, err = l.openRuns(packFolder(segs.Folder()), logindex.PackSegments)
+	}
 	return l, err
 }
 
@@ -141,7 +144,7 @@ func (c *catalogue) remove(l *Log) {
 	delete(c.raft, l.gid)
 	c.mu.Unlock()
 	c.queue.unregister(l)
-	l.start.Store(int64(record.Offset(1)<<62 - 1))
+	l.start.Store(int64(removedStart))
 	c.tender.forget(l.gid)
 }
 

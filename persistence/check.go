@@ -5,8 +5,10 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/persistence/segment"
 )
 
 // Report is what Check found, or Repair left.
@@ -124,7 +126,7 @@ func (in *inspector) inspect() (r Report, err error) {
 
 // inspectBadger looks at a copy of the Badger in from.
 func (in *inspector) inspectBadger(from string, r Report, w testimony) (Report, error) {
-	defer in.dir.files.Close()
+	defer in.dir.closeSegments()
 	copied, err := os.MkdirTemp("", "sluice-check-")
 	if err != nil {
 		return r, err
@@ -168,6 +170,10 @@ func (in *inspector) inspectLogs(r Report, w testimony) (Report, error) {
 		}
 		r.Doubts = append(r.Doubts, d.Doubts...)
 	}
+	shared, err := in.loader.sharedTail(w)
+	if r.take(&err); err != nil {
+		return r, err
+	}
 	for _, l := range in.catalogue.sortedLogs() {
 		lr, doubts, err := l.inspect()
 		if err != nil {
@@ -175,7 +181,7 @@ func (in *inspector) inspectLogs(r Report, w testimony) (Report, error) {
 		}
 		r.Logs = append(r.Logs, lr)
 		r.Doubts = append(r.Doubts, doubts...)
-		t, err := readTail(l)
+		t, err := readTail(l, shared.Batches[l.gid])
 		if err != nil {
 			var d *ErrDamaged
 			if !errors.As(err, &d) {
@@ -184,11 +190,21 @@ func (in *inspector) inspectLogs(r Report, w testimony) (Report, error) {
 			r.Doubts = append(r.Doubts, d.Doubts...)
 			continue
 		}
+		r.Logs[len(r.Logs)-1].addTail(t)
 		if r.Remarks, err = in.remark(r.Remarks, t, w); err != nil {
 			return r, err
 		}
 	}
 	return r, nil
+}
+
+// addTail counts the batches that the next start will replay.
+func (r *LogReport) addTail(t *tail) {
+	for _, f := range t.frames {
+		if f.Kind == segment.Batch && f.Count > 0 {
+			r.Next, r.Batches, r.Bytes = f.Base+record.Offset(f.Count), r.Batches+1, r.Bytes+int64(f.At.Bytes)
+		}
+	}
 }
 
 // remark adds the voids of the log of t, and what it may have lost behind its
@@ -217,7 +233,11 @@ func (in *inspector) remark(rs []Doubt, t *tail, w testimony) ([]Doubt, error) {
 func (l *Log) inspect() (r LogReport, doubts []Doubt, err error) {
 	r = LogReport{Name: l.name, Start: l.Start(), Next: l.Next()}
 	var buf []byte
-	_, err = l.examine(func(e Entry) {
+	sizes := fileSizes{}
+	read := func(e Entry) bool {
+		if e.at.Segment != 0 && !sizes.reach(l, e.at.Segment, e.at.Offset+int64(e.at.Bytes)) {
+			return true // examine or the sums have said so
+		}
 		r.Batches++
 		r.Bytes += int64(e.Bytes)
 		out, err := l.Read(e, buf[:0])
@@ -229,6 +249,12 @@ func (l *Log) inspect() (r LogReport, doubts []Doubt, err error) {
 			doubts = append(doubts, d.Doubts...)
 		} else if err != nil {
 			doubts = append(doubts, Doubt{Log: l.name, First: e.Base, Next: e.Last + 1, What: err.Error()})
+		}
+		return true
+	}
+	err = l.pastDamage(func(from record.Offset) error { return l.Entries(from, read) }, func(d Doubt) {
+		if strings.HasPrefix(d.What, badDirectory) {
+			doubts = append(doubts, d)
 		}
 	})
 	return r, doubts, err

@@ -42,16 +42,17 @@ func (k *killAt) Before(op, _ string) error {
 
 // childSettings are what a parent tells its writer.
 type childSettings struct {
-	dir    string
-	first  int    // seed
-	writes int    // per goroutine
-	kill   string // "op:n"
-	lazy   bool   // also log z
-	trim   bool   // give back all but the newest of a log now and then
+	dir     string
+	first   int    // seed
+	writes  int    // per goroutine
+	kill    string // "op:n"
+	lazy    bool   // also log z
+	trim    bool   // give back all but the newest of a log now and then
+	packing bool   // see writePacking
 }
 
 func (c childSettings) String() string {
-	return fmt.Sprintf("%s|%d|%d|%s|%t|%t", c.dir, c.first, c.writes, c.kill, c.lazy, c.trim)
+	return fmt.Sprintf("%s|%d|%d|%s|%t|%t|%t", c.dir, c.first, c.writes, c.kill, c.lazy, c.trim, c.packing)
 }
 
 func runChild() {
@@ -63,7 +64,11 @@ func runChild() {
 	c := childSettings{dir: f[0], kill: f[3], lazy: f[4] == "true", trim: f[5] == "true"}
 	c.first, _ = strconv.Atoi(f[1])
 	c.writes, _ = strconv.Atoi(f[2])
-	if err := c.write(); err != nil {
+	write := c.write
+	if f[6] == "true" {
+		write = c.writePacking
+	}
+	if err := write(); err != nil {
 		fmt.Fprintln(os.Stderr, err)
 		os.Exit(1)
 	}

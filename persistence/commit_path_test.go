@@ -92,7 +92,7 @@ func TestAFlushedMemtableIsDeletedByItsPinAndNotByBadgersFlusher(t *testing.T) {
 		first := s.wal.id
 		s.pin.hold(s.versions)
 		for s.wal.id == first {
-			if err := commitPathSet(t, s, string(make([]byte, fillerBytes)), nil); err != nil {
+			if err := commitPathSet(t, s, string(make([]byte, 256<<10)), nil); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -90,6 +90,7 @@ func (t *txn) cut(it *item) error {
 		l.cuts.mu.Lock()
 		l.cuts.number.Add(1)
 	}
+	l.editor.truncations.Add(1)
 	voids := c.base
 	if c.anew {
 		if err := c.reach(); err != nil {
@@ -97,8 +98,14 @@ func (t *txn) cut(it *item) error {
 		}
 	}
 	losers, err := c.losers()
+	if err == nil {
+		t.survivors, err = c.survivors()
+	}
 	for err == nil && len(losers) > t.c.cutKeys {
-		n := len(losers) - t.c.cutKeys
+		n := wholeSuffix(losers, len(losers)-t.c.cutKeys)
+		if n == 0 {
+			break
+		}
 		err = t.shorten(losers[n:])
 		losers = losers[:n]
 	}
@@ -125,13 +132,9 @@ func (c *cutting) reach() error {
 		return err
 	}
 	index := c.index + 1
-	if k, v, err := c.log.firstFrom(c.base); err != nil {
-		return err
-	} else if k != nil {
-		e, _, err := decodeEntry(k, v)
-		if err != nil {
-			return c.log.damaged(offsetOf(k), offsetOf(k)+1, err.Error())
-		}
+	if e, kv, err := c.log.entryAt(c.base); err != nil {
+		return c.log.lasting(err)
+	} else if kv.Key != nil {
 		index = min(index, e.Index)
 	}
 	c.index = max(index, m.Index+1)
@@ -174,20 +177,51 @@ func (l *Log) cutSince(before uint64) bool {
 	return l.cuts.number.Load() != before
 }
 
+// loser is an index value that goes, with its first and last Raft index.
 type loser struct {
-	index uint64
-	key   []byte
+	first, index uint64
+	key          []byte
+}
+
+// wholeSuffix lowers n until deleting losers[n:] leaves no gap: entries without records may lie within a run.
+func wholeSuffix(losers []loser, n int) int {
+	first := losers[n].first
+	for _, x := range losers[n:] {
+		first = min(first, x.first)
+	}
+	for n > 0 && losers[n-1].index > first {
+		n--
+	}
+	return n
+}
+
+// survivors are the changes that keep the beginning of a run which the cut splits.
+func (c *cutting) survivors() (sets []KV, err error) {
+	l, from := c.log, c.base
+	err = l.kv.scan(logKey(l.gid, 'o'), entryKey(l.gid, c.base), func(k, v []byte) error {
+		x, err := decodeValue(k, v)
+		if err == nil && x.Base < c.base && x.Last >= l.Rewritten() {
+			from = x.Base
+			sets, err = l.rowsBefore(x.KV, c.base)
+		}
+		return cmp.Or(err, errStop)
+	})
+	if err = ignoreStop(err); err != nil {
+		return nil, l.lasting(err)
+	}
+	rewind, err := l.rewindCursor(from)
+	return append(sets, rewind...), err
 }
 
 // losers are the entries that go, by index.
 func (c *cutting) losers() (all []loser, err error) {
 	l := c.log
 	take := func(k, v []byte) error {
-		e, _, err := decodeEntry(k, v)
+		x, err := decodeValue(k, v)
 		if err != nil {
 			return l.damaged(offsetOf(k), offsetOf(k)+1, err.Error())
 		}
-		all = append(all, loser{e.Index, slices.Clone(k)})
+		all = append(all, loser{x.FirstIndex, x.LastIndex, slices.Clone(k)})
 		return nil
 	}
 	if err := l.kv.scan(logKey(l.gid, 'o'), entryKey(l.gid, c.base), take); err != nil {
@@ -231,24 +265,10 @@ func (l *Log) before(index uint64) (id EntryID, next record.Offset, err error) {
 		return id, 0, fmt.Errorf("raft entry %d is before the log start: entries up to %d were trimmed", index, m.Index)
 	}
 	id, next = m.EntryID, m.Next
-	for to := l.Next(); to > 0; {
-		k, v, err := l.lastBefore(to)
-		if err != nil {
-			return id, 0, err
-		}
-		if k == nil {
-			break
-		}
-		e, _, err := decodeEntry(k, v)
-		if err != nil {
-			return id, 0, l.damaged(offsetOf(k), offsetOf(k)+1, err.Error())
-		}
-		if to = e.Base; e.Index < index {
-			if e.Index > id.Index {
-				id, next = EntryID{e.Index, e.Term}, e.Last+1
-			}
-			break
-		}
+	if e, ok, err := l.lastBatch(l.Next(), index); err != nil {
+		return id, 0, err
+	} else if ok && e.Index > id.Index {
+		id, next = EntryID{e.Index, e.Term}, e.Last+1
 	}
 	k, v, err := l.kv.lastKeyTo(logKey(l.gid, 'n'), appendRecordlessKey(nil, l.gid, index-1))
 	if err != nil || k == nil {

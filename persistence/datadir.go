@@ -8,6 +8,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/durable"
 	"github.com/sluicehq/sluice/persistence/encryption"
+	"github.com/sluicehq/sluice/persistence/internal/sharedlog"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
@@ -17,19 +18,20 @@ import (
 type dataDir struct {
 	path      string
 	opt       *Options
-	files     *segment.Files     // open segments of all logs
+	files     *segment.Files // open segments of all logs
+	shared    *sharedlog.Log
 	cipher    *encryption.Cipher // nil: the store is not encrypted
 	lock      *os.File
 	id        string
 	boot      [16]byte
 	restoring bool // in Restore.Finish only
 
-	extended  atomic.Bool // see Store.UpgradeFormat
+	plain     atomic.Int32 // the storeFormat, without encryption
 	upgrading sync.Mutex
 }
 
 func newDataDir(path string, opt *Options) *dataDir {
-	return &dataDir{path: path, opt: opt, files: segment.NewFiles(opt.OpenFiles), boot: bootID(opt.BootID)}
+	return &dataDir{path: path, opt: opt, files: segment.NewFiles(opt.OpenFiles), shared: new(sharedlog.Log), boot: bootID(opt.BootID)}
 }
 
 func (dd *dataDir) badgerDir() string  { return filepath.Join(dd.path, "badger") }
@@ -40,4 +42,9 @@ func (dd *dataDir) writeFile(name string, content []byte) error {
 	path := filepath.Join(dd.path, name)
 	syncDir := func(dir string) error { return segment.SyncDir(dd.opt.Faults, dir) }
 	return durable.File{Path: path, Temp: path + ".new", SyncDir: syncDir}.Replace(content)
+}
+
+func (dd *dataDir) closeSegments() {
+	dd.files.Close()
+	dd.shared.Close()
 }

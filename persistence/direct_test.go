@@ -34,8 +34,8 @@ func TestWhatComesDuringADirectWriteSharesItsSync(t *testing.T) {
 	s.Submit(directOf(l, 3, c.done(3)))
 	release()
 	c.wg.Wait()
-	want := []string{segment.OpWrite, segment.OpWrite, segment.OpSync, persistence.OpCommit}
-	if got := g.only(segment.OpWrite, segment.OpSync, persistence.OpCommit); !slices.Equal(got, want) || !slices.IsSorted(c.got) {
+	want := []string{segment.OpWrite, segment.OpWrite, segment.OpSync}
+	if got := g.only(segment.OpWrite, segment.OpSync); !slices.Equal(got, want) || !slices.IsSorted(c.got) {
 		t.Errorf("steps %v, want %v; acknowledged in the order %v", got, want, c.got)
 	}
 	expect(t, l, seeds(4), directSize)

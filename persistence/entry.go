@@ -37,6 +37,14 @@ func (a *Append) entry() Entry {
 	}
 }
 
+// frame is a, which is part of w, as a segment stores it.
+func (a *Append) frame(w *Write) segment.Frame {
+	return segment.Frame{
+		Kind: segment.Batch, Base: a.Base, Count: uint32(a.Count), MaxTime: a.MaxTime, Payload: a.Payload, Summed: a.Summed,
+		Write: w.id, Term: a.Term, Entry: a.Index, Type: a.Type, Cut: a.Cut,
+	}
+}
+
 // frameEntry is the entry of a batch found in a segment.
 func frameEntry(f *segment.Frame) Entry {
 	return Entry{

@@ -38,6 +38,10 @@ func (s *Store) ReclaimForTest() error {
 		s.tender.one.Lock()
 		for _, l := range s.catalogue.sortedLogs() {
 			l.release.rolled, l.release.pinned, l.release.punched = time.Time{}, time.Time{}, time.Time{}
+			l.packs.punched = time.Time{}
+			if g := l.gen.Load(); g != nil {
+				g.punched = time.Time{}
+			}
 		}
 		s.tender.one.Unlock()
 		if err := s.tender.tend(); err != nil {
@@ -67,15 +71,6 @@ func (s *Store) HoldSnapshotForTest() (release func()) {
 
 // CrowdForTest has Badger count as full until it is measured again.
 func (s *Store) CrowdForTest() { s.tender.purger.crowded.Store(true) }
-
-// FlattenWhileClosingForTest flushes, and compacts when the store has begun to close.
-func (s *Store) FlattenWhileClosingForTest() error {
-	if err := s.tender.purger.flush(); err != nil {
-		return err
-	}
-	s.tender.stop()
-	return s.tender.purger.flatten()
-}
 
 var PurgeDueForTest = purgeDue
 

@@ -70,12 +70,12 @@ func (l *Log) ReadEntries(from, to record.Offset, max int) (entries []Entry, dat
 func (l *Log) readBatches(from, to record.Offset, max int, buf []byte, entries *[]Entry, files *FileBatches) ([]byte, error) {
 	before, filesBefore := len(buf), files.Len()
 	for {
-		g, cut, inlined := l.gen.Load(), l.cuts.number.Load(), l.release.inlined.Load()
+		g, cut, moves := l.gen.Load(), l.cuts.number.Load(), l.editor.moves.Load()
 		out, err := l.readOnce(from, to, max, buf, entries, files)
-		if err == nil || g == l.gen.Load() && !l.cutSince(cut) && inlined == l.release.inlined.Load() || errors.Is(err, ErrCut) {
+		if err == nil || g == l.gen.Load() && !l.cutSince(cut) && moves == l.editor.moves.Load() || errors.Is(err, ErrCut) {
 			return out, l.lasting(err)
 		}
-		buf = out[:before] // a rewriting, a cut or a move into Badger was finished meanwhile
+		buf = out[:before] // a rewriting, a cut or a packing was finished meanwhile
 		files.Truncate(filesBefore)
 		if entries != nil {
 			*entries = (*entries)[:0]
@@ -144,11 +144,6 @@ func (l *Log) readStored(from, to record.Offset, limit int, buf *[]byte, r *run,
 		}
 		from = e.Last + 1
 		if e.at.Segment != 0 {
-			if len(r.places) > 0 && rewrittenSegment(r.places[0].Segment) != rewrittenSegment(e.at.Segment) {
-				if *buf, failed = r.read(l, *buf); failed != nil {
-					return false, nil
-				}
-			}
 			r.add(e)
 			if len(r.places) == runMax {
 				*buf, failed = r.read(l, *buf)

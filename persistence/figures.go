@@ -10,9 +10,17 @@ import (
 
 // Figures are the sizes of a store at one moment, in bytes of its volume.
 type Figures struct {
-	Free   int64 // what the volume has left
-	Badger BadgerFigures
-	Total  int64 // the size of the volume
+	Free    int64 // what the volume has left
+	Badger  BadgerFigures
+	Total   int64 // the size of the volume
+	Packing PackingFigures
+}
+
+// PackingFigures describe the background work that packs small batches into runs.
+type PackingFigures struct {
+	SharedBytes int64 // in segments that partitions share, all of which waits for it
+	WaitingLogs int
+	Batches     int64 // written into runs since the store was opened
 }
 
 // BadgerFigures are the files of Badger. Those of memtables and value logs are

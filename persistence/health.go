@@ -22,6 +22,7 @@ type health struct {
 	// doubted: something was damaged since the store was opened. Its stop is not
 	// clean, so that the next start looks at everything.
 	doubted atomic.Bool
+	table   atomic.Pointer[ErrDamaged] // see purger.verify
 	failed  atomic.Pointer[error]
 	latency latency
 }
@@ -58,4 +59,11 @@ func (h *health) refusal() error {
 		return ErrClosed
 	}
 	return h.failure()
+}
+
+func (h *health) tableDamage() error {
+	if damage := h.table.Load(); damage != nil {
+		return damage
+	}
+	return nil
 }

@@ -20,7 +20,7 @@ var (
 	prefixSequence = []byte{spaceStore, 's'}
 	prefixLogs     = []byte{spaceStore, 'g'}
 	keyGarbage     = []byte{spaceStore, 'd'}
-	keyFiller      = []byte{spaceStore, 'z'}
+	keyFlush       = []byte{spaceStore, 'z'}
 )
 
 func sequenceKey(b []byte, seq uint64) []byte {

@@ -7,8 +7,10 @@ import (
 
 	"github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/options"
+
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/internal/compactguard"
+	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // kvStore opens and reads Badger. It sees only what is committed; the committer writes.
@@ -83,11 +85,26 @@ func (s *kvStore) commit(txn *badger.Txn, bytes int) error {
 		}
 		before := s.wal.id
 		err := s.wal.sync(bytes)
-		if s.wal.id != before && bytes < fillerBytes { // a purge waits for the log's deletion
+		if s.wal.id != before {
 			s.pin.hold(s.versions)
 		}
 		return err
 	})
+}
+
+// flush writes the memtable to a table and compacts level 0, while reads wait. Only the committer's
+// goroutine may call it. It reports false while there is an earlier write-ahead log, whose replay could
+// bring back what the compaction drops.
+func (s *kvStore) flush() bool {
+	s.pin.close()
+	if oldest, newest, err := memtables(s.dir.badgerDir()); err != nil || oldest != newest {
+		return false
+	}
+	// Badger has no call for just that, but does it to drop a prefix that has a key.
+	if err := s.db.DropPrefix(keyFlush); err != nil {
+		s.health.fail(fmt.Errorf("flush Badger: %w", err))
+	}
+	return !s.health.stopped()
 }
 
 // openBadger opens a Badger that numbers and syncs its own transactions, outside a store.
@@ -147,21 +164,20 @@ func (s *kvStore) get(key []byte) (value []byte, ok bool, err error) {
 	return value, true, nil
 }
 
+// offset returns the offset that is stored under key, or 0.
+func (s *kvStore) offset(key []byte) (record.Offset, error) {
+	v, ok, err := s.get(key)
+	if !ok {
+		return 0, err
+	}
+	return offsetOf(v), nil
+}
+
 // scan begins at from, which has the prefix.
 func (s *kvStore) scan(prefix, from []byte, fn func(key, value []byte) error) error {
 	txn := s.versions.read()
 	defer txn.close()
-	it := txn.NewIterator(badger.IteratorOptions{Prefix: prefix})
-	defer it.Close()
-	var item *badger.Item
-	value := func(v []byte) error { return fn(item.Key(), v) }
-	for it.Seek(from); it.ValidForPrefix(prefix); it.Next() {
-		item = it.Item()
-		if err := item.Value(value); err != nil {
-			return err
-		}
-	}
-	return nil
+	return txn.scan(prefix, from, fn)
 }
 
 // find gives fn the value of key k.
@@ -185,13 +201,5 @@ func (s *kvStore) lastKey(prefix []byte) (key, value []byte, err error) {
 func (s *kvStore) lastKeyTo(prefix, to []byte) (key, value []byte, err error) {
 	txn := s.versions.read()
 	defer txn.close()
-	it := txn.NewIterator(badger.IteratorOptions{Reverse: true})
-	defer it.Close()
-	it.Seek(to)
-	if !it.ValidForPrefix(prefix) {
-		return nil, nil, nil
-	}
-	key = it.Item().KeyCopy(nil)
-	value, err = it.Item().ValueCopy(nil)
-	return key, value, err
+	return txn.lastKeyTo(prefix, to)
 }

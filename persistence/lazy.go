@@ -11,7 +11,7 @@ import (
 // Under a lazy policy a write is acknowledged once the operating system has
 // its frames; its changes wait here, copied, until those are synced.
 
-// bundle is what a transaction will hold of a lazy log.
+// bundle is what a transaction will hold of writes that are already acknowledged.
 type bundle struct {
 	log     *Log
 	number  uint64
@@ -86,11 +86,20 @@ func (l *Log) keep(p *part) {
 		}
 		l.bundleLast = b
 	}
-	b.bytes += w.size
+	b.add(w, w.size)
+	b.pos = p.pos
+	for i := range w.Appends {
+		l.unsyncedBytes += int64(len(w.Appends[i].Payload))
+	}
+}
+
+// add takes w, which needs size bytes of a transaction, and shows it to readers; lazyMu is held.
+func (b *bundle) add(w *Write, size int) {
+	l := b.log
+	b.bytes += size
 	for i := range w.Appends {
 		e := w.Appends[i].entry()
 		b.entries = append(b.entries, e)
-		l.unsyncedBytes += int64(e.Bytes)
 		if e.cut {
 			l.cutUnsynced(e.Base)
 		}
@@ -108,7 +117,6 @@ func (l *Log) keep(p *part) {
 			t.Log.trimmed(t.To)
 		}
 	}
-	b.pos = p.pos
 }
 
 // waits says that something was acknowledged that Badger does not have yet.
@@ -146,8 +154,8 @@ func (l *Log) indexed(b *bundle) {
 	}
 	n, _ := slices.BinarySearch(l.unsyncedOf, b.number+1)
 	if n > 0 {
-		l.unsynced = append(l.unsynced[:0:0], l.unsynced[n:]...)
-		l.unsyncedOf = append(l.unsyncedOf[:0:0], l.unsyncedOf[n:]...)
+		l.unsynced = append([]Entry(nil), l.unsynced[n:]...)
+		l.unsyncedOf = append([]uint64(nil), l.unsyncedOf[n:]...)
 	}
 }
 
@@ -158,14 +166,7 @@ func (l *Log) memoryFrom(from record.Offset, n int) []Entry {
 	defer l.lazyMu.Unlock()
 	i, _ := slices.BinarySearchFunc(l.unsynced, from, func(e Entry, o record.Offset) int { return cmp.Compare(e.Last, o) })
 	rest := l.unsynced[i:]
-	return append([]Entry(nil), rest[:min(n, len(rest))]...)
-}
-
-// memory returns the entries that Badger does not have yet.
-func (l *Log) memory() []Entry {
-	l.lazyMu.Lock()
-	defer l.lazyMu.Unlock()
-	return append([]Entry(nil), l.unsynced...)
+	return slices.Clip(rest[:min(n, len(rest))]) // elements are never changed
 }
 
 // syncBeside sees to the sync of what was acknowledged: now, when it is due or

@@ -31,9 +31,13 @@ type Log struct {
 	name string
 	gid  uint32
 	segs *segment.Log
+	raft atomic.Bool // it was opened as a raft log
 	rewritten
-	next  atomic.Int64 // one past the last acknowledged record
-	start atomic.Int64
+	packs  runFiles
+	head   head
+	editor editor
+	next   atomic.Int64 // one past the last acknowledged record
+	start  atomic.Int64
 	// lastIndex and lastTerm are of the last acknowledged raft entry.
 	lastIndex, lastTerm atomic.Uint64
 	lost                atomic.Pointer[voids] // as read last
@@ -83,6 +87,17 @@ func (l *Log) Start() record.Offset { return record.Offset(l.start.Load()) }
 
 // Next is one past the last acknowledged record.
 func (l *Log) Next() record.Offset { return record.Offset(l.next.Load()) }
+
+// removedStart is the start of a log whose deletion is committed.
+const removedStart = record.Offset(1)<<62 - 1
+
+func (l *Log) removed() bool { return l.Start() == removedStart }
+
+// durableStart is the offset below which neither a reader nor the next start looks.
+func (l *Log) durableStart() (record.Offset, error) {
+	start, err := l.kv.offset(logKey(l.gid, 'f'))
+	return min(start, l.Start()), err
+}
 
 // Lazy says whether batches are acknowledged before they are on disk.
 func (l *Log) Lazy() bool {

@@ -4,10 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"slices"
-	"strings"
-
-	"github.com/sluicehq/sluice/persistence/record"
 )
 
 // recovery starts the components of a store in order, and brings them to the state that
@@ -52,7 +48,7 @@ func (rc *recovery) open() (err error) {
 		if !rc.repair.accepts(err) {
 			return err
 		}
-		if err := rc.dir.upgradeFormat(); err != nil { // what the store holds is unknown
+		if err := rc.dir.upgradeFormat(packedFormat); err != nil { // what the store holds is unknown
 			return err
 		}
 	}
@@ -138,7 +134,7 @@ func (rc *recovery) abandon() {
 	if rc.witness.f != nil {
 		rc.witness.stop(false)
 	}
-	rc.dir.files.Close()
+	rc.dir.closeSegments()
 	rc.dir.lock.Close()
 }
 
@@ -229,94 +225,16 @@ func (rc *recovery) recover(old bool, w testimony) error {
 	rc.committer.sequence.Store(max(rc.committer.sequence.Load(), w.sequence))
 	rc.committer.start()
 	if rc.repair != nil {
+		if _, err := rc.loader.sharedTail(w); err != nil {
+			rc.repair.behind = true
+		}
 		return rc.repair.mend(w)
 	}
-	if err := rc.replay(); err != nil {
+	if err := rc.replay(w); err != nil {
 		return err
 	}
 	if err := rc.settleGenerations(); err != nil {
 		return err
 	}
 	return rc.skipDoubtful(w)
-}
-
-// examine looks for what is missing. After a clean stop the sums have said
-// that every file is what it was.
-func (ld *loader) examine(w testimony) error {
-	var doubts []Doubt
-	if got := ld.committer.sequence.Load(); got < w.sequence {
-		doubts = append(doubts, Doubt{What: fmt.Sprintf("transactions %d to %d are lost, with the state they wrote", got+1, w.sequence)})
-		for _, l := range ld.catalogue.sortedLogs() {
-			doubts = append(doubts, Doubt{Log: l.name, First: l.Next(), Next: max(l.Next(), record.Offset(w.high)), What: "possibly lost with those transactions"})
-		}
-	}
-	if w.clean || w.starting {
-		lost, err := ld.checkEnds()
-		if err != nil {
-			return err
-		}
-		doubts = append(doubts, lost...)
-	}
-	if !w.clean || len(doubts) > 0 {
-		gaps, err := ld.kv.sequenceGaps()
-		if err != nil {
-			return err
-		}
-		doubts = append(doubts, gaps...)
-		for _, l := range ld.catalogue.sortedLogs() {
-			more, err := l.examine(nil)
-			if err != nil {
-				return err
-			}
-			if several, _ := l.several(); several && ld.starting { // the node repairs these as it runs
-				more = slices.DeleteFunc(more, func(d Doubt) bool { return strings.HasSuffix(d.What, segmentMissing) })
-			}
-			doubts = append(doubts, more...)
-			if isRaft(l.gid, l.state) {
-				if more, err = l.examineIndexes(); err != nil {
-					return err
-				}
-				doubts = append(doubts, more...)
-			}
-		}
-	}
-	if len(doubts) > 0 {
-		return &ErrDamaged{Dir: ld.dir.path, Doubts: doubts}
-	}
-	return nil
-}
-
-const segmentMissing = " is missing or truncated"
-
-// examine walks over all entries of l and says which are missing or point to
-// nothing; each is given to fn, which may be nil.
-func (l *Log) examine(fn func(Entry)) (doubts []Doubt, err error) {
-	sizes := map[uint32]int64{}
-	sizeOf := func(id uint32) int64 {
-		if size, ok := sizes[id]; ok {
-			return size
-		}
-		sizes[id] = -1
-		if st, err := os.Stat(l.segsOf(id).Path(id)); err == nil {
-			sizes[id] = st.Size()
-		}
-		return sizes[id]
-	}
-	for from, end := l.Start(), l.Next(); from < end; {
-		_, err := l.entries(from, end, func(e Entry) bool {
-			if e.at.Segment != 0 && sizeOf(e.at.Segment) < e.at.Offset+int64(e.at.Bytes) {
-				doubts = append(doubts, Doubt{Log: l.name, First: e.Base, Next: e.Last + 1, What: l.segsOf(e.at.Segment).Path(e.at.Segment) + segmentMissing})
-			} else if fn != nil {
-				fn(e)
-			}
-			return true
-		})
-		var d *ErrDamaged
-		if !errors.As(err, &d) {
-			return doubts, err
-		}
-		doubts = append(doubts, d.Doubts...)
-		from = max(from+1, d.Doubts[0].Next)
-	}
-	return doubts, nil
 }

@@ -42,20 +42,22 @@ func TestASmallBatchWaitsForTheLargeOneBeforeIt(t *testing.T) {
 
 // Rules 3 and 6: no transaction names bytes that are not synced, and no
 // acknowledgement comes before the names of new files are on disk.
-func TestASegmentIsSyncedThenItsFolderThenTheTransactionThenTheAck(t *testing.T) {
+func TestASegmentIsSyncedThenItsFolderThenTheAckThenTheTransaction(t *testing.T) {
 	g := newGate()
 	s := open(t, t.TempDir(), withFaults(g), func(o *persistence.Options) { o.SegmentBytes = 100 << 10 })
 	defer closeStore(t, s)
 	l := openLog(t, s, "a", persistence.LogOptions{})
 	submit(t, s, appendOf(l, 0, 80<<10, 1))
+	must(t, s.CheckpointForTest())
 	g.forget()
 	w := appendOf(l, 1, 80<<10, 1) // does not fit: a new segment
 	done := make(chan struct{})
 	w.Done = func(error) { g.note("ack"); close(done) }
 	s.Submit(w)
 	<-done
+	waitForStep(t, g, persistence.OpCommit, 1)
 	got := g.only(segment.OpCreate, segment.OpWrite, segment.OpSync, segment.OpDir, persistence.OpCommit, "ack")
-	want := []string{segment.OpWrite, segment.OpCreate, segment.OpWrite, segment.OpWrite, segment.OpSync, segment.OpSync, segment.OpDir, persistence.OpCommit, "ack"}
+	want := []string{segment.OpWrite, segment.OpCreate, segment.OpWrite, segment.OpWrite, segment.OpSync, segment.OpSync, segment.OpDir, "ack", persistence.OpCommit}
 	if !slices.Equal(got, want) {
 		t.Fatalf("steps %v, want %v", got, want)
 	}

@@ -1,7 +1,6 @@
 package persistence
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -19,19 +18,15 @@ func (l *Log) Patch(e Entry, batch []byte) (partial bool, err error) {
 	if len(batch) != e.Bytes || len(batch) < record.HeaderSize || record.Batch(batch).Validate() != nil {
 		return false, errors.New("the other replica's batch differs; it may have been compacted")
 	}
-	if err := l.queue.flushLazy(); err != nil {
+	// The checkpoint also keeps the next start from replaying a damaged shared frame.
+	if err := errors.Join(l.queue.flushLazy(), l.queue.checkpoint(nil)); err != nil {
 		return false, err
 	}
-	var sw swap
-	var now Entry
-	err = l.scanStored(l.gen.Load(), e.Last, func(k, v []byte) (err error) {
-		sw = swap{key: bytes.Clone(k), old: bytes.Clone(v)}
-		if now, _, err = decodeEntry(k, v); err != nil {
-			return err
-		}
-		return errStop
-	})
-	if err != nil && !errors.Is(err, errStop) {
+	l.editor.mu.Lock()
+	defer l.editor.mu.Unlock()
+	edit := l.beginEdit()
+	now, old, err := l.entryAt(e.Last)
+	if err != nil {
 		return false, err
 	}
 	if now.Index != e.Index || now.Term != e.Term || now.Bytes != e.Bytes {
@@ -43,12 +38,31 @@ func (l *Log) Patch(e Entry, batch []byte) (partial bool, err error) {
 		partial = err != nil || info.Size() < now.at.Offset+int64(now.at.Bytes)
 	}
 	// Into Badger if it fits: that avoids a bad sector, and the frame's header may be damaged too.
-	if sw.value = now.append(nil, batch); sw.size()+entryBytes > txnBytes {
+	if len(batch) > patchLimit(old) && now.at.Segment != 0 {
 		if now.at.CRC, err = segs.Overwrite(now.at, batch); err != nil {
 			return false, err
 		}
-		sw.value, partial = now.append(nil, nil), true
+		batch, partial = nil, true
 	}
-	defer l.release.inlined.Add(1) // readers that hold the old place look it up again
-	return partial, l.queue.Do(&Write{swaps: []swap{sw}})
+	w, first := l.indexWriterAt(old.Key), now.Base
+	err = l.expand(old, 0, func(other Entry, _ []byte) error {
+		if first = min(first, other.Base); other.Last == now.Last {
+			w.add(now, batch)
+		} else {
+			w.add(other, nil)
+		}
+		return nil
+	})
+	rewind, failed := l.rewindCursor(first)
+	if err = errors.Join(err, failed); err != nil {
+		return false, err
+	}
+	return partial, edit.commit([]KV{old}, append(w.take(), rewind...)...)
+}
+
+// patchLimit is the largest batch that fits into one transaction with the other rows of its index value.
+func patchLimit(kv KV) int {
+	const rowBytes, slack = 48, 4 << 10
+	x, _ := decodeValue(kv.Key, kv.Value) // the caller has read it
+	return txnBytes - slack - x.Batches*rowBytes
 }

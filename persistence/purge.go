@@ -31,6 +31,12 @@ const (
 	// purgeRest times its duration passes after a purge before the next.
 	purgeRest = 4
 
+	// A purge holds up reads and writes for a moment. A store with more than purgeIdle commits
+	// in a tick is purged at most once in period.Purge, unless its disk is full.
+	purgeIdle = 100
+	// Badger's tables are verified at verifyRate, and at most every verifyEvery.
+	verifyEvery = 15 * time.Second
+	verifyRate  = 1 << 20 // bytes per second
 	// keyOverhead is about what a key and its tombstone take besides key and value.
 	keyOverhead = 48
 
@@ -52,7 +58,6 @@ type purger struct {
 	space  *space
 
 	quit <-chan struct{}
-	wake chan struct{}
 	done chan struct{}
 
 	// crowded sends small batches to segments: Badger has reached its share.
@@ -64,8 +69,6 @@ type purger struct {
 	oldest, newest time.Time // of those deletions
 
 	one sync.Mutex // purges at a time
-	// proceed is asked before each compaction of a purge; see flatten.
-	proceed func() bool
 }
 
 // start takes up the count of the last run. Without one, the store is from a
@@ -94,10 +97,6 @@ func (p *purger) add(bytes int64) {
 		p.oldest = p.newest
 	}
 	p.garbage = max(p.garbage+bytes, 0)
-	select {
-	case p.wake <- struct{}{}:
-	default:
-	}
 }
 
 // commit writes w, which changes the garbage by bytes, together with the new count.
@@ -120,6 +119,40 @@ func (p *purger) commit(w *Write, bytes int64) error {
 	return <-done
 }
 
+// garbageOf is what deleting a key adds.
+func garbageOf(key, value []byte) int { return 2*len(key) + len(value) + keyOverhead }
+
+// count is about the garbage that is still in Badger's files.
+func (p *purger) count() int64 {
+	size := p.tableBytes() + memtableBytes
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return min(p.garbage, size)
+}
+
+// verify checks Badger's tables. Badger hides the keys of a damaged block, so no replica can heal
+// that, and the next start refuses it: the node's health must tell.
+func (p *purger) verify() error {
+	if err := verifyTables(p.kv.db); err != nil {
+		damage := &ErrDamaged{Dir: p.dir.path, Doubts: []Doubt{{What: "a Badger table fails its checksum, and the node will not start with it; once the node is stopped, run sluice check and sluice repair"}}}
+		if p.health.doubted.Store(true); p.health.table.CompareAndSwap(nil, damage) {
+			p.opt.Log.Error(damage.Doubts[0].What, "err", firstLines(err.Error()))
+		}
+	}
+	return p.health.tableDamage()
+}
+
+// stopWait bounds how long a stop waits for a compaction, which cannot be cancelled.
+const stopWait = 20 * time.Second
+
+// await returns nil once Badger may be closed.
+func (p *purger) await() error {
+	if sleep(p.done, stopWait) {
+		return errors.New("stopped during a compaction of Badger; nothing is lost, and the next start recovers")
+	}
+	return nil
+}
+
 // pending returns the garbage, and whether it has waited long enough for more.
 func (p *purger) pending() (garbage int64, settled bool) {
 	p.mu.Lock()
@@ -131,28 +164,30 @@ func (p *purger) pending() (garbage int64, settled bool) {
 
 func (p *purger) run() {
 	purgeEvery := period.Purge.Duration()
-	last, failing := time.Now().Add(-2*purgeEvery), false
+	last, verified, failing := time.Now().Add(-2*purgeEvery), time.Now(), false
 	for {
-		if garbage, _ := p.pending(); garbage == 0 {
-			select {
-			case <-p.quit:
-				return
-			case <-p.wake:
-				continue
-			}
-		}
-		if !p.sleep(purgeTick) {
+		commits := p.queue.committer.sequence.Load()
+		if !sleep(p.quit, purgeTick) {
 			return
 		}
+		if time.Since(verified) >= max(verifyEvery, time.Duration(p.tableBytes()/verifyRate)*time.Second) {
+			if verified = time.Now(); p.verify() != nil {
+				return
+			}
+		}
 		garbage, settled := p.pending()
+		if garbage == 0 {
+			continue
+		}
 		full := errors.Is(p.space.writable(), ErrNoSpace)
-		if !purgeDue(garbage, p.tableBytes(), full, settled, time.Since(last)) {
+		busy := p.queue.committer.sequence.Load()-commits > purgeIdle
+		if busy && !full && (!settled || time.Since(last) < purgeEvery) || !purgeDue(garbage, p.tableBytes(), full, settled, time.Since(last)) {
 			continue
 		}
 		began := time.Now()
 		err := p.purge()
 		period.Purge.FiredIf(err == nil)
-		if errors.Is(err, ErrClosed) || p.health.doubted.Load() && err != nil {
+		if errors.Is(err, ErrClosed) || p.health.tableDamage() != nil {
 			return
 		}
 		if err != nil && !failing {
@@ -163,7 +198,7 @@ func (p *purger) run() {
 			rested := min(max(time.Since(last)-purgeEvery, 0), purgeEvery)
 			last = time.Now().Add(-rested)
 		}
-		if !p.sleep(min(purgeRest*time.Since(began), purgeEvery)) {
+		if !sleep(p.quit, min(purgeRest*time.Since(began), purgeEvery)) {
 			return
 		}
 	}
@@ -181,12 +216,12 @@ func purgeDue(garbage, tables int64, diskFull, settled bool, rested time.Duratio
 	return garbage > tables/10 || rested >= time.Duration(tables/purgeRate)*time.Second
 }
 
-// sleep returns false if the store is closing.
-func (p *purger) sleep(d time.Duration) bool {
+// sleep returns false if quit is closed first.
+func sleep(quit <-chan struct{}, d time.Duration) bool {
 	timer := time.NewTimer(d)
 	defer timer.Stop()
 	select {
-	case <-p.quit:
+	case <-quit:
 		return false
 	case <-timer.C:
 		return true

@@ -2,37 +2,22 @@ package persistence
 
 import (
 	"bytes"
-	"errors"
 	"fmt"
-	"runtime"
 	"slices"
 	"time"
 
 	badger "github.com/dgraph-io/badger/v4"
 	"github.com/dgraph-io/badger/v4/y"
-
-	"github.com/sluicehq/sluice/internal/task"
 )
 
-// The steps of a purge. Badger has no call that flushes or compacts and lets reads
-// and writes go on, except Flatten, so the rest is brought about by ordinary writes.
-// A stop at any point is a stop during Badger's own flush or compaction.
+// The steps of a purge. A stop at any point is a stop during Badger's own flush or compaction.
 
 const (
-	fillerBytes = 256 << 10
-	flushPoll   = 20 * time.Millisecond
-	flushWait   = 30 * time.Second
-	// busyFlushes during a Flatten end it. It would chase new tables for as long as
-	// the load lasts, and that load keeps Badger's own compaction going.
-	busyFlushes = 8
 	// purgeMargin stays free for the writes that go on during a purge.
 	purgeMargin = 2 * memtableBytes
-
-	// flattenStep begins what Flatten logs before each compaction.
-	flattenStep = "Attempting to compact with"
+	flushPoll   = 20 * time.Millisecond
+	flushWait   = 30 * time.Second
 )
-
-var errBusy = errors.New("writes keep adding tables")
 
 // purge removes from Badger's files what was deleted before the call.
 func (p *purger) purge() error {
@@ -44,108 +29,39 @@ func (p *purger) purge() error {
 		return err
 	}
 	// A compaction silently drops the rest of a table at a block it cannot read.
-	if err := verifyTables(p.kv.db); err != nil {
-		p.health.doubted.Store(true)
-		p.opt.Log.Error("a Badger table is damaged, so deleted records are not purged; stop the node and run sluice check", "err", err)
+	if err := p.verify(); err != nil {
 		return err
 	}
-	err := p.compact()
-	left := garbage
-	switch {
-	case err == nil:
-		left = p.staleBytes()
-	case errors.Is(err, errBusy):
-		left, err = garbage-garbage/2, nil
+	if err := p.compact(); err != nil {
+		return err
 	}
-	return errors.Join(err, p.commit(&Write{Deletes: [][]byte{keyFiller}}, left-garbage))
+	return p.commit(&Write{}, p.staleBytes()-garbage)
 }
 
 func (p *purger) compact() error {
+	// Reads and writes go on beside Flatten, but wait for flush, so that gets little to do.
+	if p.kv.db.Levels()[0].Size > memtableBytes {
+		if err := p.kv.db.Flatten(1); err != nil {
+			return err
+		}
+	}
 	// This write also puts every deletion that was counted before it into a memtable.
-	if err := p.queue.Do(&Write{Deletes: p.staleProbes()}); err != nil {
+	if err := p.queue.Do(&Write{Sets: []KV{{Key: keyFlush}}, Deletes: p.staleProbes()}); err != nil {
 		return err
 	}
-	for {
-		if err := p.flush(); err != nil {
-			return err
-		}
-		// Flatten leaves level 0 alone while there is no other. The first time,
-		// it is filled until Badger compacts it by itself.
-		for p.flushesNeeded() == 0 {
-			if !p.sleep(flushPoll) {
-				return ErrClosed
-			}
-		}
-		if p.hasLowerLevel() {
-			return p.flatten()
-		}
-	}
-}
-
-func (p *purger) hasLowerLevel() bool {
-	return slices.ContainsFunc(p.kv.db.Levels()[1:], func(l badger.LevelInfo) bool { return l.NumTables > 0 })
-}
-
-// flushesNeeded is how many flushes it takes before level 0 can be compacted.
-func (p *purger) flushesNeeded() int {
-	tables := p.kv.db.Levels()[0].NumTables // first: a compaction adds tables before it removes any
-	if p.hasLowerLevel() {
-		return 1
-	}
-	return max(p.kv.db.Opts().NumLevelZeroTables-tables, 0)
-}
-
-// flush fills the memtable, and waits until its write-ahead log is deleted.
-func (p *purger) flush() error {
-	_, current, err := memtables(p.dir.badgerDir())
-	if err != nil {
-		return err
-	}
-	filler := &Write{Sets: []KV{{keyFiller, make([]byte, fillerBytes)}}}
 	for deadline := time.Now().Add(flushWait); time.Now().Before(deadline); {
-		oldest, newest, err := memtables(p.dir.badgerDir())
-		switch {
-		case err != nil:
+		var flushed bool
+		if err := p.queue.index(indexNone, func() { flushed = p.kv.flush() }); err != nil {
 			return err
-		case oldest > current:
-			return nil
-		case newest == current:
-			if err := p.queue.Do(filler); err != nil {
-				return err
-			}
-		case !p.sleep(flushPoll):
+		}
+		if flushed {
+			return p.kv.db.Flatten(1)
+		}
+		if !sleep(p.quit, flushPoll) {
 			return ErrClosed
 		}
 	}
-	return fmt.Errorf("memtable %d was not flushed and released within %s", current, flushWait)
-}
-
-// flatten compacts all levels into one. Flatten cannot be cancelled, but it logs
-// before each compaction, on its caller's goroutine and without holding a lock:
-// beforeStep ends that goroutine there, and Flatten's deferred cleanup runs.
-func (p *purger) flatten() (err error) {
-	_, first, err := memtables(p.dir.badgerDir())
-	if err != nil {
-		return err
-	}
-	p.proceed = func() bool {
-		if isClosed(p.quit) {
-			err = ErrClosed
-		} else if _, newest, _ := memtables(p.dir.badgerDir()); newest-first >= busyFlushes {
-			err = errBusy
-		}
-		return err == nil
-	}
-	var flattening task.Group
-	flattening.Start(func() { err = p.kv.db.Flatten(1) })
-	flattening.Wait()
-	return err
-}
-
-func (p *purger) beforeStep() {
-	if p.proceed != nil && !p.proceed() {
-		runtime.Goexit()
-	}
+	return fmt.Errorf("an earlier memtable was not flushed and released within %s", flushWait)
 }
 
 // staleTables are those of the lowest level that still have tombstones, and the
@@ -189,11 +105,11 @@ func (p *purger) checkRoom() error {
 	for _, l := range levels[:len(levels)-1] {
 		upper += l.Size
 	}
-	room := free - purgeMargin - int64(p.flushesNeeded()+1)*memtableBytes
+	room := free - purgeMargin - 2*memtableBytes
 	if room >= upper+levels[len(levels)-1].Size {
 		return nil
 	}
-	if !p.hasLowerLevel() || upper == levels[0].Size && levels[len(levels)-1].IsBaseLevel {
+	if last := levels[len(levels)-1]; upper == levels[0].Size && (last.IsBaseLevel || last.NumTables == 0) {
 		upper = 0 // level 0 goes straight to the last level, where its garbage is dropped
 	}
 	need := upper

@@ -2,7 +2,6 @@ package persistence_test
 
 import (
 	"bytes"
-	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -124,11 +123,6 @@ func TestWhatAReaderKeptFromAPurgeGoesWithTheNext(t *testing.T) {
 		t.Fatal(err)
 	}
 	wantPurged(t, s, dir)
-
-	// Cancelling relies on a log line of Badger's: this fails if an upgrade changes it.
-	if err := s.FlattenWhileClosingForTest(); !errors.Is(err, persistence.ErrClosed) {
-		t.Errorf("a compaction in a closing store ends with %v, want %v", err, persistence.ErrClosed)
-	}
 }
 
 func TestSmallBatchesGoToSegmentsWhileBadgerHasItsShareOfTheVolume(t *testing.T) {

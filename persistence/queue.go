@@ -18,18 +18,20 @@ type writeQueue struct {
 	pool      *syncPool
 	crowded   func() bool // Badger is too large for more small batches
 
-	high atomic.Int64 // no offset above was handed out
+	writing atomic.Int32 // logs with appends in flight
+	high    atomic.Int64 // no offset above was handed out
 	// highBefore is high as it was when the store was opened.
 	highBefore int64
 
 	unflushed unflushedSet
 
 	// mu also guards the queue in each Log.
-	mu     sync.Mutex
-	inTime sync.Cond // a log's late count is less; its lock is mu
-	lazies lazySet
-	writes uint64 // handed over so far, in all runs
-	outbox []item // for the committer; empty whenever mu is free
+	mu        sync.Mutex
+	inTime    sync.Cond // a log's late count is less; its lock is mu
+	lazies    lazySet
+	writes    uint64 // handed over so far, in all runs
+	wideUntil uint64 // see wideLogs
+	outbox    []item // for the committer; empty whenever mu is free
 }
 
 func newWriteQueue(opt *Options, h *health, gate *space, c *committer, w *witness) *writeQueue {
@@ -95,6 +97,9 @@ func (q *writeQueue) finish(items []item, failed error) {
 		case it.b != nil && failed == nil:
 			it.b.log.indexed(it.b)
 		default:
+			if it.then != nil && failed == nil {
+				it.then()
+			}
 			for _, done := range it.flushed {
 				done <- failed
 			}
@@ -107,7 +112,7 @@ func (q *writeQueue) finishWrite(w *Write, failed error) {
 	if err == nil {
 		err = failed
 	}
-	if err == nil {
+	if err == nil && !w.early {
 		for i := range w.Appends {
 			a := &w.Appends[i]
 			a.Log.ends(a.entry())
@@ -184,6 +189,9 @@ func (q *writeQueue) change(l *Log, to registration) error {
 		err = q.Do(&Write{Trims: []Trim{{l, l.Start()}}, Strict: true, behind: l})
 	}
 	if err == nil {
+		err = q.checkpoint(nil) // a lazy log has no shared frame to replay
+	}
+	if err == nil {
 		err = q.Do(&Write{Sets: []KV{{registryKey(l.gid), to.encode()}}})
 	}
 	q.mu.Lock()
@@ -193,6 +201,7 @@ func (q *writeQueue) change(l *Log, to registration) error {
 		l.flush = was
 	} else {
 		l.flush, l.state = to.flush, to.state
+		l.raft.Store(isRaft(l.gid, to.state))
 		if q.lazies.byGID[l.gid] == l {
 			q.lazies.add(l)
 		}
@@ -252,7 +261,7 @@ func (q *writeQueue) whileFlushed(fn func()) error {
 		}
 	}
 	if err == nil {
-		fn()
+		err = q.checkpoint(fn)
 	}
 
 	q.mu.Lock()

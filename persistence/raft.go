@@ -6,8 +6,10 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"math"
 	"slices"
 
+	"github.com/sluicehq/sluice/persistence/internal/logindex"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -29,7 +31,7 @@ const (
 
 // TypeAfterGap is added to the Type of a batch whose Index may be more than one above that of the
 // entry before it: compaction has dropped the entries between them, and they are not stored.
-const TypeAfterGap = 0x80
+const TypeAfterGap = logindex.AfterGap
 
 // follows reports whether an entry of this index and type may come directly after the entry last.
 func follows(last, index uint64, entryType uint8) bool {
@@ -142,12 +144,12 @@ func (s *kvStore) loadLast(l *Log) error {
 		if k == nil {
 			continue
 		}
-		e, _, err := decodeEntry(k, v)
+		x, err := decodeValue(k, v)
 		if err != nil {
 			return l.damaged(offsetOf(k), offsetOf(k)+1, err.Error())
 		}
-		if e.Index > last.Index {
-			last = EntryID{e.Index, e.Term}
+		if x.LastIndex > last.Index {
+			last = EntryID{x.LastIndex, x.LastTerm}
 		}
 	}
 	l.lastIndex.Store(last.Index)
@@ -171,17 +173,12 @@ func (l *Log) Before(to record.Offset) (e Entry, ok bool, err error) {
 	if err := l.queue.flushLazy(); err != nil {
 		return e, false, err
 	}
-	if to <= 0 {
-		return e, false, nil
+	for _, e := range slices.Backward(l.memoryFrom(0, math.MaxInt)) {
+		if e.Last < to {
+			return e, true, nil
+		}
 	}
-	k, v, err := l.lastBefore(to)
-	if err != nil || k == nil {
-		return e, false, err
-	}
-	if e, _, err = decodeEntry(k, v); err != nil {
-		return e, false, l.damaged(offsetOf(k), offsetOf(k)+1, err.Error())
-	}
-	return e, true, nil
+	return l.lastBatch(to, math.MaxUint64)
 }
 
 // errIndexes says that the indexes of a raft log have a gap.
@@ -214,13 +211,26 @@ func (l *Log) examineIndexes() (doubts []Doubt, err error) {
 			want = EntryID{e.Index, e.Term}
 		}
 	}
-	_, err = l.entries(l.Start(), l.Next(), func(e Entry) bool {
-		for len(others) > 0 && others[0].Index < e.Index {
+	err = l.scanValues(l.Start(), func(x indexValue, from record.Offset) error {
+		for len(others) > 0 && others[0].Index < x.FirstIndex {
 			next(others[0])
 			others = others[1:]
 		}
-		next(e)
-		return true
+		partly := x.Batches > 1 && x.Base < from // its first batches were trimmed or compacted
+		if !partly {
+			next(Entry{Base: x.Base, Last: x.Last, Index: x.FirstIndex, Term: x.FirstTerm, Type: x.FirstType})
+		}
+		between := uint64(0)
+		for ; len(others) > 0 && others[0].Index < x.LastIndex; others = others[1:] {
+			between++
+		}
+		if between < x.Between && !partly && !compacted(x.Key) && x.FirstIndex > mark.Index {
+			doubts = append(doubts, Doubt{Log: l.name, First: x.Base, Next: x.Base, What: fmt.Sprintf("between entries %d and %d: %v", x.FirstIndex, x.LastIndex, errIndexes)})
+		}
+		if x.LastIndex > want.Index {
+			want = EntryID{x.LastIndex, x.LastTerm}
+		}
+		return nil
 	})
 	for _, e := range others {
 		next(e)

@@ -2,9 +2,13 @@ package persistence
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
+
+	"github.com/dgraph-io/badger/v4"
 
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
@@ -17,7 +21,7 @@ func (l *Log) Get(key []byte) (value []byte, ok bool, err error) {
 
 // getFlushed reads key once Badger has every acknowledged write.
 func getFlushed(q *writeQueue, kv *kvStore, key []byte) (value []byte, ok bool, err error) {
-	if err := q.flushLazy(); err != nil {
+	if err := q.flushState(); err != nil {
 		return nil, false, err
 	}
 	return kv.get(key)
@@ -25,7 +29,7 @@ func getFlushed(q *writeQueue, kv *kvStore, key []byte) (value []byte, ok bool, 
 
 // scanFlushed scans prefix once Badger has every acknowledged write.
 func scanFlushed(q *writeQueue, kv *kvStore, prefix []byte, fn func(key, value []byte) error) error {
-	if err := q.flushLazy(); err != nil {
+	if err := q.flushState(); err != nil {
 		return err
 	}
 	return kv.scan(prefix, prefix, fn)
@@ -40,7 +44,7 @@ func (l *Log) Entries(from record.Offset, fn func(Entry) bool) error {
 	from = max(from, l.Start())
 	cut := l.cuts.number.Load()
 	end := l.Next() // first: what is not in memory later is in Badger
-	memory := l.memory()
+	memory := l.memoryFrom(0, math.MaxInt)
 	if len(memory) > 0 {
 		end = memory[0].Base
 	}
@@ -67,7 +71,7 @@ func (l *Log) entries(from, end record.Offset, fn func(Entry) bool) (want record
 func (l *Log) walk(from, end record.Offset, cut uint64, fn func(e Entry, value []byte) (bool, error)) (want record.Offset, err error) {
 	begun := false
 	for {
-		g := l.gen.Load()
+		g, moves := l.gen.Load(), l.editor.moves.Load()
 		want, err = l.walkIn(g, from, end, func(e Entry, value []byte) (bool, error) {
 			if begun && e.Base < from {
 				e.Base = from // the batch before it was given, and has been dropped since
@@ -86,10 +90,10 @@ func (l *Log) walk(from, end record.Offset, cut uint64, fn func(e Entry, value [
 			if from > end || len(memory) > 0 && memory[0].Base < end {
 				return 0, fmt.Errorf("read %s at %d: %w", l.name, from, ErrCut)
 			}
-		case g == l.gen.Load():
+		case g == l.gen.Load() && moves == l.editor.moves.Load():
 			return want, l.lasting(err)
 		}
-		// A rewriting or a cut was finished meanwhile: on with what counts now.
+		// A rewriting, a packing or a cut was finished meanwhile: on with what counts now.
 	}
 }
 
@@ -109,15 +113,11 @@ func (l *Log) walkIn(g *generation, from, end record.Offset, fn func(e Entry, va
 			if l.Start() > at {
 				return nil // trimmed meanwhile
 			}
-			return l.lacks(at, to, "missing from the index in Badger")
+			return l.lacks(at, to, errNoEntry.Error())
 		}
 		return nil
 	}
-	err = l.scanStored(g, from, func(k, v []byte) error {
-		e, _, err := decodeEntry(k, v)
-		if err != nil {
-			return l.lacks(max(want, from), offsetOf(k)+1, err.Error())
-		}
+	err = l.scanEntries(g, from, func(e Entry, v []byte) error {
 		if e.Base >= end {
 			return errStop
 		}
@@ -155,19 +155,19 @@ func (l *Log) walkIn(g *generation, from, end record.Offset, fn func(e Entry, va
 // be read is an *ErrDamaged that names it.
 func (l *Log) Read(e Entry, buf []byte) ([]byte, error) {
 	for {
-		g, cut, inlined := l.gen.Load(), l.cuts.number.Load(), l.release.inlined.Load()
+		g, cut, moves := l.gen.Load(), l.cuts.number.Load(), l.editor.moves.Load()
 		out, err := l.read(e, buf)
 		if err == nil {
 			return out, nil
 		}
-		again := l.cutSince(cut) || g != l.gen.Load() || inlined != l.release.inlined.Load() || e.at.Segment != 0 && (g.holds(e.Last) || l.release.inlined.Load() > 0)
+		again := l.cutSince(cut) || g != l.gen.Load() || moves != l.editor.moves.Load() || e.at.Segment != 0 && (g.holds(e.Last) || l.editor.moves.Load() > 0)
 		if l.lostTo(e) {
 			return out, fmt.Errorf("read %s at %d: %w", l.name, e.Base, ErrCut)
 		}
 		if !again {
 			return out, l.lasting(err)
 		}
-		e.at = segment.Place{} // of a generation that does not count any more, or moved into Badger
+		e.at = segment.Place{} // of a generation that does not count any more, or moved
 	}
 }
 
@@ -192,6 +192,8 @@ func (l *Log) read(e Entry, buf []byte) ([]byte, error) {
 // ErrTrimmed answers a read of what was given back.
 var ErrTrimmed = errors.New("the offset is below the log start")
 
+var errNoEntry = errors.New("missing from the index in Badger")
+
 // lookup finds the entry of e, and its payload if that lies in Badger.
 func (l *Log) lookup(e Entry, buf []byte) (Entry, []byte, error) {
 	if e.Records() {
@@ -200,29 +202,36 @@ func (l *Log) lookup(e Entry, buf []byte) (Entry, []byte, error) {
 		}
 	}
 	found := e
-	take := func(k, v []byte) error {
-		entry, inline, err := decodeEntry(k, v)
-		if err == nil && inline != nil && !whole(v) {
-			err = errors.New("batch checksum mismatch in Badger")
+	g := l.gen.Load()
+	rewritten := e.Records() && g.holds(e.Last) // the offsets of what was dropped belong to the entry behind
+	take := func(entry Entry, v []byte) error {
+		if e.Records() && entry.Last != e.Last && (!rewritten || !g.holds(entry.Last)) {
+			return errNoEntry
 		}
-		if err != nil {
-			return err
+		if found = entry; entry.at.Segment != 0 {
+			return errStop
 		}
-		found = entry
+		if !whole(v) {
+			return errors.New("batch checksum mismatch in Badger")
+		}
 		if cap(buf) == 0 {
-			buf = record.GetBuffer(len(inline))
+			buf = record.GetBuffer(entry.Bytes)
 		}
-		buf = append(buf, inline...)
-		return nil
+		buf = append(buf, v[headOf(v[0]):]...)
+		return errStop
 	}
-	var err error
-	if g := l.gen.Load(); e.Records() && g.holds(e.Last) {
-		err = l.findIn(g, e.Last, take)
-	} else {
-		err = l.kv.find(e.appendKey(nil, l.gid), take)
+	err := badger.ErrKeyNotFound
+	if !rewritten {
+		err = l.kv.find(e.appendKey(nil, l.gid), func(k, v []byte) error { return l.expand(KV{k, v}, e.Last, take) })
 	}
-	if err == nil {
+	if errors.Is(err, badger.ErrKeyNotFound) && e.Records() { // it may be inside a run
+		err = cmp.Or(l.scanEntries(g, e.Last, take), errNoEntry)
+	}
+	if errors.Is(err, errStop) {
 		return found, buf, nil
+	}
+	if d, ok := errors.AsType[*ErrDamaged](err); ok {
+		err = errors.New(d.Doubts[0].What)
 	}
 	if e.Last < l.Start() {
 		return e, buf, fmt.Errorf("read %s at %d: %w", l.name, e.Base, ErrTrimmed)

@@ -7,6 +7,7 @@ import (
 	"os"
 	"strconv"
 
+	"github.com/sluicehq/sluice/persistence/internal/sharedlog"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -48,6 +49,10 @@ func (ld *loader) loadLogs() error {
 		r   registration
 	}
 	var all []found
+	dd := ld.dir
+	if err := dd.shared.Open(dd.segmentDir(), segment.Options{Bytes: dd.opt.SegmentBytes, Faults: dd.opt.Faults, Cipher: dd.cipher}); err != nil {
+		return err
+	}
 	err := ld.kv.scan(prefixLogs, prefixLogs, func(k, v []byte) error {
 		r, err := decodeRegistration(v)
 		if err != nil || len(k) != 6 {
@@ -87,7 +92,7 @@ func (ld *loader) strangers() error {
 	var doubts []Doubt
 	for _, d := range dirs {
 		gid, err := strconv.ParseUint(d.Name(), 16, 32)
-		if err != nil || ld.catalogue.byGID(uint32(gid)) != nil || ld.tender.forgets(uint32(gid)) {
+		if err != nil || gid == sharedlog.GID || ld.catalogue.byGID(uint32(gid)) != nil || ld.tender.forgets(uint32(gid)) {
 			continue
 		}
 		v, err := ld.dir.surveyLog(uint32(gid))
@@ -150,17 +155,7 @@ func (ld *loader) load(l *Log) error {
 			return err
 		}
 	}
-	segs := l.segs.Segments()
-	for i, info := range segs {
-		last, ok, err := segment.ReadFooter(l.segs.Path(info.ID))
-		if err != nil && !os.IsNotExist(err) {
-			return err
-		}
-		if !ok || i == len(segs)-1 {
-			last = next - 1 // at most
-		}
-		l.segs.SetLast(info.ID, last)
-	}
+	l.segs.SetLast(l.segs.Last(), next-1) // at most; for its footer
 	l.segs.SetSafe(segment.All)
 	return nil
 }
@@ -170,9 +165,9 @@ func (l *Log) setEnd(next record.Offset) {
 	l.handed = next
 }
 
-// position reads up to where the frames of l are accounted for.
-func (s *kvStore) position(l *Log) (segment.Position, error) {
-	v, ok, err := s.get(logKey(l.gid, 'p'))
+// position reads up to where the frames of log gid are accounted for.
+func (s *kvStore) position(gid uint32) (segment.Position, error) {
+	v, ok, err := s.get(logKey(gid, 'p'))
 	if err != nil || !ok {
 		return segment.Position{}, err
 	}

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/sluicehq/sluice/persistence/internal/logindex"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -44,11 +45,8 @@ type releaseState struct {
 	pinCuts uint64
 	pinned  time.Time
 	rolled  time.Time
-	hole    segment.Place // the pin up to which a hole was punched last
-	punched time.Time
-
-	dead    atomic.Int64  // bytes before pin in its segment
-	inlined atomic.Uint64 // counts moves of payloads into Badger; readers retry on a change
+	puncher
+	dead atomic.Int64 // bytes before pin in its segment
 }
 
 // SetSegmentLimits sets when the log's active segment is rolled. The limits are not
@@ -58,7 +56,7 @@ func (l *Log) SetSegmentLimits(limits segment.Limits) { l.segs.SetLimits(limits)
 // DiskBytes is what the log takes on disk, given the size of its live batches: its
 // segment files, dead records in them included, and the live batches in Badger.
 func (l *Log) DiskBytes(live int64) int64 {
-	files := l.segs.Bytes()
+	files := l.segs.Bytes() + l.packs.segs.Bytes()
 	if g := l.gen.Load(); g != nil {
 		files += g.segs.Bytes()
 	}
@@ -73,12 +71,12 @@ func (t *tender) releaseSegments(l *Log, to record.Offset) (nextStep, error) {
 		return nothingMore, nil
 	}
 	// The position is read first: every frame before it is then among the entries.
-	p, err := t.kv.position(l)
+	p, err := t.kv.position(l.gid)
 	if err != nil {
 		return lookAgain, err
 	}
 	pin, err := l.findPin(to)
-	if errors.Is(err, errGap) {
+	if isDamage(err) { // or the log was truncated meanwhile; a repair needs the segments
 		return lookAgain, nil
 	}
 	if err != nil {
@@ -138,31 +136,17 @@ func (t *tender) punch(l *Log, pin segment.Place) (nextStep, error) {
 	if pin == r.hole {
 		return nothingMore, nil
 	}
-	if time.Since(r.punched) < rollEvery {
-		return lookAgain, nil
-	}
 	if err := t.inlineRecordless(l, pin); err != nil {
 		return lookAgain, err
 	}
-	r.punched = time.Now()
-	switch err := l.segs.Punch(pin); {
-	case errors.Is(err, segment.ErrLinked), errors.Is(err, segment.ErrSending):
-		return lookAgain, nil
-	case errors.Is(err, errors.ErrUnsupported):
-		return nothingMore, nil
-	case err != nil:
-		return lookAgain, err
+	next, err := r.punch(l.segs, pin)
+	if pin == r.hole {
+		r.dead.Store(0)
 	}
-	r.hole = pin
-	r.dead.Store(0)
-	return nothingMore, nil
+	return next, err
 }
 
-// errGap says that entries are missing: the log was truncated meanwhile, or is
-// damaged, and then a repair needs its segments.
-var errGap = errors.New("entries are missing")
-
-// findPin returns the place of the first batch from to on that lies in a segment;
+// findPin returns the place of the first batch from to on that lies in an own segment;
 // the zero Place if there is none.
 func (l *Log) findPin(to record.Offset) (segment.Place, error) {
 	r, cuts := &l.release, l.number.Load()
@@ -170,36 +154,19 @@ func (l *Log) findPin(to record.Offset) (segment.Place, error) {
 		return r.pin.at, nil
 	}
 	r.pin, r.pinCuts, r.pinned = Entry{}, cuts, time.Now()
-	voids, err := l.voids()
-	if err != nil {
-		return segment.Place{}, err
-	}
-	end := l.Next()
-	if memory := l.memoryFrom(0, 1); len(memory) > 0 {
-		end = min(end, memory[0].Base)
-	}
-	want := to
-	err = l.kv.scan(logKey(l.gid, 'o'), entryKey(l.gid, to), func(k, v []byte) error {
-		e, _, err := decodeEntry(k, v)
-		switch {
-		case err != nil:
-			return err
-		case voids.past(want) < e.Base:
-			return errGap
-		case e.at.Segment != 0 && !rewrittenSegment(e.at.Segment):
+	err := l.scanValues(to, func(x indexValue, from record.Offset) error {
+		if !x.Needs(from, logindex.Own) {
+			return nil
+		}
+		return l.expand(x.KV, from, func(e Entry, _ []byte) error {
+			if !logindex.Own(e.at.Segment) {
+				return nil
+			}
 			r.pin = e
 			return errStop
-		}
-		want = e.Last + 1
-		return nil
+		})
 	})
-	switch {
-	case errors.Is(err, errStop):
-		return r.pin.at, nil
-	case err == nil && voids.past(want) < end:
-		err = errGap
-	}
-	return segment.Place{}, err
+	return r.pin.at, err
 }
 
 // roll starts a new segment in each of logs, all at once. The write goes through the

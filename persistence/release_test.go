@@ -276,7 +276,7 @@ func TestAFewLiveBatchesDoNotKeepALargeSegment(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	wantSegmentsBelow(t, dir, emptyLogBytes)
+	wantSegmentsBelow(t, dir, 2*framedSize+emptyLogBytes)
 	if got, err := l.Read(held, nil); err != nil || !bytes.Equal(got[8:], batch(38, framedSize)[8:]) {
 		t.Errorf("an entry from before the move reads %d bytes, %v", len(got), err)
 	}

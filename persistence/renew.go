@@ -16,7 +16,7 @@ func (c *catalogue) RenewLog(name string, o LogOptions, members bool, why string
 	if old == nil || !o.Raft {
 		return nil, fmt.Errorf("renew log %s: there is no raft log of this name", name)
 	}
-	if err := c.queue.flushLazy(); err != nil {
+	if err := c.queue.flushState(); err != nil {
 		return nil, err
 	}
 	c.queue.refuse(old)
@@ -27,7 +27,7 @@ func (c *catalogue) RenewLog(name string, o LogOptions, members bool, why string
 	}
 	l.fresh = true
 	gone := registration{name: name, flush: Always, deleted: true}
-	w := &Write{Sets: []KV{{registryKey(old.gid), gone.encode()}, {registryKey(gid), r.encode()}}}
+	w := &Write{Sets: []KV{{registryKey(old.gid), gone.encode()}, {registryKey(gid), r.encode()}}, after: old}
 	promised := []byte{KeyHardState}
 	if members {
 		promised = append(promised, KeyConfState)

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/sluicehq/sluice/persistence/internal/logindex"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -154,13 +155,25 @@ func (r *repair) mend(w testimony) error {
 	if err := r.restoreState(all, readopted); err != nil {
 		return err
 	}
+	shared, sharedEnd, err := r.salvageShared(w)
+	if err != nil {
+		return err
+	}
 	for _, l := range r.catalogue.sortedLogs() {
 		v := surveys[l.gid]
 		if v == nil {
 			v = &survey{gid: l.gid}
 		}
-		if err := r.mendLog(l, v, w); err != nil {
+		if err = v.addCopies(l.segs.Folder(), shared[l.gid]); err == nil {
+			err = r.mendLog(l, v, w)
+		}
+		if v.batches = nil; err != nil {
 			return fmt.Errorf("log %s: %w", l.name, err)
+		}
+	}
+	if r.dir.shared.Continue(sharedEnd); sharedEnd != (segment.Position{}) {
+		if err := r.queue.Do(sharedPosition(r.dir.shared.Segments.End())); err != nil {
+			return err
 		}
 	}
 	return r.restartSequence()
@@ -189,7 +202,7 @@ func (r *repair) restoreState(all []*survey, readopted map[uint32]bool) error {
 		}
 		var pos segment.Position
 		if l := r.catalogue.byGID(v.gid); l != nil {
-			pos, _ = r.kv.position(l) // of one that cannot be read, all frames count
+			pos, _ = r.kv.position(l.gid) // of one that cannot be read, all frames count
 		}
 		v.states = nil
 		v.metas = slices.DeleteFunc(v.metas, func(m indexed) bool { return m.index <= pos.Index })
@@ -218,9 +231,12 @@ func (r *repair) restoreState(all []*survey, readopted map[uint32]bool) error {
 // mendLog drops entries that lead nowhere, takes in frames that have none,
 // gives up what is still missing, and begins a new segment.
 func (r *repair) mendLog(l *Log, v *survey, w testimony) error {
-	pos, err := r.kv.position(l)
+	pos, err := r.kv.position(l.gid)
 	if err != nil {
 		pos = segment.Position{}
+	}
+	if err := r.queue.Do(&Write{Deletes: [][]byte{cursorKey(l.gid)}}); err != nil {
+		return err
 	}
 	if err := r.adoptGeneration(l, v); err != nil {
 		return err
@@ -240,11 +256,14 @@ func (r *repair) mendLog(l *Log, v *survey, w testimony) error {
 		return err
 	}
 	for part := range slices.Chunk(found, tendKeys) {
-		set := &Write{}
+		index := l.anyIndexWriter()
 		for _, e := range part {
-			set.Sets = append(set.Sets, KV{l.storedKey(e.Last), e.append(nil, nil)})
+			if e.Base == l.Rewritten() {
+				index.endRun()
+			}
+			index.add(e, nil)
 		}
-		if err := r.queue.Do(set); err != nil {
+		if err := r.queue.Do(&Write{Sets: index.take()}); err != nil {
 			return err
 		}
 	}
@@ -279,7 +298,7 @@ func (r *repair) mendLog(l *Log, v *survey, w testimony) error {
 		v.last = pos
 	}
 	for _, e := range good { // the number of a missing segment is not used again
-		if !rewrittenSegment(e.at.Segment) {
+		if logindex.Own(e.at.Segment) {
 			v.last.Segment = max(v.last.Segment, e.at.Segment)
 		}
 	}
@@ -293,114 +312,22 @@ func (r *repair) mendLog(l *Log, v *survey, w testimony) error {
 	return r.queue.Do(&Write{Sets: []KV{{logKey(l.gid, 'p'), appendPosition(nil, l.segs.End())}}})
 }
 
-// mendEntries lets a raft log go on behind every entry that may have been. Raft begins
-// anew there with all that is left, so that members which come later get it as well.
-func (r *repair) mendEntries(l *Log, v *survey, end record.Offset) error {
-	if err := r.kv.loadLast(l); err != nil {
-		l.lastIndex.Store(0)
-	}
-	last := l.lastEntry()
-	if v.lastEntry.Index > last.Index {
-		last.Index = v.lastEntry.Index
-	}
-	last.Term = max(last.Term, v.lastEntry.Term)
-	last.Index += doubtSkip
-	m := Mark{EntryID: last, Next: end}
-	n := &renumbering{l: l, last: last}
-	if err := l.scanStored(l.gen.Load(), l.Start(), n.take); err != nil {
-		return err
-	}
-	if n.begun {
-		m.Next = n.begin
-	}
-	n.w.Sets = append(n.w.Sets, m.Set(l)) // last: without it the indexes are found to be wrong
-	if err := r.queue.Do(&n.w); err != nil {
-		return err
-	}
-	l.lastIndex.Store(n.last.Index)
-	l.lastTerm.Store(n.last.Term)
-	return nil
-}
-
-// renumbering gives the batches of a raft log the indexes behind last, in its term, and
-// puts blank ones where some are missing.
-type renumbering struct {
-	l           *Log
-	last        EntryID
-	begun       bool
-	begin, next record.Offset
-	w           Write
-	size        int
-	buf         []byte
-}
-
-func (n *renumbering) take(k, v []byte) error {
-	e, inline, err := decodeEntry(k, v)
-	if err != nil {
-		return err
-	}
-	payload := inline
-	if inline == nil {
-		if payload, err = n.l.segsOf(e.at.Segment).Read(e.at, n.buf[:0]); err != nil {
-			return err
-		}
-		n.buf = payload
-	}
-	// Of what was rewritten the entry counts the offsets of dropped batches as its own.
-	first := max(e.Base, n.l.Start())
-	e.Base = max(e.Base, record.Batch(payload).BaseOffset())
-	if !n.begun {
-		n.begun, n.begin = true, min(first, e.Base) // it may begin before the log does
-		n.next = n.begin
-	}
-	for n.next < e.Base {
-		end := min(e.Base, n.next+record.BlankMax)
-		// Of the epoch behind it: with a newer one consumers would take all that follows
-		// for cut off.
-		blank := record.Blank(n.next, end, record.Batch(payload).LeaderEpoch())
-		if err := n.set(Entry{Base: n.next, Last: end - 1, Bytes: len(blank), MaxTime: blank.MaxTimestamp()}, blank); err != nil {
-			return err
-		}
-	}
-	return n.set(e, inline)
-}
-
-// set stores e with the next index.
-func (n *renumbering) set(e Entry, inline []byte) error {
-	n.last.Index++
-	e.Index, e.Term, n.next = n.last.Index, n.last.Term, e.Last+1
-	value := e.append(nil, inline)
-	n.w.Sets = append(n.w.Sets, KV{n.l.storedKey(e.Last), value})
-	if n.size += len(value); n.size < rewriteBytes && len(n.w.Sets) < tendKeys {
-		return nil
-	}
-	err := n.l.queue.Do(&n.w)
-	n.w, n.size = Write{}, 0
-	return err
-}
-
 // dropBad deletes the entries whose batch cannot be read, and returns the
 // others. With keep, only an entry that is itself damaged is deleted.
 func (r *repair) dropBad(l *Log, keep bool) (good []Entry, err error) {
 	var bad [][]byte
 	kept := Doubt{Log: l.name, What: "damaged batches are kept: the node replaces them from the other replicas once it runs"}
 	var buf []byte
-	err = l.scanStored(l.gen.Load(), 0, func(k, v []byte) error {
-		e, inline, err := decodeEntry(k, v)
-		replaceable := keep && err == nil
-		if err == nil && inline != nil && !whole(v) {
+	take := func(e Entry, v []byte) error {
+		var err error
+		if e.at.Segment != 0 {
+			buf, err = l.segsOf(e.at.Segment).Read(e.at, buf[:0])
+		} else if !whole(v) {
 			err = errors.New("checksum")
-		}
-		if err == nil && inline == nil {
-			var out []byte
-			if out, err = l.segsOf(e.at.Segment).Read(e.at, buf[:0]); cap(out) > 0 {
-				buf = out
-			}
 		}
 		switch {
 		case err == nil:
-		case !replaceable:
-			bad = append(bad, slices.Clone(k))
+		case !keep:
 			return nil
 		case e.Last < l.Start():
 		case kept.Next == 0:
@@ -410,6 +337,21 @@ func (r *repair) dropBad(l *Log, keep bool) (good []Entry, err error) {
 		}
 		good = append(good, e)
 		return nil
+	}
+	err = l.scanStored(l.gen.Load(), 0, func(kv KV, from record.Offset) error {
+		before := len(good)
+		if l.expand(kv, from, take) != nil || len(good) == before {
+			good, bad = good[:before], append(bad, slices.Clone(kv.Key))
+			return nil
+		}
+		if x, _ := decodeValue(kv.Key, kv.Value); x.Batches == len(good)-before {
+			return nil
+		}
+		rest := l.indexWriterAt(kv.Key)
+		for _, e := range good[before:] {
+			rest.add(e, nil)
+		}
+		return l.beginEdit().commit([]KV{kv}, rest.take()...)
 	})
 	if err != nil {
 		return nil, err

@@ -10,6 +10,8 @@ import (
 	"sync/atomic"
 
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/persistence/internal/logindex"
+	"github.com/sluicehq/sluice/persistence/internal/sharedlog"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -24,14 +26,18 @@ type tail struct {
 }
 
 // replay takes the frames that Badger does not know as if they had just been
-// appended: under a lazy policy they were acknowledged. They are copied into
+// appended: they may have been acknowledged. They are copied into
 // a new segment first, since what was never synced may vanish after it was
 // read, and so that what is not taken can never come back.
-func (rc *recovery) replay() error {
+func (rc *recovery) replay(w testimony) error {
+	shared, err := rc.loader.sharedTail(w)
+	if err != nil {
+		return err
+	}
 	tails := map[uint32]*tail{}
 	var order []*tail
 	for _, l := range rc.catalogue.sortedLogs() {
-		t, err := readTail(l)
+		t, err := readTail(l, shared.Batches[l.gid])
 		if err != nil {
 			return fmt.Errorf("log %s: %w", l.name, err)
 		}
@@ -44,7 +50,29 @@ func (rc *recovery) replay() error {
 	if err := copyTails(order); err != nil {
 		return err
 	}
-	return rc.queue.indexTails(order)
+	if err := rc.dir.shared.Resume(shared); err != nil {
+		return err
+	}
+	if err := rc.queue.indexTails(order); err != nil || shared.End.Segment == 0 {
+		return err
+	}
+	return rc.queue.Do(sharedPosition(shared.End))
+}
+
+// sharedTail reads the shared frames that Badger may not know. With damage it returns none.
+func (ld *loader) sharedTail(w testimony) (*sharedlog.Tail, error) {
+	pos, err := ld.kv.position(sharedlog.GID)
+	if err == nil {
+		var t *sharedlog.Tail
+		if t, err = ld.dir.shared.ReadTail(pos, w.shared); !errors.Is(err, sharedlog.ErrDamaged) {
+			return t, err
+		}
+	}
+	doubts := []Doubt{{What: err.Error()}}
+	for _, l := range ld.catalogue.RaftLogs() {
+		doubts = append(doubts, Doubt{Log: l.name, First: l.Next(), Next: max(l.Next(), record.Offset(w.high)), What: "possibly lost with those batches"})
+	}
+	return &sharedlog.Tail{}, &ErrDamaged{Dir: ld.dir.path, Doubts: doubts}
 }
 
 // copiesAtOnce share the memory that one group takes.
@@ -73,14 +101,28 @@ func copyTails(tails []*tail) error {
 	return errors.Join(errs...)
 }
 
-// readTail collects the frames behind the position of l.
-func readTail(l *Log) (*tail, error) {
-	pos, err := l.kv.position(l)
+// readTail collects the frames behind the position of l, and puts its shared ones between them.
+func readTail(l *Log, shared []segment.Frame) (*tail, error) {
+	pos, err := l.kv.position(l.gid)
 	if err != nil {
 		return nil, &ErrDamaged{Dir: l.dir.path, Doubts: []Doubt{{Log: l.name, What: err.Error()}}}
 	}
 	t := &tail{log: l, pos: pos}
 	end, newest := l.handed, l.lastEntry()
+	sharing := len(shared) > 0
+	takeShared := func() {
+		for ; len(shared) > 0; shared = shared[1:] {
+			f := shared[0]
+			if f.Entry <= newest.Index {
+				continue
+			}
+			if f.Base != end || !follows(newest.Index, f.Entry, f.Type) {
+				return
+			}
+			t.frames, end, newest = append(t.frames, f), f.Base+record.Offset(f.Count), EntryID{f.Entry, f.Term}
+		}
+	}
+	takeShared()
 	at := pos
 	if pos.Segment > l.segs.Last() {
 		return nil, l.damaged(end, end, l.segs.Path(pos.Segment)+" is missing")
@@ -115,6 +157,8 @@ func readTail(l *Log) (*tail, error) {
 			switch {
 			case f.Kind == segment.Anew:
 				return fmt.Errorf("%w: it starts an uncommitted log reset", errTail)
+			case f.Cut && sharing:
+				return fmt.Errorf("%w: it starts an uncommitted truncation", errTail)
 			case f.GID != l.gid:
 				return fmt.Errorf("%w: it belongs to log %d", errTail, f.GID)
 			case f.Kind == segment.Batch && f.Term < last.Term:
@@ -134,9 +178,13 @@ func readTail(l *Log) (*tail, error) {
 			kept.Meta, kept.Payload = bytes.Clone(f.Meta), nil
 			kept.Shares = slices.Clone(f.Shares)
 			t.frames = append(t.frames, kept)
+			takeShared()
 			return nil
 		}
 		to, why, err := segment.ScanFile(l.segs.Folder(), from, segment.Decrypting(l.dir.cipher, take, func(why error) error { return why }))
+		if err != nil && !errors.Is(err, errTail) && !errors.Is(err, segment.ErrFrame) {
+			return nil, l.damaged(end, end, err.Error()) // what cannot be read may have been acknowledged
+		}
 		if why == nil {
 			why = err
 		}
@@ -145,6 +193,9 @@ func readTail(l *Log) (*tail, error) {
 			t.why = why
 			break
 		}
+	}
+	if len(shared) > 0 { // its predecessor was durable before it was written
+		return nil, l.damaged(end, max(end, shared[0].Base), "missing before a batch in a shared segment")
 	}
 	return t, nil
 }
@@ -237,8 +288,12 @@ func copyTail(t *tail) error {
 		return err
 	}
 	for rest := t.frames; len(rest) > 0; {
+		if logindex.Shared(rest[0].At.Segment) {
+			rest = rest[1:]
+			continue
+		}
 		n, size := 0, 0
-		for n < len(rest) && size < groupBytes/copiesAtOnce && n < txnKeys/4 {
+		for n < len(rest) && !logindex.Shared(rest[n].At.Segment) && size < groupBytes/copiesAtOnce && n < txnKeys/4 {
 			f := &rest[n]
 			if f.Kind == segment.Batch {
 				p, err := l.segs.Read(f.At, record.GetBuffer(int(f.At.Bytes)))
@@ -280,9 +335,17 @@ func (q *writeQueue) indexTails(order []*tail) error {
 	slices.SortStableFunc(all, func(a, b indexing) int { return cmp.Compare(a.f.Write, b.f.Write) })
 	var b *bundle
 	q.mu.Lock()
+	open := map[*Log]*bundle{} // of shared frames alone, which become one run
 	for i, x := range all {
-		part := bundleOf(x.t.log, x.f)
-		if i > 0 && all[i-1].f.Write == x.f.Write {
+		l, shared := x.t.log, logindex.Shared(x.f.At.Segment)
+		part := bundleOf(l, x.f)
+		if run := open[l]; shared && run != nil && len(run.entries) < unpackedMax {
+			run.entries, run.bytes = append(run.entries, part.entries...), run.bytes+changeBytes
+			continue
+		}
+		if delete(open, l); shared {
+			open[l] = part
+		} else if i > 0 && all[i-1].f.Write == x.f.Write {
 			b.also = append(b.also, part)
 			continue
 		}

@@ -32,7 +32,7 @@ const restoreReserve = 64 << 20
 
 // storeFiles are the names that a store creates in its directory while it is restored.
 var storeFiles = []string{"badger", "segments", "aside", "format", "format.new", "id", "id.new", "witness", "sums", "sums.new", namesFile, ballastName, "lock",
-	"keys", "keys.new", "keys.copy", "keys.copy.new"}
+	"keys", "keys.new", "keys.copy", "keys.copy.new", movesFolder}
 
 // RestoreOptions are the settings of a restore.
 type RestoreOptions struct {
@@ -318,6 +318,9 @@ func (r *Restore) seal(next incarnation) error {
 	if err := r.checkSpace(0); err != nil {
 		return err
 	}
+	if err := r.moveIndex(); err != nil {
+		return err
+	}
 	err := r.db.Update(func(txn *badger.Txn) error { return txn.Set(sequenceKey(nil, next.sequence), nil) })
 	err = errors.Join(err, r.db.Close())
 	if r.db = nil; err != nil {
@@ -330,7 +333,7 @@ func (r *Restore) seal(next incarnation) error {
 	}
 	w := testimony{sequence: next.sequence, high: r.info.High + next.offsetGap, nextGID: r.info.NextGID, boot: r.dir.boot}
 	return errors.Join(
-		r.dir.writeFormat(storeFormat(r.info.Format).extended()),
+		r.dir.writeFormat(storeFormat(r.info.Format).plain()),
 		r.dir.writeFile("id", []byte(idLine(r.info.ID))),
 		os.WriteFile(filepath.Join(r.dir.path, "witness"), w.encode(), 0o600), // Open rewrites and syncs it
 	)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
@@ -26,7 +27,7 @@ func (r *Restore) reencrypts() bool { return r.opt.Source != nil || r.dir.cipher
 // Cipher returns what encrypts the new store, or nil. File encrypts only segments with it.
 func (r *Restore) Cipher() *encryption.Cipher { return r.dir.cipher }
 
-var segmentName = regexp.MustCompile(`^segments/([0-9a-f]{8})(?:/g([0-9a-f]{8}))?/([0-9a-f]{8})\.seg$`)
+var segmentName = regexp.MustCompile(`^segments/([0-9a-f]{8})(?:/g[0-9a-f]{8}|/packs)?/([0-9a-f]{8})\.seg$`)
 
 // reencryptSegment holds one segment in memory, so that no plaintext reaches the disk.
 func (r *Restore) reencryptSegment(name, path string, content io.Reader) error {
@@ -35,10 +36,10 @@ func (r *Restore) reencryptSegment(name, path string, content io.Reader) error {
 		return fmt.Errorf("the backup holds a file %.200q, which is not a segment", name)
 	}
 	number := func(hex string) uint32 {
-		n, _ := strconv.ParseUint(hex, 16, 32) // 0 without a generation
+		n, _ := strconv.ParseUint(hex, 16, 32) // segmentName has matched
 		return uint32(n)
 	}
-	gid, gen, id := number(parts[1]), number(parts[2]), number(parts[3])
+	gid, id := number(parts[1]), number(parts[2])
 	r.segment.Reset()
 	if _, err := r.segment.ReadFrom(content); err != nil {
 		return err
@@ -53,43 +54,24 @@ func (r *Restore) reencryptSegment(name, path string, content io.Reader) error {
 		}
 	}
 	defer r.dir.files.Forget(gid)
-	u := entryUpdate{gid: gid, generation: gen, read: r.db.NewTransaction(false), write: r.db.NewWriteBatch()}
-	defer u.read.Discard()
-	defer u.write.Cancel()
-	if err := r.log.Import(id, r.segment.Bytes(), r.opt.Source, u.moveEntry); err != nil {
+	var moves []byte
+	err := r.log.Import(id, r.segment.Bytes(), r.opt.Source, func(f *segment.Frame, was segment.Place) error {
+		moves = appendMove(moves, was, f.At)
+		return nil
+	})
+	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
-	return errors.Join(u.movePosition(r.log.End()), r.log.Sync(), u.write.Flush())
-}
-
-// entryUpdate points Badger at the new places of one segment's frames.
-type entryUpdate struct {
-	gid, generation uint32
-	read            *badger.Txn
-	write           *badger.WriteBatch
-}
-
-// moveEntry updates the entry that points to was. A dead frame has none.
-func (u entryUpdate) moveEntry(f *segment.Frame, was segment.Place) error {
-	key := frameEntry(f).appendKey(nil, u.gid)
-	if u.generation != 0 {
-		key = (&generation{number: u.generation}).entryKey(u.gid, frameEntry(f).Last)
-	}
-	value, err := getFrom(u.read, key)
-	if value == nil {
-		return err
-	}
-	e, _, err := decodeEntry(key, value)
-	if err != nil || e.at != was {
-		return nil // Finish reports a live entry that is damaged
-	}
-	e.at = f.At
-	return u.write.Set(key, e.append(nil, nil))
+	table := r.dir.movesFile(gid, id)
+	return errors.Join(
+		os.MkdirAll(filepath.Dir(table), 0o700), os.WriteFile(table, moves, 0o600), r.log.Sync(),
+		r.db.Update(func(txn *badger.Txn) error { return movePosition(txn, gid, r.log.End()) }),
+	)
 }
 
 // movePosition updates the log's position if it is in this segment: a snapshot ends there.
-func (u entryUpdate) movePosition(end segment.Position) error {
-	value, err := getFrom(u.read, logKey(u.gid, 'p'))
+func movePosition(txn *badger.Txn, gid uint32, end segment.Position) error {
+	value, err := getFrom(txn, logKey(gid, 'p'))
 	if value == nil {
 		return err
 	}
@@ -98,7 +80,7 @@ func (u entryUpdate) movePosition(end segment.Position) error {
 		return err
 	}
 	p.Offset, p.CRC = end.Offset, end.CRC
-	return u.write.Set(logKey(u.gid, 'p'), appendPosition(nil, p))
+	return txn.Set(logKey(gid, 'p'), appendPosition(nil, p))
 }
 
 // verifyReencrypted reads every batch of the new store.

@@ -4,9 +4,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 
+	"github.com/sluicehq/sluice/persistence/internal/logindex"
+	"github.com/sluicehq/sluice/persistence/internal/packing"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -21,14 +21,6 @@ import (
 // rewriteBytes bounds what one transaction takes of a rewriting.
 const rewriteBytes = txnBytes / 2
 
-// rewrittenFrame is the frame of a batch as it is from now on.
-func rewrittenFrame(e Entry, payload []byte) [1]segment.Frame {
-	return [1]segment.Frame{{
-		Kind: segment.Batch, Base: e.Base, Count: uint32(e.Last - e.Base + 1), MaxTime: e.MaxTime,
-		Entry: e.Index, Term: e.Term, Type: e.Type, Payload: payload,
-	}}
-}
-
 // Rewrite writes the batches of a log below an offset anew. Its methods are
 // called by one goroutine; readers and writers of the log go on meanwhile.
 type Rewrite struct {
@@ -37,10 +29,13 @@ type Rewrite struct {
 	base record.Offset // of the next entry, with the offsets of those dropped
 	has  bool          // base is set
 	kept bool          // there is an entry
-	made bool          // the folder is there
 	w    Write
 	size int
 	over bool
+
+	run      logindex.Writer
+	weight   int64 // of the batches so far
+	unsynced int   // bytes
 
 	anews uint64 // of the log when it began
 }
@@ -63,7 +58,7 @@ func (l *Log) Rewrite(to record.Offset) (*Rewrite, error) {
 	if to <= l.Start() || to >= l.Next() {
 		return nil, fmt.Errorf("compact %s up to offset %d: the log spans %d to %d", l.name, to, l.Start(), l.Next())
 	}
-	if err := l.queue.flushLazy(); err != nil {
+	if err := l.queue.flushLog(l); err != nil {
 		return nil, err
 	}
 	if !l.rewriting.CompareAndSwap(false, true) {
@@ -89,6 +84,7 @@ func (l *Log) Rewrite(to record.Offset) (*Rewrite, error) {
 		l.rewriting.Store(false)
 		return nil, fmt.Errorf("compact %s: %w", l.name, err)
 	}
+	r.run.Reset(g.segs)
 	return r, nil
 }
 
@@ -107,42 +103,62 @@ func (r *Rewrite) Keep(e Entry, payload []byte) error {
 	}
 	r.Drop(e)
 	e.Base, e.Bytes, e.at = r.base, len(payload), segment.Place{}
-	inline := payload
-	if len(payload) > r.l.opt.Threshold || r.l.tender.purger.crowded.Load() {
-		if err := r.frame(&e, payload); err != nil {
-			return err
-		}
-		inline = nil
-	}
-	value := e.append(nil, inline)
-	r.w.Sets = append(r.w.Sets, KV{r.g.entryKey(r.l.gid, e.Last), value})
-	r.size += len(value) + changeBytes
 	r.has, r.kept = false, true
-	if r.size < rewriteBytes && len(r.w.Sets) < tendKeys {
+	if err := r.put(e, payload); err != nil {
+		return fmt.Errorf("compact %s: %w", r.l.name, err)
+	}
+	if r.size < rewriteBytes && len(r.w.Sets) < tendKeys && r.unsynced < groupBytes {
 		return nil
 	}
 	return r.flush()
 }
 
-// frame puts payload into a segment of the generation.
-func (r *Rewrite) frame(e *Entry, payload []byte) error {
-	if !r.made {
-		// The folder of the log need not be there: small batches want none.
-		folder := r.l.segs.Folder()
-		if err := os.MkdirAll(folder, 0o700); err != nil {
+// put adds a batch to the current run. A generation's first small batches stay in Badger, so that a
+// small one needs no file.
+func (r *Rewrite) put(e Entry, payload []byte) error {
+	inline := len(payload) <= r.l.opt.Threshold && r.weight < packing.MinWeight && !r.l.tender.purger.crowded.Load()
+	r.weight += packing.Weight(1, int64(len(payload)))
+	if inline {
+		r.set(e.Last, e.append(nil, payload))
+		return nil
+	}
+	if !r.run.Takes(e.Base) {
+		if err := r.endRun(); err != nil {
 			return err
 		}
-		if err := segment.SyncDir(r.l.opt.Faults, filepath.Dir(folder)); err != nil {
-			return r.failed(err)
+	}
+	r.unsynced += len(payload)
+	return r.run.Copy(e.row(), payload)
+}
+
+// directoryRows is the least that is worth a directory.
+const directoryRows = 32
+
+func (r *Rewrite) endRun() error {
+	rows, err := r.run.Flush()
+	if err != nil {
+		return err
+	}
+	if len(rows) < directoryRows {
+		for _, row := range rows {
+			r.set(row.Last, rowEntry(row).append(nil, nil))
 		}
-		r.made = true
+		r.run.Reset(r.g.segs)
+		return nil
 	}
-	f := rewrittenFrame(*e, payload)
-	if err := r.g.segs.Append(f[:]); err != nil {
-		return fmt.Errorf("compact %s: %w", r.l.name, err)
+	if err := r.l.dir.upgradeFormat(packedFormat); err != nil {
+		return err
 	}
-	e.at = f[0].At
-	return nil
+	packed, err := r.run.Finish()
+	if err == nil {
+		r.set(packed.Last, packed.Encode())
+	}
+	return err
+}
+
+func (r *Rewrite) set(last record.Offset, value []byte) {
+	r.w.Sets = append(r.w.Sets, KV{r.g.entryKey(r.l.gid, last), value})
+	r.size += len(value) + changeBytes
 }
 
 // flush makes the entries so far durable, behind their payloads. Nobody looks
@@ -153,18 +169,12 @@ func (r *Rewrite) flush() error {
 	}
 	if r.g.segs.Dirty() {
 		if err := r.g.segs.Sync(); err != nil {
-			return r.failed(err)
+			return r.l.syncFailed(err)
 		}
 	}
 	err := r.l.queue.Do(&r.w)
-	r.w.Sets, r.size = r.w.Sets[:0], 0
+	r.w.Sets, r.size, r.unsynced = r.w.Sets[:0], 0, 0
 	return err
-}
-
-// failed stops the store: what the disk has refused once is not tried again.
-func (r *Rewrite) failed(err error) error {
-	r.l.health.fail(err)
-	return r.l.health.failure()
 }
 
 // Finish makes the new batches those that count, in one transaction together
@@ -179,7 +189,10 @@ func (r *Rewrite) Finish(sets ...KV) error {
 	case r.has:
 		return errors.Join(fmt.Errorf("compact %s: %w", r.l.name, ErrDropped), r.Cancel())
 	}
-	err := r.flush()
+	err := r.endRun()
+	if err == nil {
+		err = r.flush()
+	}
 	if err == nil && r.g.segs.Last() != 0 {
 		err = r.seal()
 	}
@@ -208,7 +221,7 @@ func (r *Rewrite) seal() error {
 		return err
 	}
 	if err := r.g.segs.Sync(); err != nil {
-		return r.failed(err)
+		return r.l.syncFailed(err)
 	}
 	return nil
 }

@@ -1,14 +1,13 @@
 package persistence
 
 import (
-	"bytes"
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"hash/crc32"
 	"path/filepath"
 	"sync/atomic"
 
+	"github.com/sluicehq/sluice/persistence/internal/logindex"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -21,15 +20,15 @@ type rewritten struct {
 
 // generation is the entries of a log below an offset, rewritten.
 type generation struct {
-	number uint32
-	to     record.Offset // entries below lie in it
-	segs   *segment.Log  // of its payloads; numbered from generationSegments on
+	number   uint32
+	to       record.Offset // entries below lie in it
+	runFiles               // of its payloads; numbered from generationSegments on
 }
 
 const (
 	// generationSegments is added to the numbers of segments that belong to a
 	// generation: a place says so which of the two logs of segments it is in.
-	generationSegments = 1 << 31
+	generationSegments = logindex.GenerationSegments
 
 	generationSize = 21
 )
@@ -76,15 +75,9 @@ func generationFolder(dir string, number uint32) string {
 // openGeneration opens the segments of generation number; new ones come behind
 // last.
 func (l *Log) openGeneration(g *generation, last uint32) (err error) {
-	g.segs, err = segment.OpenFolder(l.dir.files, l.generationDir(g.number), l.gid, segment.Options{
-		Cipher: l.dir.cipher,
-		Bytes:  l.opt.SegmentBytes,
-		Faults: l.opt.Faults,
-		State:  l.stateFrame,
-	})
+	g.segs, err = l.openRuns(l.generationDir(g.number), max(last, generationSegments))
 	if err == nil {
 		g.segs.SetLimits(segment.Limits{Bytes: l.segs.Limits().Bytes})
-		g.segs.Continue(segment.Position{Segment: max(last, generationSegments)}, true)
 	}
 	return err
 }
@@ -105,93 +98,42 @@ func (l *Log) loadGeneration(repairing bool) error {
 	if err := l.openGeneration(&g, last); err != nil {
 		return err
 	}
-	for _, info := range g.segs.Segments() {
-		if end, ok, err := segment.ReadFooter(g.segs.Path(info.ID)); err != nil {
-			return err
-		} else if ok {
-			g.segs.SetLast(info.ID, end)
-		} else {
-			g.segs.SetLast(info.ID, g.to-1)
-		}
-	}
-	g.segs.SetSafe(segment.All)
 	l.gen.Store(&g)
 	return nil
 }
 
 // Rewritten is where the last rewriting of the log ended; 0 if there was none.
-func (l *Log) Rewritten() record.Offset {
-	if g := l.gen.Load(); g != nil {
-		return g.to
-	}
-	return 0
-}
+func (l *Log) Rewritten() record.Offset { return l.gen.Load().end() }
 
-// segsOf is where the segment with this number lies.
-func (l *Log) segsOf(id uint32) *segment.Log {
-	if g := l.gen.Load(); g != nil && rewrittenSegment(id) {
-		return g.segs
+func (g *generation) end() record.Offset {
+	if g == nil {
+		return 0
 	}
-	return l.segs
+	return g.to
 }
 
 // rewrittenSegment says whether the segment with this number is a generation's.
 func rewrittenSegment(id uint32) bool { return id >= generationSegments }
 
-// scanStored gives the keys and values of the entries from the one that holds
-// from on, those of generation g first.
-func (l *Log) scanStored(g *generation, from record.Offset, fn func(k, v []byte) error) error {
+// scanStored gives the index values from the one that holds from on, those of generation g first.
+// With each comes the offset from which it counts: a run may begin in what a generation has replaced.
+func (l *Log) scanStored(g *generation, from record.Offset, fn func(kv KV, from record.Offset) error) error {
+	take := func(k, v []byte) error {
+		err := fn(KV{k, v}, from)
+		from = offsetOf(k) + 1
+		return err
+	}
 	if g.holds(from) {
-		if err := l.kv.scan(generationPrefix(l.gid, g.number), g.entryKey(l.gid, from), fn); err != nil {
+		if err := l.kv.scan(generationPrefix(l.gid, g.number), g.entryKey(l.gid, from), take); err != nil {
 			return err
 		}
 		from = g.to
 	}
-	return l.kv.scan(logKey(l.gid, 'o'), entryKey(l.gid, from), fn)
+	return l.kv.scan(logKey(l.gid, 'o'), entryKey(l.gid, from), take)
 }
 
-// firstFrom is the first entry that ends at from or behind it, and lies in no
-// generation; a nil key: there is none.
-func (l *Log) firstFrom(from record.Offset) (key, value []byte, err error) {
-	err = l.kv.scan(logKey(l.gid, 'o'), entryKey(l.gid, from), func(k, v []byte) error {
-		key, value = bytes.Clone(k), bytes.Clone(v)
-		return errStop
-	})
-	if errors.Is(err, errStop) {
-		err = nil
-	}
-	return key, value, err
-}
-
-// lastBefore is the last entry that ends before to; a nil key: there is none.
-func (l *Log) lastBefore(to record.Offset) (k, v []byte, err error) {
-	g := l.gen.Load()
-	if !g.holds(to - 1) {
-		k, v, err = l.kv.lastKeyTo(logKey(l.gid, 'o'), entryKey(l.gid, to-1))
-		if err != nil || g == nil || k != nil && !g.holds(offsetOf(k)) {
-			return k, v, err
-		}
-	}
-	return l.kv.lastKeyTo(generationPrefix(l.gid, g.number), g.entryKey(l.gid, to-1))
-}
+// compacted says that k is the key of a generation's index value.
+func compacted(k []byte) bool { return k[5] == 'w' }
 
 // holds says whether the entry that holds offset lies in g.
 func (g *generation) holds(offset record.Offset) bool { return g != nil && offset < g.to }
-
-// findIn gives fn the entry of g that holds offset. It need not end there: the
-// offsets of what was dropped belong to the entry behind.
-func (l *Log) findIn(g *generation, offset record.Offset, fn func(k, v []byte) error) error {
-	err := l.kv.scan(generationPrefix(l.gid, g.number), g.entryKey(l.gid, offset), func(k, v []byte) error {
-		if err := fn(k, v); err != nil {
-			return err
-		}
-		return errStop
-	})
-	switch {
-	case errors.Is(err, errStop):
-		return nil
-	case err == nil:
-		return fmt.Errorf("compaction generation %d has no entry for it", g.number)
-	}
-	return err
-}

@@ -40,7 +40,7 @@ func (v *survey) takeGeneration(folder string, ids []uint32) error {
 	for _, id := range ids {
 		_, err := v.salvage(folder, id, func(f *segment.Frame) error {
 			switch {
-			case f.Kind == segment.State && !v.known:
+			case f.Kind == segment.State && !v.known && len(f.Meta) > 0:
 				st, err := decodeState(bytes.Clone(f.Meta))
 				if err != nil {
 					return err

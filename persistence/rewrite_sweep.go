@@ -95,14 +95,13 @@ func (t *tender) sweepGenerations(l *Log, start record.Offset) error {
 	if err := t.deleteKeys(prefix, prefix, func(k []byte) bool { return offsetOf(k) < start }); err != nil {
 		return err
 	}
-	if start >= g.to && g.segs.Last() != 0 { // Unlink always keeps the newest segment
+	if start >= g.to && g.segs.Last() != 0 {
 		if err := segment.Before(t.opt.Faults, segment.OpUnlink, g.segs.Folder()); err != nil {
 			return err
 		}
 		return g.segs.Remove()
 	}
-	_, err := g.segs.Unlink(start, segment.All)
-	return err
+	return nil
 }
 
 // firstGeneration is the lowest number of a generation that has entries.

@@ -3,6 +3,7 @@ package persistence
 import (
 	"cmp"
 	"errors"
+	"math"
 
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
@@ -17,14 +18,14 @@ func (s *Store) FindLog(name string) *Log { return s.catalogue.byName(name) }
 // It stops after damage, which it returns as a read would; next is then behind it.
 func (l *Log) Scrub(from, to record.Offset, limit int) (next record.Offset, bytes int, err error) {
 	for {
-		g, cut, inlined, start := l.gen.Load(), l.number.Load(), l.release.inlined.Load(), l.Start()
+		g, cut, moves, start := l.gen.Load(), l.number.Load(), l.editor.moves.Load(), l.Start()
 		next, bytes, err = l.scrubOnce(max(from, start), to, limit)
 		switch {
 		case err == nil:
 			return next, bytes, nil
 		case l.isDeleted():
 			return to, 0, nil
-		case g != l.gen.Load(), l.cutSince(cut), inlined != l.release.inlined.Load(), errors.Is(err, ErrCut):
+		case g != l.gen.Load(), l.cutSince(cut), moves != l.editor.moves.Load(), errors.Is(err, ErrCut):
 			continue // the batches were moved or replaced meanwhile
 		}
 		var d *ErrDamaged
@@ -40,14 +41,15 @@ func (l *Log) Scrub(from, to record.Offset, limit int) (next record.Offset, byte
 func (l *Log) scrubOnce(from, to record.Offset, limit int) (next record.Offset, bytes int, err error) {
 	cut := l.number.Load()
 	end := min(to, l.Next())
-	if memory := l.memoryFrom(0, 1); len(memory) > 0 { // not on the disk yet
+	memory := l.memoryFrom(0, math.MaxInt)
+	if len(memory) > 0 {
 		end = min(end, memory[0].Base)
 	}
 	var r run
 	var inline error
 	next = to
 	// walk would take damage that fn returns for certain, so that is kept aside.
-	_, err = l.walk(from, end, cut, func(e Entry, v []byte) (bool, error) {
+	take := func(e Entry, v []byte) (bool, error) {
 		switch {
 		case e.at.Segment != 0:
 			r.add(e)
@@ -62,7 +64,15 @@ func (l *Log) scrubOnce(from, to record.Offset, limit int) (next record.Offset, 
 		}
 		next = e.Last + 1
 		return false, nil
-	})
+	}
+	reached, err := l.walk(from, end, cut, take)
+	if more := err == nil && reached == end; !l.Lazy() { // those of a lazy log are not on the disk yet
+		for _, e := range memory {
+			if more && e.Last >= from && e.Base < to {
+				more, _ = take(e, nil)
+			}
+		}
+	}
 	intact, failed := r.scrub(l)
 	return next, bytes + intact, cmp.Or(failed, inline, err)
 }

@@ -28,11 +28,13 @@ func TestTheFirstErrorOfTheDiskIsTheLast(t *testing.T) {
 			})
 			l := openLog(t, s, "a", persistence.LogOptions{})
 			submit(t, s, appendOf(l, 0, 80<<10, 1))
+			must(t, s.CheckpointForTest())
 			boom := errors.New("the disk is gone")
 			g.mu.Lock()
 			g.fail[op] = boom
 			g.mu.Unlock()
 			w := appendOf(l, 1, 80<<10, 1)
+			w.Strict = op == persistence.OpCommit // else its acknowledgement needs no commit
 			if err := try(s, w); op != persistence.OpWitness && !errors.Is(err, boom) {
 				t.Fatalf("a write on a broken disk: %v", err)
 			}

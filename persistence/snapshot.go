@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
+
+	"github.com/sluicehq/sluice/persistence/internal/sharedlog"
 )
 
 // ErrSnapshotOpen is returned by Snapshot while another snapshot is open.
@@ -38,6 +40,7 @@ type Snapshot struct {
 
 	s        *snapshotter
 	logs     map[uint32]*snapshotLog
+	shared   snapshotLog       // has only sizes
 	segments []snapshotSegment // not yet copied
 	checked  time.Time         // when checkSpace last looked at the volume
 
@@ -127,6 +130,10 @@ func (p *Snapshot) capture() error {
 	if err := errors.Join(s.dir.removeSnapshotLinks(), os.Mkdir(s.dir.snapshotDir(), 0o700)); err != nil {
 		return err
 	}
+	p.shared = snapshotLog{gid: sharedlog.GID, sizes: map[uint32]int64{}}
+	if err := p.pinToPosition(&p.shared, s.dir.shared.Segments.Folder()); err != nil {
+		return err
+	}
 	for _, l := range logs {
 		several, err := l.several()
 		if err == nil {
@@ -155,7 +162,7 @@ func (p *Snapshot) begin() (logs []*Log, err error) {
 		p.txn = s.kv.versions.read()
 		logs = s.catalogue.sortedLogs()
 		p.Info = SnapshotInfo{
-			Format: int(s.dir.format(s.dir.extended.Load())), ID: s.dir.id, Taken: time.Now().UTC(), High: s.queue.high.Load(), NextGID: s.catalogue.unusedGID(), Logs: len(logs),
+			Format: int(s.dir.format(storeFormat(s.dir.plain.Load()))), ID: s.dir.id, Taken: time.Now().UTC(), High: s.queue.high.Load(), NextGID: s.catalogue.unusedGID(), Logs: len(logs),
 			Sequence: s.committer.sequence.Load() + 1, // the committer counts a transaction after it is visible
 		}
 	})

@@ -19,6 +19,7 @@ import (
 // snapshotLog is one log as a snapshot sees it.
 type snapshotLog struct {
 	log   *Log
+	gid   uint32
 	start record.Offset
 	gen   generation       // number 0: the log was never compacted
 	sizes map[uint32]int64 // of its segments, by id
@@ -26,15 +27,15 @@ type snapshotLog struct {
 
 // snapshotSegment is a segment that a hard link keeps on disk until it is copied.
 type snapshotSegment struct {
-	log        *Log
+	log        *Log // nil for a shared segment
 	id         uint32
 	path, link string
 	size       int64 // the part that belongs to the snapshot
 }
 
-// pin links the segments of l up to its position, and those of its current generation.
+// pin links the segments of l up to its position, its pack segments, and those of its current generation.
 func (p *Snapshot) pin(l *Log) error {
-	x := &snapshotLog{log: l, sizes: map[uint32]int64{}}
+	x := &snapshotLog{log: l, gid: l.gid, sizes: map[uint32]int64{}}
 	p.logs[l.gid] = x
 	start, err := p.get(logKey(l.gid, 'f'))
 	if err != nil {
@@ -43,23 +44,29 @@ func (p *Snapshot) pin(l *Log) error {
 	if start != nil {
 		x.start = offsetOf(start)
 	}
+	all := segment.Position{Segment: segment.All, Offset: math.MaxInt64}
 	v, err := p.get(generationKey(l.gid))
 	if err == nil && v != nil {
 		if x.gen, _, err = decodeGeneration(v); err == nil {
-			err = p.pinFolder(x, l.generationDir(x.gen.number), segment.Position{Segment: segment.All, Offset: math.MaxInt64})
+			err = p.pinFolder(x, l.generationDir(x.gen.number), all)
 		}
 	}
 	if err != nil {
 		return err
 	}
-	if v, err = p.get(logKey(l.gid, 'p')); err != nil || v == nil {
+	return errors.Join(p.pinFolder(x, l.packs.segs.Folder(), all), p.pinToPosition(x, l.segs.Folder()))
+}
+
+func (p *Snapshot) pinToPosition(x *snapshotLog, dir string) error {
+	v, err := p.get(logKey(x.gid, 'p'))
+	if err != nil || v == nil {
 		return err
 	}
 	end, err := decodePosition(v)
 	if err != nil {
 		return err
 	}
-	return p.pinFolder(x, l.segs.Folder(), end)
+	return p.pinFolder(x, dir, end)
 }
 
 func (p *Snapshot) pinFolder(x *snapshotLog, dir string, end segment.Position) error {
@@ -72,7 +79,7 @@ func (p *Snapshot) pinFolder(x *snapshotLog, dir string, end segment.Position) e
 			break
 		}
 		seg := snapshotSegment{log: x.log, id: id, path: segment.Path(dir, id)}
-		seg.link = filepath.Join(p.s.dir.snapshotDir(), fmt.Sprintf("%08x-%08x", x.log.gid, id))
+		seg.link = filepath.Join(p.s.dir.snapshotDir(), fmt.Sprintf("%08x-%08x", x.gid, id))
 		if err := os.Link(seg.path, seg.link); err != nil {
 			return fmt.Errorf("a backup needs hard links within the data directory: %w", err)
 		}
@@ -105,14 +112,18 @@ func (p *Snapshot) checkEntry(kv KV) error {
 	if !written && !compacted {
 		return nil
 	}
-	e, inline, err := decodeEntry(k, kv.Value)
+	value, err := decodeValue(k, kv.Value)
 	switch {
 	case err != nil:
 		return x.log.damaged(last, last+1, err.Error())
-	case inline != nil && !whole(kv.Value):
-		return x.log.damaged(e.Base, last+1, "checksum mismatch")
-	case e.at.Segment != 0 && x.sizes[e.at.Segment] < e.at.Offset+int64(e.at.Bytes):
-		return x.log.damaged(e.Base, last+1, fmt.Sprintf("segment %08x is missing or truncated", e.at.Segment))
+	case len(value.Extents) == 0 && !whole(kv.Value):
+		return x.log.damaged(value.Base, last+1, "checksum mismatch")
+	}
+	for _, e := range value.Extents {
+		live := e.Last >= x.start && (compacted || e.Last >= x.gen.to)
+		if live && max(x.sizes[e.Segment], p.shared.sizes[e.Segment]) < e.To {
+			return x.log.damaged(value.Base, last+1, fmt.Sprintf("segment %08x is missing or truncated", e.Segment))
+		}
 	}
 	return nil
 }
@@ -159,23 +170,46 @@ func (p *Snapshot) verify(seg snapshotSegment, f *os.File) error {
 		return nil
 	}
 	return p.use(func() error {
-		var damage *ErrDamaged
-		err := seg.log.Entries(0, func(e Entry) bool {
-			if e.at.Segment != seg.id {
-				return true
+		if seg.log != nil {
+			return seg.log.verifySegment(seg.id)
+		}
+		for _, x := range p.logs {
+			if err := x.log.verifySegment(seg.id); err != nil {
+				return err
 			}
-			b, err := seg.log.Read(e, nil)
-			record.PutBuffer(b)
-			return !errors.As(err, &damage)
-		})
-		if damage != nil {
-			return damage
 		}
-		if errors.Is(err, ErrCut) {
-			return nil // raft truncated the log meanwhile
-		}
-		return err
+		return nil
 	})
+}
+
+// verifySegment reads the live batches that need segment id.
+func (l *Log) verifySegment(id uint32) error {
+	within := span{first: math.MaxInt64}
+	err := l.scanValues(l.Start(), func(x indexValue, from record.Offset) error {
+		if x.Needs(from, func(other uint32) bool { return other == id }) {
+			within = span{min(within.first, x.Base), x.Last + 1}
+		}
+		return nil
+	})
+	if err != nil { // Entries tells damage from a truncation
+		within = span{0, math.MaxInt64}
+	}
+	var damage *ErrDamaged
+	err = l.Entries(within.first, func(e Entry) bool {
+		if e.at.Segment != id {
+			return e.Base < within.next
+		}
+		b, err := l.Read(e, nil)
+		record.PutBuffer(b)
+		return !errors.As(err, &damage)
+	})
+	if damage != nil {
+		return damage
+	}
+	if errors.Is(err, ErrCut) {
+		return nil // raft truncated the log meanwhile
+	}
+	return err
 }
 
 // spaceChecked is a reader that fails as soon as checkSpace does.

@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"github.com/sluicehq/sluice/persistence/internal/sharedlog"
 )
 
 // ErrNoSpace answers writes while the volume is nearly full. A volume that is
@@ -289,6 +291,20 @@ func (g *space) admitAs(p Priority, size int) error {
 		return err
 	}
 	return g.take(p, int64(size))
+}
+
+// spare is the free space that new records could still take.
+func (g *space) spare() int64 {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if time.Since(g.checked) > spaceEvery && (g.health.refusal() != nil || g.read() != nil) {
+		return 0
+	}
+	return g.free - g.handed - g.resumeAt()
+}
+
+func (g *space) backlog(shared *sharedlog.Log) sharedlog.Backlog {
+	return sharedlog.Backlog{Bytes: shared.Segments.Bytes(), Spare: g.spare()}
 }
 
 // disk implements Store.Disk.

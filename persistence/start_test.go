@@ -154,7 +154,9 @@ func TestATableThatIsDamagedInUseIsRefusedAtTheNextStart(t *testing.T) {
 	if _, err := f.WriteAt([]byte{b[0] ^ 1}, 100); err != nil {
 		t.Fatal(err)
 	}
-	closeStore(t, s)
+	if err := s.Close(); !errors.As(err, new(*persistence.ErrDamaged)) {
+		t.Errorf("the stop returns %v, want the damage", err)
+	}
 	var d *persistence.ErrDamaged
 	if _, err := tryOpen(t, dir); !errors.As(err, &d) {
 		t.Fatalf("opened with %v, want a refusal", err)

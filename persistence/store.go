@@ -1,6 +1,7 @@
 package persistence
 
 import (
+	"cmp"
 	"fmt"
 	"path/filepath"
 )
@@ -47,17 +48,19 @@ func newStore(path string, o Options) *Store {
 	logs := &catalogue{logs: map[string]*Log{}, gids: map[uint32]*Log{}, raft: map[uint32]bool{}, nextGID: 1}
 	gate := &space{dir: path, log: o.Log, min: o.MinFree, health: h, stat: statfs, holds: logs.holds}
 	wit := newWitness(opt, dir, h)
-	com := newCommitter(opt, dir, kv, h, wit)
+	com := newCommitter(opt, dir, kv, h, wit, gate)
 	queue := newWriteQueue(opt, h, gate, com, wit)
 	tend := newTender(opt, dir, kv, queue, h, gate)
 	logs.logEnv = &logEnv{opt: opt, dir: dir, kv: kv, health: h, space: gate, queue: queue, tender: tend}
 	logs.witness = wit
+	pack := newPacker(logs, tend.quit)
+	com.packer, tend.packer = pack, pack
 
 	// What a component needs from one that is built on it, it gets as a function.
 	gate.pending = func() int64 { return kv.badgerNeeds() + logs.inFlight() }
 	com.byGID, com.committed, com.finish = logs.byGID, tend.purger.committed, queue.finish
 	queue.crowded = tend.purger.crowded.Load
-	kv.logger = badgerLog{log: o.Log, health: h, beforeStep: tend.purger.beforeStep}
+	kv.logger = badgerLog{log: o.Log, health: h}
 	wit.progress = func() testimony {
 		return testimony{nextGID: logs.unusedGID(), ends: queue.lazyEnds(), sequence: com.sequence.Load(), high: queue.high.Load()}
 	}
@@ -104,12 +107,12 @@ func (s *Store) Close() error {
 // shut closes the files. Only a store that wrote everything it was given, and
 // found everything it looked for, may say that its stop was clean.
 func (s *Store) shut(failed error) error {
+	err := s.tender.purger.await()
 	s.health.live.Store(false)
-	if err := verifyTables(s.kv.db); err != nil {
-		s.health.doubted.Store(true)
-		s.opt.Log.Error("a Badger table was damaged while the store was open; run sluice check to see what may be lost", "err", err)
+	damage := s.tender.purger.verify()
+	if err == nil {
+		err = s.kv.roomToClose(s.space) // without room the write-ahead log stays, as after a kill
 	}
-	err := s.kv.roomToClose(s.space) // without room the write-ahead log stays, as after a kill
 	if err == nil {
 		err = s.kv.close()
 	}
@@ -120,9 +123,9 @@ func (s *Store) shut(failed error) error {
 	if e := s.witness.stop(clean && err == nil); err == nil {
 		err = e
 	}
-	s.dir.files.Close()
+	s.dir.closeSegments()
 	s.dir.lock.Close()
-	return err
+	return cmp.Or(err, damage)
 }
 
 // Submit hands w over. Base is set in every append when it returns, and
@@ -189,6 +192,9 @@ func (s *Store) DoubtAll(why string) error { return s.catalogue.DoubtAll(why) }
 // of them is there, and none will ever be: the logs go on behind them.
 func (s *Store) Doubts() []Doubt { return s.doubts }
 
+// Damage returns damage to Badger's tables, which no replica can heal and the next Open refuses; or nil.
+func (s *Store) Damage() error { return s.health.tableDamage() }
+
 // Writable answers why writes are refused now, or nil.
 func (s *Store) Writable() error { return s.space.writable() }
 
@@ -207,6 +213,7 @@ func (s *Store) Disk() (DiskStatus, error) { return s.space.disk() }
 // nothing.
 func (s *Store) Figures() (Figures, error) {
 	f, err := s.dir.Figures()
+	f.Packing = PackingFigures{SharedBytes: s.dir.shared.Segments.Bytes(), WaitingLogs: s.tender.packer.waiting(), Batches: s.tender.packer.packed.Load()}
 	return s.space.withVisibleFree(f), err
 }
 

@@ -3,6 +3,7 @@ package persistence
 import (
 	"bytes"
 	"cmp"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 	"strconv"
 
 	"github.com/sluicehq/sluice/persistence/encryption"
+	"github.com/sluicehq/sluice/persistence/internal/sharedlog"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -22,6 +24,8 @@ type survey struct {
 	known       bool // some state frame could be read
 	start, next record.Offset
 	batches     []segment.Frame // by base; without payload
+	packed      []span          // the offsets in pack segments
+	cuts        []EntryID       // the entries that have truncated the log
 	holes       []string
 	last        segment.Position
 	lastEntry   EntryID   // of a raft log
@@ -54,6 +58,9 @@ func (dd *dataDir) surveyAll() ([]*survey, error) {
 		if err != nil || !d.IsDir() || len(d.Name()) != 8 {
 			return nil, fmt.Errorf("%s: not a log directory; move it out of the data directory", filepath.Join(root, d.Name()))
 		}
+		if gid == sharedlog.GID {
+			continue
+		}
 		v, err := dd.surveyLog(uint32(gid))
 		if err != nil {
 			return nil, err
@@ -85,7 +92,7 @@ func (dd *dataDir) surveyLog(gid uint32) (*survey, error) {
 			v.holes = append(v.holes, fmt.Sprintf("%s: %d bytes at %d: %v", segment.Path(dir, id), h.Bytes, h.Offset, h.Why))
 		}
 	}
-	if err := v.surveyGeneration(dir); err != nil {
+	if err := errors.Join(v.surveyPacks(dir), v.surveyGeneration(dir)); err != nil {
 		return nil, err
 	}
 	slices.SortStableFunc(v.batches, func(a, b segment.Frame) int { return cmp.Compare(a.Base, b.Base) })
@@ -144,7 +151,7 @@ func (v *survey) take(f *segment.Frame) error {
 // cut forgets the batches that lost to the entry in f.
 func (v *survey) cut(f *segment.Frame) {
 	v.batches = slices.DeleteFunc(v.batches, func(b segment.Frame) bool { return b.Entry >= f.Entry })
-	v.next = f.Base
+	v.next, v.cuts = f.Base, append(v.cuts, EntryID{f.Entry, f.Term})
 }
 
 // takeState begins anew from a state frame: frames before it that have its
@@ -195,12 +202,17 @@ func stateOf(all []*survey) (map[string][]byte, error) {
 
 // missing lists the ranges from the log start on that no frame holds.
 func (v *survey) missing() (gaps []span) {
-	at := v.start
+	held := slices.Clone(v.packed)
 	for _, b := range v.batches {
-		if b.Base > at {
-			gaps = append(gaps, span{at, b.Base})
+		held = append(held, span{b.Base, b.Base + record.Offset(b.Count)})
+	}
+	slices.SortFunc(held, func(a, b span) int { return cmp.Compare(a.first, b.first) })
+	at := v.start
+	for _, s := range held {
+		if s.first > at {
+			gaps = append(gaps, span{at, s.first})
 		}
-		at = max(at, b.Base+record.Offset(b.Count))
+		at = max(at, s.next)
 	}
 	if at < v.next {
 		gaps = append(gaps, span{at, v.next})

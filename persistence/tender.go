@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/internal/task"
-	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
 
@@ -30,6 +29,7 @@ type tender struct {
 	one  sync.Mutex // tends at a time
 
 	purger purger
+	packer *packer
 
 	mu      sync.Mutex
 	trimmed map[*Log]bool
@@ -46,7 +46,7 @@ func newTender(opt *Options, dir *dataDir, kv *kvStore, q *writeQueue, h *health
 	t := &tender{opt: opt, dir: dir, kv: kv, queue: q, trimmed: map[*Log]bool{}}
 	t.wake, t.quit, t.done = make(chan struct{}, 1), make(chan struct{}), make(chan struct{})
 	t.purger = purger{opt: opt, dir: dir, kv: kv, queue: q, health: h, space: gate, quit: t.quit}
-	t.purger.wake, t.purger.done = make(chan struct{}, 1), make(chan struct{})
+	t.purger.done = make(chan struct{})
 	return t
 }
 
@@ -58,6 +58,7 @@ func (t *tender) start(logs []*Log) {
 		}
 	}
 	t.purger.start(t.pending())
+	t.packer.start()
 	task.Go(stopNode, t.run)
 }
 
@@ -65,7 +66,7 @@ func (t *tender) stop() {
 	t.once.Do(func() {
 		close(t.quit)
 		<-t.done
-		<-t.purger.done
+		<-t.packer.done
 	})
 }
 
@@ -168,7 +169,7 @@ func (t *tender) sweepAll(logs []*Log) (rolls []*Log, err error) {
 			continue
 		}
 		next, failed := t.sweep(l)
-		if failed != nil {
+		if failed != nil && !errors.Is(failed, errStaleEdit) {
 			err = cmp.Or(err, fmt.Errorf("log %s: %w", l.name, failed))
 		}
 		switch {
@@ -202,19 +203,16 @@ func isClosed(c <-chan struct{}) bool {
 // hold nothing else. Only what Badger knows of the start counts: a lazy log may have
 // acknowledged a later one, and a killed process would find a gap before its frames.
 func (t *tender) sweep(l *Log) (nextStep, error) {
+	l.editor.mu.Lock()
+	defer l.editor.mu.Unlock()
 	l.owed.Store(true)
-	v, ok, err := t.kv.get(logKey(l.gid, 'f'))
+	start, err := l.durableStart()
 	if err != nil {
 		return lookAgain, err
-	}
-	start := record.Offset(0)
-	if ok {
-		start = offsetOf(v)
 	}
 	if start >= l.Start() {
 		l.owed.Store(false)
 	}
-	start = min(start, l.Start()) // readers must know, too, or they would take a miss for damage
 	to := max(start, l.Rewritten())
 	if to > l.swept {
 		err = t.deleteKeys(logKey(l.gid, 'o'), entryKey(l.gid, l.swept), func(k []byte) bool { return offsetOf(k) < to })
@@ -228,7 +226,8 @@ func (t *tender) sweep(l *Log) (nextStep, error) {
 	// Without room for tombstones the segments go first: the start is durable, and
 	// nothing reads an entry below it.
 	next, failed := t.releaseSegments(l, to)
-	if err = cmp.Or(err, failed); err != nil {
+	afterRuns, failedRuns := l.releaseRuns(start, to)
+	if next, err = max(next, afterRuns), cmp.Or(err, failed, failedRuns); err != nil {
 		return next, err
 	}
 	if isRaft(l.gid, l.state) {
@@ -267,7 +266,7 @@ func (t *tender) deleteKeys(prefix, from []byte, wanted func(k []byte) bool) err
 			if !wanted(k) || len(w.Deletes) == tendKeys {
 				return errStop
 			}
-			garbage += 2*len(k) + len(v) + keyOverhead
+			garbage += garbageOf(k, v)
 			at := len(keys)
 			keys = append(keys, k...)
 			w.Deletes = append(w.Deletes, keys[at:len(keys):len(keys)])

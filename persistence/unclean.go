@@ -136,10 +136,9 @@ func (l *Log) whole() (last EntryID, end Entry, err error) {
 	if err := l.Recordless(func(e Entry) error { all = append(all, e); return nil }); err != nil {
 		return last, end, err
 	}
-	err = l.scanStored(l.gen.Load(), l.Start(), func(k, v []byte) error {
-		e, _, err := decodeEntry(k, v)
+	err = l.scanEntries(l.gen.Load(), l.Start(), func(e Entry, _ []byte) error {
 		all = append(all, e)
-		return err
+		return nil
 	})
 	if err != nil {
 		return last, end, err
@@ -172,6 +171,9 @@ func (r *repair) mendSeveral(l *Log) error {
 	}
 	was := l.Next()
 	next := end.Last + 1
+	if err := r.splitRun(l, next); err != nil {
+		return err
+	}
 	if g := l.gen.Load(); g != nil && g.to > next {
 		if err := r.tender.deleteKeys(generationPrefix(l.gid, g.number), g.entryKey(l.gid, next), func([]byte) bool { return true }); err != nil {
 			return err
@@ -192,4 +194,17 @@ func (r *repair) mendSeveral(l *Log) error {
 	l.lastTerm.Store(last.Term)
 	l.setEnd(next)
 	return r.queue.Do(&Write{Sets: []KV{{l.uncleanKey(), []byte(why)}, {l.acceptedKey(), []byte{1}}}})
+}
+
+// splitRun gives the batches before offset keys of their own, if a run reaches over it.
+func (r *repair) splitRun(l *Log, offset record.Offset) error {
+	_, kv, err := l.entryAt(offset)
+	if err != nil || kv.Key == nil {
+		return err
+	}
+	sets, err := l.rowsBefore(kv, offset)
+	if err != nil {
+		return err
+	}
+	return r.queue.Do(&Write{Sets: sets})
 }

@@ -77,3 +77,29 @@ func (v *versions) commit(txn *badger.Txn, sync func() error) error {
 	v.db.SetDiscardTs(oldest)
 	return nil
 }
+
+func (t *readTxn) scan(prefix, from []byte, fn func(key, value []byte) error) error {
+	it := t.NewIterator(badger.IteratorOptions{Prefix: prefix})
+	defer it.Close()
+	var item *badger.Item
+	value := func(v []byte) error { return fn(item.Key(), v) }
+	for it.Seek(from); it.ValidForPrefix(prefix); it.Next() {
+		item = it.Item()
+		if err := item.Value(value); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t *readTxn) lastKeyTo(prefix, to []byte) (key, value []byte, err error) {
+	it := t.NewIterator(badger.IteratorOptions{Reverse: true})
+	defer it.Close()
+	it.Seek(to)
+	if !it.ValidForPrefix(prefix) {
+		return nil, nil, nil
+	}
+	key = it.Item().KeyCopy(nil)
+	value, err = it.Item().ValueCopy(nil)
+	return key, value, err
+}

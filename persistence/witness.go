@@ -23,6 +23,7 @@ type testimony struct {
 	generation uint64
 	sequence   uint64 // of the last transaction
 	high       int64  // no offset above was handed out
+	shared     uint64 // the last frame of the shared segments that was fsynced
 	nextGID    uint32
 	clean      bool // the store was closed
 	// starting: it was, and no start since has come to its end. So every log must
@@ -77,7 +78,7 @@ func (w testimony) encode() []byte {
 	b = binary.BigEndian.AppendUint32(b, w.manifest.crc)
 	b = binary.BigEndian.AppendUint64(b, w.manifest.inode)
 	b = append(b, byte(btoi(w.clean)), byte(btoi(w.starting)))
-	b = append(b, make([]byte, witnessHead-2-len(b))...)
+	b = binary.BigEndian.AppendUint64(b, w.shared)
 	b = binary.BigEndian.AppendUint16(b, uint16(len(w.ends)))
 	for _, e := range w.ends {
 		b = binary.BigEndian.AppendUint32(b, e.gid)
@@ -101,6 +102,7 @@ func decodeTestimony(b []byte) (w testimony, ok bool) {
 	copy(w.boot[:], b[32:48])
 	w.manifest = manifest{binary.BigEndian.Uint32(b[48:]), binary.BigEndian.Uint32(b[52:]), binary.BigEndian.Uint64(b[56:])}
 	w.clean, w.starting = b[64] == 1, b[65] == 1
+	w.shared = binary.BigEndian.Uint64(b[66:])
 	for at := witnessHead; at < end; at += 12 {
 		w.ends = append(w.ends, logEnd{binary.BigEndian.Uint32(b[at:]), record.Offset(binary.BigEndian.Uint64(b[at+4:]))})
 	}
@@ -256,6 +258,7 @@ func (w *witness) write(clean bool) error {
 	w.now.generation++
 	w.now.sequence = max(w.now.sequence, at.sequence)
 	w.now.high = max(w.now.high, at.high)
+	w.now.shared = max(w.now.shared, w.dir.shared.Durable())
 	w.now.clean = clean
 	manifest, err := w.now.manifest.follow(w.dir.badgerDir())
 	if err != nil {

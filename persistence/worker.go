@@ -169,7 +169,8 @@ func (g *group) build(parts []*part) {
 			if a.Log != g.log || !w.segs {
 				continue
 			}
-			f := segment.Frame{Kind: segment.Batch, Base: a.Base, Count: uint32(a.Count), MaxTime: a.MaxTime, Payload: a.Payload, Summed: a.Summed, Shares: all, Write: w.id, Term: a.Term, Entry: a.Index, Type: a.Type, Cut: a.Cut}
+			f := a.frame(w)
+			f.Shares = all
 			if i == 0 {
 				f.Meta = g.meta(w)
 			}

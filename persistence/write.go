@@ -44,9 +44,12 @@ type Write struct {
 	hard  bool   // it sets a hard state: that is on disk before it is answered for
 	// cutting: it holds the readers of its log back.
 	cutting bool
-	behind  *Log // the write waits for those of this log
-	roll    bool // the active segment of behind is sealed first
-	swaps   []swap
+	behind  *Log   // the write waits for those of this log
+	roll    bool   // the active segment of behind is sealed first
+	after   *Log   // what this log has acknowledged is committed first
+	edit    edit   // the write is refused if that is stale
+	replay  bool   // see replayable
+	early   bool   // it is durable, and Badger gets it from a bundle
 	id      uint64 // its place in the order of all writes
 }
 
@@ -120,7 +123,7 @@ const payloadMax = 256 << 20
 // Submit implements Store.Submit.
 func (q *writeQueue) Submit(w *Write) {
 	q.mu.Lock()
-	w.parts, w.wait, w.segs, w.hard, w.size = w.parts[:0], 0, false, false, 0
+	w.reset()
 	q.writes++
 	w.id, w.err = q.writes, q.check(w)
 	if q.health.closed.Load() {
@@ -140,7 +143,7 @@ func (q *writeQueue) Submit(w *Write) {
 func (q *writeQueue) Try(w *Write) error {
 	q.mu.Lock()
 	defer q.dispatch()
-	w.parts, w.wait, w.segs, w.hard, w.size = w.parts[:0], 0, false, false, 0
+	w.reset()
 	q.writes++
 	w.id = q.writes
 	if w.err = q.check(w); w.err != nil {
@@ -148,6 +151,11 @@ func (q *writeQueue) Try(w *Write) error {
 	}
 	q.place(w)
 	return nil
+}
+
+func (w *Write) reset() {
+	w.parts, w.wait, w.size = w.parts[:0], 0, 0
+	w.segs, w.hard, w.early = false, false, false
 }
 
 // place gives the batches of w their offsets and w its place in the order.
@@ -159,7 +167,9 @@ func (q *writeQueue) place(w *Write) {
 		}
 		a.Base, a.at, a.Log.begun = a.Log.handed, segment.Place{}, true
 		a.Log.handed += record.Offset(a.Count)
-		a.Log.flight.Add(int64(len(a.Payload)))
+		if n := int64(len(a.Payload)); n > 0 && a.Log.flight.Add(n) == n {
+			q.writing.Add(1)
+		}
 		// A leader has stamped its batches, and may be sending them by now.
 		if first := uint64(a.Base) + uint64(a.Skip); a.Count > 0 && binary.BigEndian.Uint64(a.Payload) != first {
 			binary.BigEndian.PutUint64(a.Payload, first)
@@ -195,6 +205,11 @@ func (q *writeQueue) check(w *Write) error {
 		same += len(a.Payload)
 		w.size += entryBytes
 		inline += len(a.Payload)
+		if a.Type&TypeAfterGap != 0 {
+			if err := a.Log.dir.upgradeFormat(packedFormat); err != nil {
+				return err
+			}
+		}
 		if a.Cut || a.Anew {
 			if err := q.checkCut(a, i); err != nil {
 				return err
@@ -215,14 +230,14 @@ func (q *writeQueue) check(w *Write) error {
 		w.hard = w.hard || kv.Key[0] == spaceLog && len(kv.Key) == 6 && kv.Key[5] == KeyHardState
 		w.size += len(kv.Key) + len(kv.Value) + changeBytes
 	}
-	for _, sw := range w.swaps {
-		w.size += sw.size()
-	}
 	for _, k := range w.Deletes {
 		if len(k) == 0 || len(k) > 32<<10 {
 			return fmt.Errorf("delete of a key of %d bytes: %w", len(k), ErrTooLarge)
 		}
 		w.size += len(k) + changeBytes
+	}
+	if w.replay = w.replayable(); w.segs && !q.crowded() && q.prefersShared(w, inline) {
+		w.segs = false
 	}
 	if !w.segs && w.size+inline > txnBytes {
 		w.segs = len(w.Appends) > 0
@@ -381,7 +396,9 @@ func (w *Write) landed() {
 	}
 	for i := range w.Appends {
 		a := &w.Appends[i]
-		a.Log.flight.Add(-int64(len(a.Payload)))
+		if n := int64(len(a.Payload)); n > 0 && a.Log.flight.Add(-n) == 0 {
+			a.Log.queue.writing.Add(-1)
+		}
 	}
 }
 

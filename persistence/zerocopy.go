@@ -114,14 +114,13 @@ func (s *Store) EnableZeroCopy() {
 // collect is segment.Log.ReadAll for the batches of r, but leaves in their files those
 // for which that pays.
 func (r *run) collect(l *Log, buf []byte) (out []byte, bad int, err error) {
-	segs := l.segsOf(r.places[0].Segment) // all of them lie in the same folder
-	if r.files == nil || r.bytes < zeroCopyRun {
-		return segs.ReadAll(r.places, buf)
+	if copied := r.files == nil || r.bytes < len(r.places)*zeroCopyBatch; copied && cap(buf)-len(buf) < r.bytes {
+		buf = append(record.GetBuffer(len(buf)+r.bytes), buf...) // once, however scattered they are
 	}
 	for from := 0; from < len(r.places); {
-		to := from + segment.Adjacent(r.places[from:])
+		segs, to := l.segsOf(r.places[from].Segment), from+segment.Adjacent(r.places[from:])
 		// Once damage was found, a read may have brought it into the page cache.
-		if !r.files.add(segs, r.entries[from:to], r.places[from:to], len(buf), !l.health.doubted.Load()) {
+		if r.files == nil || !r.files.add(segs, r.entries[from:to], r.places[from:to], len(buf), !l.health.doubted.Load()) {
 			if buf, bad, err = segs.ReadAll(r.places[from:to], buf); err != nil {
 				return buf, from + bad, err
 			}
@@ -146,7 +145,7 @@ func (f *FileBatches) add(segs *segment.Log, entries []Entry, places []segment.P
 	}
 	for _, e := range entries {
 		b := FileBatch{At: at, Last: e.Last, Records: int(e.Last-e.Base) + 1, place: e.at, span: span}
-		if rewrittenSegment(e.at.Segment) { // compaction leaves offsets without records
+		if rewrittenSegment(e.at.Segment) || e.Type&TypeAfterGap != 0 { // compaction leaves offsets without records
 			if head := make([]byte, record.HeaderSize); span.Head(e.at, head) == nil {
 				b.Records = int(record.Batch(head).Count())
 			}

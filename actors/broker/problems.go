@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/topologies"
 )
 
@@ -12,6 +13,7 @@ import (
 const (
 	causeDisk   = "slow_disk"
 	causeDamage = "damaged_replica"
+	causeStore  = "damaged_store"
 	causeLink   = "broken_link"
 )
 
@@ -34,6 +36,14 @@ func ActorProblems(found []supervise.Problem) []Problem {
 		})
 	}
 	return r.Problems
+}
+
+// StoreProblems is the damage to a node's store that needs an operator.
+func StoreProblems(store *persistence.Store) []Problem {
+	if err := store.Damage(); err != nil {
+		return []Problem{{Cause: causeStore, Text: err.Error()}}
+	}
+	return nil
 }
 
 // costsLeadership says whether p is about an actor that a partition's leader needs. Stalled work

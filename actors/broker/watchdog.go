@@ -122,6 +122,9 @@ func (w *watchdog) checkDisk(report *HealthReport, peers []int32) (giveWay bool)
 	if problem != "" {
 		report.add(Problem{Cause: causeDisk, Text: problem, Unready: true})
 	}
+	for _, p := range StoreProblems(w.env.Store) {
+		report.add(p)
+	}
 	report.Unfit, report.Probation = w.disk.slow, w.diskProbation.update(w.disk.slow)
 	return giveWay
 }

@@ -92,6 +92,9 @@ func (l *Log) write(frames []Frame, direct bool) error {
 		if len(stored.Payload) > 0 {
 			vec = append(vec, stored.Payload)
 		}
+		if f.Kind == Directory {
+			last = f.Base
+		}
 		if f.Kind == Batch {
 			last = f.Base + record.Offset(f.Count) - 1
 			if n := len(l.index); f.Count > 0 && (n == 0 || end.Offset-l.index[n-1].at >= indexEvery) {
@@ -114,8 +117,8 @@ func (l *Log) write(frames []Frame, direct bool) error {
 	if last >= 0 && l.active.firstBatch.IsZero() {
 		l.active.noteBatch(time.Now())
 	}
-	if cap(l.head) > 1<<20 {
-		l.head = nil
+	if cap(l.head) > 1<<20 || frames[len(frames)-1].Kind == Directory { // the next run may be far off
+		l.head, l.vec = nil, nil
 	}
 	return nil
 }
@@ -217,13 +220,19 @@ func (l *Log) create(id uint32) error {
 
 // makeDir creates the folder and makes its name durable in the one above.
 func (l *Log) makeDir() error {
-	if _, err := os.Stat(l.dir); err == nil {
+	if _, err := os.Stat(l.dir); err == nil && l.Last() != 0 { // an empty one may be new, and not yet synced
 		return nil
 	}
 	if err := os.MkdirAll(l.dir, 0o700); err != nil {
 		return err
 	}
-	return SyncDir(l.opt.Faults, filepath.Dir(l.dir))
+	parent := filepath.Dir(l.dir)
+	if root := filepath.Dir(parent); parent == Dir(root, l.gid) { // the log's own folder may be new too
+		if err := SyncDir(l.opt.Faults, root); err != nil {
+			return err
+		}
+	}
+	return SyncDir(l.opt.Faults, parent)
 }
 
 // Seal ends the segment that is being written; the next frame begins another.

@@ -29,6 +29,8 @@ const (
 	Anew Kind = 5
 	// Padding says nothing: it makes the frames behind it end with a block of the disk.
 	Padding Kind = 6
+	// Directory has the index entries of a run of batches. Its Base is their last offset.
+	Directory Kind = 7
 )
 
 // Frame is one frame of a segment. Payload and Meta are handed over for the

@@ -8,7 +8,7 @@ import (
 
 // Import writes segment id from raw, a segment file that from has encrypted (nil: a plain
 // one), with this log's cipher. Frames keep their order and their indexes but not their
-// places: moved is given each batch as it is stored now, and its place in raw. What is no
+// places: moved is given each batch and directory as it is stored now, and its place in raw. What is no
 // authentic frame in raw becomes a hole. The file is durable after Sync.
 func (l *Log) Import(id uint32, raw []byte, from *encryption.Cipher, moved func(f *Frame, was Place) error) error {
 	if err := os.MkdirAll(l.dir, 0o700); err != nil {
@@ -27,7 +27,7 @@ func (l *Log) Import(id uint32, raw []byte, from *encryption.Cipher, moved func(
 			return l.seal()
 		}
 		frames[0] = *f
-		if err := l.write(frames, false); err != nil || f.Kind != Batch {
+		if err := l.write(frames, false); err != nil || f.Kind != Batch && f.Kind != Directory {
 			return err
 		}
 		return moved(&frames[0], f.At)

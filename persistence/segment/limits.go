@@ -83,7 +83,7 @@ func (l *Log) measureFiles() {
 		}
 		info.Bytes = st.Size()
 		l.bytes += info.Bytes
-		if i < len(l.segs)-1 {
+		if i < len(l.segs)-1 || l.opt.Stateless {
 			if sys, ok := st.Sys().(*syscall.Stat_t); ok && i == 0 {
 				l.hole = max(info.Bytes-sys.Blocks*512, 0)
 			}

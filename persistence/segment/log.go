@@ -27,6 +27,8 @@ type Options struct {
 	State func() (meta []byte, write uint64)
 	// Cipher encrypts every segment of the log; nil: none.
 	Cipher *encryption.Cipher
+	// Stateless segments are not kept for their state frames: the newest may be punched and unlinked too.
+	Stateless bool
 }
 
 // Log is the segments of one log. Append and Sync are called by one goroutine
@@ -237,10 +239,15 @@ func (l *Log) Unlink(to record.Offset, keep uint32) (gone int, err error) {
 func (l *Log) oldestBelow(to record.Offset, keep uint32) (id uint32, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if len(l.segs) > 1 && l.segs[0].Last < to && l.segs[0].ID < keep && l.segs[1].Safe {
+	if l.oldestMayGo() && l.segs[0].Last < to && l.segs[0].ID < keep {
 		return l.segs[0].ID, true
 	}
 	return 0, false
+}
+
+// oldestMayGo reports whether there is an oldest segment whose state frame is not needed; l.mu is held.
+func (l *Log) oldestMayGo() bool {
+	return len(l.segs) > 0 && l.opt.Stateless || len(l.segs) > 1 && l.segs[1].Safe
 }
 
 // forget drops the oldest segment, id, after it was unlinked. Any earlier, a reader

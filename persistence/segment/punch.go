@@ -22,7 +22,7 @@ const headMax = 2 << 20
 // nothing to a segment that Unlink would have to keep for its state frame.
 func (l *Log) Punch(live Place) error {
 	l.mu.Lock()
-	sealed := len(l.segs) > 1 && l.segs[0].ID == live.Segment && l.segs[1].Safe
+	sealed := l.oldestMayGo() && l.segs[0].ID == live.Segment
 	l.mu.Unlock()
 	if !sealed {
 		return nil

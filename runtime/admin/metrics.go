@@ -154,6 +154,7 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	if st.Store.FreeBytes > 0 {
 		m.gauge(freeBytes, float64(st.Store.FreeBytes), st.Node)
 	}
+	m.packing(st.Node, st.Store.Packing)
 	b := st.Store.Badger
 	m.gauge(badgerTables, float64(b.Tables), st.Node)
 	m.gauge(badgerMemtables, float64(b.Memtables), st.Node)

@@ -187,10 +187,18 @@ type StoreStatus struct {
 	// policy and were not on disk when the machine stopped before this start.
 	InDoubt []string `json:"inDoubt,omitempty"`
 	// FreeBytes is what the volume has left, 0 where it is not known.
-	FreeBytes int64  `json:"freeBytes,omitempty"`
-	Badger    Badger `json:"badger"`
+	FreeBytes int64   `json:"freeBytes,omitempty"`
+	Badger    Badger  `json:"badger"`
+	Packing   Packing `json:"packing,omitzero"`
 	// EncryptionKey is the id of the key that the data directory needs; "": it is not encrypted.
 	EncryptionKey string `json:"encryptionKey,omitempty"`
+}
+
+// Packing is the store's background work of packing small batches into runs.
+type Packing struct {
+	SharedBytes int64 `json:"sharedBytes"`
+	WaitingLogs int   `json:"waitingLogs"`
+	Batches     int64 `json:"batches"`
 }
 
 // Badger is what the files of the store's Badger are and take.

@@ -34,7 +34,7 @@ func (n *Node) problems() []broker.Problem {
 	if b := n.Broker(); b != nil {
 		return b.Problems(b.Node())
 	}
-	return broker.ActorProblems(n.tree.Problems())
+	return append(broker.ActorProblems(n.tree.Problems()), broker.StoreProblems(n.store)...)
 }
 
 func nodeProblems(problems []broker.Problem) (list []admin.NodeProblem) {

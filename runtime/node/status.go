@@ -50,6 +50,7 @@ func (n *Node) statusWith(kafka *admin.KafkaStatus) admin.Status {
 		n.opt.Log.Warn("cannot read the store's size", "err", err)
 	}
 	s.Store.FreeBytes, s.Store.Badger = figures.Free, admin.Badger(figures.Badger)
+	s.Store.Packing = admin.Packing(figures.Packing)
 	s.Waiting, s.Fenced = n.waitsFor(), n.fencedOff()
 	problems := n.problems()
 	s.Problems, s.Failed = nodeProblems(problems), firstFailed(problems)

@@ -1,0 +1,159 @@
+package persistence
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/sluicehq/sluice/persistence/internal/packing"
+	"github.com/sluicehq/sluice/persistence/internal/sharedlog"
+	"github.com/sluicehq/sluice/persistence/segment"
+)
+
+// A write that a start would replay from its frames needs only their fsync: that of its log's own
+// segment, or of a shared one. It is acknowledged early, before Badger has its index entries.
+
+const (
+	// With appends in flight to wideLogs logs, an fsync for each costs more than copying writes of
+	// up to sharedBytes once more. That counts for the next wideWrites writes.
+	wideLogs    = 32
+	wideWrites  = 1024
+	sharedBytes = 128 << 10
+)
+
+// replayable reports whether a replay of one log restores all of w; q.mu is held.
+func (w *Write) replayable() bool {
+	if len(w.Appends) == 0 || w.Strict || w.hard || w.cuts() || len(w.Trims) > 0 {
+		return false
+	}
+	l := w.Appends[0].Log
+	for i := range w.Appends {
+		if a := &w.Appends[i]; a.Log != l || a.Count == 0 || l.channel() != (a.Index == 0) {
+			return false
+		}
+	}
+	return !l.flush.lazy() && l.strict == 0
+}
+
+// shareable reports whether the frames of a replayable w may lie in a shared segment.
+func (w *Write) shareable() bool {
+	return w.Appends[0].Index > 0 && (w.Each || len(w.Appends) == 1) && len(w.Sets)+len(w.Deletes) == 0
+}
+
+// prefersShared reports whether w, of so many bytes, is better off in a shared segment than in its
+// log's own; q.mu is held.
+func (q *writeQueue) prefersShared(w *Write, bytes int) bool {
+	if q.writing.Load() >= wideLogs {
+		q.wideUntil = q.writes + wideWrites
+	}
+	return q.writes < q.wideUntil && bytes <= sharedBytes && w.replay && w.shareable() &&
+		q.space.backlog(q.committer.dir.shared).Admits(groupBytes)
+}
+
+// earlyAcks picks those writes from the committer's groups. It belongs to the committer's goroutine.
+type earlyAcks struct {
+	c      *committer
+	load   sharedlog.Load
+	held   map[*Log]bool // have something in this group that waits for the transaction
+	shared []*Write
+	places []segment.Place
+}
+
+// ownSegment reports whether it has had the one fsync that it needs.
+func (it *item) ownSegment() bool { return it.replays() && it.w.segs }
+
+func (it *item) replays() bool {
+	return it.w != nil && it.w.err == nil && it.w.replay && len(it.w.parts) <= 1
+}
+
+func (it *item) mayShare() bool { return it.replays() && !it.w.segs && it.w.shareable() }
+
+// acknowledgeOwn acknowledges the first items as far as they are durable, and returns the rest.
+func (e *earlyAcks) acknowledgeOwn(items []item) []item {
+	for len(items) > 0 && items[0].ownSegment() {
+		e.c.unindexed.add(items[0].w)
+		e.c.finish(items[:1], nil)
+		items = items[1:]
+	}
+	return items
+}
+
+// acknowledgeShared writes the small batches of a busy node to a shared segment. It acknowledges
+// the items before the first that needs a transaction, and returns the rest: the order is kept.
+func (e *earlyAcks) acknowledgeShared(items []item) ([]item, error) {
+	if !e.busy(items) {
+		return items, nil
+	}
+	early := e.pick(items)
+	if err := e.write(); err != nil {
+		return items, err
+	}
+	for _, w := range early {
+		e.c.unindexed.add(w)
+	}
+	n := 0
+	for n < len(items) && items[n].w != nil && items[n].w.early {
+		n++
+	}
+	e.c.finish(items[:n], nil)
+	return items[n:], nil
+}
+
+func (e *earlyAcks) busy(items []item) bool {
+	weight := int64(0)
+	for i := range items {
+		if it := &items[i]; it.mayShare() {
+			weight += packing.Weight(len(it.w.Appends), int64(it.w.size-len(it.w.Appends)*entryBytes))
+		}
+	}
+	return weight > 0 && e.load.Busy(time.Now(), weight) && e.c.space.backlog(e.c.dir.shared).Admits(weight) &&
+		e.c.dir.upgradeFormat(packedFormat) == nil
+}
+
+// pick returns the writes that need no transaction, and notes those among them that are to be shared.
+func (e *earlyAcks) pick(items []item) []*Write {
+	early := make([]*Write, 0, len(items))
+	clear(e.held)
+	for i := range items {
+		it := &items[i]
+		if !it.replays() || !it.w.shareable() || e.held[it.w.Appends[0].Log] {
+			it.eachLog(func(l *Log) { e.held[l] = true })
+			continue
+		}
+		if early = append(early, it.w); !it.w.segs {
+			e.shared = append(e.shared, it.w)
+		}
+	}
+	return early
+}
+
+// write makes e.shared durable with one fsync.
+func (e *earlyAcks) write() (err error) {
+	defer e.c.health.latency.end(e.c.health.latency.begin())
+	writes, shared := e.shared, e.c.dir.shared
+	e.shared = e.shared[:0]
+	defer clear(writes)
+	// A log's batches lie side by side, so that one read takes them.
+	slices.SortFunc(writes, func(a, b *Write) int {
+		return cmp.Or(cmp.Compare(a.Appends[0].Log.gid, b.Appends[0].Log.gid), cmp.Compare(a.id, b.id))
+	})
+	for _, w := range writes {
+		for i := range w.Appends {
+			shared.Add(w.Appends[i].Log.gid, w.Appends[i].frame(w))
+		}
+	}
+	if e.places, err = shared.Commit(e.places[:0]); err != nil {
+		return err
+	}
+	places := e.places
+	for _, w := range writes {
+		for i := range w.Appends {
+			a := &w.Appends[i]
+			a.at, places = places[0], places[1:]
+			a.Log.head.shared.Store(a.at.Segment)
+		}
+	}
+	e.c.witness.touch()
+	e.c.packer.nudge()
+	return nil
+}

@@ -1,0 +1,115 @@
+// Package sharedlog keeps the segments in which the partitions of a busy node share one write and
+// one fsync. Batches stay only until they are packed into their own log's files, so retention,
+// compaction and cold reads never meet a shared segment. The invariants:
+//
+//   - A frame is one Raft entry with records, and carries no other change.
+//   - A frame is fsynced before it is acknowledged, and after all earlier entries of its log.
+//   - Badger indexes every frame before the position that it stores. A start replays the rest.
+//   - No log is truncated while it has a frame beyond that position, so a replay never brings back
+//     an entry that has lost.
+//   - A bad frame is damage up to the number in the durability checkpoint, and a torn tail beyond it.
+//     A start removes a torn tail.
+//   - Segments are deleted oldest first, and only when nothing live refers to them.
+package sharedlog
+
+import (
+	"math"
+	"sync/atomic"
+
+	"github.com/sluicehq/sluice/persistence/internal/logindex"
+	"github.com/sluicehq/sluice/persistence/segment"
+)
+
+// GID names the folder of the shared segments, and the key of their position. No log has it.
+const GID = 0
+
+// segmentBytes fits into the half of the smallest disk reserve that emptying a segment may use.
+const segmentBytes = 64 << 20
+
+// Log is the shared segments of a store. One goroutine calls Add, Commit and Roll.
+type Log struct {
+	// Segments is for reading. It is nil until Open.
+	Segments *segment.Log
+
+	files   *segment.Files
+	opt     segment.Options
+	frames  []segment.Frame
+	owners  []segment.Share
+	durable atomic.Uint64
+}
+
+// Open finds the segments below root. It changes nothing.
+func (l *Log) Open(root string, opt segment.Options) (err error) {
+	opt.Bytes, opt.Stateless = min(opt.Bytes, segmentBytes), true
+	opt.State = func() ([]byte, uint64) { return nil, 0 }
+	// Descriptors of its own keep it from zero-copy reads, which do not pay for scattered batches.
+	l.files, l.opt = segment.NewFiles(2*maxBacklog/segmentBytes), opt
+	l.Segments, err = segment.Open(l.files, root, GID, opt)
+	return err
+}
+
+// Close closes the files.
+func (l *Log) Close() {
+	if l.files != nil {
+		l.files.Close()
+	}
+}
+
+// Continue has the next frame follow end, in a new segment.
+func (l *Log) Continue(end segment.Position) {
+	end.Segment = max(end.Segment, logindex.SharedSegments)
+	l.Segments.Continue(end, true)
+	l.durable.Store(end.Index)
+}
+
+// Add puts a batch of log gid into the next Commit.
+func (l *Log) Add(gid uint32, f segment.Frame) {
+	l.owners = append(l.owners, segment.Share{GID: gid, Base: f.Base})
+	f.Shares = l.owners[len(l.owners)-1:]
+	l.frames = append(l.frames, f)
+}
+
+// Commit writes and fsyncs what was added, and appends the places to at. An error is final.
+func (l *Log) Commit(at []segment.Place) ([]segment.Place, error) {
+	err := l.Segments.Append(l.frames)
+	if err == nil {
+		err = l.Segments.Sync()
+	}
+	if err == nil {
+		l.durable.Store(l.Segments.End().Index)
+	}
+	for i := range l.frames {
+		at = append(at, l.frames[i].At)
+	}
+	clear(l.frames)
+	l.frames, l.owners = l.frames[:0], l.owners[:0]
+	return at, err
+}
+
+// Durable is the number of the last frame that was fsynced.
+func (l *Log) Durable() uint64 { return l.durable.Load() }
+
+// Roll returns the segments there are. Nothing more is written to them.
+func (l *Log) Roll() []segment.Info {
+	l.Continue(l.Segments.End())
+	return l.Segments.Segments()
+}
+
+// Release deletes the segments up to through, which Roll has returned.
+func (l *Log) Release(through uint32) error {
+	if _, err := l.Segments.Unlink(math.MaxInt64, through+1); err != nil {
+		return err
+	}
+	return segment.SyncDir(l.opt.Faults, l.Segments.Folder())
+}
+
+// Batch returns f as its log would have stored it, without the payload; ok is false if f is no batch.
+func Batch(f *segment.Frame) (batch segment.Frame, ok bool) {
+	if f.Kind != segment.Batch || len(f.Shares) != 1 {
+		return batch, false
+	}
+	batch = *f
+	batch.GID, batch.End = f.Shares[0].GID, segment.Position{}
+	batch.Shares, batch.Meta, batch.Payload = nil, nil, nil
+	return batch, true
+}

@@ -1,0 +1,140 @@
+package persistence_test
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"sync"
+	"testing"
+
+	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/e2e/totals"
+	"github.com/sluicehq/sluice/persistence"
+)
+
+// A packing writer appends to Raft logs through Badger, shared segments and their own, and packs,
+// trims and purges meanwhile. A batch's content follows from its offset.
+
+const packingLogs, packingKept = 3, 1500
+
+func packingSize(offset int) int { return 100 + btoi(offset%600 == 599)*20_000 }
+
+// killAtStep ends the process before its n-th step of any name.
+type killAtStep struct{ killAt }
+
+func (k *killAtStep) Before(op, path string) error {
+	if op == persistence.OpWitness {
+		return nil
+	}
+	return k.killAt.Before("", path)
+}
+
+func (c childSettings) writePacking() error {
+	var kill killAtStep
+	steps, _ := strconv.ParseInt(c.kill, 10, 64)
+	kill.left.Store(steps)
+	s, err := persistence.Open(c.dir, persistence.Options{Keys: suiteKeys, Log: quiet, MinFree: 1 << 20, SegmentBytes: 200 << 10, SkipChild: true, Faults: &kill})
+	if err != nil {
+		return err
+	}
+	for round := range c.writes {
+		errs := make([]error, packingLogs, packingLogs+3)
+		errs = append(errs, s.ShareForTest(round%3 > 0))
+		var wg sync.WaitGroup
+		for i := range packingLogs {
+			wg.Go(func() { errs[i] = appendAndPack(s, strconv.Itoa(i)) })
+		}
+		var failed error
+		if round%3 == 2 {
+			failed = errors.Join(s.DrainForTest(), s.ReclaimForTest(), s.PurgeForTest())
+		}
+		wg.Wait()
+		if err := errors.Join(append(errs, failed)...); err != nil {
+			return err
+		}
+	}
+	return s.Close()
+}
+
+func appendAndPack(s *persistence.Store, name string) error {
+	l, err := s.OpenLog(name, persistence.LogOptions{Raft: true})
+	if err != nil {
+		return err
+	}
+	for range 3 {
+		w, first := &persistence.Write{Each: true}, int(l.Next())
+		for n := first; n < first+100; n++ {
+			w.Appends = append(w.Appends, persistence.Append{Log: l, Count: 1, Payload: batch(n, packingSize(n)), Index: uint64(n + 1), Term: 1})
+		}
+		if err := s.Do(w); err != nil {
+			return err
+		}
+		fmt.Printf("%s 0 %d\n", name, l.Next())
+	}
+	if to := l.Next() - packingKept; to > l.Start()+500 {
+		mark := persistence.Mark{EntryID: persistence.EntryID{Index: uint64(to), Term: 1}, Next: to}
+		err = s.Do(&persistence.Write{Trims: []persistence.Trim{{Log: l, To: to}}, Sets: []persistence.KV{mark.Set(l)}})
+	}
+	return errors.Join(err, s.PackForTest(l))
+}
+
+func verifyPacking(t *testing.T, dir string, acks []ack) {
+	t.Helper()
+	s := open(t, dir, skipChild)
+	defer closeStore(t, s)
+	for _, a := range acks {
+		if l := s.FindLog(a.log); l == nil || int64(l.Next()) < a.base {
+			t.Fatalf("log %s has lost records that were acknowledged up to %d", a.log, a.base)
+		}
+	}
+	for _, l := range s.RaftLogs() {
+		if l.Start() > max(l.Next()-packingKept, 0) {
+			t.Fatalf("log %s spans only %d to %d", l.Name(), l.Start(), l.Next())
+		}
+		expect(t, l, seeds(int(l.Next()))[l.Start():], packingSize)
+	}
+	totals.Records(100*len(acks), 0)
+}
+
+func TestAKillAtEachStepOfSharingAndPackingLosesNothing(t *testing.T) {
+	tier.Slow(t)
+	rnd, aged := random(t), t.TempDir()
+	before, _ := startWriter(t, childSettings{dir: aged, writes: 6, packing: true}, func(int, *os.Process) {})
+	stride := 20
+	if full() {
+		stride = 1
+	}
+	for name, from := range map[string]string{"new": t.TempDir(), "aged": aged} {
+		for step, crashed := 1+rnd.IntN(stride), true; crashed && !t.Failed(); step += stride {
+			t.Run(fmt.Sprint(name, step), func(t *testing.T) {
+				c := childSettings{dir: copyOf(t, from), writes: 3, kill: strconv.Itoa(step), packing: true}
+				var acks []ack
+				if acks, crashed = startWriter(t, c, func(int, *os.Process) {}); from == aged {
+					acks = append(acks, before...)
+				}
+				c.kill = strconv.Itoa(1 + rnd.IntN(15)) // and again, mostly during the replay
+				more, _ := startWriter(t, c, func(int, *os.Process) {})
+				verifyPacking(t, c.dir, append(acks, more...))
+			})
+		}
+	}
+}
+
+func TestSharingAndPackingLoseNothingWhenThePlugIsPulled(t *testing.T) {
+	tier.Slow(t)
+	dir, remount := mounted(t)
+	rnd, store := random(t), filepath.Join(dir, "store")
+	for range count(3, 300) {
+		after := 1 + rnd.IntN(80)
+		acks, _ := startWriter(t, childSettings{dir: store, writes: 1000, packing: true}, func(n int, p *os.Process) {
+			if n == after {
+				must(t, errors.Join(p.Kill(), shutdownNow(dir)))
+			}
+		})
+		totals.Add(totals.PowerCuts, 1)
+		remount()
+		verifyPacking(t, store, acks[:after])
+	}
+}

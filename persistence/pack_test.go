@@ -1,0 +1,330 @@
+package persistence_test
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/persistence/segment"
+)
+
+func segmentFiles(t testing.TB, dir, folder string) []string {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(dir, "segments", folder, "*.seg"))
+	must(t, err)
+	return files
+}
+
+const sharedFolder, packsFolder = "00000000", "*/packs"
+
+func wantIndex(t testing.TB, l *persistence.Log, maxKeys, maxBytes int) {
+	t.Helper()
+	if keys, size, err := l.IndexForTest(); err != nil || keys > maxKeys || size > maxBytes {
+		t.Fatalf("Badger has %d keys of %s in %d bytes, %v; want at most %d in %d", keys, l.Name(), size, err, maxKeys, maxBytes)
+	}
+}
+
+func wantFormat(t testing.TB, dir string, plain int) {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(dir, "format"))
+	if want := fmt.Sprintf("sluice store %d ", plain+btoi(suiteKeys != nil)); err != nil || !strings.HasPrefix(string(text), want) {
+		t.Fatalf("the format is %q, %v; want %q", text, err, want)
+	}
+}
+
+// flipText damages the first place in files that has text.
+func flipText(t *testing.T, files []string, text string) {
+	t.Helper()
+	for _, path := range files {
+		b, err := os.ReadFile(path)
+		must(t, err)
+		if at := bytes.Index(b, []byte(text)); at >= 0 {
+			flipAt(t, path, at)
+			return
+		}
+	}
+	t.Fatalf("%q is in none of %v", text, files)
+}
+
+func TestABusyLogIsPackedByItselfAndAQuietOneNeedsNoFile(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, dir)
+		defer closeStore(t, s)
+		busy, idle := newModelLog(t, s, "busy"), newModelLog(t, s, "quiet")
+		idle.fill(t, s, 10)
+		time.Sleep(35 * time.Second)
+		wantFormat(t, dir, 1)
+
+		busy.fill(t, s, 10_000)
+		idle.fill(t, s, 10)
+		if len(segmentFiles(t, dir, sharedFolder)) == 0 {
+			t.Fatal("a busy node has no shared segment")
+		}
+		wantFormat(t, dir, 5)
+		time.Sleep(35 * time.Second)
+		wantIndex(t, busy.l, 4, 400)
+		if files := slices.Concat(segmentFiles(t, dir, "*"), segmentFiles(t, dir, packsFolder)); len(files) != 1 {
+			t.Errorf("the segments are %v, want one of the busy log", files)
+		}
+		busy.check(t, busy.l)
+		idle.check(t, idle.l)
+	})
+}
+
+func TestOnlyAChannelsBacklogIsPacked(t *testing.T) {
+	tier.Medium(t)
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, dir)
+		defer closeStore(t, s)
+		flowing, stuck := openLog(t, s, "flowing", persistence.LogOptions{}), openLog(t, s, "stuck", persistence.LogOptions{})
+		size := func(int) int { return 10_000 }
+		for n := range 40 {
+			submit(t, s, appendOf(flowing, n, size(n), 1))
+			submit(t, s, appendOf(stuck, n, size(n), 1))
+			trimTo(t, s, flowing, record.Offset(max(n-10, 0)))
+			time.Sleep(3 * time.Second)
+		}
+		trimTo(t, s, flowing, 40)
+		time.Sleep(130 * time.Second)
+		if folders, _ := filepath.Glob(filepath.Join(dir, "segments", packsFolder)); len(folders) != 1 {
+			t.Errorf("packed: %v; want only the channel that is stuck", folders)
+		}
+		wantIndex(t, stuck, 8, 32<<10)
+		expect(t, stuck, seeds(40), size)
+	})
+}
+
+func TestAStartConvertsWhatItFindsOnceThereIsRoom(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, dir)
+		m := newModelLog(t, s, "a")
+		m.fill(t, s, 2000)
+		closeStore(t, s)
+		s = open(t, dir)
+		defer closeStore(t, s)
+		s.SimulateFullDisk(true)
+		time.Sleep(20 * time.Second)
+		wantFormat(t, dir, 1)
+		s.SimulateFullDisk(false)
+		time.Sleep(2 * time.Second)
+		wantIndex(t, m.open(t, s), 1, 100)
+		m.check(t, m.open(t, s))
+	})
+}
+
+func TestManyLogsShareOneFsyncAndNeedNoTransaction(t *testing.T) {
+	dir, g := t.TempDir(), newGate()
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, dir, withFaults(g))
+		defer closeStore(t, s)
+		var logs []*modelLog
+		for i := range 20 {
+			logs = append(logs, newModelLog(t, s, fmt.Sprint(i)))
+		}
+		must(t, s.ShareForTest(true))
+		release := g.block(segment.OpSync)
+		var c collect
+		for i, m := range logs {
+			w := m.write(2, 100)
+			w.Done = c.done(i)
+			s.Submit(w)
+			synctest.Wait()
+		}
+		if g.forget(); len(c.got) > 0 {
+			t.Fatalf("%v were acknowledged before the fsync", c.got)
+		}
+		release()
+		c.wg.Wait()
+		if got := g.only(segment.OpSync, persistence.OpCommit); !slices.Equal(got, []string{segment.OpSync}) {
+			t.Errorf("19 logs took %v, want one fsync", got)
+		}
+
+		// A replay puts shared frames between those of the log's own segment.
+		for range 2 {
+			must(t, s.Do(logs[0].write(1, 20_000)))
+			must(t, s.Do(logs[0].write(5, 100)))
+		}
+		killed := open(t, copyOf(t, dir), skipChild)
+		defer closeStore(t, killed)
+		for _, m := range logs {
+			m.check(t, m.open(t, killed))
+		}
+	})
+}
+
+func TestDamageToAnAcknowledgedFrameIsNotTakenForATornTail(t *testing.T) {
+	needsPlaintext(t)
+	for folder, size := range map[string]int{sharedFolder: 100, "00000001": 20_000} {
+		dir := t.TempDir()
+		var m *modelLog
+		var damaged, torn string
+		synctest.Test(t, func(t *testing.T) {
+			s := open(t, dir)
+			defer closeStore(t, s)
+			m = newModelLog(t, s, "a")
+			must(t, errors.Join(s.ShareForTest(true), s.Do(m.write(3, size))))
+			time.Sleep(99 * time.Millisecond)
+			must(t, s.Do(m.write(1, size)))
+			damaged, torn = filepath.Join(dir, "..", folder+"-damaged"), filepath.Join(dir, "..", folder+"-torn")
+			copyTree(t, dir, damaged)
+			copyTree(t, dir, torn)
+		})
+		flipText(t, segmentFiles(t, torn, folder), m.text(3))
+		mustBeIntact(t, torn)
+		s := open(t, torn, skipChild)
+		if got := content(t, m.open(t, s)); len(got) != 3 {
+			t.Errorf("%s: %d batches are left before a torn tail, want 3", folder, len(got))
+		}
+		closeStore(t, s)
+
+		flipText(t, segmentFiles(t, damaged, folder), m.text(1))
+		wantRepaired(t, damaged, m, 1)
+	}
+}
+
+// wantRepaired checks that damage is reported, and that a repair keeps all batches but the lost ones.
+func wantRepaired(t *testing.T, dir string, m *modelLog, lost ...record.Offset) {
+	t.Helper()
+	r, err := persistence.Repair(dir, true, persistence.Options{Keys: suiteKeys, Log: quiet, SkipChild: true})
+	if err != nil || len(r.Doubts) == 0 {
+		t.Fatalf("the repair reports %v, %v; want the damage", r.Doubts, err)
+	}
+	mustBeIntact(t, dir)
+	s := open(t, dir)
+	defer closeStore(t, s)
+	l := m.open(t, s)
+	must(t, errors.Join(s.DrainForTest(), s.PackForTest(l)))
+	got := slices.DeleteFunc(content(t, l), func(b []byte) bool { return record.Batch(b).Blank() })
+	want := slices.DeleteFunc(slices.Clone(m.batches), func(b modelBatch) bool { return slices.Contains(lost, b.offset) })
+	if !slices.EqualFunc(got, want, func(got []byte, want modelBatch) bool { return bytes.Equal(got, want.payload) }) {
+		t.Errorf("%d batches are left, want these %d", len(got), len(want))
+	}
+	wantIndex(t, l, 10, 64<<10)
+}
+
+func TestARepairKeepsEveryPackedBatchThatIsIntact(t *testing.T) {
+	tier.Medium(t)
+	needsPlaintext(t)
+	whole := t.TempDir()
+	s := open(t, whole)
+	m := newModelLog(t, s, "a")
+	m.fill(t, s, 1000)
+	must(t, errors.Join(s.PackForTest(m.l), s.ShareForTest(true)))
+	m.fill(t, s, 500)
+	closeStore(t, s)
+
+	dir := copyOf(t, whole)
+	flipText(t, segmentFiles(t, dir, packsFolder), m.text(400))
+	flipText(t, segmentFiles(t, dir, sharedFolder), m.text(1200))
+	wantRepaired(t, dir, m, 400, 1200)
+
+	dir = copyOf(t, whole)
+	pack := segmentFiles(t, dir, packsFolder)[0]
+	flipAt(t, pack, int(sizeOfFile(t, pack))-10) // in the directory
+	wantRepaired(t, dir, m)
+
+	dir = copyOf(t, whole)
+	must(t, os.RemoveAll(filepath.Join(dir, "badger")))
+	wantRepaired(t, dir, m)
+}
+
+func TestDamageThatWasHealedStopsNeitherPackingNorTheNextStart(t *testing.T) {
+	for _, where := range []string{"Badger", "shared", "packed"} {
+		dir := t.TempDir()
+		s := open(t, dir)
+		m := newModelLog(t, s, where)
+		var told atomic.Bool
+		m.l.OnDamage(func(*persistence.ErrDamaged) { told.Store(true) })
+		must(t, s.ShareForTest(where == "shared"))
+		m.fill(t, s, 500)
+		pack := func() error { return errors.Join(s.DrainForTest(), s.PackForTest(m.l)) }
+		if where == "packed" {
+			must(t, pack())
+		}
+		must(t, m.l.Corrupt(200))
+		if err := pack(); where != "packed" && (err == nil || !told.Load()) {
+			t.Errorf("%s: packing returns %v, and has reported the damage: %t", where, err, told.Load())
+		}
+		e, _, err := m.l.Find(200)
+		must(t, err)
+		_, err = m.l.Patch(e, m.batches[200].payload)
+		must(t, errors.Join(err, pack()))
+		wantIndex(t, m.l, 1, 100)
+		closeStore(t, s)
+		s = open(t, dir, skipChild)
+		m.check(t, m.open(t, s))
+		closeStore(t, s)
+	}
+}
+
+func TestADamagedTableIsReportedBeforeItStopsAStart(t *testing.T) {
+	needsPlaintext(t)
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, dir)
+		m := newModelLog(t, s, "a")
+		m.fill(t, s, 10)
+		must(t, s.PurgeForTest())
+		tables, _ := filepath.Glob(filepath.Join(dir, "badger", "*.sst"))
+		flipText(t, tables, m.text(5))
+		time.Sleep(21 * time.Second)
+		if running, stop := s.Damage(), s.Close(); running == nil || stop == nil {
+			t.Errorf("the running store reports %v, and its stop %v; want the damage from both", running, stop)
+		}
+	})
+}
+
+func TestDeletedRecordsLeaveRunsAndSharedSegments(t *testing.T) {
+	tier.Medium(t)
+	needsPlaintext(t)
+	if runtime.GOOS != "linux" {
+		t.Skip("holes are punched on Linux only")
+	}
+	dir := t.TempDir()
+	s := open(t, dir)
+	defer closeStore(t, s)
+	must(t, s.ShareForTest(true))
+	m, deleted := newModelLog(t, s, "a"), newModelLog(t, s, "deleted")
+	m.fill(t, s, 2000)
+	deleted.fill(t, s, 100)
+	must(t, errors.Join(s.DeleteLog("deleted"), s.DrainForTest()))
+	gone := func(text string) {
+		t.Helper()
+		reclaimAll(t, s)
+		for name, data := range readTree(t, filepath.Join(dir, "segments")) {
+			if strings.Contains(data, text) {
+				t.Errorf("%s is still in %s", text, name)
+			}
+		}
+		m.check(t, m.l)
+	}
+	gone(deleted.text(99))
+	must(t, s.Do(m.trim(10)))
+	gone(m.text(9))
+	n := 0
+	m.compact(t, 1000, func() bool { n++; return n > 900 })
+	gone(m.text(1008))
+	must(t, s.Do(m.trim(500)))
+	gone(m.text(509))
+	must(t, s.Do(m.trim(len(m.batches))))
+	reclaimAll(t, s)
+	wantSegmentsBelow(t, dir, 0)
+	m.fill(t, s, 500)
+	must(t, s.DrainForTest())
+	m.check(t, m.l)
+}
