@@ -49,9 +49,14 @@ func (p *Process) Stop(grace time.Duration) error {
 	case <-p.exited:
 	case <-time.After(grace):
 	}
-	_ = syscall.Kill(-p.PID, syscall.SIGKILL)
-	<-p.exited
+	p.Kill()
 	return p.err
+}
+
+// Kill sends SIGKILL to the group, and waits for the process.
+func (p *Process) Kill() {
+	_ = syscall.Kill(-p.PID, syscall.SIGKILL) // it may have exited
+	<-p.exited
 }
 
 // Usage is what a process and all below it have used.

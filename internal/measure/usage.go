@@ -40,6 +40,16 @@ func (ps Processes) CPU() (seconds float64) {
 	return seconds
 }
 
+// ChildrenCPU is the seconds of the children that they have waited for.
+func (ps Processes) ChildrenCPU() (seconds float64) {
+	for _, pid := range ps {
+		if f := numbersAfter(fmt.Sprintf("/proc/%d/stat", pid), ") "); len(f) > 14 {
+			seconds += (f[13] + f[14]) / ticksPerSecond
+		}
+	}
+	return seconds
+}
+
 // JITCPU is the seconds of the JVMs' compiler threads.
 func (ps Processes) JITCPU() (seconds float64) {
 	for _, pid := range ps {
@@ -60,6 +70,12 @@ func (ps Processes) Anonymous() float64 { return ps.sum("status", "RssAnon:") * 
 
 // DiskRead is the bytes that the processes have caused to be read from storage.
 func (ps Processes) DiskRead() float64 { return ps.sum("io", "read_bytes:") }
+
+// DiskWritten is the bytes that they have caused to be written to storage, counted when a page gets dirty.
+func (ps Processes) DiskWritten() float64 { return ps.sum("io", "\nwrite_bytes:") }
+
+// Read is the bytes that system calls have read for them, and for the children that they have waited for.
+func (ps Processes) Read() float64 { return ps.sum("io", "rchar:") }
 
 func (ps Processes) sum(file, field string) (sum float64) {
 	for _, pid := range ps {

@@ -23,7 +23,16 @@ func (c *client) bulk(ctx context.Context) error {
 	if err := c.settle(); err != nil {
 		return err
 	}
-	return c.consume(ctx, from, sent)
+	if err := c.consume(ctx, from, sent); err != nil || c.Quiet <= 0 {
+		return err
+	}
+	if err := awaitQuiet(ctx, c.Measured, c.Quiet); err != nil {
+		return err
+	}
+	bytes := float64(sent * c.Size)
+	c.values["written_share"] = c.producing.diskWritten() / bytes / float64(c.Nodes)
+	c.values["total_cpu"] = c.producing.serverCPU() / bytes * 1e9
+	return nil
 }
 
 // produce writes as fast as the server acknowledges. It returns where the records begin, and their number.
@@ -54,6 +63,7 @@ func (c *client) produce(ctx context.Context) (from position, sent int, err erro
 	var total atomic.Int64
 	var running sync.WaitGroup
 	w := c.stopwatch()
+	c.producing = w
 	load := measure.Producer{Records: each, Values: value, More: func(i int) bool { return i%1024 != 0 || time.Since(w.began) < c.Span }}
 	for _, p := range producers {
 		running.Go(func() {

@@ -29,6 +29,7 @@ const (
 	modeBulk  mode = "bulk"  // produce, then consume
 	modeRate  mode = "rate"  // latency at a fixed rate
 	modeTool  mode = "tool"  // kafka-producer-perf-test
+	modeFill  mode = "fill"  // append tiny batches, and measure nothing
 	modeCold  mode = "cold"  // consume from the disk beside a producer
 )
 
@@ -36,11 +37,12 @@ const (
 type workload struct {
 	Mode             mode
 	Partitions, Size int
-	MB, Records      int // of a bulk run; of the tool
+	MB, Records      int // of a bulk run; of the tool or a fill
 	Batch, Producers int
 	Rate             int
 	Span             time.Duration // bulk: stop producing after this; rate: measure this long
 	Idle             time.Duration // then read the memory again
+	Quiet            time.Duration // bulk: count the bytes written until there were none for this long; 0: do not count
 	Compressed       bool          // log text in lz4 batches, in place of random bytes
 	SyncEachBatch    bool          // Kafka's flush.messages=1
 	KeepTopic        bool          // for the next round
@@ -62,11 +64,12 @@ type job struct {
 // client does one run. It shares no code with the server, so a change there cannot move the yardstick.
 type client struct {
 	job
-	topic  string
-	tls    *tls.Config
-	admin  *kadm.Client
-	values values
-	fail   context.CancelCauseFunc // for callbacks
+	topic     string
+	tls       *tls.Config
+	admin     *kadm.Client
+	values    values
+	producing stopwatch               // started with the first counted record
+	fail      context.CancelCauseFunc // for callbacks
 }
 
 func runClient(ctx context.Context, in io.Reader, out io.Writer) error {
@@ -74,7 +77,7 @@ func runClient(ctx context.Context, in io.Reader, out io.Writer) error {
 	if err := json.NewDecoder(in).Decode(&c.job); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, runLimit+c.Span+c.Idle)
+	ctx, cancel := context.WithTimeout(ctx, runLimit+c.Span+c.Idle+quietSpans*c.Quiet)
 	defer cancel()
 	ctx, c.fail = context.WithCancelCause(ctx)
 	if err := errors.Join(c.run(ctx), context.Cause(ctx)); err != nil {
@@ -122,6 +125,8 @@ func (c *client) run(ctx context.Context) (err error) {
 		err = c.steady(ctx)
 	case modeTool:
 		err = c.tool(ctx)
+	case modeFill:
+		err = c.fill(ctx, c.Records, false)
 	case modeCold:
 		err = c.cold(ctx)
 	}

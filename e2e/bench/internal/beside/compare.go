@@ -81,6 +81,13 @@ func (c *comparison) row(ctx context.Context, r row) error {
 			return fmt.Errorf("%s: %w", kind, err)
 		}
 	}
+	if r.aged {
+		for _, kind := range pair {
+			if err := c.age(ctx, c.running[kind], r.load.Partitions); err != nil {
+				return fmt.Errorf("%s: %w", kind, err)
+			}
+		}
+	}
 	first := 0 // a short round that does not count
 	if c.warm == 0 {
 		first = 1
@@ -104,6 +111,19 @@ func (c *comparison) row(ctx context.Context, r row) error {
 		return c.stopExcept()
 	}
 	return nil
+}
+
+// age fills the topic that the rounds share with tiny batches.
+func (c *comparison) age(ctx context.Context, s *server, partitions int) error {
+	for stored := 0; stored < c.aged; {
+		w := workload{Mode: modeFill, Partitions: partitions, Records: min(fillStep, c.aged-stored), KeepTopic: true}
+		if _, err := c.measure(s, w); err != nil {
+			return err
+		}
+		stored += w.Records
+		c.progress("%s holds %d of %d batches", s, stored, c.aged)
+	}
+	return awaitQuiet(ctx, s.pids, c.quiet)
 }
 
 // fresh starts a server in an empty directory for each run.

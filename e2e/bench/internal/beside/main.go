@@ -26,8 +26,8 @@ type settings struct {
 	sluice, jars, java, heap, properties string
 	work, tools, lines, peers            string
 	rounds, mb, batch, producers, rate   int
-	port, linkMbit                       int
-	latency, limit, warm, idle           time.Duration
+	port, linkMbit, aged                 int
+	latency, limit, warm, idle, quiet    time.Duration
 	smoke                                bool
 }
 
@@ -66,6 +66,7 @@ func run(ctx context.Context, name string, args, asked []string) error {
 	}
 	if s.smoke {
 		s.rounds, s.mb, s.latency, s.warm, s.idle, s.lines = 1, 10, time.Second, 0, time.Second/10, "10000"
+		s.aged, s.quiet = 10000, time.Second
 		if err := f.Parse(args); err != nil { // flags that are given win
 			return err
 		}
@@ -94,11 +95,18 @@ func run(ctx context.Context, name string, args, asked []string) error {
 	return errors.Join(err, writeReport([]string{dir}))
 }
 
+// commonFlags are those that the rows share with the command age.
+func (s *settings) commonFlags(f *flag.FlagSet, name string) {
+	f.StringVar(&s.sluice, "sluice", "", "the `binary` to measure; by default it is built from this tree")
+	f.StringVar(&s.work, "work", filepath.Join(os.TempDir(), "sluice-"+name), "the `directory` for data (6 GB, on a real disk) and results")
+	f.IntVar(&s.port, "port", 19100, "servers listen on the free loopback ports from this one up")
+	f.DurationVar(&s.quiet, "quiet", 15*time.Second, "bytes written are counted until the server has written next to nothing for this long")
+}
+
 func (s *settings) flags(name string) *flag.FlagSet {
 	f := flag.NewFlagSet(name, flag.ExitOnError)
-	f.StringVar(&s.sluice, "sluice", "", "the `binary` to measure; by default it is built from this tree")
+	s.commonFlags(f, name)
 	f.StringVar(&s.jars, "kafka", "", "the `directory` of Kafka's jars; by default they are fetched into $SLUICE_PEERS or the work directory")
-	f.StringVar(&s.work, "work", filepath.Join(os.TempDir(), "sluice-"+name), "the `directory` for data (6 GB, on a real disk) and results")
 	f.StringVar(&s.java, "java", "java", "Java 17 or later")
 	f.StringVar(&s.heap, "kafka-heap", "1G", "Kafka's heap")
 	f.StringVar(&s.properties, "kafka-properties", "", "more `name=value` pairs for a tuned Kafka, separated by spaces")
@@ -109,8 +117,8 @@ func (s *settings) flags(name string) *flag.FlagSet {
 	f.IntVar(&s.mb, "mb", 1000, "MB of values in a run; some rows take a share of it")
 	f.IntVar(&s.batch, "batch", 1000012, "bytes of a batch at most")
 	f.IntVar(&s.producers, "producers", 4, "producers of a throughput row")
+	f.IntVar(&s.aged, "aged", 10e6, "`batches` that the store holds before row aged")
 	f.IntVar(&s.rate, "rate", 5000, "records a second in a latency row")
-	f.IntVar(&s.port, "port", 19100, "servers listen on the free loopback ports from this one up")
 	f.IntVar(&s.linkMbit, "link", 2000, "Mbit/s of a node's link in row e3, each way")
 	f.DurationVar(&s.limit, "limit", 8*time.Second, "a throughput run beside Kafka stops producing after this long; raise it with -mb")
 	f.DurationVar(&s.latency, "latency", 3*time.Second, "length of a latency run")
@@ -122,7 +130,7 @@ func (s *settings) flags(name string) *flag.FlagSet {
 		for _, step := range slices.Sorted(maps.Keys(steps)) {
 			fmt.Fprintf(os.Stderr, "       go run ./e2e/bench %s %s\n", step, steps[step].usage)
 		}
-		fmt.Fprint(os.Stderr, "\nRows (a peer's name selects all of its rows; r, e and f select their numbered rows):\n")
+		fmt.Fprint(os.Stderr, "\nRows (a peer's name selects all of its rows but aged; r, e and f select their numbered rows):\n")
 		for _, r := range (settings{}).rows() {
 			fmt.Fprintf(os.Stderr, "  %-9s %-10s %s\n", r.name, strings.ToLower(r.peer), r.title())
 		}
@@ -178,6 +186,9 @@ func (s *settings) prepare(ctx context.Context, rows []row) (dir string, err err
 	}
 	about += fmt.Sprintf("%s. %d cores, -mb %d -limit %v -link %d -batch %d -producers %d -rate %d -idle %v -lines %s.",
 		firstLine(sluice), runtime.NumCPU(), s.mb, s.limit, s.linkMbit, s.batch, s.producers, s.rate, s.idle, s.lines)
+	if slices.ContainsFunc(rows, func(r row) bool { return r.aged }) {
+		about += fmt.Sprintf(" The aged store holds %d batches.", s.aged)
+	}
 	if s.properties != "" {
 		about += " Kafka has " + s.properties + "."
 	}

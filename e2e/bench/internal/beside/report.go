@@ -16,7 +16,8 @@ type section struct {
 }
 
 var sections = []section{
-	{"Throughput", kafkaName, strings.Fields("d c a b p lz4 many cold tls e1 e2 e3"), []string{"produce_mbs", "produce_cpu", "consume_mbs", "consume_cpu"}},
+	{"Throughput", kafkaName, strings.Fields("d c a b p lz4 many small aged cold tls e1 e2 e3 small3"), []string{"produce_mbs", "produce_cpu", "consume_mbs", "consume_cpu"}},
+	{"Background work", kafkaName, strings.Fields("small aged small3"), []string{"written_share", "total_cpu"}},
 	{"Latency", kafkaName, strings.Fields("f3 f2 f1 f4 cold"), []string{"ack_p50_ms", "ack_p99_ms", "e2e_p99_ms", "server_cores"}},
 	{"Memory", kafkaName, strings.Fields("d many e1"), []string{"rss_mb", "anon_mb", "idle_anon_mb"}},
 	{"Start", kafkaName, strings.Fields("r1 r3"), []string{"ready_ms", "first_ack_ms"}},

@@ -65,6 +65,8 @@ var metrics = []metric{
 	{"consume_mbs", "consume MB/s", higher},
 	{"consume_cpu", "consume CPU s/GB", lower},
 	{"consume_client_cpu", "consume, client's CPU s/GB", 0},
+	{"written_share", "bytes written ÷ produced", lower},
+	{"total_cpu", "CPU s/GB until idle", lower},
 	{"disk_read_share", "bytes read from disk per byte consumed", 0},
 	{"ack_p50_ms", "ack p50, ms", lower},
 	{"ack_p99_ms", "ack p99, ms", lower},
@@ -89,7 +91,7 @@ func metricOf(key string) metric {
 // brief is for the progress line.
 func (v values) brief() string {
 	var parts []string
-	for _, key := range []string{"first_ack_ms", "produce_mbs", "produce_cpu", "consume_mbs", "consume_cpu", "ack_p99_ms", "server_cores", "agent_mbs", "agent_cpu"} {
+	for _, key := range []string{"first_ack_ms", "produce_mbs", "produce_cpu", "consume_mbs", "consume_cpu", "written_share", "ack_p99_ms", "server_cores", "agent_mbs", "agent_cpu"} {
 		if x, ok := v[key]; ok {
 			parts = append(parts, metricOf(key).title+" "+figure(x))
 		}

@@ -30,6 +30,7 @@ type row struct {
 	durability durability
 	tls        bool
 	shaped     bool // the nodes are in a network of their own
+	aged       bool // the topic is filled with tiny batches first; the row runs only if it is named
 	load       workload
 }
 
@@ -61,6 +62,8 @@ func (s settings) rows() []row {
 	lz4.Compressed = true
 	cold.Mode, cold.Rate = modeCold, s.rate
 	many.Partitions, many.KeepTopic = 1000, true
+	keyed := many
+	keyed.MB, keyed.Batch, keyed.Producers, keyed.Quiet = s.mb/5+1, 2200, 16, s.quiet
 	one := workload{Mode: modeBulk, Partitions: partitions, Size: recordSize, MB: s.mb*134/1000 + 1, Batch: s.batch, Producers: 1, Span: 3 * time.Minute, Fresh: true, Sticky: true}
 	three := one
 	three.Partitions, three.Size, three.Batch, three.MB = 10, 64000, 65536, s.mb*3/10+1
@@ -78,10 +81,13 @@ func (s settings) rows() []row {
 		{name: "lz4", work: "log text in lz4 batches", nodes: 1, load: lz4},
 		{name: "cold", work: "cold read beside a producer", nodes: 1, load: cold},
 		{name: "many", work: "1,000 partitions", nodes: 1, load: many},
+		{name: "small", work: "2 kB batches, 1,000 partitions", nodes: 1, load: keyed},
+		{name: "aged", work: "2 kB batches, aged store", nodes: 1, aged: true, load: keyed},
 		{name: "tls", work: "TLS 1.3", nodes: 1, durability: neitherSyncs, tls: true, load: share(5)},
 		{name: "e1", work: "three replicas", nodes: 3, load: e1},
 		{name: "f4", work: "three replicas, fixed rate", nodes: 3, load: steady},
 		{name: "e2", work: "three replicas", nodes: 3, durability: neitherSyncs, load: share(4)},
+		{name: "small3", work: "2 kB batches, three replicas", nodes: 3, load: keyed},
 		{name: "e3", work: "three replicas over shaped links", nodes: 3, shaped: true, load: share(4)},
 
 		{name: "kfake1", peer: kfakeName, work: "kfake on disk", nodes: 1, durability: bothSync, load: one},
@@ -127,14 +133,17 @@ func (s settings) warmUp() []workload {
 // selectRows keeps the rows that are asked for by name, by name without the number, or by peer.
 func selectRows(all []row, asked []string) ([]row, error) {
 	named := func(r row, name string) bool {
-		return name == r.name || name == strings.TrimRight(r.name, "1234") || strings.EqualFold(name, r.peer)
+		if r.aged || slices.ContainsFunc(all, func(other row) bool { return other.name == name }) {
+			return name == r.name
+		}
+		return name == strings.TrimRight(r.name, "1234") || strings.EqualFold(name, r.peer)
 	}
 	for _, name := range asked {
 		if !slices.ContainsFunc(all, func(r row) bool { return named(r, name) }) {
 			return nil, fmt.Errorf("no row %q; -help lists them, and flags come before rows", name)
 		}
 	}
-	return slices.DeleteFunc(all, func(r row) bool {
+	return slices.DeleteFunc(slices.Clone(all), func(r row) bool {
 		return !slices.ContainsFunc(asked, func(name string) bool { return named(r, name) })
 	}), nil
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/sluicehq/sluice/internal/measure"
 )
 
-// step is a part of an agent's row as a command of its own, for a tool that -agents does not know.
+// step is a command of its own. All but age are parts of an agent's row, for a tool that -agents does not know.
 type step struct {
 	usage string
 	args  int // -1: one or more
@@ -24,6 +24,7 @@ type step struct {
 }
 
 var steps = map[string]step{
+	"age":         {"[-from 1000000] [-to 10000000] [flags]: what a start and an idle node cost as the store grows", 0, ageStep},
 	"gen":         {"[-lines N|full|quarter|1g] [-syslog | -json] FILE", 1, genStep},
 	"send-syslog": {"[-connections 4] ADDRESS FILE", 2, syslogStep},
 	"send-http":   {"[-connections 4] [-events 100] [-form flume|otlp] URL FILE", 2, httpStep},
@@ -36,7 +37,7 @@ func (s step) run(ctx context.Context, name string, args []string) error {
 	f := flag.NewFlagSet(name, flag.ExitOnError)
 	work := s.define(ctx, f)
 	_ = f.Parse(args) // it exits
-	if f.NArg() == 0 || s.args > 0 && f.NArg() != s.args {
+	if s.args < 0 && f.NArg() == 0 || s.args >= 0 && f.NArg() != s.args {
 		return fmt.Errorf("usage: %s %s", name, s.usage)
 	}
 	return work()

@@ -1,6 +1,7 @@
 package beside
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"os"
@@ -50,18 +51,44 @@ func (c *client) settle() error {
 	return nil
 }
 
+const (
+	quietBytes = 256 << 10 // a second: an idle node still writes heartbeats and checkpoints
+	quietSpans = 20        // bounds the wait for a quiet server
+)
+
+// awaitQuiet returns when the servers have written next to nothing for span.
+func awaitQuiet(ctx context.Context, servers measure.Processes, span time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, runLimit+quietSpans*span)
+	defer cancel()
+	for since := time.Now(); time.Since(since) < span; {
+		before := servers.DiskWritten()
+		select {
+		case <-time.After(time.Second):
+		case <-ctx.Done():
+			return fmt.Errorf("wait for the server to stop writing: %w", ctx.Err())
+		}
+		if servers.DiskWritten()-before > float64(quietBytes*len(servers)) {
+			since = time.Now()
+		}
+	}
+	return nil
+}
+
 // stopwatch holds the clocks at the start of a measurement.
 type stopwatch struct {
 	servers             measure.Processes
 	began               time.Time
 	server, client, jit float64
+	written             float64
 }
 
 func (c *client) stopwatch() stopwatch {
-	return stopwatch{servers: c.Measured, jit: c.Measured.JITCPU(), server: c.Measured.CPU(), client: measure.OwnCPU().Seconds(), began: time.Now()}
+	return stopwatch{servers: c.Measured, written: c.Measured.DiskWritten(), jit: c.Measured.JITCPU(), server: c.Measured.CPU(), client: measure.OwnCPU().Seconds(), began: time.Now()}
 }
 
 func (w stopwatch) serverCPU() float64 { return w.servers.CPU() - w.server }
+
+func (w stopwatch) diskWritten() float64 { return w.servers.DiskWritten() - w.written }
 
 // jitShare is high if the JVM was not warm.
 func (w stopwatch) jitShare() float64 { return (w.servers.JITCPU() - w.jit) / w.serverCPU() }
