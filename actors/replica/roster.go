@@ -24,8 +24,8 @@ type joined struct {
 // fanOutBatch is how many members are woken before the scheduler gets to run them.
 const fanOutBatch = 32
 
-// fanOut delivers m, which nobody changes, to all of list. Each delivery starts a goroutine.
-// Thousands at once would queue ahead of the transport's, delay heartbeats and so cause
+// fanOut delivers m, which nobody changes, to all of list. Each delivery wakes an actor.
+// Thousands at once would queue ahead of the transport, delay heartbeats and so cause
 // elections. Yielding keeps the run queues short.
 func fanOut(list []*joined, m *raftpb.Message) {
 	for i, j := range list {

@@ -71,7 +71,7 @@ func (b *mailbox) post(to *line, msg any) {
 	}
 }
 
-// wake says whether a goroutine has to be started. b.mu is held.
+// wake says whether the mailbox has to be scheduled. b.mu is held.
 func (b *mailbox) wake() bool {
 	if b.working || !b.started {
 		return false
@@ -100,19 +100,9 @@ func (b *mailbox) UserMessageCount() int {
 
 // receive hands over all that waits.
 func (b *mailbox) receive() {
-	growStack(0)
 	for b.some() {
 		runtime.Gosched()
 	}
-}
-
-// growStack has the stack of a new goroutine grow to 16 KiB while there is nothing on it to
-// be moved. It would get there in steps, deep inside of the actor, each time that one wakes.
-//
-//go:noinline
-func growStack(at int) byte {
-	var frame [8 << 10]byte
-	return frame[at]
 }
 
 // some hands over messages, until there are none or others should have the
@@ -189,7 +179,7 @@ func (b *mailbox) system(msg any) {
 }
 
 // next takes the message to be received next. When there is none, whoever posts
-// one starts the next goroutine.
+// one schedules the mailbox again.
 func (b *mailbox) next() (msg any, system, ok bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -56,6 +56,7 @@ func (t *Tree) Props(kind string, policy Policy, produce func() actor.Actor) *ac
 		func() actor.Actor { return &guarded{inner: produce(), tree: t, kind: kind, meter: meter} },
 		actor.WithSupervisor(&strategy{tree: t, policy: policy}),
 		actor.WithMailbox(newMailbox(meter)),
+		actor.WithDispatcher(t.dispatcher),
 	)
 }
 

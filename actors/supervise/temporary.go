@@ -66,7 +66,7 @@ func (c *Temporary) Name() string { return strconv.FormatUint(c.number, 10) }
 // Props returns the props that run a as an actor of the given kind.
 func (c *Temporary) Props(kind string, a TemporaryActor) *actor.Props {
 	c.kind, c.inner = kind, a
-	return actor.PropsFromFunc(c.receive, actor.WithMailbox(func() actor.Mailbox { return &c.mailbox }))
+	return actor.PropsFromFunc(c.receive, actor.WithDispatcher(c.tree.dispatcher), actor.WithMailbox(func() actor.Mailbox { return &c.mailbox }))
 }
 
 // Send delivers msg exactly once, to Receive or to Undelivered. An idle actor

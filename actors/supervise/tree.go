@@ -59,6 +59,8 @@ type Tree struct {
 	parts  map[string]*part
 	ended  map[string]Part // by kind; see Snapshot
 
+	dispatcher *dispatcher
+
 	temporaries atomic.Uint64 // how many there have been
 	checked     atomic.Bool   // Check was called since Monitor last looked
 
@@ -87,7 +89,7 @@ type part struct {
 
 // NewTree returns the tree of a system.
 func NewTree(system *actor.ActorSystem, log *slog.Logger) *Tree {
-	return &Tree{system: system, log: log, parts: map[string]*part{}, ended: map[string]Part{}}
+	return &Tree{system: system, log: log, dispatcher: newDispatcher(), parts: map[string]*part{}, ended: map[string]Part{}}
 }
 
 // System is the actor system whose parts the tree knows.
