@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -37,12 +38,16 @@ type sequencer struct {
 	reply func(verified)
 
 	current   []Write
+	lent      *[]Write // where current goes back to
 	turns     turns
 	verifying map[*verification]struct{}
 }
 
-// currentKept bounds the writes for which memory is kept between requests.
-const currentKept = 64
+// writeLists lend memory to sequencer.current, so that an idle connection holds none.
+var writeLists = sync.Pool{New: func() any { return new([]Write) }}
+
+// writesKept bounds the capacity of a list in writeLists.
+const writesKept = 1 << 12
 
 // Write is one batch for one partition.
 type Write struct {
@@ -77,7 +82,10 @@ var ErrNoTransactionalID = errors.New("a transactional batch without a transacti
 var ErrNotVerified = errors.New("the partition could not be verified to be part of the transaction")
 
 // take copies writes: their sender may reuse the slice once the last is done.
-func (p *sequencer) take(writes []Write) { p.current = append(p.current, writes...) }
+func (p *sequencer) take(writes []Write) {
+	p.lent = writeLists.Get().(*[]Write)
+	p.current = append(*p.lent, writes...)
+}
 
 // append hands the taken writes over, each to its partition. t is nil where none
 // of them is transactional.
@@ -112,9 +120,11 @@ func (p *sequencer) append(t *Transaction) {
 	}
 	v.send()
 	clear(p.current)
-	if p.current = p.current[:0]; cap(p.current) > currentKept {
-		p.current = nil
+	if cap(p.current) <= writesKept {
+		*p.lent = p.current[:0]
+		writeLists.Put(p.lent)
 	}
+	p.current, p.lent = nil, nil
 }
 
 // abort fails every write that has not reached a partition.

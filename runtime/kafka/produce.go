@@ -144,7 +144,7 @@ const (
 	// producedMax bounds the partitions of one request.
 	producedMax = 1 << 16
 	// keptParts bounds those that are kept for re-use.
-	keptParts = 1 << 10
+	keptParts = 1 << 12
 
 	// producedZstd is the first version in which batches may be zstd.
 	producedZstd = 7
@@ -318,6 +318,18 @@ func (p *produce) settle() {
 
 func (p *produce) used() use { return use{quota: producerRate, bytes: p.request.charged} }
 
+// responseBytes is about the size of the answer, and rather more.
+func (p *produce) responseBytes() int {
+	const topicBytes, partitionBytes = 256, 64
+	n := len(p.topics)*topicBytes + len(p.parts)*partitionBytes
+	for _, part := range p.parts {
+		if part.answer.Err != nil {
+			return n + gatherBytes // reasons and blamed records may be long
+		}
+	}
+	return n
+}
+
 // write is the answer.
 func (p *produce) write(out *output) {
 	r := p.request
@@ -380,8 +392,8 @@ func (p *producedPart) append(b []byte, r *request, t *producedTopic) []byte {
 
 // appendBlamed appends the records that err names as its cause.
 func appendBlamed(b []byte, err error, flexible bool) []byte {
-	var bad *partition.BadRecords
-	if err == nil || !errors.As(err, &bad) {
+	bad, ok := errors.AsType[*partition.BadRecords](err)
+	if !ok {
 		return appendArray(b, 0, flexible)
 	}
 	b = appendArray(b, len(bad.Records), flexible)

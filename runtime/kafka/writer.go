@@ -116,14 +116,18 @@ func (c *conn) turn(written []*request) []*request {
 	}
 	next, bytes := written[:0], 0
 	for _, r := range c.queue {
-		// An answer that is still to be made goes alone: it may be large.
-		if !r.answered || len(next) == gatherRequests || bytes > gatherBytes || r.late != nil && len(next) > 0 {
+		if !r.answered || len(next) == gatherRequests || bytes > gatherBytes {
+			break
+		}
+		if p, ok := r.late.(*produce); ok { // one fsync often answers several
+			bytes += p.responseBytes()
+		} else if r.late != nil { // it goes alone: it may be large
+			if len(next) == 0 {
+				next = append(next, r)
+			}
 			break
 		}
 		next, bytes = append(next, r), bytes+len(r.encoded)
-		if r.late != nil {
-			break
-		}
 	}
 	if len(next) == 0 {
 		c.writing = false
