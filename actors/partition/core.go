@@ -3,6 +3,7 @@ package partition
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"go.etcd.io/raft/v3/raftpb"
@@ -40,6 +41,7 @@ type core struct {
 	applied   uint64        // index of the last entry applied
 	next      record.Offset // of the next batch
 	tail      tail
+	acks      ackFilter
 	frames    heldFrames
 	datas     [][]byte // of one turn's proposals
 
@@ -217,6 +219,7 @@ func (c *core) receive(m received) {
 
 // step takes a message of another member.
 func (c *core) step(m *raftpb.Message) {
+	c.acks.received(m)
 	c.member.Step(m)
 	if m.GetType() == raftpb.MsgUnreachable && c.leads {
 		c.note() // who is gone is not in sync
@@ -324,7 +327,7 @@ func (c *core) driveFrom(source cleaned) error {
 		c.stampCleaned(out.Messages)
 		c.charge(out.Messages)
 		c.frames.sending(out.Messages)
-		c.host.send(out.Messages)
+		c.host.send(slices.DeleteFunc(out.Messages, c.acks.redundant))
 		c.member.Sent()
 	}
 	if err := c.heed(); err != nil {

@@ -28,6 +28,9 @@ type peer struct {
 	known lineageOf
 }
 
+// backlogScale is how much more room a frame gets that follows a full one.
+const backlogScale = 4
+
 // outbox is what waits in a lane: frames with room for their heads.
 type outbox struct {
 	chunks []wirebuf.Vector
@@ -52,6 +55,9 @@ func (p *peer) put(g Group, m *raftpb.Message, splice bool) bool {
 	}
 	n := len(o.chunks)
 	if n == 0 || o.chunks[n-1].Len()+size > chunkMax || len(o.chunks[n-1].Own)+copied > cap(o.chunks[n-1].Own) {
+		if n > 0 && o.chunks[n-1].Len()+size <= chunkMax { // small messages have filled a frame
+			least *= backlogScale
+		}
 		o.chunks = append(o.chunks, newFrame(max(headBytes+copied, least)))
 		n++
 	}
