@@ -13,7 +13,7 @@ import (
 
 const (
 	keyKafkaSegments = 'k'
-	// keepAgedMin is the least time between two snapshots that only record when batches were stored.
+	// keepAgedMin is the least time between two snapshots of a partition with little traffic.
 	keepAgedMin = time.Minute
 )
 
@@ -50,12 +50,15 @@ func (c *core) restoreAging(index *partitionlog.Index, hw record.Offset) error {
 }
 
 // keepAged stores a snapshot of a partition with little traffic. After a crash, the batches that
-// came after the last one count as just stored.
+// came after the last one are replayed, and count as just stored.
 func (c *core) keepAged() {
 	precision := c.config.Load().aging().Precision()
-	if c.kept.batches == 0 {
+	age := c.now - c.kept.completeAt
+	switch {
+	case c.kept.batches == 0:
 		c.kept.completeAt = c.now
-	} else if precision >= 0 && c.now-c.kept.completeAt >= max(precision, keepAgedMin).Milliseconds() {
+	case age < keepAgedMin.Milliseconds():
+	case precision >= 0 && age >= precision.Milliseconds(), c.snapshotDue(keepBatches/keepAgedDivisor, keepBytes/keepAgedDivisor):
 		c.keepLast()
 	}
 }

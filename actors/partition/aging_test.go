@@ -41,3 +41,26 @@ func TestAnOldRecordAmongCurrentOnesIsStoredForTheRetention(t *testing.T) {
 		<-time.After(time.Minute) // the actor system's timers end
 	})
 }
+
+// The snapshot bounds what a start after a crash replays.
+func TestASlowPartitionStoresASnapshotAfterAMinute(t *testing.T) {
+	tier.Medium(t)
+	synctest.Test(t, func(t *testing.T) {
+		n := newNode(t, t.TempDir(), func(o *persistence.Options) { o.SkipChild = true })
+		r := n.start(orders, func(e *partition.Env) { e.TendEvery = 5 * time.Second })
+		key := n.store.RaftLogs()[0].StateKey(persistence.KeySnapshot)
+		for round, want := range []bool{false, true} {
+			var all answers
+			for range 100 {
+				all.append(r, batch("value"))
+			}
+			all.wg.Wait()
+			<-time.After(70 * time.Second)
+			if _, got, err := n.store.Get(key); got != want || err != nil {
+				t.Errorf("a snapshot after %d batches: got %v, %v, want %v", 100*(round+1), got, err, want)
+			}
+		}
+		n.close()
+		<-time.After(time.Minute) // the actor system's timers end
+	})
+}

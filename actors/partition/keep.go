@@ -22,10 +22,13 @@ const (
 	keepBytes   = 32 << 20
 	// keepScaleMax bounds what a start reads to so many times keepBytes.
 	keepScaleMax = 8
-	keepInline   = 64 << 10
-	keepChunk    = 256 << 10
-	keepVersion  = 1
-	readChunk    = 1 << 20
+	// After keepAgedMin, a snapshot takes only this fraction of keepBatches or keepBytes. Otherwise
+	// a start after a crash would replay thousands of batches for each slow partition.
+	keepAgedDivisor = 32
+	keepInline      = 64 << 10
+	keepChunk       = 256 << 10
+	keepVersion     = 1
+	readChunk       = 1 << 20
 )
 
 // kept says what came since the last snapshot.
@@ -165,12 +168,21 @@ func (c *core) replay(state *partitionlog.State, end record.Offset) error {
 }
 
 // keep stores a snapshot when enough has come since the last. A larger one is stored less
-// often, or n producers would cost n² bytes.
+// often, or n producers or batches would cost n² bytes.
 func (c *core) keep() {
-	scale := 1 + c.state.ProducerCount()/keepBatches
-	if c.kept.writing == 0 && (c.kept.batches >= scale*c.keepEvery || c.kept.bytes >= min(scale, keepScaleMax)*keepBytes) {
+	if c.snapshotDue(c.keepEvery, keepBytes) {
 		c.keepNow()
 	}
+}
+
+// snapshotDue reports whether so many batches or bytes have come since the last snapshot, or a
+// multiple of them if it is large.
+func (c *core) snapshotDue(batches, bytes int) bool {
+	if c.kept.writing > 0 || c.kept.batches < batches && c.kept.bytes < bytes {
+		return false
+	}
+	scale := 1 + c.state.ProducerCount()/keepBatches + int(c.kept.chunks[persistence.KeyTimes])
+	return c.kept.batches >= scale*batches || c.kept.bytes >= min(scale, keepScaleMax)*bytes
 }
 
 // family is what is kept under one family of keys.

@@ -16,7 +16,7 @@ type Reader interface {
 }
 
 // Index says roughly where in a log which times and how many bytes lie: one
-// line for some hundred batches. It is in memory, and small: a log of 100 GiB
+// line for up to 4 MiB or 8,192 batches. It is in memory, and small: a log of 100 GiB
 // has 25,000 lines. It may be asked by anyone at any time.
 //
 // The partition adds every entry when it commits, and trims it with the log.
@@ -30,6 +30,9 @@ type Index struct {
 	rough bool // a trim has cut the first line
 	// oldest is the batch at which Retain stopped last; zero: it is not known.
 	oldest oldest
+	// split is the line in which Retain stopped last, and what it would keep of it. A Trim to
+	// there is exact without reading the rest of the line.
+	split struct{ whole, rest line }
 
 	aging     Aging
 	lineBegan int64 // when the last line got its first batch; 0 after a restart
@@ -46,8 +49,11 @@ type line struct {
 }
 
 const (
-	lineBatches = 512
-	lineBytes   = 4 << 20
+	// A line takes lineBatches, and up to lineBatchesMax while it has less than 1/lineShare of the log.
+	lineBatches    = 512
+	lineBatchesMax = 8192
+	lineShare      = 32
+	lineBytes      = 4 << 20
 )
 
 // NewIndex is the index of an empty log.
@@ -59,7 +65,7 @@ func (x *Index) Add(e persistence.Entry, now int64) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	n := len(x.lines)
-	if n == 0 || x.lines[n-1].count >= lineBatches || x.lines[n-1].bytes+int64(e.Bytes) > lineBytes || x.lineAged(now) {
+	if n == 0 || !x.fits(&x.lines[n-1], e.Bytes) || x.lineAged(now) {
 		x.lineBegan = now
 		x.lines = append(x.lines, line{base: e.Base, maxTime: -1})
 		n++
@@ -69,6 +75,14 @@ func (x *Index) Add(e persistence.Entry, now int64) {
 	l.maxTime, l.added = max(l.maxTime, e.MaxTime), now
 	x.bytes += int64(e.Bytes)
 	x.segments.add(x.aging, kafkaSegment{e.Last + 1, e.MaxTime, now}, int64(e.Bytes))
+}
+
+// fits reports whether l has room for a batch.
+func (x *Index) fits(l *line, bytes int) bool {
+	if l.bytes+int64(bytes) > lineBytes {
+		return false
+	}
+	return l.count < lineBatches || l.count < lineBatchesMax && l.bytes < x.bytes/lineShare
 }
 
 // Next is one past the last record that the index knows.
@@ -111,9 +125,15 @@ func (x *Index) Trim(start record.Offset) {
 	if len(x.lines) == 0 {
 		return
 	}
+	wasRough := x.rough && n == 0
 	x.rough = false
 	l := &x.lines[0]
 	if l.base >= start {
+		return
+	}
+	if !wasRough && *l == x.split.whole && start == x.split.rest.base {
+		x.bytes -= l.bytes - x.split.rest.bytes
+		*l = x.split.rest
 		return
 	}
 	x.rough = true
@@ -181,12 +201,16 @@ func (x *Index) Size() int64 {
 
 // Below is about how many of the bytes lie below to.
 func (x *Index) Below(to record.Offset) (n int64) {
-	for _, l := range x.snapshot() {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, l := range x.lines {
 		switch {
 		case l.next <= to:
 			n += l.bytes
 		case l.base < to:
 			n += int64(float64(l.bytes) * float64(to-l.base) / float64(l.next-l.base))
+		default:
+			return n
 		}
 	}
 	return n

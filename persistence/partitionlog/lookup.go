@@ -26,29 +26,25 @@ var lookups = make(chan struct{}, 4)
 // OffsetAt finds the first record below end whose time is at or behind ts; ok
 // is false when there is none. It reads from the disk.
 func (x *Index) OffsetAt(l Reader, ts int64, end record.Offset) (f Found, ok bool, err error) {
-	var candidates []persistence.Entry
 	for _, at := range x.snapshot() {
-		if at.maxTime < ts || at.base >= end {
-			continue
-		}
-		candidates = candidates[:0]
-		err := l.Entries(max(at.base, l.Start()), func(e persistence.Entry) bool {
-			if e.Base >= min(at.next, end) {
-				return false
+		to := min(at.next, end)
+		for from := at.base; at.maxTime >= ts && from < to; {
+			var next persistence.Entry
+			candidate := false
+			err = l.Entries(max(from, l.Start()), func(e persistence.Entry) bool {
+				next, candidate = e, e.Base < to && e.MaxTime >= ts
+				return !candidate && e.Base < to
+			})
+			if err != nil {
+				return f, false, err
 			}
-			if e.MaxTime >= ts {
-				candidates = append(candidates, e)
+			if !candidate {
+				break
 			}
-			return true
-		})
-		if err != nil {
-			return f, false, err
-		}
-		for _, e := range candidates {
-			f, ok, err = firstAt(l, e, ts, l.Start(), end)
-			if ok || err != nil {
+			if f, ok, err = firstAt(l, next, ts, l.Start(), end); ok || err != nil {
 				return f, ok, err
 			}
+			from = next.Last + 1
 		}
 	}
 	return f, false, nil

@@ -47,16 +47,21 @@ func (x *Index) Retain(l Reader, r Retention, hw record.Offset, now int64) (reco
 			excess -= at.bytes
 			continue
 		}
+		rest, whole := at, start <= at.base
 		err := l.Entries(max(start, at.base), func(e persistence.Entry) bool {
 			gone := r.expired(e.MaxTime, at.added, now) || int64(e.Bytes) <= excess
 			if e.Last >= min(at.next, hw) || !gone {
 				x.mu.Lock()
 				x.oldest = oldest{start, int64(e.Bytes), e.MaxTime}
+				if whole && rest != at {
+					x.split.whole, x.split.rest = at, rest
+				}
 				x.mu.Unlock()
 				return false
 			}
 			start = e.Last + 1
 			excess -= int64(e.Bytes)
+			rest.base, rest.count, rest.bytes = start, max(rest.count-1, 0), max(rest.bytes-int64(e.Bytes), 0)
 			return true
 		})
 		if err != nil || start < at.next {
