@@ -14,8 +14,8 @@ import (
 // segment, or of a shared one. It is acknowledged early, before Badger has its index entries.
 
 const (
-	// With appends in flight to wideLogs logs, an fsync for each costs more than copying writes of
-	// up to sharedBytes once more. That counts for the next wideWrites writes.
+	// With appends in flight to wideLogs logs, an fsync for each costs more than copying their small
+	// batches once more, up to sharedBytes in a write. That counts for the next wideWrites writes.
 	wideLogs    = 32
 	wideWrites  = 1024
 	sharedBytes = 128 << 10
@@ -46,7 +46,7 @@ func (q *writeQueue) prefersShared(w *Write, bytes int) bool {
 	if q.writing.Load() >= wideLogs {
 		q.wideUntil = q.writes + wideWrites
 	}
-	return q.writes < q.wideUntil && bytes <= sharedBytes && w.replay && w.shareable() &&
+	return q.writes < q.wideUntil && bytes <= min(sharedBytes, len(w.Appends)*2*q.opt.Threshold) && w.replay && w.shareable() &&
 		q.space.backlog(q.committer.dir.shared).Admits(groupBytes)
 }
 

@@ -4,10 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strconv"
 	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/sluicehq/sluice/e2e/tier"
 	"github.com/sluicehq/sluice/e2e/totals"
@@ -137,4 +140,35 @@ func TestSharingAndPackingLoseNothingWhenThePlugIsPulled(t *testing.T) {
 		remount()
 		verifyPacking(t, store, acks[:after])
 	}
+}
+
+func TestAStoreConvertsInLessFreeSpaceThanItHoldsAndTakesWritesMeanwhile(t *testing.T) {
+	tier.Long(t)
+	volume, _ := mounted(t)
+	dir := filepath.Join(volume, "store")
+	reserve := func(o *persistence.Options) { o.MinFree = 0 }
+	synctest.Test(t, func(t *testing.T) {
+		s := open(t, dir, reserve)
+		m := newModelLog(t, s, "a")
+		for range 2000 { // 56 MB, all in Badger as earlier releases leave them
+			w := m.write(7, 4000)
+			w.Strict = true
+			must(t, s.Do(w))
+		}
+		closeStore(t, s)
+		wantFormat(t, dir, 1)
+
+		s = open(t, dir, reserve)
+		defer closeStore(t, s)
+		m.l = m.open(t, s)
+		disk, err := s.Disk()
+		must(t, err)
+		must(t, exec.Command("fallocate", "-l", fmt.Sprint(disk.Free-disk.ResumeAt-40<<20), filepath.Join(volume, "filler")).Run())
+		for range 90 {
+			must(t, s.Do(m.write(1, 16)))
+			time.Sleep(time.Second)
+		}
+		wantIndex(t, m.l, 200, 64<<10)
+		m.check(t, m.l)
+	})
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/persistence/internal/packing"
 )
 
 // Deleting a key from Badger writes a tombstone; the value stays in the write-ahead
@@ -179,7 +180,7 @@ func (p *purger) run() {
 		if garbage == 0 {
 			continue
 		}
-		full := errors.Is(p.space.writable(), ErrNoSpace)
+		full := errors.Is(p.space.writable(), ErrNoSpace) || !packing.Room(p.space.spare(), p.count())
 		busy := p.queue.committer.sequence.Load()-commits > purgeIdle
 		if busy && !full && (!settled || time.Since(last) < purgeEvery) || !purgeDue(garbage, p.tableBytes(), full, settled, time.Since(last)) {
 			continue

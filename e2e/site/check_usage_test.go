@@ -49,9 +49,10 @@ func (s *series) grows() bool {
 // retention or compaction bounds.
 type usage struct {
 	*loops
-	site   *site
-	node   *node
-	series map[string]*series // only for the loop, until it is stopped
+	site          *site
+	node          *node
+	series        map[string]*series // only for the loop, until it is stopped
+	packedBatches float64            // likewise
 }
 
 func watchUsage(s *site, n *node) *usage {
@@ -85,6 +86,11 @@ func (u *usage) sampleProcess(ctx context.Context) {
 	u.add("goroutines", 100, value("go_goroutines"))
 	u.add("open files", 50, value("process_open_fds"))
 	u.add("heap MiB", 16, value("go_memstats_heap_alloc_bytes")/mebibyte)
+	// Badger must not grow with the batches, also those that are kept for ever. A memtable is noise.
+	sum := func(name string) float64 { return harness.SumOfSamples(string(metrics), name+"{") }
+	u.add("Badger MiB", 8, sum("sluice_badger_size_bytes")/mebibyte)
+	u.add("shared segments MiB", 1, sum("sluice_store_shared_bytes")/mebibyte)
+	u.packedBatches = max(u.packedBatches, sum("sluice_store_packed_batches_total"))
 }
 
 func (u *usage) sampleDisk(ctx context.Context) {
@@ -126,12 +132,15 @@ func allocated(dir string) (bytes int64) {
 // verdict ends the sampling.
 func (u *usage) verdict() (err error) {
 	u.stop()
-	for _, name := range []string{"goroutines", "open files", "heap MiB", "disk MiB"} {
+	for _, name := range []string{"goroutines", "open files", "heap MiB", "disk MiB", "Badger MiB", "shared segments MiB"} {
 		if s := u.series[name]; s == nil || slices.Max(s.samples) <= 0 {
 			return fmt.Errorf("%s was never measured", name)
 		}
 	}
-	var report []string
+	if u.packedBatches == 0 {
+		return errors.New("no batch was packed")
+	}
+	report := []string{fmt.Sprintf("%.0f batches packed", u.packedBatches)}
 	for _, name := range slices.Sorted(maps.Keys(u.series)) {
 		s := u.series[name]
 		early, late := s.levels()

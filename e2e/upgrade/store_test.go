@@ -63,6 +63,9 @@ func TestADataDirectoryOfTheReleaseOpensWhole(t *testing.T) {
 					u.run(nil, "restore", backup, u.data())
 				}
 				u.goOn(open)
+				if out, err := harness.Command(released, append([]string{"check", u.data()}, u.flags...)...).CombinedOutput(); err == nil || !strings.Contains(string(out), "format") {
+					t.Errorf("the release does not refuse the converted store for its format: %v\n%s", err, out)
+				}
 			})
 		}
 	})
@@ -92,6 +95,10 @@ func (u *upgradedNode) goOn(open *kgo.Client) {
 	u.produce(u.client(), "small", "after the upgrade")
 	u.checkTopics()
 	u.checkSinks(n)
+	harness.Until(u.t, "the release's small batches are packed", func() bool {
+		return harness.SumOfSamples(n.Get("/metrics"), "sluice_store_packed_batches_total{") >= upgradeBatches
+	})
+	u.checkTopics()
 	n.Kill()
 
 	n = u.serve(nil, "backlog")
@@ -111,7 +118,7 @@ func (u *upgradedNode) run(wrap []string, args ...string) {
 	}
 }
 
-const upgradeLines = 5000
+const upgradeLines, upgradeBatches = 5000, 100
 
 // upgradedNode is a node's directory over several runs, and what it must hold.
 type upgradedNode struct {
@@ -246,6 +253,9 @@ func (u *upgradedNode) fillTopics() *kgo.Client {
 			u.produce(producer, topic, fmt.Sprint(topic, i))
 		}
 		u.produce(producer, "large", fmt.Sprint(i, strings.Repeat("y", 50_000)))
+	}
+	for i := range upgradeBatches {
+		u.produce(producer, "small", fmt.Sprint(i, strings.Repeat("z", 500)))
 	}
 	trim, commit := kadm.Offsets{}, kadm.Offsets{}
 	trim.AddOffset("trimmed", 0, 15, -1)
