@@ -18,10 +18,18 @@ const catchUpEntries = 1024
 // a message, and asks again with the member's next answer.
 func (s storage) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	forMessage := maxSize == messageBytes
-	if forMessage && lo <= s.m.applied && s.m.sated(lo) {
-		return nil, nil
+	var entries []*raftpb.Entry
+	var err error
+	switch {
+	case s.m.sparse.applying:
+		entries, err = s.SparseEntries(lo, hi, maxSize)
+	case !forMessage:
+		entries = s.m.entryTypes(lo, hi)
+	case lo > s.m.applied:
+		entries, err = s.State.Entries(lo, hi, maxSize)
+	case !s.m.sated(lo):
+		entries, err = s.m.backlog(lo, hi)
 	}
-	entries, err := s.State.Entries(lo, hi, maxSize)
 	if err == nil || errors.Is(err, raft.ErrCompacted) {
 		return entries, err
 	}

@@ -151,6 +151,7 @@ type Member struct {
 	still    stillness
 	fitness  fitness
 	stall    stall
+	sparse   sparseState
 	stuck    map[uint64]int // how long a member has been waiting for a snapshot
 	// silent are the members that have not answered since their node was gone: what
 	// they had once may not be there any more.
@@ -188,7 +189,7 @@ type Write struct {
 type Output struct {
 	Writes    []*Write          // to submit, in this order
 	Messages  []*raftpb.Message // to other members
-	Committed []*raftpb.Entry   // in order; a batch has its offset in its header
+	Committed []*raftpb.Entry   // in order; a batch has its offset in its header; a blank one may stand for many
 	Reads     []Read
 	// Installed replaces what the owner knows; Committed goes on behind it.
 	Installed *Snapshot
@@ -377,6 +378,9 @@ func (m *Member) Step(msg *raftpb.Message) {
 		}
 		return
 	}
+	if m.sparse.storing != nil && m.withholds(msg) {
+		return
+	}
 	switch msg.GetType() {
 	case msgTick:
 		m.Tick()
@@ -409,7 +413,7 @@ func (m *Member) step(msg *raftpb.Message) {
 		return
 	}
 	m.stir(msg)
-	if m.declines(msg) {
+	if m.declines(msg) || m.sparse.intercept(msg) {
 		return
 	}
 	if t := msg.GetType(); t == raftpb.MsgAppResp || t == raftpb.MsgHeartbeatResp {
@@ -422,7 +426,7 @@ func (m *Member) step(msg *raftpb.Message) {
 // Tick lets time pass: a tenth of the time after which a leader is missed. Turn
 // has to be called next.
 func (m *Member) Tick() {
-	if m.node == nil {
+	if m.node == nil || m.sparse.storing != nil {
 		return
 	}
 	if m.greeting.unclean {

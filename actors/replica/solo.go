@@ -51,7 +51,7 @@ func (m *Member) begin(applied uint64) (bool, error) {
 	s := &solo{term: m.term + 1, last: last}
 	s.queue = append([][]byte{nil}, m.state.Skip(0, s.term)...) // a term begins with an entry of its own
 	if applied < last {
-		entries, err := m.state.Entries(applied+1, last+1, All)
+		entries, err := m.state.SparseEntries(applied+1, last+1, All)
 		if err != nil {
 			return false, fmt.Errorf("replica of %s: %w", m.conf.Log.Name(), err)
 		}

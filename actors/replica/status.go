@@ -71,7 +71,7 @@ func (m *Member) Status() Status {
 
 // Campaign has the member try to lead. Turn has to be called next.
 func (m *Member) Campaign() {
-	if m.node != nil && !m.greeting.unclean {
+	if m.node != nil && !m.greeting.unclean && m.sparse.storing == nil {
 		m.wake()
 		m.node.Campaign()
 	}

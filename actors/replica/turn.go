@@ -18,6 +18,7 @@ func (m *Member) answer(responses []*raftpb.Message) {
 			m.node.Step(r)
 		} else {
 			m.lend(r)
+			m.advertiseSparse(r)
 			m.out.Messages = append(m.out.Messages, r)
 		}
 	}
@@ -36,7 +37,9 @@ func (m *Member) Turn() (*Output, error) {
 			return nil, err
 		}
 	}
-	if m.collect(); m.failed != nil {
+	m.collect()
+	m.advanceSparse()
+	if m.failed != nil {
 		return nil, m.failed
 	}
 	if m.alone && m.node != nil && !m.conf.machine {
@@ -74,7 +77,9 @@ func (m *Member) mayStand() bool {
 
 func (m *Member) ready() error {
 	for m.node.HasReady() {
+		m.sparse.applying = true
 		rd := m.node.Ready()
+		m.sparse.applying = false
 		if m.failed != nil { // see storage.Entries
 			break
 		}
@@ -154,6 +159,7 @@ func (m *Member) led() {
 	m.fitness.pause = 0
 	m.endStall()
 	clear(m.stuck)
+	m.sparse.peers = nil
 	if m.lead != raft.None {
 		m.still.campaign = 0
 		m.skip = 0 // whoever leads now has seen to it

@@ -285,12 +285,13 @@ func readMessage(from, self uint64, b []byte) (g Group, m *raftpb.Message, rest 
 func follows(m *raftpb.Message) bool {
 	switch m.GetType() {
 	case raftpb.MsgApp:
-		term := m.GetLogTerm()
-		for i, e := range m.GetEntries() {
-			if e.GetIndex() != m.GetIndex()+uint64(i)+1 || e.GetTerm() < term || e.GetTerm() > m.GetTerm() {
+		index, term := m.GetIndex(), m.GetLogTerm()
+		for _, e := range m.GetEntries() {
+			continues := e.GetIndex() == index+1 || e.GetTerm() == term && endsGap(m, index, e)
+			if !continues || e.GetTerm() < term || e.GetTerm() > m.GetTerm() {
 				return false
 			}
-			term = e.GetTerm()
+			index, term = e.GetIndex(), e.GetTerm()
 		}
 	case raftpb.MsgSnap:
 		return m.GetSnapshot().GetMetadata().GetIndex() > 0

@@ -26,7 +26,8 @@ type handed struct {
 //
 // Entries whose index is not above those that are there, or on their way, take
 // the place of these: they were refused by the leader of a later term. Writes
-// must be submitted in the order in which they were given to Append.
+// must be submitted in the order in which they were given to Append. Nothing may
+// take the place of entries while some that omit others are on their way.
 func (s *State) Append(w *persistence.Write, entries []*raftpb.Entry, counted func(*raftpb.Entry) (records int, maxTime int64)) error {
 	w.Each = true
 	if len(entries) == 0 {
@@ -40,7 +41,10 @@ func (s *State) Append(w *persistence.Write, entries []*raftpb.Entry, counted fu
 			a.Summed = true // a batch is checked, or made, before it is proposed
 		}
 		last, next := s.ahead()
-		if a.Index != last+1 {
+		if a.Index > last+1 && a.Count > 0 && record.Batch(a.Payload).Blank() {
+			a.Type |= persistence.TypeAfterGap
+			a.Skip = int(a.Index - last - 1)
+		} else if a.Index != last+1 {
 			if i > 0 || a.Index > last {
 				return fmt.Errorf("%s: raft entry %d does not follow entry %d", s.log.Name(), a.Index, last)
 			}
@@ -75,9 +79,10 @@ func (s *State) fit(a *persistence.Append, e *raftpb.Entry, next record.Offset) 
 	b := record.Batch(a.Payload)
 	base := b.BaseOffset()
 	if b.Blank() {
-		end := min(max(b.LastOffset()+1, next+1), next+record.BlankMax)
-		if base != next || b.LastOffset()+1 != end {
-			e.Data = record.Blank(next, end, b.LeaderEpoch())
+		first := next + record.Offset(a.Skip)
+		end := min(max(b.LastOffset()+1, first+1), next+record.BlankMax)
+		if base != first || b.LastOffset()+1 != end {
+			e.Data = record.Blank(first, end, b.LeaderEpoch())
 		}
 		a.Payload, a.Count = e.Data, int(end-next)
 		return true, nil
@@ -148,6 +153,9 @@ func (s *State) cut(index uint64) (base record.Offset, err error) {
 		return base, nil
 	}
 	e, err := s.find(index)
+	if errors.Is(err, errNoEntry) { // it was committed, and the leader has lost it
+		return 0, fmt.Errorf("%w: %w", err, ErrMisplaced)
+	}
 	if err != nil {
 		return 0, err
 	}
@@ -171,7 +179,10 @@ func (s *State) Stored(w *persistence.Write, entries []*raftpb.Entry) {
 		if a.Index <= s.last {
 			s.truncate(a.Index, a.Base)
 		}
-		if a.Index != s.last+1 {
+		if a.Type&persistence.TypeAfterGap != 0 {
+			s.recent = nil
+			entries = entries[len(entries)-(len(w.Appends)-i):]
+		} else if a.Index != s.last+1 {
 			panic(fmt.Sprintf("raftstate: %s: entry %d was stored after entry %d", s.log.Name(), a.Index, s.last))
 		}
 		s.last, s.end = a.Index, a.Base+record.Offset(a.Count)

@@ -17,12 +17,40 @@ import (
 // entry is kept; whoever gets it puts it where his log ends. All that has records
 // lies where it always did, since it says so itself. A member's own compaction
 // leaves the blank ones out again.
+//
+// A blank batch may also stand for the entries before it: see SparseEntries. It is stored
+// with persistence.TypeAfterGap, and skips one offset for each of them. The log then reads
+// as if its own compaction had dropped them.
 
 // gap is a run of entries that compaction has left out: those between the indexes before and
 // behind, which had the offsets from base up to end.
 type gap struct {
 	before, behind uint64
 	base, end      record.Offset
+	// blankTo is where the entry behind ends if it is a blank batch, and else 0.
+	blankTo record.Offset
+}
+
+// omittedMax bounds the entries that one blank batch stands for: their offsets must fit into it.
+const omittedMax = record.BlankMax / 2
+
+func blankEnd(b record.Batch) record.Offset {
+	if !b.Blank() {
+		return 0
+	}
+	return b.LastOffset() + 1
+}
+
+// firstNeeded is the first index in [next, hi) that a sparse reading cannot omit.
+func (g gap) firstNeeded(next, hi uint64) uint64 {
+	needed := g.behind - 1
+	switch offsets := g.end - g.base; {
+	case offsets >= omittedMax: // the last entries carry the offsets, record.BlankMax each
+		needed -= min(needed, uint64(offsets/record.BlankMax)+1)
+	case g.blankTo > 0 && g.blankTo-g.base < omittedMax:
+		needed = g.behind
+	}
+	return max(next, min(needed, hi-1, next+omittedMax))
 }
 
 // gapAround finds the gap that has the entry with index: at says where that would be
@@ -38,7 +66,7 @@ func (s *State) gapAround(index uint64, at record.Offset) (gap, error) {
 		before, base = e.Index, e.Last+1
 	}
 	var behind uint64
-	var end record.Offset
+	var end, blankTo record.Offset
 	if i, _ := slices.BinarySearchFunc(s.others, index, byIndex); i < len(s.others) {
 		behind, end = s.others[i].Index, s.others[i].Base
 	}
@@ -51,9 +79,10 @@ func (s *State) gapAround(index uint64, at record.Offset) (gap, error) {
 			return gap{}, err
 		}
 		behind, end = e.Index, record.Batch(b).BaseOffset()
+		blankTo = blankEnd(b)
 		record.PutBuffer(b)
 	}
-	return gap{before, behind, base, end}, nil
+	return gap{before, behind, base, end, blankTo}, nil
 }
 
 // fill adds blank batches to r, from its next entry to the end of the gap.
@@ -66,6 +95,12 @@ func (s *State) fill(r *reading, g gap) error {
 		return err
 	}
 	for !r.done() && r.next < min(g.behind, s.recentFirst()) {
+		if r.sparse {
+			r.next = g.firstNeeded(r.next, min(r.hi, s.recentFirst()))
+		}
+		if r.next == g.behind {
+			break // that blank batch stands for the gap too
+		}
 		index := r.next
 		// Those behind it had one offset each at least, and record.BlankMax at most.
 		left := record.Offset(g.behind - index - 1)

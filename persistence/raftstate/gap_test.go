@@ -63,6 +63,15 @@ func (r *replicaLog) entries(lo, hi uint64) []*raftpb.Entry {
 	return list
 }
 
+func (r *replicaLog) sparse(lo, hi uint64) []*raftpb.Entry {
+	r.t.Helper()
+	list, err := r.state.SparseEntries(lo, hi, 1<<30)
+	if err != nil {
+		r.t.Fatalf("sparse entries %d to %d of %s: %v", lo, hi-1, r.log.Name(), err)
+	}
+	return list
+}
+
 // compact leaves out the entries with these indexes, all of them below to.
 func (r *replicaLog) compact(to record.Offset, gone ...uint64) {
 	r.t.Helper()
@@ -126,6 +135,11 @@ func (r *replicaLog) places() map[uint64]string {
 // with, has every batch where the others have it, whatever each has compacted.
 func TestWhoFillsAReplicaDoesNotMatter(t *testing.T) {
 	tier.Medium(t)
+	t.Run("dense", func(t *testing.T) { fillFromTwoLeaders(t, (*replicaLog).entries) })
+	t.Run("sparse", func(t *testing.T) { fillFromTwoLeaders(t, (*replicaLog).sparse) })
+}
+
+func fillFromTwoLeaders(t *testing.T, read func(r *replicaLog, lo, hi uint64) []*raftpb.Entry) {
 	p := newPair(t, t.TempDir())
 	all := []*raftpb.Entry{
 		p.entry(1, 0, 0), p.entry(1, 3, 10), p.entry(1, 5, 10), p.entry(1, 1, 10), p.entry(1, 4, 10), // 1 to 5
@@ -146,13 +160,20 @@ func TestWhoFillsAReplicaDoesNotMatter(t *testing.T) {
 			r.compact(record.Batch(all[last-2].GetData()).LastOffset()+1, gone...)
 		}
 		leaders = append(leaders, r)
+		if name == "most" {
+			copied := openReplica(t, p.store, "a sparse copy")
+			if err := copied.take(r.sparse(1, last+1)); err != nil {
+				t.Fatal(err)
+			}
+			leaders = append(leaders, copied)
+		}
 	}
 	for n, first := range leaders {
 		for m, second := range leaders {
 			for upTo := uint64(1); upTo < last && n != m; upTo++ {
 				who := fmt.Sprintf("%s up to %d, then %s", first.log.Name(), upTo, second.log.Name())
 				r := openReplica(t, p.store, who)
-				if err := errors.Join(r.take(first.entries(1, upTo+1)), r.take(second.entries(upTo+1, last+1))); err != nil {
+				if err := errors.Join(r.take(read(first, 1, upTo+1)), r.take(read(second, upTo+1, last+1))); err != nil {
 					t.Fatalf("%s: %v", who, err)
 				}
 				for index, at := range r.places() {
@@ -204,6 +225,28 @@ func TestWhoWasFilledFromASnapshotCanFillOthers(t *testing.T) {
 			t.Errorf("the %s member has %d to %d, want 6 to %d", name, next.log.Start(), next.log.Next(), p.offset)
 		}
 		lead = next
+	}
+}
+
+func TestAGapOfMoreOffsetsThanABatchHoldsIsCopied(t *testing.T) {
+	p := newPair(t, t.TempDir())
+	all := []*raftpb.Entry{p.entry(1, 0, 0)}
+	var gone []uint64
+	for range 50 {
+		e := p.entry(1, 1, 10)
+		e.Data = record.Blank(p.offset-1, p.offset+1<<27, 0)
+		p.offset += 1 << 27
+		all, gone = append(all, e), append(gone, e.GetIndex())
+	}
+	all = append(all, p.entry(2, 0, 0), p.entry(2, 1, 10), p.entry(2, 1, 10))
+	lead, follower := openReplica(t, p.store, "leader"), openReplica(t, p.store, "follower")
+	if err := lead.take(all); err != nil {
+		t.Fatal(err)
+	}
+	lead.compact(p.offset-1, gone...)
+	sent := lead.sparse(1, uint64(len(all))+1)
+	if err := follower.take(sent); err != nil || len(sent) > 10 || follower.log.Next() != p.offset {
+		t.Errorf("%d entries end at offset %d, %v; want at most 10 that end at %d", len(sent), follower.log.Next(), err, p.offset)
 	}
 }
 

@@ -230,6 +230,16 @@ func (s *State) Snapshot() (*raftpb.Snapshot, error) {
 
 // Entries implements raft.Storage.
 func (s *State) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
+	return s.entries(lo, hi, maxSize, false)
+}
+
+// SparseEntries is Entries with one blank batch for each run of entries that compaction has
+// dropped. It has the index of the last of them. Append takes such entries.
+func (s *State) SparseEntries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
+	return s.entries(lo, hi, maxSize, true)
+}
+
+func (s *State) entries(lo, hi, maxSize uint64, sparse bool) ([]*raftpb.Entry, error) {
 	switch {
 	case lo <= s.mark.Index:
 		return nil, raft.ErrCompacted
@@ -239,7 +249,7 @@ func (s *State) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	if first := s.recentFirst(); lo >= first {
 		return limit(s.recent[lo-first:hi-first:hi-first], maxSize), nil
 	}
-	out, err := s.readEntries(lo, hi, maxSize)
+	out, err := s.readEntries(&reading{next: lo, hi: hi, maxSize: maxSize, sparse: sparse})
 	if err == nil {
 		s.moveBookmark(out)
 	}

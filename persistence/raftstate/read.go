@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -15,6 +16,7 @@ type reading struct {
 	entries       []*raftpb.Entry
 	next, hi      uint64 // the indexes that are still wanted
 	size, maxSize uint64
+	sparse        bool // see SparseEntries
 }
 
 func (r *reading) done() bool { return r.next >= r.hi }
@@ -32,8 +34,7 @@ func (r *reading) add(e *raftpb.Entry) {
 
 // readEntries is Entries for those of which the first is not in memory. The leader does nothing
 // else meanwhile, so the log is searched once for a run of entries, never for each.
-func (s *State) readEntries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
-	r := &reading{next: lo, hi: hi, maxSize: maxSize}
+func (s *State) readEntries(r *reading) ([]*raftpb.Entry, error) {
 	for !r.done() {
 		err := s.readRun(r)
 		if err != nil && len(r.entries) > 0 {
@@ -46,9 +47,13 @@ func (s *State) readEntries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 	return r.entries, nil
 }
 
+func typeOf(e persistence.Entry) *raftpb.EntryType {
+	return new(raftpb.EntryType(e.Type &^ persistence.TypeAfterGap))
+}
+
 // entry reads the entry with index.
 func (s *State) entry(index uint64) (*raftpb.Entry, error) {
-	entries, err := s.readEntries(index, index+1, 0)
+	entries, err := s.readEntries(&reading{next: index, hi: index + 1})
 	if err != nil {
 		return nil, err
 	}
@@ -81,7 +86,7 @@ func (s *State) readRun(r *reading) error {
 		}
 	}
 	s.cursor = e
-	r.add(&raftpb.Entry{Index: &index, Term: &e.Term, Type: new(raftpb.EntryType(e.Type)), Data: data})
+	r.add(&raftpb.Entry{Index: &index, Term: &e.Term, Type: typeOf(e), Data: data})
 	s.readFollowing(r)
 	return nil
 }
@@ -105,13 +110,13 @@ func (s *State) readFollowing(r *reading) {
 		if other, _ := s.otherBefore(e.Index); other.Index >= r.next || e.Index >= s.recentFirst() {
 			return
 		}
-		if e.Index != r.next && s.fill(r, gap{before: s.cursor.Index, behind: e.Index, base: s.cursor.Last + 1, end: batch.BaseOffset()}) != nil {
+		if e.Index != r.next && s.fill(r, gap{before: s.cursor.Index, behind: e.Index, base: s.cursor.Last + 1, end: batch.BaseOffset(), blankTo: blankEnd(batch)}) != nil {
 			return
 		}
 		if r.done() {
 			return
 		}
-		r.add(&raftpb.Entry{Index: &e.Index, Term: &e.Term, Type: new(raftpb.EntryType(e.Type)), Data: batch})
+		r.add(&raftpb.Entry{Index: &e.Index, Term: &e.Term, Type: typeOf(e), Data: batch})
 		data, s.cursor = data[e.Bytes:], e
 	}
 }
