@@ -7,6 +7,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/txn"
+	"github.com/sluicehq/sluice/internal/logcleaner"
 	"github.com/sluicehq/sluice/persistence"
 )
 
@@ -43,6 +44,7 @@ func assemble(env Env, restored persistence.Restored) *Broker {
 	pl := &placement{
 		catalog: c, registrar: reg, heldLogs: held, coordination: co, progress: co.progress, leaders: l, disks: disks,
 		recovery: &recovery{nodeEnv: c.nodeEnv, restored: restored},
+		cleaners: logcleaner.NewPool(c.liveConfig, env.Memory.Compaction),
 		throttle: throttle.New(throttle.Env{Node: c.Node(), Configs: env.Settings.Configs, Image: c.image, Leadership: l.Leadership}),
 	}
 	pl.loop = newLoop("metadata-reconciler", pl.reconcile)

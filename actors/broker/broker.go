@@ -23,6 +23,7 @@ import (
 	"github.com/sluicehq/sluice/actors/producer"
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/logcleaner"
 	"github.com/sluicehq/sluice/internal/membudget"
 	"github.com/sluicehq/sluice/internal/tiered"
 	"github.com/sluicehq/sluice/persistence"
@@ -71,7 +72,7 @@ type Env struct {
 	Tree     *supervise.Tree
 	Log      *slog.Logger
 	Settings Settings
-	// Memory bounds the state of producers, groups and transactions; zero: nothing does.
+	// Memory bounds the state of producers, groups and transactions, and compaction; zero: nothing does.
 	Memory membudget.State
 	// Tier reads tiered records; nil: the node has no store.
 	Tier *tiered.Tier
@@ -312,6 +313,9 @@ func raftIDs(nodes []int32) (ids []uint64) {
 func (b *Broker) FullDisk(node int32) (disk persistence.DiskStatus, full bool) {
 	return b.disks.fullDisk(node)
 }
+
+// CompactionStats counts the compaction of the partitions on this node.
+func (b *Broker) CompactionStats() logcleaner.Stats { return b.placement.cleaners.Stats() }
 
 // ThrottledBytes counts what this node has sent to each other one under a replication throttle.
 func (b *Broker) ThrottledBytes() map[int32]int64 { return b.throttle.SentBytes() }

@@ -52,6 +52,14 @@ func (e *nodeEnv) addNodeConfigs(image *controller.Image, values map[string]stri
 	}
 }
 
+// liveConfig is the value that a broker config has on this node now; empty: it is not set.
+func (c *catalog) liveConfig(name string) string {
+	if value, set := c.image().BrokerConfig(c.Node(), name); set {
+		return value
+	}
+	return c.env.Settings.Configs[name]
+}
+
 // flushOf is the flush policy of a topic with these configs: its own or else the
 // node's, tightened by flush.messages and flush.ms. Empty is the node's.
 func flushOf(values map[string]string, node persistence.Policy) string {

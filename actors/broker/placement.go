@@ -18,6 +18,7 @@ import (
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/internal/logcleaner"
 )
 
 // placement makes the replicas and coordinators on this node those of the metadata. One
@@ -35,6 +36,7 @@ type placement struct {
 	leaders  *leaders
 	disks    *diskMonitor
 	throttle *throttle.Throttle
+	cleaners *logcleaner.Pool
 
 	// The state of one incarnation.
 	in     *incarnation
@@ -219,7 +221,7 @@ func (pl *placement) startPartition(image *controller.Image, t *controller.Topic
 		Store: pl.env.Store, Tree: pl.env.Tree, Log: pl.env.Log, Node: uint64(pl.env.Settings.Node),
 		ID: partition.ID{Topic: t.Name, Index: index}, TopicID: t.ID, Config: config,
 		Exchange: pl.env.Exchange, Founders: raftIDs(p.Founders), Leads: pl.leaders.leads, ISRChanged: pl.leaders.touch,
-		Disks: pl.disks, Throttle: pl.throttle, Priority: priorityOf(t.Name), ProducerMemory: pl.env.Memory.Producers,
+		Disks: pl.disks, Throttle: pl.throttle, Cleaners: pl.cleaners, Priority: priorityOf(t.Name), ProducerMemory: pl.env.Memory.Producers,
 		Tier: pl.env.Tier, Restored: restoredHead(image, t, index),
 	}
 	// What this node has promised in another directory is lost with that one, and

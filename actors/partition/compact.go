@@ -1,19 +1,22 @@
 package partition
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/logcleaner"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// compactions bounds how many partitions of a process are compacted at a time:
-// each takes memory for the keys, and much of the disk.
-var compactions = make(chan struct{}, 1)
+// defaultCleaners serves the partitions of a process that were started without Env.Cleaners.
+var defaultCleaners = logcleaner.NewPool(func(string) string { return "" }, nil)
+
+func (p *part) cleaners() *logcleaner.Pool { return cmp.Or(p.Cleaners, defaultCleaners) }
 
 func (c *Config) compaction() partitionlog.Compaction {
 	return partitionlog.Compaction{
@@ -55,7 +58,7 @@ func (a *Actor) compact(now time.Time) {
 }
 
 // preparePass rewrites the log beside the one that counts; nil: it is not worth
-// it yet. Whoever gets a pass holds the right to compact until it ends.
+// it yet. Whoever gets a pass holds its slot until it ends.
 func (p *part) preparePass(compacting *supervise.Work, c partitionlog.Compaction, stable record.Offset, now int64) (pass *partitionlog.Pass, err error) {
 	log, index := p.log.Load(), p.index.Load()
 	backlog := p.backlog.Load()
@@ -73,15 +76,14 @@ func (p *part) preparePass(compacting *supervise.Work, c partitionlog.Compaction
 	if _, ok, err := plan(); err != nil || !ok {
 		return nil, err
 	}
-	select {
-	case compactions <- struct{}{}:
-	case <-p.life.Done():
-		return nil, p.life.Err()
+	c.Store = p.Store
+	if c.Slot, err = p.cleaners().Acquire(p.life); err != nil {
+		return nil, err
 	}
 	compacting.Begin() // not before: waiting for other partitions is no stall
 	defer func() {
 		if pass == nil {
-			<-compactions
+			c.Slot.Release()
 		}
 	}()
 	r, ok, err := plan()
@@ -109,6 +111,9 @@ func (a *Actor) prepared(pass *partitionlog.Pass, err error) {
 			a.Log.Warn("compaction", "partition", a.ID.String(), "err", err)
 		}
 		return
+	}
+	if pass.SpillErr != nil {
+		a.Log.Warn("compaction cannot spill key hashes to disk, and needs several passes", "partition", a.ID.String(), "err", pass.SpillErr)
 	}
 	if u := pass.Unreadable; u.Batches > 0 {
 		a.Log.Warn("compaction skips corrupt batches and keeps them unchanged", "partition", a.ID.String(), "batches", u.Batches, "err", u.First)
@@ -144,7 +149,7 @@ func (a *Actor) prepared(pass *partitionlog.Pass, err error) {
 func (a *Actor) finishPass(pass *partitionlog.Pass) {
 	p, ref := a.part, Ref{a.part}
 	p.inBackground(func() {
-		defer func() { <-compactions }()
+		defer pass.Slot.Release()
 		err := pass.Finish()
 		p.backlog.Store(nil)
 		if err == nil {
@@ -160,12 +165,16 @@ func (a *Actor) compacted(pass *partitionlog.Pass, err error) {
 		a.Log.Warn("compaction", "partition", a.ID.String(), "err", err)
 		return
 	}
+	a.cleaners().Count(nil)
 	a.core.keepThen(func(*core, error) {}) // the index has other sizes now
 	a.Log.Debug("compacted", "partition", a.ID.String(), "from", int64(pass.From), "to", int64(pass.To), "before", pass.Before, "after", pass.After)
 }
 
 func (a *Actor) endPass(err error) {
 	a.compacting = false
+	if unlessTrimmed(err) != nil {
+		a.cleaners().Count(err)
+	}
 	a.health.Load().compaction.Attempted(unlessTrimmed(err))
 }
 
@@ -174,7 +183,7 @@ func (p *part) dropPass(pass *partitionlog.Pass) {
 	if pass == nil {
 		return
 	}
-	defer func() { <-compactions }()
+	defer pass.Slot.Release()
 	if err := pass.Cancel(); err != nil {
 		p.Log.Warn("compaction aborted", "partition", p.ID.String(), "err", fmt.Errorf("cancel: %w", err))
 	}

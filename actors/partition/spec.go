@@ -14,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/clock"
 	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/actors/supervise"
+	"github.com/sluicehq/sluice/internal/logcleaner"
 	"github.com/sluicehq/sluice/internal/membudget"
 	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/internal/task"
@@ -56,6 +57,8 @@ type Env struct {
 	Priority persistence.Priority
 	// ProducerMemory is the node's pool for the state of producers; nil: there is none.
 	ProducerMemory *membudget.Pool
+	// Cleaners limits the compactions of the node; nil: those of the process run one at a time.
+	Cleaners *logcleaner.Pool
 	// Tier reads tiered records; nil: the node has no store.
 	Tier *tiered.Tier
 	// Restored is the tier that a new log continues; zero: it starts empty.

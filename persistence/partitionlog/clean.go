@@ -23,6 +23,7 @@ import (
 // and sequences of what stays do not change. Records without a key go.
 type Cleaner struct {
 	newest  *offsetMap
+	spilled *offsetMerge // if set, the superseded offsets, in place of newest
 	retain  time.Duration
 	now     int64
 	last    func(id int64) (Producer, bool)
@@ -83,18 +84,32 @@ func (c *Cleaner) Learn(b record.Batch) (bool, error) {
 	if c.newest.used > 0 && !c.newest.takes(b.Count()) {
 		return false, nil
 	}
+	err := c.hashKeys(b, c.newest.put)
+	return err == nil, err
+}
+
+// hashKeys calls add for each record of b that has a key.
+func (c *Cleaner) hashKeys(b record.Batch, add func(keyHash, record.Offset)) error {
 	err := withRecords(b, func(records []byte) error {
 		for it := record.Iterate(records, b.Count()); it.Next(); {
 			if key := it.Key(); key != nil {
-				c.newest.put(key, b.BaseOffset()+record.Offset(it.OffsetDelta()))
+				add(c.newest.hash(key), b.BaseOffset()+record.Offset(it.OffsetDelta()))
 			}
 		}
 		return nil
 	})
 	if err != nil && !isUnreadable(err) { // else it stays whole, and supersedes nothing
-		return false, fmt.Errorf("compact the batch at %d: %w", b.BaseOffset(), err)
+		return fmt.Errorf("compact the batch at %d: %w", b.BaseOffset(), err)
 	}
-	return true, nil
+	return nil
+}
+
+// superseded reports whether key has a record after offset. Offsets ascend from call to call.
+func (c *Cleaner) superseded(key []byte, offset record.Offset) bool {
+	if c.spilled != nil {
+		return c.spilled.takeUpTo(offset)
+	}
+	return c.newest.supersedes(c.newest.hash(key), offset)
 }
 
 // Clean answers what is left of b, appended to buf: b itself when all of it
@@ -207,8 +222,7 @@ func (c *Cleaner) filterRecords(b record.Batch, records []byte, hold bool, buf [
 	it := record.Iterate(records, b.Count())
 	for it.Next() {
 		key, tombstone := it.Key(), it.Value() == nil
-		newest, known := c.newest.newest(key)
-		keep := key != nil && (!known || newest <= b.BaseOffset()+record.Offset(it.OffsetDelta()))
+		keep := key != nil && !c.superseded(key, b.BaseOffset()+record.Offset(it.OffsetDelta()))
 		if keep && tombstone && hasHorizon && horizon <= c.now {
 			keep = !c.expire()
 		}

@@ -3,9 +3,9 @@ package partitionlog
 import (
 	"context"
 	"errors"
-	"fmt"
 	"time"
 
+	"github.com/sluicehq/sluice/internal/logcleaner"
 	"github.com/sluicehq/sluice/internal/period"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -25,7 +25,11 @@ type Compaction struct {
 	// Unlimited.
 	SegmentBytes int64
 	SegmentAge   time.Duration
-	MapBytes     int // memory for the map of keys; 0: 16 MiB
+	MapBytes     int // memory for the map of keys; 0: by Slot, or else 16 MiB
+	// Slot bounds the memory and disk bandwidth of a pass; it may be nil.
+	Slot *logcleaner.Slot
+	// Store is where a pass spills the hashes of keys that do not fit in the map; nil: nowhere.
+	Store *persistence.Store
 	// KeepDeletesFrom is the Raft index from which on expired tombstones and markers
 	// stay, because a replica needs them; 0: none do.
 	KeepDeletesFrom uint64
@@ -164,6 +168,10 @@ type Pass struct {
 	// LastCleaned is the Raft index of the last batch that loses an expired tombstone
 	// or marker; 0: none does.
 	LastCleaned uint64
+	// SpillErr is why the range ends where the map was full, although there is a Store.
+	SpillErr error
+	// Slot is that of the Compaction. Its owner releases it after Finish or Cancel.
+	Slot *logcleaner.Slot
 
 	rewrite *persistence.Rewrite
 	log     *persistence.Log
@@ -173,7 +181,7 @@ type Pass struct {
 // Prepare rewrites the batches of r. It takes its time, and runs outside of the
 // actor; nothing changes before Finish, and when ctx ends it ends. producers and
 // aborted are those of the State, aborted ones from r.From to r.To. The range
-// ends earlier than planned where the map of keys is full.
+// ends earlier than planned where the map of keys is full, unless they can be spilled.
 //
 // The partition's part: every few seconds, when cleanup.policy has "compact",
 // and no pass is under way, Plan and Prepare in a goroutine that reports back.
@@ -189,52 +197,34 @@ func (c Compaction) Prepare(ctx context.Context, l *persistence.Log, r Range, pr
 
 // PrepareWith is Prepare without a copy of all producers: it looks them up as State.Producer does.
 func (c Compaction) PrepareWith(ctx context.Context, l *persistence.Log, r Range, producer func(id int64) (Producer, bool), aborted []Aborted, now int64) (*Pass, error) {
-	bytes := c.MapBytes
-	if bytes == 0 {
-		bytes = mapBytesNormal
-	}
-	cleaner := newCleaner(bytes, producer, aborted, c.DeleteRetention, now)
-	if err := learn(ctx, cleaner, l, &r); err != nil {
-		return nil, err
-	}
-	learned, err := learnBeyond(ctx, cleaner, l, r)
+	run := &passRun{Compaction: c, log: l, cleaner: newCleaner(c.mapBytes(), producer, aborted, c.DeleteRetention, now)}
+	defer run.closeSpill()
+	p := &Pass{Range: r, Slot: c.Slot, log: l}
+	learned, err := run.learn(ctx, p)
 	if err != nil {
 		return nil, err
 	}
-	w, err := l.Rewrite(r.To)
-	if err != nil {
+	p.backlog = noBacklog(learned)
+	if p.rewrite, err = l.Rewrite(p.To); err != nil {
 		return nil, err
 	}
-	p := &Pass{Range: r, rewrite: w, log: l, backlog: noBacklog(learned)}
-	if err := p.clean(ctx, cleaner, l, c.keepsDeletes); err != nil {
-		return nil, errors.Join(err, w.Cancel())
+	if err := p.clean(ctx, run); err != nil {
+		return nil, errors.Join(err, p.Cancel())
 	}
-	p.Gone, p.Unreadable = cleaner.Gone, cleaner.unreadable
+	p.Gone, p.Unreadable = run.cleaner.Gone, run.cleaner.unreadable
 	return p, nil
 }
 
-// learn fills the map of keys from the dirty range of r, which ends where the
-// map is full.
-func learn(ctx context.Context, c *Cleaner, l *persistence.Log, r *Range) error {
-	c.Begin(r.Dirty)
-	return eachBatch(ctx, l, r.Dirty, r.To, func(e persistence.Entry, b record.Batch) (bool, error) {
-		taken, err := c.Learn(b)
-		if err == nil && !taken {
-			r.To = e.Base
-		}
-		return taken, err
-	})
-}
-
 // clean rewrites every batch of the range.
-func (p *Pass) clean(ctx context.Context, c *Cleaner, l *persistence.Log, keepsDeletes func(persistence.Entry) bool) error {
+func (p *Pass) clean(ctx context.Context, run *passRun) error {
+	c := run.cleaner
 	var buf []byte
 	c.Begin(p.From)
-	return eachBatch(ctx, l, p.From, p.To, func(e persistence.Entry, b record.Batch) (bool, error) {
+	return run.eachBatch(ctx, p.From, p.To, func(e persistence.Entry, b record.Batch) (bool, error) {
 		p.Before += int64(len(b))
 		// A tombstone may have expired on the replica that it came from. It outlasts what it
 		// deletes by one pass all the same: a copy of this log may span the switch to this pass.
-		c.Expired, c.KeepExpired = 0, e.Last >= p.Dirty || keepsDeletes(e)
+		c.Expired, c.KeepExpired = 0, e.Last >= p.Dirty || run.keepsDeletes(e)
 		// The last one stays, if empty: it carries the offsets of those that go.
 		out, err := c.Clean(b, e.Last+1 == p.To, buf[:0])
 		if err != nil {
@@ -253,55 +243,12 @@ func (p *Pass) clean(ctx context.Context, c *Cleaner, l *persistence.Log, keepsD
 			buf = out
 		}
 		p.After += int64(len(out))
+		run.written += int64(len(out))
 		p.backlog.note(out, c.now)
 		e.MaxTime = record.Batch(out).MaxTimestamp()
 		return true, p.rewrite.Keep(e, out)
 	})
 }
-
-// eachBatch reads the batches of [from, to) one after the other.
-func eachBatch(ctx context.Context, l *persistence.Log, from, to record.Offset, fn func(persistence.Entry, record.Batch) (bool, error)) error {
-	var buf []byte
-	defer func() { record.PutBuffer(buf) }()
-	step := progressOf(ctx)
-	for from < to {
-		var entries []persistence.Entry
-		err := l.Entries(from, func(e persistence.Entry) bool {
-			if e.Last >= to || len(entries) == entriesMax {
-				return false
-			}
-			entries = append(entries, e)
-			return true
-		})
-		if err != nil || len(entries) == 0 {
-			return err
-		}
-		for _, e := range entries {
-			if err := ctx.Err(); err != nil {
-				return err
-			}
-			step()
-			if buf, err = l.Read(e, buf[:0]); errors.Is(err, persistence.ErrTrimmed) {
-				continue
-			} else if err != nil {
-				return err
-			}
-			b := record.Batch(buf)
-			if err := b.Check(); err != nil {
-				return fmt.Errorf("compact the batch at %d: %w", e.Base, err)
-			}
-			more, err := fn(e, b)
-			if err != nil || !more {
-				return err
-			}
-		}
-		from = entries[len(entries)-1].Last + 1
-	}
-	return nil
-}
-
-// entriesMax bounds how many entries are held at a time.
-const entriesMax = 1000
 
 // Finish makes the pass what readers see, in one transaction together with
 // sets. It waits for the disk.

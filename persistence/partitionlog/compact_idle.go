@@ -1,9 +1,9 @@
 package partitionlog
 
 import (
-	"context"
 	"encoding/binary"
 	"math"
+	"time"
 
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
@@ -49,6 +49,10 @@ func (b *Backlog) note(kept record.Batch, now int64) {
 
 // PlanWith is Plan, and also finds the passes that are due without new records.
 func (c Compaction) PlanWith(b Backlog, l Reader, x *Index, dirty, stable, end record.Offset, now int64) (Range, bool, error) {
+	start := l.Start()
+	if expired := dirty > start && b.Horizon < now; !expired && c.rulesOut(l, x, dirty, now) {
+		return Range{From: start, Dirty: max(dirty, start), To: max(dirty, start)}, false, nil
+	}
 	r, ok, err := c.Plan(l, x, dirty, stable, end, now)
 	// After a restart the last stable offset may lie below what earlier passes reached.
 	if err != nil || r.To <= r.From || r.To > stable {
@@ -76,16 +80,19 @@ func (c Compaction) PlanWith(b Backlog, l Reader, x *Index, dirty, stable, end r
 	return r, ok, err
 }
 
-// learnBeyond takes up the keys of [r.To, r.LearnTo), and returns up to where all
-// keys are known.
-func learnBeyond(ctx context.Context, c *Cleaner, l *persistence.Log, r Range) (learned record.Offset, err error) {
-	learned = r.To
-	err = eachBatch(ctx, l, r.To, r.LearnTo, func(e persistence.Entry, b record.Batch) (bool, error) {
-		taken, err := c.Learn(b)
-		if taken {
-			learned = e.Last + 1
-		}
-		return taken, err
+// rulesOut reports whether the index and the first dirty batch show that Plan would find nothing.
+// That spares the periodic check a walk over all dirty batches.
+func (c Compaction) rulesOut(l Reader, x *Index, dirty record.Offset, now int64) bool {
+	first := int64(-1)
+	err := l.Entries(dirty, func(e persistence.Entry) bool {
+		first = e.MaxTime
+		return false
 	})
-	return learned, err
+	if err != nil || first < 0 {
+		return false
+	}
+	bytes, newest := x.above(dirty)
+	within := func(limit time.Duration) bool { return limit < 0 || max(newest, now)-first <= limit.Milliseconds() }
+	allActive := bytes < c.SegmentBytes && within(c.SegmentAge)
+	return within(c.MaxLag) && (allActive || float64(bytes) < c.DirtyRatio*float64(x.Size()))
 }

@@ -1,6 +1,7 @@
 package partitionlog
 
 import (
+	"cmp"
 	"slices"
 	"sync"
 
@@ -125,39 +126,59 @@ func (x *Index) Trim(start record.Offset) {
 // Recount reads the entries of [from, to) again, after a compaction has
 // rewritten them.
 func (x *Index) Recount(l Reader, from, to record.Offset) error {
-	x.mu.Lock()
-	lines := slices.Clone(x.lines)
-	x.mu.Unlock()
 	var fresh []line
-	for _, old := range lines {
-		if old.next <= from || old.base >= to {
-			continue
+	for _, old := range x.snapshot() {
+		if old.next > from && old.base < to {
+			fresh = append(fresh, line{base: old.base, next: old.next, maxTime: -1, added: old.added})
 		}
-		counted := line{base: old.base, next: old.next, maxTime: -1, added: old.added}
-		err := l.Entries(old.base, func(e persistence.Entry) bool {
-			if e.Last >= old.next {
-				return false
-			}
-			counted.count, counted.bytes = counted.count+1, counted.bytes+int64(e.Bytes)
-			counted.maxTime = max(counted.maxTime, e.MaxTime)
-			return true
-		})
-		if err != nil {
-			return err
-		}
-		fresh = append(fresh, counted)
+	}
+	if err := countInto(fresh, l); err != nil {
+		return err
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.oldest = oldest{}
 	for _, f := range fresh {
-		i := slices.IndexFunc(x.lines, func(l line) bool { return l.base == f.base && l.next == f.next })
-		if i >= 0 { // else it was trimmed or grew meanwhile
+		i, found := slices.BinarySearchFunc(x.lines, f.next, func(l line, next record.Offset) int { return cmp.Compare(l.next, next) })
+		if found && x.lines[i].base == f.base { // else it was trimmed or grew meanwhile
 			x.bytes += f.bytes - x.lines[i].bytes
 			x.lines[i] = f
 		}
 	}
 	return nil
+}
+
+// countInto adds the batches of l to the lines that they end in, in one walk.
+func countInto(lines []line, l Reader) error {
+	if len(lines) == 0 {
+		return nil
+	}
+	return l.Entries(lines[0].base, func(e persistence.Entry) bool {
+		for len(lines) > 0 && e.Last >= lines[0].next {
+			lines = lines[1:]
+		}
+		if len(lines) == 0 {
+			return false
+		}
+		lines[0].count++
+		lines[0].bytes += int64(e.Bytes)
+		lines[0].maxTime = max(lines[0].maxTime, e.MaxTime)
+		return true
+	})
+}
+
+// above returns upper bounds for the bytes and the timestamps of the batches from an offset on.
+func (x *Index) above(from record.Offset) (bytes, newest int64) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	for _, l := range slices.Backward(x.lines) {
+		if l.next <= from {
+			break
+		}
+		bytes += l.bytes
+		newest = max(newest, l.maxTime)
+	}
+	return bytes, newest
 }
 
 // exact counts the line anew that a trim has cut.

@@ -17,8 +17,10 @@ type offsetMap struct {
 	seeds [2]maphash.Seed
 }
 
+type keyHash [2]uint64
+
 type slot struct {
-	hash [2]uint64
+	hash keyHash
 	next record.Offset // one past the newest; 0: the slot is free
 }
 
@@ -40,31 +42,36 @@ func newOffsetMap(bytes int) *offsetMap {
 // takes says whether n more keys find room.
 func (m *offsetMap) takes(n int) bool { return m.used+n <= m.max/4*3 }
 
-// put notes that key has a record at offset; offsets ascend.
-func (m *offsetMap) put(key []byte, offset record.Offset) {
+// put notes that a key has a record at offset; offsets ascend.
+func (m *offsetMap) put(hash keyHash, offset record.Offset) {
 	if m.used >= len(m.slots)/4*3 {
 		m.grow()
 	}
-	s := m.find(m.hash(key))
+	s := m.find(hash)
 	if s.next == 0 {
-		s.hash = m.hash(key)
+		s.hash = hash
 		m.used++
 	}
 	s.next = max(s.next, offset+1)
 }
 
-// newest is the newest offset of key; ok is false when it is not known.
-func (m *offsetMap) newest(key []byte) (offset record.Offset, ok bool) {
-	s := m.find(m.hash(key))
-	return s.next - 1, s.next > 0
+// supersedes reports whether the key has a record after offset.
+func (m *offsetMap) supersedes(hash keyHash, offset record.Offset) bool {
+	next := m.find(hash).next
+	return next > 0 && next-1 > offset
 }
 
-func (m *offsetMap) hash(key []byte) [2]uint64 {
-	return [2]uint64{maphash.Bytes(m.seeds[0], key), maphash.Bytes(m.seeds[1], key)}
+func (m *offsetMap) reset() {
+	clear(m.slots)
+	m.used = 0
+}
+
+func (m *offsetMap) hash(key []byte) keyHash {
+	return keyHash{maphash.Bytes(m.seeds[0], key), maphash.Bytes(m.seeds[1], key)}
 }
 
 // find returns the slot with this hash, or the free one where it belongs.
-func (m *offsetMap) find(hash [2]uint64) *slot {
+func (m *offsetMap) find(hash keyHash) *slot {
 	mask := uint64(len(m.slots) - 1)
 	for at := hash[0] & mask; ; at = (at + 1) & mask {
 		if s := &m.slots[at]; s.next == 0 || s.hash == hash {

@@ -4,7 +4,7 @@ import "context"
 
 type progressKey struct{}
 
-// WithProgress returns a context with which a compaction pass calls step for each batch that it reads.
+// WithProgress returns a context with which a compaction pass calls step whenever it makes progress.
 func WithProgress(ctx context.Context, step func()) context.Context {
 	return context.WithValue(ctx, progressKey{}, step)
 }

@@ -18,6 +18,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/share"
+	"github.com/sluicehq/sluice/internal/logcleaner"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
@@ -79,8 +80,9 @@ func (n *node) Traffic(context.Context) admin.Traffic {
 		Peers: []admin.PeerTraffic{{
 			Node: "n2", Up: true, RoundTripSeconds: 0.001, Lanes: []admin.LaneTraffic{{Lane: "bulk", Sent: 10, Received: 20, Dropped: 1, InFlight: 5}},
 		}},
-		Refused: map[string]uint64{"wrong key": 4},
-		Shares:  []share.ArchiveStats{{Group: "caf\xe9", Topic: "orders", Rejected: 2}},
+		Refused:    map[string]uint64{"wrong key": 4},
+		Compaction: &logcleaner.Stats{Passes: 1},
+		Shares:     []share.ArchiveStats{{Group: "caf\xe9", Topic: "orders", Rejected: 2}},
 	}
 }
 

@@ -189,6 +189,7 @@ func groupLabel(name string) string {
 
 func (m meter) traffic(node string, t Traffic) {
 	m.memory(node, t.Memory)
+	m.compaction(node, t.Compaction)
 	m.scrub(node, t.Scrub)
 	m.tier(node, t.Tier)
 	m.logins(node, t.Logins)

@@ -37,7 +37,7 @@ type metricSource struct {
 func readMetricSource(t *testing.T) metricSource {
 	t.Helper()
 	emitters := map[string]string{
-		"gauge": "gauge", "counter": "counter", "byReason": "counter",
+		"gauge": "gauge", "counter": "counter", "byReason": "counter", "seconds": "counter",
 		"MustNewConstHistogram": "histogram", "MustNewConstSummary": "summary",
 	}
 	src := metricSource{map[string]ast.Expr{}, map[string]string{}}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/agent"
 	"github.com/sluicehq/sluice/actors/share"
+	"github.com/sluicehq/sluice/internal/logcleaner"
 	"github.com/sluicehq/sluice/runtime/deploy"
 	"github.com/sluicehq/sluice/topologies"
 )
@@ -139,8 +140,9 @@ type Traffic struct {
 	Logins  *Logins           `json:"logins,omitempty"`
 	Denials *int64            `json:"acl_denials,omitempty"` // nil without ACLs
 	TLS     []TLSStatus       `json:"tls,omitempty"`
-	// Shares are for the metrics only.
-	Shares []share.ArchiveStats `json:"-"`
+	// Compaction and Shares are for the metrics only.
+	Compaction *logcleaner.Stats    `json:"-"`
+	Shares     []share.ArchiveStats `json:"-"`
 }
 
 // RequestTimes are how long Kafka's requests of one kind took.

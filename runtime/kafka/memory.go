@@ -51,15 +51,15 @@ const (
 // NewMemory splits a budget of so many bytes. A part of it becomes the limit
 // of the process's decompression pool.
 func NewMemory(bytes int64) *Memory {
-	record.DecompressionPool().SetLimit(bytes / 64 * 6)
+	record.DecompressionPool().SetLimit(bytes / 64 * 5)
 	return newMemory(bytes)
 }
 
 func newMemory(bytes int64) *Memory {
 	pool := func(sixtyFourths int64) *membudget.Pool { return membudget.NewPool(bytes / 64 * sixtyFourths) }
 	return &Memory{
-		limit: bytes, produce: pool(15), requests: pool(7), recompressed: pool(2), responses: pool(4), fetch: pool(9), sessions: pool(3),
-		state:   membudget.State{Producers: pool(10), Groups: pool(6), Transactions: pool(2)},
+		limit: bytes, produce: pool(14), requests: pool(6), recompressed: pool(2), responses: pool(4), fetch: pool(9), sessions: pool(3),
+		state:   membudget.State{Producers: pool(10), Groups: pool(6), Transactions: pool(2), Compaction: pool(3)},
 		sockets: sendfile.NewLimiter(int(bytes / budgetPerSocket)), deepSockets: sendfile.NewLimiter(int(bytes / budgetPerDeepSocket)),
 	}
 }
@@ -86,8 +86,8 @@ func (m *Memory) Stats() MemoryStats {
 		Pools: map[string]membudget.Stats{
 			"produce": m.produce.Stats(), "requests": m.requests.Stats(), "recompressed": m.recompressed.Stats(),
 			"responses": m.responses.Stats(), "fetch": m.fetch.Stats(), "sessions": m.sessions.Stats(),
-			"decompression": record.DecompressionPool().Stats(),
-			"producers":     m.state.Producers.Stats(), "groups": m.state.Groups.Stats(), "transactions": m.state.Transactions.Stats(),
+			"decompression": record.DecompressionPool().Stats(), "compaction": m.state.Compaction.Stats(),
+			"producers": m.state.Producers.Stats(), "groups": m.state.Groups.Stats(), "transactions": m.state.Transactions.Stats(),
 		},
 		Spills: m.spills.Load(), Evictions: m.evicted.count.Load(), InvalidBatches: m.invalid.count.Load(),
 		FetchedBytes: m.fetchedBytes.Load(), ZeroCopyBytes: m.zeroCopyBytes.Load(),

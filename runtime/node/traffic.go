@@ -20,6 +20,7 @@ func (n *Node) Traffic(ctx context.Context) (t admin.Traffic) {
 		if n.authorizer != nil {
 			t.Denials = new(n.agentAccess.denials.Count())
 		}
+		t.Compaction = new(s.broker.CompactionStats())
 		t.Shares = s.broker.Share().ArchiveStats()
 		now := time.Now()
 		for _, l := range s.broker.Lags(ctx) {

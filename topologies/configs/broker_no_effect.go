@@ -83,7 +83,6 @@ var brokerNoEffect = join(
 		{Name: "background.threads", Type: Int, Default: "10", Min: 1, Max: math.MaxInt32},
 		{Name: "group.coordinator.background.threads", Type: Int, Default: "2", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true},
 		{Name: "group.coordinator.threads", Type: Int, Default: "4", Min: 1, Max: math.MaxInt32, ReadOnly: true, AtStart: true},
-		{Name: "log.cleaner.threads", Type: Int, Default: "1", Max: math.MaxInt32},
 		{Name: "num.io.threads", Type: Int, Default: "8", Min: 1, Max: math.MaxInt32},
 		{Name: "num.network.threads", Type: Int, Default: "3", Min: 1, Max: math.MaxInt32},
 		{Name: "num.recovery.threads.per.data.dir", Type: Int, Default: "2", Min: 1, Max: math.MaxInt32},
@@ -148,11 +147,8 @@ var brokerNoEffect = join(
 		{Name: "replica.socket.receive.buffer.bytes", Type: Int, Default: "65536", ReadOnly: true, AtStart: true},
 		{Name: "replica.socket.timeout.ms", Type: Int, Default: "30000", ReadOnly: true, AtStart: true},
 	}),
-	noEffect("compaction sizes its own buffers and is not throttled", Table{
-		{Name: "log.cleaner.dedupe.buffer.size", Type: Long, Default: "134217728"},
+	noEffect("compaction fills its map of keys to three quarters, and spills the rest to disk", Table{
 		{Name: "log.cleaner.io.buffer.load.factor", Type: Double, Default: "0.9"},
-		{Name: "log.cleaner.io.buffer.size", Type: Int, Default: "524288", Max: math.MaxInt32},
-		{Name: "log.cleaner.io.max.bytes.per.second", Type: Double, Default: "1.7976931348623157E308"},
 	}),
 	noEffect("each partition does this with its retention check; see log.retention.check.interval.ms", Table{
 		{Name: "log.initial.task.delay.ms", Type: Long, Default: "30000", Max: math.MaxInt64, ReadOnly: true, AtStart: true, Hidden: true},

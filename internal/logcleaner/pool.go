@@ -1,0 +1,170 @@
+// Package logcleaner shares a node's threads, memory and disk bandwidth among the partitions that
+// it compacts, and counts their work.
+package logcleaner
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/sluicehq/sluice/internal/membudget"
+)
+
+// Pool hands out slots in the order in which they were asked for. It is safe for concurrent use.
+type Pool struct {
+	config func() Config
+	memory *membudget.Pool
+
+	mu      sync.Mutex
+	waiting []chan *Slot
+	held    int // bytes of memory, by all slots
+	stats   Stats
+	// debt is the bytes by which compaction was ahead of the throttle at debtAt.
+	debt   float64
+	debtAt time.Time
+}
+
+// Stats is what a Pool has counted.
+type Stats struct {
+	Running, Waiting int   // partitions
+	Passes, Failures int64 // that have ended
+	Bytes            IO
+	Busy, Throttled  time.Duration // Busy includes Throttled, and grows when a pass ends
+}
+
+// IO is an amount of disk traffic in bytes.
+type IO struct {
+	Read, Written           int64 // batches
+	SpillRead, SpillWritten int64 // key hashes that do not fit in memory
+}
+
+// NewPool returns a pool that follows the broker configs that value returns, also when they change.
+// value must not block. A nil memory has no limit.
+func NewPool(value func(name string) string, memory *membudget.Pool) *Pool {
+	return &Pool{config: func() Config { return ParseConfig(value) }, memory: memory}
+}
+
+// Stats returns the current counts.
+func (p *Pool) Stats() Stats {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	s := p.stats
+	s.Waiting = len(p.waiting)
+	return s
+}
+
+// Slot is the right to run one compaction pass.
+type Slot struct {
+	MemoryBytes int // for keys and buffers
+	ReadBytes   int // of batches at a time
+
+	pool  *Pool
+	lease membudget.Lease
+	began time.Time
+}
+
+// Acquire waits for a slot. The caller must release it.
+func (p *Pool) Acquire(ctx context.Context) (*Slot, error) {
+	granted := make(chan *Slot, 1)
+	p.mu.Lock()
+	p.waiting = append(p.waiting, granted)
+	p.grant()
+	p.mu.Unlock()
+	select {
+	case s := <-granted:
+		return s, nil
+	case <-ctx.Done():
+	}
+	p.mu.Lock()
+	p.waiting = slices.DeleteFunc(p.waiting, func(c chan *Slot) bool { return c == granted })
+	p.mu.Unlock()
+	if len(granted) > 0 {
+		(<-granted).Release()
+	}
+	return nil, ctx.Err()
+}
+
+// grant serves those who wait. Slots keep their memory when the configs change.
+func (p *Pool) grant() {
+	share := p.config().share(p.memory.Limit())
+	for len(p.waiting) > 0 && p.stats.Running < share.slots && p.held <= (share.slots-1)*share.memoryBytes {
+		s := &Slot{MemoryBytes: share.memoryBytes, ReadBytes: share.readBytes, pool: p, lease: p.memory.Lease(), began: time.Now()}
+		s.lease.Resize(int64(s.MemoryBytes))
+		p.held += s.MemoryBytes
+		p.stats.Running++
+		p.waiting[0] <- s
+		p.waiting = p.waiting[1:]
+	}
+}
+
+// Release gives the slot back.
+func (s *Slot) Release() {
+	p := s.pool
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	s.lease.Release()
+	p.held -= s.MemoryBytes
+	p.stats.Running--
+	p.stats.Busy += time.Since(s.began)
+	p.grant()
+}
+
+// Count notes the result of a pass.
+func (p *Pool) Count(err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err != nil {
+		p.stats.Failures++
+	} else {
+		p.stats.Passes++
+	}
+}
+
+const (
+	// Shorter pauses are left to add up.
+	pauseMin = 10 * time.Millisecond
+	// pauseMax is how soon a throttled pass notices another rate.
+	pauseMax = time.Second
+)
+
+// Charge counts disk traffic, and waits until the throttle allows more. It calls progress at least
+// once a second, so that waiting is not taken for a stall.
+func (s *Slot) Charge(ctx context.Context, io IO, progress func()) error {
+	for {
+		progress()
+		pause := s.pool.charge(io, time.Now())
+		if pause == 0 {
+			return ctx.Err()
+		}
+		select {
+		case <-time.After(pause):
+			io = IO{}
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// charge returns how long to pause before asking again; 0: go on.
+func (p *Pool) charge(io IO, now time.Time) time.Duration {
+	rate := p.config().BytesPerSecond
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	total := &p.stats.Bytes
+	total.Read += io.Read
+	total.Written += io.Written
+	total.SpillRead += io.SpillRead
+	total.SpillWritten += io.SpillWritten
+	if now.After(p.debtAt) {
+		p.debt = max(p.debt-now.Sub(p.debtAt).Seconds()*rate, 0)
+		p.debtAt = now
+	}
+	p.debt += float64(io.Read + io.Written + io.SpillRead + io.SpillWritten)
+	pause := time.Duration(min(p.debt/rate, pauseMax.Seconds()) * float64(time.Second))
+	if pause < pauseMin {
+		return 0
+	}
+	p.stats.Throttled += pause
+	return pause
+}

@@ -1,0 +1,158 @@
+package partitionlog
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/sluicehq/sluice/internal/logcleaner"
+	"github.com/sluicehq/sluice/persistence"
+	"github.com/sluicehq/sluice/persistence/record"
+)
+
+// readBytesNormal is how much a pass without a slot reads at a time.
+const readBytesNormal = 512 << 10
+
+// passRun is what a pass needs only while it is prepared.
+type passRun struct {
+	Compaction
+	log     *persistence.Log
+	cleaner *Cleaner
+	spill   *spillFile // nil: the keys are in memory
+	written int64      // bytes that are not charged yet
+}
+
+func (c Compaction) mapBytes() int {
+	switch {
+	case c.MapBytes > 0:
+		return c.MapBytes
+	case c.Slot != nil:
+		return c.Slot.MemoryBytes / 2 // the rest is for growing it, and for buffers
+	}
+	return mapBytesNormal
+}
+
+// learn finds out which records of p are superseded, and returns the offset below which all keys
+// are known. If they fit neither in memory nor on disk, it shortens the range.
+func (r *passRun) learn(ctx context.Context, p *Pass) (learned record.Offset, err error) {
+	to := max(p.To, p.LearnTo)
+	if r.Store != nil {
+		if learned, err = r.learnInMemory(ctx, p.Dirty, to, false); err != nil || learned == to {
+			return learned, err
+		}
+		if err = r.learnOnDisk(ctx, p.From, to); !errors.Is(err, errSpill) {
+			return to, err
+		}
+		p.SpillErr = err
+		r.closeSpill()
+	}
+	learned, err = r.learnInMemory(ctx, p.Dirty, to, true)
+	p.To = min(p.To, learned)
+	return learned, err
+}
+
+// learnInMemory fills the map, and returns where it was full. With overflow it takes the first
+// batch however many keys that has.
+func (r *passRun) learnInMemory(ctx context.Context, from, to record.Offset, overflow bool) (record.Offset, error) {
+	c, learned := r.cleaner, to
+	c.newest.reset()
+	c.Begin(from)
+	err := r.eachBatch(ctx, from, to, func(e persistence.Entry, b record.Batch) (taken bool, err error) {
+		if overflow || c.newest.takes(b.Count()) {
+			taken, err = c.Learn(b)
+		}
+		if !taken {
+			learned = e.Base
+		}
+		return taken, err
+	})
+	return learned, err
+}
+
+// learnOnDisk lists the superseded records of [from, to) in a spill file.
+func (r *passRun) learnOnDisk(ctx context.Context, from, to record.Offset) (err error) {
+	r.spill, err = openSpill(r.Store.Disk, r.mapBytes(), func(io logcleaner.IO) error { return r.charge(ctx, io) })
+	if err != nil {
+		return err
+	}
+	c := r.cleaner
+	c.newest = newOffsetMap(r.mapBytes()) // a bucket seldom needs all of the full one
+	keys := newBuckets(r.spill, fanOut, 0)
+	c.Begin(from)
+	err = r.eachBatch(ctx, from, to, func(_ persistence.Entry, b record.Batch) (bool, error) {
+		if c.txns.skips(b) {
+			return true, nil
+		}
+		return true, c.hashKeys(b, keys.add)
+	})
+	if err != nil {
+		return err
+	}
+	c.spilled = keys.superseded(c.newest)
+	return r.spill.err
+}
+
+func (r *passRun) closeSpill() {
+	if r.spill != nil {
+		r.spill.close()
+		r.spill, r.cleaner.spilled = nil, nil
+	}
+}
+
+// charge reports progress, and waits for the throttle.
+func (r *passRun) charge(ctx context.Context, io logcleaner.IO) error {
+	if r.Slot == nil {
+		progressOf(ctx)()
+		return ctx.Err()
+	}
+	return r.Slot.Charge(ctx, io, progressOf(ctx))
+}
+
+// visitBatch is given a batch that is valid until it returns.
+type visitBatch func(persistence.Entry, record.Batch) (more bool, err error)
+
+// eachBatch reads the batches of [from, to) that are not trimmed. It fails if the spill file has.
+func (r *passRun) eachBatch(ctx context.Context, from, to record.Offset, visit visitBatch) error {
+	readBytes := readBytesNormal
+	if r.Slot != nil {
+		readBytes = r.Slot.ReadBytes
+	}
+	for more := true; more && from < to; {
+		entries, data, err := r.log.ReadEntries(from, to, readBytes)
+		if errors.Is(err, persistence.ErrTrimmed) && from < r.log.Start() {
+			from = r.log.Start()
+			continue
+		}
+		if err != nil || len(entries) == 0 {
+			return err
+		}
+		more, err = visitAll(entries, data, visit)
+		record.PutBuffer(data)
+		if err == nil && r.spill != nil {
+			err = r.spill.err
+		}
+		if err == nil {
+			err = r.charge(ctx, logcleaner.IO{Read: int64(len(data)), Written: r.written})
+		}
+		if err != nil {
+			return err
+		}
+		r.written = 0
+		from = entries[len(entries)-1].Last + 1
+	}
+	return nil
+}
+
+func visitAll(entries []persistence.Entry, data []byte, visit visitBatch) (more bool, err error) {
+	for _, e := range entries {
+		b := record.Batch(data[:e.Bytes:e.Bytes])
+		data = data[e.Bytes:]
+		if err := b.Check(); err != nil {
+			return false, fmt.Errorf("compact the batch at %d: %w", e.Base, err)
+		}
+		if more, err := visit(e, b); err != nil || !more {
+			return false, err
+		}
+	}
+	return true, nil
+}
