@@ -56,7 +56,9 @@ func newFilling(t *testing.T, flush persistence.Policy, batches, valueBytes int,
 }
 
 func restart(o *owner) {
-	o.store.Close()
+	if err := o.store.Close(); err != nil {
+		o.t.Fatal(err)
+	}
 	o.open()
 }
 

@@ -37,7 +37,7 @@ type storedLog struct {
 func newStoredLog(t testing.TB) *storedLog {
 	store, err := persistence.Open(t.TempDir(), persistence.Options{Log: slog.New(slog.DiscardHandler), MinFree: 1 << 20, SkipChild: true})
 	check(t, err)
-	t.Cleanup(func() { store.Close() })
+	t.Cleanup(func() { check(t, store.Close()) })
 	log, err := store.OpenLog("table", persistence.LogOptions{})
 	check(t, err)
 	return &storedLog{log, t, store, partitionlog.New()}
