@@ -1233,6 +1233,7 @@ export interface StoreStatus {
   inDoubt?: string[];
   freeBytes?: number;
   badger: Badger;
+  packing?: Packing;
   /** The id of the key that the data directory is encrypted with; absent if it is not encrypted. */
   encryptionKey?: string;
 }
@@ -2091,6 +2092,12 @@ export interface Badger {
   tableBytes: number;
   memtableBytes: number;
   valueLogBytes: number;
+}
+
+export interface Packing {
+  sharedBytes: number;
+  waitingLogs: number;
+  batches: number;
 }
 
 export interface SourceStatus {
