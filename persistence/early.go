@@ -37,7 +37,8 @@ func (w *Write) replayable() bool {
 
 // shareable reports whether the frames of a replayable w may lie in a shared segment.
 func (w *Write) shareable() bool {
-	return w.Appends[0].Index > 0 && (w.Each || len(w.Appends) == 1) && len(w.Sets)+len(w.Deletes) == 0
+	a := &w.Appends[0]
+	return a.Index > 0 && !a.Log.head.converting.Load() && (w.Each || len(w.Appends) == 1) && len(w.Sets)+len(w.Deletes) == 0
 }
 
 // prefersShared reports whether w, of so many bytes, is better off in a shared segment than in its

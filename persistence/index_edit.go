@@ -30,12 +30,17 @@ var errStaleEdit = errors.New("the log was truncated or compacted meanwhile")
 type edit struct {
 	log         *Log
 	truncations uint64
+	cuts        uint64 // as readers count them
 }
 
 // beginEdit needs l.editor.mu.
-func (l *Log) beginEdit() edit { return edit{l, l.editor.truncations.Load()} }
+func (l *Log) beginEdit() edit { return edit{l, l.editor.truncations.Load(), l.number.Load()} }
 
 func (e edit) stale() bool { return e.log != nil && e.log.editor.truncations.Load() != e.truncations }
+
+// disturbed reports whether a truncation may explain what a scan has missed. It waits for one
+// that is under way.
+func (e edit) disturbed() bool { return e.log.cutSince(e.cuts) || e.stale() }
 
 // commit replaces old with sets in one transaction.
 func (e edit) commit(old []KV, sets ...KV) error {

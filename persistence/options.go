@@ -38,6 +38,9 @@ type Options struct {
 	// the running node to replace. Otherwise such a log is truncated at the first of them, and the
 	// batches behind it may be the last good copies.
 	KeepReplicated bool
+	// Offline is for a command that opens the store of a stopped node. Nothing is packed, so the
+	// release that wrote the store can still open it.
+	Offline bool
 	// SkipChild opens Badger in this process even after an unclean stop.
 	SkipChild bool
 	// BootID names the run of the machine; empty: the kernel's.

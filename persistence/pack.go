@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"path/filepath"
+	"slices"
 	"sync"
 
 	"github.com/sluicehq/sluice/persistence/internal/logindex"
@@ -43,13 +44,10 @@ func newPackJob(l *Log) *packJob {
 func (j *packJob) step(room bool) (more bool, err error) {
 	l := j.log
 	edit := l.beginEdit()
-	start, err := l.durableStart()
-	cursor, failed := l.kv.offset(cursorKey(l.gid))
-	if err = errors.Join(err, failed); err != nil {
+	live, cursor, err := l.packedTo()
+	if err != nil {
 		return false, err
 	}
-	live := max(start, l.Rewritten())
-	cursor = max(cursor, live)
 	from := max(j.from, cursor)
 	if j.everywhere {
 		from = max(j.from, live)
@@ -75,8 +73,17 @@ func (j *packJob) step(room bool) (more bool, err error) {
 			return false, err
 		}
 	}
-	j.from, j.left = g.next, j.left+plan.Left
-	return g.Closed(), nil
+	j.from, j.left = max(g.next, g.skipTo), j.left+plan.Left
+	return g.Closed() || g.skipTo > 0, nil
+}
+
+// packedTo returns the offset below which the index outside a generation is dead, and that where
+// the head begins.
+func (l *Log) packedTo() (live, cursor record.Offset, err error) {
+	start, err := l.durableStart()
+	cursor, failed := l.kv.offset(cursorKey(l.gid))
+	live = max(start, l.Rewritten())
+	return live, max(cursor, live), errors.Join(err, failed)
 }
 
 // packGroup is a packing.Group with its index values.
@@ -85,6 +92,8 @@ type packGroup struct {
 	values []KV
 	done   record.Offset // the end of the full runs before them
 	next   record.Offset // their own end
+	// skipTo is the end of a damaged value that follows them, if there is one.
+	skipTo record.Offset
 }
 
 func (j *packJob) gather(from, live record.Offset) (*packGroup, error) {
@@ -98,6 +107,9 @@ func (j *packJob) gather(from, live record.Offset) (*packGroup, error) {
 			return errStop
 		case len(g.values) == 0 && e.Done():
 			g.done = x.Last + 1
+		case slices.ContainsFunc(j.log.head.damaged, func(s span) bool { return s.first <= x.Last && x.Base < s.next }):
+			g.skipTo = x.Last + 1
+			return errStop
 		case g.Add(e):
 			g.values = append(g.values, x.clone())
 		default:
@@ -167,7 +179,11 @@ func (j *packJob) rewrite(values []KV, live record.Offset) ([]KV, error) {
 		}
 	}
 	weight := packing.Weight(len(b.batches), copied)
-	if err := l.space.admitAs(PriorityMaintenance, int(weight)); err != nil {
+	priority := PriorityMaintenance
+	if weight < packing.MinWeight { // on a full disk, a little must not pin the segments of a deleted topic
+		priority = PriorityProgress
+	}
+	if err := l.space.admitAs(priority, int(weight)); err != nil {
 		return nil, err
 	}
 	if weight < packing.MinWeight {

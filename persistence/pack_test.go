@@ -115,6 +115,9 @@ func TestAStartConvertsWhatItFindsOnceThereIsRoom(t *testing.T) {
 		m := newModelLog(t, s, "a")
 		m.fill(t, s, 2000)
 		closeStore(t, s)
+		s = open(t, dir, func(o *persistence.Options) { o.Offline = true })
+		time.Sleep(10 * time.Second)
+		closeStore(t, s)
 		s = open(t, dir)
 		defer closeStore(t, s)
 		s.SimulateFullDisk(true)
@@ -257,19 +260,65 @@ func TestDamageThatWasHealedStopsNeitherPackingNorTheNextStart(t *testing.T) {
 			must(t, pack())
 		}
 		must(t, m.l.Corrupt(200))
-		if err := pack(); where != "packed" && (err == nil || !told.Load()) {
+		if err := pack(); err != nil || where != "packed" && !told.Load() {
 			t.Errorf("%s: packing returns %v, and has reported the damage: %t", where, err, told.Load())
 		}
 		e, _, err := m.l.Find(200)
 		must(t, err)
 		_, err = m.l.Patch(e, m.batches[200].payload)
 		must(t, errors.Join(err, pack()))
-		wantIndex(t, m.l, 1, 100)
+		wantIndex(t, m.l, 3, 1000)
 		closeStore(t, s)
 		s = open(t, dir, skipChild)
 		m.check(t, m.open(t, s))
 		closeStore(t, s)
 	}
+}
+
+func TestADamagedBatchKeepsOnlyItsOwnSharedSegment(t *testing.T) {
+	dir := t.TempDir()
+	s := open(t, dir)
+	m := newModelLog(t, s, "a")
+	must(t, s.ShareForTest(true))
+	m.fill(t, s, 10)
+	must(t, m.l.Corrupt(5))
+	kept := segmentFiles(t, dir, sharedFolder)
+	for range 2 {
+		must(t, s.DrainForTest())
+		m.fill(t, s, 5000)
+		closeStore(t, s)
+		s = open(t, dir, skipChild)
+		m.l = m.open(t, s)
+		must(t, errors.Join(s.ShareForTest(true), s.DrainForTest()))
+		if left := segmentFiles(t, dir, sharedFolder); !slices.Equal(left, kept) {
+			t.Errorf("%v are left, want %v", left, kept)
+		}
+	}
+	defer closeStore(t, s)
+	e, _, err := m.l.Find(5)
+	must(t, err)
+	_, err = m.l.Patch(e, m.batches[5].payload)
+	must(t, errors.Join(err, s.DrainForTest()))
+	if left := segmentFiles(t, dir, sharedFolder); len(left) > 0 {
+		t.Errorf("%v are left after the repair", left)
+	}
+	m.check(t, m.l)
+}
+
+func TestAStopWhoseLastCommitFailsIsNotClean(t *testing.T) {
+	dir, g := t.TempDir(), newGate()
+	s := open(t, dir, withFaults(g), func(o *persistence.Options) { o.Fatal = func(error) {} })
+	m := newModelLog(t, s, "a")
+	must(t, s.ShareForTest(true))
+	g.mu.Lock()
+	g.fail[persistence.OpCommit] = errors.New("the disk is gone")
+	g.mu.Unlock()
+	if m.fill(t, s, 10); s.Close() == nil {
+		t.Error("the stop reports no error")
+	}
+	s = open(t, dir, skipChild)
+	defer closeStore(t, s)
+	m.check(t, m.open(t, s))
 }
 
 func TestADamagedTableIsReportedBeforeItStopsAStart(t *testing.T) {

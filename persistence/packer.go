@@ -13,7 +13,6 @@ import (
 	"github.com/sluicehq/sluice/persistence/internal/logindex"
 	"github.com/sluicehq/sluice/persistence/internal/packing"
 	"github.com/sluicehq/sluice/persistence/record"
-	"github.com/sluicehq/sluice/persistence/segment"
 )
 
 const (
@@ -25,6 +24,10 @@ const (
 	// Emptying shared segments must keep up with the producers, and mostly waits for fsyncs.
 	packWorkers  = 2
 	drainWorkers = 8
+	// A log with damagedMax unreadable batches is packed no further.
+	damagedMax = 64
+	// A Badger of convertingBytes at a start has a history of small batches.
+	convertingBytes = 64 << 20
 	// packReport is how often the conversion of a large store logs its progress.
 	packReport = 30 * time.Second
 )
@@ -35,9 +38,11 @@ type head struct {
 	shared atomic.Uint32 // the newest shared segment that the log may refer to
 	// settled is where the log ended when it was scheduled. A channel is packed no further.
 	settled atomic.Int64
-	// damaged is the batch that stopped the last packing, under editor.mu. Packing waits until that can
-	// be read, since each attempt would copy the batches before it again.
-	damaged *Doubt
+	// converting keeps the log from sharing until its history is packed. Its newest batches would
+	// else be packed first, and keep retention from freeing the files after theirs.
+	converting atomic.Bool
+	// damaged are the batches that packing leaves where they are, under editor.mu.
+	damaged []span
 }
 
 // packer packs logs in the background, and empties the shared segments.
@@ -49,6 +54,10 @@ type packer struct {
 	done chan struct{}
 
 	packed atomic.Int64 // batches since the start
+	behind atomic.Bool  // the last pass left work that is due
+
+	draining sync.Mutex
+	drained  uint32 // shared segments up to this one hold only damaged batches
 
 	mu       sync.Mutex // no other lock is taken under it
 	schedule packing.Schedule[*Log]
@@ -63,8 +72,14 @@ func newPacker(logs *catalogue, quit <-chan struct{}) *packer {
 
 // start looks at every log once, which is also how a store of an earlier format is converted.
 func (p *packer) start() {
+	if p.opt.Offline {
+		close(p.done)
+		return
+	}
+	converting := p.tender.purger.tableBytes() >= convertingBytes
 	for _, l := range p.logs.sortedLogs() {
 		if l.Next() > l.Start() {
+			l.head.converting.Store(converting)
 			l.head.shared.Store(p.dir.shared.Segments.Last())
 			p.enqueue(l, max(packing.StartDelay, packing.Delay(packing.RunWeight, l.channel())))
 		}
@@ -152,6 +167,7 @@ func (p *packer) run() {
 			logged = time.Now()
 			p.opt.Log.Warn("cannot pack small batches, which stay where they are; retrying", "err", err)
 		}
+		p.behind.Store(behind)
 		if rest = min(packTick, time.Since(began)); !behind {
 			caughtUp, rest = time.Now(), packTick
 		} else if time.Since(caughtUp) >= packReport {
@@ -192,39 +208,21 @@ func (p *packer) pass(now time.Time) (behind bool, err error) {
 			l.head.settled.Store(int64(j.to))
 		case j.to < l.Next() && l.Start() < l.Next():
 			p.enqueue(l, packing.Delay(0, true))
+		case j.left < packing.MinWeight:
+			l.head.converting.Store(false)
 		}
 		return err
 	})
 	return len(due) == packLogs || unfinished.Load(), err
 }
 
-// drain empties the shared segments that there are now, as far as space allows, and deletes them.
-func (p *packer) drain() error {
-	var segments []segment.Info
-	if err := p.queue.checkpoint(func() { segments = p.dir.shared.Roll() }); err != nil || len(segments) == 0 {
-		return err
-	}
-	through := p.space.backlog(p.dir.shared).Through(segments)
-	logs := slices.DeleteFunc(p.logs.sortedLogs(), func(l *Log) bool { return l.head.shared.Load() < segments[0].ID })
-	err := inParallel(logs, drainWorkers, func(l *Log) error {
-		j := newPackJob(l)
-		j.evict = func(id uint32) bool { return logindex.Shared(id) && id <= through }
-		j.to = l.Next()
-		_, err := p.pack(j, -1)
-		return err
-	})
-	if err != nil {
-		return err
-	}
-	p.tender.one.Lock() // a backup links the segments under it
-	defer p.tender.one.Unlock()
-	return p.dir.shared.Release(through)
-}
-
 // pack takes at most so many steps of j; -1 is no limit.
 func (p *packer) pack(j *packJob, steps int) (more bool, err error) {
 	l := j.log
 	l.head.weight.Store(0)
+	l.editor.mu.Lock()
+	l.head.damaged = slices.DeleteFunc(l.head.damaged, l.readable)
+	l.editor.mu.Unlock()
 	for more = true; more && err == nil && steps != 0; steps-- {
 		if isClosed(p.quit) {
 			return false, ErrClosed
@@ -247,31 +245,32 @@ func (p *packer) step(j *packJob) (more bool, err error) {
 	l := j.log
 	l.editor.mu.Lock()
 	defer l.editor.mu.Unlock()
-	if err := l.stillDamaged(); err != nil || l.removed() {
-		return false, err
+	if l.removed() {
+		return false, nil
+	}
+	if len(l.head.damaged) >= damagedMax {
+		return false, fmt.Errorf("%d or more batches are damaged; stop the node and run sluice check", damagedMax)
 	}
 	edit := l.beginEdit()
 	more, err = j.step(p.room())
-	if errors.Is(err, errStaleEdit) || err != nil && edit.stale() {
+	if errors.Is(err, errStaleEdit) || err != nil && edit.disturbed() {
 		return true, nil
 	}
 	if d, ok := errors.AsType[*ErrDamaged](err); ok {
-		l.head.damaged = &d.Doubts[0]
-		err = cmp.Or(l.stillDamaged(), err)
+		if at := (span{d.Doubts[0].First, d.Doubts[0].Next}); !slices.Contains(l.head.damaged, at) && !l.readable(at) {
+			p.opt.Log.Warn("a damaged batch is not packed until it is repaired", "err", err)
+			l.head.damaged = append(l.head.damaged, at)
+			return true, nil
+		}
 	}
 	return more, err
 }
 
-// stillDamaged reads the batch that stopped packing as any reader would, which reports damage.
-func (l *Log) stillDamaged() error {
-	if d := l.head.damaged; d != nil {
-		b, err := l.ReadBatches(max(d.First, l.Start()), d.Next, 1, nil)
-		if record.PutBuffer(b); isDamage(err) {
-			return err
-		}
-		l.head.damaged = nil
-	}
-	return nil
+// readable reads the first batch of s as any reader would, which reports damage.
+func (l *Log) readable(s span) bool {
+	b, err := l.ReadBatches(max(s.first, l.Start()), s.next, 1, nil)
+	record.PutBuffer(b)
+	return !isDamage(err)
 }
 
 func (p *packer) room() bool {

@@ -35,6 +35,8 @@ const (
 	// A purge holds up reads and writes for a moment. A store with more than purgeIdle commits
 	// in a tick is purged at most once in period.Purge, unless its disk is full.
 	purgeIdle = 100
+	// purgePostponed times period.Purge is the longest wait for the packer.
+	purgePostponed = 12
 	// Badger's tables are verified at verifyRate, and at most every verifyEvery.
 	verifyEvery = 15 * time.Second
 	verifyRate  = 1 << 20 // bytes per second
@@ -51,12 +53,13 @@ const (
 
 // purger removes deleted data from Badger's files.
 type purger struct {
-	opt    *Options
-	dir    *dataDir
-	kv     *kvStore
-	queue  *writeQueue
-	health *health
-	space  *space
+	opt     *Options
+	dir     *dataDir
+	kv      *kvStore
+	queue   *writeQueue
+	health  *health
+	space   *space
+	packing func() bool // the packer is about to delete much more
 
 	quit <-chan struct{}
 	done chan struct{}
@@ -182,7 +185,7 @@ func (p *purger) run() {
 		}
 		full := errors.Is(p.space.writable(), ErrNoSpace) || !packing.Room(p.space.spare(), p.count())
 		busy := p.queue.committer.sequence.Load()-commits > purgeIdle
-		if busy && !full && (!settled || time.Since(last) < purgeEvery) || !purgeDue(garbage, p.tableBytes(), full, settled, time.Since(last)) {
+		if !full && purgeWaits(p.packing(), busy, settled, time.Since(last)) || !purgeDue(garbage, p.tableBytes(), full, settled, time.Since(last)) {
 			continue
 		}
 		began := time.Now()
@@ -203,6 +206,14 @@ func (p *purger) run() {
 			return
 		}
 	}
+}
+
+// purgeWaits puts a purge off while the packer catches up, and makes it rare in a busy store.
+func purgeWaits(packing, busy, settled bool, rested time.Duration) bool {
+	if packing {
+		return rested < purgePostponed*period.Purge.Duration()
+	}
+	return busy && (!settled || rested < period.Purge.Duration())
 }
 
 // purgeDue decides by the bytes of garbage and of tables, and the time since the

@@ -41,7 +41,7 @@ func (p *purger) purge() error {
 func (p *purger) compact() error {
 	// Reads and writes go on beside Flatten, but wait for flush, so that gets little to do.
 	if p.kv.db.Levels()[0].Size > memtableBytes {
-		if err := p.kv.db.Flatten(1); err != nil {
+		if err := p.flatten(); err != nil {
 			return err
 		}
 	}
@@ -55,13 +55,20 @@ func (p *purger) compact() error {
 			return err
 		}
 		if flushed {
-			return p.kv.db.Flatten(1)
+			return p.flatten()
 		}
 		if !sleep(p.quit, flushPoll) {
 			return ErrClosed
 		}
 	}
 	return fmt.Errorf("an earlier memtable was not flushed and released within %s", flushWait)
+}
+
+func (p *purger) flatten() error {
+	if isClosed(p.quit) {
+		return ErrClosed
+	}
+	return p.kv.db.Flatten(1)
 }
 
 // staleTables are those of the lowest level that still have tombstones, and the

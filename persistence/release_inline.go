@@ -61,7 +61,7 @@ func (t *tender) inlineRecordless(l *Log, before segment.Place) error {
 // bytes, if that is worth it.
 func (t *tender) evacuate(l *Log, sealed segment.Info, dead int64) (nextStep, error) {
 	r := &l.release
-	if live := sealed.Bytes - dead; live > evacuateBytes || live*evacuateRatio > dead {
+	if live := sealed.Bytes - dead; live > evacuateBytes || live*evacuateRatio > dead || t.opt.Offline {
 		return nothingMore, nil
 	}
 	if time.Since(r.pinned) < evacuateAfter {

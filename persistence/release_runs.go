@@ -42,7 +42,7 @@ func (f *runFiles) release(l *Log, start record.Offset) (nextStep, error) {
 		case info.ID == f.segs.End().Segment && logindex.Pack(info.ID):
 			f.segs.Continue(f.segs.End(), true)
 		}
-		if _, err := f.segs.Unlink(math.MaxInt64, info.ID+1); err != nil {
+		if err := f.segs.Delete(info.ID); err != nil {
 			return lookAgain, err
 		}
 	}

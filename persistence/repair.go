@@ -45,6 +45,7 @@ func Repair(dir string, accept bool, o Options) (Report, error) {
 	if err != nil {
 		return r, fmt.Errorf("repair: %w", err)
 	}
+	o.Offline = true
 	s := newStore(dir, o)
 	fix := &repair{opt: s.opt, dir: s.dir, kv: s.kv, catalogue: s.catalogue, queue: s.queue, committer: s.committer, tender: s.tender, doubts: r.Doubts}
 	if r.aside {
@@ -374,7 +375,9 @@ func merge(good []Entry, frames []segment.Frame, start, end record.Offset) (foun
 	gap := func(to record.Offset) {
 		for _, f := range frames {
 			last := f.Base + record.Offset(f.Count) - 1
-			if last < at || last >= to {
+			// A copy that overlaps the batch before it is of an entry that was truncated.
+			copied := logindex.Pack(f.At.Segment) || logindex.Shared(f.At.Segment)
+			if last < at || last >= to || copied && f.Base < at && at > start {
 				continue
 			}
 			if f.Base > at {

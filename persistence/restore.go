@@ -84,7 +84,7 @@ func BeginRestore(dir string, info SnapshotInfo, o RestoreOptions) (*Restore, er
 		return nil, errors.New("offsets cannot be kept for a member of a cluster: its replicas may have gone further")
 	}
 	// Nothing else has written here, so there is no crash or reboot to recover from.
-	o.SkipChild, o.BootID, o.MinFree = true, "restore", 1
+	o.Offline, o.SkipChild, o.BootID, o.MinFree = true, true, "restore", 1
 	opt := o.withDefaults()
 	r := &Restore{dir: newDataDir(dir, &opt), info: info, opt: o, folders: map[string]bool{}}
 	if o.Keys != nil {

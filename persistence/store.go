@@ -54,7 +54,7 @@ func newStore(path string, o Options) *Store {
 	logs.logEnv = &logEnv{opt: opt, dir: dir, kv: kv, health: h, space: gate, queue: queue, tender: tend}
 	logs.witness = wit
 	pack := newPacker(logs, tend.quit)
-	com.packer, tend.packer = pack, pack
+	com.packer, tend.packer, tend.purger.packing = pack, pack, pack.behind.Load
 
 	// What a component needs from one that is built on it, it gets as a function.
 	gate.pending = func() int64 { return kv.badgerNeeds() + logs.inFlight() }
@@ -94,8 +94,8 @@ func (s *Store) Close() error {
 	if !s.queue.close() {
 		return nil
 	}
-	failed := s.health.failure()
 	s.committer.stop()
+	failed := s.health.failure()
 
 	err := s.shut(failed)
 	if failed != nil {

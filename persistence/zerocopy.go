@@ -145,7 +145,7 @@ func (f *FileBatches) add(segs *segment.Log, entries []Entry, places []segment.P
 	}
 	for _, e := range entries {
 		b := FileBatch{At: at, Last: e.Last, Records: int(e.Last-e.Base) + 1, place: e.at, span: span}
-		if rewrittenSegment(e.at.Segment) || e.Type&TypeAfterGap != 0 { // compaction leaves offsets without records
+		if rewrittenSegment(e.at.Segment) { // compaction leaves offsets without records
 			if head := make([]byte, record.HeaderSize); span.Head(e.at, head) == nil {
 				b.Records = int(record.Batch(head).Count())
 			}

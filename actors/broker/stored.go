@@ -28,18 +28,11 @@ func StoredMetadata(store *persistence.Store) (image *controller.Image, clustere
 
 // eachBatch yields the batches of log in order, or the error that ends the reading.
 func eachBatch(log *persistence.Log, yield func(record.Batch, error) bool) {
-	for at := log.Start(); ; {
-		e, found, err := log.Find(at)
-		if err == nil && !found {
-			return
-		}
-		var b []byte
-		if err == nil {
-			b, err = log.Read(e, nil)
-		}
-		if !yield(b, err) || err != nil {
-			return
-		}
-		at = e.Last + 1
+	err := log.Entries(0, func(e persistence.Entry) bool {
+		b, err := log.Read(e, nil)
+		return yield(b, err) && err == nil
+	})
+	if err != nil {
+		yield(nil, err)
 	}
 }

@@ -223,16 +223,24 @@ func (l *Log) Unlink(to record.Offset, keep uint32) (gone int, err error) {
 		if !ok {
 			return gone, nil
 		}
-		if err := Before(l.opt.Faults, OpUnlink, l.path(id)); err != nil {
+		if err := l.Delete(id); err != nil {
 			return gone, err
 		}
-		// Not under l.mu: unlinking a large file is slow, and appends need the lock.
-		if err := os.Remove(l.path(id)); err != nil && !os.IsNotExist(err) {
-			return gone, err
-		}
-		l.forget(id)
 		gone++
 	}
+}
+
+// Delete unlinks one segment, which nothing needs and to which nothing more is appended.
+func (l *Log) Delete(id uint32) error {
+	if err := Before(l.opt.Faults, OpUnlink, l.path(id)); err != nil {
+		return err
+	}
+	// Not under l.mu: unlinking a large file is slow, and appends need the lock.
+	if err := os.Remove(l.path(id)); err != nil && !os.IsNotExist(err) {
+		return err
+	}
+	l.forget(id)
+	return nil
 }
 
 // oldestBelow returns the oldest segment if Unlink may delete it.
@@ -250,7 +258,7 @@ func (l *Log) oldestMayGo() bool {
 	return len(l.segs) > 0 && l.opt.Stateless || len(l.segs) > 1 && l.segs[1].Safe
 }
 
-// forget drops the oldest segment, id, after it was unlinked. Any earlier, a reader
+// forget drops segment id after it was unlinked. Any earlier, a reader
 // could reopen it, and the cached descriptor would keep its space allocated.
 func (l *Log) forget(id uint32) {
 	l.files.drop(l.gid, id)
@@ -259,6 +267,9 @@ func (l *Log) forget(id uint32) {
 	if len(l.segs) > 0 && l.segs[0].ID == id {
 		l.bytes -= l.segs[0].Bytes
 		l.segs, l.hole = l.segs[1:], 0
+	} else if info := l.find(id); info != nil {
+		l.bytes -= info.Bytes
+		l.segs = slices.DeleteFunc(l.segs, func(s Info) bool { return s.ID == id })
 	}
 }
 

@@ -31,6 +31,7 @@ func OpenStopped(dir string, h Header, o persistence.Options) (io.ReadCloser, er
 	if err := checkOwner(dir); err != nil {
 		return nil, err
 	}
+	o.Offline = true
 	store, err := persistence.Open(dir, o)
 	if err != nil {
 		return nil, err

@@ -49,12 +49,15 @@ func (b Backlog) Due(age time.Duration) bool {
 	return b.Bytes >= b.limit()/2 || age >= period.Wait(30*time.Second, 3*time.Second)
 }
 
-// Through returns the newest of segments up to which there is space to empty them. That is the
-// oldest at least, for which the reserve has room.
-func (b Backlog) Through(segments []segment.Info) uint32 {
-	through, bytes := segments[0].ID, int64(0)
+// Through returns the newest of segments up to which there is space to empty them. That includes the
+// first after those that are done, for which the reserve has room.
+func (b Backlog) Through(segments []segment.Info, done uint32) uint32 {
+	through, bytes := done, int64(0)
 	for _, info := range segments {
-		if bytes += info.Bytes; bytes <= b.Spare/2 {
+		if info.ID <= done {
+			continue
+		}
+		if bytes += info.Bytes; through == done || bytes <= b.Spare/2 {
 			through = info.ID
 		}
 	}

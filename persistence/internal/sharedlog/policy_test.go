@@ -37,7 +37,7 @@ func TestTheBacklogFollowsTheFreeSpace(t *testing.T) {
 		{Backlog{192 * mib, 300 * mib}, false, true, 2},
 		{Backlog{192 * mib, -mib}, false, true, 1},
 	} {
-		if admits, due, through := c.Admits(mib), c.Due(time.Second), c.Through(segments); admits != c.admits || due != c.due || through != c.through {
+		if admits, due, through := c.Admits(mib), c.Due(time.Second), c.Through(segments, 0); admits != c.admits || due != c.due || through != c.through {
 			t.Errorf("%+v: admits %t, due %t, through %d", c, admits, due, through)
 		}
 		if !c.Due(30 * time.Second) {

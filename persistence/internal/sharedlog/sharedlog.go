@@ -9,11 +9,10 @@
 //     an entry that has lost.
 //   - A bad frame is damage up to the number in the durability checkpoint, and a torn tail beyond it.
 //     A start removes a torn tail.
-//   - Segments are deleted oldest first, and only when nothing live refers to them.
+//   - A segment is deleted only when Badger has all its frames and nothing live refers to it.
 package sharedlog
 
 import (
-	"math"
 	"sync/atomic"
 
 	"github.com/sluicehq/sluice/persistence/internal/logindex"
@@ -95,10 +94,12 @@ func (l *Log) Roll() []segment.Info {
 	return l.Segments.Segments()
 }
 
-// Release deletes the segments up to through, which Roll has returned.
-func (l *Log) Release(through uint32) error {
-	if _, err := l.Segments.Unlink(math.MaxInt64, through+1); err != nil {
-		return err
+// Release deletes segments that Roll has returned.
+func (l *Log) Release(segments []segment.Info) error {
+	for _, info := range segments {
+		if err := l.Segments.Delete(info.ID); err != nil {
+			return err
+		}
 	}
 	return segment.SyncDir(l.opt.Faults, l.Segments.Folder())
 }

@@ -33,6 +33,7 @@ func RecoverCluster(cmd *cobra.Command, form, dir string, lost []string, asIs, a
 	if err != nil {
 		return err
 	}
+	o.Offline = true
 	store, err := persistence.Open(dir, o)
 	if err != nil {
 		return err
