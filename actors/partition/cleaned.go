@@ -136,6 +136,9 @@ func (c *core) checkSource(out *replica.Output, source cleaned) error {
 	}
 	w := &out.Writes[i].Write
 	first := w.Appends[0]
+	if first.Type&persistence.TypeAfterGap != 0 {
+		first.Index -= uint64(first.Skip) // it stands for those before it too
+	}
 	switch {
 	case first.Index > max(source.index, c.cleaned.index):
 	case first.Anew || c.tail.end == 0: // no earlier record stays

@@ -66,6 +66,7 @@ func TestReplicasAgreeInWorldsWhereDeletesExpire(t *testing.T) {
 type deletedKey struct {
 	scenario
 	leader, late *simNode
+	more         record.Offset // records besides the usual four
 }
 
 func newDeletedKey(t *testing.T) *deletedKey {
@@ -90,8 +91,8 @@ func (d *deletedKey) put(key string, value []byte) {
 
 // clean has n date the tombstone, and remove it if it may.
 func (d *deletedKey) clean(n *simNode) {
-	n.compactTo(3)
-	n.compactTo(3)
+	n.compactTo(3 + d.more)
+	n.compactTo(3 + d.more)
 }
 
 // want checks how many records of the deleted key n has, and how many refills there were.
@@ -107,9 +108,9 @@ func (d *deletedKey) want(n *simNode, records, refills int) {
 			})
 		}
 	}
-	if got != records || d.w.truth.count.refills != refills || n.hw != 4 {
-		d.t.Fatalf("node %d has %d records of the key and high watermark %d after %d refills, want %d, 4 and %d",
-			n.id, got, n.hw, d.w.truth.count.refills, records, refills)
+	if got != records || d.w.truth.count.refills != refills || n.hw != 4+d.more {
+		d.t.Fatalf("node %d has %d records of the key and high watermark %d after %d refills, want %d, %d and %d",
+			n.id, got, n.hw, d.w.truth.count.refills, records, 4+d.more, refills)
 	}
 }
 
@@ -125,6 +126,25 @@ func TestWhatAFollowerRemovedCountsWhenItLeadsAfterARestart(t *testing.T) {
 	d := newDeletedKey(t)
 	d.clean(d.w.nodes[2])
 	d.play("kill 2\nstart 2\nrun 5\nlead 2\nstart 3\nrun 10")
+	d.want(d.late, 0, 1)
+}
+
+// The leader's probe finds an entry that the follower has, so the first new thing is the whole gap.
+func TestAReplicaIsRefilledIfTheGapThatItIsSentHidesATombstone(t *testing.T) {
+	d := &deletedKey{scenario: scenario{t: t}, more: 2}
+	d.play("nodes 3 3\nlead 1")
+	d.w.table, d.w.deletesExpire = true, true
+	d.leader, d.late = d.w.nodes[1], d.w.nodes[3]
+	d.w.isolate(3, false, true)
+	d.put("deleted", []byte("value"))
+	d.play("kill 3")
+	d.put("deleted", nil)
+	for i := range 4 {
+		d.put("kept", fmt.Append(nil, i))
+	}
+	d.clean(d.leader)
+	d.w.heal()
+	d.play("start 3\nrun 10")
 	d.want(d.late, 0, 1)
 }
 
