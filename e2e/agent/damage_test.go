@@ -49,7 +49,7 @@ func goOnWith(l *harness.Life, n *harness.Node, what string) (refused bool) {
 		}
 	}
 	if why == "" {
-		n.Stop()
+		stopDamaged(l, n)
 		v := harness.Judge(l.T, l.Feed.Next, l.Outs()...)
 		totals.Records(v.Sent, len(v.Lost))
 		if !v.Clean() {
@@ -71,6 +71,19 @@ func goOnWith(l *harness.Life, n *harness.Node, what string) (refused bool) {
 	return true
 }
 
+// stopDamaged stops an agent, which must exit with 0 unless it has found a damaged table.
+func stopDamaged(l *harness.Life, n *harness.Node) {
+	l.T.Helper()
+	n.Terminate()
+	want := 0
+	if strings.Contains(n.Messages(), "a Badger table fails its checksum") {
+		want = harness.ExitDisk
+	}
+	if n.ExitCode() != want {
+		l.T.Errorf("stopped by SIGTERM: %v, want exit code %d\n%s", n.Err, want, n.Messages())
+	}
+}
+
 // untilOutOrNamed waits until everything is out, or until the agent ends or
 // says that it cannot go on: then it is why.
 func untilOutOrNamed(l *harness.Life, n *harness.Node) (why string) {
@@ -90,7 +103,7 @@ func untilOutOrNamed(l *harness.Life, n *harness.Node) (why string) {
 		}
 		if s := n.Get("/readyz?verbose"); strings.Contains(s, "damaged") {
 			why = s
-			n.Stop()
+			stopDamaged(l, n)
 			return true
 		}
 		return false

@@ -124,14 +124,19 @@ func (n *Node) Kill() {
 // Stop has the node end in order, and fails the test unless it does.
 func (n *Node) Stop() {
 	n.T.Helper()
+	if n.Terminate(); n.Err != nil {
+		n.T.Errorf("stopped by SIGTERM: %v, want exit code 0\n%s", n.Err, n.Messages())
+	}
+}
+
+// Terminate is Stop with any exit code.
+func (n *Node) Terminate() {
+	n.T.Helper()
 	_ = n.Cmd.Process.Signal(syscall.SIGTERM)
 	select {
 	case <-n.Exited:
 	case <-time.After(stopMax):
 		n.T.Fatalf("the node has not stopped after %v\n%s", stopMax, n.Messages())
-	}
-	if n.Err != nil {
-		n.T.Errorf("stopped by SIGTERM: %v, want exit code 0\n%s", n.Err, n.Messages())
 	}
 }
 

@@ -4,11 +4,18 @@ package datadir
 import (
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
 	"github.com/sluicehq/sluice/persistence"
+)
+
+const (
+	metadataLog     = "topic/00000000000000000000000000000001/0"
+	metadataWarning = "warning: " + metadataLog + " is the cluster metadata. Unless another node has it, the first start after a repair deletes " +
+		"every topic whose creation is lost, with its intact records; restore a backup instead, or copy the directory first"
 )
 
 // Check verifies the store in dir and prints what it holds.
@@ -91,6 +98,9 @@ func writeReport(w io.Writer, form, dir string, r persistence.Report, queues ...
 	}
 	for _, d := range r.Doubts {
 		_, _ = fmt.Fprintf(w, "possibly lost: %s\n", d)
+	}
+	if slices.ContainsFunc(r.Doubts, func(d persistence.Doubt) bool { return d.Log == metadataLog }) {
+		_, _ = fmt.Fprintln(w, metadataWarning)
 	}
 	if len(r.Doubts) == 0 {
 		_, _ = fmt.Fprintf(w, "%s: intact, up to transaction %d\n", dir, r.Sequence)

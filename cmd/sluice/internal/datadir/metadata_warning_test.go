@@ -1,0 +1,18 @@
+package datadir
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/sluicehq/sluice/persistence"
+)
+
+func TestAReportSaysWhatLostMetadataMeans(t *testing.T) {
+	for log, want := range map[string]bool{metadataLog: true, "channel/a/c": false} {
+		var out strings.Builder
+		err := writeReport(&out, "text", "data", persistence.Report{Doubts: []persistence.Doubt{{Log: log, Next: 4}}})
+		if err != nil || strings.Contains(out.String(), "deletes every topic") != want {
+			t.Errorf("damage to %s: %v\n%s", log, err, &out)
+		}
+	}
+}
