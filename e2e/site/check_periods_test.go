@@ -90,6 +90,10 @@ func (o *operator) provokePeriods(f *faults) {
 		}
 		return most
 	}
+	// A relay that the faults kept moving has forgotten its failures each time.
+	for i := 0; i < 2*several && missing(period.SinkFailures, period.RestartNotice) > 0; i++ {
+		sleep(o.ctx, disruptPause)
+	}
 	for range several { // a new controller forgets the outages before
 		outages := missing(period.LostNodes, period.NodeFlaps, period.RegistryReload)
 		for range outages {
