@@ -100,7 +100,7 @@ func (s *settings) commonFlags(f *flag.FlagSet, name string) {
 	f.StringVar(&s.sluice, "sluice", "", "the `binary` to measure; by default it is built from this tree")
 	f.StringVar(&s.work, "work", filepath.Join(os.TempDir(), "sluice-"+name), "the `directory` for data (6 GB, on a real disk) and results")
 	f.IntVar(&s.port, "port", 19100, "servers listen on the free loopback ports from this one up")
-	f.DurationVar(&s.quiet, "quiet", 15*time.Second, "bytes written are counted until the server has written next to nothing for this long")
+	f.DurationVar(&s.quiet, "quiet", 35*time.Second, "bytes written are counted until the server has written next to nothing for this long")
 }
 
 func (s *settings) flags(name string) *flag.FlagSet {
