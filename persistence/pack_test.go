@@ -84,6 +84,25 @@ func TestABusyLogIsPackedByItselfAndAQuietOneNeedsNoFile(t *testing.T) {
 	})
 }
 
+func TestAStopLeavesNoPackedBatchForTheNextStartToRead(t *testing.T) {
+	dir := t.TempDir()
+	s := open(t, dir)
+	m := newModelLog(t, s, "a")
+	for range 80 {
+		w := m.write(7, 4000)
+		w.Strict = true // into Badger, however busy the store is
+		must(t, s.Do(w))
+	}
+	must(t, s.PackForTest(m.l))
+	closeStore(t, s)
+	s = open(t, dir)
+	defer closeStore(t, s)
+	if f, err := s.Figures(); err != nil || f.Badger.TableBytes > 128<<10 {
+		t.Errorf("Badger's tables have %d bytes, %v; want at most 128 KiB", f.Badger.TableBytes, err)
+	}
+	m.check(t, m.open(t, s))
+}
+
 func TestOnlyAChannelsBacklogIsPacked(t *testing.T) {
 	tier.Medium(t)
 	dir := t.TempDir()

@@ -35,6 +35,10 @@ const (
 	// A purge holds up reads and writes for a moment. A store with more than purgeIdle commits
 	// in a tick is purged at most once in period.Purge, unless its disk is full.
 	purgeIdle = 100
+	// A stop purges stopGarbage or more, so that the next start need not read it. With more than
+	// stopTables that would take over a second or two.
+	stopGarbage = 1 << 20
+	stopTables  = 128 << 20
 	// purgePostponed times period.Purge is the longest wait for the packer.
 	purgePostponed = 12
 	// Badger's tables are verified at verifyRate, and at most every verifyEvery.
@@ -144,6 +148,16 @@ func (p *purger) verify() error {
 		}
 	}
 	return p.health.tableDamage()
+}
+
+// beforeStop purges if that is quick and shortens the next start.
+func (p *purger) beforeStop() {
+	if p.opt.Offline || p.health.refusal() != nil || p.health.doubted.Load() {
+		return
+	}
+	if tables := p.tableBytes(); tables <= stopTables && p.count() >= max(stopGarbage, tables/4) {
+		_ = p.purge() // the garbage can wait, and the stop reports damage and disk errors itself
+	}
 }
 
 // stopWait bounds how long a stop waits for a compaction, which cannot be cancelled.

@@ -90,6 +90,7 @@ func (s *Store) open(r *repair) error {
 // Close writes what waits and stops.
 func (s *Store) Close() error {
 	s.snapshots.close()
+	s.tender.purger.beforeStop()
 	s.tender.stop()
 	if !s.queue.close() {
 		return nil
