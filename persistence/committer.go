@@ -9,7 +9,7 @@ import (
 )
 
 // item is what waits for the committer: a write whose payloads are safe, a
-// bundle of lazily acknowledged ones, or someone who waits for those.
+// bundle of ones that are already acknowledged, or someone who waits for those.
 type item struct {
 	w       *Write
 	b       *bundle
@@ -59,7 +59,8 @@ func (it *item) size() int {
 }
 
 // committer is the only one that writes to Badger: everything that waits, of
-// all logs, goes into one transaction and one sync, then the next.
+// all logs, goes into one transaction and one sync, then the next. What earlyAcks
+// takes is acknowledged without waiting for that.
 type committer struct {
 	opt       *Options
 	dir       *dataDir

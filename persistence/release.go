@@ -39,7 +39,7 @@ const (
 
 // releaseState belongs to the tender; others read only its atomics.
 type releaseState struct {
-	// pin is the first live entry that lies in a segment. It holds until the log
+	// pin is the first live entry that lies in an own segment. It holds until the log
 	// start passes it or the log is truncated.
 	pin     Entry
 	pinCuts uint64

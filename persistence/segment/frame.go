@@ -1,4 +1,4 @@
-// Package segment keeps the bytes of large batches: append-only files per log
+// Package segment keeps the bytes of large and of packed batches: append-only files per log
 // that hold self-describing frames. It knows nothing of Badger; FORMAT.md in
 // the folder above describes every byte.
 package segment

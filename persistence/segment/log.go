@@ -216,7 +216,7 @@ func (l *Log) SetSafe(to uint32) {
 
 // Unlink deletes the oldest segments as long as all of their batches lie
 // below to, their numbers below keep, and a later segment is safe. The newest one
-// stays. A replay begins in the segment keep.
+// stays, unless they are Stateless. A replay begins in the segment keep.
 func (l *Log) Unlink(to record.Offset, keep uint32) (gone int, err error) {
 	for {
 		id, ok := l.oldestBelow(to, keep)
