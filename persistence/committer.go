@@ -61,6 +61,9 @@ func (it *item) size() int {
 // committer is the only one that writes to Badger: everything that waits, of
 // all logs, goes into one transaction and one sync, then the next. What earlyAcks
 // takes is acknowledged without waiting for that.
+//
+// A transaction that only indexes such writes runs in the background, and delays further ones only
+// after indexLagMax. Transactions never overlap.
 type committer struct {
 	opt       *Options
 	dir       *dataDir
@@ -73,10 +76,12 @@ type committer struct {
 	committed func(bytes int)                  // told the size of each item after its commit
 	finish    func(items []item, failed error) // acknowledges items, in order
 
-	sequence  atomic.Uint64 // of the last transaction
-	seqs      sequences     // the goroutine's own
-	early     earlyAcks
-	unindexed unindexed
+	sequence     atomic.Uint64 // of the last transaction
+	seqs         sequences     // belongs to the running transaction
+	early        earlyAcks
+	unindexed    unindexed
+	indexer      sync.WaitGroup // the background transaction
+	indexerBegan time.Time
 	// cutKeys is how many entries one transaction takes from the end of a log.
 	cutKeys int
 	done    chan struct{} // nil until start
@@ -84,7 +89,9 @@ type committer struct {
 	mu       sync.Mutex
 	ready    sync.Cond
 	queue    []item
-	arrived  time.Time // of the last item
+	arrived  time.Time  // of the last item
+	due      indexScope // has waited long enough for a transaction
+	indexing bool       // the indexer runs
 	stopping bool
 }
 
@@ -121,17 +128,26 @@ func (c *committer) add(items []item) {
 	c.ready.Signal()
 }
 
+// indexSoon has the writes of scope committed once no transaction runs.
+func (c *committer) indexSoon(scope indexScope) {
+	c.mu.Lock()
+	c.due = max(c.due, scope)
+	c.mu.Unlock()
+	c.ready.Signal()
+}
+
 func (c *committer) run() {
 	defer close(c.done)
+	defer c.indexer.Wait()
 	var work []item
 	var delay commitDelay
 	txn := &txn{c: c}
 	for {
 		c.mu.Lock()
-		for len(c.queue) == 0 && !c.stopping {
+		for len(c.queue) == 0 && !c.stopping && (c.due == indexNone || c.indexing) {
 			c.ready.Wait()
 		}
-		if len(c.queue) == 0 {
+		if len(c.queue) == 0 && c.stopping {
 			c.mu.Unlock()
 			return
 		}
@@ -142,42 +158,79 @@ func (c *committer) run() {
 			delay.after(time.Now(), c.arrived)
 		}
 		work, c.queue = c.queue, work[:0]
+		due := indexNone
+		if !c.indexing {
+			due, c.due = c.due, indexNone
+		}
 		c.mu.Unlock()
-		waited := c.handle(txn, work)
+		waited := c.handle(txn, work, due)
 		delay.committed(time.Now(), waited)
 		clear(work)
 	}
 }
 
 // handle makes a group of items durable and acknowledges them, in order. It returns how many have
-// waited for an fsync here.
-func (c *committer) handle(txn *txn, items []item) (waited int) {
-	// The health is read after the items are taken: a failed fsync is recorded before its items are queued.
-	try := func(step func() error) {
-		if c.health.stopped() {
-			return
-		}
-		if err := step(); err != nil {
-			c.health.fail(err)
-		}
+// waited for a transaction.
+func (c *committer) handle(txn *txn, items []item, due indexScope) (waited int) {
+	if time.Since(c.indexerBegan) > indexLagMax {
+		c.indexer.Wait()
 	}
-	try(func() (err error) {
-		items = c.early.acknowledgeOwn(items)
-		waited = len(items)
-		items, err = c.early.acknowledgeShared(items)
+	c.try(func() (err error) {
+		items, err = c.early.acknowledgeShared(c.early.acknowledgeOwn(items))
 		return err
 	})
-	if due := c.unindexed.takeBefore(items); len(due) > 0 {
-		items = append(due, items...)
+	if c.unindexed.full() {
+		due = indexAll
 	}
+	if len(items) == 0 && due == indexNone {
+		return 0
+	}
+	c.indexer.Wait()
+	waited, before := len(items), c.unindexed.takeBefore(items, due)
+	if waited == 0 {
+		c.commitInBackground(txn, before)
+		return 0
+	}
+	if len(before) > 0 {
+		items = append(before, items...)
+	}
+	c.commit(txn, items)
+	c.unindexed.committed()
+	return waited
+}
+
+// try runs step unless the store has stopped. The health is read after the items are taken: a failed
+// fsync is recorded before its items are queued.
+func (c *committer) try(step func() error) {
+	if c.health.stopped() {
+		return
+	}
+	if err := step(); err != nil {
+		c.health.fail(err)
+	}
+}
+
+func (c *committer) commit(txn *txn, items []item) {
 	for len(items) > 0 {
 		n := fill(items)
-		try(func() error { return txn.run(items[:n]) })
+		c.try(func() error { return txn.run(items[:n]) })
 		c.finish(items[:n], c.health.failure())
 		items = items[n:]
 	}
-	c.unindexed.committed()
-	return waited
+}
+
+func (c *committer) commitInBackground(txn *txn, items []item) {
+	c.mu.Lock()
+	c.indexing = true
+	c.mu.Unlock()
+	c.indexerBegan = time.Now()
+	c.indexer.Go(task.Guard(stopNode, func() {
+		c.commit(txn, items)
+		c.mu.Lock()
+		c.indexing = false
+		c.mu.Unlock()
+		c.ready.Signal()
+	}))
 }
 
 // fill says how many of items go into one transaction.

@@ -13,7 +13,7 @@ const (
 	backoffMax = 1024
 )
 
-// commitDelay decides whether a commit waits for more writes to share its fsync.
+// commitDelay decides whether a Badger commit waits for more writes to share its fsync.
 //
 // On a fast disk the committer would otherwise run thousands of commits a second with two
 // or three writes each, and every one costs an fsync and a round of wake-ups. A delay helps

@@ -39,3 +39,6 @@ func (l *Log) IndexForTest() (keys, bytes int, err error) {
 	})
 	return keys, bytes, err
 }
+
+// UnindexedForTest reports whether Badger lacks an acknowledged batch of l.
+func (l *Log) UnindexedForTest() bool { return l.waits() }

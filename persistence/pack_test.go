@@ -189,6 +189,41 @@ func TestManyLogsShareOneFsyncAndNeedNoTransaction(t *testing.T) {
 	})
 }
 
+func TestIndexingDelaysAcknowledgementsOnlyWhenItStalls(t *testing.T) {
+	for size, indexedAfter := range map[int]time.Duration{100: time.Second, 20_000: 10 * time.Millisecond} {
+		dir, g := t.TempDir(), newGate()
+		synctest.Test(t, func(t *testing.T) {
+			s := open(t, dir, withFaults(g))
+			defer closeStore(t, s)
+			m := newModelLog(t, s, "a")
+			must(t, s.ShareForTest(true))
+			release := g.block(persistence.OpCommit)
+			must(t, s.Do(m.write(1, size)))
+			time.Sleep(indexedAfter + time.Millisecond)
+			must(t, s.Do(m.write(1, size))) // beside the blocked transaction
+			killed := open(t, copyOf(t, dir), skipChild)
+			defer closeStore(t, killed)
+			m.check(t, m.open(t, killed))
+
+			time.Sleep(50 * time.Millisecond)
+			var c collect
+			w := m.write(1, size)
+			w.Done = c.done(0)
+			s.Submit(w)
+			if synctest.Wait(); len(c.got) > 0 {
+				t.Errorf("a batch of %d bytes was acknowledged although Badger stalls", size)
+			}
+			release()
+			c.wg.Wait()
+			time.Sleep(indexedAfter + time.Millisecond)
+			if synctest.Wait(); m.open(t, s).UnindexedForTest() {
+				t.Errorf("batches of %d bytes were not indexed after the stall", size)
+			}
+			m.check(t, m.open(t, s))
+		})
+	}
+}
+
 func TestDamageToAnAcknowledgedFrameIsNotTakenForATornTail(t *testing.T) {
 	needsPlaintext(t)
 	for folder, size := range map[string]int{sharedFolder: 100, "00000001": 20_000} {

@@ -13,6 +13,8 @@ const (
 	// indexOwnAfter is short: until Badger has a frame of a log's own segment, a start cannot tell
 	// its damage from a torn tail.
 	indexOwnAfter = 10 * time.Millisecond
+	// indexLagMax keeps such frames few while Badger stalls.
+	indexLagMax = 50 * time.Millisecond
 	// Shared frames are indexed after any of these, which bound a replay and the entries in memory.
 	indexSharedAfter   = time.Second
 	indexSharedBatches = 32 << 10
@@ -41,7 +43,7 @@ type unindexed struct {
 	batches, bytes int
 	timers         [indexAll + 1]*time.Timer
 
-	// changes tells readers of state that Badger lacks some.
+	// changes tells readers of state that Badger may lack some.
 	changes atomic.Bool
 }
 
@@ -76,7 +78,7 @@ func (u *unindexed) add(w *Write) {
 
 func (u *unindexed) arm(scope indexScope, after time.Duration) {
 	if u.timers[scope] == nil {
-		u.timers[scope] = time.AfterFunc(after, task.Guard(stopNode, func() { u.c.add([]item{{index: scope}}) }))
+		u.timers[scope] = time.AfterFunc(after, task.Guard(stopNode, func() { u.c.indexSoon(scope) }))
 	}
 }
 
@@ -87,8 +89,13 @@ func (u *unindexed) disarm(scope indexScope) {
 	}
 }
 
-// takeBefore returns what must be committed before items.
-func (u *unindexed) takeBefore(items []item) (due []item) {
+// full reports whether the shared frames must be indexed now.
+func (u *unindexed) full() bool {
+	return u.batches >= indexSharedBatches || u.bytes >= indexSharedBytes
+}
+
+// takeBefore returns what must be committed before items, and all of scope.
+func (u *unindexed) takeBefore(items []item, scope indexScope) (due []item) {
 	if len(u.bundles) == 0 && u.batches == 0 {
 		return nil
 	}
@@ -97,10 +104,6 @@ func (u *unindexed) takeBefore(items []item) (due []item) {
 			due = append(due, item{b: b})
 		}
 		delete(u.bundles, l)
-	}
-	scope := indexNone
-	if u.batches >= indexSharedBatches || u.bytes >= indexSharedBytes {
-		scope = indexAll
 	}
 	for i := range items {
 		it := &items[i]

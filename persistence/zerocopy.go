@@ -5,6 +5,7 @@ import (
 	"slices"
 	"unsafe"
 
+	"github.com/sluicehq/sluice/persistence/internal/logindex"
 	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/persistence/segment"
 )
@@ -119,8 +120,12 @@ func (r *run) collect(l *Log, buf []byte) (out []byte, bad int, err error) {
 	}
 	for from := 0; from < len(r.places); {
 		segs, to := l.segsOf(r.places[from].Segment), from+segment.Adjacent(r.places[from:])
+		scattered := logindex.Shared(r.places[from].Segment)
+		for scattered && to < len(r.places) && logindex.Shared(r.places[to].Segment) {
+			to++
+		}
 		// Once damage was found, a read may have brought it into the page cache.
-		if r.files == nil || !r.files.add(segs, r.entries[from:to], r.places[from:to], len(buf), !l.health.doubted.Load()) {
+		if scattered || r.files == nil || !r.files.add(segs, r.entries[from:to], r.places[from:to], len(buf), !l.health.doubted.Load()) {
 			if buf, bad, err = segs.ReadAll(r.places[from:to], buf); err != nil {
 				return buf, from + bad, err
 			}

@@ -279,6 +279,10 @@ func (l *Log) Sync() error {
 	return u.Sync()
 }
 
+// SyncSmall is Sync for a few pages. It keeps its processor, because handing that to another thread
+// would take a good part of the time. So only one goroutine of a store should use it.
+func (l *Log) SyncSmall() error { return l.Unsynced().sync(fdatasyncSmall) }
+
 // Unsynced is what was appended and not yet synced at one moment.
 type Unsynced struct {
 	log   *Log
@@ -298,9 +302,11 @@ func (l *Log) Unsynced() Unsynced {
 }
 
 // Sync makes it durable.
-func (u Unsynced) Sync() error {
+func (u Unsynced) Sync() error { return u.sync(Fdatasync) }
+
+func (u Unsynced) sync(fsync func(*os.File) error) error {
 	for _, id := range u.files {
-		if err := u.log.syncFile(id, id == u.direct); err != nil {
+		if err := u.log.syncFile(id, id == u.direct, fsync); err != nil {
 			return fmt.Errorf("fsync %s: %w", u.log.path(id), err)
 		}
 	}
@@ -316,7 +322,7 @@ func (u Unsynced) Sync() error {
 // Dirty says whether anything waits for Sync.
 func (l *Log) Dirty() bool { return len(l.dirty) > 0 }
 
-func (l *Log) syncFile(id uint32, direct bool) error {
+func (l *Log) syncFile(id uint32, direct bool, fsync func(*os.File) error) error {
 	if err := l.before(OpSync, id); err != nil {
 		return err
 	}
@@ -325,7 +331,7 @@ func (l *Log) syncFile(id uint32, direct bool) error {
 		return err
 	}
 	defer l.files.release(f)
-	return Fdatasync(f.File)
+	return fsync(f.File)
 }
 
 // SyncDir makes the names in dir durable.

@@ -39,11 +39,11 @@ func (l *Log) ReadAll(places []Place, buf []byte) (out []byte, bad int, err erro
 	defer gathers.Put(g)
 	for from := 0; from < len(places); {
 		to := from + 1
-		for to < len(places) && adjacent(places[to-1], places[to]) {
+		for to < len(places) && places[to].Segment == places[from].Segment {
 			to++
 		}
 		start := len(buf)
-		if buf, err = l.readRun(places[from:to], buf, g); err != nil {
+		if buf, err = l.readSegment(places[from:to], buf, g); err != nil {
 			// One by one: it must be known which it was.
 			buf = buf[:start]
 			for ; from < to; from++ {
@@ -63,13 +63,23 @@ func adjacent(a, b Place) bool {
 	return a.Segment == b.Segment && gap >= 0 && gap <= gapMax
 }
 
-// readRun reads places of one segment that lie close behind each other.
-func (l *Log) readRun(places []Place, buf []byte, g *gather) ([]byte, error) {
+// readSegment reads places of one segment.
+func (l *Log) readSegment(places []Place, buf []byte, g *gather) ([]byte, error) {
 	f, err := l.files.acquire(l, places[0].Segment)
 	if err != nil {
 		return buf, err
 	}
 	defer l.files.release(f)
+	for len(places) > 0 && err == nil {
+		n := Adjacent(places)
+		buf, err = l.readRun(f, places[:n], buf, g)
+		places = places[n:]
+	}
+	return buf, err
+}
+
+// readRun reads places of f that lie close behind each other.
+func (l *Log) readRun(f *file, places []Place, buf []byte, g *gather) ([]byte, error) {
 	if l.opt.Cipher != nil {
 		return l.readEncrypted(f, places, buf)
 	}

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"errors"
 	"os"
 	"runtime"
 	"syscall"
@@ -16,6 +17,15 @@ func Fdatasync(f *os.File) error {
 		case syscall.EINTR:
 		default:
 			return errno
+		}
+	}
+}
+
+func fdatasyncSmall(f *os.File) error {
+	defer runtime.KeepAlive(f)
+	for {
+		if err := syscall.Fdatasync(int(f.Fd())); !errors.Is(err, syscall.EINTR) {
+			return err
 		}
 	}
 }

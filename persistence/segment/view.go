@@ -147,6 +147,9 @@ func (v *view) expire(now time.Time) {
 func (v *view) beforeRead(f *os.File, from, to int64) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
+	if len(v.trusted) == 0 {
+		return
+	}
 	if v.expire(time.Now()); len(v.trusted) > 0 && !cached(f, from, to) {
 		v.trusted = v.trusted[:0]
 	}

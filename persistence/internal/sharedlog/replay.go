@@ -36,17 +36,22 @@ func (l *Log) ReadTail(from segment.Position, durable uint64) (*Tail, error) {
 		return nil
 	}, func(why error) error { return fmt.Errorf("%w: %w", ErrDamaged, why) })
 
-	var bad, err error
+	var bad error // what follows t.End
 	for _, info := range l.Segments.Segments() {
 		at := t.End
-		if info.ID < at.Segment || bad != nil {
+		// Only the chain shows that bad bytes were no frames, and it begins with the first frame.
+		if info.ID < at.Segment || bad != nil && at.Index == 0 {
 			continue
 		}
 		if info.ID > at.Segment {
 			at.Segment, at.Offset = info.ID, 0
 		}
-		if _, bad, err = segment.ScanFile(l.Segments.Folder(), at, take); err != nil {
+		_, why, err := segment.ScanFile(l.Segments.Folder(), at, take)
+		if err != nil {
 			return nil, err
+		}
+		if bad == nil || t.End.Index > at.Index {
+			bad = why
 		}
 	}
 	if t.End.Index < durable {

@@ -9,6 +9,7 @@
 //     an entry that has lost.
 //   - A bad frame is damage up to the number in the durability checkpoint, and a torn tail beyond it.
 //     A start removes a torn tail.
+//   - Zeros may follow a segment's last frame. The next segment's first frame is chained to that one.
 //   - A segment is deleted only when Badger has all its frames and nothing live refers to it.
 package sharedlog
 
@@ -34,6 +35,7 @@ type Log struct {
 	opt     segment.Options
 	frames  []segment.Frame
 	owners  []segment.Share
+	prefill prefill
 	durable atomic.Uint64
 }
 
@@ -70,9 +72,13 @@ func (l *Log) Add(gid uint32, f segment.Frame) {
 
 // Commit writes and fsyncs what was added, and appends the places to at. An error is final.
 func (l *Log) Commit(at []segment.Place) ([]segment.Place, error) {
+	if len(l.frames) == 0 {
+		return at, nil
+	}
 	err := l.Segments.Append(l.frames)
 	if err == nil {
-		err = l.Segments.Sync()
+		l.writeZeros()
+		err = l.sync()
 	}
 	if err == nil {
 		l.durable.Store(l.Segments.End().Index)
@@ -83,6 +89,13 @@ func (l *Log) Commit(at []segment.Place) ([]segment.Place, error) {
 	clear(l.frames)
 	l.frames, l.owners = l.frames[:0], l.owners[:0]
 	return at, err
+}
+
+func (l *Log) sync() error {
+	if l.prefill.small() {
+		return l.Segments.SyncSmall()
+	}
+	return l.Segments.Sync()
 }
 
 // Durable is the number of the last frame that was fsynced.
