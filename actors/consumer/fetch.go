@@ -75,6 +75,10 @@ type Fetch struct {
 	found  bool // there were records already
 	// files is what Read has left in segment files; nil: it copies everything.
 	files *persistence.FileBatches
+	// copyMax bounds what Read copies; 0: only MaxBytes does.
+	copyMax int
+	// helpers hold what Read has read on other goroutines.
+	helpers []*Fetch
 
 	post  func(event) // to the owner, from any goroutine
 	woken atomic.Bool // a changed event is on its way, or none is wanted any more

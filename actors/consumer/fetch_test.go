@@ -251,6 +251,38 @@ func TestMaxBytesIsKeptOverAllPartitions(t *testing.T) {
 	}
 }
 
+func TestManyPartitionsGetTheirBytesInOrderThoughTheyAreReadInParallel(t *testing.T) {
+	const each = 3
+	refs := partitions(t, 24)
+	value := func(partition int) string { return strings.Repeat(string(rune('a'+partition)), 100_000) }
+	for i, r := range refs {
+		for range each {
+			produce(t, r, batch(value(i)))
+		}
+	}
+	size := len(batch(value(0)))
+	for _, left := range []int{50, 61, 100} {
+		o, w := whole, wants(refs, 0)
+		o.MaxBytes = left*size + size/2
+		w[3].MaxBytes, w[4].MaxBytes, w[5].MaxBytes = size, size-1, -size
+		f, _ := consumer.Start(w, o, nil)
+		total := 0
+		for i, r := range f.Read() {
+			n := max(min(each, left, w[i].MaxBytes/size), 0)
+			if r.Err != nil || len(r.Records) != n*size || strings.Count(values(t, r.Records), value(i)) != n {
+				t.Errorf("of %d bytes, partition %d got %d (%v); want %d of its batches", o.MaxBytes, i, len(r.Records), r.Err, n)
+			}
+			left, total = left-n, total+len(r.Records)
+		}
+		if f.Held() < total {
+			t.Errorf("%d bytes were read, but only %d count as held", total, f.Held())
+		}
+		if f.Free(); f.Held() != 0 {
+			t.Errorf("%d bytes are held after Free", f.Held())
+		}
+	}
+}
+
 func TestAnOffsetOutsideOfTheLogIsAnErrorAtOnce(t *testing.T) {
 	refs := partitions(t, 2)
 	produce(t, refs[1], batch("a"))

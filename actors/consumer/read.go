@@ -1,6 +1,7 @@
 package consumer
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/sluicehq/sluice/actors/partition"
@@ -63,15 +64,29 @@ func (f *Fetch) Limit(maxBytes int) { f.o.MaxBytes = min(f.o.MaxBytes, maxBytes)
 func (f *Fetch) Read() []Result {
 	f.unwatch()
 	results := make([]Result, len(f.wants))
-	left := f.o.MaxBytes
-	for i := range f.wants {
-		left -= f.one(&f.wants[i], &results[i], left)
+	left, room := f.o.MaxBytes, cmp.Or(f.copyMax, f.o.MaxBytes) // for all records, and for copied ones
+	for next, copied := 0, 0; next < len(f.wants); {
+		n, used, limit := 1, 0, min(left, room-copied)
+		if f.helpers == nil && worthHelpers(copied, limit, len(f.wants)-next) {
+			n, used = f.readInParallel(f.wants[next:], results[next:], limit)
+		} else {
+			used = f.one(&f.wants[next], &results[next], limit)
+		}
+		inFiles := bytesInFiles(results[next : next+n])
+		next, left, copied = next+n, left-used, copied+used-inFiles
+		if inFiles > 0 && f.copyMax > 0 { // the buffers that were meant for those bytes may be nearly empty
+			copied = max(copied, (f.Held()-cap(f.buffer))/2)
+		}
 	}
+	f.freeUnusedBuffer()
+	return results
+}
+
+func (f *Fetch) freeUnusedBuffer() {
 	if f.files != nil && len(f.buffer) == 0 {
 		record.PutBuffer(f.buffer)
 		f.buffer = nil
 	}
-	return results
 }
 
 // one fills r from w with at most left bytes, and says how many of them are
@@ -180,6 +195,9 @@ func (f *Fetch) Held() int {
 	for _, b := range f.full {
 		n += cap(b)
 	}
+	for _, h := range f.helpers {
+		n += h.Held()
+	}
 	return n
 }
 
@@ -190,6 +208,9 @@ func (f *Fetch) Free() {
 		record.PutBuffer(b)
 	}
 	record.PutBuffer(f.buffer)
-	f.buffer, f.full = nil, nil
+	for _, h := range f.helpers {
+		h.Free()
+	}
+	f.buffer, f.full, f.helpers = nil, nil, nil
 	f.files.Truncate(0)
 }

@@ -9,6 +9,16 @@ import (
 // Result.Files. They are valid until Free.
 func (r *Reply) ZeroCopy() { r.fetch.files = new(persistence.FileBatches) }
 
+// LimitCopied bounds the bytes that Read returns in Result.Records, as Limit does for all of them.
+func (r *Reply) LimitCopied(maxBytes int) { r.fetch.copyMax = max(maxBytes, 1) }
+
+func bytesInFiles(results []Result) (n int) {
+	for i := range results {
+		n += results[i].Size() - len(results[i].Records)
+	}
+	return n
+}
+
 // Size is the number of bytes in Records and Files.
 func (r *Result) Size() int {
 	n := len(r.Records)

@@ -13,7 +13,7 @@ import (
 const (
 	// fetchScarce is what is read at once where little memory is left.
 	fetchScarce = 256 << 10
-	// fetchShare: one fetch reads at most this fraction of the free fetch memory.
+	// fetchShare: one fetch copies at most this fraction of the free fetch memory.
 	fetchShare = 8
 	// chargedWaitMax bounds the long poll of a request that holds pool memory.
 	chargedWaitMax = 5 * time.Second
@@ -40,7 +40,7 @@ func (f *fetch) reserve() bool {
 	}
 	pool := f.handler.memory.fetch.Stats()
 	limit := max(min(wanted, f.handler.maxBytes, int(pool.Limit-pool.Used)/fetchShare), fetchScarce)
-	f.reply.Limit(limit)
+	f.reply.LimitCopied(limit)
 	if batch == 0 {
 		return true
 	}

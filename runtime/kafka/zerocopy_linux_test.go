@@ -71,6 +71,30 @@ func TestZeroCopyResponsesEqualCopiedOnes(t *testing.T) {
 	}
 }
 
+func TestOnlyCopiedBatchesCountAgainstAFetchsShareOfMemory(t *testing.T) {
+	const partitions, size = 8, 90_000
+	w := startWhole(t, func(o *Options) { o.Memory = newMemory(16 << 20) }) // a share is 288 KiB
+	id := w.topic("orders", partitions)
+	req := fetchRequest("orders", id, 0, 0)
+	req.MaxBytes, req.Topics[0].Partitions = 50<<20, nil
+	for p := range int32(partitions) {
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions, fetchRequest("orders", id, p, 0).Topics[0].Partitions...)
+		mustProduce(w, "orders", id, p, strings.Repeat("x", size))
+	}
+	if got := len(zeroCopyFrame(t, piped(t, w.Server), 12, req)) / size; got != 3 {
+		t.Errorf("a copied response has %d batches, want 3", got)
+	}
+	if got := len(zeroCopyFrame(t, w.client(), 12, req)) / size; got != partitions {
+		t.Errorf("a zero-copy response has %d batches, want all %d", got, partitions)
+	}
+	for p := range int32(partitions) {
+		mustProduce(w, "orders", id, p, strings.Repeat("x", 10_000))
+	}
+	if got := len(zeroCopyFrame(t, w.client(), 12, req)) / size; got >= partitions {
+		t.Errorf("a response whose partitions each take a buffer has all %d large batches", got)
+	}
+}
+
 func TestZeroCopyQueuesALargeResponseForARemoteClient(t *testing.T) {
 	w := startWhole(t, func(o *Options) {
 		o.Memory = newMemory(512 << 20)
