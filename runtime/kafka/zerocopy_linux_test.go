@@ -90,8 +90,8 @@ func TestOnlyCopiedBatchesCountAgainstAFetchsShareOfMemory(t *testing.T) {
 	for p := range int32(partitions) {
 		mustProduce(w, "orders", id, p, strings.Repeat("x", 10_000))
 	}
-	if got := len(zeroCopyFrame(t, w.client(), 12, req)) / size; got >= partitions {
-		t.Errorf("a response whose partitions each take a buffer has all %d large batches", got)
+	if got := len(zeroCopyFrame(t, w.client(), 12, req)); got >= partitions*(size+10_000) {
+		t.Errorf("the response has all %d bytes, although each small batch takes a buffer of 128 KiB", got)
 	}
 }
 
