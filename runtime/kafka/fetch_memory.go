@@ -11,7 +11,7 @@ import (
 )
 
 const (
-	// fetchScarce is what is read at once where little memory is left.
+	// fetchScarce is what is copied at once where little memory is left.
 	fetchScarce = 256 << 10
 	// fetchShare: one fetch copies at most this fraction of the free fetch memory.
 	fetchShare = 8
@@ -28,7 +28,7 @@ func (r *request) pollWait(millis int32) time.Duration {
 	return wait
 }
 
-// reserve waits for the memory of the read, which it limits to what can be
+// reserve waits for the memory of the read, whose copies it limits to what can be
 // spared. It returns false if the connection ends first.
 func (f *fetch) reserve() bool {
 	wanted, batch := 0, 0
