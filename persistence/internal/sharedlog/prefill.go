@@ -17,7 +17,7 @@ const (
 // already has commits no metadata. fallocate would not do: its blocks are marked as written later.
 type prefill struct {
 	end    segment.Position // of the last commit
-	filled int64            // the size of that file
+	filled int64            // where the zeros in that file end
 	usual  int64            // bytes of a commit, a moving average
 }
 
