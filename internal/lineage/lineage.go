@@ -1,0 +1,128 @@
+// Package lineage says where a cluster's state comes from.
+//
+// As with PostgreSQL's timelines, each restore, failover or forced recovery begins a generation
+// that records where it branched. Whoever meets two copies of a cluster compares their lineages,
+// and within one generation their progress, before it lets one change the other.
+package lineage
+
+import (
+	"fmt"
+	"slices"
+	"time"
+)
+
+// Cause is what began a generation.
+type Cause string
+
+// The causes.
+const (
+	Founding  Cause = "founding"
+	Restore   Cause = "restore"   // from backup files or the tier
+	Failover  Cause = "failover"  // to a standby, without the primary
+	Promotion Cause = "promotion" // of a standby that had everything
+	Recovery  Cause = "recovery"  // forced, with what was left
+)
+
+// Generation is a stretch of a cluster's history without a branch.
+type Generation struct {
+	// ID is random. That of the first generation is the id of the cluster that was founded.
+	ID string `json:"id"`
+	// Number is one more than the parent's. Two restores of one backup have the same.
+	Number int   `json:"number"`
+	Cause  Cause `json:"cause"`
+	// Began is after that of every ancestor, whatever the clocks say. It is zero for the first.
+	Began time.Time `json:"began,omitzero"`
+	// Branch is the time up to which the generation has its parent's state; zero if unknown.
+	Branch time.Time `json:"branch,omitzero"`
+	// FirstVersion is the least version of a topology that is deployed in it.
+	FirstVersion int `json:"firstVersion,omitempty"`
+}
+
+func (g Generation) String() string {
+	if g.Began.IsZero() {
+		return fmt.Sprintf("generation %d", g.Number)
+	}
+	return fmt.Sprintf("generation %d (%s at %s)", g.Number, g.Cause, g.Began.UTC().Format(time.RFC3339))
+}
+
+// Micros is Began in microseconds since the Unix epoch, or 0 for the first generation. It is above
+// every producer id of an earlier one.
+func (g Generation) Micros() int64 {
+	if g.Began.IsZero() {
+		return 0
+	}
+	return g.Began.UnixMicro()
+}
+
+// Lineage is a generation and its ancestors, the oldest first. It is never changed in place.
+// An empty one is unknown, as that of an earlier release.
+type Lineage []Generation
+
+// generationsMax bounds a Lineage. Beyond it the oldest but the first are forgotten.
+const generationsMax = 100
+
+// Founded is the lineage of a cluster that has never branched.
+func Founded(clusterID string) Lineage {
+	return Lineage{{ID: clusterID, Number: 1, Cause: Founding}}
+}
+
+// Current is the last generation; zero if l is unknown.
+func (l Lineage) Current() Generation {
+	if len(l) == 0 {
+		return Generation{}
+	}
+	return l[len(l)-1]
+}
+
+// Has reports whether a generation is the current one, or an ancestor.
+func (l Lineage) Has(id string) bool {
+	return slices.ContainsFunc(l, func(g Generation) bool { return g.ID == id })
+}
+
+// Begin returns l with a new generation. lastVersion is the highest known version of any topology.
+func (l Lineage) Begin(id string, cause Cause, branch, now time.Time, lastVersion int) Lineage {
+	parent := l.Current()
+	began := slices.MaxFunc([]time.Time{now, branch, parent.Began.Add(time.Millisecond)}, time.Time.Compare)
+	next := Generation{ID: id, Number: parent.Number + 1, Cause: cause, Began: began.UTC(), Branch: branch.UTC()}
+	next.FirstVersion = max(lastVersion, parent.FirstVersion) + versionGap(next.Unseen())
+	l = append(slices.Clone(l), next)
+	if len(l) > generationsMax {
+		l = slices.Delete(l, 1, 2)
+	}
+	return l
+}
+
+// Unseen is for how long the parent may have gone on after the branch; 0 if that is unknown.
+func (g Generation) Unseen() time.Duration {
+	if g.Branch.IsZero() {
+		return 0
+	}
+	return g.Began.Sub(g.Branch)
+}
+
+// Relation is how one lineage stands to another.
+type Relation int
+
+// The relations.
+const (
+	Unrelated  Relation = iota // another cluster, or unknown
+	Same                       // only their progress tells them apart
+	Ancestor                   // the other has replaced this one
+	Descendant                 // this one has replaced the other
+	Diverged                   // each has a generation that the other lacks
+)
+
+// Compare returns what l is to other.
+func (l Lineage) Compare(other Lineage) Relation {
+	switch {
+	case len(l) == 0 || len(other) == 0 || l[0].ID != other[0].ID:
+		return Unrelated
+	case l.Current().ID == other.Current().ID:
+		return Same
+	case other.Has(l.Current().ID):
+		return Ancestor
+	case l.Has(other.Current().ID):
+		return Descendant
+	}
+	return Diverged
+}
