@@ -140,6 +140,10 @@ func (a *Actor) Receive(ctx actor.Context) {
 		a.ask(m, ctx.Sender())
 	case AlterUsers:
 		a.ask(m, ctx.Sender())
+	case AlterLineage:
+		a.ask(m, ctx.Sender())
+	case PutItems:
+		a.ask(m, ctx.Sender())
 	case AlterObjects:
 		a.ask(m, ctx.Sender())
 	case UpdateFeatures:

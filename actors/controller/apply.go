@@ -61,6 +61,8 @@ func (e *edit) apply(c change) {
 		e.generation(c.Generation)
 	case c.Sealed != nil:
 		e.sealed(c.Sealed)
+	case c.Scaling != nil:
+		e.scaling(c.Scaling)
 	case c.Shrunk != nil:
 		e.shrunk(c.Shrunk)
 	default:

@@ -33,6 +33,7 @@ type change struct {
 	Sealed     *partitionSealed  `json:"sealed,omitempty"`
 	Shrunk     *topicShrunk      `json:"shrunk,omitempty"`
 	Object     *Object           `json:"object,omitempty"`
+	Scaling    *scalingSet       `json:"scaling,omitempty"`
 	// Snapshot stands before the records of one batch of a snapshot.
 	Snapshot *snapshotPart `json:"snapshot,omitempty"`
 }

@@ -329,6 +329,7 @@ func (m *machine) deployment(q DeployTopology, in Input) (*Deployment, error) {
 	if err := m.checkAgents(d); err != nil {
 		return nil, err
 	}
+	d.Version = m.now().nextVersion(d.Name)
 	m.stage(change{Deployment: &d})
 	m.assign(in)
 	list = m.now().deployed[q.Name]

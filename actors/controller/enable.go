@@ -23,10 +23,12 @@ const (
 	FeatureLinks   Feature = "links"
 	FeatureTiering Feature = "tiering"
 	FeatureSchemas Feature = "schemas"
+	// FeatureRecovery covers what restores, backups in the tier and failbacks write.
+	FeatureRecovery Feature = "recovery"
 )
 
 // understood are the features of this version.
-var understood = []Feature{FeatureFleet, FeatureLinks, FeatureTiering, FeatureSchemas}
+var understood = []Feature{FeatureFleet, FeatureLinks, FeatureTiering, FeatureSchemas, FeatureRecovery}
 
 // featureKind is the kind of the objects that record enabled features.
 const featureKind = "feature"

@@ -128,6 +128,10 @@ func (m *machine) decide(request any, in Input) []Result {
 		return m.alterACLs(q)
 	case AlterUsers:
 		return m.alterUsers(q)
+	case AlterLineage:
+		return m.alterLineage(q, in)
+	case PutItems:
+		return m.putItems(q, in)
 	case AlterObjects:
 		return []Result{{Err: m.alterObjects(q)}}
 	case UpdateFeatures:

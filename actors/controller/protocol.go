@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicehq/sluice/internal/inventory"
+	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
@@ -92,6 +94,8 @@ type NewTopic struct {
 	Replicas map[int32][]int32
 	// Configs may hold nil, which is refused.
 	Configs map[string]*string
+	// Restored keeps ID even if the tier still has the records of a deleted topic with it.
+	Restored bool `json:",omitempty"`
 }
 
 // DeleteTopics asks for topics to be deleted, with all their records.
@@ -197,6 +201,21 @@ type AlterUsers struct {
 	// derive the same made-up salt for a user that does not exist.
 	DecoyKey string
 	Again
+}
+
+// AlterLineage begins a generation or adopts a lineage, and replaces the fence. Each part may be nil.
+// From broker. Answered by Changed.
+type AlterLineage struct {
+	Begin *NewGeneration
+	Adopt lineage.Lineage
+	Fence *lineage.Fence
+}
+
+// PutItems writes or deletes items of the inventory, each by itself.
+// From broker. Answered by Changed.
+type PutItems struct {
+	Items   []inventory.Item
+	Version int64 // of the objects that it writes
 }
 
 // AlterObjects changes objects, all of them or none.

@@ -18,6 +18,8 @@ const (
 	TierTopicKind = "tier-topic"
 	// TierRestoredKind has the state that each partition of a restored topic starts from.
 	TierRestoredKind = "tier-restored"
+	// TierRestoringKind marks a topic whose leaders are reading it back from the store. It takes no other writes.
+	TierRestoringKind = "tier-restoring"
 )
 
 const remoteStorageEnable = "remote.storage.enable"

@@ -98,7 +98,7 @@ func (m *machine) createTopic(t NewTopic, again bool, room *int, in Input) (*Top
 		return nil, err
 	}
 	made := &topicMade{Name: t.Name, ID: t.ID, Configs: values}
-	if _, taken := m.now().byID[t.ID]; taken || t.ID.IsZero() || m.now().wasTiered(t.ID) {
+	if _, taken := m.now().byID[t.ID]; taken || t.ID.IsZero() || m.now().wasTiered(t.ID) && !t.Restored {
 		made.ID = in.NewID()
 	}
 	var err error

@@ -61,6 +61,8 @@ var wire = []codec{
 	plain[controller.AlterACLs](130),
 	plain[controller.AlterUsers](131),
 	plain[controller.AlterObjects](132),
+	plain[controller.AlterLineage](133),
+	plain[controller.PutItems](134),
 	plain[controller.MeasureDisk](140),
 	plain[controller.DiskUsage](141),
 

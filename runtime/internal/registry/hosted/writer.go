@@ -106,7 +106,7 @@ func (w *writer) refresh(ctx context.Context) error {
 func (w *writer) origin(is *controller.Topic) (registry.Origin, error) {
 	restored, err := w.topic.Store.Restored()
 	image := w.topic.Broker().Controller().Image()
-	return registry.Origin{TopicID: image.ClusterID + "/" + is.ID.String(), RestoredMicros: max(int64(restored.Incarnation), image.RestoredFromTierMicros())}, err
+	return registry.Origin{TopicID: image.ClusterID + "/" + is.ID.String(), RestoredMicros: max(int64(restored.Incarnation), image.RestoredFromTierMicros(), image.Lineage().Current().Micros())}, err
 }
 
 // submit returns the answer to q once its records are committed.

@@ -1,0 +1,119 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"time"
+
+	"github.com/sluicehq/sluice/internal/inventory"
+	"github.com/sluicehq/sluice/internal/lineage"
+)
+
+// The lineage and the fence are stored like drains, as configs that earlier releases keep without
+// interpreting them. So a generation can begin while nodes are lost, which enabling a feature cannot.
+var (
+	lineageResource = Resource{inventory.Lineage, "generations"}
+	fenceResource   = Resource{inventory.Lineage, "fence"}
+)
+
+// Lineage returns the cluster's generations.
+func (i *Image) Lineage() (l lineage.Lineage) {
+	if json.Unmarshal([]byte(i.configs[lineageResource]["list"]), &l) != nil {
+		return lineage.Founded(i.ClusterID)
+	}
+	return l
+}
+
+// Fence returns what keeps the cluster from acting, if anything. It is cheap enough for every request.
+func (i *Image) Fence() lineage.Fence {
+	values := i.configs[fenceResource]
+	return lineage.Fence{Kind: lineage.FenceKind(values["kind"]), By: values["by"], Why: values["why"]}
+}
+
+// NewGeneration describes a branch.
+type NewGeneration struct {
+	// ID makes the request repeatable: it does nothing if the lineage has that generation. "": a random one.
+	ID string
+	// Parent is the lineage that it continues; nil: the cluster's own.
+	Parent lineage.Lineage
+	Cause  lineage.Cause
+	// Branch is lineage.Generation.Branch.
+	Branch time.Time
+	// LastVersion is the highest version of a topology that is yet to be written.
+	LastVersion int
+}
+
+// BeginGeneration starts a generation, after which producer ids, schema ids and topology versions
+// jump. If fence is not nil, it replaces the cluster's in the same change.
+func (r Ref) BeginGeneration(ctx context.Context, g NewGeneration, fence *lineage.Fence) error {
+	g.ID = cmp.Or(g.ID, rand.Text())
+	return r.one(ctx, AlterLineage{Begin: &g, Fence: fence})
+}
+
+// AdoptLineage makes the cluster a copy of one with lineage l. fence is as for BeginGeneration.
+func (r Ref) AdoptLineage(ctx context.Context, l lineage.Lineage, fence *lineage.Fence) error {
+	return r.one(ctx, AlterLineage{Adopt: l, Fence: fence})
+}
+
+// SetFence replaces the cluster's fence; the zero Fence lifts it.
+func (r Ref) SetFence(ctx context.Context, f lineage.Fence) error {
+	return r.one(ctx, AlterLineage{Fence: &f})
+}
+
+func (m *machine) alterLineage(q AlterLineage, in Input) []Result {
+	switch {
+	case q.Begin != nil && m.now().Lineage().Has(q.Begin.ID):
+		return []Result{{}}
+	case q.Begin != nil:
+		m.branch(*q.Begin, in)
+	case len(q.Adopt) > 0:
+		m.setLineage(q.Adopt)
+	}
+	if q.Fence != nil {
+		m.setFence(*q.Fence)
+	}
+	return []Result{{}}
+}
+
+func (m *machine) branch(g NewGeneration, in Input) {
+	own := m.now().Lineage()
+	if len(g.Parent) == 0 {
+		g.Parent = own
+	}
+	lastVersion := max(g.LastVersion, own.Current().FirstVersion)
+	for name := range m.now().deployed {
+		lastVersion = max(lastVersion, m.now().lastVersion(name))
+	}
+	m.setLineage(g.Parent.Begin(g.ID, g.Cause, g.Branch, time.UnixMilli(in.Now), lastVersion))
+}
+
+func (m *machine) setLineage(l lineage.Lineage) {
+	m.stage(change{Configs: &configsSet{lineageResource, map[string]string{"list": string(mustJSON(l))}}})
+	m.stage(change{Producers: &producersGiven{l.Current().Micros()}})
+}
+
+func (m *machine) setFence(f lineage.Fence) {
+	if f == m.now().Fence() {
+		return
+	}
+	set := &configsSet{Resource: fenceResource}
+	if f.Set() {
+		set.Values = map[string]string{"kind": string(f.Kind), "by": f.By, "why": f.Why}
+	}
+	m.stage(change{Configs: set})
+}
+
+// lastVersion is the newest version of a topology, or 0.
+func (i *Image) lastVersion(name string) int {
+	if list := i.deployed[name]; len(list) > 0 {
+		return list[len(list)-1].Version
+	}
+	return 0
+}
+
+// nextVersion is the version of the next deployment of a topology.
+func (i *Image) nextVersion(name string) int {
+	return max(i.lastVersion(name)+1, i.Lineage().Current().FirstVersion)
+}

@@ -1,0 +1,112 @@
+package inventory
+
+import "slices"
+
+// Scope says which copies of a cluster have a kind. A backup file has every kind.
+type Scope int
+
+// The scopes.
+const (
+	// Everywhere is the tier and a standby.
+	Everywhere Scope = iota
+	// AtFailover is Everywhere, but it acts on the outside, so a standby only keeps it until it takes over.
+	AtFailover
+	// RestoreOnly is the tier: it is about nodes that a standby has its own of.
+	RestoreOnly
+	// Separately is Everywhere, but not as an Item: it needs placement, or is merged.
+	Separately
+	// Local describes this cluster's own nodes or store. A copy makes its own.
+	Local
+)
+
+// Kind declares one kind of metadata.
+type Kind struct {
+	Name  string
+	Scope Scope
+	// Secret says that its values give access to something.
+	Secret bool
+	// Feature must be enabled before it is written; "" if none.
+	Feature string
+}
+
+// Itemized reports whether copies carry the kind as items.
+func (k Kind) Itemized() bool { return k.Scope < Separately }
+
+// The kinds that the controller interprets. Every other is a kind of its objects.
+const (
+	FeatureLevel = "feature-level"
+	BrokerConfig = "broker" // of all brokers
+	NodeConfig   = "node-config"
+	GroupConfig  = "group"
+	Quota        = "quota"
+	User         = "user"
+	ACL          = "acl"
+	Scaling      = "scaling" // the history of an ordered topic, by its name
+	Topology     = "topology"
+	SinkScale    = "sink-scale"
+	Pause        = "pause"
+
+	Topic       = "topic"
+	Lineage     = "lineage"
+	ProducerIDs = "producer-ids"
+	Cluster     = "cluster"
+	Node        = "node"
+	Drain       = "drain"
+	Placement   = "placement" // of replicas and agents
+)
+
+// kinds are in the order in which they must be written.
+var kinds = []Kind{
+	{Name: FeatureLevel},
+	{Name: BrokerConfig, Secret: true},
+	{Name: NodeConfig, Scope: RestoreOnly, Secret: true},
+	{Name: GroupConfig},
+	{Name: Quota},
+	{Name: User, Secret: true},
+	{Name: ACL},
+	{Name: Scaling, Feature: "recovery"},
+
+	{Name: "fleet-certificate", Scope: AtFailover, Secret: true, Feature: "fleet"},
+	{Name: "fleet-token", Scope: AtFailover, Secret: true, Feature: "fleet"},
+	{Name: "fleet-host", Scope: AtFailover, Secret: true, Feature: "fleet"},
+	{Name: "fleet-rollout", Scope: AtFailover, Secret: true, Feature: "fleet"},
+
+	{Name: Topology, Scope: AtFailover, Secret: true},
+	{Name: SinkScale, Scope: AtFailover},
+	{Name: Pause, Scope: AtFailover},
+
+	{Name: "link-standby", Feature: "links"},
+	{Name: "mirror", Scope: AtFailover, Feature: "links"},
+	{Name: "link-item", Scope: AtFailover, Secret: true, Feature: "links"},
+	{Name: "link-finding", Scope: AtFailover, Feature: "links"},
+	{Name: "link", Scope: AtFailover, Secret: true, Feature: "links"},
+
+	{Name: Topic, Scope: Separately},
+	{Name: Lineage, Scope: Separately},
+	{Name: ProducerIDs, Scope: Separately}, // a generation continues beyond them
+	{Name: "feature", Scope: Separately},   // see Kind.Feature
+
+	{Name: Cluster, Scope: Local},
+	{Name: Node, Scope: Local},
+	{Name: Drain, Scope: Local},
+	{Name: Placement, Scope: Local},
+	{Name: "tier", Scope: Local, Secret: true},
+	{Name: "tier-topic", Scope: Local},
+	{Name: "tier-restored", Scope: Local},
+	{Name: "tier-restoring", Scope: Local},
+}
+
+func rank(kind string) int {
+	if at := slices.IndexFunc(kinds, func(k Kind) bool { return k.Name == kind }); at >= 0 {
+		return at
+	}
+	return len(kinds)
+}
+
+// KindOf finds a kind. One that is not declared, such as an embedder's, is carried as a secret.
+func KindOf(name string) (k Kind, declared bool) {
+	if at := rank(name); at < len(kinds) {
+		return kinds[at], true
+	}
+	return Kind{Name: name, Secret: true, Feature: "recovery"}, false
+}
