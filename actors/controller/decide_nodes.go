@@ -329,7 +329,9 @@ func (m *machine) deployment(q DeployTopology, in Input) (*Deployment, error) {
 	if err := m.checkAgents(d); err != nil {
 		return nil, err
 	}
-	d.Version = m.now().nextVersion(d.Name)
+	if first := m.now().Lineage().Current().FirstVersion; first > m.now().lastVersion(d.Name) {
+		d.Version = first
+	}
 	m.stage(change{Deployment: &d})
 	m.assign(in)
 	list = m.now().deployed[q.Name]

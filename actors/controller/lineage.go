@@ -112,8 +112,3 @@ func (i *Image) lastVersion(name string) int {
 	}
 	return 0
 }
-
-// nextVersion is the version of the next deployment of a topology.
-func (i *Image) nextVersion(name string) int {
-	return max(i.lastVersion(name)+1, i.Lineage().Current().FirstVersion)
-}
