@@ -21,3 +21,10 @@ func asMirror(config *partition.Config, object controller.Object) {
 	// A standby runs for years, and would otherwise keep every version of every key.
 	config.Compact = config.Compact && m.Standby && m.State == linkapi.Mirroring
 }
+
+func isMirror(image *controller.Image, topic controller.TopicID) bool {
+	var config partition.Config
+	object, _ := image.Object(linkapi.MirrorKind, topic.String())
+	asMirror(&config, object)
+	return config.Mirror != partition.NotMirror
+}

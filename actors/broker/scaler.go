@@ -78,7 +78,7 @@ func (s *scaler) look(ctx context.Context) {
 			continue
 		}
 		t := topics[now.Name]
-		if t == nil || t.topic.ID != now.ID {
+		if t == nil || t.topic.ID != now.ID || isMirror(s.image(), now.ID) { // a mirror gets its source's seals
 			continue
 		}
 		settled := s.known(now) >= settle(t.configs) // also where others lead: that may change

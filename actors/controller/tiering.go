@@ -29,6 +29,9 @@ func isTrue(value string) bool { return strings.EqualFold(strings.TrimSpace(valu
 // Tiered reports whether the topic has remote.storage.enable.
 func (t *Topic) Tiered() bool { return isTrue(t.Configs[remoteStorageEnable]) }
 
+// HasTier reports whether this node has a store for tiered topics.
+func (r Ref) HasTier() bool { return r.shared.hasTier }
+
 func (t NewTopic) tiered() bool {
 	value := t.Configs[remoteStorageEnable]
 	return value != nil && isTrue(*value)

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/sluicehq/sluice/internal/inventory"
 )
 
 // State is that of a link or of one of its topics.
@@ -55,6 +57,7 @@ type LinkRequest struct {
 	Config       map[string]string `json:"config,omitempty"`
 	AllowActive  bool              `json:"allowActiveGroups,omitempty"`
 	DeleteTopics bool              `json:"deleteTopics,omitempty"`
+	AcceptSource bool              `json:"acceptSource,omitempty"`
 	Revoke       bool              `json:"revoke,omitempty"`
 	Import       *LinkImport       `json:"import,omitempty"`
 	Job          string            `json:"job,omitempty"`
@@ -70,6 +73,12 @@ type LinkResult struct {
 	Notes      []string        `json:"notes,omitempty"`
 	Partitions []LinkPartition `json:"partitions,omitempty"`
 	Plan       *LinkPlan       `json:"plan,omitempty"`
+	// The rest reports a cut-over. All that the source had acknowledged before Point is here.
+	Point      time.Time `json:"point,omitzero"`
+	Generation int       `json:"generation,omitempty"`
+	Lost       []string  `json:"lost,omitempty"`
+	MayRepeat  []string  `json:"mayRepeat,omitempty"`
+	Unknown    []string  `json:"unknown,omitempty"`
 }
 
 // LinkPlan is the size of a copy. Numbers are -1 where the source does not tell.
@@ -89,6 +98,7 @@ type LinkStatus struct {
 	Mirrors    int             `json:"mirrors"`
 	Lag        int64           `json:"lag"`
 	Synced     time.Time       `json:"synced,omitzero"`
+	Point      time.Time       `json:"point,omitzero"`
 	Problems   []string        `json:"problems,omitempty"`
 	Notes      []string        `json:"notes,omitempty"`
 	Partitions []LinkPartition `json:"partitions,omitempty"`
@@ -101,6 +111,7 @@ type LinkPartition struct {
 	State     State     `json:"state"`
 	Start     int64     `json:"start"`
 	End       int64     `json:"end"`
+	Next      int64     `json:"next,omitempty"` // where it continues after a failover
 	SourceEnd int64     `json:"sourceEnd"`
 	Lag       int64     `json:"lag"`
 	Seen      time.Time `json:"seen,omitzero"`
@@ -181,5 +192,5 @@ func Filter(include, exclude []string) (func(string) bool, error) {
 
 // Internal reports whether a topic holds a broker's own state, which is never copied.
 func Internal(topic string) bool {
-	return slices.Contains([]string{"__consumer_offsets", "__transaction_state", "__share_group_state", "__cluster_metadata", "__remote_log_metadata"}, topic)
+	return inventory.RoleOf(topic) == inventory.Internal
 }

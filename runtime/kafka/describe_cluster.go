@@ -43,8 +43,9 @@ func (h *clusterHandler) describeCluster(r *request) {
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = clusterOperations
 	}
-	h.describeForLink(r, req, resp)
-	answerWithSchema(r, req, resp)
+	if !h.answerLink(r, req, resp) {
+		answerWithSchema(r, req, resp)
+	}
 }
 
 // answerWithSchema adds what sluice's own commands ask of the schema registry in a tagged field.

@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"context"
 	"encoding/json"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -9,17 +10,26 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 
-// describeForLink answers the tagged field with which another cluster's link asks.
-func (h *clusterHandler) describeForLink(r *request, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) {
+// answerLink answers the tagged field with which another cluster's link asks, if req has one.
+func (h *clusterHandler) answerLink(r *request, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) (asked bool) {
+	var q linkmeta.ExportRequest
 	req.UnknownTags.Each(func(tag uint32, value []byte) {
-		var q linkmeta.ExportRequest
-		if tag != linkmeta.ExportTag || json.Unmarshal(value, &q) != nil {
-			return
-		}
-		export := q.Answer(h.image(), string(r.client.aclClient().Principal), func(topic string) bool { return r.may(acl.Describe, acl.Topic, topic) })
+		asked = asked || tag == linkmeta.ExportTag && json.Unmarshal(value, &q) == nil
+	})
+	if !asked {
+		return false
+	}
+	r.background(func() {
+		export := q.Serve(context.Background(), h.broker.Controller(), linkmeta.Caller{
+			Principal:      string(r.client.aclClient().Principal),
+			MayDescribe:    func(topic string) bool { return r.may(acl.Describe, acl.Topic, topic) },
+			MayReadConfigs: r.may(acl.DescribeConfigs, acl.Cluster, acl.ClusterName),
+		})
 		if export.Secrets != nil && len(export.Secrets.Items) > 0 {
 			r.recordChange(acl.Resource{Type: acl.Cluster, Name: acl.ClusterName}.String(), "users and topologies sent to a standby", 0)
 		}
-		resp.UnknownTags.Set(tag, linkmeta.JSON(export))
+		resp.UnknownTags.Set(linkmeta.ExportTag, linkmeta.JSON(export))
+		r.answer(resp)
 	})
+	return true
 }

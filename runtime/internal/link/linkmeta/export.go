@@ -2,9 +2,12 @@ package linkmeta
 
 import (
 	"encoding/json"
+	"maps"
 	"path"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/inventory"
+	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/linkapi"
 )
 
@@ -12,15 +15,38 @@ import (
 // JSON. Kafka ignores it, and a link needs only one address and one login.
 const ExportTag = 0x534c
 
-// ExportRequest asks for an Export.
+// ExportRequest asks for an Export. Releases before the inventory know only Secrets and Known.
 type ExportRequest struct {
-	Secrets bool   `json:"secrets,omitempty"`
-	Known   string `json:"known,omitempty"` // the Sum of the secrets that the link has
+	// Brief asks only for the cluster's id, lineage, fence and progress.
+	Brief   bool `json:"brief,omitempty"`
+	Secrets bool `json:"secrets,omitempty"`
+	// Known is the Sum of the secrets that the link has, which it got at KnownAt.
+	Known   string   `json:"known,omitempty"`
+	KnownAt Progress `json:"knownAt,omitzero"`
+	// Standby adds the rest of the inventory to the secrets.
+	Standby *Standby `json:"standby,omitempty"`
+	// Since is what the link has copied; see Export.History.
+	Since Progress `json:"since,omitzero"`
+}
+
+// Standby is the cluster that asks. It gets no link that leads to itself, or has its link's name.
+type Standby struct {
+	Cluster string `json:"cluster"` // the id that it tells clients
+	Link    string `json:"link"`
 }
 
 // Export is what Kafka's protocol cannot say about a sluice cluster.
 type Export struct {
-	Cluster string            `json:"cluster"`
+	Cluster string `json:"cluster"`
+	// Lineage is empty from a release before the inventory, like the four fields after it.
+	Lineage lineage.Lineage `json:"lineage,omitempty"`
+	Fence   lineage.Fence   `json:"fence,omitzero"`
+	// Progress is zero if the node could not confirm that its metadata is current.
+	Progress Progress `json:"progress,omitzero"`
+	History  History  `json:"history,omitempty"`
+	// Incarnation changes whenever a node starts.
+	Incarnation uint64 `json:"incarnation,omitempty"`
+
 	Mirrors map[string]Mirror `json:"mirrors,omitempty"` // by topic
 	// Secrets are left out if the link knows them, or is the principal Denied.
 	Secrets *Secrets `json:"secrets,omitempty"`
@@ -33,6 +59,8 @@ type Secrets struct {
 	Items Items `json:"items"`
 	// Copied has the sums of what this cluster's own links have copied, by key.
 	Copied map[string]string `json:"copied"`
+	// WithheldFrom names the principal, if Items lacks something that it may not read.
+	WithheldFrom string `json:"withheldFrom,omitempty"`
 }
 
 // Items are values by key; see linkapi.ACL.
@@ -79,11 +107,24 @@ func SecretItems(image *controller.Image) Items {
 	return items
 }
 
-// Answer returns what principal may know, who may describe the topics for which visible holds.
-func (q ExportRequest) Answer(image *controller.Image, principal string, visible func(topic string) bool) Export {
-	e := Export{Cluster: image.ClusterID, Mirrors: map[string]Mirror{}}
+// Caller is who asks for an Export.
+type Caller struct {
+	Principal      string
+	MayDescribe    func(topic string) bool
+	MayReadConfigs bool // of the cluster
+}
+
+// Answer returns what the caller may know, without Progress and History.
+func (q ExportRequest) Answer(image *controller.Image, c Caller) Export {
+	e := Export{Cluster: image.ClusterID, Lineage: image.Lineage(), Fence: image.Fence(), Mirrors: map[string]Mirror{}}
+	for _, b := range image.Brokers {
+		e.Incarnation += b.Incarnation
+	}
+	if q.Brief {
+		return e
+	}
 	for _, t := range image.Topics() {
-		if m, ok := FindMirror(image, t.ID); ok && visible(t.Name) {
+		if m, ok := FindMirror(image, t.ID); ok && c.MayDescribe(t.Name) {
 			m.Configs = nil
 			e.Mirrors[t.Name] = m
 		}
@@ -91,24 +132,50 @@ func (q ExportRequest) Answer(image *controller.Image, principal string, visible
 	if !q.Secrets {
 		return e
 	}
-	secrets := &Secrets{Copied: map[string]string{}}
-	if _, allowed := image.Object(StandbyKind, principal); allowed {
-		secrets.Items = SecretItems(image)
-		for _, o := range image.Objects(ItemKind) {
-			item := Decode[Item](o)
-			if item.Value != nil { // a topology, which only a promoted link has taken over
-				if l, _ := FindLink(image, path.Dir(o.Name)); l.State != linkapi.Promoted {
-					continue
-				}
-			}
-			secrets.Copied[item.Key] = item.Sum
-		}
-	} else if image.HasUsers() || len(image.Deployments()) > 0 {
-		e.Denied = principal
+	secrets := &Secrets{Items: Items{}, Copied: map[string]string{}}
+	if q.Standby != nil {
+		secrets.Items = q.Standby.items(image)
+	}
+	switch _, allowed := image.Object(StandbyKind, c.Principal); {
+	case allowed:
+		maps.Copy(secrets.Items, SecretItems(image))
+		secrets.Copied = copiedSums(image)
+	case image.HasUsers() || len(image.Deployments()) > 0:
+		e.Denied = c.Principal
 		return e
+	default:
+		secrets.withhold(c)
 	}
 	if e.Sum = Sum(JSON(secrets)); e.Sum != q.Known {
 		e.Secrets = secrets
 	}
 	return e
+}
+
+// withhold leaves the items that Kafka's protocol would tell the caller too.
+func (s *Secrets) withhold(c Caller) {
+	for key := range s.Items {
+		switch kind, name := SplitKey(key); {
+		case kind == inventory.FeatureLevel:
+		case kind == inventory.Scaling && c.MayDescribe(name):
+		case (kind == inventory.BrokerConfig || kind == inventory.GroupConfig) && c.MayReadConfigs:
+		default:
+			delete(s.Items, key)
+			s.WithheldFrom = c.Principal
+		}
+	}
+}
+
+func copiedSums(image *controller.Image) map[string]string {
+	sums := map[string]string{}
+	for _, o := range image.Objects(ItemKind) {
+		item := Decode[Item](o)
+		if Deferred(item.Key) { // only a promoted link has taken it over
+			if l, _ := FindLink(image, path.Dir(o.Name)); l.State != linkapi.Promoted {
+				continue
+			}
+		}
+		sums[item.Key] = item.Sum
+	}
+	return sums
 }

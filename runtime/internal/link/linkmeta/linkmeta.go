@@ -34,6 +34,8 @@ type Link struct {
 	Reversed bool `json:"reversed,omitempty"`
 	// KeepTopologies is set while a promotion waits for them to be undeployed at the source.
 	KeepTopologies bool `json:"keepTopologies,omitempty"`
+	// Generation is the id of the generation that a standby's last cut-over begins.
+	Generation string `json:"generation,omitempty"`
 }
 
 // Change writes l, unless it has changed since it was read.
@@ -63,6 +65,9 @@ type Mirror struct {
 	// Ends and Stable are each partition's high watermark and last stable offset when the copy stopped.
 	Ends   []int64 `json:"ends,omitempty"`
 	Stable []int64 `json:"stable,omitempty"`
+	// Gap is how many offsets a failover skips, and Next where each partition continues after them.
+	Gap  int64   `json:"gap,omitempty"`
+	Next []int64 `json:"next,omitempty"`
 }
 
 // Change writes m, unless it has changed since it was read.
@@ -76,6 +81,8 @@ type Item struct {
 	Sum string `json:"sum"`
 	// Value is set for a topology, which is deployed only at the promotion.
 	Value json.RawMessage `json:"value,omitempty"`
+	// Kept is the value of any other Deferred item. Earlier releases would deploy a Value.
+	Kept json.RawMessage `json:"kept,omitempty"`
 }
 
 // Change writes the item for a link, or deletes it if it has no Sum.
