@@ -9,18 +9,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/persistence/record"
-)
-
-// The original store went on after the snapshot, and clients, sinks and other nodes remember
-// its offsets, raft terms, producer ids and transaction numbers. A restored store therefore
-// continues beyond all of them. The jumps grow with the age of the snapshot, which also keeps
-// two restores of one snapshot apart.
-const (
-	offsetsPerSecond = 1_000_000
-	offsetGapMax     = 1 << 40 // feeders have 46 bits for a channel's position
-	termJumpMin      = 1000
-	termJumpMax      = 1 << 24 // leader epochs have 31 bits
 )
 
 // acceptedByRestore is the value of acceptedKey that a restore sets; a repair sets 1.
@@ -35,7 +25,8 @@ var (
 // CopiedKey is set by a restore, and deleted by whoever has checked the store against its cluster.
 func CopiedKey() []byte { return NodeKey("copied") }
 
-// incarnation is how a restored store differs from its snapshot.
+// incarnation is how a restored store differs from its snapshot. The original went on, and clients,
+// sinks and other nodes remember its offsets, raft terms and transaction numbers, so it continues beyond them.
 type incarnation struct {
 	number    uint64 // microseconds since the Unix epoch, at least
 	sequence  uint64
@@ -46,15 +37,14 @@ type incarnation struct {
 
 func newIncarnation(info SnapshotInfo, keepOffsets bool) incarnation {
 	age := max(time.Since(info.Taken), 0)
-	seconds := int64(age / time.Second)
 	n := incarnation{
 		number:    uint64(max(info.Taken.Add(age).UnixMicro(), 1)),
 		sequence:  info.Sequence,
-		termJump:  uint64(min(termJumpMin+seconds, termJumpMax)),
+		termJump:  uint64(lineage.TermGap(age)),
 		clustered: info.Clustered,
 	}
 	if !keepOffsets {
-		n.offsetGap = min(doubtSkip+seconds*offsetsPerSecond, offsetGapMax)
+		n.offsetGap = lineage.OffsetGap(age)
 	}
 	// A member of a cluster marks its own replicas as stale, so its peers need not: they
 	// would go on doing so at later restarts. A store that had no peers keeps its sequence,

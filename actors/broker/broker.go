@@ -171,7 +171,7 @@ func Start(ctx context.Context, env Env) (*Broker, error) {
 	if restored.Adopting { // an earlier release has restored it
 		set = copied
 	}
-	if err = b.heldLogs.setState(0, set); err == nil {
+	if err = errors.Join(b.heldLogs.setState(0, set), b.registrar.branch.load(env.Store)); err == nil {
 		b.registrar.copyWaits, err = b.guardCopiedMetadata()
 	}
 	if err != nil {
@@ -267,7 +267,7 @@ func (b *Broker) startMetadata(ctx context.Context, founders []int32) error {
 		Store: b.env.Store, Tree: b.env.Tree, Log: b.env.Log, Node: uint64(b.env.Settings.Node),
 		ID: metadataID, TopicID: metadataTopicID, Config: config,
 		Founders: raftIDs(founders), Exchange: b.env.Exchange, Leads: b.leaders.leads, ISRChanged: b.leaders.touch, Unclean: lost || stale,
-		Priority: persistence.PriorityCritical,
+		Priority: persistence.PriorityCritical, ElectedUnclean: b.registrar.branch.electedUnclean,
 	})
 	if err != nil {
 		return err
@@ -283,7 +283,7 @@ func (b *Broker) startMetadata(ctx context.Context, founders []int32) error {
 	settings := b.env.Settings.Settings
 	settings.Founders = founders // those who join later are told of them
 	settings.HasTier, settings.BrokerConfigs = b.env.Tier != nil, b.env.Settings.Configs
-	settings.MinProducerID = int64(b.recovery.restored.Incarnation)
+	settings.Branch = b.registrar.branch.next
 	control, err := controller.Spawn(b.under, controller.Env{
 		Tree: b.env.Tree, Log: b.env.Log, Metadata: metadataLog{metadata, b.env.Settings.Node, &b.gate}, Node: b.env.Settings.Node, Settings: settings,
 		Store: b.env.StoreID, Incarnation: b.env.Incarnation, Sequence: b.env.Sequence, Before: b.Controller(),

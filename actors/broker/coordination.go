@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -26,7 +27,7 @@ type coordination struct {
 	leaders       *leaders
 	appender      *appender
 	progress      *progress
-	minProducerID int64
+	minProducerID int64 // after a restore by a release without generations
 
 	groups coordinators[group.Ref]
 	txns   coordinators[txn.Ref]
@@ -85,7 +86,7 @@ func (c *coordination) startTxns(_ int32, log partition.Ref) (txn.Ref, error) {
 		Tree: c.env.Tree, Logger: c.env.Log, Log: log, Wall: c.env.Tree.Faults().Now,
 		Config: txn.Config{
 			MaxTimeout: c.millis("transaction.max.timeout.ms"), Expiration: c.millis("transactional.id.expiration.ms"),
-			MinProducerID: c.minProducerID,
+			MinProducerID: cmp.Or(c.image().Lineage().Current().Micros(), c.minProducerID),
 		},
 		Append: c.appender.AppendTo, Gone: c.gone, ProducerIDs: c.Controller().AllocateProducerIDs, Memory: c.env.Memory.Transactions,
 	})

@@ -20,6 +20,7 @@ type registrar struct {
 	leaders       *leaders
 	placementWake bell
 	copyWaits     bool // see guardCopiedMetadata
+	branch        brancher
 
 	founders atomic.Pointer[[]int32] // set by foundersOf, before the loop starts
 	// stale: the store is an old copy of what it once was; nothing in it counts
@@ -101,6 +102,9 @@ func (r *registrar) keepRegistered(in *incarnation) {
 			continue
 		}
 		failures = 0
+		if err := r.branch.clear(); err != nil {
+			r.env.Log.Warn("cannot record that the restore is complete; the next start may begin a generation", "err", err)
+		}
 		if stale {
 			r.stale.Store(true)
 		}

@@ -76,7 +76,7 @@ func GiveUp(store *persistence.Store, nodes []int32) error {
 			return err
 		}
 	}
-	return nil
+	return markRecovery(store)
 }
 
 // known are the numbers of nodes, all of which were heard once.

@@ -16,8 +16,10 @@ func (m *machine) registerBroker(q RegisterBroker, in Input) []Result {
 		m.stage(change{Cluster: &clusterMade{in.NewID().String(), founders}})
 		m.stage(change{Features: SupportedFeatures()})
 	}
-	if floor := m.settings.MinProducerID; floor > m.now().producers {
-		m.stage(change{Producers: &producersGiven{floor}}) // the next controller may not know it
+	if m.settings.Branch != nil {
+		if branch := m.settings.Branch(m.now().Lineage()); branch != nil {
+			m.alterLineage(*branch, in)
+		}
 	}
 	stale, err := m.register(q.Broker, in)
 	return []Result{{Stale: stale, Err: err}}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/period"
 )
 
@@ -27,9 +28,11 @@ type Settings struct {
 	// asked to move. 0 is the default.
 	LostAfter time.Duration
 	MovesMax  int
-	// MinProducerID is the lowest producer id to hand out. After a restore, clients and
-	// partitions know ids that the metadata has forgotten.
+	// MinProducerID is the lowest producer id to hand out.
 	MinProducerID int64
+	// Branch returns the generation that has to begin before a node registers, given the cluster's
+	// lineage, or nil. It may be nil, and must not block.
+	Branch func(lineage.Lineage) *AlterLineage
 	// HasTier says that the node has a store for tiered topics.
 	HasTier bool
 	// BrokerConfigs are those that the node was started with.

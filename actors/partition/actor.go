@@ -103,7 +103,7 @@ func (a *Actor) openMember(c *core, applied uint64) (*replica.Member, error) {
 		ID: a.Node, Group: a.group(), Founders: a.Founders, Log: log, Applied: applied, Records: records,
 		Snapshot: c.snapshot, Unclean: a.Unclean, AcceptLoss: accepted || log.Lazy() && !a.Unclean, Only: a.only, Unused: log.Unused, First: a.Founders[0] == a.Node, Logger: a.Log,
 		Paused: func(id uint64) bool { return a.paused(id) || c.holdsBack(id) }, Unfit: a.unfit.Load, Unreadable: a.unreadable,
-		Assigned: a.Assigned, Crowded: a.Exchange.Crowded, Stalled: func() { a.stalled.Store(true) },
+		Assigned: a.Assigned, Crowded: a.Exchange.Crowded, Stalled: func() { a.stalled.Store(true) }, Lost: a.ElectedUnclean,
 	})
 }
 

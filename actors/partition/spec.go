@@ -61,6 +61,9 @@ type Env struct {
 	Cleaners *logcleaner.Pool
 	// Tier reads tiered records; nil: the node has no store.
 	Tier *tiered.Tier
+	// ElectedUnclean is called when this replica was elected although it may lack committed entries.
+	// It may be nil, and must not block.
+	ElectedUnclean func()
 	// Restored is the tier that a new log continues; zero: it starts empty.
 	Restored tiered.Head
 

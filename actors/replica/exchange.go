@@ -77,6 +77,11 @@ func (x *Exchange) Close() {
 	}
 	x.mu.Unlock()
 	x.pumps.Wait()
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+	for _, p := range x.peers {
+		x.rememberLast(p)
+	}
 }
 
 // Figures are what the exchange has counted.
@@ -285,6 +290,7 @@ func (x *Exchange) link(id uint64, up bool) {
 		p.reconnect.begin(x.notice(msgReachable, id), x.everyone())
 		return
 	}
+	x.rememberLast(p)
 	p.reconnect.begin(nil, nil)
 	x.tell(raftpb.MsgUnreachable, id)
 }

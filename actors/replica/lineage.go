@@ -139,6 +139,17 @@ func (x *Exchange) trace(p *peer, h *head) bool {
 	return true
 }
 
+// rememberLast keeps how far a store was when its node, or this one, went away.
+func (x *Exchange) rememberLast(p *peer) {
+	p.mu.Lock()
+	last := p.known
+	p.known.kept = last.Sequence
+	p.mu.Unlock()
+	if id := x.lineage.id.Load(); id != nil && last.Sequence > last.kept {
+		id.Remember(p.id, last.Heard)
+	}
+}
+
 // anotherStore is how far a store was if it was another one.
 const anotherStore = math.MaxUint64
 

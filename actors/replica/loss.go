@@ -115,6 +115,9 @@ func (m *Member) lost() {
 		}
 	}
 	m.out.Loss = l
+	if m.conf.Lost != nil {
+		m.conf.Lost()
+	}
 	m.conf.Logger.Error("unclean leader election: committed entries that this replica lacks are lost", "log", m.conf.Log.Name(), "certain", l.Commit, "index", l.Index, "term", l.Term, "unclean", l.Unclean)
 }
 

@@ -64,6 +64,8 @@ type Config struct {
 	// that. It is so where the flush policy is lazy, and where an operator says so; but
 	// not for a log that is empty because its disk is another one.
 	AcceptLoss bool
+	// Lost, unless nil, is called with each Loss, before the member acts as the leader.
+	Lost func()
 	// Only says whether nobody else has a replica, whatever the log says; nil: others
 	// may. It is asked whenever that matters, and does not block.
 	Only func() bool

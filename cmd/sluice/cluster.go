@@ -20,7 +20,7 @@ func newCluster() *cobra.Command {
 		Example: `  sluice cluster info
   sluice cluster drain n2 --server http://127.0.0.1:8485`,
 	}
-	cmd.AddCommand(newClusterInfo(), newClusterHealth(), newClusterDrain(), newClusterRemove(), newClusterAdd(), newClusterMove(), newClusterBalance(), newClusterThrottle(), newClusterRecover())
+	cmd.AddCommand(newClusterInfo(), newClusterHealth(), newClusterDrain(), newClusterRemove(), newClusterAdd(), newClusterMove(), newClusterBalance(), newClusterThrottle(), newClusterRecover(), newClusterUnfence())
 	return cmd
 }
 

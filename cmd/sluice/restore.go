@@ -1,8 +1,6 @@
 package main
 
 import (
-	"fmt"
-
 	"github.com/spf13/cobra"
 
 	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
@@ -15,11 +13,14 @@ import (
 
 func newRestore() *cobra.Command {
 	cmd := &cobra.Command{
-		Use:   "restore {FILE DIR | --from-tier}",
+		Use:   "restore {FILE... DIR | --from-tier}",
 		Short: "Restore a backup into a new data directory, or topics from the tier",
 		Long: `Restores the backup FILE ("-" for standard input) into DIR, which must be new or empty. A
 truncated or damaged backup is refused with exit code 74. Run it as the node's user, then
-start the node under its old name.
+start the node under its old name. Of several backups of the node it takes the newest.
+
+With --rehearse the node serves its topics, but runs no topologies, changes nothing outside
+its directory, and meets only nodes that were restored with --rehearse too.
 
 Restored records keep their offsets. New records get offsets far beyond them, because
 consumers may remember offsets that were assigned after the backup.
@@ -54,12 +55,10 @@ read, until --take-over-tier lets the new one delete them.`,
 		if *fromTier || *takeOver {
 			return cobra.ExactArgs(0)(cmd, args)
 		}
-		if *check {
-			return cobra.MinimumNArgs(1)(cmd, args)
-		}
-		return cobra.RangeArgs(1, 2)(cmd, args)
+		return cobra.MinimumNArgs(1)(cmd, args)
 	}
 	var o backup.RestoreOptions
+	cmd.Flags().BoolVar(&o.Rehearse, "rehearse", false, "restore a copy that runs no topologies and changes nothing outside its disks")
 	cmd.Flags().BoolVar(&o.Encrypt, "encrypt", false, "restore a plain backup into an encrypted data directory")
 	cmd.Flags().BoolVar(&o.Decrypt, "decrypt", false, "restore into a plain data directory although a key file is given")
 	cmd.Flags().BoolVar(&o.KeepOffsets, "keep-offsets", false, "leave no offset gap; only for a standalone node that accepted no writes after the backup, or a tier that has every record")
@@ -77,14 +76,7 @@ read, until --take-over-tier lets the new one delete them.`,
 		if *check {
 			return datadir.CheckBackups(cmd, *form, args)
 		}
-		dir := ""
-		if !*dryRun {
-			if len(args) < 2 || args[1] == "" {
-				return &cli.UsageError{Err: fmt.Errorf("name the directory to restore into, or verify the backup with --dry-run\n%s", cli.Hint(cmd))}
-			}
-			dir = args[1]
-		}
-		return datadir.Restore(cmd, *form, args[0], dir, o)
+		return datadir.Restore(cmd, *form, args, *dryRun, o)
 	}
 	return cmd
 }

@@ -28,3 +28,5 @@ func (f Fence) Set() bool { return f.Kind != "" }
 
 // RefusesWrites reports whether clients may not produce.
 func (f Fence) RefusesWrites() bool { return f.Set() && f.Kind != Rehearsal }
+
+func (f Fence) String() string { return "the cluster is fenced (" + string(f.Kind) + "): " + f.Why }

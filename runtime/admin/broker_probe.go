@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"sync/atomic"
 
 	"github.com/sluicehq/sluice/runtime/internal/httpauth"
@@ -35,8 +36,9 @@ func (p *brokerProbe) serve(w http.ResponseWriter, _ *http.Request) {
 
 func (p *brokerProbe) check() error {
 	// Of all reasons, only these are the broker's. With a full disk it still serves
-	// the reads and deletions that free space.
+	// the reads and deletions that free space, and under a fence what it takes to lift that.
 	s := p.node.Status()
+	s.Problems = slices.DeleteFunc(slices.Clone(s.Problems), func(p NodeProblem) bool { return p.Cause == CauseFenced })
 	own := Status{Draining: s.Draining, Waiting: s.Waiting, Fenced: s.Fenced, Failed: s.Failed, Problems: s.Problems, Store: StoreStatus{Writable: true}}
 	for _, r := range own.Reasons() {
 		if r.Blocks {

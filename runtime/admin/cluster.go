@@ -55,6 +55,10 @@ type ClusterStatus struct {
 	CatchingUp []string `json:"catchingUp,omitempty"`
 	// ThrottleBytesPerSecond is the Throttle of reassignments; 0: none.
 	ThrottleBytesPerSecond int64 `json:"throttleBytesPerSecond,omitempty"`
+	// Generation began with the cluster's last restore, failover or forced recovery.
+	Generation Generation `json:"generation,omitzero"`
+	// Fence is set while the cluster runs no topologies and, unless it is a rehearsal, takes no writes.
+	Fence Fence `json:"fence,omitzero"`
 }
 
 // ClusterNode is a node of a cluster.
@@ -156,6 +160,9 @@ func (s ClusterStatus) Named(name string) (ClusterNode, bool) {
 
 // Problems are what is wrong with the cluster, worst first; none when it is whole.
 func (s ClusterStatus) Problems() (list []string) {
+	if s.Fence.RefusesWrites() {
+		list = append(list, s.Fence.String())
+	}
 	if s.Failed != "" {
 		list = append(list, fmt.Sprintf("on node %s, %s", s.Asked, s.Failed))
 	}

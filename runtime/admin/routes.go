@@ -66,6 +66,7 @@ func (s *Server) table() []route {
 		{"POST /api/v1/cluster/move", httpauth.Admin, s.clusterMove},
 		{"POST /api/v1/cluster/balance", httpauth.Admin, s.clusterBalance},
 		{"POST /api/v1/cluster/throttle", httpauth.Admin, s.clusterThrottle},
+		{"POST /api/v1/cluster/unfence", httpauth.Admin, s.clusterUnfence},
 		{"POST /api/v1/scale/replicas", httpauth.Admin, s.scaleReplicas},
 		{"GET " + backupPath, httpauth.Admin, s.backup},
 		{"GET /api/v1/debug/settings", httpauth.Admin, s.debugSettings},

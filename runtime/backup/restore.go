@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/encryption"
 )
@@ -28,6 +29,8 @@ type Summary struct {
 	EncryptionKey string `json:"encryptionKey,omitempty"`
 	// Authenticated reports whether the backup was decrypted, which proves it unchanged.
 	Authenticated bool `json:"authenticated,omitempty"`
+	// Rehearsal reports a restore with RestoreOptions.Rehearse.
+	Rehearsal bool `json:"rehearsal,omitempty"`
 }
 
 func summaryOf(h Header, r *reader) Summary {
@@ -64,6 +67,15 @@ func openMetered(ctx context.Context, from io.Reader, progress Progress) (*reade
 	r, h, err := newReader(m)
 	m.total = h.Store.Bytes
 	return r, h, err
+}
+
+// Describe reads only the header of a backup.
+func Describe(from io.Reader) (Summary, error) {
+	r, h, err := newReader(from)
+	if err != nil {
+		return Summary{}, err
+	}
+	return summaryOf(h, r), nil
 }
 
 // Verify reads a backup to its end and checks every checksum.
@@ -133,6 +145,8 @@ type RestoreOptions struct {
 	Encrypt bool
 	// Decrypt makes the new directory a plain one.
 	Decrypt bool
+	// Rehearse makes a directory whose node runs no topologies, and meets only other such nodes.
+	Rehearse bool
 }
 
 // storeOptions unlocks r, and returns the options of the new store.
@@ -178,7 +192,11 @@ func Restore(ctx context.Context, from io.Reader, dir string, o RestoreOptions) 
 	if err := r.copyTo(restoring{to}); err != nil {
 		return Summary{}, errors.Join(err, to.Abort())
 	}
+	if err := to.Set(broker.RestoreMarks(h.Store.Taken, o.Rehearse)); err != nil {
+		return Summary{}, errors.Join(err, to.Abort())
+	}
 	s := summaryOf(h, r)
+	s.Rehearsal = o.Rehearse
 	if s.OffsetGap, err = to.Finish(); err != nil {
 		return Summary{}, errors.Join(err, to.Abort())
 	}

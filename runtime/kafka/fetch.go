@@ -112,6 +112,9 @@ func (f *fetch) find(p *consumer.Part) (partition.Ref, error) {
 func (f *fetch) authorize(t *consumer.Topic) error {
 	if t != f.checked {
 		f.checked, f.denied = t, f.request.topicError(t.Name)
+		if f.denied == nil && f.request.restoring() {
+			f.denied = kerr.ReplicaNotAvailable
+		}
 	}
 	return f.denied
 }

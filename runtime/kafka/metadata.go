@@ -26,7 +26,7 @@ import (
 func (h *topicHandler) metadata(r *request) {
 	req := r.body.(*kmsg.MetadataRequest)
 	create := r.creatable(h.toCreate(req, r.version))
-	if len(create) == 0 {
+	if len(create) == 0 || r.restoring() {
 		r.answer(h.metadataFor(req, r.version, nil))
 		return
 	}

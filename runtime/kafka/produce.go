@@ -1,6 +1,7 @@
 package kafka
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"runtime"
@@ -195,9 +196,7 @@ func (p *produce) topic(w *walker) {
 		t.name = topic.Name
 	}
 	if unknown != kerr.UnknownTopicID {
-		if err := p.request.producedTopicError(t.name); err != nil {
-			unknown = err
-		}
+		unknown = cmp.Or(p.request.producedTopicError(t.name), p.request.produceFenceError(), unknown)
 	}
 	for n := w.array(partitionBytesMin); n > 0 && w.err == nil; n-- {
 		if len(p.parts) == producedMax {

@@ -303,6 +303,10 @@ func (s *Server) serve(r *request) {
 	if !s.authorizer.authorize(r) {
 		return
 	}
+	if resp := r.fenceRefusal(); resp != nil {
+		r.answer(resp)
+		return
+	}
 	if s.o.Audit != nil && r.api.audit != nil {
 		r.onAnswer(r.auditChanges)
 	}

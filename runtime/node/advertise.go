@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/controller"
@@ -65,4 +66,15 @@ func (c *firstContacts) registeredSince(b controller.Broker) bool {
 	stored, _ := c.incarnations.Load(b.Node)
 	first, reached := stored.(uint64)
 	return reached && b.Incarnation >= first
+}
+
+// addressCheck returns broker.Env.AddressCurrent.
+func (m *membership) addressCheck() func(controller.Broker) bool {
+	reached := m.meeting.firstContacts.registeredSince
+	if m.rehearsal || broker.IsCopy(m.store) {
+		return reached
+	}
+	restored, _ := m.store.Restored() // the broker reports the error
+	restoredNanos := restored.Incarnation * uint64(time.Microsecond)
+	return func(b controller.Broker) bool { return b.Incarnation >= restoredNanos || reached(b) }
 }

@@ -30,12 +30,13 @@ type agentHost struct {
 	agents   map[string]*agent.Agent
 	deployed map[string]*topologies.Topology
 	draining bool
+	local    map[string]localTopology // by name; changed under both locks
 }
 
 func newAgentHost(b *base, cluster *membership, ks *kafkaService) *agentHost {
 	h := &agentHost{
 		base: b, cluster: cluster, kafka: ks, topics: &topics{kafka: ks, cluster: cluster, security: ks.security},
-		agents: map[string]*agent.Agent{}, deployed: map[string]*topologies.Topology{},
+		agents: map[string]*agent.Agent{}, deployed: map[string]*topologies.Topology{}, local: map[string]localTopology{},
 	}
 	h.taps = tap.NewHub(h.tappable)
 	h.deadLetters = dlq.New(b.opt.Config.Name, deadletter.NewStore(b.opt.Config.Dir, b.store.Cipher()), h.agent, b.opt.Log)
@@ -74,6 +75,16 @@ func (h *agentHost) refuseChanges() (unlock func()) {
 func (h *agentHost) Deploy(ctx context.Context, t *topologies.Topology) (topologies.Plan, error) {
 	h.changing.Lock()
 	defer h.changing.Unlock()
+	if h.cluster.fence().Set() {
+		old, _ := h.topology(t.Name)
+		h.suspend(ctx, t)
+		return topologies.Diff(old, t), nil
+	}
+	return h.deployLocal(ctx, t)
+}
+
+// deployLocal is Deploy without a fence. Its caller holds h.changing.
+func (h *agentHost) deployLocal(ctx context.Context, t *topologies.Topology) (topologies.Plan, error) {
 	plan, err := h.deploy(ctx, t)
 	if err == nil {
 		h.kafka.schemas.backlog.Remove(t.Name)
@@ -83,6 +94,9 @@ func (h *agentHost) Deploy(ctx context.Context, t *topologies.Topology) (topolog
 		if plan, err = h.deploy(ctx, &rest); err == nil {
 			h.kafka.schemas.backlog.Add(t, outage)
 		}
+	}
+	if err == nil {
+		h.setLocal(localTopology{Topology: t})
 	}
 	return plan, err
 }
@@ -171,7 +185,11 @@ func (h *agentHost) remove(ctx context.Context, name string) {
 	if !ok {
 		return
 	}
-	running.Remove(ctx)
+	if h.cluster.fence().Set() {
+		running.Abort(ctx)
+	} else {
+		running.Remove(ctx)
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	delete(h.agents, name)
@@ -203,7 +221,7 @@ func (h *agentHost) Undeploy(ctx context.Context, name string) error {
 	h.changing.Lock()
 	defer h.changing.Unlock()
 	old, _ := h.topology(name)
-	if old == nil {
+	if old == nil && !h.local[name].suspended {
 		return fmt.Errorf("%w: topology %s", admin.ErrNotFound, name)
 	}
 	if err := h.change(ctx, name, old, nil); err != nil {
@@ -212,6 +230,7 @@ func (h *agentHost) Undeploy(ctx context.Context, name string) error {
 	h.kafka.schemas.backlog.Remove(name)
 	h.mu.Lock()
 	delete(h.deployed, name)
+	delete(h.local, name)
 	h.mu.Unlock()
 	return nil
 }

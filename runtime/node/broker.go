@@ -135,9 +135,7 @@ func (ks *kafkaService) startAlone(ctx context.Context) (*broker.Broker, error) 
 	env.Exchange, env.Peers = ks.cluster.meeting.exchange, ks.cluster.meeting.watchPeers
 	env.Founders, env.Name = ks.opt.Config.Cluster.Founders(), ks.opt.Config.Name
 	env.BrokenLinks = ks.cluster.meeting.transport.BrokenLinks
-	if broker.IsCopy(ks.store) {
-		env.AddressCurrent = ks.cluster.meeting.firstContacts.registeredSince
-	}
+	env.AddressCurrent = ks.cluster.addressCheck()
 	env.Unled = ks.cluster.unled.Store
 	c := ks.opt.Config.Cluster
 	env.Others = len(c.Routes) > 0 || c.URL != "" || !strings.HasSuffix(c.Listen, ":0") // others may dial a fixed port

@@ -35,6 +35,7 @@ func (ca clusterAdmin) Cluster() (admin.ClusterStatus, error) {
 		ID: image.ClusterID, Asked: ca.opt.Config.Name, Controller: b.ControllerNode(), Headless: ca.cluster.headless(), Epoch: int64(image.Epoch),
 		Topics: len(image.Topics()), Partitions: image.Partitions(), Leaderless: []string{}, Behind: []string{}, Moves: []admin.Move{},
 		Failed: firstFailed(b.Problems(b.Node())), ThrottleBytesPerSecond: throttleOf(image),
+		Generation: image.Lineage().Current(), Fence: image.Fence(),
 	}
 	for _, founder := range image.Founders {
 		if _, came := image.Broker(founder); !came {

@@ -45,6 +45,9 @@ func (d deployments) Supervise(s *service.Service) error { return s.Start(d.tree
 func (d deployments) control() controller.Ref { return d.cluster.Broker().Controller() }
 
 func (d deployments) Plan(old, t *topologies.Topology) (topologies.Plan, error) {
+	if err := d.cluster.fenceError(); err != nil {
+		return topologies.Plan{}, err
+	}
 	if _, err := d.agentsOf(t); err != nil {
 		return topologies.Plan{}, fmt.Errorf("%w: %w", admin.ErrBadConfig, err)
 	}
@@ -189,6 +192,7 @@ func (d deployments) Shares() []admin.Share {
 			s.Nodes[a.Agent] = append(s.Nodes[a.Agent], admin.Host{Node: a.Node, Name: d.cluster.displayName(b), State: b.State.String(), Epoch: int64(a.Epoch), Waits: a.Waits})
 			ends := slices.Contains(ending, a)
 			switch {
+			case image.Fence().Set() && a.Waits != self:
 			case ends && d.host.emptied(a.Agent):
 				s.Leaving = append(s.Leaving, a.Agent)
 			case ends:
@@ -304,6 +308,7 @@ func (d deployments) Run(ctx context.Context, t *topologies.Topology, agents []s
 func (h *agentHost) runs(here *topologies.Topology) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	delete(h.local, here.Name)
 	if len(here.Agents) == 0 {
 		delete(h.deployed, here.Name)
 	} else {
@@ -311,9 +316,10 @@ func (h *agentHost) runs(here *topologies.Topology) {
 	}
 }
 
-// Yield takes no longer than stopMax, however many agents there are.
+// Yield takes no longer than stopMax, however many agents there are. Under a fence it stops all.
 func (d deployments) Yield(ctx context.Context) (stopped []string) {
-	if d.cluster.leased() {
+	fenced := d.cluster.fence().Set()
+	if d.cluster.leased() && !fenced {
 		return nil
 	}
 	d.host.changing.Lock()
@@ -330,7 +336,7 @@ func (d deployments) Yield(ctx context.Context) (stopped []string) {
 		here := *old
 		here.Agents = nil
 		for _, a := range old.Agents {
-			if stays(kept.Agents, a.Name) {
+			if stays(kept.Agents, a.Name) && !fenced {
 				here.Agents = append(here.Agents, a)
 				continue
 			}

@@ -61,6 +61,7 @@ func (m *membership) meet(system *actor.ActorSystem, clusterTLS func(config.Clus
 		NATS: transport.NATS{Listen: c.Listen, Advertise: c.Advertise, Lines: c.Lines, Routes: c.Routes, URL: c.URL, Credentials: c.Credentials},
 	}
 	o.Registered, o.Copy = m.registeredIncarnation, broker.IsCopy(m.store)
+	o.Rehearsal = m.rehearsal
 	o.Addresses, o.Remember, o.Removed = readAddresses(m.opt.Config), m.saveAddresses, m.removed
 	if o.TLS, err = clusterTLS(c); err != nil {
 		return nil, err

@@ -18,11 +18,12 @@ import (
 // that holds the metadata, and what keeps the node from serving. A standalone node is a cluster of one.
 type membership struct {
 	*base
-	meeting  *meeting // nil: the node is alone
-	broker   atomic.Pointer[broker.Broker]
-	waiting  atomic.Pointer[string] // what Serve waits for; nil when it is done
-	caughtUp atomic.Bool            // the metadata is at least as new as this start of the node
-	unled    atomic.Bool            // those who could take the node in know of nobody who leads
+	meeting   *meeting // nil: the node is alone
+	rehearsal bool     // see broker.IsRehearsal
+	broker    atomic.Pointer[broker.Broker]
+	waiting   atomic.Pointer[string] // what Serve waits for; nil when it is done
+	caughtUp  atomic.Bool            // the metadata is at least as new as this start of the node
+	unled     atomic.Bool            // those who could take the node in know of nobody who leads
 }
 
 // Broker is what serves topics on this node; nil where nothing does.

@@ -15,6 +15,7 @@ import (
 	"github.com/asynkron/protoactor-go/actor"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/actors/broker"
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/persistence"
@@ -124,7 +125,7 @@ func Open(o Options) (*Node, error) {
 	)
 	started := time.Now()
 	b := &base{opt: o, store: store, started: started, incarnation: nextIncarnation(store, started, o.Log)}
-	cluster := &membership{base: b}
+	cluster := &membership{base: b, rehearsal: broker.IsRehearsal(store)}
 	n := &Node{base: b, membership: cluster, clusterAdmin: clusterAdmin{b, cluster}, actorView: actorView{b}, scrub: &scrubService{base: b}}
 	n.nodeSecurity = newSecurity(b, aclConfig, cluster)
 	if err = n.secureAdminAPI(); err == nil && o.Config.Cluster.On() {
@@ -150,7 +151,7 @@ func Open(o Options) (*Node, error) {
 		return nil, errors.Join(err, store.Close())
 	}
 	n.access.Audit = n.audit
-	n.background.services = []startFunc{n.monitorHealth, n.startAfterRestore, n.scrub.start, n.tiering.Start, n.tiering.StartScrub, n.links.Start, n.schemas.start}
+	n.background.services = []startFunc{n.monitorHealth, n.followFence, n.startAfterRestore, n.scrub.start, n.tiering.Start, n.tiering.StartScrub, n.links.Start, n.schemas.start}
 	if n.servesTopics() && !o.Config.Kafka.NoZeroCopy {
 		store.EnableZeroCopy()
 	}

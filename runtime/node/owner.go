@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -139,7 +140,7 @@ func openOwned(c config.Node, o persistence.Options) (*persistence.Store, error)
 			is = is.in(image)
 		}
 	}
-	if err = is.check(c); err == nil && copied {
+	if err = cmp.Or(is.check(c), checkRehearsal(c, store)); err == nil && copied {
 		err = broker.MarkCopied(store)
 	}
 	if err != nil {

@@ -61,6 +61,8 @@ func (n *Node) statusWith(kafka *admin.KafkaStatus) admin.Status {
 	s.DeadLetterQueues = n.deadLetters.Queues()
 	s.Warnings = slices.Concat(faultWarnings(n.chaos.Local), n.accessWarnings(), n.heldPartitions(), n.tierWarnings(), n.linkWarnings(), deadLetterWarnings(s.DeadLetterQueues), stagedWarnings(s.Dir, s.Agents))
 	s.Warnings = append(s.Warnings, n.schemas.warnings()...)
+	s.Warnings = append(s.Warnings, n.notResumed()...)
+	n.reportFence(&s)
 	return s
 }
 

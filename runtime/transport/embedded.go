@@ -109,6 +109,9 @@ func (o *Options) serverOptions() (*server.Options, error) {
 		Name: "sluice", Host: host, Port: int(n), Advertise: o.Advertise, PoolSize: 1, NoAdvertise: true,
 		PingInterval: routePing, MaxPingsOut: 3, Compression: server.CompressionOpts{Mode: server.CompressionOff},
 	}
+	if o.Rehearsal {
+		cluster.Name += "-rehearsal" // servers with different names refuse each other
+	}
 	if n == 0 {
 		cluster.Port = server.RANDOM_PORT
 	}

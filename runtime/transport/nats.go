@@ -59,6 +59,9 @@ func Start(o Options) (*Transport, error) {
 	if o.Subject == "" {
 		o.Subject = "sluice"
 	}
+	if o.Rehearsal {
+		o.Subject += "-rehearsal"
+	}
 	if strings.ContainsAny(o.Subject, " \t\r\n.*>") {
 		return nil, fmt.Errorf("transport: subject %q must be one word without dots or wildcards", o.Subject)
 	}

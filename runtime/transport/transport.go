@@ -63,6 +63,8 @@ type Options struct {
 	Taken func(error)
 	// Copy says that the data directory is a copy, whose original may be running.
 	Copy bool
+	// Rehearsal keeps the node apart from all that are none, wherever its routes lead.
+	Rehearsal bool
 	// Registered returns the incarnation with which a node has last registered in the
 	// cluster, or 0. Earlier ones are refused. It may be nil, and must not block.
 	Registered func(node int32) uint64

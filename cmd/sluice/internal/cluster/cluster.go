@@ -104,16 +104,25 @@ func Health(cmd *cobra.Command, c *admin.Client, form string, wait time.Duration
 	}
 	problems := s.Problems()
 	members := len(slices.DeleteFunc(s.Nodes, func(n admin.ClusterNode) bool { return n.State == "gone" }))
+	warnings := []string{}
+	if s.Fence.Set() && !s.Fence.RefusesWrites() {
+		warnings = append(warnings, s.Fence.String())
+	}
 	if form == "json" {
 		if problems == nil {
 			problems = []string{}
 		}
-		err = cli.WriteJSON(cmd.OutOrStdout(), map[string]any{"healthy": len(problems) == 0, "problems": problems, "nodes": members})
+		err = cli.WriteJSON(cmd.OutOrStdout(), map[string]any{"healthy": len(problems) == 0, "problems": problems, "warnings": warnings, "nodes": members})
 	} else if len(problems) == 0 {
 		_, err = fmt.Fprintf(cmd.OutOrStdout(), "healthy: %s, %s, every replica in sync\n", cli.Plural(members, "node"), cli.Plural(s.Partitions, "partition"))
 	} else {
 		for _, p := range problems {
 			_, _ = fmt.Fprintln(cmd.OutOrStdout(), p)
+		}
+	}
+	if form != "json" {
+		for _, w := range warnings {
+			_, _ = fmt.Fprintln(cmd.OutOrStdout(), "warning:", w)
 		}
 	}
 	if err == nil && len(problems) > 0 {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -12,12 +13,34 @@ import (
 	"github.com/sluicehq/sluice/runtime/backup"
 )
 
-// Restore restores file into dir, or only verifies it if dir is empty.
-func Restore(cmd *cobra.Command, form, file, dir string, o backup.RestoreOptions) error {
-	result := backupJSON{File: file, Dir: dir}
-	var err error
+// restoreJSON is the report of a restore.
+type restoreJSON struct {
+	backupJSON
+	// Older are the backups that were given and not used.
+	Older []string `json:"older,omitempty"`
+	// Unknown says what has not come back.
+	Unknown []string `json:"unknown,omitempty"`
+}
+
+// Restore restores the newest of the files in args into the directory that follows them. With
+// dryRun it only verifies that file.
+func Restore(cmd *cobra.Command, form string, args []string, dryRun bool, o backup.RestoreOptions) (err error) {
+	var result restoreJSON
+	files, dir := filesAndDir(args)
+	if !dryRun {
+		if dir == "" {
+			return &cli.UsageError{Err: fmt.Errorf("name the directory to restore into, or verify the backup with --dry-run\n%s", cli.Hint(cmd))}
+		}
+		result.Dir = dir
+	}
+	if result.File, result.Older, err = newestBackup(files); err != nil {
+		return err
+	}
 	if result.Summary, err = runRestore(cmd, result.File, result.Dir, o); err != nil {
 		return backupError("restore "+result.File, err)
+	}
+	if !dryRun {
+		result.Unknown = []string{"what the node acknowledged after " + result.Taken.Local().Format(time.RFC3339) + " is lost, unless another node, the tier or a standby has it"}
 	}
 	if form == "json" {
 		return cli.WriteJSON(cmd.OutOrStdout(), result)
@@ -52,7 +75,10 @@ func runRestore(cmd *cobra.Command, file, dir string, o backup.RestoreOptions) (
 	return backup.Restore(cmd.Context(), from, dir, o)
 }
 
-func writeRestored(stdout, stderr io.Writer, r backupJSON, encrypt bool) error {
+func writeRestored(stdout, stderr io.Writer, r restoreJSON, encrypt bool) error {
+	for _, file := range r.Older {
+		_, _ = fmt.Fprintf(stderr, "%s is older, and was not read\n", file)
+	}
 	if r.Dir == "" {
 		if r.EncryptionKey != "" && !r.Authenticated {
 			_, _ = fmt.Fprintln(stderr, "only checksums were verified; pass --encryption-key-file to prove that the backup is unchanged and can be decrypted")
@@ -63,11 +89,16 @@ func writeRestored(stdout, stderr io.Writer, r backupJSON, encrypt bool) error {
 	if _, err := fmt.Fprintf(stdout, "restored %s to %s: %s\n", r.File, r.Dir, describeBackup(r.Summary)); err != nil {
 		return err
 	}
+	for _, text := range r.Unknown {
+		_, _ = fmt.Fprintln(stdout, "unknown:", text)
+	}
 	next := "start the node with its old settings and --data " + r.Dir
 	if encrypt {
 		next += ", and with --encryption-key-file"
 	}
 	switch {
+	case r.Rehearsal:
+		next += ", but with addresses of its own; as a rehearsal it runs no topologies, and meets only nodes that were restored with --rehearse"
 	case r.Clustered:
 		next += "; it catches up with a running cluster, or waits until all nodes of a restored one are started. " +
 			"Before you restore a whole cluster, sluice restore --check FILE... names what its backups lack"

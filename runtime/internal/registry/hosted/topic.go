@@ -62,6 +62,9 @@ func (t topic) leastReplicas() int16 {
 
 // create waits for the first write, so that a link can bring the topic until then.
 func (t topic) create(ctx context.Context) error {
+	if err := t.checkFence(); err != nil {
+		return err
+	}
 	if t.metadata() != nil {
 		return nil
 	}
@@ -199,4 +202,12 @@ func await(ctx context.Context, start func(done func(error))) error {
 	case <-ctx.Done():
 		return fmt.Errorf("a majority of the replicas of %s did not answer in time", registry.Topic)
 	}
+}
+
+// checkFence refuses a write to a fenced cluster.
+func (t topic) checkFence() error {
+	if fence := t.Broker().Controller().Image().Fence(); fence.RefusesWrites() {
+		return registry.Refuse(registry.NotPermitted, "The cluster is fenced: %s", fence.Why)
+	}
+	return nil
 }

@@ -103,6 +103,8 @@ func (w *writer) refresh(ctx context.Context) error {
 	return nil
 }
 
+// origin counts the node's own restore too: one that begins no generation may still take the
+// topic's only replica back.
 func (w *writer) origin(is *controller.Topic) (registry.Origin, error) {
 	restored, err := w.topic.Store.Restored()
 	image := w.topic.Broker().Controller().Image()
@@ -156,6 +158,9 @@ func (w *writer) lead(ctx context.Context) (t term, state *registry.State, err e
 	}
 	if t.ref.Config().Mirror != partition.NotMirror {
 		return t, nil, registry.Refuse(registry.NotPermitted, "Topic %s is a mirror; register at its source, or run sluice link promote", is.Name)
+	}
+	if err := w.topic.checkFence(); err != nil {
+		return t, nil, err
 	}
 	if err := w.checkAlone(ctx, is); err != nil {
 		return t, nil, err

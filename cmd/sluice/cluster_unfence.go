@@ -1,0 +1,39 @@
+package main
+
+import (
+	"github.com/sluicehq/sluice/cmd/sluice/internal/cli"
+	"github.com/sluicehq/sluice/cmd/sluice/internal/nodeflags"
+	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/spf13/cobra"
+)
+
+func newClusterUnfence() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "unfence --accept-loss",
+		Short: "Let a fenced cluster go on after its successor is lost",
+		Long: `A cluster that has learned of a newer copy of itself takes no writes and runs no topologies.
+If that copy is permanently lost, this lifts the fence and begins a new generation. What only
+the copy had is lost. If it still runs, fail back instead: otherwise both would take writes.
+
+Without --accept-loss it only says why the cluster is fenced.`,
+		Example: `  sluice cluster unfence
+  sluice cluster unfence --accept-loss`,
+		Args: cobra.NoArgs,
+	}
+	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
+	accept := cmd.Flags().Bool("accept-loss", false, "go on without the data that only the newer copy had")
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		c, err := client()
+		if err != nil {
+			return err
+		}
+		generation, err := c.Unfence(cmd.Context(), admin.Unfence{AcceptLoss: *accept})
+		if err != nil {
+			return err
+		}
+		o := cli.Outcomes(cmd, *form)
+		o.Did(generation, "the cluster is not fenced, and is in %s", generation)
+		return o.End()
+	}
+	return cmd
+}

@@ -1,0 +1,69 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+
+	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/lineage"
+)
+
+type (
+	// Generation is a stretch of a cluster's history without a restore, failover or forced recovery.
+	Generation = lineage.Generation
+	// Fence keeps a cluster from acting as the current one.
+	Fence = lineage.Fence
+)
+
+// CauseFenced is the cause of the NodeProblem that each node of a fenced cluster has.
+const CauseFenced = "cluster_fenced"
+
+// Unfence asks to lift a fence whose cause is gone for good.
+type Unfence struct {
+	// AcceptLoss gives up what only the other side has. Without it the request is refused.
+	AcceptLoss bool `json:"acceptLoss"`
+}
+
+// check returns why fence cannot be lifted, or nil.
+func (q Unfence) check(fence Fence) error {
+	var next string
+	switch {
+	case fence.By == "tier":
+		next = "the tier has set this fence, so run sluice restore --from-tier, or sluice restore --take-over-tier"
+	case fence.By == broker.RehearsalFence().By:
+		next = "a rehearsal cannot become the cluster, so restore again without --rehearse"
+	case !q.AcceptLoss:
+		next = "if the other side is lost for good, pass --accept-loss to go on without what only it has"
+	default:
+		return nil
+	}
+	return fmt.Errorf("%w: %s; %s", ErrBadConfig, fence, next)
+}
+
+func (s *Server) clusterUnfence(w http.ResponseWriter, r *http.Request) {
+	var q Unfence
+	if read(w, r, &q) {
+		generation, err := s.unfence(r.Context(), q)
+		conclude(w, generation, err)
+	}
+}
+
+func (s *Server) unfence(ctx context.Context, q Unfence) (Generation, error) {
+	status, err := s.o.Node.Cluster()
+	b := s.node.Broker()
+	if err != nil || b == nil || !status.Fence.Set() {
+		return status.Generation, err
+	}
+	if err := q.check(status.Fence); err != nil {
+		return Generation{}, err
+	}
+	err = b.Controller().BeginGeneration(ctx, controller.NewGeneration{Cause: lineage.Recovery}, &Fence{})
+	return b.Controller().Image().Lineage().Current(), err
+}
+
+// Unfence lifts the cluster's fence, if it has one, and returns the generation in which it goes on.
+func (c *Client) Unfence(ctx context.Context, q Unfence) (Generation, error) {
+	return post[Generation](ctx, c, "/api/v1/cluster/unfence", q)
+}
