@@ -93,6 +93,8 @@ func (p *part) preparePass(compacting *supervise.Work, c partitionlog.Compaction
 	p.stateMu.RLock()
 	aborted := p.state.Aborted(r.From, r.To)
 	p.stateMu.RUnlock()
+	c.Cuts = new(p.cuts())
+	aborted = c.Cuts.Abort(aborted, r.From, r.To)
 	producer := func(id int64) (partitionlog.Producer, bool) {
 		p.stateMu.RLock()
 		defer p.stateMu.RUnlock()

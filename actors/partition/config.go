@@ -36,6 +36,8 @@ type Config struct {
 	Retired bool
 	// Mirror says whether a link owns the partition.
 	Mirror MirrorMode
+	// Cuts are hidden from all readers; nil if the topic has none.
+	Cuts *TopicCuts
 	// Compression is compression.type, with its levels.
 	Compression Compression
 	// MaxDecompressedRecord is max.decompressed.message.bytes; 0: no limit.

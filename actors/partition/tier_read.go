@@ -99,6 +99,11 @@ func (r Ref) ReadCached(from, to record.Offset, limit int, buf []byte, files *pe
 
 // AbortedIn is Aborted over both tiers. Unless wait is set, it may fail with tiered.ErrPending.
 func (r Ref) AbortedIn(from, to record.Offset, wait bool) ([]partitionlog.Aborted, error) {
+	list, err := r.abortedByMarkers(from, to, wait)
+	return r.p.cuts().Abort(list, from, to), err
+}
+
+func (r Ref) abortedByMarkers(from, to record.Offset, wait bool) ([]partitionlog.Aborted, error) {
 	// Under one lock: the records may have been evicted since they were read.
 	r.p.stateMu.RLock()
 	list, local := r.p.state.Aborted(from, to), r.p.state.Start()
@@ -151,6 +156,9 @@ func (r Ref) findInBothTiers(log *persistence.Log, ts int64, findLocal func() (p
 			}
 		}
 		return t.Since(ts, local, func(b record.Batch) bool {
+			if r.p.cuts().Hide(b.BaseOffset()) {
+				return true
+			}
 			first, found := partitionlog.FirstInBatch(b, ts, h.Start)
 			if found {
 				f, ok = first, true

@@ -36,6 +36,16 @@ const MirrorKind = "mirror"
 type MirrorPolicy struct {
 	State   State `json:"state"`
 	Standby bool  `json:"standby,omitempty"`
+	// Cuts are by partition, ascending. They describe this cluster's logs, in every State.
+	Cuts map[int32][]Cut `json:"cuts,omitempty"`
+}
+
+// Cut is the stored form of partitionlog.Cut.
+type Cut struct {
+	From  int64           `json:"from"`
+	To    int64           `json:"to"`
+	Epoch int32           `json:"epoch"`
+	Open  map[int64]int64 `json:"open,omitempty"`
 }
 
 // LinkSettings are what a user chooses, apart from credentials.

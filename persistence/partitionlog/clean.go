@@ -28,6 +28,7 @@ type Cleaner struct {
 	now     int64
 	last    func(id int64) (Producer, bool)
 	aborted []Aborted // by their first offsets
+	cuts    Cuts
 	txns    txnWalk
 	keep    []bool
 	// unreadable are the batches that Clean has kept because it cannot read them.
@@ -67,7 +68,7 @@ func newCleaner(mapBytes int, producer func(int64) (Producer, bool), aborted []A
 
 // Begin begins a walk over the batches from from on.
 func (c *Cleaner) Begin(from record.Offset) {
-	c.txns = txnWalk{aborted: map[int64]bool{}, committed: map[int64]bool{}, ends: map[int64]record.Offset{}}
+	c.txns = txnWalk{cuts: c.cuts, aborted: map[int64]bool{}, committed: map[int64]bool{}, ends: map[int64]record.Offset{}}
 	for _, a := range c.aborted {
 		if a.Last >= from {
 			c.txns.rest = append(c.txns.rest, a)
@@ -250,6 +251,7 @@ func (c *Cleaner) filterRecords(b record.Batch, records []byte, hold bool, buf [
 
 // txnWalk follows the transactions of a log from batch to batch.
 type txnWalk struct {
+	cuts      Cuts
 	rest      []Aborted      // not yet begun
 	aborted   map[int64]bool // begun and aborted: whether a batch was seen
 	committed map[int64]bool // begun and committed, as far as batches were seen
@@ -258,13 +260,16 @@ type txnWalk struct {
 }
 
 // skips takes the data batch b into account, and says whether compaction learns
-// nothing from it: a marker, or part of an aborted transaction.
+// nothing from it: a marker, or part of a cut or of an aborted transaction.
 func (w *txnWalk) skips(b record.Batch) bool {
 	if b.Control() {
 		w.endedEmpty(b)
 		return true
 	}
 	w.begin(b.LastOffset())
+	if w.cuts.Hide(b.BaseOffset()) {
+		return true
+	}
 	if !b.Transactional() {
 		return false
 	}

@@ -33,6 +33,8 @@ type Compaction struct {
 	// KeepDeletesFrom is the Raft index from which on expired tombstones and markers
 	// stay, because a replica needs them; 0: none do.
 	KeepDeletesFrom uint64
+	// Cuts, if not nil, are removed, and supersede nothing.
+	Cuts *Cuts
 }
 
 func (c Compaction) keepsDeletes(e persistence.Entry) bool {
@@ -199,6 +201,9 @@ func (c Compaction) Prepare(ctx context.Context, l *persistence.Log, r Range, pr
 func (c Compaction) PrepareWith(ctx context.Context, l *persistence.Log, r Range, producer func(id int64) (Producer, bool), aborted []Aborted, now int64) (*Pass, error) {
 	run := &passRun{Compaction: c, log: l, cleaner: newCleaner(c.mapBytes(), producer, aborted, c.DeleteRetention, now)}
 	defer run.closeSpill()
+	if c.Cuts != nil {
+		run.cleaner.cuts = *c.Cuts
+	}
 	p := &Pass{Range: r, Slot: c.Slot, log: l}
 	learned, err := run.learn(ctx, p)
 	if err != nil {
