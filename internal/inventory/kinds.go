@@ -91,6 +91,7 @@ var kinds = []Kind{
 	{Name: Node, Scope: Local},
 	{Name: Drain, Scope: Local},
 	{Name: Placement, Scope: Local},
+	{Name: "link-contact", Scope: Local},
 	{Name: "tier", Scope: Local, Secret: true},
 	{Name: "tier-topic", Scope: Local},
 	{Name: "tier-restored", Scope: Local},

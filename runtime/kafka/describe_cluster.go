@@ -43,6 +43,9 @@ func (h *clusterHandler) describeCluster(r *request) {
 	if req.IncludeClusterAuthorizedOperations {
 		resp.ClusterAuthorizedOperations = clusterOperations
 	}
+	if h.hearStandby(r, req, resp) {
+		return
+	}
 	if !h.answerLink(r, req, resp) {
 		answerWithSchema(r, req, resp)
 	}

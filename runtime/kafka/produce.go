@@ -47,7 +47,11 @@ type produceHandler struct {
 func (h *produceHandler) produce(r *request) {
 	p := produces.Get().(*produce)
 	p.handler, p.request = h, r
-	if err := p.walk(); err != nil {
+	err := r.awaitStandbys()
+	if err == nil {
+		err = p.walk()
+	}
+	if err != nil {
 		p.discard()
 		r.refuse(err)
 		return

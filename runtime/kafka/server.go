@@ -61,6 +61,8 @@ type Options struct {
 	Registry interface {
 		Relay(ctx context.Context, principal, host, path string) schema.Relayed
 	}
+	// Standbys may be nil.
+	Standbys Standbys
 	// TLS encrypts the listener's connections; nil: plaintext.
 	TLS *TLS
 	// Certificates reloads the node's keystores when a client asks for that; nil refuses it.

@@ -18,6 +18,7 @@ import (
 	"github.com/sluicehq/sluice/actors/group"
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/runtime/admin"
+	"github.com/sluicehq/sluice/runtime/internal/link"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/runtime/internal/security"
 	"github.com/sluicehq/sluice/runtime/internal/tiering"
@@ -43,6 +44,7 @@ type kafkaService struct {
 	memory   *kafka.Memory
 	tiering  *tiering.Service // nil without a tier
 	schemas  *schemaService
+	standbys *link.Standbys
 	peers    *peerhttp.Network // shares the tunnel of agentAccess
 	// agentAccess is set before the node has a broker, and not used without one.
 	agentAccess *agentAccess
@@ -57,6 +59,7 @@ type kafkaService struct {
 func newKafkaService(b *base, cluster *membership, sec *nodeSecurity) *kafkaService {
 	ks := &kafkaService{base: b, cluster: cluster, security: sec, quotas: kafka.NewQuotas(), memory: kafka.NewMemory(b.opt.Config.Memory.WithDefaults().Budget)}
 	ks.peers = ks.newPeers()
+	ks.standbys = link.NewStandbys(link.Env{Broker: cluster.Broker, Peers: ks.peers, Log: b.opt.Log})
 	return ks
 }
 
@@ -193,7 +196,7 @@ func (ks *kafkaService) listen(ctx context.Context, s *serving) (*serving, error
 	var first string
 	var places, needUsers []string
 	for i, l := range listeners {
-		o, err := ks.security.listenerOptions(l, ks.serverOptions(s.broker, kafka.Options{Listener: l.Name}))
+		o, err := ks.security.listenerOptions(l, ks.serverOptions(s.broker, kafka.Options{Listener: l.Name, Standbys: ks.standbys}))
 		if err != nil {
 			return nil, fmt.Errorf("listener %s: %w", security.ListenerName(l.Name), err)
 		}

@@ -184,7 +184,7 @@ func nextIncarnation(store *persistence.Store, now time.Time, log *slog.Logger) 
 // waits for as many others as are needed, until ctx ends; Status says for whom.
 func (n *Node) Serve(ctx context.Context) error {
 	if n.servesTopics() {
-		if err := n.startInOwnCluster(ctx, n.startBroker); err != nil {
+		if err := n.standbys.Start(ctx, func() error { return n.startInOwnCluster(ctx, n.startBroker) }); err != nil {
 			return err
 		}
 	}

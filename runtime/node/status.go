@@ -60,6 +60,7 @@ func (n *Node) statusWith(kafka *admin.KafkaStatus) admin.Status {
 	}
 	s.DeadLetterQueues = n.deadLetters.Queues()
 	s.Warnings = slices.Concat(faultWarnings(n.chaos.Local), n.accessWarnings(), n.heldPartitions(), n.tierWarnings(), n.linkWarnings(), deadLetterWarnings(s.DeadLetterQueues), stagedWarnings(s.Dir, s.Agents))
+	s.Warnings = append(s.Warnings, n.standbyWarnings()...)
 	s.Warnings = append(s.Warnings, n.schemas.warnings()...)
 	s.Warnings = append(s.Warnings, n.notResumed()...)
 	n.reportFence(&s)

@@ -88,7 +88,7 @@ standby's topologies. It lists how far each partition was behind when it last sa
 }, {
 	use: "reverse NAME", short: "Follow the sluice cluster that has taken over from this one",
 	long: `Turns the topics that the other cluster has promoted into mirrors of it. Records that it never got
-are saved in a topic TOPIC.cut-N, and their topic is copied again from the start.
+are saved in a topic TOPIC.cut-N, and the copy goes on from where the two parted. It lifts the fence.
 Without --from it uses the settings of the promoted link NAME.`,
 	examples: [2]string{"main --from west1:9092", "main"},
 	flags:    []func(*invocation){withSettings},
@@ -107,7 +107,8 @@ committed records to the source, and commits the groups' offsets there.`,
 }, {
 	use: "allow-standby PRINCIPAL", short: "Let a standby copy this cluster's users and topologies",
 	long: `Run it on the source. The principal can then read every user's SCRAM verifier, and every deployed
-topology with the secrets in its text. User:ANONYMOUS is everybody who reaches an open listener.`,
+topology with the secrets in its text, and fence this cluster by a failover.
+User:ANONYMOUS is everybody who reaches an open listener.`,
 	examples: [2]string{"User:standby", "User:standby --revoke"},
 	flags: []func(*invocation){func(in *invocation) {
 		in.cmd.Flags().BoolVar(&in.q.Revoke, "revoke", false, "take the permission back")

@@ -1,0 +1,95 @@
+package link
+
+import (
+	"context"
+	"errors"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+)
+
+const (
+	// A source that starts waits for a notice, so noticeEvery is part of its start time.
+	noticeEvery   = 500 * time.Millisecond
+	noticeTimeout = 3 * time.Second
+	// loginBackoff keeps refused logins from filling the source's log.
+	loginBackoff = 5 * time.Second
+	// noticeGenerations keeps a notice below the size limit of its request.
+	noticeGenerations = 40
+)
+
+// notifySource sends a standby's notices until ctx ends. Each of the source's addresses has its own
+// loop, so that a dead one delays no other.
+func (s *Service) notifySource(ctx context.Context, run *service.Run, l linkmeta.Link) {
+	if !l.Standby {
+		return
+	}
+	for address := range strings.SplitSeq(l.From, ",") {
+		one := l
+		one.From = address
+		run.Start(func() {
+			for run.Proceed() && ctx.Err() == nil {
+				pause := noticeEvery
+				if errors.Is(s.notifyBroker(ctx, run, one), kerr.SaslAuthenticationFailed) {
+					pause = loginBackoff
+				}
+				sleep(ctx, pause)
+			}
+		})
+	}
+}
+
+// notifyBroker sends notices until one fails. The sync loop reports a source that does not answer.
+func (s *Service) notifyBroker(ctx context.Context, run *service.Run, l linkmeta.Link) error {
+	source, err := connectSource(l)
+	if err != nil {
+		return err
+	}
+	defer source.close()
+	for ; run.Proceed() && ctx.Err() == nil; sleep(ctx, noticeEvery) {
+		if s.view().Fence().Kind == lineage.Rehearsal {
+			continue
+		}
+		if err := source.notify(ctx, s.noticeOf(l)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *cluster) notify(ctx context.Context, n linkmeta.Notice) error {
+	ctx, cancel := context.WithTimeout(ctx, noticeTimeout)
+	defer cancel()
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.UnknownTags.Set(linkmeta.NoticeTag, linkmeta.JSON(n))
+	_, err := req.RequestWith(ctx, c.SeedBrokers()[0])
+	return err
+}
+
+func (s *Service) noticeOf(l linkmeta.Link) linkmeta.Notice {
+	view := s.view()
+	n := linkmeta.Notice{Source: l.Cluster, Cluster: view.ClusterID, Link: l.Name, Lineage: view.Lineage()}
+	n.Promoted = l.State == linkapi.Stopping || l.State == linkapi.Promoted
+	n.Ahead = !n.Promoted && s.isAhead(l)
+	if extra := len(n.Lineage) - noticeGenerations; extra > 0 {
+		n.Lineage = slices.Delete(n.Lineage, 1, 1+extra)
+	}
+	for _, b := range view.Brokers {
+		if b.Host != "" && (n.Address == "" || b.Node == s.Broker().Node()) {
+			n.Address = net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
+		}
+	}
+	return n
+}
+
+func (s *Service) isAhead(linkmeta.Link) bool { return false }

@@ -1,0 +1,49 @@
+package kafka
+
+import (
+	"encoding/json"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/runtime/internal/acl"
+	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+)
+
+// Standbys is how a node learns that a standby has taken over. Its methods may block for seconds.
+type Standbys interface {
+	// Hear takes the notice of an allowed standby.
+	Hear(linkmeta.Notice)
+	// AwaitStart returns nil once a node that starts has had its chance to hear one.
+	AwaitStart() error
+}
+
+// hearStandby answers a request with a notice that counts, and reports whether it was one.
+func (h *clusterHandler) hearStandby(r *request, req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) bool {
+	var text []byte
+	req.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == linkmeta.NoticeTag {
+			text = value
+		}
+	})
+	var n linkmeta.Notice
+	standbys := r.conn.server.o.Standbys
+	if standbys == nil || json.Unmarshal(text, &n) != nil || !n.Concerns(h.image(), resp.ClusterID) {
+		return false
+	}
+	if !linkmeta.MayFence(h.image(), string(r.client.aclClient().Principal), r.may(acl.Alter, acl.Cluster, acl.ClusterName)) {
+		return false
+	}
+	r.background(func() {
+		standbys.Hear(n)
+		r.answer(resp)
+	})
+	return true
+}
+
+// awaitStandbys holds a write up while the node may be an old primary that does not know it yet.
+func (r *request) awaitStandbys() error {
+	if standbys := r.conn.server.o.Standbys; standbys != nil {
+		return standbys.AwaitStart()
+	}
+	return nil
+}
