@@ -20,7 +20,7 @@ func newCluster() *cobra.Command {
 		Example: `  sluice cluster info
   sluice cluster drain n2 --server http://127.0.0.1:8485`,
 	}
-	cmd.AddCommand(newClusterInfo(), newClusterHealth(), newClusterDrain(), newClusterRemove(), newClusterAdd(), newClusterMove(), newClusterBalance(), newClusterThrottle(), newClusterRecover(), newClusterUnfence())
+	cmd.AddCommand(newClusterInfo(), newClusterHealth(), newClusterInventory(), newClusterDrain(), newClusterRemove(), newClusterAdd(), newClusterMove(), newClusterBalance(), newClusterThrottle(), newClusterRecover(), newClusterUnfence())
 	return cmd
 }
 
@@ -72,6 +72,39 @@ node has a failing actor or stalled work. Otherwise it prints one line per probl
 			return err
 		}
 		return cluster.Health(cmd, c, *form, *wait)
+	}
+	return cmd
+}
+
+func newClusterInventory() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "inventory",
+		Short: "List the state that backups, the tier and a standby carry",
+		Long: `Shows the cluster's generations and its fence, and counts its topics, configs, group offsets, users,
+ACLs, topologies and other items. With -o json it lists each item with a digest of its value, so
+that you can compare a rehearsal or a standby with the original. Records are not included, nor are
+schemas, which are records of _schemas. A standby lists its copies of topologies and hosts as
+link-item, and gets the transactional ids when it takes over.
+
+It shows no secret, but a digest can confirm a guess at a weak one. Only administrators may run it.`,
+		Example: `  sluice cluster inventory
+  sluice cluster inventory --server ./rehearsal -o json`,
+		Args: cobra.NoArgs,
+	}
+	form, client := cli.WithOutput(cmd), nodeflags.WithServer(cmd)
+	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
+		c, err := client()
+		if err != nil {
+			return err
+		}
+		inventory, err := c.Inventory(cmd.Context())
+		if err != nil {
+			return err
+		}
+		if *form == "json" {
+			return cli.WriteJSON(cmd.OutOrStdout(), inventory)
+		}
+		return cluster.WriteInventory(cmd.OutOrStdout(), inventory)
 	}
 	return cmd
 }

@@ -62,6 +62,8 @@ func (s *Server) table() []route {
 		{"POST " + dlqPath + "/cancel", httpauth.Admin, s.dlqCancel},
 		{"GET /api/v1/acl/check", httpauth.Reader, s.checkACL},
 		{"GET /api/v1/cluster", httpauth.Reader, s.cluster},
+		// Not for readers: a digest confirms a guess at a secret.
+		{"GET " + inventoryPath, httpauth.Admin, s.clusterInventory},
 		{"POST /api/v1/cluster/drain", httpauth.Admin, s.clusterDrain},
 		{"POST /api/v1/cluster/move", httpauth.Admin, s.clusterMove},
 		{"POST /api/v1/cluster/balance", httpauth.Admin, s.clusterBalance},

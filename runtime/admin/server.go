@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/tap"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/admin/internal/clusterstate"
@@ -56,6 +57,8 @@ type Options struct {
 	Access *httpauth.Guard
 	// Kafka makes the clients of the routes for topics and groups; nil without a broker.
 	Kafka *localclient.Factory
+	// Metadata returns the cluster's current metadata. Without it no inventory is served.
+	Metadata func(context.Context) (*controller.Image, error)
 	// Links mirrors other clusters; nil offers none.
 	Links *link.Service
 	// Agent finds a running agent of Node. Without it no component can be paused.

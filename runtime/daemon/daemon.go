@@ -185,6 +185,7 @@ func open(ctx context.Context, o Options) (_ *Daemon, err error) {
 		Node: keyedNode{d.node, d.keys, d.fleet}, Deployments: d.deploys, Log: d.o.Log, Insecure: c.InsecurePublic, Hosts: httpHosts(c), Backup: d.node.Backup,
 		Diagnostics: debug, Authorizer: d.node.Authorizer(), Access: d.node.AdminAccess(), Kafka: d.node.LocalClients(), Taps: d.node.Taps(), Agent: d.node.Agent,
 		PartitionMetrics: c.PartitionMetrics, Tier: d.node.Tiering(), Links: d.node.Links(), Fleet: d.fleet.service, EdgeHost: d.o.Join, Schemas: d.node.Schemas(),
+		Metadata: d.node.Metadata,
 	})
 	return d, nil
 }

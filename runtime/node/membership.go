@@ -2,6 +2,7 @@ package node
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -28,6 +29,18 @@ type membership struct {
 
 // Broker is what serves topics on this node; nil where nothing does.
 func (m *membership) Broker() *broker.Broker { return m.broker.Load() }
+
+// Metadata returns the cluster's metadata, with every change that was made before the call.
+func (m *membership) Metadata(ctx context.Context) (*controller.Image, error) {
+	b := m.Broker()
+	if b == nil {
+		return nil, admin.ErrStarting
+	}
+	if err := b.Controller().CatchUp(ctx); err != nil {
+		return nil, err
+	}
+	return b.Controller().Image(), nil
+}
 
 // ClusterID is the id of the cluster that the node is in; "" without a broker.
 func (m *membership) ClusterID() string {

@@ -1,0 +1,114 @@
+// Package digests lists a cluster's inventory without its values, so that two copies can be compared.
+package digests
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/inventory"
+	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/runtime/internal/coordinated"
+)
+
+// Inventory is all that copies of a cluster carry, apart from records.
+type Inventory struct {
+	Lineage lineage.Lineage `json:"lineage"`
+	Fence   lineage.Fence   `json:"fence,omitzero"`
+	Items   []InventoryItem `json:"items"`
+}
+
+// InventoryItem is one entry. Two clusters have the same Digest if they have the same value.
+type InventoryItem struct {
+	Kind   string `json:"kind"`
+	Name   string `json:"name"`
+	Digest string `json:"digest"`
+}
+
+// The kinds besides those of package inventory.
+const (
+	topicConfig     = "topic-config"
+	topologyHistory = "topology-history"
+	groupOffsets    = "group-offsets"
+	transactionalID = "transactional-id"
+)
+
+const digestBytes = 8
+
+func item(kind, name string, value []byte) InventoryItem {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%q %q %s", kind, name, value))
+	return InventoryItem{Kind: kind, Name: name, Digest: hex.EncodeToString(sum[:digestBytes])}
+}
+
+// Read asks the coordinators for what image lacks. It fails rather than leave something out.
+func Read(ctx context.Context, image *controller.Image, client *kgo.Client) (Inventory, error) {
+	groups, err := coordinated.Groups(ctx, client)
+	if err != nil {
+		return Inventory{}, err
+	}
+	ids, err := coordinated.TransactionalIDs(ctx, client)
+	if err != nil {
+		return Inventory{}, err
+	}
+	items := []InventoryItem{}
+	for _, i := range image.Items() {
+		items = append(items, ofItem(i)...)
+	}
+	for _, t := range image.Topics() {
+		items = append(items, ofTopic(t)...)
+	}
+	for _, g := range groups {
+		items = append(items, ofGroup(g)...)
+	}
+	for _, id := range ids {
+		items = append(items, item(transactionalID, id, nil)) // a copy gives it a new producer id
+	}
+	slices.SortFunc(items, func(a, b InventoryItem) int {
+		return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(a.Name, b.Name))
+	})
+	return Inventory{Lineage: image.Lineage(), Fence: image.Fence(), Items: items}, nil
+}
+
+// ofItem lists what a topology runs apart from its history, to which a promotion adds versions.
+func ofItem(i inventory.Item) []InventoryItem {
+	var history []controller.Deployment
+	if i.Kind != inventory.Topology || json.Unmarshal(i.Value, &history) != nil || len(history) == 0 {
+		return []InventoryItem{item(i.Kind, i.Name, i.Value)}
+	}
+	items := []InventoryItem{item(topologyHistory, i.Name, i.Value)}
+	if text := history[len(history)-1].Text; text != "" {
+		items = append(items, item(i.Kind, i.Name, []byte(text)))
+	}
+	return items
+}
+
+// ofTopic leaves out the replicas, which each cluster places itself.
+func ofTopic(t *controller.Topic) []InventoryItem {
+	if inventory.RoleOf(t.Name) == inventory.Internal {
+		return nil
+	}
+	items := []InventoryItem{item(inventory.Topic, t.Name, fmt.Append(nil, len(t.Partitions)))}
+	for key, value := range t.Configs {
+		items = append(items, item(topicConfig, t.Name+" "+key, []byte(value)))
+	}
+	return items
+}
+
+// ofGroup returns an item for each topic that the group has offsets in.
+func ofGroup(g coordinated.Group) (items []InventoryItem) {
+	byTopic := map[string][]byte{}
+	for _, o := range g.Offsets {
+		byTopic[o.Topic] = fmt.Appendf(byTopic[o.Topic], "%v %d %d %q\n", g.Share, o.Partition, o.Offset, o.Metadata)
+	}
+	for topic, offsets := range byTopic {
+		items = append(items, item(groupOffsets, g.Name+" "+topic, offsets))
+	}
+	return items
+}
