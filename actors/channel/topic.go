@@ -48,6 +48,3 @@ func topicSnapshot(stats topicreader.Stats) Snapshot {
 		Held: stats.Lag, Size: stats.Lag,
 	}
 }
-
-// RewindTopicState takes a topic channel's stored positions back to where a copy of its topics ends.
-var RewindTopicState = topicreader.Rewind

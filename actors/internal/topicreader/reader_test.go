@@ -3,7 +3,6 @@ package topicreader
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -375,34 +374,5 @@ func TestAnAgedLogIsDeliveredAndLeavesNoLag(t *testing.T) {
 	s.State() // waits for a commit of the watcher
 	if at := c.open(r).Position()[0]; at != int64(log.End) {
 		t.Errorf("the next session begins at %d, want %d", at, log.End)
-	}
-}
-
-func TestARewindCountsInAStateTopicThatEndsInAGap(t *testing.T) {
-	key := source{}.offsetKey()
-	log := [][]byte{
-		must(json.Marshal(entry{Version: entryVersion, Claim: true})),
-		must(json.Marshal(entry{Version: entryVersion, Seq: 1, Set: map[string][]byte{key: []byte("9")}})),
-		nil,
-	}
-	records := func(yield func(int64, []byte) bool) {
-		for offset, value := range log {
-			if !yield(int64(offset), value) {
-				return
-			}
-		}
-	}
-	log = append(log, Rewind(records, map[[16]byte][]int64{{}: {4}})...)
-	state := journalState{values: map[string][]byte{}}
-	for offset, value := range records {
-		if value == nil {
-			continue
-		}
-		if err := state.apply(offset, value); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if got := string(state.values[key]); got != "4" {
-		t.Errorf("the position is %s, want 4", got)
 	}
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/servertext"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
@@ -32,6 +33,8 @@ type cluster struct {
 	admin *kadm.Client
 	dial  dialer
 	id    string // the cluster id that it must have; "" is any
+	// hidesCommits keeps a link from being denied, and audited, on every pass.
+	hidesCommits bool
 	// byName fetches from topics that have no id.
 	byName      func() (*kgo.Client, error)
 	closeByName func()
@@ -118,7 +121,8 @@ type sourceTopic struct {
 	err      error
 }
 
-// topics lists the topics that the client may describe, without internal ones.
+// topics lists the topics that the client may describe, without internal ones. It returns the id
+// of the wrong cluster too.
 func (c *cluster) topics(ctx context.Context) (all map[string]sourceTopic, clusterID string, err error) {
 	var resp *kmsg.MetadataResponse
 	err = askAnyBroker(ctx, func(ctx context.Context) (err error) {
@@ -132,7 +136,7 @@ func (c *cluster) topics(ctx context.Context) (all map[string]sourceTopic, clust
 		clusterID = *resp.ClusterID
 	}
 	if c.id != "" && clusterID != c.id {
-		return nil, "", fmt.Errorf("the address leads to cluster %.40q, and the link is to %q; correct it with sluice link update --from", clusterID, c.id)
+		return nil, clusterID, fmt.Errorf("the address leads to cluster %.40q, and the link is to %q; correct it with sluice link update --from", clusterID, c.id)
 	}
 	all = map[string]sourceTopic{}
 	for _, t := range resp.Topics {
@@ -164,6 +168,34 @@ func (c *cluster) export(ctx context.Context, q linkmeta.ExportRequest) (e linkm
 		}
 	})
 	return e, err
+}
+
+// descendsFrom reports whether the cluster has replaced one with that lineage, under another id.
+func (c *cluster) descendsFrom(ctx context.Context, l lineage.Lineage) bool {
+	e, err := c.export(ctx, linkmeta.ExportRequest{Brief: true})
+	return err == nil && !e.Fence.Set() && e.Lineage.Compare(l) == lineage.Descendant
+}
+
+// commits returns linkmeta.Source.Commits.
+func (c *cluster) commits(ctx context.Context) (sum int64) {
+	if c.hidesCommits {
+		return 0
+	}
+	const topic = "__consumer_offsets"
+	req := kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new(topic)}}}
+	resp, err := req.RequestWith(ctx, c)
+	if err != nil || len(resp.Topics) != 1 {
+		return 0
+	}
+	c.hidesCommits = resp.Topics[0].ErrorCode == kerr.TopicAuthorizationFailed.Code
+	ends, err := c.list(ctx, highWatermark, partitionsOf(mirror{linkmeta.Mirror{Topic: topic}, len(resp.Topics[0].Partitions)}))
+	if err != nil {
+		return 0
+	}
+	for _, end := range ends {
+		sum += end
+	}
+	return sum
 }
 
 // unlessUnsupported drops the error of a broker that lacks an API. franz-go does not export its own.

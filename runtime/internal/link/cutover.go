@@ -3,6 +3,7 @@ package link
 import (
 	"cmp"
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"maps"
@@ -13,7 +14,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 
 const (
@@ -56,12 +59,11 @@ func waiting(s *session) linkapi.LinkResult {
 // drain adds a problem for each reason not to promote yet.
 func drain(ctx context.Context, s *session, q linkapi.LinkRequest) error {
 	s.progress("checking that the source has stopped")
-	topics, err := s.readSource(ctx)
-	if err != nil {
-		return fmt.Errorf("%w; sluice link failover needs no source", err)
-	}
-	if err := cmp.Or(planTopics(ctx, s, topics).apply(ctx, s), syncItems(ctx, s)); err != nil {
+	p := s.newPass()
+	if err := p.run(ctx); errors.Is(err, errOlder) {
 		return err
+	} else if err != nil {
+		return fmt.Errorf("%w; sluice link failover needs no source", err)
 	}
 	mirrors, err := chosen(s.mirrors(), q.Topics)
 	if err != nil {
@@ -80,19 +82,12 @@ func drain(ctx context.Context, s *session, q linkapi.LinkRequest) error {
 	if err != nil {
 		return atSource("read offsets", err)
 	}
-	reports, _ := s.askLeaders(ctx, PeerRequest{Link: s.link.Name})
+	if len(s.problems) == 0 {
+		releaseQuiet(ctx, p, ends)
+	}
+	p.askCopy(ctx)
 	for _, m := range mirrors {
-		err := allReported(reports, m)
-		for _, id := range partitionsOf(m) {
-			switch r := reports[id]; {
-			case err != nil:
-			case r.Progress.Problem != "":
-				err = fmt.Errorf("partition %d: %s", id.Index, r.Progress.Problem)
-			case r.End != ends[id] || r.Stable != r.End || !r.Progress.Checked:
-				err = fmt.Errorf("partition %d is still being copied: offset %d of %d", id.Index, r.Stable, ends[id])
-			}
-		}
-		s.fail(m.Topic, err)
+		s.fail(m.Topic, m.undrained(p.copied.reports, ends))
 	}
 	if len(s.problems) > 0 {
 		return nil
@@ -101,12 +96,35 @@ func drain(ctx context.Context, s *session, q linkapi.LinkRequest) error {
 		return err
 	}
 	s.addRecorded(s.view(), s.link.Name, func(topic string) bool { return wanted(topic) && s.view().mirrors[topic].State == linkapi.Mirroring })
-	return settleGroups(ctx, s, groups, mirrors, q.AllowActive) // after the reports, so that no offset is cut to a shorter log
+	err = settleGroups(ctx, s, groups, mirrors, q.AllowActive) // after the reports, so that no offset is cut to a shorter log
+	p.state.checkpoints.pending = nil                          // they are older than these offsets
+	if err == nil && len(s.problems) == 0 && len(q.Topics) == 0 {
+		p.state.checkpoints.point = p.next.at
+	}
+	return err
+}
+
+// releaseQuiet copies the positions and trims of topics that rest at ends, even if the link's others lag.
+func releaseQuiet(ctx context.Context, p *pass, ends offsets) {
+	c := checkpoint{starts: maps.Clone(p.next.starts), positions: offsets{}, ends: offsets{}}
+	c.starts.keepThoseOf(ends)
+	for id, end := range ends {
+		if holdsPositions(id.Topic) {
+			c.positions[id] = end
+		} else {
+			c.ends[id] = end
+		}
+	}
+	p.askCopy(ctx)
+	if c.waitsFor(p.copied) == nil {
+		p.release(ctx, &c)
+		awaitCopy(ctx, p.session, c.positions)
+	}
 }
 
 // awaitUndeploy keeps a topology from running in both clusters.
 func awaitUndeploy(ctx context.Context, s *session) error {
-	if s.export.Secrets == nil {
+	if s.export.Secrets == nil || s.export.Fence.Set() { // a fenced cluster runs none
 		return nil
 	}
 	running := false
@@ -139,57 +157,8 @@ func awaitQuiet(ctx context.Context, s *session, c *cluster, where string, mirro
 	if err := cmp.Or(err1, err2, err3, err4, err5); err != nil {
 		return nil, nil, err
 	}
-	for _, id := range ids {
-		if ends[id] != endsBefore[id] {
-			s.fail(id.Topic, fmt.Errorf("producers still write %s; stop them", where))
-		} else if stable[id] != ends[id] {
-			s.fail(id.Topic, fmt.Errorf("a transaction is open %s, until its producer ends it or it times out", where))
-		}
-	}
-	for name, g := range groups {
-		if before := groupsBefore[name]; !allowActive && (g.active || before == nil || !maps.Equal(before.commits, g.commits)) {
-			s.fail("", fmt.Errorf("group %s still consumes %s; stop it, or pass --allow-active-groups to let it repeat records", name, where))
-		}
-	}
+	s.addActivity(activity{ends: endsBefore, groups: groupsBefore}, activity{ends, stable, groups}, where, allowActive)
 	return ends, groups, nil
-}
-
-func failover(ctx context.Context, s *session, q linkapi.LinkRequest) (linkapi.LinkResult, error) {
-	before, _ := s.Status(ctx, s.link.Name) // the fetchers forget the source's ends when they stop
-	suspects := s.view().suspects(s.link.Name)
-	r, err := cutOver(ctx, s, q.Topics, true)
-	if err == nil && before.State == linkapi.Promoted {
-		err = deployTopologies(ctx, s)
-	}
-	if err != nil {
-		return r, err
-	}
-	wanted, _ := linkapi.Filter(q.Topics, nil) // cutOver has compiled them
-	s.addRecorded(s.view(), s.link.Name, wanted)
-	for _, p := range before.Partitions {
-		if m := s.view().mirrors[p.Topic]; wanted(p.Topic) && p.State != linkapi.Promoted {
-			p.State, p.End, p.Problem = m.State, offsetAt(m.Ends, p.Partition), ""
-			p.Lag = lagOf(p)
-			r.Partitions = append(r.Partitions, p)
-		}
-	}
-	for _, p := range s.syncOf(s.link.Name).report().problems {
-		if p.topic != "" && wanted(p.topic) {
-			s.note("%s, before the failover: %s", p.topic, p.text)
-		}
-	}
-	for _, p := range suspects {
-		if wanted(p.id.Topic) {
-			s.note("%s: keys that were deleted at the source may be back; delete them again here", p.id)
-		}
-	}
-	s.note("each partition lacks its lag, and whatever the source accepted after it was last seen")
-	if before.Synced.IsZero() {
-		s.note("it is not known when group offsets were last copied; groups repeat what they read since")
-	} else {
-		s.note("group offsets are from %s or later; groups repeat what they read since", before.Synced.UTC().Format(time.RFC3339))
-	}
-	return r, nil
 }
 
 // cutOver decides that the topics become writable, all of the link's if patterns is empty, and waits
@@ -207,7 +176,10 @@ func cutOver(ctx context.Context, s *session, patterns []string, failover bool) 
 		err = stopMirrors(ctx, s, mirrors, failover)
 	case s.link.State != linkapi.Stopping && (s.link.State != linkapi.Promoted || len(s.mirrors(linkapi.Frozen)) > 0):
 		s.link.State, s.link.Failover = linkapi.Stopping, failover
-		err = s.save(ctx)
+		if s.link.Standby {
+			s.link.Generation = rand.Text()
+		}
+		err = s.save(ctx, s.followedSource().Change(s.link.Name))
 	}
 	if err != nil {
 		return r, err
@@ -216,6 +188,7 @@ func cutOver(ctx context.Context, s *session, patterns []string, failover bool) 
 		if err := advanceCutover(ctx, s); err != nil {
 			return err
 		}
+		mirrors = slices.DeleteFunc(mirrors, func(m mirror) bool { return s.view().mirrors[m.Topic].Link != s.link.Name })
 		writable, _ := s.askLeaders(ctx, PeerRequest{Link: s.link.Name, Step: linkapi.Promoted})
 		return allReported(writable, mirrors...)
 	})
@@ -223,6 +196,10 @@ func cutOver(ctx context.Context, s *session, patterns []string, failover bool) 
 		return r, fmt.Errorf("the cut-over is decided, and goes on by itself, but not all topics are writable yet: %w", err)
 	}
 	noteFences(s, mirrors)
+	r.Point = s.followedSource().Point
+	if current := s.view().Lineage().Current(); current.ID == s.link.Generation {
+		r.Generation = current.Number
+	}
 	r.Summary = fmt.Sprintf("%s now writable here", countOf(mirrors))
 	return r, nil
 }
@@ -233,10 +210,11 @@ func countOf(mirrors []mirror) string {
 
 func stopMirrors(ctx context.Context, s *session, mirrors []mirror, failover bool) error {
 	var changes []controller.ObjectChange
+	source := s.followedSource()
+	endsKnown := s.syncOf(s.link.Name).report().ends != nil
 	for _, m := range mirrors {
 		if m.State == linkapi.Mirroring || m.State == linkapi.Frozen {
-			m.State, m.Failover = linkapi.Stopping, failover
-			changes = append(changes, m.Change())
+			changes = append(changes, m.stopping(failover, m.offsetGap(time.Now(), source, endsKnown)).Change())
 		}
 	}
 	return s.put(ctx, changes...)
@@ -245,6 +223,12 @@ func stopMirrors(ctx context.Context, s *session, mirrors []mirror, failover boo
 // advanceCutover takes every topic whose cut-over is decided as far as its partitions allow.
 func advanceCutover(ctx context.Context, s *session) error {
 	if s.link.State == linkapi.Stopping {
+		if err := beginGeneration(ctx, s); err != nil {
+			return err
+		}
+		if err := handOverMirrors(ctx, s); err != nil {
+			return err
+		}
 		if err := stopMirrors(ctx, s, s.mirrors(), s.link.Failover); err != nil {
 			return err
 		}
@@ -253,10 +237,7 @@ func advanceCutover(ctx context.Context, s *session) error {
 	if err != nil || s.link.State != linkapi.Stopping {
 		return err
 	}
-	if err := rewindChannels(ctx, s); err != nil {
-		return err
-	}
-	if err := deployTopologies(ctx, s); err != nil {
+	if err := takeOver(ctx, s); err != nil {
 		return err
 	}
 	s.link.State = linkapi.Promoted
@@ -281,13 +262,18 @@ func advanceMirrors(ctx context.Context, s *session, from, to linkapi.State) (st
 			stuck = err
 			continue
 		}
-		if m.State = to; from == linkapi.Stopping {
-			m.Generation, m.Starts, m.Ends, m.Stable = m.Generation+1, nil, nil, nil
+		m.State = to
+		if from == linkapi.Stopping {
+			m = m.stopped(reports, s.syncOf(s.link.Name).report().ends)
 			for _, id := range partitionsOf(m) {
 				r := reports[id]
-				if m.Ends, m.Stable, producer = append(m.Ends, r.End), append(m.Stable, r.Stable), max(producer, r.Producer); r.Stable < r.End {
+				producer = max(producer, r.Producer)
+				if r.Stable < r.End {
 					s.note("%s: the transactions that were open, from offset %d on, are aborted", id, r.Stable)
 				}
+			}
+			if err := fitScaling(ctx, s, m); err != nil {
+				return err
 			}
 		}
 		changes = append(changes, m.Change())
@@ -298,6 +284,16 @@ func advanceMirrors(ctx context.Context, s *session, from, to linkapi.State) (st
 		}
 	}
 	return cmp.Or(s.put(ctx, changes...), stuck)
+}
+
+// fitScaling keeps groups from waiting for a seal behind the end of the copy.
+func fitScaling(ctx context.Context, s *session, m mirror) error {
+	if t, ok := s.view().Topic(m.Topic); ok {
+		if history, changed := fitSeals(t.Generations, m.Stable); changed {
+			return putItem(ctx, s.control(), inventory.Item{Kind: inventory.Scaling, Name: m.Topic, Value: linkmeta.JSON(history)})
+		}
+	}
+	return nil
 }
 
 func plural(n int, noun string) string {

@@ -14,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/task"
+	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 
@@ -200,6 +201,7 @@ func (f *fetcher) round(ctx context.Context, source *cluster, claimed []*followe
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+	doubts := sync.OnceValues(func() (doubt, error) { return f.doubt(ctx, source) })
 	var appends task.Group
 	var refused []*follower
 	for i, p := range claimed {
@@ -212,13 +214,13 @@ func (f *fetcher) round(ctx context.Context, source *cluster, claimed []*followe
 			p.fail(atSource("fetch", kerr.ErrorForCode(a.ErrorCode)))
 		default:
 			appends.Start(func() {
-				if err := p.take(ctx, source, positions[i], a); err != nil {
+				if err := p.take(ctx, source, doubts, positions[i], a); err != nil {
 					p.fail(err)
 				}
 			})
 		}
 	}
-	f.relocate(ctx, source, refused)
+	f.relocate(ctx, source, doubts, refused)
 	appends.Wait()
 	for i, a := range answers {
 		if a != nil && a.HighWatermark > int64(claimed[i].HighWatermark()) {
@@ -230,8 +232,20 @@ func (f *fetcher) round(ctx context.Context, source *cluster, claimed []*followe
 	return len(claimed), behind
 }
 
+// doubts asks the source at most once in a round, and only if a follower cannot decide by itself.
+type doubts func() (doubt, error)
+
+func (f *fetcher) doubt(ctx context.Context, source *cluster) (doubt, error) {
+	followed := linkmeta.FindSource(f.view().Image, f.link.Name)
+	if len(followed.Lineage) == 0 {
+		return doubt{}, nil
+	}
+	e, err := source.export(ctx, linkmeta.ExportRequest{Brief: true, Since: followed.Progress})
+	return doubtAbout(followed, e), cmp.Or(atSource("describe the cluster", err), unusable(e))
+}
+
 // relocate finds out why the source has refused the followers' offsets.
-func (f *fetcher) relocate(ctx context.Context, source *cluster, refused []*follower) {
+func (f *fetcher) relocate(ctx context.Context, source *cluster, doubts doubts, refused []*follower) {
 	var ids []partition.ID
 	for _, p := range refused {
 		ids = append(ids, p.ID())
@@ -242,7 +256,7 @@ func (f *fetcher) relocate(ctx context.Context, source *cluster, refused []*foll
 		p.checked = time.Time{}
 		err := atSource("list offsets", cmp.Or(startErr, endErr))
 		if err == nil {
-			err = p.outOfRange(ctx, starts[p.ID()], ends[p.ID()])
+			err = p.outOfRange(ctx, doubts, starts[p.ID()], ends[p.ID()])
 		}
 		if err != nil {
 			p.fail(err)
@@ -260,4 +274,20 @@ func (f *fetcher) throttle(ctx context.Context, bytes int) {
 	f.paidUntil = time.Now().Add(wait)
 	f.throttleMu.Unlock()
 	sleep(ctx, wait)
+}
+
+// release lets the followers do what a checkpoint allows.
+func (f *fetcher) release(ctx context.Context, list []release) error {
+	followers := map[partition.ID]*follower{}
+	for _, p := range f.all() {
+		followers[p.ID()] = p
+	}
+	return cmp.Or(concurrently(list, func(r release) error {
+		p := followers[r.ID]
+		if p == nil {
+			return nil
+		}
+		p.released.Store(r.End)
+		return p.FollowStart(ctx, record.Offset(r.Start))
+	})...)
 }

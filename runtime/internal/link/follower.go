@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -20,32 +18,19 @@ import (
 	"github.com/sluicehq/sluice/persistence/record"
 )
 
-// recheckAfter is the pause in fetching after which the source may have restarted unnoticed.
-const recheckAfter = 10 * time.Second
+// gapBatchesMax is how many batches without records a follower looks back over: those of a few restores.
+const gapBatchesMax = 2048
 
-const recopy = "delete the topic here to copy it again, or keep it with sluice link failover --topics"
-
-// errDiverged stops a partition: committed records cannot be taken back.
-var errDiverged = errors.New("the source was truncated or recreated, or this log was restored; " + recopy)
-
-// follower copies one partition during one of its leader epochs. The log end is its only checkpoint.
+// follower copies one partition during one of its leader epochs. The log end is all that it stores.
 type follower struct {
 	partition.MirrorRef
-	of    *fetcher
-	route atomic.Pointer[route] // nil while the source has no leader for it
+	of       *fetcher
+	route    atomic.Pointer[route] // nil while the source has no leader for it
+	released atomic.Int64          // see release.End
 
-	// claimed is held by the fetch loop that uses the fields below.
+	// claimed is held by the fetch loop that uses the cursor.
 	claimed sync.Mutex
-	next    record.Offset // the log end when the fetch was sent
-	// last is the log's last batch, while it has to be compared with the source's.
-	last        record.Batch
-	checked     time.Time // when the source last continued this log; zero after an error
-	checkedAt   route
-	sourceStart int64 // to fetch from, after the source has refused a lower offset
-	diverged    bool
-	retryAt     time.Time
-	caughtUp    time.Time
-	flagged     bool // as unverified, since it last caught up
+	cursor
 
 	mu     sync.Mutex
 	report progress
@@ -53,16 +38,19 @@ type follower struct {
 
 // progress is what a follower tells others.
 type progress struct {
-	SourceEnd int64
-	Seen      time.Time
-	Checked   bool // the source has continued this log
-	Problem   string
-	Since     time.Time // of Problem
+	SourceEnd  int64
+	Seen       time.Time
+	Checked    bool // the source has continued this log
+	CheckedAgo time.Duration
+	checkedAt  time.Time
+	Diverged   bool
+	Problem    string
 }
 
 func (f *follower) progress() progress {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.report.CheckedAgo = time.Since(f.report.checkedAt)
 	return f.report
 }
 
@@ -77,9 +65,6 @@ func (f *follower) mirror() mirror { return f.of.view().mirrors[f.ID().Topic] }
 func (f *follower) setProblem(err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if f.report.Problem == "" {
-		f.report.Since = time.Now()
-	}
 	if f.report.Problem = ""; err != nil {
 		f.report.Problem = describe(err)
 	}
@@ -87,124 +72,111 @@ func (f *follower) setProblem(err error) {
 
 // fail has the log compared with the source again, a little later.
 func (f *follower) fail(err error) {
-	f.checked, f.retryAt = time.Time{}, time.Now().Add(reconcileEvery)
-	if errors.Is(err, partition.ErrNotLeader) || errors.Is(err, partition.ErrFencedLeaderEpoch) || errors.Is(err, context.Canceled) {
+	if !f.failed(time.Now(), err) {
 		return
 	}
-	f.diverged = f.diverged || errors.Is(err, errDiverged)
 	f.setProblem(err)
-	f.retryAt = f.retryAt.Add(min(time.Since(f.progress().Since)/4, 3*time.Second))
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.report.Diverged = f.diverged
+}
+
+// limit is the offset up to which the follower may copy.
+func (f *follower) limit() int64 {
+	if holdsPositions(f.ID().Topic) {
+		return f.released.Load()
+	}
+	return math.MaxInt64
+}
+
+func (f *follower) rules() followRules {
+	m := f.mirror()
+	kept, _ := strconv.ParseInt(m.config(f.of.Service, "delete.retention.ms"), 10, 64) // it was checked
+	return followRules{
+		link: f.of.link, mirror: m, index: f.ID().Index, limit: f.limit(), compacted: m.compacted(f.of.Service),
+		tombstones: period.Tombstones.Of(time.Duration(min(kept, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond),
+	}
 }
 
 // position says where to fetch. After anything that may have changed the source's log, that is at
-// the last batch that both sides should have.
-func (f *follower) position(ctx context.Context, to route) (position, error) {
+// the last records that both sides should have.
+func (f *follower) position(ctx context.Context, to route) (at position, err error) {
 	if err := f.RaiseEpoch(ctx, to.epoch); err != nil {
-		return position{}, err
+		return at, err
 	}
-	f.next, f.last = f.HighWatermark(), nil
-	from := f.next
-	if (to != f.checkedAt || time.Since(f.checked) > recheckAfter) && f.next > max(f.LogStart(), record.Offset(f.sourceStart)) {
-		data, err := f.Read(f.next-1, f.next, 1, nil)
-		if err == nil {
-			f.last, _, err = record.Split(data)
-		}
+	f.start, f.stable, f.next = f.LogStart(), f.LastStable(), f.HighWatermark()
+	f.last = nil
+	if f.mustCompare(time.Now(), to) {
+		f.last, err = f.lastRecords()
+	}
+	return position{f.ID(), to, f.fetchOffset()}, err
+}
+
+// lastRecords returns the last batch that the source should have too, and a gap only if there is no other.
+func (f *follower) lastRecords() (last record.Batch, err error) {
+	floor := max(f.start, record.Offset(f.sourceStart))
+	for n, end := 0, f.next; n < gapBatchesMax && end > floor; n++ {
+		data, err := f.Read(end-1, f.next, 1, nil)
 		if err != nil {
-			return position{}, err
+			return nil, err
 		}
-		from = max(f.last.BaseOffset(), f.LogStart())
+		b, _, err := record.Split(data)
+		if err != nil || !isGap(b) {
+			return b, err
+		}
+		if last == nil {
+			last = b
+		}
+		end = b.BaseOffset()
 	}
-	return position{f.ID(), to, max(int64(from), f.sourceStart)}, nil
+	return last, nil
 }
 
 // take appends what the source has answered.
-func (f *follower) take(ctx context.Context, source *cluster, at position, answer *kmsg.FetchResponseTopicPartition) error {
+func (f *follower) take(ctx context.Context, source *cluster, doubts doubts, at position, answer *kmsg.FetchResponseTopicPartition) error {
 	batches, err := split(answer.RecordBatches)
 	if err != nil {
 		return atSource("read a batch", err)
 	}
-	if answer.LogStartOffset >= 0 && answer.LogStartOffset < f.sourceStart {
-		f.sourceStart = 0 // a new leader has more
-		return nil
+	got := fetched{at.offset, answer.LogStartOffset, answer.HighWatermark, batches}
+	step, err := f.answered(time.Now(), f.rules(), got)
+	if err != nil || step.again {
+		return err
 	}
-	if f.last != nil {
-		if len(batches) == 0 && answer.HighWatermark > at.offset {
-			return nil // the response had no room for it
-		}
-		if err := f.compare(ctx, source, batches, answer.HighWatermark); err != nil {
+	if step.explain {
+		if err := f.explainMissing(ctx, source, doubts); err != nil {
 			return err
 		}
-		f.diverged = false
 	}
-	if f.diverged { // and the source has deleted the batch that showed it
-		return errDiverged
+	if step.flag {
+		if err := unverified.record(ctx, f.of.Service, f.ID(), mayHaveMissedDeletes+"; run sluice link verify"); err != nil {
+			return err
+		}
 	}
-	batches = slices.DeleteFunc(batches, func(b record.Batch) bool { return b.LastOffset() < f.next })
-	end := f.next
-	if answer.HighWatermark == at.offset { // an empty log keeps its offsets too
-		end = record.Offset(at.offset)
-	}
-	if err := f.flagMissedDeletes(ctx, batches); err != nil {
+	if err := f.Copy(ctx, f.next, step.batches, step.end); err != nil {
 		return err
 	}
-	if err := f.Copy(ctx, f.next, batches, end); err != nil {
+	if err := f.FollowStart(ctx, step.start); err != nil {
 		return err
 	}
-	if err := f.FollowStart(ctx, record.Offset(answer.LogStartOffset)); err != nil {
-		return err
-	}
-	f.checked, f.checkedAt, f.last = time.Now(), at.route, nil
-	if int64(f.HighWatermark()) >= answer.HighWatermark {
-		f.caughtUp, f.flagged = f.checked, false
-	}
+	f.appended(time.Now(), at.route, step)
 	f.mu.Lock()
 	f.report.Checked = true
+	f.report.checkedAt = f.report.Seen
+	f.report.Diverged = false
 	f.mu.Unlock()
-	if stable := int64(f.LastStable()); int64(f.HighWatermark()) >= answer.HighWatermark && stable < min(answer.LastStableOffset, answer.HighWatermark) {
+	if stable := int64(f.LastStable()); step.caughtUp && stable < min(answer.LastStableOffset, answer.HighWatermark) {
 		err = fmt.Errorf("the transaction at offset %d stays open: the source has compacted its marker away; %s", stable, recopy)
 	}
 	f.setProblem(err)
 	return nil
 }
 
-// flagMissedDeletes asks for a verify if the source may have dropped tombstones or markers that
-// belong to records which are here.
-func (f *follower) flagMissedDeletes(ctx context.Context, batches []record.Batch) error {
-	if f.flagged || f.next == f.LogStart() || !thinned(f.next, batches) {
-		return nil
-	}
-	m := f.mirror()
-	kept, _ := strconv.ParseInt(m.config(f.of.Service, "delete.retention.ms"), 10, 64) // it was checked
-	kept = period.Tombstones.Of(time.Duration(min(kept, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond).Milliseconds()
-	if !m.compacted(f.of.Service) || time.Now().UnixMilli()-max(m.Created, f.caughtUp.UnixMilli()) < kept {
-		return nil
-	}
-	err := unverified.record(ctx, f.of.Service, f.ID(), mayHaveMissedDeletes+"; run sluice link verify")
-	f.flagged = err == nil
-	return err
-}
-
-// compare checks that the source still has the log's last batch, or has compacted it.
-func (f *follower) compare(ctx context.Context, source *cluster, batches []record.Batch, sourceEnd int64) error {
-	if sourceEnd < int64(f.next) {
-		return f.shorter(sourceEnd)
-	}
-	found := false
-	for _, b := range batches {
-		if b.BaseOffset() >= f.next || isGap(b) {
-			continue
-		}
-		same, different, extra, err := overlap(f.last, b)
-		if err != nil {
-			return err
-		}
-		// Each replica of the source compacts on its own, so a new leader may have more.
-		if found = found || same > 0; different > 0 || extra > 0 && !f.mirror().compacted(f.of.Service) {
-			return fmt.Errorf("the source has other records at offset %d: %w", b.BaseOffset(), errDiverged)
-		}
-	}
-	if found || f.last.Blank() || f.last.LeaderEpoch() < 0 {
-		return nil
+// explainMissing returns nil if the source has compacted the log's last batch away.
+func (f *follower) explainMissing(ctx context.Context, source *cluster, doubts doubts) error {
+	d, err := doubts()
+	if err != nil {
+		return err
 	}
 	id := f.ID()
 	ends, err := source.admin.OffsetForLeaderEpoch(ctx, kadm.OffsetForLeaderEpochRequest{id.Topic: {id.Index: f.last.LeaderEpoch()}})
@@ -212,52 +184,30 @@ func (f *follower) compare(ctx context.Context, source *cluster, batches []recor
 	if err = errors.Join(err, end.Err); err != nil {
 		return atSource("look up a leader epoch", err)
 	}
-	if end.EndOffset < int64(f.next) {
-		return fmt.Errorf("leader epoch %d ends at offset %d at the source, and at %d here: %w", f.last.LeaderEpoch(), end.EndOffset, f.next, errDiverged)
-	}
-	return nil
-}
-
-func (f *follower) shorter(sourceEnd int64) error {
-	return fmt.Errorf("the source ends at offset %d, and the copy at %d: %w", sourceEnd, f.next, errDiverged)
+	return f.checkMissing(d, end.EndOffset)
 }
 
 // outOfRange goes on after the source, which holds [start, end), has refused an offset.
-func (f *follower) outOfRange(ctx context.Context, start, end int64) error {
-	if end < int64(f.next) {
-		return f.shorter(end)
+func (f *follower) outOfRange(ctx context.Context, doubts doubts, start, end int64) error {
+	d, err := doubts()
+	if err != nil {
+		return err
 	}
-	if missed := max(int64(f.next), offsetAt(f.mirror().Starts, f.ID().Index)); start > missed {
-		if err := f.acceptGap(ctx, missed, start); err != nil {
+	step, err := f.refused(f.rules(), d, start, end)
+	if err != nil {
+		return err
+	}
+	if step.gap != "" {
+		f.of.Log.Warn("link skips offsets", "link", f.of.link.Name, "partition", f.ID().String(), "reason", step.gap)
+		if err := skipped.record(ctx, f.of.Service, f.ID(), step.gap); err != nil {
 			return err
 		}
 	}
-	if start > int64(f.next) && f.next > 0 {
+	if step.clear {
 		if err := f.Clear(ctx); err != nil {
 			return err
 		}
 	}
 	f.sourceStart = start
 	return nil
-}
-
-// acceptGap decides on the offsets [from, to), which the source has deleted.
-func (f *follower) acceptGap(ctx context.Context, from, to int64) error {
-	gap, link := fmt.Sprintf("the source deleted offsets %d to %d before they were copied", from, to-1), f.of.link
-	switch {
-	case f.diverged:
-		return errDiverged
-	case purgedByOwner(f.ID().Topic):
-		return nil
-	case !link.SkipGaps && f.next > 0: // an empty log has nothing to lose by going on
-		return errors.New(gap + "; go on without them with sluice link update " + link.Name + " --skip-gaps")
-	}
-	f.of.Log.Warn("link skips offsets", "link", link.Name, "partition", f.ID().String(), "reason", gap)
-	return skipped.record(ctx, f.of.Service, f.ID(), gap)
-}
-
-// purgedByOwner reports whether the topic's only reader deletes what it no longer needs, as Kafka
-// Streams and topic channels do.
-func purgedByOwner(topic string) bool {
-	return strings.HasSuffix(topic, "-repartition") || strings.HasPrefix(topic, statePrefix)
 }

@@ -8,14 +8,15 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/runtime/internal/coordinated"
+	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 
 // group is a consumer, streams or share group in one cluster.
@@ -39,13 +40,21 @@ func (g *group) empty() *group {
 	return &group{name: g.name, protocol: g.protocol, commits: map[partition.ID]commit{}}
 }
 
+// groupFilter selects the link's groups. A standby also has those of log channels.
+func groupFilter(l linkmeta.Link) func(string) bool {
+	wanted, _ := linkapi.Filter(l.Groups, nil) // checkSettings has compiled them
+	return func(name string) bool {
+		return wanted(name) && !slices.Contains(l.Skip, "groups") || l.Standby && inventory.RoleOf(name) == inventory.Events
+	}
+}
+
 // readGroups returns the link's groups in c that have offsets for mirrors. With an error they may not be all.
 func readGroups(ctx context.Context, s *session, c *cluster, mirrors []mirror) (map[string]*group, error) {
 	groups := map[string]*group{}
-	if s.skips("groups") || len(mirrors) == 0 {
+	if s.skips("groups") && !s.link.Standby || len(mirrors) == 0 {
 		return groups, nil
 	}
-	wanted, _ := linkapi.Filter(s.link.Groups, nil) // checkSettings has compiled them
+	wanted := groupFilter(s.link)
 	idle := func(state string) bool { return strings.EqualFold(state, "Empty") || strings.EqualFold(state, "Dead") }
 	listed, err := c.admin.ListGroups(ctx)
 	var stateless []string // brokers before 2.6 list no states
@@ -107,49 +116,22 @@ func fetchCommits(ctx context.Context, c *cluster, groups map[string]*group) (fa
 }
 
 func fetchShareCommits(ctx context.Context, c *cluster, g *group) error {
-	req := kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: g.name}}}
-	resp, err := req.RequestWith(ctx, c)
-	if err != nil {
-		return err
-	}
-	for _, described := range resp.Groups {
-		err = cmp.Or(err, kerr.ErrorForCode(described.ErrorCode))
-		for _, t := range described.Topics {
-			for _, p := range t.Partitions {
-				g.commits[partition.ID{Topic: t.Topic, Index: p.Partition}], err = commit{offset: p.StartOffset}, cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
-			}
-		}
+	list, err := coordinated.Group{Name: g.name, Share: true}.Fetch(ctx, c.Client)
+	for _, o := range list {
+		g.commits[partition.ID{Topic: o.Topic, Index: o.Partition}] = commit{offset: o.Offset}
 	}
 	return err
 }
 
-// commitTo writes the group's offsets without leader epochs, which every client accepts.
-func (g *group) commitTo(ctx context.Context, c *cluster) (err error) {
-	var all kadm.Offsets
+func (g *group) commitTo(ctx context.Context, c *cluster) error {
+	all := coordinated.Group{Name: g.name, Share: g.protocol == shareProtocol}
 	for id, at := range g.commits {
-		all.Add(kadm.Offset{Topic: id.Topic, Partition: id.Index, At: at.offset, LeaderEpoch: -1, Metadata: at.metadata})
+		all.Offsets = append(all.Offsets, coordinated.Offset{Topic: id.Topic, Partition: id.Index, Offset: at.offset, Metadata: at.metadata})
 	}
-	if g.protocol != shareProtocol {
-		err = c.admin.CommitAllOffsets(ctx, g.name, all)
-	} else {
-		altered, failed := c.admin.AlterShareGroupOffsets(ctx, g.name, all)
-		err = cmp.Or(failed, altered.Error())
-	}
-	if err != nil {
+	if err := all.Commit(ctx, c.Client); err != nil {
 		return fmt.Errorf("commit the offsets of group %s: %w", g.name, err)
 	}
 	return nil
-}
-
-// syncGroups copies committed offsets as far as the records are here.
-func syncGroups(ctx context.Context, s *session, mirrors []mirror) error {
-	asked, state := time.Now(), s.syncOf(s.link.Name)
-	groups, err := readGroups(ctx, s, s.source, mirrors)
-	if err = cmp.Or(atSource("read group offsets", err), copyCommits(ctx, s, groups)); err != nil || s.skips("groups") {
-		return err
-	}
-	state.locked(func() { state.last.synced = asked })
-	return dropDeletedCommits(ctx, s, groups)
 }
 
 // dropDeletedCommits deletes the offsets that the link has written, and the source no longer has.
@@ -220,6 +202,37 @@ func settleGroups(ctx context.Context, s *session, groups map[string]*group, mir
 	return err
 }
 
+// commitPlanner decides which of the source's offsets to commit here.
+type commitPlanner struct {
+	link    linkmeta.Link
+	mirrors map[string]mirror
+	reports map[partition.ID]replicaReport
+}
+
+// plan returns the offsets to commit. It adds to written those that are equal, and sets theirs.ahead.
+func (p commitPlanner) plan(theirs, ours *group, written offsets) (update *group, err error) {
+	update = ours.empty()
+	for id, want := range theirs.commits {
+		report, led := p.reports[id]
+		have, has := ours.commits[id]
+		want.offset = min(want.offset, report.End)
+		// An offset goes back only if the source surely has the group's last word.
+		mayRewind := theirs.active || p.link.Standby || p.link.Reversed || have.offset == written[id]
+		switch m := p.mirrors[id.Topic]; {
+		case m.State != linkapi.Mirroring || int(id.Index) >= m.partitions:
+		case !led:
+			err = fmt.Errorf("the offsets of group %s wait for a leader of %s", theirs.name, id)
+		case has && have == want:
+			written[id] = want.offset
+		case has && have.offset > want.offset && !mayRewind:
+			theirs.ahead = true
+		default:
+			update.commits[id] = want
+		}
+	}
+	return update, err
+}
+
 func copyCommits(ctx context.Context, s *session, groups map[string]*group) error {
 	if len(groups) == 0 {
 		return nil
@@ -236,27 +249,13 @@ func copyCommits(ctx context.Context, s *session, groups map[string]*group) erro
 	view, written := s.view(), s.syncOf(s.link.Name).committed
 	var updates []*group
 	for name, local := range here {
-		update := local.empty()
 		if written[name] == nil {
 			written[name] = offsets{}
 		}
-		for id, want := range groups[name].commits {
-			report, led := reports[id]
-			have, has := local.commits[id]
-			// An offset goes back only if the source surely has the group's last word.
-			mayRewind := groups[name].active || s.link.Standby || s.link.Reversed || have.offset == written[name][id]
-			switch want.offset = min(want.offset, report.End); {
-			case view.mirrors[id.Topic].State != linkapi.Mirroring:
-			case !led:
-				failed = fmt.Errorf("the offsets of group %s wait for a leader of %s", name, id)
-			case has && have == want:
-				written[name][id] = want.offset
-			case has && have.offset > want.offset && !mayRewind:
-				groups[name].ahead = true
-				s.note("group %s has read further here than at the source, and keeps those offsets", name)
-			default:
-				update.commits[id] = want
-			}
+		update, err := commitPlanner{s.link, view.mirrors, reports}.plan(groups[name], local, written[name])
+		failed = cmp.Or(failed, err)
+		if groups[name].ahead {
+			s.note("group %s has read further here than at the source, and keeps those offsets", name)
 		}
 		if len(update.commits) > 0 {
 			updates = append(updates, update)

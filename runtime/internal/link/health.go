@@ -1,13 +1,16 @@
 package link
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/broker"
+	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/actors/service"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
@@ -39,7 +42,9 @@ func (f *findings) err() error {
 	case 1:
 		return errors.New(f.problems[0].String())
 	}
-	return fmt.Errorf("%s (and %d more)", f.problemTexts()[0], len(f.problems)-1)
+	// One of the whole link tends to explain the others.
+	first := slices.MinFunc(f.problems, func(a, b problem) int { return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.text, b.text)) })
+	return fmt.Errorf("%s (and %d more)", first, len(f.problems)-1)
 }
 
 // lag measures in time how far a copy is behind: under a steady load it is always some offsets behind.
@@ -60,31 +65,51 @@ func (l *lag) observe(source progress, end int64) {
 	}
 }
 
+// followerState is one follower at one moment.
+type followerState struct {
+	id  partition.ID
+	end int64
+	progress
+}
+
+// lags has an entry for each partition of the last step.
+type lags map[partition.ID]lag
+
+// step returns the first partition that fails or lags.
+func (known *lags) step(now time.Time, followers []followerState) error {
+	var found findings
+	next := lags{}
+	for _, f := range followers {
+		l, ok := (*known)[f.id]
+		if !ok {
+			l.caughtUp = now
+		}
+		l.observe(f.progress, f.end)
+		next[f.id] = l
+		switch behind := now.Sub(l.caughtUp); {
+		case f.Problem != "":
+			found.problems = append(found.problems, problem{f.id.String(), f.Problem})
+		case behind > lagMax:
+			found.fail(f.id.String(), fmt.Errorf("it is %v behind the source; check the source, the network and the link's throttle", behind.Round(time.Second)))
+		}
+	}
+	*known = next
+	return found.err()
+}
+
 // watch reports the partitions that fail or lag as stalled work, until ctx ends.
 func (f *fetcher) watch(ctx context.Context) {
 	copying := newWork(f.run, "copying the records", f.link.Name)
 	defer copying.Done()
-	var lags map[*follower]lag
+	var known lags
 	for ; ctx.Err() == nil; sleep(ctx, lagEvery) {
-		var found findings
-		next := map[*follower]lag{}
+		var followers []followerState
 		for _, p := range f.all() {
-			l, known := lags[p]
-			if !known {
-				l.caughtUp = time.Now()
-			}
-			progress := p.progress()
-			l.observe(progress, int64(p.HighWatermark()))
-			next[p] = l
-			switch behind := time.Since(l.caughtUp); {
-			case progress.Problem != "":
-				found.problems = append(found.problems, problem{p.ID().String(), progress.Problem})
-			case behind > lagMax:
-				found.fail(p.ID().String(), fmt.Errorf("it is %v behind the source; check the source, the network and the link's throttle", behind.Round(time.Second)))
-			}
+			state := followerState{p.ID(), int64(p.HighWatermark()), p.progress()}
+			state.SourceEnd = min(state.SourceEnd, p.limit()) // link-sync tells of late checkpoints
+			followers = append(followers, state)
 		}
-		lags = next
-		copying.Attempted(found.err())
+		copying.Attempted(known.step(time.Now(), followers))
 	}
 }
 

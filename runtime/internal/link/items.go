@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
@@ -23,6 +24,9 @@ import (
 
 // changesAtOnce is how many small changes are sent concurrently, to share an fsync.
 const changesAtOnce = 64
+
+// transactionalIDsMax bounds those that a standby keeps in its metadata.
+const transactionalIDsMax = 10_000
 
 // sourceItems returns the source's items, and the kinds of which those are all.
 func sourceItems(ctx context.Context, s *session, mirrors []mirror) (items linkmeta.Items, complete []string) {
@@ -51,10 +55,31 @@ func sourceItems(ctx context.Context, s *session, mirrors []mirror) (items linkm
 		return items, complete
 	}
 	maps.Copy(items, s.export.Secrets.Items)
-	if complete = append(complete, linkapi.User, linkapi.Standby); !s.link.KeepTopologies {
-		complete = append(complete, linkapi.Topology)
+	if from := s.export.Secrets.WithheldFrom; from != "" {
+		s.fail("", fmt.Errorf("the source keeps hosts, links or configs from this link; on the source, run: sluice link allow-standby %q", from))
+	}
+	complete = append(complete, exportedKinds(s.link, s.export, copiedItems(s))...)
+	if addTransactionalIDs(ctx, s, items) {
+		complete = append(complete, linkmeta.TransactionalID)
 	}
 	return items, complete
+}
+
+// addTransactionalIDs reports whether it has added all that the link may describe.
+func addTransactionalIDs(ctx context.Context, s *session, items linkmeta.Items) bool {
+	listed, err := s.source.admin.ListTransactions(ctx, nil, nil)
+	if err != nil {
+		s.note("%s", atSource("list transactional ids", err))
+	}
+	ids := listed.TransactionalIDs()
+	if len(ids) > transactionalIDsMax {
+		s.note("only %d transactional ids are copied; the producers of the others register them again", transactionalIDsMax)
+		ids = ids[:transactionalIDsMax]
+	}
+	for _, id := range ids {
+		items[linkmeta.Key(linkmeta.TransactionalID, id)] = linkmeta.Present
+	}
+	return err == nil
 }
 
 func checkStandby(s *session) error {
@@ -158,55 +183,26 @@ func noteFences(s *session, mirrors []mirror) {
 	}
 }
 
-func copiedItems(s *session) map[string]linkmeta.Item {
-	copied := map[string]linkmeta.Item{}
-	for _, o := range linkmeta.Owned(s.view().Image, linkmeta.ItemKind, s.link.Name) {
-		item := linkmeta.Decode[linkmeta.Item](o)
-		copied[item.Key] = item
-	}
-	return copied
-}
+// copiedItems returns the link's items by key. The map must not be changed.
+func copiedItems(s *session) map[string]linkmeta.Item { return s.view().copied()[s.link.Name] }
 
-// itemChange sets an item, or deletes it if it has no value.
-type itemChange struct {
-	key        string
-	old, value json.RawMessage
-}
-
-// planItems compares three ways. What differs here from the last copy is this cluster's own, and stays.
 func planItems(s *session, items linkmeta.Items, complete []string) (changes []itemChange, records map[string]linkmeta.Item) {
-	image, copied := s.view().Image, copiedItems(s)
-	local := linkmeta.AccessItems(image.ACLs().All(), image.Quotas())
-	maps.Copy(local, linkmeta.SecretItems(image))
-	for key := range copied {
-		if kind, _, _ := strings.Cut(key, " "); items[key] == nil && slices.Contains(complete, kind) {
-			items[key] = nil
+	view := s.view()
+	planner := itemPlanner{findings: &s.findings, link: s.link, local: view.items(), copied: copiedItems(s), mirrors: view.mirrors}
+	for _, b := range view.Brokers {
+		if view.Stores(b) && b.State != controller.Gone {
+			planner.brokers++
 		}
 	}
-	records = map[string]linkmeta.Item{}
-	for key, value := range items {
-		item, here := linkmeta.Item{Key: key, Sum: linkmeta.Sum(value)}, linkmeta.Sum(local[key])
-		switch {
-		case strings.HasPrefix(key, linkapi.Topology+" "):
-			if item.Value = value; here != "" && value != nil {
-				s.note("%s is deployed here too, and stays as it is at a failover", key)
-			}
-		case here == item.Sum:
-		case here == "" || here == copied[key].Sum:
-			changes = append(changes, itemChange{key, local[key], value})
-		case value != nil:
-			s.note("%s exists here with other values, and is left alone", key)
-			continue
-		}
-		if item.Sum != copied[key].Sum {
-			records[key] = item
-		}
-	}
-	return changes, records
+	return planner.plan(items, complete)
 }
 
 func syncItems(ctx context.Context, s *session) error {
 	items, complete := sourceItems(ctx, s, s.mirrors())
+	return copyItems(ctx, s, items, complete)
+}
+
+func copyItems(ctx context.Context, s *session, items linkmeta.Items, complete []string) error {
 	changes, records := planItems(s, items, complete)
 	for _, key := range applyItems(ctx, s, changes) {
 		delete(records, key)
@@ -222,7 +218,23 @@ func syncItems(ctx context.Context, s *session) error {
 		}
 		objects = append(objects, item.Change(s.link.Name))
 	}
-	return s.put(ctx, objects...)
+	if err := s.put(ctx, objects...); err != nil {
+		return err
+	}
+	return enableKeptFeatures(ctx, s)
+}
+
+// enableKeptFeatures does not leave that to the failover, since it needs every node.
+func enableKeptFeatures(ctx context.Context, s *session) error {
+	for key, item := range copiedItems(s) {
+		name, _ := linkmeta.SplitKey(key)
+		if kind, declared := inventory.KindOf(name); declared && item.Kept != nil && kind.Feature != "" {
+			if err := s.control().Enable(ctx, controller.Feature(kind.Feature)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // applyItems returns the keys that it could not change.
@@ -282,8 +294,24 @@ func (c itemChange) apply(ctx context.Context, control controller.Ref) error {
 		return firstError(control.AlterUsers(ctx, controller.AlterUsers{Users: []controller.UserAlteration{{Name: name, Set: set, Delete: removed}}, DecoyKey: rand.Text()}))
 	case linkapi.Standby:
 		return control.AlterObjects(ctx, controller.ObjectChange{Kind: linkmeta.StandbyKind, Name: name, Value: c.value})
+	case inventory.BrokerConfig:
+		op := controller.ConfigOp{Name: name, Op: controller.Delete}
+		if c.value != nil {
+			op.Op = controller.Set
+			if err := json.Unmarshal(c.value, &op.Value); err != nil {
+				return err
+			}
+		}
+		all := controller.Resource{Kind: controller.BrokerResource}
+		return firstError(control.AlterConfigs(ctx, []controller.Alteration{{Resource: all, Ops: []controller.ConfigOp{op}}}, false))
+	default:
+		return putItem(ctx, control, inventory.Item{Kind: kind, Name: name, Value: c.value})
 	}
-	return errors.New("this version does not know such items")
+}
+
+func putItem(ctx context.Context, control controller.Ref, item inventory.Item) error {
+	refusals, err := control.PutItems(ctx, []inventory.Item{item})
+	return cmp.Or(err, cmp.Or(refusals...))
 }
 
 // decodeChange reads an item that is a JSON object, and finds the fields that it has lost.

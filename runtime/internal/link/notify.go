@@ -91,5 +91,3 @@ func (s *Service) noticeOf(l linkmeta.Link) linkmeta.Notice {
 	}
 	return n
 }
-
-func (s *Service) isAhead(linkmeta.Link) bool { return false }

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
@@ -92,6 +93,8 @@ func (op Operation) perform(ctx context.Context, service *Service, q linkapi.Lin
 		return errors.New("the controller has just moved; run the command again")
 	case !exists && !op.mayBeNew:
 		return notFound(q.Name)
+	case s.view().Fence().Kind == lineage.Restoring:
+		return s.view().fenced()
 	}
 	s.progress("%s is running", op.Name)
 	j.result, err = op.run(ctx, s, q)
@@ -127,13 +130,21 @@ func configure(s *session, q linkapi.LinkRequest) error {
 	return checkSettings(q.LinkSettings)
 }
 
-// store saves a link that may be the cluster's first.
+// store saves a link that begins to follow its source, and may be the cluster's first.
 func store(ctx context.Context, s *session, changes ...controller.ObjectChange) error {
 	if s.link.Version == controller.ObjectAbsent && len(s.view().links) >= linksMax {
 		return invalid("a cluster has at most %d links; delete one", linksMax)
 	}
 	if err := s.control().Enable(ctx, controller.FeatureLinks); err != nil {
 		return err
+	}
+	if s.link.From != "" {
+		s.syncOf(s.link.Name).reset()
+		var source linkmeta.Source
+		if s.link.Standby {
+			source = linkmeta.Source{Lineage: s.export.Lineage, Progress: s.export.Progress}
+		}
+		changes = append(changes, source.Change(s.link.Name))
 	}
 	return s.save(ctx, changes...)
 }
@@ -207,6 +218,11 @@ func switchTo(state linkapi.State) func(context.Context, *session, linkapi.LinkR
 		if s.link.State != linkapi.Mirroring && s.link.State != linkapi.Paused {
 			return r, fmt.Errorf("link %s is %s, and copies nothing", q.Name, s.link.State)
 		}
+		if q.AcceptSource {
+			if err := acceptSource(ctx, s); err != nil {
+				return r, err
+			}
+		}
 		s.link.State, s.link.KeepTopologies = state, false
 		if err = s.save(ctx); err == nil {
 			sleep(ctx, 2*reconcileEvery) // until the fetchers have seen it
@@ -254,8 +270,8 @@ func remove(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.L
 			changes = append(changes, m.Change())
 		}
 	}
-	state := s.syncOf(q.Name)
-	state.locked(func() { state.last, state.committed = syncReport{}, map[string]offsets{} })
+	changes = append(changes, controller.ObjectChange{Kind: linkmeta.SourceKind, Name: q.Name})
+	s.syncOf(q.Name).reset()
 	r.Summary = fmt.Sprintf("link %s was deleted, with %s", q.Name, plural(len(readOnly), "read-only topic"))
 	return r, s.put(ctx, append(changes, controller.ObjectChange{Kind: linkmeta.LinkKind, Name: q.Name})...)
 }

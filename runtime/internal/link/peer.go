@@ -14,6 +14,7 @@ import (
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence/partitionlog"
+	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 )
@@ -35,15 +36,25 @@ type PeerRequest struct {
 	// Seal names the Frozen topics whose open transactions are aborted.
 	Seal []string
 	// Deleted are topics of which the node must have nothing left.
-	Deleted []controller.TopicID
-	Batches *linkapi.ImportedBatches
-	Disk    bool
+	Deleted  []controller.TopicID
+	Batches  *linkapi.ImportedBatches
+	Disk     bool
+	Releases []release `json:",omitempty"`
+	// Hurry asks the coordinator for a sync pass now.
+	Hurry bool `json:",omitempty"`
 }
 
 // PeerReport answers a PeerRequest.
 type PeerReport struct {
 	Partitions []replicaReport
 	FreeBytes  int64
+	Sync       *syncSummary `json:",omitempty"`
+}
+
+// syncSummary is what the coordinator tells of its last pass. Ages need no common clock.
+type syncSummary struct {
+	PointAge time.Duration
+	Problem  string
 }
 
 type replicaReport struct {
@@ -67,6 +78,11 @@ func (s *Service) ServePeer(ctx context.Context, q PeerRequest) (report PeerRepo
 			report.FreeBytes = s.Broker().FreeBytes()
 		}
 		return report, nil
+	case q.Hurry:
+		s.syncOf(q.Link).hurry()
+		return report, nil
+	case q.Releases != nil:
+		return report, s.fetcherOf(q.Link).release(ctx, q.Releases)
 	case q.Batches != nil:
 		return report, appendImported(ctx, s, q.Link, q.Batches)
 	case q.Step == "" && q.Deleted == nil:
@@ -88,7 +104,7 @@ func (s *Service) ServePeer(ctx context.Context, q PeerRequest) (report PeerRepo
 	for i, ref := range refs {
 		if view.mirrors[ref.ID().Topic].State == q.Step {
 			steps.Start(func() {
-				if q.step(ctx, ref) == nil {
+				if q.step(ctx, ref, view.mirrors[ref.ID().Topic]) == nil {
 					reports[i] = reportOn(ref)
 					reports[i].Producer = highestProducer(ref)
 				}
@@ -108,7 +124,12 @@ func (s *Service) applyMetadata(ctx context.Context) error {
 	return s.Broker().AwaitTopics(ctx)
 }
 
-func (q PeerRequest) step(ctx context.Context, ref partition.MirrorRef) error {
+func (q PeerRequest) step(ctx context.Context, ref partition.MirrorRef, m mirror) error {
+	if q.Step == linkapi.Sealing && m.Next != nil {
+		if err := ref.SkipTo(ctx, record.Offset(offsetAt(m.Next, ref.ID().Index))); err != nil {
+			return err
+		}
+	}
 	switch {
 	case q.Step == linkapi.Sealing, slices.Contains(q.Seal, ref.ID().Topic):
 		return ref.Seal(ctx)
@@ -146,6 +167,11 @@ func (s *Service) fetcherOf(link string) *fetcher {
 }
 
 func (s *Service) report(link string) (report PeerReport) {
+	last := s.syncOf(link).report()
+	report.Sync = &syncSummary{PointAge: time.Since(last.point)}
+	if err := last.err(); err != nil {
+		report.Sync.Problem = err.Error()
+	}
 	known := map[partition.MirrorRef]progress{}
 	for _, f := range s.fetcherOf(link).all() {
 		known[f.MirrorRef] = f.progress()

@@ -9,7 +9,6 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -109,10 +108,13 @@ func takenOver(s *session) (taken []mirror) {
 // becomeStandby undeploys the topologies that the source has taken over, and adopts the source's
 // record of what it copied from here, so that its later changes win.
 func becomeStandby(ctx context.Context, s *session) error {
+	if err := standDown(ctx, s); err != nil {
+		return err
+	}
 	changes := forget(s)
 	secrets := cmp.Or(s.export.Secrets, new(linkmeta.Secrets))
 	for key, sum := range secrets.Copied {
-		if !strings.HasPrefix(key, linkapi.Topology+" ") {
+		if !linkmeta.Deferred(key) {
 			changes = append(changes, linkmeta.Item{Key: key, Sum: sum}.Change(s.link.Name))
 		}
 	}

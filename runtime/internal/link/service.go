@@ -126,8 +126,9 @@ func (s *Service) runSyncs(run *service.Run) {
 		}
 		s.notifySource(ctx, run, l)
 		syncLoop(ctx, run, s.newSession(l))
-		if state := s.syncOf(l.Name); run.Ctx.Err() == nil && !s.coordinates() {
-			state.locked(func() { state.last = syncReport{} })
+		if state := s.syncOf(l.Name); run.Ctx.Err() == nil && !s.coordinates() && state.acquire(run.Ctx) == nil {
+			state.reset() // another coordinator goes on
+			state.release()
 		}
 	})
 }
@@ -138,7 +139,7 @@ func (s *Service) forEachLink(run *service.Run, wanted func(linkmeta.Link) bool,
 	for ; run.Proceed(); sleep(run.Ctx, reconcileEvery) {
 		next := map[int64]context.CancelFunc{}
 		for _, l := range s.view().links {
-			if !wanted(l) {
+			if !wanted(l) || s.view().fenced() != nil {
 				continue
 			}
 			if next[l.Version] = running[l.Version]; next[l.Version] == nil {

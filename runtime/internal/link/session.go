@@ -1,10 +1,10 @@
 package link
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -12,9 +12,9 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/service"
+	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
-	"github.com/sluicehq/sluice/runtime/internal/registry"
 )
 
 const (
@@ -32,6 +32,7 @@ type session struct {
 	link          linkmeta.Link
 	source, local *cluster // nil before connect
 	export        linkmeta.Export
+	standby       *linkmeta.Standby // nil before readSource, and for other links
 	progress      func(format string, args ...any)
 }
 
@@ -109,29 +110,44 @@ func (s *session) mirrors(states ...linkapi.State) []mirror {
 
 func (s *session) skips(what string) bool { return slices.Contains(s.link.Skip, what) }
 
-// topicFilter selects the link's topics. A standby's topologies need their state, and its records their schemas.
-func (s *session) topicFilter() func(string) bool {
-	patterns := s.link.Topics
-	if s.link.Standby && len(patterns) > 0 {
-		patterns = append(slices.Clip(patterns), regexp.QuoteMeta(statePrefix)+".*", registry.Topic)
+// topicFilter selects the link's topics. A standby also has those that sluice keeps state in.
+func (s *session) topicFilter() func(string) bool { return topicFilter(s.link) }
+
+func topicFilter(l linkmeta.Link) func(string) bool {
+	wanted, _ := linkapi.Filter(l.Topics, l.Exclude) // checkSettings has compiled them
+	allowed, _ := linkapi.Filter(nil, l.Exclude)
+	return func(topic string) bool {
+		return wanted(topic) || l.Standby && inventory.RoleOf(topic) != inventory.Records && allowed(topic)
 	}
-	wanted, _ := linkapi.Filter(patterns, s.link.Exclude) // checkSettings has compiled them
-	return wanted
 }
 
 // readSource returns the source's topics, and refreshes its export.
 func (s *session) readSource(ctx context.Context) (topics map[string]sourceTopic, err error) {
-	if err := s.connect(); err != nil {
+	if err := cmp.Or(s.view().fenced(), s.connect()); err != nil {
 		return nil, err
 	}
 	if s.source == nil {
 		return nil, errors.New("this link is an unfinished import; run sluice import kafka-logs again, or delete the link")
 	}
+	followed := linkmeta.FindSource(s.view().Image, s.link.Name)
 	topics, id, err := s.source.topics(ctx)
+	if err != nil && id != "" && s.source.descendsFrom(ctx, followed.Lineage) {
+		s.source.id = id
+		topics, id, err = s.source.topics(ctx)
+	}
 	if err != nil {
 		return nil, atSource("list topics", err)
 	}
-	export, err := s.source.export(ctx, linkmeta.ExportRequest{Secrets: s.link.Standby, Known: s.export.Sum})
+	if s.link.Standby && s.standby == nil {
+		_, own, err := s.local.topics(ctx)
+		if err != nil {
+			return nil, err
+		}
+		s.standby = &linkmeta.Standby{Cluster: own, Link: s.link.Name}
+	}
+	export, err := s.source.export(ctx, linkmeta.ExportRequest{
+		Secrets: s.link.Standby, Known: s.export.Sum, KnownAt: s.export.Progress, Standby: s.standby, Since: followed.Progress,
+	})
 	if err != nil {
 		return nil, atSource("describe the cluster", err)
 	}
@@ -147,9 +163,13 @@ func (s *session) readSource(ctx context.Context) (topics map[string]sourceTopic
 
 // syncState is what the coordinator remembers of a link between sessions.
 type syncState struct {
-	// turn is held by the session that may change the link, and guards committed.
-	turn      chan struct{}
-	committed map[string]offsets // by group: what the link has written
+	// turn is held by the session that may change the link, and guards the three fields below.
+	turn        chan struct{}
+	committed   map[string]offsets // by group: what the link has written
+	checkpoints checkpoints
+	commits     int64 // see linkmeta.Source
+
+	wake chan struct{} // ends the pause between two passes
 
 	mu        sync.Mutex
 	interrupt context.CancelFunc // ends the running sync pass
@@ -160,6 +180,7 @@ type syncState struct {
 type syncReport struct {
 	findings
 	synced time.Time // when all group offsets were last copied
+	point  time.Time // see linkmeta.Source
 	passed bool      // on this node
 	ends   offsets   // at the source
 	seen   time.Time
@@ -169,7 +190,7 @@ func (s *Service) syncOf(link string) *syncState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.syncs[link] == nil {
-		s.syncs[link] = &syncState{turn: make(chan struct{}, 1), committed: map[string]offsets{}, interrupt: func() {}}
+		s.syncs[link] = &syncState{turn: make(chan struct{}, 1), wake: make(chan struct{}, 1), committed: map[string]offsets{}, interrupt: func() {}}
 	}
 	return s.syncs[link]
 }
@@ -204,6 +225,22 @@ func (st *syncState) acquire(ctx context.Context) error {
 
 func (st *syncState) release() { <-st.turn }
 
+// reset forgets the source. It needs the turn.
+func (st *syncState) reset() {
+	st.committed = map[string]offsets{}
+	st.checkpoints = checkpoints{}
+	st.commits = 0
+	st.locked(func() { st.last = syncReport{} })
+}
+
+// hurry asks for a pass now.
+func (st *syncState) hurry() {
+	select {
+	case st.wake <- struct{}{}:
+	default:
+	}
+}
+
 // syncLoop copies all but the records, until ctx ends.
 func syncLoop(ctx context.Context, run *service.Run, s *session) {
 	defer s.close()
@@ -227,7 +264,11 @@ func syncLoop(ctx context.Context, run *service.Run, s *session) {
 			}
 		default:
 		}
-		sleep(ctx, min(max(4*time.Since(began), syncEvery), syncEveryMax))
+		select {
+		case <-time.After(min(max(4*time.Since(began), syncEvery), syncEveryMax)):
+		case <-state.wake:
+		case <-ctx.Done():
+		}
 	}
 }
 
@@ -261,7 +302,10 @@ func syncAll(ctx context.Context, s *session) error {
 		return nil
 	case len(s.mirrors(linkapi.Frozen)) > 0:
 		return errors.New("the rollback was interrupted; run sluice link rollback again, or make the topics writable here with sluice link failover")
+	case s.link.State == linkapi.Mirroring:
+		return syncMirroring(ctx, s)
 	}
+	s.syncOf(s.link.Name).checkpoints.lostSource()
 	topics, err := s.readSource(ctx)
 	if err != nil {
 		if s.link.State == linkapi.Promoted { // the source may be gone for good
@@ -270,13 +314,21 @@ func syncAll(ctx context.Context, s *session) error {
 		}
 		return err
 	}
-	if s.link.State == linkapi.Mirroring {
-		s.fail("", planTopics(ctx, s, topics).apply(ctx, s))
-		s.fail("", syncItems(ctx, s))
-		err = syncGroups(ctx, s, s.mirrors(linkapi.Mirroring))
-	}
 	watchEnds(ctx, s, topics)
-	return err
+	return nil
+}
+
+func syncMirroring(ctx context.Context, s *session) error {
+	p := s.newPass()
+	err := p.run(ctx)
+	if p.topics == nil {
+		return err
+	}
+	watchEnds(ctx, s, p.topics)
+	if stored, _ := linkmeta.FindLink(s.view().Image, s.link.Name); stored.Cluster != s.link.Cluster { // the source has a successor
+		s.fail("", s.save(ctx))
+	}
+	return cmp.Or(err, p.state.checkpoints.stalled(p.copied))
 }
 
 // watchEnds notes the source's end offsets, and finds producers that a promotion has left behind.

@@ -1,6 +1,7 @@
 package link
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -40,18 +41,19 @@ func (s *Service) Status(ctx context.Context, name string) (status linkapi.LinkS
 	}
 	var last syncReport
 	unknown := retry(ctx, firstPassWait, func() error {
-		if last = s.syncOf(name).report(); !last.passed && l.From != "" {
+		if last = s.syncOf(name).report(); !last.passed && l.From != "" && view.fenced() == nil {
 			return errors.New("the source is not checked yet, since the controller has just started or moved")
 		}
 		return nil
 	})
 	found := findings{slices.Clone(last.problems), slices.Clone(last.notes)}
-	found.fail("", unknown)
+	found.fail("", cmp.Or(view.fenced(), unknown))
 	if !s.coordinates() {
 		found.problems = []problem{{"", "there is no controller, so only records are copied; see sluice cluster health"}}
 	}
 	reports, _ := s.askLeaders(ctx, PeerRequest{Link: name})
 	status = linkapi.LinkStatus{Name: name, LinkSettings: l.LinkSettings, State: l.State, Synced: last.synced, Mirrors: len(view.of(name))}
+	status.Point = later(last.point, linkmeta.FindSource(view.Image, name).Point).UTC()
 	told := map[problem]bool{}
 	for _, p := range found.problems {
 		told[p] = true

@@ -3,10 +3,8 @@ package link
 import (
 	"cmp"
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -15,7 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/inventory"
 	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/persistence/record"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
@@ -23,55 +24,44 @@ import (
 // requestNames bounds the topics or groups of one request.
 const requestNames = 500
 
-// inherited configs are copied also where the source's brokers set them: they decide what is kept
-// and accepted.
-var inherited = []string{
-	"cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms",
-	"max.message.bytes", "message.timestamp.type", "compression.type",
+func (s *session) topicPlanner(found *findings) topicPlanner {
+	view := s.view()
+	return topicPlanner{
+		findings: found, now: time.Now(), link: s.link, export: s.export, hasTier: s.control().HasTier(),
+		cluster: view.ClusterID, local: view, mirrors: view.mirrors,
+		defaultOf: func(name string) string { return defaultOf(s.Service, name) },
+	}
 }
 
-var errExists = errors.New("a topic of this name exists here, and is left alone; delete it, or leave it out with --exclude")
-
-// topicPlan is what makes this cluster's mirrors match the source's topics.
-type topicPlan struct {
-	create []mirror
-	grow   []controller.MorePartitions
-	alter  []mirror // with their new Configs
+func (v *view) mirrorOf(id controller.TopicID) linkmeta.Mirror {
+	m, _ := linkmeta.FindMirror(v.Image, id)
+	return m
 }
 
 // planTopics changes nothing.
-func planTopics(ctx context.Context, s *session, topics map[string]sourceTopic) (plan topicPlan) {
-	var copied []mirror
-	for _, m := range s.mirrors(linkapi.Mirroring) {
-		if err := m.checkIn(topics); err != nil {
-			s.fail(m.Topic, err)
-			continue
-		}
-		if count := len(topics[m.Topic].routes); count > m.partitions {
-			plan.grow = append(plan.grow, controller.MorePartitions{Name: m.Topic, Count: int32(count)})
-		}
-		copied = append(copied, m)
-	}
-	view := s.view()
-	for some := range slices.Chunk(append(copied, missingMirrors(s, topics)...), requestNames) {
+func planTopics(ctx context.Context, s *session, topics map[string]sourceTopic) topicPlan {
+	planner := s.topicPlanner(&s.findings)
+	plan, copied := planner.partitions(s.mirrors(linkapi.Mirroring), topics)
+	for some := range slices.Chunk(append(copied, planner.missing(topics)...), requestNames) {
 		described, err := describeConfigs(ctx, s.source, some)
 		s.fail("", atSource("DescribeConfigs", err))
 		for _, m := range some {
-			resource, ok := described[m.Topic]
-			if !ok || resource.ErrorCode != 0 {
+			if resource, ok := described[m.Topic]; ok && resource.ErrorCode == 0 {
+				planner.configure(&plan, m, resource.Configs)
+			} else {
 				s.fail(m.Topic, atSource("DescribeConfigs", kerr.ErrorForCode(resource.ErrorCode)))
-				continue
-			}
-			before := m.Configs
-			m.Configs = usableConfigs(s, m.Topic, sourceConfigs(s, resource.Configs))
-			if _, exists := view.mirrors[m.Topic]; !exists {
-				plan.create = append(plan.create, m)
-			} else if !maps.Equal(before, m.Configs) {
-				plan.alter = append(plan.alter, m)
 			}
 		}
 	}
 	return plan
+}
+
+func newMirror(s *session, topic string, id controller.TopicID, partitions int) mirror {
+	return s.topicPlanner(&s.findings).newMirror(topic, id, partitions)
+}
+
+func usableConfigs(s *session, topic string, values map[string]string) map[string]string {
+	return s.topicPlanner(&s.findings).usable(topic, values)
 }
 
 // describeConfigs does without kadm, in which one denied topic fails all.
@@ -91,57 +81,6 @@ func describeConfigs(ctx context.Context, c *cluster, mirrors []mirror) (map[str
 	return described, nil
 }
 
-// missingMirrors returns the wanted topics that can be created here.
-func missingMirrors(s *session, topics map[string]sourceTopic) (missing []mirror) {
-	wanted := s.topicFilter()
-	view := s.view()
-	for _, name := range slices.Sorted(maps.Keys(topics)) {
-		t, theirs := topics[name], s.export.Mirrors[name]
-		switch local, exists := view.Topic(name); {
-		case !wanted(name), view.mirrors[name].Link == s.link.Name:
-		case t.err != nil:
-			s.fail(name, atSource("describe the topic", t.err))
-		case theirs.State == linkapi.Mirroring && (theirs.Origin == view.ClusterID || exists && local.ID == t.id):
-			s.fail(name, errors.New("the source mirrors this topic from here, so the links would form a circle; leave it out with --exclude"))
-		case exists && local.ID == t.id && theirs.Origin == view.ClusterID:
-			s.fail(name, errors.New("the source took this topic over from here; follow it with sluice link reverse"))
-		case exists:
-			s.fail(name, errExists)
-		default:
-			if earlier, _ := linkmeta.FindMirror(view.Image, t.id); earlier.Link != s.link.Name || earlier.State != linkapi.Promoted { // else it was deleted after its promotion
-				missing = append(missing, newMirror(s, name, t.id, len(t.routes)))
-			}
-		}
-	}
-	return missing
-}
-
-func newMirror(s *session, topic string, id controller.TopicID, partitions int) mirror {
-	m := linkmeta.Mirror{
-		ID: id, MirrorPolicy: linkapi.MirrorPolicy{State: linkapi.Mirroring, Standby: s.link.Standby},
-		Link: s.link.Name, Topic: topic, Created: time.Now().UnixMilli(), Origin: s.export.Cluster, Generation: s.export.Mirrors[topic].Generation,
-	}
-	// Ids that begin with eight zeros are reserved, as for the metadata log.
-	if other, taken := s.view().TopicByID(id); [8]byte(id[:]) == [8]byte{} || taken && other.Name != topic {
-		_, _ = rand.Read(m.ID[:]) // it never fails
-		m.OwnID = true
-	}
-	earlier, _ := linkmeta.FindMirror(s.view().Image, m.ID)
-	m.Version = earlier.Version
-	return mirror{m, partitions}
-}
-
-// sourceConfigs picks what is set on the topic, and inherited values that differ from the defaults here.
-func sourceConfigs(s *session, described []kmsg.DescribeConfigsResponseResourceConfig) map[string]string {
-	values := map[string]string{}
-	for _, c := range described {
-		if c.Value != nil && (c.Source == kmsg.ConfigSourceDynamicTopicConfig || slices.Contains(inherited, c.Name) && *c.Value != defaultOf(s.Service, c.Name)) {
-			values[c.Name] = *c.Value
-		}
-	}
-	return values
-}
-
 // config is the value that the topic has at the source.
 func (m mirror) config(s *Service, name string) string {
 	return cmp.Or(m.Configs[name], defaultOf(s, name))
@@ -156,32 +95,15 @@ func defaultOf(s *Service, name string) string {
 	return s.view().Values(controller.Resource{Kind: controller.TopicResource}, c, s.Broker().Node(), s.Broker().Settings().Configs)[0].Text
 }
 
-// usableConfigs removes from values, and notes, what cannot be set here.
-func usableConfigs(s *session, topic string, values map[string]string) map[string]string {
-	maps.DeleteFunc(values, func(name, value string) bool {
-		err := configs.Topic.Check(name, value)
-		switch c, _ := configs.Topic.Find(name); {
-		case strings.HasPrefix(name, "remote."), strings.HasPrefix(name, "local.retention."), strings.HasSuffix(name, ".throttled.replicas"):
-			err = errors.New("it is about the source's own storage")
-		case name == "scale":
-			err = errors.New("set it after the promotion; a group that has yet to read past a change of the partition count may get keys out of order here")
-		case err == nil && c.Passive:
-			s.note("%s: config %s is copied, and has no effect here", topic, name)
-		}
-		if err != nil {
-			s.note("%s: config %s is not copied: %s", topic, name, err)
-		}
-		return err != nil
-	})
-	return values
-}
-
 func (p topicPlan) apply(ctx context.Context, s *session) error {
-	for _, more := range p.grow {
-		s.fail(more.Name, firstError(s.control().CreatePartitions(ctx, []controller.MorePartitions{more}, false)))
-	}
 	for _, m := range p.alter {
 		s.fail(m.Topic, alterConfigs(ctx, s, m))
+	}
+	for _, m := range p.rebind {
+		s.fail(m.Topic, s.put(ctx, m.Change()))
+	}
+	for _, more := range p.grow {
+		s.fail(more.Name, grow(ctx, s, more))
 	}
 	for some := range slices.Chunk(p.create, requestNames) {
 		if err := createMirrors(ctx, s, some); err != nil {
@@ -191,18 +113,36 @@ func (p topicPlan) apply(ctx context.Context, s *session) error {
 	return nil
 }
 
-// alterConfigs applies only what has changed at the source, so that configs set here stay.
-func alterConfigs(ctx context.Context, s *session, m mirror) error {
-	before, change := s.view().mirrors[m.Topic].Configs, controller.Alteration{Resource: controller.Resource{Kind: controller.TopicResource, Name: m.Topic}}
-	for name, value := range m.Configs {
-		if old, had := before[name]; !had || old != value {
-			change.Ops = append(change.Ops, controller.ConfigOp{Name: name, Op: controller.Set, Value: &value})
+// grow does not wait for the seals of an ordered topic: they come from the source, with its history.
+func grow(ctx context.Context, s *session, more controller.MorePartitions) error {
+	if t, ok := s.view().Topic(more.Name); ok && len(t.Generations) > 0 {
+		if err := putItem(ctx, s.control(), inventory.Item{Kind: inventory.Scaling, Name: more.Name}); err != nil {
+			return err
 		}
 	}
-	for name := range before {
-		if _, stays := m.Configs[name]; !stays {
-			change.Ops = append(change.Ops, controller.ConfigOp{Name: name, Op: controller.Delete})
+	return firstError(s.control().CreatePartitions(ctx, []controller.MorePartitions{more}, false))
+}
+
+// applyShrinks removes the partitions that were gone at an applied checkpoint with these ends.
+func (p topicPlan) applyShrinks(ctx context.Context, s *session, ends offsets) {
+	for _, fewer := range p.shrink {
+		if _, was := ends[partition.ID{Topic: fewer.Name, Index: fewer.Count}]; was {
+			continue
 		}
+		m := s.view().mirrors[fewer.Name]
+		sealed := []controller.Generation{{Partitions: int32(m.partitions), Seals: make([]record.Offset, m.partitions)}, {Partitions: fewer.Count}}
+		err := putItem(ctx, s.control(), inventory.Item{Kind: inventory.Scaling, Name: m.Topic, Value: linkmeta.JSON(sealed)})
+		if err == nil {
+			err = s.control().PartitionsRead(ctx, m.ID)
+		}
+		s.fail(m.Topic, err)
+	}
+}
+
+func alterConfigs(ctx context.Context, s *session, m mirror) error {
+	change := controller.Alteration{
+		Resource: controller.Resource{Kind: controller.TopicResource, Name: m.Topic},
+		Ops:      configOps(s.view().mirrors[m.Topic].Configs, m.Configs),
 	}
 	if err := firstError(s.control().AlterConfigs(ctx, []controller.Alteration{change}, false)); err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"hash/maphash"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -17,6 +18,7 @@ import (
 	"github.com/sluicehq/sluice/actors/partition"
 	"github.com/sluicehq/sluice/internal/linkapi"
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
 	"github.com/sluicehq/sluice/topologies/configs"
 )
 
@@ -25,12 +27,13 @@ const unmatchedMax = 4 << 20
 
 // verify reads both sides as a consumer does, up to where the source ends when it begins.
 func verify(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.LinkResult, err error) {
+	began := time.Now()
 	source, local, err := bothSides(ctx, s)
 	if err != nil {
 		return r, err
 	}
 	if s.link.State == linkapi.Mirroring || s.link.State == linkapi.Paused {
-		for _, m := range missingMirrors(s, source.known) {
+		for _, m := range s.topicPlanner(&s.findings).missing(source.known) {
 			s.fail(m.Topic, errors.New("the topic is not copied yet"))
 		}
 	}
@@ -69,8 +72,51 @@ func verify(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.L
 	}
 	if r.Summary = fmt.Sprintf("%s of %s: equal on both sides", plural(records, "record"), countOf(mirrors)); len(s.problems) > 0 {
 		r.Summary = "the copy differs from the source"
+	} else if len(q.Topics) == 0 && s.link.Standby {
+		s.progress("waiting for the group offsets and the metadata")
+		if err := awaitPoint(ctx, s, began); err != nil {
+			s.fail("", err)
+			r.Summary = "the records are equal, but the standby lacks other state"
+		}
 	}
 	return r, ctx.Err()
+}
+
+// awaitPoint returns nil once a standby has all that its source had at a time.
+func awaitPoint(ctx context.Context, s *session, at time.Time) error {
+	if s.link.State != linkapi.Mirroring {
+		s.note("the link is %s, so only records are compared", s.link.State)
+		return nil
+	}
+	return retry(ctx, 2*stepTimeout, func() error {
+		hurry(ctx, s)
+		age := time.Since(at)
+		last, err := askCoordinator(ctx, s)
+		switch {
+		case last == nil:
+			return err
+		case last.PointAge <= age:
+			return nil
+		case last.Problem != "":
+			return errors.New(last.Problem)
+		}
+		return errors.New("the group offsets are not copied yet; see sluice link status")
+	})
+}
+
+func hurry(ctx context.Context, s *session) {
+	_, _ = s.askLeaders(ctx, PeerRequest{Link: s.link.Name, Hurry: true}) // it only saves time
+}
+
+// askCoordinator returns nothing for a coordinator of a release without checkpoints.
+func askCoordinator(ctx context.Context, s *session) (*syncSummary, error) {
+	coordinator := s.Broker().ControllerNode()
+	for _, reply := range peerhttp.AskAll[PeerReport](ctx, s.Peers, reportTimeout, PeerRequest{Link: s.link.Name}.encode()) {
+		if reply.Node.ID == coordinator {
+			return reply.Value.Sync, reply.Err
+		}
+	}
+	return nil, errors.New("there is no controller; see sluice cluster health")
 }
 
 // awaitCopy gives a running link a moment to reach ends.
@@ -80,6 +126,9 @@ func awaitCopy(ctx context.Context, s *session, ends offsets) {
 		for id, end := range ends {
 			r, led := reports[id]
 			if !led || r.End < end && r.Progress.Problem == "" && s.link.State == linkapi.Mirroring {
+				if holdsPositions(id.Topic) {
+					hurry(ctx, s)
+				}
 				return kerr.OffsetNotAvailable
 			}
 		}

@@ -3,7 +3,9 @@ package link
 import (
 	"errors"
 	"fmt"
+	"path"
 	"slices"
+	"sync"
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
@@ -16,6 +18,9 @@ type view struct {
 	*controller.Image
 	links   []linkmeta.Link
 	mirrors map[string]mirror // by topic, of the topics that exist
+	// These are decoded at their first use.
+	copied func() map[string]map[string]linkmeta.Item // by link and key
+	items  func() linkmeta.Items
 }
 
 // mirror is a topic of this cluster that a link has made.
@@ -26,6 +31,8 @@ type mirror struct {
 
 func newView(image *controller.Image) *view {
 	v := &view{Image: image, mirrors: map[string]mirror{}}
+	v.copied = sync.OnceValue(v.decodeCopied)
+	v.items = sync.OnceValue(func() linkmeta.Items { return linkmeta.LocalItems(image) })
 	for _, o := range image.Objects(linkmeta.LinkKind) {
 		l, _ := linkmeta.FindLink(image, o.Name)
 		v.links = append(v.links, l)
@@ -36,6 +43,26 @@ func newView(image *controller.Image) *view {
 		}
 	}
 	return v
+}
+
+func (v *view) decodeCopied() map[string]map[string]linkmeta.Item {
+	copied := map[string]map[string]linkmeta.Item{}
+	for _, o := range v.Objects(linkmeta.ItemKind) {
+		link, item := path.Dir(o.Name), linkmeta.Decode[linkmeta.Item](o)
+		if copied[link] == nil {
+			copied[link] = map[string]linkmeta.Item{}
+		}
+		copied[link][item.Key] = item
+	}
+	return copied
+}
+
+// fenced says why no link runs, or nil.
+func (v *view) fenced() error {
+	if f := v.Fence(); dormant(f) {
+		return fmt.Errorf("links do not run while this cluster is fenced (%s); see sluice cluster health", f.Kind)
+	}
+	return nil
 }
 
 // of returns a link's topics by name: those in one of states, or all.

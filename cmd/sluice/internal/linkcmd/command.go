@@ -65,13 +65,17 @@ mirrored stay so until they are deleted, whatever the filters say.`,
 }, {
 	use: "verify NAME", short: "Compare the copy with its source",
 	long: `Reads both sides in full, up to where the source ends now, and compares checksums of offsets, keys,
-values, headers, timestamps and transaction markers. It exits with 1 on a difference.`,
+values, headers, timestamps and transaction markers. On a standby it then waits for the group offsets
+and the metadata. It exits with 1 on a difference.`,
 	examples: [2]string{"old", "old --topics orders -o json"},
 	flags:    []func(*invocation){withTopics},
 }, {
 	use: "pause NAME", short: "Stop copying for now", examples: [2]string{"old", "old -o json"},
 }, {
-	use: "resume NAME", short: "Go on copying after a pause", examples: [2]string{"old", "old -o json"},
+	use: "resume NAME", short: "Go on copying after a pause", examples: [2]string{"old", "main --accept-source"},
+	flags: []func(*invocation){func(in *invocation) {
+		in.cmd.Flags().BoolVar(&in.q.AcceptSource, "accept-source", false, "let a source that is older than this standby overwrite its users, configs, topologies and offsets")
+	}},
 }, {
 	use: "promote NAME", short: "Finish the copy and make the topics writable",
 	long: `Waits until the source's producers and consumers have stopped, its transactions have ended and all
@@ -81,8 +85,9 @@ If that does not happen within --timeout, it promotes nothing and exits with 1.`
 	flags:    []func(*invocation){withTopics, withWaiting},
 }, {
 	use: "failover NAME", short: "Make the topics writable without the source",
-	long: `Stops the copy where it is, aborts open transactions, makes the topics writable, and deploys a
-standby's topologies. It lists how far each partition was behind when it last saw the source.`,
+	long: `Stops the copy where it is, aborts open transactions, and makes the topics writable after an offset
+gap. A standby begins a generation, and starts its source's topologies, hosts and links. It reports
+the time up to which the copy is whole, and what is lost, may repeat or is unknown.`,
 	examples: [2]string{"main", "main --topics orders -o json"},
 	flags:    []func(*invocation){withTopics},
 }, {
@@ -160,7 +165,7 @@ func withExclude(in *invocation) {
 }
 
 func withStandby(in *invocation) {
-	in.cmd.Flags().BoolVar(&in.q.Standby, "standby", false, "also copy the users and topologies of a sluice source; topologies start at the failover")
+	in.cmd.Flags().BoolVar(&in.q.Standby, "standby", false, "copy all the state of a sluice source; topologies, hosts and links start at the failover")
 }
 
 func withSettings(in *invocation) {

@@ -63,7 +63,7 @@ func newStatus() *cobra.Command {
 		}
 		err = writeLinks(cmd.OutOrStdout(), s)
 		say(cmd.OutOrStdout(), "", "")
-		return cmp.Or(err, writeResult(cmd, *form, linkapi.LinkResult{Partitions: s.Partitions, Notes: s.Notes, Problems: s.Problems}))
+		return cmp.Or(err, writeResult(cmd, *form, linkapi.LinkResult{Partitions: s.Partitions, Point: s.Point, Notes: s.Notes, Problems: s.Problems}))
 	}
 	return cmd
 }
@@ -94,6 +94,15 @@ func writeResult(cmd *cobra.Command, form string, r linkapi.LinkResult) (err err
 		}
 	}
 	say(w, "note: ", r.Notes...)
+	say(w, "lost: ", r.Lost...)
+	say(w, "may repeat: ", r.MayRepeat...)
+	say(w, "unknown: ", r.Unknown...)
+	if !r.Point.IsZero() {
+		say(w, "point: ", r.Point.Format(time.RFC3339)+"; all that the source had acknowledged by then is here")
+	}
+	if r.Generation > 0 {
+		say(w, "generation: ", strconv.Itoa(r.Generation))
+	}
 	say(w, "problem: ", r.Problems...)
 	if r.Summary != "" {
 		say(w, "", r.Summary)

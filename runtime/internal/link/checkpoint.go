@@ -1,0 +1,223 @@
+package link
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/internal/inventory"
+	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+)
+
+const (
+	// checkpointsMax bounds those that wait for their records.
+	checkpointsMax = 16
+	// checkpointAgeMax is how far the group offsets of a healthy link may be behind.
+	checkpointAgeMax = 30 * time.Second
+)
+
+// checkpoint says how far the source's consumers were at one time, and which records they may
+// have written by then. The ends are read last, so a copy that has reached them can take the rest
+// without skipping input whose results it lacks.
+type checkpoint struct {
+	at        time.Time // before the first request
+	since     time.Time // see checkpoints.since
+	groups    map[string]*group
+	starts    offsets // of the partitions whose trims wait
+	positions offsets // the ends of the topics that hold positions
+	ends      offsets // of all other topics
+	// committing says that a transaction may have had its offsets, and not yet all its markers.
+	committing bool
+	// whole says that no group is missing, and that the metadata of that time is copied.
+	whole bool
+}
+
+// copyState is what this cluster's leaders have answered.
+type copyState struct {
+	asked   time.Time
+	reports map[partition.ID]replicaReport
+}
+
+// checkpoints decides when a checkpoint applies. Invariant: point <= applied.at <= each pending at.
+type checkpoints struct {
+	pending []*checkpoint // the oldest first
+	applied *checkpoint
+	// awaited is applied or older. It becomes the point once its positions are copied.
+	awaited *checkpoint
+	point   time.Time
+
+	incarnation uint64 // of the source; 0 if it tells none
+	// since is from when on the source cannot have been replaced; zero while it does not answer.
+	since time.Time
+}
+
+// sawSource takes an answer of the source. After a restart the same offsets may hold other records.
+func (q *checkpoints) sawSource(now time.Time, incarnation uint64) {
+	if incarnation != q.incarnation && incarnation != 0 {
+		q.incarnation = incarnation
+		q.pending = nil
+		q.awaited = nil
+		q.since = now
+	}
+	if q.since.IsZero() {
+		q.since = now
+	}
+}
+
+func (q *checkpoints) lostSource() { q.since = time.Time{} }
+
+// add queues c. Earlier checkpoints stop waiting for partitions that are no longer copied.
+func (q *checkpoints) add(c *checkpoint) {
+	for _, earlier := range append(slices.Clip(q.pending), cmp.Or(q.awaited, c)) {
+		earlier.ends.keepThoseOf(c.ends)
+		earlier.starts.keepThoseOf(c.ends)
+		earlier.positions.keepThoseOf(c.positions)
+	}
+	q.pending = append(q.pending, c)
+	if len(q.pending) <= checkpointsMax {
+		return
+	}
+	// The oldest stays, or a link that always lags would never reach one.
+	span := func(i int) time.Duration { return q.pending[i+1].at.Sub(q.pending[i-1].at) }
+	densest := 1
+	for i := 2; i < checkpointsMax; i++ {
+		if span(i) < span(densest) {
+			densest = i
+		}
+	}
+	q.pending = slices.Delete(q.pending, densest, densest+1)
+}
+
+func (o offsets) keepThoseOf(other offsets) {
+	for id := range o {
+		if _, stays := other[id]; !stays {
+			delete(o, id)
+		}
+	}
+}
+
+// step moves the point, and returns the newest checkpoint that can be applied, or nil.
+func (q *checkpoints) step(copied copyState) *checkpoint {
+	q.movePoint(copied)
+	for _, c := range slices.Backward(q.pending) {
+		if c.waitsFor(copied) == nil {
+			return c
+		}
+	}
+	return nil
+}
+
+// done notes that c, which step has returned, is applied.
+func (q *checkpoints) done(c *checkpoint, copied copyState) {
+	q.pending = slices.Delete(q.pending, 0, slices.Index(q.pending, c)+1)
+	q.applied = c
+	q.movePoint(copied)
+}
+
+func (q *checkpoints) movePoint(copied copyState) {
+	if q.awaited != nil && copied.reaches(q.awaited.positions) {
+		q.point = q.awaited.at
+		q.awaited = nil
+	}
+	switch c := q.applied; {
+	case c == nil || !c.whole || c.at.Before(q.since):
+	case copied.reaches(c.positions):
+		q.point = c.at
+		q.awaited = nil
+	case q.awaited == nil:
+		q.awaited = c
+	}
+}
+
+func (s copyState) reaches(ends offsets) bool {
+	for id, end := range ends {
+		if s.reports[id].End < end {
+			return false
+		}
+	}
+	return true
+}
+
+// waitsFor says why c cannot be applied yet, or nil.
+func (c *checkpoint) waitsFor(copied copyState) error {
+	for id, end := range c.ends {
+		switch r, led := copied.reports[id]; {
+		case !led:
+			return fmt.Errorf("%s has no leader here", id)
+		case r.End < end:
+			return fmt.Errorf("%s is copied up to offset %d of %d", id, r.End, end)
+		case c.committing && r.Stable < end:
+			return fmt.Errorf("the transaction at offset %d of %s is open", r.Stable, id)
+		}
+	}
+	return c.uncompared(copied)
+}
+
+// uncompared names a partition whose copy the source of c is not known to continue.
+func (c *checkpoint) uncompared(copied copyState) error {
+	for _, ends := range []offsets{c.ends, c.positions} {
+		for id := range ends {
+			r := copied.reports[id]
+			compared := r.Progress.Checked && !copied.asked.Add(-r.Progress.CheckedAgo).Before(c.since)
+			if r.Progress.Diverged || r.End > r.Start && !compared {
+				return fmt.Errorf("%s is not known to match the source", id)
+			}
+		}
+	}
+	return nil
+}
+
+// stalled is the problem of a link whose source answers, and whose group offsets are too old.
+func (q *checkpoints) stalled(copied copyState) error {
+	last := q.since
+	if q.applied != nil && q.applied.at.After(last) {
+		last = q.applied.at
+	}
+	if q.since.IsZero() || copied.asked.Sub(last) <= checkpointAgeMax {
+		return nil
+	}
+	why := errors.New("the source does not tell all end offsets")
+	if n := len(q.pending); n > 0 {
+		why = cmp.Or(q.pending[n-1].waitsFor(copied), errors.New("they cannot be stored here"))
+	}
+	return fmt.Errorf("group offsets and log starts are %v behind the source: %w", copied.asked.Sub(last).Round(time.Second), why)
+}
+
+// release lets a partition's leader follow a checkpoint.
+type release struct {
+	ID    partition.ID
+	Start int64 // to trim to
+	End   int64 // to copy positions up to
+}
+
+// releases returns what the leaders have yet to do for c.
+func (c *checkpoint) releases(copied copyState) (list []release) {
+	for id, start := range c.starts {
+		if start > copied.reports[id].Start {
+			list = append(list, release{ID: id, Start: start})
+		}
+	}
+	for id, end := range c.positions {
+		if end > copied.reports[id].End {
+			list = append(list, release{ID: id, End: end})
+		}
+	}
+	return list
+}
+
+func holdsPositions(topic string) bool { return inventory.RoleOf(topic) == inventory.Positions }
+
+// trimWaits reports whether a topic's log start moves only with a checkpoint.
+func trimWaits(l linkmeta.Link, topic string) bool {
+	return !holdsPositions(topic) && (l.Standby || purgedByOwner(topic))
+}
+
+// purgedByOwner reports whether the topic's only reader deletes what it no longer needs, as Kafka
+// Streams and channels do.
+func purgedByOwner(topic string) bool {
+	return strings.HasSuffix(topic, "-repartition") || holdsPositions(topic) || inventory.RoleOf(topic) == inventory.Events
+}

@@ -1,0 +1,100 @@
+package link
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/inventory"
+	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+)
+
+// itemChange sets an item, or deletes it if it has no value.
+type itemChange struct {
+	key        string
+	old, value json.RawMessage
+}
+
+// itemPlanner compares three ways. What differs here from the last copy is this cluster's own, and stays.
+type itemPlanner struct {
+	*findings
+	link    linkmeta.Link
+	local   linkmeta.Items
+	copied  map[string]linkmeta.Item
+	mirrors map[string]mirror
+	brokers int
+}
+
+// plan returns what to change here, and the link's new records. source has all items of the kinds in complete.
+func (p itemPlanner) plan(source linkmeta.Items, complete []string) (changes []itemChange, records map[string]linkmeta.Item) {
+	items := maps.Collect(maps.All(source))
+	for key := range p.copied {
+		if kind, _ := linkmeta.SplitKey(key); items[key] == nil && slices.Contains(complete, kind) {
+			items[key] = nil
+		}
+	}
+	records = map[string]linkmeta.Item{}
+	for key, value := range items {
+		item := linkmeta.Item{Key: key, Sum: linkmeta.Sum(value)}
+		here := linkmeta.Sum(p.local[key])
+		switch kind, name := linkmeta.SplitKey(key); {
+		case !p.fits(kind, name, value):
+			continue
+		case kind == linkapi.Topology:
+			item.Value = value
+			if here != "" && value != nil {
+				p.note("%s is deployed here too, and stays as it is at a failover", key)
+			}
+		case linkmeta.Deferred(key):
+			item.Kept = value
+		case here == item.Sum:
+		case here == "" || here == p.copied[key].Sum || kind == inventory.Scaling:
+			changes = append(changes, itemChange{key, p.local[key], value})
+		case value != nil:
+			p.note("%s exists here with other values, and is left alone", key)
+			continue
+		}
+		if item.Sum != p.copied[key].Sum {
+			records[key] = item
+		}
+	}
+	return changes, records
+}
+
+// fits reports whether this cluster can take an item now.
+func (p itemPlanner) fits(kind, name string, value json.RawMessage) bool {
+	switch {
+	case kind == inventory.Scaling:
+		var history []controller.Generation
+		_ = json.Unmarshal(value, &history) // the controller refuses a malformed one
+		m := p.mirrors[name]
+		wider := slices.ContainsFunc(history, func(g controller.Generation) bool { return int(g.Partitions) > m.partitions })
+		return m.Link == p.link.Name && m.State == linkapi.Mirroring && !wider
+	case kind == inventory.BrokerConfig && name == "default.replication.factor":
+		if factor, _ := strconv.Atoi(strings.Trim(string(value), `" `)); factor > p.brokers {
+			p.note("broker config %s=%d is not copied: this cluster has %s", name, factor, plural(p.brokers, "broker"))
+			return false
+		}
+	}
+	return true
+}
+
+// exportedKinds returns the kinds among copied of which e has all items.
+func exportedKinds(l linkmeta.Link, e linkmeta.Export, copied map[string]linkmeta.Item) []string {
+	kinds := map[string]bool{linkapi.User: true, linkapi.Standby: true, linkapi.Topology: true}
+	if len(e.Lineage) > 0 && e.Secrets.WithheldFrom == "" { // during an upgrade, only some nodes export the inventory
+		for key := range copied {
+			kind, _ := linkmeta.SplitKey(key)
+			kinds[kind] = true
+		}
+	}
+	others := []string{linkapi.ACL, linkapi.Quota, linkmeta.TransactionalID}
+	if l.KeepTopologies {
+		others = append(others, linkapi.Topology, inventory.SinkScale, inventory.Pause)
+	}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(kinds)), func(kind string) bool { return slices.Contains(others, kind) })
+}

@@ -1,0 +1,183 @@
+package link
+
+import (
+	"crypto/rand"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+	"github.com/sluicehq/sluice/topologies/configs"
+)
+
+// inherited configs are copied also where the source's brokers set them: they decide what is kept
+// and accepted.
+var inherited = []string{
+	"cleanup.policy", "retention.ms", "retention.bytes", "delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms",
+	"max.message.bytes", "message.timestamp.type", "compression.type",
+}
+
+var errExists = errors.New("a topic of this name exists here, and is left alone; delete it, or leave it out with --exclude")
+
+// topicPlan is what makes this cluster's mirrors match the source's topics.
+type topicPlan struct {
+	create       []mirror
+	grow, shrink []controller.MorePartitions
+	alter        []mirror // with their new Configs
+	rebind       []mirror // with their new Origin
+	lost         []string // the source does not have them, or not all their partitions
+}
+
+// localTopics is the part of this cluster's metadata that a plan depends on.
+type localTopics interface {
+	Topic(name string) (*controller.Topic, bool)
+	TopicByID(controller.TopicID) (*controller.Topic, bool)
+	mirrorOf(controller.TopicID) linkmeta.Mirror
+}
+
+// topicPlanner makes a topicPlan, and adds to its findings what cannot be copied. It does no I/O.
+type topicPlanner struct {
+	*findings
+	now    time.Time
+	link   linkmeta.Link
+	export linkmeta.Export
+
+	cluster   string // this one's id
+	local     localTopics
+	mirrors   map[string]mirror // of all links
+	hasTier   bool
+	defaultOf func(config string) string
+}
+
+// partitions plans the counts of partitions, and returns the mirrors that can follow their topics.
+func (p topicPlanner) partitions(mirrors []mirror, topics map[string]sourceTopic) (plan topicPlan, copied []mirror) {
+	for _, m := range mirrors {
+		has, count := m.partitions, len(topics[m.Topic].routes)
+		if m.Configs["scale"] == "ordered" { // only such a topic can shrink
+			m.partitions = min(has, count)
+		}
+		if err := m.checkIn(topics); err != nil {
+			p.fail(m.Topic, err)
+			plan.lost = append(plan.lost, m.Topic)
+			continue
+		}
+		switch change := (controller.MorePartitions{Name: m.Topic, Count: int32(count)}); {
+		case count > has:
+			plan.grow = append(plan.grow, change)
+		case count < has:
+			plan.shrink = append(plan.shrink, change)
+		}
+		copied = append(copied, m)
+	}
+	return plan, copied
+}
+
+// missing returns the wanted topics that can be created here.
+func (p topicPlanner) missing(topics map[string]sourceTopic) (missing []mirror) {
+	wanted := topicFilter(p.link)
+	for _, name := range slices.Sorted(maps.Keys(topics)) {
+		t, theirs := topics[name], p.export.Mirrors[name]
+		switch local, exists := p.local.Topic(name); {
+		case p.mirrors[name].Link == p.link.Name, !wanted(name):
+		case t.err != nil:
+			p.fail(name, atSource("describe the topic", t.err))
+		case theirs.State == linkapi.Mirroring && (theirs.Origin == p.cluster || exists && local.ID == t.id):
+			p.fail(name, errors.New("the source mirrors this topic from here, so the links would form a circle; leave it out with --exclude"))
+		case exists && local.ID == t.id && theirs.Origin == p.cluster:
+			p.fail(name, errors.New("the source took this topic over from here; follow it with sluice link reverse"))
+		case exists:
+			p.fail(name, errExists)
+		default:
+			if earlier := p.local.mirrorOf(t.id); earlier.Link != p.link.Name || earlier.State != linkapi.Promoted { // else it was deleted after its promotion
+				missing = append(missing, p.newMirror(name, t.id, len(t.routes)))
+			}
+		}
+	}
+	return missing
+}
+
+func (p topicPlanner) newMirror(topic string, id controller.TopicID, partitions int) mirror {
+	m := linkmeta.Mirror{
+		ID: id, MirrorPolicy: linkapi.MirrorPolicy{State: linkapi.Mirroring, Standby: p.link.Standby},
+		Link: p.link.Name, Topic: topic, Created: p.now.UnixMilli(), Origin: p.export.Cluster, Generation: p.export.Mirrors[topic].Generation,
+	}
+	// Ids that begin with eight zeros are reserved, as for the metadata log.
+	if other, taken := p.local.TopicByID(id); [8]byte(id[:]) == [8]byte{} || taken && other.Name != topic {
+		_, _ = rand.Read(m.ID[:]) // it never fails
+		m.OwnID = true
+	}
+	m.Version = p.local.mirrorOf(m.ID).Version
+	return mirror{m, partitions}
+}
+
+// configure gives m what is set on its topic, and inherited values that differ from the defaults here.
+func (p topicPlanner) configure(plan *topicPlan, m mirror, described []kmsg.DescribeConfigsResponseResourceConfig) {
+	values := map[string]string{}
+	for _, c := range described {
+		switch {
+		case c.Value == nil:
+		case c.Source == kmsg.ConfigSourceDynamicTopicConfig, slices.Contains(inherited, c.Name) && *c.Value != p.defaultOf(c.Name):
+			values[c.Name] = *c.Value
+		}
+	}
+	m.Configs = p.usable(m.Topic, values)
+	m.Origin = p.export.Cluster
+	switch before, exists := p.mirrors[m.Topic]; {
+	case !exists:
+		plan.create = append(plan.create, m)
+	case !maps.Equal(before.Configs, m.Configs):
+		plan.alter = append(plan.alter, m)
+	case before.Origin != m.Origin:
+		plan.rebind = append(plan.rebind, m)
+	}
+}
+
+func isTierConfig(name string) bool {
+	return strings.HasPrefix(name, "remote.") || strings.HasPrefix(name, "local.retention.")
+}
+
+// usable removes from values, and notes, what cannot be set here.
+func (p topicPlanner) usable(topic string, values map[string]string) map[string]string {
+	maps.DeleteFunc(values, func(name, value string) bool {
+		err := configs.Topic.Check(name, value)
+		switch c, _ := configs.Topic.Find(name); {
+		case isTierConfig(name) && !p.link.Standby, strings.HasSuffix(name, ".throttled.replicas"):
+			err = errors.New("it is about the source's own storage")
+		case isTierConfig(name) && !p.hasTier:
+			err = errors.New("this cluster has no --tier, and keeps all records on its disks")
+		case name == "scale" && (!p.link.Standby || len(p.export.Lineage) == 0 && p.mirrors[topic].Configs[name] == ""):
+			err = errors.New("set it after the promotion; a group that has yet to read past a change of the partition count may get keys out of order here")
+		case err == nil && c.Passive:
+			p.note("%s: config %s is copied, and has no effect here", topic, name)
+		}
+		if err != nil {
+			p.note("%s: config %s is not copied: %s", topic, name, err)
+		}
+		return err != nil
+	})
+	return values
+}
+
+// configOps changes only what has changed at the source, so that configs set here stay. So do those
+// of the tier if the source has none: it may be a former standby without one.
+func configOps(before, after map[string]string) (ops []controller.ConfigOp) {
+	sourceTiers := false
+	for _, name := range slices.Sorted(maps.Keys(after)) {
+		sourceTiers = sourceTiers || isTierConfig(name)
+		if old, had := before[name]; !had || old != after[name] {
+			ops = append(ops, controller.ConfigOp{Name: name, Op: controller.Set, Value: new(after[name])})
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(before)) {
+		if _, stays := after[name]; !stays && (sourceTiers || !isTierConfig(name)) {
+			ops = append(ops, controller.ConfigOp{Name: name, Op: controller.Delete})
+		}
+	}
+	return ops
+}
