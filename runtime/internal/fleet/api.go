@@ -19,8 +19,16 @@ type Fleet struct {
 	// Topics counts the records that each topic has acknowledged to these hosts.
 	Topics      map[string]int64 `json:"topics,omitempty"`
 	Unreachable []string         `json:"unreachable,omitempty"` // nodes
+	Refused     []RefusedHost    `json:"refused,omitempty"`     // by name
 	// Agents are those of all hosts, summed by definition.
 	Agents []Agent `json:"-"`
+}
+
+// RefusedHost has tried to connect within the last minute. Its name is what it claims.
+type RefusedHost struct {
+	Name    string `json:"name"`
+	Address string `json:"address"`
+	Reason  string `json:"reason"`
 }
 
 // FleetTotals counts hosts.
@@ -77,6 +85,10 @@ type HostSummary struct {
 	Stranded int64 `json:"stranded,omitempty"`
 	// DeadLetters are those that wait in its queues.
 	DeadLetters int64 `json:"deadLetters,omitempty"`
+	// The node sets these: the topologies of which the host keeps a newer version than the
+	// cluster has, and those whose rollout leaves it out for that reason.
+	Ahead []string `json:"ahead,omitempty"`
+	Skips []string `json:"skips,omitempty"`
 }
 
 // HostTopology is a topology on one host.

@@ -21,16 +21,19 @@ type coordinator struct {
 	withoutHosts map[string]int
 	// The first and the latest look for ephemeral hosts, since the node became the controller.
 	firstLook, lastLook time.Time
+	tokensChecked       time.Time
 }
 
 func (c *coordinator) pass(ctx context.Context) {
 	image := c.image()
-	if b, err := c.node.Broker(); err != nil || !image.Enabled(controller.FeatureFleet) || b.ControllerNode() != b.Node() || !c.node.Current() {
+	if b, err := c.node.Broker(); err != nil || !image.Enabled(controller.FeatureFleet) || b.ControllerNode() != b.Node() || !c.node.Current() || c.standing().passive != nil {
 		clear(c.timers)
+		clear(c.withoutHosts)
 		c.firstLook = time.Time{}
 		return
 	}
 	c.forgetEphemeral(ctx, time.Now())
+	c.upgradeTokens(ctx, time.Now())
 	names := map[string]bool{}
 	for _, d := range image.Deployments() {
 		names[d.Name] = true
@@ -50,6 +53,9 @@ func (c *coordinator) pass(ctx context.Context) {
 func (c *coordinator) step(ctx context.Context, name string) error {
 	image := c.image()
 	old, history := c.rollouts.get(image, name), image.History(name)
+	if len(history) == 0 { // a restore writes rollouts first
+		return nil
+	}
 	if old.value == nil || old.value.Seen != history[len(history)-1].Version {
 		return c.adopt(ctx, old, history)
 	}
@@ -97,7 +103,7 @@ func (c *coordinator) adopt(ctx context.Context, old row[rollout], history []*co
 		return nil
 	}
 	target, err := ReleaseOf(latest.Text)
-	target.Version = latest.Version
+	target.Version, target.Origin = latest.Version, c.standing().originOf(latest)
 	switch {
 	case err != nil:
 		return err
@@ -109,6 +115,7 @@ func (c *coordinator) adopt(ctx context.Context, old row[rollout], history []*co
 	case old.value.State == RollingBack && latest.Rollout == "" && target.sameAgents(old.value.Stable): // the undo of step
 		r := *old.value
 		if r.Seen = latest.Version; latest.Text != "" {
+			target.Origin = c.standing().withOrigin(r.Topology, r.Stable).Origin
 			r.Stable = target
 		}
 		return c.store(ctx, old, r)
@@ -156,5 +163,19 @@ func (c *coordinator) forgetEphemeral(ctx context.Context, now time.Time) {
 			period.EphemeralHosts.Fired()
 			c.node.Log.Warn("removing a silent ephemeral host", "host", h.Name, "undelivered", h.Ledger.Held, "err", c.Remove(ctx, h.Name))
 		}
+	}
+}
+
+const upgradeTokensEvery = 10 * time.Second
+
+func (c *coordinator) upgradeTokens(ctx context.Context, now time.Time) {
+	if now.Sub(c.tokensChecked) < upgradeTokensEvery {
+		return
+	}
+	c.tokensChecked = now
+	ctx, cancel := context.WithTimeout(ctx, upgradeTokensEvery)
+	defer cancel()
+	if err := c.beginRemovals(ctx, now); err != nil {
+		c.node.Log.Debug("cannot update join tokens; retrying", "err", err)
 	}
 }

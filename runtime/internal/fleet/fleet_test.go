@@ -21,7 +21,7 @@ func play(t *testing.T, othersAway int, behave func(h *FleetHost, second int)) (
 		t.Fatal(err)
 	}
 	release := func(version int) Release {
-		return Release{version, []AgentDefinition{{Name: "a", Files: []string{fmt.Sprint(version)}}}}
+		return Release{Version: version, Agents: []AgentDefinition{{Name: "a", Files: []string{fmt.Sprint(version)}}}}
 	}
 	r = newRollout(&controller.Deployment{Name: "t", Version: 2, Rollout: string(encode(strategy))}, release(1), release(2))
 	now := time.Now()
@@ -132,7 +132,7 @@ func FuzzAReportCanBeSummedAndShown(f *testing.F) {
 		}
 		sums := agentSums{}
 		sums.add(slices.Concat(r.Agents, r.Agents))
-		shown := nodeObservation{[]FleetHost{{HostSummary: r.HostSummary}}, sums.sorted(), time.Now()}
+		shown := nodeObservation{[]FleetHost{{HostSummary: r.HostSummary}}, sums.sorted(), nil, time.Now()}
 		if text := encode(shown); strings.Contains(fmt.Sprint(shown), "\x1b") {
 			t.Errorf("an escape gets through: %s", text)
 		}

@@ -44,7 +44,9 @@ type gateway struct {
 	*Registry
 	ctx       context.Context
 	port      port
+	started   time.Time
 	sessions  sessions
+	refusals  refusals
 	writer    writer
 	memory    *membudget.Pool
 	admission *admission
@@ -57,7 +59,7 @@ type gateway struct {
 }
 
 func newGateway(ctx context.Context, r *Registry) *gateway {
-	g := &gateway{Registry: r, ctx: ctx, admission: newAdmission(), claims: claimBatcher{peers: r.node.Peers}, writer: writer{r.node}, memory: membudget.NewPool(maxCallBytes)}
+	g := &gateway{Registry: r, ctx: ctx, started: time.Now(), admission: newAdmission(), claims: claimBatcher{peers: r.node.Peers}, writer: writer{r.node}, memory: membudget.NewPool(maxCallBytes)}
 	g.sessions.byClient, g.sessions.byHost = map[int32]*session{}, map[string][]*session{}
 	g.port = port{log: r.node.Log, certificate: g.certificate, queue: g.queue, admit: g.admit, receive: g.receive}
 	g.tunnel = tunnel.New(tunnel.Options{
@@ -88,11 +90,13 @@ func (g *gateway) close() {
 	g.port.close()
 }
 
+var errNotServing = errors.New("not serving hosts")
+
 // certificate fails the handshake while the node cannot judge a login, which a host must not take for a refusal.
 func (g *gateway) certificate(*tls.ClientHelloInfo) (*tls.Certificate, error) {
 	c := g.certificates.get(g.image(), certificateName).value
 	if c == nil || g.port.conn.Load() == nil || g.ctx.Err() != nil || !g.node.Current() {
-		return nil, errors.New("not serving hosts")
+		return nil, errNotServing
 	}
 	return &tls.Certificate{Certificate: [][]byte{c.DER}, PrivateKey: c.Key}, nil
 }
@@ -105,10 +109,11 @@ func (g *gateway) queue(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 	return nil, g.admission.wait(g.ctx, hello.Context(), ip, len(g.image().Objects(g.hosts.kind))/max(len(g.node.Peers.Members()), 1))
 }
 
-// admit also lets in an expired or revoked token, so that hello can say what is wrong.
+// admit also lets in an expired or revoked token and a removed host, so that hello can say what is wrong.
 func (g *gateway) admit(client uint64, l login) bool {
-	if member, token := g.verify(g.image(), l); !member && token.value == nil {
+	if member, token := g.verify(g.image(), l); !member && token.value == nil && !g.wasRemoved(g.image(), l) {
 		g.auditRefusal(l, "unknown credentials")
+		g.refusals.note(l, "the cluster knows neither the host nor its token; if it is yours, put a new token in its --token-file", time.Now())
 		return false
 	}
 	return g.sessions.add(&session{client: client, login: l, heard: time.Now(), pong: make(chan struct{}, 1), reports: rate.NewLimiter(rate.Every(MinReportGap), 10)})
@@ -165,7 +170,7 @@ func (g *gateway) receive(client uint64, payload []byte) {
 func (g *gateway) answer(s *session, call uint32, result any, err error) {
 	op := OpResult
 	if err != nil {
-		op, result = OpError, CallError{err.Error(), IsRefusal(err)}
+		op, result = OpError, CallError{err.Error(), IsRefusal(err), errors.Is(err, ErrRemoved)}
 	}
 	g.port.send(s.client, Frame{Op: op, Call: call, JSON: encode(result)})
 }
@@ -173,7 +178,9 @@ func (g *gateway) answer(s *session, call uint32, result any, err error) {
 func (g *gateway) serve(s *session, f Frame) (any, error) {
 	ctx, cancel := context.WithTimeout(g.ctx, CallTimeout*2/3)
 	defer cancel()
-	switch m := s.member.Load(); {
+	switch m, passive := s.member.Load(), g.standing().passive; {
+	case passive != nil:
+		return nil, passive
 	case len(f.JSON) > MaxReportBytes:
 		return nil, fmt.Errorf("the message has %d bytes, and the limit is %d", len(f.JSON), MaxReportBytes)
 	case m == nil:
@@ -190,7 +197,7 @@ func (g *gateway) serve(s *session, f Frame) (any, error) {
 	}
 }
 
-func (g *gateway) hello(ctx context.Context, s *session, text []byte) (*Welcome, error) {
+func (g *gateway) hello(ctx context.Context, s *session, text []byte) (*Greeting, error) {
 	var hello Hello
 	err := json.Unmarshal(text, &hello)
 	version := fmt.Sprintf("%.64s", servertext.OneLine(hello.Version))
@@ -205,7 +212,13 @@ func (g *gateway) hello(ctx context.Context, s *session, text []byte) (*Welcome,
 		return nil, errBusy
 	}
 	defer g.admission.logins.release()
-	if known, token := g.verify(g.image(), s.login); known || g.replaces(g.image(), s.name, token) {
+	generation := g.standing().generation()
+	known, token := g.verify(g.image(), s.login)
+	if err := checkGeneration(generation, hello.Generation, token.value); err != nil {
+		g.refusals.note(s.login, err.Error(), time.Now())
+		return nil, err
+	}
+	if known || g.replaces(g.image(), s.name, token) {
 		if err := g.claim(s); !known && IsRefusal(err) {
 			return nil, nameTaken(s.name)
 		} else if err != nil {
@@ -213,10 +226,13 @@ func (g *gateway) hello(ctx context.Context, s *session, text []byte) (*Welcome,
 		}
 	}
 	host, warning, err := g.enroll(ctx, s.login, hello)
+	if IsRefusal(err) && !known && hello.JoinedWith != "" && !errors.Is(err, ErrRemoved) {
+		g.refusals.note(s.login, err.Error(), time.Now())
+	}
 	if err != nil {
 		return nil, err
 	}
-	m := &member{storedHost: host, version: version}
+	m := &member{storedHost: host, generation: generation.ID, version: version}
 	if warning != "" {
 		m.warnings = append(m.warnings, warning)
 	}
@@ -225,7 +241,7 @@ func (g *gateway) hello(ctx context.Context, s *session, text []byte) (*Welcome,
 	}
 	s.claim.CompareAndSwap(nil, new(crand.Text()))
 	s.member.Store(m)
-	return &host.Welcome, nil
+	return &Greeting{host.Welcome, Membership{Generation: generation, Joined: host.Joined}}, nil
 }
 
 // claim makes s the only session of its host in the cluster. Two processes that claim at once
@@ -300,8 +316,16 @@ func (g *gateway) report(s *session, m *member, text []byte) (*Orders, error) {
 	}
 	s.mu.Lock() // before the image is read, so that sweep misses no change
 	defer s.mu.Unlock()
-	o.Topologies, o.Assigned = assignments(g.rollouts.all(g.image()), s.name, m.storedHost)
-	r.Agents = ownAgents(r.Agents, m.Local, o.Topologies)
+	cluster := g.standing()
+	if cluster.passive != nil {
+		return nil, cluster.passive
+	}
+	o.Topologies, o.Assigned = assignments(g.rollouts.all(cluster.image), s.name, m.storedHost)
+	for i, a := range o.Topologies {
+		o.Topologies[i].Release = cluster.withOrigin(a.Topology, a.Release)
+	}
+	r.Agents, s.assigned = ownAgents(r.Agents, m.Local, o.Topologies), o.Assigned
+	keepNewer(o, &r, func(topology string) topologyState { return g.topologyState(cluster, topology, s.name) })
 	if slices.ContainsFunc(o.Topologies, func(a Assignment) bool { return a.Trial }) {
 		o.Interval = max(o.Interval/4, minReportInterval)
 	}
@@ -315,7 +339,8 @@ func (g *gateway) report(s *session, m *member, text []byte) (*Orders, error) {
 		w := "a process at " + s.cloneAddress + " has this host's credentials and is refused; one of the two has a cloned disk, so stop the clone"
 		o.Warnings, r.Problems = append(o.Warnings, w), append(r.Problems, HostProblem{Path: "host", Reason: w, Error: true})
 	}
-	s.report, s.heard, s.assigned = &r, now, o.Assigned
+	r.LastGood = nil
+	s.report, s.heard = &r, now
 	return o, nil
 }
 
@@ -348,15 +373,17 @@ func (g *gateway) sweep() {
 		closed, idle, heard, assigned := s.closed, s.inFlight == 0, s.heard, s.assigned
 		s.mu.Unlock()
 		m := s.member.Load()
-		latest := g.image() // at least as new as m
-		stored := g.hosts.get(latest, s.name).value
+		latest := g.standing() // at least as new as m
+		stored := g.hosts.get(latest.image, s.name).value
 		known := m != nil && stored != nil && stored.FirstProducer == m.FirstProducer
 		switch {
 		case closed:
 			if idle && !known {
 				g.sessions.remove(s)
 			}
-		case !current, now.Sub(heard) > sessionTimeout, !g.port.isOpen(s.client), m != nil && (!known || g.revoked(latest, stored)):
+		case !current, now.Sub(heard) > sessionTimeout, !g.port.isOpen(s.client), m != nil && (!known || g.revoked(latest.image, stored)):
+			g.drop(s)
+		case m != nil && (latest.passive != nil || latest.generation().ID != m.generation):
 			g.drop(s)
 		case reassigned && m != nil:
 			if _, id := assignments(rollouts, s.name, m.storedHost); id != assigned {

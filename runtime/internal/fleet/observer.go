@@ -1,7 +1,9 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,15 +19,17 @@ const (
 
 // nodeObservation is what one node has heard from hosts.
 type nodeObservation struct {
-	Hosts  []FleetHost `json:"hosts"`
-	Agents []Agent     `json:"agents"`
-	Now    time.Time   `json:"now"` // so that LastSeen does not depend on its clock
+	Hosts   []FleetHost   `json:"hosts"`
+	Agents  []Agent       `json:"agents"`
+	Refused []RefusedHost `json:"refused,omitempty"`
+	Now     time.Time     `json:"now"` // so that LastSeen does not depend on its clock
 }
 
 // observation is that of all nodes. It is shared, and never changes.
 type observation struct {
 	hosts       map[string]FleetHost
 	agents      []Agent
+	refused     []RefusedHost // by name
 	unreachable []string
 }
 
@@ -40,9 +44,6 @@ type observer struct {
 }
 
 func (o *observer) gather(ctx context.Context, hosts []row[storedHost]) observation {
-	if len(hosts) == 0 {
-		return observation{}
-	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if time.Now().Before(o.expires) {
@@ -62,6 +63,7 @@ func (o *observer) gather(ctx context.Context, hosts []row[storedHost]) observat
 			continue
 		}
 		sums.add(reply.Value.Agents)
+		next.refused = append(next.refused, reply.Value.Refused...)
 		for _, h := range reply.Value.Hosts {
 			h.LastSeen = asked.Add(h.LastSeen.Sub(reply.Value.Now))
 			if other := next.hosts[h.Name]; h.State == Connected || other.State != Connected && h.LastSeen.After(other.LastSeen) {
@@ -71,6 +73,8 @@ func (o *observer) gather(ctx context.Context, hosts []row[storedHost]) observat
 		}
 	}
 	next.agents = sums.sorted()
+	slices.SortStableFunc(next.refused, func(a, b RefusedHost) int { return cmp.Compare(a.Name, b.Name) })
+	next.refused = slices.CompactFunc(next.refused, func(a, b RefusedHost) bool { return a.Name == b.Name })
 	o.last, o.expires = next, time.Now().Add(max(minObservationAge, time.Duration(len(hosts))*observationAgePerHost))
 	return next
 }

@@ -21,6 +21,7 @@ const (
 	MaxHosts       = 5000
 	MaxReportBytes = 64 << 10
 	MaxComponents  = 200 // in a report; also its agents, topologies and topics
+	MaxStopped     = 50  // topologies that a host remembers after they were taken from it
 	MaxProblems    = 20
 	MaxBatchBytes  = 8 << 20
 	MaxCalls       = 16 // that a host has in flight
@@ -39,7 +40,7 @@ type Op byte
 
 // A host's calls, with their arguments and results.
 const (
-	OpHello    Op = 1 // Hello, Welcome
+	OpHello    Op = 1 // Hello, Greeting
 	OpReport   Op = 2 // Report, Orders
 	OpTopic    Op = 3 // Partition, TopicInfo
 	OpPosition Op = 4 // Partition, int64
@@ -105,12 +106,16 @@ type CallError struct {
 	Text string `json:"text"`
 	// Permanent says that a retry is useless until somebody acts.
 	Permanent bool `json:"permanent,omitempty"`
+	// Removed says that the cluster knows the host to be removed.
+	Removed bool `json:"removed,omitempty"`
 }
 
 func (e *CallError) Error() string { return e.Text }
 
 // Refuse returns a permanent CallError.
-func Refuse(format string, args ...any) error { return &CallError{fmt.Sprintf(format, args...), true} }
+func Refuse(format string, args ...any) error {
+	return &CallError{Text: fmt.Sprintf(format, args...), Permanent: true}
+}
 
 // IsRefusal reports whether err is a permanent CallError.
 func IsRefusal(err error) bool {
@@ -118,7 +123,7 @@ func IsRefusal(err error) bool {
 	return ok && e.Permanent
 }
 
-// Refusals that a host also infers from a failed NATS login, which carries no reason.
+// Refusals. A host infers the last from a failed NATS login, which carries no reason.
 var (
 	ErrRemoved      = Refuse("this host was removed from the fleet; to join again, put a new token in its --token-file")
 	ErrUnknownToken = Refuse("the cluster does not know this join token; create one with sluice fleet token create")
@@ -132,9 +137,23 @@ type Hello struct {
 	Local    bool              `json:"local,omitempty"`
 	// JoinedWith is the id of the token that the host has already exchanged.
 	JoinedWith string `json:"joinedWith,omitempty"`
+	Membership
 }
 
-// Welcome answers a Hello.
+// Membership is what a host remembers for a cluster that may lose it.
+type Membership struct {
+	Generation Generation `json:"generation,omitzero"` // the last that has welcomed it
+	Joined     time.Time  `json:"joined,omitzero"`     // by the cluster's clock
+	Removed    bool       `json:"removed,omitempty"`
+}
+
+// Greeting answers a Hello.
+type Greeting struct {
+	Welcome
+	Membership
+}
+
+// Welcome is what a host was granted.
 type Welcome struct {
 	Token  string            `json:"token"` // the id
 	Labels map[string]string `json:"labels,omitempty"`
@@ -160,6 +179,8 @@ type Assignment struct {
 	Release
 	// Trial says that the version's rollout is still running.
 	Trial bool `json:"trial,omitempty"`
+	// Keep has the host run its last good version instead, which is newer than the cluster's.
+	Keep bool `json:"keep,omitempty"`
 }
 
 // Partition is the argument of the calls that write to topics.

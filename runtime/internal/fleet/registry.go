@@ -6,10 +6,10 @@ import (
 	crand "crypto/rand"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"reflect"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/sluicehq/sluice/actors/controller"
@@ -27,6 +27,7 @@ type Registry struct {
 	tokens       table[storedToken]
 	hosts        table[storedHost]
 	rollouts     table[rollout]
+	lastStanding atomic.Pointer[standing]
 }
 
 func newRegistry(n Node) *Registry {
@@ -97,7 +98,11 @@ func (r *Registry) CreateToken(ctx context.Context, q JoinTokenRequest, author s
 	if ttl > 0 {
 		t.Expires = t.Created.Add(period.JoinTokens.Of(ttl))
 	}
-	changes = append(changes, r.tokens.replace(r.tokens.get(image, t.ID), &storedToken{JoinToken: t, Digest: Digest([]byte(token.Secret))}))
+	stored := &storedToken{JoinToken: t, Digest: Digest([]byte(token.Secret))}
+	if r.allRecordRemovals(ctx) {
+		stored.RemovalsSince = t.Created
+	}
+	changes = append(changes, r.tokens.replace(r.tokens.get(image, t.ID), stored))
 	t.State, t.Token = tokenValid, token.Text()
 	return t, r.alter(ctx, changes...)
 }
@@ -142,15 +147,6 @@ func (r *Registry) endToken(ctx context.Context, id, state string) error {
 // Has reports whether a host of that name has joined.
 func (r *Registry) Has(host string) bool { return r.hosts.get(r.image(), host).value != nil }
 
-// Remove forgets a host and its credentials.
-func (r *Registry) Remove(ctx context.Context, host string) error {
-	old := r.hosts.get(r.image(), host)
-	if old.value == nil {
-		return noSuchHost(host)
-	}
-	return r.alter(ctx, r.hosts.replace(old, nil))
-}
-
 func noSuchHost(name string) error {
 	return fmt.Errorf("host %.140q: %w; see sluice fleet list", name, deploy.ErrNotFound)
 }
@@ -162,6 +158,8 @@ func (r *Registry) revoked(image *controller.Image, h *storedHost) bool {
 
 // login is what a connection has presented.
 type login struct{ name, secret, token, address string }
+
+func (l login) digest() string { return Digest([]byte(l.secret)) }
 
 // verify reports whether l has the secret of its host, and returns its token if that is genuine.
 func (r *Registry) verify(image *controller.Image, l login) (member bool, token row[storedToken]) {
@@ -180,12 +178,21 @@ func (r *Registry) enroll(ctx context.Context, l login, hello Hello) (_ *storedH
 	image := r.image()
 	old := r.hosts.get(image, l.name)
 	member, token := r.verify(image, l)
-	// Bit 61 keeps the numbers of hosts apart from those that the controller hands out.
-	h := storedHost{Digest: Digest([]byte(l.secret)), Joined: time.Now(), Welcome: Welcome{FirstProducer: (1<<61 | rand.Int64N(1<<61)) &^ (ProducersPerHost - 1)}}
+	if member && hello.Removed && hello.JoinedWith == old.value.Token { // a restore has brought it back
+		if err := r.Remove(ctx, l.name); err != nil {
+			return nil, "", err
+		}
+		member, old = false, row[storedHost]{name: l.name, version: controller.ObjectAbsent}
+	}
+	h := storedHost{Digest: l.digest(), Joined: time.Now()}
 	if member {
 		h = *old.value
-	} else if err := r.checkNew(image, old, token, hello); err != nil {
+	} else if err := r.checkNew(image, l, old, token, hello); err != nil {
 		return nil, "", err
+	} else if cert := r.certificates.get(image, certificateName).value; cert == nil {
+		return nil, "", errNotServing
+	} else {
+		h.FirstProducer = cert.firstProducer(h.Digest, token.name)
 	}
 	var changes []controller.ObjectChange
 	relabeled, cutOff := !maps.Equal(h.Asked, hello.Labels), member && r.revoked(image, &h)
@@ -219,12 +226,20 @@ func nameTaken(name string) error {
 	return Refuse("another host has joined as %s; choose a name with --host-name, or if this one replaces it, run sluice fleet remove %[1]s", name)
 }
 
-func (r *Registry) checkNew(image *controller.Image, old row[storedHost], token row[storedToken], hello Hello) error {
+func (r *Registry) checkNew(image *controller.Image, l login, old row[storedHost], token row[storedToken], hello Hello) error {
+	switch {
+	case token.value == nil && l.token != "":
+		return ErrUnknownToken
+	case token.value == nil && (hello.Removed || r.wasRemoved(image, l)):
+		return ErrRemoved
+	case token.value != nil && hello.JoinedWith == token.name:
+		if err := token.value.checkReturn(l.digest(), hello); err != nil {
+			return err
+		}
+	}
 	_, notNode := r.node.Peers.Find(old.name)
 	switch {
 	case r.replaces(image, old.name, token):
-	case hello.JoinedWith != "" && hello.JoinedWith == token.name && !token.value.Ephemeral:
-		return ErrRemoved
 	case old.value != nil:
 		return nameTaken(old.name)
 	case notNode == nil:
@@ -258,7 +273,7 @@ func assignments(rollouts []row[rollout], name string, h *storedHost) (list []As
 	id = "@" // never what a new process has
 	for _, r := range rollouts {
 		if a := r.value.assignment(name, h); len(a.Agents) > 0 || a.Trial {
-			list, id = append(list, a), fmt.Sprintf("%s %q %d %t", id, a.Topology, a.Version, a.Trial)
+			list, id = append(list, a), fmt.Sprintf("%s %q %d %d %t", id, a.Topology, a.Version, a.Origin.AtMs, a.Trial)
 		}
 	}
 	return list, id

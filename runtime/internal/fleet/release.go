@@ -20,6 +20,7 @@ const maxReleaseBytes = 160 << 10
 type Release struct {
 	Version int               `json:"version"`
 	Agents  []AgentDefinition `json:"agents,omitempty"` // by name
+	Origin  Origin            `json:"origin,omitzero"`  // the undo of a failed rollout keeps that of the release before
 }
 
 // AgentDefinition is one agent without the rest of its topology, whose secrets are not its hosts'.
@@ -64,7 +65,7 @@ func ReleaseOf(stored string) (r Release, err error) {
 
 // on returns the part of r that a host runs.
 func (r Release) on(h *storedHost) Release {
-	part := Release{Version: r.Version}
+	part := Release{Version: r.Version, Origin: r.Origin}
 	for _, a := range r.Agents {
 		if !h.Local && a.Selector.Matches(h.Labels) {
 			a.Selector = nil

@@ -19,6 +19,8 @@ type Report struct {
 	Agents   []Agent   `json:"agents,omitempty"`
 	Time     time.Time `json:"time"`
 	Assigned string    `json:"assigned"` // of the last Orders
+	// LastGood is by topology. It is nil from a host of an earlier release.
+	LastGood map[string]LastGood `json:"lastGood"`
 }
 
 // Agent is an agent on one host, or the sum over all hosts that run its definition.
@@ -74,6 +76,10 @@ func decodeReport(text []byte, host string) (r Report, err error) {
 	}
 	r.Agents, r.Topologies, r.Problems = firstOf(r.Agents, MaxComponents), firstOf(r.Topologies, MaxComponents), firstOf(r.Problems, MaxProblems)
 	clampFloats(&r.InRate, &r.OutRate)
+	r.Ahead, r.Skips = nil, nil
+	maps.DeleteFunc(r.LastGood, func(name string, _ LastGood) bool {
+		return len(r.LastGood) > MaxComponents+MaxStopped || name != servertext.OneLine(name)
+	})
 	maps.DeleteFunc(r.Topics, func(name string, _ int64) bool {
 		return len(r.Topics) > MaxComponents || controller.CheckName(name) != nil
 	})

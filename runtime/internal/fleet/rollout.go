@@ -38,9 +38,9 @@ func (r *rollout) onTrial(host string) bool {
 
 func (r *rollout) assignment(name string, h *storedHost) Assignment {
 	if r.State == Running && r.onTrial(name) {
-		return Assignment{r.Topology, r.Target.on(h), true}
+		return Assignment{Topology: r.Topology, Release: r.Target.on(h), Trial: true}
 	}
-	return Assignment{r.Topology, r.Stable.on(h), false}
+	return Assignment{Topology: r.Topology, Release: r.Stable.on(h)}
 }
 
 // progress is what the hosts that a rollout changes are doing.
@@ -60,7 +60,11 @@ func (r *rollout) look(hosts []FleetHost) (p progress) {
 	for i := range hosts {
 		h := &hosts[i]
 		stored := h.stored()
-		if !r.onTrial(h.Name) && r.Stable.on(stored).sameAgents(r.Target.on(stored)) {
+		ahead := slices.Contains(h.Ahead, r.Topology)
+		if slices.Contains(h.Skips, r.Topology) || ahead && r.State != Running {
+			continue
+		}
+		if !ahead && !r.onTrial(h.Name) && r.Stable.on(stored).sameAgents(r.Target.on(stored)) {
 			continue
 		}
 		p.hosts++
@@ -117,7 +121,7 @@ func (p *progress) judge(h *FleetHost, want Assignment) {
 		p.pending = "host " + h.Name + " is not connected"
 	case t.Error != "" && t.Wanted == want.Version:
 		p.rejected = "host " + h.Name + ": " + t.Error
-	case t.Version != want.Version:
+	case t.Version != want.Version, slices.Contains(h.Ahead, want.Topology):
 		p.pending = "host " + h.Name + " has not applied the change"
 	case want.Trial && t.Failing != "":
 		p.failing = "host " + h.Name + ": " + t.Failing

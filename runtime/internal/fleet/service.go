@@ -127,6 +127,11 @@ func (s *Service) Changed(ctx context.Context) *HostPlan {
 	if r := s.rollouts.get(c.before, d.Name).value; p != nil && (r == nil || r.Seen != d.Version || r.Version == d.Version) {
 		p.Version = d.Version
 	}
+	if begun, err := s.redeploy(ctx, c); err != nil {
+		s.node.Log.Warn("cannot begin a rollout to the hosts that are ahead; deploy again", "topology", d.Name, "err", err)
+	} else if begun && p != nil {
+		p.Version = d.Version
+	}
 	return p
 }
 
@@ -137,7 +142,11 @@ func (s *Service) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	var answer any
 	switch query := r.URL.Query(); strings.TrimPrefix(r.URL.Path, PeerPath) {
 	case "hosts":
-		answer = s.gateway.sessions.observe()
+		seen := s.gateway.sessions.observe()
+		seen.Refused = s.gateway.refusals.list(seen.Now)
+		answer = seen
+	case "removals":
+		answer = true
 	case "instances":
 		answer = s.localInstances(query.Get("topology"), query.Get("agent"))
 	case "connected":
@@ -186,7 +195,16 @@ func (s *Service) View(ctx context.Context, q Query) Fleet {
 	image, now := s.image(), time.Now()
 	hosts, rollouts := s.hosts.all(image), s.rollouts.all(image)
 	f := Fleet{Hosts: make([]FleetHost, 0, len(hosts)), Rollouts: []FleetRollout{}, Topics: map[string]int64{}}
-	seen := s.observer.gather(ctx, hosts)
+	var seen observation
+	if len(hosts)+len(image.Objects(s.tokens.kind)) > 0 {
+		seen = s.observer.gather(ctx, hosts)
+	}
+	passive := s.standing().passive
+	for _, h := range seen.refused {
+		if passive == nil && seen.hosts[h.Name].State != Connected && (q.Name == "" || q.Name == h.Name) {
+			f.Refused = append(f.Refused, h)
+		}
+	}
 	sums := agentSums{}
 	sums.add(seen.agents)
 	for _, stored := range hosts {
@@ -195,7 +213,9 @@ func (s *Service) View(ctx context.Context, q Query) Fleet {
 		if s.revoked(image, stored.value) {
 			h.Health, h.Reason = Error, "its join token is revoked; give it a new one, or remove the host"
 		}
-		if h.State != Connected {
+		if passive != nil { // it is right for the host to be elsewhere
+			h.State, h.Health, h.Reason = Disconnected, OK, passive.Error()
+		} else if h.State != Connected {
 			assigned, _ := assignments(rollouts, h.Name, stored.value)
 			sums.addAway(&h, assigned)
 		}

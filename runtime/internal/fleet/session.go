@@ -36,8 +36,9 @@ type session struct {
 // member is who a session has turned out to be.
 type member struct {
 	*storedHost
-	version  string
-	warnings []string
+	generation string // the id of the one that has welcomed it
+	version    string
+	warnings   []string
 }
 
 // begin counts a call, unless the session is closed or has too many.

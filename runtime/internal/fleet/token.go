@@ -3,12 +3,14 @@ package fleet
 import (
 	"cmp"
 	"crypto/ed25519"
+	"crypto/hmac"
 	crand "crypto/rand"
 	"crypto/sha256"
 	"crypto/subtle"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/base64"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"maps"
@@ -69,11 +71,20 @@ func newCertificate() (*certificate, error) {
 	return &certificate{der, key}, err
 }
 
+// firstProducer is the same when a restored cluster enrolls a host again, so its sinks keep their ids.
+// Bit 61 keeps the numbers of hosts apart from those that the controller hands out.
+func (c *certificate) firstProducer(digest, token string) int64 {
+	mac := hmac.New(sha256.New, c.Key)
+	mac.Write([]byte(digest + token))
+	return int64(1<<61|binary.BigEndian.Uint64(mac.Sum(nil))>>3) &^ (ProducersPerHost - 1)
+}
+
 // storedToken is a token in the metadata. Its State is only ever "", expired or revoked.
 type storedToken struct {
 	JoinToken
 	Digest string `json:"digest"`
 	Uses   int    `json:"uses,omitempty"` // counted only with MaxHosts
+	removals
 }
 
 const (

@@ -218,7 +218,11 @@ func (k *kafkaHere) add(ctx context.Context, s *record.Slab, i int, at int64) er
 	if !bool(k.loops) {
 		k.loops.warn(k.route, k.env, s, i, t.name)
 	}
-	f, err := k.feed(ctx, t, k.partitionFor(t, e, at))
+	index := k.partitionFor(t, e, at)
+	if k.guard != nil && e.partition == anyPartition {
+		index %= t.topic.Partitions // a restored cluster may have fewer than the plan
+	}
+	f, err := k.feed(ctx, t, index)
 	if err != nil {
 		return err
 	}

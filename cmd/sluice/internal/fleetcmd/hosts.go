@@ -98,6 +98,9 @@ func newList() *cobra.Command {
 		if away := t.Hosts - t.Connected; away > 0 {
 			text += fmt.Sprintf("of %s not connected, the ledger has only the last report, if any\n", cli.Plural(away, "host"))
 		}
+		for _, h := range f.Refused {
+			text += fmt.Sprintf("host %s at %s is refused: %s\n", h.Name, h.Address, h.Reason)
+		}
 		for _, r := range f.Rollouts {
 			if r.State != done || r.Reason != "" {
 				text += describeRollout(r) + "\n"

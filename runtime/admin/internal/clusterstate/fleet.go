@@ -67,6 +67,9 @@ func hostAgent(reported fleet.Agent) *AgentState {
 }
 
 func (s *Snapshot) addFleet(f fleet.Fleet) {
+	for _, h := range f.Refused[:min(len(f.Refused), hostFailuresMax)] {
+		s.Failures = append(s.Failures, Failure{Condition: Condition{Warning, "host " + h.Name + " is refused: " + h.Reason}, Subject: clusterID})
+	}
 	if len(f.Hosts) == 0 {
 		return
 	}

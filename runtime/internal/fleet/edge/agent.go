@@ -1,6 +1,7 @@
 package edge
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -60,7 +61,7 @@ func (a *Agent) Start(ctx context.Context, n Node) error {
 		keep("fleet link", connect)
 		return nil
 	}
-	if err := restore(a.store, topologiesKey, &a.saved); err != nil {
+	if err := cmp.Or(restore(a.store, topologiesKey, &a.saved), restore(a.store, stoppedKey, &a.stopped)); err != nil {
 		return err
 	}
 	a.pass(ctx)
@@ -97,6 +98,9 @@ func (a *Agent) Report() fleet.Report {
 			t.(*trial).judge(&r.Topologies[i], r.Agents)
 		}
 	}
+	a.reconciler.mu.Lock()
+	r.LastGood = a.lastGood
+	a.reconciler.mu.Unlock()
 	a.Ledger.addTo(&r)
 	if wait := a.Topics.throttled(); wait > 0 {
 		r.Problems = append(r.Problems, fleet.HostProblem{Path: "host", Reason: fmt.Sprintf("a produce quota holds up its sinks for %s; raise the producer_byte_rate of its principal", wait.Round(time.Second))})

@@ -38,6 +38,7 @@ type identity struct {
 	Seed  string `json:"seed"`
 	Pin   string `json:"pin,omitempty"`   // of the cluster that it has joined
 	Token string `json:"token,omitempty"` // the id
+	fleet.Membership
 }
 
 // Host is the process behind a Link. The link calls it from one goroutine, except for Accept.
@@ -208,23 +209,48 @@ func (l *Link) connect(ctx context.Context, address, pin string, token fleet.Tok
 	c, err := dial(ctx, address, login, l.Changed, host.Accept)
 	switch {
 	case errors.Is(err, nats.ErrAuthorization) && login.token == "":
-		return nil, fleet.ErrRemoved
+		return nil, fleet.ErrUnknownHost
 	case errors.Is(err, nats.ErrAuthorization):
 		return nil, fleet.ErrUnknownToken
 	case err != nil:
 		return nil, err
 	}
 	hello := fleet.Hello{Protocol: fleet.Protocol, Version: l.version, Labels: l.config.Labels, Local: l.config.Local, JoinedWith: id.Token}
-	err = c.call(ctx, fleet.OpHello, hello, nil, &c.welcome)
-	if id.Pin, id.Token = pin, c.welcome.Token; err == nil && id != l.identity {
-		err = save(l.store, identityKey, id)
-	}
-	if err != nil {
+	hello.Membership = id.Membership
+	var greeting fleet.Greeting
+	err = c.call(ctx, fleet.OpHello, hello, nil, &greeting)
+	if err = cmp.Or(l.remember(id.after(pin, greeting, err)), err); err != nil {
 		c.close()
 		return nil, err
 	}
-	l.identity = id
+	c.welcome = greeting.Welcome
 	return c, nil
+}
+
+// after returns the identity once the cluster with this pin has answered a hello.
+func (id identity) after(pin string, g fleet.Greeting, err error) identity {
+	if refusal, ok := errors.AsType[*fleet.CallError](err); ok && refusal.Removed && pin == id.Pin {
+		id.Removed = true
+	}
+	if err != nil {
+		return id
+	}
+	id.Pin, id.Token, id.Removed = pin, g.Token, false
+	if g.Generation.ID != "" { // a node of an earlier release tells none
+		id.Membership = g.Membership
+	}
+	return id
+}
+
+func (l *Link) remember(id identity) error {
+	if id == l.identity {
+		return nil
+	}
+	if err := save(l.store, identityKey, id); err != nil {
+		return err
+	}
+	l.identity = id
+	return nil
 }
 
 // serve reports and takes orders until the connection ends.

@@ -58,10 +58,12 @@ type reconciler struct {
 	wake   chan struct{}
 	// These belong to pass.
 	running, saved map[string]revision
+	stopped        map[string]fleet.Origin
 
-	mu     sync.Mutex
-	wanted map[string]revision // nil: what is saved
-	status []fleet.HostTopology
+	mu       sync.Mutex
+	wanted   map[string]revision // nil: what is saved
+	status   []fleet.HostTopology
+	lastGood map[string]fleet.LastGood
 }
 
 func (r *reconciler) Assign(labels map[string]string, topologies []fleet.Assignment) {
@@ -103,16 +105,21 @@ func (r *reconciler) run(ctx context.Context) {
 
 func (r *reconciler) pass(ctx context.Context) {
 	r.mu.Lock()
-	wanted, before := r.wanted, r.status
+	wanted, before := maps.Clone(r.wanted), r.status
 	r.mu.Unlock()
 	if wanted == nil {
 		wanted = r.saved
+	}
+	for name, w := range wanted {
+		if w.Keep {
+			wanted[name] = r.saved[name]
+		}
 	}
 	failures := map[string]error{}
 	for _, have := range []map[string]revision{r.running, r.saved} { // first, as an agent may move to another topology
 		for name := range have {
 			if len(wanted[name].Agents) == 0 {
-				if err := r.remove(ctx, name, wanted[name].Trial); err != nil {
+				if err := r.remove(ctx, name, wanted[name]); err != nil {
 					failures[name] = err
 				}
 			}
@@ -134,7 +141,7 @@ func (r *reconciler) pass(ctx context.Context) {
 		status = append(status, t)
 	}
 	r.mu.Lock()
-	r.status = status
+	r.status, r.lastGood = status, r.onDisk()
 	r.mu.Unlock()
 	if !slices.Equal(before, status) {
 		r.link.Changed()
@@ -219,13 +226,18 @@ func (r *reconciler) retire(ctx context.Context, old, next revision) {
 }
 
 // remove keeps the last good version on disk during a trial.
-func (r *reconciler) remove(ctx context.Context, name string, trial bool) error {
+func (r *reconciler) remove(ctx context.Context, name string, next revision) error {
 	r.retire(ctx, r.running[name], revision{})
 	if err := r.node.Deployments.Undeploy(ctx, name); err != nil && !errors.Is(err, deploy.ErrNotFound) {
 		return err
 	}
-	if delete(r.running, name); trial {
+	if delete(r.running, name); next.Trial {
 		return nil
+	}
+	if next.Origin.Version > 0 {
+		if err := r.noteStopped(name, next.Origin); err != nil {
+			return err
+		}
 	}
 	return r.edit(func(saved map[string]revision) { delete(saved, name) })
 }

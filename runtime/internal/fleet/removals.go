@@ -1,0 +1,109 @@
+package fleet
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/backoff"
+	"github.com/sluicehq/sluice/runtime/internal/peerhttp"
+)
+
+const (
+	maxRemovals = 1000 // that a token remembers
+	// removalIDLength is how many characters of a secret's digest identify a removed host: 96 bits.
+	removalIDLength = 16
+)
+
+// removals let a token tell a host that was removed from one that a restore has lost.
+type removals struct {
+	Removed []string `json:"removed,omitempty"`
+	// Removed is complete for the hosts that have joined from RemovalsSince on. It is zero while a
+	// node of an earlier release may remove hosts without a trace.
+	RemovalsSince time.Time `json:"removalsSince,omitzero"`
+}
+
+func (r removals) has(digest string) bool {
+	return slices.Contains(r.Removed, digest[:removalIDLength])
+}
+
+func (r removals) with(digest string, now time.Time) removals {
+	r.Removed = append(slices.Clip(r.Removed), digest[:removalIDLength])
+	if len(r.Removed) > maxRemovals {
+		r.Removed, r.RemovalsSince = r.Removed[maxRemovals/2:], now
+	}
+	return r
+}
+
+// ErrUnknownHost refuses a host of which the cluster has no trace.
+var ErrUnknownHost = Refuse("this host was removed from the fleet, or joined after the state that the cluster was restored to; " +
+	"to join again, put a new token in its --token-file")
+
+// checkReturn judges a host that has joined with t, and that the cluster does not have.
+func (t *storedToken) checkReturn(digest string, hello Hello) error {
+	switch {
+	case t.Ephemeral:
+		return nil
+	case hello.Removed, t.has(digest):
+		return ErrRemoved
+	case t.RemovalsSince.IsZero(), t.RemovalsSince.After(t.Created) && t.RemovalsSince.After(hello.Joined):
+		return ErrUnknownHost
+	}
+	return nil
+}
+
+// wasRemoved recognizes a host by its secret alone, as it may have no token file any more.
+func (r *Registry) wasRemoved(image *controller.Image, l login) bool {
+	digest := l.digest()
+	return slices.ContainsFunc(r.tokens.all(image), func(t row[storedToken]) bool { return t.value.has(digest) })
+}
+
+// Remove forgets a host and its credentials.
+func (r *Registry) Remove(ctx context.Context, host string) error {
+	for attempt := 0; ; attempt++ {
+		err := r.remove(ctx, host)
+		if !errors.Is(err, controller.ErrObjectChanged) || afterConflict.Wait(ctx, attempt) != nil {
+			return err
+		}
+	}
+}
+
+var afterConflict = backoff.Policy{Min: 10 * time.Millisecond, Max: time.Second}
+
+func (r *Registry) remove(ctx context.Context, host string) error {
+	image := r.image()
+	old := r.hosts.get(image, host)
+	if old.value == nil {
+		return noSuchHost(host)
+	}
+	changes := []controller.ObjectChange{r.hosts.replace(old, nil)}
+	if token := r.tokens.get(image, old.value.Token); token.value != nil && !token.value.Ephemeral {
+		t := *token.value
+		t.removals = t.with(old.value.Digest, time.Now())
+		changes = append(changes, r.tokens.replace(token, &t))
+	}
+	return r.alter(ctx, changes...)
+}
+
+// allRecordRemovals asks the nodes. One of an earlier release does not know the question.
+func (r *Registry) allRecordRemovals(ctx context.Context) bool {
+	replies := askNodes[bool](ctx, r.node.Peers, observeTimeout, "removals", nil)
+	return !slices.ContainsFunc(replies, func(reply peerhttp.Reply[bool]) bool { return !reply.Value })
+}
+
+// beginRemovals sets RemovalsSince of the tokens that lack it, once all nodes are upgraded.
+func (r *Registry) beginRemovals(ctx context.Context, now time.Time) error {
+	var changes []controller.ObjectChange
+	for _, token := range r.tokens.all(r.image()) {
+		if t := *token.value; t.RemovalsSince.IsZero() && t.state() == tokenValid {
+			t.RemovalsSince = now
+			changes = append(changes, r.tokens.replace(token, &t))
+		}
+	}
+	if len(changes) == 0 || !r.allRecordRemovals(ctx) {
+		return nil
+	}
+	return r.alter(ctx, changes...)
+}
