@@ -16,6 +16,7 @@ import (
 	"github.com/sluicehq/sluice/actors/source"
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/tap"
+	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/schema"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
@@ -38,6 +39,8 @@ type Env struct {
 	Topics sink.Topics
 	// Cluster is where Kafka clients reach the node, host:port; "" where they do not.
 	Cluster string
+	// Lineage returns that of the cluster. It may be nil.
+	Lineage func() lineage.Lineage
 	// Inside leads Kafka clients among the parts to the node itself; nil: it serves
 	// no topics.
 	Inside clientprops.Inside

@@ -159,6 +159,7 @@ func (g *Agent) topicChannel(c *topologies.Component, spec *channel.Spec) error 
 	if g.env.Cluster == "" {
 		return errors.New("a topic channel reads a topic of its own cluster, and this node has no broker: run it with sluice serve")
 	}
+	spec.Lineage = g.env.Lineage
 	return spec.ReadTopic(g.env.Cluster, c.Settings, g.insideFor("channel", c.Name), g.env.Log.With("agent", g.name, "channel", c.Name))
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/sluicehq/sluice/actors/supervise"
 	"github.com/sluicehq/sluice/actors/tap"
 	"github.com/sluicehq/sluice/internal/fifo"
+	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/task"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/channelstate"
@@ -34,6 +35,8 @@ type Spec struct {
 	Compression record.Codec
 	// TapIn sees what sources put, and TapOut what sinks take. They may be nil.
 	TapIn, TapOut *tap.Point
+	// Lineage returns the cluster's, for ReadTopic. It may be nil.
+	Lineage func() lineage.Lineage
 
 	topic *topicreader.Reader // see ReadTopic
 

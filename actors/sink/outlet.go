@@ -123,10 +123,11 @@ func (o *outlet) make(ctx context.Context) error {
 		Log: o.d.Log.With("sink", o.Name), Agent: o.d.Agent, Name: o.Name, Compat: o.d.Compat, State: state, Replays: o.Replays,
 		Counters: &o.Counters, Sole: o.Sole, Portable: portable, Schemas: o.d.Schemas,
 		StagingDir: o.d.stagingDir(o.Name), AdmitStaging: o.d.admitStaging, StagingCipher: o.d.cipher(),
-		OnPanic:  func(value any, stack []byte) { o.d.end(&crash{value, stack}) },
-		Keep:     o.taker.keep,
-		Draining: o.d.draining,
-		Faults:   o.d.Tree.Faults(),
+		OnPanic:     func(value any, stack []byte) { o.d.end(&crash{value, stack}) },
+		Keep:        o.taker.keep,
+		Checkpoints: checkpointsOf(ctx, o.taker),
+		Draining:    o.d.draining,
+		Faults:      o.d.Tree.Faults(),
 		DeadLetter: func(batch *record.Slab, i int, code, reason string) {
 			o.letters = append(o.letters, deadletter.NewLetter(deadletter.Origin{Sink: o.Name}, batch, i, code, reason))
 		},

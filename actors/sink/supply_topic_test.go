@@ -18,6 +18,7 @@ import (
 	"github.com/sluicehq/sluice/actors/channel/channeltest"
 	"github.com/sluicehq/sluice/actors/sink"
 	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/topologies"
 	"github.com/sluicehq/sluice/topologies/kinds"
 )
@@ -29,6 +30,7 @@ type lake struct {
 	dir      string
 	client   *kgo.Client
 	produced []string
+	lineage  func() lineage.Lineage // of the nodes that start from now on
 }
 
 func newLake(t *testing.T) *lake {
@@ -74,7 +76,7 @@ type lakeNode struct {
 func (l *lake) start(rolling ...string) lakeNode {
 	n := channeltest.Open(l.t, l.t.TempDir())
 	l.t.Cleanup(n.Close)
-	from := &channel.Spec{Agent: "a1", Name: "c1"}
+	from := &channel.Spec{Agent: "a1", Name: "c1", Lineage: l.lineage}
 	if err := from.ReadTopic(l.server, topologies.SettingsOf(kinds.Channel, "topic", map[string]string{"topic": "orders"}), nil, n.Log); err != nil {
 		l.t.Fatal(err)
 	}

@@ -164,7 +164,7 @@ func (l *lake) download() (dir string) {
 		l.T.Errorf("unfinished uploads: %q", left)
 	}
 	err := fs.WalkDir(os.DirFS(dir), ".", func(path string, entry fs.DirEntry, err error) error {
-		if err == nil && !entry.IsDir() && !lakeFile.MatchString(path) {
+		if err == nil && !entry.IsDir() && !lakeFile.MatchString(path) && !strings.Contains(path, "/.sluice/.") {
 			l.T.Errorf("left behind: %s", path)
 		}
 		return err

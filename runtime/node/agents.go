@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -8,7 +9,9 @@ import (
 	"sync"
 
 	"github.com/sluicehq/sluice/actors/agent"
+	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/tap"
+	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/persistence/deadletter"
 	"github.com/sluicehq/sluice/runtime/admin"
 	"github.com/sluicehq/sluice/runtime/internal/dlq"
@@ -201,7 +204,8 @@ func (h *agentHost) agentEnv(topology string) agent.Env {
 		DeadLetters: h.deadLetters.Store(),
 		AllowExec:   h.opt.Config.AllowExec, Fatal: h.opt.Fatal, Topics: h.sinkTopics(), Cluster: h.kafka.insideAddr(), Inside: h.kafka.inside,
 		Taps: h.taps, Schemas: h.kafka.schemas.decoder, Account: h.opt.Account,
-		Pauses: sharedPauses{h.cluster, topology},
+		Pauses:  sharedPauses{h.cluster, topology},
+		Lineage: func() lineage.Lineage { return cmp.Or(h.cluster.metadata(), new(controller.Image)).Lineage() },
 	}
 }
 

@@ -118,9 +118,14 @@ func addEvent(slab *record.Slab, r *kgo.Record, ofPattern bool) {
 // Advance says that the records of the last Peek are delivered.
 func (s *Session) Advance() {
 	batch := s.waiting[:s.peeked]
+	first := 0
 	for i, r := range batch {
-		if i == len(batch)-1 || batch[i+1].Partition != r.Partition {
-			s.progress.change(s.slots.Load().of(r), func(o *offsets) { o.delivered, o.read = r.Offset+1, r.Offset+1 })
+		if i == len(batch)-1 || batch[i+1].Partition != r.Partition || batch[i+1].Offset-r.Offset >= gapMin {
+			s.progress.change(s.slots.Load().of(r), func(o *offsets) {
+				o.pass(batch[first].Offset)
+				o.delivered, o.read = r.Offset+1, r.Offset+1
+			})
+			first = i + 1
 		}
 	}
 	clear(batch)
@@ -143,7 +148,7 @@ func (s *Session) fill(ctx context.Context) bool {
 	for s.ctx.Err() == nil {
 		for len(s.waiting) > 0 && s.waiting[0].Attrs.IsControl() {
 			r := s.waiting[0]
-			s.progress.change(s.slots.Load().of(r), func(o *offsets) { o.read = r.Offset + 1 })
+			s.progress.change(s.slots.Load().of(r), func(o *offsets) { o.pass(r.Offset + 1) })
 			s.waiting = s.waiting[1:]
 		}
 		if len(s.waiting) > 0 {

@@ -147,12 +147,20 @@ func (j *journal) replay(ctx context.Context, last int64) error {
 			if r.Offset > last {
 				return errors.New("another node has trimmed it meanwhile")
 			}
+			if j.next == 0 && r.Offset > 0 && isClaim(r.Value) && untrimmed(fetches) {
+				j.next = r.Offset // it was empty when a restore or a failover skipped offsets
+			}
 			if err := j.apply(r.Offset, r.Value); err != nil {
 				return err
 			}
 		}
 	}
 	return nil
+}
+
+func untrimmed(fetches kgo.Fetches) (yes bool) {
+	fetches.EachPartition(func(p kgo.FetchTopicPartition) { yes = p.LogStartOffset == 0 })
+	return yes
 }
 
 // trim deletes what the snapshot at offset replaces.

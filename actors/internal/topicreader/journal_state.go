@@ -73,3 +73,8 @@ func merge(values, changes map[string][]byte) {
 		}
 	}
 }
+
+func isClaim(value []byte) bool {
+	var e entry
+	return json.Unmarshal(value, &e) == nil && e.Claim
+}

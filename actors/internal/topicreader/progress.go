@@ -1,6 +1,10 @@
 package topicreader
 
-import "sync"
+import (
+	"sync"
+
+	"github.com/sluicehq/sluice/internal/lineage"
+)
 
 // progress is how far each partition is read, delivered and committed.
 type progress struct {
@@ -14,6 +18,28 @@ type offsets struct {
 	delivered int64
 	read      int64 // beyond delivered lie only transaction markers, aborted records and gaps
 	end       int64
+	gap       gap // the latest that was read across
+}
+
+// gap is the offsets from from to before to, which a restore or a failover has skipped.
+type gap struct{ from, to int64 }
+
+// gapMin allows for a position that lies inside the gap.
+const gapMin = lineage.OffsetGapMin / 2
+
+// pass notes that the offsets from read to before next have no records.
+func (o *offsets) pass(next int64) {
+	switch {
+	case o.gap.to > 0 && o.gap.to == o.read:
+		o.gap.to = next
+	case next-o.read >= gapMin:
+		o.gap = gap{o.read, next}
+	}
+	o.read = next
+}
+
+func (o *offsets) lag() int64 {
+	return max(o.end, o.read) - o.done() - max(0, o.gap.to-max(o.gap.from, o.done()))
 }
 
 // done is the offset before which nothing is left to do.
@@ -32,7 +58,7 @@ func (p *progress) add(start Position) {
 		p.partitions = map[int32]*offsets{}
 	}
 	for partition, at := range start {
-		p.partitions[partition] = &offsets{at, at, at, at}
+		p.partitions[partition] = &offsets{committed: at, delivered: at, read: at, end: at}
 	}
 }
 
@@ -60,7 +86,7 @@ func (p *progress) commit(position Position) (lag int64) {
 	defer p.mu.Unlock()
 	for partition, o := range p.partitions {
 		o.committed = max(o.committed, position[partition])
-		lag += max(o.end, o.read) - o.done()
+		lag += o.lag()
 	}
 	return lag
 }

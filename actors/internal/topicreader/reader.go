@@ -16,6 +16,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"github.com/sluicehq/sluice/internal/lineage"
 	"github.com/sluicehq/sluice/internal/topicpattern"
 	"github.com/sluicehq/sluice/topologies/fetchguard"
 )
@@ -31,9 +32,18 @@ type Config struct {
 	Group string
 	// Latest makes the first Session on a topic start at its end, not at its start.
 	Latest bool
+	// Lineage returns the cluster's. It may be nil.
+	Lineage func() lineage.Lineage
 	// Options say how to connect.
 	Options []kgo.Opt
 	Log     *slog.Logger
+}
+
+func (c *Config) lineage() lineage.Lineage {
+	if c.Lineage == nil {
+		return lineage.Founded("")
+	}
+	return c.Lineage()
 }
 
 func (c *Config) isPattern() bool { return topicpattern.Is(c.Topic) }

@@ -37,6 +37,7 @@ type Session struct {
 
 	mu      sync.Mutex // one commit at a time
 	journal *journal
+	lake    *lake // nil before Attach
 }
 
 // Position is the next offset to deliver, by slot.
@@ -214,8 +215,12 @@ func (s *Session) Context() context.Context { return s.ctx }
 func (s *Session) State() map[string][]byte {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return sinkState(s.journal.values)
+}
+
+func sinkState(values map[string][]byte) map[string][]byte {
 	state := map[string][]byte{}
-	for key, value := range s.journal.values {
+	for key, value := range values {
 		if name, ok := strings.CutPrefix(key, sinkPrefix); ok {
 			state[name] = slices.Clone(value)
 		}
@@ -242,14 +247,26 @@ func (s *Session) Commit(c Commit) error {
 	if err := context.Cause(s.ctx); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeoutCause(s.ctx, requestTimeout, errTimeout)
-	defer cancel()
-	if err := s.write(ctx, s.changes(c.Position, c.State)); err != nil {
+	write := s.writeInTime
+	if s.lake != nil && c.Position != nil {
+		write = s.commitWithLake
+	}
+	if err := write(s.changes(c.Position, c.State)); err != nil {
 		return err
 	}
 	lag := s.progress.commit(c.Position)
 	s.reader.update(func(s *Stats) { s.Lag, s.Delivered, s.Dead = lag, s.Delivered+int64(c.Delivered), s.Dead+int64(c.Dead) })
 	return nil
+}
+
+// writeInTime is write within requestTimeout.
+func (s *Session) writeInTime(changes map[string][]byte) error {
+	if err := context.Cause(s.ctx); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeoutCause(s.ctx, requestTimeout, errTimeout)
+	defer cancel()
+	return s.write(ctx, changes)
 }
 
 // write commits to the journal, or ends the Session. Under mu.
@@ -274,6 +291,9 @@ func (s *Session) changes(position Position, state map[string][]byte) map[string
 		if !slices.Equal(s.journal.values[key], value) {
 			changes[key] = value
 		}
+	}
+	if s.lake != nil && len(position) > 0 {
+		s.noteBranches(changes, position)
 	}
 	return changes
 }

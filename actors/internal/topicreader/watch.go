@@ -108,12 +108,9 @@ func (s *Session) commitGaps() {
 			}
 		})
 	}
-	if len(past) == 0 || s.ctx.Err() != nil {
-		return
+	if len(past) > 0 {
+		_ = s.writeInTime(s.changes(past, nil)) // a failure ends the Session, with its cause
 	}
-	ctx, cancel := context.WithTimeoutCause(s.ctx, requestTimeout, errTimeout)
-	defer cancel()
-	_ = s.write(ctx, s.changes(past, nil)) // a failure ends the Session, with its cause
 }
 
 // mirror copies the committed positions to the consumer group, and says whether it could.

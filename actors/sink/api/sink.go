@@ -9,6 +9,7 @@ package api
 import (
 	"context"
 	"errors"
+	"github.com/sluicehq/sluice/actors/internal/checkpoint"
 	"log/slog"
 	"sync/atomic"
 
@@ -124,6 +125,8 @@ type Env struct {
 	// node, while this one has not noticed yet. What is committed must then not depend on
 	// this node's disk, and what is not committed must not be published.
 	Portable bool
+	// Checkpoints is for sluice's file sinks. It is nil without a topic channel.
+	Checkpoints checkpoint.Channel
 	// StagingDir is a directory of this sink's own in the node's data directory, for data
 	// on its way out. It may not exist yet. Backups include it.
 	StagingDir string

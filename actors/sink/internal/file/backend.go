@@ -51,7 +51,8 @@ type Backend interface {
 	// may be that of an earlier configuration. With Location.Replays, what lies beyond
 	// rec.Length is durably gone when it returns, or at least never published; without,
 	// every Write is kept. It leaves alone another file that has taken the name.
-	// Nothing is appended to a recovered file.
+	// Nothing is appended to a recovered file. With Location.Portable a published file stays
+	// whole: rec may be from an older copy of the cluster.
 	Recover(rec Record) (Recovered, error)
 
 	// Close releases what the backend holds, and changes no file.

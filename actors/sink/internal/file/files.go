@@ -151,7 +151,10 @@ func openFiles(open Open, env api.Env, at Location, o filesOptions) (*files, err
 		return nil, err
 	}
 	s.converter = newConverter(s)
-	if err := s.recover(); err != nil {
+	if err = s.attach(); err == nil {
+		err = s.recover()
+	}
+	if err != nil {
 		s.stores.close()
 		return nil, err
 	}

@@ -20,10 +20,18 @@ func (s *files) closer(ctx context.Context) {
 	defer close(s.over)
 	retry := time.NewTimer(recoverWait)
 	defer retry.Stop()
+	var flush <-chan time.Time
+	if s.env.Checkpoints != nil {
+		flush = time.After(flushEvery)
+	}
 	for {
 		select {
 		case <-ctx.Done():
 			return
+		case <-flush:
+			s.flushCheckpoint(ctx)
+			flush = time.After(flushEvery)
+			continue
 		case <-s.wake:
 		case <-retry.C:
 		}
@@ -204,6 +212,7 @@ func (s *files) Close() error {
 		ctx, cancel := context.WithTimeout(context.Background(), closeWait)
 		defer cancel()
 		err = s.forget(ctx)
+		s.flushCheckpoint(ctx)
 	}
 	s.mu.Lock()
 	kept := len(s.live)

@@ -101,6 +101,9 @@ func (s *files) confirmOwner() error {
 // offer notes that the sealed files may be committed from now on.
 func (p *pendingFiles) offer() error {
 	s := p.set
+	if err := s.confirmLake(); err != nil {
+		return err
+	}
 	if err := s.confirmOwner(); err != nil {
 		return err
 	}

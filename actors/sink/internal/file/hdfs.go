@@ -86,15 +86,18 @@ func startHDFS(open Open, settings hdfsSettings, s topologies.Settings, env api.
 		settings.nameForFailover()
 	}
 	h := &hdfs{hdfsSettings: settings, env: env, buckets: map[string]*bucket{}, started: time.Now()}
-	if h.rewriter, err = newRewriter(&h.hdfsSettings, env); err != nil {
-		return nil, err
-	}
 	if err := h.java.Start(env); err != nil {
 		return nil, err
 	}
 	if h.files, err = openFiles(open, env, h.at, settings.files); err != nil {
 		h.java.Close()
 		return nil, fmt.Errorf("%s: %w", s.Name(), err)
+	}
+	h.env.State = h.files.env.State
+	if h.rewriter, err = newRewriter(&h.hdfsSettings, h.env); err != nil {
+		h.files.abandon()
+		h.java.Close()
+		return nil, err
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	h.stop = stop

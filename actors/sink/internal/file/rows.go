@@ -83,7 +83,9 @@ func (s *files) convert(ctx context.Context, f *file) error {
 		if err := s.discardOutput(f); err != nil {
 			return err
 		}
-		if err := s.writeOutput(ctx, f); err != nil {
+		if err := s.writeOutput(ctx, f); s.env.Portable && errors.Is(err, ErrNameTaken) {
+			f.rec.Output = nil // the name is unique, so another copy of the cluster has published it
+		} else if err != nil {
 			return errors.Join(err, s.discardOutput(f))
 		}
 	}
@@ -95,10 +97,28 @@ func (s *files) convert(ctx context.Context, f *file) error {
 	}
 	rows := f.rec
 	rows.Length, rows.Output = f.size, nil
+	if out := f.rec.Output; s.env.Portable && out != nil && !out.inS3() {
+		return s.publishThenRemove(*out, rows)
+	}
 	if err := s.removeRows(rows); err != nil || f.rec.Output == nil {
 		return err
 	}
 	return s.stores.of(*f.rec.Output).Publish(*f.rec.Output)
+}
+
+// publishThenRemove is the order of a portable sink. The lake's checkpoint may not have the
+// output yet, so to a cluster that continues from it, a missing row file must mean a published one.
+func (s *files) publishThenRemove(out, rows Record) error {
+	if err := s.confirmLake(); err != nil {
+		return err
+	}
+	if err := s.stores.of(out).Publish(out); err != nil {
+		return err
+	}
+	if err := s.stores.of(out).SyncNames(); err != nil {
+		return err
+	}
+	return s.removeRows(rows)
 }
 
 func (s *files) commitRows(ctx context.Context, f *file) error {

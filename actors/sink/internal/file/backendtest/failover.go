@@ -17,12 +17,14 @@ import (
 )
 
 // FailOverAtEveryCall replaces the node of a portable hdfs sink at each step. The old
-// node is either dead, or paused: then it goes on once its successor has finished.
+// node is either dead, or paused: then it goes on once its successor has finished. Or its cluster
+// is lost, and another continues from the checkpoint of the last commit.
 func FailOverAtEveryCall(t *testing.T, open func(t *testing.T) Destination) {
+	t.Run("checkpoint", func(t *testing.T) { keepsCheckpoint(t, open(t)) })
 	for _, serializer := range []string{"text", "parquet"} {
-		for _, old := range []string{"dead", "paused"} {
+		for _, old := range []string{"dead", "paused", "lost"} {
 			t.Run(serializer+", "+old, func(t *testing.T) {
-				for step := int64(1); failOverAt(t, open(t), serializer, old == "paused", step); step++ {
+				for step := int64(1); failOverAt(t, open(t), serializer, old, step); step++ {
 				}
 			})
 		}
@@ -30,8 +32,9 @@ func FailOverAtEveryCall(t *testing.T, open func(t *testing.T) Destination) {
 }
 
 // failOverAt says whether the first node got as far as the step.
-func failOverAt(t *testing.T, d Destination, serializer string, paused bool, step int64) (reached bool) {
-	c := &topicChannel{Destination: d, serializer: serializer, state: api.State{}}
+func failOverAt(t *testing.T, d Destination, serializer, old string, step int64) (reached bool) {
+	paused := old == "paused"
+	c := &topicChannel{Destination: d, serializer: serializer, state: api.State{}, lost: old == "lost", checkpoint: api.State{}, earliest: api.State{}}
 	for i := range 4 {
 		c.records = append(c.records, fmt.Sprintf(`{"line":"record number %05d"}`, i))
 	}
@@ -76,11 +79,14 @@ type topicChannel struct {
 	Destination
 	serializer string
 	records    []string
+	lost       bool
 
 	mu       sync.Mutex
 	epoch    int
 	position int
 	state    api.State
+	// checkpoint is state as of the last position, and earliest has the first value of each key.
+	checkpoint, earliest api.State
 }
 
 var errFenced = errors.New("another node has taken over")
@@ -104,7 +110,8 @@ func (c *topicChannel) run(ctx context.Context, p *process) (err error) {
 	}
 	s, err := newSink("hdfs", p.open(c.Destination), properties, api.Env{
 		Log: slog.New(slog.DiscardHandler), Name: "k1", State: state, Replays: true, Portable: true, Counters: &api.Counters{},
-		Keep: func(_ context.Context, state api.State) error { return commit(state, 0) },
+		Keep:        func(_ context.Context, state api.State) error { return commit(state, 0) },
+		Checkpoints: checkpoints{c, state},
 	})
 	if err != nil {
 		return err
@@ -127,6 +134,14 @@ func (c *topicChannel) commit(epoch int, state api.State, records int) error {
 	c.position += records
 	maps.Copy(c.state, state)
 	maps.DeleteFunc(c.state, func(_ string, value []byte) bool { return value == nil })
+	if records > 0 {
+		c.checkpoint = maps.Clone(c.state)
+	}
+	for key, value := range c.state {
+		if c.earliest[key] == nil {
+			c.earliest[key] = value
+		}
+	}
 	return nil
 }
 

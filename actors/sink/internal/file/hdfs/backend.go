@@ -227,6 +227,9 @@ func (b *backend) Recover(rec file.Record) (file.Recovered, error) {
 		if !ours {
 			continue
 		}
+		if b.Portable && name == rec.Final {
+			limit = noLimit
+		}
 		size, err := b.settle(ctx, path.Join(rec.Dir, name), limit)
 		if err != nil {
 			return file.Recovered{}, err

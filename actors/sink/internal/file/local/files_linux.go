@@ -32,3 +32,5 @@ func syncData(f *os.File) error {
 	}
 	return done
 }
+
+const errNoAttribute = syscall.ENODATA

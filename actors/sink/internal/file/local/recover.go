@@ -24,7 +24,7 @@ func (b *backend) Recover(rec file.Record) (file.Recovered, error) {
 	if err != nil {
 		return file.Recovered{}, err
 	}
-	if info.Size() <= rec.Length || !b.Replays {
+	if info.Size() <= rec.Length || !b.Replays || b.Portable && name == rec.Final {
 		return file.Recovered{Path: name, Size: info.Size()}, nil
 	}
 	return file.Recovered{Path: name, Size: rec.Length, Dropped: info.Size() - rec.Length}, truncate(root, name, rec.Length)

@@ -1,0 +1,55 @@
+package checkpoint
+
+import (
+	"testing"
+	"time"
+
+	"github.com/sluicehq/sluice/internal/lineage"
+)
+
+func TestWhoseStateCounts(t *testing.T) {
+	now := time.Unix(1e9, 0)
+	in := func(id string, began time.Duration, stateTopic string) Writer {
+		return Writer{lineage.Generation{ID: id, Began: now.Add(began)}, stateTopic}
+	}
+	original, restored, restoredAgain := in("a", 0, "s"), in("b", time.Hour, "s"), in("c", 2*time.Hour, "s")
+	rereader := in("a", 0, "new")
+	var none Stamp
+	first := original.Next(none, none, "1", now)
+	second := original.Next(first, first, "2", now)
+	retried := original.Next(second, first, "2 again", now)
+	takenOver := restored.Next(first, first, "2 elsewhere", now)
+	reread := rereader.Next(none, second, "from the start", now.Add(-time.Hour))
+	for name, c := range map[string]struct {
+		writer    Writer
+		own, lake Stamp
+		want      Step
+	}{
+		"a new lake":                            {original, second, none, Continue},
+		"a restart":                             {original, second, second, Continue},
+		"a crash before the checkpoint":         {original, second, first, Continue},
+		"a failover before the checkpoint":      {restored, retried, first, Continue},
+		"a disk snapshot":                       {original, first, second, Adopt},
+		"a snapshot of an earlier release":      {original, none, second, Adopt},
+		"a backup":                              {restored, first, second, Adopt},
+		"a backup from before the deployment":   {in("b", time.Hour, "new"), none, second, Adopt},
+		"a commit that another has passed over": {restoredAgain, retried, takenOver, Adopt},
+		"the old primary":                       {original, second, takenOver, Refuse},
+		"the old primary, without its state":    {rereader, none, takenOver, Refuse},
+		"the state topic was deleted":           {rereader, none, second, Continue},
+		"and then the node crashed":             {rereader, reread, second, Continue},
+		"a backup from before that":             {restored, second, reread, Adopt},
+	} {
+		if got := c.writer.Decide(c.own, c.lake); got != c.want {
+			t.Errorf("%s: step %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestAHeaderThatCannotBeReadIsNotTakenForNone(t *testing.T) {
+	for _, header := range []string{"x", "{}", `{"v":2,"id":"a"}`} {
+		if _, err := Parse(header); err == nil {
+			t.Errorf("%s is accepted", header)
+		}
+	}
+}

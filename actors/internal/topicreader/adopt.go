@@ -1,0 +1,115 @@
+package topicreader
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"github.com/sluicehq/sluice/actors/internal/checkpoint"
+)
+
+// adopt replaces the journal's state with that of the lake's checkpoint.
+func (s *Session) adopt(ctx context.Context, l checkpoint.Lake, c comparison) error {
+	var newer body
+	text, err := s.lake.store.Body(ctx)
+	if err == nil {
+		err = json.Unmarshal(text, &newer)
+	}
+	values := map[string][]byte{stampKey: []byte(c.lake.Header())}
+	for key, value := range newer.Values {
+		values[key] = []byte(value)
+	}
+	var state map[string][]byte
+	if err == nil {
+		state, err = l.Adopt(sinkState(s.journal.values), sinkState(values))
+	}
+	if err != nil {
+		return fmt.Errorf("read the lake's checkpoint %s: %w", s.lake.store, err)
+	}
+	maps.DeleteFunc(values, func(key string, _ []byte) bool { return strings.HasPrefix(key, sinkPrefix) })
+	maps.Copy(values, s.changes(nil, state))
+
+	leaveOtherBranches(values, s.reader.cfg.lineage())
+	shared, err := s.sharedEnds(ctx, c.lake.Generation.ID == c.writer.Generation.ID, newer.AtMs)
+	if err != nil {
+		return fmt.Errorf("compare topic %s with the lake's checkpoint: %w", s.reader.cfg.Topic, err)
+	}
+	limitPositions(values, s.journal.values, shared)
+
+	for key := range s.journal.values {
+		if _, stays := values[key]; !stays {
+			values[key] = nil
+		}
+	}
+	s.reader.cfg.Log.Warn("the lake is ahead of the cluster; continuing from its checkpoint", "checkpoint", s.lake.store.String(), "writer", c.lake.Generation.String())
+	s.reader.update(func(stats *Stats) { stats.Skipped = "" }) // by the outdated position
+	return s.writeInTime(values)
+}
+
+// offsetIn is 0 for a missing key.
+func offsetIn(values map[string][]byte, key string) int64 {
+	offset, _ := strconv.ParseInt(string(values[key]), 10, 64)
+	return offset
+}
+
+// limitPositions keeps the positions in values from passing over records that the lake's writer
+// never had. What the channel's own state has committed is in the lake in any case.
+func limitPositions(values, own map[string][]byte, shared map[string]int64) {
+	for key, end := range shared {
+		if limit := max(end, offsetIn(own, key)); offsetIn(values, key) > limit {
+			values[key] = strconv.AppendInt(nil, limit, 10)
+		}
+	}
+}
+
+// sharedEnds returns, by offset key, below which offset a partition has no other records than the
+// lake's writer had. A new generation skips offsets, so that is its end. A disk snapshot uses them
+// again: for the records of its current leader epoch, and for any that are newer than the checkpoint.
+func (s *Session) sharedEnds(ctx context.Context, sameGeneration bool, checkpointMs int64) (map[string]int64, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errTimeout)
+	defer cancel()
+	topics, err := s.describe(ctx)
+	if err != nil {
+		return nil, err
+	}
+	admin, shared := kadm.NewClient(s.client), map[string]int64{}
+	lower := func(topic string, partition int32, offset int64) {
+		key := source{topicPartition{topic, partition}, topics[topic].ID}.offsetKey()
+		if end, known := shared[key]; offset >= 0 && (!known || offset < end) {
+			shared[key] = offset
+		}
+	}
+	lowerAll := func(listed kadm.ListedOffsets, err error) error {
+		listed.Each(func(o kadm.ListedOffset) { lower(o.Topic, o.Partition, o.Offset) })
+		return cmp.Or(err, listed.Error())
+	}
+	if err := lowerAll(admin.ListEndOffsets(ctx, topics.Names()...)); err != nil || !sameGeneration {
+		return shared, err
+	}
+	if err := lowerAll(admin.ListOffsetsAfterMilli(ctx, checkpointMs+1, topics.Names()...)); err != nil {
+		return nil, err
+	}
+	var previous kadm.OffsetForLeaderEpochRequest
+	topics.EachPartition(func(p kadm.PartitionDetail) {
+		if p.LeaderEpoch > 0 {
+			previous.Add(p.Topic, p.Partition, p.LeaderEpoch-1)
+		}
+	})
+	if len(previous) == 0 {
+		return shared, nil
+	}
+	ends, err := admin.OffsetForLeaderEpoch(ctx, previous)
+	for _, partitions := range ends {
+		for _, end := range partitions {
+			lower(end.Topic, end.Partition, end.EndOffset)
+			err = cmp.Or(err, end.Err)
+		}
+	}
+	return shared, err
+}

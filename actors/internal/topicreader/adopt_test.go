@@ -1,0 +1,52 @@
+package topicreader
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/sluicehq/sluice/internal/lineage"
+)
+
+func valuesOf(text string) map[string][]byte {
+	values := map[string][]byte{}
+	for pair := range strings.FieldsSeq(text) {
+		key, value, _ := strings.Cut(pair, "=")
+		values[key] = []byte(value)
+	}
+	return values
+}
+
+func TestAnAdoptedPositionPassesOverNothingNew(t *testing.T) {
+	const key = "offset/t/0"
+	for name, c := range map[string]struct {
+		lake         string
+		shared, want int64
+	}{
+		"the topic has it":            {"offset/t/0=70", 90, 70},
+		"inside the gap":              {"offset/t/0=70", 1 << 24, 70},
+		"offsets are used again":      {"offset/t/0=70", 50, 50},
+		"never before its own":        {"offset/t/0=70", 0, 10},
+		"beyond an ancestor's gap":    {"offset/t/0=17000000 branch/a/offset/t/0=70", 1 << 26, 17000000},
+		"beyond other restores' gaps": {"offset/t/0=35000000 branch/x/offset/t/0=70 branch/y/offset/t/0=17000000", 1 << 26, 70},
+	} {
+		values := valuesOf(c.lake)
+		leaveOtherBranches(values, lineage.Founded("a"))
+		limitPositions(values, valuesOf(key+"=10"), map[string]int64{key: c.shared})
+		if got := offsetIn(values, key); got != c.want {
+			t.Errorf("%s: position %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestAGapIsNoLag(t *testing.T) {
+	const after = 2 * lineage.OffsetGapMin
+	o := offsets{committed: 5, delivered: 10, read: 10, end: after + 3}
+	o.pass(after / 2)
+	o.pass(after)
+	if o.lag() != 8 || o.gap.from != 10 {
+		t.Errorf("lag %d with gap %v, want 8", o.lag(), o.gap)
+	}
+	if o.committed = 10; o.lag() != 3 {
+		t.Errorf("lag %d after a commit, want 3", o.lag())
+	}
+}

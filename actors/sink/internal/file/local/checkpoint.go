@@ -1,0 +1,123 @@
+package local
+
+import (
+	"bytes"
+	"cmp"
+	"compress/flate"
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/sluicehq/sluice/actors/internal/checkpoint"
+	"github.com/sluicehq/sluice/internal/backoff"
+)
+
+// attributeMax is Linux's limit. That of ext4 is 4 KiB, for all attributes of a directory.
+const attributeMax = 64 << 10
+
+// Checkpoint implements file.Checkpointer.
+func (b *backend) Checkpoint(name string) checkpoint.Store {
+	return &checkpointAttribute{backend: b, name: "user.sluice." + name, files: checkpoint.NewFiles(checkpointFS{b}, "/", name)}
+}
+
+// checkpointAttribute is an extended attribute of the lake's directory, which no reader of files
+// sees. Where that cannot be written, the checkpoint moves to files for good.
+type checkpointAttribute struct {
+	backend *backend
+	name    string
+	files   *checkpoint.Files
+	packer  *flate.Writer
+	// Of the last Header:
+	inFiles bool
+	header  string
+	packed  []byte
+}
+
+func (c *checkpointAttribute) String() string {
+	if c.inFiles {
+		return path.Join(c.backend.Dir, c.files.String())
+	}
+	return c.name + " (an extended attribute of " + c.backend.Dir + ")"
+}
+
+func (c *checkpointAttribute) Header(ctx context.Context) (_ string, err error) {
+	c.header, err = c.files.Header(ctx)
+	if c.inFiles = c.header != "" || err != nil; c.inFiles {
+		return c.header, err
+	}
+	value := make([]byte, attributeMax)
+	n, err := unix.Getxattr(c.backend.Dir, c.name, value)
+	switch {
+	case errors.Is(err, errNoAttribute), errors.Is(err, errors.ErrUnsupported), errors.Is(err, fs.ErrNotExist):
+		return "", nil
+	case err != nil:
+		return "", err
+	}
+	c.header, c.packed = checkpoint.Split(value[:n])
+	return c.header, nil
+}
+
+func (c *checkpointAttribute) Body(ctx context.Context) ([]byte, error) {
+	if c.inFiles {
+		return c.files.Body(ctx)
+	}
+	return checkpoint.Read(flate.NewReader(bytes.NewReader(c.packed)))
+}
+
+func (c *checkpointAttribute) Replace(ctx context.Context, header string, body []byte) error {
+	root, err := c.backend.ownRoot()
+	if err != nil {
+		return err
+	}
+	dir, err := root.Open(".")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = dir.Close() }() // which unlocks it
+	awaitLock(ctx, dir)
+	before := c.header
+	if now, err := c.Header(ctx); err != nil || now != before {
+		return cmp.Or(err, checkpoint.ErrConflict)
+	}
+	if !c.inFiles && unix.Fsetxattr(int(dir.Fd()), c.name, checkpoint.Join(header, c.pack(body)), 0) == nil {
+		return dir.Sync()
+	}
+	if err := c.files.Replace(ctx, header, body); err != nil {
+		return err
+	}
+	_ = unix.Fremovexattr(int(dir.Fd()), c.name) // the files count first
+	return nil
+}
+
+// pack has no errors: the level is valid, and it writes to memory.
+func (c *checkpointAttribute) pack(body []byte) []byte {
+	var packed bytes.Buffer
+	if c.packer == nil {
+		c.packer, _ = flate.NewWriter(nil, flate.DefaultCompression)
+	}
+	c.packer.Reset(&packed)
+	_, _ = c.packer.Write(body)
+	_ = c.packer.Close()
+	return packed.Bytes()
+}
+
+// lockWait is when the holder of the lock counts as frozen.
+const lockWait = time.Second
+
+var lockRetry = backoff.Policy{Min: time.Millisecond, Max: 20 * time.Millisecond}
+
+// awaitLock may return without the lock: not every file system has locks.
+func awaitLock(ctx context.Context, dir *os.File) {
+	ctx, cancel := context.WithTimeout(ctx, lockWait)
+	defer cancel()
+	for try := 0; errors.Is(lockFile(dir), errLocked); try++ {
+		if lockRetry.Wait(ctx, try) != nil {
+			return
+		}
+	}
+}
