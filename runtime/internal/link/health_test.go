@@ -31,3 +31,15 @@ func TestACopyLagsWhenItIsBehindInTimeAndNotInOffsets(t *testing.T) {
 		}
 	}
 }
+
+func TestAPartitionIsUnhealthyOnceItFailsOrHasLaggedForTooLong(t *testing.T) {
+	var known lags
+	step := func(now, end int64, problem string) error {
+		return known.step(second(now), []followerState{{input, end, progress{SourceEnd: 9, Seen: second(now), Problem: problem}}})
+	}
+	wantError(t, "new", step(0, 1, ""), "")
+	wantError(t, "after 10 s", step(10, 2, ""), "")
+	wantError(t, "after 11 s", step(11, 3, ""), "11s behind")
+	wantError(t, "caught up", step(12, 9, ""), "")
+	wantError(t, "failing", step(13, 9, "denied"), "orders-0: denied")
+}

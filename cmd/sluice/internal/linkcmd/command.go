@@ -111,9 +111,9 @@ committed records to the source, and commits the groups' offsets there.`,
 	}},
 }, {
 	use: "allow-standby PRINCIPAL", short: "Let a standby copy this cluster's users and topologies",
-	long: `Run it on the source. The principal can then read every user's SCRAM verifier, and every deployed
-topology with the secrets in its text, and fence this cluster by a failover.
-User:ANONYMOUS is everybody who reaches an open listener.`,
+	long: `Run it on the source. The principal can then read every user's SCRAM verifier, every topology with
+the secrets in its text, the fleet's key and the credentials of this cluster's links. It can also
+fence this cluster by a failover. User:ANONYMOUS is everybody who reaches an open listener.`,
 	examples: [2]string{"User:standby", "User:standby --revoke"},
 	flags: []func(*invocation){func(in *invocation) {
 		in.cmd.Flags().BoolVar(&in.q.Revoke, "revoke", false, "take the permission back")

@@ -1,0 +1,134 @@
+package kafka
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/e2e/tier"
+	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/linkapi"
+)
+
+func (s *site) deploy(batchSize string) {
+	s.t.Helper()
+	file := filepath.Join(s.node.Dir, "flow.yaml")
+	harness.WriteFile(s.t, file, `version: 1
+agents:
+  flow:
+    channels:
+      c: {type: topic, topic: orders}
+      l: {type: log}
+    sinks:
+      k: {type: "null", channel: c, batchSize: `+batchSize+`}
+      m: {type: "null", channel: l}
+`)
+	s.sluice(0, "", "deploy "+file)
+}
+
+func TestAStandbyTakesOverTheWholeInventory(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	upstream, east, west := newSite(t), newSite(t), newSite(t)
+	upstream.create("feed", 1)
+	upstream.produce(upstream.client(), "feed", "a")
+	east.sluice(0, "was created", "link create up --from "+upstream.addr)
+	east.create("orders", 1, "scale=ordered", "scale.settle.ms=0")
+	east.transact(east.client(kgo.TransactionalID("billing")), kgo.TryCommit, "orders", "a")
+	east.tool("kafka-configs --alter --entity-type brokers --entity-default --add-config log.retention.ms=987654321")
+	east.tool("kafka-configs --alter --entity-type groups --entity-name job --add-config consumer.session.timeout.ms=54321")
+	east.deploy("10")
+	east.deploy("20")
+	east.sluice(0, "", "link allow-standby User:ANONYMOUS")
+	west.sluice(0, "was created", "link create main --standby --topics orders,feed --from "+east.addr)
+	east.tool("kafka-topics --alter --topic orders --partitions 2")
+	west.until("link status main", "sluice.state.flow.c 0 mirroring", "sluice.channel.flow.l 0 mirroring", "orders 1 mirroring")
+	west.until("kafka-configs --describe --all --entity-type topics --entity-name orders", "scale=ordered", "1=1 2")
+	west.until("link list", "!up")
+	east.commit("job", "orders", 1)
+	west.sluice(0, "equal", "link verify main")
+	east.node.Kill()
+
+	var report linkapi.LinkResult
+	harness.Must(t, json.Unmarshal([]byte(west.sluice(0, "", "link failover main -o json")), &report))
+	if report.Point.IsZero() || report.Generation != 2 || len(report.Lost) > 0 {
+		t.Errorf("a failover at zero lag reports %+v", report)
+	}
+	west.wantCommitted("job", "orders", 1)
+	west.until("kafka-configs --describe --entity-type brokers --entity-default", "987654321")
+	west.until("kafka-configs --describe --entity-type groups --entity-name job", "54321")
+	if listed, err := west.admin.ListTransactions(t.Context(), nil, nil); listed["billing"].ProducerID < 1<<40 {
+		t.Errorf("transactional ids: got %v (%v), want billing with a producer id of the new generation", listed, err)
+	}
+	at := west.produce(west.client(), "orders", "b")
+	if at < lineage.OffsetGapMin {
+		t.Errorf("the first record after the failover has offset %d, want one after a gap", at)
+	}
+	west.until("kafka-consumer-groups --describe --group sluice.flow.c", fmt.Sprint(at+1, at+1))
+	west.sluice(0, "", "rollback flow")
+	upstream.produce(upstream.client(), "feed", "b")
+	west.sluice(0, "2 records of 1 topic", "link verify up")
+}
+
+func TestAStandbyKeepsWhatAnOldDiskOfItsSourceLacks(t *testing.T) {
+	tier.Long(t)
+	t.Parallel()
+	east, west := newSite(t), newSite(t)
+	east.create("orders", 1)
+	east.produce(east.client(), "orders", "a", "b")
+	east.commit("job", "orders", 1)
+	east.sluice(0, "", "link allow-standby User:ANONYMOUS")
+	west.sluice(0, "was created", "link create main --standby --from "+east.addr)
+	east.node.Stop()
+	snapshot := filepath.Join(east.node.Dir, "snapshot")
+	harness.CopyDir(t, east.node.Data(), snapshot)
+	goBack := func() {
+		east.node.Kill()
+		harness.Must(t, os.RemoveAll(east.node.Data()))
+		harness.CopyDir(t, snapshot, east.node.Data())
+		east.node.Start()
+	}
+	east.node.Start()
+	west.sluice(0, "equal", "link verify main")
+	goBack()
+	west.sluice(0, "equal", "link verify main") // it has lost nothing
+
+	east.sluice(0, "", "user create alice --generate")
+	east.tool("topic alter orders --config retention.ms=123456789")
+	east.commit("job", "orders", 2)
+	west.sluice(0, "equal", "link verify main")
+	west.sluice(0, "paused", "link pause main")
+	goBack()
+	for i := range 20 { // its metadata log overtakes the one that was copied
+		east.create(fmt.Sprint("new", i), 1)
+	}
+	east.trim("orders", 1)
+	west.sluice(0, "mirroring", "link resume main")
+	west.node.Kill()
+	west.node.Start()
+	west.until("link status main", "older than this standby", "user alice", "configs of orders", "group job", "orders 0 mirroring 0 2")
+	west.until("health", "older than this standby")
+	west.sluice(1, "older than this standby", "link promote main --timeout 0s")
+	west.sluice(0, "alice", "user list")
+	west.wantCommitted("job", "orders", 2)
+
+	west.sluice(0, "mirroring", "link resume main --accept-source")
+	west.until("link status main", "!problem:", "orders 0 mirroring 1 2")
+	west.wantCommitted("job", "orders", 1)
+}
+
+func TestAStandbyFollowsAScaleDown(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	east, west := newSite(t), newSite(t)
+	east.create("orders", 2, "scale=ordered", "scale.settle.ms=0")
+	west.sluice(0, "was created", "link create main --standby --from "+east.addr)
+	_, err := east.admin.UpdatePartitions(t.Context(), 1, "orders")
+	harness.Must(t, err)
+	west.until("link status main", "orders 0 mirroring", "!orders 1", "!problem:")
+}

@@ -1,0 +1,68 @@
+//go:build long
+
+package link
+
+import (
+	"testing"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/controller"
+	"github.com/sluicehq/sluice/internal/lineage"
+	"github.com/sluicehq/sluice/internal/linkapi"
+	"github.com/sluicehq/sluice/persistence/record"
+	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
+)
+
+func TestAPromotionWaitsForClientsAndForTheCopy(t *testing.T) {
+	five := offsets{input: 5}
+	for want, after := range map[string]activity{
+		"":                      {five, five, groupAt(1)},
+		"producers still write": {offsets{input: 6}, five, groupAt(1)},
+		"a transaction is open": {five, offsets{input: 4}, groupAt(1)},
+		"job still consumes":    {five, five, groupAt(2)},
+	} {
+		var found findings
+		found.addActivity(activity{five, five, groupAt(1)}, after, "there", false)
+		wantError(t, "activity", found.err(), want)
+	}
+	for want, ends := range map[string]offsets{"": five, "offset 4 of 5": {input: 4}, "no leader": nil} {
+		wantError(t, "copy", mirrorNamed("orders").undrained(copiedTo(0, ends).reports, five), want)
+	}
+}
+
+func TestOnlyAFailoverSkipsOffsets(t *testing.T) {
+	m, reports := mirrorNamed("orders"), copiedTo(0, offsets{input: 5}).reports
+	source := linkmeta.Source{Lineage: lineage.Founded("east"), Point: second(100)}
+	gap := m.offsetGap(second(160), source, true)
+	wantEqual(t, "gap", gap, lineage.OffsetGap(time.Minute))
+	wantEqual(t, "after a failover", m.stopping(true, gap).stopped(reports, offsets{input: 70}).Next, []int64{70 + gap})
+	wantEqual(t, "after a promotion", m.stopping(false, gap).stopped(reports, nil).Next, nil)
+	wantEqual(t, "without positions", mirrorNamed(journal.Topic).stopping(true, gap).stopped(reports, nil).Next, []int64{0})
+
+	source.Older = source.Lineage.Begin("a", lineage.Restore, second(0), second(120), 0)
+	wantEqual(t, "gap beside a restored source", m.offsetGap(second(160), source, true), gap+lineage.OffsetGap(2*time.Minute))
+	wantEqual(t, "parent", parentLineage(source, standbyLink, nil), source.Older)
+}
+
+func TestASealBehindTheEndOfTheCopyIsFoundAgain(t *testing.T) {
+	fitted, _ := fitSeals([]controller.Generation{{Partitions: 2, Seals: []record.Offset{5, 9}}, {Partitions: 4}}, []int64{5, 5})
+	wantEqual(t, "seals", fitted[0].Seals, []record.Offset{5, -1})
+}
+
+func TestAFailoverNamesWhatIsLostAndWhatMayRepeat(t *testing.T) {
+	for name, c := range map[string]struct {
+		end, sourceEnd, sourceOffset int64
+		lost, repeats                []string
+	}{
+		"zero lag":       {5, 5, 3, nil, nil},
+		"a later commit": {5, 5, 4, nil, []string{"group job: orders-0 from offset 3 on"}},
+		"later records":  {6, 9, 3, []string{"orders-0: offsets 6 to 8"}, []string{"group job: orders-0 from offset 3 on"}},
+	} {
+		m := mirrorNamed("orders").stopped(copiedTo(0, offsets{input: c.end}).reports, nil)
+		m.State = linkapi.Promoted
+		q := checkpoints{applied: &checkpoint{groups: groupAt(3), ends: offsets{input: 5}}, pending: []*checkpoint{{groups: groupAt(c.sourceOffset)}}}
+		r := linkapi.LinkResult{Point: second(0)}
+		outcome{map[string]mirror{"orders": m}, &q, anyTopic}.report(&r, []linkapi.LinkPartition{{Topic: "orders", SourceEnd: c.sourceEnd}})
+		wantEqual(t, name, [][]string{r.Lost, r.MayRepeat}, [][]string{c.lost, c.repeats})
+	}
+}
