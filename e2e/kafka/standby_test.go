@@ -70,7 +70,7 @@ func TestAStandbyTakesOverTheWholeInventory(t *testing.T) {
 		t.Errorf("the first record after the failover has offset %d, want one after a gap", at)
 	}
 	west.until("kafka-consumer-groups --describe --group sluice.flow.c", fmt.Sprint(at+1, at+1))
-	west.sluice(0, "", "rollback flow")
+	west.sluice(0, "", "topology rollback flow")
 	upstream.produce(upstream.client(), "feed", "b")
 	west.sluice(0, "2 records of 1 topic", "link verify up")
 }
@@ -98,7 +98,7 @@ func TestAStandbyKeepsWhatAnOldDiskOfItsSourceLacks(t *testing.T) {
 	goBack()
 	west.sluice(0, "equal", "link verify main") // it has lost nothing
 
-	east.sluice(0, "", "user create alice --generate")
+	east.tool("user create alice --generate")
 	east.tool("topic alter orders --config retention.ms=123456789")
 	east.commit("job", "orders", 2)
 	west.sluice(0, "equal", "link verify main")
@@ -114,7 +114,7 @@ func TestAStandbyKeepsWhatAnOldDiskOfItsSourceLacks(t *testing.T) {
 	west.until("link status main", "older than this standby", "user alice", "configs of orders", "group job", "orders 0 mirroring 0 2")
 	west.until("health", "older than this standby")
 	west.sluice(1, "older than this standby", "link promote main --timeout 0s")
-	west.sluice(0, "alice", "user list")
+	west.until("user list", "alice")
 	west.wantCommitted("job", "orders", 2)
 
 	west.sluice(0, "mirroring", "link resume main --accept-source")

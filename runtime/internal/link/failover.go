@@ -18,6 +18,8 @@ func failover(ctx context.Context, s *session, q linkapi.LinkRequest) (linkapi.L
 	wanted, _ := linkapi.Filter(q.Topics, nil) // chosen has compiled them
 	p := s.newPass()
 	if s.link.State == linkapi.Mirroring || s.link.State == linkapi.Paused {
+		ctx, cancel := context.WithTimeout(ctx, stepTimeout)
+		defer cancel()
 		if err := cmp.Or(p.applyCheckpoint(ctx), startNewGroups(ctx, p, wanted)); err != nil {
 			s.note("the last group offsets are not copied: %s", err)
 		}
@@ -158,7 +160,8 @@ func (o outcome) repeats(partitions []linkapi.LinkPartition) (list []string) {
 	for name, g := range o.newest().groups {
 		for id, theirs := range g.commits {
 			ours := cmp.Or(applied.groups[name], g.empty()).commits[id].offset
-			if o.wanted(id.Topic) && ours < offsetAt(o.mirrors[id.Topic].Ends, id.Index) && (moved || ours < theirs.offset) {
+			further := moved || ours < theirs.offset || g.protocol == shareProtocol // which tells only its start offset
+			if o.wanted(id.Topic) && ours < offsetAt(o.mirrors[id.Topic].Ends, id.Index) && further {
 				list = append(list, fmt.Sprintf("group %s: %s from offset %d on", name, id, ours))
 			}
 		}

@@ -51,6 +51,9 @@ func (p itemPlanner) plan(source linkmeta.Items, complete []string) (changes []i
 			}
 		case linkmeta.Deferred(key):
 			item.Kept = value
+			if value != nil && here != "" && here != item.Sum && !p.link.Reversed && !merged(kind) {
+				p.note("%s exists here with other values, and is not taken over at a failover", key)
+			}
 		case here == item.Sum:
 		case here == "" || here == p.copied[key].Sum || kind == inventory.Scaling:
 			changes = append(changes, itemChange{key, p.local[key], value})
@@ -58,7 +61,7 @@ func (p itemPlanner) plan(source linkmeta.Items, complete []string) (changes []i
 			p.note("%s exists here with other values, and is left alone", key)
 			continue
 		}
-		if item.Sum != p.copied[key].Sum {
+		if was := p.copied[key]; item.Sum != was.Sum || item.Kept != nil && was.Kept == nil {
 			records[key] = item
 		}
 	}

@@ -107,6 +107,9 @@ func keptTopologies(l linkmeta.Link, copied map[string]linkmeta.Item) (items []i
 	return items
 }
 
+// merged reports whether kept items of a kind are combined with this cluster's, rather than written as they are.
+func merged(kind string) bool { return kind == linkmeta.TopologyVersion || kind == linkapi.MirrorKind }
+
 // takeover is what a standby writes.
 type takeover struct {
 	items            []inventory.Item
@@ -124,7 +127,7 @@ func planTakeover(l linkmeta.Link, copied map[string]linkmeta.Item, local linkme
 		kind, name := linkmeta.SplitKey(key)
 		owner, _, _ := strings.Cut(name, "/")
 		switch {
-		case item.Kept == nil, kind == linkmeta.TopologyVersion, kind == linkapi.MirrorKind, bytes.Equal(local[key], item.Kept):
+		case item.Kept == nil, merged(kind), bytes.Equal(local[key], item.Kept):
 		case kind == linkmeta.TransactionalID:
 			t.transactionalIDs = append(t.transactionalIDs, name)
 		case (kind == linkmeta.ItemKind || kind == linkmeta.FindingKind) && local[linkmeta.Key(linkmeta.LinkKind, owner)] != nil:
