@@ -263,6 +263,9 @@ func remove(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.L
 		return r, err
 	}
 	image := s.view().Image
+	if s.link.Standby && s.link.State == linkapi.Promoted {
+		s.note("an old primary that returns is no longer told that this cluster has taken over")
+	}
 	changes := forget(s)
 	for _, o := range image.Objects(linkapi.MirrorKind) {
 		if m := linkmeta.Decode[linkmeta.Mirror](o); m.Link == q.Name {

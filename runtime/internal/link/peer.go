@@ -62,6 +62,7 @@ type replicaReport struct {
 	Epoch              int32
 	Start, Stable, End int64
 	Producer           int64 // the highest id of a client
+	Compacted          bool  `json:",omitempty"` // ever
 	Progress           progress
 }
 
@@ -107,6 +108,7 @@ func (s *Service) ServePeer(ctx context.Context, q PeerRequest) (report PeerRepo
 				if q.step(ctx, ref, view.mirrors[ref.ID().Topic]) == nil {
 					reports[i] = reportOn(ref)
 					reports[i].Producer = highestProducer(ref)
+					reports[i].Compacted = ref.CompactedTo() > 0
 				}
 			})
 		}

@@ -1,6 +1,7 @@
 package link
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,7 +21,8 @@ type reader struct {
 	c         *cluster
 	at        position
 	end       int64
-	isolation int8 // with readUncommitted it also returns markers
+	isolation int8  // with readUncommitted it also returns markers
+	bytes     int32 // of a fetch; 0: readBytes
 	throttle  throttleFunc
 	records   []*kgo.Record
 	err       error
@@ -79,7 +81,7 @@ func (r *reader) next(ctx context.Context) *kgo.Record {
 
 func (r *reader) fill(ctx context.Context) error {
 	r.at.epoch = -1
-	answers, err := r.c.fetch(ctx, fetchLimits{readBytes, fetchWait, r.isolation}, r.at)
+	answers, err := r.c.fetch(ctx, fetchLimits{cmp.Or(r.bytes, readBytes), fetchWait, r.isolation}, r.at)
 	if err != nil {
 		return err
 	}

@@ -14,7 +14,7 @@ type findingKind string
 
 const (
 	skipped    findingKind = "gap"
-	unverified findingKind = "unverified"
+	unverified findingKind = linkmeta.Unverified
 	leftBehind findingKind = "late"
 )
 

@@ -155,6 +155,11 @@ func creatable(ctx context.Context, s *session, mirrors []mirror) (good []mirror
 	var all []controller.NewTopic
 	for _, m := range mirrors {
 		t := controller.NewTopic{Name: m.Topic, ID: m.ID, Partitions: int32(m.partitions), Factor: -1, Configs: map[string]*string{}}
+		if !m.compacted(s.Service) {
+			for name, value := range s.view().mirrorOf(m.ID).TierConfigs {
+				t.Configs[name] = &value
+			}
+		}
 		for name, value := range m.Configs {
 			t.Configs[name] = &value
 		}

@@ -47,6 +47,7 @@ type Export struct {
 	// Incarnation changes whenever a node starts.
 	Incarnation uint64 `json:"incarnation,omitempty"`
 
+	Role    Role              `json:"role,omitempty"`
 	Mirrors map[string]Mirror `json:"mirrors,omitempty"` // by topic
 	// Secrets are left out if the link knows them, or is the principal Denied.
 	Secrets *Secrets `json:"secrets,omitempty"`
@@ -126,9 +127,12 @@ func (q ExportRequest) Answer(image *controller.Image, c Caller) Export {
 	for _, t := range image.Topics() {
 		if m, ok := FindMirror(image, t.ID); ok && c.MayDescribe(t.Name) {
 			m.Configs = nil
+			m.Cuts = nil
 			e.Mirrors[t.Name] = m
 		}
 	}
+	markSuspects(image, e.Mirrors)
+	e.Role = roleOf(image)
 	if !q.Secrets {
 		return e
 	}

@@ -62,6 +62,10 @@ type Mirror struct {
 	Generation int               `json:"generation,omitempty"`
 	Configs    map[string]string `json:"configs,omitempty"` // as last copied
 	Failover   bool              `json:"failover,omitempty"`
+	// TierConfigs are those of a topic that a reverse has deleted, for its next copy.
+	TierConfigs map[string]string `json:"tierConfigs,omitempty"`
+	// Suspect, only in an Export, says that the copy may have missed deletions.
+	Suspect bool `json:"suspect,omitempty"`
 	// Ends and Stable are each partition's high watermark and last stable offset when the copy stopped.
 	Ends   []int64 `json:"ends,omitempty"`
 	Stable []int64 `json:"stable,omitempty"`

@@ -1,0 +1,102 @@
+package cluster
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"github.com/sluicehq/sluice/e2e/internal/harness"
+	"github.com/sluicehq/sluice/e2e/tier"
+)
+
+// linkedSite is one of two clusters with the link "main" and the topic "orders".
+type linkedSite struct{ *harness.Member }
+
+func newLinkedSite(t *testing.T) linkedSite {
+	return linkedSite{harness.NewCluster(t, harness.ClusterSettings{Nodes: 1}).Nodes[1]}
+}
+
+func (s linkedSite) write(client *kgo.Client, value string) {
+	s.C.T.Helper()
+	harness.Must(s.C.T, client.ProduceSync(s.C.T.Context(), &kgo.Record{Topic: "orders", Value: []byte(value)}).FirstErr())
+}
+
+func (s linkedSite) mustHave(topic, values string) {
+	s.C.T.Helper()
+	want := strings.Fields(values)
+	harness.MustDeliver(s.C.T, s.C.ReadCommitted(topic, 1, want[len(want)-1]), want)
+}
+
+func (s linkedSite) awaitHealth(says string) {
+	s.C.T.Helper()
+	harness.Until(s.C.T, "health says "+says, func() bool {
+		out, errs, _ := harness.Call(s.C.T, "health", "--server", s.Data)
+		return strings.Contains(out+errs, says)
+	})
+}
+
+func (s linkedSite) follow(primary linkedSite) string {
+	s.C.T.Helper()
+	return harness.ExpectExit(s.C.T, 0, "mirrors", "link", "reverse", "main", "--from", primary.Kafka, "--server", s.Data)
+}
+
+func TestAFailbackCutsOnlyWhatDiffers(t *testing.T) {
+	tier.Full(t)
+	t.Parallel()
+	east, west := newLinkedSite(t), newLinkedSite(t)
+	east.C.Create("orders", 1, 1)
+	east.Do("link", "allow-standby", "User:ANONYMOUS")
+	east.write(east.C.NewClient(), "shared")
+	east.BackUp()
+	txn := east.C.NewClient(kgo.TransactionalID("t"), kgo.TransactionTimeout(10*time.Minute))
+	harness.Must(t, txn.BeginTransaction())
+	east.write(txn, "open")
+	west.Do("link", "create", "main", "--standby", "--from", east.Kafka)
+	west.Do("link", "verify", "main")
+
+	// The primary commits a transaction that the standby aborts.
+	west.Do("link", "pause", "main")
+	harness.Must(t, txn.EndTransaction(t.Context(), kgo.TryCommit))
+	east.write(east.C.NewClient(), "late")
+	east.Do("user", "create", "carol", "--generate")
+	east.Kill()
+	west.Do("link", "failover", "main")
+	west.write(west.C.NewClient(), "west")
+	east.Begin()
+	if east.C.NewClient().ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr() == nil {
+		t.Fatal("the old primary has taken a write while it started")
+	}
+	east.awaitHealth("sluice link reverse main --from " + west.Kafka)
+	east.Is().MustBeReady()
+	said := east.follow(west)
+	harness.MustContain(t, said, "saved 2 records", "user carol was only here")
+	east.Do("link", "verify", "main")
+	east.mustHave("orders.cut-1", "open late")
+
+	// The other way round, with a primary that keeps running.
+	east.Do("link", "pause", "main")
+	west.write(west.C.NewClient(), "lost")
+	east.Do("link", "failover", "main")
+	west.awaitHealth("sluice link reverse")
+	if said += west.follow(east); strings.Contains(said, "copied again") {
+		t.Errorf("a topic was copied again:\n%s", said)
+	}
+	east.Kill()
+	east.Start()
+	east.write(east.C.NewClient(), "east")
+	east.mustHave("orders", "shared west east")
+	west.mustHave("orders", "shared west east")
+	west.mustHave("orders.cut-2", "lost")
+
+	// A backup from before all that lacks records below its end.
+	east.Kill()
+	west.Do("link", "failover", "main")
+	east.LoseDisk()
+	east.Restore()
+	east.Start()
+	east.awaitHealth("sluice link reverse")
+	harness.MustContain(t, east.follow(west), "orders is copied again")
+	east.mustHave("orders", "shared west east")
+}
