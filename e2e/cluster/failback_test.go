@@ -26,7 +26,7 @@ func (s linkedSite) write(client *kgo.Client, value string) {
 func (s linkedSite) mustHave(topic, values string) {
 	s.C.T.Helper()
 	want := strings.Fields(values)
-	harness.MustDeliver(s.C.T, s.C.ReadCommitted(topic, 1, want[len(want)-1]), want)
+	harness.MustDeliver(s.C.T, s.C.ReadCommitted(topic, 1, want[len(want)-1]), []string{values})
 }
 
 func (s linkedSite) awaitHealth(says string) {
@@ -91,9 +91,8 @@ func TestAFailbackCutsOnlyWhatDiffers(t *testing.T) {
 	west.mustHave("orders.cut-2", "lost")
 
 	// A backup from before all that lacks records below its end.
-	east.Kill()
-	west.Do("link", "failover", "main")
 	east.LoseDisk()
+	west.Do("link", "failover", "main")
 	east.Restore()
 	east.Start()
 	east.awaitHealth("sluice link reverse")
