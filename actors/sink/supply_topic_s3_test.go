@@ -28,12 +28,7 @@ func TestTheRecordsOfALostUploadAreWrittenAgainAndNoOthers(t *testing.T) {
 					next.ServeHTTP(w, r)
 				})
 			}
-			stored := func() (lines []string) {
-				for _, content := range server.Objects("") {
-					lines = append(lines, strings.Fields(string(content))...)
-				}
-				return slices.Sorted(slices.Values(lines))
-			}
+			stored := func() []string { return linesIn(server) }
 			l := newSerialLake(t)
 			l.produce(6)
 			settings := []string{"hdfs.path", "s3a://lake/%{offset}"}
@@ -53,6 +48,45 @@ func TestTheRecordsOfALostUploadAreWrittenAgainAndNoOthers(t *testing.T) {
 			l.halt(n)
 			if got := stored(); !slices.Equal(got, l.produced) || len(server.Uploads("")) > 0 {
 				t.Errorf("the store has %q and the uploads %q, want %q", got, server.Uploads(""), l.produced)
+			}
+		})
+	}
+}
+
+func linesIn(server *s3test.Server) (lines []string) {
+	for key, content := range server.Objects("") {
+		if !strings.HasPrefix(key, ".") {
+			lines = append(lines, strings.Fields(string(content))...)
+		}
+	}
+	return slices.Sorted(slices.Values(lines))
+}
+
+func TestALakeIsWrittenWithoutRightsToItsCheckpoint(t *testing.T) {
+	tier.Slow(t)
+	for _, denied := range []string{"HEAD GET", "PUT", "HEAD GET PUT"} {
+		t.Run(denied, func(t *testing.T) {
+			server := s3test.Start(t)
+			server.Use(t)
+			server.SetFault(func(w http.ResponseWriter, r *http.Request, next http.Handler) {
+				if strings.Contains(r.URL.Path, "/.sluice/") && strings.Contains(denied, r.Method) {
+					s3test.Refuse(w, http.StatusForbidden, "AccessDenied")
+					return
+				}
+				next.ServeHTTP(w, r)
+			})
+			l := newSerialLake(t)
+			for run := range 3 {
+				if run == 2 { // an outdated checkpoint may show now
+					server.SetFault(nil)
+				}
+				l.produce(2)
+				n := l.start("hdfs.path", "s3a://lake/%Y")
+				l.written(n, 2)
+				l.halt(n)
+			}
+			if got := linesIn(server); !slices.Equal(got, l.produced) {
+				t.Errorf("the store has %q, want %q", got, l.produced)
 			}
 		})
 	}

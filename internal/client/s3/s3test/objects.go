@@ -38,7 +38,8 @@ func (s *Server) serveObject(w http.ResponseWriter, r *http.Request, key string,
 }
 
 func (s *Server) create(w http.ResponseWriter, r *http.Request, key string, o object) bool {
-	if _, exists := s.objects[key]; exists && r.Header.Get("If-None-Match") == "*" {
+	old, exists := s.objects[key]
+	if match := r.Header.Get("If-Match"); exists && r.Header.Get("If-None-Match") == "*" || match != "" && match != etag(old.data) {
 		Refuse(w, http.StatusPreconditionFailed, "PreconditionFailed")
 		return false
 	}
