@@ -44,6 +44,8 @@ func TestAnOldDiskSnapshotRevertsNoHost(t *testing.T) {
 	}
 	f.await("two hosts keep their version", twoHosts(1))
 	f.eventually("host stranger at 127.0.0.1 is refused", "fleet", "list")
+	f.eventually("early, late; run sluice deploy", "health")
+	f.eventually("hosts are refused: stranger", "cluster", "health")
 	late.write(10)
 	f.awaitLines()
 

@@ -73,10 +73,15 @@ func (r fleetRole) stopAround(stopNode func() error) error {
 	return stopNode()
 }
 
-// reasons are an edge agent's for its status. One that has topologies needs no cluster to be ready.
+// reasons are for the status. An edge agent that has topologies needs no cluster to be ready.
 func (r fleetRole) reasons() (all []admin.Reason) {
+	if r.service != nil {
+		for _, w := range r.service.Warnings() {
+			all = append(all, admin.Reason{Part: "fleet", State: agent.Running, Reason: w})
+		}
+	}
 	if r.edge == nil {
-		return nil
+		return all
 	}
 	if err := r.edge.Failure(); err != nil {
 		all = append(all, admin.Reason{Part: "node", State: agent.Running, Reason: err.Error(), Blocks: r.edge.Idle()})

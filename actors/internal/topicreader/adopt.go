@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"github.com/sluicehq/sluice/actors/internal/checkpoint"
+	"github.com/sluicehq/sluice/internal/lineage"
 )
 
 // adopt replaces the journal's state with that of the lake's checkpoint.
@@ -36,7 +37,7 @@ func (s *Session) adopt(ctx context.Context, l checkpoint.Lake, c comparison) er
 	maps.Copy(values, s.changes(nil, state))
 
 	leaveOtherBranches(values, s.reader.cfg.lineage())
-	shared, err := s.sharedEnds(ctx, c.lake.Generation.ID == c.writer.Generation.ID, newer.AtMs)
+	shared, err := s.sharedEnds(ctx, c, newer.AtMs)
 	if err != nil {
 		return fmt.Errorf("compare topic %s with the lake's checkpoint: %w", s.reader.cfg.Topic, err)
 	}
@@ -68,10 +69,17 @@ func limitPositions(values, own map[string][]byte, shared map[string]int64) {
 	}
 }
 
+// reusesOffsets reports whether a partition may have given new records the offsets of lost ones:
+// that of a disk snapshot, or of a restore with --keep-offsets. unread is by the own position.
+func (c comparison) reusesOffsets(unread int64) bool {
+	own := c.writer.Generation
+	return own.ID == c.lake.Generation.ID || own.Cause == lineage.Restore && unread < gapMin
+}
+
 // sharedEnds returns, by offset key, below which offset a partition has no other records than the
-// lake's writer had. A new generation skips offsets, so that is its end. A disk snapshot uses them
-// again: for the records of its current leader epoch, and for any that are newer than the checkpoint.
-func (s *Session) sharedEnds(ctx context.Context, sameGeneration bool, checkpointMs int64) (map[string]int64, error) {
+// lake's writer had. After an offset gap that is its end. Without one, the records of its current
+// leader epoch are new, and so are those with a later timestamp than the checkpoint.
+func (s *Session) sharedEnds(ctx context.Context, c comparison, checkpointMs int64) (map[string]int64, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, requestTimeout, errTimeout)
 	defer cancel()
 	topics, err := s.describe(ctx)
@@ -81,7 +89,7 @@ func (s *Session) sharedEnds(ctx context.Context, sameGeneration bool, checkpoin
 	admin, shared := kadm.NewClient(s.client), map[string]int64{}
 	lower := func(topic string, partition int32, offset int64) {
 		key := source{topicPartition{topic, partition}, topics[topic].ID}.offsetKey()
-		if end, known := shared[key]; offset >= 0 && (!known || offset < end) {
+		if end, known := shared[key]; offset >= 0 && (!known || offset < end && c.reusesOffsets(end-offsetIn(s.journal.values, key))) {
 			shared[key] = offset
 		}
 	}
@@ -89,8 +97,8 @@ func (s *Session) sharedEnds(ctx context.Context, sameGeneration bool, checkpoin
 		listed.Each(func(o kadm.ListedOffset) { lower(o.Topic, o.Partition, o.Offset) })
 		return cmp.Or(err, listed.Error())
 	}
-	if err := lowerAll(admin.ListEndOffsets(ctx, topics.Names()...)); err != nil || !sameGeneration {
-		return shared, err
+	if err := lowerAll(admin.ListEndOffsets(ctx, topics.Names()...)); err != nil {
+		return nil, err
 	}
 	if err := lowerAll(admin.ListOffsetsAfterMilli(ctx, checkpointMs+1, topics.Names()...)); err != nil {
 		return nil, err

@@ -108,6 +108,10 @@ func Health(cmd *cobra.Command, c *admin.Client, form string, wait time.Duration
 	if s.Fence.Set() && !s.Fence.RefusesWrites() {
 		warnings = append(warnings, s.Fence.String())
 	}
+	if len(problems) == 0 { // else a node may be slow to answer
+		hosts, _ := c.Fleet(cmd.Context(), admin.FleetQuery{}) // an earlier release has no fleet
+		warnings = append(warnings, hosts.Warnings()...)
+	}
 	if form == "json" {
 		if problems == nil {
 			problems = []string{}

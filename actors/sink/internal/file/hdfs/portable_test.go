@@ -1,6 +1,8 @@
 package hdfs_test
 
 import (
+	"github.com/sluicehq/sluice/actors/internal/checkpoint"
+	"github.com/sluicehq/sluice/actors/sink/internal/file"
 	"strings"
 	"testing"
 
@@ -27,4 +29,8 @@ func TestAnotherNodeContinuesInRealHDFS(t *testing.T) {
 		}
 		return d
 	})
+}
+
+func (c *crashable) Checkpoint(name string) checkpoint.Store {
+	return c.Backend.(file.Checkpointer).Checkpoint(name)
 }

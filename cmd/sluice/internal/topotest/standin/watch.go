@@ -106,6 +106,9 @@ func (w *fileWatcher) update() error {
 func (w *fileWatcher) scan(seen map[string]bool) error {
 	now := time.Now()
 	return fs.WalkDir(os.DirFS(w.root), ".", func(name string, entry fs.DirEntry, err error) error {
+		if err == nil && entry.IsDir() && entry.Name() == ".sluice" { // a topic channel's checkpoint
+			return fs.SkipDir
+		}
 		if err == nil && entry.Type().IsRegular() && (!w.closedOnly || w.final(name) == name) {
 			if err = w.read(name, entry, now); err == nil {
 				seen[w.final(name)] = true

@@ -1,0 +1,57 @@
+package fleet
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+)
+
+// namedMax is how many names a warning lists.
+const namedMax = 5
+
+// Warnings name the hosts that wait for the operator, as after a restore.
+func (f Fleet) Warnings() (warnings []string) {
+	var ahead, topologies, refused []string
+	for _, h := range f.Hosts {
+		if h.State == Connected && len(h.Ahead) > 0 {
+			ahead, topologies = append(ahead, h.Name), append(topologies, h.Ahead...)
+		}
+	}
+	for _, h := range f.Refused {
+		refused = append(refused, h.Name)
+	}
+	if len(ahead) > 0 {
+		warnings = append(warnings, fmt.Sprintf("hosts keep a newer version of topology %s than the cluster has: %s; run sluice deploy with the current files", someOf(topologies), someOf(ahead)))
+	}
+	if len(refused) > 0 {
+		warnings = append(warnings, fmt.Sprintf("hosts are refused: %s; sluice fleet list says why", someOf(refused)))
+	}
+	return warnings
+}
+
+func someOf(names []string) string {
+	slices.Sort(names)
+	if names = slices.Compact(names); len(names) > namedMax {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:namedMax], ", "), len(names)-namedMax)
+	}
+	return strings.Join(names, ", ")
+}
+
+// Warnings are those of the hosts that turn to this node. It asks no other.
+func (s *Service) Warnings() []string {
+	var f Fleet
+	for _, session := range s.gateway.sessions.list("") {
+		session.mu.Lock()
+		if r := session.report; r != nil && !session.closed && len(r.Ahead) > 0 {
+			f.Hosts = append(f.Hosts, FleetHost{Name: session.name, State: Connected, HostSummary: r.HostSummary})
+		}
+		session.mu.Unlock()
+	}
+	for _, h := range s.gateway.refusals.list(time.Now()) {
+		if s.standing().passive == nil && s.gateway.sessions.connected(h.Name) == nil {
+			f.Refused = append(f.Refused, h)
+		}
+	}
+	return f.Warnings()
+}
