@@ -33,6 +33,7 @@ func (h *txnHandler) initProducerID(r *request) {
 		give(-1, kerr.InvalidRequest)
 		return
 	}
+	h.producerIDs.dropBelow(h.broker.Controller().Image().Lineage().Current().Micros())
 	if id, ok := h.producerIDs.at(); ok {
 		give(id, nil)
 		return
@@ -57,6 +58,15 @@ type idBlock struct {
 	mu        sync.Mutex
 	next, end int64
 	fetching  sync.Mutex // by one at a time
+}
+
+// dropBelow discards a block from before a generation began, whose ids another cluster may have given out.
+func (b *idBlock) dropBelow(least int64) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.next < least {
+		b.next = b.end
+	}
 }
 
 // at is the next id of the block; false when there is none left.

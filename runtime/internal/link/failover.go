@@ -26,7 +26,6 @@ func failover(ctx context.Context, s *session, q linkapi.LinkRequest) (linkapi.L
 	}
 	before, _ := s.Status(ctx, s.link.Name) // the fetchers forget the source's ends when they stop
 	suspects := s.view().suspects(s.link.Name)
-	older := p.followedSource().Older != nil
 	r, err := cutOver(ctx, s, q.Topics, true)
 	if err == nil && before.State == linkapi.Promoted {
 		err = deployRefused(ctx, s)
@@ -36,13 +35,8 @@ func failover(ctx context.Context, s *session, q linkapi.LinkRequest) (linkapi.L
 	}
 	s.addRecorded(s.view(), s.link.Name, wanted)
 	outcome{s.view().mirrors, &p.state.checkpoints, wanted}.report(&r, before.Partitions)
-	if older {
-		r.Unknown = append(r.Unknown, "the source had gone back to an earlier state; what it has accepted since may be missing")
-	}
-	for _, problem := range p.state.report().problems {
-		if problem.topic != "" && wanted(problem.topic) {
-			s.note("%s, before the failover: %s", problem.topic, problem.text)
-		}
+	if len(r.Partitions) > 0 {
+		addEarlierTrouble(p, &r, wanted)
 	}
 	for _, suspect := range suspects {
 		if wanted(suspect.id.Topic) {
@@ -50,6 +44,26 @@ func failover(ctx context.Context, s *session, q linkapi.LinkRequest) (linkapi.L
 		}
 	}
 	return r, nil
+}
+
+// addEarlierTrouble adds to a failover's report what the link could not copy before its point.
+func addEarlierTrouble(p *pass, r *linkapi.LinkResult, wanted func(topic string) bool) {
+	switch source := p.followedSource(); {
+	case source.Older != nil:
+		r.Unknown = append(r.Unknown, "the source had gone back to an earlier state; what it has accepted since may be missing")
+	case p.link.Standby && len(source.Lineage) == 0:
+		r.Unknown = append(r.Unknown, "the source's release does not tell its broker and group configs, histories, hosts and links")
+	}
+	for _, problem := range p.state.topicProblems {
+		if !wanted(problem.topic) {
+			continue
+		}
+		p.note("%s, before the failover: %s", problem.topic, problem.text)
+		if p.view().mirrors[problem.topic].Link != p.link.Name {
+			r.Lost = append(r.Lost, problem.topic+": the source's topic, which was not copied")
+		}
+	}
+	r.Lost = bounded(r.Lost)
 }
 
 // startNewGroups puts groups whose first offsets still wait for their records at the log start.

@@ -163,11 +163,12 @@ func (s *session) readSource(ctx context.Context) (topics map[string]sourceTopic
 
 // syncState is what the coordinator remembers of a link between sessions.
 type syncState struct {
-	// turn is held by the session that may change the link, and guards the three fields below.
-	turn        chan struct{}
-	committed   map[string]offsets // by group: what the link has written
-	checkpoints checkpoints
-	commits     int64 // see linkmeta.Source
+	// turn is held by the session that may change the link, and guards the fields up to wake.
+	turn          chan struct{}
+	committed     map[string]offsets // by group: what the link has written
+	checkpoints   checkpoints
+	commits       int64     // see linkmeta.Source
+	topicProblems []problem // of the last pass that the source answered
 
 	wake chan struct{} // ends the pause between two passes
 
@@ -230,6 +231,7 @@ func (st *syncState) reset() {
 	st.committed = map[string]offsets{}
 	st.checkpoints = checkpoints{}
 	st.commits = 0
+	st.topicProblems = nil
 	st.locked(func() { st.last = syncReport{} })
 }
 
@@ -323,6 +325,9 @@ func syncMirroring(ctx context.Context, s *session) error {
 	err := p.run(ctx)
 	if p.topics == nil {
 		return err
+	}
+	if p.next != nil {
+		p.state.topicProblems = slices.DeleteFunc(slices.Clone(s.problems), func(f problem) bool { return f.topic == "" })
 	}
 	watchEnds(ctx, s, p.topics)
 	if stored, _ := linkmeta.FindLink(s.view().Image, s.link.Name); stored.Cluster != s.link.Cluster { // the source has a successor
