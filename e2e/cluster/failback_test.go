@@ -8,14 +8,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"github.com/sluicehq/sluice/e2e/internal/harness"
-	"github.com/sluicehq/sluice/e2e/tier"
 )
 
 // linkedSite is one of two clusters with the link "main" and the topic "orders".
 type linkedSite struct{ *harness.Member }
 
 func newLinkedSite(t *testing.T) linkedSite {
-	return linkedSite{harness.NewCluster(t, harness.ClusterSettings{Nodes: 1}).Nodes[1]}
+	m := harness.Standalone(t)
+	m.Start()
+	return linkedSite{m}
 }
 
 func (s linkedSite) write(client *kgo.Client, value string) {
@@ -43,7 +44,6 @@ func (s linkedSite) follow(primary linkedSite) string {
 }
 
 func TestAFailbackCutsOnlyWhatDiffers(t *testing.T) {
-	tier.Full(t)
 	t.Parallel()
 	east, west := newLinkedSite(t), newLinkedSite(t)
 	east.C.Create("orders", 1, 1)

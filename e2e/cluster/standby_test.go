@@ -22,11 +22,12 @@ import (
 type primaryTerm struct {
 	history *checker.History
 	ends    []int64 // by partition
+	next    []int64 // after the gap of a failover; nil without one
 }
 
-func readTopic(c *harness.Cluster, topic string) checker.Reads {
+func readTopic(c *harness.Cluster, topic string, ends ...int64) checker.Reads {
 	c.T.Helper()
-	reads, err := check.Read(c.T.Context(), check.Workload{Seeds: c.Seeds(), Topic: topic, Partitions: 3, Options: harness.Patient()})
+	reads, err := check.ReadTo(c.T.Context(), check.Workload{Seeds: c.Seeds(), Topic: topic, Partitions: 3, Options: harness.Patient()}, ends)
 	harness.Must(c.T, err)
 	return reads
 }
@@ -44,7 +45,7 @@ func endTerm(tr *harness.Trial) (term primaryTerm) {
 // judgeTerms gives the checker each term's range of offsets, since each load numbers its records from 0.
 func judgeTerms(c *harness.Cluster, terms ...primaryTerm) {
 	c.T.Helper()
-	all, from := readTopic(c, "orders"), make([]int64, 3)
+	all, from := readTopic(c, "orders", terms[len(terms)-1].ends...), make([]int64, 3)
 	for n, term := range terms {
 		var reads checker.Reads
 		for i, p := range all {
@@ -61,6 +62,9 @@ func judgeTerms(c *harness.Cluster, terms ...primaryTerm) {
 			c.T.Logf("term %d: %d records", n+1, report.Visible)
 		}
 		from = term.ends
+		if term.next != nil {
+			from = term.next
+		}
 	}
 }
 
@@ -167,9 +171,15 @@ agents:
 	west.Nodes[2].Ask(&failover, "link", "failover", "main")
 	harness.MustContain(t, fmt.Sprint(failover.Notes), "open-0: the transactions that were open")
 	reported := int64(0)
+	first.next = make([]int64, 3)
+	paymentEnds := make([]int64, 3)
 	for _, p := range failover.Partitions {
 		if p.Topic == "orders" {
 			first.ends[p.Partition], reported = p.End, reported+p.Lag
+			first.next[p.Partition] = p.Next
+		}
+		if p.Topic == "payments" {
+			paymentEnds[p.Partition] = p.End
 		}
 	}
 	missing := first.excuse()
@@ -207,7 +217,7 @@ agents:
 	equal(west)
 	for _, c := range []*harness.Cluster{east, west} {
 		judgeTerms(c, first, second, third)
-		if report := checker.Judge(payments, readTopic(c, "payments")); !report.OK() {
+		if report := checker.Judge(payments, readTopic(c, "payments", paymentEnds...)); !report.OK() {
 			t.Errorf("transactions:\n%s", report)
 		}
 	}

@@ -84,6 +84,8 @@ func (f *failback) probe(ctx context.Context, id partition.ID, p *fork, sourceEn
 		p.lastDeleted = r.Timestamp
 	}
 	missedMarker := !p.wentFurther() && f.reports[id].Stable > max(p.stable, p.start)
+	// An old disk may end in the gap of an earlier failover, which would pass for compaction.
+	compacted = compacted && p.end >= p.branch
 	p.diverged = missedMarker || sourceEnd < p.branch || diverge(source, local, max(p.start, p.sourceStart), min(p.end, p.branch), compacted)
 	if err := cmp.Or(atSource("fetch", sourceErr), localErr); err != nil || p.diverged || !p.wentFurther() {
 		return err

@@ -19,6 +19,9 @@ import (
 	"github.com/sluicehq/sluice/runtime/internal/link/linkmeta"
 )
 
+// purgeWait is how long a reverse waits for the id of a deleted topic to be free.
+const purgeWait = 3 * cutoverWait
+
 // failback is one run of link reverse. The link is Reversing until its last step, and every step
 // can be repeated.
 type failback struct {
@@ -215,13 +218,14 @@ func (f *failback) finish(ctx context.Context) error {
 	if err := s.save(ctx); err != nil {
 		return err
 	}
-	s.progress("creating the topics that are missing here")
+	s.progress("creating the missing topics; a tiered one waits a minute for its earlier copy to be purged")
 	problems := len(s.problems)
 	var err error
-	_ = retry(ctx, cutoverWait, func() error { // a problem says why a topic is still missing
+	_ = retry(ctx, purgeWait, func() error { // a problem says why a topic is still missing
 		s.problems = s.problems[:problems]
 		err = f.copyTopics(ctx)
 		if slices.ContainsFunc(f.recopied, func(topic string) bool { return s.view().mirrors[topic].State == "" }) {
+			sleep(ctx, syncEvery)
 			return kerr.UnknownTopicOrPartition
 		}
 		return nil
