@@ -14,8 +14,9 @@ import (
 // The lineage and the fence are stored like drains, as configs that earlier releases keep without
 // interpreting them. So a generation can begin while nodes are lost, which enabling a feature cannot.
 var (
-	lineageResource = Resource{inventory.Lineage, "generations"}
-	fenceResource   = Resource{inventory.Lineage, "fence"}
+	lineageResource   = Resource{inventory.Lineage, "generations"}
+	fenceResource     = Resource{inventory.Lineage, "fence"}
+	nextFenceResource = Resource{inventory.Lineage, "next-fence"}
 )
 
 // Lineage returns the cluster's generations.
@@ -27,9 +28,14 @@ func (i *Image) Lineage() (l lineage.Lineage) {
 }
 
 // Fence returns what keeps the cluster from acting, if anything. It is cheap enough for every request.
-func (i *Image) Fence() lineage.Fence {
-	values := i.configs[fenceResource]
-	return lineage.Fence{Kind: lineage.FenceKind(values["kind"]), By: values["by"], Why: values["why"]}
+func (i *Image) Fence() lineage.Fence { return i.fenceIn(fenceResource) }
+
+// NextFence returns the one that waits for Fence to be lifted, if any.
+func (i *Image) NextFence() lineage.Fence { return i.fenceIn(nextFenceResource) }
+
+func (i *Image) fenceIn(r Resource) lineage.Fence {
+	values := i.configs[r]
+	return lineage.Fence{Kind: lineage.FenceKind(values["kind"]), By: values["by"], Why: values["why"], Successor: values["successor"]}
 }
 
 // NewGeneration describes a branch.
@@ -57,7 +63,7 @@ func (r Ref) AdoptLineage(ctx context.Context, l lineage.Lineage, fence *lineage
 	return r.one(ctx, AlterLineage{Adopt: l, Fence: fence})
 }
 
-// SetFence replaces the cluster's fence; the zero Fence lifts it.
+// SetFence replaces the cluster's fence; the zero Fence lifts it. See lineage.Fences.With.
 func (r Ref) SetFence(ctx context.Context, f lineage.Fence) error {
 	return r.one(ctx, AlterLineage{Fence: &f})
 }
@@ -95,12 +101,19 @@ func (m *machine) setLineage(l lineage.Lineage) {
 }
 
 func (m *machine) setFence(f lineage.Fence) {
-	if f == m.now().Fence() {
+	now := m.now()
+	fences := lineage.Fences{Current: now.Fence(), Next: now.NextFence()}.With(f, now.Lineage())
+	m.storeFence(fenceResource, fences.Current)
+	m.storeFence(nextFenceResource, fences.Next)
+}
+
+func (m *machine) storeFence(r Resource, f lineage.Fence) {
+	if f == m.now().fenceIn(r) {
 		return
 	}
-	set := &configsSet{Resource: fenceResource}
+	set := &configsSet{Resource: r}
 	if f.Set() {
-		set.Values = map[string]string{"kind": string(f.Kind), "by": f.By, "why": f.Why}
+		set.Values = map[string]string{"kind": string(f.Kind), "by": f.By, "why": f.Why, "successor": f.Successor}
 	}
 	m.stage(change{Configs: set})
 }

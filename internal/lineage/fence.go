@@ -21,6 +21,8 @@ type Fence struct {
 	By string `json:"by,omitempty"`
 	// Why tells the operator which side has what, and what to run.
 	Why string `json:"why,omitempty"`
+	// Successor is the id of the generation that a standby has begun, if that is the reason.
+	Successor string `json:"successor,omitempty"`
 }
 
 // Set reports whether there is a fence.
@@ -30,3 +32,20 @@ func (f Fence) Set() bool { return f.Kind != "" }
 func (f Fence) RefusesWrites() bool { return f.Set() && f.Kind != Rehearsal }
 
 func (f Fence) String() string { return "the cluster is fenced (" + string(f.Kind) + "): " + f.Why }
+
+// Fences are a cluster's fence, and the one that follows when that is lifted.
+type Fences struct{ Current, Next Fence }
+
+// With returns the fences of a cluster with lineage l after f is set. A standby's fence waits for
+// any other: a restore has to end first, and may bring the very generation that was missing.
+func (fs Fences) With(f Fence, l Lineage) Fences {
+	switch {
+	case f.Successor != "" && fs.Current.Set() && fs.Current.By != f.By:
+		return Fences{fs.Current, f}
+	case f.Set():
+		return Fences{f, fs.Next}
+	case l.Has(fs.Next.Successor):
+		return Fences{}
+	}
+	return Fences{Current: fs.Next}
+}

@@ -57,6 +57,9 @@ func reverse(ctx context.Context, s *session, q linkapi.LinkRequest) (r linkapi.
 // survey finds what the source has taken over. It changes nothing.
 func (f *failback) survey(ctx context.Context) error {
 	s := f.s
+	if fence := s.view().Fence(); fence.Set() && fence.By != fencedByLink {
+		return fmt.Errorf("this cluster is fenced for another reason: %s", fence.Why)
+	}
 	topics, err := s.readSource(ctx)
 	if err != nil {
 		return err

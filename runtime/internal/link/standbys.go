@@ -48,7 +48,7 @@ func (s *Standbys) control() controller.Ref { return s.env.Broker().Controller()
 
 func (s *Standbys) standing() standing {
 	image := s.control().Image()
-	st := standing{lineage: image.Lineage(), fence: image.Fence(), standby: linkmeta.IsStandby(image), contacts: map[string]linkmeta.Contact{}}
+	st := standing{lineage: image.Lineage(), fence: image.Fence(), nextFence: image.NextFence(), standby: linkmeta.IsStandby(image), contacts: map[string]linkmeta.Contact{}}
 	for _, o := range image.Objects(linkmeta.ContactKind) {
 		st.contacts[o.Name] = linkmeta.Decode[linkmeta.Contact](o)
 	}
@@ -90,7 +90,7 @@ func (s *Standbys) fence(ctx context.Context, n linkmeta.Notice) error {
 	if !due {
 		return nil
 	}
-	s.env.Log.Warn("this cluster is superseded", "why", fence.Why)
+	s.env.Log.Warn("a standby has a later generation", "why", fence.Why)
 	return s.control().SetFence(ctx, fence)
 }
 

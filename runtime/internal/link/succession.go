@@ -41,10 +41,11 @@ func supersedes(theirs, ours lineage.Lineage) bool {
 
 // standing is what a cluster knows of its own role.
 type standing struct {
-	lineage  lineage.Lineage
-	fence    lineage.Fence
-	standby  bool                        // it follows a primary
-	contacts map[string]linkmeta.Contact // by cluster id
+	lineage   lineage.Lineage
+	fence     lineage.Fence
+	nextFence lineage.Fence
+	standby   bool                        // it follows a primary
+	contacts  map[string]linkmeta.Contact // by cluster id
 	// mayHaveStandby says that it has allowed one, or was just restored and may have forgotten one.
 	mayHaveStandby bool
 }
@@ -56,7 +57,9 @@ func (st standing) acts() bool {
 
 // fenceFor returns the fence that a notice calls for, if any.
 func (st standing) fenceFor(n linkmeta.Notice) (lineage.Fence, bool) {
-	if st.standby || st.fence.Kind == lineage.Rehearsal || st.fence.By == fencedByLink || !supersedes(n.Lineage, st.lineage) {
+	successor := lastTakeover(n.Lineage)
+	told := st.fence.By == fencedByLink || st.nextFence.Successor == successor.ID
+	if told || st.standby || st.fence.Kind == lineage.Rehearsal || !supersedes(n.Lineage, st.lineage) {
 		return lineage.Fence{}, false
 	}
 	address := cmp.Or(n.Address, "HOST:PORT")
@@ -64,10 +67,10 @@ func (st standing) fenceFor(n linkmeta.Notice) (lineage.Fence, bool) {
 	if !n.Promoted {
 		steps = fmt.Sprintf("sluice link failover %.64s there, and then %s", n.Link, steps)
 	}
-	why := fmt.Sprintf("the standby at %.260s has %s and all records since, and this cluster has %s; run %s, which saves the records that only this cluster has; "+
+	why := fmt.Sprintf("the standby at %.260s has %s and all records since, which this cluster lacks; run %s, which saves the records that only this cluster has; "+
 		"to give that standby up, stop it or delete its link, and run sluice cluster unfence --accept-loss",
-		address, lastTakeover(n.Lineage), st.lineage.Current(), steps)
-	return lineage.Fence{Kind: lineage.Superseded, By: fencedByLink, Why: servertext.OneLine(why)}, true
+		address, successor, steps)
+	return lineage.Fence{Kind: lineage.Superseded, By: fencedByLink, Why: servertext.OneLine(why), Successor: successor.ID}, true
 }
 
 // startWait returns how long after its start a node may still wait for a notice, and the contacts
