@@ -99,6 +99,8 @@ type Env struct {
 	// Others: the node is told where other nodes are. The only founder asks them first
 	// whether the cluster has begun.
 	Others bool
+	// Founded returns the other nodes that have been heard to be in a cluster. It may be nil.
+	Founded func() []int32
 	// Unled is told whether nobody leads the metadata, as far as those know whom the node
 	// asks to be taken in. nil: nobody is told.
 	Unled func(bool)
@@ -125,6 +127,7 @@ type Broker struct {
 	*handover
 	*heldLogs
 	recovery     *recovery
+	unmet        *unmetPeers
 	disks        *diskMonitor
 	throttle     *throttle.Throttle
 	placement    *placement
@@ -173,6 +176,9 @@ func Start(ctx context.Context, env Env) (*Broker, error) {
 	}
 	if err = errors.Join(b.heldLogs.setState(0, set), b.registrar.branch.load(env.Store)); err == nil {
 		b.registrar.copyWaits, err = b.guardCopiedMetadata()
+	}
+	if err == nil {
+		b.unmet, err = loadUnmet(b.nodeEnv, restored)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("start the broker: %w", err)
@@ -258,7 +264,7 @@ func (b *Broker) startMetadata(ctx context.Context, founders []int32) error {
 	if err != nil {
 		return err
 	}
-	lost := b.env.Exchange != nil && len(known) > 0 && slices.Contains(founders, b.env.Settings.Node) && b.anew()
+	lost := b.env.Exchange != nil && (len(known) > 0 || b.couldFoundAgain(founders)) && slices.Contains(founders, b.env.Settings.Node) && b.anew()
 	if err := b.recovery.recreateMetadataLog(founders); err != nil {
 		return err
 	}

@@ -64,6 +64,14 @@ func IsCopy(store *persistence.Store) bool {
 	return s.unverified()
 }
 
+// VotersOfCopy returns the voters that a copied store knows; none if it is no copy, or is vouched for.
+func VotersOfCopy(store *persistence.Store, self int32) []int32 {
+	if s, _ := readCopyState(store); !s.unverified() || s&vouched != 0 { // Start reports the error
+		return nil
+	}
+	return numbers[int32](storedMetadataLog(store, self).Voters)
+}
+
 // Vouch lets the node of a copied store lead the metadata without hearing from other nodes.
 // With acceptMissing, partitions of which no node has a complete copy go on with what is left.
 func Vouch(store *persistence.Store, acceptMissing bool) error {

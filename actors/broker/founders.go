@@ -48,6 +48,16 @@ func (r *registrar) foundersOf(ctx context.Context) ([]int32, error) {
 // anew says whether this node's disk knows nothing of the metadata.
 func (e *nodeEnv) anew() bool { return !e.logs()[partition.LogName(metadataTopicID, 0)] }
 
+// couldFoundAgain reports whether the cluster exists, while a majority of its founders may be empty.
+func (e *nodeEnv) couldFoundAgain(founders []int32) bool {
+	if e.env.Founded == nil {
+		return false
+	}
+	members := e.env.Founded()
+	empty := slices.DeleteFunc(slices.Clone(founders), func(node int32) bool { return slices.Contains(members, node) })
+	return len(members) > 0 && 2*len(empty) > len(founders)
+}
+
 // foundWait is for how long the only founder looks for the cluster that it may have
 // begun already.
 const foundWait = 2 * time.Second
@@ -62,7 +72,7 @@ func (r *registrar) foundOnce(ctx context.Context, founders []int32) ([]int32, e
 	case err == nil:
 		r.env.Log.Warn("this node bootstrapped the cluster with another data directory; joining the existing cluster", "founders", joined.Founders)
 		return r.joined(joined)
-	case look.Err() == nil, errors.Is(err, controller.ErrNotController): // it has begun, but does not take this node in yet
+	case look.Err() == nil, errors.Is(err, controller.ErrNotController), r.couldFoundAgain(founders): // it has begun, but does not take this node in yet
 		r.env.Log.Warn("this node bootstrapped the cluster with another data directory, and is waiting to rejoin. If the other nodes cannot elect a controller, start it with that directory, or see sluice cluster recover", "err", err)
 		return r.join(ctx)
 	}

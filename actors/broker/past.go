@@ -29,7 +29,7 @@ func (b *Broker) identify() {
 	store := b.env.Store
 	id := replica.Identity{
 		Sequence: store.Sequence, Opened: store.OpenedAt(), Settled: b.registrar.registered, First: replica.GroupOf(metadataTopicID, 0),
-		Heard: b.heard, Remember: b.rememberHeard,
+		Heard: b.heard, Remember: b.unmet.remember, Told: b.unmet.told,
 		Outdated: func(uint64, uint64) { b.outdated() },
 	}
 	if _, err := hex.Decode(id.Store[:], []byte(store.ID())); err != nil {
@@ -44,6 +44,7 @@ func (b *Broker) identify() {
 // starts anew, and waits for the others.
 func (b *Broker) outdated() {
 	b.registrar.outdated()
+	b.unmet.meetAll()
 	b.goFor("broker", func() {
 		b.starting.Lock()
 		defer b.starting.Unlock()
@@ -109,14 +110,42 @@ func (r *registrar) Obstacle() string {
 	case forsaken && len(away) > 0:
 		return old + "The other voters need a quorum: start " + strings.Join(away, ", ")
 	case forsaken && votes && len(here) > 0:
-		return old + "Start it with the newest one"
+		return old + "Start it with the newest one" + r.keepNewer(voters)
 	case forsaken && votes:
 		return fmt.Sprintf(old+"Start it with the newest one. "+
 			"If that is permanently lost, run on each other node's directory: sluice cluster recover DIR --lost %s", r.env.Name)
+	case len(away) == 0 && r.keepNewer(voters) != "":
+		return "no controller is elected: too many voters have an old or empty data directory. Start them with their newest ones" + r.keepNewer(voters)
 	case votes || len(away) > 0:
 		return ""
 	}
 	return fmt.Sprintf("no controller is elected, though all voters are reachable: run sluice health on %s for the reason", strings.Join(here, ", "))
+}
+
+// keepNewer says which side has what if half the voters or more are behind their own past; otherwise "".
+func (r *registrar) keepNewer(voters []uint64) string {
+	if r.env.Exchange == nil {
+		return ""
+	}
+	var older, newer []string
+	for _, id := range slices.Sorted(slices.Values(voters)) {
+		is, _ := r.image().Broker(int32(id))
+		name := strconv.FormatUint(id, 10)
+		if strings.HasSuffix(is.Name, name) { // --lost reads the number in a name
+			name = is.Name
+		}
+		self := int32(id) == r.Node()
+		if self && r.metadata.Load().Status().Unclean || !self && r.env.Exchange.Behind(id) {
+			older = append(older, name)
+		} else {
+			newer = append(newer, name)
+		}
+	}
+	if len(newer) == 0 || len(older) < len(newer) {
+		return ""
+	}
+	return fmt.Sprintf(". The newer state is on node %s. To go on from it, and lose what only the others have, run there: sluice cluster recover DIR --lost %s",
+		strings.Join(newer, ", "), strings.Join(older, ","))
 }
 
 func heardKey(node uint64) []byte {

@@ -76,6 +76,10 @@ func (pl *placement) reconcile(in *incarnation) {
 		}
 		current := pl.registrar.current(image)
 		err := pl.recovery.adoptRestored(image)
+		if err == nil && pl.recovery.repaired.Load() {
+			err = pl.recoverTopics(ctx, image)
+			image = pl.image()
+		}
 		if err == nil {
 			err = pl.recovery.recreatePartitionLogs(image)
 		}

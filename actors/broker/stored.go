@@ -5,6 +5,7 @@ import (
 
 	"github.com/sluicehq/sluice/actors/controller"
 	"github.com/sluicehq/sluice/actors/partition"
+	"github.com/sluicehq/sluice/actors/replica"
 	"github.com/sluicehq/sluice/persistence"
 	"github.com/sluicehq/sluice/persistence/record"
 )
@@ -35,4 +36,12 @@ func eachBatch(log *persistence.Log, yield func(record.Batch, error) bool) {
 	if err != nil {
 		yield(nil, err)
 	}
+}
+
+// storedMetadataLog is zero if store has none that can be read, which the start of that log reports.
+func storedMetadataLog(store *persistence.Store, self int32) (has replica.Stored) {
+	if log := raftLogs(store)[partition.LogName(metadataTopicID, 0)]; log != nil {
+		has, _ = replica.Inspect(log, uint64(self))
+	}
+	return has
 }

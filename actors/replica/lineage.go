@@ -24,6 +24,9 @@ type Identity struct {
 	Store    [16]byte
 	Sequence func() uint64 // of the store's newest transaction; rises
 	Opened   uint64        // the same when the store was opened
+	// Told, unless nil, replaces Sequence and Opened towards one node. The sequence may stay at one
+	// more than opened until that node is remembered.
+	Told func(node uint64) (sequence, opened uint64)
 	// Settled says whether the cluster knows that the node has this store. It is
 	// what others remember then, whatever it was before.
 	Settled func() bool
@@ -38,6 +41,14 @@ type Identity struct {
 	Outdated func(by uint64, sequence uint64)
 }
 
+// toldTo returns Sequence and Opened as a node is told them.
+func (id *Identity) toldTo(node uint64) (sequence, opened uint64) {
+	if id.Told == nil {
+		return id.Sequence(), id.Opened
+	}
+	return id.Told(node)
+}
+
 // Heard is how far another node's store was, and in which session of the exchange
 // it said so.
 type Heard struct{ Store, Sequence, Session uint64 }
@@ -50,14 +61,17 @@ type lineage struct {
 	// aware: the members know that their store has less than it had.
 	aware atomic.Bool
 	// outdated is since when the store is known to be an old copy.
-	outdated atomic.Pointer[time.Time]
+	outdated    atomic.Pointer[time.Time]
+	peerStarted atomic.Bool
 }
 
 // lineageOf is what is known of another node's store.
 type lineageOf struct {
 	Heard
-	asked bool   // what is remembered was looked up
-	kept  uint64 // the sequence that was remembered last
+	asked  bool   // what is remembered was looked up
+	kept   uint64 // the sequence that was remembered last
+	met    bool   // it was remembered in this session of the exchange
+	behind bool   // its store has less than it had, and is not settled yet
 }
 
 const (
@@ -73,10 +87,25 @@ const (
 // noticed.
 func (x *Exchange) Identify(id Identity) { x.lineage.id.Store(&id) }
 
+// PeerStarted reports, before Identify, whether another node has called it.
+func (x *Exchange) PeerStarted() bool { return x.lineage.peerStarted.Load() }
+
+// Behind reports whether a node was last heard on an old copy of its store, or on a new one.
+func (x *Exchange) Behind(node uint64) bool {
+	p := x.peer(node)
+	if p == nil {
+		return false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.known.behind
+}
+
 // sign puts into h what is said of this node's store.
-func (x *Exchange) sign(h *head) {
+func (x *Exchange) sign(h *head, to uint64) {
 	if id := x.lineage.id.Load(); id != nil {
-		h.store, h.sequence, h.opened, h.aware, h.settled = short(id.Store), id.Sequence(), id.Opened, x.lineage.aware.Load(), id.Settled()
+		h.sequence, h.opened = id.toldTo(to)
+		h.store, h.aware, h.settled = short(id.Store), x.lineage.aware.Load(), id.Settled()
 	}
 }
 
@@ -91,6 +120,9 @@ func (x *Exchange) missed(g Group) bool {
 // reports false when it is not to be listened to.
 func (x *Exchange) trace(p *peer, h *head) bool {
 	id := x.lineage.id.Load()
+	if id == nil && h.store != 0 {
+		x.lineage.peerStarted.Store(true)
+	}
 	if id == nil || h.store == 0 {
 		return true
 	}
@@ -110,6 +142,7 @@ func (x *Exchange) trace(p *peer, h *head) bool {
 	another := k.Store != h.store && k.Store != 0
 	// Frames of one session overtake each other, and say nothing by that.
 	less := !another && h.session != k.Session && h.opened < k.Sequence
+	k.behind = (another || less || h.aware) && !h.settled
 	if !h.aware && (another && !h.settled || less) {
 		most := k.Heard
 		if another {
@@ -123,7 +156,9 @@ func (x *Exchange) trace(p *peer, h *head) bool {
 		p.mu.Unlock()
 		return true
 	}
-	keep := k.Store != h.store || k.Session != h.session || h.sequence >= k.kept+rememberEvery
+	firstProgress := k.kept <= h.opened+1 && h.sequence > k.kept // see Identity.Told
+	keep := !k.met || firstProgress || k.Store != h.store || k.Session != h.session || h.sequence >= k.kept+rememberEvery
+	k.met = true
 	if k.Store != h.store || k.Session != h.session {
 		k.Sequence = 0
 	}
@@ -163,8 +198,9 @@ func (x *Exchange) note(p *peer, store uint64, most Heard) {
 
 // less has members know that their store has less than the node had once.
 func (x *Exchange) less(id *Identity, by, sequence uint64) {
+	_, opened := id.toldTo(by)
 	switch {
-	case sequence <= id.Opened || x.lineage.aware.Load():
+	case sequence <= opened || x.lineage.aware.Load():
 	case sequence == anotherStore:
 		if id.Settled() || x.lineage.aware.Swap(true) {
 			return
@@ -184,7 +220,7 @@ func (x *Exchange) less(id *Identity, by, sequence uint64) {
 		if id.Outdated != nil {
 			id.Outdated(by, sequence)
 		}
-		x.log.Error("this node's data directory is an old copy; its replicas will not vote until they have caught up", "reported_by", by, "sequence", id.Opened, "was", sequence)
+		x.log.Error("this node's data directory is an old copy; its replicas will not vote until they have caught up", "reported_by", by, "sequence", opened, "was", sequence)
 		x.tell(msgStale, x.self)
 	}
 }

@@ -148,7 +148,7 @@ func (p *peer) next() (Lane, wirebuf.Vector) {
 		return lane, frame
 	}
 	h := head{session: p.x.session}
-	p.x.sign(&h)
+	p.x.sign(&h, p.id)
 	h.put(frame.Own)
 	return lane, frame
 }

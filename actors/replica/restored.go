@@ -47,6 +47,7 @@ func (m *Member) learnerObjects(best hello) bool {
 type Stored struct {
 	Term, Index uint64 // of the last entry
 	Voters      []uint64
+	Learners    []uint64
 	// Complete means that the member is a voter and is not being filled from another replica.
 	Complete bool
 	// Restored means that the log is a copy, and has not had a leader since.
@@ -72,7 +73,7 @@ func Inspect(log raftstate.Log, self uint64) (Stored, error) {
 	last, voters := log.LastEntry(), slices.Concat(conf.GetVoters(), conf.GetVotersOutgoing())
 	slices.Sort(voters)
 	return Stored{
-		Term: last.Term, Index: last.Index, Voters: slices.Compact(voters),
+		Term: last.Term, Index: last.Index, Voters: slices.Compact(voters), Learners: conf.GetLearners(),
 		Complete: last.Index > 0 && !anew && isVoter(&conf, self), Restored: slices.Equal(accepted, []byte{acceptedByRestore}),
 	}, nil
 }

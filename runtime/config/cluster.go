@@ -21,6 +21,9 @@ type Cluster struct {
 	// Bootstrap are the names of the nodes that begin a new cluster; empty joins
 	// the one that Routes or URL lead to.
 	Bootstrap []string
+	// Expect is how many nodes must be connected before a new cluster is created; 0: a majority of
+	// Bootstrap. 1 says that the node has no peers.
+	Expect int64
 	// KeyFile holds the secret that all nodes of a cluster share; with URL the
 	// seed of the nkey that this node is known by there.
 	KeyFile     string

@@ -113,6 +113,7 @@ var settings = []setting{
 	{"cluster-lost-after", "10m", "how long a node may be down before its replicas are reassigned; set the same on every node", lostAfter},
 	{"routes", "", "where other nodes of the cluster listen: nats://HOST:PORT,nats://HOST:PORT", routes},
 	{"bootstrap", "", "the initial nodes of a new cluster, the same on each of them: n1,n2,n3; empty: join an existing cluster", bootstrap},
+	{"bootstrap-expect", "0", "create a new cluster only once this many nodes are connected, and all are empty; 1: the node has no peers, so a copy of its directory need not wait for any; 0: a majority of --bootstrap", within(0, 1000, func(n *Node) *int64 { return &n.Cluster.Expect })},
 	{"nats-url", "", "URL of an external NATS server to use instead of the embedded one", text(func(n *Node) *string { return &n.Cluster.URL })},
 	{"cluster-key", "", "file with the cluster's shared secret; with nats-url, with the nkey seed for that server", text(func(n *Node) *string { return &n.Cluster.KeyFile })},
 	{"nats-credentials", "", "file with a user's credentials for nats-url, as nsc writes it", text(func(n *Node) *string { return &n.Cluster.Credentials })},

@@ -139,6 +139,7 @@ func (ks *kafkaService) startAlone(ctx context.Context) (*broker.Broker, error) 
 	env.Founders, env.Name = ks.opt.Config.Cluster.Founders(), ks.opt.Config.Name
 	env.BrokenLinks = ks.cluster.meeting.transport.BrokenLinks
 	env.AddressCurrent = ks.cluster.addressCheck()
+	env.Founded = ks.cluster.meeting.transport.Founded
 	env.Unled = ks.cluster.unled.Store
 	c := ks.opt.Config.Cluster
 	env.Others = len(c.Routes) > 0 || c.URL != "" || !strings.HasSuffix(c.Listen, ":0") // others may dial a fixed port

@@ -45,16 +45,21 @@ func (m *membership) startInOwnCluster(ctx context.Context, startBroker func(con
 	if m.meeting == nil {
 		return startBroker(ctx)
 	}
-	m.awaitFounders(ctx)
+	start := func(ctx context.Context) error {
+		if err := m.awaitPeers(ctx); err != nil {
+			return err
+		}
+		return startBroker(ctx)
+	}
 	if m.opt.Config.Cluster.URL != "" {
 		if m.awaitNATS(ctx); ctx.Err() != nil {
 			return ctx.Err()
 		}
-		return startBroker(ctx)
+		return start(ctx)
 	}
 	ctx, cancel := while(ctx, m.opt.Log, func() bool { return m.foreignCluster(2) == nil })
 	defer cancel()
-	err := startBroker(ctx)
+	err := start(ctx)
 	if foreign := m.foreignCluster(1); err != nil && foreign != nil {
 		return foreign
 	}
@@ -71,25 +76,4 @@ func (m *membership) awaitNATS(ctx context.Context) {
 	away, cancel := while(ctx, m.opt.Log, func() bool { return m.meeting.transport.Unreachable() != nil })
 	defer cancel()
 	<-away.Done()
-}
-
-// foundersWait is how long a new bootstrap voter waits for all the others.
-const foundersWait = 3 * time.Second
-
-// awaitFounders keeps a majority of empty directories from creating a second cluster while a
-// minority with the real one is starting. Once connected, that tells them what they have lost.
-func (m *membership) awaitFounders(ctx context.Context) {
-	if len(m.store.RaftLogs()) > 0 {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, foundersWait)
-	defer cancel()
-	waiting, done := while(ctx, m.opt.Log, func() bool {
-		peers := m.meeting.transport.Peers()
-		return slices.ContainsFunc(m.opt.Config.Cluster.Founders(), func(id int32) bool {
-			return id != m.opt.Config.BrokerID() && !slices.ContainsFunc(peers, func(p transport.Peer) bool { return p.Node == id && p.Up })
-		})
-	})
-	defer done()
-	<-waiting.Done()
 }

@@ -23,6 +23,7 @@ type membership struct {
 	rehearsal bool     // see broker.IsRehearsal
 	broker    atomic.Pointer[broker.Broker]
 	waiting   atomic.Pointer[string] // what Serve waits for; nil when it is done
+	gated     atomic.Pointer[string] // what awaitPeers waits for
 	caughtUp  atomic.Bool            // the metadata is at least as new as this start of the node
 	unled     atomic.Bool            // those who could take the node in know of nobody who leads
 }
@@ -98,6 +99,9 @@ func (m *membership) waitsFor() string {
 	}
 	if err := cmp.Or(m.meeting.transport.Unreachable(), m.foreignCluster(1)); err != nil {
 		return err.Error()
+	}
+	if gated := m.gated.Load(); gated != nil {
+		return *gated
 	}
 	if b := m.Broker(); b != nil && b.CopyWaits() != "" {
 		return b.CopyWaits()

@@ -175,6 +175,9 @@ func (t *Transport) hello(r trailer, b []byte) {
 		return
 	}
 	delete(t.outcasts, r.from)
+	if g.cluster != "" && !slices.Contains(t.founded, r.from) {
+		t.founded = append(t.founded, r.from)
+	}
 	switch {
 	case p == nil:
 		p = t.meet(r.from, r.incarnation, g.name, g.store)

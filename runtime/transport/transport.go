@@ -116,6 +116,7 @@ type Transport struct {
 	closed   bool
 	greeted  uint64          // hellos sent
 	outcasts map[int32]heard // processes that are refused for good
+	founded  []int32         // see Founded
 	tallies  map[int32]*tally
 	watchers map[*func(Peer)]struct{}
 

@@ -242,6 +242,9 @@ func (t *translation) bootstrap(m member) {
 			"if this is that node, add its controller listener to advertised.listeners")
 	}
 	t.set("bootstrap", strings.Join(names, ","), m.key)
+	if m.isBroker && m.self == 0 && len(m.voters) == 1 && !t.given("bootstrap") {
+		t.set("bootstrap-expect", "1", m.key) // most Compose files have no other broker
+	}
 	if _, set := t.Settings["default-replication-factor"]; !set && m.key == serversKey && m.isBroker && m.isController {
 		t.set("default-replication-factor", fmt.Sprint(min(len(m.voters), 3)), m.key) // as if all had bootstrapped it
 	}

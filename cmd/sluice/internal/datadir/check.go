@@ -14,8 +14,8 @@ import (
 
 const (
 	metadataLog     = "topic/00000000000000000000000000000001/0"
-	metadataWarning = "warning: " + metadataLog + " is the cluster metadata. Unless another node has it, the first start after a repair deletes " +
-		"every topic whose creation is lost, with its intact records; restore a backup instead, or copy the directory first"
+	metadataWarning = "warning: " + metadataLog + " is the cluster metadata. Unless another node has it, a repair loses the names and configs of " +
+		"topics, whose intact records are then in topics named recovered-ID; restore a backup instead, or copy the directory first"
 )
 
 // Check verifies the store in dir and prints what it holds.

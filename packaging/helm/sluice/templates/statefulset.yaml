@@ -10,7 +10,10 @@
 {{- end }}
 {{- $_ := set $settings "cluster-advertise" (printf "$(POD).%s:6222" $domain) }}
 {{- $routes := list }}
-{{- range until (int (include "sluice.bootstrapNodes" .)) }}
+{{- /* Counting no more than three lets a larger cluster scale without a restart. */}}
+{{- $seeds := min 3 .Values.replicas | int }}
+{{- $_ = set $settings "bootstrap-expect" (toString $seeds) }}
+{{- range until $seeds }}
 {{- $routes = append $routes (printf "nats://%s-%d.%s:6222" $name . $domain) }}
 {{- end }}
 {{- $_ = set $settings "routes" (join "," $routes) }}

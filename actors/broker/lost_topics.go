@@ -1,0 +1,58 @@
+package broker
+
+import (
+	"context"
+	"encoding/hex"
+	"fmt"
+
+	"github.com/sluicehq/sluice/actors/controller"
+)
+
+// recoveredPrefix and its id in hexadecimal name a topic whose own name is lost.
+const recoveredPrefix = "recovered-"
+
+// recoverTopics creates a topic for the logs that a repair has left without metadata, which the
+// sweep would delete. Where there are other nodes, the metadata has come from them.
+func (pl *placement) recoverTopics(ctx context.Context, image *controller.Image) error {
+	if len(image.Brokers) > 1 {
+		return nil
+	}
+	for id, partitions := range storedPartitions(pl.env.Store.Logs()) {
+		var results []controller.Result
+		var err error
+		name := recoveredPrefix + hex.EncodeToString(id[:])
+		switch t, known := image.TopicByID(id); {
+		case !known:
+			keep := map[string]*string{"retention.ms": new("-1"), "retention.bytes": new("-1"), "cleanup.policy": new("delete")}
+			results, err = pl.Controller().CreateTopics(ctx, []controller.NewTopic{{Name: name, ID: id, Partitions: partitions, Factor: 1, Configs: keep, Restored: true}}, false)
+		case len(t.Partitions) < int(partitions):
+			name = t.Name
+			results, err = pl.Controller().CreatePartitions(ctx, []controller.MorePartitions{{Name: name, Count: partitions}}, false)
+		default:
+			continue
+		}
+		if err == nil {
+			err = results[0].Err
+		}
+		if err != nil {
+			return fmt.Errorf("keep the records of topic %s after a repair: %w", name, err)
+		}
+		pl.env.Log.Warn("a repair has lost metadata of a topic; its records are kept", "topic", name, "partitions", partitions)
+	}
+	return nil
+}
+
+// storedPartitions is how many partitions each topic has at least, by the names of its logs.
+func storedPartitions(logs []string) map[controller.TopicID]int32 {
+	counts := map[controller.TopicID]int32{}
+	for _, name := range logs {
+		var raw []byte
+		var index int32
+		if _, err := fmt.Sscanf(name, "topic/%x/%d", &raw, &index); err == nil && len(raw) == len(metadataTopicID) {
+			id := controller.TopicID(raw)
+			counts[id] = max(counts[id], index+1)
+		}
+	}
+	delete(counts, metadataTopicID)
+	return counts
+}

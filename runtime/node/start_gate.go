@@ -1,0 +1,99 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/sluicehq/sluice/actors/broker"
+)
+
+// peersWait is how long a node listens for peers that it can do without.
+const peersWait = 3 * time.Second
+
+// startGate holds back a node on an empty or copied directory while a node that it has not reached
+// may have newer state. With others like it, it could otherwise elect a leader beside that one.
+// Once they are connected, that node tells them what they have lost.
+type startGate struct {
+	// founders are those of --bootstrap, if the directory is empty.
+	founders []int32
+	expect   int
+	// voters are those that the directory knows, if it is a copy.
+	voters []int32
+	// restored: the copy is from a backup, so that only all voters together elect a leader.
+	restored bool
+	// alone: it is a copy of a node that has never had a peer, and expects none.
+	alone bool
+}
+
+// peerView is what a starting node knows of the others.
+type peerView struct {
+	waited    time.Duration
+	connected []int32 // with this node
+	founded   bool    // one of them is in a cluster
+	started   bool    // one of them has passed its own gate
+}
+
+func (v peerView) missing(nodes []int32) []int32 {
+	return slices.DeleteFunc(slices.Sorted(slices.Values(nodes)), func(node int32) bool { return slices.Contains(v.connected, node) })
+}
+
+// step reports whether the node waits, and why unless that ends by itself.
+func (g startGate) step(v peerView) (waits bool, why string) {
+	unchecked := len(v.missing(g.voters)) > 0 && !v.started
+	switch {
+	case len(g.founders) > 0 && !v.founded && len(v.connected) < g.expect:
+		return true, fmt.Sprintf("this data directory is empty, and another node may have the cluster: %d of the %d nodes of --bootstrap-expect are connected", len(v.connected), g.expect)
+	case unchecked && g.restored:
+		return true, fmt.Sprintf("this data directory was restored; waiting for the nodes %v, which may have newer state. Start or restore them. "+
+			"If they are permanently lost, stop this node and see sluice cluster recover", v.missing(g.voters))
+	}
+	return v.waited < peersWait && (unchecked || g.alone || len(v.missing(g.founders)) > 0), ""
+}
+
+func (m *membership) startGate() startGate {
+	c := m.opt.Config
+	g := startGate{expect: int(c.Cluster.Expect), voters: broker.VotersOfCopy(m.store, c.BrokerID())}
+	restored, _ := m.store.Restored() // the broker reports the error
+	g.restored = restored.Adopting
+	if len(m.store.RaftLogs()) == 0 {
+		g.founders = c.Cluster.Founders()
+	}
+	if len(g.voters) == 1 && (g.expect == 1 || m.rehearsal) {
+		image, _, err := broker.StoredMetadata(m.store)
+		g.alone = err == nil && len(image.Brokers) == 1
+	}
+	return g
+}
+
+func (m *membership) peerView(since time.Time) peerView {
+	v := peerView{waited: time.Since(since), connected: []int32{m.opt.Config.BrokerID()}, started: m.meeting.exchange.PeerStarted()}
+	for _, p := range m.meeting.transport.Peers() {
+		if p.Up {
+			v.connected = append(v.connected, p.Node)
+		}
+	}
+	v.founded = len(m.meeting.transport.Founded()) > 0
+	return v
+}
+
+// awaitPeers returns when the startGate lets the broker start.
+func (m *membership) awaitPeers(ctx context.Context) error {
+	gate, since := m.startGate(), time.Now()
+	defer m.gated.Store(nil)
+	waiting, done := while(ctx, m.opt.Log, func() bool {
+		v := m.peerView(since)
+		waits, why := gate.step(v)
+		if why != "" && v.waited >= peersWait && m.gated.Swap(&why) == nil {
+			m.opt.Log.Warn("waiting for other nodes", "why", why)
+		}
+		return waits
+	})
+	defer done()
+	<-waiting.Done()
+	if ctx.Err() == nil && gate.alone && !m.peerView(since).founded {
+		return broker.Vouch(m.store, false)
+	}
+	return ctx.Err()
+}
