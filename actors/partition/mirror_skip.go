@@ -16,13 +16,19 @@ func (c *core) skipMirrorTo(next record.Offset) error {
 	if !c.settledAs(MirrorStopped) {
 		return errMirrorBusy
 	}
-	gap, err := fillGaps(c.next, nil, next)
-	if err != nil || len(gap) == 0 {
+	if c.next >= next {
+		return nil
+	}
+	// Clients hide blank batches, so a reader that waits for the log's end needs a marker there.
+	marker := appendGapMarker(nil, next)
+	record.SetLeaderEpoch(marker, c.view.epoch)
+	gap, err := fillGaps(c.next, []record.Batch{marker}, next)
+	if err != nil {
 		return err
 	}
 	var entries [][]byte
-	for _, blank := range gap {
-		entries = append(entries, blank)
+	for _, b := range gap {
+		entries = append(entries, b)
 	}
 	if c.member.Propose(entries...) == nil {
 		c.next = next

@@ -68,10 +68,7 @@ func hanging(ctx context.Context, admin *kadm.Client, w Workload) error {
 }
 
 // Read reads the topic to its end, twice.
-func Read(ctx context.Context, w Workload) (Reads, error) { return ReadTo(ctx, w, nil) }
-
-// ReadTo is Read for partitions that end in an offset gap. ends are where the gaps begin.
-func ReadTo(ctx context.Context, w Workload, ends []int64) (Reads, error) {
+func Read(ctx context.Context, w Workload) (Reads, error) {
 	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(w.Seeds...), kgo.ClientID("check-ends")}, w.Options...)...)
 	if err != nil {
 		return nil, err
@@ -98,10 +95,6 @@ func ReadTo(ctx context.Context, w Workload, ends []int64) (Reads, error) {
 			}
 			list.note(&reads[p], o.Offset)
 		}
-	}
-	for p, end := range ends {
-		reads[p].End = min(reads[p].End, end)
-		reads[p].Stable = min(reads[p].Stable, end)
 	}
 	if err := readAll(ctx, w, reads, kgo.ReadUncommitted(), func(p *Partition) *[]Entry { return &p.All }); err != nil {
 		return reads, fmt.Errorf("read everything: %w", err)

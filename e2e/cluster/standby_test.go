@@ -18,16 +18,16 @@ import (
 	"github.com/sluicehq/sluice/internal/linkapi"
 )
 
-// primaryTerm is what was written to "orders" while one cluster was the primary.
+// primaryTerm is what was written to a topic while one cluster was the primary.
 type primaryTerm struct {
 	history *checker.History
-	ends    []int64 // by partition
-	next    []int64 // after the gap of a failover; nil without one
+	ends    []int64  // by partition
+	gaps    [3]int64 // after the ends, if it ended in a failover
 }
 
-func readTopic(c *harness.Cluster, topic string, ends ...int64) checker.Reads {
+func readTopic(c *harness.Cluster, topic string) checker.Reads {
 	c.T.Helper()
-	reads, err := check.ReadTo(c.T.Context(), check.Workload{Seeds: c.Seeds(), Topic: topic, Partitions: 3, Options: harness.Patient()}, ends)
+	reads, err := check.Read(c.T.Context(), check.Workload{Seeds: c.Seeds(), Topic: topic, Partitions: 3, Options: harness.Patient()})
 	harness.Must(c.T, err)
 	return reads
 }
@@ -43,13 +43,13 @@ func endTerm(tr *harness.Trial) (term primaryTerm) {
 }
 
 // judgeTerms gives the checker each term's range of offsets, since each load numbers its records from 0.
-func judgeTerms(c *harness.Cluster, terms ...primaryTerm) {
+func judgeTerms(c *harness.Cluster, topic string, terms ...primaryTerm) {
 	c.T.Helper()
-	all, from := readTopic(c, "orders", terms[len(terms)-1].ends...), make([]int64, 3)
+	all, from := readTopic(c, topic), make([]int64, 3)
 	for n, term := range terms {
 		var reads checker.Reads
 		for i, p := range all {
-			if p.Start = from[i]; n < len(terms)-1 {
+			if p.Start = from[i]; n < len(terms)-1 || term.gaps[i] > 0 {
 				p.End, p.Stable = term.ends[i], term.ends[i]
 			}
 			outside := func(e checker.Entry) bool { return e.Offset < p.Start || e.Offset >= p.End }
@@ -61,9 +61,8 @@ func judgeTerms(c *harness.Cluster, terms ...primaryTerm) {
 		} else {
 			c.T.Logf("term %d: %d records", n+1, report.Visible)
 		}
-		from = term.ends
-		if term.next != nil {
-			from = term.next
+		for i, end := range term.ends {
+			from[i] = end + term.gaps[i]
 		}
 	}
 }
@@ -171,22 +170,21 @@ agents:
 	west.Nodes[2].Ask(&failover, "link", "failover", "main")
 	harness.MustContain(t, fmt.Sprint(failover.Notes), "open-0: the transactions that were open")
 	reported := int64(0)
-	first.next = make([]int64, 3)
-	paymentEnds := make([]int64, 3)
+	paid := primaryTerm{history: payments, ends: make([]int64, 3)}
 	for _, p := range failover.Partitions {
+		if p.Topic == "payments" {
+			paid.ends[p.Partition], paid.gaps[p.Partition] = p.End, p.Next-p.End
+		}
 		if p.Topic == "orders" {
 			first.ends[p.Partition], reported = p.End, reported+p.Lag
-			first.next[p.Partition] = p.Next
-		}
-		if p.Topic == "payments" {
-			paymentEnds[p.Partition] = p.End
+			first.gaps[p.Partition] = p.Next - p.End
 		}
 	}
 	missing := first.excuse()
 	if t.Logf("%d records are missing, and failover knew of %d", len(missing), reported); reported <= 0 || reported > int64(len(missing)) {
 		t.Errorf("failover must report a part of them: %+v", failover)
 	}
-	judgeTerms(west, first)
+	judgeTerms(west, "orders", first)
 	event(west, "2 in the west")
 	west.Nodes[1].Do("user", "delete", "alice", "--yes")
 	west.Nodes[1].Do("user", "create", "bob", "--generate")
@@ -216,9 +214,7 @@ agents:
 	third := endTerm(tr)
 	equal(west)
 	for _, c := range []*harness.Cluster{east, west} {
-		judgeTerms(c, first, second, third)
-		if report := checker.Judge(payments, readTopic(c, "payments", paymentEnds...)); !report.OK() {
-			t.Errorf("transactions:\n%s", report)
-		}
+		judgeTerms(c, "orders", first, second, third)
+		judgeTerms(c, "payments", paid)
 	}
 }
