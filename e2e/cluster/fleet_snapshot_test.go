@@ -33,6 +33,7 @@ func TestAnOldDiskSnapshotRevertsNoHost(t *testing.T) {
 	f.run(0, "", "deploy", f.topology("batchSize: 100", "batchSize: 25"))
 	node.Stop()
 	harness.Must(t, errors.Join(os.RemoveAll(node.Data), os.Rename(snapshot, node.Data)))
+	harness.ExpectExit(t, 0, "", "cluster", "recover", node.Data, "--as-is", "--accept-loss")
 	node.Start()
 
 	twoHosts := func(ahead int) func(admin.Fleet) bool {

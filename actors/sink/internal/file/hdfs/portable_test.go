@@ -31,6 +31,6 @@ func TestAnotherNodeContinuesInRealHDFS(t *testing.T) {
 	})
 }
 
-func (c *crashable) Checkpoint(name string) checkpoint.Store {
-	return c.Backend.(file.Checkpointer).Checkpoint(name)
+func (b *crashable) Checkpoint(name string) checkpoint.Store {
+	return b.Backend.(file.Checkpointer).Checkpoint(name)
 }
