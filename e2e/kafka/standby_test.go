@@ -84,6 +84,7 @@ func TestAStandbyKeepsWhatAnOldDiskOfItsSourceLacks(t *testing.T) {
 	east.commit("job", "orders", 1)
 	east.sluice(0, "", "link allow-standby User:ANONYMOUS")
 	west.sluice(0, "was created", "link create main --standby --from "+east.addr)
+	west.sluice(0, "equal", "link verify main")
 	east.node.Stop()
 	snapshot := filepath.Join(east.node.Dir, "snapshot")
 	harness.CopyDir(t, east.node.Data(), snapshot)
