@@ -29,7 +29,9 @@ var errMirrorBusy = fmt.Errorf("%w, or the mirror has changed", ErrNotLeader)
 const (
 	// forgetEntry is the Raft entry at which all replicas drop their producers; see FORMAT.md.
 	forgetEntry = 2
-	forgetBytes = 9
+	// forgetHostsEntry also drops the sinks of edge hosts, which forgetEntry keeps.
+	forgetHostsEntry = 3
+	forgetBytes      = 9
 	// epochMargin is how far the leader epoch is raised above the source's, so that few of the
 	// source's elections cause one here.
 	epochMargin = 1000
@@ -131,6 +133,10 @@ func (f *forgetting) take() (done func(error)) {
 // forgetProducers has every replica drop the source's producers, whose ids this cluster assigns
 // too. A stopped mirror first aborts their open transactions.
 func (c *core) forgetProducers(mode MirrorMode, done func(error)) {
+	c.proposeForget(forgetEntry, mode, done)
+}
+
+func (c *core) proposeForget(kind byte, mode MirrorMode, done func(error)) {
 	if !c.settledAs(mode) || c.forgetting.done != nil {
 		done(errMirrorBusy)
 		return
@@ -145,7 +151,7 @@ func (c *core) forgetProducers(mode MirrorMode, done func(error)) {
 			entries, next = append(entries, marker), next+1
 		}
 	}
-	if c.member.Propose(append(entries, binary.BigEndian.AppendUint64([]byte{forgetEntry}, uint64(next)))...) != nil {
+	if c.member.Propose(append(entries, binary.BigEndian.AppendUint64([]byte{kind}, uint64(next)))...) != nil {
 		done(errMirrorBusy)
 		return
 	}
@@ -154,7 +160,11 @@ func (c *core) forgetProducers(mode MirrorMode, done func(error)) {
 
 // applyForget is called with stateMu held.
 func (c *core) applyForget(entry []byte) {
-	c.state.ForgetProducers(record.Offset(binary.BigEndian.Uint64(entry[1:])))
+	if at := record.Offset(binary.BigEndian.Uint64(entry[1:])); entry[0] == forgetHostsEntry {
+		c.state.ForgetProducers(at)
+	} else {
+		c.state.ForgetClients(at)
+	}
 	c.forgetting.applied = true
 }
 

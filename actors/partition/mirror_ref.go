@@ -91,6 +91,14 @@ func (m MirrorRef) Seal(ctx context.Context) error {
 	return m.await(ctx, func(c *core, done func(error)) { c.forgetProducers(MirrorStopped, done) })
 }
 
+// SealForCut is Seal for a log whose last batches will not count, so edge hosts must send them again.
+func (m MirrorRef) SealForCut(ctx context.Context) error {
+	if err := m.Seal(ctx); err != nil { // at which a replica of an earlier release forgets the hosts
+		return err
+	}
+	return m.await(ctx, func(c *core, done func(error)) { c.proposeForget(forgetHostsEntry, MirrorStopped, done) })
+}
+
 func (m MirrorRef) await(ctx context.Context, step func(c *core, done func(error))) error {
 	result := make(chan error, 1)
 	done := func(err error) {

@@ -94,7 +94,7 @@ func (c *core) commit(entries []*raftpb.Entry) (changed bool, cut record.Offset)
 			}
 		case tiered.IsHead(data):
 			cut = max(cut, c.applyHead(data))
-		case len(data) == forgetBytes && data[0] == forgetEntry:
+		case len(data) == forgetBytes && (data[0] == forgetEntry || data[0] == forgetHostsEntry):
 			c.applyForget(data)
 		case len(data) < record.HeaderSize:
 			to, err := parseTrim(data)

@@ -20,12 +20,28 @@ func (s *State) LastEpoch() int32 {
 
 // ForgetProducers drops all producers with their open transactions, as of the log end offset at.
 // A state that is past at has done so already.
-func (s *State) ForgetProducers(at record.Offset) {
+func (s *State) ForgetProducers(at record.Offset) { s.forgetAt(at, false) }
+
+// ForgetClients is ForgetProducers, but keeps the sinks of edge hosts. Their ids are unique among
+// clusters, and after a failover they ask which of their last batches have arrived.
+func (s *State) ForgetClients(at record.Offset) { s.forgetAt(at, true) }
+
+// hostFeederMin is the least id of an edge host's sink.
+const hostFeederMin = feederBit | 1<<61
+
+func (s *State) forgetAt(at record.Offset, keepHosts bool) {
 	if s.behind != nil {
-		s.behind.ForgetProducers(at)
+		s.behind.forgetAt(at, keepHosts)
 	}
-	if s.next <= at {
-		s.producers, s.packed, s.packable = map[int64]*producer{}, packedProducers{}, 0
-		s.firstOpen, s.lastOpen = nil, nil
+	if s.next > at {
+		return
 	}
+	kept := map[int64]*producer{}
+	for id, p := range s.producers { // feeders are never packed
+		if keepHosts && id >= hostFeederMin && p.txnFirst < 0 {
+			kept[id] = p
+		}
+	}
+	s.producers, s.packed, s.packable = kept, packedProducers{}, 0
+	s.firstOpen, s.lastOpen = nil, nil
 }

@@ -133,7 +133,9 @@ func (q PeerRequest) step(ctx context.Context, ref partition.MirrorRef, m mirror
 		}
 	}
 	switch {
-	case q.Step == linkapi.Sealing, slices.Contains(q.Seal, ref.ID().Topic):
+	case slices.Contains(q.Seal, ref.ID().Topic):
+		return ref.SealForCut(ctx)
+	case q.Step == linkapi.Sealing:
 		return ref.Seal(ctx)
 	case q.Step != linkapi.Promoted:
 		return ref.Stopped(ctx)
