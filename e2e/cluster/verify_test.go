@@ -141,6 +141,10 @@ func TestVerifyCatchesANodeThatWentBackToAnOlderDisk(t *testing.T) {
 	n.Start()
 	v.awaitWrites()
 	n.Stop()
+	// Without its owner file the copy passes for a volume snapshot, and does not wait for peers.
+	if err := os.Remove(older + "/node"); err != nil {
+		t.Fatal(err)
+	}
 	n.Data = older
 	n.Start()
 	v.awaitWrites()
